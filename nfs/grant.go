@@ -192,14 +192,30 @@ func (g *grants) kick(share ids.Volume, ref Ref) {
 	g.running[f] = false
 	g.work.Go(func() {
 		for {
-			for w := g.next(f, nil); w != nil; w = g.next(f, w) {
-				g.done(w, g.try(w))
-			}
+			g.examine(f)
 			if !g.again(f) {
 				return
 			}
 		}
 	})
+}
+
+// examine tries the waiters of a file in the order of their arrival. If a lock is in the way of one of them, later ones
+// that conflict with this lock are left out. Otherwise they would overtake the first one if the lock was released
+// meanwhile. After such a release the waiters are examined again.
+func (g *grants) examine(f waitedFor) {
+	var inTheWay []rangelock.Lock
+	for w := g.next(f, nil); w != nil; w = g.next(f, w) {
+		if slices.ContainsFunc(inTheWay, w.lock.Conflicts) {
+			g.done(w, true)
+			continue
+		}
+		conflict, waits := g.try(w)
+		if conflict != nil {
+			inTheWay = append(inTheWay, *conflict)
+		}
+		g.done(w, waits)
+	}
 }
 
 // again tells whether kick was called for the file since its waiters were last examined.
@@ -242,11 +258,11 @@ func (g *grants) done(w *waiter, kept bool) {
 	}
 }
 
-// try grants the lock of w if that is possible, and tells the client. It returns true if w has to wait longer.
-func (g *grants) try(w *waiter) bool {
+// try grants the lock of w if that is possible, and tells the client. It returns whether w has to wait longer, and
+// the lock of another owner that is the reason, if there is one.
+func (g *grants) try(w *waiter) (conflict *rangelock.Lock, waits bool) {
 	ctx, cancel := context.WithTimeout(g.ctx, grantTimeout)
 	defer cancel()
-	waits := false
 	err := g.withLocker(ctx, w, func(l Locker, c Caller) error {
 		has, err := l.Holds(w.ref, w.lock)
 		// If the owner already has a lock on a part of the range, it gets the new lock only when it asks again.
@@ -256,21 +272,27 @@ func (g *grants) try(w *waiter) bool {
 			waits = has
 			return err
 		}
-		conflict, err := l.Lock(ctx, c, w.ref, w.lock)
+		conflict, err = l.Lock(ctx, c, w.ref, w.lock)
 		waits = conflict != nil
 		return err
 	})
 	if err != nil || waits {
-		return err == nil
+		return conflict, err == nil
 	}
 	g.taken(w)
+	g.deliver(ctx, w)
+	return nil, false
+}
+
+// deliver tells the client of w that it has its lock. It releases the lock if the client certainly does not use it.
+func (g *grants) deliver(ctx context.Context, w *waiter) {
 	if err := g.tell(ctx, w); !errors.Is(err, errNotWanted) && !errors.Is(err, errUntold) {
 		// The client may have heard of its lock, so the lock stays. The client finds out when it asks again.
 		if err != nil {
 			g.srv.log.Info("an NFS client could not be told that it has got its lock", "client",
 				w.lock.Owner.Addr.String(), "err", err)
 		}
-		return false
+		return
 	}
 	back, done := context.WithTimeout(g.ctx, grantTimeout) // The other context may have no time left.
 	defer done()
@@ -278,10 +300,9 @@ func (g *grants) try(w *waiter) bool {
 		nil {
 		g.srv.log.Warn("a lock that its NFS client no longer wants could not be released", "client",
 			w.lock.Owner.Addr.String(), "err", err)
-		return false
+		return
 	}
 	g.kick(w.share, w.ref)
-	return false
 }
 
 var (

@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/sunrpc"
 	"github.com/pmsapp/pmsapp/internal/xdr"
 	"github.com/pmsapp/pmsapp/nfs"
+	"github.com/pmsapp/pmsapp/nfs/memshare"
 	"github.com/pmsapp/pmsapp/nfs/rpc"
 )
 
@@ -204,6 +205,50 @@ func TestGranted(t *testing.T) {
 	if h := d.holder(f); h != "b" {
 		t.Errorf("%q has the lock", h)
 	}
+}
+
+// refusing is a share that calls a function when it has refused a lock, before it returns the conflicting one.
+type refusing struct {
+	*memshare.Share
+	refused func(nfs.Ref, rangelock.Lock)
+}
+
+func (r refusing) Lock(ctx context.Context, c nfs.Caller, f nfs.Ref, l rangelock.Lock) (*rangelock.Lock, error) {
+	conflict, err := r.Share.Lock(ctx, c, f, l)
+	if conflict != nil {
+		r.refused(f, *conflict)
+	}
+	return conflict, err
+}
+
+// TestNoOvertaking: a lock becomes free just after the server has tried it for the first client that waits. That client
+// gets it all the same, and not the second one.
+func TestNoOvertaking(t *testing.T) {
+	port, calls := lockManager(t)
+	var srv *nfs.Server
+	d, f := openAt(t, port, nfs.FindSlowly, func(s *nfs.Server) { srv = s })
+	d.is(f, "the first", owned("a"), 2, isGranted)
+	d.is(f, "the second", owned("b"), 2, isBlocked)
+	d.is(f, "the third", owned("c"), 2, isBlocked)
+	nfs.AwaitGrants(srv)
+	e := d.export
+	e.Share = refusing{d.share, func(f nfs.Ref, held rangelock.Lock) {
+		if held.Owner.Handle != "a" {
+			return
+		}
+		c := nfs.Caller{Client: held.Owner.Addr, XID: 1, Sum: 1}
+		if err := d.share.Unlock(t.Context(), c, f, held); err != nil {
+			t.Error(err)
+		}
+		srv.Unlocked(e.ID)
+	}}
+	d.exports.Set(e)
+	srv.Unlocked(e.ID)
+	g := told(t, calls)
+	if g.owner != "b" {
+		t.Errorf("%q is told first", g.owner)
+	}
+	g.answer <- isGranted
 }
 
 // TestNotWanted: a client does not want its lock any more, so the next one gets it.

@@ -62,6 +62,17 @@ func (s span) lock() Lock {
 
 func (s span) overlaps(o span) bool { return s.first <= o.last && o.first <= s.last }
 
+func (s span) conflicts(o span) bool {
+	return s.owner != o.owner && (s.exclusive || o.exclusive) && s.overlaps(o)
+}
+
+// Conflicts tells whether two locks cannot be held at the same time.
+func (l Lock) Conflicts(other Lock) bool {
+	s, _ := l.span()
+	o, _ := other.span()
+	return s.conflicts(o)
+}
+
 // Valid tells whether the range is valid.
 func (l Lock) Valid() bool {
 	_, ok := l.span()
@@ -72,7 +83,7 @@ func (l Lock) Valid() bool {
 func (t *Table) Conflict(l Lock) (Lock, bool) {
 	s, _ := l.span()
 	for _, o := range t.locks {
-		if o.owner != s.owner && (o.exclusive || s.exclusive) && s.overlaps(o) {
+		if s.conflicts(o) {
 			return o.lock(), true
 		}
 	}

@@ -7,13 +7,14 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestEndHasALimit: while a part does not end, the log says which one, and after the limit the node ends without it.
 func TestEndHasALimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		e := newEnding(slog.New(slog.NewTextHandler(&out, nil)))
 		done, stuck := make(chan error, 1), make(chan struct{})
@@ -43,7 +44,7 @@ func TestEndHasALimit(t *testing.T) {
 
 // TestEndIsAnswered: await returns as soon as the node has ended, whether it was asked to end or not.
 func TestEndIsAnswered(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		e, done, failed := newEnding(slog.New(slog.DiscardHandler)), make(chan error, 1), errors.New("failed")
 		go func() {
 			time.Sleep(time.Hour) // in virtual time

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -17,6 +16,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/outcome"
 	"github.com/pmsapp/pmsapp/internal/reserve"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target/scsi"
 )
 
@@ -61,7 +61,7 @@ func TestReservationsAtAServer(t *testing.T) {
 		"made at the second attempt": {[]error{unknown, nil}, made, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			vtime.Test(t, func(t *testing.T) {
 				r := newReservations(nil, false)
 				defer r.close()
 				state := func(index uint64, s reserve.State) *catalog.State {

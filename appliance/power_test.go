@@ -5,11 +5,11 @@ import (
 	"errors"
 	"log/slog"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/ups"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestOutage: if the mains return while hosts have time, nothing is shut down. Once a shutdown has begun it is
@@ -32,7 +32,7 @@ func TestOutage(t *testing.T) {
 		{name: "nobody leads", leader: time.Hour, stops: 80 * time.Second},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			vtime.Test(t, func(t *testing.T) {
 				began, asked, stops := time.Now(), false, time.Duration(0)
 				left := newCountdown()
 				if c.back > 0 {
@@ -68,7 +68,7 @@ func TestOutage(t *testing.T) {
 // TestEndedByPower: a node that ends while the mains are off, or shortly after they returned, starts again by itself.
 // A node that an admin shuts down stays down.
 func TestEndedByPower(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		var p power
 		is := func(what string, want bool) {
 			t.Helper()

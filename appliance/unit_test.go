@@ -9,8 +9,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestStandsDown: after a shutdown of the cluster the node stops its unit if the service manager would restart it, and
@@ -54,7 +55,7 @@ func TestStandsDown(t *testing.T) {
 
 // TestStartsAreNotTooMany: five starts that fail at once take longer than ten seconds.
 func TestStartsAreNotTooMany(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		began := time.Now()
 		for range 5 {
 			waitLeastLife(t.Context(), time.Now())

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // These tests run the real Raft with this package's store, snapshots, state machine and transport in virtual time.
@@ -214,5 +214,5 @@ func inBubble(t *testing.T, f func(t *testing.T, r *rand.Rand)) {
 		}
 	}
 	t.Logf("PMSAPP_RAFT_SEED=%d", seed)
-	synctest.Test(t, func(t *testing.T) { f(t, rand.New(rand.NewPCG(seed, 1))) })
+	vtime.Test(t, func(t *testing.T) { f(t, rand.New(rand.NewPCG(seed, 1))) })
 }

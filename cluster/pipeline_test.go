@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // answering behaves like the pipeline of hashicorp/raft: it can send only while at most one answer has not been read.
@@ -56,7 +58,7 @@ func TestDeposedSenderEnds(t *testing.T) {
 		"taken":        {raft.AppendEntriesResponse{Term: 1, Success: true}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			vtime.Test(t, func(t *testing.T) {
 				p := &answering{answer: c.last, done: make(chan raft.AppendFuture, 1), over: make(chan struct{})}
 				w := newPipeline(&watchedTransport{memory: newMemory(), paces: newPaces()}, "peer", p)
 				go func() { <-w.Consumer() }() // Raft's reader takes one answer and ends

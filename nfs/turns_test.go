@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/internal/rangelock"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestTurns: in whatever order the goroutines run, an old message of an owner is not carried out after a newer one
@@ -46,7 +47,7 @@ func TestTurns(t *testing.T) {
 
 // TestTurnsInLine: messages are carried out one at a time, and one that gives up waiting does not block the others.
 func TestTurnsInLine(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		var turns turns
 		k := turnKey{file: "f"}
 		leave, _, err := turns.take(t.Context(), k, lockLock, 1, 1)

@@ -3,17 +3,17 @@ package admin
 import (
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/users"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestAgreedTime: tokens expire by the time on which the nodes agree, whatever this node's clock says. Asking for that
 // time never waits.
 func TestAgreedTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		var (
 			a agreedTime
 			d dates

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 	"github.com/pmsapp/pmsapp/nfs/restore"
 )
@@ -84,7 +84,7 @@ func TestBefore(t *testing.T) {
 // TestRestores: a call that is repeated waits for the restore that it has begun. Another one is refused until that has
 // ended. If this node does not serve the share any more, the repeated call begins again.
 func TestRestores(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		all, v, ctx := newRestores(), catalog.Volume{ID: ids.NewVolume(), Name: "data"}, t.Context()
 		join := func(request string, want bool) *restoring {
 			t.Helper()

@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestTurns: calls about one volume take turns, those about another one do not wait, and a call whose caller has gone
 // gives up.
 func TestTurns(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		var all turns
 		one, other := ids.Volume{1}, ids.Volume{2}
 		end, err := all.take(t.Context(), one)

@@ -12,8 +12,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 func keeper(dir string, change func(*Config)) *Keeper {
@@ -29,7 +30,7 @@ func keeper(dir string, change func(*Config)) *Keeper {
 // TestDaily: there is one backup a day, the newest seven are kept, and a restarted node counts the existing ones.
 func TestDaily(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "backups")
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		for range 2 { // starts the node's process twice
 			ctx, cancel := context.WithCancel(t.Context())
 			k := keeper(dir, nil)
@@ -63,7 +64,7 @@ func TestWrongClock(t *testing.T) {
 // TestOneFails: while one place accepts no backups, the other places keep those of a week, and get no additional ones.
 func TestOneFails(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "backups")
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		k := keeper(dir, func(c *Config) { c.Also = filepath.Join(dir, "not-mounted") })
 		done := make(chan struct{})
@@ -84,7 +85,7 @@ func TestOneFails(t *testing.T) {
 // that is reported.
 func TestNoLeader(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "backups")
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		var leads atomic.Bool
@@ -121,7 +122,7 @@ func TestNoLeader(t *testing.T) {
 // directory is used again when it answers.
 func TestHangs(t *testing.T) {
 	dir, also := filepath.Join(t.TempDir(), "backups"), t.TempDir()
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var answers atomic.Value // a chan struct{} that is closed when the directory answers
 		answers.Store(make(chan struct{}))

@@ -6,18 +6,18 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // recorded runs a Log in virtual time while tell adds events to it. It returns the events that were recorded in the
 // catalog.
 func recorded(t *testing.T, tell func(*Log)) (got []catalog.Event) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		l := New(func(_ context.Context, batch []catalog.Event) error {
 			got = append(got, batch...)
 			return nil

@@ -3,17 +3,17 @@ package metrics
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestStandstills: a standstill is counted once, however many I/Os it has delayed, and not while other I/Os of the
 // volume end. The next leader counts the standstill of a failover, from the last sign of the former leader on.
 func TestStandstills(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		read := &block.Request{Op: block.Read, Len: 4096}
 		var io Volumes
 		stood := func(what string, count uint64, seconds float64) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // world is a cluster of two nodes with one receiver. It applies commands to its catalog as a real node does.
@@ -168,7 +169,7 @@ func wait(d time.Duration) {
 // TestFlood: 10,000 events within a minute lead to few messages and few writes. The receiver is told of all of them,
 // although the event log keeps only 2,000.
 func TestFlood(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		w := begin(t, "warning")
 		for i := range 500 {
 			var texts []string
@@ -218,7 +219,7 @@ func TestFlood(t *testing.T) {
 // TestAway: a receiver that is out of reach for a day gets all events in one message afterwards. Until then a warning
 // says that it is out of reach.
 func TestAway(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		w := begin(t, "warning")
 		n := New(Config{Cluster: node{w, "c"}, Sender: "c", Log: slog.New(slog.DiscardHandler), Send: w.send})
 		ctx, cancel := context.WithCancel(t.Context())
@@ -279,7 +280,7 @@ func TestAway(t *testing.T) {
 
 // TestNeverAnswers: a receiver that takes messages but never confirms them is still told of new events.
 func TestNeverAnswers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		w := begin(t, "warning")
 		w.set(func() { w.down = unsure{errors.New("no answer")} })
 		w.event("disk-error", "one")
@@ -298,7 +299,7 @@ func TestNeverAnswers(t *testing.T) {
 // leader sends the same message under the same id, and the newer event in a message of its own. A leader that knows of
 // the delivery repeats nothing.
 func TestLeaderDies(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		w := begin(t, "warning")
 		w.event("disk-error", "one")
 		w.set(func() { w.hook = func() { w.set(func() { w.leads, w.hook = "", nil }) } })
@@ -330,7 +331,7 @@ func TestLeaderDies(t *testing.T) {
 // TestNoLeader: nobody can be told anything while no node leads. If that lasts for a minute or more, people are told
 // afterwards.
 func TestNoLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		w := begin(t, "critical")
 		for _, c := range []struct {
 			gone time.Duration
@@ -352,7 +353,7 @@ func TestNoLeader(t *testing.T) {
 
 // TestUnsure: a message whose confirmation was lost is sent again unchanged, until it is confirmed.
 func TestUnsure(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		w := begin(t, "warning")
 		w.set(func() { w.down = unsure{errors.New("timeout")} })
 		w.event("disk-error", "one")
@@ -376,7 +377,7 @@ func TestUnsure(t *testing.T) {
 // stays away, they get one message about the node and all volumes that lack a replica, and one when it is back, even
 // if the leader has changed.
 func TestRestartTellsNobody(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		w := begin(t, "warning")
 		away := []Trouble{{"node-away", "node node1 does not answer"}}
 		for i := range 20 {
@@ -421,7 +422,7 @@ func TestRestartTellsNobody(t *testing.T) {
 // TestWorse: people who know that a disk is almost full are told once more when it is full. They are not told when it
 // is only almost full again, but they are when it is full a second time.
 func TestWorse(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		const (
 			almost = "the state directory /s of node node1 is almost full: 60 MiB are free"
 			full   = "the state directory /s of node node1 is full: the node can take part in no change"

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -70,7 +71,7 @@ func TestPoolHangsAtStart(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "pools"), b, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		d := &disks{hangs: map[string]chan struct{}{"/hangs": make(chan struct{})}, ids: all, tries: map[string]int{}}
 		p := New(dir, d, slog.New(slog.DiscardHandler))
 		start := time.Now()

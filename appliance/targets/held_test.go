@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -115,7 +116,7 @@ func TestHeld(t *testing.T) {
 		}, outcome{want: "busy", at: worldHold}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			vtime.Test(t, func(t *testing.T) {
 				w := newWorld(t, false)
 				defer w.close()
 				w.known = true
@@ -185,7 +186,7 @@ func TestHeld(t *testing.T) {
 // that is certain tell them that the target does not exist.
 func TestNothingBetween(t *testing.T) {
 	for _, mapped := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		vtime.Test(t, func(t *testing.T) {
 			w := newWorld(t, mapped)
 			defer w.close()
 			login := func(want iscsi.LoginStatus) {
@@ -239,7 +240,7 @@ func TestNothingBetween(t *testing.T) {
 // TestPatient: a question that only describes the unit is repeated until a node answers, or the time is over. If the
 // host gives it up, it ends and leaves nothing behind. Any other question is sent only once.
 func TestPatient(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		w := newWorld(t, false)
 		defer w.close()
 		w.known = true

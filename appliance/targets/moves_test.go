@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/block/blocktest"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 	"github.com/pmsapp/pmsapp/target/scsi/scsitest"
 )
@@ -43,7 +44,7 @@ func (w *world) move(m *fakeMirror, from, to *worldNode) *fakeMirror {
 // old writes. They must not undo the newer one. If the host has not given the path up, A carries them out.
 func TestOldWrite(t *testing.T) {
 	for _, alive := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		vtime.Test(t, func(t *testing.T) {
 			w := newWorld(t, false)
 			defer w.close()
 			w.known, w.raft = true, groupB
@@ -117,7 +118,7 @@ func (p *paths) write(t *testing.T, value byte) time.Duration {
 // TestMove: a volume moves between nodes while its host writes. No session ends, so the host's other LUN, which A
 // serves all the time, is not disturbed. Each port reports the state of each unit by itself.
 func TestMove(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		w := newWorld(t, true)
 		defer w.close()
 		w.known, w.raft, w.second = true, groupB, ids.NewVolume()
@@ -194,7 +195,7 @@ func TestMove(t *testing.T) {
 // off from the others. A host with one path then has to log in again.
 func TestPauseEnds(t *testing.T) {
 	for _, p := range []Paths{PathsNodes, PathsVirtual} {
-		synctest.Test(t, func(t *testing.T) {
+		vtime.Test(t, func(t *testing.T) {
 			certain := true
 			h := newRegistry(&certain)
 			v, cause := ids.NewVolume(), error(nil)
@@ -246,7 +247,7 @@ func TestPauseEnds(t *testing.T) {
 // TestExpected: when the catalog names this node as the server of a volume, I/O is held until the device comes. The
 // unit does not count as known before. If another node is named, nothing is held any more.
 func TestExpected(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		certain := true
 		h := newRegistry(&certain)
 		export := exportOf(ids.NewVolume())
@@ -318,7 +319,7 @@ func TestOtherLUN(t *testing.T) {
 // TestReserveAfterTakeOver: a host changes reservations while, a second after the take-over, this node looks whether
 // the device has come that it expected. The device is there, so the host must not notice anything.
 func TestReserveAfterTakeOver(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		w := newWorld(t, false)
 		defer w.close()
 		w.known, w.raft = true, groupA

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -175,7 +176,7 @@ func with(s seen, pairs ...any) seen {
 func TestTransitions(t *testing.T) {
 	for _, mapped := range []bool{false, true} {
 		t.Run(map[bool]string{false: "exported", true: "mapped"}[mapped], func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			vtime.Test(t, func(t *testing.T) {
 				w := newWorld(t, mapped)
 				defer w.close()
 				var oldA, oldB *initiator

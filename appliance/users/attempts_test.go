@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 const attacker = "192.0.2.1:1"
@@ -114,7 +116,7 @@ func TestManyAddresses(t *testing.T) {
 
 // TestTurns: a caller that sends many passwords at once delays only itself.
 func TestTurns(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		var turns Turns
 		look := func(addr string) {
 			end, err := turns.Take(t.Context(), addr)

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // stranger is the hardware address of another host.
@@ -43,7 +45,7 @@ func settle(d time.Duration) { time.Sleep(d); synctest.Wait() }
 // TestTakenByAnother: an address is not taken while another host answers for it, and Trouble says which host that is.
 // It is taken after that host has been silent for longer than a failover takes.
 func TestTakenByAnother(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		r := &recorded{rival: stranger}
 		h := holding(r, false)
 		settle(20 * time.Second)
@@ -71,7 +73,7 @@ func TestTakenByAnother(t *testing.T) {
 // it at once all the same. If a host still answers after that kernel must have dropped the address, it is a stranger:
 // this is reported, and the address is announced again.
 func TestFailoverDoesNotWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		r := &recorded{rival: stranger}
 		h := holding(r, true)
 		synctest.Wait()
@@ -99,7 +101,7 @@ func TestFailoverDoesNotWait(t *testing.T) {
 // TestHungHolder: a process was stopped for longer than the address's lifetime, and the next leader has the address.
 // The process leaves it there, although this cluster had the address a moment ago.
 func TestHungHolder(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		r := &recorded{}
 		h := holding(r, true)
 		settle(time.Second)
@@ -128,7 +130,7 @@ func TestHungHolder(t *testing.T) {
 
 // TestOwnAddressStays: an address that the host had before is neither taken over nor removed.
 func TestOwnAddressStays(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		r := &recorded{there: true, fail: ErrOwn}
 		h := holding(r, false)
 		settle(5 * time.Second)

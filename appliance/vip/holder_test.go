@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"go.uber.org/goleak"
 )
 
@@ -254,7 +255,7 @@ func connectionsFrom(first, end int) (all []Connection) {
 }
 
 func TestRenews(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		r := &recorded{begun: time.Now(), fail: errors.New("no such interface")}
 		h := New(Config{Addr: netip.MustParseAddr("192.0.2.1"), Prefix: 24, Interface: "eth9",
 			Lifetime: 3 * time.Second,

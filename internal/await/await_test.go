@@ -3,12 +3,13 @@ package await
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 func TestTrue(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		begun, looks := time.Now(), 0
 		if !True(t.Context(), func() bool { looks++; return time.Since(begun) >= time.Second }) {
 			t.Error("it held in time")

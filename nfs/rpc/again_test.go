@@ -3,17 +3,17 @@ package rpc
 import (
 	"net"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/sunrpc"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/internal/xdr"
 )
 
 // TestAgain: a call that must be carried out only once is repeated over the same connection, first while it is in
 // progress and then after it was answered.
 func TestAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		f := start(t, Limits{Calls: 2})
 		c := f.dial()
 		in := sunrpc.NewRecordReader(c, 8192)
@@ -59,7 +59,7 @@ func TestAgain(t *testing.T) {
 
 // TestForgotten: a call is repeated after its answer was forgotten. It is not carried out, and its connection ends.
 func TestForgotten(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		f := start(t, Limits{})
 		f.srv.again.max = 4
 		close(f.goOn)

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/internal/sunrpc"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/internal/xdr"
 )
 
@@ -32,7 +33,7 @@ func (f *fixture) dialFrom(addr string) net.Conn {
 // TestLimits: known and unknown clients open more connections than they may. Each refusal is reported, and unknown
 // clients do not take places from known ones.
 func TestLimits(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		f := start(t, Limits{Connections: 4, PerClient: 3, Unknown: 3, PerUnknown: 2, Calls: 9})
 		var told []string
 		f.srv.cfg.Refused = func(r Refusal) { told = append(told, r.String()) }
@@ -96,7 +97,7 @@ func TestLimits(t *testing.T) {
 // TestDefaultLimits: several hosts behind one address open a connection for each disk of their guests.
 func TestDefaultLimits(t *testing.T) {
 	const disks = 3000
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		f := start(t, Limits{})
 		all := make([]net.Conn, disks)
 		for i := range all {
@@ -156,7 +157,7 @@ func TestGoneWhileDraining(t *testing.T) {
 // TestBecomesKnown: a share is exported to a client that is already connected. From then on it may have as many calls
 // in progress as other known clients.
 func TestBecomesKnown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		f := start(t, Limits{Calls: 9})
 		var known atomic.Bool
 		f.srv.cfg.Known = func(netip.Addr) bool { return known.Load() }

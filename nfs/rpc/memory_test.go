@@ -6,10 +6,12 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 func TestMemory(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		m := newMemory(100)
 		a, b, c, d, e := &conn{}, &conn{}, &conn{}, &conn{}, &conn{}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -83,7 +84,7 @@ func touch(t *testing.T, s *Share, c *client, name string) nfs.Ref {
 // TestCut: the tree in the volume is that of the moment at which the share stood still. Meanwhile nothing that changes
 // the tree is answered, but writes to existing blocks are. Afterwards all space is free again.
 func TestCut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		w, s, f, c := fixture(t, 8<<20)
 		w.delay.Store(int64(time.Millisecond))
 		write(t, s, f, 0, []byte("before"))
@@ -137,7 +138,7 @@ func TestCut(t *testing.T) {
 // TestCutLate: a share that stands still goes on by itself after the time that was allowed, and the cut is void. The
 // same holds if the share ends, or if somebody else changes the tree.
 func TestCutLate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		w, s, _, c := fixture(t, 8<<20)
 		begin := func() *Cut {
 			t.Helper()
@@ -197,7 +198,7 @@ func TestCutLate(t *testing.T) {
 // TestCutRoom: a share without space for its tree gets an error that says how much is missing. While a cut uses the
 // last free space, writes wait for it instead of failing.
 func TestCutRoom(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		w, s, f, c := fixture(t, 1<<20)
 		w.delay.Store(int64(time.Millisecond))
 		write(t, s, f, 0, bytes.Repeat([]byte{1}, 1<<20-filetree.Block))

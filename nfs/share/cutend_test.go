@@ -6,11 +6,13 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestCutGivenUp: if a cut is given up while Freeze still waits for a command, the share does not stand still for it.
 func TestCutGivenUp(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		w, s, _, c := fixture(t, 8<<20)
 		cut, err := s.SaveTree(t.Context())
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 )
 
@@ -76,7 +77,7 @@ func (m recordedMirror) Cut(o mirror.CutOrder) {
 // TestSnapshotOfShare: a share stands still before its mirror holds writes, and goes on after all members have begun to
 // keep old bytes. If the share refuses, because only a person can make space, the request fails at once.
 func TestSnapshotOfShare(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		f := three()
 		f.w.view = f.w.change()
 		f.w.view.Cuts, f.w.view.Shares = true, true
@@ -123,7 +124,7 @@ func TestSnapshotOfShare(t *testing.T) {
 // TestCutEndsEarly: if a cut ends while the file tree of a share is still being saved, the mirror does not begin that
 // cut afterwards. So the next snapshot can be made at once.
 func TestCutEndsEarly(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		f := three()
 		f.w.view = f.w.change()
 		f.w.view.Cuts, f.w.view.Shares = true, true

@@ -8,12 +8,12 @@ import (
 	"maps"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -129,7 +129,7 @@ func (p *pasts) begin(t *testing.T) *Controller {
 // TestGoBackAnew: after a new take-over, the leader continues to restore a volume, although a disk still blocks a
 // write of the attempt before.
 func TestGoBackAnew(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		to, hang := ids.New(), make(chan struct{})
 		p := &pasts{fakes: three(), back: &catalog.GoingBack{To: to, Before: to}, hang: hang,
 			cuts: map[ids.ID][]byte{to: bytes.Repeat([]byte("old."), mib/4)}}
@@ -162,7 +162,7 @@ func TestGoBackAnew(t *testing.T) {
 // before.
 func TestGoBack(t *testing.T) {
 	for _, lost := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		vtime.Test(t, func(t *testing.T) {
 			to, before := ids.New(), ids.New()
 			p := &pasts{fakes: three(), back: &catalog.GoingBack{To: to, Before: before},
 				cuts: map[ids.ID][]byte{to: bytes.Repeat([]byte("old."), mib/4),
@@ -203,7 +203,7 @@ func TestGoBack(t *testing.T) {
 // TestGoBackTwice: the leader does not learn that a restore is recorded as complete. Hosts write, and somebody restores
 // the volume to the same snapshot again. This restore is carried out, too.
 func TestGoBackTwice(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		to, v := ids.New(), volumeID("v1")
 		p := &pasts{fakes: three(), back: &catalog.GoingBack{To: to, Before: ids.New()},
 			cuts: map[ids.ID][]byte{to: bytes.Repeat([]byte("old."), mib/4)}}
@@ -235,7 +235,7 @@ func TestGoBackTwice(t *testing.T) {
 // TestGoBackWithoutRoom: a volume that finds no room on its way says so all the time, and not only between attempts. It
 // goes on when there is room.
 func TestGoBackWithoutRoom(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		to, v := ids.New(), volumeID("v1")
 		p := &pasts{fakes: three(), back: &catalog.GoingBack{To: to, Before: to}, full: true,
 			cuts: map[ids.ID][]byte{to: bytes.Repeat([]byte("old."), mib/4)}}

@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -59,7 +59,7 @@ func (s *mountedSession) Poll(context.Context) (peer.Fenced, error) {
 // TestPoolComesLate: the node of the last member restarts, and the disk of its pool is mounted only after the session
 // was opened. I/O must go on with that same session.
 func TestPoolComesLate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		c := &mounted{fakeCluster: newCluster(8<<20, 1, 1), absent: map[ids.Node]bool{},
 			open: map[*fakeSession]*mountedSession{}}
 		m := open(t, c.fakeCluster, func(cfg *Config) { cfg.Sessions = c })

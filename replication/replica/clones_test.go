@@ -10,10 +10,10 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -372,7 +372,7 @@ func TestSourceIsBroughtAnew(t *testing.T) {
 // TestDoubtfulSource: a cut counts as damaged, and its undo log is about to be read again. Until that is done, nobody
 // hears that the pool does not have the cut, because a leader would then make a full copy of a new clone.
 func TestDoubtfulSource(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		p := withCuts{newProved(t)}
 		old := random(256 << 10)
 		p.write(0, old)

@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/undo"
 )
@@ -343,7 +343,7 @@ func (d sickDisk) open(path string, grain int) (file, error) {
 // TestCutsUnread: when a replica is opened, its undo logs cannot be read for a while. Whatever it is asked, it must
 // not answer that it has no snapshots. Guests go on meanwhile, and later the replica has its snapshots.
 func TestCutsUnread(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		p := withCuts{newProved(t)}
 		old := random(64 << 10)
 		p.write(0, old)
@@ -382,7 +382,7 @@ func TestCutsUnread(t *testing.T) {
 // TestRenewBesideSick: a replica is opened anew after a failed flush, and hosts wait for that. They must not also wait
 // for each undo log that the disk fails to read.
 func TestRenewBesideSick(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		p := withCuts{newProved(t)}
 		old := random(64 << 10)
 		p.write(0, old)

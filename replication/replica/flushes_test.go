@@ -8,13 +8,15 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestFlushBeside: several flushes of a disk are under way at the same time. One that succeeds returns only when the
 // others have ended, and fails if one of them has failed.
 func TestFlushBeside(t *testing.T) {
 	for _, fate := range []error{nil, syscall.EIO, syscall.ENOSPC} {
-		synctest.Test(t, func(t *testing.T) {
+		vtime.Test(t, func(t *testing.T) {
 			disk, other := newFlushes(), newFlushes()
 			one, both := diskSet{disk}, diskSet{disk, other}
 			since := both.failures()
@@ -46,7 +48,7 @@ func TestFlushBeside(t *testing.T) {
 
 // TestFlushThrough: on a disk without a volatile cache, no flush waits for others. Failures are counted all the same.
 func TestFlushThrough(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		disk := newFlushes()
 		disk.through = true
 		set := diskSet{disk}

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/peer/peertest"
 )
@@ -56,7 +57,7 @@ func submit(s peer.Session, k peer.Kind, data []byte) (*peer.Call, chan error) {
 // and both calls end as lost. If the disk answers later, it must neither change the caller's buffer for the read nor
 // use the one for the write.
 func TestGuardGivesUp(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		inner := newSlow()
 		g := Guard(inner, 3*time.Second)
 		out, in := bytes.Repeat([]byte{9}, 5000), make([]byte, 4096)
@@ -111,7 +112,7 @@ func TestGuardGivesUp(t *testing.T) {
 
 // TestGuardTuned: if the limit is changed while a command hangs, the new limit counts for this command, too.
 func TestGuardTuned(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		inner := newSlow()
 		var limit atomic.Int64
 		var late atomic.Bool
@@ -144,7 +145,7 @@ func TestGuardTuned(t *testing.T) {
 
 // TestGuardIsPatientWithFiles: commands that make or delete files may take longer than the limit.
 func TestGuardIsPatientWithFiles(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		inner := newSlow()
 		g := Guard(inner, 3*time.Second)
 		_, ended := submit(g, peer.Delete, nil)
@@ -165,7 +166,7 @@ func TestGuardIsPatientWithFiles(t *testing.T) {
 // TestGuardOfAnEndedSession: a session has ended because its node has accepted a higher epoch. Its error says so.
 // Calls that still hang are given up all the same.
 func TestGuardOfAnEndedSession(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		inner := newSlow()
 		g := Guard(inner, 3*time.Second)
 		_, ended := submit(g, peer.Write, make([]byte, 512))
@@ -185,7 +186,7 @@ func TestGuardOfAnEndedSession(t *testing.T) {
 // TestGuardRetains: if the caller does not need the data of a write any more, it is not copied. If such a write is
 // given up, the disk may still read the data later, and the caller is told so.
 func TestGuardRetains(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		inner := newSlow()
 		g := Guard(inner, 3*time.Second)
 		lend := func() (*peer.Call, chan error) {
@@ -221,7 +222,7 @@ func TestGuardRetains(t *testing.T) {
 // TestGuardBringsData: for every command with data, the data arrives: at the caller if the command reads, and
 // otherwise at the replica.
 func TestGuardBringsData(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		inner := newSlow()
 		g := Guard(inner, 3*time.Second)
 		defer g.Close()

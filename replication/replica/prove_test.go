@@ -9,10 +9,10 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -74,7 +74,7 @@ func within(t *testing.T, n *Store, limit time.Duration, what string, is func(Po
 // also that the disk works again.
 func TestPoolIsProved(t *testing.T) {
 	dirs := []string{t.TempDir(), t.TempDir()}
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		d := &sick{disk: osDisk{}}
 		n, err := OpenStore(Config{Dir: dirs[0], Cluster: ids.NewCluster(), Log: slog.New(slog.DiscardHandler),
 			disk: d})
@@ -113,7 +113,7 @@ func TestPoolIsProved(t *testing.T) {
 // TestHostsProve: while hosts write durably, the node makes no small writes of its own to test the disk.
 func TestHostsProve(t *testing.T) {
 	dirs := []string{t.TempDir(), t.TempDir()}
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		n, err := OpenStore(Config{Dir: dirs[0], Cluster: ids.NewCluster(), Log: slog.New(slog.DiscardHandler)})
 		noErr(t, err)
 		defer n.Close()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -258,7 +259,7 @@ func begin(s peer.Session, c peer.Command) (answer chan error) {
 // TestSetTermWaits: SetTerm succeeds only when all commands of lower terms have ended. Until then the next server's
 // commands are refused, too. Another volume on the disk that hangs does not matter.
 func TestSetTermWaits(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		x := newServed(t, 1)
 		v, block := x.specs[0].Volume, make([]byte, 4096)
 		must(t, x.leader, setTerm(v, 1))
@@ -299,7 +300,7 @@ func TestSetTermWaits(t *testing.T) {
 // TestTermAndLostSession: the leader's own write hangs when the leader loses its session with the node. Then it gives
 // the volume to a server. The server's writes must not be overtaken by the one that hangs.
 func TestTermAndLostSession(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		x := newServed(t, 2)
 		v := x.specs[0].Volume
 		must(t, x.leader, setTerm(x.specs[1].Volume, 1))
@@ -325,7 +326,7 @@ func TestTermAndLostSession(t *testing.T) {
 // TestTermOfQueuedCommand: a command that has waited for a worker is not carried out any more if its volume has got a
 // higher term meanwhile. SetTerm waits only for those that were begun.
 func TestTermOfQueuedCommand(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		x := newServed(t, 1)
 		v := x.specs[0].Volume
 		must(t, x.leader, setTerm(v, 1))

@@ -9,11 +9,11 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/sim"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -23,7 +23,7 @@ import (
 func TestTermsAndFaults(t *testing.T) {
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { newTermWorld(t, seed).run() })
+			vtime.Test(t, func(t *testing.T) { newTermWorld(t, seed).run() })
 		})
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/peer/peertest"
 )
@@ -119,7 +120,7 @@ func (c *cluster) node(i int) *node { return c.nodes[c.order[i]] }
 // TestRead: as long as the best node has the bytes, only that node is asked. What it cannot read is read from the
 // other nodes, each of which may have only a part.
 func TestRead(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		c, d, data := open(t)
 		read := func(what string, want error) {
 			t.Helper()
@@ -168,7 +169,7 @@ func TestRead(t *testing.T) {
 // TestGuards: a snapshot cannot be changed. A node that does not serve the volume any more gives no answer, and
 // neither does a Device that was closed.
 func TestGuards(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		c, d, data := open(t)
 		b := make([]byte, 4096)
 		for _, op := range []block.Op{block.Write, block.Zero, block.Update} {
@@ -341,7 +342,7 @@ func bringing(t *testing.T, c *cluster, d *Device) (to *taker, bring func() ([]b
 // TestBringSome: what one node cannot read of a snapshot is read from another one. What no node can read is reported,
 // and everything else is copied.
 func TestBringSome(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		c, d, data := open(t)
 		to, bring := bringing(t, c, d)
 		for i, n := range c.order {
@@ -392,7 +393,7 @@ func (n *taker) has(t *testing.T, data []byte, but ...int64) {
 func TestBringOfSick(t *testing.T) {
 	for _, lasts := range []time.Duration{2 * time.Second, 10 * time.Minute} {
 		for _, others := range []bool{false, true} {
-			synctest.Test(t, func(t *testing.T) {
+			vtime.Test(t, func(t *testing.T) {
 				c, d, data := open(t)
 				to, bring := bringing(t, c, d)
 				begun := time.Now()
@@ -423,7 +424,7 @@ func TestBringOfSick(t *testing.T) {
 // TestBringGoesOn: disks fail to read something for a moment. It is read a little later, and nothing is copied twice
 // because of that.
 func TestBringGoesOn(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		c, d, data := open(t)
 		to, bring := bringing(t, c, d)
 		begun := time.Now()
@@ -440,7 +441,7 @@ func TestBringGoesOn(t *testing.T) {
 // TestBringOfDamaged: a node with damaged logs is not used as a source. That is noticed before much was read and
 // written.
 func TestBringOfDamaged(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		c, d, _ := open(t)
 		to, bring := bringing(t, c, d)
 		for i := range c.order {
@@ -485,7 +486,7 @@ func TestBringEnd(t *testing.T) {
 // TestBringOfBad: the only blocks that differ cannot be read on any node. The nodes can read other blocks, so no disk
 // has failed as a whole, and these blocks count as lost.
 func TestBringOfBad(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		c, d, _ := open(t)
 		_, bring := bringing(t, c, d)
 		for i := range c.order {

@@ -9,11 +9,11 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/sim"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // bench is a machine that does only what the test asks for.
@@ -101,7 +101,7 @@ func TestUnreadableNewest(t *testing.T) {
 func TestUnreadForNow(t *testing.T) {
 	for _, heals := range []bool{true, false} {
 		for _, which := range []int{1, 2} {
-			synctest.Test(t, func(t *testing.T) {
+			vtime.Test(t, func(t *testing.T) {
 				b := newBench(t)
 				var all []ids.ID
 				for p := range int64(3) {
@@ -199,7 +199,7 @@ func TestRemovalFails(t *testing.T) {
 // That is so each time when the disk fails.
 func TestJoinOfUnread(t *testing.T) {
 	for _, which := range []int{0, 1} {
-		synctest.Test(t, func(t *testing.T) {
+		vtime.Test(t, func(t *testing.T) {
 			b := newBench(t)
 			var all []ids.ID
 			for p := range int64(4) {
@@ -232,7 +232,7 @@ func TestJoinOfUnread(t *testing.T) {
 
 // TestJoinOfBadBlock: if a block can never be read, only that block is lost, and not its neighbours.
 func TestJoinOfBadBlock(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		first := b.snap()
 		b.put(1, 0)
@@ -268,7 +268,7 @@ func TestJoinOfBadBlock(t *testing.T) {
 
 // TestCompleteOfUnread: while the entries of a log cannot be read, it gets no table.
 func TestCompleteOfUnread(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		id := b.snap()
 		b.put(1, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9)

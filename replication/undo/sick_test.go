@@ -8,10 +8,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // snaps makes snapshots, each followed by some writes.
@@ -30,7 +30,7 @@ func (b bench) snaps(n int) (all []ids.ID) {
 func TestUnreadNewest(t *testing.T) {
 	for _, ahead := range []bool{false, true} {
 		for _, quiet := range []bool{false, true} {
-			synctest.Test(t, func(t *testing.T) {
+			vtime.Test(t, func(t *testing.T) {
 				b := newBench(t)
 				b.snaps(3)
 				b.tidyUp()
@@ -93,7 +93,7 @@ func TestJoinBehindFailure(t *testing.T) {
 // TestUnopened: a log cannot be opened, however long that lasts. It must never count as an unfinished file: otherwise
 // cuts that are read through it would return bytes that have changed since.
 func TestUnopened(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		b.snaps(2)
 		name := nameOf(b.l.newest.number)
@@ -158,7 +158,7 @@ func TestDuplicatesAgain(t *testing.T) {
 
 // TestTwoMoments: if a disk fails twice, for a moment each time, the time in between does not count.
 func TestTwoMoments(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		all := b.snaps(4)
 		b.tidyUp()
@@ -185,7 +185,7 @@ func TestTwoMoments(t *testing.T) {
 // TestMomentBesideBadBlock: a disk has a bad block. While the log with that block is joined, the disk also fails for
 // a moment. Only the bad block is lost.
 func TestMomentBesideBadBlock(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		first := b.snap()
 		b.put(1, 0)
@@ -247,7 +247,7 @@ func TestMomentBesideBadBlock(t *testing.T) {
 // TestSickIsLeftAlone: a block that cannot be read is not tried all the time. Each attempt may take the disk seconds,
 // and hosts wait for the disk, too.
 func TestSickIsLeftAlone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		all := b.snaps(4)
 		b.tidyUp()
@@ -280,7 +280,7 @@ func TestSickIsLeftAlone(t *testing.T) {
 
 // TestDamagedInode: if the file system reports a file as damaged, only the log in that file is affected.
 func TestDamagedInode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		all := b.snaps(4)
 		b.tidyUp()
@@ -318,7 +318,7 @@ func TestDamagedInode(t *testing.T) {
 func TestMomentIsNoDamage(t *testing.T) {
 	for _, sorted := range []bool{false, true} {
 		for _, what := range []string{"bytes", "differences"} {
-			synctest.Test(t, func(t *testing.T) {
+			vtime.Test(t, func(t *testing.T) {
 				b := newBench(t)
 				all := b.snaps(2)
 				id := all[1]
@@ -362,7 +362,7 @@ func TestMomentIsNoDamage(t *testing.T) {
 // TestDropOfUnread: a snapshot is dropped while its log cannot be read. It must not come back when the log can be
 // read.
 func TestDropOfUnread(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		all := b.snaps(3)
 		b.tidyUp()
@@ -384,7 +384,7 @@ func TestDropOfUnread(t *testing.T) {
 // TestUnreadAnew: a snapshot was copied again because its log was damaged. When the logs are opened, the copy cannot
 // be read. It replaces the damaged log as soon as it can.
 func TestUnreadAnew(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		all := b.snaps(3)
 		b.tidyUp()
@@ -421,7 +421,7 @@ func TestUnreadAnew(t *testing.T) {
 // TestFailureIsFollowed: a block that could not be read is tried again until it is known whether it is damaged. After
 // that, Frees counts the rest of the log again, and the bad block is read only rarely.
 func TestFailureIsFollowed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		b.d.live.Grow(600 * Piece)
 		b.l.opt.records = 1000
@@ -506,7 +506,7 @@ func (m *machine) heal() error {
 // everything must be there. Only what fails for longer may be lost.
 func TestSickDisk(t *testing.T) {
 	for seed := range uint64(24) {
-		synctest.Test(t, func(t *testing.T) {
+		vtime.Test(t, func(t *testing.T) {
 			m := newMachine(seed)
 			lost := false
 			if seed%3 == 0 {

@@ -4,8 +4,9 @@ import (
 	"errors"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // slowly makes the disk fail to read the first 64 KiB of some files, and take seconds for each attempt, as a hard
@@ -26,7 +27,7 @@ func (b bench) slowly(names ...string) *int {
 // TestOpenBesideSick: hosts wait until the logs are opened, but they do not wait for each log that cannot be read.
 // Such logs are there after the first Tend that can read them.
 func TestOpenBesideSick(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		var names []string
 		for _, id := range b.snaps(4)[:3] {
@@ -53,7 +54,7 @@ func TestOpenBesideSick(t *testing.T) {
 // takes long, and even if the logs are opened again in the meantime. There is a pause between the attempts.
 func TestSickInOnePlace(t *testing.T) {
 	for _, renewed := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		vtime.Test(t, func(t *testing.T) {
 			b := newBench(t)
 			all := b.snaps(8)
 			b.tidyUp()
@@ -88,7 +89,7 @@ func TestSickInOnePlace(t *testing.T) {
 // TestLeaveBesideSick: when a replica is opened again, hosts wait until Tend has ended the read that is under way,
 // but not for all further reads.
 func TestLeaveBesideSick(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		all := b.snaps(3)
 		b.tidyUp()
@@ -115,7 +116,7 @@ func TestLeaveBesideSick(t *testing.T) {
 // kept since the newest cut can be used all the same. When the logs are opened again later, no other log is left
 // unread because of this one.
 func TestRecallBesideSick(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		all := b.snaps(3)
 		b.tidyUp()
@@ -148,7 +149,7 @@ func TestRecallBesideSick(t *testing.T) {
 // TestOpenAgainBesideSick: a log could not be read when the logs were opened. When they are opened again, it is not
 // tried while hosts wait, even if Tend has not tried it yet. It is there as soon as Tend can read it.
 func TestOpenAgainBesideSick(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		all := b.snaps(3)
 		b.tidyUp()

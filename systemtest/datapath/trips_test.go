@@ -4,12 +4,12 @@ import (
 	"encoding/binary"
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/targets"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/initiator"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 	"github.com/pmsapp/pmsapp/replication/peer"
@@ -43,7 +43,7 @@ func TestRoundTrips(t *testing.T) {
 	} {
 		for place, distance := range places {
 			t.Run(fmt.Sprintf("%v/%s", c.kind, place), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
+				vtime.Test(t, func(t *testing.T) {
 					x := openApart(t, distance)
 					for i := range 8 {
 						if got := <-x.begin(t, c.kind, int64(i*c.bytes)); got != c.want[place] {
@@ -63,7 +63,7 @@ func TestRoundTripsTogether(t *testing.T) {
 		for _, write := range []bool{false, true} {
 			k := kind{write, 4 << 10, 1}
 			t.Run(fmt.Sprintf("%v/%s", k, place), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
+				vtime.Test(t, func(t *testing.T) {
 					x, alone := openApart(t, distance), trip+2*distance
 					var all [10]<-chan time.Duration
 					for i := range all {

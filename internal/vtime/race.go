@@ -1,0 +1,5 @@
+//go:build race
+
+package vtime
+
+const raceDetector = true

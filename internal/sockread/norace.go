@@ -1,0 +1,5 @@
+//go:build !race
+
+package sockread
+
+const raceDetector = false

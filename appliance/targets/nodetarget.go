@@ -21,7 +21,8 @@ type NodeTarget struct {
 // NewNodeTarget returns the target of a node. The secrets of its logins are derived from the cluster's key.
 func NewNodeTarget(self ids.Node, key []byte, s *remote.Server) *NodeTarget {
 	leader, node := remote.Secrets(key)
-	return &NodeTarget{name: remote.TargetName(self), server: s, auth: iscsi.Auth{Initiator: leader, Own: node}}
+	return &NodeTarget{name: remote.TargetName(self), server: s,
+		auth: iscsi.Auth{Initiator: leader, Own: node, FirstBurst: remote.FirstBurst}}
 }
 
 // is reports whether a login names this target.

@@ -27,6 +27,8 @@ type Auth struct {
 	Initiator Credentials
 	// Own has the credentials that the target proves if the initiator demands it. Without them such a login fails.
 	Own Credentials
+	// FirstBurst takes the place of Wish.FirstBurst for this initiator, unless it is 0.
+	FirstBurst int
 }
 
 // TargetLoginConfig configures the target's part of a login.
@@ -317,9 +319,11 @@ func (l *TargetLogin) identified() (LoginStatus, error) {
 	if l.names.Discovery { // Discovery needs no authentication, so such a session gets only as much as it needs.
 		wish.MaxRecv = min(wish.MaxRecv, LoginMaxData)
 	}
-	l.neg = newNegotiation(wish, l.names.Discovery)
 	auth, status := l.cfg.Auth(l.names)
-	l.auth = auth
+	if auth.FirstBurst != 0 {
+		wish.FirstBurst = min(auth.FirstBurst, wish.MaxBurst)
+	}
+	l.auth, l.neg = auth, newNegotiation(wish, l.names.Discovery)
 	return status, nil
 }
 

@@ -88,6 +88,7 @@ func (d *Dialer) open(ctx context.Context, node ids.Node, by client) (peer.Sessi
 	}
 	wish := iscsi.DefaultWish()
 	wish.HeaderDigest, wish.DataDigest = iscsi.DigestAlways, iscsi.DigestAlways // invariant 16 (bytes are proved)
+	wish.FirstBurst = FirstBurst
 	in, err := initiator.Dial(ctx, initiator.Config{
 		Portal: portal, Initiator: TargetName(d.cfg.Self), Target: TargetName(node),
 		ISID: portOf(by), Own: leader, Peer: other, Vendor: loginKeys(d.cfg.Cluster, by), Wish: wish,

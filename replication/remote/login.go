@@ -23,6 +23,10 @@ const (
 
 const namePrefix = "iqn.2026-11.app.pmsapp:node:"
 
+// FirstBurst is how many bytes of a write a node may send to another one without being asked for them. Both ends
+// propose it, and the lower value counts. Each longer write takes one more round trip.
+const FirstBurst = 1 << 20
+
 // ErrName is returned for an iSCSI name that is not the name of a node.
 var ErrName = errors.New("not the name of a node")
 

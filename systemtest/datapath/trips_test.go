@@ -38,8 +38,8 @@ func TestRoundTrips(t *testing.T) {
 		{kind{false, 1 << 20, 1}, map[string]time.Duration{"beside": 1 * trip, "apart": 2 * trip}},
 		{kind{true, 4 << 10, 1}, map[string]time.Duration{"beside": 1 * trip, "apart": 2 * trip}},
 		{kind{true, 256 << 10, 1}, map[string]time.Duration{"beside": 1 * trip, "apart": 2 * trip}},
-		// Beyond the first burst of 256 KiB, a target has to ask for the data (R2T): the leader, and the other node.
-		{kind{true, 1 << 20, 1}, map[string]time.Duration{"beside": 2 * trip, "apart": 4 * trip}},
+		// Beyond a host's first burst of 256 KiB, the leader has to ask for the data (R2T). The other node does not.
+		{kind{true, 1 << 20, 1}, map[string]time.Duration{"beside": 1 * trip, "apart": 3 * trip}},
 	} {
 		for place, distance := range places {
 			t.Run(fmt.Sprintf("%v/%s", c.kind, place), func(t *testing.T) {

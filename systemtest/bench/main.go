@@ -1,8 +1,8 @@
 // Command bench compares the iSCSI service of a cluster of three real daemons with Debian's tgtd, which keeps one
 // copy, with its write cache off. All use the same file system. One client measures one after the other, and the
 // command prints medians and ratios. The cluster has two LUNs: one with two replicas, one of them at the leader, and
-// one with a single replica, at the leader. `make bench` runs it. It needs root and the Debian package tgt, and
-// nothing else may run on the machine.
+// one with a single replica, at the leader. Writes are also compared with the disk itself, which gets two copies.
+// `make bench` runs it. It needs root and the Debian package tgt, and nothing else may run on the machine.
 package main
 
 import (
@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -27,7 +28,7 @@ var (
 	size   = flag.Int64("size", 512<<20, "of the LUNs, in bytes")
 	parent = flag.String("dir", "", "where the data go; a new directory in the system's temporary one by default")
 	copies = flag.String("replicas", "2,1", "of our volumes: 2, 1 or both")
-	beside = flag.String("beside", "", "another version of the program, in a cluster of its own, in turn with -binary")
+	beside = flag.String("beside", "", "other versions of the program, separated by commas, in turn with -binary")
 	only   = flag.String("case", "", "only the cases whose names have this in them")
 )
 
@@ -54,14 +55,14 @@ func jobs() []job {
 		return load.Case{Write: write, Bytes: 4 * k, Depth: depth, Random: true, Sessions: sessions}
 	}
 	return []job{
-		{"4k-random-write-qd1", random(true, 1, 1), map[int]float64{2: 0.5, 1: 1}},
+		{"4k-random-write-qd1", random(true, 1, 1), map[int]float64{2: 0.9, 1: 1}},
 		{"4k-random-write-8-sessions-qd1", random(true, 1, 8), nil},
-		{"4k-random-write-qd32", random(true, 32, 1), map[int]float64{2: 0.7, 1: 1.5}},
-		{"4k-random-read-qd1", random(false, 1, 1), map[int]float64{1: 1}},
-		{"4k-random-read-qd32", random(false, 32, 1), map[int]float64{2: 0.8, 1: 1.3}},
+		{"4k-random-write-qd32", random(true, 32, 1), map[int]float64{2: 2, 1: 1.5}},
+		{"4k-random-read-qd1", random(false, 1, 1), map[int]float64{2: 1, 1: 1}},
+		{"4k-random-read-qd32", random(false, 32, 1), map[int]float64{2: 3, 1: 1.3}},
 		{"256k-sequential-write-qd8", load.Case{Write: true, Bytes: 256 * k, Depth: 8},
-			map[int]float64{2: 0.8, 1: 1.2}},
-		{"256k-sequential-read-qd8", load.Case{Bytes: 256 * k, Depth: 8}, map[int]float64{1: 1.2}},
+			map[int]float64{2: 0.85, 1: 1.2}},
+		{"256k-sequential-read-qd8", load.Case{Bytes: 256 * k, Depth: 8}, map[int]float64{2: 1.8, 1: 1.2}},
 		{"4k-random-read-64-sessions-qd32", random(false, 32, manySessions), nil},
 		{"4k-random-write-64-sessions-qd32", random(true, 32, manySessions), nil},
 	}
@@ -80,8 +81,12 @@ func run(ctx context.Context) error {
 		return fmt.Errorf("tgtd: %w", err)
 	}
 	defer theirs.stop()
-	sides := []*side{theirs}
-	for i, program := range []string{*binary, *beside} {
+	bare, err := startFiles(dir, 2)
+	if err != nil {
+		return fmt.Errorf("files with direct I/O: %w", err)
+	}
+	sides := []*side{theirs, bare}
+	for i, program := range append([]string{*binary}, strings.Split(*beside, ",")...) {
 		if program == "" {
 			continue
 		}
@@ -92,7 +97,7 @@ func run(ctx context.Context) error {
 		defer stop()
 		for _, s := range ours {
 			if i > 0 {
-				s.name = "beside" + strings.TrimPrefix(s.name, "pmsapp")
+				s.name = filepath.Base(program) + strings.TrimPrefix(s.name, "pmsapp")
 			}
 			sides = append(sides, s)
 		}
@@ -105,7 +110,11 @@ func run(ctx context.Context) error {
 		// Every block is written and read once before anything is measured. So no side pays for the allocation of
 		// blocks, and each has in memory what it keeps there.
 		for _, write := range []bool{true, false} {
-			if _, err := s.disk.Run(ctx, load.Case{Write: write, Bytes: 1 << 20, Depth: 8}, 0); err != nil {
+			c := load.Case{Write: write, Bytes: 1 << 20, Depth: 8}
+			if !s.takes(c) {
+				continue
+			}
+			if _, err := s.disk.Run(ctx, c, 0); err != nil {
 				return fmt.Errorf("%s: %w", s.name, err)
 			}
 		}
@@ -124,6 +133,7 @@ func run(ctx context.Context) error {
 // compare measures a case on all sides in turn, and prints a line for each. The others are compared with the first
 // side.
 func compare(ctx context.Context, j job, sides []*side) error {
+	sides = slices.DeleteFunc(slices.Clone(sides), func(s *side) bool { return !s.takes(j.Case) })
 	all := make([]measure.Runs, len(sides))
 	for round := range *rounds + 1 {
 		for i, s := range sides {

@@ -24,10 +24,22 @@ import (
 type side struct {
 	name   string
 	copies int // the number of replicas; 0 if the server is not ours
-	disk   *load.Disk
+	disk   disk
 	procs  []measure.Proc
 	stop   func()
+	// writesOnly says that the side has no sessions, and takes part only in cases that write by one.
+	writesOnly bool
 }
+
+// disk is what a side is measured by. *load.Disk says what the methods do.
+type disk interface {
+	Connect(context.Context) error
+	Run(context.Context, load.Case, time.Duration) (load.Result, error)
+	Close()
+}
+
+// takes tells whether the side takes part in a case.
+func (s *side) takes(c load.Case) bool { return !s.writesOnly || c.Write && c.Sessions <= 1 }
 
 // startOurs starts a cluster of three nodes and makes a LUN for each number of replicas. One replica is always at the
 // leader.

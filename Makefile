@@ -10,7 +10,7 @@ export TURN ?= $(shell git rev-list --count HEAD 2>/dev/null || echo 0)
 PACKAGES := libiscsi-bin tgt qemu-utils qemu-block-extra iproute2 e2fsprogs mount util-linux gcc libc6-dev rpcbind nfs-common libnfs-utils mmdebstrap btrfs-progs xfsprogs systemd systemd-container apt-utils gpg gpg-agent man-db zsh fish qemu-user prometheus python3-aiosmtpd chromium npm qemu-system-x86 ovmf fdisk mtools grub-common curl openssh-client libjson-perl libio-socket-ssl-perl fuse3
 TOOLS := iscsi-test-cu tgtd qemu-img qemu-io ip mkfs.ext4 mount fsfreeze gcc rpcinfo showmount nfs-cp mmdebstrap mkfs.btrfs mkfs.xfs systemd-analyze systemd-nspawn apt-ftparchive gpg gpg-agent man zsh fish qemu-arm promtool aiosmtpd chromium npm qemu-system-x86_64 sfdisk mcopy grub-mkimage curl ssh-keygen perl:JSON perl:IO::Socket::SSL fusermount3
 
-.PHONY: build install package appliance demo test test-long test-proxmox image-test check race fuzz bites sites guest guest-failovers soak sim reservations bench bench-nfs bench-net scale deps
+.PHONY: build install package appliance demo test test-long test-proxmox image-test check race fuzz bites sites guest guest-failovers soak sim reservations bench bench-nfs bench-net bench-guest scale deps
 
 build:
 	CGO_ENABLED=0 $(GO) build ./...
@@ -47,6 +47,7 @@ deps:
 check:
 	@test -z "$$(gofmt -l .)" || { echo "gofmt these files:"; gofmt -l .; exit 1; }
 	$(GO) vet ./...
+	$(GO) vet -tags figures ./systemtest/guest
 	GOOS=linux GOARCH=arm GOARM=6 CGO_ENABLED=0 $(GO) build -o /dev/null ./cmd/... # a witness on a small machine
 	$(GO) tool -modfile=internal/tools/go.mod staticcheck ./...
 
@@ -139,6 +140,10 @@ bench-nfs: build
 bench-net: build
 	@.ci/deps "ip" "iproute2"
 	$(GO) run ./systemtest/benchnet
+
+# fio in a Linux guest, on a LUN of pmsApp and on LUNs of DRBD and md (root).
+bench-guest: deps
+	$(GO) test -tags figures ./systemtest/guest -run '^TestPeers$$' -timeout 30m -v
 
 # The simulation with fresh seeds until one fails (told after each 1,000) or it is stopped.
 sim:

@@ -40,6 +40,8 @@ func TestRoundTrips(t *testing.T) {
 		{kind{true, 256 << 10, 1}, map[string]time.Duration{"beside": 1 * trip, "apart": 2 * trip}},
 		// Beyond a host's first burst of 256 KiB, the leader has to ask for the data (R2T). The other node does not.
 		{kind{true, 1 << 20, 1}, map[string]time.Duration{"beside": 1 * trip, "apart": 3 * trip}},
+		// The mirror divides a longer write into parts, each of which fits into the first burst between nodes.
+		{kind{true, 2 << 20, 1}, map[string]time.Duration{"beside": 1 * trip, "apart": 3 * trip}},
 	} {
 		for place, distance := range places {
 			t.Run(fmt.Sprintf("%v/%s", c.kind, place), func(t *testing.T) {

@@ -38,6 +38,12 @@ func noImage(*testing.T) image { return image{} }
 // minutes.
 func findImage(t *testing.T) image {
 	t.Helper()
+	return imageWith(t, packages)
+}
+
+// imageWith does the same as findImage, for an image with other packages.
+func imageWith(t *testing.T, packages string) image {
+	t.Helper()
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		t.Fatal(err)
@@ -72,7 +78,7 @@ func findImage(t *testing.T) image {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(work)
-	if err := makeImage(t.Context(), work); err != nil {
+	if err := makeImage(t.Context(), work, packages); err != nil {
 		t.Fatal("making the guests' image: ", err)
 	}
 	if err := os.Rename(filepath.Join(work, "out"), dir); err != nil {
@@ -102,7 +108,7 @@ func removeOld(t *testing.T, cache string) {
 }
 
 // makeImage makes the root file system, and takes the kernel out of it.
-func makeImage(ctx context.Context, work string) error {
+func makeImage(ctx context.Context, work, packages string) error {
 	root, out := filepath.Join(work, "root"), filepath.Join(work, "out")
 	if err := os.Mkdir(out, 0o755); err != nil {
 		return err

@@ -52,8 +52,8 @@ func twoMachines(t *testing.T, img image) (a, b *machine) {
 	return a, b
 }
 
-// startMachine starts a guest, which is ended with the test.
-func startMachine(t *testing.T, img image, n int) *machine {
+// startMachine starts a guest, which is ended with the test. The files in disks become /dev/ubdb, /dev/ubdc and so on.
+func startMachine(t *testing.T, img image, n int, disks ...string) *machine {
 	t.Helper()
 	dir := t.TempDir()
 	m := &machine{t: t, name: fmt.Sprintf("guest%d", n), address: fmt.Sprintf("10.77.0.%d", 100+n),
@@ -83,6 +83,9 @@ func startMachine(t *testing.T, img image, n int) *machine {
 		"con=null", "con0=null,fd:1", "quiet", "mitigations=off",
 		fmt.Sprintf("vec0:transport=tap,ifname=%s,depth=128,gro=1,mac=52:54:00:77:00:%02x", tap, n), "guest.name="+
 			m.name, "guest.addr="+m.address)
+	for i, file := range disks {
+		cmd.Args = append(cmd.Args, fmt.Sprintf("ubd%d=%s", i+1, file))
+	}
 	cmd.Stdout, cmd.Stderr = console, console
 	cmd.Env = append(os.Environ(), "TMPDIR=/dev/shm") // the guest's memory is a file there
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

@@ -3,10 +3,8 @@
 package guest
 
 import (
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -45,10 +43,7 @@ func TestReconnect(t *testing.T) {
 		m.run(time.Minute, `set -e
 iscsiadm -m node -T %[1]s -o update -n node.session.iscsi.DefaultTime2Wait -v %[2]s
 iscsiadm -m node -T %[1]s -l`, targets.TargetName("wait"+w), w)
-		find := fmt.Sprintf(`s=$(dirname $(grep -lx %s /sys/class/iscsi_session/session*/targetname)) &&
-d=$(ls $s/device/target*/*/block) && test -b /dev/$d && echo /dev/$d`, targets.TargetName("wait"+w))
-		m.wait("the disk", time.Minute, find)
-		dev := strings.TrimSpace(m.run(time.Minute, "%s", find))
+		dev := m.diskOf(targets.TargetName("wait" + w))
 		m.run(time.Minute, "mkfs.ext4 -q %s && mkdir /mnt/%s && mount %[1]s /mnt/%[2]s", dev, w)
 		loads = append(loads, m.start("blocks-"+w, "blocks -dir /mnt/%s -workers 1 -seed 1", w))
 	}

@@ -129,9 +129,9 @@ func (r *Runs) Line(name string, base, want float64, procs []Proc) string {
 		fmt.Fprintf(&b, "  %7s", "")
 	}
 	if want > 0 {
-		fmt.Fprintf(&b, " (%.1f)", want)
+		fmt.Fprintf(&b, " (%.2f)", want)
 	} else {
-		fmt.Fprintf(&b, " %5s", "")
+		fmt.Fprintf(&b, " %6s", "")
 	}
 	done := float64(max(r.done, 1))
 	b.WriteString("   CPU seconds per 100,000:")

@@ -166,6 +166,10 @@ func (f *file) piece(t *filetree.Tree, n filetree.Inode, at, end, most int64) ga
 	if end <= n.Size && floor == g.lo {
 		g.hi += run / 16 &^ (filetree.Block - 1)
 		g.to = max(g.to, g.hi)
+		// The range may have grown beyond the one in which extents were looked for.
+		for _, x := range t.Extents(f.ino, at, g.to, 1) {
+			limit = min(limit, x.File)
+		}
 	}
 	for _, p := range f.pending {
 		if p.File > at {

@@ -68,7 +68,7 @@ func newGossip(id *identity, listen, advertise, release string, log *slog.Logger
 		return nil, err
 	}
 	c.Keyring = ring
-	all := &seen{at: map[string]string{}}
+	all := newSeen()
 	c.Events = all
 	c.ProbeInterval, c.ProbeTimeout, c.SuspicionMult = 500*time.Millisecond, 250*time.Millisecond, 4
 	c.GossipInterval, c.PushPullInterval, c.TCPTimeout = 100*time.Millisecond, 15*time.Second, 2*time.Second
@@ -88,14 +88,28 @@ func newGossip(id *identity, listen, advertise, release string, log *slog.Logger
 // seen has the addresses of the nodes that are alive or suspected, by their names. memberlist changes its own copies of
 // the addresses while others read them, and calls these methods when it does so.
 type seen struct {
+	changed chan struct{} // capacity 1; an entry means that a node has come or gone
+
 	mu sync.Mutex // guards at
 	at map[string]string
+}
+
+func newSeen() *seen { return &seen{changed: make(chan struct{}, 1), at: map[string]string{}} }
+
+// wake must not wait, because memberlist holds the lock of its list meanwhile. So whoever is woken finds the change in
+// that list.
+func (s *seen) wake() {
+	select {
+	case s.changed <- struct{}{}:
+	default:
+	}
 }
 
 func (s *seen) NotifyJoin(n *memberlist.Node) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.at[n.Name] = n.Address()
+	s.wake()
 }
 
 func (s *seen) NotifyUpdate(n *memberlist.Node) { s.NotifyJoin(n) }
@@ -104,6 +118,7 @@ func (s *seen) NotifyLeave(n *memberlist.Node) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.at, n.Name)
+	s.wake()
 }
 
 // use makes gossip accept packets that are encrypted with any of these keys, and encrypt with the first one.

@@ -139,29 +139,47 @@ func (c *Cluster) rememberPeers() {
 	}
 }
 
-// watchNodes tells the observer when gossip changes its opinion of a node.
+// A node looks for nodes that gossip does not know meetFirst after its start, and then with pauses of meetEvery.
+const (
+	meetFirst = 100 * time.Millisecond
+	meetEvery = 2 * time.Second
+)
+
+// watchNodes tells the observer when gossip changes its opinion of another node.
 func (c *Cluster) watchNodes() {
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
+	meet := func() { c.gossip.meet(c.others()) }
+	followGossip(c.ctx, c.gossip.seen.changed, meet, c.Opinions, func(id ids.Node, l Liveness) {
+		if id != c.Self() {
+			c.cfg.Observer.Opinion(id, l)
+		}
+	})
+}
+
+// followGossip calls meet regularly until ctx ends. After that, and whenever changed has an entry, it calls tell for
+// each opinion that is new.
+func followGossip(ctx context.Context, changed <-chan struct{}, meet func(), opinions func() map[ids.Node]Liveness,
+	tell func(ids.Node, Liveness)) {
+	next := time.NewTimer(meetFirst)
+	defer next.Stop()
 	last := map[ids.Node]Liveness{}
-	for n := 0; ; n++ {
+	for {
 		select {
-		case <-c.ctx.Done():
+		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-changed:
+		case <-next.C:
+			meet()
+			next.Reset(meetEvery)
 		}
-		if n%20 == 0 {
-			c.gossip.meet(c.others())
-		}
-		now := c.Opinions()
+		now := opinions()
 		for id := range last {
 			if _, known := now[id]; !known {
 				now[id] = Dead
 			}
 		}
 		for id, l := range now {
-			if last[id] != l && id != c.Self() {
-				c.cfg.Observer.Opinion(id, l)
+			if last[id] != l {
+				tell(id, l)
 			}
 		}
 		last = now

@@ -68,13 +68,13 @@ const (
 func jobs() []job {
 	const k = 1 << 10
 	return []job{
-		{"4k-random-write-qd1", write, 4 * k, 1, true, false, 0},
-		{"4k-random-write-qd32", write, 4 * k, 32, true, false, 1},
-		{"4k-random-write-into-holes-qd32", write, 4 * k, 32, true, true, 0.7},
+		{"4k-random-write-qd1", write, 4 * k, 1, true, false, 0.9},
+		{"4k-random-write-qd32", write, 4 * k, 32, true, false, 1.5},
+		{"4k-random-write-into-holes-qd32", write, 4 * k, 32, true, true, 0.9},
 		{"4k-random-read-qd32", read, 4 * k, 32, true, false, 1},
 		{"1m-sequential-write-qd4", write, k * k, 4, false, false, 0.5},
 		{"1m-sequential-read-qd4", read, k * k, 4, false, false, 1},
-		{"create-write-commit-16", files, 4 * k, 16, false, false, 0},
+		{"create-write-commit-16", files, 4 * k, 16, false, false, 0.9},
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net"
+	"runtime"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/sunrpc"
@@ -14,6 +15,9 @@ import (
 // batch bounds how many bytes are sent with one system call. A client that receives a batch within Limits.Stall is
 // fast enough.
 const batch = 2 << 20
+
+// crowd is the number of calls in progress on a connection above which a reply lets others catch up before it is sent.
+const crowd = 4
 
 // send queues a reply. If no goroutine is sending, the caller sends until the queue is empty.
 func (c *conn) send(a *answer) {
@@ -25,6 +29,13 @@ func (c *conn) send(a *answer) {
 		return
 	}
 	c.sending = true
+	if len(c.slots) > crowd {
+		// Calls often end together, because they have shared a flush. The others are ready to run then, and one system
+		// call can send all their replies. Calls that still wait for something do not delay this reply.
+		c.mu.Unlock()
+		runtime.Gosched()
+		c.mu.Lock()
+	}
 	for len(c.queue) > 0 {
 		n, size := 0, 0
 		for n < len(c.queue) && (n == 0 || size < batch) {

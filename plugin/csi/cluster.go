@@ -120,13 +120,27 @@ func ask[T any](ctx context.Context, call func(context.Context) (T, error)) (T, 
 // change makes a call that changes a volume. A new leader refuses it until it serves the volume. So after a refusal
 // change waits for that, and makes the call again.
 func change[T any](ctx context.Context, c *cluster, volume string, call func(context.Context) (T, error)) (T, error) {
-	for {
+	return changeAll(ctx, c, []string{volume}, call)
+}
+
+// changeAll does what change does, for a call that changes several volumes. A refusal is final only if the volumes were
+// served before the call: the leader may begin to serve them right after it has refused.
+func changeAll[T any](ctx context.Context, c *cluster, volumes []string, call func(context.Context) (T, error)) (T,
+	error) {
+	for served := false; ; {
 		out, err := ask(ctx, call)
-		if !errors.Is(err, api.ErrConflict) {
+		if served || !errors.Is(err, api.ErrConflict) {
 			return out, err
 		}
-		v, unknown := c.volume(ctx, volume)
-		if unknown != nil || v.Served || !sleep(ctx, pause) {
+		served = true
+		for _, name := range volumes {
+			v, unknown := c.volume(ctx, name)
+			if unknown != nil {
+				return out, err
+			}
+			served = served && v.Served
+		}
+		if !served && !sleep(ctx, pause) {
 			return out, err
 		}
 	}

@@ -6,20 +6,22 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
-// lun says how a node reaches a volume.
-type lun struct{ portal, target, serial string }
+// lun says how a node reaches a volume. The ticket is empty if the export has none.
+type lun struct{ portal, target, serial, ticket string }
 
 // attach logs in to a volume if this node has no session with it, and returns the path of the device. It finds the
 // device by the serial number of the volume. So it is never another volume's device, whatever name or number it has.
 func (n *Node) attach(ctx context.Context, l lun) (device string, err error) {
-	if disks, _ := n.disks(l.target); disks[l.serial] == "" {
+	if disks, _ := n.disks(l.target); disks[l.serial] == "" || n.isStale(l.target, l.ticket) {
 		if err := n.login(ctx, l); err != nil {
 			return "", err
 		}
@@ -37,18 +39,39 @@ func (n *Node) attach(ctx context.Context, l lun) (device string, err error) {
 	}
 }
 
-// login logs in to a target. If there is a session already, it is from before another volume got this name, and ends.
+// isStale reports whether this node has a session with a target from an earlier export, which had another ticket. The
+// target refuses it for good, and what the node remembers of the volume's content may be wrong.
+func (n *Node) isStale(target, ticket string) bool {
+	return ticket != "" && slices.ContainsFunc(n.sessions(target), func(dir string) bool {
+		shown, err := os.ReadFile(filepath.Join(dir, "username"))
+		return err == nil && strings.TrimSpace(string(shown)) != ticket
+	})
+}
+
+// errStale is the error for a volume that is still mounted by a session that is stale.
+func errStale(target string) error {
+	return refuse(codes.FailedPrecondition, "this node still uses %s from before the volume was taken from it: "+
+		"delete the pods on this node that use the volume, or restart the node", target)
+}
+
+// login logs in to a target. If there is a session already, it is stale, or from before another volume got this name,
+// and ends.
 func (n *Node) login(ctx context.Context, l lun) error {
 	if err := n.detach(ctx, l.target); err != nil {
+		if status.Code(err) == codes.FailedPrecondition && n.isStale(l.target, l.ticket) {
+			return errStale(l.target)
+		}
 		return err
 	}
 	record := []string{"--mode", "node", "--targetname", l.target, "--portal", l.portal}
-	for _, step := range [][]string{
-		{"--op", "new"},
-		// The orchestrator decides which node uses a volume, and this one must not log in by itself when it boots.
-		{"--op", "update", "--name", "node.startup", "--value", "manual"},
-		{"--login"},
-	} {
+	// The orchestrator decides which node uses a volume, and this one must not log in by itself when it boots.
+	settings := []string{"--op", "update", "--name", "node.startup", "--value", "manual"}
+	if l.ticket != "" {
+		settings = append(settings, "--name", "node.session.auth.authmethod", "--value", "CHAP",
+			"--name", "node.session.auth.username", "--value", l.ticket,
+			"--name", "node.session.auth.password", "--value", l.ticket)
+	}
+	for _, step := range [][]string{{"--op", "new"}, settings, {"--login"}} {
 		if _, err := n.system.Run(ctx, "iscsiadm", append(record, step...)...); err != nil {
 			return n.whyNoLogin(ctx, l, err)
 		}
@@ -155,12 +178,7 @@ func (n *Node) multipathOf(disk string) string {
 // logged in to the target.
 func (n *Node) disks(target string) (bySerial map[string]string, session bool) {
 	bySerial = map[string]string{}
-	sessions, _ := filepath.Glob(n.system.Path("/sys/class/iscsi_session/session*")) // the pattern is correct
-	for _, s := range sessions {
-		name, err := os.ReadFile(filepath.Join(s, "targetname"))
-		if err != nil || strings.TrimSpace(string(name)) != target { // the session may have ended just now
-			continue
-		}
+	for _, s := range n.sessions(target) {
 		session = true
 		blocks, _ := filepath.Glob(filepath.Join(s, "device/target*/*/block/*"))
 		for _, b := range blocks {
@@ -171,4 +189,13 @@ func (n *Node) disks(target string) (bySerial map[string]string, session bool) {
 		}
 	}
 	return bySerial, session
+}
+
+// sessions returns the directories in which the kernel describes this node's sessions with a target.
+func (n *Node) sessions(target string) []string {
+	all, _ := filepath.Glob(n.system.Path("/sys/class/iscsi_session/session*")) // the pattern is correct
+	return slices.DeleteFunc(all, func(dir string) bool {
+		name, err := os.ReadFile(filepath.Join(dir, "targetname"))
+		return err != nil || strings.TrimSpace(string(name)) != target // the session may have ended just now
+	})
 }

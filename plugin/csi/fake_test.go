@@ -148,11 +148,14 @@ func (f *fakeCluster) DeleteVolume(_ context.Context, name string, _ bool) error
 
 func (f *fakeCluster) Export(_ context.Context, l api.NewLUN) (api.LUN, error) {
 	v, err := f.edit(l.Volume, func(v *api.Volume) error {
-		if v.LUN != nil && !slices.Equal(v.LUN.Initiators, l.Initiators) {
+		if len(v.Maps) > 0 {
+			return api.Errorf(api.ErrConflict, "", "%s is a LUN of host %s", v.Name, v.Maps[0].Host)
+		}
+		if v.LUN != nil && (!slices.Equal(v.LUN.Initiators, l.Initiators) || v.LUN.CHAPUser != l.CHAPUser) {
 			return api.Errorf(api.ErrConflict, "", "%s is exported already", v.Name)
 		}
 		v.LUN = &api.LUN{Volume: v.Name, Target: targets.TargetName(v.Name), Number: 1, Initiators: l.Initiators,
-			Portals: []string{"192.0.2.10:3260"}}
+			CHAPUser: l.CHAPUser, Portals: []string{"192.0.2.10:3260"}}
 		return nil
 	})
 	if err != nil {

@@ -102,7 +102,7 @@ func (g groups) take(ctx context.Context, n api.NewSnapshot) ([]api.Snapshot, er
 					"of it: take it out of the group", name)
 		}
 	}
-	all, err := change(ctx, g.cluster, n.Volumes[0], func(ctx context.Context) ([]api.Snapshot, error) {
+	all, err := changeAll(ctx, g.cluster, n.Volumes, func(ctx context.Context) ([]api.Snapshot, error) {
 		return g.cluster.CreateSnapshots(ctx, n)
 	})
 	if errors.Is(err, api.ErrConflict) {

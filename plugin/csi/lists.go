@@ -58,8 +58,8 @@ func (c *Controller) ListVolumes(ctx context.Context, r *csi.ListVolumesRequest)
 	for _, v := range all {
 		e := &csi.ListVolumesResponse_Entry{Volume: &csi.Volume{VolumeId: v.Name, CapacityBytes: v.Size},
 			Status: &csi.ListVolumesResponse_VolumeStatus{}}
-		if id := v.Labels[nodeLabel]; id != "" && v.LUN != nil {
-			e.Status.PublishedNodeIds = []string{id}
+		if n, ok := parseNode(v.Labels[nodeLabel]); ok && has(v, n) {
+			e.Status.PublishedNodeIds = []string{n.String()}
 		}
 		out.Entries = append(out.Entries, e)
 	}

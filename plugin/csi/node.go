@@ -47,7 +47,7 @@ func (n *Node) NodeGetCapabilities(context.Context, *csi.NodeGetCapabilitiesRequ
 
 // lunOf reads how to reach a volume from what the controller has said.
 func lunOf(published map[string]string) (lun, error) {
-	l := lun{published[portalKey], published[targetKey], published[serialKey]}
+	l := lun{published[portalKey], published[targetKey], published[serialKey], published[ticketKey]}
 	if l.portal == "" || l.target == "" || l.serial == "" {
 		return l, missing("publish context of this driver's controller")
 	}
@@ -222,6 +222,9 @@ func (n *Node) bind(ctx context.Context, r *csi.NodePublishVolumeRequest) error 
 	options, from, at := "bind", r.GetStagingTargetPath(), r.GetTargetPath()
 	if r.GetReadonly() {
 		options += ",ro"
+	}
+	if published := r.GetPublishContext(); n.isStale(published[targetKey], published[ticketKey]) {
+		return errStale(published[targetKey])
 	}
 	if r.GetVolumeCapability().GetBlock() == nil {
 		_, staged, err := n.mountAt(from)

@@ -27,7 +27,7 @@ func (d *disk) Close()               {}
 
 func newHost(t *testing.T, d *disk) (*Node, *csitest.Host) {
 	t.Helper()
-	h := &csitest.Host{Root: t.TempDir(), Login: func(string, string) (csitest.Disk, error) { return d, nil }}
+	h := &csitest.Host{Root: t.TempDir(), Login: func(_, _, _, _ string) (csitest.Disk, error) { return d, nil }}
 	if err := h.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func newHost(t *testing.T, d *disk) (*Node, *csitest.Host) {
 // published is what the controller says of the volume k8s-pvc-1.
 func published(d *disk) map[string]string {
 	return map[string]string{portalKey: "192.0.2.10:3260", targetKey: targets.TargetName("k8s-pvc-1"),
-		serialKey: d.serial}
+		serialKey: d.serial, ticketKey: "a/first"}
 }
 
 // TestPodLife takes a volume through the life of a container, with each call made twice.
@@ -120,7 +120,7 @@ func TestPodLife(t *testing.T) {
 func TestOtherVolume(t *testing.T) {
 	d := &disk{strings.Repeat("1", 32), 8 << 20}
 	n, h := newHost(t, d)
-	l := lun{"192.0.2.10:3260", targets.TargetName("k8s-pvc-1"), d.serial}
+	l := lun{"192.0.2.10:3260", targets.TargetName("k8s-pvc-1"), d.serial, "a/first"}
 	first, err := n.attach(t.Context(), l)
 	if err != nil {
 		t.Fatal(err)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"slices"
+	"strings"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
@@ -18,6 +18,7 @@ const (
 	portalKey = "portal" // the virtual address, as in 192.168.1.10:3260
 	targetKey = "target" // the iSCSI name of the volume's target
 	serialKey = "serial" // the serial number by which the node recognises the device
+	ticketKey = "ticket" // what the node has to show when it logs in: see newTicket
 
 	exportKey  = "export"  // what to mount, as in 192.168.1.10:/k8s-files
 	optionsKey = "options" // with these options
@@ -71,63 +72,54 @@ func (c *Controller) openLUN(ctx context.Context, v api.Volume, n NodeID) (map[s
 			"node %s has no iSCSI name: install open-iscsi there, and restart the "+
 				"driver's pod on it", n.Name)
 	}
-	free := v.LUN == nil
-	if free {
-		_, err := change(ctx, c.cluster, v.Name, func(ctx context.Context) (api.LUN, error) {
-			return c.cluster.Export(ctx, api.NewLUN{Volume: v.Name, Initiators: []string{n.Initiator}})
-		})
-		if free = err == nil; !free && !errors.Is(err, api.ErrConflict) {
-			return nil, err
-		}
-		if v, err = c.cluster.volume(ctx, v.Name); err != nil { // after a conflict it shows who was faster
+	var err error
+	if v.LUN == nil {
+		if v, err = c.export(ctx, v.Name, n); err != nil {
 			return nil, err
 		}
 	}
-	if !free && !has(v, n) {
-		return nil, taken(v, n)
-	}
-	if v.Labels[nodeLabel] != n.String() {
-		var err error
+	if has(v, n) && v.Labels[nodeLabel] != n.String() {
 		if v, err = c.label(ctx, v, n.String()); err != nil {
 			return nil, err
 		}
 	}
-	if !has(v, n) { // another controller has changed it at the same time
+	if !has(v, n) {
 		return nil, taken(v, n)
 	}
 	if len(v.LUN.Portals) == 0 {
 		return nil, refuse(codes.Unavailable, "%s has no portal: the cluster needs a virtual address", v.Name)
 	}
-	return map[string]string{portalKey: v.LUN.Portals[0], targetKey: v.LUN.Target, serialKey: v.ID}, nil
+	return map[string]string{portalKey: v.LUN.Portals[0], targetKey: v.LUN.Target, serialKey: v.ID,
+		ticketKey: v.LUN.CHAPUser}, nil
 }
 
-// has reports whether a node is the one that may use a LUN. Two nodes with the same iSCSI name, as copies of a virtual
-// machine have it, are different nodes although the target cannot tell them apart.
-func has(v api.Volume, n NodeID) bool {
-	if v.LUN == nil || !slices.Equal(v.LUN.Initiators, []string{n.Initiator}) {
-		return false
+// export exports a volume to a node, unless somebody else is faster. It returns the volume as it is afterwards.
+func (c *Controller) export(ctx context.Context, name string, n NodeID) (api.Volume, error) {
+	ticket := newTicket(n)
+	_, refusal := change(ctx, c.cluster, name, func(ctx context.Context) (api.LUN, error) {
+		return c.cluster.Export(ctx, api.NewLUN{Volume: name, Initiators: []string{n.Initiator}, CHAPUser: ticket,
+			CHAPSecret: ticket})
+	})
+	if refusal != nil && !errors.Is(refusal, api.ErrConflict) {
+		return api.Volume{}, refusal
 	}
-	last, known := parseNode(v.Labels[nodeLabel])
-	return !known || last.Initiator != n.Initiator || last.Name == n.Name
-}
-
-// belongs reports whether a LUN is published to a node, also if the node has got another iSCSI name since then.
-func belongs(v api.Volume, n NodeID) bool {
-	last, known := parseNode(v.Labels[nodeLabel])
-	if known && slices.Equal(v.LUN.Initiators, []string{last.Initiator}) {
-		return last.Name == n.Name
+	v, err := c.cluster.volume(ctx, name)
+	if err == nil && v.LUN == nil { // nobody was faster, so only the refusal says what is wrong
+		err = refusal
 	}
-	return has(v, n)
+	return v, err
 }
 
 // taken is the error for a node that wants a LUN which another node may use.
 func taken(v api.Volume, n NodeID) error {
-	if v.LUN != nil && belongs(v, n) {
+	_, known := ownerOf(v)
+	alone := known && len(v.LUN.Initiators) == 1
+	if alone && belongs(v, n) {
 		return refuse(codes.FailedPrecondition, "%s is still published to node %s by its former iSCSI name, %s. "+
 			"Delete the pods on this node that use the volume. New ones get it by the present name, %s", v.Name,
 			n.Name, v.LUN.Initiators[0], n.Initiator)
 	}
-	if v.LUN != nil && slices.Contains(v.LUN.Initiators, n.Initiator) {
+	if alone && v.LUN.Initiators[0] == n.Initiator {
 		return refuse(codes.FailedPrecondition,
 			"%s is published to %s, and node %s has the same iSCSI name. Give each node a "+
 				"name of its own in %s, as iscsi-iname makes it, and restart iscsid there", v.Name, holder(v), n.Name,
@@ -141,13 +133,13 @@ func holder(v api.Volume) string {
 	if v.LUN == nil {
 		return "nobody"
 	}
-	if n, ok := parseNode(v.Labels[nodeLabel]); ok && slices.Contains(v.LUN.Initiators, n.Initiator) {
-		return "node " + n.Name + " (" + n.Initiator + ")"
+	if name, known := ownerOf(v); known {
+		return "node " + name + " (" + strings.Join(v.LUN.Initiators, ", ") + ")"
 	}
 	if len(v.LUN.Initiators) == 0 {
 		return "every host in the network"
 	}
-	return v.LUN.Initiators[0]
+	return strings.Join(v.LUN.Initiators, ", ") + " by hand"
 }
 
 // label writes into a volume's labels which node may use it. An empty id means that none may.
@@ -176,6 +168,9 @@ func (c *Controller) ControllerUnpublishVolume(ctx context.Context, r *csi.Contr
 			return c.closeShare(ctx, v, n)
 		case v.LUN != nil && (!known || belongs(v, n)):
 			return c.closeLUN(ctx, v)
+		case v.LUN == nil && v.Labels[nodeLabel] != "": // an earlier call was interrupted
+			_, err := c.label(ctx, v, "")
+			return err
 		}
 		return nil
 	}); err != nil {
@@ -205,12 +200,20 @@ func (c *Controller) takeAway(ctx context.Context, id string, take func(api.Volu
 	return err
 }
 
+// closeLUN ends the export that a volume has. While it waits for an answer that is lost, another controller may give
+// the volume to the next node. So it looks before each attempt whether the export is still the same.
 func (c *Controller) closeLUN(ctx context.Context, v api.Volume) error {
-	if _, err := change(ctx, c.cluster, v.Name, func(ctx context.Context) (none struct{}, err error) {
-		return none, c.cluster.Unexport(ctx, v.Name)
-	}); err != nil {
-		return err
+	same := func(l *api.LUN) bool { return l != nil && l.CHAPUser == v.LUN.CHAPUser }
+	now, err := change(ctx, c.cluster, v.Name, func(ctx context.Context) (api.Volume, error) {
+		now, err := c.cluster.Volume(ctx, v.Name)
+		if err != nil || !same(now.LUN) {
+			return now, err
+		}
+		now.LUN = nil
+		return now, c.cluster.Unexport(ctx, v.Name)
+	})
+	if err == nil && now.LUN == nil {
+		_, err = c.label(ctx, now, "")
 	}
-	_, err := c.label(ctx, v, "")
 	return err
 }

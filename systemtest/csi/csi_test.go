@@ -18,6 +18,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/plugin/csi"
 	"github.com/pmsapp/pmsapp/plugin/csi/csitest"
 	"github.com/pmsapp/pmsapp/replication/initiator"
@@ -71,6 +72,7 @@ func TestSuite(t *testing.T) {
 	sanity.Test(t, cfg)
 	if !isDying {
 		oneWriter(t, cfg.ControllerAddress)
+		formerWriter(t, cfg.ControllerAddress)
 		share(t, c, cfg.ControllerAddress)
 		oneExport(t, c, cfg.ControllerAddress)
 		manyVolumes(t, cfg.ControllerAddress)
@@ -173,9 +175,11 @@ const iqn = "iqn.2000-01.org.example:worker"
 // node starts the node service with a simulated host, and returns the address of its socket.
 func node(t *testing.T, dir string) string {
 	t.Helper()
-	h := &csitest.Host{Root: filepath.Join(dir, "host"), Login: func(portal, target string) (csitest.Disk, error) {
-		return login(t.Context(), iqn, portal, target)
-	}}
+	h := &csitest.Host{Root: filepath.Join(dir, "host")}
+	h.Login = func(portal, target, user, password string) (csitest.Disk, error) {
+		return login(t.Context(), initiator.Config{Initiator: iqn, Portal: portal, Target: target,
+			Own: iscsi.Credentials{Name: user, Secret: []byte(password)}})
+	}
 	if err := h.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -215,12 +219,12 @@ type disk struct {
 	serial string
 }
 
-// login logs in to a target as a host with the iSCSI name from.
-func login(ctx context.Context, from, portal, target string) (*disk, error) {
+// login logs in to a target.
+func login(ctx context.Context, c initiator.Config) (*disk, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	d, err := initiator.OpenDisk(ctx, initiator.DiskConfig{Portals: []string{portal}, Initiator: from, Target: target,
-		LUN: 1, Log: slog.New(slog.DiscardHandler)})
+	d, err := initiator.OpenDisk(ctx, initiator.DiskConfig{Portals: []string{c.Portal}, Initiator: c.Initiator,
+		Target: c.Target, Own: c.Own, LUN: 1, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return nil, err
 	}

@@ -74,6 +74,45 @@ func (o orchestrator) delete(id string) {
 	}
 }
 
+// as says how a node logs in with what the controller has told it.
+func as(n csi.NodeID, at map[string]string) initiator.Config {
+	return initiator.Config{Portal: at["portal"], Initiator: n.Initiator, Target: at["target"],
+		Own: iscsi.Credentials{Name: at["ticket"], Secret: []byte(at["ticket"])}}
+}
+
+// formerWriter: a node that has lost a volume goes on trying to log in. It must not get in when its iSCSI name is
+// admitted again, be it for a copy of the node or for the node itself.
+func formerWriter(t *testing.T, socket string) {
+	t.Helper()
+	o, how := newOrchestrator(t, socket), access(spec.VolumeCapability_AccessMode_SINGLE_NODE_WRITER)
+	lost := csi.NodeID{Name: "lost", Initiator: "iqn.2000-01.org.example:same", Address: "127.0.0.1"}
+	copied := csi.NodeID{Name: "copy", Initiator: lost.Initiator, Address: "127.0.0.2"}
+	id := o.create("former", how)
+	old, err := o.publish(id, lost, how)
+	if err != nil {
+		t.Fatal(err)
+	}
+	o.unpublish(id, lost)
+	for _, n := range []csi.NodeID{copied, lost} {
+		at, err := o.publish(id, n, how)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = initiator.Dial(t.Context(), as(lost, old))
+		var e *initiator.RefusedError
+		if !errors.As(err, &e) || e.Status != iscsi.LoginAuthFailed {
+			t.Errorf("the former session logs in while node %s has the volume: %v", n.Name, err)
+		}
+		d, err := login(t.Context(), as(n, at))
+		if err != nil {
+			t.Fatal(err)
+		}
+		d.Close()
+		o.unpublish(id, n)
+	}
+	o.delete(id)
+}
+
 // oneWriter takes a volume from a node that does not know it, because it is cut off from Kubernetes. The node goes on
 // writing as long as it can. When another node gets the volume, the first one must not be able to change it any more,
 // and all must be there that it was told to be written.
@@ -93,8 +132,7 @@ func oneWriter(t *testing.T, socket string) {
 	}
 	forbidden := func(n csi.NodeID) {
 		t.Helper()
-		_, err := initiator.Dial(t.Context(), initiator.Config{Portal: at["portal"], Initiator: n.Initiator,
-			Target: at["target"]})
+		_, err := initiator.Dial(t.Context(), as(n, at))
 		var e *initiator.RefusedError
 		if !errors.As(err, &e) || e.Status != iscsi.LoginForbidden {
 			t.Errorf("the login of node %s: %v", n.Name, err)
@@ -102,7 +140,7 @@ func oneWriter(t *testing.T, socket string) {
 	}
 	forbidden(next)
 
-	d, err := login(t.Context(), lost.Initiator, at["portal"], at["target"])
+	d, err := login(t.Context(), as(lost, at))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +167,7 @@ func oneWriter(t *testing.T, socket string) {
 		t.Fatal(err)
 	}
 	forbidden(lost)
-	second, err := login(t.Context(), next.Initiator, at["portal"], at["target"])
+	second, err := login(t.Context(), as(next, at))
 	if err != nil {
 		t.Fatal(err)
 	}

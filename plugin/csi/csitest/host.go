@@ -23,11 +23,12 @@ type Disk interface {
 // Host is a simulated host. It knows the commands that the node service runs, and refuses others.
 type Host struct {
 	Root      string // the directory with its files
-	Login     func(portal, target string) (Disk, error)
+	Login     func(portal, target, user, password string) (Disk, error)
 	Multipath bool // multipathd takes every disk
 
 	mu       sync.Mutex // guards the fields below
 	sessions map[string]*session
+	records  map[string]map[string]string // the settings of iscsiadm for each target
 	mounts   []mounted
 	ran      []string
 	made     int // how many sessions there were
@@ -54,7 +55,7 @@ func (h *Host) Path(file string) string { return filepath.Join(h.Root, file) }
 
 // Start makes the directories that every host has.
 func (h *Host) Start() error {
-	h.sessions = map[string]*session{}
+	h.sessions, h.records = map[string]*session{}, map[string]map[string]string{}
 	return errors.Join(os.MkdirAll(h.Path("/dev"), 0o755), os.MkdirAll(h.Path("/proc/self"), 0o755), h.tell())
 }
 
@@ -118,6 +119,14 @@ func (h *Host) iscsiadm(args []string) error {
 	target := value("--targetname")
 	s := h.sessions[target]
 	switch {
+	case value("--op") == "new":
+		h.records[target] = map[string]string{}
+	case value("--op") == "update":
+		for i, a := range args {
+			if a == "--name" {
+				h.records[target][args[i+1]] = args[i+3]
+			}
+		}
 	case slices.Contains(args, "--login"):
 		if s != nil {
 			return status(15) // there is a session
@@ -140,7 +149,11 @@ func (h *Host) iscsiadm(args []string) error {
 
 // login makes the files that the kernel makes after a login.
 func (h *Host) login(portal, target string) error {
-	disk, err := h.Login(portal, target)
+	var user, password string
+	if r := h.records[target]; r["node.session.auth.authmethod"] == "CHAP" {
+		user, password = r["node.session.auth.username"], r["node.session.auth.password"]
+	}
+	disk, err := h.Login(portal, target, user, password)
 	if err != nil {
 		return err
 	}
@@ -157,7 +170,7 @@ func (h *Host) login(portal, target string) error {
 		}
 	}
 	return errors.Join(os.MkdirAll(block, 0o755), os.WriteFile(filepath.Join(s.dir, "targetname"),
-		[]byte(target+"\n"), 0o600),
+		[]byte(target+"\n"), 0o600), os.WriteFile(filepath.Join(s.dir, "username"), []byte(user+"\n"), 0o600),
 		os.WriteFile(filepath.Join(block, "vpd_pg80"), []byte("\x00\x80\x00\x20"+disk.Serial()), 0o600), s.resize())
 }
 

@@ -1,0 +1,43 @@
+package csi
+
+import (
+	"crypto/rand"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+)
+
+// An initiator whose session has ended logs in again and again, and then sends the writes that it still has. Its iSCSI
+// name does not keep it out for good: the next node may have the same name, or the same node may get the volume again
+// after others have changed it. So each export has a ticket of its own, which a login has to show as its CHAP name and
+// password. A ticket is no secret. It consists of the name of the node, a slash, and a random text.
+
+// newTicket returns a ticket that no export has had.
+func newTicket(n NodeID) string { return n.Name + "/" + rand.Text() }
+
+// ownerOf returns the name of the node to which the driver has published a LUN. If the export has no ticket, only the
+// label can tell. known is false if the volume is not exported, or if somebody else has exported it.
+func ownerOf(v api.Volume) (name string, known bool) {
+	if v.LUN == nil || len(v.LUN.Initiators) == 0 {
+		return "", false
+	}
+	if v.LUN.CHAPUser != "" {
+		name, _, known = strings.Cut(v.LUN.CHAPUser, "/")
+		return name, known
+	}
+	last, known := parseNode(v.Labels[nodeLabel])
+	return last.Name, known && slices.Equal(v.LUN.Initiators, []string{last.Initiator})
+}
+
+// belongs reports whether a LUN is published to a node, also if the node has got another iSCSI name since then.
+func belongs(v api.Volume, n NodeID) bool {
+	name, known := ownerOf(v)
+	return known && name == n.Name
+}
+
+// has reports whether a node is the one that may use a LUN. Two nodes with the same iSCSI name, as copies of a virtual
+// machine have it, are different nodes.
+func has(v api.Volume, n NodeID) bool {
+	return belongs(v, n) && slices.Equal(v.LUN.Initiators, []string{n.Initiator})
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 )
@@ -24,10 +25,16 @@ func (n *Node) mountAt(path string) (m mount, mounted bool, err error) {
 	if err != nil {
 		return m, false, fmt.Errorf("reading what is mounted: %w", err)
 	}
+	// The kernel lists paths without symbolic links, and kubelet's directory is one on some hosts. The path itself is
+	// not looked at, because a volume that does not answer may be mounted there.
+	listed := path
+	if dir, err := filepath.EvalSymlinks(filepath.Dir(path)); err == nil {
+		listed = filepath.Join(dir, filepath.Base(path))
+	}
 	for line := range strings.Lines(string(text)) {
 		before, after, _ := strings.Cut(line, " - ")
 		place, what := strings.Fields(before), strings.Fields(after)
-		if len(place) < 5 || len(what) < 2 || unescape(place[4]) != path {
+		if len(place) < 5 || len(what) < 2 || unescape(place[4]) != listed {
 			continue
 		}
 		m, mounted = mount{root: unescape(place[3]), path: path, kind: what[0], source: unescape(what[1])}, true

@@ -47,7 +47,11 @@ func TestPodLife(t *testing.T) {
 		d := &disk{strings.Repeat("1", 32), 64 << 20}
 		n, h := newHost(t, d)
 		h.Multipath = multipath
-		staging, path := filepath.Join(t.TempDir(), "global mount"), filepath.Join(t.TempDir(), "pod/volume")
+		kubelet := filepath.Join(t.TempDir(), "kubelet") // its directory was moved to another disk
+		if err := os.Symlink(t.TempDir(), kubelet); err != nil {
+			t.Fatal(err)
+		}
+		staging, path := filepath.Join(kubelet, "global mount"), filepath.Join(kubelet, "pod/volume")
 		how := mode(csi.VolumeCapability_AccessMode_SINGLE_NODE_WRITER)
 		if raw {
 			how.AccessType = &csi.VolumeCapability_Block{Block: &csi.VolumeCapability_BlockVolume{}}

@@ -216,7 +216,7 @@ func (s *session) resize() error {
 
 // mount adds a line to what is mounted. The arguments end with what is mounted, and where.
 func (h *Host) mount(args []string) error {
-	m := mounted{root: "/", source: args[len(args)-2], path: args[len(args)-1]}
+	m := mounted{root: "/", source: args[len(args)-2], path: resolved(args[len(args)-1])}
 	options := ""
 	for i, a := range args[:len(args)-2] {
 		switch a {
@@ -230,7 +230,7 @@ func (h *Host) mount(args []string) error {
 		return status(32)
 	}
 	if strings.HasPrefix(options, "bind") {
-		i := slices.IndexFunc(h.mounts, func(o mounted) bool { return o.path == m.source })
+		i := slices.IndexFunc(h.mounts, func(o mounted) bool { return o.path == resolved(m.source) })
 		if i >= 0 {
 			m.kind, m.source = h.mounts[i].kind, h.mounts[i].source
 		} else {
@@ -241,9 +241,17 @@ func (h *Host) mount(args []string) error {
 	return h.tell()
 }
 
+// resolved returns a path as the kernel lists it, without symbolic links.
+func resolved(path string) string {
+	if to, err := filepath.EvalSymlinks(path); err == nil {
+		return to
+	}
+	return path
+}
+
 func (h *Host) umount(path string) error {
 	for i, m := range slices.Backward(h.mounts) {
-		if m.path == path {
+		if m.path == resolved(path) {
 			h.mounts = slices.Delete(h.mounts, i, i+1)
 			return h.tell()
 		}

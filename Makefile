@@ -10,7 +10,7 @@ export TURN ?= $(shell git rev-list --count HEAD 2>/dev/null || echo 0)
 PACKAGES := libiscsi-bin tgt qemu-utils qemu-block-extra iproute2 e2fsprogs mount util-linux gcc libc6-dev rpcbind nfs-common libnfs-utils mmdebstrap btrfs-progs xfsprogs systemd systemd-container apt-utils gpg gpg-agent man-db zsh fish qemu-user prometheus python3-aiosmtpd chromium npm qemu-system-x86 ovmf fdisk mtools grub-common curl openssh-client libjson-perl libio-socket-ssl-perl fuse3
 TOOLS := iscsi-test-cu tgtd qemu-img qemu-io ip mkfs.ext4 mount fsfreeze gcc rpcinfo showmount nfs-cp mmdebstrap mkfs.btrfs mkfs.xfs systemd-analyze systemd-nspawn apt-ftparchive gpg gpg-agent man zsh fish qemu-arm promtool aiosmtpd chromium npm qemu-system-x86_64 sfdisk mcopy grub-mkimage curl ssh-keygen perl:JSON perl:IO::Socket::SSL fusermount3
 
-.PHONY: build install package appliance demo test test-long test-proxmox image-test check race fuzz bites sites guest guest-failovers soak sim reservations bench bench-nfs bench-net scale deps
+.PHONY: build install package appliance demo test test-long test-proxmox test-kubernetes image-test check race fuzz bites sites guest guest-failovers soak sim reservations bench bench-nfs bench-net scale deps
 
 build:
 	CGO_ENABLED=0 $(GO) build ./...
@@ -95,6 +95,11 @@ test-proxmox:
 	@perl -MPVE::Storage -e 1 2>/dev/null || { echo "Perl has no PVE::Storage here. Run this on a Proxmox host: docs/TESTING.md"; exit 1; }
 	@perl -MPVE::Storage::Custom::PmsAppPlugin -e 1 2>/dev/null || { echo "First install the plugin: apt install ./pmsapp-proxmox_*_all.deb"; exit 1; }
 	@$(GOTEST) -parallel 1 -timeout 20m -run '^Test(Life|Storage)$$' ./systemtest/proxmox -pve | STRICT=1 .ci/left-out
+
+# The CSI driver with the control plane of Kubernetes and its sidecars from PATH, in a network of its own (root): docs/TESTING.md.
+# SNAPSHOTTER=dir has the source of external-snapshotter, and LOGS=dir keeps the logs. Not a part of test-long.
+test-kubernetes: build
+	@$(GOTEST) -count 1 -timeout 30m ./systemtest/kubernetes -kubernetes -snapshotter "$(abspath $(SNAPSHOTTER))" -logs "$(abspath $(LOGS))"
 
 # The image is made, and boots under QEMU, which emulates it: ten minutes (root). Not a part of test-long.
 image-test: deps

@@ -1,5 +1,6 @@
 # Snapshots of volumes. They need the CustomResourceDefinitions and the snapshot controller of
-# github.com/kubernetes-csi/external-snapshotter in the cluster. Apply this file after driver.yaml.
+# github.com/kubernetes-csi/external-snapshotter in the cluster, in version 8.6 or later. Apply this file after
+# driver.yaml.
 apiVersion: snapshot.storage.k8s.io/v1
 kind: VolumeSnapshotClass
 metadata:
@@ -106,6 +107,15 @@ spec:
         app.kubernetes.io/component: snapshotter
     spec:
       serviceAccountName: pmsapp-csi-snapshotter
+      tolerations: # when its node dies, it starts elsewhere after half a minute
+        - key: node.kubernetes.io/unreachable
+          operator: Exists
+          effect: NoExecute
+          tolerationSeconds: 30
+        - key: node.kubernetes.io/not-ready
+          operator: Exists
+          effect: NoExecute
+          tolerationSeconds: 30
       containers:
         - name: driver
           image: localhost/pmsapp-csi:0.2.0

@@ -1,0 +1,213 @@
+package kubernetes
+
+import (
+	"cmp"
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/json"
+	"encoding/pem"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/local"
+)
+
+// patience is how long the test waits for anything. Kubernetes waits longer after each call that has failed.
+const patience = 3 * time.Minute
+
+// plane is the control plane of Kubernetes. Its programs end with the test that has started it.
+type plane struct {
+	dir  string // for its files
+	logs string // a directory with a file for each program
+}
+
+// newPlane starts a control plane with RBAC. Nodes do not report regularly, so the controller that waits for their
+// reports is left out, and the test says when a node is dead.
+func newPlane(t *testing.T) *plane {
+	t.Helper()
+	p := &plane{dir: t.TempDir(), logs: cmp.Or(*logs, t.TempDir())}
+	p.makeCredentials(t)
+	p.start(t, "etcd", exec.Command("etcd", "--data-dir", p.file("etcd")))
+	p.start(t, "kube-apiserver", exec.Command("kube-apiserver", "--etcd-servers=http://127.0.0.1:2379",
+		"--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none",
+		"--service-cluster-ip-range=192.0.2.0/24", "--cert-dir="+p.dir, "--token-auth-file="+p.file("users"),
+		"--authorization-mode=RBAC", "--allow-privileged", "--service-account-issuer=test",
+		"--service-account-key-file="+p.file("key"), "--service-account-signing-key-file="+p.file("key"),
+		"--admission-control-config-file="+p.file("admission")))
+	p.until(t, "ok", "get", "--raw", "/readyz")
+	p.start(t, "kube-controller-manager", exec.Command("kube-controller-manager", "--secure-port=0",
+		"--kubeconfig="+p.file("kube-controller-manager"), "--leader-elect=false", "--use-service-account-credentials",
+		"--root-ca-file="+p.file("apiserver.crt"), "--flex-volume-plugin-dir="+p.file("flex"),
+		"--controllers=*,-node-lifecycle-controller"))
+	p.start(t, "kube-scheduler", exec.Command("kube-scheduler", "--secure-port=0",
+		"--kubeconfig="+p.file("kube-scheduler"), "--leader-elect=false"))
+	p.until(t, "serviceaccount/default", "get", "serviceaccount", "default", "-o", "name")
+	t.Log(p.kubectl(t, "version"))
+	return p
+}
+
+func (p *plane) file(name string) string { return filepath.Join(p.dir, name) }
+
+// makeCredentials writes what the programs need to trust each other. Pods must meet the standard "baseline" unless
+// their namespace says otherwise, as on Talos.
+func (p *plane) makeCredentials(t *testing.T) {
+	t.Helper()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	check(t, err)
+	der, err := x509.MarshalECPrivateKey(key)
+	check(t, err)
+	put(t, p.file("key"), string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der})))
+	users := ""
+	for _, name := range []string{"admin", "kube-controller-manager", "kube-scheduler"} {
+		token := rand.Text()
+		if name == "admin" {
+			users += token + ",admin,admin,system:masters\n"
+		} else {
+			users += token + ",system:" + name + "," + name + "\n"
+		}
+		put(t, p.file(name), fmt.Sprintf(`{apiVersion: v1, kind: Config, current-context: test,
+clusters: [{name: test, cluster: {server: "https://127.0.0.1:6443", certificate-authority: apiserver.crt}}],
+users: [{name: test, user: {token: %q}}], contexts: [{name: test, context: {cluster: test, user: test}}]}`, token))
+	}
+	put(t, p.file("users"), users)
+	put(t, p.file("admission"), `apiVersion: apiserver.config.k8s.io/v1
+kind: AdmissionConfiguration
+plugins:
+- name: PodSecurity
+  configuration:
+    apiVersion: pod-security.admission.config.k8s.io/v1
+    kind: PodSecurityConfiguration
+    defaults: {enforce: baseline, warn: baseline}`)
+	t.Setenv("KUBECONFIG", p.file("admin"))
+	t.Setenv("KUBECACHEDIR", p.file("cache"))
+}
+
+// start starts a program that runs until the test ends. If the test fails, it shows the end of the program's log.
+func (p *plane) start(t *testing.T, name string, cmd *exec.Cmd) {
+	t.Helper()
+	check(t, os.MkdirAll(p.logs, 0o755))
+	log, err := os.Create(filepath.Join(p.logs, name+".log"))
+	check(t, err)
+	defer log.Close()
+	cmd.Stdout, cmd.Stderr = log, log
+	if err := cmd.Start(); err != nil {
+		t.Fatalf("starting %s, which has to be linked statically if it runs in a pod: %v", name, err)
+	}
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill() // it may have ended by itself
+		_ = cmd.Wait()
+		if cmd.ProcessState.Exited() {
+			t.Errorf("%s has ended by itself: %v", name, cmd.ProcessState)
+		}
+		if t.Failed() {
+			text := read(t, log.Name())
+			t.Logf("the end of the log of %s:\n%s", name, text[max(0, len(text)-1500):])
+		}
+	})
+}
+
+// try runs kubectl with an input, and returns what it prints. A warning is an error.
+func try(ctx context.Context, input string, args ...string) (string, error) {
+	cmd := exec.CommandContext(ctx, "kubectl", append([]string{"--warnings-as-errors"}, args...)...)
+	var wrong strings.Builder
+	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &wrong
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("kubectl %s: %w: %s", strings.Join(args, " "), err, wrong.String())
+	}
+	return strings.TrimSpace(string(out)), nil
+}
+
+// kubectl runs a command that has to succeed.
+func (p *plane) kubectl(t *testing.T, args ...string) string {
+	t.Helper()
+	out, err := try(t.Context(), "", args...)
+	check(t, err)
+	return out
+}
+
+// apply creates the objects of a manifest.
+func (p *plane) apply(t *testing.T, format string, a ...any) {
+	t.Helper()
+	_, err := try(t.Context(), fmt.Sprintf(format, a...), "apply", "--validate=strict", "-f", "-")
+	check(t, err)
+}
+
+// await repeats a command of kubectl until good accepts what it prints, and returns that.
+func (p *plane) await(t *testing.T, what string, good func(string) bool, args ...string) (out string) {
+	t.Helper()
+	check(t, local.Wait(t.Context(), what+" from kubectl "+strings.Join(args, " "), patience,
+		func(ctx context.Context) (_ bool, err error) {
+			if out, err = try(ctx, "", args...); err == nil && !good(out) {
+				err = fmt.Errorf("it prints %q", out)
+			}
+			return err == nil, err
+		}))
+	return out
+}
+
+// until waits until a command of kubectl prints exactly this.
+func (p *plane) until(t *testing.T, want string, args ...string) {
+	t.Helper()
+	p.await(t, fmt.Sprintf("%q", want), func(out string) bool { return out == want }, args...)
+}
+
+// is waits until a field of an object, such as pvc/data, has a value.
+func (p *plane) is(t *testing.T, object, field, want string) {
+	t.Helper()
+	p.until(t, want, "get", object, "-o", "jsonpath={"+field+"}")
+}
+
+// field waits until an object has a field, and returns its value.
+func (p *plane) field(t *testing.T, object, field string) string {
+	t.Helper()
+	return p.await(t, "a value", func(out string) bool { return out != "" }, "get", object, "-o",
+		"jsonpath={"+field+"}")
+}
+
+// gone waits until there are no such objects.
+func (p *plane) gone(t *testing.T, objects string) {
+	t.Helper()
+	p.until(t, "", "get", objects, "--ignore-not-found", "-o", "name")
+}
+
+// told waits until an event about an object contains a text.
+func (p *plane) told(t *testing.T, name, text string) {
+	t.Helper()
+	p.await(t, fmt.Sprintf("%q", text), func(out string) bool { return strings.Contains(out, text) }, "get", "events",
+		"--field-selector", "involvedObject.name="+name, "-o", "jsonpath={.items[*].message}")
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func decode(t *testing.T, text string, into any) {
+	t.Helper()
+	check(t, json.Unmarshal([]byte(text), into))
+}
+
+func read(t *testing.T, file string) string {
+	t.Helper()
+	b, err := os.ReadFile(file)
+	check(t, err)
+	return string(b)
+}
+
+// put writes a file, and makes its directory.
+func put(t *testing.T, file, text string) {
+	t.Helper()
+	check(t, os.MkdirAll(filepath.Dir(file), 0o755))
+	check(t, os.WriteFile(file, []byte(text), 0o700))
+}

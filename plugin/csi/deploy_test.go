@@ -129,6 +129,22 @@ func TestManifests(t *testing.T) {
 	}
 }
 
+// TestManual: the manual lets the privileged pods of the node service into their namespace without a warning, and
+// applies every manifest.
+func TestManual(t *testing.T) {
+	text := string(must[[]byte](t)(os.ReadFile("../../docs/KUBERNETES.md")))
+	const label = "kubectl label namespace pmsapp pod-security.kubernetes.io/"
+	wants := []string{label + "enforce=privileged", label + "warn=privileged"}
+	for _, file := range must[[]string](t)(filepath.Glob("deploy/*.yaml")) {
+		wants = append(wants, "-f plugin/csi/"+file)
+	}
+	for _, want := range wants {
+		if !strings.Contains(text, want) {
+			t.Errorf("the manual does not have %q", want)
+		}
+	}
+}
+
 // TestSchemas checks the manifests against the types of Kubernetes' own interface. The program that does it is a module
 // of its own, because it needs Kubernetes' modules.
 func TestSchemas(t *testing.T) {

@@ -243,11 +243,13 @@ spec: {storageClassName: pmsapp, accessModes: [ReadWriteOnce], %s}}
 		n, err := made(ctx)
 		return n >= 5, err
 	}))
+	before, _ := made(t.Context()) // only for the log
 	back := s.killLeader(t)
 	check(t, <-applied)
 	s.await(t, "all claims bound", func(out string) bool { return strings.Count(out, "Bound") == claims }, "get", "pvc",
 		"-l", "many", "-o", "jsonpath={.items[*].status.phase}")
-	t.Logf("%d claims are bound after %v", claims, time.Since(began).Round(time.Second))
+	t.Logf("%d claims are bound after %v; the leader was to die after %d", claims,
+		time.Since(began).Round(time.Second), before)
 	if n, err := made(t.Context()); n != claims {
 		t.Errorf("there are %d volumes: %v", n, err)
 	}

@@ -259,8 +259,10 @@ func (w *worker) multipathFirst(id string) {
 	}
 	w.run(time.Minute, `nsenter --mount=/proc/$(pidof -s iscsid)/ns/mnt sh -e <<'END'
 iscsiadm -m node -T %[1]s -p %[2]s -o new
+iscsiadm -m node -T %[1]s -p %[2]s -o update -n node.session.auth.authmethod -v CHAP \
+  -n node.session.auth.username -v %[3]s -n node.session.auth.password -v %[3]s
 iscsiadm -m node -T %[1]s -p %[2]s --login
-END`, at.PublishContext["target"], at.PublishContext["portal"])
+END`, at.PublishContext["target"], at.PublishContext["portal"], at.PublishContext["ticket"])
 	w.wait("multipathd to take the disk", time.Minute, "ls -d /sys/block/sd*/holders/dm-*")
 	w.run(time.Minute, "grep '^/dev/mapper/.* %s ' /proc/mounts", w.use(id, how))
 	w.grow(id, 128)

@@ -108,7 +108,7 @@ func (s *Share) keepTimes() {
 func (s *Share) settle(ino uint64) error {
 	f := s.files.get(ino)
 	defer s.files.put(f)
-	r := f.gate.enter(0, filetree.MaxFile, true)
+	r := f.gate.enter(0, filetree.MaxFile)
 	defer f.gate.leave(r)
 	t, err := s.tree()
 	if err != nil {

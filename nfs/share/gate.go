@@ -6,22 +6,19 @@ import (
 )
 
 // gate orders the changes of one file. Changes whose ranges overlap are made one after the other, in the order of
-// their arrival, if at least one of them must be alone in its range.
+// their arrival.
 type gate struct {
 	mu    sync.Mutex // guards what follows
 	cond  *sync.Cond // uses mu; made when a change has to wait for the first time
 	queue []*passage // changes in progress and waiting ones, in the order of their arrival
 }
 
-// passage is a change of the bytes [lo, hi). alone means that no other change may overlap it.
-type passage struct {
-	lo, hi int64
-	alone  bool
-}
+// passage is a change of the bytes [lo, hi).
+type passage struct{ lo, hi int64 }
 
 // enter waits until the range [lo, hi) may be changed. leave must be called afterwards.
-func (g *gate) enter(lo, hi int64, alone bool) *passage {
-	p := &passage{lo, hi, alone}
+func (g *gate) enter(lo, hi int64) *passage {
+	p := &passage{lo, hi}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.queue = append(g.queue, p)
@@ -40,7 +37,7 @@ func (g *gate) first(p *passage) bool {
 		if q == p {
 			return true
 		}
-		if (q.alone || p.alone) && q.lo < p.hi && p.lo < q.hi {
+		if q.lo < p.hi && p.lo < q.hi {
 			return false
 		}
 	}

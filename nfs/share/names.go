@@ -198,7 +198,7 @@ func (s *Share) unwritten(c nfs.Caller, at nfs.Name, do func() error) error {
 	}
 	f := s.files.get(at.Is.Ino)
 	defer s.files.put(f)
-	q := f.gate.enter(0, filetree.MaxFile, true)
+	q := f.gate.enter(0, filetree.MaxFile)
 	defer f.gate.leave(q)
 	t, err := s.tree()
 	if err != nil {

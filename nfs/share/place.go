@@ -28,7 +28,7 @@ type placed struct {
 
 // place finds the places for n bytes of a file from offset off. A place may be in an extent of the tree, in an extent
 // that another write is about to add to the tree, or in new space (mine). The gate keeps other writes away from
-// partly written blocks. But different writes may use the same new extent.
+// these blocks. But different writes may use the same new extent.
 func (s *Share) place(ctx context.Context, f *file, r nfs.Ref, off int64, n int) (placed, error) {
 	var mine []*pending
 	for {

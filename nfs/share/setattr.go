@@ -44,7 +44,7 @@ const maxCut = 2048
 func (s *Share) resized(ctx context.Context, c nfs.Caller, r nfs.Ref, o filetree.Op, do func() error) error {
 	f := s.files.get(r.Ino)
 	defer s.files.put(f)
-	q := f.gate.enter(0, filetree.MaxFile, true)
+	q := f.gate.enter(0, filetree.MaxFile)
 	defer f.gate.leave(q)
 	if err := ctx.Err(); err != nil {
 		return context.Cause(ctx)

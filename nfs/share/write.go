@@ -21,10 +21,8 @@ func (s *Share) Write(ctx context.Context, r nfs.Ref, off uint64, p []byte, how 
 	f := s.files.get(r.Ino)
 	defer s.files.put(f)
 	lo, hi := int64(off), int64(off)+int64(len(p))
-	block := int64(filetree.Block)
-	alone := lo%block != 0 || hi%block != 0 // some blocks are written only in part
 	for {
-		q := f.gate.enter(lo&^(block-1), roundUp(hi), alone)
+		q := f.gate.enter(lo&^(filetree.Block-1), roundUp(hi))
 		err := s.mayWrite(ctx, f, r, hi)
 		if err == nil {
 			var out nfs.WriteResult
@@ -37,7 +35,7 @@ func (s *Share) Write(ctx context.Context, r nfs.Ref, off uint64, p []byte, how 
 		if !errors.Is(err, errUnclean) {
 			return nfs.WriteResult{Wcc: s.wcc(r)}, s.refused(ctx, err)
 		}
-		q = f.gate.enter(0, filetree.MaxFile, true)
+		q = f.gate.enter(0, filetree.MaxFile)
 		err = s.cleanTail(ctx, f, r)
 		f.gate.leave(q)
 		if err != nil {

@@ -1,0 +1,67 @@
+package share
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/filetree"
+	"github.com/pmsapp/pmsapp/internal/nfs3"
+	"github.com/pmsapp/pmsapp/internal/vtime"
+	"github.com/pmsapp/pmsapp/nfs"
+)
+
+// begin begins a write of n zeros, and returns when it has ended or waits for something. The channel gets its error.
+func begin(t *testing.T, s *Share, r nfs.Ref, off int64, n int) <-chan error {
+	done := make(chan error, 1)
+	go func() {
+		_, err := s.Write(t.Context(), r, uint64(off), make([]byte, n), nfs3.FileSync)
+		done <- err
+	}()
+	synctest.Wait()
+	return done
+}
+
+// succeeds waits for a write that was begun.
+func succeeds(t *testing.T, done <-chan error) {
+	t.Helper()
+	select {
+	case err := <-done:
+		if err != nil {
+			t.Error(err)
+		}
+	case <-time.After(time.Minute):
+		t.Error("a write is not answered")
+	}
+}
+
+// TestWritesDoNotWaitForEachOther: two writes go to the same two blocks of a hole, and space comes one block at a
+// time. If each of them got one block, each would wait until the other one has added its block to the tree.
+func TestWritesDoNotWaitForEachOther(t *testing.T) {
+	for _, size := range []int64{0, 1 << 20} {
+		vtime.Test(t, func(t *testing.T) {
+			const block = filetree.Block
+			_, s, f, c := fixture(t, 8<<20)
+			setSize(t, s, c, f, size)
+			space, err := s.take(t.Context(), 2*block)
+			if err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			// The pool is empty, and it takes a while to fill it.
+			if err := s.ahead.refill.take(t.Context(), s.ctx); err != nil {
+				t.Fatal(err)
+			}
+			for ok := true; ok; {
+				_, ok = s.ahead.take(maxAhead, 0)
+			}
+			s.spare.keep(f.Ino, within(space, 0, block))
+			first := begin(t, s, f, 0, 2*block)
+			s.spare.keep(f.Ino, within(space, block, 2*block))
+			second := begin(t, s, f, 0, 2*block)
+			s.ahead.refill.give()
+			succeeds(t, first)
+			succeeds(t, second)
+		})
+	}
+}

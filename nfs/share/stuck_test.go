@@ -65,3 +65,35 @@ func TestWritesDoNotWaitForEachOther(t *testing.T) {
 		})
 	}
 }
+
+// TestWaitingWriteLetsSpaceBeZeroed: a write has used the new extent of another one, which needs more space and waits
+// until freed space is zeroed. So the zeroing must not wait for the first write.
+func TestWaitingWriteLetsSpaceBeZeroed(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		w, s, r, c := fixture(t, 8<<20)
+		write(t, s, r, 0, make([]byte, 1<<20))
+		f := s.files.get(r.Ino)
+		defer s.files.put(f)
+		other, err := s.Create(t.Context(), c.next(), nfs.Name{Dir: s.Root(), Name: "g"}, nfs.Create{Attr: mode()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		write(t, s, other.Node.Ref, 0, make([]byte, 1<<20))
+		space, err := s.take(t.Context(), filetree.Block)
+		if err != nil {
+			t.Fatal(err)
+		}
+		space.File = 1 << 20
+		theirs := []*pending{f.reserve(s, space)}
+		done := begin(t, s, r, space.File, filetree.Block)
+
+		setSize(t, s, c, other.Node.Ref, 0)
+		synctest.Wait()
+		if _, _, freed := w.now().Space(); freed > 0 {
+			t.Errorf("%d bytes are not zeroed while the write waits", freed)
+		}
+		_, err = s.change(t.Context(), mapOp(r.Ino, 0, theirs)...)
+		f.finish(theirs, err)
+		succeeds(t, done)
+	})
+}

@@ -118,7 +118,6 @@ func (s *Share) write(ctx context.Context, f *file, r nfs.Ref, off int64, p []by
 	if err != nil {
 		return nfs.WriteResult{}, err
 	}
-	defer s.pins.leave(at.pin)
 	inside := len(p) > 0 && end <= at.size
 	if !inside || len(at.mine)+len(at.others) > 0 || !s.volatile {
 		how = nfs3.FileSync // The data is made durable before an extent or size that makes it visible is answered.
@@ -138,6 +137,9 @@ func (s *Share) write(ctx context.Context, f *file, r nfs.Ref, off int64, p []by
 	if stored {
 		err = s.store(at.segments, p, how != nfs3.Unstable)
 	}
+	// The places are not used any more. The look-up must end now: the other writes may wait until space is zeroed, and
+	// that waits for look-ups.
+	s.pins.leave(at.pin)
 	// This is also done after an error. The data in these extents becomes visible when they are added to the tree,
 	// and that must not happen after the answer.
 	for _, o := range at.others {

@@ -251,6 +251,27 @@ func TestNoOvertaking(t *testing.T) {
 	g.answer <- isGranted
 }
 
+// TestDowngrade: the holder of an exclusive lock makes it a shared one. A client that waits for a shared lock gets it.
+func TestDowngrade(t *testing.T) {
+	port, calls := lockManager(t)
+	var srv *nfs.Server
+	d, f := openAt(t, port, nfs.FindSlowly, func(s *nfs.Server) { srv = s })
+	shared := func(owner string) lockCall {
+		l := owned(owner)
+		l.exclusive = false
+		return l
+	}
+	d.is(f, "the writer", owned("a"), 2, isGranted)
+	d.is(f, "the reader", shared("b"), 2, isBlocked)
+	nfs.AwaitGrants(srv)
+	d.is(f, "the writer becomes a reader", shared("a"), 2, isGranted)
+	g := told(t, calls)
+	if g.owner != "b" {
+		t.Error(g.owner)
+	}
+	g.answer <- isGranted
+}
+
 // TestNotWanted: a client does not want its lock any more, so the next one gets it.
 func TestNotWanted(t *testing.T) {
 	d, f, calls := openWith(t)

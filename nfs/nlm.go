@@ -186,6 +186,9 @@ func (c *call) lock(ctx context.Context, a lockArgs) (uint32, rangelock.Lock, er
 			return 0, l, err
 		}
 		conflict, err = locker.Lock(ctx, c.caller, f, l)
+		if err == nil && conflict == nil && !l.Exclusive { // It may have replaced an exclusive lock of its owner.
+			c.srv.grants.kick(w.share, w.ref)
+		}
 	}
 	stat, err := c.lockStatus(ctx, err)
 	if err != nil || stat != lockGranted || conflict == nil {

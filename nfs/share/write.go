@@ -21,10 +21,8 @@ func (s *Share) Write(ctx context.Context, r nfs.Ref, off uint64, p []byte, how 
 	f := s.files.get(r.Ino)
 	defer s.files.put(f)
 	lo, hi := int64(off), int64(off)+int64(len(p))
-	block := int64(filetree.Block)
-	alone := lo%block != 0 || hi%block != 0 // some blocks are written only in part
 	for {
-		q := f.gate.enter(lo&^(block-1), roundUp(hi), alone)
+		q := f.gate.enter(lo&^(filetree.Block-1), roundUp(hi))
 		err := s.mayWrite(ctx, f, r, hi)
 		if err == nil {
 			var out nfs.WriteResult
@@ -37,7 +35,7 @@ func (s *Share) Write(ctx context.Context, r nfs.Ref, off uint64, p []byte, how 
 		if !errors.Is(err, errUnclean) {
 			return nfs.WriteResult{Wcc: s.wcc(r)}, s.refused(ctx, err)
 		}
-		q = f.gate.enter(0, filetree.MaxFile, true)
+		q = f.gate.enter(0, filetree.MaxFile)
 		err = s.cleanTail(ctx, f, r)
 		f.gate.leave(q)
 		if err != nil {
@@ -120,7 +118,6 @@ func (s *Share) write(ctx context.Context, f *file, r nfs.Ref, off int64, p []by
 	if err != nil {
 		return nfs.WriteResult{}, err
 	}
-	defer s.pins.leave(at.pin)
 	inside := len(p) > 0 && end <= at.size
 	if !inside || len(at.mine)+len(at.others) > 0 || !s.volatile {
 		how = nfs3.FileSync // The data is made durable before an extent or size that makes it visible is answered.
@@ -140,6 +137,9 @@ func (s *Share) write(ctx context.Context, f *file, r nfs.Ref, off int64, p []by
 	if stored {
 		err = s.store(at.segments, p, how != nfs3.Unstable)
 	}
+	// The places are not used any more. The look-up must end now: the other writes may wait until space is zeroed, and
+	// that waits for look-ups.
+	s.pins.leave(at.pin)
 	// This is also done after an error. The data in these extents becomes visible when they are added to the tree,
 	// and that must not happen after the answer.
 	for _, o := range at.others {

@@ -97,7 +97,8 @@ func watch(ctx context.Context, m traceable, long time.Duration) error {
 		case <-end.C:
 			return nil
 		case <-m.Done():
-			return controller.ErrNotServed
+			return api.Errorf(api.ErrConflict, "repeat the command",
+				"the trace has ended early, because this node has stopped serving the volume")
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}

@@ -111,6 +111,13 @@ func TestTriesTheNextAddress(t *testing.T) {
 		!strings.Contains(err.Error(), "is pmsapp serve running") {
 		t.Fatal(err)
 	}
+	// If the caller has interrupted the call, nothing is wrong with the node.
+	ctx, interrupt := context.WithCancel(t.Context())
+	interrupt()
+	if _, err := w.client(t, w.as.URL).NewToken(ctx, false); !errors.Is(err, context.Canceled) ||
+		strings.Contains(err.Error(), "is pmsapp serve running") {
+		t.Fatal(err)
+	}
 }
 
 // TestTokenNotKnownYet: a node that has just joined does not know the admin token yet, and must not tell an admin that

@@ -132,7 +132,9 @@ func (c *Client) once(ctx context.Context, base, method, path, request string, b
 			err = u.Err
 		}
 		hint := "is pmsapp serve running there?"
-		if at, parsed := url.Parse(base); parsed == nil && at.Port() == "" {
+		if errors.Is(ctx.Err(), context.Canceled) {
+			hint = "the node may carry the command out all the same"
+		} else if at, parsed := url.Parse(base); parsed == nil && at.Port() == "" {
 			hint = "no port was given, and pmsapp's is usually 7443"
 		}
 		return fmt.Errorf("%w at %s: %w (%s)", errConnect, base, err, hint)

@@ -12,7 +12,7 @@ import (
 
 type traceCmd struct {
 	Volume string        `arg:"" help:"The name of the volume or share."`
-	For    time.Duration `help:"How long to follow requests, 1s to 1m." default:"5s"`
+	For    time.Duration `help:"How long to follow requests, in whole seconds from 1s to 1m." default:"5s"`
 }
 
 func (cmd traceCmd) Run(e *env) error {

@@ -36,7 +36,7 @@ func Label(step, node string) string {
 	case data:
 		return "data from the host"
 	case reservations:
-		return "change of reservations"
+		return "checks, reservations"
 	case order:
 		return "earlier requests"
 	case held:

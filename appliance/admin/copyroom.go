@@ -69,7 +69,7 @@ func (b *Backend) hasRoomForCopy(ctx context.Context, source, clone catalog.Volu
 	c.pools, clone.Size = x.Whole, x.Size
 	clone.Source = &catalog.Source{Volume: source.ID, Snapshot: x.ID}
 	return b.hasRoomToCopy(ctx, c, clone, func() (n int64, err error) {
-		d, err := b.Controller.OpenSnapshot(x)
+		d, err := openWhenServed(ctx, b.Controller.OpenSnapshot, x)
 		if err != nil {
 			return 0, err
 		}

@@ -8,9 +8,11 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/exports"
 	"github.com/pmsapp/pmsapp/appliance/targets"
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/snapshot"
 )
 
@@ -130,7 +132,7 @@ func (b *Backend) DiffSnapshots(ctx context.Context, volume, name, with string, 
 		}
 		than, out.With, out.Size = o.ID, o.Name, o.Size
 	}
-	d, err := b.Controller.OpenSnapshot(x)
+	d, err := openWhenServed(ctx, b.Controller.OpenSnapshot, x)
 	if err != nil {
 		return api.Difference{}, err
 	}
@@ -177,13 +179,24 @@ func snapshotError(v catalog.Volume, x catalog.Snapshot, err error) error {
 	return err
 }
 
+// openWhenServed opens a snapshot by open. If its volume is not served, it waits for a moment: the volume may be on its
+// way to another server, and a backup must not fail because of that.
+func openWhenServed(ctx context.Context, open func(catalog.Snapshot) (*snapshot.Device, error), x catalog.Snapshot) (
+	d *snapshot.Device, err error) {
+	await.Within(ctx, moveLimit, func() bool {
+		d, err = open(x)
+		return !errors.Is(err, controller.ErrNotServed)
+	})
+	return d, err
+}
+
 // OpenSnapshot implements api.Backend.
 func (b *Backend) OpenSnapshot(ctx context.Context, volume, name string) (api.SnapshotData, error) {
 	v, x, err := b.diskNamed(volume, name)
 	if err != nil {
 		return nil, err
 	}
-	d, err := b.Controller.OpenSnapshot(x)
+	d, err := openWhenServed(ctx, b.Controller.OpenSnapshot, x)
 	if err != nil {
 		return nil, err
 	}

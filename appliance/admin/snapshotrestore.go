@@ -129,7 +129,7 @@ func (b *Backend) apart(ctx context.Context, v catalog.Volume, x catalog.Snapsho
 	if err != nil {
 		return 0, err
 	}
-	d, err := b.Controller.OpenSnapshot(x)
+	d, err := openWhenServed(ctx, b.Controller.OpenSnapshot, x)
 	if err != nil {
 		return 0, err
 	}

@@ -145,6 +145,28 @@ func TestAbsentNode(t *testing.T) {
 	}
 }
 
+// TestDoubt: when the session with a node ends by itself, the mirrors on that node are doubted at once. That is not so
+// when the leader ends its sessions.
+func TestDoubt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, o := three(), &opener{}
+		r := f.start(t, "a", o.open)
+		defer r.Close(nil)
+		r.Lead()
+		time.Sleep(20 * time.Millisecond)
+		f.kill("b", true)
+		synctest.Wait()
+		if !f.saw("doubt b") {
+			t.Error("the node whose session has ended is not doubted")
+		}
+		r.Follow()
+		synctest.Wait()
+		if f.saw("doubt a") || f.saw("doubt c") {
+			t.Error("a node is doubted although the leader has closed its session")
+		}
+	})
+}
+
 // TestSessionsAreShared: all mirrors share one session with each node. When it ends, a single new session is opened,
 // and everybody who asked in the meantime gets that one.
 func TestSessionsAreShared(t *testing.T) {

@@ -53,7 +53,7 @@ func (f *fakes) start(t testing.TB, self string, open func(context.Context, mirr
 	t.Helper()
 	r, err := New(Default(), Deps{
 		Self: nodeID(self), Catalog: f, Dialer: f, Cluster: f, Observer: f, Log: slog.New(slog.DiscardHandler),
-		OpenMirror: open,
+		OpenMirror: open, Doubt: func(n ids.Node) { f.note("doubt " + name(n)) },
 	})
 	if err != nil {
 		t.Fatal(err)

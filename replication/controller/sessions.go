@@ -69,9 +69,13 @@ func (r *Controller) watch(e OpenSession, l *link, s peer.Session) {
 		close(l.gone)
 	}
 	r.mu.Unlock()
-	if mine {
-		s.Close() // the session is dead already, but still holds resources
+	if !mine {
+		return
 	}
+	if r.d.Doubt != nil {
+		r.d.Doubt(e.Node)
+	}
+	s.Close() // the session is dead already, but still holds resources
 }
 
 // closeSession closes a session, or gives up the attempt to open one. The lock of Controller is held.

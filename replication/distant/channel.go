@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -23,10 +24,11 @@ const (
 	pause = 50 * time.Millisecond
 )
 
-// Reasons why a server is given up. Both are also a peer.ErrLost.
+// Reasons why a server is given up. Each is also a peer.ErrLost.
 var (
 	errSilent = fmt.Errorf("the node that serves the volume has not been in reach for %v: %w", silence, peer.ErrLost)
 	errAnew   = fmt.Errorf("pmsapp has restarted on the node that serves the volume: %w", peer.ErrLost)
+	errGone   = fmt.Errorf("pmsapp does not run any more on the node that serves the volume: %w", peer.ErrLost)
 )
 
 // channel is the leader's end of a Channel. It has the mirrors that one server runs for this leader. It is closed when
@@ -49,6 +51,9 @@ type channel struct {
 	closed  bool
 	unheard time.Duration // since the last news
 	untaken time.Duration // for how long calls to the server have failed
+	// doubted is set by Opener.Doubt, and cleared when an order is made. If its call fails, untaken keeps the next ones
+	// coming.
+	doubted bool
 
 	// asking has room for one: who asks the server for the status of its mirrors puts something in, and guards asked.
 	asking chan struct{}
@@ -100,8 +105,9 @@ func (c *channel) run() {
 	}
 }
 
-// order returns the next order. It is needed if it has tasks, or if the server has missed a beat: then its answer may
-// say that its process has restarted. The first order only asks for the process.
+// order returns the next order. It is needed if it has tasks, or if there is a sign that the server's process has ended
+// or restarted: it has missed a beat, it is doubted, or the last call has failed. The first order only asks for the
+// process.
 func (c *channel) order() (o Order, isNeeded, isOpen bool) {
 	c.o.mu.Lock()
 	defer c.o.mu.Unlock()
@@ -110,7 +116,9 @@ func (c *channel) order() (o Order, isNeeded, isOpen bool) {
 		return o, true, !c.closed
 	}
 	o.First, o.Tasks = c.out.next()
-	return o, len(o.Tasks) > 0 || c.unheard >= 2*beat, !c.closed
+	isNeeded = len(o.Tasks) > 0 || c.unheard >= 2*beat || c.doubted || c.untaken > 0
+	c.doubted = false
+	return o, isNeeded, !c.closed
 }
 
 func (c *channel) call(o Order, a *Answer, limit time.Duration) error {
@@ -141,6 +149,8 @@ func (c *channel) judge(a Answer, err error, turn, call time.Duration) error {
 		return nil
 	case a.Unknown:
 		return errAnew
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return errGone
 	case c.unheard > silence || c.untaken > silence:
 		return errSilent
 	}

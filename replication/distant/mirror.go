@@ -201,8 +201,8 @@ func (m *Mirror) Drain(ctx context.Context) error {
 // made, and no function of its Config is called any more (except by Cut).
 func (m *Mirror) Done() <-chan struct{} { return m.done }
 
-// Err is like mirror.Mirror.Err. If the server was given up because it is out of reach or has restarted, the error is
-// a peer.ErrLost.
+// Err is like mirror.Mirror.Err. If the server was given up because it is out of reach, has ended or has restarted,
+// the error is a peer.ErrLost.
 func (m *Mirror) Err() error {
 	select {
 	case <-m.done:

@@ -105,6 +105,17 @@ func (o *Opener) channelOf(from ids.Node, id Channel) (*channel, Reply) {
 	return c, Reply{}
 }
 
+// Doubt says that the process of a node may have ended. If the node serves volumes, it is asked at once. Doubt does not
+// block.
+func (o *Opener) Doubt(n ids.Node) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if c := o.channels[n]; c != nil {
+		c.doubted = true
+		signal(c.wake)
+	}
+}
+
 // Leave is called when the node stops leading, before its mirrors are closed. The servers are then not told of
 // anything that happens to these mirrors. They go on until the next leader fences them.
 func (o *Opener) Leave() {

@@ -302,6 +302,7 @@ type net struct {
 	rng    *rand.Rand
 	faults int // how many of 100 calls have each kind of fault
 	cut    bool
+	fail   error          // what each call returns at once, if it is not nil
 	mute   bool           // calls are carried out, and their answers are lost
 	late   sync.WaitGroup // calls that are carried out again
 }
@@ -329,6 +330,15 @@ func (n *net) setCut(cut bool) {
 
 func (n *net) isCut() bool { n.mu.Lock(); defer n.mu.Unlock(); return n.cut }
 
+// setFail makes all calls fail at once with an error, or none if it is nil.
+func (n *net) setFail(err error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.fail = err
+}
+
+func (n *net) failure() error { n.mu.Lock(); defer n.mu.Unlock(); return n.fail }
+
 // setMute has all answers lost from now on, or none.
 func (n *net) setMute(mute bool) {
 	n.mu.Lock()
@@ -354,6 +364,9 @@ func call[In, Out any](ctx context.Context, n *net, in In, out *Out, handle func
 			return nil, err
 		}
 		return json.Marshal(a)
+	}
+	if err := n.failure(); err != nil {
+		return fmt.Errorf("calling: %w", err)
 	}
 	if n.isCut() || n.chance() {
 		<-ctx.Done()

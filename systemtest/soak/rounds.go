@@ -71,6 +71,8 @@ func (k Kind) limit() (median, most time.Duration) {
 		return 0, 6 * time.Second
 	case ServerMoved:
 		return 0, 100 * time.Millisecond
+	case ServerKilled:
+		return 0, 400 * time.Millisecond
 	case HandOver, Terminated:
 		return 0, 300 * time.Millisecond
 	}

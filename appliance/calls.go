@@ -41,6 +41,7 @@ func (n *node) questions() map[string]cluster.Handler {
 		}
 		return n.admin, nil
 	})
+	all["address"] = cluster.Handle(n.handleAddress)
 	all["api"] = cluster.Handle(n.handleAPI)
 	all["clients"] = cluster.Handle(n.clients.handleClients)
 	all["clock"] = cluster.Handle(shares.HandleClock)

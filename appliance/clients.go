@@ -114,8 +114,8 @@ func (n *node) tellAll(ctx context.Context, known map[ids.Node]toldClients, all 
 }
 
 // formerlyHeld reports whether another node had the virtual address so recently that its kernel may still have it.
-// That node kept telling the others of its clients (clients.go). If it was cut off since, the address expires there
-// after the configured lifetime.
+// That node kept telling the others of its clients, and a node that starts asks them (askclients.go). If it was cut off
+// since, the address expires there after the configured lifetime.
 func (n *node) formerlyHeld() bool {
 	return n.clients.heardWithin(clientsAgain + clientsWithin + n.cfg.Virtual.Lifetime)
 }

@@ -205,6 +205,7 @@ func (n *node) serve(ctx context.Context, work *sync.WaitGroup) {
 	work.Go(func() { n.watchAddress(ctx) })
 	if n.virtual != nil && n.cfg.Virtual.Interface != "" {
 		work.Go(func() { n.tellClients(ctx) })
+		work.Go(func() { n.clients.ask(ctx, n.cluster, n.log) })
 	}
 	for _, l := range n.sockets.portals {
 		work.Go(func() { n.serveErr("the portal "+l.Addr().String(), n.target.Serve(l)) })

@@ -58,7 +58,8 @@ func TestPowerCutIsTold(t *testing.T) {
 }
 
 // TestNextLeaderHasTheAddress: however a leader ends, the next one takes over the virtual address at once. It does not
-// wait for the old leader's kernel, which answers for the address until its lifetime ends.
+// wait for the old leader's kernel, which answers for the address until its lifetime ends. That is also so if
+// the other nodes have just restarted.
 func TestNextLeaderHasTheAddress(t *testing.T) {
 	t.Parallel()
 	if _, yes := apart(t, noImage); yes {
@@ -84,7 +85,12 @@ func TestNextLeaderHasTheAddress(t *testing.T) {
 	for _, f := range []struct {
 		name      string
 		end, back func(int) error
-	}{{"killed", c.Kill, c.Start}, {"hangs", c.Pause, c.Resume}} {
+		restarts  bool
+	}{{"killed", c.Kill, c.Start, false}, {"hangs", c.Pause, c.Resume, false},
+		{"killed after restarts", c.Kill, c.Start, true}} {
+		if f.restarts {
+			c.restartFollowers()
+		}
 		former := c.Index(c.whole().Leader)
 		if _, err := c.WaitStatus(t.Context(), "the leader to have the address", local.Patience,
 			func(s api.Status) bool { return s.Bound }); err != nil {
@@ -104,6 +110,34 @@ func TestNextLeaderHasTheAddress(t *testing.T) {
 		t.Logf("%s: the next leader has the address after %v", f.name, time.Since(began).Round(time.Millisecond))
 		if err := f.back(former); err != nil {
 			t.Fatal(err)
+		}
+	}
+}
+
+// restartFollowers restarts the nodes that do not lead, one after the other. It waits until each has asked the others
+// about the virtual address, and has got an answer.
+func (c *cluster) restartFollowers() {
+	c.t.Helper()
+	leader := c.whole().Leader
+	for i, n := range c.Nodes {
+		if n.Name == leader {
+			continue
+		}
+		answers := func() (int, error) {
+			b, err := os.ReadFile(n.Log)
+			return strings.Count(string(b), "has heard that the cluster has the virtual address"), err
+		}
+		killed := c.Kill(i)
+		before, err := answers()
+		if err := errors.Join(killed, err, c.Start(i)); err != nil {
+			c.t.Fatal(err)
+		}
+		if err := local.Wait(c.t.Context(), n.Name+" to hear of the address", local.Patience,
+			func(context.Context) (bool, error) {
+				now, err := answers()
+				return now > before, err
+			}); err != nil {
+			c.t.Fatal(err)
 		}
 	}
 }

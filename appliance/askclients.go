@@ -1,0 +1,98 @@
+package appliance
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/calls"
+	"github.com/pmsapp/pmsapp/appliance/vip"
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// A node that has just started has not heard of the node with the virtual address, and that node may take seconds to
+// tell it. If the new node had to lead meanwhile, it would take the kernel of its predecessor for a stranger, and wait
+// until the address has expired there. So it asks. Nodes that do not have the address answer with what they have
+// heard, because the one that had it may be dead already.
+
+// lastHeld is what a node knows about the last time that a node of the cluster had the virtual address.
+type lastHeld struct {
+	Known   bool
+	Ago     time.Duration    `json:",omitempty"` // 0: the node that answers has it now
+	Clients []vip.Connection `json:",omitempty"`
+}
+
+// handleAddress answers a node that has just started.
+func (n *node) handleAddress(ctx context.Context, _ ids.Node, _ struct{}) (lastHeld, error) {
+	if err := n.up(ctx); err != nil {
+		return lastHeld{}, err
+	}
+	if n.virtual == nil || !n.virtual.Bound() {
+		return n.clients.last(), nil
+	}
+	all, _ := n.virtual.Connections() // the answer helps without them, too; tellClients logs the error
+	return lastHeld{Known: true, Clients: all}, nil
+}
+
+// last returns what this node has heard.
+func (c *clients) last() lastHeld {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.heard.IsZero() {
+		return lastHeld{}
+	}
+	return lastHeld{Known: true, Ago: time.Since(c.heard), Clients: c.former}
+}
+
+// learn takes the answer of another node, unless this one has heard something newer.
+func (c *clients) learn(x lastHeld) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if at := time.Now().Add(-max(x.Ago, 0)); at.After(c.heard) && len(x.Clients) <= vip.MaxConnections {
+		c.former, c.heard = x.Clients, at
+	}
+}
+
+// ask asks the other storage nodes, as soon as this node knows of any, until one knows who has had the address. It
+// gives up after clientsAgain, since the node with the address has told this one by then.
+func (c *clients) ask(ctx context.Context, cl calls.Cluster, log *slog.Logger) {
+	ctx, cancel := context.WithTimeout(ctx, clientsAgain)
+	defer cancel()
+	for await.True(ctx, func() bool { return len(calls.Others(cl)) > 0 }) {
+		if c.askOnce(ctx, cl) {
+			log.Info("this node has heard that the cluster has the virtual address")
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(clientsEvery):
+		}
+	}
+}
+
+// askOnce asks each other storage node, and reports whether one of them knew something. Each answer counts at once,
+// also while a node that is dead is still waited for.
+func (c *clients) askOnce(ctx context.Context, cl calls.Cluster) bool {
+	ctx, cancel := context.WithTimeout(ctx, clientsWithin)
+	defer cancel()
+	var work sync.WaitGroup
+	var isKnown atomic.Bool
+	for _, id := range calls.Others(cl) {
+		if cl.State().Nodes[id].Witness {
+			continue
+		}
+		work.Go(func() {
+			var x lastHeld // a node of an older release does not know the question
+			if err := cl.Call(ctx, id, "address", struct{}{}, &x); err == nil && x.Known {
+				c.learn(x)
+				isKnown.Store(true)
+			}
+		})
+	}
+	work.Wait()
+	return isKnown.Load()
+}

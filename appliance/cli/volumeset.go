@@ -13,7 +13,7 @@ type volumeSetCmd struct {
 	Volume     string `arg:"" help:"The volume's name."`
 	Durability string `enum:",disk,memory" default:"" placeholder:"disk|memory" help:"disk: a write is acknowledged when every in-sync replica has it on stable media. memory: when every one has it in memory; what hosts have not flushed is lost if all replicas lose power, or restart, at once, and hosts must look at the disk again to learn of its write cache."`
 
-	Server string `help:"The storage node that serves the volume, beside the hosts that use it; leader: whichever node leads. The hosts need multipath, and sessions with all nodes." placeholder:"NODE|leader|auto"`
+	Server string `help:"The storage node that serves the volume, beside the hosts that use it; leader or auto: whichever node leads. The hosts need multipath, and sessions with all nodes." placeholder:"NODE|leader|auto"`
 
 	Note     *string           `help:"Any text." placeholder:"TEXT"`
 	Label    map[string]string `help:"A name and any text; repeat it for several: those are all that it has then." mapsep:"none" placeholder:"NAME=TEXT"`

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -161,9 +162,9 @@ func (c *Core) answerLeaving(serving map[ids.Node]bool) {
 
 // noteServer is called when a volume begins to be served. It tells people if another node does that now.
 func (c *Core) noteServer(tv *catalog.Volume, v *vol) {
-	was := v.server
+	was := cmp.Or(v.server, v.former, c.self) // it is no move if the volume goes from one leader to the next
 	v.server, v.hosts = v.chosen, hostsAt{}
-	if was == v.server || was.IsZero() && (v.server == c.self || v.server == v.former) {
+	if was == v.server {
 		return
 	}
 	text := fmt.Sprintf("volume %s is served by node %s", tv.Name, c.nodeName(v.server))

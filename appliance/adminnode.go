@@ -3,11 +3,14 @@ package appliance
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -66,7 +69,7 @@ func (n *node) running() map[ids.Volume]controller.Mirror {
 // CloseVolumes implements admin.Life.
 func (n *node) CloseVolumes(ctx context.Context) {
 	n.lead.close()
-	n.settle(ctx, n.lead.open()) // also the volumes that other nodes serve
+	settleAll(ctx, n.lead.open, n.controller.Status, n.settle) // also the volumes that other nodes serve
 	n.controller.Follow()
 	n.offers.endAll(asLeader)
 }
@@ -96,4 +99,32 @@ func (n *node) settle(ctx context.Context, mirrors map[ids.Volume]controller.Mir
 		})
 	}
 	work.Wait()
+}
+
+// settleAll calls settle for all mirrors of a leader, also for those that it opens meanwhile: a volume may be on its way
+// to another server, and would take writes of hosts again there. It returns when no volume is on its way any more, or
+// after settleLimit.
+func settleAll(ctx context.Context, open func() map[ids.Volume]controller.Mirror, status func() controller.Status,
+	settle func(context.Context, map[ids.Volume]controller.Mirror)) {
+	ctx, cancel := context.WithTimeout(ctx, settleLimit)
+	defer cancel()
+	var work sync.WaitGroup
+	defer work.Wait()
+	var settling atomic.Int64
+	begun := map[ids.Volume]controller.Mirror{}
+	await.True(ctx, func() bool {
+		volumes, now := status().Volumes, open()
+		for id, m := range now {
+			if begun[id] != m {
+				begun[id] = m
+				settling.Add(1)
+				work.Go(func() { settle(ctx, map[ids.Volume]controller.Mirror{id: m}); settling.Add(-1) })
+			}
+		}
+		return settling.Load() == 0 && !slices.ContainsFunc(volumes, func(v controller.VolumeStatus) bool {
+			isOpen := (v.State == controller.Serving || v.State == controller.Holding) && now[v.Volume] != nil
+			return !isOpen && v.State != controller.Waits && v.State != controller.NeedsForce &&
+				v.State != controller.NotLeading
+		})
+	})
 }

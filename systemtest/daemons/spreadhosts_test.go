@@ -1,0 +1,164 @@
+package daemons
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/local"
+)
+
+// load makes a host check and write the blocks of a ledger, four at a time.
+func (s spread) load(ctx context.Context, l *ledger, h *multipath) *workers {
+	return s.repeat(ctx, 4, func(ctx context.Context, _ int) error { return l.use(ctx, h) })
+}
+
+// TestLiveMigration: a guest migrates from host to host. For a moment both hosts use its volume, and then only the new
+// one. The volume follows, while both use it or just when the old host leaves. Each host always reads what either has
+// written last, and in the end every block is right on every replica. Events tell of the moves.
+func TestLiveMigration(t *testing.T) {
+	t.Parallel()
+	s, l := newSpread(t), &ledger{}
+	lun := s.export("v", "")
+	host := s.host("host0", lun)
+	s.move("v", 0)
+	guest := s.load(t.Context(), l, host)
+	for i, node := range []int{1, 2, 0, 2, 1, 0} { // from each node to each other one
+		old, oldGuest := host, guest
+		host = s.host(fmt.Sprint("host", node), lun)
+		guest = s.load(t.Context(), l, host)
+		s.goOn(oldGuest, guest)
+		if i%2 == 0 {
+			s.move("v", node)
+			s.goOn(oldGuest, guest)
+		}
+		left := make(chan struct{})
+		go func() { defer close(left); oldGuest.stop(); old.leave() }()
+		s.move("v", node)
+		<-left
+		s.goOn(guest)
+	}
+	guest.stop()
+	l.checkServed(t, host)
+	l.checkStored(t, s.whole().Volumes[0])
+
+	s.move("v", (s.Index(s.whole().Leader)+1)%len(s.Nodes))
+	_, err := s.Client().SetServer(t.Context(), "v", "auto")
+	must(t, err)
+	s.wait("auto to give the volume to the leader", func(context.Context) (bool, error) {
+		st := s.whole()
+		return st.Volumes[0].Server == "" && st.Volumes[0].ServedBy == st.Leader, nil
+	})
+	s.wait("events of the moves", func(ctx context.Context) (bool, error) {
+		events, err := s.Client().Events(ctx, 0, 1000)
+		return !slices.ContainsFunc(s.Nodes, func(n *local.Node) bool {
+			return !slices.ContainsFunc(events, func(e api.Event) bool {
+				return e.Kind == "volume-moved" && e.Volume == "v" && e.Node == n.Name
+			})
+		}), err
+	})
+}
+
+// logs returns what each node has logged so far.
+func (s spread) logs() (all []string) {
+	s.t.Helper()
+	for _, n := range s.Nodes {
+		b, err := os.ReadFile(n.Log)
+		must(s.t, err)
+		all = append(all, string(b))
+	}
+	return all
+}
+
+// inUse is a volume with its host, and the node that is to serve it.
+type inUse struct {
+	ledger
+	host   *multipath
+	server int
+}
+
+// TestShutdownOfServers: `cluster shutdown` comes while hosts write to volumes that all three nodes serve. No replica
+// leaves its in-sync set, and all have the same bytes. Nothing is lost of a volume that acknowledges from memory. After
+// the start each node serves its volumes again.
+func TestShutdownOfServers(t *testing.T) {
+	t.Parallel()
+	s, all := newSpread(t), map[string]*inUse{}
+	for i, n := range s.Nodes {
+		for _, durability := range []string{api.Disk, api.Memory} {
+			name := n.Name + "-" + durability
+			all[name] = &inUse{host: s.host("host", s.export(name, durability)), server: i}
+			s.move(name, i)
+		}
+	}
+	for range 5 {
+		before, isCalm := s.shutDown(all)
+		for i := range slices.Backward(s.Nodes) {
+			must(t, s.Start(i))
+		}
+		for name, u := range all {
+			s.servedBy(name, u.server)
+			u.checkServed(t, u.host)
+			w := s.load(t.Context(), &u.ledger, u.host)
+			s.goOn(w)
+			w.stop()
+		}
+		if !isCalm {
+			continue
+		}
+		for i, v := range s.whole().Volumes {
+			if v.Losses != before[i].Losses {
+				t.Errorf("hosts are told that writes to %s may be lost", v.Name)
+			}
+		}
+		return
+	}
+	t.Error("each shutdown has met a failover")
+}
+
+// shutDown shuts the cluster down under load, and checks the replicas. It returns the volumes as they were before. On a
+// busy machine the shutdown may meet a failover, which may cost replicas. Then they are not checked, and isCalm is false.
+func (s spread) shutDown(all map[string]*inUse) (before []api.Volume, isCalm bool) {
+	t := s.t
+	t.Helper()
+	writing, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	earlier := s.logs()
+	var loads []*workers
+	for name, u := range all {
+		s.servedBy(name, u.server)
+		loads = append(loads, s.load(writing, &u.ledger, u.host))
+	}
+	s.goOn(loads...)
+	before = s.whole().Volumes
+	must(t, s.Client().ShutdownCluster(t.Context()))
+	s.wait("the daemons to end", func(context.Context) (bool, error) {
+		return !slices.ContainsFunc(s.Nodes, (*local.Node).Running), nil
+	})
+	giveUp()
+	for _, w := range loads {
+		w.stop()
+	}
+	var log string
+	for i, now := range s.logs() {
+		must(t, s.Nodes[i].Err())
+		now = now[len(earlier[i]):]
+		running, _, _ := strings.Cut(now, "msg=stopping")
+		if line := regexp.MustCompile(`.*(took-over|leads no more|not been in reach).*`).FindString(running); line != "" {
+			t.Log("the shutdown has met a failover:", line)
+			return before, false
+		}
+		log += now
+	}
+	for _, line := range regexp.MustCompile(`.*(members-removed|while I/O was in flight).*`).FindAllString(log, -1) {
+		t.Error(line)
+	}
+	for _, v := range before {
+		all[v.Name].checkStored(t, v)
+	}
+	return before, true
+}

@@ -32,7 +32,7 @@ func documented(t *testing.T) string {
 
 // TestGuestMultipath: a Linux host has a path to each node, no virtual address, and two file systems under load while
 // leaders die. The host sees one active path group, waits some seconds, and goes on. There is no I/O error, and no
-// file system becomes read-only or is damaged.
+// file system becomes read-only or is damaged. The same holds while other nodes than the leader serve the volumes.
 func TestGuestMultipath(t *testing.T) {
 	t.Parallel()
 	img, yes := outside(t)
@@ -74,6 +74,7 @@ func TestGuestMultipath(t *testing.T) {
 		stalls = append(stalls, standstill(loads, began))
 		t.Logf("failover %d, %v: the host stood still for %v", round+1, how, stalls[round].Round(10*time.Millisecond))
 	}
+	m.followServers(c, systems, loads)
 	for _, l := range loads {
 		t.Log(l.what, l.stop())
 	}

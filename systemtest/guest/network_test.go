@@ -104,20 +104,25 @@ func (f fault) String() string { return [...]string{"process killed", "power cut
 // kill makes the leader die, and returns a function that brings it back.
 func (c *cluster) kill(f fault) (began time.Time, back func()) {
 	c.t.Helper()
-	leader := c.Index(c.whole().Leader)
+	return c.killNode(c.Index(c.whole().Leader), f)
+}
+
+// killNode does the same to any node.
+func (c *cluster) killNode(node int, f fault) (began time.Time, back func()) {
+	c.t.Helper()
 	began = time.Now()
 	if f == cut {
-		sh(c.t, "ip link set p%d down", leader+1)
+		sh(c.t, "ip link set p%d down", node+1)
 	}
-	if err := c.Kill(leader); err != nil {
+	if err := c.Kill(node); err != nil {
 		c.t.Fatal(err)
 	}
 	return began, func() {
 		c.t.Helper()
 		if f == cut { // after a real reboot the interface has only its configured addresses
-			sh(c.t, "ip -n node%[1]d addr flush dev eth0 to %[2]s\nip link set p%[1]d up", leader+1, virtualAddress)
+			sh(c.t, "ip -n node%[1]d addr flush dev eth0 to %[2]s\nip link set p%[1]d up", node+1, virtualAddress)
 		}
-		if err := c.Start(leader); err != nil {
+		if err := c.Start(node); err != nil {
 			c.t.Fatal(err)
 		}
 	}

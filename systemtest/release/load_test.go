@@ -17,6 +17,7 @@ import (
 const (
 	blocks    = 64 // the number of blocks of 4 KiB that the load writes
 	blockSize = 4096
+	loadHost  = "iqn.2026-11.app.pmsapp:load"
 )
 
 // load is a host that writes numbers to blocks. Before each write it checks that the block still has its last number.
@@ -39,7 +40,7 @@ func startLoad(t *testing.T, c *local.Cluster, volume string, chap iscsi.Credent
 		portals = append(portals, n.Config.Address.Portal)
 	}
 	d, err := initiator.OpenDisk(t.Context(), initiator.DiskConfig{
-		Portals: portals, Initiator: "iqn.2026-11.app.pmsapp:load",
+		Portals: portals, Initiator: loadHost,
 		Target: targets.TargetName(volume), LUN: targets.DefaultLUN, Own: chap, Timeouts: initiator.PeerTimeouts(),
 		Log: slog.New(slog.DiscardHandler)})
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"os"
 	"os/exec"
 	"strings"
@@ -19,6 +20,20 @@ import (
 )
 
 const secret = "secret-of-a-host"
+
+// earlier is the last commit before other nodes than the leader could serve volumes. It was no release.
+const earlier = "37d5d36"
+
+var from = flag.String("from", Last, "the commit whose clusters are upgraded: "+Last+" or "+earlier)
+
+// backupWords returns what the old program says about a backup of the catalog when half of the cluster is upgraded, and when
+// the upgrade is finished. It is empty if the old program can read the backup.
+func backupWords() (half, finished string) {
+	if *from == earlier {
+		return "", "this is of a newer release"
+	}
+	return "node2 was of a newer program", "another version"
+}
 
 // whole waits until every node votes and every replica is in sync.
 func whole(t *testing.T, c *local.Cluster) api.Status {
@@ -162,14 +177,16 @@ func (s share) kept(t *testing.T, c *local.Cluster) {
 }
 
 // TestUpgrade upgrades a cluster of the last release to this program and half of it back, node by node and under load.
+// Another node than the leader serves a volume only when the upgrade is finished.
 func TestUpgrade(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts daemons")
 	}
-	old, now := program.Release(t, Last), program.Build(t)
+	old, now := program.Release(t, *from), program.Build(t)
 	c := program.Cluster(t, local.Config{Binary: old, Nodes: 3, Witness: true, NFS: true})
 	files := store(t, c)
 	l := startLoad(t, c, "load", iscsi.Credentials{Name: "host", Secret: []byte(secret)})
+	b := newBeside(t, c)
 	run := func(i int, bin string) {
 		t.Helper()
 		whole(t, c)
@@ -182,19 +199,24 @@ func TestUpgrade(t *testing.T) {
 		}
 		whole(t, c)
 		l.goesOn(t)
+		b.goesOn(t)
 	}
 	run(1, now)
+	b.isRefused(t, now)
 	// There is one storage node of each release now, and a witness of the old one.
-	script(t, old, c, "node2 was of a newer program")
+	half, finished := backupWords()
+	script(t, old, c, half)
 	script(t, now, c, "")
 	run(0, now)
 	files.kept(t, c)
+	b.isRefused(t, now)
 	run(0, old) // go back to the old program
 	files.kept(t, c)
 	run(0, now)
 	run(2, now)
 	script(t, old, c, "")
 	files.kept(t, c)
+	b.isRefused(t, now)
 
 	if _, err := c.Client().FinishUpgrade(t.Context()); err != nil {
 		t.Fatal(err)
@@ -202,7 +224,8 @@ func TestUpgrade(t *testing.T) {
 	if _, err := c.Client().RenameVolume(t.Context(), "volatile", api.Rename{Name: "renamed"}); err != nil {
 		t.Error(err)
 	}
-	script(t, old, c, "another version")
+	b.moves(t, now)
+	script(t, old, c, finished)
 	whole(t, c)
 	l.goesOn(t)
 	if _, err := c.Client().RestoreVolume(t.Context(), "gone", api.Restore{}); err != nil {
@@ -226,4 +249,5 @@ func TestUpgrade(t *testing.T) {
 	}
 	files.kept(t, c)
 	l.goesOn(t)
+	b.goesOn(t)
 }

@@ -1,0 +1,101 @@
+package release
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/appliance/targets"
+	"github.com/pmsapp/pmsapp/internal/iscsi"
+	"github.com/pmsapp/pmsapp/replication/initiator"
+	"github.com/pmsapp/pmsapp/systemtest/program"
+)
+
+// beside is a volume under load that the old program has made, and whose host uses the portals of all nodes. So any
+// storage node could serve it.
+type beside struct {
+	*load
+	c *local.Cluster
+}
+
+func newBeside(t *testing.T, c *local.Cluster) beside {
+	t.Helper()
+	if _, err := program.CreateVolume(t.Context(), c, api.NewVolume{Name: "beside", Size: 16 << 20,
+		Replicas: 2}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Client().Export(t.Context(), api.NewLUN{Volume: "beside", Paths: "nodes"}); err != nil {
+		t.Fatal(err)
+	}
+	return beside{startLoad(t, c, "beside", iscsi.Credentials{}), c}
+}
+
+// follower returns a storage node that does not lead.
+func (b beside) follower(t *testing.T) *local.Node {
+	t.Helper()
+	if whole(t, b.c).Leader == b.c.Nodes[0].Name {
+		return b.c.Nodes[1]
+	}
+	return b.c.Nodes[0]
+}
+
+// volume returns the volume as the status shows it, which all releases can do.
+func (b beside) volume(st api.Status) api.Volume {
+	if i := slices.IndexFunc(st.Volumes, func(v api.Volume) bool { return v.Name == "beside" }); i >= 0 {
+		return st.Volumes[i]
+	}
+	return api.Volume{}
+}
+
+// set runs `volume set --server`. It does so again if the answer says that there was an election.
+func (b beside) set(t *testing.T, bin string, to *local.Node) (out string, err error) {
+	t.Helper()
+	if err := local.Wait(t.Context(), "a leader to answer", 2*time.Minute, func(context.Context) (bool, error) {
+		out, err = command(t, bin, b.c, "", "volume", "set", "beside", "--server", to.Name)
+		return err == nil || !strings.Contains(out, "in a few seconds"), nil
+	}); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	return out, err
+}
+
+// isRefused checks that an admin cannot give the volume to another node yet. The new program says that the upgrade is
+// the reason, and a node of the old one that it does not know the call.
+func (b beside) isRefused(t *testing.T, bin string) {
+	t.Helper()
+	out, err := b.set(t, bin, b.follower(t))
+	isHalf := slices.ContainsFunc(b.c.Nodes[:2], func(n *local.Node) bool { return n.Binary != bin })
+	if err == nil || !strings.Contains(out, "upgrade") && !(isHalf && strings.Contains(out, "there is no call")) {
+		t.Errorf("volume set --server before the upgrade is finished: %v: %s", err, out)
+	}
+	if v := b.volume(whole(t, b.c)); v.Server != "" {
+		t.Errorf("%s is to serve the volume, although that was refused", v.Server)
+	}
+}
+
+// moves gives the volume to the node that does not lead, and checks that the host goes on there.
+func (b beside) moves(t *testing.T, bin string) {
+	t.Helper()
+	to := b.follower(t)
+	// The load uses one path at a time, and a volume moves only to a node at which its host has a session.
+	s, err := initiator.Dial(t.Context(), initiator.Config{Portal: to.Config.Address.Portal, Initiator: loadHost,
+		Target: targets.TargetName("beside"), Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { s.Close(); <-s.Done() })
+	if out, err := b.set(t, bin, to); err != nil {
+		t.Fatalf("volume set --server after the upgrade: %v: %s", err, out)
+	}
+	if _, err := b.c.WaitStatus(t.Context(), to.Name+" to serve", 2*time.Minute, func(st api.Status) bool {
+		return b.volume(st).Served && b.volume(st).ServedBy == to.Name
+	}); err != nil {
+		t.Fatal(err)
+	}
+	b.goesOn(t)
+}

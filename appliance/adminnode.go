@@ -101,9 +101,9 @@ func (n *node) settle(ctx context.Context, mirrors map[ids.Volume]controller.Mir
 	work.Wait()
 }
 
-// settleAll calls settle for all mirrors of a leader, also for those that it opens meanwhile: a volume may be on its way
-// to another server, and would take writes of hosts again there. It returns when no volume is on its way any more, or
-// after settleLimit.
+// settleAll calls settle for all mirrors of a leader, also for those that it opens meanwhile: a volume may be on its
+// way to another server, and would take writes of hosts again there. It returns when no volume is on its way any more,
+// or after settleLimit.
 func settleAll(ctx context.Context, open func() map[ids.Volume]controller.Mirror, status func() controller.Status,
 	settle func(context.Context, map[ids.Volume]controller.Mirror)) {
 	ctx, cancel := context.WithTimeout(ctx, settleLimit)

@@ -45,7 +45,8 @@ func TestAskClients(t *testing.T) {
 		lately  bool
 		former  []vip.Connection
 	}{
-		"the newest counts":  {map[ids.Node]lastHeld{{2}: {true, 0, now}, {3}: {true, time.Second, earlier}}, true, now},
+		"the newest": {map[ids.Node]lastHeld{{2}: {true, 0, now}, {3}: {true, time.Second, earlier}}, true,
+			now},
 		"the holder is dead": {map[ids.Node]lastHeld{{3}: {true, time.Second, earlier}}, true, earlier},
 		"long ago":           {map[ids.Node]lastHeld{{3}: {true, time.Hour, nil}}, false, nil},
 		"nobody had it":      {map[ids.Node]lastHeld{{2}: {}, {3}: {}}, false, nil},

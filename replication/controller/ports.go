@@ -140,8 +140,8 @@ type Deps struct {
 	// OpenAt opens a mirror on another node, which serves the volume from then on (package distant). Params.Self is
 	// that node, and Params.Term is set. Nil: the leader serves all volumes.
 	OpenAt func(ctx context.Context, c mirror.Config) (Mirror, error)
-	// Doubt is called when the session with a node has ended by itself: mirrors on that node may have ended, too. It must
-	// not block, and may be nil.
+	// Doubt is called when the session with a node has ended by itself: mirrors on that node may have ended, too. It
+	// must not block, and may be nil.
 	Doubt func(n ids.Node)
 	// Without names the hosts that use a volume and have no session with a node. Nil: there are none.
 	Without func(ctx context.Context, v ids.Volume, n ids.Node) []string

@@ -70,7 +70,8 @@ func (s spread) whole() api.Status {
 	s.t.Helper()
 	st, err := s.WaitStatus(s.t.Context(), "all replicas to be in sync", local.Patience, func(st api.Status) bool {
 		return st.Leader != "" && !slices.ContainsFunc(st.Volumes, func(v api.Volume) bool {
-			return !v.Served || slices.ContainsFunc(v.Replicas, func(r api.Replica) bool { return r.State != "in sync" })
+			return !v.Served ||
+				slices.ContainsFunc(v.Replicas, func(r api.Replica) bool { return r.State != "in sync" })
 		})
 	})
 	must(s.t, err)
@@ -96,8 +97,8 @@ func (s spread) move(volume string, node int) {
 	s.servedBy(volume, node)
 }
 
-// multipath is a host with a session at each node. A Disk opens a session only when it needs it, but a volume moves only
-// to a node at which its hosts have one. So the host keeps a spare session at each node, which it does not use.
+// multipath is a host with a session at each node. A Disk opens a session only when it needs it, but a volume moves
+// only to a node at which its hosts have one. So the host keeps a spare session at each node, which it does not use.
 type multipath struct {
 	*initiator.Disk
 	name  string

@@ -121,7 +121,8 @@ func TestShutdownOfServers(t *testing.T) {
 }
 
 // shutDown shuts the cluster down under load, and checks the replicas. It returns the volumes as they were before. On a
-// busy machine the shutdown may meet a failover, which may cost replicas. Then they are not checked, and isCalm is false.
+// busy machine the shutdown may meet a failover, which may cost replicas. Then isCalm is false, and they are not
+// checked.
 func (s spread) shutDown(all map[string]*inUse) (before []api.Volume, isCalm bool) {
 	t := s.t
 	t.Helper()
@@ -144,11 +145,12 @@ func (s spread) shutDown(all map[string]*inUse) (before []api.Volume, isCalm boo
 		w.stop()
 	}
 	var log string
+	failover := regexp.MustCompile(`.*(took-over|leads no more|not been in reach).*`)
 	for i, now := range s.logs() {
 		must(t, s.Nodes[i].Err())
 		now = now[len(earlier[i]):]
 		running, _, _ := strings.Cut(now, "msg=stopping")
-		if line := regexp.MustCompile(`.*(took-over|leads no more|not been in reach).*`).FindString(running); line != "" {
+		if line := failover.FindString(running); line != "" {
 			t.Log("the shutdown has met a failover:", line)
 			return before, false
 		}

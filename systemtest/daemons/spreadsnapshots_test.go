@@ -119,7 +119,9 @@ func TestSnapshotsOfServers(t *testing.T) {
 		t.Helper()
 		for range n {
 			before := snapshots.done.Load()
-			s.wait("another snapshot", func(context.Context) (bool, error) { return snapshots.done.Load() > before, nil })
+			s.wait("another snapshot", func(context.Context) (bool, error) {
+				return snapshots.done.Load() > before, nil
+			})
 		}
 	}
 	more(8)

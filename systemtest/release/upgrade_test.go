@@ -26,8 +26,8 @@ const earlier = "37d5d36"
 
 var from = flag.String("from", Last, "the commit whose clusters are upgraded: "+Last+" or "+earlier)
 
-// backupWords returns what the old program says about a backup of the catalog when half of the cluster is upgraded, and when
-// the upgrade is finished. It is empty if the old program can read the backup.
+// backupWords returns what the old program says about a backup of the catalog when half of the cluster is upgraded,
+// and when the upgrade is finished. It is empty if the old program can read the backup.
 func backupWords() (half, finished string) {
 	if *from == earlier {
 		return "", "this is of a newer release"

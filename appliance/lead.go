@@ -212,6 +212,13 @@ func (l *leadership) open() map[ids.Volume]controller.Mirror {
 	return out
 }
 
+// wasAway reports whether another node has served a volume last in this reign.
+func (l *leadership) wasAway(v ids.Volume) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.away[v]
+}
+
 // close gives up the virtual address for good.
 func (l *leadership) close() {
 	l.mu.Lock()

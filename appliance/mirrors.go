@@ -20,8 +20,12 @@ import (
 
 // openAsLeader opens a mirror on this node, which leads.
 func (n *node) openAsLeader(ctx context.Context, c mirror.Config) (controller.Mirror, error) {
-	if id := c.Params.Volume.ID; n.cluster.State().Volumes[id].LastServed != 0 {
+	id := c.Params.Volume.ID
+	if n.cluster.State().Volumes[id].LastServed != 0 {
 		n.io.Of(id).Opened()
+	}
+	if n.lead.wasAway(id) {
+		go n.spread() // ends after spreadLimit at the latest
 	}
 	return n.openMirror(ctx, c)
 }
@@ -70,8 +74,9 @@ func (n *node) openAt(ctx context.Context, c mirror.Config) (controller.Mirror, 
 const spreadLimit = time.Second
 
 // spread makes the other nodes learn at once what is committed in the catalog. Raft tells them only with the next
-// command, or after 0.1 to 0.2 s. Until then the new server of a volume would not offer it to hosts. So the leader
-// proposes a command that changes nothing. If that fails, the nodes learn it a moment later.
+// command, or after 0.1 to 0.2 s. Until then the new server of a volume would not offer it to hosts, and the former
+// one would hold their I/O. So the leader proposes a command that changes nothing. If that fails, the nodes learn it a
+// moment later.
 func (n *node) spread() {
 	ctx, cancel := context.WithTimeout(context.Background(), spreadLimit)
 	defer cancel()

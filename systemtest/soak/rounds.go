@@ -323,13 +323,18 @@ func (s *soak) progress(ctx context.Context, writes int) error {
 
 // until waits until f returns true, for at most the time that I/O may stand still.
 func (s *soak) until(ctx context.Context, what string, f func() (bool, error)) error {
-	for limit := time.Now().Add(stuck); ; {
+	return s.within(ctx, stuck, what, f)
+}
+
+// within waits until f returns true, for at most a time.
+func (s *soak) within(ctx context.Context, most time.Duration, what string, f func() (bool, error)) error {
+	for limit := time.Now().Add(most); ; {
 		yes, err := f()
 		if yes || err != nil {
 			return err
 		}
 		if time.Now().After(limit) {
-			return fmt.Errorf("waited for %s for %v", what, stuck)
+			return fmt.Errorf("waited for %s for %v", what, most)
 		}
 		if err := s.pause(ctx, 20*time.Millisecond); err != nil {
 			return err

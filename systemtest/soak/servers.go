@@ -40,13 +40,17 @@ func (s *soak) serve(ctx context.Context, st api.Status, killed bool, back *time
 	return s.serveAt(ctx, "leader")
 }
 
+// serverPause is for how long a node gets no volumes at most when it has failed again and again under one leader. I/O
+// goes on meanwhile.
+const serverPause = 10 * time.Minute
+
 // serveAt moves the volume to a node, and waits until I/O goes on there. That takes longer if the node was killed a
 // moment ago.
 func (s *soak) serveAt(ctx context.Context, node string) error {
 	if _, err := s.cluster.Client().SetServer(ctx, s.lun.Volume, node); err != nil {
 		return err
 	}
-	err := s.until(ctx, node+" to serve the volume", func() (bool, error) {
+	err := s.within(ctx, serverPause+stuck, node+" to serve the volume", func() (bool, error) {
 		v, err := s.cluster.Client().Volume(ctx, s.lun.Volume)
 		return v.ServedBy != "" && v.ServerReason == "", first(err, s.load.err())
 	})

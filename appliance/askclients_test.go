@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/vip"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // askedNodes are the nodes 2 and 3, as node 1 sees them. Those that are not in answers are silent.
@@ -53,7 +54,7 @@ func TestAskClients(t *testing.T) {
 		"nobody answers":     {},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			vtime.Test(t, func(t *testing.T) {
 				var known clients
 				done := make(chan struct{})
 				go func() {

@@ -3,10 +3,10 @@ package admin
 import (
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/snapshot"
 )
@@ -15,7 +15,7 @@ import (
 // the caller is told so.
 func TestOpenWhenServed(t *testing.T) {
 	for away, want := range map[time.Duration]error{0: nil, time.Second: nil, time.Hour: controller.ErrNotServed} {
-		synctest.Test(t, func(t *testing.T) {
+		vtime.Test(t, func(t *testing.T) {
 			began := time.Now()
 			_, err := openWhenServed(t.Context(), func(catalog.Snapshot) (*snapshot.Device, error) {
 				if time.Since(began) < away {

@@ -149,7 +149,7 @@ func TestAbsentNode(t *testing.T) {
 // TestDoubt: when the session with a node ends by itself, the mirrors on that node are doubted at once. That is not so
 // when the leader ends its sessions.
 func TestDoubt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		f, o := three(), &opener{}
 		r := f.start(t, "a", o.open)
 		defer r.Close(nil)

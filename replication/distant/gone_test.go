@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -22,7 +23,7 @@ func TestGone(t *testing.T) {
 		"nobody doubts it": {within: 3 * beat},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			vtime.Test(t, func(t *testing.T) {
 				w := newWorld(t, 0)
 				m := w.mustOpen(w.config(7))
 				synctest.Wait()
@@ -50,7 +51,7 @@ func TestGone(t *testing.T) {
 
 // TestDoubtedInVain: a server that lives keeps its volumes, also if the first calls fail.
 func TestDoubtedInVain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		m := w.mustOpen(w.config(7))
 		w.opener.Doubt(thirdNode)

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-
-	"github.com/pmsapp/pmsapp/internal/sockread"
 )
 
 // Errors of framing. After one of them, nothing more can be read from the connection. The only exception is
@@ -53,7 +51,7 @@ type Reader struct {
 
 // NewReader returns a Reader without digests that allows data segments of LoginMaxData bytes.
 func NewReader(src io.Reader) *Reader {
-	return &Reader{src: sockread.New(src), maxData: LoginMaxData, buf: make([]byte, firstBuffer)}
+	return &Reader{src: src, maxData: LoginMaxData, buf: make([]byte, firstBuffer)}
 }
 
 // SetDigests sets which digests the next PDUs have.

@@ -1,5 +1,0 @@
-//go:build race
-
-package sockread
-
-const raceDetector = true

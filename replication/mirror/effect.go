@@ -169,7 +169,7 @@ type ResyncStatus struct {
 	Node    ids.Node
 	Done    int64 // bytes of the volume that were compared, copied or found to be holes, out of Total
 	Total   int64
-	Copied  int64   // bytes that were written to the joiner
+	Copied  int64   // bytes that the joiner lacked, and that were written to it
 	Seconds float64 // since the resync began
 	ETA     float64 // the estimated seconds that are left; negative if unknown
 	// Expected is how many seconds the whole copy would take, by the estimate that was made when a tenth was done. It

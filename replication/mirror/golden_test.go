@@ -481,7 +481,7 @@ func (s *script) effect(e Effect) {
 	case Ended:
 		fmt.Fprintf(w, "ended: %v\n", e.Err)
 	case ResyncDone:
-		fmt.Fprintf(w, "resync of %s is over: %v\n", letter(e.Node), e.Err)
+		fmt.Fprintf(w, "resync of %s is over: %v, %dk copied\n", letter(e.Node), e.Err, e.Resync.Copied>>10)
 	case FlattenDone:
 		fmt.Fprintf(w, "flatten is over: %v, %dk of %dk, %dk copied, %dk left\n", e.Err, e.Flatten.Done>>10,
 			e.Flatten.Total>>10, e.Flatten.Copied>>10, e.Flatten.Left>>10)

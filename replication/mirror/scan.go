@@ -220,7 +220,9 @@ func (c *Core) resyncWritten(k *copier) {
 		c.copyDone(k, ErrStopped)
 		return
 	}
-	rs.copied += k.copied
+	if k.kind != sealing { // the seal is written although the joiner has these bytes
+		rs.copied += k.copied
+	}
 	if bad := k.lost | k.medium | k.full; bad != 0 {
 		err := peer.ErrLost
 		switch {

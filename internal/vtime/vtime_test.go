@@ -8,7 +8,7 @@ import (
 )
 
 // TestTimersAtOnce: many goroutines fire timers at the same moment. With synctest.Test in the place of Test, this ends
-// the race detector. When it does not any more, this package can be removed.
+// the race detector. If a later Go passes that way, this package can be removed.
 func TestTimersAtOnce(t *testing.T) {
 	Test(t, func(t *testing.T) {
 		const goroutines, timers = 16, 5000

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -86,6 +87,30 @@ func smallDisk(t *testing.T) string {
 	return mount
 }
 
+// keepFull keeps the file system of a directory full until makeRoom is called. To fill it once is not enough: a node
+// takes some space for a moment when it tests whether there is any, and gives it back.
+func keepFull(t *testing.T, dir string) (makeRoom func()) {
+	t.Helper()
+	ballast, err := os.Create(filepath.Join(dir, "ballast"))
+	must(t, err)
+	ctx, stop := context.WithCancel(t.Context())
+	var filling sync.WaitGroup
+	filling.Go(func() {
+		for zeros := make([]byte, 64<<10); ctx.Err() == nil; {
+			if _, err := ballast.Write(zeros); err != nil {
+				pause(ctx, 50*time.Millisecond)
+			}
+		}
+	})
+	makeRoom = sync.OnceFunc(func() {
+		stop()
+		filling.Wait()
+		must(t, errors.Join(ballast.Close(), os.Remove(ballast.Name())))
+	})
+	t.Cleanup(makeRoom)
+	return makeRoom
+}
+
 // TestSickDisksAreTold: when a pool's disk fails or hangs, status warns of it and names the volumes that have a
 // replica there, even if no host writes. The same holds for a full state directory; the leader hands over in that
 // case, and the service goes on.
@@ -129,13 +154,7 @@ func TestSickDisksAreTold(t *testing.T) {
 	must(t, c.Client().Transfer(ctx, "node1"))
 	_, err = c.WaitStatus(ctx, "node1 to lead", local.Patience, func(s api.Status) bool { return s.Leader == "node1" })
 	must(t, err)
-	ballast := filepath.Join(state, "ballast")
-	f, err := os.Create(ballast)
-	must(t, err)
-	for err == nil {
-		_, err = f.Write(make([]byte, 64<<10))
-	}
-	f.Close()
+	makeRoom := keepFull(t, state)
 	full := warning{t, c, "state-disk", "of node node1 is full"}
 	full.comes()
 	s, err := c.WaitStatus(ctx, "another node to lead", local.Patience, func(s api.Status) bool {
@@ -146,7 +165,7 @@ func TestSickDisksAreTold(t *testing.T) {
 	_, err = c.Client().CreateVolume(ctx, api.NewVolume{Name: "w", Size: 64 << 20, Replicas: 1, Nodes: []string{
 		"node3"}})
 	must(t, err)
-	must(t, os.Remove(ballast))
+	makeRoom()
 	full.goes()
 }
 
@@ -156,19 +175,13 @@ func TestFullStateRefusesChanges(t *testing.T) {
 	t.Parallel()
 	state := smallDisk(t)
 	c := program.Cluster(t, local.Config{Nodes: 1, Change: func(_ int, cfg *config.Config) { cfg.State = state }})
-	ballast := filepath.Join(state, "ballast")
-	f, err := os.Create(ballast)
-	must(t, err)
-	for err == nil {
-		_, err = f.Write(make([]byte, 64<<10))
-	}
-	f.Close()
+	makeRoom := keepFull(t, state)
 	warning{t, c, "state-disk", "is full"}.comes()
-	_, err = c.Client().CreateVolume(t.Context(), api.NewVolume{Name: "v", Size: 64 << 20, Replicas: 1})
+	_, err := c.Client().CreateVolume(t.Context(), api.NewVolume{Name: "v", Size: 64 << 20, Replicas: 1})
 	if !errors.Is(err, api.ErrConflict) || !strings.Contains(err.Error(), "make room there") {
 		t.Error("a change: ", err)
 	}
-	must(t, os.Remove(ballast))
+	makeRoom()
 	warning{t, c, "state-disk", "is full"}.goes()
 	_, err = c.Client().CreateVolume(t.Context(), api.NewVolume{Name: "v", Size: 64 << 20, Replicas: 1})
 	must(t, err)

@@ -88,7 +88,7 @@ func TestWaitingWriteLetsSpaceBeZeroed(t *testing.T) {
 		done := begin(t, s, r, space.File, filetree.Block)
 
 		setSize(t, s, c, other.Node.Ref, 0)
-		synctest.Wait()
+		time.Sleep(time.Second) // The command that records the zeroing may wait a moment for other operations.
 		if _, _, freed := w.now().Space(); freed > 0 {
 			t.Errorf("%d bytes are not zeroed while the write waits", freed)
 		}

@@ -79,10 +79,11 @@ bites:
 # steps take a few of these steps. `make test` has run all of this. Without the setting each package would sleep for a second at its end.
 ALONE  = internal/(catalog|reserve|schedule|lint)|appliance/(image|package)(/.*)?
 SINGLE = ^Test(Inspect|RefusedDevices|ForeignDevice|Self|SelfClone|CrashPoints|CrashPointsFree|Damage|DamagedLog|JournalCrashes|SnapshotCrashes|AgainstModel|ListingWhileItChanges|Difference|ImagePasses)$$|Bite$$
+KNOWN  = suppressions='$(CURDIR)/.ci/known-races'
 race:
-	@CGO_ENABLED=1 GORACE=atexit_sleep_ms=100 $(GOTEST) -race -short -timeout 40m -skip '$(SINGLE)' \
+	@CGO_ENABLED=1 GORACE="atexit_sleep_ms=100 $(KNOWN)" $(GOTEST) -race -short -timeout 40m -skip '$(SINGLE)' \
 	  $$($(GO) list $(UNITS) | grep -vE '/($(ALONE))$$') | STRICT=0 .ci/left-out
-	@$(GOTEST) -timeout 20m -run '^TestSoak$$' ./systemtest/soak -races | .ci/left-out
+	@GORACE="$(KNOWN)" $(GOTEST) -timeout 20m -run '^TestSoak$$' ./systemtest/soak -races | .ci/left-out
 
 # An upgrade, copied disks and wrong settings of appliances; and disks that lose their power or fail under load (root).
 sites: deps

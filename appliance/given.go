@@ -55,16 +55,7 @@ func (g *givenVolumes) Standby(v ids.Volume, _ string) {
 	}
 	delete(g.open, v)
 	g.node.io.Of(v).Closed()
-	g.withdraw(g.node.cluster.State(), old)
-}
-
-// withdraw makes hosts use a volume here no longer. The caller holds mu.
-func (g *givenVolumes) withdraw(st *catalog.State, v *given) {
-	if st.Epoch == v.volume.LastServed {
-		g.node.offers.pause(v.volume.ID, asServer) // the leader will soon have the volume served by another node
-	} else {
-		g.node.offers.end(v.volume.ID, asServer)
-	}
+	g.node.offers.pause(v, asServer) // this leader or the next one will soon have the volume served again
 }
 
 // changed is called when this node's copy of the catalog has changed.
@@ -90,7 +81,7 @@ func (g *givenVolumes) settle(st *catalog.State, v *given, again bool) {
 		return
 	}
 	if v.offered = serves; !serves {
-		g.withdraw(st, v)
+		g.node.offers.pause(v.volume.ID, asServer)
 		return
 	}
 	g.node.offers.serve(v.volume.ID, serviceOf(asServer, v.volume), v.dev,

@@ -90,9 +90,7 @@ func (o *offers) replaces(v ids.Volume, now service) bool {
 		if now.isBefore(old) {
 			return false
 		}
-		// Commands that hosts have sent during the old service must not be carried out in the new one (invariant 8).
-		// So the hosts' sessions end.
-		o.targets.Standby(v)
+		o.targets.Pause(v) // the end of the old service was not reported yet
 	}
 	o.offered[v] = now
 	delete(o.paused, v)
@@ -109,8 +107,8 @@ func (o *offers) end(v ids.Volume, as role) {
 	}
 }
 
-// pause says the same as end, and that the leader, which stays the same, will soon have the volume served again, here
-// or by another node. Until then the I/O of hosts is held, and their sessions go on.
+// pause says the same as end, and that the volume will soon be served again, here or by another node. Until then the
+// I/O of hosts is held, and their sessions go on.
 func (o *offers) pause(v ids.Volume, as role) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

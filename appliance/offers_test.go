@@ -16,7 +16,7 @@ type lun struct{ has string }
 
 func (l *lun) Serve(_ ids.Volume, dev block.Device, _ scsi.Keeper) { l.has = dev.(named).name }
 func (l *lun) Wait(ids.Volume, block.Geometry) {
-	if l.has == "" {
+	if l.has == "" || l.has == "paused" {
 		l.has = "held"
 	}
 }

@@ -21,14 +21,25 @@ func Geometry(v catalog.Volume) block.Geometry {
 		Volatile: v.Memory || len(v.Volatile) > 0, Losses: v.Losses}
 }
 
-// Active returns the port group of the node that serves a volume, according to the catalog. It returns 0 if no node
-// does.
-func Active(s *catalog.State, v catalog.Volume) uint16 { return s.Nodes[s.ServerOf(v)].Group }
+// Active returns the port group to which hosts are to send the I/O of a volume, according to the catalog. It is that of
+// the node that serves the volume, or is presumed to go on serving it. Active returns 0 if there is no such node.
+func Active(s *catalog.State, v catalog.Volume) uint16 {
+	if isPresumed(s, v) {
+		return s.Nodes[v.ServedBy].Group
+	}
+	return s.Nodes[s.ServerOf(v)].Group
+}
+
+// isPresumed reports whether a node has served a volume for a former leader, and the present one has not yet decided
+// who serves it. Usually it is the same node again. So hosts are not told to look for another path meanwhile.
+func isPresumed(s *catalog.State, v catalog.Volume) bool {
+	return s.ServerOf(v).IsZero() && !v.ServedBy.IsZero() && v.ServedBy == v.Server && !v.Foreign
+}
 
 // unit returns a volume as hosts see it.
 func unit(s *catalog.State, v catalog.Volume) targets.Unit {
 	return targets.Unit{Volume: v.ID, Name: v.Name, Geometry: Geometry(v), Access: Active(s, v),
-		Reserved: s.Reservations[v.ID], Index: s.Index}
+		Presumed: isPresumed(s, v), Reserved: s.Reservations[v.ID], Index: s.Index}
 }
 
 // Mapped returns the hosts in the catalog, and the volumes that are mapped to them.

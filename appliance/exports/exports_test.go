@@ -20,6 +20,9 @@ func TestActive(t *testing.T) {
 		"another node serves":       {catalog.Volume{LastServed: 5, ServedBy: server}, 4, 3},
 		"no node has served it yet": {catalog.Volume{}, 0, 0},
 		"it was served before that": {catalog.Volume{LastServed: 4, ServedBy: server}, 0, 0},
+		"and is to go on":           {catalog.Volume{LastServed: 4, ServedBy: server, Server: server}, 4, 0},
+		"but the catalog is restored": {catalog.Volume{LastServed: 4, ServedBy: server, Server: server, Foreign: true},
+			0, 0},
 	} {
 		if a, r := Active(s, x.volume), reading(s, x.volume); a != x.active || r != x.snapshots {
 			t.Errorf("%s: hosts use the volume at %d, and its snapshots at %d", name, a, r)

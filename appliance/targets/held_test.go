@@ -43,7 +43,8 @@ func TestHeld(t *testing.T) {
 		{"the volume is served by the other node", true, func(w *world, _ *fakeMirror, _ *initiator, _ []uint32) {
 			w.catalog(groupA, groupB)
 		}, outcome{want: "busy", at: when, next: []string{"2a06"}}},
-		{"the epoch ends", false, func(_ *world, m *fakeMirror, _ *initiator, _ []uint32) { m.fence() }, dropped},
+		{"the epoch ends", false, func(_ *world, m *fakeMirror, _ *initiator, _ []uint32) { m.fence() },
+			outcome{want: "busy", at: when}},
 		{"leadership is lost", false, func(w *world, _ *fakeMirror, _ *initiator, _ []uint32) {
 			w.a.hosts.StandbyAll()
 		}, dropped},

@@ -12,10 +12,10 @@ import (
 // then its hosts have to try their other paths.
 const maxPause = time.Second
 
-// Pause says that this node has ended serving v, or holding its I/O, and that the leader, which is still the same,
-// will soon have v served again, here or by another node. The unit holds its I/O until the catalog says who serves v,
-// so that no host looks for another path before there is one. Sessions go on, because they may carry other LUNs. If
-// the former device has begun a command and not answered it, that command ends its session by itself (block.ErrEnded).
+// Pause says that this node has ended serving v, or holding its I/O, and that a leader will soon have v served again,
+// here or by another node. The unit holds its I/O until the catalog says who serves v, so that no host looks for
+// another path before there is one. Sessions go on, because they may carry other LUNs. Hosts repeat the commands that
+// the former device has not answered.
 func (r *Registry) Pause(v ids.Volume) {
 	r.change(v, func() {
 		d, w := r.devices[v].Device, r.waits[v]
@@ -55,12 +55,13 @@ func (r *Registry) limit(v ids.Volume, w *waiting, why reason) {
 	})
 }
 
-// handedOn is called when the catalog names another server of a volume than before. If it is this node, the device
-// will come within a moment, and I/O is held until then. If it is another node, this one has nothing to hold any more:
-// hosts are told to go there. The caller holds mu.
+// handedOn is called when the catalog names another server of a volume than before, or confirms the one that was
+// presumed. If it is this node, the device will come within a moment, and I/O is held until then. If it is another
+// node, this one has nothing to hold any more: hosts are told to go there. The caller holds mu.
 func (r *Registry) handedOn(u *unit) {
 	v := u.Volume
 	switch {
+	case u.Presumed:
 	case u.Access == r.cfg.Group && r.devices[v].Device == nil && r.waits[v] == nil:
 		r.changeLocked(v, func() { r.pause(v, u.Geometry, expected) })
 	case r.isElsewhere(u) && r.waits[v] != nil:

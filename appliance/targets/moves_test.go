@@ -282,6 +282,67 @@ func TestExpected(t *testing.T) {
 	})
 }
 
+// TestNewLeader: node A serves a volume for the leader, which fails. The next leader fences A while a write is under
+// way there, and then gives the volume to A again. The host repeats its write on the same path. No session ends, and no
+// port ever tells the host to use another one.
+func TestNewLeader(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		w := newWorld(t, true)
+		defer w.close()
+		w.known, w.raft = true, groupB
+		w.catalog(groupB, groupA)
+		m := w.a.serve()
+		a, b := w.a.fresh("A", nil), w.b.fresh("B", nil)
+		m.hold()
+		took := make(chan time.Duration)
+		go func() { took <- (&paths{all: []*initiator{a}}).write(t, 7) }() // it has no second path to go to
+		time.Sleep(time.Second)
+		m.fence()
+		w.a.hosts.Pause(w.volume)
+		w.presumed = true
+		w.catalog(groupB, groupA)
+		time.Sleep(50 * time.Millisecond)
+		if told, dropped := b.attentions(); dropped || len(told) > 0 {
+			t.Errorf("before the leader has decided, the other path has got %v, dropped: %v", told, dropped)
+		}
+		w.presumed = false
+		w.catalog(groupB, groupA)
+		w.a.serve()
+		if d := <-took; d > 1060*time.Millisecond || w.data.Bytes(0, 1)[0] != 7 {
+			t.Errorf("the write took %v, and the block has %d", d, w.data.Bytes(0, 1)[0])
+		}
+		// A host may have found other states meanwhile, if the decision took long.
+		if told, dropped := b.attentions(); dropped || !slices.Equal(told, []string{"2a06"}) {
+			t.Errorf("in the end the other path has got %v, dropped: %v", told, dropped)
+		}
+		a.conn.Close()
+		b.conn.Close()
+	})
+}
+
+// TestPresumedAway: the new leader reaches no replica, and holds I/O, although another node is presumed to serve the
+// volume. When that node does, the leader holds nothing any more.
+func TestPresumedAway(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		w := newWorld(t, true)
+		defer w.close()
+		w.known, w.raft, w.presumed = true, groupB, true
+		w.catalog(groupB, groupA)
+		w.b.hosts.Wait(w.volume, geometry)
+		time.Sleep(2 * maxPause)
+		w.catalog(groupB, groupA)
+		holds := func(n *worldNode) bool { return n.hosts.units[w.volume].lu.Serving() }
+		if holds(w.a) || !holds(w.b) {
+			t.Errorf("while the volume waits, A holds I/O: %v; the leader does: %v", holds(w.a), holds(w.b))
+		}
+		w.presumed = false
+		w.catalog(groupB, groupA)
+		if !holds(w.a) || holds(w.b) {
+			t.Errorf("when A is to serve it, A holds I/O: %v; the leader does: %v", holds(w.a), holds(w.b))
+		}
+	})
+}
+
 // TestOtherLUN: when this node ends serving a volume for good, the session of a host with several paths goes on if it
 // carries another LUN that this node still serves.
 func TestOtherLUN(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 
 // seen is everything that a host can see of a node in one state: the result of each kind of command, and the access
 // states that the node reports for its own port and for the other one. A kind that is not listed has the result
-// "good". "busy" must come after hold_timeout, and not before.
+// "good". "busy" must come after hold_timeout, and not before. "again" is BUSY at once.
 type seen struct {
 	name       string
 	login      iscsi.LoginStatus
@@ -74,10 +74,10 @@ func holds() seen {
 		reserved: "busy"}, 0, 2}
 }
 
-// fenced is a node that still believes that it serves, but may not. Its sessions are dropped without an answer.
+// fenced is a node that still believes that it serves, but may not. Hosts have to repeat their commands.
 func fenced() seen {
-	return seen{"is fenced", 0, map[kind]string{size: "dropped", read: "dropped", write: "dropped", zero: "dropped",
-		flush: "dropped", reserved: "dropped"}, 0, 2}
+	return seen{"is fenced", 0, map[kind]string{size: "again", read: "again", write: "again", zero: "again",
+		flush: "again", reserved: "again"}, 0, 2}
 }
 
 // step is one step of a failover: what happens, what hosts see of both nodes after it, and what sessions see that
@@ -131,7 +131,7 @@ func scenario() []step {
 		{"it is mended", func(*world) { m.fail(nil) }, serves(), standsBy(0), "", ""},
 		{"members have accepted a newer epoch", func(*world) {
 			m.fence()
-		}, fenced(), with(standsBy(0), size, "busy", reserved, "dropped", reset, "refused"), "", ""},
+		}, fenced(), with(standsBy(0), size, "busy", reserved, "again", reset, "refused"), "", ""},
 		{"A steps down", func(w *world) { raft(0)(w); w.a.hosts.StandbyAll() }, coming(2), alone(0), "dropped", ""},
 		{"B is elected", raft(groupB), coming(2), alone(0), "", ""},
 		{"B's take-over is applied", catalog(groupB, 0), alone(0), coming(2), "2a06", "2a06"},
@@ -281,21 +281,17 @@ func (n *worldNode) table(at string, s seen, i *initiator) {
 		if want == "" {
 			want = "good"
 		}
+		if got == "busy" && took == 0 {
+			got = "again"
+		}
 		if got != want {
 			t.Errorf("%s: %s: %s, want %s", at, c.name, got, want)
 		}
-		if early := want != "busy" && want != "dropped" && took > 0; early || want == "busy" && took != worldHold {
+		if early := want != "busy" && took > 0; early || want == "busy" && took != worldHold {
 			t.Errorf("%s: %s: %s after %v", at, c.name, got, took)
 		}
 		if got == "good" {
 			n.check(at, s, &c, data)
-		}
-		if got == "dropped" {
-			if !slices.Equal(i.async, []byte{iscsi.AsyncDropConnection}) {
-				t.Errorf("%s: %s: events %v before the connection ended", at, c.name, i.async)
-			}
-			i.conn.Close()
-			i = n.fresh(at, nil)
 		}
 	}
 	for _, f := range []struct {

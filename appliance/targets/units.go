@@ -15,7 +15,10 @@ type Unit struct {
 	Name     string
 	Target   string // the name of its own target; empty: TargetName(Name)
 	Geometry block.Geometry
-	Access   uint16        // the port group of the node that serves the volume; 0: no node does
+	Access   uint16 // the port group of the node that serves the volume; 0: no node does
+	// Presumed says that a new leader has not yet decided who serves the volume. Access is the node that has served it
+	// for the former leader, and will probably go on.
+	Presumed bool
 	Reserved reserve.State // registrations and reservations of hosts
 	Index    uint64        // the index of the catalog's state that Reserved comes from
 }
@@ -48,7 +51,7 @@ func (r *Registry) setUnit(now Unit) {
 	}
 	u.lu.Reserved(now.Reserved, now.Index)
 	u.lu.Expect(now.Geometry)
-	moved := u.Access != now.Access
+	moved := u.Access != now.Access || u.Presumed && !now.Presumed
 	u.Unit = now
 	if moved {
 		u.lu.AccessChanged()
@@ -129,8 +132,8 @@ func (r *Registry) Wait(v ids.Volume, g block.Geometry) {
 
 // Standby says that this node does not serve v any more. It has no effect if the unit stands by already. The sessions
 // that use v are dropped, so that hosts look for the new leader. They repeat there what was not answered (invariant 8,
-// fence). Only the session of a host with several paths goes on, if this node still serves another of its LUNs. If the
-// leader stays the same, use Pause.
+// fence). Only the session of a host with several paths goes on, if this node still serves another of its LUNs. If
+// hosts need not look for a new leader, use Pause.
 func (r *Registry) Standby(v ids.Volume) {
 	r.change(v, func() {
 		if r.devices[v].Device != nil || r.waits[v] != nil {

@@ -14,7 +14,7 @@ const maxWaiting = 16384
 // waiting is the device of a volume that no node can serve at present. It holds each request for at most hold_timeout
 // (invariant 5, held, not failed), and then fails it with block.ErrHeld. When the device ends, its requests fail with
 // block.ErrNotBegun, and the hosts repeat the commands: a command is executed under the epoch under which it was
-// received, or never (invariant 8, fence). If the epoch has ended, the sessions were dropped before.
+// received, or never (invariant 8, fence).
 type waiting struct {
 	geometry block.Geometry
 	hold     func() time.Duration // returns hold_timeout

@@ -34,6 +34,8 @@ type world struct {
 	keeper *scsitest.Keeper
 	a, b   *worldNode
 
+	presumed bool // Unit.Presumed, from the next call of catalog on
+
 	mu             sync.Mutex
 	raft           uint16 // the group of the node that leads according to Raft
 	leader, serves uint16 // the groups of the leader, and of the node that serves, according to the catalog
@@ -122,7 +124,8 @@ func (w *world) catalog(leader, serves uint16) {
 		s, index := w.keeper.Reservations()
 		g := geometry
 		g.Size = w.size
-		unit := Unit{Volume: w.volume, Name: "vol", Geometry: g, Access: serves, Reserved: s, Index: index}
+		unit := Unit{Volume: w.volume, Name: "vol", Geometry: g, Access: serves, Presumed: w.presumed, Reserved: s,
+			Index: index}
 		var exports []Export
 		var hosts []Host
 		var volumes []Unit

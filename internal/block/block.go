@@ -45,7 +45,8 @@ var (
 	// closed, but it never gets a medium error.
 	ErrHeld = errors.New("block: held for longer than hold_timeout")
 	// ErrEnded is returned when the mirror was closed, or its epoch has ended, before the request was answered. The
-	// client that sent the request must get no answer; its session or connection must end (invariant 8, fence).
+	// request may have been carried out or not. A host gets BUSY, or its connection is closed, and it repeats the
+	// request for the next mirror (invariant 8, fence).
 	ErrEnded = errors.New("block: the epoch of this mirror has ended")
 )
 

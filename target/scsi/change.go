@@ -137,7 +137,7 @@ func (a *arbiter) confirmed(ch *change, err error) {
 		if ch.done == nil { // The change releases what a lost nexus has held. No host would send it again.
 			a.ask(&change{cmd: ch.cmd})
 		}
-	case errors.Is(err, block.ErrNotBegun):
+	case errors.Is(err, block.ErrEnded): // Nothing was proposed yet.
 		a.end(ch, busy(), nil)
 	case err != nil:
 		a.end(ch, Answer{}, err)

@@ -50,7 +50,7 @@ func (k *copying) end(err error, wrote bool) {
 	case errors.Is(err, block.ErrHeld), errors.Is(err, block.ErrEnded), errors.Is(err, block.ErrNoSpace):
 		// If a pool is full, the host gets the same answer as for a write. It then pauses the virtual machine, and
 		// need not look into the sense data of a copy.
-		fail(t, err, wrote)
+		failOnce(t, err, wrote)
 	default:
 		var inner target.Task
 		fail(&inner, err, wrote)

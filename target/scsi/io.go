@@ -239,11 +239,8 @@ func (c *io) finish() {
 	// A failed flush counts as a failed write.
 	err, wrote := c.req.Err, c.kind.changes() || c.req.Op == block.Flush
 	for i := range c.more {
-		switch e := c.more[i].Err; {
-		case err == nil:
-			err, wrote = e, c.more[i].Op != block.Read
-		case errors.Is(err, block.ErrNotBegun) && errors.Is(e, block.ErrEnded):
-			err = e // If the fate of one request is unknown, so is that of the command.
+		if err == nil {
+			err, wrote = c.more[i].Err, c.more[i].Op != block.Read
 		}
 		c.more[i].Data = nil
 	}

@@ -99,8 +99,8 @@ func (k *lock) read() {
 	k.dev.Submit(&k.req)
 }
 
-// recorded goes on when the record of the command is committed. If this node cannot know whether it is, the command
-// must not be answered.
+// recorded goes on when the record of the command is committed. If this node cannot know whether it is, nothing is
+// written, and the host has to repeat the command.
 func (k *lock) recorded(err error) {
 	if err != nil {
 		k.end(block.ErrEnded)

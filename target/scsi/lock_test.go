@@ -6,7 +6,6 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -109,7 +108,7 @@ func TestRecordWithoutWrite(t *testing.T) {
 	}
 }
 
-// TestRecordFails: if it is unknown whether the record was committed, nothing is written and the host gets no answer.
+// TestRecordFails: if it is unknown whether the record was committed, nothing is written and the host gets BUSY.
 func TestRecordFails(t *testing.T) {
 	r := newRig(t)
 	take := append(make([]byte, 512), fill(512, 1)...)
@@ -118,8 +117,8 @@ func TestRecordFails(t *testing.T) {
 	second, over := r.start(caw(3, 1), take, 0) // It waits for the first one.
 	r.keeper.Notes[0](errors.New("the epoch is over"))
 	<-ended
-	if !errors.Is(w.Drop, block.ErrEnded) || r.dev.Writes() != 0 {
-		t.Errorf("dropped for %v, %d writes", w.Drop, r.dev.Writes())
+	if w.Drop != nil || w.Status != busyStatus || r.dev.Writes() != 0 {
+		t.Errorf("status %02xh, dropped for %v, %d writes", w.Status, w.Drop, r.dev.Writes())
 	}
 	r.keeper.Notes[1](nil)
 	<-over

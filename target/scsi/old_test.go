@@ -59,9 +59,9 @@ func TestMustPing(t *testing.T) {
 	wants(old, "after another unit's service began", changes, 2)
 }
 
-// TestNotBegun: a command of which no replica has seen anything is answered with BUSY, and its session goes on. If
-// that is not certain, the session ends.
-func TestNotBegun(t *testing.T) {
+// TestInterrupted: a command whose device ends is answered with BUSY, and its session goes on. Only if the command has
+// proposed a change of reservations does the session end.
+func TestInterrupted(t *testing.T) {
 	r := newRig(t)
 	n := 0
 	fail := func(errs ...error) { // the results of the next requests
@@ -77,17 +77,18 @@ func TestNotBegun(t *testing.T) {
 		cdb  []byte
 		out  int // bytes of data that the host sends
 		errs []error
-		busy bool
 	}{
-		{"a write", write, 512, []error{block.ErrNotBegun}, true},
-		{"a write of unknown fate", write, 512, []error{block.ErrEnded}, false},
-		{"two requests", same, 512, []error{block.ErrNotBegun}, true},
-		{"the first was carried out", same, 512, []error{nil, block.ErrNotBegun}, true},
-		{"the fate of the first is unknown", same, 512, []error{block.ErrEnded, block.ErrNotBegun}, false},
-		{"the fate of the second is unknown", same, 512, []error{block.ErrNotBegun, block.ErrEnded}, false},
-		{"COMPARE AND WRITE", rw16(0x89, 0, 0, 1), 1024, []error{block.ErrNotBegun}, true},
-		{"READ CAPACITY", cdb(0x25), 0, []error{block.ErrNotBegun}, true},
-		{"PERSISTENT RESERVE IN", cdb(0x5e, 0, 0, 0, 0, 0, 0, 0, 8), 0, []error{block.ErrNotBegun}, true},
+		{"a write", write, 512, []error{block.ErrNotBegun}},
+		{"a write of unknown fate", write, 512, []error{block.ErrEnded}},
+		{"two requests", same, 512, []error{block.ErrNotBegun}},
+		{"the first was carried out", same, 512, []error{nil, block.ErrNotBegun}},
+		{"the fate of the first is unknown", same, 512, []error{block.ErrEnded, block.ErrNotBegun}},
+		{"the fate of the second is unknown", same, 512, []error{block.ErrNotBegun, block.ErrEnded}},
+		{"COMPARE AND WRITE", rw16(0x89, 0, 0, 1), 1024, []error{block.ErrNotBegun}},
+		{"COMPARE AND WRITE of unknown fate", rw16(0x89, 0, 0, 1), 1024, []error{block.ErrEnded}},
+		{"REGISTER", cdb(0x5f, 0, 0, 0, 0, 0, 0, 0, 24), 24, []error{block.ErrEnded}}, // before it is proposed
+		{"READ CAPACITY", cdb(0x25), 0, []error{block.ErrNotBegun}},
+		{"PERSISTENT RESERVE IN", cdb(0x5e, 0, 0, 0, 0, 0, 0, 0, 8), 0, []error{block.ErrNotBegun}},
 	} {
 		fail(c.errs...)
 		in := int64(8)
@@ -95,7 +96,7 @@ func TestNotBegun(t *testing.T) {
 			in = 0
 		}
 		w := r.do(c.cdb, fill(c.out, 1), in)
-		if c.busy && (w.Drop != nil || w.Status != busyStatus) || !c.busy && !errors.Is(w.Drop, block.ErrEnded) {
+		if w.Drop != nil || w.Status != busyStatus {
 			t.Errorf("%s: status %02xh, drop %v", c.name, w.Status, w.Drop)
 		}
 	}

@@ -150,7 +150,7 @@ func (c *io) answered(a Answer, err error) {
 	t := c.task
 	switch {
 	case err != nil:
-		fail(t, err, false)
+		failOnce(t, err, false)
 	case a.Status == api.SAM_STAT_CHECK_CONDITION:
 		check(t, sense{key: a.Key, asc: a.ASC})
 	default:

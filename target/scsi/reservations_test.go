@@ -264,7 +264,7 @@ func TestConflictIsConfirmed(t *testing.T) {
 	b.status(b.put(), conflictStatus)
 	r.dev.Close()
 	for _, w := range []*target.Task{b.put(), b.do(cdb(0x5e, 0, 0, 0, 0, 0, 0, 0, 8), nil, 8), a.out(2, 3, 1, 0)} {
-		if !errors.Is(w.Drop, block.ErrEnded) {
+		if w.Status != busyStatus || w.DataIn != nil {
 			t.Errorf("CDB %x: status %02xh", w.CDB, w.Status)
 		}
 	}

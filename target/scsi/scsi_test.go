@@ -232,13 +232,11 @@ func TestErrors(t *testing.T) {
 			r.sense(r.do(v.cdb, fill(512, 1), 0), v.key, v.asc)
 		}
 	}
-	r.dev.Fail(func(*block.Request) error { return block.ErrHeld })
-	if w := r.do(read, nil, 512); w.Status != 8 || len(w.Sense) != 0 || w.DataIn != nil {
-		t.Errorf("status %x, sense %x, %d bytes", w.Status, w.Sense, len(w.DataIn))
-	}
-	r.dev.Fail(func(*block.Request) error { return block.ErrEnded })
-	if w := r.do(read, nil, 512); !errors.Is(w.Drop, block.ErrEnded) {
-		t.Errorf("drop %v", w.Drop)
+	for _, err := range []error{block.ErrHeld, block.ErrEnded} {
+		r.dev.Fail(func(*block.Request) error { return err })
+		if w := r.do(read, nil, 512); w.Status != 8 || len(w.Sense) != 0 || w.DataIn != nil || w.Drop != nil {
+			t.Errorf("%v: status %x, sense %x, %d bytes, drop %v", err, w.Status, w.Sense, len(w.DataIn), w.Drop)
+		}
 	}
 	// In a WRITE AND VERIFY the write fails and the read succeeds. The sense data says which of them failed.
 	r.dev.Fail(func(q *block.Request) error {

@@ -113,12 +113,10 @@ func check(t *target.Task, s sense) {
 // fail sets the result of t for an error of the device. wrote says that a write has failed. It does not call Done.
 func fail(t *target.Task, err error, wrote bool) {
 	switch {
-	case errors.Is(err, block.ErrHeld), errors.Is(err, block.ErrNotBegun):
+	case errors.Is(err, block.ErrHeld), errors.Is(err, block.ErrEnded):
 		block.Put(t.DataIn)
 		t.DataIn = nil
 		t.Status = api.SAM_STAT_BUSY
-	case errors.Is(err, block.ErrEnded):
-		t.Drop = err // invariant 8 (fence): the session ends without an answer
 	case errors.Is(err, block.ErrNoSpace):
 		check(t, sense{key: gotgt.DATA_PROTECT, asc: ascSpaceAllocation})
 	case errors.Is(err, block.ErrMedium) && wrote:
@@ -130,4 +128,14 @@ func fail(t *target.Task, err error, wrote bool) {
 	default:
 		check(t, sense{key: gotgt.HARDWARE_ERROR, asc: uint16(gotgt.ASC_INTERNAL_TGT_FAILURE)})
 	}
+}
+
+// failOnce does the same as fail, for a command that must not simply be repeated. If the service of the unit has ended
+// and the command may have taken effect, the session ends without an answer.
+func failOnce(t *target.Task, err error, wrote bool) {
+	if errors.Is(err, block.ErrEnded) && !errors.Is(err, block.ErrNotBegun) {
+		t.Drop = err
+		return
+	}
+	fail(t, err, wrote)
 }

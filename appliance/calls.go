@@ -3,12 +3,14 @@ package appliance
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
 	"sync"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/detour"
 	"github.com/pmsapp/pmsapp/appliance/shares"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -33,6 +35,14 @@ func (n *node) up(ctx context.Context) error {
 	}
 }
 
+// started returns this node's part in the cluster as soon as the node has started completely.
+func (n *node) started(ctx context.Context) (detour.Cluster, error) {
+	if err := n.up(ctx); err != nil {
+		return nil, err
+	}
+	return n.cluster, nil
+}
+
 // questions returns the handlers for what other nodes ask this one, by the name of the question.
 func (n *node) questions() map[string]cluster.Handler {
 	all := admin.Questions(func(ctx context.Context) (*admin.Backend, error) {
@@ -49,9 +59,11 @@ func (n *node) questions() map[string]cluster.Handler {
 	all["leaving"] = cluster.Handle(n.handleLeaving)
 	all["report"] = cluster.Handle(n.handleReport)
 	all["reserve"] = cluster.Handle(n.handleReserve)
-	all["serve"] = cluster.Handle(n.handleServe)
-	all["served"] = cluster.Handle(n.handleServed)
 	all["stop"] = cluster.Handle(n.handleStop)
+	maps.Copy(all, detour.Handlers(n.started, map[string]cluster.Handler{
+		"serve":  cluster.Handle(n.handleServe),
+		"served": cluster.Handle(n.handleServed),
+	}))
 	return all
 }
 

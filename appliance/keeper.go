@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"sync/atomic"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/calls"
@@ -27,11 +28,20 @@ type keeper struct {
 	// Servings.
 	epoch, serving uint64
 	catalog        calls.Cluster // proposes the changes
+	// made is the result of the last change. This node's copy of the catalog may get it later, or not at all while the
+	// node is cut off from the leader.
+	made *atomic.Pointer[committed]
+}
+
+// committed are the reservations of a volume as the catalog has them at an index.
+type committed struct {
+	state reserve.State
+	index uint64
 }
 
 // keeper returns the keeper of a volume that this node begins to serve. The changes are proposed by c.
 func (r *reservations) keeper(v catalog.Volume, c calls.Cluster) keeper {
-	return keeper{r, v.ID, v.LastServed, v.Servings, c}
+	return keeper{r, v.ID, v.LastServed, v.Servings, c, new(atomic.Pointer[committed])}
 }
 
 // serves reports whether this node still serves the volume, as far as its copy of the catalog says.
@@ -43,6 +53,9 @@ func (k keeper) serves() bool {
 // Reservations implements scsi.Keeper.
 func (k keeper) Reservations() (reserve.State, uint64) {
 	s := k.catalog.State()
+	if m := k.made.Load(); m != nil && m.index > s.Index {
+		return m.state, m.index
+	}
 	return s.Reservations[k.volume], s.Index
 }
 
@@ -55,12 +68,16 @@ func (k keeper) Change(seq uint64, c reserve.Command, done func(error)) {
 	k.work.Go(func() { done(k.change(seq, c)) })
 }
 
-// change proposes a change, and returns when its outcome is in this node's copy of the catalog. On the leader that is
-// at once. Other nodes learn up to 0.2 s later what is committed.
+// change proposes a change, and returns when Reservations has its outcome.
 func (k keeper) change(seq uint64, c reserve.Command) error {
 	base, _ := k.Reservations()
 	r, unsure, err := calls.Propose(k.ctx, k.catalog, catalog.Command{Request: ids.New().String(),
 		Body: catalog.Reserve{Epoch: k.epoch, Volume: k.volume, Seq: seq, Change: c}}, k.serves)
+	if err == nil && base.Seq == seq { // the catalog has applied c to the same state
+		next, _ := reserve.Apply(base, c)
+		k.made.Store(&committed{next, r.Index})
+		return nil
+	}
 	if err == nil {
 		return k.progress.await(k.ctx, func() bool { return k.catalog.State().Index >= r.Index })
 	}

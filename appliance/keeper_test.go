@@ -35,8 +35,9 @@ func (l *lagging) Propose(_ context.Context, c catalog.Command) (catalog.Result,
 }
 
 // TestReservationsAtAServer: a node that serves a volume in the place of the leader answers a change of reservations
-// when its copy of the catalog has the change. If a change was rejected, it waits until it knows the reservations that
-// are the reason. A change whose answer was lost is not made twice, and its host is told that it was made.
+// as soon as it is committed, although its copy of the catalog is late. If a change was rejected, it waits until it
+// knows the reservations that are the reason. A change whose answer was lost is not made twice, and its host is told
+// that it was made.
 func TestReservationsAtAServer(t *testing.T) {
 	v := ids.NewVolume()
 	register := reserve.Command{Nexus: reserve.Nexus{Initiator: "iqn.a", Port: 1}, Action: reserve.Register,
@@ -68,7 +69,7 @@ func TestReservationsAtAServer(t *testing.T) {
 					return &catalog.State{Index: index, Epoch: 3, Reservations: map[ids.Volume]reserve.State{v: s},
 						Volumes: map[ids.Volume]catalog.Volume{v: {ID: v, LastServed: 3, Servings: 2}}}
 				}
-				l := &lagging{}
+				l, isMade := &lagging{}, x.answers[len(x.answers)-1] == nil
 				l.copy.Store(state(10, old))
 				const lag = 150 * time.Millisecond
 				l.propose = func(b catalog.Reserve) (catalog.Result, error) {
@@ -91,8 +92,14 @@ func TestReservationsAtAServer(t *testing.T) {
 				if now, index := k.Reservations(); index != 12 || !cmp.Equal(now, x.next) {
 					t.Errorf("the answer came with the reservations of index %d: %+v", index, now)
 				}
-				if took := time.Since(began); took < lag {
-					t.Errorf("the answer came after %v, before the copy had the change", took)
+				if took := time.Since(began); (took < lag) != isMade {
+					t.Errorf("the answer came after %v, and the copy is %v late", took, lag)
+				}
+				time.Sleep(lag)
+				later := reserve.State{Seq: 9}
+				l.copy.Store(state(13, later))
+				if now, index := k.Reservations(); index != 13 || !cmp.Equal(now, later) {
+					t.Errorf("the copy has newer reservations than those of index %d: %+v", index, now)
 				}
 			})
 		})

@@ -115,7 +115,7 @@ func (m *awayMirror) Submit(r *block.Request) {
 
 // callServer sends an order to a node that serves a volume in the place of this leader.
 func (n *node) callServer(ctx context.Context, to ids.Node, o distant.Order, out *distant.Answer) error {
-	return n.cluster.Call(ctx, to, "serve", o, out)
+	return n.detours.Call(ctx, to, "serve", o, out)
 }
 
 // handleServe carries out an order of the leader.
@@ -128,7 +128,7 @@ func (n *node) handleServe(ctx context.Context, from ids.Node, o distant.Order) 
 
 // callOpener sends news about volumes that this node serves to the leader that has given them to it.
 func (n *node) callOpener(ctx context.Context, leader ids.Node, x distant.News, out *distant.Reply) error {
-	return n.cluster.Call(ctx, leader, "served", x, out)
+	return n.detours.Call(ctx, leader, "served", x, out)
 }
 
 // handleServed answers a node that serves volumes in the place of this leader.

@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/detour"
 	"github.com/pmsapp/pmsapp/appliance/events"
 	"github.com/pmsapp/pmsapp/appliance/metrics"
 	"github.com/pmsapp/pmsapp/appliance/pools"
@@ -62,6 +63,7 @@ type node struct {
 	lead       *leadership
 	throttle   *throttle.Throttle // limits resyncs and scrubs
 	controller *controller.Controller
+	detours    *detour.Caller  // carries the calls between a leader and the nodes that serve its volumes
 	opener     *distant.Opener // opens mirrors on other nodes, which serve their volumes
 	virtual    *vip.Holder     // takes and releases the virtual address; nil: there is none
 	clients    clients         // connections to the virtual address while another node has it
@@ -171,7 +173,7 @@ func (n *node) run(ctx context.Context, reloads <-chan config.Reloadable) (err e
 	if err := n.web.Shutdown(stop); err != nil {
 		n.web.Close()
 	}
-	// 4. The mirrors end. I/O that they still hold fails with block.ErrEnded, which also ends the hosts' sessions.
+	// 4. The mirrors end. I/O that they still hold fails with block.ErrEnded, and the hosts repeat it elsewhere.
 	//    After this nothing changes the catalog any more.
 	n.ending.now("the mirrors' commands on disks")
 	if !n.isShutDown() {

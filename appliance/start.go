@@ -15,6 +15,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/detour"
 	"github.com/pmsapp/pmsapp/appliance/events"
 	"github.com/pmsapp/pmsapp/appliance/exports"
 	"github.com/pmsapp/pmsapp/appliance/metrics"
@@ -204,6 +205,7 @@ func (n *node) openLeader(context.Context) (err error) {
 		remote: remote.DialerConfig{Cluster: n.id.cluster, Self: self, Portal: n.peerPortal, Log: n.log,
 			Timeouts: func() initiator.Timeouts { return peerTimeouts(n.timeouts().Peers) }},
 		keys: n.cluster.SessionKeys}
+	n.detours = detour.NewCaller(n.cluster)
 	n.opener = distant.NewOpener(distant.OpenerConfig{Call: n.callServer, Log: n.log})
 	n.given = &givenVolumes{node: n, open: map[ids.Volume]*given{}}
 	n.server = distant.NewServer(distant.ServerConfig{Self: self, Dialer: dialer, Call: n.callOpener,

@@ -1,0 +1,103 @@
+// Package detour calls another node even if the link to it is cut, as long as a third node reaches both.
+//
+// The leader and the nodes that serve volumes in its place talk this way. So such a node keeps its volumes, and its
+// proposals reach the catalog, while only the link between the two is broken. A call may arrive several times, by
+// several ways, and late. So this is only for calls that bear that, such as those of package replication/distant.
+package detour
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync"
+	"syscall"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Cluster is the part of *cluster.Cluster that this package uses.
+type Cluster interface {
+	Self() ids.Node
+	State() *catalog.State
+	Call(ctx context.Context, to ids.Node, method string, in, out any) error
+}
+
+// Caller makes calls. Its methods are safe for concurrent use.
+type Caller struct {
+	cluster Cluster
+
+	mu  sync.Mutex        // guards cut
+	cut map[ids.Node]bool // the nodes that have not answered the last call directly
+}
+
+// NewCaller returns a Caller that takes no link for cut.
+func NewCaller(c Cluster) *Caller { return &Caller{cluster: c, cut: map[ids.Node]bool{}} }
+
+// Call calls a method of a node, and decodes the answer into out. If the last call to that node was not answered
+// directly, this one also goes by way of all other nodes, and the first answer counts. So detours cost nothing while
+// the link works, and the caller has to repeat a call that has failed. The error is that of the direct call.
+func (c *Caller) Call(ctx context.Context, to ids.Node, method string, in, out any) (err error) {
+	c.mu.Lock()
+	isCut := c.cut[to]
+	c.mu.Unlock()
+	isDirect := true
+	if isCut {
+		isDirect, err = c.byAllWays(ctx, to, method, in, out)
+	} else {
+		err = c.cluster.Call(ctx, to, method, in, out)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err == nil && isDirect {
+		delete(c.cut, to)
+	} else {
+		c.cut[to] = true
+	}
+	return err
+}
+
+// answer is the outcome of a call by one way.
+type answer struct {
+	isDirect bool
+	body     json.RawMessage
+	err      error
+}
+
+// byAllWays calls a node directly, and by way of each other node. isDirect says which way the answer has come.
+func (c *Caller) byAllWays(ctx context.Context, to ids.Node, method string, in, out any) (isDirect bool, err error) {
+	body, err := json.Marshal(in)
+	if err != nil {
+		return false, fmt.Errorf("encoding a call: %w", err)
+	}
+	self, nodes := c.cluster.Self(), c.cluster.State().Nodes
+	answers, ways := make(chan answer, len(nodes)+1), 0
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // ends the calls that are still under way
+	try := func(node ids.Node, method string, in any) {
+		ways++
+		go func() {
+			a := answer{isDirect: node == to}
+			a.err = c.cluster.Call(ctx, node, method, in, &a.body)
+			answers <- a
+		}()
+	}
+	try(to, method, json.RawMessage(body))
+	for by := range nodes {
+		if by != self && by != to {
+			try(by, passOn, envelope{Node: to, Method: method, Body: body})
+		}
+	}
+	for range ways {
+		switch a := <-answers; {
+		case a.err == nil:
+			return a.isDirect, json.Unmarshal(a.body, out)
+		case a.isDirect && errors.Is(a.err, syscall.ECONNREFUSED):
+			return false, a.err // the link works, and the node's process has ended
+		case a.isDirect:
+			err = a.err
+		}
+	}
+	return false, err
+}

@@ -1,0 +1,53 @@
+package detour
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// The methods of a detour. Nodes of an older release answer both with an error, and are then not used for detours.
+const (
+	passOn   = "pass-on"   // from the caller to the node in between
+	passedOn = "passed-on" // from there to the node that is called
+)
+
+// passLimit is how long the node in between waits for an answer.
+const passLimit = time.Second
+
+// envelope is a call on a detour. Nodes of two neighbouring releases send it to each other.
+type envelope struct {
+	Node   ids.Node // in passOn the node that is called; in passedOn the caller
+	Method string
+	Body   json.RawMessage
+}
+
+// Handlers returns the handlers of methods, and those that are needed to call these methods by a detour. No other
+// method can be called that way. started returns the cluster when this node can make calls.
+func Handlers(started func(context.Context) (Cluster, error),
+	methods map[string]cluster.Handler) map[string]cluster.Handler {
+	all := maps.Clone(methods)
+	all[passOn] = cluster.Handle(func(ctx context.Context, from ids.Node, e envelope) (out json.RawMessage, err error) {
+		ctx, cancel := context.WithTimeout(ctx, passLimit)
+		defer cancel()
+		c, err := started(ctx)
+		if err != nil {
+			return nil, err
+		}
+		err = c.Call(ctx, e.Node, passedOn, envelope{Node: from, Method: e.Method, Body: e.Body}, &out)
+		return out, err
+	})
+	all[passedOn] = cluster.Handle(func(ctx context.Context, _ ids.Node, e envelope) (any, error) {
+		handle := methods[e.Method]
+		if handle == nil {
+			return nil, fmt.Errorf("%w: %q cannot be called by way of another node", cluster.ErrCall, e.Method)
+		}
+		return handle(ctx, e.Node, e.Body)
+	})
+	return all
+}

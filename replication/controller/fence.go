@@ -43,7 +43,7 @@ func (f *fence) deadline(v ids.Volume, id ids.Node) time.Duration {
 		since, refuses = n.since, n.refuses
 	}
 	since = max(since, f.terms[v].since)
-	if refuses || f.suspected[id] {
+	if refuses || f.suspected[id] || f.terms[v].lost == id {
 		return since + f.cfg.SuspectGrace
 	}
 	return since + f.cfg.Grace

@@ -327,6 +327,8 @@ func (s *script) do(cmd string, a []string) {
 		s.step(MirrorDrained{Volume: volumeID(a[0]), Epoch: s.w.view.Epoch})
 	case "ended":
 		s.step(MirrorEnded{Volume: volumeID(a[0]), Epoch: s.w.view.Epoch, Err: errors.New("by itself")})
+	case "silent": // the leader has given up the node that serves the volume
+		s.step(MirrorEnded{Volume: volumeID(a[0]), Epoch: s.w.view.Epoch, Err: peer.ErrLost})
 	case "closed": // the mirror that was told to close has ended
 		s.step(MirrorClosed{Volume: volumeID(a[0]), Epoch: s.w.view.Epoch})
 	case "holds":

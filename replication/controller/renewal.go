@@ -86,9 +86,9 @@ func (c *Core) beginAnew(tv *catalog.Volume, v *vol) bool {
 		c.r.judge.by(v.renewal.next)
 		return true
 	}
+	c.raiseTerm(v.id, true, v.lost)
 	v.service = service{id: v.id, lineage: v.lineage, losses: tv.Losses, prior: tv.LastServed, server: v.server,
 		hosts: v.hosts, places: v.places, state: TakingOver, reason: v.reason}
-	c.raiseTerm(v.id, true)
 	return true
 }
 

@@ -167,8 +167,8 @@ const (
 	endingsAge = 10 * time.Minute
 )
 
-// mirrorEnded is called when a mirror has ended by itself. Usually the reign ends, too, because only a new fence can
-// tell what state the replicas are in.
+// mirrorEnded is called when a mirror has ended by itself. The volume begins anew, because the state of its replicas
+// has to be found out again.
 func (c *Core) mirrorEnded(ev MirrorEnded) {
 	v := c.mirrorOf(ev.Volume, ev.Epoch)
 	if v == nil {
@@ -187,15 +187,16 @@ func (c *Core) mirrorEnded(ev MirrorEnded) {
 			v.reason += fmt.Sprintf("; it is the %dth time in %v, and it is tried again in %v", maxEndings+1,
 				(c.now - again + endingsAge).Round(time.Second), (again - c.now).Round(time.Second))
 			c.tell(VolumeWaits, v.id, ids.Node{}, v.reason)
-			if c.r.again == 0 || again < c.r.again {
-				c.r.again = again
-			}
+			c.retryAt(v, again)
 			c.endChanges(v, v.notServed())
 			return
 		}
 	}
 	c.tell(VolumeWaits, v.id, ids.Node{}, v.reason)
 	c.serverFailed(v)
+	if v.server != c.self && errors.Is(ev.Err, peer.ErrLost) {
+		v.lost = v.server
+	}
 	// During a hand-over no volume begins anew, and the others have stopped their I/O. The hand-over would wait for
 	// this volume until it is given up.
 	if !c.view.Servers || c.isHandingOver() || errors.Is(ev.Err, peer.ErrEpoch) && !errors.Is(ev.Err, peer.ErrTerm) {
@@ -217,14 +218,44 @@ func (c *Core) countEnding(id ids.Volume) time.Duration {
 	return times[0] + endingsAge
 }
 
-// driveEnded ends the reign when it is time to try a volume again that was left alone because its mirrors kept
-// ending.
-func (c *Core) driveEnded() {
-	switch {
-	case c.r.again == 0:
-	case c.now < c.r.again:
-		c.at(c.r.again)
-	default:
-		c.endReign("a volume whose mirror ended again and again is tried once more")
+// retryAt notes when a volume is tried again that is left alone because its mirrors kept ending.
+func (c *Core) retryAt(v *vol, t time.Duration) {
+	v.retry = t
+	if c.r.again == 0 || t < c.r.again {
+		c.r.again = t
 	}
+}
+
+// driveEnded makes the volumes begin anew that were left alone for long enough.
+func (c *Core) driveEnded() {
+	const why = "a volume whose mirror ended again and again is tried once more"
+	r := c.r
+	if r.again == 0 {
+		return
+	}
+	if c.now >= r.again {
+		r.again = 0
+		for _, v := range r.list {
+			switch {
+			case v.retry == 0:
+			case c.now < v.retry:
+				c.retryAt(v, v.retry)
+			case !c.mayRenewEnded(v):
+				c.endReign(why)
+				return
+			default:
+				v.retry = 0
+				c.renew(v, why)
+			}
+		}
+	}
+	if r.again != 0 {
+		c.at(r.again)
+	}
+}
+
+// mayRenewEnded tells whether a volume that was left alone can begin anew without a new reign.
+func (c *Core) mayRenewEnded(v *vol) bool {
+	return c.view.Servers && v.isClosed && !v.moved(c.byID[v.id]) &&
+		!c.isHandingOver() && !c.isForcing(v.id) && !c.isBeingDeleted(v.id)
 }

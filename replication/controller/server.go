@@ -90,7 +90,7 @@ func (c *Core) chooseServer(tv *catalog.Volume, v *vol) (isKnown bool) {
 		v.chosen, v.notWished = c.self, "its hosts have to be connected there first"
 	}
 	if _, isGiven := c.r.terms[tv.ID]; v.chosen != c.self && !isGiven {
-		c.raiseTerm(tv.ID, false)
+		c.raiseTerm(tv.ID, false, ids.Node{})
 		return false
 	}
 	return true
@@ -103,6 +103,10 @@ func (c *Core) moveServer(tv *catalog.Volume, v *vol, moving int) (begun bool) {
 	v.notWished = why
 	if to == v.server || moving >= maxMoves || v.holds != "" || v.growth != nil || v.change.wish != nil ||
 		c.snapshots.isUsing(v.id) || c.isChanging(v.id) || c.isBeingDeleted(v.id) {
+		return false
+	}
+	if !slices.ContainsFunc(tv.InSync, c.isThere) { // the leader could have it served nowhere else
+		v.notWished = "the leader reaches none of its replicas that are in sync"
 		return false
 	}
 	if why == "" && !c.canFollow(v, to) { // otherwise the volume must leave its node, with or without its hosts

@@ -23,7 +23,7 @@ const (
 	draining              // the mirror finishes its I/O, before a hand-over or a deletion
 	drained               // the mirror has finished its I/O, and accepts no more
 	closing               // the mirror is closed, or being closed, and the volume begins anew when that is done
-	ended                 // the volume is not served again in this reign
+	ended                 // the volume is left alone: it is deleted or forced, or its mirrors kept ending
 )
 
 // service is the way of one volume to an open mirror during one reign, and what its mirror was told. It knows neither
@@ -58,6 +58,8 @@ type service struct {
 	// While the mirror is being closed, and the volume is to begin anew.
 	isClosed bool          // the mirror has ended, and sends no more commands
 	until    time.Duration // when the reign ends if that takes too long
+	lost     ids.Node      // the server, if the leader has given it up
+	retry    time.Duration // when a volume is tried again whose mirrors kept ending; 0: it is not left alone for that
 
 	// While the mirror is open.
 	server    ids.Node        // the node that serves the volume; it stays here until another one does
@@ -93,8 +95,8 @@ func (s *service) hasMirror() bool { return opening <= s.stage && s.stage <= dra
 // reach and usable.
 func (s *service) waits() bool { return s.stage == idle && (s.state == Waits || s.state == NeedsForce) }
 
-// isLeftAlone tells whether a volume is not served for the rest of this reign. Either its mirrors kept ending, or it
-// is being forced.
+// isLeftAlone tells whether a volume is not served for some time. Either its mirrors kept ending, or it is being
+// forced.
 func (s *service) isLeftAlone() bool { return s.stage == ended && s.state == Waits }
 
 // notServed returns the error for a request about a volume that is not served.

@@ -16,6 +16,8 @@ type term struct {
 	// anew says that the volume was served before in this reign. So what a node has said of its replica is out of date,
 	// until it has answered a question that was asked after it had confirmed the term.
 	anew bool
+	// lost is the former server if the leader has given it up. It was waited for then, and is not waited for again.
+	lost ids.Node
 }
 
 // confirmed is a term that a node has confirmed, and when: asked is a number of common.id.
@@ -25,8 +27,9 @@ type confirmed struct {
 }
 
 // raiseTerm gives a volume its next term. The nodes are told in the same step, by driveTerms.
-func (c *Core) raiseTerm(id ids.Volume, anew bool) {
-	c.r.terms[id] = term{number: c.r.terms[id].number + 1, since: c.now, anew: anew || c.r.terms[id].anew}
+func (c *Core) raiseTerm(id ids.Volume, anew bool, lost ids.Node) {
+	old := c.r.terms[id]
+	c.r.terms[id] = term{number: old.number + 1, since: c.now, anew: anew || old.anew, lost: lost}
 	for _, n := range c.r.order {
 		n.tellTerms = true
 	}

@@ -72,7 +72,7 @@ func (c *Core) mirrorClosed(ev MirrorClosed) {
 	if c.r.retired[ev.Volume] == retiredDrained {
 		c.r.retired[ev.Volume] = retiredClosed
 	}
-	if v := c.r.vols[ev.Volume]; v != nil && v.stage == closing {
+	if v := c.r.vols[ev.Volume]; v != nil && (v.stage == closing || v.stage == ended) {
 		v.isClosed = true
 		c.judgeTogether()
 	}
@@ -99,7 +99,7 @@ func (c *Core) comeBack(v *vol, tv *catalog.Volume) bool {
 	c.r.restored = c.id()
 	v.restored, v.restoredAt, v.prior = c.r.restored, c.now, tv.LastServed
 	if _, isGiven := c.r.terms[tv.ID]; isGiven {
-		c.raiseTerm(tv.ID, true) // no node serves a volume twice under the same term
+		c.raiseTerm(tv.ID, true, ids.Node{}) // no node serves a volume twice under the same term
 	}
 	for _, n := range c.r.order {
 		n.poll = pace{}

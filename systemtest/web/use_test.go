@@ -144,6 +144,7 @@ func TestUse(t *testing.T) {
 		t.Error(err)
 	}
 
+	b.servingNode(c, disk)
 	b.schedules()
 
 	// The session ends on the node while the user types. The browser still has its cookie.

@@ -1,0 +1,219 @@
+package guest
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/systemtest/program"
+)
+
+var standstills = flag.Int("standstills", 0, "how often TestStandstills has each kind of trouble happen, to measure it")
+
+// The three nodes of TestStandstills, by their part.
+const (
+	leader = iota
+	server
+	third
+)
+
+// placed is a volume, with the nodes that have its replicas. The first one serves it.
+type placed struct {
+	name  string
+	nodes [2]int
+	host  *pathHost
+}
+
+// spread is a cluster in which each node serves volumes, while hosts write to them.
+type spread struct {
+	*cluster
+	volumes []*placed
+}
+
+func newSpread(t *testing.T) spread {
+	t.Helper()
+	s := spread{newCluster(t, false), []*placed{
+		{name: "at-server-and-third", nodes: [2]int{server, third}},
+		{name: "at-server-and-leader", nodes: [2]int{server, leader}},
+		{name: "at-third-and-server", nodes: [2]int{third, server}},
+		{name: "at-leader-and-third", nodes: [2]int{leader, third}}}}
+	for _, v := range s.volumes {
+		on := []string{s.Nodes[v.nodes[0]].Name, s.Nodes[v.nodes[1]].Name}
+		_, err := program.CreateVolume(t.Context(), s.Cluster, api.NewVolume{Name: v.name, Size: 16 << 20, Replicas: 2,
+			Nodes: on})
+		s.must(err)
+		lun, err := s.Client().Export(t.Context(), api.NewLUN{Volume: v.name, Paths: "nodes"})
+		s.must(err)
+		v.host = newPathHost(t, lun)
+		if v.nodes[0] != leader {
+			s.must(program.Granted(t.Context(), func(ctx context.Context) error {
+				_, err := s.Client().SetServer(ctx, v.name, on[0])
+				return err
+			}))
+		}
+	}
+	return s
+}
+
+func (s spread) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// arrange waits until each node has its part, and all replicas are in sync.
+func (s spread) arrange() {
+	s.t.Helper()
+	name := s.Nodes[leader].Name
+	s.must(local.Wait(s.t.Context(), name+" to lead", 2*time.Minute, func(ctx context.Context) (bool, error) {
+		if s.whole().Leader == name {
+			return true, nil
+		}
+		return false, s.Client().Transfer(ctx, name)
+	}))
+	for _, v := range s.volumes {
+		s.servedBy(v.name, v.nodes[0])
+	}
+	s.whole()
+	for _, v := range s.volumes {
+		v.host.look()
+	}
+}
+
+// trouble is something that happens to the cluster.
+type trouble struct {
+	name  string
+	dead  int                  // the node that dies, or -1
+	begin func() (mend func()) // returns when the cluster has dealt with it
+}
+
+// death is the death of a node. The cluster has dealt with it when it serves all volumes without that node.
+func (s spread) death(name string, node int, how fault) trouble {
+	return trouble{fmt.Sprintf("%s, %v", name, how), node, func() func() {
+		_, back := s.killNode(node, how)
+		for _, v := range s.volumes {
+			v.host.giveUp(node)
+		}
+		s.until("all volumes to be served without "+name, func(v api.Volume) bool {
+			return v.Served && v.ServedBy != s.Nodes[node].Name && !s.isInSync(v, node)
+		})
+		return back
+	}}
+}
+
+// split cuts the link between the leader and the server. The third node and the hosts still reach both.
+func (s spread) split() trouble {
+	isolate := func(state string) {
+		sh(s.t, "for p in p%d p%d; do bridge link set dev $p isolated %s; done", leader+1, server+1, state)
+	}
+	return trouble{"the link between leader and server is cut", -1, func() func() {
+		isolate("on")
+		s.until("one of the two replicas to leave", func(v api.Volume) bool {
+			return v.Served && !(s.isInSync(v, leader) && s.isInSync(v, server))
+		})
+		return func() { isolate("off") }
+	}}
+}
+
+// handOver makes the third node the leader.
+func (s spread) handOver() trouble {
+	return trouble{"the leader hands over", -1, func() func() {
+		s.must(s.Client().Transfer(s.t.Context(), s.Nodes[third].Name))
+		s.whole()
+		return func() {}
+	}}
+}
+
+func (s spread) isInSync(v api.Volume, node int) bool {
+	return slices.ContainsFunc(v.Replicas, func(r api.Replica) bool {
+		return r.Node == s.Nodes[node].Name && r.State == "in sync"
+	})
+}
+
+// until waits until something is true of every volume.
+func (s spread) until(what string, is func(api.Volume) bool) {
+	s.t.Helper()
+	if st, err := s.WaitStatus(s.t.Context(), what, 2*time.Minute, func(st api.Status) bool {
+		return st.Leader != "" && !slices.ContainsFunc(st.Volumes, func(v api.Volume) bool { return !is(v) })
+	}); err != nil {
+		s.t.Fatalf("%v: %+v", err, st.Volumes)
+	}
+}
+
+// suffer lets a trouble happen, and returns how long each volume stood still. A node that lives and serves a volume
+// for the leader must keep its host's session. stayed says that it has also kept the volume.
+func (s spread) suffer(x trouble) (stood []time.Duration, stayed bool) {
+	s.t.Helper()
+	s.arrange()
+	mend := x.begin()
+	defer mend()
+	stayed = true
+	for _, v := range s.volumes {
+		seen, by := v.host.look(), v.nodes[0]
+		stood = append(stood, seen.longest)
+		if by == leader || by == x.dead {
+			continue
+		}
+		if err := seen.lost[by]; err != nil {
+			s.t.Errorf("%s: the session for %s with its server has ended: %v", x.name, v.name, err)
+		}
+		if seen.used[by] = false; seen.used != [3]bool{} {
+			s.t.Logf("%s: %s was served by another node", x.name, v.name)
+			stayed = false
+		}
+	}
+	return stood, stayed
+}
+
+// TestStandstills: a node keeps the volumes that it serves, and the sessions of their hosts, when the leader dies and
+// when the link between the two is cut. No acknowledged write is lost. With -standstills, other things happen, too,
+// and the test prints how long each volume stood still.
+func TestStandstills(t *testing.T) {
+	t.Parallel()
+	if _, yes := apart(t, noImage); yes {
+		return
+	}
+	newBridge(t)
+	s := newSpread(t)
+	all := []trouble{s.death("the leader", leader, killed), s.split()}
+	if *standstills == 0 {
+		for _, x := range all {
+			s.staysOnce(x)
+		}
+		return
+	}
+	for _, x := range append(all, s.death("the leader", leader, cut), s.handOver(),
+		s.death("the server", server, killed), s.death("the server", server, cut)) {
+		times := make([][]time.Duration, len(s.volumes))
+		for range *standstills {
+			stood, _ := s.suffer(x)
+			for i, d := range stood {
+				times[i] = append(times[i], d.Round(time.Millisecond))
+			}
+			s.suffer(s.handOver()) // the next leader does not know that the server has failed, and makes no pause
+		}
+		for i, d := range times {
+			slices.Sort(d)
+			t.Logf("%s: %s: median %v, at most %v", x.name, s.volumes[i].name, d[len(d)/2], d[len(d)-1])
+		}
+	}
+}
+
+// staysOnce checks that volumes stay with their servers during a trouble. On a busy machine a server may be silent for
+// so long that it is given up. So there are several attempts.
+func (s spread) staysOnce(x trouble) {
+	s.t.Helper()
+	for range 5 {
+		stood, stayed := s.suffer(x)
+		if s.t.Logf("%s: the volumes stood still for %v", x.name, stood); stayed {
+			return
+		}
+	}
+	s.t.Errorf("%s: each time a volume has left its server", x.name)
+}

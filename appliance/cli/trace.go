@@ -17,7 +17,7 @@ type traceCmd struct {
 
 func (cmd traceCmd) Run(e *env) error {
 	if cmd.For < time.Second || cmd.For > time.Minute || cmd.For%time.Second != 0 {
-		return fmt.Errorf("--for has to be whole seconds from 1s to 1m, not %v", cmd.For)
+		return usageError{error: fmt.Errorf("--for has to be whole seconds from 1s to 1m, not %v", cmd.For)}
 	}
 	return e.call(func(c *api.Client) error {
 		t, err := c.Trace(e.ctx, cmd.Volume, uint64(cmd.For/time.Second))

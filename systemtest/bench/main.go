@@ -30,6 +30,7 @@ var (
 	copies = flag.String("replicas", "2,1", "of our volumes: 2, 1 or both")
 	beside = flag.String("beside", "", "other versions of the program, separated by commas, in turn with -binary")
 	only   = flag.String("case", "", "only the cases whose names have this in them")
+	traced = flag.Bool("trace", false, "after each case, run it once more on -binary and print its `pmsapp trace`")
 )
 
 func main() {
@@ -98,6 +99,7 @@ func run(ctx context.Context) error {
 		for _, s := range ours {
 			if i > 0 {
 				s.name = filepath.Base(program) + strings.TrimPrefix(s.name, "pmsapp")
+				s.trace = nil // an older version may not have the command
 			}
 			sides = append(sides, s)
 		}
@@ -125,6 +127,9 @@ func run(ctx context.Context) error {
 		}
 		if err := compare(ctx, j, sides); err != nil {
 			return err
+		}
+		if err := trace(ctx, j, sides); err != nil {
+			return fmt.Errorf("the trace of %s: %w", j.name, err)
 		}
 	}
 	return nil

@@ -27,6 +27,7 @@ type side struct {
 	disk   disk
 	procs  []measure.Proc
 	stop   func()
+	trace  []string // the command that traces its LUN; nil if there is none
 	// writesOnly says that the side has no sessions, and takes part only in cases that write by one.
 	writesOnly bool
 }
@@ -58,6 +59,7 @@ func startOurs(ctx context.Context, program, dir string) (sides []*side, stop fu
 			if s, err = makeLUN(ctx, c, n); err != nil {
 				break
 			}
+			s.trace = []string{bin, "trace", "bench" + n, "--config", c.Nodes[0].File}
 			sides = append(sides, s)
 		}
 	}

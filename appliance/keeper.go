@@ -4,8 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/calls"
@@ -20,7 +21,8 @@ import (
 )
 
 // keeper reads and changes the reservations of one volume, for the node that serves the volume. It implements
-// scsi.Keeper.
+// scsi.Keeper. All keepers of one service are equal: a unit that is given another keeper gives up the change of
+// reservations that is under way.
 type keeper struct {
 	*reservations
 	volume ids.Volume
@@ -28,9 +30,6 @@ type keeper struct {
 	// Servings.
 	epoch, serving uint64
 	catalog        calls.Cluster // proposes the changes
-	// made is the result of the last change. This node's copy of the catalog may get it later, or not at all while the
-	// node is cut off from the leader.
-	made *atomic.Pointer[committed]
 }
 
 // committed are the reservations of a volume as the catalog has them at an index.
@@ -39,9 +38,36 @@ type committed struct {
 	index uint64
 }
 
+// lastChanges has for each volume the result of the last change of reservations that this node has made. Its copy of
+// the catalog may get that later, or not at all while the node is cut off from the leader.
+type lastChanges struct {
+	mu  sync.Mutex // guards all
+	all map[ids.Volume]committed
+}
+
+// of returns the result of a volume's last change. It is zero if there is none, or if the copy of the catalog has it.
+func (l *lastChanges) of(v ids.Volume) committed {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.all[v]
+}
+
+// note keeps the result of a change, and forgets those that the copy of the catalog has. copied is the copy's index.
+func (l *lastChanges) note(v ids.Volume, c committed, copied uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.all == nil {
+		l.all = map[ids.Volume]committed{}
+	}
+	if c.index > l.all[v].index {
+		l.all[v] = c
+	}
+	maps.DeleteFunc(l.all, func(_ ids.Volume, c committed) bool { return c.index <= copied })
+}
+
 // keeper returns the keeper of a volume that this node begins to serve. The changes are proposed by c.
 func (r *reservations) keeper(v catalog.Volume, c calls.Cluster) keeper {
-	return keeper{r, v.ID, v.LastServed, v.Servings, c, new(atomic.Pointer[committed])}
+	return keeper{r, v.ID, v.LastServed, v.Servings, c}
 }
 
 // serves reports whether this node still serves the volume, as far as its copy of the catalog says.
@@ -52,8 +78,9 @@ func (k keeper) serves() bool {
 
 // Reservations implements scsi.Keeper.
 func (k keeper) Reservations() (reserve.State, uint64) {
+	m := k.made.of(k.volume) // first, because it is forgotten when the copy has it
 	s := k.catalog.State()
-	if m := k.made.Load(); m != nil && m.index > s.Index {
+	if m.index > s.Index {
 		return m.state, m.index
 	}
 	return s.Reservations[k.volume], s.Index
@@ -75,7 +102,7 @@ func (k keeper) change(seq uint64, c reserve.Command) error {
 		Body: catalog.Reserve{Epoch: k.epoch, Volume: k.volume, Seq: seq, Change: c}}, k.serves)
 	if err == nil && base.Seq == seq { // the catalog has applied c to the same state
 		next, _ := reserve.Apply(base, c)
-		k.made.Store(&committed{next, r.Index})
+		k.made.note(k.volume, committed{next, r.Index}, k.catalog.State().Index)
 		return nil
 	}
 	if err == nil {

@@ -121,3 +121,39 @@ func TestEarlierOutcomes(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+// TestKeeperAgain: the targets are given a keeper again when a volume grows, or gets another durability. It must equal
+// the one that they have, or the unit would give up the change of reservations that is under way. And it must know what
+// the first one has changed, although this node's copy of the catalog stands still.
+func TestKeeperAgain(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		r := newReservations(nil, false)
+		defer r.close()
+		v := catalog.Volume{ID: ids.NewVolume(), LastServed: 3, Servings: 2}
+		index := uint64(10)
+		l := &lagging{propose: func(catalog.Reserve) (catalog.Result, error) {
+			index++
+			return catalog.Result{Index: index}, nil
+		}}
+		l.copy.Store(&catalog.State{Index: index, Epoch: 3, Volumes: map[ids.Volume]catalog.Volume{v.ID: v}})
+		if first, again := scsi.Keeper(r.keeper(v, l)), scsi.Keeper(r.keeper(v, l)); first != again {
+			t.Error("two keepers of the same service differ")
+		}
+		for seq, name := range []string{"iqn.a", "iqn.b"} {
+			done := make(chan error, 1)
+			r.keeper(v, l).Change(uint64(seq), reserve.Command{Nexus: reserve.Nexus{Initiator: name, Port: 1},
+				Action: reserve.Register, ServiceKey: 7}, func(err error) { done <- err })
+			select {
+			case err := <-done:
+				if err != nil {
+					t.Fatal(err)
+				}
+			case <-time.After(time.Minute):
+				t.Fatalf("%s gets no answer", name)
+			}
+		}
+		if now, at := r.keeper(v, l).Reservations(); at != index || len(now.Registered) != 2 {
+			t.Errorf("the reservations of index %d: %+v", at, now)
+		}
+	})
+}

@@ -23,6 +23,7 @@ type reservations struct {
 	targets  *targets.Registry // set before the first command arrives
 	virtual  bool              // whether there is a virtual address
 	progress progress          // of this node's copy of the catalog
+	made     lastChanges       // what that copy may not have yet
 
 	ctx    context.Context
 	cancel context.CancelFunc

@@ -1,6 +1,8 @@
 package appliance
 
 import (
+	"context"
+	"fmt"
 	"sync"
 
 	"github.com/pmsapp/pmsapp/internal/block"
@@ -94,4 +96,15 @@ func isOffered(st *catalog.State, v catalog.Volume) bool {
 	now := st.Volumes[v.ID]
 	return st.Epoch == v.LastServed && now.LastServed == v.LastServed && now.Servings == v.Servings &&
 		now.GoingBack == nil
+}
+
+// awaitService waits until this node's copy of the catalog has the service that v describes, or a later one. The
+// leader's order may come by a detour while the copy stands still. A mirror that was opened then would never be offered
+// to hosts, and the leader would not have the volume served elsewhere.
+func awaitService(ctx context.Context, p *progress, state func() *catalog.State, v catalog.Volume) error {
+	has := func() bool { return !serviceOf(asServer, state().Volumes[v.ID]).isBefore(serviceOf(asServer, v)) }
+	if err := p.await(ctx, has); err != nil {
+		return fmt.Errorf("the node's copy of the catalog does not say yet that it serves the volume: %w", err)
+	}
+	return nil
 }

@@ -1,10 +1,14 @@
 package appliance
 
 import (
+	"context"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestIsOffered: a node offers a volume that the leader has given to it as soon as its copy of the catalog has that
@@ -33,6 +37,42 @@ func TestIsOffered(t *testing.T) {
 	}
 	if isOffered(&catalog.State{Epoch: 5}, v) {
 		t.Error("a volume that was deleted is offered")
+	}
+}
+
+// TestAwaitService: a node opens the mirror of a volume as soon as its copy of the catalog has that service. If the
+// copy stands still, it refuses, so that the leader has the volume served elsewhere.
+func TestAwaitService(t *testing.T) {
+	v := catalog.Volume{ID: ids.NewVolume(), LastServed: 5, Servings: 8}
+	const lag, limit = 100 * time.Millisecond, time.Second
+	for name, x := range map[string]struct {
+		epoch, servings uint64 // what the copy has after lag
+		took            time.Duration
+	}{
+		"the copy follows":      {5, 8, lag},
+		"it is further already": {6, 9, lag},
+		"it stands still":       {5, 7, limit},
+	} {
+		t.Run(name, func(t *testing.T) {
+			vtime.Test(t, func(t *testing.T) {
+				var p progress
+				var state atomic.Pointer[catalog.State]
+				set := func(epoch, servings uint64) {
+					state.Store(&catalog.State{Epoch: epoch, Volumes: map[ids.Volume]catalog.Volume{
+						v.ID: {ID: v.ID, LastServed: epoch, Servings: servings}}})
+					p.changed()
+				}
+				set(4, 6)
+				time.AfterFunc(lag, func() { set(x.epoch, x.servings) })
+				ctx, cancel := context.WithTimeout(t.Context(), limit)
+				defer cancel()
+				began := time.Now()
+				err := awaitService(ctx, &p, state.Load, v)
+				if took := time.Since(began); took != x.took || (err != nil) != (took == limit) {
+					t.Errorf("after %v: %v", took, err)
+				}
+			})
+		})
 	}
 }
 

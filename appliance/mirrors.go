@@ -38,6 +38,9 @@ func (n *node) openAsServer(ctx context.Context, c mirror.Config) (*mirror.Mirro
 	if n.isLeaving() {
 		return nil, errLeaves
 	}
+	if err := awaitService(ctx, &n.reservations.progress, n.cluster.State, c.Params.Volume); err != nil {
+		return nil, err
+	}
 	c.Params.Tunables = n.mirrorTunables()
 	return n.openMirror(ctx, c)
 }

@@ -130,26 +130,48 @@ func (b *Backend) endHere(ctx context.Context, p party) (undo func(), err error)
 }
 
 // letInLimit is how long one attempt may take to tell a node that hosts may come back, and letInPause is the time
-// between two attempts.
+// between two attempts. letInWait is how long an admin waits for that. It is enough for the leader to have the volumes
+// of a lost node served by another one.
 const (
 	letInLimit = 3 * time.Second
 	letInPause = 100 * time.Millisecond
+	letInWait  = 10 * time.Second
 )
 
 // letBack tells the node that serves a volume to obey the catalog as this node knows it, and to let the hosts in
 // again. It tries until the node has answered, or does not serve the volume any more: then the node lets them in by
 // itself.
 func (b *Backend) letBack(ctx context.Context, o keepOutOrder) {
-	ctx = context.WithoutCancel(ctx)
 	over := letInOrder{ID: o.ID, Index: b.Cluster.State().Index}
-	for b.Cluster.IsLeader() && serviceOf(b.Cluster.State(), o.Party.Volume) == o.Service {
-		one, cancel := context.WithTimeout(ctx, letInLimit)
-		err := b.Cluster.Call(one, o.Service.Node, "let-in", over, nil)
-		cancel()
-		if err == nil {
-			return
+	serves := func() bool { return b.Cluster.IsLeader() && serviceOf(b.Cluster.State(), o.Party.Volume) == o.Service }
+	keepTelling(ctx, serves, func(ctx context.Context) error {
+		err := b.Cluster.Call(ctx, o.Service.Node, "let-in", over, nil)
+		if err != nil {
+			b.Log.Debug("a node could not be told to let hosts in again", "node", o.Service.Node.String(), "err", err)
 		}
-		b.Log.Debug("a node could not be told to let hosts in again", "node", o.Service.Node.String(), "err", err)
-		time.Sleep(letInPause)
+		return err
+	})
+}
+
+// keepTelling calls tell until it succeeds, or serves returns false, even if ctx ends. After letInWait it returns, and
+// goes on in the background: a node keeps its volumes for as long as only its link to the leader is cut.
+func keepTelling(ctx context.Context, serves func() bool, tell func(context.Context) error) {
+	ctx = context.WithoutCancel(ctx)
+	done := make(chan struct{})
+	go func() { // ends at the latest when this node stops leading
+		defer close(done)
+		for serves() {
+			one, cancel := context.WithTimeout(ctx, letInLimit)
+			err := tell(one)
+			cancel()
+			if err == nil {
+				return
+			}
+			time.Sleep(letInPause)
+		}
+	}()
+	select {
+	case <-done:
+	case <-time.After(letInWait):
 	}
 }

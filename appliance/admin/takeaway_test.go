@@ -3,10 +3,13 @@ package admin
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // site is a cluster of two nodes with a volume, which is mapped to a host. Node a leads.
@@ -153,4 +156,30 @@ func TestKeptOut(t *testing.T) {
 	if len(k.over) != mostOver {
 		t.Errorf("%d orders are remembered", len(k.over))
 	}
+}
+
+// TestKeepTelling: the link to a node is cut for an hour, and the node keeps its volume. The admin does not wait for
+// so long, and the node is still told to let the hosts in when the link is back.
+func TestKeepTelling(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		began := time.Now()
+		var told atomic.Int32
+		ctx, cancel := context.WithCancel(t.Context())
+		keepTelling(ctx, func() bool { return true }, func(ctx context.Context) error {
+			if time.Since(began) < time.Hour {
+				<-ctx.Done()
+			}
+			if ctx.Err() == nil {
+				told.Add(1)
+			}
+			return ctx.Err()
+		})
+		cancel()
+		if took := time.Since(began); took != letInWait {
+			t.Errorf("the admin has waited for %v", took)
+		}
+		if time.Sleep(2 * time.Hour); told.Load() != 1 {
+			t.Errorf("the node was told %d times", told.Load())
+		}
+	})
 }

@@ -32,8 +32,10 @@ func Active(s *catalog.State, v catalog.Volume) uint16 {
 
 // isPresumed reports whether a node has served a volume for a former leader, and the present one has not yet decided
 // who serves it. Usually it is the same node again. So hosts are not told to look for another path meanwhile.
+// A node whose replica is not in sync does not get the volume.
 func isPresumed(s *catalog.State, v catalog.Volume) bool {
-	return s.ServerOf(v).IsZero() && !v.ServedBy.IsZero() && v.ServedBy == v.Server && !v.Foreign
+	return s.ServerOf(v).IsZero() && !v.ServedBy.IsZero() && v.ServedBy == v.Server && !v.Foreign &&
+		catalog.HasNode(v.InSync, v.ServedBy)
 }
 
 // unit returns a volume as hosts see it.

@@ -12,6 +12,7 @@ func TestActive(t *testing.T) {
 	leader, server := ids.Node(ids.New()), ids.Node(ids.New())
 	s := &catalog.State{Epoch: 5, Leader: leader, Nodes: map[ids.Node]catalog.Node{leader: {Group: 3},
 		server: {Group: 4}}}
+	set := []catalog.Place{{Node: leader}, {Node: server}}
 	for name, x := range map[string]struct {
 		volume            catalog.Volume
 		active, snapshots uint16
@@ -20,9 +21,12 @@ func TestActive(t *testing.T) {
 		"another node serves":       {catalog.Volume{LastServed: 5, ServedBy: server}, 4, 3},
 		"no node has served it yet": {catalog.Volume{}, 0, 0},
 		"it was served before that": {catalog.Volume{LastServed: 4, ServedBy: server}, 0, 0},
-		"and is to go on":           {catalog.Volume{LastServed: 4, ServedBy: server, Server: server}, 4, 0},
-		"but the catalog is restored": {catalog.Volume{LastServed: 4, ServedBy: server, Server: server, Foreign: true},
+		"and is to go on": {catalog.Volume{LastServed: 4, ServedBy: server, Server: server, InSync: set},
+			4, 0},
+		"but it is not in sync": {catalog.Volume{LastServed: 4, ServedBy: server, Server: server, InSync: set[:1]},
 			0, 0},
+		"but the catalog is restored": {catalog.Volume{LastServed: 4, ServedBy: server, Server: server, InSync: set,
+			Foreign: true}, 0, 0},
 	} {
 		if a, r := Active(s, x.volume), reading(s, x.volume); a != x.active || r != x.snapshots {
 			t.Errorf("%s: hosts use the volume at %d, and its snapshots at %d", name, a, r)

@@ -36,8 +36,8 @@ func NewClient(addrs []string, token string) (*Client, error) {
 		return nil, err
 	}
 	c := &Client{token: token, http: &http.Client{
-		Transport: &http.Transport{TLSClientConfig: clientTLS(ca), MaxIdleConnsPerHost: 2, IdleConnTimeout: 30 *
-			time.Second},
+		Transport: &http.Transport{TLSClientConfig: clientTLS(ca), MaxIdleConnsPerHost: 2,
+			IdleConnTimeout: 30 * time.Second, DialContext: dialer().DialContext},
 	}}
 	for _, a := range addrs {
 		if !strings.Contains(a, "://") {

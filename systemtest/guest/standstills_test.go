@@ -181,14 +181,14 @@ func TestStandstills(t *testing.T) {
 	}
 	newBridge(t)
 	s := newSpread(t)
-	all := []trouble{s.death("the leader", leader, killed), s.split()}
+	all := []trouble{s.death("the leader", leader, cut), s.split()}
 	if *standstills == 0 {
 		for _, x := range all {
 			s.staysOnce(x)
 		}
 		return
 	}
-	for _, x := range append(all, s.death("the leader", leader, cut), s.handOver(),
+	for _, x := range append(all, s.death("the leader", leader, killed), s.handOver(),
 		s.death("the server", server, killed), s.death("the server", server, cut)) {
 		times := make([][]time.Duration, len(s.volumes))
 		for range *standstills {

@@ -288,11 +288,10 @@ func (c *Cluster) fillPool(n *node) {
 
 // startScrub starts a scrub, which is not a fault. It must not find a difference between in-sync replicas.
 func (c *Cluster) startScrub(*node) {
-	l := c.leader()
-	if l == nil || l.controller == nil {
-		return
-	}
-	for _, m := range l.controller.inOrder() {
+	for _, m := range c.presentMirrors() {
+		if !m.n.proc.Running() {
+			continue
+		}
 		m.do(func() {
 			if m.core.StartScrub(mirror.ScrubOrder{Rate: []int64{4 << 20, 1 << 30}[c.w.Rand.Intn(2)]}) == nil {
 				c.stats["scrubs"]++
@@ -356,7 +355,7 @@ func (c *Cluster) joins() bool {
 		if n.controller == nil {
 			continue
 		}
-		for _, m := range n.controller.inOrder() {
+		for _, m := range n.inService() {
 			if st := m.core.Status(); st.Resync != nil || st.Changing {
 				return true
 			}
@@ -392,9 +391,7 @@ func (c *Cluster) mayRevert(p *simPool) bool {
 // leader reconciles them again.
 func (c *Cluster) lookAgain() {
 	c.w.After(5*time.Second, func() {
-		if l := c.leader(); l != nil && slices.ContainsFunc(l.controller.inOrder(), func(m *mirrorShell) bool {
-			return m.core.Status().Lost > 0
-		}) {
+		if slices.ContainsFunc(c.presentMirrors(), func(m *mirrorShell) bool { return m.core.Status().Lost > 0 }) {
 			c.stats["hand-overs for what could not be read"]++
 			c.handOver(nil)
 		}

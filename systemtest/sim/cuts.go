@@ -144,6 +144,9 @@ func (r *controllerShell) cutVolume(e controller.CutVolume) {
 		if r.breakCut(m, &e) {
 			return
 		}
+		if m.far != nil {
+			m.far.cut = &e.Order
+		}
 		r.later(func() { m.order(func() { m.core.Cut(e.Order) }) })
 		if e.Order.Step == mirror.CutHold {
 			r.n.proc.After(holdLimit, func() { r.checkCutHeld(m, e.Order.ID) })
@@ -155,6 +158,14 @@ func (r *controllerShell) cutVolume(e controller.CutVolume) {
 		x.Err = mirror.ErrClosed
 	}
 	r.later(func() { r.step(controller.VolumeCut{Volume: e.Volume, Epoch: e.Epoch, Report: x}) })
+}
+
+// cutDone tells the controller the outcome of a step of a cut.
+func (m *mirrorShell) cutDone(x mirror.CutReport) {
+	if f := m.far; f != nil && f.cut != nil && f.cut.ID == x.ID && f.cut.Step == x.Step {
+		f.cut = nil
+	}
+	m.r.step(controller.VolumeCut{Volume: m.id, Epoch: m.epoch, Report: x})
 }
 
 // holdLimit is longer than a cut may hold writes.

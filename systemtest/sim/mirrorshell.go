@@ -163,12 +163,15 @@ func (m *mirrorShell) effect(e mirror.Effect) {
 		if !m.ended {
 			m.ended = true
 			m.toLeader(func() { m.r.mirrorEnded(m, e.Err) })
+			if m.far != nil { // a server does not wait for the leader, which may be out of reach
+				m.n.proc.After(0, func() { m.close(e.Err) })
+			}
 		}
 	case mirror.WantRoom:
 		m.wantRoom(e.Node)
 	case mirror.CutDone:
 		x := *e.Cut
-		m.toLeader(func() { m.r.step(controller.VolumeCut{Volume: m.id, Epoch: m.epoch, Report: x}) })
+		m.toLeader(func() { m.cutDone(x) })
 	case mirror.FlattenDone:
 		m.flattened(e)
 	case mirror.ResyncDone:

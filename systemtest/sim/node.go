@@ -42,6 +42,7 @@ type node struct {
 	suspect    map[int]bool
 	serving    map[ids.Volume]*mirrorShell // the volumes that it serves in the leader's place
 	links      map[peer.Epoch]*serverLinks // the sessions for that
+	newest     map[ids.Volume]int          // mirrorShell.serving of the last mirror that it has run for a leader
 }
 
 func (n *node) id() ids.Node { return n.disk.id }
@@ -92,6 +93,7 @@ func (n *node) launch() {
 	n.controller = newControllerShell(n)
 	n.suspect = map[int]bool{}
 	n.serving, n.links = map[ids.Volume]*mirrorShell{}, map[peer.Epoch]*serverLinks{}
+	n.newest = map[ids.Volume]int{}
 	n.raft = newRaft(n.c, n.host, n.proc, n.disk, n)
 	n.gossip()
 	n.join()
@@ -238,7 +240,7 @@ func (n *node) mirrorOf(vol int) *mirrorShell {
 	if n.controller == nil || vol >= len(n.c.volIDs) {
 		return nil
 	}
-	if m := n.serving[n.c.volIDs[vol]]; m != nil && !m.ended {
+	if m := n.serving[n.c.volIDs[vol]]; m != nil && !m.ended && m.isOffered() {
 		return m
 	}
 	if m := n.controller.mirrors[n.c.volIDs[vol]]; m != nil && m.far == nil && !m.ended {

@@ -289,7 +289,7 @@ func (c *Cluster) finalReads() error {
 				if o.ret != 0 || c.trueVolume(vol) == nil { // answered, or deleted meanwhile
 					break
 				}
-				if tries > 10 {
+				if tries > 30 {
 					return fmt.Errorf("liveness: the last reads are not answered\n%s", c.situation())
 				}
 			}
@@ -376,7 +376,7 @@ func (c *Cluster) situation() string {
 		if st.Leading {
 			s += fmt.Sprintf("    reign: %+v\n", st)
 		}
-		for _, m := range n.controller.inOrder() {
+		for _, m := range n.inService() {
 			s += fmt.Sprintf("    mirror %d: %+v\n", m.vol, m.core.Status())
 		}
 	}

@@ -42,6 +42,10 @@ type far struct {
 	number         uint64        // of the server's last proposal
 	turn           uint64        // the highest number that the leader has seen
 	isClosed       bool          // the leader's controller knows that the mirror is closed
+	// servings is catalog.Volume.Servings of this service.
+	servings uint64
+	// cut is the step of a cut that the server has not answered yet, or nil.
+	cut *mirror.CutOrder
 }
 
 // order has a mirror do something for the leader.
@@ -66,7 +70,7 @@ func (m *mirrorShell) toLeader(fn func()) {
 func (r *controllerShell) openAt(e controller.OpenMirror, m *mirrorShell) {
 	host, ok := r.n.hostOf(e.Server)
 	r.mirrors[m.id] = m
-	m.far = &far{heard: r.n.proc.Now()}
+	m.far = &far{heard: r.n.proc.Now(), servings: e.Volume.Servings}
 	lost := func(wait time.Duration) {
 		m.far.leader, m.far.server = &simworld.End{}, &simworld.End{}
 		m.far.leader.Vanish()
@@ -108,16 +112,34 @@ func (r *controllerShell) serverLost(m *mirrorShell) { r.mirrorEnded(m, peer.Err
 func (m *mirrorShell) sayClosed() {
 	if !m.far.isClosed {
 		m.far.isClosed = true
+		m.failCut()
 		m.r.step(controller.MirrorClosed{Volume: m.id, Epoch: m.epoch})
 	}
 }
 
-// serve begins to run a mirror that the leader has opened on this node.
+// failCut tells the controller that a server which has ended will not do the step of a cut that it was asked for.
+func (m *mirrorShell) failCut() {
+	o := m.far.cut
+	if o == nil {
+		return
+	}
+	x := mirror.CutReport{ID: o.ID, Step: o.Step}
+	if o.Step != mirror.CutEnd {
+		x.Err = mirror.ErrClosed
+	}
+	m.cutDone(x)
+}
+
+// serve begins to run a mirror that the leader has opened on this node, unless a later one has run here already.
 func (n *node) serve(m *mirrorShell) {
-	if n.fe == nil || n.serving[m.id] != nil || n.view().Epoch > m.epoch {
+	if n.fe == nil || m.serving <= n.newest[m.id] || n.view().Epoch > m.epoch {
 		m.far.server.Close()
 		return
 	}
+	if former := n.serving[m.id]; former != nil {
+		former.close(errors.New("the leader has given the volume to this node anew"))
+	}
+	n.newest[m.id] = m.serving
 	n.c.stats["volumes that another node serves"]++
 	n.serving[m.id] = m
 	l := n.links[m.epoch]
@@ -140,6 +162,13 @@ func (n *node) serve(m *mirrorShell) {
 		}
 	}
 	tell()
+}
+
+// isOffered tells whether a server lets hosts use its mirror. Its copy of the catalog must have this service as the
+// present one, and so everything that was committed before.
+func (m *mirrorShell) isOffered() bool {
+	st := m.n.machine.state
+	return st.Epoch == uint64(m.epoch) && st.Volumes[m.id].Servings == m.far.servings
 }
 
 // unserve is called when the mirror of a volume that this node has served has ended.
@@ -181,6 +210,16 @@ func (c *Cluster) mirrorOf(vol int) *mirrorShell {
 		return nil
 	}
 	return m
+}
+
+// presentMirrors returns the mirrors that serve volumes for the present leader, on whichever node.
+func (c *Cluster) presentMirrors() (out []*mirrorShell) {
+	for vol := range c.volIDs {
+		if m := c.mirrorOf(vol); m != nil {
+			out = append(out, m)
+		}
+	}
+	return out
 }
 
 // propose has the leader propose something for a server, and calls done with the outcome.

@@ -251,6 +251,14 @@ func (s *script) open(args map[string]string) {
 	for _, pl := range places(args["volatile"]) {
 		p.Volume.Volatile = append(p.Volume.Volatile, catalog.Volatile{Pool: pl.Pool, Incarnation: s.incarnation(nil)})
 	}
+	if v := args["prior"]; v != "" {
+		fmt.Sscan(v, &p.Prior)
+	}
+	if l, epoch, ok := strings.Cut(args["left"], "@"); ok { // a replica that was a member under that epoch last
+		b := catalog.Behind{Pool: places(l)[0].Pool, Synced: true}
+		fmt.Sscan(epoch, &b.Epoch)
+		p.Volume.Behind = append(p.Volume.Behind, b)
+	}
 	if v := args["hold"]; v != "" {
 		p.Tunables.Hold, _ = time.ParseDuration(v)
 	}

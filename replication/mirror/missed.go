@@ -144,6 +144,10 @@ func (c *Core) leaving(e peer.Other) peer.Other {
 		at, ok := c.leaverEvidence[e.ID.Node]
 		if !ok {
 			at = c.earlierEvidence
+			// Mirrors may have ended since the replica left, without recording that. It never had their epochs.
+			if b, isBehind := c.p.Volume.BehindIn(e.ID.Pool); isBehind && b.Synced {
+				at.epoch = peer.Epoch(b.Epoch)
+			}
 		}
 		e.Absent, e.Epoch, e.Seq = true, at.epoch, at.seq
 	}

@@ -138,7 +138,8 @@ func (s *snapshots) mayDrop(v ids.Volume, x peer.Cut) bool {
 		return false
 	}
 	return !slices.ContainsFunc(s.captures, func(t *capture) bool {
-		return t.state != captureWaits &&
+		// An attempt that has succeeded needs its cuts no longer, although the mirrors may not have answered its end.
+		return t.state != captureWaits && t.state != captureEnds &&
 			slices.ContainsFunc(t.cuts, func(o catalog.SettledCut) bool { return o.ID == x.ID })
 	})
 }

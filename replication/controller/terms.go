@@ -30,6 +30,11 @@ type confirmed struct {
 func (c *Core) raiseTerm(id ids.Volume, anew bool, lost ids.Node) {
 	old := c.r.terms[id]
 	c.r.terms[id] = term{number: old.number + 1, since: c.now, anew: anew || old.anew, lost: lost}
+	c.retellTerms()
+}
+
+// retellTerms makes driveTerms look at all nodes again.
+func (c *Core) retellTerms() {
 	for _, n := range c.r.order {
 		n.tellTerms = true
 	}

@@ -38,6 +38,9 @@ func (c *Core) adoptVolumes() (why string) {
 			if _, wasServed := r.retired[tv.ID]; wasServed {
 				again = again || !c.comeBack(v, tv)
 			}
+			if _, isGiven := r.terms[tv.ID]; isGiven { // no node was told the term while the volume was in the trash
+				c.retellTerms()
+			}
 		}
 		again = again || v.lineage != tv.Lineage
 		// A volume that begins anew was served in this reign, too. If the pool was put back to an earlier state, only

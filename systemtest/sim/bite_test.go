@@ -55,8 +55,9 @@ func TestBites(t *testing.T) {
 			var mu sync.Mutex
 			var found uint64
 			var why error
+			spread := b.isOfServers()
 			look := func(seed uint64) bool {
-				r := Run(Options{Seed: seed, Break: b})
+				r := Run(Options{Seed: seed, Break: b, Spread: spread})
 				mu.Lock()
 				defer mu.Unlock()
 				if r.Err != nil && (found == 0 || seed < found) {
@@ -71,13 +72,15 @@ func TestBites(t *testing.T) {
 				t.Fatalf("%d seeds did not notice", bound)
 			}
 			// A seed that also fails without the break says nothing about the break.
-			if r := Run(Options{Seed: found}); r.Err != nil {
-				t.Errorf("seed %d fails unbroken too: %v\n%s", found, r.Err, replay(found, BreakNothing))
+			o := Options{Seed: found, Spread: spread}
+			if r := Run(o); r.Err != nil {
+				t.Errorf("seed %d fails unbroken too: %v\n%s", found, r.Err, replay(o))
 			}
 			if found > early {
 				text += fmt.Sprintln(found, b)
 			}
-			t.Logf("seed %d, %.1f s: %.200v\n%s", found, time.Since(start).Seconds(), why, replay(found, b))
+			o.Break = b
+			t.Logf("seed %d, %.1f s: %.200v\n%s", found, time.Since(start).Seconds(), why, replay(o))
 		})
 	}
 	if *learn && !t.Failed() && *breakFlag == "" {

@@ -89,7 +89,7 @@ const (
 
 // Breaks returns all breaks.
 func Breaks() []Break {
-	return []Break{
+	return append([]Break{
 		BreakAcknowledge, BreakShrink, BreakOrder, BreakUpdate, BreakDeadWrites, BreakRetained, BreakRetire, BreakHeld,
 		BreakHeldMedium, BreakEpoch, BreakServed, BreakFenceForgets,
 		BreakFenceOpen, BreakFenceBusy, BreakVotes, BreakPoolsForget, BreakPoolsEpoch,
@@ -105,9 +105,8 @@ func Breaks() []Break {
 		BreakYields, BreakRoom,
 		BreakMendNow, BreakMendOver, BreakOldSums, BreakSpoiled,
 		BreakLastState, BreakLeads, BreakPartly,
-		BreakTerm, BreakTermForgot, BreakTermBusy, BreakTermUntold,
 		BreakZeros, BreakNotWhole, BreakReleased, BreakUnused,
-	}
+	}, serverBreaks()...)
 }
 
 func (c *Cluster) breaks(b Break) bool { return c.broken == b }
@@ -152,9 +151,10 @@ func (m *mirrorShell) breakSend(to ids.Node, call *peer.Call) bool {
 		if s := m.links.sessionWith(to); s != nil && !s.dead {
 			m.n.proc.After(500*time.Millisecond, func() { s.submit(double) })
 		}
+	case m.breaks(BreakServerJoin) && write && !m.isMember(to) && m.far.joiner == to:
 	case c.breaks(BreakFlushed) && call.Kind == peer.Flush:
 	case c.breaks(BreakSettle) && call.Kind == peer.SettleCut:
-	case c.breaks(BreakConfirm) && call.Kind == peer.Confirm:
+	case (c.breaks(BreakConfirm) || m.breaks(BreakServerConfirm)) && call.Kind == peer.Confirm:
 	case c.breaks(BreakRetire) && call.Kind == peer.Confirm && m.retiring:
 	case c.breaks(BreakReconcile) && call.Kind == peer.ReadMap:
 	default:
@@ -225,17 +225,7 @@ func (m *mirrorShell) releaseHeld() {
 func (n *node) breakProposal(p catalog.Body, done func(catalog.Result, error)) bool {
 	switch p := p.(type) {
 	case catalog.RemoveMember:
-		if !n.c.breaks(BreakShrink) {
-			return false
-		}
-		for _, v := range n.view().Volumes {
-			if v.ID != p.Volume || v.Version != p.Version || len(v.InSync) == 1 {
-				continue
-			}
-			set := slices.DeleteFunc(slices.Clone(v.InSync), func(x catalog.Place) bool { return x.Node == p.Node })
-			n.proc.After(0, func() { done(catalog.Result{Version: p.Version + 1, InSync: set}, nil) })
-			return true
-		}
+		return n.c.breaks(BreakShrink) && n.feignRemoval(p, done)
 	case catalog.BeginCopy:
 		if n.c.breaks(BreakCopying) {
 			n.proc.After(0, func() { done(catalog.Result{Index: n.view().Index}, nil) })
@@ -261,6 +251,19 @@ func (n *node) breakProposal(p catalog.Body, done func(catalog.Result, error)) b
 			n.proc.After(0, func() { done(catalog.Result{Index: n.view().Index}, nil) })
 			return true
 		}
+	}
+	return false
+}
+
+// feignRemoval answers that a member was removed, if this node's copy of the catalog would allow that.
+func (n *node) feignRemoval(p catalog.RemoveMember, done func(catalog.Result, error)) bool {
+	for _, v := range n.view().Volumes {
+		if v.ID != p.Volume || v.Version != p.Version || len(v.InSync) == 1 {
+			continue
+		}
+		set := slices.DeleteFunc(slices.Clone(v.InSync), func(x catalog.Place) bool { return x.Node == p.Node })
+		n.proc.After(0, func() { done(catalog.Result{Version: p.Version + 1, InSync: set}, nil) })
+		return true
 	}
 	return false
 }
@@ -298,7 +301,7 @@ func (n *node) breakView(v *catalog.View) *catalog.View {
 		}
 		return &w
 	}
-	return v
+	return n.breakWishes(v)
 }
 
 // breakFenced may change a node's answer to a fence.
@@ -310,7 +313,7 @@ func (n *node) breakFenced(f peer.Fenced) peer.Fenced {
 	if n.c.breaks(BreakForce) {
 		return n.c.ofNewLineage(f)
 	}
-	if !n.c.breaks(BreakStale) {
+	if !n.c.breaks(BreakStale) && !n.c.breaks(BreakServerStale) {
 		return f
 	}
 	f.Pools = slices.Clone(f.Pools)

@@ -107,6 +107,9 @@ func (c *Cluster) startChaos() {
 		c.faults.spoil = 0.01
 	}
 	pace := []time.Duration{200 * time.Millisecond, 800 * time.Millisecond, 2 * time.Second}[c.w.Rand.Intn(3)]
+	if c.plan.spread { // it has faults of its own, and servers need some time between them
+		pace = max(3*pace, 2*time.Second)
+	}
 	var strike func()
 	strike = func() {
 		if c.calmed {
@@ -122,7 +125,7 @@ func (c *Cluster) startChaos() {
 				}
 			}
 		}
-		if i := c.w.Rand.Weighted(weights); i >= 0 {
+		if i := c.w.Rand.Weighted(weights); i >= 0 && !c.isHushed() {
 			n := c.nodes[c.w.Rand.Intn(len(c.nodes))]
 			c.stats[use[i].name]++
 			c.trace(n.host, "fault: %s", use[i].name)
@@ -204,7 +207,7 @@ func (c *Cluster) after(lo, hi time.Duration, fn func()) {
 }
 
 func (c *Cluster) crash(n *node, power bool) {
-	if n.proc.Alive() && !c.isProtected(n.host) {
+	if n.proc.Alive() && !n.asleep && !c.isProtected(n.host) {
 		n.stop(power)
 		c.after(200*time.Millisecond, 4*time.Second, func() {
 			if !n.proc.Alive() {
@@ -324,17 +327,28 @@ func (c *Cluster) revertPool(n *node) {
 	if p.snapshot == nil || !c.mayRevert(p) || c.isProtected(n.host) {
 		return
 	}
+	isSpread := slices.ContainsFunc(c.presentMirrors(), func(m *mirrorShell) bool { return m.far != nil })
 	if c.crash(n, true); n.proc.Alive() || !c.mayRevert(p) {
 		return
 	}
 	c.trace(n.host, "pool: reverted to epochs %v", p.snapshot.accepted)
 	c.stats["pools that were reverted"]++
+	if isSpread {
+		c.stats[statPutBack]++
+	}
 	p.reverted = true
 	p.accepted, p.written, p.replicas = p.snapshot.accepted, p.snapshot.written, p.snapshot.replicas
 	p.snapshot = nil
 	for vol := range c.volIDs {
-		if v := c.trueVolume(vol); v != nil && memberPool(v, p.id) {
+		v := c.trueVolume(vol)
+		if v == nil {
+			continue
+		}
+		if memberPool(v, p.id) {
 			c.tainted[taint{p.id, vol}] = c.w.Now()
+		}
+		if b, _ := v.BehindIn(p.id); b.Copying { // the cut with its state before the copy is gone
+			c.mixed[taint{p.id, vol}] = true
 		}
 	}
 }

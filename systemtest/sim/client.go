@@ -26,11 +26,16 @@ type client struct {
 	stopped bool            // it issues no more commands
 	wait    *simworld.Timer // until it connects again
 	done    int             // number of answers with success
+
+	// In a spread run the client has a path to each node (paths.go).
+	idle    map[int]*simworld.End // by portal, the sessions that it does not use at present
+	leaving bool                  // the present path has answered NOT READY
 }
 
 func newClient(c *Cluster, id int) *client {
 	cl := &client{c: c, id: id, host: len(c.nodes) + id, portal: c.w.Rand.Intn(len(c.nodes)),
 		depth: 1 + c.w.Rand.Intn(3)}
+	cl.idle = map[int]*simworld.End{}
 	cl.proc = c.w.Proc("client")
 	cl.out, cl.timers = map[uint32]*op{}, map[uint32]*simworld.Timer{}
 	cl.proc.After(c.w.Rand.Between(0, 100*time.Millisecond), cl.connect)
@@ -41,6 +46,9 @@ func newClient(c *Cluster, id int) *client {
 }
 
 func (cl *client) connect() {
+	if cl.resumePath() {
+		return
+	}
 	n := cl.c.nodes[cl.portal]
 	if !n.listening() || !cl.c.net.Open(cl.host, n.host) || !cl.c.net.Open(n.host, cl.host) {
 		cl.next()
@@ -75,7 +83,7 @@ func (cl *client) next() {
 // drop ends the session. Its commands will never be answered.
 func (cl *client) drop() {
 	end := cl.end
-	cl.end, cl.ready = nil, false
+	cl.end, cl.ready, cl.leaving = nil, false, false
 	cl.login.Stop()
 	if end != nil {
 		if cl.c.w.Rand.Chance(0.5) {
@@ -85,6 +93,7 @@ func (cl *client) drop() {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(cl.out)) {
+		cl.out[id].givenUp = cl.c.hist.tick()
 		cl.forget(id)
 	}
 	cl.next()
@@ -95,6 +104,7 @@ func (cl *client) forget(id uint32) {
 	delete(cl.out, id)
 	delete(cl.timers, id)
 	cl.proc.After(cl.c.w.Rand.Between(0, cl.c.plan.think), cl.slot)
+	cl.changePath()
 }
 
 // slot issues the next command. Each client calls it once for every command that it may have in flight.
@@ -115,7 +125,7 @@ func (cl *client) issue(o *op) {
 	h.ops = append(h.ops, o)
 	cl.out[o.id] = o
 	cl.end.Send(msgCmd{o})
-	cl.timers[o.id] = cl.proc.After(cl.c.w.Rand.Between(4*time.Second, 8*time.Second), func() {
+	cl.timers[o.id] = cl.proc.After(cl.patience(), func() {
 		if cl.ready && cl.c.w.Rand.Chance(0.3) {
 			// If the abort is not answered either, the session ends.
 			cl.end.Send(msgAbort{o.id})
@@ -127,6 +137,9 @@ func (cl *client) issue(o *op) {
 }
 
 func (cl *client) recv(end *simworld.End, m any) {
+	if ping, ok := m.(msgPing); ok {
+		end.Send(msgPong(ping))
+	}
 	if cl.end != end {
 		return
 	}
@@ -162,8 +175,11 @@ func (cl *client) answer(o *op, m msgDone) {
 		o.ret = cl.c.hist.tick()
 		cl.done++
 	case notReady:
-		cl.drop()
-		return
+		if !cl.c.plan.spread {
+			cl.drop()
+			return
+		}
+		cl.ready, cl.leaving = false, true
 	case noSpace, medium:
 		if !cl.c.plan.mayFail(m.status) {
 			cl.c.fail("%v was answered with %v, and nothing gave cause", o, m.status)

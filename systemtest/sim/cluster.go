@@ -46,6 +46,11 @@ type Cluster struct {
 	lasts   map[taint]*last    // the content of replicas before the copy to them began
 	mixed   map[taint]bool     // replicas to which a copy has begun, and which have not been in sync since
 
+	latest       map[int]*mirrorShell // by volume, the last mirror that was opened under the highest epoch
+	hushed       time.Duration        // until when isHushed is true
+	calmServices map[volumeEpoch]int  // how often a mirror was opened since the faults have ended
+	lock         int                  // the number of the last lock whose outcome the catalog has recorded
+
 	restoring restoring
 	snapping  snapping
 	returning returning
@@ -142,6 +147,7 @@ func (c *Cluster) noteCommit(r *raft, index uint64) {
 			c.noteAlone(keepers, e.cmd)
 			c.noteReturns(e.cmd)
 			c.noteClones()
+			c.noteLock()
 			if gone && c.trueVolume(1) != nil {
 				c.noteRestored()
 			}
@@ -213,6 +219,9 @@ func (c *Cluster) forsaken() bool {
 // noteServed checks that a mirror does not serve a replica that was put back (invariant 14).
 func (c *Cluster) noteServed(m *mirrorShell, e controller.OpenMirror) {
 	c.opened[m.vol] = max(c.opened[m.vol], m.epoch)
+	if m.epoch == c.opened[m.vol] {
+		c.latest[m.vol] = m
+	}
 	c.serves[m.vol]++
 	m.serving = c.serves[m.vol]
 	c.noteFirst(m.vol, m.epoch)
@@ -256,6 +265,9 @@ func (c *Cluster) answered(n *node, o *op) {
 		}
 	}
 	c.checkServed(o)
+	c.checkMapped(o)
+	c.checkReplaced(o)
+	c.checkOldWrite(o)
 	if o.kind != opRead {
 		c.checkAcknowledged(o)
 	}

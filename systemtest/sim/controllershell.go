@@ -28,6 +28,8 @@ type controllerShell struct {
 	mirrors  map[ids.Volume]*mirrorShell
 	replies  map[uint64]func(error) // by request, what to call with the core's answer
 	requests uint64                 // the number of the last request
+	// lostServer has the volumes whose server was given up, and that have no mirror since. It is for a break.
+	lostServer map[ids.Volume]bool
 }
 
 func newControllerShell(n *node) *controllerShell {
@@ -35,6 +37,7 @@ func newControllerShell(n *node) *controllerShell {
 		n: n, core: controller.NewCore(n.c.controllerConfig(), n.id()),
 		sessions: map[uint64]*session{}, newest: map[ids.Node]*session{}, waiting: map[ids.Node][]func(error){},
 		mirrors: map[ids.Volume]*mirrorShell{}, replies: map[uint64]func(error){},
+		lostServer: map[ids.Volume]bool{},
 	}
 }
 
@@ -121,10 +124,11 @@ func (r *controllerShell) effect(e controller.Effect) {
 	case controller.BringSnapshot:
 		r.bringSnapshot(e)
 	case controller.Command:
-		if e.C.Kind == peer.SetTerm && n.c.breaks(BreakTermUntold) {
+		if e.C.Kind == peer.SetTerm && n.c.breaks(BreakTermUntold) && r.lostServer[e.C.Volume] && e.C.Term > 1 {
 			r.later(func() { r.step(controller.CommandDone{ID: e.ID}) })
 			return
 		}
+		e.C.Term = n.c.breakTerm(e.C.Term)
 		if r.breakCommand(e) {
 			return
 		}
@@ -262,7 +266,9 @@ func (r *controllerShell) openMirror(e controller.OpenMirror) {
 		Tunables: r.n.c.tunables()}
 	n := r.n
 	if host, ok := n.hostOf(e.Server); ok && !e.Server.IsZero() {
-		p.Self, p.Term, n = e.Server, e.Term, n.c.nodes[host]
+		p.Self, p.Term, n = e.Server, n.c.breakTerm(e.Term), n.c.nodes[host]
+		n.breakSet(&e)
+		p.Volume = e.Volume
 	}
 	p.Tunables.MakesRoom = true
 	for _, m := range e.Members {
@@ -275,13 +281,15 @@ func (r *controllerShell) openMirror(e controller.OpenMirror) {
 		return
 	}
 	m := &mirrorShell{n: n, r: r, links: r, core: core, id: e.Volume.ID, vol: r.n.c.volIndex(e.Volume.ID),
-		epoch: e.Epoch,
+		epoch: e.Epoch, params: p, began: r.n.c.hist.tick(),
 		since: map[*block.Request]time.Duration{}, resynced: map[ids.Node]func(error){}}
 	if old := r.mirrors[m.id]; old != nil {
 		r.n.c.fail("the controller opens a mirror of volume %d while one is open", m.vol)
 		return
 	}
 	r.n.c.noteServed(m, e)
+	r.n.c.checkAtRest(m)
+	delete(r.lostServer, m.id)
 	if !e.Server.IsZero() {
 		r.openAt(e, m)
 		return
@@ -329,7 +337,7 @@ func (r *controllerShell) drain(id ids.Volume) {
 	}
 	ended := false
 	end := func(err error) {
-		if !ended && r.mirrors[id] == m {
+		if !ended && r.mirrors[id] == m && !m.breaks(BreakDrained) {
 			ended = true
 			r.step(controller.MirrorDrained{Volume: id, Epoch: m.epoch, Err: err})
 		}
@@ -355,7 +363,10 @@ func (r *controllerShell) resync(e controller.StartResync) {
 	}
 	m.resynced[id] = end
 	r.n.c.checkLast(e.Member.Place.Pool, m.vol)
-	r.n.c.noteLast(e.Member.Place.Pool, m.vol, r.n.c.replicaAt(e.Member.Place, m.vol))
+	// A replica that was just made has no former state. One that the mirror still counts as a member still gets writes.
+	if !e.Empty && !m.isMember(id) {
+		r.n.c.noteLast(e.Member.Place.Pool, m.vol, r.n.c.replicaAt(e.Member.Place, m.vol))
+	}
 	r.n.c.mixed[taint{e.Member.Place.Pool, m.vol}] = true
 	if m.far != nil {
 		linked := !e.Member.Replica.Spec.Source.IsZero()

@@ -157,6 +157,7 @@ func (r *controllerShell) cutVolume(e controller.CutVolume) {
 	if x.Step != mirror.CutEnd {
 		x.Err = mirror.ErrClosed
 	}
+	r.breakCutStep(e.Volume, &x)
 	r.later(func() { r.step(controller.VolumeCut{Volume: e.Volume, Epoch: e.Epoch, Report: x}) })
 }
 

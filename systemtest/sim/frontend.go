@@ -2,6 +2,7 @@ package sim
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
@@ -14,6 +15,7 @@ import (
 type frontend struct {
 	n        *node
 	sessions []*hostSession
+	keptOut  []*keptOut // the leaders' orders to keep a host out
 }
 
 // hostSession is a frontend's end of a session with a client.
@@ -25,6 +27,10 @@ type hostSession struct {
 	// seen has the commands that the session has submitted to a mirror.
 	seen []*op
 	over bool
+	// alive is a time after which the host has still used the session: that of its login, or of a ping that it has
+	// answered. waiting has the commands that wait for a ping.
+	alive   int64
+	waiting []*op
 }
 
 // hostCmd is a command that was submitted to a mirror.
@@ -76,7 +82,10 @@ func (s *hostSession) recv(m any) {
 		s.login(m.initiator)
 	case msgCmd:
 		s.command(m.o)
+	case msgPong:
+		s.pong(m)
 	case msgAbort:
+		s.waiting = slices.DeleteFunc(s.waiting, func(o *op) bool { return o.id == m.id })
 		if cmd := s.cmds[m.id]; cmd != nil {
 			cmd.aborted = true
 			delete(s.cmds, m.id)
@@ -89,7 +98,7 @@ func (s *hostSession) recv(m any) {
 // login ends the initiator's other sessions on this node before it answers (invariant 4). Their commands continue in
 // the mirror, which keeps their ranges locked.
 func (s *hostSession) login(initiator int) {
-	s.initiator = initiator
+	s.initiator, s.alive = initiator, s.fe.n.c.hist.tick()
 	old := s.fe.sessions
 	s.fe.sessions = []*hostSession{s}
 	for _, o := range old {
@@ -118,7 +127,13 @@ func (s *hostSession) command(o *op) {
 		return
 	}
 	m := s.fe.n.mirrorOf(o.vol)
-	if m == nil || !s.fe.mayServe(o.vol) {
+	if m != nil && s.awaitsPing(o, m) {
+		return
+	}
+	if m == nil {
+		m = s.breakPassOn(o)
+	}
+	if m == nil || !s.fe.mayServe(o.vol) || !s.fe.letsIn(o) {
 		s.send(msgDone{o.id, notReady, nil})
 		return
 	}
@@ -127,6 +142,8 @@ func (s *hostSession) command(o *op) {
 		return
 	}
 	o.node, o.epoch, o.order, o.serving = s.fe.n.host, m.epoch, s.fe.n.c.hist.tick(), m.serving
+	o.replaced = m.isReplaced()
+	o.unmapped = s.fe.n.c.needsMap(o) && !s.fe.n.c.isMapped(s.fe.n.c.truth.state)
 	cmd := &hostCmd{s: s, o: o}
 	s.cmds[o.id] = cmd
 	s.seen = append(s.seen, o)

@@ -26,6 +26,8 @@ type mirrorShell struct {
 	far   *far  // nil: it runs on the leader's node
 	// serving counts how often a node had begun to serve the volume, this time included.
 	serving int
+	began   int64         // when it began to run on its node, as a number of the history
+	params  mirror.Params // with which it was opened
 	timer   *simworld.Timer
 	buf     []mirror.Effect
 	busy    bool
@@ -211,7 +213,9 @@ func (m *mirrorShell) send(to ids.Node, call *peer.Call) {
 		})
 		return
 	}
-	s.submit(call)
+	if !m.waitsForWindow(s, call) {
+		s.submit(call)
+	}
 }
 
 // reached is called when an attempt to reconnect to a node has ended.

@@ -17,6 +17,7 @@ func (n *node) missed(r *simReplica, c *peer.Command) (a peer.Answer) {
 		if n.c.breaks(BreakMissedStart) {
 			active = nil
 		}
+		n.c.checkPartial(r, c.Others)
 		a.Err = r.rec.Know(c.Others, active)
 	case peer.ReadMissed:
 		a.Extents, a.Err = r.rec.Missed(c, r.spec.Region, r.spec.Size, active)
@@ -146,8 +147,9 @@ func (n *node) breakMissedClear(r *simReplica, g uint32) {
 }
 
 // breakReadMap may change what a replica reports about itself.
-func (n *node) breakReadMap(r *simReplica, a peer.Answer) peer.Answer {
-	if n.c.breaks(BreakPutBack) {
+func (s *storeSession) breakReadMap(r *simReplica, a peer.Answer) peer.Answer {
+	n := s.st.n
+	if n.c.breaks(BreakPutBack) || n.c.breaks(BreakServerPutBack) && !s.server.IsZero() {
 		a.Highest = 1 << 20
 	}
 	if v := n.c.trueVolume(n.c.volIndex(r.spec.Volume)); n.c.breaks(BreakOwnMarks) && v != nil &&

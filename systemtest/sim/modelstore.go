@@ -101,6 +101,7 @@ type storeSession struct {
 	server ids.Node
 	uses   map[ids.Volume]int
 	known  map[ids.Volume]ids.ID // by volume, the incarnation that its commands are meant for
+	terms  map[ids.Volume]uint32 // by volume, the highest term that a command of the session has named
 }
 
 func (st *modelStore) epoch() peer.Epoch {
@@ -113,7 +114,7 @@ func (st *modelStore) epoch() peer.Epoch {
 
 func (st *modelStore) accept(end *simworld.End) {
 	s := &storeSession{st: st, end: end, run: map[*simPool]int{}, uses: map[ids.Volume]int{},
-		known: map[ids.Volume]ids.ID{}}
+		known: map[ids.Volume]ids.ID{}, terms: map[ids.Volume]uint32{}}
 	end.Recv = s.recv
 	end.Closed = func() { s.over = true }
 }
@@ -273,9 +274,7 @@ func (s *storeSession) command(m msgCommand) {
 	s.run[pool]++
 	s.uses[c.Volume]++
 	delay := st.n.c.w.Rand.Long(200*time.Microsecond, 10*time.Millisecond, 0.02) + pool.hang
-	if st.n.c.breaks(BreakTermBusy) && !s.server.IsZero() && st.n.c.w.Rand.Chance(0.1) {
-		delay += 300 * time.Millisecond // only a slow command can do harm later
-	}
+	delay += s.hangs(&c)
 	step := func(fn func()) { st.n.proc.After(delay, fn) }
 	end := func(a peer.Answer, data []byte) {
 		pool.running--
@@ -445,7 +444,7 @@ func (s *storeSession) command(m msgCommand) {
 			for _, g := range slices.Sorted(maps.Keys(r.marks)) {
 				a.Active = append(a.Active, peer.RegionSeq{Region: g, Seq: r.marks[g]})
 			}
-			end(st.n.breakReadMap(r, a), nil)
+			end(s.breakReadMap(r, a), nil)
 		}
 		step(func() {
 			if !r.volatile {
@@ -461,6 +460,9 @@ func (s *storeSession) command(m msgCommand) {
 			})
 		})
 	case peer.PrepareCut, peer.BeginCut, peer.NameCut, peer.DropCut, peer.ReadCuts:
+		if c.Kind == peer.DropCut && pool.full { // hosts' writes are more important than a replica's former state
+			delete(st.n.c.lasts, taint{pool.id, st.n.c.volIndex(c.Volume)})
+		}
 		step(func() { end(st.n.c.cut(r, &c), nil) })
 	case peer.CutRoom, peer.FreeCut:
 		step(func() { end(st.n.c.roomOf(pool, r, &c), nil) })

@@ -31,6 +31,7 @@ type node struct {
 	returned bool
 	died     time.Duration // when its process ended last, by the world's clock
 	resumed  time.Duration // when it continued after a pause, by the world's clock
+	asleep   bool          // it stands still for long, and no crash ends that
 
 	// The fields below belong to the process. They are nil, or belong to a dead process, if none runs.
 	proc       *simworld.Proc

@@ -39,6 +39,9 @@ type plan struct {
 	returns      bool          // an admin returns volumes to snapshots
 	clones       bool          // an admin makes clones of snapshots
 	servers      bool          // an admin has other nodes than the leader serve volumes
+	spread       bool          // this is a spread run (DESIGN.md)
+	minute       bool          // a server stands still for a minute
+	window       float64       // the probability that a server's write waits for the other node's window
 	replace      time.Duration // the setting replace_after
 	replacements int           // how many replicas may be moved to other nodes at the same time
 }

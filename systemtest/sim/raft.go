@@ -131,6 +131,8 @@ type raft struct {
 	applying bool
 	closed   bool
 	known    map[ids.Node]acked // what this node has heard from others: the evidence for invariant 9
+
+	slowUntil time.Duration // a follower applies no entry before this time on its clock
 }
 
 type raftRole uint8
@@ -456,6 +458,7 @@ func (r *raft) kick() {
 	lag := 20 * time.Microsecond
 	if r.role != leader {
 		lag = r.c.w.Rand.Long(time.Millisecond, 300*time.Millisecond, 0.05)
+		lag = max(lag, r.slowUntil-r.proc.Now())
 	}
 	r.proc.After(lag, func() {
 		r.applying = false

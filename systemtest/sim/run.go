@@ -18,9 +18,11 @@ import (
 // Options are the options of one run.
 type Options struct {
 	Seed  uint64
-	Break Break        // the invariant to break on purpose
-	Lines int          // how many lines of the trace are kept
-	Live  func(string) // gets every line of the trace immediately
+	Break Break // the invariant to break on purpose
+	// Spread makes it a spread run, in which other nodes than the leader serve the volumes (DESIGN.md).
+	Spread bool
+	Lines  int          // how many lines of the trace are kept
+	Live   func(string) // gets every line of the trace immediately
 }
 
 // Result is the result of a run.
@@ -41,7 +43,8 @@ func Run(o Options) Result {
 		stats: map[string]int{}, deleted: map[int]bool{}, losses: map[int]uint64{}, forces: map[int]*forced{},
 		serves: map[int]int{}, mixed: map[taint]bool{}, lasts: map[taint]*last{}, opened: map[int]peer.Epoch{},
 		snapping:  snapping{rand: simworld.NewRand(o.Seed + 1<<50), made: map[ids.ID]*made{}},
-		returning: newReturning(o.Seed), proving: newProving(o)}
+		returning: newReturning(o.Seed), proving: newProving(o), calmServices: map[volumeEpoch]int{},
+		latest: map[int]*mirrorShell{}}
 	defer c.endProofs()
 	c.truth = c.newMachine()
 	c.plan = newPlan(c)
@@ -56,8 +59,10 @@ func Run(o Options) Result {
 		c.breaks(BreakReturnHalf) || c.breaks(BreakAlone)
 	c.plan.clones = c.plan.upgrade == upgradeDone && c.plan.keep > 0 && !c.plan.forces && !c.plan.restores &&
 		!c.plan.returns
-	c.plan.servers = c.plan.upgrade != upgradeNever && (o.Seed%11 < 5 || c.breaks(BreakTerm) ||
-		c.breaks(BreakTermForgot) || c.breaks(BreakTermBusy) || c.breaks(BreakTermUntold))
+	c.plan.servers = c.plan.upgrade != upgradeNever && o.Seed%11 < 5
+	if o.Spread {
+		c.plan.spreadOut()
+	}
 	c.plan.build()
 	err := c.guarded()
 	res := Result{Err: err, Events: w.Events(), Stats: c.stats}
@@ -102,6 +107,7 @@ func (c *Cluster) run() error {
 	c.startProofs()
 	c.startClones(c.seed)
 	c.startServers()
+	c.startSpread()
 	c.w.RunUntil(c.w.Now()+c.plan.chaos, c.never)
 	c.calm()
 	if err := c.orForce("clients are answered again after the faults", 40*time.Second, c.progress); err != nil {
@@ -229,6 +235,9 @@ func (c *Cluster) settled() bool {
 		}
 	}
 	if c.leftBehind() != "" || c.keptWrong() != "" || c.onItsWay() != "" || c.unusedClone() != "" {
+		return false
+	}
+	if c.plan.spread && !c.isMapped(c.truth.state) {
 		return false
 	}
 	for i := range c.vols {

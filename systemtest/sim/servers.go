@@ -16,13 +16,6 @@ import (
 // This file has the nodes that serve volumes in the leader's place. It takes the place of package distant.
 
 const (
-	BreakTerm       Break = "8: a node takes commands of a server that was replaced"
-	BreakTermForgot Break = "8: a node that has restarted takes commands of any server"
-	BreakTermBusy   Break = "8: a node confirms a term while commands of the former server are under way"
-	BreakTermUntold Break = "8: a volume gets another server, and its members are not told"
-)
-
-const (
 	beat       = 250 * time.Millisecond // how often a server tells the leader that it is there
 	beatLimit  = time.Second            // after that time without a sign the leader gives it up
 	closeLimit = 500 * time.Millisecond // how long the leader waits until a server has closed a mirror
@@ -46,6 +39,9 @@ type far struct {
 	servings uint64
 	// cut is the step of a cut that the server has not answered yet, or nil.
 	cut *mirror.CutOrder
+
+	isNoting bool     // the server is recording the outcome of a lock
+	joiner   ids.Node // the node whose joining the server's last proposal about the in-sync set asks for, or zero
 }
 
 // order has a mirror do something for the leader.
@@ -91,6 +87,7 @@ func (r *controllerShell) openAt(e controller.OpenMirror, m *mirrorShell) {
 	m.far.leader.Recv, m.far.server.Recv = run, run
 	m.far.leader.Closed = func() { r.serverLost(m) }
 	m.far.leader.Send(func() { s.serve(m) })
+	m.breakReopen()
 	var watch func()
 	watch = func() {
 		if r.mirrors[m.id] != m {
@@ -106,7 +103,12 @@ func (r *controllerShell) openAt(e controller.OpenMirror, m *mirrorShell) {
 }
 
 // serverLost is called when the leader hears nothing more of a server. The server may go on.
-func (r *controllerShell) serverLost(m *mirrorShell) { r.mirrorEnded(m, peer.ErrLost) }
+func (r *controllerShell) serverLost(m *mirrorShell) {
+	if r.mirrors[m.id] == m {
+		r.lostServer[m.id] = true
+	}
+	r.mirrorEnded(m, peer.ErrLost)
+}
 
 // sayClosed tells the controller that a mirror has ended, as far as the leader can know.
 func (m *mirrorShell) sayClosed() {
@@ -127,6 +129,7 @@ func (m *mirrorShell) failCut() {
 	if o.Step != mirror.CutEnd {
 		x.Err = mirror.ErrClosed
 	}
+	m.r.breakCutStep(m.id, &x)
 	m.cutDone(x)
 }
 
@@ -139,12 +142,13 @@ func (n *node) serve(m *mirrorShell) {
 	if former := n.serving[m.id]; former != nil {
 		former.close(errors.New("the leader has given the volume to this node anew"))
 	}
-	n.newest[m.id] = m.serving
+	n.newest[m.id], m.began = m.serving, n.c.hist.tick()
 	n.c.stats["volumes that another node serves"]++
 	n.serving[m.id] = m
 	l := n.links[m.epoch]
 	if l == nil {
-		l = &serverLinks{n: n, epoch: m.epoch, newest: map[ids.Node]*session{}, waiting: map[ids.Node][]func(error){}}
+		l = &serverLinks{n: n, epoch: m.epoch, newest: map[ids.Node]*session{}, waiting: map[ids.Node][]func(error){},
+			shut: map[ids.Node]time.Duration{}}
 		n.links[m.epoch] = l
 	}
 	m.links = l
@@ -168,7 +172,7 @@ func (n *node) serve(m *mirrorShell) {
 // present one, and so everything that was committed before.
 func (m *mirrorShell) isOffered() bool {
 	st := m.n.machine.state
-	return st.Epoch == uint64(m.epoch) && st.Volumes[m.id].Servings == m.far.servings
+	return st.Epoch == uint64(m.epoch) && st.Volumes[m.id].Servings == m.far.servings || m.breaks(BreakOldCopy)
 }
 
 // unserve is called when the mirror of a volume that this node has served has ended.
@@ -237,8 +241,16 @@ func (m *mirrorShell) propose(b catalog.Body, done func(catalog.Result, error)) 
 		}
 	}
 	m.n.proc.After(askLimit, func() { end(catalog.Result{}, catalog.ErrUnknown) })
-	m.toLeader(func() {
-		if m.r.mirrors[m.id] != m || number <= m.far.turn {
+	switch b := b.(type) {
+	case catalog.AddMember:
+		m.far.joiner = b.Node
+	case catalog.RemoveMember:
+		if m.far.joiner = (ids.Node{}); m.breaks(BreakServerShrink) {
+			m.n.feignRemoval(b, end)
+		}
+	}
+	m.sendProposal(b, func() {
+		if !m.mayPropose(b, number) {
 			return // the outcome is unknown to the server, and nothing happens
 		}
 		m.far.turn = max(m.far.turn, number)
@@ -254,6 +266,7 @@ type serverLinks struct {
 	epoch   peer.Epoch
 	newest  map[ids.Node]*session
 	waiting map[ids.Node][]func(error) // by node, what to call when the present attempt to reach it has ended
+	shut    map[ids.Node]time.Duration // by node, until when it cannot be reached, by the world's clock
 }
 
 func (l *serverLinks) sessionWith(id ids.Node) *session { return l.newest[id] }
@@ -266,6 +279,10 @@ func (l *serverLinks) reach(m *mirrorShell, id ids.Node) {
 func (l *serverLinks) with(id ids.Node, done func(error)) {
 	if s := l.newest[id]; s != nil && !s.dead {
 		l.n.proc.After(0, func() { done(nil) })
+		return
+	}
+	if l.n.c.w.Now() < l.shut[id] {
+		l.n.proc.After(time.Millisecond, func() { done(peer.ErrLost) })
 		return
 	}
 	l.waiting[id] = append(l.waiting[id], done)
@@ -334,7 +351,7 @@ func (m *mirrorShell) joinFar(node ids.Node, j mirror.Joiner, end func(error)) {
 			}
 			m.do(func() {
 				m.found(node, f)
-				if err := m.core.StartResync(j); err != nil {
+				if err := m.core.StartResync(m.breakJoiner(j)); err != nil {
 					delete(m.resynced, node)
 					fail(err)
 				}
@@ -349,19 +366,25 @@ func (c *Cluster) startServers() {
 		return
 	}
 	rand := simworld.NewRand(c.seed + 1<<51)
+	most := 3 * time.Second
+	if c.plan.spread && c.seed%2 == 1 {
+		most = time.Second
+	}
 	var change func()
 	change = func() {
-		if l := c.leader(); l != nil && c.truth.view.Servers {
+		if c.leader() != nil && c.truth.view.Servers && !c.isHushed() {
 			var to ids.Node
 			if n := c.nodes[rand.Intn(len(c.nodes))]; !n.witness && rand.Chance(0.8) {
 				to = n.id()
 			}
-			if v := c.trueVolume(rand.Intn(len(c.vols))); v != nil {
-				l.propose(catalog.SetServer{Volume: v.ID, Server: to}, func(catalog.Result, error) {})
+			vol := rand.Intn(len(c.vols))
+			if c.plan.spread && rand.Chance(0.8) {
+				to = c.otherMember(vol)
 			}
+			c.wishServer(vol, to)
 		}
 		if !c.calmed {
-			c.w.After(rand.Between(100*time.Millisecond, 3*time.Second), change)
+			c.w.After(rand.Between(100*time.Millisecond, most), change)
 		}
 	}
 	c.w.After(0, change)
@@ -393,9 +416,11 @@ func (s *storeSession) serverFence(e peer.Epoch, server ids.Node) {
 func (s *storeSession) refusesTerm(c *peer.Command) error {
 	st := s.st
 	known := st.terms[c.Volume]
+	s.terms[c.Volume] = max(s.terms[c.Volume], c.Term)
 	switch {
 	case s.server.IsZero() || c.Term == known && known > 0 || st.n.c.breaks(BreakTerm),
-		st.n.c.breaks(BreakTermForgot) && known == 0:
+		st.n.c.breaks(BreakTermForgot) && known == 0,
+		st.n.c.breaks(BreakSessionTerm) && s.terms[c.Volume] == known:
 		return nil
 	case c.Term < known:
 		return peer.ErrTerm

@@ -21,23 +21,28 @@ var (
 	fromFlag    = flag.Uint64("from", 1, "TestFixedSeeds: the first seed")
 	seedsFlag   = flag.Uint64("seeds", 200, "TestFixedSeeds: how many")
 	freshFlag   = flag.Uint64("fresh", 50, "TestFreshSeeds: how many")
+	spreadFlag  = flag.Bool("spread", false, "TestReplay, TestFixedSeeds, TestFreshSeeds: spread runs")
 	foreverFlag = flag.Bool("forever", false, "TestForever: go on until a seed fails, or somebody stops it")
 )
 
 // replay returns the command that repeats a run.
-func replay(seed uint64, b Break) string {
-	s := fmt.Sprintf("go test ./systemtest/sim -run '^TestReplay$' -v -seed=%d", seed)
-	if b != BreakNothing {
-		s += fmt.Sprintf(" -break=%q", string(b))
+func replay(o Options) string {
+	s := fmt.Sprintf("go test ./systemtest/sim -run '^TestReplay$' -v -seed=%d", o.Seed)
+	if o.Spread {
+		s += " -spread"
+	}
+	if o.Break != BreakNothing {
+		s += fmt.Sprintf(" -break=%q", string(o.Break))
 	}
 	return s
 }
 
 // report repeats a failed run with a longer trace, and reports the error.
-func report(t *testing.T, seed uint64) {
+func report(t *testing.T, o Options) {
 	t.Helper()
-	r := Run(Options{Seed: seed, Lines: 150})
-	t.Errorf("seed %d: %v\n\nits last events:\n%s\nall of them: %s", seed, r.Err, r.Trace, replay(seed, BreakNothing))
+	o.Lines = 150
+	r := Run(o)
+	t.Errorf("seed %d: %v\n\nits last events:\n%s\nall of them: %s", o.Seed, r.Err, r.Trace, replay(o))
 }
 
 // each runs fn for n seeds from first on, on all processors. It stops early when fn returns true. The runs share no
@@ -62,13 +67,14 @@ func each(first, n uint64, fn func(seed uint64) (stop bool)) {
 	wg.Wait()
 }
 
-// try runs n seeds from first on, and reports those that fail. It stops after the first few failures.
-func try(t *testing.T, first, n uint64) {
+// try runs n seeds from first on, and reports those that fail. It stops after the first few failures. It returns the
+// sums of their statistics.
+func try(t *testing.T, first, n uint64, spread bool) map[string]int {
 	var mu sync.Mutex
 	var bad []uint64
 	stats := map[string]int{}
 	each(first, n, func(seed uint64) bool {
-		r := Run(Options{Seed: seed})
+		r := Run(Options{Seed: seed, Spread: spread})
 		mu.Lock()
 		defer mu.Unlock()
 		stats["events"] += r.Events
@@ -83,7 +89,7 @@ func try(t *testing.T, first, n uint64) {
 	})
 	slices.Sort(bad)
 	for _, seed := range bad {
-		report(t, seed)
+		report(t, Options{Seed: seed, Spread: spread})
 	}
 	if len(bad) == 0 && n >= 50 && stats[statVouched] == 0 {
 		t.Errorf("no %s", statVouched)
@@ -91,14 +97,26 @@ func try(t *testing.T, first, n uint64) {
 	for _, k := range slices.Sorted(maps.Keys(stats)) {
 		t.Logf("%9d %s", stats[k], k)
 	}
+	return stats
 }
 
-func TestFixedSeeds(t *testing.T) { try(t, *fromFlag, *seedsFlag) }
+func TestFixedSeeds(t *testing.T) { try(t, *fromFlag, *seedsFlag, *spreadFlag) }
+
+// TestSpreadSeeds runs fixed seeds as spread runs. Everything that these runs are made for must happen in some of them.
+func TestSpreadSeeds(t *testing.T) {
+	stats := try(t, 1, 48, true)
+	for _, k := range []string{statCut, statMinute, statLagging, statPutBack, statOvertook, statReplaced, statOldWrite,
+		statWindow, statHung, statUnmapped} {
+		if stats[k] == 0 && !t.Failed() {
+			t.Errorf("no %s", k)
+		}
+	}
+}
 
 func TestFreshSeeds(t *testing.T) {
 	first := rand.Uint64N(1<<40) + 1<<20
 	t.Logf("seeds from %d", first)
-	try(t, first, *freshFlag)
+	try(t, first, *freshFlag, *spreadFlag)
 }
 
 // TestForever is run by `make sim`.
@@ -108,7 +126,8 @@ func TestForever(t *testing.T) {
 	}
 	for first := rand.Uint64N(1<<40) + 1<<20; !t.Failed(); first += 1000 {
 		fmt.Printf("seeds %d to %d\n", first, first+999)
-		try(t, first, 1000)
+		try(t, first, 1000, false)
+		try(t, first, 250, true)
 	}
 }
 
@@ -123,7 +142,7 @@ func TestReplay(t *testing.T) {
 			b = x
 		}
 	}
-	r := Run(Options{Seed: *seedFlag, Break: b, Live: func(s string) { fmt.Println(s) }})
+	r := Run(Options{Seed: *seedFlag, Break: b, Spread: *spreadFlag, Live: func(s string) { fmt.Println(s) }})
 	t.Logf("%d events, %d answers, %v", r.Events, r.Ops, r.Stats)
 	if r.Err != nil {
 		t.Errorf("seed %d: %v", *seedFlag, r.Err)
@@ -135,10 +154,10 @@ func TestReplay(t *testing.T) {
 func TestSeedsReplay(t *testing.T) {
 	sum := func(seed uint64) uint64 {
 		h := fnv.New64()
-		Run(Options{Seed: seed, Live: func(s string) { io.WriteString(h, s+"\n") }})
+		Run(Options{Seed: seed, Spread: seed > 10, Live: func(s string) { io.WriteString(h, s+"\n") }})
 		return h.Sum64()
 	}
-	for seed := uint64(1); seed <= 10; seed++ {
+	for seed := uint64(1); seed <= 13; seed++ {
 		if first, second := sum(seed), sum(seed); first != second {
 			t.Errorf("two runs of seed %d differ", seed)
 		}

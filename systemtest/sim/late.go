@@ -1,0 +1,148 @@
+package sim
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/outcome"
+	"github.com/pmsapp/pmsapp/replication/peer"
+)
+
+// This file has what comes late in spread runs: the proposals and the writes of servers.
+
+// sendProposal sends a server's proposal to the leader, where take is called. In a spread run it may be on its way for
+// seconds, while everything else overtakes it.
+func (m *mirrorShell) sendProposal(b catalog.Body, take func()) {
+	c := m.n.c
+	var delay time.Duration
+	switch add, isJoin := b.(catalog.AddMember); {
+	case !c.plan.spread || c.calmed:
+	case isJoin && c.w.Rand.Chance(0.8):
+		delay = m.disturbJoin(add.Node)
+	case c.w.Rand.Chance(0.1):
+		delay = c.w.Rand.Between(time.Second, 7*time.Second)
+	}
+	if delay == 0 {
+		m.toLeader(take)
+		return
+	}
+	c.trace(m.n.host, "network: %T is late by %v", b, delay)
+	proc := m.r.n.proc
+	m.toLeader(func() { proc.Deliver(delay, take) })
+}
+
+// disturbJoin returns how late the proposal is that makes a replica a member. That can do harm only if the replica
+// misses writes meanwhile. So usually the server loses its session with it, or the leader gives the server up while the
+// replica's node dies.
+func (m *mirrorShell) disturbJoin(id ids.Node) time.Duration {
+	c := m.n.c
+	host, ok := m.n.hostOf(id)
+	if !ok {
+		return 0
+	}
+	if c.w.Rand.Chance(0.2) {
+		return c.w.Rand.Between(200*time.Millisecond, 2*time.Second)
+	}
+	joiner := c.nodes[host]
+	if joiner == m.r.n || joiner == m.n || c.w.Rand.Chance(0.4) {
+		c.during(0, 300*time.Millisecond, func() { c.shutOut(m.n, joiner, 4*time.Second) })
+		return c.w.Rand.Between(askLimit-time.Second, askLimit+2*time.Second)
+	}
+	c.during(0, 300*time.Millisecond, func() {
+		m.r.n.proc.Deliver(0, func() { m.r.serverLost(m) })
+		c.crash(joiner, false)
+	})
+	return c.w.Rand.Between(400*time.Millisecond, 2*time.Second)
+}
+
+// mayPropose tells whether the leader makes a proposal that has come from a server. It does not if the mirror is
+// closed, or if a later proposal has come before.
+func (m *mirrorShell) mayPropose(b catalog.Body, number uint64) bool {
+	c := m.n.c
+	_, isNote := b.(catalog.Outcomes)
+	switch {
+	case m.r.mirrors[m.id] != m:
+		c.stats[statReplaced]++
+		return !isNote && c.breaks(BreakReplacedProposes)
+	case number <= m.far.turn:
+		c.stats[statOvertook]++
+		return isNote && c.breaks(BreakLateNote) || !isNote && c.breaks(BreakLateProposal)
+	}
+	return true
+}
+
+// startLocks makes servers record outcomes of COMPARE AND WRITE for one block, each with a higher number than the last.
+func (c *Cluster) startLocks() {
+	number := 0
+	var next func()
+	next = func() {
+		if m := c.mirrorOf(0); m != nil && m.far != nil && m.n.proc.Running() && !m.far.isNoting {
+			number++
+			m.far.isNoting = true
+			lock := outcome.Outcome{Port: mappedHost, Len: blockSize, Digest: fmt.Sprintf("%064d", number)}
+			m.propose(catalog.Outcomes{Epoch: uint64(m.epoch), Volume: m.id, Serving: m.far.servings,
+				Add: []outcome.Outcome{lock}}, func(catalog.Result, error) { m.far.isNoting = false })
+		}
+		c.during(200*time.Millisecond, time.Second, next)
+	}
+	next()
+}
+
+// noteLock checks that the catalog never replaces the outcome of a lock by an older one (invariant 18).
+func (c *Cluster) noteLock() {
+	for _, o := range c.truth.state.Outcomes[c.volIDs[0]] {
+		number, _ := strconv.Atoi(o.Digest)
+		if number < c.lock {
+			c.fail("invariant 18: the outcome of lock %d has replaced that of lock %d", number, c.lock)
+		}
+		c.lock = number
+	}
+}
+
+// windowWait is how long a server's write may wait for the other node's window. It is less than recoveryTimeout.
+const windowWait = 2500 * time.Millisecond
+
+// waitsForWindow may keep a server's write back, as the initiator does while the other node's window is full. Then it
+// returns true, and submits the call later. Meanwhile the server may be suspended, lose the volume, and get it back.
+func (m *mirrorShell) waitsForWindow(s *session, call *peer.Call) bool {
+	c := m.n.c
+	if !c.plan.spread || c.calmed || m.far == nil || call.Kind != peer.Write || s.node == m.n.id() ||
+		c.isHushed() || !c.w.Rand.Chance(c.plan.window) {
+		return false
+	}
+	c.trace(m.n.host, "mirror %d.%d: a write to %s waits for the window", m.vol, m.epoch, c.nameOf(s.node))
+	m.n.proc.After(c.w.Rand.Between(windowWait/2, windowWait), func() {
+		if m.closed {
+			c.stats[statWindow]++
+		}
+		s.submit(call)
+	})
+	const away = 11500 * time.Millisecond // the leader gives a node no volumes for 10 s after it has failed
+	c.hushed = c.w.Now() + away + windowWait
+	c.during(0, 100*time.Millisecond, func() {
+		c.standStill(m.n, away, true, func() { c.wishServer(m.vol, m.n.id()) })
+	})
+	return true
+}
+
+// isHushed tells whether other faults and the admin's wishes have to wait, so that a server gets its volume back from
+// the same leader.
+func (c *Cluster) isHushed() bool { return c.w.Now() < c.hushed }
+
+// hangs returns how much longer than usual a disk takes for each step of a server's command. If a write hangs, the
+// leader gives the server up meanwhile.
+func (s *storeSession) hangs(cmd *peer.Command) time.Duration {
+	c := s.st.n.c
+	if !c.plan.spread || c.calmed || c.isHushed() || s.server.IsZero() || cmd.Kind != peer.Write ||
+		!c.w.Rand.Chance(0.005) {
+		return 0
+	}
+	c.stats[statHung]++
+	if m := c.mirrorOf(c.volIndex(cmd.Volume)); m != nil && m.far != nil {
+		m.r.later(func() { m.r.serverLost(m) })
+	}
+	return closeLimit + c.w.Rand.Between(100*time.Millisecond, 400*time.Millisecond)
+}

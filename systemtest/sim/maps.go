@@ -1,0 +1,114 @@
+package sim
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// This file has the admin of spread runs who takes volume 0 from client 0, and gives it back (invariant 17). It takes
+// the place of takeaway.go and keptout.go of package admin. The other volumes and clients need no maps.
+
+// mappedHost is the name of client 0 in the catalog.
+const mappedHost = "c0"
+
+// keptOut is the order to a node to keep the host away from the volume while it serves it.
+type keptOut struct {
+	epoch, servings uint64 // the service
+	// until is the index that the node's copy of the catalog must have before the order ends; 0 while the outcome of
+	// the change is not known.
+	until uint64
+}
+
+func (k *keptOut) isFor(st *catalog.State, c *Cluster) bool {
+	return st.Epoch == k.epoch && st.Volumes[c.volIDs[0]].Servings == k.servings
+}
+
+func (c *Cluster) isMapped(st *catalog.State) bool { return len(st.Maps[c.volIDs[0]]) > 0 }
+
+// needsMap tells whether a command is allowed only while the catalog has the map.
+func (c *Cluster) needsMap(o *op) bool { return c.plan.spread && o.client == 0 && o.vol == 0 }
+
+// letsIn tells whether a node accepts a command, by its own copy of the catalog and the leader's orders.
+func (fe *frontend) letsIn(o *op) bool {
+	c, st := fe.n.c, fe.n.machine.state
+	return !c.needsMap(o) || c.isMapped(st) && !slices.ContainsFunc(fe.keptOut, func(k *keptOut) bool {
+		return k.isFor(st, c) && (k.until == 0 || st.Index < k.until)
+	})
+}
+
+// startMaps starts the admin. When the faults have ended, the host keeps its map.
+func (c *Cluster) startMaps() {
+	var next func()
+	next = func() {
+		isMapped := c.isMapped(c.truth.state)
+		switch l := c.leader(); {
+		case l == nil:
+		case !isMapped:
+			l.giveVolume()
+		case !c.calmed && c.w.Rand.Chance(0.3):
+			l.takeVolume()
+		}
+		c.w.After(c.w.Rand.Between(200*time.Millisecond, time.Second), next)
+	}
+	next()
+}
+
+func (n *node) giveVolume() {
+	ignore := func(catalog.Result, error) {}
+	if _, isKnown := n.machine.state.Hosts[mappedHost]; !isKnown {
+		n.propose(catalog.PutHost{Host: catalog.Host{Name: mappedHost, IQNs: []string{"iqn." + mappedHost},
+			Paths: catalog.PathsNodes}}, ignore)
+	}
+	n.propose(catalog.MapLUN{Epoch: n.machine.state.Epoch, Volume: n.c.volIDs[0],
+		Map: catalog.Mapping{Host: mappedHost, LUN: 1}}, ignore)
+}
+
+// takeVolume has the node that serves the volume keep the host out, and then removes the map.
+func (n *node) takeVolume() {
+	c, st, proc := n.c, n.machine.state, n.proc
+	v := st.Volumes[c.volIDs[0]]
+	host, isServed := n.hostOf(st.ServerOf(v))
+	if !isServed || c.nodes[host].fe == nil {
+		return
+	}
+	server, k := c.nodes[host], &keptOut{epoch: st.Epoch, servings: v.Servings}
+	if c.breaks(BreakUnmapUntold) {
+		server = n
+	}
+	fe := server.fe
+	c.net.Datagram(n.host, server.host, server.proc, func() {
+		if slices.Contains(fe.keptOut, k) {
+			return
+		}
+		fe.keptOut = append(fe.keptOut, k)
+		// The host's sessions take their time to end.
+		proc.Deliver(c.w.Rand.Between(0, 1500*time.Millisecond), func() { n.unmap(k, server != n) })
+	})
+}
+
+// unmap removes the map, unless another service of the volume has begun since the host was kept out.
+func (n *node) unmap(k *keptOut, isFar bool) {
+	unmap := catalog.UnmapLUN{Epoch: k.epoch, Volume: n.c.volIDs[0], Host: mappedHost}
+	var b catalog.Body = catalog.TakeAway{Serving: k.servings, UnmapLUN: &unmap}
+	if n.c.breaks(BreakUnmapMoved) {
+		b = unmap
+	}
+	n.decide(b, func(err error) {
+		if err == nil && isFar {
+			n.c.stats[statUnmapped]++
+		}
+		if !errors.Is(err, catalog.ErrUnknown) { // otherwise the next leader's epoch ends the order
+			k.until = n.machine.state.Index
+		}
+	})
+}
+
+// checkMapped is called when a mirror has carried out a command. The host must have had its map when it was submitted.
+func (c *Cluster) checkMapped(o *op) {
+	if o.unmapped {
+		c.fail("invariant 17: %v is carried out, and came after its host had lost the volume", o)
+	}
+}

@@ -1,0 +1,142 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
+	"github.com/pmsapp/pmsapp/replication/mirror"
+	"github.com/pmsapp/pmsapp/replication/peer"
+)
+
+// These breaks concern volumes that another node than the leader serves. Spread runs must find them. DESIGN.md has the
+// fault that each of them stands for.
+const (
+	BreakTerm             Break = "8: a node takes commands of a server that was replaced"
+	BreakTermForgot       Break = "8: a node that has restarted takes commands of any server"
+	BreakTermBusy         Break = "8: a node confirms a term while commands of the former server are under way"
+	BreakTermUntold       Break = "8: a volume gets another server, and its members are not told"
+	BreakSameTerm         Break = "8: two servers of a volume have the same term"
+	BreakSessionTerm      Break = "8: a node judges a server's command by its session, not by its term"
+	BreakReopen           Break = "8: a server begins the same service a second time"
+	BreakOldWrite         Break = "8: a host's write is carried out without a ping since the service began"
+	BreakPassOn           Break = "4: a node passes the writes of hosts on to the one that serves"
+	BreakLateProposal     Break = "2: a server's proposal is made after a later one"
+	BreakReplacedProposes Break = "2: a proposal of a server that was replaced is made"
+	BreakServerShrink     Break = "2: a server takes a removal for committed when it has proposed it"
+	BreakServerSet        Break = "7: a server begins with the in-sync set of its own copy of the catalog"
+	BreakServerConfirm    Break = "11: a server answers without asking the members' nodes"
+	BreakServerStale      Break = "14: a server gets a replica that was put back as a member"
+	BreakServerJoin       Break = "15: a server acknowledges writes without a replica whose joining it has proposed"
+	BreakServerPutBack    Break = "15: a server gives a partial copy to a replica that was put back"
+	BreakServerFullCopy   Break = "15: a server forgets which epochs a returning replica has accepted"
+	BreakUnmapMoved       Break = "17: a map is removed though the volume has moved since its host was kept out"
+	BreakUnmapUntold      Break = "17: a map is removed, and the server is not told before"
+	BreakOldCopy          Break = "17: a server offers a volume before its copy of the catalog has the service"
+	BreakLateNote         Break = "18: a server's outcome of a lock is recorded after a later one"
+	BreakServerCut        Break = "22: the steps of a cut count as done when their server was replaced"
+	BreakDrained          Break = "5: a volume that has drained for a move is not served again"
+	BreakRestless         Break = "5: a volume moves for ever"
+)
+
+// serverBreaks returns the breaks of this file.
+func serverBreaks() []Break {
+	return []Break{
+		BreakTerm, BreakTermForgot, BreakTermBusy, BreakTermUntold, BreakSameTerm, BreakSessionTerm, BreakReopen,
+		BreakOldWrite, BreakPassOn, BreakLateProposal, BreakReplacedProposes, BreakServerShrink, BreakServerSet,
+		BreakServerConfirm, BreakServerStale, BreakServerJoin, BreakServerPutBack, BreakServerFullCopy,
+		BreakUnmapMoved, BreakUnmapUntold, BreakOldCopy, BreakLateNote, BreakServerCut, BreakDrained, BreakRestless,
+	}
+}
+
+// isOfServers tells whether a break shows only in spread runs.
+func (b Break) isOfServers() bool { return slices.Contains(serverBreaks(), b) }
+
+// breaks tells whether b is planted, and the mirror runs on another node than the leader.
+func (m *mirrorShell) breaks(b Break) bool { return m.far != nil && m.n.c.breaks(b) }
+
+// breakTerm returns the term that is sent to nodes.
+func (c *Cluster) breakTerm(term uint32) uint32 {
+	if c.breaks(BreakSameTerm) {
+		return min(term, 1)
+	}
+	return term
+}
+
+// breakSet may take those members from the order to open a mirror that the server's copy of the catalog lacks.
+func (n *node) breakSet(e *controller.OpenMirror) {
+	if !n.c.breaks(BreakServerSet) || n.controller == nil {
+		return
+	}
+	own := n.machine.state.Volumes[e.Volume.ID]
+	isNew := func(p catalog.Place) bool { return !slices.Contains(own.InSync, p) }
+	if set := slices.DeleteFunc(slices.Clone(e.Volume.InSync), isNew); len(set) > 0 {
+		e.Volume.InSync = set
+		e.Members = slices.DeleteFunc(slices.Clone(e.Members), func(m controller.Member) bool { return isNew(m.Place) })
+	}
+}
+
+// breakReopen may make a server carry out the order to open its mirror a second time, seconds later.
+func (m *mirrorShell) breakReopen() {
+	if !m.breaks(BreakReopen) {
+		return
+	}
+	m.n.proc.Deliver(m.n.c.w.Rand.Between(100*time.Millisecond, 5*time.Second), func() {
+		core, err := mirror.New(m.params)
+		if err != nil || m.n.serving[m.id] != m || !m.core.Idle() {
+			return
+		}
+		m.core = core
+		m.do(func() {})
+	})
+}
+
+// breakPassOn may return the mirror of another node, to which a node that does not serve the volume passes a write on.
+func (s *hostSession) breakPassOn(o *op) *mirrorShell {
+	c := s.fe.n.c
+	if m := c.mirrorOf(o.vol); c.breaks(BreakPassOn) && o.changes() && m != nil && m.n.proc.Running() &&
+		m.n.fe.letsIn(o) && m.n.fe.mayServe(o.vol) {
+		return m
+	}
+	return nil
+}
+
+// breakJoiner may change the epochs that a returning replica's pool has accepted.
+func (m *mirrorShell) breakJoiner(j mirror.Joiner) mirror.Joiner {
+	switch {
+	case m.breaks(BreakServerPutBack):
+		j.Accepted = []peer.EpochRange{{Lo: 1, Hi: 1 << 40}}
+	case m.breaks(BreakServerFullCopy):
+		j.Accepted = nil
+	}
+	return j
+}
+
+// breakCutStep may report a step of a cut as done that a server did not do.
+func (r *controllerShell) breakCutStep(v ids.Volume, x *mirror.CutReport) {
+	tv := r.n.machine.state.Volumes[v]
+	if !r.n.c.breaks(BreakServerCut) || tv.ServedBy.IsZero() {
+		return
+	}
+	x.Err = nil
+	for _, p := range tv.InSync {
+		x.Settled = append(x.Settled, p.Pool)
+	}
+}
+
+// breakWishes may change the view so that the admin seems to want each volume on a node that does not serve it.
+func (n *node) breakWishes(v *catalog.View) *catalog.View {
+	if !n.c.breaks(BreakRestless) {
+		return v
+	}
+	w := *v
+	w.Volumes = slices.Clone(v.Volumes)
+	for i := range w.Volumes {
+		if x := &w.Volumes[i]; x.ServedBy == x.Server {
+			x.Server = ids.Node{}
+		}
+	}
+	return &w
+}

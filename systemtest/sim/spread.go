@@ -1,0 +1,287 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/peer"
+)
+
+// This file has the faults and checks of spread runs, in which other nodes than the leader serve the volumes most of
+// the time (DESIGN.md).
+
+// These statistics count what spread runs are made for. A test fails if one of them stays 0.
+const (
+	statCut      = "cuts between a server and another node"
+	statMinute   = "servers that stood still for a minute"
+	statLagging  = "copies of the catalog that lagged for seconds"
+	statPutBack  = "pools that were reverted while another node served"
+	statOvertook = "proposals that came after a later one"
+	statReplaced = "proposals of servers that were replaced"
+	statOldWrite = "writes that their host had given up, and that waited for a ping"
+	statWindow   = "writes that left a server after its mirror was closed"
+	statHung     = "writes of servers that hung in a disk"
+	statUnmapped = "maps that were removed while another node served"
+)
+
+// spreadOut changes a plan into that of a spread run.
+func (p *plan) spreadOut() {
+	p.spread, p.servers, p.upgrade = true, true, upgradeDone
+	p.forces, p.restores, p.clones, p.returns = false, false, false, false
+	p.chaos, p.think = 20*time.Second, max(p.think, 100*time.Millisecond)
+	if p.minute = p.c.seed%8 == 7; p.minute {
+		p.chaos, p.think = 75*time.Second, 400*time.Millisecond
+	}
+	if p.c.seed%4 == 1 {
+		p.window = 0.1
+	}
+}
+
+// spreadFaults returns the faults that a spread run has besides those of catalogue. They strike a node that serves a
+// volume in the leader's place.
+func spreadFaults() []fault {
+	return []fault{
+		{"cut between two nodes", 6, (*Cluster).cutFromNode},
+		{"cut from all nodes", 4, (*Cluster).cutFromNodes},
+		{"restart of a member", 5, (*Cluster).restartMember},
+		{"lost session of a server", 14, func(c *Cluster, n *node) {
+			c.shutOut(n, c.otherNode(n), c.w.Rand.Between(400*time.Millisecond, 1500*time.Millisecond))
+		}},
+		{"cut from a host", 8, (*Cluster).cutFromHost},
+		{"lagging catalog", 8, (*Cluster).lagCatalog},
+		{"reverted pool", 8, func(c *Cluster, _ *node) { c.revertPool(c.anyNode()) }},
+		{"hand-over", 4, (*Cluster).handOver},
+	}
+}
+
+// startSpread starts the faults and the admins of a spread run.
+func (c *Cluster) startSpread() {
+	if !c.plan.spread {
+		return
+	}
+	c.startMaps()
+	c.startLocks()
+	all := spreadFaults()
+	var weights []int
+	for _, f := range all {
+		weights = append(weights, f.weight)
+	}
+	for _, n := range c.nodes {
+		for _, p := range n.pools {
+			p.snapshot = p.clone(c.volIDs)
+		}
+	}
+	needsMinute := c.plan.minute
+	var strike func()
+	strike = func() {
+		f, n := all[c.w.Rand.Weighted(weights)], c.anyServer()
+		switch {
+		case n == nil: // a new leader gives volumes to nodes that have failed under the former one
+			f, n = fault{name: "hand-over", strike: (*Cluster).handOver}, c.anyNode()
+		case needsMinute:
+			f, needsMinute = fault{name: "pause of a minute", strike: (*Cluster).pauseMinute}, false
+		}
+		if c.isProtected(n.host); c.protector == nil && !c.isHushed() {
+			c.stats[f.name]++
+			c.trace(n.host, "fault: %s", f.name)
+			f.strike(c, n)
+		}
+		c.during(500*time.Millisecond, 3*time.Second, strike)
+	}
+	c.during(time.Second, 2*time.Second, strike)
+}
+
+// during runs fn after a time between lo and hi, unless the faults have ended by then.
+func (c *Cluster) during(lo, hi time.Duration, fn func()) {
+	c.w.After(c.w.Rand.Between(lo, hi), func() {
+		if !c.calmed {
+			fn()
+		}
+	})
+}
+
+func (c *Cluster) anyNode() *node { return c.nodes[c.w.Rand.Intn(len(c.nodes))] }
+
+func (c *Cluster) otherNode(n *node) *node {
+	return c.nodes[(n.host+1+c.w.Rand.Intn(len(c.nodes)-1))%len(c.nodes)]
+}
+
+// anyServer returns a node that serves a volume in the leader's place, or nil.
+func (c *Cluster) anyServer() *node {
+	far := slices.DeleteFunc(c.presentMirrors(), func(m *mirrorShell) bool { return m.far == nil })
+	if len(far) == 0 {
+		return nil
+	}
+	return far[c.w.Rand.Intn(len(far))].n
+}
+
+// otherMember returns a node that has an in-sync replica of a volume and does not lead, or zero.
+func (c *Cluster) otherMember(vol int) ids.Node {
+	v := c.trueVolume(vol)
+	if v == nil {
+		return ids.Node{}
+	}
+	others := slices.DeleteFunc(slices.Clone(v.InSync), func(p catalog.Place) bool {
+		return p.Node == c.truth.view.Leader
+	})
+	if len(others) == 0 {
+		return v.Server
+	}
+	return others[c.w.Rand.Intn(len(others))].Node
+}
+
+// sever stops everything between two machines, in both directions, for the time d.
+func (c *Cluster) sever(a, b int, d time.Duration) {
+	c.net.Cut(a, b)
+	c.net.Cut(b, a)
+	c.trace(a, "network: nothing goes to or from %s for %v", c.hostName(b), d)
+	c.during(d, d, func() {
+		c.net.HealPath(a, b)
+		c.net.HealPath(b, a)
+	})
+}
+
+// cutFromNode cuts a node off from one other node. Both still reach the third one.
+func (c *Cluster) cutFromNode(n *node) {
+	c.sever(n.host, c.otherNode(n).host, c.w.Rand.Between(500*time.Millisecond, 5*time.Second))
+	c.stats[statCut]++
+}
+
+// cutFromNodes cuts a node off from all other nodes. Its hosts still reach it.
+func (c *Cluster) cutFromNodes(n *node) {
+	d := c.w.Rand.Between(time.Second, 6*time.Second)
+	for _, o := range c.nodes {
+		if o != n {
+			c.sever(n.host, o.host, d)
+		}
+	}
+}
+
+// restartMember cuts a server off until it is replaced. Then the third node restarts, and the server reaches it before
+// the leader does.
+func (c *Cluster) restartMember(n *node) {
+	l := c.leader()
+	third := c.nodes[slices.IndexFunc(c.nodes, func(o *node) bool { return o != n && o != l })]
+	c.sever(n.host, l.host, 5*time.Second)
+	c.sever(n.host, third.host, 2*time.Second)
+	c.during(1950*time.Millisecond, 1950*time.Millisecond, func() {
+		if c.isProtected(third.host); c.protector == nil && third.proc.Running() {
+			third.stop(false)
+			third.start()
+			c.sever(third.host, l.host, 2*time.Second)
+		}
+	})
+}
+
+// shutOut ends the session that a server has with another node, and lets no new one begin for the time d. The server
+// and the leader still reach each other. So the server removes that member, and later brings it back.
+func (c *Cluster) shutOut(server, other *node, d time.Duration) {
+	l := server.links[c.truth.view.Epoch]
+	if l == nil || other == server || !server.proc.Running() {
+		return
+	}
+	l.shut[other.id()] = c.w.Now() + d
+	if s := l.newest[other.id()]; s != nil {
+		s.die(peer.ErrLost)
+	}
+}
+
+// cutFromHost cuts a node off from a host, often for so long that the host gives the path up. What the host has sent
+// arrives afterwards.
+func (c *Cluster) cutFromHost(n *node) {
+	cl := c.clients[c.w.Rand.Intn(len(c.clients))]
+	c.sever(n.host, cl.host, c.w.Rand.Between(2*time.Second, 9*time.Second))
+}
+
+// lagCatalog keeps the nodes that do not lead from applying what is committed, for some seconds.
+func (c *Cluster) lagCatalog(*node) {
+	for _, n := range c.nodes {
+		if n.raft != nil && n.raft.role != leader {
+			n.raft.slowUntil = n.proc.Now() + c.w.Rand.Between(time.Second, 4*time.Second)
+			c.stats[statLagging]++
+		}
+	}
+}
+
+// pauseMinute stops a machine for a minute. Its clock may stand still, too.
+func (c *Cluster) pauseMinute(n *node) {
+	c.standStill(n, time.Minute, c.w.Rand.Chance(0.5), func() { c.stats[statMinute]++ })
+}
+
+// standStill pauses a node for the time d. woken is called if the same process goes on after all of that time.
+func (c *Cluster) standStill(n *node, d time.Duration, frozen bool, woken func()) {
+	if !n.proc.Running() || c.isProtected(n.host) {
+		return
+	}
+	p := n.proc
+	p.Pause(frozen)
+	n.asleep = true
+	c.trace(n.host, "node: stands still for %v, its clock too: %v", d, frozen)
+	c.during(d, d, func() {
+		if n.asleep = false; p.Alive() {
+			c.trace(n.host, "node: goes on")
+			p.Resume()
+			n.resumed = c.w.Now()
+			woken()
+		}
+	})
+}
+
+// isReplaced tells whether a later mirror of the volume has been opened, on whichever node.
+func (m *mirrorShell) isReplaced() bool { return m.n.c.latest[m.vol] != m }
+
+// checkReplaced is called when a mirror has carried out a command. A mirror that was replaced before the command came
+// must not be able to do that (invariants 8 and 11).
+func (c *Cluster) checkReplaced(o *op) {
+	if c.plan.spread && o.replaced && o.kind != opFlush {
+		c.fail("invariant 11: %v is answered with success by %s, which was replaced before", o, c.hostName(o.node))
+	}
+}
+
+// mostServices is how often a volume may begin to be served under one epoch after all faults have ended. The admin's
+// last wish needs one move, a server that has failed two, and a replica that is moved one or two more.
+const mostServices = 10
+
+// checkAtRest is called when a mirror is opened. It checks that volumes stop moving when nothing else happens.
+func (c *Cluster) checkAtRest(m *mirrorShell) {
+	if !c.calmed {
+		return
+	}
+	k := volumeEpoch{m.vol, m.epoch}
+	if c.calmServices[k]++; c.calmServices[k] > mostServices {
+		c.fail("liveness: volume %d has moved %d times since the faults have ended", m.vol, c.calmServices[k])
+	}
+}
+
+// wishServer makes the admin ask that a node serves a volume. If to is zero, the leader is to serve it.
+func (c *Cluster) wishServer(vol int, to ids.Node) {
+	if l, v := c.leader(), c.trueVolume(vol); l != nil && v != nil {
+		l.propose(catalog.SetServer{Volume: v.ID, Server: to}, func(catalog.Result, error) {})
+	}
+}
+
+// volumeEpoch names a volume under one leader.
+type volumeEpoch struct {
+	vol   int
+	epoch peer.Epoch
+}
+
+// checkPartial is called when a member is told what to record of other replicas. A replica whose disk was never put
+// back must not lose its missed map, however often leaders and servers have changed since it left. Otherwise each
+// change would make its resync begin anew.
+func (c *Cluster) checkPartial(r *simReplica, told []peer.Other) {
+	if !c.plan.spread {
+		return
+	}
+	for _, e := range told {
+		hasMap := func(o peer.Other) bool { return o.ID == e.ID && o.Absent && o.Epoch != 0 }
+		if !e.All || !slices.ContainsFunc(r.rec.Others(), hasMap) {
+			continue
+		}
+		if h, ok := c.nodes[0].hostOf(e.ID.Node); ok && !c.nodes[h].pools[0].reverted {
+			c.fail("invariant 15: the replica on %s gets a full copy, and its disk was never put back", c.hostName(h))
+		}
+	}
+}

@@ -66,6 +66,11 @@ func (c *Cluster) startSpread() {
 	all := spreadFaults()
 	var weights []int
 	for _, f := range all {
+		if f.name == "cut from a host" && c.breaks(BreakOldWrite) ||
+			f.name == "restart of a member" && c.breaks(BreakTermForgot) ||
+			f.name == "lagging catalog" && c.breaks(BreakOldCopy) {
+			f.weight *= 20 // this fault makes the break visible
+		}
 		weights = append(weights, f.weight)
 	}
 	for _, n := range c.nodes {

@@ -104,7 +104,7 @@ func TestFixedSeeds(t *testing.T) { try(t, *fromFlag, *seedsFlag, *spreadFlag) }
 
 // TestSpreadSeeds runs fixed seeds as spread runs. Everything that these runs are made for must happen in some of them.
 func TestSpreadSeeds(t *testing.T) {
-	stats := try(t, 1, 48, true)
+	stats := try(t, 1, 24, true)
 	for _, k := range []string{statCut, statMinute, statLagging, statPutBack, statOvertook, statReplaced, statOldWrite,
 		statWindow, statHung, statUnmapped} {
 		if stats[k] == 0 && !t.Failed() {

@@ -277,7 +277,7 @@ type volumeEpoch struct {
 // back must not lose its missed map, however often leaders and servers have changed since it left. Otherwise each
 // change would make its resync begin anew.
 func (c *Cluster) checkPartial(r *simReplica, told []peer.Other) {
-	if !c.plan.spread {
+	if !c.plan.spread || c.breaks(BreakServerPutBack) { // that break also causes full copies, which are not its harm
 		return
 	}
 	for _, e := range told {

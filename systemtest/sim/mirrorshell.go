@@ -26,6 +26,8 @@ type mirrorShell struct {
 	far   *far  // nil: it runs on the leader's node
 	// serving counts how often a node had begun to serve the volume, this time included.
 	serving int
+	began   int64         // when it began to run on its node, as a number of the history
+	params  mirror.Params // with which it was opened
 	timer   *simworld.Timer
 	buf     []mirror.Effect
 	busy    bool
@@ -163,12 +165,15 @@ func (m *mirrorShell) effect(e mirror.Effect) {
 		if !m.ended {
 			m.ended = true
 			m.toLeader(func() { m.r.mirrorEnded(m, e.Err) })
+			if m.far != nil { // a server does not wait for the leader, which may be out of reach
+				m.n.proc.After(0, func() { m.close(e.Err) })
+			}
 		}
 	case mirror.WantRoom:
 		m.wantRoom(e.Node)
 	case mirror.CutDone:
 		x := *e.Cut
-		m.toLeader(func() { m.r.step(controller.VolumeCut{Volume: m.id, Epoch: m.epoch, Report: x}) })
+		m.toLeader(func() { m.cutDone(x) })
 	case mirror.FlattenDone:
 		m.flattened(e)
 	case mirror.ResyncDone:
@@ -208,7 +213,9 @@ func (m *mirrorShell) send(to ids.Node, call *peer.Call) {
 		})
 		return
 	}
-	s.submit(call)
+	if !m.waitsForWindow(s, call) {
+		s.submit(call)
+	}
 }
 
 // reached is called when an attempt to reconnect to a node has ended.

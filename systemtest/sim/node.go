@@ -31,6 +31,7 @@ type node struct {
 	returned bool
 	died     time.Duration // when its process ended last, by the world's clock
 	resumed  time.Duration // when it continued after a pause, by the world's clock
+	asleep   bool          // it stands still for long, and no crash ends that
 
 	// The fields below belong to the process. They are nil, or belong to a dead process, if none runs.
 	proc       *simworld.Proc
@@ -42,6 +43,7 @@ type node struct {
 	suspect    map[int]bool
 	serving    map[ids.Volume]*mirrorShell // the volumes that it serves in the leader's place
 	links      map[peer.Epoch]*serverLinks // the sessions for that
+	newest     map[ids.Volume]int          // mirrorShell.serving of the last mirror that it has run for a leader
 }
 
 func (n *node) id() ids.Node { return n.disk.id }
@@ -92,6 +94,7 @@ func (n *node) launch() {
 	n.controller = newControllerShell(n)
 	n.suspect = map[int]bool{}
 	n.serving, n.links = map[ids.Volume]*mirrorShell{}, map[peer.Epoch]*serverLinks{}
+	n.newest = map[ids.Volume]int{}
 	n.raft = newRaft(n.c, n.host, n.proc, n.disk, n)
 	n.gossip()
 	n.join()
@@ -238,7 +241,7 @@ func (n *node) mirrorOf(vol int) *mirrorShell {
 	if n.controller == nil || vol >= len(n.c.volIDs) {
 		return nil
 	}
-	if m := n.serving[n.c.volIDs[vol]]; m != nil && !m.ended {
+	if m := n.serving[n.c.volIDs[vol]]; m != nil && !m.ended && m.isOffered() {
 		return m
 	}
 	if m := n.controller.mirrors[n.c.volIDs[vol]]; m != nil && m.far == nil && !m.ended {

@@ -104,16 +104,17 @@ func (c *Core) newRegion(idx uint32) *region {
 }
 
 // mark makes the regions of a write active, and returns the number that the write has to carry. Members that have no
-// mark for a region yet record the number as its mark. It is a new number if one of the regions has no mark, or if its
-// mark is being cleared. Otherwise it is the lowest number that one of the regions has. mark returns false if far too
-// many regions are active; the write then has to wait. client says that a client writes; otherwise it is a copy.
+// mark for a region yet record the number as its mark. It is a new number if one of the regions has no mark, if its
+// mark is being cleared, or if a replica has joined since it was marked. Otherwise it is the lowest number that one of
+// the regions has. mark returns false if far too many regions are active; the write then has to wait. client says that
+// a client writes; otherwise it is a copy.
 func (c *Core) mark(off, n int64, client bool) (peer.Seq, bool) {
 	first, last := c.touched(off, n)
 	fresh := false
 	var seq peer.Seq
 	for i := first; i <= last; i++ {
 		e := c.regions[i]
-		if e == nil || e.clear == e.seq {
+		if e == nil || e.clear == e.seq || client && e.seq <= c.joined {
 			fresh = true
 			break
 		}

@@ -167,7 +167,7 @@ func (c *Core) join() {
 	rs, st := c.rs, c.resyncStatus()
 	s := &c.slots[rs.slot]
 	c.members |= bit(rs.slot)
-	s.mapRead = true
+	s.mapRead, c.joined = true, c.seq
 	c.rs, c.joiner, c.required = nil, -1, false
 	c.emit(Effect{Kind: ResyncDone, Node: rs.node, Resync: *st})
 	c.report(Notice{Code: MemberAdded, Node: rs.node})

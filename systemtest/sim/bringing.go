@@ -286,7 +286,7 @@ func (r *controllerShell) readSome(from []ids.Node, x catalog.Snapshot, part pee
 // (invariant 24).
 func (c *Cluster) noteLast(p ids.Pool, vol int, r *simReplica) {
 	t := taint{p, vol}
-	if r == nil || !c.truth.view.Cuts || r.volatile {
+	if r == nil || !c.truth.view.Cuts || r.volatile || c.uncut[t] {
 		return
 	}
 	if c.lasts[t] != nil && c.lasts[t].of == r {

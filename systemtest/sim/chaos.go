@@ -349,6 +349,8 @@ func (c *Cluster) revertPool(n *node) {
 		}
 		if b, _ := v.BehindIn(p.id); b.Copying { // the cut with its state before the copy is gone
 			c.mixed[taint{p.id, vol}] = true
+		} else if c.mayCommit("begin-copy") { // the cut is made before that command, so it may be gone, too
+			c.uncut[taint{p.id, vol}] = true
 		}
 	}
 }
@@ -360,17 +362,27 @@ func memberPool(v *catalog.Volume, p ids.Pool) bool {
 // joins tells whether a replica is joining an in-sync set, or is proposed for one. Then no pool is put back, because
 // the simulation could not tell whether that was before or after the copy.
 func (c *Cluster) joins() bool {
+	if c.mayCommit("add-member") {
+		return true
+	}
 	for _, n := range c.nodes {
-		for _, e := range n.disk.log[min(len(c.log), len(n.disk.log)):] {
-			if bytes.Contains(e.cmd, []byte(`"add-member"`)) {
-				return true
-			}
-		}
 		if n.controller == nil {
 			continue
 		}
 		for _, m := range n.inService() {
 			if st := m.core.Status(); st.Resync != nil || st.Changing {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// mayCommit tells whether some node's log has a command of a kind that is not committed yet.
+func (c *Cluster) mayCommit(kind string) bool {
+	for _, n := range c.nodes {
+		for _, e := range n.disk.log[min(len(c.log), len(n.disk.log)):] {
+			if bytes.Contains(e.cmd, []byte(`"`+kind+`"`)) {
 				return true
 			}
 		}

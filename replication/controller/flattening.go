@@ -54,12 +54,16 @@ type cloning struct {
 	running bool // the mirror makes the replicas copy what they read from the source
 	asked   int  // replicas that were told to forget their source, and have not answered
 	isAsked bool // the members were told so since the last flatten, and since the last replica has joined
-	// ending says that an EndSource is proposed and not decided. No replica may begin as the source meanwhile.
-	ending bool
+	// ending is the version of the volume that an EndSource names which is proposed and not decided; 0: there is none.
+	ending uint64
 	next   task       // the next flatten, or the proposal that ends the source
 	err    string     // why the last flatten has failed; empty: it has not
 	whole  []ids.Node // where the mirror was told that scrubs read everything
 }
+
+// isEnding tells whether an EndSource may still be applied. No replica may begin as the source meanwhile. If the volume
+// has another version, the command was applied, or will be rejected.
+func (k *cloning) isEnding(tv *catalog.Volume) bool { return k.ending == tv.Version }
 
 // maxFlattens is how many clones are flattened at the same time.
 const maxFlattens = 2
@@ -144,8 +148,8 @@ func (c *Core) driveClone(v *vol, tv *catalog.Volume, mayBegin bool) (begun bool
 	})
 	switch {
 	case k.running || k.asked > 0 || k.next.busy:
-	case len(linked) == 0:
-		if isSure && !v.resyncing() && k.next.due(c.now, c.r.clones.by) {
+	case len(linked) == 0 || k.isEnding(tv):
+		if (isSure && !v.resyncing() || k.isEnding(tv)) && k.next.due(c.now, c.r.clones.by) {
 			c.endSource(v, tv)
 		}
 	case len(members) == 0: // the others are away, or being brought back: they copy the rest when they are in sync
@@ -226,9 +230,11 @@ func (c *Core) flattenEnded(ev FlattenEnded) {
 // endSource makes the catalog record that no replica of a clone reads its source any more.
 func (c *Core) endSource(v *vol, tv *catalog.Volume) {
 	k, was := &v.clone, c.sayBegan(tv)
-	k.ending = true
+	k.ending = tv.Version
 	c.decide(&k.next, catalog.EndSource{Epoch: c.r.epoch, Volume: v.id, Version: tv.Version}, func(d Decided) {
-		k.ending = resultOf(d.Err) == unknown // then it is proposed again, until the outcome is known
+		if resultOf(d.Err) != unknown { // otherwise it is proposed again, until the outcome is known
+			k.ending = 0
+		}
 		c.r.clones.soon()
 		c.r.resync.soon()
 		if d.Err == nil {

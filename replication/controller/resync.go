@@ -103,7 +103,7 @@ func (c *Core) startResync(v *vol, tv *catalog.Volume, p catalog.Place) bool {
 		v.resyncs = append(v.resyncs, rs)
 	}
 	k, rep, _ := c.look(tv, p)
-	if v.clone.ending || k == foreign && c.awaitsSource(tv, rs, p) {
+	if v.clone.isEnding(tv) || k == foreign && c.awaitsSource(tv, rs, p) {
 		return false
 	}
 	rs.source.isLost = k != foreign && c.hasLostSource(tv, rs, p)

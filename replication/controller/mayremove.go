@@ -54,7 +54,8 @@ const (
 func (s *snapshots) counts(tv *catalog.Volume, p catalog.Place, on departure) bool {
 	i, isThere := s.inventories[replicaKey{tv.ID, p}], s.leader.isThere(p)
 	// If a volume is not served, its replicas are not asked for their cuts.
-	hasSaid := isThere && (!s.leader.isServed(tv.ID) || i != nil && i.hasListed())
+	// Until the catalog has been compared with a replica's answer, it may list snapshots that the replica has lost.
+	hasSaid := isThere && (!s.leader.isServed(tv.ID) || i != nil && i.hasListed() && i.aligned)
 	switch on {
 	case departureWished:
 		return isThere

@@ -27,20 +27,23 @@ func (c *cluster) isServed(ids.Volume) bool          { return true }
 func TestMayRemove(t *testing.T) {
 	a, b := place("a.1"), place("b.1")
 	for _, c := range []struct {
-		name     string
-		whole    string // the pools in which the catalog has the snapshot
-		listed   string // the nodes whose replicas have listed their cuts
-		damaged  string // those that have said that the snapshot is damaged
-		away     string
-		lost     string
-		why      string
-		on       departure
-		want     error
-		wantText string
+		name      string
+		whole     string // the pools in which the catalog has the snapshot
+		listed    string // the nodes whose replicas have listed their cuts
+		unchecked string // those whose lists the catalog was not compared with yet
+		damaged   string // those that have said that the snapshot is damaged
+		away      string
+		lost      string
+		why       string
+		on        departure
+		want      error
+		wantText  string
 	}{
 		{name: "b has it", whole: "ab", listed: "ab", on: departureDue},
 		{name: "a alone", whole: "a", listed: "ab", on: departureDue, want: ErrAlone, wantText: "monday"},
 		{name: "b has not said so yet", whole: "ab", listed: "a", on: departureDue, want: ErrAlone},
+		{name: "the catalog may be wrong about b", whole: "ab", listed: "ab", unchecked: "b", on: departureReset,
+			want: ErrAlone},
 		{name: "but it is looked at again", whole: "ab", listed: "a", on: departureWished},
 		{name: "b is away", whole: "ab", listed: "ab", away: "b", on: departureWished, want: ErrAlone},
 		{name: "a copy of live data waits", whole: "ab", listed: "a", away: "b", on: departureReset},
@@ -77,6 +80,7 @@ func TestMayRemove(t *testing.T) {
 				s.inventories[replicaKey{v.ID, p}] = i
 				if set(c.listed)[p.Node] {
 					i.state, i.cuts = cutsCurrent, []peer.Cut{{ID: x.ID, Whole: true}}
+					i.aligned = !set(c.unchecked)[p.Node]
 				}
 				if set(c.damaged)[p.Node] {
 					i.damaged = []ids.ID{x.ID}

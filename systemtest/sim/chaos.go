@@ -352,6 +352,9 @@ func (c *Cluster) revertPool(n *node) {
 		} else if c.mayCommit("begin-copy") { // the cut is made before that command, so it may be gone, too
 			c.uncut[taint{p.id, vol}] = true
 		}
+		if c.replicaAt(catalog.Place{Pool: p.id}, vol) == nil { // it will be made anew, and has no state to keep
+			c.uncut[taint{p.id, vol}] = true
+		}
 	}
 }
 

@@ -45,7 +45,7 @@ type Cluster struct {
 	forces  map[int]*forced    // by volume, its newest volume force
 	lasts   map[taint]*last    // the content of replicas before the copy to them began
 	mixed   map[taint]bool     // replicas to which a copy has begun, and which have not been in sync since
-	uncut   map[taint]bool     // replicas that were put back just when their state before a copy was kept
+	uncut   map[taint]bool     // replicas that were put back, and so cannot keep their state before a copy
 
 	latest       map[int]*mirrorShell // by volume, the last mirror that was opened under the highest epoch
 	hushed       time.Duration        // until when isHushed is true

@@ -58,7 +58,9 @@ func (c *Cluster) unmix(vol int) {
 	if v := c.trueVolume(vol); v != nil {
 		for _, p := range v.InSync {
 			delete(c.mixed, taint{p.Pool, vol})
-			delete(c.uncut, taint{p.Pool, vol})
+			if !c.isTainted(p.Pool, vol) {
+				delete(c.uncut, taint{p.Pool, vol})
+			}
 			delete(c.lasts, taint{p.Pool, vol})
 		}
 	}

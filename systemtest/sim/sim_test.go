@@ -7,15 +7,12 @@ import (
 	"io"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-
-	"github.com/pmsapp/pmsapp/systemtest/turn"
 )
 
 var (
@@ -116,13 +113,8 @@ func TestSpreadSeeds(t *testing.T) {
 	}
 }
 
-// TestFreshSeeds runs other seeds for each commit, so that a run of `make test` can be repeated (package turn). Without
-// TURN they are random.
 func TestFreshSeeds(t *testing.T) {
 	first := rand.Uint64N(1<<40) + 1<<20
-	if os.Getenv("TURN") != "" {
-		first = uint64(turn.Of(t, 1<<20, 1)[0]+1) << 20
-	}
 	t.Logf("seeds from %d", first)
 	try(t, first, *freshFlag, *spreadFlag)
 }

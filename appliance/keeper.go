@@ -52,7 +52,8 @@ func (l *lastChanges) of(v ids.Volume) committed {
 	return l.all[v]
 }
 
-// note keeps the result of a change, and forgets those that the copy of the catalog has. copied is the copy's index.
+// note stores the result of a change. It also deletes the results that are no longer needed, because this node's copy
+// of the catalog has them. That copy has all commands up to the index copied.
 func (l *lastChanges) note(v ids.Volume, c committed, copied uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

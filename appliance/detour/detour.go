@@ -2,7 +2,7 @@
 //
 // The leader and the nodes that serve volumes in its place talk this way. So such a node keeps its volumes, and its
 // proposals reach the catalog, while only the link between the two is broken. A call may arrive several times, by
-// several ways, and late. So this is only for calls that bear that, such as those of package replication/distant.
+// several ways, and late. So use this only for calls to which that does no harm, as in replication/distant.
 package detour
 
 import (
@@ -32,7 +32,7 @@ type Caller struct {
 	cut map[ids.Node]bool // the nodes that have not answered the last call directly
 }
 
-// NewCaller returns a Caller that takes no link for cut.
+// NewCaller returns a Caller. At first it assumes that all links work.
 func NewCaller(c Cluster) *Caller { return &Caller{cluster: c, cut: map[ids.Node]bool{}} }
 
 // Call calls a method of a node, and decodes the answer into out. If the last call to that node was not answered
@@ -65,7 +65,8 @@ type answer struct {
 	err      error
 }
 
-// byAllWays calls a node directly, and by way of each other node. isDirect says which way the answer has come.
+// byAllWays calls a node directly, and by way of each other node. isDirect is true if the direct call was answered
+// first.
 func (c *Caller) byAllWays(ctx context.Context, to ids.Node, method string, in, out any) (isDirect bool, err error) {
 	body, err := json.Marshal(in)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// The methods of a detour. Nodes of an older release answer both with an error, and are then not used for detours.
+// The methods of a detour. Nodes of an older release answer both with an error, so no detour leads through them.
 const (
 	passOn   = "pass-on"   // from the caller to the node in between
 	passedOn = "passed-on" // from there to the node that is called

@@ -54,7 +54,7 @@ type cloning struct {
 	running bool // the mirror makes the replicas copy what they read from the source
 	asked   int  // replicas that were told to forget their source, and have not answered
 	isAsked bool // the members were told so since the last flatten, and since the last replica has joined
-	// ending is the version of the volume that an EndSource names which is proposed and not decided; 0: there is none.
+	// While the outcome of an EndSource is unknown, ending is the volume's version in that command. Otherwise it is 0.
 	ending uint64
 	next   task       // the next flatten, or the proposal that ends the source
 	err    string     // why the last flatten has failed; empty: it has not

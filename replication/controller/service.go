@@ -95,8 +95,8 @@ func (s *service) hasMirror() bool { return opening <= s.stage && s.stage <= dra
 // reach and usable.
 func (s *service) waits() bool { return s.stage == idle && (s.state == Waits || s.state == NeedsForce) }
 
-// isLeftAlone tells whether a volume is not served for some time. Either its mirrors kept ending, or it is being
-// forced.
+// isLeftAlone tells whether the leader has stopped trying to serve a volume for now. That is so if its mirrors kept
+// ending, and while an admin's `volume force` is being decided.
 func (s *service) isLeftAlone() bool { return s.stage == ended && s.state == Waits }
 
 // notServed returns the error for a request about a volume that is not served.

@@ -22,7 +22,7 @@ const (
 	third
 )
 
-// placed is a volume, with the nodes that have its replicas. The first one serves it.
+// placed describes a volume and the two nodes that have its replicas. The first of these nodes serves the volume.
 type placed struct {
 	name  string
 	nodes [2]int

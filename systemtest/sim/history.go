@@ -57,7 +57,7 @@ type op struct {
 	// if there is no such time.
 	settled int64
 	late    bool // BreakDeadWrites has delayed it
-	// givenUp is when its host ended the session without an answer; 0 if it did not.
+	// givenUp is the time at which the host ended the session while this command had no answer; 0 if it did not.
 	givenUp  int64
 	unmapped bool // its host had lost the volume when it was submitted
 	replaced bool // the mirror had been replaced when it was submitted

@@ -141,7 +141,8 @@ func compare(ctx context.Context, j job, sides []*side) error {
 	sides = slices.DeleteFunc(slices.Clone(sides), func(s *side) bool { return !s.takes(j.Case) })
 	all := make([]measure.Runs, len(sides))
 	for round := range *rounds + 1 {
-		for i, s := range sides {
+		for _, i := range measure.Order(round, len(sides)) {
+			s := sides[i]
 			before := measure.Use(s.procs)
 			r, err := s.disk.Run(ctx, j.Case, *length)
 			if err != nil {
@@ -154,12 +155,8 @@ func compare(ctx context.Context, j job, sides []*side) error {
 		}
 	}
 	fmt.Println(j.name)
-	base := 0.0
 	for i, s := range sides {
-		fmt.Print(all[i].Line(s.name, base, j.targets[s.copies], s.procs))
-		if i == 0 {
-			base = measure.Median(all[0].Rates)
-		}
+		fmt.Print(all[i].Line(s.name, &all[0], j.targets[s.copies], s.procs))
 		if j.Sessions > 1 {
 			fmt.Printf("   slowest session %.2f of the mean; memory", measure.Median(all[i].Fair))
 			for _, p := range s.procs {
@@ -167,6 +164,10 @@ func compare(ctx context.Context, j job, sides []*side) error {
 			}
 		}
 		fmt.Println()
+		// The sides of -binary come before those of other versions.
+		if k := slices.IndexFunc(sides, func(x *side) bool { return x.copies == s.copies }); s.copies > 0 && k < i {
+			fmt.Println(all[k].Beside(sides[k].name, &all[i]))
+		}
 	}
 	return nil
 }

@@ -14,6 +14,8 @@ import (
 	"os/signal"
 	"syscall"
 	"time"
+
+	"github.com/pmsapp/pmsapp/systemtest/bench/measure"
 )
 
 var (
@@ -101,10 +103,10 @@ func (p *plan) measure(ctx context.Context) error {
 			if err := w.change(n.link); err != nil {
 				return err
 			}
-			if err := p.turn(ctx, i, round > 0); err != nil { // the first round only warms up
+			if err := p.turn(ctx, i, round); err != nil {
 				return err
 			}
-			if err := p.pair(ctx, i, round > 0); err != nil {
+			if err := p.pair(ctx, i, round); err != nil {
 				return err
 			}
 		}
@@ -113,16 +115,17 @@ func (p *plan) measure(ctx context.Context) error {
 	return nil
 }
 
-// turn measures every case once in a network: at each place, with each version. The results are kept if keep is set.
-func (p *plan) turn(ctx context.Context, network int, keep bool) error {
+// turn measures every case once in a network: at each place, with each version. Round 0 only warms up.
+func (p *plan) turn(ctx context.Context, network, round int) error {
 	for j, job := range p.jobs {
 		for place := range places {
-			for i, v := range p.versions {
+			for _, i := range measure.Order(round, len(p.versions)) {
+				v := p.versions[i]
 				r, err := v.run(ctx, place, job.Case, *length)
 				if err != nil {
 					return fmt.Errorf("%s, %s, with %s: %w", job.name, places[place], v.name, err)
 				}
-				if !keep {
+				if round == 0 {
 					continue
 				}
 				at := point{network, j, i, place}

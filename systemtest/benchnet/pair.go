@@ -36,9 +36,10 @@ func (v *version) together(ctx context.Context, place int, length time.Duration)
 	return results[0].Rate() + results[1].Rate(), nil
 }
 
-// pair measures two hosts at once in a network.
-func (p *plan) pair(ctx context.Context, network int, keep bool) error {
-	for i, v := range p.versions {
+// pair measures two hosts at once in a network. Round 0 only warms up.
+func (p *plan) pair(ctx context.Context, network, round int) error {
+	for _, i := range measure.Order(round, len(p.versions)) {
+		v := p.versions[i]
 		leader, err := v.together(ctx, 1, *length)
 		if err != nil {
 			return err
@@ -47,7 +48,7 @@ func (p *plan) pair(ctx context.Context, network int, keep bool) error {
 		if err != nil {
 			return err
 		}
-		if keep {
+		if round > 0 {
 			at := &p.pairs[network][i]
 			at.leader, at.each = append(at.leader, leader), append(at.each, each)
 		}
@@ -64,7 +65,7 @@ func (p *plan) printPairs(w io.Writer, network int) {
 		if i > 0 {
 			name = "  the version of -beside"
 		}
-		fmt.Fprintf(w, "%-30s the leader serves both: %.0f MB/s; each node serves its host: %.0f MB/s, %.2f x\n", name,
-			a*float64(pairs.Bytes)/1e6, b*float64(pairs.Bytes)/1e6, b/a)
+		fmt.Fprintf(w, "%-30s the leader serves both: %.0f MB/s; each node serves its host: %.0f MB/s, %v\n", name,
+			a*float64(pairs.Bytes)/1e6, b*float64(pairs.Bytes)/1e6, measure.Compare(x.each, x.leader))
 	}
 }

@@ -15,21 +15,22 @@ func (p *plan) print(w io.Writer) {
 			n.measured.Round(time.Microsecond), n.Rate/1e9))
 		for j, job := range p.jobs {
 			for v := range p.versions {
-				first := measure.Median(p.results[point{i, j, v, 0}].rates)
+				first := p.results[point{i, j, v, 0}].rates
 				row(w, job, v, func(place int) string {
-					rate := measure.Median(p.results[point{i, j, v, place}].rates)
+					rates := p.results[point{i, j, v, place}].rates
+					rate := speed(job, measure.Median(rates))
 					if place == 0 {
-						return fmt.Sprintf("%s %7s", speed(job, rate), "")
+						return fmt.Sprintf("%s %7s", rate, "")
 					}
-					return fmt.Sprintf("%s  %4.2f x", speed(job, rate), rate/first)
+					return fmt.Sprintf("%s  %4.2f x", rate, measure.Compare(rates, first).Median)
 				})
 			}
 			if len(p.versions) == 1 {
 				continue
 			}
-			cells(w, "  relative to the first line", func(place int) string {
-				return fmt.Sprintf("%.2f x", measure.Median(p.results[point{i, j, 1, place}].rates)/
-					measure.Median(p.results[point{i, j, 0, place}].rates))
+			cells(w, "  -binary relative to that", func(place int) string {
+				ours, other := p.results[point{i, j, 0, place}], p.results[point{i, j, 1, place}]
+				return measure.Compare(ours.rates, other.rates).String()
 			})
 		}
 		p.printPairs(w, i)

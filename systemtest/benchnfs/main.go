@@ -135,7 +135,8 @@ func run(ctx context.Context) error {
 func compare(ctx context.Context, j job, sides []*side) error {
 	all := make([]measure.Runs, len(sides))
 	for round := range *rounds + 1 {
-		for i, s := range sides {
+		for _, i := range measure.Order(round, len(sides)) {
+			s := sides[i]
 			file, name := s.file, fmt.Sprintf("%s-%d", j.name, round)
 			var err error
 			switch {
@@ -164,9 +165,15 @@ func compare(ctx context.Context, j job, sides []*side) error {
 		}
 	}
 	fmt.Println(j.name)
-	fmt.Println(all[0].Line(sides[0].name, 0, 0, sides[0].procs))
-	for i := range sides[1:] {
-		fmt.Println(all[i+1].Line(sides[i+1].name, measure.Median(all[0].Rates), j.target, sides[i+1].procs))
+	ours := 1 // the side of -binary; those of other versions follow
+	if *alone {
+		ours = 0
+	}
+	for i, s := range sides {
+		fmt.Println(all[i].Line(s.name, &all[0], j.target, s.procs))
+		if i > ours {
+			fmt.Println(all[ours].Beside(sides[ours].name, &all[i]))
+		}
 	}
 	return nil
 }

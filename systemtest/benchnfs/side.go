@@ -23,7 +23,8 @@ type side struct {
 	file   nfs3.Handle
 	dir    nfs3.Handle // the directory in which the files case makes its files
 
-	next int64 // the offset where a sequential run goes on, in bytes
+	next int64  // the offset where a sequential run goes on, in bytes
+	runs uint64 // how many runs have begun; it is their seed, so that each has other offsets and bytes
 }
 
 // result is the result of one run.
@@ -53,7 +54,8 @@ const stuck = 5 * time.Minute
 func (s *side) run(ctx context.Context, j job, d time.Duration) (result, error) {
 	ctx, cancel := context.WithTimeout(ctx, d+stuck)
 	defer cancel()
-	r := &runner{s: s, j: j, random: rand.New(rand.NewPCG(1, 2)), off: s.next}
+	s.runs++
+	r := &runner{s: s, j: j, random: rand.New(rand.NewPCG(s.runs, 2)), off: s.next}
 	if d > 0 {
 		r.until = time.Now().Add(d)
 	} else {

@@ -22,7 +22,8 @@ type Disk struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 	sessions []*initiator.Session
-	next     int64 // the offset where a sequential run goes on, in bytes
+	next     int64  // the offset where a sequential run goes on, in bytes
+	runs     uint64 // how many runs have begun; it is their seed, so that each has other offsets and bytes
 }
 
 // New creates a volume with replicas on the given nodes, exports it as a LUN, and waits until the leader serves it.

@@ -71,7 +71,8 @@ func (d *Disk) Run(ctx context.Context, c Case, length time.Duration) (Result, e
 	if err := ctx.Err(); err != nil {
 		return Result{}, err
 	}
-	r := &run{d: d, c: c, length: length, random: rand.New(rand.NewPCG(1, 2)), counts: make([]int, sessions)}
+	d.runs++
+	r := &run{d: d, c: c, length: length, random: rand.New(rand.NewPCG(d.runs, 2)), counts: make([]int, sessions)}
 	if length > 0 {
 		r.off = d.next
 	}

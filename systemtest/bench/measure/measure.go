@@ -1,4 +1,4 @@
-// Package measure has what the benchmarks share: what processes use, and medians.
+// Package measure has what the benchmarks share: what processes use, and how sides are compared.
 package measure
 
 import (
@@ -117,22 +117,18 @@ func (r *Runs) Add(rate float64, done int, before, after map[string]Used) {
 	}
 }
 
-// Line formats the result of a side. base is the rate of the side to compare with, 0 if this is that side. want is the
-// ratio to reach, 0 if there is none.
-func (r *Runs) Line(name string, base, want float64, procs []Proc) string {
+// Line formats the result of a side. base is the side to compare with, which may be this one. want is the ratio to
+// reach, 0 if there is none.
+func (r *Runs) Line(name string, base *Runs, want float64, procs []Proc) string {
+	var ratio, target string
+	if base != r {
+		ratio = Compare(r.Rates, base.Rates).String()
+		if want > 0 {
+			target = fmt.Sprintf("target %.2f", want)
+		}
+	}
 	var b strings.Builder
-	rate := Median(r.Rates)
-	fmt.Fprintf(&b, "  %-20s %9.0f/s", name, rate)
-	if base > 0 {
-		fmt.Fprintf(&b, "  %5.2f x", rate/base)
-	} else {
-		fmt.Fprintf(&b, "  %7s", "")
-	}
-	if want > 0 {
-		fmt.Fprintf(&b, " (%.2f)", want)
-	} else {
-		fmt.Fprintf(&b, " %6s", "")
-	}
+	fmt.Fprintf(&b, "  %-20s %9.0f/s  %-21s  %-11s", name, Median(r.Rates), ratio, target)
 	done := float64(max(r.done, 1))
 	b.WriteString("   CPU seconds per 100,000:")
 	for _, p := range append(slices.Clone(procs), Proc{Name: Client}) {
@@ -145,8 +141,7 @@ func (r *Runs) Line(name string, base, want float64, procs []Proc) string {
 	return b.String()
 }
 
-// Median returns the median of all, which must not be empty.
-func Median(all []float64) float64 {
-	s := slices.Sorted(slices.Values(all))
-	return s[len(s)/2]
+// Beside formats how many times as fast this side is as the same side with another version of the program.
+func (r *Runs) Beside(name string, other *Runs) string {
+	return fmt.Sprintf("    %s relative to that: %v", name, Compare(r.Rates, other.Rates))
 }

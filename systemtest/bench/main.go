@@ -139,6 +139,14 @@ func run(ctx context.Context) error {
 // side.
 func compare(ctx context.Context, j job, sides []*side) error {
 	sides = slices.DeleteFunc(slices.Clone(sides), func(s *side) bool { return !s.takes(j.Case) })
+	for _, s := range sides {
+		// Writes remove blocks from our cache, and not from the page cache. So each side first reads everything again.
+		if !j.Write {
+			if _, err := s.disk.Run(ctx, load.Case{Bytes: 1 << 20, Depth: 8}, 0); err != nil {
+				return fmt.Errorf("%s on %s: %w", j.name, s.name, err)
+			}
+		}
+	}
 	all := make([]measure.Runs, len(sides))
 	for round := range *rounds + 1 {
 		for _, i := range measure.Order(round, len(sides)) {

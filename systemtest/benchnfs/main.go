@@ -21,8 +21,8 @@ import (
 )
 
 var (
-	binary = flag.String("binary", "bin/pmsapp", "the program")
-	beside = flag.String("beside", "", "other versions of the program, separated by commas, each in a cluster of its "+
+	program = flag.String("binary", "bin/pmsapp", "the program")
+	beside  = flag.String("beside", "", "other versions of the program, separated by commas, each in a cluster of its "+
 		"own, in turn with -binary")
 	alone  = flag.Bool("alone", false, "without ganesha: ratios are those to the first cluster")
 	rounds = flag.Int("rounds", 5, "how often each case is run on each side")
@@ -97,12 +97,12 @@ func run(ctx context.Context) error {
 		}
 		sides = append(sides, theirs)
 	}
-	programs := []string{*binary}
+	programs := []string{*program}
 	if *beside != "" {
 		programs = append(programs, strings.Split(*beside, ",")...)
 	}
-	for i, program := range programs {
-		ours, err := startOurs(ctx, program, i, filepath.Join(dir, fmt.Sprint("cluster", i)))
+	for i, path := range programs {
+		ours, err := startOurs(ctx, path, i, filepath.Join(dir, fmt.Sprint("cluster", i)))
 		if err != nil {
 			return fmt.Errorf("the cluster: %w", err)
 		}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -66,8 +67,8 @@ func (s *side) run(ctx context.Context, j job, d time.Duration) (result, error) 
 	for range j.depth {
 		buf := make([]byte, j.bytes)
 		r.mu.Lock()
-		for k := range buf {
-			buf[k] = byte(r.random.Uint32())
+		for k := 0; k < len(buf); k += 8 {
+			binary.LittleEndian.PutUint64(buf[k:], r.random.Uint64())
 		}
 		r.mu.Unlock()
 		all.Go(func() {

@@ -55,6 +55,7 @@ type run struct {
 type slot struct {
 	r       *run
 	session int
+	buf     []byte
 	began   time.Time
 	cmd     initiator.Command
 }
@@ -87,16 +88,20 @@ func (d *Disk) Run(ctx context.Context, c Case, length time.Duration) (Result, e
 		}
 	}
 	r.work.Wait()
+	took := time.Since(r.began)
 	d.next = r.off
-	return r.result(time.Since(r.began)), r.err
+	for _, s := range r.slots {
+		block.Put(s.buf) // the next run would have to wait for the kernel to give it fresh pages
+	}
+	return r.result(took), r.err
 }
 
 func (r *run) newSlot(session int) *slot {
 	buf := block.Get(r.c.Bytes)
-	for k := range buf {
-		buf[k] = byte(r.random.Uint32())
+	for k := 0; k < len(buf); k += 8 {
+		binary.LittleEndian.PutUint64(buf[k:], r.random.Uint64())
 	}
-	s := &slot{r: r, session: session}
+	s := &slot{r: r, session: session, buf: buf}
 	s.cmd = initiator.Command{LUN: uint64(r.d.LUN) << 48, CDB: make([]byte, 16), Done: r.done, Owner: s}
 	if r.c.Write {
 		s.cmd.DataOut = buf

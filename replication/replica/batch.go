@@ -1,31 +1,5 @@
 package replica
 
-import (
-	"slices"
-	"sync"
-
-	"github.com/pmsapp/pmsapp/replication/peer"
-)
-
-const (
-	// maxBatch is how many writes are carried out together at most, and maxBatched how long each of them may be, in
-	// bytes.
-	maxBatch   = 64
-	maxBatched = 64 << 10
-	// batchRunners is how many batches of a replica are under way at a time. While one batch is being flushed, the
-	// bytes of the next one go to the disk, and writes that arrive meanwhile become a larger batch.
-	batchRunners = 2
-)
-
-// batcher collects the small writes of a replica into batches. The writes of a batch go to the disk together, and
-// share one flush (DESIGN.md, "Writes in batches").
-type batcher struct {
-	mu      sync.Mutex // guards the fields below
-	waiting []job      // the writes that wait for the next batch
-	runners int        // how many workers carry out batches of this replica now, at most batchRunners
-	spare   []*batch   // batches that are not in use and can be used again
-}
-
 // batch is a number of writes that are carried out together.
 type batch struct {
 	jobs   []job
@@ -36,79 +10,13 @@ type batch struct {
 
 func (x *batch) add(j job, err error) { x.jobs, x.errs = append(x.jobs, j), append(x.errs, err) }
 
-// batchable tells whether a command may wait for others and be carried out with them. Only small writes of whole
-// blocks may.
-func (r *replica) batchable(c *peer.Call, p *pool) bool {
-	return c.Kind == peer.Write && !c.Mend && !c.Spare && r.batched.Load() && !p.queues.refused.Load() &&
-		c.Len <= maxBatched &&
-		(c.Off|c.Len)%sumBlock == 0
-}
-
-// add adds a write to those that wait for the next batch, and starts a worker for batches if there are too few.
-func (b *batcher) add(j job) {
-	b.mu.Lock()
-	b.waiting = append(b.waiting, j)
-	start := b.runners < batchRunners
-	if start {
-		b.runners++
-	}
-	b.mu.Unlock()
-	if start {
-		j.p.work.run(job{p: j.p, r: j.r})
-	}
-}
-
-// next returns a batch of the writes that wait. It returns nil if none waits; the worker that has called it then ends.
-func (b *batcher) next() *batch {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if len(b.waiting) == 0 {
-		b.runners--
-		return nil
-	}
-	x := b.get()
-	n := min(len(b.waiting), maxBatch)
-	for _, j := range b.waiting[:n] {
-		x.add(j, nil)
-	}
-	b.waiting = slices.Delete(b.waiting, 0, n)
-	return x
-}
-
-// empty returns an empty batch.
-func (b *batcher) empty() *batch {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.get()
-}
-
-// get does the same as empty, for a caller that holds mu.
-func (b *batcher) get() *batch {
-	if n := len(b.spare); n > 0 {
-		x := b.spare[n-1]
-		b.spare = b.spare[:n-1]
-		return x
-	}
-	return &batch{}
-}
-
-func (b *batcher) put(x *batch) {
-	clear(x.jobs)
-	clear(x.errs)
-	clear(x.writes)
-	*x = batch{jobs: x.jobs[:0], errs: x.errs[:0], writes: x.writes[:0]}
-	b.mu.Lock()
-	b.spare = append(b.spare, x)
-	b.mu.Unlock()
-}
-
-// runBatches carries out one batch after the other. It ends when no write waits any more. If other jobs wait and all
-// workers are busy, it lets these jobs go first.
-func (r *replica) runBatches(p *pool) {
-	for x := r.batches.next(); x != nil; x = r.batches.next() {
+// runBatches carries out one batch of a lane after the other. It ends when no write waits there any more. If other
+// jobs wait and all workers are busy, it lets these jobs go first.
+func (r *replica) runBatches(p *pool, l *lane) {
+	for x := r.batches.next(l); x != nil; x = r.batches.next(l) {
 		r.runBatch(p, x)
 		if p.work.allBusy() {
-			p.work.run(job{p: p, r: r})
+			p.work.run(job{p: p, r: r, lane: l})
 			return
 		}
 	}

@@ -155,6 +155,53 @@ func TestBatch(t *testing.T) {
 	must(t, s, write(spec.Volume, 8192, filled(4096, 9), 5)) // nothing is left of the failure
 }
 
+// TestLongBatches: long writes share batches and flushes, up to a limit of bytes, and their checksums are right. A
+// short write that comes after them does not wait for them.
+func TestLongBatches(t *testing.T) {
+	_, s, p, r := batchHost(t)
+	spec := r.spec
+	if !r.batched.Load() {
+		t.Skip("no direct I/O on this file system")
+	}
+	const writes = maxBatchBytes/maxBatched + 2
+	want := filled(writes*maxBatched+4096, 1)
+	must(t, s, write(spec.Volume, 0, want, 5)) // this marks the regions
+	rand.NewChaCha8([32]byte{}).Read(want)
+	var l steps
+	data := r.data
+	r.data = &stepFile{file: data, name: "data", to: &l}
+	r.batches.hold()
+	var long []chan error
+	for off := int64(0); off < writes*maxBatched; off += maxBatched {
+		long = append(long, begin(s, write(spec.Volume, off, want[off:][:maxBatched], 5)))
+	}
+	short := begin(s, write(spec.Volume, writes*maxBatched, want[writes*maxBatched:], 5))
+	r.batches.releaseLane(p, r, &r.batches.short)
+	if err := <-short; err != nil {
+		t.Error(err)
+	}
+	r.batches.releaseLane(p, r, &r.batches.long)
+	for _, end := range long {
+		if err := <-end; err != nil {
+			t.Error(err)
+		}
+	}
+	r.data = data
+	got := slices.DeleteFunc(l.all, func(step string) bool { return strings.HasPrefix(step, "data write") })
+	var steps []string
+	for _, n := range []int{1, writes - 2, 2} {
+		steps = append(steps, fmt.Sprint("data many ", n), "data flush", "data flushed")
+	}
+	if !slices.Equal(got, steps) {
+		t.Errorf("the steps are %q instead of %q", got, steps)
+	}
+	b := make([]byte, len(want))
+	must(t, s, peer.Command{Kind: peer.Read, Volume: spec.Volume, Len: int64(len(b)), Data: b})
+	if !bytes.Equal(b, want) {
+		t.Error("the replica reads as something else")
+	}
+}
+
 func filled(n int, v byte) []byte { return bytes.Repeat([]byte{v}, n) }
 
 // TestBatchAfterTheEnd: a write waits for a batch when its session ends. It is never written, and the next leader has
@@ -225,9 +272,9 @@ func TestWriteMany(t *testing.T) {
 	for range 60 {
 		var list []fileWrite
 		for n := rnd.IntN(maxBatch + 1); n > 0; n-- {
-			off := int64(n) * maxBatched // the writes do not overlap
+			off := int64(n) * maxShort // the writes do not overlap
 			off -= off / size * size
-			b := block.Get(4096 * (1 + rnd.IntN(maxBatched/4096)))
+			b := block.Get(4096 * (1 + rnd.IntN(maxShort/4096)))
 			if rnd.IntN(5) == 0 {
 				b = make([]byte, len(b)+1)[1:]
 			}

@@ -6,23 +6,29 @@ import (
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
-// hold makes small writes of a replica wait. release lets them go on, as one batch.
+// hold makes the writes of a replica wait that go into batches. release lets them go on, in as few batches as possible.
 func (b *batcher) hold() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.runners += batchRunners
+	b.short.runners += batchRunners
+	b.long.runners += batchRunners
 }
 
 func (b *batcher) release(p *pool, r *replica) {
+	b.releaseLane(p, r, &b.short)
+	b.releaseLane(p, r, &b.long)
+}
+
+func (b *batcher) releaseLane(p *pool, r *replica, l *lane) {
 	b.mu.Lock()
-	b.runners -= batchRunners
-	start := len(b.waiting) > 0 && b.runners < batchRunners
+	l.runners -= batchRunners
+	start := len(l.waiting) > 0 && l.runners < batchRunners
 	if start {
-		b.runners++
+		l.runners++
 	}
 	b.mu.Unlock()
 	if start {
-		p.work.run(job{p: p, r: r})
+		p.work.run(job{p: p, r: r, lane: l})
 	}
 }
 

@@ -39,9 +39,9 @@ type replica struct {
 	prover      *prover     // is told of durable writes; set before the replica is used
 	flush       group       // lets writers share a flush of data
 	commit      group       // lets writers share a write of the map
-	batches     batcher     // small writes that wait to be carried out together
+	batches     batcher     // writes that wait to be carried out together
 	cuts        cuts        // the old bytes that are kept for snapshots
-	batched     atomic.Bool // the file can carry out many writes at once, so small writes are collected into batches
+	batched     atomic.Bool // the file can carry out many writes at once, so writes are collected into batches
 
 	knowing sync.Mutex // held, also during I/O, by who changes others
 

@@ -294,14 +294,14 @@ func (s *Session) release() error {
 	return s.endedOne()
 }
 
-// job is a command on its way to a worker. If c is nil, there is no single command: the job carries out the batches of
-// a replica or, if marked is set, the writes of one batch that need a mark.
+// job is a command on its way to a worker. If lane or marked is set, it has no single command.
 type job struct {
 	s      *Session
 	c      *peer.Call
 	p      *pool
 	r      *replica
-	marked *batch
+	lane   *lane  // the job carries out the batches of this lane
+	marked *batch // the job carries out these writes of a batch, which need a mark
 }
 
 // run carries out a job. If the session has ended meanwhile, the command is only answered.
@@ -310,8 +310,8 @@ func (j job) run() {
 	case j.marked != nil:
 		j.r.runMarked(j.p, j.marked)
 		return
-	case j.c == nil:
-		j.r.runBatches(j.p)
+	case j.lane != nil:
+		j.r.runBatches(j.p, j.lane)
 		return
 	}
 	err := j.s.begin(j.c)

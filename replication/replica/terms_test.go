@@ -333,8 +333,9 @@ func TestTermOfQueuedCommand(t *testing.T) {
 		a := x.serve(x.a, 1)
 		f, release := x.hang(0)
 		var all []chan error
-		for i := range int64(maxWorkers + 10) { // longer than what is collected into batches
-			all = append(all, begin(a, under(1, write(v, i<<20, make([]byte, maxBatched+4096), 1))))
+		x.node.pools[0].queues.refused.Store(true) // so each write needs a worker, and none goes into a batch
+		for i := range int64(maxWorkers + 10) {
+			all = append(all, begin(a, under(1, write(v, i<<20, make([]byte, 4096), 1))))
 			if i < maxWorkers {
 				<-f.begun
 			}

@@ -47,6 +47,7 @@ func (s *session) command(h *iscsi.BHS) error {
 		return fmt.Errorf("%w: %w", ErrProtocol, err)
 	}
 	t.begin(s, h, cdb, bidi)
+	t.Burst = s.burst.of(s.reader)
 	s.order++
 	t.order = s.order
 	if t.Attr == Ordered {

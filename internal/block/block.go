@@ -14,7 +14,7 @@ type Op uint8
 const (
 	// Read fills Data from the device. A Read of 0 bytes ends when the node of every in-sync member has confirmed
 	// that it has accepted no newer epoch. The exchange for that begins after Submit (invariant 11, no stale
-	// answers).
+	// answers), or after that of the first Read with the same Burst.
 	Read Op = iota + 1
 	// Write writes Data. It ends when every in-sync member has the data durably (invariant 1, acknowledge).
 	Write
@@ -76,6 +76,8 @@ type Request struct {
 	// before it calls Done. That means that a disk which hangs still uses Data, so the buffer must never be changed
 	// or reused.
 	MayRetain, Retained bool
+	// Burst may be set for a Read whose command has arrived at this node together with others.
+	Burst Burst
 	// Lent, if not nil, is the goroutine that submits the request. The device may let it carry out the work.
 	Lent *Lent
 	// Trace, if not nil, notes when the device begins and ends the steps of the request.

@@ -39,8 +39,9 @@ type Reader struct {
 	maxData      int
 
 	buf        []byte
-	start, end int  // buf[start:end] is read but not consumed
-	large      bool // the last data segment was large, so the next one probably is, too
+	start, end int    // buf[start:end] is read but not consumed
+	fills      uint64 // how often bytes were read into buf
+	large      bool   // the last data segment was large, so the next one probably is, too
 
 	bhs     BHS
 	ahs     [MaxAHS]byte
@@ -109,6 +110,10 @@ func (r *Reader) Pending() int { return r.pending }
 // Buffered returns the number of bytes that were read from the connection but not used yet. If it is 0, the next call
 // of Next will probably wait.
 func (r *Reader) Buffered() int { return r.end - r.start }
+
+// Fills returns how often the Reader has filled its buffer from the connection. If it returns the same number after two
+// calls of Next, the second header had already arrived when the first call returned.
+func (r *Reader) Fills() uint64 { return r.fills }
 
 // ReadData reads the next len(dst) bytes of the data segment, which may be read in several parts. dst must not be
 // longer than Pending. The last part also reads the padding and the digest, and returns ErrDataDigest if the digest
@@ -217,6 +222,7 @@ func (r *Reader) fill(n int) error {
 	}
 	m, err := io.ReadAtLeast(r.src, r.buf[r.end:limit], n-(r.end-r.start))
 	r.end += m
+	r.fills++
 	if r.end == len(r.buf) && len(r.buf) < readBuffer { // There is probably more.
 		larger := make([]byte, readBuffer)
 		r.start, r.end = 0, copy(larger, r.buf[r.start:r.end])

@@ -3,6 +3,7 @@ package mirror
 import (
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -18,6 +19,24 @@ type confirms struct {
 	waiters   *request      // requests that wait for the next answer of this node
 }
 
+// burst is the last burst of reads that the mirror has seen.
+type burst struct {
+	name  block.Burst
+	first uint64 // the number of its first read
+}
+
+// received returns the number that a confirmation has to cover for the request that is being submitted. That is its own
+// number, or that of the first read of its burst.
+func (c *Core) received(r *block.Request) uint64 {
+	if r.Op != block.Read || r.Burst == 0 {
+		return c.arrival
+	}
+	if r.Burst != c.burst.name {
+		c.burst = burst{r.Burst, c.arrival}
+	}
+	return c.burst.first
+}
+
 // confirmers returns the nodes that must confirm the epoch before any request is answered: those of the members, and
 // the leader's own.
 func (c *Core) confirmers() mask { return c.union() | bit(0) }
@@ -31,7 +50,7 @@ func (c *Core) wantConfirms(q *request) {
 	}
 	for i := range c.slots {
 		if need.has(i) {
-			c.wantConfirm(i, q.arrival)
+			c.wantConfirm(i, q.received)
 		}
 	}
 }
@@ -89,8 +108,8 @@ func (c *Core) confirmed(q *request) bool {
 	need := c.confirmers() &^ q.own
 	waitFor := -1
 	for i := range c.slots {
-		if need.has(i) && c.slots[i].confirmed < q.arrival {
-			c.wantConfirm(i, q.arrival)
+		if need.has(i) && c.slots[i].confirmed < q.received {
+			c.wantConfirm(i, q.received)
 			waitFor = i
 		}
 	}

@@ -57,6 +57,7 @@ type Core struct {
 	arrival uint64        // the number of the last request or range lock; they are numbered as they arrive
 	reqs    requestList   // all requests, in the order of their deadlines
 	live    int           // admitted requests that are not finished; a draining mirror admits none
+	burst   burst         // the reads that have arrived last, and share their confirmations
 	askedAt time.Duration // when a client's last request arrived
 	order   order         // the range locks
 	ready   spanQueue     // range locks that were granted, and whose owners have not begun yet

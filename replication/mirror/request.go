@@ -18,6 +18,7 @@ type request struct {
 	data     []byte
 	span     span          // locks the range
 	arrival  uint64        // its number, in the order of arrival
+	received uint64        // this node had received it when the request with this number arrived (Core.received)
 	deadline time.Duration // when it has waited for too long, and ends with ErrHeld
 	state    reqState
 	locked   bool // span is in the tree of range locks
@@ -92,7 +93,7 @@ func (c *Core) enter(r *block.Request) {
 	c.arrival++
 	*q = request{
 		r: r, op: r.Op, off: r.Off, len: r.Len, data: r.Data,
-		arrival: c.arrival, deadline: c.now + c.t.Hold, state: deferred, fua: r.FUA,
+		arrival: c.arrival, received: c.received(r), deadline: c.now + c.t.Hold, state: deferred, fua: r.FUA,
 	}
 	if c.tracing.trace != nil {
 		c.follow(q)

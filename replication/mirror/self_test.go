@@ -52,6 +52,10 @@ func (w *world) submit() {
 		r.Op, r.Off, r.Len = block.Flush, 0, 0
 		n = 0
 	}
+	// Up to four requests are a burst. A newer leader's fence ends it.
+	if r.Burst = block.Burst(2 + op.submitted/4*2); op.deposed {
+		r.Burst++
+	}
 	op.r = r
 	for i := range n {
 		w.blocks[first+i] = append(w.blocks[first+i], op)

@@ -91,7 +91,7 @@ func (c *Core) traceEnd(q *request) {
 // leader.
 func (c *Core) traceWait(q *request, i int) {
 	s, sent := &c.slots[i], c.traceNow()
-	if s.asking && s.begun >= q.arrival {
+	if s.asking && s.begun >= q.received {
 		sent = s.askedAt - c.tracing.since
 	}
 	q.trace.Ask(s.node, true, sent)

@@ -74,21 +74,29 @@ func newDistant(c net.Conn, delay time.Duration) *distant {
 	return d
 }
 
-// deliver delivers everything when it is due, until the connection is closed.
+// deliver delivers everything when it is due, until the connection is closed. What is due at the same time arrives in
+// one piece.
 func (d *distant) deliver() {
+	var waiting []message
 	for {
+		var due <-chan time.Time
+		if len(waiting) > 0 {
+			due = time.After(time.Until(waiting[0].due))
+		}
 		select {
 		case <-d.over:
 			return
 		case m := <-d.sent:
-			select {
-			case <-d.over:
-				return
-			case <-time.After(time.Until(m.due)):
+			if last := len(waiting) - 1; last >= 0 && waiting[last].due.Equal(m.due) {
+				waiting[last].data = append(waiting[last].data, m.data...)
+			} else {
+				waiting = append(waiting, m)
 			}
-			if _, err := d.Conn.Write(m.data); err != nil {
+		case <-due:
+			if _, err := d.Conn.Write(waiting[0].data); err != nil {
 				return
 			}
+			waiting = waiting[1:]
 		}
 	}
 }

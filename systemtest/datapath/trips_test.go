@@ -84,6 +84,25 @@ func TestRoundTripsTogether(t *testing.T) {
 	}
 }
 
+// TestRoundTripsOfBurst: reads that arrive together share one confirmation, so none waits longer than it would alone.
+// Those of the next burst wait for a confirmation of their own.
+func TestRoundTripsOfBurst(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		x, k := openApart(t, places["apart"]), kind{false, 4 << 10, 1}
+		for range 3 {
+			var all [32]<-chan time.Duration
+			for i := range all {
+				all[i] = x.begin(t, k, int64(i*k.bytes))
+			}
+			for i, took := range all {
+				if got := <-took; got != 2*trip {
+					t.Errorf("read %d takes %v instead of %v", i, got, 2*trip)
+				}
+			}
+		}
+	})
+}
+
 // begin submits a command. The channel gets the time that it takes.
 func (x *path) begin(t *testing.T, k kind, off int64) <-chan time.Duration {
 	c, began, took := &initiator.Command{LUN: 1 << 48, CDB: make([]byte, 16)}, time.Now(), make(chan time.Duration, 1)

@@ -214,6 +214,9 @@ func (c *io) submit(op block.Op, lba, n uint64, data []byte, fua bool) {
 	c.req.Op, c.req.Off, c.req.Len = op, int64(lba<<c.st.shift), int64(n<<c.st.shift)
 	c.req.Data, c.req.FUA, c.req.Err, c.req.Lent = data, fua, nil, c.task.Lent
 	c.req.MayRetain, c.req.Trace = c.kind == kWrite, c.task.Trace
+	if c.kind == kRead {
+		c.req.Burst = c.task.Burst
+	}
 	c.st.dev.Submit(&c.req)
 }
 
@@ -245,7 +248,7 @@ func (c *io) finish() {
 		c.more[i].Data = nil
 	}
 	c.more = c.more[:0]
-	c.req.Data, c.req.Lent, c.req.Trace, c.req.MayRetain = nil, nil, nil, false
+	c.req.Data, c.req.Lent, c.req.Trace, c.req.MayRetain, c.req.Burst = nil, nil, nil, false, 0
 	if c.req.Retained {
 		t.DataOut, c.req.Retained = nil, false
 	}

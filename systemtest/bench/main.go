@@ -23,8 +23,8 @@ import (
 
 var (
 	binary = flag.String("binary", "bin/pmsapp", "the program")
-	rounds = flag.Int("rounds", 5, "how often each case is run on each side")
-	length = flag.Duration("time", 2*time.Second, "of one run")
+	rounds = flag.Int("rounds", 20, "how often each case is run on each side")
+	length = flag.Duration("time", 150*time.Millisecond, "of one run")
 	size   = flag.Int64("size", 512<<20, "of the LUNs, in bytes")
 	parent = flag.String("dir", "", "where the data go; a new directory in the system's temporary one by default")
 	copies = flag.String("replicas", "2,1", "of our volumes: 2, 1 or both")

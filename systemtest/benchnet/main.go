@@ -21,8 +21,8 @@ import (
 var (
 	ours   = flag.String("binary", "bin/pmsapp", "the program")
 	beside = flag.String("beside", "", "another version of the program, in a cluster of its own, in turn with -binary")
-	rounds = flag.Int("rounds", 5, "how often each case is run at each place")
-	length = flag.Duration("time", 500*time.Millisecond, "of one run")
+	rounds = flag.Int("rounds", 14, "how often each case is run at each place")
+	length = flag.Duration("time", 100*time.Millisecond, "of one run")
 	size   = flag.Int64("size", 256<<20, "of the LUNs, in bytes")
 	only   = flag.String("case", "", "only the cases whose names have this in them")
 	trips  = flag.String("trips", "100us,500us", "how long a round trip takes; several are separated by commas")

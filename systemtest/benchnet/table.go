@@ -35,6 +35,9 @@ func (p *plan) print(w io.Writer) {
 		}
 		p.printPairs(w, i)
 	}
+	if len(p.versions) > 1 {
+		p.printVersions(w)
+	}
 	for i, n := range p.networks {
 		longest := p.longest(i)
 		if longest == i || i > 0 && p.networks[i-1].Rate == n.Rate {
@@ -51,6 +54,23 @@ func (p *plan) print(w io.Writer) {
 				})
 			}
 		}
+	}
+}
+
+// printVersions prints how fast -binary is relative to -beside, in all networks together, and at all places where the
+// leader serves the volume. These are many more rounds than a single cell has, so a small difference shows.
+func (p *plan) printVersions(w io.Writer) {
+	fmt.Fprintln(w, "\n-binary relative to -beside, in all networks, where the leader serves the volume")
+	for j, job := range p.jobs {
+		var rates [2][]float64
+		for i := range p.networks {
+			for place := range served {
+				for v := range rates {
+					rates[v] = append(rates[v], p.results[point{i, j, v, place}].rates...)
+				}
+			}
+		}
+		fmt.Fprintf(w, "%-30s %v\n", job.name, measure.Compare(rates[0], rates[1]))
 	}
 }
 

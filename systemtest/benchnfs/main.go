@@ -25,8 +25,8 @@ var (
 	beside  = flag.String("beside", "", "other versions of the program, separated by commas, each in a cluster of its "+
 		"own, in turn with -binary")
 	alone  = flag.Bool("alone", false, "without ganesha: ratios are those to the first cluster")
-	rounds = flag.Int("rounds", 5, "how often each case is run on each side")
-	length = flag.Duration("time", 2*time.Second, "of one run")
+	rounds = flag.Int("rounds", 12, "how often each case is run on each side")
+	length = flag.Duration("time", 400*time.Millisecond, "of one run")
 	size   = flag.Int64("size", 256<<20, "of the files, in bytes")
 	parent = flag.String("dir", "", "where the data go; a new directory in the system's temporary one by default")
 	only   = flag.String("case", "", "only the cases whose names have this in them")
@@ -133,6 +133,14 @@ func run(ctx context.Context) error {
 
 // compare measures a case on all sides in turn, and prints a line for each.
 func compare(ctx context.Context, j job, sides []*side) error {
+	for _, s := range sides {
+		// Writes remove blocks from our cache, and not from the page cache. So each side first reads everything again.
+		if j.kind == read {
+			if _, err := s.run(ctx, job{kind: read, bytes: 1 << 20, depth: 4}, 0); err != nil {
+				return fmt.Errorf("%s on %s: %w", j.name, s.name, err)
+			}
+		}
+	}
 	all := make([]measure.Runs, len(sides))
 	for round := range *rounds + 1 {
 		for _, i := range measure.Order(round, len(sides)) {

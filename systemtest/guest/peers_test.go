@@ -17,7 +17,7 @@ import (
 	"github.com/pmsapp/pmsapp/systemtest/program"
 )
 
-var fioRounds = flag.Int("rounds", 3, "how often TestPeers runs each case of fio on each LUN")
+var fioRounds = flag.Int("rounds", 6, "how often TestPeers runs each case of fio on each LUN")
 
 // peerSize is the size of the disks of all products, in MiB. fio uses a half, because they keep metadata there, too.
 const peerSize = 256
@@ -55,16 +55,15 @@ func TestPeers(t *testing.T) {
 		{"256 KiB read QD8", "--rw=read --bs=256k --iodepth=8"},
 	} {
 		rates := make([][]float64, len(luns))
-		for range *fioRounds {
-			for i, l := range luns {
-				rates[i] = append(rates[i], host.iops(l.device, c.options+" --time_based --runtime=2"))
+		for round := range *fioRounds {
+			for _, i := range measure.Order(round, len(luns)) {
+				rates[i] = append(rates[i], host.iops(luns[i].device, c.options+" --time_based --runtime=1"))
 			}
 		}
-		ours := measure.Median(rates[0])
-		line := fmt.Sprintf("%-24s %s %5.0f/s", c.name, luns[0].name, ours)
+		line := fmt.Sprintf("%-24s %s %5.0f/s", c.name, luns[0].name, measure.Median(rates[0]))
 		for i, l := range luns[1:] {
-			theirs := measure.Median(rates[i+1])
-			line += fmt.Sprintf("   %.2f x %s (%.0f/s)", ours/theirs, l.name, theirs)
+			line += fmt.Sprintf("   %v %s (%.0f/s)", measure.Compare(rates[0], rates[i+1]), l.name,
+				measure.Median(rates[i+1]))
 		}
 		t.Log(line)
 	}

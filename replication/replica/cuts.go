@@ -119,25 +119,22 @@ func (r *replica) keepBatch(x *batch) bool {
 	if err == nil {
 		return true
 	}
-	var failed []job
-	left := x.jobs[:0]
+	failed, left := r.batches.empty(), x.jobs[:0]
 	for _, j := range x.jobs {
 		if l.Kept(j.c.Off, j.c.Len) {
 			left = append(left, j)
 		} else {
-			failed = append(failed, j)
+			failed.add(j, err)
 		}
 	}
 	clear(x.jobs[len(left):])
 	x.jobs, x.errs = left, x.errs[:len(left)] // none of the writes that are left has failed so far
 	r.mu.Lock()
-	for _, j := range failed {
+	for _, j := range failed.jobs {
 		r.finish(j.c)
 	}
 	r.mu.Unlock()
-	for _, j := range failed {
-		j.end(err)
-	}
+	r.batches.end(failed)
 	return len(left) > 0
 }
 

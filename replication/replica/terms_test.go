@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -502,4 +503,46 @@ func TestLastingCommands(t *testing.T) {
 	must(t, x.leader, about(peer.FreeCut))
 	must(t, s, peer.Command{Kind: peer.ReadMap, Volume: v, Term: 1}) // from now on it knows
 	is(t, s, under(1, write(v, 0, block, 1)), nil)
+}
+
+// TestTermAfterNoRoom: a server's write is refused because there is no space for its old bytes. It does not count as in
+// progress afterwards, whether or not it was in a batch. Otherwise the volume could never get another server.
+func TestTermAfterNoRoom(t *testing.T) {
+	for _, batches := range []bool{true, false} {
+		h := &host{t: t, cluster: ids.NewCluster(), dir: t.TempDir(), pools: []string{t.TempDir()}}
+		d := &noRoom{disk: newOSDisk(h.pools[0])}
+		h.disk = d
+		h.start()
+		t.Cleanup(func() { h.node.Close() })
+		p := withCuts{&proved{host: h, s: h.open(1), spec: h.spec(0)}}
+		must(t, p.s, peer.Command{Kind: peer.Create, Spec: p.spec})
+		const size = 40 << 20 // more than the space that is reserved ahead for old bytes
+		v, data := p.spec.Volume, random(1<<20)
+		for off := int64(0); off < size; off += 1 << 20 {
+			p.write(off, data)
+		}
+		p.cut()
+		p.write(0, data)
+		p.settled()
+		must(t, p.s, setTerm(v, 1))
+		server, err := h.node.OpenServer(t.Context(), ids.NewNode(), 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		pool := h.node.pools[0]
+		pool.find(v).batched.Store(batches)
+		var full error = syscall.ENOSPC
+		d.err.Store(&full)
+		for off := int64(0); err == nil && off < size; off += 1 << 20 {
+			p.seq++
+			err = do(t, server, under(1, write(v, off, data, p.seq))).Err
+		}
+		if !errors.Is(err, peer.ErrNoSpace) {
+			t.Fatalf("batches %v: the writes end with %v", batches, err)
+		}
+		d.err.Store(nil)
+		if err := do(t, p.s, setTerm(v, 2)).Err; err != nil {
+			t.Errorf("batches %v: the next term: %v", batches, err)
+		}
+	}
 }

@@ -155,15 +155,15 @@ func TestBatch(t *testing.T) {
 	must(t, s, write(spec.Volume, 8192, filled(4096, 9), 5)) // nothing is left of the failure
 }
 
-// TestLongBatches: long writes share batches and flushes, up to a limit of bytes, and their checksums are right. A
-// short write that comes after them does not wait for them.
+// TestLongBatches: long writes share a batch and its flush, however many bytes they have, and their checksums are
+// right. A short write that comes after them does not wait for them.
 func TestLongBatches(t *testing.T) {
 	_, s, p, r := batchHost(t)
 	spec := r.spec
 	if !r.batched.Load() {
 		t.Skip("no direct I/O on this file system")
 	}
-	const writes = maxBatchBytes/maxBatched + 2
+	const writes = 40
 	want := filled(writes*maxBatched+4096, 1)
 	must(t, s, write(spec.Volume, 0, want, 5)) // this marks the regions
 	rand.NewChaCha8([32]byte{}).Read(want)
@@ -189,7 +189,7 @@ func TestLongBatches(t *testing.T) {
 	r.data = data
 	got := slices.DeleteFunc(l.all, func(step string) bool { return strings.HasPrefix(step, "data write") })
 	var steps []string
-	for _, n := range []int{1, writes - 2, 2} {
+	for _, n := range []int{1, writes} {
 		steps = append(steps, fmt.Sprint("data many ", n), "data flush", "data flushed")
 	}
 	if !slices.Equal(got, steps) {

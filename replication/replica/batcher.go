@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// maxBatch is how many writes are carried out together at most, and maxBatchBytes how many bytes they may have.
-	maxBatch      = 64
-	maxBatchBytes = maxBatch * maxShort
+	// maxBatch is how many writes are carried out together at most. There is no lower limit for long writes: each batch
+	// takes a flush, and a slow disk needs as long for that as for many MiB.
+	maxBatch = 64
 	// maxShort is the length of the longest write that counts as short, and maxBatched that of the longest one that
 	// goes into a batch at all, in bytes.
 	maxShort   = 64 << 10
@@ -70,14 +70,11 @@ func (b *batcher) next(l *lane) *batch {
 		return nil
 	}
 	x := b.get()
-	var bytes int64
-	for _, j := range l.waiting[:min(len(l.waiting), maxBatch)] {
-		if bytes += j.c.Len; bytes > maxBatchBytes {
-			break
-		}
+	n := min(len(l.waiting), maxBatch)
+	for _, j := range l.waiting[:n] {
 		x.add(j, nil)
 	}
-	l.waiting = slices.Delete(l.waiting, 0, len(x.jobs))
+	l.waiting = slices.Delete(l.waiting, 0, n)
 	return x
 }
 

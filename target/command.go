@@ -47,7 +47,6 @@ func (s *session) command(h *iscsi.BHS) error {
 		return fmt.Errorf("%w: %w", ErrProtocol, err)
 	}
 	t.begin(s, h, cdb, bidi)
-	t.Burst = s.burst.of(s.reader)
 	s.order++
 	t.order = s.order
 	if t.Attr == Ordered {

@@ -71,6 +71,7 @@ func (t *Task) begin(s *session, h *iscsi.BHS, cdb []byte, bidi uint32) {
 	}
 	t.Accepted, t.Moved, t.Status, t.Sense, t.Drop = Want{}, 0, 0, nil, nil
 	t.Stop, t.Delivered, t.Lent = nil, nil, nil
+	t.Arrival = s.reader.Fills()
 	t.flow = flow{sess: s, cmdSN: h.CmdSN(), immediate: h.Immediate(), begun: s.srv.clock.Load(),
 		pushing: t.Write && !h.Final() && !s.params.InitialR2T}
 }

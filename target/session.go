@@ -82,8 +82,6 @@ type session struct {
 	unacked unacked
 	out     *sender
 
-	burst burst // the commands that have arrived last; used by the reader only
-
 	lent   block.Lent // the loan of the reader to the device
 	calm   int        // how many commands in a row came alone
 	need   int        // the reader is lent when calm has reached this number

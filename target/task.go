@@ -73,8 +73,9 @@ type Task struct {
 	// DataOut is what the initiator sent, in a buffer of block.Get. Its length is Accepted.Out, never more than ExpOut.
 	DataOut []byte
 
-	// Burst is the same for commands that the connection has delivered together.
-	Burst block.Burst
+	// Arrival is the same for commands of a session that have arrived together: all of them were received before the
+	// first one was accepted. 0 says nothing.
+	Arrival uint64
 
 	// Lent, if not nil, is the goroutine that calls Execute. The nexus may let it execute work that a worker of the
 	// disk would do otherwise.

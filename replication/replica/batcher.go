@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// maxBatch is how many writes are carried out together at most. There is no lower limit for long writes: each batch
-	// takes a flush, and a slow disk needs as long for that as for many MiB.
+	// maxBatch is how many writes are carried out together at most, however long they are. Each batch takes a flush,
+	// and a slow disk needs as long for a flush as for many MiB.
 	maxBatch = 64
 	// maxShort is the length of the longest write that counts as short, and maxBatched that of the longest one that
 	// goes into a batch at all, in bytes.

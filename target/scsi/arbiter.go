@@ -86,6 +86,7 @@ type flight struct {
 	stoppedFor *change // guarded by arbiter.mu: the change for which the commands to the unit were stopped
 	copies     copies  // the EXTENDED COPY commands that were sent to this unit
 	proof      proof   // which of the session's commands to this unit are not old
+	burst      burst   // the reads that have come last
 }
 
 // clear tells whether no command is in flight that the reservations s forbid.

@@ -24,6 +24,8 @@ type rig struct {
 	nexus  *scsi.Nexus
 	lun    target.LUN
 	keeper *scsitest.Keeper
+
+	arrival uint64 // Task.Arrival of the next commands
 }
 
 func newRig(t testing.TB) *rig { return newRigOf(t, devSize) }
@@ -82,7 +84,7 @@ func (r *rig) start(c, out []byte, in int64) (t *target.Task, ended chan struct{
 	r.t.Helper()
 	ended = make(chan struct{})
 	t = &target.Task{LUN: r.lun, CDB: c, Attr: target.Simple, Read: in > 0, Write: len(out) > 0, ExpIn: in,
-		ExpOut: int64(len(out))}
+		ExpOut: int64(len(out)), Arrival: r.arrival}
 	t.Done = func(*target.Task) { close(ended) } // closing it a second time panics
 	w := r.nexus.Accept(t)
 	if w.Out > t.ExpOut || w.Out < 0 || w.In < 0 || w.In > 16<<20 {

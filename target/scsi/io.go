@@ -215,7 +215,7 @@ func (c *io) submit(op block.Op, lba, n uint64, data []byte, fua bool) {
 	c.req.Data, c.req.FUA, c.req.Err, c.req.Lent = data, fua, nil, c.task.Lent
 	c.req.MayRetain, c.req.Trace = c.kind == kWrite, c.task.Trace
 	if c.kind == kRead {
-		c.req.Burst = c.task.Burst
+		c.req.Burst = c.burst()
 	}
 	c.st.dev.Submit(&c.req)
 }

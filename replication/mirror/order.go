@@ -47,12 +47,19 @@ func (s *span) fix() {
 type order struct {
 	root *span
 	seed uint64 // generates the priorities; it begins with a constant, so that a test can be repeated exactly
+	// exclusive is how many spans in the tree are exclusive. If none is, a shared one needs no search for conflicts.
+	exclusive int
 }
 
 // enter adds s to the tree, and counts the earlier spans that it has to wait for. s must have a higher number than all
 // spans in the tree.
 func (o *order) enter(s *span) {
-	s.blockers = blockers(o.root, s)
+	if s.alone {
+		o.exclusive++
+	}
+	if s.blockers = 0; o.exclusive > 0 {
+		s.blockers = blockers(o.root, s)
+	}
 	o.seed ^= o.seed << 13
 	o.seed ^= o.seed >> 7
 	o.seed ^= o.seed << 17
@@ -63,7 +70,12 @@ func (o *order) enter(s *span) {
 // leave removes s from the tree. Spans that had to wait only for s are appended to ready, in ascending order of lo.
 func (o *order) leave(s *span, ready *spanQueue) {
 	o.root = remove(o.root, s)
-	unblock(o.root, s, ready)
+	if o.exclusive > 0 {
+		unblock(o.root, s, ready)
+	}
+	if s.alone {
+		o.exclusive--
+	}
 }
 
 // blockers counts the spans in the tree below n that conflict with s.

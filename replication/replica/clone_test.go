@@ -424,6 +424,32 @@ func TestSourceMedium(t *testing.T) {
 	c.good(0, old)
 }
 
+// TestSourceSpoiled: the source was sent to this pool without a block that no replica could read. The clone never reads
+// zeros there: the block is a medium error until it is repaired.
+func TestSourceSpoiled(t *testing.T) {
+	parent := withCuts{newProved(t)}
+	parent.write(0, random(64<<10))
+	v, of, old := parent.spec.Volume, peer.Cut{ID: ids.New()}, random(64<<10)
+	sent := slices.Concat(old[:4096], make([]byte, 4096), old[8192:])
+	must(t, parent.s, peer.Command{Kind: peer.BringCut, Volume: v, Cut: of, Than: parent.cut(), Len: parent.spec.Size})
+	must(t, parent.s, peer.Command{Kind: peer.SpoilCut, Volume: v, Cut: of, Off: 4096, Len: 4096})
+	must(t, parent.s, peer.Command{Kind: peer.FillCut, Volume: v, Cut: of, Len: int64(len(sent)), Data: sent})
+	must(t, parent.s, peer.Command{Kind: peer.EndCut, Volume: v, Cut: of})
+	c := parent.clone(of.ID)
+	c.bad(4096, 4096)
+	c.write(0, old[:4096]) // makes the rest of the piece the clone's own
+	for range 2 {
+		c.bad(4096, 4096)
+		c.good(8192, old[8192:])
+		c.again()
+	}
+	c.seq++
+	mend := write(c.spec.Volume, 4096, old[4096:8192], c.seq)
+	mend.Mend = true
+	must(t, c.s, mend)
+	c.good(0, old)
+}
+
 // TestNames: no more than so many blocks are left to the source. Further writes beside bad blocks fail.
 func TestNames(t *testing.T) {
 	parent := withCuts{newProved(t)}

@@ -174,7 +174,14 @@ func (c *Cluster) beginAs(pool *simPool, r *simReplica) error {
 		}
 		return peer.ErrNoSource
 	}
-	data := parent.was(parent.cutOf(src.Cut))
+	cut := parent.cutOf(src.Cut)
+	data := parent.was(cut)
+	// Where the source lacks a block that nobody could bring, the model keeps zeros that nobody may read. The product
+	// answers a medium error there, and the mirror mends the block from another member. Damage of a source is not
+	// simulated for its clones, so the copy gets the bytes that the snapshot had.
+	if m := c.snapping.made[src.Cut]; m != nil && m.data != nil {
+		c.lackedOf(cut, min(cut.Size, int64(len(m.data))), func(at int64) { copy(data[at:at+blockSize], m.data[at:]) })
+	}
 	r.data.Write(0, data[:min(int64(len(data)), r.spec.Size)])
 	r.data.Flush().Done()
 	return nil

@@ -125,9 +125,13 @@ func (c *Cluster) harmed(old []byte) harm {
 // lackedIn calls fn for each block of a snapshot that a replica lacks, because no node could read it when the snapshot
 // was copied. Reads of such a block fail, and never return zeros.
 func (c *Cluster) lackedIn(x *catalog.Snapshot, p ids.Pool, fn func(at int64)) {
-	cut := c.replicaAt(catalog.Place{Pool: p}, c.volIndex(x.Volume)).cutOf(x.ID)
+	c.lackedOf(c.replicaAt(catalog.Place{Pool: p}, c.volIndex(x.Volume)).cutOf(x.ID), x.Size, fn)
+}
+
+// lackedOf does the same for the first size bytes of a cut.
+func (c *Cluster) lackedOf(cut *simCut, size int64, fn func(at int64)) {
 	for b, old := range cut.kept {
-		if c.harmed(old) == harmBrought && b*blockSize < x.Size {
+		if c.harmed(old) == harmBrought && b*blockSize < size {
 			fn(b * blockSize)
 		}
 	}

@@ -62,7 +62,8 @@ type Cluster struct {
 	incarnations uint64         // the last incarnation that was given to a replica
 	losses       map[int]uint64 // by volume, the number of losses in the catalog
 
-	goneAt int64 // when volume 1 was deleted; 0 if it exists
+	goneAt   int64             // when volume 1 was deleted; 0 if it exists
+	longAway map[ids.Pool]bool // the pools that some leader has been without for replace_after
 
 	// While a node with a reverted catalog has not noticed that yet, protected is that node, and protector is a node
 	// that has the evidence.

@@ -30,6 +30,8 @@ type controllerShell struct {
 	requests uint64                 // the number of the last request
 	// lostServer has the volumes whose server was given up, and that have no mirror since. It is for a break.
 	lostServer map[ids.Volume]bool
+	// away says since when each pool is out of this leader's reach, by the world's clock; nil: the node does not lead.
+	away map[ids.Pool]time.Duration
 }
 
 func newControllerShell(n *node) *controllerShell {
@@ -43,6 +45,7 @@ func newControllerShell(n *node) *controllerShell {
 
 // step passes an event to the core and carries out the effects. Events that arrive in the meantime wait.
 func (r *controllerShell) step(ev controller.Event) {
+	r.noteReach(ev)
 	r.queue = append(r.queue, ev)
 	if r.busy {
 		return

@@ -400,8 +400,8 @@ func (c *Cluster) keepers() map[ids.ID][]ids.Pool {
 	return out
 }
 
-// noteAlone checks invariant 27: no replica is moved or removed if it can be reached and was the only one with a
-// complete snapshot.
+// noteAlone checks invariant 27: no replica is moved or removed that was the only one with a complete snapshot, unless
+// it counts as lost.
 func (c *Cluster) noteAlone(before map[ids.ID][]ids.Pool, cmd []byte) {
 	if bytes.Contains(cmd, []byte(`"remove-node"`)) { // an admin has asked for this
 		return
@@ -413,7 +413,7 @@ func (c *Cluster) noteAlone(before map[ids.ID][]ids.Pool, cmd []byte) {
 				continue
 			}
 			for _, p := range before[x.ID] {
-				if _, err := c.snapshotAt(&x, p); err == nil && !c.isTainted(p, vol) && c.reaches(p) {
+				if _, err := c.snapshotAt(&x, p); err == nil && !c.isTainted(p, vol) && !c.countsAsLost(p) {
 					c.fail("invariant 27: the replica of volume %d in pool %.4s is given up, and alone had snapshot "+
 						"%s whole: %s", vol, p, x.Name, cmd)
 					return
@@ -449,16 +449,6 @@ func (n *node) removeAlone() {
 			return
 		}
 	}
-}
-
-// reaches tells whether the leader has a session with the node that has this pool.
-func (c *Cluster) reaches(p ids.Pool) bool {
-	l := c.leader()
-	return l != nil && slices.ContainsFunc(c.nodes, func(n *node) bool {
-		s := l.controller.newest[n.id()]
-		return s != nil && !s.dead && n.proc.Running() &&
-			slices.ContainsFunc(n.pools, func(q *simPool) bool { return q.id == p })
-	})
 }
 
 // onItsWay names a volume that is still going back to a snapshot. It returns "" if there is none.

@@ -43,6 +43,7 @@ func Run(o Options) Result {
 		stats: map[string]int{}, deleted: map[int]bool{}, losses: map[int]uint64{}, forces: map[int]*forced{},
 		serves: map[int]int{}, mixed: map[taint]bool{}, lasts: map[taint]*last{}, opened: map[int]peer.Epoch{},
 		uncut:     map[taint]bool{},
+		longAway:  map[ids.Pool]bool{},
 		snapping:  snapping{rand: simworld.NewRand(o.Seed + 1<<50), made: map[ids.ID]*made{}},
 		returning: newReturning(o.Seed), proving: newProving(o), calmServices: map[volumeEpoch]int{},
 		latest: map[int]*mirrorShell{}}

@@ -23,6 +23,8 @@ type session struct {
 	opened func(peer.Fenced, error) // called once, when the session is open or has failed
 	lost   func(error)              // called when an open session has ended
 
+	usable []ids.Pool // the pools that were not busy in the last answer that the controller has got
+
 	out   map[uint64]*peer.Call    // the calls in progress, by tag
 	since map[uint64]time.Duration // by tag, when each call was sent
 	polls map[uint64]func(peer.Fenced, error)

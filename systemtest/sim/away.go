@@ -1,0 +1,75 @@
+package sim
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
+	"github.com/pmsapp/pmsapp/replication/peer"
+)
+
+// This file finds out which pools count as lost, so that their replicas may be given up with snapshots that nobody else
+// has (invariant 27). It goes by the leader's sessions and by what the nodes have answered, not by the core's opinion.
+
+// defaultLostAfter is how long a pool may be out of reach if replace_after is 0.
+const defaultLostAfter = 10 * time.Minute
+
+// noteReach is called with each event before the core gets it. It notes the pools that this leader has been without for
+// replace_after.
+func (r *controllerShell) noteReach(ev controller.Event) {
+	c := r.n.c
+	switch ev := ev.(type) {
+	case controller.Leading:
+		r.away = map[ids.Pool]time.Duration{}
+	case controller.Following:
+		r.away = nil
+	case controller.Opened:
+		r.sessions[ev.Attempt].noteUsable(ev.Fenced)
+	case controller.Polled:
+		if ev.Err == nil {
+			r.sessions[ev.Attempt].noteUsable(ev.Fenced)
+		}
+	}
+	if r.away == nil {
+		return
+	}
+	for _, n := range c.nodes {
+		for _, p := range n.pools {
+			switch since, isAway := r.away[p.id]; {
+			case r.reaches(n, p.id):
+				delete(r.away, p.id)
+			case !isAway:
+				r.away[p.id] = c.w.Now()
+			case c.w.Now()-since >= cmp.Or(c.plan.replace, defaultLostAfter):
+				c.longAway[p.id] = true
+			}
+		}
+	}
+}
+
+// noteUsable records the pools that a node's newest answer does not call busy. The leader can have no command carried
+// out in a busy pool, whose disk still hangs in a command of a former session.
+func (s *session) noteUsable(f peer.Fenced) {
+	s.usable = s.usable[:0]
+	for _, p := range f.Pools {
+		if !p.Busy {
+			s.usable = append(s.usable, p.Pool)
+		}
+	}
+}
+
+// reaches tells whether this leader has a session with the node n, in which it can use the pool p.
+func (r *controllerShell) reaches(n *node, p ids.Pool) bool {
+	s := r.newest[n.id()]
+	return s != nil && !s.dead && slices.Contains(s.usable, p)
+}
+
+// countsAsLost tells whether a leader has been without a pool for replace_after, and the pool is out of reach now.
+func (c *Cluster) countsAsLost(p ids.Pool) bool {
+	l := c.leader()
+	return c.longAway[p] && (l == nil || !slices.ContainsFunc(c.nodes, func(n *node) bool {
+		return n.proc.Running() && l.controller.reaches(n, p)
+	}))
+}

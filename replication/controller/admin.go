@@ -191,10 +191,12 @@ func (c *Core) deleteVolume(ev DeleteVolume) {
 		reply.Err = c.r.vols[ev.Volume].notServed()
 	case c.refusesDeletion(tv, &ev) != nil: // do not interrupt the hosts' I/O for a deletion that would be refused
 		reply.Err = c.refusesDeletion(tv, &ev)
-	case c.isSource(ev.Volume):
+	case c.view.IsRead(ev.Volume):
 		c.r.deleting = append(c.r.deleting, &deletion{request: ev.Request, v: c.r.vols[ev.Volume], name: tv.Name,
 			keep: ev.Keep, drained: true, hides: true})
 		return
+	case c.isSource(ev.Volume): // until its first clone is decided, nobody knows whether the mirror has to stop
+		reply.Err = fmt.Errorf("%w: a clone of %s is being made", ErrBusy, tv.Name)
 	default:
 		v := c.r.vols[ev.Volume]
 		v.stage, v.state, v.reason = draining, Draining, "it is being deleted"

@@ -112,7 +112,7 @@ func (s *snapshots) refreshNode(n ids.Node) {
 			continue
 		}
 		if t := s.transfers[tv.ID]; t != nil {
-			t.retry = pace{}
+			t.retry, t.nextBase = pace{}, 0
 		}
 		i := s.refreshReplica(replicaKey{tv.ID, p})
 		i.state, i.silent = cutsUnread, -1

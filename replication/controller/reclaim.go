@@ -101,7 +101,8 @@ func (s *snapshots) isClean(m *reclaim, v ids.Volume) bool {
 		hadNothing := i.dropped < 0 && len(i.cuts) == 0
 		isClean = i.isKnown() && i.isDone() && (hadNothing || isClean && i.dropped < since)
 	}
-	return isClean && !s.hasSpareBase(v) && !s.hasLastState(v, m.place) && !s.transfers[v].fills(m.place)
+	return isClean && !s.hasSpareBase(v, m.place) && !s.hasLastState(v, m.place) &&
+		!s.transfers[v].fills(m.place)
 }
 
 // reclaimForCuts begins to free space for snapshots that could not be made because a pool was full.

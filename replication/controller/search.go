@@ -132,8 +132,8 @@ func (s *snapshots) tidy(m *reclaim, v ids.Volume) {
 	m.search.state = searchTidy
 	i := s.inventories[replicaKey{v, m.place}]
 	givesLastState := len(m.writers) > 0 && s.hasLastState(v, m.place)
-	if i == nil || !i.isKnown() || givesLastState || s.hasSpareBase(v) {
-		s.giveUpBase(v)
+	if i == nil || !i.isKnown() || givesLastState || s.hasSpareBase(v, m.place) {
+		s.giveUpBase(v, m.place)
 		if givesLastState {
 			s.leader.giveUpLastState(v, m.place)
 		}

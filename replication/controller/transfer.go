@@ -24,6 +24,8 @@ type transfers struct {
 	full   catalog.Place // the place where the last transfer found no space; zero: it found space
 	err    string        // why the last transfer failed, for people; empty: it succeeded
 	retry  pace
+	// nextBase is when a temporary cut may be made again, after one was given up for space.
+	nextBase time.Duration
 }
 
 // transfersState says what a volume's leader does at present to send snapshots to replicas that missed them.
@@ -162,6 +164,10 @@ func (s *snapshots) transferNext(t *transfers, tv *catalog.Volume) {
 
 // makeBase begins to make a temporary cut, which the transfer of a snapshot needs.
 func (s *snapshots) makeBase(t *transfers, snapshot ids.ID) {
+	if s.now < t.nextBase {
+		s.missing.by(t.nextBase)
+		return
+	}
 	if s.bases >= maxTransfers && t.base.id.IsZero() {
 		return // when another volume does not need its temporary cut any more, missing.soon is called
 	}
@@ -337,18 +343,19 @@ func (s *snapshots) planRetry(t *transfers, x transfer, isUnreadable, isFull boo
 	}
 }
 
-// hasSpareBase tells whether a volume has a temporary cut that may be deleted to free space, because no snapshot is
-// being compared with it at present.
-func (s *snapshots) hasSpareBase(v ids.Volume) bool {
+// hasSpareBase tells whether the replica of a volume at p has a temporary cut that may be deleted to free space,
+// because no snapshot is being compared with it at present.
+func (s *snapshots) hasSpareBase(v ids.Volume, p catalog.Place) bool {
 	t := s.transfers[v]
-	return t != nil && !t.isSending() && !t.base.id.IsZero()
+	return t != nil && !t.isSending() && slices.Contains(t.base.pools, p.Pool)
 }
 
-// giveUpBase makes all replicas of a volume delete its temporary cut, if that may be deleted.
-func (s *snapshots) giveUpBase(v ids.Volume) {
-	if s.hasSpareBase(v) {
+// giveUpBase makes all replicas of a volume delete its temporary cut, if that may be deleted and frees space at p. The
+// next one is made after transferRest. Snapshots that need none are sent meanwhile.
+func (s *snapshots) giveUpBase(v ids.Volume, p catalog.Place) {
+	if s.hasSpareBase(v, p) {
 		t := s.transfers[v]
-		t.base, t.retry.next = temporaryCut{}, s.now+transferRest
+		t.base, t.nextBase = temporaryCut{}, s.now+transferRest
 		s.refresh(v)
 		s.missing.soon()
 	}

@@ -65,7 +65,6 @@ type Core struct {
 	rescan  bool          // something has changed: try everything again that is parked or waiting
 
 	seq        peer.Seq           // the highest sequence number that was given to a mark
-	joined     peer.Seq           // the value of seq when a replica joined last: it may lack the marks up to here
 	durable    peer.Seq           // each member has recorded a mark with this number or a higher one (invariant 14)
 	regions    map[uint32]*region // the regions that are active or dirty, by number
 	hot        regionList         // active regions whose mark can be cleared later; most recently written first

@@ -15,6 +15,9 @@ type region struct {
 	last      time.Duration // when it was last written to
 	needFlush uint64        // the number of the flush that must succeed before the mark may be cleared
 	clear     peer.Seq      // the number of the mark that the Clear under way is to remove; 0: none
+	// uneven says that some member may lack the mark. The next write of a client then gets a new number, so that the
+	// highest number of that member rises when it makes the mark (invariant 14).
+	uneven bool
 
 	// dirty says that the members may differ in the region. Nothing that depends on it is answered until it is
 	// reconciled: until all members have the same bytes (invariant 13). The following fields are about that.
@@ -105,16 +108,16 @@ func (c *Core) newRegion(idx uint32) *region {
 
 // mark makes the regions of a write active, and returns the number that the write has to carry. Members that have no
 // mark for a region yet record the number as its mark. It is a new number if one of the regions has no mark, if its
-// mark is being cleared, or if a replica has joined since it was marked. Otherwise it is the lowest number that one of
-// the regions has. mark returns false if far too many regions are active; the write then has to wait. client says that
-// a client writes; otherwise it is a copy.
+// mark is being cleared, or if a client writes and some member may lack the mark. Otherwise it is the lowest number
+// that one of the regions has. mark returns false if far too many regions are active; the write then has to wait.
+// client says that a client writes; otherwise it is a copy, which need not mark every member.
 func (c *Core) mark(off, n int64, client bool) (peer.Seq, bool) {
 	first, last := c.touched(off, n)
 	fresh := false
 	var seq peer.Seq
 	for i := first; i <= last; i++ {
 		e := c.regions[i]
-		if e == nil || e.clear == e.seq || client && e.seq <= c.joined {
+		if e == nil || e.clear == e.seq || client && e.uneven {
 			fresh = true
 			break
 		}
@@ -143,6 +146,9 @@ func (c *Core) mark(off, n int64, client bool) (peer.Seq, bool) {
 		} else if e.list == &c.hot && c.hot.head != e {
 			e.unlink()
 			c.hot.pushFront(e)
+		}
+		if fresh {
+			e.uneven = !client
 		}
 		e.seq = max(e.seq, seq)
 		e.writes++

@@ -27,6 +27,7 @@ func (c *Core) foundActive(r peer.RegionSeq) {
 func (c *Core) makeDirty(e *region) {
 	e.again = e.copies > 0
 	e.at = 0
+	e.uneven = true // a reconciliation marks only the members whose bytes it changes
 	if e.dirty {
 		return
 	}

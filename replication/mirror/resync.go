@@ -167,7 +167,10 @@ func (c *Core) join() {
 	rs, st := c.rs, c.resyncStatus()
 	s := &c.slots[rs.slot]
 	c.members |= bit(rs.slot)
-	s.mapRead, c.joined = true, c.seq
+	s.mapRead = true
+	for _, e := range c.regions {
+		e.uneven = true
+	}
 	c.rs, c.joiner, c.required = nil, -1, false
 	c.emit(Effect{Kind: ResyncDone, Node: rs.node, Resync: *st})
 	c.report(Notice{Code: MemberAdded, Node: rs.node})

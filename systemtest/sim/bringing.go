@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -283,7 +284,8 @@ func (r *controllerShell) readSome(from []ids.Node, x catalog.Snapshot, part pee
 }
 
 // noteLast saves the content of a replica before a copy to it begins. It is kept until the replica has joined
-// (invariant 24).
+// (invariant 24). Writes that were sent to the replica as a member may still arrive after it has left the set. So if it
+// has begun a cut since it left, the content at that moment counts.
 func (c *Cluster) noteLast(p ids.Pool, vol int, r *simReplica) {
 	t := taint{p, vol}
 	if r == nil || !c.truth.view.Cuts || r.volatile || c.uncut[t] {
@@ -294,9 +296,25 @@ func (c *Cluster) noteLast(p ids.Pool, vol int, r *simReplica) {
 	}
 	if v := c.trueVolume(vol); v != nil {
 		if b, ok := v.BehindIn(p); ok && b.Synced && !c.mixed[t] { // the replica is still a consistent state
-			c.lasts[t] = &last{r, slices.Clone(r.was(&simCut{Cut: peer.Cut{Size: r.spec.Size}}))}
+			state := &simCut{Cut: peer.Cut{Size: r.spec.Size}}
+			for _, x := range r.cuts {
+				if !x.dropped && !x.left.IsZero() && x.left.Equal(b.Time) {
+					state = x
+				}
+			}
+			c.lasts[t] = &last{r, r.was(state)}
 		}
 	}
+}
+
+// leftAt returns when a replica has left the in-sync set, according to the committed catalog. It is zero for a member.
+func (c *Cluster) leftAt(r *simReplica) time.Time {
+	v := c.trueVolume(c.volIndex(r.spec.Volume))
+	if v == nil {
+		return time.Time{}
+	}
+	b, _ := v.BehindIn(r.spec.Pool)
+	return b.Time
 }
 
 // last is the content of a replica at the time when a copy to it began.

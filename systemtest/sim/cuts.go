@@ -21,6 +21,8 @@ type simCut struct {
 	settled bool // the cut is durable
 	// dropped is true if the cut was deleted, but another cut that is arriving still needs its old blocks.
 	dropped bool
+	// left is when the replica had left the in-sync set, if it was outside of it when the cut began; otherwise zero.
+	left time.Time
 }
 
 // cutOf returns the cut of a replica with this id, or nil.
@@ -99,7 +101,7 @@ func (c *Cluster) cut(r *simReplica, cmd *peer.Command) (a peer.Answer) {
 		}
 		if a.Err == nil {
 			r.cuts = append(r.cuts, &simCut{Cut: peer.Cut{ID: cmd.Cut.ID, Size: r.spec.Size, Whole: true},
-				kept: map[int64][]byte{}})
+				kept: map[int64][]byte{}, left: c.leftAt(r)})
 		}
 	case peer.SettleCut, peer.NameCut:
 		switch {

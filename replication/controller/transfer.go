@@ -351,7 +351,7 @@ func (s *snapshots) hasSpareBase(v ids.Volume, p catalog.Place) bool {
 }
 
 // giveUpBase makes all replicas of a volume delete its temporary cut, if that may be deleted and frees space at p. The
-// next one is made after transferRest. Snapshots that need none are sent meanwhile.
+// next one is made after transferRest. Meanwhile snapshots are sent until one of them needs a temporary cut.
 func (s *snapshots) giveUpBase(v ids.Volume, p catalog.Place) {
 	if s.hasSpareBase(v, p) {
 		t := s.transfers[v]

@@ -360,7 +360,7 @@ func (w *world) equal() {
 		}
 	}
 	if !w.core.Idle() || w.core.writes != 0 || w.core.live != 0 || w.core.order.root != nil || w.core.calls != 0 ||
-		w.core.mending != nil {
+		w.core.order.exclusive != 0 || w.core.mending != nil {
 		w.fail("at rest something is left: %+v", w.core)
 	}
 }

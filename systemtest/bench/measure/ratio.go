@@ -3,6 +3,7 @@ package measure
 import (
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"slices"
 )
 
@@ -57,18 +58,9 @@ func (r Ratio) String() string {
 	return fmt.Sprintf("%.2f x (%.2f to %.2f)", r.Median, r.Low, r.High)
 }
 
-// Order returns the order in which n sides run in a round. Every second round has the opposite order, because a run may
-// suffer or gain from the one before it.
-func Order(round, n int) []int {
-	order := make([]int, n)
-	for i := range order {
-		order[i] = i
-	}
-	if round%2 == 1 {
-		slices.Reverse(order)
-	}
-	return order
-}
+// Order returns the order in which n sides run in a round. A run may suffer or gain from the one before it, so the
+// order is random. It only depends on the number of the round.
+func Order(round, n int) []int { return rand.New(rand.NewPCG(uint64(round), 1)).Perm(n) }
 
 // Median returns the median of all, which must not be empty.
 func Median(all []float64) float64 {

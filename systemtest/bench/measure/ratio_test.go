@@ -3,7 +3,6 @@ package measure
 import (
 	"math"
 	"math/rand/v2"
-	"slices"
 	"testing"
 )
 
@@ -52,10 +51,21 @@ func TestCompareOnBusyMachine(t *testing.T) {
 	}
 }
 
-// TestOrder: the sides run in one order, and then in the opposite one.
+// TestOrder: each side follows each other one about equally often.
 func TestOrder(t *testing.T) {
-	got := slices.Concat(Order(0, 3), Order(1, 3), Order(2, 3))
-	if want := []int{0, 1, 2, 2, 1, 0, 0, 1, 2}; !slices.Equal(got, want) {
-		t.Errorf("%v instead of %v", got, want)
+	const sides, rounds = 4, 1200
+	var follows [sides][sides]int
+	for round := range rounds {
+		order := Order(round, sides)
+		for i := 1; i < sides; i++ {
+			follows[order[i]][order[i-1]]++
+		}
+	}
+	for a := range sides {
+		for b, n := range follows[a] {
+			if want := rounds / sides; a == b && n > 0 || a != b && (n < want*8/10 || n > want*12/10) {
+				t.Errorf("side %d follows side %d in %d of %d rounds", a, b, n, rounds)
+			}
+		}
 	}
 }

@@ -19,7 +19,7 @@ type confirms struct {
 	waiters   *request      // requests that wait for the next answer of this node
 }
 
-// burst is the last burst of reads that the mirror has seen.
+// burst describes the newest group of reads that have arrived at this node together (block.Burst).
 type burst struct {
 	name  block.Burst
 	first uint64 // the number of its first read

@@ -160,9 +160,7 @@ func TestBatch(t *testing.T) {
 func TestLongBatches(t *testing.T) {
 	_, s, p, r := batchHost(t)
 	spec := r.spec
-	if !r.batched.Load() {
-		t.Skip("no direct I/O on this file system")
-	}
+	r.batched.Store(true) // so that writes go into batches on any file system
 	const writes = 40
 	want := filled(writes*maxBatched+4096, 1)
 	must(t, s, write(spec.Volume, 0, want, 5)) // this marks the regions

@@ -212,13 +212,7 @@ func (d *noRoom) extend(path string, size int64) error {
 // nothing. Writes that need no space succeed, also in the same batch. If old bytes cannot be written for another
 // reason, the disk has failed.
 func TestNoRoomForCuts(t *testing.T) {
-	h := &host{t: t, cluster: ids.NewCluster(), dir: t.TempDir(), pools: []string{t.TempDir()}}
-	d := &noRoom{disk: newOSDisk(h.pools[0])}
-	h.disk = d
-	h.start()
-	t.Cleanup(func() { h.node.Close() })
-	p := withCuts{&proved{host: h, s: h.open(1), spec: h.spec(0)}}
-	must(t, p.s, peer.Command{Kind: peer.Create, Spec: p.spec})
+	p, d := newWithNoRoom(t)
 	const n = 40 << 20
 	old := random(1 << 20)
 	for off := int64(0); off < n; off += 1 << 20 {
@@ -505,4 +499,16 @@ func TestRoomOfCuts(t *testing.T) {
 	if got := room(); len(got) != 3 {
 		t.Errorf("the logs take %d bytes", got)
 	}
+}
+
+// newWithNoRoom returns a new replica, and its disk, which a test can make full.
+func newWithNoRoom(t *testing.T) (withCuts, *noRoom) {
+	h := &host{t: t, cluster: ids.NewCluster(), dir: t.TempDir(), pools: []string{t.TempDir()}}
+	d := &noRoom{disk: newOSDisk(h.pools[0])}
+	h.disk = d
+	h.start()
+	t.Cleanup(func() { h.node.Close() })
+	p := withCuts{&proved{host: h, s: h.open(1), spec: h.spec(0)}}
+	must(t, p.s, peer.Command{Kind: peer.Create, Spec: p.spec})
+	return p, d
 }

@@ -294,7 +294,7 @@ func (s *Session) release() error {
 	return s.endedOne()
 }
 
-// job is a command on its way to a worker. If lane or marked is set, it has no single command.
+// job is work for a worker: either the command c, or the batches of a lane, or a part of one batch.
 type job struct {
 	s      *Session
 	c      *peer.Call

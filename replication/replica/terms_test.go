@@ -509,13 +509,7 @@ func TestLastingCommands(t *testing.T) {
 // progress afterwards, whether or not it was in a batch. Otherwise the volume could never get another server.
 func TestTermAfterNoRoom(t *testing.T) {
 	for _, batches := range []bool{true, false} {
-		h := &host{t: t, cluster: ids.NewCluster(), dir: t.TempDir(), pools: []string{t.TempDir()}}
-		d := &noRoom{disk: newOSDisk(h.pools[0])}
-		h.disk = d
-		h.start()
-		t.Cleanup(func() { h.node.Close() })
-		p := withCuts{&proved{host: h, s: h.open(1), spec: h.spec(0)}}
-		must(t, p.s, peer.Command{Kind: peer.Create, Spec: p.spec})
+		p, d := newWithNoRoom(t)
 		const size = 40 << 20 // more than the space that is reserved ahead for old bytes
 		v, data := p.spec.Volume, random(1<<20)
 		for off := int64(0); off < size; off += 1 << 20 {
@@ -525,11 +519,11 @@ func TestTermAfterNoRoom(t *testing.T) {
 		p.write(0, data)
 		p.settled()
 		must(t, p.s, setTerm(v, 1))
-		server, err := h.node.OpenServer(t.Context(), ids.NewNode(), 1)
+		server, err := p.node.OpenServer(t.Context(), ids.NewNode(), 1)
 		if err != nil {
 			t.Fatal(err)
 		}
-		pool := h.node.pools[0]
+		pool := p.node.pools[0]
 		pool.find(v).batched.Store(batches)
 		var full error = syscall.ENOSPC
 		d.err.Store(&full)

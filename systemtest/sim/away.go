@@ -16,8 +16,8 @@ import (
 // defaultLostAfter is how long a pool may be out of reach if replace_after is 0.
 const defaultLostAfter = 10 * time.Minute
 
-// noteReach is called with each event before the core gets it. It notes the pools that this leader has been without for
-// replace_after.
+// noteReach is called with each event before the core gets it. It notes the pools that this leader could not use for
+// all of replace_after.
 func (r *controllerShell) noteReach(ev controller.Event) {
 	c := r.n.c
 	switch ev := ev.(type) {
@@ -66,7 +66,7 @@ func (r *controllerShell) reaches(n *node, p ids.Pool) bool {
 	return s != nil && !s.dead && slices.Contains(s.usable, p)
 }
 
-// countsAsLost tells whether a leader has been without a pool for replace_after, and the pool is out of reach now.
+// countsAsLost tells whether a pool is out of reach now, and some leader could not use it for all of replace_after.
 func (c *Cluster) countsAsLost(p ids.Pool) bool {
 	l := c.leader()
 	return c.longAway[p] && (l == nil || !slices.ContainsFunc(c.nodes, func(n *node) bool {

@@ -17,8 +17,8 @@ func (d *bursts) Submit(r *block.Request) {
 	d.Device.Submit(r)
 }
 
-// TestBurst: reads are of one burst only if they have arrived together in one session, and nothing has changed at the
-// unit in between. Other commands are of none.
+// TestBurst: reads get the same block.Burst only if they have arrived together in one session, and the unit has not
+// changed between them. Other commands get no Burst.
 func TestBurst(t *testing.T) {
 	r := newRig(t)
 	dev := &bursts{Device: r.dev}

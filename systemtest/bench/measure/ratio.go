@@ -17,10 +17,10 @@ type Ratio struct {
 
 // Compare returns how many times as fast a is as b. Both have one rate for each round, and must not be empty.
 //
-// The speed of a shared machine changes within seconds, but two runs of one round get nearly the same. So Compare takes
-// the ratio of each round first. It assumes nothing about their distribution: the interval is that of the sign test. It
-// does not cover what is the same in all rounds, such as the place of a side's files on the disk. That differs by a few
-// per cent each time that a benchmark is started.
+// The speed of a shared machine changes within seconds, but it is nearly the same for the two runs of one round. So
+// Compare takes the ratio of each round first. The interval is that of the sign test, which assumes nothing about the
+// distribution of these ratios. It does not cover what is the same in all rounds, such as the place of a side's files
+// on the disk. That differs by a few per cent each time that a benchmark is started.
 func Compare(a, b []float64) Ratio {
 	ratios := make([]float64, len(a))
 	for i := range a {

@@ -89,7 +89,7 @@ func newHost(t testing.TB, c *local.Cluster, root, initiator string) *host {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(os.MkdirAll(filepath.Join(shared, "priv/storage"), 0o700), os.MkdirAll(iscsi, 0o700),
+	if err := errors.Join(os.MkdirAll(filepath.Join(shared, "priv"), 0o700), os.MkdirAll(iscsi, 0o700),
 		os.Mkdir(filepath.Join(own, "bin"), 0o755), os.WriteFile(filepath.Join(own, "bin/iscsiadm"), iscsiadm, 0o755),
 		os.Symlink(shared, filepath.Join(own, "etc/pve")),
 		os.WriteFile(filepath.Join(iscsi, "initiatorname.iscsi"), []byte("InitiatorName="+initiator+"\n"), 0o600),
@@ -100,7 +100,7 @@ func newHost(t testing.TB, c *local.Cluster, root, initiator string) *host {
 	if *real {
 		cmd = exec.Command("perl", "-T", "-I.", "host.pl", "pve")
 	}
-	cmd.Env = append(os.Environ(), "PVE_ROOT="+own)
+	cmd.Env = append(os.Environ(), "PVE_ROOT="+own, "https_proxy=http://127.0.0.1:1") // The plugin must not use it.
 	cmd.Stderr = os.Stderr
 	in, err := cmd.StdinPipe()
 	if err != nil {

@@ -217,7 +217,7 @@ func TestPackage(t *testing.T) {
 // TestVersions: the plugin announces the version of the interface that its host has, if it knows that version.
 func TestVersions(t *testing.T) {
 	needs(t)
-	for host, want := range map[string]string{"8": "9", "9": "9", "13": "13", "15": "15", "99": "15"} {
+	for host, want := range map[string]string{"10": "11", "11": "11", "13": "13", "15": "15", "99": "15"} {
 		cmd := exec.Command("perl", "-T", "-Ipve", "-I../../plugin/proxmox/lib", "-MPVE::Storage",
 			"-MPVE::Storage::Custom::PmsAppPlugin", "-e", "print PVE::Storage::Custom::PmsAppPlugin->api()")
 		cmd.Env = append(os.Environ(), "PVE_ROOT="+t.TempDir(), "PVE_APIVER="+host)

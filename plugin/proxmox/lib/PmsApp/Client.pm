@@ -46,6 +46,7 @@ sub http {
     return HTTP::Tiny->new(
         agent => 'pmsapp-proxmox',
         timeout => $timeout,
+        (map { $_ => undef } qw(proxy http_proxy https_proxy)), # A proxy in root's environment is for the internet.
         verify_SSL => 0, # of names and of the system's CAs: `trusted` takes their place
         SSL_options => {
             SSL_ca => [], # otherwise each call would read all CAs of the system, which takes longer than the rest

@@ -11,7 +11,9 @@ use PVE::Tools qw(file_get_contents file_set_contents);
 
 use PmsApp::Client;
 
-sub file { return "/etc/pve/priv/storage/$_[0].pmsapp" }
+use constant FOLDER => '/etc/pve/priv/storage';
+
+sub file { return FOLDER . "/$_[0].pmsapp" }
 
 # of returns the token of a storage, and its prefix.
 sub of {
@@ -39,6 +41,7 @@ sub keep {
     refuse_second($storeid, $scfg, $client, $prefix);
     my $before = eval { (of($storeid))[1] };
     refuse_other_names($storeid, $scfg, $prefix, $before) if defined($before) && $before ne $prefix;
+    mkdir(FOLDER); # A new host lacks it. If it cannot be made, the next line says so.
     file_set_contents(file($storeid), "$token\n$prefix\n", 0600);
     return;
 }

@@ -13,6 +13,13 @@ our @EXPORT_OK = qw(file_get_contents file_set_contents run_command);
 my ($root) = $ENV{PVE_ROOT} =~ /^(.*)$/;
 sub at { return $_[0] =~ m!^/etc/! ? "$root$_[0]" : $_[0] }
 
+# Perl's own functions for files reach the same /etc, in all modules that are loaded after this one.
+{
+    no warnings 'once';
+    *CORE::GLOBAL::mkdir = sub { return CORE::mkdir(at($_[0]), $_[1] // oct(777)) };
+    *CORE::GLOBAL::unlink = sub { return CORE::unlink(map { at($_) } @_) };
+}
+
 sub file_get_contents {
     my ($file, $max) = @_;
     open(my $fh, '<', at($file)) or die "can't open '$file' - $!\n";

@@ -22,8 +22,9 @@ use base qw(PVE::Storage::Plugin);
 # Proxmox shares a storage of a foreign type between nodes only if the type is listed here.
 push @PVE::Storage::Plugin::SHARED_STORAGE, 'pmsapp';
 
-# The versions of Proxmox's interface for plugins that this one was written for.
-use constant { OLDEST => 9, NEWEST => 15 };
+# The versions of Proxmox's interface for plugins that this one was written for. Version 11 came with Proxmox 8.4, and
+# is the first that passes the token to a plugin as a secret.
+use constant { OLDEST => 11, NEWEST => 15 };
 
 # The snapshot of a template's disk that linked clones begin as. Proxmox's own storage types use the same name.
 use constant BASE => '__base__';
@@ -481,6 +482,9 @@ sub unmap_volume {
 
 sub volume_qemu_snapshot_method { return 'storage' }
 
+# A container's backup mounts a snapshot without replaying its journal, so the file system must be clean in it.
+sub volume_snapshot_needs_fsfreeze { return 1 }
+
 sub volume_snapshot {
     my ($class, $scfg, $storeid, $volname, $snap) = @_;
     client($storeid, $scfg)
@@ -580,7 +584,7 @@ sub volume_import {
     });
     eval {
         $class->with_file($scfg, $storeid, $name, sub {
-            run_command(['dd', "of=$_[0]", 'bs=1M', 'iflag=fullblock', 'conv=notrunc,fsync', 'status=none'],
+            run_command(['dd', "of=$_[0]", 'bs=64k', 'iflag=fullblock', 'conv=notrunc,sparse,fsync', 'status=none'],
                 input => '<&' . fileno($fh));
         });
     };

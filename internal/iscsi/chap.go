@@ -3,17 +3,21 @@ package iscsi
 import (
 	"bytes"
 	"crypto/md5"
+	"crypto/sha1"
+	"crypto/sha256"
+	"crypto/sha3"
 	"crypto/subtle"
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
 	"strconv"
 	"strings"
 )
 
-// This file implements CHAP with MD5 (RFC 1994; RFC 7143 12.1.3).
+// This file implements CHAP (RFC 1994; RFC 7143 12.1.3).
 
 // ErrAuth is returned when the other end has not proved its identity, or has broken the rules of CHAP.
 var ErrAuth = errors.New("iscsi: authentication failed")
@@ -29,34 +33,70 @@ type Credentials struct {
 }
 
 const (
-	chapMD5          = "5"
-	challengeLen     = 16
-	maxChallenge     = 1024
-	maxCHAPName      = 255
-	chapResponseSize = md5.Size
+	maxChallenge = 1024
+	maxCHAPName  = 255
 )
 
-// CHAPResponse returns the response to a challenge.
-func CHAPResponse(id byte, secret, challenge []byte) [md5.Size]byte {
-	b := make([]byte, 0, 1+len(secret)+len(challenge))
-	b = append(b, id)
-	b = append(b, secret...)
-	return md5.Sum(append(b, challenge...))
+// chapAlgorithm is a value of the key CHAP_A: the number of a hash in IANA's list of PPP authentication algorithms.
+type chapAlgorithm string
+
+// Every target and initiator has MD5, except on hosts in FIPS mode. Our own initiator offers only MD5, because the
+// nodes of every release have it.
+const (
+	chapMD5    chapAlgorithm = "5"
+	chapSHA1   chapAlgorithm = "6"
+	chapSHA256 chapAlgorithm = "7"
+	chapSHA3   chapAlgorithm = "8" // SHA3-256
+)
+
+// hash returns a new hash of this algorithm, or nil if the algorithm is unknown.
+func (a chapAlgorithm) hash() hash.Hash {
+	switch a {
+	case chapMD5:
+		return md5.New()
+	case chapSHA1:
+		return sha1.New()
+	case chapSHA256:
+		return sha256.New()
+	case chapSHA3:
+		return sha3.New256()
+	}
+	return nil
+}
+
+// chooseAlgorithm returns the first known algorithm of a list, which is in the order that the initiator prefers.
+func chooseAlgorithm(offer string) (a chapAlgorithm, found bool) {
+	for v := range strings.SplitSeq(offer, ",") {
+		if a := chapAlgorithm(v); a.hash() != nil {
+			return a, true
+		}
+	}
+	return "", false
+}
+
+// response returns the response to a challenge. The algorithm must be known.
+func (a chapAlgorithm) response(id byte, secret, challenge []byte) []byte {
+	h := a.hash()
+	h.Write([]byte{id})
+	h.Write(secret)
+	h.Write(challenge)
+	return h.Sum(nil)
 }
 
 // challenger is the end that has sent a challenge.
 type challenger struct {
+	algorithm chapAlgorithm
 	id        byte
 	challenge []byte
 }
 
-// newChallenger makes a challenge with random bytes from rnd.
-func newChallenger(rnd io.Reader) (*challenger, error) {
-	var b [1 + challengeLen]byte
-	if _, err := io.ReadFull(rnd, b[:]); err != nil {
+// newChallenger makes a challenge with random bytes from rnd. It is as long as a response.
+func newChallenger(a chapAlgorithm, rnd io.Reader) (*challenger, error) {
+	b := make([]byte, 1+a.hash().Size())
+	if _, err := io.ReadFull(rnd, b); err != nil {
 		return nil, fmt.Errorf("making a challenge: %w", err)
 	}
-	return &challenger{id: b[0], challenge: b[1:]}, nil
+	return &challenger{algorithm: a, id: b[0], challenge: b[1:]}, nil
 }
 
 func (c *challenger) pairs() []Pair {
@@ -65,12 +105,12 @@ func (c *challenger) pairs() []Pair {
 
 // verify checks the other end's name and response, in constant time. If one of them is wrong, it returns ErrAuth.
 func (c *challenger) verify(want Credentials, name, response string) error {
-	got, err := decodeBinary(response, chapResponseSize)
+	proof := c.algorithm.response(c.id, want.Secret, c.challenge)
+	got, err := decodeBinary(response, len(proof))
 	if err != nil {
 		return err
 	}
-	proof := CHAPResponse(c.id, want.Secret, c.challenge)
-	ok := subtle.ConstantTimeCompare(proof[:], got)
+	ok := subtle.ConstantTimeCompare(proof, got)
 	ok &= subtle.ConstantTimeCompare([]byte(want.Name), []byte(name))
 	if ok != 1 {
 		return fmt.Errorf("wrong name or secret: %w", ErrAuth)
@@ -80,7 +120,7 @@ func (c *challenger) verify(want Credentials, name, response string) error {
 
 // prove returns the response to a challenge. sent is the challenge that this end has sent itself on the same
 // connection, or nil. If the other end sends the same one, it is trying to get a response that it can use itself.
-func prove(own Credentials, id, challenge string, sent []byte) ([]Pair, error) {
+func prove(a chapAlgorithm, own Credentials, id, challenge string, sent []byte) ([]Pair, error) {
 	n, err := strconv.ParseUint(id, 10, 8)
 	if err != nil {
 		return nil, fmt.Errorf("%s=%.20q is no number: %w", KeyCHAPIdentifier, id, ErrAuth)
@@ -92,8 +132,8 @@ func prove(own Credentials, id, challenge string, sent []byte) ([]Pair, error) {
 	if len(c) == 0 || bytes.Equal(c, sent) {
 		return nil, fmt.Errorf("the challenge is empty, or is the one that we sent: %w", ErrAuth)
 	}
-	proof := CHAPResponse(byte(n), own.Secret, c)
-	return []Pair{{KeyCHAPName, own.Name}, {KeyCHAPResponse, encodeBinary(proof[:])}}, nil
+	proof := a.response(byte(n), own.Secret, c)
+	return []Pair{{KeyCHAPName, own.Name}, {KeyCHAPResponse, encodeBinary(proof)}}, nil
 }
 
 func encodeBinary(b []byte) string { return "0x" + hex.EncodeToString(b) }

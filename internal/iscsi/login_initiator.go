@@ -205,20 +205,20 @@ func (l *InitiatorLogin) chap(got map[string]string) ([]Pair, error) {
 			return nil, fmt.Errorf("the target answered %s=%.20q: %w", KeyAuthMethod, got[KeyAuthMethod], ErrAuth)
 		}
 		l.step = chapOffered
-		return []Pair{{KeyCHAPAlgorithm, chapMD5}}, nil
+		return []Pair{{KeyCHAPAlgorithm, string(chapMD5)}}, nil
 	case chapOffered:
-		if got[KeyCHAPAlgorithm] != chapMD5 {
+		if got[KeyCHAPAlgorithm] != string(chapMD5) {
 			return nil, fmt.Errorf("the target answered %s=%.20q: %w", KeyCHAPAlgorithm, got[KeyCHAPAlgorithm],
 				ErrAuth)
 		}
-		out, err := prove(l.cfg.Own, got[KeyCHAPIdentifier], got[KeyCHAPChallenge], nil)
+		out, err := prove(chapMD5, l.cfg.Own, got[KeyCHAPIdentifier], got[KeyCHAPChallenge], nil)
 		if err != nil {
 			return nil, err
 		}
 		l.step, l.transit = chapDone, true
 		if l.cfg.Peer.Name != "" {
 			l.step = chapProved
-			if l.challenge, err = newChallenger(l.cfg.Rand); err != nil {
+			if l.challenge, err = newChallenger(chapMD5, l.cfg.Rand); err != nil {
 				return nil, err
 			}
 			out = append(out, l.challenge.pairs()...)

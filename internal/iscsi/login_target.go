@@ -412,17 +412,16 @@ func (l *TargetLogin) startCHAP(offer string) ([]Pair, error) {
 	if !l.method || l.challenge != nil || l.auth.Initiator.Name == "" {
 		return nil, errUnauthentic
 	}
-	for v := range strings.SplitSeq(offer, ",") {
-		if v == chapMD5 {
-			c, err := newChallenger(l.cfg.Rand)
-			if err != nil {
-				return nil, err
-			}
-			l.challenge = c
-			return append([]Pair{{KeyCHAPAlgorithm, chapMD5}}, c.pairs()...), nil
-		}
+	a, found := chooseAlgorithm(offer)
+	if !found {
+		return nil, errUnauthentic
 	}
-	return nil, errUnauthentic
+	c, err := newChallenger(a, l.cfg.Rand)
+	if err != nil {
+		return nil, err
+	}
+	l.challenge = c
+	return append([]Pair{{KeyCHAPAlgorithm, string(a)}}, c.pairs()...), nil
 }
 
 func (l *TargetLogin) finishCHAP(got map[string]string) ([]Pair, error) {
@@ -444,5 +443,5 @@ func (l *TargetLogin) finishCHAP(got map[string]string) ([]Pair, error) {
 	if bytes.Equal(l.auth.Own.Secret, l.auth.Initiator.Secret) {
 		return nil, errSameSecret
 	}
-	return prove(l.auth.Own, id, challenge, l.challenge.challenge)
+	return prove(l.challenge.algorithm, l.auth.Own, id, challenge, l.challenge.challenge)
 }

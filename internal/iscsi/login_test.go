@@ -288,21 +288,21 @@ func TestTargetRefusesVersionAndChangedIdentity(t *testing.T) {
 func TestCHAPReflection(t *testing.T) {
 	host := Credentials{"host", []byte("a secret of the host")}
 	own := Credentials{"array", []byte("a secret of the array")}
-	c, err := newChallenger(steady(3))
+	c, err := newChallenger(chapMD5, steady(3))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := prove(own, "1", encodeBinary(c.challenge), c.challenge); !errors.Is(err, ErrAuth) {
+	if _, err := prove(chapMD5, own, "1", encodeBinary(c.challenge), c.challenge); !errors.Is(err, ErrAuth) {
 		t.Error("reflected:", err)
 	}
-	if _, err := prove(own, "256", "0x00", nil); !errors.Is(err, ErrAuth) {
+	if _, err := prove(chapMD5, own, "256", "0x00", nil); !errors.Is(err, ErrAuth) {
 		t.Error("identifier:", err)
 	}
-	if _, err := prove(own, "1", "0x", nil); !errors.Is(err, ErrAuth) {
+	if _, err := prove(chapMD5, own, "1", "0x", nil); !errors.Is(err, ErrAuth) {
 		t.Error("empty:", err)
 	}
-	proof := CHAPResponse(c.id, host.Secret, c.challenge)
-	if err := c.verify(host, "host", encodeBinary(proof[:])); err != nil {
+	proof := chapMD5.response(c.id, host.Secret, c.challenge)
+	if err := c.verify(host, "host", encodeBinary(proof)); err != nil {
 		t.Error(err)
 	}
 	if err := c.verify(host, "host", encodeBinary(proof[:15])); !errors.Is(err, ErrAuth) {
@@ -314,7 +314,7 @@ func TestCHAPReflection(t *testing.T) {
 		t.Error("one secret for both directions:", err)
 	}
 	// MD5("\x01" + "secret" + "0123"), computed with another program.
-	if got := fmt.Sprintf("%x", CHAPResponse(1, []byte("secret"), []byte("0123"))); got != md5Vector {
+	if got := fmt.Sprintf("%x", chapMD5.response(1, []byte("secret"), []byte("0123"))); got != md5Vector {
 		t.Error(got)
 	}
 	for _, good := range []string{"0x0aff", "0Xaff", "0bCv8="} {

@@ -17,7 +17,8 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/cli"
 )
 
-// object is the part of a Kubernetes object that the manifests have, and that refers to something.
+// object is the part of a Kubernetes object that the manifests have, and that refers to something. A field
+// without a tag gets only a key in small letters.
 type object struct {
 	Kind     string
 	Metadata struct{ Name, Namespace string }
@@ -26,10 +27,12 @@ type object struct {
 	Parameters          map[string]string
 	// Of bindings
 	Subjects []struct{ Kind, Name, Namespace string }
-	RoleRef  struct{ Kind, Name string }
+	RoleRef  struct{ Kind, Name string } `yaml:"roleRef"`
 	// Of pods
 	Spec struct {
-		Selector struct{ MatchLabels map[string]string }
+		Selector struct {
+			MatchLabels map[string]string `yaml:"matchLabels"`
+		}
 		Template struct {
 			Metadata struct{ Labels map[string]string }
 			Spec     pod
@@ -38,16 +41,23 @@ type object struct {
 }
 
 type pod struct {
-	ServiceAccountName string
+	ServiceAccountName string `yaml:"serviceAccountName"`
 	Containers         []container
-	Volumes            []struct{ Name string }
+	Volumes            []podVolume
+	HostPID            bool `yaml:"hostPID"`
+}
+
+type podVolume struct {
+	Name     string
+	HostPath *struct{ Path string } `yaml:"hostPath"`
 }
 
 type container struct {
-	Name, Image  string
-	Args         []string
-	Env          []struct{ Name, Value string }
-	VolumeMounts []struct{ Name string }
+	Name, Image     string
+	Args            []string
+	Env             []struct{ Name, Value string }
+	VolumeMounts    []struct{ Name string }   `yaml:"volumeMounts"`
+	SecurityContext struct{ Privileged bool } `yaml:"securityContext"`
 }
 
 func manifests(t *testing.T) (all []object) {
@@ -113,8 +123,7 @@ func TestManifests(t *testing.T) {
 		}
 		for _, c := range p.Spec.Containers {
 			for _, m := range c.VolumeMounts {
-				if !slices.ContainsFunc(p.Spec.Volumes,
-					func(v struct{ Name string }) bool { return v.Name == m.Name }) {
+				if !slices.ContainsFunc(p.Spec.Volumes, func(v podVolume) bool { return v.Name == m.Name }) {
 					t.Errorf("%s: container %s has no volume %s", o.Metadata.Name, c.Name, m.Name)
 				}
 			}
@@ -126,6 +135,28 @@ func TestManifests(t *testing.T) {
 	}
 	if started != 4 {
 		t.Errorf("the driver runs in %d places", started)
+	}
+}
+
+// TestSELinux: SELinux lets only privileged containers use the host's files and processes, and the socket of a
+// privileged container. The containers of other pods have one label, so they reach each other without privileges.
+func TestSELinux(t *testing.T) {
+	privileged := 0
+	for _, o := range manifests(t) {
+		p := o.Spec.Template.Spec
+		onHost := p.HostPID || slices.ContainsFunc(p.Volumes, func(v podVolume) bool { return v.HostPath != nil })
+		for _, c := range p.Containers {
+			if c.SecurityContext.Privileged != onHost {
+				t.Errorf("%s uses the host: %t, and its container %s is privileged: %t", o.Metadata.Name, onHost,
+					c.Name, c.SecurityContext.Privileged)
+			}
+			if onHost {
+				privileged++
+			}
+		}
+	}
+	if privileged != 4 {
+		t.Errorf("%d containers use the host", privileged)
 	}
 }
 

@@ -1,4 +1,4 @@
-# The CSI driver of pmsApp. docs/KUBERNETES.md says what to do before: build the image, and make the ConfigMap and the
+# The CSI driver of pmsApp. docs/KUBERNETES.md says what to do before: import the image, and make the ConfigMap and the
 # Secret "pmsapp" in the namespace "pmsapp".
 apiVersion: storage.k8s.io/v1
 kind: CSIDriver
@@ -238,6 +238,8 @@ spec:
           volumeMounts:
             - {name: plugin, mountPath: /csi}
             - {name: registration, mountPath: /registration}
+          securityContext:
+            privileged: true # otherwise SELinux keeps it from the driver's socket and from kubelet's directories
       volumes:
         - name: plugin # the driver uses this directory, too, at its place on the host
           hostPath: {path: /var/lib/kubelet/plugins/csi.pmsapp.app, type: DirectoryOrCreate}

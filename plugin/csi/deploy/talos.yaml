@@ -55,6 +55,8 @@ spec:
           volumeMounts:
             - {name: plugin, mountPath: /csi}
             - {name: registration, mountPath: /registration}
+          securityContext:
+            privileged: true # otherwise SELinux keeps it from the driver's socket and from kubelet's directories
       volumes:
         - name: kubelet # what the driver mounts here, the host and kubelet see, too
           hostPath: {path: /var/lib/kubelet, type: Directory}

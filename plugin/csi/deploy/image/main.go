@@ -1,0 +1,125 @@
+// Command image packs a program into the container image of the CSI driver. The archive has the format of docker save,
+// which containerd, k3s, podman and Docker import. The same files and the same date always give the same bytes.
+//
+// This is a module of its own, so that pmsApp's go.mod lists only what pmsApp contains.
+package main
+
+import (
+	"archive/tar"
+	"bytes"
+	"debug/elf"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/empty"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+)
+
+// recipe says what an image is made of.
+type recipe struct {
+	tag       string // the image's name, as the manifests have it
+	program   string // the file with the program
+	copyright string // the file with the licences of all that the program contains
+	date      int64  // the date of the image and of its files, in seconds since 1970
+}
+
+func main() {
+	var r recipe
+	flag.StringVar(&r.tag, "tag", "", "the `name` of the image")
+	flag.StringVar(&r.program, "program", "", "the `file` with the program")
+	flag.StringVar(&r.copyright, "copyright", "", "the `file` with the licences")
+	flag.Int64Var(&r.date, "date", 0, "the date of the sources, in `seconds` since 1970")
+	out := flag.String("out", "", "the `file` to write")
+	flag.Parse()
+	if err := r.write(*out); err != nil {
+		fmt.Fprintln(os.Stderr, "image:", err)
+		os.Exit(1)
+	}
+}
+
+// write writes the archive.
+func (r recipe) write(file string) error {
+	tag, err := name.NewTag(r.tag)
+	if err != nil {
+		return fmt.Errorf("reading the name of the image: %w", err)
+	}
+	config, err := configFor(r.program)
+	if err != nil {
+		return fmt.Errorf("%s: %w", r.program, err)
+	}
+	config.Created = v1.Time{Time: time.Unix(r.date, 0).UTC()}
+	base, err := mutate.ConfigFile(empty.Image, config)
+	if err != nil {
+		return err
+	}
+	layer, err := r.layer()
+	if err != nil {
+		return err
+	}
+	image, err := mutate.Append(base, mutate.Addendum{Layer: layer, History: v1.History{Created: config.Created}})
+	if err != nil {
+		return err
+	}
+	return tarball.WriteToFile(file, tag, image)
+}
+
+// configFor returns the configuration of an image with a program. The program itself says which processor it needs.
+func configFor(program string) (*v1.ConfigFile, error) {
+	f, err := elf.Open(program)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	if slices.ContainsFunc(f.Progs, func(p *elf.Prog) bool { return p.Type == elf.PT_INTERP }) {
+		return nil, errors.New("the program needs libraries, and the image has none: build it with CGO_ENABLED=0")
+	}
+	c := &v1.ConfigFile{OS: "linux", RootFS: v1.RootFS{Type: "layers"},
+		Config: v1.Config{Entrypoint: []string{"/pmsapp"}}}
+	switch f.Machine {
+	case elf.EM_X86_64:
+		c.Architecture = "amd64"
+	case elf.EM_AARCH64:
+		c.Architecture = "arm64"
+	case elf.EM_ARM:
+		c.Architecture, c.Variant = "arm", "v7"
+	default:
+		return nil, fmt.Errorf("the program is for %v, and images are made for amd64, arm64 and armhf", f.Machine)
+	}
+	return c, nil
+}
+
+// layer returns the files of the image.
+func (r recipe) layer() (v1.Layer, error) {
+	var b bytes.Buffer
+	w := tar.NewWriter(&b)
+	for _, f := range []struct {
+		name, from string
+		mode       int64
+	}{{"copyright", r.copyright, 0o644}, {"pmsapp", r.program, 0o755}} {
+		content, err := os.ReadFile(f.from)
+		if err != nil {
+			return nil, err
+		}
+		if err := w.WriteHeader(&tar.Header{Name: f.name, Mode: f.mode, Size: int64(len(content)),
+			ModTime: time.Unix(r.date, 0)}); err != nil {
+			return nil, err
+		}
+		if _, err := w.Write(content); err != nil {
+			return nil, err
+		}
+	}
+	if err := w.Close(); err != nil {
+		return nil, err
+	}
+	return tarball.LayerFromOpener(func() (io.ReadCloser, error) {
+		return io.NopCloser(bytes.NewReader(b.Bytes())), nil
+	}, tarball.WithCompressedCaching)
+}

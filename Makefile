@@ -29,10 +29,12 @@ install: build
 	test -e $(DESTDIR)/etc/pmsapp/pmsapp.toml || install -D -m 600 docs/pmsapp.example.toml $(DESTDIR)/etc/pmsapp/pmsapp.toml
 
 # Debian packages in bin/apt, which is an apt repository; KEY=name of a gpg key signs it. They are for machines like this one, unless
-# ARCHS="amd64 arm64 armhf" names others. The same commit gives the same bytes.
+# ARCHS="amd64 arm64 armhf" names others. The CSI driver's image goes to bin/kubernetes, for amd64 and arm64 or for ARCHS. The same commit
+# gives the same bytes.
 ARCHS ?=
 package:
 	@GO="$(GO)" KEY="$(KEY)" appliance/package/make $(ARCHS)
+	@GO="$(GO)" plugin/csi/deploy/image/make $(ARCHS)
 
 # The appliance's images in bin/appliance: docs/APPLIANCE.md. KIND=witness makes the small one with the third vote of a Proxmox cluster.
 ARCH ?= amd64

@@ -1,5 +1,7 @@
 package replica
 
+import "cmp"
+
 // batch is a number of writes that are carried out together.
 type batch struct {
 	jobs   []job
@@ -7,6 +9,15 @@ type batch struct {
 	writes []fileWrite // the writes that are given to the file, one for each job
 	first  bool        // the writes copy bytes from the source of a clone (firstbatch.go)
 }
+
+// mapStep says whether a batch has to write the map of marks, and when.
+type mapStep uint8
+
+const (
+	mapUnchanged mapStep = iota // the marks of all its writes are durable, with their numbers
+	mapBeside                   // the marks are durable, but a number rises: the map is written at the time of the bytes
+	mapFirst                    // the map is written before the bytes (invariant 12)
+)
 
 func (x *batch) add(j job, err error) { x.jobs, x.errs = append(x.jobs, j), append(x.errs, err) }
 
@@ -46,6 +57,7 @@ func (r *replica) runBatch(p *pool, x *batch) {
 			j.s.finish(j.c)
 		}
 	}
+	step := mapUnchanged // for plain
 	r.mu.Lock()
 	for i, j := range x.jobs {
 		switch {
@@ -53,10 +65,13 @@ func (r *replica) runBatch(p *pool, x *batch) {
 		case first != nil && !r.own.holds(j.c.Off, j.c.Len):
 			r.begin(j.c)
 			first.add(j, nil)
-		case r.begin(j.c):
-			marked.add(j, nil)
-		default:
+		case !r.begin(j.c):
 			plain.add(j, nil)
+		case !j.c.Volatile && r.marks.isMarked(r.regions(j.c)):
+			plain.add(j, nil)
+			step = mapBeside
+		default:
+			marked.add(j, nil)
 		}
 	}
 	r.mu.Unlock()
@@ -68,9 +83,9 @@ func (r *replica) runBatch(p *pool, x *batch) {
 	if first != nil && len(first.jobs) < len(x.jobs) && r.leave(p, first) {
 		first = nil
 	}
-	r.carry(p, plain, false)
+	r.carry(p, plain, step)
 	if marked != nil {
-		r.carry(p, marked, true)
+		r.carry(p, marked, mapFirst)
 	}
 	if first != nil {
 		r.carryFirst(first)
@@ -111,7 +126,7 @@ func (r *replica) runMarked(p *pool, x *batch) {
 	if x.first {
 		r.carryFirst(x)
 	} else {
-		r.carry(p, x, true)
+		r.carry(p, x, mapFirst)
 	}
 	r.use.RUnlock()
 	r.batches.end(x)
@@ -126,36 +141,55 @@ func (b *batcher) end(x *batch) {
 	b.put(x)
 }
 
-// carry writes the data of a batch and flushes it (invariant 12). If marked is set, the marks of the written regions
-// have to be durable first.
-func (r *replica) carry(p *pool, x *batch, marked bool) {
+// carry writes the data of a batch and flushes it, and writes the map as step says.
+func (r *replica) carry(p *pool, x *batch, step mapStep) {
 	if len(x.jobs) == 0 {
 		return
 	}
 	var err error
-	if marked {
-		err = r.commit.do()
-	}
-	if err == nil && !r.keepBatch(x) {
-		return
-	}
-	durable := false
-	if err == nil {
-		durable = r.writeAll(p, x)
-	}
-	if durable {
-		if err = r.flush.do(); err == nil {
-			r.prover.durable()
+	switch step {
+	case mapUnchanged:
+		err = r.storeBatch(p, x)
+	case mapBeside:
+		committed := r.beginCommit()
+		err = r.storeBatch(p, x)
+		err = cmp.Or(committed(), err)
+	case mapFirst:
+		if err = r.commit.do(); err == nil {
+			err = r.storeBatch(p, x)
 		}
 	}
 	r.mu.Lock()
 	for i, j := range x.jobs {
 		r.finish(j.c)
-		if err != nil && x.errs[i] == nil && (marked || !j.c.Volatile) {
+		if err != nil && x.errs[i] == nil && (step == mapFirst || !j.c.Volatile) {
 			x.errs[i] = brokenError(err)
 		}
 	}
 	r.mu.Unlock()
+}
+
+// beginCommit begins to make the map durable. The function that it returns waits for the outcome.
+func (r *replica) beginCommit() (committed func() error) {
+	if r.cuts.tend.replays() {
+		return r.commit.do
+	}
+	outcome := make(chan error, 1)
+	go func() { outcome <- r.commit.do() }()
+	return func() error { return <-outcome }
+}
+
+// storeBatch keeps the old bytes that snapshots need, writes the data of a batch, and flushes it. It returns the error
+// of the flush. The errors of single writes are in the batch.
+func (r *replica) storeBatch(p *pool, x *batch) error {
+	if !r.keepBatch(x) || !r.writeAll(p, x) {
+		return nil
+	}
+	err := r.flush.do()
+	if err == nil {
+		r.prover.durable()
+	}
+	return err
 }
 
 // writeAll writes the data of a batch, and updates the checksums as write does. It returns true if the data have to be

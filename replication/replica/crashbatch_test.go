@@ -32,8 +32,8 @@ func (b *batcher) releaseLane(p *pool, r *replica, l *lane) {
 	}
 }
 
-// writeBatch makes several writes at once. Either all of their regions have marks already, or none has. Otherwise the
-// steps of the disk would not always have the same order.
+// writeBatch makes several writes at once. Either all of them have to wait for the map before their bytes, or none has.
+// Otherwise the steps of the disk would not always have the same order.
 func (m *machine) writeBatch(v *volume) error {
 	var hot []uint32
 	for r := range uint32((v.spec.Size + crashRegion - 1) / crashRegion) {
@@ -44,7 +44,9 @@ func (m *machine) writeBatch(v *volume) error {
 	anew := len(hot) == 0 || m.rnd.Chance(0.5)
 	p := m.node.pools[0]
 	r := p.find(v.spec.Volume)
-	isOwn := false // the batch is only for bytes that are the replica's own
+	// One worker carries out writes that are equal in this.
+	type way struct{ isOwn, mapFirst bool }
+	var chosen way
 	type one struct {
 		c     *peer.Call
 		value uint64
@@ -62,15 +64,19 @@ func (m *machine) writeBatch(v *volume) error {
 		if taken[at] {
 			continue
 		}
-		if own := r.own == nil || r.own.holds(at*sumBlock, sumBlock); len(list) == 0 {
-			isOwn = own
-		} else if own != isOwn { // another worker would carry out this write
+		volatile := m.rnd.Chance(0.2)
+		r.mu.Lock()
+		w := way{r.own == nil || r.own.holds(at*sumBlock, sumBlock), anew && (volatile || !r.marks.isMarked(reg, reg))}
+		r.mu.Unlock()
+		if len(list) == 0 {
+			chosen = w
+		} else if w != chosen {
 			continue
 		}
 		taken[at] = true
 		m.seq++
 		c := peer.Command{Kind: peer.Write, Volume: v.spec.Volume, Off: at * sumBlock, Len: sumBlock,
-			Data: make([]byte, sumBlock), Seq: v.active[reg], Durable: durable, Volatile: m.rnd.Chance(0.2)}
+			Data: make([]byte, sumBlock), Seq: v.active[reg], Durable: durable, Volatile: volatile}
 		if anew {
 			c.Seq = m.seq
 		}

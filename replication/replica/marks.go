@@ -77,6 +77,16 @@ func (m *marks) begin(first, last uint32, seq, durable peer.Seq) (flush bool) {
 	return flush
 }
 
+// isMarked tells whether each of the regions from first to last certainly has a mark on the disk, of whatever number.
+func (m *marks) isMarked(first, last uint32) bool {
+	for r := first; r <= last; r++ {
+		if b := &m.blocks[r/perBlock]; b.kept == nil || b.kept[r%perBlock] == 0 {
+			return false
+		}
+	}
+	return true
+}
+
 func (m *marks) change(n uint32) {
 	if !m.blocks[n].changed {
 		m.blocks[n].changed = true

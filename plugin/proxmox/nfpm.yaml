@@ -22,8 +22,20 @@ recommends:
   - libpve-storage-perl
 umask: 0o022
 contents:
+  - {src: plugin/proxmox/lib/PmsApp/Activation.pm, dst: /usr/share/perl5/PmsApp/Activation.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Client.pm, dst: /usr/share/perl5/PmsApp/Client.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Deadline.pm, dst: /usr/share/perl5/PmsApp/Deadline.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Device.pm, dst: /usr/share/perl5/PmsApp/Device.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Disk.pm, dst: /usr/share/perl5/PmsApp/Disk.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/DiskFile.pm, dst: /usr/share/perl5/PmsApp/DiskFile.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Images.pm, dst: /usr/share/perl5/PmsApp/Images.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Leftovers.pm, dst: /usr/share/perl5/PmsApp/Leftovers.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Peers.pm, dst: /usr/share/perl5/PmsApp/Peers.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Prefix.pm, dst: /usr/share/perl5/PmsApp/Prefix.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Snapshots.pm, dst: /usr/share/perl5/PmsApp/Snapshots.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Sparse.pm, dst: /usr/share/perl5/PmsApp/Sparse.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Storage.pm, dst: /usr/share/perl5/PmsApp/Storage.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Stream.pm, dst: /usr/share/perl5/PmsApp/Stream.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Token.pm, dst: /usr/share/perl5/PmsApp/Token.pm, file_info: {mode: 0o644}}
   - src: plugin/proxmox/lib/PVE/Storage/Custom/PmsAppPlugin.pm
     dst: /usr/share/perl5/PVE/Storage/Custom/PmsAppPlugin.pm

@@ -1,17 +1,29 @@
 #!/usr/bin/perl -T
-# host.pl makes calls of the storage plugin as Proxmox does. Each line of its input is a JSON object: the method,
-# whether Proxmox wants a list of results, and the arguments. Each line of its output has the results, or the error, and
-# the warnings, which Proxmox shows in the log of the task. Perl's taint mode is on, as in Proxmox's daemon. With the
-# argument pve, the calls go through the PVE::Storage of this host.
+# host.pl makes calls of the storage plugin as Proxmox does. Perl's taint mode is on, as in Proxmox's daemon. With the
+# argument pve, the calls go through the PVE::Storage of this host. Each line of its input is a JSON object:
+#
+#   method, args  the call
+#   list          Proxmox wants a list of results
+#   file, mode    the stream of an export or import
+#   task          the call is made in a task, which TERM stops
+#   alarm         an alarm ends the call after so many seconds, as that of a lock does
+#   virtual       pauses take no real time
+#
+# Each line of its output has the results or the error, the warnings and the other lines of the task's log, and how many
+# seconds the call took.
 
 use strict;
 use warnings;
 
 use JSON;
+use Time::HiRes ();
 
 use PVE::Cluster;
 use PVE::Storage;
 use PVE::Storage::Custom::PmsAppPlugin;
+
+use lib '.';
+use Machine;
 
 my $plugin = 'PVE::Storage::Custom::PmsAppPlugin';
 if (@ARGV && $ARGV[0] eq 'pve') {
@@ -19,11 +31,12 @@ if (@ARGV && $ARGV[0] eq 'pve') {
     $plugin = 'Through';
 }
 
-# The host has an iscsiadm, disks and sessions of its own: iscsiadm in this directory makes them.
-($PmsApp::Device::root) = $ENV{PVE_ROOT} =~ /^(.*)$/;
-$ENV{PATH} = "$PmsApp::Device::root/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+# The methods that Proxmox calls under the storage's lock, each with the place of the storage's name in its arguments.
+my %LOCKED = (alloc_image => 0, free_image => 0, create_base => 0, clone_image => 1, rename_volume => 1);
+
 $| = 1;
 my $json = JSON->new->utf8->canonical->allow_nonref->allow_blessed;
+my ($clock, $sleep) = (\&Time::HiRes::clock_gettime, \&Time::HiRes::sleep);
 
 # checked returns what Proxmox has checked, and so is not tainted any more.
 sub checked {
@@ -33,23 +46,45 @@ sub checked {
     return defined($value) ? ($value =~ /^(.*)$/s)[0] : undef;
 }
 
+sub make {
+    my ($call) = @_;
+    my ($method) = $call->{method} =~ /^(\w+)$/;
+    my @args = @{ checked($call->{args}) // [] };
+    no warnings 'once';
+    if ($method eq 'cluster') { # what the stand-in of PVE::Cluster knows
+        ($PVE::Cluster::guests, $PVE::Cluster::storages) = @args;
+        return;
+    }
+    return [grep { /^[a-z]/ && $plugin->can($_) } keys %PVE::Storage::Custom::PmsAppPlugin::] if $method eq 'methods';
+    if ($call->{file}) {
+        my ($mode, $file) = "$call->{mode}$call->{file}" =~ /^([<>])(.*)$/;
+        open(my $fh, $mode, $file) or die "$file: $!\n";
+        splice(@args, 2, 0, $fh);
+    }
+    my $results = sub {
+        local $SIG{ALRM} = $call->{alarm} ? sub { die "the alarm has rung\n" } : $SIG{ALRM} // 'DEFAULT';
+        Time::HiRes::alarm(checked($call->{alarm})) if $call->{alarm};
+        return [$call->{list} ? $plugin->$method(@args) : scalar($plugin->$method(@args))];
+    };
+    return @{ $results->() } if $plugin eq 'Through' || !exists($LOCKED{$method});
+    return @{ $plugin->cluster_lock_storage($args[$LOCKED{$method}], 1, undef, $results) };
+}
+
 while (my $line = <STDIN>) {
     my $call = $json->decode($line);
-    my ($method, @warnings) = $call->{method} =~ /^(\w+)$/;
+    my ($log, $skipped, @warnings) = ('', 0);
     local $SIG{__WARN__} = sub { push @warnings, $_[0] };
-    my @args = @{ checked($call->{args}) };
-    my @results = eval {
-        if ($call->{file}) { # of an export or import
-            my ($mode, $file) = "$call->{mode}$call->{file}" =~ /^([<>])(.*)$/;
-            open(my $fh, $mode, $file) or die "$file: $!\n";
-            splice(@args, 2, 0, $fh);
-        }
-        if ($method eq 'cluster') { # what the stand-in of PVE::Cluster knows
-            no warnings 'once';
-            ($PVE::Cluster::guests, $PVE::Cluster::storages) = @args;
-            return;
-        }
-        return $call->{list} ? $plugin->$method(@args) : scalar($plugin->$method(@args));
-    };
-    print $json->encode({ results => \@results, error => $@ || undef, warnings => \@warnings }), "\n";
+    local $SIG{TERM} = $call->{task} ? sub { die "received interrupt\n" } : 'DEFAULT';
+    open(local *STDERR, '>', \$log) or die "$!\n";
+    no warnings qw(once prototype redefine);
+    local *PVE::RESTEnvironment::is_worker = sub { return $call->{task} ? 1 : 0 };
+    local *Time::HiRes::clock_gettime = sub { return $clock->(@_) + $skipped };
+    local *Time::HiRes::sleep = $call->{virtual} ? sub { $skipped += $_[0] } : $sleep;
+    my $began = PmsApp::Deadline::now();
+    my @results = eval { make($call) };
+    my $error = $@ || undef;
+    alarm(0);
+    my $seconds = PmsApp::Deadline::now() - $began;
+    print $json->encode(
+        { results => \@results, error => $error, warnings => \@warnings, log => $log, seconds => $seconds }), "\n";
 }

@@ -85,16 +85,21 @@ func newHost(t testing.TB, c *local.Cluster, root, initiator string) *host {
 	// The hosts share /etc/pve, but each has its own iSCSI name.
 	shared, own := filepath.Join(root, "pve"), filepath.Join(root, strings.ReplaceAll(initiator, ":", "-"))
 	iscsi := filepath.Join(own, "etc/iscsi")
-	iscsiadm, err := os.ReadFile("iscsiadm")
-	if err != nil {
-		t.Fatal(err)
-	}
+	name := initiator[strings.LastIndex(initiator, ":")+1:]
 	if err := errors.Join(os.MkdirAll(filepath.Join(shared, "priv"), 0o700), os.MkdirAll(iscsi, 0o700),
-		os.Mkdir(filepath.Join(own, "bin"), 0o755), os.WriteFile(filepath.Join(own, "bin/iscsiadm"), iscsiadm, 0o755),
+		os.Mkdir(filepath.Join(own, "bin"), 0o755), os.MkdirAll(filepath.Join(root, "hosts"), 0o755),
+		os.Symlink(own, filepath.Join(root, "hosts", name)),
+		os.WriteFile(filepath.Join(own, "etc/hostname"), []byte(name+"\n"), 0o600),
 		os.Symlink(shared, filepath.Join(own, "etc/pve")),
 		os.WriteFile(filepath.Join(iscsi, "initiatorname.iscsi"), []byte("InitiatorName="+initiator+"\n"), 0o600),
 	); err != nil {
 		t.Fatal(err)
+	}
+	for _, script := range []string{"iscsiadm", "ssh", "umount"} {
+		at, err := filepath.Abs(script)
+		if err := errors.Join(err, os.Symlink(at, filepath.Join(own, "bin", script))); err != nil {
+			t.Fatal(err)
+		}
 	}
 	cmd := exec.Command("perl", "-T", "-Ipve", "-I../../plugin/proxmox/lib", "host.pl")
 	if *real {
@@ -131,10 +136,16 @@ type answer struct {
 	Results  []json.RawMessage
 	Error    string
 	Warnings []string
+	Log      string // the other lines of the task's log
+	Seconds  float64
 }
 
+// send makes a call, in a task unless the call says otherwise. host.pl describes the fields of a call.
 func (h *host) send(call map[string]any) answer {
 	h.t.Helper()
+	if _, says := call["task"]; !says {
+		call["task"] = true
+	}
 	b, err := json.Marshal(call)
 	if err != nil {
 		h.t.Fatal(err)

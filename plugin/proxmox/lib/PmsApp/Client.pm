@@ -12,10 +12,14 @@ use Socket ();
 use JSON;
 use MIME::Base64 ();
 use Net::SSLeay;
-use Time::HiRes qw(sleep time);
+
+use PmsApp::Deadline;
 
 # Proxmox stops work under a storage's lock after 60 seconds, wherever it is. So a call gives up before that.
 use constant PATIENCE => 50;
+
+# After this many seconds without an answer a request is sent again, because its node may have died.
+use constant ATTEMPT => 10;
 
 # new takes the server's address, the port of the interface, and the token, which also names the cluster's CA.
 sub new {
@@ -69,13 +73,21 @@ sub new_key {
     return unpack('H*', $bytes);
 }
 
-# call makes a call, and returns the decoded answer. $option{patience} is for how many seconds it is repeated while no
-# leader answers; 0 is one attempt of at most two seconds. With $option{missing} it returns undef if there is no such
-# volume or snapshot.
+# call makes a call, and returns the decoded answer. It is repeated while no leader answers, until the deadline of the
+# method. $option{patience} is a shorter limit in seconds; 0 is one attempt of at most two seconds. With
+# $option{missing} it returns undef if there is no such volume or snapshot.
 sub call {
     my ($self, $method, $path, $body, %option) = @_;
+    my ($data, $refusal) = $self->ask($method, $path, $body, %option);
+    die $refusal->{text} if $refusal && !($option{missing} && $refusal->{status} == 404);
+    return $data;
+}
+
+# ask is `call` for callers that decide on the kind of an error. It returns the answer, or undef and a refusal, which
+# has the HTTP `status`, a `text` for people, and `passes` if it may be true only for a moment.
+sub ask {
+    my ($self, $method, $path, $body, %option) = @_;
     my $patience = $option{patience} // PATIENCE;
-    my $began = time();
     my $request = {
         headers => {
             Authorization => "Bearer $self->{token}",
@@ -84,51 +96,76 @@ sub call {
         },
         defined($body) ? (content => JSON->new->canonical->utf8->encode($body)) : (),
     };
+    return PmsApp::Deadline::within($patience || 2, sub {
+        my $refusal;
+        while (1) {
+            my $answer = $self->request($method, $path, $request);
+            return decode($answer) if $answer->{success};
+            # An attempt that the deadline has cut short says less than the one before it.
+            $refusal = $self->refusal($answer) if !$refusal || PmsApp::Deadline::remaining() > 0;
+            return (undef, $refusal) if !$refusal->{passes} || !$patience || !PmsApp::Deadline::pause(0.3);
+        }
+    });
+}
+
+# request makes one attempt, and returns the answer as HTTP::Tiny does.
+sub request {
+    my ($self, $method, $path, $request) = @_;
     local $SIG{PIPE} = 'IGNORE'; # a leader that dies must not end Proxmox's task
     # The system would hold back the request until the end of the TLS handshake is acknowledged, which takes 40 ms.
     # HTTP::Tiny has no option for its socket, so this call's socket gets it on the way to TLS.
     my $start_tls = \&IO::Socket::SSL::start_SSL;
-    no warnings 'redefine';
+    no warnings 'redefine'; ## no critic (ProhibitNoWarnings)
     local *IO::Socket::SSL::start_SSL = sub {
         setsockopt($_[1], Socket::IPPROTO_TCP(), Socket::TCP_NODELAY(), 1);
         goto &$start_tls;
     };
-    while (1) {
-        my $left = $began + $patience - time();
-        my $answer = $self->http($patience ? ($left > 10 ? 10 : $left < 1 ? 1 : $left) : 2)
-            ->request($method, $self->{base} . $path, $request);
-        return decode($answer) if $answer->{success};
-        return undef if $option{missing} && $answer->{status} == 404;
-        die 'pmsApp: ' . reason($self, $answer) . "\n" if !passes($answer) || time() >= $began + $patience;
-        sleep(0.3);
-    }
+    my $http = $self->http(ATTEMPT);
+    my $answer;
+    my $error = PmsApp::Deadline::bounded(ATTEMPT,
+        sub { $answer = $http->request($method, $self->{base} . $path, $request) });
+    return $answer // { status => 599, content => $error };
 }
 
-# passes tells whether an answer is only true for a moment, so that the call is repeated.
+sub refusal {
+    my ($self, $answer) = @_;
+    my $error;
+    PmsApp::Deadline::attempt(sub { $error = JSON->new->utf8->decode($answer->{content})->{error} });
+    $error = undef if ref($error) ne 'HASH';
+    return {
+        status => $answer->{status},
+        passes => passes($answer->{status}, $error),
+        text => 'pmsApp: ' . $self->explain($answer, $error) . "\n",
+    };
+}
+
+# passes tells whether an error is only true for a moment, so that the call is repeated.
 sub passes {
-    my ($answer) = @_;
+    my ($status, $error) = @_;
     # 599 is HTTP::Tiny's: no answer came. A proxy says 502 or 504, and pmsApp 503, while no leader answers.
-    return 1 if $answer->{status} =~ /^(?:502|503|504|599)$/;
-    # Right after a failover the new leader may still wait for a node that has the volume.
-    return $answer->{status} == 409 && $answer->{content} =~ /the volume is not served/;
+    return 1 if $status =~ /^(?:502|503|504|599)$/;
+    return 0 if $status != 409 || !$error;
+    # Right after a failover the new leader may still wait for a node that has the volume. Older nodes give no reason.
+    return $error->{reason} eq 'not-served' ? 1 : 0 if $error->{reason};
+    return $error->{message} =~ /the volume is not served/ ? 1 : 0;
 }
 
 sub decode {
     my ($answer) = @_;
-    my $data = eval { JSON->new->utf8->decode($answer->{content}) };
+    my $data;
+    PmsApp::Deadline::attempt(sub { $data = JSON->new->utf8->decode($answer->{content}) });
     die "pmsApp: the answer is not JSON: is this address pmsApp's?\n" if !defined($data);
     return $data;
 }
 
-# reason is the text of an error, with what to do.
-sub reason {
-    my ($self, $answer) = @_;
+# explain returns the text of an error, with what to do.
+sub explain {
+    my ($self, $answer, $error) = @_;
     if ($answer->{status} == 599) {
         my $why = $answer->{content} =~ s/\s+at \S+ line \d+\..*//sr =~ s/\s+\z//r;
         return "no answer from $self->{base}: $why";
     }
-    my $error = eval { JSON->new->utf8->decode($answer->{content})->{error} };
-    return "$self->{base} answers $answer->{status} $answer->{reason}" if ref($error) ne 'HASH';
+    return "$self->{base} answers $answer->{status} $answer->{reason}" if !$error;
     my $text = $error->{message} . ($error->{hint} ? " ($error->{hint})" : '');
     utf8::encode($text); # for Proxmox's task log
     return $text;

@@ -8,23 +8,34 @@ use warnings;
 
 use Fcntl qw(O_EXCL O_RDONLY);
 use IO::Socket::IP;
-use Time::HiRes qw(sleep);
 
-use PVE::Tools qw(run_command);
+use PmsApp::Deadline;
 
 our $root = ''; # tests have a directory with their own sys and dev
 
 # answers tells whether a portal takes connections.
 sub answers {
     my ($host, $port) = $_[0] =~ /^\[?(.*?)\]?:(\d+)$/;
-    return defined(IO::Socket::IP->new(PeerHost => $host, PeerPort => $port, Timeout => 2));
+    my $socket;
+    PmsApp::Deadline::bounded(2, sub { $socket = IO::Socket::IP->new(PeerHost => $host, PeerPort => $port) });
+    return defined($socket);
+}
+
+# initiator is the iSCSI name of this host.
+sub initiator {
+    require PVE::Tools;
+    my $text = '';
+    PmsApp::Deadline::attempt(sub { $text = PVE::Tools::file_get_contents('/etc/iscsi/initiatorname.iscsi') });
+    my ($name) = $text =~ /^InitiatorName=(\S+)/m
+        or die "this host has no name for iSCSI: apt install open-iscsi makes one\n";
+    return lc($name);
 }
 
 # attach logs in to a target if this host has no session with it, and returns the path of the device with a serial
-# number.
+# number. If the cluster has not told the number, the host logs in anew, and takes the only device of the target.
 sub attach {
     my ($portal, $target, $serial) = @_;
-    if (!(devices($target) // {})->{$serial}) {
+    if (!defined($serial) || !(devices($target) // {})->{$serial}) {
         detach($target); # a session from before another disk got this name
         my @record = ('--mode', 'node', '--targetname', $target, '--portal', $portal);
         iscsiadm(@record, '--op', 'new');
@@ -35,14 +46,15 @@ sub attach {
         iscsiadm(@record, '--login');
     }
     for (1 .. 100) { # the kernel looks for devices after the login
-        my $name = (devices($target) // {})->{$serial};
+        my $devices = devices($target) // {};
+        my ($name) = defined($serial) ? $devices->{$serial} : values %$devices;
         if (defined($name) && -e "$root/dev/$name") {
             be_patient($name);
             return "$root/dev/$name";
         }
-        sleep(0.1);
+        PmsApp::Deadline::pause(0.1) or last;
     }
-    die "this host has logged in to $target, but no device with the serial number $serial has appeared\n";
+    die "this host has logged in to $target, but the disk's device has not appeared\n";
 }
 
 # be_patient lets the commands of a device take a day, as docs/HOSTS.md advises for Linux. Otherwise the kernel fails
@@ -62,12 +74,39 @@ sub detach {
     my ($target) = @_;
     my $devices = devices($target) // return;
     for my $name (sort values %$devices) {
-        next if sysopen(my $device, "$root/dev/$name", O_RDONLY | O_EXCL) || !$!{EBUSY};
-        die "/dev/$name is still in use on this host: it is $target\n";
+        die "/dev/$name is still in use on this host: it is $target\n" if held($name);
     }
     iscsiadm('--mode', 'node', '--targetname', $target, '--logout');
     iscsiadm('--mode', 'node', '--targetname', $target, '--op', 'delete');
     return;
+}
+
+# release is `detach` for a target that Proxmox has forgotten. It first unmounts the devices where Proxmox mounts the
+# disks of stopped containers. That writes what the file system still has, and fails while a program uses it. A running
+# container has mounts of its own, which stay, so `detach` refuses its disk.
+sub release {
+    my ($target) = @_;
+    for my $name (sort values %{ devices($target) // {} }) {
+        for my $place (reverse(mounts($name))) {
+            next if $place !~ m{^(?:/var/lib/lxc/\d+/|/mnt/vzsnap\d)} || !grep { $_ eq $place } mounts($name);
+            PmsApp::Deadline::run('umount', '--recursive', $place);
+        }
+    }
+    detach($target);
+    return;
+}
+
+# mounts returns where a device is mounted, in the order of mounting.
+sub mounts {
+    my ($name) = @_;
+    my @places = content("$root/proc/self/mounts") =~ m{^\Q$root/dev/$name\E (\S+) }mg;
+    return map { s/\\([0-7]{3})/chr(oct($1))/ger } @places;
+}
+
+# held tells whether a file system, in any container, or another part of the kernel has a device.
+sub held {
+    my ($name) = @_;
+    return !sysopen(my $device, "$root/dev/$name", O_RDONLY | O_EXCL) && $!{EBUSY};
 }
 
 # resized has the kernel read the new size of a disk, if this host has a device for it.
@@ -102,7 +141,7 @@ sub content {
 }
 
 sub iscsiadm {
-    run_command(['iscsiadm', @_], outfunc => sub { });
+    PmsApp::Deadline::run('iscsiadm', @_);
     return;
 }
 

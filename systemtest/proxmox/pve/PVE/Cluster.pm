@@ -1,9 +1,15 @@
 package PVE::Cluster;
 
-# A stand-in for Proxmox's cluster of one host. The guests' names are in $PVE::Cluster::guests.
+# A stand-in for Proxmox's cluster. The guests' names are in $PVE::Cluster::guests. The files .members and .vmlist of
+# /etc/pve have the hosts and the places of guests. A host that belongs to no cluster lacks the first.
 
 use strict;
 use warnings;
+
+use Fcntl qw(LOCK_EX);
+use JSON ();
+
+use PVE::Tools;
 
 our $storages = {};
 our $guests = {};
@@ -18,6 +24,35 @@ sub get_guest_config_property {
     my ($property, $vmid) = @_;
     die "the stand-in knows names alone\n" if $property ne 'name';
     return { defined($guests->{$vmid}) ? ($vmid => { name => $guests->{$vmid} }) : () };
+}
+
+sub decoded {
+    my ($file) = @_;
+    return JSON->new->decode(eval { PVE::Tools::file_get_contents("/etc/pve/$file") } // '{}');
+}
+
+sub get_members { return decoded('.members')->{nodelist} }
+sub get_vmlist { return decoded('.vmlist') }
+
+# locked calls $code under a lock of all hosts, which one process cannot take twice. An alarm ends it after 60 seconds.
+sub locked {
+    my ($id, $timeout, $code) = @_;
+    my $outer = alarm(0);
+    my $result;
+    my $done = eval {
+        open(my $lock, '>', PVE::Tools::at("/etc/pve/priv/lock-$id")) or die "pve cluster filesystem not online.\n";
+        local $SIG{ALRM} = sub { die "got lock request timeout\n" };
+        alarm($timeout);
+        flock($lock, LOCK_EX) or die "$!\n";
+        local $SIG{ALRM} = sub { die "'$id'-locked command timed out - aborting\n" };
+        alarm(60);
+        $result = $code->();
+        alarm(0);
+        close($lock);
+    };
+    alarm($outer);
+    die $@ if !$done;
+    return $result;
 }
 
 1;

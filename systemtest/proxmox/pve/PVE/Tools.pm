@@ -6,6 +6,7 @@ use strict;
 use warnings;
 
 use Exporter qw(import);
+use IO::File;
 use POSIX ();
 
 our @EXPORT_OK = qw(file_get_contents file_set_contents run_command);
@@ -35,23 +36,31 @@ sub file_set_contents {
     close($fh) or die "closing '$file' failed - $!\n";
 }
 
-# run_command knows the options input and output, each with a duplicated file as in '>&5'. Other output is dropped.
+# run_command hands the lines of a command's output to outfunc and errfunc. Like Proxmox's own, it cancels the alarm of
+# its caller, and ends the command only if an alarm's handler dies with the words "got timeout".
 sub run_command {
     my ($cmd, %param) = @_;
-    my @unknown = grep { !/^(?:input|output|outfunc|errmsg)$/ } keys %param;
+    my @unknown = grep { !/^(?:outfunc|errfunc)$/ } keys %param;
     die "the stand-in has no option @unknown\n" if @unknown;
+    my %output = map { $_ => IO::File->new_tmpfile() } qw(outfunc errfunc);
     my $pid = fork() // die "fork failed - $!\n";
     if (!$pid) {
-        eval {
-            open(STDIN, $param{input}) or die "$!\n" if $param{input};
-            open(STDOUT, $param{output} // '>/dev/null') or die "$!\n";
-            exec(@$cmd);
-        };
-        print STDERR "unable to execute '$cmd->[0]' - $! $@\n";
+        POSIX::dup2(POSIX::open('/dev/null'), 0);
+        POSIX::dup2(fileno($output{outfunc}), 1);
+        POSIX::dup2(fileno($output{errfunc}), 2);
+        eval { exec(@$cmd) } or syswrite($output{errfunc}, "unable to execute '$cmd->[0]' - $! $@\n");
         POSIX::_exit(127);
     }
-    waitpid($pid, 0);
-    die "command '@$cmd' failed: exit code " . ($? >> 8) . "\n" if $?;
+    my $error = eval { waitpid($pid, 0); 1 } ? '' : $@;
+    my $status = $?;
+    alarm(0);
+    waitpid($pid, 0) if $error eq "got timeout\n" && kill('KILL', $pid);
+    die "command '@$cmd' failed: $error" if $error;
+    for my $function (grep { $param{$_} } keys %output) {
+        seek($output{$function}, 0, 0);
+        $param{$function}->(s/\n\z//r) for readline($output{$function});
+    }
+    die "command '@$cmd' failed: exit code " . ($status >> 8) . "\n" if $status;
     return 0;
 }
 

@@ -5,6 +5,8 @@ package PVE::Storage::Plugin;
 use strict;
 use warnings;
 
+use PVE::Cluster;
+
 our @SHARED_STORAGE = ('nfs');
 
 sub find_free_diskname {
@@ -18,7 +20,7 @@ sub find_free_diskname {
 
 sub cluster_lock_storage {
     my ($class, $storeid, $shared, $timeout, $func, @param) = @_;
-    return $func->(@param);
+    return PVE::Cluster::locked("storage-$storeid", $timeout || 10, sub { $func->(@param) });
 }
 
 sub write_common_header {

@@ -1,0 +1,121 @@
+package PmsApp::Activation;
+
+# The methods of the plugin by which a host begins and ends to use a disk.
+
+use strict;
+use warnings;
+
+use JSON ();
+
+use PVE::Cluster;
+
+use PmsApp::Deadline;
+use PmsApp::Device;
+use PmsApp::Disk;
+use PmsApp::Leftovers;
+
+# The iSCSI name by which qemu-img and Proxmox's cloud-init disks log in.
+use constant QEMU_INITIATOR => 'iqn.2008-11.org.linux-kvm';
+
+sub path {
+    my ($class, $scfg, $volname, $storeid, $snap) = @_;
+    my $disk = PmsApp::Disk->new($storeid, $scfg, $volname);
+    my $path = join('/', 'iscsi:/', $disk->portal, $disk->place($snap));
+    return wantarray ? ($path, $disk->{vmid}, 'images') : $path;
+}
+
+sub qemu_blockdev_options {
+    my ($class, $scfg, $storeid, $volname, $machine_version, $options) = @_;
+    return PmsApp::Disk->new($storeid, $scfg, $volname)->blockdev($options->{'snapshot-name'});
+}
+
+# activate_volume lets this host use a disk, and says on pmsApp's page whose it is. It waits while no node leads, so
+# that a guest can start then, too.
+sub activate_volume {
+    my ($class, $storeid, $scfg, $volname, $snap, $cache, $hints) = @_;
+    my $disk = PmsApp::Disk->new($storeid, $scfg, $volname);
+    my ($v, $error) = reached($disk);
+    if ($error) { # hosts that may use the disk already need nothing else
+        die $error if defined($snap);
+        warn "${error}The portal answers, so disk '$volname' is used all the same.\n";
+        return 1;
+    }
+    admit($disk, $v);
+    name_guest($disk, $v);
+    $disk->post({}, 'snapshots', $snap, 'export') if defined($snap);
+    return 1;
+}
+
+# reached waits until the portal answers, because QEMU does not start without. It returns what the cluster says of the
+# volume, or undef and the error if the cluster does not say it.
+sub reached {
+    my ($disk) = @_;
+    my ($v, $refusal);
+    while (1) {
+        ($v, $refusal) = $disk->{client}->ask('GET', $disk->url, undef, patience => 5);
+        die "disk '$disk->{storeid}:$disk->{volname}' does not exist\n" if $refusal && $refusal->{status} == 404;
+        return ($v, $refusal && $refusal->{text}) if PmsApp::Device::answers($disk->portal);
+        last if !PmsApp::Deadline::pause(0.3);
+    }
+    die(($refusal ? $refusal->{text} : '') . 'The portal ' . $disk->portal . ' does not answer. Look whether a node of '
+        . "pmsApp leads (pmsapp status), and whether this host reaches that address.\n");
+}
+
+# first_hosts lets this host use a new disk. The others are added when they activate it.
+sub first_hosts { return { initiators => [PmsApp::Device::initiator(), QEMU_INITIATOR] } }
+
+# admit adds this host to those that may use a volume. Several hosts may do it at the same time, so it looks again.
+sub admit {
+    my ($disk, $v) = @_;
+    my $me = PmsApp::Device::initiator();
+    for (1 .. 10) {
+        my $all = $v->{lun} ? $v->{lun}->{initiators} : [];
+        return if $v->{lun} && (!@$all || grep { $_ eq $me } @$all);
+        $disk->{client}->call('POST', '/v1/luns', {
+            volume => $disk->{volume},
+            initiators => [@$all, $me, @$all ? () : QEMU_INITIATOR],
+            $v->{lun} ? (change => JSON::true) : (),
+        });
+        $v = $disk->get;
+    }
+    die "other hosts keep changing who may use volume '$disk->{volume}'\n";
+}
+
+# name_guest labels a volume with its guest's number and name.
+sub name_guest {
+    my ($disk, $v) = @_;
+    my ($vmid, $guest) = ($disk->{vmid}, undef);
+    PmsApp::Deadline::attempt(sub { $guest = PVE::Cluster::get_guest_config_property('name', $vmid)->{$vmid}->{name} });
+    $disk->label($v, guest => defined($guest) ? "$vmid ($guest)" : "$vmid");
+    return;
+}
+
+# deactivate_volume leaves the address of a disk as it is: another host may use the disk.
+sub deactivate_volume {
+    my ($class, $storeid, $scfg, $volname, $snap, $cache) = @_;
+    unmap_volume($class, $storeid, $scfg, $volname, $snap);
+    PmsApp::Disk->new($storeid, $scfg, $volname)->remove('snapshots', $snap, 'export') if defined($snap);
+    return 1;
+}
+
+# map_volume makes a disk, or a snapshot of it, a device of this host, and returns the device's path. Proxmox needs one
+# for containers. Like a virtual machine, a container starts if only the portal answers.
+sub map_volume {
+    my ($class, $storeid, $scfg, $volname, $snap, $hints) = @_;
+    my $disk = PmsApp::Disk->new($storeid, $scfg, $volname);
+    my ($v) = reached($disk);
+    my $serial = defined($snap) ? $disk->get('snapshots', $snap)->{id} : $v && $v->{id};
+    PmsApp::Leftovers::note_device($disk, $v) if $v;
+    return PmsApp::Device::attach($disk->portal, ($disk->place($snap))[0], $serial);
+}
+
+# unmap_volume ends what map_volume has done. For other disks it does nothing.
+sub unmap_volume {
+    my ($class, $storeid, $scfg, $volname, $snap) = @_;
+    my $disk = PmsApp::Disk->new($storeid, $scfg, $volname);
+    my ($target) = defined($snap) ? PmsApp::Disk::place_of($disk->find('snapshots', $snap) // {}) : $disk->target;
+    PmsApp::Device::detach($target) if defined($target);
+    return 1;
+}
+
+1;

@@ -1,0 +1,132 @@
+package PmsApp::Disk;
+
+# A disk of a storage: its names in Proxmox and in pmsApp, its address, and the calls about its volume.
+
+use strict;
+use warnings;
+
+use PmsApp::Client;
+use PmsApp::Device;
+use PmsApp::Token;
+
+# The snapshot of a template's disk that linked clones begin as. Proxmox's own storage types use the same name.
+use constant BASE => '__base__';
+
+# parse knows vm-100-disk-0, base-100-disk-0, vm-100-cloudinit, vm-100-state-SNAPSHOT, and for a linked clone
+# base-100-disk-0/vm-101-disk-0. It returns the list that Proxmox expects of parse_volname.
+sub parse {
+    my ($volname) = @_;
+    my ($template, $template_vmid, $name, $kind, $vmid) =
+        $volname =~ m{^(?:(base-(\d+)-[\w.-]+)/)?((vm|base)-(\d+)-[\w.-]+)$}a
+        or die "unable to parse pmsapp volume name '$volname': disks have names such as vm-100-disk-0, with letters, "
+        . "digits, and - _ . after the guest's number\n";
+    return ('images', $name, $vmid, $template, $template_vmid, $kind eq 'base' ? 1 : undef, 'raw');
+}
+
+# client_of returns a client for the cluster of a storage.
+sub client_of {
+    my ($storeid, $scfg) = @_;
+    my ($token) = PmsApp::Token::of($storeid);
+    return PmsApp::Client->new(server => $scfg->{server}, port => $scfg->{port}, token => $token);
+}
+
+# new makes no call, and the disk need not exist. Callers read these fields: `name` is the disk's name without that of
+# its `template`, `volume` is its name in pmsApp, and `vmid` is the number of its guest.
+sub new {
+    my ($class, $storeid, $scfg, $volname) = @_;
+    my %disk = (storeid => $storeid, scfg => $scfg, volname => $volname, client => client_of($storeid, $scfg));
+    @disk{qw(name vmid template is_base)} = (parse($volname))[1, 2, 3, 5];
+    $disk{prefix} = (PmsApp::Token::of($storeid))[1];
+    $disk{volume} = $disk{prefix} . $disk{name};
+    return bless(\%disk, $class);
+}
+
+# url returns the path in REST of the volume, or of something below it.
+sub url {
+    my ($self, @more) = @_;
+    return join('/', '/v1/volumes', map { PmsApp::Client::segment($_) } $self->{volume}, @more);
+}
+
+# get returns what the cluster says of the volume, or of something below it.
+sub get {
+    my ($self, @more) = @_;
+    return $self->{client}->call('GET', $self->url(@more));
+}
+
+# find is `get`, but returns undef if there is no such thing.
+sub find {
+    my ($self, @more) = @_;
+    return $self->{client}->call('GET', $self->url(@more), undef, missing => 1);
+}
+
+# post sends a body to a path below the volume.
+sub post {
+    my ($self, $body, @more) = @_;
+    return $self->{client}->call('POST', $self->url(@more), $body);
+}
+
+# remove deletes something below the volume, and tells whether it was there.
+sub remove {
+    my ($self, @more) = @_;
+    return defined($self->{client}->call('DELETE', $self->url(@more), undef, missing => 1));
+}
+
+# label sets a label of the volume $v, unless it has that value. Labels are not worth a failure, so it only warns.
+sub label {
+    my ($self, $v, $name, $value) = @_;
+    my %labels = %{ $v->{labels} // {} };
+    return if ($labels{$name} // '') eq $value;
+    my (undef, $refusal) =
+        $self->{client}->ask('POST', $self->url('labels'), { labels => { %labels, $name => $value } }, patience => 5);
+    warn $refusal->{text} if $refusal;
+    return;
+}
+
+# target is the iSCSI name of the volume's target. pmsApp's docs/REST.md has the rule, which never changes.
+sub target {
+    my ($self) = @_;
+    my $name = lc($self->{volume});
+    $name = '-' . ($name =~ tr/_/:/r) if $name =~ /_/;
+    return "iqn.2026-11.app.pmsapp:$name";
+}
+
+sub portal {
+    my ($self) = @_;
+    my ($portal, $server) = @{ $self->{scfg} }{qw(portal server)};
+    return $portal =~ /:\d+$/ ? $portal : "$portal:3260" if $portal;
+    return ($server =~ /:/ ? "[$server]" : $server) . ':3260';
+}
+
+# place returns target and LUN of the disk, or of its snapshot, whose address only the cluster knows.
+sub place {
+    my ($self, $snap) = @_;
+    return ($self->target, 1) if !defined($snap);
+    my @place = place_of($self->get('snapshots', $snap))
+        or die "snapshot '$snap' of '$self->{volname}' is not active\n";
+    return @place;
+}
+
+# place_of returns target and LUN of a snapshot, and nothing if it is not exported.
+sub place_of {
+    my ($snapshot) = @_;
+    my $export = $snapshot->{export} or return;
+    my ($target, $lun) = "$export->{target} $export->{lun}" =~ /^([\w.:-]+) (\d+)$/ or die "odd address\n";
+    return ($target, int($lun));
+}
+
+# blockdev returns the options with which QEMU opens the disk, or its snapshot.
+sub blockdev {
+    my ($self, $snap) = @_;
+    my ($target, $lun) = $self->place($snap);
+    return {
+        driver => 'iscsi',
+        transport => 'tcp',
+        portal => $self->portal,
+        target => $target,
+        lun => $lun,
+        # QEMU ignores the name that Proxmox gives it for all disks, and would invent one.
+        'initiator-name' => PmsApp::Device::initiator(),
+    };
+}
+
+1;

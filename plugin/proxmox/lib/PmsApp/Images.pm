@@ -1,0 +1,167 @@
+package PmsApp::Images;
+
+# The methods of the plugin that create, clone, resize, rename and delete disks.
+
+use strict;
+use warnings;
+
+use JSON ();
+use List::Util qw(max);
+use POSIX ();
+
+use PmsApp::Activation;
+use PmsApp::Deadline;
+use PmsApp::Device;
+use PmsApp::Disk;
+use PmsApp::Leftovers;
+
+sub alloc_image {
+    my ($class, $storeid, $scfg, $vmid, $format, $name, $kib) = @_;
+    die "format '$format' is not available: pmsApp has raw disks\n" if ($format // 'raw') ne 'raw';
+    die "illegal name '$name': it should begin with 'vm-$vmid-'\n" if $name && $name !~ /^vm-\Q$vmid\E-/;
+    $name = state_name($class, $storeid, $scfg, $vmid, $name) if $name && $name =~ /^vm-\d+-state-/;
+    $name ||= $class->find_free_diskname($storeid, $scfg, $vmid, 'raw');
+    # Proxmox makes and deletes disks for backups and for RAM all day, and nobody wants them back from the trash.
+    my $scratch = $name =~ /^vm-\d+-(?:fleece|state)-/;
+    create(PmsApp::Disk->new($storeid, $scfg, $name), $kib * 1024, $scratch);
+    return $name;
+}
+
+# create makes the volume of a disk, and returns it. A scratch volume does not go to the trash when it is deleted.
+sub create {
+    my ($disk, $bytes, $scratch) = @_;
+    my %volume = (
+        name => $disk->{volume},
+        replicas => int($disk->{scfg}->{'pmsapp-replicas'} || 2),
+        export => PmsApp::Activation::first_hosts(),
+    );
+    my @sized = map { +{ %volume, size => $_ } } sizes($bytes);
+    my @scratch = map { +{ %$_, scratch => JSON::true } } $scratch ? @sized : ();
+    return first_accepted($disk, '/v1/volumes', @scratch ? (@scratch, $sized[-1]) : @sized);
+}
+
+# sizes returns the size for a disk in whole sectors and, if it differs, the size that older clusters need.
+sub sizes {
+    my ($bytes) = @_;
+    my $exact = max(512, 512 * POSIX::ceil($bytes / 512));
+    my $older = max(1 << 20, 4096 * POSIX::ceil($bytes / 4096));
+    return map { int } $exact, $older == $exact ? () : $older;
+}
+
+# first_accepted posts one body after the other while the cluster finds them invalid, as an older one does with what it
+# does not know.
+sub first_accepted {
+    my ($disk, $path, @bodies) = @_;
+    my ($answer, $refusal);
+    for my $body (@bodies) {
+        ($answer, $refusal) = $disk->{client}->ask('POST', $path, $body);
+        last if !$refusal || $refusal->{status} != 400;
+    }
+    die $refusal->{text} if $refusal;
+    return $answer;
+}
+
+# state_name returns the name of a new disk for a guest's RAM. Proxmox names it after the snapshot, whose name may end
+# with a hyphen, or differ from another one only in capitals. Volumes cannot have such names, so the disk gets a number.
+sub state_name {
+    my ($class, $storeid, $scfg, $vmid, $name) = @_;
+    my %taken = map { lc($_->{volid}) => $_->{volid} } @{ $class->list_images($storeid, $scfg, $vmid) };
+    my $like = $taken{ lc("$storeid:$name") } // '';
+    return $name if $name !~ /-$/ && ($like eq '' || $like eq "$storeid:$name"); # the cluster refuses the same name
+    $name =~ s/-+$//;
+    my $n = 2;
+    $n++ while $taken{ lc("$storeid:$name-$n") };
+    return "$name-$n";
+}
+
+# clone_image makes a linked clone of a template's disk, or of a snapshot of any disk. It shares the data that it does
+# not change.
+sub clone_image {
+    my ($class, $scfg, $storeid, $volname, $vmid, $snap) = @_;
+    my $source = PmsApp::Disk->new($storeid, $scfg, $volname);
+    my $of_base = !length($snap // '');
+    die "'$volname' is no template's disk: a linked clone of it needs a snapshot\n" if $of_base && !$source->{is_base};
+    $snap = PmsApp::Disk::BASE if $of_base;
+    if (!$class->volume_snapshot_info($scfg, $storeid, $volname)->{$snap}) {
+        die "disk '$volname' has no snapshot '$snap'\n" if !$of_base;
+        $class->volume_snapshot($scfg, $storeid, $volname, $snap);
+    }
+    my $clone = PmsApp::Disk->new($storeid, $scfg, $class->find_free_diskname($storeid, $scfg, $vmid, 'raw'));
+    $clone->{client}->call('POST', '/v1/clones', {
+        source => $source->{volume},
+        snapshot => $snap,
+        name => $clone->{volume},
+        export => PmsApp::Activation::first_hosts(),
+    }, missing => 1)
+        or die "this pmsApp cluster is too old for linked clones: install the release of this plugin on all its nodes, "
+        . "and then run there: pmsapp cluster upgrade finish\n";
+    return $of_base ? "$source->{name}/$clone->{name}" : $clone->{name};
+}
+
+# free_image moves a disk to the trash, where pmsApp keeps it for a day. Its name is free at once.
+sub free_image {
+    my ($class, $storeid, $scfg, $volname, $is_base, $format) = @_;
+    my $disk = PmsApp::Disk->new($storeid, $scfg, $volname);
+    my $v = PmsApp::Leftovers::before_deletion($disk);
+    if (!$v || !$disk->{client}->call('DELETE', $disk->url . '?unexport=1', undef, missing => 1)) {
+        warn "disk '$volname' did not exist any more\n";
+        return;
+    }
+    return if $v->{scratch};
+    my ($size, $free);
+    PmsApp::Deadline::attempt(sub { ($size, $free) = $class->status($storeid, $scfg) });
+    warn "pmsApp has hardly any space left, and keeps the deleted disk in its trash for a day. To free its space now, "
+        . "run this on a node of pmsApp: pmsapp volume purge $disk->{volume}\n"
+        if $size && $free < $size / 50;
+    return;
+}
+
+sub volume_resize {
+    my ($class, $scfg, $storeid, $volname, $bytes, $running, $snap) = @_;
+    die "a snapshot cannot be resized\n" if defined($snap);
+    my $disk = PmsApp::Disk->new($storeid, $scfg, $volname);
+    first_accepted($disk, $disk->url('size'), map { +{ size => $_ } } sizes($bytes));
+    PmsApp::Device::resized($disk->target);
+    return;
+}
+
+sub rename_volume {
+    my ($class, $scfg, $storeid, $volname, $vmid, $new) = @_;
+    $new ||= $class->find_free_diskname($storeid, $scfg, $vmid, 'raw');
+    return "$storeid:" . renamed(PmsApp::Disk->new($storeid, $scfg, $volname), $new);
+}
+
+# create_base makes a disk that of a template. The snapshot for linked clones is made with the first of them: nobody
+# writes to a template's disk before.
+sub create_base {
+    my ($class, $storeid, $scfg, $volname) = @_;
+    my $disk = PmsApp::Disk->new($storeid, $scfg, $volname);
+    die "'$volname' is a template's disk already\n" if $disk->{is_base};
+    return renamed($disk, $disk->{name} =~ s/^vm-/base-/r);
+}
+
+# renamed renames a disk, and returns its whole new name: a linked clone keeps that of its template.
+sub renamed {
+    my ($disk, $new) = @_;
+    my $volume = PmsApp::Disk->new($disk->{storeid}, $disk->{scfg}, $new)->{volume};
+    PmsApp::Leftovers::before_change($disk); # the name of the target changes, too
+    $disk->post({ name => $volume }, 'rename');
+    return defined($disk->{template}) ? "$disk->{template}/$new" : $new;
+}
+
+sub update_volume_attribute {
+    my ($class, $scfg, $storeid, $volname, $attribute, $value) = @_;
+    my $disk = PmsApp::Disk->new($storeid, $scfg, $volname);
+    if ($attribute eq 'notes') {
+        $disk->post({ note => $value // '' }, 'labels');
+    } elsif ($attribute eq 'protected') {
+        my %labels = %{ $disk->get->{labels} // {} };
+        delete $labels{protected};
+        $disk->post({ labels => { %labels, $value ? (protected => 'yes') : () } }, 'labels');
+    } else {
+        die "attribute '$attribute' is not available for pmsApp's disks\n";
+    }
+    return;
+}
+
+1;

@@ -71,13 +71,23 @@ sub remove {
     return;
 }
 
-# start runs $code in a child, which must never return into Proxmox's code. The child sends its error through a pipe.
+# start runs $code in a child, which sends its error through a pipe. The child must never return into Proxmox's code, so
+# it gets no signal before it has dropped Proxmox's handlers, which die.
 sub start {
     my ($code) = @_;
     pipe(my $errors, my $to_parent) or die "pipe: $!\n";
-    my $pid = fork() // die "fork: $!\n";
-    return { pid => $pid, errors => $errors } if $pid;
-    my $done = eval { local @SIG{qw(ALRM HUP INT QUIT TERM)} = ('DEFAULT') x 5; $code->(); 1 };
+    my ($all, $before) = (POSIX::SigSet->new, POSIX::SigSet->new);
+    $all->fillset;
+    POSIX::sigprocmask(POSIX::SIG_BLOCK(), $all, $before);
+    my $pid = fork();
+    if ($pid // 1) {
+        POSIX::sigprocmask(POSIX::SIG_SETMASK(), $before);
+        return { pid => $pid // die("fork: $!\n"), errors => $errors };
+    }
+    my @handled = grep { !/^__/ && ref($SIG{$_}) } keys %SIG;
+    local @SIG{@handled} = ('DEFAULT') x @handled;
+    POSIX::sigprocmask(POSIX::SIG_SETMASK(), $before);
+    my $done = eval { $code->(); 1 };
     syswrite($to_parent, $done ? "done\n" : $@);
     return POSIX::_exit($done ? 0 : 1);
 }

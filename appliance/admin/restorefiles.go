@@ -219,7 +219,7 @@ func (b *Backend) beginRestore(ctx context.Context, r *restoring, v catalog.Volu
 		b.restores.run(holding, func(ctx context.Context) { b.keepHolding(ctx, x) })
 		var report restore.Report
 		var err error
-		cfg.Past, err = restore.Patient(ctx, func(ctx context.Context) (nfs.Share, error) {
+		cfg.Past, err = restore.Patient(ctx, func(ctx context.Context) (restore.Files, error) {
 			p, err := b.NFS.Past(ctx, v.ID, x.ID)
 			if err != nil {
 				return nil, share.PastError(err)

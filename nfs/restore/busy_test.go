@@ -13,7 +13,7 @@ import (
 
 // busy is a share in which a client does something once, directly before a certain call of the restore.
 type busy struct {
-	nfs.Share
+	Files
 	before string // the name of the method
 	once   sync.Once
 	client func()
@@ -27,27 +27,27 @@ func (b *busy) call(method string) {
 
 func (b *busy) Write(ctx context.Context, f nfs.Ref, off uint64, p []byte, s nfs3.Stable) (nfs.WriteResult, error) {
 	b.call("Write")
-	return b.Share.Write(ctx, f, off, p, s)
+	return b.Files.Write(ctx, f, off, p, s)
 }
 
 func (b *busy) Setattr(ctx context.Context, c nfs.Caller, f nfs.Ref, a nfs3.SetAttr, g *nfs3.Time) (nfs3.Wcc, error) {
 	b.call("Setattr")
-	return b.Share.Setattr(ctx, c, f, a, g)
+	return b.Files.Setattr(ctx, c, f, a, g)
 }
 
 func (b *busy) Rename(ctx context.Context, c nfs.Caller, from, to nfs.Name) (nfs.RenameResult, error) {
 	b.call("Rename")
-	return b.Share.Rename(ctx, c, from, to)
+	return b.Files.Rename(ctx, c, from, to)
 }
 
 func (b *busy) Link(ctx context.Context, c nfs.Caller, f nfs.Ref, to nfs.Name) (nfs.LinkResult, error) {
 	b.call("Link")
-	return b.Share.Link(ctx, c, f, to)
+	return b.Files.Link(ctx, c, f, to)
 }
 
 func (b *busy) Remove(ctx context.Context, c nfs.Caller, at nfs.Name) (nfs3.Wcc, error) {
 	b.call("Remove")
-	return b.Share.Remove(ctx, c, at)
+	return b.Files.Remove(ctx, c, at)
 }
 
 // now returns the latest time that a file of the share has. So it is the time of a snapshot that is made now.
@@ -70,7 +70,7 @@ func TestUsedMeanwhile(t *testing.T) {
 		w.write("made since", "new")
 		cfg := w.from(past)
 		cfg.Delete, cfg.Until = true, w.now()
-		cfg.Live = &busy{Share: w, before: before, client: func() {
+		cfg.Live = &busy{Files: w, before: before, client: func() {
 			w.write("disk", "newest")
 			w.write("made since", "newest")
 		}}
@@ -92,7 +92,7 @@ func TestUsedMeanwhile(t *testing.T) {
 	locked := false
 	cfg := w.from(past)
 	cfg.IsLocked = func(nfs.Ref) bool { return locked }
-	cfg.Live = &busy{Share: w, before: "Write", client: func() { locked = true }}
+	cfg.Live = &busy{Files: w, before: "Write", client: func() { locked = true }}
 	r, err := Run(t.Context(), cfg)
 	if text := dump(t, w)["disk"]; err != nil || r.Locked.Count != 1 || !strings.Contains(text, `"new"`) {
 		t.Errorf("a locked file was replaced: %+v %v %s", r, err, text)
@@ -166,7 +166,7 @@ func TestWrittenByOtherName(t *testing.T) {
 	cfg := w.from(past)
 	cfg.Until = w.now()
 	written := ""
-	cfg.Live = &busy{Share: w, before: "Link", client: func() {
+	cfg.Live = &busy{Files: w, before: "Link", client: func() {
 		for name, text := range dump(t, w) {
 			if strings.Contains(text, `"new"`) {
 				written = name
@@ -190,7 +190,7 @@ func TestRemovedMeanwhile(t *testing.T) {
 	w.write("dir/file", "new")
 	w.write("other", "new")
 	cfg := w.from(past)
-	cfg.Live = &busy{Share: w, before: "Write", client: func() { w.remove("dir") }}
+	cfg.Live = &busy{Files: w, before: "Write", client: func() { w.remove("dir") }}
 	r, err := Run(t.Context(), cfg)
 	if text := dump(t, w)["other"]; err != nil || r.Newer.Count == 0 || !strings.Contains(text, `"old"`) {
 		t.Errorf("%s: %+v %v", text, r, err)
@@ -199,7 +199,7 @@ func TestRemovedMeanwhile(t *testing.T) {
 
 // damaged is a snapshot that has a file whose data cannot be read.
 type damaged struct {
-	nfs.Share
+	Files
 	file nfs.Ref
 }
 
@@ -207,7 +207,7 @@ func (d damaged) Read(ctx context.Context, f nfs.Ref, off uint64, p []byte) (nfs
 	if f == d.file {
 		return nfs.ReadResult{}, nfs3.ErrIO
 	}
-	return d.Share.Read(ctx, f, off, p)
+	return d.Files.Read(ctx, f, off, p)
 }
 
 // TestDamaged: a file that cannot be read is named, and all others come back.

@@ -379,14 +379,22 @@ func (r *run) make(ctx context.Context, at place, old nfs.File) (nfs.Ref, error)
 // hole is the unit in which zeros are left out of a copy, in bytes.
 const hole = 64 << 10
 
-// copyData copies the content of an old file to a new, empty one. Zeros become holes.
+// copyData copies the content of an old file to a new, empty one. It reads no holes, and zeros become holes, too.
 func (r *run) copyData(ctx context.Context, old nfs.File, to nfs.Ref) error {
 	size := old.Attr.Filesize
 	buf := block.Get(nfs3.MaxIO)
 	defer block.Put(buf)
 	end := uint64(0) // of what was written
 	for off := uint64(0); off < size; {
-		part := buf[:min(uint64(len(buf)), size-off)]
+		next, n, err := r.Past.NextData(ctx, old.Ref, off)
+		if err != nil {
+			return err
+		}
+		if n == 0 {
+			break
+		}
+		off = next
+		part := buf[:n]
 		if err := r.read(ctx, r.Past, old.Ref, off, part); err != nil {
 			return err
 		}
@@ -416,18 +424,22 @@ func (r *run) copyData(ctx context.Context, old nfs.File, to nfs.Ref) error {
 	return err
 }
 
-// sameData compares the data of two files of the same size.
+// sameData compares the data of two files of the same size. It reads nothing where both have holes.
 func (r *run) sameData(ctx context.Context, old, now nfs.File) (bool, error) {
 	size := old.Attr.Filesize
 	a, b := block.Get(nfs3.MaxIO), block.Get(nfs3.MaxIO)
 	defer block.Put(a)
 	defer block.Put(b)
 	for off := uint64(0); off < size; off += nfs3.MaxIO {
+		var err error
+		if off, err = r.dataInEither(ctx, old, now, off); err != nil || off == size {
+			return err == nil, err
+		}
 		n := min(nfs3.MaxIO, size-off)
 		if err := r.read(ctx, r.Past, old.Ref, off, a[:n]); err != nil {
 			return false, err
 		}
-		err := r.read(ctx, r.Live, now.Ref, off, b[:n])
+		err = r.read(ctx, r.Live, now.Ref, off, b[:n])
 		if errors.Is(err, errShort) || isDamage(err) { // a damaged file is replaced
 			return false, nil
 		}
@@ -436,6 +448,22 @@ func (r *run) sameData(ctx context.Context, old, now nfs.File) (bool, error) {
 		}
 	}
 	return true, nil
+}
+
+// dataInEither returns the first offset from off on at which one of two files has data, or else the old one's size.
+func (r *run) dataInEither(ctx context.Context, old, now nfs.File, off uint64) (uint64, error) {
+	first := old.Attr.Filesize
+	at, n, err := r.Past.NextData(ctx, old.Ref, off)
+	if err != nil {
+		return 0, err
+	}
+	if n > 0 {
+		first = at
+	}
+	if at, n, err = r.Live.NextData(ctx, now.Ref, off); n > 0 {
+		first = min(first, at)
+	}
+	return first, err
 }
 
 // errShort is returned if a file ends before its size.

@@ -17,20 +17,20 @@ const patience = 15 * time.Minute
 // Patient returns the files of a snapshot for a restore. A call waits while no node that has the snapshot can be
 // reached (nfs3.ErrJukebox), and is then made again. After 15 minutes it returns that error. open returns the files;
 // it is called for each call, because they may have to be opened anew. The calls end with ctx.
-func Patient(ctx context.Context, open func(context.Context) (nfs.Share, error)) (nfs.Share, error) {
-	files, err := waits(ctx, open, func(s nfs.Share) (nfs.Share, error) { return s, nil })
+func Patient(ctx context.Context, open func(context.Context) (Files, error)) (Files, error) {
+	files, err := waits(ctx, open, func(s Files) (Files, error) { return s, nil })
 	return patient{files, ctx, open}, err
 }
 
 type patient struct {
-	nfs.Share
+	Files
 	ctx  context.Context
-	open func(context.Context) (nfs.Share, error)
+	open func(context.Context) (Files, error)
 }
 
 // waits makes a call until it is answered, or patience is over.
-func waits[T any](ctx context.Context, open func(context.Context) (nfs.Share, error),
-	call func(nfs.Share) (T, error)) (out T, err error) {
+func waits[T any](ctx context.Context, open func(context.Context) (Files, error),
+	call func(Files) (T, error)) (out T, err error) {
 	begun := time.Now()
 	for {
 		s, err := open(ctx)
@@ -49,15 +49,15 @@ func waits[T any](ctx context.Context, open func(context.Context) (nfs.Share, er
 }
 
 func (p patient) Peek(f nfs.Ref) (nfs.File, error) {
-	return waits(p.ctx, p.open, func(s nfs.Share) (nfs.File, error) { return s.Peek(f) })
+	return waits(p.ctx, p.open, func(s Files) (nfs.File, error) { return s.Peek(f) })
 }
 
 func (p patient) PeekName(dir nfs.Ref, name string) (nfs.File, error) {
-	return waits(p.ctx, p.open, func(s nfs.Share) (nfs.File, error) { return s.PeekName(dir, name) })
+	return waits(p.ctx, p.open, func(s Files) (nfs.File, error) { return s.PeekName(dir, name) })
 }
 
 func (p patient) Readlink(ctx context.Context, f nfs.Ref) (string, *nfs3.Attr, error) {
-	text, err := waits(ctx, p.open, func(s nfs.Share) (string, error) {
+	text, err := waits(ctx, p.open, func(s Files) (string, error) {
 		text, _, err := s.Readlink(ctx, f)
 		return text, err
 	})
@@ -65,10 +65,18 @@ func (p patient) Readlink(ctx context.Context, f nfs.Ref) (string, *nfs3.Attr, e
 }
 
 func (p patient) Read(ctx context.Context, f nfs.Ref, off uint64, b []byte) (nfs.ReadResult, error) {
-	return waits(ctx, p.open, func(s nfs.Share) (nfs.ReadResult, error) { return s.Read(ctx, f, off, b) })
+	return waits(ctx, p.open, func(s Files) (nfs.ReadResult, error) { return s.Read(ctx, f, off, b) })
+}
+
+func (p patient) NextData(ctx context.Context, f nfs.Ref, off uint64) (at uint64, n int, err error) {
+	at, err = waits(ctx, p.open, func(s Files) (at uint64, err error) {
+		at, n, err = s.NextData(ctx, f, off)
+		return at, err
+	})
+	return at, n, err
 }
 
 func (p patient) Readdir(ctx context.Context, dir nfs.Ref, cookie uint64, v nfs3.Verifier, n int) (nfs.ReaddirResult,
 	error) {
-	return waits(ctx, p.open, func(s nfs.Share) (nfs.ReaddirResult, error) { return s.Readdir(ctx, dir, cookie, v, n) })
+	return waits(ctx, p.open, func(s Files) (nfs.ReaddirResult, error) { return s.Readdir(ctx, dir, cookie, v, n) })
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/vtime"
-	"github.com/pmsapp/pmsapp/nfs"
 )
 
 // TestPatient: a call waits for a node that restarts, but not for ever for one that is gone.
@@ -15,7 +14,7 @@ func TestPatient(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
 		for away, want := range map[time.Duration]error{10 * time.Minute: nil, 1000 * time.Hour: nfs3.ErrJukebox} {
 			begun := time.Now()
-			_, err := Patient(t.Context(), func(context.Context) (nfs.Share, error) {
+			_, err := Patient(t.Context(), func(context.Context) (Files, error) {
 				if time.Since(begun) < away {
 					return nil, nfs3.ErrJukebox
 				}

@@ -21,10 +21,18 @@ var (
 	ErrExists = errors.New("restore: there is a file or directory with this name")
 )
 
+// Files are the files of a share, or of a snapshot of it.
+type Files interface {
+	nfs.Share
+	// NextData returns the first range of a regular file, from off on, that has no hole. The range has at most
+	// nfs3.MaxIO bytes. n is 0 if the rest of the file is a hole.
+	NextData(ctx context.Context, f nfs.Ref, off uint64) (at uint64, n int, err error)
+}
+
 // Config says what is restored, and where.
 type Config struct {
-	Past nfs.Share // the files of the snapshot
-	Live nfs.Share // the share as it is now
+	Past Files // the files of the snapshot
+	Live Files // the share as it is now
 	// Became returns which present file a file of the snapshot has become, if it still exists. nil: that has the same
 	// Ref.
 	Became func(nfs.Ref) nfs.Ref

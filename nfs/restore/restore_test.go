@@ -66,7 +66,7 @@ func TestDies(t *testing.T) {
 		before, want := dump(t, w), dump(t, past)
 
 		cfg := w.from(past)
-		cfg.Live, cfg.Delete = &dying{Share: w, left: steps}, true
+		cfg.Live, cfg.Delete = &dying{Files: w, left: steps}, true
 		_, err := Run(t.Context(), cfg)
 		content := func(text string) string {
 			_, text, _ = strings.Cut(text, "names, ")

@@ -270,7 +270,7 @@ func (w *world) mess(r *rand.Rand, n int) {
 
 // dying is a share whose leader dies after some calls that change something.
 type dying struct {
-	nfs.Share
+	Files
 	mu   sync.Mutex
 	left int
 }
@@ -290,40 +290,40 @@ func (d *dying) Setattr(ctx context.Context, c nfs.Caller, f nfs.Ref, a nfs3.Set
 	if err := d.step(); err != nil {
 		return nfs3.Wcc{}, err
 	}
-	return d.Share.Setattr(ctx, c, f, a, g)
+	return d.Files.Setattr(ctx, c, f, a, g)
 }
 
 func (d *dying) Write(ctx context.Context, f nfs.Ref, off uint64, p []byte, s nfs3.Stable) (nfs.WriteResult, error) {
 	if err := d.step(); err != nil {
 		return nfs.WriteResult{}, err
 	}
-	return d.Share.Write(ctx, f, off, p, s)
+	return d.Files.Write(ctx, f, off, p, s)
 }
 
 func (d *dying) Create(ctx context.Context, c nfs.Caller, at nfs.Name, how nfs.Create) (nfs.Made, error) {
 	if err := d.step(); err != nil {
 		return nfs.Made{}, err
 	}
-	return d.Share.Create(ctx, c, at, how)
+	return d.Files.Create(ctx, c, at, how)
 }
 
 func (d *dying) Rename(ctx context.Context, c nfs.Caller, from, to nfs.Name) (nfs.RenameResult, error) {
 	if err := d.step(); err != nil {
 		return nfs.RenameResult{}, err
 	}
-	return d.Share.Rename(ctx, c, from, to)
+	return d.Files.Rename(ctx, c, from, to)
 }
 
 func (d *dying) Link(ctx context.Context, c nfs.Caller, f nfs.Ref, to nfs.Name) (nfs.LinkResult, error) {
 	if err := d.step(); err != nil {
 		return nfs.LinkResult{}, err
 	}
-	return d.Share.Link(ctx, c, f, to)
+	return d.Files.Link(ctx, c, f, to)
 }
 
 func (d *dying) Remove(ctx context.Context, c nfs.Caller, at nfs.Name) (nfs3.Wcc, error) {
 	if err := d.step(); err != nil {
 		return nfs3.Wcc{}, err
 	}
-	return d.Share.Remove(ctx, c, at)
+	return d.Files.Remove(ctx, c, at)
 }

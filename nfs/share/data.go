@@ -1,0 +1,56 @@
+package share
+
+import (
+	"context"
+
+	"github.com/pmsapp/pmsapp/internal/filetree"
+	"github.com/pmsapp/pmsapp/internal/nfs3"
+	"github.com/pmsapp/pmsapp/nfs"
+)
+
+// NextData returns the first range of a regular file, from off on, that has no hole. The range has at most nfs3.MaxIO
+// bytes. n is 0 if the rest of the file is a hole. That answer is confirmed, as a read is.
+func (s *Share) NextData(ctx context.Context, r nfs.Ref, off uint64) (at uint64, n int, err error) {
+	t, err := s.tree()
+	if err != nil {
+		return 0, 0, err
+	}
+	if at, n, err = nextData(t, r, off); n == 0 {
+		err = s.confirmed(ctx, err)
+	}
+	return at, n, err
+}
+
+// NextData is like Share.NextData.
+func (p *Past) NextData(ctx context.Context, r nfs.Ref, off uint64) (at uint64, n int, err error) {
+	err = p.read(2, func(t *filetree.Tree) (err error) {
+		at, n, err = nextData(t, p.LiveRef(r), off)
+		return err
+	})
+	if err != nil {
+		return 0, 0, p.confirmed(ctx, err)
+	}
+	if n == 0 {
+		err = p.Confirm(ctx)
+	}
+	return at, n, err
+}
+
+func nextData(t *filetree.Tree, r nfs.Ref, off uint64) (at uint64, n int, err error) {
+	file, err := regular(t, r)
+	if err != nil || off >= uint64(file.Size) {
+		return 0, 0, err
+	}
+	first := t.Extents(r.Ino, int64(off), file.Size, 1)
+	if len(first) == 0 {
+		return 0, 0, nil
+	}
+	from := max(first[0].File, int64(off))
+	for _, g := range mapped(t, r.Ino, from, int(min(nfs3.MaxIO, file.Size-from))) {
+		if g.vol < 0 {
+			break
+		}
+		n += g.n
+	}
+	return uint64(from), n, nil
+}

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/replication/peer"
@@ -29,6 +30,7 @@ type flatten struct {
 	chunks      []bool        // which chunks of the window some member still reads from its source
 	chunk       *flattenChunk // the one that is being copied; nil: none
 	repeatedEnd int64         // where the chunk ends that is being copied for the second time, after it was mended
+	holes       int64         // how many bytes before end needed no copy
 	at          time.Duration // the next step does not begin before this time
 	status      FlattenStatus
 }
@@ -130,7 +132,7 @@ func (c *Core) flattenLookUp(fl *flatten) {
 		fl.at = c.now + scrubRetry
 		return
 	}
-	n := min(scrubWindow, c.p.Volume.Size-fl.cursor)
+	n := min(max(scrubWindow, leapAfter(fl.holes)), c.p.Volume.Size-fl.cursor)
 	fl.chunks = make([]bool, (n+flattenChunkLen-1)/flattenChunkLen)
 	fl.failed = false
 	for i := range c.slots {
@@ -165,8 +167,18 @@ func (c *Core) flattenExtents(p *call, o outcome) {
 	case fl.failed:
 		fl.at = c.now + scrubRetry
 	default:
-		fl.begin, fl.end = p.Off, p.Off+p.Len
+		fl.enter(p.Off, p.Len)
 	}
+}
+
+// enter makes the range that all members have answered about the present window. The answers about a long range may be
+// inexact towards its end, so the window ends soon after the first chunk that has to be copied.
+func (fl *flatten) enter(off, n int64) {
+	fl.holes += n
+	if i := slices.Index(fl.chunks, true); i >= 0 {
+		fl.holes, n = 0, min(n, int64(i)*flattenChunkLen+scrubWindow)
+	}
+	fl.begin, fl.end = off, off+n
 }
 
 // flattenRange makes a chunk and queues it for the lock on its range.

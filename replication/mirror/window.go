@@ -10,6 +10,8 @@ type window struct {
 	failed    bool  // a call for extents has failed: all of them are made again
 	complete  bool  // all calls are answered: chunks can be used
 	chunks    []chunkContent
+	holes     int64     // how many bytes right before base were holes
+	isLeap    bool      // the members are only asked where the holes end, and the window ends there
 	own       ownChunks // only if the joiner reads the source of a clone
 }
 
@@ -25,12 +27,14 @@ const (
 // lookAhead asks which parts have data in the window that comes after the present one.
 func (c *Core) lookAhead(rs *resync) {
 	if rs.next == nil {
-		at := int64(0)
+		w, at := new(window), int64(0)
 		if rs.now != nil {
-			at = rs.now.end
+			at, w.holes = rs.now.end, rs.now.holesAtEnd()
 		}
-		rs.next = new(window)
-		rs.next.base, rs.next.end = c.nextWanted(rs, at, c.t.Window)
+		leap := leapAfter(w.holes)
+		w.base, w.end = c.nextWanted(rs, at, max(c.t.Window, leap))
+		w.isLeap = leap > 0 && w.end-w.base > c.t.Window
+		rs.next = w
 	}
 	if w := rs.next; !w.complete && w.asked == 0 && w.base < c.p.Volume.Size {
 		c.lookUp(rs, w)
@@ -61,6 +65,9 @@ func (c *Core) lookUp(rs *resync, w *window) {
 		// An empty joiner reserves space for all that the answer names as data, so the answer has to be exact then.
 		if !rs.empty {
 			k.Grain = c.t.Chunk
+		}
+		if w.isLeap {
+			k.Most = 1
 		}
 	}
 	ask(lowest(from))
@@ -99,7 +106,7 @@ func (c *Core) extentsAnswered(k *call, o outcome) {
 	for _, x := range k.Extents {
 		lo, hi := max(x.Off, k.Off), min(x.Off+x.Len, k.Off+k.Len)
 		is := data
-		if o == fine && rs.empty && hi-lo >= c.t.Reserve {
+		if o == fine && rs.empty && !w.isLeap && hi-lo >= c.t.Reserve {
 			is = reserved
 			r := c.send(rs.slot, forReserve, peer.Reserve)
 			r.Off, r.Len = lo, hi-lo
@@ -111,5 +118,8 @@ func (c *Core) extentsAnswered(k *call, o outcome) {
 	w.complete = w.asked == 0 && !w.failed
 	if w.complete && rs.linked {
 		w.skipShared()
+	}
+	if w.complete && w.isLeap {
+		w.land(c.t.Chunk)
 	}
 }

@@ -140,6 +140,8 @@ const (
 	// not in its source (Spec.Source). They consist of whole pieces of OwnPiece bytes. If the replica has no source,
 	// the answer is the whole range. Most is used as for Extents. A piece may have blocks that are still in the source,
 	// because they could not be read when the others were copied. With Proved, such pieces are left out.
+	// Proved is how a flatten asks. The replica then first makes the pieces its own for which nothing has to be
+	// copied, because they are holes.
 	OwnExtents
 	// Flatten copies what [Off, Off+Len) still has only in the source to the replica itself, durably. The content does
 	// not change. Regions are marked as by a Write, and Spare is used as for a Write. If nothing has to be copied,

@@ -66,6 +66,11 @@ func (r *replica) executeOnce(c *peer.Call, s *Session) error {
 		c.Extents, err = r.extents(c.Off, c.Off+c.Len, c.Grain, c.Most)
 		return diskError("looking for data", err)
 	case peer.OwnExtents:
+		if c.Proved {
+			if err := r.takeHoles(c.Off, c.Off+c.Len); err != nil {
+				return err
+			}
+		}
 		c.Extents = r.ownExtents(c.Off, c.Off+c.Len, c.Most, c.Proved)
 		return nil
 	case peer.Write, peer.Zero:

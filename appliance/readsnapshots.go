@@ -50,7 +50,7 @@ func (l *leadership) readSnapshots(st *catalog.State) {
 			}
 		}
 		g := exports.Geometry(st.Volumes[x.Volume])
-		g.Size = x.Size
+		g.Size, g.Padding = x.Size, x.Padding
 		l.node.offers.wait(id, 0, g)
 	}
 }

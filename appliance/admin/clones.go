@@ -168,11 +168,16 @@ func (b *Backend) clone(ctx context.Context, request string, source catalog.Volu
 			return v.ID, err
 		}
 	}
+	if source.Hidden == nil { // snapshotToClone refuses the others
+		if err := b.shortenChain(ctx, source.ID); err != nil {
+			return v.ID, err
+		}
+	}
 	x, err := b.snapshotToClone(ctx, source, c, own.group)
 	if err != nil {
 		return v.ID, err
 	}
-	v.Size, v.Region = x.Size, regionOf(x.Size)
+	v.Size, v.Padding, v.Region = x.Size, x.Padding, regionOf(x.Size)
 	v.Source = &catalog.Source{Volume: source.ID, Snapshot: x.ID, Size: x.Size}
 	req := controller.CloneVolume{Volume: v, Replicas: replicas, Limits: b.limitsNow(ctx, c.OverSubscribe)}
 	err = b.placed(ctx, v.Size, c.OverSubscribe, func(space []controller.Space) error {
@@ -265,11 +270,17 @@ func (b *Backend) shown(id ids.Volume, err error) (api.Volume, error) {
 func toFlatten(st *catalog.State, all []controller.VolumeStatus) (out []ids.Volume) {
 	for _, v := range all {
 		x := st.Volumes[v.Volume]
-		if x.Flatten && x.Hidden == nil && v.State == controller.Serving && v.Flatten == nil {
+		if isToFlatten(st, x) && v.State == controller.Serving && v.Flatten == nil {
 			out = append(out, v.Volume)
 		}
 	}
 	return out
+}
+
+// isToFlatten tells whether the flatten of a clone is wanted. That of a deleted one goes on as long as other clones
+// read it, because it shortens their chain.
+func isToFlatten(st *catalog.State, v catalog.Volume) bool {
+	return v.Flatten && v.Source != nil && (v.Hidden == nil || st.IsRead(v.ID))
 }
 
 // watchFlattens has clones flattened that a former leader had begun with, while this node leads.
@@ -312,27 +323,4 @@ func readers(st *catalog.State, clones []catalog.Volume) (out []api.Reader) {
 		return cmp.Or(strings.Compare(a.Volume, b.Volume), strings.Compare(a.ID, b.ID))
 	})
 	return out
-}
-
-// longChain is from how many clones in a row on people are warned.
-const longChain = 5
-
-// longChains warns of volumes that are clones of clones of clones, because each of them makes reads slower. Of a row
-// only the last clone is named.
-func longChains(st *catalog.State) (out []string) {
-	for _, v := range st.VolumesByName() {
-		if n := st.Chain(v); n >= longChain && !isCloned(st, v) {
-			out = append(out, fmt.Sprintf("volume %s is the last of %d clones in a row, which makes its reads slower, "+
-				"and %d are the most: pmsapp clone flatten %s gives it data of its own", v.Name, n, catalog.MaxChain,
-				v.Name))
-		}
-	}
-	return out
-}
-
-// isCloned tells whether a volume that is not deleted is a clone of this one.
-func isCloned(st *catalog.State, v catalog.Volume) bool {
-	return slices.ContainsFunc(st.VolumesByName(), func(c catalog.Volume) bool {
-		return c.Source != nil && c.Source.Volume == v.ID
-	})
 }

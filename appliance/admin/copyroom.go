@@ -117,12 +117,15 @@ func withClone(st *catalog.State, v catalog.Volume) *catalog.State {
 	return &then
 }
 
+// linkedHint ends the hint of noRoomToCopy.
+const linkedHint = " A clone that shares its data takes hardly any room: pmsapp volume copy --linked makes one."
+
 func noRoomToCopy(st *catalog.State, clone string, c sharedCopy, l lackOfRoom) error {
 	p, others := l.pool, ""
 	if n := c.others[p.pool]; n > 0 {
 		others = fmt.Sprintf("; copies that are under way there need %s", inMiB(n))
 	}
-	todo := l.todo + " A clone that shares its data takes hardly any room: pmsapp volume copy --linked makes one."
+	todo := l.todo + linkedHint
 	return api.Errorf(api.ErrConflict, todo, "the data of %s is not copied, because hosts might soon have no room to "+
 		"write: the copy needs %s in pool %s of node %s, where %s are free%s; another %s have to stay free there for "+
 		"what hosts write", clone, inMiB(l.needs), p.path, nodeName(st, p.node), inMiB(p.free), others,
@@ -134,7 +137,7 @@ func noRoomToCopy(st *catalog.State, clone string, c sharedCopy, l lackOfRoom) e
 func underWay(st *catalog.State, except ids.Volume, left func(catalog.Volume) int64) map[ids.Pool]int64 {
 	out := map[ids.Pool]int64{}
 	for _, v := range st.Volumes {
-		if !v.Flatten || v.Source == nil || v.Hidden != nil || v.ID == except {
+		if !isToFlatten(st, v) || v.ID == except {
 			continue
 		}
 		n := left(v)

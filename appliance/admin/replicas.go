@@ -399,17 +399,18 @@ func trashLeft(st *catalog.State, m catalog.Node) string {
 // ResizeVolume implements api.Backend.
 func (b *Backend) ResizeVolume(ctx context.Context, _, name string, w api.NewSize) (api.Volume, error) {
 	v, err := b.volumeServed(ctx, name)
+	if err == nil {
+		err = mayHaveSize(b.Cluster.State(), v, w.Size)
+	}
 	switch {
 	case err != nil:
 		return api.Volume{}, err
-	case !possibleSize(w.Size):
-		return api.Volume{}, impossibleSize(w.Size)
-	case w.Size < v.Size:
+	case w.Size < v.Visible():
 		return api.Volume{}, api.Errorf(api.ErrInvalid, "volumes only become larger",
-			"size: %s has %s already, and %s is less", v.Name, exactSize(v.Size), exactSize(w.Size))
+			"size: %s has %s already, and %s is less", v.Name, exactSize(v.Visible()), exactSize(w.Size))
 	}
 	if !w.OverSubscribe {
-		if err := b.mayPromise(ctx, v.Replicas, w.Size-v.Size); err != nil {
+		if err := b.mayPromise(ctx, v.Replicas, w.Size-v.Visible()); err != nil {
 			return api.Volume{}, b.toldGrowth(ctx, v, err)
 		}
 	}

@@ -4,18 +4,26 @@ import (
 	"fmt"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/exports"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// possibleSize tells whether a volume can have a size, in bytes.
-func possibleSize(n int64) bool {
-	return n >= minVolume && n <= maxVolume && n%exports.PhysicalBlock == 0
-}
-
-// impossibleSize is the error for a size that a volume cannot have.
-func impossibleSize(n int64) error {
-	return api.Errorf(api.ErrInvalid, "", "size: a volume has %s to %s, in steps of %s, and not %s",
-		exactSize(minVolume), exactSize(maxVolume), exactSize(exports.PhysicalBlock), exactSize(n))
+// mayHaveSize returns an error if hosts cannot see that many bytes of the volume v. All its errors are api.ErrInvalid,
+// as in releases without padding: the Proxmox plugin then asks for a rounded size.
+func mayHaveSize(st *catalog.State, v catalog.Volume, n int64) error {
+	what, least, step := "volume", int64(v.Logical), int64(v.Logical)
+	if v.Share {
+		what, least, step = "share", minVolume, catalog.SizeStep
+	}
+	if n < least || n > maxVolume || n%step != 0 {
+		return api.Errorf(api.ErrInvalid, "", "size: a %s has %s to %s, in steps of %s, and not %s", what,
+			exactSize(least), exactSize(maxVolume), exactSize(step), exactSize(n))
+	}
+	if size, padding := catalog.Padded(n); padding > 0 && st.MayWrite(catalog.PaddingSince) != nil {
+		return api.Errorf(api.ErrInvalid, "choose "+exactSize(size)+", or install this release on all nodes, and then: "+
+			"pmsapp cluster upgrade finish", "size: until the upgrade is finished, a volume has at least %s, in steps "+
+			"of %s, and not %s", exactSize(minVolume), exactSize(catalog.SizeStep), exactSize(n))
+	}
+	return nil
 }
 
 // exactSize writes a number of bytes in the largest unit of which it is a whole number, as people type it: 200 MiB, but

@@ -137,7 +137,7 @@ func nameOfNow(st *catalog.State, volumes []ids.Volume, now time.Time) string {
 // snapshot describes a snapshot as the API has it. where says on which nodes the snapshots of its volume are.
 func (b *Backend) snapshot(st *catalog.State, x catalog.Snapshot, where []controller.SnapshotStatus) api.Snapshot {
 	out := api.Snapshot{Volume: st.Volumes[x.Volume].Name, Name: x.Name, ID: x.ID.String(), Group: x.Group.String(),
-		Size: x.Size, Time: x.Time, By: string(x.By), Places: []api.SnapshotPlace{}, Left: -1,
+		Size: x.Visible(), Time: x.Time, By: string(x.By), Places: []api.SnapshotPlace{}, Left: -1,
 		LockedUntil: x.LockedUntil, Note: x.Note, Labels: x.Labels, Export: b.snapshotLUN(st, x)}
 	out.Used = b.usedSpace().bySnapshot(x)
 	out.Unreadable = b.Controller.LostBytes(x.Volume)[x.ID]

@@ -123,21 +123,21 @@ func (b *Backend) DiffSnapshots(ctx context.Context, volume, name, with string, 
 	if err != nil {
 		return api.Difference{}, err
 	}
-	out := api.Difference{Volume: v.Name, Snapshot: x.Name, Size: v.Size, Ranges: []api.Range{}}
+	out := api.Difference{Volume: v.Name, Snapshot: x.Name, Size: v.Visible(), Ranges: []api.Range{}}
 	var than ids.ID
 	if with != "" {
 		o, err := b.Cluster.State().SnapshotOf(v.ID, with)
 		if err != nil {
 			return api.Difference{}, err
 		}
-		than, out.With, out.Size = o.ID, o.Name, o.Size
+		than, out.With, out.Size = o.ID, o.Name, o.Visible()
 	}
 	d, err := openWhenServed(ctx, b.Controller.OpenSnapshot, x)
 	if err != nil {
 		return api.Difference{}, err
 	}
 	defer d.Close()
-	err = d.Diff(ctx, than, from, max(out.Size, x.Size), func(r block.Extent) error {
+	err = d.Diff(ctx, than, from, max(out.Size, x.Visible()), func(r block.Extent) error {
 		n := len(out.Ranges)
 		if n > 0 && out.Ranges[n-1].Offset+out.Ranges[n-1].Length == r.Off {
 			out.Ranges[n-1].Length += r.Len
@@ -215,7 +215,7 @@ type snapshotData struct {
 	x catalog.Snapshot
 }
 
-func (s *snapshotData) Size() int64 { return s.x.Size }
+func (s *snapshotData) Size() int64 { return s.x.Visible() }
 func (s *snapshotData) Close()      { s.d.Close() }
 
 func (s *snapshotData) Data(ctx context.Context, off, end int64, fn func(off, length int64) error) error {

@@ -163,7 +163,7 @@ func poolsIn(c catalog.Node, said map[ids.Node][]api.Pool, promised map[ids.Pool
 // does not serve the volume.
 func (b *Backend) volume(st *catalog.State, v catalog.Volume, r controller.VolumeStatus,
 	open controller.Mirror) api.Volume {
-	out := api.Volume{ID: v.ID.String(), Name: v.Name, Size: v.Size, State: string(r.State), Reason: r.Reason,
+	out := api.Volume{ID: v.ID.String(), Name: v.Name, Size: v.Visible(), State: string(r.State), Reason: r.Reason,
 		Share: v.Share, Served: r.State == controller.Serving, Epoch: v.LastServed, Replicas: []api.Replica{},
 		Durability: durabilityName(v), Cached: v.Memory || len(v.Volatile) > 0, Losses: v.TimesLost(),
 		Restored: v.Foreign, Wanted: v.Wanted, Note: v.Note, Labels: v.Labels}

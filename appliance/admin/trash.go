@@ -248,7 +248,7 @@ func (b *Backend) Trash(context.Context) ([]api.Trashed, error) {
 	out, used := []api.Trashed{}, b.usedSpace()
 	states := b.Controller.Status().Volumes
 	for _, t := range st.AllTrash() {
-		a := api.Trashed{ID: t.Volume.ID.String(), Name: t.Volume.Name, Size: t.Volume.Size, Deleted: t.Time,
+		a := api.Trashed{ID: t.Volume.ID.String(), Name: t.Volume.Name, Size: t.Volume.Visible(), Deleted: t.Time,
 			Left: secondsLeft(t, st), Replicas: []api.Replica{}}
 		describeKept(st, &a, t, states)
 		a.Used, a.Snapshots = used.of(t.Volume)

@@ -17,7 +17,7 @@ import (
 
 // Sizes of volumes, in bytes.
 const (
-	minVolume   = 1 << 20
+	minVolume   = catalog.LeastSize // without padding
 	maxVolume   = 64 << 40
 	smallRegion = 1 << 20
 	largeRegion = 4 << 20
@@ -46,21 +46,22 @@ func (b *Backend) createVolume(ctx context.Context, request string, w api.NewVol
 		w.Logical = 512
 	}
 	switch {
-	case !possibleSize(w.Size):
-		return api.Volume{}, impossibleSize(w.Size)
 	case w.Replicas < 1 || w.Replicas > catalog.MaxReplicas:
 		return api.Volume{}, api.Errorf(api.ErrInvalid, "", "replicas: %d is not 1 to %d", w.Replicas,
 			catalog.MaxReplicas)
 	case w.Logical != 512 && w.Logical != 4096:
 		return api.Volume{}, api.Errorf(api.ErrInvalid, "", "logical_block: %d is neither 512 nor 4096", w.Logical)
 	}
+	if err := mayHaveSize(b.Cluster.State(), catalog.Volume{Logical: w.Logical, Share: share}, w.Size); err != nil {
+		return api.Volume{}, err
+	}
 	memory, err := inMemory(w.Durability)
 	if err != nil {
 		return api.Volume{}, err
 	}
 	seed := sha256.Sum256([]byte("volume " + b.Cluster.ID().String() + " " + request))
-	v := catalog.Volume{Name: w.Name, Size: w.Size, Region: regionOf(w.Size), Logical: w.Logical, Share: share,
-		Memory: memory}
+	v := catalog.Volume{Name: w.Name, Region: regionOf(w.Size), Logical: w.Logical, Share: share, Memory: memory}
+	v.Size, v.Padding = catalog.Padded(w.Size)
 	copy(v.ID[:], seed[:16])
 	copy(v.Lineage[:], seed[16:])
 	st := b.Cluster.State()
@@ -70,9 +71,9 @@ func (b *Backend) createVolume(ctx context.Context, request string, w api.NewVol
 	old, made := st.Volumes[v.ID]
 	// If an earlier call with this id has made another volume, the hosts must not get that one. The volume may have
 	// grown since.
-	if made && (old.Name != w.Name || old.Share != share || old.Logical != w.Logical || old.Size < w.Size) {
+	if made && (old.Name != w.Name || old.Share != share || old.Logical != w.Logical || old.Visible() < w.Size) {
 		return api.Volume{}, api.Errorf(api.ErrConflict, "send another Idempotency-Key for each volume",
-			"the call's Idempotency-Key has made volume %s of %d bytes, and not this one", old.Name, old.Size)
+			"the call's Idempotency-Key has made volume %s of %d bytes, and not this one", old.Name, old.Visible())
 	}
 	if !made {
 		req := controller.CreateVolume{Volume: v, Replicas: w.Replicas}

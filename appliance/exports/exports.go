@@ -18,7 +18,7 @@ const PhysicalBlock = 4096
 // remember that there is a volatile write cache, or none, for as long as they have the path.
 func Geometry(v catalog.Volume) block.Geometry {
 	return block.Geometry{Size: v.Size, Logical: v.Logical, Physical: PhysicalBlock, MaxLen: 8 << 20,
-		Volatile: v.Memory || len(v.Volatile) > 0, Losses: v.Losses}
+		Volatile: v.Memory || len(v.Volatile) > 0, Losses: v.Losses, Padding: v.Padding}
 }
 
 // Active returns the port group to which hosts are to send the I/O of a volume, according to the catalog. It is that of

@@ -25,7 +25,7 @@ func Snapshots(s *catalog.State) (out []targets.Export) {
 	for _, x := range s.SnapshotExports() {
 		v := s.Volumes[x.Volume]
 		g := Geometry(v)
-		g.Size = x.Size
+		g.Size, g.Padding = x.Size, x.Padding
 		e := targets.Export{LUN: targets.DefaultLUN, ReadOnly: true, Unit: targets.Unit{Volume: SnapshotUnit(x),
 			Name: v.Name + "@" + x.Name, Target: x.Export.Target, Geometry: g, Access: reading(s, v), Index: s.Index}}
 		if x.Export.Host == "" {

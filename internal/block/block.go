@@ -102,7 +102,12 @@ type Geometry struct {
 	// members lose power at the same time. Losses counts how often it may have happened.
 	Volatile bool
 	Losses   uint64
+	// Padding is the end of Size that hosts must neither see nor write to. It is a multiple of Logical.
+	Padding int64 `json:",omitempty"`
 }
+
+// Visible returns the size that hosts see.
+func (g Geometry) Visible() int64 { return g.Size - g.Padding }
 
 // Device is an open volume.
 //

@@ -170,7 +170,8 @@ func (s *State) mayClone(v Volume) error {
 		return fmt.Errorf("%s: %w", parent.Name, ErrOnlyFiles)
 	case parent.Foreign:
 		return fmt.Errorf("%s: %w", parent.Name, ErrNotServed)
-	case v.Share || v.Logical != parent.Logical || v.Source.Size != x.Size || v.Size < x.Size:
+	case v.Share || v.Logical != parent.Logical || v.Source.Size != x.Size || v.Size < x.Size ||
+		v.Visible() < x.Visible():
 		return invalid("%s, with %d bytes in blocks of %d, cannot be a clone of snapshot %s, with %d bytes in blocks "+
 			"of %d", v.Name, v.Size, v.Logical, x.Name, x.Size, parent.Logical)
 	case v.Wanted < 0 || v.Wanted > MaxReplicas:

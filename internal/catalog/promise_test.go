@@ -43,7 +43,7 @@ func TestLimits(t *testing.T) {
 	m.fails(ErrInvalid, CreateVolume{1, x, make([]Limit, maxLimits+1)})
 
 	resize := func(size int64, most int64) ResizeVolume {
-		return ResizeVolume{1, v().ID, v().Version, size, limits(most)}
+		return ResizeVolume{1, v().ID, v().Version, size, 0, limits(most)}
 	}
 	m.fails(ErrPromised, resize(2<<20, 2<<20))
 	m.do(resize(2<<20, 3<<20))

@@ -55,6 +55,7 @@ type ResizeVolume struct {
 	Volume  ids.Volume
 	Version uint64
 	Size    int64   // bytes, a multiple of 4096
+	Padding int64   `json:",omitempty"` // as in Volume
 	Limits  []Limit `json:",omitempty"`
 }
 
@@ -221,13 +222,19 @@ func (s *State) resizeVolume(b ResizeVolume) error {
 		return err
 	case b.Size < v.Size || b.Size > maxSize || b.Size%4096 != 0 || v.Size%4096 != 0:
 		return invalid("volume %s has %d bytes, and cannot have %d", v.Name, v.Size, b.Size)
+	case b.Size-b.Padding < v.Visible() || b.Size == v.Size && b.Padding != v.Padding:
+		return invalid("hosts see %d bytes of volume %s, and cannot see %d of %d", v.Visible(), v.Name,
+			b.Size-b.Padding, b.Size)
 	}
 	if more := b.Size - v.Size; more > 0 {
 		if err := s.mayPromise(b.Limits, v.Replicas, more); err != nil {
 			return err
 		}
 	}
-	v.Size = b.Size
+	v.Size, v.Padding = b.Size, b.Padding
+	if err := v.checkPadding(); err != nil {
+		return err
+	}
 	v.Version++
 	s.setVolume(v)
 	return nil

@@ -220,7 +220,8 @@ func (s *State) adoptForeign(v *Volume, b ForceVolume) error {
 	if s.MayWrite(othersLeaveSince) == nil {
 		s.letOthersLeave(v)
 	}
-	v.Size = max(v.Size, b.Size)
+	size := max(v.Size, b.Size)
+	v.Size, v.Padding = size, v.paddingAt(size)
 	v.Losses = max(v.Losses/lossStep+1, s.Base/baseStep) * lossStep
 	return nil
 }

@@ -90,6 +90,7 @@ func (s *State) addSnapshot(epoch uint64, cut SettledCut, x Snapshot) error {
 		return invalid("%s: the cut is not on all members", v.Name)
 	}
 	x.ID, x.Volume, x.Size, x.Whole, x.Files = cut.ID, v.ID, v.Size, cut.Settled, cut.Files
+	x.Padding = v.Padding
 	s.setSnapshots(v.ID, append(slices.Clip(list), x))
 	return nil
 }
@@ -199,8 +200,8 @@ func (s *State) findSnapshot(c Command, b FindSnapshot) error {
 	}
 	s.setSnapshots(v.ID, append(slices.Clip(list), Snapshot{ID: b.Snapshot, Volume: v.ID, Group: b.Snapshot,
 		Name: "found-" + b.Snapshot.String(), Size: min(b.Size, v.Size), Time: c.Time, Lineage: s.Lineage,
-		Index: s.Index,
-		By:    ByPerson, Whole: []ids.Pool{b.Pool},
+		Index: s.Index, Padding: v.paddingAt(b.Size),
+		By: ByPerson, Whole: []ids.Pool{b.Pool},
 		Note: "from before the catalog was restored from a backup: its name and its time are not known"}))
 	return nil
 }

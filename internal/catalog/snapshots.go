@@ -47,6 +47,7 @@ type Snapshot struct {
 	// never changed in place.
 	Whole []ids.Pool
 
+	Padding int64 `json:",omitempty"` // that of the volume at that instant
 	// the value of State.Counted at which the snapshot expires; 0: never
 	Until int64 `json:",omitempty"`
 	// until then neither the snapshot nor its volume can be deleted for good

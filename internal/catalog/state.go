@@ -165,6 +165,8 @@ type Volume struct {
 	Source *Source `json:",omitempty"`
 	// Flatten is set if people want a clone to be flattened: each leader goes on with that until it is done.
 	Flatten bool `json:",omitempty"`
+	// Padding is how many bytes at the end of Size are hidden from hosts and people (padding.go). They are zeros.
+	Padding int64 `json:",omitempty"`
 	// Hidden is set if people have deleted the volume, but clones read its snapshots. It is never changed in place.
 	Hidden *Hidden `json:",omitempty"`
 }

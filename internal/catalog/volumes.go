@@ -123,6 +123,9 @@ func (s *State) checkNew(v Volume) error {
 	case slices.Contains(s.Deleted, v.ID) || s.Trash[v.ID].Since != 0:
 		return fmt.Errorf("volume %s was deleted: %w", v.Name, ErrNoVolume)
 	}
+	if err := v.checkPadding(); err != nil {
+		return err
+	}
 	for i, p := range v.Replicas {
 		n, ok := s.Nodes[p.Node]
 		if !ok || !slices.ContainsFunc(n.Pools, func(q Pool) bool { return q.ID == p.Pool }) {

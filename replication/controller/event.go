@@ -216,7 +216,7 @@ type (
 	ResizeVolume struct {
 		Request uint64
 		Volume  ids.Volume
-		Size    int64           // bytes, a multiple of 4096
+		Size    int64           // the bytes that hosts are to see
 		Limits  []catalog.Limit // as for CreateVolume
 	}
 	// RemoveNode asks whether a node may be removed from the cluster. If the answer is yes, the removal has begun,

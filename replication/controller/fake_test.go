@@ -300,7 +300,7 @@ func (m *fakeMirror) StartResync(ctx context.Context, j mirror.Joiner) error {
 }
 func (m *fakeMirror) StopResync(n ids.Node)              {}
 func (m *fakeMirror) Retire(n ids.Node, set []ids.Node)  {}
-func (m *fakeMirror) Resize(int64)                       {}
+func (m *fakeMirror) Resize(_, _ int64)                  {}
 func (m *fakeMirror) Cut(mirror.CutOrder)                {}
 func (m *fakeMirror) MakeRoom(ids.Node, bool)            {}
 func (m *fakeMirror) StartScrub(mirror.ScrubOrder) error { return nil }

@@ -49,7 +49,7 @@ func (r *Controller) flatten(e Flatten) {
 	})
 }
 
-// cloning is what is under way for a volume because it is a clone. For a hidden volume, only next is used.
+// cloning is what is under way for a volume because it is a clone. For a hidden volume, next also deletes it.
 type cloning struct {
 	running bool // the mirror makes the replicas copy what they read from the source
 	asked   int  // replicas that were told to forget their source, and have not answered
@@ -76,7 +76,7 @@ func (c *Core) flattenVolume(ev FlattenVolume) {
 	switch {
 	case !c.reigns():
 		reply.Err = ErrNotLeading
-	case tv == nil || tv.Hidden != nil:
+	case tv == nil || tv.Hidden != nil && !c.view.IsRead(tv.ID): // for its readers, a flatten makes the chain shorter
 		reply.Err = ErrUnknownVolume
 	case tv.Source == nil:
 	case c.r.vols[tv.ID].stage != open:

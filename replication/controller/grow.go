@@ -15,7 +15,8 @@ import (
 // gets the new size, and then the mirror is told.
 type growth struct {
 	request uint64 // the number of the admin's request
-	size    int64  // the new size of the volume, in bytes
+	visible int64  // how many bytes hosts are to see
+	size    int64  // the size to which members were told to grow last, in bytes
 	limits  []catalog.Limit
 	until   time.Duration // until when members that are out of reach are waited for
 	version uint64        // the version of the set whose members were told to grow last; 0: none were told yet
@@ -30,13 +31,13 @@ func (c *Core) resizeVolume(ev ResizeVolume) {
 	tv, err := c.changeable(ev.Volume)
 	switch {
 	case err != nil:
-	case ev.Size == tv.Size: // a repeated request
+	case ev.Size == tv.Visible(): // a repeated request
 		c.emit(Reply{Request: ev.Request})
 		return
-	case ev.Size < tv.Size:
-		err = fmt.Errorf("%w: %s has %d bytes, and only becomes larger", ErrInvalid, tv.Name, tv.Size)
+	case ev.Size < tv.Visible():
+		err = fmt.Errorf("%w: %s has %d bytes, and only becomes larger", ErrInvalid, tv.Name, tv.Visible())
 	default:
-		c.r.vols[ev.Volume].growth = &growth{request: ev.Request, size: ev.Size, limits: ev.Limits,
+		c.r.vols[ev.Volume].growth = &growth{request: ev.Request, visible: ev.Size, limits: ev.Limits,
 			until: c.now + c.cfg.DrainTimeout}
 		c.r.places.soon()
 		return
@@ -49,7 +50,7 @@ func (c *Core) resizeVolume(ev ResizeVolume) {
 func (c *Core) driveGrowth(v *vol, tv *catalog.Volume) {
 	g := v.growth
 	switch {
-	case tv.Size >= g.size: // no matter which proposal has done it
+	case tv.Visible() >= g.visible: // no matter which proposal has done it
 		c.grown(v, nil)
 	case g.waiting > 0 || !g.commit.due(c.now, c.r.places.by):
 	case v.resyncing():
@@ -64,7 +65,7 @@ func (c *Core) driveGrowth(v *vol, tv *catalog.Volume) {
 		c.growMembers(v, tv)
 	default:
 		p := catalog.ResizeVolume{Epoch: c.r.epoch, Volume: v.id, Version: tv.Version, Size: g.size,
-			Limits: g.limits}
+			Padding: g.size - g.visible, Limits: g.limits}
 		c.decide(&g.commit, p, func(d Decided) {
 			if v.growth == g && resultOf(d.Err) == rejected {
 				// In all other cases the next view of the catalog shows what to do.
@@ -90,6 +91,7 @@ func (c *Core) growMembers(v *vol, tv *catalog.Volume) {
 		return
 	}
 	g.version, g.err, g.waiting = tv.Version, nil, len(tv.InSync)
+	g.size, _ = tv.Grown(g.visible)
 	g.round++
 	round := g.round
 	for _, p := range tv.InSync {
@@ -97,6 +99,9 @@ func (c *Core) growMembers(v *vol, tv *catalog.Volume) {
 		spec := grown(tv, p, rep)
 		spec.Size = g.size
 		c.send(p, peer.Command{Kind: peer.Grow, Volume: v.id, Spec: spec}, func(ev CommandDone) {
+			if ev.Err == nil {
+				c.noteSize(p, v.id, spec.Size)
+			}
 			c.growDone(v, g, round, p, ev.Err)
 		})
 	}
@@ -105,9 +110,6 @@ func (c *Core) growMembers(v *vol, tv *catalog.Volume) {
 // growDone handles a member's answer. If a member was lost meanwhile, it either leaves the set or comes back, and
 // then the members are told again.
 func (c *Core) growDone(v *vol, g *growth, round uint64, p catalog.Place, err error) {
-	if err == nil {
-		c.noteSize(p, v.id, g.size)
-	}
 	if v.growth != g || round != g.round || g.waiting == 0 {
 		return
 	}
@@ -132,7 +134,7 @@ func (c *Core) grown(v *vol, err error) {
 	g := v.growth
 	v.growth = nil
 	if err == nil {
-		c.tell(VolumeGrown, v.id, ids.Node{}, fmt.Sprintf("volume %s has %d bytes", c.volumeName(v.id), g.size))
+		c.tell(VolumeGrown, v.id, ids.Node{}, fmt.Sprintf("volume %s has %d bytes", c.volumeName(v.id), g.visible))
 	}
 	c.r.places.soon()
 	c.r.resync.soon()

@@ -188,7 +188,7 @@ func (r *Controller) resizeMirror(v catalog.Volume) {
 		return
 	}
 	r.wg.Go(func() {
-		h.m.Resize(v.Size)
+		h.m.Resize(v.Size, v.Padding)
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if !h.closed {

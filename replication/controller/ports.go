@@ -91,7 +91,7 @@ type Mirror interface {
 	StartResync(ctx context.Context, j mirror.Joiner) error
 	StopResync(node ids.Node)
 	Retire(node ids.Node, set []ids.Node)
-	Resize(size int64)
+	Resize(size, padding int64)
 	SetDurability(memory, volatile bool)
 	Cut(o mirror.CutOrder)
 	MakeRoom(node ids.Node, made bool)

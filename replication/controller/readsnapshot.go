@@ -29,7 +29,7 @@ func (r *Controller) openSnapshot(x catalog.Snapshot, nodes func() []ids.Node) (
 		return nil, ErrNotServed
 	}
 	g := h.m.Geometry()
-	g.Size, g.Volatile, g.Losses = x.Size, false, 0
+	g.Size, g.Padding, g.Volatile, g.Losses = x.Size, x.Padding, false, 0
 	return reader.Open(reader.Config{Volume: x.Volume, Cut: x.ID, Geometry: g, Live: h.m,
 		Nodes:    nodes,
 		Members:  func() []ids.Node { return r.sources(x.Volume, x.ID, true) },

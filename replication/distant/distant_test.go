@@ -298,8 +298,8 @@ func TestChanges(t *testing.T) {
 		m := w.mustOpen(w.config(7))
 		m.SetDurability(false, true)
 		m.SetDurability(true, true)
-		m.Resize(2 * volumeSize)
-		if g := m.Geometry(); g.Size != 2*volumeSize || !g.Volatile {
+		m.Resize(2*volumeSize, 512)
+		if g := m.Geometry(); g.Size != 2*volumeSize || g.Padding != 512 || !g.Volatile {
 			t.Errorf("%+v", g)
 		}
 		w.expect("serving v7 1048576 false", "serving v7 1048576 true", "serving v7 2097152 true")

@@ -93,6 +93,7 @@ type Task struct {
 	Node      ids.Node           `json:",omitzero"`
 	Nodes     []ids.Node         `json:",omitempty"`
 	Size      int64              `json:",omitempty"`
+	Padding   int64              `json:",omitempty"` // TaskResize
 	Memory    bool               `json:",omitempty"`
 	Volatile  bool               `json:",omitempty"`
 	Made      bool               `json:",omitempty"`

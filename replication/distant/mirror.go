@@ -130,10 +130,10 @@ func (m *Mirror) StartFlatten() error { return m.ask(Task{Kind: TaskStartFlatten
 func (m *Mirror) StopFlatten() { m.tell(Task{Kind: TaskStopFlatten}) }
 
 // Resize is like mirror.Mirror.Resize. The server also tells its hosts.
-func (m *Mirror) Resize(size int64) {
+func (m *Mirror) Resize(size, padding int64) {
 	m.o.step(func(c *OpenerCore) {
-		m.geometry.Size = size
-		c.Tell(m.h, Task{Kind: TaskResize, Size: size})
+		m.geometry.Size, m.geometry.Padding = size, padding
+		c.Tell(m.h, Task{Kind: TaskResize, Size: size, Padding: padding})
 	})
 }
 

@@ -58,8 +58,8 @@ func (v *service) do(m *mirror.Mirror, t Do) {
 	case TaskRetire:
 		m.Retire(t.Node, t.Nodes)
 	case TaskResize:
-		m.Resize(t.Size)
-		v.params.Volume.Size = t.Size
+		m.Resize(t.Size, t.Padding)
+		v.params.Volume.Size, v.params.Volume.Padding = t.Size, t.Padding
 		v.tellServing(m)
 	case TaskSetDurability:
 		v.setDurability(m, t.Memory, t.Volatile)

@@ -147,13 +147,14 @@ func (m *Mirror) takeSession(ctx context.Context, node ids.Node) {
 // Geometry describes the device to its clients.
 func (m *Mirror) Geometry() block.Geometry { return *m.geo.Load() }
 
-// Resize says that the volume has grown; see Core.Resize.
-func (m *Mirror) Resize(size int64) {
+// Resize says that the volume has grown; see Core.Resize. The mirror only passes padding on, in its Geometry.
+func (m *Mirror) Resize(size, padding int64) {
 	m.withCore(func(c *Core) {
 		c.Resize(size)
-		geo := m.Geometry()
-		geo.Size = size
-		m.geo.Store(&geo)
+		if geo := m.Geometry(); size > geo.Size {
+			geo.Size, geo.Padding = size, padding
+			m.geo.Store(&geo)
+		}
 	})
 }
 

@@ -224,5 +224,5 @@ func inSet(set []catalog.Place, n ids.Node) bool {
 
 func (p *Params) geometry(t Tunables) block.Geometry {
 	return block.Geometry{Size: p.Volume.Size, Logical: p.Volume.Logical, Physical: p.Physical, MaxLen: 8 * t.MaxIO,
-		Volatile: p.Volume.Memory || len(p.Volume.Volatile) > 0, Losses: p.Volume.Losses}
+		Volatile: p.Volume.Memory || len(p.Volume.Volatile) > 0, Losses: p.Volume.Losses, Padding: p.Volume.Padding}
 }

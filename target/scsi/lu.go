@@ -66,7 +66,7 @@ type state struct {
 	dev   block.Device   // nil: the unit stands by
 	geo   block.Geometry // if the unit stands by: the geometry that is expected, or the zero value
 	shift uint           // size of a logical block, as a power of two
-	count uint64         // number of logical blocks
+	count uint64         // number of logical blocks that hosts see
 	max   uint64         // the most blocks of one READ or WRITE
 	locks *locks         // nil: outcomes of COMPARE AND WRITE are not recorded
 	api   *api.SCSILu    // the unit as gotgt describes it
@@ -102,8 +102,8 @@ func (lu *LU) Serve(dev block.Device, keeper Keeper) error {
 func (lu *LU) setDevice(dev block.Device, keeper Keeper) error {
 	g := dev.Geometry()
 	if g.Logical != 512 && g.Logical != 4096 || g.Physical < g.Logical || g.Physical > 65536 ||
-		g.Physical&(g.Physical-1) != 0 || g.Size < int64(g.Logical) || g.Size%int64(g.Logical) != 0 ||
-		g.MaxLen < int64(g.Physical) {
+		g.Physical&(g.Physical-1) != 0 || g.Visible() < int64(g.Logical) || g.Visible()%int64(g.Logical) != 0 ||
+		g.Padding < 0 || g.MaxLen < int64(g.Physical) {
 		return fmt.Errorf("scsi: volume %s: %+v is not a geometry that can be served", lu.id, g)
 	}
 	st := lu.newState(dev, g)
@@ -139,7 +139,7 @@ func (lu *LU) newState(dev block.Device, g block.Geometry) *state {
 	st := &state{dev: dev, geo: g}
 	if g.Logical != 0 {
 		st.shift = uint(bits.TrailingZeros(uint(g.Logical)))
-		st.count = uint64(g.Size) >> st.shift
+		st.count = uint64(g.Visible()) >> st.shift
 		st.max = uint64(min(g.MaxLen, maxTransfer)) >> st.shift
 	}
 	st.api = lu.describe(st)
@@ -148,10 +148,10 @@ func (lu *LU) newState(dev block.Device, g block.Geometry) *state {
 
 // capacity tells hosts if the size differs from what they were last told. Called with mu.
 func (lu *LU) capacity(g block.Geometry) {
-	if lu.size != 0 && (lu.size != g.Size || lu.logical != g.Logical) {
+	if lu.size != 0 && (lu.size != g.Visible() || lu.logical != g.Logical) {
 		lu.attend(nil, ascCapacityChanged)
 	}
-	lu.size, lu.logical = g.Size, g.Logical
+	lu.size, lu.logical = g.Visible(), g.Logical
 }
 
 // Expect sets what the next device will be like. While the unit stands by, it reports limits according to this. A
@@ -216,7 +216,7 @@ func (lu *LU) InquiryChanged() {
 // describe returns gotgt's description of the LU.
 func (lu *LU) describe(st *state) *api.SCSILu {
 	g := &api.SCSILu{
-		Size:           uint64(st.geo.Size),
+		Size:           uint64(st.geo.Visible()),
 		BlockShift:     st.shift,
 		PerformCommand: lu.perform,
 		DeviceProtocol: gotgt.SBCSCSIDeviceProtocol{BaseSCSIDeviceProtocol: gotgt.BaseSCSIDeviceProtocol{

@@ -1,0 +1,112 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
+)
+
+// A clone of a clone of a clone is the last of a chain. Programs make such chains without knowing it, for example when
+// they restore a claim from its own snapshot again and again. This file keeps chains short: docs/adr/short-chains.md.
+
+// longChain is the length from which on a chain is shortened.
+const longChain = 5
+
+// chainWait is how long the call for a clone waits until a chain of the greatest length has become shorter. The CSI
+// driver gives up a call after 15 s.
+const chainWait = 10 * time.Second
+
+// chainLeft returns what State.Chain will return when the flattens that are under way have ended.
+func chainLeft(st *catalog.State, v catalog.Volume) (n int) {
+	for ; v.Source != nil && !v.Flatten && n <= catalog.MaxChain; n++ {
+		v = st.Volumes[v.Source.Volume]
+	}
+	return n
+}
+
+// isChainFull tells whether the catalog would refuse a clone of the volume because of the length of its chain.
+func isChainFull(st *catalog.State, v ids.Volume) bool {
+	return st.Chain(st.Volumes[v]) >= catalog.MaxChain
+}
+
+// mustShorten tells whether a volume that is about to be cloned has to begin a flatten. A full chain does not rely on
+// the flatten of an older volume, which may be waiting for a replica that is away.
+func mustShorten(st *catalog.State, v catalog.Volume) bool {
+	return !v.Flatten && (chainLeft(st, v)+1 >= longChain || isChainFull(st, v.ID))
+}
+
+// shortenChain is called before a volume is cloned. If the clone would be the last of a long chain, the volume is
+// flattened in the background. It returns an error only if the clone cannot be made now.
+func (b *Backend) shortenChain(ctx context.Context, id ids.Volume) error {
+	var notBegun error
+	st := b.Cluster.State()
+	v := st.Volumes[id]
+	if mustShorten(st, v) {
+		notBegun = b.flattenParent(ctx, v)
+	}
+	if notBegun != nil && isChainFull(st, id) {
+		return whyNotShortened(v, notBegun)
+	}
+	if notBegun != nil {
+		b.Log.Info("a long chain of clones is not shortened until the next clone", "volume", v.Name, "err", notBegun)
+	}
+	if await.Within(ctx, chainWait, func() bool { return !isChainFull(b.Cluster.State(), id) }) {
+		return nil
+	}
+	return api.Errorf(api.ErrNoLeader, "try again later; pmsapp clone list shows how far the copy is",
+		"%s is the last of %d clones in a row, and can be cloned when it has copied the data that it shares", v.Name,
+		catalog.MaxChain)
+}
+
+// whyNotShortened explains that a volume with a full chain cannot be cloned, because its flatten could not begin.
+func whyNotShortened(v catalog.Volume, err error) error {
+	var e *api.Error
+	if !errors.As(err, &e) {
+		return err
+	}
+	return api.Errorf(e, strings.TrimSuffix(e.Hint, linkedHint), "%s is the last of %d clones in a row, and needs "+
+		"data of its own before it is cloned; %s", v.Name, catalog.MaxChain, e.Message)
+}
+
+// flattenParent begins to flatten a volume that is about to be cloned, if its pools have room for that.
+func (b *Backend) flattenParent(ctx context.Context, v catalog.Volume) error {
+	if err := b.hasRoomToFlatten(ctx, b.served(ctx, v)); err != nil {
+		return err
+	}
+	if err := b.propose(ctx, catalog.Command{Body: catalog.SetFlatten{Volume: v.ID, On: true}}); err != nil {
+		return err
+	}
+	b.Log.Info("a clone is flattened, because it is the last of a long chain and is cloned again", "volume", v.Name)
+	// If this fails, watchFlattens finds the wish in the catalog.
+	_ = b.Controller.FlattenVolume(ctx, controller.FlattenVolume{Volume: v.ID})
+	return nil
+}
+
+// longChains warns of long chains that are not being shortened, because each clone in them makes reads slower. Of a
+// chain only the last clone is named.
+func longChains(st *catalog.State) (out []string) {
+	for _, v := range st.VolumesByName() {
+		if chainLeft(st, v) >= longChain && !isCloned(st, v) {
+			out = append(out, fmt.Sprintf("volume %s is the last of %d clones in a row, which makes its reads slower, "+
+				"and %d are the most: pmsapp clone flatten %s gives it data of its own", v.Name, st.Chain(v),
+				catalog.MaxChain, v.Name))
+		}
+	}
+	return out
+}
+
+// isCloned tells whether a volume that is not deleted is a clone of this one.
+func isCloned(st *catalog.State, v catalog.Volume) bool {
+	return slices.ContainsFunc(st.VolumesByName(), func(c catalog.Volume) bool {
+		return c.Source != nil && c.Source.Volume == v.ID
+	})
+}

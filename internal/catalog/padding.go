@@ -1,0 +1,63 @@
+package catalog
+
+// Hosts may see a volume of any size in steps of its logical block, but replicas consist of whole blocks of 4096
+// bytes. The difference is the volume's padding: DESIGN.md, "Padding".
+
+// PaddingSince is the first version of the commands that knows the padding of volumes.
+const PaddingSince = 10
+
+// Sizes of replicas, in bytes.
+const (
+	SizeStep  = 4096    // each has a multiple of this
+	LeastSize = 1 << 20 // a new one has at least this
+)
+
+// Visible returns the size that hosts and people see, in bytes.
+func (v Volume) Visible() int64 { return v.Size - v.Padding }
+
+// Visible returns the size that hosts and people see, in bytes.
+func (x Snapshot) Visible() int64 { return x.Size - x.Padding }
+
+// Padded returns Size and Padding for a new volume of which hosts are to see that many bytes.
+func Padded(visible int64) (size, padding int64) { return padTo(visible, LeastSize) }
+
+// Grown returns Size and Padding for the volume when hosts are to see more of it. The replicas always become larger,
+// even if the padding has room, so a volume has only one padding for each Size.
+func (v Volume) Grown(visible int64) (size, padding int64) { return padTo(visible, v.Size+SizeStep) }
+
+func padTo(visible, least int64) (size, padding int64) {
+	size = max((visible+SizeStep-1)/SizeStep*SizeStep, least)
+	return size, size - visible
+}
+
+// paddingAt returns the padding for a replica or a cut of the volume of which only the size is known. If the catalog
+// does not know the padding that belongs to this size, there is none, so that no data is hidden.
+func (v Volume) paddingAt(size int64) int64 {
+	if size != v.Size {
+		return 0
+	}
+	return v.Padding
+}
+
+// checkPadding returns an error if the volume cannot have its padding.
+func (v Volume) checkPadding() error {
+	if v.Padding != 0 && (v.Share || v.Padding < 0 || v.Padding >= v.Size || v.Padding%int64(v.Logical) != 0) {
+		return invalid("volume %s: %d of %d bytes are padding, in blocks of %d", v.Name, v.Padding, v.Size, v.Logical)
+	}
+	return nil
+}
+
+// paddingNeeds returns the version that a program must know for the padding in a command, or 0 if it has none.
+func paddingNeeds(b Body) int {
+	var padding int64
+	switch b := b.(type) {
+	case CreateVolume:
+		padding = b.Volume.Padding
+	case ResizeVolume:
+		padding = b.Padding
+	}
+	if padding == 0 {
+		return 0
+	}
+	return PaddingSince
+}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/blockdev"
 	"github.com/pmsapp/pmsapp/appliance/calls"
 	"github.com/pmsapp/pmsapp/appliance/pools"
 	"github.com/pmsapp/pmsapp/internal/await"
@@ -23,6 +24,9 @@ func (b *Backend) AddPool(ctx context.Context, _ string, p api.NewPool) (api.Poo
 		return api.Pool{}, api.Errorf(api.ErrConflict, "", "%s is a witness: it has no pools", b.Name)
 	}
 	if err := checkPath(p.Path); err != nil {
+		return api.Pool{}, err
+	}
+	if err := notOnItself(b.Cluster.State(), p.Path, blockdev.Under("/", p.Path).LUNs()); err != nil {
 		return api.Pool{}, err
 	}
 	if err := b.mayOpen(ctx, p.Path); err != nil {
@@ -47,6 +51,20 @@ func (b *Backend) AddPool(ctx context.Context, _ string, p api.NewPool) (api.Poo
 		}
 	}
 	return api.Pool{}, fmt.Errorf("pool %s was removed meanwhile", p.Path)
+}
+
+// notOnItself refuses a pool that lies on a LUN of this cluster: after a power cut each would wait for the other. A LUN
+// whose serial number is not known counts as one. luns are the LUNs of pmsApp below the path.
+func notOnItself(st *catalog.State, path string, luns []blockdev.LUN) error {
+	for _, l := range luns {
+		isIts := func(v catalog.Volume) bool { return v.ID.String() == l.Serial }
+		if l.Serial == "" || slices.ContainsFunc(st.AllVolumes(), isIts) {
+			return api.Errorf(api.ErrConflict, "use a disk of that machine",
+				"%s lies on %s, a LUN of this cluster: a pool cannot be in the storage that it provides", path,
+				l.Device)
+		}
+	}
+	return nil
 }
 
 // mayOpen refuses the copy of a pool that another node has open, for example a copied disk. If this node opened it, the

@@ -24,6 +24,7 @@ type Dir struct {
 	Size, Free int64  // in bytes
 	InMemory   bool   // its content is lost when the machine restarts
 	FileSystem uint64 // the device number of its file system
+	LUN        string // the device of a LUN of pmsApp that it lies on; empty: none
 }
 
 // Pool describes a pool that the node has.
@@ -34,6 +35,8 @@ type Pool struct {
 	Known      ids.Pool // the id of the pool that the node expects there; zero: none
 	FileSystem uint64   // the device number of its file system
 	File       uint64   // its inode number: paths with the same number lead to the same directory
+	LUN        string   // the device of a LUN of pmsApp that it lies on; empty: none
+	Guest      string   // the Proxmox guest that was given its disk; empty: none
 }
 
 const (
@@ -43,6 +46,12 @@ const (
 	leastPool = 1 << 30
 	// lowPool: a pool counts as almost full if less than one part in lowPool is free.
 	lowPool = 50
+)
+
+// onLUN is the finding about a place that lies on a LUN, and ownDisk says what to do about it.
+const (
+	onLUN   = "lies on %s, a LUN of pmsApp: if that is this cluster's, nothing can start after a power cut"
+	ownDisk = "use a disk of this machine"
 )
 
 // NearlyFull reports whether a state directory may soon have no room for the catalog: less than 512 MiB are free or,
@@ -82,6 +91,9 @@ func (f Facts) state() (out []Finding) {
 	case NearlyFull(s.Size, s.Free):
 		out = append(out, found(Warning, "state", "make room there", "%s is almost full: %d MiB are free", path,
 			s.Free>>20))
+	}
+	if s.LUN != "" {
+		out = append(out, found(Warning, "state", ownDisk, "%s "+onLUN, path, s.LUN))
 	}
 	for _, p := range f.Pools {
 		if p.Err == nil && !p.Device && p.Warning == "" && p.FileSystem == s.FileSystem {
@@ -128,7 +140,15 @@ func (f Facts) pool(p Pool) (out []Finding) {
 		return append(out, found(s, "pools", do, "%s", p.Path+": "+fmt.Sprintf(text, a...)))
 	}
 	known := !p.Known.IsZero()
+	misplaced := Error
+	if known { // the node has replicas there, and goes on using them
+		misplaced = Warning
+	}
 	switch {
+	case p.LUN != "":
+		return say(misplaced, ownDisk, "it "+onLUN, p.LUN)
+	case p.Guest != "":
+		return say(misplaced, "name another, or take the disk from the guest", "guest %s has this disk", p.Guest)
 	case errors.Is(p.Err, replica.ErrInUse) && f.Runs:
 		return nil // the running node uses it, and reports its state itself
 	case errors.Is(p.Err, replica.ErrInUse):

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/blockdev"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/pools"
 	"github.com/pmsapp/pmsapp/appliance/vip"
@@ -42,7 +43,7 @@ func Look(ctx context.Context, file string, ask func(context.Context) (api.Statu
 	}
 	f := Facts{Config: c, Own: ownAddresses(c.Virtual.Portal), Virtual: virtualFault(c), State: stateOf(c.State),
 		Machine: machineNow(), Runs: runs(c.State), Host: slices.Concat(Neighbours(os.DirFS("/"), c), backup(file, c),
-			certificate(c, time.Now()))}
+			Firewall(os.DirFS("/"), c), certificate(c, time.Now()))}
 	f.Node.Cluster, f.Node.Witness, f.Node.Err = cluster.Peek(c.State)
 	f.Sockets = try(wanted(c), c.State)
 	f.Pools = poolsOf(c, f.Runs)
@@ -123,6 +124,7 @@ func stateOf(path string) (d Dir) {
 	}
 	d.Err = unix.Access(path, unix.W_OK|unix.X_OK)
 	d.Size, d.Free = int64(fs.Blocks)*int64(fs.Bsize), int64(fs.Bavail)*int64(fs.Bsize)
+	d.LUN = lunUnder(path)
 	d.InMemory = fs.Type == unix.TMPFS_MAGIC || uint32(fs.Type) == unix.RAMFS_MAGIC
 	d.FileSystem = uint64(st.Dev)
 	return d
@@ -142,7 +144,7 @@ func poolsOf(c config.Config, runs bool) (out []Pool) {
 		}
 	}
 	for _, path := range paths {
-		p := Pool{Path: path, Known: known[path]}
+		p := Pool{Path: path, Known: known[path], LUN: lunUnder(path), Guest: blockdev.Under("/", path).Guest()}
 		if p.Found, p.Err = replica.Inspect(path); p.Err == nil && !p.Device {
 			p.Err = unix.Access(path, unix.W_OK|unix.X_OK)
 		}
@@ -156,6 +158,14 @@ func poolsOf(c config.Config, runs bool) (out []Pool) {
 		out = append(out, p)
 	}
 	return out
+}
+
+// lunUnder returns the device of a LUN of pmsApp that a path lies on, or "" if there is none.
+func lunUnder(path string) string {
+	if all := blockdev.Under("/", path).LUNs(); len(all) > 0 {
+		return all[0].Device
+	}
+	return ""
 }
 
 func machineNow() Machine {

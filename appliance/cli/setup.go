@@ -68,7 +68,16 @@ func (cmd setupCmd) Run(e *env) error {
 		}
 	}
 	tellFingerprint(e)
+	tellProxmox(e)
 	return e.done("This machine is a node. The service %s runs it, also after the machine has restarted.", unit)
+}
+
+// tellProxmox prints the command that adds the cluster as a storage, if this machine is a Proxmox host.
+func tellProxmox(e *env) {
+	c, err := config.Load(e.Config)
+	if command := setup.ProxmoxCommand(c, "/"); err == nil && command != "" {
+		fmt.Fprintf(e.Err, "When all nodes have joined, type this on one Proxmox host that is a node:\n  %s\n", command)
+	}
 }
 
 // startWithin is how long tellFingerprint waits for the page of a node that is starting.

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/pmsapp/pmsapp/appliance/blockdev"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
@@ -46,9 +47,9 @@ type Place struct {
 // notDisks are the first letters of the names of block devices that are not disks, or that are made of other devices.
 var notDisks = []string{"loop", "ram", "zram", "dm-", "md", "sr", "fd", "nbd", "rbd", "drbd", "zd", "mtd"}
 
-// places lists this machine's disks, and the other places that the configuration names as pools. It writes nothing.
-// root is "/", except in tests.
-func places(cfg config.Config, root string) ([]Place, error) {
+// places lists this machine's disks, the other places that the configuration names as pools, and the devices that an
+// earlier set-up has made. It writes nothing. root is "/", except in tests.
+func places(cfg config.Config, root string, made ...string) ([]Place, error) {
 	names, err := os.ReadDir(filepath.Join(root, "sys/block"))
 	if err != nil && !errors.Is(err, os.ErrNotExist) { // a container may not show its disks
 		return nil, fmt.Errorf("listing the disks: %w", err)
@@ -77,8 +78,15 @@ func places(cfg config.Config, root string) ([]Place, error) {
 			continue
 		}
 		p := Place{Path: path, Name: filepath.Base(path), Chosen: true}
-		p.judge(path, "", "")
+		p.judge(path, takenBy(blockdev.Under(root, path)), "")
 		all = append(all, p)
+	}
+	for _, path := range made {
+		if !slices.Contains(cfg.Pools, path) {
+			p := Place{Path: path, Name: filepath.Base(path)}
+			p.judge(filepath.Join(root, path), takenBy(blockdev.Under(root, path)), "")
+			all = append(all, p)
+		}
 	}
 	return all, nil
 }
@@ -157,7 +165,11 @@ func (d disk) parts() (all []string) {
 // uses says what on this machine uses the disk: a mounted file system, LVM or RAID. A disk that is reached over a
 // network counts as used, because other machines may use it.
 func (d disk) uses(mounts map[string][]string) string {
-	if d.remote() {
+	device := blockdev.Named(d.root, d.name)
+	if taken := takenBy(device); taken != "" {
+		return taken
+	}
+	if device.Remote() {
 		return "it comes by the network, and other machines may use it"
 	}
 	var at, in []string
@@ -177,26 +189,15 @@ func (d disk) uses(mounts map[string][]string) string {
 	return ""
 }
 
-// remote reports whether the disk is reached by iSCSI, Fibre Channel, or NVMe over a network.
-func (d disk) remote() bool {
-	real, err := filepath.EvalSymlinks(filepath.Join(d.root, "sys/block", d.name))
-	if err != nil {
-		return false
+// takenBy says why a device belongs to pmsApp's own storage, or to a guest. It is empty if it does not.
+func takenBy(d blockdev.Device) string {
+	if len(d.LUNs()) > 0 {
+		return "it is a LUN of pmsApp, or lies on one"
 	}
-	if strings.Contains(real, "/session") || strings.Contains(real, "/rport-") {
-		return true
+	if guest := d.Guest(); guest != "" {
+		return "guest " + guest + " has it"
 	}
-	// In /sys, a namespace of NVMe is below its controller or, if it can have several controllers, beside them.
-	for _, at := range []string{"transport", "nvme*/transport"} {
-		files, _ := filepath.Glob(filepath.Join(filepath.Dir(real), at))
-		for _, f := range files {
-			b, _ := os.ReadFile(f)
-			if slices.Contains([]string{"tcp", "rdma", "fc"}, strings.TrimSpace(string(b))) {
-				return true
-			}
-		}
-	}
-	return false
+	return ""
 }
 
 // holds says which file systems udev has found on the disk.

@@ -60,12 +60,13 @@ func rewrite(text string, had, cfg config.Config) string {
 		}
 		return []string{strconv.Quote(c.Name), "[" + strings.Join(pools, ", ") + "]", strconv.Quote(c.Address.Cluster),
 			strconv.Quote(c.Address.Portal), strconv.Quote(c.Virtual.Portal), strconv.Itoa(c.Virtual.Prefix),
-			strconv.Quote(c.Virtual.Interface), strconv.Quote(c.Address.NFS), strconv.Quote(c.Address.Portmap)}
+			strconv.Quote(c.Virtual.Interface), strconv.Quote(c.Address.NFS), strconv.Quote(c.Address.Portmap),
+			strconv.Itoa(c.ReadCache)}
 	}
 	was, is := of(had), of(cfg)
 	for i, s := range [][2]string{{"", "name"}, {"", "pools"}, {"address", "cluster"}, {"address", "portal"},
 		{"virtual", "portal"}, {"virtual", "prefix"}, {"virtual", "interface"}, {"address", "nfs"},
-		{"address", "portmap"}} {
+		{"address", "portmap"}, {"", "read_cache"}} {
 		// The name is always written, because without it the machine's host name counts, which may change.
 		if was[i] != is[i] || s[1] == "name" {
 			text = set(text, s[0], s[1], is[i])

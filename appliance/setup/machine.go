@@ -1,11 +1,13 @@
 package setup
 
 import (
+	"context"
 	"net"
 	"net/netip"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/spaces"
 )
 
 // Machine has the addresses and disks that users can choose from, and what the configuration file says now.
@@ -19,6 +21,11 @@ type Machine struct {
 	Service   string    `json:"service"`
 	Addresses []Address `json:"addresses"`
 	Places    []Place   `json:"places"`
+	// Spaces is the room in which the set-up can make a device for a pool. SpacesError says why some may be missing.
+	Spaces      []spaces.Space `json:"spaces"`
+	SpacesError string         `json:"spaces_error,omitempty"`
+	ReadCache   int            `json:"read_cache"` // the suggested read cache, in percent of the memory
+	Proxmox     bool           `json:"proxmox"`    // whether the machine is a Proxmox host
 }
 
 // Address is an address of this machine that others can reach.
@@ -30,8 +37,8 @@ type Address struct {
 	prefix netip.Prefix
 }
 
-// lookAt collects what users can choose from. root is "/", except in tests.
-func lookAt(cfg config.Config, root string) (Machine, error) {
+// lookAt collects what users can choose from.
+func lookAt(ctx context.Context, cfg config.Config, host spaces.Machine) (Machine, error) {
 	own, err := ownAddresses()
 	if err != nil {
 		return Machine{}, err
@@ -49,7 +56,17 @@ func lookAt(cfg config.Config, root string) (Machine, error) {
 		return own[0].Address
 	}
 	m.Cluster, m.Portal = suggest(cfg.Address.Cluster), suggest(cfg.Address.Portal)
-	m.Places, err = places(cfg, root)
+	m.ReadCache, m.Proxmox = readCache(cfg, host.Root), has(host.Root, proxmoxProgram)
+	found, err := host.Find(ctx)
+	if err != nil {
+		m.SpacesError = err.Error()
+	}
+	m.Spaces = append([]spaces.Space{}, found.Spaces...)
+	// The file names a device that does not exist if an earlier attempt ended before it was made.
+	cfg.Pools = slices.DeleteFunc(slices.Clone(cfg.Pools), func(path string) bool {
+		return slices.ContainsFunc(m.Spaces, func(s spaces.Space) bool { return s.Path == path })
+	})
+	m.Places, err = places(cfg, host.Root, found.Made...)
 	return m, err
 }
 

@@ -18,7 +18,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/check"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/cluster"
-	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
 // aside is the directory, in the state directory, in which the node's identity is made. After the identity has moved
@@ -40,14 +39,23 @@ type future struct {
 // prepared is what finish needs to make the machine a node.
 type prepared struct {
 	Made
-	wipe []string // the disks that finish erases
+	wipe   []string    // the disks that finish erases
+	create []newDevice // the devices that finish makes
 }
 
 // prepare does every step except the last one, which is finish. After it the machine still belongs to no cluster and
 // has all its data, and another plan can replace this one.
 func (s *server) prepare(ctx context.Context, p Plan, c config.Config) (Made, error) {
 	s.ready = nil
-	if err := s.identity(ctx, p, c); err != nil { // the first step, because the token may be refused
+	var create []newDevice
+	if len(p.Create) > 0 {
+		found, _ := s.host.Find(ctx) // what an error hides is not offered
+		var wrong []check.Finding
+		if create, wrong = newDevices(p.Create, c.Pools, found.Spaces); len(wrong) > 0 {
+			return Made{}, api.Errorf(api.ErrConflict, wrong[0].Do, "pools: %s", wrong[0].Text)
+		}
+	}
+	if err := s.identity(ctx, p, c); err != nil { // before any change, because the token may be refused
 		return Made{}, err
 	}
 	if err := s.vacant(); err != nil { // the join took a while, and the machine may be a node by now
@@ -65,7 +73,8 @@ func (s *server) prepare(ctx context.Context, p Plan, c config.Config) (Made, er
 			return Made{}, err
 		}
 	}
-	made := Made{Name: c.Name, Cluster: s.future.made.Cluster, Node: s.future.made.Node}
+	made := Made{Name: c.Name, Cluster: s.future.made.Cluster, Node: s.future.made.Node,
+		Proxmox: ProxmoxCommand(c, s.host.Root)}
 	if file := s.future.made.TokenFile; file != "" {
 		token, err := os.ReadFile(file)
 		if err != nil {
@@ -80,11 +89,14 @@ func (s *server) prepare(ctx context.Context, p Plan, c config.Config) (Made, er
 		made.Fingerprint = print // otherwise the node makes a certificate when it starts
 	}
 	for _, path := range c.Pools {
+		if _, isNew := p.Create[path]; isNew {
+			continue
+		}
 		if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
 			return Made{}, fmt.Errorf("making a pool's directory: %w", err)
 		}
 	}
-	s.ready = &prepared{made, p.Wipe}
+	s.ready = &prepared{made, p.Wipe, create}
 	return made, nil
 }
 
@@ -162,6 +174,9 @@ func asOthers(ctx context.Context, p Plan, c *config.Config) error {
 		if f.About == "address.nfs" && f.Severity == check.Error {
 			return cannot(f.Do, f.Text)
 		}
+		if f.About == "address.portmap" && f.Severity == check.Error {
+			c.Address.Portmap = "" // the machine's own rpcbind has the port, as on every Proxmox host
+		}
 	}
 	return err
 }
@@ -178,7 +193,7 @@ func serve(c *config.Config, port uint16) bool {
 		host = "0.0.0.0"
 	}
 	c.Address.NFS = net.JoinHostPort(host, strconv.Itoa(int(port)))
-	c.Address.Portmap = net.JoinHostPort(host, "111") // if another program uses this port, the node goes on without it
+	c.Address.Portmap = net.JoinHostPort(host, "111")
 	return true
 }
 
@@ -245,7 +260,8 @@ func follow(c *config.Config, told string, own []Address) error {
 	return nil
 }
 
-// finish erases the disks that the plan gives up, and makes the machine the node that prepare has prepared.
+// finish makes the new devices, erases the disks that the plan gives up, and makes the machine the node that
+// prepare has prepared.
 func (s *server) finish(ctx context.Context) error {
 	cfg, _, err := load(s.file)
 	if err != nil {
@@ -263,10 +279,8 @@ func (s *server) finish(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, path := range s.ready.wipe {
-		if err := replica.FormatDevice(path, true); err != nil {
-			return err
-		}
+	if err := s.ready.makeDevices(ctx, s.host); err != nil {
+		return err
 	}
 	err = cluster.Adopt(dir, cfg.State)
 	switch {

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,9 +13,11 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/blockdev"
 	"github.com/pmsapp/pmsapp/appliance/check"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/pools"
+	"github.com/pmsapp/pmsapp/appliance/spaces"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -36,6 +39,10 @@ type Plan struct {
 	// would be on the system disk, the check warns, because the path may have a typing error.
 	Pools []string `json:"pools"`
 	Wipe  []string `json:"wipe"` // those of Pools that are disks whose data is to be erased
+	// Create has those of Pools that are to be made in one of Machine.Spaces, with their sizes in bytes.
+	Create map[string]int64 `json:"create,omitempty"`
+	// ReadCache is the read cache in percent of the memory. If it is left out, Machine.ReadCache counts.
+	ReadCache *int `json:"read_cache,omitempty"`
 	// Accept names the warnings and errors that the user accepts, by what they are about. These can be accepted:
 	// "state", "memory", "clock", "host".
 	Accept []string `json:"accept"`
@@ -95,6 +102,9 @@ func (p Plan) config(file config.Config, own []Address) (c config.Config, wrong 
 			c.Address.NFS, c.Address.Portmap = "0.0.0.0:2049", "0.0.0.0:111"
 		}
 	}
+	if p.ReadCache != nil {
+		c.ReadCache = *p.ReadCache
+	}
 	if p.Pools != nil {
 		c.Pools = p.Pools
 		for _, path := range p.Pools {
@@ -144,8 +154,9 @@ func withHost(place, host string) string {
 }
 
 // judge checks a plan as `pmsapp check` checks a configuration file. It changes nothing on the machine.
-func judge(ctx context.Context, p Plan, file config.Config, root string) (config.Config, []check.Finding, error) {
-	m, err := lookAt(file, root)
+func judge(ctx context.Context, p Plan, file config.Config, host spaces.Machine) (config.Config, []check.Finding,
+	error) {
+	m, err := lookAt(ctx, file, host)
 	if err != nil {
 		return file, nil, err
 	}
@@ -153,14 +164,19 @@ func judge(ctx context.Context, p Plan, file config.Config, root string) (config
 	if err != nil {
 		return file, nil, err
 	}
+	p.ReadCache = cmp.Or(p.ReadCache, &m.ReadCache)
 	c, found := p.config(file, own)
 	if len(found) > 0 {
 		return c, found, nil
 	}
+	_, found = newDevices(p.Create, c.Pools, m.Spaces)
 	seen := c
 	seen.Address.API = "127.0.0.1:0" // this server uses the port
 	seen.Pools = []string{}
 	for _, path := range c.Pools {
+		if _, isNew := p.Create[path]; isNew {
+			continue
+		}
 		if err := pools.InUse(path); err != nil { // also before a join: the token is valid only once
 			found = append(found, fault("pools", "choose another, or stop what uses it", "%s cannot be a pool: %v",
 				path, err))
@@ -236,6 +252,9 @@ func place(path string, all []Place, wipe bool) (wrong []check.Finding, looked b
 		if above, err := os.Stat(filepath.Dir(path)); err != nil || !above.IsDir() || strings.HasPrefix(path, "/dev/") {
 			return []check.Finding{fault("pools", "choose a disk, or a directory in one that is there",
 				"%s is not there", path)}, true
+		}
+		if taken := takenBy(blockdev.Under("/", filepath.Dir(path))); taken != "" {
+			return []check.Finding{fault("pools", "choose another", "%s cannot be a pool: %s", path, taken)}, true
 		}
 		return onSystemDisk(path), true
 	}

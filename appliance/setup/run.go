@@ -16,10 +16,13 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/check"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/ports"
+	"github.com/pmsapp/pmsapp/appliance/spaces"
 	"github.com/pmsapp/pmsapp/appliance/vip"
 	"github.com/pmsapp/pmsapp/appliance/web"
 	"github.com/pmsapp/pmsapp/cluster"
@@ -75,7 +78,7 @@ func Run(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	s := &server{file: o.File, root: "/", claim: newClaim(), service: o.Service, enable: o.Enable,
+	s := &server{file: o.File, host: spaces.This(), claim: newClaim(), service: o.Service, enable: o.Enable,
 		taken: askNetwork, done: make(chan struct{})}
 	page, err := web.NewSetup(s.handler())
 	if err != nil {
@@ -89,6 +92,9 @@ func Run(ctx context.Context, o Options) error {
 	defer told.end()
 	if err := told.tell(at, s.claim.code, print); err != nil {
 		return err
+	}
+	for _, f := range check.Firewall(os.DirFS("/"), resolved) { // it may keep the browser away from the page
+		fmt.Fprintf(o.Out, "Warning: %s; %s\n", f.Text, f.Do)
 	}
 
 	h := &http.Server{Handler: page, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 30 * time.Second,

@@ -15,6 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/check"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/spaces"
 	"github.com/pmsapp/pmsapp/appliance/web"
 	"github.com/pmsapp/pmsapp/cluster"
 )
@@ -31,6 +32,8 @@ type Made struct {
 	// Fingerprint is the SHA-256 of the certificate that browsers get from the node, in the form in which they show
 	// it. It is empty if the certificate will be made only when the node starts.
 	Fingerprint string `json:"fingerprint,omitempty"`
+	// Proxmox is the command that adds the cluster as a storage, if the machine is a Proxmox host (ProxmoxCommand).
+	Proxmox string `json:"proxmox,omitempty"`
 }
 
 // Start is the body of the second call of a set-up with Plan.Hold, which makes the machine a node.
@@ -41,7 +44,7 @@ type Start struct {
 // server answers the calls. Each call needs the claim code as its token.
 type server struct {
 	file    string // the node's configuration
-	root    string // "/", except in tests
+	host    spaces.Machine
 	claim   *claim
 	service string // the systemd service that will run the node; empty: this process will
 	enable  func(context.Context) error
@@ -61,13 +64,13 @@ func (s *server) handler() http.Handler {
 	mux.HandleFunc("GET /v1/login", func(w http.ResponseWriter, _ *http.Request) {
 		answer(w, api.Caller{Name: "the claim code"}, nil)
 	})
-	mux.HandleFunc("GET /v1/setup", func(w http.ResponseWriter, _ *http.Request) {
+	mux.HandleFunc("GET /v1/setup", func(w http.ResponseWriter, r *http.Request) {
 		cfg, _, err := load(s.file)
 		if err != nil {
 			api.Refuse(w, err)
 			return
 		}
-		m, err := lookAt(cfg, s.root)
+		m, err := lookAt(r.Context(), cfg, s.host)
 		m.Service = s.service
 		answer(w, m, err)
 	})
@@ -119,7 +122,7 @@ func (s *server) plan(w http.ResponseWriter, r *http.Request) (p Plan, c config.
 	if err := os.MkdirAll(file.State, 0o700); err != nil {
 		return p, c, nil, fmt.Errorf("making the state directory: %w", err)
 	}
-	c, found, err := judge(r.Context(), p, file, s.root)
+	c, found, err := judge(r.Context(), p, file, s.host)
 	if err == nil && p.Join == "" { // an existing cluster uses its virtual address itself
 		found = append(s.virtualTaken(r.Context(), c), found...)
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/check"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/spaces"
 	"github.com/pmsapp/pmsapp/appliance/vip"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -54,7 +55,8 @@ func newBench(t *testing.T) *bench {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	b.server = &server{file: file, root: dir, claim: newClaim(), done: make(chan struct{})}
+	b.server = &server{file: file, claim: newClaim(), done: make(chan struct{}),
+		host: spaces.Machine{Root: dir, Run: noPrograms}}
 	return b
 }
 

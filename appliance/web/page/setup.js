@@ -73,7 +73,7 @@ function ready(made, machine) {
   say(h('section', {}, h('h1', {}, made.token ? `${made.name} is ready` : `${made.name} has joined the cluster`),
     made.token ? [h('p', {}, 'This is the admin token of the new cluster. Whoever has it can do everything. Save it now where you keep passwords: it is not shown again.'),
       line(made.token)] : h('p', {}, 'The node is starting.'),
-    lasting(machine),
+    lasting(machine), forProxmox(made, machine),
     certificate(made.fingerprint), said, go))
 }
 
@@ -85,6 +85,12 @@ const certificate = fingerprint => fingerprint ? h('div', {},
   line(fingerprint)) : h('p', {},
   'The page of the node has another certificate than this page, so your browser warns you once more. To check that certificate, compare its SHA-256 fingerprint with the one that ',
   h('code', { class: 'whole' }, 'pmsapp setup'), ' prints when the node has started: in its terminal, or by ', h('code', { class: 'whole' }, 'journalctl -u pmsapp-setup'), '.')
+
+/** forProxmox gives the command that adds the cluster as a storage, if this machine is a Proxmox host. */
+const forProxmox = (made, machine) => !machine.proxmox ? '' : made.proxmox
+  ? h('div', {}, h('p', {}, 'When all nodes have joined, and every Proxmox host has the package pmsapp-proxmox, paste this line on one host that is a node. The terminal of the set-up shows it, too.'),
+    line(made.proxmox))
+  : h('p', { class: 'error' }, 'The plugin for Proxmox needs a virtual address, and this node has none. Name one under [virtual] in /etc/pmsapp/pmsapp.toml on every storage node.')
 
 /** lasting says what runs the node. Without a service, the node ends with the terminal. */
 const lasting = machine => machine.service ? h('p', {}, `The service ${machine.service} runs the node, also after the machine has restarted.`)

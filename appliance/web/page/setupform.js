@@ -4,6 +4,7 @@ import { h } from './dom.js'
 import { Refused } from './api.js'
 import { badge, capital, trouble } from './parts.js'
 import { bytes, shell } from './format.js'
+import { space } from './setupspace.js'
 
 /**
  * post makes a call, and does not repeat it. If the answer gets lost, the user reloads the page, which shows how far
@@ -55,14 +56,17 @@ export function plan(m, ready) {
   const joining = h('div', { class: 'under' }, field('token', 'Join token', token,
     'To get one, open the page of a node of that cluster: Nodes and pools, Add a node. The token is valid for one hour. This machine takes over the virtual address of the cluster, and serves NFS shares if the other nodes do.'), witness)
   const disks = m.places.map((p, i) => place(p, i, () => joins.checked))
+  const spaces = m.spaces.map((s, i) => space(s, i, field))
   const shares = choice('checkbox', 'shares', 'shares', m.shares, 'Serve NFS shares',
     h('span', { class: 'hint' }, 'A share is a directory that hosts mount. Nodes that join by this page then serve shares, too. To switch this on later, you have to edit the configuration file of every node.'),
     h('span', { class: 'wrong', id: 'shares-wrong' }))
   const storage = h('div', {}, where(m, cluster, portal, virtual), h('section', {}, h('h2', {}, 'Storage'),
     h('fieldset', { id: 'pools', tabindex: '-1' }, h('legend', { class: 'unseen' }, 'Disks for volumes'), disks.length ? disks.map(d => d.shown)
-      : h('p', { class: 'empty' }, 'No disk was found on this machine.')),
+      : h('p', { class: 'empty' }, 'No disk was found on this machine.'), spaces.map(s => s.shown)),
+    m.spaces_error ? h('p', { class: 'hint' }, `Room in LVM or ZFS may be missing from this list: ${m.spaces_error}`) : '',
     field('directory', 'Directory instead of a disk (optional)', directory, 'Such as /srv/pool1, on a disk of its own. It has to be empty, and is created if it does not exist.'),
-    h('span', { class: 'wrong', id: 'pools-wrong', role: 'alert' }), shares))
+    h('span', { class: 'wrong', id: 'pools-wrong', role: 'alert' }), shares,
+    h('p', { class: 'hint' }, `The cache for reads takes up to ${m.read_cache} % of the memory${m.proxmox ? ', so that the rest is left to the guests' : ''}.`)))
   const third = votesNote()
   const said = h('div', { 'aria-live': 'polite' })
   const submit = h('button', { class: 'main' }, 'Set up this node')
@@ -75,9 +79,13 @@ export function plan(m, ready) {
     cluster: cluster.value, ...(joins.checked ? {} : { virtual: virtual.value.trim() }),
     ...(joins.checked ? {} : { shares: shares.firstChild.checked }),
     ...(joins.checked && votes.checked ? {} : { portal: portal.value,
-      pools: [...disks.filter(d => d.tick.checked).map(d => d.path), ...directory.value.trim() ? [directory.value.trim()] : []],
-      wipe: disks.filter(d => d.tick.checked && d.sure()).map(d => d.path) }),
+      pools: [...[...disks, ...spaces].filter(d => d.tick.checked).map(d => d.path), ...directory.value.trim() ? [directory.value.trim()] : []],
+      wipe: disks.filter(d => d.tick.checked && d.sure()).map(d => d.path), ...created() }),
   })
+  const created = () => {
+    const chosen = spaces.filter(s => s.tick.checked)
+    return chosen.length ? { create: Object.fromEntries(chosen.map(s => [s.path, s.size()])) } : {}
+  }
   const retell = () => {
     joining.hidden = !joins.checked
     third.hidden = joins.checked
@@ -169,7 +177,7 @@ function where(m, cluster, portal, virtual) {
   return h('section', {}, h('h2', {}, 'Addresses'),
     field('cluster', 'Address for other nodes', cluster, 'The nodes copy data between these addresses. Choose the fastest network.'),
     field('portal', 'Address for hosts', portal, 'Choose the network of your hypervisors.'),
-    field('virtual', 'Virtual address (optional)', virtual,
+    field('virtual', m.proxmox ? 'Virtual address' : 'Virtual address (optional)', virtual,
       'Hosts connect to this address. When a node fails, the address moves to another node, and hosts go on with it. Choose an address in the network of the hosts that no machine uses and no DHCP server gives out.'))
 }
 

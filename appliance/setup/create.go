@@ -1,0 +1,59 @@
+package setup
+
+import (
+	"context"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/check"
+	"github.com/pmsapp/pmsapp/appliance/spaces"
+	"github.com/pmsapp/pmsapp/replication/replica"
+)
+
+// newDevice is a logical volume, or a volume of ZFS, that the set-up is to make for a pool.
+type newDevice struct {
+	spaces.Space
+	size int64 // bytes
+}
+
+// newDevices checks Plan.Create against the spaces that the machine offers. pools are those of the plan's
+// configuration.
+func newDevices(create map[string]int64, pools []string, offered []spaces.Space) (all []newDevice,
+	wrong []check.Finding) {
+	for _, path := range slices.Sorted(maps.Keys(create)) {
+		i := slices.IndexFunc(offered, func(s spaces.Space) bool { return s.Path == path })
+		if i < 0 {
+			wrong = append(wrong, fault("pools", "reload the page, and choose from what it offers now",
+				"%s cannot be made: it exists already, or there is no room for it on this machine's own disks", path))
+			continue
+		}
+		if err := offered[i].Fits(create[path]); err != nil {
+			wrong = append(wrong, fault("pools", "", "%v", err))
+		}
+		if !slices.Contains(pools, path) {
+			wrong = append(wrong, fault("pools", "choose it, or do not have it made",
+				"%s is to be made, and not to be a pool", path))
+		}
+		all = append(all, newDevice{offered[i], create[path]})
+	}
+	return all, wrong
+}
+
+// makeDevices makes the devices that are still missing, and then erases them and the disks that the plan gives up. It
+// can be called again after an error.
+func (r *prepared) makeDevices(ctx context.Context, host spaces.Machine) error {
+	for len(r.create) > 0 {
+		d := r.create[0]
+		if err := host.Make(ctx, d.Space, d.size); err != nil {
+			return err
+		}
+		r.create, r.wipe = r.create[1:], append(r.wipe, filepath.Join(host.Root, d.Path))
+	}
+	for _, path := range r.wipe {
+		if err := replica.FormatDevice(path, true); err != nil {
+			return err
+		}
+	}
+	return nil
+}

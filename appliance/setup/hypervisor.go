@@ -1,0 +1,65 @@
+package setup
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/config"
+)
+
+// proxmoxProgram is there on Proxmox hosts, and hypervisorPrograms has one for each kind of hypervisor.
+const proxmoxProgram = "usr/sbin/qm"
+
+var hypervisorPrograms = []string{proxmoxProgram, "usr/sbin/libvirtd", "usr/sbin/virtqemud", "usr/bin/incus",
+	"usr/sbin/xl"}
+
+func has(root, file string) bool {
+	_, err := os.Stat(filepath.Join(root, file))
+	return err == nil
+}
+
+// readCache returns the read cache for a machine, in percent of its memory. On a hypervisor the memory is meant for the
+// guests, which have caches of their own. There the cache gets 1 to 3 percent, and at most 1 GiB as far as that allows.
+// A setting that somebody has changed in the file stays.
+func readCache(file config.Config, root string) int {
+	if file.ReadCache != config.Default().ReadCache ||
+		!slices.ContainsFunc(hypervisorPrograms, func(p string) bool { return has(root, p) }) {
+		return file.ReadCache
+	}
+	const most = 1 << 30
+	return int(min(max(100*most/max(memoryOf(root), 1), 1), 3))
+}
+
+// memoryOf returns how many bytes of memory the machine has, or 0 if that is not known.
+func memoryOf(root string) int64 {
+	b, _ := os.ReadFile(filepath.Join(root, "proc/meminfo"))
+	if f := strings.Fields(string(b)); len(f) > 1 && f[0] == "MemTotal:" {
+		kib, _ := strconv.ParseInt(f[1], 10, 64)
+		return kib << 10
+	}
+	return 0
+}
+
+// ProxmoxCommand returns the command that adds the cluster as the storage "pms" to Proxmox. It has to be typed on the
+// node's own machine, where it makes the token, too. It is empty if that machine is no Proxmox host, or if the cluster
+// has no virtual address. root is "/", except in tests.
+func ProxmoxCommand(c config.Config, root string) string {
+	host, port, err := net.SplitHostPort(c.Virtual.Portal)
+	if err != nil || !has(root, proxmoxProgram) {
+		return ""
+	}
+	where := "--server " + host
+	if port != "3260" {
+		where += " --portal " + c.Virtual.Portal
+	}
+	if _, port, _ := net.SplitHostPort(c.Address.API); port != "7443" {
+		where += " --port " + port
+	}
+	return fmt.Sprintf(`pvesm add pmsapp pms %s --content images,rootdir `+
+		`--pmsapp-token "$(pmsapp token add pms --role plugin --prefix pms-)"`, where)
+}

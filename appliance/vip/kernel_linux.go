@@ -127,5 +127,9 @@ func (kernel) remove(c Config) error {
 	if err := netlink.AddrDel(link, address(c)); err != nil && !errors.Is(err, syscall.EADDRNOTAVAIL) {
 		return fmt.Errorf("removing the address from %s: %w", c.Interface, err)
 	}
+	if err := endOwnConnections(c.Addr); err != nil {
+		c.Log.Warn("programs on this machine were not told that the virtual address has moved; they find out by "+
+			"their own timeouts", "err", err)
+	}
 	return nil
 }

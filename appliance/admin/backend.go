@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/events"
 	"github.com/pmsapp/pmsapp/appliance/growth"
+	"github.com/pmsapp/pmsapp/appliance/linger"
 	"github.com/pmsapp/pmsapp/appliance/links"
 	"github.com/pmsapp/pmsapp/appliance/metrics"
 	"github.com/pmsapp/pmsapp/appliance/notify"
@@ -103,6 +104,8 @@ type Backend struct {
 	space    atomic.Pointer[usedSpace] // what the replicas of all nodes use; only a leader asks; nil: not asked yet
 	door     door                      // limits attempts to log in
 	agreed   agreedTime                // the time by which tokens expire
+
+	leaving linger.Note // whether this node is about to stop
 
 	scheduler scheduler // decides when snapshots are made
 	restores  *restores // the files of shares that are being restored

@@ -52,6 +52,7 @@ func Questions(ready func(context.Context) (*Backend, error)) map[string]cluster
 		"pools": answer(ready, func(b *Backend, _ context.Context) ([]api.Pool, error) {
 			return b.ownPools(), nil
 		}),
+		"presence": answer(ready, (*Backend).presenceHere),
 		"sessions": answer(ready, func(b *Backend, _ context.Context) ([]api.Session, error) {
 			return b.ownSessions(), nil
 		}),

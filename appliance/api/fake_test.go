@@ -23,6 +23,7 @@ type fake struct {
 	CapacityBackend
 	UpgradeBackend
 	MeetBackend
+	LingerBackend
 	RemovalBackend
 	AdminBackend
 	LabelsBackend

@@ -89,6 +89,7 @@ type Backend interface {
 	CapacityBackend
 	UpgradeBackend
 	MeetBackend
+	LingerBackend
 	EmptyingBackend
 	RemovalBackend
 	IOBackend

@@ -15,6 +15,7 @@ type nodeCmds struct {
 	Replace nodeReplaceCmd `cmd:"" help:"Move all replicas of a node to another one."`
 	Remove  nodeRemoveCmd  `cmd:"" help:"Take a node out of the cluster, for good."`
 	Token   nodeTokenCmd   `cmd:"" help:"Make a token with which one machine can join."`
+	Linger  nodeLingerCmd  `cmd:"" help:"Before this machine shuts down: wait until no Proxmox guest needs its node."`
 }
 
 type nodeListCmd struct{}

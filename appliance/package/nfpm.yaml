@@ -33,6 +33,7 @@ contents:
   - {src: "${WORK}/${ARCH}/set-owner", dst: /usr/lib/pmsapp/set-owner, expand: true, file_info: {mode: 0o755}}
   - {src: "${WORK}/pmsapp.service", dst: /usr/lib/systemd/system/pmsapp.service, expand: true, file_info: {mode: 0o644}}
   - {src: "${WORK}/pmsapp-setup.service", dst: /usr/lib/systemd/system/pmsapp-setup.service, expand: true, file_info: {mode: 0o644}}
+  - {src: "${WORK}/pmsapp-linger.service", dst: /usr/lib/systemd/system/pmsapp-linger.service, expand: true, file_info: {mode: 0o644}}
   - {src: "${WORK}/sysusers.conf", dst: /usr/lib/sysusers.d/pmsapp.conf, expand: true, file_info: {mode: 0o644}}
   # The example configuration is not a conffile, because every node changes it, and dpkg would ask about it or stop at
   # each upgrade. postinst copies it to /etc/pmsapp if there is none. It is not in /usr/share/doc, because some systems

@@ -21,6 +21,9 @@ depends:
 recommends:
   - libpve-storage-perl
 umask: 0o022
+scripts:
+  postinstall: plugin/proxmox/order/postinst
+  postremove: plugin/proxmox/order/postrm
 contents:
   - {src: plugin/proxmox/lib/PmsApp/Activation.pm, dst: /usr/share/perl5/PmsApp/Activation.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Client.pm, dst: /usr/share/perl5/PmsApp/Client.pm, file_info: {mode: 0o644}}
@@ -30,8 +33,10 @@ contents:
   - {src: plugin/proxmox/lib/PmsApp/DiskFile.pm, dst: /usr/share/perl5/PmsApp/DiskFile.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Images.pm, dst: /usr/share/perl5/PmsApp/Images.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Leftovers.pm, dst: /usr/share/perl5/PmsApp/Leftovers.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Order.pm, dst: /usr/share/perl5/PmsApp/Order.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Peers.pm, dst: /usr/share/perl5/PmsApp/Peers.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Prefix.pm, dst: /usr/share/perl5/PmsApp/Prefix.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Sessions.pm, dst: /usr/share/perl5/PmsApp/Sessions.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Snapshots.pm, dst: /usr/share/perl5/PmsApp/Snapshots.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Sparse.pm, dst: /usr/share/perl5/PmsApp/Sparse.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Storage.pm, dst: /usr/share/perl5/PmsApp/Storage.pm, file_info: {mode: 0o644}}
@@ -40,6 +45,14 @@ contents:
   - src: plugin/proxmox/lib/PVE/Storage/Custom/PmsAppPlugin.pm
     dst: /usr/share/perl5/PVE/Storage/Custom/PmsAppPlugin.pm
     file_info: {mode: 0o644}
+  # The order of starts and stops (docs/adr/order-on-proxmox.md).
+  - {src: plugin/proxmox/order/order, dst: /usr/lib/pmsapp-proxmox/order, file_info: {mode: 0o755}}
+  - {src: plugin/proxmox/order/pmsapp-proxmox.service, dst: /usr/lib/systemd/system/pmsapp-proxmox.service, file_info: {mode: 0o644}}
+  - {src: ../pmsapp-proxmox.service, dst: /usr/lib/systemd/system/multi-user.target.wants/pmsapp-proxmox.service, type: symlink}
+  - {src: plugin/proxmox/order/pmsapp-proxmox-start.service, dst: /usr/lib/systemd/system/pmsapp-proxmox-start.service, file_info: {mode: 0o644}}
+  - {src: ../pmsapp-proxmox-start.service, dst: /usr/lib/systemd/system/multi-user.target.wants/pmsapp-proxmox-start.service, type: symlink}
+  - {src: plugin/proxmox/order/pve-guests.conf, dst: /usr/lib/systemd/system/pve-guests.service.d/pmsapp.conf, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/order/pmsapp.conf, dst: /usr/lib/systemd/system/pmsapp.service.d/proxmox.conf, file_info: {mode: 0o644}}
   - {src: "${WORK}/copyright", dst: /usr/share/doc/pmsapp-proxmox/copyright, expand: true, file_info: {mode: 0o644}}
 deb:
   compression: gzip

@@ -187,6 +187,17 @@ func (m *Machine) Cut() {
 	}
 }
 
+// Halted waits until a machine that shuts down has ended.
+func (m *Machine) Halted() {
+	m.Helper()
+	select {
+	case <-m.run.ended:
+	case <-time.After(bootTime):
+		m.Error(m.Name, "has not shut down")
+	}
+	m.Cut()
+}
+
 // initOf returns the first process below pid that runs systemd itself.
 func initOf(pid string) string {
 	b, _ := os.ReadFile("/proc/" + pid + "/task/" + pid + "/children")

@@ -64,7 +64,7 @@ func Tree(t testing.TB, name, of string, create func(at string)) string {
 // The release and the packages of a fresh Debian system.
 const (
 	suite = "bookworm"
-	parts = "systemd,systemd-sysv,dbus,adduser,iproute2,procps"
+	parts = "systemd,systemd-sysv,dbus,adduser,iproute2,procps,perl,libjson-perl,libio-socket-ssl-perl"
 )
 
 // Debian returns the root tree of a fresh Debian system.

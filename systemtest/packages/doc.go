@@ -1,3 +1,4 @@
 // Package packages tests the Debian package in a fresh Debian system with its own systemd. It installs the package,
 // uses a node's main features, upgrades from the previous release and goes back, and removes and purges the package.
+// It also tests the order in which a Proxmox host starts and stops its node, its appliance and its guests.
 package packages

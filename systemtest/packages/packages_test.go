@@ -180,6 +180,8 @@ apt-get update && apt-get install -y --no-install-recommends -o Dpkg::Options::=
 		m.Is("an installation starts nothing", "systemctl is-active pmsapp || systemctl is-enabled pmsapp",
 			"inactive\ndisabled\n")
 	})
+	m.Cut() // the next machine has the same addresses
+	t.Run("proxmox", func(t *testing.T) { onProxmox(t, tree, dir, now) })
 }
 
 // served runs commands on the node, and repeats them while it is starting.

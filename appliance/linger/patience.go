@@ -1,0 +1,49 @@
+package linger
+
+import "time"
+
+// Verdict says what a node that lingers does next.
+type Verdict int
+
+const (
+	Wait   Verdict = iota // it asks again in a moment
+	Free                  // it stops, and no guest notices that
+	GiveUp                // it stops although guests still use disks that need it
+)
+
+// Patience decides when a node ends lingering. Set its limits, and call Next after each round of questions.
+type Patience struct {
+	Quiet time.Duration // for how long no disk that would stop has to be in use
+	Stall time.Duration // how long the node waits for the next disk to be given up
+	Most  time.Duration // how long it waits in all
+
+	began    time.Time // the first round; zero: there was none yet
+	busy     time.Time // the last round with a disk in use, or the first round
+	fewest   int       // the lowest number of disks in use so far, but not 0; 0: none was in use yet
+	progress time.Time // when fewest was set
+}
+
+// Next takes the result of a round: how many disks of guests would stop without the leaving nodes, and how many of
+// these are in use.
+func (p *Patience) Next(now time.Time, wouldStop, inUse int) Verdict {
+	if p.began.IsZero() {
+		p.began, p.busy = now, now
+	}
+	if wouldStop == 0 {
+		return Free
+	}
+	if inUse == 0 {
+		if now.Sub(p.busy) >= p.Quiet {
+			return Free
+		}
+		return Wait
+	}
+	p.busy = now
+	if p.fewest == 0 || inUse < p.fewest {
+		p.fewest, p.progress = inUse, now
+	}
+	if now.Sub(p.progress) >= p.Stall || now.Sub(p.began) >= p.Most {
+		return GiveUp
+	}
+	return Wait
+}

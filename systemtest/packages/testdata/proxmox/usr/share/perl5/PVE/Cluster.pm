@@ -1,0 +1,18 @@
+package PVE::Cluster;
+
+use strict;
+use warnings;
+
+my $guests = {}; # as in Proxmox, nothing is known before the first update
+
+sub cfs_update {
+    system(qw(systemctl --quiet is-active pve-cluster)) == 0 or die "ipcc_send_rec failed\n";
+    $guests = { ids => { map { $_ => { type => 'qemu', node => $_ == 300 ? 'pve2' : 'pve1' } } 100, 200, 300, 900 } };
+    return;
+}
+
+sub get_vmlist { return $guests }
+
+sub check_cfs_quorum { return -e '/etc/pve/quorate' }
+
+1;

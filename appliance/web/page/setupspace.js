@@ -1,4 +1,5 @@
 // Room in LVM or ZFS, in which the set-up can make a device for a pool on a machine without an empty disk.
+// @ts-check
 import { h } from './dom.js'
 import { badge } from './parts.js'
 import { bytes } from './format.js'

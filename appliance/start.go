@@ -21,6 +21,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/metrics"
 	"github.com/pmsapp/pmsapp/appliance/onepath"
 	"github.com/pmsapp/pmsapp/appliance/pools"
+	"github.com/pmsapp/pmsapp/appliance/ports"
 	"github.com/pmsapp/pmsapp/appliance/shares"
 	"github.com/pmsapp/pmsapp/appliance/targets"
 	"github.com/pmsapp/pmsapp/appliance/views"
@@ -186,7 +187,7 @@ func (n *node) openTargets(ctx context.Context) error {
 		}
 	}
 	n.target, err = target.New(target.Config{Provider: offers, Log: n.log, Group: group, GroupOf: n.groupOf(group),
-		Refused: n.refused, Tunables: hostTunables(n.cfg.Timeouts.Hosts)})
+		Own: ports.LastingSource, Refused: n.refused, Tunables: hostTunables(n.cfg.Timeouts.Hosts)})
 	if err != nil {
 		return fmt.Errorf("the target: %w", err)
 	}

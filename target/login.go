@@ -40,6 +40,9 @@ func (l *loggingIn) run() (*session, error) {
 	l.began = time.Now()
 	l.reader, l.writer = iscsi.NewReader(l.conn), iscsi.NewWriter(l.conn)
 	l.login.Portal, l.login.Remote = addrPort(l.conn.LocalAddr()), addrPort(l.conn.RemoteAddr())
+	if from := l.login.Remote; cfg.Own != nil && from.Addr() == l.login.Portal.Addr() {
+		l.login.Remote = netip.AddrPortFrom(cfg.Own(from.Addr()), from.Port())
+	}
 	l.within(l.srv.tuned.Load().all.LoginTimeout)
 	l.login.Group = cfg.Group
 	if cfg.GroupOf != nil {

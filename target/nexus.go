@@ -155,6 +155,8 @@ type Refusal struct {
 	// a response that says "unavailable", ESXi would give the target up for good, whereas every initiator tries again
 	// after its connection was closed.
 	Again bool
+	// Quiet means that the initiator expects the refusal, so that only the debug log has it.
+	Quiet bool
 }
 
 func (r *Refusal) Error() string {

@@ -17,6 +17,12 @@ func mayPass(err error) bool {
 	return errors.As(err, &r) && r.Again
 }
 
+// isQuiet tells whether err is a refusal that the initiator expects.
+func isQuiet(err error) bool {
+	var r *Refusal
+	return errors.As(err, &r) && r.Quiet
+}
+
 // patient calls ask until it returns something other than a refusal with Again, for at most half of the time that a
 // login may take. This spares Linux initiators a long wait or a busy loop: during the first login of a session they
 // notice a closed connection only after their own timeout of 15 s, and later they reconnect without any pause.

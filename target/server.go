@@ -204,7 +204,7 @@ func (s *Server) serve(c net.Conn) {
 		repeat := s.refused.isRecent(l.login, err, time.Now())
 		s.mu.Unlock()
 		// The second condition is true when somebody has only checked whether the port is open.
-		if repeat || l.login.Initiator == "" && errors.Is(err, io.EOF) {
+		if repeat || l.login.Initiator == "" && errors.Is(err, io.EOF) || isQuiet(err) {
 			level = slog.LevelDebug
 		}
 		s.log.Log(context.Background(), level, "login failed", "remote", c.RemoteAddr().String(), "initiator",

@@ -58,7 +58,7 @@ func Mapped(s *catalog.State) (hosts []targets.Host, volumes []targets.Unit) {
 		}
 	}
 	for _, h := range s.Hosts {
-		hosts = append(hosts, targets.Host{Name: h.Name, IQNs: h.IQNs, LUNs: luns[h.Name],
+		hosts = append(hosts, targets.Host{Name: h.Name, IQNs: h.IQNs, From: s.Allowed(h.From), LUNs: luns[h.Name],
 			Paths: targets.Paths(h.Paths), CHAP: iscsi.Credentials{Name: h.CHAPUser, Secret: h.CHAPSecret},
 			Own: iscsi.Credentials{Name: h.MutualUser, Secret: h.MutualSecret}})
 	}
@@ -73,6 +73,7 @@ func Own(s *catalog.State) (out []targets.Export) {
 			continue
 		}
 		out = append(out, targets.Export{Unit: unit(s, v), LUN: e.LUN, Initiators: e.Initiators,
+			From: s.Allowed(e.From), ReadOnly: e.ReadOnly,
 			Paths: targets.Paths(e.Paths), CHAP: iscsi.Credentials{Name: e.CHAPUser, Secret: e.CHAPSecret}})
 	}
 	return out

@@ -44,6 +44,7 @@ func Snapshots(s *catalog.State) (out []targets.Export) {
 			e.CHAP = iscsi.Credentials{Name: h.CHAPUser, Secret: h.CHAPSecret}
 			e.Own = iscsi.Credentials{Name: h.MutualUser, Secret: h.MutualSecret}
 		}
+		e.From = s.Allowed(s.SnapshotSources(x))
 		out = append(out, e)
 	}
 	return out

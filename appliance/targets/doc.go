@@ -14,4 +14,5 @@
 // not wait that long), asking.go (questions for the node that serves a volume), groups.go (ALUA), moves.go (a volume
 // that goes from one server to another). registry.go updates all of this when the catalog changes. nodetarget.go is for
 // other nodes that use this node's replicas, verify.go for nodes that check which units hosts find at a portal.
+// sources.go keeps out addresses that are about to lose a volume, and asksource.go tells a host its own address.
 package targets

@@ -83,10 +83,8 @@ func (r *Registry) admit(l target.Login) (*view, error) {
 			return nil, target.ErrUnavailable
 		}
 	}
-	if w != nil {
-		if _, closing := r.closing[w.owner]; closing {
-			return nil, target.ErrUnavailable
-		}
+	if w != nil && r.isLosing(l, w) {
+		return nil, target.ErrUnavailable
 	}
 	return w, err
 }
@@ -98,20 +96,19 @@ func (r *Registry) find(l target.Login) (*view, error) {
 		switch w := r.hostView(l.Initiator); {
 		case w == nil:
 			return nil, errUnknownHost
+		case w.refuses(l) != nil:
+			return w, w.refuses(l)
 		case len(w.luns) == 0:
 			return nil, errNoLUN
 		default:
 			return w, nil
 		}
 	}
-	switch w := r.views[viewKey{target: strings.ToLower(l.Target)}]; {
-	case w == nil:
+	w := r.views[viewKey{target: strings.ToLower(l.Target)}]
+	if w == nil {
 		return nil, target.ErrNoTarget
-	case !w.admits(l.Initiator):
-		return w, target.ErrForbidden
-	default:
-		return w, nil
 	}
+	return w, w.refuses(l)
 }
 
 // isCommon reports whether name is that of the target that all hosts with mapped LUNs share.
@@ -122,7 +119,7 @@ func (r *Registry) isCommon(name string) bool {
 // hostView returns the view of the host that has an initiator of this name, or nil. The caller holds mu.
 func (r *Registry) hostView(iqn string) *view {
 	for _, w := range r.views {
-		if !w.isExport() && w.admits(iqn) {
+		if !w.isExport() && w.names(iqn) {
 			return w
 		}
 	}
@@ -146,7 +143,7 @@ func (r *Registry) Discover(l target.Login) []target.Discovered {
 	defer r.mu.Unlock()
 	var all []target.Discovered
 	for key, w := range r.views {
-		if w.admits(l.Initiator) && len(w.luns) > 0 {
+		if w.refuses(l) == nil && len(w.luns) > 0 {
 			all = append(all, target.Discovered{Name: key.target, Portals: w.paths.portals(portals, r.cfg.Group,
 				found)})
 		}
@@ -182,11 +179,15 @@ func (r *Registry) closeViews(ctx context.Context, o owner, what string) (undo f
 		}
 	}
 	r.mu.Unlock()
-	undo = func() {
+	return awaitEnd(ctx, open, func() {
 		r.mu.Lock()
 		delete(r.closing, o)
 		r.mu.Unlock()
-	}
+	})
+}
+
+// awaitEnd waits until sessions that were dropped have ended, and returns undo. If ctx ends first, it calls undo.
+func awaitEnd(ctx context.Context, open []*session, undo func()) (func(), error) {
 	for _, s := range open {
 		select {
 		case <-s.ended:

@@ -95,6 +95,9 @@ func (p Provider) Credentials(l target.Login) (iscsi.Auth, error) {
 	if IsNodeTarget(l.Target) {
 		return iscsi.Auth{}, errOtherNode
 	}
+	if strings.EqualFold(l.Target, SourceTarget) {
+		return iscsi.Auth{}, tellSource(l)
+	}
 	if l.Discovery {
 		return iscsi.Auth{}, p.Hosts.admitDiscovery(l) // Discover decides what the host may see
 	}

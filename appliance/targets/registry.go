@@ -43,10 +43,11 @@ type Config struct {
 type Registry struct {
 	cfg Config
 
-	mu      sync.Mutex // guards the fields below
-	views   map[viewKey]*view
-	closing map[owner]struct{} // owners of views that are about to end or change: logins are refused for now
-	slow    backoff            // delays logins after failures
+	mu        sync.Mutex // guards the fields below
+	views     map[viewKey]*view
+	closing   map[owner]struct{} // owners of views that are about to end or change: logins are refused for now
+	narrowing []*narrowed        // logins from addresses that are about to lose a view are refused for now, too
+	slow      backoff            // delays logins after failures
 
 	units   map[ids.Volume]*unit
 	devices map[ids.Volume]served   // the devices of the volumes that this node serves
@@ -116,7 +117,7 @@ func (r *Registry) endViews(want map[viewKey]terms) map[owner]*view {
 		t, ok := want[key]
 		if ok && !w.sameLogin(&t) {
 			// The failed logins may have used the secret that is right now.
-			r.slow.clearFailures(func(a attempt) bool { return a.target == key.target && t.admits(a.initiator) })
+			r.slow.clearFailures(func(a attempt) bool { return a.target == key.target && t.names(a.initiator) })
 		}
 		if ok && w.becomes(&t) {
 			continue
@@ -136,8 +137,8 @@ func (r *Registry) endViews(want map[viewKey]terms) map[owner]*view {
 func (r *Registry) setTerms(w *view, t terms) error {
 	old := w.terms
 	w.terms = t
-	if !old.sameLogin(&t) {
-		w.drop(ErrUnexported, func(l target.Login) bool { return !t.admits(l.Initiator) || l.User != t.chap.Name })
+	if !old.sameLogin(&t) || !old.from.Equal(t.from) {
+		w.drop(ErrUnexported, func(l target.Login) bool { return t.refuses(l) != nil || l.User != t.chap.Name })
 	}
 	w.drop(ErrNotServed, r.misses(w))
 	if slices.Equal(old.luns, t.luns) { // the same LUNs have the same units: a unit exists as long as it is in a view

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
+	"github.com/pmsapp/pmsapp/internal/origin"
 	"github.com/pmsapp/pmsapp/target"
 	"github.com/pmsapp/pmsapp/target/scsi"
 )
@@ -25,6 +26,7 @@ type Export struct {
 	Unit
 	LUN        uint16
 	Initiators []string          // iSCSI names in lower case; empty: any initiator may log in
+	From       origin.Set        // the addresses from which hosts may log in
 	CHAP, Own  iscsi.Credentials // CHAP: what the host has to prove, and what the target proves to it
 	Paths      Paths
 	ReadOnly   bool
@@ -34,6 +36,7 @@ type Export struct {
 type Host struct {
 	Name      string
 	IQNs      []string          // the names of its initiators, in lower case
+	From      origin.Set        // the addresses from which it may log in
 	CHAP, Own iscsi.Credentials // CHAP: what the host has to prove, and what the target proves to it
 	LUNs      []HostLUN
 	Paths     Paths
@@ -61,7 +64,8 @@ type view struct {
 type terms struct {
 	key        viewKey // where Registry.views has the view
 	owner      owner
-	initiators []string // who may log in: iSCSI names in lower case
+	initiators []string   // who may log in: iSCSI names in lower case
+	from       origin.Set // and from which addresses
 	chap, own  iscsi.Credentials
 	luns       []HostLUN
 	paths      Paths
@@ -78,20 +82,32 @@ type owner struct {
 }
 
 func (e Export) terms() terms {
-	return terms{key: viewKey{target: e.target()}, owner: owner{volume: e.Volume}, initiators: e.Initiators,
+	return terms{key: viewKey{target: e.target()}, owner: owner{volume: e.Volume}, initiators: e.Initiators, from: e.From,
 		chap: e.CHAP, own: e.Own, luns: []HostLUN{{Volume: e.Volume, LUN: e.LUN, ReadOnly: e.ReadOnly}}, paths: e.Paths}
 }
 
 func (h Host) terms(common string) terms {
-	return terms{key: viewKey{common, h.Name}, owner: owner{host: h.Name}, initiators: h.IQNs,
+	return terms{key: viewKey{common, h.Name}, owner: owner{host: h.Name}, initiators: h.IQNs, from: h.From,
 		chap: h.CHAP, own: h.Own, luns: h.LUNs, paths: h.Paths}
 }
 
 // isExport reports whether the view belongs to an exported volume.
 func (t *terms) isExport() bool { return t.owner.host == "" }
 
-// admits reports whether an initiator may log in to this view. An export without a list of initiators admits all.
-func (t *terms) admits(initiator string) bool {
+// refuses returns why a login may not use this view, or nil. Logins, discovery and the sessions that exist are all
+// judged by it.
+func (t *terms) refuses(l target.Login) error {
+	switch {
+	case !t.names(l.Initiator):
+		return target.ErrForbidden
+	case !t.from.Has(l.Remote.Addr()):
+		return errAddress
+	}
+	return nil
+}
+
+// names reports whether the view is for an initiator with this name. An export without a list of initiators is for all.
+func (t *terms) names(initiator string) bool {
 	return t.isExport() && len(t.initiators) == 0 || slices.Contains(t.initiators, strings.ToLower(initiator))
 }
 

@@ -88,6 +88,7 @@ var kinds = sync.OnceValue(func() map[Kind]commandType {
 		shareCommands(),
 		snapshotCommands(),
 		snapshotReadCommands(),
+		sourceCommands(),
 		trashCommands(),
 		tunableCommands(),
 		upgradeCommands(),

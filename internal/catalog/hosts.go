@@ -24,7 +24,8 @@ type Host struct {
 	CHAPSecret   []byte
 	MutualUser   string // with which the target authenticates to the host; empty: it does not
 	MutualSecret []byte
-	Paths        string `json:",omitempty"` // a constant below: the portals that the host uses
+	Paths        string  `json:",omitempty"` // a constant below: the portals that the host uses
+	From         Sources `json:",omitzero"`  // the addresses from which it may log in
 }
 
 // Values of Host.Paths: through which portals a host connects. Empty means PathsVirtual.
@@ -44,7 +45,7 @@ func checkPaths(p string) error {
 
 func (h Host) equal(o Host) bool {
 	return h.Name == o.Name && slices.Equal(h.IQNs, o.IQNs) && h.CHAPUser == o.CHAPUser &&
-		bytes.Equal(h.CHAPSecret, o.CHAPSecret) &&
+		bytes.Equal(h.CHAPSecret, o.CHAPSecret) && h.From.Equal(o.From) &&
 		h.Paths == o.Paths && h.MutualUser == o.MutualUser && bytes.Equal(h.MutualSecret, o.MutualSecret)
 }
 
@@ -114,6 +115,9 @@ func (s *State) putHost(h Host) error {
 		return invalid("host %s: mutual CHAP needs CHAP with another secret", h.Name)
 	}
 	if err := checkPaths(h.Paths); err != nil {
+		return err
+	}
+	if err := h.From.check(); err != nil {
 		return err
 	}
 	if old, ok := s.Hosts[h.Name]; ok {

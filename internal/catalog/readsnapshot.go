@@ -22,6 +22,8 @@ type SnapshotExport struct {
 	Target string // the name of its target; it stays the same when the volume or the snapshot is renamed
 	// the host that may read it; empty: the hosts that the volume is exported to, while it is exported
 	Host string `json:",omitempty"`
+	// the addresses from which it may be read; zero: those of that host, or of the export of the volume
+	From Sources `json:",omitzero"`
 }
 
 type (
@@ -104,6 +106,9 @@ func (s *State) exportSnapshot(b ExportSnapshot) error {
 		return fmt.Errorf("%w exported snapshots: at most %d are allowed", ErrLimit, MaxSnapshotExports)
 	case slices.ContainsFunc(all, func(o Snapshot) bool { return o.ID != x.ID && o.Export.Target == e.Target }):
 		return fmt.Errorf("a target named %s: %w", e.Target, ErrNameTaken)
+	}
+	if err := e.From.check(); err != nil {
+		return err
 	}
 	x.Export = &e
 	s.putSnapshot(i, x)

@@ -36,7 +36,8 @@ func TestExportSnapshot(t *testing.T) {
 	b.Export = SnapshotExport{Target: "iqn.x:another"}
 	m.do(b)
 	m.do(RemoveHost{"backup"})
-	if all := m.s.SnapshotExports(); len(all) != 1 || *all[0].Export != (SnapshotExport{Target: "iqn.x:vm1:monday"}) {
+	if all := m.s.SnapshotExports(); len(all) != 1 || all[0].Export.Target != "iqn.x:vm1:monday" ||
+		all[0].Export.Host != "" {
 		t.Errorf("%+v", all)
 	}
 	for range 2 {

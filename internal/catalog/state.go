@@ -65,6 +65,8 @@ type State struct {
 	Reservations map[ids.Volume]reserve.State
 	Hosts        map[string]Host // by name
 	Maps         map[ids.Volume][]Mapping
+	// AddressGroups has the members of each address group, sorted by name. The slices are never changed in place.
+	AddressGroups map[string][]GroupMember `json:",omitempty"`
 	// Outcomes has the results of COMPARE AND WRITE commands that may not have reached their hosts, at most
 	// outcome.Max for each volume.
 	Outcomes map[ids.Volume][]outcome.Kept `json:",omitempty"`
@@ -178,7 +180,9 @@ type Export struct {
 	Initiators []string
 	CHAPUser   string
 	CHAPSecret []byte
-	Paths      string `json:",omitempty"` // as in Host
+	Paths      string  `json:",omitempty"` // as in Host
+	From       Sources `json:",omitzero"`  // the addresses from which hosts may log in
+	ReadOnly   bool    `json:",omitempty"`
 }
 
 // Request is a request that was applied, with its result.

@@ -85,7 +85,7 @@ const sealedForm = 2
 // needs returns the version that a program must know to read the command b. since is the first version that has
 // commands of this kind.
 func needs(b Body, since int) int {
-	since = max(since, nameNeeds(b), paddingNeeds(b))
+	since = max(since, nameNeeds(b), sourcesNeed(b), paddingNeeds(b))
 	switch b := b.(type) {
 	case FinishUpgrade:
 		return b.To

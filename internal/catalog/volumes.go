@@ -182,6 +182,9 @@ func (s *State) setExport(b SetExport) error {
 	if err := checkPaths(e.Paths); err != nil {
 		return err
 	}
+	if err := e.From.check(); err != nil {
+		return err
+	}
 	for _, i := range e.Initiators {
 		if i == "" || len(i) > 223 {
 			return invalid("an initiator's name of %d bytes", len(i))

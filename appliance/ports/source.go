@@ -1,0 +1,20 @@
+package ports
+
+import (
+	"net"
+	"net/netip"
+
+	"github.com/pmsapp/pmsapp/internal/origin"
+)
+
+// LastingSource is origin.Lasting with the addresses that this machine has now.
+func LastingSource(a netip.Addr) netip.Addr {
+	all, _ := net.InterfaceAddrs() // without them a stays as it is
+	var own []netip.Prefix
+	for _, one := range all {
+		if n, err := netip.ParsePrefix(one.String()); err == nil {
+			own = append(own, n)
+		}
+	}
+	return origin.Lasting(a, own)
+}

@@ -1,0 +1,186 @@
+package catalog
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/origin"
+)
+
+// AddressesSince is the first version of the commands that knows source addresses, address groups, and exports that
+// are read-only.
+const AddressesSince = 10
+
+// Limits of source addresses.
+const (
+	MaxSources         = 64  // networks and groups of one export or host, together
+	MaxAddressGroups   = 64  // of the cluster
+	MaxGroupMembers    = 256 // of one group
+	MaxMemberNetworks  = 16  // of one member
+	MaxMemberNameBytes = 223 // enough for an iSCSI name
+)
+
+// Sources says from which addresses hosts may log in. The zero value allows all. The slices are never changed in place.
+type Sources struct {
+	Networks []netip.Prefix `json:",omitempty"` // the host bits are zero
+	Groups   []string       `json:",omitempty"` // names of address groups; one without members allows nobody
+}
+
+// IsZero reports whether all addresses are allowed.
+func (f Sources) IsZero() bool { return len(f.Networks)+len(f.Groups) == 0 }
+
+// Equal reports whether both name the same networks and groups, in the same order.
+func (f Sources) Equal(o Sources) bool {
+	return slices.Equal(f.Networks, o.Networks) && slices.Equal(f.Groups, o.Groups)
+}
+
+// needs returns the first version of the commands that can carry f.
+func (f Sources) needs() int {
+	if f.IsZero() {
+		return 1
+	}
+	return AddressesSince
+}
+
+// needs returns the first version of the commands that knows all fields that the export uses.
+func (e Export) needs() int {
+	if e.ReadOnly {
+		return AddressesSince
+	}
+	return e.From.needs()
+}
+
+// sourcesNeed returns the version that a command needs because of the source addresses in it.
+func sourcesNeed(b Body) int {
+	switch b := b.(type) {
+	case SetExport:
+		return b.Export.needs()
+	case TakeAway:
+		return sourcesNeed(b.Change())
+	case PutHost:
+		return b.Host.From.needs()
+	case ExportSnapshot:
+		return b.Export.From.needs()
+	}
+	return 1
+}
+
+func (f Sources) check() error {
+	if n := len(f.Networks) + len(f.Groups); n > MaxSources {
+		return fmt.Errorf("%w addresses: at most %d are allowed, and a group counts as one", ErrLimit, MaxSources)
+	}
+	for _, g := range f.Groups {
+		if g == "" || len(g) > MaxName {
+			return invalid("the name of an address group cannot have %d bytes", len(g))
+		}
+	}
+	return checkNetworks(f.Networks)
+}
+
+func checkNetworks(all []netip.Prefix) error {
+	for _, n := range all {
+		if !n.IsValid() || n != n.Masked() || n.Addr().Is4In6() {
+			return invalid("%s is no network", n)
+		}
+	}
+	return nil
+}
+
+// GroupMember is a machine in an address group. A group exists as long as it has members.
+type GroupMember struct {
+	Name      string
+	Initiator string         `json:",omitempty"` // its iSCSI name, for people and programs; no login depends on it
+	Networks  []netip.Prefix // its addresses; never changed in place
+}
+
+// Equal reports whether both members are the same in all fields.
+func (m GroupMember) Equal(o GroupMember) bool {
+	return m.Name == o.Name && m.Initiator == o.Initiator && slices.Equal(m.Networks, o.Networks)
+}
+
+// Allowed returns the addresses that f allows at present.
+func (s *State) Allowed(f Sources) origin.Set {
+	if f.IsZero() {
+		return origin.Set{}
+	}
+	all := slices.Clone(f.Networks)
+	for _, g := range f.Groups {
+		for _, m := range s.AddressGroups[g] {
+			all = append(all, m.Networks...)
+		}
+	}
+	return origin.Only(all...)
+}
+
+// SnapshotSources returns from where hosts may read a snapshot that is exported. Unless its export names addresses,
+// they are those of its host, or those of the export of its volume.
+func (s *State) SnapshotSources(x Snapshot) Sources {
+	switch {
+	case !x.Export.From.IsZero():
+		return x.Export.From
+	case x.Export.Host != "":
+		return s.Hosts[x.Export.Host].From
+	}
+	return s.Exports[x.Volume].From
+}
+
+// SetGroupMember adds a member to an address group, or replaces the one with that name. A member without networks is
+// removed. It is a part of ChangeSources.
+type SetGroupMember struct {
+	Group  string
+	Member GroupMember
+}
+
+func (s *State) setGroupMember(b SetGroupMember) error {
+	m := b.Member
+	old, exists := s.AddressGroups[b.Group]
+	all := slices.DeleteFunc(slices.Clone(old), func(o GroupMember) bool { return o.Name == m.Name })
+	if len(m.Networks) > 0 {
+		all = append(all, m)
+	}
+	switch {
+	case b.Group == "" || len(b.Group) > MaxName || m.Name == "" || len(m.Name) > MaxMemberNameBytes ||
+		len(m.Initiator) > MaxMemberNameBytes:
+		return invalid("an address group and its member need names")
+	case len(m.Networks) > MaxMemberNetworks:
+		return fmt.Errorf("%w addresses of one member: at most %d are allowed", ErrLimit, MaxMemberNetworks)
+	case len(all) > MaxGroupMembers:
+		return fmt.Errorf("%w members of an address group: at most %d are allowed", ErrLimit, MaxGroupMembers)
+	case !exists && len(all) > 0 && len(s.AddressGroups) >= MaxAddressGroups:
+		return fmt.Errorf("%w address groups: at most %d are allowed", ErrLimit, MaxAddressGroups)
+	}
+	if err := checkNetworks(m.Networks); err != nil {
+		return err
+	}
+	slices.SortFunc(all, func(a, b GroupMember) int { return strings.Compare(a.Name, b.Name) })
+	groups := map[string][]GroupMember{}
+	maps.Copy(groups, s.AddressGroups)
+	if groups[b.Group] = all; len(all) == 0 {
+		delete(groups, b.Group)
+	}
+	s.AddressGroups = groups
+	return nil
+}
+
+// SetHostSources says from which addresses a host may log in. It is a part of ChangeSources.
+type SetHostSources struct {
+	Host string
+	From Sources
+}
+
+func (s *State) setHostSources(b SetHostSources) error {
+	h, ok := s.Hosts[b.Host]
+	if !ok {
+		return ErrNoHost
+	}
+	if err := b.From.check(); err != nil {
+		return err
+	}
+	h.From = b.From
+	s.Hosts = maps.Clone(s.Hosts)
+	s.Hosts[h.Name] = h
+	return nil
+}

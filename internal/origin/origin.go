@@ -1,0 +1,66 @@
+// Package origin decides whether a connection comes from an address that is allowed. It is pure.
+package origin
+
+import (
+	"net/netip"
+	"slices"
+)
+
+// Set is a set of source addresses. The zero value has all addresses. A Set is never changed in place.
+type Set struct {
+	// Limited says that the set has only the addresses of Networks. Without networks it is then empty.
+	Limited  bool
+	Networks []netip.Prefix
+}
+
+// Only returns the set that has the addresses of these networks.
+func Only(networks ...netip.Prefix) Set { return Set{Limited: true, Networks: networks} }
+
+// Has reports whether the set has an address. The zone of the address does not matter, and an IPv4 address counts as
+// such also in the form of an IPv6 address.
+func (s Set) Has(a netip.Addr) bool {
+	a = a.Unmap().WithZone("")
+	return !s.Limited || slices.ContainsFunc(s.Networks, func(n netip.Prefix) bool { return n.Contains(a) })
+}
+
+// Covers reports whether s has all addresses of o. It may deny that if only several networks of s together cover one
+// of o.
+func (s Set) Covers(o Set) bool {
+	if !s.Limited || !o.Limited {
+		return !s.Limited
+	}
+	for _, part := range o.Networks {
+		if !slices.ContainsFunc(s.Networks, func(n netip.Prefix) bool {
+			return n.Bits() <= part.Bits() && n.Contains(part.Addr())
+		}) {
+			return false
+		}
+	}
+	return true
+}
+
+// Equal reports whether both sets list the same networks in the same order.
+func (s Set) Equal(o Set) bool { return s.Limited == o.Limited && slices.Equal(s.Networks, o.Networks) }
+
+// IsOpen reports whether the set has all addresses of IPv4, or all of IPv6.
+func (s Set) IsOpen() bool {
+	return !s.Limited || slices.ContainsFunc(s.Networks, func(n netip.Prefix) bool { return n.Bits() == 0 })
+}
+
+// Lasting returns the address by which a machine is known that has connected to its own address a. own has the
+// machine's addresses, each with the length of its network's prefix.
+//
+// The kernel gives such a connection a as its source. If a is a virtual address, which has a network of its own, the
+// machine's connections to it come from another address as soon as it has moved: from the first one in whose network it
+// lies. Lasting returns that one, and otherwise a.
+func Lasting(a netip.Addr, own []netip.Prefix) netip.Addr {
+	if a.IsLoopback() || !slices.Contains(own, netip.PrefixFrom(a, a.BitLen())) {
+		return a
+	}
+	for _, n := range own {
+		if n.Addr() != a && n.Contains(a) {
+			return n.Addr()
+		}
+	}
+	return a
+}

@@ -93,6 +93,7 @@ type Backend struct {
 	said   recent     // the nodes' answers for the latest status
 	ruling sync.Mutex // held while the rules of a share change
 
+	narrowing turns    // taken while addresses lose volumes
 	exporting turns    // taken while the export of a LUN changes
 	out       *keptOut // the hosts that are kept out because another node leads, and takes volumes from them
 	// had is when this node last had the virtual address, or did not need it. It is nil before the first look.

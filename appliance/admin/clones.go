@@ -121,7 +121,7 @@ func (b *Backend) accessOfClone(source catalog.Volume, c api.NewClone) (w api.Ne
 		}
 		if exported {
 			w.Export = &api.NewExport{Initiators: e.Initiators, CHAPUser: e.CHAPUser, CHAPSecret: string(e.CHAPSecret),
-				Paths: pathsOf(e.Paths)}
+				Paths: pathsOf(e.Paths), Addresses: addressesOf(e.From), ReadOnly: &e.ReadOnly}
 		}
 		for _, m := range st.Maps[source.ID] {
 			maps = append(maps, api.NewMap{Host: m.Host, ReadOnly: m.ReadOnly})

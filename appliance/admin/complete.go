@@ -77,7 +77,7 @@ func toGive(volume string, e *api.NewExport, maps []api.NewMap) string {
 		if e.Paths != "" {
 			command += " --paths " + e.Paths
 		}
-		all = append(all, command)
+		all = append(all, command+accessFlags(e.Addresses, e.ReadOnly != nil && *e.ReadOnly))
 	}
 	for _, m := range maps {
 		all = append(all, fmt.Sprintf("pmsapp lun map %s %s", volume, m.Host))
@@ -100,7 +100,7 @@ func (b *Backend) mayEquip(w api.NewVolume) error {
 		if len(w.Hosts) > 0 {
 			return api.Errorf(api.ErrInvalid, "name one of them", "a volume is exported by itself, or a LUN of hosts")
 		}
-		_, err := exportOf(ids.Volume{}, w.Export.LUN(w.Name))
+		_, err := changedExport(st, ids.Volume{}, w.Export.LUN(w.Name))
 		return err
 	}
 	for _, h := range w.Hosts {

@@ -27,7 +27,7 @@ func ExportCommands(v api.Volume, rules []api.ShareRule) (commands []string) {
 		if l.Paths != "" && l.Paths != "virtual" {
 			command += " --paths " + l.Paths
 		}
-		commands = append(commands, command)
+		commands = append(commands, command+accessFlags(l.Addresses, l.ReadOnly))
 	}
 	for _, m := range v.Maps {
 		command := fmt.Sprintf("pmsapp lun map %s %s --lun %d", v.Name, m.Host, m.LUN)

@@ -49,6 +49,10 @@ func (b *Backend) AddHost(ctx context.Context, request string, w api.NewHost) (a
 		return api.Host{}, api.Errorf(api.ErrInvalid, "one secret for both directions would prove nothing",
 			"mutual CHAP needs CHAP, with another secret")
 	}
+	var err error
+	if h.From, err = sourcesOf(b.Cluster.State(), w.Addresses, catalog.Sources{}); err != nil {
+		return api.Host{}, err
+	}
 	if err := b.Cluster.State().FreeHost(h.Name); err != nil {
 		return api.Host{}, err
 	}
@@ -108,7 +112,7 @@ func (b *Backend) RemoveHost(ctx context.Context, request, name string) error {
 // host describes a host of the catalog, without its sessions.
 func (b *Backend) host(st *catalog.State, h catalog.Host) api.Host {
 	out := api.Host{Name: h.Name, IQNs: h.IQNs, CHAPUser: h.CHAPUser, MutualUser: h.MutualUser, Paths: pathsOf(h.Paths),
-		LUNs: []api.Map{}, Sessions: []api.Session{}}
+		LUNs: []api.Map{}, Sessions: []api.Session{}, Addresses: addressesOf(h.From)}
 	for id, all := range st.Maps {
 		for _, m := range all {
 			if m.Host == h.Name {

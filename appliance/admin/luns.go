@@ -43,7 +43,7 @@ func (b *Backend) Export(ctx context.Context, request string, w api.NewLUN) (api
 	case again:
 		return api.LUN{}, errEnded(v.Name + " was exported")
 	}
-	e, err := exportOf(v.ID, keepSecret(w, old))
+	e, err := changedExport(seen, v.ID, w)
 	if err != nil {
 		return api.LUN{}, err
 	}
@@ -59,16 +59,7 @@ func (b *Backend) Export(ctx context.Context, request string, w api.NewLUN) (api
 				listed(old.Initiators, "and"))
 		}
 	}
-	change := catalog.SetExport{Epoch: seen.Epoch, Export: e}
-	if exported && !sameExport(old, e) && !onlyAdmitsMore(old, e) {
-		// Hosts that lose access can write nothing afterwards (invariant 17).
-		err = b.takeAway(ctx, request, v.Name, party{Volume: v.ID}, catalog.TakeAway{SetExport: &change})
-	} else if err = b.propose(ctx, catalog.Command{Request: request, Body: change}); err == nil {
-		// Make the target available before the call is answered: then the admin may tell a host to use it. A host that
-		// logs in too early is refused, and may never try again.
-		err = b.Node.ApplyExports()
-	}
-	if err != nil {
+	if err := b.setExport(ctx, request, seen, w, e); err != nil {
 		return api.LUN{}, err
 	}
 	b.awaitReachable(ctx, v.ID)
@@ -132,7 +123,8 @@ func exportOf(v ids.Volume, w api.NewLUN) (catalog.Export, error) {
 
 func sameExport(a, b catalog.Export) bool {
 	return a.LUN == b.LUN && a.Paths == b.Paths && a.CHAPUser == b.CHAPUser &&
-		bytes.Equal(a.CHAPSecret, b.CHAPSecret) && slices.Equal(a.Initiators, b.Initiators)
+		bytes.Equal(a.CHAPSecret, b.CHAPSecret) && slices.Equal(a.Initiators, b.Initiators) &&
+		a.From.Equal(b.From) && a.ReadOnly == b.ReadOnly
 }
 
 // errEnded is the answer to a call that is repeated after its result was undone. did says what the call has done.

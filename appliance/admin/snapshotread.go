@@ -50,7 +50,19 @@ func (b *Backend) ExportSnapshot(ctx context.Context, request, volume, name stri
 	})
 	body := catalog.ExportSnapshot{Epoch: st.Epoch, Volume: v.ID, Snapshot: x.ID,
 		Export: catalog.SnapshotExport{Target: target, Host: w.Host}}
-	if err := b.propose(ctx, catalog.Command{Request: request, Body: body}); err != nil {
+	var old catalog.Sources
+	if x.Export != nil {
+		old = x.Export.From
+	}
+	if body.Export.From, err = sourcesOf(st, w.Addresses, old); err != nil {
+		return api.SnapshotLUN{}, err
+	}
+	if x.Export != nil && st.MayWrite(catalog.AddressesSince) == nil { // addresses may lose the snapshot
+		err = b.changeSources(ctx, request, catalog.ChangeSources{Epoch: st.Epoch, Snapshot: &body})
+	} else {
+		err = b.propose(ctx, catalog.Command{Request: request, Body: body})
+	}
+	if err != nil {
 		return api.SnapshotLUN{}, err
 	}
 	// Make the target available before the call is answered: then the admin may tell a host to use it. A host that
@@ -74,7 +86,8 @@ func (b *Backend) snapshotLUN(st *catalog.State, x catalog.Snapshot) *api.Snapsh
 		return nil
 	}
 	l := &api.SnapshotLUN{Volume: st.Volumes[x.Volume].Name, Snapshot: x.Name, Host: x.Export.Host,
-		Target: x.Export.Target, Number: targets.DefaultLUN, Initiators: []string{}, Portals: b.portals(st)}
+		Target: x.Export.Target, Number: targets.DefaultLUN, Initiators: []string{}, Portals: b.portals(st),
+		Addresses: addressesOf(st.SnapshotSources(x))}
 	if l.Host != "" {
 		l.Initiators = append(l.Initiators, st.Hosts[l.Host].IQNs...)
 	} else {

@@ -194,7 +194,7 @@ func (b *Backend) withoutHosts(ctx context.Context, v catalog.Volume, s service)
 	}
 	parties := []party{{Volume: v.ID}} // a host may have logged in meanwhile
 	for _, m := range st.Maps[v.ID] {
-		parties = append(parties, party{v.ID, m.Host})
+		parties = append(parties, party{Volume: v.ID, Host: m.Host})
 	}
 	for _, p := range parties {
 		letIn, err := b.keepOut(ctx, v.Name, p, s)

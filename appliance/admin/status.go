@@ -93,7 +93,7 @@ func (b *Backend) look(ctx context.Context) (api.Status, []trouble) {
 			a.texts[i] = events.Plain(text)
 		}
 	}
-	out.Alerts = alerts(all)
+	out.Alerts, out.Open = alerts(all), openVolumes(st)
 	lost, nfs := "", ""
 	if b.Leading() {
 		lost = lostWithLeader(st, b.Cluster.Self(), opinions, said.virtual)
@@ -264,7 +264,7 @@ func nodeName(st *catalog.State, id ids.Node) string {
 // lun describes the export of a volume.
 func (b *Backend) lun(st *catalog.State, v catalog.Volume, e catalog.Export) api.LUN {
 	l := api.LUN{Volume: v.Name, Target: targets.TargetName(v.Name), Number: e.LUN, Initiators: e.Initiators,
-		CHAPUser: e.CHAPUser, Paths: pathsOf(e.Paths)}
+		CHAPUser: e.CHAPUser, Paths: pathsOf(e.Paths), Addresses: addressesOf(e.From), ReadOnly: e.ReadOnly}
 	if l.Initiators == nil {
 		l.Initiators = []string{}
 	}

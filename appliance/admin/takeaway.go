@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/targets"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -33,6 +34,9 @@ func serviceOf(st *catalog.State, v ids.Volume) service {
 type party struct {
 	Volume ids.Volume
 	Host   string
+	// Only, if it is set, takes the place of both: just the sessions that it does not leave have to end, also those
+	// with other volumes of the same node (takeaddresses.go).
+	Only []targets.Narrowing `json:",omitempty"`
 }
 
 // taking takes a volume from hosts. Its functions are the parts that need the node.
@@ -123,6 +127,9 @@ func (b *Backend) keepOut(ctx context.Context, name string, p party, s service) 
 
 // endHere ends the sessions of hosts on this node, and refuses new ones until undo is called.
 func (b *Backend) endHere(ctx context.Context, p party) (undo func(), err error) {
+	if len(p.Only) > 0 {
+		return b.Targets.Narrow(ctx, p.Only)
+	}
 	if p.Host != "" {
 		return b.Targets.CloseHost(ctx, p.Host)
 	}

@@ -54,7 +54,10 @@ func export(ctx context.Context, in input[none, NewLUN]) (LUN, error) {
 	if err != nil {
 		return LUN{}, err
 	}
-	out.CutOff = hostsOf(slices.DeleteFunc(using, func(s Session) bool { return out.admits(s.Initiator) }), "")
+	from := allowed(ctx, in.backend, out.Addresses)
+	out.CutOff = hostsOf(slices.DeleteFunc(using, func(s Session) bool {
+		return out.admits(s.Initiator) && from.Has(s.Address())
+	}), "")
 	return out, nil
 }
 

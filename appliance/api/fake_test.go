@@ -28,6 +28,7 @@ type fake struct {
 	AdminBackend
 	LabelsBackend
 	ServersBackend
+	AddressesBackend
 	TuneBackend
 	IOBackend
 	NotifyBackend

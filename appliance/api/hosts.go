@@ -14,6 +14,8 @@ type Host struct {
 	Paths      string    `json:"paths"` // "virtual", "nodes" or "redirect"
 	LUNs       []Map     `json:"luns"`
 	Sessions   []Session `json:"sessions"` // its logins at all nodes that answered
+	// Addresses says from where it may log in: addresses, networks, and "@GROUP"; absent: from anywhere.
+	Addresses []string `json:"addresses,omitempty"`
 }
 
 // Session is a login of a host's initiator at a node. Lengths are in bytes.
@@ -64,6 +66,8 @@ type NewHost struct {
 	MutualSecret string   `json:"mutual_secret,omitempty"`
 	// Paths says by which portals the host reaches its LUNs: "virtual" (the default), "nodes" or "redirect".
 	Paths string `json:"paths,omitempty"`
+	// Addresses says from where it may log in: addresses, networks, and "@GROUP"; left out: from anywhere.
+	Addresses Addresses `json:"addresses,omitempty" nullable:"false"`
 }
 
 // Map is a volume that is mapped to a host as a LUN.

@@ -96,6 +96,7 @@ type Backend interface {
 	AdminBackend
 	LabelsBackend
 	ServersBackend
+	AddressesBackend
 	TuneBackend
 	NotifyBackend
 	UserBackend

@@ -12,11 +12,16 @@ type SnapshotLUN struct {
 	Target     string   `json:"target"`
 	Number     uint16   `json:"lun"`
 	Portals    []string `json:"portals"`
+	// Addresses says from where it may be read: addresses, networks, and "@GROUP"; absent: from anywhere.
+	Addresses []string `json:"addresses,omitempty"`
 }
 
 // NewSnapshotLUN is the body of POST /v1/volumes/{name}/snapshots/{snapshot}/export.
 type NewSnapshotLUN struct {
 	Host string `json:"host,omitempty"` // as in SnapshotLUN
+	// Addresses takes the place of the addresses of the host, or of the volume's export. With "any" those count again.
+	// If it is left out, a snapshot that is exported already keeps its own.
+	Addresses Addresses `json:"addresses,omitempty" nullable:"false"`
 }
 
 // Difference lists the ranges that may differ between a snapshot and another one, or the present content of the

@@ -24,6 +24,8 @@ type Status struct {
 	// BoundUnknown is true if the node that answered does not lead. Then Bound is false, whoever has the address.
 	BoundUnknown bool         `json:"virtual_unknown,omitempty"`
 	NarrowLinks  []NarrowLink `json:"narrow_links,omitempty"` // the links between nodes that drop large packets
+	// Open is there while some volumes are open to every machine. It is not one of the warnings.
+	Open *OpenVolumes `json:"open,omitempty"`
 }
 
 // Alert is something that is wrong now, or that can do harm if something else fails.
@@ -202,6 +204,9 @@ type LUN struct {
 	CHAPUser   string   `json:"chap_user,omitempty"`
 	Paths      string   `json:"paths"`   // by which portals hosts reach the LUN: "virtual", "nodes" or "redirect"
 	Portals    []string `json:"portals"` // the virtual address first
+	// Addresses says from where hosts may log in: addresses, networks, and "@GROUP"; absent: from anywhere.
+	Addresses []string `json:"addresses,omitempty"`
+	ReadOnly  bool     `json:"read_only,omitempty"`
 	// CutOff is in the answer to a change of the export. It names the hosts that were using the volume, and may not use
 	// it any more.
 	CutOff []string `json:"cut_off,omitempty"`
@@ -258,18 +263,20 @@ func (i *Initiators) UnmarshalJSON(b []byte) error {
 // Lost tells whether a request has the key, but no name.
 func (i Initiators) Lost() bool { return i != nil && len(i) == 0 }
 
-// NewExport says who may use a new volume. Without initiators and CHAP credentials any host may use it.
+// NewExport says who may use a new volume. Without initiators, addresses and CHAP any host may use it.
 type NewExport struct {
 	Initiators Initiators `json:"initiators,omitempty" nullable:"false"` // iSCSI names
 	CHAPUser   string     `json:"chap_user,omitempty"`
 	CHAPSecret string     `json:"chap_secret,omitempty"`
-	Paths      string     `json:"paths,omitempty"` // as in NewLUN
+	Paths      string     `json:"paths,omitempty"`                      // as in NewLUN
+	Addresses  Addresses  `json:"addresses,omitempty" nullable:"false"` // as in NewLUN
+	ReadOnly   *bool      `json:"read_only,omitempty"`                  // as in NewLUN
 }
 
 // LUN returns the request that exports a volume in this way.
 func (e NewExport) LUN(volume string) NewLUN {
 	return NewLUN{Volume: volume, Initiators: e.Initiators, CHAPUser: e.CHAPUser, CHAPSecret: e.CHAPSecret,
-		Paths: e.Paths}
+		Paths: e.Paths, Addresses: e.Addresses, ReadOnly: e.ReadOnly}
 }
 
 // NewLUN is the body of POST /v1/luns.
@@ -282,6 +289,16 @@ type NewLUN struct {
 	Paths      string `json:"paths,omitempty"` // "virtual" (the default), "nodes" or "redirect"
 	// Changes an existing export to these initiators, credentials and paths.
 	Change bool `json:"change,omitempty"`
+	// Addresses says from where hosts may log in: addresses, networks, and "@GROUP"; "any" alone allows all. If it is
+	// left out, a new export allows all, and a change keeps the addresses.
+	Addresses Addresses `json:"addresses,omitempty" nullable:"false"`
+	// ReadOnly refuses the writes of all hosts. If it is left out, a change keeps the setting.
+	ReadOnly *bool `json:"read_only,omitempty"`
+	// AddInitiators takes the place of Initiators: the names that the export has stay, and these are added. An export
+	// that allows any name stays so.
+	AddInitiators []string `json:"add_initiators,omitempty"`
+	// UnlessInUse refuses a change by which a host that is logged in would lose the volume, or could not write any more.
+	UnlessInUse bool `json:"unless_in_use,omitempty"`
 }
 
 // NewPool is the body of POST /v1/pools.

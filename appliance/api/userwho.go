@@ -231,7 +231,7 @@ func finished(answer any) bool {
 // loggedKeys returns the keys of bodies that the event log may show. None of them ever has a secret as its value.
 func loggedKeys() []string {
 	return []string{"name", "user", "volume", "host", "node", "path", "pool", "replica", "by", "instead", "to", "size",
-		"role", "client", "clients", "delete", "delete_for_good", "lock_days"}
+		"role", "client", "clients", "delete", "delete_for_good", "lock_days", "addresses", "read_only"}
 }
 
 // description returns the text about a call for the event log: "makes a volume (POST /v1/volumes, name vm1)".

@@ -75,6 +75,9 @@ type grammar struct {
 	Token  tokenCmds  `cmd:"" help:"Tokens with which programs may use the API. For machines that join: node token."`
 	Notify notifyCmds `cmd:"" help:"Who is told of events and lasting warnings."`
 	CSI    csiCmds    `cmd:"" name:"csi" help:"The driver for Kubernetes."`
+
+	AddressGroup addressGroupCmds `cmd:"" help:"Address groups: the addresses of several hosts under one name."`
+
 	Leader struct {
 		Transfer transferCmd     `cmd:"" help:"Hand the leadership and all volumes over to another node."`
 		Beside   leaderBesideCmd `cmd:"" help:"Let the leadership move beside the busiest host by itself, or tell why it stays."`

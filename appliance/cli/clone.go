@@ -25,6 +25,7 @@ type cloneFlags struct {
 	labelFlags
 	Initiator []string `help:"Export it to the host with this iSCSI name at once; repeat it for several." placeholder:"IQN"`
 	Host      []string `help:"Make it a LUN of this host, a name of host list, at once; repeat it for several." placeholder:"HOST"`
+	Address   []string `sep:"none" help:"Export it at once, to hosts at this address, network or @GROUP only; repeat it for several." placeholder:"ADDRESS"`
 	LUN       *uint16  `name:"lun" help:"Its number for the one --host, 0 to 16383; by default the lowest free one from 1." placeholder:"N"`
 	Export    bool     `help:"Let the hosts of the source volume use it, too, as one more LUN."`
 }
@@ -33,11 +34,11 @@ type cloneFlags struct {
 func (f cloneFlags) request(source, name string) (api.NewClone, error) {
 	n := api.NewClone{Source: source, Name: name, Replicas: f.Replicas, Durability: f.Durability,
 		OverSubscribe: f.OverSubscribe, Note: f.Note, Labels: f.Label, Hosts: f.Host, LUN: f.LUN, SameHosts: f.Export}
-	if len(f.Initiator) > 0 {
-		n.Export = &api.NewExport{Initiators: f.Initiator}
+	if len(f.Initiator)+len(f.Address) > 0 {
+		n.Export = &api.NewExport{Initiators: f.Initiator, Addresses: f.Address}
 	}
 	ways := 0
-	for _, chosen := range []bool{f.Export, len(f.Initiator) > 0, len(f.Host) > 0} {
+	for _, chosen := range []bool{f.Export, n.Export != nil, len(f.Host) > 0} {
 		if chosen {
 			ways++
 		}

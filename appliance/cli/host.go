@@ -16,7 +16,7 @@ type hostCmds struct {
 	List   hostListCmd   `cmd:"" help:"List the hosts and their sessions."`
 	Add    hostAddCmd    `cmd:"" help:"Add a host."`
 	Remove hostRemoveCmd `cmd:"" help:"Take a host out that has no LUN."`
-	Set    hostSetCmd    `cmd:"" help:"Say which node runs on a host's machine."`
+	Set    hostSetCmd    `cmd:"" help:"Change a host's addresses, its paths, or the node on its machine."`
 }
 
 type hostListCmd struct{}
@@ -102,7 +102,7 @@ func hostRows(w io.Writer, h api.Host) {
 		}
 	}
 	for _, iqn := range h.IQNs {
-		first := []string{h.Name, iqn, chap, h.Paths, strings.Join(luns, ", ")}
+		first := []string{h.Name, iqn + fromText(h.Addresses), chap, h.Paths, strings.Join(luns, ", ")}
 		logged := false
 		for _, s := range h.Sessions {
 			if !strings.EqualFold(s.Initiator, iqn) {
@@ -158,11 +158,12 @@ type hostAddCmd struct {
 	MutualUser  string   `name:"mutual-user" help:"The name that is proved to it by CHAP." placeholder:"NAME"`
 	Paths       string   `help:"By which portals it comes: virtual (the virtual address), nodes (each node's own, with multipath) or redirect (any node's own, without)." enum:"virtual,nodes,redirect" default:"virtual"`
 	SecretsFile string   `name:"secrets-file" help:"The file of the secrets, 12 to 255 characters each: that of --chap-user in the first line, that of --mutual-user in the second; by default they are read from standard input." type:"existingfile" placeholder:"FILE"`
+	addressFlag
 }
 
 func (cmd hostAddCmd) Run(e *env) error {
 	h := api.NewHost{Name: cmd.Name, IQNs: cmd.IQN, CHAPUser: cmd.CHAPUser, MutualUser: cmd.MutualUser,
-		Paths: cmd.Paths}
+		Paths: cmd.Paths, Addresses: cmd.Address}
 	switch {
 	case cmd.MutualUser != "" && cmd.CHAPUser == "":
 		return errors.New("--mutual-user needs --chap-user")

@@ -45,11 +45,7 @@ func (lunListCmd) Run(e *env) error {
 		return e.show(all, func(w io.Writer) {
 			row(w, "VOLUME", "TARGET", "LUN", "FOR", "CHAP", "PORTALS")
 			for _, l := range luns {
-				who := strings.Join(l.Initiators, ",")
-				if who == "" {
-					who = "any"
-				}
-				row(w, l.Volume, l.Target, fmt.Sprint(l.Number), who, l.CHAPUser, strings.Join(l.Portals, ","))
+				row(w, l.Volume, l.Target, fmt.Sprint(l.Number), users(l), l.CHAPUser, strings.Join(l.Portals, ","))
 			}
 			for _, m := range maps {
 				who := "host " + m.Host

@@ -19,20 +19,27 @@ type lunExportCmd struct {
 	CHAPUser   string   `name:"chap-user" help:"The name that hosts must prove by CHAP." placeholder:"NAME"`
 	SecretFile string   `name:"chap-secret-file" help:"The file of the CHAP secret, 12 to 255 characters; by default it is read from standard input." type:"existingfile" placeholder:"FILE"`
 	Paths      string   `help:"By which portals hosts come: virtual (the virtual address), nodes (each node's own, with multipath) or redirect (any node's own, without)." enum:"virtual,nodes,redirect" default:"virtual"`
-	Change     bool     `help:"Replace the initiators, the CHAP and the paths of an export that exists; hosts' sessions end and begin anew. With --paths alone the initiators and the CHAP stay."`
+	Change     bool     `help:"Replace the initiators, the CHAP and the paths of an export that exists; hosts' sessions end and begin anew. With --paths, --address, --read-only or --writable alone the rest stays. The addresses and --read-only stay unless they are named."`
 	Yes        bool     `help:"Do not ask, though any host may log in, or hosts lose the volume by --change."`
 
 	AddInitiator []string `name:"add-initiator" help:"The iSCSI name of one more host that may log in to an export that exists; all others go on. Repeat it for several." placeholder:"IQN"`
+	addressFlag
+	ReadOnly bool `xor:"writes" help:"Refuse the writes of all hosts."`
+	Writable bool `xor:"writes" help:"With --change: let hosts write again."`
 }
 
 func (cmd lunExportCmd) Run(e *env, k *kong.Context) error {
 	l := api.NewLUN{Volume: cmd.Volume, Initiators: cmd.Initiator, CHAPUser: cmd.CHAPUser, Paths: cmd.Paths,
-		Change: cmd.Change}
+		Change: cmd.Change, Addresses: cmd.Address}
+	if cmd.ReadOnly || cmd.Writable {
+		l.ReadOnly = &cmd.ReadOnly
+	}
+	limits := l.Addresses != nil || l.ReadOnly != nil
 	switch {
 	case len(cmd.AddInitiator) > 0:
-		if len(cmd.Initiator) > 0 || cmd.Change || cmd.CHAPUser != "" || cmd.SecretFile != "" {
+		if len(cmd.Initiator) > 0 || cmd.Change || cmd.CHAPUser != "" || cmd.SecretFile != "" || limits {
 			return usageError{error: errors.New("--add-initiator keeps the rest of the export as it is: leave out " +
-				"--initiator, --change and the CHAP flags")}
+				"--initiator, --change, --address, --read-only and the CHAP flags")}
 		}
 	case cmd.CHAPUser != "":
 		s, err := chapSecrets(e, cmd.SecretFile, 1)
@@ -58,6 +65,9 @@ func (cmd lunExportCmd) Run(e *env, k *kong.Context) error {
 				l, err = withInitiators(v, cmd.AddInitiator)
 			case len(cmd.Initiator) == 0 && cmd.CHAPUser == "" && isGiven(k, "paths"):
 				l = withHosts(l, v.LUN)
+			case len(cmd.Initiator) == 0 && cmd.CHAPUser == "" && limits && v.LUN != nil:
+				l = withHosts(l, v.LUN)
+				l.Paths = v.LUN.Paths
 			}
 			if err != nil {
 				return err
@@ -83,7 +93,7 @@ func (cmd lunExportCmd) Run(e *env, k *kong.Context) error {
 // opensToAll says that a new export lets every host in. It is empty for an export that names its hosts or has CHAP, and
 // for a volume that is exported already: effectOf describes its change.
 func opensToAll(e *env, c *api.Client, l api.NewLUN) (string, error) {
-	if l.Change || len(l.Initiators) > 0 || l.CHAPUser != "" {
+	if l.Change || len(l.Initiators) > 0 || l.CHAPUser != "" || isLimited(l.Addresses) {
 		return "", nil
 	}
 	v, err := findVolume(e, c, l.Volume)
@@ -94,8 +104,14 @@ func opensToAll(e *env, c *api.Client, l api.NewLUN) (string, error) {
 		"only one in, say no, and: pmsapp lun export %s --initiator IQN", v.Name, v.Name), nil
 }
 
+// isLimited reports whether only some addresses are allowed.
+func isLimited(addresses []string) bool { return api.Allowed(addresses, nil).Limited }
+
 func tellExport(w io.Writer, out api.LUN, effect string) {
 	fmt.Fprintf(w, "%s is LUN %d of %s\n", out.Volume, out.Number, out.Target)
+	if len(out.Addresses) > 0 || out.ReadOnly {
+		fmt.Fprintf(w, "  for %s\n", users(out))
+	}
 	for _, p := range out.Portals {
 		fmt.Fprintf(w, "  %s\n", api.ISCSIURL(p, out.Target, out.Number))
 	}
@@ -105,10 +121,19 @@ func tellExport(w io.Writer, out api.LUN, effect string) {
 	switch {
 	case effect != "":
 		fmt.Fprintln(w, effect)
-	case len(out.Initiators) == 0 && out.CHAPUser == "":
+	case len(out.Initiators) == 0 && out.CHAPUser == "" && len(out.Addresses) == 0 && !out.ReadOnly:
 		fmt.Fprintf(w, "Any host may log in and write. For some only: pmsapp lun export %s --change "+
 			"--initiator IQN\n", out.Volume)
 	}
+}
+
+// users says who may use an export, and how.
+func users(l api.LUN) string {
+	who := cmp.Or(strings.Join(l.Initiators, ","), "any") + fromText(l.Addresses)
+	if l.ReadOnly {
+		who += ", read-only"
+	}
+	return who
 }
 
 // withInitiators returns the present export of a volume, with more initiators than it has now.
@@ -158,13 +183,19 @@ func (e *env) effectOf(c *api.Client, v api.Volume, l api.NewLUN) (string, error
 		return "", nil
 	}
 	var s api.Sessions
+	var far string
 	if e.asker() != nil {
 		var err error
 		if s, err = c.Sessions(e.ctx); err != nil {
 			return "", err
 		}
+		if far, err = outside(e, c, l.Addresses, func(s api.Session) bool {
+			return strings.EqualFold(s.Target, v.LUN.Target)
+		}); err != nil {
+			return "", err
+		}
 	}
-	return effectOfChange(*v.LUN, l, s.Sessions), nil
+	return strings.TrimSpace(far + " " + effectOfChange(*v.LUN, l, s.Sessions)), nil
 }
 
 // effectOfChange returns the text of effectOf. sessions are those of all connected hosts, as far as they are known.
@@ -184,7 +215,15 @@ func effectOfChange(old api.LUN, l api.NewLUN, sessions []api.Session) string {
 		text = append(text, fmt.Sprintf("Hosts find %s at other portals: as with --paths %s, and not %s.", old.Volume,
 			l.Paths, old.Paths))
 	}
-	if len(l.Initiators) == 0 && l.CHAPUser == "" && (len(old.Initiators) > 0 || old.CHAPUser != "") {
+	if l.ReadOnly != nil && *l.ReadOnly && !old.ReadOnly {
+		text = append(text, fmt.Sprintf("Hosts cannot write to %s any more.", old.Volume))
+	}
+	from := l.Addresses
+	if from == nil {
+		from = old.Addresses
+	}
+	if len(l.Initiators) == 0 && l.CHAPUser == "" && !isLimited(from) &&
+		(len(old.Initiators) > 0 || old.CHAPUser != "" || isLimited(old.Addresses)) {
 		text = append(text, "Any host may log in and write.")
 	}
 	return strings.Join(text, " ")

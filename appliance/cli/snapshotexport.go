@@ -11,17 +11,20 @@ type snapshotExportCmd struct {
 	Volume   string `arg:"" help:"The volume's name."`
 	Snapshot string `arg:"" help:"The snapshot's name."`
 	Host     string `help:"Who may read it, a name of host list; by default the hosts that the volume itself is exported to." placeholder:"HOST"`
+
+	Address []string `sep:"none" help:"From where it may be read: an address, a network or @GROUP; repeat it for several. By default, and with any, from where those hosts may log in." placeholder:"ADDRESS"`
 }
 
 func (cmd snapshotExportCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
-		out, err := c.ExportSnapshot(e.ctx, cmd.Volume, cmd.Snapshot, api.NewSnapshotLUN{Host: cmd.Host})
+		out, err := c.ExportSnapshot(e.ctx, cmd.Volume, cmd.Snapshot,
+			api.NewSnapshotLUN{Host: cmd.Host, Addresses: cmd.Address})
 		if err != nil {
 			return err
 		}
 		return e.show(out, func(w io.Writer) {
-			fmt.Fprintf(w, "Snapshot %s of %s is LUN %d of %s, read-only\n", out.Snapshot, out.Volume, out.Number,
-				out.Target)
+			fmt.Fprintf(w, "Snapshot %s of %s is LUN %d of %s, read-only%s\n", out.Snapshot, out.Volume, out.Number,
+				out.Target, fromText(out.Addresses))
 			for _, p := range out.Portals {
 				fmt.Fprintf(w, "  %s\n", api.ISCSIURL(p, out.Target, out.Number))
 			}

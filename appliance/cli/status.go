@@ -49,6 +49,9 @@ func showStatus(w io.Writer, s api.Status) {
 	for _, warning := range s.Warnings {
 		fmt.Fprintf(w, "Warning: %s\n", warning)
 	}
+	if s.Open != nil {
+		fmt.Fprintf(w, "Note: %s\n", s.Open.Text)
+	}
 	fmt.Fprintln(w)
 	nodeTable(w, s.Nodes)
 	if len(s.Volumes) > 0 {

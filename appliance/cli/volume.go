@@ -176,6 +176,9 @@ func showExports(w io.Writer, v api.Volume) {
 		for _, p := range v.LUN.Portals {
 			fmt.Fprintf(w, "exported\t%s\n", api.ISCSIURL(p, v.LUN.Target, v.LUN.Number))
 		}
+		if len(v.LUN.Addresses) > 0 || v.LUN.ReadOnly {
+			fmt.Fprintf(w, "exported\tfor %s\n", users(*v.LUN))
+		}
 	}
 }
 

@@ -19,14 +19,15 @@ type volumeCreateCmd struct {
 	labelFlags
 	Initiator []string `help:"Export it to the host with this iSCSI name at once; repeat it for several." placeholder:"IQN"`
 	Host      []string `help:"Make it a LUN of this host, a name of host list, at once; repeat it for several." placeholder:"HOST"`
+	Address   []string `sep:"none" help:"Export it at once, to hosts at this address, network or @GROUP only; repeat it for several." placeholder:"ADDRESS"`
 }
 
 func (cmd volumeCreateCmd) Run(e *env) error {
 	n := api.NewVolume{Name: cmd.Name, Size: int64(cmd.Size), Replicas: cmd.Replicas, Nodes: cmd.Nodes,
 		Logical: cmd.Block, Durability: cmd.Durability,
 		OverSubscribe: cmd.OverSubscribe, Note: cmd.Note, Labels: cmd.Label, Hosts: cmd.Host}
-	if len(cmd.Initiator) > 0 {
-		n.Export = &api.NewExport{Initiators: cmd.Initiator}
+	if len(cmd.Initiator)+len(cmd.Address) > 0 {
+		n.Export = &api.NewExport{Initiators: cmd.Initiator, Addresses: cmd.Address}
 	}
 	if n.Replicas == 0 {
 		if n.Replicas = len(n.Nodes); n.Replicas == 0 {

@@ -7,6 +7,7 @@ import { fold, press } from './parts.js'
 import { form } from './form.js'
 import * as rules from './rules.js'
 import { connectLUN } from './connect.js'
+import { addressField, addressFlags, addressesOf, from } from './addresses.js'
 import { cutsOff, logins } from './sessions.js'
 
 /** knownHosts returns the hosts that were added by name. There are none until the first answer has come. */
@@ -45,6 +46,9 @@ export function accessFields({ lun, mayNone }) {
       value: now.filter(i => !whole.some(x => x.iqns.includes(i))).join('\n'),
       check: (list, v) => list.length || v.hosts?.length ? rules.initiators(list) : 'Name at least one host. To let everybody in, choose "Every host in the network".',
       hint: 'Names such as iqn.1998-01.com.vmware:host1, one on each line. Proxmox and Linux have theirs in /etc/iscsi/initiatorname.iscsi, ESXi at the software adapter.' },
+    addressField(lun?.addresses, v => v.access !== 'none'),
+    { name: 'open', type: 'note', label: 'Every machine in the network can then read and overwrite this volume.',
+      when: v => v.access === 'all' && !v.chap_user && !v.addresses.length },
     ...chapFields(lun?.chap_user, v => v.access !== 'none')]
 }
 
@@ -57,13 +61,13 @@ export const chosen = v => [...new Set([...knownHosts().filter(x => v.hosts?.inc
 const chap = v => v.chap_user ? { chap_user: v.chap_user, chap_secret: v.chap_secret } : {}
 
 /** exportOf returns the values of these fields as the REST interface takes them. It has no initiators for every host. */
-export const exportOf = v => ({ ...v.access === 'all' ? {} : { initiators: chosen(v) }, ...chap(v) })
+export const exportOf = (v, lun) => ({ ...v.access === 'all' ? {} : { initiators: chosen(v) }, ...chap(v), ...addressesOf(v.addresses, lun?.addresses) })
 
-/** flags returns the same initiators as flags of a command. */
-const flags = v => chosen(v).map(i => ` --initiator ${shell(i)}`).join('')
+/** flags returns the same initiators and addresses as flags of a command. */
+const flags = (v, lun) => chosen(v).map(i => ` --initiator ${shell(i)}`).join('') + addressFlags(v.addresses, lun?.addresses)
 
 /** exportLine returns the command that makes the same export. */
-const exportLine = (name, v) => `pmsapp lun export ${shell(name)}${flags(v)}` +
+const exportLine = (name, v, lun) => `pmsapp lun export ${shell(name)}${flags(v, lun)}` +
   (v.chap_user ? ` --chap-user ${shell(v.chap_user)}` : '')
 
 /**
@@ -80,16 +84,21 @@ export const exporting = v => ({
   key: `export-${v.id}`, button: v.lun ? 'Change access' : 'Export', danger: !!v.lun,
   fields: [...accessFields(v), { name: 'paths', label: 'Paths', type: 'select', value: v.lun?.paths ?? 'virtual', options: [
     ['virtual', 'Virtual address, which moves with the leader (usual)'], ['nodes', 'Addresses of all nodes, for hosts with multipath'],
-    ['redirect', 'Address of any node, which redirects the host']] }],
-  send: f => ({ path: '/v1/luns', body: { volume: v.name, ...exportOf(f), paths: f.paths, change: !!v.lun } }),
-  cli: f => exportLine(v.name, f) + (f.paths === 'virtual' ? '' : ` --paths ${f.paths}`) + (v.lun ? ' --change' : ''),
-  blame: e => /chap/i.test(e.message) ? 'chap_secret' : /initiator/i.test(e.message) ? 'initiators' : undefined,
+    ['redirect', 'Address of any node, which redirects the host']] },
+  { name: 'read_only', label: 'Read-only', type: 'check', value: !!v.lun?.read_only }],
+  send: f => ({ path: '/v1/luns', body: { volume: v.name, ...exportOf(f, v.lun), paths: f.paths, change: !!v.lun,
+    ...f.read_only || v.lun?.read_only ? { read_only: f.read_only } : {} } }),
+  cli: f => exportLine(v.name, f, v.lun) + (f.paths === 'virtual' ? '' : ` --paths ${f.paths}`) +
+    (f.read_only ? ' --read-only' : v.lun?.read_only ? ' --writable' : '') + (v.lun ? ' --change' : ''),
+  blame: e => /chap/i.test(e.message) ? 'chap_secret' : /address/i.test(e.message) ? 'addresses' : /initiator/i.test(e.message) ? 'initiators' : undefined,
 })
 
 /** narrower tells whether a host that can use the volume now may be unable to with these values. */
 function narrower(lun, values) {
   const next = lower(chosen(values)), now = lower(lun.initiators)
   if ((values.chap_user || '') !== (lun.chap_user ?? '') || values.chap_secret) return true
+  if (values.read_only && !lun.read_only) return true
+  if (values.addresses.length && (lun.addresses ?? ['any']).some(a => !values.addresses.includes(a))) return true
   return next.length > 0 && (!now.length || now.some(i => !next.includes(i)))
 }
 
@@ -118,7 +127,7 @@ export function allowed(v) {
   if (!v.lun) return 'no host'
   const hosts = knownHosts(), named = i => hosts.find(x => lower(x.iqns).includes(i.toLowerCase()))?.name ?? i.split(':').at(-1)
   const all = [...new Set(v.lun.initiators.map(named))]
-  return all.length > 3 ? count(all.length, 'host') : and(all) || 'every host'
+  return all.length > 3 ? count(all.length, 'host') : and(all) || (v.lun.addresses ? `hosts at ${and(v.lun.addresses)}` : 'every host')
 }
 
 /** access is the section about hosts on the page of a volume. */
@@ -131,7 +140,8 @@ export function access(v) {
   }
   return h('section', {}, h('h2', {}, 'Access'), maps.map(m => h('p', { 'data-key': m.host }, `Host ${m.host}, as LUN ${m.lun}${m.read_only ? ', read-only' : ''}. `,
     press('Remove…', () => unmap(v, m)))),
-  v.lun ? [h('p', {}, v.lun.initiators.length ? ['Exported to ', and(v.lun.initiators), '.'] : 'Exported to every host in the network.',
+  v.lun ? [h('p', {}, 'Exported to ', and(v.lun.initiators) || (v.lun.addresses ? 'every host' : 'every host in the network'), from(v.lun.addresses),
+    v.lun.read_only ? ', read-only.' : '.',
     v.lun.chap_user ? ` CHAP user: ${v.lun.chap_user}.` : '')] : '',
   logins(v), h('h3', {}, 'Connect a host'), connectLUN(v.lun ?? { ...maps[0], number: maps[0].lun }),
   v.lun ? h('p', {}, press('Change access…', () => change(v)), ' ', press('Stop exporting…', () => end(v))) : '')

@@ -7,6 +7,7 @@ import { first, fold, press, table, trouble } from './parts.js'
 import { asks, form, sure } from './form.js'
 import * as rules from './rules.js'
 import { chapFields, has } from './access.js'
+import { addressField, addressFlags, addressesOf, groups, hostAddresses } from './addresses.js'
 import { others } from './sessions.js'
 import { proxmox } from './proxmox.js'
 
@@ -18,20 +19,21 @@ export function hosts() {
   return h('div', {}, h('h1', {}, 'Hosts'),
     h('p', {}, 'A host is known by the names of its iSCSI initiators.'),
     first(list, fold('new-host', 'Add a host', () => form(adding)),
-      table('Hosts', ['Name', 'Initiators', 'Volumes', 'Connected', ''], list.map(x => ({ key: x.name, cells: [x.name, x.iqns.join(', '), uses(x, volumes),
+      table('Hosts', ['Name', 'Initiators', 'Addresses', 'Volumes', 'Connected', ''], list.map(x => ({ key: x.name, cells: [x.name, x.iqns.join(', '), x.addresses?.join(', ') ?? 'any', uses(x, volumes),
         x.sessions.length ? `${count(x.sessions.length, 'session')}, newest ${ago(x.sessions.map(y => y.since).sort().at(-1))}` : 'no',
-        [volumes.some(v => !can(x, v)) ? [press('Add a volume…', () => give(x, volumes)), ' '] : '', x.luns.length ? '' : remove(x)]] })),
-      'There are no hosts yet. You can also export a volume to initiators that belong to no host of this list.')), proxmox(s), others(volumes))
+        [volumes.some(v => !can(x, v)) ? [press('Add a volume…', () => give(x, volumes)), ' '] : '', press('Addresses…', () => hostAddresses(x)), ' ',
+          x.luns.length ? '' : remove(x)]] })),
+      'There are no hosts yet. You can also export a volume to initiators that belong to no host of this list.')), proxmox(s), groups(), others(volumes))
 }
 
 const adding = {
   key: 'add-host', button: 'Add host',
   fields: [{ name: 'name', label: 'Name', hint: 'Such as esx1' }, { name: 'iqns', label: 'Initiators', type: 'lines', check: l => rules.needed(l) || rules.initiators(l),
     hint: 'Names such as iqn.1998-01.com.vmware:host1, one on each line. Proxmox and Linux have theirs in /etc/iscsi/initiatorname.iscsi, ESXi at the software adapter.' },
-  ...chapFields('', () => true)],
-  send: f => ({ path: '/v1/hosts', body: { name: f.name, iqns: f.iqns, ...f.chap_user ? { chap_user: f.chap_user, chap_secret: f.chap_secret } : {} } }),
-  cli: f => `pmsapp host add ${shell(f.name || 'NAME')}${f.iqns.map(i => ` --iqn ${shell(i)}`).join('')}${f.chap_user ? ` --chap-user ${shell(f.chap_user)}` : ''}`,
-  blame: e => /chap/i.test(e.message) ? 'chap_secret' : /iqn|initiator/i.test(e.message) ? 'iqns' : 'name',
+  addressField(), ...chapFields('', () => true)],
+  send: f => ({ path: '/v1/hosts', body: { name: f.name, iqns: f.iqns, ...addressesOf(f.addresses), ...f.chap_user ? { chap_user: f.chap_user, chap_secret: f.chap_secret } : {} } }),
+  cli: f => `pmsapp host add ${shell(f.name || 'NAME')}${f.iqns.map(i => ` --iqn ${shell(i)}`).join('')}${addressFlags(f.addresses)}${f.chap_user ? ` --chap-user ${shell(f.chap_user)}` : ''}`,
+  blame: e => /chap/i.test(e.message) ? 'chap_secret' : /address/i.test(e.message) ? 'addresses' : /iqn|initiator/i.test(e.message) ? 'iqns' : 'name',
 }
 
 /** can tells whether a host can use a volume already. */

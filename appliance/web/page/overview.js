@@ -11,7 +11,7 @@ import { charts } from './charts.js'
 export function overview() {
   const s = want('/v1/status')
   if (!s || s.refused) return h('p', {}, 'Loading …')
-  return h('div', {}, verdict(s), problems(s), busy(s), volumesNow(s), s.volumes.length ? charts() : '', pools(s),
+  return h('div', {}, verdict(s), problems(s), open(s), busy(s), volumesNow(s), s.volumes.length ? charts() : '', pools(s),
     h('section', {}, h('h2', {}, 'Latest events'), latest(want('/v1/events?limit=150'))))
 }
 
@@ -35,6 +35,17 @@ function problems(s) {
   if (!s.alerts?.length) return ''
   return h('section', {}, h('h2', {}, count(s.alerts.length, 'warning')),
     h('ul', { class: 'alerts' }, s.alerts.map(a => h('li', { 'data-key': a.kind + a.text }, capital(a.text), ' ', place(s, a)))))
+}
+
+/** open names the volumes that every machine can use, with links to the pages on which they can be closed. */
+function open(s) {
+  if (!s.open) return ''
+  const all = s.volumes.filter(v => s.open.volumes.includes(v.name))
+  return h('section', {}, h('h2', {}, 'Open to every machine'),
+    h('p', {}, all.slice(0, most).map((v, i) => [i ? ', ' : '', link(v)]), all.length > most ? ` and ${all.length - most} more` : '',
+      '. Any machine that reaches the cluster can use ', all.length === 1 ? 'this volume' : 'these volumes', ', because anybody can claim the name of an initiator.'),
+    h('p', { class: 'hint' }, 'Name the addresses of the hosts under Access on the page of the volume, or under ', h('a', { href: '#/hosts' }, 'Hosts'),
+      '. The Proxmox plugin closes its disks when their guests start.'))
 }
 
 /**

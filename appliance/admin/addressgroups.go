@@ -1,0 +1,151 @@
+package admin
+
+import (
+	"context"
+	stdmaps "maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/ports"
+	"github.com/pmsapp/pmsapp/appliance/targets"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// AddressGroups implements api.Backend.
+func (b *Backend) AddressGroups(context.Context) ([]api.AddressGroup, error) {
+	st, out := b.Cluster.State(), []api.AddressGroup{}
+	for _, name := range slices.Sorted(stdmaps.Keys(st.AddressGroups)) {
+		out = append(out, addressGroup(st, name))
+	}
+	return out, nil
+}
+
+// AddressGroup implements api.Backend. Until the upgrade is finished it answers as an older release does, so that
+// programs have one way to find out whether they can use source addresses.
+func (b *Backend) AddressGroup(_ context.Context, name string) (api.AddressGroup, error) {
+	st := b.Cluster.State()
+	if st.MayWrite(catalog.AddressesSince) != nil {
+		return api.AddressGroup{}, api.Errorf(api.ErrNotFound, "pmsapp cluster upgrade finish",
+			"there are no address groups until the upgrade is finished")
+	}
+	return addressGroup(st, name), nil
+}
+
+func addressGroup(st *catalog.State, name string) api.AddressGroup {
+	out := api.AddressGroup{Name: name, Members: []api.GroupMember{}}
+	for _, m := range st.AddressGroups[name] {
+		out.Members = append(out.Members, api.GroupMember{Name: m.Name, Initiator: m.Initiator,
+			Addresses: addressesOf(catalog.Sources{Networks: m.Networks})})
+	}
+	return out
+}
+
+// SetGroupMember implements api.Backend.
+func (b *Backend) SetGroupMember(ctx context.Context, request, group, member string, w api.NewGroupMember) (
+	api.AddressGroup, error) {
+	m, err := memberOf(group, member, w)
+	if err != nil {
+		return api.AddressGroup{}, err
+	}
+	st := b.Cluster.State()
+	if err := mayWrite(st, catalog.AddressesSince, "an address group"); err != nil {
+		return api.AddressGroup{}, err
+	}
+	again, err := b.applied(ctx, request)
+	if err == nil && !again && !slices.ContainsFunc(st.AddressGroups[group], m.Equal) {
+		err = b.changeSources(ctx, request, catalog.ChangeSources{Epoch: st.Epoch,
+			Member: &catalog.SetGroupMember{Group: group, Member: m}})
+	}
+	return addressGroup(b.Cluster.State(), group), err
+}
+
+// memberOf returns the member of a group that an admin asks for, or an error if there can be no such member.
+func memberOf(group, name string, w api.NewGroupMember) (m catalog.GroupMember, err error) {
+	const signs = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.:"
+	switch {
+	case catalog.CheckVolumeName(group) != nil:
+		return m, api.Errorf(api.ErrInvalid, "use letters and digits, and - _ . between them",
+			"an address group cannot be named %.100q", group)
+	case strings.Trim(name, ".") == "" || strings.Trim(name, signs) != "" || len(name) > catalog.MaxMemberNameBytes:
+		return m, api.Errorf(api.ErrInvalid, "use letters, digits and - _ . :", "a member cannot be named %.100q", name)
+	case len(w.Addresses) == 0 || len(w.Addresses) > catalog.MaxMemberNetworks:
+		return m, api.Errorf(api.ErrInvalid, "", "addresses: a member has 1 to %d, and not %d",
+			catalog.MaxMemberNetworks, len(w.Addresses))
+	}
+	m.Name = name
+	if w.Initiator != "" {
+		if m.Initiator, err = targets.CheckInitiator(w.Initiator); err != nil {
+			return m, api.Errorf(api.ErrInvalid, "", "initiator: %v", err)
+		}
+	}
+	m.Networks, err = networksOf(w.Addresses)
+	return m, err
+}
+
+// RemoveGroupMember implements api.Backend.
+func (b *Backend) RemoveGroupMember(ctx context.Context, request, group, member string) (api.AddressGroup, error) {
+	st := b.Cluster.State()
+	again, err := b.applied(ctx, request)
+	switch {
+	case err != nil || again:
+	case !slices.ContainsFunc(st.AddressGroups[group], func(m catalog.GroupMember) bool { return m.Name == member }):
+		err = api.Errorf(api.ErrNotFound, "pmsapp address-group list shows the members",
+			"address group %.100q has no member %.100q", group, member)
+	default:
+		err = b.changeSources(ctx, request, catalog.ChangeSources{Epoch: st.Epoch,
+			Member: &catalog.SetGroupMember{Group: group, Member: catalog.GroupMember{Name: member}}})
+	}
+	return addressGroup(b.Cluster.State(), group), err
+}
+
+// SetHostAddresses implements api.Backend.
+func (b *Backend) SetHostAddresses(ctx context.Context, request, host string, w api.SetAddresses) (api.Host, error) {
+	st := b.Cluster.State()
+	h, known := st.Hosts[host]
+	if !known {
+		return api.Host{}, api.Errorf(api.ErrNotFound, "pmsapp host list shows them", "there is no host %q", host)
+	}
+	from, err := sourcesOf(st, append(api.Addresses{}, w.Addresses...), h.From) // here they cannot be left out
+	if err != nil {
+		return api.Host{}, err
+	}
+	again, err := b.applied(ctx, request)
+	if err == nil && !again && !from.Equal(h.From) {
+		err = b.changeSources(ctx, request, catalog.ChangeSources{Epoch: st.Epoch,
+			Host: &catalog.SetHostSources{Host: host, From: from}})
+	}
+	st = b.Cluster.State()
+	return b.host(st, st.Hosts[host]), err
+}
+
+// enterOlderPlugin lets in a host whose plugin knows nothing of source addresses. Such a plugin adds the name of its
+// host to an export, and expects that the host can log in then. It has proved by its token that it may, so the address
+// of its call becomes a member of the group that olderPlugin names.
+func (b *Backend) enterOlderPlugin(ctx context.Context, request string, w api.NewLUN, old, e catalog.Export) error {
+	st := b.Cluster.State()
+	m, is := olderPlugin(st, api.CallerOf(ctx), w, old, e)
+	if !is {
+		return nil
+	}
+	from := ports.LastingSource(m.Member.Networks[0].Addr()) // the host may be this machine
+	m.Member.Networks = []netip.Prefix{netip.PrefixFrom(from, from.BitLen())}
+	return b.changeSources(ctx, step(request, "enter"), catalog.ChangeSources{Epoch: st.Epoch, Member: &m})
+}
+
+// olderPlugin reports whether the call w, which changes the export old to e, is that of such a plugin, and its address
+// is not allowed yet. The member is named after the initiator that the call adds.
+func olderPlugin(st *catalog.State, by api.Caller, w api.NewLUN, old, e catalog.Export) (catalog.SetGroupMember, bool) {
+	from := remoteOf(by.From)
+	added := slices.DeleteFunc(slices.Clone(e.Initiators), func(name string) bool {
+		return slices.Contains(old.Initiators, name)
+	})
+	own := slices.IndexFunc(e.From.Groups, func(g string) bool { return strings.HasPrefix(g, by.Prefix) })
+	if by.Prefix == "" || w.Addresses != nil || w.AddInitiators != nil || len(added) != 1 || own < 0 ||
+		!from.IsValid() || st.Allowed(e.From).Has(from) {
+		return catalog.SetGroupMember{}, false
+	}
+	return catalog.SetGroupMember{Group: e.From.Groups[own], Member: catalog.GroupMember{Name: added[0],
+		Networks: []netip.Prefix{netip.PrefixFrom(from, from.BitLen())}}}, true
+}

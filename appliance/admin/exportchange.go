@@ -1,0 +1,105 @@
+package admin
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/targets"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// changedExport returns the export that a volume has after the call w. Addresses and ReadOnly stay unless the call
+// names them, so that a program which does not know them opens nothing.
+func changedExport(st *catalog.State, v ids.Volume, w api.NewLUN) (e catalog.Export, err error) {
+	old, exported := st.Exports[v]
+	switch {
+	case w.AddInitiators == nil:
+	case w.Initiators != nil || len(w.AddInitiators) == 0:
+		return e, api.Errorf(api.ErrInvalid, "", "add_initiators needs at least one name, and takes the place of initiators")
+	case !exported || len(old.Initiators) > 0:
+		w.Initiators = slices.Clone(old.Initiators)
+		for _, name := range w.AddInitiators {
+			if name = strings.ToLower(name); !slices.Contains(w.Initiators, name) {
+				w.Initiators = append(w.Initiators, name)
+			}
+		}
+	}
+	if e, err = exportOf(v, keepSecret(w, old)); err != nil {
+		return e, err
+	}
+	if e.ReadOnly = old.ReadOnly; w.ReadOnly != nil {
+		e.ReadOnly = *w.ReadOnly
+	}
+	if e.ReadOnly {
+		if err := mayWrite(st, catalog.AddressesSince, "a read-only export"); err != nil {
+			return e, err
+		}
+	}
+	e.From, err = sourcesOf(st, w.Addresses, old.From)
+	return e, err
+}
+
+// setExport commits the export e, which the call w asks for. seen is the state at which the caller has looked. Hosts
+// that lose access can write nothing afterwards (invariant 17).
+func (b *Backend) setExport(ctx context.Context, request string, seen *catalog.State, w api.NewLUN,
+	e catalog.Export) error {
+	old, exported := seen.Exports[e.Volume]
+	name, change := seen.Volumes[e.Volume].Name, catalog.SetExport{Epoch: seen.Epoch, Export: e}
+	if exported {
+		if w.UnlessInUse {
+			if err := mayChangeInUse(seen, old, e, b.sessionsOf(ctx, seen, 2*time.Second)); err != nil {
+				return err
+			}
+		}
+		if err := b.enterOlderPlugin(ctx, request, w, old, e); err != nil {
+			return err
+		}
+	}
+	rest := e // the change, apart from the addresses
+	rest.From = old.From
+	switch {
+	case exported && !onlyAdmitsMore(old, rest):
+		if !e.From.Equal(old.From) {
+			end, err := b.narrowingTurn(ctx)
+			if err != nil {
+				return err
+			}
+			defer end()
+		}
+		return b.takeAway(ctx, request, name, party{Volume: e.Volume}, catalog.TakeAway{SetExport: &change})
+	case exported && !e.From.Equal(old.From):
+		return b.changeSources(ctx, request, catalog.ChangeSources{Epoch: seen.Epoch, Export: &change})
+	}
+	if err := b.propose(ctx, catalog.Command{Request: request, Body: change}); err != nil {
+		return err
+	}
+	// Make the target available before the call is answered: then the admin may tell a host to use it. A host that logs
+	// in too early is refused, and may never try again.
+	return b.Node.ApplyExports()
+}
+
+// mayChangeInUse returns an error if a host that is logged in would lose something by the change of an export from old
+// to e, or if a node has not told its sessions.
+func mayChangeInUse(st *catalog.State, old, e catalog.Export, now api.Sessions) error {
+	name, from := st.Volumes[e.Volume].Name, st.Allowed(e.From)
+	if len(now.Silent) > 0 {
+		return api.Errorf(api.ErrConflict, "repeat the command in a few seconds",
+			"which hosts use %s at %s is not known", name, names(now.Silent))
+	}
+	needsOtherSecret := e.CHAPUser != old.CHAPUser || string(e.CHAPSecret) != string(old.CHAPSecret)
+	for _, s := range now.Sessions {
+		if !strings.EqualFold(s.Target, targets.TargetName(name)) || targets.IsVerifier(s.Initiator) {
+			continue
+		}
+		named := len(e.Initiators) == 0 || slices.Contains(e.Initiators, s.Initiator)
+		if !named || !from.Has(s.Address()) || needsOtherSecret || e.ReadOnly && !old.ReadOnly {
+			return api.Errorf(api.ErrConflict, "", "%s is in use by %.223s at %s, which would lose by the change", name,
+				s.Initiator, s.Address())
+		}
+	}
+	return nil
+}

@@ -1,0 +1,74 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// openVolumes tells which volumes every machine that reaches the cluster can use, or returns nil if there is none. The
+// names of initiators do not count as a protection, because any machine can claim one. It is no warning:
+// docs/adr/source-addresses.md says why.
+func openVolumes(st *catalog.State) *api.OpenVolumes {
+	var open, remedies []string
+	for _, v := range st.VolumesByName() {
+		kind, remedy := howToClose(st, v)
+		if kind == "" {
+			continue
+		}
+		open = append(open, v.Name)
+		// One example of each kind of command is enough.
+		if !slices.ContainsFunc(remedies, func(r string) bool { return strings.HasPrefix(r, kind) }) {
+			remedies = append(remedies, kind+remedy)
+		}
+	}
+	if len(open) == 0 {
+		return nil
+	}
+	first := ""
+	if st.MayWrite(catalog.AddressesSince) != nil {
+		first = "finish the upgrade, and "
+	}
+	return &api.OpenVolumes{Volumes: open, Text: fmt.Sprintf("%s %s open to every machine that reaches the cluster. "+
+		"To close %s, %sname the addresses of %s hosts: %s. The Proxmox plugin closes its disks when their guests start.",
+		names(open), plural(open, "is", "are"), plural(open, "it", "them"), first, plural(open, "its", "their"),
+		strings.Join(remedies, "; "))}
+}
+
+// howToClose returns a command that closes a way by which every machine can use a volume, and its arguments. Both are
+// empty if there is no such way.
+func howToClose(st *catalog.State, v catalog.Volume) (command, arguments string) {
+	const where = " --address ADDRESS"
+	isOpen := func(chapUser string, f catalog.Sources) bool { return chapUser == "" && st.Allowed(f).IsOpen() }
+	e, exported := st.Exports[v.ID]
+	if exported && isOpen(e.CHAPUser, e.From) {
+		return "pmsapp lun export ", v.Name + " --change" + where
+	}
+	for _, m := range st.Maps[v.ID] {
+		if h := st.Hosts[m.Host]; isOpen(h.CHAPUser, h.From) {
+			return "pmsapp host set ", h.Name + where
+		}
+	}
+	for _, x := range st.Snapshots[v.ID] {
+		if !st.IsReadable(x) {
+			continue
+		}
+		user, host := e.CHAPUser, ""
+		if x.Export.Host != "" {
+			user, host = st.Hosts[x.Export.Host].CHAPUser, " --host "+x.Export.Host
+		}
+		if isOpen(user, st.SnapshotSources(x)) {
+			return "pmsapp snapshot export ", v.Name + " " + x.Name + host + where
+		}
+	}
+	for _, r := range st.Shares[v.ID].Rules {
+		if r.Clients.Bits() == 0 {
+			return "pmsapp share export ", fmt.Sprintf("%s --client ADDRESS, then pmsapp share unexport %[1]s --client %s",
+				v.Name, r.Clients)
+		}
+	}
+	return "", ""
+}

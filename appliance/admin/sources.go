@@ -1,0 +1,99 @@
+package admin
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// This file converts source addresses between the forms of the API and of the catalog. It is pure.
+
+// sourcesOf returns the source addresses that a request asks for. old are the present ones, which stay if the request
+// names none.
+func sourcesOf(st *catalog.State, asked api.Addresses, old catalog.Sources) (f catalog.Sources, err error) {
+	switch {
+	case asked == nil:
+		return old, nil
+	case len(asked) == 0:
+		return f, api.Errorf(api.ErrInvalid, "name at least one, or \"any\" to allow all", "addresses: the list is empty")
+	case slices.Contains(asked, api.AnyAddress) && len(asked) > 1:
+		return f, api.Errorf(api.ErrInvalid, "name either \"any\" or addresses", "addresses: \"any\" is not alone")
+	case asked[0] == api.AnyAddress:
+		return f, nil
+	case len(asked) > catalog.MaxSources:
+		return f, api.Errorf(api.ErrInvalid, "name a network or an address group",
+			"addresses: there are %d, and at most %d are allowed", len(asked), catalog.MaxSources)
+	}
+	if err := mayWrite(st, catalog.AddressesSince, "a source address"); err != nil {
+		return f, err
+	}
+	var networks []string
+	for _, s := range asked {
+		name, isGroup := strings.CutPrefix(s, api.GroupMark)
+		switch {
+		case !isGroup:
+			networks = append(networks, s)
+		case len(st.AddressGroups[name]) == 0 && !slices.Contains(old.Groups, name):
+			return f, api.Errorf(api.ErrInvalid, "pmsapp address-group list shows the groups",
+				"addresses: there is no address group %.100q", name)
+		default:
+			f.Groups = append(f.Groups, name)
+		}
+	}
+	slices.Sort(f.Groups)
+	f.Groups = slices.Compact(f.Groups)
+	f.Networks, err = networksOf(networks)
+	return f, err
+}
+
+// networksOf reads addresses and networks, as the rules of shares have them. The result is sorted, and has each once.
+func networksOf(all []string) (out []netip.Prefix, err error) {
+	for _, s := range all {
+		n, err := api.ParseClients(s)
+		if err != nil {
+			return nil, api.Errorf(api.ErrInvalid, "write it as 192.0.2.7, 192.0.2.0/24 or 2001:db8::/64",
+				"addresses: %.100q is neither an address nor a network", s)
+		}
+		out = append(out, n)
+	}
+	slices.SortFunc(out, func(a, b netip.Prefix) int {
+		return cmp.Or(a.Addr().Compare(b.Addr()), cmp.Compare(a.Bits(), b.Bits()))
+	})
+	return slices.Compact(out), nil
+}
+
+// addressesOf is the reverse of sourcesOf. The result is nil if all addresses are allowed.
+func addressesOf(f catalog.Sources) (out []string) {
+	for _, g := range f.Groups {
+		out = append(out, api.GroupMark+g)
+	}
+	for _, n := range f.Networks {
+		if n.IsSingleIP() {
+			out = append(out, n.Addr().String())
+		} else {
+			out = append(out, n.String())
+		}
+	}
+	return out
+}
+
+// accessFlags returns the flags of lun export that give an export these settings, each after a blank.
+func accessFlags(addresses []string, readOnly bool) (flags string) {
+	for _, a := range addresses {
+		flags += " --address " + a
+	}
+	if readOnly {
+		flags += " --read-only"
+	}
+	return flags
+}
+
+// remoteOf returns the address from which a call comes. It is not valid if remote is no host:port.
+func remoteOf(remote string) netip.Addr {
+	a, _ := netip.ParseAddrPort(remote) // the zero value is in no network
+	return a.Addr().Unmap().WithZone("")
+}

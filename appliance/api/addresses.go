@@ -1,0 +1,155 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"net/netip"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/origin"
+)
+
+// AnyAddress, as the only entry of Addresses, allows all addresses.
+const AnyAddress = "any"
+
+// GroupMark is how an entry of Addresses begins that is the name of an address group.
+const GroupMark = "@"
+
+// Addresses says in a request from where hosts may log in. Each entry is an address, a network, or GroupMark and the
+// name of an address group. If a request leaves them out, they stay as they are, and something new allows all. An empty
+// list or null is refused, because the client may have lost the entries. So both are decoded as a list that is empty
+// and not nil.
+type Addresses []string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (a *Addresses) UnmarshalJSON(b []byte) error {
+	var all []string
+	if err := json.Unmarshal(b, &all); err != nil {
+		return err
+	}
+	*a = append(Addresses{}, all...)
+	return nil
+}
+
+// AddressGroup has the addresses of several machines under one name, which exports and hosts refer to.
+type AddressGroup struct {
+	Name    string        `json:"name"`
+	Members []GroupMember `json:"members"` // by name; empty: the group allows nobody
+}
+
+// GroupMember is a machine in an address group.
+type GroupMember struct {
+	Name      string   `json:"name"`
+	Initiator string   `json:"initiator,omitempty"` // as in NewGroupMember
+	Addresses []string `json:"addresses"`
+}
+
+// NewGroupMember is the body of POST /v1/address-groups/{name}/members/{member}.
+type NewGroupMember struct {
+	Addresses []string `json:"addresses"` // 1 to 16 addresses or networks, in place of those that the member has
+	// Initiator is the iSCSI name of the machine, for people and programs. No login depends on it.
+	Initiator string `json:"initiator,omitempty"`
+}
+
+// SetAddresses is the body of POST /v1/hosts/{name}/addresses.
+type SetAddresses struct {
+	Addresses Addresses `json:"addresses" nullable:"false"` // addresses, networks, "@GROUP"; or "any" alone
+}
+
+// OpenVolumes tells which volumes every machine that reaches the cluster can use.
+type OpenVolumes struct {
+	Volumes []string `json:"volumes"` // their names, sorted; shares are among them
+	Text    string   `json:"text"`    // says that, and what to do
+}
+
+// AddressesBackend manages address groups, and the addresses of hosts.
+type AddressesBackend interface {
+	AddressGroups(ctx context.Context) ([]AddressGroup, error)
+	AddressGroup(ctx context.Context, name string) (AddressGroup, error)
+	SetGroupMember(ctx context.Context, request, group, member string, m NewGroupMember) (AddressGroup, error)
+	RemoveGroupMember(ctx context.Context, request, group, member string) (AddressGroup, error)
+	SetHostAddresses(ctx context.Context, request, host string, a SetAddresses) (Host, error)
+}
+
+// Address returns the address from which the session comes.
+func (s Session) Address() netip.Addr {
+	a, _ := netip.ParseAddrPort(s.Remote) // the zero value is in no network
+	return a.Addr()
+}
+
+// Allowed returns the addresses that the list of an export or a host allows. groups has the groups that it names.
+func Allowed(addresses []string, groups []AddressGroup) origin.Set {
+	if len(addresses) == 0 || addresses[0] == AnyAddress {
+		return origin.Set{}
+	}
+	all := slices.Clone(addresses)
+	for _, g := range groups {
+		if slices.Contains(addresses, GroupMark+g.Name) {
+			for _, m := range g.Members {
+				all = append(all, m.Addresses...)
+			}
+		}
+	}
+	var networks []netip.Prefix
+	for _, s := range all {
+		if n, err := ParseClients(s); err == nil { // the name of a group is no network
+			networks = append(networks, n)
+		}
+	}
+	return origin.Only(networks...)
+}
+
+// allowed is Allowed with the groups of a back end.
+func allowed(ctx context.Context, b Backend, addresses []string) origin.Set {
+	if len(addresses) == 0 {
+		return origin.Set{}
+	}
+	groups, _ := b.AddressGroups(ctx) // it only reads the catalog
+	return Allowed(addresses, groups)
+}
+
+const memberPath = "/v1/address-groups/{name}/members/{member}"
+
+var getAddressGroups = getList(row{"GET /v1/address-groups", leader, reader, "?prefix", "lists the address groups"},
+	Backend.AddressGroups, func(g AddressGroup) string { return g.Name }, func(g AddressGroup) string { return g.Name })
+var getAddressGroup = getOne(row{"GET /v1/address-groups/{name}", leader, reader, "{name}",
+	"tells of an address group"}, Backend.AddressGroup)
+var setGroupMember = describe(row{"POST " + memberPath, leader, operator, "{name}",
+	"sets the addresses of a machine in an address group"},
+	func(ctx context.Context, in input[none, NewGroupMember]) (AddressGroup, error) {
+		return in.backend.SetGroupMember(ctx, in.request, in.name, in.path("member"), in.body)
+	})
+var removeGroupMember = describe(row{"DELETE " + memberPath, leader, operator, "{name}",
+	"takes a machine out of an address group"},
+	func(ctx context.Context, in input[none, none]) (AddressGroup, error) {
+		return in.backend.RemoveGroupMember(ctx, in.request, in.name, in.path("member"))
+	})
+var setHostAddresses = postTo(row{"POST /v1/hosts/{name}/addresses", leader, operator, "-",
+	"says from which addresses a host may log in"}, Backend.SetHostAddresses)
+
+// AddressGroups lists the address groups that have members.
+func (c *Client) AddressGroups(ctx context.Context) ([]AddressGroup, error) {
+	return getAddressGroups.ask(ctx, c)
+}
+
+// AddressGroup returns a group, which may have no members yet. The error is ErrNotFound if the cluster cannot have
+// address groups: it has an older release, or its upgrade is not finished.
+func (c *Client) AddressGroup(ctx context.Context, name string) (AddressGroup, error) {
+	return getAddressGroup.ask(ctx, c, name)
+}
+
+// SetGroupMember adds a machine to an address group, or replaces its addresses. When it returns, the sessions from
+// addresses that are not allowed any more have ended.
+func (c *Client) SetGroupMember(ctx context.Context, group, member string, m NewGroupMember) (AddressGroup, error) {
+	return setGroupMember.send(ctx, c, m, group, member)
+}
+
+// RemoveGroupMember takes a machine out of an address group, and ends the sessions that it had by way of the group.
+func (c *Client) RemoveGroupMember(ctx context.Context, group, member string) (AddressGroup, error) {
+	return removeGroupMember.ask(ctx, c, group, member)
+}
+
+// SetHostAddresses says from which addresses a host may log in, and ends its sessions from all others.
+func (c *Client) SetHostAddresses(ctx context.Context, host string, a Addresses) (Host, error) {
+	return setHostAddresses.send(ctx, c, SetAddresses{a}, host)
+}

@@ -1,0 +1,91 @@
+// @ts-check
+// From which addresses hosts may log in: the field of forms for that, and the address groups.
+import { h } from './dom.js'
+import { path } from './api.js'
+import { want } from './store.js'
+import { and, shell } from './format.js'
+import { fold, table } from './parts.js'
+import { asks, form, sure } from './form.js'
+
+/** @typedef {{name: string, initiator?: string, addresses: string[]}} Member */
+/** @typedef {{name: string, members: Member[]}} Group */
+
+/**
+ * addressField is the field for the addresses of an export or a host.
+ * @param {string[]} [now] the present addresses
+ * @param {(values: object) => boolean} [when] tells whether the field is shown
+ */
+export const addressField = (now, when) => ({ name: 'addresses', label: 'Addresses', type: 'lines', optional: true, when, value: now?.join('\n'),
+  hint: 'From where hosts may log in: addresses, networks such as 192.0.2.0/24, or @GROUP, one on each line. Without any, hosts may log in from anywhere.' })
+
+/**
+ * asked returns the addresses for a request. It is empty if there is nothing to say, so that older nodes take it, too.
+ * @param {string[]} typed
+ * @param {string[]} [now] the present addresses
+ * @returns {string[]}
+ */
+const asked = (typed, now) => typed.length || !now ? typed : ['any']
+
+/**
+ * addressesOf returns the value of the field as a part of the body of a call.
+ * @param {string[]} typed
+ * @param {string[]} [now] the present addresses
+ * @returns {{addresses?: string[]}}
+ */
+export const addressesOf = (typed, now) => asked(typed, now).length ? { addresses: asked(typed, now) } : {}
+
+/**
+ * addressFlags returns the same as flags of a command.
+ * @param {string[]} typed
+ * @param {string[]} [now] the present addresses
+ */
+export const addressFlags = (typed, now) => asked(typed, now).map(a => ` --address ${shell(a)}`).join('')
+
+/**
+ * from names addresses as an addition to a sentence.
+ * @param {string[]} [addresses]
+ */
+export const from = addresses => addresses ? `, only from ${and(addresses)}` : ''
+
+/**
+ * hostAddresses asks for the addresses of a host.
+ * @param {{name: string, addresses?: string[]}} host
+ */
+export const hostAddresses = host => sure(`Addresses of ${host.name}`,
+  'If the host is connected from an address that you leave out, it loses its volumes there at once.', {
+    key: `host-addresses-${host.name}`, button: 'Change addresses', fields: [addressField(host.addresses)],
+    send: f => ({ path: path('hosts', host.name, 'addresses'), body: addressesOf(f.addresses, []) }),
+    cli: f => `pmsapp host set ${shell(host.name)}${addressFlags(f.addresses, [])}`, blame: () => 'addresses',
+  })
+
+/** groups is the section about address groups. A leader of an older release has none. */
+export function groups() {
+  /** @type {Group[] | undefined} */
+  const list = want('/v1/address-groups')
+  if (!Array.isArray(list)) return ''
+  const rows = list.flatMap(g => g.members.map(m => ({ key: `${g.name}/${m.name}`, cells: [`@${g.name}`, m.name, m.addresses.join(', '), remove(g, m)] })))
+  return h('section', {}, h('h2', {}, 'Address groups'),
+    table('Address groups', ['Group', 'Machine', 'Addresses', ''], rows,
+      'There are no address groups. A group has the addresses of several machines under one name. The Proxmox plugin keeps one by itself.'),
+    fold('group-member', 'Set the addresses of a machine', () => form(setting)))
+}
+
+const setting = {
+  key: 'group-member', button: 'Set addresses', fields: [
+    { name: 'group', label: 'Group', hint: 'Such as esx-hosts. A group begins with its first machine.' },
+    { name: 'member', label: 'Machine', hint: 'Such as esx1' },
+    { name: 'addresses', label: 'Its addresses', type: 'lines', check: list => list.length ? '' : 'Name at least one address.',
+      hint: 'One on each line. They replace those that the machine has, and its sessions from these end.' }],
+  send: f => ({ path: path('address-groups', f.group.replace(/^@/, ''), 'members', f.member), body: { addresses: f.addresses } }),
+  cli: f => `pmsapp address-group set ${[f.group.replace(/^@/, '') || 'GROUP', f.member || 'MACHINE', ...f.addresses].map(x => shell(x)).join(' ')}`,
+  blame: e => /^addresses/.test(e.message) ? 'addresses' : undefined,
+}
+
+/**
+ * @param {Group} g
+ * @param {Member} m
+ */
+const remove = (g, m) => asks({ text: 'Remove', key: `member-remove-${g.name}-${m.name}`, title: `Remove ${m.name} from ${g.name}`,
+  says: 'The machine loses the volumes that it uses by way of this group at once, and its guests get no answer from their disks.',
+  change: { method: 'DELETE', path: path('address-groups', g.name, 'members', m.name) },
+  cli: `pmsapp address-group remove ${shell(g.name)} ${shell(m.name)}` })

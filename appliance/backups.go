@@ -14,6 +14,7 @@ func (n *node) backups() (*backups.Keeper, error) {
 		return nil, nil
 	}
 	c := backups.Config{Dir: filepath.Join(n.cfg.State, "backups"), Also: n.cfg.Backup.Directory, Log: n.log,
+		Owner:   n.cluster.ID().String()[:8] + "-" + n.cfg.Name,
 		Leads:   n.cluster.IsLeader,
 		Catalog: func(ctx context.Context) ([]byte, error) { return n.admin.BackupCatalog(ctx) },
 		Disk: func() (size, free int64) {

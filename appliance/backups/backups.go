@@ -13,7 +13,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 )
@@ -29,8 +28,6 @@ const (
 	// attempts.
 	patience = time.Minute
 	again    = 2 * time.Second
-
-	prefix, suffix = "catalog-", ".backup"
 )
 
 // Config is what a Keeper needs.
@@ -39,6 +36,9 @@ type Config struct {
 	Dir string
 	// Also is a second directory for the same backups, for example on another disk. Empty: none.
 	Also string
+	// Owner names this cluster and this node, by letters, digits and hyphens. Other nodes and clusters may use the same
+	// Also and URL. So the names of the files there end with Owner, and only such files are deleted.
+	Owner string
 	// URL is a server to which the leader sends each backup by HTTP PUT. nil: none.
 	URL *url.URL
 	// Catalog returns a backup that contains everything that was committed before the call.
@@ -68,22 +68,24 @@ type place struct {
 	last time.Time // when the newest backup was stored there
 	// mine reports whether this node has to store backups there.
 	mine func() bool
-	save func(ctx context.Context, name string, b []byte) error
+	save func(ctx context.Context, at time.Time, b []byte) error
 }
 
 // New returns a Keeper. It makes backups while Run runs.
 func New(c Config) *Keeper {
 	k := &Keeper{cfg: c, newest: newest(c.Dir)}
-	add := func(mine func() bool, save func(context.Context, string, []byte) error) {
+	add := func(mine func() bool, save func(context.Context, time.Time, []byte) error) {
 		k.places = append(k.places, &place{k.newest, mine, save})
 	}
 	always := func() bool { return true }
-	add(always, func(_ context.Context, name string, b []byte) error { return k.store(c.Dir, name, b) })
+	add(always, func(_ context.Context, at time.Time, b []byte) error { return k.store(c.Dir, "", at, b) })
 	if c.Also != "" {
 		add(always, k.elsewhere(c.Also))
 	}
 	if c.URL != nil {
-		add(c.Leads, func(ctx context.Context, name string, b []byte) error { return put(ctx, c.URL, name, b) })
+		add(c.Leads, func(ctx context.Context, at time.Time, b []byte) error {
+			return put(ctx, c.URL, nameOf(at, c.Owner), b)
+		})
 	}
 	return k
 }
@@ -136,10 +138,9 @@ func (k *Keeper) make(ctx context.Context, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	name := prefix + now.UTC().Format("20060102-150405") + suffix
 	var failed []error
 	for _, p := range to {
-		if err := p.save(ctx, name, b); err != nil {
+		if err := p.save(ctx, now, b); err != nil {
 			failed = append(failed, err)
 		} else {
 			p.last = now
@@ -170,13 +171,14 @@ func due(now, last time.Time) bool { return now.Sub(last) >= every || last.After
 
 // elsewhere returns a function that stores backups in a directory that may be on another machine. If that directory
 // hangs, neither the node's own backups nor its end are delayed.
-func (k *Keeper) elsewhere(dir string) func(ctx context.Context, name string, b []byte) error {
+func (k *Keeper) elsewhere(dir string) func(ctx context.Context, at time.Time, b []byte) error {
 	var under chan error // receives the result of the attempt that is under way; nil: there is none
-	return func(ctx context.Context, name string, b []byte) error {
+	return func(ctx context.Context, at time.Time, b []byte) error {
 		if under == nil {
 			end := make(chan error, 1)
 			under = end
-			go func() { end <- k.store(dir, name, b) }() // ends when the directory answers, or with the process
+			// This ends when the directory answers, or with the process.
+			go func() { end <- k.store(dir, k.cfg.Owner, at, b) }()
 		}
 		select {
 		case err := <-under:
@@ -194,10 +196,10 @@ func (k *Keeper) elsewhere(dir string) func(ctx context.Context, name string, b 
 // the node could not take part in the cluster.
 const reserve = 256 << 20
 
-// store writes a backup to a directory, and then removes the oldest ones. It creates only the node's own directory: if
-// another disk is not mounted, a backup must not be written to its mount point.
-func (k *Keeper) store(dir, name string, b []byte) error {
-	most := int64(math.MaxInt64)
+// store writes a backup to a directory, and then removes the oldest ones of the same owner. It creates only the node's
+// own directory: if another disk is not mounted, a backup must not be written to its mount point.
+func (k *Keeper) store(dir, owner string, at time.Time, b []byte) error {
+	name, most := nameOf(at, owner), int64(math.MaxInt64)
 	if dir == k.cfg.Dir {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return fmt.Errorf("making the directory for backups: %w", err)
@@ -214,7 +216,7 @@ func (k *Keeper) store(dir, name string, b []byte) error {
 	if err := k.cfg.Save(filepath.Join(dir, name), b); err != nil {
 		return err
 	}
-	for _, old := range surplus(dir, name, most) {
+	for _, old := range surplus(dir, owner, name, most) {
 		if err := os.Remove(filepath.Join(dir, old)); err != nil {
 			return fmt.Errorf("removing an old backup: %w", err)
 		}
@@ -225,8 +227,8 @@ func (k *Keeper) store(dir, name string, b []byte) error {
 // surplus returns the names of backups that have to be removed because there are too many, or because they are too
 // large together. It never returns name, the backup that was just made. Backups that seem to be younger than that one
 // were dated by a wrong clock, and are removed first.
-func surplus(dir, name string, most int64) []string {
-	all := list(dir)
+func surplus(dir, owner, name string, most int64) []string {
+	all := list(dir, owner)
 	if i := slices.Index(all, name); i >= 0 {
 		all = slices.Concat(all[i+1:], all[:i+1])
 	}
@@ -240,33 +242,4 @@ func surplus(dir, name string, most int64) []string {
 		}
 	}
 	return nil
-}
-
-// list returns the names of the backups in a directory, the oldest first.
-func list(dir string) (all []string) {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return nil
-	}
-	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), prefix) && strings.HasSuffix(e.Name(), suffix) {
-			all = append(all, e.Name())
-		}
-	}
-	slices.Sort(all)
-	return all
-}
-
-// newest returns when the newest backup in a directory was made.
-func newest(dir string) time.Time {
-	all := list(dir)
-	if len(all) == 0 {
-		return time.Time{}
-	}
-	name := all[len(all)-1]
-	t, err := time.Parse("20060102-150405", strings.TrimSuffix(strings.TrimPrefix(name, prefix), suffix))
-	if err != nil {
-		return time.Time{}
-	}
-	return t
 }

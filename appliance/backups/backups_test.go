@@ -18,7 +18,7 @@ import (
 )
 
 func keeper(dir string, change func(*Config)) *Keeper {
-	c := Config{Dir: dir, Log: slog.New(slog.DiscardHandler), Leads: func() bool { return true },
+	c := Config{Dir: dir, Owner: "c1-node1", Log: slog.New(slog.DiscardHandler), Leads: func() bool { return true },
 		Catalog: func(context.Context) ([]byte, error) { return []byte("catalog"), nil },
 		Save:    func(file string, b []byte) error { return os.WriteFile(file, b, 0o600) }}
 	if change != nil {
@@ -38,7 +38,7 @@ func TestDaily(t *testing.T) {
 			go func() { k.Run(ctx); close(done) }()
 			time.Sleep(10*24*time.Hour + time.Hour)
 			at, err := k.Newest()
-			if all := list(dir); len(all) != keep || err != nil || time.Since(at) > every {
+			if all := list(dir, ""); len(all) != keep || err != nil || time.Since(at) > every {
 				t.Error(all, at, err)
 			}
 			cancel()
@@ -70,7 +70,7 @@ func TestOneFails(t *testing.T) {
 		done := make(chan struct{})
 		go func() { k.Run(ctx); close(done) }()
 		time.Sleep(6*24*time.Hour + time.Hour)
-		if all := list(dir); len(all) != keep {
+		if all := list(dir, ""); len(all) != keep {
 			t.Error("after 6 days there are", all)
 		}
 		if at, err := k.Newest(); err == nil || time.Since(at) > every {
@@ -138,13 +138,13 @@ func TestHangs(t *testing.T) {
 		done := make(chan struct{})
 		go func() { k.Run(ctx); close(done) }()
 		time.Sleep(3*24*time.Hour + time.Hour)
-		if _, err := k.Newest(); err == nil || len(list(dir)) != 4 {
-			t.Error("while it hangs:", err, list(dir))
+		if _, err := k.Newest(); err == nil || len(list(dir, "")) != 4 {
+			t.Error("while it hangs:", err, list(dir, ""))
 		}
 		close(answers.Load().(chan struct{}))
 		time.Sleep(time.Hour)
-		if _, err := k.Newest(); err != nil || len(list(also)) == 0 {
-			t.Error("it answers again:", err, list(also))
+		if _, err := k.Newest(); err != nil || len(list(also, "c1-node1")) == 0 {
+			t.Error("it answers again:", err, list(also, "c1-node1"))
 		}
 		answers.Store(make(chan struct{}))
 		time.Sleep(24*time.Hour + time.Minute)
@@ -166,12 +166,12 @@ func TestFuture(t *testing.T) {
 		}
 		k.places[0].last = time.Time{}
 		k.once(t.Context(), at)
-		if got := newest(dir); i < keep && !got.Equal(at) || len(list(dir)) != min(i+1, keep) {
-			t.Fatal(i, got, list(dir))
+		if got := newest(dir); i < keep && !got.Equal(at) || len(list(dir, "")) != min(i+1, keep) {
+			t.Fatal(i, got, list(dir, ""))
 		}
 	}
 	if got := newest(dir); !got.Equal(now.AddDate(0, 0, 2*keep-1)) {
-		t.Error("the newest is of", got, "of", list(dir))
+		t.Error("the newest is of", got, "of", list(dir, ""))
 	}
 }
 
@@ -182,13 +182,13 @@ func TestLarge(t *testing.T) {
 	for i := range 5 {
 		k.once(t.Context(), time.Unix(1.8e9, 0).AddDate(0, 0, i))
 	}
-	if all := list(dir); len(all) != 3 {
+	if all := list(dir, ""); len(all) != 3 {
 		t.Error("more than a tenth of the disk is taken by", all)
 	}
 	free = int64(len("catalog"))
 	k.once(t.Context(), time.Unix(1.9e9, 0))
-	if at, err := k.Newest(); err == nil || at.After(time.Unix(1.89e9, 0)) || len(list(dir)) != 3 {
-		t.Error("the disk is nearly full:", at, err, list(dir))
+	if at, err := k.Newest(); err == nil || at.After(time.Unix(1.89e9, 0)) || len(list(dir, "")) != 3 {
+		t.Error("the disk is nearly full:", at, err, list(dir, ""))
 	}
 }
 
@@ -215,9 +215,9 @@ func TestCopies(t *testing.T) {
 		}
 	}
 	err := keeper(dir, to("/dir/")).make(t.Context(), time.Unix(1e9, 0))
-	if err == nil || !strings.Contains(err.Error(), "not-mounted") || len(list(dir)) != 1 ||
+	if err == nil || !strings.Contains(err.Error(), "not-mounted") || len(list(dir, "")) != 1 ||
 		len(got) != 1 || got[0] != "PUT /dir/catalog- admin catalog" {
-		t.Error(err, list(dir), got)
+		t.Error(err, list(dir, ""), got)
 	}
 	if err = keeper(dir, to("/full/")).make(t.Context(), time.Unix(2e9, 0)); err == nil ||
 		!strings.Contains(err.Error(), "no room") || strings.Contains(err.Error(), "hunter22") ||
@@ -255,5 +255,33 @@ func TestParseURL(t *testing.T) {
 			(!errors.Is(err, ErrURL) || strings.Contains(err.Error(), "secret")) {
 			t.Error(s, err)
 		}
+	}
+}
+
+// TestSharedDirectory: several nodes and clusters use one directory. Each keeps its newest backups there, and deletes
+// no other file.
+func TestSharedDirectory(t *testing.T) {
+	also := t.TempDir()
+	others := []string{"catalog-20010101-000000.backup", "catalog-before-the-move.backup", "notes.txt",
+		"catalog-20010101-000000-c1-node1-kept.backup", "catalog-20010101-000000-old-c1-node1.backup"}
+	for _, name := range others {
+		if err := os.WriteFile(filepath.Join(also, name), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	owners := []string{"c1-node1", "c1-node11", "c2-node1"}
+	for _, owner := range owners {
+		k := keeper(t.TempDir(), func(c *Config) { c.Also, c.Owner = also, owner })
+		for day := range 2 * keep {
+			k.once(t.Context(), time.Unix(1.8e9, 0).AddDate(0, 0, day))
+		}
+	}
+	for _, owner := range owners {
+		if all := list(also, owner); len(all) != keep {
+			t.Errorf("%s has %v", owner, all)
+		}
+	}
+	if all, err := os.ReadDir(also); err != nil || len(all) != len(others)+keep*len(owners) {
+		t.Errorf("the directory has %v: %v", all, err)
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/pmsapp/pmsapp/cluster"
 )
 
+const namesFile = "names"
+
 // rememberingResolver looks up the names of hosts, and keeps their addresses in the file "names" in the state
 // directory. If the name server does not answer, it returns the address from that file: the name server may itself run
 // on this cluster's storage, and then cannot answer before the nodes have started.
@@ -23,15 +25,12 @@ type rememberingResolver struct {
 }
 
 func newRememberingResolver(r config.Resolver, state string, log *slog.Logger) rememberingResolver {
-	return rememberingResolver{r, filepath.Join(state, "names"), log}
+	return rememberingResolver{r, filepath.Join(state, namesFile), log}
 }
 
 // LookupNetIP implements config.Resolver.
 func (r rememberingResolver) LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error) {
-	known := map[string][]netip.Addr{}
-	if b, err := os.ReadFile(r.file); err == nil && json.Unmarshal(b, &known) != nil {
-		known = map[string][]netip.Addr{} // a damaged file is ignored, and written again
-	}
+	known := readNames(r.file)
 	all, err := r.Resolver.LookupNetIP(ctx, network, host)
 	if err != nil {
 		if last := known[host]; len(last) > 0 {
@@ -53,4 +52,30 @@ func (r rememberingResolver) LookupNetIP(ctx context.Context, network, host stri
 		}
 	}
 	return all, nil
+}
+
+// readNames reads the file of a rememberingResolver. A damaged file is ignored, and is written again at the next start.
+func readNames(file string) knownNames {
+	known := knownNames{}
+	if b, err := os.ReadFile(file); err != nil || json.Unmarshal(b, &known) != nil || known == nil {
+		return knownNames{}
+	}
+	return known
+}
+
+// knownNames has the addresses that the names of hosts had when the node was last started.
+type knownNames map[string][]netip.Addr
+
+// LookupNetIP implements config.Resolver.
+func (k knownNames) LookupNetIP(_ context.Context, _, host string) ([]netip.Addr, error) {
+	return k[host], nil
+}
+
+// ListeningAPI returns the address (host:port) at which the node of this machine listens for the API. It asks no name
+// server. If the node was never started with the names of this configuration, the result may have a name.
+func ListeningAPI(ctx context.Context, c config.Config) string {
+	if started, _, err := c.Resolve(ctx, readNames(filepath.Join(c.State, namesFile))); err == nil {
+		return started.Address.API
+	}
+	return c.Address.API
 }

@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/config"
 )
 
 type fakeResolver map[string][]netip.Addr
@@ -31,5 +33,23 @@ func TestRememberedNames(t *testing.T) {
 		if !slices.Equal(got, up.want) || (err != nil) != (up.want == nil) {
 			t.Errorf("%v: %v, %v", up.names, got, err)
 		}
+	}
+}
+
+// TestListeningAPI: commands reach the node of their machine at the address with which it was started, without a name
+// server.
+func TestListeningAPI(t *testing.T) {
+	c := config.Default()
+	c.Name, c.State, c.Address.API = "node1", t.TempDir(), "node1.invalid:7443"
+	if got := ListeningAPI(t.Context(), c); got != c.Address.API {
+		t.Errorf("before the first start: %s", got)
+	}
+	names := fakeResolver{"node1.invalid": {netip.MustParseAddr("192.0.2.1")}}
+	starting := newRememberingResolver(names, c.State, slog.New(slog.DiscardHandler))
+	if _, _, err := c.Resolve(t.Context(), starting); err != nil {
+		t.Fatal(err)
+	}
+	if got := ListeningAPI(t.Context(), c); got != "192.0.2.1:7443" {
+		t.Errorf("after a start: %s", got)
 	}
 }

@@ -86,7 +86,7 @@ func (e *env) isAdmin(c config.Config, file string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	cl, err := api.NewClient([]string{local(c.Address.API)}, token)
+	cl, err := api.NewClient([]string{local(appliance.ListeningAPI(e.ctx, c))}, token)
 	if err != nil {
 		return false, err
 	}

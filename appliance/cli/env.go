@@ -53,7 +53,7 @@ func (e *env) client() (*api.Client, error) {
 				todo := r.todo(c, e.Config)
 				return nil, fmt.Errorf("%s. %s", r.text(), strings.ToUpper(todo[:1])+todo[1:])
 			}
-			addrs = []string{local(c.Address.API)}
+			addrs = []string{local(appliance.ListeningAPI(e.ctx, c))}
 		}
 		if tokenFile == "" {
 			tokenFile = filepath.Join(c.State, appliance.TokenName)

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net"
 	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
 // A join token is "pmsapp-join.SECRET.CA.ADDRESSES". SECRET is 16 random bytes, CA is the SHA-256 digest of the CA's
@@ -42,7 +44,8 @@ func parseJoinToken(s string) (t joinToken, err error) {
 	bad := func(why string) (joinToken, error) {
 		return joinToken{}, fmt.Errorf("%w: %s (pmsapp node token makes one)", ErrToken, why)
 	}
-	parts := strings.Split(strings.TrimSpace(s), ".")
+	s = textfile.Token(s)
+	parts := strings.Split(s, ".")
 	if parts[0] != joinPrefix {
 		return bad("this is not a join token")
 	}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"maps"
@@ -14,6 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/events"
 	"github.com/pmsapp/pmsapp/appliance/notify"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
 // notifySince is the first version of the catalog's commands that knows receivers.
@@ -113,7 +115,7 @@ func (b *Backend) AddReceiver(ctx context.Context, request string, w api.NewRece
 		return api.Receiver{}, api.Errorf(api.ErrInvalid, "", "name: %v", err)
 	}
 	r := catalog.Receiver{Name: w.Name, Form: w.Form, URL: w.URL, To: w.To, From: w.From, User: w.User,
-		Secret: []byte(w.Secret), CA: []byte(w.CA), Least: cmp.Or(w.Least, notify.Warning.String()),
+		Secret: []byte(w.Secret), CA: strictCAs([]byte(w.CA)), Least: cmp.Or(w.Least, notify.Warning.String()),
 		TokenURL: w.TokenURL, ClientID: w.ClientID, Refresh: []byte(w.RefreshToken)}
 	what := "telling people"
 	if r.Needs() > notifySince {
@@ -138,6 +140,15 @@ func (b *Backend) AddReceiver(ctx context.Context, request string, w api.NewRece
 	return b.receiver(st, st.Receivers[r.Name]), nil
 }
 
+// strictCAs returns pasted certificates in the form that TLS reads. If the text has none, it is returned as it is, and
+// notify.Check refuses it.
+func strictCAs(text []byte) []byte {
+	if strict, err := textfile.CAs(text); err == nil {
+		return strict
+	}
+	return text
+}
+
 // keepSecrets keeps the secrets of a receiver whose settings change, if the call gives no new ones. It returns an
 // error if the secret would then go to another server.
 func keepSecrets(old catalog.Receiver, r *catalog.Receiver) error {
@@ -160,7 +171,7 @@ func sameServer(a, b catalog.Receiver) bool {
 	u, err := url.Parse(a.URL)
 	v, other := url.Parse(b.URL)
 	return err == nil && other == nil && a.Form == b.Form && u.Scheme == v.Scheme && u.Host == v.Host &&
-		a.TokenURL == b.TokenURL && string(a.CA) == string(b.CA)
+		a.TokenURL == b.TokenURL && bytes.Equal(strictCAs(a.CA), strictCAs(b.CA))
 }
 
 // RemoveReceiver implements api.Backend.

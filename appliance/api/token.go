@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"unicode"
 
 	"github.com/pmsapp/pmsapp/internal/textfile"
 )
@@ -48,7 +49,7 @@ func caOf(token string) ([sha256.Size]byte, error) {
 			"wrote", "this is not an admin token")
 	}
 	b, err := base64.RawURLEncoding.DecodeString(parts[2])
-	if err != nil || len(b) != sha256.Size {
+	if err != nil || len(b) != sha256.Size || strings.ContainsFunc(token, unicode.IsControl) {
 		return [32]byte{}, Errorf(ErrToken, "copy the file admin.token again", "the admin token is damaged")
 	}
 	return [32]byte(b), nil
@@ -56,7 +57,7 @@ func caOf(token string) ([sha256.Size]byte, error) {
 
 // ReadToken reads a token file.
 func ReadToken(path string) (string, error) {
-	b, err := os.ReadFile(path)
+	text, err := textfile.ReadText(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return "", fmt.Errorf("there is no admin token %s (it is on the node where pmsapp init or pmsapp admin token "+
 			"--new made it last: copy it here, or name its file with --token-file)", path)
@@ -64,11 +65,7 @@ func ReadToken(path string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("reading the admin token: %w (name its file with --token-file)", err)
 	}
-	text, err := textfile.Decode(b)
-	if err != nil {
-		return "", fmt.Errorf("the admin token %s: %w", path, err)
-	}
-	return strings.TrimSpace(text), nil
+	return textfile.Token(text), nil
 }
 
 var errPinned = errors.New("the node's certificate is not signed by the CA of the cluster that this admin token is for")

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
 type joinCmd struct {
@@ -23,13 +23,9 @@ func (cmd joinCmd) token(e *env) (string, error) {
 		return "", usageError{error: errors.New("join takes one token: as an argument, with --file, or from standard " +
 			"input with -")}
 	case cmd.File != "" || cmd.Token == "-":
-		all, err := secretLines(e, "the join token", cmd.File, 1)
-		if err != nil {
-			return "", err
-		}
-		return strings.TrimSpace(all[0]), nil
+		return readToken(e, "the join token", cmd.File)
 	}
-	return strings.TrimSpace(cmd.Token), nil
+	return textfile.Token(cmd.Token), nil
 }
 
 func (cmd joinCmd) Run(e *env) error {

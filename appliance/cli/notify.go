@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/url"
-	"os"
 	"strings"
 	"time"
 
@@ -62,7 +61,7 @@ type notifyAddCmd struct {
 	TokenURL   string `name:"token-url" help:"For mail servers that take no passwords, as those of Microsoft 365 and Google: the https:// address that gives access tokens (OAuth 2)." placeholder:"URL"`
 	ClientID   string `name:"client-id" help:"The id of the application that is registered there; its secret is the one of --secret-file." placeholder:"ID"`
 	Refresh    string `name:"refresh-token-file" help:"The file whose first line is a refresh token of the mailbox, which Google needs." type:"existingfile" placeholder:"FILE"`
-	CA         string `name:"ca" help:"Certificates (PEM) that the server's must be signed by; by default those that this system trusts." type:"existingfile" placeholder:"FILE"`
+	CA         string `name:"ca" help:"Certificates (PEM or DER) that the server's must be signed by; by default those that this system trusts." type:"existingfile" placeholder:"FILE"`
 	Least      string `help:"The lowest level that is told: info, warning or critical." enum:"info,warning,critical" default:"warning"`
 	Change     bool   `help:"Change a receiver that exists: it gets all these settings, and keeps the secrets that are not given."`
 }
@@ -106,11 +105,9 @@ func (cmd notifyAddCmd) Run(e *env) error {
 		r.Form = formOf(r.URL)
 	}
 	if cmd.CA != "" {
-		b, err := os.ReadFile(cmd.CA)
-		if err != nil {
-			return fmt.Errorf("reading the CA: %w", err)
+		if r.CA, err = readCA(cmd.CA); err != nil {
+			return err
 		}
-		r.CA = string(b)
 	}
 	made := false
 	switch {

@@ -33,20 +33,11 @@ func freshSecrets(e *env, what, file string, n int) ([]string, error) {
 
 // savedLines does the same as secretLines, but never asks a person.
 func savedLines(e *env, what, file string, n int) ([]string, error) {
-	in, from := e.In, "standard input"
-	if file != "" {
-		f, err := os.Open(file)
-		if err != nil {
-			return nil, fmt.Errorf("reading %s: %w", what, err)
-		}
-		defer f.Close()
-		in, from = f, file
+	text, from, err := savedText(e, what, file, n)
+	if err != nil {
+		return nil, err
 	}
 	var lines []string
-	text, err := readText(in, file == "", n)
-	if err != nil {
-		return nil, fmt.Errorf("reading %s from %s: %w", what, from, err)
-	}
 	for line := range strings.Lines(text) {
 		if len(lines) == n {
 			break
@@ -64,6 +55,51 @@ func savedLines(e *env, what, file string, n int) ([]string, error) {
 		return nil, fmt.Errorf("%s: %d are needed, one a line, and %s has %d", what, n, from, len(lines))
 	}
 	return lines, nil
+}
+
+// savedText reads a file, or at least n lines of standard input if file is empty. from names the one that it has read.
+func savedText(e *env, what, file string, n int) (text, from string, err error) {
+	in, from := e.In, "standard input"
+	if file != "" {
+		f, err := os.Open(file)
+		if err != nil {
+			return "", "", fmt.Errorf("reading %s: %w", what, err)
+		}
+		defer f.Close()
+		in, from = f, file
+	}
+	if text, err = readText(in, file == "", n); err != nil {
+		return "", "", fmt.Errorf("reading %s from %s: %w", what, from, err)
+	}
+	return text, from, nil
+}
+
+// readToken reads one of our own tokens as secretLines would, but also if it was broken into several lines.
+func readToken(e *env, what, file string) (string, error) {
+	if t := e.terminal(); t != nil && file == "" {
+		typed, err := e.askSecrets(t, what, 1, false)
+		if err != nil {
+			return "", err
+		}
+		return textfile.Token(typed[0]), nil
+	}
+	text, from, err := savedText(e, what, file, 1)
+	if err == nil && strings.TrimSpace(text) == "" {
+		err = fmt.Errorf("%s is needed, and %s is empty", what, from)
+	}
+	return textfile.Token(text), err
+}
+
+// readCA returns the certificates of a file as PEM, which is what REST takes.
+func readCA(file string) (string, error) {
+	b, err := textfile.Read(file)
+	if err != nil {
+		return "", fmt.Errorf("reading the CA: %w", err)
+	}
+	if b, err = textfile.CAs(b); err != nil {
+		return "", fmt.Errorf("the CA's file %s %w", file, err)
+	}
+	return string(b), nil
 }
 
 // readText reads a file to its end. If typed is set, a person may be typing the text, which then has no end: readText

@@ -6,10 +6,8 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/asn1"
-	"encoding/pem"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
@@ -31,16 +29,16 @@ func certError(format string, a ...any) error {
 // names a file with its password or, if it has none, the PFX file itself. The error is ErrCertificate.
 func (a API) Load() (tls.Certificate, error) {
 	var out tls.Certificate
-	b, err := os.ReadFile(a.Certificate)
+	b, err := textfile.Read(a.Certificate)
 	if err != nil {
 		return out, certError("%w", err)
 	}
 	if isPFX(b) {
 		return a.loadPFX(b)
 	}
-	all, err := certificatesOf(a.Certificate, b)
+	all, err := textfile.Certificates(b)
 	if err != nil {
-		return out, err
+		return out, certError("%s %w", a.Certificate, err)
 	}
 	key, err := keyOf(a.Key)
 	if err != nil {
@@ -70,71 +68,21 @@ func Doubts(c tls.Certificate, now time.Time) (out []string) {
 	return out
 }
 
-// certificatesOf reads all certificates of a file.
-func certificatesOf(file string, b []byte) (all []*x509.Certificate, err error) {
-	if der, err := x509.ParseCertificates(b); err == nil && len(der) > 0 {
-		return der, nil
-	}
-	text, err := textfile.Decode(b)
-	if err != nil {
-		return nil, certError("%s: %w", file, err)
-	}
-	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type != "CERTIFICATE" {
-			continue
-		}
-		c, err := x509.ParseCertificate(block.Bytes)
-		if err != nil {
-			return nil, certError("%s has a certificate that is damaged: %w", file, err)
-		}
-		all = append(all, c)
-	}
-	if len(all) == 0 {
-		return nil, certError("%s has no certificate in it: it has to be a PEM file, with a line -----BEGIN "+
-			"CERTIFICATE-----", file)
-	}
-	return all, nil
-}
-
 // keyOf reads the private key of a file.
 func keyOf(file string) (crypto.Signer, error) {
-	b, err := os.ReadFile(file)
+	b, err := textfile.Read(file)
 	if err != nil {
 		return nil, certError("the key: %w", err)
 	}
-	if key := parsePrivate(b); key != nil {
-		return key, nil
+	key, err := textfile.PrivateKey(b)
+	if errors.Is(err, textfile.ErrEncryptedKey) {
+		return nil, certError("the key %s is encrypted, and the node cannot ask for its password: "+
+			"openssl pkey -in %s -out api.key writes it without", file, file)
 	}
-	text, err := textfile.Decode(b)
 	if err != nil {
-		return nil, certError("%s: %w", file, err)
+		return nil, certError("%s %w", file, err)
 	}
-	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
-		if strings.HasPrefix(block.Type, "ENCRYPTED") || block.Headers["DEK-Info"] != "" {
-			return nil, certError("the key %s is encrypted, and the node cannot ask for its password: "+
-				"openssl pkey -in %s -out api.key writes it without", file, file)
-		}
-		if key := parsePrivate(block.Bytes); key != nil {
-			return key, nil
-		}
-	}
-	return nil, certError("%s has no private key in it: it has to be a PEM file, with a line -----BEGIN PRIVATE "+
-		"KEY-----", file)
-}
-
-// parsePrivate reads a private key in any of the usual DER forms. It returns nil if der is not a private key.
-func parsePrivate(der []byte) crypto.Signer {
-	if k, err := x509.ParsePKCS8PrivateKey(der); err == nil {
-		signer, _ := k.(crypto.Signer)
-		return signer
-	}
-	if k, err := x509.ParseECPrivateKey(der); err == nil {
-		return k
-	}
-	if k, err := x509.ParsePKCS1PrivateKey(der); err == nil {
-		return k
-	}
-	return nil
+	return key, nil
 }
 
 // chain returns the certificate that belongs to the key, followed by the certificates that lead to its root, in their
@@ -191,13 +139,9 @@ func isPFX(b []byte) bool {
 func (a API) loadPFX(b []byte) (tls.Certificate, error) {
 	password := ""
 	if a.Key != a.Certificate {
-		p, err := os.ReadFile(a.Key)
+		text, err := textfile.ReadText(a.Key)
 		if err != nil {
 			return tls.Certificate{}, certError("the password of %s: %w", a.Certificate, err)
-		}
-		text, err := textfile.Decode(p)
-		if err != nil {
-			return tls.Certificate{}, certError("the password in %s: %w", a.Key, err)
 		}
 		password = strings.TrimRight(text, "\n")
 	}

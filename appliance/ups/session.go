@@ -6,9 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"strings"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
 // askLimit is how long a question may take, including a login before it.
@@ -85,13 +86,13 @@ func (s *Session) open(ctx context.Context) (err error) {
 	if s.login.User == "" {
 		return nil
 	}
-	password, err := os.ReadFile(s.login.PasswordFile)
+	password, err := textfile.ReadText(s.login.PasswordFile)
 	if err != nil {
 		s.refused = fmt.Errorf("%w: %w", errLogin, err)
 		return nil
 	}
 	for _, line := range []string{"USERNAME " + quote(s.login.User),
-		"PASSWORD " + quote(strings.TrimRight(string(password), "\r\n")), "LOGIN " + s.name.UPS} {
+		"PASSWORD " + quote(strings.TrimRight(password, "\r\n")), "LOGIN " + s.name.UPS} {
 		answer, err := s.say(ctx, line)
 		if err != nil {
 			s.drop()

@@ -1,5 +1,6 @@
-// Package textfile reads text files in the forms in which editors and shells of other systems write them: with a byte
-// order mark, in UTF-16, or with lines that end with CRLF.
+// Package textfile reads everything that people give us in a file, or paste in: configurations, secrets, tokens,
+// certificates and keys. It takes them in the forms in which editors, shells and mail programs leave them: with a byte
+// order mark, in UTF-16, with lines that end with CRLF, indented, quoted, or broken into lines.
 package textfile
 
 import (

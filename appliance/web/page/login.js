@@ -28,7 +28,7 @@ export function login(began, why = '') {
     let who
     button.disabled = true
     try {
-      who = await change('POST', '/session', user ? { user, password: secret } : { token: secret.trim() },
+      who = await change('POST', '/session', user ? { user, password: secret } : { token: secret.replace(/[\s>"']/g, '') },
         () => tell('This node does not answer, or the cluster is electing a leader. Trying again …'))
     } catch (e) {
       tell(e instanceof Refused ? [capital(e.message), ' ', capital(e.hint)] : ['This node does not answer. ', pages() || 'Try the page of another node.'],

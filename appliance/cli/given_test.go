@@ -1,0 +1,139 @@
+package cli
+
+import (
+	"crypto/ed25519"
+	"crypto/x509"
+	"encoding/json"
+	"encoding/pem"
+	"io"
+	"math/big"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/internal/textfile/savedtest"
+)
+
+// recorder is an API that records the tokens and the bodies of all calls.
+type recorder struct {
+	mu  sync.Mutex
+	got string
+}
+
+func (x *recorder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	body, _ := io.ReadAll(r.Body)
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.got += `"` + strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ") + `" ` + string(body)
+	io.WriteString(w, "{}")
+}
+
+// take returns what was recorded since the last call.
+func (x *recorder) take() (got string) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	got, x.got = x.got, ""
+	return got
+}
+
+// otherFiles has the flags and arguments that name a file which TestGivenFiles does not write, each with the reason.
+var otherFiles = map[string]string{
+	"config":              "package config tests its forms",
+	"join file":           "TestGivenJoinToken",
+	"init restore":        "a backup is no text",
+	"admin token out":     "the command writes it",
+	"token add out":       "the command writes it",
+	"catalog backup file": "the command writes it",
+	"support file":        "the command writes it",
+	"setup issue":         "the command writes it",
+}
+
+// TestGivenFiles: each flag that names a file with a token, a secret or a certificate takes it in all forms in which
+// people save it. A new flag for a file has to be added here, or to otherFiles.
+func TestGivenFiles(t *testing.T) {
+	var calls recorder
+	flags, token := serveAPI(t, &calls)
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	self := &x509.Certificate{SerialNumber: big.NewInt(1)}
+	der, err := x509.CreateCertificate(nil, self, self, key.Public(), key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ca := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+	cas := savedtest.Pasted(ca)
+	cas["DER"] = string(der)
+	const secret, mail = "Sécret 12345678", "notify add ops smtp://mail.example --to a@example.com"
+	secrets := savedtest.Files(secret + "\n")
+	given := map[string]struct {
+		command, want string
+		forms         map[string]string
+	}{
+		"token-file":                    {"status --token-file", token, savedtest.Pasted(token + "\n")},
+		"lun export chap-secret-file":   {"lun export v --chap-user u --chap-secret-file", secret, secrets},
+		"host add secrets-file":         {"host add h --iqn iqn.2026-01.test:h --chap-user u --secrets-file", secret, secrets},
+		"user add password-file":        {"user add anna --role admin --password-file", secret, secrets},
+		"user password password-file":   {"user password anna --password-file", secret, secrets},
+		"notify add secret-file":        {mail + " --secret-file", secret, secrets},
+		"notify add refresh-token-file": {mail + " --refresh-token-file", secret, secrets},
+		"notify add ca":                 {mail + " --ca", ca, cas},
+	}
+	for _, name := range fileFlags(t) {
+		if _, ok := given[name]; !ok && otherFiles[name] == "" {
+			t.Errorf("no test gives %q its file in the forms in which people save it", name)
+		}
+	}
+	file := filepath.Join(t.TempDir(), "given")
+	for name, g := range given {
+		want, _ := json.Marshal(g.want)
+		for form, saved := range g.forms {
+			if err := os.WriteFile(file, []byte(saved), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			var out strings.Builder
+			Run(t.Context(), slices.Concat(flags, strings.Fields(g.command), []string{file}),
+				Streams{In: strings.NewReader(""), Out: &out, Err: &out})
+			if got := calls.take(); !strings.Contains(got, string(want)) {
+				t.Errorf("%s, %s: the cluster has got %q, and the command says: %s", name, form, got, out.String())
+			}
+		}
+	}
+}
+
+// fileFlags returns all flags and arguments that name a file, each after the words of its command.
+func fileFlags(t *testing.T) (all []string) {
+	model, err := Model()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, command := range append(model.Leaves(false), model.Node) {
+		for _, v := range command.Values() {
+			if v.Tag.Type == "existingfile" || v.Tag.Type == "path" && (v.Name == "file" || v.Tag.PlaceHolder == "FILE") {
+				all = append(all, strings.TrimSpace(command.Path()+" "+v.Name))
+			}
+		}
+	}
+	if len(all) < 10 {
+		t.Fatalf("only these flags name files: %q", all)
+	}
+	return all
+}
+
+// TestGivenJoinToken: a join token is taken in all its forms, from a file and from standard input.
+func TestGivenJoinToken(t *testing.T) {
+	token, file := "pmsapp-join."+strings.Repeat("aB3-_.", 25)+"x", filepath.Join(t.TempDir(), "token")
+	for form, saved := range savedtest.Pasted(token + "\n") {
+		if err := os.WriteFile(file, []byte(saved), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for _, cmd := range []joinCmd{{File: file}, {Token: "-"}} {
+			got, err := cmd.token(&env{Streams: Streams{In: strings.NewReader(saved), Err: io.Discard}})
+			if got != token || err != nil {
+				t.Errorf("%s, %+v: %q, %v", form, cmd, got, err)
+			}
+		}
+	}
+}

@@ -1,0 +1,58 @@
+package textfile
+
+import "strings"
+
+// tokenStart begins every token of pmsApp: those of admins and programs, and those for a join.
+const tokenStart = "pmsapp-"
+
+// Token finds a token in a text that somebody has saved or pasted. It leaves out quotes and words around the token,
+// such as the command that uses it. If a mail program has broken the line, or quoted it, the pieces are joined again.
+// A text without a token is returned without the blanks at its ends, so that the caller can say what is wrong with it.
+func Token(text string) string {
+	var token strings.Builder
+	for line := range strings.Lines(text) {
+		// "=" ends a broken line in quoted-printable mails, and a backslash does in a shell.
+		line = strings.TrimFunc(line, func(r rune) bool { return unseen(r) || r == '>' || r == '=' || r == '\\' })
+		if token.Len() == 0 {
+			line = fromToken(line)
+		} else if line == "" || strings.ContainsFunc(strings.TrimRight(line, closing), outsideToken) {
+			break // The token has ended, and this line belongs to the text after it.
+		}
+		end := strings.IndexFunc(line, outsideToken)
+		if end >= 0 {
+			token.WriteString(line[:end])
+			break
+		}
+		token.WriteString(line)
+	}
+	if token.Len() == 0 {
+		return strings.TrimFunc(text, unseen)
+	}
+	return strings.TrimRight(token.String(), ".") // the full stop of a sentence
+}
+
+// closing has the characters that people and their programs put behind a token.
+const closing = "\"'`”’»"
+
+// fromToken returns a line from the beginning of its token on, or "" if it has none. Other words with the same
+// beginning, such as the option --pmsapp-token, have no dot.
+func fromToken(line string) string {
+	for {
+		at := strings.Index(line, tokenStart)
+		if at < 0 {
+			return ""
+		}
+		line = line[at+len(tokenStart):]
+		if kind := strings.TrimLeft(line, "abcdefghijklmnopqrstuvwxyz"); strings.HasPrefix(kind, ".") &&
+			isTokenKind(line[:len(line)-len(kind)]) {
+			return tokenStart + line
+		}
+	}
+}
+
+func isTokenKind(word string) bool { return word == "admin" || word == "token" || word == "join" }
+
+// outsideToken tells whether tokens cannot have a character. They consist of base64url and dots.
+func outsideToken(r rune) bool {
+	return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' || r == '_' || r == '.')
+}

@@ -22,6 +22,6 @@ func driver(ctx context.Context, d cli.CSIDriver) error {
 	if err != nil {
 		return err
 	}
-	run.Node = csi.NewNode(id, csi.Host{})
+	run.Node, run.Server = csi.NewNode(id, csi.Host{}), d.Server
 	return run.Serve(ctx, d.Socket)
 }

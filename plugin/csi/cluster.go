@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -27,6 +28,7 @@ type API interface {
 	DeleteVolume(ctx context.Context, name string, purge bool) error
 	Export(ctx context.Context, l api.NewLUN) (api.LUN, error)
 	Unexport(ctx context.Context, volume string) error
+	AddressGroup(ctx context.Context, name string) (api.AddressGroup, error)
 
 	Snapshots(ctx context.Context, volume string, p api.Page) ([]api.Snapshot, error)
 	CreateSnapshots(ctx context.Context, n api.NewSnapshot) ([]api.Snapshot, error)
@@ -50,6 +52,7 @@ const (
 // cluster is what the driver knows of pmsApp's cluster.
 type cluster struct {
 	API
+	limits atomic.Bool // the cluster is known to limit exports to addresses
 
 	mu   sync.Mutex
 	mine string // the prefix of the token; empty: the cluster was not asked yet

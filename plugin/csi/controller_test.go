@@ -189,19 +189,20 @@ func TestShare(t *testing.T) {
 	before := f.changes
 	for _, address := range []string{"192.0.2.1", "192.0.2.2", "192.0.2.1"} {
 		r := must[*csi.ControllerPublishVolumeResponse](t)(c.ControllerPublishVolume(t.Context(),
-			&csi.ControllerPublishVolumeRequest{VolumeId: v.VolumeId, NodeId: NodeID{"n", "", address}.String(),
+			&csi.ControllerPublishVolumeRequest{VolumeId: v.VolumeId, NodeId: NodeID{address, "", address}.String(),
 				VolumeCapability: many}))
 		if r.PublishContext[exportKey] != "192.0.2.10:/k8s-pvc-1" || r.PublishContext[optionsKey] != "vers=3" {
 			t.Errorf("the node is told %v", r.PublishContext)
 		}
 	}
-	if n := f.changes - before; n != 2 {
+	if n := f.changes - before; n != 4 { // a rule and a label for each
 		t.Errorf("two nodes got the share with %d changes", n)
 	}
 	_, err := c.DeleteVolume(t.Context(), &csi.DeleteVolumeRequest{VolumeId: v.VolumeId})
 	refused(t, err, codes.FailedPrecondition, "clients may be using it")
 	must[*csi.ControllerUnpublishVolumeResponse](t)(c.ControllerUnpublishVolume(t.Context(),
-		&csi.ControllerUnpublishVolumeRequest{VolumeId: v.VolumeId, NodeId: NodeID{"n", "", "192.0.2.1"}.String()}))
+		&csi.ControllerUnpublishVolumeRequest{VolumeId: v.VolumeId,
+			NodeId: NodeID{"192.0.2.1", "", "192.0.2.1"}.String()}))
 	if left := f.rules[v.VolumeId]; len(left) != 1 || left[0].Client != "192.0.2.2/32" {
 		t.Errorf("the share is still open to %v", left)
 	}

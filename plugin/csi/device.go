@@ -22,7 +22,8 @@ type lun struct{ portal, target, serial, ticket string }
 // device by the serial number of the volume. So it is never another volume's device, whatever name or number it has.
 func (n *Node) attach(ctx context.Context, l lun) (device string, err error) {
 	if disks, _ := n.disks(l.target); disks[l.serial] == "" || n.isStale(l.target, l.ticket) {
-		if err := n.login(ctx, l); err != nil {
+		err := n.login(ctx, l)
+		if n.report.tried(l.portal, err); err != nil {
 			return "", err
 		}
 	}
@@ -30,7 +31,9 @@ func (n *Node) attach(ctx context.Context, l lun) (device string, err error) {
 	for { // the kernel looks for disks after the login, and udev makes the devices of multipath later
 		if at := n.device(l); at != "" {
 			took(ctx, "waiting for the device", began)
-			n.bePatient(ctx, l)
+			for _, dir := range n.sessions(l.target) {
+				_ = n.bePatient(dir) // the volume is usable without that; the watch tries again, and logs a failure
+			}
 			return at, nil
 		}
 		if !sleep(ctx, 20*time.Millisecond) {
@@ -40,24 +43,12 @@ func (n *Node) attach(ctx context.Context, l lun) (device string, err error) {
 	}
 }
 
-// bePatient lets the commands of a volume's disk take a day, as docs/HOSTS.md advises for Linux. Otherwise the kernel
-// fails them when the volume has waited for three minutes.
-// A volume is usable without that, so a failure only goes into the log.
-func (n *Node) bePatient(ctx context.Context, l lun) {
-	began := time.Now()
-	disks, _ := n.disks(l.target)
-	file := n.system.Path("/sys/block/" + disks[l.serial] + "/device/timeout")
-	if err := os.WriteFile(file, []byte("86400\n"), 0o644); err != nil {
-		took(ctx, fmt.Sprintf("failing to set the disk's timeout, so pods will not wait long for it (%v)", err), began)
-	}
-}
-
 // isStale reports whether this node has a session with a target from an earlier export, which had another ticket. The
 // target refuses it for good, and what the node remembers of the volume's content may be wrong.
 func (n *Node) isStale(target, ticket string) bool {
 	return ticket != "" && slices.ContainsFunc(n.sessions(target), func(dir string) bool {
-		shown, err := os.ReadFile(filepath.Join(dir, "username"))
-		return err == nil && strings.TrimSpace(string(shown)) != ticket
+		shown, err := setting(filepath.Join(dir, "username"))
+		return err == nil && shown != ticket
 	})
 }
 
@@ -86,17 +77,31 @@ func (n *Node) login(ctx context.Context, l lun) error {
 			"--name", "node.session.auth.username", "--value", l.ticket,
 			"--name", "node.session.auth.password", "--value", l.ticket)
 	}
-	for _, step := range [][]string{{"--op", "new"}, settings, {"--login"}} {
-		if _, err := n.system.Run(ctx, "iscsiadm", append(record, step...)...); err != nil {
-			return n.whyNoLogin(ctx, l, err)
-		}
+	run := func(step ...string) error {
+		_, err := n.system.Run(ctx, "iscsiadm", append(record, step...)...)
+		return err
+	}
+	err := run("--op", "new")
+	if err == nil {
+		err = run(settings...)
+	}
+	if err == nil {
+		// Nodes in FIPS mode have no MD5, and older clusters have nothing else. An old open-iscsi refuses this setting,
+		// and uses MD5.
+		_ = run("--op", "update", "--name", "node.session.auth.chap_algs", "--value", "SHA256,MD5")
+		err = run("--login")
+	}
+	if err != nil {
+		return n.whyNoLogin(ctx, l, err)
 	}
 	return nil
 }
 
 // whyNoLogin returns the error for a login that has failed with err. It says what to do about the usual mistakes.
 func (n *Node) whyNoLogin(ctx context.Context, l lun, err error) error {
-	const timeOut, noDaemon = 8, 20 // exit statuses of iscsiadm: it does not reach the portal, or iscsid
+	// These exit statuses of iscsiadm say that it does not reach the portal, that it does not reach iscsid, and that the
+	// target has refused the login.
+	const timeOut, noDaemon, refused = 8, 20, 24
 	if ctx.Err() != nil || exitCode(err) == timeOut {
 		return refuse(codes.Unavailable, "this node could not log in at %s in time: check that no firewall is between "+
 			"them, and that pmsapp status shows a leader (%v)", l.portal, err)
@@ -109,6 +114,10 @@ func (n *Node) whyNoLogin(ctx context.Context, l lun, err error) error {
 		return refuse(codes.Unavailable, "this node has the iSCSI name %s now, and Kubernetes still knows it by the "+
 			"name %s: delete the driver's pod on this node, so that a new one reports the name (%v)", now,
 			n.id.Initiator, err)
+	}
+	if exitCode(err) == refused {
+		return refuse(codes.Unavailable, "pmsApp has refused the login. If this node has a new address, the driver "+
+			"lets it in within two minutes. Otherwise pmsapp event list tells the reason (%v)", err)
 	}
 	return refuse(codes.Unavailable, "%v", err)
 }
@@ -195,8 +204,7 @@ func (n *Node) disks(target string) (bySerial map[string]string, session bool) {
 	bySerial = map[string]string{}
 	for _, s := range n.sessions(target) {
 		session = true
-		blocks, _ := filepath.Glob(filepath.Join(s, "device/target*/*/block/*"))
-		for _, b := range blocks {
+		for _, b := range disksOf(s) {
 			page, err := os.ReadFile(filepath.Join(b, "device/vpd_pg80"))
 			if err == nil && len(page) > 4 { // a header of 4 bytes
 				bySerial[strings.Trim(string(page[4:]), " \x00")] = filepath.Base(b)
@@ -206,11 +214,22 @@ func (n *Node) disks(target string) (bySerial map[string]string, session bool) {
 	return bySerial, session
 }
 
-// sessions returns the directories in which the kernel describes this node's sessions with a target.
-func (n *Node) sessions(target string) []string {
+// disksOf returns the directories in which the kernel describes the disks of a session.
+func disksOf(session string) []string {
+	all, _ := filepath.Glob(filepath.Join(session, "device/target*/*/block/*")) // the pattern is correct
+	return all
+}
+
+// allSessions returns the directories in which the kernel describes this node's sessions.
+func (n *Node) allSessions() []string {
 	all, _ := filepath.Glob(n.system.Path("/sys/class/iscsi_session/session*")) // the pattern is correct
-	return slices.DeleteFunc(all, func(dir string) bool {
-		name, err := os.ReadFile(filepath.Join(dir, "targetname"))
-		return err != nil || strings.TrimSpace(string(name)) != target // the session may have ended just now
+	return all
+}
+
+// sessions returns those of the sessions with a target.
+func (n *Node) sessions(target string) []string {
+	return slices.DeleteFunc(n.allSessions(), func(dir string) bool {
+		name, err := setting(filepath.Join(dir, "targetname"))
+		return err != nil || name != target // the session may have ended just now
 	})
 }

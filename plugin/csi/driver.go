@@ -10,6 +10,7 @@ import (
 	"os"
 	"path"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
@@ -21,7 +22,9 @@ import (
 type Driver struct {
 	Controller *Controller // nil: this process does not have it
 	Node       *Node       // nil: this process does not have it
-	Log        *slog.Logger
+	// Server is an address of pmsApp's cluster. If it is set, the node service watches its address and its sessions.
+	Server string
+	Log    *slog.Logger
 }
 
 // Serve answers the orchestrator at a Unix socket, as in unix:///csi/csi.sock, until ctx ends. Then it waits a moment
@@ -39,6 +42,15 @@ func (d Driver) Serve(ctx context.Context, endpoint string) error {
 	}
 	if d.Node != nil {
 		csi.RegisterNodeServer(s, d.Node)
+	}
+	if d.Node != nil && d.Server != "" {
+		w := newWatch(d.Node, d.Server, l.Addr().String(), d.Log)
+		w.look(ctx) // before the orchestrator asks for the node's id
+		watching, stop := context.WithCancel(ctx)
+		var watch sync.WaitGroup
+		watch.Go(func() { w.run(watching) })
+		defer watch.Wait()
+		defer stop()
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- s.Serve(l) }() // ends with Stop

@@ -20,6 +20,8 @@ type fakeCluster struct {
 	snapshots map[string][]api.Snapshot
 	rules     map[string][]api.ShareRule
 	preferred map[string]string // the node that is preferred for a volume
+	older     bool              // it has a release without source addresses
+	loggedIn  string            // the address from which a host uses the LUNs; empty: none does
 	changes   int               // how many calls have changed something
 	// lose is called after each change with its number. If it returns true, the answer is lost.
 	lose func(change int) bool
@@ -151,17 +153,33 @@ func (f *fakeCluster) Export(_ context.Context, l api.NewLUN) (api.LUN, error) {
 		if len(v.Maps) > 0 {
 			return api.Errorf(api.ErrConflict, "", "%s is a LUN of host %s", v.Name, v.Maps[0].Host)
 		}
-		if v.LUN != nil && (!slices.Equal(v.LUN.Initiators, l.Initiators) || v.LUN.CHAPUser != l.CHAPUser) {
+		if f.older && (l.Addresses != nil || l.UnlessInUse) {
+			return api.Errorf(api.ErrInvalid, "", "unknown field")
+		}
+		if kept := l.Change && v.LUN != nil && v.LUN.CHAPUser == l.CHAPUser; l.CHAPSecret == "" && !kept {
+			return api.Errorf(api.ErrInvalid, "", "CHAP needs a name and a secret")
+		}
+		if l.UnlessInUse && f.loggedIn != "" && !slices.Contains(l.Addresses, f.loggedIn) {
+			return api.Errorf(api.ErrConflict, "", "%s is in use at %s", v.Name, f.loggedIn)
+		}
+		if v.LUN != nil && !l.Change && (!slices.Equal(v.LUN.Initiators, l.Initiators) || v.LUN.CHAPUser != l.CHAPUser) {
 			return api.Errorf(api.ErrConflict, "", "%s is exported already", v.Name)
 		}
 		v.LUN = &api.LUN{Volume: v.Name, Target: targets.TargetName(v.Name), Number: 1, Initiators: l.Initiators,
-			CHAPUser: l.CHAPUser, Portals: []string{"192.0.2.10:3260"}}
+			CHAPUser: l.CHAPUser, Addresses: l.Addresses, Portals: []string{"192.0.2.10:3260"}}
 		return nil
 	})
 	if err != nil {
 		return api.LUN{}, err
 	}
 	return *v.LUN, nil
+}
+
+func (f *fakeCluster) AddressGroup(_ context.Context, name string) (api.AddressGroup, error) {
+	if f.older {
+		return api.AddressGroup{}, api.Errorf(api.ErrNotFound, "", "there is no such call")
+	}
+	return api.AddressGroup{Name: name}, nil
 }
 
 func (f *fakeCluster) Unexport(_ context.Context, volume string) error {

@@ -53,12 +53,18 @@ func (c *Controller) ListVolumes(ctx context.Context, r *csi.ListVolumesRequest)
 	if err != nil {
 		return nil, err
 	}
+	limits, err := c.cluster.limitsSources(ctx)
+	if err != nil {
+		return nil, err
+	}
 	out := &csi.ListVolumesResponse{}
 	all, out.NextToken = cut(p, all, func(v api.Volume) string { return v.Name })
 	for _, v := range all {
 		e := &csi.ListVolumesResponse_Entry{Volume: &csi.Volume{VolumeId: v.Name, CapacityBytes: v.Size},
 			Status: &csi.ListVolumesResponse_VolumeStatus{}}
-		if n, ok := parseNode(v.Labels[nodeLabel]); ok && has(v, n) {
+		// Kubernetes publishes a volume again if its node is not listed. That limits the exports which were made before
+		// the driver or the cluster could do so.
+		if n, ok := parseNode(v.Labels[nodeLabel]); ok && has(v, n) && (!limits || isSettled(v.LUN, n)) {
 			e.Status.PublishedNodeIds = []string{n.String()}
 		}
 		out.Entries = append(out.Entries, e)

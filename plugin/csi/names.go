@@ -21,11 +21,12 @@ const (
 
 // These labels of volumes and snapshots have what the driver has to know of them later.
 const (
-	nameLabel   = "csi-name"   // the name that the orchestrator has chosen; the volume is complete if it is there
-	sourceLabel = "csi-source" // the id of the snapshot or volume from which the volume was made
-	nodeLabel   = "csi-node"   // the id of the node that may use the volume
-	groupLabel  = "csi-group"  // the id of the group to which a snapshot belongs
-	guestLabel  = "guest"      // for people: whose volume it is, as in "default/data-postgres-0"
+	nameLabel    = "csi-name"    // the name that the orchestrator has chosen; the volume is complete if it is there
+	sourceLabel  = "csi-source"  // the id of the snapshot or volume from which the volume was made
+	nodeLabel    = "csi-node"    // the id of the node that may use the volume
+	clientsLabel = "csi-clients" // of a share: the addresses of the nodes that may mount it
+	groupLabel   = "csi-group"   // the id of the group to which a snapshot belongs
+	guestLabel   = "guest"       // for people: whose volume it is, as in "default/data-postgres-0"
 )
 
 // storedName returns the name that a volume or a snapshot has in pmsApp. It is always the same for the same name.
@@ -62,7 +63,7 @@ func parseSnapshot(id string) (volume, snapshot string, ok bool) {
 type NodeID struct {
 	Name      string // the name that the orchestrator gives the node
 	Initiator string // the node's iSCSI name; empty: it has none, and can use shares only
-	Address   string // the IP address from which it mounts shares
+	Address   string // the IP address from which the cluster sees it come
 }
 
 // maxNodeID is how long the id of a node may be in Kubernetes, in bytes.

@@ -20,17 +20,22 @@ import (
 // logged in to, and what is mounted. Its methods are safe for concurrent use.
 type Node struct {
 	csi.UnimplementedNodeServer
-	id     NodeID
+	id     NodeID // the id at the start; report has the present address
+	report report
 	system System
 	busy   busy
 }
 
 // NewNode returns the service for the node on which the process runs.
-func NewNode(id NodeID, s System) *Node { return &Node{id: id, system: s} }
+func NewNode(id NodeID, s System) *Node {
+	return &Node{id: id, report: report{address: id.Address}, system: s}
+}
 
 // NodeGetInfo tells the orchestrator the id by which the controller recognises this node, and where the node is.
 func (n *Node) NodeGetInfo(context.Context, *csi.NodeGetInfoRequest) (*csi.NodeGetInfoResponse, error) {
-	return &csi.NodeGetInfoResponse{NodeId: n.id.String(), AccessibleTopology: topologyOf(n.id.Name)}, nil
+	id := n.id
+	id.Address = n.report.tell()
+	return &csi.NodeGetInfoResponse{NodeId: id.String(), AccessibleTopology: topologyOf(n.id.Name)}, nil
 }
 
 // NodeGetCapabilities lists the optional calls that this driver has.
@@ -94,7 +99,8 @@ func (n *Node) stageShare(ctx context.Context, r *csi.NodeStageVolumeRequest) er
 		}
 		return nil
 	}
-	options := append([]string{r.GetPublishContext()[optionsKey]},
+	// With "hard" pods wait for a cluster that is away, also on a node whose nfsmount.conf says otherwise.
+	options := append([]string{"hard", r.GetPublishContext()[optionsKey]},
 		r.GetVolumeCapability().GetMount().GetMountFlags()...)
 	return n.mount(ctx, at, "--types", "nfs", "--options", strings.Join(options, ","), from)
 }

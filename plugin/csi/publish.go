@@ -24,8 +24,8 @@ const (
 	optionsKey = "options" // with these options
 )
 
-// ControllerPublishVolume lets a node use a volume. A LUN is opened to the iSCSI name of that node alone; so as long
-// as one node may use it, another one is refused.
+// ControllerPublishVolume lets a node use a volume. A LUN is opened to the iSCSI name and the address of that
+// node alone; so as long as one node may use it, another one is refused.
 func (c *Controller) ControllerPublishVolume(ctx context.Context, r *csi.ControllerPublishVolumeRequest) (
 	*csi.ControllerPublishVolumeResponse, error) {
 	switch {
@@ -78,12 +78,17 @@ func (c *Controller) openLUN(ctx context.Context, v api.Volume, n NodeID) (map[s
 			return nil, err
 		}
 	}
-	if has(v, n) && v.Labels[nodeLabel] != n.String() {
-		if v, err = c.label(ctx, v, n.String()); err != nil {
-			return nil, err
-		}
-	}
 	if !has(v, n) {
+		return nil, taken(v, n)
+	}
+	if err := c.follow(ctx, v, n); err != nil {
+		return nil, err
+	}
+	// The label comes last: until it has the node's id, Kubernetes repeats the call.
+	if v, err = c.label(ctx, v, nodeLabel, n.String()); err != nil {
+		return nil, err
+	}
+	if !has(v, n) { // another controller has taken it away meanwhile
 		return nil, taken(v, n)
 	}
 	if len(v.LUN.Portals) == 0 {
@@ -95,10 +100,14 @@ func (c *Controller) openLUN(ctx context.Context, v api.Volume, n NodeID) (map[s
 
 // export exports a volume to a node, unless somebody else is faster. It returns the volume as it is afterwards.
 func (c *Controller) export(ctx context.Context, name string, n NodeID) (api.Volume, error) {
+	from, err := c.cluster.sourcesOf(ctx, n)
+	if err != nil {
+		return api.Volume{}, err
+	}
 	ticket := newTicket(n)
 	_, refusal := change(ctx, c.cluster, name, func(ctx context.Context) (api.LUN, error) {
 		return c.cluster.Export(ctx, api.NewLUN{Volume: name, Initiators: []string{n.Initiator}, CHAPUser: ticket,
-			CHAPSecret: ticket})
+			CHAPSecret: ticket, Addresses: from})
 	})
 	if refusal != nil && !errors.Is(refusal, api.ErrConflict) {
 		return api.Volume{}, refusal
@@ -142,14 +151,17 @@ func holder(v api.Volume) string {
 	return strings.Join(v.LUN.Initiators, ", ") + " by hand"
 }
 
-// label writes into a volume's labels which node may use it. An empty id means that none may.
-func (c *Controller) label(ctx context.Context, v api.Volume, id string) (api.Volume, error) {
+// label gives a label of a volume a value, unless it has it. An empty value removes the label.
+func (c *Controller) label(ctx context.Context, v api.Volume, name, value string) (api.Volume, error) {
+	if v.Labels[name] == value {
+		return v, nil
+	}
 	labels := maps.Clone(v.Labels)
 	if labels == nil {
 		labels = map[string]string{}
 	}
-	if labels[nodeLabel] = id; id == "" {
-		delete(labels, nodeLabel)
+	if labels[name] = value; value == "" {
+		delete(labels, name)
 	}
 	return ask(ctx, func(ctx context.Context) (api.Volume, error) {
 		return c.cluster.SetLabels(ctx, v.Name, api.SetLabels{Labels: labels})
@@ -169,7 +181,7 @@ func (c *Controller) ControllerUnpublishVolume(ctx context.Context, r *csi.Contr
 		case v.LUN != nil && (!known || belongs(v, n)):
 			return c.closeLUN(ctx, v)
 		case v.LUN == nil && v.Labels[nodeLabel] != "": // an earlier call was interrupted
-			_, err := c.label(ctx, v, "")
+			_, err := c.label(ctx, v, nodeLabel, "")
 			return err
 		}
 		return nil
@@ -213,7 +225,7 @@ func (c *Controller) closeLUN(ctx context.Context, v api.Volume) error {
 		return now, c.cluster.Unexport(ctx, v.Name)
 	})
 	if err == nil && now.LUN == nil {
-		_, err = c.label(ctx, now, "")
+		_, err = c.label(ctx, now, nodeLabel, "")
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package csi
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -27,6 +28,10 @@ func (c *Controller) openShare(ctx context.Context, v api.Volume, n NodeID) (map
 		})
 	}
 	if err != nil {
+		return nil, err
+	}
+	after, unused := parseClients(v.Labels[clientsLabel]).with(n)
+	if err := c.setClients(ctx, v, after, unused); err != nil {
 		return nil, err
 	}
 	if len(s.Servers) == 0 {
@@ -56,8 +61,27 @@ func mayMount(s api.Share, n NodeID) bool {
 
 // closeShare takes a share from a node or, if n has no name, from all.
 func (c *Controller) closeShare(ctx context.Context, v api.Volume, n NodeID) error {
-	_, err := change(ctx, c.cluster, v.Name, func(ctx context.Context) (none struct{}, err error) {
-		return none, c.cluster.UnexportShare(ctx, v.Name, n.Address)
-	})
+	if n.Name == "" {
+		return c.setClients(ctx, v, clients{}, []string{""}) // the empty client stands for all rules
+	}
+	after, unused := parseClients(v.Labels[clientsLabel]).without(n)
+	return c.setClients(ctx, v, after, unused)
+}
+
+// setClients removes the rules of unused addresses, and then records the clients. So a call that is interrupted forgets
+// no rule.
+func (c *Controller) setClients(ctx context.Context, v api.Volume, now clients, unused []string) error {
+	for _, address := range unused {
+		_, err := change(ctx, c.cluster, v.Name, func(ctx context.Context) (none struct{}, err error) {
+			return none, c.cluster.UnexportShare(ctx, v.Name, address)
+		})
+		if err != nil && !errors.Is(err, api.ErrNotFound) {
+			return err
+		}
+	}
+	_, err := c.label(ctx, v, clientsLabel, now.String())
+	if errors.Is(err, api.ErrInvalid) { // the volume's note and other labels leave no room, which must not stop pods
+		return nil
+	}
 	return err
 }

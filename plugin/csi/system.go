@@ -6,10 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"strings"
 	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/targets"
 )
 
 // System is the operating system of a node, as far as the node service uses it. Its commands are those of Linux:
@@ -89,20 +92,32 @@ func Identify(s System, name, server string) (NodeID, error) {
 	if n.Initiator, err = initiatorOf(s); err != nil { // a node without open-iscsi has none, and can use shares
 		return n, err
 	}
+	if n.Address, err = (Host{}).own(server); err != nil {
+		return n, err
+	}
+	return n, n.check()
+}
+
+// seen implements network.
+func (Host) seen(ctx context.Context, portal string) (netip.Addr, error) {
+	return targets.AskSource(ctx, portal)
+}
+
+// own implements network.
+func (Host) own(server string) (string, error) {
 	if _, _, err := net.SplitHostPort(server); err != nil {
 		server = net.JoinHostPort(server, "2049")
 	}
 	c, err := net.Dial("udp", server) // this sends nothing, and only chooses a route
 	if err != nil {
-		return n, fmt.Errorf("finding the address from which this node reaches %s: %w", server, err)
+		return "", fmt.Errorf("finding the address from which this node reaches %s: %w", server, err)
 	}
 	defer c.Close()
 	own, err := net.InterfaceAddrs()
 	if err != nil {
-		return n, fmt.Errorf("reading the node's addresses: %w", err)
+		return "", fmt.Errorf("reading the node's addresses: %w", err)
 	}
-	n.Address = ownAddress(c.LocalAddr().(*net.UDPAddr).IP, c.RemoteAddr().(*net.UDPAddr).IP, own).String()
-	return n, n.check()
+	return ownAddress(c.LocalAddr().(*net.UDPAddr).IP, c.RemoteAddr().(*net.UDPAddr).IP, own).String(), nil
 }
 
 // ownAddress returns the address by which others know this machine. from is the address from which it reaches the

@@ -73,6 +73,7 @@ func TestSuite(t *testing.T) {
 	if !isDying {
 		oneWriter(t, cfg.ControllerAddress)
 		formerWriter(t, cfg.ControllerAddress)
+		newAddress(t, c, cfg.ControllerAddress)
 		share(t, c, cfg.ControllerAddress)
 		oneExport(t, c, cfg.ControllerAddress)
 		manyVolumes(t, cfg.ControllerAddress)

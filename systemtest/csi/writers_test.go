@@ -86,7 +86,7 @@ func formerWriter(t *testing.T, socket string) {
 	t.Helper()
 	o, how := newOrchestrator(t, socket), access(spec.VolumeCapability_AccessMode_SINGLE_NODE_WRITER)
 	lost := csi.NodeID{Name: "lost", Initiator: "iqn.2000-01.org.example:same", Address: "127.0.0.1"}
-	copied := csi.NodeID{Name: "copy", Initiator: lost.Initiator, Address: "127.0.0.2"}
+	copied := csi.NodeID{Name: "copy", Initiator: lost.Initiator, Address: lost.Address}
 	id := o.create("former", how)
 	old, err := o.publish(id, lost, how)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -169,12 +170,31 @@ func (h *Host) login(portal, target string) error {
 			return err
 		}
 	}
-	if err := os.MkdirAll(h.Path("/sys/block/"+name+"/device"), 0o755); err != nil {
+	if err := h.describe(s, name, portal, h.records[target]); err != nil {
 		return err
 	}
 	return errors.Join(os.MkdirAll(block, 0o755), os.WriteFile(filepath.Join(s.dir, "targetname"),
 		[]byte(target+"\n"), 0o600), os.WriteFile(filepath.Join(s.dir, "username"), []byte(user+"\n"), 0o600),
 		os.WriteFile(filepath.Join(block, "vpd_pg80"), []byte("\x00\x80\x00\x20"+disk.Serial()), 0o600), s.resize())
+}
+
+// describe makes the files with the portal and the time limits of a session and its disk.
+func (h *Host) describe(s *session, disk, portal string, record map[string]string) error {
+	recovery := "120"
+	switch {
+	case h.Multipath: // multipathd overrides the record
+		recovery = "5"
+	case record["node.session.timeo.replacement_timeout"] == "-1":
+		recovery = "off"
+	}
+	address, port, err := net.SplitHostPort(portal)
+	connection := s.dir + "/device/connection1:0/iscsi_connection/connection1:0"
+	for file, value := range map[string]string{s.dir + "/recovery_tmo": recovery,
+		h.Path("/sys/block/" + disk + "/device/timeout"): "30",
+		connection + "/persistent_address":               address, connection + "/persistent_port": port} {
+		err = errors.Join(err, os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(value+"\n"), 0o600))
+	}
+	return err
 }
 
 // take puts a multipath device above a disk.

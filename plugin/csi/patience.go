@@ -1,0 +1,60 @@
+package csi
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+)
+
+// Pods wait for a cluster that is away, however long that takes. Linux has two limits that would make it fail their
+// I/O instead, and docs/HOSTS.md advises to lift both:
+//
+//   - the time for which a session may be without a connection. It is two minutes by default, and multipathd sets it to
+//     five seconds when it takes a disk.
+//   - the time that a command may take. With its repetitions that is three minutes by default.
+
+// bePatient lifts the limits of a session and of its disks. dir is where the kernel describes the session.
+func (n *Node) bePatient(dir string) error {
+	all := []error{settle(filepath.Join(dir, "recovery_tmo"), "off")}
+	for _, disk := range disksOf(dir) {
+		all = append(all, settle(n.system.Path("/sys/block/"+filepath.Base(disk)+"/device/timeout"), "86400"))
+	}
+	return errors.Join(all...)
+}
+
+// settle gives a setting of the kernel a value, unless it has it. It is no error if the session has just ended, or if
+// it has no connection: then the kernel takes no value, and a later call makes up for it.
+func settle(file, value string) error {
+	if now, err := setting(file); err == nil && now == value {
+		return nil
+	}
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_TRUNC, 0)
+	if err == nil {
+		_, err = f.WriteString(value + "\n")
+		err = errors.Join(err, f.Close())
+	}
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.EBUSY) {
+		return nil
+	}
+	return err
+}
+
+// setting reads a file of the kernel that has one value.
+func setting(file string) (string, error) {
+	b, err := os.ReadFile(file)
+	return strings.TrimSpace(string(b)), err
+}
+
+// ownSessions returns the directories of the sessions that a driver of any release has made on this node. They show a
+// ticket with the node's name.
+func (n *Node) ownSessions() (own []string) {
+	for _, dir := range n.allSessions() {
+		if shown, _ := setting(filepath.Join(dir, "username")); strings.HasPrefix(shown, n.id.Name+"/") {
+			own = append(own, dir)
+		}
+	}
+	return own
+}

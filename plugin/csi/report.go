@@ -1,0 +1,51 @@
+package csi
+
+import "sync"
+
+// report is what the calls of the node service and its watch know together of the node's address.
+type report struct {
+	mu      sync.Mutex // guards all fields
+	address string     // the address in the node's id
+	told    bool       // the orchestrator has asked for the id since it got this address
+	portal  string     // where the node has last tried to log in; empty: it has not tried
+	failed  bool       // that login has failed, and the watch has not seen that yet
+}
+
+// tell returns the address for the orchestrator.
+func (r *report) tell() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.told = true
+	return r.address
+}
+
+// isTold reports whether the orchestrator knows the present address.
+func (r *report) isTold() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.told
+}
+
+// move sets the address, and returns the former one.
+func (r *report) move(address string) (former string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	former, r.address = r.address, address
+	r.told = r.told && former == address
+	return former
+}
+
+// tried notes a login.
+func (r *report) tried(portal string, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.portal, r.failed = portal, r.failed || err != nil
+}
+
+// lastLogin returns the portal of the last login, and whether a login has failed since the last call.
+func (r *report) lastLogin() (portal string, failed bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	failed, r.failed = r.failed, false
+	return r.portal, failed
+}

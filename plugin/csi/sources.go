@@ -1,0 +1,76 @@
+package csi
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+)
+
+// limitsSources reports whether the cluster can limit an export to addresses. It cannot if it has an older release, or
+// if its upgrade is not finished.
+func (c *cluster) limitsSources(ctx context.Context) (bool, error) {
+	if c.limits.Load() {
+		return true, nil
+	}
+	prefix, err := c.prefix(ctx)
+	if err != nil {
+		return false, err
+	}
+	_, err = ask(ctx, func(ctx context.Context) (api.AddressGroup, error) {
+		return c.AddressGroup(ctx, prefix+"hosts") // address groups have come with the same release
+	})
+	if errors.Is(err, api.ErrNotFound) {
+		return false, nil
+	}
+	c.limits.Store(err == nil)
+	return err == nil, err
+}
+
+// sourcesOf returns the addresses to which an export for a node is limited, or nil if it cannot be limited.
+func (c *cluster) sourcesOf(ctx context.Context, n NodeID) (api.Addresses, error) {
+	if net.ParseIP(n.Address) == nil {
+		return nil, nil
+	}
+	if can, err := c.limitsSources(ctx); !can {
+		return nil, err
+	}
+	return api.Addresses{n.Address}, nil
+}
+
+// isSettled reports whether the export of a node needs no other addresses. It may have more than the node's, if an
+// admin has added them. An export without a ticket stays as it is, because it cannot be changed safely: see follow.
+func isSettled(l *api.LUN, n NodeID) bool {
+	node := net.ParseIP(n.Address)
+	return l.CHAPUser == "" || node == nil || slices.ContainsFunc(l.Addresses, func(entry string) bool {
+		allowed, err := api.ParseClients(entry)
+		own, _ := api.ParseClients(n.Address) // it is an address
+		return err == nil && allowed.Contains(own.Addr())
+	})
+}
+
+// follow limits the export that a node has to the node's present address.
+//
+// The call names the ticket, and leaves out the password. pmsApp refuses that unless the export still has this ticket.
+// So a call that is delayed cannot take the volume back from a node that has got it meanwhile.
+func (c *Controller) follow(ctx context.Context, v api.Volume, n NodeID) error {
+	if isSettled(v.LUN, n) {
+		return nil
+	}
+	from, err := c.cluster.sourcesOf(ctx, n)
+	if from == nil {
+		return err
+	}
+	// An older node service may report another address than the cluster sees. Its pods must not lose their volume.
+	wasOpen := len(v.LUN.Addresses) == 0
+	_, err = change(ctx, c.cluster, v.Name, func(ctx context.Context) (api.LUN, error) {
+		return c.cluster.Export(ctx, api.NewLUN{Volume: v.Name, Change: true, Initiators: v.LUN.Initiators,
+			CHAPUser: v.LUN.CHAPUser, Paths: v.LUN.Paths, Addresses: from, UnlessInUse: wasOpen})
+	})
+	if wasOpen && errors.Is(err, api.ErrConflict) {
+		return nil
+	}
+	return err
+}

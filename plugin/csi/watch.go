@@ -1,0 +1,143 @@
+package csi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/targets"
+)
+
+const (
+	// round is the time between two looks of the watch.
+	round = 10 * time.Second
+	// askLimit is how long the watch waits for a portal's answer.
+	askLimit = 3 * time.Second
+	// quiet is how long it does not ask a cluster of an older release again, which records an event for each question.
+	quiet = 24 * time.Hour
+)
+
+// network tells a node its address.
+type network interface {
+	// own returns the address from which the node reaches a server.
+	own(server string) (string, error)
+	// seen returns the address from which a portal sees the node come. The error is targets.ErrNoSource if the portal
+	// answers, but is too old to tell.
+	seen(ctx context.Context, portal string) (netip.Addr, error)
+}
+
+// watch looks after what can change on a node between the calls of the orchestrator: the limits of its sessions, and
+// its address (DESIGN.md, "Only the node's address gets in").
+type watch struct {
+	node         *Node
+	network      network
+	portal       string // the portal to ask
+	registration string // the socket by which the registrar makes the driver known to kubelet
+	log          *slog.Logger
+
+	// The portal was too old to tell, at this time and while the node had this address of its own.
+	untoldAt  time.Time
+	untoldOwn string
+}
+
+// newWatch returns the watch of a node service that listens at a socket below kubelet's directory. server is an address
+// of pmsApp's cluster.
+func newWatch(n *Node, server, socket string, log *slog.Logger) *watch {
+	if host, _, err := net.SplitHostPort(server); err == nil {
+		server = host
+	}
+	return &watch{node: n, network: Host{}, portal: net.JoinHostPort(server, "3260"), log: log,
+		registration: filepath.Join(socket, "../../../plugins_registry", Name+"-reg.sock")}
+}
+
+// run looks at the node again and again, until ctx ends.
+func (w *watch) run(ctx context.Context) {
+	for sleep(ctx, round) {
+		w.look(ctx)
+		if w.node.report.isTold() {
+			continue
+		}
+		if err := registerAgain(w.registration); err != nil {
+			w.log.Warn("Kubernetes may not know this node's address: delete the driver's pod here", "err", err)
+		}
+	}
+}
+
+// look lifts the limits of the node's sessions, and brings the address in its id up to date.
+func (w *watch) look(ctx context.Context) {
+	portal, failed := w.node.report.lastLogin()
+	for _, dir := range w.node.ownSessions() {
+		if err := w.node.bePatient(dir); err != nil {
+			w.log.Warn("pods will not wait long for a volume that is away", "err", err)
+		}
+		if portal == "" {
+			portal = portalOf(dir)
+		}
+	}
+	if portal != "" {
+		w.portal = portal
+	}
+	if failed {
+		w.untoldOwn = "" // the cluster may have been upgraded, and may see another address
+	}
+	address, known := w.address(ctx)
+	if !known {
+		return
+	}
+	if former := w.node.report.move(address); former != address {
+		w.log.Info("the cluster sees this node at another address", "address", address, "former", former)
+	}
+}
+
+// address returns the address from which the cluster sees the node come. It is not known while the node does not reach
+// the cluster: the route that it has then may be only a stopgap.
+func (w *watch) address(ctx context.Context) (address string, known bool) {
+	own, err := w.network.own(w.portal)
+	if err != nil {
+		return "", false
+	}
+	if own == w.untoldOwn && time.Since(w.untoldAt) < quiet {
+		return own, true
+	}
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	seen, err := w.network.seen(ctx, w.portal)
+	if errors.Is(err, targets.ErrNoSource) {
+		w.untoldAt, w.untoldOwn = time.Now(), own
+		return own, true
+	}
+	return seen.String(), err == nil
+}
+
+// portalOf returns the portal at which a session has logged in, or "" if the session has just ended.
+func portalOf(session string) string {
+	all, _ := filepath.Glob(filepath.Join(session, "device/connection*/iscsi_connection/*")) // the pattern is correct
+	for _, dir := range all {
+		host, _ := setting(filepath.Join(dir, "persistent_address"))
+		port, _ := setting(filepath.Join(dir, "persistent_port"))
+		if net.ParseIP(host) != nil && port != "" {
+			return net.JoinHostPort(host, port)
+		}
+	}
+	return ""
+}
+
+// registerAgain makes kubelet ask for the node's id, as it does whenever the registrar's socket appears. It moves the
+// socket to a name that kubelet ignores, and back. If there is no socket, kubelet will ask when the registrar starts.
+func registerAgain(socket string) error {
+	aside := filepath.Join(filepath.Dir(socket), "."+filepath.Base(socket))
+	// The second step also finishes the work of a process that has died after the first one.
+	for _, step := range [][2]string{{socket, aside}, {aside, socket}} {
+		if err := os.Rename(step[0], step[1]); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("registering with kubelet again: %w", err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,137 @@
+package csi
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/container-storage-interface/spec/lib/go/csi"
+	"golang.org/x/sys/unix"
+
+	"github.com/pmsapp/pmsapp/appliance/targets"
+	"github.com/pmsapp/pmsapp/plugin/csi/csitest"
+)
+
+// fakeNetwork is the network of a node, which has the address mine. The portal answers with answer or with err.
+type fakeNetwork struct {
+	mine, answer string
+	err          error
+	asked        []string // the portals
+}
+
+func (f *fakeNetwork) own(string) (string, error) { return f.mine, nil }
+
+func (f *fakeNetwork) seen(_ context.Context, portal string) (netip.Addr, error) {
+	f.asked = append(f.asked, portal)
+	a, _ := netip.ParseAddr(f.answer)
+	return a, f.err
+}
+
+func watchOf(t *testing.T, n *Node, f *fakeNetwork) *watch {
+	w := newWatch(n, "198.51.100.10:7443", filepath.Join(t.TempDir(), "plugins", Name, "csi.sock"),
+		slog.New(slog.DiscardHandler))
+	w.network = f
+	return w
+}
+
+// TestWatchAddress: the node's id has the address that the cluster sees, and the orchestrator is told of each change.
+func TestWatchAddress(t *testing.T) {
+	n, h := newHost(t, &disk{})
+	h.Login = func(_, _, _, _ string) (csitest.Disk, error) { return nil, errors.New("refused") }
+	f, before := &fakeNetwork{}, ""
+	w := watchOf(t, n, f)
+	for _, step := range []struct {
+		what        string
+		now         fakeNetwork
+		login, asks bool
+		want        string
+	}{
+		{"at first", fakeNetwork{mine: "192.0.2.1", answer: "192.0.2.1"}, false, true, "192.0.2.1"},
+		{"a new address", fakeNetwork{mine: "192.0.2.2", answer: "192.0.2.2"}, false, true, "192.0.2.2"},
+		{"a cable is pulled", fakeNetwork{mine: "203.0.113.1", err: errLost}, false, true, "192.0.2.2"},
+		{"behind a router", fakeNetwork{mine: "10.0.0.1", answer: "192.0.2.3"}, false, true, "192.0.2.3"},
+		{"an older cluster", fakeNetwork{mine: "192.0.2.4", err: targets.ErrNoSource}, false, true, "192.0.2.4"},
+		{"it is left in peace", fakeNetwork{mine: "192.0.2.4", err: targets.ErrNoSource}, false, false, "192.0.2.4"},
+		{"a new address there", fakeNetwork{mine: "10.0.0.1", err: targets.ErrNoSource}, false, true, "10.0.0.1"},
+		{"a login after its upgrade", fakeNetwork{mine: "10.0.0.1", answer: "192.0.2.3"}, true, true, "192.0.2.3"},
+	} {
+		if *f = step.now; step.login {
+			if _, err := n.attach(t.Context(), lun{"192.0.2.10:3260", "target", "serial", "a/first"}); err == nil {
+				t.Fatal("the login has succeeded")
+			}
+		}
+		w.look(t.Context())
+		told := n.report.isTold()
+		id := must[*csi.NodeGetInfoResponse](t)(n.NodeGetInfo(t.Context(), &csi.NodeGetInfoRequest{})).NodeId
+		if !strings.HasSuffix(id, "/"+step.want) || told != (id == before) || (len(f.asked) > 0) != step.asks {
+			t.Errorf("%s: the id is %s, and counts as told: %t; the watch has asked %q", step.what, id, told, f.asked)
+		}
+		before = id
+	}
+	if f.asked[0] != "192.0.2.10:3260" {
+		t.Errorf("the watch asks %s, and not the portal of the login", f.asked[0])
+	}
+}
+
+// TestPatience: the sessions of pods have no time limits, whoever has set them, and other sessions keep theirs.
+func TestPatience(t *testing.T) {
+	for _, multipath := range []bool{false, true} {
+		d := &disk{strings.Repeat("1", 32), 8 << 20}
+		n, h := newHost(t, d)
+		h.Multipath = multipath
+		limits := func(session, disk, want string) {
+			t.Helper()
+			got := must[string](t)(setting(h.Path("/sys/class/iscsi_session/"+session+"/recovery_tmo"))) + " " +
+				must[string](t)(setting(h.Path("/sys/block/"+disk+"/device/timeout")))
+			if got != want {
+				t.Errorf("%s has the limits %q instead of %q; multipath: %t", session, got, want, multipath)
+			}
+		}
+		must[string](t)(n.attach(t.Context(), lun{"192.0.2.10:3260", "new", d.serial, "a/first"}))
+		limits("session1", "sdab", "off 86400")
+
+		for _, user := range []string{"a/older", "admin"} { // an older driver logs in, and then somebody else
+			for _, step := range []string{"--op new", "--op update --name node.session.auth.authmethod --value CHAP " +
+				"--name node.session.auth.username --value " + user, "--login"} {
+				must[string](t)(h.Run(t.Context(), "iscsiadm",
+					strings.Fields("--portal 192.0.2.10:3260 --targetname "+user+" "+step)...))
+			}
+		}
+		f := &fakeNetwork{err: errLost}
+		watchOf(t, NewNode(n.id, h), f).look(t.Context())
+		limits("session2", "sdac", "off 86400")
+		limits("session3", "sdad", map[bool]string{false: "120 30", true: "5 30"}[multipath])
+		if f.asked[0] != "192.0.2.10:3260" {
+			t.Errorf("a new node service asks %s, and not the portal of its sessions", f.asked[0])
+		}
+	}
+}
+
+// TestRegisterAgain: kubelet, which watches its directory, sees the registrar's socket appear.
+func TestRegisterAgain(t *testing.T) {
+	kubelet := t.TempDir()
+	dir, name := filepath.Join(kubelet, "plugins_registry"), Name+"-reg.sock"
+	socket := newWatch(nil, "192.0.2.10", filepath.Join(kubelet, "plugins", Name, "csi.sock"), nil).registration
+	if err := errors.Join(os.Mkdir(dir, 0o700), registerAgain(socket)); err != nil {
+		t.Fatal("before the registrar runs:", err)
+	}
+	events := must[int](t)(unix.InotifyInit1(unix.IN_NONBLOCK | unix.IN_CLOEXEC))
+	defer unix.Close(events)
+	must[int](t)(unix.InotifyAddWatch(events, dir, unix.IN_MOVED_TO))
+	for _, there := range []string{name, "." + name} { // the second one is left by a process that has died
+		if err := errors.Join(os.WriteFile(filepath.Join(dir, there), nil, 0o600), registerAgain(socket)); err != nil {
+			t.Fatal(err)
+		}
+		seen := make([]byte, 4096)
+		must[int](t)(unix.Read(events, seen))
+		left := must[[]os.DirEntry](t)(os.ReadDir(dir))
+		if !strings.Contains(string(seen), "\x00"+name+"\x00") || len(left) != 1 || os.Remove(socket) != nil {
+			t.Errorf("with %s: kubelet has not seen the socket appear, or %v is left", there, left)
+		}
+	}
+}

@@ -252,7 +252,9 @@ func TestGuestPods(t *testing.T) {
 	w.multipathFirst(p.create("multipath", 64, files(oneNode, ""), nil))
 
 	share := p.create("share", 64, files(manyNodes, ""), nil)
-	w.run(time.Minute, "echo shared >%[1]s/file; cat %[1]s/file", w.use(share, files(manyNodes, "")))
+	ofClass := files(manyNodes, "")
+	ofClass.GetMount().MountFlags = []string{"discard"} // as the manual advises for LUNs
+	w.run(time.Minute, "echo shared >%[1]s/file && grep ' %[1]s nfs .*,hard,' /proc/mounts", w.use(share, ofClass))
 
 	for _, id := range []string{data, source, clone, share} {
 		w.leave(id)
@@ -277,9 +279,17 @@ iscsiadm -m node -T %[1]s -p %[2]s --login
 END`, at.PublishContext["target"], at.PublishContext["portal"], at.PublishContext["ticket"])
 	w.wait("multipathd to take the disk", time.Minute, "ls -d /sys/block/sd*/holders/dm-*")
 	w.run(time.Minute, "grep '^/dev/mapper/.* %s ' /proc/mounts", w.use(id, how))
+	w.isPatient()
 	w.grow(id, 128)
 	w.hasMiB(podDir(id), 90)
 	w.leave(id)
+}
+
+// isPatient waits until no session of the node, and no disk, has a limit at which Linux would fail the I/O of pods.
+func (w *worker) isPatient() {
+	w.t.Helper()
+	w.wait("the limits to be lifted", time.Minute, `cd /sys/class/iscsi_session &&
+test "$(cat */recovery_tmo | sort -u) $(cat */device/target*/*/block/*/device/timeout | sort -u)" = 'off 86400'`)
 }
 
 // grow makes a volume larger while a pod uses it.
@@ -306,6 +316,8 @@ func untilPowerCut(t *testing.T, p pods, w *worker) (id string) {
 	t.Logf("a new volume was created after %v, and mounted after %v", created.Round(time.Millisecond),
 		time.Since(began).Round(time.Millisecond))
 	w.logSteps()
+	w.isPatient()
+	w.run(time.Minute, "grep -r 'chap_algs = SHA256,MD5' /etc/iscsi/nodes") // so the login has worked without MD5
 	w.run(time.Minute, "echo synced >%[1]s/file; sync %[1]s/file", dir)
 	w.grow(id, 512)
 	w.hasMiB(dir, 400)

@@ -10,10 +10,10 @@ export TURN ?= $(shell git rev-list --count HEAD 2>/dev/null || echo 0)
 # The random cases of tests follow the commit (internal/seed), but `make sim` and `make soak` draw fresh ones. SEED=n repeats a run.
 FRESH := SEED=$(or $(SEED),fresh)
 export SEED ?= 0x$(shell git rev-parse --short=12 HEAD 2>/dev/null || echo 1)
-PACKAGES := libiscsi-bin tgt qemu-utils qemu-block-extra iproute2 e2fsprogs mount util-linux gcc libc6-dev rpcbind nfs-common libnfs-utils mmdebstrap btrfs-progs xfsprogs systemd systemd-container apt-utils gpg gpg-agent man-db zsh fish qemu-user prometheus python3-aiosmtpd chromium npm qemu-system-x86 ovmf fdisk mtools grub-common curl openssh-client libjson-perl libio-socket-ssl-perl fuse3
-TOOLS := iscsi-test-cu tgtd qemu-img qemu-io qemu-nbd ip tc mkfs.ext4 mount fsfreeze gcc rpcinfo showmount nfs-cp mmdebstrap mkfs.btrfs mkfs.xfs systemd-analyze systemd-nspawn apt-ftparchive gpg gpg-agent man zsh fish qemu-arm promtool aiosmtpd chromium npm qemu-system-x86_64 sfdisk mcopy grub-mkimage curl ssh-keygen perl:JSON perl:IO::Socket::SSL fusermount3
+PACKAGES := libiscsi-bin tgt qemu-utils qemu-block-extra iproute2 e2fsprogs mount util-linux gcc libc6-dev rpcbind nfs-common libnfs-utils mmdebstrap btrfs-progs xfsprogs systemd systemd-container apt-utils gpg gpg-agent man-db zsh fish qemu-user prometheus python3-aiosmtpd chromium npm qemu-system-x86 ovmf fdisk mtools grub-common curl openssh-client libjson-perl libio-socket-ssl-perl fuse3 shellcheck libperl-critic-perl
+TOOLS := iscsi-test-cu tgtd qemu-img qemu-io qemu-nbd ip tc mkfs.ext4 mount fsfreeze gcc rpcinfo showmount nfs-cp mmdebstrap mkfs.btrfs mkfs.xfs systemd-analyze systemd-nspawn apt-ftparchive gpg gpg-agent man zsh fish qemu-arm promtool aiosmtpd chromium npm qemu-system-x86_64 sfdisk mcopy grub-mkimage curl ssh-keygen perl:JSON perl:IO::Socket::SSL fusermount3 shellcheck perlcritic chrt
 
-.PHONY: build install package appliance demo test test-long test-proxmox test-kubernetes image-test check race fuzz bites sites cheap guest guest-failovers soak sim reservations bench bench-nfs bench-net bench-guest scale deps
+.PHONY: build install package appliance demo test test-packages test-long test-proxmox test-kubernetes image-test check vet lint simulation race race-build fuzz bites bites-simulated bites-real sites cheap guest guest-failovers soak sim reservations bench bench-nfs bench-net bench-guest scale deps
 
 build:
 	CGO_ENABLED=0 $(GO) build ./...
@@ -49,14 +49,19 @@ demo: build
 deps:
 	@.ci/deps "$(TOOLS)" "$(PACKAGES)"
 
-check:
+check: vet lint
+
+vet:
 	@test -z "$$(gofmt -l .)" || { echo "gofmt these files:"; gofmt -l .; exit 1; }
 	$(GO) vet ./...
 	$(GO) vet -tags figures ./systemtest/guest
+
+lint:
 	GOOS=linux GOARCH=arm GOARM=6 CGO_ENABLED=0 $(GO) build -o /dev/null ./cmd/... # a witness on a small machine
 	$(GO) tool -modfile=internal/tools/go.mod staticcheck ./...
+	.ci/lint-scripts
 
-# What `check` has vetted is not vetted again.
+# What `vet` has vetted is not vetted again.
 GOTEST = $(GO) test -vet=off -v
 # The system tests wait most of their time: for elections, for timeouts, for copies. So three of a package run side by side, if they say
 # that they may (t.Parallel): each cluster has addresses of its own. More of them starve each other, and leaders lose their quorum.
@@ -68,16 +73,28 @@ NOT    = -skip '^(TestAppliance.*|TestBites|TestReplay|TestForever|TestRecord|Te
 # The cluster's tests wait for three minutes, and all others need a processor. So those begin first, and run beside the others.
 UNITS  = ./cluster/... ./replication/... ./internal/... ./target/... ./nfs/... ./appliance/... ./plugin/...
 UNIT   = $(GOTEST) -timeout 10m $(UNITS) ./cmd/...
-SYSTEM = $(GOTEST) $(SIDE) -timeout 25m $(NOT) $$($(GO) list ./systemtest/... | grep -vxF $(CALM:%=-e github.com/pmsapp/pmsapp/systemtest/%))
+SYSTEM = $(GOTEST) $(SIDE) -timeout 25m $(NOT) $$($(GO) list ./systemtest/... | grep -vxF $(patsubst %,-e github.com/pmsapp/pmsapp/systemtest/%,$(CALM) sim))
 CALMLY = $(GOTEST) $(PAIR) -timeout 25m $(NOT) $(CALM:%=./systemtest/%)
 
-test: deps build check
-	@echo "Every test, a line for each package: about 20 minutes on two processors."
+# The linters and the simulation only need processors. They get the time in which the other tests wait.
+test: deps build vet
+	@echo "Every test, a line for each package: about 25 minutes on two processors."
+	@.ci/beside "$(MAKE) -sk lint simulation" "$(MAKE) -s test-packages"
+
+test-packages:
 	@{ $(UNIT); $(SYSTEM); $(CALMLY); } | .ci/left-out
 
+simulation:
+	@$(GOTEST) -timeout 60m $(NOT) ./systemtest/sim | .ci/left-out
+
 # The simulation, and daemons whose power fails, against invariants broken on purpose: each break must be found.
-bites:
-	@$(GOTEST) -p 1 -timeout 30m -run '^TestBites$$' ./systemtest/sim ./systemtest/treesim ./systemtest/soak | .ci/left-out
+bites: bites-simulated bites-real
+
+bites-simulated:
+	@$(GOTEST) -timeout 60m -run '^TestBites$$' ./systemtest/sim | .ci/left-out
+
+bites-real:
+	@$(GOTEST) -p 1 -timeout 30m -run '^TestBites$$' ./systemtest/treesim ./systemtest/soak | .ci/left-out
 
 # The race detector makes a test ten to thirty times slower, and can only find something where goroutines run side by side. So it leaves
 # out packages and tests that have no goroutines, and the tests that plant bugs. With -short, tests that end a process at each of its
@@ -85,10 +102,14 @@ bites:
 ALONE  = internal/(catalog|reserve|schedule|lint)|appliance/(image|package)(/.*)?
 SINGLE = ^Test(Inspect|RefusedDevices|ForeignDevice|Self|SelfClone|CrashPoints|CrashPointsFree|Damage|DamagedLog|JournalCrashes|SnapshotCrashes|AgainstModel|ListingWhileItChanges|Difference|ImagePasses)$$|Bite$$
 KNOWN  = suppressions='$(CURDIR)/.ci/known-races'
+RACED  = $$($(GO) list $(UNITS) | grep -vE '/($(ALONE))$$')
 race:
-	@CGO_ENABLED=1 GORACE="atexit_sleep_ms=100 $(KNOWN)" $(GOTEST) -race -short -timeout 40m -skip '$(SINGLE)' \
-	  $$($(GO) list $(UNITS) | grep -vE '/($(ALONE))$$') | STRICT=0 .ci/left-out
+	@CGO_ENABLED=1 GORACE="atexit_sleep_ms=100 $(KNOWN)" $(GOTEST) -race -short -timeout 40m -skip '$(SINGLE)' $(RACED) | STRICT=0 .ci/left-out
 	@GORACE="$(KNOWN)" $(GOTEST) -timeout 20m -run '^TestSoak$$' ./systemtest/soak -races | .ci/left-out
+
+# This compiles what `make race` needs into Go's cache.
+race-build:
+	@CGO_ENABLED=1 $(GO) list -race -test -export -deps $(RACED) ./cmd/pmsapp >/dev/null
 
 # An upgrade, copied disks and wrong settings of appliances; and disks that lose their power or fail under load (root).
 sites: deps
@@ -98,7 +119,9 @@ sites: deps
 cheap: deps
 	@$(GOTEST) -timeout 25m -run '^TestSoakCheap$$' ./systemtest/cheap | .ci/left-out
 
-test-long: deps race bites sites cheap guest
+test-long: deps
+	@.ci/beside "$(MAKE) -sk race-build bites-simulated" "$(MAKE) -s sites bites-real guest"
+	@$(MAKE) -s cheap race
 
 # On a Proxmox host with the package pmsapp-proxmox (root): the tests of the storage plugin through the host's own PVE::Storage, with
 # three nodes of pmsApp on 127.0.0.0/8. Their storage is never written to the host's configuration, and no other one is touched.

@@ -150,12 +150,14 @@ func (k *canaries) mount(ctx context.Context) error {
 		return fmt.Errorf("no node serves the canary's share: %s", strings.Join(s.Warnings, "; "))
 	}
 	server := net.JoinHostPort(s.Servers[0].Host, strconv.Itoa(int(s.Servers[0].Port)))
-	own, err := localAddress(ctx, server)
+	own, err := sourcesFor(ctx, server)
 	if err != nil {
 		return fmt.Errorf("this machine cannot reach the shares at %s: %w", server, err)
 	}
-	if s, err = k.client.ExportShare(ctx, k.share, api.ShareRule{Client: own, Squash: "none"}); err != nil {
-		return fmt.Errorf("exporting the canary's share: %w", err)
+	for _, a := range own {
+		if s, err = k.client.ExportShare(ctx, k.share, api.ShareRule{Client: a.String(), Squash: "none"}); err != nil {
+			return fmt.Errorf("exporting the canary's share: %w", err)
+		}
 	}
 	k.nfs = nfsclient.New(nfsclient.Dial(server))
 	root, _, err := k.nfs.Mount(ctx, s.Path)
@@ -168,18 +170,6 @@ func (k *canaries) mount(ctx context.Context) error {
 	}
 	k.file = &file{k.nfs, made.File}
 	return nil
-}
-
-// localAddress returns the address of this machine from which it reaches a server.
-func localAddress(ctx context.Context, server string) (string, error) {
-	var d net.Dialer
-	c, err := d.DialContext(ctx, "tcp", server)
-	if err != nil {
-		return "", err
-	}
-	defer c.Close()
-	host, _, err := net.SplitHostPort(c.LocalAddr().String())
-	return host, err
 }
 
 // remove closes the connections, and deletes all canaries that were made.

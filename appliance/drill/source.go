@@ -1,0 +1,39 @@
+package drill
+
+import (
+	"context"
+	"net"
+	"net/netip"
+)
+
+// sourcesFor returns the addresses from which this machine reaches a server (host:port) before and after a failover.
+func sourcesFor(ctx context.Context, server string) ([]netip.Addr, error) {
+	var d net.Dialer
+	c, err := d.DialContext(ctx, "tcp", server)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	all, err := net.InterfaceAddrs()
+	if err != nil {
+		return nil, err
+	}
+	of := func(a net.Addr) netip.Addr { return a.(*net.TCPAddr).AddrPort().Addr().Unmap().WithZone("") }
+	return sources(of(c.LocalAddr()), of(c.RemoteAddr()), all), nil
+}
+
+// sources does the work of sourcesFor for a connection from source to server, on a machine with these addresses. While
+// the machine has the virtual address, its connections to that address come from it, too. When another node has taken
+// it over, they come from the machine's own address in that network.
+func sources(source, server netip.Addr, machine []net.Addr) []netip.Addr {
+	all := []netip.Addr{source}
+	if source != server {
+		return all
+	}
+	for _, a := range machine {
+		if own, err := netip.ParsePrefix(a.String()); err == nil && own.Contains(server) && own.Addr() != server {
+			all = append(all, own.Addr())
+		}
+	}
+	return all
+}

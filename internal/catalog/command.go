@@ -89,6 +89,7 @@ var kinds = sync.OnceValue(func() map[Kind]commandType {
 		snapshotCommands(),
 		snapshotReadCommands(),
 		sourceCommands(),
+		spaceCommands(),
 		trashCommands(),
 		tunableCommands(),
 		upgradeCommands(),

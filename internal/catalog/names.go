@@ -160,6 +160,9 @@ func (s *State) renameVolume(b RenameVolume) error {
 	if err := s.FreeVolume(b.Name, v.ID); err != nil {
 		return err
 	}
+	if err := s.WithinQuotas(v, b.Name, v.Visible()); err != nil {
+		return err
+	}
 	v.Name = b.Name
 	s.setVolume(v)
 	return nil

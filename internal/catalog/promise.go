@@ -7,10 +7,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// Promise is how much of a pool is promised to volumes, in bytes. Each replica in the pool counts with the whole size
-// of its volume, however little of it is written. Volumes in the trash count because they can be restored, and
-// retired replicas count until they are deleted. Trash is the part of All that belongs to volumes in the trash, and to
-// hidden ones.
+// Promise is how much of a pool is promised to volumes, in bytes. Retired replicas count until they are deleted. Trash
+// is the part of All that belongs to volumes in the trash, and to hidden ones.
 type Promise struct{ All, Trash int64 }
 
 // Limit is how much a pool may promise, in bytes. The leader that proposes a command calculates it as a multiple of
@@ -19,12 +17,16 @@ type Promise struct{ All, Trash int64 }
 type Limit struct {
 	Pool ids.Pool
 	Most int64
+	// Live leaves deleted volumes out of the comparison: the leader has subtracted what they use from Most. Without it
+	// they count with their whole sizes (DESIGN.md, "Space").
+	Live bool `json:",omitempty"`
 }
 
 // maxLimits bounds the number of Limits in a command.
 const maxLimits = 256
 
-// Promised returns what each pool has promised.
+// Promised returns what each pool has promised if every replica counts with the whole size of its volume. What deleted
+// volumes really use is not in the catalog.
 func (s *State) Promised() map[ids.Pool]Promise {
 	out := map[ids.Pool]Promise{}
 	add := func(v Volume, trash bool) {
@@ -57,6 +59,9 @@ func (s *State) mayPromise(limits []Limit, places []Place, more int64) error {
 	have := s.Promised()
 	for _, l := range limits {
 		all := have[l.Pool].All + more
+		if l.Live {
+			all -= have[l.Pool].Trash
+		}
 		if all > l.Most && slices.ContainsFunc(places, func(p Place) bool { return p.Pool == l.Pool }) {
 			return fmt.Errorf("pool %s would have promised %d bytes, and may promise %d: %w", l.Pool, all, l.Most,
 				ErrPromised)

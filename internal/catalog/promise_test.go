@@ -26,7 +26,7 @@ func TestLimits(t *testing.T) {
 	m, n, v := moving(t) // 1 MiB on nodes 0 and 1
 	limits := func(most int64) (out []Limit) {
 		for _, x := range n {
-			out = append(out, Limit{x.Pools[0].ID, most})
+			out = append(out, Limit{Pool: x.Pools[0].ID, Most: most})
 		}
 		return out
 	}

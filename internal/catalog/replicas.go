@@ -226,6 +226,9 @@ func (s *State) resizeVolume(b ResizeVolume) error {
 		return invalid("hosts see %d bytes of volume %s, and cannot see %d of %d", v.Visible(), v.Name,
 			b.Size-b.Padding, b.Size)
 	}
+	if err := s.WithinQuotas(v, v.Name, b.Size-b.Padding); err != nil {
+		return err
+	}
 	if more := b.Size - v.Size; more > 0 {
 		if err := s.mayPromise(b.Limits, v.Replicas, more); err != nil {
 			return err

@@ -83,6 +83,7 @@ type State struct {
 	Access []Access        `json:",omitempty"` // API tokens and sessions, the oldest first
 	Rules  Rules           `json:",omitzero"`  // an admin's settings for the rights of users and tokens
 	Beside Beside          `json:",omitzero"`  // whether the leadership moves to the node beside the busiest host
+	Space  Space           `json:",omitzero"`  // an admin's settings for the space of pools
 	Keys   Keys            `json:",omitzero"`  // the public keys with which nodes prove that they belong to the cluster
 }
 
@@ -169,6 +170,8 @@ type Volume struct {
 	Flatten bool `json:",omitempty"`
 	// Padding is how many bytes at the end of Size are hidden from hosts and people (padding.go). They are zeros.
 	Padding int64 `json:",omitempty"`
+	// Scratch is set if the volume was created for data that nobody needs after its deletion. It skips the trash.
+	Scratch bool `json:",omitempty"`
 	// Hidden is set if people have deleted the volume, but clones read its snapshots. It is never changed in place.
 	Hidden *Hidden `json:",omitempty"`
 }

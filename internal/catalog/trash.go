@@ -172,6 +172,9 @@ func (s *State) deleteVolume(c Command, b DeleteVolume) error {
 	if err := s.snapshotsExported(v); err != nil {
 		return err
 	}
+	if s.SkipsTrash(v, c.Time) {
+		b.Keep = 0
+	}
 	t := Trashed{Volume: v, Since: s.Index, Time: c.Time, Until: s.Counted + b.Keep}
 	if s.IsRead(v.ID) {
 		s.hide(t, b.Keep == 0)
@@ -204,14 +207,14 @@ func (s *State) restoreVolume(b RestoreVolume) error {
 	if err := s.mayName(v.Name, v.ID); err != nil {
 		return err
 	}
-	if err := s.mayPromise(b.Limits, v.Replicas, 0); err != nil { // the volume's size counts as promised already
+	if err := s.WithinQuotas(Volume{}, v.Name, v.Visible()); err != nil {
 		return err
 	}
 	v.Version++
 	v.Hidden = nil
 	s.dropTrash(v.ID)
 	s.setVolume(v)
-	return nil
+	return s.mayPromise(b.Limits, v.Replicas, 0) // the volume counts with its size now
 }
 
 func (s *State) purgeVolume(c Command, b PurgeVolume) error {

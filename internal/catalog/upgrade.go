@@ -63,6 +63,9 @@ func (s *State) finishUpgrade(b FinishUpgrade) error {
 	if old := s.TooOld(b.To); len(old) > 0 {
 		return fmt.Errorf("%w, version %d: %s", ErrOldNode, b.To, strings.Join(old, ", "))
 	}
+	if s.Upgraded < SpaceSince && b.To >= SpaceSince {
+		s.keepReach()
+	}
 	s.Upgraded = max(s.Upgraded, b.To)
 	s.beginWanted()
 	return nil
@@ -85,7 +88,7 @@ const sealedForm = 2
 // needs returns the version that a program must know to read the command b. since is the first version that has
 // commands of this kind.
 func needs(b Body, since int) int {
-	since = max(since, nameNeeds(b), sourcesNeed(b), paddingNeeds(b))
+	since = max(since, nameNeeds(b), spaceNeeds(b), sourcesNeed(b), paddingNeeds(b))
 	switch b := b.(type) {
 	case FinishUpgrade:
 		return b.To

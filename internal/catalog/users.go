@@ -51,6 +51,10 @@ type Access struct {
 	// for a token that was made before the cluster knew them.
 	By   string `json:",omitempty"`
 	From string `json:",omitempty"`
+	// Quota is how large all volumes with the prefix may be together, in bytes; 0: there is no quota. Hosts are those
+	// that an admin has given to the token (State.Reaches). The slice is never changed in place.
+	Quota int64    `json:",omitempty"`
+	Hosts []string `json:",omitempty"`
 }
 
 type (
@@ -161,6 +165,9 @@ func (s *State) putAccess(c Command, a Access) error {
 		return invalid("a token needs a name, a digest, and a role or a user")
 	case a.User != "" && !known:
 		return ErrNoUser
+	}
+	if err := a.checkLimits(); err != nil {
+		return err
 	}
 	all := slices.DeleteFunc(slices.Clone(s.Access), func(o Access) bool { return o.Over(c.Time) })
 	own, sessions, oldest := 0, 0, -1

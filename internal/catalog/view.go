@@ -41,6 +41,8 @@ type View struct {
 	Wishes  map[ids.Volume]string
 	// Ahead tells whether the catalog can record what shows that an absent replica is ahead of the members.
 	Ahead bool
+	// TrashGivesWay tells whether volumes in the trash may be purged when a pool needs their space.
+	TrashGivesWay bool
 
 	state *State // the state that the view shows; nil in views that tests make themselves
 }
@@ -73,7 +75,7 @@ func (s *State) View() *View {
 		Clones: s.MayWrite(ClonesSince) == nil, Shares: s.MayWrite(ShareSnapshotsSince) == nil, state: s,
 		Servers: s.MayWrite(ServersSince) == nil, Wishes: s.wishes(), Ahead: s.MayWrite(AheadSince) == nil,
 		Trash: slices.SortedFunc(maps.Keys(s.Trash), func(a, b ids.Volume) int { return slices.Compare(a[:], b[:]) }),
-		Nodes: make([]NodeView, 0, len(s.Nodes))}
+		Nodes: make([]NodeView, 0, len(s.Nodes)), TrashGivesWay: s.Space.TrashGivesWay}
 	for _, id := range v.Trash {
 		v.Trashed = append(v.Trashed, s.Trash[id].Volume)
 	}

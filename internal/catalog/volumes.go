@@ -88,6 +88,9 @@ func (s *State) createVolume(c Command, b CreateVolume) error {
 	if err := s.mayClone(v); err != nil {
 		return err
 	}
+	if err := s.WithinQuotas(Volume{}, v.Name, v.Visible()); err != nil {
+		return err
+	}
 	if err := s.mayPromise(b.Limits, v.Replicas, v.Size); err != nil {
 		return err
 	}

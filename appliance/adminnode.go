@@ -49,6 +49,9 @@ func (n *node) FreedBy(v ids.Volume, snapshot ids.ID) (int64, error) {
 // Taken implements admin.Life.
 func (n *node) Taken() []replica.Taken { return n.replicas.Taken() }
 
+// TakenOf implements admin.Life.
+func (n *node) TakenOf(volumes []ids.Volume) []replica.Taken { return n.replicas.TakenOf(volumes) }
+
 // Mirrors implements admin.Life. On the leader, the volumes that other nodes serve are included.
 func (n *node) Mirrors() map[ids.Volume]controller.Mirror {
 	all := map[ids.Volume]controller.Mirror{}
@@ -128,3 +131,6 @@ func settleAll(ctx context.Context, open func() map[ids.Volume]controller.Mirror
 		})
 	})
 }
+
+// giveWay is controller.Deps.GiveWay. The controller is made before the admin's back end.
+func (n *node) giveWay(ctx context.Context, p catalog.Place) bool { return n.admin.GiveWay(ctx, p) }

@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backups"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/events"
+	"github.com/pmsapp/pmsapp/appliance/giveway"
 	"github.com/pmsapp/pmsapp/appliance/growth"
 	"github.com/pmsapp/pmsapp/appliance/linger"
 	"github.com/pmsapp/pmsapp/appliance/links"
@@ -47,6 +48,8 @@ type Life interface {
 	FreedBy(v ids.Volume, snapshot ids.ID) (int64, error)
 	// Taken returns how much of its pool each replica of this node takes. If a disk hangs, it waits for the disk.
 	Taken() []replica.Taken
+	// TakenOf does the same for the replicas of some volumes.
+	TakenOf(volumes []ids.Volume) []replica.Taken
 	// Mirrors returns the mirrors of the volumes that this node serves. On the leader it also has those on other nodes:
 	// they refuse I/O (Submit), but do everything else.
 	Mirrors() map[ids.Volume]controller.Mirror
@@ -107,6 +110,8 @@ type Backend struct {
 	agreed   agreedTime                // the time by which tokens expire
 
 	leaving linger.Note // whether this node is about to stop
+
+	givingWay giveway.Trash // purges deleted volumes when a pool needs their space
 
 	scheduler scheduler // decides when snapshots are made
 	restores  *restores // the files of shares that are being restored

@@ -22,19 +22,18 @@ func (b *Backend) Capacity(ctx context.Context, replicas int) (api.Capacity, err
 	}
 	st := b.Cluster.State()
 	said := b.said.get(st, func() answers { return b.askAll(ctx) })
-	promised := st.Promised()
 	var size, free []int64
 	for _, n := range st.NodesByName() {
 		var all, left int64
-		for _, p := range poolsIn(n, said.pools, promised, nil) {
+		for _, p := range poolsIn(n, said.pools, nil, nil) {
 			if p.State == "ok" && !p.Drained && !n.Draining {
 				all, left = all+max(p.Size, 0), left+max(p.Free, 0)
 			}
 		}
 		size, free = append(size, all), append(free, left)
 	}
-	return api.Capacity{Cluster: b.Cluster.ID().String(), Replicas: replicas, Size: mirrored(size, replicas),
-		Free: mirrored(free, replicas)}, nil
+	return withinQuotas(st, api.CallerOf(ctx), api.Capacity{Cluster: b.Cluster.ID().String(), Replicas: replicas,
+		Size: mirrored(size, replicas), Free: mirrored(free, replicas)}), nil
 }
 
 // mirrored returns how many bytes of volumes fit on nodes with this much space each, if everything has n replicas, and

@@ -175,6 +175,9 @@ func (b *Backend) EndVolume(ctx context.Context, request, name string, purge boo
 	if err := b.DeleteVolume(ctx, request, name, purge); err != nil || purge {
 		return err
 	}
+	if t, kept := b.Cluster.State().InTrash(ids.Volume(id)); !kept || isPurged(t) { // it was a scratch volume
+		return nil
+	}
 	for _, e := range exports {
 		b.EventLog.Add(e)
 	}

@@ -221,7 +221,7 @@ func mayNumber(st *catalog.State, v catalog.Volume, w api.NewMap) error {
 		if id != v.ID && slices.ContainsFunc(all, func(m catalog.Mapping) bool {
 			return m.Host == w.Host && m.LUN == *w.LUN
 		}) {
-			return api.Errorf(api.ErrConflict, fmt.Sprintf("LUN %d is free, and without --lun the lowest free one is "+
+			return api.Errorf(api.ErrConflict, fmt.Sprintf("LUN %d is free; without --lun the lowest free one is "+
 				"taken", st.FreeLUN(w.Host)), "LUN %d of %s is another volume, %s", *w.LUN, w.Host,
 				st.Volumes[id].Name)
 		}

@@ -22,33 +22,69 @@ func tooMuch(promised, size int64, ratio float64) bool {
 // most returns how many bytes a pool of this size may promise.
 func most(size int64, ratio float64) int64 { return int64(math.Floor(float64(size) * ratio)) }
 
-// limitsNow returns how much each pool that answers may promise, for a command that promises more. over says that the
-// admin accepts any promise. Then there are no limits.
-func (b *Backend) limitsNow(ctx context.Context, over bool) (out []catalog.Limit) {
-	ratio := b.Node.Tunables().Volumes.OverSubscription
-	if over || ratio <= 0 {
+// promises has what the pools that answer may promise, and what they have promised. It does not judge other pools,
+// because nothing can be written to them either.
+type promises struct {
+	st    *catalog.State
+	ratio float64 // 0: there is no limit
+	pools map[ids.Node][]api.Pool
+	have  map[ids.Pool]catalog.Promise // deleted volumes count with what they use
+}
+
+// promisesNow asks the nodes for their pools. The deleted volume back counts as restored; it may be zero.
+func (b *Backend) promisesNow(ctx context.Context, back ids.Volume) promises {
+	pools := b.poolsOf(ctx, 2*time.Second)
+	used := b.usedWithTrash(ctx, answered(pools))
+	st := b.Cluster.State()
+	return promises{st: st, ratio: b.overSubscription(), pools: pools, have: used.promised(st, back)}
+}
+
+// unlimited tells whether a call may promise any amount. over says that it asks for that, which a plugin does in vain:
+// it would take from all others what the pools may promise.
+func (b *Backend) unlimited(ctx context.Context, over bool) bool {
+	return over && !api.CallerOf(ctx).IsPlugin() || b.overSubscription() <= 0
+}
+
+// limitsNow returns the limits for a command that promises more. over is as in unlimited.
+func (b *Backend) limitsNow(ctx context.Context, over bool) []catalog.Limit {
+	if b.unlimited(ctx, over) {
 		return nil
 	}
-	for _, pools := range b.poolsOf(ctx, 2*time.Second) {
-		for _, p := range pools {
-			if id, err := ids.Parse(p.ID); err == nil && p.Size > 0 {
-				out = append(out, catalog.Limit{Pool: ids.Pool(id), Most: most(p.Size, ratio)})
+	return b.promisesNow(ctx, ids.Volume{}).limits()
+}
+
+// limits returns the limits for the catalog, which does not know what deleted volumes use ("Space" in
+// internal/catalog/DESIGN.md).
+func (p promises) limits() (out []catalog.Limit) {
+	if p.ratio <= 0 {
+		return nil
+	}
+	bySize, live := p.st.Promised(), p.st.MayWrite(catalog.SpaceSince) == nil
+	for _, pools := range p.pools {
+		for _, q := range pools {
+			id, err := ids.Parse(q.ID)
+			if err != nil || q.Size <= 0 {
+				continue
 			}
+			l := catalog.Limit{Pool: ids.Pool(id), Most: most(q.Size, p.ratio), Live: live}
+			if live {
+				l.Most -= p.have[l.Pool].Trash
+			} else {
+				l.Most += bySize[l.Pool].All - p.have[l.Pool].All
+			}
+			out = append(out, l)
 		}
 	}
 	return out
 }
 
-// mayPromise checks that each pool at places may promise more bytes than now. It does not judge pools that do not
-// answer, because nothing can be written to them either.
-func (b *Backend) mayPromise(ctx context.Context, places []catalog.Place, more int64) error {
-	ratio, have := b.Node.Tunables().Volumes.OverSubscription, b.Cluster.State().Promised()
-	said := b.poolsOf(ctx, 2*time.Second)
-	for _, p := range places {
-		for _, q := range said[p.Node] {
-			if q.ID == p.Pool.String() && tooMuch(have[p.Pool].All+more, q.Size, ratio) {
+// allow checks that each pool at places may promise more bytes than now.
+func (p promises) allow(places []catalog.Place, more int64) error {
+	for _, at := range places {
+		for _, q := range p.pools[at.Node] {
+			if all := p.have[at.Pool].All + more; q.ID == at.Pool.String() && tooMuch(all, q.Size, p.ratio) {
 				return overSubscribed(fmt.Sprintf("pool %s of node %s has %s, and would have promised %s", q.Path,
-					q.Node, room(q.Size), room(have[p.Pool].All+more)), ratio)
+					q.Node, room(q.Size), room(all)), p.ratio)
 			}
 		}
 	}
@@ -66,8 +102,9 @@ func room(n int64) string {
 func gib(n int64) string { return fmt.Sprintf("%.1f GiB", float64(n)/(1<<30)) }
 
 func overSubscribed(what string, ratio float64) *api.Error {
-	return api.Errorf(api.ErrConflict, "add a pool, or purge volumes (pmsapp pool list shows what is promised, the "+
-		"trash included); or say --over-subscribe, and watch how full the pools are",
+	return api.Errorf(api.ErrConflict, "add a pool, or delete volumes (pmsapp pool list shows what is promised); "+
+		"or raise the limit: pmsapp cluster space --over-subscription TIMES; or say --over-subscribe, and watch how "+
+		"full the pools are",
 		"%s: more than %g times its size (volumes.over_subscription)", what, ratio)
 }
 
@@ -75,8 +112,7 @@ func overSubscribed(what string, ratio float64) *api.Error {
 // or if an admin has some of them emptied.
 func (b *Backend) toldPlaces(err error) error {
 	if errors.Is(err, controller.ErrPromised) || errors.Is(err, catalog.ErrPromised) {
-		return overSubscribed("the pools that are there have promised too much for that",
-			b.Node.Tunables().Volumes.OverSubscription)
+		return overSubscribed("the pools that are there have promised too much for that", b.overSubscription())
 	}
 	var e *controller.PlaceError
 	if !errors.As(err, &e) {
@@ -103,7 +139,7 @@ func (b *Backend) toldSize(ctx context.Context, req controller.CreateVolume, err
 	if !errors.Is(err, controller.ErrPromised) && !errors.Is(err, catalog.ErrPromised) || !errors.As(told, &e) {
 		return told
 	}
-	n := largestNew(b.Cluster.State(), b.poolsOf(ctx, 2*time.Second), b.Node.Tunables().Volumes.OverSubscription, req)
+	n := b.promisesNow(ctx, ids.Volume{}).largestNew(req)
 	if n < minVolume {
 		return told
 	}
@@ -117,7 +153,7 @@ func (b *Backend) toldGrowth(ctx context.Context, v catalog.Volume, told error) 
 	if !errors.As(told, &e) {
 		return told
 	}
-	n := largestGrown(b.Cluster.State(), b.poolsOf(ctx, 2*time.Second), b.Node.Tunables().Volumes.OverSubscription, v)
+	n := b.promisesNow(ctx, ids.Volume{}).largestGrown(v)
 	if n <= v.Size {
 		return api.Errorf(e, e.Hint, "%s; %s cannot become larger than it is", e.Message, v.Name)
 	}
@@ -129,14 +165,13 @@ func atMost(n int64, e *api.Error) error {
 	return api.Errorf(e, "make it at most "+exactSize(n)+" large; or "+e.Hint, "%s", e.Message)
 }
 
-// largestGrown returns the largest size that a volume could have so that none of its pools promises too much. Pools
-// that do not answer are not judged, as in mayPromise.
-func largestGrown(st *catalog.State, pools map[ids.Node][]api.Pool, ratio float64, v catalog.Volume) int64 {
-	have, size := st.Promised(), int64(maxVolume)
-	for _, p := range v.Replicas {
-		for _, q := range pools[p.Node] {
-			if q.ID == p.Pool.String() && q.Size > 0 {
-				size = min(size, v.Size+most(q.Size, ratio)-have[p.Pool].All)
+// largestGrown returns the largest size that a volume could have so that none of its pools promises too much.
+func (p promises) largestGrown(v catalog.Volume) int64 {
+	size := int64(maxVolume)
+	for _, at := range v.Replicas {
+		for _, q := range p.pools[at.Node] {
+			if q.ID == at.Pool.String() && q.Size > 0 {
+				size = min(size, v.Size+most(q.Size, p.ratio)-p.have[at.Pool].All)
 			}
 		}
 	}
@@ -144,20 +179,19 @@ func largestGrown(st *catalog.State, pools map[ids.Node][]api.Pool, ratio float6
 }
 
 // largestNew returns the largest size that a new volume could have, with all its replicas, so that no pool promises too
-// much. pools has what the pools that answer say of themselves. The size is a whole number of GiB or, if it is small,
-// of MiB.
-func largestNew(st *catalog.State, pools map[ids.Node][]api.Pool, ratio float64, req controller.CreateVolume) int64 {
-	have, best := st.Promised(), []int64(nil) // best has how much the best pool of each node may still promise
-	for id, all := range pools {
-		n := st.Nodes[id]
+// much. The size is a whole number of GiB or, if it is small, of MiB.
+func (p promises) largestNew(req controller.CreateVolume) int64 {
+	var best []int64 // how much the best pool of each node may still promise
+	for id, all := range p.pools {
+		n := p.st.Nodes[id]
 		if n.Draining || len(req.On) > 0 && !slices.Contains(req.On, id) {
 			continue
 		}
 		left := int64(0)
-		for _, p := range n.Pools {
-			i := slices.IndexFunc(all, func(q api.Pool) bool { return q.ID == p.ID.String() })
-			if i >= 0 && !p.Draining && all[i].State == "ok" && all[i].Free > 0 {
-				left = max(left, most(all[i].Size, ratio)-have[p.ID].All)
+		for _, pool := range n.Pools {
+			i := slices.IndexFunc(all, func(q api.Pool) bool { return q.ID == pool.ID.String() })
+			if i >= 0 && !pool.Draining && all[i].State == "ok" && all[i].Free > 0 {
+				left = max(left, most(all[i].Size, p.ratio)-p.have[pool.ID].All)
 			}
 		}
 		best = append(best, left)

@@ -69,12 +69,12 @@ func TestLargestNew(t *testing.T) {
 		want     int64
 	}{{1, nil, 60 * gib}, {2, nil, 25 * gib}, {3, nil, 8 * gib}, {4, nil, 0}, {1, []ids.Node{{1}}, 25 * gib}} {
 		req := controller.CreateVolume{Replicas: c.replicas, On: c.on}
-		if got := largestNew(st, pools, 2, req); got != c.want {
+		if got := (promises{st, 2, pools, st.Promised()}).largestNew(req); got != c.want {
 			t.Errorf("%d replicas on %v: %d, not %d", c.replicas, c.on, got, c.want)
 		}
 	}
 	pools[ids.Node{2}][0].State = "failed"
-	if got := largestNew(st, pools, 2, controller.CreateVolume{Replicas: 2}); got != 8*gib {
+	if got := (promises{st, 2, pools, st.Promised()}).largestNew(controller.CreateVolume{Replicas: 2}); got != 8*gib {
 		t.Error("a pool that has failed counts:", got)
 	}
 }
@@ -88,10 +88,10 @@ func TestLargestGrown(t *testing.T) {
 		Replicas: v.Replicas[1:2]}}}
 	pools := map[ids.Node][]api.Pool{{1}: {{ID: ids.Pool{1}.String(), Size: 20 * gib}},
 		{2}: {{ID: ids.Pool{2}.String(), Size: 18 * gib}}} // the node of the third replica does not answer
-	if got := largestGrown(st, pools, 2, v); got != 31*gib {
+	if got := (promises{st, 2, pools, st.Promised()}).largestGrown(v); got != 31*gib {
 		t.Errorf("%d", got)
 	}
-	if got := largestGrown(st, pools, 1, v); got > v.Size {
+	if got := (promises{st, 1, pools, st.Promised()}).largestGrown(v); got > v.Size {
 		t.Errorf("%d, although the second pool has promised too much already", got)
 	}
 }

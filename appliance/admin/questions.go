@@ -66,6 +66,7 @@ func Questions(ready func(context.Context) (*Backend, error)) map[string]cluster
 		"space": answer(ready, func(b *Backend, _ context.Context) ([]replica.Taken, error) {
 			return b.ownSpace(), nil
 		}),
+		"space-of": about(ready, (*Backend).measureHere),
 		"support": answer(ready, func(b *Backend, ctx context.Context) ([]support.Part, error) {
 			return b.ownSupport(ctx), nil
 		}),

@@ -409,8 +409,11 @@ func (b *Backend) ResizeVolume(ctx context.Context, _, name string, w api.NewSiz
 		return api.Volume{}, api.Errorf(api.ErrInvalid, "volumes only become larger",
 			"size: %s has %s already, and %s is less", v.Name, exactSize(v.Visible()), exactSize(w.Size))
 	}
-	if !w.OverSubscribe {
-		if err := b.mayPromise(ctx, v.Replicas, w.Size-v.Visible()); err != nil {
+	if err := b.Cluster.State().WithinQuotas(v, v.Name, w.Size); err != nil {
+		return api.Volume{}, err
+	}
+	if !b.unlimited(ctx, w.OverSubscribe) {
+		if err := b.promisesNow(ctx, ids.Volume{}).allow(v.Replicas, w.Size-v.Visible()); err != nil {
 			return api.Volume{}, b.toldGrowth(ctx, v, err)
 		}
 	}

@@ -147,7 +147,7 @@ func standsInTheWay(plan restore.Report) error {
 		return api.Errorf(api.ErrConflict, "stop what uses them, or restore to another place: --to NEWPATH",
 			"clients have locked files that would be replaced: %s", someNames(plan.Locked))
 	case plan.InTheWay.Count > 0:
-		return api.Errorf(api.ErrConflict, "--delete removes them, and --to NEWPATH restores to another place",
+		return api.Errorf(api.ErrConflict, "have them removed: --delete; or restore to another place: --to NEWPATH",
 			"these were files then, and are directories now: %s", someNames(plan.InTheWay))
 	}
 	return nil
@@ -322,7 +322,7 @@ func filesError(v catalog.Volume, x catalog.Snapshot, err error) error {
 	case errors.Is(err, restore.ErrExists):
 		return api.Errorf(api.ErrConflict, "choose another name", "to: there is a file or directory with this name")
 	case errors.Is(err, nfs3.ErrNotDir):
-		return api.Errorf(api.ErrConflict, "choose another place with --to", "a file has the name of a directory: %v",
+		return api.Errorf(api.ErrConflict, "choose another place: --to NEWPATH", "a file has the name of a directory: %v",
 			err)
 	case errors.Is(err, shares.ErrNotServed), errors.Is(err, block.ErrEnded), errors.Is(err, context.Canceled):
 		return api.Errorf(api.ErrNoLeader, "the same command goes on with the rest", "%s is not served here any more",

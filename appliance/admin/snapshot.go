@@ -237,6 +237,11 @@ func (b *Backend) SetSnapshot(ctx context.Context, request, volume, name string,
 			return api.Snapshot{}, err
 		}
 	}
+	if s.Seconds != nil && *s.Seconds != 0 {
+		if err := mayEndSnapshot(api.CallerOf(ctx), x); err != nil {
+			return api.Snapshot{}, err
+		}
+	}
 	if s.LockedUntil != nil && s.LockedUntil.After(x.LockedUntil) {
 		if err := locksAhead(*s.LockedUntil, time.Now()); err != nil {
 			return api.Snapshot{}, err
@@ -263,6 +268,9 @@ func (b *Backend) DeleteSnapshot(ctx context.Context, request, volume, name stri
 	_, x, err := b.snapshotNamed(volume, name)
 	if again && err != nil {
 		return nil, nil // the snapshot is gone already
+	}
+	if err == nil {
+		err = mayEndSnapshot(api.CallerOf(ctx), x)
 	}
 	if err != nil {
 		return nil, err

@@ -50,7 +50,7 @@ func (b *Backend) look(ctx context.Context) (api.Status, []trouble) {
 		out.BoundUnknown = b.Virtual != ""
 	}
 	out.NarrowLinks = narrowLinks(NamesIn(st, b.Node.Remembered), b.Node.Links())
-	opinions, voters, promised := b.Cluster.Opinions(), b.Cluster.Voters(), st.Promised()
+	opinions, voters, promised := b.Cluster.Opinions(), b.Cluster.Voters(), b.usedSpace().promised(st, ids.Volume{})
 	var strays []stray // finding them takes time, so it is done only if a pool is being emptied
 	if drainsPool(st) {
 		strays = findStrays(st, r, b.Controller.Candidates)
@@ -168,6 +168,7 @@ func (b *Backend) volume(st *catalog.State, v catalog.Volume, r controller.Volum
 		Durability: durabilityName(v), Cached: v.Memory || len(v.Volatile) > 0, Losses: v.TimesLost(),
 		Restored: v.Foreign, Wanted: v.Wanted, Note: v.Note, Labels: v.Labels}
 	out.Used, out.Snapshots = b.usedSpace().of(v)
+	out.Scratch = v.Scratch
 	out.Source, out.Flatten = sourceOf(st, v), flattening(r)
 	if out.State == "" {
 		out.State = string(controller.NotLeading)

@@ -64,6 +64,9 @@ func (b *Backend) deleteVolume(ctx context.Context, request, name string, v cata
 	if err := b.Controller.DeleteVolume(ctx, controller.DeleteVolume{Volume: v.ID, Keep: keep}); err != nil {
 		return err
 	}
+	if t, kept := b.Cluster.State().InTrash(v.ID); kept && !purge {
+		b.measure(ctx, []catalog.Volume{t.Volume})
+	}
 	return b.purgeAlso(ctx, request, v.ID, purge)
 }
 
@@ -87,8 +90,9 @@ func notInUse(st *catalog.State, v catalog.Volume) error {
 // mayDelete says why a volume cannot be deleted, apart from its exports. It is asked first, so that a call is refused
 // as a whole, and not when hosts have already lost the volume, or when it is already in the trash.
 func mayDelete(st *catalog.State, v catalog.Volume, keep time.Duration, purge bool) error {
-	if keep == 0 && !purge {
-		return api.Errorf(api.ErrConflict, "say --purge (API: ?purge=1) to delete it for good",
+	if keep == 0 && !purge && !st.SkipsTrash(v, time.Now()) {
+		return api.Errorf(api.ErrConflict, "say --purge (API: ?purge=1) to delete it for good; or give the trash a "+
+			"time in the configuration files",
 			"volumes.trash_keep is 0: nothing that is deleted is kept")
 	}
 	return st.MayDelete(v, purge, time.Now())
@@ -166,21 +170,23 @@ func (b *Backend) RestoreVolume(ctx context.Context, request, name string, r api
 		return api.Volume{}, api.Errorf(api.ErrConflict,
 			"give it another name: pmsapp volume restore "+name+" --as NAME", "%v", err)
 	}
-	if !r.OverSubscribe { // what is in the trash is counted as promised already
-		if err := b.mayPromise(ctx, t.Volume.Replicas, 0); err != nil {
+	var limits []catalog.Limit
+	if !b.unlimited(ctx, r.OverSubscribe) {
+		then := b.promisesNow(ctx, t.Volume.ID)
+		if err := then.allow(t.Volume.Replicas, 0); err != nil {
 			return api.Volume{}, err
 		}
+		limits = then.limits()
 	}
 	if err := b.recordRestore(ctx, t); err != nil {
 		return api.Volume{}, err
 	}
 	err = b.propose(ctx, catalog.Command{Request: request, Body: catalog.RestoreVolume{
-		Volume: t.Volume.ID, Since: t.Since, Name: r.As,
-		Limits: b.limitsNow(ctx, r.OverSubscribe)}})
+		Volume: t.Volume.ID, Since: t.Since, Name: r.As, Limits: limits}})
 	if errors.Is(err, catalog.ErrPromised) {
 		return api.Volume{}, b.toldPlaces(err)
 	}
-	if kind, _ := fault.Of(err); kind == fault.Conflict {
+	if kind, _ := fault.Of(err); kind == fault.Conflict && !errors.Is(err, catalog.ErrQuota) {
 		return api.Volume{}, api.Errorf(api.ErrConflict, "give it another name: pmsapp volume restore "+name+
 			" --as NAME", "%v", err)
 	}
@@ -221,7 +227,7 @@ func mustBeLost(v catalog.Volume, broken map[ids.Pool]bool) error {
 	if v.Foreign || !slices.ContainsFunc(v.InSync, func(p catalog.Place) bool { return !broken[p.Pool] }) {
 		return nil
 	}
-	return api.Errorf(api.ErrConflict, "without --flatten it goes when its last clone is purged or flattened",
+	return api.Errorf(api.ErrConflict, "it goes when its last clone is purged or flattened; leave --flatten out",
 		"%s has a replica that works, so its clones can go on reading it", v.Name)
 }
 

@@ -173,18 +173,23 @@ func madeBy(all []catalog.Access, who string) (names []string) {
 // Tokens implements api.Backend.
 func (b *Backend) Tokens(context.Context) ([]api.Access, error) {
 	out := []api.Access{}
-	for _, a := range b.Cluster.State().Access {
+	st := b.Cluster.State()
+	for _, a := range st.Access {
 		if a.User == "" {
-			out = append(out, accessOf(a))
+			out = append(out, accessOf(st, a))
 		}
 	}
 	slices.SortFunc(out, func(a, b api.Access) int { return bytes.Compare([]byte(a.Name), []byte(b.Name)) })
 	return out, nil
 }
 
-func accessOf(a catalog.Access) api.Access {
-	return api.Access{Name: a.Name, Role: a.Role, Prefix: a.Prefix, Made: a.Made, Expires: a.Expires,
-		MadeBy: a.By}
+func accessOf(st *catalog.State, a catalog.Access) api.Access {
+	out := api.Access{Name: a.Name, Role: a.Role, Prefix: a.Prefix, Made: a.Made, Expires: a.Expires,
+		MadeBy: a.By, Quota: a.Quota, Hosts: a.Hosts}
+	if a.Prefix != "" {
+		out.QuotaUsed = st.SizeUnder(a.Prefix)
+	}
+	return out
 }
 
 // AddToken implements api.Backend.
@@ -196,10 +201,15 @@ func (b *Backend) AddToken(ctx context.Context, request string, w api.NewAccess)
 	if w.Valid < 0 || w.Valid > century {
 		return api.NewAccessToken{}, api.Errorf(api.ErrInvalid, "", "valid: %d seconds", w.Valid)
 	}
-	a := catalog.Access{Name: w.Name, Role: w.Role, Prefix: w.Prefix}
+	if w.Quota != 0 || len(w.Hosts) > 0 {
+		if err := mayLimit(b.Cluster.State(), w.Prefix, w.Quota, w.Hosts, nil); err != nil {
+			return api.NewAccessToken{}, err
+		}
+	}
+	a := catalog.Access{Name: w.Name, Role: w.Role, Prefix: w.Prefix, Quota: w.Quota, Hosts: w.Hosts}
 	token, a, err := b.give(ctx, request, a, time.Duration(w.Valid)*time.Second)
 	b.letIn(api.CallerOf(ctx), w.Name, w.Role, err)
-	return api.NewAccessToken{Access: accessOf(a), Token: token}, err
+	return api.NewAccessToken{Access: accessOf(b.Cluster.State(), a), Token: token}, err
 }
 
 // give makes a new token. The token is derived from the request id, with a key that only nodes have. So a call that is

@@ -76,6 +76,10 @@ func (b *Backend) createVolume(ctx context.Context, request string, w api.NewVol
 			"the call's Idempotency-Key has made volume %s of %d bytes, and not this one", old.Name, old.Visible())
 	}
 	if !made {
+		if err := st.WithinQuotas(catalog.Volume{}, v.Name, v.Visible()); err != nil {
+			return api.Volume{}, err
+		}
+		v.Scratch = w.Scratch && st.MayWrite(catalog.SpaceSince) == nil
 		req := controller.CreateVolume{Volume: v, Replicas: w.Replicas}
 		if req.On, err = b.places(w); err != nil {
 			return api.Volume{}, err
@@ -190,15 +194,20 @@ func (b *Backend) Space(ctx context.Context) []controller.Space { return b.space
 // spaceFor returns the free space of pools for one more replica of size bytes. Pools that may not promise so much are
 // marked as tight, unless over says that the admin accepts it.
 func (b *Backend) spaceFor(ctx context.Context, size int64, over bool) (out []controller.Space) {
-	ratio, have := b.Node.Tunables().Volumes.OverSubscription, b.Cluster.State().Promised()
-	for id, pools := range b.poolsOf(ctx, 2*time.Second) {
+	var now promises
+	if b.unlimited(ctx, over) {
+		now.pools = b.poolsOf(ctx, 2*time.Second)
+	} else {
+		now = b.promisesNow(ctx, ids.Volume{})
+	}
+	for id, pools := range now.pools {
 		for _, p := range pools {
 			pid, err := ids.Parse(p.ID)
 			if err == nil && p.State == "ok" {
 				out = append(out, controller.Space{Node: id, Pool: ids.Pool(pid), Free: p.Free,
 					Spared:   p.Size / almostFull,
 					Doubtful: p.Warning != "",
-					Tight:    !over && tooMuch(have[ids.Pool(pid)].All+size, p.Size, ratio)})
+					Tight:    tooMuch(now.have[ids.Pool(pid)].All+size, p.Size, now.ratio)})
 			}
 		}
 	}

@@ -9,12 +9,16 @@ type Capacity struct {
 	Replicas int    `json:"replicas"` // how many replicas each volume has
 	Size     int64  `json:"size"`     // what volumes could hold if the cluster were empty
 	Free     int64  `json:"free"`     // what hosts can still write, in the pools that work now
+	// Quota is the quota of the caller's token; absent: it has none. Size is at most the quota then, and Free at most
+	// what the sizes of its volumes have left of it.
+	Quota int64 `json:"quota,omitempty"`
 }
 
 // CapacityBackend computes how much space there is.
 type CapacityBackend interface {
 	// Capacity returns how much space there is for volumes with so many replicas.
 	Capacity(ctx context.Context, replicas int) (Capacity, error)
+	SpaceBackend
 }
 
 type capacityQuery struct {

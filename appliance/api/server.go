@@ -203,7 +203,7 @@ func (s *Server) add(c call) {
 		defer cancel()
 		answer, err := s.answer(ctx, r, c)
 		if reply, ok := answer.(Reply); ok && err == nil {
-			s.write(w, reply.Status, reply.Body)
+			s.write(w, reply.Status, fittedBody(ctx, reply))
 			return
 		}
 		if err != nil {
@@ -216,7 +216,7 @@ func (s *Server) add(c call) {
 
 // fail answers a request with an error.
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
-	e := asError(err)
+	e := fitted(r.Context(), asError(err))
 	if e.Status >= 500 {
 		s.log.Warn("API call failed", "method", r.Method, "path", r.URL.Path, "err", err)
 	}

@@ -72,8 +72,8 @@ type Pool struct {
 	Warning string `json:"warning,omitempty"`
 	// Drained says that the pool's replicas are being moved to other nodes.
 	Drained bool `json:"draining,omitempty"`
-	// Promised is the sum of the full sizes of all replicas in the pool, in bytes. Trash is the part of it that
-	// belongs to volumes in the trash.
+	// Promised is the sum of the full sizes of all replicas in the pool, in bytes. Volumes in the trash count only with
+	// what they use, and Trash is that part.
 	Promised int64 `json:"promised"`
 	Trash    int64 `json:"trash,omitempty"`
 	// Unknown is how many replicas are in the pool that the catalog does not know since it was restored from a backup.
@@ -151,6 +151,7 @@ type Volume struct {
 	// far the clone is with copying that data; absent: it is not being copied.
 	Source  *CloneSource `json:"source,omitempty"`
 	Flatten *Flattening  `json:"flatten,omitempty"`
+	Scratch bool         `json:"scratch,omitempty"` // as in NewVolume
 	// Hint is in the answer to a change. It says what has to be done elsewhere because of the change.
 	Hint string `json:"hint,omitempty"`
 	// ExportAgain is in the answer to a restore from the trash. It has the commands that make the exports again with
@@ -233,8 +234,11 @@ type NewVolume struct {
 	PreferredNode string `json:"preferred_node,omitempty"`
 	Logical       int    `json:"logical_block,omitempty"` // in bytes: 512 (the default) or 4096
 	// OverSubscribe allows the pools to promise more space to volumes than the setting volumes.over_subscription
-	// allows.
+	// allows. It has no effect for a plugin.
 	OverSubscribe bool `json:"over_subscribe,omitempty"`
+	// Scratch makes a volume that does not go to the trash: whoever deletes it, deletes it for good. It has no effect
+	// until the upgrade of the cluster is finished.
+	Scratch bool `json:"scratch,omitempty"`
 	// Durability is "disk" (the default) or "memory".
 	Durability string            `json:"durability,omitempty"`
 	Note       string            `json:"note,omitempty"`   // as in SetLabels

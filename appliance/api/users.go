@@ -33,6 +33,13 @@ type Access struct {
 	Made    time.Time `json:"made"`
 	Expires time.Time `json:"expires,omitzero"`  // when the token expires; absent: never
 	MadeBy  string    `json:"made_by,omitempty"` // who made it, as in "user anna"; absent: not known
+	// Quota is how large all volumes and shares with the prefix may be together, in bytes; absent: there is no quota.
+	// QuotaUsed is how large they are. Deleted ones do not count.
+	Quota     int64 `json:"quota,omitempty"`
+	QuotaUsed int64 `json:"quota_used,omitempty"`
+	// Hosts are the hosts to which a plugin may map volumes, beside those with its prefix; absent: all hosts that nobody
+	// else uses.
+	Hosts []string `json:"hosts,omitempty"`
 }
 
 // RemovedUser is the answer to DELETE /v1/users/{name}.
@@ -59,6 +66,9 @@ type NewAccess struct {
 	Role   string `json:"role"`
 	Prefix string `json:"prefix,omitempty"`
 	Valid  int64  `json:"valid,omitempty"` // for how many seconds the token is valid; 0: until it is removed
+
+	Quota int64    `json:"quota,omitempty"` // as in Access
+	Hosts []string `json:"hosts,omitempty"` // as in Access
 }
 
 // NewAccessToken is the answer to POST /v1/access. No other call returns the token.
@@ -110,6 +120,7 @@ type UserBackend interface {
 	RemoveToken(ctx context.Context, request, name string) error
 	LoginBackend
 	RulesBackend
+	ReachBackend
 }
 
 var getUsers = get(row{"GET /v1/users", leader, admin, "-", "lists the users"}, Backend.Users)

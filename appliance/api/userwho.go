@@ -189,6 +189,9 @@ func (s *Server) recorded(c call) handler {
 		if err := s.ruled(ctx, c, r); err != nil {
 			return nil, err
 		}
+		if err := s.withinReach(ctx, c, r, body); err != nil {
+			return nil, err
+		}
 		if c.mayEndMajority() {
 			return s.recordedBefore(ctx, c, r, request, body)
 		}
@@ -231,7 +234,8 @@ func finished(answer any) bool {
 // loggedKeys returns the keys of bodies that the event log may show. None of them ever has a secret as its value.
 func loggedKeys() []string {
 	return []string{"name", "user", "volume", "host", "node", "path", "pool", "replica", "by", "instead", "to", "size",
-		"role", "client", "clients", "delete", "delete_for_good", "lock_days", "addresses", "read_only"}
+		"role", "client", "clients", "delete", "delete_for_good", "lock_days", "addresses", "read_only",
+		"quota", "hosts", "over_subscription", "from_file", "trash"}
 }
 
 // description returns the text about a call for the event log: "makes a volume (POST /v1/volumes, name vm1)".

@@ -181,10 +181,11 @@ func (cmd shareDeleteCmd) Run(e *env) error {
 				return err
 			}
 		}
+		was, scratch := e.scratch(c, cmd.Share)
 		if err := c.DeleteShare(e.ctx, cmd.Share, cmd.Purge); err != nil {
 			return err
 		}
-		if cmd.Purge {
+		if cmd.Purge || scratch && e.skippedTrash(c, was) {
 			return e.done("%s and its files are deleted.", cmd.Share)
 		}
 		return e.done("%s is in the trash: pmsapp volume restore %s brings it back.", cmd.Share, cmd.Share)

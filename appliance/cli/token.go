@@ -13,6 +13,7 @@ import (
 type tokenCmds struct {
 	List   tokenListCmd   `cmd:"" help:"List the tokens."`
 	Add    tokenAddCmd    `cmd:"" help:"Make a token for a program, with a role."`
+	Set    tokenSetCmd    `cmd:"" help:"Change the quota or the hosts of a plugin's token."`
 	Remove tokenRemoveCmd `cmd:"" help:"End a token, at once and everywhere."`
 }
 
@@ -25,14 +26,14 @@ func (tokenListCmd) Run(e *env) error {
 			return err
 		}
 		return e.show(all, func(w io.Writer) {
-			row(w, "TOKEN", "ROLE", "NAMES", "MADE", "EXPIRES", "MADE BY")
+			row(w, "TOKEN", "ROLE", "NAMES", "MADE", "EXPIRES", "MADE BY", "QUOTA", "HOSTS")
 			for _, t := range all {
 				until := "never"
 				if !t.Expires.IsZero() {
 					until = t.Expires.Local().Format(time.DateTime)
 				}
 				row(w, t.Name, t.Role, namesOf(t.Prefix), t.Made.Local().Format(time.DateTime), until,
-					t.MadeBy)
+					t.MadeBy, quotaOf(t), hostsOfToken(t))
 			}
 		})
 	})
@@ -43,12 +44,15 @@ type tokenAddCmd struct {
 	roleFlags
 	Days int    `help:"For how many days it is good; by default until it is removed." placeholder:"DAYS"`
 	Out  string `help:"The file that gets it, readable by its owner alone; by default it is printed." type:"path" placeholder:"FILE"`
+
+	Quota size     `help:"For a plugin: how large all volumes and shares with its prefix may be together, as in 2T." placeholder:"SIZE"`
+	Host  []string `help:"For a plugin: a host to which it may map volumes; repeat it for several." placeholder:"HOST"`
 }
 
 func (cmd tokenAddCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		t, err := c.AddToken(e.ctx, api.NewAccess{Name: cmd.Name, Role: cmd.Role, Prefix: cmd.Prefix,
-			Valid: int64(cmd.Days) * 24 * 60 * 60})
+			Valid: int64(cmd.Days) * 24 * 60 * 60, Quota: int64(cmd.Quota), Hosts: cmd.Host})
 		if err != nil {
 			return err
 		}

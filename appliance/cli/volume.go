@@ -19,6 +19,7 @@ type volumeCmds struct {
 	Adopt    volumeAdoptCmd    `cmd:"" help:"Bring a volume back of which there are replicas, and which a restored catalog does not know."`
 	Withdraw volumeWithdrawCmd `cmd:"" help:"End all exports of a volume that waits for replicas and is not served."`
 	Force    volumeForceCmd    `cmd:"" help:"Go on with one replica, whatever it lacks, when those in sync are out of reach."`
+	Keep     volumeKeepCmd     `cmd:"" help:"Make a scratch volume an ordinary one, which goes to the trash when it is deleted."`
 	Purge    volumePurgeCmd    `cmd:"" help:"Delete a volume in the trash for good."`
 	Replica  replicaCmd        `cmd:"" help:"Change where a volume's replicas are."`
 	Resize   volumeResizeCmd   `cmd:"" help:"Make a volume larger while it is in use."`
@@ -138,6 +139,9 @@ func showVolume(w io.Writer, v api.Volume) {
 	}
 	line("served last", "in epoch %d", v.Epoch)
 	showDurability(line, v)
+	if v.Scratch {
+		line("scratch", "it does not go to the trash when it is deleted")
+	}
 	if v.Dirty > 0 {
 		line("to reconcile", "%d regions", v.Dirty)
 	}

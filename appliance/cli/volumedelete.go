@@ -23,7 +23,10 @@ func (cmd volumeDeleteCmd) Run(e *env) error {
 		return errPurge(cmd.Volume)
 	}
 	return e.call(func(c *api.Client) error {
-		if err := e.consent(cmd.Yes, "Delete it?", func() (string, error) { return cmd.effect(e, c) }); err != nil {
+		was, scratch := e.scratch(c, cmd.Volume)
+		if err := e.consent(cmd.Yes, "Delete it?", func() (string, error) {
+			return cmd.effect(e, c, scratch)
+		}); err != nil {
 			return err
 		}
 		remove, exports := c.DeleteVolume, []string(nil)
@@ -37,7 +40,7 @@ func (cmd volumeDeleteCmd) Run(e *env) error {
 		if err := remove(e.ctx, cmd.Volume, cmd.Purge); err != nil {
 			return err
 		}
-		if cmd.Purge {
+		if cmd.Purge || scratch && e.skippedTrash(c, was) {
 			return e.purged(c, cmd.Volume)
 		}
 		return e.show(doneAnswer{true}, func(w io.Writer) {
@@ -55,7 +58,7 @@ func (cmd volumeDeleteCmd) Run(e *env) error {
 
 // effect says which hosts lose the volume, and what data is destroyed. It is empty if no host uses the volume, and
 // the trash keeps its data.
-func (cmd volumeDeleteCmd) effect(e *env, c *api.Client) (text string, err error) {
+func (cmd volumeDeleteCmd) effect(e *env, c *api.Client, scratch bool) (text string, err error) {
 	switch {
 	case cmd.Unexport:
 		text, err = e.losesVolume(c, cmd.Volume, "")()
@@ -65,6 +68,8 @@ func (cmd volumeDeleteCmd) effect(e *env, c *api.Client) (text string, err error
 	if cmd.Purge {
 		snapshots, clones := e.snapshotsOf(c, cmd.Volume)
 		text = strings.TrimSpace(text + " Purging " + cmd.Volume + " destroys its data" + snapshots + ". " + clones)
+	} else if scratch {
+		text = strings.TrimSpace(text + " " + cmd.Volume + " is a scratch volume, and does not go to the trash.")
 	}
 	if err == nil && text != "" {
 		err = c.MayDeleteVolume(e.ctx, cmd.Volume, cmd.Purge, cmd.Unexport)

@@ -128,7 +128,7 @@ type Volumes struct {
 	// time in which a node leads counts.
 	TrashKeep time.Duration `toml:"trash_keep"`
 	// OverSubscription is how many times its own size a pool may promise to volumes. Each volume counts with its full
-	// size, also if it is in the trash. 0 (no limit), or 0.1 to 1000.
+	// size, or in the trash with what it uses. 0 (no limit), or 0.1 to 1000. A setting of the cluster takes its place.
 	OverSubscription float64 `toml:"over_subscription"`
 }
 

@@ -60,8 +60,9 @@ var (
 
 	poolSize     = desc("pool_size_bytes", "The size of a pool.", "node", "pool")
 	poolFree     = desc("pool_free_bytes", "The free space of a pool.", "node", "pool")
-	poolPromised = desc("pool_promised_bytes", "The sum of the full sizes of all replicas in a pool.", "node", "pool")
-	poolTrash    = desc("pool_trash_bytes", "The part of the promised size that belongs to volumes in the "+
+	poolPromised = desc("pool_promised_bytes", "The sum of the full sizes of all replicas in a pool, with what "+
+		"those in the trash use.", "node", "pool")
+	poolTrash = desc("pool_trash_bytes", "The part of the promised size that belongs to volumes in the "+
 		"trash.", "node", "pool")
 	poolKept = desc("pool_snapshot_bytes", "The space of a pool that is used only for snapshots.", "node", "pool")
 	poolUp   = desc("pool_up", "Whether a pool works.", "node", "pool")

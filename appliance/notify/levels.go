@@ -53,7 +53,7 @@ func levels() map[string]Level {
 		"power-battery": Warning, "power-unknown": Warning, "volume-forced": Warning, "catalog-restored": Warning,
 		"join-token-used": Warning, "disk-error": Warning, "pool-filling": Warning, "replica-mended": Warning,
 		"drill-failed": Warning, "going-back": Warning, "events-left-out": Warning,
-		"link-narrow":      Warning,
+		"link-narrow": Warning, "trash-gave-way": Warning,
 		catalog.OtherKinds: Warning, // some of them may be serious
 	}
 }

@@ -163,6 +163,7 @@ func (s *Server) pass(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		r.Header.Set("Authorization", "Bearer "+c.Value)
+		r = api.FromPage(r)
 	}
 	s.api.ServeHTTP(w, r)
 }

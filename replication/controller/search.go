@@ -19,6 +19,7 @@ type search struct {
 	// once.
 	keepsSnapshots bool
 	freed          bool // something was freed since the search began
+	askedTrash     bool // the trash was asked to give way
 
 	// replicas has the volumes whose replicas in this pool may keep cuts that nobody needs. The first one is being
 	// looked at.
@@ -101,6 +102,8 @@ func (s *snapshots) searchOn(m *reclaim) {
 		s.searchReplica(m)
 	case q.keepsSnapshots:
 		s.endSearch(m, false)
+	case s.view.TrashGivesWay && !q.askedTrash:
+		s.askTrash(m)
 	default:
 		s.searchSnapshot(m)
 	}

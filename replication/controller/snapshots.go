@@ -105,6 +105,7 @@ func (s *snapshots) follow(was *catalog.View) {
 	if s.epoch == 0 {
 		return
 	}
+	s.followTrash(was)
 	isSame := func(a, b []catalog.Snapshot) bool { // lists are never changed in place
 		return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0])
 	}

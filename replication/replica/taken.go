@@ -2,6 +2,7 @@ package replica
 
 import (
 	"path/filepath"
+	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -22,25 +23,36 @@ type Taken struct {
 // Taken returns how much space the replicas of all pools take. It asks the disks for the sizes of files, and reads no
 // file. If a disk hangs, Taken waits. A replica is left out if the disk does not tell how much its data takes. Of a
 // volume whose replica was deleted, there is only what clones still read.
-func (n *Store) Taken() (all []Taken) {
+func (n *Store) Taken() []Taken { return n.taken(func(ids.Volume) bool { return true }) }
+
+// TakenOf does the same for the replicas of some volumes.
+func (n *Store) TakenOf(volumes []ids.Volume) []Taken {
+	return n.taken(func(v ids.Volume) bool { return slices.Contains(volumes, v) })
+}
+
+func (n *Store) taken(wanted func(ids.Volume) bool) (all []Taken) {
 	n.mu.Lock()
 	pools := n.pools
 	n.mu.Unlock()
 	for _, p := range pools {
 		for _, r := range p.all() {
+			r.mu.Lock()
+			t := Taken{Volume: r.spec.Volume, Pool: p.id}
+			r.mu.Unlock()
+			if !wanted(t.Volume) {
+				continue
+			}
 			data, err := r.disk.taken(filepath.Join(r.dir, fileData))
 			if err != nil {
 				continue
 			}
-			r.mu.Lock()
-			t := Taken{Volume: r.spec.Volume, Pool: p.id, Data: data}
-			r.mu.Unlock()
+			t.Data = data
 			t.Cuts, t.Kept = r.takenByCuts()
 			all = append(all, t)
 		}
 		all = p.takenByKept(all)
 	}
-	return all
+	return slices.DeleteFunc(all, func(t Taken) bool { return !wanted(t.Volume) })
 }
 
 // takenByCuts returns how much space the undo logs take, for each cut and in all. If the replica is being opened anew,

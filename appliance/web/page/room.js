@@ -45,6 +45,11 @@ export function overSubscription(v) {
       const most = v ? further(times, v) : largest(times, Number(values.replicas))
       return most >= 2 ** 20 ? `The largest size that fits now is ${down(most)}` : 'No size fits now'
     },
+    // offer is for a form without a size: it only shows the box.
+    offer: e => {
+      refused ||= !Number.isNaN(limit(e))
+      return ''
+    },
     body: values => values.over ? { over_subscribe: true } : {},
     flag: values => values.over ? ' --over-subscribe' : '',
   }

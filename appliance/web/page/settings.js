@@ -6,13 +6,14 @@ import { count, shell, span } from './format.js'
 import { badge, fold, part, press, table, trouble } from './parts.js'
 import { form, sure } from './form.js'
 import { drill } from './drill.js'
+import { space } from './space.js'
 import { account, tokens, users } from './users.js'
 
 const profiles = [['esxi', 'ESXi'], ['proxmox', 'Proxmox'], ['xcp-ng', 'XCP-ng'], ['hyper-v', 'Hyper-V'],
   ['linux-multipath', 'Linux with multipath'], ['lan', 'Others, in a quiet network of their own']]
 
 export function settings() {
-  return h('div', {}, h('h1', {}, 'Settings'), account(), users(), receivers(), forecast(), drill(), timeouts(), tokens())
+  return h('div', {}, h('h1', {}, 'Settings'), account(), users(), receivers(), space(), forecast(), drill(), timeouts(), tokens())
 }
 
 const failures = { process: 'The process crashes', power: 'The machine loses power', hang: 'The machine hangs', link: 'The network is cut' }

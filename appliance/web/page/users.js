@@ -5,6 +5,7 @@ import { known, want } from './store.js'
 import { ago, and, shell, time } from './format.js'
 import { badge, fold, line, part, press, table } from './parts.js'
 import { form, notice, sure } from './form.js'
+import { limit, limits } from './space.js'
 
 const roles = [['read-only', 'Read-only'], ['operator', 'Operator: volumes, shares and hosts'], ['admin', 'Administrator: everything']]
 
@@ -65,8 +66,8 @@ const removeUser = u => sure(`Remove ${u.name}`, 'The user is logged out at once
 export function tokens() {
   const place = h('div', { 'aria-live': 'polite' })
   return part('API tokens', want('/v1/access'), list => [
-    table('API tokens', ['Name', 'Role', 'Created by', 'Expires', ''], list.map(t => ({ key: t.name, cells: [t.name, t.prefix ? `${t.role} of ${t.prefix}…` : t.role, t.made_by, t.expires ? time(t.expires) : 'never',
-      press('Remove…', () => removeToken(t))] })), 'There are no API tokens. Programs such as Prometheus log in with one.'),
+    table('API tokens', ['Name', 'Role', 'Created by', 'Expires', ''], list.map(t => ({ key: t.name, cells: [t.name, t.prefix ? [`${t.role} of ${t.prefix}…`, limits(t)] : t.role, t.made_by, t.expires ? time(t.expires) : 'never',
+      [limit(t), press('Remove…', () => removeToken(t))]] })), 'There are no API tokens. Programs such as Prometheus log in with one.'),
     fold('access', 'Add an API token', () => h('div', {}, form({
       key: 'access', button: 'Add token', fields: [{ name: 'name', label: 'Name', hint: 'Such as prometheus' }, { name: 'role', label: 'Role', type: 'select', value: 'read-only', options: roles }],
       send: f => ({ path: '/v1/access', body: f }), cli: f => `pmsapp token add ${shell(f.name || 'NAME')} --role ${f.role}`, blame: () => 'name',

@@ -1,0 +1,160 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/calls"
+	"github.com/pmsapp/pmsapp/appliance/events"
+	"github.com/pmsapp/pmsapp/appliance/giveway"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
+	"github.com/pmsapp/pmsapp/replication/replica"
+)
+
+// This file finds out what deleted volumes use, and connects package giveway. The usual figures are up to a minute old
+// (space.go), and programs delete volumes that are younger. So a volume is measured when it is deleted.
+
+// measureLimit is how long a call waits for nodes that measure replicas.
+const measureLimit = time.Second
+
+// promised returns what each pool has promised. A deleted volume counts with what it uses, but at most with its size.
+// It counts with its size where its use is not known. The volume back counts as restored.
+func (s usedSpace) promised(st *catalog.State, back ids.Volume) map[ids.Pool]catalog.Promise {
+	out := st.Promised()
+	for _, t := range st.AllTrash() {
+		v := t.Volume
+		for _, p := range slices.Concat(v.Replicas, v.Gone) {
+			x := out[p.Pool]
+			if takes, known := s[replicaIn{v.ID, p.Pool}]; v.ID == back {
+				x.Trash -= v.Size
+			} else if known {
+				unused := max(v.Size-takes.Data-takes.Kept, 0)
+				x.All, x.Trash = x.All-unused, x.Trash-unused
+			}
+			out[p.Pool] = x
+		}
+	}
+	return out
+}
+
+// usedWithTrash returns usedSpace, after it has had those deleted volumes measured of which a replica in one of these
+// pools is not known.
+func (b *Backend) usedWithTrash(ctx context.Context, pools []pooled) usedSpace {
+	used, unknown := b.usedSpace(), []catalog.Volume(nil)
+	for _, t := range b.Cluster.State().AllTrash() {
+		if slices.ContainsFunc(pools, func(p pooled) bool {
+			_, known := used[replicaIn{t.Volume.ID, p.pool}]
+			return !known && slices.Contains(t.Volume.Replicas, catalog.Place{Node: p.node, Pool: p.pool})
+		}) {
+			unknown = append(unknown, t.Volume)
+		}
+	}
+	if len(unknown) == 0 {
+		return used
+	}
+	return b.measure(ctx, unknown)
+}
+
+// measure asks the nodes what the replicas of some volumes use now, and returns usedSpace with their answers.
+func (b *Backend) measure(ctx context.Context, volumes []catalog.Volume) usedSpace {
+	ctx, cancel := context.WithTimeout(ctx, measureLimit)
+	defer cancel()
+	var which []ids.Volume
+	for _, v := range volumes {
+		which = append(which, v.ID)
+	}
+	opinions := b.Cluster.Opinions()
+	nodes := slices.DeleteFunc(calls.Others(b.Cluster), func(n ids.Node) bool {
+		return calls.Dead(opinions, n) ||
+			!slices.ContainsFunc(volumes, func(v catalog.Volume) bool { return catalog.HasNode(v.Replicas, n) })
+	})
+	own := make(chan []replica.Taken, 1)
+	go func() { taken, _ := b.measureHere(ctx, which); own <- taken }()
+	said, _ := calls.Ask[[]replica.Taken](ctx, b.Cluster, measureLimit, nodes, "space-of", which)
+	said[b.Cluster.Self()] = <-own
+	for {
+		was, now := b.space.Load(), usedSpace{}
+		if was != nil {
+			maps.Copy(now, *was)
+		}
+		if maps.Copy(now, joinSpace(said)); b.space.CompareAndSwap(was, &now) {
+			return now
+		}
+	}
+}
+
+// measureHere measures this node's replicas of some volumes, and corrects ownSpace by that. It does not wait longer for
+// a disk that hangs than ctx allows.
+func (b *Backend) measureHere(ctx context.Context, volumes []ids.Volume) ([]replica.Taken, error) {
+	done := make(chan []replica.Taken, 1)
+	go func() { done <- b.Node.TakenOf(volumes) }()
+	select {
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case taken := <-done:
+		for was := b.own.Load(); was != nil; was = b.own.Load() {
+			others := slices.DeleteFunc(slices.Clone(was.replicas), func(t replica.Taken) bool {
+				return slices.Contains(volumes, t.Volume)
+			})
+			if b.own.CompareAndSwap(was, &ownSpace{append(others, taken...), was.snapshots}) {
+				break
+			}
+		}
+		return taken, nil
+	}
+}
+
+// GiveWay is controller.Deps.GiveWay.
+func (b *Backend) GiveWay(ctx context.Context, p catalog.Place) bool {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	return b.givingWay.GiveWay(ctx, trashOf{b}, p)
+}
+
+// trashOf implements giveway.Cluster.
+type trashOf struct{ b *Backend }
+
+func (t trashOf) Lacks(ctx context.Context, at catalog.Place) int64 {
+	for _, p := range answered(t.b.poolsOf(ctx, 2*time.Second)) {
+		if p.pool == at.Pool && p.size > 0 {
+			return p.size/almostFull - p.free
+		}
+	}
+	return 0
+}
+
+func (t trashOf) Candidates(ctx context.Context, at catalog.Place) (out []giveway.Candidate) {
+	used := t.b.usedWithTrash(ctx, []pooled{{node: at.Node, pool: at.Pool}})
+	st := t.b.Cluster.State()
+	for _, x := range st.GivingWay() {
+		if st.MayPurge(x, time.Now()) != nil {
+			continue
+		}
+		c := giveway.Candidate{Trashed: x, Frees: map[ids.Pool]int64{}}
+		for _, p := range x.Volume.Replicas {
+			if takes, known := used[replicaIn{x.Volume.ID, p.Pool}]; known {
+				c.Frees[p.Pool] = takes.Data + takes.Kept
+			}
+		}
+		out = append(out, c)
+	}
+	return out
+}
+
+func (t trashOf) Purge(ctx context.Context, c giveway.Candidate, at catalog.Place) error {
+	st, v := t.b.Cluster.State(), c.Volume
+	if err := t.b.propose(ctx, catalog.Command{Body: catalog.PurgeForRoom{Volume: v.ID, Since: c.Since}}); err != nil {
+		return err
+	}
+	t.b.EventLog.Add(catalog.Event{Kind: string(controller.VolumePurged), Volume: v.ID,
+		Text: events.VolumePurged(v.Name, "a pool needs its space")})
+	t.b.EventLog.Add(catalog.Event{Kind: "trash-gave-way", Node: at.Node, Text: fmt.Sprintf(
+		"pool %s of node %s is almost full, so the deleted volume %s was purged before its time, which frees %s",
+		poolPath(st, at), nodeName(st, at.Node), v.Name, room(c.Frees[at.Pool]))})
+	return nil
+}

@@ -1,0 +1,71 @@
+package api
+
+import (
+	"context"
+	"net/http"
+)
+
+// SetAccess is the body of POST /v1/access/{name}. What it does not contain stays as it is.
+type SetAccess struct {
+	Quota *int64    `json:"quota,omitempty"` // as in Access; 0 removes the quota
+	Hosts *[]string `json:"hosts,omitempty"` // as in Access; the list replaces the former one
+}
+
+// Reach has the hosts that a call gives a volume to, or takes one from.
+type Reach struct {
+	Hosts   []string // the hosts that the call names
+	HostsOf []string // volumes: the call concerns all hosts that they are mapped to
+}
+
+// ReachBackend has the limits of plugins' tokens.
+type ReachBackend interface {
+	SetToken(ctx context.Context, request, name string, s SetAccess) (Access, error)
+	// MayReach returns an error unless all these hosts belong to the caller, who is a plugin.
+	MayReach(ctx context.Context, r Reach) error
+}
+
+var setToken = postTo(row{"POST /v1/access/{name}", leader, admin, "-", "changes the quota or the hosts of a token"},
+	Backend.SetToken)
+
+// SetToken changes the quota or the hosts of a token with the role plugin.
+func (c *Client) SetToken(ctx context.Context, name string, s SetAccess) (Access, error) {
+	return setToken.send(ctx, c, s, name)
+}
+
+// IsPlugin reports whether the caller is limited to the names with a prefix.
+func (c Caller) IsPlugin() bool { return c.Role == pluginRole }
+
+// reach finds the hosts that a request concerns. All calls use the same keys for hosts, so a new call needs no entry.
+func (c call) reach(r *http.Request, body []byte) (out Reach, err error) {
+	c.names = "host hosts"
+	if out.Hosts, err = c.about(r, body); err != nil {
+		return out, err
+	}
+	if host := r.PathValue("host"); host != "" {
+		out.Hosts = append(out.Hosts, host)
+	}
+	switch c.pattern {
+	case createClone.pattern:
+		var n NewClone
+		if err = decode(body, &n); n.SameHosts {
+			out.HostsOf = []string{n.Source}
+		}
+	case deleteVolume.pattern:
+		if all, _ := yesOrNo(r.URL.Query().Get("unexport")); all {
+			out.HostsOf = []string{r.PathValue("name")}
+		}
+	}
+	return out, err
+}
+
+// withinReach returns an error if a plugin's call concerns a host of somebody else.
+func (s *Server) withinReach(ctx context.Context, c call, r *http.Request, body []byte) error {
+	if !CallerOf(ctx).IsPlugin() {
+		return nil
+	}
+	reach, err := c.reach(r, body)
+	if err != nil || len(reach.Hosts)+len(reach.HostsOf) == 0 {
+		return err
+	}
+	return s.backend.MayReach(ctx, reach)
+}

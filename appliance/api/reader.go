@@ -1,0 +1,48 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+
+	"github.com/pmsapp/pmsapp/appliance/hints"
+)
+
+type pageKey struct{}
+
+// FromPage marks a request as one of the web page, whose users cannot give the options of the command line.
+func FromPage(r *http.Request) *http.Request {
+	return r.WithContext(context.WithValue(r.Context(), pageKey{}, true))
+}
+
+// readerOf returns who reads the errors of the call that ctx belongs to.
+func readerOf(ctx context.Context) (r hints.Reader) {
+	r.NoOptions, _ = ctx.Value(pageKey{}).(bool)
+	switch who := CallerOf(ctx); {
+	case who.IsPlugin():
+		return hints.Reader{NoOptions: true, Runs: hints.None}
+	case who.mayBe() == reader || who.mayBe() == operator:
+		r.Runs = hints.NotAdmins
+	}
+	return r
+}
+
+// fitted returns an error with a hint that the caller can follow.
+func fitted(ctx context.Context, e *Error) *Error {
+	own := *e // e may be one of the kinds, which all calls share
+	own.Hint = hints.Fit(e.Hint, readerOf(ctx))
+	return &own
+}
+
+// fittedBody does the same to the answer of another node, which does not know that a call comes from the page.
+func fittedBody(ctx context.Context, r Reply) []byte {
+	var said envelope
+	if r.Status == http.StatusOK || json.Unmarshal(r.Body, &said) != nil || said.Error == nil {
+		return r.Body
+	}
+	e := fitted(ctx, said.Error)
+	if b, err := json.Marshal(envelope{e}); err == nil && e.Hint != said.Error.Hint {
+		return b
+	}
+	return r.Body
+}

@@ -1,0 +1,57 @@
+package api
+
+import "context"
+
+// These are the values of Space.Trash.
+const (
+	TrashKeeps    = "keeps"     // a deleted volume stays until its time is over, also in a full pool
+	TrashGivesWay = "gives-way" // the oldest deleted volumes are purged when a pool is almost full
+)
+
+// Space has the settings of the cluster for the space of its pools.
+type Space struct {
+	// OverSubscription is how many times its size a pool may promise to volumes; 0: any amount.
+	OverSubscription float64 `json:"over_subscription"`
+	// From says where that value comes from: "cluster", or "file" (volumes.over_subscription of the leader).
+	From  string `json:"from"`
+	Trash string `json:"trash"` // "keeps" or "gives-way"
+}
+
+// SetSpace is the body of POST /v1/space. What it does not contain stays as it is.
+type SetSpace struct {
+	OverSubscription *float64 `json:"over_subscription,omitempty"` // 0.1 to 1000, or 0 for no limit
+	// FromFile removes the cluster's limit, so that volumes.over_subscription of the leader applies.
+	FromFile bool   `json:"from_file,omitempty"`
+	Trash    string `json:"trash,omitempty"` // "keeps" or "gives-way"
+}
+
+// SpaceBackend has the settings for space, and the end of a volume's being scratch.
+type SpaceBackend interface {
+	SpaceSettings(ctx context.Context) (Space, error)
+	SetSpace(ctx context.Context, request string, s SetSpace) (Space, error)
+	// KeepVolume makes a scratch volume an ordinary one.
+	KeepVolume(ctx context.Context, request, name string) (Volume, error)
+}
+
+var getSpace = get(row{"GET /v1/space", leader, reader, "-",
+	"tells how much pools may promise, and whether the trash gives way"}, Backend.SpaceSettings)
+var setSpace = post(row{"POST /v1/space", leader, admin, "-",
+	"changes how much pools may promise, or whether the trash gives way"}, Backend.SetSpace)
+var keepVolume = describe(row{"POST /v1/volumes/{name}/keep", leader, operator, "{name}",
+	"makes a scratch volume an ordinary one"},
+	func(ctx context.Context, in input[none, none]) (Volume, error) {
+		return in.backend.KeepVolume(ctx, in.request, in.name)
+	})
+
+// Space returns the settings for the space of pools.
+func (c *Client) Space(ctx context.Context) (Space, error) { return getSpace.ask(ctx, c) }
+
+// SetSpace changes the settings for the space of pools.
+func (c *Client) SetSpace(ctx context.Context, s SetSpace) (Space, error) {
+	return setSpace.send(ctx, c, s)
+}
+
+// KeepVolume makes a scratch volume an ordinary one, which goes to the trash when it is deleted.
+func (c *Client) KeepVolume(ctx context.Context, name string) (Volume, error) {
+	return keepVolume.ask(ctx, c, name)
+}

@@ -1,0 +1,88 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+)
+
+type tokenSetCmd struct {
+	Name       string   `arg:"" help:"The name of a token with the role plugin."`
+	Quota      *size    `help:"How large all volumes and shares with its prefix may be together, as in 2T." placeholder:"SIZE" xor:"quota"`
+	NoQuota    bool     `help:"Remove its quota." xor:"quota"`
+	AddHost    []string `help:"Let it map volumes to this host; repeat it for several." placeholder:"HOST"`
+	RemoveHost []string `help:"Take this host from its list; repeat it for several." placeholder:"HOST"`
+}
+
+func (cmd tokenSetCmd) Run(e *env) error {
+	change := api.SetAccess{Quota: (*int64)(cmd.Quota)}
+	if cmd.NoQuota {
+		change.Quota = new(int64(0))
+	}
+	withHosts := len(cmd.AddHost)+len(cmd.RemoveHost) > 0
+	if change.Quota == nil && !withHosts {
+		return errors.New("nothing is to be changed: say --quota, --no-quota, --add-host or --remove-host")
+	}
+	return e.call(func(c *api.Client) error {
+		if withHosts {
+			all, err := c.Tokens(e.ctx)
+			if err != nil {
+				return err
+			}
+			hosts, err := cmd.hosts(all)
+			if err != nil {
+				return err
+			}
+			change.Hosts = &hosts
+		}
+		t, err := c.SetToken(e.ctx, cmd.Name, change)
+		if err != nil {
+			return err
+		}
+		return e.show(t, func(w io.Writer) {
+			row(w, "TOKEN", "QUOTA", "HOSTS")
+			row(w, t.Name, quotaOf(t), hostsOfToken(t))
+		})
+	})
+}
+
+// hosts returns the list of hosts that the token is to have.
+func (cmd tokenSetCmd) hosts(all []api.Access) ([]string, error) {
+	i := slices.IndexFunc(all, func(t api.Access) bool { return t.Name == cmd.Name })
+	if i < 0 {
+		return nil, fmt.Errorf("there is no token %q: pmsapp token list shows them", cmd.Name)
+	}
+	hosts := append(append([]string{}, all[i].Hosts...), cmd.AddHost...)
+	for _, h := range cmd.RemoveHost {
+		if !slices.Contains(hosts, h) {
+			return nil, fmt.Errorf("%q is not among the hosts of token %s: pmsapp token list shows them", h, cmd.Name)
+		}
+	}
+	slices.Sort(hosts)
+	return slices.DeleteFunc(slices.Compact(hosts), func(h string) bool {
+		return slices.Contains(cmd.RemoveHost, h)
+	}), nil
+}
+
+// quotaOf says how much of its quota a token uses.
+func quotaOf(t api.Access) string {
+	if t.Quota == 0 {
+		return "none"
+	}
+	return bytes(t.QuotaUsed) + " of " + bytes(t.Quota)
+}
+
+// hostsOfToken says to which hosts a token may map volumes.
+func hostsOfToken(t api.Access) string {
+	switch {
+	case t.Prefix == "":
+		return "any"
+	case len(t.Hosts) == 0:
+		return t.Prefix + "*, and unused ones"
+	}
+	return t.Prefix + "*, " + strings.Join(t.Hosts, ", ")
+}

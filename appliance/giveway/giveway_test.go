@@ -1,0 +1,66 @@
+package giveway
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// pools is a cluster whose pools go on looking full after a purge, as real ones do for a while.
+type pools struct {
+	lacks  int64
+	trash  []Candidate
+	purged []string
+}
+
+func (p *pools) Lacks(context.Context, catalog.Place) int64 { return p.lacks }
+
+func (p *pools) Candidates(context.Context, catalog.Place) []Candidate { return slices.Clone(p.trash) }
+
+func (p *pools) Purge(_ context.Context, c Candidate, _ catalog.Place) error {
+	if c.Volume.Name == "locked meanwhile" {
+		return catalog.ErrLocked
+	}
+	p.trash = slices.DeleteFunc(p.trash, func(o Candidate) bool { return o.Volume.Name == c.Volume.Name })
+	p.purged = append(p.purged, c.Volume.Name)
+	return nil
+}
+
+func TestGiveWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := catalog.Place{Pool: ids.Pool{1}}, catalog.Place{Pool: ids.Pool{2}}
+		c := &pools{}
+		add := func(name string, inA, inB int64) {
+			c.trash = append(c.trash, Candidate{catalog.Trashed{Volume: catalog.Volume{Name: name}},
+				map[ids.Pool]int64{a.Pool: inA << 20, b.Pool: inB << 20}})
+		}
+		add("empty", 0, 0)
+		add("elsewhere", 0, 100)
+		add("locked meanwhile", 100, 100)
+		add("first", 10, 10)
+		add("second", 10, 10)
+		add("third", 10, 10)
+		var trash Trash
+		ask := func(p catalog.Place, freeing bool, purged ...string) {
+			t.Helper()
+			c.purged = nil
+			if got := trash.GiveWay(t.Context(), c, p); got != freeing || !slices.Equal(c.purged, purged) {
+				t.Fatalf("freeing: %v, purged: %q", got, c.purged)
+			}
+		}
+		ask(a, false) // the pool has room
+		c.lacks = 15 << 20
+		ask(a, true, "first", "second")
+		ask(a, true) // their space is still being freed
+		ask(b, true) // also in the pool of their other replicas
+		time.Sleep(timeToFree(20 << 20))
+		ask(a, true, "third")
+		time.Sleep(timeToFree(10 << 20))
+		ask(a, false) // now snapshots have to go
+	})
+}

@@ -1,0 +1,114 @@
+// Package hints fits the hint of an error to whoever reads it.
+//
+// Hints are written once, for an admin at the command line. They have this form:
+//
+//   - "; " separates clauses, and ", or " separates the alternatives within a clause.
+//   - A command begins with the word pmsapp, and takes the rest of its clause.
+//   - An option (--name) outside of a command is one of the command that has failed. If it follows ": ", the words
+//     before it make sense without it, as in "restore to another place: --to NEWPATH".
+//
+// The API's server passes every hint through Fit, so the code that makes an error need not know the caller.
+package hints
+
+import (
+	"slices"
+	"strings"
+)
+
+// Reader is who reads a hint. The zero value is an admin at the command line.
+type Reader struct {
+	// NoOptions says that the reader cannot repeat the call with an option: the page or a plugin has made it.
+	NoOptions bool
+	Runs      Commands
+}
+
+// Commands says which commands of pmsapp a reader can run.
+type Commands int
+
+// The values of Commands.
+const (
+	All       Commands = iota
+	NotAdmins          // all that do not need the role admin
+	None               // the reader sits at another system, such as Proxmox
+)
+
+const program = "pmsapp "
+
+// forAdmins returns how the commands begin that need the role admin.
+func forAdmins() []string {
+	return []string{"admin", "catalog", "cluster meet", "cluster rekey", "cluster shutdown", "cluster space --",
+		"cluster upgrade finish", "drill", "join", "node drain", "node remove", "node replace", "node token",
+		"notify add", "notify remove", "pool add", "pool evacuate", "pool format", "pool remove", "token", "tune set",
+		"user add", "user list", "user remove", "user rules --", "volume adopt", "volume force", "volume withdraw"}
+}
+
+// Fit returns a hint without the options that its reader cannot give. Before the first command that the reader cannot
+// run, it says whom to ask. Fitting a hint a second time changes nothing.
+func Fit(hint string, r Reader) string {
+	if r == (Reader{}) {
+		return hint
+	}
+	var out []string
+	referred := false
+	for clause := range strings.SplitSeq(hint, "; ") {
+		if r.NoOptions {
+			if clause = withoutOptions(clause); clause == "" {
+				continue
+			}
+		}
+		if len(out) == 0 {
+			clause = strings.TrimPrefix(clause, "or ")
+		}
+		if !referred && !r.mayRun(clause) {
+			clause, referred = r.refer(clause), true
+		}
+		out = append(out, clause)
+	}
+	return strings.Join(out, "; ")
+}
+
+// withoutOptions returns what is left of a clause without the alternatives that need an option.
+func withoutOptions(clause string) string {
+	var left []string
+	all := strings.Split(clause, ", or ")
+	for i, words := range all {
+		option := strings.Index(" "+words, " --")
+		if command := strings.Index(words, program); command >= 0 && (option < 0 || command < option) {
+			left = append(left, all[i:]...)
+			break
+		}
+		if option < 0 {
+			left = append(left, words)
+		} else if before, ok := strings.CutSuffix(words[:option], ": "); ok {
+			left = append(left, before)
+		}
+	}
+	return strings.Join(left, ", or ")
+}
+
+// mayRun tells whether the reader can run all commands of a clause.
+func (r Reader) mayRun(clause string) bool {
+	for _, command := range strings.Split(clause, program)[1:] {
+		if r.Runs == None || r.Runs == NotAdmins && slices.ContainsFunc(forAdmins(), func(begins string) bool {
+			return strings.HasPrefix(command, begins)
+		}) {
+			return false
+		}
+	}
+	return true
+}
+
+// refer says that a clause is for an admin, unless it says so itself.
+func (r Reader) refer(clause string) string {
+	if strings.Contains(clause, "an admin") {
+		return clause
+	}
+	whom := "ask an admin: "
+	if r.Runs == None {
+		whom = "ask an admin of pmsApp: "
+	}
+	if rest, ok := strings.CutPrefix(clause, "or "); ok {
+		return "or " + whom + rest
+	}
+	return whom + clause
+}

@@ -1,0 +1,51 @@
+package web
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/systemtest/program"
+)
+
+// TestSpacePage changes the settings for space and the limits of a token, and keeps a scratch volume.
+func TestSpacePage(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a daemon and a browser")
+	}
+	c := program.Cluster(t, local.Config{Binary: program.Build(t), Nodes: 1})
+	b := open(t)
+	b.logIn(c, 0)
+	b.poolsKnown(c)
+	b.call("POST", "/v1/access", `{"name":"pms","role":"plugin","prefix":"pms-"}`)
+	b.call("POST", "/v1/hosts", `{"name":"h1","iqns":["iqn.2026-11.example:h1"]}`)
+	b.call("POST", "/v1/volumes", `{"name":"pms-a","size":67108864,"replicas":1,"scratch":true}`)
+
+	b.press("Settings")
+	b.sees("may add up to 2 times its size", "The trash keeps its volumes")
+	b.press("Change the settings for space")
+	b.types("Limit of over-subscription", "3.5")
+	b.types("When a pool is almost full", "gives-way")
+	b.submit()
+	b.sees("may add up to 3.5 times its size", "The trash gives way")
+	b.press("Limits…")
+	b.types("Quota", "1G")
+	b.types("Hosts", "h1")
+	b.submit()
+	b.sees("64 MiB of a quota of 1 GiB; hosts: h1")
+	b.until("the end of the dialog", `!document.querySelector('dialog')`)
+	b.look("space")
+	if all, err := c.Client().Tokens(t.Context()); !slices.ContainsFunc(all, func(a api.Access) bool {
+		return a.Quota == 1<<30
+	}) {
+		t.Error(all, err)
+	}
+
+	b.press("Volumes")
+	b.press("pms-a")
+	b.sees("it does not go to the trash")
+	b.press("Keep…")
+	b.press("Keep")
+	b.until("an ordinary volume", `!document.body.innerText.includes('Scratch')`)
+}

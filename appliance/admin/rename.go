@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/targets"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
 )
 
 // renameSince is the first version of the catalog's commands that knows catalog.RenameVolume.
@@ -100,7 +101,8 @@ func (b *Backend) freeTarget(ctx context.Context, st *catalog.State, v catalog.V
 		return nothing, nil
 	}
 	if hint := withdrawHint(st, v); hint != "" {
-		return nothing, api.Errorf(api.ErrConflict, hint, "%s is exported and not served", v.Name)
+		return nothing, api.Errorf(api.ErrConflict, hint, "%v",
+			fault.Because(catalog.ErrNotServed, "%s is exported and not served", v.Name))
 	}
 	if !hasTarget(st, v.ID) { // nobody can be logged in
 		return nothing, nil

@@ -239,7 +239,7 @@ func (b *Backend) unexportShare(ctx context.Context, request, name string,
 	b.ruling.Lock()
 	defer b.ruling.Unlock()
 	if hint := withdrawHint(b.Cluster.State(), v); hint != "" {
-		return api.Errorf(api.ErrConflict, hint, "%s is not served", v.Name)
+		return api.NotServed(hint, v.Name)
 	}
 	rules := b.Cluster.State().Shares[v.ID].Rules
 	gone, err := choose(rules)

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,6 +18,8 @@ type Error struct {
 	Code    string `json:"code"`
 	Message string `json:"message"`
 	Hint    string `json:"hint,omitempty"`
+	// Reason tells some errors from others with the same code. It is absent for most of them.
+	Reason string `json:"reason,omitempty"`
 }
 
 func (e *Error) Error() string {
@@ -54,11 +57,27 @@ var (
 	ErrInternal = &Error{Status: http.StatusInternalServerError, Code: "internal"}
 )
 
-// Errorf makes an error of the given kind. hint says what to do about it.
+// ReasonNotServed is the reason of a conflict if no node serves the volume at present. After a failover the same call
+// succeeds a moment later.
+const ReasonNotServed = fault.NotServed
+
+// NotServed makes the error for a call that needs a volume to be served.
+func NotServed(hint, volume string) *Error {
+	return Errorf(ErrConflict, hint, "%v", fault.Because(catalog.ErrNotServed, "%s is not served", volume))
+}
+
+// Errorf makes an error of the given kind. hint says what to do about it. If an argument is an error with a reason, the
+// new error has that reason, too.
 func Errorf(kind *Error, hint, format string, a ...any) *Error {
 	// The reason follows these words, and admins know of no proposals.
 	text := strings.ReplaceAll(fmt.Sprintf(format, a...), catalog.ErrRejected.Error()+": ", "")
-	return &Error{Status: kind.Status, Code: kind.Code, Message: text, Hint: hint}
+	e := &Error{Status: kind.Status, Code: kind.Code, Message: text, Hint: hint}
+	for _, argument := range a {
+		if err, ok := argument.(error); ok {
+			e.Reason = cmp.Or(e.Reason, fault.Reason(err))
+		}
+	}
+	return e
 }
 
 // asError turns any error into one that can be sent to a client. The package that made the error has attached its kind

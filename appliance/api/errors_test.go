@@ -1,6 +1,7 @@
 package api
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"testing"
@@ -35,6 +36,29 @@ func TestErrorsAreForAnAdmin(t *testing.T) {
 	} {
 		if got := asError(c.err); !errors.Is(got, c.is) || got.Status != c.is.Status || got.Error() != c.want {
 			t.Errorf("%d %q, want %q", got.Status, got, c.want)
+		}
+	}
+}
+
+// TestReason: a client learns by a field, and not by a sentence, that a volume is not served.
+func TestReason(t *testing.T) {
+	for _, c := range []struct {
+		err  error
+		want string
+	}{
+		{fmt.Errorf("%w: vm1: %w", catalog.ErrRejected, catalog.ErrNotServed), ReasonNotServed},
+		{Errorf(ErrConflict, "wait", "cloning: %v", catalog.ErrNotServed), ReasonNotServed},
+		{NotServed("wait", "vm1"), ReasonNotServed},
+		{catalog.ErrNameTaken, ""},
+	} {
+		sent := asError(c.err)
+		body, err := json.Marshal(envelope{sent})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got *Error
+		if !errors.As(decodeError(sent.Status, body), &got) || !errors.Is(got, ErrConflict) || got.Reason != c.want {
+			t.Errorf("%v arrives as %+v, and should have the reason %q", c.err, got, c.want)
 		}
 	}
 }

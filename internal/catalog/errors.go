@@ -43,7 +43,8 @@ var (
 	ErrInUse = fault.New(fault.Conflict, "in use", "")
 	// ErrNotServed is returned for a command of a replica leader (the node that serves a volume's hosts) if that node
 	// no longer serves the volume.
-	ErrNotServed = fault.New(fault.Conflict, "the volume is not served", "pmsapp status tells what it waits for")
+	ErrNotServed = fault.Named(fault.NotServed, fault.Conflict, "the volume is not served",
+		"pmsapp status tells what it waits for")
 	// ErrNoShare is returned when a command for shares names a volume that is not a share, and ErrIsShare when a
 	// share is to become a LUN.
 	ErrNoShare = errors.New("the volume is not a share")

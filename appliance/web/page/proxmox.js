@@ -4,23 +4,30 @@ import { h } from './dom.js'
 import { shell } from './format.js'
 import { fold, line } from './parts.js'
 import { form } from './form.js'
+import { want } from './store.js'
+import { guestOf, storageName, tokenFor } from './proxmoxnames.js'
 
 /** proxmox is the form that makes the token. s is the status of the cluster. */
 export function proxmox(s) {
   const place = h('div', { 'aria-live': 'polite' })
+  const tokens = () => [want('/v1/access') ?? []].flat().filter(t => t.name), token = f => tokenFor(f.name || 'NAME', tokens())
+  tokens() // requested early, because the new prefix must differ from theirs
   return fold('proxmox', 'Connect a Proxmox cluster', () => h('div', {},
     h('p', {}, 'Proxmox then creates a volume for each disk of a guest. Install the package pmsapp-proxmox on every Proxmox node first.'),
     form({
-      key: 'proxmox', button: 'Create the command', fields: [{ name: 'name', label: 'Storage name', value: 'pmsapp', hint: 'As Proxmox shows it. Each Proxmox cluster needs another one.' }],
-      send: f => ({ path: '/v1/access', body: { name: token(f.name), role: 'plugin', prefix: `${f.name}-` } }),
-      cli: f => `pmsapp token add ${shell(token(f.name) || 'NAME')} --role plugin --prefix ${shell(`${f.name || 'NAME'}-`)}`, blame: () => 'name',
+      key: 'proxmox', button: 'Create the command', fields: [{ name: 'name', label: 'Storage name', value: 'pmsapp', check: storageName, hint: 'As Proxmox shows it. Each Proxmox cluster needs another one.' }],
+      send: f => ({ path: '/v1/access', body: { ...token(f), role: 'plugin' } }),
+      cli: f => `pmsapp token add ${shell(token(f).name)} --role plugin --prefix ${shell(token(f).prefix)}`, blame: () => 'name',
       done: (made, f) => place.replaceChildren(h('p', {}, 'Run this on one Proxmox node. The token in it is not shown again.'),
         line(`pvesm add pmsapp ${shell(f.name)} ${address(s)} --pmsapp-token ${made.token}`)),
     }), place))
 }
 
-/** token returns the name of a storage's token. Storages may have _ and . in their names, and tokens may not. */
-const token = storage => storage?.replace(/[_.]+/g, '-')
+/** whose says that a volume is a guest's disk. It is empty for other volumes. */
+export function whose(v) {
+  const guest = guestOf(v)
+  return guest ? `This is a disk of guest ${guest.label}. Change it in Proxmox.` : ''
+}
 
 /** address returns the flags for the virtual address. They name a port only if it is not the usual one. */
 function address(s) {

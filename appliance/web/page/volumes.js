@@ -9,6 +9,7 @@ import * as rules from './rules.js'
 import { access, accessFields, allowed, exportedAt, exporting, exportOf } from './access.js'
 import { connected } from './sessions.js'
 import { clone, snapshots } from './snapshots.js'
+import { whose } from './proxmox.js'
 import { charts } from './charts.js'
 import { keepsSpace, overSubscription } from './room.js'
 
@@ -76,6 +77,7 @@ export function volume(name) {
   const v = s.volumes.find(x => x.name === name)
   if (!v) return h('div', {}, h('h1', {}, name), h('p', {}, 'There is no volume with this name. ', h('a', { href: '#/volumes' }, 'All volumes')))
   return h('div', { 'data-key': v.id }, h('h1', {}, v.name, ' ', badge(...stateOf(v))),
+    whose(v) ? h('p', {}, h('strong', {}, whose(v))) : '',
     v.note ? h('p', {}, v.note) : '', v.reason ? h('p', { class: 'error' }, v.reason) : '', v.holding ? h('p', { class: 'error' }, `I/O waits: ${v.holding}`) : '',
     alone(v, s),
     h('dl', {}, h('dt', {}, 'Size'), h('dd', {}, bytes(v.size)),
@@ -165,8 +167,10 @@ const again = (v, r) => asks({ text: 'Retry', key: `resync-${v.id}`, title: `Ret
   change: { path: path('volumes', v.name, 'resync'), body: { node: r.node } }, cli: `pmsapp volume resync ${shell(v.name)} --node ${shell(r.node)}` })
 
 function settings(v, s) {
+  const renaming = () => fold(`name-${v.id}`, 'Rename', () => rename(v)), deleting = () => press('Delete…', () => remove(v), true)
+  const guest = !!whose(v)
   return h('section', {}, h('h2', {}, 'Settings'),
-    resize(v),
+    guest ? '' : resize(v),
     single(v) ? '' : adding(v, s),
     fold(`note-${v.id}`, 'Description', () => form({
       key: `labels-${v.id}`, button: 'Save', fields: [{ name: 'note', label: 'Description', value: v.note ?? '', optional: true }],
@@ -174,11 +178,13 @@ function settings(v, s) {
       cli: f => `pmsapp volume set ${shell(v.name)} --note ${shell(f.note)}`, blame: () => 'note',
     })),
     serving(v, s),
-    fold(`name-${v.id}`, 'Rename', () => rename(v)),
+    guest ? fold(`unknown-${v.id}`, 'Change it without Proxmox', () => h('div', {},
+      h('p', {}, 'Proxmox does not learn of these changes. A guest does not start if its disk was renamed or deleted here.'),
+      resize(v), renaming(), h('p', {}, deleting()))) : renaming(),
     h('p', {}, asks({ text: 'Scrub', key: `scrub-${v.id}`, title: `Scrub ${v.name}`, danger: false,
       says: 'All data is read from every replica and compared. Bad data is repaired from a good replica. Hosts can use the volume meanwhile. The progress is on the page Tasks.',
       change: { path: path('volumes', v.name, 'scrub'), body: {} }, cli: `pmsapp volume scrub ${shell(v.name)}` }), ' ',
-    press('Copy…', () => clone(v, undefined, true)), ' ', press('Delete…', () => remove(v), true)))
+    press('Copy…', () => clone(v, undefined, true)), ' ', guest ? '' : deleting()))
 }
 
 /** targetOf returns the name that the target of a volume gets when the volume is renamed. */

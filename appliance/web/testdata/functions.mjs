@@ -1,5 +1,6 @@
 // Tests functions of the page without a browser. The working directory has the page's files.
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 
 // As much of a browser as these functions need: an element is its text.
@@ -39,3 +40,25 @@ for (const [b, c, want] of [
   known.nodes = [node('a', 1, 'alive'), node('b', 2, b), node('c', 3, c)]
   assert.equal(h('p', {}, pages()).textContent, want)
 }
+
+// Every storage of Proxmox gets a token that the cluster makes, with a prefix that the plugin accepts.
+const { cloneName, guestOf, storageName, tokenFor } = await load('proxmoxnames.js')
+for (const { storage, taken, prefix } of JSON.parse(readFileSync(process.argv[2], 'utf8'))) {
+  const tokens = taken.map((p, i) => ({ name: `other${i}`, prefix: p })), token = tokenFor(storage, tokens)
+  assert.equal(storageName(storage), '')
+  assert.equal(token.prefix, prefix)
+  assert.match(token.name, /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/i)
+  assert.deepEqual(tokenFor(storage, [...tokens, token]), token) // The cluster refuses the name a second time.
+}
+assert.match(tokenFor('a.b', [{ name: 'a-b', prefix: 'a_b-' }]).name, /^a-b-[0-9a-f]{8}$/)
+for (const name of ['a', '1a', 'a-', 'a b']) assert.notEqual(storageName(name), '')
+
+// A guest's disk is known by its name, and its clone gets a name that Proxmox shows.
+const disk = { name: 'pms-vm-101-disk-0', labels: { guest: '101 (dc1)' } }
+assert.equal(guestOf(disk).label, '101 (dc1)')
+assert.equal(guestOf({ ...disk, name: 'pms-vm-102-disk-0' }).label, '102') // It was given to another guest.
+assert.equal(guestOf({ name: 'pms-vm-101-state-vm-7-x' }).number, '101')
+for (const name of ['datastore1', 'vm-101-disk-0', 'my-vm-1-data']) assert.equal(guestOf({ name }), undefined)
+assert.equal(cloneName(disk, [disk, { name: 'pms-vm-101-disk-9' }]), 'pms-vm-101-disk-10')
+assert.equal(cloneName({ name: 's2-pms-vm-1-base-5-disk-0' }, []), 's2-pms-vm-1-vm-5-disk-9')
+assert.equal(cloneName({ name: 'datastore1' }, []), '')

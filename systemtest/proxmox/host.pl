@@ -7,7 +7,8 @@
 #   file, mode    the stream of an export or import
 #   task          the call is made in a task, which TERM stops
 #   alarm         an alarm ends the call after so many seconds, as that of a lock does
-#   virtual       pauses take no real time
+#   virtual       pauses take no real time, and count so many times, but not beyond the deadline
+#   answers       lists of answers by method and path, which the first such requests get in place of the cluster's
 #
 # Each line of its output has the results or the error, the warnings and the other lines of the task's log, and how many
 # seconds the call took.
@@ -16,6 +17,7 @@ use strict;
 use warnings;
 
 use JSON;
+use List::Util qw(min);
 use Time::HiRes ();
 
 use PVE::Cluster;
@@ -37,6 +39,7 @@ my %LOCKED = (alloc_image => 0, free_image => 0, create_base => 0, clone_image =
 $| = 1;
 my $json = JSON->new->utf8->canonical->allow_nonref->allow_blessed;
 my ($clock, $sleep) = (\&Time::HiRes::clock_gettime, \&Time::HiRes::sleep);
+my $request = \&PmsApp::Client::request;
 
 # checked returns what Proxmox has checked, and so is not tainted any more.
 sub checked {
@@ -79,7 +82,13 @@ while (my $line = <STDIN>) {
     no warnings qw(once prototype redefine);
     local *PVE::RESTEnvironment::is_worker = sub { return $call->{task} ? 1 : 0 };
     local *Time::HiRes::clock_gettime = sub { return $clock->(@_) + $skipped };
-    local *Time::HiRes::sleep = $call->{virtual} ? sub { $skipped += $_[0] } : $sleep;
+    my $skip = sub { $skipped += min($_[0] * checked($call->{virtual}), PmsApp::Deadline::remaining()) };
+    local *Time::HiRes::sleep = $call->{virtual} ? $skip : $sleep;
+    local *PmsApp::Client::request = sub {
+        my (undef, $method, $path) = @_;
+        my $answer = shift(@{ $call->{answers}->{"$method $path"} // [] }) or return $request->(@_);
+        return { %$answer, success => $answer->{status} == 200 };
+    };
     my $began = PmsApp::Deadline::now();
     my @results = eval { make($call) };
     my $error = $@ || undef;

@@ -3,11 +3,13 @@ package proxmox
 import (
 	"context"
 	"encoding/json"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/appliance/targets"
 )
 
 // token makes a token for a storage.
@@ -44,8 +46,7 @@ func (h *host) names(c *local.Cluster) {
 	h.do("on_delete_hook", lab, s)
 
 	disk := h.do("alloc_image", pms, s, "500", "raw", nil, 4096)
-	long := "a_Name-" + strings.Repeat("x", 33) // 40 characters are allowed
-	for i, name := range []string{"Before", "before", "before-", long} {
+	for i, name := range []string{"Before", "before", "before-", longestSnapshot} {
 		h.write(disk, 10+i)
 		h.snapshot(disk, name)
 		ram := h.do("alloc_image", pms, s, "500", "raw", "vm-500-state-"+name, 4096)
@@ -155,12 +156,23 @@ func (h *host) revoked(c *local.Cluster) {
 	h.refused(says, "status", pms, s, map[string]any{})
 	h.warned(says, "activate_volume", pms, s, disk)
 	h.has(disk, 1)
+	// The start of a guest asks for the size of its cloud-init disk, and that of a container maps its disk.
+	if size := h.do("volume_size_info", s, pms, disk, 10); size != "4194304" {
+		t.Error("without a token the size is", size)
+	}
+	h.refused(says, "volume_size_info", s, pms, "vm-800-cloudinit", 10)
+	h.put("serials/"+targets.TargetName(volumeOf(disk)), "0123")
+	if device := h.do("map_volume", pms, s, disk); device != filepath.Join(h.root, "dev/sdpms") {
+		t.Error("without a token the device is", device)
+	}
+	h.do("deactivate_volume", pms, s, disk)
 
 	change := func(token string) []any {
 		return []any{pms, s, map[string]any{}, []string{}, map[string]any{"pmsapp-token": token}}
 	}
 	h.refused("--role plugin --prefix pms-\n", "on_update_hook_full", change(token(t, c, "wrong", "wrong-"))...)
-	h.do("on_update_hook_full", change(token(t, c, "pms", "pms-"))...)
+	wrong := h.send(map[string]any{"method": "on_update_hook_full", "args": change(token(t, c, "pms", "other-pms-"))})
+	h.do("on_update_hook_full", change(h.obeys(c, wrong))...)
 	h.do("activate_volume", pms, s, disk)
 	h.has(disk, 1)
 	// Somebody removes the storage, and adds it again.

@@ -292,21 +292,8 @@ func TestStorage(t *testing.T) {
 		t.Error("the disk is not protected")
 	}
 
-	// A disk is exported and imported as a new one.
 	if _, err := os.Stat("/dev/fuse"); err == nil && os.Getuid() == 0 {
-		h.write(efi, 9)
-		file := filepath.Join(t.TempDir(), "disk")
-		stream := func(method, mode string, args ...any) answer {
-			return h.send(map[string]any{"method": method, "args": args, "file": file, "mode": mode})
-		}
-		if a := stream("volume_export", ">", s, pms, efi, "raw+size"); a.Error != "" {
-			t.Fatal("export:", a.Error)
-		}
-		a := stream("volume_import", "<", s, pms, "vm-300-disk-0", "raw+size", nil, nil, 0, 1)
-		if a.Error != "" || string(a.Results[0]) != `"`+pms+`:vm-300-disk-0"` {
-			t.Fatalf("import: %s %s", a.Error, a.Results)
-		}
-		h.has("vm-300-disk-0", 9)
+		h.moves(c)
 	} else {
 		t.Log("without /dev/fuse disks are not moved")
 	}
@@ -331,6 +318,11 @@ func TestStorage(t *testing.T) {
 		h.full(c)
 	} else {
 		t.Log("only root can make small pools, so none becomes full")
+	}
+	h.answers(c)
+	if !*real { // PVE::Cluster has neither the storages nor the hosts of the tests
+		h.prefixes(c)
+		h.leftovers(c)
 	}
 	h.revoked(c)
 }

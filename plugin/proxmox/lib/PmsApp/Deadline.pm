@@ -17,7 +17,11 @@ use constant FOR_EVER => 9**9**9;
 my @SIGNALS = qw(ALRM HUP INT QUIT TERM);
 
 # `until` is the deadline of the method that runs, by `now`. `interruption` is the error with which a handler has died.
-my %method = (until => undef, interruption => undef);
+# `blocks` is true while `bounded` runs its code.
+my %method = (until => undef, interruption => undef, blocks => 0);
+
+# After this many seconds the alarm of `bounded` rings again, because an eval in a library may have swallowed it.
+use constant AGAIN => 0.25;
 
 sub now { return Time::HiRes::clock_gettime(Time::HiRes::CLOCK_MONOTONIC()) }
 
@@ -61,6 +65,7 @@ sub remembering {
         local $@ = undef;
         return if eval { $handler->(@signal); 1 };
         $method{interruption} //= $@;
+        Time::HiRes::alarm(AGAIN, AGAIN) if $method{blocks};
         die $@;
     };
 }
@@ -108,13 +113,11 @@ sub bounded {
     my $end = now() + $limit;
     my $error;
     {
-        my $armed = 1;
         local $SIG{ALRM} = sub {
-            $due = 0 if now() < $end - 0.005; # another process has sent it
-            die "got timeout\n" if $armed; # At these words Proxmox's run_command ends its child.
+            $due = 0 if now() < $end - 0.005 && !defined($method{interruption}); # Another process has sent it.
+            die "got timeout\n" if $method{blocks}; # At these words Proxmox's run_command ends its child.
         };
-        $error = eval { Time::HiRes::alarm($limit); $code->(); $armed = 0; 1 } ? '' : $@;
-        $armed = 0;
+        $error = eval { local $method{blocks} = 1; Time::HiRes::alarm($limit, AGAIN); $code->(); 1 } ? '' : $@;
         Time::HiRes::alarm(0);
     }
     my $rest = $due - now();

@@ -35,12 +35,13 @@ sub copy {
     return;
 }
 
-# skip_hole moves on to the next data of a file, by at most $most bytes, and returns how far.
+# skip_hole moves on to the next data of a file, by at most $most bytes, and returns how far. It moves by whole
+# blocks, so that writes stay aligned although a stream's file begins with a header.
 sub skip_hole {
     my ($file, $most) = @_;
     my $at = skip($file, 0);
     my $data = sysseek($file, $at, SEEK_DATA) // ($!{ENXIO} ? -s $file : $at); # ENXIO: only a hole follows
-    my $hole = min($most, $data - $at);
+    my $hole = min($most, BLOCK * int(($data - $at) / BLOCK));
     sysseek($file, $at + $hole, SEEK_SET) or die "seeking: $!\n";
     return $hole;
 }

@@ -1,0 +1,66 @@
+package proxmox
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/local"
+)
+
+// scripted is an answer that the plugin gets in place of the cluster's.
+type scripted struct {
+	Status  int    `json:"status"`
+	Content string `json:"content"`
+}
+
+func refusal(status int, reason, message string) scripted {
+	return scripted{status, fmt.Sprintf(`{"error":{"reason":%q,"message":%q}}`, reason, message)}
+}
+
+// answered makes a call whose first requests to a path get these answers. Later ones reach the cluster.
+func (h *host) answered(request string, answers []scripted, method string, args ...any) answer {
+	h.t.Helper()
+	return h.send(map[string]any{"method": method, "args": args, "virtual": 1,
+		"answers": map[string]any{request: answers}})
+}
+
+// answers gives the plugin answers that a cluster gives only for a moment, or that an older one gives.
+func (h *host) answers(c *local.Cluster) {
+	t, s := h.t, h.storage
+	t.Helper()
+	disk := h.do("alloc_image", pms, s, "400", "raw", nil, 4096)
+	const sentence = "the volume is not served"
+	a := h.answered("POST /v1/snapshots", []scripted{refusal(409, "another", sentence)}, "volume_snapshot", s, pms,
+		disk, "first")
+	if !strings.Contains(a.Error, sentence) {
+		t.Errorf("the sentence counts more than the reason: %q", a.Error)
+	}
+	a = h.answered("POST /v1/snapshots", []scripted{refusal(409, api.ReasonNotServed, "wait"),
+		refusal(409, "", sentence)}, "volume_snapshot", s, pms, disk, "first")
+	if a.Error != "" {
+		t.Fatal("the call was not repeated until the volume was served:", a.Error)
+	}
+
+	// A rollback outlasts a leader, and takes longer than any other method may.
+	if err := h.qemu(disk, "write -P 1 0 4M"); err != nil {
+		t.Fatal(err)
+	}
+	var slow []scripted
+	for percent := range 100 {
+		slow = append(slow, scripted{200, fmt.Sprintf(`{"served":true,"holding":"it goes back: %d %%"}`, percent)})
+	}
+	for range 50 {
+		slow = append(slow, refusal(503, "", "no node leads"))
+	}
+	a = h.answered("GET /v1/volumes/"+volumeOf(disk), slow, "volume_snapshot_rollback", s, pms, disk, "first")
+	if a.Error != "" || a.Seconds < 60 || !strings.Contains(a.Log, pms+":"+disk+": it goes back: 0 %\n") ||
+		!strings.Contains(a.Log, "no node leads") {
+		t.Errorf("a long rollback: %q after %.0f s, with the log\n%s", a.Error, a.Seconds, a.Log)
+	}
+	if v, err := c.Client().Volume(t.Context(), volumeOf(disk)); err != nil || v.Holding != "" {
+		t.Errorf("the rollback has ended, and I/O waits: %s %v", v.Holding, err)
+	}
+	h.has(disk, 0)
+	h.do("free_image", pms, s, disk, 0, "raw")
+}

@@ -50,6 +50,10 @@ func (h *host) container(c *local.Cluster) {
 	if err != nil || string(timeout) != "86400\n" || !exists("etc/iscsi/nodes/"+targets.TargetName(v.Name)+"/patient") {
 		t.Errorf("the container would not wait for its disk, whose timeout is %q (%v)", timeout, err)
 	}
+	if !exists(session + "/rescanned") {
+		t.Error("the host would not notice that another one has made the disk larger")
+	}
+	h.drop(session + "/rescanned")
 	h.do("volume_resize", s, pms, disk, 8<<20, 0)
 	if !exists(session + "/rescanned") {
 		t.Error("the host does not know the disk's new size")

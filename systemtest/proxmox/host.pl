@@ -78,7 +78,8 @@ while (my $line = <STDIN>) {
     my ($log, $skipped, @warnings) = ('', 0);
     local $SIG{__WARN__} = sub { push @warnings, $_[0] };
     local $SIG{TERM} = $call->{task} ? sub { die "received interrupt\n" } : 'DEFAULT';
-    open(local *STDERR, '>', \$log) or die "$!\n";
+    open(my $to_log, '>', \$log) or die "$!\n";
+    local *STDERR = $to_log;
     no warnings qw(once prototype redefine);
     local *PVE::RESTEnvironment::is_worker = sub { return $call->{task} ? 1 : 0 };
     local *Time::HiRes::clock_gettime = sub { return $clock->(@_) + $skipped };

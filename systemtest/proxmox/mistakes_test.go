@@ -139,6 +139,16 @@ func (h *host) full(c *local.Cluster) {
 		t.Fatal(err)
 	}
 	h.write(disk, 8)
+
+	if err := c.Client().EndVolume(t.Context(), "pms-"+disk, true); err != nil {
+		t.Fatal(err)
+	}
+	if err := local.Wait(t.Context(), "free space", local.Patience, func(context.Context) (bool, error) {
+		space, err := c.Client().Capacity(t.Context(), 2)
+		return err == nil && space.Free > 64<<20, nil
+	}); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // revoked revokes the storage's token. Guests still start, and the disks are there again with a new token.

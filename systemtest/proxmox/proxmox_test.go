@@ -269,7 +269,7 @@ func TestStorage(t *testing.T) {
 	}
 	// An EFI disk has 528 KiB. Proxmox may also pass a fraction as the size.
 	efi := h.do("alloc_image", pms, s, "100", "raw", nil, 528.5)
-	if size := h.do("volume_size_info", s, pms, efi, 5); size != "1048576" {
+	if size := h.do("volume_size_info", s, pms, efi, 5); size != "541184" {
 		t.Error("the EFI disk has", size, "bytes")
 	}
 	h.do("alloc_image", pms, s, "100", "raw", "vm-100-cloudinit", 4096)

@@ -44,6 +44,8 @@ sub attach {
         # A container waits for a cluster that is away, as a virtual machine does.
         iscsiadm(@record, '--op', 'update', '--name', 'node.session.timeo.replacement_timeout', '--value', '-1');
         iscsiadm(@record, '--login');
+    } else {
+        resized($target); # The session may be left over from before another host has made the disk larger.
     }
     for (1 .. 100) { # the kernel looks for devices after the login
         my $devices = devices($target) // {};

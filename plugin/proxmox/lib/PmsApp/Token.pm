@@ -54,7 +54,7 @@ sub keep {
     refuse_second($storeid, $scfg, $token, $prefix);
     refuse_other_names($storeid, $scfg, $token, $prefix);
     mkdir(FOLDER); # A new host lacks it. If it cannot be made, the next line says so.
-    file_set_contents(file($storeid), "$token\n$prefix\n", 0600);
+    file_set_contents(file($storeid), "$token\n$prefix\n", oct(600));
     return;
 }
 

@@ -31,7 +31,7 @@ sub file_get_contents {
 sub file_set_contents {
     my ($file, $data, $perm) = @_;
     open(my $fh, '>', at($file)) or die "unable to open file '$file' - $!\n";
-    chmod($perm // 0644, $fh);
+    chmod($perm // oct(644), $fh);
     print {$fh} $data or die "writing '$file' - $!\n";
     close($fh) or die "closing '$file' failed - $!\n";
 }

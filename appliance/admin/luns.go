@@ -170,7 +170,7 @@ func (b *Backend) Unexport(ctx context.Context, request, name string) error {
 		return notExported(st, v)
 	}
 	if hint := withdrawHint(st, v); hint != "" {
-		return api.Errorf(api.ErrConflict, hint, "%s is not served", v.Name)
+		return api.NotServed(hint, v.Name)
 	}
 	if err := mayFreeTarget(st, v); err != nil {
 		return err

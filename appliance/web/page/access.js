@@ -8,6 +8,7 @@ import { form } from './form.js'
 import * as rules from './rules.js'
 import { connectLUN } from './connect.js'
 import { addressField, addressFlags, addressesOf, from } from './addresses.js'
+import { guestOf } from './proxmoxnames.js'
 import { cutsOff, logins } from './sessions.js'
 
 /** knownHosts returns the hosts that were added by name. There are none until the first answer has come. */
@@ -143,6 +144,6 @@ export function access(v) {
   v.lun ? [h('p', {}, 'Exported to ', and(v.lun.initiators) || (v.lun.addresses ? 'every host' : 'every host in the network'), from(v.lun.addresses),
     v.lun.read_only ? ', read-only.' : '.',
     v.lun.chap_user ? ` CHAP user: ${v.lun.chap_user}.` : '')] : '',
-  logins(v), h('h3', {}, 'Connect a host'), connectLUN(v.lun ?? { ...maps[0], number: maps[0].lun }),
+  logins(v), guestOf(v) ? '' : [h('h3', {}, 'Connect a host'), connectLUN(v.lun ?? { ...maps[0], number: maps[0].lun })],
   v.lun ? h('p', {}, press('Change access…', () => change(v)), ' ', press('Stop exporting…', () => end(v))) : '')
 }

@@ -8,6 +8,8 @@ import { form, sure, typed } from './form.js'
 import { connectLUN } from './connect.js'
 import { connected } from './sessions.js'
 import { addressField, addressFlags, addressesOf } from './addresses.js'
+import { whose } from './proxmox.js'
+import { cloneName, guestOf } from './proxmoxnames.js'
 import * as rules from './rules.js'
 
 /** snapshots shows the snapshots of a volume or a share, the newest first. */
@@ -48,7 +50,7 @@ async function back(v, s) {
   } catch {
     // the question does not need this number, and the roll-back itself reports what is wrong
   }
-  sure(`Roll ${v.name} back to ${s.name}`, [`${much}What the volume is now is kept as another snapshot first.`,
+  sure(`Roll ${v.name} back to ${s.name}`, [...whose(v) ? [whose(v)] : [], `${much}What the volume is now is kept as another snapshot first.`,
     ['Log out all hosts before, because none may use the volume meanwhile. ', connected(v)]], {
     key: `back-${s.id}`, button: 'Roll back', fields: [typed(v.name)],
     send: () => ({ path: path('volumes', v.name, 'snapshots', s.name, 'restore'), body: {} }),
@@ -73,12 +75,13 @@ const files = (v, s) => sure(`Restore files of ${s.name}`, ['What is replaced is
  * volume gets data of its own in the background.
  */
 export function clone(v, s, copied = false) {
-  const used = !!v.lun || !!v.maps?.length
+  const used = !!v.lun || !!v.maps?.length, proposed = cloneName(v, want('/v1/status')?.volumes ?? [])
   const command = f => `${shell(f.name || 'NAME')}${f.hosts === 'same' ? ' --export' : ''}`
   sure(s ? `Clone ${s.name}` : `Copy ${v.name}`, [`The new volume has ${s ? `what ${v.name} was ${ago(s.time)}` : `what ${v.name} is now`}, and can be used at once.`,
     copied ? 'Its data is copied in the background, which takes space in the pools.' : `It takes space only for what changes afterwards, and shares the rest with ${v.name}.`], {
     key: `clone-${v.id}-${s?.id ?? 'now'}`, button: s ? 'Create clone' : 'Copy', danger: false, fields: [
-      { name: 'name', label: 'Name', check: rules.volumeName },
+      { name: 'name', label: 'Name', check: rules.volumeName, value: proposed,
+        hint: proposed ? 'Under this name Proxmox shows it as another disk of the same guest, which you can attach there.' : undefined },
       { name: 'hosts', label: 'Access', type: 'select', value: 'none', options: [['none', 'No host yet'], ...used ? [['same', `The hosts of ${v.name}`]] : []] }],
     send: f => ({ path: '/v1/clones', body: { source: v.name, snapshot: s?.name, name: f.name, same_hosts: f.hosts === 'same', flatten: copied } }),
     cli: f => s ? `pmsapp clone create ${shell(v.name)} ${shell(s.name)} ${command(f)}` : `pmsapp volume copy ${shell(v.name)} ${command(f)}`,
@@ -107,7 +110,7 @@ const read = (v, s) => sure(`Export ${s.name}`, 'The hosts of the volume get the
 
 /** reading shows how hosts connect to an exported snapshot, and can stop the export. */
 const reading = (v, s, lun, title = `${s.name} is exported`, says = 'To use it, connect a host as below. Log the hosts out before you stop the export.') => sure(title, [says,
-  connectLUN({ ...lun, volume: `${v.name}-${s.name}`, number: lun.lun })], {
+  guestOf(v) ? 'To read it in Proxmox, use "Clone…" instead, and attach the clone to a guest.' : connectLUN({ ...lun, volume: `${v.name}-${s.name}`, number: lun.lun })], {
   key: `snapshot-unexport-${s.id}`, button: 'Stop export', fields: [],
   send: () => ({ method: 'DELETE', path: path('volumes', v.name, 'snapshots', s.name, 'export') }),
   cli: () => `pmsapp snapshot unexport ${shell(v.name)} ${shell(s.name)}`,

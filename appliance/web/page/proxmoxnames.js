@@ -1,3 +1,4 @@
+// @ts-check
 // The names that the Proxmox plugin uses. plugin/proxmox/lib/PmsApp/Prefix.pm has the same rules for prefixes, and
 // systemtest/proxmox/testdata/prefixes.json has examples for both.
 

@@ -6,6 +6,7 @@ import { and, bytes, bytesIf, count, flagSize, parseSize, shell, span } from './
 import { badge, bar, first, fold, line, press, table } from './parts.js'
 import { asks, form, notice, sure, typed } from './form.js'
 import * as rules from './rules.js'
+import { scratch } from './space.js'
 import { access, accessFields, allowed, exportedAt, exporting, exportOf } from './access.js'
 import { connected } from './sessions.js'
 import { clone, snapshots } from './snapshots.js'
@@ -84,7 +85,7 @@ export function volume(name) {
       v.used === undefined ? '' : [h('dt', {}, 'Used'), h('dd', {}, bytes(v.used), v.snapshots ? `, and ${bytes(v.snapshots)} for snapshots` : '')],
       h('dt', {}, 'Durability'),
       h('dd', {}, v.durability === 'memory' ? 'a write is confirmed when every replica has it in memory' : 'a write is confirmed when every replica has it on disk'),
-      served(v, s), origin(v),
+      served(v, s), origin(v), scratch(v),
       v.scrub?.last ? [h('dt', {}, 'Last scrub'), h('dd', {}, new Date(v.scrub.last.ended).toLocaleDateString())] : ''),
     replicas(v), access(v), charts(v.name), snapshots(v), settings(v, s))
 }
@@ -228,7 +229,8 @@ export function remove(v) {
   const kind = v.share ? 'share' : 'volume', used = !!v.lun || !!v.maps?.length
   sure(`Delete ${v.name}`, [`${bytes(v.size)} on ${and(v.replicas.map(r => r.node)) || 'no node'}.`,
     ...used ? [['Hosts that use it lose this disk at once, and their guests get I/O errors. ', connected(v)]] : [],
-    `The ${kind} goes to the trash, from where you can restore it. There it still takes its space in the pools.`], {
+    v.scratch ? `This is a scratch ${kind}: it does not go to the trash, and you cannot restore it.`
+      : `The ${kind} goes to the trash, from where you can restore it. There it still takes its space in the pools.`], {
     key: `delete-${v.id}`, button: `Delete ${kind}`, fields: [typed(v.name)],
     send: () => ({ method: 'DELETE', path: path(`${kind}s`, v.name) + (used ? '?unexport=1' : '') }),
     cli: () => `pmsapp ${kind} delete ${shell(v.name)}${used ? ' --unexport' : ''}`,
@@ -242,11 +244,11 @@ const purge = t => sure(`Delete ${t.name} permanently`, ['Its data and its snaps
   send: () => ({ method: 'DELETE', path: path('trash', t.id) }), cli: () => `pmsapp volume purge ${shell(t.name)} --yes`,
 })
 
-const restore = t => sure(`Restore ${t.name}`, [], {
+const restore = (t, room = overSubscription()) => sure(`Restore ${t.name}`, [], {
   key: `restore-${t.id}`, button: 'Restore', danger: false,
-  fields: [{ name: 'as', label: 'Name', value: t.name, check: rules.volumeName }],
-  send: f => ({ path: path('trash', t.id, 'restore'), body: { as: f.as } }),
-  cli: f => `pmsapp volume restore ${shell(t.name)}${f.as === t.name ? '' : ` --as ${shell(f.as)}`}`, blame: () => 'as',
+  fields: [{ name: 'as', label: 'Name', value: t.name, check: rules.volumeName }, room.field],
+  send: f => ({ path: path('trash', t.id, 'restore'), body: { as: f.as, ...room.body(f) } }),
+  cli: f => `pmsapp volume restore ${shell(t.name)}${f.as === t.name ? '' : ` --as ${shell(f.as)}`}${room.flag(f)}`, blame: () => 'as', more: room.offer,
   done: v => v.export_again && notice(`${v.name} is back`, ['It was deleted together with its exports. These commands make them again:',
     ...v.export_again.map(command => h('div', {}, line(command)))]),
 })

@@ -14,7 +14,7 @@ func only(networks ...string) (f Sources) {
 	return f
 }
 
-func inGroup(member string, networks ...string) ChangeSources {
+func withMember(member string, networks ...string) ChangeSources {
 	return ChangeSources{Epoch: 1,
 		Member: &SetGroupMember{"g", GroupMember{Name: member, Networks: only(networks...).Networks}}}
 }
@@ -29,7 +29,7 @@ func TestSourcesNeedUpgrade(t *testing.T) {
 	export := SetExport{1, Export{Volume: v.ID, From: from}}
 	for _, b := range []Body{export, SetExport{1, Export{Volume: v.ID, ReadOnly: true}}, TakeAway{SetExport: &export},
 		PutHost{Host{Name: "h", IQNs: []string{"iqn.h"}, From: from}}, ExportSnapshot{Export: SnapshotExport{From: from}},
-		inGroup("a", "192.0.2.1/32")} {
+		withMember("a", "192.0.2.1/32")} {
 		m.fails(ErrUnfinished, b)
 	}
 	m.do(SetExport{1, Export{Volume: v.ID}})
@@ -69,11 +69,11 @@ func TestChangeSources(t *testing.T) {
 			m.do(FinishUpgrade{To: Version})
 			m.do(m.cut("monday", v.ID))
 			m.do(host)
-			m.do(inGroup("a", "192.0.2.1/32"))
+			m.do(withMember("a", "192.0.2.1/32"))
 			replace := open(m, v, m.s.Snapshots[v.ID][0])
-			m.do(inGroup("b", "192.0.2.1/32", "192.0.2.2/32"))
-			m.do(inGroup("a")) // the other member has the address, too
-			for _, b := range []ChangeSources{inGroup("b", "192.0.2.2/32"), replace} {
+			m.do(withMember("b", "192.0.2.1/32", "192.0.2.2/32"))
+			m.do(withMember("a")) // the other member has the address, too
+			for _, b := range []ChangeSources{withMember("b", "192.0.2.2/32"), replace} {
 				lost, err := m.s.Losses(b)
 				if err != nil || len(lost) != 1 || lost[0].Left.Has(netip.MustParseAddr("192.0.2.1")) {
 					t.Fatal(lost, err)
@@ -95,13 +95,13 @@ func TestChangeSources(t *testing.T) {
 func TestEmptyGroup(t *testing.T) {
 	m, _, _ := snapshots(t)
 	m.do(FinishUpgrade{To: Version})
-	m.do(inGroup("a", "192.0.2.1/32"))
-	m.do(inGroup("a"))
+	m.do(withMember("a", "192.0.2.1/32"))
+	m.do(withMember("a"))
 	if len(m.s.AddressGroups) != 0 || m.s.Allowed(Sources{Groups: []string{"g"}}).Has(netip.MustParseAddr("192.0.2.1")) {
 		t.Error(m.s.AddressGroups)
 	}
-	m.fails(ErrInvalid, inGroup("a", "192.0.2.1/24"))
-	m.fails(ErrInvalid, inGroup("", "192.0.2.1/32"))
+	m.fails(ErrInvalid, withMember("a", "192.0.2.1/24"))
+	m.fails(ErrInvalid, withMember("", "192.0.2.1/32"))
 	m.fails(ErrInvalid, ChangeSources{Epoch: 1})
-	m.fails(ErrEpoch, ChangeSources{Epoch: 2, Member: inGroup("a", "192.0.2.1/32").Member})
+	m.fails(ErrEpoch, ChangeSources{Epoch: 2, Member: withMember("a", "192.0.2.1/32").Member})
 }

@@ -25,6 +25,7 @@ scripts:
   postinstall: plugin/proxmox/order/postinst
   postremove: plugin/proxmox/order/postrm
 contents:
+  - {src: plugin/proxmox/lib/PmsApp/Access.pm, dst: /usr/share/perl5/PmsApp/Access.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Activation.pm, dst: /usr/share/perl5/PmsApp/Activation.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Client.pm, dst: /usr/share/perl5/PmsApp/Client.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Deadline.pm, dst: /usr/share/perl5/PmsApp/Deadline.pm, file_info: {mode: 0o644}}
@@ -38,6 +39,7 @@ contents:
   - {src: plugin/proxmox/lib/PmsApp/Prefix.pm, dst: /usr/share/perl5/PmsApp/Prefix.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Sessions.pm, dst: /usr/share/perl5/PmsApp/Sessions.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Snapshots.pm, dst: /usr/share/perl5/PmsApp/Snapshots.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Source.pm, dst: /usr/share/perl5/PmsApp/Source.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Sparse.pm, dst: /usr/share/perl5/PmsApp/Sparse.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Storage.pm, dst: /usr/share/perl5/PmsApp/Storage.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Stream.pm, dst: /usr/share/perl5/PmsApp/Stream.pm, file_info: {mode: 0o644}}

@@ -5,17 +5,13 @@ package PmsApp::Activation;
 use strict;
 use warnings;
 
-use JSON ();
-
 use PVE::Cluster;
 
+use PmsApp::Access;
 use PmsApp::Deadline;
 use PmsApp::Device;
 use PmsApp::Disk;
 use PmsApp::Leftovers;
-
-# The iSCSI name by which qemu-img and Proxmox's cloud-init disks log in.
-use constant QEMU_INITIATOR => 'iqn.2008-11.org.linux-kvm';
 
 sub path {
     my ($class, $scfg, $volname, $storeid, $snap) = @_;
@@ -40,9 +36,9 @@ sub activate_volume {
         warn "${error}The portal answers, so disk '$volname' is used all the same.\n";
         return 1;
     }
-    admit($disk, $v);
+    PmsApp::Access->new($storeid, $scfg)->admit($v, $disk->{is_base});
     name_guest($disk, $v);
-    $disk->post({}, 'snapshots', $snap, 'export') if defined($snap);
+    PmsApp::Access::export_snapshot($disk, $snap) if defined($snap);
     return 1;
 }
 
@@ -59,26 +55,6 @@ sub reached {
     }
     die(($refusal ? $refusal->{text} : '') . 'The portal ' . $disk->portal . ' does not answer. Look whether a node of '
         . "pmsApp leads (pmsapp status), and whether this host reaches that address.\n");
-}
-
-# first_hosts lets this host use a new disk. The others are added when they activate it.
-sub first_hosts { return { initiators => [PmsApp::Device::initiator(), QEMU_INITIATOR] } }
-
-# admit adds this host to those that may use a volume. Several hosts may do it at the same time, so it looks again.
-sub admit {
-    my ($disk, $v) = @_;
-    my $me = PmsApp::Device::initiator();
-    for (1 .. 10) {
-        my $all = $v->{lun} ? $v->{lun}->{initiators} : [];
-        return if $v->{lun} && (!@$all || grep { $_ eq $me } @$all);
-        $disk->{client}->call('POST', '/v1/luns', {
-            volume => $disk->{volume},
-            initiators => [@$all, $me, @$all ? () : QEMU_INITIATOR],
-            $v->{lun} ? (change => JSON::true) : (),
-        });
-        $v = $disk->get;
-    }
-    die "other hosts keep changing who may use volume '$disk->{volume}'\n";
 }
 
 # name_guest labels a volume with its guest's number and name.

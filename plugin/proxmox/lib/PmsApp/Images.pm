@@ -9,7 +9,7 @@ use JSON ();
 use List::Util qw(max);
 use POSIX ();
 
-use PmsApp::Activation;
+use PmsApp::Access;
 use PmsApp::Deadline;
 use PmsApp::Device;
 use PmsApp::Disk;
@@ -33,7 +33,7 @@ sub create {
     my %volume = (
         name => $disk->{volume},
         replicas => int($disk->{scfg}->{'pmsapp-replicas'} || 2),
-        export => PmsApp::Activation::first_hosts(),
+        export => PmsApp::Access->new($disk->{storeid}, $disk->{scfg})->first_export(),
     );
     my @sized = map { +{ %volume, size => $_ } } sizes($bytes);
     my @scratch = map { +{ %$_, scratch => JSON::true } } $scratch ? @sized : ();
@@ -91,7 +91,7 @@ sub clone_image {
         source => $source->{volume},
         snapshot => $snap,
         name => $clone->{volume},
-        export => PmsApp::Activation::first_hosts(),
+        export => PmsApp::Access->new($storeid, $scfg)->first_export(),
     }, missing => 1)
         or die "this pmsApp cluster is too old for linked clones: install the release of this plugin on all its nodes, "
         . "and then run there: pmsapp cluster upgrade finish\n";
@@ -137,7 +137,12 @@ sub create_base {
     my ($class, $storeid, $scfg, $volname) = @_;
     my $disk = PmsApp::Disk->new($storeid, $scfg, $volname);
     die "'$volname' is a template's disk already\n" if $disk->{is_base};
-    return renamed($disk, $disk->{name} =~ s/^vm-/base-/r);
+    my $name = renamed($disk, $disk->{name} =~ s/^vm-/base-/r);
+    # The disk has its new name, which Proxmox must learn. If this fails, its next activation makes it read-only.
+    my $error = PmsApp::Deadline::attempt(
+        sub { PmsApp::Access->new($storeid, $scfg)->admit(PmsApp::Disk->new($storeid, $scfg, $name)->get, 1) });
+    warn $error if $error;
+    return $name;
 }
 
 # renamed renames a disk, and returns its whole new name: a linked clone keeps that of its template.

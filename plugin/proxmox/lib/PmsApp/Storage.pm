@@ -7,6 +7,7 @@ use warnings;
 
 use JSON ();
 
+use PmsApp::Access;
 use PmsApp::Client;
 use PmsApp::Deadline;
 use PmsApp::Disk;
@@ -51,6 +52,7 @@ sub status {
     my $replicas = $scfg->{'pmsapp-replicas'} || 2;
     my $client = PmsApp::Disk::client_of($storeid, $scfg);
     my $space = $client->call('GET', "/v1/capacity?replicas=$replicas", undef, patience => 0);
+    PmsApp::Access::refresh_quietly($storeid, $scfg);
     return ($space->{size}, $space->{free}, $space->{size} - $space->{free}, 1);
 }
 

@@ -33,8 +33,9 @@ func openVolumes(st *catalog.State) *api.OpenVolumes {
 		first = "finish the upgrade, and "
 	}
 	return &api.OpenVolumes{Volumes: open, Text: fmt.Sprintf("%s %s open to every machine that reaches the cluster. "+
-		"To close %s, %sname the addresses of %s hosts: %s. The Proxmox plugin closes its disks when their guests start.",
-		names(open), plural(open, "is", "are"), plural(open, "it", "them"), first, plural(open, "its", "their"),
+		"To close %s, %sname the addresses of %s hosts: %s. The Proxmox plugin closes its disks when their guests "+
+		"start.", names(open), plural(open, "is", "are"), plural(open, "it", "them"), first,
+		plural(open, "its", "their"),
 		strings.Join(remedies, "; "))}
 }
 
@@ -66,8 +67,8 @@ func howToClose(st *catalog.State, v catalog.Volume) (command, arguments string)
 	}
 	for _, r := range st.Shares[v.ID].Rules {
 		if r.Clients.Bits() == 0 {
-			return "pmsapp share export ", fmt.Sprintf("%s --client ADDRESS, then pmsapp share unexport %[1]s --client %s",
-				v.Name, r.Clients)
+			return "pmsapp share export ",
+				fmt.Sprintf("%s --client ADDRESS, then pmsapp share unexport %[1]s --client %s", v.Name, r.Clients)
 		}
 	}
 	return "", ""

@@ -19,7 +19,8 @@ func sourcesOf(st *catalog.State, asked api.Addresses, old catalog.Sources) (f c
 	case asked == nil:
 		return old, nil
 	case len(asked) == 0:
-		return f, api.Errorf(api.ErrInvalid, "name at least one, or \"any\" to allow all", "addresses: the list is empty")
+		return f, api.Errorf(api.ErrInvalid, "name at least one, or \"any\" to allow all",
+			"addresses: the list is empty")
 	case slices.Contains(asked, api.AnyAddress) && len(asked) > 1:
 		return f, api.Errorf(api.ErrInvalid, "name either \"any\" or addresses", "addresses: \"any\" is not alone")
 	case asked[0] == api.AnyAddress:

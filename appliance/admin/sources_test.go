@@ -36,7 +36,8 @@ func TestChangedExport(t *testing.T) {
 			Addresses: []string{"2001:DB8::1", "10.1.2.3/8", "10.*.*.*"}},
 	} {
 		e, err := changedExport(st, old.Volume, w)
-		if got := strings.Join(e.Initiators, " ") + accessFlags(addressesOf(e.From), e.ReadOnly); got != want || err != nil {
+		got := strings.Join(e.Initiators, " ") + accessFlags(addressesOf(e.From), e.ReadOnly)
+		if got != want || err != nil {
 			t.Errorf("got %q and %v, want %q", got, err, want)
 		}
 	}
@@ -158,7 +159,8 @@ func TestOpenVolumes(t *testing.T) {
 	st.Maps[add("open-map")] = []catalog.Mapping{{Host: "chap"}, {Host: "named"}}
 	st.Snapshots[add("snapshot")] = []catalog.Snapshot{{}, {Export: &catalog.SnapshotExport{Host: "near"}}}
 	st.Snapshots[add("open-snapshot")] = []catalog.Snapshot{{Name: "x", Export: &catalog.SnapshotExport{Host: "named"}}}
-	st.Shares[add("share")] = catalog.ShareExport{Rules: []catalog.ShareRule{{Clients: netip.MustParsePrefix("10.0.0.0/8")}}}
+	st.Shares[add("share")] = catalog.ShareExport{
+		Rules: []catalog.ShareRule{{Clients: netip.MustParsePrefix("10.0.0.0/8")}}}
 	st.Shares[add("open-share")] = catalog.ShareExport{Rules: []catalog.ShareRule{{Clients: all.Networks[0]}}}
 	open := openVolumes(st)
 	if !slices.Equal(open.Volumes, []string{"open-map", "open-names", "open-network", "open-share", "open-snapshot"}) {

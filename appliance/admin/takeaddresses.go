@@ -67,6 +67,8 @@ func (b *Backend) tryChangeSources(ctx context.Context, request string, c catalo
 			return err
 		}
 		defer end()
+		// Each step has a limit. A program that gives up early, and repeats its call, must get through in the end.
+		ctx := context.WithoutCancel(ctx)
 		ban, err := b.awaitBan(ctx, c)
 		if err != nil {
 			return err

@@ -62,7 +62,8 @@ func (s sourced) allow(all ...netip.Addr) {
 	}
 }
 
-// logIn checks that both steps of a login from an address end with want. It returns the session, and why it was dropped.
+// logIn checks that both steps of a login from an address end with want. It returns the session, and why it was
+// dropped.
 func (s sourced) logIn(from netip.Addr, want error) (target.Nexus, *error) {
 	s.t.Helper()
 	dropped := new(error)

@@ -82,8 +82,9 @@ type owner struct {
 }
 
 func (e Export) terms() terms {
-	return terms{key: viewKey{target: e.target()}, owner: owner{volume: e.Volume}, initiators: e.Initiators, from: e.From,
-		chap: e.CHAP, own: e.Own, luns: []HostLUN{{Volume: e.Volume, LUN: e.LUN, ReadOnly: e.ReadOnly}}, paths: e.Paths}
+	return terms{key: viewKey{target: e.target()}, owner: owner{volume: e.Volume}, initiators: e.Initiators,
+		from: e.From, chap: e.CHAP, own: e.Own,
+		luns: []HostLUN{{Volume: e.Volume, LUN: e.LUN, ReadOnly: e.ReadOnly}}, paths: e.Paths}
 }
 
 func (h Host) terms(common string) terms {

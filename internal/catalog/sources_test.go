@@ -28,7 +28,8 @@ func TestSourcesNeedUpgrade(t *testing.T) {
 	from := only("192.0.2.1/32")
 	export := SetExport{1, Export{Volume: v.ID, From: from}}
 	for _, b := range []Body{export, SetExport{1, Export{Volume: v.ID, ReadOnly: true}}, TakeAway{SetExport: &export},
-		PutHost{Host{Name: "h", IQNs: []string{"iqn.h"}, From: from}}, ExportSnapshot{Export: SnapshotExport{From: from}},
+		PutHost{Host{Name: "h", IQNs: []string{"iqn.h"}, From: from}},
+		ExportSnapshot{Export: SnapshotExport{From: from}},
 		withMember("a", "192.0.2.1/32")} {
 		m.fails(ErrUnfinished, b)
 	}
@@ -97,7 +98,8 @@ func TestEmptyGroup(t *testing.T) {
 	m.do(FinishUpgrade{To: Version})
 	m.do(withMember("a", "192.0.2.1/32"))
 	m.do(withMember("a"))
-	if len(m.s.AddressGroups) != 0 || m.s.Allowed(Sources{Groups: []string{"g"}}).Has(netip.MustParseAddr("192.0.2.1")) {
+	if len(m.s.AddressGroups) != 0 ||
+		m.s.Allowed(Sources{Groups: []string{"g"}}).Has(netip.MustParseAddr("192.0.2.1")) {
 		t.Error(m.s.AddressGroups)
 	}
 	m.fails(ErrInvalid, withMember("a", "192.0.2.1/24"))

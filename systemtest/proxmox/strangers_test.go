@@ -96,8 +96,8 @@ func TestStrangers(t *testing.T) {
 	o.findsNothing("127.0.1.2", o.c.Virtual, "iqn.2026-11.app.pmsapp:pms-vm-100-disk-0")
 }
 
-// existingDisk: a disk of an earlier release is closed when the host on which its guest runs is known, and the guest does
-// not notice that. Nor does it fail when this host gets another address.
+// existingDisk: a disk of an earlier release is closed when the host on which its guest runs is known, and the guest
+// does not notice that. Nor does it fail when this host gets another address.
 func (o *office) existingDisk() {
 	const disk = "vm-100-disk-0"
 	o.must(o.c.Client().CreateVolume(o.Context(), api.NewVolume{Name: "pms-" + disk, Size: 64 << 20, Replicas: 2,
@@ -119,7 +119,8 @@ func (o *office) existingDisk() {
 	address := "127.0.1.11"
 	o.ofOne.source.Store(&address)
 	o.awaitGroup(o.one, "pve1=127.0.1.11 pve2=127.0.1.2")
-	if slices.ContainsFunc(o.volume("pms-"+disk).Sessions, func(s api.Session) bool { return s.Remote == after[0].Remote }) {
+	isFormer := func(s api.Session) bool { return s.Remote == after[0].Remote }
+	if slices.ContainsFunc(o.volume("pms-"+disk).Sessions, isFormer) {
 		o.Error("the former address still has a session")
 	}
 	g.writes()
@@ -140,8 +141,8 @@ func (o *office) newDisk() {
 		o.Errorf("the host cannot read the snapshot: %v %s", err, out)
 	}
 	lun := o.volume("pms-" + disk).LUN
-	if out, _ := exec.Command("iscsi-ls", "-i", qemuName, "iscsi://"+o.ofOne.portal).CombinedOutput(); !strings.Contains(
-		string(out), lun.Target) {
+	out, err := exec.Command("iscsi-ls", "-i", qemuName, "iscsi://"+o.ofOne.portal).CombinedOutput()
+	if err != nil || !strings.Contains(string(out), lun.Target) {
 		o.Errorf("the host does not find its disk: %s", out)
 	}
 	for _, portal := range lun.Portals {
@@ -172,15 +173,17 @@ func (o *office) template() {
 	}
 }
 
-// olderPlugin: a host that only adds its name gets in, and opens nothing. Its entry goes when it has the present plugin.
+// olderPlugin: a host that only adds its name gets in, and opens nothing. Its entry goes when it has the present
+// plugin.
 func (o *office) olderPlugin() {
 	const disk, name = "vm-102-disk-0", "iqn.1993-08.org.debian:01:pve3"
 	three := newHost(o.T, o.c, o.root, name)
 	const script = `my ($token) = PmsApp::Token::of($ARGV[0]);
 		PmsApp::Client->new(server => $ARGV[1], port => $ARGV[2], token => $token)->call("POST", "/v1/luns",
 			{ volume => $ARGV[3], initiators => [@ARGV[4 .. $#ARGV]], change => JSON::true() })`
-	cmd := exec.Command("perl", "-Ipve", "-I../../plugin/proxmox/lib", "-MPmsApp::Token", "-MPmsApp::Client", "-e", script,
-		pms, fmt.Sprint(three.storage["server"]), fmt.Sprint(three.storage["port"]), "pms-"+disk, o.initiators[0], name)
+	cmd := exec.Command("perl", "-Ipve", "-I../../plugin/proxmox/lib", "-MPmsApp::Token", "-MPmsApp::Client",
+		"-e", script, pms, fmt.Sprint(three.storage["server"]), fmt.Sprint(three.storage["port"]),
+		"pms-"+disk, o.initiators[0], name)
 	cmd.Env = append(os.Environ(), "PVE_ROOT="+three.root)
 	if out, err := cmd.CombinedOutput(); err != nil || o.isOpen("pms-"+disk) {
 		o.Fatalf("the call has failed, or has opened the disk: %v %s", err, out)
@@ -193,7 +196,7 @@ func (o *office) olderPlugin() {
 // servedElsewhere: a host loses an address also at a node that does not lead, and that address is not even redirected.
 func (o *office) servedElsewhere() {
 	client, ctx := o.c.Client(), o.Context()
-	o.must(client.AddHost(ctx, api.NewHost{Name: "h", IQNs: []string{qemuName}, Paths: "nodes",
+	o.must(client.AddHost(ctx, api.NewHost{Name: "h", IQNs: o.initiators, Paths: "nodes",
 		Addresses: []string{"127.0.2.0/24"}}))
 	v, err := client.CreateVolume(ctx, api.NewVolume{Name: "far", Size: 64 << 20, Replicas: 2, Hosts: []string{"h"}})
 	s, err2 := client.Status(ctx, false)

@@ -210,7 +210,8 @@ sub first_export {
 sub admit {
     my ($self, $v, $is_template) = @_;
     my ($lun, $has_group) = ($v->{lun}, 0);
-    if ($lun && is_named($lun, $self->{initiator})) { # The guest will probably start, even if the cluster takes no calls.
+    if ($lun && is_named($lun, $self->{initiator})) {
+        # The guest will probably start, even if the cluster takes no calls.
         my $error = briefly(sub { $has_group = $self->join_group() });
         warn "${error}Volume '$v->{name}' is used all the same.\n" if $error;
         return if !$has_group;
@@ -292,8 +293,11 @@ sub admit_by_name {
     for (1 .. 10) {
         return if $v->{lun} && is_named($v->{lun}, $self->{initiator});
         my @all = $v->{lun} ? @{ $v->{lun}->{initiators} } : (QEMU_INITIATOR);
-        $self->{client}->call('POST', '/v1/luns',
-            { volume => $v->{name}, initiators => [@all, $self->{initiator}], $v->{lun} ? (change => JSON::true) : () });
+        $self->{client}->call('POST', '/v1/luns', {
+            volume => $v->{name},
+            initiators => [@all, $self->{initiator}],
+            $v->{lun} ? (change => JSON::true) : (),
+        });
         $v = $self->{client}->call('GET', '/v1/volumes/' . PmsApp::Client::segment($v->{name}));
     }
     die "other hosts keep changing who may use volume '$v->{name}'\n";

@@ -39,6 +39,19 @@ func (r *Controller) Avoid(ctx context.Context, n ids.Node) error {
 	return err
 }
 
+// LookAtMoves makes Core check whether volumes can move to another server now. A move is put off while a snapshot of
+// the volume is being made or sent, and Core does not look at it again merely because that has ended.
+type LookAtMoves struct{}
+
+func (LookAtMoves) happen(c *Core) {
+	if c.reigns() {
+		c.r.judge.soon()
+	}
+}
+
+// LookAtMoves is for callers who wait until a volume has moved.
+func (r *Controller) LookAtMoves() { r.step(LookAtMoves{}) }
+
 func (c *Core) avoid(ev Avoid) {
 	if !c.reigns() || c.r.nodes[ev.Node] == nil {
 		c.emit(Reply{Request: ev.Request, Err: ErrNotLeading})

@@ -19,9 +19,9 @@ func mayHaveSize(st *catalog.State, v catalog.Volume, n int64) error {
 			exactSize(least), exactSize(maxVolume), exactSize(step), exactSize(n))
 	}
 	if size, padding := catalog.Padded(n); padding > 0 && st.MayWrite(catalog.PaddingSince) != nil {
-		return api.Errorf(api.ErrInvalid, "choose "+exactSize(size)+", or install this release on all nodes, and then: "+
-			"pmsapp cluster upgrade finish", "size: until the upgrade is finished, a volume has at least %s, in steps "+
-			"of %s, and not %s", exactSize(minVolume), exactSize(catalog.SizeStep), exactSize(n))
+		return api.Errorf(api.ErrInvalid, "choose "+exactSize(size)+", or first: pmsapp cluster upgrade finish",
+			"size: until the upgrade is finished, a volume has at least %s, in steps of %s, and not %s",
+			exactSize(minVolume), exactSize(catalog.SizeStep), exactSize(n))
 	}
 	return nil
 }

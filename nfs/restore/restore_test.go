@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/nfs"
 )
@@ -220,15 +221,36 @@ func TestHoles(t *testing.T) {
 	cfg := w.from(past)
 	cfg.Copied = func(n int64) { copied += n }
 	r, err := Run(t.Context(), cfg)
-	if err != nil || copied != 2*hole || r.Needs > copied {
+	if err != nil || copied != 2*filetree.Block || r.Needs != copied {
 		t.Fatalf("%+v, %d bytes were copied: %v", r, copied, err)
 	}
 	got, err := find(w, "thin")
-	if err != nil || got.Attr.Filesize != long || got.Attr.Used > 2*hole {
+	if err != nil || got.Attr.Filesize != long || got.Attr.Used != uint64(copied) {
 		t.Fatalf("%+v %v", got.Attr, err)
 	}
 	if dump(t, past)["thin"] != dump(t, w)["thin"] {
 		t.Fatal("the content differs")
+	}
+}
+
+// TestDataInHole: a file with the old size and mtime is restored if it has data where the old one has a hole.
+func TestDataInHole(t *testing.T) {
+	w := newWorld(t)
+	w.write("thin", "begin")
+	f, err := find(w, "thin")
+	w.must(err)
+	_, err = w.Setattr(t.Context(), w.caller(), f.Ref, nfs3.SetAttr{Size: new(uint64(9 << 20))}, nil)
+	w.must(err)
+	past := w.past()
+	old, err := find(past, "thin")
+	w.must(err)
+	_, err = w.Write(t.Context(), f.Ref, 5<<20, []byte("middle"), nfs3.FileSync)
+	w.must(err)
+	_, err = w.Setattr(t.Context(), w.caller(), f.Ref, withTimes(old.Attr), nil)
+	w.must(err)
+	r, err := Run(t.Context(), w.from(past))
+	if err != nil || r.Files != 1 || dump(t, past)["thin"] != dump(t, w)["thin"] {
+		t.Fatalf("%+v: %v", r, err)
 	}
 }
 

@@ -382,7 +382,7 @@ func TestSourceMedium(t *testing.T) {
 	copy(old[8*4096:], old[:4096])
 	own := func(proved bool) []peer.Extent {
 		t.Helper()
-		return must(t, c.s, peer.Command{Kind: peer.OwnExtents, Volume: c.spec.Volume, Len: c.spec.Size,
+		return must(t, c.s, peer.Command{Kind: peer.OwnExtents, Volume: c.spec.Volume, Len: int64(len(old)),
 			Proved: proved}).Extents
 	}
 	if len(own(false)) != 1 || len(own(true)) != 0 {

@@ -1,0 +1,32 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// testChains restores a volume from its own snapshot again and again, without a pause, as Kubernetes does with a claim:
+// each time a clone takes the place of the volume. No restore is refused, and only a few former volumes stay.
+func testChains(s site) {
+	const restores, piece = catalog.MaxChain + 2, 64 << 10
+	data := content(restores * piece)
+	s.newLUN("claim0", 16<<20)
+	for i := range restores {
+		s.write(fmt.Sprint("claim", i), int64(i*piece), data[i*piece:][:piece])
+		s.admin("snapshot create claim%d --name s", i)
+		s.admin("clone create claim%d s claim%d --export", i, i+1)
+		s.admin("volume delete claim%d --unexport --purge --yes", i)
+	}
+	s.must(local.Wait(s.Context(), "former volumes to go", local.Patience, func(ctx context.Context) (bool, error) {
+		kept, err := s.c.Client().Trash(ctx)
+		kept = slices.DeleteFunc(kept, func(t api.Trashed) bool { return !strings.HasPrefix(t.Name, "claim") })
+		return err == nil && len(kept) <= 4, err
+	}))
+	compare(s.T, s.c, fmt.Sprint("claim", restores), data)
+}

@@ -1,0 +1,145 @@
+package admin
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/appliance/targets"
+	"github.com/pmsapp/pmsapp/systemtest/program"
+)
+
+// TestData follows the data of volumes and files through everything that copies or restores it. The parts share a
+// cluster of three storage nodes.
+func TestData(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("starts daemons")
+	}
+	bin := program.Build(t)
+	c := program.Cluster(t, local.Config{Binary: bin, Nodes: 3, NFS: true})
+	t.Run("sizes", func(t *testing.T) { testSizes(site{t, bin, c}) })
+	t.Run("chains", func(t *testing.T) { testChains(site{t, bin, c}) })
+	t.Run("holes", func(t *testing.T) { testHoles(site{t, bin, c}) })
+}
+
+// site is a cluster with its admin and its hosts. Its methods end the test if something fails.
+type site struct {
+	*testing.T
+	bin string
+	c   *local.Cluster
+}
+
+func (s site) must(err error) {
+	s.Helper()
+	if err != nil {
+		s.Fatal(err)
+	}
+}
+
+// admin runs a command of pmsapp, which is given as for fmt.Sprintf, and returns its output.
+func (s site) admin(format string, a ...any) string {
+	s.Helper()
+	command := fmt.Sprintf(format, a...)
+	out, err := pmsapp(s.T, s.bin, s.c.Nodes[0].File, strings.Fields(command)...)
+	if err != nil {
+		s.Fatalf("pmsapp %s: %v: %s", command, err, out)
+	}
+	return out
+}
+
+// run runs a program. Its output goes to out, if that is not nil.
+func (s site) run(out io.Writer, name string, args ...string) {
+	s.Helper()
+	ctx, cancel := context.WithTimeout(s.Context(), local.Patience)
+	defer cancel()
+	var said bytes.Buffer
+	cmd := exec.CommandContext(ctx, name, args...)
+	if cmd.Stdout, cmd.Stderr = out, &said; out == nil {
+		cmd.Stdout = &said
+	}
+	if err := cmd.Run(); err != nil {
+		s.Fatalf("%s %s: %v: %s", name, strings.Join(args, " "), err, &said)
+	}
+}
+
+// until waits until holds accepts a volume, and returns the volume.
+func (s site) until(volume, what string, holds func(api.Volume) bool) (v api.Volume) {
+	s.Helper()
+	s.must(local.Wait(s.Context(), volume+" "+what, local.Patience, func(ctx context.Context) (_ bool, err error) {
+		v, err = s.c.Client().Volume(ctx, volume)
+		return err == nil && holds(v), err
+	}))
+	return v
+}
+
+// settled waits until a volume is served, and nothing is being copied or restored.
+func (s site) settled(volume string) api.Volume {
+	s.Helper()
+	return s.until(volume, "to settle", func(v api.Volume) bool {
+		return synced(api.Status{Leader: "any", Volumes: []api.Volume{v}}) && len(v.Replicas) == v.Wanted &&
+			v.Flatten == nil
+	})
+}
+
+// newLUN makes a volume on node1 and node2, and exports it.
+func (s site) newLUN(name string, size int64) {
+	s.Helper()
+	create(s.T, s.bin, s.c, name, "--size", fmt.Sprint(size), "--nodes", "node1,node2", "--over-subscribe")
+	s.admin("lun export %s", name)
+}
+
+// write writes to a LUN as a host, and logs out.
+func (s site) write(volume string, off int64, b []byte) {
+	s.Helper()
+	d := login(s.T, s.c, volume)
+	defer d.Close()
+	s.must(d.WriteAt(s.Context(), b, off))
+}
+
+// url returns the address of a target's LUN for QEMU.
+func (s site) url(target string) string {
+	return fmt.Sprintf("iscsi://%s/%s/%d", s.c.Virtual, target, targets.DefaultLUN)
+}
+
+// mirror copies a raw image to a LUN, as QEMU does when the disk of a running guest is moved. discard is QEMU's option
+// for the LUN: "unmap" or "ignore".
+func (s site) mirror(image, volume, discard string) {
+	s.Helper()
+	ctx, cancel := context.WithTimeout(s.Context(), local.Patience)
+	defer cancel()
+	q := exec.CommandContext(ctx, "qemu-storage-daemon", "--chardev", "stdio,id=q", "--monitor", "chardev=q",
+		"--blockdev", "driver=file,node-name=old,filename="+image,
+		"--blockdev", fmt.Sprintf("driver=iscsi,node-name=new,transport=tcp,portal=%s,target=%s,lun=%d,discard=%s",
+			s.c.Virtual, targets.TargetName(volume), targets.DefaultLUN, discard))
+	q.Stderr = s.Output()
+	in, err := q.StdinPipe()
+	s.must(err)
+	out, err := q.StdoutPipe()
+	s.must(err)
+	s.must(q.Start())
+	defer func() { cancel(); _ = q.Wait() }()
+	_, err = io.WriteString(in, `{"execute": "qmp_capabilities"} {"execute": "blockdev-mirror", "arguments": `+
+		`{"job-id": "m", "device": "old", "target": "new", "sync": "full"}}`+"\n")
+	s.must(err)
+	for answers := json.NewDecoder(out); ; {
+		var a struct {
+			Event       string
+			Error, Data map[string]any
+		}
+		s.must(answers.Decode(&a))
+		switch {
+		case a.Event == "BLOCK_JOB_READY":
+			return
+		case a.Error != nil || a.Event == "BLOCK_JOB_COMPLETED":
+			s.Fatalf("QEMU's mirror has failed: %+v", a)
+		}
+	}
+}

@@ -62,7 +62,7 @@ func TestOpenAPI(t *testing.T) {
 	}
 
 	size := doc.Components.Schemas["NewVolume"].Value.Properties["size"].Value
-	if size.Description != "bytes, a multiple of 4096" {
+	if size.Description != "bytes, a multiple of the logical block; for a share, of 4096" {
 		t.Errorf("the type's comments are not there: %q", size.Description)
 	}
 	limit := doc.Paths.Find("/v1/events").Get.Parameters.GetByInAndName("query", "limit")

@@ -27,7 +27,7 @@ func (c *Client) RemoveReplica(ctx context.Context, volume, node string) error {
 
 // NewSize is the body of POST /v1/volumes/NAME/size.
 type NewSize struct {
-	Size          int64 `json:"size"`                     // in bytes, a multiple of 4096, at least the present size
+	Size          int64 `json:"size"`                     // as in NewVolume, and at least the present size
 	OverSubscribe bool  `json:"over_subscribe,omitempty"` // as in NewReplica
 }
 

@@ -227,7 +227,7 @@ type Event struct {
 // NewVolume is the body of POST /v1/volumes.
 type NewVolume struct {
 	Name     string   `json:"name"`
-	Size     int64    `json:"size"`     // bytes, a multiple of 4096
+	Size     int64    `json:"size"`     // bytes, a multiple of the logical block; for a share, of 4096
 	Replicas int      `json:"replicas"` // 1 to 3
 	Nodes    []string `json:"nodes,omitempty"`
 	// PreferredNode names a node that gets a replica if it has room. It has no effect together with Nodes.

@@ -48,6 +48,7 @@ func (b *Backend) troubles(st *catalog.State, voters map[ids.Node]bool, s api.St
 		{"releases", releases(s.Nodes)},
 		{"upgrade", upgradeWarnings(st)},
 		{"schedule", b.scheduler.warnings(st, time.Now())},
+		{"schedule-limit", excessesOf(excesses(st), "")},
 		{"schedule-paused", pausedSchedules(st, b.NFS.Now())},
 		{"keys", keyWarnings(st)},
 		{"shares-address", b.sharesAddress(st)},

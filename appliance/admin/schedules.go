@@ -160,8 +160,9 @@ func (b *Backend) prune(ctx context.Context, id ids.ID) {
 // Schedules implements api.Backend.
 func (b *Backend) Schedules(context.Context) ([]api.Schedule, error) {
 	st, out := b.Cluster.State(), []api.Schedule{}
+	tooMany := excesses(st)
 	for _, x := range st.SchedulesByName() {
-		out = append(out, b.schedule(st, x))
+		out = append(out, b.schedule(st, x, tooMany))
 	}
 	return out, nil
 }
@@ -173,13 +174,14 @@ func (b *Backend) Schedule(_ context.Context, name string) (api.Schedule, error)
 	if err != nil {
 		return api.Schedule{}, err
 	}
-	return b.schedule(st, x), nil
+	return b.schedule(st, x, excesses(st)), nil
 }
 
 // schedule describes a schedule as the API has it.
-func (b *Backend) schedule(st *catalog.State, x catalog.Schedule) api.Schedule {
+func (b *Backend) schedule(st *catalog.State, x catalog.Schedule, tooMany []excess) api.Schedule {
+	troubles := append(b.scheduler.troubles(x, time.Now()), excessesOf(tooMany, x.Name)...)
 	out := api.Schedule{Name: x.Name, Volumes: x.Volumes, ScheduleRules: rulesOf(x), Paused: x.Paused,
-		Matching: []string{}, Trouble: strings.Join(b.scheduler.troubles(x, time.Now()), "; "), CompleteUntil: x.Done}
+		Matching: []string{}, Trouble: strings.Join(troubles, "; "), CompleteUntil: x.Done}
 	for _, v := range st.VolumesByName() {
 		switch matches := schedule.Matches(x.Volumes, v.Name); {
 		case matches && mayKeep(st, v) != nil:

@@ -60,6 +60,7 @@ lint:
 	GOOS=linux GOARCH=arm GOARM=6 CGO_ENABLED=0 $(GO) build -o /dev/null ./cmd/... # a witness on a small machine
 	$(GO) tool -modfile=internal/tools/go.mod staticcheck ./...
 	.ci/lint-scripts
+	GO="$(GO)" .ci/api-diff
 
 # What `vet` has vetted is not vetted again.
 GOTEST = $(GO) test -vet=off -v

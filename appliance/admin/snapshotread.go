@@ -54,7 +54,11 @@ func (b *Backend) ExportSnapshot(ctx context.Context, request, volume, name stri
 	if x.Export != nil {
 		old = x.Export.From
 	}
-	if body.Export.From, err = sourcesOf(st, w.Addresses, old); err != nil {
+	var wanted api.Addresses
+	if w.Addresses != nil {
+		wanted = *w.Addresses
+	}
+	if body.Export.From, err = sourcesOf(st, wanted, old); err != nil {
 		return api.SnapshotLUN{}, err
 	}
 	if x.Export != nil && st.MayWrite(catalog.AddressesSince) == nil { // addresses may lose the snapshot

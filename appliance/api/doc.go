@@ -8,4 +8,8 @@
 // (Backend.Forward), the calls that change something and those that only the leader can answer. A call is passed on at
 // most once: the node that receives it answers it itself. A call that changes something carries a request id. If the
 // client repeats it with the same id, it takes effect only once.
+//
+// Programs may rely on Client, on its methods and on their types: later versions only add to them. Server and the
+// interfaces whose names end with Backend are the inside of the daemon, and so are all other packages of this module.
+// They may change in any version.
 package api

@@ -20,8 +20,9 @@ type SnapshotLUN struct {
 type NewSnapshotLUN struct {
 	Host string `json:"host,omitempty"` // as in SnapshotLUN
 	// Addresses takes the place of the addresses of the host, or of the volume's export. With "any" those count again.
-	// If it is left out, a snapshot that is exported already keeps its own.
-	Addresses Addresses `json:"addresses,omitempty" nullable:"false"`
+	// If it is left out, a snapshot that is exported already keeps its own. It is a pointer, so that programs can
+	// compare two values of this type.
+	Addresses *Addresses `json:"addresses,omitempty" nullable:"false"`
 }
 
 // Difference lists the ranges that may differ between a snapshot and another one, or the present content of the

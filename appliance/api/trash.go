@@ -60,7 +60,7 @@ func (c *Client) RestoreVolume(ctx context.Context, name string, r Restore) (Vol
 }
 
 // PurgeVolume deletes a volume in the trash for good. With flatten, that is also done if its disks are lost and clones
-// share its data.
-func (c *Client) PurgeVolume(ctx context.Context, name string, flatten bool) error {
-	return errorOf(purgeVolume.with(purgeQuery{flatten}).ask(ctx, c, name))
+// share its data. If flatten is left out, it is false.
+func (c *Client) PurgeVolume(ctx context.Context, name string, flatten ...bool) error {
+	return errorOf(purgeVolume.with(purgeQuery{len(flatten) > 0 && flatten[0]}).ask(ctx, c, name))
 }

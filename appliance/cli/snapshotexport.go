@@ -17,8 +17,11 @@ type snapshotExportCmd struct {
 
 func (cmd snapshotExportCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
-		out, err := c.ExportSnapshot(e.ctx, cmd.Volume, cmd.Snapshot,
-			api.NewSnapshotLUN{Host: cmd.Host, Addresses: cmd.Address})
+		export := api.NewSnapshotLUN{Host: cmd.Host}
+		if len(cmd.Address) > 0 {
+			export.Addresses = new(api.Addresses(cmd.Address))
+		}
+		out, err := c.ExportSnapshot(e.ctx, cmd.Volume, cmd.Snapshot, export)
 		if err != nil {
 			return err
 		}

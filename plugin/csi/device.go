@@ -117,7 +117,7 @@ func (n *Node) whyNoLogin(ctx context.Context, l lun, err error) error {
 	}
 	if exitCode(err) == refused {
 		return refuse(codes.Unavailable, "pmsApp has refused the login. If this node has a new address, the driver "+
-			"lets it in within two minutes. Otherwise pmsapp event list tells the reason (%v)", err)
+			"lets it in after a minute or two. Otherwise pmsapp event list tells the reason (%v)", err)
 	}
 	return refuse(codes.Unavailable, "%v", err)
 }

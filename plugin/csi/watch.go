@@ -20,6 +20,8 @@ const (
 	round = 10 * time.Second
 	// askLimit is how long the watch waits for a portal's answer.
 	askLimit = 3 * time.Second
+	// registering is how long kubelet is left alone after the registrar's socket has appeared.
+	registering = time.Minute
 	// quiet is how long it does not ask a cluster of an older release again, which records an event for each question.
 	quiet = 24 * time.Hour
 )
@@ -132,6 +134,10 @@ func portalOf(session string) string {
 // registerAgain makes kubelet ask for the node's id, as it does whenever the registrar's socket appears. It moves the
 // socket to a name that kubelet ignores, and back. If there is no socket, kubelet will ask when the registrar starts.
 func registerAgain(socket string) error {
+	if i, err := os.Lstat(socket); err == nil && time.Since(i.ModTime()).Abs() < registering {
+		return nil // a registration that is under way could fail
+	}
+	_ = os.Chtimes(socket, time.Time{}, time.Now()) // without the date, the next attempt only comes sooner
 	aside := filepath.Join(filepath.Dir(socket), "."+filepath.Base(socket))
 	// The second step also finishes the work of a process that has died after the first one.
 	for _, step := range [][2]string{{socket, aside}, {aside, socket}} {

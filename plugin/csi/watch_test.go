@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"golang.org/x/sys/unix"
@@ -124,11 +125,18 @@ func TestRegisterAgain(t *testing.T) {
 	defer unix.Close(events)
 	must[int](t)(unix.InotifyAddWatch(events, dir, unix.IN_MOVED_TO))
 	for _, there := range []string{name, "." + name} { // the second one is left by a process that has died
-		if err := errors.Join(os.WriteFile(filepath.Join(dir, there), nil, 0o600), registerAgain(socket)); err != nil {
+		file, seen := filepath.Join(dir, there), make([]byte, 4096)
+		if err := errors.Join(os.WriteFile(file, nil, 0o600), os.Chtimes(file, time.Time{}, time.Unix(1, 0)),
+			registerAgain(socket)); err != nil {
 			t.Fatal(err)
 		}
-		seen := make([]byte, 4096)
 		must[int](t)(unix.Read(events, seen))
+		if there == name {
+			err := registerAgain(socket)
+			if _, none := unix.Read(events, make([]byte, 4096)); err != nil || !errors.Is(none, unix.EAGAIN) {
+				t.Errorf("kubelet gets no time to register the driver: %v, %v", err, none)
+			}
+		}
 		left := must[[]os.DirEntry](t)(os.ReadDir(dir))
 		if !strings.Contains(string(seen), "\x00"+name+"\x00") || len(left) != 1 || os.Remove(socket) != nil {
 			t.Errorf("with %s: kubelet has not seen the socket appear, or %v is left", there, left)

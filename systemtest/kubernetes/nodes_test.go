@@ -101,7 +101,7 @@ func (n node) login(t *testing.T, v volume) disk {
 	at := n.attached(t, v)
 	d, err := initiator.OpenDisk(t.Context(), initiator.DiskConfig{Portals: []string{at["portal"]}, LUN: 1,
 		Initiator: n.Initiator, Target: at["target"], Log: slog.New(slog.DiscardHandler),
-		Own: iscsi.Credentials{Name: at["ticket"], Secret: []byte(at["ticket"])},
+		Own:  iscsi.Credentials{Name: at["ticket"], Secret: []byte(at["ticket"])},
 		Dial: (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(n.Address)}}).DialContext})
 	check(t, err)
 	t.Cleanup(func() { d.Close() })

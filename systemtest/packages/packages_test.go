@@ -180,6 +180,7 @@ apt-get update && apt-get install -y --no-install-recommends -o Dpkg::Options::=
 		m.Is("an installation starts nothing", "systemctl is-active pmsapp || systemctl is-enabled pmsapp",
 			"inactive\ndisabled\n")
 	})
+	t.Run("idle sessions", idleSessions)
 	m.Cut() // the next machine has the same addresses
 	t.Run("proxmox", func(t *testing.T) { onProxmox(t, tree, dir, now) })
 }

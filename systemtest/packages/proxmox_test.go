@@ -53,7 +53,8 @@ func onProxmox(t *testing.T, tree, packages, version string) {
 	m.Try("systemctl poweroff") // the command may end with the machine
 	m.awaitFile("var/log/linger", "Waiting for guests")
 	stopped := m.notes()
-	fmt.Fprintln(commands, "write -P 7 0 64k\nquit")
+	fmt.Fprintln(commands, "write -P 7 0 64k")
+	commands.Close()
 	if err := guest.Wait(); err != nil || !strings.Contains(said.String(), "wrote 65536/65536") {
 		t.Errorf("the guest on the other host has lost its disk: %v: %s", err, said.String())
 	}

@@ -81,6 +81,29 @@ func setUp(t *testing.T, program string, n *local.Node) string {
 	return ""
 }
 
+// onOneDisk shows the form as a Proxmox host with room in LVM gets it, and then the real one again. This machine has no
+// such room, so it must refuse what the form sends.
+func (b *browser) onOneDisk() {
+	b.t.Helper()
+	b.do("showing the form of a host with one disk", chromedp.Evaluate[chromedp.Void](`(async () => {
+		const m = await (await fetch('/v1/setup')).json(), GiB = 2 ** 30
+		const spaces = [
+			{path: '/dev/none/pmsapp', name: 'pve', kind: 'volume-group', free: 16 * GiB, suggested: 14 * GiB},
+			{path: '/dev/none/pmsapp-data', name: 'pve/data', kind: 'thin-pool', free: 800 * GiB, suggested: 400 * GiB}]
+		const {plan} = await import('/setupform.js')
+		document.getElementById('main').replaceChildren(plan({...m, places: [], spaces, proxmox: true, read_cache: 2}))
+	})()`, chromedp.EvalAwaitPromise))
+	b.ticks("A new thin volume in pve/data")
+	b.types("Size in GiB", "300")
+	b.until("the size in the call", `document.querySelector('.cli code').textContent.includes(%q)`,
+		`"create":{"/dev/none/pmsapp-data":322122547200}`)
+	b.press("Set up this node")
+	b.sees("A thin pool reserves nothing", "/dev/none/pmsapp-data cannot be made")
+	b.look("setup one disk")
+	b.do("reloading", chromedp.Reload())
+	b.sees("Set up this machine", "has data")
+}
+
 // TestSetUp goes all the way from a machine without a cluster to the command for Proxmox. The first attempt makes
 // typical mistakes, and the browser is closed before the admin token was saved. The second one has no mistakes. After
 // that a witness joins.
@@ -102,6 +125,7 @@ func TestSetUp(t *testing.T) {
 	b.press("Continue")
 	b.sees("Set up this machine", "blank", "has data", markup)
 	b.look("setup")
+	b.onOneDisk()
 	b.wrongSetUp(n.Config.Pools[1])
 	b.ticks("photos")
 	b.ticks("Create a new cluster")

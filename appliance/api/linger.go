@@ -20,5 +20,9 @@ var linger = describe(row{"POST /v1/cluster/linger", anywhere, admin, "-",
 	"notes that a node is about to stop, and tells whether guests need it"},
 	func(ctx context.Context, in input[none, none]) (Lingering, error) { return in.backend.Linger(ctx) })
 
-// Linger notes that the node that answers is about to stop, and tells whether guests need it.
-func (c *Client) Linger(ctx context.Context) (Lingering, error) { return linger.ask(ctx, c) }
+// Linger notes that the node that answers is about to stop, and tells whether guests need it. Calls with the same
+// request id (NewRequest) get fresh answers, but only one entry in the event log.
+func (c *Client) Linger(ctx context.Context, request string) (out Lingering, err error) {
+	err = c.callAs(ctx, request, linger.method(), linger.url(), nil, &out)
+	return out, err
+}

@@ -22,9 +22,10 @@ func (cmd nodeLingerCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		c.Refused = time.Millisecond // nobody needs a node that has stopped already
 		patience, told := linger.Patience{Quiet: cmd.Quiet, Stall: cmd.Stall, Most: cmd.For}, 0
+		request := api.NewRequest()
 		for {
 			ctx, cancel := context.WithTimeout(e.ctx, lingerRound)
-			l, err := c.Linger(ctx)
+			l, err := c.Linger(ctx, request)
 			cancel()
 			if err != nil {
 				return err

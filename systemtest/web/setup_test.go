@@ -129,8 +129,13 @@ func TestSetUp(t *testing.T) {
 	b.wrongSetUp(n.Config.Pools[1])
 	b.ticks("photos")
 	b.ticks("Create a new cluster")
+	b.until("answering as a Proxmox host does", `(real => window.fetch = async (path, options) => {
+		const r = await real(path, options)
+		return path !== '/v1/setup' || !r.ok ? r : Response.json({...await r.json(), proxmox: 'pvesm add pmsapp pms'})
+	})(fetch) && true`)
 	b.press("Set up this node")
 	b.goesOn("first is ready")
+	b.sees("paste this line on one host", "pvesm add pmsapp pms")
 	b.until("markup that stays text", `!document.querySelector('.typed')`)
 	b.sees("This node runs only in the terminal", "systemctl enable --now pmsapp")
 	b.look("setup done")

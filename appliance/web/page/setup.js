@@ -87,10 +87,12 @@ const certificate = fingerprint => fingerprint ? h('div', {},
   h('code', { class: 'whole' }, 'pmsapp setup'), ' prints when the node has started: in its terminal, or by ', h('code', { class: 'whole' }, 'journalctl -u pmsapp-setup'), '.')
 
 /** forProxmox gives the command that adds the cluster as a storage, if this machine is a Proxmox host. */
-const forProxmox = (made, machine) => !machine.proxmox ? '' : made.proxmox
+const forProxmox = (made, machine) => made.proxmox
   ? h('div', {}, h('p', {}, 'When all nodes have joined, and every Proxmox host has the package pmsapp-proxmox, paste this line on one host that is a node. The terminal of the set-up shows it, too.'),
     line(made.proxmox))
-  : h('p', { class: 'error' }, 'The plugin for Proxmox needs a virtual address, and this node has none. Name one under [virtual] in /etc/pmsapp/pmsapp.toml on every storage node.')
+  : machine.proxmox && made.token
+    ? h('p', { class: 'error' }, 'The plugin for Proxmox needs a virtual address, and this cluster has none. To enter one, reload this page before you start the node.')
+    : ''
 
 /** lasting says what runs the node. Without a service, the node ends with the terminal. */
 const lasting = machine => machine.service ? h('p', {}, `The service ${machine.service} runs the node, also after the machine has restarted.`)

@@ -322,8 +322,8 @@ func filesError(v catalog.Volume, x catalog.Snapshot, err error) error {
 	case errors.Is(err, restore.ErrExists):
 		return api.Errorf(api.ErrConflict, "choose another name", "to: there is a file or directory with this name")
 	case errors.Is(err, nfs3.ErrNotDir):
-		return api.Errorf(api.ErrConflict, "choose another place: --to NEWPATH", "a file has the name of a directory: %v",
-			err)
+		return api.Errorf(api.ErrConflict, "choose another place: --to NEWPATH",
+			"a file has the name of a directory: %v", err)
 	case errors.Is(err, shares.ErrNotServed), errors.Is(err, block.ErrEnded), errors.Is(err, context.Canceled):
 		return api.Errorf(api.ErrNoLeader, "the same command goes on with the rest", "%s is not served here any more",
 			v.Name)

@@ -34,7 +34,7 @@ func TestReach(t *testing.T) {
 		"DELETE /v1/maps/{volume}/{host} host":  {"/v1/maps/csi-1/h", ``, named},
 		"POST /v1/volumes hosts":                {"/v1/volumes", `{"name":"csi-1","hosts":["h"]}`, named},
 		"POST /v1/shares hosts":                 {"/v1/shares", `{"name":"csi-1","hosts":["h"]}`, named},
-		"POST /v1/clones hosts":                 {"/v1/clones", `{"source":"csi-1","name":"csi-2","hosts":["h"]}`, named},
+		"POST /v1/clones hosts":                 {"/v1/clones", `{"source":"csi-1","hosts":["h"]}`, named},
 		"POST /v1/clones same_hosts":            {"/v1/clones", `{"source":"csi-1","same_hosts":true}`, all},
 		"POST " + snapshotPath + "/export host": {"/v1/volumes/csi-1/snapshots/s/export", `{"host":"h"}`, named},
 		"DELETE /v1/volumes/{name} unexport":    {"/v1/volumes/csi-1?unexport=yes", ``, all},

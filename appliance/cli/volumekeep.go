@@ -28,7 +28,7 @@ func (e *env) scratch(c *api.Client, name string) (api.Volume, bool) {
 	return v, err == nil && v.Scratch
 }
 
-// skippedTrash tells whether a scratch volume that was deleted cannot be restored. It can if a snapshot of it is locked.
+// skippedTrash tells whether a scratch volume that was deleted cannot be restored. It can if it has a locked snapshot.
 func (e *env) skippedTrash(c *api.Client, v api.Volume) bool {
 	all, _ := c.Trash(e.ctx) // a plugin may not ask for the whole list
 	return !slices.ContainsFunc(all, func(t api.Trashed) bool { return t.ID == v.ID && !t.Purged })

@@ -39,7 +39,7 @@ const (
 
 // Trash decides when the trash gives way. Its zero value is ready, and it is safe for concurrent use.
 type Trash struct {
-	// mu is held during a whole decision. Mirrored pools fill at the same time, and one purge frees space in all of them.
+	// mu is held during a whole decision. Mirrored pools fill together, and one purge frees space in all of them.
 	mu sync.Mutex
 	// freeing says for each pool until when it counts as still freeing the space of what was purged.
 	freeing map[ids.Pool]time.Time

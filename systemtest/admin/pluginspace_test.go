@@ -53,8 +53,8 @@ func (s pluginSite) must(_ any, err error) {
 	}
 }
 
-// refused returns a function that checks the result of a plugin's call: it has failed with this text, and its hint names
-// only the options of an admin's commands.
+// refused returns a function that checks the result of a plugin's call: it has failed with this text, and its hint
+// names only the options of an admin's commands.
 func (s pluginSite) refused(kind *api.Error, text string) func(any, error) {
 	return func(_ any, err error) {
 		s.Helper()
@@ -88,7 +88,8 @@ func (s pluginSite) restoresAndBackups() {
 	s.must(s.create(api.NewVolume{Name: "pms-import", Size: 1 << 20, Scratch: true}))
 	s.must(s.plugin.KeepVolume(s.ctx, "pms-import"))
 	s.must(nil, s.plugin.DeleteVolume(s.ctx, "pms-import", false))
-	if trash, err := s.admin.Trash(s.ctx); len(trash) != 2 || trash[0].Name != "pms-b" || trash[1].Name != "pms-import" {
+	trash, err := s.admin.Trash(s.ctx)
+	if len(trash) != 2 || trash[0].Name != "pms-b" || trash[1].Name != "pms-import" {
 		s.Fatalf("the trash has %+v: %v", trash, err)
 	}
 	s.refused(api.ErrRole, "only admins may")(nil, s.plugin.DeleteVolume(s.ctx, "pms-a", true))

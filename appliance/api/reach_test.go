@@ -12,6 +12,9 @@ import (
 	"testing"
 )
 
+// MayReach gives all hosts to plugins.
+func (f *fakeUsers) MayReach(context.Context, Reach) error { return nil }
+
 // noHosts is a back end in which no host belongs to a plugin.
 type noHosts struct {
 	*fake

@@ -22,7 +22,7 @@ func TestRestoreRefused(t *testing.T) {
 		"": {Files: 9, Needs: 1 << 20},
 		"clients have locked files that would be replaced: /a, /b and 3 more (stop": {
 			Locked: restore.Names{Count: 5, First: []string{"/a", "/b"}}},
-		"directories now: /d (--delete": {
+		"directories now: /d (have them removed: --delete": {
 			InTheWay: restore.Names{Count: 1, First: []string{"/d"}}},
 		"need 2 MiB, and data has 1 MiB free (delete files, or make the share larger": {Needs: 2 << 20},
 		"11 files would be restored, and data has room for 10 more":                   {Files: 11},

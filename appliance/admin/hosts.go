@@ -252,7 +252,7 @@ func (b *Backend) UnmapLUN(ctx context.Context, request, volume, host string) er
 		return api.Errorf(api.ErrNotFound, hint, "%s is not mapped to %s", v.Name, host)
 	}
 	if hint := withdrawHint(st, v); hint != "" {
-		return api.Errorf(api.ErrConflict, hint, "%s is not served", v.Name)
+		return api.NotServed(hint, v.Name)
 	}
 	return b.takeAway(ctx, request, v.Name, party{Volume: v.ID, Host: host},
 		catalog.TakeAway{UnmapLUN: &catalog.UnmapLUN{Epoch: st.Epoch, Volume: v.ID, Host: host}})

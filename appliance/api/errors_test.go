@@ -47,6 +47,7 @@ func TestReason(t *testing.T) {
 		want string
 	}{
 		{fmt.Errorf("%w: vm1: %w", catalog.ErrRejected, catalog.ErrNotServed), ReasonNotServed},
+		{fmt.Errorf("%w: it waits", controller.ErrNotServed), ReasonNotServed},
 		{Errorf(ErrConflict, "wait", "cloning: %v", catalog.ErrNotServed), ReasonNotServed},
 		{NotServed("wait", "vm1"), ReasonNotServed},
 		{catalog.ErrNameTaken, ""},

@@ -19,7 +19,8 @@ var (
 	// In the latter case the outcome may be unknown. The request may be repeated at the new leader with the same ids.
 	ErrNotLeading = fault.New(fault.NoLeader, "this node does not lead", "repeat the command in a few seconds")
 	// ErrNotServed is returned when a volume cannot be changed or deleted because it is not served (invariant 17).
-	ErrNotServed = fault.New(fault.Conflict, "the volume is not served", "pmsapp status tells what it waits for")
+	ErrNotServed = fault.Named(fault.NotServed, fault.Conflict, "the volume is not served",
+		"pmsapp status tells what it waits for")
 	// ErrNoPlace is returned when there are not enough pools for new replicas. If the error is also a PlaceError,
 	// that says what speaks against each pool.
 	ErrNoPlace = fault.New(fault.Conflict, "not enough storage nodes with free space",

@@ -2,6 +2,7 @@ package proxmox
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -25,10 +26,35 @@ func (h *host) answered(request string, answers []scripted, method string, args 
 		"answers": map[string]any{request: answers}})
 }
 
+// inTrash tells whether a deleted disk can be restored.
+func (h *host) inTrash(c *local.Cluster, disk string) bool {
+	h.t.Helper()
+	all, err := c.Client().Trash(h.t.Context())
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	return slices.ContainsFunc(all, func(v api.Trashed) bool { return v.Name == volumeOf(disk) && !v.Purged })
+}
+
 // answers gives the plugin answers that a cluster gives only for a moment, or that an older one gives.
 func (h *host) answers(c *local.Cluster) {
 	t, s := h.t, h.storage
 	t.Helper()
+	// An older cluster knows neither sizes in sectors nor scratch volumes.
+	invalid := refusal(400, "", "unknown")
+	for refusals, size := range []string{"541184", "1048576", "1048576"} {
+		const fleece = "vm-400-fleece-0"
+		a := h.answered("POST /v1/volumes", []scripted{invalid, invalid}[:refusals], "alloc_image", pms, s, "400",
+			"raw", fleece, 528.5)
+		if got := h.do("volume_size_info", s, pms, fleece); got != size {
+			t.Errorf("after %d refusals the disk has %s bytes: %s", refusals, got, a.Error)
+		}
+		h.do("free_image", pms, s, fleece, 0, "raw")
+		if kept := h.inTrash(c, fleece); kept != (refusals == 2) {
+			t.Errorf("after %d refusals the disk is in the trash: %v", refusals, kept)
+		}
+	}
+
 	disk := h.do("alloc_image", pms, s, "400", "raw", nil, 4096)
 	const sentence = "the volume is not served"
 	a := h.answered("POST /v1/snapshots", []scripted{refusal(409, "another", sentence)}, "volume_snapshot", s, pms,

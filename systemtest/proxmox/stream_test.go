@@ -85,6 +85,9 @@ func (h *host) moves(c *local.Cluster) {
 			t.Errorf("%s has %d bytes of data", disk, n)
 		}
 		h.do("free_image", pms, s, disk, 0, "raw")
+		if !h.inTrash(c, disk) {
+			t.Errorf("%s was deleted for good, as if its import had not ended", disk)
+		}
 	}
 
 	// An import whose stream breaks off, or that is stopped while it waits for more, leaves nothing behind.

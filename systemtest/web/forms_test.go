@@ -139,6 +139,7 @@ func TestForms(t *testing.T) {
 	if !slices.Contains(seen, "#/volumes/used") || !slices.Contains(seen, "#/shares/files") || len(seen) < 11 {
 		t.Errorf("views are missing: %q", seen)
 	}
+	b.guestDisk()
 }
 
 // forms tests all forms of the page.

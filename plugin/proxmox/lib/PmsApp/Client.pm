@@ -74,8 +74,8 @@ sub new_key {
 }
 
 # call makes a call, and returns the decoded answer. It is repeated while no leader answers, until the deadline of the
-# method. $option{patience} is a shorter limit in seconds; 0 is one attempt of at most two seconds. With
-# $option{missing} it returns undef if there is no such volume or snapshot.
+# method. $option{patience} is a shorter limit in seconds; 0 is one attempt, which ends after two seconds of silence.
+# With $option{missing} it returns undef if there is no such volume or snapshot.
 sub call {
     my ($self, $method, $path, $body, %option) = @_;
     my ($data, $refusal) = $self->ask($method, $path, $body, %option);
@@ -96,10 +96,10 @@ sub ask {
         },
         defined($body) ? (content => JSON->new->canonical->utf8->encode($body)) : (),
     };
-    return PmsApp::Deadline::within($patience || 2, sub {
+    return PmsApp::Deadline::within($patience || 4, sub {
         my $refusal;
         while (1) {
-            my $answer = $self->request($method, $path, $request);
+            my $answer = $self->request($method, $path, $request, $patience ? ATTEMPT : 2);
             return decode($answer) if $answer->{success};
             # An attempt that the deadline has cut short says less than the one before it.
             $refusal = $self->refusal($answer) if !$refusal || PmsApp::Deadline::remaining() > 0;
@@ -108,9 +108,9 @@ sub ask {
     });
 }
 
-# request makes one attempt, and returns the answer as HTTP::Tiny does.
+# request makes one attempt, and returns the answer as HTTP::Tiny does. It ends after $silence seconds without a byte.
 sub request {
-    my ($self, $method, $path, $request) = @_;
+    my ($self, $method, $path, $request, $silence) = @_;
     local $SIG{PIPE} = 'IGNORE'; # a leader that dies must not end Proxmox's task
     # The system would hold back the request until the end of the TLS handshake is acknowledged, which takes 40 ms.
     # HTTP::Tiny has no option for its socket, so this call's socket gets it on the way to TLS.
@@ -120,7 +120,7 @@ sub request {
         setsockopt($_[1], Socket::IPPROTO_TCP(), Socket::TCP_NODELAY(), 1);
         goto &$start_tls;
     };
-    my $http = $self->http(ATTEMPT);
+    my $http = $self->http($silence);
     my $answer;
     my $error = PmsApp::Deadline::bounded(ATTEMPT,
         sub { $answer = $http->request($method, $self->{base} . $path, $request) });

@@ -79,7 +79,7 @@ sub options {
 # How many seconds a method has for all its calls: in a task, and outside of tasks. There it occupies one of the three
 # processes that answer the host's page, which gives up after 30 seconds.
 my %SECONDS = (
-    status => [2, 2], # pvestatd asks all storages in turn, every ten seconds.
+    status => [4, 4], # pvestatd asks all storages in turn, every ten seconds.
     question => [PmsApp::Client::PATIENCE, 4],
     change => [PmsApp::Client::PATIENCE, 20],
     # These take as long as their data needs. What they do before and after has the time of a change.

@@ -83,8 +83,8 @@ sub attempt {
     return $error;
 }
 
-# finally calls $code, and then $undo as `cleanup` does, also after an interruption. $undo gets the error, or ''.
-sub finally {
+# ensure calls $code, and then $undo as `cleanup` does, also after an interruption. $undo gets the error, or ''.
+sub ensure {
     my ($code, $seconds, $undo) = @_;
     my $error = eval { $code->(); raise(); 1 } ? '' : $method{interruption} // $@;
     cleanup($seconds, sub { $undo->($error) });

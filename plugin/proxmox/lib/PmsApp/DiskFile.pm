@@ -21,7 +21,7 @@ sub with {
     my ($disk, $writes, $code) = @_;
     my $at = "/run/pmsapp-export-$$";
     my @children;
-    PmsApp::Deadline::finally(sub {
+    PmsApp::Deadline::ensure(sub {
         unlink("$at.pid");
         file_set_contents($at, '', oct(600));
         push @children, start(sub { serve($disk, $writes, $at) });

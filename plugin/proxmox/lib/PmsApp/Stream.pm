@@ -38,7 +38,7 @@ sub volume_import {
     my $wanted = PmsApp::Disk->new($storeid, $scfg, $volname);
     my $bytes = PVE::Storage::Plugin::read_common_header($fh);
     my ($disk, $v, $name);
-    PmsApp::Deadline::finally(sub {
+    PmsApp::Deadline::ensure(sub {
         locked($class, $storeid, sub {
             $disk = PmsApp::Disk->new($storeid, $scfg, free_name($class, $wanted, $allow_rename));
             $v = PmsApp::Images::create($disk, $bytes, 1);

@@ -30,6 +30,7 @@ type said = map[string]string
 func tries(server string) map[string][]try {
 	long, letters := strings.Repeat("x", 1<<14), "Only letters, digits and - _ . are allowed"
 	const password = "At least 12 characters"
+	const noAddress = "neither an address nor a network"
 	return map[string][]try{
 		"create": {{said{"name": markup, "size": "100", "access": "some", "initiators": "pve1"},
 			said{"name": letters, "size": "a number with a unit", "initiators": `"pve1" is not the name of an initiator`}},
@@ -37,12 +38,20 @@ func tries(server string) map[string][]try {
 			{said{"name": "other", "initiators": "iqn.2026-11.example:a", "chap_user": markup, "chap_secret": "short"},
 				said{"chap_secret": password}},
 			{said{}, said{"chap_user": "free"}},
+			{said{"chap_user": "", "addresses": "pve1"}, said{"addresses": noAddress}},
 			{said{"name": "used", "access": "none"}, said{"name": "used"}},
 			{said{"name": "large", "size": "60T"}, said{"size": "The largest size that fits now is"}}},
 		"export": {{said{"initiators": markup}, said{"initiators": "is not the name of an initiator"}},
 			{said{"initiators": ""}, said{"initiators": "Name at least one host"}},
 			{said{"chap_user": "a", "chap_secret": "short"}, said{"chap_secret": password}},
+			{said{"initiators": "iqn.2026-11.example:pve1", "chap_user": "", "addresses": "pve1"},
+				said{"addresses": noAddress}},
 			{said{}, said{"chap_user": "free"}}},
+		"snapshot-export": {{said{"addresses": "pve1"}, said{"addresses": noAddress}}},
+		"host-addresses":  {{said{"addresses": markup}, said{"addresses": noAddress}}},
+		"group-member": {{said{"group": "", "member": ""},
+			said{"group": "required", "member": "required", "addresses": "Name at least one"}},
+			{said{"group": "esx", "member": "esx1", "addresses": "esx1"}, said{"addresses": noAddress}}},
 		"size": {{said{"size": "much"}, said{"size": "a number with a unit"}},
 			{said{"size": "1M"}, said{"size": "can only become larger"}},
 			{said{"size": "60T"}, said{"size": "The largest size that fits now is"}}},
@@ -69,7 +78,8 @@ func tries(server string) map[string][]try {
 			{said{"name": "a", "iqns": "iqn.2026-11.example:a", "chap_user": "a", "chap_secret": "short"},
 				said{"chap_secret": password}},
 			{said{}, said{"chap_user": "free"}},
-			{said{"name": markup, "chap_user": ""}, said{"name": "img"}}},
+			{said{"name": markup, "chap_user": ""}, said{"name": "img"}},
+			{said{"name": "a", "addresses": "@none"}, said{"addresses": "no address group"}}},
 		"pool": {{said{"path": "srv"}, said{"path": "Type the whole path"}},
 			{said{"path": "/" + markup + "/that/is/not/there"}, said{"path": "img"}}},
 		"access":   {{said{"name": markup}, said{"name": "img"}}},

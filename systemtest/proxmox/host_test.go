@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -235,6 +236,9 @@ func (h *host) tool(name string, args ...string) (out []byte, err error) {
 func (h *host) qemu(disk string, commands ...string) error {
 	h.t.Helper()
 	args := []string{}
+	if !slices.ContainsFunc(commands, func(c string) bool { return !strings.HasPrefix(c, "read ") }) {
+		args = append(args, "-r") // A template's disk cannot be opened for writing.
+	}
 	for _, c := range commands {
 		args = append(args, "-c", c)
 	}

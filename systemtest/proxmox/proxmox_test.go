@@ -151,7 +151,9 @@ func TestLife(t *testing.T) {
 	h.do("activate_volume", pms, s, clone)
 	h.has(clone, 5)
 	h.write(clone, 6)
-	h.write(base, 7) // Proxmox does not do this, and no clone may change by it
+	if h.qemu(base, "write -P 7 0 64k") == nil {
+		t.Error("a host can write to a template's disk")
+	}
 	second := h.do("clone_image", s, pms, base, "103")
 	h.has(second, 5)
 	second = h.do("create_base", pms, s, second)

@@ -105,6 +105,7 @@ const read = (v, s) => sure(`Export ${s.name}`, 'The hosts of the volume get the
   fields: [{ ...addressField(), hint: 'Addresses or networks, one on each line. Without any, those of the volume count.' }],
   send: f => ({ path: path('volumes', v.name, 'snapshots', s.name, 'export'), body: addressesOf(f.addresses) }),
   cli: f => `pmsapp snapshot export ${shell(v.name)} ${shell(s.name)}${addressFlags(f.addresses)}`,
+  blame: e => /^addresses/.test(e.message) ? 'addresses' : undefined,
   done: lun => reading(v, s, lun),
 })
 

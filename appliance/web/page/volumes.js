@@ -61,7 +61,8 @@ export function create(s) {
     ],
     send: v => ({ path: '/v1/volumes', body: { ...body(v), ...v.access === 'none' ? {} : { export: exportOf(v) } }, older: body(v) }),
     cli: v => exportedAt(`pmsapp volume create ${shell(name(v))} --size ${v.size ? shell(v.size.replace(/\s/g, '')) : 'SIZE'} --replicas ${v.replicas}${room.flag(v)}`, name(v), v),
-    blame: e => /chap/i.test(e.message) ? 'chap_secret' : /size|space|promised/i.test(e.message) ? 'size' : /name/i.test(e.message) ? 'name' : undefined,
+    blame: e => /chap/i.test(e.message) ? 'chap_secret' : /^addresses/.test(e.message) ? 'addresses'
+      : /size|space|promised/i.test(e.message) ? 'size' : /name/i.test(e.message) ? 'name' : undefined,
     more: room.more,
     done: (made, v) => {
       location.hash = href(made)

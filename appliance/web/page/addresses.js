@@ -9,6 +9,7 @@ import { asks, form, sure } from './form.js'
 
 /** @typedef {{name: string, initiator?: string, addresses: string[]}} Member */
 /** @typedef {{name: string, members: Member[]}} Group */
+/** @typedef {{group: string, member: string, addresses: string[]}} Values what is typed into a form */
 
 /**
  * addressField is the field for the addresses of an export or a host.
@@ -54,8 +55,8 @@ export const from = addresses => addresses ? `, only from ${and(addresses)}` : '
 export const hostAddresses = host => sure(`Addresses of ${host.name}`,
   'If the host is connected from an address that you leave out, it loses its volumes there at once.', {
     key: `host-addresses-${host.name}`, button: 'Change addresses', fields: [addressField(host.addresses)],
-    send: f => ({ path: path('hosts', host.name, 'addresses'), body: addressesOf(f.addresses, []) }),
-    cli: f => `pmsapp host set ${shell(host.name)}${addressFlags(f.addresses, [])}`, blame: () => 'addresses',
+    send: (/** @type {Values} */ f) => ({ path: path('hosts', host.name, 'addresses'), body: addressesOf(f.addresses, []) }),
+    cli: (/** @type {Values} */ f) => `pmsapp host set ${shell(host.name)}${addressFlags(f.addresses, [])}`, blame: () => 'addresses',
   })
 
 /** groups is the section about address groups. A leader of an older release has none. */
@@ -74,11 +75,11 @@ const setting = {
   key: 'group-member', button: 'Set addresses', fields: [
     { name: 'group', label: 'Group', hint: 'Such as esx-hosts. A group begins with its first machine.' },
     { name: 'member', label: 'Machine', hint: 'Such as esx1' },
-    { name: 'addresses', label: 'Its addresses', type: 'lines', check: list => list.length ? '' : 'Name at least one address.',
+    { name: 'addresses', label: 'Its addresses', type: 'lines', check: (/** @type {string[]} */ list) => list.length ? '' : 'Name at least one address.',
       hint: 'One on each line. They replace those that the machine has, and its sessions from these end.' }],
-  send: f => ({ path: path('address-groups', f.group.replace(/^@/, ''), 'members', f.member), body: { addresses: f.addresses } }),
-  cli: f => `pmsapp address-group set ${[f.group.replace(/^@/, '') || 'GROUP', f.member || 'MACHINE', ...f.addresses].map(x => shell(x)).join(' ')}`,
-  blame: e => /^addresses/.test(e.message) ? 'addresses' : undefined,
+  send: (/** @type {Values} */ f) => ({ path: path('address-groups', f.group.replace(/^@/, ''), 'members', f.member), body: { addresses: f.addresses } }),
+  cli: (/** @type {Values} */ f) => `pmsapp address-group set ${[f.group.replace(/^@/, '') || 'GROUP', f.member || 'MACHINE', ...f.addresses].map(x => shell(x)).join(' ')}`,
+  blame: (/** @type {Error} */ e) => /^addresses/.test(e.message) ? 'addresses' : undefined,
 }
 
 /**
@@ -88,4 +89,4 @@ const setting = {
 const remove = (g, m) => asks({ text: 'Remove', key: `member-remove-${g.name}-${m.name}`, title: `Remove ${m.name} from ${g.name}`,
   says: 'The machine loses the volumes that it uses by way of this group at once, and its guests get no answer from their disks.',
   change: { method: 'DELETE', path: path('address-groups', g.name, 'members', m.name) },
-  cli: `pmsapp address-group remove ${shell(g.name)} ${shell(m.name)}` })
+  cli: `pmsapp address-group remove ${shell(g.name)} ${shell(m.name)}`, left: undefined, gone: undefined })

@@ -301,7 +301,7 @@ type NewLUN struct {
 	// AddInitiators takes the place of Initiators: the names that the export has stay, and these are added. An export
 	// that allows any name stays so.
 	AddInitiators []string `json:"add_initiators,omitempty"`
-	// UnlessInUse refuses a change by which a host that is logged in would lose the volume, or could not write any more.
+	// UnlessInUse refuses a change by which a host that is logged in would lose the volume, or the right to write.
 	UnlessInUse bool `json:"unless_in_use,omitempty"`
 }
 

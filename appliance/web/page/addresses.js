@@ -63,6 +63,7 @@ export const hostAddresses = host => sure(`Addresses of ${host.name}`,
 export function groups() {
   /** @type {Group[] | undefined} */
   const list = want('/v1/address-groups')
+  if (!list) return h('p', {}, 'Loading …')
   if (!Array.isArray(list)) return ''
   const rows = list.flatMap(g => g.members.map(m => ({ key: `${g.name}/${m.name}`, cells: [`@${g.name}`, m.name, m.addresses.join(', '), remove(g, m)] })))
   return h('section', {}, h('h2', {}, 'Address groups'),

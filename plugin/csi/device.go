@@ -99,8 +99,8 @@ func (n *Node) login(ctx context.Context, l lun) error {
 
 // whyNoLogin returns the error for a login that has failed with err. It says what to do about the usual mistakes.
 func (n *Node) whyNoLogin(ctx context.Context, l lun, err error) error {
-	// These exit statuses of iscsiadm say that it does not reach the portal, that it does not reach iscsid, and that the
-	// target has refused the login.
+	// These exit statuses of iscsiadm say that it does not reach the portal, that it does not reach iscsid, and that
+	// the target has refused the login.
 	const timeOut, noDaemon, refused = 8, 20, 24
 	if ctx.Err() != nil || exitCode(err) == timeOut {
 		return refuse(codes.Unavailable, "this node could not log in at %s in time: check that no firewall is between "+

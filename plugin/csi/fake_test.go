@@ -162,7 +162,8 @@ func (f *fakeCluster) Export(_ context.Context, l api.NewLUN) (api.LUN, error) {
 		if l.UnlessInUse && f.loggedIn != "" && !slices.Contains(l.Addresses, f.loggedIn) {
 			return api.Errorf(api.ErrConflict, "", "%s is in use at %s", v.Name, f.loggedIn)
 		}
-		if v.LUN != nil && !l.Change && (!slices.Equal(v.LUN.Initiators, l.Initiators) || v.LUN.CHAPUser != l.CHAPUser) {
+		if v.LUN != nil && !l.Change &&
+			(!slices.Equal(v.LUN.Initiators, l.Initiators) || v.LUN.CHAPUser != l.CHAPUser) {
 			return api.Errorf(api.ErrConflict, "", "%s is exported already", v.Name)
 		}
 		v.LUN = &api.LUN{Volume: v.Name, Target: targets.TargetName(v.Name), Number: 1, Initiators: l.Initiators,

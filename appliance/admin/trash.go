@@ -58,6 +58,11 @@ func (b *Backend) deleteVolume(ctx context.Context, request, name string, v cata
 	if err := mayDelete(st, v, keep, purge); err != nil {
 		return err
 	}
+	if keep == 0 && !purge {
+		// It is a scratch volume, for which the catalog ignores this time. If it becomes an ordinary one before the
+		// deletion is committed, it must not be erased.
+		keep = 24 * time.Hour
+	}
 	if err := b.mean(ctx, request, name, ids.ID(v.ID)); err != nil {
 		return err
 	}

@@ -116,6 +116,7 @@ func Restored(old *State, lineage ids.Lineage, admin []byte, now time.Time) *Sta
 func (v Volume) foreign() Volume {
 	v.Foreign = true
 	v.GoingBack = nil // the volume may have reached the snapshot, and have been written, since the backup
+	v.Scratch = false // it may have become an ordinary volume since then
 	v.Leaving, v.Gone = nil, nil
 	v.Version++
 	return v

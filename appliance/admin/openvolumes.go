@@ -45,6 +45,9 @@ func howToClose(st *catalog.State, v catalog.Volume) (command, arguments string)
 	const where = " --address ADDRESS"
 	isOpen := func(chapUser string, f catalog.Sources) bool { return chapUser == "" && st.Allowed(f).IsOpen() }
 	e, exported := st.Exports[v.ID]
+	if e.CHAPUser == string(e.CHAPSecret) { // The CSI driver's tickets are no secrets: a login sends the user in clear.
+		e.CHAPUser = ""
+	}
 	if exported && isOpen(e.CHAPUser, e.From) {
 		return "pmsapp lun export ", v.Name + " --change" + where
 	}

@@ -100,7 +100,12 @@ func amount(n int64) string {
 //
 // A host belongs to the token if its name begins with the prefix, or if an admin has named it. A token for which no
 // admin has named any also reaches the hosts that have neither a LUN of somebody else nor the prefix of another token.
+// Until the upgrade is finished no admin can name hosts, so tokens reach all of them.
 func (s *State) Reaches(a Access, host string) bool {
+	return s.Upgraded < SpaceSince || s.isOwnHost(a, host)
+}
+
+func (s *State) isOwnHost(a Access, host string) bool {
 	if a.covers(host) || slices.Contains(a.Hosts, host) {
 		return true
 	}
@@ -108,7 +113,7 @@ func (s *State) Reaches(a Access, host string) bool {
 		return false
 	}
 	own, foreign := s.usersOf(host, a.Prefix)
-	if own && s.Upgraded < SpaceSince { // no admin can name hosts yet
+	if own && s.Upgraded < SpaceSince { // keepReach lets it keep a host that it shares
 		return true
 	}
 	return !foreign && (own || !slices.ContainsFunc(s.Access, func(o Access) bool { return o.covers(host) }))
@@ -137,7 +142,7 @@ func (s *State) keepReach() {
 			continue
 		}
 		hosts := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Hosts)), func(h string) bool {
-			return a.covers(h) || !s.Reaches(a, h)
+			return a.covers(h) || !s.isOwnHost(a, h)
 		})
 		if slices.ContainsFunc(hosts, func(h string) bool { _, foreign := s.usersOf(h, a.Prefix); return foreign }) {
 			all[i].Hosts = hosts

@@ -5,6 +5,9 @@ import "strings"
 // tokenStart begins every token of pmsApp: those of admins and programs, and those for a join.
 const tokenStart = "pmsapp-"
 
+// shortestToken is the length of the shortest token. Mail programs break lines before it.
+const shortestToken = 100
+
 // Token finds a token in a text that somebody has saved or pasted. It leaves out quotes and words around the token,
 // such as the command that uses it. If a mail program has broken the line, or quoted it, the pieces are joined again.
 // A text without a token is returned without the blanks at its ends, so that the caller can say what is wrong with it.
@@ -24,6 +27,9 @@ func Token(text string) string {
 			break
 		}
 		token.WriteString(line)
+		if len(line) >= shortestToken { // No mail program has broken this line.
+			break
+		}
 	}
 	if token.Len() == 0 {
 		return strings.TrimFunc(text, unseen)

@@ -41,7 +41,6 @@ export function accessFields({ lun, mayNone }) {
   return [
     { name: 'access', label: 'Access', type: 'select', value: lun && !now.length ? 'all' : mayNone ? 'none' : 'some',
       options: [...mayNone ? [['none', 'No host yet']] : [], ['some', 'These hosts'], ['all', 'Every host in the network']] },
-    { name: 'open', type: 'note', label: 'Every machine in the network can then read and overwrite this volume.', when: v => v.access === 'all' && !v.chap_user },
     ...hosts.length ? [{ name: 'hosts', label: 'Known hosts', type: 'ticks', when: some, value: whole.map(x => x.name), options: hosts.map(x => [x.name, x.name]) }] : [],
     { name: 'initiators', label: hosts.length ? 'Other initiators' : 'Initiators', type: 'lines', when: some, optional: hosts.length > 0,
       value: now.filter(i => !whole.some(x => x.iqns.includes(i))).join('\n'),

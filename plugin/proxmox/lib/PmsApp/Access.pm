@@ -189,9 +189,11 @@ sub missing_nodes {
 
 # shuts_out_older tells whether a node with an older plugin could not use a disk that is closed. When such a plugin adds
 # its name to a disk, pmsApp enters the address of that call. This is the wrong one if the portal is in another network.
+# For a token without a prefix, pmsApp does not know the group, and enters nothing.
 sub shuts_out_older {
     my ($self) = @_;
     return 0 if !$self->missing_nodes(1);
+    return 1 if $self->{group} eq 'hosts';
     my $server = PmsApp::Disk::portal({ scfg => { server => $self->{scfg}->{server} } });
     return (PmsApp::Source::routed($self->{portal}) // '') ne (PmsApp::Source::routed($server) // '');
 }

@@ -185,7 +185,7 @@ func (b *Backend) Tokens(context.Context) ([]api.Access, error) {
 
 func accessOf(st *catalog.State, a catalog.Access) api.Access {
 	out := api.Access{Name: a.Name, Role: a.Role, Prefix: a.Prefix, Made: a.Made, Expires: a.Expires,
-		MadeBy: a.By, Quota: a.Quota, Hosts: a.Hosts}
+		MadeBy: a.By, Quota: a.Quota, Hosts: api.HostList(a.Hosts)}
 	if a.Prefix != "" {
 		out.QuotaUsed = st.SizeUnder(a.Prefix)
 	}
@@ -201,12 +201,13 @@ func (b *Backend) AddToken(ctx context.Context, request string, w api.NewAccess)
 	if w.Valid < 0 || w.Valid > century {
 		return api.NewAccessToken{}, api.Errorf(api.ErrInvalid, "", "valid: %d seconds", w.Valid)
 	}
-	if w.Quota != 0 || len(w.Hosts) > 0 {
-		if err := mayLimit(b.Cluster.State(), w.Prefix, w.Quota, w.Hosts, nil); err != nil {
+	hosts := api.HostNames(w.Hosts)
+	if w.Quota != 0 || len(hosts) > 0 {
+		if err := mayLimit(b.Cluster.State(), w.Prefix, w.Quota, hosts, nil); err != nil {
 			return api.NewAccessToken{}, err
 		}
 	}
-	a := catalog.Access{Name: w.Name, Role: w.Role, Prefix: w.Prefix, Quota: w.Quota, Hosts: w.Hosts}
+	a := catalog.Access{Name: w.Name, Role: w.Role, Prefix: w.Prefix, Quota: w.Quota, Hosts: hosts}
 	token, a, err := b.give(ctx, request, a, time.Duration(w.Valid)*time.Second)
 	b.letIn(api.CallerOf(ctx), w.Name, w.Role, err)
 	return api.NewAccessToken{Access: accessOf(b.Cluster.State(), a), Token: token}, err

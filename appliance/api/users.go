@@ -38,8 +38,24 @@ type Access struct {
 	Quota     int64 `json:"quota,omitempty"`
 	QuotaUsed int64 `json:"quota_used,omitempty"`
 	// Hosts are the hosts to which a plugin may map volumes, beside those with its prefix; absent: all hosts that
-	// nobody else uses.
-	Hosts []string `json:"hosts,omitempty"`
+	// nobody else uses. It is a pointer, so that programs can compare two values of this type.
+	Hosts *[]string `json:"hosts,omitempty"`
+}
+
+// HostList returns the value of a field Hosts for these names.
+func HostList(names []string) *[]string {
+	if len(names) == 0 {
+		return nil
+	}
+	return &names
+}
+
+// HostNames returns the names in a field Hosts.
+func HostNames(list *[]string) []string {
+	if list == nil {
+		return nil
+	}
+	return *list
 }
 
 // RemovedUser is the answer to DELETE /v1/users/{name}.
@@ -67,8 +83,8 @@ type NewAccess struct {
 	Prefix string `json:"prefix,omitempty"`
 	Valid  int64  `json:"valid,omitempty"` // for how many seconds the token is valid; 0: until it is removed
 
-	Quota int64    `json:"quota,omitempty"` // as in Access
-	Hosts []string `json:"hosts,omitempty"` // as in Access
+	Quota int64     `json:"quota,omitempty"` // as in Access
+	Hosts *[]string `json:"hosts,omitempty"` // as in Access
 }
 
 // NewAccessToken is the answer to POST /v1/access. No other call returns the token.

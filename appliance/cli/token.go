@@ -52,7 +52,7 @@ type tokenAddCmd struct {
 func (cmd tokenAddCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		t, err := c.AddToken(e.ctx, api.NewAccess{Name: cmd.Name, Role: cmd.Role, Prefix: cmd.Prefix,
-			Valid: int64(cmd.Days) * 24 * 60 * 60, Quota: int64(cmd.Quota), Hosts: cmd.Host})
+			Valid: int64(cmd.Days) * 24 * 60 * 60, Quota: int64(cmd.Quota), Hosts: api.HostList(cmd.Host)})
 		if err != nil {
 			return err
 		}

@@ -56,7 +56,7 @@ func (cmd tokenSetCmd) hosts(all []api.Access) ([]string, error) {
 	if i < 0 {
 		return nil, fmt.Errorf("there is no token %q: pmsapp token list shows them", cmd.Name)
 	}
-	hosts := append(append([]string{}, all[i].Hosts...), cmd.AddHost...)
+	hosts := append(append([]string{}, api.HostNames(all[i].Hosts)...), cmd.AddHost...)
 	for _, h := range cmd.RemoveHost {
 		if !slices.Contains(hosts, h) {
 			return nil, fmt.Errorf("%q is not among the hosts of token %s: pmsapp token list shows them", h, cmd.Name)
@@ -81,8 +81,8 @@ func hostsOfToken(t api.Access) string {
 	switch {
 	case t.Prefix == "":
 		return "any"
-	case len(t.Hosts) == 0:
+	case t.Hosts == nil:
 		return t.Prefix + "*, and unused ones"
 	}
-	return t.Prefix + "*, " + strings.Join(t.Hosts, ", ")
+	return t.Prefix + "*, " + strings.Join(*t.Hosts, ", ")
 }

@@ -33,6 +33,9 @@ func TestClientCalls(t *testing.T) {
 		}
 		in := []reflect.Value{reflect.ValueOf(t.Context())}
 		for k := 1; k < f.Type().NumIn(); k++ {
+			if f.Type().IsVariadic() && k == f.Type().NumIn()-1 {
+				break
+			}
 			arg := reflect.New(f.Type().In(k)).Elem()
 			if arg.Kind() == reflect.String {
 				arg.SetString("a/b")

@@ -67,6 +67,7 @@ func TestGivenFiles(t *testing.T) {
 	cas := savedtest.Pasted(ca)
 	cas["DER"] = string(der)
 	const secret, mail = "Sécret 12345678", "notify add ops smtp://mail.example --to a@example.com"
+	const host = "host add h --iqn iqn.2026-01.test:h --chap-user u"
 	secrets := savedtest.Files(secret + "\n")
 	given := map[string]struct {
 		command, want string
@@ -74,7 +75,7 @@ func TestGivenFiles(t *testing.T) {
 	}{
 		"token-file":                    {"status --token-file", token, savedtest.Pasted(token + "\n")},
 		"lun export chap-secret-file":   {"lun export v --chap-user u --chap-secret-file", secret, secrets},
-		"host add secrets-file":         {"host add h --iqn iqn.2026-01.test:h --chap-user u --secrets-file", secret, secrets},
+		"host add secrets-file":         {host + " --secrets-file", secret, secrets},
 		"user add password-file":        {"user add anna --role admin --password-file", secret, secrets},
 		"user password password-file":   {"user password anna --password-file", secret, secrets},
 		"notify add secret-file":        {mail + " --secret-file", secret, secrets},
@@ -111,7 +112,8 @@ func fileFlags(t *testing.T) (all []string) {
 	}
 	for _, command := range append(model.Leaves(false), model.Node) {
 		for _, v := range command.Values() {
-			if v.Tag.Type == "existingfile" || v.Tag.Type == "path" && (v.Name == "file" || v.Tag.PlaceHolder == "FILE") {
+			isFile := v.Name == "file" || v.Tag.PlaceHolder == "FILE"
+			if v.Tag.Type == "existingfile" || v.Tag.Type == "path" && isFile {
 				all = append(all, strings.TrimSpace(command.Path()+" "+v.Name))
 			}
 		}

@@ -15,7 +15,7 @@ type mapStep uint8
 
 const (
 	mapUnchanged mapStep = iota // the marks of all its writes are durable, with their numbers
-	mapBeside                   // the marks are durable, but a number rises: the map is written at the time of the bytes
+	mapBeside                   // the marks are durable, but a number rises: the map is written beside the bytes
 	mapFirst                    // the map is written before the bytes (invariant 12)
 )
 

@@ -55,6 +55,7 @@ func TestManual(t *testing.T) {
 	kinds := map[string]bool{}
 	source := text(t, "../../replication/controller/effect.go") + code(t, "../../appliance") +
 		code(t, "../../internal/catalog")
+	source = strings.Replace(source, text(t, "../../appliance/spaces/spaces.go"), "", 1) // Its kinds are no events.
 	for _, m := range regexp.MustCompile(`Kind(?: =|:) "([a-z-]+)"`).FindAllStringSubmatch(source, -1) {
 		kinds[m[1]] = true
 		if !strings.Contains(events, "`"+m[1]+"`") {

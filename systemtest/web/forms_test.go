@@ -47,6 +47,7 @@ func tries(server string) map[string][]try {
 			{said{"initiators": "iqn.2026-11.example:pve1", "chap_user": "", "addresses": "pve1"},
 				said{"addresses": noAddress}},
 			{said{}, said{"chap_user": "free"}}},
+		"space":           {{said{"times": "much"}, said{"times": "Type a number"}}},
 		"snapshot-export": {{said{"addresses": "pve1"}, said{"addresses": noAddress}}},
 		"host-addresses":  {{said{"addresses": markup}, said{"addresses": noAddress}}},
 		"group-member": {{said{"group": "", "member": ""},

@@ -198,8 +198,8 @@ func TestReaches(t *testing.T) {
 			t.Errorf("%s reaches %v, and not %v", m.s.Access[token].Name, got, want)
 		}
 	}
-	reaches(0, "idle", "own", "p-named", "shared")
-	reaches(1, "idle", "q-named")
+	reaches(0, hosts...) // No admin can name hosts yet.
+	reaches(1, hosts...)
 	m.do(FinishUpgrade{To: SpaceSince})
 	reaches(0, "idle", "own", "p-named", "shared")
 	reaches(1, "idle", "q-named")

@@ -115,7 +115,7 @@ func (s pluginSite) hosts() {
 		s.must(s.admin.AddHost(s.ctx, api.NewHost{Name: h, IQNs: []string{"iqn.2026-11.example:" + h}}))
 	}
 	s.must(s.admin.CreateVolume(s.ctx, api.NewVolume{Name: "other", Size: 1 << 20, Replicas: 2,
-		Hosts: &[]string{"theirs"}}))
+		Hosts: []string{"theirs"}}))
 	s.must(s.create(api.NewVolume{Name: "pms-a", Size: 4 << 20, Hosts: []string{"ours"}}))
 	s.must(nil, s.plugin.UnmapLUN(s.ctx, "pms-a", "ours"))
 	foreign, m := s.refused(api.ErrRole, "is not one of its hosts"), api.NewMap{Volume: "pms-a", Host: "theirs"}

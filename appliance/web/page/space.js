@@ -36,8 +36,8 @@ const change = now => form({
       hint: 'How many times its size a pool may provision, such as 3. "none" is no limit, and "file" the value in the configuration file.' },
     { name: 'trash', label: 'When a pool is almost full', type: 'select', value: now.trash, options: trashChoices,
       hint: 'If the trash gives way, it does so before scheduled snapshots are deleted. Volumes with locked snapshots stay.' }],
-  send: f => ({ path: '/v1/space', body: { trash: f.trash, ...f.times === 'file' ? { from_file: true } : { over_subscription: f.times === 'none' ? 0 : Number(f.times) } } }),
-  cli: f => `pmsapp cluster space --over-subscription ${shell(f.times || 'TIMES')} --trash ${f.trash}`, blame: () => 'times',
+  send: (/** @type {Record<string, string>} */ f) => ({ path: '/v1/space', body: { trash: f.trash, ...f.times === 'file' ? { from_file: true } : { over_subscription: f.times === 'none' ? 0 : Number(f.times) } } }),
+  cli: (/** @type {Record<string, string>} */ f) => `pmsapp cluster space --over-subscription ${shell(f.times || 'TIMES')} --trash ${f.trash}`, blame: () => 'times',
 })
 
 /**
@@ -57,10 +57,10 @@ export const limit = t => !t.prefix ? '' : [press('Limits…', () => sure(`Limit
       hint: `How large all volumes and shares whose names begin with ${t.prefix} may be together, such as 2T.` },
     { name: 'hosts', label: 'Hosts', type: 'lines', optional: true, value: (t.hosts ?? []).join('\n'),
       hint: `The hosts to which it may map volumes, beside those whose names begin with ${t.prefix}, one on each line. Without any, it may use hosts that nobody else uses.` }],
-  send: f => ({ path: path('access', t.name), body: { quota: f.quota ? parseSize(f.quota) : 0, hosts: f.hosts } }),
-  cli: f => [`pmsapp token set ${shell(t.name)}`, f.quota ? `--quota ${shell(f.quota.replace(/\s/g, ''))}` : '--no-quota',
+  send: (/** @type {{quota: string, hosts: string[]}} */ f) => ({ path: path('access', t.name), body: { quota: f.quota ? parseSize(f.quota) : 0, hosts: f.hosts } }),
+  cli: (/** @type {{quota: string, hosts: string[]}} */ f) => [`pmsapp token set ${shell(t.name)}`, f.quota ? `--quota ${shell(f.quota.replace(/\s/g, ''))}` : '--no-quota',
     ...without(f.hosts, t.hosts).map(x => `--add-host ${shell(x)}`), ...without(t.hosts, f.hosts).map(x => `--remove-host ${shell(x)}`)].join(' '),
-  blame: e => e.status === 404 ? 'hosts' : 'quota',
+  blame: (/** @type {{status: number}} */ e) => e.status === 404 ? 'hosts' : 'quota',
 })), ' ']
 
 /** @type {(all?: string[], others?: string[]) => string[]} */

@@ -50,7 +50,8 @@ func parseJoinToken(s string) (t joinToken, err error) {
 		return bad("this is not a join token")
 	}
 	if len(parts) != 4 || len(s) > 4096 {
-		return bad("it is not complete")
+		// A wrong character looks like the token's end, because the text around a token is left out.
+		return bad("it is not complete, or it is damaged")
 	}
 	var fields [3][]byte
 	for i, p := range parts[1:] {

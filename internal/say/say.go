@@ -1,0 +1,56 @@
+// Package say puts lists and sizes into words, so that all texts for people have them in the same form.
+package say
+
+import (
+	"fmt"
+	"strings"
+)
+
+// MostNamed is how many things Names names at most.
+const MostNamed = 3
+
+// Names lists some names, and says how many more there are. There has to be at least one.
+func Names(all []string) string {
+	if more := len(all) - MostNamed; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(all[:MostNamed], ", "), more)
+	}
+	return Listed(all, "and")
+}
+
+// Listed lists all names, with the word last before the last one. There has to be at least one.
+func Listed(all []string, last string) string {
+	if n := len(all) - 1; n > 0 {
+		return strings.Join(all[:n], ", ") + " " + last + " " + all[n]
+	}
+	return all[0]
+}
+
+// Plural returns the word one if there is exactly one name, and otherwise the word many.
+func Plural(all []string, one, many string) string {
+	if len(all) == 1 {
+		return one
+	}
+	return many
+}
+
+// Capital makes the first letter of a text a capital one. The text has to begin with an ASCII character.
+func Capital(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
+
+// Bytes returns a number of bytes in MiB if it is below 10 GiB, and otherwise in GiB.
+func Bytes(n int64) string {
+	if n < 10<<30 {
+		return fmt.Sprintf("%d MiB", n>>20)
+	}
+	return GiB(n)
+}
+
+// FewBytes is like Bytes, but never calls something 0 MiB.
+func FewBytes(n int64) string {
+	if 0 < n && n < 1<<20 {
+		return "less than 1 MiB"
+	}
+	return Bytes(n)
+}
+
+// GiB returns a number of bytes in GiB, with one decimal.
+func GiB(n int64) string { return fmt.Sprintf("%.1f GiB", float64(n)/(1<<30)) }

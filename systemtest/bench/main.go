@@ -7,6 +7,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -109,17 +111,9 @@ func run(ctx context.Context) error {
 		if err := s.disk.Connect(ctx); err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)
 		}
-		// Every block is written and read once before anything is measured. So no side pays for the allocation of
-		// blocks, and each has in memory what it keeps there.
-		for _, write := range []bool{true, false} {
-			c := load.Case{Write: write, Bytes: 1 << 20, Depth: 8}
-			if !s.takes(c) {
-				continue
-			}
-			if _, err := s.disk.Run(ctx, c, 0); err != nil {
-				return fmt.Errorf("%s: %w", s.name, err)
-			}
-		}
+	}
+	if err := fill(ctx, sides); err != nil {
+		return err
 	}
 	for _, j := range jobs() {
 		if !strings.Contains(j.name, *only) {
@@ -133,6 +127,30 @@ func run(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// fill writes and reads every block once before anything is measured. So no side pays for the allocation of blocks, and
+// each has in memory what it keeps there.
+//
+// All sides are filled at the same time, so that their files lie in the same parts of the disk. A file system gives its
+// small free extents to the files that come first, and large writes to these can be a fifth slower.
+func fill(ctx context.Context, sides []*side) error {
+	errs := make([]error, len(sides))
+	var all sync.WaitGroup
+	for i, s := range sides {
+		all.Go(func() {
+			for _, write := range []bool{true, false} {
+				if c := (load.Case{Write: write, Bytes: 1 << 20, Depth: 8}); s.takes(c) {
+					if _, err := s.disk.Run(ctx, c, 0); err != nil {
+						errs[i] = fmt.Errorf("%s: %w", s.name, err)
+						return
+					}
+				}
+			}
+		})
+	}
+	all.Wait()
+	return errors.Join(errs...)
 }
 
 // compare measures a case on all sides in turn, and prints a line for each. The others are compared with the first

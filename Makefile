@@ -5,7 +5,7 @@ FUZZTIME  ?= 30s
 # needs something else.
 export GOFLAGS += -trimpath
 export CGO_ENABLED = 0
-# Some long tests take a part of their cases in each turn (systemtest/turn). TURN=n repeats what another run has taken.
+# Some long tests take a part of their cases in each turn (systemtest/rig/turn). TURN=n repeats what another run has taken.
 export TURN ?= $(shell git rev-list --count HEAD 2>/dev/null || echo 0)
 # The random cases of tests follow the commit (internal/seed), but `make sim` and `make soak` draw fresh ones. SEED=n repeats a run.
 FRESH := SEED=$(or $(SEED),fresh)
@@ -33,14 +33,14 @@ install: build
 # gives the same bytes.
 ARCHS ?=
 package:
-	@GO="$(GO)" KEY="$(KEY)" appliance/package/make $(ARCHS)
+	@GO="$(GO)" KEY="$(KEY)" packaging/debian/make $(ARCHS)
 	@GO="$(GO)" plugin/csi/deploy/image/make $(ARCHS)
 
 # The appliance's images in bin/appliance: docs/APPLIANCE.md. KIND=witness makes the small one with the third vote of a Proxmox cluster.
 ARCH ?= amd64
 KIND ?= appliance
 appliance:
-	@GO="$(GO)" appliance/image/make $(ARCH) $(KIND)
+	@GO="$(GO)" packaging/image/make $(ARCH) $(KIND)
 
 # Three nodes on 127.0.0.1 to 127.0.0.3; the leader is killed while a LUN is written and files are copied into a share. ONCE=1, IMAGE=path and DATA=dir are pmsapp demo's.
 demo: build
@@ -72,9 +72,9 @@ CALM   = web foresight monitoring packages release witness container
 PAIR   = -p 2 -parallel 2
 NOT    = -skip '^(TestAppliance.*|TestBites|TestReplay|TestForever|TestRecord|TestSoak.*|TestGuest.*)$$'
 # The cluster's tests wait for three minutes, and all others need a processor. So those begin first, and run beside the others.
-UNITS  = ./cluster/... ./replication/... ./internal/... ./target/... ./nfs/... ./appliance/... ./plugin/...
+UNITS  = ./cluster/... ./replication/... ./internal/... ./target/... ./nfs/... ./appliance/... ./plugin/... ./packaging/...
 UNIT   = $(GOTEST) -timeout 10m $(UNITS) ./cmd/...
-SYSTEM = $(GOTEST) $(SIDE) -timeout 25m $(NOT) $$($(GO) list ./systemtest/... | grep -vxF $(patsubst %,-e github.com/pmsapp/pmsapp/systemtest/%,$(CALM) sim))
+SYSTEM = $(GOTEST) $(SIDE) -timeout 25m $(NOT) $$($(GO) list ./systemtest/... | grep -vxF $(patsubst %,-e github.com/pmsapp/pmsapp/systemtest/%,$(CALM) sim sim/treesim))
 CALMLY = $(GOTEST) $(PAIR) -timeout 25m $(NOT) $(CALM:%=./systemtest/%)
 
 # The linters and the simulation only need processors. They get the time in which the other tests wait.
@@ -86,7 +86,7 @@ test-packages:
 	@{ $(UNIT); $(SYSTEM); $(CALMLY); } | .ci/left-out
 
 simulation:
-	@$(GOTEST) -timeout 60m $(NOT) ./systemtest/sim | .ci/left-out
+	@$(GOTEST) -timeout 60m $(NOT) ./systemtest/sim/... | .ci/left-out
 
 # The simulation, and daemons whose power fails, against invariants broken on purpose: each break must be found.
 bites: bites-simulated bites-real
@@ -95,12 +95,12 @@ bites-simulated:
 	@$(GOTEST) -timeout 60m -run '^TestBites$$' ./systemtest/sim | .ci/left-out
 
 bites-real:
-	@$(GOTEST) -p 1 -timeout 30m -run '^TestBites$$' ./systemtest/treesim ./systemtest/soak | .ci/left-out
+	@$(GOTEST) -p 1 -timeout 30m -run '^TestBites$$' ./systemtest/sim/treesim ./systemtest/soak | .ci/left-out
 
 # The race detector makes a test ten to thirty times slower, and can only find something where goroutines run side by side. So it leaves
 # out packages and tests that have no goroutines, and the tests that plant bugs. With -short, tests that end a process at each of its
 # steps take a few of these steps. `make test` has run all of this. Without the setting each package would sleep for a second at its end.
-ALONE  = internal/(catalog|reserve|schedule|lint)|appliance/(image|package)(/.*)?
+ALONE  = internal/(catalog|reserve|schedule|lint)|packaging/.*
 SINGLE = ^Test(Inspect|RefusedDevices|ForeignDevice|Self|SelfClone|CrashPoints|CrashPointsFree|Damage|DamagedLog|JournalCrashes|SnapshotCrashes|AgainstModel|ListingWhileItChanges|Difference|ImagePasses)$$|Bite$$
 KNOWN  = suppressions='$(CURDIR)/.ci/known-races'
 RACED  = $$($(GO) list $(UNITS) | grep -vE '/($(ALONE))$$')
@@ -178,12 +178,12 @@ bench: deps build
 # A share beside Debian's nfs-ganesha, in turn.
 bench-nfs: build
 	@.ci/deps "ganesha.nfsd rpcbind" "nfs-ganesha nfs-ganesha-vfs rpcbind"
-	$(GO) run ./systemtest/benchnfs
+	$(GO) run ./systemtest/bench/nfs
 
 # A LUN whose nodes and hosts are on machines of their own, with the round trips and rates of real networks (root).
 bench-net: build
 	@.ci/deps "ip" "iproute2"
-	$(GO) run ./systemtest/benchnet
+	$(GO) run ./systemtest/bench/net
 
 # fio in a Linux guest, on a LUN of pmsApp and on LUNs of DRBD and md (root).
 bench-guest: deps
@@ -195,4 +195,4 @@ sim:
 
 # The memory of 1 TiB of sparse volumes, and what 1,000 volumes, or 1,000,000 files in a share, add to a take-over.
 scale: build
-	$(GO) run ./systemtest/scale
+	$(GO) run ./systemtest/bench/scale

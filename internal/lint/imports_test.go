@@ -15,13 +15,14 @@ import (
 var layers = map[string][]string{
 	"cmd":         {"appliance", "plugin"},
 	"plugin":      {"appliance", "internal"},
+	"packaging":   {"appliance", "internal"},
 	"appliance":   {"cluster", "target", "replication", "nfs", "internal"},
 	"cluster":     {"internal"},
 	"target":      {"internal"},
 	"replication": {"internal"},
 	"nfs":         {"internal"},
 	"internal":    {},
-	"systemtest":  {"plugin", "appliance", "cluster", "target", "replication", "nfs", "internal"},
+	"systemtest":  {"packaging", "plugin", "appliance", "cluster", "target", "replication", "nfs", "internal"},
 }
 
 // TestImports checks the direction of imports: cmd imports plugin and appliance, plugin imports appliance, appliance

@@ -1,4 +1,4 @@
-# The Debian package of the plugin for Proxmox, by nfpm. appliance/package/make sets the variables.
+# The Debian package of the plugin for Proxmox, by nfpm. packaging/debian/make sets the variables.
 name: pmsapp-proxmox
 arch: all
 platform: linux

@@ -17,7 +17,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/local"
 	"github.com/pmsapp/pmsapp/appliance/targets"
 	"github.com/pmsapp/pmsapp/replication/initiator"
-	"github.com/pmsapp/pmsapp/systemtest/program"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
 // content returns the data that a test writes to its volume: random bytes, the same ones in each call.

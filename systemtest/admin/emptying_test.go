@@ -12,7 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/local"
-	"github.com/pmsapp/pmsapp/systemtest/program"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
 // TestEmptying removes a healthy pool, a pool whose disk is lost, and a node. The volumes keep their data and get new

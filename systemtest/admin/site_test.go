@@ -13,7 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/local"
 	"github.com/pmsapp/pmsapp/appliance/targets"
-	"github.com/pmsapp/pmsapp/systemtest/program"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
 // TestData follows the data of volumes and files through everything that copies or restores it. The parts share a

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pmsapp/pmsapp/systemtest/container"
-	"github.com/pmsapp/pmsapp/systemtest/turn"
+	"github.com/pmsapp/pmsapp/systemtest/rig/container"
+	"github.com/pmsapp/pmsapp/systemtest/rig/turn"
 )
 
 // network is the prefix of the test's addresses. virtual is the virtual IP address, which follows the leader.

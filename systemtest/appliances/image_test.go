@@ -7,12 +7,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pmsapp/pmsapp/systemtest/container"
+	"github.com/pmsapp/pmsapp/systemtest/rig/container"
 )
 
 const (
 	top    = "../.."
-	recipe = top + "/appliance/image/"
+	recipe = top + "/packaging/image/"
 	script = "/usr/lib/pmsapp/appliance/login"
 )
 
@@ -50,7 +50,7 @@ func debian(t *testing.T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	t.Setenv("OUT", dir)
-	container.Run(t, top+"/appliance/package/make", "amd64")
+	container.Run(t, top+"/packaging/debian/make", "amd64")
 	return dir
 }
 

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pmsapp/pmsapp/appliance/local"
-	"github.com/pmsapp/pmsapp/systemtest/container"
-	"github.com/pmsapp/pmsapp/systemtest/loop"
+	"github.com/pmsapp/pmsapp/systemtest/rig/container"
+	"github.com/pmsapp/pmsapp/systemtest/rig/loop"
 )
 
 // machine is a machine that runs the image, with all that its hypervisor gives it: settings, a data disk and a UUID.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/local"
-	"github.com/pmsapp/pmsapp/systemtest/container"
+	"github.com/pmsapp/pmsapp/systemtest/rig/container"
 )
 
 // program prints the process ID of the node's program.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/local"
-	"github.com/pmsapp/pmsapp/systemtest/container"
-	"github.com/pmsapp/pmsapp/systemtest/turn"
+	"github.com/pmsapp/pmsapp/systemtest/rig/container"
+	"github.com/pmsapp/pmsapp/systemtest/rig/turn"
 )
 
 // wrong is a machine whose settings or hardware do not let it become what it should be.

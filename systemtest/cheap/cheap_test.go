@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/seed"
-	"github.com/pmsapp/pmsapp/systemtest/powerdisk"
-	"github.com/pmsapp/pmsapp/systemtest/program"
-	"github.com/pmsapp/pmsapp/systemtest/turn"
+	"github.com/pmsapp/pmsapp/systemtest/rig/powerdisk"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
+	"github.com/pmsapp/pmsapp/systemtest/rig/turn"
 )
 
 var (

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/systemtest/powerdisk"
+	"github.com/pmsapp/pmsapp/systemtest/rig/powerdisk"
 )
 
 // kind is a kind of round. do gets the index of the leader, and leaves the hardware in order.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/local"
-	"github.com/pmsapp/pmsapp/systemtest/libiscsi"
-	"github.com/pmsapp/pmsapp/systemtest/program"
+	"github.com/pmsapp/pmsapp/systemtest/rig/libiscsi"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
 // needs skips the test if one of the programs is missing, and names the Debian packages to install.

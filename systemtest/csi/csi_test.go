@@ -22,7 +22,7 @@ import (
 	"github.com/pmsapp/pmsapp/plugin/csi"
 	"github.com/pmsapp/pmsapp/plugin/csi/csitest"
 	"github.com/pmsapp/pmsapp/replication/initiator"
-	"github.com/pmsapp/pmsapp/systemtest/program"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
 // suite is an environment variable. In a process that has it, TestSuite runs the test suite of the CSI specification.

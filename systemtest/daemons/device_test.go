@@ -18,8 +18,8 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/local"
 	buffers "github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/replication/initiator"
-	"github.com/pmsapp/pmsapp/systemtest/loop"
-	"github.com/pmsapp/pmsapp/systemtest/program"
+	"github.com/pmsapp/pmsapp/systemtest/rig/loop"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 	"golang.org/x/sys/unix"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/local"
 	"github.com/pmsapp/pmsapp/replication/initiator"
-	"github.com/pmsapp/pmsapp/systemtest/program"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
 // wce returns whether MODE SENSE reports a write cache.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/local"
-	"github.com/pmsapp/pmsapp/systemtest/program"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
 // TestResetByAPortThatStandsBy: a LOGICAL UNIT RESET arrives at a node that does not serve the LUN. It releases the

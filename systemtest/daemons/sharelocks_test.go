@@ -14,7 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/nfsclient"
 	"github.com/pmsapp/pmsapp/internal/xdr"
-	"github.com/pmsapp/pmsapp/systemtest/program"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
 // These are procedures and results of NLM version 4.

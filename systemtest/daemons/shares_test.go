@@ -15,7 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/local"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/nfsclient"
-	"github.com/pmsapp/pmsapp/systemtest/program"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
 // mountShare creates a share, exports it, and mounts it like a client that tries all nodes in turn.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/systemtest/program"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
 // chains is how many writers a chained pattern has. Each has one block in every volume.

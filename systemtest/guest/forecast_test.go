@@ -11,7 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/local"
 	"github.com/pmsapp/pmsapp/appliance/tune"
 	"github.com/pmsapp/pmsapp/replication/initiator"
-	"github.com/pmsapp/pmsapp/systemtest/program"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
 var silences = flag.Int("silences", 0, "how often TestForecastOfSilence has a leader fail in each way, on a machine "+

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/local"
-	"github.com/pmsapp/pmsapp/systemtest/turn"
+	"github.com/pmsapp/pmsapp/systemtest/rig/turn"
 )
 
 // asked is how long it can take until a waiting client gets a free lock. Linux' lock manager asks again every 30 s

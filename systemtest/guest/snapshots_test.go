@@ -11,7 +11,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/targets"
-	"github.com/pmsapp/pmsapp/systemtest/program"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
 // TestGuestSnapshots: a Linux host writes like a database, and synchronises each record. Snapshots are made meanwhile,

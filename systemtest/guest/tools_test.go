@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pmsapp/pmsapp/systemtest/turn"
+	"github.com/pmsapp/pmsapp/systemtest/rig/turn"
 )
 
 var (

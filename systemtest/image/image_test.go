@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-var made = flag.String("images", "", "a directory of images that appliance/image/make has made; empty: they are made")
+var made = flag.String("images", "", "a directory of images that packaging/image/make has made; empty: they are made")
 
 // memoryLimit is how much memory may be in use just after the start, without the page cache, in MiB. It is usually
 // about 200.
@@ -59,7 +59,7 @@ func TestAppliance(t *testing.T) {
 		dir = t.TempDir()
 		t.Setenv("OUT", dir)
 		t.Setenv("FORMS", "qcow2 ova vhdx")
-		t.Log(run(t, "../../appliance/image/make"))
+		t.Log(run(t, "../../packaging/image/make"))
 	}
 	image := only(t, dir, "*.qcow2")
 	t.Run("settings", func(t *testing.T) { bySettings(t, dir, image) })

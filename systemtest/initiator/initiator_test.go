@@ -20,7 +20,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block/blocktest"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/replication/initiator"
-	"github.com/pmsapp/pmsapp/systemtest/lunserver"
+	"github.com/pmsapp/pmsapp/systemtest/rig/lunserver"
 	"github.com/pmsapp/pmsapp/target"
 )
 

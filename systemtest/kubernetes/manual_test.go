@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/local"
-	"github.com/pmsapp/pmsapp/systemtest/program"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
 // site is a cluster of pmsApp, and a cluster of Kubernetes that uses it.

@@ -3,7 +3,7 @@ package packages
 import (
 	"testing"
 
-	"github.com/pmsapp/pmsapp/systemtest/container"
+	"github.com/pmsapp/pmsapp/systemtest/rig/container"
 )
 
 // machine is a running Debian system.

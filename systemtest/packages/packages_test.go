@@ -14,10 +14,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pmsapp/pmsapp/appliance/local"
-	"github.com/pmsapp/pmsapp/systemtest/container"
-	"github.com/pmsapp/pmsapp/systemtest/loop"
-	"github.com/pmsapp/pmsapp/systemtest/program"
 	"github.com/pmsapp/pmsapp/systemtest/release"
+	"github.com/pmsapp/pmsapp/systemtest/rig/container"
+	"github.com/pmsapp/pmsapp/systemtest/rig/loop"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
 const (
@@ -35,7 +35,7 @@ func build(t *testing.T, dir string) (version string) {
 	container.Run(t, "gpg", "--batch", "--passphrase", "", "--quick-generate-key", "test", "ed25519", "sign", "1d")
 	t.Cleanup(func() { exec.Command("gpgconf", "--kill", "gpg-agent").Run() })
 	t.Setenv("OUT", dir)
-	container.Run(t, top+"/appliance/package/make", "amd64")
+	container.Run(t, top+"/packaging/debian/make", "amd64")
 	all, err := filepath.Glob(dir + "/pmsapp_*.deb")
 	if err != nil || len(all) != 1 {
 		t.Fatal(all, err)
@@ -50,18 +50,18 @@ func build(t *testing.T, dir string) (version string) {
 		}
 	}
 	t.Setenv("OUT", t.TempDir())
-	container.Run(t, top+"/appliance/package/make", "amd64")
+	container.Run(t, top+"/packaging/debian/make", "amd64")
 	container.Run(t, "diff", "--recursive", "--exclude=*Release*", "--exclude=pmsapp.asc", dir, os.Getenv("OUT"))
 
 	container.Repack(t, all[0], "0.1.0", dir, func(old string) {
-		container.Run(t, "cp", program.Release(t, release.Last), old+"/usr/bin/pmsapp")
+		container.Run(t, "cp", program.Release(t, release.First), old+"/usr/bin/pmsapp")
 		container.Run(t, "cp", old+"/usr/bin/pmsapp", top+"/docs/pmsapp.service", dir) // for the installation by hand
 		// The configuration file of that release was a conffile. dpkg asks about it if both the admin and the package
 		// have changed it.
 		container.Run(t, "sh", "-c", `mkdir -p "$1/etc/pmsapp" && mv "$1/usr/share/pmsapp/pmsapp.example.toml" "$1/etc/pmsapp/pmsapp.toml" &&
 sed -i '1i # The release before.' "$1/etc/pmsapp/pmsapp.toml" && echo /etc/pmsapp/pmsapp.toml >>"$1/DEBIAN/conffiles"`, "sh", old)
 	})
-	container.Run(t, top+"/appliance/package/repository", dir, "test")
+	container.Run(t, top+"/packaging/debian/repository", dir, "test")
 	return strings.TrimSpace(container.Run(t, "dpkg-deb", "--field", all[0], "Version"))
 }
 
@@ -76,7 +76,7 @@ func TestPackage(t *testing.T) {
 		}
 		// The packages are built in the inner process, which cannot download modules.
 		container.Run(t, "go", "tool", "-modfile="+top+"/internal/tools/go.mod", "nfpm", "--version")
-		program.Release(t, release.Last)
+		program.Release(t, release.First)
 		return container.Debian(t)
 	})
 	if !inside {

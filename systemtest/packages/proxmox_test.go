@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/local"
-	"github.com/pmsapp/pmsapp/systemtest/container"
+	"github.com/pmsapp/pmsapp/systemtest/rig/container"
 )
 
 // installPlugin installs the package for Proxmox. The stand-ins take the place of what it depends on.

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/pmsapp/pmsapp/systemtest/container"
-	"github.com/pmsapp/pmsapp/systemtest/loop"
+	"github.com/pmsapp/pmsapp/systemtest/rig/container"
+	"github.com/pmsapp/pmsapp/systemtest/rig/loop"
 )
 
 // idleSessions: before its appliance stops, a Proxmox host logs out of the targets of pmsApp, but not of one whose

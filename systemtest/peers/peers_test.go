@@ -19,7 +19,7 @@ import (
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/peer/peertest"
 	"github.com/pmsapp/pmsapp/replication/remote"
-	"github.com/pmsapp/pmsapp/systemtest/peering"
+	"github.com/pmsapp/pmsapp/systemtest/rig/peering"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

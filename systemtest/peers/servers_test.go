@@ -10,7 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica"
-	"github.com/pmsapp/pmsapp/systemtest/peering"
+	"github.com/pmsapp/pmsapp/systemtest/rig/peering"
 )
 
 // OpenServer implements remote.Store. This node has no terms, so it knows no servers.

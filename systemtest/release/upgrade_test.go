@@ -16,7 +16,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/nfsclient"
-	"github.com/pmsapp/pmsapp/systemtest/program"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
 const secret = "secret-of-a-host"
@@ -24,7 +24,7 @@ const secret = "secret-of-a-host"
 // earlier is the last commit before other nodes than the leader could serve volumes. It was no release.
 const earlier = "37d5d36"
 
-var from = flag.String("from", Last, "the commit whose clusters are upgraded: "+Last+" or "+earlier)
+var from = flag.String("from", First, "the commit whose clusters are upgraded: "+First+" or "+earlier)
 
 // backupWords returns what the old program says about a backup of the catalog when half of the cluster is upgraded,
 // and when the upgrade is finished. It is empty if the old program can read the backup.

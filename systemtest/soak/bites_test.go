@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/seed"
-	"github.com/pmsapp/pmsapp/systemtest/powerdisk"
-	"github.com/pmsapp/pmsapp/systemtest/program"
-	"github.com/pmsapp/pmsapp/systemtest/turn"
+	"github.com/pmsapp/pmsapp/systemtest/rig/powerdisk"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
+	"github.com/pmsapp/pmsapp/systemtest/rig/turn"
 )
 
 // TestBites: a daemon that leaves out one flush loses data when the power fails, and the soak test notices it. The

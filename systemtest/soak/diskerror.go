@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/systemtest/powerdisk"
+	"github.com/pmsapp/pmsapp/systemtest/rig/powerdisk"
 )
 
 // victim returns a random replica's node and pool.

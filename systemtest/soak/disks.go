@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/config"
-	"github.com/pmsapp/pmsapp/systemtest/powerdisk"
+	"github.com/pmsapp/pmsapp/systemtest/rig/powerdisk"
 )
 
 // diskSize is the size of each of a node's disks, in bytes.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/replication/poolfs"
-	"github.com/pmsapp/pmsapp/systemtest/powerdisk"
+	"github.com/pmsapp/pmsapp/systemtest/rig/powerdisk"
 )
 
 // onDevice returns whether the pools are devices instead of directories with files.

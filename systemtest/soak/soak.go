@@ -30,8 +30,8 @@ type Config struct {
 	Replicas int
 	Size     int64 // the size of the volume, in bytes
 	Seed     uint64
-	// Disks is the program that serves disks (systemtest/powerdisk), on which the nodes then have their data. If it is
-	// empty, they use directories, and the kinds that need disks do not run.
+	// Disks is the program that serves disks (systemtest/rig/powerdisk), on which the nodes then have their data. If it
+	// is empty, they use directories, and the kinds that need disks do not run.
 	Disks  string
 	Away   time.Duration // the longest absence of a node
 	Least  time.Duration // the shortest absence of a node

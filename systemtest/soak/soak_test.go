@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/seed"
-	"github.com/pmsapp/pmsapp/systemtest/powerdisk"
-	"github.com/pmsapp/pmsapp/systemtest/program"
+	"github.com/pmsapp/pmsapp/systemtest/rig/powerdisk"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
 var (

@@ -13,7 +13,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/local"
-	"github.com/pmsapp/pmsapp/systemtest/program"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
 // markup is an input that would become an element of the page if it was not escaped. It must be shown as text.

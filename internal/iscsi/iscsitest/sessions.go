@@ -12,7 +12,7 @@ import (
 var recorded embed.FS
 
 // Sessions returns what other initiators (libiscsi's test suite and QEMU) have sent in complete sessions without
-// digests, beginning with the login. They were recorded by TestRecord in systemtest/libiscsi, and are seeds for
+// digests, beginning with the login. They were recorded by TestRecord in systemtest/rig/libiscsi, and are seeds for
 // fuzzing.
 func Sessions() (all [][]byte) {
 	// The pattern is valid, and the files are embedded, so neither can fail.

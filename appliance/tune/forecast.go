@@ -49,7 +49,7 @@ type Standstill struct {
 }
 
 // The next leader needs some time between its election and the first answer, for commits, disks and processors. work
-// is that time on a small machine, and workVolume is what each volume adds (docs/BENCHMARKS.md).
+// is that time on a small machine, and workVolume is what each volume adds (systemtest/bench/DESIGN.md).
 const (
 	work       = 300 * time.Millisecond
 	workVolume = 300 * time.Microsecond

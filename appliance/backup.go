@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ownfile"
 )
 
 // Backup describes a backup of the catalog.
@@ -36,7 +37,9 @@ func about(s *catalog.State) Backup {
 func SaveBackup(file string, b []byte) (Backup, error) {
 	s, err := cluster.ReadBackup(b)
 	if err == nil {
-		err = replace(file, b)
+		if err = ownfile.Replace(file, b); err != nil {
+			err = fmt.Errorf("writing the backup %s: %w", file, err)
+		}
 	}
 	if err != nil {
 		return Backup{}, err
@@ -44,31 +47,6 @@ func SaveBackup(file string, b []byte) (Backup, error) {
 	out := about(s)
 	out.File = file
 	return out, nil
-}
-
-// replace writes a file that only its owner may read, makes it durable, and then moves it to the place of the former
-// one. The directory may belong to other users, so replace does not follow links that are there, nor write to existing
-// files.
-func replace(file string, b []byte) error {
-	if info, err := os.Stat(file); err == nil && !info.Mode().IsRegular() {
-		return fmt.Errorf("%s: this exists and is not a regular file: name another file", file)
-	}
-	f, err := os.CreateTemp(filepath.Dir(file), ".pmsapp-backup-*")
-	if err != nil {
-		return fmt.Errorf("writing the backup: %w", err)
-	}
-	_, err = f.Write(b)
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), file)
-	}
-	if err != nil {
-		return errors.Join(fmt.Errorf("writing the backup %s: %w", file, err), os.Remove(f.Name()))
-	}
-	d, err := os.Open(filepath.Dir(file))
-	if err != nil {
-		return fmt.Errorf("writing the backup %s: %w", file, err)
-	}
-	return errors.Join(d.Sync(), d.Close())
 }
 
 // OfflineBackup makes a backup of the catalog from the state directory of a node that is not running.

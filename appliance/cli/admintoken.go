@@ -10,7 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/config"
-	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/ownfile"
 )
 
 type adminTokenCmd struct {
@@ -60,8 +60,8 @@ func (e *env) newAdmin(file string) error {
 		if err != nil {
 			return err
 		}
-		next := file + ".next"
-		if err := cluster.WriteFile(next, []byte(token+"\n")); err != nil {
+		next, err := ownfile.Prepare(file, []byte(token+"\n"))
+		if err != nil {
 			return err
 		}
 		err = c.NewAdmin(e.ctx, token)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/ownfile"
 )
 
 // tokenCmds are the commands about tokens for the API.
@@ -57,7 +57,7 @@ func (cmd tokenAddCmd) Run(e *env) error {
 			return err
 		}
 		if cmd.Out != "" {
-			if err := cluster.WriteFile(cmd.Out, []byte(t.Token+"\n")); err != nil {
+			if err := ownfile.Replace(cmd.Out, []byte(t.Token+"\n")); err != nil {
 				return fmt.Errorf("%w: the token was made but not saved, so nobody can use it; pmsapp token remove "+
 					"%s deletes it", err, cmd.Name)
 			}

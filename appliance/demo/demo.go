@@ -37,6 +37,8 @@ const (
 	before   = 4 * time.Second // how long programs write before the leader is killed
 	after    = 5 * time.Second // how long they go on writing after another node has taken over
 	marker   = ".pmsapp-demo"  // this file marks a directory that belongs to a demo
+	envName  = "env"           // the file in it with the addresses of the cluster
+	treeName = "tree"          // the folder in it with the files that are copied to the share
 )
 
 // ErrFailed is returned if something did not go as it should.
@@ -113,8 +115,8 @@ func (s *show) prepare() (err error) {
 	return err
 }
 
-// freshDir empties a directory that an earlier demo has used, or creates it. It refuses any other directory that is
-// not empty.
+// freshDir creates a directory, or removes from it what an earlier demo has made. Files that the user has put there
+// since then stay. It refuses any other directory that is not empty.
 func freshDir(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -125,8 +127,14 @@ func freshDir(dir string) error {
 			return fmt.Errorf("%w: %s is not empty, and no demo has made it: choose another directory with DATA=dir",
 				ErrFailed, dir)
 		}
-		if err := os.RemoveAll(dir); err != nil {
-			return fmt.Errorf("removing the earlier demo: %w", err)
+		own := []string{envName, treeName}
+		for i := range nodes {
+			own = append(own, fmt.Sprintf("node%d", i+1))
+		}
+		for _, name := range own {
+			if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
+				return fmt.Errorf("removing the earlier demo: %w", err)
+			}
 		}
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {

@@ -3,7 +3,6 @@ package demo
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/drill"
+	"github.com/pmsapp/pmsapp/internal/ownfile"
 	"github.com/pmsapp/pmsapp/replication/initiator"
 )
 
@@ -136,11 +136,7 @@ func (s *show) writeEnv(st api.Status) error {
 	for _, v := range s.env(st) {
 		fmt.Fprintf(&b, "%s='%s'\n", v[0], strings.ReplaceAll(v[1], "'", `'\''`))
 	}
-	path := filepath.Join(s.cfg.Dir, "env")
-	if err := os.WriteFile(path+".new", []byte(b.String()), 0o600); err != nil {
-		return fmt.Errorf("writing the addresses: %w", err)
-	}
-	if err := os.Rename(path+".new", path); err != nil {
+	if err := ownfile.Replace(filepath.Join(s.cfg.Dir, envName), []byte(b.String())); err != nil {
 		return fmt.Errorf("writing the addresses: %w", err)
 	}
 	return nil
@@ -161,8 +157,8 @@ func (s *show) linger(ctx context.Context) error {
 	}
 	host, port, _ := strings.Cut(s.cluster.Virtual, ":")
 	s.plain("The cluster goes on until Ctrl-C. The addresses are in %s; try, in another terminal:\n",
-		filepath.Join(s.cfg.Dir, "env"))
-	s.plain("  . %s", filepath.Join(s.cfg.Dir, "env"))
+		filepath.Join(s.cfg.Dir, envName))
+	s.plain("  . %s", filepath.Join(s.cfg.Dir, envName))
 	s.plain("  export PMSAPP_API=%s PMSAPP_TOKEN_FILE=%s", v["API_URL"], v["TOKEN_FILE"])
 	for _, c := range []string{"status", "volume show " + volume, "event list", "hand-over"} {
 		s.plain("  %s %s", s.cfg.Binary, c)

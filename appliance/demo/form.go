@@ -114,7 +114,7 @@ func (s *show) exportShare(ctx context.Context) error {
 	f := &files{Meter: drill.Meter{Begun: time.Now()},
 		client: nfsclient.New(nfsclient.Dial(net.JoinHostPort(s.server.Host, fmt.Sprint(s.server.Port))))}
 	s.files = f
-	tree := filepath.Join(s.cfg.Dir, "tree")
+	tree := filepath.Join(s.cfg.Dir, treeName)
 	if f.bytes, err = makeTree(tree, rand.New(rand.NewPCG(1, 2))); err != nil {
 		return err
 	}

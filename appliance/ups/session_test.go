@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/textfile/savedtest"
 )
 
 // server speaks NUT's protocol for one UPS. Like upsd it counts the clients that are logged in; the real server waits
@@ -160,6 +162,25 @@ func TestWatch(t *testing.T) {
 	}
 	session.Close()
 	await(t, "the logout", func() bool { return s.logins.Load() == 0 })
+}
+
+// TestSavedPassword: the password is taken in all forms in which people save a file.
+func TestSavedPassword(t *testing.T) {
+	for form, saved := range savedtest.Files("a \"secret\"\n") {
+		s := newServer(t)
+		s.answer.Store("VAR ups ups.status \"OL\"\n")
+		session := NewSession(s.name(t), Login{"node", secret(t, saved)})
+		ctx, cancel := context.WithCancel(t.Context())
+		var watching sync.WaitGroup
+		watching.Go(func() {
+			Watch(ctx, Config{Session: session, Every: time.Millisecond, Tell: func(News, error) {},
+				Refused: func(err error) { t.Error(form, err) }})
+		})
+		await(t, "the login with "+form, func() bool { return s.logins.Load() == 1 })
+		cancel()
+		watching.Wait()
+		session.Close()
+	}
 }
 
 // TestRefused: a server that refuses the login still reports the status. The refusal is reported once.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
 // Cookie is the name of the cookie that has the user's token. Because of the prefix __Host-, browsers accept it only
@@ -55,7 +56,9 @@ func (s *Server) logIn(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var said *answer
-	if in.Token == "" {
+	if in.Token != "" {
+		in.Token = textfile.Token(in.Token)
+	} else {
 		var made api.LoggedIn
 		if in.New == "" {
 			said = s.asks(r, http.MethodPost, loginPath, "", in.Login)

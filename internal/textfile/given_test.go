@@ -23,6 +23,7 @@ func TestToken(t *testing.T) {
 	forms["an option"] = "pvesm add pmsapp pms --pmsapp-token '" + token + "'"
 	forms["a broken command"] = "sudo pmsapp join \\\n  " + token[:40] + "\\\n" + token[40:] + "\n"
 	forms["quoted-printable"] = token[:75] + "=\r\n" + token[75:] + "\r\n"
+	forms["a field of one line"] = "> Take " + token[:30] + " > " + token[30:90] + " > " + token[90:] + " "
 	forms["a second line"] = token + "\npve2\n"
 	forms["a sentence"] = "The token is " + token + ".\nIt is valid for an hour.\n"
 	for name, saved := range forms {

@@ -22,6 +22,10 @@ func Token(text string) string {
 			break // The token has ended, and this line belongs to the text after it.
 		}
 		end := strings.IndexFunc(line, outsideToken)
+		if words := strings.FieldsFunc(line, betweenPieces); token.Len() == 0 && len(words) > 1 &&
+			len(words[0]) == end && end < shortestToken {
+			return Token(strings.Join(words, "\n")) // A field of one line has turned the line ends into blanks.
+		}
 		if end >= 0 {
 			token.WriteString(line[:end])
 			break
@@ -36,6 +40,9 @@ func Token(text string) string {
 	}
 	return strings.TrimRight(token.String(), ".") // the full stop of a sentence
 }
+
+// betweenPieces tells whether a mail program may have put a character between two pieces of a token.
+func betweenPieces(r rune) bool { return unseen(r) || r == '>' }
 
 // closing has the characters that people and their programs put behind a token.
 const closing = "\"'`”’»"

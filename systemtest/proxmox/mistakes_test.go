@@ -38,7 +38,8 @@ func (h *host) names(c *local.Cluster) {
 	t.Helper()
 	const lab = "Lab_1.b"
 	h.refused("pmsapp token add Lab-1-b --role plugin --prefix Lab_1.b- makes one", "on_add_hook", lab, s)
-	h.do("on_add_hook", lab, s, "pmsapp-token", token(t, c, "Lab-1-b", lab+"-"))
+	made := token(t, c, "Lab-1-b", lab+"-")
+	h.do("on_add_hook", lab, s, "pmsapp-token", made[:60]+"\r\n> "+made[60:]) // A mail program has wrapped it.
 	if disk := h.do("alloc_image", lab, s, "100", "raw", nil, 4096); disk != "vm-100-disk-0" {
 		t.Error("the first disk of another storage is", disk)
 	}

@@ -74,7 +74,7 @@ export function plan(m, ready) {
   const seen = new Set() // the warnings that the user has seen, and accepts by sending the form again
 
   const read = () => ({
-    name: name.value.trim(), join: joins.checked ? token.value.trim().split(/\s+/).at(-1) : '', witness: joins.checked && votes.checked,
+    name: name.value.trim(), join: joins.checked ? token.value.trim() : '', witness: joins.checked && votes.checked,
     // A machine that joins gets the virtual address of the cluster.
     cluster: cluster.value, ...(joins.checked ? {} : { virtual: virtual.value.trim() }),
     ...(joins.checked ? {} : { shares: shares.firstChild.checked }),

@@ -45,7 +45,7 @@ sub command {
 # keep asks the cluster whose the token is, and stores it.
 sub keep {
     my ($storeid, $scfg, $token) = @_;
-    $token =~ s/^\s+|\s+$//g;
+    $token =~ s/[\s>"']+//g; # A mail program may have wrapped or quoted it.
     my $client = PmsApp::Client->new(server => $scfg->{server}, port => $scfg->{port}, token => $token);
     my $who = $client->call('GET', '/v1/login');
     die 'this token may only read: make one with ' . command($storeid, $scfg, $token) . "\n"

@@ -1,0 +1,77 @@
+package lint
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// removers has all functions that delete a file or move one over another, by the reason why it is a file of ours.
+var removers = map[string]string{
+	"it is in the node's state directory, under a name that only the node uses": `appliance.follow cluster.Adopt
+		cluster.WriteFile cluster.cancel cluster.commit cluster.dropTrees cluster.makeJournal cluster.putAside
+		cluster.shrink cluster.sweepTrees cluster.unused local.LoseState setup.identity setup.launch setup.movable`,
+	"a pool begins as an empty directory, and leaves names that are not ours": "replica.removeAll replica.rename",
+	"it has just made the file, under a name that was free":                   "cli.Run cli.newAdmin ownfile.Prepare setup.look",
+	"the user or Kubernetes has named this very file": `ownfile.Replace setup.end csi.listen csi.registerAgain
+		csi.remove`,
+	"the name says that this node has made the backup":      "backups.store",
+	"a demo has marked the directory, and uses these names": "demo.freshDir",
+	"it is a stand-in for tests, in a directory of its own": "csitest.iscsiadm csitest.multipath",
+}
+
+// TestRemovals: what we write into a folder that others may share deletes only its own files. So each function that
+// removes or replaces a file has to be in removers. To write a file that a user has named, use package ownfile.
+func TestRemovals(t *testing.T) {
+	var known, found []string
+	for _, names := range removers {
+		known = append(known, strings.Fields(names)...)
+	}
+	for _, dir := range []string{"appliance", "cluster", "cmd", "internal", "nfs", "plugin", "replication", "target"} {
+		err := filepath.WalkDir("../../"+dir, func(path string, _ fs.DirEntry, err error) error {
+			if err != nil || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") {
+				return err
+			}
+			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+			if err != nil || file.Name.Name == "main" { // Those are the tools that build packages and images.
+				return err
+			}
+			for _, d := range file.Decls {
+				if f, ok := d.(*ast.FuncDecl); ok && removes(f) {
+					found = append(found, file.Name.Name+"."+f.Name.Name)
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, name := range found {
+		if !slices.Contains(known, name) {
+			t.Errorf("%s removes or replaces a file: why can that not be a file of somebody else?", name)
+		}
+	}
+	for _, name := range known {
+		if !slices.Contains(found, name) {
+			t.Errorf("%s removes no file", name)
+		}
+	}
+}
+
+// removes tells whether a function uses os.Remove, os.RemoveAll or os.Rename.
+func removes(f *ast.FuncDecl) bool {
+	for n := range ast.Preorder(f) {
+		if s, ok := n.(*ast.SelectorExpr); ok && slices.Contains([]string{"Remove", "RemoveAll", "Rename"}, s.Sel.Name) {
+			if from, ok := s.X.(*ast.Ident); ok && from.Name == "os" {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -119,16 +119,23 @@ func (s *State) SkipsTrash(v Volume, now time.Time) bool {
 
 func (PurgeForRoom) kind() Kind { return "purge-for-room" }
 func (b PurgeForRoom) apply(s *State, c Command) (Result, error) {
-	if t, ok := s.InTrash(b.Volume); ok && !s.givesWay(t) {
+	t, ok := s.InTrash(b.Volume)
+	if h := t.Volume.Hidden; h != nil && h.Purged && t.Since == b.Since {
+		return Result{}, nil // the command is repeated, and the leader has not erased the volume yet
+	}
+	if ok && !s.givesWay(t) {
 		return Result{}, fault.Because(ErrInUse, "%s stays in the trash until its time is over", t.Volume.Name)
 	}
 	return Result{}, s.purgeVolume(c, PurgeVolume{Volume: b.Volume, Since: b.Since})
 }
 
-// givesWay tells whether a deleted volume may be purged for its space, apart from locks. A hidden volume keeps its
-// space for its clones anyway. What a restored catalog has in the trash may have been in use since the backup.
+// givesWay tells whether a deleted volume may be purged for its space, apart from locks. A volume that clones read
+// would keep its space for them. What a restored catalog has in the trash may have been in use since the backup.
 func (s *State) givesWay(t Trashed) bool {
-	return s.Space.TrashGivesWay && t.Volume.Hidden == nil && t.Until != Forever
+	if h := t.Volume.Hidden; h != nil && (h.Purged || s.IsRead(t.Volume.ID)) {
+		return false
+	}
+	return s.Space.TrashGivesWay && t.Until != Forever
 }
 
 // GivingWay returns the volumes in the trash that may be purged for their space, apart from locks, the oldest deletion

@@ -125,6 +125,28 @@ func TestPurgeForRoom(t *testing.T) {
 	m.fails(ErrInUse, all[2])
 }
 
+// TestFormerParentGivesWay: a deleted volume stays while a clone reads it, also a deleted clone. Then it gives way.
+func TestFormerParentGivesWay(t *testing.T) {
+	m, _, v := clones(t)
+	m.do(FinishUpgrade{To: SpaceSince})
+	m.do(SetSpace{TrashGivesWay: new(true)})
+	c := cloneOf(v, m.s.Snapshots[v.ID][0], "c")
+	m.do(CreateVolume{Epoch: 1, Volume: c})
+	parent := PurgeForRoom{v.ID, m.toTrash(v)}
+	m.fails(ErrInUse, parent)
+	clone := PurgeForRoom{c.ID, m.toTrash(c)}
+	m.fails(ErrInUse, parent)
+	m.do(clone)
+	if all := m.s.GivingWay(); len(all) != 1 || all[0].Volume.ID != v.ID {
+		t.Fatal(all)
+	}
+	m.do(parent)
+	m.do(parent) // a repetition succeeds
+	if all := m.s.GivingWay(); len(all) != 0 || len(m.s.Snapshots[v.ID]) != 0 || !m.s.Volumes[v.ID].Hidden.Purged {
+		t.Fatal(all, m.s.Snapshots, m.s.Volumes)
+	}
+}
+
 func TestSetSpace(t *testing.T) {
 	m, _, _ := moving(t)
 	m.do(FinishUpgrade{To: SpaceSince})

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/calls"
 	"github.com/pmsapp/pmsapp/appliance/events"
 	"github.com/pmsapp/pmsapp/appliance/giveway"
@@ -119,20 +120,26 @@ func (b *Backend) GiveWay(ctx context.Context, p catalog.Place) bool {
 // trashOf implements giveway.Cluster.
 type trashOf struct{ b *Backend }
 
-func (t trashOf) Lacks(ctx context.Context, at catalog.Place) int64 {
-	for _, p := range answered(t.b.poolsOf(ctx, 2*time.Second)) {
+func (t trashOf) Lacks(ctx context.Context, at catalog.Place) (bytes int64, known bool) {
+	var said map[ids.Node][]api.Pool
+	if at.Node == t.b.Cluster.Self() {
+		said = map[ids.Node][]api.Pool{at.Node: t.b.ownPools()}
+	} else {
+		said, _ = calls.Ask[[]api.Pool](ctx, t.b.Cluster, 2*time.Second, []ids.Node{at.Node}, "pools", struct{}{})
+	}
+	for _, p := range answered(said) {
 		if p.pool == at.Pool && p.size > 0 {
-			return p.size/almostFull - p.free
+			return p.size/almostFull - p.free, true
 		}
 	}
-	return 0
+	return 0, false
 }
 
 func (t trashOf) Candidates(ctx context.Context, at catalog.Place) (out []giveway.Candidate) {
 	used := t.b.usedWithTrash(ctx, []pooled{{node: at.Node, pool: at.Pool}})
 	st := t.b.Cluster.State()
 	for _, x := range st.GivingWay() {
-		if st.MayPurge(x, time.Now()) != nil {
+		if !slices.Contains(x.Volume.Replicas, at) || st.MayPurge(x, time.Now()) != nil {
 			continue
 		}
 		c := giveway.Candidate{Trashed: x, Frees: map[ids.Pool]int64{}}

@@ -8,15 +8,16 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // Cluster is what Trash needs from the leader.
 type Cluster interface {
-	// Lacks returns how many bytes have to become free in a pool until it is not almost full, as its node says now. It
-	// returns 0 if the node does not say it.
-	Lacks(ctx context.Context, p catalog.Place) int64
-	// Candidates returns what may be purged for space in a pool, the oldest deletion first.
+	// Lacks returns how many bytes have to become free in a pool until it is not almost full, as its node says now.
+	// known is false if the node does not say it.
+	Lacks(ctx context.Context, p catalog.Place) (bytes int64, known bool)
+	// Candidates returns the volumes with a replica in a pool that may be purged for space, the oldest deletion first.
 	Candidates(ctx context.Context, p catalog.Place) []Candidate
 	// Purge deletes a volume for good, and reports that with an event.
 	Purge(ctx context.Context, c Candidate, p catalog.Place) error
@@ -33,9 +34,27 @@ const (
 	worthwhile = 1 << 20
 	// mostAtOnce is how many volumes one call purges at most.
 	mostAtOnce = 16
-	// pause is how long writes wait before they are tried again, while a pool frees space.
+	// pause is how long writes wait before they are tried again, while a pool frees space or a node is silent.
 	pause = 250 * time.Millisecond
+	// patience is how long snapshots are spared while nobody knows whether the trash can free space in a pool. It is
+	// well below the 30 s for which hosts wait by default.
+	patience = 15 * time.Second
+	// forgetAfter is the time without a call after which a pool gets its patience again. While a pool is almost full,
+	// the controller calls every few seconds.
+	forgetAfter = time.Minute
 )
+
+// outcome is the result of one attempt to purge volumes for a pool.
+type outcome uint8
+
+const (
+	nothing outcome = iota // the pool has room, or the trash has nothing that would free space there
+	freeing                // space is becoming free in the pool
+	unknown                // a node or the catalog has not answered, so the trash may have something
+)
+
+// doubt has the times of the first and the last of several attempts in a row whose outcome was unknown.
+type doubt struct{ first, last time.Time }
 
 // Trash decides when the trash gives way. Its zero value is ready, and it is safe for concurrent use.
 type Trash struct {
@@ -43,12 +62,14 @@ type Trash struct {
 	mu sync.Mutex
 	// freeing says for each pool until when it counts as still freeing the space of what was purged.
 	freeing map[ids.Pool]time.Time
+	// doubts has the pools for which the outcome of the last attempt was unknown.
+	doubts map[ids.Pool]doubt
 }
 
-// GiveWay purges as much as a pool needs, and tells whether space is becoming free there. If so, waiting writes are to
-// be tried again, and nothing else is to be deleted for now.
+// GiveWay purges as much as a pool needs. It returns true if nothing else is to be deleted for now, and waiting writes
+// are to be tried again. That is so while space is becoming free, and for a limited time while a node does not answer.
 func (t *Trash) GiveWay(ctx context.Context, c Cluster, p catalog.Place) bool {
-	if !t.purge(ctx, c, p) {
+	if !t.spares(ctx, c, p) {
 		return false
 	}
 	select {
@@ -58,38 +79,85 @@ func (t *Trash) GiveWay(ctx context.Context, c Cluster, p catalog.Place) bool {
 	return true
 }
 
-func (t *Trash) purge(ctx context.Context, c Cluster, p catalog.Place) (freeing bool) {
+// spares makes one attempt to purge volumes, and tells whether the snapshots in the pool are to be spared for now.
+func (t *Trash) spares(ctx context.Context, c Cluster, p catalog.Place) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.freeing == nil {
+		t.freeing, t.doubts = map[ids.Pool]time.Time{}, map[ids.Pool]doubt{}
+	}
+	began := time.Now()
+	if o := t.purge(ctx, c, p); o != unknown {
+		delete(t.doubts, p.Pool)
+		return o == freeing
+	}
+	d := t.doubts[p.Pool]
+	if began.Sub(d.last) > forgetAfter {
+		d.first = began
+	}
+	d.last = time.Now()
+	t.doubts[p.Pool] = d
+	return d.last.Sub(d.first) < patience
+}
+
+// purge purges the oldest deletions until they free what the pool lacks.
+func (t *Trash) purge(ctx context.Context, c Cluster, p catalog.Place) outcome {
 	if time.Now().Before(t.freeing[p.Pool]) {
-		return true
+		return freeing
 	}
-	lacks := c.Lacks(ctx, p)
-	if lacks <= 0 { // a write may also fail because the file system allows no larger file
-		return false
+	lacks, isKnown := c.Lacks(ctx, p)
+	if isKnown && lacks <= 0 { // a write may also fail because the file system allows no larger file
+		return nothing
 	}
-	freed, purged := map[ids.Pool]int64{}, 0
-	for _, x := range c.Candidates(ctx, p) {
-		if freed[p.Pool] >= lacks || purged == mostAtOnce || ctx.Err() != nil {
+	all := c.Candidates(ctx, p)
+	if !isKnown && len(all) > 0 {
+		return unknown
+	}
+	freed, purged, otherwise := map[ids.Pool]int64{}, 0, nothing
+	for _, x := range all {
+		if freed[p.Pool] >= lacks || purged == mostAtOnce {
 			break
 		}
-		if x.Frees[p.Pool] < worthwhile || c.Purge(ctx, x, p) != nil {
+		frees, isMeasured := x.Frees[p.Pool]
+		if !isMeasured {
+			otherwise = unknown
+		}
+		if frees < worthwhile {
 			continue
+		}
+		err := c.Purge(ctx, x, p)
+		if isRefusal(err) {
+			continue
+		}
+		if err != nil { // The volume may have been purged, so the next one stays for now.
+			otherwise = unknown
+			break
 		}
 		purged++
 		for pool, n := range x.Frees {
 			freed[pool] += n
 		}
 	}
-	if t.freeing == nil {
-		t.freeing = map[ids.Pool]time.Time{}
+	t.noteFreeing(freed)
+	if purged > 0 {
+		return freeing
 	}
+	return otherwise
+}
+
+// isRefusal tells whether the catalog has decided against a purge, because the volume was locked or restored meanwhile.
+func isRefusal(err error) bool {
+	kind, _ := fault.Of(err)
+	return kind == fault.Conflict || kind == fault.NotFound
+}
+
+// noteFreeing records that pools have begun to free so many bytes.
+func (t *Trash) noteFreeing(freed map[ids.Pool]int64) {
 	for pool, n := range freed {
 		if until := time.Now().Add(timeToFree(n)); until.After(t.freeing[pool]) {
 			t.freeing[pool] = until
 		}
 	}
-	return purged > 0
 }
 
 // timeToFree returns how long a pool gets to free so many bytes. A node frees the space of a deleted replica in the

@@ -14,7 +14,8 @@ type AskTrash struct {
 	Place catalog.Place
 }
 
-// TrashAsked is the answer to AskTrash. Freeing says that space is becoming free in the pool.
+// TrashAsked is the answer to AskTrash. Freeing says that space is becoming free in the pool, or that it may be: then
+// the search ends without a look at snapshots, and the writes are tried again.
 type TrashAsked struct {
 	AskTrash
 	Freeing bool

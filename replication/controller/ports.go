@@ -144,8 +144,9 @@ type Deps struct {
 	// Doubt is called when the session with a node has ended by itself: mirrors on that node may have ended, too. It
 	// must not block, and may be nil.
 	Doubt func(n ids.Node)
-	// GiveWay purges volumes in the trash for a pool that is almost full, and tells whether space is becoming free
-	// there. It returns within a bounded time. Nil: the trash never gives way.
+	// GiveWay purges volumes in the trash for a pool that is almost full, and tells whether snapshots are to be
+	// spared for now, because space is becoming free there, or may be. It returns within a bounded time, and it returns
+	// true only for a bounded time unless it purges something. Nil: the trash never gives way.
 	GiveWay func(ctx context.Context, p catalog.Place) bool
 	// Without names the hosts that use a volume and have no session with a node. Nil: there are none.
 	Without func(ctx context.Context, v ids.Volume, n ids.Node) []string

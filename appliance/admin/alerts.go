@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/schedules"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -47,9 +48,9 @@ func (b *Backend) troubles(st *catalog.State, voters map[ids.Node]bool, s api.St
 		{"target-name", nameWarnings(st)},
 		{"releases", releases(s.Nodes)},
 		{"upgrade", upgradeWarnings(st)},
-		{"schedule", b.scheduler.warnings(st, time.Now())},
-		{"schedule-limit", excessesOf(excesses(st), "")},
-		{"schedule-paused", pausedSchedules(st, b.NFS.Now())},
+		{"schedule", b.schedules.Troubles(st)},
+		{"schedule-limit", schedules.OverLimit(st)},
+		{"schedule-paused", schedules.Paused(st, b.NFS.Now())},
 		{"keys", keyWarnings(st)},
 		{"shares-address", b.sharesAddress(st)},
 		{"receiver", b.notifier.Troubles()},

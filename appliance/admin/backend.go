@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/agreed"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backups"
 	"github.com/pmsapp/pmsapp/appliance/config"
@@ -93,6 +94,8 @@ type Parts struct {
 // Backend does what admins ask for: it is the api.Backend of a node. Its methods are safe for concurrent use.
 type Backend struct {
 	Parts
+	subjects
+
 	said   recent     // the nodes' answers for the latest status
 	ruling sync.Mutex // held while the rules of a share change
 
@@ -106,24 +109,22 @@ type Backend struct {
 	growth   *growth.Memory            // how fast this node's pools fill
 	own      atomic.Pointer[ownSpace]  // what this node's replicas use, at most a minute old; nil: not known yet
 	space    atomic.Pointer[usedSpace] // what the replicas of all nodes use; only a leader asks; nil: not asked yet
-	door     door                      // limits attempts to log in
-	agreed   agreedTime                // the time by which tokens expire
+	agreed   agreed.Time               // the time by which tokens expire
 
 	leaving linger.Note // whether this node is about to stop
 
 	givingWay giveway.Trash // purges deleted volumes when a pool needs their space
 
-	scheduler scheduler // decides when snapshots are made
-	restores  *restores // the files of shares that are being restored
-	hosts     hostWatch // what this node has observed of its hosts while it leads
-	counted   counted   // what other nodes have counted that serve volumes
+	restores *restores // the files of shares that are being restored
+	counted  counted   // what other nodes have counted that serve volumes
 }
 
 var _ api.Backend = (*Backend)(nil)
 
 // New makes the Backend of a node. Run has to be called as well, for the work that no admin asks for.
 func New(p Parts) *Backend {
-	b := &Backend{Parts: p, door: newDoor(), restores: newRestores(), out: newKeptOut()}
+	b := &Backend{Parts: p, restores: newRestores(), out: newKeptOut()}
+	b.subjects = newSubjects(b)
 	b.notifier = newNotifier(b)
 	if b.Config.State != "" {
 		b.growth = growth.Open(b.Config.State, b.Log)
@@ -142,9 +143,9 @@ func (b *Backend) Run(ctx context.Context) {
 	work.Go(func() { b.watchScrubs(ctx) })
 	work.Go(func() { b.watchFlattens(ctx) })
 	work.Go(func() { b.emptyTrash(ctx) })
-	work.Go(func() { b.watchSchedules(ctx) })
+	work.Go(func() { b.schedules.Run(ctx) })
 	work.Go(func() { b.watchVirtual(ctx) })
-	work.Go(func() { b.watchHosts(ctx) })
+	work.Go(func() { b.mover.Run(ctx) })
 	work.Go(func() { b.watchKeptOut(ctx) })
 	work.Go(func() { b.notifier.Run(ctx) })
 	if b.Backups != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/calls"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -285,7 +286,8 @@ func isToFlatten(st *catalog.State, v catalog.Volume) bool {
 
 // watchFlattens has clones flattened that a former leader had begun with, while this node leads.
 func (b *Backend) watchFlattens(ctx context.Context) {
-	whileLeading(ctx, b, scrubEvery, func() *struct{} { return &struct{}{} }, func(ctx context.Context, _ *struct{}) {
+	calls.WhileLeading(ctx, b.Cluster, scrubEvery, func() *struct{} { return &struct{}{} }, func(ctx context.Context,
+		_ *struct{}) {
 		for _, v := range toFlatten(b.Cluster.State(), b.Controller.Status().Volumes) {
 			// If it fails, the next look finds the clone again.
 			_ = b.Controller.FlattenVolume(ctx, controller.FlattenVolume{Volume: v})

@@ -2,8 +2,6 @@ package admin
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"strings"
@@ -16,12 +14,6 @@ import (
 // One call creates a volume with everything that its hosts need, and another one ends all of that. Each of them makes
 // several commands of the catalog, with request ids that are derived from the id of the call. So a call that is
 // repeated after an interruption finds what it has done already, and goes on from there.
-
-// step returns the request id for one part of a call.
-func step(request, part string) string {
-	sum := sha256.Sum256([]byte(request + " " + part))
-	return hex.EncodeToString(sum[:])
-}
 
 // CreateVolume implements api.Backend. It checks the labels and the exports before it makes the volume, so that a
 // wrong call makes nothing.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/calls"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/target/scsi"
@@ -58,34 +59,11 @@ type pooled struct {
 	size, free int64 // in bytes
 }
 
-// whileLeading calls look at regular intervals while this node leads. Each time the node becomes leader, begin makes a
-// new value, which look then gets with every call.
-func whileLeading[T any](ctx context.Context, b *Backend, every time.Duration, begin func() *T,
-	look func(context.Context, *T)) {
-	tick := time.NewTicker(every)
-	defer tick.Stop()
-	var seen *T
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		if !b.Cluster.IsLeader() {
-			seen = nil // the next leader reports anew what it finds
-			continue
-		}
-		if seen == nil {
-			seen = begin()
-		}
-		look(ctx, seen)
-	}
-}
-
 // watchFill tells hosts and the event log when a pool behind a LUN fills up. It also gives the LUNs the sizes that
 // their log pages report. It works only while this node leads.
 func (b *Backend) watchFill(ctx context.Context) {
-	whileLeading(ctx, b, fillEvery, func() *fill { return &fill{told: map[ids.Pool]int{}} }, b.lookAtFill)
+	calls.WhileLeading(ctx, b.Cluster, fillEvery, func() *fill { return &fill{told: map[ids.Pool]int{}} },
+		b.lookAtFill)
 }
 
 func (b *Backend) lookAtFill(ctx context.Context, f *fill) {

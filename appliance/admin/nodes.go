@@ -34,7 +34,7 @@ func (b *Backend) RemoveNode(ctx context.Context, request, name string) error {
 	if err := b.mean(ctx, request, "node "+name, id); err != nil { // recording it again changes nothing
 		return err
 	}
-	command, _, err := requestID(st, request, b.mark(ctx))
+	command, _, err := b.requests.ID(ctx, request)
 	if err != nil {
 		return err
 	}
@@ -167,7 +167,7 @@ func (b *Backend) Transfer(ctx context.Context, _ string, t api.Transfer) error 
 		}
 		switch {
 		case m.ID == b.Cluster.Self():
-			b.keepChosen(ctx)
+			b.mover.KeepChosen(ctx)
 			return nil
 		case m.Witness:
 			return api.Errorf(api.ErrConflict, "name a storage node: pmsapp node list shows them",
@@ -180,7 +180,7 @@ func (b *Backend) Transfer(ctx context.Context, _ string, t api.Transfer) error 
 			return err
 		}
 		to = m.ID
-		b.keepChosen(ctx)
+		b.mover.KeepChosen(ctx)
 	}
 	err := b.Controller.HandOver(ctx, to)
 	if !errors.Is(err, controller.ErrNoTarget) {

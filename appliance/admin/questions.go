@@ -6,7 +6,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/accounts"
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/beside"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/support"
 	"github.com/pmsapp/pmsapp/appliance/views"
@@ -24,12 +26,12 @@ import (
 // Backend.
 func Questions(ready func(context.Context) (*Backend, error)) map[string]cluster.Handler {
 	return map[string]cluster.Handler{
-		"access": cluster.Handle(func(ctx context.Context, _ ids.Node, digest []byte) (found, error) {
+		"access": cluster.Handle(func(ctx context.Context, _ ids.Node, digest []byte) (accounts.Found, error) {
 			b, err := ready(ctx)
 			if err != nil {
-				return found{}, err
+				return accounts.Found{}, err
 			}
-			return b.accessHere(ctx, digest)
+			return b.accounts.AccessHere(ctx, digest)
 		}),
 		"close-pool": cluster.Handle(func(ctx context.Context, _ ids.Node, pool ids.Pool) (closed, error) {
 			b, err := ready(ctx)
@@ -74,8 +76,8 @@ func Questions(ready func(context.Context) (*Backend, error)) map[string]cluster
 			return b.Node.Tunables().Timeouts, nil
 		}),
 		"trace": about(ready, (*Backend).traceHere),
-		"trips": answer(ready, func(b *Backend, _ context.Context) ([]trip, error) {
-			return b.ownTrips(), nil
+		"trips": answer(ready, func(b *Backend, _ context.Context) ([]beside.Trip, error) {
+			return b.mover.OwnTrips(), nil
 		}),
 		"virtual": answer(ready, func(b *Backend, _ context.Context) (virtualView, error) {
 			return b.ownVirtual(), nil

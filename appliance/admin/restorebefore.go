@@ -18,7 +18,7 @@ func (b *Backend) dropBefore(ctx context.Context, v catalog.Volume, name string)
 	if err != nil {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, pruneWithin)
+	ctx, cancel := context.WithTimeout(ctx, restoreStep)
 	defer cancel()
 	if err = b.Controller.DropSnapshot(ctx, controller.DropSnapshot{Volume: v.ID, Snapshot: x.ID}); err != nil {
 		b.Log.Debug("a snapshot that was made before a restore stays", "share", v.Name, "err", err)

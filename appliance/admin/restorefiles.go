@@ -283,7 +283,7 @@ func (b *Backend) tellRestored(ctx context.Context, r *restoring, v catalog.Volu
 				"%s came back to share %s; the same command goes on with the others: %v", x.Name, v.Name, err)})
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, pruneWithin)
+	ctx, cancel := context.WithTimeout(ctx, restoreStep)
 	defer cancel()
 	if err := b.propose(ctx, catalog.Command{Request: r.request, Body: catalog.AddEvents{Events: []catalog.Event{{
 		Time: time.Now(), Kind: "files-restored", Volume: v.ID, Text: restoredText(v, x, r.out.Files)}}}}); err != nil {
@@ -356,12 +356,4 @@ func mayUseAsDisk(v catalog.Volume, x catalog.Snapshot) error {
 	}
 	return api.Errorf(api.ErrConflict, "clients of the share find its files in the directory "+filesIn(x),
 		"%s is a share, and no disk", v.Name)
-}
-
-// mayKeep returns an error if there can be no snapshots of a volume yet, because it is a share.
-func mayKeep(st *catalog.State, v catalog.Volume) error {
-	if !v.Share {
-		return nil
-	}
-	return mayWrite(st, catalog.ShareSnapshotsSince, "a snapshot of a share")
 }

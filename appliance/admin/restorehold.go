@@ -16,6 +16,8 @@ const (
 	// heldFor is how long such a lock lasts, and heldAgain is how often it is prolonged. The snapshot cannot be deleted
 	// for up to heldFor after the restore, because no lock can be shortened.
 	heldFor, heldAgain = 15 * time.Minute, 5 * time.Minute
+	// restoreStep is how long a restore waits for one change of the catalog.
+	restoreStep = 10 * time.Second
 )
 
 // heldUntil returns the date until which a snapshot must be locked now. ok is false if it needs no lock: only people
@@ -37,7 +39,7 @@ func (b *Backend) hold(ctx context.Context, x catalog.Snapshot) error {
 	if !ok {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, pruneWithin)
+	ctx, cancel := context.WithTimeout(ctx, restoreStep)
 	defer cancel()
 	if _, err := b.Cluster.Propose(ctx, catalog.Command{Body: catalog.SetSnapshot{Epoch: st.Epoch, Volume: x.Volume,
 		Snapshot: x.ID, LockedUntil: &until}}); err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -85,7 +86,7 @@ func (r *restores) join(ctx context.Context, v catalog.Volume, request string, o
 	switch {
 	case x == nil:
 	case x.request == request && !bytes.Equal(x.asked, asked):
-		return nil, false, errUsed()
+		return nil, false, requests.KeyUsed()
 	case x.request == request:
 		return x, false, nil
 	default:

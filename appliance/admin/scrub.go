@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/calls"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -50,7 +51,7 @@ func (s *scrubs) due(now time.Time, every time.Duration, open map[ids.Volume]mir
 
 // watchScrubs starts scrubs that are due, and records the reports of those that have ended, while this node leads.
 func (b *Backend) watchScrubs(ctx context.Context) {
-	whileLeading(ctx, b, scrubEvery, func() *scrubs {
+	calls.WhileLeading(ctx, b.Cluster, scrubEvery, func() *scrubs {
 		return &scrubs{recorded: map[ids.Volume]*mirror.ScrubReport{}, since: time.Now()}
 	}, b.lookAtScrubs)
 }

@@ -8,8 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/accounts"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/calls"
+	"github.com/pmsapp/pmsapp/appliance/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -36,7 +38,7 @@ func (b *Backend) CreateSnapshots(ctx context.Context, request string, n api.New
 		if err := locksAhead(n.LockedUntil, time.Now()); err != nil {
 			return nil, err
 		}
-		if err := mayLock(st.Rules, api.CallerOf(ctx), n.LockedUntil, time.Now()); err != nil {
+		if err := accounts.MayLock(st.Rules, api.CallerOf(ctx), n.LockedUntil, time.Now()); err != nil {
 			return nil, err
 		}
 		volumes, err := b.volumesNamed(n.Volumes)
@@ -107,7 +109,7 @@ func (b *Backend) volumesNamed(names []string) (all []ids.Volume, err error) {
 	for _, name := range names {
 		v, err := b.volumeNamed(name)
 		if err == nil {
-			err = mayKeep(b.Cluster.State(), v)
+			err = requests.MaySnapshot(b.Cluster.State(), v)
 		}
 		switch {
 		case err != nil:
@@ -246,7 +248,7 @@ func (b *Backend) SetSnapshot(ctx context.Context, request, volume, name string,
 		if err := locksAhead(*s.LockedUntil, time.Now()); err != nil {
 			return api.Snapshot{}, err
 		}
-		if err := mayLock(b.Cluster.State().Rules, api.CallerOf(ctx), *s.LockedUntil, time.Now()); err != nil {
+		if err := accounts.MayLock(b.Cluster.State().Rules, api.CallerOf(ctx), *s.LockedUntil, time.Now()); err != nil {
 			return api.Snapshot{}, err
 		}
 	}

@@ -34,8 +34,8 @@ const spaceEvery = 10 * time.Second
 // watchSpace asks all nodes what their replicas take, while this node leads. It asks for the first time when the node
 // becomes leader.
 func (b *Backend) watchSpace(ctx context.Context) {
-	whileLeading(ctx, b, time.Second, func() *time.Time { return new(time.Time) }, func(ctx context.Context,
-		asked *time.Time) {
+	calls.WhileLeading(ctx, b.Cluster, time.Second, func() *time.Time { return new(time.Time) }, func(
+		ctx context.Context, asked *time.Time) {
 		if !asked.IsZero() && time.Since(*asked) < spaceEvery {
 			return
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/agreed"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/events"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -292,7 +293,7 @@ func (b *Backend) emptyTrash(ctx context.Context) {
 	begun := time.Now()
 	var (
 		count trashCount
-		dates dates
+		dates agreed.Dates
 	)
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -303,12 +304,12 @@ func (b *Backend) emptyTrash(ctx context.Context) {
 		case <-tick.C:
 		}
 		// All nodes follow the clocks, so that a new leader knows whether the time has jumped.
-		dates.hear(b.NFS.Now(), time.Since(begun))
-		b.agreed.set(&dates)
+		dates.Hear(b.NFS.Now(), time.Since(begun))
+		b.agreed.Set(&dates)
 		st := b.Cluster.State()
 		leads := b.Cluster.IsLeader() && st.Leader == b.Cluster.Self()
-		do := count.step(time.Since(begun), st.LocksAt(dates.certain(time.Now())), leads, st)
-		if over := dates.over(); leads && over.Needed(st) {
+		do := count.step(time.Since(begun), st.LocksAt(dates.Certain(time.Now())), leads, st)
+		if over := dates.Over(); leads && over.Needed(st) {
 			do = append(do, over)
 		}
 		b.doForTrash(ctx, st, do)

@@ -50,21 +50,6 @@ func MayFinish(u api.Upgrade) error {
 		"not every node has this release: %s", strings.Join(u.Waits, ", "))
 }
 
-// mayWrite returns an error if a command needs a version of the catalog's commands that may not be written yet. The
-// error tells the admin what to do first.
-func mayWrite(st *catalog.State, version int, what string) error {
-	if st.MayWrite(version) == nil {
-		return nil
-	}
-	if old := st.TooOld(version); len(old) > 0 {
-		return api.Errorf(api.ErrConflict, "install this release there, then: pmsapp cluster upgrade finish",
-			"%s needs the upgrade to be finished, and not every node has this release: %s",
-			what, strings.Join(old, ", "))
-	}
-	return api.Errorf(api.ErrConflict, "pmsapp cluster upgrade finish; no node can go back to the release before then",
-		"%s needs the upgrade to be finished", what)
-}
-
 // upgradeWarnings says that the upgrade can be finished now.
 func upgradeWarnings(st *catalog.State) []string {
 	if len(st.Nodes) == 0 || st.Upgraded >= catalog.Version || len(st.TooOld(catalog.Version)) > 0 {

@@ -5,6 +5,6 @@
 // need no network.
 //
 // The leader observes its hosts once a minute (Minute). Decide looks at the last ten minutes, and says whether another
-// node should lead. In any case it gives the reason in a sentence for people. The package has no clock and does no I/O.
-// Package appliance/admin observes the hosts, and hands the leadership over.
+// node should lead. In any case it gives the reason in a sentence for people. It has no clock and does no I/O.
+// Mover observes the hosts, hands the leadership over, and carries out the calls of admins.
 package beside

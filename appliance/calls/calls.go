@@ -1,5 +1,6 @@
 // Package calls has the two ways in which the parts of a node talk to the whole cluster: a question to several nodes
-// at once, and a command to the catalog that is repeated until its outcome is known.
+// at once, and a command to the catalog that is repeated until its outcome is known. It also has the loop
+// for work that only the leader does.
 package calls
 
 import (

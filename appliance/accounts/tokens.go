@@ -1,0 +1,129 @@
+package accounts
+
+import (
+	"bytes"
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// Tokens implements api.UserBackend.
+func (m *Manager) Tokens(context.Context) ([]api.Access, error) {
+	out := []api.Access{}
+	st := m.Cluster.State()
+	for _, a := range st.Access {
+		if a.User == "" {
+			out = append(out, accessOf(st, a))
+		}
+	}
+	slices.SortFunc(out, func(a, b api.Access) int { return bytes.Compare([]byte(a.Name), []byte(b.Name)) })
+	return out, nil
+}
+
+func accessOf(st *catalog.State, a catalog.Access) api.Access {
+	out := api.Access{Name: a.Name, Role: a.Role, Prefix: a.Prefix, Made: a.Made, Expires: a.Expires,
+		MadeBy: a.By, Quota: a.Quota, Hosts: api.HostList(a.Hosts)}
+	if a.Prefix != "" {
+		out.QuotaUsed = st.SizeUnder(a.Prefix)
+	}
+	return out
+}
+
+// AddToken implements api.UserBackend.
+func (m *Manager) AddToken(ctx context.Context, request string, w api.NewAccess) (api.NewAccessToken, error) {
+	if err := m.mayGive(w.Name, w.Role, w.Prefix); err != nil {
+		return api.NewAccessToken{}, err
+	}
+	const century = 100 * 365 * 24 * 60 * 60
+	if w.Valid < 0 || w.Valid > century {
+		return api.NewAccessToken{}, api.Errorf(api.ErrInvalid, "", "valid: %d seconds", w.Valid)
+	}
+	hosts := api.HostNames(w.Hosts)
+	if w.Quota != 0 || len(hosts) > 0 {
+		if err := mayLimit(m.Cluster.State(), w.Prefix, w.Quota, hosts, nil); err != nil {
+			return api.NewAccessToken{}, err
+		}
+	}
+	a := catalog.Access{Name: w.Name, Role: w.Role, Prefix: w.Prefix, Quota: w.Quota, Hosts: hosts}
+	token, a, err := m.give(ctx, request, a, time.Duration(w.Valid)*time.Second)
+	m.letIn(api.CallerOf(ctx), w.Name, w.Role, err)
+	return api.NewAccessToken{Access: accessOf(m.Cluster.State(), a), Token: token}, err
+}
+
+// give makes a new token. The token is derived from the request id, with a key that only nodes have. So a call that is
+// repeated, because its answer was lost, returns the same token.
+func (m *Manager) give(ctx context.Context, request string, a catalog.Access, valid time.Duration) (string,
+	catalog.Access, error) {
+	ca, err := m.Cluster.CA()
+	if err != nil {
+		return "", a, err
+	}
+	mac := hmac.New(sha256.New, m.Cluster.Secret("tokens for the API"))
+	mac.Write([]byte(a.User + "\x00" + a.Name + "\x00" + request))
+	token := api.AccessToken(ca, [sha256.Size]byte(mac.Sum(nil)))
+	digest := sha256.Sum256([]byte(token))
+	now, certain := m.Time.Now()
+	a.Digest, a.Made = digest[:], now.UTC().Truncate(time.Second)
+	if valid > 0 {
+		a.Expires = a.Made.Add(valid)
+	}
+	command := catalog.Command{Request: request, Time: tokensOverAt(m.Cluster.State(), a, now, certain),
+		Body: catalog.PutAccess{Access: a}}
+	if m.Cluster.State().MayWrite(rulesSince) == nil {
+		by := api.CallerOf(ctx)
+		a.From = hostOf(by.From)
+		if a.User == "" { // a session belongs to its user
+			a.By = by.Name
+		}
+		command.Body = catalog.GiveAccess{Access: a}
+	}
+	if err := m.Requests.Propose(ctx, command); err != nil {
+		return "", a, err
+	}
+	for _, had := range m.Cluster.State().Access { // the first call may have made it
+		if bytes.Equal(had.Digest, a.Digest) {
+			return token, had, nil
+		}
+	}
+	return "", a, api.Errorf(api.ErrConflict, "make the call anew, with another Idempotency-Key",
+		"the token has ended already, or the call's Idempotency-Key was another call's")
+}
+
+// hostOf returns an address (host:port) without its port.
+func hostOf(addr string) string {
+	at, err := netip.ParseAddrPort(addr)
+	if err != nil {
+		return ""
+	}
+	return at.Addr().Unmap().WithZone("").String()
+}
+
+// RemoveToken implements api.UserBackend.
+func (m *Manager) RemoveToken(ctx context.Context, request, name string) error {
+	return m.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.RemoveAccess{Name: name}})
+}
+
+// tokensOverAt returns a time for the command that stores the new token made. That command removes the tokens that had
+// expired by this time. A removed token does not come back when a wrong clock is corrected. So while the time is not
+// certain, no token is removed, unless the new one needs its name or its room.
+func tokensOverAt(st *catalog.State, made catalog.Access, now time.Time, certain bool) time.Time {
+	own := 0
+	for _, a := range st.Access {
+		if a.Name == made.Name && a.Over(now) {
+			return now
+		}
+		if a.User == "" {
+			own++
+		}
+	}
+	if certain || made.User == "" && own >= catalog.MaxAccess {
+		return now
+	}
+	return time.Unix(0, 0) // no token had expired by then
+}

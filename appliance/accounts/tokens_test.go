@@ -1,0 +1,38 @@
+package accounts
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// TestTokensOverAt: while the time is not certain, an expired token is removed only if a new one needs its name or its
+// room.
+func TestTokensOverAt(t *testing.T) {
+	now := time.Date(2026, 12, 21, 12, 0, 0, 0, time.UTC)
+	old := catalog.Access{Name: "ci", Role: "operator", Expires: now.Add(-time.Hour)}
+	st := &catalog.State{Access: []catalog.Access{old}}
+	full := &catalog.State{}
+	for i := range catalog.MaxAccess {
+		full.Access = append(full.Access, catalog.Access{Name: fmt.Sprint("t", i), Expires: old.Expires})
+	}
+	for _, c := range []struct {
+		what    string
+		st      *catalog.State
+		made    catalog.Access
+		certain bool
+		removes bool
+	}{
+		{"another token", st, catalog.Access{Name: "new"}, false, false},
+		{"another token, and the time is certain", st, catalog.Access{Name: "new"}, true, true},
+		{"its name", st, catalog.Access{Name: "ci"}, false, true},
+		{"a session", full, catalog.Access{Name: "s", User: "anna"}, false, false},
+		{"its room", full, catalog.Access{Name: "new"}, false, true},
+	} {
+		if got := old.Over(tokensOverAt(c.st, c.made, now, c.certain)); got != c.removes {
+			t.Errorf("%s: it is removed: %v", c.what, got)
+		}
+	}
+}

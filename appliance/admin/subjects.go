@@ -1,0 +1,92 @@
+package admin
+
+import (
+	"context"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/accounts"
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/beside"
+	"github.com/pmsapp/pmsapp/appliance/requests"
+	"github.com/pmsapp/pmsapp/appliance/schedules"
+	"github.com/pmsapp/pmsapp/appliance/targets"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/target"
+)
+
+// subjects has the subjects that are packages of their own. Each of them implements a part of api.Backend, and can use
+// only what newSubjects gives it.
+type subjects struct {
+	api.SchedulesBackend
+	api.UserBackend
+	api.BesideBackend
+
+	requests  requests.Proposer
+	schedules *schedules.Manager
+	accounts  *accounts.Manager
+	mover     *beside.Mover
+}
+
+func newSubjects(b *Backend) (s subjects) {
+	s.requests = requests.Proposer{Cluster: b.Cluster, Settle: b.Views.Settle}
+	s.schedules = schedules.New(schedules.Config{Cluster: b.Cluster, Controller: b.Controller, Requests: s.requests,
+		EventLog: b.EventLog, Log: b.Log, Now: b.NFS.Now,
+		Describe: func(st *catalog.State, x catalog.Snapshot) api.Snapshot {
+			return b.snapshot(st, x, b.Controller.Snapshots(x.Volume))
+		}})
+	s.accounts = accounts.New(accounts.Config{Name: b.Name, Cluster: b.Cluster, Requests: s.requests, Time: &b.agreed,
+		EventLog: b.EventLog, Log: b.Log, Await: b.Views.Within})
+	s.mover = beside.NewMover(beside.Config{Name: b.Name, Node: besideNode{b}, Cluster: b.Cluster,
+		Requests: s.requests, EventLog: b.EventLog, Log: b.Log})
+	s.SchedulesBackend, s.UserBackend, s.BesideBackend = s.schedules, s.accounts, s.mover
+	return s
+}
+
+// besideNode implements beside.Node.
+type besideNode struct{ b *Backend }
+
+func (n besideNode) Traffic() []target.Traffic {
+	return slices.DeleteFunc(n.b.Target.Traffic(), func(t target.Traffic) bool {
+		return targets.IsNodeTarget(t.Login.Target)
+	})
+}
+
+func (n besideNode) FilesDone(st *catalog.State) (done uint64) {
+	names := map[ids.Volume]string{}
+	for id, v := range st.Volumes {
+		if v.Share {
+			names[id] = v.Name
+		}
+	}
+	for _, v := range n.b.Counts.Table(names).Volumes {
+		done += v.Read.Count() + v.Write.Count()
+	}
+	return done
+}
+
+func (n besideNode) HostsUsing(st *catalog.State, volumes []api.Volume) map[string][]string {
+	sessions := together(st, map[ids.Node][]api.Session{n.b.Cluster.Self(): n.b.ownSessions()}, nil).Sessions
+	hosts := make(map[string][]string, len(volumes))
+	for _, v := range volumes {
+		hosts[v.Name] = HostsUsing(v, sessions)
+	}
+	return hosts
+}
+
+func (n besideNode) Status(ctx context.Context) api.Status {
+	s, _ := n.b.look(ctx)
+	return s
+}
+
+func (n besideNode) Tasks(ctx context.Context) ([]api.Task, error) { return n.b.Tasks(ctx) }
+
+func (n besideNode) IsSnapshotDue() bool { return n.b.schedules.IsSnapshotDue() }
+
+func (n besideNode) Named(name string) (catalog.Node, error) { return n.b.named(name) }
+
+func (n besideNode) MayLead(ctx context.Context, m catalog.Node) error { return n.b.mayLead(ctx, m) }
+
+func (n besideNode) HandOver(ctx context.Context, to ids.Node) error {
+	return n.b.Controller.HandOver(ctx, to)
+}

@@ -1,0 +1,94 @@
+package beside
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// whereToLead decides where the leadership should be now.
+func (m *Mover) whereToLead(ctx context.Context, st *catalog.State) Verdict {
+	s := Situation{On: st.Beside.On, Leader: m.Name, Nodes: storageNames(st), Minutes: m.hosts.last(),
+		Said: placesSaid(st)}
+	if len(s.Minutes) < Window {
+		return Decide(s)
+	}
+	status := m.Node.Status(ctx)
+	tasks, err := m.Node.Tasks(ctx)
+	if err != nil {
+		s.Obstacle = "the tasks under way are not known: " + err.Error()
+	}
+	hosts := m.Node.HostsUsing(st, status.Volumes)
+	for _, v := range status.Volumes {
+		s.Volumes = append(s.Volumes, Volume{Name: v.Name, Hosts: hosts[v.Name], Copies: inSync(v)})
+	}
+	obstacles := []string{stayText(st.Beside, time.Now()), unsettled(status, tasks)}
+	if m.Node.IsSnapshotDue() {
+		obstacles = append(obstacles, "a snapshot of a schedule is due")
+	}
+	for _, why := range obstacles {
+		if s.Obstacle == "" {
+			s.Obstacle = why
+		}
+	}
+	v := Decide(s)
+	if v.To == "" {
+		return v
+	}
+	next, _ := st.NodeNamed(v.To)
+	if err := m.Node.MayLead(ctx, next); err != nil {
+		s.Obstacle = err.Error()
+		if told := (*api.Error)(nil); errors.As(err, &told) {
+			s.Obstacle = told.Message
+		}
+		return Decide(s)
+	}
+	return v
+}
+
+// inSync returns the nodes that have an in-sync replica of a volume.
+func inSync(v api.Volume) (nodes []string) {
+	for _, r := range v.Replicas {
+		if r.State == "in sync" {
+			nodes = append(nodes, r.Node)
+		}
+	}
+	return nodes
+}
+
+// moveBeside hands the leadership over as the verdict says. First it records for how long the leadership stays there,
+// so that it does not go to and fro, whatever becomes of the hand-over.
+func (m *Mover) moveBeside(ctx context.Context, st *catalog.State, v Verdict) {
+	last := time.Duration(0)
+	if !st.Beside.Chosen {
+		last = st.Beside.For
+	}
+	pause := Pause(time.Since(st.Beside.Kept), last)
+	if err := m.Requests.Propose(ctx, catalog.Command{Body: catalog.KeepLeader{For: pause}}); err != nil {
+		m.Log.Warn("the leadership was to move, but that could not be recorded", "why", v.Why, "err", err)
+		return
+	}
+	next, _ := st.NodeNamed(v.To)
+	if err := m.Node.HandOver(ctx, next.ID); err != nil {
+		m.Log.Warn("the leadership was to move, but could not be handed over", "why", v.Why, "err", err)
+		return
+	}
+	m.EventLog.Add(catalog.Event{Kind: "leader-beside", Node: next.ID, Text: v.Why})
+}
+
+// KeepChosen records that an admin has named the next leader, so that the leadership does not move by itself for a
+// while. The hand-over does not depend on it.
+func (m *Mover) KeepChosen(ctx context.Context) {
+	if st := m.Cluster.State(); !st.Beside.On || st.MayWrite(catalog.BesideSince) != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	if err := m.Requests.Propose(ctx, catalog.Command{Body: catalog.KeepLeader{For: Chosen, Chosen: true}}); err != nil {
+		m.Log.Warn("it could not be recorded that an admin has named the leader, so the leadership may soon move by "+
+			"itself", "err", err)
+	}
+}

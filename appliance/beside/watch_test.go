@@ -1,0 +1,122 @@
+package beside
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/target"
+)
+
+// TestHostWatch: a host is known by its name on all its sessions. Commands are counted from the first look on, also
+// where the CmdSN wraps around, and on sessions that have begun since, from the next one on.
+func TestHostWatch(t *testing.T) {
+	const one, two = "iqn.2026-11.example:one", "iqn.2026-11.example:two"
+	st := &catalog.State{Hosts: map[string]catalog.Host{"esx1": {Name: "esx1", IQNs: []string{one}}}}
+	traffic := func(iqn string, tsih uint16, next uint32) target.Traffic {
+		return target.Traffic{Login: target.Login{Initiator: iqn}, TSIH: tsih, Next: next}
+	}
+	trips := map[string][]Trip{"node1": {{one, 300}, {one, 200}, {two, 0}}, "node2": {{strings.ToUpper(one), 50}}}
+	var w hostWatch
+	w.look([]target.Traffic{traffic(one, 1, 0xfffffff0), traffic(two, 2, 100)}, 1_000, trips, hostNames(st))
+	if got := w.last(); len(got) != 0 {
+		t.Fatalf("the first look gives %+v", got)
+	}
+	w.look([]target.Traffic{traffic(one, 1, 0x10), traffic(one, 3, 500), traffic(two, 2, 100)}, 1_007, trips,
+		hostNames(st))
+	got := w.last()
+	if len(got) != 1 || got[0].Files != 7 || !maps.Equal(got[0].Commands, map[string]int64{"esx1": 32, two: 0}) {
+		t.Fatalf("%+v", got)
+	}
+	if near := got[0].Trips["esx1"]; !maps.Equal(near, map[string]time.Duration{"node1": 200, "node2": 50}) {
+		t.Errorf("esx1 is %v away", near)
+	}
+	if _, has := got[0].Trips[two]["node1"]; !has {
+		t.Error("a session without a measurement is not listed")
+	}
+	for range Window + 3 {
+		w.look(nil, 1_007, nil, hostNames(st))
+	}
+	if got := w.last(); len(got) != Window || len(got[0].Commands) != 0 {
+		t.Errorf("%d minutes are kept, the first is %+v", len(got), got[0])
+	}
+	w.begin()
+	if got := w.last(); len(got) != 0 {
+		t.Errorf("a new leader knows %+v", got)
+	}
+}
+
+func TestStayText(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	for _, c := range []struct {
+		name string
+		stay catalog.Beside
+		want string
+	}{
+		{"it never moved", catalog.Beside{}, ""},
+		{"just moved", catalog.Beside{Kept: now, For: time.Hour}, "and stays for another 1h"},
+		{"the other clock is ahead a little", catalog.Beside{Kept: now.Add(time.Minute), For: time.Hour}, "1h1m"},
+		{"over", catalog.Beside{Kept: now.Add(-time.Hour), For: time.Hour}, ""},
+		{"the clock was a year ahead", catalog.Beside{Kept: now.AddDate(1, 0, 0), For: time.Hour}, ""},
+		{"an admin", catalog.Beside{Kept: now.Add(-11 * time.Hour), For: 12 * time.Hour, Chosen: true},
+			"an admin has named the leader, which holds for another 1h"},
+	} {
+		if got := stayText(c.stay, now); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%s: %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestUnsettled(t *testing.T) {
+	for want, change := range map[string]func(*api.Status, *[]api.Task){
+		"":                                func(*api.Status, *[]api.Task) {},
+		"witness is away":                 func(s *api.Status, _ *[]api.Task) { s.Nodes[2].State = "suspect" },
+		"node2 has not joined completely": func(s *api.Status, _ *[]api.Task) { s.Nodes[1].Voter = false },
+		"node2 is being emptied":          func(s *api.Status, _ *[]api.Task) { s.Nodes[1].Drained = true },
+		"node1 is being emptied":          func(s *api.Status, _ *[]api.Task) { s.Nodes[0].Pools[0].Drained = true },
+		"node2 has a fault: full":         func(s *api.Status, _ *[]api.Task) { s.Nodes[1].Fault = "full" },
+		"different releases":              func(s *api.Status, _ *[]api.Task) { s.Nodes[2].Version = "0.9" },
+		"hosts cannot use vm1":            func(s *api.Status, _ *[]api.Task) { s.Volumes[0].Served = false },
+		"vm1 on node2 is not complete": func(s *api.Status, _ *[]api.Task) {
+			s.Volumes[0].Replicas[1].State = "resync"
+		},
+		"vm1 on node1 is not complete": func(s *api.Status, _ *[]api.Task) { s.Volumes[0].Replicas[0].Missed = 1 },
+		"a scrub of vm1 is under way": func(_ *api.Status, all *[]api.Task) {
+			*all = []api.Task{{Kind: api.TaskScrub, Volume: "vm1"}}
+		},
+		"a drill is under way": func(s *api.Status, _ *[]api.Task) {
+			s.Volumes = append(s.Volumes, api.Volume{Name: "pmsapp-drill-1800000000-share", Share: true, Size: 64 << 20,
+				Served: true})
+		},
+	} {
+		s := api.Status{Volumes: []api.Volume{{Name: "vm1", Served: true, Replicas: []api.Replica{
+			{Node: "node1", State: "in sync"}, {Node: "node2", State: "in sync"}}}}}
+		for _, name := range []string{"node1", "node2", "witness"} {
+			s.Nodes = append(s.Nodes, api.Node{Name: name, State: "alive", Voter: true, Version: "1.0",
+				Pools: []api.Pool{{}}})
+		}
+		var tasks []api.Task
+		change(&s, &tasks)
+		if got := unsettled(s, tasks); !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
+// TestPlacesSaid: a host beside a node that was removed is measured again.
+func TestPlacesSaid(t *testing.T) {
+	n := ids.NewNode()
+	st := &catalog.State{Nodes: map[ids.Node]catalog.Node{n: {ID: n, Name: "node1"}}, Beside: catalog.Beside{
+		Hosts: map[string]ids.Node{"a": n, "b": {}, "c": ids.NewNode()}}}
+	if got := placesSaid(st); !maps.Equal(got, map[string]string{"a": "node1", "b": Nowhere}) {
+		t.Errorf("%v", got)
+	}
+	if got := storageNames(st); !slices.Equal(got, []string{"node1"}) {
+		t.Errorf("%v", got)
+	}
+}

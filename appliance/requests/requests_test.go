@@ -1,0 +1,56 @@
+package requests
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// TestRequestID: a repeated call is recognized by its key, and another call with the same key is refused. Until an
+// upgrade is finished, the request id is the key alone, as in the older release that may still lead.
+func TestRequestID(t *testing.T) {
+	const key, mark, other = "0123456789abcdef", "AAAAAAAAAAAAAAAA", "BBBBBBBBBBBBBBBB"
+	for name, c := range map[string]struct {
+		upgraded int
+		had      []string
+		mark     string
+		id       string
+		again    bool
+		refused  bool
+	}{
+		"new":                       {5, nil, mark, key + "\n" + mark, false, false},
+		"repeated":                  {5, []string{key + "\n" + mark}, mark, key + "\n" + mark, true, false},
+		"another call":              {5, []string{key + "\n" + mark}, other, "", false, true},
+		"another key":               {5, []string{key + "f\n" + mark}, other, key + "\n" + other, false, false},
+		"not by a call":             {5, nil, "", key, false, false},
+		"during an upgrade":         {0, nil, mark, key, false, false},
+		"repeated after an upgrade": {5, []string{key}, mark, key, true, false},
+		"a record of what it is about": {5, []string{Step(key, "means vm1") + "/" + ids.ID{1}.String()}, mark,
+			key + "\n" + mark, false, false},
+	} {
+		st := &catalog.State{Upgraded: c.upgraded}
+		for _, id := range c.had {
+			st.Requests = append(st.Requests, catalog.Request{ID: id})
+		}
+		id, again, err := requestID(st, key, c.mark)
+		if id != c.id || again != c.again || errors.Is(err, api.ErrConflict) != c.refused {
+			t.Errorf("%s: %q, %v, %v", name, id, again, err)
+		}
+	}
+	longest := Step(strings.Repeat("k", 64), "export")
+	id, _, _ := requestID(&catalog.State{Upgraded: 5}, longest, mark)
+	entry, err := catalog.Encode(catalog.Command{Request: id, Body: catalog.AddEvents{}})
+	if err == nil {
+		_, _, err = catalog.Apply(&catalog.State{}, 1, entry)
+	}
+	if err != nil {
+		t.Error(err)
+	}
+	if _, err := ids.Parse(id[len(longest)+1:]); err == nil {
+		t.Error("a command's id ends with an id, like a record of what a call means")
+	}
+}

@@ -1,0 +1,31 @@
+package requests
+
+import (
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// MayWrite returns an error if a command needs a version of the catalog's commands that may not be written yet. The
+// error tells the admin what to do first.
+func MayWrite(st *catalog.State, version int, what string) error {
+	if st.MayWrite(version) == nil {
+		return nil
+	}
+	if old := st.TooOld(version); len(old) > 0 {
+		return api.Errorf(api.ErrConflict, "install this release there, then: pmsapp cluster upgrade finish",
+			"%s needs the upgrade to be finished, and not every node has this release: %s",
+			what, strings.Join(old, ", "))
+	}
+	return api.Errorf(api.ErrConflict, "pmsapp cluster upgrade finish; no node can go back to the release before then",
+		"%s needs the upgrade to be finished", what)
+}
+
+// MaySnapshot returns an error if there can be no snapshots of a volume yet, because it is a share.
+func MaySnapshot(st *catalog.State, v catalog.Volume) error {
+	if !v.Share {
+		return nil
+	}
+	return MayWrite(st, catalog.ShareSnapshotsSince, "a snapshot of a share")
+}

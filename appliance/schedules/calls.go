@@ -1,0 +1,223 @@
+package schedules
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/requests"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/schedule"
+)
+
+// previewTimes is how many of a schedule's next times a preview shows.
+const previewTimes = 5
+
+// Schedules implements api.SchedulesBackend.
+func (m *Manager) Schedules(context.Context) ([]api.Schedule, error) {
+	st, out := m.Cluster.State(), []api.Schedule{}
+	tooMany := excesses(st)
+	for _, x := range st.SchedulesByName() {
+		out = append(out, m.schedule(st, x, tooMany))
+	}
+	return out, nil
+}
+
+// Schedule implements api.SchedulesBackend.
+func (m *Manager) Schedule(_ context.Context, name string) (api.Schedule, error) {
+	st := m.Cluster.State()
+	x, err := st.ScheduleNamed(name)
+	if err != nil {
+		return api.Schedule{}, err
+	}
+	return m.schedule(st, x, excesses(st)), nil
+}
+
+// schedule describes a schedule as the API has it.
+func (m *Manager) schedule(st *catalog.State, x catalog.Schedule, tooMany []excess) api.Schedule {
+	troubles := append(m.scheduler.troubles(x, time.Now()), excessesOf(tooMany, x.Name)...)
+	out := api.Schedule{Name: x.Name, Volumes: x.Volumes, ScheduleRules: rulesOf(x), Paused: x.Paused,
+		Matching: []string{}, Trouble: strings.Join(troubles, "; "), CompleteUntil: x.Done}
+	for _, v := range st.VolumesByName() {
+		switch matches := schedule.Matches(x.Volumes, v.Name); {
+		case matches && requests.MaySnapshot(st, v) != nil:
+			out.Shares = append(out.Shares, v.Name)
+		case matches:
+			out.Matching = append(out.Matching, v.Name)
+		}
+		for _, s := range st.Snapshots[v.ID] {
+			if s.Due != nil && s.Due.Schedule == x.ID {
+				out.Snapshots++
+				if s.Time.After(out.Last) {
+					out.Last = s.Time
+				}
+			}
+		}
+	}
+	if calendar, err := x.Times.Calendar(); err == nil && !x.Paused {
+		now := m.Now()
+		if out.Next = calendar.Due(now, x.Done); out.Next.IsZero() {
+			out.Next = calendar.Next(now)
+		}
+	}
+	return out
+}
+
+// CreateSchedule implements api.SchedulesBackend.
+func (m *Manager) CreateSchedule(ctx context.Context, request string, n api.NewSchedule) (api.Schedule, error) {
+	x := catalog.Schedule{ID: ids.New(), Name: n.Name, Done: m.Now().UTC()}
+	return m.putSchedule(ctx, request, x, api.SetSchedule{Volumes: n.Volumes, ScheduleRules: n.ScheduleRules})
+}
+
+// SetSchedule implements api.SchedulesBackend.
+func (m *Manager) SetSchedule(ctx context.Context, request, name string, s api.SetSchedule) (api.Schedule, error) {
+	x, err := m.Cluster.State().ScheduleNamed(name)
+	if err != nil {
+		return api.Schedule{}, err
+	}
+	return m.putSchedule(ctx, request, x, s)
+}
+
+// putSchedule changes the settings of a schedule, or creates it if it is new.
+func (m *Manager) putSchedule(ctx context.Context, request string, x catalog.Schedule, s api.SetSchedule) (api.Schedule,
+	error) {
+	st, was := m.Cluster.State(), x
+	if err := requests.MayWrite(st, catalog.SchedulesSince, "a schedule"); err != nil {
+		return api.Schedule{}, err
+	}
+	if err := withRules(&x, s.ScheduleRules); err != nil {
+		return api.Schedule{}, err
+	}
+	if s.Volumes != nil {
+		if err := patternsMatch(st, s.Volumes, was.Volumes); err != nil {
+			return api.Schedule{}, err
+		}
+		x.Volumes = s.Volumes
+	}
+	if s.Paused != nil {
+		x.Paused = *s.Paused
+	}
+	if err := x.Check(); err != nil {
+		return api.Schedule{}, err
+	}
+	switch {
+	case was.Changed == 0: // the schedule is new
+	case x.Times != was.Times || was.Paused && !x.Paused: // what was due before the change is not made
+		x.Done = m.Now().UTC()
+	default:
+		x.Done = time.Time{} // the catalog keeps the time that it has
+	}
+	if err := m.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.PutSchedule{Schedule: x,
+		Seen: was.Changed}}); err != nil {
+		return api.Schedule{}, err
+	}
+	return m.Schedule(ctx, x.Name)
+}
+
+// patternsMatch refuses patterns that match no volume. They may be typing errors, which nobody would notice. Patterns
+// that match only shares are refused until there can be snapshots of shares. Patterns that the schedule had before may
+// stay.
+func patternsMatch(st *catalog.State, patterns, before []string) error {
+	for _, p := range patterns {
+		if err := schedule.CheckPattern(p); err != nil {
+			return api.Errorf(api.ErrInvalid, "", "volumes: %v", err)
+		}
+		if p == "*" || slices.Contains(before, p) {
+			continue
+		}
+		var err error = api.Errorf(api.ErrNotFound, "create the volume first, or correct the name: pmsapp volume list "+
+			"shows all names; * stands for all volumes, also for later ones", "volumes: no volume is named %q yet", p)
+		for _, v := range st.VolumesByName() {
+			if !schedule.Matches([]string{p}, v.Name) {
+				continue
+			}
+			if err = requests.MaySnapshot(st, v); err == nil {
+				break
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// DeleteSchedule implements api.SchedulesBackend.
+func (m *Manager) DeleteSchedule(ctx context.Context, request, name string) error {
+	x, err := m.Cluster.State().ScheduleNamed(name)
+	if errors.Is(err, catalog.ErrNoSchedule) {
+		if again, e := m.Requests.Applied(ctx, request); again && e == nil { // the call is repeated
+			return nil
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return m.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.DropSchedule{Schedule: x.ID}})
+}
+
+// RunSchedule implements api.SchedulesBackend. A repeated call returns the snapshots that the first one made.
+func (m *Manager) RunSchedule(ctx context.Context, request, name string) ([]api.Snapshot, error) {
+	st := m.Cluster.State()
+	x, err := st.ScheduleNamed(name)
+	if err != nil {
+		return nil, err
+	}
+	group := groupOf("schedule", x.ID.String(), m.Cluster.ID().String(), request)
+	made := st.SnapshotGroup(group)
+	if len(made) == 0 {
+		d := dueSnapshot{schedule: x, at: m.Now().UTC().Truncate(time.Second)}
+		d.volumes, d.lacks, _ = snapshotable(st, x, m.volumeStates())
+		if len(d.volumes) == 0 {
+			return nil, api.Errorf(api.ErrConflict, "", "schedule %s: %s", name, whyNone(x, d.lacks))
+		}
+		if made, err = m.take(ctx, d, group); err != nil {
+			return nil, err
+		}
+		m.scheduler.ended(d, nil, time.Now())
+		m.prune(ctx, x.ID)
+	}
+	st = m.Cluster.State()
+	out := make([]api.Snapshot, 0, len(made))
+	for _, s := range made {
+		out = append(out, m.Describe(st, s))
+	}
+	slices.SortFunc(out, func(a, b api.Snapshot) int { return strings.Compare(a.Volume, b.Volume) })
+	return out, nil
+}
+
+// PreviewSchedule implements api.SchedulesBackend.
+func (m *Manager) PreviewSchedule(_ context.Context, name string, r api.ScheduleRules) (api.SchedulePreview, error) {
+	var x catalog.Schedule
+	st := m.Cluster.State()
+	if name != "" {
+		var err error
+		if x, err = st.ScheduleNamed(name); err != nil {
+			return api.SchedulePreview{}, err
+		}
+	}
+	present := x
+	if err := withRules(&x, r); err != nil {
+		return api.SchedulePreview{}, err
+	}
+	calendar, err := x.Times.Calendar()
+	if err != nil {
+		return api.SchedulePreview{}, err
+	}
+	out := api.SchedulePreview{Kept: []api.KeptSnapshot{}}
+	now := m.Now()
+	for at := calendar.Next(now); len(out.Next) < previewTimes; at = calendar.Next(at) {
+		out.Next = append(out.Next, at)
+	}
+	for _, k := range calendar.Preview(x.Keep, now) {
+		out.Kept = append(out.Kept, api.KeptSnapshot{Time: k.Time, Rule: k.Rule.String()})
+	}
+	if name != "" {
+		out.Deletes, out.Oldest = deletedBy(st, present, x)
+	}
+	return out, nil
+}

@@ -1,0 +1,51 @@
+package schedules
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// deletedBy returns how many snapshots a schedule would delete if its rules were changed from present to changed, and
+// for when the oldest of them was made. Snapshots that the present rules do not keep either do not count. For a
+// schedule that is paused, it returns what would be deleted after the schedule is resumed.
+func deletedBy(st *catalog.State, present, changed catalog.Schedule) (n int, oldest time.Time) {
+	present.Paused, changed.Paused = false, false
+	before, after := outdated(st, present), outdated(st, changed)
+	for v, all := range after {
+		after[v] = slices.DeleteFunc(all, func(s ids.ID) bool { return slices.Contains(before[v], s) })
+	}
+	return countSnapshots(st, after)
+}
+
+// manyDeleted returns the text of the event that tells of deletions by a schedule. It is empty if no volume loses more
+// than one snapshot: that happens after nearly every new snapshot, and the event log has no room for it. A volume
+// loses several at once after the rules were changed, or after the schedule could delete nothing for some time.
+func manyDeleted(st *catalog.State, x catalog.Schedule, old map[ids.Volume][]ids.ID) string {
+	most := 0
+	for _, all := range old {
+		most = max(most, len(all))
+	}
+	if most <= 1 {
+		return ""
+	}
+	n, oldest := countSnapshots(st, old)
+	return fmt.Sprintf("schedule %s has deleted %d snapshots that its rules do not keep; the oldest was of %s", x.Name,
+		n, oldest.UTC().Format("2006-01-02 15:04 MST"))
+}
+
+// countSnapshots returns how many snapshots these are, and for when the oldest of them was made.
+func countSnapshots(st *catalog.State, all map[ids.Volume][]ids.ID) (n int, oldest time.Time) {
+	for v, some := range all {
+		n += len(some)
+		for _, s := range st.Snapshots[v] {
+			if s.Due != nil && slices.Contains(some, s.ID) && (oldest.IsZero() || s.Due.At.Before(oldest)) {
+				oldest = s.Due.At
+			}
+		}
+	}
+	return n, oldest
+}

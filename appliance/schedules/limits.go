@@ -1,0 +1,91 @@
+package schedules
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/schedule"
+)
+
+// excess says that the schedules will keep more snapshots than the catalog takes. From then on nobody could make a
+// snapshot, restore a volume or copy one, because the rules would still keep all that exist.
+type excess struct {
+	volume    string   // the volume that will have too many; empty: all volumes together will
+	snapshots int      // how many there will be
+	schedules []string // the names of the schedules that keep them
+}
+
+// excesses returns what the schedules that are not paused lead to when they have run for a long time. It names only
+// the volume that will have the most snapshots.
+func excesses(st *catalog.State) (out []excess) {
+	running := slices.DeleteFunc(st.SchedulesByName(), func(x catalog.Schedule) bool { return x.Paused })
+	if len(running) == 0 {
+		return nil
+	}
+	var all, most excess
+	for id, list := range st.Snapshots {
+		if v, exists := st.Volumes[id]; !exists || v.Hidden != nil { // It is in the trash.
+			all.snapshots += len(list)
+		}
+	}
+	for _, v := range st.VolumesByName() {
+		one := futureSnapshots(v.Name, st.Snapshots[v.ID], running)
+		if one.snapshots > most.snapshots && len(one.schedules) > 0 {
+			most = one
+		}
+		all.snapshots += one.snapshots
+		for _, name := range one.schedules {
+			if !slices.Contains(all.schedules, name) {
+				all.schedules = append(all.schedules, name)
+			}
+		}
+	}
+	if most.snapshots > catalog.MaxSnapshots {
+		out = append(out, most)
+	}
+	if all.snapshots > catalog.MaxAllSnapshots && len(all.schedules) > 0 {
+		out = append(out, all)
+	}
+	return out
+}
+
+// futureSnapshots counts the snapshots that a volume will have: those that the schedules keep, and all others that it
+// has now. A schedule makes a new one before it deletes the oldest, so it needs room for one more than it keeps.
+func futureSnapshots(volume string, has []catalog.Snapshot, running []catalog.Schedule) excess {
+	e := excess{volume: volume}
+	var pruned []ids.ID
+	for _, x := range running {
+		if schedule.Matches(x.Volumes, volume) {
+			e.snapshots += x.Keep.Total() + 1
+			e.schedules, pruned = append(e.schedules, x.Name), append(pruned, x.ID)
+		}
+	}
+	for _, s := range has {
+		if s.Due == nil || !slices.Contains(pruned, s.Due.Schedule) {
+			e.snapshots++
+		}
+	}
+	return e
+}
+
+func (e excess) String() string {
+	who, limit := "all volumes together", catalog.MaxAllSnapshots
+	if e.volume != "" {
+		who, limit = "volume "+e.volume, catalog.MaxSnapshots
+	}
+	return fmt.Sprintf("%s will need %d snapshots, but the limit is %d, and from then on nobody can make a snapshot: "+
+		"let %s keep fewer (pmsapp schedule set)", who, e.snapshots, limit, strings.Join(e.schedules, " or "))
+}
+
+// excessesOf returns the texts of the excesses in which a schedule has a part; "" stands for any schedule.
+func excessesOf(all []excess, name string) (out []string) {
+	for _, e := range all {
+		if name == "" || slices.Contains(e.schedules, name) {
+			out = append(out, e.String())
+		}
+	}
+	return out
+}

@@ -1,0 +1,68 @@
+// Package schedules manages the schedules for snapshots. It carries out the calls about them, and on the leader it has
+// the snapshots made that are due, and deletes those that need not be kept. DESIGN.md says why no failure loses a
+// snapshot or makes one twice. Package internal/schedule has the calendar and the rules.
+package schedules
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/events"
+	"github.com/pmsapp/pmsapp/appliance/requests"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
+	reader "github.com/pmsapp/pmsapp/replication/snapshot"
+)
+
+// Cluster is the part of *cluster.Cluster that this package needs.
+type Cluster interface {
+	ID() ids.Cluster
+	Self() ids.Node
+	IsLeader() bool
+	State() *catalog.State
+	Propose(ctx context.Context, c catalog.Command) (catalog.Result, error)
+}
+
+// Controller is the part of *controller.Controller that this package needs.
+type Controller interface {
+	Status() controller.Status
+	Snapshot(ctx context.Context, req controller.Snapshot) ([]catalog.Snapshot, error)
+	OpenSnapshot(x catalog.Snapshot) (*reader.Device, error)
+	LostBytes(v ids.Volume) map[ids.ID]int64
+}
+
+// Config has what a Manager needs of its node.
+type Config struct {
+	Cluster    Cluster
+	Controller Controller
+	Requests   requests.Proposer
+	EventLog   *events.Log
+	Log        *slog.Logger
+	// Now returns the time on which the clocks of the nodes agree.
+	Now func() time.Time
+	// Describe returns a snapshot as the API shows it.
+	Describe func(st *catalog.State, x catalog.Snapshot) api.Snapshot
+}
+
+// Manager manages the schedules on one node. Its methods are safe for concurrent use.
+type Manager struct {
+	Config
+	scheduler scheduler
+}
+
+var _ api.SchedulesBackend = (*Manager)(nil)
+
+// New makes a Manager. No snapshots are made until Run is called.
+func New(c Config) *Manager { return &Manager{Config: c} }
+
+// IsSnapshotDue tells whether a schedule is having a snapshot made, or waits for one.
+func (m *Manager) IsSnapshotDue() bool { return m.scheduler.isWaiting() }
+
+// Troubles returns the warnings about schedules that are late, or whose last snapshot left volumes out.
+func (m *Manager) Troubles(st *catalog.State) []string { return m.scheduler.warnings(st, time.Now()) }
+
+// OverLimit returns the warnings about schedules that will keep more snapshots than the catalog takes.
+func OverLimit(st *catalog.State) []string { return excessesOf(excesses(st), "") }

@@ -1,0 +1,154 @@
+package schedules
+
+import (
+	"context"
+	"crypto/sha256"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/agreed"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
+)
+
+const (
+	// scheduleEvery is how often the leader looks at the schedules.
+	scheduleEvery = 5 * time.Second
+	// scheduleEven is for how long the clocks must have run evenly before snapshots are made or deleted by them. So a
+	// machine that starts with a wrong clock has time to correct it.
+	scheduleEven = time.Minute
+	// pruneWithin is how long the deletion of old snapshots may take.
+	pruneWithin = 10 * time.Second
+)
+
+// Run makes the snapshots that are due, and deletes those that need not be kept, while this node leads. It returns
+// when ctx ends. The other nodes follow the clocks, too, so a new leader knows whether the time has jumped.
+func (m *Manager) Run(ctx context.Context) {
+	begun := time.Now()
+	var clock agreed.Dates
+	tick := time.NewTicker(scheduleEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		now := m.Now()
+		clock.Hear(now, time.Since(begun))
+		st := m.Cluster.State()
+		switch {
+		case !m.Cluster.IsLeader() || st.Leader != m.Cluster.Self():
+			m.scheduler.forget()
+		case clock.Even() >= scheduleEven && len(st.Schedules) > 0:
+			m.followSchedules(ctx, st, now)
+		}
+	}
+}
+
+func (m *Manager) followSchedules(ctx context.Context, st *catalog.State, now time.Time) {
+	// Usually old snapshots are deleted after a new one was made. If there is no room for new ones, old ones go first.
+	if crowded(st) {
+		for _, x := range st.SchedulesByName() {
+			m.prune(ctx, x.ID)
+		}
+		st = m.Cluster.State()
+	}
+	for _, d := range m.scheduler.due(st, now, time.Now(), m.volumeStates()) {
+		d, err := d.carryOut(ctx, st, m)
+		if err != nil && len(d.volumes) > 1 && m.scheduler.isLate(d.schedule.ID, time.Now()) {
+			d, err = m.takeEach(ctx, d)
+		}
+		m.scheduler.ended(d, err, time.Now())
+		if err != nil {
+			m.Log.Warn("a snapshot that is due could not be made; it is tried again", "schedule", d.schedule.Name,
+				"err", err)
+			continue
+		}
+		m.prune(ctx, d.schedule.ID)
+	}
+}
+
+// takeEach makes a separate snapshot of each volume, after the volumes could not get one of the same instant for a
+// long time. So a single volume that is too slow does not leave the others without a snapshot. It returns d with the
+// volumes that got none in lacks, and an error only if no volume got one.
+func (m *Manager) takeEach(ctx context.Context, d dueSnapshot) (dueSnapshot, error) {
+	all, st := d.volumes, m.Cluster.State()
+	var failed error
+	made := 0
+	for _, v := range all {
+		d.volumes = []ids.Volume{v}
+		if _, err := m.take(ctx, d, d.group(v)); err != nil {
+			failed = err
+			d.lacks = append(d.lacks, lack{st.Volumes[v].Name, err.Error()})
+			continue
+		}
+		made++
+	}
+	if d.volumes = all; made > 0 {
+		return d, nil
+	}
+	return d, failed
+}
+
+// volumeStates returns the state of each volume, as the controller has it.
+func (m *Manager) volumeStates() map[ids.Volume]controller.State {
+	out := map[ids.Volume]controller.State{}
+	for _, v := range m.Controller.Status().Volumes {
+		out[v.Volume] = v.State
+	}
+	return out
+}
+
+// groupOf derives the id of a group of snapshots from what they are for. So there is only one, however often it is
+// tried.
+func groupOf(parts ...string) ids.ID {
+	sum := sha256.Sum256([]byte(strings.Join(parts, " ")))
+	return ids.ID(sum[:16])
+}
+
+// group returns the id of the group to which the snapshots belong. alone has the volumes if only some of the
+// schedule's volumes get a snapshot.
+func (d dueSnapshot) group(alone ...ids.Volume) ids.ID {
+	what := []string{"schedule", d.schedule.ID.String(), d.at.UTC().Format(time.RFC3339)}
+	if len(alone) == 0 && d.at.Equal(d.schedule.Done) { // the first snapshot left these volumes out
+		alone = d.volumes
+	}
+	for _, v := range alone {
+		what = append(what, v.String())
+	}
+	return groupOf(what...)
+}
+
+// take makes the snapshots that a schedule needs for one time.
+func (m *Manager) take(ctx context.Context, d dueSnapshot, group ids.ID) ([]catalog.Snapshot, error) {
+	ctx, cancel := context.WithTimeout(ctx, controller.SnapshotWithin(len(d.volumes)))
+	defer cancel()
+	wish := catalog.TakeSnapshot{Group: group, By: catalog.BySchedule,
+		Name: snapshotName(m.Cluster.State(), d.schedule, d.at, time.Now(), d.volumes),
+		Due:  &catalog.Due{Schedule: d.schedule.ID, At: d.at}}
+	return m.Controller.Snapshot(ctx, controller.Snapshot{Volumes: d.volumes, Wish: wish})
+}
+
+// prune deletes the snapshots that a schedule does not keep any more. It is called after the schedule has made a new
+// one. So none is deleted while no new ones can be made, and an admin has time to correct a mistake in the rules.
+func (m *Manager) prune(ctx context.Context, id ids.ID) {
+	st := m.Cluster.State()
+	x := st.Schedules[id]
+	old := outdated(st, x)
+	if len(old) == 0 {
+		return
+	}
+	unusual := manyDeleted(st, x, old)
+	ctx, cancel := context.WithTimeout(ctx, pruneWithin)
+	defer cancel()
+	if _, err := m.Cluster.Propose(ctx, catalog.Command{Body: catalog.PruneSnapshots{Epoch: st.Epoch, Schedule: id,
+		Snapshots: old}}); err != nil {
+		m.Log.Info("old snapshots of a schedule stay until the next ones are made", "schedule", x.Name, "err", err)
+		return
+	}
+	if unusual != "" {
+		m.EventLog.Add(catalog.Event{Kind: string(controller.SnapshotDropped), Text: unusual})
+	}
+}

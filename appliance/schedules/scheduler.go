@@ -1,0 +1,307 @@
+package schedules
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/requests"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/schedule"
+	"github.com/pmsapp/pmsapp/replication/controller"
+)
+
+const (
+	// scheduleSettles is how long a snapshot waits for volumes that are not served yet. After that it is made without
+	// them. A failover takes seconds.
+	scheduleSettles = time.Minute
+	// scheduleRetry is the pause after the first failed attempt. The pauses become longer, up to scheduleRest, because
+	// in each attempt the I/O of hosts may wait for a moment.
+	scheduleRetry, scheduleRest = time.Minute, 5 * time.Minute
+	// scheduleLate is how long a snapshot may be overdue before people are warned. If the volumes could not get a
+	// snapshot of the same instant by then, each of them gets one by itself.
+	scheduleLate = 10 * time.Minute
+)
+
+// scheduler decides which schedules need a snapshot now, and remembers what came of the last attempts. It works only
+// while this node leads. The catalog knows which snapshots were made, so the next leader makes none of them twice.
+// Times named at only measure how much time has passed, and setting a clock does not change that. The methods are safe
+// for concurrent use.
+type scheduler struct {
+	mu    sync.Mutex          // guards what follows
+	late  map[ids.ID]lateness // schedules that wait for a snapshot
+	lacks map[ids.ID][]lack   // volumes that the latest snapshot of a schedule left out
+}
+
+// lateness says since when a schedule waits for a snapshot, and why.
+type lateness struct {
+	since time.Time // when the schedule began to wait
+	next  time.Time // when the next attempt may begin
+	why   string    // why there is no snapshot yet
+	rest  bool      // there is a snapshot, but it left some volumes out
+}
+
+// lack is a volume that a snapshot left out, and the reason.
+type lack struct{ volume, why string }
+
+// dueSnapshot is a snapshot that a schedule needs now.
+type dueSnapshot struct {
+	schedule catalog.Schedule
+	at       time.Time    // the time in the schedule for which it is made
+	volumes  []ids.Volume // the volumes that can have it
+	lacks    []lack       // the volumes that cannot
+}
+
+// due returns the snapshots that have to be made now. serving has the state of each volume, as the controller reports
+// it.
+func (k *scheduler) due(st *catalog.State, now, at time.Time, serving map[ids.Volume]controller.State) []dueSnapshot {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.begin()
+	var out []dueSnapshot
+	for _, x := range st.SchedulesByName() {
+		calendar, err := x.Times.Calendar()
+		if err != nil || x.Paused {
+			delete(k.late, x.ID)
+			continue
+		}
+		d := dueSnapshot{schedule: x, at: calendar.Due(now, x.Done)}
+		rest := d.at.IsZero()
+		l, known := k.late[x.ID]
+		if !known || l.rest != rest {
+			l = lateness{since: at, rest: rest}
+		}
+		if at.Before(l.next) {
+			continue
+		}
+		var soon bool
+		d.volumes, d.lacks, soon = snapshotable(st, x, serving)
+		if rest {
+			d = k.rest(st, d)
+		}
+		switch {
+		case rest && len(d.volumes) == 0:
+			delete(k.late, x.ID)
+			k.lacks[x.ID] = d.lacks // volumes that were deleted or renamed are not in it
+			continue
+		case len(d.volumes) == 0:
+			l.why = whyNone(x, d.lacks)
+		case rest || !soon || at.Sub(l.since) >= scheduleSettles:
+			out = append(out, d)
+		}
+		k.late[x.ID] = l
+	}
+	return out
+}
+
+// begin prepares k when this node has become leader. The caller holds k.mu.
+func (k *scheduler) begin() {
+	if k.late == nil {
+		k.late, k.lacks = map[ids.ID]lateness{}, map[ids.ID][]lack{}
+	}
+}
+
+// rest turns d into a snapshot of the volumes that the last one left out, and that can have it now.
+func (k *scheduler) rest(st *catalog.State, d dueSnapshot) dueSnapshot {
+	left := func(volume string) bool {
+		return slices.ContainsFunc(k.lacks[d.schedule.ID], func(l lack) bool { return l.volume == volume })
+	}
+	d.at = d.schedule.Done
+	d.volumes = slices.DeleteFunc(d.volumes, func(v ids.Volume) bool { return !left(st.Volumes[v].Name) })
+	d.lacks = slices.DeleteFunc(d.lacks, func(l lack) bool { return !left(l.volume) })
+	return d
+}
+
+// ended records the outcome of an attempt to make a snapshot.
+func (k *scheduler) ended(d dueSnapshot, err error, at time.Time) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.begin()
+	if err != nil {
+		l, known := k.late[d.schedule.ID]
+		if !known {
+			l = lateness{since: at, rest: d.at.Equal(d.schedule.Done)}
+		}
+		l.next, l.why = at.Add(min(scheduleRetry+at.Sub(l.since)/2, scheduleRest)), err.Error()
+		k.late[d.schedule.ID] = l
+		return
+	}
+	delete(k.late, d.schedule.ID)
+	k.lacks[d.schedule.ID] = d.lacks
+}
+
+// isLate tells whether a schedule has been waiting for a snapshot for longer than it should.
+func (k *scheduler) isLate(id ids.ID, at time.Time) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	l, ok := k.late[id]
+	return ok && at.Sub(l.since) >= scheduleLate
+}
+
+// forget drops everything that k remembers, because this node does not lead.
+func (k *scheduler) forget() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.late, k.lacks = nil, nil
+}
+
+// troubles says why a schedule has made no snapshot lately, or which volumes the last one left out.
+func (k *scheduler) troubles(x catalog.Schedule, at time.Time) (out []string) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if x.Paused {
+		return nil
+	}
+	if l, ok := k.late[x.ID]; ok && !l.rest && at.Sub(l.since) >= scheduleLate {
+		why := l.why
+		if why == "" {
+			why = "some volumes are not served yet"
+		}
+		return []string{fmt.Sprintf("there is no new snapshot, though one is due since %s: %s",
+			l.since.UTC().Format("2006-01-02 15:04 MST"), why)}
+	}
+	for _, l := range k.lacks[x.ID] {
+		out = append(out, fmt.Sprintf("volume %s was left out of the last snapshot: %s", l.volume, l.why))
+	}
+	return out
+}
+
+// warnings returns the troubles of all schedules for pmsapp status.
+func (k *scheduler) warnings(st *catalog.State, at time.Time) (out []string) {
+	for _, x := range st.SchedulesByName() {
+		for _, text := range k.troubles(x, at) {
+			out = append(out, fmt.Sprintf("schedule %s: %s", x.Name, text))
+		}
+	}
+	return out
+}
+
+// pausedFor is how long a paused schedule must have missed a snapshot before people are reminded of the pause.
+const pausedFor = 24 * time.Hour
+
+// Paused names the schedules that are paused and have missed a snapshot for a day, which an admin may have
+// forgotten.
+func Paused(st *catalog.State, now time.Time) (out []string) {
+	for _, x := range st.SchedulesByName() {
+		calendar, err := x.Times.Calendar()
+		if err == nil && x.Paused && now.Sub(calendar.Next(x.Done)) >= pausedFor {
+			out = append(out, fmt.Sprintf("schedule %s is paused, and has made no snapshots since %s: pmsapp schedule "+
+				"resume %s", x.Name, x.Done.UTC().Format("2006-01-02 15:04 MST"), x.Name))
+		}
+	}
+	return out
+}
+
+// snapshotable returns the volumes of a schedule that can have a snapshot now, and those that cannot. soon says that
+// some of the latter will probably be served in a moment.
+func snapshotable(st *catalog.State, x catalog.Schedule, serving map[ids.Volume]controller.State) (can []ids.Volume,
+	lacks []lack, soon bool) {
+	for _, v := range st.VolumesByName() {
+		if requests.MaySnapshot(st, v) != nil || !schedule.Matches(x.Volumes, v.Name) {
+			continue
+		}
+		why := ""
+		switch state := serving[v.ID]; {
+		case catalog.IsFull(st.Snapshots[v.ID]):
+			why = fmt.Sprintf("it has %d snapshots, which is the most; delete some", catalog.MaxSnapshots)
+		case v.GoingBack != nil:
+			why = "it was going back to a snapshot"
+		case state == controller.Waits || state == controller.NeedsForce:
+			why = "it was not served"
+		case state != controller.Serving:
+			why, soon = "it was not served yet", true
+		}
+		if why == "" {
+			can = append(can, v.ID)
+		} else {
+			lacks = append(lacks, lack{v.Name, why})
+		}
+	}
+	return can, lacks, soon
+}
+
+// whyNone says why none of a schedule's volumes can have a snapshot.
+func whyNone(x catalog.Schedule, lacks []lack) string {
+	if len(lacks) == 0 {
+		return fmt.Sprintf("no volume is named %s; pmsapp schedule set %s --volumes changes that, and schedule pause "+
+			"stops it", strings.Join(x.Volumes, " or "), x.Name)
+	}
+	return fmt.Sprintf("none of its volumes can have one now; %s: %s", lacks[0].volume, lacks[0].why)
+}
+
+// outdated returns the snapshots that the rules of a schedule do not keep any more. Locked snapshots do not count for
+// the rules, as in Proxmox. Neither do snapshots that no node has as a whole, so that a damaged snapshot never takes
+// the place of a good one.
+func outdated(st *catalog.State, x catalog.Schedule) map[ids.Volume][]ids.ID {
+	calendar, err := x.Times.Calendar()
+	if err != nil || x.Paused {
+		return nil
+	}
+	out := map[ids.Volume][]ids.ID{}
+	for id, v := range st.Volumes {
+		var good []catalog.Snapshot
+		var times []time.Time
+		for _, s := range st.Snapshots[id] {
+			if s.Due != nil && s.Due.Schedule == x.ID && len(s.Whole) > 0 && (s.LockedUntil.IsZero() || s.Unlocked) {
+				good, times = append(good, s), append(times, s.Due.At)
+			}
+		}
+		if len(good) <= 1 || v.GoingBack != nil {
+			continue
+		}
+		for i, rule := range calendar.Keep(x.Keep, times) {
+			if rule == schedule.None && good[i].Export == nil {
+				out[id] = append(out[id], good[i].ID)
+			}
+		}
+	}
+	return out
+}
+
+// crowded tells whether the catalog has no room for a new snapshot of every volume.
+func crowded(st *catalog.State) bool {
+	all := len(st.Volumes)
+	for _, list := range st.Snapshots {
+		all += len(list)
+		if catalog.IsFull(list) {
+			return true
+		}
+	}
+	return all > catalog.MaxAllSnapshots
+}
+
+// snapshotName names the snapshots of a schedule after the time for which they are made, in the schedule's time zone.
+// If one of the volumes has a snapshot of that name, the name contains the present time instead, as exactly as
+// necessary.
+func snapshotName(st *catalog.State, x catalog.Schedule, at, now time.Time, volumes []ids.Volume) string {
+	zone, err := time.LoadLocation(x.Times.Zone)
+	if err != nil {
+		zone = time.UTC
+	}
+	name := x.Name + "-" + at.In(zone).Format("2006-01-02T15:04")
+	for _, form := range []string{"2006-01-02T15:04:05", "2006-01-02T15:04:05.00"} {
+		if !slices.ContainsFunc(volumes, func(v ids.Volume) bool {
+			_, err := st.SnapshotOf(v, name)
+			return err == nil
+		}) {
+			break
+		}
+		name = x.Name + "-" + now.In(zone).Format(form)
+	}
+	return name
+}
+
+// isWaiting tells whether a schedule is having a snapshot made, or waits for one.
+func (k *scheduler) isWaiting() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, l := range k.late {
+		if !l.rest {
+			return true
+		}
+	}
+	return false
+}

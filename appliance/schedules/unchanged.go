@@ -1,0 +1,169 @@
+package schedules
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// This file carries out what a schedule needs at one of its times. A volume that has not changed since the schedule's
+// last snapshot of it gets no new one. If no volume has changed, only the time is recorded.
+
+const (
+	// compareWithin limits how long the leader looks for changes. A volume of which nothing is known by then counts as
+	// changed.
+	compareWithin = 10 * time.Second
+	// comparedAtOnce is how many volumes are looked at in parallel.
+	comparedAtOnce = 16
+)
+
+// snapshotter is what dueSnapshot.carryOut needs. Manager implements it.
+type snapshotter interface {
+	// changed returns those of the volumes that may have changed since the last snapshot that the schedule has made of
+	// them, in the same order. Volumes without such a snapshot are among them.
+	changed(ctx context.Context, x catalog.Schedule, volumes []ids.Volume) []ids.Volume
+	// take makes the snapshots, under the id of a group.
+	take(ctx context.Context, d dueSnapshot, group ids.ID) ([]catalog.Snapshot, error)
+	// record commits a command to the catalog.
+	record(ctx context.Context, body catalog.Body) error
+}
+
+// carryOut makes a snapshot of the volumes that have changed, or records that none has. It returns d with the volumes
+// that still need a snapshot in lacks.
+//
+// A volume that is left out must not change before the others have their snapshot. Otherwise this snapshot and the
+// last one of that volume would not show the same instant. So carryOut looks again afterwards. If one of the volumes
+// has changed in the meantime, all of them get a snapshot of the same instant.
+func (d dueSnapshot) carryOut(ctx context.Context, st *catalog.State, s snapshotter) (dueSnapshot, error) {
+	all := d.volumes
+	d.volumes = s.changed(ctx, d.schedule, all)
+	if len(d.volumes) == 0 {
+		d.volumes = all
+		if d.at.Equal(d.schedule.Done) { // the time is recorded already
+			return d, nil
+		}
+		return d, s.record(ctx, d.nothingNew())
+	}
+	made, err := s.take(ctx, d, d.group())
+	if err != nil {
+		return d, err
+	}
+	before := d.lacks
+	d.lacks = slices.Concat(before, leftOut(st, d.volumes, made))
+	if len(d.volumes) == len(all) {
+		return d, nil
+	}
+	rest := slices.DeleteFunc(slices.Clone(all), func(v ids.Volume) bool { return slices.Contains(d.volumes, v) })
+	late := s.changed(ctx, d.schedule, rest)
+	if len(late) == 0 {
+		return d, nil
+	}
+	d.volumes = all
+	made, err = s.take(ctx, d, d.group(all...))
+	if err != nil {
+		for _, v := range late {
+			d.lacks = append(d.lacks, lack{st.Volumes[v].Name, err.Error()})
+		}
+		return d, nil
+	}
+	d.lacks = slices.Concat(before, leftOut(st, all, made))
+	return d, nil
+}
+
+// leftOut returns those of the volumes of which no snapshot was made. An earlier attempt for the same time may have
+// been under way still, and may have asked for fewer volumes. Then its snapshots are the answer.
+func leftOut(st *catalog.State, volumes []ids.Volume, made []catalog.Snapshot) (out []lack) {
+	for _, v := range volumes {
+		if !slices.ContainsFunc(made, func(x catalog.Snapshot) bool { return x.Volume == v }) {
+			out = append(out, lack{st.Volumes[v].Name, "it changed only after an earlier attempt had begun"})
+		}
+	}
+	return out
+}
+
+// nothingNew returns the command that records that the schedule needs no snapshot for the time d.at. So neither this
+// leader nor a later one makes it.
+func (d dueSnapshot) nothingNew() catalog.PutSchedule {
+	x := d.schedule
+	x.Done = d.at
+	return catalog.PutSchedule{Schedule: x, Seen: x.Changed}
+}
+
+// lastOf returns the newest snapshot that a schedule has made of a volume. found is false if there is none, or if no
+// node has the whole snapshot.
+func lastOf(st *catalog.State, x catalog.Schedule, v ids.Volume) (last catalog.Snapshot, found bool) {
+	for _, s := range slices.Backward(st.SnapshotsOf(v)) {
+		if s.Due != nil && s.Due.Schedule == x.ID {
+			return s, len(s.Whole) > 0
+		}
+	}
+	return catalog.Snapshot{}, false
+}
+
+// changed implements snapshotter.
+func (m *Manager) changed(ctx context.Context, x catalog.Schedule, volumes []ids.Volume) []ids.Volume {
+	ctx, cancel := context.WithTimeout(ctx, compareWithin)
+	defer cancel()
+	st := m.Cluster.State()
+	same := make([]bool, len(volumes))
+	turns := make(chan struct{}, comparedAtOnce)
+	var work sync.WaitGroup
+	for i, v := range volumes {
+		last, found := lastOf(st, x, v)
+		if !found {
+			continue
+		}
+		work.Go(func() {
+			turns <- struct{}{}
+			defer func() { <-turns }()
+			same[i] = m.isUnchanged(ctx, st.Volumes[v], last)
+		})
+	}
+	work.Wait()
+	var out []ids.Volume
+	for i, v := range volumes {
+		if !same[i] {
+			out = append(out, v)
+		}
+	}
+	return out
+}
+
+// errDiffers ends a comparison at the first difference.
+var errDiffers = errors.New("the volume has changed")
+
+// isUnchanged tells whether a volume certainly has the content that it had when a snapshot of it was made. A member of
+// the in-sync set knows that from the old bytes that it keeps for snapshots, so no data is read. If no member can
+// tell, the answer is false. The files of a share tell it by their times.
+func (m *Manager) isUnchanged(ctx context.Context, v catalog.Volume, last catalog.Snapshot) bool {
+	if v.Size != last.Size || v.GoingBack != nil || m.Controller.LostBytes(v.ID)[last.ID] > 0 {
+		return false
+	}
+	if v.Share {
+		t := m.Cluster.State().Trees[v.ID]
+		return t != nil && last.Files != nil && !t.ChangedSince(last.Files.Clock)
+	}
+	d, err := m.Controller.OpenSnapshot(last)
+	if err != nil {
+		return false
+	}
+	defer d.Close()
+	return d.Diff(ctx, ids.ID{}, 0, v.Size, func(block.Extent) error { return errDiffers }) == nil
+}
+
+// record implements snapshotter.
+func (m *Manager) record(ctx context.Context, body catalog.Body) error {
+	ctx, cancel := context.WithTimeout(ctx, pruneWithin)
+	defer cancel()
+	if _, err := m.Cluster.Propose(ctx, catalog.Command{Body: body}); err != nil {
+		return fmt.Errorf("recording that no volume has changed: %w", err)
+	}
+	return nil
+}

@@ -121,7 +121,8 @@ func (m *Manager) RemoveUser(ctx context.Context, request, name string, tokens b
 	if _, there := before.Users[name]; again && there { // the call is repeated, and somebody has the name since
 		return api.RemovedUser{Done: true}, nil
 	}
-	if err := m.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.RemoveUser{Name: name}}); err != nil {
+	err = m.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.RemoveUser{Name: name}})
+	if err != nil {
 		return api.RemovedUser{}, err
 	}
 	st := m.Cluster.State()

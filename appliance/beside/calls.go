@@ -36,7 +36,8 @@ func (m *Mover) SetBeside(ctx context.Context, request string, s api.SetBeside) 
 	if err := requests.MayWrite(m.Cluster.State(), catalog.BesideSince, "this setting"); err != nil {
 		return api.Beside{}, err
 	}
-	if err := m.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.SetBeside{On: *s.On}}); err != nil {
+	err := m.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.SetBeside{On: *s.On}})
+	if err != nil {
 		return api.Beside{}, err
 	}
 	return m.Beside(ctx)

@@ -87,7 +87,8 @@ func (m *Mover) KeepChosen(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	if err := m.Requests.Propose(ctx, catalog.Command{Body: catalog.KeepLeader{For: Chosen, Chosen: true}}); err != nil {
+	err := m.Requests.Propose(ctx, catalog.Command{Body: catalog.KeepLeader{For: Chosen, Chosen: true}})
+	if err != nil {
 		m.Log.Warn("it could not be recorded that an admin has named the leader, so the leadership may soon move by "+
 			"itself", "err", err)
 	}

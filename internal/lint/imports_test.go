@@ -25,8 +25,23 @@ var layers = map[string][]string{
 	"systemtest":  {"packaging", "plugin", "appliance", "cluster", "target", "replication", "nfs", "internal"},
 }
 
+// subjects are the packages that carry out one subject of the API each. They get what they need of the node from
+// package admin, by interfaces of their own. So they import neither each other nor nodeParts.
+var (
+	subjects  = []string{"appliance/schedules", "appliance/accounts", "appliance/beside"}
+	nodeParts = []string{"appliance", "appliance/admin", "appliance/pools", "appliance/shares", "appliance/views",
+		"appliance/vip", "appliance/notify", "appliance/metrics", "cluster"}
+)
+
+// isWalledOff tells whether a subject would reach past its interfaces by an import.
+func isWalledOff(from, to string) bool {
+	const module = "github.com/pmsapp/pmsapp/"
+	from, to = strings.TrimPrefix(from, module), strings.TrimPrefix(to, module)
+	return from != to && contains(subjects, from) && (contains(subjects, to) || contains(nodeParts, to))
+}
+
 // TestImports checks the direction of imports: cmd imports plugin and appliance, plugin imports appliance, appliance
-// imports its siblings, and those import internal.
+// imports its siblings, and those import internal. It also keeps the subjects apart.
 func TestImports(t *testing.T) {
 	out, err := exec.Command("go", "list", "-json=ImportPath,Imports,TestImports,XTestImports",
 		"github.com/pmsapp/pmsapp/...").Output()
@@ -50,7 +65,7 @@ func TestImports(t *testing.T) {
 			t.Errorf("%s: a top-level folder that ARCHITECTURE.md does not know", p.ImportPath)
 		}
 		for _, imp := range append(append(p.Imports, p.TestImports...), p.XTestImports...) {
-			if to := top(imp); to != "" && to != from && !contains(allowed, to) {
+			if to := top(imp); to != "" && to != from && !contains(allowed, to) || isWalledOff(p.ImportPath, imp) {
 				t.Errorf("%s imports %s", p.ImportPath, imp)
 			}
 		}

@@ -96,11 +96,11 @@ func (c *Cluster) mayJoin(req joinRequest) (former ids.Node, err error) {
 	switch n, taken := st.NodeLike(req.Name); {
 	case !taken || n.ID == req.Node:
 	case !st.IsFormer(n.ID):
-		return former, fmt.Errorf("%w: a node named %s exists; choose another name in the configuration", ErrToken,
+		return former, fmt.Errorf("%w: a node named %s exists; choose another name in the configuration", errNameTaken,
 			n.Name)
 	case req.Witness && len(n.Pools) > 0:
 		return former, fmt.Errorf("%w: %s was a storage node when the catalog was backed up: let it join as one, or "+
-			"choose another name", ErrToken, req.Name)
+			"choose another name", errNameTaken, req.Name)
 	default:
 		former = n.ID
 	}

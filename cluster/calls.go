@@ -10,6 +10,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -31,6 +32,9 @@ type message struct {
 	Replaced bool `json:"replaced,omitempty"`
 	// Pool is set together with the code of ErrPoolCopied, and names that pool.
 	Pool ids.Pool `json:"pool,omitzero"`
+	// Reason and Field are the facts of the error (package fault). Older programs send none.
+	Reason string `json:"reason,omitempty"`
+	Field  string `json:"field,omitempty"`
 }
 
 // Handler answers calls of one method. from is the node that called.
@@ -101,6 +105,7 @@ func answer(ctx context.Context, c net.Conn, from ids.Node, limit uint32, find f
 		out.Error = fmt.Sprintf("the call %.40q is not known here", m.Method)
 	} else if v, err := h(ctx, from, m.Body); err != nil {
 		out.Error = err.Error()
+		out.Reason, out.Field = fault.Facts(err)
 		for code, e := range codes() {
 			if errors.Is(err, e) {
 				out.Code = code
@@ -140,16 +145,7 @@ func ask(ctx context.Context, c net.Conn, method string, in, out any) error {
 		return fmt.Errorf("%w: %s: %w", ErrCall, method, err)
 	}
 	if m.Error != "" {
-		if m.Replaced {
-			return &remoteError{m.Error, ErrReplaced}
-		}
-		if !m.Pool.IsZero() {
-			return &poolCopied{m.Pool, m.Error}
-		}
-		if e, ok := codes()[m.Code]; ok {
-			return &remoteError{m.Error, e}
-		}
-		return &remoteError{m.Error, ErrCall}
+		return fault.With(m.Reason, m.Field, m.failure())
 	}
 	if out == nil {
 		return nil
@@ -158,6 +154,20 @@ func ask(ctx context.Context, c net.Conn, method string, in, out any) error {
 		return fmt.Errorf("%w: %s: %w", ErrCall, method, err)
 	}
 	return nil
+}
+
+// failure returns the error that an answer reports.
+func (m message) failure() error {
+	if m.Replaced {
+		return &remoteError{m.Error, ErrReplaced}
+	}
+	if !m.Pool.IsZero() {
+		return &poolCopied{m.Pool, m.Error}
+	}
+	if e, ok := codes()[m.Code]; ok {
+		return &remoteError{m.Error, e}
+	}
+	return &remoteError{m.Error, ErrCall}
 }
 
 // remoteError is an error that another node has returned. Its field is has the corresponding error of this package.

@@ -27,6 +27,8 @@ var (
 	ErrBackup = errors.New("no backup of a catalog")
 	// ErrToken is returned when a text is not a join token, or when the cluster refused the token.
 	ErrToken = errors.New("the join token was refused")
+	// errNameTaken is the ErrToken for a machine that wants the name of another node. The token stays valid.
+	errNameTaken = fault.With(fault.NameTaken, "name", ErrToken)
 	// ErrRemoved is returned when this node was removed from the cluster.
 	ErrRemoved = errors.New("this node was removed from the cluster")
 	// ErrReplaced is returned when another machine has taken over this node's name or its pools.

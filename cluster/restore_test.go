@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -160,9 +161,11 @@ func TestRestore(t *testing.T) {
 	}
 	taken := newMachine(t, 5)
 	taken.name = second.name
-	if err := join(taken, false); !errors.Is(err, ErrToken) ||
-		!strings.Contains(err.Error(), "a node named node1 exists") {
-		t.Fatal(err)
+	refused := join(taken, false)
+	// The set-up of release 0.2.0 looks for the words "choose another name".
+	if reason, field := fault.Facts(refused); !errors.Is(refused, ErrToken) || reason != fault.NameTaken ||
+		field != "name" || !strings.Contains(refused.Error(), "a node named node1 exists; choose another name") {
+		t.Fatal(refused, reason, field)
 	}
 
 	// The third machine has a newer catalog but no quorum, and the new cluster ignores it.

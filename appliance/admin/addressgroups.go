@@ -71,13 +71,13 @@ func memberOf(group, name string, w api.NewGroupMember) (m catalog.GroupMember, 
 	case strings.Trim(name, ".") == "" || strings.Trim(name, signs) != "" || len(name) > catalog.MaxMemberNameBytes:
 		return m, api.Errorf(api.ErrInvalid, "use letters, digits and - _ . :", "a member cannot be named %.100q", name)
 	case len(w.Addresses) == 0 || len(w.Addresses) > catalog.MaxMemberNetworks:
-		return m, api.Errorf(api.ErrInvalid, "", "addresses: a member has 1 to %d, and not %d",
+		return m, api.Errorf(api.ErrInvalid.In("addresses"), "", "addresses: a member has 1 to %d, and not %d",
 			catalog.MaxMemberNetworks, len(w.Addresses))
 	}
 	m.Name = name
 	if w.Initiator != "" {
 		if m.Initiator, err = targets.CheckInitiator(w.Initiator); err != nil {
-			return m, api.Errorf(api.ErrInvalid, "", "initiator: %v", err)
+			return m, api.Errorf(api.ErrInvalid.In("initiator"), "", "initiator: %v", err)
 		}
 	}
 	m.Networks, err = networksOf(w.Addresses)

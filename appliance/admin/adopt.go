@@ -21,7 +21,8 @@ func (b *Backend) AdoptVolume(ctx context.Context, request, id string, w api.Ado
 		w.Logical = 512
 	}
 	if w.Logical != 512 && w.Logical != 4096 {
-		return api.Volume{}, api.Errorf(api.ErrInvalid, "", "logical_block: %d is neither 512 nor 4096", w.Logical)
+		return api.Volume{}, api.Errorf(api.ErrInvalid.In("logical_block"), "",
+			"logical_block: %d is neither 512 nor 4096", w.Logical)
 	}
 	memory, err := inMemory(w.Durability)
 	if err != nil {

@@ -18,7 +18,8 @@ func inMemory(d string) (bool, error) {
 	case api.Memory:
 		return true, nil
 	}
-	return false, api.Errorf(api.ErrInvalid, "", "durability: %.20q is neither %s nor %s", d, api.Disk, api.Memory)
+	return false, api.Errorf(api.ErrInvalid.In("durability"), "", "durability: %.20q is neither %s nor %s", d, api.Disk,
+		api.Memory)
 }
 
 // SetDurability implements api.Backend. If the volume is served, it waits for a moment until hosts can see the change.
@@ -29,7 +30,7 @@ func (b *Backend) SetDurability(ctx context.Context, request, name string, w api
 	}
 	memory, err := inMemory(w.Durability)
 	if err == nil && w.Durability == "" {
-		err = api.Errorf(api.ErrInvalid, "", "durability: name %s or %s", api.Disk, api.Memory)
+		err = api.Errorf(api.ErrInvalid.In("durability"), "", "durability: name %s or %s", api.Disk, api.Memory)
 	}
 	if err != nil {
 		return api.Volume{}, err

@@ -252,7 +252,8 @@ func (b *Backend) RemovePool(ctx context.Context, request, name string, w api.Re
 		return api.Emptying{}, err
 	}
 	if w.Pool == "" {
-		return api.Emptying{}, api.Errorf(api.ErrInvalid, "pmsapp pool list shows them", "pool: name its path")
+		return api.Emptying{}, api.Errorf(api.ErrInvalid.In("pool"), "pmsapp pool list shows them",
+			"pool: name its path")
 	}
 	pool, err := poolOf(m, w.Pool)
 	if err != nil {

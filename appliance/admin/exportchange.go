@@ -19,7 +19,7 @@ func changedExport(st *catalog.State, v ids.Volume, w api.NewLUN) (e catalog.Exp
 	switch {
 	case w.AddInitiators == nil:
 	case w.Initiators != nil || len(w.AddInitiators) == 0:
-		return e, api.Errorf(api.ErrInvalid, "",
+		return e, api.Errorf(api.ErrInvalid.In("add_initiators"), "",
 			"add_initiators needs at least one name, and takes the place of initiators")
 	case !exported || len(old.Initiators) > 0:
 		w.Initiators = slices.Clone(old.Initiators)

@@ -56,7 +56,7 @@ func (b *Backend) ForceVolume(ctx context.Context, request, name string, f api.F
 	case f.Confirm == "":
 		return out, nil
 	case f.Confirm != v.Name:
-		return out, api.Errorf(api.ErrInvalid, "", "confirm: %q is not the name of the volume", f.Confirm)
+		return out, api.Errorf(api.ErrInvalid.In("confirm"), "", "confirm: %q is not the name of the volume", f.Confirm)
 	}
 	if err := b.Controller.ForceVolume(ctx, controller.ForceVolume{Volume: v.ID, Node: to.ID, Pool: pool,
 		Lineage:    lineage,

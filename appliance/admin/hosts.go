@@ -21,7 +21,7 @@ import (
 // AddHost implements api.Backend.
 func (b *Backend) AddHost(ctx context.Context, request string, w api.NewHost) (api.Host, error) {
 	if err := config.CheckName(w.Name); err != nil {
-		return api.Host{}, api.Errorf(api.ErrInvalid, "", "name: %v", err)
+		return api.Host{}, api.Errorf(api.ErrInvalid.In("name"), "", "name: %v", err)
 	}
 	h := catalog.Host{Name: w.Name, CHAPUser: w.CHAPUser, CHAPSecret: []byte(w.CHAPSecret), MutualUser: w.MutualUser,
 		MutualSecret: []byte(w.MutualSecret),
@@ -32,7 +32,7 @@ func (b *Backend) AddHost(ctx context.Context, request string, w api.NewHost) (a
 	for _, s := range w.IQNs {
 		name, err := targets.CheckInitiator(s)
 		if err != nil {
-			return api.Host{}, api.Errorf(api.ErrInvalid, "", "iqns: %v", err)
+			return api.Host{}, api.Errorf(api.ErrInvalid.In("iqns"), "", "iqns: %v", err)
 		}
 		h.IQNs = append(h.IQNs, name)
 	}
@@ -41,12 +41,14 @@ func (b *Backend) AddHost(ctx context.Context, request string, w api.NewHost) (a
 	}{{"chap", w.CHAPUser, w.CHAPSecret}, {"mutual", w.MutualUser, w.MutualSecret}} {
 		if (c.user == "") != (c.secret == "") || c.secret != "" && (len(c.secret) < 12 || len(c.secret) > 255) ||
 			len(c.user) > 255 {
-			return api.Host{}, api.Errorf(api.ErrInvalid, "", "%s: CHAP needs a name and a secret of 12 to 255 "+
-				"characters", c.key)
+			return api.Host{}, api.Errorf(api.ErrInvalid.In(c.key+"_secret"), "",
+				"%s: CHAP needs a name and a secret of 12 to 255 "+
+					"characters", c.key)
 		}
 	}
 	if w.MutualUser != "" && (w.CHAPUser == "" || w.MutualSecret == w.CHAPSecret) {
-		return api.Host{}, api.Errorf(api.ErrInvalid, "one secret for both directions would prove nothing",
+		return api.Host{}, api.Errorf(api.ErrInvalid.In("mutual_secret"),
+			"one secret for both directions would prove nothing",
 			"mutual CHAP needs CHAP, with another secret")
 	}
 	var err error
@@ -82,8 +84,9 @@ func knownPaths(p string) bool {
 }
 
 func errPaths(p string) error {
-	return api.Errorf(api.ErrInvalid, "virtual: by the virtual address; nodes: by every node's own, with multipath; "+
-		"redirect: by any node's own, without",
+	return api.Errorf(api.ErrInvalid.In("paths"),
+		"virtual: by the virtual address; nodes: by every node's own, with multipath; "+
+			"redirect: by any node's own, without",
 		"paths: %q is none of virtual, nodes and redirect", p)
 }
 
@@ -215,14 +218,16 @@ func mayNumber(st *catalog.State, v catalog.Volume, w api.NewMap) error {
 		return nil
 	}
 	if *w.LUN > catalog.MaxLUN {
-		return api.Errorf(api.ErrInvalid, "", "there is no LUN %d: a host has LUNs 0 to %d", *w.LUN, catalog.MaxLUN)
+		return api.Errorf(api.ErrInvalid.In("lun"), "", "there is no LUN %d: a host has LUNs 0 to %d", *w.LUN,
+			catalog.MaxLUN)
 	}
 	for id, all := range st.Maps {
 		if id != v.ID && slices.ContainsFunc(all, func(m catalog.Mapping) bool {
 			return m.Host == w.Host && m.LUN == *w.LUN
 		}) {
-			return api.Errorf(api.ErrConflict, fmt.Sprintf("LUN %d is free; without --lun the lowest free one is "+
-				"taken", st.FreeLUN(w.Host)), "LUN %d of %s is another volume, %s", *w.LUN, w.Host,
+			return api.Errorf(api.ErrConflict.In("lun"),
+				fmt.Sprintf("LUN %d is free; without --lun the lowest free one is "+
+					"taken", st.FreeLUN(w.Host)), "LUN %d of %s is another volume, %s", *w.LUN, w.Host,
 				st.Volumes[id].Name)
 		}
 	}

@@ -53,7 +53,7 @@ func (b *Backend) Export(ctx context.Context, request string, w api.NewLUN) (api
 				"%s is exported already, to others or with other credentials", v.Name)
 		}
 		if w.Initiators.Lost() && len(old.Initiators) > 0 {
-			return api.LUN{}, api.Errorf(api.ErrInvalid,
+			return api.LUN{}, api.Errorf(api.ErrInvalid.In("initiators"),
 				"leave initiators out if every host in the network may use it",
 				"initiators: the list is empty, and %s may only be used by %s now", v.Name,
 				listed(old.Initiators, "and"))
@@ -107,16 +107,17 @@ func exportOf(v ids.Volume, w api.NewLUN) (catalog.Export, error) {
 	for _, s := range w.Initiators {
 		name, err := targets.CheckInitiator(s)
 		if err != nil {
-			return e, api.Errorf(api.ErrInvalid, "", "initiators: %v", err)
+			return e, api.Errorf(api.ErrInvalid.In("initiators"), "", "initiators: %v", err)
 		}
 		e.Initiators = append(e.Initiators, name)
 	}
 	if (w.CHAPUser == "") != (w.CHAPSecret == "") || w.CHAPSecret != "" &&
 		(len(w.CHAPSecret) < 12 || len(w.CHAPSecret) > 255) {
-		return e, api.Errorf(api.ErrInvalid, "", "CHAP needs a name and a secret of 12 to 255 characters")
+		return e, api.Errorf(api.ErrInvalid.In("chap_secret"), "",
+			"CHAP needs a name and a secret of 12 to 255 characters")
 	}
 	if len(w.CHAPUser) > 255 {
-		return e, api.Errorf(api.ErrInvalid, "", "chap_user: longer than 255 characters")
+		return e, api.Errorf(api.ErrInvalid.In("chap_user"), "", "chap_user: longer than 255 characters")
 	}
 	return e, nil
 }

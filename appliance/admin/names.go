@@ -17,7 +17,7 @@ import (
 // the call that contains the name.
 func mayNameVolume(st *catalog.State, field, name string) error {
 	if err := catalog.CheckVolumeName(name); err != nil {
-		return api.Errorf(api.ErrInvalid, "", "%s: %v", field, err)
+		return api.Errorf(api.ErrInvalid.In(field), "", "%s: %v", field, err)
 	}
 	return mayWrite(st, catalog.VolumeNameNeeds(name), "a name with _ or . or more than 63 characters")
 }
@@ -25,7 +25,7 @@ func mayNameVolume(st *catalog.State, field, name string) error {
 // mayNameSnapshot refuses a name that no snapshot can have. Until the upgrade is finished, names have to be shorter.
 func mayNameSnapshot(st *catalog.State, name string) error {
 	if err := catalog.CheckSnapshotName(name); err != nil {
-		return api.Errorf(api.ErrInvalid, "", "name: %v", err)
+		return api.Errorf(api.ErrInvalid.In("name"), "", "name: %v", err)
 	}
 	return mayWrite(st, catalog.SnapshotNameNeeds(name), "a name with more than 63 characters")
 }
@@ -34,7 +34,8 @@ func mayNameSnapshot(st *catalog.State, name string) error {
 // it.
 func nameFree(st *catalog.State, name string, of ids.Volume) error {
 	if old, ok := st.VolumeNamed(name); ok && old.ID != of {
-		return api.Errorf(api.ErrConflict, "choose another name", "a volume named %s exists", name)
+		return api.Errorf(api.ErrConflict.For(api.ReasonNameTaken).In("name"), "choose another name",
+			"a volume named %s exists", name)
 	}
 	return st.FreeVolume(name, of)
 }

@@ -112,7 +112,7 @@ func receiverSecrets(st *catalog.State) (all []string) {
 func (b *Backend) AddReceiver(ctx context.Context, request string, w api.NewReceiver) (api.Receiver, error) {
 	st := b.Cluster.State()
 	if err := config.CheckName(w.Name); err != nil {
-		return api.Receiver{}, api.Errorf(api.ErrInvalid, "", "name: %v", err)
+		return api.Receiver{}, api.Errorf(api.ErrInvalid.In("name"), "", "name: %v", err)
 	}
 	r := catalog.Receiver{Name: w.Name, Form: w.Form, URL: w.URL, To: w.To, From: w.From, User: w.User,
 		Secret: []byte(w.Secret), CA: strictCAs([]byte(w.CA)), Least: cmp.Or(w.Least, notify.Warning.String()),
@@ -155,7 +155,7 @@ func keepSecrets(old catalog.Receiver, r *catalog.Receiver) error {
 	same := sameServer(old, *r)
 	if len(r.Secret) == 0 && len(old.Secret) > 0 {
 		if !same {
-			return api.Errorf(api.ErrInvalid, "give the secret again",
+			return api.Errorf(api.ErrInvalid.In("secret"), "give the secret again",
 				"receiver %s has a secret, which is not sent to another server", old.Name)
 		}
 		r.Secret = old.Secret

@@ -38,7 +38,7 @@ func (b *Backend) AddPool(ctx context.Context, _ string, p api.NewPool) (api.Poo
 		if errors.Is(err, replica.ErrInUse) {
 			hint = "another node on this machine may have it"
 		}
-		return api.Pool{}, api.Errorf(api.ErrConflict, hint, "%v", err)
+		return api.Pool{}, api.Errorf(api.ErrConflict.In("path"), hint, "%v", err)
 	}
 	b.Cluster.Refresh()
 	if !await.Within(ctx, 15*time.Second, func() bool { return b.knownPool(id) }) {
@@ -59,7 +59,7 @@ func notOnItself(st *catalog.State, path string, luns []blockdev.LUN) error {
 	for _, l := range luns {
 		isIts := func(v catalog.Volume) bool { return v.ID.String() == l.Serial }
 		if l.Serial == "" || slices.ContainsFunc(st.AllVolumes(), isIts) {
-			return api.Errorf(api.ErrConflict, "use a disk of that machine",
+			return api.Errorf(api.ErrConflict.In("path"), "use a disk of that machine",
 				"%s lies on %s, a LUN of this cluster: a pool cannot be in the storage that it provides", path,
 				l.Device)
 		}
@@ -75,7 +75,7 @@ func (b *Backend) mayOpen(ctx context.Context, path string) error {
 		return nil // it is no pool yet, or Add says what is wrong
 	}
 	if err := b.Cluster.CheckPool(ctx, there.Pool, path); err != nil {
-		return api.Errorf(api.ErrConflict,
+		return api.Errorf(api.ErrConflict.In("path"),
 			"take that disk out of this machine; if it is the original, and moves here, "+
 				"remove the pool from the other node first", "%v", err)
 	}
@@ -91,7 +91,8 @@ func (b *Backend) knownPool(id ids.Pool) bool {
 // checkPath checks that a path can be the path of a pool.
 func checkPath(path string) error {
 	if !filepath.IsAbs(path) || filepath.Clean(path) != path || len(path) > 1024 {
-		return api.Errorf(api.ErrInvalid, "", "path: %q is not a clean absolute path, as in /srv/pool1", path)
+		return api.Errorf(api.ErrInvalid.In("path"), "", "path: %q is not a clean absolute path, as in /srv/pool1",
+			path)
 	}
 	return nil
 }

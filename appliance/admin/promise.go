@@ -102,9 +102,10 @@ func room(n int64) string {
 func gib(n int64) string { return fmt.Sprintf("%.1f GiB", float64(n)/(1<<30)) }
 
 func overSubscribed(what string, ratio float64) *api.Error {
-	return api.Errorf(api.ErrConflict, "add a pool, or delete volumes (pmsapp pool list shows what is promised); "+
-		"or raise the limit: pmsapp cluster space --over-subscription TIMES; or say --over-subscribe, and watch how "+
-		"full the pools are",
+	return api.Errorf(api.ErrConflict.For(api.ReasonOverSubscribed).In("size"),
+		"add a pool, or delete volumes (pmsapp pool list shows what is promised); "+
+			"or raise the limit: pmsapp cluster space --over-subscription TIMES; or say --over-subscribe, and watch how "+
+			"full the pools are",
 		"%s: more than %g times its size (volumes.over_subscription)", what, ratio)
 }
 

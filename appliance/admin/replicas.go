@@ -26,10 +26,10 @@ func (b *Backend) AddReplica(ctx context.Context, _, name string, w api.NewRepli
 	case w.Node == "" && w.Instead == "" && w.Replicas == 0:
 		return api.Volume{}, api.Errorf(api.ErrInvalid, "", "name the node, or how many replicas there are to be")
 	case w.Replicas < 0 || w.Replicas > catalog.MaxReplicas:
-		return api.Volume{}, api.Errorf(api.ErrInvalid, "", "replicas: %d is not 1 to %d", w.Replicas,
+		return api.Volume{}, api.Errorf(api.ErrInvalid.In("replicas"), "", "replicas: %d is not 1 to %d", w.Replicas,
 			catalog.MaxReplicas)
 	case w.Pool != "" && w.Node == "":
-		return api.Volume{}, api.Errorf(api.ErrInvalid, "", "pool: name its node too")
+		return api.Volume{}, api.Errorf(api.ErrInvalid.In("pool"), "", "pool: name its node too")
 	}
 	if w.Node != "" {
 		m, err := b.storageNode(w.Node)
@@ -406,7 +406,7 @@ func (b *Backend) ResizeVolume(ctx context.Context, _, name string, w api.NewSiz
 	case err != nil:
 		return api.Volume{}, err
 	case w.Size < v.Visible():
-		return api.Volume{}, api.Errorf(api.ErrInvalid, "volumes only become larger",
+		return api.Volume{}, api.Errorf(api.ErrInvalid.In("size"), "volumes only become larger",
 			"size: %s has %s already, and %s is less", v.Name, exactSize(v.Visible()), exactSize(w.Size))
 	}
 	if err := b.Cluster.State().WithinQuotas(v, v.Name, w.Size); err != nil {

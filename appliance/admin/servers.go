@@ -63,12 +63,12 @@ func (b *Backend) SetServer(ctx context.Context, request, name string, w api.Set
 func (b *Backend) serverNamed(name string) (n catalog.Node, err error) {
 	switch name {
 	case "":
-		return n, api.Errorf(api.ErrInvalid, "", "server: the name of a node, leader or auto is missing")
+		return n, api.Errorf(api.ErrInvalid.In("server"), "", "server: the name of a node, leader or auto is missing")
 	case "leader", "auto":
 		return n, nil
 	}
 	if n, err = b.named(name); err == nil && n.Witness {
-		err = api.Errorf(api.ErrConflict, "name a storage node: pmsapp node list shows them",
+		err = api.Errorf(api.ErrConflict.In("server"), "name a storage node: pmsapp node list shows them",
 			"%s is a witness, which never serves volumes", n.Name)
 	}
 	return n, err
@@ -80,7 +80,8 @@ const ifMultipath = "only if all its hosts have multipath, which QEMU and the gu
 // mayServe refuses a node that could never serve a volume as its hosts use it now.
 func mayServe(st *catalog.State, v catalog.Volume, n catalog.Node, virtual bool) error {
 	if v.Share {
-		return api.Errorf(api.ErrConflict, "pmsapp leader transfer "+n.Name+" has it serve all volumes and shares",
+		return api.Errorf(api.ErrConflict.In("server"),
+			"pmsapp leader transfer "+n.Name+" has it serve all volumes and shares",
 			"%s is a share, and only the leader serves shares", v.Name)
 	}
 	hosts := onePath(st, v.ID, virtual)
@@ -91,8 +92,9 @@ func mayServe(st *catalog.State, v catalog.Volume, n catalog.Node, virtual bool)
 	for _, h := range hosts {
 		who = append(who, h.name)
 	}
-	return api.Errorf(api.ErrConflict, "leave it with the leader, or have "+n.Name+" lead: pmsapp leader transfer "+
-		n.Name+". "+capital(ifMultipath)+hosts[0].command,
+	return api.Errorf(api.ErrConflict.In("server"),
+		"leave it with the leader, or have "+n.Name+" lead: pmsapp leader transfer "+
+			n.Name+". "+capital(ifMultipath)+hosts[0].command,
 		"%s is used at one address only, where the leader is, by %s", v.Name, names(who))
 }
 

@@ -133,7 +133,8 @@ func ruleFor(client string, r api.ShareRule) (catalog.ShareRule, error) {
 	if err != nil {
 		var e *api.Error
 		errors.As(err, &e)
-		return catalog.ShareRule{}, api.Errorf(api.ErrInvalid, e.Hint, "client: %q: %s", client, e.Message)
+		return catalog.ShareRule{}, api.Errorf(api.ErrInvalid.In("clients"), e.Hint, "client: %q: %s", client,
+			e.Message)
 	}
 	out := catalog.ShareRule{Clients: p, ReadOnly: r.ReadOnly, Squash: catalog.Squash(cmp.Or(r.Squash, "root")),
 		AnonUID: r.AnonUID, AnonGID: r.AnonGID, Secure: r.Secure, ManageGIDs: r.ManageGIDs}
@@ -141,7 +142,7 @@ func ruleFor(client string, r api.ShareRule) (catalog.ShareRule, error) {
 	case catalog.SquashNone, catalog.SquashRoot, catalog.SquashAll:
 		return out, nil
 	}
-	return out, api.Errorf(api.ErrInvalid, "", "squash: %q is not none, root or all", r.Squash)
+	return out, api.Errorf(api.ErrInvalid.In("squash"), "", "squash: %q is not none, root or all", r.Squash)
 }
 
 // rulesFor checks and converts the rules for several clients that get the same rights. A client that is named twice
@@ -155,7 +156,7 @@ func rulesFor(clients []string, r api.ShareRule) (all []catalog.ShareRule, err e
 		all = append(withoutRule(all, one.Clients), one)
 	}
 	if len(all) == 0 {
-		return nil, api.Errorf(api.ErrInvalid, "", "clients: none is named")
+		return nil, api.Errorf(api.ErrInvalid.In("clients"), "", "clients: none is named")
 	}
 	return all, nil
 }

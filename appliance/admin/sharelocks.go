@@ -102,7 +102,7 @@ func (b *Backend) UnlockShare(ctx context.Context, _, name string, u api.UnlockS
 // If one of them has no locks, the result is an error.
 func locksOf(held []share.HeldLock, clients []string) (hosts []rangelock.Owner, theirs []share.HeldLock, err error) {
 	if len(clients) == 0 {
-		return nil, nil, api.Errorf(api.ErrInvalid, "", "clients: none is named")
+		return nil, nil, api.Errorf(api.ErrInvalid.In("clients"), "", "clients: none is named")
 	}
 	for _, client := range clients {
 		found := false
@@ -116,7 +116,7 @@ func locksOf(held []share.HeldLock, clients []string) (hosts []rangelock.Owner, 
 			}
 		}
 		if !found {
-			return nil, nil, api.Errorf(api.ErrNotFound, "pmsapp share locks lists who has some",
+			return nil, nil, api.Errorf(api.ErrNotFound.In("clients"), "pmsapp share locks lists who has some",
 				"client: %q has no locks in this share", client)
 		}
 	}

@@ -15,11 +15,12 @@ func mayHaveSize(st *catalog.State, v catalog.Volume, n int64) error {
 		what, least, step = "share", minVolume, catalog.SizeStep
 	}
 	if n < least || n > maxVolume || n%step != 0 {
-		return api.Errorf(api.ErrInvalid, "", "size: a %s has %s to %s, in steps of %s, and not %s", what,
+		return api.Errorf(api.ErrInvalid.In("size"), "", "size: a %s has %s to %s, in steps of %s, and not %s", what,
 			exactSize(least), exactSize(maxVolume), exactSize(step), exactSize(n))
 	}
 	if size, padding := catalog.Padded(n); padding > 0 && st.MayWrite(catalog.PaddingSince) != nil {
-		return api.Errorf(api.ErrInvalid, "choose "+exactSize(size)+", or first: pmsapp cluster upgrade finish",
+		return api.Errorf(api.ErrInvalid.In("size"),
+			"choose "+exactSize(size)+", or first: pmsapp cluster upgrade finish",
 			"size: until the upgrade is finished, a volume has at least %s, in steps of %s, and not %s",
 			exactSize(minVolume), exactSize(catalog.SizeStep), exactSize(n))
 	}

@@ -19,14 +19,15 @@ func sourcesOf(st *catalog.State, asked api.Addresses, old catalog.Sources) (f c
 	case asked == nil:
 		return old, nil
 	case len(asked) == 0:
-		return f, api.Errorf(api.ErrInvalid, "name at least one, or \"any\" to allow all",
+		return f, api.Errorf(api.ErrInvalid.In("addresses"), "name at least one, or \"any\" to allow all",
 			"addresses: the list is empty")
 	case slices.Contains(asked, api.AnyAddress) && len(asked) > 1:
-		return f, api.Errorf(api.ErrInvalid, "name either \"any\" or addresses", "addresses: \"any\" is not alone")
+		return f, api.Errorf(api.ErrInvalid.In("addresses"), "name either \"any\" or addresses",
+			"addresses: \"any\" is not alone")
 	case asked[0] == api.AnyAddress:
 		return f, nil
 	case len(asked) > catalog.MaxSources:
-		return f, api.Errorf(api.ErrInvalid, "name a network or an address group",
+		return f, api.Errorf(api.ErrInvalid.In("addresses"), "name a network or an address group",
 			"addresses: there are %d, and at most %d are allowed", len(asked), catalog.MaxSources)
 	}
 	if err := mayWrite(st, catalog.AddressesSince, "a source address"); err != nil {
@@ -39,7 +40,7 @@ func sourcesOf(st *catalog.State, asked api.Addresses, old catalog.Sources) (f c
 		case !isGroup:
 			networks = append(networks, s)
 		case len(st.AddressGroups[name]) == 0 && !slices.Contains(old.Groups, name):
-			return f, api.Errorf(api.ErrInvalid, "pmsapp address-group list shows the groups",
+			return f, api.Errorf(api.ErrInvalid.In("addresses"), "pmsapp address-group list shows the groups",
 				"addresses: there is no address group %.100q", name)
 		default:
 			f.Groups = append(f.Groups, name)
@@ -56,7 +57,8 @@ func networksOf(all []string) (out []netip.Prefix, err error) {
 	for _, s := range all {
 		n, err := api.ParseClients(s)
 		if err != nil {
-			return nil, api.Errorf(api.ErrInvalid, "write it as 192.0.2.7, 192.0.2.0/24 or 2001:db8::/64",
+			return nil, api.Errorf(api.ErrInvalid.In("addresses"),
+				"write it as 192.0.2.7, 192.0.2.0/24 or 2001:db8::/64",
 				"addresses: %.100q is neither an address nor a network", s)
 		}
 		out = append(out, n)

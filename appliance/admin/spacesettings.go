@@ -51,14 +51,15 @@ func changeOfSpace(s api.SetSpace) (catalog.SetSpace, error) {
 	case api.TrashKeeps, api.TrashGivesWay:
 		change.TrashGivesWay = new(s.Trash == api.TrashGivesWay)
 	default:
-		return change, api.Errorf(api.ErrInvalid, "", "trash: %.40q is neither %q nor %q", s.Trash, api.TrashKeeps,
+		return change, api.Errorf(api.ErrInvalid.In("trash"), "", "trash: %.40q is neither %q nor %q", s.Trash,
+			api.TrashKeeps,
 			api.TrashGivesWay)
 	}
 	switch x := s.OverSubscription; {
 	case x != nil && s.FromFile:
 		return change, api.Errorf(api.ErrInvalid, "choose one of them", "over_subscription and from_file are both set")
 	case x != nil && !catalog.ValidOverSubscription(*x):
-		return change, api.Errorf(api.ErrInvalid, "0 means that there is no limit",
+		return change, api.Errorf(api.ErrInvalid.In("over_subscription"), "0 means that there is no limit",
 			"over_subscription: %g is not from %g to %d", *x, catalog.MinOverSubscription, catalog.MaxOverSubscription)
 	}
 	return change, nil

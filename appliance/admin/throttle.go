@@ -25,7 +25,8 @@ func (b *Backend) SetThrottle(ctx context.Context, request string, w api.SetThro
 		to.Limit = *w.Limit
 	}
 	if to.Limit < 0 || to.Limit > catalog.MaxResync {
-		return api.Throttle{}, api.Errorf(api.ErrInvalid, "", "limit: %d is not 0 to %d bytes in a second", to.Limit,
+		return api.Throttle{}, api.Errorf(api.ErrInvalid.In("limit"), "", "limit: %d is not 0 to %d bytes in a second",
+			to.Limit,
 			int64(catalog.MaxResync))
 	}
 	if err := b.propose(ctx, catalog.Command{Request: request, Body: catalog.SetResync{Resync: to}}); err != nil {

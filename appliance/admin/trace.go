@@ -35,7 +35,8 @@ func (b *Backend) Trace(ctx context.Context, name string, seconds uint64) (api.T
 		seconds = usualTrace
 	}
 	if seconds > longestTrace {
-		return api.Trace{}, api.Errorf(api.ErrInvalid, "", "seconds: %d is not 1 to %d", seconds, longestTrace)
+		return api.Trace{}, api.Errorf(api.ErrInvalid.In("seconds"), "", "seconds: %d is not 1 to %d", seconds,
+			longestTrace)
 	}
 	v, err := b.volumeServed(ctx, name)
 	if err != nil {

@@ -219,7 +219,7 @@ func contradicted(have, next catalog.Tunables, files map[string]config.Timeouts,
 		}
 		for _, c := range tune.Contradictions(tune.Of(files[name], next)) {
 			if !slices.Contains(before, c) {
-				return api.Errorf(api.ErrInvalid, "set both at once", "on node %s %s", name, c)
+				return api.Errorf(api.ErrInvalid.In("set"), "set both at once", "on node %s %s", name, c)
 			}
 		}
 	}
@@ -233,13 +233,13 @@ func parseTunable(key, text, host string) (t config.Timeout, v time.Duration, er
 		return t, 0, unknownTunable(key)
 	}
 	if host != "" && !tune.PerHost(t.Key) {
-		return t, 0, api.Errorf(api.ErrInvalid, "leave --host out", "%s holds for all hosts alike", t.Key)
+		return t, 0, api.Errorf(api.ErrInvalid.In("host"), "leave --host out", "%s holds for all hosts alike", t.Key)
 	}
 	if v, err = config.ParseDuration(text); err != nil {
-		return t, 0, api.Errorf(api.ErrInvalid, "", "%s: %v", t.Key, err)
+		return t, 0, api.Errorf(api.ErrInvalid.In("set"), "", "%s: %v", t.Key, err)
 	}
 	if !t.Allows(v) {
-		return t, 0, api.Errorf(api.ErrInvalid, "", "%s: %s is not %s", t.Key, config.Spell(v), t.Range())
+		return t, 0, api.Errorf(api.ErrInvalid.In("set"), "", "%s: %s is not %s", t.Key, config.Spell(v), t.Range())
 	}
 	return t, v, nil
 }
@@ -261,7 +261,8 @@ func unknownProfile(name string) error {
 	for _, p := range tune.Profiles() {
 		all = append(all, p.Name)
 	}
-	return api.Errorf(api.ErrNotFound, "there are "+strings.Join(all, ", "), "there is no profile %.80q", name)
+	return api.Errorf(api.ErrNotFound.In("profile"), "there are "+strings.Join(all, ", "), "there is no profile %.80q",
+		name)
 }
 
 // tunedHost finds the host for which timeouts are to be set. An initiator may be named instead of a host.

@@ -47,10 +47,11 @@ func (b *Backend) createVolume(ctx context.Context, request string, w api.NewVol
 	}
 	switch {
 	case w.Replicas < 1 || w.Replicas > catalog.MaxReplicas:
-		return api.Volume{}, api.Errorf(api.ErrInvalid, "", "replicas: %d is not 1 to %d", w.Replicas,
+		return api.Volume{}, api.Errorf(api.ErrInvalid.In("replicas"), "", "replicas: %d is not 1 to %d", w.Replicas,
 			catalog.MaxReplicas)
 	case w.Logical != 512 && w.Logical != 4096:
-		return api.Volume{}, api.Errorf(api.ErrInvalid, "", "logical_block: %d is neither 512 nor 4096", w.Logical)
+		return api.Volume{}, api.Errorf(api.ErrInvalid.In("logical_block"), "",
+			"logical_block: %d is neither 512 nor 4096", w.Logical)
 	}
 	if err := mayHaveSize(b.Cluster.State(), catalog.Volume{Logical: w.Logical, Share: share}, w.Size); err != nil {
 		return api.Volume{}, err
@@ -131,7 +132,8 @@ func reaching(st controller.Status) bool {
 // places checks that a volume can have its replicas, and finds the nodes that the admin has named for them.
 func (b *Backend) places(w api.NewVolume) (on []ids.Node, err error) {
 	if len(w.Nodes) > 0 && len(w.Nodes) != w.Replicas {
-		return nil, api.Errorf(api.ErrInvalid, "", "nodes: %d are named for %d replicas", len(w.Nodes), w.Replicas)
+		return nil, api.Errorf(api.ErrInvalid.In("nodes"), "", "nodes: %d are named for %d replicas", len(w.Nodes),
+			w.Replicas)
 	}
 	for _, name := range w.Nodes {
 		m, err := b.named(name)
@@ -143,7 +145,8 @@ func (b *Backend) places(w api.NewVolume) (on []ids.Node, err error) {
 		case len(m.Pools) == 0:
 			return nil, api.Errorf(api.ErrConflict, "pmsapp pool add PATH --node "+m.Name, "%s has no pool", m.Name)
 		case slices.Contains(on, m.ID):
-			return nil, api.Errorf(api.ErrInvalid, "each replica is on a node of its own", "nodes: %s is named twice",
+			return nil, api.Errorf(api.ErrInvalid.In("nodes"), "each replica is on a node of its own",
+				"nodes: %s is named twice",
 				m.Name)
 		}
 		on = append(on, m.ID)

@@ -39,7 +39,7 @@ func (b *Backend) WithdrawVolume(ctx context.Context, request, name string, w ap
 	case w.Confirm == "":
 		return out, nil
 	case w.Confirm != v.Name:
-		return out, api.Errorf(api.ErrInvalid, "", "confirm: %q is not the name of the volume", w.Confirm)
+		return out, api.Errorf(api.ErrInvalid.In("confirm"), "", "confirm: %q is not the name of the volume", w.Confirm)
 	}
 	if err := mayFreeTarget(st, v); err != nil {
 		return out, err

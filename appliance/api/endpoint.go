@@ -91,7 +91,8 @@ func (e endpoint[Q, B, A]) on(b Backend) call {
 				return nil, err
 			}
 		}
-		return e.do(ctx, in)
+		answer, err := e.do(ctx, in)
+		return answer, ofRequest(err, a.query, a.body)
 	}
 	return call{e.row, a}
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/fault"
 )
 
-// Error is the answer to a call that failed. Its text is written for people and says what to do.
+// Error is the answer to a call that failed. Its text is written for people, says what to do, and may change with
+// any release. Programs decide on Code, Reason and Field.
 type Error struct {
 	Status  int    `json:"-"`
 	Code    string `json:"code"`
@@ -20,6 +21,25 @@ type Error struct {
 	Hint    string `json:"hint,omitempty"`
 	// Reason tells some errors from others with the same code. It is absent for most of them.
 	Reason string `json:"reason,omitempty"`
+	// Field is the JSON name of the request's field that is wrong. It is absent if no single field is to blame.
+	Field string `json:"field,omitempty"`
+}
+
+// Facts returns the reason and the field, so that they are kept when e is wrapped.
+func (e *Error) Facts() (reason, field string) { return e.Reason, e.Field }
+
+// In returns a copy of e that is about a field of the request, as in Errorf(ErrInvalid.In("size"), ...).
+func (e *Error) In(field string) *Error {
+	own := *e
+	own.Field = field
+	return &own
+}
+
+// For returns a copy of e that has a reason.
+func (e *Error) For(reason string) *Error {
+	own := *e
+	own.Reason = reason
+	return &own
 }
 
 func (e *Error) Error() string {
@@ -57,24 +77,31 @@ var (
 	ErrInternal = &Error{Status: http.StatusInternalServerError, Code: "internal"}
 )
 
-// ReasonNotServed is the reason of a conflict if no node serves the volume at present. After a failover the same call
-// succeeds a moment later.
-const ReasonNotServed = fault.NotServed
+// These are the values of Error.Reason. docs/REST.md says what each means.
+const (
+	ReasonNameTaken      = fault.NameTaken
+	ReasonNoPlace        = fault.NoPlace
+	ReasonNotServed      = fault.NotServed
+	ReasonOverQuota      = fault.OverQuota
+	ReasonOverSubscribed = fault.OverSubscribed
+	ReasonUnknownField   = fault.UnknownField
+)
 
 // NotServed makes the error for a call that needs a volume to be served.
 func NotServed(hint, volume string) *Error {
 	return Errorf(ErrConflict, hint, "%v", fault.Because(catalog.ErrNotServed, "%s is not served", volume))
 }
 
-// Errorf makes an error of the given kind. hint says what to do about it. If an argument is an error with a reason, the
-// new error has that reason, too.
+// Errorf makes an error of the given kind. hint says what to do about it. The error has the reason and the field of
+// kind, or else those of an argument that is an error.
 func Errorf(kind *Error, hint, format string, a ...any) *Error {
 	// The reason follows these words, and admins know of no proposals.
 	text := strings.ReplaceAll(fmt.Sprintf(format, a...), catalog.ErrRejected.Error()+": ", "")
-	e := &Error{Status: kind.Status, Code: kind.Code, Message: text, Hint: hint}
+	e := &Error{Status: kind.Status, Code: kind.Code, Message: text, Hint: hint, Reason: kind.Reason, Field: kind.Field}
 	for _, argument := range a {
 		if err, ok := argument.(error); ok {
-			e.Reason = cmp.Or(e.Reason, fault.Reason(err))
+			reason, field := fault.Facts(err)
+			e.Reason, e.Field = cmp.Or(e.Reason, reason), cmp.Or(e.Field, field)
 		}
 	}
 	return e
@@ -85,7 +112,9 @@ func Errorf(kind *Error, hint, format string, a ...any) *Error {
 func asError(err error) *Error {
 	var e *Error
 	if errors.As(err, &e) {
-		return e
+		own := *e
+		own.Reason, own.Field = fault.Facts(err)
+		return &own
 	}
 	switch kind, hint := fault.Of(err); kind {
 	case fault.Invalid:

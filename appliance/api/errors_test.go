@@ -4,10 +4,16 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -40,26 +46,131 @@ func TestErrorsAreForAnAdmin(t *testing.T) {
 	}
 }
 
-// TestReason: a client learns by a field, and not by a sentence, that a volume is not served.
-func TestReason(t *testing.T) {
+// TestFacts: a client learns the reason and the field of an error, however the error was wrapped, and also from a node
+// that has passed the call on.
+func TestFacts(t *testing.T) {
+	size := Errorf(ErrConflict.For(ReasonOverSubscribed).In("size"), "wait", "too large")
 	for _, c := range []struct {
-		err  error
-		want string
+		err           error
+		reason, field string
 	}{
-		{fmt.Errorf("%w: vm1: %w", catalog.ErrRejected, catalog.ErrNotServed), ReasonNotServed},
-		{fmt.Errorf("%w: it waits", controller.ErrNotServed), ReasonNotServed},
-		{Errorf(ErrConflict, "wait", "cloning: %v", catalog.ErrNotServed), ReasonNotServed},
-		{NotServed("wait", "vm1"), ReasonNotServed},
-		{catalog.ErrNameTaken, ""},
+		{fmt.Errorf("%w: vm1: %w", catalog.ErrRejected, catalog.ErrNotServed), ReasonNotServed, ""},
+		{fmt.Errorf("%w: it waits", controller.ErrNotServed), ReasonNotServed, ""},
+		{Errorf(ErrConflict, "wait", "cloning: %v", catalog.ErrNotServed), ReasonNotServed, ""},
+		{NotServed("wait", "vm1"), ReasonNotServed, ""},
+		{(&catalog.State{}).Rejected(catalog.ErrNameTaken, nil), ReasonNameTaken, "name"},
+		{Errorf(ErrConflict.In("as"), "", "%v", catalog.ErrNameTaken), ReasonNameTaken, "as"},
+		{Errorf(size, "", "other words"), ReasonOverSubscribed, "size"},
+		{Errorf(ErrConflict, "", "growing: %v", size), ReasonOverSubscribed, "size"},
+		{fault.In("replicas", fmt.Errorf("growing: %w", size)), ReasonOverSubscribed, "replicas"},
+		{catalog.ErrInUse, "", ""},
 	} {
 		sent := asError(c.err)
 		body, err := json.Marshal(envelope{sent})
 		if err != nil {
 			t.Fatal(err)
 		}
+		body = fittedBody(t.Context(), Reply{Status: sent.Status, Body: body})
 		var got *Error
-		if !errors.As(decodeError(sent.Status, body), &got) || !errors.Is(got, ErrConflict) || got.Reason != c.want {
-			t.Errorf("%v arrives as %+v, and should have the reason %q", c.err, got, c.want)
+		if !errors.As(decodeError(sent.Status, body), &got) || !errors.Is(got, ErrConflict) ||
+			got.Reason != c.reason || got.Field != c.field {
+			t.Errorf("%v arrives as %#v, and should have the reason %q and the field %q", c.err, got, c.reason, c.field)
+		}
+	}
+	if ErrConflict.Reason != "" || ErrConflict.Field != "" || size.Field != "size" {
+		t.Errorf("shared errors were changed: %#v, %#v", ErrConflict, size)
+	}
+}
+
+// TestFieldOfRequest: an error names only fields that the call takes.
+func TestFieldOfRequest(t *testing.T) {
+	for _, c := range []struct {
+		body        reflect.Type
+		field, want string
+	}{
+		{reflect.TypeFor[NewVolume](), "size", "size"},
+		{reflect.TypeFor[NewVolume](), "chap_secret", "chap_secret"}, // within "export"
+		{reflect.TypeFor[OwnPassword](), "password", "password"},     // of an embedded type
+		{reflect.TypeFor[Restore](), "size", ""},
+		{nil, "name", ""},
+	} {
+		got := asError(ofRequest(fault.In(c.field, catalog.ErrPromised), c.body))
+		if got.Field != c.want || got.Reason != ReasonOverSubscribed || !errors.Is(got, ErrConflict) {
+			t.Errorf("an error about %s in %v becomes %#v", c.field, c.body, got)
+		}
+	}
+	for body, want := range map[string]Error{
+		`{"nmae":"x"}`:               {Reason: ReasonUnknownField, Field: "nmae"},
+		`{"export":{"chap_user":1}}`: {Field: "chap_user"},
+	} {
+		got := asError(decode([]byte(body), &NewVolume{}))
+		if got.Reason != want.Reason || got.Field != want.Field {
+			t.Errorf("%s is refused with %#v", body, got)
+		}
+	}
+}
+
+// TestNamedFieldsExist: each field that the source blames is one that some call takes, or ofRequest would always drop
+// it.
+func TestNamedFieldsExist(t *testing.T) {
+	var types []reflect.Type
+	for _, c := range (&Server{}).table() {
+		types = append(types, c.query, c.body)
+	}
+	blames, found := regexp.MustCompile(`\b(?:In|invalidIn|wrong)\("([a-z_]+)"[,)]`), 0
+	for _, pattern := range []string{"../*/*.go", "../../internal/*/*.go"} {
+		files, _ := filepath.Glob(pattern) // the pattern is valid
+		for _, file := range files {
+			if strings.HasSuffix(file, "_test.go") || strings.HasPrefix(file, "../setup/") { // it has its own calls
+				continue
+			}
+			source, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, m := range blames.FindAllStringSubmatch(string(source), -1) {
+				found++
+				if asError(ofRequest(ErrInvalid.In(m[1]), types...)).Field == "" {
+					t.Errorf("%s blames the field %q, which no call takes", file, m[1])
+				}
+			}
+		}
+	}
+	if found < 80 {
+		t.Errorf("only %d errors with a field were found", found)
+	}
+}
+
+// TestReasonsInManual: docs/REST.md has the table of reasons.
+func TestReasonsInManual(t *testing.T) {
+	manual, err := os.ReadFile("../../docs/REST.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	table := "| reason | what it means |\n|---|---|\n"
+	for _, r := range fault.Reasons() {
+		table += fmt.Sprintf("| `%s` | %s |\n", r.Name, r.Means)
+	}
+	if !strings.Contains(string(manual), table+"\n") {
+		t.Errorf("docs/REST.md needs this table:\n%s", table)
+	}
+}
+
+// TestTextsThatStay lists the words that programs of release 0.2.0 look for in our errors. They can be changed when
+// that release is not supported any more. Its CSI driver looks for none. The words for its set-up are checked in
+// package cluster, and those for its page in package admin.
+func TestTextsThatStay(t *testing.T) {
+	const repeats = "the Proxmox plugin repeats its call after a failover"
+	for _, c := range []struct {
+		err        error
+		words, why string
+	}{
+		{catalog.ErrNotServed, "the volume is not served", repeats},
+		{controller.ErrNotServed, "the volume is not served", repeats},
+		{decode([]byte(`{"later":1}`), &NewVolume{}), "unknown field", "the page sends a form without its new fields"},
+	} {
+		if got := asError(c.err).Message; !strings.Contains(got, c.words) {
+			t.Errorf("%q must contain %q: by these words %s", got, c.words, c.why)
 		}
 	}
 }

@@ -53,7 +53,7 @@ func eventsOf(ctx context.Context, b Backend, q eventsQuery) ([]Event, error) {
 // least this level. An empty level stands for all.
 func (c *Client) EventsFrom(ctx context.Context, after uint64, limit int, level string) ([]Event, error) {
 	if limit < 0 {
-		return nil, Errorf(ErrInvalid, "", "limit: \"%d\" is not a number", limit)
+		return nil, Errorf(ErrInvalid.In("limit"), "", "limit: \"%d\" is not a number", limit)
 	}
 	return getEvents.with(eventsQuery{After: after, Limit: new(uint64(limit)), Level: level}).ask(ctx, c)
 }

@@ -368,7 +368,12 @@ func decode(body []byte, v any) error {
 				return Errorf(ErrInvalid, "docs/REST.md has the bodies", "the body must be a JSON object, not %s",
 					typ.Value)
 			}
-			return Errorf(ErrInvalid, "", "%s must be a %s, not %s", typ.Field, typ.Type, typ.Value)
+			field := typ.Field[strings.LastIndex(typ.Field, ".")+1:]
+			return Errorf(ErrInvalid.In(field), "", "%s must be a %s, not %s", typ.Field, typ.Type, typ.Value)
+		}
+		var field string
+		if _, other := fmt.Sscanf(err.Error(), "json: unknown field %q", &field); other == nil {
+			return Errorf(ErrInvalid.For(ReasonUnknownField).In(field), "", "unknown field %q", field)
 		}
 		return Errorf(ErrInvalid, "", "%s", strings.TrimPrefix(fmt.Sprint(err), "json: "))
 	}

@@ -6,7 +6,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -131,10 +130,20 @@ func upgradable(s api.Status, u api.Upgrade, node string, p program) (string, er
 	if node != "" {
 		next = node
 	}
-	if lack := lacking(s); lack != "" && next != "" && !strings.HasPrefix(lack, "node "+next+" is ") {
+	if lack := lacking(s); lack != "" && next != "" && firstAbsent(s) != next {
 		return "", api.Errorf(api.ErrConflict, "pmsapp cluster wait ends when all is there",
 			"%s must not be restarted now: %s",
 			next, lack)
 	}
 	return next, nil
+}
+
+// firstAbsent returns the name of a node if the first thing that the cluster lacks is that node. Its restart takes
+// nothing more away.
+func firstAbsent(s api.Status) string {
+	i := slices.IndexFunc(s.Nodes, func(n api.Node) bool { return lackOfNode(n) != "" })
+	if s.Leader == "" || i < 0 || s.Nodes[i].State == "alive" {
+		return ""
+	}
+	return s.Nodes[i].Name
 }

@@ -135,14 +135,8 @@ func lacking(s api.Status) string {
 		return "there is no leader"
 	}
 	for _, n := range s.Nodes {
-		if n.State != "alive" {
-			return fmt.Sprintf("node %s is %s", n.Name, n.State)
-		}
-		if n.Fault != "" {
-			return fmt.Sprintf("the cluster cannot count on node %s: %s", n.Name, n.Fault)
-		}
-		if !n.Voter {
-			return fmt.Sprintf("node %s does not vote yet", n.Name)
+		if lack := lackOfNode(n); lack != "" {
+			return lack
 		}
 	}
 	for _, v := range s.Volumes {
@@ -154,6 +148,19 @@ func lacking(s api.Status) string {
 		if !v.Served {
 			return fmt.Sprintf("%s is not served", v.Name)
 		}
+	}
+	return ""
+}
+
+// lackOfNode returns why the cluster cannot count on a node. It is empty if the cluster can.
+func lackOfNode(n api.Node) string {
+	switch {
+	case n.State != "alive":
+		return fmt.Sprintf("node %s is %s", n.Name, n.State)
+	case n.Fault != "":
+		return fmt.Sprintf("the cluster cannot count on node %s: %s", n.Name, n.Fault)
+	case !n.Voter:
+		return fmt.Sprintf("node %s does not vote yet", n.Name)
 	}
 	return ""
 }

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -64,7 +66,15 @@ func (c *Cluster) WaitStatus(ctx context.Context, what string, limit time.Durati
 	return s, errors.Join(ended, err)
 }
 
-func killed(err error) bool { return strings.Contains(err.Error(), "signal: killed") }
+// killed tells whether a process has ended by SIGKILL.
+func killed(err error) bool {
+	var exit *exec.ExitError
+	if !errors.As(err, &exit) {
+		return false
+	}
+	status, ok := exit.Sys().(syscall.WaitStatus)
+	return ok && status.Signal() == syscall.SIGKILL
+}
 
 // Tail returns the last lines of a node's log.
 func (n *Node) Tail(lines int) string {

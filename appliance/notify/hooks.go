@@ -37,7 +37,7 @@ func signingKey(secret []byte) ([]byte, error) {
 	}
 	key, err := base64.StdEncoding.DecodeString(text)
 	if err != nil {
-		return nil, wrong("a key that begins with %s goes on in base64", keyPrefix)
+		return nil, wrong("secret", "a key that begins with %s goes on in base64", keyPrefix)
 	}
 	return key, nil
 }
@@ -48,7 +48,7 @@ func checkWebhook(r catalog.Receiver, _ *url.URL) error {
 		return err
 	}
 	if len(key) < 16 {
-		return wrong("the key that signs has 16 bytes at least, and this one has %d", len(key))
+		return wrong("secret", "the key that signs has 16 bytes at least, and this one has %d", len(key))
 	}
 	return nil
 }
@@ -124,7 +124,7 @@ func fitting(text string, most int, send func(text string) error) error {
 
 func checkNtfy(r catalog.Receiver, u *url.URL) error {
 	if topic := strings.Trim(u.Path, "/"); topic == "" || strings.Contains(topic, "/") {
-		return wrong("the address of a topic of ntfy is https://HOST/TOPIC")
+		return wrong("url", "the address of a topic of ntfy is https://HOST/TOPIC")
 	}
 	return secretNeedsTLS(r, u)
 }
@@ -132,7 +132,7 @@ func checkNtfy(r catalog.Receiver, u *url.URL) error {
 // secretNeedsTLS refuses settings with which a token would be sent without encryption.
 func secretNeedsTLS(r catalog.Receiver, u *url.URL) error {
 	if u.Scheme != "https" && len(r.Secret) > 0 {
-		return wrong("a token is sent by https:// alone")
+		return wrong("url", "a token is sent by https:// alone")
 	}
 	return nil
 }
@@ -163,7 +163,7 @@ func sendNtfy(ctx context.Context, r catalog.Receiver, m Message) error {
 
 func checkMatrix(r catalog.Receiver, u *url.URL) error {
 	if !strings.HasPrefix(r.To, "!") || len(r.Secret) == 0 {
-		return wrong("a message to a room of Matrix needs its id (--to '!abc:example.com') and an access token")
+		return wrong("to", "a message to a room of Matrix needs its id (--to '!abc:example.com') and an access token")
 	}
 	return secretNeedsTLS(r, u)
 }

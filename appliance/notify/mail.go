@@ -27,20 +27,18 @@ const (
 
 func checkMail(r catalog.Receiver, u *url.URL) error {
 	if strings.Trim(u.Path, "/") != "" || u.RawQuery != "" {
-		return wrong("the address of a mail server is smtp://HOST:PORT or smtps://HOST:PORT, and no more")
+		return wrong("url", "the address of a mail server is smtp://HOST:PORT or smtps://HOST:PORT, and no more")
 	}
 	if r.TokenURL == "" && (r.User == "") != (len(r.Secret) == 0) {
-		return wrong("to log in to a mail server takes a user and a password")
+		return wrong("user", "to log in to a mail server takes a user and a password")
 	}
 	if r.To == "" {
-		return wrong("mail needs a mailbox: --to")
+		return wrong("to", "mail needs a mailbox: --to")
 	}
-	for _, a := range []string{r.To, from(r)} {
-		if _, err := mailbox(a); err != nil {
-			return err
-		}
+	if err := mailbox("to", r.To); err != nil {
+		return err
 	}
-	return nil
+	return mailbox("from", from(r))
 }
 
 // from returns the mailbox that sends. The default is the receiver's own mailbox, which servers that check senders

@@ -35,33 +35,38 @@ func ofMicrosoft(r catalog.Receiver) bool { return strings.HasSuffix(r.TokenURL,
 func checkOAuth(r catalog.Receiver) error {
 	if r.TokenURL == "" {
 		if r.ClientID != "" || len(r.Refresh) > 0 {
-			return wrong("a client id and a refresh token need the address that gives access tokens: --token-url")
+			return wrong("token_url",
+				"a client id and a refresh token need the address that gives access tokens: --token-url")
 		}
 		return nil
 	}
 	u, err := url.Parse(r.TokenURL)
 	switch {
 	case r.Form != "mail":
-		return wrong("access tokens are for mail servers alone, and %s takes its own token as the secret", r.Form)
+		return wrong("token_url", "access tokens are for mail servers alone, and %s takes its own token as the secret",
+			r.Form)
 	case err != nil || u.Scheme != "https" || u.Hostname() == "" || u.User != nil:
-		return wrong("the address that gives access tokens is https://HOST/PATH, as in " +
-			"https://login.microsoftonline.com/TENANT" + microsoftPath)
+		return wrong("token_url", "the address that gives access tokens is https://HOST/PATH, as in "+
+			"https://login.microsoftonline.com/TENANT"+microsoftPath)
 	case r.ClientID == "":
-		return wrong("an access token needs the id of the application that is registered for it: --client-id")
+		return wrong("client_id",
+			"an access token needs the id of the application that is registered for it: --client-id")
 	case len(r.Secret) == 0 && len(r.Refresh) == 0:
-		return wrong("an access token needs the secret of the registered application")
+		return wrong("secret", "an access token needs the secret of the registered application")
 	case u.Hostname() == "login.microsoftonline.com" && !ofMicrosoft(r):
-		return wrong("Microsoft's address for access tokens is " +
-			"https://login.microsoftonline.com/TENANT" + microsoftPath)
+		return wrong("token_url", "Microsoft's address for access tokens is "+
+			"https://login.microsoftonline.com/TENANT"+microsoftPath)
 	case ofMicrosoft(r) && slices.Contains([]string{"common", "organizations", "consumers"},
 		strings.Trim(strings.TrimSuffix(u.Path, microsoftPath), "/")):
-		return wrong("Microsoft's address for access tokens needs the id of your tenant in the place of %s",
+		return wrong("token_url",
+			"Microsoft's address for access tokens needs the id of your tenant in the place of %s",
 			strings.Trim(strings.TrimSuffix(u.Path, microsoftPath), "/"))
 	case ofMicrosoft(r) && len(r.Refresh) > 0:
-		return wrong("Microsoft's refresh tokens end after 90 days: leave it out, " +
-			"and give the application the permission " + sendAsApp + " instead")
+		return wrong("refresh_token", "Microsoft's refresh tokens end after 90 days: leave it out, "+
+			"and give the application the permission "+sendAsApp+" instead")
 	case strings.HasSuffix(u.Hostname(), ".googleapis.com") && len(r.Refresh) == 0:
-		return wrong("Google gives access tokens for a refresh token of the mailbox alone: --refresh-token-file")
+		return wrong("refresh_token",
+			"Google gives access tokens for a refresh token of the mailbox alone: --refresh-token-file")
 	}
 	return nil
 }

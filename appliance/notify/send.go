@@ -60,32 +60,35 @@ func Forms() (all []string) {
 // errReceiver is returned for settings of a receiver with which no message could be delivered.
 var errReceiver = fault.New(fault.Invalid, "the receiver", "")
 
-func wrong(format string, a ...any) error { return fault.Because(errReceiver, format, a...) }
+// wrong returns an errReceiver. field is the setting that is wrong, as the REST interface names it.
+func wrong(field, format string, a ...any) error {
+	return fault.In(field, fault.Because(errReceiver, format, a...))
+}
 
 // Check returns an error if no message could be delivered with the settings of a receiver. It does not try them.
 func Check(r catalog.Receiver) error {
 	f, ok := forms()[r.Form]
 	if !ok {
-		return wrong("%.40q is no form: %s", r.Form, strings.Join(Forms(), ", "))
+		return wrong("form", "%.40q is no form: %s", r.Form, strings.Join(Forms(), ", "))
 	}
 	u, err := url.Parse(r.URL)
 	if err != nil || u.Hostname() == "" || !slices.Contains(f.schemes, u.Scheme) {
-		return wrong("the address of a receiver by %s begins with %s://HOST", r.Form, strings.Join(f.schemes,
+		return wrong("url", "the address of a receiver by %s begins with %s://HOST", r.Form, strings.Join(f.schemes,
 			":// or "))
 	}
 	if u.User != nil {
-		return wrong("an address has no user and no password in it: --user and --secret-file have them")
+		return wrong("url", "an address has no user and no password in it: --user and --secret-file have them")
 	}
 	if _, err := ParseLevel(r.Least); err != nil {
-		return wrong("%v", err)
+		return wrong("least", "%v", err)
 	}
 	if len(r.CA) > 0 && !x509.NewCertPool().AppendCertsFromPEM(r.CA) {
-		return wrong("the CA's file has no certificate (PEM: -----BEGIN CERTIFICATE-----)")
+		return wrong("ca", "the CA's file has no certificate (PEM: -----BEGIN CERTIFICATE-----)")
 	}
-	for what, text := range map[string]string{"address": r.URL, "user": r.User, "secret": string(r.Secret),
-		"refresh token": string(r.Refresh), "client id": r.ClientID} {
+	for field, text := range map[string]string{"url": r.URL, "user": r.User, "secret": string(r.Secret),
+		"refresh_token": string(r.Refresh), "client_id": r.ClientID} {
 		if strings.ContainsAny(text, "\r\n\x00") {
-			return wrong("the %s has more than one line", what)
+			return wrong(field, "%s has more than one line", field)
 		}
 	}
 	if err := checkOAuth(r); err != nil {
@@ -129,10 +132,10 @@ func tlsOf(r catalog.Receiver, host string) *tls.Config {
 }
 
 // mailbox checks that a text is a mail address without a display name.
-func mailbox(text string) (string, error) {
+func mailbox(field, text string) error {
 	a, err := mail.ParseAddress(text)
 	if err != nil || a.Address != text {
-		return "", wrong("%.80q is no mail address, as in ops@example.com", text)
+		return wrong(field, "%.80q is no mail address, as in ops@example.com", text)
 	}
-	return a.Address, nil
+	return nil
 }

@@ -52,7 +52,7 @@ func (s *server) prepare(ctx context.Context, p Plan, c config.Config) (Made, er
 		found, _ := s.host.Find(ctx) // what an error hides is not offered
 		var wrong []check.Finding
 		if create, wrong = newDevices(p.Create, c.Pools, found.Spaces); len(wrong) > 0 {
-			return Made{}, api.Errorf(api.ErrConflict, wrong[0].Do, "pools: %s", wrong[0].Text)
+			return Made{}, api.Errorf(api.ErrConflict.In("pools"), wrong[0].Do, "pools: %s", wrong[0].Text)
 		}
 	}
 	if err := s.identity(ctx, p, c); err != nil { // before any change, because the token may be refused
@@ -63,7 +63,7 @@ func (s *server) prepare(ctx context.Context, p Plan, c config.Config) (Made, er
 	}
 	for _, path := range c.Pools {
 		if its := clusterOf(path); its != "" && its != s.future.made.Cluster && !slices.Contains(p.Wipe, path) {
-			return Made{}, api.Errorf(api.ErrConflict,
+			return Made{}, api.Errorf(api.ErrConflict.In("pools"),
 				"leave it out; the pools of a cluster stay if the machine joins that one",
 				"pools: %s is a pool of cluster %s, and this token of %s", path, its, s.future.made.Cluster)
 		}
@@ -126,16 +126,16 @@ func (s *server) identity(ctx context.Context, p Plan, c config.Config) error {
 	return err
 }
 
-// notJoined says what to do about a join that failed. If the node's name is taken, the token stays valid. Only the
-// text of the error tells that, because the error comes from a node that may have another release.
+// notJoined says what to do about a join that failed. If the node's name is taken, the token stays valid.
 func notJoined(err error, name string) error {
-	if strings.Contains(err.Error(), "choose another name") {
-		return api.Errorf(api.ErrConflict, "choose another name for this node; the token is still valid",
+	refused := api.Errorf(api.ErrConflict.In("join"),
+		"create a new token on the page of a node of that cluster: Nodes and pools, Add a node", "the token: %v", err)
+	if refused.Reason == api.ReasonNameTaken || olderNameTaken(err) {
+		return api.Errorf(api.ErrConflict.For(api.ReasonNameTaken).In("name"),
+			"choose another name for this node; the token is still valid",
 			"name: a node named %s exists in that cluster", name)
 	}
-	return api.Errorf(api.ErrConflict, "create a new token on the page of a node of that cluster: Nodes and pools, "+
-		"Add a node",
-		"the token: %v", err)
+	return refused
 }
 
 // asOthers gives a machine that joins the virtual address of the cluster, and has it serve shares if the cluster

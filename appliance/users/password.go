@@ -30,7 +30,7 @@ const (
 )
 
 // errPassword is returned for a password that is too short, too long, or easy to guess.
-var errPassword = fault.New(fault.Invalid, "the password", "")
+var errPassword = fault.In("password", fault.New(fault.Invalid, "the password", ""))
 
 // CheckPassword returns an error if a user must not have this password, and says why.
 func CheckPassword(user, password string) error {

@@ -21,7 +21,10 @@ const (
 )
 
 // errRole is returned for a role that does not exist, or that cannot have the given prefix.
-var errRole = fault.New(fault.Invalid, "the role", "")
+var errRole = fault.In("role", fault.New(fault.Invalid, "the role", ""))
+
+// errPrefix is the errRole that is about the prefix.
+var errPrefix = fault.In("prefix", errRole)
 
 // CheckRole returns an error if there is no such role, or if prefix, with which the names for a plugin begin, does
 // not fit it.
@@ -30,12 +33,12 @@ func CheckRole(role, prefix string) error {
 	case !slices.Contains([]string{ReadOnly, Operator, Admin, Plugin}, role):
 		return fault.Because(errRole, "%.40q is no role: %s, %s, %s, %s", role, ReadOnly, Operator, Admin, Plugin)
 	case role == Plugin && len(prefix) < 2:
-		return fault.Because(errRole, "a plugin needs the prefix of its names, two characters at least")
+		return fault.Because(errPrefix, "a plugin needs the prefix of its names, two characters at least")
 	case role != Plugin && prefix != "":
-		return fault.Because(errRole, "only the role %s is good for names with a prefix alone", Plugin)
+		return fault.Because(errPrefix, "only the role %s is good for names with a prefix alone", Plugin)
 	case len(prefix) > 40 || strings.Trim(prefix,
 		"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.") != "":
-		return fault.Because(errRole, "a prefix has at most 40 letters, digits, and - _ .")
+		return fault.Because(errPrefix, "a prefix has at most 40 letters, digits, and - _ .")
 	}
 	return nil
 }

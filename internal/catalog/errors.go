@@ -37,7 +37,8 @@ var (
 	ErrNoReplica = fault.New(fault.NotFound, "the node holds no replica of the volume",
 		"pmsapp volume show tells where its replicas are")
 	// ErrNameTaken is returned when another node or volume has the name.
-	ErrNameTaken = fault.New(fault.Conflict, "the name is in use", "choose another name")
+	ErrNameTaken = fault.In("name",
+		fault.Named(fault.NameTaken, fault.Conflict, "the name is in use", "choose another name"))
 	// ErrInUse is returned when the command would remove something that is still needed: a volume that is exported,
 	// or a node that holds a replica of an in-sync set.
 	ErrInUse = fault.New(fault.Conflict, "in use", "")
@@ -58,12 +59,15 @@ var (
 	// ErrLimit is returned when the command would exceed a limit on the number of something.
 	ErrLimit = fault.New(fault.Conflict, "too many", "")
 	// ErrPromised is returned when the volumes in a pool would together be larger than the pool may promise.
-	ErrPromised = fault.New(fault.Conflict, "the pool has promised too much", "")
+	ErrPromised = fault.Named(fault.OverSubscribed, fault.Conflict, "the pool has promised too much", "")
 	// ErrInvalid is returned for a command whose values make no sense.
 	ErrInvalid = fault.New(fault.Invalid, "invalid", "")
 	// ErrExists is returned when a cluster that exists is bootstrapped again.
 	ErrExists = errors.New("the cluster exists")
 )
+
+// invalidIn is invalid for a value that comes from a field of an admin's request.
+func invalidIn(field, format string, a ...any) error { return fault.In(field, invalid(format, a...)) }
 
 func invalid(format string, a ...any) error {
 	return fmt.Errorf("%w: %s", ErrInvalid, fmt.Sprintf(format, a...))

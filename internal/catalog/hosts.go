@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -40,7 +41,7 @@ func checkPaths(p string) error {
 	case "", PathsVirtual, PathsNodes, PathsRedirect:
 		return nil
 	}
-	return invalid("paths: %q is none of %s, %s, %s", p, PathsVirtual, PathsNodes, PathsRedirect)
+	return invalidIn("paths", "paths: %q is none of %s, %s, %s", p, PathsVirtual, PathsNodes, PathsRedirect)
 }
 
 func (h Host) equal(o Host) bool {
@@ -108,11 +109,11 @@ func (b UnmapLUN) apply(s *State, _ Command) (Result, error) {
 func (s *State) putHost(h Host) error {
 	switch {
 	case h.Name == "" || len(h.Name) > 63 || len(h.IQNs) == 0 || len(h.IQNs) > MaxHostIQNs:
-		return invalid("a host needs a name and 1 to %d iSCSI names", MaxHostIQNs)
+		return invalidIn("iqns", "a host needs a name and 1 to %d iSCSI names", MaxHostIQNs)
 	case !bothOrNeither(h.CHAPUser, h.CHAPSecret) || !bothOrNeither(h.MutualUser, h.MutualSecret):
-		return invalid("host %s: CHAP needs a name and a secret", h.Name)
+		return invalidIn("chap_secret", "host %s: CHAP needs a name and a secret", h.Name)
 	case h.MutualUser != "" && (h.CHAPUser == "" || bytes.Equal(h.CHAPSecret, h.MutualSecret)):
-		return invalid("host %s: mutual CHAP needs CHAP with another secret", h.Name)
+		return invalidIn("mutual_secret", "host %s: mutual CHAP needs CHAP with another secret", h.Name)
 	}
 	if err := checkPaths(h.Paths); err != nil {
 		return err
@@ -136,11 +137,11 @@ func (s *State) putHost(h Host) error {
 	}
 	for _, iqn := range h.IQNs {
 		if iqn == "" || len(iqn) > 223 {
-			return invalid("an initiator's name cannot have %d bytes", len(iqn))
+			return invalidIn("iqns", "an initiator's name cannot have %d bytes", len(iqn))
 		}
 		for _, o := range s.Hosts {
 			if slices.Contains(o.IQNs, iqn) {
-				return fmt.Errorf("%s is host %s: %w", iqn, o.Name, ErrNameTaken)
+				return fault.In("iqns", fmt.Errorf("%s is host %s: %w", iqn, o.Name, ErrNameTaken))
 			}
 		}
 	}

@@ -111,19 +111,21 @@ func (s *State) SchedulesByName() []Schedule {
 // checks those.
 func (x *Schedule) Check() error {
 	if err := CheckSnapshotName(x.Name); err != nil || len(x.Name) > maxScheduleName {
-		return invalid("a schedule's name has 1 to %d letters, digits, and _ - . : but it is %.64q", maxScheduleName,
+		return invalidIn("name", "a schedule's name has 1 to %d letters, digits, and _ - . : but it is %.64q",
+			maxScheduleName,
 			x.Name)
 	}
 	if len(x.Volumes) == 0 || len(x.Volumes) > MaxPatterns {
-		return invalid("a schedule has 1 to %d patterns of volumes' names, not %d", MaxPatterns, len(x.Volumes))
+		return invalidIn("volumes", "a schedule has 1 to %d patterns of volumes' names, not %d", MaxPatterns,
+			len(x.Volumes))
 	}
 	for _, p := range x.Volumes {
 		if err := schedule.CheckPattern(p); err != nil {
-			return invalid("%v", err)
+			return fmt.Errorf("%w: %w", ErrInvalid, err)
 		}
 	}
 	if err := x.Keep.Check(); err != nil {
-		return invalid("%v", err)
+		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	return nil
 }

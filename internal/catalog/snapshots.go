@@ -266,15 +266,17 @@ func (x *Snapshot) checkDetails(now time.Time) error {
 	for k, v := range x.Labels {
 		size += len(k) + len(v)
 		if k == "" || !utf8.ValidString(k) || !utf8.ValidString(v) {
-			return invalid("the label %q: it needs a name, and text", k)
+			return invalidIn("labels", "the label %q: it needs a name, and text", k)
 		}
 	}
 	switch {
 	case len(x.Labels) > MaxLabels || size > MaxText || !utf8.ValidString(x.Note):
-		return invalid("a note and %d labels of %d bytes: %d labels, and %d bytes of text are allowed", len(x.Labels),
+		return invalidIn("note", "a note and %d labels of %d bytes: %d labels, and %d bytes of text are allowed",
+			len(x.Labels),
 			size, MaxLabels, MaxText)
 	case x.LockedUntil.After(now.AddDate(maxLocked, 0, 0)):
-		return invalid("locked until %s: a lock can last %d years at most", x.LockedUntil.Format(time.DateOnly),
+		return invalidIn("locked_until", "locked until %s: a lock can last %d years at most",
+			x.LockedUntil.Format(time.DateOnly),
 			maxLocked)
 	}
 	return nil

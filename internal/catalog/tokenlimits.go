@@ -13,7 +13,7 @@ import (
 // This file has the limits of tokens with a prefix: their quota, and their hosts (DESIGN.md, "Space").
 
 // ErrQuota is returned when the volumes whose names begin with the prefix of a token would exceed its quota.
-var ErrQuota = fault.New(fault.Conflict, "the quota is used up",
+var ErrQuota = fault.Named(fault.OverQuota, fault.Conflict, "the quota is used up",
 	"delete volumes that are not needed; or raise the quota: pmsapp token set NAME --quota SIZE")
 
 // LimitAccess changes the limits of a token that has a prefix. A field that is nil leaves its limit as it is.

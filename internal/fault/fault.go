@@ -24,28 +24,14 @@ const (
 type Error struct {
 	kind       Kind
 	text, hint string
-	reason     string // the name by which programs know this error; most errors have none
 }
 
 // New returns a new error. hint says what an admin can do about it, as a command or in a few words. It may be empty.
 func New(kind Kind, text, hint string) error { return &Error{kind: kind, text: text, hint: hint} }
 
-// NotServed is the reason of errors about a volume that no node serves at present. After a failover that is over in a
-// moment, so programs repeat their call.
-const NotServed = "not-served"
-
 // Named is New for an error that programs have to tell from others of its kind. REST sends them the reason.
 func Named(reason string, kind Kind, text, hint string) error {
-	return &Error{kind: kind, text: text, hint: hint, reason: reason}
-}
-
-// Reason returns the reason of the outermost Error in err, or "" if it has none.
-func Reason(err error) string {
-	var e *Error
-	if errors.As(err, &e) {
-		return e.reason
-	}
-	return ""
+	return With(reason, "", New(kind, text, hint))
 }
 
 func (e *Error) Error() string { return e.text }

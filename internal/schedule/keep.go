@@ -3,6 +3,8 @@ package schedule
 import (
 	"fmt"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/fault"
 )
 
 // MaxKept is the most snapshots of a volume that a schedule may keep. A volume can have 1,000, and people make some,
@@ -67,16 +69,21 @@ func (k Keep) Total() (n int) {
 func (k Keep) Check() error {
 	for rule, n := range k.counts() {
 		if n < 0 || n > MaxKept {
-			return fmt.Errorf("keep-%s is from 0 to %d, not %d", Rule(rule), MaxKept, n)
+			return fault.In("keep_"+Rule(rule).String(),
+				fmt.Errorf("keep-%s is from 0 to %d, not %d", Rule(rule), MaxKept, n))
 		}
 	}
 	switch n := k.Total(); {
 	case n == 0:
-		return fmt.Errorf("nothing would be kept: say how many, as with keep-last 3 and keep-daily 7")
+		return fault.In("keep_last",
+			fmt.Errorf("nothing would be kept: say how many, as with keep-last 3 and keep-daily 7"))
 	case n > MaxKept:
-		return fmt.Errorf("%d snapshots of each volume would be kept, and %d are the most", n, MaxKept)
-	case k.Monthly > maxMonths || k.Yearly > maxYears:
-		return fmt.Errorf("keep-monthly is at most %d, and keep-yearly at most %d", maxMonths, maxYears)
+		return fault.In("keep_last", fmt.Errorf("%d snapshots of each volume would be kept, and %d are the most", n,
+			MaxKept))
+	case k.Monthly > maxMonths:
+		return fault.In("keep_monthly", fmt.Errorf("keep-monthly is at most %d", maxMonths))
+	case k.Yearly > maxYears:
+		return fault.In("keep_yearly", fmt.Errorf("keep-yearly is at most %d", maxYears))
 	}
 	return nil
 }

@@ -4,16 +4,19 @@ import (
 	"fmt"
 	"path"
 	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/fault"
 )
 
 // CheckPattern returns an error if a text is not a valid pattern. In a pattern, * stands for any text, ? for any
 // character, and [a-c] for one of these characters.
 func CheckPattern(pattern string) error {
 	if pattern == "" || len(pattern) > 255 {
-		return fmt.Errorf("a pattern has 1 to 255 characters, not %d", len(pattern))
+		return fault.In("volumes", fmt.Errorf("a pattern has 1 to 255 characters, not %d", len(pattern)))
 	}
 	if _, err := path.Match(pattern, ""); err != nil {
-		return fmt.Errorf("%q is no pattern: write a name, or a part of one with *, as in vm-*", pattern)
+		return fault.In("volumes", fmt.Errorf("%q is no pattern: write a name, or a part of one with *, as in vm-*",
+			pattern))
 	}
 	return nil
 }

@@ -3,6 +3,8 @@ package schedule
 import (
 	"fmt"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/fault"
 )
 
 // Day is the length of a day in seconds, if summer time does not begin or end on it.
@@ -33,22 +35,27 @@ func (t Times) Check() error {
 func (t Times) Calendar() (Calendar, error) {
 	switch {
 	case t.Every < MinEvery || t.Every > MaxEvery:
-		return Calendar{}, fmt.Errorf("snapshots can be made every 5 minutes to every 31 days, not every %v",
-			time.Duration(t.Every)*time.Second)
+		return Calendar{}, fault.In("every_seconds",
+			fmt.Errorf("snapshots can be made every 5 minutes to every 31 days, not every %v",
+				time.Duration(t.Every)*time.Second))
 	case t.Every%60 != 0 || t.Every > Day && t.Every%Day != 0:
-		return Calendar{}, fmt.Errorf("%v is not possible: choose whole minutes up to a day, or whole days",
-			time.Duration(t.Every)*time.Second)
+		return Calendar{}, fault.In("every_seconds",
+			fmt.Errorf("%v is not possible: choose whole minutes up to a day, or whole days",
+				time.Duration(t.Every)*time.Second))
 	case t.At < 0 || t.At >= Day/60:
-		return Calendar{}, fmt.Errorf("a time of day is from 00:00 to 23:59")
+		return Calendar{}, fault.In("at", fmt.Errorf("a time of day is from 00:00 to 23:59"))
 	case t.At != 0 && t.Every < Day:
-		return Calendar{}, fmt.Errorf("a time of day is only for snapshots that are made once a day or less often: " +
-			"shorter intervals begin at midnight")
+		return Calendar{}, fault.In("at",
+			fmt.Errorf("a time of day is only for snapshots that are made once a day or less often: "+
+				"shorter intervals begin at midnight"))
 	case t.Zone == "Local":
-		return Calendar{}, fmt.Errorf("name the time zone, as in Europe/Berlin: each node may have another one")
+		return Calendar{}, fault.In("zone",
+			fmt.Errorf("name the time zone, as in Europe/Berlin: each node may have another one"))
 	}
 	zone, err := time.LoadLocation(t.Zone)
 	if err != nil {
-		return Calendar{}, fmt.Errorf("there is no time zone %.64q: it is written as in Europe/Berlin, or UTC", t.Zone)
+		return Calendar{}, fault.In("zone",
+			fmt.Errorf("there is no time zone %.64q: it is written as in Europe/Berlin, or UTC", t.Zone))
 	}
 	return Calendar{t, zone}, nil
 }

@@ -14,6 +14,7 @@ use MIME::Base64 ();
 use Net::SSLeay;
 
 use PmsApp::Deadline;
+use PmsApp::Older;
 
 # Proxmox stops work under a storage's lock after 60 seconds, wherever it is. So a call gives up before that.
 use constant PATIENCE => 50;
@@ -145,9 +146,8 @@ sub passes {
     # 599 is HTTP::Tiny's: no answer came. A proxy says 502 or 504, and pmsApp 503, while no leader answers.
     return 1 if $status =~ /^(?:502|503|504|599)$/;
     return 0 if $status != 409 || !$error;
-    # Right after a failover the new leader may still wait for a node that has the volume. Older nodes give no reason.
-    return $error->{reason} eq 'not-served' ? 1 : 0 if $error->{reason};
-    return $error->{message} =~ /the volume is not served/ ? 1 : 0;
+    # Right after a failover the new leader may still wait for a node that has the volume.
+    return ($error->{reason} || PmsApp::Older::reason($error)) eq 'not-served' ? 1 : 0;
 }
 
 sub decode {

@@ -1,0 +1,75 @@
+package fault
+
+import "cmp"
+
+// Programs never read the text of an error. They decide on its kind, and on two facts:
+//
+//   - The reason tells an error from others of its kind. It is one of Reasons.
+//   - The field is the JSON name of the field of a request that is wrong.
+//
+// Most errors have neither. Wrapping keeps both, and a fact of an outer error replaces that of an inner one.
+
+// The reasons. Their values are a part of the REST interface, and never change.
+const (
+	NameTaken      = "name-taken"
+	NoPlace        = "no-place"
+	NotServed      = "not-served"
+	OverQuota      = "over-quota"
+	OverSubscribed = "over-subscribed"
+	UnknownField   = "unknown-field"
+)
+
+// Reason is a row of the table of reasons.
+type Reason struct{ Name, Means string }
+
+// Reasons returns all reasons. A test keeps the table in docs/REST.md equal to it.
+func Reasons() []Reason {
+	return []Reason{
+		{NameTaken, "Something else has this name, or one that cannot be told from it."},
+		{NoPlace, "Too few storage nodes have a pool that can take a new replica."},
+		{NotServed, "No node serves the volume. After a failover that is over in a moment, so repeat the call."},
+		{OverQuota, "The volumes of a plugin's token would exceed its quota."},
+		{OverSubscribed, "The volumes in a pool would exceed the limit of over-subscription."},
+		{UnknownField, "The body has a field that the call does not take, or not in the leader's release."},
+	}
+}
+
+// Facts returns the reason and the field of err. Each is that of the outermost error that has one, or empty. An error
+// has them if it has the method Facts.
+func Facts(err error) (reason, field string) {
+	if e, ok := err.(interface{ Facts() (string, string) }); ok {
+		reason, field = e.Facts()
+	}
+	var inner []error
+	switch e := err.(type) {
+	case interface{ Unwrap() error }:
+		inner = []error{e.Unwrap()}
+	case interface{ Unwrap() []error }:
+		inner = e.Unwrap()
+	}
+	for _, err := range inner {
+		r, f := Facts(err)
+		reason, field = cmp.Or(reason, r), cmp.Or(field, f)
+	}
+	return reason, field
+}
+
+// With returns an error that wraps err, has its text, and adds a reason and a field. Either may be empty. The result is
+// nil if err is nil.
+func With(reason, field string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &withFacts{err, reason, field}
+}
+
+// In says that err is about a field of the request. It returns nil if err is nil.
+func In(field string, err error) error { return With("", field, err) }
+
+type withFacts struct {
+	error
+	reason, field string
+}
+
+func (w *withFacts) Unwrap() error                 { return w.error }
+func (w *withFacts) Facts() (reason, field string) { return w.reason, w.field }

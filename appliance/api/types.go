@@ -16,7 +16,7 @@ type Status struct {
 	Virtual  string   `json:"virtual_portal,omitempty"`
 	Bound    bool     `json:"virtual_bound"` // whether the leader holds the virtual address
 	Warnings []string `json:"warnings"`
-	Alerts   []Alert  `json:"alerts"` // the same as Warnings, with their kinds, for programs
+	Alerts   []Alert  `json:"alerts"` // the same as Warnings, with their facts, for programs
 	Safety   Safety   `json:"safety"`
 	Nodes    []Node   `json:"nodes"`
 	Volumes  []Volume `json:"volumes"`
@@ -26,12 +26,6 @@ type Status struct {
 	NarrowLinks  []NarrowLink `json:"narrow_links,omitempty"` // the links between nodes that drop large packets
 	// Open is there while some volumes are open to every machine. It is not one of the warnings.
 	Open *OpenVolumes `json:"open,omitempty"`
-}
-
-// Alert is something that is wrong now, or that can do harm if something else fails.
-type Alert struct {
-	Kind string `json:"kind"` // one of the kinds in docs/EVENTS.md
-	Text string `json:"text"` // says what is wrong and what to do
 }
 
 // Node is a member of the cluster.

@@ -9,13 +9,21 @@ import (
 // MaxAlarms bounds the number of alarms in a catalog.
 const MaxAlarms = 8192
 
+// MaxSubject bounds the length of an alarm's subject, in bytes.
+const MaxSubject = 4200
+
+// SeveritySince is the first version of the commands in which an alarm has a severity.
+const SeveritySince = 10
+
 // Alarm is a warning that has lasted for a while. People are notified when it begins and when it ends.
 type Alarm struct {
 	Kind string // a kind from the table of warnings in docs/EVENTS.md
-	// what the warning is about: "volume vm1", "node node2", "pool /srv/pool1 of node node2"; empty: the cluster
+	// Subject says which problem of that kind the alarm is about (docs/FORMATS.md).
 	Subject string
 	Text    string    // as it was when the alarm began
 	Since   time.Time // when the warning first appeared, by the clock of the leader at that time
+	// Severity is how bad the warning is; a higher number is worse. It is 0 until the upgrade is finished.
+	Severity int `json:",omitempty"`
 }
 
 // Key returns the key of the alarm in State.Alarms.
@@ -53,7 +61,7 @@ func (s *State) setAlarms(b SetAlarms) error {
 		delete(next, key)
 	}
 	for _, a := range b.Begin {
-		if a.Kind == "" || len(a.Kind) > 64 || len(a.Subject) > 4200 || len(a.Text) > MaxText {
+		if a.Kind == "" || len(a.Kind) > 64 || len(a.Subject) > MaxSubject || len(a.Text) > MaxText {
 			return invalid("an alarm has no kind, or a text that is too long: %.64q", a.Kind)
 		}
 		if _, had := next[a.Key()]; !had {

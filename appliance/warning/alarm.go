@@ -1,0 +1,68 @@
+package warning
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// stored is the form of catalog.Alarm.Subject: the type, name and node of the subject, and the part (docs/FORMATS.md).
+const stored = "%q %q %q %q"
+
+// alarm returns the alarm of an ID without a text. A subject of absurd length is cut, so that the catalog takes it.
+func (id ID) alarm() catalog.Alarm {
+	s := fmt.Sprintf(stored, id.Subject.Type, id.Subject.Name, id.Subject.Node, id.Part)
+	return catalog.Alarm{Kind: string(id.Kind), Subject: strings.ToValidUTF8(s[:min(len(s), catalog.MaxSubject)], "")}
+}
+
+// OfAlarm returns the warning that people were told of by an alarm. It has no arguments and no remedy.
+func OfAlarm(a catalog.Alarm) Warning {
+	w := Warning{ID: ID{Kind: Kind(a.Kind)}, Severity: a.Severity, Text: a.Text}
+	if _, err := fmt.Sscanf(a.Subject, stored, &w.Subject.Type, &w.Subject.Name, &w.Subject.Node, &w.Part); err != nil {
+		w.Subject, w.Part = subjectOfOlder(a.Subject, a.Text), ""
+	}
+	if w.Severity == 0 {
+		w.Severity = severityOfOlder(a, 1)
+	}
+	return w
+}
+
+// Pair is a present warning together with its alarm.
+type Pair struct {
+	Warning
+	// Has is the alarm that the catalog has for the warning, or nil. Told is the severity that it stands for.
+	Has  *catalog.Alarm
+	Told int
+	// Next is the alarm that is to be stored for the warning. It has no text and no time yet.
+	Next catalog.Alarm
+}
+
+// Worse tells whether the warning has become worse since people were told of it.
+func (p Pair) Worse() bool { return p.Has != nil && p.Severity > p.Told }
+
+// Recorded tells whether the catalog has the warning's alarm, with the present severity and in the present form.
+func (p Pair) Recorded() bool {
+	return p.Has != nil && p.Severity == p.Told && p.Has.Subject == p.Next.Subject && p.Has.Severity == p.Next.Severity
+}
+
+// Pairs finds the alarms of the present warnings. Of several warnings with the same ID it keeps the first.
+func Pairs(all []Warning, st *catalog.State) (pairs []Pair) {
+	seen, finished := map[ID]bool{}, st.MayWrite(catalog.SeveritySince) == nil
+	for _, w := range all {
+		if seen[w.ID] {
+			continue
+		}
+		seen[w.ID] = true
+		p := Pair{Warning: w, Next: w.alarm()}
+		if a, ok := st.Alarms[p.Next.Key()]; ok {
+			p.Has, p.Told = &a, a.Severity
+		}
+		if finished {
+			p.Next.Severity = w.Severity
+		}
+		pairs = append(pairs, p)
+	}
+	pairWithOlder(pairs, st.Alarms, finished)
+	return pairs
+}

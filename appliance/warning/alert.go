@@ -1,0 +1,39 @@
+package warning
+
+import (
+	"encoding/json"
+	"net/http"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+)
+
+// Alert returns a warning as the REST API has it.
+func (w Warning) Alert() api.Alert {
+	row := w.Kind.Row()
+	a := api.Alert{Kind: string(w.Kind), Text: w.Text, Level: row.Level.String(), Severity: w.Severity, View: row.View,
+		Subject:   api.Subject{Type: string(w.Subject.Type), Name: w.Subject.Name, Node: w.Subject.Node},
+		Arguments: toJSON(w.Args)}
+	if len(w.Likewise) > 0 {
+		a.Likewise = &w.Likewise
+	}
+	if r := w.Remedy; r != nil {
+		a.Remedy = &api.Remedy{Label: r.Label, Effect: r.Effect, Command: r.Command, Method: http.MethodPost,
+			Path: r.Path, Body: toJSON(r.Body), Needs: r.Needs}
+	}
+	return a
+}
+
+// In returns the subject and the arguments of an alert, if it is of the row's kind. Of an alert from an older release
+// it returns only what older.go can tell.
+func (r Of[A]) In(a api.Alert) (s Subject, args A, ok bool) {
+	if Kind(a.Kind) != r.Kind {
+		return s, args, false
+	}
+	if a.Subject.Type == "" {
+		a = completeOlder(a)
+	}
+	if a.Arguments != nil && json.Unmarshal(*a.Arguments, &args) != nil {
+		return s, args, false
+	}
+	return Subject{Type: Type(a.Subject.Type), Name: a.Subject.Name, Node: a.Subject.Node}, args, true
+}

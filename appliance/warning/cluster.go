@@ -1,0 +1,163 @@
+package warning
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// This file has the rows about the catalog, the keys, upgrades and receivers.
+
+// Backup has the arguments of CatalogBackup.
+type Backup struct {
+	Error   string `json:"error,omitempty"`    // why the latest attempt has failed
+	DaysOld int    `json:"days_old,omitempty"` // the age of the newest backup; 0: it is recent, or there is none
+	OpenTo  string `json:"open_to,omitempty"`  // the server to which backups go without encryption
+}
+
+// CatalogBackup is about a node. If backups are not encrypted, it is about the cluster.
+var CatalogBackup = Of[Backup]{
+	Row: Row{Kind: "catalog-backup", Level: Warn, Delay: 5, Topic: disks, Cases: []Case{
+		{"Backups of the catalog fail, or use `http://`.", "Correct `[backup]`, or make room in `state`."}},
+		Worse: "The newest backup is more than three days old."},
+	severity: func(a Backup) int { return worseIf(a.DaysOld > 0) },
+	text: func(s Subject, a Backup) string {
+		switch {
+		case a.OpenTo != "":
+			return "backups of the catalog go to " + a.OpenTo + " by http://, so that everybody on the way can read " +
+				"the CHAP secrets and passwords in them: use an address that begins with https://"
+		case a.Error != "":
+			return fmt.Sprintf("%s could not back the catalog up: %s", s, a.Error)
+		}
+		return fmt.Sprintf("%s's newest backup of the catalog is %d days old; its log says why", s, a.DaysOld)
+	},
+}
+
+// Filled has the arguments of CatalogFull.
+type Filled struct {
+	Percent int `json:"percent"`
+}
+
+// CatalogFull is about the cluster.
+var CatalogFull = Of[Filled]{
+	Row: Row{Kind: "catalog-full", Level: Warn, Delay: 5, View: "shares", Topic: disks, Cases: []Case{
+		{"The files of all shares fill the catalog.", "Move some files to another cluster, or into archives."}},
+		Worse: "The files take 90 % of the catalog, and again at 100 %."},
+	severity: func(a Filled) int { return max(1, a.Percent/10-7) },
+	text: func(_ Subject, a Filled) string {
+		return fmt.Sprintf("the files of all shares take %d %% of what a catalog can have; at 100 %% nobody can "+
+			"make another: move some to another cluster, or pack them into archives", a.Percent)
+	},
+}
+
+// KeyState has the arguments of Keys. If Exposed is empty, the keys are being changed.
+type KeyState struct {
+	WaitsFor []string `json:"waits_for,omitempty"` // the nodes that lack their new keys
+	Exposed  []string `json:"exposed,omitempty"`   // the removed machines that have valid keys
+	Reused   []string `json:"reused,omitempty"`    // those of their names that a present node has
+}
+
+// Keys is about the cluster.
+var Keys = Of[KeyState]{
+	Row: Row{Kind: "keys", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
+		{"The disk of a removed node still has valid keys.", "Erase the disk, and run `pmsapp cluster rekey`."}},
+		Worse: "Another node is removed that has valid keys."},
+	severity: func(a KeyState) int { return 1 + len(a.Exposed) },
+	text: func(_ Subject, a KeyState) string {
+		const changing = "the nodes get new keys, and the former ones hold until all have them"
+		switch {
+		case len(a.WaitsFor) > 0:
+			return fmt.Sprintf("%s; waiting for %s (only if one is dead and never comes back, remove it: pmsapp node "+
+				"remove NAME)", changing, strings.Join(a.WaitsFor, ", "))
+		case len(a.Exposed) == 0:
+			return changing
+		}
+		names := slices.Clone(a.Exposed)
+		for i, name := range names {
+			if slices.Contains(a.Reused, name) { // nobody is to wipe the present node
+				names[i] = fmt.Sprintf("the former %s (not the present node of that name)", name)
+			}
+		}
+		return fmt.Sprintf("machines that were removed still have keys that open the whole cluster: %s; run pmsapp "+
+			"cluster rekey, which makes those keys worthless, and wipe the state directories of the removed machines",
+			strings.Join(names, ", "))
+	},
+	remedy: func(_ Subject, a KeyState) *Remedy {
+		if len(a.Exposed) == 0 {
+			return nil
+		}
+		return &Remedy{Label: "Change the keys", Command: "pmsapp cluster rekey", Path: "/v1/cluster/keys",
+			Effect: "All nodes get new keys. The old keys are worthless as soon as every node has its new ones."}
+	},
+}
+
+// NodesBy has the names of nodes by the value of something in which they differ.
+type NodesBy map[string][]string
+
+// String returns the values with their nodes, such as "1.1 on a; 1.2 on b, c".
+func (by NodesBy) String() string {
+	var all []string
+	for value := range maps.Keys(by) {
+		all = append(all, value+" on "+strings.Join(by[value], ", "))
+	}
+	slices.Sort(all)
+	return strings.Join(all, "; ")
+}
+
+// Installed has the arguments of Releases.
+type Installed struct {
+	Releases NodesBy `json:"releases"`
+}
+
+// Releases is about the cluster.
+var Releases = Of[Installed]{
+	Row: Row{Kind: "releases", Level: Info, Delay: 15, View: "nodes", Topic: begun, Cases: []Case{
+		{"The nodes run different releases of pmsApp.", "Install the newest release on all nodes."}}},
+	text: func(_ Subject, a Installed) string {
+		return fmt.Sprintf("the nodes run several releases (%s): that may stay so for a while, not for good; "+
+			"install the newer one on the others, one after the other", a.Releases)
+	},
+}
+
+// Upgraded has the arguments of Upgrade.
+type Upgraded struct {
+	Nodes int `json:"nodes"`
+}
+
+// Upgrade is about the cluster.
+var Upgrade = Of[Upgraded]{
+	Row: Row{Kind: "upgrade", Level: Info, Delay: 15, View: "nodes", Topic: begun, Cases: []Case{
+		{"All nodes have the new release.", "When you are sure that it stays, run `pmsapp cluster upgrade finish`."}}},
+	text: func(_ Subject, a Upgraded) string {
+		return fmt.Sprintf("all %d nodes have this release: if they are to keep it, "+
+			"pmsapp cluster upgrade finish lets the cluster use what is new in it", a.Nodes)
+	},
+	remedy: func(Subject, Upgraded) *Remedy {
+		return &Remedy{Label: "Finish the upgrade", Command: "pmsapp cluster upgrade finish",
+			Path: "/v1/cluster/upgrade/finish", Effect: "The cluster can then use what is new in this version. " +
+				"Afterwards no node can go back to the version before."}
+	},
+}
+
+// Failure has the arguments of ReceiverFails.
+type Failure struct {
+	Since time.Time `json:"since"`
+	Error string    `json:"error"`
+}
+
+// ReceiverFails is about a receiver.
+var ReceiverFails = Of[Failure]{
+	Row: Row{Kind: "receiver", Level: Warn, Delay: 5, View: "settings", Topic: begun, Cases: []Case{
+		{"A receiver of mail or chat messages cannot be reached.", "`pmsapp notify test R`; the text says why."}}},
+	text: func(s Subject, a Failure) string {
+		return fmt.Sprintf("%s is not told of events since %s: %s; it gets them when it is back. pmsapp notify test "+
+			"%s tries it", s, second(a.Since), a.Error, s.Name)
+	},
+	remedy: func(s Subject, _ Failure) *Remedy {
+		return &Remedy{Label: "Send a test", Command: "pmsapp notify test " + s.Name,
+			Path:   pathOf("notify", s) + "/test",
+			Effect: "The receiver gets a test message now. If that arrives, it also gets the messages that it missed."}
+	},
+}

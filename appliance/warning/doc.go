@@ -1,0 +1,13 @@
+// Package warning has the warnings of pmsapp status as typed values, and is the only place that puts them into words.
+//
+// Each kind of warning is one row of a table (table.go). The row has its level, its delay, its view of the web page,
+// its description in the manual, and functions that make a text, a severity and a remedy from typed arguments. The
+// rules that find warnings are elsewhere, most of them in package health. A rule calls About of a row:
+//
+//	warning.PoolFull.About(warning.Pool("/srv/pool1", "node2"), warning.FreeSpace{Free: 1 << 20})
+//
+// Code decides on the kind, the subject, the severity and the arguments of a warning, and never on its text. Only
+// older.go reads texts, because older releases have stored and sent nothing else.
+//
+// A warning that lasts becomes an alarm in the catalog (alarm.go). Package notify decides when, and tells people.
+package warning

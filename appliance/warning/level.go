@@ -1,0 +1,39 @@
+package warning
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Level says how serious an event or a kind of warning is. Each receiver has a lowest level from which it is told.
+type Level uint8
+
+// These are the levels.
+const (
+	Info     Level = iota // normal operation
+	Warn                  // somebody should look at it today
+	Critical              // the I/O of hosts waits or soon will, or data is lost
+)
+
+func levelNames() []string { return []string{"info", "warning", "critical"} }
+
+// ParseLevel reads a level's name.
+func ParseLevel(name string) (Level, error) {
+	for i, n := range levelNames() {
+		if n == name {
+			return Level(i), nil
+		}
+	}
+	return 0, fmt.Errorf("%.40q is no level: %s", name, strings.Join(levelNames(), ", "))
+}
+
+func (l Level) String() string { return levelNames()[min(int(l), len(levelNames())-1)] }
+
+// MarshalText implements encoding.TextMarshaler.
+func (l Level) MarshalText() ([]byte, error) { return []byte(l.String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (l *Level) UnmarshalText(b []byte) (err error) {
+	*l, err = ParseLevel(string(b))
+	return err
+}

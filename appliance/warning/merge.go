@@ -1,0 +1,54 @@
+package warning
+
+import (
+	"fmt"
+	"strings"
+)
+
+const (
+	fewAlike   = 3 // up to so many similar warnings have a line each
+	namedAlike = 3 // how many more volumes the text names that stands for many
+)
+
+// likeness is what similar warnings have in common: everything but the name of their volume.
+type likeness struct {
+	ID
+	severity int
+	args     string
+}
+
+func likenessOf(w Warning) likeness {
+	w.Subject.Name = ""
+	return likeness{w.ID, w.Severity, fmt.Sprintf("%#v", w.Args)}
+}
+
+// Merge replaces warnings that differ only in their volume by the first of them, if there are many. That one names the
+// other volumes in Likewise and in its text. It has no remedy, because that would mend only one volume.
+func Merge(all []Warning) (merged []Warning) {
+	volumes := map[likeness][]string{}
+	for _, w := range all {
+		if w.Subject.Type == OfVolume {
+			like := likenessOf(w)
+			volumes[like] = append(volumes[like], w.Subject.Name)
+		}
+	}
+	for _, w := range all {
+		switch alike := volumes[likenessOf(w)]; {
+		case len(alike) <= fewAlike:
+			merged = append(merged, w)
+		case alike[0] == w.Subject.Name:
+			w.Likewise, w.Remedy = alike[1:], nil
+			w.Text += likewise(w.Likewise)
+			merged = append(merged, w)
+		}
+	}
+	return merged
+}
+
+func likewise(volumes []string) string {
+	names := strings.Join(volumes[:min(len(volumes), namedAlike)], ", ")
+	if len(volumes) > namedAlike {
+		names += ", ..."
+	}
+	return fmt.Sprintf(" (and %d other volumes likewise: %s)", len(volumes), names)
+}

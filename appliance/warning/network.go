@@ -1,0 +1,143 @@
+package warning
+
+import (
+	"fmt"
+	"strings"
+)
+
+// This file has the rows about links and addresses.
+
+// Packets has the arguments of NarrowLink.
+type Packets struct {
+	Network string `json:"network"`       // as in api.NarrowLink
+	Lost    int    `json:"lost_bytes"`    // packets of this size do not arrive
+	Passes  int    `json:"passing_bytes"` // packets of this size do
+	Ways    []Way  `json:"ways"`          // there is at least one
+}
+
+// Way is a link on which large packets are lost.
+type Way struct {
+	From string `json:"from"`
+	To   string `json:"to"`
+	Back bool   `json:"back,omitempty"` // they are lost in the other direction, too
+}
+
+// NarrowLink is about the node whose port drops the packets. If that is not known, it is about a link.
+var NarrowLink = Of[Packets]{
+	Row: Row{Kind: "link", Level: Warn, Delay: 1, Topic: service, Cases: []Case{
+		{"A link between nodes drops large packets.", "[Correct the MTU](RECOVERY.md#large-packets-are-lost)."}}},
+	part: func(a Packets) string { return a.Network },
+	text: func(s Subject, a Packets) string {
+		var ways []string
+		for _, w := range a.Ways {
+			form := "from node %s to node %s"
+			if w.Back {
+				form = "between node %s and node %s"
+			}
+			ways = append(ways, fmt.Sprintf(form, w.From, w.To))
+		}
+		in := map[string]string{"replicas": " in the network for replicas (address.peer_portal or portal)",
+			"hosts": " in the network for hosts (address.portal)"}[a.Network]
+		where, meanwhile := "the switch ports of both nodes and everything between them", ""
+		if s.Type == OfNode {
+			where = "the switch port, bridge and network card of " + s.String()
+			meanwhile = "; until then other nodes lead and serve in the place of " + s.Name + ", if they can"
+		}
+		return fmt.Sprintf("packets of %d bytes are lost %s%s, and those of %d bytes pass: set the MTU of %s to %d, "+
+			"or that of all nodes and hosts to %d%s", a.Lost, strings.Join(ways, " and "), in, a.Passes, where, a.Lost,
+			a.Passes, meanwhile)
+	},
+}
+
+// AddressCause says what is wrong with the virtual address.
+type AddressCause string
+
+// These are the causes of VirtualAddress.
+const (
+	AddressRefused AddressCause = "refused" // a node cannot take it
+	AddressOutside AddressCause = "outside" // a node takes it, although it is outside the networks of its interface
+	AddressDiffers AddressCause = "differs" // the nodes have different ones
+	AddressUnbound AddressCause = "unbound" // the leader does not have it, and knows no reason
+)
+
+// AddressFault has the arguments of VirtualAddress.
+type AddressFault struct {
+	Cause   AddressCause `json:"cause"`
+	Address string       `json:"address,omitempty"`
+	Error   string       `json:"error,omitempty"`
+	Portals NodesBy      `json:"portals,omitempty"` // by virtual.portal, or "none"
+}
+
+// VirtualAddress is about a node that has a fault. Otherwise it is about the cluster.
+var VirtualAddress = Of[AddressFault]{
+	Row: Row{Kind: "virtual-address", Level: Warn, Delay: 1, Topic: network, Cases: []Case{
+		{"No node has the virtual address.", "`pmsapp hand-over`"},
+		{"The virtual address is this machine's own address.", "Choose a free one for `virtual.portal`."},
+		{"The virtual address is a network or broadcast address.", "Correct `virtual.portal`."},
+		{"The virtual address is in no network of its interface.", "Correct the address or the interface."},
+		{"Another host has the virtual address.", "Give that host another address."},
+		{"`virtual.portal` differs between nodes.", "Make it the same in every pmsapp.toml."}},
+		Worse: "A node for which the address was only in the wrong network cannot take it at all."},
+	part: func(a AddressFault) string {
+		if a.Cause == AddressOutside {
+			return string(AddressRefused)
+		}
+		return string(a.Cause)
+	},
+	severity: func(a AddressFault) int { return worseIf(a.Cause != AddressOutside) },
+	text: func(s Subject, a AddressFault) string {
+		switch a.Cause {
+		case AddressDiffers:
+			return fmt.Sprintf("virtual.portal differs (%s): hosts lose the address with the leader; make it the "+
+				"same in pmsapp.toml on every storage node, and restart those that were changed", a.Portals)
+		case AddressUnbound:
+			return fmt.Sprintf("virtual address %s: no node has it, so hosts without multipath are cut off; pmsapp "+
+				"hand-over has another node take it", a.Address)
+		}
+		return fmt.Sprintf("%s, virtual address %s: %s", s, a.Address, a.Error)
+	},
+	remedy: func(_ Subject, a AddressFault) *Remedy {
+		if a.Cause != AddressUnbound {
+			return nil
+		}
+		return &Remedy{Label: "Transfer leadership", Command: "pmsapp hand-over", Path: "/v1/leader/transfer",
+			Body: Body{}, Effect: "Another node leads, and takes the virtual address. Hosts wait for a moment."}
+	},
+}
+
+// NFSCause says why clients may not find the shares.
+type NFSCause string
+
+// These are the causes of SharesAddress.
+const (
+	NFSPorts   NFSCause = "ports"   // the nodes listen on different ports
+	NFSPartly  NFSCause = "partly"  // some storage nodes do not listen
+	NFSNowhere NFSCause = "nowhere" // no node listens
+)
+
+// NFSGap has the arguments of SharesAddress.
+type NFSGap struct {
+	Cause   NFSCause `json:"cause"`
+	Without []string `json:"without,omitempty"` // the storage nodes that do not listen
+}
+
+// SharesAddress is about the cluster.
+var SharesAddress = Of[NFSGap]{
+	Row: Row{Kind: "shares-address", Level: Warn, Delay: 5, View: "shares", Topic: service, Cases: []Case{
+		{"Shares are out of reach on some nodes.", "Set `address.nfs` on every storage node."}},
+		Worse: "Another node does not listen for NFS."},
+	severity: func(a NFSGap) int { return 1 + len(a.Without) },
+	text: func(_ Subject, a NFSGap) string {
+		const how = `set address.nfs = "0.0.0.0:2049" and address.portmap = "0.0.0.0:111" in pmsapp.toml there, ` +
+			`and restart the node`
+		switch a.Cause {
+		case NFSNowhere:
+			return "no node listens for NFS, so no client finds a share: on every storage node, " + how
+		case NFSPartly:
+			return fmt.Sprintf("shares are out of reach while %s leads, which does not listen for NFS: %s",
+				strings.Join(a.Without, " or "), how)
+		}
+		return "address.nfs has different ports on the nodes: clients of shares at the virtual address lose it with " +
+			"the leader"
+	},
+}

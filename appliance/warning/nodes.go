@@ -1,0 +1,170 @@
+package warning
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// This file has the rows about nodes and their machines.
+
+// Voters are the arguments of TwoVoters.
+type Voters struct {
+	StorageNodes int `json:"storage_nodes"`
+}
+
+// TwoVoters is about the cluster.
+var TwoVoters = Of[Voters]{
+	Row: Row{Kind: "two-voters", Level: Warn, Delay: 15, View: "nodes", Topic: service, Cases: []Case{
+		{"Only two nodes vote, so service stops if either fails.", "Add a witness, or a second storage node."}}},
+	text: func(_ Subject, a Voters) string {
+		add := "a witness (pmsapp join --witness)"
+		if a.StorageNodes < 2 {
+			add = "a storage node (pmsapp join), which gives the third vote and room for second copies"
+		}
+		return "two nodes vote: when either dies, service ends until it is back; add " + add
+	},
+}
+
+// Election has the arguments of NoLeader.
+type Election struct {
+	Voters    int      `json:"voters"`
+	Lacking   int      `json:"lacking"`              // how many more nodes have to answer
+	Away      []string `json:"away,omitempty"`       // the voting nodes that are dead
+	LookedFor []string `json:"looked_for,omitempty"` // the addresses at which the node looks for the others
+	Unfit     []Unfit  `json:"unfit,omitempty"`
+	NoCatalog bool     `json:"no_catalog,omitempty"` // no leader has told the node the catalog yet
+}
+
+// Unfit is a storage node that cannot lead.
+type Unfit struct {
+	Node  string `json:"node"`
+	Error string `json:"error"`
+}
+
+// NoLeader is about the cluster.
+var NoLeader = Of[Election]{
+	Row: Row{Kind: "no-leader", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
+		{"No node leads.", "Bring nodes back; look at `address.cluster` between them."}}},
+	text: func(_ Subject, a Election) string {
+		text := fmt.Sprintf("no node leads: %d of %d voting nodes are needed", a.Voters/2+1, a.Voters)
+		if a.Lacking > 0 && len(a.Away) > 0 {
+			text += "; waiting for " + strings.Join(a.Away, " or ")
+			if a.Lacking > 1 {
+				text += fmt.Sprintf(" (%d of them)", a.Lacking)
+			}
+			if len(a.LookedFor) > 0 {
+				text += fmt.Sprintf("; this node looks for the others at %s: if they have got new addresses, run "+
+					"pmsapp cluster meet ADDRESS here, with the new address of each", strings.Join(a.LookedFor, ", "))
+			}
+		}
+		for _, u := range a.Unfit {
+			text += fmt.Sprintf("; %s cannot lead: %s", u.Node, u.Error)
+		}
+		if a.NoCatalog {
+			text += "; which volumes there are is not known here before that"
+		}
+		return text
+	},
+}
+
+// Absence has the arguments of NodeAway.
+type Absence struct {
+	NotJoined bool `json:"not_joined,omitempty"` // the node is known only from a backup of the catalog
+}
+
+// NodeAway is about a node.
+var NodeAway = Of[Absence]{
+	Row: Row{Kind: "node-away", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
+		{"A node does not answer.", "[A node is dead](RECOVERY.md#a-node-is-dead)"}}},
+	text: func(s Subject, a Absence) string {
+		if a.NotJoined {
+			return s.String() + " has not joined since the catalog was restored"
+		}
+		return s.String() + " does not answer"
+	},
+}
+
+// StateCause says what is wrong with a state directory.
+type StateCause string
+
+// These are the causes of StateDisk.
+const (
+	StateLow   StateCause = "almost-full"
+	StateFull  StateCause = "full"
+	StateFails StateCause = "fails"
+	StateGone  StateCause = "gone"
+)
+
+// StateDirectory has the arguments of StateDisk.
+type StateDirectory struct {
+	Cause StateCause `json:"cause"`
+	Path  string     `json:"path"`
+	Free  int64      `json:"free"` // bytes
+	Error string     `json:"error,omitempty"`
+	Since time.Time  `json:"since,omitzero"`
+}
+
+// StateDisk is about a node.
+var StateDisk = Of[StateDirectory]{
+	Row: Row{Kind: "state-disk", Level: Critical, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
+		{"The state directory of a node is full, or almost.", "Make room in that file system."},
+		{"A running node has lost its state directory.", "Put the files back before the node is stopped."},
+		{"The disk of the state directory hangs or fails.", "[Replace it](RECOVERY.md#a-node-lost-its-catalog)."}},
+		Worse: "The directory becomes full, its disk fails, or its files are gone."},
+	severity: func(a StateDirectory) int {
+		return map[StateCause]int{StateLow: 1, StateFull: 2, StateFails: 3, StateGone: 4}[a.Cause]
+	},
+	text: func(s Subject, a StateDirectory) string {
+		where := fmt.Sprintf("the state directory %s of %s", a.Path, s)
+		switch a.Cause {
+		case StateGone:
+			return where + " does not have the node's files any more: the node goes on only until it is stopped, " +
+				"cannot be started again, and does not become the leader; put the files back now, or see " +
+				"\"A node lost its catalog\" in docs/RECOVERY.md"
+		case StateFull:
+			return where + " is full: the node can take part in no change, and cannot lead: make room there"
+		case StateFails:
+			return fmt.Sprintf("%s: %s since %s: the node can take part in no change; look at the disk (dmesg, "+
+				"smartctl -a)", where, a.Error, second(a.Since))
+		}
+		return fmt.Sprintf("%s is almost full: %d MiB are free: make room there before nothing can be changed", where,
+			a.Free>>20)
+	},
+}
+
+// Offset has the arguments of Clock.
+type Offset struct {
+	Seconds int64  `json:"seconds"`      // how far the clock is ahead; negative: it is behind
+	Of      string `json:"of,omitempty"` // the only other node; empty: the clock is compared with those of most nodes
+}
+
+// Clock is about a node.
+var Clock = Of[Offset]{
+	Row: Row{Kind: "clock", Level: Warn, Delay: 5, Topic: network, Cases: []Case{
+		{"The clock of a node is more than 10 s off.", "Use NTP."}},
+		Worse: "The clock is more than ten minutes off."},
+	severity: func(a Offset) int { return worseIf(max(a.Seconds, -a.Seconds) > 600) },
+	text: func(s Subject, a Offset) string {
+		how := "ahead of the others'"
+		if a.Of != "" {
+			how = "ahead of that of node " + a.Of
+		} else if a.Seconds < 0 {
+			how = "behind the others'"
+		}
+		return fmt.Sprintf("the clock of %s is %v %s; set them by NTP (chrony or systemd-timesyncd): certificates, "+
+			"events and files are dated by them", s, (time.Duration(a.Seconds) * time.Second).Abs(), how)
+	},
+}
+
+// Report has the arguments of a kind whose words come from the node that has found the fault.
+type Report struct {
+	Says string `json:"says"`
+}
+
+// Power is about a node.
+var Power = Of[Report]{
+	Row: Row{Kind: "power", Level: Warn, Delay: 1, Topic: network, Cases: []Case{
+		{"A UPS is on battery, low or silent, or would not wait for nodes.", "See [A UPS](INSTALL.md#a-ups)."}}},
+	text: func(s Subject, a Report) string { return s.String() + ": " + a.Says },
+}

@@ -1,0 +1,147 @@
+package warning
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// This file has the rows about pools.
+
+// NoPool is about a node.
+var NoPool = Of[None]{
+	Row: Row{Kind: "no-pool", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
+		{"A storage node has no pool.", "`pmsapp pool add PATH --node N`"}}},
+	text: func(s Subject, _ None) string {
+		return fmt.Sprintf("%s has no pool, so it can hold no volume: make an empty directory on a disk of its own, "+
+			"then pmsapp pool add /srv/pool1 --node %s", s, s.Name)
+	},
+	remedy: func(s Subject, _ None) *Remedy {
+		return &Remedy{Label: "Add a pool", Command: "pmsapp pool add PATH --node " + s.Name, Path: "/v1/pools",
+			Body: Body{"node": s.Name}, Needs: "path", Effect: "The node stores replicas there."}
+	},
+}
+
+// DiskFault has the arguments of PoolFailed.
+type DiskFault struct {
+	Error string    `json:"error,omitempty"` // empty: the pool is absent
+	Since time.Time `json:"since,omitzero"`  // when its disk began to fail or hang; zero: it does neither
+}
+
+// PoolFailed is about a pool.
+var PoolFailed = Of[DiskFault]{
+	Row: Row{Kind: "pool-failed", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
+		{"The disk of a pool is not there.", "Mount it, or plug it in; the node finds it by itself."},
+		{"The disk of a pool fails, hangs or is damaged.", "Check the disk with `dmesg` and `smartctl -a`."}}},
+	text: func(s Subject, a DiskFault) string {
+		switch {
+		case a.Error == "":
+			return s.String() + ": absent"
+		case a.Since.IsZero():
+			return s.String() + ": " + a.Error
+		}
+		return fmt.Sprintf("%s: %s since %s: look at the disk (dmesg, smartctl -a); if it does not come back, "+
+			"pmsapp pool remove %s %s gives its volumes other replicas", s, a.Error, second(a.Since), s.Node, s.Name)
+	},
+}
+
+// FreeSpace has the arguments of PoolFull.
+type FreeSpace struct {
+	Free   int64 `json:"free"`             // bytes
+	Urgent bool  `json:"urgent,omitempty"` // next to nothing is free
+}
+
+// PoolFull is about a pool.
+var PoolFull = Of[FreeSpace]{
+	Row: Row{Kind: "pool-full", Level: Critical, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
+		{"Less than 2 % of a pool is free.", "[A pool is full](RECOVERY.md#a-pool-is-full)"}},
+		Worse: "Less than 0.5 % of the pool is free."},
+	severity: func(a FreeSpace) int { return worseIf(a.Urgent) },
+	text: func(s Subject, a FreeSpace) string {
+		return fmt.Sprintf("%s is almost full: %s are free", s, say.Bytes(a.Free))
+	},
+}
+
+// Forecast has the arguments of PoolFills.
+type Forecast struct {
+	Days   int64 `json:"days_left"`
+	Growth int64 `json:"growth_per_day"`   // bytes
+	Free   int64 `json:"free"`             // bytes
+	Urgent bool  `json:"urgent,omitempty"` // only a few days are left
+}
+
+// PoolFills is about a pool.
+var PoolFills = Of[Forecast]{
+	Row: Row{Kind: "pool-fills", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
+		{"A pool will be full within two weeks.", "Add a pool, or move or delete volumes."}},
+		Worse: "The pool will be full within three days."},
+	severity: func(a Forecast) int { return worseIf(a.Urgent) },
+	text: func(s Subject, a Forecast) string {
+		days := "a day"
+		if a.Days > 1 {
+			days = fmt.Sprintf("%d days", a.Days)
+		}
+		return fmt.Sprintf("%s will be full in about %s: it fills by %s a day, and has %s left; add a pool, move "+
+			"volumes to another, or delete some", s, days, say.GiB(a.Growth), say.GiB(a.Free))
+	},
+}
+
+// PoolPlace is about a pool.
+var PoolPlace = Of[Report]{
+	Row: Row{Kind: "pool-place", Level: Info, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
+		{"A pool is in a bad place, such as memory or the system's disk.", "Move it to a disk of its own."}}},
+	text: func(s Subject, a Report) string { return s.String() + ": " + a.Says },
+}
+
+// Drain has the arguments of Draining.
+type Drain struct {
+	Left    int      `json:"left"`              // how many replicas of the node still have to move
+	NoRoom  []string `json:"no_room,omitempty"` // the volumes for which no other node has room
+	Largest int64    `json:"largest,omitempty"` // the size of the largest of them, in bytes
+	Trash   []string `json:"trash,omitempty"`   // the deleted volumes that have replicas there
+}
+
+// Draining is about a node or a pool.
+var Draining = Of[Drain]{
+	Row: Row{Kind: "draining", Level: Info, Delay: 15, View: "nodes", Topic: begun, Cases: []Case{
+		{"Replicas are being moved off a node or a pool.", "Wait, or end the move with `--cancel`."}},
+		Worse: "No other node has room for a replica."},
+	severity: func(a Drain) int { return worseIf(len(a.NoRoom) > 0) },
+	text: func(s Subject, a Drain) string {
+		left := fmt.Sprintf("%d replicas are left", a.Left)
+		if a.Left == 1 {
+			left = "1 replica is left"
+		}
+		text := fmt.Sprintf("%s is being drained: %s", s, left)
+		remove, drain := "node remove "+s.Name, "node drain "+s.Name
+		if s.Type == OfPool {
+			text = fmt.Sprintf("%s is being evacuated: %s on such pools", s, left)
+			remove, drain = "pool remove "+s.Node+" "+s.Name, "pool evacuate "+s.Node+" "+s.Name
+		}
+		text += a.obstacles()
+		if a.Left == 0 {
+			text += fmt.Sprintf("; now pmsapp %s or, if it is to stay in use, pmsapp %s --cancel", remove, drain)
+		}
+		return text
+	},
+}
+
+// obstacles names the replicas that do not move.
+func (a Drain) obstacles() (text string) {
+	if len(a.NoRoom) > 0 {
+		text = fmt.Sprintf("; no other node has room for %s of %s, which %s there until a node without a copy has "+
+			"%s free", say.Plural(a.NoRoom, "that", "those"), say.Names(a.NoRoom),
+			say.Plural(a.NoRoom, "stays", "stay"), say.Bytes(a.Largest))
+	}
+	if len(a.Trash) > 0 {
+		const few = 8
+		names := strings.Join(a.Trash[:min(len(a.Trash), few)], ", ")
+		if more := len(a.Trash) - few; more > 0 {
+			names += fmt.Sprintf(", %d more", more)
+		}
+		text += fmt.Sprintf("; what is in the trash is not moved: purge or restore %s, or it goes with the disk", names)
+	}
+	return text
+}

@@ -1,0 +1,181 @@
+package warning
+
+import (
+	"fmt"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// This file has the rows about the copies of volumes.
+
+// CopiesCause says why a volume has too few replicas in sync.
+type CopiesCause string
+
+// These are the causes of ReplicaMissing.
+const (
+	CopyBehind  CopiesCause = "behind"  // a replica exists, but is not in sync
+	CopyMissing CopiesCause = "missing" // a replica has to be made
+	CopyAlone   CopiesCause = "alone"   // there is one replica, and it is not known how many there are to be
+)
+
+// Copies has the arguments of ReplicaMissing.
+type Copies struct {
+	Cause  CopiesCause `json:"cause"`
+	InSync int         `json:"in_sync"`
+	Of     int         `json:"of"`
+	RoomOn string      `json:"room_on,omitempty"` // a node that has room for a missing replica
+}
+
+// ReplicaMissing is about a volume.
+var ReplicaMissing = Of[Copies]{
+	Row: Row{Kind: "replica-missing", Level: Warn, Delay: 5, View: "volumes", Topic: service, Cases: []Case{
+		{"A volume has fewer replicas in sync than it should.", "`pmsapp volume show V` says why."}},
+		Worse: "The volume loses another replica."},
+	severity: func(a Copies) int { return max(catalog.MaxReplicas-a.InSync, 1) },
+	text: func(s Subject, a Copies) string {
+		text := fmt.Sprintf("%s has %d of %d replicas in sync", s, a.InSync, a.Of)
+		switch {
+		case a.Cause == CopyAlone:
+			return fmt.Sprintf("%s has one replica, and is lost with its disk: pmsapp volume replica add %s", s, s.Name)
+		case a.Cause == CopyBehind:
+			return text
+		case a.RoomOn != "":
+			return fmt.Sprintf("%s: %s has room for what it lacks, and the leader makes it within two minutes, "+
+				"unless replace_after is 0; pmsapp volume replica add %s does so at once", text, a.RoomOn, s.Name)
+		}
+		return fmt.Sprintf("%s: what it lacks is made as soon as another node has room (pmsapp join, pmsapp pool "+
+			"add); pmsapp volume replica remove %s --missing does without", text, s.Name)
+	},
+	remedy: func(s Subject, a Copies) *Remedy {
+		if a.Cause != CopyAlone && a.RoomOn == "" {
+			return nil
+		}
+		return addReplica(s)
+	},
+}
+
+// addReplica is the call that gives a volume another replica, on the subject's node if it has one.
+func addReplica(s Subject) *Remedy {
+	r := &Remedy{Label: "Add a replica", Command: "pmsapp volume replica add " + s.Name, Body: Body{},
+		Path:   pathOf("volumes", s) + "/replicas",
+		Effect: "The data of the volume is copied to another node. Hosts can use the volume meanwhile."}
+	if s.Node != "" {
+		r.Command += " --node " + s.Node
+		r.Body["node"] = s.Node
+	}
+	return r
+}
+
+// Transfer has the arguments of SnapshotCopies.
+type Transfer struct {
+	To           string `json:"to,omitempty"` // the node that lacks snapshots; empty: it is not known
+	WaitsForRoom bool   `json:"waits_for_room,omitempty"`
+	Error        string `json:"error,omitempty"` // why the latest attempt has failed
+}
+
+// SnapshotCopies is about a volume. Its delay is long, because it takes a while to copy snapshots to a node.
+var SnapshotCopies = Of[Transfer]{
+	Row: Row{Kind: "snapshot-copies", Level: Warn, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
+		{"Snapshots have fewer copies than their volume.", "Free space, if the warning asks for it."}},
+		Worse: "A pool has no room for the missing copies."},
+	severity: func(a Transfer) int { return worseIf(a.WaitsForRoom) },
+	text: func(s Subject, a Transfer) string {
+		why := ""
+		switch {
+		case a.WaitsForRoom:
+			why = fmt.Sprintf(": %s gets them when there is room, so free some space (pmsapp pool list)", a.To)
+		case a.Error != "":
+			why = fmt.Sprintf(": the last attempt to copy them to %s has failed (%s), and is repeated", a.To, a.Error)
+		case a.To != "":
+			why = ": they are being copied to " + a.To
+		}
+		return fmt.Sprintf("%s has snapshots with fewer copies than it has itself%s; pmsapp snapshot list %s shows "+
+			"where they are", s, why, s.Name)
+	},
+}
+
+// Leftover has the arguments of LeftoverReplica.
+type Leftover struct {
+	Unknown   bool `json:"unknown,omitempty"`   // the catalog does not know the volume, so its name is its id
+	Adoptable bool `json:"adoptable,omitempty"` // the volume may be newer than the backup of the catalog
+}
+
+// LeftoverReplica is about a replica.
+var LeftoverReplica = Of[Leftover]{
+	Row: Row{Kind: "leftover-replica", Level: Info, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
+		{"A node has a replica that no volume uses.", "Delete it, or bring its volume back; see below."}}},
+	text: func(s Subject, a Leftover) string {
+		if !a.Unknown {
+			return fmt.Sprintf("node %s has a former replica of %s, which only takes space: pmsapp volume replica add "+
+				"%s --node %s uses that again", s.Node, s, s.Name, s.Node)
+		}
+		text := fmt.Sprintf("node %s has a replica of %s, which the catalog does not know", s.Node, s)
+		if a.Adoptable {
+			text += fmt.Sprintf(": pmsapp volume adopt %s --name NAME brings it back, if it is missed", s.Name)
+		}
+		return text
+	},
+	remedy: func(s Subject, a Leftover) *Remedy {
+		switch {
+		case a.Adoptable:
+			return &Remedy{Label: "Bring the volume back", Command: "pmsapp volume adopt " + s.Name + " --name NAME",
+				Path: pathOf("volumes", s) + "/adopt", Body: Body{}, Needs: "name",
+				Effect: "The catalog lists the volume again."}
+		case a.Unknown:
+			return nil
+		}
+		return addReplica(s)
+	},
+}
+
+// Hold has the arguments of ResyncHeld. Only one of them is set.
+type Hold struct {
+	Paused bool  `json:"paused,omitempty"`
+	Limit  int64 `json:"limit,omitempty"` // bytes per second
+}
+
+// ResyncHeld is about the cluster.
+var ResyncHeld = Of[Hold]{
+	Row: Row{Kind: "resync-held", Level: Info, Delay: 15, View: "tasks", Topic: begun, Cases: []Case{
+		{"Resyncs are paused or limited.", "`pmsapp resync resume`, `pmsapp resync limit 0`"}}},
+	part: func(a Hold) string {
+		if a.Paused {
+			return "paused"
+		}
+		return "limited"
+	},
+	text: func(_ Subject, a Hold) string {
+		if a.Paused {
+			return "resyncs and scrubs are paused: pmsapp resync resume"
+		}
+		return fmt.Sprintf("resyncs and scrubs are limited to %d MiB in a second: pmsapp resync limit 0", a.Limit>>20)
+	},
+	remedy: func(_ Subject, a Hold) *Remedy {
+		if a.Paused {
+			return &Remedy{Label: "Resume", Command: "pmsapp resync resume", Path: "/v1/resync",
+				Body: Body{"paused": false}, Effect: "Replicas that lack data get it now, beside the I/O of hosts."}
+		}
+		return &Remedy{Label: "Remove the limit", Command: "pmsapp resync limit 0", Path: "/v1/resync",
+			Body: Body{"limit": 0}, Effect: "Resyncs still slow down when hosts need the disks."}
+	},
+}
+
+// Chain has the arguments of CloneChain.
+type Chain struct {
+	Clones int `json:"clones"`
+}
+
+// CloneChain is about a volume.
+var CloneChain = Of[Chain]{
+	Row: Row{Kind: "clone-chain", Level: Info, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
+		{"A volume is the last of five or more clones, and none is being flattened.", "`pmsapp clone flatten V`"}}},
+	text: func(s Subject, a Chain) string {
+		return fmt.Sprintf("%s is the last of %d clones in a row, which makes its reads slower, and %d are the most: "+
+			"pmsapp clone flatten %s gives it data of its own", s, a.Clones, catalog.MaxChain, s.Name)
+	},
+	remedy: func(s Subject, _ Chain) *Remedy {
+		return &Remedy{Label: "Flatten", Command: "pmsapp clone flatten " + s.Name, Body: Body{},
+			Path: pathOf("volumes", s) + "/flatten", Effect: "The data that the clone shares is copied, and takes " +
+				"space in the pools then. Hosts can use the volume meanwhile."}
+	},
+}

@@ -1,0 +1,110 @@
+package warning
+
+import (
+	"net/url"
+	"slices"
+	"time"
+)
+
+// Row is the part of a row of the table that does not depend on the type of the arguments.
+type Row struct {
+	Kind  Kind
+	Level Level
+	// Delay is for how many minutes a warning must last before people are told. It is 1 if hosts suffer. It is 5 for
+	// most kinds, because a node that restarts is away for some minutes. It is 15 for what is normal while somebody
+	// sets the cluster up or changes it.
+	Delay int
+	View  string // the view of the web page in which something can be done about it; empty: there is none
+
+	// These are for docs/EVENTS.md, whose tables are made from them.
+	Topic string // the heading above the kind
+	Cases []Case
+	Worse string // when the severity rises; empty: all warnings of the kind are equally bad
+}
+
+// Case is a line in a table of the manual.
+type Case struct{ Means, Todo string }
+
+// Of is a whole row of the table. A is the type of the arguments. The names of its fields in JSON are part of the REST
+// API. It does not repeat the subject, so that warnings about several volumes can have equal arguments (Merge).
+type Of[A any] struct {
+	Row
+	text     func(Subject, A) string
+	part     func(A) string           // nil: a subject has only one problem of the kind
+	severity func(A) int              // nil: it is always 1
+	remedy   func(Subject, A) *Remedy // nil: there never is one
+}
+
+// About returns a warning of the row's kind.
+func (r Of[A]) About(s Subject, args A) Warning {
+	w := Warning{ID: ID{Kind: r.Kind, Subject: s}, Severity: 1, Args: args, Text: r.text(s, args)}
+	if r.part != nil {
+		w.Part = r.part(args)
+	}
+	if r.severity != nil {
+		w.Severity = r.severity(args)
+	}
+	if r.remedy != nil {
+		w.Remedy = r.remedy(s, args)
+	}
+	return w
+}
+
+// None is the type of the arguments of a kind that has none.
+type None struct{}
+
+// Table returns all rows, in the order in which pmsapp status shows their warnings.
+func Table() []Row {
+	return []Row{
+		TwoVoters.Row, NoLeader.Row, NodeAway.Row, NarrowLink.Row, StateDisk.Row,
+		NoPool.Row, PoolFailed.Row, PoolFull.Row, PoolFills.Row, PoolPlace.Row,
+		ReplicaMissing.Row, SnapshotCopies.Row, VolumeWaits.Row, HostPath.Row, VolumeServer.Row,
+		CloneChain.Row, CloneSource.Row, LeftoverReplica.Row,
+		VirtualAddress.Row, Clock.Row, Power.Row, CatalogBackup.Row, CatalogFull.Row,
+		Draining.Row, ResyncHeld.Row, TargetName.Row, Releases.Row, Upgrade.Row,
+		ScheduleFails.Row, ScheduleLimit.Row, SchedulePaused.Row,
+		Keys.Row, SharesAddress.Row, ReceiverFails.Row,
+	}
+}
+
+// Row returns the row of a kind. A kind that only another release knows gets the most usual level and delay.
+func (k Kind) Row() Row {
+	for _, r := range Table() {
+		if r.Kind == k {
+			return r
+		}
+	}
+	return Row{Kind: k, Level: Warn, Delay: 5}
+}
+
+// Sort puts warnings into the order of the table. Warnings of one kind keep their order.
+func Sort(all []Warning) {
+	place := map[Kind]int{}
+	for i, r := range Table() {
+		place[r.Kind] = i
+	}
+	slices.SortStableFunc(all, func(a, b Warning) int { return place[a.Kind] - place[b.Kind] })
+}
+
+// These are the topics of the manual.
+const (
+	service = "Service"
+	disks   = "Disks and space"
+	network = "Network and clock"
+	begun   = "What somebody has begun"
+)
+
+// worseIf is the severity of a kind that has two of them.
+func worseIf(worse bool) int {
+	if worse {
+		return 2
+	}
+	return 1
+}
+
+// second and minute return a time in the forms that warnings have.
+func second(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
+func minute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
+
+// pathOf returns the path of a subject in the REST API. list is the name of its list there.
+func pathOf(list string, s Subject) string { return "/v1/" + list + "/" + url.PathEscape(s.Name) }

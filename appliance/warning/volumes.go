@@ -1,0 +1,195 @@
+package warning
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// This file has the rows about volumes that hosts cannot use as they should.
+
+// WaitCause says why the hosts of a volume have to wait.
+type WaitCause string
+
+// These are the causes of VolumeWaits.
+const (
+	NotServed WaitCause = "not-served"
+	HoldsIO   WaitCause = "holds"     // the volume is served, but its I/O waits
+	WillWait  WaitCause = "will-wait" // no in-sync replica can be reached, and no host has noticed that yet
+)
+
+// Wait has the arguments of VolumeWaits.
+type Wait struct {
+	Cause  WaitCause `json:"cause"`
+	Reason string    `json:"reason"` // for WillWait: the nodes and pools that are out of reach
+}
+
+// VolumeWaits is about a volume.
+var VolumeWaits = Of[Wait]{
+	Row: Row{Kind: "volume-waits", Level: Critical, Delay: 1, View: "volumes", Topic: service, Cases: []Case{
+		{"A volume is not served, or soon will not be.", "Bring back the node or pool that the warning names."}},
+		Worse: "Hosts begin to wait."},
+	severity: func(a Wait) int { return worseIf(a.Cause != WillWait) },
+	text: func(s Subject, a Wait) string {
+		switch a.Cause {
+		case NotServed:
+			return fmt.Sprintf("%s is not served: %s", s, a.Reason)
+		case HoldsIO:
+			return fmt.Sprintf("%s holds its I/O: %s", s, a.Reason)
+		}
+		return fmt.Sprintf("%s: its I/O will wait: no in-sync replica can be reached (%s)", s, a.Reason)
+	},
+}
+
+// Stranded has the arguments of HostPath.
+type Stranded struct {
+	Hosts   []string `json:"hosts"`
+	Server  string   `json:"server"` // the node that serves the volume
+	Portal  string   `json:"portal"` // of that node
+	Leads   bool     `json:"leads,omitempty"`
+	Virtual string   `json:"virtual,omitempty"` // the virtual address
+}
+
+// Todo says how the hosts get a volume.
+func (a Stranded) Todo(volume string) string {
+	switch {
+	case !a.Leads:
+		return fmt.Sprintf("a host with multipath has to log in at %s, too; for a host with one path, such as QEMU, "+
+			"type pmsapp volume set %s --server leader", a.Portal, volume)
+	case a.Virtual != "":
+		return fmt.Sprintf("a host with one path has to log in at the virtual address %s, and a host with multipath "+
+			"at every node", a.Virtual)
+	}
+	return "a host with multipath has to log in at every node; a host with one path has to log in at " + a.Portal
+}
+
+// HostPath is about a volume.
+var HostPath = Of[Stranded]{
+	Row: Row{Kind: "host-path", Level: Critical, Delay: 1, View: "volumes", Topic: service, Cases: []Case{
+		{"A connected host has no session with its volume's server.", "The warning says where it has to log in."}},
+		Worse: "Another host cannot use the volume."},
+	severity: func(a Stranded) int { return len(a.Hosts) },
+	text: func(s Subject, a Stranded) string {
+		return fmt.Sprintf("%s %s connected, but cannot use %s without a session with %s, which serves it: %s",
+			say.Names(a.Hosts), say.Plural(a.Hosts, "is", "are"), s, a.Server, a.Todo(s.Name))
+	},
+}
+
+// ServerCause says why the node that an admin has chosen cannot serve a volume.
+type ServerCause string
+
+// These are the causes of VolumeServer.
+const (
+	ServerRemoved   ServerCause = "removed"
+	ServerOnePath   ServerCause = "one-path" // a host reaches the volume at one address only
+	ServerNoReplica ServerCause = "no-replica"
+)
+
+// Obstacle has the arguments of VolumeServer.
+type Obstacle struct {
+	Cause  ServerCause `json:"cause"`
+	Chosen string      `json:"chosen"` // the node
+	Host   OnePath     `json:"host,omitempty"`
+}
+
+// Why says what the obstacle is.
+func (a Obstacle) Why() string {
+	switch {
+	case a.Cause == ServerRemoved:
+		return "that node was removed from the cluster"
+	case a.Cause == ServerNoReplica:
+		return a.Chosen + " has no replica of it"
+	}
+	return a.Host.Who() + " can use it at one address only"
+}
+
+// OnePath is the name of a host that reaches a volume at one address only. If it is empty, it stands for the hosts of
+// the volume's export.
+type OnePath string
+
+// Who names the host in a text.
+func (h OnePath) Who() string { return cmp.Or(string(h), "the hosts of its export") }
+
+// UseAllNodes says how the host is made to use the portals of all nodes.
+func (h OnePath) UseAllNodes(volume string) string {
+	const only = "only if all its hosts have multipath, which QEMU and the guests of the Proxmox plugin never have: "
+	if h == "" {
+		return only + "pmsapp lun export " + volume + " --change --paths nodes"
+	}
+	return only + "pmsapp host set " + string(h) + " --paths nodes"
+}
+
+// Todo says how to remove the obstacle.
+func (a Obstacle) Todo(volume string) string {
+	leader := "pmsapp volume set " + volume + " --server leader"
+	switch {
+	case a.Cause == ServerRemoved:
+		return leader
+	case a.Cause == ServerNoReplica:
+		return fmt.Sprintf("pmsapp volume replica add %s --node %s, or %s", volume, a.Chosen, leader)
+	}
+	return leader + "; or, " + a.Host.UseAllNodes(volume)
+}
+
+// VolumeServer is about a volume.
+var VolumeServer = Of[Obstacle]{
+	Row: Row{Kind: "volume-server", Level: Info, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
+		{"The leader serves a volume, and not the node that you have chosen.", "The warning has the command."}}},
+	text: func(s Subject, a Obstacle) string {
+		return fmt.Sprintf("%s is served by the leader, and not by %s as somebody wants, because %s; to change "+
+			"that: %s", s, a.Chosen, a.Why(), a.Todo(s.Name))
+	},
+	remedy: func(s Subject, _ Obstacle) *Remedy {
+		return &Remedy{Label: "Leave it with the leader", Command: "pmsapp volume set " + s.Name + " --server leader",
+			Path: pathOf("volumes", s) + "/server", Body: Body{"server": "leader"},
+			Effect: "The leader goes on serving the volume. Hosts notice nothing."}
+	},
+}
+
+// Source has the arguments of CloneSource. If neither Reason nor Away is set, all disks of the volume have failed.
+type Source struct {
+	ID     string   `json:"id"` // of the deleted volume
+	Clones []string `json:"clones"`
+	Reason string   `json:"reason,omitempty"` // why the volume is not served
+	Away   []string `json:"away,omitempty"`   // the dead nodes that have its replicas
+}
+
+// CloneSource is about a deleted volume.
+var CloneSource = Of[Source]{
+	Row: Row{Kind: "clone-source", Level: Warn, Delay: 5, View: "volumes", Topic: service, Cases: []Case{
+		{"A deleted volume that clones need is not served.", "Bring its disks back; see below."}},
+		Worse: "All disks of the deleted volume have failed."},
+	part:     func(a Source) string { return a.ID }, // several deleted volumes can have the same name
+	severity: func(a Source) int { return worseIf(a.Reason == "" && len(a.Away) == 0) },
+	text: func(s Subject, a Source) string {
+		why := "all its disks have failed"
+		if a.Reason != "" {
+			why = a.Reason
+		} else if len(a.Away) > 0 {
+			why = "waits for node " + say.Listed(a.Away, "or")
+		}
+		return fmt.Sprintf("%s is deleted and kept for %s, which cannot get new replicas now: %s; if that never "+
+			"comes back, pmsapp volume purge %s --flatten has the clones copy what is left", s, say.Names(a.Clones),
+			why, a.ID)
+	},
+}
+
+// Twin has the arguments of TargetName.
+type Twin struct {
+	Other string `json:"other"` // the volume that has the target
+}
+
+// TargetName is about a volume.
+var TargetName = Of[Twin]{
+	Row: Row{Kind: "target-name", Level: Warn, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
+		{"Two volumes' names differ only in case.", "Rename one: `pmsapp volume rename V NEW`"}}},
+	text: func(s Subject, a Twin) string {
+		return fmt.Sprintf("%s is exported and has no target: hosts cannot tell its name from that of %s; pmsapp "+
+			"volume rename %s NEW gives it one", s, a.Other, s.Name)
+	},
+	remedy: func(s Subject, _ Twin) *Remedy {
+		return &Remedy{Label: "Rename", Command: "pmsapp volume rename " + s.Name + " NEW", Body: Body{}, Needs: "name",
+			Path: pathOf("volumes", s) + "/rename", Effect: "The volume gets a target with the new name."}
+	},
+}

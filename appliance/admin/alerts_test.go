@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health"
 )
 
 // want checks that there is one warning for each part, in this order, and that it contains the part.
@@ -20,8 +21,7 @@ func want(t *testing.T, what string, got []string, parts ...string) {
 	}
 }
 
-// TestSickDisk: a disk that fails or hangs causes a warning. A replica on it is not shown as in sync, although the
-// catalog lists it as in sync until a host writes.
+// TestSickDisk: a disk that fails or hangs causes a warning.
 func TestSickDisk(t *testing.T) {
 	since := time.Date(2026, 12, 20, 1, 2, 3, 0, time.UTC)
 	s := api.Status{Leader: "a", Nodes: []api.Node{
@@ -34,18 +34,6 @@ func TestSickDisk(t *testing.T) {
 		"pool /p of node a: the disk hangs since 2026-12-20 01:02:03 UTC: look at")
 	want(t, "the volume", replicasMissing(s), "volume v has 1 of 2 replicas in sync")
 	want(t, "its I/O", volumesWaiting(s))
-	showSick(&s)
-	if r := s.Volumes[0].Replicas; r[0].State != "unreachable" || r[0].Error != "the disk hangs" ||
-		r[1].State != "in sync" {
-		t.Errorf("%+v", r)
-	}
-	s.Nodes[1].State = "dead"
-	if showSick(&s); s.Volumes[0].Replicas[1].State != "unreachable" {
-		t.Error("the last replica is on a node that is away, and shown as in sync")
-	}
-	if s.Volumes[0].Holding != "no in-sync replica can be reached (b)" {
-		t.Errorf("nobody has the volume, and it is shown as served: %q", s.Volumes[0].Holding)
-	}
 }
 
 // TestMissingReplicas: if a volume has fewer good replicas than it should have, a warning says how many it should
@@ -69,7 +57,7 @@ func TestMissingReplicas(t *testing.T) {
 
 func TestStateDisks(t *testing.T) {
 	const mib = 1 << 20
-	want(t, "state directories", stateDisks(map[string]health{
+	want(t, "state directories", stateDisks(map[string]health.Machine{
 		"a": {State: "/s", Size: 10000 * mib, Free: 600 * mib},
 		"b": {State: "/s", Size: 10000 * mib, Free: 400 * mib},
 		"c": {State: "/s", Size: 200 * mib, Free: 60 * mib}, // a small disk only for the state directory is normal
@@ -81,10 +69,10 @@ func TestStateDisks(t *testing.T) {
 // TestClocksApart: of three nodes, the one whose clock is wrong is named. Of two nodes, it is not known which one is
 // wrong.
 func TestClocksApart(t *testing.T) {
-	of := func(ahead ...time.Duration) map[string]health {
-		all := map[string]health{}
+	of := func(ahead ...time.Duration) map[string]health.Machine {
+		all := map[string]health.Machine{}
 		for i, d := range ahead {
-			all[string(rune('a'+i))] = health{ahead: d}
+			all[string(rune('a'+i))] = health.Machine{Ahead: d}
 		}
 		return all
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
@@ -129,28 +130,6 @@ func sick(nodes []api.Node, r api.Replica) (why string) {
 	return ""
 }
 
-// showSick corrects the status where it shows replicas as in sync that cannot be used now. These are replicas on disks
-// that fail and, if the I/O of the volume waits, replicas on dead nodes. They are still in the in-sync set, because a
-// replica leaves it only while another one works. If no in-sync replica can be reached, the volume is shown as holding
-// its I/O, even before a host sends any.
-func showSick(s *api.Status) {
-	for i, v := range s.Volumes {
-		waits := standsStill(*s, v) != ""
-		if away := outOfReach(*s, v); away != "" && v.Holding == "" {
-			s.Volumes[i].Holding = noReplica + " (" + away + ")"
-		}
-		for i, r := range v.Replicas {
-			why := sick(s.Nodes, r)
-			if _, node := on(s.Nodes, r); waits && node.State == "dead" {
-				why = "its node does not answer"
-			}
-			if r.State == "in sync" && why != "" {
-				v.Replicas[i].State, v.Replicas[i].Error = "unreachable", why
-			}
-		}
-	}
-}
-
 // replicasMissing warns of volumes with fewer good replicas than they should have. Until the upgrade is finished, it
 // is not known how many they should have. Then a volume with a single replica gets a warning if there is another
 // storage node.
@@ -211,13 +190,10 @@ func standsStill(s api.Status, v api.Volume) string {
 		return fmt.Sprintf("volume %s holds its I/O: %s", v.Name, v.Holding)
 	}
 	if away := outOfReach(s, v); away != "" {
-		return fmt.Sprintf("volume %s: its I/O will wait: %s (%s)", v.Name, noReplica, away)
+		return fmt.Sprintf("volume %s: its I/O will wait: %s (%s)", v.Name, health.NoReplica, away)
 	}
 	return ""
 }
-
-// noReplica is the reason why the I/O of a served volume waits.
-const noReplica = "no in-sync replica can be reached"
 
 // outOfReach names the nodes and pools that have the in-sync replicas of a served volume, if none of these can be
 // reached. Otherwise it returns "".

@@ -12,36 +12,16 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/calls"
 	"github.com/pmsapp/pmsapp/appliance/check"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
-// health is what a node says of its state directory, its clock, its UPS and its backups. Witnesses answer as well.
-// Nodes of older releases do not know the question.
-type health struct {
-	State string // the path of the state directory
-	Size  int64  // of the file system there, in bytes
-	Free  int64  // bytes
-	// Fault is why nothing can be written there, and Since is when that began. Fault is empty if writing works.
-	Fault string    `json:",omitempty"`
-	Since time.Time `json:",omitzero"`
-	Full  bool      `json:",omitempty"` // the Fault is that no space is free
-	Gone  bool      `json:",omitempty"` // the Fault is that the node's files are not there any more
-	// Power is what is wrong with the node's UPS.
-	Power string `json:",omitempty"`
-	// Backup is when the node made its newest backup of the catalog. NoBackup is why the latest attempt failed. A
-	// witness makes no backups.
-	Backup   time.Time     `json:",omitzero"`
-	NoBackup string        `json:",omitempty"`
-	Clock    time.Time     // the node's time when it answered
-	ahead    time.Duration // how far Clock is ahead of the clock of the node that asked
-}
-
-func (b *Backend) ownHealth() health {
+func (b *Backend) ownHealth() health.Machine {
 	h := b.Node.Home()
-	out := health{State: h.Path, Size: h.Size, Free: h.Free, Since: h.Since, Full: errors.Is(h.Err, replica.ErrFull),
-		Clock: time.Now()}
+	out := health.Machine{State: h.Path, Size: h.Size, Free: h.Free, Since: h.Since,
+		Full: errors.Is(h.Err, replica.ErrFull), Clock: time.Now()}
 	if h.Err != nil {
 		out.Fault = h.Err.Error()
 	}
@@ -59,34 +39,21 @@ func (b *Backend) ownHealth() health {
 }
 
 // healthOf asks all nodes that do not count as dead. Nodes that do not answer within the limit are not in the result.
-func (b *Backend) healthOf(ctx context.Context, limit time.Duration) map[ids.Node]health {
+func (b *Backend) healthOf(ctx context.Context, limit time.Duration) map[ids.Node]health.Machine {
 	opinions := b.Cluster.Opinions()
 	there := slices.DeleteFunc(calls.Others(b.Cluster), func(id ids.Node) bool { return opinions[id] == cluster.Dead })
-	all, _ := calls.Ask[health](ctx, b.Cluster, limit, there, "health", struct{}{})
+	all, _ := calls.Ask[health.Machine](ctx, b.Cluster, limit, there, "health", struct{}{})
 	now := time.Now()
 	all[b.Cluster.Self()] = b.ownHealth()
 	for id, h := range all {
-		h.ahead = h.Clock.Sub(now)
+		h.Ahead = h.Clock.Sub(now)
 		all[id] = h
 	}
 	return all
 }
 
-// trouble says why the cluster cannot count on the node although it is alive. It is empty if it can.
-func (h health) trouble() string {
-	switch {
-	case h.Gone:
-		return fmt.Sprintf("its state directory %s does not have its files any more", h.State)
-	case h.Full:
-		return fmt.Sprintf("its state directory %s is full", h.State)
-	case h.Fault != "":
-		return fmt.Sprintf("its state directory %s: %s", h.State, h.Fault)
-	}
-	return ""
-}
-
 // stateDisks warns of state directories that are full, almost full, on a disk that fails, or without the node's files.
-func stateDisks(all map[string]health) (out []string) {
+func stateDisks(all map[string]health.Machine) (out []string) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		h := all[name]
 		where := fmt.Sprintf("the state directory %s of node %s", h.State, name)
@@ -110,7 +77,7 @@ func stateDisks(all map[string]health) (out []string) {
 }
 
 // backupsOld warns of nodes that could not make a backup of the catalog, or whose newest backup is old.
-func backupsOld(all map[string]health) (out []string) {
+func backupsOld(all map[string]health.Machine) (out []string) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		h := all[name]
 		switch age := h.Clock.Sub(h.Backup); {
@@ -129,7 +96,7 @@ func backupsOld(all map[string]health) (out []string) {
 const backupOld = 72 * time.Hour
 
 // powerTroubles warns of what nodes say about their UPS.
-func powerTroubles(all map[string]health) (out []string) {
+func powerTroubles(all map[string]health.Machine) (out []string) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if p := all[name].Power; p != "" {
 			out = append(out, fmt.Sprintf("node %s: %s", name, p))
@@ -152,25 +119,25 @@ func filling(part float64) []string {
 const mayDiffer = 10 * time.Second
 
 // clocksApart warns of nodes whose clocks differ from those of most nodes.
-func clocksApart(all map[string]health) (out []string) {
+func clocksApart(all map[string]health.Machine) (out []string) {
 	if len(all) < 2 {
 		return nil
 	}
 	names := slices.Sorted(maps.Keys(all))
-	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(all[a].ahead, all[b].ahead) })
+	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(all[a].Ahead, all[b].Ahead) })
 	const set = "; set them by NTP (chrony or systemd-timesyncd): certificates, events and files are dated by them"
 	first, last := names[0], names[len(names)-1]
 	if len(names) == 2 {
-		if d := all[last].ahead - all[first].ahead; d > mayDiffer {
+		if d := all[last].Ahead - all[first].Ahead; d > mayDiffer {
 			out = append(out, fmt.Sprintf("the clock of node %s is %v ahead of that of node %s%s", last,
 				d.Round(time.Second),
 				first, set))
 		}
 		return out
 	}
-	middle := all[names[(len(names)-1)/2]].ahead
+	middle := all[names[(len(names)-1)/2]].Ahead
 	for _, name := range names {
-		switch d := all[name].ahead - middle; {
+		switch d := all[name].Ahead - middle; {
 		case d > mayDiffer:
 			out = append(out, fmt.Sprintf("the clock of node %s is %v ahead of the others'%s", name,
 				d.Round(time.Second),

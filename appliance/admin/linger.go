@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/calls"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/linger"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -45,7 +46,7 @@ func (b *Backend) presenceHere(context.Context) (linger.Presence, error) {
 func presences(ctx context.Context, c calls.Cluster) map[ids.Node]linger.Presence {
 	all, failed := calls.Ask[linger.Presence](ctx, c, time.Second, calls.Others(c), "presence", struct{}{})
 	// A node that answers only another question has an older release.
-	older, _ := calls.Ask[health](ctx, c, time.Second, slices.Collect(maps.Keys(failed)), "health", struct{}{})
+	older, _ := calls.Ask[health.Machine](ctx, c, time.Second, slices.Collect(maps.Keys(failed)), "health", struct{}{})
 	for id := range older {
 		all[id] = linger.Staying
 	}

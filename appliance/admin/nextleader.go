@@ -9,7 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/events"
-	"github.com/pmsapp/pmsapp/appliance/vip"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -18,7 +18,7 @@ import (
 // misfit says why hosts lose their storage when the node next leads, although they have it while the node now leads.
 // It is empty if they do not. views has what the nodes say of the virtual address. shares tells whether there are
 // exported shares.
-func misfit(now, next catalog.Node, views map[ids.Node]virtualView, shares bool) string {
+func misfit(now, next catalog.Node, views map[ids.Node]health.VirtualView, shares bool) string {
 	here := views[now.ID]
 	there, answers := views[next.ID]
 	follows := here.Portal != "" && here.Fault == "" && answers // hosts have the address now, and it should follow
@@ -26,7 +26,7 @@ func misfit(now, next catalog.Node, views map[ids.Node]virtualView, shares bool)
 	case follows && there.Portal != here.Portal:
 		return fmt.Sprintf("virtual.portal is %s on %s, and %s on %s", here.Portal, now.Name,
 			cmp.Or(there.Portal, "not set"), next.Name)
-	case follows && there.Fault != "" && !strings.Contains(there.Fault, vip.ErrOutside.Error()): // it is taken then
+	case follows && there.Fault != "" && !there.Outside:
 		return fmt.Sprintf("%s cannot take over the virtual address: %s", next.Name, events.Plain(there.Fault))
 	case shares && now.NFS != "" && next.NFS == "":
 		return fmt.Sprintf("%s does not serve shares, because address.nfs is not set there", next.Name)
@@ -37,7 +37,7 @@ func misfit(now, next catalog.Node, views map[ids.Node]virtualView, shares bool)
 // lostWithLeader says whether hosts lose their storage if the leader dies, because the next one lacks what they need.
 // It is empty if they do not.
 func lostWithLeader(st *catalog.State, leader ids.Node, opinions map[ids.Node]cluster.Liveness,
-	views map[ids.Node]virtualView) string {
+	views map[ids.Node]health.VirtualView) string {
 	var others []catalog.Node
 	for _, n := range st.NodesByName() {
 		if n.ID != leader && !n.Witness && opinions[n.ID] == cluster.Alive {
@@ -48,7 +48,7 @@ func lostWithLeader(st *catalog.State, leader ids.Node, opinions map[ids.Node]cl
 }
 
 // lostWith does the work of lostWithLeader. others are the living storage nodes besides the leader.
-func lostWith(leader catalog.Node, others []catalog.Node, views map[ids.Node]virtualView, shares bool) string {
+func lostWith(leader catalog.Node, others []catalog.Node, views map[ids.Node]health.VirtualView, shares bool) string {
 	var why []string
 	for _, n := range others {
 		if text := misfit(leader, n, views, shares); text != "" {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/vip"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -17,30 +17,30 @@ func TestLostWithLeader(t *testing.T) {
 	a, b, c := ids.Node{1}, ids.Node{2}, ids.Node{3}
 	const portal, other = "192.0.2.10:3260", "192.0.2.100:3260"
 	const lose = "If a dies now, hosts lose their storage: "
-	well := virtualView{Portal: portal}
+	well := health.VirtualView{Portal: portal}
 	for _, x := range []struct {
 		name  string
-		views map[ids.Node]virtualView
+		views map[ids.Node]health.VirtualView
 		dead  ids.Node
 		nfs   string // address.nfs of b
 		want  string // the beginning; empty: nothing is lost
 	}{
-		{"all have the same", map[ids.Node]virtualView{a: well, b: well, c: well}, ids.Node{}, "x", ""},
-		{"none has one", map[ids.Node]virtualView{a: {}, b: {}, c: {}}, ids.Node{}, "x", ""},
-		{"one does not answer", map[ids.Node]virtualView{a: well, c: well}, ids.Node{}, "x", ""},
-		{"one of two differs", map[ids.Node]virtualView{a: well, b: {Portal: other}, c: well}, ids.Node{}, "x",
+		{"all have the same", map[ids.Node]health.VirtualView{a: well, b: well, c: well}, ids.Node{}, "x", ""},
+		{"none has one", map[ids.Node]health.VirtualView{a: {}, b: {}, c: {}}, ids.Node{}, "x", ""},
+		{"one does not answer", map[ids.Node]health.VirtualView{a: well, c: well}, ids.Node{}, "x", ""},
+		{"one of two differs", map[ids.Node]health.VirtualView{a: well, b: {Portal: other}, c: well}, ids.Node{}, "x",
 			"If a dies now, hosts may lose their storage: virtual.portal is " + portal + " on a, and " + other +
 				" on b."},
-		{"the only other one has none", map[ids.Node]virtualView{a: well, b: {}}, c, "x",
+		{"the only other one has none", map[ids.Node]health.VirtualView{a: well, b: {}}, c, "x",
 			lose + "virtual.portal is " + portal + " on a, and not set on b."},
-		{"it cannot take the address", map[ids.Node]virtualView{a: well,
+		{"it cannot take the address", map[ids.Node]health.VirtualView{a: well,
 			b: {Portal: portal, Fault: "no such network"}}, c, "x",
 			lose + "b cannot take over the virtual address: no such network."},
-		{"it takes the address all the same", map[ids.Node]virtualView{a: well,
-			b: {Portal: portal, Fault: vip.ErrOutside.Error() + " eth0"}}, c, "x", ""},
-		{"the leader is the one at fault", map[ids.Node]virtualView{b: well,
+		{"it takes the address all the same", map[ids.Node]health.VirtualView{a: well,
+			b: {Portal: portal, Fault: "outside", Outside: true}}, c, "x", ""},
+		{"the leader is the one at fault", map[ids.Node]health.VirtualView{b: well,
 			a: {Portal: other, Fault: "no such network"}}, c, "x", ""},
-		{"it serves no shares", map[ids.Node]virtualView{a: well, b: well}, c, "",
+		{"it serves no shares", map[ids.Node]health.VirtualView{a: well, b: well}, c, "",
 			lose + "b does not serve shares"},
 	} {
 		st := &catalog.State{Nodes: map[ids.Node]catalog.Node{a: {ID: a, Name: "a", NFS: "x"},

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/notify"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
@@ -46,8 +47,8 @@ func TestReceiverSecrets(t *testing.T) {
 // TestWorseWarnings: package notify tells by the text of a warning whether it has become worse. This test compares it
 // with the present texts.
 func TestWorseWarnings(t *testing.T) {
-	disk := func(h health) string { return stateDisks(map[string]health{"node1": h})[0] }
-	almost := disk(health{State: "/s", Size: 100 << 30, Free: 1 << 20})
+	disk := func(h health.Machine) string { return stateDisks(map[string]health.Machine{"node1": h})[0] }
+	almost := disk(health.Machine{State: "/s", Size: 100 << 30, Free: 1 << 20})
 	replicas := func(states ...string) string {
 		v := api.Volume{Name: "vm1"}
 		for _, s := range states {
@@ -59,9 +60,9 @@ func TestWorseWarnings(t *testing.T) {
 	will := standsStill(leads, api.Volume{Name: "vm1", Served: true, Replicas: []api.Replica{{Node: "node2",
 		State: "in sync"}}})
 	for _, c := range []struct{ kind, text, than string }{
-		{"state-disk", disk(health{State: "/s", Full: true}), almost},
-		{"state-disk", disk(health{State: "/s", Fault: "input/output error"}), almost},
-		{"state-disk", disk(health{State: "/s", Fault: "the files are gone", Gone: true}), almost},
+		{"state-disk", disk(health.Machine{State: "/s", Full: true}), almost},
+		{"state-disk", disk(health.Machine{State: "/s", Fault: "input/output error"}), almost},
+		{"state-disk", disk(health.Machine{State: "/s", Fault: "the files are gone", Gone: true}), almost},
 		{"replica-missing", replicas("in sync", "resync", "resync"), replicas("in sync", "in sync", "resync")},
 		{"volume-waits", standsStill(leads, api.Volume{Name: "vm1", Holding: "node2 is away"}), will},
 	} {

@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/beside"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/support"
 	"github.com/pmsapp/pmsapp/appliance/views"
 	"github.com/pmsapp/pmsapp/cluster"
@@ -42,7 +43,7 @@ func Questions(ready func(context.Context) (*Backend, error)) map[string]cluster
 		}),
 		"extents":  about(ready, (*Backend).extentsHere),
 		"identity": answer(ready, (*Backend).identities),
-		"health": answer(ready, func(b *Backend, _ context.Context) (health, error) {
+		"health": answer(ready, func(b *Backend, _ context.Context) (health.Machine, error) {
 			return b.ownHealth(), nil
 		}),
 		"io": answer(ready, func(b *Backend, _ context.Context) (api.IO, error) {
@@ -79,7 +80,7 @@ func Questions(ready func(context.Context) (*Backend, error)) map[string]cluster
 		"trips": answer(ready, func(b *Backend, _ context.Context) ([]beside.Trip, error) {
 			return b.mover.OwnTrips(), nil
 		}),
-		"virtual": answer(ready, func(b *Backend, _ context.Context) (virtualView, error) {
+		"virtual": answer(ready, func(b *Backend, _ context.Context) (health.VirtualView, error) {
 			return b.ownVirtual(), nil
 		}),
 		views.Newest:  answer(ready, (*Backend).newestIndex),
@@ -113,11 +114,11 @@ func about[Q, A any](ready func(context.Context) (*Backend, error),
 
 // answers has what the nodes say of themselves. Nodes that did not answer are missing.
 type answers struct {
-	pools   map[ids.Node][]api.Pool  // the pools of each node
-	virtual map[ids.Node]virtualView // what each node knows of the virtual address
-	health  map[ids.Node]health      // also of witnesses
+	pools   map[ids.Node][]api.Pool         // the pools of each node
+	virtual map[ids.Node]health.VirtualView // what each node knows of the virtual address
+	health  map[ids.Node]health.Machine     // also of witnesses
 	// stranded has the volumes that some connected hosts cannot use. recent does not keep it.
-	stranded []stranding
+	stranded []health.Stranding
 }
 
 // askAll asks the nodes for all of this at the same time.

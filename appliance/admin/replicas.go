@@ -427,17 +427,3 @@ func (b *Backend) ResizeVolume(ctx context.Context, _, name string, w api.NewSiz
 	}
 	return b.show(v.ID)
 }
-
-// leavingState returns what the status says of a replica that is to leave, or "" if it stays.
-func leavingState(v catalog.Volume, p catalog.Place) string {
-	for _, l := range v.Leaving {
-		switch {
-		case l.Node != p.Node:
-		case l.For.IsZero():
-			return "leaving"
-		default:
-			return "moving"
-		}
-	}
-	return ""
-}

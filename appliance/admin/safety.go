@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/foresight"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
@@ -25,7 +26,7 @@ type headline struct {
 	// nfs is a node that serves shares, while the leader does not. It comes from withoutNFS.
 	nfs string
 	// stranded has the volumes that some connected hosts cannot use.
-	stranded []stranding
+	stranded []health.Stranding
 }
 
 // safety says what an admin reads first: what has stopped, and what would stop if any one node died now.

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -93,9 +94,9 @@ func TestPausedHasNoEnd(t *testing.T) {
 	place := catalog.Place{Node: ids.Node{2}, Pool: ids.Pool{3}}
 	st := &catalog.State{}
 	st.Resync.Paused = true
-	r := describe(st, place, nil, controller.VolumeStatus{},
+	r := gatherReplica(st, catalog.Volume{}, place, controller.VolumeStatus{},
 		mirror.Status{Resync: &mirror.ResyncStatus{Node: place.Node, Done: 1, Total: 10, ETA: 2000}})
-	if r.State != "resync" || r.Seconds >= 0 {
+	if r.State != health.Resyncing || r.Seconds >= 0 {
 		t.Errorf("%+v", r)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/calls"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/onepath"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -27,57 +28,36 @@ func (b *Backend) Survey(ctx context.Context) onepath.Paths {
 	return onepath.Of(b.Cluster.State(), said)
 }
 
-// stranding is a volume that is served, but that some connected hosts cannot use.
-type stranding struct {
-	volume string
-	server catalog.Node
-	hosts  []string
-	leads  bool // the server is the leader
-}
-
 // strandings returns the volumes that some connected hosts cannot use, by their names.
-func strandings(st *catalog.State, p onepath.Paths) (all []stranding) {
+func strandings(st *catalog.State, p onepath.Paths) (all []health.Stranding) {
 	for _, v := range st.VolumesByName() {
 		server := st.ServerOf(v)
 		if hosts := p.Without(v.ID, server); len(hosts) > 0 {
-			all = append(all, stranding{v.Name, st.Nodes[server], hosts, server == st.Leader})
+			all = append(all, health.Stranding{Volume: v.Name, Server: st.Nodes[server], Hosts: hosts,
+				Leads: server == st.Leader})
 		}
 	}
 	return all
 }
 
-// todo says how the hosts get the volume. virtual is the virtual address, or empty.
-func (s stranding) todo(virtual string) string {
-	switch {
-	case !s.leads:
-		return fmt.Sprintf("a host with multipath has to log in at %s, too; for a host with one path, such as QEMU, "+
-			"type pmsapp volume set %s --server leader", s.server.Portal, s.volume)
-	case virtual != "":
-		return fmt.Sprintf("a host with one path has to log in at the virtual address %s, and a host with multipath "+
-			"at every node", virtual)
-	}
-	return fmt.Sprintf("a host with multipath has to log in at every node; a host with one path has to log in at %s",
-		s.server.Portal)
-}
-
 // strandedWarnings warns of each of these volumes.
-func strandedWarnings(all []stranding, virtual string) (out []string) {
+func strandedWarnings(all []health.Stranding, virtual string) (out []string) {
 	for _, s := range all {
 		out = append(out, fmt.Sprintf("%s %s connected, but cannot use volume %s without a session with %s, which "+
-			"serves it: %s", names(s.hosts), plural(s.hosts, "is", "are"), s.volume, s.server.Name, s.todo(virtual)))
+			"serves it: %s", names(s.Hosts), plural(s.Hosts, "is", "are"), s.Volume, s.Server.Name, s.Todo(virtual)))
 	}
 	return out
 }
 
 // strandedSafety is the headline while there are such volumes.
-func strandedSafety(all []stranding, virtual string) api.Safety {
+func strandedSafety(all []health.Stranding, virtual string) api.Safety {
 	var hosts, volumes []string
 	for _, s := range all {
-		hosts, volumes = append(hosts, s.hosts...), append(volumes, s.volume)
+		hosts, volumes = append(hosts, s.Hosts...), append(volumes, s.Volume)
 	}
 	slices.Sort(hosts)
 	hosts = slices.Compact(hosts)
-	return api.Safety{Level: "bad", Todo: capital(all[0].todo(virtual)) + ".",
+	return api.Safety{Level: "bad", Todo: capital(all[0].Todo(virtual)) + ".",
 		Text: fmt.Sprintf("%s cannot use %s: %s no session with the node that serves %s.",
 			plural(hosts, "Host ", "Hosts ")+names(hosts), names(volumes), plural(hosts, "it has", "they have"),
 			plural(volumes, "this volume", "these volumes"))}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
@@ -20,7 +21,7 @@ func TestStranded(t *testing.T) {
 		{true, "192.0.2.9:3260", "log in at the virtual address 192.0.2.9:3260"},
 		{true, "", "log in at 192.0.2.2:3260"},
 	} {
-		all := []stranding{{volume: "vm1", server: node, hosts: []string{"pve1"}, leads: c.leads}}
+		all := []health.Stranding{{Volume: "vm1", Server: node, Hosts: []string{"pve1"}, Leads: c.leads}}
 		s := safety(api.Status{Leader: "node1", Virtual: c.virtual}, headline{stranded: all})
 		if s.Level != "bad" || !strings.HasPrefix(s.Text, "Host pve1 cannot use vm1") ||
 			!strings.Contains(s.Todo, c.want) {

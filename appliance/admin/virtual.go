@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -9,26 +10,20 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/calls"
+	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/vip"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// virtualView is what a node says of the virtual address. Nodes of older releases do not know the question.
-type virtualView struct {
-	Portal string `json:",omitempty"` // virtual.portal of its configuration; empty: there is none
-	Fault  string `json:",omitempty"` // why the node does not have the address, or could not take it
-	// Shares is the port at which storage nodes serve shares; 0: none does. Machines that join use it (package setup).
-	Shares uint16 `json:",omitempty"`
-}
-
-func (b *Backend) ownVirtual() virtualView {
-	v := virtualView{Portal: b.Virtual, Shares: sharesPort(b.Cluster.State().NodesByName())}
+func (b *Backend) ownVirtual() health.VirtualView {
+	v := health.VirtualView{Portal: b.Virtual, Shares: sharesPort(b.Cluster.State().NodesByName())}
 	if b.VirtualAddress == nil {
 		return v
 	}
 	if v.Fault = b.VirtualAddress.Trouble(); v.Fault == "" && !b.VirtualAddress.Bound() {
 		if err := b.VirtualAddress.Check(); err != nil {
-			v.Fault = err.Error()
+			v.Fault, v.Outside = err.Error(), errors.Is(err, vip.ErrOutside)
 		}
 	}
 	return v
@@ -44,10 +39,18 @@ func sharesPort(nodes []catalog.Node) uint16 {
 	return 0
 }
 
+// outsideInOlderReleases is how nodes up to release 0.2.0 begin the text of vip.ErrOutside.
+const outsideInOlderReleases = "it is outside the networks of its interface"
+
 // virtualOf asks all storage nodes what they say of the virtual address. Nodes that do not answer within the limit are
 // not in the result.
-func (b *Backend) virtualOf(ctx context.Context, limit time.Duration) map[ids.Node]virtualView {
-	all, _ := calls.AskStorage[virtualView](ctx, b.Cluster, limit, "virtual")
+func (b *Backend) virtualOf(ctx context.Context, limit time.Duration) map[ids.Node]health.VirtualView {
+	all, _ := calls.AskStorage[health.VirtualView](ctx, b.Cluster, limit, "virtual")
+	for id, v := range all {
+		// Nodes of older releases say this only in the text.
+		v.Outside = v.Outside || strings.HasPrefix(v.Fault, outsideInOlderReleases)
+		all[id] = v
+	}
 	if !b.Cluster.Witness() {
 		all[b.Cluster.Self()] = b.ownVirtual()
 	}
@@ -56,7 +59,7 @@ func (b *Backend) virtualOf(ctx context.Context, limit time.Duration) map[ids.No
 
 // virtualWarnings says why the virtual address cannot follow the leader to each node. views has the nodes' answers by
 // their names.
-func virtualWarnings(views map[string]virtualView) (out []string) {
+func virtualWarnings(views map[string]health.VirtualView) (out []string) {
 	by := map[string][]string{}
 	for name, v := range views {
 		by[v.Portal] = append(by[v.Portal], name)

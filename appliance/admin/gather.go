@@ -1,0 +1,223 @@
+package admin
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/events"
+	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/onepath"
+	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
+	"github.com/pmsapp/pmsapp/replication/mirror"
+)
+
+// This file gathers the facts from which package health judges the cluster. It decides nothing.
+
+// gather returns what this node knows of the cluster now. The leader asks the other nodes, which takes at most a
+// second.
+func (b *Backend) gather(ctx context.Context) health.Facts {
+	st, self, voters := b.Cluster.State(), b.Cluster.Self(), b.Cluster.Voters()
+	f := health.Facts{Now: time.Now(), State: st, Controller: b.Controller.Status(), Self: self, Leading: b.Leading(),
+		LookedFor: b.Cluster.LookedFor(), Virtual: b.Virtual}
+	if leader, known := st.Nodes[b.Cluster.Led()]; known {
+		f.Leader = leader.ID
+	}
+	for _, votes := range voters {
+		if votes {
+			f.Votes++
+		}
+	}
+	var said answers
+	if f.Leading {
+		f.Bound = b.VirtualAddress != nil && b.VirtualAddress.Bound()
+		var paths onepath.Paths // they are never remembered: the host may have logged in a moment ago
+		var work sync.WaitGroup
+		work.Go(func() { paths = b.Survey(ctx) })
+		said = b.said.get(st, func() answers { return b.askAll(ctx) })
+		work.Wait()
+		f.Stranded = strandings(st, paths)
+	} else {
+		said = answers{pools: map[ids.Node][]api.Pool{self: b.ownPools()},
+			virtual: map[ids.Node]health.VirtualView{self: b.ownVirtual()},
+			health:  map[ids.Node]health.Machine{self: b.ownHealth()}}
+	}
+	f.Nodes = b.gatherNodes(st, f.Controller, voters, said)
+	states, mirrors := statesOf(f.Controller), b.Node.Mirrors()
+	for _, v := range st.VolumesByName() {
+		f.Volumes = append(f.Volumes, b.gatherVolume(st, v, states[v.ID], mirrors[v.ID]))
+	}
+	return f
+}
+
+// statesOf returns what a controller knows of each volume.
+func statesOf(r controller.Status) map[ids.Volume]controller.VolumeStatus {
+	states := make(map[ids.Volume]controller.VolumeStatus, len(r.Volumes))
+	for _, v := range r.Volumes {
+		states[v.Volume] = v
+	}
+	return states
+}
+
+// gatherNodes returns the nodes of the catalog with their answers. After a start, until a leader has told this node the
+// catalog, it returns the nodes as this node last knew them.
+func (b *Backend) gatherNodes(st *catalog.State, r controller.Status, voters map[ids.Node]bool,
+	said answers) (all []health.Node) {
+	opinions := b.Cluster.Opinions()
+	node := func(c catalog.Node) health.Node {
+		n := health.Node{ID: c.ID, Name: c.Name, State: health.Dead, Votes: voters[c.ID]}
+		switch opinion := opinions[c.ID]; {
+		case st.IsFormer(c.ID):
+			n.State = health.NotJoined
+		case c.ID == b.Cluster.Self() || opinion == cluster.Alive:
+			n.State = health.Alive
+		case opinion == cluster.Suspect:
+			n.State = health.Suspect
+		}
+		if c.Witness {
+			n.Role = health.Witness
+		}
+		return n
+	}
+	if st.Cluster.IsZero() {
+		for _, c := range stillMembers(b.Node.Remembered(), voters) {
+			all = append(all, node(c))
+		}
+		return all
+	}
+	var strays []stray // finding them takes time, so it is done only if a pool is being emptied
+	if drainsPool(st) {
+		strays = findStrays(st, r, b.Controller.Candidates)
+	}
+	promised := b.usedSpace().promised(st, ids.Volume{})
+	for _, c := range st.NodesByName() {
+		n := node(c)
+		n.Draining, n.NFS, n.Release, n.Pools = c.Draining, c.NFS, c.Release, gatherPools(c, said.pools)
+		for i := range n.Pools {
+			p := &n.Pools[i]
+			p.Promised, p.Trash, p.Strays = promised[p.ID].All, promised[p.ID].Trash, notListed(strays, c.ID, p.ID)
+		}
+		if m, answered := said.health[c.ID]; answered {
+			n.Machine = &m
+		}
+		if v, answered := said.virtual[c.ID]; answered {
+			n.Virtual = &v
+		}
+		all = append(all, n)
+	}
+	return all
+}
+
+// stillMembers leaves out the nodes that were removed from the cluster. This node may have written down its list of
+// nodes before, and the log of the cluster is newer. members has its members; it is empty if they are not known.
+func stillMembers(all []catalog.Node, members map[ids.Node]bool) []catalog.Node {
+	return slices.DeleteFunc(all, func(n catalog.Node) bool {
+		_, member := members[n.ID]
+		return !member && len(members) > 0
+	})
+}
+
+// gatherPools returns the pools that a node has in the catalog, with what the node said of them.
+func gatherPools(c catalog.Node, said map[ids.Node][]api.Pool) (all []health.Pool) {
+	told, answered := said[c.ID]
+	for _, p := range c.Pools {
+		q := health.Pool{ID: p.ID, Node: c.ID, Path: p.Path, Size: -1, Free: -1}
+		if i := slices.IndexFunc(told, func(t api.Pool) bool { return t.ID == p.ID.String() }); i >= 0 {
+			q = poolFrom(catalog.Place{Node: c.ID, Pool: p.ID}, told[i])
+		} else if answered {
+			q.State = health.PoolAbsent
+		}
+		q.Draining = p.Draining
+		all = append(all, q)
+	}
+	return all
+}
+
+// poolFrom decodes what a node has said of one of its pools. Nodes of all releases answer with an api.Pool.
+func poolFrom(at catalog.Place, said api.Pool) health.Pool {
+	p := health.Pool{ID: at.Pool, Node: at.Node, Path: said.Path, Size: said.Size, Free: said.Free,
+		State: health.PoolOK, Since: said.Since, Warning: said.Warning, Snapshots: said.Snapshots, Growth: said.Growth,
+		DaysLeft: said.DaysLeft}
+	if said.State != api.PoolOK {
+		p.State, p.Error = health.PoolFailed, said.State
+	}
+	return p
+}
+
+// gatherVolume returns the present state of a volume. Only the leader knows r. open is nil if this node has no mirror
+// of the volume.
+func (b *Backend) gatherVolume(st *catalog.State, v catalog.Volume, r controller.VolumeStatus,
+	open controller.Mirror) health.Volume {
+	out := health.Volume{ID: v.ID, Name: v.Name, Size: v.Visible(), Wanted: v.Wanted, Server: v.Server,
+		Restored: v.Foreign, State: r.State, Reason: r.Reason}
+	if out.State == "" {
+		out.State = controller.NotLeading
+	}
+	if out.State == controller.NotLeading && b.Cluster.Led().IsZero() {
+		out.Reason = "no node leads"
+	}
+	if open != nil {
+		if out.Mirror = open.Status(); out.Mirror.Holding {
+			out.Holding = out.Mirror.HoldCause
+		}
+	}
+	if back := b.goingBack(st, v); back != "" {
+		out.Holding = back
+	}
+	out.Reason, out.Holding = events.Plain(out.Reason), events.Plain(out.Holding)
+	for _, p := range v.Replicas {
+		out.Replicas = append(out.Replicas, gatherReplica(st, v, p, r, out.Mirror))
+	}
+	slices.SortStableFunc(out.Replicas, func(a, b health.Replica) int {
+		return strings.Compare(nodeName(st, a.Node), nodeName(st, b.Node))
+	})
+	return out
+}
+
+// resyncStates translates the states in controller.ResyncStatus.
+var resyncStates = map[string]health.ReplicaState{"queued": health.Queued, "running": health.Starting,
+	"failed": health.ResyncFailed, "unreachable": health.Unreachable}
+
+// gatherReplica returns the present state of the replica that a volume has at a place.
+func gatherReplica(st *catalog.State, v catalog.Volume, p catalog.Place, r controller.VolumeStatus,
+	m mirror.Status) health.Replica {
+	out := health.Replica{Place: p, Seconds: -1}
+	if slices.Contains(v.InSync, p) {
+		out.State = health.InSync
+		for _, x := range r.Missed {
+			if x.Node == p.Node {
+				if out.Missed = x.Snapshots; x.Left >= 0 {
+					out.MissedLeft = &x.Left
+				}
+			}
+		}
+	} else {
+		for _, s := range r.Resyncs {
+			if s.Node == p.Node {
+				out.State, out.Error = resyncStates[s.State], events.Plain(s.Err)
+				out.Done, out.Total, out.Seconds = s.Done, s.Total, float64(s.ETASeconds)
+			}
+		}
+		if s := m.Resync; s != nil && s.Node == p.Node {
+			out.State, out.Done, out.Total, out.Copied, out.Seconds = health.Resyncing, s.Done, s.Total, s.Copied, s.ETA
+		}
+	}
+	if st.Resync.Paused {
+		out.Seconds = -1 // nobody knows when a paused resync ends
+	}
+	if v.Foreign {
+		out.State = health.NotKnown
+	}
+	if l, leaves := v.LeaveOf(p.Node); leaves && l.For.IsZero() {
+		out.Future = health.Leaves
+	} else if leaves {
+		out.Future = health.Moves
+	}
+	return out
+}

@@ -1,0 +1,95 @@
+package health
+
+import (
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
+)
+
+// Facts is what one node knows of the cluster at one moment. The leader knows most. Nobody changes Facts after they
+// were gathered.
+type Facts struct {
+	Now        time.Time
+	State      *catalog.State    // never nil; empty until a leader has told this node the catalog
+	Controller controller.Status // what this node's controller knows
+
+	Self    ids.Node // the node that has gathered the facts
+	Leader  ids.Node // zero: no node leads
+	Leading bool     // this node leads, so it has asked the other nodes
+	Votes   int      // how many nodes vote
+	// LookedFor has the addresses at which this node looks for the others while no node leads.
+	LookedFor []string
+
+	Virtual string // virtual.portal of this node's configuration; empty: there is no virtual address
+	Bound   bool   // this node leads, and has the virtual address
+
+	// Nodes is sorted by name. While State is empty, it has the nodes as this node last knew them.
+	Nodes []Node
+	// Volumes is sorted by name. It does not have deleted volumes.
+	Volumes []Volume
+	// Stranded has the volumes that some connected hosts cannot use. Only the leader knows them.
+	Stranded []Stranding
+}
+
+// Node returns the node with this id. If there is none, the result is the zero Node.
+func (f Facts) Node(id ids.Node) (n Node, ok bool) {
+	if i := slices.IndexFunc(f.Nodes, func(n Node) bool { return n.ID == id }); i >= 0 {
+		return f.Nodes[i], true
+	}
+	return n, false
+}
+
+// NodeName returns the name of a node, or its id if the node is not known. It returns "" for the zero id.
+func (f Facts) NodeName(id ids.Node) string {
+	if n, ok := f.Node(id); ok || id.IsZero() {
+		return n.Name
+	}
+	return id.String()
+}
+
+// On returns the pool and the node of a replica. A pool that is not known is in the state PoolUnknown, and has its id
+// as its path. A node that is not known is in the state NodeUnknown, and has its id as its name.
+func (f Facts) On(r catalog.Place) (Pool, Node) {
+	n, ok := f.Node(r.Node)
+	if !ok {
+		n = Node{ID: r.Node, Name: r.Node.String()}
+	}
+	if i := slices.IndexFunc(n.Pools, func(p Pool) bool { return p.ID == r.Pool }); i >= 0 {
+		return n.Pools[i], n
+	}
+	return Pool{ID: r.Pool, Node: r.Node, Path: r.Pool.String(), Size: -1, Free: -1}, n
+}
+
+// Pools returns the pools of all nodes.
+func (f Facts) Pools() (all []Pool) {
+	for _, n := range f.Nodes {
+		all = append(all, n.Pools...)
+	}
+	return all
+}
+
+// StorageNodes counts the nodes that are no witnesses.
+func (f Facts) StorageNodes() (count int) {
+	for _, n := range f.Nodes {
+		if n.Role == Storage {
+			count++
+		}
+	}
+	return count
+}
+
+// BrokenPools returns the pools whose replicas cannot be used now, because they do not work or their nodes are dead.
+func (f Facts) BrokenPools() map[ids.Pool]bool {
+	all := map[ids.Pool]bool{}
+	for _, n := range f.Nodes {
+		for _, p := range n.Pools {
+			if n.State == Dead || !p.Works() {
+				all[p.ID] = true
+			}
+		}
+	}
+	return all
+}

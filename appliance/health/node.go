@@ -1,0 +1,100 @@
+package health
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// NodeState says whether a node answers.
+type NodeState uint8
+
+// These are the states of a node.
+const (
+	NodeUnknown NodeState = iota // the node is no member of the cluster
+	Alive
+	Suspect // it has missed some probes, and is about to be taken for dead
+	Dead
+	NotJoined // it is known only from a backup of the catalog, and has not joined since
+)
+
+// Role says what a node is for.
+type Role uint8
+
+// These are the roles of a node.
+const (
+	Storage Role = iota // it has pools, and can lead
+	Witness             // it only votes
+)
+
+// Node is a member of the cluster.
+type Node struct {
+	ID       ids.Node
+	Name     string
+	Role     Role
+	State    NodeState
+	Votes    bool
+	Draining bool   // its replicas are being moved to other nodes
+	NFS      string // the address at which it serves shares; empty: it serves none
+	Release  string // the version of its program
+	Pools    []Pool
+
+	// Machine and Virtual are the node's answers. They are nil if it has not answered, or was not asked.
+	Machine *Machine
+	Virtual *VirtualView
+}
+
+// Fault says why the cluster cannot count on the node although it is alive. It is empty if it can.
+func (n Node) Fault() string {
+	switch m := n.Machine; {
+	case !n.Faulty():
+		return ""
+	case m.Gone:
+		return fmt.Sprintf("its state directory %s does not have its files any more", m.State)
+	case m.Full:
+		return fmt.Sprintf("its state directory %s is full", m.State)
+	default:
+		return fmt.Sprintf("its state directory %s: %s", m.State, m.Fault)
+	}
+}
+
+// Faulty tells whether the node's state directory is full, fails, or does not have the node's files any more. Such a
+// node cannot lead, and its vote does not help.
+func (n Node) Faulty() bool {
+	m := n.Machine
+	return m != nil && (m.Gone || m.Full || m.Fault != "")
+}
+
+// Machine is what a node says of its state directory, its clock, its UPS and its backups. Witnesses answer as well.
+// Nodes send it to each other as JSON, so its fields keep their names.
+type Machine struct {
+	State string // the path of the state directory
+	Size  int64  // of the file system there, in bytes
+	Free  int64  // bytes
+	// Fault is why nothing can be written there, and Since is when that began. Fault is empty if writing works.
+	Fault string    `json:",omitempty"`
+	Since time.Time `json:",omitzero"`
+	Full  bool      `json:",omitempty"` // the Fault is that no space is free
+	Gone  bool      `json:",omitempty"` // the Fault is that the node's files are not there any more
+	// Power is what is wrong with the node's UPS.
+	Power string `json:",omitempty"`
+	// Backup is when the node made its newest backup of the catalog. NoBackup is why the latest attempt failed. A
+	// witness makes no backups.
+	Backup   time.Time     `json:",omitzero"`
+	NoBackup string        `json:",omitempty"`
+	Clock    time.Time     // the node's time when it answered
+	Ahead    time.Duration `json:"-"` // how far Clock is ahead of the clock of the node that asked
+}
+
+// VirtualView is what a storage node says of the virtual address. Nodes send it to each other as JSON, so its fields
+// keep their names.
+type VirtualView struct {
+	Portal string `json:",omitempty"` // virtual.portal of its configuration; empty: there is none
+	Fault  string `json:",omitempty"` // why the node does not have the address, or could not take it
+	// Outside says that the Fault is only that the address is outside the networks of the node's interface. The node
+	// takes it all the same.
+	Outside bool `json:",omitempty"`
+	// Shares is the port at which storage nodes serve shares; 0: none does. Machines that join use it (package setup).
+	Shares uint16 `json:",omitempty"`
+}

@@ -1,0 +1,47 @@
+package health
+
+import (
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// PoolState says whether a pool works.
+type PoolState uint8
+
+// These are the states of a pool.
+const (
+	PoolUnknown PoolState = iota // its node has not answered
+	PoolOK
+	PoolAbsent // its node has answered, and does not have it
+	PoolFailed // it cannot be opened, or its disk fails or hangs
+)
+
+// Pool is a pool of the catalog, with what its node says of it.
+type Pool struct {
+	ID         ids.Pool
+	Node       ids.Node
+	Path       string
+	Size, Free int64 // in bytes; -1: not known
+	State      PoolState
+	Error      string    // what is wrong with a pool in the state PoolFailed
+	Since      time.Time // when its disk began to fail or hang; zero: it does neither
+	Warning    string    // why its directory is a doubtful place although it works
+	Draining   bool      // its replicas are being moved to other nodes
+
+	// Promised is the sum of the full sizes of its replicas, in bytes. Deleted volumes count only with what they use,
+	// and Trash is that part.
+	Promised, Trash int64
+	// Strays is how many replicas it has that a restored catalog does not know. It is counted only while some pool is
+	// being emptied.
+	Strays int
+	// Snapshots is how many bytes are kept only for snapshots. Growth is by how many bytes a day the pool fills, and
+	// DaysLeft in how many days it is full then; -1: in more than a year. Each of them is nil if it is not known.
+	Snapshots, Growth, DaysLeft *int64
+}
+
+// Works tells whether a pool works. A pool of which the state is not known counts as working.
+func (p Pool) Works() bool { return p.State == PoolOK || p.State == PoolUnknown }
+
+// Sick tells whether the pool's disk fails or hangs. While no host writes, its replicas stay in the in-sync sets.
+func (p Pool) Sick() bool { return !p.Since.IsZero() }

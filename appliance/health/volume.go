@@ -1,0 +1,80 @@
+package health
+
+import (
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
+	"github.com/pmsapp/pmsapp/replication/mirror"
+)
+
+// Volume is a volume with its present state. Facts.State has its whole record.
+type Volume struct {
+	ID       ids.Volume
+	Name     string
+	Size     int64    // in bytes, as hosts see it
+	Wanted   int      // how many replicas it is to have; 0: not known before the upgrade is finished
+	Server   ids.Node // the node that an admin wants to serve it; zero: the leader
+	Restored bool     // its record comes from a backup of the catalog, and it waits for volume force
+
+	State    controller.State
+	Reason   string    // why it is in that state
+	Holding  string    // why its I/O waits although its mirror is open; empty: it does not wait
+	Replicas []Replica // sorted by the names of their nodes
+	// Mirror is the state of its mirror. It is empty if this node neither serves the volume nor leads.
+	Mirror mirror.Status
+}
+
+// Served tells whether the volume's mirror is open, and takes I/O.
+func (v Volume) Served() bool { return v.State == controller.Serving }
+
+// Missing returns how many replicas are still to be made for a volume, and are not being made yet.
+func (v Volume) Missing() int {
+	n := v.Wanted
+	for _, r := range v.Replicas {
+		if r.Future == Stays {
+			n--
+		}
+	}
+	return max(n, 0)
+}
+
+// ReplicaState says whether a replica has all data, and if not, how it gets them.
+type ReplicaState uint8
+
+// These are the states of a replica.
+const (
+	Stale ReplicaState = iota // it is not in sync, and this node does not know more
+	// InSync means that the replica is in the in-sync set. It may be on a dead node or a dead disk all the same.
+	InSync
+	Queued       // its resync waits for others
+	Starting     // the controller has begun its resync, and the mirror does not report it yet
+	Resyncing    // data are being copied to it
+	ResyncFailed // the latest attempt has failed, and is repeated
+	Unreachable  // it is not in sync, and its node or its disk does not answer
+	NotKnown     // the catalog was restored from a backup
+)
+
+// Future says whether a replica is to leave its volume.
+type Future uint8
+
+// These are the futures of a replica.
+const (
+	Stays  Future = iota
+	Moves         // it is removed when its successor is in sync
+	Leaves        // it is being removed now
+)
+
+// Replica is a volume's copy on one node.
+type Replica struct {
+	catalog.Place
+	State  ReplicaState
+	Future Future
+	Error  string // why the latest resync has failed, or what a queued one waits for
+
+	Done, Total, Copied int64   // the progress of its resync, in bytes
+	Seconds             float64 // how long the resync will still take; negative: not known
+	// Missed is how many snapshots an in-sync replica lacks. MissedLeft is how many bytes are left of the one that is
+	// being copied; nil: not known.
+	Missed     int
+	MissedLeft *int64
+}

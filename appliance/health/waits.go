@@ -1,0 +1,57 @@
+package health
+
+import (
+	"strings"
+
+	"github.com/pmsapp/pmsapp/replication/controller"
+)
+
+// Standstill says why the hosts of a volume have to wait.
+type Standstill uint8
+
+// These are the reasons for a standstill.
+const (
+	Works     Standstill = iota // there is none, or it lasts only while a node takes over
+	NotServed                   // something is missing, and Volume.Reason says what
+	Holds                       // the mirror makes I/O wait, and Volume.Holding says why
+	WillWait                    // no host has noticed yet that no in-sync replica can be reached (OutOfReach)
+)
+
+// Standstill says why the I/O of a volume waits, or will wait as soon as a host sends any.
+func (f Facts) Standstill(v Volume) Standstill {
+	switch {
+	case v.State == controller.Waits || v.State == controller.NeedsForce:
+		return NotServed
+	case v.Holding != "":
+		return Holds
+	case f.OutOfReach(v) != "":
+		return WillWait
+	}
+	return Works
+}
+
+// OutOfReach names the nodes and pools that have the in-sync replicas of a served volume, if none of these can be
+// reached. Otherwise it returns "".
+func (f Facts) OutOfReach(v Volume) string {
+	if f.Leader.IsZero() || !v.Served() {
+		return ""
+	}
+	var away []string
+	for _, r := range v.Replicas {
+		if r.State != InSync {
+			continue
+		}
+		switch p, node := f.On(r.Place); {
+		case node.State == Dead:
+			away = append(away, node.Name)
+		case !p.Works():
+			away = append(away, "pool "+p.Path+" of "+node.Name)
+		default:
+			return ""
+		}
+	}
+	return strings.Join(away, ", ")
+}
+
+// NoReplica is the reason that people are given for WillWait.
+const NoReplica = "no in-sync replica can be reached"

@@ -18,13 +18,14 @@ func mayLimit(st *catalog.State, prefix string, quota int64, hosts, had []string
 	case prefix == "":
 		return api.Errorf(api.ErrInvalid, "", "only a token with the role plugin can have a quota or hosts")
 	case quota < 0:
-		return api.Errorf(api.ErrInvalid, "0 means that there is no quota", "quota: %d is negative", quota)
+		return api.Errorf(api.ErrInvalid.In("quota"), "0 means that there is no quota", "quota: %d is negative", quota)
 	case len(hosts) > catalog.MaxHosts:
-		return api.Errorf(api.ErrInvalid, "", "hosts: a token has at most %d", catalog.MaxHosts)
+		return api.Errorf(api.ErrInvalid.In("hosts"), "", "hosts: a token has at most %d", catalog.MaxHosts)
 	}
 	for _, h := range hosts {
 		if _, known := st.Hosts[h]; !known && !slices.Contains(had, h) {
-			return api.Errorf(api.ErrNotFound, "pmsapp host list shows them", "hosts: there is no host %.80q", h)
+			return api.Errorf(api.ErrNotFound.In("hosts"), "pmsapp host list shows them",
+				"hosts: there is no host %.80q", h)
 		}
 	}
 	return requests.MayWrite(st, catalog.SpaceSince, "a quota or a host of a token")

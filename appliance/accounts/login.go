@@ -112,7 +112,7 @@ func (m *Manager) known(ctx context.Context, l api.Login) (catalog.User, error) 
 		return u, nil
 	}
 	m.tellWrong(m.door.attempts.Wrong(from, l.User), u.Name, hostOf(from))
-	return catalog.User{}, api.Errorf(api.ErrToken, "pmsapp user password NAME gives a user another one",
+	return catalog.User{}, api.Errorf(api.ErrToken.In("password"), "pmsapp user password NAME gives a user another one",
 		"the user or the password is wrong")
 }
 

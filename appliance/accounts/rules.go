@@ -33,11 +33,13 @@ func (m *Manager) SetRules(ctx context.Context, request string, s api.SetRules) 
 	case api.ByAdmins, api.ByOperators:
 		change.AdminsPurge = new(s.DeleteForGood == api.ByAdmins)
 	default:
-		return api.Rules{}, api.Errorf(api.ErrInvalid, "", "delete_for_good: %.40q is neither %q nor %q",
+		return api.Rules{}, api.Errorf(api.ErrInvalid.In("delete_for_good"), "",
+			"delete_for_good: %.40q is neither %q nor %q",
 			s.DeleteForGood, api.ByAdmins, api.ByOperators)
 	}
 	if s.LockDays != nil && (*s.LockDays < 1 || *s.LockDays > catalog.MaxLockDays) {
-		return api.Rules{}, api.Errorf(api.ErrInvalid, "", "lock_days: %d is not from 1 to %d", *s.LockDays,
+		return api.Rules{}, api.Errorf(api.ErrInvalid.In("lock_days"), "", "lock_days: %d is not from 1 to %d",
+			*s.LockDays,
 			catalog.MaxLockDays)
 	}
 	if err := requests.MayWrite(m.Cluster.State(), rulesSince, "a rule for operators"); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/requests"
 	"github.com/pmsapp/pmsapp/appliance/users"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
 )
 
 // userPrefix is the beginning of a caller's name if the caller is a user, as in package users.
@@ -31,10 +32,11 @@ func (m *Manager) ChangePassword(ctx context.Context, request string, p api.OwnP
 		return api.LoggedIn{}, err
 	}
 	if p.New == p.Password {
-		return api.LoggedIn{}, api.Errorf(api.ErrInvalid, "choose another one", "the new password is the former one")
+		return api.LoggedIn{}, api.Errorf(api.ErrInvalid.In("new"), "choose another one",
+			"the new password is the former one")
 	}
 	if err := users.CheckPassword(u.Name, p.New); err != nil {
-		return api.LoggedIn{}, err
+		return api.LoggedIn{}, fault.In("new", err)
 	}
 	u.Password = users.Hash(p.New)
 	body := catalog.PutUser{User: u, Change: true}

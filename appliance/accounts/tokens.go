@@ -42,7 +42,7 @@ func (m *Manager) AddToken(ctx context.Context, request string, w api.NewAccess)
 	}
 	const century = 100 * 365 * 24 * 60 * 60
 	if w.Valid < 0 || w.Valid > century {
-		return api.NewAccessToken{}, api.Errorf(api.ErrInvalid, "", "valid: %d seconds", w.Valid)
+		return api.NewAccessToken{}, api.Errorf(api.ErrInvalid.In("valid"), "", "valid: %d seconds", w.Valid)
 	}
 	hosts := api.HostNames(w.Hosts)
 	if w.Quota != 0 || len(hosts) > 0 {

@@ -62,7 +62,7 @@ func (m *Manager) mayGive(name, role, prefix string) error {
 		return err
 	}
 	if err := config.CheckName(name); err != nil {
-		return api.Errorf(api.ErrInvalid, "", "name: %v", err)
+		return api.Errorf(api.ErrInvalid.In("name"), "", "name: %v", err)
 	}
 	return users.CheckRole(role, prefix)
 }
@@ -74,7 +74,7 @@ func (m *Manager) AddUser(ctx context.Context, request string, w api.NewUser) (a
 	}
 	for name := range m.Cluster.State().Users {
 		if name != w.Name && catalog.SameName(name, w.Name) {
-			return api.User{}, api.Errorf(api.ErrConflict, "choose another name",
+			return api.User{}, api.Errorf(api.ErrConflict.For(api.ReasonNameTaken).In("name"), "choose another name",
 				"there is a user %s: people would take the two for one", name)
 		}
 	}

@@ -17,7 +17,7 @@ const usualReplicas = 2
 func (b *Backend) Capacity(ctx context.Context, replicas int) (api.Capacity, error) {
 	replicas = cmp.Or(replicas, usualReplicas)
 	if replicas > catalog.MaxReplicas {
-		return api.Capacity{}, api.Errorf(api.ErrInvalid, "", "replicas: %d is not 1 to %d", replicas,
+		return api.Capacity{}, api.Errorf(api.ErrInvalid.In("replicas"), "", "replicas: %d is not 1 to %d", replicas,
 			catalog.MaxReplicas)
 	}
 	st := b.Cluster.State()

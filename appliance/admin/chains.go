@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -73,7 +72,11 @@ func whyNotShortened(v catalog.Volume, err error) error {
 	if !errors.As(err, &e) {
 		return err
 	}
-	return api.Errorf(e, strings.TrimSuffix(e.Hint, linkedHint), "%s is the last of %d clones in a row, and needs "+
+	hint := e.Hint
+	if refused := (copyRefused{}); errors.As(err, &refused) {
+		hint = refused.todo // a linked clone is what was asked for
+	}
+	return api.Errorf(e, hint, "%s is the last of %d clones in a row, and needs "+
 		"data of its own before it is cloned; %s", v.Name, catalog.MaxChain, e.Message)
 }
 

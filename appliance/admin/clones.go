@@ -112,7 +112,7 @@ func (b *Backend) accessOfClone(source catalog.Volume, c api.NewClone) (w api.Ne
 		return w, nil, api.Errorf(api.ErrInvalid, "choose one of them",
 			"same_hosts lets the hosts of %s use the clone, and others are named, too", source.Name)
 	case c.LUN != nil && len(c.Hosts) != 1:
-		return w, nil, api.Errorf(api.ErrInvalid, "name the host that gets the clone as this LUN",
+		return w, nil, api.Errorf(api.ErrInvalid.In("lun"), "name the host that gets the clone as this LUN",
 			"lun: the number of a LUN is that of one host, and %d are named", len(c.Hosts))
 	case c.SameHosts:
 		e, exported := st.Exports[source.ID]
@@ -162,7 +162,8 @@ func (b *Backend) clone(ctx context.Context, request string, source catalog.Volu
 	}
 	replicas := cmp.Or(c.Replicas, source.Wanted, source.Staying())
 	if replicas < 1 || replicas > catalog.MaxReplicas {
-		return v.ID, api.Errorf(api.ErrInvalid, "", "replicas: %d is not 1 to %d", replicas, catalog.MaxReplicas)
+		return v.ID, api.Errorf(api.ErrInvalid.In("replicas"), "", "replicas: %d is not 1 to %d", replicas,
+			catalog.MaxReplicas)
 	}
 	if c.Flatten && !source.Share && source.Hidden == nil { // snapshotToClone refuses the others
 		if err := b.hasRoomForCopy(ctx, source, v, c.Snapshot, replicas); err != nil {

@@ -117,19 +117,25 @@ func withClone(st *catalog.State, v catalog.Volume) *catalog.State {
 	return &then
 }
 
-// linkedHint ends the hint of noRoomToCopy.
-const linkedHint = " A clone that shares its data takes hardly any room: pmsapp volume copy --linked makes one."
+// copyRefused is the error of noRoomToCopy. todo is the part of its hint that says how to get room.
+type copyRefused struct {
+	error
+	todo string
+}
+
+func (e copyRefused) Unwrap() error { return e.error }
 
 func noRoomToCopy(st *catalog.State, clone string, c sharedCopy, l lackOfRoom) error {
 	p, others := l.pool, ""
 	if n := c.others[p.pool]; n > 0 {
 		others = fmt.Sprintf("; copies that are under way there need %s", inMiB(n))
 	}
-	todo := l.todo + linkedHint
-	return api.Errorf(api.ErrConflict, todo, "the data of %s is not copied, because hosts might soon have no room to "+
+	hint := l.todo + " A clone that shares its data takes hardly any room: pmsapp volume copy --linked makes one."
+	err := api.Errorf(api.ErrConflict, hint, "the data of %s is not copied, because hosts might soon have no room to "+
 		"write: the copy needs %s in pool %s of node %s, where %s are free%s; another %s have to stay free there for "+
 		"what hosts write", clone, inMiB(l.needs), p.path, nodeName(st, p.node), inMiB(p.free), others,
 		inMiB(leftByCopies(p)))
+	return copyRefused{err, l.todo}
 }
 
 // underWay returns how many bytes the clones that are being flattened will still take in each pool. left returns that

@@ -31,7 +31,7 @@ func getRoom(st *catalog.State, p api.Pool, used usedSpace, now time.Time) strin
 		text = append(text, fmt.Sprintf("Move replicas to a node with more room, or add one: pmsapp "+
 			"volume replica move NAME --from %s.", p.Node))
 		if some := mayGoForGood(st, ids.Pool(id), now); len(some) > 0 {
-			text = append(text, fmt.Sprintf("Or delete for good what nobody needs of %s: pmsapp volume delete NAME "+
+			text = append(text, fmt.Sprintf("Or purge what nobody needs of %s: pmsapp volume delete NAME "+
 				"--purge.", names(some)))
 		}
 		return strings.Join(text, " ")
@@ -53,7 +53,7 @@ func getRoom(st *catalog.State, p api.Pool, used usedSpace, now time.Time) strin
 	}
 	if clones := sharing(st, ids.Pool(id)); len(clones) > 0 {
 		text = append(text, fmt.Sprintf("Deleted snapshots keep their room there as long as clones share their data: "+
-			"it becomes free when %s %s deleted for good. pmsapp clone flatten frees it, too, but first copies the "+
+			"it becomes free when %s %s purged. pmsapp clone flatten frees it, too, but first copies the "+
 			"rest, and stops when less than %d %% of the pool are free.", names(clones), plural(clones, "is", "are"),
 			100/almostFull))
 	}

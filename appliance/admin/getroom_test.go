@@ -76,7 +76,7 @@ func TestGetRoom(t *testing.T) {
 	clone := volume(9, "web1", 1<<30, pool)
 	clone.Source = &catalog.Source{Volume: live.ID, Snapshot: deleted.ID}
 	st.Snapshots[live.ID], st.Volumes[clone.ID] = append([]catalog.Snapshot{deleted}, st.Snapshots[live.ID]...), clone
-	says("a clone has the room of a deleted snapshot", used, "becomes free when web1 is deleted for good",
+	says("a clone has the room of a deleted snapshot", used, "becomes free when web1 is purged",
 		"pmsapp clone flatten frees it, too", "stops when less than 5 % of the pool are free")
 	st.Snapshots[live.ID] = st.Snapshots[live.ID][1:]
 	delete(st.Volumes, clone.ID)

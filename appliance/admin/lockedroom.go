@@ -48,7 +48,7 @@ func lockedSnapshots(st *catalog.State, pool ids.Pool, used usedSpace, now time.
 	return text
 }
 
-// mayGoForGood names the volumes with a replica in a pool that can be deleted for good now. If there is only one volume
+// mayGoForGood names the volumes with a replica in a pool that can be purged now. If there is only one volume
 // in the cluster it is not named, because an admin would hardly give up everything to get room.
 func mayGoForGood(st *catalog.State, pool ids.Pool, now time.Time) (some []string) {
 	all := st.VolumesByName()

@@ -83,7 +83,8 @@ func (p promises) allow(places []catalog.Place, more int64) error {
 	for _, at := range places {
 		for _, q := range p.pools[at.Node] {
 			if all := p.have[at.Pool].All + more; q.ID == at.Pool.String() && tooMuch(all, q.Size, p.ratio) {
-				return overSubscribed(fmt.Sprintf("pool %s of node %s has %s, and would have promised %s", q.Path,
+				return overSubscribed(fmt.Sprintf("pool %s of node %s has %s, and its volumes would add up to %s",
+					q.Path,
 					q.Node, room(q.Size), room(all)), p.ratio)
 			}
 		}
@@ -104,16 +105,17 @@ func gib(n int64) string { return fmt.Sprintf("%.1f GiB", float64(n)/(1<<30)) }
 func overSubscribed(what string, ratio float64) *api.Error {
 	return api.Errorf(api.ErrConflict.For(api.ReasonOverSubscribed).In("size"),
 		"add a pool, or delete volumes (pmsapp pool list shows what is promised); "+
-			"or raise the limit: pmsapp cluster space --over-subscription TIMES; or say --over-subscribe, and watch how "+
+			"or raise the limit: pmsapp cluster space --over-subscription TIMES; or say --over-subscribe, and watch "+
+			"how "+
 			"full the pools are",
-		"%s: more than %g times its size (volumes.over_subscription)", what, ratio)
+		"%s: no pool may promise more than %g times its size (volumes.over_subscription)", what, ratio)
 }
 
 // toldPlaces explains the error of a request that looked for places for replicas, if the pools have promised too much,
 // or if an admin has some of them emptied.
 func (b *Backend) toldPlaces(err error) error {
 	if errors.Is(err, controller.ErrPromised) || errors.Is(err, catalog.ErrPromised) {
-		return overSubscribed("the pools that are there have promised too much for that", b.overSubscription())
+		return overSubscribed("the pools cannot promise so much space", b.overSubscription())
 	}
 	var e *controller.PlaceError
 	if !errors.As(err, &e) {

@@ -99,21 +99,22 @@ func (b *Backend) filesOf(ctx context.Context, v catalog.Volume, x catalog.Snaps
 func placesOf(g api.GoBack) (restore.Config, error) {
 	cfg := restore.Config{Delete: g.Delete}
 	var err error
-	if cfg.Path, err = restore.Clean(g.Path); err == nil {
-		cfg.To, err = restore.Clean(g.To)
+	if cfg.Path, err = restore.Clean(g.Path); err != nil {
+		return cfg, api.Errorf(api.ErrInvalid.In("path"), "", "%v", err)
 	}
+	cfg.To, err = restore.Clean(g.To)
 	top, _, _ := strings.Cut(cfg.To, "/")
 	switch {
 	case err != nil:
-		return cfg, api.Errorf(api.ErrInvalid, "", "%v", err)
+		return cfg, api.Errorf(api.ErrInvalid.In("to"), "", "%v", err)
 	case cfg.To == "" && g.To != "":
-		return cfg, api.Errorf(api.ErrInvalid, "name a file or directory that does not exist yet",
+		return cfg, api.Errorf(api.ErrInvalid.In("to"), "name a file or directory that does not exist yet",
 			"to: %q is the share itself", g.To)
 	case cfg.To != "" && cfg.Delete:
 		return cfg, api.Errorf(api.ErrInvalid, "leave out one of them",
 			"to and delete cannot go together: nothing exists yet at the new place, so nothing can be deleted there")
 	case top == snapshotsDir: // a real directory of this name would hide the snapshots from clients
-		return cfg, api.Errorf(api.ErrInvalid, "choose another place",
+		return cfg, api.Errorf(api.ErrInvalid.In("to"), "choose another place",
 			"to: %q is in the directory that shows the snapshots, and nothing can be written there", g.To)
 	}
 	return cfg, nil
@@ -317,12 +318,13 @@ func restoredFiles(r restore.Report) *api.RestoredFiles {
 func filesError(v catalog.Volume, x catalog.Snapshot, err error) error {
 	switch {
 	case errors.Is(err, restore.ErrNoFile):
-		return api.Errorf(api.ErrNotFound, "the directory "+filesIn(x)+" of the share shows what it has",
+		return api.Errorf(api.ErrNotFound.In("path"), "the directory "+filesIn(x)+" of the share shows what it has",
 			"snapshot %s of %s has no such file or directory", x.Name, v.Name)
 	case errors.Is(err, restore.ErrExists):
-		return api.Errorf(api.ErrConflict, "choose another name", "to: there is a file or directory with this name")
+		return api.Errorf(api.ErrConflict.In("to"), "choose another name",
+			"to: there is a file or directory with this name")
 	case errors.Is(err, nfs3.ErrNotDir):
-		return api.Errorf(api.ErrConflict, "choose another place: --to NEWPATH",
+		return api.Errorf(api.ErrConflict.In("to"), "choose another place: --to NEWPATH",
 			"a file has the name of a directory: %v", err)
 	case errors.Is(err, shares.ErrNotServed), errors.Is(err, block.ErrEnded), errors.Is(err, context.Canceled):
 		return api.Errorf(api.ErrNoLeader, "the same command goes on with the rest", "%s is not served here any more",

@@ -99,8 +99,9 @@ func TestNoRoomToGoBack(t *testing.T) {
 	st.Volumes[v.ID] = v
 	const end = "pmsapp snapshot restore vm1 before gives up"
 	full := controller.Return{To: ids.ID{2}, Total: 1, Seconds: -1, Waits: "block: a pool is full", Full: true}
-	check("the volume's reason", returnText(st, v, full, p), "goes back to snapshot a, and waits for room in pool "+
-		"/srv/p of node node1, where 8 MiB are free", end)
+	check("the volume's reason", returnText(st, v, full, p),
+		"is being restored to snapshot a, and waits for room in pool "+
+			"/srv/p of node node1, where 8 MiB are free", end)
 	todo := roomForReturn(st, v, p, roomIn(st, p, used, now))
 	check("what to do", todo, "pool /srv/p of node node1", "pmsapp snapshot delete vm1 old (100 MiB)", end)
 	s := api.Status{Leader: "node1", Volumes: []api.Volume{{Name: "vm1", State: string(controller.Serving),

@@ -110,7 +110,7 @@ func (b *Backend) Scrub(ctx context.Context, request, name string, w api.NewScru
 		m.StopScrub()
 		return api.Scrubbing{}, nil
 	case w.Rate < 0 || w.Rate > 10000:
-		return api.Scrubbing{}, api.Errorf(api.ErrInvalid, "", "rate: %d is not 1 to 10000", w.Rate)
+		return api.Scrubbing{}, api.Errorf(api.ErrInvalid.In("rate"), "", "rate: %d is not 1 to 10000", w.Rate)
 	case w.Rate > 0:
 		rate = w.Rate
 	}

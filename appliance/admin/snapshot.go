@@ -82,9 +82,11 @@ func locksAhead(until, now time.Time) error {
 		return nil
 	}
 	const form = "2006-01-02 15:04 -07:00"
-	return api.Errorf(api.ErrInvalid, "choose a later date; a date without a time means the beginning of that day, so "+
-		"add a time for a lock that ends today", "locked_until: %s is over, and such a lock would protect nothing (it "+
-		"is %s now)", until.Format(form), now.In(until.Location()).Format(form))
+	return api.Errorf(api.ErrInvalid.In("locked_until"),
+		"choose a later date; a date without a time means the beginning of that day, so "+
+			"add a time for a lock that ends today",
+		"locked_until: %s is over, and such a lock would protect nothing (it "+
+			"is %s now)", until.Format(form), now.In(until.Location()).Format(form))
 }
 
 // areOf tells whether these are snapshots of the named volumes. A name that no volume has any more is not compared.
@@ -104,7 +106,7 @@ func (b *Backend) areOf(made []catalog.Snapshot, names []string) bool {
 // volumesNamed finds the volumes of which snapshots of the same instant are wanted.
 func (b *Backend) volumesNamed(names []string) (all []ids.Volume, err error) {
 	if len(names) == 0 {
-		return nil, api.Errorf(api.ErrInvalid, "name one at least", "volumes: there is none")
+		return nil, api.Errorf(api.ErrInvalid.In("volumes"), "name one at least", "volumes: there is none")
 	}
 	for _, name := range names {
 		v, err := b.volumeNamed(name)
@@ -115,7 +117,7 @@ func (b *Backend) volumesNamed(names []string) (all []ids.Volume, err error) {
 		case err != nil:
 			return nil, err
 		case slices.Contains(all, v.ID):
-			return nil, api.Errorf(api.ErrInvalid, "", "volumes: %s is named twice", v.Name)
+			return nil, api.Errorf(api.ErrInvalid.In("volumes"), "", "volumes: %s is named twice", v.Name)
 		}
 		all = append(all, v.ID)
 	}

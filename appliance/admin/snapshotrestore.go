@@ -155,7 +155,7 @@ func (b *Backend) snapshotBefore(ctx context.Context, v catalog.Volume, x catalo
 func wishBefore(x catalog.Snapshot, now time.Time) catalog.TakeSnapshot {
 	return catalog.TakeSnapshot{Group: ids.New(), By: catalog.ByItself,
 		Name: "before-going-back-" + now.UTC().Format("2006-01-02-15.04.05.000"),
-		Note: "what it was when it went back to " + x.Name}
+		Note: "what it was before the restore to " + x.Name}
 }
 
 // withoutHosts returns an error if a host is logged in so that it could use the volume. Otherwise no host can log in
@@ -228,7 +228,7 @@ func returnText(st *catalog.State, v catalog.Volume, r controller.Return, full p
 	if x, err := st.SnapshotOf(v.ID, name); err == nil {
 		name = x.Name
 	}
-	text := "it goes back to snapshot " + name
+	text := "it is being restored to snapshot " + name
 	switch {
 	case r.Total == 0:
 	case r.Full:

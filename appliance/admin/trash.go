@@ -97,14 +97,15 @@ func notInUse(st *catalog.State, v catalog.Volume) error {
 // as a whole, and not when hosts have already lost the volume, or when it is already in the trash.
 func mayDelete(st *catalog.State, v catalog.Volume, keep time.Duration, purge bool) error {
 	if keep == 0 && !purge && !st.SkipsTrash(v, time.Now()) {
-		return api.Errorf(api.ErrConflict, "say --purge (API: ?purge=1) to delete it for good; or give the trash a "+
-			"time in the configuration files",
+		return api.Errorf(api.ErrConflict,
+			"say --purge (API: ?purge=1) to delete it without the trash; or give the trash a "+
+				"time in the configuration files",
 			"volumes.trash_keep is 0: nothing that is deleted is kept")
 	}
 	return st.MayDelete(v, purge, time.Now())
 }
 
-// purgeAlso deletes a volume in the trash for good, if purge says that the admin wants that.
+// purgeAlso purges a volume in the trash, if purge says that the admin wants that.
 func (b *Backend) purgeAlso(ctx context.Context, request string, v ids.Volume, purge bool) error {
 	if t, kept := b.Cluster.State().InTrash(v); kept && purge {
 		return b.purge(ctx, catalog.Command{Request: request, Body: catalog.PurgeVolume{Volume: v, Since: t.Since}}, t)
@@ -173,7 +174,7 @@ func (b *Backend) RestoreVolume(ctx context.Context, request, name string, r api
 		return api.Volume{}, err
 	}
 	if err := b.Cluster.State().FreeVolume(cmp.Or(r.As, t.Volume.Name), t.Volume.ID); err != nil {
-		return api.Volume{}, api.Errorf(api.ErrConflict,
+		return api.Volume{}, api.Errorf(api.ErrConflict.In("as"),
 			"give it another name: pmsapp volume restore "+name+" --as NAME", "%v", err)
 	}
 	var limits []catalog.Limit
@@ -193,7 +194,7 @@ func (b *Backend) RestoreVolume(ctx context.Context, request, name string, r api
 		return api.Volume{}, b.toldPlaces(err)
 	}
 	if kind, _ := fault.Of(err); kind == fault.Conflict && !errors.Is(err, catalog.ErrQuota) {
-		return api.Volume{}, api.Errorf(api.ErrConflict, "give it another name: pmsapp volume restore "+name+
+		return api.Volume{}, api.Errorf(api.ErrConflict.In("as"), "give it another name: pmsapp volume restore "+name+
 			" --as NAME", "%v", err)
 	}
 	if err != nil {

@@ -197,7 +197,7 @@ func (c *Client) CreateVolume(ctx context.Context, v NewVolume) (Volume, error) 
 	return createVolume.send(ctx, c, v)
 }
 
-// DeleteVolume moves a volume to the trash or, if purge is true, deletes it for good.
+// DeleteVolume moves a volume to the trash or, if purge is true, purges it.
 func (c *Client) DeleteVolume(ctx context.Context, name string, purge bool) error {
 	return errorOf(deleteVolume.with(endQuery{Purge: purge}).ask(ctx, c, name))
 }

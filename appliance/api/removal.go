@@ -33,7 +33,7 @@ var mayDeleteVolume = describe(row{"GET /v1/volumes/{name}/removal", leader, ope
 		return Possible{true}, in.backend.MayDeleteVolume(ctx, in.name, in.query.Purge, in.query.Unexport)
 	})
 var mayPurgeVolume = getOne(row{"GET /v1/trash/{name}/removal", leader, operator, "{name}",
-	"tells whether a deleted volume can be deleted for good now"},
+	"tells whether a deleted volume can be purged now"},
 	func(b Backend, ctx context.Context, name string) (Possible, error) {
 		return Possible{true}, b.MayPurgeVolume(ctx, name)
 	})

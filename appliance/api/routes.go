@@ -120,7 +120,7 @@ type sessionsQuery struct {
 
 // endQuery is the query of DELETE /v1/volumes/NAME.
 type endQuery struct {
-	Purge    bool `query:"purge"`    // delete it permanently, and not to the trash
+	Purge    bool `query:"purge"`    // the volume does not go to the trash
 	Unexport bool `query:"unexport"` // first end all exports of the volume, and the sessions of the hosts that use it
 }
 

@@ -69,8 +69,8 @@ func (s *Server) ruled(ctx context.Context, c call, r *http.Request) error {
 	if c.pattern == purgeVolume.pattern {
 		hint = "it is deleted by itself when its time in the trash is over; "
 	}
-	return Errorf(ErrRole, hint+"an admin can delete it for good, or give operators that right: pmsapp user rules "+
-		"--delete-for-good operators", "%s may not delete volumes for good: only admins may in this cluster", who.Name)
+	return Errorf(ErrRole, hint+"an admin can purge it, or give operators that right: pmsapp user rules "+
+		"--delete-for-good operators", "%s may not purge volumes: only admins may in this cluster", who.Name)
 }
 
 // Rules returns what operators and plugins may do.

@@ -91,7 +91,7 @@ func (c *Client) CreateShare(ctx context.Context, v NewVolume) (Share, error) {
 }
 
 // DeleteShare deletes a share that is not exported, with its files: it moves it to the trash or, if purge is true,
-// deletes it for good.
+// purges it.
 func (c *Client) DeleteShare(ctx context.Context, name string, purge bool) error {
 	return errorOf(deleteShare.with(deleteQuery{purge}).ask(ctx, c, name))
 }
@@ -153,7 +153,7 @@ var unexportShare = describe(row{"DELETE /v1/shares/{name}/rules", leader, opera
 
 // deleteQuery is the query of DELETE /v1/shares/NAME.
 type deleteQuery struct {
-	Purge bool `query:"purge"` // delete it permanently, and not to the trash
+	Purge bool `query:"purge"` // the volume does not go to the trash
 }
 
 // ofClient is the query of DELETE /v1/shares/NAME/rules.

@@ -46,7 +46,7 @@ var getTrash = getList(row{"GET /v1/trash", leader, reader, "?prefix",
 var restoreVolume = postTo(row{"POST /v1/trash/{name}/restore", leader, operator, "{name} as",
 	"restores a volume from the trash"}, Backend.RestoreVolume)
 var purgeVolume = describe(row{"DELETE /v1/trash/{name}", leader, operator, "{name}",
-	"deletes a volume in the trash for good"},
+	"purges a volume in the trash"},
 	func(ctx context.Context, in input[purgeQuery, none]) (done, error) {
 		return done{true}, in.backend.PurgeVolume(ctx, in.request, in.name, in.query.Flatten)
 	})
@@ -59,7 +59,7 @@ func (c *Client) RestoreVolume(ctx context.Context, name string, r Restore) (Vol
 	return restoreVolume.send(ctx, c, r, name)
 }
 
-// PurgeVolume deletes a volume in the trash for good. With flatten, that is also done if its disks are lost and clones
+// PurgeVolume purges a volume in the trash. With flatten, that is also done if its disks are lost and clones
 // share its data. If flatten is left out, it is false.
 func (c *Client) PurgeVolume(ctx context.Context, name string, flatten ...bool) error {
 	return errorOf(purgeVolume.with(purgeQuery{len(flatten) > 0 && flatten[0]}).ask(ctx, c, name))

@@ -31,7 +31,7 @@ func (m *Mover) Beside(ctx context.Context) (api.Beside, error) {
 // SetBeside implements api.BesideBackend.
 func (m *Mover) SetBeside(ctx context.Context, request string, s api.SetBeside) (api.Beside, error) {
 	if s.On == nil {
-		return api.Beside{}, api.Errorf(api.ErrInvalid, "", "on: true or false is missing")
+		return api.Beside{}, api.Errorf(api.ErrInvalid.In("on"), "", "on: true or false is missing")
 	}
 	if err := requests.MayWrite(m.Cluster.State(), catalog.BesideSince, "this setting"); err != nil {
 		return api.Beside{}, err
@@ -53,7 +53,8 @@ func (m *Mover) PlaceHost(ctx context.Context, request, host string, p api.Place
 	change := catalog.PlaceHost{Host: host}
 	switch p.Beside {
 	case "":
-		return api.Beside{}, api.Errorf(api.ErrInvalid, "", "beside: the name of a node, none or auto is missing")
+		return api.Beside{}, api.Errorf(api.ErrInvalid.In("beside"), "",
+			"beside: the name of a node, none or auto is missing")
 	case "auto":
 	case Nowhere:
 		change.Node = &ids.Node{}
@@ -63,7 +64,8 @@ func (m *Mover) PlaceHost(ctx context.Context, request, host string, p api.Place
 			return api.Beside{}, err
 		}
 		if n.Witness {
-			return api.Beside{}, api.Errorf(api.ErrConflict, "say none if no storage node runs on the host's machine",
+			return api.Beside{}, api.Errorf(api.ErrConflict.In("server"),
+				"say none if no storage node runs on the host's machine",
 				"%s is a witness, which never serves volumes", n.Name)
 		}
 		change.Node = &n.ID

@@ -11,7 +11,7 @@ import (
 
 // cloneCmds are the commands about clones.
 type cloneCmds struct {
-	Create  cloneCreateCmd  `cmd:"" help:"Create a volume that begins as a snapshot, and shares its data."`
+	Create  cloneCreateCmd  `cmd:"" help:"Clone a snapshot: create a volume that shares its data."`
 	List    cloneListCmd    `cmd:"" help:"List the clones."`
 	Flatten cloneFlattenCmd `cmd:"" help:"Copy what a clone shares with its source snapshot, so that it needs that no more."`
 }
@@ -196,9 +196,9 @@ func sharedBy(clones []api.Reader) string {
 	case 0:
 		return ""
 	case 1:
-		return fmt.Sprintf("Its clone %s keeps working. The space that they share is freed when %s is deleted for "+
-			"good or flattened.", names[0], clones[0].Volume)
+		return fmt.Sprintf("Its clone %s keeps working. The space that they share is freed when %s is purged or "+
+			"flattened.", names[0], clones[0].Volume)
 	}
 	return fmt.Sprintf("Its clones keep working: %s. The space that they share is freed when the last of them is "+
-		"deleted for good or flattened.", strings.Join(names, ", "))
+		"purged or flattened.", strings.Join(names, ", "))
 }

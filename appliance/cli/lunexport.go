@@ -212,8 +212,8 @@ func effectOfChange(old api.LUN, l api.NewLUN, sessions []api.Session) string {
 		text = append(text, fmt.Sprintf("Hosts lose %s unless they prove the name %s by CHAP.", old.Volume, l.CHAPUser))
 	}
 	if l.Paths != old.Paths && old.Paths != "" {
-		text = append(text, fmt.Sprintf("Hosts find %s at other portals: as with --paths %s, and not %s.", old.Volume,
-			l.Paths, old.Paths))
+		text = append(text, fmt.Sprintf("Hosts must then use other addresses for %s: its paths change from %s to %s.",
+			old.Volume, old.Paths, l.Paths))
 	}
 	if l.ReadOnly != nil && *l.ReadOnly && !old.ReadOnly {
 		text = append(text, fmt.Sprintf("Hosts cannot write to %s any more.", old.Volume))

@@ -174,6 +174,6 @@ func (cmd notifyTestCmd) Run(e *env) error {
 		if err := c.TestReceiver(e.ctx, cmd.Name); err != nil {
 			return err
 		}
-		return e.done("%s has taken a message: look whether it is there.", cmd.Name)
+		return e.done("The server of %s accepted the test message. Check that it has arrived.", cmd.Name)
 	})
 }

@@ -18,7 +18,7 @@ func (e *env) confirmLock(until *date, yes bool) error {
 	if until == nil || time.Until(until.Time) <= longLock {
 		return nil
 	}
-	return e.certain(yes, fmt.Sprintf("nobody will be able to delete this snapshot, or its volume for good, before %s "+
+	return e.certain(yes, fmt.Sprintf("nobody will be able to delete this snapshot, or purge its volume, before %s "+
 		"(in %.1f years), not even an admin", until.Format(time.DateOnly), time.Until(until.Time).Hours()/24/365.25),
 		"Lock it?", nil)
 }

@@ -45,8 +45,9 @@ func (cmd snapshotRestoreCmd) Run(e *env) error {
 				}
 				return
 			default:
-				fmt.Fprintf(w, "%s goes back to %s: at most %s are written, and hosts wait until then. pmsapp status "+
-					"tells how far it is.\n", out.Volume, out.Snapshot, bytes(out.Bytes))
+				fmt.Fprintf(w,
+					"%s is being restored to %s: at most %s are written, and hosts wait until then. pmsapp status "+
+						"tells how far it is.\n", out.Volume, out.Snapshot, bytes(out.Bytes))
 			}
 			if out.Before != "" {
 				fmt.Fprintf(w, "What it was is its snapshot %s.\n", out.Before)

@@ -14,7 +14,7 @@ type userCmds struct {
 	Password userPasswordCmd `cmd:"" help:"Give a user another password."`
 	Remove   userRemoveCmd   `cmd:"" help:"Take a user out."`
 	Sessions userSessionsCmd `cmd:"" help:"Show where a user is logged in, or log the user out there."`
-	Rules    userRulesCmd    `cmd:"" help:"Show or change what operators and plugins may do: delete for good, lock snapshots."`
+	Rules    userRulesCmd    `cmd:"" help:"Show or change what operators and plugins may do: purge volumes, lock snapshots."`
 }
 
 type userListCmd struct{}

@@ -14,13 +14,13 @@ type volumeCmds struct {
 	Show     volumeShowCmd     `cmd:"" help:"Show a volume."`
 	Create   volumeCreateCmd   `cmd:"" help:"Create a volume."`
 	Copy     volumeCopyCmd     `cmd:"" help:"Create a copy of what a volume is now. Both can be used at once."`
-	Delete   volumeDeleteCmd   `cmd:"" help:"Delete a volume: to the trash, or for good."`
+	Delete   volumeDeleteCmd   `cmd:"" help:"Move a volume to the trash, or purge it."`
 	Restore  volumeRestoreCmd  `cmd:"" help:"Bring a deleted volume back from the trash."`
 	Adopt    volumeAdoptCmd    `cmd:"" help:"Bring a volume back of which there are replicas, and which a restored catalog does not know."`
 	Withdraw volumeWithdrawCmd `cmd:"" help:"End all exports of a volume that waits for replicas and is not served."`
 	Force    volumeForceCmd    `cmd:"" help:"Go on with one replica, whatever it lacks, when those in sync are out of reach."`
 	Keep     volumeKeepCmd     `cmd:"" help:"Make a scratch volume an ordinary one, which goes to the trash when it is deleted."`
-	Purge    volumePurgeCmd    `cmd:"" help:"Delete a volume in the trash for good."`
+	Purge    volumePurgeCmd    `cmd:"" help:"Purge a volume in the trash: it cannot be restored afterwards."`
 	Replica  replicaCmd        `cmd:"" help:"Change where a volume's replicas are."`
 	Resize   volumeResizeCmd   `cmd:"" help:"Make a volume larger while it is in use."`
 	Set      volumeSetCmd      `cmd:"" help:"Change the durability, the serving node, the note or the labels of a volume while it is in use."`
@@ -90,6 +90,9 @@ func replicas(v api.Volume) (s string) {
 			s += ", "
 		}
 		s += r.Node + " " + r.State
+		if r.State == "running" {
+			s += " a resync"
+		}
 		if r.Leaves != "" {
 			s += ", " + r.Leaves
 		}

@@ -46,7 +46,7 @@ func (e *env) purged(c *api.Client, volume string) error {
 	if err != nil || i < 0 {
 		return e.done("%s and its data are deleted.", volume)
 	}
-	return e.done("%s is deleted for good. %s", volume, sharedBy(all[i].Readers))
+	return e.done("%s is purged. %s", volume, sharedBy(all[i].Readers))
 }
 
 // effect says what is destroyed, and which clones share some of it. It returns an error if there is no such volume in

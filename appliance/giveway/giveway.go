@@ -19,7 +19,7 @@ type Cluster interface {
 	Lacks(ctx context.Context, p catalog.Place) (bytes int64, known bool)
 	// Candidates returns the volumes with a replica in a pool that may be purged for space, the oldest deletion first.
 	Candidates(ctx context.Context, p catalog.Place) []Candidate
-	// Purge deletes a volume for good, and reports that with an event.
+	// Purge purges a volume, and reports that with an event.
 	Purge(ctx context.Context, c Candidate, p catalog.Place) error
 }
 

@@ -124,13 +124,15 @@ func (m *Manager) putSchedule(ctx context.Context, request string, x catalog.Sch
 func patternsMatch(st *catalog.State, patterns, before []string) error {
 	for _, p := range patterns {
 		if err := schedule.CheckPattern(p); err != nil {
-			return api.Errorf(api.ErrInvalid, "", "volumes: %v", err)
+			return api.Errorf(api.ErrInvalid.In("volumes"), "", "volumes: %v", err)
 		}
 		if p == "*" || slices.Contains(before, p) {
 			continue
 		}
-		var err error = api.Errorf(api.ErrNotFound, "create the volume first, or correct the name: pmsapp volume list "+
-			"shows all names; * stands for all volumes, also for later ones", "volumes: no volume is named %q yet", p)
+		var err error = api.Errorf(api.ErrNotFound.In("volumes"),
+			"create the volume first, or correct the name: pmsapp volume list "+
+				"shows all names; * stands for all volumes, also for later ones", "volumes: no volume is named %q yet",
+			p)
 		for _, v := range st.VolumesByName() {
 			if !schedule.Matches([]string{p}, v.Name) {
 				continue

@@ -51,7 +51,7 @@ func withRules(x *catalog.Schedule, r api.ScheduleRules) error {
 		if *r.At != "" {
 			t, err := time.Parse("15:04", *r.At)
 			if err != nil {
-				return api.Errorf(api.ErrInvalid, "write it as in 02:30", "at: %.20q is no time of day", *r.At)
+				return api.Errorf(api.ErrInvalid.In("at"), "write it as in 02:30", "at: %.20q is no time of day", *r.At)
 			}
 			x.Times.At = t.Hour()*60 + t.Minute()
 		}
@@ -62,7 +62,8 @@ func withRules(x *catalog.Schedule, r api.ScheduleRules) error {
 		}
 	}
 	if x.Times.Every == 0 {
-		return api.Errorf(api.ErrInvalid, "as in --every 1h or --every 1d", "say how often snapshots are to be made")
+		return api.Errorf(api.ErrInvalid.In("every_seconds"), "as in --every 1h or --every 1d",
+			"say how often snapshots are to be made")
 	}
 	if err := x.Times.Check(); err != nil {
 		return api.Errorf(api.ErrInvalid, "", "%v", err)

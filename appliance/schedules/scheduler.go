@@ -208,7 +208,7 @@ func snapshotable(st *catalog.State, x catalog.Schedule, serving map[ids.Volume]
 		case catalog.IsFull(st.Snapshots[v.ID]):
 			why = fmt.Sprintf("it has %d snapshots, which is the most; delete some", catalog.MaxSnapshots)
 		case v.GoingBack != nil:
-			why = "it was going back to a snapshot"
+			why = "it was being restored to a snapshot"
 		case state == controller.Waits || state == controller.NeedsForce:
 			why = "it was not served"
 		case state != controller.Serving:

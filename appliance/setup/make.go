@@ -133,7 +133,7 @@ func notJoined(err error, name string) error {
 	if refused.Reason == api.ReasonNameTaken || olderNameTaken(err) {
 		return api.Errorf(api.ErrConflict.For(api.ReasonNameTaken).In("name"),
 			"choose another name for this node; the token is still valid",
-			"name: a node named %s exists in that cluster", name)
+			"a node named %s exists in that cluster", name)
 	}
 	return refused
 }

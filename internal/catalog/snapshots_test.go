@@ -119,7 +119,7 @@ func TestSnapshotLimit(t *testing.T) {
 	m.fails(ErrLimit, m.cut("too-many", v.ID))
 }
 
-// TestSetSnapshot: a lock can only be prolonged. It also protects the volume from being deleted for good. Snapshots
+// TestSetSnapshot: a lock can only be prolonged. It also protects the volume from being purged. Snapshots
 // expire by the counted seconds.
 func TestSetSnapshot(t *testing.T) {
 	m, _, v := snapshots(t)

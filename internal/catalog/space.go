@@ -38,7 +38,7 @@ type (
 	}
 	// KeepVolume makes a scratch volume an ordinary one. No command does the reverse.
 	KeepVolume struct{ Volume ids.Volume }
-	// PurgeForRoom deletes a volume in the trash for good, because a pool needs its space. It is refused unless the
+	// PurgeForRoom purges a volume in the trash, because a pool needs its space. It is refused unless the
 	// volume is among State.GivingWay, and none of its snapshots is locked. Since is as in PurgeVolume.
 	PurgeForRoom struct {
 		Volume ids.Volume

@@ -38,7 +38,7 @@ type (
 		Name   string
 		Limits []Limit `json:",omitempty"`
 	}
-	// PurgeVolume deletes a volume in the trash for good. With Expired, it is refused before the volume's time is
+	// PurgeVolume purges a volume in the trash. With Expired, it is refused before the volume's time is
 	// over. It succeeds if the volume was purged already. What clones read of the volume is kept for them.
 	PurgeVolume struct {
 		Volume  ids.Volume
@@ -199,7 +199,7 @@ func (s *State) restoreVolume(b RestoreVolume) error {
 	}
 	v := t.Volume
 	if v.Hidden != nil && v.Hidden.Purged {
-		return fmt.Errorf("%s was deleted for good, and is only kept for its clones: %w", v.Name, ErrNoVolume)
+		return fmt.Errorf("%s was purged, and is only kept for its clones: %w", v.Name, ErrNoVolume)
 	}
 	if b.Name != "" {
 		v.Name = b.Name

@@ -23,7 +23,7 @@ var (
 		"pmsapp status tells what it waits for")
 	// ErrNoPlace is returned when there are not enough pools for new replicas. If the error is also a PlaceError,
 	// that says what speaks against each pool.
-	ErrNoPlace = fault.New(fault.Conflict, "not enough storage nodes with free space",
+	ErrNoPlace = fault.Named(fault.NoPlace, fault.Conflict, "not enough storage nodes with free space",
 		"add a pool or a node, or name fewer replicas; pmsapp pool list shows the free space")
 	// ErrBusy is returned when a hand-over, or a request about the same volume, is under way.
 	ErrBusy = fault.New(fault.Conflict, "another request is under way", "repeat the command in a few seconds")
@@ -38,7 +38,7 @@ var (
 	ErrEarly = fault.New(fault.Conflict, "the volume is being taken over", "repeat the command in a few seconds")
 	// ErrPromised is returned when there are enough pools for the replicas, but these have promised too much space
 	// already.
-	ErrPromised = fault.New(fault.Conflict, "the pools have promised too much", "")
+	ErrPromised = fault.Named(fault.OverSubscribed, fault.Conflict, "the pools have promised too much", "")
 	// ErrIncomplete is returned when a volume is to go on with a replica that was never in sync, or to which a resync
 	// has begun.
 	ErrIncomplete = fault.New(fault.Conflict, "the replica is an incomplete copy",

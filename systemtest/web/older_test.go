@@ -139,7 +139,7 @@ func TestOlderLeader(t *testing.T) {
 		b.do("opening the page", chromedp.Navigate(s.URL))
 		b.sees("This node does not know yet whether the data is safe.", "vm1: after vm10")
 		l.says("/v1/events", atOnce)
-		const both = `['n1: the disk is slow', 'vm2: it left (and 1 similar events)'].every(
+		const both = `['n1: the disk is slow', 'vm2: it left (and 1 similar event)'].every(
 			text => document.body.innerText.includes(text))`
 		for _, times := range []string{"once", "twice", "again"} { // updates do not change the events
 			l.says("/v1/status", strings.Replace(oldStatus, `"nodes":`, `"alerts":[{"kind":"x","text":"said `+times+

@@ -91,8 +91,8 @@ func TestPage(t *testing.T) {
 	b.types("Initiators", "iqn.1998-01.com.vmware:esx1 iqn.1998-01.com.vmware:esx2")
 	b.press("Change access")
 	b.sees("Exported to iqn.1998-01.com.vmware:esx1 and iqn.1998-01.com.vmware:esx2.")
-	b.press("Description")
-	b.types("Description", "<img src=x onerror=alert(1)> & more")
+	b.press("Note")
+	b.types("Note", "<img src=x onerror=alert(1)> & more")
 	b.press("Save")
 	b.sees("<img src=x onerror=alert(1)> & more")
 
@@ -208,9 +208,9 @@ func TestPage(t *testing.T) {
 	b.closes("Close")
 	b.press("second")
 	remove()
-	b.press("Delete…")
+	b.press("Purge…")
 	b.types("Type second to confirm", "second")
-	b.press("Delete permanently")
+	b.press("Purge")
 	b.until("an empty trash", `!document.body.innerText.includes('Trash (')`)
 }
 

@@ -90,7 +90,6 @@ export const exporting = v => ({
     ...f.read_only || v.lun?.read_only ? { read_only: f.read_only } : {} } }),
   cli: f => exportLine(v.name, f, v.lun) + (f.paths === 'virtual' ? '' : ` --paths ${f.paths}`) +
     (f.read_only ? ' --read-only' : v.lun?.read_only ? ' --writable' : '') + (v.lun ? ' --change' : ''),
-  blame: e => /chap/i.test(e.message) ? 'chap_secret' : /address/i.test(e.message) ? 'addresses' : /initiator/i.test(e.message) ? 'initiators' : undefined,
 })
 
 /** narrower tells whether a host that can use the volume now may be unable to with these values. */

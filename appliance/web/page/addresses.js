@@ -56,7 +56,7 @@ export const hostAddresses = host => sure(`Addresses of ${host.name}`,
   'If the host is connected from an address that you leave out, it loses its volumes there at once.', {
     key: `host-addresses-${host.name}`, button: 'Change addresses', fields: [addressField(host.addresses)],
     send: (/** @type {Values} */ f) => ({ path: path('hosts', host.name, 'addresses'), body: addressesOf(f.addresses, []) }),
-    cli: (/** @type {Values} */ f) => `pmsapp host set ${shell(host.name)}${addressFlags(f.addresses, [])}`, blame: () => 'addresses',
+    cli: (/** @type {Values} */ f) => `pmsapp host set ${shell(host.name)}${addressFlags(f.addresses, [])}`,
   })
 
 /** groups is the section about address groups. A leader of an older release has none. */
@@ -80,7 +80,6 @@ const setting = {
       hint: 'One on each line. They replace those that the machine has, and its sessions from these end.' }],
   send: (/** @type {Values} */ f) => ({ path: path('address-groups', f.group.replace(/^@/, ''), 'members', f.member), body: { addresses: f.addresses } }),
   cli: (/** @type {Values} */ f) => `pmsapp address-group set ${[f.group.replace(/^@/, '') || 'GROUP', f.member || 'MACHINE', ...f.addresses].map(x => shell(x)).join(' ')}`,
-  blame: (/** @type {Error} */ e) => /^addresses/.test(e.message) ? 'addresses' : undefined,
 }
 
 /**

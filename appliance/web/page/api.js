@@ -1,13 +1,18 @@
 // Calls of the REST interface (docs/REST.md). The browser adds the cookie of the user who is logged in. A change also
 // has a header that no other site's page can send.
 
-/** Refused is an error that a node has returned, with a hint what to do. */
+/**
+ * Refused is an error that a node has returned. The message and the hint are only shown. The page decides on the
+ * status, the code, the reason, and the field of the request that is wrong.
+ */
 export class Refused extends Error {
-  constructor(status, code, message, hint) {
+  constructor(status, { code, message, hint, reason, field } = {}) {
     super(message)
     this.status = status
     this.code = code
     this.hint = hint
+    this.reason = reason
+    this.field = field
   }
 }
 
@@ -41,9 +46,9 @@ export async function once(method, path, body, key) {
   try {
     said = text ? JSON.parse(text) : {}
   } catch {
-    throw new Refused(r.status, 'internal', 'This node gave an answer that is not JSON.', '')
+    throw new Refused(r.status, { code: 'internal', message: 'This node gave an answer that is not JSON.' })
   }
-  if (!r.ok) throw new Refused(r.status, said.error?.code, said.error?.message ?? r.statusText, said.error?.hint)
+  if (!r.ok) throw new Refused(r.status, { message: r.statusText, ...said.error })
   return said
 }
 

@@ -57,7 +57,7 @@ export const says = e => e.kind === 'warning-over' ? `this warning is over: ${e.
 function what(e, brief) {
   const [who, does, call, why] = e.kind === 'command' ? told(e.text) : ['', says(e), '']
   const of = brief && [e.volume, e.node].find(name => name && !names(does, name))
-  return [[of && `${of}: `, who && `${who} `, does, why && `: this failed: ${why}`, e.others ? ` (and ${e.others} similar events)` : ''].filter(Boolean).join(''),
+  return [[of && `${of}: `, who && `${who} `, does, why && `: this failed: ${why}`, e.others ? ` (and ${e.others} similar ${e.others === 1 ? 'event' : 'events'})` : ''].filter(Boolean).join(''),
     call && !of ? h('div', { class: 'hint' }, call) : '']
 }
 

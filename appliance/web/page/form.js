@@ -1,19 +1,22 @@
 // Forms, each of which makes one change, and questions before a change that cannot be undone.
 import { h } from './dom.js'
 import { Refused, change, id, once } from './api.js'
+import { unknownField } from './older.js'
 import { refresh } from './store.js'
 import { capital, trouble } from './parts.js'
 
 /**
  * form is a form that makes one change. Its fields are {name, label, hint, value, type, options, check, optional,
- * when}. check(value, values) returns what is wrong with a value, or nothing. A field whose when(values) is false is
- * hidden, and its value is empty. A field of the type "note" is only a text.
+ * when, sentAs}. check(value, values) returns what is wrong with a value, or nothing. A field whose when(values) is
+ * false is hidden, and its value is empty. A field of the type "note" is only a text.
+ *
+ * If a node's error names a field of the request, it is shown at the field with that name, and otherwise below the
+ * form. A field that has another name in the request says so by sentAs.
  *
  * - send(values) returns the change as {method, path, body}. If it also has `older`, that is the body for a leader of
  *   an older release.
  * - cli(values) returns the same change as a command.
- * - blame(error) returns the name of the field that an error is about. more(error, values) returns what to add to the
- *   error.
+ * - more(error, values) returns what to add to an error, or a promise of it.
  * - done(answer, values) is called after the change.
  * - once: the change is sent only once. If there is no answer, it may have been made or not.
  * - left(answer) is for a change that takes several calls. It returns a text as long as another call is needed, and the
@@ -74,8 +77,9 @@ export function form(f) {
       await refresh()
       f.done?.(answer, values)
     } catch (err) {
-      const input = inputs[f.blame?.(err)], more = f.more?.(err, values) ?? ''
-      if (input) {
+      const more = await f.more?.(err, values) ?? ''
+      const input = inputs[fields.find(x => (x.sentAs ?? x.name) === err.field && shows(x, values))?.name]
+      if (input?.wrong) {
         tell(input, [err.message, err.hint, more].filter(Boolean).map(capital).join(' '))
         input.focus()
         said.replaceChildren()
@@ -101,7 +105,7 @@ async function make(f, { method = 'POST', path, body, older }, say) {
   try {
     return await change(method, path, body, waits)
   } catch (e) {
-    if (older && /unknown field/.test(e.message)) return change(method, path, older, waits)
+    if (older && (e.reason === 'unknown-field' || unknownField(e))) return change(method, path, older, waits)
     if (e.status !== 404 || !await f.gone?.().catch(() => false)) throw e
   }
 }

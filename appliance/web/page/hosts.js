@@ -33,7 +33,6 @@ const adding = {
   addressField(), ...chapFields('', () => true)],
   send: f => ({ path: '/v1/hosts', body: { name: f.name, iqns: f.iqns, ...addressesOf(f.addresses), ...f.chap_user ? { chap_user: f.chap_user, chap_secret: f.chap_secret } : {} } }),
   cli: f => `pmsapp host add ${shell(f.name || 'NAME')}${f.iqns.map(i => ` --iqn ${shell(i)}`).join('')}${addressFlags(f.addresses)}${f.chap_user ? ` --chap-user ${shell(f.chap_user)}` : ''}`,
-  blame: e => /chap/i.test(e.message) ? 'chap_secret' : /address/i.test(e.message) ? 'addresses' : /iqn|initiator/i.test(e.message) ? 'iqns' : 'name',
 }
 
 /** can tells whether a host can use a volume already. */

@@ -114,7 +114,7 @@ const patient = 5000
 /** late says that what is shown may be old, and links to the other nodes, which may know more. */
 function late() {
   const say = text => h('p', { class: 'late', role: 'status', 'data-key': 'late' }, text, ' ', pages())
-  if (known.trouble) return say(`This node has not answered for ${span((Date.now() - known.since) / 1000)}. What you see is from before that.`)
+  if (known.trouble) return say(`This node has not answered for ${span(Math.max(1, (Date.now() - known.since) / 1000))}. What you see is from before that.`)
   const lost = known.leaderless && Date.now() - known.leaderless
   return lost > patient ? say(`No node has been the leader for ${span(lost / 1000)}, so hosts wait, and nothing can be changed. What you see may be old.`) : ''
 }

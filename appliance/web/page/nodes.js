@@ -14,16 +14,16 @@ export function nodes() {
     table('Nodes', ['Name', 'State', 'Role', 'Address', 'Version', 'Replicas', ''], s.nodes.map(n => ({ key: n.id, cells: [n.name,
       badge(n.state === 'alive' ? 'good' : 'bad', n.leader ? 'leader' : { alive: 'up', dead: 'away' }[n.state] ?? n.state), n.voter ? n.role : `${n.role}, no vote`,
       n.address, n.version, n.replicas, n.state === 'alive' ? '' : giveUp(n)] })), 'There are no nodes.'),
-    h('section', {}, h('h2', {}, 'Pools'), table('Pools', ['Pool', 'State', 'Used', 'Provisioned', 'Snapshots', 'Trash', 'Full in', ''], s.nodes.flatMap(n => n.pools.map(p => ({
+    h('section', {}, h('h2', {}, 'Pools'), table('Pools', ['Pool', 'State', 'Used', 'Promised', 'Snapshots', 'Trash', 'Full in', ''], s.nodes.flatMap(n => n.pools.map(p => ({
       key: p.id, cells: [[n.name, h('div', { class: 'hint' }, p.path)], poolState(s, n, p),
-        p.size > 0 ? filled(n, p) : 'unknown', provisioned(p), p.snapshots ? bytes(p.snapshots) : '', p.trash ? bytes(p.trash) : '', fullIn(p), [evacuate(n, p), remove(s, n, p)]] }))),
+        p.size > 0 ? filled(n, p) : 'unknown', promised(p), p.snapshots ? bytes(p.snapshots) : '', p.trash ? bytes(p.trash) : '', fullIn(p), [evacuate(n, p), remove(s, n, p)]] }))),
     'No node has a pool yet. A pool is a disk, or a directory on a disk of its own, that stores volumes.'),
     fold('new-pool', 'Add a pool', () => form({
       key: 'pool', button: 'Add pool', fields: [
         { name: 'node', label: 'Node', type: 'select', options: s.nodes.filter(n => n.role === 'storage').map(n => [n.name, n.name]) },
         { name: 'path', label: 'Disk or directory', check: p => p.startsWith('/') ? '' : 'Type the whole path, such as /srv/pool1.',
           hint: 'A whole disk without data, such as /dev/disk/by-id/…, or an empty directory on a disk of its own' }],
-      send: f => ({ path: '/v1/pools', body: f }), cli: f => `pmsapp pool add ${shell(f.path || 'PATH')} --node ${shell(f.node)}`, blame: () => 'path',
+      send: f => ({ path: '/v1/pools', body: f }), cli: f => `pmsapp pool add ${shell(f.path || 'PATH')} --node ${shell(f.node)}`,
     }))),
     h('section', {}, h('h2', {}, 'Cluster'), upgrade(s),
       fold('token', 'Add a node', () => token()),
@@ -34,9 +34,9 @@ export function nodes() {
 }
 
 /**
- * provisioned shows how much space the volumes of a pool take when they are full. That may be more than the pool has.
+ * promised shows how much space the volumes of a pool take when they are full. That may be more than the pool has.
  */
-const provisioned = p => [bytes(p.promised), p.promised > p.size && p.size > 0 ? h('div', { class: 'hint' }, `${(p.promised / p.size).toFixed(1)} times its size`) : '']
+const promised = p => [bytes(p.promised), p.promised > p.size && p.size > 0 ? h('div', { class: 'hint' }, `${(p.promised / p.size).toFixed(1)} times its size`) : '']
 
 /** giveUp removes a node that is away from the cluster. */
 const giveUp = n => asks({ text: 'Remove', key: `remove-node-${n.id}`, title: `Remove ${n.name}`, says: ['Do this only if this machine never comes back. Its replicas are made anew on other nodes that have space.',
@@ -66,7 +66,7 @@ const evacuate = (n, p) => asks({ key: `empty-${p.id}`, danger: false, change: {
   ...p.draining ? { text: 'Stop evacuation', title: `Stop the evacuation of ${p.path} on ${n.name}`, says: 'Replicas that have not moved yet stay in this pool.' }
     : { text: 'Evacuate', title: `Evacuate ${p.path} on ${n.name}`, says: ['All replicas of this pool move to other nodes that have space. Hosts can use the volumes meanwhile.',
       'Do not take the disk out before this page shows the pool as empty, and you have removed the pool.',
-      trashed(n, p) ? `Volumes in the trash do not move. Restore them, or delete them permanently: ${trashed(n, p)}.` : ''].filter(Boolean) },
+      trashed(n, p) ? `Volumes in the trash do not move. Restore them, or purge them: ${trashed(n, p)}.` : ''].filter(Boolean) },
   cli: `pmsapp pool evacuate ${shell(n.name)} ${shell(p.path)}${p.draining ? ' --cancel' : ''}` })
 
 /** unknown counts the replicas that are in a pool, and not in the catalog: it was restored from an older backup. */

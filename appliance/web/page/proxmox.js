@@ -17,7 +17,7 @@ export function proxmox(s) {
     form({
       key: 'proxmox', button: 'Create the command', fields: [{ name: 'name', label: 'Storage name', value: 'pmsapp', check: storageName, hint: 'As Proxmox shows it. Each Proxmox cluster needs another one.' }],
       send: f => ({ path: '/v1/access', body: { ...token(f), role: 'plugin' } }),
-      cli: f => `pmsapp token add ${shell(token(f).name)} --role plugin --prefix ${shell(token(f).prefix)}`, blame: () => 'name',
+      cli: f => `pmsapp token add ${shell(token(f).name)} --role plugin --prefix ${shell(token(f).prefix)}`,
       done: (made, f) => place.replaceChildren(h('p', {}, 'Run this on one Proxmox node. The token in it is not shown again.'),
         line(`pvesm add pmsapp ${shell(f.name)} ${address(s)} --pmsapp-token ${made.token}`)),
     }), place))

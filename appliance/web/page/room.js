@@ -1,15 +1,14 @@
 // How large a volume can be, after the pools have refused a size.
 import { h } from './dom.js'
+import { get } from './api.js'
+import { limitIn } from './older.js'
 import { known } from './store.js'
 import { bytes } from './format.js'
 
-/**
- * limit reads from an error how many times its size a pool may provision. It is NaN if the error is about something
- * else.
- */
-const limit = e => parseFloat(/more than ([\d.]+) times its size/.exec(e.message)?.[1])
+/** isOver tells whether an error says that a pool would exceed the limit of over-subscription. */
+const isOver = e => e.reason === 'over-subscribed' || limitIn(e) > 0
 
-/** left returns how many bytes more a pool may provision. */
+/** left returns how many bytes more a pool may promise. */
 const left = (p, times) => p.size > 0 && !p.draining ? Math.max(0, times * p.size - p.promised) : 0
 
 /** largest returns the size of the largest volume that fits now, with each replica on another node. */
@@ -30,24 +29,25 @@ const down = n => bytes(n >= 2 ** 30 ? Math.floor(n / 2 ** 30) * 2 ** 30 : Math.
 
 /**
  * overSubscription is for a form that asks for a size. When the pools have refused a size because they lack space, the
- * form shows a box to provision more than they have, and says which size would fit. v is the volume that is to grow; it
+ * form shows a box to promise more than they have, and says which size would fit. v is the volume that is to grow; it
  * is undefined for a new one.
  */
 export function overSubscription(v) {
   let refused = false
   return {
-    field: { name: 'over', label: 'Provision more than the pools have (over-subscription)', type: 'check', when: () => refused,
+    field: { name: 'over', label: 'Promise more than the pools have (over-subscription)', type: 'check', when: () => refused,
       hint: 'Volumes take space only as they are filled. Watch how full the pools are: when one is full, hosts cannot write.' },
-    more: (e, values) => {
-      const times = limit(e)
-      if (Number.isNaN(times)) return ''
+    more: async (e, values) => {
+      if (!isOver(e)) return ''
       refused = true
+      const times = e.reason ? await get('/v1/space').then(s => s.over_subscription, () => 0) : limitIn(e)
+      if (!times) return ''
       const most = v ? further(times, v) : largest(times, Number(values.replicas))
       return most >= 2 ** 20 ? `The largest size that fits now is ${down(most)}` : 'No size fits now'
     },
     // offer is for a form without a size: it only shows the box.
     offer: e => {
-      refused ||= !Number.isNaN(limit(e))
+      refused ||= isOver(e)
       return ''
     },
     body: values => values.over ? { over_subscribe: true } : {},
@@ -56,4 +56,4 @@ export function overSubscription(v) {
 }
 
 /** keepsSpace says that a volume in the trash still takes space. */
-export const keepsSpace = () => h('p', { class: 'hint' }, 'A volume in the trash still takes its space in the pools. To free the space at once, delete the volume here.')
+export const keepsSpace = () => h('p', { class: 'hint' }, 'A volume in the trash still takes its space in the pools. To free the space at once, purge the volume here.')

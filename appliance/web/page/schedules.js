@@ -80,13 +80,12 @@ function rules(x) {
       check: s => /^[\w.:-]{1,40}$/.test(s) ? '' : 'Only letters, digits and _ - . : are allowed, at most 40.' }],
     { name: 'volumes', label: 'Volumes', type: 'lines', value: now.volumes?.join('\n') ?? '*', check: list => list.length ? '' : 'Type at least one name.',
       hint: 'Names of volumes and shares, one on each line. * stands for any text: vm-* is all whose names begin with vm-, also later ones. Their snapshots are of the same instant.' },
-    { name: 'every', label: 'Schedule', type: 'select', value: String(now.every_seconds), options },
+    { name: 'every', sentAs: 'every_seconds', label: 'Schedule', type: 'select', value: String(now.every_seconds), options },
     { name: 'at', label: 'Time of day', type: 'time', value: now.at ?? '00:00', when: f => Number(f.every) >= day },
     { name: 'zone', label: 'Time zone', value: now.zone ?? Intl.DateTimeFormat().resolvedOptions().timeZone, hint: 'Such as Europe/Berlin' },
     ...keeps.map(([key, label]) => ({ name: key, label, type: 'number', value: now[key] ? String(now[key]) : '', optional: true, check: number }))],
     send: f => ({ path: x ? path('schedules', x.name) : '/v1/schedules', body: x ? body(f) : { name: f.name, ...body(f) } }),
     cli: f => `pmsapp schedule ${x ? `set ${shell(x.name)}` : `create ${shell(f.name || 'NAME')}`}${flags(f)}`,
-    blame: err => /^volumes|pattern/i.test(err.message) ? 'volumes' : /time zone/i.test(err.message) ? 'zone' : /kept|keep-/i.test(err.message) ? 'keep_last' : /name/i.test(err.message) ? 'name' : undefined,
     done: made => { location.hash = href(made) },
   })
   let newest = 0

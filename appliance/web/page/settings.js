@@ -63,9 +63,9 @@ function timeouts() {
     fold('timeout', 'Change one timeout', () => form({
       key: 'timeout', button: 'Save',
       fields: [{ name: 'name', label: 'Timeout', type: 'select', options: t.timeouts.filter(x => !x.host).map(x => [x.name, `${x.name}: ${x.value}`]) },
-        { name: 'value', label: 'Value', hint: 'A number with a unit: 500ms, 10s, 2m. Type "reset" to use the value of the configuration files again.' }],
+        { name: 'value', sentAs: 'set', label: 'Value', hint: 'A number with a unit: 500ms, 10s, 2m. Type "reset" to use the value of the configuration files again.' }],
       send: f => ({ path: '/v1/tunables', body: f.value === 'reset' ? { reset: [f.name] } : { set: { [f.name]: f.value } } }),
-      cli: f => f.value === 'reset' ? `pmsapp tune reset ${f.name}` : `pmsapp tune set ${f.name}=${shell(f.value || 'VALUE')}`, blame: () => 'value',
+      cli: f => f.value === 'reset' ? `pmsapp tune reset ${f.name}` : `pmsapp tune set ${f.name}=${shell(f.value || 'VALUE')}`,
     }))])
 }
 
@@ -99,7 +99,6 @@ function receivers() {
         `${f.to ? ` --to ${shell(f.to)}` : ''}${f.user ? ` --user ${shell(f.user)}` : ''}` +
         `${f.token_url ? ` --token-url ${shell(f.token_url)} --client-id ${shell(f.client_id || 'ID')}` : ''}` +
         `${f.refresh_token ? ' --refresh-token-file FILE' : ''} --least ${f.least}`,
-      blame: e => /refresh token/i.test(e.message) ? 'refresh_token' : /access token/i.test(e.message) ? 'token_url' : /^name/i.test(e.message) ? 'name' : /mail address|mailbox|room/i.test(e.message) ? 'to' : /url|address|host/i.test(e.message) ? 'url' : 'name',
     }))])
 }
 

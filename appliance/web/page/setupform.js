@@ -13,7 +13,7 @@ import { space } from './setupspace.js'
 export async function post(path, body) {
   const r = await fetch(path, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) })
   const said = await r.json()
-  if (!r.ok) throw new Refused(r.status, said.error?.code, said.error?.message, said.error?.hint)
+  if (!r.ok) throw new Refused(r.status, said.error)
   return said
 }
 
@@ -127,10 +127,10 @@ export function plan(m, ready) {
       said.replaceChildren(h('p', {}, 'Setting up the node …'))
       ready(await post('/v1/setup', { ...wants, accept, hold: !joins.checked }))
     } catch (err) {
-      const field = /^the token/.test(err.message) ? token : /^name: /.test(err.message) ? name : null
+      const field = { join: token, name }[err.field]
       if (field) {
         said.replaceChildren()
-        tell(field, [err.message.replace('name: ', ''), err.hint].filter(Boolean).map(capital).join(' '))
+        tell(field, [err.message, err.hint].filter(Boolean).map(capital).join(' '))
         field.focus()
       } else if (err instanceof Refused) {
         said.replaceChildren(trouble(err))

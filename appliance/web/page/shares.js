@@ -39,7 +39,7 @@ function create() {
       { name: 'replicas', label: 'Replicas', type: 'select', value: '2', options: [['1', '1'], ['2', '2'], ['3', '3']] }],
     send: f => ({ path: '/v1/shares', body: { name: f.name, size: parseSize(f.size), replicas: Number(f.replicas), ...room.body(f) } }),
     cli: f => `pmsapp share create ${shell(f.name || 'NAME')} --size ${f.size ? shell(f.size) : 'SIZE'} --replicas ${f.replicas}${room.flag(f)}`,
-    blame: e => /size|space|promised/i.test(e.message) ? 'size' : /name/i.test(e.message) ? 'name' : undefined, more: room.more,
+    more: room.more,
     done: made => { location.hash = href(made) },
   })
 }
@@ -50,7 +50,7 @@ export function share(name) {
   if (s.refused) return h('div', {}, h('h1', {}, name), trouble(s.refused), h('a', { href: '#/shares' }, 'All shares'))
   return h('div', { 'data-key': s.id }, h('h1', {}, s.name, ' ', badge(...stateOf(s))),
     s.servers.length ? (s.warnings ?? []).map(w => h('p', { class: 'error' }, w)) : off(),
-    h('p', {}, bar('Used', s.used, s.size), ` by ${count(s.files, 'file')}`), replicas(s), charts(s.name),
+    h('p', {}, bar('Used', s.used, s.size), s.used || s.files > 1 ? ` by ${count(s.files, 'file')}` : ': the share is empty'), replicas(s), charts(s.name),
     h('section', {}, h('h2', {}, 'Access'), table('Clients', ['Client', 'Permission', 'Root user', ''], s.rules.map(r => ({ key: r.client, cells: [
       r.client, r.read_only ? 'read' : 'read and write', r.squash === 'none' ? 'stays root' : 'becomes nobody', revoke(s, r)] })), 'No client can mount this share yet.'),
     fold(`rule-${s.id}`, 'Allow clients', () => allow(s)), s.rules.length && s.servers.length ? connectShare(s) : ''), locks(s), snapshots({ ...s, share: true }),
@@ -69,7 +69,6 @@ const allow = s => form({
     { name: 'read_only', label: 'Read-only', type: 'check' }],
   send: f => ({ path: path('shares', s.name, 'rules'), body: f }),
   cli: f => `pmsapp share export ${shell(s.name)}${f.clients.map(c => ` --client ${shell(c)}`).join('')} --squash ${f.squash}${f.read_only ? ' --read-only' : ''}`,
-  blame: e => /client|address/i.test(e.message) ? 'clients' : undefined,
 })
 
 const called = l => l.name ? `${l.name} (${l.client})` : l.client

@@ -19,7 +19,7 @@ export function snapshots(v) {
     : table('Snapshots', ['Name', 'Created', 'Used', 'Available on', 'Kept', ''], [...list].reverse().map(s => ({ key: s.id, cells: [
       [s.name, s.note ? h('div', { class: 'hint' }, s.note) : '', s.readers ? h('div', { class: 'hint' }, `Clones: ${and(s.readers.map(r => r.volume))}`) : ''], h('time', { datetime: s.time, title: time(s.time) }, ago(s.time)),
       bytesIf(s.used), s.places.filter(p => p.reached).map(p => p.node).join(', ') || badge('bad', 'no node that is up'), kept(s),
-      [v.share ? s.files ? [press('Restore files…', () => files(v, s)), ' '] : '' : [press('Clone…', () => clone(v, s)), ' ', press('Roll back…', () => back(v, s)), ' ',
+      [v.share ? s.files ? [press('Restore files…', () => files(v, s)), ' '] : '' : [press('Clone…', () => clone(v, s)), ' ', press('Restore…', () => back(v, s)), ' ',
         s.export ? press('Show export…', () => reading(v, s, s.export)) : press('Export…', () => read(v, s)), ' '], press('Delete…', () => remove(v, s))]] })),
     'There are no snapshots. A snapshot is made in a moment, and takes space only for what changes afterwards.'),
   v.share && list?.length ? h('p', { class: 'hint' }, 'Users of the share find the files of each snapshot in its directory ', h('code', {}, '.snapshots'), ', and can copy them from there.') : '',
@@ -28,10 +28,10 @@ export function snapshots(v) {
       { name: 'name', label: 'Name', optional: true, hint: 'Such as before-upgrade. Without a name the snapshot is named after the time.',
         check: s => /^[\w.:-]{0,128}$/.test(s) ? '' : 'Only letters, digits and _ - . : are allowed, at most 128.' },
       { name: 'expire', label: 'Keep', type: 'select', value: '0', options: [['0', 'Until it is deleted'], ['1', '1 day'], ['7', '7 days'], ['30', '30 days']] },
-      { name: 'note', label: 'Description', optional: true }],
+      { name: 'note', label: 'Note', optional: true }],
     send: f => ({ path: '/v1/snapshots', body: { volumes: [v.name], name: f.name, expire_seconds: f.expire * 86400, note: f.note } }),
     cli: f => `pmsapp snapshot create ${shell(v.name)}${f.name ? ` --name ${shell(f.name)}` : ''}${f.expire === '0' ? '' : ` --expire ${f.expire}d`}` +
-      `${f.note ? ` --note ${shell(f.note)}` : ''}`, blame: e => /note/i.test(e.message) ? 'note' : 'name',
+      `${f.note ? ` --note ${shell(f.note)}` : ''}`,
   })))
 }
 
@@ -48,11 +48,11 @@ async function back(v, s) {
     const d = await get(path('volumes', v.name, 'snapshots', s.name, 'diff'))
     much = `${bytes(d.ranges.reduce((n, r) => n + r.length, 0))}${d.next ? ' or more' : ''} changed since then. `
   } catch {
-    // the question does not need this number, and the roll-back itself reports what is wrong
+    // the question does not need this number, and the restore itself reports what is wrong
   }
-  sure(`Roll ${v.name} back to ${s.name}`, [...whose(v) ? [whose(v)] : [], `${much}What the volume is now is kept as another snapshot first.`,
+  sure(`Restore ${v.name} to ${s.name}`, [...whose(v) ? [whose(v)] : [], `${much}What the volume is now is kept as another snapshot first.`,
     ['Log out all hosts before, because none may use the volume meanwhile. ', connected(v)]], {
-    key: `back-${s.id}`, button: 'Roll back', fields: [typed(v.name)],
+    key: `back-${s.id}`, button: 'Restore', fields: [typed(v.name)],
     send: () => ({ path: path('volumes', v.name, 'snapshots', s.name, 'restore'), body: {} }),
     cli: () => `pmsapp snapshot restore ${shell(v.name)} ${shell(s.name)}`,
   })
@@ -67,7 +67,6 @@ const files = (v, s) => sure(`Restore files of ${s.name}`, ['What is replaced is
     typed(v.name, f => !f.to && !f.path)],
   send: f => ({ path: path('volumes', v.name, 'snapshots', s.name, 'restore'), body: { path: f.path, to: f.to, delete: f.delete } }),
   cli: f => `pmsapp snapshot restore ${shell(v.name)} ${shell(s.name)}${f.path ? ` --path ${shell(f.path)}` : ''}${f.to ? ` --to ${shell(f.to)}` : ''}${f.delete ? ' --delete' : ''}`,
-  blame: e => /^to:|with this name/.test(e.message) ? 'to' : /no such file|no path/.test(e.message) ? 'path' : undefined,
 })
 
 /**
@@ -85,7 +84,6 @@ export function clone(v, s, copied = false) {
       { name: 'hosts', label: 'Access', type: 'select', value: 'none', options: [['none', 'No host yet'], ...used ? [['same', `The hosts of ${v.name}`]] : []] }],
     send: f => ({ path: '/v1/clones', body: { source: v.name, snapshot: s?.name, name: f.name, same_hosts: f.hosts === 'same', flatten: copied } }),
     cli: f => s ? `pmsapp clone create ${shell(v.name)} ${shell(s.name)} ${command(f)}` : `pmsapp volume copy ${shell(v.name)} ${command(f)}`,
-    blame: e => /name/i.test(e.message) ? 'name' : undefined,
     done: made => { location.hash = `#/volumes/${encodeURIComponent(made.name)}` },
   })
 }
@@ -93,7 +91,7 @@ export function clone(v, s, copied = false) {
 /** remove deletes a snapshot. If hosts can read the snapshot, it first shows how to stop the export. */
 const remove = (v, s) => s.export ? reading(v, s, s.export, `${s.name} is exported`, 'Hosts can read this snapshot, so it cannot be deleted. Log the hosts out, and stop the export first.')
   : sure(`Delete ${s.name}`, [`The state of ${v.name} of ${ago(s.time)} cannot be restored afterwards. The other snapshots stay.`,
-    ...s.readers ? [`So do its clones: ${and(s.readers.map(r => r.volume))}. The space that they share becomes free when they are deleted permanently or flattened.`] : []], {
+    ...s.readers ? [`So do its clones: ${and(s.readers.map(r => r.volume))}. The space that they share becomes free when they are purged or flattened.`] : []], {
     key: `snapshot-delete-${s.id}`, button: 'Delete snapshot', fields: [],
     send: () => ({ method: 'DELETE', path: path('volumes', v.name, 'snapshots', s.name) }),
     cli: () => `pmsapp snapshot delete ${shell(v.name)} ${shell(s.name)}`,
@@ -105,7 +103,6 @@ const read = (v, s) => sure(`Export ${s.name}`, 'The hosts of the volume get the
   fields: [{ ...addressField(), hint: 'Addresses or networks, one on each line. Without any, those of the volume count.' }],
   send: f => ({ path: path('volumes', v.name, 'snapshots', s.name, 'export'), body: addressesOf(f.addresses) }),
   cli: f => `pmsapp snapshot export ${shell(v.name)} ${shell(s.name)}${addressFlags(f.addresses)}`,
-  blame: e => /^addresses/.test(e.message) ? 'addresses' : undefined,
   done: lun => reading(v, s, lun),
 })
 

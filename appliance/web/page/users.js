@@ -30,9 +30,8 @@ const ends = (title, where, name) => sure(title, 'Whoever uses such a session ha
 })
 
 const ownPassword = user => sure('Change your password', 'You are logged out everywhere else.', {
-  key: 'own-password', button: 'Change password', danger: false, fields: [{ name: 'former', label: 'Present password', type: 'password' }, { ...secret, label: 'New password' }],
+  key: 'own-password', button: 'Change password', danger: false, fields: [{ name: 'former', sentAs: 'password', label: 'Present password', type: 'password' }, { ...secret, sentAs: 'new', label: 'New password' }],
   send: f => ({ path: '/session', body: { user, password: f.former, new: f.password } }), cli: () => `pmsapp user password ${shell(user)} --own`,
-  blame: e => e.status === 401 ? 'former' : 'password',
 })
 
 export function users() {
@@ -45,7 +44,7 @@ export function users() {
 
 const password = u => sure(`Change the password of ${u.name}`, 'The user is logged out everywhere, and logs in again with the new password.', {
   key: `password-${u.name}`, button: 'Change password', danger: false, fields: [secret], send: f => ({ path: path('users', u.name, 'password'), body: f }),
-  cli: () => `pmsapp user password ${shell(u.name)}`, blame: () => 'password',
+  cli: () => `pmsapp user password ${shell(u.name)}`,
 })
 
 /**
@@ -70,7 +69,7 @@ export function tokens() {
       [limit(t), press('Remove…', () => removeToken(t))]] })), 'There are no API tokens. Programs such as Prometheus log in with one.'),
     fold('access', 'Add an API token', () => h('div', {}, form({
       key: 'access', button: 'Add token', fields: [{ name: 'name', label: 'Name', hint: 'Such as prometheus' }, { name: 'role', label: 'Role', type: 'select', value: 'read-only', options: roles }],
-      send: f => ({ path: '/v1/access', body: f }), cli: f => `pmsapp token add ${shell(f.name || 'NAME')} --role ${f.role}`, blame: () => 'name',
+      send: f => ({ path: '/v1/access', body: f }), cli: f => `pmsapp token add ${shell(f.name || 'NAME')} --role ${f.role}`,
       done: made => place.replaceChildren(h('p', {}, 'Copy the token now. It is not shown again.'), line(made.token)),
     }), place))])
 }
@@ -85,5 +84,4 @@ export const newUser = role => form({
     { name: 'role', label: 'Role', type: 'select', value: role, options: roles },
     secret],
   send: f => ({ path: '/v1/users', body: f }), cli: f => `pmsapp user add ${shell(f.name || 'NAME')} --role ${f.role}`,
-  blame: e => /password/i.test(e.message) ? 'password' : 'name',
 })

@@ -61,8 +61,6 @@ export function create(s) {
     ],
     send: v => ({ path: '/v1/volumes', body: { ...body(v), ...v.access === 'none' ? {} : { export: exportOf(v) } }, older: body(v) }),
     cli: v => exportedAt(`pmsapp volume create ${shell(name(v))} --size ${v.size ? shell(v.size.replace(/\s/g, '')) : 'SIZE'} --replicas ${v.replicas}${room.flag(v)}`, name(v), v),
-    blame: e => /chap/i.test(e.message) ? 'chap_secret' : /^addresses/.test(e.message) ? 'addresses'
-      : /size|space|promised/i.test(e.message) ? 'size' : /name/i.test(e.message) ? 'name' : undefined,
     more: room.more,
     done: (made, v) => {
       location.hash = href(made)
@@ -106,7 +104,7 @@ function serving(v, s) {
     fields: [{ name: 'server', label: 'Node', type: 'select', value: v.server ?? 'leader', options: [['leader', 'the leader'], ...nodes],
       hint: 'Reads are fastest if the node is on the same machine as the host that uses the volume. The host needs multipath, and a session with each node. QEMU and the guests of the Proxmox plugin never have that.' }],
     send: f => ({ path: path('volumes', v.name, 'server'), body: f }),
-    cli: f => `pmsapp volume set ${shell(v.name)} --server ${shell(f.server)}`, blame: () => 'server',
+    cli: f => `pmsapp volume set ${shell(v.name)} --server ${shell(f.server)}`,
     done: made => made.hint && notice(`The serving node of ${made.name}`, [made.hint]),
   }))
 }
@@ -174,10 +172,10 @@ function settings(v, s) {
   return h('section', {}, h('h2', {}, 'Settings'),
     guest ? '' : resize(v),
     single(v) ? '' : adding(v, s),
-    fold(`note-${v.id}`, 'Description', () => form({
-      key: `labels-${v.id}`, button: 'Save', fields: [{ name: 'note', label: 'Description', value: v.note ?? '', optional: true }],
+    fold(`note-${v.id}`, 'Note', () => form({
+      key: `labels-${v.id}`, button: 'Save', fields: [{ name: 'note', label: 'Note', value: v.note ?? '', optional: true }],
       send: f => ({ path: path('volumes', v.name, 'labels'), body: f }),
-      cli: f => `pmsapp volume set ${shell(v.name)} --note ${shell(f.note)}`, blame: () => 'note',
+      cli: f => `pmsapp volume set ${shell(v.name)} --note ${shell(f.note)}`,
     })),
     serving(v, s),
     guest ? fold(`unknown-${v.id}`, 'Change it without Proxmox', () => h('div', {},
@@ -201,7 +199,7 @@ function rename(v) {
     key: `rename-${v.id}`, button: 'Rename', fields: [{ name: 'name', label: 'New name', value: v.name, check: rules.volumeName,
       hint: v.lun ? `The iSCSI target ${v.lun.target} is renamed, too. Hosts do not find it by its old name: log them out first, and have them log in to the new name afterwards.` : undefined }],
     send: f => ({ path: path('volumes', v.name, 'rename'), body: { name: f.name } }),
-    cli: f => `pmsapp volume rename ${shell(v.name)} ${shell(f.name)}`, blame: () => 'name',
+    cli: f => `pmsapp volume rename ${shell(v.name)} ${shell(f.name)}`,
     done: made => {
       location.hash = href(made)
       if (!v.lun || made.name === v.name) return
@@ -221,7 +219,7 @@ export function resize(v) {
       (parseSize(x) <= v.size ? `The size is ${bytes(v.size)} now, and can only become larger.` : ''),
     hint: v.share ? 'Clients see the new size by themselves.' : 'Hosts can use the volume meanwhile. Rescan the disk there afterwards.' }, room.field],
     send: f => ({ path: path('volumes', v.name, 'size'), body: { size: parseSize(f.size), ...room.body(f) } }),
-    cli: f => `pmsapp ${v.share ? 'share' : 'volume'} resize ${shell(v.name)} ${shell(f.size.replace(/\s/g, ''))}${room.flag(f)}`, blame: () => 'size', more: room.more,
+    cli: f => `pmsapp ${v.share ? 'share' : 'volume'} resize ${shell(v.name)} ${shell(f.size.replace(/\s/g, ''))}${room.flag(f)}`, more: room.more,
   }))
 }
 
@@ -239,9 +237,9 @@ export function remove(v) {
   })
 }
 
-const purge = t => sure(`Delete ${t.name} permanently`, ['Its data and its snapshots cannot be restored afterwards.',
+const purge = t => sure(`Purge ${t.name}`, ['Its data and its snapshots cannot be restored afterwards.',
   withSnapshots(t) === undefined ? 'Its space in the pools becomes free.' : `This frees ${bytes(withSnapshots(t))} in each pool that has it.`], {
-  key: `delete-purge-${t.id}`, button: 'Delete permanently', fields: [typed(t.name)],
+  key: `delete-purge-${t.id}`, button: 'Purge', fields: [typed(t.name)],
   send: () => ({ method: 'DELETE', path: path('trash', t.id) }), cli: () => `pmsapp volume purge ${shell(t.name)} --yes`,
 })
 
@@ -249,7 +247,7 @@ const restore = (t, room = overSubscription()) => sure(`Restore ${t.name}`, [], 
   key: `restore-${t.id}`, button: 'Restore', danger: false,
   fields: [{ name: 'as', label: 'Name', value: t.name, check: rules.volumeName }, room.field],
   send: f => ({ path: path('trash', t.id, 'restore'), body: { as: f.as, ...room.body(f) } }),
-  cli: f => `pmsapp volume restore ${shell(t.name)}${f.as === t.name ? '' : ` --as ${shell(f.as)}`}${room.flag(f)}`, blame: () => 'as', more: room.offer,
+  cli: f => `pmsapp volume restore ${shell(t.name)}${f.as === t.name ? '' : ` --as ${shell(f.as)}`}${room.flag(f)}`, more: room.offer,
   done: v => v.export_again && notice(`${v.name} is back`, ['It was deleted together with its exports. These commands make them again:',
     ...v.export_again.map(command => h('div', {}, line(command)))]),
 })
@@ -257,7 +255,7 @@ const restore = (t, room = overSubscription()) => sure(`Restore ${t.name}`, [], 
 function trash() {
   const list = want('/v1/trash')
   if (!list?.length) return ''
-  return h('section', {}, h('h2', {}, `Trash (${count(list.length, 'volume')})`), keepsSpace(), table('Trash', ['Name', 'Size', 'Used', 'Deleted permanently in', ''], list.map(t => ({
+  return h('section', {}, h('h2', {}, `Trash (${count(list.length, 'volume')})`), keepsSpace(), table('Trash', ['Name', 'Size', 'Used', 'Purged in', ''], list.map(t => ({
     key: t.id, cells: [t.name, bytes(t.size), bytesIf(withSnapshots(t)), t.purged ? `when ${and((t.readers ?? []).map(r => r.volume)) || 'no clone'} does not need it` : t.seconds_left < 0 ? 'never' : span(t.seconds_left),
-      t.purged ? '' : [press('Restore…', () => restore(t)), ' ', press('Delete…', () => purge(t), true)]] })), ''))
+      t.purged ? '' : [press('Restore…', () => restore(t)), ' ', press('Purge…', () => purge(t), true)]] })), ''))
 }

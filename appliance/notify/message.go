@@ -22,7 +22,7 @@ type Message struct {
 	Sender  string    `json:"sender"`  // the name of the node that leads
 	Time    time.Time `json:"time"`    // of the newest item
 	Level   Level     `json:"level"`   // the highest level among the items
-	Title   string    `json:"title"`   // the most serious item in one line
+	Title   string    `json:"title"`   // the worst news and its cause, in one line
 	Items   []Item    `json:"items"`   // in the order of their times
 	// Lasting has the texts of the alarms that have not ended. It is set only if the receiver was away for so long
 	// that events left the event log before they were sent.
@@ -94,7 +94,7 @@ func compose(st *catalog.State, r catalog.Receiver, sender string) Message {
 	if lost {
 		m.Lasting = lasting(st)
 	}
-	m.Title = m.title()
+	m.Title = title(m.Items)
 	return m
 }
 
@@ -147,29 +147,6 @@ func lasting(st *catalog.State) (all []string) {
 		all = append(all[:mostLasting], fmt.Sprintf("and %d more: pmsapp status has all", more))
 	}
 	return all
-}
-
-// title returns the text of the most serious item in one line, and how many other events there are.
-func (m *Message) title() string {
-	first, count := m.Items[0], 0
-	weight := func(i Item) int {
-		w := 2 * int(i.Level)
-		if i.Kind != over {
-			w++ // a problem that began comes before one that is over
-		}
-		return w
-	}
-	for _, i := range m.Items {
-		count += i.Count
-		if weight(i) > weight(first) {
-			first = i
-		}
-	}
-	title := first.said()
-	if count > 1 {
-		title = cut(title, 150) + fmt.Sprintf(" (and %d more)", count-1)
-	}
-	return cut(title, 200)
 }
 
 // said returns an item as one line, without its time.

@@ -1,0 +1,127 @@
+package notify
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// This file chooses the title of a message, which is the subject of a mail. Many people read nothing else, so it names
+// the worst news and its cause. The choice depends only on kinds and levels.
+
+// maxTitle is the length of the longest title, in bytes.
+const maxTitle = 200
+
+// grave lists kinds of warnings and events, the worst first. It decides between problems of the same level. Lost data
+// comes first, then what has broken, and then what follows from that. All other kinds come after these. A warning and
+// an event with the same name mean the same.
+var grave = []string{
+	"data-unreadable", "unflushed-lost", "volume-stale", "replicas-differ",
+	"power-ending", "pool-failed", "node-away", "state-disk", "link", "link-narrow", "disk-error", "pool-full",
+	"no-leader", "volume-waits", "host-path", "replica-missing", "snapshot-given-up", "trash-gave-way",
+}
+
+// causes returns the kinds that can cause a problem of a kind, the most likely first.
+func causes(kind string) []string {
+	switch kind {
+	case "data-unreadable", "replica-mended", "member-foreign":
+		return []string{"pool-failed", "disk-error"}
+	case "unflushed-lost", "no-leader":
+		return []string{"power-ending", "node-away", "state-disk", "link", "link-narrow"}
+	case "volume-waits", "replica-missing", "replica-lost", "replica-stuck", "resync-failed", "snapshot-copies",
+		"clone-source", "going-back", "schedule":
+		return []string{"pool-failed", "node-away", "pool-full", "link", "link-narrow", "disk-error"}
+	case "host-path", "volume-server", "virtual-address":
+		return []string{"node-away", "link", "link-narrow"}
+	case "snapshot-given-up", "trash-gave-way":
+		return []string{"pool-full", "pool-fills", "pool-filling"}
+	}
+	return nil
+}
+
+// news says what an item means to its reader. A higher value is more important.
+type news int
+
+const (
+	routine news = iota // an event of normal operation
+	relief              // a warning is over
+	passed              // a warning began, and the same message says that it is over
+	problem             // a warning began or became worse, or something went wrong
+)
+
+// newsOf returns what the item at an index means. The items are in the order of their times.
+func newsOf(items []Item, at int) news {
+	i := items[at]
+	switch {
+	case i.Kind == over:
+		return relief
+	case i.Kind != began && i.Level == Info:
+		return routine
+	case i.Kind == began && i.Count <= 1 && slices.ContainsFunc(items[at+1:], func(o Item) bool {
+		return o.Kind == over && o.Warning == i.Warning && o.Node == i.Node && o.Volume == i.Volume &&
+			o.Time.After(i.Time)
+	}):
+		return passed
+	}
+	return problem
+}
+
+// topic returns the kind of the warning that an item is about, or else the kind of its event.
+func (i Item) topic() string { return cmp.Or(i.Warning, i.Kind) }
+
+// gravity is the higher, the earlier the item's topic is in grave. It is 0 for all other topics.
+func (i Item) gravity() int {
+	if at := slices.Index(grave, i.topic()); at >= 0 {
+		return len(grave) - at
+	}
+	return 0
+}
+
+// worst returns the index of the worst news. Among equals it is the earliest.
+func worst(items []Item) (at int) {
+	for n, i := range items {
+		if cmp.Or(cmp.Compare(newsOf(items, n), newsOf(items, at)), cmp.Compare(i.Level, items[at].Level),
+			cmp.Compare(i.gravity(), items[at].gravity())) > 0 {
+			at = n
+		}
+	}
+	return at
+}
+
+// named returns the items that a title names: the worst news, and before it its cause if that is among the items. If
+// the news is that a warning is over, it names only the cause. At least one item must be given.
+func named(items []Item) []Item {
+	at := worst(items)
+	bad, what := items[at], newsOf(items, at)
+	for _, kind := range causes(bad.topic()) {
+		for n, cause := range items {
+			switch {
+			case cause.topic() != kind || newsOf(items, n) != what:
+			case what == relief:
+				return []Item{cause}
+			default:
+				return []Item{cause, bad}
+			}
+		}
+	}
+	return []Item{bad}
+}
+
+// title returns the worst news and its cause in one line, and how many other events there are.
+func title(items []Item) string {
+	const forCount = 50 // bytes that are kept free for the number of the others
+	all, others := named(items), 0
+	for _, i := range items {
+		others += i.Count
+	}
+	others -= len(all)
+	room, more := maxTitle, ""
+	if others > 0 {
+		room, more = maxTitle-forCount, fmt.Sprintf(" (and %d more)", others)
+	}
+	if len(all) == 1 {
+		return cut(all[0].said(), room) + more
+	}
+	cause := cut(all[0].said(), room/2) + "; "
+	return cause + cut(all[1].said(), room-len(cause)) + more
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -26,7 +27,9 @@ func TestShorten(t *testing.T) {
 		last = catalog.Volume{ID: ids.Volume{byte(10 + i)}, Name: fmt.Sprint("c", i),
 			Source: &catalog.Source{Volume: last.ID}}
 		st.Volumes[last.ID] = last
-		want(t, "a chain that is being shortened", longChains(st))
+		if left := health.ChainLeft(st, last); left >= health.LongChain {
+			t.Errorf("clone %d stays the last of %d", i+1, left)
+		}
 	}
 	if !slices.Equal(flattened, []int{4, 8}) {
 		t.Errorf("clones %v are flattened", flattened)

@@ -2,10 +2,8 @@ package admin
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -44,18 +42,6 @@ func TestSourceOf(t *testing.T) {
 	if s := sourceOf(st, gold); s != nil {
 		t.Error(s)
 	}
-}
-
-// TestLongChains: of a long row of clones only the last one is named, because it is the one to flatten.
-func TestLongChains(t *testing.T) {
-	st, _, last := template()
-	want(t, "one clone", longChains(st))
-	for i := range byte(longChain - 1) {
-		next := catalog.Volume{ID: ids.Volume{10 + i}, Name: fmt.Sprint("c", i),
-			Source: &catalog.Source{Volume: last.ID}}
-		st.Volumes[next.ID], last = next, next
-	}
-	want(t, "five", longChains(st), "volume c3 is the last of 5 clones in a row")
 }
 
 // TestFlattensGoOn: a leader is told to flatten a clone when it serves it, and again if it has forgotten that.
@@ -147,34 +133,6 @@ func TestKeptForClones(t *testing.T) {
 	if d := cmp.Diff(api.Trashed{Readers: []api.Reader{{Volume: "web", ID: web.ID.String()}},
 		Waits: "both disks are away"}, got); d != "" {
 		t.Error(d)
-	}
-	now := api.Status{Leader: "n2", Nodes: []api.Node{{ID: ids.Node{1}.String(), Name: "n1", State: "alive",
-		Pools: []api.Pool{{ID: ids.Pool{1}.String(), State: "ok"}}}}}
-	want(t, "served", sourcesWaiting(st, controller.Status{}, now))
-	want(t, "lost", sourcesWaiting(st, controller.Status{Volumes: waits}, now),
-		"pmsapp volume purge "+gold.ID.String()+" --flatten")
-	now.Nodes[0].Pools[0].State = "failed"
-	want(t, "failed", sourcesWaiting(st, controller.Status{}, now), "all its disks have failed")
-	now.Nodes[0].State = "dead"
-	want(t, "away", sourcesWaiting(st, controller.Status{}, now), "cannot get new replicas now: waits for node n1")
-	now.Leader = ""
-	want(t, "no leader", sourcesWaiting(st, controller.Status{}, now))
-
-	// Its time in the trash passes as for any other volume, and it is purged once.
-	var k trashCount
-	k.step(0, time.Time{}, true, st)
-	if do := k.step(2*time.Minute, time.Time{}, true, st); len(do) != 1 {
-		t.Errorf("%+v", do)
-	}
-	st.Counted = 100
-	if do := k.step(0, time.Time{}, true, st); len(do) != 1 ||
-		do[0] != (catalog.PurgeVolume{Volume: gold.ID, Since: 7, Expired: true}) {
-		t.Errorf("%+v", do)
-	}
-	gold.Hidden = &catalog.Hidden{Since: 7, Until: 100, Purged: true}
-	st.Volumes[gold.ID] = gold
-	if do := k.step(0, time.Time{}, true, st); len(do) != 0 {
-		t.Errorf("%+v", do)
 	}
 }
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/block"
-	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
@@ -86,27 +86,7 @@ const reachLimit = 5 * time.Second
 // serves the volume, the leader takes it back. An admin who is told that the host can use the volume should not find
 // it missing.
 func (b *Backend) awaitReachable(ctx context.Context, v ids.Volume) {
-	if _, is := b.elsewhere(v); is && len(onePath(b.Cluster.State(), v, b.Virtual != "")) > 0 {
+	if _, is := b.elsewhere(v); is && len(health.WithOnePath(b.Cluster.State(), v, b.Virtual != "")) > 0 {
 		b.awaitServer(ctx, v, b.Cluster.Self(), reachLimit)
 	}
-}
-
-// visitor is a host that reaches a volume at one address only, and the command that has it use the portals of all
-// nodes.
-type visitor struct{ name, command string }
-
-// onePath returns the hosts that reach a volume at one address only: the virtual address, or the node to which they
-// are redirected. virtual tells whether there is a virtual address; without one, hosts use all nodes by default.
-func onePath(st *catalog.State, v ids.Volume, virtual bool) (out []visitor) {
-	usesOne := func(paths string) bool { return paths != catalog.PathsNodes && (paths != "" || virtual) }
-	name := st.Volumes[v].Name
-	if e, ok := st.Exports[v]; ok && usesOne(e.Paths) {
-		out = append(out, visitor{"the hosts of its export", "pmsapp lun export " + name + " --change --paths nodes"})
-	}
-	for _, m := range st.Maps[v] {
-		if usesOne(st.Hosts[m.Host].Paths) {
-			out = append(out, visitor{m.Host, "pmsapp host set " + m.Host + " --paths nodes"})
-		}
-	}
-	return out
 }

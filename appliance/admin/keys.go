@@ -3,8 +3,6 @@ package admin
 import (
 	"bytes"
 	"context"
-	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -130,36 +128,6 @@ func withoutNewKeys(st *catalog.State, opinions map[ids.Node]cluster.Liveness,
 		if opinions[n.ID] != cluster.Alive || !voters[n.ID] {
 			names = append(names, n.Name)
 		}
-	}
-	return names
-}
-
-// keyWarnings warns of keys that may be in the wrong hands, and of a change of keys that waits for nodes.
-func keyWarnings(st *catalog.State) []string {
-	switch lack := keysWaitFor(st); {
-	case st.Keys.Change != nil && len(lack) == 0:
-		return []string{"the nodes get new keys, and the former ones hold until all have them"}
-	case st.Keys.Change != nil:
-		return []string{fmt.Sprintf("the nodes get new keys, and the former ones hold until all have them; waiting "+
-			"for %s (only if one is dead and never comes back, remove it: pmsapp node remove NAME)",
-			strings.Join(lack, ", "))}
-	case len(st.Keys.Exposed) > 0:
-		return []string{fmt.Sprintf("machines that were removed still have keys that open the whole cluster: %s; run "+
-			"pmsapp cluster rekey, which makes those keys worthless, and wipe the state directories of the removed "+
-			"machines", strings.Join(removedNames(st), ", "))}
-	}
-	return nil
-}
-
-// removedNames names the removed machines that still have keys. If a present node has the name of such a machine, the
-// text says that this node is not meant, so that nobody wipes it.
-func removedNames(st *catalog.State) (names []string) {
-	for _, name := range st.Keys.Exposed {
-		sameName := func(n catalog.Node) bool { return strings.EqualFold(n.Name, name) }
-		if slices.ContainsFunc(st.NodesByName(), sameName) {
-			name = fmt.Sprintf("the former %s (not the present node of that name)", name)
-		}
-		names = append(names, name)
 	}
 	return names
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/links"
@@ -59,44 +58,6 @@ func narrowLink(names Names, f links.Fact) api.NarrowLink {
 func inNetwork(l api.NarrowLink) string {
 	return map[string]string{links.Replicas.String(): " in the network for replicas (address.peer_portal or portal)",
 		links.Hosts.String(): " in the network for hosts (address.portal)"}[l.Network]
-}
-
-// linkWarnings has one warning for each node that is at fault, and one for each other narrow link.
-func linkWarnings(all []api.NarrowLink) (out []string) {
-	var causes []api.NarrowLink           // one link for each warning
-	ways := map[api.NarrowLink][]string{} // the links that the warning names
-	for _, l := range all {
-		back := l
-		back.From, back.To = l.To, l.From
-		way := fmt.Sprintf("from node %s to node %s", l.From, l.To)
-		if slices.Contains(all, back) {
-			if l.From > l.To {
-				continue
-			}
-			way = fmt.Sprintf("between node %s and node %s", l.From, l.To)
-		}
-		if l.AtFault != "" {
-			l.From, l.To = "", ""
-		}
-		if ways[l] == nil {
-			causes = append(causes, l)
-		}
-		ways[l] = append(ways[l], way)
-	}
-	for _, l := range causes {
-		where := "the switch ports of both nodes and everything between them"
-		if l.AtFault != "" {
-			where = fmt.Sprintf("the switch port, bridge and network card of node %s", l.AtFault)
-		}
-		text := fmt.Sprintf("packets of %d bytes are lost %s%s, and those of %d bytes pass: set the MTU of %s to %d, "+
-			"or that of all nodes and hosts to %d", l.Lost, strings.Join(ways[l], " and "), inNetwork(l), l.Passes,
-			where, l.Lost, l.Passes)
-		if l.AtFault != "" {
-			text += "; until then other nodes lead and serve in the place of " + l.AtFault + ", if they can"
-		}
-		out = append(out, text)
-	}
-	return out
 }
 
 // These are the kinds of events about links.

@@ -4,7 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/links"
+	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -23,6 +25,13 @@ func narrowFact(from, to ids.Node, n links.Network) links.Fact {
 // TestLinkWarnings: one cause has one warning, which names the links, their direction, the sizes, and what to mend.
 func TestLinkWarnings(t *testing.T) {
 	names, a, b, c := linkedNodes()
+	warned := func(v links.View) []string {
+		f := health.Facts{State: catalog.Empty(), Leader: a}
+		for _, l := range narrowLinks(names, v) {
+			f.NarrowLinks = append(f.NarrowLinks, health.NarrowLink(l))
+		}
+		return warning.Texts(health.Warnings(f))
+	}
 	for _, x := range []struct {
 		view links.View
 		want string
@@ -35,11 +44,11 @@ func TestLinkWarnings(t *testing.T) {
 			"packets of 9000 bytes are lost from node b to node a in the network for hosts (address.portal), and " +
 				"those of 1500 bytes pass: set the MTU of the switch ports of both nodes"},
 	} {
-		if got := linkWarnings(narrowLinks(names, x.view)); len(got) != 1 || !strings.HasPrefix(got[0], x.want) {
+		if got := warned(x.view); len(got) != 1 || !strings.HasPrefix(got[0], x.want) {
 			t.Errorf("the warnings are %q, and one should begin with %q", got, x.want)
 		}
 	}
-	if got := linkWarnings(narrowLinks(names, links.View{})); got != nil {
+	if got := warned(links.View{}); got != nil {
 		t.Errorf("warnings without a narrow link: %q", got)
 	}
 }

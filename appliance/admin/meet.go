@@ -2,10 +2,8 @@ package admin
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"net/netip"
-	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
@@ -40,14 +38,4 @@ func (b *Backend) Meet(ctx context.Context, m api.Meeting) error {
 			"%v", err)
 	}
 	return nil
-}
-
-// lookedFor says at which addresses a node without a leader looks for the others, and what to do if they have new
-// ones.
-func lookedFor(addrs []string) string {
-	if len(addrs) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("; this node looks for the others at %s: if they have got new addresses, run pmsapp cluster "+
-		"meet ADDRESS here, with the new address of each", strings.Join(addrs, ", "))
 }

@@ -1,10 +1,9 @@
 package admin
 
 import (
-	"fmt"
-
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/exports"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/targets"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -90,15 +89,13 @@ func mayFreeTarget(st *catalog.State, v catalog.Volume) error {
 		v.Name, o.Name)
 }
 
-// nameWarnings warns of exported volumes that have no target, because another volume has it.
-func nameWarnings(st *catalog.State) (out []string) {
+// twins returns the exported volumes that have no target, because another volume has it.
+func twins(st *catalog.State) (out []health.Twin) {
 	_, without := targets.Owners(exports.Own(st))
 	for _, e := range without {
 		v := st.Volumes[e.Volume]
 		if o, found := twin(st, v); found {
-			out = append(out,
-				fmt.Sprintf("volume %s is exported and has no target: hosts cannot tell its name from that of %s; "+
-					"pmsapp volume rename %s NEW gives it one", v.Name, o.Name, v.Name))
+			out = append(out, health.Twin{Volume: v.Name, Other: o.Name})
 		}
 	}
 	return out

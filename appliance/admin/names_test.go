@@ -44,11 +44,11 @@ func TestTwins(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if w := nameWarnings(st); len(w) != 1 || !strings.Contains(w[0], "volume VM1 is exported and has no target") {
+	if w := twins(st); len(w) != 1 || w[0].Volume != "VM1" || w[0].Other != "vm1" {
 		t.Error(w)
 	}
 	delete(st.Exports, second.ID)
-	if err := mayFreeTarget(st, first); err != nil || len(nameWarnings(st)) != 0 {
-		t.Error(err, nameWarnings(st))
+	if err := mayFreeTarget(st, first); err != nil || len(twins(st)) != 0 {
+		t.Error(err, twins(st))
 	}
 }

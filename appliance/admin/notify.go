@@ -14,6 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/events"
 	"github.com/pmsapp/pmsapp/appliance/notify"
+	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/textfile"
 )
@@ -46,19 +47,11 @@ func (p people) Propose(ctx context.Context, c catalog.Body) error {
 	return err
 }
 
-// Troubles implements notify.Cluster.
-func (p people) Troubles(ctx context.Context) (all []notify.Trouble, err error) {
-	_, troubles := p.look(ctx)
-	for _, t := range troubles {
-		for _, text := range t.texts {
-			all = append(all, notify.Trouble{Kind: t.kind, Text: text})
-		}
-	}
+// Warnings implements notify.Cluster.
+func (p people) Warnings(ctx context.Context) ([]warning.Warning, error) {
+	_, all := p.look(ctx)
 	return all, ctx.Err()
 }
-
-// Join implements notify.Cluster.
-func (p people) Join(texts []string) []string { return groupWarnings(texts) }
 
 // Receivers implements api.Backend.
 func (b *Backend) Receivers(context.Context) ([]api.Receiver, error) {

@@ -154,3 +154,12 @@ func (r *recent) get(st *catalog.State, ask func() answers) answers {
 	}
 	return r.last
 }
+
+// byName returns the answers of nodes by the names of the nodes.
+func byName[A any](st *catalog.State, said map[ids.Node]A) map[string]A {
+	out := make(map[string]A, len(said))
+	for id, a := range said {
+		out[nodeName(st, id)] = a
+	}
+	return out
+}

@@ -119,22 +119,3 @@ func TestHasReplica(t *testing.T) {
 		}
 	}
 }
-
-// TestDrained: when all replicas have left a node or a pool that is drained, the warning names the next command.
-func TestDrained(t *testing.T) {
-	pool := catalog.Pool{ID: ids.Pool{1}, Path: "/p"}
-	n := catalog.Node{ID: ids.Node{1}, Name: "n1", Draining: true, Pools: []catalog.Pool{pool}}
-	v := catalog.Volume{ID: ids.Volume{1}, Name: "v", Replicas: []catalog.Place{{Node: n.ID, Pool: pool.ID}}}
-	st := &catalog.State{Nodes: map[ids.Node]catalog.Node{n.ID: n}}
-	want(t, "a node", drainWarnings(st, nil), "0 replicas are left; now pmsapp node remove n1 or, if it is to stay "+
-		"in use, pmsapp node drain n1 --cancel")
-	n.Draining, n.Pools[0].Draining = false, true
-	st.Nodes[n.ID] = n
-	want(t, "a pool", drainWarnings(st, nil), "; now pmsapp pool remove n1 /p or, if it is to stay in use, pmsapp "+
-		"pool evacuate n1 /p --cancel")
-	st.Volumes = map[ids.Volume]catalog.Volume{v.ID: v}
-	if got := drainWarnings(st, nil); len(got) != 1 || !strings.Contains(got[0], ": 1 replica is left on such pools") ||
-		strings.Contains(got[0], "pool remove") {
-		t.Error(got)
-	}
-}

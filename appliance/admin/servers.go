@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -74,9 +75,6 @@ func (b *Backend) serverNamed(name string) (n catalog.Node, err error) {
 	return n, err
 }
 
-// ifMultipath comes before each command that lets hosts use the portals of all nodes.
-const ifMultipath = "only if all its hosts have multipath, which QEMU and the guests of the Proxmox plugin never have: "
-
 // mayServe refuses a node that could never serve a volume as its hosts use it now.
 func mayServe(st *catalog.State, v catalog.Volume, n catalog.Node, virtual bool) error {
 	if v.Share {
@@ -84,17 +82,17 @@ func mayServe(st *catalog.State, v catalog.Volume, n catalog.Node, virtual bool)
 			"pmsapp leader transfer "+n.Name+" has it serve all volumes and shares",
 			"%s is a share, and only the leader serves shares", v.Name)
 	}
-	hosts := onePath(st, v.ID, virtual)
+	hosts := health.WithOnePath(st, v.ID, virtual)
 	if len(hosts) == 0 {
 		return nil
 	}
 	var who []string
 	for _, h := range hosts {
-		who = append(who, h.name)
+		who = append(who, h.Who())
 	}
 	return api.Errorf(api.ErrConflict.In("server"),
 		"leave it with the leader, or have "+n.Name+" lead: pmsapp leader transfer "+
-			n.Name+". "+capital(ifMultipath)+hosts[0].command,
+			n.Name+". "+capital(hosts[0].UseAllNodes(v.Name)),
 		"%s is used at one address only, where the leader is, by %s", v.Name, names(who))
 }
 
@@ -171,8 +169,8 @@ func (b *Backend) obstacle(st *catalog.State, v catalog.Volume) string {
 	if v.Server.IsZero() {
 		return ""
 	}
-	if why, _ := lastingObstacle(st, v, b.Virtual != ""); why != "" {
-		return why
+	if o, found := health.LastingObstacle(st, v, b.Virtual != ""); found {
+		return o.Why()
 	}
 	name := nodeName(st, v.Server)
 	switch {
@@ -184,42 +182,6 @@ func (b *Backend) obstacle(st *catalog.State, v catalog.Volume) string {
 		return "the replica on " + name + " is not in sync"
 	}
 	return ""
-}
-
-// lastingObstacle says what prevents the node that an admin wants from serving a volume until a person changes
-// something, and what that is.
-func lastingObstacle(st *catalog.State, v catalog.Volume, virtual bool) (why, todo string) {
-	name := nodeName(st, v.Server)
-	leader := "pmsapp volume set " + v.Name + " --server leader"
-	if v.Server.IsZero() {
-		return "", ""
-	}
-	if _, there := st.Nodes[v.Server]; !there {
-		return "that node was removed from the cluster", leader
-	}
-	if hosts := onePath(st, v.ID, virtual); len(hosts) > 0 {
-		return hosts[0].name + " can use it at one address only", leader + "; or, " + ifMultipath + hosts[0].command
-	}
-	if !catalog.HasNode(v.Replicas, v.Server) {
-		return name + " has no replica of it", fmt.Sprintf("pmsapp volume replica add %s --node %s, or %s", v.Name,
-			name, leader)
-	}
-	return "", ""
-}
-
-// serversMissing warns of volumes that the leader serves although an admin wants another node to, if that does not
-// change by itself. (Other warnings tell that a node is away, or that a replica is not in sync.)
-func serversMissing(st *catalog.State, virtual bool) (out []string) {
-	for _, v := range st.VolumesByName() {
-		if v.Server == st.Leader { // it leads, so it serves the volume whatever speaks against it
-			continue
-		}
-		if why, todo := lastingObstacle(st, v, virtual); why != "" {
-			out = append(out, fmt.Sprintf("volume %s is served by the leader, and not by %s as somebody wants, "+
-				"because %s; to change that: %s", v.Name, nodeName(st, v.Server), why, todo))
-		}
-	}
-	return out
 }
 
 // forgetServer makes the leader serve the volumes that a node was to serve which is not in the cluster any more. If

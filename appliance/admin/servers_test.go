@@ -72,48 +72,12 @@ func TestWithoutPath(t *testing.T) {
 	}
 }
 
-// TestServersMissing: people are warned if the node that is to serve a volume cannot do so until somebody changes
-// something.
-func TestServersMissing(t *testing.T) {
-	s := newSite(t)
-	warned := func() string { return strings.Join(serversMissing(s.st, true), "\n") }
-	s.do(catalog.SetServer{Volume: s.volume, Server: s.b})
-	if text := warned(); text != "" {
-		t.Error(text)
-	}
-	s.serve(s.b)
-	s.do(catalog.MapLUN{Epoch: 1, Volume: s.volume, Map: catalog.Mapping{Host: "h", LUN: 1}})
-	s.do(catalog.SetPaths{Host: "h"})
-	if text := warned(); !strings.Contains(text, "volume vm1 is served by the leader, and not by b") ||
-		!strings.Contains(text, "pmsapp host set h --paths nodes") {
-		t.Error(text)
-	}
-	s.do(catalog.SetPaths{Host: "h", Paths: catalog.PathsNodes})
-	v := s.st.Volumes[s.volume]
-	v.Replicas = slices.DeleteFunc(slices.Clone(v.Replicas), func(p catalog.Place) bool { return p.Node == s.b })
-	if why, todo := lastingObstacle(s.st, v, true); !strings.Contains(why, "b has no replica") ||
-		!strings.Contains(todo, "pmsapp volume replica add vm1 --node b") {
-		t.Error(why, todo)
-	}
-	v.Server = ids.NewNode()
-	if why, _ := lastingObstacle(s.st, v, true); !strings.Contains(why, "was removed") {
-		t.Error(why)
-	}
-}
-
 // TestLeaderCanServe: nothing keeps the leader from serving a volume, so a command that wants it to waits until it
-// does. If the leader is the node that an admin has named, people are not warned that the leader serves the volume.
+// does.
 func TestLeaderCanServe(t *testing.T) {
 	s := newSite(t)
 	if why := new(Backend).obstacle(s.st, s.st.Volumes[s.volume]); why != "" {
 		t.Error(why)
-	}
-	s.serve(s.a)
-	s.do(catalog.MapLUN{Epoch: 1, Volume: s.volume, Map: catalog.Mapping{Host: "h", LUN: 1}})
-	s.do(catalog.SetPaths{Host: "h"})
-	s.do(catalog.SetServer{Volume: s.volume, Server: s.a})
-	if text := serversMissing(s.st, true); len(text) > 0 {
-		t.Error(text)
 	}
 }
 

@@ -1,12 +1,12 @@
 package admin
 
 import (
-	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
@@ -38,36 +38,7 @@ func outOfReachShare(nodes []catalog.Node, servers []api.ShareServer, exported, 
 	if !exported && len(servers) > 0 {
 		return nil
 	}
-	return append(shareWarnings(nodes, virtual), lonelyMounts(servers, virtual)...)
-}
-
-// shareWarnings says why clients of an exported share may not find it.
-func shareWarnings(nodes []catalog.Node, virtual bool) []string {
-	var with, without []string
-	ports := map[uint16]bool{}
-	for _, m := range nodes {
-		a, err := netip.ParseAddrPort(m.NFS)
-		switch {
-		case m.Witness:
-		case err != nil:
-			without = append(without, m.Name)
-		default:
-			with = append(with, m.Name)
-			ports[a.Port()] = true
-		}
-	}
-	const how = `set address.nfs = "0.0.0.0:2049" and address.portmap = "0.0.0.0:111" in pmsapp.toml there, and restart the node`
-	switch {
-	case len(with) == 0:
-		return []string{"no node listens for NFS, so no client finds a share: on every storage node, " + how}
-	case len(without) > 0:
-		return []string{fmt.Sprintf("shares are out of reach while %s leads, which does not listen for NFS: %s",
-			strings.Join(without, " or "), how)}
-	case virtual && len(ports) > 1:
-		return []string{"address.nfs has different ports on the nodes: clients of shares at the virtual address lose " +
-			"it with the leader"}
-	}
-	return nil
+	return append(warning.Texts(health.ShareWarnings(nodes, virtual)), lonelyMounts(servers, virtual)...)
 }
 
 // lonelyMounts warns that a share that is mounted from a node's own address is out of reach while another node leads.

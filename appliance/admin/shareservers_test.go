@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
@@ -35,7 +37,7 @@ func TestShareServers(t *testing.T) {
 		if got := shareServers(c.nodes, c.virtual); !slices.Equal(got, c.servers) {
 			t.Errorf("%v: %v", c.nodes, got)
 		}
-		got := strings.Join(shareWarnings(c.nodes, c.virtual != ""), "; ")
+		got := strings.Join(warning.Texts(health.ShareWarnings(c.nodes, c.virtual != "")), "; ")
 		if (got == "") != (c.warning == "") || !strings.Contains(got, c.warning) {
 			t.Errorf("%v: %q", c.nodes, got)
 		}

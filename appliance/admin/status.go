@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/notify"
 	"github.com/pmsapp/pmsapp/appliance/targets"
+	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -22,7 +23,7 @@ func (b *Backend) Status(ctx context.Context) (api.Status, error) {
 }
 
 // look returns the same as Status, and also all warnings before similar ones are merged.
-func (b *Backend) look(ctx context.Context) (api.Status, []trouble) {
+func (b *Backend) look(ctx context.Context) (api.Status, []warning.Warning) {
 	f := b.gather(ctx)
 	st, states := f.State, statesOf(f.Controller)
 	out := api.Status{Cluster: b.Cluster.ID().String(), Answered: b.Name, Epoch: st.Epoch, Index: st.Index,
@@ -32,13 +33,9 @@ func (b *Backend) look(ctx context.Context) (api.Status, []trouble) {
 		out.Leader, out.LeaderID = f.NodeName(f.Leader), f.Leader.String()
 	}
 	out.NarrowLinks = narrowLinks(NamesIn(st, b.Node.Remembered), b.Node.Links())
-	said := answers{virtual: map[ids.Node]health.VirtualView{}, health: map[ids.Node]health.Machine{},
-		stranded: f.Stranded}
+	said := answers{virtual: map[ids.Node]health.VirtualView{}, stranded: f.Stranded}
 	for _, n := range f.Nodes {
 		out.Nodes = append(out.Nodes, showNode(f, n))
-		if n.Machine != nil {
-			said.health[n.ID] = *n.Machine
-		}
 		if n.Virtual != nil {
 			said.virtual[n.ID] = *n.Virtual
 		}
@@ -46,13 +43,11 @@ func (b *Backend) look(ctx context.Context) (api.Status, []trouble) {
 	for _, v := range f.Volumes {
 		out.Volumes = append(out.Volumes, b.showVolume(st, st.Volumes[v.ID], states[v.ID], v))
 	}
-	all := b.troubles(st, b.Cluster.Voters(), out, f.Controller, said)
-	for _, a := range all {
-		for i, text := range a.texts {
-			a.texts[i] = events.Plain(text)
-		}
+	all := b.warnings(f)
+	out.Alerts, out.Open = []api.Alert{}, openVolumes(st)
+	for _, w := range warning.Merge(all) {
+		out.Alerts, out.Warnings = append(out.Alerts, w.Alert()), append(out.Warnings, w.Text)
 	}
-	out.Alerts, out.Open = alerts(all), openVolumes(st)
 	lost, nfs, used := "", "", b.usedSpace()
 	if opinions := b.Cluster.Opinions(); f.Leading {
 		lost = lostWithLeader(st, f.Self, opinions, said.virtual)
@@ -63,9 +58,6 @@ func (b *Backend) look(ctx context.Context) (api.Status, []trouble) {
 		room: func(p api.Pool) string {
 			return strings.TrimSpace(getRoom(st, p, used, f.Now) + " " + inNextPool(out, p))
 		}})
-	for _, a := range out.Alerts {
-		out.Warnings = append(out.Warnings, a.Text)
-	}
 	for i, v := range f.Volumes {
 		showUnreachable(f, v, &out.Volumes[i])
 	}
@@ -134,9 +126,6 @@ func (b *Backend) portals(st *catalog.State) (all []string) {
 	}
 	return all
 }
-
-// notJoined is the state of a node that is known only from a backup of the catalog, and has not joined since.
-const notJoined = "not joined"
 
 // Events implements api.Backend.
 func (b *Backend) Events(_ context.Context, after uint64, limit int) ([]api.Event, error) {

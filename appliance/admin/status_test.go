@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -12,82 +11,6 @@ import (
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 )
-
-// TestWarningsOfVolumes: there is a warning for a volume whose I/O waits, or will wait as soon as there is any. It
-// names what the volume waits for.
-func TestWarningsOfVolumes(t *testing.T) {
-	sync := func(nodes ...string) (all []api.Replica) {
-		for _, n := range nodes {
-			all = append(all, api.Replica{Node: n, State: "in sync"})
-		}
-		return all
-	}
-	s := api.Status{Leader: "n1", Nodes: []api.Node{{Name: "n1", State: "alive"}, {Name: "n2", State: "dead"},
-		{Name: "n3", State: "dead"},
-		{Name: "n4", State: "alive", Pools: []api.Pool{{Path: "/a", State: "is its disk mounted?"},
-			{Path: "/b", State: "ok"}}}}}
-	in := func(pool string) []api.Replica { return []api.Replica{{Node: "n4", Pool: pool, State: "in sync"}} }
-	for _, c := range []struct {
-		v    api.Volume
-		want string
-	}{
-		{api.Volume{Name: "v", State: string(controller.Serving), Served: true, Replicas: sync("n1", "n2")}, ""},
-		{api.Volume{Name: "v", State: string(controller.Serving), Served: true, Replicas: sync("n2", "n3")},
-			"I/O will wait: no in-sync replica can be reached (n2, n3)"},
-		{api.Volume{Name: "v", State: string(controller.Serving), Served: true, Replicas: in("/a")},
-			"can be reached (pool /a of n4)"},
-		{api.Volume{Name: "v", State: string(controller.Serving), Served: true, Replicas: in("/b")}, ""},
-		{api.Volume{Name: "v", State: string(controller.Serving), Served: true, Replicas: sync("n1"),
-			Holding: "waiting for node n2"}, "holds its I/O: waiting for node n2"},
-		{api.Volume{Name: "v", State: string(controller.Waits), Reason: "waits for node n2", Replicas: sync("n2")},
-			"not served: waits for node n2"},
-		{api.Volume{Name: "v", State: string(controller.TakingOver), Reason: "waits a moment for node n2",
-			Replicas: sync("n2")}, ""},
-	} {
-		s.Volumes = []api.Volume{c.v}
-		var got []string
-		for _, w := range append(replicasMissing(s), volumesWaiting(s)...) {
-			if strings.HasPrefix(w, "volume v") {
-				got = append(got, w)
-			}
-		}
-		if c.want == "" && len(got) > 0 || c.want != "" && !slices.ContainsFunc(got, func(w string) bool {
-			return strings.Contains(w, c.want)
-		}) {
-			t.Errorf("%+v: %q, not %q", c.v, got, c.want)
-		}
-	}
-}
-
-// TestNoPool: there is a warning for a storage node without a pool, even before an admin tries to create a volume. A
-// witness needs no pool.
-func TestNoPool(t *testing.T) {
-	s := api.Status{Leader: "n1", Nodes: []api.Node{
-		{Name: "n1", Role: "storage", State: "alive", Pools: []api.Pool{{State: "ok"}}},
-		{Name: "n2", Role: "storage", State: "alive"},
-		{Name: "n3", Role: "witness", State: "alive"},
-		{Name: "n4", Role: "storage", State: notJoined},
-	}}
-	got := withoutPool(s.Nodes, false)
-	if len(got) != 1 || !strings.Contains(got[0], "node n2 has no pool") ||
-		!strings.Contains(got[0], "pmsapp pool add /srv/pool1 --node n2") {
-		t.Errorf("%q", got)
-	}
-	if got := withoutPool(s.Nodes, true); len(got) != 0 {
-		t.Errorf("of pools that no leader has told of: %q", got)
-	}
-}
-
-// TestFormerReplica: if the catalog knows the volume of a leftover replica, the warning has the volume's name.
-func TestFormerReplica(t *testing.T) {
-	v, n := ids.Volume{1}, ids.Node{2}
-	st := &catalog.State{Volumes: map[ids.Volume]catalog.Volume{v: {Name: "vm1"}}, Nodes: map[ids.Node]catalog.Node{
-		n: {Name: "n2"}}}
-	got := strings.Join(leftovers(st, []controller.LeftoverStatus{{Node: n, Volume: v}}), "\n")
-	if !strings.Contains(got, "former replica of volume vm1") || strings.Contains(got, "does not know") {
-		t.Error(got)
-	}
-}
 
 // TestPausedHasNoEnd: the status does not say when a paused resync will end.
 func TestPausedHasNoEnd(t *testing.T) {

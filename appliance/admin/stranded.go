@@ -40,15 +40,6 @@ func strandings(st *catalog.State, p onepath.Paths) (all []health.Stranding) {
 	return all
 }
 
-// strandedWarnings warns of each of these volumes.
-func strandedWarnings(all []health.Stranding, virtual string) (out []string) {
-	for _, s := range all {
-		out = append(out, fmt.Sprintf("%s %s connected, but cannot use volume %s without a session with %s, which "+
-			"serves it: %s", names(s.Hosts), plural(s.Hosts, "is", "are"), s.Volume, s.Server.Name, s.Todo(virtual)))
-	}
-	return out
-}
-
 // strandedSafety is the headline while there are such volumes.
 func strandedSafety(all []health.Stranding, virtual string) api.Safety {
 	var hosts, volumes []string

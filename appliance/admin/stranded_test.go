@@ -27,8 +27,5 @@ func TestStranded(t *testing.T) {
 			!strings.Contains(s.Todo, c.want) {
 			t.Errorf("%+v: %+v", c, s)
 		}
-		if w := strandedWarnings(all, c.virtual); len(w) != 1 || !strings.Contains(w[0], c.want) {
-			t.Errorf("%+v: %q", c, w)
-		}
 	}
 }

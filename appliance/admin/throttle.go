@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -33,16 +32,4 @@ func (b *Backend) SetThrottle(ctx context.Context, request string, w api.SetThro
 		return api.Throttle{}, err
 	}
 	return b.Throttle(ctx)
-}
-
-// copyWarnings warns that resyncs are paused or limited, which an admin may have forgotten.
-func copyWarnings(st *catalog.State) (out []string) {
-	if st.Resync.Paused {
-		out = append(out, "resyncs and scrubs are paused: pmsapp resync resume")
-	}
-	if l := st.Resync.Limit; l > 0 {
-		out = append(out, fmt.Sprintf("resyncs and scrubs are limited to %d MiB in a second: pmsapp resync limit 0",
-			l>>20))
-	}
-	return out
 }

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -48,13 +47,4 @@ func MayFinish(u api.Upgrade) error {
 	return api.Errorf(api.ErrConflict,
 		"install this release there and restart pmsapp; one that never comes back: pmsapp node remove NAME",
 		"not every node has this release: %s", strings.Join(u.Waits, ", "))
-}
-
-// upgradeWarnings says that the upgrade can be finished now.
-func upgradeWarnings(st *catalog.State) []string {
-	if len(st.Nodes) == 0 || st.Upgraded >= catalog.Version || len(st.TooOld(catalog.Version)) > 0 {
-		return nil
-	}
-	return []string{fmt.Sprintf("all %d nodes have this release: if they are to keep it, "+
-		"pmsapp cluster upgrade finish lets the cluster use what is new in it", len(st.Nodes))}
 }

@@ -3,9 +3,7 @@ package admin
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/netip"
-	"slices"
 	"strings"
 	"time"
 
@@ -57,30 +55,31 @@ func (b *Backend) virtualOf(ctx context.Context, limit time.Duration) map[ids.No
 	return all
 }
 
-// virtualWarnings says why the virtual address cannot follow the leader to each node. views has the nodes' answers by
-// their names.
-func virtualWarnings(views map[string]health.VirtualView) (out []string) {
-	by := map[string][]string{}
-	for name, v := range views {
-		by[v.Portal] = append(by[v.Portal], name)
-		if v.Fault != "" {
-			out = append(out, fmt.Sprintf("node %s, virtual address %s: %s", name, v.Portal, v.Fault))
+// bindWithin is how long a new leader may take to get the virtual address.
+const bindWithin = 5 * time.Second
+
+// watchVirtual records when this node last had the virtual address, or did not need it because it did not lead.
+func (b *Backend) watchVirtual(ctx context.Context) {
+	if b.VirtualAddress == nil {
+		return
+	}
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for {
+		if now := time.Now(); !b.Leading() || b.VirtualAddress.Bound() {
+			b.had.Store(&now)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
 		}
 	}
-	slices.Sort(out)
-	if len(by) < 2 {
-		return out
-	}
-	var all []string
-	for portal, names := range by {
-		slices.Sort(names)
-		if portal == "" {
-			portal = "none"
-		}
-		all = append(all, portal+" on "+strings.Join(names, ", "))
-	}
-	slices.Sort(all)
-	return append(out, fmt.Sprintf("virtual.portal differs (%s): hosts lose the address with the leader; "+
-		"make it the same in pmsapp.toml on every storage node, and restart those that were changed",
-		strings.Join(all, "; ")))
+}
+
+// isUnbound tells whether this node has led for a while without the virtual address, and knows no reason for that.
+func (b *Backend) isUnbound() bool {
+	had := b.had.Load()
+	return had != nil && b.Leading() && !b.VirtualAddress.Bound() && time.Since(*had) >= bindWithin &&
+		b.VirtualAddress.Trouble() == ""
 }

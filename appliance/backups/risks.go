@@ -5,14 +5,14 @@ import (
 	"net/url"
 )
 
-// Risks describes how other people could read the backups that are sent to an address, or the password in it. Backups
-// contain CHAP secrets, the passwords and keys for notifications, and the hashes of users' passwords.
-func Risks(to *url.URL) []string {
+// OpenTo returns the server of an address if other people could read the backups that are sent there, or the password
+// in it. Otherwise it returns "". Backups contain CHAP secrets, the passwords and keys for notifications, and the
+// hashes of users' passwords.
+func OpenTo(to *url.URL) string {
 	if to == nil || to.Scheme == "https" {
-		return nil
+		return ""
 	}
-	return []string{"backups of the catalog go to " + to.Host + " by http://, so that everybody on the way can read " +
-		"the CHAP secrets and passwords in them: use an address that begins with https://"}
+	return to.Host
 }
 
 // Readable reports whether other users of a machine can read the password in an address, if the file that contains it

@@ -16,14 +16,14 @@ func TestRisks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := Risks(u); (len(got) > 0) != c.open {
+		if got := OpenTo(u); (got != "") != c.open {
 			t.Errorf("%s: %q", address, got)
 		}
 		if Readable(u, 0o644) != c.readable || Readable(u, 0o640) {
 			t.Errorf("%s: who can read its password?", address)
 		}
 	}
-	if len(Risks(nil)) > 0 || Readable(nil, 0o644) {
+	if OpenTo(nil) != "" || Readable(nil, 0o644) {
 		t.Error("there is no address")
 	}
 }

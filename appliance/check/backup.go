@@ -5,6 +5,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/backups"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/warning"
 )
 
 // backup checks whether other people can read the backups of the catalog, or the password of the server that gets
@@ -14,8 +15,9 @@ func backup(file string, c config.Config) (out []Finding) {
 	if err != nil { // there is no URL: Load has already checked that it is valid
 		return nil
 	}
-	for _, risk := range backups.Risks(to) {
-		out = append(out, found(Warning, "backup.url", "", "%s", risk))
+	if server := backups.OpenTo(to); server != "" {
+		risk := warning.CatalogBackup.About(warning.Cluster(), warning.Backup{OpenTo: server})
+		out = append(out, found(Warning, "backup.url", "", "%s", risk.Text))
 	}
 	if info, err := os.Stat(file); err == nil && backups.Readable(to, info.Mode()) {
 		out = append(out, found(Warning, "backup.url", "chown root:pmsapp "+file+" && chmod 640 "+file,

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/warning"
 )
 
 // Severity says how much a finding matters.
@@ -125,9 +126,11 @@ func (f Facts) cluster() (out []Finding) {
 
 // tells reports whether an alert is about a pool of this machine, for which Judge already has a finding.
 func (f Facts) tells(a api.Alert) bool {
-	_, of, _ := strings.Cut(a.Text, " of node ")
-	return (a.Kind == "pool-place" || a.Kind == "pool-full") &&
-		(strings.HasPrefix(of, f.Config.Name+":") || strings.HasPrefix(of, f.Config.Name+" "))
+	if pool, _, ok := warning.PoolPlace.In(a); ok {
+		return pool.Node == f.Config.Name
+	}
+	pool, _, ok := warning.PoolFull.In(a)
+	return ok && pool.Node == f.Config.Name
 }
 
 func orNone(s string) string { return cmp.Or(s, "none") }

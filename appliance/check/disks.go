@@ -6,6 +6,7 @@ import (
 	"os"
 	"syscall"
 
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/replica"
@@ -54,10 +55,6 @@ const (
 	ownDisk = "use a disk of this machine"
 )
 
-// NearlyFull reports whether a state directory may soon have no room for the catalog: less than 512 MiB are free or,
-// on a small disk, less than a fifth.
-func NearlyFull(size, free int64) bool { return free < min(512<<20, size/5) }
-
 func (f Facts) node() []Finding {
 	switch err := f.Node.Err; {
 	case err == nil || errors.Is(err, cluster.ErrNoCluster):
@@ -88,7 +85,7 @@ func (f Facts) state() (out []Finding) {
 	case s.InMemory:
 		out = append(out, found(Error, "state", "name a directory on a disk",
 			"%s is in memory: this node's keys and its vote are gone when the machine restarts", path))
-	case NearlyFull(s.Size, s.Free):
+	case health.StateNearlyFull(s.Size, s.Free):
 		out = append(out, found(Warning, "state", "make room there", "%s is almost full: %d MiB are free", path,
 			s.Free>>20))
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/vip"
+	"github.com/pmsapp/pmsapp/appliance/warning"
 )
 
 type transferCmd struct {
@@ -56,7 +56,7 @@ func (cmd transferCmd) Run(e *env) error {
 func lostAddress(s api.Status) (why []string) {
 	for _, a := range s.Alerts {
 		// A node takes an address outside its networks all the same.
-		if s.Bound && a.Kind == "virtual-address" && !strings.Contains(a.Text, vip.ErrOutside.Error()) {
+		if _, fault, ok := warning.VirtualAddress.In(a); ok && s.Bound && fault.Cause != warning.AddressOutside {
 			why = append(why, a.Text)
 		}
 	}

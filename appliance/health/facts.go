@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -32,6 +33,16 @@ type Facts struct {
 	Volumes []Volume
 	// Stranded has the volumes that some connected hosts cannot use. Only the leader knows them.
 	Stranded []Stranding
+
+	// The following facts are needed only for warnings.
+	NarrowLinks   []NarrowLink // sorted
+	Unbound       bool         // this node has led for a while without the virtual address, and knows no reason
+	Twins         []Twin
+	KeysWaitFor   []string // the nodes for which a change of keys waits
+	BackupsOpenTo string   // the server to which this node sends backups without encryption
+	CatalogFilled float64  // how much of what a catalog can have the files of all shares take, from 0 to 1
+	// Reported has the warnings that the parts of the node find by themselves: those about schedules and receivers.
+	Reported []warning.Warning
 }
 
 // Node returns the node with this id. If there is none, the result is the zero Node.

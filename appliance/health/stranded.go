@@ -1,8 +1,6 @@
 package health
 
 import (
-	"fmt"
-
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
@@ -16,15 +14,4 @@ type Stranding struct {
 }
 
 // Todo says how the hosts get the volume. virtual is the virtual address, or empty.
-func (s Stranding) Todo(virtual string) string {
-	switch {
-	case !s.Leads:
-		return fmt.Sprintf("a host with multipath has to log in at %s, too; for a host with one path, such as QEMU, "+
-			"type pmsapp volume set %s --server leader", s.Server.Portal, s.Volume)
-	case virtual != "":
-		return fmt.Sprintf("a host with one path has to log in at the virtual address %s, and a host with multipath "+
-			"at every node", virtual)
-	}
-	return fmt.Sprintf("a host with multipath has to log in at every node; a host with one path has to log in at %s",
-		s.Server.Portal)
-}
+func (s Stranding) Todo(virtual string) string { return s.args(virtual).Todo(s.Volume) }

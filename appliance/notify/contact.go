@@ -2,10 +2,12 @@ package notify
 
 import (
 	"context"
+	"maps"
 	"reflect"
 	"slices"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
@@ -73,18 +75,16 @@ func (n *Notifier) Try(ctx context.Context, r catalog.Receiver, m Message) error
 	return err
 }
 
-// Troubles returns a warning for each receiver that could not be reached for a while.
-func (n *Notifier) Troubles() (all []string) {
+// Warnings returns a warning for each receiver that could not be reached for a while.
+func (n *Notifier) Warnings() (all []warning.Warning) {
 	receivers := n.Cluster.State().Receivers
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for name, r := range receivers {
-		if c := n.contactOf(r); !c.Failing.IsZero() && time.Since(c.Failing) >= away {
-			all = append(all, "receiver "+name+" is not told of events since "+
-				c.Failing.UTC().Format("2006-01-02 15:04:05 UTC")+": "+line(c.Err.Error())+
-				"; it gets them when it is back. pmsapp notify test "+name+" tries it")
+	for _, name := range slices.Sorted(maps.Keys(receivers)) {
+		if c := n.contactOf(receivers[name]); !c.Failing.IsZero() && time.Since(c.Failing) >= away {
+			all = append(all, warning.ReceiverFails.About(warning.Receiver(name),
+				warning.Failure{Since: c.Failing, Error: line(c.Err.Error())}))
 		}
 	}
-	slices.Sort(all)
 	return all
 }

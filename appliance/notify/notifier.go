@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
@@ -17,14 +18,12 @@ type Cluster interface {
 	State() *catalog.State
 	// Propose commits a command to the catalog. It tries until the outcome is known, or until this node stops leading.
 	Propose(ctx context.Context, b catalog.Body) error
-	// Troubles returns the present warnings. Similar ones are not merged yet.
-	Troubles(ctx context.Context) ([]Trouble, error)
+	// Warnings returns the present warnings. Similar ones are not merged yet.
+	Warnings(ctx context.Context) ([]warning.Warning, error)
 	// Led tells whether this node knows of a leader, which may be itself or another node.
 	Led() bool
 	// Event adds an event to the event log.
 	Event(e catalog.Event)
-	// Join merges the texts of similar warnings, as pmsapp status does.
-	Join(texts []string) []string
 }
 
 // Config has what New needs to make a Notifier.
@@ -128,17 +127,17 @@ func (n *Notifier) watch(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		troubles, err := n.Cluster.Troubles(ctx)
+		present, err := n.Cluster.Warnings(ctx)
 		if err != nil {
 			continue // as long as the warnings are unknown, none begins or ends
 		}
 		now, st := time.Now(), n.Cluster.State()
-		begin, end := w.look(now, lookEvery, troubles, st.Alarms)
+		begin, end := w.look(now, lookEvery, present, st)
 		if len(begin)+len(end) == 0 {
 			continue
 		}
 		// If this fails, a later look finds the same changes again.
-		if err := n.Cluster.Propose(ctx, change(st, begin, end, now, n.Cluster.Join)); err != nil {
+		if err := n.Cluster.Propose(ctx, change(st, begin, end, now)); err != nil {
 			n.Log.Debug("warnings were not recorded", "err", err)
 		}
 	}

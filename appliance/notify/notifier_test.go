@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/vtime"
@@ -24,7 +25,7 @@ type world struct {
 	mu       sync.Mutex // guards what follows
 	st       *catalog.State
 	leads    string // the name of the node that leads; "": no node leads
-	troubles []Trouble
+	troubles []warning.Warning
 	written  int // how many commands the notifiers have proposed
 
 	inbox []Message
@@ -80,7 +81,7 @@ func (w *world) must(b catalog.Body) {
 	}
 }
 
-func (w *world) Troubles(context.Context) ([]Trouble, error) {
+func (w *world) Warnings(context.Context) ([]warning.Warning, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.troubles, nil
@@ -93,13 +94,6 @@ func (w *world) Led() bool {
 }
 
 func (w *world) Event(e catalog.Event) { w.event(e.Kind, e.Text) }
-
-func (w *world) Join(texts []string) []string {
-	if len(texts) > 3 {
-		return []string{fmt.Sprintf("%s (and %d more)", texts[0], len(texts)-1)}
-	}
-	return texts
-}
 
 func (w *world) send(_ context.Context, _ catalog.Receiver, m Message) error {
 	w.mu.Lock()
@@ -130,12 +124,18 @@ func (w *world) event(kind string, texts ...string) {
 	w.must(catalog.AddEvents{Events: all})
 }
 
-// begin runs a Notifier on each of the nodes a and b. Node a leads.
-func begin(t *testing.T, least string) *world {
+// newWorld returns a cluster whose upgrade was finished to a certain version. Node a leads.
+func newWorld(t *testing.T, upgraded int) *world {
 	w := &world{t: t, st: catalog.Empty(), leads: "a"}
 	w.must(catalog.Bootstrap{Cluster: ids.NewCluster(), Lineage: ids.NewLineage(), Admin: make([]byte, 32)})
 	w.must(catalog.PutNode{Node: catalog.Node{ID: ids.NewNode(), Name: "node1", Version: catalog.Version}})
-	w.must(catalog.FinishUpgrade{To: catalog.Version})
+	w.must(catalog.FinishUpgrade{To: upgraded})
+	return w
+}
+
+// begin runs a Notifier on each of the nodes a and b.
+func begin(t *testing.T, least string) *world {
+	w := newWorld(t, catalog.Version)
 	w.must(catalog.PutReceiver{Receiver: catalog.Receiver{Name: "ops", Form: "webhook", URL: "https://x",
 		Least: least}})
 	ctx, cancel := context.WithCancel(t.Context())
@@ -233,7 +233,7 @@ func TestAway(t *testing.T) {
 		for i := range 24 {
 			w.event("disk-error", fmt.Sprint("hour ", i))
 			wait(time.Hour)
-			if all := n.Troubles(); len(all) != 1 || !strings.Contains(all[0], "receiver ops is not told") ||
+			if all := warning.Texts(n.Warnings()); len(all) != 1 || !strings.Contains(all[0], "receiver ops is not") ||
 				strings.Contains(all[0], "\n") {
 				t.Fatalf("%q", all)
 			}
@@ -243,8 +243,8 @@ func TestAway(t *testing.T) {
 		}
 		w.set(func() { w.down = nil })
 		wait(maxRetry)
-		if len(w.inbox) != 1 || w.got() != 24 || len(n.Troubles()) != 0 {
-			t.Fatalf("%d messages of %d events, %q", len(w.inbox), w.got(), n.Troubles())
+		if len(w.inbox) != 1 || w.got() != 24 || len(n.Warnings()) != 0 {
+			t.Fatalf("%d messages of %d events, %v", len(w.inbox), w.got(), n.Warnings())
 		}
 		if c := ops(); c.Err != nil || !c.Failing.IsZero() || time.Since(c.Reached) > maxRetry {
 			t.Errorf("%+v", c)
@@ -379,9 +379,9 @@ func TestUnsure(t *testing.T) {
 func TestRestartTellsNobody(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
 		w := begin(t, "warning")
-		away := []Trouble{{"node-away", "node node1 does not answer"}}
+		away := []warning.Warning{warning.NodeAway.About(warning.Node("node1"), warning.Absence{})}
 		for i := range 20 {
-			away = append(away, Trouble{"replica-missing", fmt.Sprintf("volume v%d has 1 of 2 replicas in sync", i)})
+			away = append(away, inSync(fmt.Sprint("v", i), 1))
 		}
 		for _, kind := range []string{"took-over", "node-fenced", "members-removed", "resync-started", "resync-done"} {
 			w.event(kind, "a restart")
@@ -419,90 +419,16 @@ func TestRestartTellsNobody(t *testing.T) {
 	})
 }
 
-// TestWorse: people who know that a disk is almost full are told once more when it is full. They are not told when it
-// is only almost full again, but they are when it is full a second time.
-func TestWorse(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
-		const (
-			almost = "the state directory /s of node node1 is almost full: 60 MiB are free"
-			full   = "the state directory /s of node node1 is full: the node can take part in no change"
-		)
-		w := begin(t, "critical")
-		for i, c := range []struct {
-			text string
-			want int // messages
-		}{{almost, 1}, {full, 2}, {almost, 2}, {full, 3}, {"", 4}} {
-			w.set(func() { w.troubles = []Trouble{{"state-disk", c.text}} })
-			if c.text == "" {
-				w.set(func() { w.troubles = nil })
-			}
-			wait(20 * time.Minute)
-			if len(w.inbox) != c.want {
-				t.Fatalf("step %d: %d messages, not %d: %+v", i, len(w.inbox), c.want, w.inbox)
-			}
-			if last := w.inbox[len(w.inbox)-1].Items[0]; c.text == full && last.Text != full || c.text != "" &&
-				len(w.st.Alarms) != 1 {
-				t.Errorf("step %d: %+v, %+v", i, last, w.st.Alarms)
-			}
-		}
-	})
-}
-
-// TestOneAfterTheOther: volumes get their replicas back one by one, for hours. There are only a few events about it.
-func TestOneAfterTheOther(t *testing.T) {
-	w, now, changes, lasting := newWatch(), time.Unix(1e9, 0), 0, map[string]catalog.Alarm{}
-	for i := range 1000 {
-		a := catalog.Alarm{Kind: "replica-missing", Subject: fmt.Sprint("volume v", i)}
-		lasting[a.Key()] = a
-	}
-	for i := range 1100 {
-		var troubles []Trouble
-		for j := i; j < 1000; j++ {
-			troubles = append(troubles, Trouble{"replica-missing", fmt.Sprintf("volume v%d has 1 of 2", j)})
-		}
-		begin, end := w.look(now, lookEvery, troubles, lasting)
-		if len(begin) > 0 {
-			t.Fatalf("%+v", begin)
-		}
-		if len(end) > 0 {
-			changes++
-		}
-		for _, key := range end {
-			delete(lasting, key)
-		}
-		now = now.Add(lookEvery)
-	}
-	if changes > 20 || len(lasting) > 0 {
-		t.Errorf("%d changes, %d that never end", changes, len(lasting))
-	}
-}
-
-// TestLevels: docs/EVENTS.md has every kind of event that has a level here, and every kind of warning that has a
-// manner.
+// TestLevels: docs/EVENTS.md has every kind of event that has a level here.
 func TestLevels(t *testing.T) {
 	b, err := os.ReadFile("../../docs/EVENTS.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	events, warnings, _ := strings.Cut(string(b), "## Warnings")
+	events, _, _ := strings.Cut(string(b), "## Warnings")
 	for kind := range levels() {
 		if kind != catalog.OtherKinds && !strings.Contains(events, "`"+kind+"`") {
 			t.Errorf("there is no event %s", kind)
 		}
-	}
-	for kind := range manners() {
-		if !strings.Contains(warnings, "`"+kind+"`") {
-			t.Errorf("there is no warning %s", kind)
-		}
-	}
-}
-
-// TestSuspended: if a machine was suspended for an hour, a warning does not count as present for that hour.
-func TestSuspended(t *testing.T) {
-	w, now := newWatch(), time.Unix(1e9, 0)
-	troubles := []Trouble{{"node-away", "node a does not answer"}}
-	w.look(now, lookEvery, troubles, nil)
-	if begin, _ := w.look(now.Add(time.Hour), lookEvery, troubles, nil); len(begin) != 0 {
-		t.Errorf("%+v", begin)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/requests"
+	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/schedule"
@@ -39,7 +40,11 @@ func (m *Manager) Schedule(_ context.Context, name string) (api.Schedule, error)
 
 // schedule describes a schedule as the API has it.
 func (m *Manager) schedule(st *catalog.State, x catalog.Schedule, tooMany []excess) api.Schedule {
-	troubles := append(m.scheduler.troubles(x, time.Now()), excessesOf(tooMany, x.Name)...)
+	var troubles []string
+	for _, w := range m.scheduler.troubles(x, time.Now()) {
+		troubles = append(troubles, w.Args.(warning.MissedSnapshot).Trouble(w.Subject))
+	}
+	troubles = append(troubles, warning.Texts(excessesOf(tooMany, x.Name))...)
 	out := api.Schedule{Name: x.Name, Volumes: x.Volumes, ScheduleRules: rulesOf(x), Paused: x.Paused,
 		Matching: []string{}, Trouble: strings.Join(troubles, "; "), CompleteUntil: x.Done}
 	for _, v := range st.VolumesByName() {

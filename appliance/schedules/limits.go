@@ -1,10 +1,9 @@
 package schedules
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/schedule"
@@ -71,20 +70,19 @@ func futureSnapshots(volume string, has []catalog.Snapshot, running []catalog.Sc
 	return e
 }
 
-func (e excess) String() string {
-	who, limit := "all volumes together", catalog.MaxAllSnapshots
+func (e excess) warning() warning.Warning {
+	s := warning.Cluster()
 	if e.volume != "" {
-		who, limit = "volume "+e.volume, catalog.MaxSnapshots
+		s = warning.Volume(e.volume)
 	}
-	return fmt.Sprintf("%s will need %d snapshots, but the limit is %d, and from then on nobody can make a snapshot: "+
-		"let %s keep fewer (pmsapp schedule set)", who, e.snapshots, limit, strings.Join(e.schedules, " or "))
+	return warning.ScheduleLimit.About(s, warning.TooManySnapshots{Snapshots: e.snapshots, Schedules: e.schedules})
 }
 
-// excessesOf returns the texts of the excesses in which a schedule has a part; "" stands for any schedule.
-func excessesOf(all []excess, name string) (out []string) {
+// excessesOf returns the warnings about the excesses in which a schedule has a part; "" stands for any schedule.
+func excessesOf(all []excess, name string) (out []warning.Warning) {
 	for _, e := range all {
 		if name == "" || slices.Contains(e.schedules, name) {
-			out = append(out, e.String())
+			out = append(out, e.warning())
 		}
 	}
 	return out

@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/events"
 	"github.com/pmsapp/pmsapp/appliance/requests"
+	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -62,7 +63,9 @@ func New(c Config) *Manager { return &Manager{Config: c} }
 func (m *Manager) IsSnapshotDue() bool { return m.scheduler.isWaiting() }
 
 // Troubles returns the warnings about schedules that are late, or whose last snapshot left volumes out.
-func (m *Manager) Troubles(st *catalog.State) []string { return m.scheduler.warnings(st, time.Now()) }
+func (m *Manager) Troubles(st *catalog.State) []warning.Warning {
+	return m.scheduler.warnings(st, time.Now())
+}
 
 // OverLimit returns the warnings about schedules that will keep more snapshots than the catalog takes.
-func OverLimit(st *catalog.State) []string { return excessesOf(excesses(st), "") }
+func OverLimit(st *catalog.State) []warning.Warning { return excessesOf(excesses(st), "") }

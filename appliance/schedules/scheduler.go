@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/requests"
+	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/schedule"
@@ -149,7 +150,7 @@ func (k *scheduler) forget() {
 }
 
 // troubles says why a schedule has made no snapshot lately, or which volumes the last one left out.
-func (k *scheduler) troubles(x catalog.Schedule, at time.Time) (out []string) {
+func (k *scheduler) troubles(x catalog.Schedule, at time.Time) (out []warning.Warning) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if x.Paused {
@@ -160,21 +161,20 @@ func (k *scheduler) troubles(x catalog.Schedule, at time.Time) (out []string) {
 		if why == "" {
 			why = "some volumes are not served yet"
 		}
-		return []string{fmt.Sprintf("there is no new snapshot, though one is due since %s: %s",
-			l.since.UTC().Format("2006-01-02 15:04 MST"), why)}
+		return append(out, warning.ScheduleFails.About(warning.Schedule(x.Name), warning.MissedSnapshot{
+			Schedule: x.Name, Reason: why, Due: l.since, ForADay: at.Sub(l.since) >= 24*time.Hour}))
 	}
 	for _, l := range k.lacks[x.ID] {
-		out = append(out, fmt.Sprintf("volume %s was left out of the last snapshot: %s", l.volume, l.why))
+		out = append(out, warning.ScheduleFails.About(warning.Volume(l.volume),
+			warning.MissedSnapshot{Schedule: x.Name, Reason: l.why}))
 	}
 	return out
 }
 
 // warnings returns the troubles of all schedules for pmsapp status.
-func (k *scheduler) warnings(st *catalog.State, at time.Time) (out []string) {
+func (k *scheduler) warnings(st *catalog.State, at time.Time) (out []warning.Warning) {
 	for _, x := range st.SchedulesByName() {
-		for _, text := range k.troubles(x, at) {
-			out = append(out, fmt.Sprintf("schedule %s: %s", x.Name, text))
-		}
+		out = append(out, k.troubles(x, at)...)
 	}
 	return out
 }
@@ -184,12 +184,11 @@ const pausedFor = 24 * time.Hour
 
 // Paused names the schedules that are paused and have missed a snapshot for a day, which an admin may have
 // forgotten.
-func Paused(st *catalog.State, now time.Time) (out []string) {
+func Paused(st *catalog.State, now time.Time) (out []warning.Warning) {
 	for _, x := range st.SchedulesByName() {
 		calendar, err := x.Times.Calendar()
 		if err == nil && x.Paused && now.Sub(calendar.Next(x.Done)) >= pausedFor {
-			out = append(out, fmt.Sprintf("schedule %s is paused, and has made no snapshots since %s: pmsapp schedule "+
-				"resume %s", x.Name, x.Done.UTC().Format("2006-01-02 15:04 MST"), x.Name))
+			out = append(out, warning.SchedulePaused.About(warning.Schedule(x.Name), warning.Pause{Last: x.Done}))
 		}
 	}
 	return out

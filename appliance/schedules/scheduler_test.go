@@ -69,7 +69,8 @@ func TestScheduler(t *testing.T) {
 		t.Fatal("it is tried again at once")
 	}
 	later(scheduleLate)
-	if w := k.warnings(st, at); len(w) != 1 || !strings.Contains(w[0], "a member is slow") {
+	if w := k.warnings(st, at); len(w) != 1 ||
+		!strings.Contains(w[0].Text, "a member is slow") {
 		t.Fatal(w)
 	}
 	serving[two.ID] = controller.Serving
@@ -80,7 +81,8 @@ func TestScheduler(t *testing.T) {
 	k.ended(got[0], nil, at)
 	x.Done = got[0].at
 	st.Schedules[x.ID] = x
-	if w := k.warnings(st, at); len(due()) != 0 || len(w) != 1 || !strings.Contains(w[0], "volume vm-1 was left out") {
+	if w := k.warnings(st, at); len(due()) != 0 || len(w) != 1 ||
+		!strings.Contains(w[0].Text, "volume vm-1 was left out") {
 		t.Fatal(w)
 	}
 
@@ -138,7 +140,8 @@ func TestScheduler(t *testing.T) {
 	later(time.Hour)
 	due()
 	later(scheduleLate)
-	if w := k.warnings(st, at); len(due()) != 0 || len(w) != 1 || !strings.Contains(w[0], "no volume is named vm-*") {
+	if w := k.warnings(st, at); len(due()) != 0 || len(w) != 1 ||
+		!strings.Contains(w[0].Text, "no volume is named vm-*") {
 		t.Fatal(w)
 	}
 	x.Paused = true

@@ -3,7 +3,8 @@ import { h } from './dom.js'
 import { known, want } from './store.js'
 import { and, bytes, count, span } from './format.js'
 import { badge, bar, capital, table } from './parts.js'
-import { eventList, names } from './events.js'
+import { asks } from './form.js'
+import { eventList } from './events.js'
 import { stateOf } from './volumes.js'
 import { filled, fullIn, poolState } from './nodes.js'
 import { charts } from './charts.js'
@@ -34,7 +35,7 @@ function verdict(s) {
 function problems(s) {
   if (!s.alerts?.length) return ''
   return h('section', {}, h('h2', {}, count(s.alerts.length, 'warning')),
-    h('ul', { class: 'alerts' }, s.alerts.map(a => h('li', { 'data-key': a.kind + a.text }, capital(a.text), ' ', place(s, a)))))
+    h('ul', { class: 'alerts' }, s.alerts.map(a => h('li', { 'data-key': a.kind + a.text }, capital(a.text), ' ', place(s, a), ' ', remedy(a)))))
 }
 
 /** open names the volumes that every machine can use, with links to the pages on which they can be closed. */
@@ -48,23 +49,19 @@ function open(s) {
       '. The Proxmox plugin closes its disks when their guests start.'))
 }
 
-/**
- * places has the views in which something can be done about a warning. The keys are the first words of the warnings'
- * kinds.
- */
-const places = { 'two-voters|node|no-pool|pool|draining|upgrade|leftover': ['nodes', 'Nodes and pools'], 'replica|volume|target|host-path': ['volumes', 'Volumes'],
-  resync: ['tasks', 'Tasks'], receiver: ['settings', 'Settings'] }
+/** olderViews has the views for the warnings of an older leader, which names none. The keys are the first words of kinds. */
+const olderViews = { 'two-voters|node|no-pool|pool|draining|upgrade|leftover': 'nodes', 'replica|volume|target|host-path': 'volumes', resync: 'tasks', receiver: 'settings' }
 
-/**
- * place links to the view where something can be done about a warning. If the warning names a volume, that is the
- * volume's page.
- */
+/** place links to the view where something can be done about a warning. For a single volume, that is its own page. */
 function place(s, a) {
-  const at = Object.entries(places).find(([kinds]) => new RegExp(`^(${kinds})`).test(a.kind))?.[1]
-  const named = at?.[0] === 'volumes' ? s.volumes.filter(v => names(a.text, v.name)) : []
-  if (named.length === 1) return link(named[0])
-  return at ? h('a', { href: `#/${at[0]}` }, at[1]) : ''
+  const at = a.subject ? a.view : Object.entries(olderViews).find(([kinds]) => new RegExp(`^(${kinds})`).test(a.kind))?.[1]
+  const v = at === 'volumes' && !a.likewise && s.volumes.find(v => v.name === a.subject?.name)
+  return v ? link(v) : at ? h('a', { href: `#/${at}` }, at === 'nodes' ? 'Nodes and pools' : at[0].toUpperCase() + at.slice(1)) : ''
 }
+
+/** remedy offers the call that mends a warning. If the call needs more input, the form for it is in the warning's view. */
+const remedy = ({ text, remedy: r }) => !r || r.needs ? '' : asks({ text: r.label, key: `remedy-${r.command}`, title: r.label, says: [capital(text), r.effect],
+  danger: false, change: { method: r.method, path: r.path, body: r.body }, cli: r.command })
 
 /** busy shows the running resyncs: how much data is left to copy, and how long that takes. */
 function busy(s) {

@@ -4,23 +4,7 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
-
-	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/ids"
 )
-
-// about returns the node or the volume that the subject of an alarm names. The other id is zero.
-func about(st *catalog.State, subject string) (n ids.Node, v ids.Volume) {
-	if name, ok := strings.CutPrefix(subject, "volume "); ok {
-		volume, _ := st.VolumeNamed(name)
-		return n, volume.ID
-	}
-	if i := strings.LastIndex(subject, "node "); i >= 0 {
-		node, _ := st.NodeNamed(subject[i+len("node "):])
-		return node.ID, v
-	}
-	return n, v
-}
 
 // cut shortens a text to at most that many bytes, and never splits a character.
 func cut(text string, most int) string {

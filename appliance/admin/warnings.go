@@ -1,0 +1,30 @@
+package admin
+
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/backups"
+	"github.com/pmsapp/pmsapp/appliance/events"
+	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/schedules"
+	"github.com/pmsapp/pmsapp/appliance/warning"
+)
+
+// warnings adds the facts that only warnings need, and returns the present warnings. Similar ones are not merged yet.
+func (b *Backend) warnings(f health.Facts) []warning.Warning {
+	st := f.State
+	for _, l := range narrowLinks(NamesIn(st, b.Node.Remembered), b.Node.Links()) {
+		f.NarrowLinks = append(f.NarrowLinks, health.NarrowLink(l))
+	}
+	f.Unbound, f.Twins, f.KeysWaitFor, f.CatalogFilled = b.isUnbound(), twins(st), keysWaitFor(st), st.Filled()
+	if to, err := backups.ParseURL(b.Config.Backup.URL); err == nil { // otherwise no address is configured
+		f.BackupsOpenTo = backups.OpenTo(to)
+	}
+	f.Reported = slices.Concat(b.schedules.Troubles(st), schedules.OverLimit(st), schedules.Paused(st, b.NFS.Now()),
+		b.notifier.Warnings())
+	all := health.Warnings(f)
+	for i, w := range all {
+		all[i].Text = events.Plain(w.Text)
+	}
+	return all
+}

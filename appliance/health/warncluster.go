@@ -1,0 +1,85 @@
+package health
+
+import (
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/warning"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// This file has the rules for warnings about the catalog, the keys and upgrades.
+
+// backupOld is the age from which a backup counts as old. It is three times the age at which the next one is due.
+const backupOld = 72 * time.Hour
+
+// backupsAtRisk finds nodes that could not make a backup of the catalog, or whose newest backup is old. It also warns
+// if others could read the backups.
+func backupsAtRisk(f Facts) (out []warning.Warning) {
+	for _, n := range f.answered() {
+		m := n.Machine
+		b := warning.Backup{Error: m.NoBackup}
+		if age := m.Clock.Sub(m.Backup); !m.Backup.IsZero() && age > backupOld {
+			b.DaysOld = int(age.Hours() / 24)
+		}
+		if b != (warning.Backup{}) {
+			out = append(out, warning.CatalogBackup.About(warning.Node(n.Name), b))
+		}
+	}
+	if f.BackupsOpenTo != "" {
+		out = append(out, warning.CatalogBackup.About(warning.Cluster(), warning.Backup{OpenTo: f.BackupsOpenTo}))
+	}
+	return out
+}
+
+func catalogFilling(f Facts) []warning.Warning {
+	if f.CatalogFilled < 0.75 {
+		return nil
+	}
+	return only(warning.CatalogFull.About(warning.Cluster(),
+		warning.Filled{Percent: int(math.Round(f.CatalogFilled * 100))}))
+}
+
+// keysExposed warns of keys that may be in the wrong hands, until all nodes have new ones.
+func keysExposed(f Facts) []warning.Warning {
+	var k warning.KeyState
+	switch keys := f.State.Keys; {
+	case keys.Change != nil:
+		k.WaitsFor = f.KeysWaitFor
+	case len(keys.Exposed) == 0:
+		return nil
+	default:
+		k.Exposed = keys.Exposed
+	}
+	for _, name := range k.Exposed {
+		if slices.ContainsFunc(f.Nodes, func(n Node) bool { return strings.EqualFold(n.Name, name) }) {
+			k.Reused = append(k.Reused, name)
+		}
+	}
+	return only(warning.Keys.About(warning.Cluster(), k))
+}
+
+// releases warns while the nodes run different releases. A test version counts as the release that it belongs to.
+func releases(f Facts) []warning.Warning {
+	by := warning.NodesBy{}
+	for _, n := range f.Nodes {
+		if release, _, _ := strings.Cut(n.Release, "+"); release != "" && n.State != NotJoined {
+			by[release] = append(by[release], n.Name)
+		}
+	}
+	if len(by) < 2 {
+		return nil
+	}
+	return only(warning.Releases.About(warning.Cluster(), warning.Installed{Releases: by}))
+}
+
+// upgradeReady says that the upgrade can be finished now.
+func upgradeReady(f Facts) []warning.Warning {
+	st := f.State
+	if len(st.Nodes) == 0 || st.Upgraded >= catalog.Version || len(st.TooOld(catalog.Version)) > 0 {
+		return nil
+	}
+	return only(warning.Upgrade.About(warning.Cluster(), warning.Upgraded{Nodes: len(st.Nodes)}))
+}

@@ -1,0 +1,31 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/warning"
+)
+
+// A rule returns the warnings of one kind.
+type rule func(Facts) []warning.Warning
+
+// Warnings returns all that is wrong now, or may do harm soon, in the order of the table of warnings. Similar warnings
+// are not merged yet.
+func Warnings(f Facts) []warning.Warning {
+	all := slices.Clone(f.Reported)
+	for _, find := range []rule{
+		twoVoters, noLeader, nodesAway, stateDisks, clocksApart, powerFaults,
+		narrowLinks, virtualFaults, sharesAddress,
+		withoutPool, poolsFailed, poolsFull, poolsFilling, poolsMisplaced, draining,
+		replicasMissing, snapshotsLacking, leftovers, resyncsHeld, longChains,
+		volumesWaiting, hostsStranded, serversMissing, sourcesWaiting, targetsMissing,
+		backupsAtRisk, catalogFilling, keysExposed, releases, upgradeReady,
+	} {
+		all = append(all, find(f)...)
+	}
+	warning.Sort(all)
+	return all
+}
+
+// only returns a single warning as the result of a rule.
+func only(w warning.Warning) []warning.Warning { return []warning.Warning{w} }

@@ -1,0 +1,112 @@
+package health
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/warning"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// This file has the rules for warnings about links and addresses.
+
+// NarrowLink is one direction of a link between two nodes in which small packets arrive, and large ones do not. Its
+// fields are those of api.NarrowLink.
+type NarrowLink struct {
+	From, To, Network string
+	Lost, Passes      int
+	AtFault           string
+}
+
+// narrowLinks has one warning for each node that is at fault, and one for each other narrow link.
+func narrowLinks(f Facts) (out []warning.Warning) {
+	var causes []NarrowLink // one link for each warning
+	ways := map[NarrowLink][]warning.Way{}
+	for _, l := range f.NarrowLinks {
+		back := l
+		back.From, back.To = l.To, l.From
+		way := warning.Way{From: l.From, To: l.To, Back: slices.Contains(f.NarrowLinks, back)}
+		if way.Back && l.From > l.To {
+			continue
+		}
+		if l.AtFault != "" {
+			l.From, l.To = "", ""
+		}
+		if ways[l] == nil {
+			causes = append(causes, l)
+		}
+		ways[l] = append(ways[l], way)
+	}
+	for _, l := range causes {
+		s := warning.Link(l.From, l.To)
+		if l.AtFault != "" {
+			s = warning.Node(l.AtFault)
+		}
+		out = append(out, warning.NarrowLink.About(s,
+			warning.Packets{Network: l.Network, Lost: l.Lost, Passes: l.Passes, Ways: ways[l]}))
+	}
+	return out
+}
+
+// virtualFaults says why the virtual address cannot follow the leader to each node.
+func virtualFaults(f Facts) (out []warning.Warning) {
+	add := func(s warning.Subject, a warning.AddressFault) { out = append(out, warning.VirtualAddress.About(s, a)) }
+	portals := warning.NodesBy{}
+	for _, n := range f.Nodes {
+		v := n.Virtual
+		if v == nil {
+			continue
+		}
+		portal := cmp.Or(v.Portal, "none")
+		portals[portal] = append(portals[portal], n.Name)
+		cause := warning.AddressRefused
+		if v.Outside {
+			cause = warning.AddressOutside
+		}
+		if v.Fault != "" {
+			add(warning.Node(n.Name), warning.AddressFault{Cause: cause, Address: v.Portal, Error: v.Fault})
+		}
+	}
+	if len(portals) > 1 {
+		add(warning.Cluster(), warning.AddressFault{Cause: warning.AddressDiffers, Portals: portals})
+	}
+	if f.Unbound {
+		add(warning.Cluster(), warning.AddressFault{Cause: warning.AddressUnbound, Address: f.Virtual})
+	}
+	return out
+}
+
+func sharesAddress(f Facts) []warning.Warning {
+	if len(f.State.Shares) == 0 {
+		return nil
+	}
+	return ShareWarnings(f.State.NodesByName(), f.Virtual != "")
+}
+
+// ShareWarnings says why clients of an exported share may not find it. virtual tells whether there is a virtual
+// address.
+func ShareWarnings(nodes []catalog.Node, virtual bool) []warning.Warning {
+	var gap warning.NFSGap
+	ports := map[uint16]bool{}
+	for _, n := range nodes {
+		switch a, err := netip.ParseAddrPort(n.NFS); {
+		case n.Witness:
+		case err != nil:
+			gap.Without = append(gap.Without, n.Name)
+		default:
+			ports[a.Port()] = true
+		}
+	}
+	switch {
+	case len(ports) == 0:
+		gap.Cause = warning.NFSNowhere
+	case len(gap.Without) > 0:
+		gap.Cause = warning.NFSPartly
+	case virtual && len(ports) > 1:
+		gap.Cause = warning.NFSPorts
+	default:
+		return nil
+	}
+	return only(warning.SharesAddress.About(warning.Cluster(), gap))
+}

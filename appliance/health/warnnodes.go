@@ -1,0 +1,109 @@
+package health
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/warning"
+)
+
+// This file has the rules for warnings about nodes and their machines.
+
+func twoVoters(f Facts) []warning.Warning {
+	if f.Votes != 2 {
+		return nil
+	}
+	return only(warning.TwoVoters.About(warning.Cluster(), warning.Voters{StorageNodes: f.StorageNodes()}))
+}
+
+func noLeader(f Facts) []warning.Warning {
+	if !f.Leader.IsZero() {
+		return nil
+	}
+	e := warning.Election{Voters: f.Votes, Lacking: f.Votes/2 + 1, LookedFor: f.LookedFor,
+		NoCatalog: f.State.Cluster.IsZero()}
+	for _, n := range f.Nodes {
+		if n.Votes && n.State == Dead {
+			e.Away = append(e.Away, n.Name)
+		} else if n.Votes {
+			e.Lacking = max(e.Lacking-1, 0)
+		}
+		if n.Faulty() && n.Role == Storage {
+			e.Unfit = append(e.Unfit, warning.Unfit{Node: n.Name, Error: n.Fault()})
+		}
+	}
+	return only(warning.NoLeader.About(warning.Cluster(), e))
+}
+
+func nodesAway(f Facts) (out []warning.Warning) {
+	for _, n := range f.Nodes {
+		if n.State == Dead || n.State == NotJoined {
+			out = append(out, warning.NodeAway.About(warning.Node(n.Name),
+				warning.Absence{NotJoined: n.State == NotJoined}))
+		}
+	}
+	return out
+}
+
+// answered returns the nodes that have said how their machines are.
+func (f Facts) answered() []Node {
+	return slices.DeleteFunc(slices.Clone(f.Nodes), func(n Node) bool { return n.Machine == nil })
+}
+
+// StateNearlyFull tells whether a state directory may soon have no room for the catalog: less than 512 MiB are free
+// or, on a small disk, less than a fifth.
+func StateNearlyFull(size, free int64) bool { return free < min(512<<20, size/5) }
+
+func stateDisks(f Facts) (out []warning.Warning) {
+	for _, n := range f.answered() {
+		m := n.Machine
+		d := warning.StateDirectory{Path: m.State, Free: m.Free, Error: m.Fault, Since: m.Since}
+		switch {
+		case m.Gone:
+			d.Cause = warning.StateGone
+		case m.Full:
+			d.Cause = warning.StateFull
+		case m.Fault != "":
+			d.Cause = warning.StateFails
+		case StateNearlyFull(m.Size, m.Free):
+			d.Cause = warning.StateLow
+		default:
+			continue
+		}
+		out = append(out, warning.StateDisk.About(warning.Node(n.Name), d))
+	}
+	return out
+}
+
+// mayDiffer is by how much clocks may differ without a warning. NTP keeps them closer, and a question takes less time.
+const mayDiffer = 10 * time.Second
+
+// clocksApart finds the nodes whose clocks differ from those of most nodes. Of two nodes it is not known which one is
+// wrong, so the one that is ahead is compared with the other.
+func clocksApart(f Facts) (out []warning.Warning) {
+	nodes := f.answered()
+	slices.SortStableFunc(nodes, func(a, b Node) int { return cmp.Compare(a.Machine.Ahead, b.Machine.Ahead) })
+	for _, n := range nodes {
+		middle := nodes[(len(nodes)-1)/2]
+		d := n.Machine.Ahead - middle.Machine.Ahead
+		if d.Abs() <= mayDiffer {
+			continue
+		}
+		offset := warning.Offset{Seconds: int64(d.Round(time.Second) / time.Second)}
+		if len(nodes) == 2 {
+			offset.Of = middle.Name
+		}
+		out = append(out, warning.Clock.About(warning.Node(n.Name), offset))
+	}
+	return out
+}
+
+func powerFaults(f Facts) (out []warning.Warning) {
+	for _, n := range f.answered() {
+		if says := n.Machine.Power; says != "" {
+			out = append(out, warning.Power.About(warning.Node(n.Name), warning.Report{Says: says}))
+		}
+	}
+	return out
+}

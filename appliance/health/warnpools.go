@@ -1,0 +1,166 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/warning"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// This file has the rules for warnings about pools.
+
+// A threshold is the value at which a warning begins or becomes worse, and the one at which that ends. They differ,
+// because free space goes up and down, and people would be told again and again.
+type threshold struct{ begins, ends int64 }
+
+// at returns the value that applies. reached says that people were told that the threshold was reached.
+func (t threshold) at(reached bool) int64 {
+	if reached {
+		return t.ends
+	}
+	return t.begins
+}
+
+// These are the thresholds of the warnings about space.
+var (
+	almostFull = threshold{50, 25}   // the part of a pool that is free: a 50th, a 25th
+	quiteFull  = threshold{200, 100} // the same, for the higher severity
+	soonFull   = threshold{14, 18}   // days; it takes about as long to buy a disk
+	atOnceFull = threshold{3, 5}     // days, for the higher severity
+	believed   = threshold{25, 30}   // percent; with more free space the forecast is not believed
+)
+
+func (f Facts) subjectOf(p Pool) warning.Subject { return warning.Pool(p.Path, f.NodeName(p.Node)) }
+
+// told returns what people were told about a pool, perhaps by an earlier leader.
+func (f Facts) told(kind warning.Kind, p Pool) (w warning.Warning, ok bool) {
+	for _, a := range f.State.Alarms {
+		if a.Kind != string(kind) {
+			continue
+		}
+		if w := warning.OfAlarm(a); w.Subject == f.subjectOf(p) {
+			return w, true
+		}
+	}
+	return w, false
+}
+
+func withoutPool(f Facts) (out []warning.Warning) {
+	for _, n := range f.Nodes {
+		if n.Role == Storage && n.State != NotJoined && len(n.Pools) == 0 && !f.State.Cluster.IsZero() {
+			out = append(out, warning.NoPool.About(warning.Node(n.Name), warning.None{}))
+		}
+	}
+	return out
+}
+
+func poolsFailed(f Facts) (out []warning.Warning) {
+	for _, p := range f.Pools() {
+		if !p.Works() {
+			out = append(out, warning.PoolFailed.About(f.subjectOf(p),
+				warning.DiskFault{Error: p.Error, Since: p.Since}))
+		}
+	}
+	return out
+}
+
+// isAlmostFull tells whether people are to be warned that a pool is almost full.
+func (f Facts) isAlmostFull(p Pool) bool {
+	_, told := f.told(warning.PoolFull.Kind, p)
+	return p.State == PoolOK && p.Size > 0 && p.Free < p.Size/almostFull.at(told)
+}
+
+// poolsFull finds pools that are almost full. While the state of a pool is not known, for example because its node is
+// starting, the previous warning stays.
+func poolsFull(f Facts) (out []warning.Warning) {
+	for _, p := range f.Pools() {
+		switch was, told := f.told(warning.PoolFull.Kind, p); {
+		case told && p.State == PoolUnknown:
+			out = append(out, was)
+		case f.isAlmostFull(p):
+			out = append(out, warning.PoolFull.About(f.subjectOf(p),
+				warning.FreeSpace{Free: p.Free, Urgent: p.Free < p.Size/quiteFull.at(was.Severity > 1)}))
+		}
+	}
+	return out
+}
+
+// poolsFilling finds pools that will soon be full if they go on filling as they do. While there is no forecast, the
+// previous warning stays.
+func poolsFilling(f Facts) (out []warning.Warning) {
+	for _, p := range f.Pools() {
+		switch was, told := f.told(warning.PoolFills.Kind, p); {
+		case !p.Works():
+		case p.DaysLeft == nil || p.Growth == nil:
+			if told {
+				out = append(out, was)
+			}
+		case *p.DaysLeft < 0 || *p.DaysLeft > soonFull.at(told) || p.Free > p.Size/100*believed.at(told):
+		case told || !f.isAlmostFull(p): // otherwise another warning says enough
+			out = append(out, warning.PoolFills.About(f.subjectOf(p), warning.Forecast{Days: *p.DaysLeft,
+				Growth: *p.Growth, Free: p.Free, Urgent: *p.DaysLeft <= atOnceFull.at(was.Severity > 1)}))
+		}
+	}
+	return out
+}
+
+func poolsMisplaced(f Facts) (out []warning.Warning) {
+	for _, p := range f.Pools() {
+		if p.Warning != "" {
+			out = append(out, warning.PoolPlace.About(f.subjectOf(p), warning.Report{Says: p.Warning}))
+		}
+	}
+	return out
+}
+
+// draining says how many replicas are left on the nodes and pools that are being drained, and what they wait for.
+func draining(f Facts) (out []warning.Warning) {
+	for _, n := range f.Nodes {
+		if n.Draining {
+			out = append(out, warning.Draining.About(warning.Node(n.Name), f.drain(n, ids.Pool{})))
+			continue
+		}
+		for _, p := range n.Pools {
+			if p.Draining {
+				out = append(out, warning.Draining.About(f.subjectOf(p), f.drain(n, p.ID)))
+			}
+		}
+	}
+	return out
+}
+
+// drain describes the replicas that have to leave a node. It looks for room only for those in one pool, or for all if
+// pool is zero. Nobody serves the volumes in the trash, so their replicas do not move.
+func (f Facts) drain(n Node, pool ids.Pool) (d warning.Drain) {
+	mustLeave := func(r catalog.Place) bool {
+		p, _ := f.On(r)
+		return r.Node == n.ID && (n.Draining || p.Draining)
+	}
+	for _, v := range f.State.AllVolumes() {
+		i := slices.IndexFunc(v.Replicas, mustLeave)
+		if i < 0 {
+			continue
+		}
+		d.Left++
+		if (pool.IsZero() || v.Replicas[i].Pool == pool) && f.lacksRoom(v, n.ID) {
+			d.NoRoom, d.Largest = append(d.NoRoom, v.Name), max(d.Largest, v.Size)
+		}
+	}
+	for _, t := range f.State.Trash {
+		if slices.ContainsFunc(t.Volume.Replicas, mustLeave) {
+			d.Trash = append(d.Trash, t.Volume.Name)
+		}
+	}
+	slices.Sort(d.Trash)
+	return d
+}
+
+// lacksRoom tells whether a volume's replica has to stay on a node, because no other node has room for it.
+func (f Facts) lacksRoom(c catalog.Volume, n ids.Node) bool {
+	v := Volume{ID: c.ID, Size: c.Size} // Facts.Volumes lacks the deleted volumes that clones need
+	for _, p := range c.Replicas {
+		v.Replicas = append(v.Replicas, Replica{Place: p})
+	}
+	return !c.Leaves(n) && len(f.NodesWithRoom(v)) == 0
+}

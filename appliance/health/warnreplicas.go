@@ -1,0 +1,118 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/warning"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
+)
+
+// This file has the rules for warnings about the copies of volumes.
+
+// replicasMissing finds volumes with fewer good replicas than they should have. Until the upgrade is finished, it is
+// not known how many they should have. Then a volume with a single replica gets a warning if another node has a pool.
+func replicasMissing(f Facts) (out []warning.Warning) {
+	withPools := 0
+	for _, n := range f.Nodes {
+		if len(n.Pools) > 0 {
+			withPools++
+		}
+	}
+	for _, v := range f.Volumes {
+		c := warning.Copies{Of: len(v.Replicas) + v.Missing()}
+		for _, r := range v.Replicas {
+			if p, _ := f.On(r.Place); r.State == InSync && !p.Sick() {
+				c.InSync++
+			}
+		}
+		switch {
+		case v.Restored:
+			continue
+		case v.Missing() > 0:
+			c.Cause = warning.CopyMissing
+			if nodes := f.NodesWithRoom(v); len(nodes) > 0 {
+				c.RoomOn = nodes[0]
+			}
+		case c.InSync < len(v.Replicas):
+			c.Cause = warning.CopyBehind
+		case v.Wanted == 0 && len(v.Replicas) == 1 && withPools > 1:
+			c.Cause = warning.CopyAlone
+		default:
+			continue
+		}
+		out = append(out, warning.ReplicaMissing.About(warning.Volume(v.Name), c))
+	}
+	return out
+}
+
+// snapshotsLacking finds snapshots that have fewer copies than their volume has replicas in sync. Other warnings tell
+// of replicas that are not in sync.
+func snapshotsLacking(f Facts) (out []warning.Warning) {
+	missed := map[ids.Volume][]controller.MissedStatus{}
+	for _, v := range f.Controller.Volumes {
+		missed[v.Volume] = v.Missed
+	}
+	for _, v := range f.Volumes {
+		var t warning.Transfer
+		members := len(f.State.Volumes[v.ID].InSync)
+		if m := missed[v.ID]; len(m) > 0 {
+			t = warning.Transfer{To: f.NodeName(m[0].Node), WaitsForRoom: m[0].WaitsForRoom,
+				Error: m[0].Err}
+		} else if !slices.ContainsFunc(f.State.Snapshots[v.ID], func(x catalog.Snapshot) bool {
+			return !x.Hidden && len(x.Whole) < members
+		}) {
+			continue
+		}
+		out = append(out, warning.SnapshotCopies.About(warning.Volume(v.Name), t))
+	}
+	return out
+}
+
+// leftovers finds replicas that no volume uses. If the catalog was restored, an unknown volume may be newer than the
+// backup.
+func leftovers(f Facts) (out []warning.Warning) {
+	for _, l := range f.Controller.Leftovers {
+		name, a := l.Volume.String(), warning.Leftover{Unknown: true, Adoptable: f.State.Base != 0 && l.Whole}
+		if v, ok := f.State.Volumes[l.Volume]; ok {
+			name, a = v.Name, warning.Leftover{}
+		}
+		out = append(out, warning.LeftoverReplica.About(warning.Replica(name, f.NodeName(l.Node)), a))
+	}
+	return out
+}
+
+// resyncsHeld reminds of a pause or a limit for resyncs, which an admin may have forgotten.
+func resyncsHeld(f Facts) (out []warning.Warning) {
+	if f.State.Resync.Paused {
+		out = append(out, warning.ResyncHeld.About(warning.Cluster(), warning.Hold{Paused: true}))
+	}
+	if limit := f.State.Resync.Limit; limit > 0 {
+		out = append(out, warning.ResyncHeld.About(warning.Cluster(), warning.Hold{Limit: limit}))
+	}
+	return out
+}
+
+// LongChain is the length from which on a chain of clones is shortened (docs/adr/short-chains.md).
+const LongChain = 5
+
+// ChainLeft returns what State.Chain will return when the flattens that are under way have ended.
+func ChainLeft(st *catalog.State, v catalog.Volume) (n int) {
+	for ; v.Source != nil && !v.Flatten && n <= catalog.MaxChain; n++ {
+		v = st.Volumes[v.Source.Volume]
+	}
+	return n
+}
+
+// longChains finds the last clones of long chains that are not being shortened.
+func longChains(f Facts) (out []warning.Warning) {
+	all := f.State.VolumesByName()
+	for _, v := range all {
+		isItsClone := func(c catalog.Volume) bool { return c.Source != nil && c.Source.Volume == v.ID }
+		if ChainLeft(f.State, v) >= LongChain && !slices.ContainsFunc(all, isItsClone) {
+			out = append(out, warning.CloneChain.About(warning.Volume(v.Name), warning.Chain{Clones: f.State.Chain(v)}))
+		}
+	}
+	return out
+}

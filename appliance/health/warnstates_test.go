@@ -1,0 +1,316 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
+)
+
+// site is a cluster that a test changes. It begins with the storage nodes a and b, which have a pool each, and the
+// witness w. Node a leads, and nothing is wrong.
+type site struct{ Facts }
+
+func newSite() *site {
+	s := &site{Facts{Now: time.Date(2026, 12, 20, 1, 2, 3, 0, time.UTC), State: catalog.Empty(), Self: ids.Node{1},
+		Leader: ids.Node{1}, Leading: true, Votes: 3}}
+	s.State.Cluster, s.State.Leader, s.State.Upgraded = ids.Cluster{1}, s.Leader, catalog.Version
+	s.State.Snapshots, s.State.Trash = map[ids.Volume][]catalog.Snapshot{}, map[ids.Volume]catalog.Trashed{}
+	for i, name := range []string{"a", "b", "w"} {
+		n := Node{ID: ids.Node{byte(i + 1)}, Name: name, Role: Witness, State: Alive, Votes: true, Release: "1.2.0",
+			Machine: &Machine{State: "/s", Size: 10 << 30, Free: 5 << 30, Clock: s.Now}}
+		if name != "w" {
+			n.Role, n.NFS, n.Virtual = Storage, "192.0.2.1:2049", &VirtualView{}
+			n.Pools = []Pool{{ID: ids.Pool(n.ID), Node: n.ID, Path: "/p", Size: 1000 << 30, Free: 500 << 30,
+				State: PoolOK}}
+		}
+		s.Nodes = append(s.Nodes, n)
+	}
+	return s
+}
+
+func (s *site) node(i int) *Node { return &s.Nodes[i] }
+func (s *site) pool(i int) *Pool { return &s.Nodes[i].Pools[0] }
+
+// volume adds a volume that is served. Its replicas are in these states, on a and then on b.
+func (s *site) volume(name string, states ...ReplicaState) *Volume {
+	v := Volume{ID: ids.Volume{byte(len(s.State.Volumes) + 1)}, Name: name, Size: 100 << 30, Wanted: len(states),
+		State: controller.Serving}
+	c := catalog.Volume{ID: v.ID, Name: name, Size: v.Size, Wanted: v.Wanted}
+	for i, state := range states {
+		p := catalog.Place{Node: s.node(i).ID, Pool: s.pool(i).ID}
+		v.Replicas, c.Replicas = append(v.Replicas, Replica{Place: p, State: state}), append(c.Replicas, p)
+		if state == InSync {
+			c.InSync = append(c.InSync, p)
+		}
+	}
+	s.Volumes, s.State.Volumes[v.ID] = append(s.Volumes, v), c
+	return &s.Volumes[len(s.Volumes)-1]
+}
+
+// record changes the catalog's record of a volume.
+func (s *site) record(v *Volume, change func(*catalog.Volume)) {
+	c := s.State.Volumes[v.ID]
+	change(&c)
+	s.State.Volumes[v.ID] = c
+}
+
+// deletedSource adds a deleted volume on b, and a clone of it.
+func (s *site) deletedSource() ids.Volume {
+	id := ids.Volume{99}
+	s.record(s.volume("web", InSync, InSync), func(c *catalog.Volume) { c.Source = &catalog.Source{Volume: id} })
+	s.State.Volumes[id] = catalog.Volume{ID: id, Name: "gold", Hidden: &catalog.Hidden{},
+		InSync: []catalog.Place{{Node: s.node(1).ID, Pool: s.pool(1).ID}}}
+	return id
+}
+
+// shares exports a share. nfs has the addresses at which a and b listen.
+func (s *site) shares(nfs ...string) {
+	s.State.Shares = map[ids.Volume]catalog.ShareExport{{1}: {}}
+	s.node(0).NFS, s.node(1).NFS = nfs[0], nfs[1]
+}
+
+// facts enters the nodes in the catalog, and returns the facts.
+func (s *site) facts() Facts {
+	for _, n := range s.Nodes {
+		c := catalog.Node{ID: n.ID, Name: n.Name, Witness: n.Role == Witness, NFS: n.NFS, Version: catalog.Version,
+			Draining: n.Draining}
+		for _, p := range n.Pools {
+			c.Pools = append(c.Pools, catalog.Pool{ID: p.ID, Path: p.Path, Draining: p.Draining})
+		}
+		s.State.Nodes[n.ID] = c
+	}
+	return s.Facts
+}
+
+// troubled is a state of a cluster.
+type troubled struct {
+	name   string
+	change func(*site)
+}
+
+func (c troubled) facts() Facts {
+	s := newSite()
+	c.change(s)
+	return s.facts()
+}
+
+// troubledStates returns states in which each rule finds each variant of its warning.
+func troubledStates() []troubled {
+	return slices.Concat(nodeStates(), networkStates(), poolStates(), volumeStates(), clusterStates())
+}
+
+func nodeStates() []troubled {
+	return []troubled{
+		{"all is well", func(s *site) { s.volume("vm1", InSync, InSync) }},
+		{"two storage nodes", func(s *site) { s.Nodes, s.Votes = s.Nodes[:2], 2 }},
+		{"a storage node and a witness", func(s *site) { s.Nodes, s.Votes = slices.Delete(s.Nodes, 1, 2), 2 }},
+		{"an election", func(s *site) { s.Leader = ids.Node{} }},
+		{"no majority", func(s *site) {
+			s.Leader, s.node(1).State, s.node(2).State = ids.Node{}, Dead, Dead
+		}},
+		{"alone after a start", func(s *site) {
+			s.Leader, s.State.Cluster, s.Votes, s.LookedFor = ids.Node{}, ids.Cluster{}, 5, []string{"b:1", "w:1"}
+			s.node(1).State, s.node(2).State, s.node(0).Pools = Dead, Dead, nil
+		}},
+		{"no node can lead", func(s *site) {
+			s.Leader, s.node(0).Machine.Full, s.node(1).Machine.Gone = ids.Node{}, true, true
+		}},
+		{"a restored catalog", func(s *site) {
+			s.node(1).State, s.node(1).Release, s.node(1).Pools = NotJoined, "1.1.0", nil
+			s.volume("vm1", NotKnown).Restored = true
+		}},
+		{"state directories", func(s *site) {
+			s.node(0).Machine.Free = 400 << 20
+			s.node(1).Machine.Fault, s.node(1).Machine.Since = "the disk fails: input/output error", s.Now
+			s.node(2).Machine.Size, s.node(2).Machine.Free = 200<<20, 60<<20 // that is normal for a small disk
+		}},
+		{"clocks that are close", func(s *site) { s.node(1).Machine.Ahead = 3 * time.Second }},
+		{"clocks of three nodes", func(s *site) {
+			s.node(0).Machine.Ahead, s.node(1).Machine.Ahead = time.Hour, -11*time.Second
+		}},
+		{"clocks of two nodes", func(s *site) { s.node(1).Machine.Ahead, s.node(2).Machine = -time.Hour, nil }},
+		{"a UPS", func(s *site) { s.node(1).Machine.Power = "the UPS u is on battery" }},
+	}
+}
+
+func networkStates() []troubled {
+	link := func(from, to, network, atFault string) NarrowLink {
+		return NarrowLink{From: from, To: to, Network: network, Lost: 9000, Passes: 1500, AtFault: atFault}
+	}
+	return []troubled{
+		{"narrow links", func(s *site) {
+			s.NarrowLinks = []NarrowLink{link("a", "b", "replicas", ""), link("b", "a", "replicas", ""),
+				link("w", "a", "hosts", "")}
+		}},
+		{"a narrow port", func(s *site) {
+			s.NarrowLinks = []NarrowLink{link("a", "b", "cluster", "b"), link("b", "a", "cluster", "b"),
+				link("w", "b", "cluster", "b")}
+		}},
+		{"faults of the virtual address", func(s *site) {
+			*s.node(0).Virtual = VirtualView{Portal: "192.0.2.9:3260", Fault: "another host has it"}
+			*s.node(1).Virtual = VirtualView{Portal: "192.0.2.9:3260", Outside: true,
+				Fault: "it is outside the networks of its interface eth0"}
+		}},
+		{"virtual addresses that differ", func(s *site) { s.node(0).Virtual.Portal = "192.0.2.9:3260" }},
+		{"no node has the virtual address", func(s *site) { s.Virtual, s.Unbound = "192.0.2.9:3260", true }},
+		{"no NFS", func(s *site) { s.shares("", "") }},
+		{"NFS on one node", func(s *site) { s.shares("192.0.2.1:2049", "") }},
+		{"NFS on two ports", func(s *site) { s.shares("192.0.2.1:2049", "192.0.2.2:2050"); s.Virtual = "v" }},
+	}
+}
+
+func poolStates() []troubled {
+	fills := func(p *Pool, free, days int64) { p.Free, p.Growth, p.DaysLeft = free<<30, new(int64(10<<30)), &days }
+	return []troubled{
+		{"no pool", func(s *site) { s.node(1).Pools = nil }},
+		{"pools that are not open", func(s *site) {
+			s.pool(0).State, s.pool(1).State, s.pool(1).Error = PoolAbsent, PoolFailed, "it is damaged"
+		}},
+		{"a disk that hangs", func(s *site) {
+			s.pool(0).State, s.pool(0).Error, s.pool(0).Since = PoolFailed, "the disk hangs", s.Now
+			s.volume("vm1", InSync, InSync)
+			s.volume("vm2", InSync)
+		}},
+		{"full pools", func(s *site) {
+			fills(s.pool(0), 19, 1)
+			s.pool(1).Path, s.pool(1).Free = "/mnt/disk 1", 5<<20
+		}},
+		{"pools that fill", func(s *site) { fills(s.pool(0), 100, 10); fills(s.pool(1), 25, 1) }},
+		{"pools that fill slowly, or have much room", func(s *site) {
+			fills(s.pool(0), 99, 99)
+			fills(s.pool(1), 900, 3)
+		}},
+		{"a pool in memory", func(s *site) { s.pool(0).Warning = "it is in memory" }},
+		{"a drain with room", func(s *site) { s.node(0).Draining = true; s.volume("vm1", InSync) }},
+		{"a drain without room", func(s *site) {
+			s.node(0).Draining = true
+			s.volume("vm1", InSync, InSync)
+			s.volume("vm2", InSync, InSync)
+		}},
+		{"a drained node and an empty pool", func(s *site) { s.node(0).Draining, s.pool(1).Draining = true, true }},
+		{"an evacuation with volumes in the trash", func(s *site) {
+			s.pool(0).Draining = true
+			places := s.State.Volumes[s.volume("vm1", InSync, InSync).ID].Replicas
+			for i := range byte(10) {
+				s.State.Trash[ids.Volume{50 + i}] = catalog.Trashed{
+					Volume: catalog.Volume{Name: fmt.Sprint("old", i), Replicas: places}}
+			}
+		}},
+	}
+}
+
+func volumeStates() []troubled {
+	missed := func(s *site, name string, m controller.MissedStatus) {
+		m.Node = s.node(1).ID
+		s.Controller.Volumes = append(s.Controller.Volumes,
+			controller.VolumeStatus{Volume: s.volume(name, InSync, InSync).ID, Missed: []controller.MissedStatus{m}})
+	}
+	chosen := func(s *site, v *Volume, n ids.Node) ids.Volume {
+		s.record(v, func(c *catalog.Volume) { c.Server = n })
+		return v.ID
+	}
+	return []troubled{
+		{"a dead node with many volumes", func(s *site) {
+			s.node(1).State = Dead
+			for i := range 6 {
+				s.volume(fmt.Sprint("vm", i), InSync, Unreachable)
+			}
+		}},
+		{"missing replicas", func(s *site) {
+			s.volume("alone", InSync).Wanted = 0
+			s.volume("moves", InSync, Resyncing).Wanted = 1
+			s.Volumes[1].Replicas[0].Future = Moves
+			s.volume("one", InSync)
+			s.volume("three", InSync, InSync).Wanted = 3
+			s.volume("two", InSync).Wanted = 2
+		}},
+		{"snapshots that lack copies", func(s *site) {
+			missed(s, "vm1", controller.MissedStatus{})
+			missed(s, "vm2", controller.MissedStatus{WaitsForRoom: true})
+			missed(s, "vm3", controller.MissedStatus{Err: "no answer in time"})
+			s.State.Snapshots[s.volume("vm4", InSync, InSync).ID] = []catalog.Snapshot{{}}
+			s.State.Snapshots[s.volume("vm5", InSync, InSync).ID] = []catalog.Snapshot{{Hidden: true}}
+		}},
+		{"volumes that wait", func(s *site) {
+			s.volume("db", InSync, InSync).Holding = "no replica takes writes"
+			for i := range 3 {
+				v := s.volume(fmt.Sprint("vm", i), InSync, InSync)
+				v.State, v.Reason = controller.Waits, "waits for node b"
+			}
+		}},
+		{"hosts without a path", func(s *site) {
+			b := catalog.Node{Name: "b", Portal: "192.0.2.2:3260"}
+			s.Stranded = []Stranding{{Volume: "vm1", Server: b, Hosts: []string{"h1"}},
+				{Volume: "vm2", Server: b, Hosts: []string{"h1", "h2"}, Leads: true}}
+		}},
+		{"a host that ignores the virtual address", func(s *site) {
+			s.Virtual = "192.0.2.9:3260"
+			s.Stranded = []Stranding{{Volume: "vm1", Server: catalog.Node{Name: "a"}, Hosts: []string{"h1"},
+				Leads: true}}
+		}},
+		{"chosen servers", func(s *site) {
+			s.Virtual = "192.0.2.9:3260"
+			chosen(s, s.volume("vm1", InSync), ids.Node{9})
+			chosen(s, s.volume("vm2", InSync), s.node(1).ID)
+			id := chosen(s, s.volume("vm3", InSync, InSync), s.node(1).ID)
+			s.State.Exports[id] = catalog.Export{Volume: id}
+			id = chosen(s, s.volume("vm4", InSync, InSync), s.node(1).ID)
+			s.State.Maps = map[ids.Volume][]catalog.Mapping{id: {{Host: "h1"}}}
+			chosen(s, s.volume("vm5", InSync, InSync), s.node(1).ID)
+			id = chosen(s, s.volume("vm6", InSync, InSync), s.Leader)
+			s.State.Exports[id] = catalog.Export{Volume: id}
+		}},
+		{"a chain of clones", func(s *site) {
+			last := s.volume("c0", InSync).ID
+			for i := range 6 {
+				v := s.volume(fmt.Sprint("c", i+1), InSync)
+				s.record(v, func(c *catalog.Volume) { c.Source = &catalog.Source{Volume: last} })
+				last = v.ID
+			}
+		}},
+		{"a deleted source that works", func(s *site) { s.deletedSource() }},
+		{"a deleted source that waits", func(s *site) {
+			s.Controller.Volumes = []controller.VolumeStatus{{Volume: s.deletedSource(), State: controller.Waits,
+				Reason: "its mirror ended"}}
+		}},
+		{"a deleted source on a dead node", func(s *site) { s.deletedSource(); s.node(1).State = Dead }},
+		{"a deleted source without a disk", func(s *site) { s.deletedSource(); s.pool(1).State = PoolAbsent }},
+		{"a deleted source without a leader", func(s *site) {
+			s.deletedSource()
+			s.node(1).State, s.Leader = Dead, ids.Node{}
+		}},
+		{"leftovers", func(s *site) {
+			s.State.Base = 5
+			s.Controller.Leftovers = []controller.LeftoverStatus{{Node: s.Leader, Volume: ids.Volume{77}},
+				{Node: s.Leader, Volume: ids.Volume{78}, Whole: true}}
+			for i := range 4 {
+				s.Controller.Leftovers = append(s.Controller.Leftovers,
+					controller.LeftoverStatus{Node: s.node(1).ID, Volume: s.volume(fmt.Sprint("vm", i), InSync).ID})
+			}
+		}},
+		{"names that differ in case", func(s *site) { s.Twins = []Twin{{"VM1", "vm1"}} }},
+	}
+}
+
+func clusterStates() []troubled {
+	return []troubled{
+		{"backups", func(s *site) {
+			s.node(0).Machine.NoBackup, s.node(1).Machine.Backup = "the disk is full", s.Now.Add(-100*time.Hour)
+			s.BackupsOpenTo = "backup.example.com"
+		}},
+		{"a catalog that fills", func(s *site) { s.CatalogFilled = 0.806 }},
+		{"resyncs that are held", func(s *site) { s.State.Resync = catalog.Resync{Paused: true, Limit: 50 << 20} }},
+		{"two releases", func(s *site) { s.node(1).Release, s.node(2).Release = "1.1.0", "1.2.0+ab" }},
+		{"an upgrade", func(s *site) { s.State.Upgraded = catalog.Version - 1 }},
+		{"exposed keys", func(s *site) { s.State.Keys.Exposed = []string{"c"} }},
+		{"exposed keys of a name that is in use", func(s *site) { s.State.Keys.Exposed = []string{"B", "c"} }},
+		{"new keys", func(s *site) { s.State.Keys.Change = &catalog.KeyChange{} }},
+		{"new keys that wait", func(s *site) {
+			s.State.Keys.Change, s.KeysWaitFor = &catalog.KeyChange{}, []string{"a", "b", "w"}
+		}},
+	}
+}

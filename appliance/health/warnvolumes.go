@@ -1,0 +1,145 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/warning"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
+)
+
+// This file has the rules for warnings about volumes that hosts cannot use as they should.
+
+func volumesWaiting(f Facts) (out []warning.Warning) {
+	for _, v := range f.Volumes {
+		var w warning.Wait
+		switch f.Standstill(v) {
+		case Works:
+			continue
+		case NotServed:
+			w = warning.Wait{Cause: warning.NotServed, Reason: v.Reason}
+		case Holds:
+			w = warning.Wait{Cause: warning.HoldsIO, Reason: v.Holding}
+		case WillWait:
+			w = warning.Wait{Cause: warning.WillWait, Reason: f.OutOfReach(v)}
+		}
+		out = append(out, warning.VolumeWaits.About(warning.Volume(v.Name), w))
+	}
+	return out
+}
+
+func (s Stranding) args(virtual string) warning.Stranded {
+	return warning.Stranded{Hosts: s.Hosts, Server: s.Server.Name, Portal: s.Server.Portal, Leads: s.Leads,
+		Virtual: virtual}
+}
+
+func hostsStranded(f Facts) (out []warning.Warning) {
+	for _, s := range f.Stranded {
+		out = append(out, warning.HostPath.About(warning.Volume(s.Volume), s.args(f.Virtual)))
+	}
+	return out
+}
+
+// WithOnePath returns the hosts that reach a volume at one address only: the virtual address, or the node to which
+// they are redirected. virtual tells whether there is a virtual address; without one, hosts use all nodes by default.
+func WithOnePath(st *catalog.State, v ids.Volume, virtual bool) (out []warning.OnePath) {
+	usesOne := func(paths string) bool { return paths != catalog.PathsNodes && (paths != "" || virtual) }
+	if e, ok := st.Exports[v]; ok && usesOne(e.Paths) {
+		out = append(out, "")
+	}
+	for _, m := range st.Maps[v] {
+		if usesOne(st.Hosts[m.Host].Paths) {
+			out = append(out, warning.OnePath(m.Host))
+		}
+	}
+	return out
+}
+
+// LastingObstacle returns what prevents the node that an admin has chosen from serving a volume until a person changes
+// something.
+func LastingObstacle(st *catalog.State, v catalog.Volume, virtual bool) (o warning.Obstacle, found bool) {
+	if v.Server.IsZero() {
+		return o, false
+	}
+	n, there := st.Nodes[v.Server]
+	if !there {
+		return warning.Obstacle{Cause: warning.ServerRemoved, Chosen: v.Server.String()}, true
+	}
+	if hosts := WithOnePath(st, v.ID, virtual); len(hosts) > 0 {
+		return warning.Obstacle{Cause: warning.ServerOnePath, Chosen: n.Name, Host: hosts[0]}, true
+	}
+	return warning.Obstacle{Cause: warning.ServerNoReplica, Chosen: n.Name}, !catalog.HasNode(v.Replicas, v.Server)
+}
+
+// serversMissing finds volumes that the leader serves although an admin has chosen another node, if that does not
+// change by itself. Other warnings tell that a node is away, or that a replica is not in sync.
+func serversMissing(f Facts) (out []warning.Warning) {
+	for _, v := range f.State.VolumesByName() {
+		// A node that leads serves the volume, whatever speaks against it.
+		if o, found := LastingObstacle(f.State, v, f.Virtual != ""); found && v.Server != f.State.Leader {
+			out = append(out, warning.VolumeServer.About(warning.Volume(v.Name), o))
+		}
+	}
+	return out
+}
+
+// sourcesWaiting finds deleted volumes that clones need, and that the leader cannot look after. The clones work where
+// their replicas are, but get no new ones. While no node leads, nobody looks after any volume, and other warnings say
+// why.
+func sourcesWaiting(f Facts) (out []warning.Warning) {
+	if f.Leader.IsZero() {
+		return nil
+	}
+	clones := map[ids.Volume][]string{}
+	for _, list := range f.State.Clones() {
+		for _, c := range list {
+			clones[c.Source.Volume] = append(clones[c.Source.Volume], c.Name)
+		}
+	}
+	for _, v := range f.State.AllVolumes() {
+		if v.Hidden == nil || len(clones[v.ID]) == 0 {
+			continue
+		}
+		away, unreadable := f.unreadable(v)
+		s := warning.Source{ID: v.ID.String(), Clones: slices.Sorted(slices.Values(clones[v.ID])), Away: away,
+			Reason: WhyWaits(v.ID, f.Controller.Volumes)}
+		if unreadable || s.Reason != "" {
+			out = append(out, warning.CloneSource.About(warning.Volume(v.Name), s))
+		}
+	}
+	return out
+}
+
+// WhyWaits says what a volume waits for. It returns "" if the volume is served, or soon will be.
+func WhyWaits(v ids.Volume, all []controller.VolumeStatus) string {
+	i := slices.IndexFunc(all, func(s controller.VolumeStatus) bool { return s.Volume == v })
+	if i < 0 || all[i].State != controller.Waits && all[i].State != controller.NeedsForce {
+		return ""
+	}
+	return all[i].Reason
+}
+
+// unreadable tells whether no in-sync replica of a volume can be read, and which of them are on dead nodes then. No
+// host uses a deleted volume, so its leader does not notice by itself that the last disk has failed.
+func (f Facts) unreadable(v catalog.Volume) (away []string, so bool) {
+	for _, r := range v.InSync {
+		switch p, n := f.On(r); {
+		case n.State == Dead:
+			away = append(away, n.Name)
+		case p.Works():
+			return nil, false
+		}
+	}
+	return away, true
+}
+
+// Twin is an exported volume that has no target, because the target of another volume has the same name.
+type Twin struct{ Volume, Other string }
+
+func targetsMissing(f Facts) (out []warning.Warning) {
+	for _, t := range f.Twins {
+		out = append(out, warning.TargetName.About(warning.Volume(t.Volume), warning.Twin{Other: t.Other}))
+	}
+	return out
+}

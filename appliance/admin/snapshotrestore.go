@@ -41,6 +41,9 @@ func (b *Backend) RestoreSnapshot(ctx context.Context, request, volume, name str
 		out.Done = v.GoingBack == nil
 		return b.before(v, out), nil
 	}
+	if err := v.MayGoBack(x); err != nil {
+		return out, err
+	}
 	if out.Bytes, err = b.apart(ctx, v, x); err != nil {
 		return out, err
 	}

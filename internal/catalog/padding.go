@@ -1,5 +1,11 @@
 package catalog
 
+import (
+	"fmt"
+
+	"github.com/pmsapp/pmsapp/internal/fault"
+)
+
 // Hosts may see a volume of any size in steps of its logical block, but replicas consist of whole blocks of 4096
 // bytes. The difference is the volume's padding: DESIGN.md, "Padding".
 
@@ -30,13 +36,25 @@ func padTo(visible, least int64) (size, padding int64) {
 	return size, size - visible
 }
 
-// paddingAt returns the padding for a replica or a cut of the volume of which only the size is known. If the catalog
-// does not know the padding that belongs to this size, there is none, so that no data is hidden.
+// paddingAt returns the padding of a replica or a cut with this size. Replicas do not record their padding, and the
+// catalog knows it only for the volume's present size. For any other size the result is 0, so that no data is hidden.
 func (v Volume) paddingAt(size int64) int64 {
 	if size != v.Size {
 		return 0
 	}
 	return v.Padding
+}
+
+// MayGoBack returns an error if a restore to the snapshot could write data into the volume's padding. Hosts would not
+// see those bytes, and would find them instead of zeros when the volume grows. That can happen with a snapshot that was
+// found on a replica, because its padding is not known.
+func (v Volume) MayGoBack(x Snapshot) error {
+	if v.Padding == 0 || x.Visible() <= v.Visible() {
+		return nil
+	}
+	return fault.New(fault.Conflict,
+		fmt.Sprintf("snapshot %s has %d bytes, and %s has only %d", x.Name, x.Visible(), v.Name, v.Visible()),
+		fmt.Sprintf("pmsapp volume resize %s %d first", v.Name, x.Visible()))
 }
 
 // checkPadding returns an error if the volume cannot have its padding.

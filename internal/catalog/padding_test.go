@@ -2,8 +2,11 @@ package catalog
 
 import (
 	"bytes"
+	"fmt"
+	"strings"
 	"testing"
 
+	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -79,4 +82,21 @@ func TestPaddingRestored(t *testing.T) {
 			t.Errorf("grown by %d: hosts see %d bytes, not %d", more, got, want)
 		}
 	}
+}
+
+// TestPaddingStaysEmpty: a snapshot from a time when the volume was larger may have data where the volume has padding.
+// So the volume goes back to it only after it has grown.
+func TestPaddingStaysEmpty(t *testing.T) {
+	m, _, v := clones(t)
+	m.do(FinishUpgrade{To: PaddingSince})
+	m.do(m.grow(v.ID, v.Size+512))
+	found := FindSnapshot{Epoch: 1, Volume: v.ID, Snapshot: ids.New(), Size: 2 * v.Size, Pool: v.Replicas[0].Pool}
+	m.do(found)
+	back := GoBack{Epoch: 1, Volume: v.ID, Back: GoingBack{To: found.Snapshot, Before: m.s.Snapshots[v.ID][0].ID}}
+	err := m.s.clone().goBack(back)
+	if kind, hint := fault.Of(err); kind != fault.Conflict || !strings.Contains(hint, fmt.Sprint(v.Size+SizeStep)) {
+		t.Fatalf("%v (%s)", err, hint)
+	}
+	m.do(m.grow(v.ID, v.Size+SizeStep))
+	m.do(back)
 }

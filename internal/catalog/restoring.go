@@ -62,8 +62,12 @@ func (s *State) goBack(b GoBack) error {
 		b.Back.Before = v.GoingBack.Before
 	}
 	for _, id := range []ids.ID{b.Back.To, b.Back.Before} {
-		if _, _, err := s.changeSnapshot(b.Epoch, v.ID, id); err != nil {
+		x, _, err := s.changeSnapshot(b.Epoch, v.ID, id)
+		if err != nil {
 			return fmt.Errorf("%s: %w", v.Name, err)
+		}
+		if err := v.MayGoBack(x); err != nil {
+			return err
 		}
 	}
 	s.endOutcomes(v.ID) // they describe writes that are undone now

@@ -12,6 +12,11 @@ func (c *Client) Volume(ctx context.Context, name string) (Volume, error) {
 	return getVolume.ask(ctx, c, name)
 }
 
+// VolumeWithSessions returns one volume, with the sessions through which hosts can use it now.
+func (c *Client) VolumeWithSessions(ctx context.Context, name string) (Volume, error) {
+	return getVolume.with(sessionsQuery{Sessions: true}).ask(ctx, c, name)
+}
+
 // Capacity tells how much space there is for volumes with so many replicas, 1 to 3.
 func (c *Client) Capacity(ctx context.Context, replicas int) (Capacity, error) {
 	return getCapacity.with(capacityQuery{uint64(replicas)}).ask(ctx, c)

@@ -21,6 +21,7 @@ type API interface {
 
 	Volumes(ctx context.Context, p api.Page) ([]api.Volume, error)
 	Volume(ctx context.Context, name string) (api.Volume, error)
+	VolumeWithSessions(ctx context.Context, name string) (api.Volume, error)
 	CreateVolume(ctx context.Context, v api.NewVolume) (api.Volume, error)
 	CreateClone(ctx context.Context, c api.NewClone) (api.Volume, error)
 	ResizeVolume(ctx context.Context, name string, s api.NewSize) (api.Volume, error)

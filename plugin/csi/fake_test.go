@@ -176,6 +176,14 @@ func (f *fakeCluster) Export(_ context.Context, l api.NewLUN) (api.LUN, error) {
 	return *v.LUN, nil
 }
 
+func (f *fakeCluster) VolumeWithSessions(ctx context.Context, name string) (api.Volume, error) {
+	v, err := f.Volume(ctx, name)
+	if f.loggedIn != "" {
+		v.Sessions = []api.Session{{Remote: f.loggedIn + ":40000"}}
+	}
+	return v, err
+}
+
 func (f *fakeCluster) AddressGroup(_ context.Context, name string) (api.AddressGroup, error) {
 	if f.older {
 		return api.AddressGroup{}, api.Errorf(api.ErrNotFound, "", "there is no such call")

@@ -34,8 +34,13 @@ func NewNode(id NodeID, s System) *Node {
 
 // NodeGetInfo tells the orchestrator the id by which the controller recognises this node, and where the node is.
 func (n *Node) NodeGetInfo(context.Context, *csi.NodeGetInfoRequest) (*csi.NodeGetInfoResponse, error) {
+	address, ok := n.report.tell()
+	if !ok {
+		return nil, refuse(codes.Unavailable, "the iSCSI portal of pmsApp has not said yet from which address this "+
+			"node comes: look whether a node of pmsApp leads, and whether this node reaches the portal")
+	}
 	id := n.id
-	id.Address = n.report.tell()
+	id.Address = address
 	return &csi.NodeGetInfoResponse{NodeId: id.String(), AccessibleTopology: topologyOf(n.id.Name)}, nil
 }
 

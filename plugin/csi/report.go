@@ -6,17 +6,25 @@ import "sync"
 type report struct {
 	mu      sync.Mutex // guards all fields
 	address string     // the address in the node's id
+	isGuess bool       // the address is only that of the node itself, and the cluster may see another one
 	told    bool       // the orchestrator has asked for the id since it got this address
 	portal  string     // where the node has last tried to log in; empty: it has not tried
 	failed  bool       // that login has failed, and the watch has not seen that yet
 }
 
-// tell returns the address for the orchestrator.
-func (r *report) tell() string {
+// tell returns the address for the orchestrator. It returns false while the address is a guess.
+func (r *report) tell() (address string, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.told = true
-	return r.address
+	r.told = !r.isGuess
+	return r.address, r.told
+}
+
+// setGuess says whether the address is a guess.
+func (r *report) setGuess(is bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.isGuess = is
 }
 
 // isTold reports whether the orchestrator knows the present address.
@@ -26,11 +34,11 @@ func (r *report) isTold() bool {
 	return r.told
 }
 
-// move sets the address, and returns the former one.
+// move sets the address that the cluster sees, and returns the former one.
 func (r *report) move(address string) (former string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	former, r.address = r.address, address
+	former, r.address, r.isGuess = r.address, address, false
 	r.told = r.told && former == address
 	return former
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/netip"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -64,7 +65,13 @@ func (c *Controller) follow(ctx context.Context, v api.Volume, n NodeID) error {
 		return err
 	}
 	// An older node service may report another address than the cluster sees. Its pods must not lose their volume.
+	// So an open export stays open until a session shows that the address is right.
 	wasOpen := len(v.LUN.Addresses) == 0
+	if wasOpen {
+		if is, err := c.cluster.isUsedFrom(ctx, v.Name, n.Address); !is {
+			return err
+		}
+	}
 	_, err = change(ctx, c.cluster, v.Name, func(ctx context.Context) (api.LUN, error) {
 		return c.cluster.Export(ctx, api.NewLUN{Volume: v.Name, Change: true, Initiators: v.LUN.Initiators,
 			CHAPUser: v.LUN.CHAPUser, Paths: v.LUN.Paths, Addresses: from, UnlessInUse: wasOpen})
@@ -73,4 +80,13 @@ func (c *Controller) follow(ctx context.Context, v api.Volume, n NodeID) error {
 		return nil
 	}
 	return err
+}
+
+// isUsedFrom reports whether a volume has a session from an address.
+func (c *cluster) isUsedFrom(ctx context.Context, volume, address string) (bool, error) {
+	v, err := ask(ctx, func(ctx context.Context) (api.Volume, error) { return c.VolumeWithSessions(ctx, volume) })
+	from, _ := netip.ParseAddr(address) // the result is not valid after an error
+	return slices.ContainsFunc(v.Sessions, func(s api.Session) bool {
+		return from.IsValid() && s.Address().Unmap() == from.Unmap()
+	}), err
 }

@@ -70,6 +70,9 @@ func TestOlderExports(t *testing.T) {
 	f.older, f.loggedIn = false, "198.51.100.1" // an older node service does not know that it is behind a router
 	reconcile(t, f, first)
 	f.allows(t)
+	f.loggedIn = "" // a failover has ended its session
+	reconcile(t, f, first)
+	f.allows(t)
 	f.loggedIn = first.Address
 	if !reconcile(t, f, first) || reconcile(t, f, first) {
 		t.Error("Kubernetes does not publish the volume exactly once more")

@@ -22,6 +22,9 @@ const (
 	askLimit = 3 * time.Second
 	// registering is how long kubelet is left alone after the registrar's socket has appeared.
 	registering = time.Minute
+	// guessAfter is how long a node without LUNs waits for a portal's first answer. Then it reports its own address,
+	// because a node that uses only shares may never reach the portal.
+	guessAfter = time.Minute
 	// quiet is how long it does not ask a cluster of an older release again, which records an event for each question.
 	quiet = 24 * time.Hour
 )
@@ -43,6 +46,7 @@ type watch struct {
 	portal       string // the portal to ask
 	registration string // the socket by which the registrar makes the driver known to kubelet
 	log          *slog.Logger
+	began        time.Time
 
 	// The portal was too old to tell, at this time and while the node had this address of its own.
 	untoldAt  time.Time
@@ -50,12 +54,13 @@ type watch struct {
 }
 
 // newWatch returns the watch of a node service that listens at a socket below kubelet's directory. server is an address
-// of pmsApp's cluster.
+// of pmsApp's cluster. From now on the node service tells its id only after the watch has found out its address.
 func newWatch(n *Node, server, socket string, log *slog.Logger) *watch {
+	n.report.setGuess(true)
 	if host, _, err := net.SplitHostPort(server); err == nil {
 		server = host
 	}
-	return &watch{node: n, network: Host{}, portal: net.JoinHostPort(server, "3260"), log: log,
+	return &watch{node: n, network: Host{}, portal: net.JoinHostPort(server, "3260"), log: log, began: time.Now(),
 		registration: filepath.Join(socket, "../../../plugins_registry", Name+"-reg.sock")}
 }
 
@@ -75,7 +80,8 @@ func (w *watch) run(ctx context.Context) {
 // look lifts the limits of the node's sessions, and brings the address in its id up to date.
 func (w *watch) look(ctx context.Context) {
 	portal, failed := w.node.report.lastLogin()
-	for _, dir := range w.node.ownSessions() {
+	sessions := w.node.ownSessions()
+	for _, dir := range sessions {
 		if err := w.node.bePatient(dir); err != nil {
 			w.log.Warn("pods will not wait long for a volume that is away", "err", err)
 		}
@@ -91,6 +97,9 @@ func (w *watch) look(ctx context.Context) {
 	}
 	address, known := w.address(ctx)
 	if !known {
+		if len(sessions) == 0 && time.Since(w.began) >= guessAfter {
+			w.node.report.setGuess(false)
+		}
 		return
 	}
 	if former := w.node.report.move(address); former != address {

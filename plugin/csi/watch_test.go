@@ -13,6 +13,8 @@ import (
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"golang.org/x/sys/unix"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/pmsapp/pmsapp/appliance/targets"
 	"github.com/pmsapp/pmsapp/plugin/csi/csitest"
@@ -79,6 +81,36 @@ func TestWatchAddress(t *testing.T) {
 	}
 }
 
+// TestRestartWithoutPortal: a node service that starts while the portal is away does not report its own address. Behind
+// a router that address is wrong, and the controller would move the exports of running pods to it.
+func TestRestartWithoutPortal(t *testing.T) {
+	for _, hasLUN := range []bool{true, false} {
+		d := &disk{strings.Repeat("1", 32), 8 << 20}
+		n, h := newHost(t, d)
+		if hasLUN {
+			must[string](t)(n.attach(t.Context(), lun{"192.0.2.10:3260", "target", d.serial, "a/first"}))
+		}
+		n, f := NewNode(n.id, h), &fakeNetwork{mine: "10.0.0.1", err: errLost}
+		w := watchOf(t, n, f)
+		id := func() (string, codes.Code) {
+			w.look(t.Context())
+			info, err := n.NodeGetInfo(t.Context(), &csi.NodeGetInfoRequest{})
+			return info.GetNodeId(), status.Code(err)
+		}
+		if got, code := id(); code != codes.Unavailable || n.report.isTold() {
+			t.Errorf("before the portal has answered, the id is %q: %v", got, code)
+		}
+		w.began = w.began.Add(-guessAfter)
+		if got, code := id(); (code == codes.Unavailable) != hasLUN {
+			t.Errorf("much later the id is %q: %v; the node has a LUN: %t", got, code, hasLUN)
+		}
+		f.answer, f.err = "192.0.2.3", nil
+		if got, code := id(); !strings.HasSuffix(got, "/192.0.2.3") {
+			t.Errorf("after the portal has answered, the id is %q: %v", got, code)
+		}
+	}
+}
+
 // TestPatience: the sessions of pods have no time limits, whoever has set them, and other sessions keep theirs.
 func TestPatience(t *testing.T) {
 	for _, multipath := range []bool{false, true} {
@@ -117,7 +149,7 @@ func TestPatience(t *testing.T) {
 func TestRegisterAgain(t *testing.T) {
 	kubelet := t.TempDir()
 	dir, name := filepath.Join(kubelet, "plugins_registry"), Name+"-reg.sock"
-	socket := newWatch(nil, "192.0.2.10", filepath.Join(kubelet, "plugins", Name, "csi.sock"), nil).registration
+	socket := newWatch(&Node{}, "192.0.2.10", filepath.Join(kubelet, "plugins", Name, "csi.sock"), nil).registration
 	if err := errors.Join(os.Mkdir(dir, 0o700), registerAgain(socket)); err != nil {
 		t.Fatal("before the registrar runs:", err)
 	}

@@ -84,11 +84,14 @@ setsid /host/inside forward -addr %[3]s:7001 -socket /run/csi.sock >/dev/null 2>
 		}
 	})
 	w.node = spec.NewNodeClient(conn)
-	info, err := w.node.NodeGetInfo(t.Context(), &spec.NodeGetInfoRequest{})
-	if err != nil {
+	// The node service tells its id when the portal has answered it.
+	if err := local.Wait(t.Context(), "the node's id", local.Patience, func(ctx context.Context) (bool, error) {
+		info, err := w.node.NodeGetInfo(ctx, &spec.NodeGetInfoRequest{})
+		w.id = info.GetNodeId()
+		return err == nil, err
+	}); err != nil {
 		t.Fatal(err)
 	}
-	w.id = info.NodeId
 	if want := w.name + "/iqn.2026-11.example:" + w.name + "/" + w.address; w.id != want {
 		t.Fatalf("the node calls itself %s, not %s", w.id, want)
 	}

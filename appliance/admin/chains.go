@@ -24,7 +24,8 @@ const longChain = 5
 // driver gives up a call after 15 s.
 const chainWait = 10 * time.Second
 
-// chainLeft returns what State.Chain will return when the flattens that are under way have ended.
+// chainLeft returns how many clones in a row end with this volume. A clone that is being flattened already counts as an
+// ordinary volume.
 func chainLeft(st *catalog.State, v catalog.Volume) (n int) {
 	for ; v.Source != nil && !v.Flatten && n <= catalog.MaxChain; n++ {
 		v = st.Volumes[v.Source.Volume]
@@ -37,26 +38,34 @@ func isChainFull(st *catalog.State, v ids.Volume) bool {
 	return st.Chain(st.Volumes[v]) >= catalog.MaxChain
 }
 
-// mustShorten tells whether a volume that is about to be cloned has to begin a flatten. A full chain does not rely on
-// the flatten of an older volume, which may be waiting for a replica that is away.
+// mustShorten tells whether a volume that is cloned has to begin a flatten. A full chain does not rely on the flatten
+// of an older volume, which may be waiting for a replica that is away.
 func mustShorten(st *catalog.State, v catalog.Volume) bool {
 	return !v.Flatten && (chainLeft(st, v)+1 >= longChain || isChainFull(st, v.ID))
 }
 
-// shortenChain is called before a volume is cloned. If the clone would be the last of a long chain, the volume is
-// flattened in the background. It returns an error only if the clone cannot be made now.
-func (b *Backend) shortenChain(ctx context.Context, id ids.Volume) error {
-	var notBegun error
+// shortenChain is called after a volume was cloned. If the clone is the last of a long chain, the volume is flattened
+// in the background.
+func (b *Backend) shortenChain(ctx context.Context, id ids.Volume) {
 	st := b.Cluster.State()
 	v := st.Volumes[id]
-	if mustShorten(st, v) {
-		notBegun = b.flattenParent(ctx, v)
+	if !mustShorten(st, v) {
+		return
 	}
-	if notBegun != nil && isChainFull(st, id) {
-		return whyNotShortened(v, notBegun)
+	if err := b.flattenParent(ctx, v); err != nil {
+		b.Log.Info("a long chain of clones is not shortened until the next clone", "volume", v.Name, "err", err)
 	}
-	if notBegun != nil {
-		b.Log.Info("a long chain of clones is not shortened until the next clone", "volume", v.Name, "err", notBegun)
+}
+
+// awaitShorterChain is called before a volume is cloned. If its chain has the greatest length, it flattens the volume,
+// and waits for that. It returns an error if the clone cannot be made now.
+func (b *Backend) awaitShorterChain(ctx context.Context, id ids.Volume) error {
+	st := b.Cluster.State()
+	v := st.Volumes[id]
+	if isChainFull(st, id) && mustShorten(st, v) {
+		if err := b.flattenParent(ctx, v); err != nil {
+			return whyNotShortened(v, err)
+		}
 	}
 	if await.Within(ctx, chainWait, func() bool { return !isChainFull(b.Cluster.State(), id) }) {
 		return nil
@@ -80,7 +89,7 @@ func whyNotShortened(v catalog.Volume, err error) error {
 		"data of its own before it is cloned; %s", v.Name, catalog.MaxChain, e.Message)
 }
 
-// flattenParent begins to flatten a volume that is about to be cloned, if its pools have room for that.
+// flattenParent begins to flatten a volume that is cloned, if its pools have room for that.
 func (b *Backend) flattenParent(ctx context.Context, v catalog.Volume) error {
 	if err := b.hasRoomToFlatten(ctx, b.served(ctx, v)); err != nil {
 		return err

@@ -165,15 +165,16 @@ func (b *Backend) clone(ctx context.Context, request string, source catalog.Volu
 		return v.ID, api.Errorf(api.ErrInvalid.In("replicas"), "", "replicas: %d is not 1 to %d", replicas,
 			catalog.MaxReplicas)
 	}
-	if c.Flatten && !source.Share && source.Hidden == nil { // snapshotToClone refuses the others
+	if err := mayClone(st, source, c); err != nil {
+		return v.ID, err
+	}
+	if c.Flatten {
 		if err := b.hasRoomForCopy(ctx, source, v, c.Snapshot, replicas); err != nil {
 			return v.ID, err
 		}
 	}
-	if source.Hidden == nil { // snapshotToClone refuses the others
-		if err := b.shortenChain(ctx, source.ID); err != nil {
-			return v.ID, err
-		}
+	if err := b.awaitShorterChain(ctx, source.ID); err != nil {
+		return v.ID, err
 	}
 	x, err := b.snapshotToClone(ctx, source, c, own.group)
 	if err != nil {
@@ -193,8 +194,30 @@ func (b *Backend) clone(ctx context.Context, request string, source catalog.Volu
 	if err != nil {
 		return v.ID, b.toldPlaces(err)
 	}
+	b.shortenChain(ctx, source.ID)
 	b.awaitServed(ctx, v.ID)
 	return v.ID, nil
+}
+
+// mayClone returns an error if the source, its snapshot or a quota does not allow the clone. It is asked before
+// anything is done for the clone.
+func mayClone(st *catalog.State, source catalog.Volume, c api.NewClone) error {
+	size := source.Visible()
+	switch {
+	case source.Share:
+		return api.Errorf(api.ErrConflict, "clients of the share find the files of its snapshots in the directory "+
+			".snapshots, and can copy them from there", "%s is a share, and only LUNs can be cloned", source.Name)
+	case source.Hidden != nil:
+		return api.Errorf(api.ErrConflict, "pmsapp volume restore "+source.ID.String()+" first",
+			"%s was deleted", source.Name)
+	case c.Snapshot != "":
+		x, err := st.SnapshotOf(source.ID, c.Snapshot)
+		if err != nil {
+			return err
+		}
+		size = x.Visible()
+	}
+	return st.WithinQuotas(catalog.Volume{}, c.Name, size)
 }
 
 // snapshotToClone returns the snapshot that the clone is to begin as. If the call names none, it makes one, which
@@ -202,16 +225,7 @@ func (b *Backend) clone(ctx context.Context, request string, source catalog.Volu
 func (b *Backend) snapshotToClone(ctx context.Context, source catalog.Volume, c api.NewClone, group ids.ID) (
 	catalog.Snapshot, error) {
 	st := b.Cluster.State()
-	switch {
-	case source.Share:
-		return catalog.Snapshot{}, api.Errorf(api.ErrConflict,
-			"clients of the share find the files of its snapshots in "+
-				"the directory .snapshots, and can copy them from there", "%s is a share, and only LUNs can be cloned",
-			source.Name)
-	case source.Hidden != nil:
-		return catalog.Snapshot{}, api.Errorf(api.ErrConflict, "pmsapp volume restore "+source.ID.String()+" first",
-			"%s was deleted", source.Name)
-	case c.Snapshot != "":
+	if c.Snapshot != "" {
 		return st.SnapshotOf(source.ID, c.Snapshot)
 	}
 	made := st.SnapshotGroup(group)

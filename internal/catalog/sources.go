@@ -18,6 +18,7 @@ const AddressesSince = 10
 const (
 	MaxSources         = 64  // networks and groups of one export or host, together
 	MaxAddressGroups   = 64  // of the cluster
+	MaxPrefixGroups    = 4   // with the prefix of one plugin, so that no plugin can use up those of the cluster
 	MaxGroupMembers    = 256 // of one group
 	MaxMemberNetworks  = 16  // of one member
 	MaxMemberNameBytes = 223 // enough for an iSCSI name
@@ -151,6 +152,9 @@ func (s *State) setGroupMember(b SetGroupMember) error {
 		return fmt.Errorf("%w members of an address group: at most %d are allowed", ErrLimit, MaxGroupMembers)
 	case !exists && len(all) > 0 && len(s.AddressGroups) >= MaxAddressGroups:
 		return fmt.Errorf("%w address groups: at most %d are allowed", ErrLimit, MaxAddressGroups)
+	case !exists && len(all) > 0 && s.groupsOf(s.prefixOf(b.Group)) >= MaxPrefixGroups:
+		return fmt.Errorf("%w address groups whose names begin with %s: at most %d are allowed for the prefix of a "+
+			"token", ErrLimit, s.prefixOf(b.Group), MaxPrefixGroups)
 	}
 	if err := checkNetworks(m.Networks); err != nil {
 		return err
@@ -163,6 +167,26 @@ func (s *State) setGroupMember(b SetGroupMember) error {
 	}
 	s.AddressGroups = groups
 	return nil
+}
+
+// prefixOf returns the longest prefix of a token with which a name begins, or "" if there is none.
+func (s *State) prefixOf(name string) (longest string) {
+	for _, a := range s.Access {
+		if a.covers(name) && len(a.Prefix) > len(longest) {
+			longest = a.Prefix
+		}
+	}
+	return longest
+}
+
+// groupsOf returns how many address groups belong to the prefix of a token. No group belongs to the empty prefix.
+func (s *State) groupsOf(prefix string) (n int) {
+	for name := range s.AddressGroups {
+		if prefix != "" && s.prefixOf(name) == prefix {
+			n++
+		}
+	}
+	return n
 }
 
 // SetHostSources says from which addresses a host may log in. It is a part of ChangeSources.

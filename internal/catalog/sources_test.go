@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"fmt"
 	"net/netip"
 	"testing"
 
@@ -106,4 +107,28 @@ func TestEmptyGroup(t *testing.T) {
 	m.fails(ErrInvalid, withMember("", "192.0.2.1/32"))
 	m.fails(ErrInvalid, ChangeSources{Epoch: 1})
 	m.fails(ErrEpoch, ChangeSources{Epoch: 2, Member: withMember("a", "192.0.2.1/32").Member})
+}
+
+// TestGroupsOfPrefix: a plugin cannot use up the address groups of the cluster, nor those of a longer prefix.
+func TestGroupsOfPrefix(t *testing.T) {
+	m, _, _ := moving(t)
+	m.do(FinishUpgrade{To: AddressesSince})
+	m.do(GiveAccess{Access{Name: "p", Role: "plugin", Prefix: "p-", Digest: digestOf(1)}})
+	m.do(GiveAccess{Access{Name: "q", Role: "plugin", Prefix: "p-2-", Digest: digestOf(2)}})
+	enter := func(group, member string, networks ...string) ChangeSources {
+		b := withMember(member, networks...)
+		b.Member.Group = group
+		return b
+	}
+	const at = "192.0.2.1/32"
+	for i := range MaxPrefixGroups {
+		for _, prefix := range []string{"p-2-", "p-", "admin-", "more-"} {
+			m.do(enter(fmt.Sprint(prefix, "g", i), "a", at))
+		}
+	}
+	m.fails(ErrLimit, enter("p-more", "a", at))
+	m.fails(ErrLimit, enter("p-2-more", "a", at))
+	m.do(enter("p-g0", "b", at))
+	m.do(enter("p-g1", "a")) // the group ends with its last member
+	m.do(enter("p-more", "a", at))
 }

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,6 +21,7 @@ func testChains(s site) {
 	for i := range restores {
 		s.write(fmt.Sprint("claim", i), int64(i*piece), data[i*piece:][:piece])
 		s.admin("snapshot create claim%d --name s", i)
+		s.refusedClone(fmt.Sprint("claim", i))
 		s.admin("clone create claim%d s claim%d --export", i, i+1)
 		s.admin("volume delete claim%d --unexport --purge --yes", i)
 	}
@@ -29,4 +31,18 @@ func testChains(s site) {
 		return err == nil && len(kept) <= 4, err
 	}))
 	compare(s.T, s.c, fmt.Sprint("claim", restores), data)
+}
+
+// refusedClone checks that a clone which is refused does not make the cluster flatten its source.
+func (s site) refusedClone(source string) {
+	s.Helper()
+	client := s.c.Client()
+	before, err := client.Volume(s.Context(), source)
+	s.must(err)
+	_, refusal := client.CreateClone(s.Context(), api.NewClone{Source: source, Snapshot: "none", Name: "refused"})
+	after, err := client.Volume(s.Context(), source)
+	s.must(err)
+	if !errors.Is(refusal, api.ErrNotFound) || after.Flatten != nil || (after.Source == nil) != (before.Source == nil) {
+		s.Fatalf("after the answer %q to a clone, its source is %+v", refusal, after)
+	}
 }

@@ -152,7 +152,9 @@ func TestOpenVolumes(t *testing.T) {
 		return id
 	}
 	add("unused")
-	st.Exports[add("chap")] = catalog.Export{CHAPUser: "u"}
+	st.Exports[add("chap")] = catalog.Export{CHAPUser: "u", CHAPSecret: []byte("secret")}
+	st.Exports[add("open-ticket")] = catalog.Export{CHAPUser: "node/1", CHAPSecret: []byte("node/1")}
+	st.Exports[add("ticket")] = catalog.Export{CHAPUser: "node/1", CHAPSecret: []byte("node/1"), From: closed.From}
 	st.Exports[add("open-names")] = catalog.Export{Initiators: []string{"iqn.a"}}
 	st.Exports[add("open-network")] = catalog.Export{From: all}
 	st.Maps[add("mapped")] = []catalog.Mapping{{Host: "chap"}, {Host: "near"}}
@@ -163,7 +165,8 @@ func TestOpenVolumes(t *testing.T) {
 		Rules: []catalog.ShareRule{{Clients: netip.MustParsePrefix("10.0.0.0/8")}}}
 	st.Shares[add("open-share")] = catalog.ShareExport{Rules: []catalog.ShareRule{{Clients: all.Networks[0]}}}
 	open := openVolumes(st)
-	if !slices.Equal(open.Volumes, []string{"open-map", "open-names", "open-network", "open-share", "open-snapshot"}) {
+	if !slices.Equal(open.Volumes, []string{"open-map", "open-names", "open-network", "open-share", "open-snapshot",
+		"open-ticket"}) {
 		t.Error(open.Volumes)
 	}
 	for _, command := range []string{"host set named --address", "lun export open-names --change --address",

@@ -29,7 +29,8 @@ type Nodes struct {
 // Stops reports whether a volume with members on these nodes will not be served once the leaving nodes have stopped.
 func (n Nodes) Stops(members []ids.Node) bool { return !n.works(members, Staying) }
 
-// Works reports whether a volume with members on these nodes can be served now.
+// Works reports whether a volume can be served now, while the leaving nodes still run. members has the nodes with its
+// in-sync replicas.
 func (n Nodes) Works(members []ids.Node) bool { return n.works(members, Leaving) }
 
 // works reports whether the nodes with at least this presence can serve a volume.

@@ -22,7 +22,7 @@ func (m *machine) makeServed(v Volume) Volume {
 	return v
 }
 
-// toTrash deletes a volume for an hour, and returns the index of that command.
+// toTrash moves a volume to the trash, where it is kept for an hour. It returns the log index of the deletion.
 func (m *machine) toTrash(v Volume) uint64 {
 	m.t.Helper()
 	return m.do(DeleteVolume{1, v.ID, m.s.Volumes[v.ID].Version, 3600}).Index
@@ -89,6 +89,19 @@ func TestScratch(t *testing.T) {
 			t.Errorf("%s: in the trash: %v", name, is)
 		}
 		m.fails(ErrNoVolume, KeepVolume{w.ID})
+	}
+}
+
+// TestScratchRestored: a volume may have been kept since the backup, so a restored catalog has no scratch volumes.
+func TestScratchRestored(t *testing.T) {
+	m, _, v := moving(t)
+	m.do(FinishUpgrade{To: SpaceSince})
+	w := like(v(), "import", 1)
+	w.Scratch = true
+	m.makeServed(w)
+	r := Restored(m.backup(), ids.NewLineage(), make([]byte, 32), m.at)
+	if got, ok := r.Volumes[w.ID]; !ok || r.SkipsTrash(got, m.at) || !m.s.SkipsTrash(m.s.Volumes[w.ID], m.at) {
+		t.Errorf("%+v", got)
 	}
 }
 

@@ -70,7 +70,8 @@ func (c *Core) copyRead(k *copier, i int) {
 	pc.Proved, pc.Background = k.kind == reconciling && !k.doubt.has(i), c.inBackground(k)
 }
 
-// inBackground tells whether no request is known to wait for a copy, so that the nodes may pace its commands.
+// inBackground tells whether the nodes may slow down the commands of a copy. They may for a resync, and for the
+// reconciliation of a region that no request of a host waits for.
 func (c *Core) inBackground(k *copier) bool {
 	return k.kind == resyncing || k.kind == reconciling && k.reg.list != &c.demand
 }

@@ -43,8 +43,8 @@ const (
 	// machine has paused. Then the disk gets the full time again, because answers may have come that nobody has seen
 	// yet.
 	lateness = 500 * time.Millisecond
-	// mostLimits is how many times the limit one call may stay the oldest, even if its disk makes progress. That is for
-	// a call that is stuck somewhere else than in a request to the disk.
+	// A call may take longer than the limit while its disk makes progress. But the call may be stuck somewhere else
+	// than at the disk. So that progress is ignored once the call has been the oldest for mostLimits times the limit.
 	mostLimits = 40
 )
 

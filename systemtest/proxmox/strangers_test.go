@@ -94,6 +94,8 @@ func TestStrangers(t *testing.T) {
 	o.nodes(`"pve1":{"online":1}`)
 	o.awaitGroup(o.one, "pve1=127.0.1.11")
 	o.findsNothing("127.0.1.2", o.c.Virtual, "iqn.2026-11.app.pmsapp:pms-vm-100-disk-0")
+
+	o.withoutPrefix()
 }
 
 // existingDisk: a disk of an earlier release is closed when the host on which its guest runs is known, and the guest
@@ -191,6 +193,25 @@ func (o *office) olderPlugin() {
 	three.has(disk, 2)
 	o.awaitGroup(three, "pve1=127.0.1.11 pve2=127.0.1.2 pve3=127.0.0.1")
 	o.must(o.c.Client().RemoveGroupMember(o.Context(), "pms-hosts", "pve3"))
+}
+
+// withoutPrefix: pmsApp does not know the group of a token without a prefix, so it cannot let an older plugin in. The
+// disks of such a storage stay open until all hosts are in the group.
+func (o *office) withoutPrefix() {
+	const storage = "plain"
+	h := o.one
+	o.nodes(`"pve1":{"online":1},"pve2":{"online":1}`)
+	t, err := o.c.Client().AddToken(o.Context(), api.NewAccess{Name: storage, Role: "operator"})
+	o.must(nil, err)
+	h.put("etc/pve/priv/storage/"+storage+".pmsapp", t.Token+"\n\n")
+	disk := h.do("alloc_image", storage, h.storage, "103", "raw", nil, 1024)
+	a := h.send(map[string]any{"method": "activate_volume", "args": []any{storage, h.storage, disk}})
+	if a.Error != "" || len(a.Warnings) != 1 || !strings.Contains(a.Warnings[0], "pve2") || !o.isOpen(disk) {
+		o.Fatalf("the disk has to stay open for pve2, which may have an older plugin: %+v", a)
+	}
+	if o.two.do("activate_volume", storage, o.two.storage, disk); o.isOpen(disk) {
+		o.Error("the disk is still open, although both hosts have the present plugin")
+	}
 }
 
 // servedElsewhere: a host loses an address also at a node that does not lead, and that address is not even redirected.

@@ -41,6 +41,9 @@ func (b *Backend) ExportSnapshot(ctx context.Context, request, volume, name stri
 	if err != nil {
 		return api.SnapshotLUN{}, err
 	}
+	if x.Export == nil {
+		b.endLeftOverExport(ctx, request)
+	}
 	st := b.Cluster.State()
 	all := st.SnapshotExports()
 	target := targets.SnapshotTarget(v.Name, x.Name, x.ID, func(name string) bool {
@@ -49,7 +52,7 @@ func (b *Backend) ExportSnapshot(ctx context.Context, request, volume, name stri
 		})
 	})
 	body := catalog.ExportSnapshot{Epoch: st.Epoch, Volume: v.ID, Snapshot: x.ID,
-		Export: catalog.SnapshotExport{Target: target, Host: w.Host}}
+		Export: catalog.SnapshotExport{Target: target, Host: w.Host, Asked: askedAt(st, x, api.CallerOf(ctx))}}
 	var old catalog.Sources
 	if x.Export != nil {
 		old = x.Export.From

@@ -24,6 +24,9 @@ type SnapshotExport struct {
 	Host string `json:",omitempty"`
 	// the addresses from which it may be read; zero: those of that host, or of the export of the volume
 	From Sources `json:",omitzero"`
+	// Asked is the log index at which a plugin has last asked for the export. Such an export may be ended to make room
+	// for another one. It is 0 if somebody else has made the export.
+	Asked uint64 `json:",omitempty"`
 }
 
 type (

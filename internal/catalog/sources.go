@@ -54,7 +54,8 @@ func (e Export) needs() int {
 	return e.From.needs()
 }
 
-// sourcesNeed returns the version that a command needs because of the source addresses in it.
+// sourcesNeed returns the version that a command needs because of its source addresses, and of the other fields that
+// came with them.
 func sourcesNeed(b Body) int {
 	switch b := b.(type) {
 	case SetExport:
@@ -64,6 +65,9 @@ func sourcesNeed(b Body) int {
 	case PutHost:
 		return b.Host.From.needs()
 	case ExportSnapshot:
+		if b.Export.Asked != 0 {
+			return AddressesSince
+		}
 		return b.Export.From.needs()
 	}
 	return 1

@@ -30,7 +30,7 @@ func TestSourcesNeedUpgrade(t *testing.T) {
 	export := SetExport{1, Export{Volume: v.ID, From: from}}
 	for _, b := range []Body{export, SetExport{1, Export{Volume: v.ID, ReadOnly: true}}, TakeAway{SetExport: &export},
 		PutHost{Host{Name: "h", IQNs: []string{"iqn.h"}, From: from}},
-		ExportSnapshot{Export: SnapshotExport{From: from}},
+		ExportSnapshot{Export: SnapshotExport{From: from}}, ExportSnapshot{Export: SnapshotExport{Asked: 1}},
 		withMember("a", "192.0.2.1/32")} {
 		m.fails(ErrUnfinished, b)
 	}

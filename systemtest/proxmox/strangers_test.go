@@ -96,6 +96,8 @@ func TestStrangers(t *testing.T) {
 	o.findsNothing("127.0.1.2", o.c.Virtual, "iqn.2026-11.app.pmsapp:pms-vm-100-disk-0")
 
 	o.withoutPrefix()
+	o.nodes(`"pve1":{"online":1}`)
+	o.one.manyExports(o.c)
 }
 
 // existingDisk: a disk of an earlier release is closed when the host on which its guest runs is known, and the guest

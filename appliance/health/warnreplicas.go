@@ -26,6 +26,9 @@ func replicasMissing(f Facts) (out []warning.Warning) {
 			if p, _ := f.On(r.Place); r.State == InSync && !p.Sick() {
 				c.InSync++
 			}
+			if r.Future == Moves { // its successor is in the list, too
+				c.Of, c.Moving = c.Of-1, true
+			}
 		}
 		switch {
 		case v.Restored:
@@ -42,6 +45,7 @@ func replicasMissing(f Facts) (out []warning.Warning) {
 		default:
 			continue
 		}
+		c.InSync = min(c.InSync, c.Of)
 		out = append(out, warning.ReplicaMissing.About(warning.Volume(v.Name), c))
 	}
 	return out

@@ -23,6 +23,7 @@ type Copies struct {
 	Cause  CopiesCause `json:"cause"`
 	InSync int         `json:"in_sync"`
 	Of     int         `json:"of"`
+	Moving bool        `json:"moving,omitempty"`  // a replica is being moved; Of counts it once
 	RoomOn string      `json:"room_on,omitempty"` // a node that has room for a missing replica
 }
 
@@ -34,6 +35,9 @@ var ReplicaMissing = Of[Copies]{
 	severity: func(a Copies) int { return max(catalog.MaxReplicas-a.InSync, 1) },
 	text: func(s Subject, a Copies) string {
 		text := fmt.Sprintf("%s has %d of %d replicas in sync", s, a.InSync, a.Of)
+		if a.Moving {
+			text += " while one is being moved"
+		}
 		switch {
 		case a.Cause == CopyAlone:
 			return fmt.Sprintf("%s has one replica, and is lost with its disk: pmsapp volume replica add %s", s, s.Name)

@@ -26,12 +26,13 @@ var CatalogBackup = Of[Backup]{
 	text: func(s Subject, a Backup) string {
 		switch {
 		case a.OpenTo != "":
-			return "backups of the catalog go to " + a.OpenTo + " by http://, so that everybody on the way can read " +
-				"the CHAP secrets and passwords in them: use an address that begins with https://"
+			return "backups of the catalog go to " + a.OpenTo + " by http://, so others in the network can read the " +
+				"CHAP secrets and passwords in them: use an address that begins with https://"
 		case a.Error != "":
-			return fmt.Sprintf("%s could not back the catalog up: %s", s, a.Error)
+			return fmt.Sprintf("%s could not back up the catalog: %s", s, a.Error)
 		}
-		return fmt.Sprintf("%s's newest backup of the catalog is %d days old; its log says why", s, a.DaysOld)
+		return fmt.Sprintf("the newest backup of the catalog on %s is %d days old; the node's log says why", s,
+			a.DaysOld)
 	},
 }
 
@@ -47,8 +48,8 @@ var CatalogFull = Of[Filled]{
 		Worse: "The files take 90 % of the catalog, and again at 100 %."},
 	severity: func(a Filled) int { return max(1, a.Percent/10-7) },
 	text: func(_ Subject, a Filled) string {
-		return fmt.Sprintf("the files of all shares take %d %% of what a catalog can have; at 100 %% nobody can "+
-			"make another: move some to another cluster, or pack them into archives", a.Percent)
+		return fmt.Sprintf("the catalog is %d %% full of the files of shares; at 100 %% no file can be created: "+
+			"move some files to another cluster, or pack them into archives", a.Percent)
 	},
 }
 
@@ -66,7 +67,7 @@ var Keys = Of[KeyState]{
 		Worse: "Another node is removed that has valid keys."},
 	severity: func(a KeyState) int { return 1 + len(a.Exposed) },
 	text: func(_ Subject, a KeyState) string {
-		const changing = "the nodes get new keys, and the former ones hold until all have them"
+		const changing = "the nodes are getting new keys, and the old keys stay valid until every node has new ones"
 		switch {
 		case len(a.WaitsFor) > 0:
 			return fmt.Sprintf("%s; waiting for %s (only if one is dead and never comes back, remove it: pmsapp node "+
@@ -116,8 +117,8 @@ var Releases = Of[Installed]{
 	Row: Row{Kind: "releases", Level: Info, Delay: 15, View: "nodes", Topic: begun, Cases: []Case{
 		{"The nodes run different releases of pmsApp.", "Install the newest release on all nodes."}}},
 	text: func(_ Subject, a Installed) string {
-		return fmt.Sprintf("the nodes run several releases (%s): that may stay so for a while, not for good; "+
-			"install the newer one on the others, one after the other", a.Releases)
+		return fmt.Sprintf("the nodes run several releases (%s): install the newest one on the other nodes, one "+
+			"node at a time", a.Releases)
 	},
 }
 
@@ -131,8 +132,8 @@ var Upgrade = Of[Upgraded]{
 	Row: Row{Kind: "upgrade", Level: Info, Delay: 15, View: "nodes", Topic: begun, Cases: []Case{
 		{"All nodes have the new release.", "When you are sure that it stays, run `pmsapp cluster upgrade finish`."}}},
 	text: func(_ Subject, a Upgraded) string {
-		return fmt.Sprintf("all %d nodes have this release: if they are to keep it, "+
-			"pmsapp cluster upgrade finish lets the cluster use what is new in it", a.Nodes)
+		return fmt.Sprintf("all %d nodes have this release: to use its new features, run pmsapp cluster upgrade "+
+			"finish; after that no node can return to the older release", a.Nodes)
 	},
 	remedy: func(Subject, Upgraded) *Remedy {
 		return &Remedy{Label: "Finish the upgrade", Command: "pmsapp cluster upgrade finish",
@@ -152,8 +153,8 @@ var ReceiverFails = Of[Failure]{
 	Row: Row{Kind: "receiver", Level: Warn, Delay: 5, View: "settings", Topic: begun, Cases: []Case{
 		{"A receiver of mail or chat messages cannot be reached.", "`pmsapp notify test R`; the text says why."}}},
 	text: func(s Subject, a Failure) string {
-		return fmt.Sprintf("%s is not told of events since %s: %s; it gets them when it is back. pmsapp notify test "+
-			"%s tries it", s, second(a.Since), a.Error, s.Name)
+		return fmt.Sprintf("%s has been out of reach since %s: %s; it gets its messages when it works again; to try "+
+			"it now, run pmsapp notify test %s", s, second(a.Since), a.Error, s.Name)
 	},
 	remedy: func(s Subject, _ Failure) *Remedy {
 		return &Remedy{Label: "Send a test", Command: "pmsapp notify test " + s.Name,

@@ -50,5 +50,5 @@ func likewise(volumes []string) string {
 	if len(volumes) > namedAlike {
 		names += ", ..."
 	}
-	return fmt.Sprintf(" (and %d other volumes likewise: %s)", len(volumes), names)
+	return fmt.Sprintf(" (the same for %d other volumes: %s)", len(volumes), names)
 }

@@ -41,7 +41,7 @@ var NarrowLink = Of[Packets]{
 		where, meanwhile := "the switch ports of both nodes and everything between them", ""
 		if s.Type == OfNode {
 			where = "the switch port, bridge and network card of " + s.String()
-			meanwhile = "; until then other nodes lead and serve in the place of " + s.Name + ", if they can"
+			meanwhile = "; until then other nodes lead and serve instead of " + s.Name + ", if they can"
 		}
 		return fmt.Sprintf("packets of %d bytes are lost %s%s, and those of %d bytes pass: set the MTU of %s to %d, "+
 			"or that of all nodes and hosts to %d%s", a.Lost, strings.Join(ways, " and "), in, a.Passes, where, a.Lost,
@@ -88,11 +88,11 @@ var VirtualAddress = Of[AddressFault]{
 	text: func(s Subject, a AddressFault) string {
 		switch a.Cause {
 		case AddressDiffers:
-			return fmt.Sprintf("virtual.portal differs (%s): hosts lose the address with the leader; make it the "+
-				"same in pmsapp.toml on every storage node, and restart those that were changed", a.Portals)
+			return fmt.Sprintf("virtual.portal differs (%s): hosts lose the address when another node leads; make "+
+				"it the same in pmsapp.toml on every storage node, and restart those that were changed", a.Portals)
 		case AddressUnbound:
-			return fmt.Sprintf("virtual address %s: no node has it, so hosts without multipath are cut off; pmsapp "+
-				"hand-over has another node take it", a.Address)
+			return fmt.Sprintf("virtual address %s: no node has it, so hosts without multipath are cut off; to let "+
+				"another node take it, run pmsapp hand-over", a.Address)
 		}
 		return fmt.Sprintf("%s, virtual address %s: %s", s, a.Address, a.Error)
 	},
@@ -137,7 +137,7 @@ var SharesAddress = Of[NFSGap]{
 			return fmt.Sprintf("shares are out of reach while %s leads, which does not listen for NFS: %s",
 				strings.Join(a.Without, " or "), how)
 		}
-		return "address.nfs has different ports on the nodes: clients of shares at the virtual address lose it with " +
-			"the leader"
+		return "address.nfs has different ports on the nodes: clients that use the virtual address lose their " +
+			"shares when another node leads; use the same port on all nodes"
 	},
 }

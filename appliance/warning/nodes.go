@@ -20,9 +20,9 @@ var TwoVoters = Of[Voters]{
 	text: func(_ Subject, a Voters) string {
 		add := "a witness (pmsapp join --witness)"
 		if a.StorageNodes < 2 {
-			add = "a storage node (pmsapp join), which gives the third vote and room for second copies"
+			add = "a storage node (pmsapp join), which has the third vote and can hold second replicas"
 		}
-		return "two nodes vote: when either dies, service ends until it is back; add " + add
+		return "only two nodes vote, so all volumes stop while either of them is down; add " + add
 	},
 }
 
@@ -62,7 +62,7 @@ var NoLeader = Of[Election]{
 			text += fmt.Sprintf("; %s cannot lead: %s", u.Node, u.Error)
 		}
 		if a.NoCatalog {
-			text += "; which volumes there are is not known here before that"
+			text += "; this node cannot list the volumes until a node leads"
 		}
 		return text
 	},
@@ -123,13 +123,13 @@ var StateDisk = Of[StateDirectory]{
 				"cannot be started again, and does not become the leader; put the files back now, or see " +
 				"\"A node lost its catalog\" in docs/RECOVERY.md"
 		case StateFull:
-			return where + " is full: the node can take part in no change, and cannot lead: make room there"
+			return where + " is full, so the node cannot record changes and cannot lead: make room there"
 		case StateFails:
-			return fmt.Sprintf("%s: %s since %s: the node can take part in no change; look at the disk (dmesg, "+
+			return fmt.Sprintf("%s: %s since %s: the node cannot record changes; check the disk (dmesg, "+
 				"smartctl -a)", where, a.Error, second(a.Since))
 		}
-		return fmt.Sprintf("%s is almost full: %d MiB are free: make room there before nothing can be changed", where,
-			a.Free>>20)
+		return fmt.Sprintf("%s is almost full: %d MiB are free; make room there, or the node will be unable to "+
+			"record changes", where, a.Free>>20)
 	},
 }
 
@@ -152,8 +152,8 @@ var Clock = Of[Offset]{
 		} else if a.Seconds < 0 {
 			how = "behind the others'"
 		}
-		return fmt.Sprintf("the clock of %s is %v %s; set them by NTP (chrony or systemd-timesyncd): certificates, "+
-			"events and files are dated by them", s, (time.Duration(a.Seconds) * time.Second).Abs(), how)
+		return fmt.Sprintf("the clock of %s is %v %s; set the clocks by NTP (chrony or systemd-timesyncd), because "+
+			"certificates, schedules and events depend on them", s, (time.Duration(a.Seconds) * time.Second).Abs(), how)
 	},
 }
 

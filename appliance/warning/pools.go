@@ -16,7 +16,7 @@ var NoPool = Of[None]{
 		{"A storage node has no pool.", "`pmsapp pool add PATH --node N`"}}},
 	text: func(s Subject, _ None) string {
 		return fmt.Sprintf("%s has no pool, so it can hold no volume: make an empty directory on a disk of its own, "+
-			"then pmsapp pool add /srv/pool1 --node %s", s, s.Name)
+			"then run pmsapp pool add /srv/pool1 --node %s", s, s.Name)
 	},
 	remedy: func(s Subject, _ None) *Remedy {
 		return &Remedy{Label: "Add a pool", Command: "pmsapp pool add PATH --node " + s.Name, Path: "/v1/pools",
@@ -38,12 +38,13 @@ var PoolFailed = Of[DiskFault]{
 	text: func(s Subject, a DiskFault) string {
 		switch {
 		case a.Error == "":
-			return s.String() + ": absent"
+			return s.String() + ": its disk is missing; mount it or plug it in, and the node finds it by itself"
 		case a.Since.IsZero():
 			return s.String() + ": " + a.Error
 		}
-		return fmt.Sprintf("%s: %s since %s: look at the disk (dmesg, smartctl -a); if it does not come back, "+
-			"pmsapp pool remove %s %s gives its volumes other replicas", s, a.Error, second(a.Since), s.Node, s.Name)
+		return fmt.Sprintf("%s: %s since %s: check the disk (dmesg, smartctl -a); if it does not recover, run "+
+			"pmsapp pool remove %s %s to rebuild its replicas on other disks", s, a.Error, second(a.Since), s.Node,
+			s.Name)
 	},
 }
 
@@ -117,12 +118,12 @@ var Draining = Of[Drain]{
 		text := fmt.Sprintf("%s is being drained: %s", s, left)
 		remove, drain := "node remove "+s.Name, "node drain "+s.Name
 		if s.Type == OfPool {
-			text = fmt.Sprintf("%s is being evacuated: %s on such pools", s, left)
+			text = fmt.Sprintf("%s is being evacuated: %s on the node's evacuated pools", s, left)
 			remove, drain = "pool remove "+s.Node+" "+s.Name, "pool evacuate "+s.Node+" "+s.Name
 		}
 		text += a.obstacles()
 		if a.Left == 0 {
-			text += fmt.Sprintf("; now pmsapp %s or, if it is to stay in use, pmsapp %s --cancel", remove, drain)
+			text += fmt.Sprintf("; now run pmsapp %s or, if it is to stay in use, pmsapp %s --cancel", remove, drain)
 		}
 		return text
 	},
@@ -141,7 +142,8 @@ func (a Drain) obstacles() (text string) {
 		if more := len(a.Trash) - few; more > 0 {
 			names += fmt.Sprintf(", %d more", more)
 		}
-		text += fmt.Sprintf("; what is in the trash is not moved: purge or restore %s, or it goes with the disk", names)
+		text += fmt.Sprintf("; volumes in the trash are not moved: purge or restore %s, or their replicas here are "+
+			"lost", names)
 	}
 	return text
 }

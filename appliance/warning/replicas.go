@@ -40,15 +40,16 @@ var ReplicaMissing = Of[Copies]{
 		}
 		switch {
 		case a.Cause == CopyAlone:
-			return fmt.Sprintf("%s has one replica, and is lost with its disk: pmsapp volume replica add %s", s, s.Name)
+			return fmt.Sprintf("%s has one replica, and is lost if that disk fails: to add another, run pmsapp "+
+				"volume replica add %s", s, s.Name)
 		case a.Cause == CopyBehind:
 			return text
 		case a.RoomOn != "":
-			return fmt.Sprintf("%s: %s has room for what it lacks, and the leader makes it within two minutes, "+
-				"unless replace_after is 0; pmsapp volume replica add %s does so at once", text, a.RoomOn, s.Name)
+			return fmt.Sprintf("%s: %s has room for another one, which the leader makes within two minutes unless "+
+				"replace_after is 0; to make it now, run pmsapp volume replica add %s", text, a.RoomOn, s.Name)
 		}
-		return fmt.Sprintf("%s: what it lacks is made as soon as another node has room (pmsapp join, pmsapp pool "+
-			"add); pmsapp volume replica remove %s --missing does without", text, s.Name)
+		return fmt.Sprintf("%s: a new one is made as soon as another node has room (pmsapp join, pmsapp pool add); "+
+			"to keep fewer replicas, run pmsapp volume replica remove %s --missing", text, s.Name)
 	},
 	remedy: func(s Subject, a Copies) *Remedy {
 		if a.Cause != CopyAlone && a.RoomOn == "" {
@@ -93,7 +94,7 @@ var SnapshotCopies = Of[Transfer]{
 		case a.To != "":
 			why = ": they are being copied to " + a.To
 		}
-		return fmt.Sprintf("%s has snapshots with fewer copies than it has itself%s; pmsapp snapshot list %s shows "+
+		return fmt.Sprintf("some snapshots of %s are not on all of its replicas%s; pmsapp snapshot list %s shows "+
 			"where they are", s, why, s.Name)
 	},
 }
@@ -110,12 +111,12 @@ var LeftoverReplica = Of[Leftover]{
 		{"A node has a replica that no volume uses.", "Delete it, or bring its volume back; see below."}}},
 	text: func(s Subject, a Leftover) string {
 		if !a.Unknown {
-			return fmt.Sprintf("node %s has a former replica of %s, which only takes space: pmsapp volume replica add "+
-				"%s --node %s uses that again", s.Node, s, s.Name, s.Node)
+			return fmt.Sprintf("node %s has a former replica of %s, which only takes space: to use that space "+
+				"again, run pmsapp volume replica add %s --node %s", s.Node, s, s.Name, s.Node)
 		}
 		text := fmt.Sprintf("node %s has a replica of %s, which the catalog does not know", s.Node, s)
 		if a.Adoptable {
-			text += fmt.Sprintf(": pmsapp volume adopt %s --name NAME brings it back, if it is missed", s.Name)
+			text += fmt.Sprintf(": if you need the volume, run pmsapp volume adopt %s --name NAME", s.Name)
 		}
 		return text
 	},
@@ -152,7 +153,7 @@ var ResyncHeld = Of[Hold]{
 		if a.Paused {
 			return "resyncs and scrubs are paused: pmsapp resync resume"
 		}
-		return fmt.Sprintf("resyncs and scrubs are limited to %d MiB in a second: pmsapp resync limit 0", a.Limit>>20)
+		return fmt.Sprintf("resyncs and scrubs are limited to %d MiB per second: pmsapp resync limit 0", a.Limit>>20)
 	},
 	remedy: func(_ Subject, a Hold) *Remedy {
 		if a.Paused {
@@ -174,8 +175,8 @@ var CloneChain = Of[Chain]{
 	Row: Row{Kind: "clone-chain", Level: Info, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
 		{"A volume is the last of five or more clones, and none is being flattened.", "`pmsapp clone flatten V`"}}},
 	text: func(s Subject, a Chain) string {
-		return fmt.Sprintf("%s is the last of %d clones in a row, which makes its reads slower, and %d are the most: "+
-			"pmsapp clone flatten %s gives it data of its own", s, a.Clones, catalog.MaxChain, s.Name)
+		return fmt.Sprintf("%s is the last of %d clones in a row, which makes its reads slower (the limit is %d): "+
+			"to give it data of its own, run pmsapp clone flatten %s", s, a.Clones, catalog.MaxChain, s.Name)
 	},
 	remedy: func(s Subject, _ Chain) *Remedy {
 		return &Remedy{Label: "Flatten", Command: "pmsapp clone flatten " + s.Name, Body: Body{},

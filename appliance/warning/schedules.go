@@ -23,7 +23,7 @@ func (a MissedSnapshot) Trouble(s Subject) string {
 	if s.Type == OfVolume {
 		return fmt.Sprintf("%s was left out of the last snapshot: %s", s, a.Reason)
 	}
-	return fmt.Sprintf("there is no new snapshot, though one is due since %s: %s", minute(a.Due), a.Reason)
+	return fmt.Sprintf("a snapshot has been overdue since %s: %s", minute(a.Due), a.Reason)
 }
 
 // ScheduleFails is about a schedule that makes no snapshots, or about a volume that a schedule has left out.

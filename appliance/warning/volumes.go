@@ -36,7 +36,7 @@ var VolumeWaits = Of[Wait]{
 		case NotServed:
 			return fmt.Sprintf("%s is not served: %s", s, a.Reason)
 		case HoldsIO:
-			return fmt.Sprintf("%s holds its I/O: %s", s, a.Reason)
+			return fmt.Sprintf("the I/O of %s waits: %s", s, a.Reason)
 		}
 		return fmt.Sprintf("%s: its I/O will wait: no in-sync replica can be reached (%s)", s, a.Reason)
 	},
@@ -137,8 +137,8 @@ var VolumeServer = Of[Obstacle]{
 	Row: Row{Kind: "volume-server", Level: Info, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
 		{"The leader serves a volume, and not the node that you have chosen.", "The warning has the command."}}},
 	text: func(s Subject, a Obstacle) string {
-		return fmt.Sprintf("%s is served by the leader, and not by %s as somebody wants, because %s; to change "+
-			"that: %s", s, a.Chosen, a.Why(), a.Todo(s.Name))
+		return fmt.Sprintf("%s is served by the leader: %s was chosen, but %s; to change that: %s", s, a.Chosen,
+			a.Why(), a.Todo(s.Name))
 	},
 	remedy: func(s Subject, _ Obstacle) *Remedy {
 		return &Remedy{Label: "Leave it with the leader", Command: "pmsapp volume set " + s.Name + " --server leader",
@@ -169,9 +169,9 @@ var CloneSource = Of[Source]{
 		} else if len(a.Away) > 0 {
 			why = "waits for node " + say.Listed(a.Away, "or")
 		}
-		return fmt.Sprintf("%s is deleted and kept for %s, which cannot get new replicas now: %s; if that never "+
-			"comes back, pmsapp volume purge %s --flatten has the clones copy what is left", s, say.Names(a.Clones),
-			why, a.ID)
+		return fmt.Sprintf("%s is deleted, but %s cannot get new replicas without it: %s; if its disks never come "+
+			"back, run pmsapp volume purge %s --flatten, and the clones copy what can still be read", s,
+			say.Names(a.Clones), why, a.ID)
 	},
 }
 
@@ -185,8 +185,8 @@ var TargetName = Of[Twin]{
 	Row: Row{Kind: "target-name", Level: Warn, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
 		{"Two volumes' names differ only in case.", "Rename one: `pmsapp volume rename V NEW`"}}},
 	text: func(s Subject, a Twin) string {
-		return fmt.Sprintf("%s is exported and has no target: hosts cannot tell its name from that of %s; pmsapp "+
-			"volume rename %s NEW gives it one", s, a.Other, s.Name)
+		return fmt.Sprintf("%s is exported and has no target: hosts cannot tell its name from that of %s; to give "+
+			"it one, run pmsapp volume rename %s NEW", s, a.Other, s.Name)
 	},
 	remedy: func(s Subject, _ Twin) *Remedy {
 		return &Remedy{Label: "Rename", Command: "pmsapp volume rename " + s.Name + " NEW", Body: Body{}, Needs: "name",

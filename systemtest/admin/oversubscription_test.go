@@ -93,7 +93,7 @@ func TestOverSubscription(t *testing.T) {
 		return slices.ContainsFunc(s.Warnings, func(w string) bool {
 			return strings.HasPrefix(w, "node node2 is being drained") &&
 				strings.HasSuffix(w,
-					"; what is in the trash is not moved: purge or restore b, or it goes with the disk")
+					"; volumes in the trash are not moved: purge or restore b, or their replicas here are lost")
 		})
 	})
 	if err := cl.Drain(ctx, "node2", api.Drain{Cancel: true}); err != nil {

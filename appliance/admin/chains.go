@@ -3,11 +3,10 @@ package admin
 import (
 	"context"
 	"errors"
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -17,21 +16,9 @@ import (
 // A clone of a clone of a clone is the last of a chain. Programs make such chains without knowing it, for example when
 // they restore a claim from its own snapshot again and again. This file keeps chains short: docs/adr/short-chains.md.
 
-// longChain is the length from which on a chain is shortened.
-const longChain = 5
-
 // chainWait is how long the call for a clone waits until a chain of the greatest length has become shorter. The CSI
 // driver gives up a call after 15 s.
 const chainWait = 10 * time.Second
-
-// chainLeft returns how many clones in a row end with this volume. A clone that is being flattened already counts as an
-// ordinary volume.
-func chainLeft(st *catalog.State, v catalog.Volume) (n int) {
-	for ; v.Source != nil && !v.Flatten && n <= catalog.MaxChain; n++ {
-		v = st.Volumes[v.Source.Volume]
-	}
-	return n
-}
 
 // isChainFull tells whether the catalog would refuse a clone of the volume because of the length of its chain.
 func isChainFull(st *catalog.State, v ids.Volume) bool {
@@ -41,7 +28,7 @@ func isChainFull(st *catalog.State, v ids.Volume) bool {
 // mustShorten tells whether a volume that is cloned has to begin a flatten. A full chain does not rely on the flatten
 // of an older volume, which may be waiting for a replica that is away.
 func mustShorten(st *catalog.State, v catalog.Volume) bool {
-	return !v.Flatten && (chainLeft(st, v)+1 >= longChain || isChainFull(st, v.ID))
+	return !v.Flatten && (health.ChainLeft(st, v)+1 >= health.LongChain || isChainFull(st, v.ID))
 }
 
 // shortenChain is called after a volume was cloned. If the clone is the last of a long chain, the volume is flattened
@@ -101,24 +88,4 @@ func (b *Backend) flattenParent(ctx context.Context, v catalog.Volume) error {
 	// If this fails, watchFlattens finds the wish in the catalog.
 	_ = b.Controller.FlattenVolume(ctx, controller.FlattenVolume{Volume: v.ID})
 	return nil
-}
-
-// longChains warns of long chains that are not being shortened, because each clone in them makes reads slower. Of a
-// chain only the last clone is named.
-func longChains(st *catalog.State) (out []string) {
-	for _, v := range st.VolumesByName() {
-		if chainLeft(st, v) >= longChain && !isCloned(st, v) {
-			out = append(out, fmt.Sprintf("volume %s is the last of %d clones in a row, which makes its reads slower, "+
-				"and %d are the most: pmsapp clone flatten %s gives it data of its own", v.Name, st.Chain(v),
-				catalog.MaxChain, v.Name))
-		}
-	}
-	return out
-}
-
-// isCloned tells whether a volume that is not deleted is a clone of this one.
-func isCloned(st *catalog.State, v catalog.Volume) bool {
-	return slices.ContainsFunc(st.VolumesByName(), func(c catalog.Volume) bool {
-		return c.Source != nil && c.Source.Volume == v.ID
-	})
 }

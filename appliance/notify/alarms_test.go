@@ -167,6 +167,10 @@ func TestUpgrade(t *testing.T) {
 		}
 	}
 
+	if w.apply(catalog.SetAlarms{Begin: []catalog.Alarm{{Kind: "clock", Severity: 1}}}) == nil {
+		t.Error("the catalog takes a severity before the upgrade is finished")
+	}
+
 	w.must(catalog.FinishUpgrade{To: catalog.Version})
 	told("finished", 0)
 	for _, a := range w.State().Alarms {

@@ -233,7 +233,7 @@ func TestAway(t *testing.T) {
 		for i := range 24 {
 			w.event("disk-error", fmt.Sprint("hour ", i))
 			wait(time.Hour)
-			if all := warning.Texts(n.Warnings()); len(all) != 1 || !strings.Contains(all[0], "receiver ops is not") ||
+			if all := warning.Texts(n.Warnings()); len(all) != 1 || !strings.Contains(all[0], "receiver ops ") ||
 				strings.Contains(all[0], "\n") {
 				t.Fatalf("%q", all)
 			}

@@ -94,6 +94,10 @@ func needs(b Body, since int) int {
 		return b.To
 	case PutReceiver:
 		since = max(since, b.Receiver.Needs())
+	case SetAlarms:
+		if slices.ContainsFunc(b.Begin, func(a Alarm) bool { return a.Severity != 0 }) {
+			since = max(since, SeveritySince)
+		}
 	case ExportShare:
 		for _, r := range b.Export.Rules {
 			since = max(since, r.Needs())

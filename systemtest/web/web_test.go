@@ -186,6 +186,17 @@ func TestPage(t *testing.T) {
 	b.press("Resume")
 	b.sees("Pause resyncs…")
 
+	// A warning has a button for its remedy.
+	b.call("POST", "/v1/resync", `{"limit":104857600}`)
+	b.press("Overview")
+	b.sees("Resyncs and scrubs are limited to 100 MiB")
+	b.look("warning")
+	b.press("Remove the limit…")
+	b.press("As a command")
+	b.sees("pmsapp resync limit 0")
+	b.press("Remove the limit")
+	b.until("the warning to end", `!document.body.innerText.includes('are limited to')`)
+
 	// A volume is moved to the trash, restored, and then deleted for good.
 	if _, err := c.Client().Export(t.Context(), api.NewLUN{Volume: "second",
 		Initiators: []string{"iqn.1998-01.com.vmware:esx2"}}); err != nil {

@@ -26,6 +26,13 @@ func (b *Backend) IO(ctx context.Context) (api.IO, error) {
 		b.counted.add(said)
 	}
 	out.Volumes = b.counted.with(out)
+	guests := map[string]string{}
+	for _, v := range b.Cluster.State().Volumes {
+		guests[v.Name] = v.Labels[api.GuestLabel]
+	}
+	for i, v := range out.Volumes {
+		out.Volumes[i].Guest = guests[v.Name]
+	}
 	return out, nil
 }
 

@@ -20,6 +20,7 @@ type VolumeIO struct {
 	Name  string  `json:"name"`
 	Read  IOCount `json:"read"`
 	Write IOCount `json:"write"`
+	Guest string  `json:"guest,omitempty"` // the volume's GuestLabel
 }
 
 // IOCount counts reads or writes.

@@ -26,6 +26,8 @@ type Trashed struct {
 	Purged bool `json:"purged,omitempty"`
 	// Waits says why the volume's disks cannot be reached, which its clones need. It is set only if there are Readers.
 	Waits string `json:"waits,omitempty"`
+	// Guest is the GuestLabel that the volume had.
+	Guest string `json:"guest,omitempty"`
 }
 
 // Restore is the body of POST /v1/trash/{name}/restore.

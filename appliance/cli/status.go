@@ -3,13 +3,16 @@ package cli
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/warning"
 )
 
 type statusCmd struct {
 	Local bool `help:"Only what the node that is asked knows itself."`
+	All   bool `help:"List every volume. Without it, a terminal gets one line for many healthy volumes."`
 	alertFlags
 }
 
@@ -19,14 +22,16 @@ func (cmd statusCmd) Run(e *env) error {
 		if err != nil {
 			return err
 		}
-		if err := e.show(s, func(w io.Writer) { showStatus(w, s) }); err != nil {
+		all := cmd.All || widthOf(e.Out) == 0 // Scripts may look for any volume.
+		if err := e.show(s, func(w io.Writer) { showStatus(w, s, all) }); err != nil {
 			return err
 		}
 		return cmd.verdict(s)
 	})
 }
 
-func showStatus(w io.Writer, s api.Status) {
+// showStatus prints the status. Unless all is set, many healthy volumes are one line.
+func showStatus(w io.Writer, s api.Status, all bool) {
 	leader := "no node leads: " + s.Answered + " tells what it knows"
 	if s.Leader != "" {
 		leader = fmt.Sprintf("%s leads in epoch %d", s.Leader, s.Epoch)
@@ -46,16 +51,57 @@ func showStatus(w io.Writer, s api.Status) {
 	if s.Safety.Text != "" {
 		fmt.Fprintln(w, strings.TrimSpace(s.Safety.Text+" "+s.Safety.Todo))
 	}
-	for _, warning := range s.Warnings {
-		fmt.Fprintf(w, "Warning: %s\n", warning)
+	for _, text := range s.Warnings {
+		fmt.Fprintf(w, "Warning: %s\n", text)
 	}
 	if s.Open != nil {
 		fmt.Fprintf(w, "Note: %s\n", s.Open.Text)
 	}
 	fmt.Fprintln(w)
 	nodeTable(w, s.Nodes)
-	if len(s.Volumes) > 0 {
-		fmt.Fprintln(w)
-		volumeTable(w, s.Volumes)
+	listed := troubled(s)
+	healthy := len(s.Volumes) - len(listed)
+	if all || healthy <= fewHealthy {
+		listed, healthy = s.Volumes, 0
 	}
+	if len(listed) > 0 {
+		fmt.Fprintln(w)
+		volumeTable(w, listed)
+	}
+	if healthy > 0 {
+		which := fmt.Sprintf("All %d", healthy)
+		if len(listed) > 0 {
+			which = fmt.Sprintf("The other %d", healthy)
+		}
+		fmt.Fprintf(w, "\n%s volumes are served and in sync. pmsapp status --all lists them.\n", which)
+	}
+}
+
+// fewHealthy is up to how many healthy volumes have a line each in the status.
+const fewHealthy = 12
+
+// troubled returns the volumes that are not healthy, or that a warning is about.
+func troubled(s api.Status) []api.Volume {
+	warned := map[string]bool{}
+	for _, a := range s.Alerts {
+		if a.Subject.Type == string(warning.OfVolume) {
+			warned[a.Subject.Name] = true
+		}
+		if a.Likewise != nil {
+			for _, name := range *a.Likewise {
+				warned[name] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(s.Volumes), func(v api.Volume) bool {
+		return isHealthy(v) && !warned[v.Name]
+	})
+}
+
+// isHealthy tells whether hosts can use a volume where they should, and all its replicas are complete and stay.
+func isHealthy(v api.Volume) bool {
+	return v.Served && v.Reason == "" && v.Holding == "" && v.ServerReason == "" && v.Missing() <= 0 &&
+		!slices.ContainsFunc(v.Replicas, func(r api.Replica) bool {
+			return r.State != "in sync" || r.Leaves != "" || r.Missed > 0
+		})
 }

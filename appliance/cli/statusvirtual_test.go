@@ -21,7 +21,7 @@ func TestWhoHasTheVirtualAddress(t *testing.T) {
 	} {
 		var out strings.Builder
 		c.status.Virtual = "192.0.2.1:3260"
-		if showStatus(&out, c.status); !strings.Contains(out.String(), c.want) {
+		if showStatus(&out, c.status, true); !strings.Contains(out.String(), c.want) {
 			t.Errorf("%+v is shown as\n%s", c.status, &out)
 		}
 	}

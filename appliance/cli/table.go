@@ -25,16 +25,16 @@ const (
 
 // widthOf returns the number of columns of a terminal. It is 0 if w is a file or a program, for which nothing is left
 // out.
-func widthOf(w io.Writer) int {
-	f, ok := w.(*os.File)
-	if !ok {
-		return 0
+func widthOf(w io.Writer) int { return int(sizeOf(w).Col) }
+
+// sizeOf returns the size of a terminal. It is zero if w is a file or a program.
+func sizeOf(w io.Writer) unix.Winsize {
+	if f, ok := w.(*os.File); ok {
+		if size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ); err == nil {
+			return *size
+		}
 	}
-	size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
-	if err != nil {
-		return 0
-	}
-	return int(size.Col)
+	return unix.Winsize{}
 }
 
 // layOut prints a text, and aligns the cells of its lines, which are separated by tabs. If width is not 0, each table
@@ -86,12 +86,18 @@ func fit(lines []string, width int) (out, missing []string) {
 	}
 	for _, name := range expendable {
 		if i := slices.Index(rows[0], name); i > 0 && total(rows) > width {
-			for r := range rows {
-				if i < len(rows[r]) {
-					rows[r] = slices.Delete(rows[r], i, i+1)
-				}
-			}
+			dropColumn(rows, i)
 			missing = append(missing, name)
+		}
+	}
+	// Only the last column can be broken into lines. So either the reasons or the guests behind them have to go.
+	why := slices.Index(rows[0], "WHY")
+	if why > 0 && slices.Index(rows[0], guestHead) == why+1 && total(rows) > width {
+		if slices.ContainsFunc(rows[1:], func(r []string) bool { return why < len(r) && r[why] != "-" }) {
+			dropColumn(rows, why+1)
+			missing = append(missing, guestHead)
+		} else {
+			dropColumn(rows, why)
 		}
 	}
 	if last := len(rows[0]) - 1; total(rows) > width {
@@ -103,6 +109,15 @@ func fit(lines []string, width int) (out, missing []string) {
 		out = append(out, strings.Join(r, "\t"))
 	}
 	return out, missing
+}
+
+// dropColumn removes a column from a table.
+func dropColumn(rows [][]string, i int) {
+	for r := range rows {
+		if i < len(rows[r]) {
+			rows[r] = slices.Delete(rows[r], i, i+1)
+		}
+	}
 }
 
 // without returns a table without its last column.

@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -64,6 +66,8 @@ type rate struct {
 	WrittenBytes float64 `json:"written_bytes"`
 	ReadP99      float64 `json:"read_p99"`
 	WriteP99     float64 `json:"write_p99"`
+
+	guest string
 }
 
 // rates returns the rates of all volumes between two answers of the same node.
@@ -77,7 +81,8 @@ func rates(before, now api.IO) []rate {
 	for _, v := range now.Volumes {
 		r, w := v.Read.Since(had[v.Name].Read), v.Write.Since(had[v.Name].Write)
 		out = append(out, rate{v.Name, float64(r.Count()) / seconds, float64(w.Count()) / seconds,
-			float64(r.Bytes) / seconds, float64(w.Bytes) / seconds, r.Within(0.99, now.UpTo), w.Within(0.99, now.UpTo)})
+			float64(r.Bytes) / seconds, float64(w.Bytes) / seconds, r.Within(0.99, now.UpTo), w.Within(0.99, now.UpTo),
+			v.Guest})
 	}
 	return out
 }
@@ -87,15 +92,32 @@ func (e *env) top(all []rate) error {
 	if !e.JSON && widthOf(e.Out) > 0 {
 		fmt.Fprint(e.Out, "\033[H\033[J")
 	}
-	return e.show(all, func(w io.Writer) {
-		row(w, "VOLUME", "READS/S", "WRITES/S", "READ MIB/S", "WRITTEN MIB/S", "READ P99", "WRITE P99")
-		for _, r := range all {
-			row(w, r.Volume, fmt.Sprintf("%.0f", r.Reads), fmt.Sprintf("%.0f", r.Writes),
-				fmt.Sprintf("%.1f", r.ReadBytes/(1<<20)), fmt.Sprintf("%.1f", r.WrittenBytes/(1<<20)),
-				within(r.ReadP99),
-				within(r.WriteP99))
-		}
+	return e.show(all, func(w io.Writer) { topTable(w, all, int(sizeOf(e.Out).Row)) })
+}
+
+// topTable prints rates, the volume with the most requests first. If height is not 0, it prints only what fits on a
+// terminal with that many lines, because the busiest volumes would scroll away.
+func topTable(w io.Writer, all []rate, height int) {
+	all = slices.Clone(all)
+	slices.SortStableFunc(all, func(a, b rate) int {
+		return cmp.Or(cmp.Compare(b.Reads+b.Writes, a.Reads+a.Writes),
+			cmp.Compare(b.ReadBytes+b.WrittenBytes, a.ReadBytes+a.WrittenBytes))
 	})
+	n := len(all)
+	if height > 0 { // The head, the two notes about what has no room, and the cursor take a line each.
+		n = min(n, max(height-4, 1))
+	}
+	t := guestTable{head: []string{"VOLUME", "READS/S", "WRITES/S", "READ MIB/S", "WRITTEN MIB/S", "READ P99",
+		"WRITE P99"}}
+	for _, r := range all[:n] {
+		t.add(r.guest, r.Volume, fmt.Sprintf("%.0f", r.Reads), fmt.Sprintf("%.0f", r.Writes),
+			fmt.Sprintf("%.1f", r.ReadBytes/(1<<20)), fmt.Sprintf("%.1f", r.WrittenBytes/(1<<20)), within(r.ReadP99),
+			within(r.WriteP99))
+	}
+	t.print(w)
+	if n < len(all) {
+		fmt.Fprintf(w, "(no room for %d more; a pipe gets all)\n", len(all)-n)
+	}
 }
 
 // within writes a p99 latency, which is known as an upper bound only. It is empty if there was no I/O.

@@ -65,7 +65,7 @@ func volumeTable(w io.Writer, volumes []api.Volume) {
 	if isServed {
 		head = append(head, "SERVED BY")
 	}
-	row(w, append(head, "WHY")...)
+	t := guestTable{head: append(head, "WHY")}
 	for _, v := range volumes {
 		state, why := v.State, v.Reason
 		if v.Served && v.Holding != "" {
@@ -79,8 +79,9 @@ func volumeTable(w io.Writer, volumes []api.Volume) {
 		if isServed {
 			cells = append(cells, v.ServedBy)
 		}
-		row(w, append(cells, why)...)
+		t.add(v.Labels[api.GuestLabel], append(cells, why)...)
 	}
+	t.print(w)
 }
 
 // replicas describes all replicas of a volume, for one cell of a table.

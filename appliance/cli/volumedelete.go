@@ -92,7 +92,7 @@ func (e *env) snapshotsOf(c *api.Client, volume string) (count, clones string) {
 }
 
 func trashTable(w io.Writer, all []api.Trashed) {
-	row(w, "VOLUME", "SIZE", "DELETED", "PURGED IN", "REPLICAS", "USED", "ID")
+	table := guestTable{head: []string{"VOLUME", "SIZE", "DELETED", "PURGED IN", "REPLICAS", "USED", "ID"}}
 	for _, t := range all {
 		left, deleted := "by command", ""
 		switch {
@@ -104,8 +104,10 @@ func trashTable(w io.Writer, all []api.Trashed) {
 		if !t.Deleted.IsZero() {
 			deleted = t.Deleted.Local().Format(time.DateTime)
 		}
-		row(w, t.Name, bytes(t.Size), deleted, left, replicas(api.Volume{Replicas: t.Replicas}), frees(t), t.ID)
+		table.add(t.Guest, t.Name, bytes(t.Size), deleted, left, replicas(api.Volume{Replicas: t.Replicas}), frees(t),
+			t.ID)
 	}
+	table.print(w)
 }
 
 // frees returns how much space is freed when a volume leaves the trash for good: its own, and that of its snapshots.

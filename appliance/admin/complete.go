@@ -18,6 +18,9 @@ import (
 // CreateVolume implements api.Backend. It checks the labels and the exports before it makes the volume, so that a
 // wrong call makes nothing.
 func (b *Backend) CreateVolume(ctx context.Context, request string, w api.NewVolume) (api.Volume, error) {
+	if w.ShareOwner != (api.ShareOwner{}) {
+		return api.Volume{}, api.Errorf(api.ErrInvalid, "", "only a share has an owner and a mode")
+	}
 	if err := b.mayEquip(w); err != nil {
 		return api.Volume{}, err
 	}

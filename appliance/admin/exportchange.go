@@ -17,6 +17,9 @@ import (
 func changedExport(st *catalog.State, v ids.Volume, w api.NewLUN) (e catalog.Export, err error) {
 	old, exported := st.Exports[v]
 	switch {
+	case w.Initiators.Lost() && (!exported || len(old.Initiators) > 0):
+		return e, api.Errorf(api.ErrInvalid.In("initiators"),
+			"leave initiators out if every host in the network may use the volume", "initiators: the list is empty")
 	case w.AddInitiators == nil:
 	case w.Initiators != nil || len(w.AddInitiators) == 0:
 		return e, api.Errorf(api.ErrInvalid.In("add_initiators"), "",

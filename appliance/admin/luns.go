@@ -47,17 +47,9 @@ func (b *Backend) Export(ctx context.Context, request string, w api.NewLUN) (api
 	if err != nil {
 		return api.LUN{}, err
 	}
-	if exported && !sameExport(old, e) {
-		if !w.Change {
-			return api.LUN{}, api.Errorf(api.ErrConflict, changeHint(v.Name, old, e),
-				"%s is exported already, to others or with other credentials", v.Name)
-		}
-		if w.Initiators.Lost() && len(old.Initiators) > 0 {
-			return api.LUN{}, api.Errorf(api.ErrInvalid.In("initiators"),
-				"leave initiators out if every host in the network may use it",
-				"initiators: the list is empty, and %s may only be used by %s now", v.Name,
-				listed(old.Initiators, "and"))
-		}
+	if exported && !sameExport(old, e) && !w.Change {
+		return api.LUN{}, api.Errorf(api.ErrConflict, changeHint(v.Name, old, e),
+			"%s is exported already, to others or with other credentials", v.Name)
 	}
 	if err := b.setExport(ctx, request, seen, w, e); err != nil {
 		return api.LUN{}, err

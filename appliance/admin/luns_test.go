@@ -59,8 +59,8 @@ func TestOnlyAdmitsMore(t *testing.T) {
 	}
 }
 
-// TestLostInitiators: a request with an empty list of initiators, or null, is told from one that leaves them out. If
-// the volume has an export with names, the sender may have lost them.
+// TestLostInitiators: a request with an empty list of initiators, or null, is told from one that leaves them out. Its
+// sender may have lost the names, so it opens no volume.
 func TestLostInitiators(t *testing.T) {
 	for body, lost := range map[string]bool{
 		`{"volume":"v"}`:                        false,
@@ -74,6 +74,13 @@ func TestLostInitiators(t *testing.T) {
 		}
 		if l.Initiators.Lost() != lost {
 			t.Errorf("%s: %v", body, !lost)
+		}
+		st, closed, open := catalog.Empty(), ids.Volume{1}, ids.Volume{2}
+		st.Exports = map[ids.Volume]catalog.Export{closed: {Initiators: []string{"iqn.b"}}, open: {}}
+		for v, refused := range map[ids.Volume]bool{closed: lost, open: false, {3}: lost} {
+			if _, err := changedExport(st, v, l); len(l.Initiators) == 0 && (err != nil) != refused {
+				t.Errorf("%s, volume %v: %v", body, v, err)
+			}
 		}
 		again, err := json.Marshal(api.NewLUN{Volume: "v", Initiators: l.Initiators[:0]})
 		if err != nil || strings.Contains(string(again), "initiators") {

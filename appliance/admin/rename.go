@@ -10,6 +10,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/calls"
+	"github.com/pmsapp/pmsapp/appliance/rename"
 	"github.com/pmsapp/pmsapp/appliance/targets"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -69,8 +70,29 @@ func (b *Backend) RenameVolume(ctx context.Context, request, volume string, r ap
 		return api.Volume{}, err
 	}
 	out, err := b.show(v.ID)
-	out.Hint = newTarget(out, v.Name)
+	out.Hint, out.Effects = newTarget(out, v.Name), renameEffects(ctx, st, v, r.Name)
 	return out, err
+}
+
+// RenameEffects implements api.Backend. It refuses a name that the volume cannot get, so that nobody is asked in vain.
+func (b *Backend) RenameEffects(ctx context.Context, volume, to string) ([]api.RenameEffect, error) {
+	st := b.Cluster.State()
+	if err := mayNameVolume(st, "name", to); err != nil {
+		return nil, err
+	}
+	v, err := b.volumeNamed(volume)
+	if err != nil {
+		return nil, err
+	}
+	return append([]api.RenameEffect{}, renameEffects(ctx, st, v, to)...), nameFree(st, to, v.ID)
+}
+
+// renameEffects returns what the caller is told about a new name. A plugin may not learn of schedules and other tokens.
+func renameEffects(ctx context.Context, st *catalog.State, v catalog.Volume, to string) []api.RenameEffect {
+	if api.CallerOf(ctx).IsPlugin() {
+		return nil
+	}
+	return rename.Effects(st, v, to)
 }
 
 // newTarget says on which hosts the name of the volume's target has to be changed. It returns "" if there is no such

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/doubt"
 	"github.com/pmsapp/pmsapp/appliance/shares"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -35,6 +36,9 @@ func (b *Backend) CreateShare(ctx context.Context, request string, w api.NewVolu
 		return api.Share{}, api.Errorf(api.ErrInvalid, "pmsapp share export "+w.Name+" follows",
 			"a share has rules for its clients, no export and no hosts")
 	}
+	if _, _, _, err := w.ShareOwner.Parse(); err != nil {
+		return api.Share{}, err
+	}
 	if err := b.mayEquip(w); err != nil {
 		return api.Share{}, err
 	}
@@ -45,8 +49,16 @@ func (b *Backend) CreateShare(ctx context.Context, request string, w api.NewVolu
 	if err := b.equip(ctx, request, v, w); err != nil {
 		return api.Share{}, err
 	}
-	b.waitOpen(ctx, v.Name)
-	return b.Share(ctx, v.Name)
+	if w.ShareOwner == (api.ShareOwner{}) {
+		b.waitOpen(ctx, v.Name)
+		return b.Share(ctx, v.Name)
+	}
+	s, err := b.SetShareOwner(ctx, step(request, "owner"), v.Name, w.ShareOwner)
+	if errors.Is(err, api.ErrConflict) && b.Leading() {
+		err = api.Errorf(api.ErrConflict, "when it is open, pmsapp share set "+v.Name+" takes --owner and --mode",
+			"share %s was created, but it is not open, so it lacks its owner and mode", v.Name)
+	}
+	return s, err
 }
 
 // openLimit is how long CreateShare waits until the new share is open. Usually its export follows, which needs an open
@@ -118,6 +130,10 @@ func (b *Backend) share(st *catalog.State, v catalog.Volume) (s api.Share, err e
 	if t := st.Trees[v.ID]; t != nil {
 		free, ahead, freed := t.Space()
 		s.Used, s.Files = t.Size()-free-ahead-freed, t.Files()
+		s.ShareOwner = ownerOf(t)
+	}
+	for _, d := range doubt.OfShare(st, v) {
+		s.Warnings = append(s.Warnings, d.Text)
 	}
 	for _, r := range st.Shares[v.ID].Rules {
 		s.Rules = append(s.Rules, api.ShareRule{Client: r.Clients.String(), ReadOnly: r.ReadOnly,

@@ -206,6 +206,7 @@ func (b *Backend) RestoreVolume(ctx context.Context, request, name string, r api
 	b.awaitServed(ctx, t.Volume.ID)
 	out, err := b.show(t.Volume.ID)
 	out.ExportAgain = formerExports(b.Cluster.State(), t, v.Name)
+	out.Effects = renameEffects(ctx, b.Cluster.State(), t.Volume, v.Name)
 	return out, err
 }
 

@@ -180,7 +180,7 @@ func TestBadCalls(t *testing.T) {
 		"wrong method":   {"PUT", "/v1/volumes", NewRequest(), "", "there is no call", 404},
 		"not a number":   {"GET", "/v1/events?after=x", "", "", "not a number", 400},
 		"odd body":       {"POST", "/v1/pools", NewRequest(), `[1]`, "not what this call takes", 400},
-		"path traversal": {"GET", "/v1/../etc/passwd", "", "", "", 404},
+		"path traversal": {"GET", "/v1/../etc/passwd", "", "", "", 400},
 	} {
 		for _, base := range []string{w.as.URL, w.bs.URL} {
 			t.Run(name, func(t *testing.T) {

@@ -27,6 +27,8 @@ type Client struct {
 	bases []string
 	token string
 	http  *http.Client
+
+	onDoubt func(Doubt) // nil: doubts are ignored
 }
 
 // NewClient makes a client for addresses (host:port or https URLs), which are tried in turn.
@@ -151,6 +153,7 @@ func (c *Client) once(ctx context.Context, base, method, path, request string, b
 	if resp.StatusCode != http.StatusOK {
 		return decodeError(resp.StatusCode, b)
 	}
+	c.tellDoubts(method, b)
 	if out == nil {
 		return nil
 	}

@@ -77,7 +77,7 @@ func act(r row, f func(b Backend, ctx context.Context, request, name string) err
 func (e endpoint[Q, B, A]) on(b Backend) call {
 	a := action{query: typeOf[Q](), body: typeOf[B](), answer: reflect.TypeFor[A]()}
 	a.do = func(ctx context.Context, r *http.Request, request string, body []byte) (any, error) {
-		in := input[Q, B]{backend: b, request: request, path: r.PathValue}
+		in := input[Q, B]{backend: b, request: request, path: r.PathValue, noBody: isMissing(body)}
 		_, rest, _ := strings.Cut(r.Pattern, "{")
 		key, _, _ := strings.Cut(rest, "}")
 		in.name = r.PathValue(key)

@@ -20,6 +20,7 @@ import (
 // fake is one server of a cluster of two. The one that follows passes calls on to its peer, the leader.
 type fake struct {
 	RenameBackend
+	ShareOwnerBackend
 	CapacityBackend
 	UpgradeBackend
 	MeetBackend
@@ -100,7 +101,9 @@ func (f *fake) Volumes(_ context.Context, p Page) ([]Volume, error) {
 	name := func(v Volume) string { return v.Name }
 	return PageOf(p, out, name, name), nil
 }
-func (f *fake) Volume(_ context.Context, name string) (Volume, error) { return Volume{Name: name}, nil }
+func (f *fake) Volume(_ context.Context, name string) (Volume, error) {
+	return Volume{Name: name, Share: name == "x"}, nil
+}
 func (f *fake) CreateVolume(_ context.Context, request string, v NewVolume) (Volume, error) {
 	if f.find(v.Name) && !f.seen[request] {
 		return Volume{}, Errorf(ErrConflict, "choose another name", "the volume %s exists", v.Name)

@@ -27,7 +27,6 @@ func TestQuery(t *testing.T) {
 		{request: "DELETE /?purge="},
 		{request: "DELETE /?purge=never", refused: true},
 		{request: "DELETE /?client=10.0.0.0/8", want: query{Client: "10.0.0.0/8"}},
-		{request: "DELETE /?client=", refused: true},
 		{request: "DELETE /?clients=10.0.0.0/8", refused: true},
 		{request: "GET /?client=&other=1"},
 	} {
@@ -36,18 +35,6 @@ func TestQuery(t *testing.T) {
 		err := readQuery(httptest.NewRequest(method, path, nil), reflect.ValueOf(&got).Elem())
 		if (err != nil) != c.refused || !c.refused && got != c.want {
 			t.Errorf("%s: %+v, %v", c.request, got, err)
-		}
-	}
-}
-
-// TestOlderUnexport: pmsapp share unexport of earlier releases sends an empty client for all clients.
-func TestOlderUnexport(t *testing.T) {
-	r := httptest.NewRequest("DELETE", "/v1/shares/s/rules?client=", nil)
-	var got ofClient
-	for key, refused := range map[string]bool{NewRequest(): false, "0b8c9d2e-6f1a-4c3b-9e7d-5a4f3b2c1d0e": true} {
-		r.Header.Set("Idempotency-Key", key)
-		if err := readQuery(r, reflect.ValueOf(&got).Elem()); (err != nil) != refused {
-			t.Errorf("%s: %v", key, err)
 		}
 	}
 }

@@ -7,14 +7,51 @@ type Rename struct {
 	Name string `json:"name"` // the volume's name from then on
 }
 
+// RenameEffect is something that changes with the name of a volume, because it chooses volumes by their names.
+type RenameEffect struct {
+	Kind string `json:"kind"`
+	Name string `json:"name"` // of the schedule, token, user, guest, Kubernetes volume or alarm
+	Text string `json:"text"` // says what changes, and what to do about it
+}
+
+// These are the kinds of effects of a rename.
+const (
+	LeavesSchedule   = "leaves-schedule"
+	EntersSchedule   = "enters-schedule"
+	LeavesPrefix     = "leaves-prefix"
+	EntersPrefix     = "enters-prefix"
+	LosesHost        = "loses-host"
+	LostByProxmox    = "lost-by-proxmox"
+	LostByKubernetes = "lost-by-kubernetes"
+	RestartsAlarm    = "restarts-alarm"
+)
+
+// renameQuery is the query of GET /v1/volumes/NAME/rename.
+type renameQuery struct {
+	To string `query:"to" empty:"refused"` // the new name
+}
+
 // RenameBackend renames volumes.
 type RenameBackend interface {
 	// RenameVolume renames a volume. What hosts recognise it by (its NAA identifier and serial number) stays.
 	RenameVolume(ctx context.Context, request, volume string, r Rename) (Volume, error)
+	// RenameEffects returns what would change if a volume got the name to. It changes nothing.
+	RenameEffects(ctx context.Context, volume, to string) ([]RenameEffect, error)
 }
 
 var renameVolume = postTo(row{"POST /v1/volumes/{name}/rename", leader, operator, "{name} name",
 	"gives a volume another name"}, Backend.RenameVolume)
+var getRenameEffects = describe(row{"GET /v1/volumes/{name}/rename", leader, operator, "-",
+	"tells what another name would change for a volume"},
+	func(ctx context.Context, in input[renameQuery, none]) ([]RenameEffect, error) {
+		return in.backend.RenameEffects(ctx, in.name, in.query.To)
+	})
+
+// RenameEffects returns what would change if a volume got the name to. A leader of an earlier release answers with
+// ErrNotFound.
+func (c *Client) RenameEffects(ctx context.Context, volume, to string) ([]RenameEffect, error) {
+	return getRenameEffects.with(renameQuery{to}).ask(ctx, c, volume)
+}
 
 // RenameVolume renames a volume.
 func (c *Client) RenameVolume(ctx context.Context, volume string, r Rename) (Volume, error) {

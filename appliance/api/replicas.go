@@ -39,7 +39,8 @@ func (c *Client) ResizeVolume(ctx context.Context, volume string, s NewSize) (Vo
 // Drain is the body of POST /v1/nodes/NAME/drain. It moves the replicas on a node, or in one of its pools, to other
 // nodes.
 type Drain struct {
-	Pool   string `json:"pool,omitempty"`   // path or id; empty: the whole node, which also hands over the leadership
+	// Pool is a path or an id; absent: the whole node, which also hands over the leadership.
+	Pool   string `json:"pool,omitempty" empty:"refused"`
 	Cancel bool   `json:"cancel,omitempty"` // stops the drain: the replicas that are still there stay
 }
 
@@ -66,5 +67,11 @@ var removeReplica = describe(row{"DELETE /v1/volumes/{name}/replicas/{node}", le
 	func(ctx context.Context, in input[none, none]) (done, error) {
 		return done{true}, in.backend.RemoveReplica(ctx, in.request, in.path("name"), in.path("node"))
 	})
-var drain = postTo(row{"POST /v1/nodes/{name}/drain", leader, admin, "-",
-	"moves all replicas of a node or a pool to other nodes"}, Backend.Drain)
+var drain = describe(row{"POST /v1/nodes/{name}/drain", leader, admin, "-",
+	"moves all replicas of a node or a pool to other nodes"},
+	func(ctx context.Context, in input[none, Drain]) (Drained, error) {
+		if in.noBody {
+			return Drained{}, errNoBody("all pools of the node")
+		}
+		return in.backend.Drain(ctx, in.request, in.name, in.body)
+	})

@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -110,6 +111,7 @@ type Backend interface {
 	TraceBackend
 	BesideBackend
 	ViewsBackend
+	DoubtsBackend
 }
 
 // Call is a request in the form in which one node passes it on to another.
@@ -182,7 +184,7 @@ func (s *Server) add(c call) {
 	s.calls = append(s.calls, c)
 	if c.file != nil {
 		s.mux.HandleFunc(c.pattern, func(w http.ResponseWriter, r *http.Request) {
-			if err := c.admits(CallerOf(r.Context()), r, nil); err != nil {
+			if err := cmp.Or(c.admits(CallerOf(r.Context()), r, nil), c.checkEmpty(r, nil, false)); err != nil {
 				s.fail(w, r, err)
 				return
 			}
@@ -196,6 +198,7 @@ func (s *Server) add(c call) {
 		return
 	}
 	c.do = s.recorded(c)
+	c.do = s.questioned(c)
 	c.do = s.fresh(c)
 	s.mux.HandleFunc(c.pattern, func(w http.ResponseWriter, r *http.Request) {
 		r = asGet(r)
@@ -241,6 +244,9 @@ func (s *Server) answer(ctx context.Context, r *http.Request, c call) (any, erro
 		return nil, err
 	}
 	forwarded, _ := ctx.Value(forwardedKey{}).(bool)
+	if err := c.checkEmpty(r, body, forwarded); err != nil {
+		return nil, err
+	}
 	to := ""
 	switch c.at {
 	case leader, leaderAnyway:
@@ -290,6 +296,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			s.writeJSON(w, e.Status, envelope{e})
 			return
 		}
+	}
+	if err := checkPath(r); err != nil {
+		s.fail(w, r, err)
+		return
 	}
 	s.mux.ServeHTTP(w, r.WithContext(withCaller(r.Context(), who)))
 }

@@ -9,6 +9,7 @@ import (
 // Share is a volume with a file tree, which NFS clients can mount. Sizes are in bytes.
 type Share struct {
 	Volume
+	ShareOwner
 	Path   string      `json:"path"`  // the path that clients mount
 	Open   bool        `json:"open"`  // whether the leader serves the share at present
 	Used   int64       `json:"used"`  // how much space the files take
@@ -16,7 +17,7 @@ type Share struct {
 	Rules  []ShareRule `json:"rules"` // who may mount it; empty: it is not exported
 	Usages []Usage     `json:"usages,omitempty"`
 	// Servers lists where clients reach the share: the virtual address or, if the cluster has none, each node.
-	// Warnings gives reasons why clients may fail to mount it there.
+	// Warnings gives reasons why clients may fail to mount it there, or to write to it.
 	Servers  []ShareServer `json:"servers"`
 	Warnings []string      `json:"warnings,omitempty"`
 }
@@ -116,6 +117,7 @@ type ShareBackend interface {
 	UnexportShare(ctx context.Context, request, name, client string) error
 	ShareClientsBackend
 	ShareLocksBackend
+	ShareOwnerBackend
 }
 
 var getShares = getList(row{"GET /v1/shares", leader, reader, "?prefix", "lists the shares"},
@@ -158,5 +160,5 @@ type deleteQuery struct {
 
 // ofClient is the query of DELETE /v1/shares/NAME/rules.
 type ofClient struct {
-	Client string `query:"client"` // as it is in the rule; empty: all rules
+	Client string `query:"client" empty:"older"` // as it is in the rule; absent: all rules
 }

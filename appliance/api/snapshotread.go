@@ -18,7 +18,7 @@ type SnapshotLUN struct {
 
 // NewSnapshotLUN is the body of POST /v1/volumes/{name}/snapshots/{snapshot}/export.
 type NewSnapshotLUN struct {
-	Host string `json:"host,omitempty"` // as in SnapshotLUN
+	Host string `json:"host,omitempty" empty:"refused"` // as in SnapshotLUN
 	// Addresses takes the place of the addresses of the host, or of the volume's export. With "any" those count again.
 	// If it is left out, a snapshot that is exported already keeps its own. It is a pointer, so that programs can
 	// compare two values of this type.
@@ -94,8 +94,8 @@ func (s *Server) snapshotReadCalls() []call {
 }
 
 type diffQuery struct {
-	With string `query:"with"` // another snapshot; empty: the present content of the volume
-	From uint64 `query:"from"` // an offset in bytes: Difference.Next
+	With string `query:"with" empty:"refused"` // another snapshot; absent: the present content of the volume
+	From uint64 `query:"from"`                 // an offset in bytes: Difference.Next
 }
 
 // ExportSnapshot exports a snapshot to hosts as a read-only LUN.

@@ -13,10 +13,10 @@ type GoBack struct {
 	DryRun bool `json:"dry_run,omitempty"` // changes nothing, and says how many bytes would be written
 	// The other fields are only for shares. Path is the file or directory that is restored, as in dir/file. Without it
 	// everything is restored.
-	Path string `json:"path,omitempty"`
+	Path string `json:"path,omitempty" empty:"refused"`
 	// To is the path that the restored file or directory gets, where nothing may be yet. Without it, it comes back to
 	// its old place, and replaces what is there.
-	To string `json:"to,omitempty"`
+	To string `json:"to,omitempty" empty:"refused"`
 	// Delete also deletes the files that did not exist then. Without it they stay.
 	Delete bool `json:"delete,omitempty"`
 }
@@ -74,6 +74,13 @@ type SnapshotRestoreBackend interface {
 var restoreSnapshot = describe(row{"POST " + snapshotPath + "/restore", leader, operator, "{name}",
 	"restores a volume, or files of a share, to a snapshot"},
 	func(ctx context.Context, in input[none, GoBack]) (WentBack, error) {
+		if in.noBody { // A volume is always restored as a whole, so it needs none.
+			if v, err := in.backend.Volume(ctx, in.name); err != nil {
+				return WentBack{}, err
+			} else if v.Share {
+				return WentBack{}, errNoBody("all files of the share")
+			}
+		}
 		return in.backend.RestoreSnapshot(ctx, in.request, in.name, in.path("snapshot"), in.body)
 	})
 

@@ -82,6 +82,7 @@ type input[Q, B any] struct {
 	path    func(key string) string // returns the value of any wildcard in the path
 	query   Q
 	body    B
+	noBody  bool // the body was empty, or null
 }
 
 // typeOf returns the type T, or nil if T is none.
@@ -98,9 +99,7 @@ type done struct {
 }
 
 // readQuery reads a request's query into the fields of v. Calls that delete something refuse parameters that they do
-// not know, and names that are empty. A misspelt parameter, or a variable of a script that is not set, could otherwise
-// delete more than was meant. Only pmsapp itself may send an empty name: in earlier releases, which may serve beside
-// this one, its command line does so if it means all.
+// not know, because a misspelt one could delete more than was meant.
 func readQuery(r *http.Request, v reflect.Value) error {
 	q, deletes := r.URL.Query(), r.Method == http.MethodDelete
 	unknown := maps.Clone(q)
@@ -109,9 +108,6 @@ func readQuery(r *http.Request, v reflect.Value) error {
 		delete(unknown, key)
 		s, f := q.Get(key), v.FieldByIndex(of.Index)
 		if s == "" {
-			if deletes && q.Has(key) && f.Kind() == reflect.String && !isOwnRequest(r.Header.Get("Idempotency-Key")) {
-				return Errorf(ErrInvalid, "leave "+key+" out if it is not needed", "%s is empty", key)
-			}
 			continue
 		}
 		if f.Kind() == reflect.Pointer {

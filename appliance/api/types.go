@@ -151,6 +151,8 @@ type Volume struct {
 	// ExportAgain is in the answer to a restore from the trash. It has the commands that make the exports again with
 	// which the volume was deleted.
 	ExportAgain []string `json:"export_again,omitempty"`
+	// Effects is only in the answer to a call that has given the volume another name. It says what else has changed.
+	Effects []RenameEffect `json:"effects,omitempty"`
 }
 
 // Missing returns how many replicas are still to be made for a volume, and are not being made yet.
@@ -239,13 +241,14 @@ type NewVolume struct {
 	Labels     map[string]string `json:"labels,omitempty"` // as in SetLabels
 	// Export exports the new volume as a LUN with a target of its own. Hosts maps it to each of these hosts, as the
 	// host's next free LUN. Only one of the two may be set.
-	Export *NewExport `json:"export,omitempty"`
-	Hosts  []string   `json:"hosts,omitempty"`
+	Export     *NewExport `json:"export,omitempty"`
+	Hosts      []string   `json:"hosts,omitempty"`
+	ShareOwner            // only for a share
 }
 
 // Initiators are the iSCSI names of the hosts that may use an export. If a request leaves them out, every host may. An
-// empty list or null means the same for a new export. But if the export has names already, the client may have lost
-// them, and the request is refused. So both are decoded as a list that is empty and not nil.
+// empty list or null is refused, because the client may have lost the names, unless the export is open to every host
+// already. So both are decoded as a list that is empty and not nil.
 type Initiators []string
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -307,7 +310,7 @@ type NewPool struct {
 
 // Resync is the body of POST /v1/volumes/{name}/resync.
 type Resync struct {
-	Node string `json:"node" required:"false"` // a node's name; empty: all replicas that are not in sync
+	Node string `json:"node" required:"false" empty:"older"` // absent: all replicas that are not in sync
 }
 
 // Transfer is the body of POST /v1/leader/transfer.

@@ -127,6 +127,11 @@ func (o *office) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			p.Deletes, p.Oldest = 13, time.Date(2026, 12, 1, 12, 0, 0, 0, time.Local)
 		}
 		answer = p
+	case strings.HasSuffix(r.URL.Path, "/rename"):
+		answer = []api.RenameEffect{}
+		if to := r.URL.Query().Get("to"); !strings.HasPrefix(to, "vm") {
+			answer = []api.RenameEffect{{Text: "Schedule daily makes no snapshots of " + to + "."}}
+		}
 	case r.URL.Path == "/v1/trash":
 		answer = []api.Trashed{{Name: "old"}, {Name: "gold", Readers: []api.Reader{{Volume: "web1"}}}}
 	case strings.HasSuffix(r.URL.Path, "/locks"):
@@ -162,6 +167,8 @@ func TestCommandsAsk(t *testing.T) {
 			[]string{"pve1 (connected now), iqn.2026-01.test:pve2.",
 				"pmsapp lun export vm1 --add-initiator iqn.2026-01.test:new Change",
 				"need not prove who they are", "as with --paths virtual, and not nodes"}},
+		"another name":       {"volume rename vm1 web1", []string{"no snapshots of web1", "Rename it?"}},
+		"a similar name":     {"volume rename vm1 vm2", nil},
 		"one host more":      {"lun export vm1 --add-initiator iqn.2026-01.test:new", nil},
 		"an export in use":   {"lun unexport vm1", []string{"pve1 uses vm1 now and would lose it", "End the export?"}},
 		"an export":          {"lun unexport idle", nil},

@@ -113,14 +113,20 @@ func local(addr string) string {
 	return net.JoinHostPort(host, port)
 }
 
-// call runs f with a client.
+// call runs f with a client. Afterwards it prints the doubts that the cluster has about the changes that f has made.
 func (e *env) call(f func(c *api.Client) error) error {
 	c, err := e.client()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	return f(c)
+	var doubts []api.Doubt
+	c.OnDoubt(func(d api.Doubt) { doubts = append(doubts, d) })
+	err = f(c)
+	for _, d := range doubts {
+		fmt.Fprintf(e.Err, "Warning: %s\n", d.Text)
+	}
+	return err
 }
 
 // show prints the result of a command: with --json the value v as JSON, and otherwise the text that the function

@@ -14,6 +14,7 @@ type shareCmd struct {
 	List     shareListCmd     `cmd:"" help:"List the shares."`
 	Show     shareShowCmd     `cmd:"" help:"Show a share, and what its top-level directories take."`
 	Create   shareCreateCmd   `cmd:"" help:"Create a share."`
+	Set      shareSetCmd      `cmd:"" help:"Change the owner or the mode of a share's top folder."`
 	Resize   shareResizeCmd   `cmd:"" help:"Make a share larger while it is in use."`
 	Delete   shareDeleteCmd   `cmd:"" help:"Delete a share and its files."`
 	Export   shareExportCmd   `cmd:"" help:"Export a share to NFS clients."`
@@ -71,6 +72,9 @@ func showShare(w io.Writer, s api.Share) {
 		line("replica", "on %s in pool %s: %s%s", r.Node, r.Pool, r.State, progress(r))
 	}
 	showDurability(line, s.Volume)
+	if s.Owner != "" { // A leader of an earlier release does not tell it.
+		line("top folder", "owner %s, mode %s", s.Owner, s.Mode)
+	}
 	if len(s.Rules) == 0 {
 		line("exported", "no")
 	}
@@ -106,6 +110,9 @@ type shareCreateCmd struct {
 
 	OverSubscribe bool `help:"Promise more than volumes.over_subscription allows."`
 	durabilityFlag
+
+	For string `help:"Who uses it: hypervisors, as root, or people, who may all make files in its top folder. A terminal asks." enum:",hypervisors,people" default:"" placeholder:"WHOM"`
+	ownerFlags
 }
 
 func (cmd shareCreateCmd) Run(e *env) error {
@@ -117,14 +124,28 @@ func (cmd shareCreateCmd) Run(e *env) error {
 			n.Replicas = 2
 		}
 	}
-	return e.call(func(c *api.Client) error {
+	return e.call(func(c *api.Client) (err error) {
+		if n.ShareOwner = api.ShareOwner(cmd.ownerFlags); n.ShareOwner == (api.ShareOwner{}) {
+			if cmd.For == "" {
+				if cmd.For, err = e.usersOfShare(); err != nil {
+					return err
+				}
+			}
+			if cmd.For == forPeople {
+				n.Mode = everybody
+			}
+		}
 		s, err := c.CreateShare(e.ctx, n)
 		if err != nil {
 			return err
 		}
 		return e.show(s, func(w io.Writer) {
-			fmt.Fprintf(w, "%s has %s. pmsapp share export %s --client PREFIX lets clients use it.\n", s.Name,
-				bytes(s.Size), s.Name)
+			squash := ""
+			if cmd.For == forHypervisors {
+				squash = " --squash none"
+			}
+			fmt.Fprintf(w, "%s has %s. pmsapp share export %s --client PREFIX%s lets clients use it.\n", s.Name,
+				bytes(s.Size), s.Name, squash)
 			if s.Durability == api.Memory {
 				fmt.Fprintf(w, "Its durability is memory. %s\n", whatItMeans(s.Volume))
 			}

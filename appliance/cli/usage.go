@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
 // usageError is the error of a wrong call, for instance with an unknown flag. No command was run.
@@ -63,12 +65,12 @@ func checkEmpty(args, switches []string) error {
 	for i, a := range args {
 		name, value, assigned := strings.Cut(a, "=")
 		switch {
-		case assigned && strings.HasPrefix(name, "-") && blank(value):
+		case assigned && strings.HasPrefix(name, "-") && textfile.IsBlank(value):
 			return emptyError(name)
-		case blank(a) && i > 0 && strings.HasPrefix(args[i-1], "-") && !strings.Contains(args[i-1], "=") &&
+		case textfile.IsBlank(a) && i > 0 && strings.HasPrefix(args[i-1], "-") && !strings.Contains(args[i-1], "=") &&
 			!slices.Contains(switches, args[i-1]):
 			return emptyError(args[i-1])
-		case blank(a):
+		case textfile.IsBlank(a):
 			return fmt.Errorf("argument %d is empty: is a shell variable not set?", i+1)
 		}
 	}
@@ -87,9 +89,6 @@ func switchesOf(k *kong.Context) (all []string) {
 	}
 	return append(all, "-") // stands for standard input, and takes no value either
 }
-
-// blank reports whether a value, or a list of values, has no text.
-func blank(value string) bool { return strings.Trim(value, ", \t\r\n") == "" }
 
 func emptyError(flag string) error {
 	return fmt.Errorf("%s has an empty value: is a shell variable not set? Leave the flag out if you mean none", flag)

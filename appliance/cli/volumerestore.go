@@ -21,6 +21,7 @@ func (cmd volumeRestoreCmd) Run(e *env) error {
 			return err
 		}
 		return e.show(v, func(w io.Writer) {
+			defer fmt.Fprint(w, effectLines(v.Effects))
 			if len(v.ExportAgain) > 0 {
 				fmt.Fprintf(w, "%s is back, with its data and without its exports. These commands make them again:\n",
 					v.Name)

@@ -76,6 +76,11 @@ func Line(text string) (string, error) {
 	return clean, fmt.Errorf("%w: %s", ErrSurrounded, strings.Join(found, " and "))
 }
 
+// IsBlank tells whether a value, or a list of values that are separated by commas, has nothing that can be seen.
+func IsBlank(value string) bool {
+	return !strings.ContainsFunc(value, func(r rune) bool { return r != ',' && !unseen(r) })
+}
+
 // unseen tells whether a character at the end of a line is invisible. Bytes that are not valid UTF-8 are not.
 func unseen(r rune) bool { return r != utf8.RuneError && (unicode.IsSpace(r) || !unicode.IsPrint(r)) }
 

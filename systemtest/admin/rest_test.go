@@ -129,6 +129,7 @@ func TestREST(t *testing.T) {
 	}
 
 	checkVirtual(t, c, r.token)
+	checkEmptyBodies(other, "vm-102-disk-0")
 
 	// An impossible request is refused before a volume is made.
 	r.refuses(404, `there is no host`, "POST", "/v1/volumes",

@@ -9,12 +9,13 @@ import (
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
-// TestSpacePage changes the settings for space and the limits of a token, and keeps a scratch volume.
+// TestSpacePage changes the settings for space and the limits of a token, and keeps a scratch volume. It renames
+// the volume out of its token and its schedule, and makes a share for one group.
 func TestSpacePage(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a daemon and a browser")
 	}
-	c := program.Cluster(t, local.Config{Binary: program.Build(t), Nodes: 1})
+	c := program.Cluster(t, local.Config{Binary: program.Build(t), Nodes: 1, NFS: true})
 	b := open(t)
 	b.logIn(c, 0)
 	b.poolsKnown(c)
@@ -48,4 +49,29 @@ func TestSpacePage(t *testing.T) {
 	b.press("Keep…")
 	b.press("Keep")
 	b.until("an ordinary volume", `!document.body.innerText.includes('Scratch')`)
+
+	b.call("POST", "/v1/schedules", `{"name":"daily","volumes":["pms-a"],"every_seconds":86400,"keep_last":1}`)
+	b.press("Rename")
+	b.types("New name", "other")
+	b.submit()
+	b.sees("Schedule daily makes no snapshots of other", "Token pms cannot use other", "Nothing was changed yet")
+	b.look("rename")
+	b.submit()
+	b.sees("a setting cannot work", "because no volume is named pms-a")
+	b.look("doubt")
+	b.closes("Close")
+
+	b.press("Shares")
+	b.types("Name", "office")
+	b.types("Size", "16M")
+	b.types("Replicas", "1")
+	b.types("Used by", "owner")
+	b.types("Owner", "1000:100")
+	b.look("new share")
+	b.submit()
+	b.press("Owner of the top folder")
+	if s, err := c.Client().Share(t.Context(), "office"); s.ShareOwner != (api.ShareOwner{Owner: "1000:100",
+		Mode: "2775"}) {
+		t.Error(s.ShareOwner, err)
+	}
 }

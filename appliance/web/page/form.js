@@ -17,7 +17,9 @@ import { capital, trouble } from './parts.js'
  *   an older release.
  * - cli(values) returns the same change as a command.
  * - more(error, values) returns what to add to an error, or a promise of it.
- * - done(answer, values) is called after the change.
+ * - effects(values) returns texts on what else the change does. If there are any, they are shown, and the change is sent
+ *   when the button is pressed again.
+ * - done(answer, values) is called after the change. Then the doubts in the answer are shown.
  * - once: the change is sent only once. If there is no answer, it may have been made or not.
  * - left(answer) is for a change that takes several calls. It returns a text as long as another call is needed, and the
  *   form stays open. With `once`, it is also called if there was no answer.
@@ -58,6 +60,7 @@ export function form(f) {
       retell()
     })
   }
+  let agreed = ''
   e.onsubmit = async ev => {
     ev.preventDefault()
     if (submit.disabled) return
@@ -66,6 +69,12 @@ export function form(f) {
     if (!right(fields, inputs, values)) return
     submit.disabled = true
     try {
+      const effects = await f.effects?.(values) ?? []
+      if (effects.length && agreed !== effects.join()) {
+        agreed = effects.join()
+        said.replaceChildren(...effects.map(text => h('p', { class: 'error' }, text)), h('p', {}, `Nothing was changed yet. Press "${button}" again to go on.`))
+        return
+      }
       const answer = await make(f, f.send(values), text => said.replaceChildren(h('p', {}, text)))
       const more = (answer || f.once) && f.left?.(answer)
       if (more) {
@@ -76,6 +85,7 @@ export function form(f) {
       said.replaceChildren(h('p', { class: 'done' }, 'Done.'))
       await refresh()
       f.done?.(answer, values)
+      if (answer?.doubts) notice('The change is made, but a setting cannot work', answer.doubts.map(d => capital(d.text)))
     } catch (err) {
       const more = await f.more?.(err, values) ?? ''
       const input = inputs[fields.find(x => (x.sentAs ?? x.name) === err.field && shows(x, values))?.name]

@@ -31,14 +31,35 @@ export const off = () => h('section', { 'data-key': 'nfs-off' }, h('p', {}, h('b
   h('code', {}, '/etc/pmsapp/pmsapp.toml'), ' on every storage node:'), line('nfs = "0.0.0.0:2049"'), line('portmap = "0.0.0.0:111"'),
 h('p', {}, 'Then restart the nodes one after the other. Wait each time until the page Overview is green again:'), line('systemctl restart pmsapp'))
 
+/** everybody is the mode of a folder in which everybody may make files, and delete only their own. */
+const everybody = '1777'
+
+/** ownerFields are the fields for the owner and the mode of a share's top folder. now has their first values. */
+const ownerFields = (now, when) => [
+  { name: 'owner', label: 'Owner', value: now.owner, when, hint: 'The numbers of a user and a group on the clients, such as 1000:100',
+    check: s => /^\d+(:\d+)?$/.test(s) ? '' : 'Type numbers, such as 1000:100. The command id on a client prints them.' },
+  { name: 'mode', label: 'Mode', value: now.mode, when, hint: `As for chmod. With 2775 the group may write, and with ${everybody} everybody.`,
+    check: s => /^[0-7]{3,4}$/.test(s) ? '' : 'Type three or four digits from 0 to 7.' }]
+
+const ownerFlags = f => ` --owner ${shell(f.owner || 'UID:GID')} --mode ${shell(f.mode || 'MODE')}`
+
+/** owner is the form that changes who may make files in the top folder of a share. */
+const owner = s => form({
+  key: `owner-${s.id}`, button: 'Change owner', fields: ownerFields(s),
+  send: f => ({ path: path('shares', s.name, 'owner'), body: f }), cli: f => `pmsapp share set ${shell(s.name)}${ownerFlags(f)}`,
+})
+
 function create() {
   const room = overSubscription()
   return form({
     key: 'create-share', button: 'Create share',
     fields: [{ name: 'name', label: 'Name', check: rules.volumeName }, { name: 'size', label: 'Size', check: rules.size, hint: 'Such as 200G' }, room.field,
-      { name: 'replicas', label: 'Replicas', type: 'select', value: '2', options: [['1', '1'], ['2', '2'], ['3', '3']] }],
-    send: f => ({ path: '/v1/shares', body: { name: f.name, size: parseSize(f.size), replicas: Number(f.replicas), ...room.body(f) } }),
-    cli: f => `pmsapp share create ${shell(f.name || 'NAME')} --size ${f.size ? shell(f.size) : 'SIZE'} --replicas ${f.replicas}${room.flag(f)}`,
+      { name: 'replicas', label: 'Replicas', type: 'select', value: '2', options: [['1', '1'], ['2', '2'], ['3', '3']] },
+      { name: 'users', label: 'Used by', type: 'select', value: 'hypervisors', options: [['hypervisors', 'Hypervisors, which keep disks there as root'], ['people', 'People, who may all make files there'], ['owner', 'One user or group']] },
+      ...ownerFields({ mode: '2775' }, f => f.users === 'owner')],
+    send: f => ({ path: '/v1/shares', body: { name: f.name, size: parseSize(f.size), replicas: Number(f.replicas), ...room.body(f),
+      ...f.users === 'people' ? { mode: everybody } : f.users === 'owner' ? { owner: f.owner, mode: f.mode } : {} } }),
+    cli: f => `pmsapp share create ${shell(f.name || 'NAME')} --size ${f.size ? shell(f.size) : 'SIZE'} --replicas ${f.replicas}${room.flag(f)}${f.users === 'owner' ? ownerFlags(f) : ` --for ${f.users}`}`,
     more: room.more,
     done: made => { location.hash = href(made) },
   })
@@ -54,7 +75,8 @@ export function share(name) {
     h('section', {}, h('h2', {}, 'Access'), table('Clients', ['Client', 'Permission', 'Root user', ''], s.rules.map(r => ({ key: r.client, cells: [
       r.client, r.read_only ? 'read' : 'read and write', r.squash === 'none' ? 'stays root' : 'becomes nobody', revoke(s, r)] })), 'No client can mount this share yet.'),
     fold(`rule-${s.id}`, 'Allow clients', () => allow(s)), s.rules.length && s.servers.length ? connectShare(s) : ''), locks(s), snapshots({ ...s, share: true }),
-    h('section', {}, h('h2', {}, 'Settings'), resize({ ...s, share: true }), h('p', {}, s.rules.length ? 'To delete the share, remove all its clients first.'
+    h('section', {}, h('h2', {}, 'Settings'), resize({ ...s, share: true }),
+      s.owner ? fold(`top-${s.id}`, 'Owner of the top folder', () => owner(s)) : '', h('p', {}, s.rules.length ? 'To delete the share, remove all its clients first.'
       : press('Delete…', () => remove({ ...s, share: true }), true))))
 }
 
@@ -62,10 +84,13 @@ const revoke = (s, r) => asks({ text: 'Remove', key: `rule-end-${s.id}-${r.clien
   says: 'What this client has open there fails at once, and its guests get I/O errors. The files stay.',
   change: { path: path('shares', s.name, 'unexport'), body: { clients: [r.client] } }, cli: `pmsapp share unexport ${shell(s.name)} --client ${shell(r.client)}` })
 
+/** isForPeople tells whether others than root may write to the top folder of a share. */
+const isForPeople = s => !!s.owner && (s.owner !== '0:0' || s.mode === everybody)
+
 const allow = s => form({
   key: `rules-${s.id}`, button: 'Allow',
   fields: [{ name: 'clients', label: 'Addresses', type: 'lines', check: rules.needed, hint: 'Such as 192.168.1.21 or 192.168.1.0/24, one on each line' },
-    { name: 'squash', label: 'Root user of the client', type: 'select', value: 'none', options: [['none', 'Stays root (hypervisors need that)'], ['root', 'Becomes nobody (root squash)']] },
+    { name: 'squash', label: 'Root user of the client', type: 'select', value: isForPeople(s) ? 'root' : 'none', options: [['none', 'Stays root (hypervisors need that)'], ['root', 'Becomes nobody (root squash)']] },
     { name: 'read_only', label: 'Read-only', type: 'check' }],
   send: f => ({ path: path('shares', s.name, 'rules'), body: f }),
   cli: f => `pmsapp share export ${shell(s.name)}${f.clients.map(c => ` --client ${shell(c)}`).join('')} --squash ${f.squash}${f.read_only ? ' --read-only' : ''}`,

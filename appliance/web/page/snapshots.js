@@ -65,7 +65,7 @@ const files = (v, s) => sure(`Restore files of ${s.name}`, ['What is replaced is
     { name: 'to', label: 'Restore to', optional: true, hint: 'A new name, such as projects/plan-of-monday.odt. Without one, the files come back to their old places.' },
     { name: 'delete', label: 'Delete the files that did not exist then', type: 'check', when: f => !f.to },
     typed(v.name, f => !f.to && !f.path)],
-  send: f => ({ path: path('volumes', v.name, 'snapshots', s.name, 'restore'), body: { path: f.path, to: f.to, delete: f.delete } }),
+  send: f => ({ path: path('volumes', v.name, 'snapshots', s.name, 'restore'), body: { path: f.path || undefined, to: f.to || undefined, delete: f.delete } }),
   cli: f => `pmsapp snapshot restore ${shell(v.name)} ${shell(s.name)}${f.path ? ` --path ${shell(f.path)}` : ''}${f.to ? ` --to ${shell(f.to)}` : ''}${f.delete ? ' --delete' : ''}`,
 })
 

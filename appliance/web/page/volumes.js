@@ -1,6 +1,6 @@
 // The list of volumes, the page of each, and the trash.
 import { h } from './dom.js'
-import { path } from './api.js'
+import { get, path } from './api.js'
 import { want } from './store.js'
 import { and, bytes, bytesIf, count, flagSize, parseSize, shell, span } from './format.js'
 import { badge, bar, first, fold, line, press, table } from './parts.js'
@@ -198,6 +198,8 @@ function rename(v) {
   return form({
     key: `rename-${v.id}`, button: 'Rename', fields: [{ name: 'name', label: 'New name', value: v.name, check: rules.volumeName,
       hint: v.lun ? `The iSCSI target ${v.lun.target} is renamed, too. Hosts do not find it by its old name: log them out first, and have them log in to the new name afterwards.` : undefined }],
+    // If this question is refused, the rename itself says what is wrong. A leader of an older release does not know it.
+    effects: f => get(`${path('volumes', v.name, 'rename')}?to=${encodeURIComponent(f.name)}`).then(all => all.map(x => x.text)).catch(() => []),
     send: f => ({ path: path('volumes', v.name, 'rename'), body: { name: f.name } }),
     cli: f => `pmsapp volume rename ${shell(v.name)} ${shell(f.name)}`,
     done: made => {

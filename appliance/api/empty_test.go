@@ -1,0 +1,230 @@
+package api
+
+import (
+	"crypto/sha256"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// mayBeEmpty has the keys of queries and bodies that lack the tag `empty`, by the reason why they need none.
+var mayBeEmpty = map[string]string{
+	"the back end refuses the call without a value": `
+		Adopt.name Drill.kind Drill.leader DrillResult.kind EndShareRules.clients Login.user Login.password
+		OwnPassword.user OwnPassword.password OwnPassword.new Meeting.addresses NewAccess.name NewAccess.role
+		NewAccess.prefix NewAdmin.sha256 NewClone.source NewClone.name NewDurability.durability
+		NewGroupMember.addresses NewHost.name NewHost.iqns NewLUN.volume NewMap.volume NewMap.host
+		NewPassword.password NewPool.path NewReceiver.name NewReceiver.form NewReceiver.url NewSchedule.name
+		NewSchedule.volumes NewShareRule.client NewShareRule.clients NewSnapshot.volumes NewUser.name NewUser.role
+		NewUser.prefix NewUser.password NewVolume.name PlaceHost.beside RemovePool.pool Rename.name ReplaceNode.by
+		SetPaths.paths SetSchedule.volumes SetServer.server SetSnapshot.name UnlockShare.clients`,
+	"its type tells an empty list from none, and the back end refuses it": `
+		NewLUN.initiators NewLUN.add_initiators NewLUN.addresses NewExport.initiators NewExport.addresses
+		NewHost.addresses NewSnapshotLUN.addresses SetAddresses.addresses`,
+	"it stands for a default, or for one thing that the cluster chooses": `
+		Adopt.durability Force.pool NewClone.snapshot NewClone.durability NewExport.paths NewHost.paths NewLUN.paths
+		NewPool.node NewReceiver.least NewReceiver.from NewReceiver.ca NewReplica.node NewReplica.pool NewSchedule.at
+		NewSchedule.zone SetSchedule.at SetSchedule.zone NewShareRule.squash NewSnapshot.name NewVolume.nodes
+		NewVolume.preferred_node NewVolume.durability Restore.as Transfer.to NewAccess.hosts SetAccess.hosts ?after
+		?from ?offset ?length ?limit ?replicas ?kind ?profile ?seconds ?schedule ?every_seconds ?at ?zone`,
+	"it stands for none, for no, or for no change": `
+		Force.replica Force.confirm Withdraw.confirm NewClone.hosts NewVolume.hosts NewReplica.instead
+		NewExport.chap_user NewExport.chap_secret NewLUN.chap_user NewLUN.chap_secret NewHost.chap_user
+		NewHost.chap_secret NewHost.mutual_user NewHost.mutual_secret NewReceiver.to NewReceiver.user
+		NewReceiver.secret NewReceiver.token_url NewReceiver.client_id NewReceiver.refresh_token
+		SetRules.delete_for_good SetSpace.trash
+		NewVolume.owner NewVolume.mode ShareOwner.owner ShareOwner.mode
+		SetTunables.profile SetTunables.set SetTunables.reset
+		SetTunables.if_was ?purge ?unexport ?flatten ?tokens ?sessions ?local ?parts ?keep_last ?keep_hourly
+		?keep_daily ?keep_weekly ?keep_monthly ?keep_yearly`,
+	"it is a text for people, and selects nothing": `
+		DrillResult.from DrillResult.to DrillResult.profile DrillResult.why NewGroupMember.initiator NewClone.note
+		NewClone.labels NewSnapshot.note NewSnapshot.labels NewVolume.note NewVolume.labels SetLabels.note
+		SetLabels.labels SetSnapshot.note SetSnapshot.labels`,
+}
+
+// mayLackBody has the calls with a key that narrows them, which need no body all the same, each with the reason.
+var mayLackBody = map[string]string{
+	"POST /v1/volumes/{name}/resync":   "it only tries again at once what the leader would try again later",
+	"POST " + snapshotPath + "/export": "only the hosts that may use the volume get the snapshot",
+	"POST /v1/tunables":                "it names no timeout, so the back end refuses it",
+}
+
+// sent is a request of a client.
+type sent struct {
+	method, path, body string
+	key, agent         string
+}
+
+// lacking returns a server whose back end lacks most methods.
+func lacking() *Server {
+	digest := sha256.Sum256([]byte("admin"))
+	return NewServer(&fake{leading: true, volumes: map[string]NewVolume{}, seen: map[string]bool{}},
+		func() [32]byte { return digest }, slog.New(slog.DiscardHandler))
+}
+
+// refusal returns the message with which s refuses the request as invalid, or "" if it does not.
+func (x sent) refusal(s *Server) (message string) {
+	r, w := httptest.NewRequest(x.method, x.path, strings.NewReader(x.body)), httptest.NewRecorder()
+	r.Header.Set("Authorization", "Bearer admin")
+	r.Header.Set("Idempotency-Key", x.key)
+	r.Header.Set("User-Agent", x.agent)
+	defer func() { _ = recover() }() // The request has reached a method that the back end lacks.
+	if s.ServeHTTP(w, r); w.Code == http.StatusBadRequest {
+		return w.Body.String()
+	}
+	return ""
+}
+
+// scripted returns the request of a script for a call.
+func scripted(c call, query, body string) sent {
+	method, path, _ := strings.Cut(c.pattern, " ")
+	return sent{method: method, path: inPath.ReplaceAllString(path, "x") + query, body: body,
+		key: strings.Repeat("x", 16)}
+}
+
+// emptyKey is a key of a call that can be empty.
+type emptyKey struct {
+	name  string // as in mayBeEmpty
+	field reflect.StructField
+	with  func(value string) sent // makes a request in which the key has the value
+}
+
+// emptyKeys returns the parameters of a call, and those keys of its body that take texts, lists or objects.
+func emptyKeys(c call) (all []emptyKey) {
+	if c.query != nil {
+		for f := range fieldsOf(c.query) {
+			key := f.Tag.Get("query")
+			all = append(all, emptyKey{"?" + key, f, func(v string) sent { return scripted(c, "?"+key+"="+v, "") }})
+		}
+	}
+	var walk func(t reflect.Type, before, after string)
+	walk = func(t reflect.Type, before, after string) {
+		for f := range fieldsOf(t) {
+			key, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+			of, open := f.Type, before+`{"`+key+`":`
+			if of.Kind() == reflect.Pointer {
+				of = of.Elem()
+			}
+			switch of.Kind() {
+			case reflect.Struct:
+				walk(of, open, "}"+after)
+			case reflect.String, reflect.Slice, reflect.Map:
+				all = append(all, emptyKey{t.Name() + "." + key, f,
+					func(v string) sent { return scripted(c, "", open+v+"}"+after) }})
+			}
+		}
+	}
+	if c.body != nil {
+		walk(c.body, "", "")
+	}
+	return all
+}
+
+// TestEmpty walks all keys of all calls. A key that narrows its call is refused if it is empty, and so is an empty
+// entry of any list. A new key has to get the tag `empty`, or a place in mayBeEmpty.
+func TestEmpty(t *testing.T) {
+	s := lacking()
+	unused := map[string]bool{}
+	for _, keys := range mayBeEmpty {
+		for _, key := range strings.Fields(keys) {
+			unused[key] = true
+		}
+	}
+	for _, c := range s.calls {
+		for _, k := range emptyKeys(c) {
+			_, harmless := unused[k.name]
+			var values []string
+			switch tag := k.field.Tag.Get("empty"); {
+			case tag == "" && harmless:
+				unused[k.name] = false
+			case tag != narrows && tag != narrowsOlder:
+				t.Errorf("%s: what does it mean if %s is empty?", c.pattern, k.name)
+			case k.name[0] == '?':
+				values = []string{"", "%20", ",", "%C2%A0"}
+			default:
+				values = []string{`""`, `" "`, `","`, `null`}
+			}
+			if of := k.field.Type; of.Kind() == reflect.Slice ||
+				of.Kind() == reflect.Pointer && of.Elem().Kind() == reflect.Slice {
+				values = []string{`[""]`, `["a"," "]`, `[null]`}
+			}
+			for _, v := range values {
+				if x := k.with(v); !strings.Contains(x.refusal(s), "is empty") {
+					t.Errorf("this is not refused: %s %s %s", x.method, x.path, x.body)
+				}
+			}
+		}
+	}
+	for key, is := range unused {
+		if is {
+			t.Errorf("mayBeEmpty has %s, which does not exist or is refused", key)
+		}
+	}
+}
+
+// TestEmptyBody: a call that a key can narrow needs a body. With {} it is about everything, as older clients expect.
+func TestEmptyBody(t *testing.T) {
+	s := lacking()
+	for _, c := range s.calls {
+		if !slices.ContainsFunc(emptyKeys(c), func(k emptyKey) bool {
+			return k.name[0] != '?' && k.field.Tag.Get("empty") != ""
+		}) {
+			continue
+		}
+		for body, refused := range map[string]bool{"": true, "null": true, "null\n": true, "{}": false} {
+			if got := scripted(c, "", body).refusal(s); (got != "") != (refused && mayLackBody[c.pattern] == "") {
+				t.Errorf("%s with %q: %q", c.pattern, body, got)
+			}
+		}
+	}
+}
+
+// TestEmptyName: a path that lacks a name does not become the path of another call.
+func TestEmptyName(t *testing.T) {
+	s := lacking()
+	for _, c := range s.calls {
+		_, path, _ := strings.Cut(c.pattern, " ")
+		for _, wildcard := range inPath.FindAllString(path, -1) {
+			for _, name := range []string{"", ".", ".."} {
+				x := scripted(c, "", "{}")
+				x.path = inPath.ReplaceAllString(strings.Replace(path, wildcard, name, 1), "x")
+				if strings.HasSuffix(x.path, "/") { // There is no such call, and nothing is redirected.
+					continue
+				}
+				if got := x.refusal(s); !strings.Contains(got, "name") {
+					t.Errorf("%s %s: %q", x.method, x.path, got)
+				}
+			}
+		}
+	}
+}
+
+// TestOlderClients: the empty values that programs of earlier releases send on purpose are taken from them only.
+func TestOlderClients(t *testing.T) {
+	s := lacking()
+	for _, x := range []sent{
+		{method: "DELETE", path: "/v1/shares/s/rules?client=", key: NewRequest()},
+		{method: "POST", path: "/v1/volumes/v/resync", body: `{"node":""}`, key: NewRequest()},
+		{method: "GET", path: "/v1/volumes?prefix=", agent: pluginAgent},
+	} {
+		if got := x.refusal(s); got != "" {
+			t.Errorf("%s: %s", x.path, got)
+		}
+		if x.key, x.agent = "0b8c9d2e-6f1a-4c3b-9e7d-5a4f3b2c1d0e", "curl"; x.refusal(s) == "" {
+			t.Errorf("%s is taken from a script", x.path)
+		}
+	}
+	for _, x := range []sent{
+		{method: "POST", path: "/v1/nodes/a/drain", body: `{"POOL":""}`, key: NewRequest()},
+		{method: "DELETE", path: "/v1/shares/s/rules?client=&client=a", key: strings.Repeat("x", 16)},
+	} {
+		if x.refusal(s) == "" {
+			t.Errorf("%s %s is taken", x.path, x.body)
+		}
+	}
+}

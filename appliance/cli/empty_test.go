@@ -1,0 +1,76 @@
+package cli
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/alecthomas/kong"
+)
+
+// TestEveryEmptyValue gives each flag and each argument of each command the values that variables leave if they are not
+// set. All are refused before the command runs.
+func TestEveryEmptyValue(t *testing.T) {
+	p, err := kong.New(&grammar{}, kong.Name("pmsapp"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	tried := 0
+	for _, command := range p.Model.Leaves(false) {
+		var words []string
+		for n := command; n.Parent != nil; n = n.Parent {
+			words = slices.Insert(words, 0, n.Name)
+		}
+		for _, value := range []string{"", " , ,", "\u00a0\n"} {
+			var calls [][]string
+			for _, f := range slices.Concat(command.Flags, p.Model.Flags) {
+				if !f.IsBool() {
+					calls = append(calls, []string{"--" + f.Name, value}, []string{"--" + f.Name + "=" + value})
+				}
+			}
+			for i := range command.Positional {
+				calls = append(calls, append(slices.Repeat([]string{"x"}, i), value))
+			}
+			for _, rest := range calls {
+				tried++
+				args := slices.Concat(words, rest)
+				_, err := parse(p, args)
+				if err == nil || !strings.Contains(err.Error(), "is a shell variable not set?") {
+					t.Errorf("%q: %v", args, err)
+				}
+			}
+		}
+	}
+	if tried < 1000 {
+		t.Errorf("only %d calls were tried", tried)
+	}
+}
+
+// TestOptionalArguments: a variable that is not set, and not quoted, leaves no argument at all. So a command may do
+// without an argument only if it then changes nothing, or only one thing. A new one has to be added here.
+func TestOptionalArguments(t *testing.T) {
+	without := map[string]string{
+		"cluster upgrade check node": "it only looks",
+		"join token":                 "it asks for the token, or reads it from a file",
+		"leader transfer to":         "one node gets the leadership",
+		"hand-over to":               "one node gets the leadership",
+		"leader beside set":          "it only looks",
+		"schedule preview name":      "it only looks",
+		"snapshot list volume":       "it only looks",
+		"snapshot diff with":         "it only looks",
+		"support file":               "it writes one new file",
+		"tune reset name":            "it needs --all then",
+		"tune profile name":          "it only looks",
+	}
+	model, err := Model()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, command := range model.Leaves(false) {
+		for _, a := range command.Positional {
+			if name := command.Path() + " " + a.Name; !a.Required && without[name] == "" {
+				t.Errorf("what does %s do without this argument?", name)
+			}
+		}
+	}
+}

@@ -1,0 +1,68 @@
+// Package doubt finds settings that the cluster has accepted, but that cannot work. It is pure.
+//
+// A setting that can never work is refused. Those here can begin to work after another change, or scripts may rely on
+// making them. So they are made, and questioned: the REST server compares the doubts before and after each change, and
+// adds the new ones to its answer. That also finds a setting that a change of something else has made useless.
+//
+// TestEverySetting has each part of the catalog, and how a setting in it is questioned.
+package doubt
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/say"
+	"github.com/pmsapp/pmsapp/internal/schedule"
+)
+
+// All returns the doubts about all settings, in no particular order.
+func All(st *catalog.State) []api.Doubt {
+	out := slices.Concat(quotas(st), schedules(st), logins(st))
+	for id := range st.Shares {
+		out = append(out, OfShare(st, st.Volumes[id])...)
+	}
+	return out
+}
+
+func doubt(kind, name, format string, a ...any) api.Doubt {
+	return api.Doubt{Kind: kind, Name: name, Text: fmt.Sprintf(format, a...)}
+}
+
+// quotas finds quotas that are lower than what is used.
+func quotas(st *catalog.State) (out []api.Doubt) {
+	for _, a := range st.Access {
+		if a.Quota == 0 {
+			continue
+		}
+		if used := st.SizeUnder(a.Prefix); used > a.Quota {
+			out = append(out, doubt(api.QuotaBelowUse, a.Name, "the quota of token %s is %s, but its volumes have %s "+
+				"already, so none can be created or made larger: pmsapp token set %s --quota SIZE raises it", a.Name,
+				say.Bytes(a.Quota), say.Bytes(used), a.Name))
+		}
+	}
+	return out
+}
+
+// schedules finds schedules that match no volume. The pattern * is also meant for volumes that come later.
+func schedules(st *catalog.State) (out []api.Doubt) {
+	for _, x := range st.Schedules {
+		if !x.Paused && !slices.Contains(x.Volumes, "*") && !matchesAny(st, x.Volumes) {
+			out = append(out, doubt(api.ScheduleWithoutVolumes, x.Name, "schedule %s makes no snapshots, because no "+
+				"volume is named %s: pmsapp schedule set %s --volumes PATTERN changes that", x.Name,
+				strings.Join(x.Volumes, " or "), x.Name))
+		}
+	}
+	return out
+}
+
+func matchesAny(st *catalog.State, patterns []string) bool {
+	for _, v := range st.Volumes {
+		if v.Hidden == nil && schedule.Matches(patterns, v.Name) {
+			return true
+		}
+	}
+	return false
+}

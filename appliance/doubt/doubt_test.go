@@ -1,0 +1,150 @@
+package doubt
+
+import (
+	"net/netip"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/filetree"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+var vm = ids.Volume{1}
+
+// from returns a source address that a host can have, or one that none can have.
+func from(works bool) catalog.Sources {
+	return catalog.Sources{Networks: []netip.Prefix{netip.MustParsePrefix(choose(works, "192.0.2.0/24", "0.0.0.0/32"))}}
+}
+
+func choose[T any](first bool, a, b T) T {
+	if first {
+		return a
+	}
+	return b
+}
+
+// questioned has the parts of the catalog whose settings this package questions. set makes one that works, or one that
+// raises a doubt of this kind.
+var questioned = []struct {
+	part, kind string
+	set        func(st *catalog.State, works bool)
+}{
+	{"Access", api.QuotaBelowUse, func(st *catalog.State, works bool) {
+		st.Access = []catalog.Access{{Prefix: "vm", Quota: choose[int64](works, 2<<20, 1<<20)}, {Prefix: "vm"}}
+	}},
+	{"Schedules", api.ScheduleWithoutVolumes, func(st *catalog.State, works bool) {
+		st.Schedules = map[ids.ID]catalog.Schedule{{1}: {Volumes: []string{"web*", choose(works, "vm*", "db")}},
+			{2}: {Volumes: []string{"db"}, Paused: true}}
+	}},
+	{"Exports", api.UnreachableAddress, func(st *catalog.State, works bool) {
+		st.Exports = map[ids.Volume]catalog.Export{vm: {From: from(works)}}
+	}},
+	{"Hosts", api.UnreachableAddress, func(st *catalog.State, works bool) {
+		st.Hosts = map[string]catalog.Host{"h": {From: from(works)}}
+	}},
+	{"Snapshots", api.UnreachableAddress, func(st *catalog.State, works bool) {
+		st.Snapshots = map[ids.Volume][]catalog.Snapshot{vm: {{}, {Export: &catalog.SnapshotExport{From: from(works)}}}}
+	}},
+	{"AddressGroups", api.UnreachableAddress, func(st *catalog.State, works bool) {
+		st.AddressGroups = map[string][]catalog.GroupMember{"g": {{Networks: from(works).Networks}}}
+	}},
+	{"AddressGroups", api.EmptyGroup, func(st *catalog.State, works bool) {
+		st.Hosts = map[string]catalog.Host{"h": {From: catalog.Sources{Groups: []string{"g"}}}}
+		st.AddressGroups = map[string][]catalog.GroupMember{choose(works, "g", "other"): {{}}}
+	}},
+	{"Shares", api.UnreachableAddress, func(st *catalog.State, works bool) {
+		st.Shares = map[ids.Volume]catalog.ShareExport{vm: {Rules: []catalog.ShareRule{
+			{Clients: from(works).Networks[0]}}}}
+	}},
+	{"Trees", api.UnwritableShare, func(st *catalog.State, works bool) {
+		st.Trees = map[ids.Volume]*filetree.Tree{vm: filetree.New(1<<20, 1, 1)}
+		st.Shares = map[ids.Volume]catalog.ShareExport{vm: {Rules: []catalog.ShareRule{{AnonUID: 65534, AnonGID: 65534,
+			Clients: from(true).Networks[0], Squash: choose(works, catalog.SquashNone, catalog.SquashRoot)}}}}
+	}},
+}
+
+// others has all other parts of the catalog, by the reason why this package does not question them.
+var others = map[string]string{
+	"it has no setting": `Index Cluster Lineage Epoch Leader Base Former Trash Counted Deleted Events Requests Removed
+		LastGroup Reservations Outcomes Alarms Keys`,
+	"each value that is accepted works": `Admin Upgraded Tokens Users Rules
+		Resync Space Maps`,
+	"the answer says why a node does not serve or lead as is asked": "Volumes Beside",
+	"the answer has the contradictions between timeouts":            "Tunables",
+	"pmsapp check examines the node's file":                         "Nodes",
+	"only a message shows it, and one that fails is a warning":      "Receivers",
+}
+
+// TestEverySetting walks all parts of the catalog. A new one has to be added to questioned or to others.
+func TestEverySetting(t *testing.T) {
+	var known []string
+	for _, names := range others {
+		known = append(known, strings.Fields(names)...)
+	}
+	for _, c := range questioned {
+		known = append(known, c.part)
+		for _, works := range []bool{true, false} {
+			st := catalog.Empty()
+			st.Volumes = map[ids.Volume]catalog.Volume{vm: {ID: vm, Name: "vm1", Size: 2 << 20}}
+			c.set(st, works)
+			if got := All(st); len(got) != choose(works, 0, 1) || !works && got[0].Kind != c.kind {
+				t.Errorf("%s, %s, works %v: %v", c.part, c.kind, works, got)
+			}
+		}
+	}
+	for _, f := range reflect.VisibleFields(reflect.TypeFor[catalog.State]()) {
+		if f.IsExported() && !slices.Contains(known, f.Name) {
+			t.Errorf("can State.%s have a setting that cannot work, and who questions it?", f.Name)
+		}
+	}
+}
+
+func TestUnreachable(t *testing.T) {
+	st := catalog.Empty()
+	for network, reaches := range map[string]bool{"0.0.0.0/0": true, "::/0": true, "10.0.0.0/8": true,
+		"fe80::/64": true, "128.0.0.0/1": true, "0.0.0.0/32": false, "::/128": false, "224.0.0.1/32": false,
+		"ff02::1/128": false, "255.255.255.0/32": false, "127.0.0.1/32": false, "::1/128": false} {
+		if why := unreachable(st, netip.MustParsePrefix(network)); (why == "") != reaches {
+			t.Errorf("%s: %q", network, why)
+		}
+	}
+	st.Nodes = map[ids.Node]catalog.Node{{1}: {Portal: "127.0.0.1:3260"}}
+	if why := unreachable(st, netip.MustParsePrefix("127.0.0.0/8")); why != "" {
+		t.Errorf("a cluster on one machine: %s", why)
+	}
+}
+
+func TestNobodyWrites(t *testing.T) {
+	rule := func(s catalog.Squash, anon uint32) catalog.ShareRule {
+		return catalog.ShareRule{Squash: s, AnonUID: anon, AnonGID: anon}
+	}
+	type rules = []catalog.ShareRule
+	root, all, fresh := rule(catalog.SquashRoot, 65534), rule(catalog.SquashAll, 65534), filetree.Inode{Mode: 0o755}
+	for name, c := range map[string]struct {
+		top    filetree.Inode
+		rules  rules
+		nobody bool
+	}{
+		"the defaults":             {fresh, rules{root}, true},
+		"not exported":             {fresh, nil, false},
+		"only for reading":         {fresh, rules{{ReadOnly: true, Squash: catalog.SquashRoot}}, false},
+		"root may only read":       {fresh, rules{{ReadOnly: true, Squash: catalog.SquashNone}, root}, true},
+		"an admin's machine":       {fresh, rules{root, rule(catalog.SquashNone, 65534)}, false},
+		"everybody becomes root":   {fresh, rules{rule(catalog.SquashAll, 0)}, false},
+		"it has folders":           {filetree.Inode{Mode: 0o755, Size: 1}, rules{root}, false},
+		"for everybody":            {filetree.Inode{Mode: 0o1777}, rules{all}, false},
+		"a user's":                 {filetree.Inode{Mode: 0o700, UID: 1000}, rules{root}, false},
+		"a user's, all squashed":   {filetree.Inode{Mode: 0o775, UID: 1000, GID: 100}, rules{all}, true},
+		"the anonymous user's":     {filetree.Inode{Mode: 0o700, UID: 65534}, rules{all}, false},
+		"a group's":                {filetree.Inode{Mode: 0o2770, GID: 100}, rules{root}, false},
+		"root's group is squashed": {filetree.Inode{Mode: 0o775}, rules{root}, true},
+	} {
+		if got := nobodyWrites(c.top, c.rules); got != c.nobody {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}

@@ -1,0 +1,133 @@
+package rename
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// told has the texts of the catalog that choose volumes by name. Each has a state in which it refers to the volume
+// a-1, and the effects of renaming that to b-1.
+var told = map[string]struct {
+	set  func(st *catalog.State, v *catalog.Volume)
+	want []string
+}{
+	"Schedule.Volumes": {func(st *catalog.State, _ *catalog.Volume) {
+		st.Schedules = map[ids.ID]catalog.Schedule{{1}: {Name: "exact", Volumes: []string{"x", "a-1"}},
+			{2}: {Name: "pattern", Volumes: []string{"a-*"}}, {3}: {Name: "stays", Volumes: []string{"*-1"}},
+			{4}: {Name: "then", Volumes: []string{"b-*"}}}
+	}, []string{api.LeavesSchedule + " exact", api.LeavesSchedule + " pattern", api.EntersSchedule + " then"}},
+	"Access.Prefix": {func(st *catalog.State, _ *catalog.Volume) {
+		st.Access = []catalog.Access{{Name: "a", Prefix: "a-"}, {Name: "b", Prefix: "b-"}, {Name: "c", Prefix: "c-"},
+			{Name: "admin"}, {Name: "session", User: "u", Prefix: "a-"}}
+	}, []string{api.LeavesPrefix + " a", api.EntersPrefix + " b"}},
+	"User.Prefix": {func(st *catalog.State, _ *catalog.Volume) {
+		st.Users = map[string]catalog.User{"u": {Name: "u", Prefix: "a-"}, "anna": {Name: "anna"}}
+	}, []string{api.LeavesPrefix + " u"}},
+	"Mapping.Host": {func(st *catalog.State, v *catalog.Volume) {
+		st.Access = []catalog.Access{{Name: "a", Prefix: "a-"}}
+		st.Maps = map[ids.Volume][]catalog.Mapping{v.ID: {{Host: "h"}, {Host: "a-h"}}}
+	}, []string{api.LeavesPrefix + " a", api.LosesHost + " a"}},
+	"Volume.Name": {func(_ *catalog.State, v *catalog.Volume) { v.Name = "pms-vm-101-disk-0" },
+		[]string{api.LostByProxmox + " 101"}},
+	"Volume.Labels": {func(_ *catalog.State, v *catalog.Volume) { v.Labels = map[string]string{claimLabel: "pvc-1"} },
+		[]string{api.LostByKubernetes + " pvc-1"}},
+	"Alarm.Subject": {func(st *catalog.State, _ *catalog.Volume) {
+		st.Alarms = map[string]catalog.Alarm{"1": {Kind: "degraded", Subject: "volume a-1"},
+			"2": {Kind: "degraded", Subject: "volume a-10"}}
+	}, []string{api.RestartsAlarm + " degraded"}},
+}
+
+// untouched has all other texts of the catalog, by the reason why a rename need not mention them.
+var untouched = map[string]string{
+	"it is the name of a node, and everything else refers to nodes by id": "Node.Name",
+	"it names a host, a group, a user or a receiver, which cannot be renamed": `Access.Hosts Access.User Beside.Hosts
+		Host.Name SnapshotExport.Host Sources.Groups State.AddressGroups State.Hosts State.Receivers State.Users
+		Tunable.Host`,
+	"it is a name of its own": `Access.Name GroupMember.Name Receiver.Name Schedule.Name Snapshot.Name User.Name`,
+	"it belongs to the id of a volume or a snapshot, and stays as it is": `Snapshot.Labels Snapshot.Note
+		SnapshotExport.Target Volume.Note`,
+	"it is made of Alarm.Subject": "State.Alarms",
+	"it tells what has happened, with the names of that time": `Access.By Alarm.Text Event.Text Keys.Exposed Missed.Text
+		TokenUse.Name Tunable.By`,
+	"it is an address, a path, or the name of an initiator or a port": `Access.From Export.Initiators
+		GroupMember.Initiator Host.IQNs Nexus.Initiator Node.API Node.Address Node.NFS Node.PeerPortal Node.Portal
+		Node.Portmap Outcome.Port Pool.Path Receiver.From Receiver.To Receiver.TokenURL Receiver.URL TokenUse.From`,
+	"it is for a login": `Export.CHAPUser Host.CHAPUser Host.MutualUser Receiver.ClientID Receiver.User User.Password`,
+	"it is an id, or a word of the program": `Access.Role Alarm.Kind Event.Kind Event.Warning Export.Paths Host.Paths
+		Leave.Why Missed.Kind Missed.Warning Node.Release Outcome.Digest Receiver.Form Receiver.Least Request.ID
+		ScrubReport.Request ShareRule.Squash Snapshot.By Times.Zone Tunable.Key Tunables.Profile User.Role`,
+}
+
+func TestEffects(t *testing.T) {
+	for name, c := range told {
+		st, v := catalog.Empty(), catalog.Volume{ID: ids.Volume{1}, Name: "a-1"}
+		st.Upgraded = catalog.Version
+		c.set(st, &v)
+		st.Volumes = map[ids.Volume]catalog.Volume{v.ID: v}
+		var got []string
+		for _, e := range Effects(st, v, "b-1") {
+			got = append(got, e.Kind+" "+e.Name)
+			if e.Name == "exact" && !strings.HasSuffix(e.Text, "pmsapp schedule set exact --volumes 'x,b-1'") {
+				t.Error(e.Text)
+			}
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+		if st.Volumes[v.ID].Name != v.Name || Effects(st, v, v.Name) != nil {
+			t.Errorf("%s: the state has changed, or the same name has effects", name)
+		}
+	}
+}
+
+// TestEveryText walks all fields of the catalog that have texts. A new one has to be added to told or to untouched.
+func TestEveryText(t *testing.T) {
+	var known []string
+	for name := range told {
+		known = append(known, name)
+	}
+	for _, names := range untouched {
+		known = append(known, strings.Fields(names)...)
+	}
+	found := map[string]bool{}
+	collectTexts(reflect.TypeFor[catalog.State](), "", found, map[reflect.Type]bool{})
+	for name := range found {
+		if !slices.Contains(known, name) {
+			t.Errorf("can %s have the name of a volume, a node or a host, and what does a rename do to it?", name)
+		}
+	}
+	for _, name := range known {
+		if !found[name] {
+			t.Errorf("the catalog has no text %s", name)
+		}
+	}
+}
+
+// collectTexts adds the fields to found that have a text in t, also as the key of a map. t is the type of field.
+func collectTexts(t reflect.Type, field string, found map[string]bool, seen map[reflect.Type]bool) {
+	switch t.Kind() {
+	case reflect.String:
+		found[field] = true
+	case reflect.Map:
+		collectTexts(t.Key(), field, found, seen)
+		collectTexts(t.Elem(), field, found, seen)
+	case reflect.Pointer, reflect.Slice, reflect.Array:
+		collectTexts(t.Elem(), field, found, seen)
+	case reflect.Struct:
+		if seen[t] {
+			return
+		}
+		seen[t] = true
+		for _, f := range reflect.VisibleFields(t) {
+			if f.IsExported() && len(f.Index) == 1 {
+				collectTexts(f.Type, t.Name()+"."+f.Name, found, seen)
+			}
+		}
+	}
+}

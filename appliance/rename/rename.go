@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/schedule"
 )
@@ -111,7 +112,7 @@ func owners(v catalog.Volume) (out []api.RenameEffect) {
 
 func alarms(st *catalog.State, from, to string) (out []api.RenameEffect) {
 	for _, key := range slices.Sorted(maps.Keys(st.Alarms)) {
-		if a := st.Alarms[key]; a.Subject == "volume "+from {
+		if a := st.Alarms[key]; a.Subject == warning.Volume(from).String() {
 			out = append(out, effect(api.RestartsAlarm, a.Kind, "Receivers are told that the alarm %s of %s is over, "+
 				"and then that it has begun for %s.", a.Kind, from, to))
 		}

@@ -16,8 +16,9 @@ var removers = map[string]string{
 	"it is in the node's state directory, under a name that only the node uses": `appliance.follow cluster.Adopt
 		cluster.WriteFile cluster.cancel cluster.commit cluster.dropTrees cluster.makeJournal cluster.putAside
 		cluster.shrink cluster.sweepTrees cluster.unused local.LoseState setup.identity setup.launch setup.movable`,
-	"a pool begins as an empty directory, and leaves names that are not ours": "replica.removeAll replica.rename",
-	"it has just made the file, under a name that was free":                   "cli.Run cli.newAdmin ownfile.Prepare setup.look",
+	"a pool begins empty, and leaves names that are not ours": "replica.removeAll replica.rename",
+	"it has just made the file, under a name that was free": `cli.Run cli.newAdmin ownfile.Prepare
+		setup.look`,
 	"the user or Kubernetes has named this very file": `ownfile.Replace setup.end csi.listen csi.registerAgain
 		csi.remove`,
 	"the name says that this node has made the backup":      "backups.store",
@@ -66,8 +67,9 @@ func TestRemovals(t *testing.T) {
 
 // removes tells whether a function uses os.Remove, os.RemoveAll or os.Rename.
 func removes(f *ast.FuncDecl) bool {
+	functions := []string{"Remove", "RemoveAll", "Rename"}
 	for n := range ast.Preorder(f) {
-		if s, ok := n.(*ast.SelectorExpr); ok && slices.Contains([]string{"Remove", "RemoveAll", "Rename"}, s.Sel.Name) {
+		if s, ok := n.(*ast.SelectorExpr); ok && slices.Contains(functions, s.Sel.Name) {
 			if from, ok := s.X.(*ast.Ident); ok && from.Name == "os" {
 				return true
 			}

@@ -351,6 +351,10 @@ func (b *Backend) AddSessions(ctx context.Context, volumes []api.Volume) {
 	for i := range volumes {
 		volumes[i].Sessions = using(volumes[i], now.Sessions)
 		volumes[i].Silent, volumes[i].Away = now.Silent, now.Away
+		id, _ := ids.Parse(volumes[i].ID) // this node has written it
+		if d, is := b.Controller.Resumed(ids.Volume(id)); is {
+			volumes[i].ResumedSeconds = new(d.Seconds())
+		}
 	}
 }
 

@@ -133,6 +133,10 @@ type Volume struct {
 	Silent []string `json:"silent_nodes,omitempty"`
 	// Away lists the nodes that count as dead: no host uses the volume through them.
 	Away []string `json:"away_nodes,omitempty"`
+	// ResumedSeconds comes with Sessions. It says how long the volume has been served again since a failover or a move,
+	// after which hosts need some time to log in again. It is 0 while the volume is not served, and absent if it has
+	// been served without a break since it was created.
+	ResumedSeconds *float64 `json:"resumed_seconds,omitempty"`
 	// Dirty and Holding come from the leader's mirror, and are set while it is open. Dirty is how many regions may
 	// differ between replicas. Holding is why I/O is held at present.
 	Dirty   int    `json:"dirty_regions"`

@@ -100,7 +100,7 @@ func (c *Core) mirrorOpened(ev MirrorOpened) {
 	if v == nil || v.stage != opening {
 		return
 	}
-	v.stage, v.state, v.reason = open, Serving, ""
+	v.stage, v.state, v.reason, v.openedAt = open, Serving, "", c.now
 	if len(c.view.Wishes) > 0 {
 		c.r.judge.soon() // it may already have to move
 	}

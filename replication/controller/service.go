@@ -45,6 +45,8 @@ type service struct {
 	state  State  // shown by status
 	reason string // shown by status: why the volume is not served, or why its I/O waits
 
+	openedAt time.Duration // when the mirror was opened
+
 	// Before the mirror is opened.
 	expel     task       // the proposal of RemoveMember
 	undecided *expulsion // the last removal, if its outcome is unknown: it may still be applied

@@ -158,6 +158,8 @@ func (h *host) leftovers(c *local.Cluster) {
 	h.write(disk, 2)
 	h.inUse(c, other, disk)
 	h.has(disk, 2)
+	h.afterFailover(c, other, disk)
+	h.write(disk, 2)
 
 	// A host that cannot be asked keeps the disk of its own guest, and loses that of this host's guest.
 	other.device(c, disk, nil)
@@ -166,6 +168,9 @@ func (h *host) leftovers(c *local.Cluster) {
 	h.put("etc/pve/.vmlist", fmt.Sprintf(vmlist, "pve2"))
 	defer h.drop("etc/pve/.vmlist")
 	h.refusesAll("its guest is on host pve2", h.changes(disk)[:4])
+	forget := h.hasGuest("300", "pve2", "scsi1: "+pms+":"+disk+"\n", false)
+	h.refusesAll("guest 300 may be running with it", h.changes(disk)[:4])
+	forget()
 	h.put("etc/pve/.vmlist", fmt.Sprintf(vmlist, "pve1"))
 	h.warned("It was cut off.", "volume_snapshot_rollback", s, pms, disk, "first")
 	h.has(disk, 1)

@@ -120,7 +120,12 @@ func TestLife(t *testing.T) {
 	h.do("volume_snapshot_rollback", s, pms, disk, "Second") // this newer snapshot still exists
 	h.has(disk, 2)
 	h.refused("has no snapshot 'third'", "volume_rollback_is_possible", s, pms, disk, "third", []string{})
-	step("volume_resize", s, pms, disk, 128<<20, 1)
+	fail()
+	h.do("volume_resize", s, pms, disk, 128<<20, 1)
+	if !*real { // PVE::Cluster has no guests of the tests
+		h.keepsIdleDisk(disk)
+	}
+	back()
 	if size := h.do("volume_size_info", s, pms, disk, 5); size != "134217728" {
 		t.Error("the size after a resize is", size)
 	}

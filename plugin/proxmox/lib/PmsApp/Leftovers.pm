@@ -8,7 +8,8 @@ use strict;
 use warnings;
 
 use JSON ();
-use List::Util qw(any uniq);
+use List::Util qw(any max uniq);
+use POSIX ();
 
 use PmsApp::Deadline;
 use PmsApp::Device;
@@ -20,6 +21,12 @@ use constant { LABEL => 'devices-on', REMEMBERED => 8 };
 
 # For how many seconds a session may stay after its host has logged out, or its process has ended.
 use constant GRACE => 3;
+
+# For how many seconds after a failover a host that uses a disk may have no session yet.
+use constant RECONNECT => 35;
+
+# How many seconds of a method's time are kept for the change itself.
+use constant RESERVE => 5;
 
 # note_device records at the volume $v that this host makes a device of it, or of one of its snapshots.
 sub note_device {
@@ -78,13 +85,36 @@ sub free_snapshots {
 # sessions of which nothing is known, or undef if there is no volume.
 sub free_disk {
     my ($disk) = @_;
-    PmsApp::Device::release($disk->target);
-    my $v = with_sessions($disk);
-    return $v if !$v || !logged_in($v);
+    my $v = end_sessions($disk);
+    return $v if !unsettled($v);
+    my $guest = PmsApp::Peers::possible_user($disk) // return $v;
+    while (my $seconds = unsettled($v)) {
+        die "disk '$disk->{volname}' may be in use: pmsApp has just interrupted its sessions, and guest $guest may be "
+            . 'about to connect again. Try again in ' . POSIX::ceil($seconds) . " seconds.\n"
+            if $seconds + RESERVE > PmsApp::Deadline::remaining();
+        PmsApp::Deadline::pause(0.5);
+        my %known = map { $_ => 1 } logged_in($v);
+        $v = with_sessions($disk) // return;
+        $v = end_sessions($disk) if any { !$known{$_} } logged_in($v);
+    }
+    return $v;
+}
 
+# unsettled returns for how many more seconds the sessions of a volume may lack a host that uses it.
+sub unsettled {
+    my ($v) = @_;
+    return $v && defined($v->{resumed_seconds}) ? max(0, RECONNECT - $v->{resumed_seconds}) : 0;
+}
+
+# end_sessions is free_disk for the sessions that the cluster has at this moment.
+sub end_sessions {
+    my ($disk) = @_;
+    PmsApp::Device::release($disk->target);
+    my $v = with_sessions($disk) // return;
     my $me = PmsApp::Device::initiator();
     my %answered = ($me => 'this host');
-    %answered = (PmsApp::Peers::release($disk->target), %answered) if any { $_ ne $me } logged_in($v);
+    %answered = (PmsApp::Peers::release($disk->target), %answered)
+        if any { $_ ne $me } logged_in($v), unsettled($v) ? devices_on($v) : ();
     my $until = PmsApp::Deadline::now() + GRACE;
     while (my ($user) = grep { $answered{$_} } logged_in($v)) {
         die "disk '$disk->{volname}' is in use: a guest or another program on $answered{$user} has opened it\n"
@@ -103,6 +133,10 @@ sub shut_out {
     die "disk '$disk->{volname}' may be in use: its guest is on host $guest->{elsewhere}, which does not answer, and "
         . join(', ', logged_in($v)) . " is logged in\n"
         if $guest->{elsewhere};
+    my $user = PmsApp::Peers::possible_user($disk);
+    die "disk '$disk->{volname}' may be in use: guest $user may be running with it, and "
+        . join(', ', logged_in($v)) . " is logged in\n"
+        if defined($user);
     my %has_device = map { $_ => 1 } $guest->{is_vm} ? () : devices_on($v);
     my %left_over = map { $_ => 1 } grep { $has_device{$_} } logged_in($v) or return $v;
     my $lun = $v->{lun};

@@ -10,6 +10,7 @@ use JSON ();
 use PVE::Cluster;
 use PVE::INotify;
 use PVE::SSHInfo;
+use PVE::Tools;
 
 use PmsApp::Deadline;
 use PmsApp::Device;
@@ -25,6 +26,24 @@ sub guest {
         is_vm => $guest->{type} eq 'qemu',
         elsewhere => $guest->{node} eq PVE::INotify::nodename() ? undef : $guest->{node},
     };
+}
+
+# possible_user returns the number of a guest that may be running with a disk, or undef. That is the disk's own guest,
+# or one whose configuration names the disk. A guest on another host always counts as running. A container on this host
+# never does, because the kernel tells whether it uses the disk.
+sub possible_user {
+    my ($disk) = @_;
+    my $all = PVE::Cluster::get_vmlist()->{ids} // {};
+    for my $vmid (sort { $a <=> $b } keys %$all) {
+        my ($node, $type) = @{ $all->{$vmid} }{qw(node type)};
+        next if $node eq PVE::INotify::nodename() && !-e "$PmsApp::Device::root/var/run/qemu-server/$vmid.pid";
+        return $vmid if $vmid == $disk->{vmid};
+        my $file = "/etc/pve/nodes/$node/" . ($type eq 'qemu' ? 'qemu-server' : $type) . "/$vmid.conf";
+        my $conf;
+        PmsApp::Deadline::attempt(sub { $conf = PVE::Tools::file_get_contents($file) });
+        return $vmid if !defined($conf) || $conf =~ m{\b\Q$disk->{storeid}\E:(?:\S+/)?\Q$disk->{name}\E(?:,|$)}m;
+    }
+    return;
 }
 
 # release has all other hosts that are online give up their devices of some targets, and dies if one of them uses such

@@ -59,11 +59,7 @@ func (b *Backend) deleteVolume(ctx context.Context, request, name string, v cata
 	if err := mayDelete(st, v, keep, purge); err != nil {
 		return err
 	}
-	if keep == 0 && !purge {
-		// It is a scratch volume, for which the catalog ignores this time. If it becomes an ordinary one before the
-		// deletion is committed, it must not be erased.
-		keep = 24 * time.Hour
-	}
+	keep = timeInTrash(keep, purge)
 	if err := b.mean(ctx, request, name, ids.ID(v.ID)); err != nil {
 		return err
 	}
@@ -103,6 +99,19 @@ func mayDelete(st *catalog.State, v catalog.Volume, keep time.Duration, purge bo
 			"volumes.trash_keep is 0: nothing that is deleted is kept")
 	}
 	return st.MayDelete(v, purge, time.Now())
+}
+
+// timeInTrash returns the time that the command for a deletion names, once mayDelete has allowed it. keep is the value
+// of volumes.trash_keep.
+//
+// The time 0 erases a volume, so only a call that asks for a purge gets it. Without a trash, any other call may delete
+// only a scratch volume, which the catalog erases whatever the time is. But somebody may keep that volume before the
+// command is committed. Then it goes to the trash for a day.
+func timeInTrash(keep time.Duration, purge bool) time.Duration {
+	if keep == 0 && !purge {
+		return 24 * time.Hour
+	}
+	return keep
 }
 
 // purgeAlso purges a volume in the trash, if purge says that the admin wants that.

@@ -1,0 +1,70 @@
+package event
+
+import "fmt"
+
+// accessRows has the section "People and access".
+func accessRows() []Row {
+	return []Row{{
+		Kind: Command, Level: Info,
+		Means: "Somebody changed something: who, and by which call.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("%s %s (%s)", a.By, a.Did, a.Call) + after(": this failed: ", a.Error)
+		},
+	}, {
+		Kind: LoginRefused, Level: Info,
+		Means:  "An iSCSI host was refused for its name, address or password, or has no LUN.",
+		Advice: "See below.",
+		Text: func(a Args) string {
+			switch {
+			case a.Case == AtLimit && a.Name == "":
+				return fmt.Sprintf("a connection from %s was refused because a limit was reached: %s", a.Address, a.Why)
+			case a.Case == AtLimit:
+				return fmt.Sprintf("the login of %s at %s to %s was refused because a limit was reached: %s", a.Name,
+					a.Address, a.Target, a.Why)
+			}
+			return fmt.Sprintf("%s at %s may not use %s: %s", a.Name, a.Address, a.Target, a.Error)
+		},
+	}, {
+		Kind: PasswordRefused, Level: Warning,
+		Means:  "Many wrong passwords came from an address, or for a user.",
+		Advice: "See below.",
+		Text: func(a Args) string {
+			if a.Name == "" {
+				return fmt.Sprintf("many wrong passwords came from %s; the next ones have to wait", a.Address)
+			}
+			return fmt.Sprintf("many wrong passwords were tried for the user %s, the last one from %s: somebody "+
+				"guesses, or a program has an old password", a.Name, a.Address)
+		},
+	}, {
+		Kind: ConnectionRefused, Level: Info,
+		Means:  "A client has too many NFS connections.",
+		Advice: "See below.",
+		Text: func(a Args) string {
+			switch a.Case {
+			case AllClients:
+				return fmt.Sprintf("refused: %d NFS connections of all clients are open, as many as there may be; "+
+					"%s wanted one more", a.Count, a.Address)
+			case Strangers:
+				return fmt.Sprintf("refused: %d NFS connections of addresses that no share is exported to are open, "+
+					"as many as there may be; %s wanted one more", a.Count, a.Address)
+			}
+			return fmt.Sprintf("refused: %s has %d NFS connections open, as many as one address may have", a.Address,
+				a.Count)
+		},
+	}, {
+		Kind: AdminTokenChanged, Level: Warning,
+		Means:  "There is a new admin token, or the console let an admin in.",
+		Advice: "Nothing, if an admin did it.",
+		Text: func(a Args) string {
+			if a.Case == LetIn {
+				return fmt.Sprintf("%s has let %s in as an admin", a.By, a.Name)
+			}
+			return "the cluster has a new admin token; the former one has ended"
+		},
+	}, {
+		Kind: TimeoutsChanged, Level: Info,
+		Means:  "Somebody changed timeouts of the cluster.",
+		Advice: "Nothing, if an admin did it.",
+		Text:   func(a Args) string { return fmt.Sprintf("%s has changed timeouts: %s", a.By, a.Did) },
+	}}
+}

@@ -1,0 +1,119 @@
+package event
+
+import (
+	"encoding/json"
+	"time"
+)
+
+// Args are the facts of an event. Each kind uses a few of them. Names are those that things had when the event
+// happened. Programs read the keys by REST, so a key never changes.
+type Args struct {
+	Case Case `json:"case,omitempty"` // which of the things happened that the kind stands for
+
+	By       string `json:"by,omitempty"`   // who did it: "user anna", "token ci", "the token of node pm1"
+	Did      string `json:"did,omitempty"`  // what a call did: "cloned vm1 to web1"
+	Call     string `json:"call,omitempty"` // the call, without secrets: "POST /v1/clones, name web1"
+	Volume   string `json:"volume,omitempty"`
+	Node     string `json:"node,omitempty"`
+	From     string `json:"from,omitempty"` // the node, name or place that was left
+	To       string `json:"to,omitempty"`   // the node, name or snapshot that comes next
+	Pool     string `json:"pool,omitempty"`
+	Snapshot string `json:"snapshot,omitempty"`
+	Parent   string `json:"parent,omitempty"`  // the volume of the snapshot that a clone began as
+	Name     string `json:"name,omitempty"`    // of a user, host, initiator, schedule, join token or UPS
+	Address  string `json:"address,omitempty"` // of a client or a machine
+	Target   string `json:"target,omitempty"`
+	Network  string `json:"network,omitempty"` // "replicas" or "hosts"; absent: the cluster's own
+	Failure  string `json:"failure,omitempty"` // the kind of a drill
+	Profile  string `json:"profile,omitempty"` // the kind of hosts
+
+	IsShare   bool `json:"share,omitempty"`       // the volume is a share
+	IsLeader  bool `json:"leader,omitempty"`      // the node is the leader
+	IsRead    bool `json:"clones_read,omitempty"` // clones read the volume
+	IsProgram bool `json:"program,omitempty"`     // a program has made the call, with its token
+	IsAlone   bool `json:"only_node,omitempty"`   // a UPS feeds only this node, and not the whole cluster
+
+	Nodes     []string `json:"nodes,omitempty"`
+	Snapshots []string `json:"snapshots,omitempty"`
+	Damaged   []string `json:"damaged,omitempty"` // snapshots that are damaged
+	Read      []string `json:"read,omitempty"`    // those of Snapshots that clones read
+	Files     []string `json:"files,omitempty"`
+	Exports   []Export `json:"exports,omitempty"`
+
+	Count      int64     `json:"count,omitempty"`
+	Others     int64     `json:"others,omitempty"` // how many were not affected, or are left
+	Wanted     int64     `json:"wanted,omitempty"`
+	Deleted    int64     `json:"deleted,omitempty"`
+	Percent    int64     `json:"percent,omitempty"`
+	Epoch      uint64    `json:"epoch,omitempty"`
+	Index      uint64    `json:"index,omitempty"`      // of the catalog
+	Offset     int64     `json:"offset,omitempty"`     // bytes
+	Bytes      int64     `json:"bytes,omitempty"`      // a size, or how much is affected
+	Total      int64     `json:"total,omitempty"`      // bytes
+	Mended     int64     `json:"mended,omitempty"`     // bytes
+	Unreadable int64     `json:"unreadable,omitempty"` // bytes
+	Differing  int64     `json:"differing,omitempty"`  // bytes
+	Seconds    float64   `json:"seconds,omitempty"`    // how long it took
+	Expected   float64   `json:"expected,omitempty"`   // seconds that a resync was to take, after a tenth of it
+	Wait       float64   `json:"wait,omitempty"`       // seconds until the next step
+	NFSSeconds *float64  `json:"nfs_seconds,omitempty"`
+	Since      time.Time `json:"since,omitzero"`
+	Until      time.Time `json:"until,omitzero"`
+
+	Why    string `json:"why,omitempty"`   // a reason for people, as status shows it; no code reads it
+	Error  string `json:"error,omitempty"` // what went wrong, for people; no code reads it
+	Detail string `json:"-"`               // the whole error, for the node's log
+
+	// Times is how many similar events the entry stands for, if there were several. First is when they began.
+	Times int       `json:"times,omitempty"`
+	First time.Time `json:"first,omitzero"`
+}
+
+// Export is one way in which hosts reached a volume, as the parts of the command that makes it.
+type Export struct {
+	Verb    string `json:"verb"`              // "lun export", "lun map" or "share export"
+	Options string `json:"options,omitempty"` // what follows the name of the volume
+}
+
+// Command returns the command line that exports a volume in this way.
+func (x Export) Command(volume string) string {
+	return "pmsapp " + x.Verb + " " + volume + after(" ", x.Options)
+}
+
+// With returns the arguments with an error, which may be nil.
+func (a Args) With(err error) Args {
+	if err != nil {
+		a.Error, a.Detail = err.Error(), err.Error()
+	}
+	return a
+}
+
+// Names returns the arguments without the numbers, times and reasons. The result is the same for similar events.
+func (a Args) Names() Args {
+	return Args{Case: a.Case, By: a.By, Did: a.Did, Call: a.Call, Volume: a.Volume, Node: a.Node, From: a.From,
+		To: a.To, Pool: a.Pool, Snapshot: a.Snapshot, Parent: a.Parent, Name: a.Name, Address: a.Address,
+		Target: a.Target, Network: a.Network, Failure: a.Failure, Profile: a.Profile, Nodes: a.Nodes,
+		Exports: a.Exports}
+}
+
+// MaxEncoded is how many bytes the arguments of an entry of the event log may have.
+const MaxEncoded = 4096
+
+// Encode returns the arguments as a JSON object of at most MaxEncoded bytes. If they are too long, it leaves out
+// first the lists and the reasons, and then everything but the case and the names of the volume and the node.
+func (a Args) Encode() string {
+	short := a
+	short.Snapshots, short.Damaged, short.Read, short.Files, short.Why, short.Error = nil, nil, nil, nil, "", ""
+	for _, some := range []Args{a, short, {Case: a.Case, Volume: a.Volume, Node: a.Node}} {
+		if b, err := json.Marshal(some); err == nil && len(b) <= MaxEncoded {
+			return string(b)
+		}
+	}
+	return "{}"
+}
+
+// Decode is the reverse of Encode. It ignores what it does not understand, which another release may have written.
+func Decode(encoded string) (a Args) {
+	_ = json.Unmarshal([]byte(encoded), &a) // it fills in the fields that fit, even if others do not
+	return a
+}

@@ -1,0 +1,41 @@
+package event
+
+// Case tells apart the things that one kind stands for. It is empty for the usual one. Programs rely on the names, so
+// they never change.
+type Case string
+
+// The cases.
+const (
+	Ended         Case = "ended"          // what the kind reports is over, or a session or a mirror has ended
+	Failed        Case = "failed"         // an attempt has failed
+	More          Case = "more"           // there are more such volumes than got events of their own
+	InSnapshot    Case = "in-snapshot"    // it is about snapshots, and not the live data
+	WhileCopied   Case = "while-copied"   // it was found while a snapshot was copied to a node
+	WholeSnapshot Case = "whole-snapshot" // no node has all of a snapshot
+	BySnapshots   Case = "by-snapshots"   // snapshots use the space
+	Slow          Case = "slow"           // a disk is far slower than the others
+	NotMended     Case = "not-mended"     // a disk has refused a repair
+	Full          Case = "full"           // a replica is copied from its beginning
+	FromSource    Case = "from-source"    // a replica begins as the source of its clone
+	OtherHistory  Case = "other-history"  // a second replica on a node is of another history
+	GivenUp       Case = "given-up"       // a second replica on a node had been given up
+	NotMoved      Case = "not-moved"      // there is no place to which a replica could move
+	NotMade       Case = "not-made"       // there is no place for a missing replica
+	Pools         Case = "pools"          // whole pools are out of reach
+	Reverted      Case = "reverted"       // a pool was put back to an earlier state
+	ByWitness     Case = "by-witness"     // a witness does it
+	InTrash       Case = "in-trash"       // a deleted volume is in the trash
+	ForClones     Case = "for-clones"     // a deleted volume is or was kept for its clones
+	WithExports   Case = "with-exports"   // a volume was deleted with its exports
+	Adopted       Case = "adopted"        // a volume was found that a restored catalog did not know
+	Expired       Case = "expired"        // a volume's time in the trash is over
+	ForSpace      Case = "for-space"      // a pool needs the space
+	BySchedule    Case = "by-schedule"    // a schedule has made or deleted the snapshots
+	BeforeRestore Case = "before-restore" // the snapshot was made before files were restored
+	AtLimit       Case = "at-limit"       // a limit was reached
+	AllClients    Case = "all-clients"    // the limit is that of all known clients together
+	Strangers     Case = "strangers"      // the limit is that of clients without an export
+	LetIn         Case = "let-in"         // the console has made somebody an admin
+	Login         Case = "login"          // it is about the node's login at the server of the UPS
+	Forced        Case = "forced"         // NUT has set the flag FSD
+)

@@ -1,0 +1,82 @@
+package event
+
+import (
+	"fmt"
+
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// diskRows has the section "Disks and pools".
+func diskRows() []Row {
+	return []Row{{
+		Kind: DiskError, Level: Warning,
+		Means:  "A disk failed to read, write or flush, or is far too slow.",
+		Advice: "Check the disk (`smartctl -a`).",
+		Text: func(a Args) string {
+			switch a.Case {
+			case Slow:
+				return fmt.Sprintf("the disk of volume %s on node %s is far slower than the others': its replicas "+
+					"leave, and are on probation for %v", a.Volume, a.Node, span(a.Wait))
+			case NotMended:
+				return fmt.Sprintf("%s are bad, and the disk does not take what they should be", a.extent()) +
+					after(": ", a.Error)
+			}
+			return fmt.Sprintf("the disk failed at byte %d", a.Offset) + after(": ", a.Error)
+		},
+	}, {
+		Kind: Mended, Level: Warning,
+		Means:  "Bad bytes of a replica or snapshot were repaired.",
+		Advice: "If it happens again, replace the disk.",
+		Remedy: func(a Args) Remedy {
+			return Remedy{Label: "Scrub the volume", Effect: "All replicas are read, and other bad bytes are " +
+				"repaired.", Command: "pmsapp volume scrub " + a.Volume, Path: "/v1/volumes/" + a.Volume + "/scrub",
+				Body: "{}"}
+		},
+		Text: func(a Args) string {
+			if a.Case == InSnapshot {
+				return fmt.Sprintf("%s could not be read on this replica, and have been written anew from another",
+					a.inSnapshot())
+			}
+			return fmt.Sprintf("%s of this replica were bad, and have been written anew from another", a.extent())
+		},
+	}, {
+		Kind: PoolFilling, Level: Warning,
+		Means:  "A pool is 75, 85 or 95 % full.",
+		Advice: "Make room: [A pool is full](RECOVERY.md#a-pool-is-full).",
+		Text: func(a Args) string {
+			return fmt.Sprintf("pool %s of node %s has reached %d %%: %s are free", a.Pool, a.Node, a.Percent,
+				say.Bytes(a.Bytes))
+		},
+	}, {
+		Kind: Scrubbed, Level: Info,
+		Means:  "A scrub has ended, or was stopped.",
+		Advice: "If `unreadable` is not 0, look for `data-unreadable`.",
+		Text:   scrubText,
+	}, {
+		Kind: Differ, Level: Critical,
+		Means:  "A scrub found replicas that differ.",
+		Advice: "Test the machines' memory, and tell us about it.",
+		Text: func(a Args) string {
+			if a.Case == InSnapshot {
+				return fmt.Sprintf("%s differ between the replicas though each fits its checksum; they stay as they "+
+					"are", a.inSnapshot())
+			}
+			return fmt.Sprintf("%s differed between the replicas of nodes %s though each fits its checksum; they "+
+				"are made equal", a.extent(), few(a.Nodes))
+		},
+	}}
+}
+
+func scrubText(a Args) string {
+	if a.Case == InSnapshot {
+		return fmt.Sprintf("snapshots scrubbed: %d bytes were read; mended %d, unreadable %d, differing %d", a.Bytes,
+			a.Mended, a.Unreadable, a.Differing) + when(a.Others > 0, fmt.Sprintf("; %d cannot be read until a node "+
+			"is back that may have them", a.Others))
+	}
+	how := "done"
+	if a.Error != "" {
+		how = "stopped (" + a.Error + ")"
+	}
+	return fmt.Sprintf("scrub %s: %d bytes were read in %.0f s; mended %d, unreadable %d, differing %d", how, a.Bytes,
+		a.Seconds, a.Mended, a.Unreadable, a.Differing)
+}

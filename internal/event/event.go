@@ -1,0 +1,28 @@
+// Package event says what can happen in a cluster, and how people are told of it.
+//
+// An event is a value: a kind, the node and the volume that it is about, and arguments. Code decides on these facts,
+// and never on the text. Each kind is one row of a table (table.go), from which the text, the level and the tables of
+// docs/EVENTS.md are made. The package is pure, so the controller and the catalog use it, too. Package appliance/events
+// records events; its DESIGN.md says how.
+package event
+
+import "github.com/pmsapp/pmsapp/internal/ids"
+
+// Event is something that has happened.
+type Event struct {
+	Kind   Kind
+	Volume ids.Volume // the volume that the event is about; zero: none
+	Node   ids.Node   // the node that the event is about; zero: none
+	Args   Args
+}
+
+// Text returns the event as a sentence for people.
+func (e Event) Text() string {
+	if r := RowOf(e.Kind); r.Text != nil {
+		return r.Text(e.Args)
+	}
+	return string(e.Kind)
+}
+
+// IsTechnical tells whether only engineers need the event. Everybody needs one that reports an error.
+func (e Event) IsTechnical() bool { return RowOf(e.Kind).IsTechnical && e.Args.Error == "" }

@@ -1,0 +1,123 @@
+package event
+
+import "fmt"
+
+// hostRows has the section "Hosts wait, or lost something".
+func hostRows() []Row {
+	return []Row{{
+		Kind: VolumeWaits, Level: Info,
+		Means:  "No in-sync replica can be reached, so I/O waits.",
+		Advice: "Bring back the node or disk that it names.",
+		Text: func(a Args) string {
+			switch a.Case {
+			case More:
+				return fmt.Sprintf("%d more volumes are not served: see status", a.Count)
+			case Ended:
+				return fmt.Sprintf("its mirror ended: %s", a.Error) + when(a.Count > 0,
+					fmt.Sprintf("; it is the %dth time in %v, and it is tried again in %v", a.Count, span(a.Seconds),
+						span(a.Wait)))
+			}
+			return fmt.Sprintf("volume %s is not served: %s", a.Volume, a.Why)
+		},
+	}, {
+		Kind: VolumeHolds, Level: Info,
+		Means:  "I/O of a volume in use waits, or goes on again.",
+		Advice: "If I/O goes on waiting, look at the nodes.",
+		Text: func(a Args) string {
+			if a.Case == Ended {
+				return "hosts can use this volume again"
+			}
+			return fmt.Sprintf("hosts wait for this volume: %s", a.Why)
+		},
+	}, {
+		Kind: NoLeader, Level: Critical,
+		Means:  "No node led for a minute or more.",
+		Advice: "Look at the nodes, and the network between them.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("no node led for %v: nothing was served", span(a.Seconds))
+		},
+	}, {
+		Kind: UnflushedLost, Level: Critical,
+		Means:  "A volume with durability `memory` may have lost writes.",
+		Advice: "Look for errors in the guests.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("no replica of volume %s has the incarnation under which it acknowledged from "+
+				"memory: what was not flushed may be lost", a.Volume)
+		},
+	}, {
+		Kind: VolumeStale, Level: Critical,
+		Means:  "A volume went on from an earlier state, and lacks writes.",
+		Advice: "Choose a history; see below.",
+		Text:   staleText,
+	}, {
+		Kind: Unreadable, Level: Critical,
+		Means:  "No in-sync replica can read some bytes.",
+		Advice: "Restore the file that has them from a backup.",
+		Text: func(a Args) string {
+			switch a.Case {
+			case InSnapshot:
+				return fmt.Sprintf("%s cannot be read from any replica; the volume itself is not affected",
+					a.inSnapshot())
+			case WhileCopied:
+				return fmt.Sprintf("%s cannot be read from any replica; this one got all else, and the volume "+
+					"itself is not affected", a.inSnapshot())
+			case WholeSnapshot:
+				return fmt.Sprintf("no node has all of snapshot %s of volume %s any more; the volume itself is not "+
+					"affected", a.Snapshot, a.Volume)
+			}
+			return fmt.Sprintf("%s cannot be read from any in-sync replica: those of nodes %s", a.extent(),
+				few(a.Nodes))
+		},
+	}, {
+		Kind: VolumeForced, Level: Warning,
+		Means:  "An admin let a volume go on with one replica.",
+		Advice: "Check the file systems on it.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("volume %s goes on with the replica on %s: what that lacks is lost; its other "+
+				"replicas are copied anew", a.Volume, a.Node)
+		},
+	}, {
+		Kind: PoolFull, Level: Critical,
+		Means:  "A write found no space; nothing is lost.",
+		Advice: "Make room: [A pool is full](RECOVERY.md#a-pool-is-full).",
+		Text: func(a Args) string {
+			if a.Case == BySnapshots {
+				how := "nobody can delete them yet"
+				if a.Snapshot != "" {
+					how = "pmsapp snapshot delete " + a.Volume + " " + a.Snapshot
+				}
+				return fmt.Sprintf("the pool of node %s is full, and snapshots that are not given up by themselves "+
+					"hold some of its space: %s (%s)", a.Node, a.holders(), how)
+			}
+			return "a write found no space in the pool, and the host was told. Nothing is lost; add a pool, or " +
+				"purge volumes or delete snapshots"
+		},
+	}}
+}
+
+const seeRecovery = `docs/RECOVERY.md has the steps, under "A disk went back in time"`
+
+func staleText(a Args) string {
+	text := fmt.Sprintf("volume %s lacks writes that hosts were told are safe: it went on without node %s, on a "+
+		"disk that was put back to an earlier state or that has lost flushed data. ", a.Volume, a.Node)
+	switch {
+	case a.Case == Failed:
+		return text + fmt.Sprintf("The replica on node %s has these writes, but a snapshot cannot keep them yet: "+
+			"%s. It stays unchanged and out of sync until its disk works, its pool has room, and the volume has "+
+			"fewer than %d snapshots. %s", a.Node, a.Error, a.Count, seeRecovery)
+	case a.Snapshot == "" && a.IsShare:
+		return text + "What node " + a.Node + " has cannot be kept as a snapshot. Check the share's files, and " +
+			"restore them from an older snapshot or a backup"
+	case a.Snapshot == "":
+		return text + "What node " + a.Node + " has cannot be kept as a snapshot. Check the file systems on the " +
+			"volume, or restore it from a backup"
+	}
+	advice := "Stop the guests that use the volume. Then go back to the snapshot (pmsapp snapshot restore), or " +
+		"clone it and copy what is missing"
+	if a.IsShare {
+		advice = "It has the share's bytes, but no list of its files. Check the files that were written before the " +
+			"nodes were off, and restore them from an older snapshot or a backup"
+	}
+	return text + fmt.Sprintf("Snapshot %s has these writes, and none that were made since. %s. %s", a.Snapshot,
+		advice, seeRecovery)
+}

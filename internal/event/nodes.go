@@ -1,0 +1,131 @@
+package event
+
+import "fmt"
+
+// nodeRows has the section "Nodes and the leader".
+func nodeRows() []Row {
+	return []Row{{
+		Kind: TookOver, Level: Info,
+		Means:  "Another node leads now.",
+		Advice: "If nobody asked for that, look at the former leader.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("the leader has taken over %s (epoch %d)", count(a.Count, "volume"), a.Epoch)
+		},
+	}, {
+		Kind: NodeFenced, Level: Info,
+		Means: "A node obeys the new leader now, and refuses commands of former leaders.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("node %s obeys the new leader (epoch %d)", a.Node, a.Epoch)
+		},
+	}, {
+		Kind: NodeUnreachable, Level: Info,
+		Means:  "The leader cannot reach a node.",
+		Advice: "Look at the node and its network.",
+		Text: func(a Args) string {
+			if a.Case == Ended {
+				return fmt.Sprintf("the session with node %s is lost: %s", a.Node, a.Error)
+			}
+			return fmt.Sprintf("node %s cannot be reached: %s", a.Node, a.Error)
+		},
+	}, {
+		Kind: HandingOver, Level: Info,
+		Means: "The leader hands over to another node.",
+		Text: func(a Args) string {
+			if a.Case == ByWitness {
+				return fmt.Sprintf("this witness hands over to node %s", a.Node)
+			}
+			return fmt.Sprintf("handing over to node %s", a.Node)
+		},
+	}, {
+		Kind: LeaderBeside, Level: Info,
+		Means:  "The leadership moved to the node beside the busiest host.",
+		Advice: "`pmsapp leader beside off` forbids it.",
+		Text:   func(a Args) string { return a.Why },
+	}, {
+		Kind: Yielding, Level: Info,
+		Means: "The leader hands over, because another node can serve more volumes.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("node %s is to lead: it reaches up-to-date replicas of more volumes than this node, "+
+				"which reaches %d", a.Node, a.Count)
+		},
+	}, {
+		Kind: LinkNarrow, Level: Warning,
+		Means:  "A link drops large packets.",
+		Advice: "[Correct the MTU](RECOVERY.md#large-packets-are-lost).",
+		Text: func(a Args) string {
+			return fmt.Sprintf("packets of %d bytes are lost from node %s to node %s%s, and those of %d bytes pass: "+
+				"correct the MTU of the switch ports; pmsapp status says which", a.Total, a.From, a.To, a.inNetwork(),
+				a.Bytes)
+		},
+	}, {
+		Kind: LinkMended, Level: Info,
+		Means: "Large packets arrive again.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("large packets pass again from node %s to node %s%s", a.From, a.To, a.inNetwork())
+		},
+	}, {
+		Kind: GivingWay, Level: Info,
+		Means:  "A node neither leads nor serves, because its port drops large packets.",
+		Advice: "Correct its MTU.",
+		Text: func(a Args) string {
+			if a.Case == Ended {
+				return fmt.Sprintf("node %s may lead although its network drops large packets, because the other "+
+					"nodes have elected no leader", a.Node)
+			}
+			return fmt.Sprintf("node %s neither leads nor serves volumes while its network drops large packets", a.Node)
+		},
+	}, {
+		Kind: EpochRefused, Level: Info,
+		Means:  "A node knows a newer leader, so this one takes over again.",
+		Advice: "Nothing, unless it happens often.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("node %s has heard of a newer leader, so this one takes over anew", a.Node)
+		},
+	}, {
+		Kind: NodeDrained, Level: Info,
+		Means:  "A drained node holds no replica any more.",
+		Advice: "You can remove it: `pmsapp node remove`",
+		Text:   func(a Args) string { return fmt.Sprintf("node %s holds no replica any more", a.Node) },
+	}, {
+		Kind: CopyRefused, Level: Warning,
+		Means:  "A copy of a node's machine was started, and refused.",
+		Advice: "Turn the copy off for good; see below.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("a copy of this machine was started at %s, and refused: turn it off for good; this "+
+				"one goes on", a.Address)
+		},
+	}, {
+		Kind: JoinTokenUsed, Level: Warning, IsFromCatalog: true,
+		Means:  "A machine has joined, and has the cluster's keys.",
+		Advice: "If the machine is not yours, see below.",
+		Text: func(a Args) string {
+			at := when(a.Address != "", ", at "+a.Address+",")
+			return fmt.Sprintf("a machine that calls itself %q%s has joined with join token %s, and has the "+
+				"cluster's keys now; if it is none of yours, take it out (pmsapp node token --end %s, or pmsapp "+
+				"node remove once it is a node), and then change the keys (pmsapp cluster rekey)", a.Node, at, a.Name,
+				a.Name)
+		},
+	}, {
+		Kind: KeysChanged, Level: Info, IsFromCatalog: true,
+		Means: "All nodes have new keys. The old keys are not accepted any more.",
+		Text: func(Args) string {
+			return "all nodes have new keys; the former ones, which removed nodes and old disks have, open nothing " +
+				"any more"
+		},
+	}, {
+		Kind: UpgradeFinished, Level: Info,
+		Means: "No node can go back to the former release.",
+		Text: func(Args) string {
+			return "the upgrade is finished: the cluster writes what the release before does not know, and no node " +
+				"can go back to it"
+		},
+	}, {
+		Kind: LeftOut, Level: Warning,
+		Means:  "While no node led, a node had more events than it can keep.",
+		Advice: "The log of that node has the rest.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("%d events could not be kept while no node led: they are only in the log of their "+
+				"node (journalctl -u pmsapp)", a.Count)
+		},
+	}}
+}

@@ -1,0 +1,68 @@
+package event
+
+import "fmt"
+
+// powerRows has the section "Power and drills".
+func powerRows() []Row {
+	return []Row{{
+		Kind: PowerBattery, Level: Warning,
+		Means: "A UPS is on battery.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("the UPS %s is on battery; %s shuts down when the battery is low", a.Name, a.fed())
+		},
+	}, {
+		Kind: PowerBack, Level: Info,
+		Means: "A UPS has mains power again.",
+		Text: func(a Args) string {
+			if a.Case == Login {
+				return fmt.Sprintf("the UPS %s: its server waits for this node when the power ends", a.Name)
+			}
+			return fmt.Sprintf("the UPS %s has mains power", a.Name)
+		},
+	}, {
+		Kind: PowerEnding, Level: Critical,
+		Means:  "The battery is low, or the UPS will be switched off.",
+		Advice: "Shut the hosts down at once; see below.",
+		Text: func(a Args) string {
+			if a.Case == Forced {
+				return fmt.Sprintf("NUT is about to switch the UPS %s off: %s shuts down in %v at the latest", a.Name,
+					a.fed(), span(a.Wait))
+			}
+			return fmt.Sprintf("the battery of the UPS %s is low: %s shuts down in %v", a.Name, a.fed(), span(a.Wait))
+		},
+	}, {
+		Kind: PowerUnknown, Level: Warning,
+		Means:  "A UPS does not answer, or NUT's server refuses the node.",
+		Advice: "Check `[ups]` and that server.",
+		Text: func(a Args) string {
+			switch a.Case {
+			case Login:
+				return fmt.Sprintf("the UPS %s: %s", a.Name, a.Error)
+			case Forced:
+				return fmt.Sprintf("the server of the UPS %s still reports the UPS as about to be switched off "+
+					"(FSD), since an earlier outage, though there is mains power: restart NUT's server (systemctl "+
+					"restart nut-server), or this node cannot tell the next time", a.Name)
+			}
+			return fmt.Sprintf("the UPS %s is not heard, so nothing will shut down when the power fails", a.Name) +
+				after(": ", a.Error)
+		},
+	}, {
+		Kind: DrillPassed, Level: Info,
+		Means: "A drill went well.",
+		Text:  drillText,
+	}, {
+		Kind: DrillFailed, Level: Warning,
+		Means:  "Hosts would have failed, or writes were lost.",
+		Advice: "The text says which; see `pmsapp tune forecast`.",
+		Text:   drillText,
+	}}
+}
+
+func drillText(a Args) string {
+	text := fmt.Sprintf("%s of %s: %s leads; iSCSI stood still for %.0f ms", a.Failure, a.From, a.To, a.Seconds*1000)
+	if a.NFSSeconds != nil {
+		text += fmt.Sprintf(", NFS for %.0f ms", *a.NFSSeconds*1000)
+	}
+	return text + fmt.Sprintf("; %d answered writes compared; hosts: %s%s; by %s", a.Count, a.Profile, after("; ",
+		a.Why), a.By)
+}

@@ -1,0 +1,171 @@
+package event
+
+import "fmt"
+
+// replicaRows has the section "Replicas".
+func replicaRows() []Row {
+	return []Row{{
+		Kind: ResyncStarted, Level: Info,
+		Means: "Copying to a replica has begun.",
+		Text: func(a Args) string {
+			switch a.Case {
+			case Full:
+				return fmt.Sprintf("full resync of volume %s to an empty replica on node %s: %s%s", a.Volume, a.Node,
+					a.Why, a.losses())
+			case FromSource:
+				return fmt.Sprintf("resync of volume %s to a replica on node %s that begins as the snapshot of "+
+					"which it is a clone: %s%s", a.Volume, a.Node, a.Why, a.losses())
+			}
+			return fmt.Sprintf("resync of volume %s to node %s", a.Volume, a.Node)
+		},
+	}, {
+		Kind: ResyncDone, Level: Info,
+		Means: "Copying to a replica has ended, and it is in sync.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("the replica on node %s is in sync", a.Node) + when(a.Total > 0,
+				fmt.Sprintf(": %d KiB written of %d in %.1f s", a.Bytes>>10, a.Total>>10, a.Seconds))
+		},
+	}, {
+		Kind: MemberAdded, Level: Info,
+		Means: "A replica has joined the in-sync set: it has all acknowledged writes.",
+		Text:  func(Args) string { return "the replica is in sync" },
+	}, {
+		Kind: ResyncFailed, Level: Warning,
+		Means:  "Copying to a replica failed, and is tried again.",
+		Advice: "The text says why; see below.",
+		Text:   func(a Args) string { return fmt.Sprintf("the resync to node %s ended: %s", a.Node, a.Error) },
+		Remedy: func(a Args) Remedy {
+			return Remedy{Label: "Try again now", Effect: "The resync begins without waiting for its pause.",
+				Command: "pmsapp volume resync " + a.Volume, Path: "/v1/volumes/" + a.Volume + "/resync"}
+		},
+	}, {
+		Kind: ReplicaAdded, Level: Info,
+		Means: "A volume gets one more replica.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("volume %s gets a replica on node %s", a.Volume, a.Node) +
+				after(" instead of that on node ", a.From)
+		},
+	}, {
+		Kind: ReplicaRemoved, Level: Info,
+		Means: "A volume has one replica less.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("the replica of volume %s on node %s is none any more%s", a.Volume, a.Node, a.losses())
+		},
+	}, {
+		Kind: ReplicaDeleted, Level: Info,
+		Means: "A node has deleted the data of a former replica.",
+		Text: func(a Args) string {
+			switch a.Case {
+			case OtherHistory:
+				return fmt.Sprintf("another replica of the volume, of another history, was in pool %s of node %s, "+
+					"beside the one that it goes on with: it is deleted", a.Pool, a.Node)
+			case GivenUp:
+				return fmt.Sprintf("another replica of the volume, which had been given up, was in pool %s of node "+
+					"%s, beside the one that it goes on with: it is deleted", a.Pool, a.Node)
+			}
+			return fmt.Sprintf("what was left of volume %s on node %s is deleted", a.Volume, a.Node)
+		},
+	}, {
+		Kind: ReplicaLeaves, Level: Info,
+		Means: "A replica is being removed from its volume.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("the replica of volume %s on node %s is to leave", a.Volume, a.Node)
+		},
+	}, {
+		Kind: ReplicaLost, Level: Warning,
+		Means:  "A replica was out of reach for the time `replace_after`.",
+		Advice: "Look at the node, or remove it for good.",
+		Text: func(a Args) string {
+			where := "in another pool there"
+			if a.To != "" {
+				where = "on node " + a.To
+			}
+			return fmt.Sprintf("the replica of volume %s on node %s is out of reach for %v: it is made anew %s%s",
+				a.Volume, a.Node, span(a.Seconds), where, a.losses())
+		},
+	}, {
+		Kind: ReplicaStuck, Level: Warning,
+		Means:  "A replica cannot be moved or made.",
+		Advice: "The text says why; see below.",
+		Text: func(a Args) string {
+			nowhere := fmt.Sprintf("no other node without one is reachable, is not being drained, and has %d bytes "+
+				"free", a.Bytes)
+			switch a.Case {
+			case NotMoved:
+				return fmt.Sprintf("the replica of volume %s on node %s cannot be moved: %s", a.Volume, a.Node, nowhere)
+			case NotMade:
+				return fmt.Sprintf("volume %s has %s and is to have %d, and gets no other: %s", a.Volume,
+					count(a.Count, "replica"), a.Wanted, nowhere)
+			}
+			return a.Why
+		},
+	}, {
+		Kind: MembersRemoved, Level: Info,
+		Means:  "A new leader removed replicas that it cannot reach from in-sync sets.",
+		Advice: "Bring the node back.",
+		Text:   removedText,
+	}, {
+		Kind: MemberStale, Level: Info,
+		Means:  "A replica lacks acknowledged writes, and is brought up to date.",
+		Advice: "See below.",
+		Text: func(a Args) string {
+			if a.Case == Reverted {
+				return fmt.Sprintf("pool %s of node %s has lost epoch %d: it was reverted", a.Pool, a.Node, a.Epoch)
+			}
+			return expelledText(a)
+		},
+	}, {
+		Kind: MemberForeign, Level: Warning,
+		Means:  "A replica is damaged, or does not belong to the volume's present history.",
+		Advice: "Check the disk.",
+		Text:   expelledText,
+	}, {
+		Kind: MemberRestarted, Level: Info,
+		Means:  "A replica of a `memory` volume restarted or failed to flush.",
+		Advice: "Nothing, unless its disk failed.",
+		Text:   expelledText,
+	}, {
+		Kind: Reconciling, Level: Info,
+		Means: "After a crash, replicas are compared where hosts wrote last, and made equal.",
+		Text: func(a Args) string {
+			switch a.Case {
+			case Ended:
+				return "all members are equal"
+			case Failed:
+				return fmt.Sprintf("the members could not be made equal at byte %d", a.Offset) + after(": ", a.Error)
+			}
+			return fmt.Sprintf("%d regions are compared", a.Count)
+		},
+	}, {
+		Kind: Leftover, Level: Info,
+		Means:  "A node has a replica of a deleted volume.",
+		Advice: "Nothing; the replica only takes space.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("node %s holds a replica of volume %s that the catalog does not list; it is left alone",
+				a.Node, a.Volume)
+		},
+	}}
+}
+
+func expelledText(a Args) string {
+	return fmt.Sprintf("the volume goes on without its replica on node %s, which gets what it misses later: %s",
+		a.Node, a.Why)
+}
+
+func removedText(a Args) string {
+	switch {
+	case a.Case == Failed:
+		return "the replica left the in-sync set" + after(": ", a.Error)
+	case a.Case != Pools:
+		return expelledText(a)
+	case a.Others > 0:
+		return fmt.Sprintf("pools are out of reach (%d), and %d of their volumes have no other replica in sync: "+
+			"hosts wait for these until the pools are back. pmsapp status says which nodes and disks to look at",
+			a.Count, a.Others)
+	case a.Count > 1:
+		return fmt.Sprintf("%d pools are out of reach: their volumes go on with their other replicas, and the pools "+
+			"get what they miss when they are back", a.Count)
+	}
+	return "a pool is out of reach: its volumes go on with their other replicas, and it gets what it misses when it " +
+		"is back"
+}

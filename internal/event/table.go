@@ -1,0 +1,76 @@
+package event
+
+import "sync"
+
+// Level says how serious an event is.
+type Level string
+
+// The levels.
+const (
+	Info     Level = "info"     // normal operation
+	Warning  Level = "warning"  // somebody should look at it today
+	Critical Level = "critical" // the I/O of hosts waits or soon will, or data is lost
+)
+
+// Row has all that is known about a kind of event. To add a kind, give it a constant and a row, and run
+// `go test ./internal/event -update`, which writes the golden file and the manual.
+type Row struct {
+	Kind Kind
+	// Level is Info also for what belongs to every restart of a node: if the node does not come back, a warning says
+	// so.
+	Level       Level
+	IsTechnical bool // only engineers need it, so lists for people leave it out
+	// IsFromCatalog says that the catalog's state machine writes the entry. All releases must reach the same state, so
+	// the text that it stores never changes. People get Text instead.
+	IsFromCatalog bool
+	Means         string // for the manual: what happened
+	Advice        string // for the manual: what to do
+	Text          func(Args) string
+	Remedy        func(Args) Remedy // nil: no single call helps
+}
+
+// Remedy is the call that helps after an event. It never deletes data.
+type Remedy struct {
+	Label   string // for a button
+	Effect  string // what a person should know before the call is made
+	Command string // does the same on the command line
+	Path    string // of a POST
+	Body    string // JSON; empty: the call has none
+}
+
+// Section is a part of the table, and of the manual.
+type Section struct {
+	Title string
+	Rows  []Row
+}
+
+// Table returns the rows of all kinds.
+func Table() []Section {
+	return []Section{
+		{"Hosts wait, or lost something", hostRows()},
+		{"Disks and pools", diskRows()},
+		{"Replicas", replicaRows()},
+		{"Nodes and the leader", nodeRows()},
+		{"Volumes and snapshots", volumeRows()},
+		{"People and access", accessRows()},
+		{"Power and drills", powerRows()},
+	}
+}
+
+var rows = sync.OnceValue(func() map[Kind]Row {
+	all := map[Kind]Row{}
+	for _, s := range Table() {
+		for _, r := range s.Rows {
+			all[r.Kind] = r
+		}
+	}
+	return all
+})
+
+// RowOf returns the row of a kind. A kind that only another release knows has the level Info, and no Text.
+func RowOf(k Kind) Row {
+	if r, ok := rows()[k]; ok {
+		return r
+	}
+	return Row{Kind: k, Level: Info}
+}

@@ -1,0 +1,134 @@
+package event
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"reflect"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+var update = flag.Bool("update", false, "rewrite the golden file, and the tables of docs/EVENTS.md")
+
+func read(t *testing.T, file string) string {
+	t.Helper()
+	b, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(b)
+}
+
+// holds checks that a file has this content. With -update it writes the file.
+func holds(t *testing.T, file, content string) {
+	t.Helper()
+	if *update {
+		if err := os.WriteFile(file, []byte(content), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if d := cmp.Diff(strings.Split(read(t, file), "\n"), strings.Split(content, "\n")); d != "" {
+		t.Errorf("%s differs from the table; -update writes it:\n%s", file, d)
+	}
+}
+
+// constants returns the values of the constants in a file of this package.
+func constants(t *testing.T, file string) (all []string) {
+	t.Helper()
+	for _, m := range regexp.MustCompile(` = "([a-z-]+)"`).FindAllStringSubmatch(read(t, file), -1) {
+		all = append(all, m[1])
+	}
+	return all
+}
+
+// examples returns arguments with all that a kind may use, and with only what kinds cannot do without.
+func examples() (full, least Args) {
+	at := time.Date(2026, 12, 21, 8, 0, 0, 0, time.UTC)
+	least = Args{By: "user alice", Did: "DID", Call: "CALL", Volume: "vm1", Node: "pm1", Pool: "/pool",
+		Address: "192.0.2.9", Target: "TARGET", Failure: "process", Profile: "esxi", Count: 1, Epoch: 7, Offset: 4096,
+		Bytes: 1 << 20, Seconds: 21, Wait: 60, Since: at, Until: at.Add(21 * time.Second), Nodes: []string{"pm1"}}
+	full = least
+	full.From, full.To, full.Snapshot, full.Parent, full.Name, full.Network = "FROM", "TO", "monday", "base", "NAME",
+		"hosts"
+	full.IsShare, full.IsLeader, full.IsRead, full.IsAlone = true, true, true, true
+	full.Nodes, full.Snapshots, full.Read = []string{"pm1", "pm2"}, []string{"a", "b"}, []string{"b"}
+	full.Damaged, full.Files, full.Exports = []string{"c"}, []string{"/f"}, []Export{{"lun map", "h --lun 1"}}
+	full.Count, full.Others, full.Wanted, full.Deleted, full.Percent, full.Index = 2, 3, 4, 5, 85, 99
+	full.Total, full.Mended, full.Unreadable, full.Differing = 2<<20, 10, 20, 30
+	full.NFSSeconds, full.Why, full.Error = new(1.4), "WHY", "ERROR"
+	return full, least
+}
+
+// TestTexts holds in a golden file all that each kind can say. The capital words stand for arguments.
+func TestTexts(t *testing.T) {
+	var out strings.Builder
+	full, least := examples()
+	for _, kind := range constants(t, "kinds.go") {
+		r := RowOf(Kind(kind))
+		if r.Text == nil || r.Means == "" || r.Level == "" {
+			t.Fatalf("the kind %s has no complete row", kind)
+		}
+		fmt.Fprintf(&out, "%s (%s%s)\n", kind, r.Level, when(r.IsTechnical, ", technical"))
+		said := map[string]bool{}
+		for _, c := range append([]string{""}, constants(t, "cases.go")...) {
+			for _, a := range []Args{full, least} {
+				a.Case = Case(c)
+				if text := r.Text(a); !said[text] {
+					said[text] = true
+					fmt.Fprintf(&out, "   %s %s\n", when(c != "", " ["+c+"]"), text)
+				}
+			}
+		}
+		if r.Remedy != nil {
+			fmt.Fprintf(&out, "    remedy: %+v\n", r.Remedy(full))
+		}
+	}
+	if strings.Contains(out.String(), "%!") || len(rows()) != len(constants(t, "kinds.go")) {
+		t.Error("a text has a wrong verb, or a row has no constant")
+	}
+	holds(t, "testdata/texts.txt", out.String())
+}
+
+// TestManual: the tables of events in the manual are made from the rows.
+func TestManual(t *testing.T) {
+	const file = "../../docs/EVENTS.md"
+	manual := read(t, file)
+	for _, s := range Table() {
+		title := "### " + s.Title + "\n"
+		before, rest, found := strings.Cut(manual, title)
+		if !found {
+			t.Fatalf("the manual lacks %q", title)
+		}
+		_, rest, _ = strings.Cut(rest, "\n\n")
+		table := "| event | level | what happened | what to do |\n|---|---|---|---|\n"
+		for _, r := range s.Rows {
+			table += fmt.Sprintf("| `%s` | %s%s | %s |%s |\n", r.Kind, r.Level, when(r.IsTechnical, ", technical"), r.Means, after(" ", r.Advice))
+		}
+		manual = before + title + table + "\n" + rest
+	}
+	holds(t, file, manual)
+}
+
+// TestEncode: arguments are read as they were written. Those that are too long keep the names that code needs.
+func TestEncode(t *testing.T) {
+	full, _ := examples()
+	if got := Decode(full.Encode()); !reflect.DeepEqual(got, full) {
+		t.Errorf("%+v", got)
+	}
+	full.Error = strings.Repeat("x", MaxEncoded)
+	if got := Decode(full.Encode()); got.Error != "" || got.Snapshot != full.Snapshot {
+		t.Errorf("%+v", got)
+	}
+	full.Name = full.Error
+	if got := Decode(full.Encode()); got.Name != "" || got.Volume != full.Volume {
+		t.Errorf("%+v", got)
+	}
+	if got := Decode(`{"count":"many","later":1,"volume":"v"}`); got.Volume != "v" {
+		t.Errorf("of a later release: %+v", got)
+	}
+}

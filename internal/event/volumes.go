@@ -1,0 +1,175 @@
+package event
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// volumeRows has the section "Volumes and snapshots".
+func volumeRows() []Row {
+	return []Row{{
+		Kind: VolumeCreated, Level: Info,
+		Means: "There is a new volume.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("volume %s%s with %s", a.Volume, a.origin(), count(a.Count, "replica"))
+		},
+	}, {
+		Kind: VolumeDeleted, Level: Info,
+		Means: "A volume was deleted.",
+		Text: func(a Args) string {
+			switch a.Case {
+			case InTrash:
+				return fmt.Sprintf("volume %s was deleted; it is in the trash", a.Volume)
+			case ForClones:
+				return fmt.Sprintf("volume %s was deleted; its replicas stay as long as clones read its snapshots",
+					a.Volume)
+			case WithExports:
+				return fmt.Sprintf("volume %s was deleted with its exports. After a restore these commands make "+
+					"them again: %s", a.Volume, strings.Join(a.Commands(a.Volume), "; "))
+			}
+			return fmt.Sprintf("volume %s was deleted", a.Volume)
+		},
+	}, {
+		Kind: VolumeGrown, Level: Info,
+		Means: "A volume is larger now.",
+		Text:  func(a Args) string { return fmt.Sprintf("volume %s has %d bytes", a.Volume, a.Bytes) },
+	}, {
+		Kind: VolumeFlattened, Level: Info,
+		Means: "A clone has all its data itself, and needs its snapshot no more.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("volume %s%s has all its data itself now", a.Volume, a.origin())
+		},
+	}, {
+		Kind: VolumeServed, Level: Info,
+		Means: "A leader has begun to serve a volume to hosts.",
+		Text:  func(a Args) string { return fmt.Sprintf("the leader serves %s", count(a.Count, "volume")) },
+	}, {
+		Kind: VolumeMoved, Level: Info,
+		Means:  "Another node serves a volume now.",
+		Advice: "If you have chosen another one, the text says why.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("volume %s is served by node %s", a.Volume, a.Node) + when(a.IsLeader, ", the leader") +
+				when(a.Why != "", "; an admin wants node "+a.To+", but "+a.Why)
+		},
+	}, {
+		Kind: VolumeRenamed, Level: Info,
+		Means:  "A volume has a new name, and a new target.",
+		Advice: "Log hosts in to the new target.",
+		Text:   func(a Args) string { return fmt.Sprintf("volume %s is named %s now", a.From, a.Volume) },
+	}, {
+		Kind: VolumeRestored, Level: Info,
+		Means: "A deleted or unknown volume came back.",
+		Text: func(a Args) string {
+			if a.Case == Adopted {
+				return fmt.Sprintf("volume %s is known again: replicas of it were found that the backup of the "+
+					"catalog did not have", a.Volume)
+			}
+			return fmt.Sprintf("volume %s was restored from the trash", a.Volume)
+		},
+	}, {
+		Kind: VolumePurged, Level: Info,
+		Means: "A volume is gone for good.",
+		Text: func(a Args) string {
+			why := "by command"
+			switch a.Case {
+			case ForClones:
+				return fmt.Sprintf("volume %s, which was kept for its clones, is deleted", a.Volume)
+			case Expired:
+				why = "its time in the trash is over"
+			case ForSpace:
+				why = "a pool needs its space"
+			}
+			return fmt.Sprintf("volume %s and its data are deleted for good: %s", a.Volume, why) + when(a.IsRead,
+				"; what its clones share with it stays until they do not need it any more")
+		},
+	}, {
+		Kind: SnapshotTaken, Level: Info,
+		Means: "There is a new snapshot.",
+		Text: func(a Args) string {
+			if a.Count > 1 {
+				return fmt.Sprintf("snapshot %s of %s", a.Snapshot, count(a.Count, "volume"))
+			}
+			return fmt.Sprintf("snapshot %s of volume %s", a.Snapshot, a.Volume)
+		},
+	}, {
+		Kind: SnapshotDropped, Level: Info,
+		Means: "A snapshot was deleted, or a schedule deleted several of a volume at once.",
+		Text: func(a Args) string {
+			if a.Case == BySchedule {
+				return fmt.Sprintf("schedule %s has deleted %d snapshots that its rules do not keep; the oldest was "+
+					"of %s", a.Name, a.Count, a.Since.UTC().Format("2006-01-02 15:04 MST"))
+			}
+			return fmt.Sprintf("snapshot %s of volume %s is deleted", a.Snapshot, a.Volume)
+		},
+	}, {
+		Kind: TrashGaveWay, Level: Warning,
+		Means:  "A deleted volume was purged before its time, because a pool was almost full.",
+		Advice: "Make room.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("pool %s of node %s is almost full, so the deleted volume %s was purged before its "+
+				"time, which frees %s", a.Pool, a.Node, a.Volume, say.Bytes(a.Bytes))
+		},
+	}, {
+		Kind: SnapshotYielded, Level: Info,
+		Means:  "A scheduled snapshot was deleted because space was needed.",
+		Advice: "Make room, or keep fewer.",
+		Text: func(a Args) string {
+			made := "made before files were restored"
+			if a.Case == BySchedule {
+				made = "made by a schedule"
+			}
+			return fmt.Sprintf("snapshot %s of volume %s, %s, is given up: the pool of node %s needs the room for "+
+				"what hosts write", a.Snapshot, a.Volume, made, a.Node)
+		},
+	}, {
+		Kind: GoingBack, Level: Warning,
+		Means:  "A restore of a volume to a snapshot cannot go on.",
+		Advice: "The text says what it waits for; see below.",
+		Text: func(a Args) string {
+			if a.Case == InSnapshot {
+				return fmt.Sprintf("some of snapshot %s cannot be read on any node: the volume goes back to what it "+
+					"was before, %s", a.Snapshot, a.To)
+			}
+			return fmt.Sprintf("the volume cannot go on going back to its snapshot, and tries again: %s", a.Error)
+		},
+	}, {
+		Kind: FilesRestored, Level: Info,
+		Means:  "Files of a snapshot were restored in a share.",
+		Advice: "Look at the files that it names: they stayed.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("the restore of snapshot %s in share %s brought back %s", a.Snapshot, a.Volume,
+				count(a.Count, "file")) + when(a.Deleted > 0, ", and deleted "+count(a.Deleted, "file")+
+				" that the snapshot does not have") + when(a.Others > 0, "; clients were using "+count(a.Others,
+				"file")+", which did not change: "+strings.Join(a.Files, ", "))
+		},
+	}, {
+		Kind: RestoreFailed, Level: Info,
+		Means:  "Not all files came back to a share.",
+		Advice: "Run the same command again; it skips the others.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("not all files of snapshot %s came back to share %s; the same command goes on with "+
+				"the others: %s", a.Snapshot, a.Volume, a.Error)
+		},
+	}, {
+		Kind: WentBack, Level: Info,
+		Means: "A volume was restored to a snapshot, and is served.",
+		Text:  func(a Args) string { return fmt.Sprintf("the volume is what it was at snapshot %s", a.Snapshot) },
+	}, {
+		Kind: LocksFreed, Level: Info,
+		Means: "An admin freed the locks of a client.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("an admin has freed the locks of %s (%s) in share %s: %d", a.Address, a.Name, a.Volume,
+				a.Count)
+		},
+	}, {
+		Kind: CatalogRestored, Level: Warning, IsFromCatalog: true,
+		Means:  "The cluster began anew from a backup.",
+		Advice: "[Continue there](RECOVERY.md#most-catalogs-are-lost).",
+		Text: func(a Args) string {
+			return fmt.Sprintf("the catalog was restored from a backup of its index %d: %d volumes wait for volume "+
+				"force", a.Index, a.Count)
+		},
+	}}
+}

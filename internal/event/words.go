@@ -1,0 +1,87 @@
+package event
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+)
+
+// when returns the text if the condition holds, and otherwise "".
+func when(holds bool, text string) string {
+	if holds {
+		return text
+	}
+	return ""
+}
+
+// after returns a text with what leads to it, or "" if the text is empty.
+func after(lead, text string) string { return when(text != "", lead+text) }
+
+// count returns a number with its noun: "1 volume", "2 volumes".
+func count(n int64, what string) string { return fmt.Sprintf("%d %s%s", n, what, when(n != 1, "s")) }
+
+// few lists the first names, and counts the others.
+func few(names []string) string {
+	const most = 5
+	if n := len(names); n > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), n-most)
+	}
+	return strings.Join(names, ", ")
+}
+
+// span converts seconds into a duration, which prints as "1m30s".
+func span(seconds float64) time.Duration {
+	return time.Duration(math.Round(seconds*1000)) * time.Millisecond
+}
+
+// extent names the bytes that an event is about.
+func (a Args) extent() string { return fmt.Sprintf("bytes %d to %d", a.Offset, a.Offset+a.Bytes-1) }
+
+// inSnapshot names the bytes of a snapshot that an event is about.
+func (a Args) inSnapshot() string {
+	return fmt.Sprintf("%d bytes of snapshot %s, the first at %d,", a.Bytes, a.Snapshot, a.Offset)
+}
+
+// losses says which snapshots are lost with a replica, if any.
+func (a Args) losses() string {
+	return after("; no other replica has these snapshots: ", few(a.Snapshots)) +
+		after("; what could still be read there of damaged snapshots is given up: ", few(a.Damaged))
+}
+
+// origin says of which snapshot a volume is a clone, if it is one.
+func (a Args) origin() string {
+	return when(a.Parent != "", ", a clone of snapshot "+a.Snapshot+" of volume "+a.Parent+",")
+}
+
+// holders lists the snapshots that use the space of a pool.
+func (a Args) holders() string {
+	var names []string
+	for _, name := range a.Snapshots {
+		names = append(names, name+when(slices.Contains(a.Read, name), " (clones read it)"))
+	}
+	return few(names)
+}
+
+// inNetwork names the network of a link, unless it is the cluster's own.
+func (a Args) inNetwork() string {
+	return map[string]string{"replicas": " in the network for replicas (address.peer_portal or portal)",
+		"hosts": " in the network for hosts (address.portal)"}[a.Network]
+}
+
+// fed names what a UPS feeds.
+func (a Args) fed() string {
+	if a.IsAlone {
+		return "this node"
+	}
+	return "the cluster"
+}
+
+// Commands returns the commands that make the exports of a volume again, if it has this name.
+func (a Args) Commands(volume string) (all []string) {
+	for _, x := range a.Exports {
+		all = append(all, x.Command(volume))
+	}
+	return all
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
@@ -146,9 +147,8 @@ func (l *leadership) Opinion(n ids.Node, is cluster.Liveness) {
 // Copied implements cluster.Observer.
 func (l *leadership) Copied(addr string) {
 	if l.acts() {
-		l.node.events.Add(catalog.Event{Kind: "copy-refused", Node: l.node.cluster.Self(),
-			Text: "a copy of this machine was started at " + addr + ", and refused: turn it off for good; this one " +
-				"goes on"})
+		l.node.events.Add(event.Event{Kind: event.CopyRefused, Node: l.node.cluster.Self(),
+			Args: event.Args{Address: addr}})
 	}
 }
 
@@ -203,7 +203,7 @@ func (l *leadership) Standby(v ids.Volume, _ string) {
 
 // Event implements controller.Observer.
 func (l *leadership) Event(e controller.Tell) {
-	l.node.events.Add(catalog.Event{Kind: string(e.Kind), Node: e.Node, Volume: e.Volume, Text: e.Text})
+	l.node.events.Add(e.Event)
 	l.look()
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/ups"
-	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -101,58 +101,45 @@ func (n *node) watchPower(ctx context.Context) {
 	}})
 }
 
-func (n *node) tellPower(e catalog.Event) {
-	e.Time, e.Node = time.Now(), n.cluster.Self()
+func (n *node) tellPower(e event.Event) {
+	e.Node = n.cluster.Self()
 	n.events.Add(e)
-	n.log.Warn("UPS", "ups", n.cfg.UPS.Name, "news", e.Text)
+	n.log.Warn("UPS", "ups", n.cfg.UPS.Name, "news", e.Text())
 }
 
 // powerRefused reports that the UPS's server refuses this node's login or, if why is nil, that it accepts it again.
 func (n *node) powerRefused(why error) {
-	e := catalog.Event{Kind: "power-unknown"}
+	e := event.Event{Kind: event.PowerBack, Args: event.Args{Case: event.Login, Name: n.cfg.UPS.Name}.With(why)}
+	trouble := ""
 	if why != nil {
-		e.Text = fmt.Sprintf("the UPS %s: %v", n.cfg.UPS.Name, why)
+		e.Kind = event.PowerUnknown
+		trouble = e.Text()
 	}
 	n.power.mu.Lock()
-	n.power.refused = e.Text
+	n.power.refused = trouble
 	n.power.mu.Unlock()
-	if why == nil {
-		e = catalog.Event{Kind: "power-back",
-			Text: fmt.Sprintf("the UPS %s: its server waits for this node when the power ends", n.cfg.UPS.Name)}
-	}
 	n.tellPower(e)
 }
 
 // powerNews describes news from the UPS as an event, and as a warning that is shown as long as the state lasts.
-func powerNews(news ups.News, c config.UPS, why error) (e catalog.Event, trouble string) {
-	what := "the cluster"
-	if c.Feeds == config.FeedsNode {
-		what = "this node"
-	}
+func powerNews(news ups.News, c config.UPS, why error) (e event.Event, trouble string) {
+	e.Args = event.Args{Name: c.Name, IsAlone: c.Feeds == config.FeedsNode}
 	switch news {
 	case ups.OnBattery:
-		e = catalog.Event{Kind: "power-battery",
-			Text: fmt.Sprintf("the UPS %s is on battery; %s shuts down when the battery is low", c.Name, what)}
+		e.Kind = event.PowerBattery
 	case ups.Ending:
-		e = catalog.Event{Kind: "power-ending",
-			Text: fmt.Sprintf("the battery of the UPS %s is low: %s shuts down in %v", c.Name, what, c.Wait)}
+		e.Kind, e.Args.Wait = event.PowerEnding, c.Wait.Seconds()
 	case ups.Forced:
-		e = catalog.Event{Kind: "power-ending", Text: fmt.Sprintf("NUT is about to switch the UPS %s off: %s shuts "+
-			"down in %v at the latest", c.Name, what, min(c.Wait, forcedWait))}
+		e.Kind, e.Args.Case, e.Args.Wait = event.PowerEnding, event.Forced, min(c.Wait, forcedWait).Seconds()
 	case ups.LeftOver:
-		e = catalog.Event{Kind: "power-unknown", Text: fmt.Sprintf("the server of the UPS %s still reports the UPS as "+
-			"about to be switched off (FSD), since an earlier outage, though there is mains power: restart NUT's "+
-			"server (systemctl restart nut-server), or this node cannot tell the next time", c.Name)}
+		e.Kind, e.Args.Case = event.PowerUnknown, event.Forced
 	case ups.Silent:
-		e = catalog.Event{Kind: "power-unknown",
-			Text: fmt.Sprintf("the UPS %s is not heard, so nothing will shut down when the power fails", c.Name)}
-		if why != nil {
-			e.Text += fmt.Sprintf(": %v", why)
-		}
+		e.Kind, e.Args = event.PowerUnknown, e.Args.With(why)
 	default:
-		return catalog.Event{Kind: "power-back", Text: fmt.Sprintf("the UPS %s has mains power", c.Name)}, ""
+		e.Kind = event.PowerBack
+		return e, ""
 	}
-	return e, e.Text
+	return e, e.Text()
 }
 
 // countdown is the time between a low battery and the beginning of the shutdown. Hosts use it to shut down.

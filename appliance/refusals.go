@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/targets"
-	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -26,6 +26,5 @@ func (n *node) refused(l target.Login, err error) {
 	if !tell {
 		return
 	}
-	n.events.Add(catalog.Event{Kind: "login-refused", Node: n.cluster.Self(),
-		Text: targets.RefusalText(l, err)})
+	n.events.Add(event.Event{Kind: event.LoginRefused, Node: n.cluster.Self(), Args: targets.RefusalArgs(l, err)})
 }

@@ -131,7 +131,7 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 	n.ending.later("the catalog's disk, and calls of other nodes", func() { n.closed = n.cluster.Close() })
 	n.ending.later("", func() { close(n.lead.gone) })
 	n.recorder = events.NewRecorder(n.cluster)
-	n.events = events.New(n.recordEvents, n.log)
+	n.events = events.New(n.recordEvents, n.cluster.State, n.log)
 	n.web, err = n.webServer()
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/requests"
 	"github.com/pmsapp/pmsapp/appliance/users"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 )
 
 // accessLimit is how long the check of an access token may take.
@@ -119,17 +120,15 @@ func (m *Manager) known(ctx context.Context, l api.Login) (catalog.User, error) 
 // tellWrong adds an event if there were many wrong passwords. It does not name a user who does not exist, because that
 // name may be anything that somebody has typed.
 func (m *Manager) tellWrong(what users.Told, user, from string) {
-	text := ""
+	a := event.Args{Address: from}
 	switch {
 	case what == users.OfAnAddress:
-		text = "many wrong passwords came from " + from + "; the next ones have to wait"
 	case what == users.OfManyForUser && user != "":
-		text = "many wrong passwords were tried for the user " + user + ", the last one from " + from +
-			": somebody guesses, or a program has an old password"
+		a.Name = user
 	default:
 		return
 	}
-	m.EventLog.Add(catalog.Event{Kind: "password-refused", Text: text})
+	m.EventLog.Add(event.Event{Kind: event.PasswordRefused, Args: a})
 }
 
 // letStay gives a session to a user whose password was right.

@@ -9,9 +9,11 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/events"
 	"github.com/pmsapp/pmsapp/appliance/requests"
 	"github.com/pmsapp/pmsapp/appliance/users"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 )
 
 // usersSince is the first version of the catalog's commands that knows users.
@@ -24,17 +26,23 @@ const sessionValid = 12 * time.Hour
 func (m *Manager) Here() string { return m.Name }
 
 // Record implements api.UserBackend.
-func (m *Manager) Record(who api.Caller, did string) {
-	m.EventLog.Add(catalog.Event{Kind: "command", Text: who.Name + " " + did})
+func (m *Manager) Record(who api.Caller, did api.Deed) {
+	m.EventLog.Add(commandEvent(who, did))
+}
+
+// commandEvent returns the event which says that somebody has made a call.
+func commandEvent(who api.Caller, did api.Deed) event.Event {
+	return event.Event{Kind: event.Command, Args: event.Args{By: who.Name, IsProgram: who.IsProgram(), Did: did.Did,
+		Call: did.Call}.With(did.Err)}
 }
 
 // recordLimit is how long a command waits until the event log has its event.
 const recordLimit = 2 * time.Second
 
 // RecordNow implements api.UserBackend.
-func (m *Manager) RecordNow(ctx context.Context, who api.Caller, did string) {
+func (m *Manager) RecordNow(ctx context.Context, who api.Caller, did api.Deed) {
 	now := time.Now()
-	e := catalog.Event{Time: now, Kind: "command", Text: who.Name + " " + did}
+	e := events.Entry(m.Cluster.State(), commandEvent(who, did), now)
 	ctx, cancel := context.WithTimeout(ctx, recordLimit)
 	defer cancel()
 	_, err := m.Cluster.Propose(ctx, catalog.Command{Time: now, Body: catalog.AddEvents{Events: []catalog.Event{e}}})
@@ -91,8 +99,8 @@ func (m *Manager) AddUser(ctx context.Context, request string, w api.NewUser) (a
 // console of a node has that token, so other admins have to know.
 func (m *Manager) letIn(by api.Caller, name, role string, err error) {
 	if err == nil && role == "admin" && by.IsNode() {
-		m.EventLog.Add(catalog.Event{Kind: "admin-token-changed",
-			Text: by.Name + " has let " + name + " in as an admin"})
+		m.EventLog.Add(event.Event{Kind: event.AdminTokenChanged, Args: event.Args{Case: event.LetIn, By: by.Name,
+			Name: name}})
 	}
 }
 

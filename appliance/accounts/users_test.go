@@ -7,6 +7,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/events"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
 // TestLetIn: there is an event when a node's own token makes somebody an admin, and in no other case.
@@ -24,7 +25,7 @@ func TestLetIn(t *testing.T) {
 		{"the admin token", "admin", nil, false},
 	} {
 		var said strings.Builder
-		m := New(Config{EventLog: events.New(nil, slog.New(slog.NewTextHandler(&said, nil)))})
+		m := New(Config{EventLog: events.New(nil, catalog.Empty, slog.New(slog.NewTextHandler(&said, nil)))})
 		m.letIn(api.Caller{Name: c.by, Role: "admin"}, "console", c.role, c.err)
 		told := strings.Contains(said.String(), own+" has let console in as an admin") &&
 			strings.Contains(said.String(), "event=admin-token-changed")

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 )
 
 // adminSince is the first version of the catalog's commands that knows catalog.SetAdmin.
@@ -17,7 +18,6 @@ func (b *Backend) SetAdmin(ctx context.Context, request string, digest []byte) e
 	if err := b.propose(ctx, catalog.Command{Request: request, Body: catalog.SetAdmin{Digest: digest}}); err != nil {
 		return err
 	}
-	b.EventLog.Add(catalog.Event{Kind: "admin-token-changed", Text: "the cluster has a new admin token; the former " +
-		"one has ended"})
+	b.EventLog.Add(event.Event{Kind: event.AdminTokenChanged})
 	return nil
 }

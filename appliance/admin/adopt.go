@@ -2,11 +2,11 @@ package admin
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
@@ -75,9 +75,8 @@ func (b *Backend) AdoptVolume(ctx context.Context, request, id string, w api.Ado
 		return api.Volume{}, err
 	}
 	if !known {
-		b.EventLog.Add(catalog.Event{Kind: string(controller.VolumeRestored), Volume: v.ID,
-			Text: fmt.Sprintf("volume %s is known again: replicas of it were found that the backup of the catalog "+
-				"did not have", v.Name)})
+		b.EventLog.Add(event.Event{Kind: event.VolumeRestored, Volume: v.ID, Args: event.Args{Case: event.Adopted,
+			Volume: v.Name}})
 	}
 	return b.show(v.ID)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/drill"
 	"github.com/pmsapp/pmsapp/appliance/tune"
-	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 )
 
 // failures has the name that a forecast uses for each kind of drill.
@@ -89,22 +89,19 @@ func (b *Backend) Drill(ctx context.Context, _ string, d api.Drill) (api.DrillPl
 
 // DrillDone implements api.Backend.
 func (b *Backend) DrillDone(ctx context.Context, _ string, r api.DrillResult) error {
-	e := catalog.Event{Kind: "drill-passed", Text: drillText(r) + "; by " + api.Who(ctx)}
-	if !r.Passed {
-		e.Kind = "drill-failed"
-	}
-	b.EventLog.Add(e)
+	b.EventLog.Add(drillEvent(r, api.Who(ctx)))
 	return nil
 }
 
-func drillText(r api.DrillResult) string {
-	text := fmt.Sprintf("%s of %s: %s leads; iSCSI stood still for %d ms", r.Kind, r.From, r.To, r.ISCSI)
+// drillEvent returns the event for the result of a drill.
+func drillEvent(r api.DrillResult, by string) event.Event {
+	e := event.Event{Kind: event.DrillPassed, Args: event.Args{By: by, Failure: r.Kind, From: r.From, To: r.To,
+		Seconds: float64(r.ISCSI) / 1000, Count: int64(r.Writes), Profile: r.Profile, Why: r.Why}}
 	if r.NFS != nil {
-		text += fmt.Sprintf(", NFS for %d ms", *r.NFS)
+		e.Args.NFSSeconds = new(float64(*r.NFS) / 1000)
 	}
-	text += fmt.Sprintf("; %d answered writes compared; hosts: %s", r.Writes, r.Profile)
-	if r.Why != "" {
-		text += "; " + r.Why
+	if !r.Passed {
+		e.Kind = event.DrillFailed
 	}
-	return text
+	return e
 }

@@ -6,101 +6,77 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/events"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
 // The trash does not keep exports. So when a volume is deleted with its exports, the event log gets the commands that
 // make them again, and whoever restores the volume is told these commands.
 
 // ExportCommands returns the commands that export a volume as it is exported now. rules are those of a share.
-func ExportCommands(v api.Volume, rules []api.ShareRule) (commands []string) {
+func ExportCommands(v api.Volume, rules []api.ShareRule) []string {
+	return event.Args{Exports: Exports(v, rules)}.Commands(v.Name)
+}
+
+// Exports returns the ways in which hosts reach a volume now. rules are those of a share.
+func Exports(v api.Volume, rules []api.ShareRule) (all []event.Export) {
+	add := func(verb, options string) {
+		all = append(all, event.Export{Verb: verb, Options: strings.TrimSpace(options)})
+	}
 	if l := v.LUN; l != nil {
-		command := "pmsapp lun export " + v.Name
+		options := ""
 		for _, name := range l.Initiators {
-			command += " --initiator " + name
+			options += " --initiator " + name
 		}
 		if l.CHAPUser != "" {
-			command += " --chap-user " + l.CHAPUser
+			options += " --chap-user " + l.CHAPUser
 		}
 		if l.Paths != "" && l.Paths != "virtual" {
-			command += " --paths " + l.Paths
+			options += " --paths " + l.Paths
 		}
-		commands = append(commands, command+accessFlags(l.Addresses, l.ReadOnly))
+		add("lun export", options+accessFlags(l.Addresses, l.ReadOnly))
 	}
 	for _, m := range v.Maps {
-		command := fmt.Sprintf("pmsapp lun map %s %s --lun %d", v.Name, m.Host, m.LUN)
+		options := fmt.Sprintf("%s --lun %d", m.Host, m.LUN)
 		if m.ReadOnly {
-			command += " --read-only"
+			options += " --read-only"
 		}
-		commands = append(commands, command)
+		add("lun map", options)
 	}
 	for _, r := range rules {
-		commands = append(commands, shareCommand(v.Name, r))
+		add("share export", shareOptions(r))
 	}
-	return commands
+	return all
 }
 
 // nobody is the default of --anon-uid and --anon-gid.
 const nobody = 65534
 
-// shareCommand returns the command that gives a share this rule. It leaves out flags whose values are the defaults.
-func shareCommand(share string, r api.ShareRule) string {
-	command := fmt.Sprintf("pmsapp share export %s --client %s", share, r.Client)
+// shareOptions returns the flags that give a share this rule. It leaves out flags whose values are the defaults.
+func shareOptions(r api.ShareRule) string {
+	options := "--client " + r.Client
 	if r.ReadOnly {
-		command += " --read-only"
+		options += " --read-only"
 	}
 	if r.Squash != "" && r.Squash != "root" {
-		command += " --squash " + r.Squash
+		options += " --squash " + r.Squash
 	}
 	if r.AnonUID != nobody || r.AnonGID != nobody {
-		command += fmt.Sprintf(" --anon-uid %d --anon-gid %d", r.AnonUID, r.AnonGID)
+		options += fmt.Sprintf(" --anon-uid %d --anon-gid %d", r.AnonUID, r.AnonGID)
 	}
 	if r.Secure {
-		command += " --secure"
+		options += " --secure"
 	}
 	if r.ManageGIDs {
-		command += " --manage-gids"
+		options += " --manage-gids"
 	}
-	return command
+	return options
 }
 
-// These texts are around the commands in the event log.
-const (
-	deletedWithExports = " was deleted with its exports. After a restore these commands make them again: "
-	betweenCommands    = "; "
-)
-
-// eventsOfExports returns the events that keep the commands in the log. There are several if the commands are too long
-// for one. A command that is too long even for an event of its own is left out.
-func eventsOfExports(v catalog.Volume, commands []string) (out []catalog.Event) {
-	begin := "volume " + v.Name + deletedWithExports
-	text := begin
-	add := func() {
-		if text != begin {
-			out = append(out, catalog.Event{Kind: string(controller.VolumeDeleted), Volume: v.ID, Text: text})
-		}
-		text = begin
-	}
-	for _, c := range commands {
-		if len(begin)+len(c) > catalog.MaxText {
-			continue
-		}
-		if len(text)+len(betweenCommands)+len(c) > catalog.MaxText {
-			add()
-		}
-		if text != begin {
-			text += betweenCommands
-		}
-		text += c
-	}
-	add()
-	return out
-}
-
-// exportsOf returns the events that keep the commands for the present exports of a volume or a share.
-func (b *Backend) exportsOf(id ids.Volume) []catalog.Event {
+// exportsOf returns the events that keep the present exports of a volume or a share.
+func (b *Backend) exportsOf(id ids.Volume) []event.Event {
 	v, there := b.Cluster.State().Volumes[id]
 	if !there {
 		return nil
@@ -115,24 +91,39 @@ func (b *Backend) exportsOf(id ids.Volume) []catalog.Event {
 	if err != nil { // the volume was deleted meanwhile
 		return nil
 	}
-	return eventsOfExports(v, ExportCommands(shown, rules))
+	return eventsOfExports(v, Exports(shown, rules))
+}
+
+// eventsOfExports returns the events that keep exports in the log. There are several if the text of one could not name
+// all commands. An export that is too long even for an event of its own is left out.
+func eventsOfExports(v catalog.Volume, exports []event.Export) (out []event.Event) {
+	const words = 100 // bytes of the text that are no commands, besides the name
+	space, used := catalog.MaxText-words-len(v.Name), 0
+	for _, x := range exports {
+		n := len(x.Command(v.Name)) + 2
+		if n > space {
+			continue
+		}
+		if used += n; len(out) == 0 || used > space {
+			used = n
+			out = append(out, event.Event{Kind: event.VolumeDeleted, Volume: v.ID,
+				Args: event.Args{Case: event.WithExports, Volume: v.Name}})
+		}
+		last := &out[len(out)-1].Args
+		last.Exports = append(last.Exports, x)
+	}
+	return out
 }
 
 // formerExports returns the commands that make the exports which a volume had when it was deleted. They contain the
 // name that the volume has now. The result is empty if the volume had no exports, or had lost them before.
 func formerExports(st *catalog.State, t catalog.Trashed, name string) (commands []string) {
 	for _, e := range st.Events {
-		_, list, found := strings.Cut(e.Text, deletedWithExports)
-		if !found || e.Volume != t.Volume.ID || e.Index <= t.Since {
+		if e.Volume != t.Volume.ID || e.Index <= t.Since {
 			continue
 		}
-		for command := range strings.SplitSeq(list, betweenCommands) {
-			words := strings.Fields(command)
-			if len(words) < 4 {
-				continue
-			}
-			words[3] = name // behind "pmsapp lun export", "pmsapp lun map" or "pmsapp share export"
-			if c := strings.Join(words, " "); !slices.Contains(commands, c) {
+		for _, c := range events.Facts(e).Args.Commands(name) {
+			if !slices.Contains(commands, c) {
 				commands = append(commands, c)
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/events"
@@ -38,10 +39,11 @@ func TestExportsAgain(t *testing.T) {
 		c.volume.Name = "export" // a name that is a word of the commands, too
 		v := catalog.Volume{ID: ids.NewVolume(), Name: "export"}
 		st := catalog.Empty()
-		for _, e := range eventsOfExports(v, ExportCommands(c.volume, c.rules)) {
-			if e.Text != events.Plain(e.Text) || len(e.Text) > catalog.MaxText {
-				t.Errorf("%s: the event log changes %q", what, e.Text)
-			}
+		if len(c.rules) > 0 { // the others are kept as before the end of an upgrade
+			st.Upgraded = catalog.Version
+		}
+		for _, x := range eventsOfExports(v, Exports(c.volume, c.rules)) {
+			e := events.Entry(st, x, time.Now())
 			e.Index = 8
 			st.Events = append(st.Events, e)
 		}

@@ -2,13 +2,13 @@ package admin
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/calls"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/target/scsi"
 )
@@ -77,9 +77,8 @@ func (b *Backend) lookAtFill(ctx context.Context, f *fill) {
 		if reached == 0 {
 			continue
 		}
-		b.EventLog.Add(catalog.Event{Kind: "pool-filling", Node: p.node,
-			Text: fmt.Sprintf("pool %s of node %s has reached %d %%: %s are free",
-				p.path, nodeName(st, p.node), reached, room(p.free))})
+		b.EventLog.Add(event.Event{Kind: event.PoolFilling, Node: p.node, Args: event.Args{Pool: p.path,
+			Percent: int64(reached), Bytes: p.free}})
 		for _, v := range st.Volumes {
 			if slices.ContainsFunc(v.Replicas, func(r catalog.Place) bool { return r.Pool == p.pool }) {
 				fills[v.ID] = true

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/events"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/onepath"
 	"github.com/pmsapp/pmsapp/cluster"
@@ -170,7 +169,6 @@ func (b *Backend) gatherVolume(st *catalog.State, v catalog.Volume, r controller
 	if back := b.goingBack(st, v); back != "" {
 		out.Holding = back
 	}
-	out.Reason, out.Holding = events.Plain(out.Reason), events.Plain(out.Holding)
 	for _, p := range v.Replicas {
 		out.Replicas = append(out.Replicas, gatherReplica(st, v, p, r, out.Mirror))
 	}
@@ -200,7 +198,7 @@ func gatherReplica(st *catalog.State, v catalog.Volume, p catalog.Place, r contr
 	} else {
 		for _, s := range r.Resyncs {
 			if s.Node == p.Node {
-				out.State, out.Error = resyncStates[s.State], events.Plain(s.Err)
+				out.State, out.Error = resyncStates[s.State], s.Err
 				out.Done, out.Total, out.Seconds = s.Done, s.Total, float64(s.ETASeconds)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/calls"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
@@ -28,7 +29,7 @@ func (b *Backend) ownHealth() health.Machine {
 	if b.Backups != nil {
 		at, err := b.Backups.Newest()
 		if out.Backup = at; err != nil {
-			out.NoBackup = err.Error()
+			out.NoBackup = fault.Plain(err)
 		}
 	}
 	return out

@@ -2,12 +2,12 @@ package admin
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/links"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -54,47 +54,30 @@ func narrowLink(names Names, f links.Fact) api.NarrowLink {
 		Passes: f.Passes}
 }
 
-// inNetwork names the network of a link by its key in the configuration. It is empty for the usual one.
-func inNetwork(l api.NarrowLink) string {
-	return map[string]string{links.Replicas.String(): " in the network for replicas (address.peer_portal or portal)",
-		links.Hosts.String(): " in the network for hosts (address.portal)"}[l.Network]
-}
-
-// These are the kinds of events about links.
-const (
-	linkNarrowKind = "link-narrow"
-	linkMendedKind = "link-mended"
-	linkYieldsKind = "giving-way"
-)
-
 // LinkEvents returns the events for what a node has found out itself, between two of its views.
-func LinkEvents(names Names, self ids.Node, was, is links.View) (out []catalog.Event) {
-	add := func(kind, format string, a ...any) {
-		out = append(out, catalog.Event{Kind: kind, Node: self, Text: fmt.Sprintf(format, a...)})
-	}
+func LinkEvents(names Names, self ids.Node, was, is links.View) (out []event.Event) {
+	add := func(kind event.Kind, a event.Args) { out = append(out, event.Event{Kind: kind, Node: self, Args: a}) }
 	lacks := func(all links.Facts, f links.Fact) bool {
 		return !slices.ContainsFunc(all, func(o links.Fact) bool { return o.To == f.To && o.Network == f.Network })
 	}
 	for _, f := range is.Found {
 		if l := narrowLink(names, f); lacks(was.Found, f) {
-			add(linkNarrowKind, "packets of %d bytes are lost from node %s to node %s%s, and those of %d bytes "+
-				"pass: correct the MTU of the switch ports; pmsapp status says which", l.Lost, l.From, l.To,
-				inNetwork(l), l.Passes)
+			add(event.LinkNarrow, event.Args{From: l.From, To: l.To, Network: l.Network, Total: int64(l.Lost),
+				Bytes: int64(l.Passes)})
 		}
 	}
 	for _, f := range was.Found {
 		_, isMember := names[f.To]
 		if l := narrowLink(names, f); isMember && lacks(is.Found, f) {
-			add(linkMendedKind, "large packets pass again from node %s to node %s%s", l.From, l.To, inNetwork(l))
+			add(event.LinkMended, event.Args{From: l.From, To: l.To, Network: l.Network})
 		}
 	}
 	switch name := names.of(self); {
 	case is.Stance == was.Stance:
 	case is.Stance == links.GivesWay:
-		add(linkYieldsKind, "node %s neither leads nor serves volumes while its network drops large packets", name)
+		add(event.GivingWay, event.Args{Node: name})
 	case is.Stance == links.Insists:
-		add(linkYieldsKind, "node %s may lead although its network drops large packets, because the other nodes "+
-			"have elected no leader", name)
+		add(event.GivingWay, event.Args{Case: event.Ended, Node: name})
 	}
 	return out
 }

@@ -71,7 +71,7 @@ func TestLinkEvents(t *testing.T) {
 	} {
 		var kinds []string
 		for _, e := range LinkEvents(names, a, x.was, x.is) {
-			kinds = append(kinds, e.Kind)
+			kinds = append(kinds, string(e.Kind))
 		}
 		if got := strings.Join(kinds, " "); got != x.want {
 			t.Errorf("from %+v to %+v the events are %q, and not %q", x.was, x.is, got, x.want)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/events"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -27,7 +26,7 @@ func misfit(now, next catalog.Node, views map[ids.Node]health.VirtualView, share
 		return fmt.Sprintf("virtual.portal is %s on %s, and %s on %s", here.Portal, now.Name,
 			cmp.Or(there.Portal, "not set"), next.Name)
 	case follows && there.Fault != "" && !there.Outside:
-		return fmt.Sprintf("%s cannot take over the virtual address: %s", next.Name, events.Plain(there.Fault))
+		return fmt.Sprintf("%s cannot take over the virtual address: %s", next.Name, there.Fault)
 	case shares && now.NFS != "" && next.NFS == "":
 		return fmt.Sprintf("%s does not serve shares, because address.nfs is not set there", next.Name)
 	}

@@ -12,10 +12,11 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/calls"
 	"github.com/pmsapp/pmsapp/appliance/config"
-	"github.com/pmsapp/pmsapp/appliance/events"
 	"github.com/pmsapp/pmsapp/appliance/notify"
 	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
@@ -36,7 +37,7 @@ func (p people) Leads() bool { return p.Cluster.IsLeader() }
 func (p people) Led() bool { return !p.Cluster.Leader().IsZero() }
 
 // Event implements notify.Cluster.
-func (p people) Event(e catalog.Event) { p.EventLog.Add(e) }
+func (p people) Event(e event.Event) { p.EventLog.Add(e) }
 
 // State implements notify.Cluster.
 func (p people) State() *catalog.State { return p.Cluster.State() }
@@ -70,7 +71,7 @@ func (b *Backend) receiver(st *catalog.State, r catalog.Receiver) api.Receiver {
 	out.State, out.Reached, out.Failing = api.Untried, c.Reached, c.Failing
 	switch {
 	case c.Err != nil:
-		out.State, out.Error = api.Failing, events.Plain(c.Err.Error())
+		out.State, out.Error = api.Failing, fault.Plain(c.Err)
 	case !c.Reached.IsZero():
 		out.State = api.Reached
 	}

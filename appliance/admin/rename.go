@@ -14,6 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/targets"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/fault"
 )
 
@@ -63,8 +64,7 @@ func (b *Backend) RenameVolume(ctx context.Context, request, volume string, r ap
 		Name: r.Name}}); err != nil {
 		return api.Volume{}, err
 	}
-	b.EventLog.Add(catalog.Event{Kind: "volume-renamed", Volume: v.ID, Text: fmt.Sprintf("volume %s is named %s now",
-		v.Name, r.Name)})
+	b.EventLog.Add(event.Event{Kind: event.VolumeRenamed, Volume: v.ID, Args: event.Args{From: v.Name, Volume: r.Name}})
 	// Give the target its new name before the call is answered: then the admin may tell a host to use it.
 	if err := b.Node.ApplyExports(); err != nil {
 		return api.Volume{}, err

@@ -9,9 +9,11 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/events"
 	"github.com/pmsapp/pmsapp/appliance/shares"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/rangelock"
 	"github.com/pmsapp/pmsapp/nfs"
@@ -279,31 +281,23 @@ func (b *Backend) keepBefore(ctx context.Context, v catalog.Volume, x catalog.Sn
 // the call is repeated to a later leader, that does not restore the files again.
 func (b *Backend) tellRestored(ctx context.Context, r *restoring, v catalog.Volume, x catalog.Snapshot, err error) {
 	if err != nil {
-		b.EventLog.Add(catalog.Event{Kind: "restore-failed", Volume: v.ID,
-			Text: fmt.Sprintf("not all files of snapshot "+
-				"%s came back to share %s; the same command goes on with the others: %v", x.Name, v.Name, err)})
+		b.EventLog.Add(event.Event{Kind: event.RestoreFailed, Volume: v.ID, Args: event.Args{Volume: v.Name,
+			Snapshot: x.Name}.With(err)})
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, restoreStep)
 	defer cancel()
-	if err := b.propose(ctx, catalog.Command{Request: r.request, Body: catalog.AddEvents{Events: []catalog.Event{{
-		Time: time.Now(), Kind: "files-restored", Volume: v.ID, Text: restoredText(v, x, r.out.Files)}}}}); err != nil {
+	entry := events.Entry(b.Cluster.State(), restoredEvent(v, x, r.out.Files), time.Now())
+	if err := b.propose(ctx, catalog.Command{Request: r.request,
+		Body: catalog.AddEvents{Events: []catalog.Event{entry}}}); err != nil {
 		b.Log.Warn("files are restored, but the event log does not have that", "share", v.Name, "err", err)
 	}
 }
 
-// restoredText says in the event log what a restore has changed in a share.
-func restoredText(v catalog.Volume, x catalog.Snapshot, n *api.RestoredFiles) string {
-	text := fmt.Sprintf("the restore of snapshot %s in share %s brought back %s", x.Name, v.Name,
-		fileCount(n.Restored+n.Attributes))
-	if n.Deleted > 0 {
-		text += fmt.Sprintf(", and deleted %s that the snapshot does not have", fileCount(n.Deleted))
-	}
-	if n.Stayed > 0 {
-		text += fmt.Sprintf("; clients were using %s, which did not change: %s", fileCount(n.Stayed),
-			strings.Join(n.Names, ", "))
-	}
-	return text
+// restoredEvent says in the event log what a restore has changed in a share.
+func restoredEvent(v catalog.Volume, x catalog.Snapshot, n *api.RestoredFiles) event.Event {
+	return event.Event{Kind: event.FilesRestored, Volume: v.ID, Args: event.Args{Volume: v.Name, Snapshot: x.Name,
+		Count: n.Restored + n.Attributes, Deleted: n.Deleted, Others: n.Stayed, Files: n.Names}}
 }
 
 // restoredFiles converts a report for the API.

@@ -62,7 +62,7 @@ func TestRestoredText(t *testing.T) {
 			"does not have; clients were using 1 file, which did not change: /a": {Restored: 2, Attributes: 1,
 			Deleted: 1, Stayed: 1, Names: []string{"/a"}},
 	} {
-		if got := restoredText(v, x, &n); got != want {
+		if got := restoredEvent(v, x, &n).Text(); got != want {
 			t.Errorf("%q, not %q", got, want)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/rangelock"
 	"github.com/pmsapp/pmsapp/nfs/share"
 )
@@ -91,9 +92,8 @@ func (b *Backend) UnlockShare(ctx context.Context, _, name string, u api.UnlockS
 				count++
 			}
 		}
-		b.EventLog.Add(catalog.Event{Kind: "locks-freed", Volume: v.ID,
-			Text: fmt.Sprintf("an admin has freed the locks of %s (%s) in share %s: %d", o.Addr, o.Host, v.Name,
-				count)})
+		b.EventLog.Add(event.Event{Kind: event.LocksFreed, Volume: v.ID, Args: event.Args{Address: fmt.Sprint(o.Addr),
+			Name: o.Host, Volume: v.Name, Count: int64(count)}})
 	}
 	return tellLocks(theirs), nil
 }

@@ -1,15 +1,12 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/events"
 	"github.com/pmsapp/pmsapp/appliance/health"
-	"github.com/pmsapp/pmsapp/appliance/notify"
 	"github.com/pmsapp/pmsapp/appliance/targets"
 	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -125,22 +122,4 @@ func (b *Backend) portals(st *catalog.State) (all []string) {
 		}
 	}
 	return all
-}
-
-// Events implements api.Backend.
-func (b *Backend) Events(_ context.Context, after uint64, limit int) ([]api.Event, error) {
-	st := b.Cluster.State()
-	var out []api.Event
-	for _, e := range st.Events {
-		if e.Index <= after {
-			continue
-		}
-		ev := api.Event{Index: e.Index, Time: e.Time, Kind: e.Kind, Level: notify.LevelOf(e).String(),
-			Node: nodeName(st, e.Node), Text: e.Text}
-		if !e.Volume.IsZero() {
-			ev.Volume = cmp.Or(events.VolumeName(st, e.Volume), e.Volume.String())
-		}
-		out = append(out, ev)
-	}
-	return out[max(0, len(out)-limit):], nil
 }

@@ -11,8 +11,8 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/agreed"
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/events"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -210,8 +210,7 @@ func (b *Backend) RestoreVolume(ctx context.Context, request, name string, r api
 		return api.Volume{}, err
 	}
 	v := b.Cluster.State().Volumes[t.Volume.ID]
-	b.EventLog.Add(catalog.Event{Kind: string(controller.VolumeRestored), Volume: t.Volume.ID,
-		Text: fmt.Sprintf("volume %s was restored from the trash", v.Name)})
+	b.EventLog.Add(event.Event{Kind: event.VolumeRestored, Volume: t.Volume.ID, Args: event.Args{Volume: v.Name}})
 	b.awaitServed(ctx, t.Volume.ID)
 	out, err := b.show(t.Volume.ID)
 	out.ExportAgain = formerExports(b.Cluster.State(), t, v.Name)
@@ -253,15 +252,11 @@ func (b *Backend) purge(ctx context.Context, c catalog.Command, t catalog.Trashe
 	if err := b.propose(ctx, c); err != nil {
 		return err
 	}
-	why := "by command"
+	a := event.Args{Volume: t.Volume.Name, IsRead: b.Cluster.State().Volumes[t.Volume.ID].Hidden != nil}
 	if c.Body.(catalog.PurgeVolume).Expired {
-		why = "its time in the trash is over"
+		a.Case = event.Expired
 	}
-	text := events.VolumePurged(t.Volume.Name, why)
-	if v := b.Cluster.State().Volumes[t.Volume.ID]; v.Hidden != nil {
-		text += "; what its clones share with it stays until they do not need it any more"
-	}
-	b.EventLog.Add(catalog.Event{Kind: string(controller.VolumePurged), Volume: t.Volume.ID, Text: text})
+	b.EventLog.Add(event.Event{Kind: event.VolumePurged, Volume: t.Volume.ID, Args: a})
 	return nil
 }
 

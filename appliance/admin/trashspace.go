@@ -2,18 +2,16 @@ package admin
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/calls"
-	"github.com/pmsapp/pmsapp/appliance/events"
 	"github.com/pmsapp/pmsapp/appliance/giveway"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -158,10 +156,9 @@ func (t trashOf) Purge(ctx context.Context, c giveway.Candidate, at catalog.Plac
 	if err := t.b.propose(ctx, catalog.Command{Body: catalog.PurgeForRoom{Volume: v.ID, Since: c.Since}}); err != nil {
 		return err
 	}
-	t.b.EventLog.Add(catalog.Event{Kind: string(controller.VolumePurged), Volume: v.ID,
-		Text: events.VolumePurged(v.Name, "a pool needs its space")})
-	t.b.EventLog.Add(catalog.Event{Kind: "trash-gave-way", Node: at.Node, Text: fmt.Sprintf(
-		"pool %s of node %s is almost full, so the deleted volume %s was purged before its time, which frees %s",
-		poolPath(st, at), nodeName(st, at.Node), v.Name, room(c.Frees[at.Pool]))})
+	t.b.EventLog.Add(event.Event{Kind: event.VolumePurged, Volume: v.ID, Args: event.Args{Case: event.ForSpace,
+		Volume: v.Name}})
+	t.b.EventLog.Add(event.Event{Kind: event.TrashGaveWay, Node: at.Node, Args: event.Args{Pool: poolPath(st, at),
+		Volume: v.Name, Bytes: c.Frees[at.Pool]}})
 	return nil
 }

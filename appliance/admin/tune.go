@@ -14,6 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/tune"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 )
 
 // tunablesSince is the first version of the catalog's commands that knows catalog.SetTunables.
@@ -96,7 +97,7 @@ func (b *Backend) SetTunables(ctx context.Context, request string, s api.SetTuna
 			return api.Tunables{}, err
 		}
 		change.By = api.Who(ctx)
-		change.Told = change.By + " has changed timeouts: " + change.Told
+		change.Told = event.Event{Kind: event.TimeoutsChanged, Args: event.Args{By: change.By, Did: change.Told}}.Text()
 		err = b.propose(ctx, catalog.Command{Request: request, Time: time.Now(), Body: change})
 		if errors.Is(err, catalog.ErrSeen) && ctx.Err() == nil {
 			continue // somebody else has set timeouts meanwhile, so it is judged again

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 )
 
 // Upgrade implements api.Backend.
@@ -33,9 +34,7 @@ func (b *Backend) FinishUpgrade(ctx context.Context, request string) (api.Upgrad
 		Body: catalog.FinishUpgrade{To: catalog.Version}}); err != nil {
 		return api.Upgrade{}, err
 	}
-	b.EventLog.Add(catalog.Event{Kind: "upgrade-finished",
-		Text: "the upgrade is finished: the cluster writes what the release before does not know, " +
-			"and no node can go back to it"})
+	b.EventLog.Add(event.Event{Kind: event.UpgradeFinished})
 	return api.Upgrade{Finished: true}, nil
 }
 

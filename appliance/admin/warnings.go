@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/backups"
-	"github.com/pmsapp/pmsapp/appliance/events"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/schedules"
 	"github.com/pmsapp/pmsapp/appliance/warning"
@@ -22,9 +21,5 @@ func (b *Backend) warnings(f health.Facts) []warning.Warning {
 	}
 	f.Reported = slices.Concat(b.schedules.Troubles(st), schedules.OverLimit(st), schedules.Paused(st, b.NFS.Now()),
 		b.notifier.Warnings())
-	all := health.Warnings(f)
-	for i, w := range all {
-		all[i].Text = events.Plain(w.Text)
-	}
-	return all
+	return health.Warnings(f)
 }

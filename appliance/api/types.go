@@ -221,7 +221,14 @@ type Event struct {
 	Level  string    `json:"level"` // how severe it is: "info", "warning" or "critical"
 	Node   string    `json:"node,omitempty"`
 	Volume string    `json:"volume,omitempty"`
-	Text   string    `json:"text"`
+	Text   string    `json:"text"` // for people; its words may change with each release
+
+	Subject Subject `json:"subject,omitzero"` // the volume, pool or node that the event is about, or else the cluster
+	// Arguments is an object with the facts from which the text is made. Its keys depend on the kind. Events from
+	// before the upgrade to 0.3.0 was finished have few arguments or none.
+	Arguments *json.RawMessage `json:"arguments,omitempty"`
+	Remedy    *Remedy          `json:"remedy,omitempty"`    // absent: no single call helps
+	Technical bool             `json:"technical,omitempty"` // only engineers need it; lists for people leave it out
 }
 
 // NewVolume is the body of POST /v1/volumes.

@@ -121,10 +121,10 @@ type UserBackend interface {
 	// error is ErrToken if the token is not valid.
 	Access(ctx context.Context, digest []byte) (Caller, error)
 	// Record writes to the event log that somebody did something. It does not wait for that.
-	Record(who Caller, did string)
+	Record(who Caller, did Deed)
 	// RecordNow does the same as Record, but returns only when the event log has the entry. If nothing can be
 	// recorded at present, it gives up after a moment.
-	RecordNow(ctx context.Context, who Caller, did string)
+	RecordNow(ctx context.Context, who Caller, did Deed)
 
 	Users(ctx context.Context) ([]User, error)
 	AddUser(ctx context.Context, request string, u NewUser) (User, error)

@@ -34,9 +34,16 @@ func (f *fakeUsers) Access(_ context.Context, digest []byte) (Caller, error) {
 	}
 	return Caller{}, errUnknownToken()
 }
-func (f *fakeUsers) Record(who Caller, did string) { f.did = append(f.did, who.Name+" "+did) }
-func (f *fakeUsers) RecordNow(_ context.Context, who Caller, did string) {
-	f.Record(who, "at once "+did)
+func (f *fakeUsers) Record(who Caller, did Deed) {
+	text := fmt.Sprintf("%s %s (%s)", who.Name, did.Did, did.Call)
+	if did.Err != nil {
+		text += ": this failed: " + did.Err.Error()
+	}
+	f.did = append(f.did, text)
+}
+func (f *fakeUsers) RecordNow(_ context.Context, who Caller, did Deed) {
+	did.Did = "at once " + did.Did
+	f.Record(who, did)
 }
 func (f *fakeUsers) Rules(context.Context) (Rules, error) { return f.rules, nil }
 

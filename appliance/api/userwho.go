@@ -35,6 +35,9 @@ const nodeToken = "the token of node "
 // IsNode reports whether the caller uses a node's own token, as people at the node's console do.
 func (c Caller) IsNode() bool { return strings.HasPrefix(c.Name, nodeToken) }
 
+// IsProgram reports whether the caller uses a token that was made for a program.
+func (c Caller) IsProgram() bool { return strings.HasPrefix(c.Name, "token ") }
+
 // pluginRole is the role of tokens that are valid only for names with a certain prefix.
 const pluginRole = "plugin"
 
@@ -219,7 +222,8 @@ func (s *Server) recordedBefore(ctx context.Context, c call, r *http.Request, re
 	}
 	answer, err := c.do(ctx, r, request, body)
 	if err != nil {
-		s.backend.Record(who, fmt.Sprintf("%s: this failed: %v", did, err))
+		did.Err = err
+		s.backend.Record(who, did)
 	}
 	return answer, err
 }
@@ -238,8 +242,15 @@ func loggedKeys() []string {
 		"quota", "hosts", "over_subscription", "from_file", "trash"}
 }
 
-// description returns the text about a call for the event log: "makes a volume (POST /v1/volumes, name vm1)".
-func (c call) description(r *http.Request, body []byte) string {
+// Deed is what the event log keeps of a call. It has no secrets.
+type Deed struct {
+	Did  string // what the call did, for people
+	Call string // "POST /v1/volumes, name vm1"
+	Err  error  // why a call has failed that was recorded before it was carried out
+}
+
+// description returns what the event log keeps of a call.
+func (c call) description(r *http.Request, body []byte) Deed {
 	fields := map[string]any{}
 	_ = json.Unmarshal(body, &fields) // a body that is not JSON adds nothing to the text
 	text := r.Method + " " + r.URL.Path
@@ -252,7 +263,7 @@ func (c call) description(r *http.Request, body []byte) string {
 			text += fmt.Sprintf(", %s %.200s", key, strings.Trim(string(b), `"`))
 		}
 	}
-	return c.does + " (" + text + ")"
+	return Deed{Did: c.does, Call: text}
 }
 
 // forStrangers reports whether a request is for a call that needs no token.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 )
 
 // whereToLead decides where the leadership should be now.
@@ -76,7 +77,7 @@ func (m *Mover) moveBeside(ctx context.Context, st *catalog.State, v Verdict) {
 		m.Log.Warn("the leadership was to move, but could not be handed over", "why", v.Why, "err", err)
 		return
 	}
-	m.EventLog.Add(catalog.Event{Kind: "leader-beside", Node: next.ID, Text: v.Why})
+	m.EventLog.Add(event.Event{Kind: event.LeaderBeside, Node: next.ID, Args: event.Args{Why: v.Why}})
 }
 
 // KeepChosen records that an admin has named the next leader, so that the leadership does not move by itself for a

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/drill"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ownfile"
 	"github.com/pmsapp/pmsapp/replication/initiator"
 )
@@ -199,13 +200,9 @@ func (s *show) resynced(ctx context.Context) (most int64) {
 		return 0
 	}
 	for _, e := range events {
-		var n int64
-		if e.Kind == "resync-done" {
-			if at := strings.Index(e.Text, "copied "); at >= 0 {
-				fmt.Sscanf(e.Text[at:], "copied %d", &n)
-			}
+		if e.Kind == string(event.ResyncDone) && e.Arguments != nil {
+			most = max(most, event.Decode(string(*e.Arguments)).Bytes)
 		}
-		most = max(most, n)
 	}
 	return most
 }

@@ -2,14 +2,15 @@
 package events
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 )
 
 // maxPending is how many events may wait until they are recorded. If there are more, the oldest are dropped, and those
@@ -21,6 +22,7 @@ const maxPending = 4096
 // the first few get entries of their own, and the next ones are counted (tally.go).
 type Log struct {
 	record func(context.Context, []catalog.Event) error
+	state  func() *catalog.State
 	log    *slog.Logger
 	wake   chan struct{} // wakes Run; has room for one
 
@@ -30,30 +32,34 @@ type Log struct {
 	left    int             // how many events were dropped from pending
 }
 
-// New returns a Log. record writes events to the catalog.
-func New(record func(context.Context, []catalog.Event) error, log *slog.Logger) *Log {
-	return &Log{record: record, log: log, wake: make(chan struct{}, 1)}
+// New returns a Log. record writes events to the catalog, and state returns the catalog as this node has it.
+func New(record func(context.Context, []catalog.Event) error, state func() *catalog.State, log *slog.Logger) *Log {
+	return &Log{record: record, state: state, log: log, wake: make(chan struct{}, 1)}
 }
 
-// Add adds an event, and never blocks. The node's log gets the text as it is. The event gets a text in words for
-// people (people.go).
-func (l *Log) Add(e catalog.Event) {
-	e.Time = time.Now()
-	args := []any{"event", e.Kind}
+// Add adds an event, and never blocks. If the arguments lack the name of its volume or its node, they get it here. The
+// node's log also gets the whole error.
+func (l *Log) Add(e event.Event) {
+	now, st := time.Now(), l.state()
+	args := []any{"event", string(e.Kind)}
 	if !e.Node.IsZero() {
 		args = append(args, "node", e.Node.String())
+		e.Args.Node = cmp.Or(e.Args.Node, st.Nodes[e.Node].Name, e.Node.String())
 	}
 	if !e.Volume.IsZero() {
 		args = append(args, "volume", e.Volume.String())
+		e.Args.Volume = cmp.Or(e.Args.Volume, listedName(st, e.Volume), e.Volume.String())
 	}
-	l.log.Info(e.Text, args...)
-	if e.Kind != catalog.Changed { // the text of a command is what somebody has typed, and contains no error message
-		e.Text = forPeople(Plain(e.Text))
+	if e.Args.Call != "" {
+		args = append(args, "call", e.Args.Call)
 	}
-	e.Text = cut(e.Text, catalog.MaxText)
+	if e.Args.Detail != "" {
+		args = append(args, "err", e.Args.Detail)
+	}
+	l.log.Info(e.Text(), args...)
 	l.mu.Lock()
-	if !l.tally.takes(e) {
-		l.queue(e)
+	if !l.tally.takes(timed{e, now}) {
+		l.queue(Entry(st, e, now))
 	}
 	l.mu.Unlock()
 	select {
@@ -106,7 +112,7 @@ func (l *Log) count(all bool) (next time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, e := range l.tally.due(time.Now(), all) {
-		l.queue(e)
+		l.queue(Entry(l.state(), e.Event, e.at))
 	}
 	return l.tally.next()
 }
@@ -151,9 +157,8 @@ func (l *Log) take() []catalog.Event {
 	batch := l.pending[:n:n]
 	l.pending = l.pending[n:]
 	if l.left > 0 {
-		batch = append([]catalog.Event{{Time: time.Now(), Kind: "events-left-out",
-			Text: fmt.Sprintf("%d events could not be kept while no node led: they are only in the log of their node "+
-				"(journalctl -u pmsapp)", l.left)}}, batch...)
+		left := event.Event{Kind: event.LeftOut, Args: event.Args{Count: int64(l.left)}}
+		batch = append([]catalog.Event{Entry(l.state(), left, time.Now())}, batch...)
 		l.left = 0
 	}
 	return batch

@@ -10,9 +10,15 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/vtime"
 )
+
+// numbered returns an event that is similar to no other one, and whose text is the number.
+func numbered(i int) event.Event {
+	return event.Event{Kind: event.ReplicaStuck, Volume: ids.NewVolume(), Args: event.Args{Why: fmt.Sprint(i)}}
+}
 
 // TestEventsAreRecordedInOrder: events are recorded in their order, also if no leader accepts them at first, and at
 // the end of the node.
@@ -29,15 +35,15 @@ func TestEventsAreRecordedInOrder(t *testing.T) {
 				got = append(got, e.Text)
 			}
 			return nil
-		}, slog.New(slog.DiscardHandler))
+		}, catalog.Empty, slog.New(slog.DiscardHandler))
 		ctx, cancel := context.WithCancel(context.Background())
 		done := make(chan struct{})
 		go func() { l.Run(ctx); close(done) }()
 		for i := range 100 {
-			l.Add(catalog.Event{Volume: ids.NewVolume(), Text: fmt.Sprint(i)})
+			l.Add(numbered(i))
 		}
 		time.Sleep(5 * time.Second) // in virtual time; three attempts fail
-		l.Add(catalog.Event{Text: "100"})
+		l.Add(numbered(100))
 		cancel()
 		<-done
 		for i, s := range got {
@@ -66,12 +72,12 @@ func TestWithoutALeader(t *testing.T) {
 			}
 			got = append(got, batch...)
 			return nil
-		}, slog.New(slog.DiscardHandler))
+		}, catalog.Empty, slog.New(slog.DiscardHandler))
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { l.Run(ctx); close(done) }()
 		for i := range maxPending + 100 {
-			l.Add(catalog.Event{Kind: "k", Volume: ids.NewVolume(), Text: fmt.Sprint(i)})
+			l.Add(numbered(i))
 			time.Sleep(time.Second)
 		}
 		if n := tries.Load(); n > 2*maxPending {
@@ -95,10 +101,10 @@ func TestWithoutALeader(t *testing.T) {
 
 // TestCommandsWait: while no node leads, events about changes by people are kept with priority.
 func TestCommandsWait(t *testing.T) {
-	l := New(nil, slog.New(slog.DiscardHandler))
-	l.Add(catalog.Event{Kind: catalog.Changed, Text: "user anna takes a node out of the cluster"})
+	l := New(nil, catalog.Empty, slog.New(slog.DiscardHandler))
+	l.Add(event.Event{Kind: event.Command, Args: event.Args{By: "user anna", Did: "removed the node a"}})
 	for range maxPending + 100 {
-		l.Add(catalog.Event{Kind: "k", Volume: ids.NewVolume()})
+		l.Add(numbered(0))
 	}
 	if len(l.pending) != maxPending || l.left != 101 || l.pending[0].Kind != catalog.Changed {
 		t.Errorf("%d events wait, %d were left out, the first is %+v", len(l.pending), l.left, l.pending[0])

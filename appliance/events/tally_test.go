@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/vtime"
 )
@@ -21,7 +22,7 @@ func recorded(t *testing.T, tell func(*Log)) (got []catalog.Event) {
 		l := New(func(_ context.Context, batch []catalog.Event) error {
 			got = append(got, batch...)
 			return nil
-		}, slog.New(slog.DiscardHandler))
+		}, upgraded, slog.New(slog.DiscardHandler))
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { l.Run(ctx); close(done) }()
@@ -42,11 +43,12 @@ func TestFloodIsCounted(t *testing.T) {
 		began = time.Now()
 		for i := range 2000 {
 			for _, v := range []ids.Volume{vm1, vm2} {
-				l.Add(catalog.Event{Kind: "pool-full", Node: node, Volume: v,
-					Text: fmt.Sprintf("no room at byte %d", i<<20)})
+				l.Add(event.Event{Kind: event.PoolFull, Node: node, Volume: v,
+					Args: event.Args{Offset: int64(i) << 20}})
 			}
 			if i%500 == 0 {
-				l.Add(catalog.Event{Kind: catalog.Changed, Text: fmt.Sprintf("user anna deletes volume v%d", i)})
+				l.Add(event.Event{Kind: event.Command, Args: event.Args{By: "user anna",
+					Did: fmt.Sprintf("deleted v%d", i)}})
 			}
 			time.Sleep(10 * time.Millisecond)
 		}
@@ -59,11 +61,12 @@ func TestFloodIsCounted(t *testing.T) {
 			continue
 		}
 		entries[e.Volume]++
-		if strings.Contains(e.Text, "times since") {
+		if a := Facts(e).Args; a.Times > 0 {
 			counted++
-			want := fmt.Sprintf("no room at byte %d (%d times since %s)", 1999<<20, 2000-passing,
+			want := fmt.Sprintf(" (%d times since %s)", 2000-passing,
 				began.Add(passing*10*time.Millisecond).UTC().Format("2006-01-02 15:04:05 UTC"))
-			if e.Text != want || e.Time.Sub(began) != 1999*10*time.Millisecond {
+			if !strings.HasSuffix(e.Text, want) || a.Offset != 1999<<20 ||
+				e.Time.Sub(began) != 1999*10*time.Millisecond {
 				t.Errorf("%s after %v, not\n%s", e.Text, e.Time.Sub(began), want)
 			}
 		}
@@ -80,17 +83,13 @@ func TestDaysOfAlikeEvents(t *testing.T) {
 	const days = 3
 	got := recorded(t, func(l *Log) {
 		for range days * 24 * 60 {
-			l.Add(catalog.Event{Kind: "login-refused", Text: "host1 at 192.0.2.1 may not use vm1"})
+			l.Add(event.Event{Kind: event.LoginRefused, Args: event.Args{Name: "host1", Address: "192.0.2.1"}})
 			time.Sleep(time.Minute)
 		}
 	})
 	sum := 0
 	for _, e := range got {
-		n := 1
-		if _, counted, ok := strings.Cut(e.Text, " ("); ok {
-			fmt.Sscan(counted, &n)
-		}
-		sum += n
+		sum += max(Facts(e).Args.Times, 1)
 	}
 	if sum != days*24*60 || len(got) > days*catalog.MaxEvents/8 {
 		t.Errorf("%d events in %d entries", sum, len(got))
@@ -101,7 +100,7 @@ func TestDaysOfAlikeEvents(t *testing.T) {
 func TestRareEvents(t *testing.T) {
 	got := recorded(t, func(l *Log) {
 		for i := range 100 {
-			l.Add(catalog.Event{Kind: "took-over", Text: fmt.Sprintf("a new leader has taken over (epoch %d)", i)})
+			l.Add(event.Event{Kind: event.TookOver, Args: event.Args{Epoch: uint64(i)}})
 			time.Sleep(passEvery)
 			l.mu.Lock()
 			waits := l.tally.next()
@@ -120,7 +119,7 @@ func TestRareEvents(t *testing.T) {
 func TestStrangersNames(t *testing.T) {
 	got := recorded(t, func(l *Log) {
 		for i := range 24 * 60 * 32 {
-			l.Add(catalog.Event{Kind: "login-refused", Text: fmt.Sprintf("name-%d at 192.0.2.1 may not use vm1", i)})
+			l.Add(event.Event{Kind: event.LoginRefused, Args: event.Args{Name: fmt.Sprint("name-", i)}})
 			time.Sleep(time.Minute / 32)
 		}
 	})
@@ -129,29 +128,28 @@ func TestStrangersNames(t *testing.T) {
 	}
 }
 
-// TestAlike: events are similar if they say the same about the same subject, with other numbers. Digits in names are
-// not numbers, and texts that somebody has typed are compared as they are.
+// TestAlike: events are similar if they say the same about the same names, with other numbers or errors.
 func TestAlike(t *testing.T) {
 	for _, c := range []struct {
-		kind, a, b string
-		alike      bool
+		a, b  event.Args
+		alike bool
 	}{
-		{"k", "the pool was full at byte 12", "the pool was full at byte 4096", true},
-		{"k", "12 KiB written of 24 in 1.5 s; 5%", "1 KiB written of 2 in 16.0 s; 99%", true},
-		{"k", "it stood still for 1m20.5s (100KiB)", "it stood still for 3s (1MiB)", true},
-		{"k", "host vm1 is away", "host vm2 is away", false},
-		{"k", "192.0.2.1 is away", "192.0.2.2 is away", false},
-		{catalog.Changed, "token csi resizes (size 100)", "token csi resizes (size 200)", false},
+		{event.Args{Offset: 12}, event.Args{Offset: 4096}, true},
+		{event.Args{Seconds: 1.5, Error: "a"}, event.Args{Seconds: 16, Error: "b"}, true},
+		{event.Args{}, event.Args{Case: event.Ended}, false},
+		{event.Args{Name: "vm1"}, event.Args{Name: "vm2"}, false},
+		{event.Args{Address: "192.0.2.1"}, event.Args{Address: "192.0.2.2"}, false},
+		{event.Args{Call: "POST /v1/x, size 100"}, event.Args{Call: "POST /v1/x, size 200"}, false},
 	} {
 		var l tally
 		now := time.Now()
 		for range passing {
-			if l.takes(catalog.Event{Time: now, Kind: c.kind, Text: c.a}) {
-				t.Errorf("%q is counted at once", c.a)
+			if l.takes(timed{event.Event{Args: c.a}, now}) {
+				t.Errorf("%s is counted at once", c.a.Encode())
 			}
 		}
-		if got := l.takes(catalog.Event{Time: now, Kind: c.kind, Text: c.b}); got != c.alike {
-			t.Errorf("%q and %q: alike %v", c.a, c.b, got)
+		if got := l.takes(timed{event.Event{Args: c.b}, now}); got != c.alike {
+			t.Errorf("%s and %s: alike %v", c.a.Encode(), c.b.Encode(), got)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
 )
 
 // Contact is the result of the latest messages to a receiver, as far as this leader knows. A new leader knows only
@@ -83,7 +84,7 @@ func (n *Notifier) Warnings() (all []warning.Warning) {
 	for _, name := range slices.Sorted(maps.Keys(receivers)) {
 		if c := n.contactOf(receivers[name]); !c.Failing.IsZero() && time.Since(c.Failing) >= away {
 			all = append(all, warning.ReceiverFails.About(warning.Receiver(name),
-				warning.Failure{Since: c.Failing, Error: line(c.Err.Error())}))
+				warning.Failure{Since: c.Failing, Error: line(fault.Plain(c.Err))}))
 		}
 	}
 	return all

@@ -3,6 +3,7 @@ package notify
 import (
 	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 )
 
 // Level says how serious an event or a warning is. Each receiver has a lowest level from which it is told.
@@ -18,27 +19,14 @@ const (
 	Critical = warning.Critical
 )
 
-// levels returns the levels of events by their kinds. All other kinds are Info, also those that belong to every
-// restart of a node: if the node does not come back, a warning says so.
-func levels() map[string]Level {
-	return map[string]Level{
-		"unflushed-lost": Critical, "data-unreadable": Critical, "power-ending": Critical, "pool-full": Critical,
-		"no-leader": Critical, "volume-stale": Critical, "replicas-differ": Critical,
-
-		"member-foreign": Warning, "resync-failed": Warning, "replica-lost": Warning, "replica-stuck": Warning,
-		"admin-token-changed": Warning, "password-refused": Warning, "copy-refused": Warning,
-		"power-battery": Warning, "power-unknown": Warning, "volume-forced": Warning, "catalog-restored": Warning,
-		"join-token-used": Warning, "disk-error": Warning, "pool-filling": Warning, "replica-mended": Warning,
-		"drill-failed": Warning, "going-back": Warning, "events-left-out": Warning,
-		"link-narrow": Warning, "trash-gave-way": Warning,
-		catalog.OtherKinds: Warning, // some of them may be serious
-	}
-}
-
 // LevelOf returns the level of an event. An event about a warning has the level of that warning.
 func LevelOf(e catalog.Event) Level {
 	if e.Warning != "" {
 		return warning.Kind(e.Warning).Row().Level
 	}
-	return levels()[e.Kind]
+	if e.Kind == catalog.OtherKinds {
+		return Warning // some of them may be serious
+	}
+	level, _ := ParseLevel(string(event.RowOf(event.Kind(e.Kind)).Level))
+	return level
 }

@@ -121,7 +121,7 @@ func (m *Message) join(i Item) {
 // item returns an item that stands for one event.
 func item(st *catalog.State, e catalog.Event) Item {
 	i := Item{ID: digest(st, e.Kind, e.Time, e.Text), Time: e.Time, Level: LevelOf(e), Kind: e.Kind,
-		Warning: e.Warning, Text: e.Text, Count: 1, Last: e.Time}
+		Warning: e.Warning, Text: events.Text(e), Count: 1, Last: e.Time}
 	if !e.Volume.IsZero() {
 		i.Volume = events.VolumeName(st, e.Volume)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 )
 
 // Cluster is what a Notifier needs from its node.
@@ -23,7 +24,7 @@ type Cluster interface {
 	// Led tells whether this node knows of a leader, which may be itself or another node.
 	Led() bool
 	// Event adds an event to the event log.
-	Event(e catalog.Event)
+	Event(e event.Event)
 }
 
 // Config has what New needs to make a Notifier.
@@ -73,8 +74,8 @@ func (n *Notifier) Run(ctx context.Context) {
 		now := time.Now()
 		if n.works() {
 			if gone := now.Sub(led); gone >= minute { // without a leader nobody could be told
-				n.Cluster.Event(catalog.Event{Kind: "no-leader",
-					Text: "no node led for " + gone.Round(time.Second).String() + ": nothing was served"})
+				n.Cluster.Event(event.Event{Kind: event.NoLeader,
+					Args: event.Args{Seconds: gone.Round(time.Second).Seconds()}})
 			}
 			n.lead(ctx)
 			led = time.Now()

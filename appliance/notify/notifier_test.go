@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/vtime"
 )
@@ -93,7 +93,7 @@ func (w *world) Led() bool {
 	return w.leads != ""
 }
 
-func (w *world) Event(e catalog.Event) { w.event(e.Kind, e.Text) }
+func (w *world) Event(e event.Event) { w.event(string(e.Kind), e.Text()) }
 
 func (w *world) send(_ context.Context, _ catalog.Receiver, m Message) error {
 	w.mu.Lock()
@@ -417,18 +417,4 @@ func TestRestartTellsNobody(t *testing.T) {
 			t.Fatalf("%+v", w.inbox)
 		}
 	})
-}
-
-// TestLevels: docs/EVENTS.md has every kind of event that has a level here.
-func TestLevels(t *testing.T) {
-	b, err := os.ReadFile("../../docs/EVENTS.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	events, _, _ := strings.Cut(string(b), "## Warnings")
-	for kind := range levels() {
-		if kind != catalog.OtherKinds && !strings.Contains(events, "`"+kind+"`") {
-			t.Errorf("there is no event %s", kind)
-		}
-	}
 }

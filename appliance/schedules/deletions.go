@@ -1,11 +1,11 @@
 package schedules
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -21,20 +21,20 @@ func deletedBy(st *catalog.State, present, changed catalog.Schedule) (n int, old
 	return countSnapshots(st, after)
 }
 
-// manyDeleted returns the text of the event that tells of deletions by a schedule. It is empty if no volume loses more
+// manyDeleted returns the event that tells of deletions by a schedule. There is none if no volume loses more
 // than one snapshot: that happens after nearly every new snapshot, and the event log has no room for it. A volume
 // loses several at once after the rules were changed, or after the schedule could delete nothing for some time.
-func manyDeleted(st *catalog.State, x catalog.Schedule, old map[ids.Volume][]ids.ID) string {
+func manyDeleted(st *catalog.State, x catalog.Schedule, old map[ids.Volume][]ids.ID) (e event.Event, many bool) {
 	most := 0
 	for _, all := range old {
 		most = max(most, len(all))
 	}
 	if most <= 1 {
-		return ""
+		return e, false
 	}
 	n, oldest := countSnapshots(st, old)
-	return fmt.Sprintf("schedule %s has deleted %d snapshots that its rules do not keep; the oldest was of %s", x.Name,
-		n, oldest.UTC().Format("2006-01-02 15:04 MST"))
+	return event.Event{Kind: event.SnapshotDropped, Args: event.Args{Case: event.BySchedule, Name: x.Name,
+		Count: int64(n), Since: oldest}}, true
 }
 
 // countSnapshots returns how many snapshots these are, and for when the oldest of them was made.

@@ -140,7 +140,7 @@ func (m *Manager) prune(ctx context.Context, id ids.ID) {
 	if len(old) == 0 {
 		return
 	}
-	unusual := manyDeleted(st, x, old)
+	unusual, many := manyDeleted(st, x, old)
 	ctx, cancel := context.WithTimeout(ctx, pruneWithin)
 	defer cancel()
 	if _, err := m.Cluster.Propose(ctx, catalog.Command{Body: catalog.PruneSnapshots{Epoch: st.Epoch, Schedule: id,
@@ -148,7 +148,7 @@ func (m *Manager) prune(ctx context.Context, id ids.ID) {
 		m.Log.Info("old snapshots of a schedule stay until the next ones are made", "schedule", x.Name, "err", err)
 		return
 	}
-	if unusual != "" {
-		m.EventLog.Add(catalog.Event{Kind: string(controller.SnapshotDropped), Text: unusual})
+	if many {
+		m.EventLog.Add(unusual)
 	}
 }

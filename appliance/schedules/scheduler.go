@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/requests"
 	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/schedule"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -126,7 +127,7 @@ func (k *scheduler) ended(d dueSnapshot, err error, at time.Time) {
 		if !known {
 			l = lateness{since: at, rest: d.at.Equal(d.schedule.Done)}
 		}
-		l.next, l.why = at.Add(min(scheduleRetry+at.Sub(l.since)/2, scheduleRest)), err.Error()
+		l.next, l.why = at.Add(min(scheduleRetry+at.Sub(l.since)/2, scheduleRest)), fault.Plain(err)
 		k.late[d.schedule.ID] = l
 		return
 	}

@@ -231,14 +231,14 @@ func TestDeletedBy(t *testing.T) {
 
 	// The event log tells of deletions only if a volume loses several snapshots at once.
 	x.Keep.Last = 4
-	if text := manyDeleted(st, x, outdated(st, x)); text != "" {
-		t.Error(text)
+	if e, many := manyDeleted(st, x, outdated(st, x)); many {
+		t.Error(e.Text())
 	}
 	x.Keep.Last = 2
 	const want = "schedule hourly has deleted 6 snapshots that its rules do not keep; the oldest was of 2026-12-21 " +
 		"08:00 UTC"
-	if text := manyDeleted(st, x, outdated(st, x)); text != want {
-		t.Error(text)
+	if e, many := manyDeleted(st, x, outdated(st, x)); !many || e.Text() != want {
+		t.Error(e.Text())
 	}
 }
 

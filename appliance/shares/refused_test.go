@@ -5,13 +5,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/nfs/rpc"
 )
 
 // TestConnectionRefused: when a client reaches a limit, this is reported once a minute.
 func TestConnectionRefused(t *testing.T) {
 	now, told := time.Unix(1e9, 0), []string(nil)
-	refused := tellRefused(func(text string) { told = append(told, text) }, func() time.Time { return now })
+	refused := tellRefused(func(e event.Event) { told = append(told, e.Text()) }, func() time.Time { return now })
 	one := rpc.Refusal{Client: netip.MustParseAddr("10.0.0.1"), Known: true, Own: true, Open: 4096}
 	for range 100 {
 		refused(one)

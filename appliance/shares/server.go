@@ -15,6 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/vip"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/nfs"
 	"github.com/pmsapp/pmsapp/nfs/groups"
@@ -127,8 +128,9 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 		}
 		var err error
 		if s.nfs, err = nfs.New(nfs.Config{Exports: s.Shares, Key: c.Secret("file handles of shares"), Ports: at,
-			Own: s.machine.own, Log: cfg.Log, Groups: groups.New(cfg.Log).Of, Refused: tellRefused(func(text string) {
-				cfg.Events.Add(catalog.Event{Kind: "connection-refused", Node: c.Self(), Text: text})
+			Own: s.machine.own, Log: cfg.Log, Groups: groups.New(cfg.Log).Of, Refused: tellRefused(func(e event.Event) {
+				e.Node = c.Self()
+				cfg.Events.Add(e)
 			}, time.Now)}); err != nil {
 			return nil, err
 		}

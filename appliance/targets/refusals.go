@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/target"
 )
@@ -145,18 +146,15 @@ func (r *Registry) Refused(l target.Login, err error) bool {
 	return false
 }
 
-// RefusalText describes a refused login for an event. It shortens the names, which the initiator may have made very
-// long.
-func RefusalText(l target.Login, err error) string {
-	var r *target.Refusal
-	switch full := errors.As(err, &r) && r.Status == iscsi.LoginOutOfResources; {
-	case full && l.Initiator == "":
-		return fmt.Sprintf("a connection from %s was refused because a limit was reached: %s", l.Remote.Addr(), r.Why)
-	case full:
-		return fmt.Sprintf("the login of %.223s at %s to %.223s was refused because a limit was reached: %s",
-			l.Initiator, l.Remote.Addr(), l.Target, r.Why)
+// RefusalArgs returns the arguments of the event about a login that was refused.
+func RefusalArgs(l target.Login, err error) event.Args {
+	a := event.Args{Name: fmt.Sprintf("%.223s", l.Initiator), Address: l.Remote.Addr().String(),
+		Target: fmt.Sprintf("%.223s", l.Target)}
+	if r, ok := errors.AsType[*target.Refusal](err); ok && r.Status == iscsi.LoginOutOfResources {
+		a.Case, a.Why = event.AtLimit, r.Why
+		return a
 	}
-	return fmt.Sprintf("%.223s at %s may not use %.223s: %v", l.Initiator, l.Remote.Addr(), l.Target, err)
+	return a.With(err)
 }
 
 // These are the limits for events about refused logins.

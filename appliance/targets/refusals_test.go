@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/replication/remote"
@@ -154,12 +155,15 @@ func TestRefusalText(t *testing.T) {
 	full := &target.Refusal{Status: iscsi.LoginOutOfResources, Why: "it is full"}
 	l := target.Login{Remote: netip.MustParseAddrPort("192.0.2.9:1000")}
 	named := target.Login{Remote: l.Remote, Initiator: "iqn.h", Target: "iqn.t"}
+	text := func(l target.Login, err error) string {
+		return event.Event{Kind: event.LoginRefused, Args: RefusalArgs(l, err)}.Text()
+	}
 	for want, got := range map[string]string{
 		"a connection from 192.0.2.9 was refused because a limit was reached: it is " +
-			"full": RefusalText(l, full),
+			"full": text(l, full),
 		"the login of iqn.h at 192.0.2.9 to iqn.t was refused because a limit was reached: it is " +
-			"full": RefusalText(named, full),
-		"iqn.h at 192.0.2.9 may not use iqn.t: " + target.ErrForbidden.Error(): RefusalText(named,
+			"full": text(named, full),
+		"iqn.h at 192.0.2.9 may not use iqn.t: " + target.ErrForbidden.Error(): text(named,
 			target.ErrForbidden),
 	} {
 		if got != want {

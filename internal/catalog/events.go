@@ -1,10 +1,12 @@
 package catalog
 
 import (
+	"encoding/json"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -18,6 +20,56 @@ type Event struct {
 	Text   string
 	// Warning is the kind of the warning that began or ended with this event. Only SetAlarms writes it.
 	Warning string `json:",omitempty"`
+	// Args has the facts of the event, as a JSON object (event.Args). The state machine does not look into it, so
+	// releases can add keys. It is empty before EventArgsSince.
+	Args string `json:",omitempty"`
+	// ByProgram says that a program has made the change. It counts only together with Args.
+	ByProgram bool `json:",omitempty"`
+}
+
+// EventArgsSince is the first version of the catalog whose events have arguments.
+const EventArgsSince = 10
+
+// maxArgs is the longest Args of an event, in bytes.
+const maxArgs = 4096
+
+// KeepsEventArgs tells whether events may be written with their arguments.
+func (s *State) KeepsEventArgs() bool { return s.MayWrite(EventArgsSince) == nil }
+
+// EntryOf returns the entry of the event log for an event, without its time.
+func EntryOf(e event.Event, withArgs bool) Event {
+	entry := Event{Kind: string(e.Kind), Node: e.Node, Volume: e.Volume, Text: e.Text()}
+	if withArgs {
+		entry.Args, entry.ByProgram = e.Args.Encode(), e.Args.IsProgram
+	}
+	return entry
+}
+
+// eventsNeed returns the version that the events in a command need.
+func eventsNeed(b Body) int {
+	var events []Event
+	switch b := b.(type) {
+	case AddEvents:
+		events = b.Events
+	case SetAlarms:
+		events = b.Events
+	case Rescue:
+		events = []Event{b.Event}
+	}
+	if slices.ContainsFunc(events, func(e Event) bool { return e.Args != "" || e.ByProgram }) {
+		return EventArgsSince
+	}
+	return 0
+}
+
+// ownArgs returns the Args of an event that the state machine writes itself. All releases must store the same bytes, so
+// the caller names the keys, and does not use event.Args.
+func (s *State) ownArgs(args map[string]any) string {
+	if s.Upgraded < EventArgsSince {
+		return ""
+	}
+	b, _ := json.Marshal(args) // strings and numbers cannot fail
+	return string(b)
 }
 
 // AddEvents appends to the event log. Index is set by the state machine.
@@ -43,6 +95,9 @@ func (s *State) addEvents(events []Event) error {
 		events[i].Index = s.Index
 		if len(events[i].Text) > MaxText {
 			events[i].Text = events[i].Text[:MaxText]
+		}
+		if len(events[i].Args) > maxArgs {
+			events[i].Args = "{}"
 		}
 		if len(events[i].Kind) > 64 {
 			events[i].Kind = events[i].Kind[:64]
@@ -77,15 +132,15 @@ const (
 	byPrograms              // changes that programs have made, which identify themselves by an API token
 )
 
-// Changed is the kind of the events that record who has changed what. Their texts begin with the name of the person
-// or program.
-const Changed = "command"
+// Changed is the kind of the events that record who has changed what. If such an event has no Args, its text begins
+// with the name of the person or program, and "token " stands for a program. That stays so, for old logs.
+const Changed = string(event.Command)
 
 func (s *State) shelfOf(e Event) shelf {
 	switch {
 	case s.Upgraded < shelvesSince || e.Kind != Changed:
 		return happenings
-	case strings.HasPrefix(e.Text, "token "):
+	case e.Args != "" && e.ByProgram, e.Args == "" && strings.HasPrefix(e.Text, "token "):
 		return byPrograms
 	}
 	return byPeople

@@ -135,7 +135,7 @@ func (s *State) finishKeys(c Command) {
 	s.Tokens = nil
 	s.appendEvents([]Event{{Index: s.Index, Time: c.Time, Kind: "keys-changed",
 		Text: "all nodes have new keys; the former ones, which removed nodes and old disks have, open nothing any " +
-			"more"}})
+			"more", Args: s.ownArgs(map[string]any{})}})
 }
 
 // restartKeyChange makes a change of keys that is in progress begin again, because an identity is given up or

@@ -66,7 +66,7 @@ func Restored(old *State, lineage ids.Lineage, admin []byte, now time.Time) *Sta
 	}
 	s.appendEvents([]Event{{Index: s.Index, Time: now, Kind: "catalog-restored", Text: fmt.Sprintf(
 		"the catalog was restored from a backup of its index %d: %d volumes wait for volume force", s.Index,
-		len(s.Volumes))}})
+		len(s.Volumes)), Args: s.ownArgs(map[string]any{"index": s.Index, "count": len(s.Volumes)})}})
 	s.Outcomes = map[ids.Volume][]outcome.Kept{}
 	s.Reservations = map[ids.Volume]reserve.State{}
 	for id, r := range old.Reservations {

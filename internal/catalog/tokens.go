@@ -167,7 +167,8 @@ func (s *State) redeemToken(c Command, b RedeemToken) error {
 	s.appendEvents([]Event{{Index: s.Index, Time: c.Time, Kind: "join-token-used", Node: b.Node, Text: fmt.Sprintf(
 		"a machine that calls itself %q%s has joined with join token %s, and has the cluster's keys now; if it is "+
 			"none of yours, take it out (pmsapp node token --end %s, or pmsapp node remove once it is a node), and "+
-			"then change the keys (pmsapp cluster rekey)", b.Name, t.By.address(), t.ID(), t.ID())}})
+			"then change the keys (pmsapp cluster rekey)", b.Name, t.By.address(), t.ID(), t.ID()),
+		Args: s.ownArgs(map[string]any{"node": b.Name, "address": b.From, "name": t.ID()})}})
 	return nil
 }
 

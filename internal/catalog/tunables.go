@@ -118,7 +118,8 @@ func (s *State) setTunables(c Command, b SetTunables) error {
 	if b.Told == "" {
 		return nil
 	}
-	return s.addEvents([]Event{{Time: c.Time, Kind: "timeouts-changed", Text: b.Told}})
+	return s.addEvents([]Event{{Time: c.Time, Kind: "timeouts-changed", Text: b.Told,
+		Args: s.ownArgs(map[string]any{"by": b.By})}})
 }
 
 // endTunables removes the timeouts of a host that was removed, because another host may get its name.

@@ -88,7 +88,7 @@ const sealedForm = 2
 // needs returns the version that a program must know to read the command b. since is the first version that has
 // commands of this kind.
 func needs(b Body, since int) int {
-	since = max(since, nameNeeds(b), spaceNeeds(b), sourcesNeed(b), paddingNeeds(b))
+	since = max(since, nameNeeds(b), spaceNeeds(b), sourcesNeed(b), paddingNeeds(b), eventsNeed(b))
 	switch b := b.(type) {
 	case FinishUpgrade:
 		return b.To

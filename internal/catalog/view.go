@@ -31,6 +31,8 @@ type View struct {
 	// Cuts tells whether commands about cuts may be sent to replicas: all nodes know them, and the upgrade is
 	// finished.
 	Cuts bool
+	// EventArgs tells the same about the arguments of events.
+	EventArgs bool
 	// Clones tells the same about commands that clones need.
 	Clones bool
 	// Shares tells whether there may be snapshots of shares.
@@ -74,7 +76,11 @@ func (s *State) View() *View {
 		Lineage: s.Lineage, Snapshots: s.Snapshots, Cuts: s.MayWrite(snapshotsSince) == nil,
 		Clones: s.MayWrite(ClonesSince) == nil, Shares: s.MayWrite(ShareSnapshotsSince) == nil, state: s,
 		Servers: s.MayWrite(ServersSince) == nil, Wishes: s.wishes(), Ahead: s.MayWrite(AheadSince) == nil,
-		Trash: slices.SortedFunc(maps.Keys(s.Trash), func(a, b ids.Volume) int { return slices.Compare(a[:], b[:]) }),
+		EventArgs: s.KeepsEventArgs(),
+		Trash: slices.SortedFunc(maps.Keys(s.Trash), func(a, b ids.Volume) int {
+			return slices.Compare(a[:],
+				b[:])
+		}),
 		Nodes: make([]NodeView, 0, len(s.Nodes)), TrashGivesWay: s.Space.TrashGivesWay}
 	for _, id := range v.Trash {
 		v.Trashed = append(v.Trashed, s.Trash[id].Volume)

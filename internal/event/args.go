@@ -3,6 +3,8 @@ package event
 import (
 	"encoding/json"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/fault"
 )
 
 // Args are the facts of an event. Each kind uses a few of them. Names are those that things had when the event
@@ -83,7 +85,7 @@ func (x Export) Command(volume string) string {
 // With returns the arguments with an error, which may be nil.
 func (a Args) With(err error) Args {
 	if err != nil {
-		a.Error, a.Detail = err.Error(), err.Error()
+		a.Error, a.Detail = fault.Plain(err), err.Error()
 	}
 	return a
 }

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -61,7 +62,7 @@ func (s *snapshots) findRescued(i *inventory, tv *catalog.Volume, cut peer.Cut) 
 	if a := s.absences[i.replica]; !a.isTold {
 		a.isTold = true
 		s.absences[i.replica] = a
-		s.tell(VolumeStale, tv.ID, p.Node, s.rescuedText(tv, p, "found-"+cut.ID.String()))
+		s.emit(Tell{s.stale(tv, p, event.Args{Snapshot: "found-" + cut.ID.String()})})
 	}
 	s.decide(i, inventoryFinds, catalog.FindSnapshot{Epoch: s.epoch, Volume: tv.ID, Snapshot: cut.ID, Size: cut.Size,
 		Pool: p.Pool})
@@ -70,7 +71,7 @@ func (s *snapshots) findRescued(i *inventory, tv *catalog.Volume, cut peer.Cut) 
 // giveUpRescue tells people that the replica at p is ahead and gets no snapshot, where the catalog cannot record that.
 func (s *snapshots) giveUpRescue(tv *catalog.Volume, p catalog.Place) {
 	s.absences[replicaKey{tv.ID, p}] = absence{isGivenUp: true}
-	s.tell(VolumeStale, tv.ID, p.Node, s.rescuedText(tv, p, ""))
+	s.emit(Tell{s.stale(tv, p, event.Args{})})
 	s.leader.resyncsDue()
 	s.leader.placesDue()
 	s.at(s.now)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -159,8 +160,9 @@ func (c *Core) endCreated(m *creation) bool {
 		return false
 	}
 	c.forget(m)
-	c.tell(VolumeCreated, tv.ID, ids.Node{}, fmt.Sprintf("volume %s%s with %s", tv.Name, c.sayBegan(tv),
-		count(len(tv.Replicas), "replica")))
+	a := c.origin(tv)
+	a.Count = int64(len(tv.Replicas))
+	c.tell(event.VolumeCreated, tv.ID, ids.Node{}, a)
 	c.emit(Reply{Request: m.request, Volume: *tv})
 	return true
 }
@@ -265,11 +267,11 @@ func (c *Core) endDeleted(d *deletion) bool {
 	switch tv := c.byID[d.v.id]; {
 	case tv == nil:
 		c.r.deleting = slices.DeleteFunc(c.r.deleting, func(x *deletion) bool { return x == d })
-		text := "volume " + d.name + " was deleted"
+		a := event.Args{Volume: d.name}
 		if c.kept(d.v.id) {
-			text += "; it is in the trash"
+			a.Case = event.InTrash
 		}
-		c.tell(VolumeDeleted, d.v.id, ids.Node{}, text)
+		c.tell(event.VolumeDeleted, d.v.id, ids.Node{}, a)
 		c.emit(Reply{Request: d.request})
 	case tv.Hidden != nil:
 		c.hidden(d)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -86,10 +87,7 @@ func (s *snapshots) rescueFailed(i *inventory, err error) {
 		return
 	}
 	if i.rescuePause.wait == 0 {
-		s.tell(VolumeStale, tv.ID, p.Node, s.staleText(tv, p)+fmt.Sprintf("The replica on node %s has these writes, "+
-			"but a snapshot cannot keep them yet: %v. It stays unchanged and out of sync until its disk works, its "+
-			"pool has room, and the volume has fewer than %d snapshots. %s", s.nodeName(p.Node), err,
-			catalog.MaxSnapshots, seeRecovery))
+		s.emit(Tell{s.stale(tv, p, event.Args{Case: event.Failed, Count: catalog.MaxSnapshots}.With(err))})
 	}
 	i.rescuePause.later(s.now, resyncMin, resyncMax)
 }
@@ -110,35 +108,14 @@ func (s *snapshots) rescueOf(tv *catalog.Volume, p catalog.Place, cut peer.Cut) 
 		r.Note = "what the replica on node " + s.nodeName(p.Node) + " had when the volume went on without it, from " +
 			"an earlier state"
 	}
-	r.Event = catalog.Event{Kind: string(VolumeStale), Volume: tv.ID, Node: p.Node, Text: s.rescuedText(tv, p, r.Name)}
+	r.Event = catalog.EntryOf(s.stale(tv, p, event.Args{Snapshot: r.Name}), s.view.EventArgs)
 	return r
 }
 
-const seeRecovery = `docs/RECOVERY.md has the steps, under "A disk went back in time"`
-
-// staleText returns the sentence with which each event volume-stale begins.
-func (s *snapshots) staleText(tv *catalog.Volume, p catalog.Place) string {
-	return fmt.Sprintf("volume %s lacks writes that hosts were told are safe: it went on without node %s, on a disk "+
-		"that was put back to an earlier state or that has lost flushed data. ", tv.Name, s.nodeName(p.Node))
-}
-
-// rescuedText returns the text of the event about a rescue. If snapshot is empty, none is kept.
-func (s *snapshots) rescuedText(tv *catalog.Volume, p catalog.Place, snapshot string) string {
-	if snapshot == "" {
-		advice := "Check the file systems on the volume, or restore it from a backup"
-		if tv.Share {
-			advice = "Check the share's files, and restore them from an older snapshot or a backup"
-		}
-		return s.staleText(tv, p) + "What node " + s.nodeName(p.Node) + " has cannot be kept as a snapshot. " + advice
-	}
-	advice := "Stop the guests that use the volume. Then go back to the snapshot (pmsapp snapshot restore), or " +
-		"clone it and copy what is missing"
-	if tv.Share {
-		advice = "It has the share's bytes, but no list of its files. Check the files that were written before " +
-			"the nodes were off, and restore them from an older snapshot or a backup"
-	}
-	return s.staleText(tv, p) + fmt.Sprintf("Snapshot %s has these writes, and none that were made since. %s. %s",
-		snapshot, advice, seeRecovery)
+// stale returns the event that a volume lacks writes which the replica at p has.
+func (s *snapshots) stale(tv *catalog.Volume, p catalog.Place, a event.Args) event.Event {
+	a.Volume, a.IsShare = tv.Name, tv.Share
+	return s.withNames(event.Event{Kind: event.VolumeStale, Volume: tv.ID, Node: p.Node, Args: a})
 }
 
 // awaitsRescue tells whether the resync of a replica has to wait, because the replica is not rescued yet.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/mirror"
@@ -367,11 +368,11 @@ func (s *snapshots) tellCaptured(t *capture) {
 		return
 	}
 	one := t.wish.Volumes[0]
-	text := fmt.Sprintf("snapshot %s of volume %s", t.wish.Wish.Name, s.leader.volumeName(one))
-	if n := len(t.wish.Volumes); n > 1 {
-		one, text = ids.Volume{}, fmt.Sprintf("snapshot %s of %s", t.wish.Wish.Name, count(n, "volume"))
+	if len(t.wish.Volumes) > 1 {
+		one = ids.Volume{}
 	}
-	s.tell(SnapshotTaken, one, ids.Node{}, text)
+	s.tell(event.SnapshotTaken, one, ids.Node{}, event.Args{Snapshot: t.wish.Wish.Name,
+		Count: int64(len(t.wish.Volumes))})
 }
 
 // answerCapture answers all callers who wait for these snapshots.
@@ -392,8 +393,7 @@ func (s *snapshots) drop(ev DropSnapshot) {
 	b := catalog.DropSnapshot{Epoch: s.epoch, Volume: ev.Volume, Snapshot: ev.Snapshot, Expired: ev.Expired}
 	s.leader.propose(b, func(d Decided) {
 		if d.Err == nil && isThere && !ev.Expired {
-			s.tell(SnapshotDropped, ev.Volume, ids.Node{}, fmt.Sprintf("snapshot %s of volume %s is deleted", x.Name,
-				s.leader.volumeName(ev.Volume)))
+			s.tell(event.SnapshotDropped, ev.Volume, ids.Node{}, event.Args{Snapshot: x.Name})
 		}
 		s.emit(Reply{Request: ev.Request, Err: d.Err})
 	})

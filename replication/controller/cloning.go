@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -115,13 +116,13 @@ func (c *Core) cloneMade(m *creation) {
 	v.InSync, m.err = slices.Clone(v.Replicas), nil
 }
 
-// sayBegan returns a text that says of which snapshot a volume is a clone, or "".
-func (c *Core) sayBegan(tv *catalog.Volume) string {
+// origin returns the arguments that say of which snapshot a volume is a clone, if it is one.
+func (c *Core) origin(tv *catalog.Volume) event.Args {
 	if tv.Source == nil {
-		return ""
+		return event.Args{}
 	}
 	x, _ := snapshotIn(c.view, tv.Source.Volume, tv.Source.Snapshot)
-	return fmt.Sprintf(", a clone of snapshot %s of volume %s,", x.Name, c.volumeName(tv.Source.Volume))
+	return event.Args{Snapshot: x.Name, Parent: c.volumeName(tv.Source.Volume)}
 }
 
 // isUnusedClone tells whether a replica that the catalog does not list was made for a clone, and never written to. Its
@@ -176,8 +177,7 @@ func (c *Core) isBeingDeleted(v ids.Volume) bool {
 // volume is served as before, so that its replicas are looked after.
 func (c *Core) hidden(d *deletion) {
 	c.r.deleting = slices.DeleteFunc(c.r.deleting, func(x *deletion) bool { return x == d })
-	c.tell(VolumeDeleted, d.v.id, ids.Node{}, "volume "+d.name+" was deleted; its replicas stay as long as clones "+
-		"read its snapshots")
+	c.tell(event.VolumeDeleted, d.v.id, ids.Node{}, event.Args{Case: event.ForClones, Volume: d.name})
 	c.emit(Reply{Request: d.request})
 	switch {
 	case d.unserved:
@@ -198,7 +198,7 @@ func (c *Core) endHidden(v *vol, tv *catalog.Volume) {
 	c.decide(&v.clone.next, catalog.DeleteVolume{Epoch: c.r.epoch, Volume: tv.ID, Version: tv.Version},
 		func(d Decided) {
 			if c.r.clones.soon(); c.byID[v.id] == nil {
-				c.tell(VolumePurged, v.id, ids.Node{}, "volume "+name+", which was kept for its clones, is deleted")
+				c.tell(event.VolumePurged, v.id, ids.Node{}, event.Args{Case: event.ForClones, Volume: name})
 			}
 		})
 }

@@ -1,10 +1,10 @@
 package controller
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -84,9 +84,7 @@ func (c *Core) tellLeftovers(n *node) {
 		if deleted {
 			c.deleteReplica(p, v)
 		} else if others++; others <= 8 {
-			c.tell(Leftover, v, n.id, fmt.Sprintf(
-				"node %s holds a replica of volume %s that the catalog does not list; it is left alone",
-				c.nodeName(n.id), v))
+			c.tell(event.Leftover, v, n.id, event.Args{})
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -34,8 +35,20 @@ type common struct {
 
 func (c *common) emit(e Effect) { c.out = append(c.out, e) }
 
-func (c *common) tell(k Kind, v ids.Volume, n ids.Node, text string) {
-	c.emit(Tell{Kind: k, Volume: v, Node: n, Text: text})
+// tell writes an event about a volume and a node, each of which may be zero.
+func (c *common) tell(k event.Kind, v ids.Volume, n ids.Node, a event.Args) {
+	c.emit(Tell{c.withNames(event.Event{Kind: k, Volume: v, Node: n, Args: a})})
+}
+
+// withNames adds to an event the names of its volume and its node.
+func (c *common) withNames(e event.Event) event.Event {
+	if e.Args.Volume == "" && !e.Volume.IsZero() {
+		e.Args.Volume = c.volumeName(e.Volume)
+	}
+	if e.Args.Node == "" && !e.Node.IsZero() {
+		e.Args.Node = c.nodeName(e.Node)
+	}
+	return e
 }
 
 // at makes sure that the next Tick comes at t or earlier.

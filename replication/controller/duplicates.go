@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -121,12 +122,11 @@ func (c *Core) duplicateDeleted(v *vol, q catalog.Place, err error) {
 		return
 	}
 	v.sweep = pace{}
-	what := "of another history"
+	a := event.Args{Case: event.OtherHistory, Pool: q.Pool.String()}
 	if c.view.Base == 0 {
-		what = "which had been given up"
+		a.Case = event.GivenUp
 	}
-	c.tell(ReplicaDeleted, v.id, q.Node, fmt.Sprintf("another replica of the volume, %s, was in pool %s of node %s, "+
-		"beside the one that it goes on with: it is deleted", what, q.Pool, c.nodeName(q.Node)))
+	c.tell(event.ReplicaDeleted, v.id, q.Node, a)
 }
 
 // hasReplica tells whether the fence has found a replica of a volume at a place. It returns false if the pool is not

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 	"github.com/pmsapp/pmsapp/replication/peer"
@@ -152,12 +153,7 @@ type (
 		Snapshots []catalog.Snapshot // to Snapshot: those that exist
 	}
 	// Tell writes an entry to the event log.
-	Tell struct {
-		Kind   Kind
-		Volume ids.Volume
-		Node   ids.Node
-		Text   string
-	}
+	Tell struct{ event.Event }
 )
 
 // Member is an in-sync member, or a replica that is to become one, as its node described it when it was fenced.
@@ -171,57 +167,3 @@ func (e StartResync) Joiner() mirror.Joiner {
 	return mirror.Joiner{Place: e.Member.Place, Empty: e.Empty, Linked: !e.Member.Replica.Spec.Source.IsZero(),
 		Accepted: e.Accepted, Durable: e.Member.Replica.Durable, Ahead: e.Ahead}
 }
-
-// Kind says what an entry in the event log is about.
-type Kind string
-
-const (
-	TookOver        Kind = "took-over"
-	Refused         Kind = "epoch-refused"
-	NodeFenced      Kind = "node-fenced"
-	NodeUnreachable Kind = "node-unreachable"
-	MembersRemoved  Kind = "members-removed"
-	MemberStale     Kind = "member-stale"
-	MemberForeign   Kind = "member-foreign"
-	MemberRestarted Kind = "member-restarted"
-	UnflushedLost   Kind = "unflushed-lost"
-	VolumeStale     Kind = "volume-stale"
-	VolumeServed    Kind = "volume-served"
-	VolumeWaits     Kind = "volume-waits"
-	VolumeMoved     Kind = "volume-moved"
-	VolumeCreated   Kind = "volume-created"
-	VolumeDeleted   Kind = "volume-deleted"
-	VolumeRestored  Kind = "volume-restored"
-	VolumePurged    Kind = "volume-purged"
-	VolumeForced    Kind = "volume-forced"
-	ResyncStarted   Kind = "resync-started"
-	ResyncDone      Kind = "resync-done"
-	ResyncFailed    Kind = "resync-failed"
-	Leftover        Kind = "leftover-replica"
-	ReplicaLost     Kind = "replica-lost"
-	ReplicaStuck    Kind = "replica-stuck"
-	NodeDrained     Kind = "node-drained"
-	VolumeGrown     Kind = "volume-grown"
-	VolumeFlattened Kind = "volume-flattened"
-	ReplicaAdded    Kind = "replica-added"
-	ReplicaLeaves   Kind = "replica-leaves"
-	ReplicaRemoved  Kind = "replica-removed"
-	ReplicaDeleted  Kind = "replica-deleted"
-	Yielding        Kind = "yielding"
-	HandingOver     Kind = "handing-over"
-	SnapshotTaken   Kind = "snapshot-created"
-	SnapshotDropped Kind = "snapshot-deleted"
-	SnapshotYielded Kind = "snapshot-given-up"
-	GoingBack       Kind = "going-back"
-	WentBack        Kind = "went-back"
-	// The events below come from mirrors.
-	MemberAdded Kind = "member-added"
-	DiskError   Kind = "disk-error"
-	PoolFull    Kind = "pool-full"
-	VolumeHolds Kind = "volume-holds"
-	Reconciling Kind = "reconciling"
-	Mended      Kind = "replica-mended"
-	Unreadable  Kind = "data-unreadable"
-	Differ      Kind = "replicas-differ"
-	Scrubbed    Kind = "scrub-done"
-)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 	"github.com/pmsapp/pmsapp/replication/peer"
@@ -238,7 +239,7 @@ func (c *Core) flattenEnded(ev FlattenEnded) {
 
 // endSource makes the catalog record that no replica of a clone reads its source any more.
 func (c *Core) endSource(v *vol, tv *catalog.Volume) {
-	k, was := &v.clone, c.sayBegan(tv)
+	k, was := &v.clone, c.origin(tv)
 	k.ending = tv.Version
 	c.decide(&k.next, catalog.EndSource{Epoch: c.r.epoch, Volume: v.id, Version: tv.Version}, func(d Decided) {
 		if resultOf(d.Err) != unknown { // otherwise it is proposed again, until the outcome is known
@@ -248,8 +249,7 @@ func (c *Core) endSource(v *vol, tv *catalog.Volume) {
 		c.r.resync.soon()
 		if d.Err == nil {
 			delete(c.auto.flatten, v.id)
-			c.tell(VolumeFlattened, v.id, ids.Node{}, fmt.Sprintf("volume %s%s has all its data itself now",
-				c.volumeName(v.id), was))
+			c.tell(event.VolumeFlattened, v.id, ids.Node{}, was)
 		}
 	})
 }

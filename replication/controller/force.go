@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 	"github.com/pmsapp/pmsapp/replication/peer"
@@ -260,10 +261,7 @@ func (c *Core) endForcing(r *reign, err error) {
 		if tv := c.byID[f.volume]; tv != nil && tv.Lineage == f.lineage {
 			if !isTold[f.lineage] {
 				isTold[f.lineage] = true
-				c.tell(VolumeForced, f.volume, ids.Node{},
-					fmt.Sprintf("volume %s goes on with the replica on %s: what that lacks is lost; its other "+
-						"replicas are copied anew",
-						tv.Name, c.nodeName(tv.InSync[0].Node)))
+				c.tell(event.VolumeForced, f.volume, ids.Node{}, event.Args{Node: c.nodeName(tv.InSync[0].Node)})
 			}
 			c.emit(Reply{Request: f.request})
 			continue

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	reader "github.com/pmsapp/pmsapp/replication/snapshot"
 )
@@ -131,8 +132,7 @@ func (r *Controller) bringBack(ctx context.Context, v ids.Volume, p *returning) 
 		case err == nil:
 			err = r.decide(ctx, v, g, catalog.WentBack{Epoch: view.Epoch, Volume: v, To: g.To})
 			if err == nil {
-				r.tell(Tell{Kind: WentBack, Volume: v, Text: "the volume is what it was at snapshot " +
-					nameIn(view, v, g.To)})
+				r.tell(event.WentBack, v, ids.Node{}, event.Args{Snapshot: nameIn(view, v, g.To)})
 				return
 			}
 		case errors.Is(err, reader.ErrLost) && g.To != g.Before:
@@ -141,9 +141,8 @@ func (r *Controller) bringBack(ctx context.Context, v ids.Volume, p *returning) 
 			err = r.decide(ctx, v, g, catalog.GoBack{Epoch: view.Epoch, Volume: v,
 				Back: catalog.GoingBack{To: g.Before, Before: g.Before}})
 			if err == nil {
-				r.tell(Tell{Kind: GoingBack, Volume: v, Text: fmt.Sprintf("some of snapshot %s cannot be read on any "+
-					"node: the volume goes back to what it was before, %s", nameIn(view, v, g.To),
-					nameIn(view, v, g.Before))})
+				r.tell(event.GoingBack, v, ids.Node{}, event.Args{Case: event.InSnapshot, Snapshot: nameIn(view, v,
+					g.To), To: nameIn(view, v, g.Before)})
 				continue
 			}
 		}
@@ -151,8 +150,7 @@ func (r *Controller) bringBack(ctx context.Context, v ids.Volume, p *returning) 
 		isNews := p.failed(err)
 		r.back.mu.Unlock()
 		if isNews {
-			r.tell(Tell{Kind: GoingBack, Volume: v, Text: "the volume cannot go on going back to its snapshot, and " +
-				"tries again: " + err.Error()})
+			r.tell(event.GoingBack, v, ids.Node{}, event.Args{}.With(err))
 		}
 		select {
 		case <-time.After(backAgain):
@@ -218,11 +216,11 @@ func (r *Controller) decide(ctx context.Context, v ids.Volume, g catalog.GoingBa
 }
 
 // tell writes an event to the event log, unless the controller is closed.
-func (r *Controller) tell(e Tell) {
+func (r *Controller) tell(k event.Kind, v ids.Volume, n ids.Node, a event.Args) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.closed {
-		e.begin(r)
+		Tell{r.core.withNames(event.Event{Kind: k, Volume: v, Node: n, Args: a})}.begin(r)
 	}
 }
 

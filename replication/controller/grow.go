@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -134,7 +135,7 @@ func (c *Core) grown(v *vol, err error) {
 	g := v.growth
 	v.growth = nil
 	if err == nil {
-		c.tell(VolumeGrown, v.id, ids.Node{}, fmt.Sprintf("volume %s has %d bytes", c.volumeName(v.id), g.visible))
+		c.tell(event.VolumeGrown, v.id, ids.Node{}, event.Args{Bytes: g.visible})
 	}
 	c.r.places.soon()
 	c.r.resync.soon()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -237,7 +238,7 @@ func (c *Core) chooseSuccessor(h *handing) {
 // mirror cannot finish. It can be closed without loss: the I/O that waits was never answered.
 func (c *Core) drainAll(h *handing) {
 	h.step, h.until = handDraining, c.now+c.cfg.DrainTimeout
-	c.tell(HandingOver, ids.Volume{}, h.to, "handing over to node "+c.nodeName(h.to))
+	c.tell(event.HandingOver, ids.Volume{}, h.to, event.Args{})
 	for _, v := range c.r.list {
 		switch {
 		case v.stage == opening:
@@ -346,8 +347,7 @@ func (c *Core) driveYield() {
 	to, ok := c.best(c.successors(), y.asked, mine)
 	if ok && c.now >= y.hand.next && !c.isMakingOrDeleting() {
 		y.hand.later(c.now, c.cfg.YieldMin, c.cfg.YieldMax)
-		c.tell(Yielding, ids.Volume{}, to, fmt.Sprintf(
-			"node %s reaches in-sync members of more volumes than the %d that are reached here", c.nodeName(to), mine))
+		c.tell(event.Yielding, ids.Volume{}, to, event.Args{Count: int64(mine)})
 		r.handing = &handing{to: to}
 		c.drainAll(r.handing)
 	}

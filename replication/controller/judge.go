@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -150,7 +151,8 @@ func (j *judgement) set() judgedSet {
 // worst chooses the bad member to remove first: missing and foreign replicas before stale ones, and those before
 // restarted ones. There must be a bad member.
 func (j *judgement) worst() expulsion {
-	kinds := map[verdict]Kind{foreign: MemberForeign, stale: MemberStale, restarted: MemberRestarted}
+	kinds := map[verdict]event.Kind{foreign: event.MemberForeign, stale: event.MemberStale,
+		restarted: event.MemberRestarted}
 	for _, k := range []verdict{foreign, stale, restarted} {
 		if i := slices.Index(j.verdicts[:len(j.tv.InSync)], k); i >= 0 {
 			return expulsion{version: j.tv.Version, member: j.tv.InSync[i], why: j.whys[i], kind: kinds[k]}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -99,13 +100,13 @@ func (c *Core) tellAlone(tv *catalog.Volume, n ids.Node, why error) {
 }
 
 // tellStays writes an event that says why a replica stays, but only once for each replica.
-func (c *Core) tellStays(tv *catalog.Volume, n ids.Node, text string) {
+func (c *Core) tellStays(tv *catalog.Volume, n ids.Node, why string) {
 	key := replicaKey{tv.ID, placeOf(tv, n)}
 	if c.auto.alone == nil {
 		c.auto.alone = make(map[replicaKey]bool)
 	}
 	if !c.auto.alone[key] {
 		c.auto.alone[key] = true
-		c.tell(ReplicaStuck, tv.ID, n, text)
+		c.tell(event.ReplicaStuck, tv.ID, n, event.Args{Why: why})
 	}
 }

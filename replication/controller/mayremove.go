@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -197,16 +198,10 @@ func (s *snapshots) wholeIn(tv *catalog.Volume, p ids.Pool) (out []ids.ID) {
 // lostAfter is how long a replica may be out of reach before it counts as lost, with everything that only it has.
 func (s *snapshots) lostAfter() time.Duration { return cmp.Or(s.cfg.ReplaceAfter, defaultLostAfter) }
 
-// losses returns a text that names the snapshots that are lost with a replica, or "".
-func (s *snapshots) losses(tv *catalog.Volume, n ids.Node) (text string) {
-	names, damaged := s.onlyAt(tv, placeOf(tv, n), departureLost)
-	if len(names) > 0 {
-		text = "; no other replica has these snapshots: " + few(names)
-	}
-	if len(damaged) > 0 {
-		text += "; what could still be read there of damaged snapshots is given up: " + few(damaged)
-	}
-	return text
+// losses returns the arguments that name the snapshots which are lost with a replica.
+func (s *snapshots) losses(tv *catalog.Volume, n ids.Node) (a event.Args) {
+	a.Snapshots, a.Damaged = s.onlyAt(tv, placeOf(tv, n), departureLost)
+	return a
 }
 
 // tellGone writes an event for each snapshot that no replica has any more.
@@ -215,8 +210,7 @@ func (s *snapshots) tellGone(was, now []catalog.Snapshot) {
 		if len(x.Whole) == 0 && slices.ContainsFunc(was, func(o catalog.Snapshot) bool {
 			return o.ID == x.ID && len(o.Whole) > 0
 		}) {
-			s.tell(Unreadable, x.Volume, ids.Node{}, fmt.Sprintf("no node has all of snapshot %s of volume %s "+
-				"any more; the volume itself is not affected", x.Name, s.leader.volumeName(x.Volume)))
+			s.tell(event.Unreadable, x.Volume, ids.Node{}, event.Args{Case: event.WholeSnapshot, Snapshot: x.Name})
 		}
 	}
 }

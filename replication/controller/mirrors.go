@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 	"github.com/pmsapp/pmsapp/replication/peer"
@@ -233,7 +234,6 @@ func (r *Controller) tellMirror(v ids.Volume, f func(Mirror)) {
 // notice is called when a mirror reports something. It passes on to Core what Core needs for its decisions, and
 // writes to the event log what people should know.
 func (r *Controller) notice(v ids.Volume, h *handle, n mirror.Notice) {
-	kind, text, ok := describeNotice(n)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.mirrors[v] != h {
@@ -243,7 +243,7 @@ func (r *Controller) notice(v ids.Volume, h *handle, n mirror.Notice) {
 	case mirror.Holding:
 		why := "some member is waited for"
 		if n.Err != nil {
-			why = n.Err.Error()
+			why = fault.Plain(n.Err)
 		}
 		r.stepLocked(MirrorHolds{Volume: v, Epoch: h.epoch, Why: why})
 	case mirror.MemberAdded, mirror.MemberRemoved:
@@ -257,69 +257,45 @@ func (r *Controller) notice(v ids.Volume, h *handle, n mirror.Notice) {
 			r.proveSnapshots(v, h)
 		}
 	}
-	if ok && !r.closed {
-		Tell{Kind: kind, Volume: v, Node: n.Node, Text: text}.begin(r)
+	if kind, a, ok := r.core.factsOf(n); ok && !r.closed {
+		Tell{r.core.withNames(event.Event{Kind: kind, Volume: v, Node: n.Node, Args: a})}.begin(r)
 	}
 }
 
-// describeScrub returns a text that says how a scrub has ended.
-func describeScrub(r *mirror.ScrubReport) string {
-	how := "done"
-	if r.Stopped != nil {
-		how = "stopped (" + r.Stopped.Error() + ")"
-	}
-	return fmt.Sprintf("scrub %s: %d bytes were read in %.0f s; mended %d, unreadable %d, differing %d", how, r.Bytes,
-		r.Seconds, r.Mended, r.Unreadable, r.Differing)
-}
-
-// join lists nodes, separated by commas.
-func join(nodes []ids.Node) string {
-	var names []string
-	for _, n := range nodes {
-		names = append(names, n.String())
-	}
-	return strings.Join(names, ", ")
-}
-
-// describeNotice returns the text of a mirror's notice for the event log. ok is false if Core writes an event about
-// the same thing, or if people need not know.
-func describeNotice(n mirror.Notice) (kind Kind, text string, ok bool) {
-	why := func(s string) string {
-		if n.Err == nil {
-			return s
-		}
-		return s + ": " + n.Err.Error()
+// factsOf returns the event for a mirror's notice. ok is false if Core writes an event about the same thing, or if
+// people need not know.
+func (c *common) factsOf(n mirror.Notice) (kind event.Kind, a event.Args, ok bool) {
+	a = event.Args{Offset: n.Off, Bytes: n.Len}.With(n.Err)
+	for _, node := range n.Nodes {
+		a.Nodes = append(a.Nodes, c.nodeName(node))
 	}
 	switch n.Code {
 	case mirror.MemberRemoved:
-		return MembersRemoved, why("the replica left the in-sync set"), true
+		kind, a.Case = event.MembersRemoved, event.Failed
 	case mirror.MemberAdded:
-		return MemberAdded, "the replica entered the in-sync set", true
+		kind = event.MemberAdded
 	case mirror.MediumError:
-		return DiskError, why(fmt.Sprintf("the disk failed at byte %d", n.Off)), true
+		kind = event.DiskError
 	case mirror.MendFailed:
-		return DiskError, why(fmt.Sprintf("bytes %d to %d are bad, and the disk does not take what they should be",
-			n.Off, n.Off+n.Len-1)), true
+		kind, a.Case = event.DiskError, event.NotMended
 	case mirror.Mended:
-		return Mended, fmt.Sprintf("bytes %d to %d of this replica were bad, and have been written anew from another",
-			n.Off, n.Off+n.Len-1), true
+		kind = event.Mended
 	case mirror.Unreadable:
-		return Unreadable, fmt.Sprintf("bytes %d to %d cannot be read from any in-sync replica: those of nodes %s",
-			n.Off, n.Off+n.Len-1, join(n.Nodes)), true
+		kind = event.Unreadable
 	case mirror.Differ:
-		return Differ, fmt.Sprintf("bytes %d to %d differed between the replicas of nodes %s though each fits its "+
-			"checksum; they are made equal",
-			n.Off, n.Off+n.Len-1, join(n.Nodes)), true
+		kind = event.Differ
 	case mirror.Scrubbed:
-		return Scrubbed, describeScrub(n.Scrub), true
+		s := n.Scrub
+		kind, a = event.Scrubbed, event.Args{Bytes: s.Bytes, Seconds: s.Seconds, Mended: s.Mended,
+			Unreadable: s.Unreadable, Differing: s.Differing}.With(s.Stopped)
 	case mirror.PoolFull:
-		return PoolFull, fmt.Sprintf("the pool was full at byte %d", n.Off), true
+		kind = event.PoolFull
 	case mirror.ReconcileBegun:
-		return Reconciling, fmt.Sprintf("%d regions are compared", n.Count), n.Count > 0
+		return event.Reconciling, event.Args{Count: int64(n.Count)}, n.Count > 0
 	case mirror.ReconcileDone:
-		return Reconciling, "all members are equal", true
+		kind, a.Case = event.Reconciling, event.Ended
 	case mirror.ReconcileFailed:
-		return Reconciling, why(fmt.Sprintf("the members could not be made equal at byte %d", n.Off)), true
+		kind, a.Case = event.Reconciling, event.Failed
 	}
-	return "", "", false
+	return kind, a, kind != ""
 }

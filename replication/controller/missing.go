@@ -1,11 +1,11 @@
 package controller
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -47,8 +47,8 @@ func (c *Core) addMissing(v *vol, tv *catalog.Volume) bool {
 	case place.Pool.IsZero() && slices.ContainsFunc(tv.Gone, c.isThere):
 		return false // a place may become free when a former replica is deleted
 	case place.Pool.IsZero():
-		c.tellNowhere(tv, ids.Node{}, fmt.Sprintf("volume %s has %s and is to have %d, and gets no other", tv.Name,
-			count(tv.Staying(), "replica"), tv.Wanted))
+		c.tellNowhere(tv, ids.Node{}, event.Args{Case: event.NotMade, Count: int64(tv.Staying()),
+			Wanted: int64(tv.Wanted)})
 		return false
 	}
 	c.wishFor(v, tv, &wish{place: place})
@@ -78,9 +78,7 @@ func (c *Core) makeRoom(v *vol, tv *catalog.Volume, p catalog.Place) (wished, kn
 	if has, known := c.roomBeside(tv, p); !has {
 		return false, known
 	}
-	c.tell(ReplicaLost, tv.ID, p.Node, fmt.Sprintf("the replica of volume %s on node %s is out of reach for %v: it is "+
-		"made anew in another pool there%s", tv.Name, c.nodeName(p.Node), c.cfg.ReplaceAfter,
-		c.snapshots.losses(tv, p.Node)))
+	c.tellLost(tv, p.Node, "")
 	c.auto.missing[tv.ID] = c.auto.away[p.Pool]
 	v.change.wish = &wish{node: p.Node, why: catalog.WhyLost}
 	return true, true
@@ -109,13 +107,20 @@ func (c *Core) moveWithin(v *vol, tv *catalog.Volume, p catalog.Place) (wished, 
 	return true, true
 }
 
+// tellLost writes the event that the replica on node n is made anew: on the node with the name to, or else beside it.
+func (c *Core) tellLost(tv *catalog.Volume, n ids.Node, to string) {
+	a := c.snapshots.losses(tv, n)
+	a.To, a.Seconds = to, c.cfg.ReplaceAfter.Seconds()
+	c.tell(event.ReplicaLost, tv.ID, n, a)
+}
+
 // tellNowhere writes one event that there is no place for a replica. The leader looks for a place again when the free
 // space may have changed.
-func (c *Core) tellNowhere(tv *catalog.Volume, n ids.Node, what string) {
+func (c *Core) tellNowhere(tv *catalog.Volume, n ids.Node, what event.Args) {
 	if a := &c.auto; !a.nowhere[tv.ID] {
 		a.nowhere[tv.ID] = true
-		c.tell(ReplicaStuck, tv.ID, n, fmt.Sprintf("%s: no other node without one is reachable, is not being drained, "+
-			"and has %d bytes free", what, tv.Size))
+		what.Bytes = tv.Size
+		c.tell(event.ReplicaStuck, tv.ID, n, what)
 	}
 	next := c.auto.space.at + spaceAge
 	if next <= c.now {

@@ -1,11 +1,11 @@
 package controller
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -171,15 +171,11 @@ func (c *Core) moveOne(v *vol, tv *catalog.Volume) bool {
 			return false // the nodes are being asked for their free space, and then this is tried again
 		}
 		if place.Pool.IsZero() {
-			c.tellNowhere(tv, p.Node, fmt.Sprintf("the replica of volume %s on node %s cannot be moved", tv.Name,
-				c.nodeName(p.Node)))
+			c.tellNowhere(tv, p.Node, event.Args{Case: event.NotMoved})
 			continue
 		}
 		if why == catalog.WhyLost {
-			c.tell(ReplicaLost, tv.ID, p.Node,
-				fmt.Sprintf("the replica of volume %s on node %s is out of reach for %v: it is made anew on node %s%s",
-					tv.Name, c.nodeName(p.Node), c.cfg.ReplaceAfter, c.nodeName(place.Node),
-					c.snapshots.losses(tv, p.Node)))
+			c.tellLost(tv, p.Node, c.nodeName(place.Node))
 		}
 		c.wishFor(v, tv, &wish{place: place, instead: p.Node, why: why})
 		return true
@@ -232,7 +228,7 @@ func (c *Core) tellDrained() {
 			continue
 		}
 		if left == 0 && (!isTold || before > 0) {
-			c.tell(NodeDrained, ids.Volume{}, n.ID, fmt.Sprintf("node %s holds no replica any more", n.Name))
+			c.tell(event.NodeDrained, ids.Volume{}, n.ID, event.Args{})
 		}
 		c.auto.left[n.ID] = left
 	}

@@ -2,11 +2,12 @@ package controller
 
 import (
 	"errors"
-	"fmt"
 	"syscall"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -170,8 +171,7 @@ func (c *Core) opened(ev Opened) {
 	n.terms, n.telling, n.tellTerms = make(map[ids.Volume]confirmed), make(map[ids.Volume]bool), true
 	n.working = make(map[ids.Volume]bool)
 	if c.merge(n, ev.Fenced) {
-		c.tell(NodeFenced, ids.Volume{}, n.id, fmt.Sprintf("node %s is fenced under epoch %d", c.nodeName(n.id),
-			c.r.epoch))
+		c.tell(event.NodeFenced, ids.Volume{}, n.id, event.Args{Epoch: uint64(c.r.epoch)})
 		c.tellLeftovers(n)
 		c.snapshots.refreshNode(n.id)
 	}
@@ -254,8 +254,8 @@ func (c *Core) distrust(n ids.Node, p ids.Pool) {
 	const most = 64
 	es := append(c.distrusted[p], c.r.epoch)
 	c.distrusted[p] = es[max(0, len(es)-most):]
-	c.tell(MemberStale, ids.Volume{}, n, fmt.Sprintf("pool %s of node %s has lost epoch %d: it was reverted", p,
-		c.nodeName(n), c.r.epoch))
+	c.tell(event.MemberStale, ids.Volume{}, n, event.Args{Case: event.Reverted, Pool: p.String(),
+		Epoch: uint64(c.r.epoch)})
 	c.endReign("a pool was reverted")
 }
 
@@ -281,8 +281,7 @@ func (c *Core) failed(ev Failed) {
 		return
 	}
 	if first {
-		c.tell(NodeUnreachable, ids.Volume{}, n.id, fmt.Sprintf("node %s cannot be reached: %s", c.nodeName(n.id),
-			n.err))
+		c.tell(event.NodeUnreachable, ids.Volume{}, n.id, event.Args{Error: n.err}.With(ev.Err))
 	}
 	c.touch()
 }
@@ -299,8 +298,7 @@ func (c *Core) lost(ev Lost) {
 	if c.outbid(n, ev.Err) {
 		return
 	}
-	c.tell(NodeUnreachable, ids.Volume{}, n.id, fmt.Sprintf("the session with node %s is lost: %s", c.nodeName(n.id),
-		n.err))
+	c.tell(event.NodeUnreachable, ids.Volume{}, n.id, event.Args{Case: event.Ended, Error: n.err}.With(ev.Err))
 	c.snapshots.sessionLost(n.id)
 	c.touch()
 }
@@ -329,5 +327,5 @@ func errText(err error) string {
 	if err == nil {
 		return "the session ended"
 	}
-	return err.Error()
+	return fault.Plain(err)
 }

@@ -2,13 +2,13 @@ package controller
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	reader "github.com/pmsapp/pmsapp/replication/snapshot"
 )
@@ -86,7 +86,8 @@ func (r *Controller) prove(ctx context.Context, v ids.Volume, h *handle, only []
 	r.proofs.lost[v] = f.lost
 	r.proofs.mu.Unlock()
 	if len(only) == 0 {
-		r.tell(Tell{Kind: Scrubbed, Volume: v, Text: "snapshots scrubbed: " + out.String()})
+		r.tell(event.Scrubbed, v, ids.Node{}, event.Args{Case: event.InSnapshot, Bytes: out.Read, Mended: out.Mended,
+			Unreadable: out.Lost, Differing: out.Differ, Others: out.Open})
 	}
 	return f.open
 }
@@ -150,18 +151,17 @@ func (r *Controller) proofOf(v ids.Volume, h *handle) (reader.Proof, *findings) 
 
 // tellProof writes the findings to the event log, one entry for each snapshot.
 func (r *Controller) tellProof(v ids.Volume, f *findings) {
-	tell := func(kind Kind, n ids.Node, in map[ids.ID]int64, what string) {
+	tell := func(kind event.Kind, n ids.Node, in map[ids.ID]int64) {
 		for id, bytes := range in {
-			r.tell(Tell{Kind: kind, Volume: v, Node: n, Text: fmt.Sprintf("%d bytes of snapshot %s, the first at %d, "+
-				"%s", bytes, f.names[id], f.first[id], what)})
+			r.tell(kind, v, n, event.Args{Case: event.InSnapshot, Snapshot: f.names[id], Bytes: bytes,
+				Offset: f.first[id]})
 		}
 	}
 	for n, in := range f.mended {
-		tell(Mended, n, in, "could not be read on this replica, and have been written anew from another")
+		tell(event.Mended, n, in)
 	}
-	tell(Unreadable, ids.Node{}, f.lost, "cannot be read from any replica; the volume itself is not affected")
-	tell(Differ, ids.Node{}, f.differ,
-		"differ between the replicas though each fits its checksum; they stay as they are")
+	tell(event.Unreadable, ids.Node{}, f.lost)
+	tell(event.Differ, ids.Node{}, f.differ)
 }
 
 // LostBytes returns, for each snapshot of a volume, how many bytes no replica can read. These are the findings of the

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
@@ -17,7 +18,7 @@ import (
 type worn struct {
 	*pasts
 	mended bool
-	told   []Kind
+	told   []event.Kind
 }
 
 type wornSession struct {
@@ -67,7 +68,7 @@ func (w *worn) View() *catalog.View {
 func (w *worn) Event(e Tell) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if slices.Contains([]Kind{Scrubbed, Unreadable, Mended}, e.Kind) {
+	if slices.Contains([]event.Kind{event.Scrubbed, event.Unreadable, event.Mended}, e.Kind) {
 		w.told = append(w.told, e.Kind)
 	}
 }
@@ -92,18 +93,18 @@ func TestProveLater(t *testing.T) {
 		r.mu.Lock()
 		r.proveSnapshots(volumeID("v1"), r.mirrors[volumeID("v1")])
 		r.mu.Unlock()
-		told := func() []Kind {
+		told := func() []event.Kind {
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			return slices.Clone(w.told)
 		}
 		time.Sleep(10 * time.Minute)
-		if got := told(); !slices.Equal(got, []Kind{Scrubbed}) || len(r.LostBytes(volumeID("v1"))) > 0 {
+		if got := told(); !slices.Equal(got, []event.Kind{event.Scrubbed}) || len(r.LostBytes(volumeID("v1"))) > 0 {
 			t.Error("while the other is away:", got, r.LostBytes(volumeID("v1")))
 		}
 		w.kill("b", false)
 		time.Sleep(2 * proveAgain)
-		if got := told(); !slices.Equal(got, []Kind{Scrubbed, Mended}) {
+		if got := told(); !slices.Equal(got, []event.Kind{event.Scrubbed, event.Mended}) {
 			t.Error("when it is back:", got)
 		}
 	})

@@ -1,13 +1,13 @@
 package controller
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -133,12 +133,12 @@ func (s *snapshots) mayGiveUp(tv *catalog.Volume, x *catalog.Snapshot, now time.
 // madeBy says in an event why a snapshot was made that may be deleted to free space. It returns "" for all others. Of a
 // share, pmsApp itself makes snapshots only before it restores files. There may be many of these, and nobody has asked
 // for them.
-func madeBy(tv *catalog.Volume, x *catalog.Snapshot) string {
+func madeBy(tv *catalog.Volume, x *catalog.Snapshot) event.Case {
 	switch {
 	case x.By == catalog.BySchedule:
-		return "made by a schedule"
+		return event.BySchedule
 	case x.By == catalog.ByItself && tv.Share:
-		return "made before files were restored"
+		return event.BeforeRestore
 	}
 	return ""
 }
@@ -185,8 +185,7 @@ func (s *snapshots) tellNoRoom(m *reclaim) {
 	if s.now < m.toldUntil || len(m.writers) == 0 {
 		return
 	}
-	var names []string
-	how, now := "", s.clockNow()
+	a, now := event.Args{Case: event.BySnapshots}, s.clockNow()
 	for _, tv := range s.volumesIn(m.place) {
 		for _, x := range s.view.Snapshots[tv.ID] {
 			isLocked := x.LockedUntil.After(now)
@@ -196,21 +195,19 @@ func (s *snapshots) tellNoRoom(m *reclaim) {
 			}
 			name := tv.Name + "/" + x.Name
 			if s.read[x.ID] {
-				name += " (clones read it)"
+				a.Read = append(a.Read, name)
 			}
-			names = append(names, name)
-			if how == "" && !isLocked && !isNeeded(tv, x) && !s.read[x.ID] {
-				how = fmt.Sprintf("pmsapp snapshot delete %s %s", tv.Name, x.Name)
+			a.Snapshots = append(a.Snapshots, name)
+			if a.Snapshot == "" && !isLocked && !isNeeded(tv, x) && !s.read[x.ID] {
+				a.Volume, a.Snapshot = tv.Name, x.Name // people can delete this one
 			}
 		}
 	}
-	if len(names) == 0 {
+	if len(a.Snapshots) == 0 {
 		return
 	}
 	m.toldUntil = s.now + toldFor
-	s.tell(PoolFull, ids.Volume{}, m.place.Node, fmt.Sprintf("the pool of node %s is full, and snapshots that are not "+
-		"given up by themselves hold some of its space: %s (%s)", s.nodeName(m.place.Node), few(names),
-		cmp.Or(how, "nobody can delete them yet")))
+	s.tell(event.PoolFull, ids.Volume{}, m.place.Node, a)
 }
 
 // isNeeded tells whether a snapshot cannot be deleted now because a host reads it, or because the volume goes back to a

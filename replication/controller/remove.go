@@ -1,10 +1,10 @@
 package controller
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -72,9 +72,8 @@ func (c *Core) removalDecided(named int, ev Decided) {
 		clear(c.r.removal.pools)
 	}
 	if what == applied && named > 0 {
-		c.tell(MembersRemoved, ids.Volume{}, ids.Node{}, fmt.Sprintf(
-			"%d pools that could not be fenced were removed from the in-sync sets; %d volumes have no other member",
-			named, len(ev.Outcome.Left)))
+		c.tell(event.MembersRemoved, ids.Volume{}, ids.Node{}, event.Args{Case: event.Pools, Count: int64(named),
+			Others: int64(len(ev.Outcome.Left))})
 	}
 }
 
@@ -106,7 +105,6 @@ func (c *Core) expelled(v *vol, e expulsion, what result) {
 		v.undecided = &e
 	}
 	if what == applied {
-		c.tell(e.kind, v.id, e.member.Node, fmt.Sprintf("the replica on node %s was removed from the in-sync set: %s",
-			c.nodeName(e.member.Node), e.why))
+		c.tell(e.kind, v.id, e.member.Node, event.Args{Why: e.why})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -39,7 +40,7 @@ type change struct {
 	next    task
 	retires ids.Node      // the member that the mirror was last told to remove
 	retired time.Duration // when the mirror was told that
-	loses   string        // names the snapshots that are lost with the replica which is removed
+	loses   event.Args    // names the snapshots that are lost with the replica which is removed
 }
 
 // replicaKey identifies a replica of a volume, or a place where one was.
@@ -302,25 +303,22 @@ func (c *Core) changeDecided(v *vol, w *wish, p catalog.Body, err error) {
 
 // tellChange writes an event about a change that the catalog has applied.
 func (c *Core) tellChange(v *vol, p catalog.Body) {
-	name := c.volumeName(v.id)
 	switch p := p.(type) {
 	case catalog.AddReplica:
-		text := fmt.Sprintf("volume %s gets a replica on node %s", name, c.nodeName(p.Place.Node))
+		var a event.Args
 		if !p.Instead.IsZero() {
-			text += " instead of that on node " + c.nodeName(p.Instead)
+			a.From = c.nodeName(p.Instead)
 		}
-		c.tell(ReplicaAdded, v.id, p.Place.Node, text)
+		c.tell(event.ReplicaAdded, v.id, p.Place.Node, a)
 	case catalog.RetireReplica:
-		c.tell(ReplicaLeaves, v.id, p.Node, fmt.Sprintf("the replica of volume %s on node %s is to leave", name,
-			c.nodeName(p.Node)))
+		c.tell(event.ReplicaLeaves, v.id, p.Node, event.Args{})
 	case catalog.DropReplica:
-		c.tell(ReplicaRemoved, v.id, p.Node, fmt.Sprintf("the replica of volume %s on node %s is none any more%s", name,
-			c.nodeName(p.Node), v.change.loses))
+		c.tell(event.ReplicaRemoved, v.id, p.Node, v.change.loses)
 	}
 }
 
 // volumeName returns the name of a volume, even if it is in the trash, or the id if the catalog does not list it.
-func (c *Core) volumeName(id ids.Volume) string {
+func (c *common) volumeName(id ids.Volume) string {
 	if tv := c.byID[id]; tv != nil {
 		return tv.Name
 	}
@@ -412,8 +410,7 @@ func (c *Core) cleanPlace(tv *catalog.Volume, p catalog.Place) {
 		if d.Err == nil {
 			delete(c.r.cleaning, key)
 			delete(c.snapshots.absences, key)
-			c.tell(ReplicaDeleted, tv.ID, p.Node, fmt.Sprintf("what was left of volume %s on node %s is deleted", name,
-				c.nodeName(p.Node)))
+			c.tell(event.ReplicaDeleted, tv.ID, p.Node, event.Args{Volume: name})
 		}
 	})
 }

@@ -3,11 +3,12 @@ package controller
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 	"github.com/pmsapp/pmsapp/replication/peer"
@@ -16,15 +17,15 @@ import (
 // resync is the state of one replica that is being brought back into the in-sync set of an open volume (invariant
 // 15). Its steps are in resyncsteps.go.
 type resync struct {
-	node    ids.Node // the node of the replica
-	running bool     // an attempt is under way
-	anew    bool     // the replica is being made anew, so its snapshots do not count any more
-	loses   string   // names the snapshots that are lost by that, for the event about it
-	full    int      // how many attempts have failed because the pool was full
-	lacks   deficit  // how much space the last attempt lacked; zero: unknown
-	retry   pace     // the pause between attempts
-	err     string   // why the last attempt failed, or why the next one cannot begin; empty: nothing is wrong
-	source  awaited  // for the replica of a clone: the source, which its pool is to get first
+	node    ids.Node   // the node of the replica
+	running bool       // an attempt is under way
+	anew    bool       // the replica is being made anew, so its snapshots do not count any more
+	loses   event.Args // names the snapshots that are lost by that, for the event about it
+	full    int        // how many attempts have failed because the pool was full
+	lacks   deficit    // how much space the last attempt lacked; zero: unknown
+	retry   pace       // the pause between attempts
+	err     string     // why the last attempt failed, or why the next one cannot begin; empty: nothing is wrong
+	source  awaited    // for the replica of a clone: the source, which its pool is to get first
 }
 
 // maxFull is how many attempts may fail because the pool is full. After that the replica is brought back without
@@ -150,8 +151,8 @@ func (c *Core) resyncEnded(ev ResyncEnded) {
 	v := c.r.vols[ev.Volume]
 	if rs := v.resyncOf(ev.Node); rs != nil && rs.running {
 		if ev.Err == nil {
-			c.tell(ResyncDone, v.id, rs.node, fmt.Sprintf("the replica on node %s is in sync%s", c.nodeName(rs.node),
-				howItWent(ev.Status)))
+			c.tell(event.ResyncDone, v.id, rs.node, event.Args{Bytes: ev.Status.Copied, Total: ev.Status.Total,
+				Seconds: ev.Status.Seconds, Expected: ev.Status.Expected})
 		}
 		c.endResync(v, rs, ev.Err)
 	}
@@ -189,7 +190,7 @@ func (c *Core) endResync(v *vol, rs *resync, err error) {
 	if v.stage == closing || v.stage == ended {
 		return
 	}
-	rs.err = err.Error()
+	rs.err = fault.Plain(err)
 	rs.source.noteFailure(c.now, err)
 	rs.retry.later(c.now, resyncMin, resyncMax)
 	if tv := c.byID[v.id]; tv != nil && c.view.Cuts && errors.Is(err, peer.ErrNoSpace) {
@@ -198,7 +199,7 @@ func (c *Core) endResync(v *vol, rs *resync, err error) {
 	if n != nil {
 		n.pollNext = true // the node may not have the replica any more
 	}
-	c.tell(ResyncFailed, v.id, rs.node, fmt.Sprintf("the resync to node %s ended: %v", c.nodeName(rs.node), err))
+	c.tell(event.ResyncFailed, v.id, rs.node, event.Args{}.With(err))
 }
 
 // restartResync is for an admin who does not want to wait for the pause after a failed resync. It also ends the

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 	"github.com/pmsapp/pmsapp/replication/peer"
@@ -99,12 +100,13 @@ func (c *Core) makeAnew(v *vol, tv *catalog.Volume, rs *resync, p catalog.Place,
 // reset replaces a replica by a new one, and makes the mirror copy to it. The replica of a clone begins as the source
 // of the clone, if its pool has that, and otherwise empty.
 func (c *Core) reset(v *vol, rs *resync, p catalog.Place, why string, spec peer.Spec) {
-	what := "full resync of volume %s to an empty replica on node %s: %s%s"
+	a := rs.loses
+	a.Case, a.Why = event.Full, why
 	if !spec.Source.IsZero() {
-		what = "resync of volume %s to a replica on node %s that begins as the snapshot of which it is a clone: %s%s"
+		a.Case = event.FromSource
 	}
-	c.tell(ResyncStarted, v.id, p.Node, fmt.Sprintf(what, c.volumeName(v.id), c.nodeName(p.Node), why, rs.loses))
-	rs.loses = ""
+	c.tell(event.ResyncStarted, v.id, p.Node, a)
+	rs.loses = event.Args{}
 	c.send(p, peer.Command{Kind: peer.Reset, Volume: v.id, Spec: spec}, func(ev CommandDone) {
 		var rep peer.FencedReplica
 		if ev.Err == nil { // even if the resync ends now, Core must know the replica, or nobody would delete it
@@ -129,7 +131,7 @@ func (c *Core) copyMissed(v *vol, tv *catalog.Volume, rs *resync, p catalog.Plac
 		c.endResync(v, rs, fmt.Errorf("%w: %s", ErrUnusable, why))
 		return
 	}
-	c.tell(ResyncStarted, v.id, p.Node, fmt.Sprintf("resync of volume %s to node %s", tv.Name, c.nodeName(p.Node)))
+	c.tell(event.ResyncStarted, v.id, p.Node, event.Args{})
 	rep.Durable = knownDurable(tv, &rep)
 	c.emit(StartResync{Volume: v.id, Member: Member{Place: p, Replica: rep}, Accepted: c.proved(p),
 		Ahead: c.snapshots.isRescued(tv, p)})
@@ -143,19 +145,6 @@ func (c *Core) proved(p catalog.Place) []peer.EpochRange {
 		return nil
 	}
 	return pl.Accepted
-}
-
-// howItWent returns a text that says how much a resync has copied, how long it took, and how long it was expected to
-// take.
-func howItWent(s mirror.ResyncStatus) string {
-	if s.Total == 0 {
-		return ""
-	}
-	out := fmt.Sprintf(": %d KiB written of %d in %.1f s", s.Copied>>10, s.Total>>10, s.Seconds)
-	if s.Expected > 0 {
-		out += fmt.Sprintf("; after a tenth it was to take %.1f s", s.Expected)
-	}
-	return out
 }
 
 // specOf describes a new replica of a volume. That of a clone begins as the source of the clone.

@@ -3,10 +3,10 @@ package controller
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -271,7 +271,7 @@ func (s *snapshots) giveUp(m *reclaim, x catalog.Snapshot) {
 		return
 	}
 	m.search.state = searchBusy
-	why := ""
+	var why event.Case
 	for _, tv := range s.volumesIn(m.place) {
 		if tv.ID == x.Volume {
 			why = madeBy(tv, &x)
@@ -286,9 +286,7 @@ func (s *snapshots) giveUp(m *reclaim, x catalog.Snapshot) {
 		case d.Err != nil:
 			m.undecided = nil
 		default:
-			s.tell(SnapshotYielded, x.Volume, m.place.Node, fmt.Sprintf("snapshot %s of volume %s, %s, "+
-				"is given up: the pool of node %s needs the room for what hosts write", x.Name,
-				s.leader.volumeName(x.Volume), why, s.nodeName(m.place.Node)))
+			s.tell(event.SnapshotYielded, x.Volume, m.place.Node, event.Args{Case: why, Snapshot: x.Name})
 			s.freeGivenUp(m, x)
 		}
 	})

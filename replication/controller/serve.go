@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 	"github.com/pmsapp/pmsapp/replication/peer"
@@ -64,9 +65,7 @@ func (c *Core) servedDecided(vols []*vol, ev Decided) {
 		v.durable = c.durability(tv)
 		vol.Memory = v.durable.memory
 		if tv.Losses != v.losses {
-			c.tell(UnflushedLost, v.id, ids.Node{}, "no replica of volume "+tv.Name+
-				" has the incarnation under which it acknowledged from memory: "+
-				"what was not flushed may be lost")
+			c.tell(event.UnflushedLost, v.id, ids.Node{}, event.Args{})
 		}
 		c.noteServer(tv, v)
 		e := OpenMirror{Epoch: c.r.epoch, Volume: vol, Members: v.judged.members, Prior: v.prior}
@@ -77,8 +76,7 @@ func (c *Core) servedDecided(vols []*vol, ev Decided) {
 		n++
 	}
 	if n > 0 {
-		c.tell(VolumeServed, ids.Volume{}, c.self, fmt.Sprintf("%s served under epoch %d", count(n, "volume"),
-			c.r.epoch))
+		c.tell(event.VolumeServed, ids.Volume{}, c.self, event.Args{Count: int64(n), Epoch: uint64(c.r.epoch)})
 	}
 }
 
@@ -138,11 +136,11 @@ func (c *Core) mirrorHolds(ev MirrorHolds) {
 		why += "; waiting for " + away
 	}
 	v.holds = why
-	text := "I/O goes on"
-	if why != "" {
-		text = "I/O is held: " + why
+	a := event.Args{Why: why}
+	if why == "" {
+		a.Case = event.Ended
 	}
-	c.tell(VolumeHolds, v.id, ids.Node{}, text)
+	c.tell(event.VolumeHolds, v.id, ids.Node{}, a)
 	if v.stage == open {
 		v.state, v.reason = Serving, ""
 		if why != "" {
@@ -186,15 +184,17 @@ func (c *Core) mirrorEnded(ev MirrorEnded) {
 	// gets it back only after a pause, which grows (serverFailed). So the volume need not be left alone.
 	if !isExpected && v.server == c.self {
 		if again := c.countEnding(v.id); again > c.now {
-			v.reason += fmt.Sprintf("; it is the %dth time in %v, and it is tried again in %v", maxEndings+1,
-				(c.now - again + endingsAge).Round(time.Second), (again - c.now).Round(time.Second))
-			c.tell(VolumeWaits, v.id, ids.Node{}, v.reason)
+			within, wait := (c.now - again + endingsAge).Round(time.Second), (again - c.now).Round(time.Second)
+			v.reason += fmt.Sprintf("; it is the %dth time in %v, and it is tried again in %v", maxEndings+1, within,
+				wait)
+			c.tell(event.VolumeWaits, v.id, ids.Node{}, event.Args{Case: event.Ended, Count: maxEndings + 1,
+				Seconds: within.Seconds(), Wait: wait.Seconds()}.With(ev.Err))
 			c.retryAt(v, again)
 			c.endChanges(v, v.notServed())
 			return
 		}
 	}
-	c.tell(VolumeWaits, v.id, ids.Node{}, v.reason)
+	c.tell(event.VolumeWaits, v.id, ids.Node{}, event.Args{Case: event.Ended}.With(ev.Err))
 	c.serverFailed(v)
 	if v.server != c.self && errors.Is(ev.Err, peer.ErrLost) {
 		v.lost = v.server

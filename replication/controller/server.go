@@ -3,11 +3,11 @@ package controller
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -197,14 +197,11 @@ func (c *Core) noteServer(tv *catalog.Volume, v *vol) {
 	if was == v.server {
 		return
 	}
-	text := fmt.Sprintf("volume %s is served by node %s", tv.Name, c.nodeName(v.server))
-	if v.server == c.self {
-		text += ", the leader"
-	}
+	a := event.Args{IsLeader: v.server == c.self, Why: v.notWished}
 	if v.notWished != "" {
-		text += "; an admin wants node " + c.nodeName(tv.Server) + ", but " + v.notWished
+		a.To = c.nodeName(tv.Server)
 	}
-	c.tell(VolumeMoved, v.id, v.server, text)
+	c.tell(event.VolumeMoved, v.id, v.server, a)
 }
 
 // serverFailed is called when a mirror on another node has ended by itself. The node gets no volumes for some time.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -89,7 +90,7 @@ type expulsion struct {
 	version uint64 // the version of the set that was judged: if it has changed, the command has no effect
 	member  catalog.Place
 	why     string
-	kind    Kind // the kind of the event about the removal
+	kind    event.Kind // the kind of the event about the removal
 }
 
 func (s *service) hasMirror() bool { return opening <= s.stage && s.stage <= drained }

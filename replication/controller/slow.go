@@ -1,9 +1,9 @@
 package controller
 
 import (
-	"fmt"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -52,9 +52,6 @@ func (c *Core) memberSlow(ev MemberSlow) {
 		}
 		s.last = c.now
 		s.later(c.now, c.cfg.ProbationMin, c.cfg.ProbationMax)
-		c.tell(DiskError, tv.ID, ev.Node,
-			fmt.Sprintf("the disk of volume %s on node %s is far slower than the others': its replicas leave, and "+
-				"are on probation for %v",
-				tv.Name, c.nodeName(ev.Node), s.wait))
+		c.tell(event.DiskError, tv.ID, ev.Node, event.Args{Case: event.Slow, Wait: s.wait.Seconds()})
 	}
 }

@@ -2,10 +2,10 @@ package controller
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -46,8 +46,8 @@ func (c *Core) checkApplied() {
 	case c.view.Epoch == r.epoch && c.view.Leader == c.self:
 		r.applied, r.began, r.takeOver = true, c.now, 0
 		c.forgetRemoved()
-		c.tell(TookOver, ids.Volume{}, c.self, fmt.Sprintf("took over under epoch %d, %s", r.epoch,
-			count(len(c.view.Volumes), "volume")))
+		c.tell(event.TookOver, ids.Volume{}, c.self, event.Args{Count: int64(len(c.view.Volumes)),
+			Epoch: uint64(r.epoch)})
 		c.adopt()
 	case c.view.Epoch >= r.epoch:
 		c.r = nil // another take-over has this epoch or a higher one
@@ -106,8 +106,7 @@ func (c *Core) endReign(why string) {
 // leader whose epoch is higher still (invariant 6).
 func (c *Core) refusedBy(n ids.Node, accepted peer.Epoch) {
 	c.known = max(c.known, accepted)
-	c.tell(Refused, ids.Volume{}, n, fmt.Sprintf("node %s knows epoch %d, this reign's is %d", c.nodeName(n), accepted,
-		c.r.epoch))
+	c.tell(event.EpochRefused, ids.Volume{}, n, event.Args{Epoch: uint64(accepted)})
 	c.endReign("a higher epoch is known")
 }
 

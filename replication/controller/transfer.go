@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -192,10 +193,10 @@ func (s *snapshots) endBase(k *capture, err error) {
 	case err == nil:
 		t.base = temporaryCut{k.cuts[0].ID, k.cuts[0].Settled}
 	case errors.Is(err, peer.ErrNoSpace) && s.byID[t.volume] != nil:
-		t.err = err.Error()
+		t.err = fault.Plain(err)
 		t.baseRoom.begin(s.now, poolsOf(s.byID[t.volume].InSync), 0)
 	default:
-		t.err = err.Error()
+		t.err = fault.Plain(err)
 		t.retry.later(s.now, transferMin, transferMax)
 	}
 	s.missing.soon()
@@ -327,7 +328,7 @@ func (s *snapshots) transferEnded(ev SnapshotBrought) {
 		return
 	}
 	if ev.Err != nil {
-		t.err, t.last = ev.Err.Error(), transfer{}
+		t.err, t.last = fault.Plain(ev.Err), transfer{}
 		if x.base == t.base.id && errors.Is(ev.Err, peer.ErrInvalid) { // the replica does not have the base any more
 			t.base = temporaryCut{}
 		}

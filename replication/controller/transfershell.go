@@ -2,10 +2,10 @@ package controller
 
 import (
 	"context"
-	"fmt"
 	"sync"
 
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	reader "github.com/pmsapp/pmsapp/replication/snapshot"
 )
@@ -91,7 +91,6 @@ func (r *Controller) whileOpen(m Mirror) (ctx context.Context, stop func()) {
 
 // tellBad writes an event about bytes that no node could read while a snapshot was sent.
 func (r *Controller) tellBad(e BringSnapshot, bad, first int64) {
-	r.tell(Tell{Kind: Unreadable, Volume: e.Snapshot.Volume, Node: e.To, Text: fmt.Sprintf("%d bytes of snapshot %s, "+
-		"the first at %d, cannot be read from any replica; this one got all else, and the volume itself is not "+
-		"affected", bad, e.Snapshot.Name, first)})
+	r.tell(event.Unreadable, e.Snapshot.Volume, e.To, event.Args{Case: event.WhileCopied, Snapshot: e.Snapshot.Name,
+		Bytes: bad, Offset: first})
 }

@@ -1,10 +1,10 @@
 package controller
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 )
@@ -243,7 +243,7 @@ func (c *Core) planRemoval(v *vol, j *judgement, p *plan) {
 			c.r.judge.by(d)
 			continue
 		}
-		e := expulsion{version: j.tv.Version, member: m, why: "it could not be fenced", kind: MembersRemoved}
+		e := expulsion{version: j.tv.Version, member: m, why: "it could not be fenced", kind: event.MembersRemoved}
 		if c.fencedPool(m) != nil { // only this volume's replica is not fenced
 			c.planExpulsion(v, e, p)
 			continue
@@ -267,10 +267,10 @@ func (c *Core) tellWaiting(vs []*vol) {
 	const few = 8
 	for i, v := range vs {
 		if i == few {
-			c.tell(VolumeWaits, ids.Volume{}, ids.Node{}, fmt.Sprintf("%d more volumes are not served: see status",
-				len(vs)-few))
+			c.tell(event.VolumeWaits, ids.Volume{}, ids.Node{}, event.Args{Case: event.More,
+				Count: int64(len(vs) - few)})
 			return
 		}
-		c.tell(VolumeWaits, v.id, ids.Node{}, fmt.Sprintf("volume %s is not served: %s", c.byID[v.id].Name, v.reason))
+		c.tell(event.VolumeWaits, v.id, ids.Node{}, event.Args{Why: v.reason})
 	}
 }

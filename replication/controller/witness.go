@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -64,7 +65,7 @@ func (c *Core) chooseForWitness(w *witness) {
 	switch {
 	case !to.IsZero():
 		w.step, w.until, w.to = witnessHandsOver, c.now+c.cfg.DrainTimeout, to
-		c.tell(HandingOver, ids.Volume{}, to, "this witness hands over to node "+c.nodeName(to))
+		c.tell(event.HandingOver, ids.Volume{}, to, event.Args{Case: event.ByWitness})
 		c.emit(TransferLeadership{To: to})
 	case isComplete || c.now >= w.until:
 		w.step, w.until = witnessRests, c.now+c.cfg.RetryMax

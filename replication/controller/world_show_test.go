@@ -102,7 +102,7 @@ func show(e Effect) string {
 	case Reply:
 		return fmt.Sprintf("reply %d: %v", e.Request, e.Err)
 	case Tell:
-		return fmt.Sprintf("tell %s: %s", e.Kind, e.Text)
+		return fmt.Sprintf("tell %s: %s", e.Kind, e.Text())
 	}
 	return fmt.Sprintf("%T", e)
 }

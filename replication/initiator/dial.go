@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 )
 
@@ -59,7 +60,7 @@ func dial(ctx context.Context, cfg Config, discovery bool) (*Session, error) {
 	defer cancel()
 	conn, err := cfg.Dial(lctx, "tcp", cfg.Portal)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", cfg.Portal, loginError(ctx, err, deadline, ErrConnect))
+		return nil, fault.At(cfg.Portal, loginError(ctx, err, deadline, ErrConnect))
 	}
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		tcp.SetNoDelay(true)
@@ -73,7 +74,7 @@ func dial(ctx context.Context, cfg Config, discovery bool) (*Session, error) {
 	}
 	if err != nil {
 		conn.Close()
-		return nil, fmt.Errorf("%s: %w", cfg.Portal, loginError(ctx, err, deadline, ErrPeerClosed))
+		return nil, fault.At(cfg.Portal, loginError(ctx, err, deadline, ErrPeerClosed))
 	}
 	conn.SetDeadline(time.Time{})
 	s.start()

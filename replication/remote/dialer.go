@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 
+	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/replication/initiator"
@@ -78,7 +79,7 @@ func (d *Dialer) OpenServer(ctx context.Context, node ids.Node, e peer.Epoch) (p
 func (d *Dialer) open(ctx context.Context, node ids.Node, by client) (peer.Session, error) {
 	portal, err := d.cfg.Portal(node)
 	if err != nil {
-		return nil, fmt.Errorf("node %s: %w: %w", node, ErrNode, err)
+		return nil, fault.At("node "+node.String(), fmt.Errorf("%w: %w", ErrNode, err))
 	}
 	leader, other := Secrets(d.cfg.Key)
 	timeouts := func() initiator.Timeouts {
@@ -102,7 +103,7 @@ func (d *Dialer) open(ctx context.Context, node ids.Node, by client) (peer.Sessi
 		},
 	})
 	if err != nil {
-		return nil, fmt.Errorf("node %s: %w", node, refusedEpoch(err, by.epoch))
+		return nil, fault.At("node "+node.String(), refusedEpoch(err, by.epoch))
 	}
 	for _, k := range loginKeys(d.cfg.Cluster, by) {
 		if v, _ := iscsi.Lookup(in.Keys(), k.Key); v != k.Value {

@@ -3,7 +3,6 @@ package snapshot
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -317,13 +316,4 @@ func (q *proving) lost(ctx context.Context, i int, x Kept, at block.Extent) {
 		}
 		q.Lost(y, at)
 	}
-}
-
-// String describes the result for the log.
-func (p Proved) String() string {
-	s := fmt.Sprintf("%d bytes were read; mended %d, unreadable %d, differing %d", p.Read, p.Mended, p.Lost, p.Differ)
-	if p.Open > 0 {
-		s += fmt.Sprintf("; %d cannot be read until a node is back that may have them", p.Open)
-	}
-	return s
 }

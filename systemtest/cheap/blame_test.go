@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/replication/controller"
+	"github.com/pmsapp/pmsapp/internal/event"
 )
 
 // blame knows which nodes have had a fault, and when. Only then may their replicas leave the in-sync sets. Its methods
@@ -57,8 +57,8 @@ func (b *blame) unexplained(events []api.Event) (out []api.Event) {
 			return !e.Time.Before(f.from) && (f.until.IsZero() || e.Time.Before(f.until)) &&
 				(e.Node == "" || slices.Contains(f.nodes, e.Node))
 		}
-		k := controller.Kind(e.Kind)
-		if (k == controller.MembersRemoved || k == controller.ResyncStarted) &&
+		k := event.Kind(e.Kind)
+		if (k == event.MembersRemoved || k == event.ResyncStarted) &&
 			!slices.ContainsFunc(b.faults, explains) {
 			out = append(out, e)
 		}
@@ -98,18 +98,18 @@ func TestBlame(t *testing.T) {
 	b.begin(began, "node1")
 	b.recovered(time.Now())
 	for _, c := range []struct {
-		kind  controller.Kind
+		kind  event.Kind
 		node  string
 		after time.Duration
 		want  int
 	}{
-		{controller.MembersRemoved, "node1", time.Second, 0},
-		{controller.MembersRemoved, "", time.Second, 0},
-		{controller.MembersRemoved, "node2", time.Second, 1},
-		{controller.ResyncStarted, "node2", time.Second, 1},
-		{controller.MembersRemoved, "node1", -time.Second, 1},
-		{controller.MembersRemoved, "", 2 * time.Hour, 1},
-		{controller.SnapshotTaken, "node2", time.Second, 0},
+		{event.MembersRemoved, "node1", time.Second, 0},
+		{event.MembersRemoved, "", time.Second, 0},
+		{event.MembersRemoved, "node2", time.Second, 1},
+		{event.ResyncStarted, "node2", time.Second, 1},
+		{event.MembersRemoved, "node1", -time.Second, 1},
+		{event.MembersRemoved, "", 2 * time.Hour, 1},
+		{event.SnapshotTaken, "node2", time.Second, 0},
 	} {
 		got := b.unexplained([]api.Event{{Kind: string(c.kind), Node: c.node, Time: began.Add(c.after)}})
 		if len(got) != c.want {

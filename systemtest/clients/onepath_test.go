@@ -143,7 +143,7 @@ func TestOnePath(t *testing.T) {
 	events, err := client.Events(ctx, 0, 1000)
 	must(t, err)
 	away := slices.DeleteFunc(events, func(e api.Event) bool {
-		return e.Kind != "volume-moved" || strings.Contains(e.Text, "the leader")
+		return e.Kind != "volume-moved" || program.Args(e).IsLeader
 	})
 	if len(away) != 1 {
 		t.Errorf("the volume is to leave the leader only before the guest starts: %+v", away)

@@ -403,7 +403,7 @@ func TestShutdown(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, e := range events { // the last node may have to join again, but without copying anything
-		if _, wrote, _ := strings.Cut(e.Text, "is in sync: "); e.Time.After(off) && wrote != "" && wrote[0] != '0' {
+		if e.Kind == "resync-done" && e.Time.After(off) && program.Args(e).Bytes > 0 {
 			t.Error(e.Text)
 		}
 	}

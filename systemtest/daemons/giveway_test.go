@@ -5,7 +5,6 @@ import (
 	"errors"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -78,7 +77,7 @@ func TestTrashGivesWay(t *testing.T) {
 	must(nil, local.Wait(ctx, "the event", local.Patience, func(ctx context.Context) (bool, error) {
 		events, err := cl.Events(ctx, 0, 500)
 		return slices.ContainsFunc(events, func(e api.Event) bool {
-			return e.Kind == "trash-gave-way" && e.Level == "warning" && strings.Contains(e.Text, "volume old was")
+			return e.Kind == "trash-gave-way" && e.Level == "warning" && program.Args(e).Volume == "old"
 		}), err
 	}))
 }

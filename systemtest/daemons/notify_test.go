@@ -213,7 +213,7 @@ func TestTold(t *testing.T) {
 	for _, e := range events {
 		if added < e.Index && e.Index <= until {
 			want++
-			command = command || e.Kind == "command" && strings.Contains(e.Text, "name hook")
+			command = command || e.Kind == "command" && strings.Contains(program.Args(e).Call, "name hook")
 		}
 	}
 	if !command {

@@ -122,8 +122,8 @@ func TestWhoMay(t *testing.T) {
 	_, err = c.WaitStatus(ctx, "the events", local.Patience, func(api.Status) bool {
 		events, err := admin.Events(ctx, 0, 1000)
 		return err == nil && slices.ContainsFunc(events, func(e api.Event) bool {
-			return e.Kind == "command" && strings.HasPrefix(e.Text, "user anna makes a volume") &&
-				strings.Contains(e.Text, "name v")
+			return e.Kind == "command" && program.Args(e).By == "user anna" &&
+				strings.HasPrefix(program.Args(e).Call, "POST /v1/volumes, name v")
 		})
 	})
 	must(t, err)

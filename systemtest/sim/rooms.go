@@ -3,11 +3,11 @@ package sim
 import (
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	simworld "github.com/pmsapp/pmsapp/internal/sim"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -126,14 +126,14 @@ func (r *controllerShell) noteDrop(p catalog.Body) {
 
 // checkYielded checks invariant 28: only snapshots that a schedule has made are deleted to free space.
 func (r *controllerShell) checkYielded(e controller.Tell) {
-	if e.Kind != controller.SnapshotYielded {
+	if e.Kind != event.SnapshotYielded {
 		return
 	}
 	c := r.n.c
 	c.stats["snapshots that were given up for room"]++
 	for name, by := range c.rooms.makers {
-		if by != catalog.BySchedule && slices.Contains(strings.Fields(e.Text), name) {
-			c.fail("invariant 28: %s, and it was made by %s", e.Text, by)
+		if by != catalog.BySchedule && e.Args.Snapshot == name {
+			c.fail("invariant 28: %s, and it was made by %s", e.Text(), by)
 		}
 	}
 }

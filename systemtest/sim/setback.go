@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/mirror"
@@ -164,14 +165,14 @@ func (c *Cluster) noteRescues() {
 // checkAlarm checks that a leader does not report lost writes in a run in which no member is put back within an epoch.
 // That covers the runs before the upgrade, in which the catalog does not record which replicas are ahead.
 func (c *Cluster) checkAlarm(e controller.Tell) {
-	if e.Kind == controller.VolumeStale && c.stats[statSetBack] == 0 {
-		c.fail("invariant 14: a false alarm: %s", e.Text)
+	if e.Kind == event.VolumeStale && c.stats[statSetBack] == 0 {
+		c.fail("invariant 14: a false alarm: %s", e.Text())
 	}
 }
 
 func (c *Cluster) checkRescued(v *catalog.Volume, p ids.Pool) {
 	vol, list, events := c.volIndex(v.ID), c.truth.view.Snapshots[v.ID], c.truth.state.Events
-	if len(list) == 0 || len(events) == 0 || events[len(events)-1].Kind != string(controller.VolumeStale) {
+	if len(list) == 0 || len(events) == 0 || events[len(events)-1].Kind != string(event.VolumeStale) {
 		c.fail("invariant 14: a replica of volume %d was rescued without a snapshot or an event", vol)
 		return
 	}

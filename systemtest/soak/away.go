@@ -4,11 +4,10 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"regexp"
-	"strconv"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/event"
 )
 
 const (
@@ -57,13 +56,11 @@ func (s *soak) away(ctx context.Context, st api.Status, back *time.Time) error {
 		events, err := c.Events(ctx, 0, 500)
 		copied, looked = 0, 0
 		for _, e := range events {
-			m := inSync.FindStringSubmatch(e.Text)
-			if m == nil || e.Node != n.Name || e.Time.Before(*back) {
+			if e.Kind != string(event.ResyncDone) || e.Arguments == nil || e.Node != n.Name || e.Time.Before(*back) {
 				continue
 			}
-			wrote, _ := strconv.ParseInt(m[1], 10, 64)
-			of, _ := strconv.ParseInt(m[2], 10, 64)
-			copied, looked = copied+wrote<<10, looked+of<<10
+			a := event.Decode(string(*e.Arguments))
+			copied, looked = copied+a.Bytes, looked+a.Total
 		}
 		return looked > 0, err
 	}); err != nil {
@@ -78,6 +75,3 @@ func (s *soak) away(ctx context.Context, st api.Status, back *time.Time) error {
 	}
 	return s.proved(ctx, false)
 }
-
-// inSync matches the event that says how much a resync has copied.
-var inSync = regexp.MustCompile(`is in sync: ([0-9]+) KiB written of ([0-9]+) in`)

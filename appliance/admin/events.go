@@ -1,0 +1,61 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/notify"
+
+	"github.com/pmsapp/pmsapp/appliance/events"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+)
+
+// Events implements api.Backend.
+func (b *Backend) Events(_ context.Context, after uint64, limit int) ([]api.Event, error) {
+	st := b.Cluster.State()
+	var out []api.Event
+	for _, e := range slices.Backward(st.Events) {
+		if e.Index <= after || len(out) >= limit {
+			break
+		}
+		out = append(out, shownEvent(st, e))
+	}
+	slices.Reverse(out)
+	return out, nil
+}
+
+// shownEvent converts an entry of the event log for the API.
+func shownEvent(st *catalog.State, entry catalog.Event) api.Event {
+	e := events.Facts(entry)
+	out := api.Event{Index: entry.Index, Time: entry.Time, Kind: entry.Kind, Level: notify.LevelOf(entry).String(),
+		Node: nodeName(st, e.Node), Text: events.Text(entry), Technical: e.IsTechnical()}
+	switch {
+	case !e.Volume.IsZero():
+		out.Volume = cmp.Or(events.VolumeName(st, e.Volume), e.Volume.String())
+		out.Subject = api.Subject{Type: "volume", Name: out.Volume, Node: out.Node}
+	case e.Args.Pool != "":
+		out.Subject = api.Subject{Type: "pool", Name: e.Args.Pool, Node: out.Node}
+	case !e.Node.IsZero():
+		out.Subject = api.Subject{Type: "node", Name: out.Node}
+	default:
+		out.Subject = api.Subject{Type: "cluster"}
+	}
+	if args := e.Args.Encode(); args != "{}" {
+		out.Arguments = new(json.RawMessage(args))
+	}
+	if v, ok := st.Volumes[e.Volume]; ok && event.RowOf(e.Kind).Remedy != nil {
+		e.Args.Volume = v.Name // it may have been renamed since
+		r := event.RowOf(e.Kind).Remedy(e.Args)
+		out.Remedy = &api.Remedy{Label: r.Label, Effect: r.Effect, Command: r.Command, Method: http.MethodPost,
+			Path: r.Path}
+		if r.Body != "" {
+			out.Remedy.Body = new(json.RawMessage(r.Body))
+		}
+	}
+	return out
+}

@@ -1,0 +1,81 @@
+package events
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Entry returns the entry of the event log for an event that happened at a certain time. Until the upgrade is finished
+// the entry has no arguments, and its text has the form from which older.go gets the few that code needs.
+func Entry(st *catalog.State, e event.Event, at time.Time) catalog.Event {
+	entry := catalog.EntryOf(e, st.KeepsEventArgs())
+	if entry.Args == "" {
+		entry.Text = olderText(e)
+	}
+	counted := ""
+	if a := e.Args; a.Times > 1 {
+		counted = fmt.Sprintf(" (%d times since %s)", a.Times, a.First.UTC().Format("2006-01-02 15:04:05 UTC"))
+	}
+	entry.Time, entry.Text = at, cut(entry.Text, catalog.MaxText-len(counted))+counted
+	return entry
+}
+
+// cut shortens a text to at most so many bytes, without splitting a character.
+func cut(text string, most int) string {
+	if len(text) <= most {
+		return text
+	}
+	return strings.ToValidUTF8(text[:most], "")
+}
+
+// Facts returns the event that an entry of the log stands for. If an older release has written the entry, most
+// arguments are missing.
+func Facts(entry catalog.Event) event.Event {
+	e := event.Event{Kind: event.Kind(entry.Kind), Volume: entry.Volume, Node: entry.Node}
+	if entry.Args == "" {
+		e.Args = olderArgs(entry)
+	} else {
+		e.Args = event.Decode(entry.Args)
+	}
+	return e
+}
+
+// Text returns what people read for an entry of the log.
+func Text(entry catalog.Event) string {
+	if entry.Args != "" && event.RowOf(event.Kind(entry.Kind)).IsFromCatalog {
+		return Facts(entry).Text()
+	}
+	return entry.Text
+}
+
+// VolumeName returns the name of a volume, or "" if it is not known. The catalog forgets a volume that is deleted for
+// good. Then the name is taken from the last event which says that it was deleted. The log keeps this event for longer
+// than the others about that volume, because it drops the oldest first.
+func VolumeName(st *catalog.State, id ids.Volume) string {
+	if name := listedName(st, id); name != "" {
+		return name
+	}
+	for _, e := range slices.Backward(st.Events) {
+		if k := event.Kind(e.Kind); e.Volume != id || k != event.VolumeDeleted && k != event.VolumePurged {
+			continue
+		}
+		if name := Facts(e).Args.Volume; name != "" {
+			return name
+		}
+	}
+	return ""
+}
+
+// listedName returns the name of a volume that the catalog has, also in the trash, or "".
+func listedName(st *catalog.State, id ids.Volume) string {
+	if v, ok := st.Volumes[id]; ok {
+		return v.Name
+	}
+	return st.Trash[id].Volume.Name
+}

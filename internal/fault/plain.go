@@ -1,0 +1,70 @@
+package fault
+
+import (
+	"context"
+	"io"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+// At returns an error that says where err happened, such as at an address. Plain leaves the place out.
+func At(place string, err error) error { return &located{place, err} }
+
+type located struct {
+	place string
+	err   error
+}
+
+func (e *located) Error() string { return e.place + ": " + e.err.Error() }
+func (e *located) Unwrap() error { return e.err }
+
+// Plain returns the message of an error in one line, shortened to what people need. It leaves out addresses, system
+// calls and the places of At, and puts the errors of connections into plain words.
+func Plain(err error) string {
+	if words := plainWords(err); words != "" {
+		return words
+	}
+	var wrapped []error
+	switch e := err.(type) {
+	case *located:
+		return Plain(e.err)
+	case *net.OpError:
+		return Plain(e.Err)
+	case *os.SyscallError:
+		return Plain(e.Err)
+	case *net.DNSError:
+		return e.Err
+	case interface{ Unwrap() error }:
+		wrapped = []error{e.Unwrap()}
+	case interface{ Unwrap() []error }:
+		wrapped = e.Unwrap()
+	}
+	message := err.Error()
+	for _, inner := range wrapped {
+		if inner == nil {
+			continue
+		}
+		whole := inner.Error()
+		if at := strings.LastIndex(message, whole); at >= 0 { // an error may wrap another one without quoting it
+			message = message[:at] + Plain(inner) + message[at+len(whole):]
+		}
+	}
+	return strings.Join(slices.Compact(strings.Split(message, "\n")), "; ")
+}
+
+// plainWords returns words for the errors of Go's packages that say little to people, and "" for all others.
+func plainWords(err error) string {
+	switch err {
+	case context.DeadlineExceeded, os.ErrDeadlineExceeded, syscall.ETIMEDOUT:
+		return "no answer in time"
+	case io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, syscall.ECONNRESET, syscall.EPIPE:
+		return "the connection was closed"
+	}
+	if e, ok := err.(*net.OpError); ok && e.Timeout() {
+		return "no answer in time"
+	}
+	return ""
+}

@@ -27,7 +27,7 @@ func TestLetIn(t *testing.T) {
 		var said strings.Builder
 		m := New(Config{EventLog: events.New(nil, catalog.Empty, slog.New(slog.NewTextHandler(&said, nil)))})
 		m.letIn(api.Caller{Name: c.by, Role: "admin"}, "console", c.role, c.err)
-		told := strings.Contains(said.String(), own+" has let console in as an admin") &&
+		told := strings.Contains(said.String(), " has let console in as an admin") &&
 			strings.Contains(said.String(), "event=admin-token-changed")
 		if told != c.told || !told && said.Len() > 0 {
 			t.Errorf("%+v: %s", c, &said)

@@ -14,7 +14,7 @@ import (
 
 // endpoint describes a call once, for the server and for Client. Q, B and A are the types of its query, its body and
 // its answer; Q and B are none if it has none. To add a call, describe it by one of the functions below, add it to
-// Server.table, and give Backend and Client a method for it.
+// Server.table, and give Backend and Client a method for it. If it changes something, add it to deedWords.
 type endpoint[Q, B, A any] struct {
 	row
 	do    func(context.Context, input[Q, B]) (A, error) // carries the call out on the node that answers it

@@ -60,9 +60,9 @@ func TestRecordedBefore(t *testing.T) {
 	if err := c.RemoveNode(t.Context(), "n9"); err == nil {
 		t.Fatal("there is no such node")
 	}
-	want := []string{"the admin token at once closes all volumes and stops all nodes (POST /v1/cluster/shutdown)",
-		"the admin token at once takes a node out of the cluster (DELETE /v1/nodes/n9)",
-		"the admin token takes a node out of the cluster (DELETE /v1/nodes/n9): this failed: no node \"n9\" " +
+	want := []string{"the admin token at once shut the cluster down (POST /v1/cluster/shutdown)",
+		"the admin token at once removed the node n9 (DELETE /v1/nodes/n9)",
+		"the admin token removed the node n9 (DELETE /v1/nodes/n9): this failed: no node \"n9\" " +
 			"(pmsapp node list)"}
 	if strings.Join(w.a.did, "\n") != strings.Join(want, "\n") {
 		t.Errorf("%q", w.a.did)

@@ -29,7 +29,7 @@ type row struct {
 	// path, "?prefix" in the query, "name" in the body. "*" stands for a call that concerns no volume, and that any
 	// plugin may make. "-" stands for a call that no plugin may make.
 	names string
-	does  string // what the call does, for the manual and the event log: "makes a volume"
+	does  string // what the call does, for the manual: "makes a volume"; the event log has deedWords
 }
 
 // where says which node answers a call.

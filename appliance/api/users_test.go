@@ -182,8 +182,8 @@ func TestPassedOn(t *testing.T) {
 	if _, err := w.client(t, w.bs.URL).ForceVolume(t.Context(), "v", Force{}); err != nil {
 		t.Fatal(err)
 	}
-	want := []string{"user anna makes a volume (POST /v1/volumes, name v, size 4096)",
-		"the admin token makes a volume (POST /v1/volumes, name w, size 4096)"}
+	want := []string{"user anna created the volume v (POST /v1/volumes, name v, size 4096)",
+		"the admin token created the volume w (POST /v1/volumes, name w, size 4096)"}
 	if !slices.Equal(w.a.did, want) || len(w.b.did) != 0 {
 		t.Errorf("%q, %q", w.a.did, w.b.did)
 	}

@@ -198,9 +198,10 @@ func (s *Server) recorded(c call) handler {
 		if c.mayEndMajority() {
 			return s.recordedBefore(ctx, c, r, request, body)
 		}
+		did := c.deed(r, body, s.volumeNames(ctx)) // afterwards the volume may be gone
 		answer, err := c.do(ctx, r, request, body)
 		if err == nil && finished(answer) && s.told.first(request, asked) {
-			s.backend.Record(CallerOf(ctx), c.description(r, body))
+			s.backend.Record(CallerOf(ctx), did)
 		}
 		return answer, err
 	}
@@ -216,7 +217,7 @@ func (c call) mayEndMajority() bool {
 // entry that says so.
 func (s *Server) recordedBefore(ctx context.Context, c call, r *http.Request, request string, body []byte) (any,
 	error) {
-	who, did := CallerOf(ctx), c.description(r, body)
+	who, did := CallerOf(ctx), c.deed(r, body, s.volumeNames(ctx))
 	if s.told.first(request, Asked(ctx)) {
 		s.backend.RecordNow(ctx, who, did)
 	}
@@ -233,37 +234,6 @@ func (s *Server) recordedBefore(ctx context.Context, c call, r *http.Request, re
 func finished(answer any) bool {
 	b, err := json.Marshal(answer)
 	return err != nil || !bytes.Contains(b, []byte(`"done":false`))
-}
-
-// loggedKeys returns the keys of bodies that the event log may show. None of them ever has a secret as its value.
-func loggedKeys() []string {
-	return []string{"name", "user", "volume", "host", "node", "path", "pool", "replica", "by", "instead", "to", "size",
-		"role", "client", "clients", "delete", "delete_for_good", "lock_days", "addresses", "read_only",
-		"quota", "hosts", "over_subscription", "from_file", "trash"}
-}
-
-// Deed is what the event log keeps of a call. It has no secrets.
-type Deed struct {
-	Did  string // what the call did, for people
-	Call string // "POST /v1/volumes, name vm1"
-	Err  error  // why a call has failed that was recorded before it was carried out
-}
-
-// description returns what the event log keeps of a call.
-func (c call) description(r *http.Request, body []byte) Deed {
-	fields := map[string]any{}
-	_ = json.Unmarshal(body, &fields) // a body that is not JSON adds nothing to the text
-	text := r.Method + " " + r.URL.Path
-	for key, value := range fields {
-		fields[strings.ToLower(key)] = value
-	}
-	for _, key := range loggedKeys() {
-		if v, ok := fields[key]; ok && v != "" && v != nil {
-			b, _ := json.Marshal(v)
-			text += fmt.Sprintf(", %s %.200s", key, strings.Trim(string(b), `"`))
-		}
-	}
-	return Deed{Did: c.does, Call: text}
 }
 
 // forStrangers reports whether a request is for a call that needs no token.

@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -14,14 +15,16 @@ type eventCmds struct {
 }
 
 type eventListCmd struct {
-	After uint64 `help:"Only events after this index." default:"0"`
-	Limit int    `help:"At most so many." default:"100"`
-	Level string `help:"Only events that matter at least so much: info, warning or critical." enum:",info,warning,critical" default:"" placeholder:"LEVEL"`
+	After uint64   `help:"Only events after this index." default:"0"`
+	Limit int      `help:"At most so many." default:"100"`
+	Level string   `help:"Only events that matter at least so much: info, warning or critical." enum:",info,warning,critical" default:"" placeholder:"LEVEL"`
+	Kind  []string `help:"Only events of these kinds." placeholder:"KIND"`
+	All   bool     `help:"Also the technical events, which only engineers need. With --json or --kind they are always there."`
 }
 
 func (cmd eventListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
-		events, err := c.EventsFrom(e.ctx, cmd.After, cmd.Limit, cmd.Level)
+		events, err := cmd.list(e, c)
 		if err != nil {
 			return err
 		}
@@ -32,4 +35,22 @@ func (cmd eventListCmd) Run(e *env) error {
 			}
 		})
 	})
+}
+
+// wholeLog is more events than the log keeps.
+const wholeLog = 10_000
+
+// list returns the events that the command asks for. The limit counts those that are shown.
+func (cmd eventListCmd) list(e *env, c *api.Client) ([]api.Event, error) {
+	if len(cmd.Kind) == 0 && (cmd.All || e.JSON) || cmd.Limit < 0 {
+		return c.EventsFrom(e.ctx, cmd.After, cmd.Limit, cmd.Level)
+	}
+	all, err := c.EventsFrom(e.ctx, cmd.After, wholeLog, cmd.Level)
+	all = slices.DeleteFunc(all, func(v api.Event) bool {
+		if len(cmd.Kind) > 0 {
+			return !slices.Contains(cmd.Kind, v.Kind)
+		}
+		return v.Technical
+	})
+	return all[max(len(all)-cmd.Limit, 0):], err
 }

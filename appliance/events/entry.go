@@ -79,3 +79,13 @@ func listedName(st *catalog.State, id ids.Volume) string {
 	}
 	return st.Trash[id].Volume.Name
 }
+
+// poolOf returns the path of the pool in which a node has its replica of a volume, or "".
+func poolOf(st *catalog.State, v ids.Volume, n ids.Node) string {
+	for _, p := range st.Nodes[n].Pools {
+		if slices.Contains(st.Volumes[v].Replicas, catalog.Place{Node: n, Pool: p.ID}) {
+			return p.Path
+		}
+	}
+	return ""
+}

@@ -37,8 +37,8 @@ func New(record func(context.Context, []catalog.Event) error, state func() *cata
 	return &Log{record: record, state: state, log: log, wake: make(chan struct{}, 1)}
 }
 
-// Add adds an event, and never blocks. If the arguments lack the name of its volume or its node, they get it here. The
-// node's log also gets the whole error.
+// Add adds an event, and never blocks. If the arguments lack the name of its volume, its node or its pool, they get it
+// here. The node's log also gets the whole error.
 func (l *Log) Add(e event.Event) {
 	now, st := time.Now(), l.state()
 	args := []any{"event", string(e.Kind)}
@@ -50,6 +50,7 @@ func (l *Log) Add(e event.Event) {
 		args = append(args, "volume", e.Volume.String())
 		e.Args.Volume = cmp.Or(e.Args.Volume, listedName(st, e.Volume), e.Volume.String())
 	}
+	e.Args.Pool = cmp.Or(e.Args.Pool, poolOf(st, e.Volume, e.Node))
 	if e.Args.Call != "" {
 		args = append(args, "call", e.Args.Call)
 	}

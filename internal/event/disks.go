@@ -16,12 +16,13 @@ func diskRows() []Row {
 			switch a.Case {
 			case Slow:
 				return fmt.Sprintf("the disk of volume %s on node %s is far slower than the others': its replicas "+
-					"leave, and are on probation for %v", a.Volume, a.Node, span(a.Wait))
+					"are not used for %v", a.Volume, a.Node, span(a.Wait))
 			case NotMended:
 				return fmt.Sprintf("%s are bad, and the disk does not take what they should be", a.extent()) +
 					after(": ", a.Error)
 			}
-			return fmt.Sprintf("the disk failed at byte %d", a.Offset) + after(": ", a.Error)
+			return "the disk" + after(" of pool ", a.Pool) + " on node " + a.Node + " has failed, and volume " +
+				a.Volume + " has a replica there"
 		},
 	}, {
 		Kind: Mended, Level: Warning,

@@ -13,7 +13,7 @@ func hostRows() []Row {
 			case More:
 				return fmt.Sprintf("%d more volumes are not served: see status", a.Count)
 			case Ended:
-				return fmt.Sprintf("its mirror ended: %s", a.Error) + when(a.Count > 0,
+				return fmt.Sprintf("volume %s is not served for a moment: %s", a.Volume, a.Error) + when(a.Count > 0,
 					fmt.Sprintf("; it is the %dth time in %v, and it is tried again in %v", a.Count, span(a.Seconds),
 						span(a.Wait)))
 			}
@@ -25,9 +25,9 @@ func hostRows() []Row {
 		Advice: "If I/O goes on waiting, look at the nodes.",
 		Text: func(a Args) string {
 			if a.Case == Ended {
-				return "hosts can use this volume again"
+				return "hosts can use volume " + a.Volume + " again"
 			}
-			return fmt.Sprintf("hosts wait for this volume: %s", a.Why)
+			return fmt.Sprintf("hosts wait for volume %s: %s", a.Volume, a.Why)
 		},
 	}, {
 		Kind: NoLeader, Level: Critical,
@@ -41,8 +41,8 @@ func hostRows() []Row {
 		Means:  "A volume with durability `memory` may have lost writes.",
 		Advice: "Look for errors in the guests.",
 		Text: func(a Args) string {
-			return fmt.Sprintf("no replica of volume %s has the incarnation under which it acknowledged from "+
-				"memory: what was not flushed may be lost", a.Volume)
+			return fmt.Sprintf("all replicas of volume %s have restarted or failed to flush: writes that were only "+
+				"in memory may be lost", a.Volume)
 		},
 	}, {
 		Kind: VolumeStale, Level: Critical,
@@ -86,8 +86,8 @@ func hostRows() []Row {
 				if a.Snapshot != "" {
 					how = "pmsapp snapshot delete " + a.Volume + " " + a.Snapshot
 				}
-				return fmt.Sprintf("the pool of node %s is full, and snapshots that are not given up by themselves "+
-					"hold some of its space: %s (%s)", a.Node, a.holders(), how)
+				return fmt.Sprintf("the pool of node %s is full, and these snapshots use space: %s (%s)", a.Node,
+					a.holders(), how)
 			}
 			return "a write found no space in the pool, and the host was told. Nothing is lost; add a pool, or " +
 				"purge volumes or delete snapshots"

@@ -9,10 +9,10 @@ func nodeRows() []Row {
 		Means:  "Another node leads now.",
 		Advice: "If nobody asked for that, look at the former leader.",
 		Text: func(a Args) string {
-			return fmt.Sprintf("the leader has taken over %s (epoch %d)", count(a.Count, "volume"), a.Epoch)
+			return fmt.Sprintf("node %s leads now, and has taken over %s", a.Node, count(a.Count, "volume"))
 		},
 	}, {
-		Kind: NodeFenced, Level: Info,
+		Kind: NodeFenced, Level: Info, IsTechnical: true,
 		Means: "A node obeys the new leader now, and refuses commands of former leaders.",
 		Text: func(a Args) string {
 			return fmt.Sprintf("node %s obeys the new leader (epoch %d)", a.Node, a.Epoch)
@@ -23,7 +23,7 @@ func nodeRows() []Row {
 		Advice: "Look at the node and its network.",
 		Text: func(a Args) string {
 			if a.Case == Ended {
-				return fmt.Sprintf("the session with node %s is lost: %s", a.Node, a.Error)
+				return fmt.Sprintf("the connection to node %s is lost: %s", a.Node, a.Error)
 			}
 			return fmt.Sprintf("node %s cannot be reached: %s", a.Node, a.Error)
 		},
@@ -32,9 +32,9 @@ func nodeRows() []Row {
 		Means: "The leader hands over to another node.",
 		Text: func(a Args) string {
 			if a.Case == ByWitness {
-				return fmt.Sprintf("this witness hands over to node %s", a.Node)
+				return fmt.Sprintf("the witness hands over to node %s", a.Node)
 			}
-			return fmt.Sprintf("handing over to node %s", a.Node)
+			return fmt.Sprintf("the leader hands over to node %s", a.Node)
 		},
 	}, {
 		Kind: LeaderBeside, Level: Info,
@@ -75,7 +75,7 @@ func nodeRows() []Row {
 			return fmt.Sprintf("node %s neither leads nor serves volumes while its network drops large packets", a.Node)
 		},
 	}, {
-		Kind: EpochRefused, Level: Info,
+		Kind: EpochRefused, Level: Info, IsTechnical: true,
 		Means:  "A node knows a newer leader, so this one takes over again.",
 		Advice: "Nothing, unless it happens often.",
 		Text: func(a Args) string {
@@ -99,25 +99,19 @@ func nodeRows() []Row {
 		Means:  "A machine has joined, and has the cluster's keys.",
 		Advice: "If the machine is not yours, see below.",
 		Text: func(a Args) string {
-			at := when(a.Address != "", ", at "+a.Address+",")
-			return fmt.Sprintf("a machine that calls itself %q%s has joined with join token %s, and has the "+
-				"cluster's keys now; if it is none of yours, take it out (pmsapp node token --end %s, or pmsapp "+
-				"node remove once it is a node), and then change the keys (pmsapp cluster rekey)", a.Node, at, a.Name,
-				a.Name)
+			return a.Node + when(a.Address != "", " ("+a.Address+")") + " has joined, with the join token " + a.Name
 		},
 	}, {
 		Kind: KeysChanged, Level: Info, IsFromCatalog: true,
 		Means: "All nodes have new keys. The old keys are not accepted any more.",
 		Text: func(Args) string {
-			return "all nodes have new keys; the former ones, which removed nodes and old disks have, open nothing " +
-				"any more"
+			return "all nodes have new keys; those on removed nodes and old disks are not accepted any more"
 		},
 	}, {
 		Kind: UpgradeFinished, Level: Info,
 		Means: "No node can go back to the former release.",
 		Text: func(Args) string {
-			return "the upgrade is finished: the cluster writes what the release before does not know, and no node " +
-				"can go back to it"
+			return "the upgrade is finished: no node can go back to the former release"
 		},
 	}, {
 		Kind: LeftOut, Level: Warning,

@@ -1,6 +1,9 @@
 package event
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // replicaRows has the section "Replicas".
 func replicaRows() []Row {
@@ -10,30 +13,33 @@ func replicaRows() []Row {
 		Text: func(a Args) string {
 			switch a.Case {
 			case Full:
-				return fmt.Sprintf("full resync of volume %s to an empty replica on node %s: %s%s", a.Volume, a.Node,
+				return fmt.Sprintf("all of volume %s is being copied to an empty replica on node %s: %s%s", a.Volume,
+					a.Node,
 					a.Why, a.losses())
 			case FromSource:
-				return fmt.Sprintf("resync of volume %s to a replica on node %s that begins as the snapshot of "+
-					"which it is a clone: %s%s", a.Volume, a.Node, a.Why, a.losses())
+				return fmt.Sprintf("what the clone %s has written is being copied to a new replica on node %s: %s%s",
+					a.Volume, a.Node, a.Why, a.losses())
 			}
-			return fmt.Sprintf("resync of volume %s to node %s", a.Volume, a.Node)
+			return fmt.Sprintf("volume %s is being copied to node %s", a.Volume, a.Node)
 		},
 	}, {
 		Kind: ResyncDone, Level: Info,
 		Means: "Copying to a replica has ended, and it is in sync.",
 		Text: func(a Args) string {
-			return fmt.Sprintf("the replica on node %s is in sync", a.Node) + when(a.Total > 0,
+			return fmt.Sprintf("the replica of volume %s on node %s is in sync", a.Volume, a.Node) + when(a.Total > 0,
 				fmt.Sprintf(": %d KiB written of %d in %.1f s", a.Bytes>>10, a.Total>>10, a.Seconds))
 		},
 	}, {
-		Kind: MemberAdded, Level: Info,
+		Kind: MemberAdded, Level: Info, IsTechnical: true,
 		Means: "A replica has joined the in-sync set: it has all acknowledged writes.",
 		Text:  func(Args) string { return "the replica is in sync" },
 	}, {
 		Kind: ResyncFailed, Level: Warning,
 		Means:  "Copying to a replica failed, and is tried again.",
 		Advice: "The text says why; see below.",
-		Text:   func(a Args) string { return fmt.Sprintf("the resync to node %s ended: %s", a.Node, a.Error) },
+		Text: func(a Args) string {
+			return fmt.Sprintf("copying volume %s to node %s has failed: %s", a.Volume, a.Node, a.Error)
+		},
 		Remedy: func(a Args) Remedy {
 			return Remedy{Label: "Try again now", Effect: "The resync begins without waiting for its pause.",
 				Command: "pmsapp volume resync " + a.Volume, Path: "/v1/volumes/" + a.Volume + "/resync"}
@@ -49,10 +55,10 @@ func replicaRows() []Row {
 		Kind: ReplicaRemoved, Level: Info,
 		Means: "A volume has one replica less.",
 		Text: func(a Args) string {
-			return fmt.Sprintf("the replica of volume %s on node %s is none any more%s", a.Volume, a.Node, a.losses())
+			return fmt.Sprintf("the replica of volume %s on node %s was removed%s", a.Volume, a.Node, a.losses())
 		},
 	}, {
-		Kind: ReplicaDeleted, Level: Info,
+		Kind: ReplicaDeleted, Level: Info, IsTechnical: true,
 		Means: "A node has deleted the data of a former replica.",
 		Text: func(a Args) string {
 			switch a.Case {
@@ -66,10 +72,10 @@ func replicaRows() []Row {
 			return fmt.Sprintf("what was left of volume %s on node %s is deleted", a.Volume, a.Node)
 		},
 	}, {
-		Kind: ReplicaLeaves, Level: Info,
+		Kind: ReplicaLeaves, Level: Info, IsTechnical: true,
 		Means: "A replica is being removed from its volume.",
 		Text: func(a Args) string {
-			return fmt.Sprintf("the replica of volume %s on node %s is to leave", a.Volume, a.Node)
+			return fmt.Sprintf("the replica of volume %s on node %s is being removed", a.Volume, a.Node)
 		},
 	}, {
 		Kind: ReplicaLost, Level: Warning,
@@ -110,7 +116,7 @@ func replicaRows() []Row {
 		Advice: "See below.",
 		Text: func(a Args) string {
 			if a.Case == Reverted {
-				return fmt.Sprintf("pool %s of node %s has lost epoch %d: it was reverted", a.Pool, a.Node, a.Epoch)
+				return "a disk of node " + a.Node + " was reverted to an earlier state, so its replicas are checked"
 			}
 			return expelledText(a)
 		},
@@ -125,7 +131,7 @@ func replicaRows() []Row {
 		Advice: "Nothing, unless its disk failed.",
 		Text:   expelledText,
 	}, {
-		Kind: Reconciling, Level: Info,
+		Kind: Reconciling, Level: Info, IsTechnical: true,
 		Means: "After a crash, replicas are compared where hosts wrote last, and made equal.",
 		Text: func(a Args) string {
 			switch a.Case {
@@ -148,14 +154,13 @@ func replicaRows() []Row {
 }
 
 func expelledText(a Args) string {
-	return fmt.Sprintf("the volume goes on without its replica on node %s, which gets what it misses later: %s",
-		a.Node, a.Why)
+	return fmt.Sprintf("volume %s goes on without its replica on node %s, which gets what it misses later: %s",
+		a.Volume,
+		a.Node, cmp.Or(a.Why, a.Error, "it has failed"))
 }
 
 func removedText(a Args) string {
 	switch {
-	case a.Case == Failed:
-		return "the replica left the in-sync set" + after(": ", a.Error)
 	case a.Case != Pools:
 		return expelledText(a)
 	case a.Others > 0:

@@ -13,7 +13,7 @@ func volumeRows() []Row {
 		Kind: VolumeCreated, Level: Info,
 		Means: "There is a new volume.",
 		Text: func(a Args) string {
-			return fmt.Sprintf("volume %s%s with %s", a.Volume, a.origin(), count(a.Count, "replica"))
+			return fmt.Sprintf("volume %s%s was created with %s", a.Volume, a.origin(), count(a.Count, "replica"))
 		},
 	}, {
 		Kind: VolumeDeleted, Level: Info,
@@ -34,7 +34,7 @@ func volumeRows() []Row {
 	}, {
 		Kind: VolumeGrown, Level: Info,
 		Means: "A volume is larger now.",
-		Text:  func(a Args) string { return fmt.Sprintf("volume %s has %d bytes", a.Volume, a.Bytes) },
+		Text:  func(a Args) string { return fmt.Sprintf("volume %s has grown to %s", a.Volume, say.FewBytes(a.Bytes)) },
 	}, {
 		Kind: VolumeFlattened, Level: Info,
 		Means: "A clone has all its data itself, and needs its snapshot no more.",
@@ -42,7 +42,7 @@ func volumeRows() []Row {
 			return fmt.Sprintf("volume %s%s has all its data itself now", a.Volume, a.origin())
 		},
 	}, {
-		Kind: VolumeServed, Level: Info,
+		Kind: VolumeServed, Level: Info, IsTechnical: true,
 		Means: "A leader has begun to serve a volume to hosts.",
 		Text:  func(a Args) string { return fmt.Sprintf("the leader serves %s", count(a.Count, "volume")) },
 	}, {
@@ -51,13 +51,13 @@ func volumeRows() []Row {
 		Advice: "If you have chosen another one, the text says why.",
 		Text: func(a Args) string {
 			return fmt.Sprintf("volume %s is served by node %s", a.Volume, a.Node) + when(a.IsLeader, ", the leader") +
-				when(a.Why != "", "; an admin wants node "+a.To+", but "+a.Why)
+				when(a.Why != "", "; node "+a.To+" was chosen, but "+a.Why)
 		},
 	}, {
 		Kind: VolumeRenamed, Level: Info,
 		Means:  "A volume has a new name, and a new target.",
 		Advice: "Log hosts in to the new target.",
-		Text:   func(a Args) string { return fmt.Sprintf("volume %s is named %s now", a.From, a.Volume) },
+		Text:   func(a Args) string { return fmt.Sprintf("volume %s was renamed to %s", a.From, a.Volume) },
 	}, {
 		Kind: VolumeRestored, Level: Info,
 		Means: "A deleted or unknown volume came back.",
@@ -89,9 +89,9 @@ func volumeRows() []Row {
 		Means: "There is a new snapshot.",
 		Text: func(a Args) string {
 			if a.Count > 1 {
-				return fmt.Sprintf("snapshot %s of %s", a.Snapshot, count(a.Count, "volume"))
+				return fmt.Sprintf("snapshot %s of %s was made", a.Snapshot, count(a.Count, "volume"))
 			}
-			return fmt.Sprintf("snapshot %s of volume %s", a.Snapshot, a.Volume)
+			return fmt.Sprintf("snapshot %s of volume %s was made", a.Snapshot, a.Volume)
 		},
 	}, {
 		Kind: SnapshotDropped, Level: Info,
@@ -101,7 +101,7 @@ func volumeRows() []Row {
 				return fmt.Sprintf("schedule %s has deleted %d snapshots that its rules do not keep; the oldest was "+
 					"of %s", a.Name, a.Count, a.Since.UTC().Format("2006-01-02 15:04 MST"))
 			}
-			return fmt.Sprintf("snapshot %s of volume %s is deleted", a.Snapshot, a.Volume)
+			return fmt.Sprintf("snapshot %s of volume %s was deleted", a.Snapshot, a.Volume)
 		},
 	}, {
 		Kind: TrashGaveWay, Level: Warning,
@@ -112,7 +112,7 @@ func volumeRows() []Row {
 				"time, which frees %s", a.Pool, a.Node, a.Volume, say.Bytes(a.Bytes))
 		},
 	}, {
-		Kind: SnapshotYielded, Level: Info,
+		Kind: SnapshotYielded, Level: Warning,
 		Means:  "A scheduled snapshot was deleted because space was needed.",
 		Advice: "Make room, or keep fewer.",
 		Text: func(a Args) string {
@@ -120,8 +120,8 @@ func volumeRows() []Row {
 			if a.Case == BySchedule {
 				made = "made by a schedule"
 			}
-			return fmt.Sprintf("snapshot %s of volume %s, %s, is given up: the pool of node %s needs the room for "+
-				"what hosts write", a.Snapshot, a.Volume, made, a.Node)
+			return fmt.Sprintf("snapshot %s of volume %s, %s, was deleted, because a pool of node %s needs the "+
+				"space for what hosts write", a.Snapshot, a.Volume, made, a.Node)
 		},
 	}, {
 		Kind: GoingBack, Level: Warning,
@@ -129,10 +129,10 @@ func volumeRows() []Row {
 		Advice: "The text says what it waits for; see below.",
 		Text: func(a Args) string {
 			if a.Case == InSnapshot {
-				return fmt.Sprintf("some of snapshot %s cannot be read on any node: the volume goes back to what it "+
-					"was before, %s", a.Snapshot, a.To)
+				return fmt.Sprintf("some of snapshot %s cannot be read on any node: the volume returns to its state "+
+					"before the restore, snapshot %s", a.Snapshot, a.To)
 			}
-			return fmt.Sprintf("the volume cannot go on going back to its snapshot, and tries again: %s", a.Error)
+			return fmt.Sprintf("the restore of volume %s cannot go on, and is tried again: %s", a.Volume, a.Error)
 		},
 	}, {
 		Kind: FilesRestored, Level: Info,
@@ -155,7 +155,10 @@ func volumeRows() []Row {
 	}, {
 		Kind: WentBack, Level: Info,
 		Means: "A volume was restored to a snapshot, and is served.",
-		Text:  func(a Args) string { return fmt.Sprintf("the volume is what it was at snapshot %s", a.Snapshot) },
+		Text: func(a Args) string {
+			return fmt.Sprintf("volume %s was restored to snapshot %s", a.Volume,
+				a.Snapshot)
+		},
 	}, {
 		Kind: LocksFreed, Level: Info,
 		Means: "An admin freed the locks of a client.",

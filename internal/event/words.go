@@ -1,11 +1,14 @@
 package event
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/say"
 )
 
 // when returns the text if the condition holds, and otherwise "".
@@ -84,4 +87,18 @@ func (a Args) Commands(volume string) (all []string) {
 		all = append(all, x.Command(volume))
 	}
 	return all
+}
+
+// who names the caller for people. By is the name that nodes give a caller among themselves (api.Caller).
+func (a Args) who() string {
+	if name, isUser := strings.CutPrefix(a.By, "user "); isUser {
+		return name
+	}
+	if node, isNode := strings.CutPrefix(a.By, "the token of node "); isNode {
+		return "The command line on " + node
+	}
+	if a.IsProgram {
+		return "The " + a.By
+	}
+	return say.Capital(cmp.Or(a.By, "somebody"))
 }

@@ -129,7 +129,7 @@ func TestWhoMay(t *testing.T) {
 	must(t, err)
 	events, err := admin.Events(ctx, 0, 1000)
 	must(t, err)
-	if b, _ := json.Marshal(events); !bytes.Contains(b, []byte("user anna makes a volume (POST /v1/volumes, name v")) ||
+	if b, _ := json.Marshal(events); !bytes.Contains(b, []byte("anna created the volume v")) ||
 		bytes.Contains(b, []byte("battery")) {
 		t.Errorf("%s", b)
 	}

@@ -144,7 +144,8 @@ func TestOlderLeader(t *testing.T) {
 		for _, times := range []string{"once", "twice", "again"} { // updates do not change the events
 			l.says("/v1/status", strings.Replace(oldStatus, `"nodes":`, `"alerts":[{"kind":"x","text":"said `+times+
 				`"}],"nodes":`, 1))
-			b.until("each event, and alike ones once", `document.body.innerText.includes(%q) && `+both, "Said "+times+".")
+			b.until("each event, and alike ones once",
+				`document.body.innerText.includes(%q) && `+both, "Said "+times+".")
 		}
 		for _, view := range []string{"Volumes", "Shares", "Hosts", "Events", "Tasks", "Settings", "Nodes and pools"} {
 			b.press(view)
@@ -199,6 +200,20 @@ func TestOlderLeader(t *testing.T) {
 		})()`)
 		b.until("that one", `document.querySelectorAll('main tbody tr').length === 1 &&
 			document.querySelector('main tbody').innerText.includes('vm7')`)
+	})
+
+	part("technical events", func(b *browser) {
+		l.says("/v1/events", `[{"index":1,"time":"2026-11-01T10:00:00Z","kind":"node-fenced","technical":true,
+				"text":"n1 obeys"},{"index":2,"time":"2026-11-01T10:00:01Z","kind":"command",
+					"text":"anna cloned a to b",
+				"arguments":{"by":"user anna","did":"cloned a to b","call":"POST /v1/clones"}}]`)
+		b.do("opening the events", chromedp.Navigate(s.URL+"/#/events"))
+		b.until("no technical event", `document.body.innerText.includes('anna cloned') &&
+			!document.body.innerText.includes('n1 obeys')`)
+		b.do("asking for them", chromedp.Click("#technical"))
+		b.sees("n1 obeys")
+		b.do("opening the tasks", chromedp.Navigate(s.URL+"/#/tasks"))
+		b.sees("POST /v1/clones")
 	})
 
 	part("who is connected", func(b *browser) {
@@ -311,7 +326,8 @@ func TestOlderLeader(t *testing.T) {
 		if text := b.text(); strings.Contains(text, "empty") || strings.Contains(text, "Remove") {
 			b.t.Error("the disk seems to be free: ", text)
 		}
-		l.says("/v1/trash", `[{"id":"t1","name":"old","size":4096,"seconds_left":60,"replicas":[{"node":"n1","pool":"/srv/a"}]}]`)
+		l.says("/v1/trash",
+			`[{"id":"t1","name":"old","size":4096,"seconds_left":60,"replicas":[{"node":"n1","pool":"/srv/a"}]}]`)
 		moved := strings.Replace(draining, `{"node":"n1","pool":"/srv/a"`, `{"node":"n3","pool":"/srv/a"`, 1)
 		l.says("/v1/status", moved)
 		b.sees("empty except for the trash: old")

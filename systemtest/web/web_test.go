@@ -123,7 +123,8 @@ func TestPage(t *testing.T) {
 		}
 		if view == "Nodes and pools" {
 			b.until("files to keep", `document.querySelectorAll('main a[download]').length === 2`)
-			b.do("getting them", chromedp.Evaluate[chromedp.Void](`Promise.all([...document.querySelectorAll('main a[download]')]
+			b.do("getting them",
+				chromedp.Evaluate[chromedp.Void](`Promise.all([...document.querySelectorAll('main a[download]')]
 				.map(a => fetch(a.href).then(r => { if (!r.ok) throw a.href })))`, chromedp.EvalAwaitPromise))
 		}
 	}
@@ -177,7 +178,7 @@ func TestPage(t *testing.T) {
 	b.press("Start the test")
 	b.sees(" is the new leader. It served all volumes after ")
 	b.press("Tasks")
-	b.sees("the admin token", "makes a volume larger")
+	b.sees("the admin token", "resized ")
 	b.look("tasks")
 	b.press("Pause resyncs…")
 	b.press("Pause resyncs")

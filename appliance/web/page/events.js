@@ -1,19 +1,7 @@
 import { h } from './dom.js'
-import { found, want } from './store.js'
-import { ago, bytes, time } from './format.js'
+import { found, redraw, want } from './store.js'
+import { ago, time } from './format.js'
 import { table } from './parts.js'
-
-/** command matches the text of a command. It begins with the name of who gave it (api.Caller). */
-const command = /^(user \S+|token \S+|the admin token|the token of node \S+|somebody at \S+) (.*?)(?: \((.*?)\))?(?:: this failed: (.*))?$/
-
-/**
- * told splits the text of a command, such as "user anna makes a volume (POST /v1/volumes, name vm1)", into who, what,
- * call and, if the command has failed, the reason.
- */
-export function told(text) {
-  const m = command.exec(text)
-  return m ? [m[1], m[2], m[3]?.replace(/\bsize (\d+)/, (_, n) => `size ${bytes(Number(n))}`), m[4]] : ['', text, '']
-}
 
 /** names tells whether a text contains a name as a whole word: a text about vm10 does not name vm1. */
 export const names = (text, name) => (text.match(/[a-z0-9]([\w.-]*\w)?/gi) ?? []).includes(name)
@@ -50,15 +38,10 @@ function alike(list) {
  */
 export const says = e => e.kind === 'warning-over' ? `this warning is over: ${e.text}` : e.text
 
-/**
- * what shows the text of an event. For a command, it shows the call below that. In brief, it first names the volume or
- * node if the text does not.
- */
+/** what shows the text of an event. In brief, it first names the volume or node if the text does not. */
 function what(e, brief) {
-  const [who, does, call, why] = e.kind === 'command' ? told(e.text) : ['', says(e), '']
-  const of = brief && [e.volume, e.node].find(name => name && !names(does, name))
-  return [[of && `${of}: `, who && `${who} `, does, why && `: this failed: ${why}`, e.others ? ` (and ${e.others} similar ${e.others === 1 ? 'event' : 'events'})` : ''].filter(Boolean).join(''),
-    call && !of ? h('div', { class: 'hint' }, call) : '']
+  const text = says(e), of = brief && [e.volume, e.node].find(name => name && !names(text, name))
+  return [of && `${of}: `, text, e.others && ` (and ${e.others} similar event${e.others > 1 ? 's' : ''})`].filter(Boolean).join('')
 }
 
 /**
@@ -74,6 +57,12 @@ export function eventList(list, brief) {
       ...brief ? ['', ''] : [[e.node, e.volume].filter(Boolean).join(', '), e.kind]] })), 'There are no events yet.', brief ? 0 : list.length)
 }
 
+/** technical says whether the view of all events shows those that only engineers need. */
+let technical = false
+
 export function events() {
-  return h('div', {}, h('h1', {}, 'Events'), eventList(want('/v1/events?limit=500')))
+  const list = want('/v1/events?limit=500')
+  const toggle = h('input', { type: 'checkbox', id: 'technical', checked: technical, onchange: e => { technical = e.target.checked; redraw() } })
+  return h('div', {}, h('h1', {}, 'Events'), h('p', {}, h('label', {}, toggle, ' Show technical events')),
+    eventList(Array.isArray(list) ? list.filter(e => technical || !e.technical) : list))
 }

@@ -17,12 +17,12 @@ export function overview() {
 }
 
 /**
- * latest shows the events that admins may want to see at once. It leaves out their own commands, and what every new
- * leader does.
+ * latest shows the events that admins may want to see at once. It leaves out their own commands, and technical
+ * events.
  */
 function latest(list) {
   if (!Array.isArray(list)) return eventList(list)
-  return [eventList(list.filter(e => !['command', 'node-fenced', 'volume-served'].includes(e.kind)), true), h('p', {}, h('a', { href: '#/events' }, 'All events'))]
+  return [eventList(list.filter(e => e.kind !== 'command' && !e.technical), true), h('p', {}, h('a', { href: '#/events' }, 'All events'))]
 }
 
 /** verdict says in one sentence whether data is safe. */

@@ -4,7 +4,7 @@ import { want } from './store.js'
 import { ago, bytes, span, time } from './format.js'
 import { badge, bar, table, trouble } from './parts.js'
 import { asks } from './form.js'
-import { newest, told } from './events.js'
+import { newest } from './events.js'
 
 const kinds = { resync: 'Resync', move: 'Move of a replica', scrub: 'Scrub', restore: 'Restore from a snapshot', flatten: 'Flatten' }
 
@@ -28,7 +28,7 @@ export function tasks() {
         t.state === 'running' ? span(t.eta_seconds) : ''] })), 'No task is running.'), pause(want('/v1/resync'))),
     h('section', {}, h('h2', {}, 'Changes by users and programs'), !events ? h('p', {}, 'Loading …') : events.refused ? trouble(events.refused)
       : table('Changes', ['Time', 'User', 'Change', 'Result'], newest(events.filter(e => e.kind === 'command')).map(e => {
-        const [who, what, call, why] = told(e.text)
+        const { by: who = '', did: what = e.text, call, error: why } = e.arguments ?? {}
         return { key: e.key, cells: [h('time', { datetime: e.time, title: time(e.time) }, ago(e.time)), who,
           [what, call ? h('div', { class: 'hint' }, call) : ''], why ? [badge('bad', 'failed'), ` ${why}`] : badge('good', 'done')] }
       }), 'There are no changes yet.'),

@@ -13,18 +13,10 @@ globalThis.document = { hidden: true, addEventListener() {}, createElement: () =
 globalThis.location = { host: '192.0.2.1:7443', hash: '#/nodes' }
 
 const load = file => import(pathToFileURL(file))
-const { says, told } = await load('events.js')
+const { says } = await load('events.js')
 const { known } = await load('store.js')
 const { pages } = await load('parts.js')
 const { h } = await load('dom.js')
-
-// The text of a command says who gave it, whoever that is, and whether it has failed.
-for (const who of ['user anna', 'token ci', 'the admin token', 'the token of node node1', 'somebody at 192.0.2.9:4711']) {
-  assert.deepEqual(told(`${who} makes a volume (POST /v1/volumes, name vm1, size 1024)`),
-    [who, 'makes a volume', 'POST /v1/volumes, name vm1, size 1 KiB', undefined])
-  assert.deepEqual(told(`${who} takes a node out of the cluster (DELETE /v1/nodes/b): this failed: no leader (b, c)`),
-    [who, 'takes a node out of the cluster', 'DELETE /v1/nodes/b', 'no leader (b, c)'])
-}
 
 // The end of a warning does not read like its beginning.
 assert.equal(says({ kind: 'warning', text: 'pool /p is almost full' }), 'pool /p is almost full')

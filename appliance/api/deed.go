@@ -1,0 +1,128 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// loggedKeys returns the keys of bodies that the event log may show. None of them ever has a secret as its value.
+func loggedKeys() []string {
+	return []string{"name", "user", "volume", "host", "node", "path", "pool", "replica", "by", "instead", "to", "size",
+		"role", "client", "clients", "delete", "delete_for_good", "lock_days", "addresses", "read_only",
+		"quota", "hosts", "over_subscription", "from_file", "trash"}
+}
+
+// Deed is what the event log keeps of a call. It has no secrets.
+type Deed struct {
+	Did  string // what the call did, for people
+	Call string // "POST /v1/volumes, name vm1"
+	Err  error  // why a call has failed that was recorded before it was carried out
+}
+
+// deed returns what the event log keeps of a call. name returns the name of a volume that the call names by its id.
+func (c call) deed(r *http.Request, body []byte, name func(id string) string) Deed {
+	var fields map[string]any
+	if c.body == nil || json.Unmarshal(body, &fields) != nil || fields == nil { // such a body means nothing
+		fields = map[string]any{}
+	}
+	text := r.Method + " " + r.URL.Path
+	for key, value := range fields {
+		fields[strings.ToLower(key)] = value
+	}
+	for _, key := range loggedKeys() {
+		if v, ok := fields[key]; ok && v != "" && v != nil {
+			b, _ := json.Marshal(v)
+			text += fmt.Sprintf(", %s %.200s", key, strings.Trim(string(b), `"`))
+		}
+	}
+	if c.query != nil {
+		for f := range fieldsOf(c.query) {
+			fields[f.Tag.Get("query")] = r.URL.Query().Get(f.Tag.Get("query"))
+		}
+	}
+	value := func(key string) string {
+		v := r.PathValue(key)
+		if inBody, ok := strings.CutPrefix(key, "."); ok {
+			v = wordsFor(inBody, fields[inBody])
+		}
+		if _, err := ids.Parse(v); err == nil && key != "session" {
+			return name(v)
+		}
+		return v
+	}
+	for _, wording := range deedWords()[c.pattern] {
+		if did, fits := fill(wording, value); fits {
+			return Deed{Did: did, Call: text}
+		}
+	}
+	return Deed{Did: "made a call that " + c.does, Call: text} // a value is missing, so the call is likely to fail
+}
+
+// fill puts values into a wording of deedWords.
+func fill(wording string, value func(key string) string) (text string, fits bool) {
+	if strings.HasPrefix(wording, ".") {
+		var condition string
+		condition, wording, _ = strings.Cut(wording, ": ")
+		key, want, _ := strings.Cut(condition, "=")
+		if yes, err := yesOrNo(value(key)); err != nil || fmt.Sprint(yes) != want {
+			return "", false
+		}
+	}
+	for {
+		before, rest, found := strings.Cut(wording, "{")
+		if text += before; !found {
+			return text, true
+		}
+		var key string
+		key, wording, _ = strings.Cut(rest, "}")
+		v := value(key)
+		if v == "" {
+			return "", false
+		}
+		text += fmt.Sprintf("%.200s", v)
+	}
+}
+
+// wordsFor returns the value of a key for people, or "" if it has none.
+func wordsFor(key string, v any) string {
+	switch v := v.(type) {
+	case nil:
+		return ""
+	case float64:
+		if key == "size" {
+			return say.FewBytes(int64(v))
+		}
+	case []any:
+		if len(v) == 0 {
+			return ""
+		}
+		names := make([]string, len(v))
+		for i := range v {
+			names[i] = fmt.Sprint(v[i])
+		}
+		return say.Names(names)
+	}
+	return fmt.Sprint(v)
+}
+
+// volumeNames returns a function that gives the name of a volume by its id, also in the trash, or else the id.
+func (s *Server) volumeNames(ctx context.Context) func(id string) string {
+	return func(id string) string {
+		if v, err := s.backend.Volume(ctx, id); err == nil && v.ID == id {
+			return v.Name
+		}
+		trash, _ := s.backend.Trash(ctx) // without it the event has the id
+		for _, t := range trash {
+			if t.ID == id {
+				return t.Name
+			}
+		}
+		return id
+	}
+}

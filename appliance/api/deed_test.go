@@ -1,0 +1,106 @@
+package api
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// deedOf returns what the event log keeps of a call. Each wildcard of the path has its own name in capitals as its
+// value.
+func deedOf(c call, query, body string) Deed {
+	method, path, _ := strings.Cut(c.pattern, " ")
+	r := httptest.NewRequest(method, inPath.ReplaceAllString(path, "x")+query, nil)
+	for _, m := range inPath.FindAllStringSubmatch(path, -1) {
+		r.SetPathValue(m[1], strings.ToUpper(m[1]))
+	}
+	return c.deed(r, []byte(body), func(string) string { return "vm1" })
+}
+
+// keysOf returns the keys of a call's body and query.
+func keysOf(c call) (keys []string) {
+	for tag, t := range map[string]reflect.Type{"json": c.body, "query": c.query} {
+		if t == nil {
+			continue
+		}
+		for _, f := range reflect.VisibleFields(t) {
+			if key, _, _ := strings.Cut(f.Tag.Get(tag), ","); key != "" {
+				keys = append(keys, key)
+			}
+		}
+	}
+	return keys
+}
+
+// TestEveryCallHasWords walks all calls that change something. The event of each says in the past tense what was done,
+// names all that the path names and what the body calls "name", uses only keys that exist, and has no secret.
+func TestEveryCallHasWords(t *testing.T) {
+	isSecret := regexp.MustCompile(`secret|password|token|^(new|url|sha256|ca|confirm)$`).MatchString
+	isPast := regexp.MustCompile(`^(\.\w+=\w+: )?(\w+ed|began|chose|forbade|let|made|put|ran|sent|set|shut|told|took) `)
+	words := deedWords()
+	for _, c := range newWorld(t).a.server.calls {
+		if c.method() == http.MethodGet {
+			continue
+		}
+		all, keys := words[c.pattern], keysOf(c)
+		delete(words, c.pattern)
+		if len(all) == 0 {
+			t.Errorf("%s has no line in deedWords", c.pattern)
+		}
+		for _, w := range all {
+			for _, m := range regexp.MustCompile(`(?:^|\{)\.(\w+)`).FindAllStringSubmatch(w, -1) {
+				if !slices.Contains(keys, m[1]) || isSecret(m[1]) {
+					t.Errorf("%s: %q must not use %s", c.pattern, w, m[1])
+				}
+			}
+			for _, name := range inPath.FindAllString(c.pattern, -1) {
+				if !strings.Contains(w, name) {
+					t.Errorf("%s: %q does not name %s", c.pattern, w, name)
+				}
+			}
+			if !isPast.MatchString(w) {
+				t.Errorf("%s: %q does not begin with a verb in the past tense", c.pattern, w)
+			}
+		}
+		body := map[string]string{}
+		for _, key := range keys {
+			if body[key] = "the-" + key; isSecret(key) {
+				body[key] = "SECRET"
+			}
+		}
+		b, _ := json.Marshal(body)
+		d := deedOf(c, "", string(b))
+		if strings.Contains(d.Did+d.Call, "SECRET") || strings.HasSuffix(d.Did, c.does) || slices.Contains(keys,
+			"name") && !strings.Contains(d.Did, "the-name") {
+			t.Errorf("%s: %+v", c.pattern, d)
+		}
+	}
+	if len(words) > 0 {
+		t.Errorf("there are no calls for %q", words)
+	}
+}
+
+// TestDeeds: the first wording that fits is used, and a volume's id becomes its name.
+func TestDeeds(t *testing.T) {
+	calls := newWorld(t).a.server.calls
+	for _, x := range []struct{ pattern, query, body, want string }{
+		{"POST /v1/clones", "", `{"Source":"` + strings.Repeat("ab", 16) + `","name":"web1"}`, "cloned vm1 to web1"},
+		{"POST /v1/clones", "", `{"source":"a","snapshot":"{s}","name":"b"}`, "cloned snapshot {s} of a to b"},
+		{"DELETE /v1/volumes/{name}", "?purge=1", "", "purged the volume NAME"},
+		{"DELETE /v1/volumes/{name}", "?purge=0", "", "deleted the volume NAME"},
+		{"POST /v1/resync", "", `{"paused":false}`, "resumed resyncs and scrubs"},
+		{"POST /v1/resync", "", `{"limit":0}`, "changed the speed limit of resyncs"},
+		{"POST /v1/volumes/{name}/size", "", `{"size":1073741824}`, "resized NAME to 1024 MiB"},
+		{"POST /v1/snapshots", "", `{"volumes":["a","b"],"name":"s"}`, "made snapshot s of a and b"},
+	} {
+		c := calls[slices.IndexFunc(calls, func(c call) bool { return c.pattern == x.pattern })]
+		if got := deedOf(c, x.query, x.body).Did; got != x.want {
+			t.Errorf("%s%s %s: %q", x.pattern, x.query, x.body, got)
+		}
+	}
+}

@@ -55,6 +55,7 @@ func (n *node) questions() map[string]cluster.Handler {
 	all["api"] = cluster.Handle(n.handleAPI)
 	all["clients"] = cluster.Handle(n.clients.handleClients)
 	all["clock"] = cluster.Handle(shares.HandleClock)
+	all["contact"] = cluster.Handle(n.handleContact)
 	all["events"] = cluster.Handle(n.handleEvents)
 	all["leaving"] = cluster.Handle(n.handleLeaving)
 	all["report"] = cluster.Handle(n.handleReport)

@@ -17,6 +17,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/events"
 	"github.com/pmsapp/pmsapp/appliance/metrics"
 	"github.com/pmsapp/pmsapp/appliance/onepath"
+	"github.com/pmsapp/pmsapp/appliance/outages"
 	"github.com/pmsapp/pmsapp/appliance/pools"
 	"github.com/pmsapp/pmsapp/appliance/shares"
 	"github.com/pmsapp/pmsapp/appliance/support"
@@ -50,6 +51,7 @@ type node struct {
 	cluster      *cluster.Cluster
 	events       *events.Log
 	recorder     *events.Recorder
+	outages      *outages.Watch
 	reservations *reservations
 	targets      *targets.Registry
 	offers       *offers         // which mirrors the targets use
@@ -199,6 +201,7 @@ func (n *node) run(ctx context.Context, reloads <-chan config.Reloadable) (err e
 func (n *node) serve(ctx context.Context, work *sync.WaitGroup) {
 	work.Go(func() { n.lead.run(ctx) })
 	work.Go(func() { n.events.Run(ctx) })
+	work.Go(func() { n.outages.Run(ctx) })
 	work.Go(func() { n.memory.run(ctx, n.cluster.State) })
 	work.Go(func() { n.pools.Retry(ctx, n.cluster.Refresh) })
 	work.Go(func() { n.admin.Run(ctx) })

@@ -132,6 +132,7 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 	n.ending.later("", func() { close(n.lead.gone) })
 	n.recorder = events.NewRecorder(n.cluster)
 	n.events = events.New(n.recordEvents, n.cluster.State, n.log)
+	n.outages = n.newOutageWatch()
 	n.web, err = n.webServer()
 	return err
 }

@@ -75,6 +75,19 @@ func (c *Cluster) Leader() ids.Node {
 // did.
 func (c *Cluster) LastContact() time.Time { return c.raft.LastContact() }
 
+// Contact returns Raft's term, its leader, and when this node last heard from that leader. If this node leads, the time
+// is now. The leader is zero if this node knows none.
+func (c *Cluster) Contact() (term uint64, leader ids.Node, at time.Time) {
+	term, leader, at = c.raft.CurrentTerm(), c.Leader(), c.raft.LastContact()
+	if c.IsLeader() {
+		at = time.Now()
+	}
+	if c.raft.CurrentTerm() != term { // the three may not belong together
+		return term, ids.Node{}, time.Time{}
+	}
+	return term, leader, at
+}
+
 // Voters returns the servers of this node's newest Raft configuration. The value is true for those that vote.
 func (c *Cluster) Voters() map[ids.Node]bool {
 	out := map[ids.Node]bool{}

@@ -15,7 +15,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/notify"
 	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/textfile"
 )
@@ -32,12 +31,6 @@ func newNotifier(b *Backend) *notify.Notifier {
 
 // Leads implements notify.Cluster.
 func (p people) Leads() bool { return p.Cluster.IsLeader() }
-
-// Led implements notify.Cluster.
-func (p people) Led() bool { return !p.Cluster.Leader().IsZero() }
-
-// Event implements notify.Cluster.
-func (p people) Event(e event.Event) { p.EventLog.Add(e) }
 
 // State implements notify.Cluster.
 func (p people) State() *catalog.State { return p.Cluster.State() }

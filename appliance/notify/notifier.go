@@ -8,7 +8,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/event"
 )
 
 // Cluster is what a Notifier needs from its node.
@@ -21,10 +20,6 @@ type Cluster interface {
 	Propose(ctx context.Context, b catalog.Body) error
 	// Warnings returns the present warnings. Similar ones are not merged yet.
 	Warnings(ctx context.Context) ([]warning.Warning, error)
-	// Led tells whether this node knows of a leader, which may be itself or another node.
-	Led() bool
-	// Event adds an event to the event log.
-	Event(e event.Event)
 }
 
 // Config has what New needs to make a Notifier.
@@ -64,23 +59,15 @@ const (
 func (n *Notifier) Run(ctx context.Context) {
 	tick := time.NewTicker(checkEvery)
 	defer tick.Stop()
-	led := time.Now() // when this node last knew of a leader; at first, when Run began
+
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		}
-		now := time.Now()
 		if n.works() {
-			if gone := now.Sub(led); gone >= minute { // without a leader nobody could be told
-				n.Cluster.Event(event.Event{Kind: event.NoLeader,
-					Args: event.Args{Seconds: gone.Round(time.Second).Seconds()}})
-			}
 			n.lead(ctx)
-			led = time.Now()
-		} else if n.Cluster.Led() {
-			led = now
 		}
 	}
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/vtime"
 )
@@ -86,14 +85,6 @@ func (w *world) Warnings(context.Context) ([]warning.Warning, error) {
 	defer w.mu.Unlock()
 	return w.troubles, nil
 }
-
-func (w *world) Led() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.leads != ""
-}
-
-func (w *world) Event(e event.Event) { w.event(string(e.Kind), e.Text()) }
 
 func (w *world) send(_ context.Context, _ catalog.Receiver, m Message) error {
 	w.mu.Lock()
@@ -324,29 +315,6 @@ func TestLeaderDies(t *testing.T) {
 		}
 		if at := w.State().Receivers["ops"].Reached; at.IsZero() {
 			t.Error("the next leader does not know that the receiver was reached")
-		}
-	})
-}
-
-// TestNoLeader: nobody can be told anything while no node leads. If that lasts for a minute or more, people are told
-// afterwards.
-func TestNoLeader(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
-		w := begin(t, "critical")
-		for _, c := range []struct {
-			gone time.Duration
-			next string
-			want int
-		}{{30 * time.Second, "b", 0}, {30 * time.Second, "a", 0}, {10 * time.Minute, "b", 1}} {
-			wait(time.Minute)
-			w.set(func() { w.leads = "" })
-			wait(c.gone)
-			w.set(func() { w.leads = c.next })
-			wait(time.Minute)
-			if len(w.inbox) != c.want || c.want > 0 && !strings.HasPrefix(w.inbox[0].Title, "no node led for 10m") {
-				t.Fatalf("after %v: %+v", c.gone, w.inbox)
-			}
-			w.set(func() { w.leads = "a" })
 		}
 	})
 }

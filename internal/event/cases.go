@@ -32,6 +32,10 @@ const (
 	ForSpace      Case = "for-space"      // a pool needs the space
 	BySchedule    Case = "by-schedule"    // a schedule has made or deleted the snapshots
 	BeforeRestore Case = "before-restore" // the snapshot was made before files were restored
+	AllOff        Case = "all-off"        // all nodes were off
+	NoMajority    Case = "no-majority"    // too many nodes were away
+	LeaderAway    Case = "leader-away"    // the leader was away
+	NoElection    Case = "no-election"    // the nodes ran, and had no leader
 	AtLimit       Case = "at-limit"       // a limit was reached
 	AllClients    Case = "all-clients"    // the limit is that of all known clients together
 	Strangers     Case = "strangers"      // the limit is that of clients without an export

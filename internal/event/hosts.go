@@ -1,6 +1,10 @@
 package event
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+	"time"
+)
 
 // hostRows has the section "Hosts wait, or lost something".
 func hostRows() []Row {
@@ -30,12 +34,19 @@ func hostRows() []Row {
 			return fmt.Sprintf("hosts wait for volume %s: %s", a.Volume, a.Why)
 		},
 	}, {
+		Kind: Failover, Level: Info,
+		Means: "Hosts waited for up to 10 s, until another node led.",
+		Text:  outageText,
+	}, {
+		Kind: Outage, Level: Warning,
+		Means:  "Hosts waited for more than 10 s.",
+		Advice: "Look for errors in the guests.",
+		Text:   outageText,
+	}, {
 		Kind: NoLeader, Level: Critical,
-		Means:  "No node led for a minute or more.",
-		Advice: "Look at the nodes, and the network between them.",
-		Text: func(a Args) string {
-			return fmt.Sprintf("no node led for %v: nothing was served", span(a.Seconds))
-		},
+		Means:  "Hosts waited, and no node led for a minute or more.",
+		Advice: "Look at the nodes and their network.",
+		Text:   outageText,
 	}, {
 		Kind: UnflushedLost, Level: Critical,
 		Means:  "A volume with durability `memory` may have lost writes.",
@@ -120,4 +131,32 @@ func staleText(a Args) string {
 	}
 	return text + fmt.Sprintf("Snapshot %s has these writes, and none that were made since. %s. %s", a.Snapshot,
 		advice, seeRecovery)
+}
+
+func outageText(a Args) string {
+	from, to, end := a.Since.UTC(), a.Until.UTC(), time.DateTime
+	if from.Format(time.DateOnly) == to.Format(time.DateOnly) {
+		end = time.TimeOnly
+	}
+	took := span(a.Seconds).Round(100 * time.Millisecond)
+	if took > 10*time.Second {
+		took = took.Round(time.Second)
+	}
+	var why []string
+	switch a.Case {
+	case AllOff:
+		why = append(why, "all nodes were off")
+	case NoMajority:
+		why = append(why, "too few nodes were left to elect a leader (away: "+few(a.Nodes)+")")
+	case LeaderAway:
+		why = append(why, "the leader, "+few(a.Nodes)+", failed or was stopped")
+	case NoElection:
+		why = append(why, "no node led: the nodes could not reach each other, or some of them hung")
+	}
+	if a.Why != "" {
+		why = append(why, "volume "+a.Volume+" was not served: "+a.Why)
+	}
+	return fmt.Sprintf("hosts waited for %s from %s to %s UTC (%v)", count(a.Count, "volume"),
+		from.Format(time.DateTime), to.Format(end), took) + after(", because ", strings.Join(why, ", and then ")) +
+		when(a.Others > 0, "; they still wait for "+count(a.Others, "other volume"))
 }

@@ -7,6 +7,8 @@ type Kind string
 const (
 	VolumeWaits   Kind = "volume-waits"
 	VolumeHolds   Kind = "volume-holds"
+	Failover      Kind = "failover"
+	Outage        Kind = "outage"
 	NoLeader      Kind = "no-leader"
 	UnflushedLost Kind = "unflushed-lost"
 	VolumeStale   Kind = "volume-stale"

@@ -17,6 +17,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/local"
 	"github.com/pmsapp/pmsapp/appliance/targets"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/replication/initiator"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
@@ -365,8 +366,10 @@ func TestPortalThatDoesNotServe(t *testing.T) {
 }
 
 // TestShutdown: after `cluster shutdown` the nodes start in the opposite order, and nothing has to be copied.
+// One event tells of the outage.
 func TestShutdown(t *testing.T) {
 	t.Parallel()
+	began := time.Now()
 	c := program.Cluster(t, local.Config{Nodes: 3})
 	d := export(t, c, api.NewVolume{Size: 64 << 20, Replicas: 3})
 	if err := d.WriteAt(t.Context(), pattern(1<<20, 7), 0); err != nil {
@@ -386,6 +389,7 @@ func TestShutdown(t *testing.T) {
 		t.Fatal(err)
 	}
 	off := time.Now()
+	must(t, pause(t.Context(), time.Second)) // a shorter outage gets no event
 	for i := len(c.Nodes) - 1; i >= 0; i-- {
 		if err := c.Start(i); err != nil {
 			t.Fatal(err)
@@ -398,6 +402,9 @@ func TestShutdown(t *testing.T) {
 	}
 	settled(t, c)
 	check(t, d, 0, 1<<20, 7)
+	if a := outageOver(t, c, off); a.Case != event.AllOff || a.Since.Before(began) || a.Count != 1 {
+		t.Errorf("all nodes were off at %v: %+v", off, a)
+	}
 	events, err := c.Client().Events(t.Context(), 0, 1000)
 	if err != nil {
 		t.Fatal(err)

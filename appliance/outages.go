@@ -1,0 +1,36 @@
+package appliance
+
+import (
+	"context"
+	"path/filepath"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/calls"
+	"github.com/pmsapp/pmsapp/replication/controller"
+
+	"github.com/pmsapp/pmsapp/appliance/outages"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// askContactsFor is how long a new leader waits for a node to say when it last knew a leader.
+const askContactsFor = 2 * time.Second
+
+// newOutageWatch returns what writes the event after hosts had to wait.
+func (n *node) newOutageWatch() *outages.Watch {
+	return outages.New(outages.Config{Self: n.cluster.Self(), File: filepath.Join(n.cfg.State, outages.FileName),
+		Log: n.log, State: n.cluster.State, Contact: n.cluster.Contact, Tell: n.events.Add,
+		Status: func() controller.Status { return n.controller.Status() },
+		Ask: func(ctx context.Context, term uint64) map[ids.Node]outages.Answer {
+			answers, _ := calls.Ask[outages.Answer](ctx, n.cluster, askContactsFor, calls.Others(n.cluster), "contact",
+				term)
+			return answers
+		}})
+}
+
+// handleContact tells the leader of a term when this node last knew another leader.
+func (n *node) handleContact(ctx context.Context, _ ids.Node, term uint64) (outages.Answer, error) {
+	if err := n.up(ctx); err != nil {
+		return outages.Answer{}, err
+	}
+	return n.outages.Answer(term), nil
+}

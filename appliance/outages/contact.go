@@ -1,0 +1,57 @@
+package outages
+
+import (
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// contact is a moment at which a node heard from a leader that served volumes, or was that leader.
+type contact struct {
+	term   uint64 // Raft's
+	leader ids.Node
+	at     time.Time
+}
+
+// contacts has a node's last contact in each of the two newest terms in which it had one.
+type contacts struct{ last, before contact }
+
+func (m *contacts) note(c contact) {
+	if c.term != m.last.term {
+		m.before = m.last
+	}
+	m.last = c
+}
+
+// Answer is what a node tells a new leader. It has durations and no times, so the clocks of nodes need not agree.
+type Answer struct {
+	Leader ids.Node      // the last other leader that the node knew to serve volumes; zero: it knows none
+	Ago    time.Duration // how long ago that was
+	Up     time.Duration // how long the node has been running
+}
+
+// answer returns the answer to the leader of a term.
+func (m *contacts) answer(term uint64, now, started time.Time) Answer {
+	a, c := Answer{Up: now.Sub(started)}, m.last
+	if c.term == term {
+		c = m.before
+	}
+	if !c.at.IsZero() && !c.at.After(now) { // a clock that was set back while the node was off says nothing
+		a.Leader, a.Ago = c.leader, now.Sub(c.at)
+	}
+	return a
+}
+
+// serves tells whether a node is the leader by the catalog, too, and has begun to serve some volume.
+func serves(st *catalog.State, leader ids.Node) bool {
+	if leader.IsZero() || leader != st.Leader {
+		return false
+	}
+	for _, v := range st.Volumes {
+		if v.LastServed == st.Epoch {
+			return true
+		}
+	}
+	return len(st.Volumes) == 0
+}

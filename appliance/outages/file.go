@@ -1,0 +1,69 @@
+package outages
+
+import (
+	"context"
+	"encoding/binary"
+	"hash/crc32"
+	"os"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// FileName is the file in the state directory that has a node's last contact (docs/FORMATS.md).
+const FileName = "served"
+
+// The file has a version, a term, a leader, a time and a checksum.
+const (
+	fileVersion = 1
+	fileSize    = 1 + 8 + 16 + 8 + 4
+)
+
+func checksum(b []byte) uint32 { return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)) }
+
+func (c contact) encode() []byte {
+	b := binary.BigEndian.AppendUint64([]byte{fileVersion}, c.term)
+	b = binary.BigEndian.AppendUint64(append(b, c.leader[:]...), uint64(c.at.UnixNano()))
+	return binary.BigEndian.AppendUint32(b, checksum(b))
+}
+
+// decode returns the zero contact if the bytes are damaged, or of another version.
+func decode(b []byte) contact {
+	if len(b) != fileSize || b[0] != fileVersion || binary.BigEndian.Uint32(b[33:]) != checksum(b[:33]) {
+		return contact{}
+	}
+	return contact{term: binary.BigEndian.Uint64(b[1:]), leader: ids.Node(b[9:25]), at: time.Unix(0,
+		int64(binary.BigEndian.Uint64(b[25:])))}
+}
+
+// keepEvery is how often the file is written.
+const keepEvery = time.Second
+
+// keep writes the last contact to the file until ctx ends. It writes in place and never flushes, so it costs the
+// catalog's disk next to nothing. It has a goroutine of its own, because the disk may hang.
+func (w *Watch) keep(ctx context.Context) {
+	f, err := os.OpenFile(w.File, os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		w.Log.Warn("after a restart this node will not know since when hosts wait", "err", err)
+		return
+	}
+	defer f.Close()
+	tick := time.NewTicker(keepEvery)
+	defer tick.Stop()
+	for kept := (contact{}); ctx.Err() == nil; {
+		select {
+		case <-ctx.Done():
+		case <-tick.C:
+		}
+		w.mu.Lock()
+		c := w.contacts.last
+		w.mu.Unlock()
+		if c == kept {
+			continue
+		}
+		if _, err := f.WriteAt(c.encode(), 0); err != nil {
+			w.Log.Debug("the time of the last contact with a leader was not stored", "err", err)
+		}
+		kept = c
+	}
+}

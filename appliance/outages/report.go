@@ -1,0 +1,74 @@
+package outages
+
+import (
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// These times decide which event a wait gets.
+const (
+	noticeable = time.Second      // a shorter wait gets no event
+	ordinary   = 10 * time.Second // a failover ends sooner; a longer wait is mailed by default
+	leaderless = time.Minute      // running nodes that have no leader for so long are critical
+)
+
+// askedSince is the first version of the catalog whose nodes answer the leader's question.
+const askedSince = 10
+
+// report returns the event about a wait, if it deserves one. answers are those that the nodes gave at the time now.
+func report(st *catalog.State, w wait, answers map[ids.Node]Answer, now time.Time) (_ event.Event, isNews bool) {
+	e := event.Event{Kind: event.Outage, Args: event.Args{Count: int64(w.count), Others: int64(w.others)}}
+	from := w.from
+	var last Answer // that of the node which had the newest contact
+	if w.isTakeOver {
+		for _, a := range answers {
+			if !a.Leader.IsZero() && (last.Leader.IsZero() || a.Ago < last.Ago) {
+				last = a
+			}
+		}
+	}
+	if at := now.Add(-last.Ago); !last.Leader.IsZero() && at.Before(from) {
+		from = at
+		e.Args.Case, e.Args.Nodes = cause(st, answers, last)
+	}
+	if w.to.Sub(w.from) > ordinary && w.why != "" {
+		e.Args.Volume, e.Args.Why = st.Volumes[w.volume].Name, w.why
+	}
+	took := w.to.Sub(from)
+	e.Args.Since, e.Args.Until, e.Args.Seconds = from.UTC(), w.to.UTC(), took.Round(time.Millisecond).Seconds()
+	switch {
+	case w.from.Sub(from) >= leaderless && e.Args.Case != event.AllOff:
+		e.Kind = event.NoLeader
+	case took > ordinary:
+	case took < noticeable || len(e.Args.Nodes) == 0: // the former leader is still there, as after a hand-over
+		return event.Event{}, false
+	default:
+		e.Kind = event.Failover
+	}
+	return e, true
+}
+
+// cause says why no leader served after the last contact, and names the nodes that are to blame. A node was away if it
+// has started since then, or still does not answer.
+func cause(st *catalog.State, answers map[ids.Node]Answer, last Answer) (event.Case, []string) {
+	var away []string
+	for id, n := range st.Nodes {
+		if a, ok := answers[id]; ok && a.Up < last.Ago || !ok && n.Version >= askedSince {
+			away = append(away, n.Name)
+		}
+	}
+	slices.Sort(away)
+	switch leader := st.Nodes[last.Leader].Name; {
+	case len(away) == len(st.Nodes):
+		return event.AllOff, away
+	case 2*len(away) >= len(st.Nodes):
+		return event.NoMajority, away
+	case slices.Contains(away, leader):
+		return event.LeaderAway, []string{leader}
+	}
+	return event.NoElection, nil
+}

@@ -1,0 +1,86 @@
+// Package outages writes one event after hosts had to wait, which says from when to when, and why. Every node remembers
+// when it last knew that volumes were served (contact.go). The leader sees when they are served again (waits.go), asks
+// the nodes, and makes the event (report.go). Only watch.go and file.go have a clock or I/O. DESIGN.md has the
+// argument.
+package outages
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/pmsapp/pmsapp/replication/controller"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// gather is how long the leader waits for other volumes before it reports those that are served again.
+const gather = time.Minute
+
+// wait is a time in which some volumes were not served.
+type wait struct {
+	isTakeOver bool // it began before this reign; then from is when the reign began
+	from, to   time.Time
+	count      int        // how many volumes are served again
+	others     int        // how many still wait
+	volume     ids.Volume // the volume that was served last
+	why        string     // what that volume waited for under this leader, if for anything
+}
+
+// waits follows the volumes while one node leads. It is pure.
+type waits struct {
+	open  map[ids.Volume]wait // the volumes that wait now; nil before the first look
+	ended wait                // the sum of the waits that have ended, and are not reported yet
+	first time.Time           // when the first of those ended
+}
+
+// isQuiet tells whether nothing can happen before the controller reports something.
+func (w *waits) isQuiet() bool { return w.open != nil && len(w.open) == 0 && w.ended.count == 0 }
+
+// look takes the present state of the volumes that hosts may use. It returns a wait when one is to be reported.
+func (w *waits) look(now time.Time, volumes []controller.VolumeStatus) (_ wait, isDue bool) {
+	open := map[ids.Volume]wait{}
+	for _, v := range volumes {
+		x, waited := w.open[v.Volume]
+		lacks := v.State == controller.Waits || v.State == controller.NeedsForce || v.State == controller.Holding ||
+			v.State == controller.TakingOver
+		switch {
+		case w.open == nil:
+			x = wait{isTakeOver: true, from: now, volume: v.Volume}
+		case !waited && !lacks: // it is served, or it is new, or it is being handed over
+			continue
+		case !waited:
+			x = wait{from: now, volume: v.Volume}
+		}
+		if lacks {
+			x.why = cmp.Or(v.Reason, x.why)
+		}
+		if v.State == controller.Serving {
+			w.end(now, x)
+		} else {
+			open[v.Volume] = x
+		}
+	}
+	w.open = open
+	if w.ended.count == 0 || len(open) > 0 && now.Sub(w.first) < gather {
+		return wait{}, false
+	}
+	due := w.ended
+	due.others, w.ended = len(open), wait{}
+	return due, true
+}
+
+// end adds the wait of a volume to the sum. A short one in the middle of a reign is no outage.
+func (w *waits) end(now time.Time, x wait) {
+	if !x.isTakeOver && now.Sub(x.from) <= ordinary {
+		return
+	}
+	sum := &w.ended
+	if sum.count == 0 {
+		w.first = now
+	}
+	if sum.count == 0 || x.from.Before(sum.from) {
+		sum.from, sum.isTakeOver = x.from, x.isTakeOver
+	}
+	sum.count++
+	sum.to, sum.volume, sum.why = now, x.volume, x.why
+}

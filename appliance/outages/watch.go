@@ -1,0 +1,123 @@
+package outages
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pmsapp/pmsapp/replication/controller"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Config has what a Watch needs from its node.
+type Config struct {
+	Self  ids.Node
+	File  string // where the last contact is kept
+	Log   *slog.Logger
+	State func() *catalog.State
+	// Contact returns Raft's term, its leader, and when this node last heard from it: now, if it leads itself.
+	Contact func() (term uint64, leader ids.Node, at time.Time)
+	Status  func() controller.Status
+	// Ask returns what Answer returns on the other nodes. Those that do not answer within a moment are missing.
+	Ask  func(ctx context.Context, term uint64) map[ids.Node]Answer
+	Tell func(event.Event)
+}
+
+// Watch runs on every node.
+type Watch struct {
+	Config
+	started time.Time
+	changed atomic.Bool // the controller has reported something since the last look at the volumes
+
+	mu       sync.Mutex // guards contacts
+	contacts contacts
+}
+
+// New returns a Watch that knows the last contact from before the node started, if the file has it.
+func New(c Config) *Watch {
+	b, _ := os.ReadFile(c.File) // without the file this node knows nothing, and the others are asked all the same
+	return &Watch{Config: c, started: time.Now(), contacts: contacts{last: decode(b)}}
+}
+
+// Changed says that a volume may have begun to wait. It does not block.
+func (w *Watch) Changed() { w.changed.Store(true) }
+
+// Answer returns what this node knows of the time before a term.
+func (w *Watch) Answer(term uint64) Answer {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.contacts.answer(term, time.Now(), w.started)
+}
+
+// lookEvery is how often a Watch looks at the leader, and at volumes that wait.
+const lookEvery = 200 * time.Millisecond
+
+// Run watches until ctx ends.
+func (w *Watch) Run(ctx context.Context) {
+	var work sync.WaitGroup
+	defer work.Wait()
+	work.Go(func() { w.keep(ctx) })
+	tick := time.NewTicker(lookEvery)
+	defer tick.Stop()
+	var (
+		led     uint64 // the term that volumes is about
+		volumes waits
+	)
+	for looked := time.Now(); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		term, leader, at := w.Contact()
+		st, now := w.State(), time.Now()
+		// A process that was suspended believes for a moment that it still leads.
+		if serves(st, leader) && (leader != w.Self || now.Sub(looked) < noticeable) {
+			w.mu.Lock()
+			w.contacts.note(contact{term, leader, at})
+			w.mu.Unlock()
+		}
+		looked = now
+		if leader != w.Self || st.Leader != w.Self {
+			continue
+		}
+		if led != term { // a new epoch within a term begins no new outage: the nodes had contact all the time
+			led, volumes = term, waits{}
+		}
+		if !w.changed.Swap(false) && volumes.isQuiet() {
+			continue
+		}
+		if s := w.Status(); s.Leading && s.Epoch != 0 {
+			if x, isDue := volumes.look(now, forHosts(st, s.Volumes)); isDue {
+				work.Go(func() { w.tell(ctx, term, x) })
+			}
+		}
+	}
+}
+
+// forHosts leaves out the volumes that no host can use: deleted ones, and those that are being restored to a snapshot.
+func forHosts(st *catalog.State, all []controller.VolumeStatus) []controller.VolumeStatus {
+	return slices.DeleteFunc(all, func(s controller.VolumeStatus) bool {
+		v, ok := st.Volumes[s.Volume]
+		return !ok || v.Hidden != nil || v.GoingBack != nil
+	})
+}
+
+// tell asks the nodes when a wait began, if that was before this reign, and writes the event.
+func (w *Watch) tell(ctx context.Context, term uint64, x wait) {
+	now, answers := time.Now(), map[ids.Node]Answer{w.Self: w.Answer(term)}
+	if x.isTakeOver {
+		maps.Copy(answers, w.Ask(ctx, term))
+	}
+	if e, isNews := report(w.State(), x, answers, now); isNews {
+		w.Tell(e)
+	}
+}

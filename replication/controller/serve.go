@@ -174,7 +174,7 @@ func (c *Core) mirrorEnded(ev MirrorEnded) {
 	if v == nil {
 		return
 	}
-	v.stage, v.state, v.reason = ended, Waits, fmt.Sprintf("its mirror ended: %v", ev.Err)
+	v.stage, v.state, v.reason = ended, Waits, "its mirror ended: "+errText(ev.Err)
 	if errors.Is(ev.Err, mirror.ErrFlush) {
 		c.through[v.id] = true // if the disk fails again, only one write is affected, and not all since the last flush
 	}

@@ -26,7 +26,7 @@ const notifySince = 5
 type people struct{ *Backend }
 
 func newNotifier(b *Backend) *notify.Notifier {
-	return notify.New(notify.Config{Cluster: people{b}, Sender: b.Name, Log: b.Log})
+	return notify.New(notify.Config{Cluster: people{b}, Sender: b.Name, Log: b.Log, Now: b.agreed.Now})
 }
 
 // Leads implements notify.Cluster.
@@ -59,7 +59,7 @@ func (b *Backend) Receivers(context.Context) ([]api.Receiver, error) {
 // receiver describes a receiver, without anything that may be a secret.
 func (b *Backend) receiver(st *catalog.State, r catalog.Receiver) api.Receiver {
 	out := api.Receiver{Name: r.Name, Form: r.Form, URL: shownURL(r), To: r.To, From: r.From, User: r.User,
-		TokenURL: r.TokenURL, ClientID: r.ClientID, Least: r.Least, Waiting: notify.Waiting(st, r)}
+		TokenURL: r.TokenURL, ClientID: r.ClientID, Least: r.Least, Weekly: r.Weekly, Waiting: notify.Waiting(st, r)}
 	c := b.notifier.ContactOf(r)
 	out.State, out.Reached, out.Failing = api.Untried, c.Reached, c.Failing
 	switch {
@@ -103,9 +103,12 @@ func (b *Backend) AddReceiver(ctx context.Context, request string, w api.NewRece
 	}
 	r := catalog.Receiver{Name: w.Name, Form: w.Form, URL: w.URL, To: w.To, From: w.From, User: w.User,
 		Secret: []byte(w.Secret), CA: strictCAs([]byte(w.CA)), Least: cmp.Or(w.Least, notify.Warning.String()),
-		TokenURL: w.TokenURL, ClientID: w.ClientID, Refresh: []byte(w.RefreshToken)}
+		TokenURL: w.TokenURL, ClientID: w.ClientID, Refresh: []byte(w.RefreshToken), Weekly: w.Weekly}
 	what := "telling people"
-	if r.Needs() > notifySince {
+	switch {
+	case r.Weekly:
+		what = "a weekly report"
+	case r.Needs() > notifySince:
 		what = "a login with an access token"
 	}
 	if err := mayWrite(st, r.Needs(), what); err != nil {

@@ -18,6 +18,8 @@ type Receiver struct {
 	ClientID string `json:"client_id,omitempty"`
 
 	Least string `json:"least"` // the lowest level of events that it gets: "info", "warning" or "critical"
+	// Weekly says that it gets a report each week, also if all is well.
+	Weekly bool `json:"weekly,omitempty"`
 	// Waiting is how many events still have to be sent to the receiver. Events below the level Least do not count.
 	Waiting int `json:"waiting"`
 	// State is the result of the newest message, which may be a test: "reached" or "failing". It is "untried" if no
@@ -60,6 +62,7 @@ type NewReceiver struct {
 	// CA has certificates (PEM), one of which must have signed the server's; empty: those that the system trusts.
 	CA     string `json:"ca,omitempty"`
 	Least  string `json:"least,omitempty"`  // as in Receiver; empty: "warning"
+	Weekly bool   `json:"weekly,omitempty"` // as in Receiver
 	Change bool   `json:"change,omitempty"` // change the receiver that has this name; secrets that are left out stay
 }
 

@@ -33,6 +33,11 @@ func (notifyListCmd) Run(e *env) error {
 			for _, r := range all {
 				row(w, r.Name, r.Form, r.URL, r.To, r.Least, fmt.Sprint(r.Waiting), reached(r), r.Error)
 			}
+			for _, r := range all {
+				if r.Weekly {
+					fmt.Fprintf(w, "(%s gets a weekly report)\n", r.Name)
+				}
+			}
 		})
 	})
 }
@@ -63,6 +68,7 @@ type notifyAddCmd struct {
 	Refresh    string `name:"refresh-token-file" help:"The file whose first line is a refresh token of the mailbox, which Google needs." type:"existingfile" placeholder:"FILE"`
 	CA         string `name:"ca" help:"Certificates (PEM or DER) that the server's must be signed by; by default those that this system trusts." type:"existingfile" placeholder:"FILE"`
 	Least      string `help:"The lowest level that is told: info, warning or critical." enum:"info,warning,critical" default:"warning"`
+	Weekly     bool   `help:"Also send a report each Monday, even if all is well, so that you notice when the cluster is silent."`
 	Change     bool   `help:"Change a receiver that exists: it gets all these settings, and keeps the secrets that are not given."`
 }
 
@@ -84,7 +90,7 @@ func formOf(address string) string {
 
 func (cmd notifyAddCmd) Run(e *env) error {
 	r := api.NewReceiver{Name: cmd.Name, Form: cmd.Form, URL: cmd.URL, To: cmd.To, From: cmd.From, User: cmd.User,
-		TokenURL: cmd.TokenURL, ClientID: cmd.ClientID, Least: cmd.Least, Change: cmd.Change}
+		TokenURL: cmd.TokenURL, ClientID: cmd.ClientID, Least: cmd.Least, Weekly: cmd.Weekly, Change: cmd.Change}
 	read := func(what, file string) (string, error) {
 		if file == "-" {
 			file = ""
@@ -138,6 +144,9 @@ func (cmd notifyAddCmd) Run(e *env) error {
 		return e.show(answer, func(w io.Writer) {
 			fmt.Fprintf(w, "%s is told of what happens from now on. pmsapp notify test %s tries it.\n", out.Name,
 				out.Name)
+			if out.Weekly {
+				fmt.Fprintln(w, "It also gets a report each Monday at 06:00 UTC.")
+			}
 			if made {
 				fmt.Fprintf(w, "The key that signs is %s\nIt is not shown again.\n", r.Secret)
 			}

@@ -25,7 +25,7 @@ type Message struct {
 	Title   string    `json:"title"`   // the worst news and its cause, in one line
 	Items   []Item    `json:"items"`   // in the order of their times
 	// Lasting has the texts of the alarms that have not ended. It is set only if the receiver was away for so long
-	// that events left the event log before they were sent.
+	// that events left the event log before they were sent. In a weekly report it has the present warnings.
 	Lasting []string `json:"lasting,omitempty"`
 }
 
@@ -143,6 +143,11 @@ func lasting(st *catalog.State) (all []string) {
 		all = append(all, a.Text)
 	}
 	slices.Sort(all)
+	return few(all)
+}
+
+// few returns the first mostLasting texts of warnings, and a line about the others.
+func few(all []string) []string {
 	if more := len(all) - mostLasting; more > 0 {
 		all = append(all[:mostLasting], fmt.Sprintf("and %d more: pmsapp status has all", more))
 	}

@@ -27,6 +27,8 @@ type Config struct {
 	Cluster Cluster
 	Sender  string // the node's name
 	Log     *slog.Logger
+	// Now returns the time on which the nodes agree, and whether it has run evenly for so long that it can be trusted.
+	Now func() (now time.Time, certain bool)
 	// Send delivers a message to a receiver. If it is nil, the function Send of this package does it.
 	Send func(context.Context, catalog.Receiver, Message) error
 }
@@ -133,7 +135,7 @@ func (n *Notifier) watch(ctx context.Context) {
 
 // serve sends a receiver all its messages, until ctx ends or the receiver is removed.
 func (n *Notifier) serve(ctx context.Context, name string, added uint64) {
-	s := server{Notifier: n}
+	s, reports := server{Notifier: n}, newReporter(n)
 	tick := time.NewTicker(checkEvery)
 	defer tick.Stop()
 	for first := true; ; first = false {
@@ -145,6 +147,7 @@ func (n *Notifier) serve(ctx context.Context, name string, added uint64) {
 			s.unsure = r.Until > r.Told
 		}
 		s.step(ctx, r)
+		reports.step(ctx, r)
 		select {
 		case <-ctx.Done():
 			return

@@ -67,6 +67,7 @@ func (s *server) step(ctx context.Context, r catalog.Receiver) {
 // settings returns a receiver with only those fields that an admin sets.
 func settings(r catalog.Receiver) catalog.Receiver {
 	r.Told, r.Until, r.Missed, r.Later, r.Reached = 0, 0, nil, nil, time.Time{}
+	r.Report = catalog.WeeklyReport{}
 	return r
 }
 

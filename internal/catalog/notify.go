@@ -50,6 +50,8 @@ type Receiver struct {
 	ClientID string `json:",omitempty"`
 	Refresh  []byte `json:",omitempty"`
 
+	Weekly bool `json:",omitempty"` // it gets a report each week, also if all is well
+
 	// Added is the index of the command that added it: of receivers that have a name one after the other it names one.
 	Added uint64
 	// Told is the log index up to which the receiver has got all events. Until is the log index up to which the
@@ -63,6 +65,8 @@ type Receiver struct {
 	// while (ReachReceiver). It is zero if no message has arrived since the settings were changed, or if the upgrade
 	// is not finished.
 	Reached time.Time `json:",omitzero"`
+	// Report is the latest weekly report. It is zero unless Weekly is set.
+	Report WeeklyReport `json:",omitzero"`
 }
 
 // Missed summarizes the events of one kind that have left the event log.
@@ -78,7 +82,7 @@ type (
 	// PutReceiver adds a receiver, which gets all events from then on. With Change it changes the settings of an
 	// existing receiver, which still gets every event once.
 	PutReceiver struct {
-		Receiver Receiver // only the fields up to Least count
+		Receiver Receiver // only the fields up to Weekly count
 		Change   bool
 	}
 	// RemoveReceiver removes a receiver. What it was not told yet is dropped.
@@ -106,6 +110,7 @@ func notifyCommands() []commandType {
 		commandOf[RemoveReceiver](notifySince),
 		commandOf[Tell](notifySince),
 		commandOf[ReachReceiver](reachSince),
+		commandOf[SetReport](WeeklySince),
 	}
 }
 
@@ -137,6 +142,9 @@ func (b ReachReceiver) apply(s *State, _ Command) (Result, error) {
 
 // Needs is the version of the commands that knows all settings of a receiver.
 func (r Receiver) Needs() int {
+	if r.Weekly || r.Report != (WeeklyReport{}) {
+		return WeeklySince
+	}
 	if r.TokenURL != "" || r.ClientID != "" || len(r.Refresh) > 0 {
 		return oauthSince
 	}
@@ -171,6 +179,10 @@ func (s *State) putReceiver(b PutReceiver) error {
 	}
 	r.Added, r.Told, r.Until, r.Missed, r.Later = old.Added, old.Told, old.Until, old.Missed, old.Later
 	r.Reached = time.Time{} // it was reached with the former settings
+	r.Report = WeeklyReport{}
+	if r.Weekly {
+		r.Report = old.Report
+	}
 	s.setReceiver(r)
 	return nil
 }

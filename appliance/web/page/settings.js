@@ -80,8 +80,8 @@ const reached = r => r.error ? [badge('bad', 'not reached'), ' ', r.error] : r.w
 
 function receivers() {
   return part('Notifications', want('/v1/notify'), list => [
-    table('Receivers', ['Name', 'Sent to', 'State', ''], list.map(r => ({ key: r.name, cells: [r.name, `${r.form} ${r.to || r.url}`,
-      reached(r), [press('Send test…', test(r)), ' ', press('Remove…', remove(r))]] })), 'Nobody is notified. Problems are shown on this page only.'),
+    table('Receivers', ['Name', 'Sent to', 'Report', 'State', ''], list.map(r => ({ key: r.name, cells: [r.name, `${r.form} ${r.to || r.url}`,
+      r.weekly ? 'weekly' : '', reached(r), [press('Send test…', test(r)), ' ', press('Remove…', remove(r))]] })), 'Nobody is notified. Problems are shown on this page only.'),
     fold('receiver', 'Add a receiver', () => form({
       key: 'receiver', button: 'Add receiver',
       fields: [{ name: 'name', label: 'Name', hint: 'Such as on-call' }, { name: 'form', label: 'Type', type: 'select', options: forms },
@@ -93,12 +93,13 @@ function receivers() {
         { name: 'client_id', label: 'Client ID of the registered application', when: f => f.token_url },
         { name: 'secret', label: 'Password, token or client secret', type: 'password', optional: true },
         { name: 'refresh_token', label: 'Refresh token', type: 'password', optional: true, when: f => f.token_url, hint: 'Google needs one for the mailbox.' },
-        { name: 'least', label: 'Events', type: 'select', value: 'warning', options: [['critical', 'Critical'], ['warning', 'Warnings and critical'], ['info', 'All']] }],
+        { name: 'least', label: 'Events', type: 'select', value: 'warning', options: [['critical', 'Critical'], ['warning', 'Warnings and critical'], ['info', 'All']] },
+        { name: 'weekly', label: 'Send a weekly report, even if all is well', type: 'check', hint: 'It comes each Monday. A cluster that is down cannot tell you so, but you notice that its report is missing.' }],
       send: f => ({ path: '/v1/notify', body: Object.fromEntries(Object.entries(f).filter(([, value]) => value)) }),
       cli: f => `pmsapp notify add ${shell(f.name || 'NAME')} ${shell(f.url || 'URL')} --form ${f.form}` +
         `${f.to ? ` --to ${shell(f.to)}` : ''}${f.user ? ` --user ${shell(f.user)}` : ''}` +
         `${f.token_url ? ` --token-url ${shell(f.token_url)} --client-id ${shell(f.client_id || 'ID')}` : ''}` +
-        `${f.refresh_token ? ' --refresh-token-file FILE' : ''} --least ${f.least}`,
+        `${f.refresh_token ? ' --refresh-token-file FILE' : ''} --least ${f.least}${f.weekly ? ' --weekly' : ''}`,
     }))])
 }
 

@@ -267,7 +267,7 @@ func (b *Backend) Trash(context.Context) ([]api.Trashed, error) {
 	states := b.Controller.Status().Volumes
 	for _, t := range st.AllTrash() {
 		a := api.Trashed{ID: t.Volume.ID.String(), Name: t.Volume.Name, Size: t.Volume.Visible(), Deleted: t.Time,
-			Left: secondsLeft(t, st), Replicas: []api.Replica{}}
+			Left: secondsLeft(t, st), Replicas: []api.Replica{}, Guest: t.Volume.Labels[api.GuestLabel]}
 		describeKept(st, &a, t, states)
 		a.Used, a.Snapshots = used.of(t.Volume)
 		for _, p := range t.Volume.Replicas {

@@ -18,7 +18,7 @@ const maxTitle = 200
 var grave = []string{
 	"data-unreadable", "unflushed-lost", "volume-stale", "replicas-differ",
 	"power-ending", "pool-failed", "node-away", "state-disk", "link", "link-narrow", "disk-error", "pool-full",
-	"no-leader", "volume-waits", "host-path", "replica-missing", "snapshot-given-up", "trash-gave-way",
+	"no-leader", "volume-waits", "outage", "host-path", "replica-missing", "snapshot-given-up", "trash-gave-way",
 }
 
 // causes returns the kinds that can cause a problem of a kind, the most likely first.
@@ -26,7 +26,7 @@ func causes(kind string) []string {
 	switch kind {
 	case "data-unreadable", "replica-mended", "member-foreign":
 		return []string{"pool-failed", "disk-error"}
-	case "unflushed-lost", "no-leader":
+	case "unflushed-lost", "no-leader", "outage":
 		return []string{"power-ending", "node-away", "state-disk", "link", "link-narrow"}
 	case "volume-waits", "replica-missing", "replica-lost", "replica-stuck", "resync-failed", "snapshot-copies",
 		"clone-source", "going-back", "schedule":

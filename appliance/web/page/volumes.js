@@ -39,8 +39,8 @@ export function volumes() {
   if (!s || s.refused || !want('/v1/hosts')) return h('p', {}, 'Loading …') // the form offers the hosts
   const list = s.volumes.filter(v => !v.share)
   return h('div', {}, h('h1', {}, 'Volumes'), first(list, fold('new-volume', 'Create a volume', () => create(s)),
-    table('Volumes', ['Name', 'Size', 'Used', 'State', 'Access'], list.map(v => ({ key: v.id, cells: [
-      h('a', { href: href(v) }, v.name), bytes(v.size), bytesIf(v.used), badge(...stateOf(v)), allowed(v)] })),
+    table('Volumes', ['Name', 'Size', 'Used', 'State', 'Access', 'Guest'], list.map(v => ({ key: v.id, cells: [
+      h('a', { href: href(v) }, v.name), bytes(v.size), bytesIf(v.used), badge(...stateOf(v)), allowed(v), v.labels?.guest ?? ''] })),
     'There are no volumes yet. A volume is a disk that hosts use by iSCSI. Its data is copied to several nodes.')), trash())
 }
 
@@ -257,7 +257,7 @@ const restore = (t, room = overSubscription()) => sure(`Restore ${t.name}`, [], 
 function trash() {
   const list = want('/v1/trash')
   if (!list?.length) return ''
-  return h('section', {}, h('h2', {}, `Trash (${count(list.length, 'volume')})`), keepsSpace(), table('Trash', ['Name', 'Size', 'Used', 'Purged in', ''], list.map(t => ({
+  return h('section', {}, h('h2', {}, `Trash (${count(list.length, 'volume')})`), keepsSpace(), table('Trash', ['Name', 'Size', 'Used', 'Purged in', 'Guest', ''], list.map(t => ({
     key: t.id, cells: [t.name, bytes(t.size), bytesIf(withSnapshots(t)), t.purged ? `when ${and((t.readers ?? []).map(r => r.volume)) || 'no clone'} does not need it` : t.seconds_left < 0 ? 'never' : span(t.seconds_left),
-      t.purged ? '' : [press('Restore…', () => restore(t)), ' ', press('Purge…', () => purge(t), true)]] })), ''))
+      t.guest ?? '', t.purged ? '' : [press('Restore…', () => restore(t)), ' ', press('Purge…', () => purge(t), true)]] })), ''))
 }

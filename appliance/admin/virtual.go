@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/netip"
-	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/calls"
@@ -37,16 +36,12 @@ func sharesPort(nodes []catalog.Node) uint16 {
 	return 0
 }
 
-// outsideInOlderReleases is how nodes up to release 0.2.0 begin the text of vip.ErrOutside.
-const outsideInOlderReleases = "it is outside the networks of its interface"
-
 // virtualOf asks all storage nodes what they say of the virtual address. Nodes that do not answer within the limit are
 // not in the result.
 func (b *Backend) virtualOf(ctx context.Context, limit time.Duration) map[ids.Node]health.VirtualView {
 	all, _ := calls.AskStorage[health.VirtualView](ctx, b.Cluster, limit, "virtual")
 	for id, v := range all {
-		// Nodes of older releases say this only in the text.
-		v.Outside = v.Outside || strings.HasPrefix(v.Fault, outsideInOlderReleases)
+		v.Outside = v.Outside || olderOutside(v)
 		all[id] = v
 	}
 	if !b.Cluster.Witness() {

@@ -114,7 +114,7 @@ func TestFieldOfRequest(t *testing.T) {
 // it.
 func TestNamedFieldsExist(t *testing.T) {
 	var types []reflect.Type
-	for _, c := range (&Server{}).table() {
+	for _, c := range NewServer(&fake{}, nil, nil).calls {
 		types = append(types, c.query, c.body)
 	}
 	blames, found := regexp.MustCompile(`\b(?:In|invalidIn|wrong)\("([a-z_]+)"[,)]`), 0

@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backups"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/events"
+	"github.com/pmsapp/pmsapp/appliance/fullpool"
 	"github.com/pmsapp/pmsapp/appliance/giveway"
 	"github.com/pmsapp/pmsapp/appliance/growth"
 	"github.com/pmsapp/pmsapp/appliance/linger"
@@ -105,11 +106,11 @@ type Backend struct {
 	// had is when this node last had the virtual address, or did not need it. It is nil before the first look.
 	had atomic.Pointer[time.Time]
 
-	notifier *notify.Notifier          // tells people about events and warnings
-	growth   *growth.Memory            // how fast this node's pools fill
-	own      atomic.Pointer[ownSpace]  // what this node's replicas use, at most a minute old; nil: not known yet
-	space    atomic.Pointer[usedSpace] // what the replicas of all nodes use; only a leader asks; nil: not asked yet
-	agreed   agreed.Time               // the time by which tokens expire
+	notifier *notify.Notifier              // tells people about events and warnings
+	growth   *growth.Memory                // how fast this node's pools fill
+	own      atomic.Pointer[ownSpace]      // what this node's replicas use, at most a minute old; nil: not known yet
+	space    atomic.Pointer[fullpool.Used] // what the replicas of all nodes use; only a leader asks; nil: not asked yet
+	agreed   agreed.Time                   // the time by which tokens expire
 
 	leaving linger.Note // whether this node is about to stop
 

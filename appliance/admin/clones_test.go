@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -68,7 +69,7 @@ func TestFlattensGoOn(t *testing.T) {
 func TestFailedFlatten(t *testing.T) {
 	st, _, web := template()
 	f := flattening(controller.VolumeStatus{Flatten: &mirror.FlattenStatus{Total: 8}, FlattenErr: "no space"})
-	if all := replicaTasks(st, web, api.Volume{Flatten: f}); len(all) != 1 || all[0].State != "failed" ||
+	if all := replicaTasks(st, web, nil, api.Volume{Flatten: f}); len(all) != 1 || all[0].State != "failed" ||
 		all[0].Why != "no space" {
 		t.Errorf("%+v", all)
 	}
@@ -83,8 +84,8 @@ func TestKeptIsNamedByID(t *testing.T) {
 	gold.Replicas = []catalog.Place{{Node: m.ID}, {Node: o}}
 	gold.InSync = gold.Replicas
 	st.Volumes[gold.ID] = gold
-	two := api.Status{Nodes: []api.Node{{Name: "n1", State: "alive", Voter: true}, {Name: "n2", State: "alive",
-		Voter: true}}}
+	two := health.Facts{Nodes: []health.Node{{ID: m.ID, Name: "n1", State: health.Alive, Votes: true},
+		{ID: o, Name: "n2", State: health.Alive, Votes: true}}}
 	want(t, "both replicas", []string{neededHint(st, two, m)},
 		"type pmsapp volume replica remove "+gold.ID.String()+" --node n1, then pmsapp node remove n1")
 	for i := range byte(3) {

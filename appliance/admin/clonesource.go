@@ -63,22 +63,3 @@ func namesOf(all []catalog.Volume) (out []string) {
 	slices.Sort(out)
 	return out
 }
-
-// sharing names the clones for which deleted snapshots are kept in a pool.
-func sharing(st *catalog.State, pool ids.Pool) (out []string) {
-	clones := st.Clones()
-	for _, list := range st.Snapshots {
-		for _, x := range list {
-			if !x.Hidden || !slices.Contains(x.Whole, pool) {
-				continue
-			}
-			for _, name := range namesOf(clones[x.ID]) {
-				if !slices.Contains(out, name) {
-					out = append(out, name)
-				}
-			}
-		}
-	}
-	slices.Sort(out)
-	return out
-}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/reexport"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -72,7 +73,7 @@ func toGive(volume string, e *api.NewExport, maps []api.NewMap) string {
 		if e.Paths != "" {
 			command += " --paths " + e.Paths
 		}
-		all = append(all, command+accessFlags(e.Addresses, e.ReadOnly != nil && *e.ReadOnly))
+		all = append(all, command+reexport.AccessFlags(e.Addresses, e.ReadOnly != nil && *e.ReadOnly))
 	}
 	for _, m := range maps {
 		all = append(all, fmt.Sprintf("pmsapp lun map %s %s", volume, m.Host))

@@ -9,9 +9,11 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/calls"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
+	"github.com/pmsapp/pmsapp/replication/place"
 )
 
 // This file gives up pools and nodes. Each call does what can be done now, and the client repeats it until everything
@@ -35,28 +37,17 @@ type giveUp struct {
 	// zero if no node replaces it.
 	by     ids.Node
 	space  []controller.Space // the free space of pools that answer and work
+	known  controller.Status  // what the controller knows of the nodes
 	broken map[ids.Pool]bool  // pools that do not work or whose nodes are dead; a slow answer is no reason
 	off    bool               // the node is dead; its replicas are of use again when it comes back
 	now    bool               // an admin has allowed good replicas to go before there are others
 	makes  bool               // the controller makes missing replicas by itself (timeouts.replace_after)
 }
 
-// brokenPools returns the pools whose replicas cannot be used now.
-func brokenPools(s api.Status) map[ids.Pool]bool {
-	all := map[ids.Pool]bool{}
-	for _, n := range s.Nodes {
-		for _, p := range n.Pools {
-			if id, err := ids.Parse(p.ID); err == nil && (n.State == "dead" || !works(p)) {
-				all[ids.Pool(id)] = true
-			}
-		}
-	}
-	return all
-}
-
 // isDead tells whether a node is dead.
-func isDead(s api.Status, m catalog.Node) bool {
-	return slices.ContainsFunc(s.Nodes, func(n api.Node) bool { return n.Name == m.Name && n.State == "dead" })
+func isDead(f health.Facts, id ids.Node) bool {
+	n, _ := f.Node(id)
+	return n.State == health.Dead
 }
 
 // has tells whether a place is given up.
@@ -135,18 +126,17 @@ func planEmptying(st *catalog.State, g giveUp) (e emptying, err error) {
 		works := g.works(v)
 		useful := works || g.off
 		_, sound := g.others(v)
-		room, _, away := takers(st, v, m.ID, g.space)
+		takers := place.Foresee(v, g.known.Sites(st.NodesByName(), v), g.space)
 		switch {
-		case room:
+		case len(takers.Room) > 0:
 		case g.now && g.mayGo(v) != nil:
 			return e, g.mayGo(v)
 		case useful && g.now && good(v):
 			e.drops = append(e.drops, v)
 		case works && g.movesWithin(v, sound):
 			e.fewer = append(e.fewer, v)
-		case len(away) > 0:
-			known := func(n string) bool { return slices.Contains(e.waits, n) }
-			e.waits = append(e.waits, slices.DeleteFunc(away, known)...)
+		case len(takers.Waits) > 0:
+			e.waits = withNames(e.waits, st, takers.Waits)
 		case useful && good(v):
 			e.stays = append(e.stays, v)
 		case good(v):
@@ -197,24 +187,19 @@ func (g giveUp) movesWithin(v catalog.Volume, sound int) bool { return sound >= 
 // roomBeside tells whether the controller makes a volume's replica anew in another pool of the same node, after it has
 // left the pool that is given up.
 func (g giveUp) roomBeside(v catalog.Volume) bool {
-	return g.makes && !g.pool.IsZero() && !g.node.Draining && v.Wanted > 0 &&
-		slices.ContainsFunc(g.node.Pools, func(p catalog.Pool) bool {
-			return p.ID != g.pool && !p.Draining && slices.ContainsFunc(g.space, func(s controller.Space) bool {
-				return s.Pool == p.ID && s.Free >= v.Size
-			})
-		})
+	if !g.makes || g.pool.IsZero() || v.Wanted == 0 {
+		return false
+	}
+	_, found := place.Beside(&v, g.known.Sites([]catalog.Node{g.node}, v)[0], g.pool, g.space, v.Size)
+	return found
 }
 
-// said returns the plan as the API describes it. now is the present status of the cluster.
-func (e emptying) said(now api.Status, g giveUp) api.Emptying {
-	pool := ""
-	if !g.pool.IsZero() {
-		pool = g.pool.String()
-	}
+// said returns the plan as the API describes it.
+func (e emptying) said(now health.Facts, g giveUp) api.Emptying {
 	again := slices.DeleteFunc(slices.Concat(e.stays, e.drops, e.fewer),
 		func(v catalog.Volume) bool { return !g.roomBeside(v) })
 	return api.Emptying{Left: e.left, Waits: e.waits, Stays: volumesNamed(e.stays), Fewer: volumesNamed(e.fewer),
-		OtherPool: volumesNamed(again), Unreadable: OnlyCopies(now, g.node.Name, pool)}
+		OtherPool: volumesNamed(again), Unreadable: now.OnlyCopies(g.node.ID, g.pool)}
 }
 
 func volumesNamed(all []catalog.Volume) (names []string) {
@@ -263,9 +248,9 @@ func (b *Backend) RemovePool(ctx context.Context, request, name string, w api.Re
 	if err := mayGiveUp(findStrays(st, r, b.Controller.Candidates), m, pool); err != nil {
 		return api.Emptying{}, err
 	}
-	now, _ := b.look(ctx)
-	g := giveUp{node: m, pool: pool, space: b.Space(ctx), broken: brokenPools(now), off: isDead(now, m), now: w.Yes,
-		makes: b.Node.Tunables().Timeouts.ReplaceAfter > 0}
+	now := b.gather(ctx)
+	g := giveUp{node: m, pool: pool, space: b.Space(ctx), broken: now.BrokenPools(), off: isDead(now, m.ID),
+		known: now.Controller, now: w.Yes, makes: b.Node.Tunables().Timeouts.ReplaceAfter > 0}
 	plan, err := planEmptying(b.Cluster.State(), g)
 	if err != nil {
 		return api.Emptying{}, err
@@ -315,7 +300,7 @@ func deletes(m catalog.Node, pool ids.Pool, said []api.Pool, answers, dead bool)
 	if !answers && dead {
 		return false, cannotClose(m, errors.New("it does not answer"))
 	}
-	works := func(p api.Pool) bool { return p.ID == pool.String() && p.State == "ok" }
+	works := func(p api.Pool) bool { return p.ID == pool.String() && p.State == api.PoolOK }
 	return !answers || slices.ContainsFunc(said, works), nil
 }
 
@@ -405,15 +390,16 @@ func (b *Backend) ReplaceNode(ctx context.Context, request, name string, w api.R
 			"%s is being drained", by.Name)
 	}
 	space, limits := b.Space(ctx), b.limitsNow(ctx, false)
-	now, _ := b.look(ctx)
-	g := giveUp{node: m, by: by.ID, space: space, broken: brokenPools(now), off: isDead(now, m), now: w.Yes}
+	now := b.gather(ctx)
+	g := giveUp{node: m, by: by.ID, space: space, broken: now.BrokenPools(), off: isDead(now, m.ID),
+		known: now.Controller, now: w.Yes}
 	plan, err := planEmptying(b.Cluster.State(), g)
 	if err != nil {
 		return api.Emptying{}, err
 	}
 	out := plan.said(now, g)
 	out.Done = plan.left == 0
-	moves, later, err := planReplacing(b.Cluster.State(), m, by, space)
+	moves, later, err := planReplacing(b.Cluster.State(), g, by)
 	if err != nil {
 		return out, err
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -123,7 +124,7 @@ func TestPlanEmptying(t *testing.T) {
 			!slices.Equal(plan.waits, c.waits)) {
 			t.Errorf("%s: %+v", c.what, plan)
 		}
-		if out := plan.said(api.Status{}, g); (len(out.OtherPool) == 1) != c.again {
+		if out := plan.said(health.Facts{}, g); (len(out.OtherPool) == 1) != c.again {
 			t.Errorf("%s: %+v", c.what, out)
 		}
 	}
@@ -184,16 +185,41 @@ func TestDeletes(t *testing.T) {
 
 // TestWaitsForDisk: the answer names the volumes whose only copy cannot be read: the removal waits for its disk.
 func TestWaitsForDisk(t *testing.T) {
-	pool, other := ids.Pool{15: 1}, ids.Pool{15: 2}
-	replica := func(p ids.Pool) []api.Replica {
-		return []api.Replica{{Node: "a", Pool: "/" + p.String(), State: "unreachable"}}
+	a, pool, other := ids.Node{1}, ids.Pool{1}, ids.Pool{2}
+	replica := func(p ids.Pool) []health.Replica {
+		return []health.Replica{{Place: catalog.Place{Node: a, Pool: p}, State: health.InSync}}
 	}
-	now := api.Status{Nodes: []api.Node{{Name: "a", State: "alive", Voter: true, Pools: []api.Pool{
-		{ID: pool.String(), Node: "a", Path: "/" + pool.String(), State: "hangs"},
-		{ID: other.String(), Node: "a", Path: "/" + other.String(), State: "ok"}}}},
-		Volumes: []api.Volume{{Name: "v", Replicas: replica(pool)}, {Name: "w", Replicas: replica(other)}}}
-	out := emptying{left: 1}.said(now, giveUp{node: catalog.Node{Name: "a"}, pool: pool})
+	now := health.Facts{Nodes: []health.Node{{ID: a, Name: "a", State: health.Alive, Votes: true, Pools: []health.Pool{
+		{ID: pool, State: health.PoolFailed}, {ID: other, State: health.PoolFailed}}}},
+		Volumes: []health.Volume{{Name: "v", Replicas: replica(pool)}, {Name: "w", Replicas: replica(other)}}}
+	out := emptying{left: 1}.said(now, giveUp{node: catalog.Node{ID: a}, pool: pool})
 	if !slices.Equal(out.Unreadable, []string{"v"}) {
 		t.Errorf("%+v", out)
+	}
+}
+
+// TestNoMoveToAnotherCopy: the controller puts no replica on a node that has a copy of another lineage. So no command
+// that empties a node expects that.
+func TestNoMoveToAnotherCopy(t *testing.T) {
+	at := func(n byte) catalog.Place { return catalog.Place{Node: ids.Node{n}, Pool: ids.Pool{n}} }
+	st := catalog.Empty()
+	for n, name := range map[byte]string{1: "a", 2: "b", 3: "c"} {
+		st.Nodes[ids.Node{n}] = catalog.Node{ID: ids.Node{n}, Name: name, Pools: []catalog.Pool{{ID: ids.Pool{n}}}}
+	}
+	both := []catalog.Place{at(1), at(2)}
+	v := catalog.Volume{ID: ids.Volume{1}, Lineage: ids.Lineage{1}, Name: "v", Size: 1, Replicas: both, InSync: both}
+	st.Volumes[v.ID] = v
+	c := st.Nodes[ids.Node{3}]
+	g := giveUp{node: st.Nodes[ids.Node{1}], space: []controller.Space{{Node: c.ID, Pool: ids.Pool{3}, Free: 9}}}
+	for _, has := range []bool{false, true} {
+		if has {
+			g.known.Leftovers = []controller.LeftoverStatus{{Node: c.ID, Volume: v.ID, Whole: true}}
+		}
+		plan, _ := planEmptying(st, g)
+		_, drain := mayLeave(st, g)
+		_, _, replace := planReplacing(st, g, c)
+		if (len(plan.stays) > 0) != has || (drain != nil) != has || (replace != nil) != has {
+			t.Errorf("c has another copy: %t; %+v, %v, %v", has, plan, drain, replace)
+		}
 	}
 }

@@ -1,12 +1,11 @@
 package admin
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/events"
+	"github.com/pmsapp/pmsapp/appliance/reexport"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -14,66 +13,6 @@ import (
 
 // The trash does not keep exports. So when a volume is deleted with its exports, the event log gets the commands that
 // make them again, and whoever restores the volume is told these commands.
-
-// ExportCommands returns the commands that export a volume as it is exported now. rules are those of a share.
-func ExportCommands(v api.Volume, rules []api.ShareRule) []string {
-	return event.Args{Exports: Exports(v, rules)}.Commands(v.Name)
-}
-
-// Exports returns the ways in which hosts reach a volume now. rules are those of a share.
-func Exports(v api.Volume, rules []api.ShareRule) (all []event.Export) {
-	add := func(verb, options string) {
-		all = append(all, event.Export{Verb: verb, Options: strings.TrimSpace(options)})
-	}
-	if l := v.LUN; l != nil {
-		options := ""
-		for _, name := range l.Initiators {
-			options += " --initiator " + name
-		}
-		if l.CHAPUser != "" {
-			options += " --chap-user " + l.CHAPUser
-		}
-		if l.Paths != "" && l.Paths != "virtual" {
-			options += " --paths " + l.Paths
-		}
-		add("lun export", options+accessFlags(l.Addresses, l.ReadOnly))
-	}
-	for _, m := range v.Maps {
-		options := fmt.Sprintf("%s --lun %d", m.Host, m.LUN)
-		if m.ReadOnly {
-			options += " --read-only"
-		}
-		add("lun map", options)
-	}
-	for _, r := range rules {
-		add("share export", shareOptions(r))
-	}
-	return all
-}
-
-// nobody is the default of --anon-uid and --anon-gid.
-const nobody = 65534
-
-// shareOptions returns the flags that give a share this rule. It leaves out flags whose values are the defaults.
-func shareOptions(r api.ShareRule) string {
-	options := "--client " + r.Client
-	if r.ReadOnly {
-		options += " --read-only"
-	}
-	if r.Squash != "" && r.Squash != "root" {
-		options += " --squash " + r.Squash
-	}
-	if r.AnonUID != nobody || r.AnonGID != nobody {
-		options += fmt.Sprintf(" --anon-uid %d --anon-gid %d", r.AnonUID, r.AnonGID)
-	}
-	if r.Secure {
-		options += " --secure"
-	}
-	if r.ManageGIDs {
-		options += " --manage-gids"
-	}
-	return options
-}
 
 // exportsOf returns the events that keep the present exports of a volume or a share.
 func (b *Backend) exportsOf(id ids.Volume) []event.Event {
@@ -91,7 +30,7 @@ func (b *Backend) exportsOf(id ids.Volume) []event.Event {
 	if err != nil { // the volume was deleted meanwhile
 		return nil
 	}
-	return eventsOfExports(v, Exports(shown, rules))
+	return eventsOfExports(v, reexport.Exports(shown, rules))
 }
 
 // eventsOfExports returns the events that keep exports in the log. There are several if the text of one could not name

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/events"
+	"github.com/pmsapp/pmsapp/appliance/reexport"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -29,7 +30,7 @@ func TestExportsAgain(t *testing.T) {
 		"a LUN and a map": {volume: api.Volume{LUN: lun, Maps: []api.Map{{Host: "h", LUN: 3, ReadOnly: true}}},
 			want: []string{"pmsapp lun export new --initiator iqn.1998-01.com.vmware:a --initiator " +
 				"iqn.1998-01.com.vmware:b --chap-user u --paths nodes", "pmsapp lun map new h --lun 3 --read-only"}},
-		"a share": {rules: []api.ShareRule{{Client: "192.0.2.0/24", Squash: "none", AnonUID: nobody, AnonGID: nobody},
+		"a share": {rules: []api.ShareRule{{Client: "192.0.2.0/24", Squash: "none", AnonUID: 65534, AnonGID: 65534},
 			{Client: "2001:db8::/64", ReadOnly: true, Squash: "root", AnonUID: 7, Secure: true}},
 			want: []string{"pmsapp share export new --client 192.0.2.0/24 --squash none",
 				"pmsapp share export new --client 2001:db8::/64 --read-only --anon-uid 7 --anon-gid 0 --secure"}},
@@ -42,7 +43,7 @@ func TestExportsAgain(t *testing.T) {
 		if len(c.rules) > 0 { // the others are kept as before the end of an upgrade
 			st.Upgraded = catalog.Version
 		}
-		for _, x := range eventsOfExports(v, Exports(c.volume, c.rules)) {
+		for _, x := range eventsOfExports(v, reexport.Exports(c.volume, c.rules)) {
 			e := events.Entry(st, x, time.Now())
 			e.Index = 8
 			st.Events = append(st.Events, e)

@@ -24,7 +24,7 @@ import (
 func (b *Backend) gather(ctx context.Context) health.Facts {
 	st, self, voters := b.Cluster.State(), b.Cluster.Self(), b.Cluster.Voters()
 	f := health.Facts{Now: time.Now(), State: st, Controller: b.Controller.Status(), Self: self, Leading: b.Leading(),
-		LookedFor: b.Cluster.LookedFor(), Virtual: b.Virtual}
+		LookedFor: b.Cluster.LookedFor(), Virtual: b.Virtual, Used: b.usedSpace()}
 	if leader, known := st.Nodes[b.Cluster.Led()]; known {
 		f.Leader = leader.ID
 	}
@@ -94,7 +94,7 @@ func (b *Backend) gatherNodes(st *catalog.State, r controller.Status, voters map
 	if drainsPool(st) {
 		strays = findStrays(st, r, b.Controller.Candidates)
 	}
-	promised := b.usedSpace().promised(st, ids.Volume{})
+	promised := b.usedSpace().Promised(st, ids.Volume{})
 	for _, c := range st.NodesByName() {
 		n := node(c)
 		n.Draining, n.NFS, n.Release, n.Pools = c.Draining, c.NFS, c.Release, gatherPools(c, said.pools)
@@ -167,7 +167,7 @@ func (b *Backend) gatherVolume(st *catalog.State, v catalog.Volume, r controller
 		}
 	}
 	if back := b.goingBack(st, v); back != "" {
-		out.Holding = back
+		out.Holding, out.WaitsForRoom = back, b.Controller.Returns()[v.ID].Full
 	}
 	for _, p := range v.Replicas {
 		out.Replicas = append(out.Replicas, gatherReplica(st, v, p, r, out.Mirror))

@@ -349,27 +349,11 @@ func (b *Backend) Sessions(ctx context.Context) (api.Sessions, error) {
 func (b *Backend) AddSessions(ctx context.Context, volumes []api.Volume) {
 	now := b.sessionsOf(ctx, b.Cluster.State(), time.Second)
 	for i := range volumes {
-		volumes[i].Sessions = using(volumes[i], now.Sessions)
+		volumes[i].Sessions = volumes[i].SessionsIn(now.Sessions)
 		volumes[i].Silent, volumes[i].Away = now.Silent, now.Away
 		id, _ := ids.Parse(volumes[i].ID) // this node has written it
 		if d, is := b.Controller.Resumed(ids.Volume(id)); is {
 			volumes[i].ResumedSeconds = new(d.Seconds())
 		}
 	}
-}
-
-// using returns the sessions by which hosts can use a volume. They are with the volume's own target or, for hosts to
-// which the volume is mapped, with the target that all mapped volumes share. Hosts may write the name of a target in
-// upper or lower case. If there is no session, the result is an empty list, not nil.
-func using(v api.Volume, sessions []api.Session) []api.Session {
-	out := []api.Session{}
-	for _, s := range sessions {
-		mapped := slices.ContainsFunc(v.Maps, func(m api.Map) bool {
-			return m.Host == s.Host && strings.EqualFold(m.Target, s.Target)
-		})
-		if mapped || v.LUN != nil && strings.EqualFold(v.LUN.Target, s.Target) {
-			out = append(out, s)
-		}
-	}
-	return out
 }

@@ -31,7 +31,7 @@ func TestUsing(t *testing.T) {
 		{"mapped, in capitals", api.Volume{Maps: []api.Map{{Host: "h1", Target: strings.ToUpper(common)}}}, "b"},
 	} {
 		got := ""
-		for _, s := range using(c.v, sessions) {
+		for _, s := range c.v.SessionsIn(sessions) {
 			got += s.Initiator
 		}
 		if got != c.want {

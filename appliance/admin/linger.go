@@ -30,7 +30,7 @@ func (b *Backend) Linger(ctx context.Context) (api.Lingering, error) {
 			continue
 		}
 		out.WouldStop++
-		if nodes.Works(members) && len(using(b.volume(st, v, controller.VolumeStatus{}, nil), sessions)) > 0 {
+		if nodes.Works(members) && len(b.volume(st, v, controller.VolumeStatus{}, nil).SessionsIn(sessions)) > 0 {
 			out.InUse++
 		}
 	}

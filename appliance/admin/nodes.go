@@ -10,9 +10,11 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/calls"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/say"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
@@ -52,20 +54,17 @@ func (b *Backend) RemoveNode(ctx context.Context, request, name string) error {
 
 // mayLoseVote refuses to remove a node if no node could lead without it, because too many of the remaining votes are
 // away, or no storage node is left.
-func mayLoseVote(s api.Status, node string) error {
-	then := outlook(s).Removed(node)
-	dead := slices.ContainsFunc(s.Nodes, func(n api.Node) bool { return n.Name == node && n.State == "dead" })
-	if dead || !then.Look().Leaderless {
+func mayLoseVote(f health.Facts, id ids.Node) error {
+	n, _ := f.Node(id)
+	node := n.Name
+	then := f.Outlook().Removed(node)
+	if n.State == health.Dead || !then.Look().Leaderless {
 		return nil // the vote of a dead node does not help anyway
 	}
-	var away []string
-	for _, n := range s.Nodes {
-		if n.Voter && n.State != "alive" && n.Name != node {
-			away = append(away, n.Name)
-		}
-	}
+	isIt := func(name string) bool { return name == node }
+	away := slices.DeleteFunc(f.VotersAway(), isIt)
 	all, alive := then.Votes()
-	if bad := slices.DeleteFunc(faulty(s), func(n string) bool { return n == node }); len(away) == 0 && len(bad) > 0 {
+	if bad := slices.DeleteFunc(f.FaultyNodes(), isIt); len(away) == 0 && len(bad) > 0 {
 		return api.Errorf(api.ErrConflict, "pmsapp status tells what to do about "+listed(bad, "and"),
 			"%s is needed while the state %s of %s not work: without it no node could be elected, and all hosts would "+
 				"wait", node, plural(bad, "directory", "directories"), listed(bad, "and")+plural(bad, " does", " do"))
@@ -82,9 +81,9 @@ func mayLoseVote(s api.Status, node string) error {
 
 // neededHint says how to remove a node whose replicas are in in-sync sets. If it has the only replica of a volume, it
 // does not help to stop the node. If no node could lead without the node's vote, the node must go on running until it
-// is removed. s is the present status.
-func neededHint(st *catalog.State, s api.Status, m catalog.Node) string {
-	if wait := whileDrained(st, s, m); wait != "" {
+// is removed.
+func neededHint(st *catalog.State, f health.Facts, m catalog.Node) string {
+	if wait := whileDrained(st, f, m); wait != "" {
 		return wait
 	}
 	only := func(v catalog.Volume) bool {
@@ -107,7 +106,7 @@ func neededHint(st *catalog.State, s api.Status, m catalog.Node) string {
 				"pmsapp node drain %s moves it", t.Volume.Name, t.Volume.Name, m.Name)
 		}
 	}
-	if outlook(s).Dead(m.Name).Look().Leaderless {
+	if f.Outlook().Dead(m.Name).Look().Leaderless {
 		return removeRunning(st, m)
 	}
 	return "stop pmsapp there first: its replicas leave the in-sync sets"
@@ -116,9 +115,8 @@ func neededHint(st *catalog.State, s api.Status, m catalog.Node) string {
 // whileDrained says how many replicas a node still has that is being drained. It is empty if the node is not drained,
 // if it has no replica left that can move, or if it does not run. While replicas move, the node must not be stopped:
 // their volumes may have no other copy yet.
-func whileDrained(st *catalog.State, s api.Status, m catalog.Node) string {
-	runs := slices.ContainsFunc(s.Nodes, func(n api.Node) bool { return n.Name == m.Name && n.State == "alive" })
-	if !m.Draining || !runs {
+func whileDrained(st *catalog.State, f health.Facts, m catalog.Node) string {
+	if n, _ := f.Node(m.ID); !m.Draining || n.State != health.Alive {
 		return ""
 	}
 	var left []string
@@ -148,7 +146,7 @@ func removeRunning(st *catalog.State, m catalog.Node) string {
 			steps = append(steps, fmt.Sprintf("pmsapp volume replica remove %s --node %s", inCommands(v), m.Name))
 		}
 	}
-	if len(volumes) > mostNamed { // all are named, because no list has those that are only kept for their clones
+	if len(volumes) > say.MostNamed { // all are named, because no list has those that are only kept for their clones
 		steps = []string{fmt.Sprintf("pmsapp volume replica remove V --node %s for each volume V of %s", m.Name,
 			strings.Join(volumes, " "))}
 	}
@@ -224,4 +222,24 @@ func (b *Backend) ShutdownCluster(ctx context.Context, _ string) error {
 	slices.Sort(who)
 	return api.Errorf(api.ErrInternal, "stop them there", "all volumes are closed, this node stops, but: %s",
 		strings.Join(who, "; "))
+}
+
+// mayLead refuses to hand the leadership to a node if hosts would lose their storage by that.
+func (b *Backend) mayLead(ctx context.Context, next catalog.Node) error {
+	st := b.Cluster.State()
+	views := b.virtualOf(ctx, time.Second)
+	node := func(c catalog.Node) health.Node {
+		n := health.Node{Name: c.Name, NFS: c.NFS}
+		if v, answered := views[c.ID]; answered {
+			n.Virtual = &v
+		}
+		return n
+	}
+	why := health.Misfit(node(st.Nodes[b.Cluster.Self()]), node(next), len(st.Shares) > 0)
+	if why == "" {
+		return nil
+	}
+	return api.Errorf(api.ErrConflict, "mend that in pmsapp.toml and restart the node that was changed; pmsapp leader "+
+		"transfer --yes, without a name, hands over all the same",
+		"hosts would lose their storage if %s led: %s", next.Name, why)
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -13,21 +14,23 @@ import (
 
 // TestMayLoseVote: a node cannot be removed from the cluster if no node could lead without it.
 func TestMayLoseVote(t *testing.T) {
-	nodes := func(states ...string) (s api.Status) {
+	known := map[string]health.NodeState{"alive": health.Alive, "suspect": health.Suspect, "dead": health.Dead}
+	nodes := func(states ...string) (s health.Facts) {
 		for i, state := range states {
-			role := "storage"
+			role := health.Storage
 			if i > 1 {
-				role = "witness"
+				role = health.Witness
 			}
-			s.Nodes = append(s.Nodes, api.Node{Name: string(rune('a' + i)), Role: role, State: state, Voter: true})
+			s.Nodes = append(s.Nodes, health.Node{ID: ids.Node{byte('a' + i)}, Name: string(rune('a' + i)), Role: role,
+				State: known[state], Votes: true})
 		}
 		return s
 	}
 	faulty := nodes("alive", "alive", "alive")
-	faulty.Nodes[1].Fault = "its state directory is full"
+	faulty.Nodes[1].Machine = &health.Machine{Full: true}
 	for _, c := range []struct {
 		what, remove string
-		s            api.Status
+		s            health.Facts
 		says         string // part of the error; empty: there is none
 	}{
 		{"all are there", "c", nodes("alive", "alive", "alive"), ""},
@@ -43,7 +46,7 @@ func TestMayLoseVote(t *testing.T) {
 			"start c and d first; one that never comes back can be removed instead: pmsapp node remove c"},
 		{"one of five, while one is away", "e", nodes("alive", "alive", "dead", "alive", "alive"), ""},
 	} {
-		err := mayLoseVote(c.s, c.remove)
+		err := mayLoseVote(c.s, ids.Node{c.remove[0]})
 		said := ""
 		if e, ok := err.(*api.Error); ok {
 			said = e.Message + "; " + e.Hint

@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/blockdev"
 	"github.com/pmsapp/pmsapp/appliance/calls"
+	"github.com/pmsapp/pmsapp/appliance/fullpool"
 	"github.com/pmsapp/pmsapp/appliance/pools"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -100,13 +101,13 @@ func checkPath(path string) error {
 func (b *Backend) ownPools() []api.Pool {
 	all, own := []api.Pool{}, b.own.Load()
 	for _, p := range append(b.Pools.Open(), b.Pools.Missing()...) {
-		q := api.Pool{ID: p.ID.String(), Node: b.Name, Path: p.Path, Size: p.Size, Free: p.Free, State: "ok",
+		q := api.Pool{ID: p.ID.String(), Node: b.Name, Path: p.Path, Size: p.Size, Free: p.Free, State: api.PoolOK,
 			Since: p.Since, Warning: p.Warning}
 		if p.Err != nil {
 			q.State = p.Err.Error()
 		}
 		if perDay, known := b.growth.PerDay(p.ID); known && p.Size > 0 {
-			q.Growth, q.DaysLeft = &perDay, new(daysLeft(q.Free, perDay))
+			q.Growth, q.DaysLeft = &perDay, new(fullpool.DaysLeft(q.Free, perDay))
 		}
 		if own != nil {
 			if n, known := own.snapshots[p.ID]; known {

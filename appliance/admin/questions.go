@@ -117,8 +117,6 @@ type answers struct {
 	pools   map[ids.Node][]api.Pool         // the pools of each node
 	virtual map[ids.Node]health.VirtualView // what each node knows of the virtual address
 	health  map[ids.Node]health.Machine     // also of witnesses
-	// stranded has the volumes that some connected hosts cannot use. recent does not keep it.
-	stranded []health.Stranding
 }
 
 // askAll asks the nodes for all of this at the same time.

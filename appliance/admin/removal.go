@@ -33,8 +33,7 @@ func (b *Backend) mayRemove(ctx context.Context, m catalog.Node, again bool) err
 	}
 	await.Within(ctx, formerWait, func() bool { return !replicasLeave(b.Cluster.State(), m.ID) })
 	if !again {
-		s, _ := b.look(ctx)
-		if err := mayLoseVote(s, m.Name); err != nil {
+		if err := mayLoseVote(b.gather(ctx), m.ID); err != nil {
 			return err
 		}
 	}
@@ -57,8 +56,8 @@ func (b *Backend) whyNeeded(ctx context.Context, m catalog.Node, err error) erro
 	if !errors.Is(err, catalog.ErrInUse) {
 		return err
 	}
-	s, _ := b.look(ctx)
-	return api.Errorf(api.ErrConflict, neededHint(b.Cluster.State(), s, m), "%s is needed: %v", m.Name, err)
+	return api.Errorf(api.ErrConflict, neededHint(b.Cluster.State(), b.gather(ctx), m),
+		"%s is needed: %v", m.Name, err)
 }
 
 // rehearse returns the error with which the catalog would refuse a command. The state stays as it is.

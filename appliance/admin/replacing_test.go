@@ -42,7 +42,7 @@ func TestPlanReplacing(t *testing.T) {
 		space := []controller.Space{{Node: by.ID, Pool: ids.Pool{21}, Free: c.free[0]},
 			{Node: by.ID, Pool: ids.Pool{22}, Free: c.free[1]}, {Node: by.ID, Pool: ids.Pool{23}, Free: 1000},
 			{Node: old.ID, Pool: ids.Pool{1}, Free: 1000}}
-		now, later, err := planReplacing(st, old, by, space)
+		now, later, err := planReplacing(st, giveUp{node: old, space: space}, by)
 		in := map[ids.Pool]int{}
 		for _, x := range now {
 			in[x.pool]++

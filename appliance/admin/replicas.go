@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
+	"github.com/pmsapp/pmsapp/replication/place"
 )
 
 // AddReplica implements api.Backend.
@@ -154,8 +155,7 @@ func (b *Backend) RemoveReplica(ctx context.Context, request, name, from string)
 		if err := hasReplica(st, v, m); err != nil {
 			return err
 		}
-		now, _ := b.look(ctx)
-		if err := (giveUp{node: m, broken: brokenPools(now)}).mayGo(v); err != nil {
+		if err := (giveUp{node: m, broken: b.gather(ctx).BrokenPools()}).mayGo(v); err != nil {
 			return err
 		}
 		volume, node = ids.ID(v.ID), ids.ID(m.ID)
@@ -210,7 +210,8 @@ func (b *Backend) Drain(ctx context.Context, request, name string, w api.Drain) 
 	}
 	out := api.Drained{Done: true}
 	if !w.Cancel && !again {
-		if out.Waits, err = mayLeave(b.Cluster.State(), m, pool, b.Space(ctx)); err != nil {
+		g := giveUp{node: m, pool: pool, space: b.Space(ctx), known: b.Controller.Status()}
+		if out.Waits, err = mayLeave(b.Cluster.State(), g); err != nil {
 			return api.Drained{}, err
 		}
 	}
@@ -219,61 +220,41 @@ func (b *Backend) Drain(ctx context.Context, request, name string, w api.Drain) 
 }
 
 // mayLeave returns an error if a replica on a node, or in one pool of it, has nowhere to go, now or later. Otherwise
-// it returns the nodes that are away, and have to come back before everything has moved. space is the free space of
-// the pools that answer.
-func mayLeave(st *catalog.State, m catalog.Node, pool ids.Pool, space []controller.Space) (waits []string, err error) {
+// it returns the nodes that are away, and have to come back before everything has moved.
+func mayLeave(st *catalog.State, g giveUp) (waits []string, err error) {
+	m, there := g.node, g.has
 	for _, v := range st.AllVolumes() {
-		there := func(p catalog.Place) bool { return p.Node == m.ID && (pool.IsZero() || p.Pool == pool) }
 		if !slices.ContainsFunc(v.Replicas, there) || leavesAlready(v, m.ID) {
 			continue
 		}
-		room, others, away := takers(st, v, m.ID, space)
+		takers := place.Foresee(v, g.known.Sites(st.NodesByName(), v), g.space)
 		switch {
-		case room:
-		case others == 0:
+		case len(takers.Room) > 0:
+		case takers.None():
 			return nil, api.Errorf(api.ErrConflict,
 				fmt.Sprintf("add a node, or give up the replica: pmsapp volume replica remove %s --node %s; "+
 					"for a restart or a repair nothing has to move: pmsapp hand-over", inCommands(v), m.Name),
 				"%s cannot be emptied: every other node that might take its replica of %s has one, or is being drained",
 				m.Name, v.Name)
-		case len(away) == 0:
+		case len(takers.Waits) == 0:
 			return nil, api.Errorf(api.ErrConflict,
 				"add a pool there, or delete and purge what is not needed; pmsapp pool list shows the free space",
 				"%s cannot be emptied: no other node has %s free for its replica of %s", m.Name, gib(v.Size), v.Name)
 		default:
-			for _, o := range away {
-				if !slices.Contains(waits, o) {
-					waits = append(waits, o)
-				}
-			}
+			waits = withNames(waits, st, takers.Waits)
 		}
 	}
 	return waits, nil
 }
 
-// takers looks for other nodes that could take over the replica that a volume has on the node from. room says whether
-// one of them has enough space now. others is how many such nodes there are, and away has the names of those that do
-// not answer.
-func takers(st *catalog.State, v catalog.Volume, from ids.Node, space []controller.Space) (room bool, others int,
-	away []string) {
-	for _, o := range st.NodesByName() {
-		if o.ID == from || o.Draining || !slices.ContainsFunc(o.Pools,
-			func(p catalog.Pool) bool { return !p.Draining }) || catalog.HasNode(v.Replicas, o.ID) {
-			continue
-		}
-		others++
-		answers := false
-		for _, s := range space {
-			stays := func(p catalog.Pool) bool { return p.ID == s.Pool && !p.Draining }
-			if s.Node == o.ID && slices.ContainsFunc(o.Pools, stays) {
-				answers, room = true, room || s.Free >= v.Size
-			}
-		}
-		if !answers {
-			away = append(away, o.Name)
+// withNames adds the names of nodes to a list, unless it has them already.
+func withNames(list []string, st *catalog.State, nodes []ids.Node) []string {
+	for _, n := range nodes {
+		if name := nodeName(st, n); !slices.Contains(list, name) {
+			list = append(list, name)
 		}
 	}
-	return room, others, away
+	return list
 }
 
 // leavesAlready tells whether a volume's replica on a node is already leaving.
@@ -317,7 +298,7 @@ func (b *Backend) ResizeVolume(ctx context.Context, _, name string, w api.NewSiz
 		return api.Volume{}, err
 	}
 	if !b.unlimited(ctx, w.OverSubscribe) {
-		if err := b.promisesNow(ctx, ids.Volume{}).allow(v.Replicas, w.Size-v.Visible()); err != nil {
+		if err := mayPromise(b.promisesNow(ctx, ids.Volume{}), v.Replicas, w.Size-v.Visible()); err != nil {
 			return api.Volume{}, b.toldGrowth(ctx, v, err)
 		}
 	}

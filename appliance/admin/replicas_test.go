@@ -62,7 +62,7 @@ func TestMayLeave(t *testing.T) {
 		if c.change != nil {
 			c.change(st)
 		}
-		waits, err := mayLeave(st, st.Nodes[node(c.drain)], ids.Pool{}, c.space)
+		waits, err := mayLeave(st, giveUp{node: st.Nodes[node(c.drain)], space: c.space})
 		if (err == nil) != (c.says == "") || err != nil && (!errors.Is(err, api.ErrConflict) ||
 			!strings.Contains(err.Error(), c.says)) || !slices.Equal(waits, c.waits) {
 			t.Errorf("%s: %v, %v", c.what, waits, err)

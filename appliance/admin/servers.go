@@ -113,10 +113,10 @@ func withoutPath(v api.Volume, now api.Sessions, node string) []string {
 	if v.ServedBy != node && slices.Contains(now.Silent, v.ServedBy) {
 		return []string{"perhaps a host of " + v.ServedBy}
 	}
-	there := HostsUsing(v, slices.DeleteFunc(slices.Clone(now.Sessions), func(s api.Session) bool {
+	there := v.HostsUsing(slices.DeleteFunc(slices.Clone(now.Sessions), func(s api.Session) bool {
 		return s.Node != node
 	}))
-	return slices.DeleteFunc(HostsUsing(v, now.Sessions), func(h string) bool { return slices.Contains(there, h) })
+	return slices.DeleteFunc(v.HostsUsing(now.Sessions), func(h string) bool { return slices.Contains(there, h) })
 }
 
 // moveLimit is how long SetServer waits for the move. After that it goes on in the background.

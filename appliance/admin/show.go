@@ -4,8 +4,8 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/foresight"
 	"github.com/pmsapp/pmsapp/replication/controller"
-	"github.com/pmsapp/pmsapp/replication/mirror"
 )
 
 // This file turns facts into the nodes, pools and volumes of the API. Nothing in this package reads them back.
@@ -23,6 +23,20 @@ var (
 		health.NotKnown: api.ReplicaNotKnown}
 	replicaFutures = map[health.Future]string{health.Moves: api.ReplicaMoving, health.Leaves: api.ReplicaLeaving}
 )
+
+// showHeadline describes a headline as the API has it.
+func showHeadline(h health.Headline) api.Safety {
+	levels := map[health.Safety]string{health.Safe: api.SafetyGood, health.AtRisk: api.SafetyWarn,
+		health.Stopped: api.SafetyBad}
+	return api.Safety{Level: levels[h.Safety], Text: h.Text, Todo: h.Todo, IfDies: showDeaths(h.Deaths)}
+}
+
+func showDeaths(all []foresight.Death) (out []api.IfDies) {
+	for _, d := range all {
+		out = append(out, api.IfDies(d))
+	}
+	return out
+}
 
 // showNode describes a node as the API has it.
 func showNode(f health.Facts, n health.Node) api.Node {
@@ -64,7 +78,7 @@ func (b *Backend) showVolume(st *catalog.State, v catalog.Volume, r controller.V
 		Restored: v.Foreign, Wanted: v.Wanted, Note: v.Note, Labels: v.Labels, Scratch: v.Scratch,
 		Dirty: now.Mirror.Dirty, Holding: now.Holding, Scrub: scrubState(v, now.Mirror), Source: sourceOf(st, v),
 		Flatten: flattening(r)}
-	out.Used, out.Snapshots = b.usedSpace().of(v)
+	out.Used, out.Snapshots = b.usedSpace().Of(v)
 	b.showServer(st, v, r, &out)
 	for _, x := range now.Replicas {
 		out.Replicas = append(out.Replicas, showReplica(st, x))
@@ -86,12 +100,6 @@ func showReplica(st *catalog.State, r health.Replica) api.Replica {
 	return api.Replica{Node: nodeName(st, r.Node), Pool: poolPath(st, r.Place), State: replicaStates[r.State],
 		Leaves: replicaFutures[r.Future], Error: r.Error, Done: r.Done, Total: r.Total, Copied: r.Copied,
 		Seconds: r.Seconds, Missed: r.Missed, MissedLeft: r.MissedLeft}
-}
-
-// describe says where a replica of a deleted volume is, and in which state.
-func describe(st *catalog.State, p catalog.Place, inSync []catalog.Place, r controller.VolumeStatus,
-	m mirror.Status) api.Replica {
-	return showReplica(st, gatherReplica(st, catalog.Volume{InSync: inSync}, p, r, m))
 }
 
 // showUnreachable corrects the description of a volume where it has replicas as in sync that cannot be used now. These

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/fullpool"
 	"github.com/pmsapp/pmsapp/appliance/targets"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -214,32 +215,25 @@ func (b *Backend) goingBack(st *catalog.State, v catalog.Volume) string {
 	if v.GoingBack == nil {
 		return ""
 	}
-	r, full := b.Controller.Returns()[v.ID], pooled{}
+	r, space := b.Controller.Returns()[v.ID], fullpool.Cluster{State: st}
 	if r.Full {
-		full, _ = b.fullPoolOf(st, v)
+		space = b.recentSpace(context.Background(), st)
 	}
-	return returnText(st, v, r, full)
+	return returnText(space, v, r)
 }
 
 // returnText is goingBack for a volume that goes back. r says how far it is, and is empty on nodes that do not know.
-// If the volume waits for room, full is the pool that lacks it, or empty if that is not known.
-func returnText(st *catalog.State, v catalog.Volume, r controller.Return, full pooled) string {
+// The pools in space are needed only if the volume waits for room.
+func returnText(space fullpool.Cluster, v catalog.Volume, r controller.Return) string {
 	name := v.GoingBack.To.String()
-	if x, err := st.SnapshotOf(v.ID, name); err == nil {
+	if x, err := space.State.SnapshotOf(v.ID, name); err == nil {
 		name = x.Name
 	}
 	text := "it is being restored to snapshot " + name
 	switch {
 	case r.Total == 0:
 	case r.Full:
-		text += ", and waits for room"
-		if full.path != "" {
-			text += fmt.Sprintf(" in pool %s of node %s, where %s are free", full.path, nodeName(st, full.node),
-				inMiB(full.free))
-		}
-		if end := endReturn(st, v); end != "" {
-			text += "; " + end
-		}
+		text += ", and " + space.RestoreWaits(v)
 	case r.Waits != "":
 		text += ", and waits: " + r.Waits
 	case r.Seconds >= 0:

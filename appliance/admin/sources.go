@@ -84,17 +84,6 @@ func addressesOf(f catalog.Sources) (out []string) {
 	return out
 }
 
-// accessFlags returns the flags of lun export that give an export these settings, each after a blank.
-func accessFlags(addresses []string, readOnly bool) (flags string) {
-	for _, a := range addresses {
-		flags += " --address " + a
-	}
-	if readOnly {
-		flags += " --read-only"
-	}
-	return flags
-}
-
 // remoteOf returns the address from which a call comes. It is not valid if remote is no host:port.
 func remoteOf(remote string) netip.Addr {
 	a, _ := netip.ParseAddrPort(remote) // the zero value is in no network

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/reexport"
 	"github.com/pmsapp/pmsapp/appliance/targets"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -36,7 +37,7 @@ func TestChangedExport(t *testing.T) {
 			Addresses: []string{"2001:DB8::1", "10.1.2.3/8", "10.*.*.*"}},
 	} {
 		e, err := changedExport(st, old.Volume, w)
-		got := strings.Join(e.Initiators, " ") + accessFlags(addressesOf(e.From), e.ReadOnly)
+		got := strings.Join(e.Initiators, " ") + reexport.AccessFlags(addressesOf(e.From), e.ReadOnly)
 		if got != want || err != nil {
 			t.Errorf("got %q and %v, want %q", got, err, want)
 		}

@@ -2,11 +2,8 @@ package admin
 
 import (
 	"context"
-	"slices"
-	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/targets"
 	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -30,12 +27,8 @@ func (b *Backend) look(ctx context.Context) (api.Status, []warning.Warning) {
 		out.Leader, out.LeaderID = f.NodeName(f.Leader), f.Leader.String()
 	}
 	out.NarrowLinks = narrowLinks(NamesIn(st, b.Node.Remembered), b.Node.Links())
-	said := answers{virtual: map[ids.Node]health.VirtualView{}, stranded: f.Stranded}
 	for _, n := range f.Nodes {
 		out.Nodes = append(out.Nodes, showNode(f, n))
-		if n.Virtual != nil {
-			said.virtual[n.ID] = *n.Virtual
-		}
 	}
 	for _, v := range f.Volumes {
 		out.Volumes = append(out.Volumes, b.showVolume(st, st.Volumes[v.ID], states[v.ID], v))
@@ -45,39 +38,11 @@ func (b *Backend) look(ctx context.Context) (api.Status, []warning.Warning) {
 	for _, w := range warning.Merge(all) {
 		out.Alerts, out.Warnings = append(out.Alerts, w.Alert()), append(out.Warnings, w.Text)
 	}
-	lost, nfs, used := "", "", b.usedSpace()
-	if opinions := b.Cluster.Opinions(); f.Leading {
-		lost = lostWithLeader(st, f.Self, opinions, said.virtual)
-		nfs = withoutNFS(st, f.Self, opinions)
-	}
-	out.Safety = safety(out, headline{lost: lost, nfs: nfs, paused: st.Resync.Paused, stranded: said.stranded,
-		returns: b.returnsWithoutRoom(st, used, f.Now),
-		room: func(p api.Pool) string {
-			return strings.TrimSpace(getRoom(st, p, used, f.Now) + " " + inNextPool(out, p))
-		}})
+	out.Safety = showHeadline(f.Headline())
 	for i, v := range f.Volumes {
 		showUnreachable(f, v, &out.Volumes[i])
 	}
 	return out, all
-}
-
-// poolsIn describes the pools that a node has in the catalog, with what the node said of them.
-func poolsIn(c catalog.Node, said map[ids.Node][]api.Pool, promised map[ids.Pool]catalog.Promise,
-	strays []stray) []api.Pool {
-	all := []api.Pool{}
-	for _, p := range c.Pools {
-		q := api.Pool{ID: p.ID.String(), Node: c.Name, Path: p.Path, Size: -1, Free: -1, State: "unknown"}
-		told, ok := said[c.ID]
-		if i := slices.IndexFunc(told, func(t api.Pool) bool { return t.ID == q.ID }); i >= 0 {
-			q = told[i]
-		} else if ok {
-			q.State = "absent"
-		}
-		q.Drained, q.Promised, q.Trash = p.Draining, promised[p.ID].All, promised[p.ID].Trash
-		q.Unknown = notListed(strays, c.ID, p.ID)
-		all = append(all, q)
-	}
-	return all
 }
 
 // poolPath returns the path of the pool at a place, or its id if the catalog does not know the pool.

@@ -37,9 +37,10 @@ func TestNeeded(t *testing.T) {
 		v.Replicas = v.InSync
 		return v
 	}
-	voters := func(names ...string) (s api.Status) {
-		for _, name := range names {
-			s.Nodes = append(s.Nodes, api.Node{Name: name, State: "alive", Voter: true})
+	voters := func(names ...string) (s health.Facts) {
+		for i, name := range names {
+			s.Nodes = append(s.Nodes, health.Node{ID: ids.Node{byte(i + 1)}, Name: name, State: health.Alive,
+				Votes: true})
 		}
 		return s
 	}
@@ -49,7 +50,7 @@ func TestNeeded(t *testing.T) {
 	}
 	for _, c := range []struct {
 		st   *catalog.State
-		s    api.Status
+		s    health.Facts
 		want string
 	}{
 		{served(vol(n, o)), three, "stop pmsapp there first"},

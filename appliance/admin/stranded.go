@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -38,18 +37,4 @@ func strandings(st *catalog.State, p onepath.Paths) (all []health.Stranding) {
 		}
 	}
 	return all
-}
-
-// strandedSafety is the headline while there are such volumes.
-func strandedSafety(all []health.Stranding, virtual string) api.Safety {
-	var hosts, volumes []string
-	for _, s := range all {
-		hosts, volumes = append(hosts, s.Hosts...), append(volumes, s.Volume)
-	}
-	slices.Sort(hosts)
-	hosts = slices.Compact(hosts)
-	return api.Safety{Level: "bad", Todo: capital(all[0].Todo(virtual)) + ".",
-		Text: fmt.Sprintf("%s cannot use %s: %s no session with the node that serves %s.",
-			plural(hosts, "Host ", "Hosts ")+names(hosts), names(volumes), plural(hosts, "it has", "they have"),
-			plural(volumes, "this volume", "these volumes"))}
 }

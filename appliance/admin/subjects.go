@@ -69,7 +69,7 @@ func (n besideNode) HostsUsing(st *catalog.State, volumes []api.Volume) map[stri
 	sessions := together(st, map[ids.Node][]api.Session{n.b.Cluster.Self(): n.b.ownSessions()}, nil).Sessions
 	hosts := make(map[string][]string, len(volumes))
 	for _, v := range volumes {
-		hosts[v.Name] = HostsUsing(v, sessions)
+		hosts[v.Name] = v.HostsUsing(sessions)
 	}
 	return hosts
 }

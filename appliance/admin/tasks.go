@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
@@ -13,13 +13,11 @@ import (
 // is no separate record of them.
 func (b *Backend) Tasks(context.Context) ([]api.Task, error) {
 	st := b.Cluster.State()
-	states := make(map[ids.Volume]controller.VolumeStatus, len(st.Volumes))
-	for _, v := range b.Controller.Status().Volumes {
-		states[v.Volume] = v
-	}
+	states := statesOf(b.Controller.Status())
 	mirrors, returns, out := b.Node.Mirrors(), b.Controller.Returns(), []api.Task{}
 	for _, v := range st.VolumesByName() {
-		out = append(out, replicaTasks(st, v, b.volume(st, v, states[v.ID], mirrors[v.ID]))...)
+		now := b.gatherVolume(st, v, states[v.ID], mirrors[v.ID])
+		out = append(out, replicaTasks(st, v, now.Replicas, b.showVolume(st, v, states[v.ID], now))...)
 		if v.GoingBack != nil {
 			out = append(out, returnTask(st, v, returns[v.ID]))
 		}
@@ -32,28 +30,27 @@ func (b *Backend) Tasks(context.Context) ([]api.Task, error) {
 
 // replicaTasks returns the tasks that copy or scrub the replicas of a volume. shown describes the volume as the API
 // has it.
-func replicaTasks(st *catalog.State, v catalog.Volume, shown api.Volume) (out []api.Task) {
+func replicaTasks(st *catalog.State, v catalog.Volume, replicas []health.Replica, shown api.Volume) (out []api.Task) {
 	if v.Foreign { // it waits for an admin, and nothing is under way
 		return nil
 	}
-	for i, p := range v.Replicas {
-		r := shown.Replicas[i]
-		if catalog.HasNode(v.InSync, p.Node) || v.Leaves(p.Node) {
+	for _, r := range replicas {
+		if catalog.HasNode(v.InSync, r.Node) || v.Leaves(r.Node) {
 			continue
 		}
-		t := api.Task{ID: "resync." + shown.ID + "." + p.Node.String(), Kind: api.TaskResync, Volume: v.Name,
-			Node: r.Node,
+		t := api.Task{ID: "resync." + shown.ID + "." + r.Node.String(), Kind: api.TaskResync, Volume: v.Name,
+			Node: nodeName(st, r.Node),
 			Done: r.Done, Total: r.Total, Seconds: r.Seconds, State: "running"}
 		for _, l := range v.Leaving {
-			if l.For == p.Node {
+			if l.For == r.Node {
 				t.Kind, t.From = api.TaskMove, nodeName(st, l.Node)
 			}
 		}
 		switch r.State {
-		case "resync", "running":
-		case "failed":
+		case health.Resyncing, health.Starting:
+		case health.ResyncFailed:
 			t.State, t.Why = "failed", r.Error
-		case "unreachable":
+		case health.Unreachable:
 			t.State, t.Why = "waiting", "its node, or its disk, does not answer"
 		default:
 			t.State, t.Why = "waiting", "others come first"

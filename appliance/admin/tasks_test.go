@@ -6,6 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -24,10 +25,11 @@ func TestTasks(t *testing.T) {
 	}
 	v.InSync = v.Replicas[:1]
 	v.Leaving = []catalog.Leave{{Node: n[0], For: n[1]}, {Node: n[3]}}
-	shown := api.Volume{ID: v.ID.String(), Scrub: &api.Scrub{Running: true, Done: 5, Total: 10, Request: "key"},
-		Replicas: []api.Replica{{Node: "a", State: "in sync"}, {Node: "b", State: "resync", Done: 1, Total: 2,
-			Seconds: 3},
-			{Node: "c", State: "failed", Error: "the pool is full", Seconds: -1}, {Node: "d", State: "stale"}}}
+	shown := api.Volume{ID: v.ID.String(), Scrub: &api.Scrub{Running: true, Done: 5, Total: 10, Request: "key"}}
+	replicas := []health.Replica{{Place: v.Replicas[0], State: health.InSync},
+		{Place: v.Replicas[1], State: health.Resyncing, Done: 1, Total: 2, Seconds: 3},
+		{Place: v.Replicas[2], State: health.ResyncFailed, Error: "the pool is full", Seconds: -1},
+		{Place: v.Replicas[3]}}
 	resync := "resync." + shown.ID + "."
 	moving := api.Task{ID: resync + n[1].String(), Kind: "move", Volume: "vm1", Node: "b", From: "a", State: "running",
 		Done: 1, Total: 2, Seconds: 3}
@@ -35,14 +37,14 @@ func TestTasks(t *testing.T) {
 		Why: "the pool is full", Seconds: -1}
 	scrub := api.Task{ID: "scrub." + shown.ID, Kind: "scrub", Volume: "vm1", State: "running", Done: 5, Total: 10,
 		Seconds: -1, Request: "key"}
-	if d := cmp.Diff([]api.Task{moving, failed, scrub}, replicaTasks(st, v, shown)); d != "" {
+	if d := cmp.Diff([]api.Task{moving, failed, scrub}, replicaTasks(st, v, replicas, shown)); d != "" {
 		t.Error(d)
 	}
 	st.Resync.Paused = true
 	for _, x := range []*api.Task{&moving, &scrub} {
 		x.State, x.Why, x.Seconds = "waiting", "resyncs and scrubs are paused: pmsapp resync resume", -1
 	}
-	if d := cmp.Diff([]api.Task{moving, failed, scrub}, replicaTasks(st, v, shown)); d != "" {
+	if d := cmp.Diff([]api.Task{moving, failed, scrub}, replicaTasks(st, v, replicas, shown)); d != "" {
 		t.Error(d)
 	}
 

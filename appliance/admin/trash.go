@@ -189,10 +189,10 @@ func (b *Backend) RestoreVolume(ctx context.Context, request, name string, r api
 	var limits []catalog.Limit
 	if !b.unlimited(ctx, r.OverSubscribe) {
 		then := b.promisesNow(ctx, t.Volume.ID)
-		if err := then.allow(t.Volume.Replicas, 0); err != nil {
+		if err := mayPromise(then, t.Volume.Replicas, 0); err != nil {
 			return api.Volume{}, err
 		}
-		limits = then.limits()
+		limits = then.Limits()
 	}
 	if err := b.recordRestore(ctx, t); err != nil {
 		return api.Volume{}, err
@@ -228,8 +228,7 @@ func (b *Backend) PurgeVolume(ctx context.Context, request, name string, flatten
 		return err
 	}
 	if flatten = flatten && t.Volume.Hidden != nil; flatten { // of any other volume no clone reads anything
-		now, _ := b.look(ctx)
-		if err := mustBeLost(t.Volume, brokenPools(now)); err != nil {
+		if err := mustBeLost(t.Volume, b.gather(ctx).BrokenPools()); err != nil {
 			return err
 		}
 	}
@@ -269,10 +268,11 @@ func (b *Backend) Trash(context.Context) ([]api.Trashed, error) {
 		a := api.Trashed{ID: t.Volume.ID.String(), Name: t.Volume.Name, Size: t.Volume.Visible(), Deleted: t.Time,
 			Left: secondsLeft(t, st), Replicas: []api.Replica{}, Guest: t.Volume.Labels[api.GuestLabel]}
 		describeKept(st, &a, t, states)
-		a.Used, a.Snapshots = used.of(t.Volume)
+		a.Used, a.Snapshots = used.Of(t.Volume)
 		for _, p := range t.Volume.Replicas {
-			r := describe(st, p, t.Volume.InSync, controller.VolumeStatus{}, mirror.Status{})
-			a.Replicas = append(a.Replicas, r)
+			r := gatherReplica(st, catalog.Volume{InSync: t.Volume.InSync}, p, controller.VolumeStatus{},
+				mirror.Status{})
+			a.Replicas = append(a.Replicas, showReplica(st, r))
 		}
 		out = append(out, a)
 	}

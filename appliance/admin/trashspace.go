@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/calls"
+	"github.com/pmsapp/pmsapp/appliance/fullpool"
 	"github.com/pmsapp/pmsapp/appliance/giveway"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
@@ -16,39 +17,19 @@ import (
 )
 
 // This file finds out what deleted volumes use, and connects package giveway. The usual figures are up to a minute old
-// (space.go), and programs delete volumes that are younger. So a volume is measured when it is deleted.
+// (poolspace.go), and programs delete volumes that are younger. So a volume is measured when it is deleted.
 
 // measureLimit is how long a call waits for nodes that measure replicas.
 const measureLimit = time.Second
 
-// promised returns what each pool has promised. A deleted volume counts with what it uses, but at most with its size.
-// It counts with its size where its use is not known. The volume back counts as restored.
-func (s usedSpace) promised(st *catalog.State, back ids.Volume) map[ids.Pool]catalog.Promise {
-	out := st.Promised()
-	for _, t := range st.AllTrash() {
-		v := t.Volume
-		for _, p := range slices.Concat(v.Replicas, v.Gone) {
-			x := out[p.Pool]
-			if takes, known := s[replicaIn{v.ID, p.Pool}]; v.ID == back {
-				x.Trash -= v.Size
-			} else if known {
-				unused := max(v.Size-takes.Data-takes.Kept, 0)
-				x.All, x.Trash = x.All-unused, x.Trash-unused
-			}
-			out[p.Pool] = x
-		}
-	}
-	return out
-}
-
 // usedWithTrash returns usedSpace, after it has had those deleted volumes measured of which a replica in one of these
 // pools is not known.
-func (b *Backend) usedWithTrash(ctx context.Context, pools []pooled) usedSpace {
+func (b *Backend) usedWithTrash(ctx context.Context, pools []fullpool.Pool) fullpool.Used {
 	used, unknown := b.usedSpace(), []catalog.Volume(nil)
 	for _, t := range b.Cluster.State().AllTrash() {
-		if slices.ContainsFunc(pools, func(p pooled) bool {
-			_, known := used[replicaIn{t.Volume.ID, p.pool}]
-			return !known && slices.Contains(t.Volume.Replicas, catalog.Place{Node: p.node, Pool: p.pool})
+		if slices.ContainsFunc(pools, func(p fullpool.Pool) bool {
+			_, known := used.At(t.Volume.ID, p.ID)
+			return !known && slices.Contains(t.Volume.Replicas, catalog.Place{Node: p.Node, Pool: p.ID})
 		}) {
 			unknown = append(unknown, t.Volume)
 		}
@@ -60,7 +41,7 @@ func (b *Backend) usedWithTrash(ctx context.Context, pools []pooled) usedSpace {
 }
 
 // measure asks the nodes what the replicas of some volumes use now, and returns usedSpace with their answers.
-func (b *Backend) measure(ctx context.Context, volumes []catalog.Volume) usedSpace {
+func (b *Backend) measure(ctx context.Context, volumes []catalog.Volume) fullpool.Used {
 	ctx, cancel := context.WithTimeout(ctx, measureLimit)
 	defer cancel()
 	var which []ids.Volume
@@ -77,11 +58,11 @@ func (b *Backend) measure(ctx context.Context, volumes []catalog.Volume) usedSpa
 	said, _ := calls.Ask[[]replica.Taken](ctx, b.Cluster, measureLimit, nodes, "space-of", which)
 	said[b.Cluster.Self()] = <-own
 	for {
-		was, now := b.space.Load(), usedSpace{}
+		was, now := b.space.Load(), fullpool.Used{}
 		if was != nil {
 			maps.Copy(now, *was)
 		}
-		if maps.Copy(now, joinSpace(said)); b.space.CompareAndSwap(was, &now) {
+		if maps.Copy(now, fullpool.UsedFrom(said)); b.space.CompareAndSwap(was, &now) {
 			return now
 		}
 	}
@@ -126,15 +107,15 @@ func (t trashOf) Lacks(ctx context.Context, at catalog.Place) (bytes int64, know
 		said, _ = calls.Ask[[]api.Pool](ctx, t.b.Cluster, 2*time.Second, []ids.Node{at.Node}, "pools", struct{}{})
 	}
 	for _, p := range answered(said) {
-		if p.pool == at.Pool && p.size > 0 {
-			return p.size/almostFull - p.free, true
+		if p.ID == at.Pool && p.Size > 0 {
+			return p.ForHosts() - p.Free, true
 		}
 	}
 	return 0, false
 }
 
 func (t trashOf) Candidates(ctx context.Context, at catalog.Place) (out []giveway.Candidate) {
-	used := t.b.usedWithTrash(ctx, []pooled{{node: at.Node, pool: at.Pool}})
+	used := t.b.usedWithTrash(ctx, []fullpool.Pool{{Node: at.Node, ID: at.Pool}})
 	st := t.b.Cluster.State()
 	for _, x := range st.GivingWay() {
 		if !slices.Contains(x.Volume.Replicas, at) || st.MayPurge(x, time.Now()) != nil {
@@ -142,7 +123,7 @@ func (t trashOf) Candidates(ctx context.Context, at catalog.Place) (out []givewa
 		}
 		c := giveway.Candidate{Trashed: x, Frees: map[ids.Pool]int64{}}
 		for _, p := range x.Volume.Replicas {
-			if takes, known := used[replicaIn{x.Volume.ID, p.Pool}]; known {
+			if takes, known := used.At(x.Volume.ID, p.Pool); known {
 				c.Frees[p.Pool] = takes.Data + takes.Kept
 			}
 		}

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -28,7 +27,7 @@ func (b *Backend) FinishUpgrade(ctx context.Context, request string) (api.Upgrad
 		return api.Upgrade{Finished: true}, nil
 	}
 	if old := st.TooOld(catalog.Version); len(old) > 0 {
-		return api.Upgrade{Waits: old}, MayFinish(api.Upgrade{Waits: old})
+		return api.Upgrade{Waits: old}, api.Upgrade{Waits: old}.MayFinish()
 	}
 	if err := b.propose(ctx, catalog.Command{Request: request,
 		Body: catalog.FinishUpgrade{To: catalog.Version}}); err != nil {
@@ -36,14 +35,4 @@ func (b *Backend) FinishUpgrade(ctx context.Context, request string) (api.Upgrad
 	}
 	b.EventLog.Add(event.Event{Kind: event.UpgradeFinished})
 	return api.Upgrade{Finished: true}, nil
-}
-
-// MayFinish returns the error with which FinishUpgrade refuses an upgrade, or nil.
-func MayFinish(u api.Upgrade) error {
-	if len(u.Waits) == 0 {
-		return nil
-	}
-	return api.Errorf(api.ErrConflict,
-		"install this release there and restart pmsapp; one that never comes back: pmsapp node remove NAME",
-		"not every node has this release: %s", strings.Join(u.Waits, ", "))
 }

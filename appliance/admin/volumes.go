@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/fullpool"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -197,21 +198,16 @@ func (b *Backend) Space(ctx context.Context) []controller.Space { return b.space
 // spaceFor returns the free space of pools for one more replica of size bytes. Pools that may not promise so much are
 // marked as tight, unless over says that the admin accepts it.
 func (b *Backend) spaceFor(ctx context.Context, size int64, over bool) (out []controller.Space) {
-	var now promises
+	var now fullpool.Promises
 	if b.unlimited(ctx, over) {
-		now.pools = b.poolsOf(ctx, 2*time.Second)
+		now.Pools = answered(b.poolsOf(ctx, 2*time.Second))
 	} else {
 		now = b.promisesNow(ctx, ids.Volume{})
 	}
-	for id, pools := range now.pools {
-		for _, p := range pools {
-			pid, err := ids.Parse(p.ID)
-			if err == nil && p.State == "ok" {
-				out = append(out, controller.Space{Node: id, Pool: ids.Pool(pid), Free: p.Free,
-					Spared:   p.Size / almostFull,
-					Doubtful: p.Warning != "",
-					Tight:    tooMuch(now.have[ids.Pool(pid)].All+size, p.Size, now.ratio)})
-			}
+	for _, p := range now.Pools {
+		if !p.Failed {
+			out = append(out, controller.Space{Node: p.Node, Pool: p.ID, Free: p.Free, Spared: p.ForHosts(),
+				Doubtful: p.Doubtful, Tight: now.TooMuch(p, size)})
 		}
 	}
 	return out

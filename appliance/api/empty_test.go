@@ -21,7 +21,8 @@ var mayBeEmpty = map[string]string{
 		NewPassword.password NewPool.path NewReceiver.name NewReceiver.form NewReceiver.url NewSchedule.name
 		NewSchedule.volumes NewShareRule.client NewShareRule.clients NewSnapshot.volumes NewUser.name NewUser.role
 		NewUser.prefix NewUser.password NewVolume.name PlaceHost.beside RemovePool.pool Rename.name ReplaceNode.by
-		SetPaths.paths SetSchedule.volumes SetServer.server SetSnapshot.name UnlockShare.clients`,
+		SetPaths.paths SetSchedule.volumes SetServer.server SetSnapshot.name UnlockShare.clients ?command ?node
+		?volume ?until`,
 	"its type tells an empty list from none, and the back end refuses it": `
 		NewLUN.initiators NewLUN.add_initiators NewLUN.addresses NewExport.initiators NewExport.addresses
 		NewHost.addresses NewSnapshotLUN.addresses SetAddresses.addresses`,

@@ -1,6 +1,9 @@
 package api
 
-import "context"
+import (
+	"context"
+	"strings"
+)
 
 // Upgrade says how far the upgrade of a cluster is.
 type Upgrade struct {
@@ -36,4 +39,14 @@ func (c *Client) Upgrade(ctx context.Context) (Upgrade, error) { return getUpgra
 // FinishUpgrade allows the cluster to write formats that the release before cannot read.
 func (c *Client) FinishUpgrade(ctx context.Context) (Upgrade, error) {
 	return finishUpgrade.ask(ctx, c)
+}
+
+// MayFinish returns the error with which FinishUpgrade refuses an upgrade, or nil.
+func (u Upgrade) MayFinish() error {
+	if len(u.Waits) == 0 {
+		return nil
+	}
+	return Errorf(ErrConflict,
+		"install this release there and restart pmsapp; one that never comes back: pmsapp node remove NAME",
+		"not every node has this release: %s", strings.Join(u.Waits, ", "))
 }

@@ -53,7 +53,7 @@ func (m *Mover) whereToLead(ctx context.Context, st *catalog.State) Verdict {
 // inSync returns the nodes that have an in-sync replica of a volume.
 func inSync(v api.Volume) (nodes []string) {
 	for _, r := range v.Replicas {
-		if r.State == "in sync" {
+		if r.State == api.ReplicaInSync {
 			nodes = append(nodes, r.Node)
 		}
 	}

@@ -34,7 +34,7 @@ func stayText(s catalog.Beside, now time.Time) string {
 func unsettled(s api.Status, tasks []api.Task) string {
 	for _, n := range s.Nodes {
 		switch {
-		case n.State != "alive":
+		case n.State != api.NodeAlive:
 			return n.Name + " is away"
 		case !n.Voter:
 			return n.Name + " has not joined completely yet"
@@ -54,7 +54,7 @@ func unsettled(s api.Status, tasks []api.Task) string {
 			return "hosts cannot use " + v.Name + " at present"
 		}
 		for _, r := range v.Replicas {
-			if r.State != "in sync" || r.Missed > 0 {
+			if r.State != api.ReplicaInSync || r.Missed > 0 {
 				return "the replica of " + v.Name + " on " + r.Node + " is not complete"
 			}
 		}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
@@ -55,7 +54,7 @@ func tellStop(volumes []api.Volume, sessions []api.Session) string {
 		if v.Share {
 			shares = append(shares, v.Name)
 		}
-		hosts = append(hosts, admin.HostsUsing(v, sessions)...)
+		hosts = append(hosts, v.HostsUsing(sessions)...)
 	}
 	text := "No volume and no share is served until you start the nodes again, each on its own machine."
 	if len(hosts) > 0 {

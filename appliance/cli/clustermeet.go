@@ -57,7 +57,7 @@ func lacksMajority(s api.Status) string {
 	for _, n := range s.Nodes {
 		if n.Voter {
 			voters++
-			if n.State == "alive" {
+			if n.State == api.NodeAlive {
 				alive++
 			}
 		}

@@ -49,7 +49,7 @@ func (cmd rekeyCmd) Run(e *env) error {
 func waitsForKeys(waits string, nodes []api.Node) string {
 	text := fmt.Sprintf("Waiting for %s. The former keys hold until then.", waits)
 	for _, n := range nodes {
-		if n.State == "dead" && slices.Contains(strings.Split(waits, ", "), n.Name) {
+		if n.State == api.NodeDead && slices.Contains(strings.Split(waits, ", "), n.Name) {
 			text += fmt.Sprintf(" %s is away, and gets the new ones when it is back. If it never comes back: pmsapp "+
 				"node remove %s.", n.Name, n.Name)
 		}

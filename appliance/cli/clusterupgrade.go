@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/version"
@@ -24,7 +23,7 @@ func (cmd upgradeFinishCmd) Run(e *env) error {
 			if err != nil || u.Finished {
 				return "", err
 			}
-			err = admin.MayFinish(u)
+			err = u.MayFinish()
 			return "No node can go back to the release before afterwards.", err
 		}); err != nil {
 			return err
@@ -142,7 +141,7 @@ func upgradable(s api.Status, u api.Upgrade, node string, p program) (string, er
 // nothing more away.
 func firstAbsent(s api.Status) string {
 	i := slices.IndexFunc(s.Nodes, func(n api.Node) bool { return lackOfNode(n) != "" })
-	if s.Leader == "" || i < 0 || s.Nodes[i].State == "alive" {
+	if s.Leader == "" || i < 0 || s.Nodes[i].State == api.NodeAlive {
 		return ""
 	}
 	return s.Nodes[i].Name

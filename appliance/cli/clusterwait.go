@@ -141,7 +141,7 @@ func lacking(s api.Status) string {
 	}
 	for _, v := range s.Volumes {
 		for _, r := range v.Replicas {
-			if r.State != "in sync" {
+			if r.State != api.ReplicaInSync {
 				return fmt.Sprintf("the replica of %s on %s: %s", v.Name, r.Node, r.State)
 			}
 		}
@@ -155,7 +155,7 @@ func lacking(s api.Status) string {
 // lackOfNode returns why the cluster cannot count on a node. It is empty if the cluster can.
 func lackOfNode(n api.Node) string {
 	switch {
-	case n.State != "alive":
+	case n.State != api.NodeAlive:
 		return fmt.Sprintf("node %s is %s", n.Name, n.State)
 	case n.Fault != "":
 		return fmt.Sprintf("the cluster cannot count on node %s: %s", n.Name, n.Fault)

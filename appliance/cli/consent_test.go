@@ -62,6 +62,7 @@ func serveAPI(t *testing.T, h http.Handler) (flags []string, token string) {
 // office records the calls that would change something.
 type office struct {
 	refuse string // the cluster says that nothing can be removed now, and gives this reason; empty: all can
+	older  bool   // its leader does not know the call what-if
 
 	mu      sync.Mutex
 	changed []string
@@ -104,6 +105,12 @@ func (o *office) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		answer = map[string]any{"error": map[string]string{"code": "conflict", "message": o.refuse}}
 	case o.refuse != "" && r.URL.Path == "/v1/cluster/upgrade":
 		answer = api.Upgrade{Waits: []string{o.refuse}}
+	case r.URL.Path == "/v1/what-if" && o.older:
+		w.WriteHeader(http.StatusNotFound)
+		answer = map[string]any{"error": map[string]string{"code": "not-found", "message": "there is no such call"}}
+	case r.URL.Path == "/v1/what-if":
+		q := r.URL.Query()
+		answer = api.Effect{Text: officeEffects[q.Get("command")+" "+q.Get("volume")+"/"+q.Get("node")]}
 	case r.URL.Path == "/v1/status":
 		answer = s
 	case r.URL.Path == "/v1/sessions":
@@ -142,6 +149,15 @@ func (o *office) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(answer)
+}
+
+// officeEffects has what the office says of commands, by the command, the volume and the node.
+var officeEffects = map[string]string{
+	"node-remove /b": "Without b, one copy is left of images, idle and vm1 and the cluster has 2 votes. If a or w " +
+		"dies, everything stops until it is back.",
+	"node-remove /w":       "Without w, the cluster has 2 votes. If a or b dies, everything stops until it is back.",
+	"replica-remove vm1/b": "Without the replica on b, one copy is left of vm1.",
+	"snapshot-lock vm1/":   "Space is short: 89 MiB are free in pool /p of node b.",
 }
 
 func (o *office) took() []string {

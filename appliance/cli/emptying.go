@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
@@ -45,7 +44,7 @@ func (e *env) empty(c *api.Client, what emptied, once bool, call func() (api.Emp
 			return out, err
 		}
 		if !e.JSON {
-			if text := e.waitsFor(c, what, out); text != "" && text != told {
+			if text := what.waitsFor(out); text != "" && text != told {
 				told = text
 				fmt.Fprintln(e.Err, text)
 			}
@@ -94,16 +93,14 @@ func split(names, these []string) (in, out []string) {
 
 // waitsFor says which nodes or disks must come back before a pool or node can become empty. It returns "" if none
 // must.
-func (e *env) waitsFor(c *api.Client, what emptied, out api.Emptying) string {
+func (what emptied) waitsFor(out api.Emptying) string {
 	var text []string
 	if len(out.Waits) > 0 {
 		text = append(text, fmt.Sprintf("It waits for %s to come back: no other node has room.",
 			strings.Join(out.Waits, " or ")))
 	}
-	if s, err := c.Status(e.ctx, false); err == nil { // if this fails, the next call reports the error
-		if volumes := admin.OnlyCopies(s, what.node, what.pool); len(volumes) > 0 {
-			text = append(text, lastThere(volumes, what.node))
-		}
+	if len(out.Unreadable) > 0 {
+		text = append(text, lastThere(out.Unreadable, what.node))
 	}
 	return strings.Join(text, "\n")
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
@@ -22,7 +21,7 @@ func (e *env) losesVolume(c *api.Client, volume, host string) func() (string, er
 		if err != nil {
 			return "", err
 		}
-		hosts := admin.HostsUsing(v, s.Sessions)
+		hosts := v.HostsUsing(s.Sessions)
 		if host != "" {
 			hosts = slices.DeleteFunc(hosts, func(h string) bool { return h != host })
 		}
@@ -39,7 +38,7 @@ func losesSnapshot(l api.SnapshotLUN, sessions []api.Session) string {
 	if l.Host != "" { // all mapped LUNs share a target: only this host's sessions count
 		v = api.Volume{Maps: []api.Map{{Host: l.Host, Target: l.Target}}}
 	}
-	hosts := admin.HostsUsing(v, sessions)
+	hosts := v.HostsUsing(sessions)
 	if len(hosts) == 0 {
 		return ""
 	}

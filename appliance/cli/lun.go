@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
@@ -119,7 +118,7 @@ func (cmd lunMapCmd) effect(e *env, c *api.Client) (string, error) {
 		return "", err
 	}
 	s, err := c.Sessions(e.ctx)
-	if err != nil || !slices.Contains(admin.HostsUsing(v, s.Sessions), cmd.Host) {
+	if err != nil || !slices.Contains(v.HostsUsing(s.Sessions), cmd.Host) {
 		return "", err
 	}
 	return fmt.Sprintf("%s and could only read it: its guests get I/O errors.", using([]string{cmd.Host}, v.Name)), nil

@@ -4,7 +4,6 @@ import (
 	"io"
 	"strings"
 
-	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
@@ -55,13 +54,15 @@ type nodeRemoveCmd struct {
 
 func (cmd nodeRemoveCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
-		s, err := c.Status(e.ctx, false)
+		left, untold, err := e.whatIf(c, api.WhatIf{Command: api.IfNodeRemoved, Node: cmd.Node})
 		if err != nil {
 			return err
 		}
-		left := admin.WithoutNode(s, cmd.Node)
 		if err := e.consent(cmd.Yes, "Remove "+cmd.Node+" for good?", func() (string, error) {
-			return left, c.MayRemoveNode(e.ctx, cmd.Node)
+			if err := c.MayRemoveNode(e.ctx, cmd.Node); err != nil || !untold {
+				return left, err
+			}
+			return e.withoutNodeUntold(c, cmd.Node)
 		}); err != nil {
 			return err
 		}

@@ -166,13 +166,13 @@ func useByStatus(s api.Status, found replica.Found) (use poolUse, known bool) {
 		}
 	}
 	if use.node == "" {
-		return use, !slices.ContainsFunc(s.Nodes, func(n api.Node) bool { return n.State == "not joined" })
+		return use, !slices.ContainsFunc(s.Nodes, func(n api.Node) bool { return n.State == api.NodeNotJoined })
 	}
 	for _, v := range s.Volumes {
 		there := func(r api.Replica) bool { return r.Node == use.node && r.Pool == path }
 		if slices.ContainsFunc(v.Replicas, there) {
 			use.add(v.Name, !slices.ContainsFunc(v.Replicas, func(r api.Replica) bool {
-				return !there(r) && r.State == "in sync"
+				return !there(r) && r.State == api.ReplicaInSync
 			}))
 		}
 	}

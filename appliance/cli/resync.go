@@ -48,7 +48,7 @@ func (resyncPauseCmd) Run(e *env) error {
 // incomplete returns the names of the volumes that have a replica which is not in sync.
 func incomplete(s api.Status) (volumes []string) {
 	for _, v := range s.Volumes {
-		if slices.ContainsFunc(v.Replicas, func(r api.Replica) bool { return r.State != "in sync" }) {
+		if slices.ContainsFunc(v.Replicas, func(r api.Replica) bool { return r.State != api.ReplicaInSync }) {
 			volumes = append(volumes, v.Name)
 		}
 	}

@@ -2,9 +2,9 @@ package cli
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
@@ -30,6 +30,16 @@ func (e *env) lockFills(c *api.Client, volumes []string, until *date) (string, e
 	if until == nil || !until.After(time.Now()) || time.Until(until.Time) > longLock {
 		return "", nil
 	}
-	s, err := c.Status(e.ctx, false)
-	return admin.LockNeedsRoom(s, volumes, until.Time), err
+	text, untold, err := e.whatIf(c, api.WhatIf{Command: api.IfSnapshotLocked, Volume: strings.Join(volumes, ","),
+		Until: until.Format(time.RFC3339)})
+	if !untold {
+		return text, err
+	}
+	for _, name := range volumes {
+		if _, err := findVolume(e, c, name); err != nil {
+			return "", err
+		}
+	}
+	return olderRelease + "whether the pools have room for what a locked snapshot keeps. When a pool is full, hosts " +
+		"cannot write, and nobody can delete the snapshot to make room.", nil
 }

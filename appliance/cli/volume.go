@@ -97,7 +97,7 @@ func replicas(v api.Volume) (s string) {
 		if r.Leaves != "" {
 			s += ", " + r.Leaves
 		}
-		if (r.State == "running" || r.State == "resync") && r.Total > 0 {
+		if (r.State == api.ReplicaRunning || r.State == api.ReplicaResync) && r.Total > 0 {
 			s += fmt.Sprintf(" %d%%, %s to go", 100*r.Done/r.Total, seconds(r.Seconds))
 		}
 	}
@@ -195,7 +195,7 @@ func progress(r api.Replica) string {
 	switch {
 	case r.Error != "":
 		return ": " + r.Error
-	case r.Total > 0 && r.State != "in sync":
+	case r.Total > 0 && r.State != api.ReplicaInSync:
 		return fmt.Sprintf(": %s of %s looked at, %s copied, %s to go", bytes(r.Done), bytes(r.Total), bytes(r.Copied),
 			seconds(r.Seconds))
 	case r.Missed > 0 && r.MissedLeft != nil:

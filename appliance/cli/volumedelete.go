@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/reexport"
 )
 
 type volumeDeleteCmd struct {
@@ -35,7 +35,7 @@ func (cmd volumeDeleteCmd) Run(e *env) error {
 			if err != nil {
 				return err
 			}
-			remove, exports = c.EndVolume, admin.ExportCommands(v, nil)
+			remove, exports = c.EndVolume, reexport.Commands(v, nil)
 		}
 		if err := remove(e.ctx, cmd.Volume, cmd.Purge); err != nil {
 			return err

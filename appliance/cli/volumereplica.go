@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
@@ -70,8 +69,7 @@ func (cmd replicaRemoveCmd) Run(e *env) error {
 			return cmd.forgo(e, c)
 		}
 		if err := e.consent(cmd.Yes, "Remove it?", func() (string, error) {
-			s, err := e.known(c)
-			return admin.WithoutReplica(s, cmd.Volume, cmd.Node), err
+			return e.withoutReplica(c, cmd.Volume, cmd.Node)
 		}); err != nil {
 			return err
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
@@ -79,7 +78,7 @@ func (e *env) risksMemory(c *api.Client, volume string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	hosts := admin.HostsUsing(v, s.Sessions)
+	hosts := v.HostsUsing(s.Sessions)
 	if len(hosts) == 0 {
 		return "", nil
 	}

@@ -221,7 +221,7 @@ func recovered(s api.Status, former string) bool {
 	}
 	for _, n := range s.Nodes {
 		if n.Name == former {
-			return n.State == "alive"
+			return n.State == api.NodeAlive
 		}
 	}
 	return false

@@ -37,11 +37,11 @@ func Refusals(kind string, s api.Status, managed bool) (out []string) {
 			continue
 		}
 		voters++
-		if n.State != "alive" {
+		if n.State != api.NodeAlive {
 			refuse("node %s does not answer: start it first", n.Name)
 		} else if n.Name != s.Leader {
 			there++
-			if n.Role != "witness" {
+			if n.Role != api.RoleWitness {
 				heirs++
 			}
 		}
@@ -61,12 +61,12 @@ func Refusals(kind string, s api.Status, managed bool) (out []string) {
 	for _, v := range s.Volumes {
 		synced := 0
 		for _, r := range v.Replicas {
-			if r.State == "in sync" {
+			if r.State == api.ReplicaInSync {
 				synced++
 			}
 		}
 		elsewhere := slices.ContainsFunc(v.Replicas, func(r api.Replica) bool {
-			return r.State == "in sync" && r.Node != s.Leader
+			return r.State == api.ReplicaInSync && r.Node != s.Leader
 		})
 		switch {
 		case !v.Served:

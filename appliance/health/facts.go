@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/fullpool"
 	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -43,6 +44,8 @@ type Facts struct {
 	CatalogFilled float64  // how much of what a catalog can have the files of all shares take, from 0 to 1
 	// Reported has the warnings that the parts of the node find by themselves: those about schedules and receivers.
 	Reported []warning.Warning
+	// Used has what the replicas take of their pools. Only the leader knows that.
+	Used fullpool.Used
 }
 
 // Node returns the node with this id. If there is none, the result is the zero Node.

@@ -1,18 +1,93 @@
 package health
 
-import "slices"
+import (
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/fullpool"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/place"
+)
+
+// This file hands the facts to the packages that know about full pools and about places for replicas.
+
+// Space returns what package fullpool needs to know.
+func (f Facts) Space() fullpool.Cluster {
+	c := fullpool.Cluster{State: f.State, Used: f.Used, Now: f.Now}
+	for _, p := range f.Pools() {
+		if p.State == PoolOK {
+			c.Pools = append(c.Pools, p.space())
+		}
+	}
+	return c
+}
+
+func (p Pool) space() fullpool.Pool {
+	return fullpool.Pool{Node: p.Node, ID: p.ID, Path: p.Path, Size: p.Size, Free: p.Free}
+}
+
+func (p Pool) isFull() bool       { return p.State == PoolOK && p.space().IsFull() }
+func (p Pool) isAlmostFull() bool { return p.State == PoolOK && p.space().IsAlmostFull() }
+
+// FreeSpace returns the free space of the pools that answer and work, as package place needs it.
+func (f Facts) FreeSpace() []place.Space {
+	out := []place.Space{}
+	for _, p := range f.Pools() {
+		if p.State == PoolOK {
+			out = append(out, place.Space{Node: p.Node, Pool: p.ID, Free: p.Free, Doubtful: p.Warning != ""})
+		}
+	}
+	return out
+}
+
+// Takers tells which nodes might get another replica of a volume.
+func (f Facts) Takers(v catalog.Volume) place.Outlook {
+	return place.Foresee(v, f.Controller.Sites(f.State.NodesByName(), v), f.FreeSpace())
+}
 
 // NodesWithRoom names the nodes that may get a new replica of a volume. The leader makes one only where the whole
 // volume has room. A node that has just started may not have said yet how much is free; it is named, too.
-func (f Facts) NodesWithRoom(v Volume) (nodes []string) {
-	fits := func(p Pool) bool {
-		return !p.Draining && (p.State == PoolUnknown || p.State == PoolOK && p.Free >= v.Size)
-	}
+func (f Facts) NodesWithRoom(v Volume) (names []string) {
+	takers := f.Takers(f.State.Volumes[v.ID])
 	for _, n := range f.Nodes {
-		hasOne := slices.ContainsFunc(v.Replicas, func(r Replica) bool { return r.Node == n.ID })
-		if n.State == Alive && !n.Draining && !hasOne && slices.ContainsFunc(n.Pools, fits) {
-			nodes = append(nodes, n.Name)
+		starts := slices.ContainsFunc(n.Pools, func(p Pool) bool { return p.State == PoolUnknown })
+		if n.State == Alive && (slices.Contains(takers.Room, n.ID) || starts && slices.Contains(takers.Waits, n.ID)) {
+			names = append(names, n.Name)
 		}
 	}
-	return nodes
+	return names
+}
+
+// roomTodo says how to get room in a pool that is full, or almost.
+func (f Facts) roomTodo(full Pool) string {
+	return strings.TrimSpace(f.Space().Advice(full.space()) + " " + f.inNextPool(full))
+}
+
+// inNextPool says how a volume can get from a full pool to another pool of the same node. That costs it a copy for a
+// while, so it needs a good one on another node. The result is empty if no other pool has room for such a volume.
+func (f Facts) inNextPool(full Pool) string {
+	var move catalog.Volume // the largest one that has room in another pool
+	var next Pool
+	members, space := []catalog.Node{f.State.Nodes[full.Node]}, f.FreeSpace()
+	for _, v := range f.volumesOn(full.Node, full.ID) {
+		record := f.State.Volumes[v.ID]
+		to, found := place.Beside(&record, f.Controller.Sites(members, record)[0], full.ID, space, record.Size)
+		if found && record.Size > move.Size && f.hasCopyBesides(v, full.Node) {
+			move = record
+			next, _ = f.On(to)
+		}
+	}
+	if move.Name == "" {
+		return ""
+	}
+	return f.Space().InNextPool(move, next.space())
+}
+
+// hasCopyBesides tells whether a volume has a good replica that can be reached on another node than this one.
+func (f Facts) hasCopyBesides(v Volume, n ids.Node) bool {
+	return slices.ContainsFunc(v.Replicas, func(r Replica) bool {
+		p, node := f.On(r.Place)
+		return r.Node != n && r.State == InSync && node.State == Alive && p.Works()
+	})
 }

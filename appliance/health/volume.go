@@ -5,6 +5,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/mirror"
+	"slices"
 )
 
 // Volume is a volume with its present state. Facts.State has its whole record.
@@ -16,16 +17,26 @@ type Volume struct {
 	Server   ids.Node // the node that an admin wants to serve it; zero: the leader
 	Restored bool     // its record comes from a backup of the catalog, and it waits for volume force
 
-	State    controller.State
-	Reason   string    // why it is in that state
-	Holding  string    // why its I/O waits although its mirror is open; empty: it does not wait
-	Replicas []Replica // sorted by the names of their nodes
+	State   controller.State
+	Reason  string // why it is in that state
+	Holding string // why its I/O waits although its mirror is open; empty: it does not wait
+	// WaitsForRoom says that it is being restored to a snapshot, and that this waits because a pool is full.
+	WaitsForRoom bool
+	Replicas     []Replica // sorted by the names of their nodes
 	// Mirror is the state of its mirror. It is empty if this node neither serves the volume nor leads.
 	Mirror mirror.Status
 }
 
 // Served tells whether the volume's mirror is open, and takes I/O.
 func (v Volume) Served() bool { return v.State == controller.Serving }
+
+// replicaOn returns the volume's replica on a node.
+func (v Volume) replicaOn(n ids.Node) (r Replica, has bool) {
+	if i := slices.IndexFunc(v.Replicas, func(r Replica) bool { return r.Node == n }); i >= 0 {
+		return v.Replicas[i], true
+	}
+	return r, false
+}
 
 // Missing returns how many replicas are still to be made for a volume, and are not being made yet.
 func (v Volume) Missing() int {

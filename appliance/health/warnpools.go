@@ -158,9 +158,6 @@ func (f Facts) drain(n Node, pool ids.Pool) (d warning.Drain) {
 
 // lacksRoom tells whether a volume's replica has to stay on a node, because no other node has room for it.
 func (f Facts) lacksRoom(c catalog.Volume, n ids.Node) bool {
-	v := Volume{ID: c.ID, Size: c.Size} // Facts.Volumes lacks the deleted volumes that clones need
-	for _, p := range c.Replicas {
-		v.Replicas = append(v.Replicas, Replica{Place: p})
-	}
-	return !c.Leaves(n) && len(f.NodesWithRoom(v)) == 0
+	_, leaves := c.LeaveOf(n) // then it has a new place already, or needs none
+	return !leaves && len(f.NodesWithRoom(Volume{ID: c.ID})) == 0
 }

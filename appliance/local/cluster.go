@@ -195,7 +195,7 @@ func (c *Cluster) Join(ctx context.Context, i int) error {
 	_, err = c.WaitStatus(ctx, n.Name+" to be a voter with its pool", Patience, func(s api.Status) bool {
 		for _, m := range s.Nodes {
 			if m.Name == n.Name {
-				return m.Voter && m.State == "alive" && len(m.Pools) >= len(n.Config.Pools)
+				return m.Voter && m.State == api.NodeAlive && len(m.Pools) >= len(n.Config.Pools)
 			}
 		}
 		return false

@@ -139,10 +139,10 @@ type gauges func(d *prometheus.Desc, v float64, labels ...string)
 func cluster(gauge gauges, s api.Status) {
 	there, all := 0, 0
 	for _, n := range s.Nodes {
-		gauge(nodeUp, is(n.State == "alive"), n.Name)
+		gauge(nodeUp, is(n.State == api.NodeAlive), n.Name)
 		if n.Voter {
 			all++
-			if n.State == "alive" {
+			if n.State == api.NodeAlive {
 				there++
 			}
 		}
@@ -165,7 +165,7 @@ func cluster(gauge gauges, s api.Status) {
 // pools adds the metrics of a node's pools. Only the leader reports how much is promised of them.
 func pools(gauge gauges, n api.Node, leader bool) {
 	for _, p := range n.Pools {
-		gauge(poolUp, is(p.State == "ok"), n.Name, p.Path)
+		gauge(poolUp, is(p.State == api.PoolOK), n.Name, p.Path)
 		if p.Size >= 0 {
 			gauge(poolSize, float64(p.Size), n.Name, p.Path)
 			gauge(poolFree, float64(p.Free), n.Name, p.Path)
@@ -186,7 +186,7 @@ func volume(gauge gauges, v api.Volume) {
 	gauge(volumeHeld, is(v.Holding != ""), v.Name)
 	good, left := 0, int64(0)
 	for _, r := range v.Replicas {
-		if r.State == "in sync" {
+		if r.State == api.ReplicaInSync {
 			good++
 		}
 		left += r.Total - r.Done

@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
+	placing "github.com/pmsapp/pmsapp/replication/place"
 )
 
 // A clone is a volume that begins as a snapshot of another volume, its source. Its replicas are made where the pools
@@ -86,8 +87,8 @@ func (c *Core) placesForClone(ev *CloneVolume) ([]catalog.Place, error) {
 	if !isKnown || x.Hidden {
 		return nil, catalog.ErrNoSnapshot
 	}
-	options := slices.DeleteFunc(c.options(&ev.Volume, ev.Space), func(s option) bool { return !s.isSource })
-	places, refused := choosePlaces(options, ev.Replicas, 0)
+	options := slices.DeleteFunc(c.options(&ev.Volume, ev.Space), func(s placing.Option) bool { return !s.IsSource })
+	places, refused := placing.Choose(options, ev.Replicas, 0)
 	e := &PlaceError{Needed: ev.Replicas, Found: len(places), Refused: refused}
 	switch {
 	case len(places) < ev.Replicas && e.promised() > 0:

@@ -283,32 +283,6 @@ type (
 	}
 )
 
-// Space is the free space of a pool.
-type Space struct {
-	Node ids.Node
-	Pool ids.Pool
-	Free int64 // bytes
-	// Spared is how many bytes of the pool copies leave to the writes of hosts (invariant 28).
-	Spared int64
-	// Tight says that the pool would promise more space than it may if it got the new replica. Such a pool is not
-	// chosen.
-	Tight bool
-	// Doubtful says that the pool is in memory or on the system's disk, which is probably a mistake. Such a pool is
-	// chosen only if no other one has space.
-	Doubtful bool
-}
-
-// before tells whether the pool s is preferred to the pool t. Pools without free space come last.
-func (s Space) before(t Space) bool {
-	if (s.Free > 0) != (t.Free > 0) {
-		return s.Free > 0
-	}
-	if s.Doubtful != t.Doubtful {
-		return t.Doubtful
-	}
-	return s.Free > t.Free
-}
-
 // Report is what a node says about itself when a leader wants to know whether it could hand over to that node.
 type Report struct {
 	// Electable says that the node is a voter, that its catalog disk works, and that it is not shutting down.

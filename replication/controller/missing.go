@@ -7,6 +7,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	placing "github.com/pmsapp/pmsapp/replication/place"
 )
 
 // This file makes the replicas that volumes lack: a volume may have fewer replicas than an admin wants it to have.
@@ -58,8 +59,8 @@ func (c *Core) addMissing(v *vol, tv *catalog.Volume) bool {
 // hasPlaceAtSource tells whether a clone can get a replica in a pool that has its source. No other place is as good, so
 // the leader need not wait for an admin to choose one.
 func (c *Core) hasPlaceAtSource(tv *catalog.Volume) bool {
-	return tv.Source != nil && slices.ContainsFunc(c.options(tv, nil), func(s option) bool {
-		return s.isSource && s.obstacle == ""
+	return tv.Source != nil && slices.ContainsFunc(c.options(tv, nil), func(s placing.Option) bool {
+		return s.IsSource && s.Obstacle == ""
 	})
 }
 

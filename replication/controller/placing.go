@@ -6,43 +6,23 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	placing "github.com/pmsapp/pmsapp/replication/place"
 )
 
-// This file decides where a new replica may go. The replica may be one of a new volume, one that an admin asks for,
-// or one that moves or is missing. In each case options lists all pools with what speaks against them, and
-// choosePlaces chooses among them.
+// This file finds the place for a new replica. The replica may be one of a new volume, one that an admin asks for, or
+// one that moves or is missing. In each case the controller tells package place what it knows of the nodes (site), and
+// that package has the rules.
 
-// Obstacle says why a pool cannot get a replica of a volume.
-type Obstacle string
-
-// The obstacles.
-const (
-	PoolAway    Obstacle = "away"          // the node cannot be reached, or does not have the pool at present
-	PoolEmptied Obstacle = "being emptied" // the pool is being emptied, or its node is being removed from the cluster
-	// NodeHasOne: its node has a replica of the volume, and a second one there would protect nothing.
-	NodeHasOne     Obstacle = "has a replica"
-	NodeHasRemains Obstacle = "has remains" // a former replica on the node is not deleted yet
-	// NodeHasForeign: its node has a replica of another lineage, which is kept until a person gives it up.
-	NodeHasForeign Obstacle = "has another copy"
-	PoolTooFull    Obstacle = "lacks space"
-	// PoolPromised: if all its volumes were full, the pool would need more space than it is allowed to promise.
-	PoolPromised Obstacle = "promised too much"
-)
-
-// Refusal says why one pool cannot get a new replica.
-type Refusal struct {
-	Place      catalog.Place
-	Why        Obstacle
-	Free, Need int64 // bytes, if Why is PoolTooFull
-}
+// Space is the free space of a pool.
+type Space = placing.Space
 
 // PlaceError is returned when there are not enough places for new replicas. It is an ErrPromised if there would be
 // enough places, but pools have promised too much space. It is an ErrInvalid if the node that was named has a replica
 // of another lineage. Otherwise it is an ErrNoPlace.
 type PlaceError struct {
-	Needed  int       // how many replicas are to be placed, each on another node
-	Found   int       // how many places there are for them
-	Refused []Refusal // the other pools that were considered
+	Needed  int               // how many replicas are to be placed, each on another node
+	Found   int               // how many places there are for them
+	Refused []placing.Refusal // the other pools that were considered
 	text    error
 }
 
@@ -53,114 +33,61 @@ func (e *PlaceError) Unwrap() error { return e.text }
 func (e *PlaceError) promised() int {
 	nodes := make(map[ids.Node]bool)
 	for _, r := range e.Refused {
-		if r.Why == PoolPromised {
+		if r.Why == placing.PoolPromised {
 			nodes[r.Place.Node] = true
 		}
 	}
 	return len(nodes)
 }
 
-// option is a pool that may get a new replica, unless there is an obstacle.
-type option struct {
-	Space
-	obstacle Obstacle // what speaks against the pool; empty: nothing, but the free space was not checked
-	// isSource says that the volume is a clone, and that the pool has the snapshot of which it is one. Such a pool is
-	// preferred, because the new replica copies only what was written since.
-	isSource bool
-}
-
-// choosePlaces chooses places for new replicas, each on another node, in pools with at least need bytes free. The
-// best pools are chosen first (see Space.before); among equal ones the first. refused says why the other pools were
-// not suitable.
-func choosePlaces(options []option, replicas int, need int64) (places []catalog.Place, refused []Refusal) {
-	var fit []option
-	for _, s := range options {
-		r := Refusal{Place: catalog.Place{Node: s.Node, Pool: s.Pool}, Why: s.obstacle}
-		switch {
-		case s.obstacle != "":
-		case s.Free < need:
-			r.Why, r.Free, r.Need = PoolTooFull, s.Free, need
-		case s.Tight:
-			r.Why = PoolPromised
-		default:
-			fit = append(fit, s)
-			continue
-		}
-		refused = append(refused, r)
-	}
-	slices.SortStableFunc(fit, func(a, b option) int {
-		switch {
-		case a.isSource != b.isSource && a.isSource, a.isSource == b.isSource && a.before(b.Space):
-			return -1
-		case a.isSource != b.isSource, b.before(a.Space):
-			return 1
-		}
-		return 0
-	})
-	for _, s := range fit {
-		if len(places) < replicas && !holds(places, s.Node) {
-			places = append(places, catalog.Place{Node: s.Node, Pool: s.Pool})
-		}
-	}
-	return places, refused
-}
-
 // options lists the pools of all storage nodes, with what speaks against a new replica of the volume in each. space
 // has the free space of the pools. If it is nil, free space is ignored.
-func (c *Core) options(tv *catalog.Volume, space []Space) (out []option) {
-	for _, n := range c.r.order {
-		var why Obstacle
-		switch {
-		case holds(tv.Replicas, n.id):
-			why = NodeHasOne
-		case c.beingCleaned(tv, n.id):
-			why = NodeHasRemains
-		case c.hasForeign(tv, n):
-			why = NodeHasForeign
-		}
-		for _, s := range c.optionsOn(n, tv, space) {
-			if why != "" {
-				s.obstacle = why
-			}
-			out = append(out, s)
-		}
+func (c *Core) options(tv *catalog.Volume, space []Space) []placing.Option {
+	nodes := make([]placing.Node, len(c.r.order))
+	for i, n := range c.r.order {
+		nodes[i] = c.site(tv, n)
 	}
-	return out
+	return placing.Options(tv, nodes, space)
 }
 
-// optionsOn lists the pools of one node, with the obstacles that concern a single pool and not the whole node.
-func (c *Core) optionsOn(n *node, tv *catalog.Volume, space []Space) (out []option) {
-	has := c.sourcePools(tv)
+// site returns what this leader knows of a node as a place for a replica of the volume.
+func (c *Core) site(tv *catalog.Volume, n *node) placing.Node {
+	out := placing.Node{ID: n.id, Up: n.up, Reported: n.listed, HasForeign: c.hasForeign(tv, n)}
+	sources := c.sourcePools(tv)
 	for _, id := range n.expect {
 		p := catalog.Place{Node: n.id, Pool: id}
-		s := option{Space: Space{Node: n.id, Pool: id}}
-		i := slices.IndexFunc(space, func(s Space) bool { return s.Node == n.id && s.Pool == id })
-		if i >= 0 {
-			s.Space = space[i]
-		}
-		switch {
-		case c.takesNone(p):
-			s.obstacle = PoolEmptied
-		case c.fencedPool(p) == nil || i < 0 && space != nil:
-			s.obstacle = PoolAway
-		case slices.Contains(tv.Gone, p):
-			s.obstacle = NodeHasRemains
-		}
-		s.isSource = slices.Contains(has, id)
-		out = append(out, s)
+		out.Pools = append(out.Pools, placing.Pool{ID: id, Emptied: c.takesNone(p), Away: c.fencedPool(p) == nil,
+			IsSource: slices.Contains(sources, id)})
 	}
 	return out
 }
 
-// beingCleaned tells whether a former replica on a node is still to be deleted. A replica whose disk is away does not
-// count, since the disk may be lost for good.
-func (c *Core) beingCleaned(tv *catalog.Volume, n ids.Node) bool {
-	for _, p := range tv.Gone {
-		if p.Node == n && (c.r.nodes[n] == nil || !c.r.nodes[n].up || c.r.nodes[n].pools[p.Pool] != nil) {
-			return true
+// Sites returns what others need to foresee where the leader will put a replica of the volume. members are the nodes
+// of the catalog. No pool is marked as away: the leader opens every pool that works within moments, and the caller
+// learns from the nodes which ones do.
+func (s Status) Sites(members []catalog.Node, v catalog.Volume) (out []placing.Node) {
+	for _, m := range members {
+		n := placing.Node{ID: m.ID, HasForeign: slices.ContainsFunc(s.Leftovers, func(l LeftoverStatus) bool {
+			return l.Node == m.ID && l.Volume == v.ID && l.Whole && l.Spec.Lineage != v.Lineage
+		})}
+		if i := slices.IndexFunc(s.Nodes, func(x NodeStatus) bool { return x.Node == m.ID }); i >= 0 {
+			n.Up, n.Reported = s.Nodes[i].Reachable, slices.Concat(s.Nodes[i].Fenced, s.Nodes[i].Busy)
 		}
+		for _, p := range m.Pools {
+			n.Pools = append(n.Pools, placing.Pool{ID: p.ID, Emptied: m.Draining || p.Draining})
+		}
+		out = append(out, n)
 	}
-	return false
+	return out
+}
+
+// beingCleaned tells whether a former replica on a node is still to be deleted.
+func (c *Core) beingCleaned(tv *catalog.Volume, id ids.Node) bool {
+	site := placing.Node{ID: id}
+	if n := c.r.nodes[id]; n != nil {
+		site = c.site(tv, n)
+	}
+	return site.HasRemains(tv)
 }
 
 // hasForeign tells whether a node has a replica of another lineage. Such a replica is kept until a person gives it up
@@ -176,9 +103,9 @@ func (c *Core) hasForeign(tv *catalog.Volume, n *node) bool {
 func (c *Core) placesForNew(ev *CreateVolume) ([]catalog.Place, error) {
 	options := c.options(&ev.Volume, ev.Space)
 	if len(ev.On) > 0 {
-		options = slices.DeleteFunc(options, func(s option) bool { return !slices.Contains(ev.On, s.Node) })
+		options = slices.DeleteFunc(options, func(s placing.Option) bool { return !slices.Contains(ev.On, s.Node) })
 	}
-	places, refused := choosePlaces(options, ev.Replicas, 1)
+	places, refused := placing.Choose(options, ev.Replicas, 1)
 	if len(places) == ev.Replicas {
 		return places, nil
 	}
@@ -195,10 +122,10 @@ func (c *Core) placesForNew(ev *CreateVolume) ([]catalog.Place, error) {
 // placeToAdd chooses the place for a replica that an admin asks for. If the request names a node or a pool, that is
 // used.
 func (c *Core) placeToAdd(tv *catalog.Volume, ev *AddReplica) (catalog.Place, error) {
-	options := slices.DeleteFunc(c.options(tv, ev.Space), func(s option) bool {
+	options := slices.DeleteFunc(c.options(tv, ev.Space), func(s placing.Option) bool {
 		return !ev.Node.IsZero() && s.Node != ev.Node || !ev.Pool.IsZero() && s.Pool != ev.Pool
 	})
-	places, refused := choosePlaces(options, 1, 1)
+	places, refused := placing.Choose(options, 1, 1)
 	if len(places) > 0 {
 		return places[0], nil
 	}
@@ -219,15 +146,15 @@ func (c *Core) placeToAdd(tv *catalog.Volume, ev *AddReplica) (catalog.Place, er
 }
 
 // sayRefused returns a text that says why the nodes cannot get a replica.
-func (c *Core) sayRefused(refused []Refusal) string {
-	phrases := map[Obstacle]string{
-		PoolAway:       "node %s cannot be reached, or its pool",
-		PoolEmptied:    "node %s, or its pool, is being emptied",
-		NodeHasOne:     "node %s has one",
-		NodeHasRemains: "a former one on node %s is not deleted yet",
-		NodeHasForeign: "node %s has a copy of another lineage",
-		PoolTooFull:    "node %s has no free space",
-		PoolPromised:   "the pool of node %s has promised too much",
+func (c *Core) sayRefused(refused []placing.Refusal) string {
+	phrases := map[placing.Obstacle]string{
+		placing.PoolAway:       "node %s cannot be reached, or its pool",
+		placing.PoolEmptied:    "node %s, or its pool, is being emptied",
+		placing.NodeHasOne:     "node %s has one",
+		placing.NodeHasRemains: "a former one on node %s is not deleted yet",
+		placing.NodeHasForeign: "node %s has a copy of another lineage",
+		placing.PoolTooFull:    "node %s has no free space",
+		placing.PoolPromised:   "the pool of node %s has promised too much",
 	}
 	var out []string
 	for _, r := range refused {
@@ -243,13 +170,13 @@ func (c *Core) sayRefused(refused []Refusal) string {
 // replica, in addition to everything else that is being copied there: if the pool became full, the volumes in it
 // would stop. known is false if the free space is not known; the nodes are then being asked.
 func (c *Core) placeToMove(tv *catalog.Volume) (place catalog.Place, known bool) {
-	if places, _ := choosePlaces(c.options(tv, nil), 1, 0); len(places) == 0 {
+	if places, _ := placing.Choose(c.options(tv, nil), 1, 0); len(places) == 0 {
 		return catalog.Place{}, true
 	}
 	if !c.knowsSpace() {
 		return catalog.Place{}, false
 	}
-	if places, _ := choosePlaces(c.options(tv, c.spaceLeft()), 1, tv.Size); len(places) > 0 {
+	if places, _ := placing.Choose(c.options(tv, c.spaceLeft()), 1, tv.Size); len(places) > 0 {
 		place = places[0]
 	}
 	if tv.Source != nil && !slices.Contains(c.sourcePools(tv), place.Pool) && c.awaitsPlace(tv) {
@@ -266,9 +193,8 @@ func (c *Core) roomBeside(tv *catalog.Volume, p catalog.Place) (has, known bool)
 		return false, true
 	}
 	fits := func(space []Space, need int64) bool {
-		others := slices.DeleteFunc(c.optionsOn(n, tv, space), func(s option) bool { return s.Pool == p.Pool })
-		places, _ := choosePlaces(others, 1, need)
-		return len(places) > 0
+		_, found := placing.Beside(tv, c.site(tv, n), p.Pool, space, need)
+		return found
 	}
 	if !fits(nil, 0) {
 		return false, true

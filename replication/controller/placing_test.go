@@ -9,61 +9,8 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	placing "github.com/pmsapp/pmsapp/replication/place"
 )
-
-// TestChoosePlaces: the best pools are chosen, each on another node. For each other pool the reason is returned.
-func TestChoosePlaces(t *testing.T) {
-	at := func(pool string) catalog.Place {
-		return catalog.Place{Node: nodeID(pool[:1]), Pool: poolID(pool)}
-	}
-	pool := func(name string, free int64) option {
-		return option{Space: Space{Node: at(name).Node, Pool: at(name).Pool, Free: free}}
-	}
-	with := func(o option, set func(*option)) option {
-		set(&o)
-		return o
-	}
-	doubtful := func(o *option) { o.Doubtful = true }
-	tight := func(o *option) { o.Tight = true }
-	for _, x := range []struct {
-		name     string
-		options  []option
-		replicas int
-		need     int64
-		places   string
-		refused  []Refusal
-	}{
-		{name: "most space first", options: []option{pool("a.1", 5), pool("b.1", 9), pool("c.1", 7)}, replicas: 2,
-			places: "b.1 c.1"},
-		{name: "of equals the first", options: []option{pool("a.1", 5), pool("b.1", 5)}, replicas: 1, places: "a.1"},
-		{name: "one for each node", options: []option{pool("a.1", 9), pool("a.2", 8), pool("b.1", 1)}, replicas: 3,
-			places: "a.1 b.1"},
-		{name: "a doubtful one last", options: []option{with(pool("a.1", 9), doubtful), pool("b.1", 1)}, replicas: 2,
-			places: "b.1 a.1"},
-		{name: "just enough", options: []option{pool("a.1", 5)}, replicas: 1, need: 5, places: "a.1"},
-		{name: "too little", options: []option{pool("a.1", 5)}, replicas: 1, need: 6,
-			refused: []Refusal{{Place: at("a.1"), Why: PoolTooFull, Free: 5, Need: 6}}},
-		{name: "promised too much", options: []option{with(pool("a.1", 5), tight), pool("a.2", 1)}, replicas: 1,
-			places: "a.2", refused: []Refusal{{Place: at("a.1"), Why: PoolPromised}}},
-		{name: "an obstacle counts before space", options: []option{
-			with(pool("a.1", 0), func(o *option) { o.obstacle = NodeHasOne })}, replicas: 1, need: 1,
-			refused: []Refusal{{Place: at("a.1"), Why: NodeHasOne}}},
-	} {
-		t.Run(x.name, func(t *testing.T) {
-			places, refused := choosePlaces(x.options, x.replicas, x.need)
-			var want []catalog.Place
-			for _, name := range strings.Fields(x.places) {
-				want = append(want, at(name))
-			}
-			if d := cmp.Diff(want, places); d != "" {
-				t.Error(d)
-			}
-			if d := cmp.Diff(x.refused, refused); d != "" {
-				t.Error(d)
-			}
-		})
-	}
-}
 
 // TestPlaceError: if there is no place for a replica, the error names what speaks against each pool.
 func TestPlaceError(t *testing.T) {
@@ -93,11 +40,70 @@ func TestPlaceError(t *testing.T) {
 		"node c cannot be reached, or its pool"; err.Error() != want {
 		t.Errorf("got %q", err)
 	}
-	if d := cmp.Diff([]Refusal{
-		{Place: place("a"), Why: NodeHasOne},
-		{Place: place("b"), Why: PoolTooFull, Need: 1},
-		{Place: place("c"), Why: PoolAway},
+	if d := cmp.Diff([]placing.Refusal{
+		{Place: place("a"), Why: placing.NodeHasOne},
+		{Place: place("b"), Why: placing.PoolTooFull, Need: 1},
+		{Place: place("c"), Why: placing.PoolAway},
 	}, why.Refused); d != "" {
 		t.Error(d)
+	}
+}
+
+// TestSitesAgree: those who foresee a move from the status, as package admin does, name the node that the controller
+// chooses, and none if it finds no place. Volume v has replicas on a and b, and c has the pools c.1 and c.2.
+func TestSitesAgree(t *testing.T) {
+	remains := func(w *world) { find(w.view, volumeID("v")).Gone = []catalog.Place{place("c.1")} }
+	for _, x := range []struct {
+		name, before string // before is a line of the script
+		change       func(*world)
+		free         []int64 // in c.1 and c.2; -1: the pool does not work
+		why          placing.Obstacle
+		foreseen     string
+	}{
+		{name: "there is room", free: []int64{0, mib}, foreseen: "room"},
+		{name: "there is too little", free: []int64{0, mib - 1}, why: placing.PoolTooFull, foreseen: "full"},
+		{name: "no pool works", free: []int64{-1, -1}, why: placing.PoolAway, foreseen: "waits"},
+		{name: "the node is drained", change: func(w *world) { w.drain("c", true) }, free: []int64{mib, mib},
+			why: placing.PoolEmptied, foreseen: "none"},
+		{name: "the node has another copy", before: "copy v c.1 L2 1048576", free: []int64{mib, mib},
+			why: placing.NodeHasForeign, foreseen: "none"},
+		{name: "the node has remains on a disk that fails", change: remains, free: []int64{-1, mib},
+			why: placing.NodeHasRemains, foreseen: "waits"},
+		{name: "the disk with the remains is lost", before: "absent c.1", change: remains, free: []int64{-1, mib},
+			foreseen: "room"},
+	} {
+		t.Run(x.name, func(t *testing.T) {
+			w := newWorld()
+			w.addNode("a", false, "a.1")
+			w.addNode("b", false, "b.1")
+			w.addNode("c", false, "c.1", "c.2")
+			w.addVolume("v", "a.1", "b.1")
+			if x.change != nil {
+				x.change(w)
+			}
+			s := &script{t: t, w: w, live: make(map[ids.Node]uint64)}
+			for _, l := range []string{x.before, "core a", "lead", "commit", "open a b c"} {
+				if f := strings.Fields(l); len(f) > 0 {
+					s.do(f[0], f[1:])
+				}
+			}
+			v, space := find(w.view, volumeID("v")), []Space{}
+			c := catalog.Node{ID: nodeID("c"), Draining: s.c.isDrained(nodeID("c"))}
+			for i, pool := range []string{"c.1", "c.2"} {
+				if c.Pools = append(c.Pools, catalog.Pool{ID: poolID(pool)}); x.free[i] >= 0 {
+					space = append(space, Space{Node: c.ID, Pool: poolID(pool), Free: x.free[i]})
+				}
+			}
+			places, refused := placing.Choose(s.c.options(v, space), 1, v.Size)
+			if len(places) == 0 && refused[len(refused)-1].Why != x.why || len(places) > 0 && x.why != "" {
+				t.Errorf("the controller chooses %v, and refuses %+v", places, refused)
+			}
+			o := placing.Foresee(*v, s.c.Status().Sites([]catalog.Node{c}, *v), space)
+			foreseen := map[string]bool{"room": len(o.Room) > 0, "full": len(o.Full) > 0, "waits": len(o.Waits) > 0,
+				"none": o.None()}
+			if !foreseen[x.foreseen] || foreseen["room"] != (len(places) > 0) {
+				t.Errorf("the controller chooses %v, and the outlook is %+v", places, o)
+			}
+		})
 	}
 }

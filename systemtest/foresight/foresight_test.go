@@ -45,6 +45,13 @@ func TestForesight(t *testing.T) {
 	if !strings.Contains(s.Safety.Text, "If node2 dies now, one stops") {
 		t.Errorf("%+v", s.Safety)
 	}
+	for _, w := range []api.WhatIf{{Command: api.IfNodeRemoved, Node: "node2"},
+		{Command: api.IfReplicaRemoved, Node: "node2", Volume: "both"}} {
+		if e, err := c.Client().WhatIf(t.Context(), w); err != nil || e.Copies["both"] != 1 || e.Copies["one"] != 0 ||
+			!strings.Contains(e.Text, "one copy is left of both") {
+			t.Errorf("%+v: %+v, %v", w, e, err)
+		}
+	}
 
 	// This would be a mistake: the pool has the second replica of both volumes, and no other node could take them. So
 	// the command is refused.

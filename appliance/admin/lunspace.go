@@ -1,0 +1,89 @@
+package admin
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/calls"
+	"github.com/pmsapp/pmsapp/appliance/fullpool"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/target/scsi"
+)
+
+// fillEvery is how often the leader checks how full the pools are.
+const fillEvery = 5 * time.Second
+
+// watchFill tells hosts and the event log when a pool behind a LUN fills up. It also gives the LUNs the sizes that
+// their log pages report. It works only while this node leads.
+func (b *Backend) watchFill(ctx context.Context) {
+	calls.WhileLeading(ctx, b.Cluster, fillEvery, func() *fullpool.Thresholds { return &fullpool.Thresholds{} },
+		b.lookAtFill)
+}
+
+func (b *Backend) lookAtFill(ctx context.Context, f *fullpool.Thresholds) {
+	pools := answered(b.poolsOf(ctx, 2*time.Second))
+	st, fills := b.Cluster.State(), map[ids.Volume]bool{}
+	for _, p := range pools {
+		if p.IsAlmostFull() {
+			b.Controller.Filling(catalog.Place{Node: p.Node, Pool: p.ID})
+		}
+		reached := f.Seen(p.ID, p.Size, p.Free)
+		if reached == 0 {
+			continue
+		}
+		b.EventLog.Add(event.Event{Kind: event.PoolFilling, Node: p.Node, Args: event.Args{Pool: p.Path,
+			Percent: reached, Bytes: p.Free}})
+		for _, v := range st.Volumes {
+			if slices.ContainsFunc(v.Replicas, func(r catalog.Place) bool { return r.Pool == p.ID }) {
+				fills[v.ID] = true
+			}
+		}
+	}
+	var own []lunSpace
+	others := map[ids.Node][]lunSpace{} // for the nodes that serve volumes in the leader's place
+	for _, v := range st.Volumes {
+		p, ok := fullpool.Fullest(v.Replicas, pools)
+		if !ok {
+			continue
+		}
+		told := lunSpace{Volume: v.ID, Space: scsi.Space{Used: p.Size - p.Free, Available: p.Free}, Fills: fills[v.ID]}
+		own = append(own, told)
+		if server, is := b.elsewhere(v.ID); is {
+			others[server] = append(others[server], told)
+		}
+	}
+	b.tellSpace(own)
+	for server, list := range others {
+		cctx, cancel := context.WithTimeout(ctx, time.Second)
+		if err := b.Cluster.Call(cctx, server, "lun-space", list, nil); err != nil {
+			b.Log.Debug("a node could not be told how full the pools are", "node", nodeName(st, server), "err", err)
+		}
+		cancel()
+	}
+}
+
+// lunSpace is what the hosts of a volume are told about the space in its pools.
+type lunSpace struct {
+	Volume ids.Volume
+	Space  scsi.Space
+	Fills  bool // a pool has reached a threshold since the last time
+}
+
+// tellSpace tells hosts about the space of the volumes that they use through this node.
+func (b *Backend) tellSpace(all []lunSpace) {
+	for _, x := range all {
+		b.Targets.SetSpace(x.Volume, x.Space)
+		if x.Fills {
+			b.Targets.SoftThreshold(x.Volume)
+		}
+	}
+}
+
+// tellSpaceHere does the same when the leader asks for it.
+func (b *Backend) tellSpaceHere(_ context.Context, all []lunSpace) (none struct{}, err error) {
+	b.tellSpace(all)
+	return none, nil
+}

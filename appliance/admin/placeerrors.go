@@ -1,0 +1,124 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/fullpool"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/say"
+	"github.com/pmsapp/pmsapp/replication/controller"
+	"github.com/pmsapp/pmsapp/replication/place"
+)
+
+// This file explains why a replica has found no place, or why a pool may not promise more.
+
+// mayPromise checks that each pool at places may promise more bytes than now.
+func mayPromise(p fullpool.Promises, places []catalog.Place, more int64) error {
+	q, exceeded := p.Exceeded(places, more)
+	if !exceeded {
+		return nil
+	}
+	return overSubscribed(fmt.Sprintf("pool %s of node %s has %s, and its volumes would add up to %s", q.Path,
+		nodeName(p.State, q.Node), say.Bytes(q.Size), say.Bytes(p.Have[q.ID].All+more)), p.Ratio)
+}
+
+func overSubscribed(what string, ratio float64) *api.Error {
+	return api.Errorf(api.ErrConflict.For(api.ReasonOverSubscribed).In("size"),
+		"add a pool, or delete volumes (pmsapp pool list shows what is promised); "+
+			"or raise the limit: pmsapp cluster space --over-subscription TIMES; or say --over-subscribe, and watch "+
+			"how full the pools are",
+		"%s: no pool may promise more than %g times its size (volumes.over_subscription)", what, ratio)
+}
+
+// toldPlaces explains the error of a request that looked for places for replicas, if the pools have promised too much,
+// or if an admin has some of them emptied.
+func (b *Backend) toldPlaces(err error) error {
+	if errors.Is(err, controller.ErrPromised) || errors.Is(err, catalog.ErrPromised) {
+		return overSubscribed("the pools cannot promise so much space", b.overSubscription())
+	}
+	var e *controller.PlaceError
+	if !errors.As(err, &e) {
+		return err
+	}
+	what, end := beingEmptied(b.Cluster.State(), e.Refused)
+	if allHaveOne(e.Refused) {
+		return api.Errorf(api.ErrConflict, "add a node: pmsapp node token; to use another pool of the same node N, "+
+			"first pmsapp volume replica remove V --node N, then pmsapp volume replica add V --node N --pool PATH",
+			"%v", err)
+	}
+	if len(what) == 0 {
+		return err
+	}
+	return api.Errorf(api.ErrConflict, listed(end, "or")+" ends that; or add a pool or a node",
+		"%v; %s, and so gets no new replicas", err, listed(what, "and"))
+}
+
+// toldSize explains why a new volume was not made. If the pools have promised too much, it names the largest size that
+// the volume could have.
+func (b *Backend) toldSize(ctx context.Context, req controller.CreateVolume, err error) error {
+	told := b.toldPlaces(err)
+	var e *api.Error
+	if !errors.Is(err, controller.ErrPromised) && !errors.Is(err, catalog.ErrPromised) || !errors.As(told, &e) {
+		return told
+	}
+	n := b.promisesNow(ctx, ids.Volume{}).LargestNew(req.Replicas, req.On, maxVolume)
+	if n < minVolume {
+		return told
+	}
+	return atMost(n, e)
+}
+
+// toldGrowth adds to the error told, which says that the pools of a volume would promise too much if it became so
+// large, the largest size that it could have.
+func (b *Backend) toldGrowth(ctx context.Context, v catalog.Volume, told error) error {
+	var e *api.Error
+	if !errors.As(told, &e) {
+		return told
+	}
+	n := b.promisesNow(ctx, ids.Volume{}).LargestGrown(v, maxVolume)
+	if n <= v.Size {
+		return api.Errorf(e, e.Hint, "%s; %s cannot become larger than it is", e.Message, v.Name)
+	}
+	return atMost(n, e)
+}
+
+// atMost adds to an error the largest size that a volume could have.
+func atMost(n int64, e *api.Error) error {
+	return api.Errorf(e, "make it at most "+exactSize(n)+" large; or "+e.Hint, "%s", e.Message)
+}
+
+// allHaveOne tells whether each node has a replica of the volume already, so that another pool does not help.
+func allHaveOne(refused []place.Refusal) bool {
+	return len(refused) > 0 && !slices.ContainsFunc(refused, func(r place.Refusal) bool {
+		return r.Why != place.NodeHasOne
+	})
+}
+
+// beingEmptied says which pools got no replica because an admin has them or their nodes emptied, and which commands end
+// that.
+func beingEmptied(st *catalog.State, refused []place.Refusal) (what, end []string) {
+	for _, r := range refused {
+		if r.Why != place.PoolEmptied {
+			continue
+		}
+		n := st.Nodes[r.Place.Node]
+		text, command := "", ""
+		switch i := slices.IndexFunc(n.Pools, func(p catalog.Pool) bool { return p.ID == r.Place.Pool }); {
+		case n.Draining:
+			text = fmt.Sprintf("node %s is being drained", n.Name)
+			command = fmt.Sprintf("pmsapp node drain %s --cancel", n.Name)
+		case i >= 0 && n.Pools[i].Draining:
+			text = fmt.Sprintf("pool %s of %s is being evacuated", n.Pools[i].Path, n.Name)
+			command = fmt.Sprintf("pmsapp pool evacuate %s %s --cancel", n.Name, n.Pools[i].Path)
+		}
+		if text != "" && !slices.Contains(what, text) {
+			what, end = append(what, text), append(end, command)
+		}
+	}
+	return what, end
+}

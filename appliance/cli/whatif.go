@@ -1,0 +1,44 @@
+package cli
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+)
+
+// whatIf asks the cluster what a command would take away. It returns "" if there is nothing to ask a person about.
+// untold says that the cluster has not told: its release does not have the call, or it has no such node or volume.
+func (e *env) whatIf(c *api.Client, command api.WhatIf) (text string, untold bool, err error) {
+	effect, err := c.WhatIf(e.ctx, command)
+	if errors.Is(err, api.ErrNotFound) {
+		return "", true, nil
+	}
+	return effect.Text, false, err
+}
+
+// olderRelease begins the question to a person if the cluster does not tell what a command would take away.
+const olderRelease = "The leader has an older release, which does not tell "
+
+// withoutNodeUntold is what a person is told before a node is removed, if the cluster has not told what is left. It is
+// empty if there is no such node.
+func (e *env) withoutNodeUntold(c *api.Client, node string) (string, error) {
+	s, err := c.Status(e.ctx, false)
+	if !slices.ContainsFunc(s.Nodes, func(n api.Node) bool { return n.Name == node || n.ID == node }) {
+		return "", err
+	}
+	return olderRelease + "what is left without " + node + ". Its vote and its replicas end.", nil
+}
+
+// withoutReplica says what is left when a volume gives up its replica on a node.
+func (e *env) withoutReplica(c *api.Client, volume, node string) (string, error) {
+	text, untold, err := e.whatIf(c, api.WhatIf{Command: api.IfReplicaRemoved, Volume: volume, Node: node})
+	if !untold {
+		return text, err
+	}
+	if text, err = e.withoutNodeUntold(c, node); text == "" {
+		return "", err
+	}
+	v, err := findVolume(e, c, volume)
+	return olderRelease + "how many copies are left of " + v.Name + ". It has one less afterwards.", err
+}

@@ -1,0 +1,101 @@
+package fullpool
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// mostCommands is how many commands the advice for a full pool has at most.
+const mostCommands = 3
+
+// Advice says in full sentences how an admin can free space in a pool now. Deleted volumes come first, because they
+// still take their space, and nobody uses them. Snapshots follow. Of both, what frees most comes first. Snapshots of
+// which nobody knows what they free have a sentence of their own: they may hold most of the space.
+func (c Cluster) Advice(p Pool) string {
+	st, used, now := c.State, c.Used, c.Now
+	trash := inTrash(st, p.ID, used, now)
+	free, mayFree := oldSnapshots(st, p.ID, used, now)
+	all := append(trash, free...)
+	text := lockedSnapshots(st, p.ID, used, now)
+	if len(all)+len(mayFree)+len(sharing(st, p.ID)) == 0 {
+		text = append(text, fmt.Sprintf("Move replicas to a node with more room, or add one: pmsapp "+
+			"volume replica move NAME --from %s.", c.nodeOf(p)))
+		if some := mayGoForGood(st, p.ID, now); len(some) > 0 {
+			text = append(text, fmt.Sprintf("Or purge what nobody needs of %s: pmsapp volume delete NAME "+
+				"--purge.", say.Names(some)))
+		}
+		return strings.Join(text, " ")
+	}
+	shown, maybe := all[:min(len(all), mostCommands)], mayFree[:min(len(mayFree), mostCommands)]
+	if len(shown) > 0 {
+		text = append(text, fmt.Sprintf("To get %s now, delete what you do not need of this: %s.", total(shown),
+			commands(shown)))
+	}
+	if len(trash) > 0 {
+		text = append(text, "A deleted volume keeps its room until it is purged.")
+	}
+	if len(maybe) > 0 {
+		text = append(text, fmt.Sprintf("It is not known how much room these snapshots free, and they may hold most "+
+			"of it: %s.", commands(maybe)))
+	}
+	if slices.ContainsFunc(maybe, func(d deletable) bool { return d.most }) {
+		text = append(text, "Some may free nothing, because an older snapshot that has to stay needs what they hold.")
+	}
+	if clones := sharing(st, p.ID); len(clones) > 0 {
+		text = append(text, fmt.Sprintf("Deleted snapshots keep their room there as long as clones share their data: "+
+			"it becomes free when %s %s purged. pmsapp clone flatten frees it, too, but first copies the "+
+			"rest, and stops when less than %d %% of the pool are free.", say.Names(clones),
+			say.Plural(clones, "is", "are"), 100/hostsPart))
+	}
+	if more := len(all) - len(shown) + len(mayFree) - len(maybe); more > 0 {
+		text = append(text, fmt.Sprintf("pmsapp volume list --trash and pmsapp snapshot list show %d more.", more))
+	}
+	return strings.Join(text, " ")
+}
+
+// mayGoForGood names the volumes with a replica in a pool that can be purged now. If there is only one volume in
+// the cluster it is not named, because an admin would hardly give up everything to get room.
+func mayGoForGood(st *catalog.State, pool ids.Pool, now time.Time) (some []string) {
+	all := st.VolumesByName()
+	if len(all) < 2 {
+		return nil
+	}
+	for _, v := range all {
+		there := slices.ContainsFunc(v.Replicas, func(p catalog.Place) bool { return p.Pool == pool })
+		if there && !v.Share && st.MayDelete(v, true, now) == nil {
+			some = append(some, v.Name)
+		}
+	}
+	return some
+}
+
+// sharing names the clones for which deleted snapshots are kept in a pool.
+func sharing(st *catalog.State, pool ids.Pool) (out []string) {
+	clones := st.Clones()
+	for _, list := range st.Snapshots {
+		for _, x := range list {
+			if !x.Hidden || !slices.Contains(x.Whole, pool) {
+				continue
+			}
+			for _, clone := range clones[x.ID] {
+				out = append(out, clone.Name)
+			}
+		}
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
+}
+
+// InNextPool says how a volume can get from a full pool to the pool next of the same node. A replica only moves to
+// another node, so this one has to be removed first, and made anew from the copy on another node.
+func (c Cluster) InNextPool(v catalog.Volume, next Pool) string {
+	return fmt.Sprintf("Pool %[1]s of %[2]s has %[3]s free. To use it for %[4]s: pmsapp volume replica remove %[4]s "+
+		"--node %[2]s, then pmsapp volume replica add %[4]s --node %[2]s --pool %[1]s. Until that copy is in sync, "+
+		"%[4]s has one copy less.", next.Path, c.nodeOf(next), say.Bytes(next.Free), v.Name)
+}

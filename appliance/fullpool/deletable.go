@@ -1,0 +1,157 @@
+package fullpool
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// deletable is something that can be deleted for good, to get room in a pool.
+type deletable struct {
+	command string // the command that deletes it
+	bytes   int64  // how many bytes become free; -1: not known
+	most    bool   // fewer bytes may become free
+	after   bool   // they become free when all older snapshots of the volume are deleted, too
+}
+
+func (d deletable) room() string {
+	switch {
+	case d.bytes < 0:
+		return ""
+	case d.most:
+		return "up to " + say.Bytes(d.bytes)
+	case d.after:
+		return say.Bytes(d.bytes) + " once the older ones are deleted"
+	}
+	return say.Bytes(d.bytes)
+}
+
+// total says how much space all of them free together.
+func total(all []deletable) string {
+	sum := deletable{}
+	for _, d := range all {
+		sum.bytes += d.bytes
+		sum.most = sum.most || d.most || d.after
+	}
+	return sum.room()
+}
+
+func commands(all []deletable) string {
+	var out []string
+	for _, d := range all {
+		text := d.command
+		if frees := d.room(); frees != "" {
+			text += " (" + frees + ")"
+		}
+		out = append(out, text)
+	}
+	return strings.Join(out, ", ")
+}
+
+// worthwhile is how many bytes something must free to be named. If it is not known how many it frees, it is named,
+// too.
+const worthwhile = 1 << 20
+
+// inTrash returns the volumes in the trash that have a replica in a pool and may be purged.
+func inTrash(st *catalog.State, pool ids.Pool, used Used, now time.Time) (all []deletable) {
+	for _, t := range st.Trash {
+		there := func(p catalog.Place) bool { return p.Pool == pool }
+		if !slices.ContainsFunc(t.Volume.Replicas, there) || st.MayPurge(t, now) != nil {
+			continue
+		}
+		name := t.Volume.Name
+		if len(st.TrashNamed(name)) > 1 {
+			name = t.Volume.ID.String() // several volumes had this name, so the command needs the id
+		}
+		d := deletable{command: "pmsapp volume purge " + name, bytes: t.Volume.Size, most: true}
+		if takes, known := used[replicaIn{t.Volume.ID, pool}]; known {
+			d.bytes, d.most = takes.Data+takes.Kept, false
+		}
+		if d.bytes >= worthwhile {
+			all = append(all, d)
+		}
+	}
+	slices.SortFunc(all, func(a, b deletable) int {
+		return cmp.Or(cmp.Compare(b.bytes, a.bytes), strings.Compare(a.command, b.command))
+	})
+	return all
+}
+
+// oldSnapshots returns the snapshots in a pool that may be deleted. Those in free surely free space, and the one that
+// frees most comes first. Of those in mayFree that is not known. They begin with the ones of unknown size.
+//
+// A snapshot frees everything that is kept for it if it is the oldest one of its volume. Otherwise it frees only what
+// is kept for an older one as well, since the older ones need the rest. So as long as an older one has to stay, nobody
+// knows how much becomes free, and perhaps nothing does.
+func oldSnapshots(st *catalog.State, pool ids.Pool, used Used, now time.Time) (free, mayFree []deletable) {
+	var found []catalog.Snapshot
+	for _, list := range st.Snapshots {
+		for _, x := range list {
+			if slices.Contains(x.Whole, pool) {
+				found = append(found, x)
+			}
+		}
+	}
+	slices.SortFunc(found, func(a, b catalog.Snapshot) int {
+		return cmp.Or(a.Time.Compare(b.Time), slices.Compare(a.ID[:], b.ID[:]))
+	})
+	volumes, clones := map[ids.Volume]olderOnes{}, st.Clones()
+	for _, x := range found {
+		v, live := st.Volumes[x.Volume]
+		live = live && v.Hidden == nil && len(clones[x.ID]) == 0 // what clones share stays when it is deleted
+		size, known := used[replicaIn{x.Volume, pool}].Cuts[x.ID]
+		older := volumes[x.Volume]
+		if !live || !canGo(v, x, now) {
+			volumes[x.Volume] = olderOnes{one: true, stays: true, size: size, unknown: !known}
+			continue
+		}
+		d := deletable{command: fmt.Sprintf("pmsapp snapshot delete %s %s", v.Name, x.Name), bytes: size,
+			most: older.stays, after: older.one}
+		if older.stays && !older.unknown {
+			d.bytes = min(size, older.size)
+		}
+		if !known {
+			d.bytes = -1
+		}
+		older.one, older.size, older.unknown = true, older.size+size, older.unknown || !known
+		volumes[x.Volume] = older
+		switch {
+		case known && d.bytes < worthwhile:
+		case known && !d.most:
+			free = append(free, d)
+		default:
+			mayFree = append(mayFree, d)
+		}
+	}
+	slices.SortStableFunc(free, func(a, b deletable) int { return cmp.Compare(b.bytes, a.bytes) })
+	slices.SortStableFunc(mayFree, func(a, b deletable) int {
+		if (a.bytes < 0) != (b.bytes < 0) {
+			return cmp.Compare(a.bytes, b.bytes)
+		}
+		return cmp.Compare(b.bytes, a.bytes)
+	})
+	return free, mayFree
+}
+
+// olderOnes is what oldSnapshots knows of the older snapshots of a volume.
+type olderOnes struct {
+	one   bool // there is one
+	stays bool // one of them cannot be deleted
+	// size is how many bytes are kept from the newest one that stays until now. A snapshot has no more than that in
+	// common with those before it.
+	size    int64
+	unknown bool // size is not known
+}
+
+// canGo tells whether an admin can delete a snapshot of v now. He cannot if it is locked or exported, or if the
+// volume needs it to go back to a snapshot.
+func canGo(v catalog.Volume, x catalog.Snapshot, now time.Time) bool {
+	g := v.GoingBack
+	return !x.LockedUntil.After(now) && x.Export == nil && (g == nil || g.To != x.ID && g.Before != x.ID)
+}

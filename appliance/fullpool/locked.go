@@ -1,0 +1,54 @@
+package fullpool
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// lockedSnapshots says which snapshots hold room in a pool that nobody can free before their locks end. It names those
+// that hold most.
+func lockedSnapshots(st *catalog.State, pool ids.Pool, used Used, now time.Time) (text []string) {
+	type locked struct {
+		catalog.Snapshot
+		bytes int64 // -1: not known
+	}
+	var all []locked
+	for _, list := range st.Snapshots {
+		for _, x := range list {
+			if !x.LockedUntil.After(now) || !slices.Contains(x.Whole, pool) {
+				continue
+			}
+			bytes, known := used[replicaIn{x.Volume, pool}].Cuts[x.ID]
+			if !known {
+				bytes = -1
+			}
+			if !known || bytes >= worthwhile {
+				all = append(all, locked{x, bytes})
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b locked) int {
+		return cmp.Or(cmp.Compare(b.bytes, a.bytes), slices.Compare(a.ID[:], b.ID[:]))
+	})
+	for _, x := range all[:min(len(all), say.MostNamed)] {
+		holds := ""
+		if x.bytes >= 0 {
+			holds = "holds " + say.Bytes(x.bytes) + ", and "
+		}
+		text = append(text, fmt.Sprintf("Snapshot %s of %s %sis locked until %s: nobody can delete it before.", x.Name,
+			volumeName(st, x.Volume), holds,
+			x.LockedUntil.UTC().Format("2006-01-02 15:04 MST")))
+	}
+	return text
+}
+
+// volumeName returns the name of a volume, which may be in the trash.
+func volumeName(st *catalog.State, id ids.Volume) string {
+	return cmp.Or(st.Volumes[id].Name, st.Trash[id].Volume.Name, id.String())
+}

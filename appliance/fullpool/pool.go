@@ -1,0 +1,72 @@
+package fullpool
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Cluster is what is known of the space in a cluster at one moment.
+type Cluster struct {
+	State *catalog.State
+	Pools []Pool // the pools that answer and work
+	Used  Used
+	Now   time.Time
+}
+
+// Pool is a pool as its node describes it.
+type Pool struct {
+	Node       ids.Node
+	ID         ids.Pool
+	Path       string
+	Size, Free int64 // in bytes; -1: the node does not know
+	Failed     bool  // it does not work
+	Doubtful   bool  // it works, but is in memory or on the system's disk
+}
+
+// fullBelow is the number of free bytes below which a pool counts as full. Hosts cannot write anything new to it then,
+// because file systems keep such a small rest for themselves.
+const fullBelow = 4 << 20
+
+// hostsPart stands for a 20th of a pool.
+const hostsPart = 20
+
+// ForHosts returns the size of the last part of a pool, which is for the writes of hosts. Copies leave it free. When
+// less is free, deleted volumes give way, and snapshots that a schedule has made are given up.
+func (p Pool) ForHosts() int64 { return p.Size / hostsPart }
+
+// IsFull tells whether a pool has no space for anything new that hosts write.
+func (p Pool) IsFull() bool { return p.Size > 0 && p.Free < fullBelow }
+
+// IsAlmostFull tells whether less is free than the part for hosts. They may soon have no room then.
+func (p Pool) IsAlmostFull() bool { return p.Size > 0 && p.Free < p.ForHosts() }
+
+// Has tells whether one of the places is this pool.
+func (p Pool) Has(places []catalog.Place) bool {
+	return slices.ContainsFunc(places, func(r catalog.Place) bool { return r.Pool == p.ID })
+}
+
+// Fullest returns the pool with the least free space, in MiB, of those that have one of the replicas. A write needs
+// space in each of them. Of several such pools it is always the same one, so that the status does not name another one
+// each time.
+func Fullest(replicas []catalog.Place, pools []Pool) (full Pool, known bool) {
+	for _, p := range pools {
+		order := cmp.Or(cmp.Compare(p.Free>>20, full.Free>>20), slices.Compare(p.ID[:], full.ID[:]))
+		if p.Has(replicas) && (!known || order < 0) {
+			full, known = p, true
+		}
+	}
+	return full, known
+}
+
+// Shortage says why something is refused for want of room.
+type Shortage struct {
+	Text string // what is refused, with the numbers
+	Todo string // how to get room, in full sentences
+}
+
+// nodeOf returns the name of a pool's node, or its id if the catalog does not know the node.
+func (c Cluster) nodeOf(p Pool) string { return cmp.Or(c.State.Nodes[p.Node].Name, p.Node.String()) }

@@ -1,0 +1,98 @@
+package fullpool
+
+import (
+	"testing"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/replica"
+)
+
+// TestTooMuch: a pool may promise up to its size times the ratio. A ratio of 0 means no limit.
+func TestTooMuch(t *testing.T) {
+	for _, c := range []struct {
+		promised, size int64
+		ratio          float64
+		much           bool
+	}{{200, 100, 2, false}, {201, 100, 2, true}, {151, 101, 1.5, false}, {152, 101, 1.5, true}, {1 << 50, 1, 0, false},
+		{5, -1, 2, false}} {
+		if got := (Promises{Ratio: c.ratio}).TooMuch(Pool{Size: c.size}, c.promised); got != c.much {
+			t.Errorf("%+v: %v", c, got)
+		}
+	}
+}
+
+// TestLargestNew: who asks for too large a volume learns which size all of its replicas could have.
+func TestLargestNew(t *testing.T) {
+	const gib = 1 << 30
+	st := &catalog.State{Nodes: map[ids.Node]catalog.Node{}, Volumes: map[ids.Volume]catalog.Volume{
+		{1}: {Size: 15 * gib, Replicas: []catalog.Place{{Node: ids.Node{1}, Pool: ids.Pool{1}}}}}}
+	var pools []Pool
+	for i, size := range []int64{20 * gib, 30 * gib, 4*gib + 5000} { // they may promise 25, 60 and a little over 8 GiB
+		n, p := ids.Node{byte(i + 1)}, ids.Pool{byte(i + 1)}
+		st.Nodes[n] = catalog.Node{ID: n, Pools: []catalog.Pool{{ID: p}}}
+		pools = append(pools, Pool{Node: n, ID: p, Size: size, Free: 1})
+	}
+	for _, c := range []struct {
+		replicas int
+		on       []ids.Node
+		want     int64
+	}{{1, nil, 60 * gib}, {2, nil, 25 * gib}, {3, nil, 8 * gib}, {4, nil, 0}, {1, []ids.Node{{1}}, 25 * gib}} {
+		if got := (Promises{st, 2, pools, st.Promised()}).LargestNew(c.replicas, c.on, 1<<46); got != c.want {
+			t.Errorf("%d replicas on %v: %d, not %d", c.replicas, c.on, got, c.want)
+		}
+	}
+	pools[1].Failed = true
+	if got := (Promises{st, 2, pools, st.Promised()}).LargestNew(2, nil, 1<<46); got != 8*gib {
+		t.Error("a pool that has failed counts:", got)
+	}
+}
+
+// TestLargestGrown: who wants too much for a volume learns how large it can become in the pools that it has.
+func TestLargestGrown(t *testing.T) {
+	const gib = 1 << 30
+	v := catalog.Volume{Size: 15 * gib, Replicas: []catalog.Place{{Node: ids.Node{1}, Pool: ids.Pool{1}},
+		{Node: ids.Node{2}, Pool: ids.Pool{2}}, {Node: ids.Node{3}, Pool: ids.Pool{3}}}}
+	st := &catalog.State{Volumes: map[ids.Volume]catalog.Volume{{1}: v, {2}: {Size: 4*gib + 5000,
+		Replicas: v.Replicas[1:2]}}}
+	pools := []Pool{{ID: ids.Pool{1}, Size: 20 * gib},
+		{ID: ids.Pool{2}, Size: 18 * gib}} // the node of the third replica does not answer
+	if got := (Promises{st, 2, pools, st.Promised()}).LargestGrown(v, 1<<46); got != 31*gib {
+		t.Errorf("%d", got)
+	}
+	if got := (Promises{st, 1, pools, st.Promised()}).LargestGrown(v, 1<<46); got > v.Size {
+		t.Errorf("%d, although the second pool has promised too much already", got)
+	}
+}
+
+// TestTrashCounts: a deleted volume counts with what it uses. The limits for the catalog leave the same room for new
+// volumes, whether the upgrade is finished or not.
+func TestTrashCounts(t *testing.T) {
+	at := catalog.Place{Node: ids.Node{1}, Pool: ids.Pool{1}}
+	volume := func(id byte) catalog.Volume {
+		return catalog.Volume{ID: ids.Volume{id}, Size: 100, Replicas: []catalog.Place{at}}
+	}
+	live, small, unknown, large, hidden := volume(1), volume(2), volume(3), volume(4), volume(5)
+	hidden.Hidden = &catalog.Hidden{}
+	st := catalog.Empty()
+	st.Volumes = map[ids.Volume]catalog.Volume{live.ID: live, hidden.ID: hidden}
+	st.Trash = map[ids.Volume]catalog.Trashed{small.ID: {Volume: small}, unknown.ID: {Volume: unknown},
+		large.ID: {Volume: large}}
+	used := Used{{live.ID, at.Pool}: replica.Taken{Data: 1}, {small.ID, at.Pool}: {Data: 3, Kept: 4},
+		{large.ID, at.Pool}: {Data: 90, Kept: 90}, {hidden.ID, at.Pool}: {Data: 20}}
+	for back, want := range map[ids.Volume]catalog.Promise{{}: {All: 327, Trash: 227},
+		small.ID: {All: 420, Trash: 220}} {
+		for _, st.Upgraded = range []int{catalog.SpaceSince - 1, catalog.SpaceSince} {
+			p := Promises{st, 2, []Pool{{ID: at.Pool, Size: 500}},
+				used.Promised(st, back)}
+			l, counted := p.Limits()[0], int64(500) // what the catalog compares with the limit
+			if l.Live {
+				counted = want.All - want.Trash
+			}
+			if p.Have[at.Pool] != want || l.Live != (st.Upgraded == catalog.SpaceSince) ||
+				l.Most-counted != 1000-want.All {
+				t.Errorf("version %d: %+v, and the limit %+v", st.Upgraded, p.Have[at.Pool], l)
+			}
+		}
+	}
+}

@@ -1,0 +1,112 @@
+package fullpool
+
+import (
+	"fmt"
+	"maps"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// This file is about the space that a volume takes in its pools while it goes back to a snapshot. If a pool became
+// full during the restore, the volume's hosts would wait until somebody has made room. So the space is checked before
+// the restore begins.
+
+// The file with the old bytes of a volume grows in steps (package undo). A step is the size of the volume divided by
+// logParts, and at most logStep bytes.
+const (
+	logStep  = 16 << 20
+	logParts = 64
+)
+
+// roomToGoBack returns how many bytes a volume of size bytes may take in each of its pools while it goes back to a
+// snapshot from which it differs in so many bytes. The old bytes of an overwritten block are kept for the snapshot
+// that was made before the restore. If a block took no space before, nothing is kept for it, but it takes space
+// afterwards. So each block counts once. A 32nd is added for the lists of the kept blocks.
+func roomToGoBack(differs, size int64) int64 {
+	if differs == 0 {
+		return 0
+	}
+	return differs + differs/32 + min(size/logParts, logStep)
+}
+
+// leftToHosts returns how many bytes of a pool must still be free after a restore that takes needs bytes. That is the
+// part for hosts, but never more than needs. Otherwise even a small volume could not be restored in a large pool that
+// is almost full.
+func leftToHosts(p Pool, needs int64) int64 { return min(p.ForHosts(), needs) }
+
+// tooFull returns the pool with an in-sync replica of the volume that lacks most of the space that is needed.
+func tooFull(v catalog.Volume, needs int64, pools []Pool) (worst Pool, lacks int64) {
+	for _, p := range pools {
+		if l := needs + leftToHosts(p, needs) - p.Free; l > lacks && p.Has(v.InSync) {
+			worst, lacks = p, l
+		}
+	}
+	return worst, lacks
+}
+
+// RestoreFills tells whether a volume, which differs from snapshot x in so many bytes, might fill a pool on its way
+// back to x. A pool of which the space is not known does not count.
+func (c Cluster) RestoreFills(v catalog.Volume, x catalog.Snapshot, differs int64) (s Shortage, fills bool) {
+	needs := roomToGoBack(differs, v.Size)
+	p, lacks := tooFull(v, needs, c.Pools)
+	if needs == 0 || lacks == 0 {
+		return s, false
+	}
+	v.GoingBack = &catalog.GoingBack{To: x.ID} // so the advice is not to delete x
+	return Shortage{Todo: c.with(v).Advice(p), Text: fmt.Sprintf("%s is not restored to %s, because its hosts might "+
+		"have to wait for room: what is overwritten is kept as a new snapshot, so this may need %s in pool %s of node "+
+		"%s, where %s are free; another %s have to stay free there for what hosts write", v.Name, x.Name,
+		say.FewBytes(needs), p.Path, c.nodeOf(p), say.FewBytes(p.Free), say.FewBytes(leftToHosts(p, needs)))}, true
+}
+
+// with returns the cluster as it would be with a new or a changed volume.
+func (c Cluster) with(v catalog.Volume) Cluster {
+	then := *c.State
+	then.Volumes = maps.Clone(then.Volumes)
+	then.Volumes[v.ID] = v
+	c.State = &then
+	return c
+}
+
+// ForRestore says in full sentences what an admin can do for a volume that waits for room on its way back to a
+// snapshot. It returns "" if none of its pools has answered.
+func (c Cluster) ForRestore(v catalog.Volume) string {
+	p, known := Fullest(v.InSync, c.Pools)
+	if !known {
+		return ""
+	}
+	text := fmt.Sprintf("%s goes back to a snapshot, and goes on when pool %s of node %s has room. %s", v.Name, p.Path,
+		c.nodeOf(p), c.Advice(p))
+	if end := c.endRestore(v); end != "" {
+		text += " Or " + end + "."
+	}
+	return text
+}
+
+// RestoreWaits says in a part of a sentence where such a volume waits for room, and how an admin can end that.
+func (c Cluster) RestoreWaits(v catalog.Volume) string {
+	text := "waits for room"
+	if p, known := Fullest(v.InSync, c.Pools); known {
+		text += fmt.Sprintf(" in pool %s of node %s, where %s are free", p.Path, c.nodeOf(p), say.FewBytes(p.Free))
+	}
+	if end := c.endRestore(v); end != "" {
+		text += "; " + end
+	}
+	return text
+}
+
+// endRestore says how an admin can end the wait of a volume that lacks room on its way back. It returns "" if the
+// volume is already on its way to what it was before.
+func (c Cluster) endRestore(v catalog.Volume) string {
+	g := v.GoingBack
+	if g == nil || g.To == g.Before {
+		return ""
+	}
+	x, err := c.State.SnapshotOf(v.ID, g.Before.String())
+	if err != nil {
+		return ""
+	}
+	return fmt.Sprintf("pmsapp snapshot restore %s %s gives up, and makes %s what it was before", v.Name, x.Name,
+		v.Name)
+}

@@ -1,0 +1,59 @@
+package fullpool
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// SnapshotFills says that little is free in a pool of a volume of which a person has just made a snapshot, and what to
+// do. It returns "" if there is room. c.State is from before that, so that the advice is not to delete the snapshot.
+func (c Cluster) SnapshotFills(v catalog.Volume) string {
+	p, known := Fullest(v.InSync, c.Pools)
+	keeps := c.mayKeep(v)
+	if !known || !mayFill(p, keeps) {
+		return ""
+	}
+	return fmt.Sprintf("Space is short: %s are free in pool %s of node %s, and the snapshot keeps what hosts "+
+		"overwrite in %s from now on, up to %s. %s", say.FewBytes(p.Free), p.Path, c.nodeOf(p), v.Name,
+		say.FewBytes(keeps), c.Advice(p))
+}
+
+// LockFills says that a pool may become full because of locked snapshots of some volumes, and that nobody can delete
+// these to make room. Of several such pools it returns the one with the least free space. The text is empty if there is
+// room.
+func (c Cluster) LockFills(volumes []catalog.Volume, until time.Time) (worst Pool, text string) {
+	for _, p := range c.Pools {
+		var there []string // the volumes with a replica in the pool
+		var keeps int64
+		for _, v := range volumes {
+			if p.Has(v.Replicas) {
+				there, keeps = append(there, v.Name), keeps+c.mayKeep(v)
+			}
+		}
+		if len(there) == 0 || p.Size <= 0 || !mayFill(p, keeps) || text != "" && p.Free >= worst.Free {
+			continue
+		}
+		worst, text = p, fmt.Sprintf("Space is short: %s are free in pool %s of node %s, and a snapshot keeps what "+
+			"hosts overwrite in %s from now on, up to %s. When the pool is full, hosts cannot write. Until %s nobody "+
+			"can delete the snapshot to make room, not even an admin.", say.FewBytes(p.Free), p.Path, c.nodeOf(p),
+			say.Listed(there, "and"), say.FewBytes(keeps), until.Format("2006-01-02 15:04"))
+	}
+	return worst, text
+}
+
+// mayKeep returns how many bytes a snapshot of a volume may come to keep.
+func (c Cluster) mayKeep(v catalog.Volume) int64 {
+	if data, _ := c.Used.Of(v); data != nil {
+		return *data
+	}
+	return v.Size
+}
+
+// mayFill tells whether a snapshot that may come to keep so many bytes is worth a warning: hosts were told that the
+// pool fills up (softThresholds), and the snapshot alone can take all that copies leave.
+func mayFill(p Pool, keeps int64) bool {
+	return (p.Size-p.Free)*100 >= p.Size*softThresholds()[1] && keeps > p.Free-p.ForHosts()
+}

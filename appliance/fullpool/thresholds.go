@@ -1,0 +1,49 @@
+package fullpool
+
+import "github.com/pmsapp/pmsapp/internal/ids"
+
+// softThresholds returns how full a pool is, in percent, when hosts are told that it fills up.
+func softThresholds() [3]int64 { return [...]int64{75, 85, 95} }
+
+// slack is by how many percent a pool must fall below a threshold before reaching it is reported again.
+const slack = 2
+
+// Thresholds remembers which thresholds were reported to hosts. The zero value knows of none.
+type Thresholds struct {
+	told map[ids.Pool]int // how many thresholds each pool has reached
+}
+
+// Seen takes the size and the free space of a pool in bytes. It returns the threshold in percent that the pool has
+// reached since the last call, or 0.
+func (f *Thresholds) Seen(p ids.Pool, size, free int64) int64 {
+	if size <= 0 || free < 0 || free > size {
+		return 0
+	}
+	used := float64(size-free) / float64(size) * 100
+	level, at := f.told[p], softThresholds()
+	for level > 0 && used < float64(at[level-1]-slack) {
+		level--
+	}
+	reached := int64(0)
+	for level < len(at) && used >= float64(at[level]) {
+		reached = at[level]
+		level++
+	}
+	if f.told == nil {
+		f.told = map[ids.Pool]int{}
+	}
+	f.told[p] = level
+	return reached
+}
+
+// farAhead is for how many days ahead a forecast is shown. A longer one would be worth nothing.
+const farAhead = 365
+
+// DaysLeft returns for how many days a pool has space if it fills by perDay bytes a day. -1 stands for more than
+// farAhead.
+func DaysLeft(free, perDay int64) int64 {
+	if perDay <= 0 || free/perDay > farAhead {
+		return -1
+	}
+	return max(free, 0) / perDay
+}

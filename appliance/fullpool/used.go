@@ -1,0 +1,91 @@
+package fullpool
+
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/replica"
+)
+
+// Used says how much of its pool each replica takes. Replicas on nodes that did not answer are missing, and a
+// number that is not known is never shown as 0.
+type Used map[replicaIn]replica.Taken
+
+// replicaIn names a replica by its volume and its pool.
+type replicaIn struct {
+	volume ids.Volume
+	pool   ids.Pool
+}
+
+// UsedFrom joins the answers of the nodes.
+func UsedFrom(said map[ids.Node][]replica.Taken) Used {
+	out := Used{}
+	for _, list := range said {
+		for _, t := range list {
+			out[replicaIn{t.Volume, t.Pool}] = t
+		}
+	}
+	return out
+}
+
+// At returns what the replica of a volume takes of a pool.
+func (s Used) At(v ids.Volume, pool ids.Pool) (takes replica.Taken, known bool) {
+	takes, known = s[replicaIn{v, pool}]
+	return takes, known
+}
+
+// Of returns how many bytes a volume uses, and how many are kept for its snapshots. The replicas in sync may differ in
+// that, and the highest number counts. nil means that the number is not known.
+func (s Used) Of(v catalog.Volume) (used, snapshots *int64) {
+	for _, p := range v.InSync {
+		t, known := s[replicaIn{v.ID, p.Pool}]
+		if !known {
+			continue
+		}
+		used = larger(used, t.Data)
+		if t.Cuts != nil {
+			snapshots = larger(snapshots, t.Kept)
+		}
+	}
+	return used, snapshots
+}
+
+// BySnapshot returns how many bytes are kept for a snapshot. Of all pools that have the snapshot as a whole, the
+// highest number counts. nil means that it is not known.
+func (s Used) BySnapshot(x catalog.Snapshot) (used *int64) {
+	for _, p := range x.Whole {
+		if n, known := s[replicaIn{x.Volume, p}].Cuts[x.ID]; known {
+			used = larger(used, n)
+		}
+	}
+	return used
+}
+
+// larger returns the larger one of two numbers. a is nil if there is no first number.
+func larger(a *int64, b int64) *int64 {
+	if a != nil && *a >= b {
+		return a
+	}
+	return &b
+}
+
+// Promised returns what each pool has promised. A deleted volume counts with what it uses, but at most with its size.
+// It counts with its size where its use is not known. The volume back counts as restored.
+func (s Used) Promised(st *catalog.State, back ids.Volume) map[ids.Pool]catalog.Promise {
+	out := st.Promised()
+	for _, t := range st.AllTrash() {
+		v := t.Volume
+		for _, p := range slices.Concat(v.Replicas, v.Gone) {
+			x := out[p.Pool]
+			if takes, known := s[replicaIn{v.ID, p.Pool}]; v.ID == back {
+				x.Trash -= v.Size
+			} else if known {
+				unused := max(v.Size-takes.Data-takes.Kept, 0)
+				x.All, x.Trash = x.All-unused, x.Trash-unused
+			}
+			out[p.Pool] = x
+		}
+	}
+	return out
+}

@@ -1,0 +1,118 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/foresight"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// This file says what stops, and what hosts lose, if one node dies.
+
+// stopEverything tells whether the death of one of these nodes would leave no volume served.
+func stopEverything(deaths []foresight.Death) bool {
+	return slices.ContainsFunc(deaths, func(d foresight.Death) bool { return d.Everything })
+}
+
+// ifDies says which nodes would stop something by their death, and what. when is " now" or empty. It names all such
+// nodes, because an admin will think that the others can be restarted safely.
+func ifDies(deaths []foresight.Death, when string) string {
+	var all []string
+	for _, d := range deaths {
+		if d.Everything {
+			all = append(all, d.Node)
+		}
+	}
+	if len(all) > 0 {
+		return fmt.Sprintf("If %s dies%s, everything stops until it is back.", say.Listed(all, "or"), when)
+	}
+	var parts, volumes []string
+	for _, d := range deaths {
+		parts = append(parts, fmt.Sprintf("if %s dies%s, %s %s", d.Node, when, say.Names(d.Volumes),
+			say.Plural(d.Volumes, "stops", "stop")))
+		volumes = append(volumes, d.Volumes...)
+	}
+	return fmt.Sprintf("%s: no other node has %s data.", say.Capital(strings.Join(parts, "; ")),
+		say.Plural(volumes, "its", "their"))
+}
+
+// ifAnyDies says what stops, or what hosts lose, if any one node dies. It returns "" if nothing does. when is " now" or
+// empty. lost says what hosts lose with the leader although another node could serve all volumes.
+func ifAnyDies(deaths []foresight.Death, when, lost string) string {
+	if len(deaths) == 0 {
+		return lost
+	}
+	text := ifDies(deaths, when)
+	if lost != "" && !stopEverything(deaths) {
+		text += " " + lost
+	}
+	return text
+}
+
+// Misfit says why hosts lose their storage when the node next leads, although they have it while the node now leads.
+// It is empty if they do not. shares tells whether there are exported shares. Of the nodes it needs only Name, NFS and
+// Virtual.
+func Misfit(now, next Node, shares bool) string {
+	here, there := now.Virtual, next.Virtual
+	// Hosts have the virtual address now, and it should follow the leader.
+	follows := here != nil && here.Portal != "" && here.Fault == "" && there != nil
+	switch {
+	case follows && there.Portal != here.Portal:
+		return fmt.Sprintf("virtual.portal is %s on %s, and %s on %s", here.Portal, now.Name,
+			cmp.Or(there.Portal, "not set"), next.Name)
+	case follows && there.Fault != "" && !there.Outside:
+		return fmt.Sprintf("%s cannot take over the virtual address: %s", next.Name, there.Fault)
+	case shares && now.NFS != "" && next.NFS == "":
+		return fmt.Sprintf("%s does not serve shares, because address.nfs is not set there", next.Name)
+	}
+	return ""
+}
+
+// candidates returns the living storage nodes.
+func (f Facts) candidates() []Node {
+	return slices.DeleteFunc(slices.Clone(f.Nodes), func(n Node) bool { return n.Role != Storage || n.State != Alive })
+}
+
+// lostWithLeader says whether hosts lose their storage if the leader dies, because the next one lacks what they need.
+// It is empty if they do not. Only the leader knows that.
+func (f Facts) lostWithLeader() string {
+	if !f.Leading {
+		return ""
+	}
+	leader, _ := f.Node(f.Self)
+	return f.lostWith(leader, f.candidates())
+}
+
+// lostWith is lostWithLeader for any leader, and the nodes that may follow it. candidates may have the leader, too.
+func (f Facts) lostWith(leader Node, candidates []Node) string {
+	var why []string
+	lose := "lose"
+	for _, n := range candidates {
+		if text := Misfit(leader, n, len(f.State.Shares) > 0); text != "" {
+			why = append(why, text)
+		} else if n.ID != leader.ID {
+			lose = "may lose"
+		}
+	}
+	if len(why) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("If %s dies now, hosts %s their storage: %s.", leader.Name, lose, strings.Join(why, "; "))
+}
+
+// servesSharesInstead names another living node that serves shares, if this node leads and does not. Then no client
+// can reach a share.
+func (f Facts) servesSharesInstead() string {
+	if self, _ := f.Node(f.Self); !f.Leading || len(f.State.Shares) == 0 || self.NFS != "" {
+		return ""
+	}
+	for _, n := range f.candidates() {
+		if n.NFS != "" {
+			return n.Name
+		}
+	}
+	return ""
+}

@@ -1,0 +1,76 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/foresight"
+)
+
+// Outlook converts the facts for package foresight. So the headline, and the commands that take something away, judge
+// by the same rules what happens next.
+func (f Facts) Outlook() foresight.Cluster {
+	c := f.atPresent()
+	for i, n := range f.Nodes {
+		if n.Faulty() {
+			// Its replicas can be used, but it cannot lead, and its vote does not help. So its vote counts like that of
+			// a dead node.
+			c.Nodes[i].Votes, c.Nodes[i].Serves = false, false
+			c.Nodes = append(c.Nodes, foresight.Node{Name: n.Name, Votes: n.Votes})
+		}
+	}
+	return c
+}
+
+// atPresent is like Outlook, but only for what is true now, while a node leads. A faulty state directory stops nothing
+// before another node has to be elected.
+func (f Facts) atPresent() (c foresight.Cluster) {
+	for _, n := range f.Nodes {
+		c.Nodes = append(c.Nodes, foresight.Node{Name: n.Name, Alive: n.State == Alive, Votes: n.Votes,
+			Serves: n.Role == Storage})
+	}
+	for _, v := range f.Volumes {
+		x := foresight.Volume{Name: v.Name}
+		for _, r := range v.Replicas {
+			// A replica in a pool that does not work is of no use, although it stays in the in-sync set while no host
+			// writes.
+			p, node := f.On(r.Place)
+			x.Replicas = append(x.Replicas, foresight.Replica{Node: node.Name, Full: p.isFull(),
+				Good: r.State == InSync && p.Works()})
+		}
+		c.Volumes = append(c.Volumes, x)
+	}
+	return c
+}
+
+// FaultyNodes names the living nodes on which the cluster cannot count because of their state directories.
+func (f Facts) FaultyNodes() (names []string) {
+	for _, n := range f.Nodes {
+		if n.State == Alive && n.Faulty() {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// VotersAway names the nodes that have a vote, and are not known to be alive.
+func (f Facts) VotersAway() (names []string) {
+	for _, n := range f.Nodes {
+		if n.Votes && n.State != Alive {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// poolsWith returns the pools with a replica for which the function which returns true, each of them once.
+func (f Facts) poolsWith(which func(Volume, Replica, Pool) bool) (pools []Pool) {
+	for _, v := range f.Volumes {
+		for _, r := range v.Replicas {
+			p, _ := f.On(r.Place)
+			if which(v, r, p) && !slices.ContainsFunc(pools, func(q Pool) bool { return q.ID == p.ID }) {
+				pools = append(pools, p)
+			}
+		}
+	}
+	return pools
+}

@@ -1,0 +1,162 @@
+package health
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/foresight"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// This file tells what a command is about to take away, so that the admin can be asked first. It judges by the same
+// rules as the headline (Outlook).
+
+// Effect is what is left after a command that takes replicas or a vote away.
+type Effect struct {
+	// Text says it in full sentences. It is empty if there is nothing to ask an admin about.
+	Text string
+	// Copies has the number of good replicas that can be reached then, for each volume that loses a replica.
+	Copies            map[string]int
+	Votes, VotesAlive int               // how many votes the cluster has then, and how many of them can be reached
+	Deaths            []foresight.Death // the nodes whose death would stop something then
+}
+
+// effect returns the facts about the cluster after a change, by which the volumes lose a replica.
+func effect(after foresight.Cluster, volumes []Volume) Effect {
+	e := Effect{Copies: map[string]int{}, Deaths: after.Deaths()}
+	e.Votes, e.VotesAlive = after.Votes()
+	copies := after.Look().Copies
+	for _, v := range volumes {
+		e.Copies[v.Name] = copies[v.Name]
+	}
+	return e
+}
+
+// volumesOn returns the volumes that have a replica on a node. If pool is not zero, only replicas in that pool count.
+func (f Facts) volumesOn(node ids.Node, pool ids.Pool) []Volume {
+	return slices.DeleteFunc(slices.Clone(f.Volumes), func(v Volume) bool {
+		r, has := v.replicaOn(node)
+		return !has || !pool.IsZero() && r.Pool != pool
+	})
+}
+
+// WithoutNode tells what is left without a node: how many copies there are of each volume that has a replica on it,
+// how many votes there are, and what stops if another node dies. The text is never empty.
+func (f Facts) WithoutNode(id ids.Node) Effect {
+	node := f.NodeName(id)
+	e := effect(f.Outlook().Removed(node), f.volumesOn(id, ids.Pool{}))
+	volumes := map[int][]string{}
+	for _, name := range slices.Sorted(maps.Keys(e.Copies)) {
+		volumes[e.Copies[name]] = append(volumes[e.Copies[name]], name)
+	}
+	var left []string
+	for _, n := range slices.Sorted(maps.Keys(volumes)) {
+		left = append(left, copiesAre(n)+" left of "+say.Names(volumes[n]))
+	}
+	votes := fmt.Sprintf("the cluster has %d votes", e.Votes)
+	if e.Votes == 1 {
+		votes = "the cluster has one vote"
+	}
+	if e.VotesAlive < e.Votes {
+		votes += fmt.Sprintf(", of which %d can be reached", e.VotesAlive)
+	}
+	e.Text = fmt.Sprintf("Without %s, %s. %s", node, say.Listed(append(left, votes), "and"), f.risksWithout(id, e))
+	var served []string
+	for _, v := range f.Volumes {
+		if v.Server == id {
+			served = append(served, v.Name)
+		}
+	}
+	if len(served) > 0 {
+		e.Text += fmt.Sprintf(" The leader serves %s then, which %s was to serve.", say.Names(served), node)
+	}
+	return e
+}
+
+// risksWithout says what stops if another node dies after this one was removed.
+func (f Facts) risksWithout(id ids.Node, e Effect) string {
+	if text := ifAnyDies(e.Deaths, "", f.sharesLostWithout(id)); text != "" {
+		return text
+	}
+	if f.virtualInDoubt(id) {
+		return "Any one node may die, and the others serve all volumes. But hosts may lose the virtual address then: " +
+			"pmsapp status tells why."
+	}
+	return "Any one node may die, and nothing stops."
+}
+
+// sharesLostWithout says whether hosts lose their shares if the leader dies after a node was removed. It is the
+// sentence that the status will begin with then. If the removed node leads now, any other one may lead afterwards.
+func (f Facts) sharesLostWithout(id ids.Node) string {
+	left := slices.DeleteFunc(f.candidates(), func(n Node) bool { return n.ID == id })
+	for i := range left {
+		left[i].Virtual = nil // virtualInDoubt tells of that
+	}
+	for _, next := range left {
+		if text := f.lostWith(next, left); text != "" && (next.ID == f.Leader || id == f.Leader) {
+			return text
+		}
+	}
+	return ""
+}
+
+// virtualInDoubt tells whether the virtual address may not follow the leader. It ignores a fault of the given node.
+func (f Facts) virtualInDoubt(except ids.Node) bool {
+	portals := map[string]bool{}
+	for _, n := range f.Nodes {
+		if n.Virtual == nil {
+			continue
+		}
+		if portals[n.Virtual.Portal] = true; n.Virtual.Fault != "" && n.ID != except {
+			return true
+		}
+	}
+	return len(portals) > 1 || f.Unbound
+}
+
+// WithoutReplica tells what is left when a volume gives up its replica on a node. The text is empty if two copies or
+// more are left, because then the death of one node stops nothing. It is also empty if the command will be refused: the
+// node has no replica of the volume, or the only one that can be reached.
+func (f Facts) WithoutReplica(volume ids.Volume, id ids.Node) Effect {
+	losing := slices.DeleteFunc(f.volumesOn(id, ids.Pool{}), func(v Volume) bool { return v.ID != volume })
+	e := f.without(losing, id)
+	if len(losing) > 0 && e.Copies[losing[0].Name] == 1 {
+		e.Text = fmt.Sprintf("Without the replica on %s, %s left of %s. If the node that has it dies, hosts wait; if "+
+			"its disk is lost, so is the data.", f.NodeName(id), copiesAre(1), losing[0].Name)
+	}
+	return e
+}
+
+// without returns the facts about the cluster after some volumes have lost their replicas on a node.
+func (f Facts) without(volumes []Volume, id ids.Node) Effect {
+	node := f.NodeName(id)
+	return effect(f.Outlook().Without(func(name string, r foresight.Replica) bool {
+		return r.Node == node && slices.ContainsFunc(volumes, func(v Volume) bool { return v.Name == name })
+	}), volumes)
+}
+
+// OnlyCopies names the volumes that have a replica on a node, while no good replica of them can be reached anywhere.
+// Their replicas on the node can be moved only when they work again. If pool is not zero, only replicas in that pool
+// count.
+func (f Facts) OnlyCopies(node ids.Node, pool ids.Pool) (volumes []string) {
+	copies := f.Outlook().Look().Copies
+	for _, v := range f.volumesOn(node, pool) {
+		if copies[v.Name] == 0 {
+			volumes = append(volumes, v.Name)
+		}
+	}
+	return volumes
+}
+
+// copiesAre returns a number of copies in words, with the verb.
+func copiesAre(n int) string {
+	switch n {
+	case 0:
+		return "no copy is"
+	case 1:
+		return "one copy is"
+	}
+	return fmt.Sprintf("%d copies are", n)
+}

@@ -1,0 +1,81 @@
+// Package reexport tells by which commands a volume is exported again as it is exported now. The trash does not keep
+// exports, so the command line prints these commands when it deletes a volume, and the event log keeps them.
+package reexport
+
+import (
+	"fmt"
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/event"
+	"strings"
+)
+
+// Commands returns the commands that export a volume as it is exported now. rules are those of a share.
+func Commands(v api.Volume, rules []api.ShareRule) []string {
+	return event.Args{Exports: Exports(v, rules)}.Commands(v.Name)
+}
+
+// Exports returns the ways in which hosts reach a volume now. rules are those of a share.
+func Exports(v api.Volume, rules []api.ShareRule) (all []event.Export) {
+	add := func(verb, options string) {
+		all = append(all, event.Export{Verb: verb, Options: strings.TrimSpace(options)})
+	}
+	if l := v.LUN; l != nil {
+		options := ""
+		for _, name := range l.Initiators {
+			options += " --initiator " + name
+		}
+		if l.CHAPUser != "" {
+			options += " --chap-user " + l.CHAPUser
+		}
+		if l.Paths != "" && l.Paths != "virtual" {
+			options += " --paths " + l.Paths
+		}
+		add("lun export", options+AccessFlags(l.Addresses, l.ReadOnly))
+	}
+	for _, m := range v.Maps {
+		options := fmt.Sprintf("%s --lun %d", m.Host, m.LUN)
+		if m.ReadOnly {
+			options += " --read-only"
+		}
+		add("lun map", options)
+	}
+	for _, r := range rules {
+		add("share export", shareOptions(r))
+	}
+	return all
+}
+
+// nobody is the default of --anon-uid and --anon-gid.
+const nobody = 65534
+
+// shareOptions returns the flags that give a share this rule. It leaves out flags whose values are the defaults.
+func shareOptions(r api.ShareRule) string {
+	options := "--client " + r.Client
+	if r.ReadOnly {
+		options += " --read-only"
+	}
+	if r.Squash != "" && r.Squash != "root" {
+		options += " --squash " + r.Squash
+	}
+	if r.AnonUID != nobody || r.AnonGID != nobody {
+		options += fmt.Sprintf(" --anon-uid %d --anon-gid %d", r.AnonUID, r.AnonGID)
+	}
+	if r.Secure {
+		options += " --secure"
+	}
+	if r.ManageGIDs {
+		options += " --manage-gids"
+	}
+	return options
+}
+
+// AccessFlags returns the flags of lun export that give an export these settings, each after a blank.
+func AccessFlags(addresses []string, readOnly bool) (flags string) {
+	for _, a := range addresses {
+		flags += " --address " + a
+	}
+	if readOnly {
+		flags += " --read-only"
+	}
+	return flags
+}

@@ -1,0 +1,49 @@
+package place
+
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Outlook sorts the nodes that might get a whole new replica of a volume. The other nodes get none before a person has
+// changed something: they have one, they are being emptied, or they have a copy of another lineage.
+type Outlook struct {
+	Room  []ids.Node // they can get it
+	Waits []ids.Node // they or their disks have to work again first
+	Full  []ids.Node // they have too little free space
+}
+
+// None tells whether no node might get the replica, however much space it had.
+func (o Outlook) None() bool { return len(o.Room)+len(o.Waits)+len(o.Full) == 0 }
+
+// Foresee tells where the controller is going to find a place for a replica that it makes or moves by itself. space has
+// the free space of the pools that answer and work. Remains in these pools are no obstacle, because they are deleted
+// within seconds.
+func Foresee(v catalog.Volume, nodes []Node, space []Space) (o Outlook) {
+	v.Gone = slices.DeleteFunc(slices.Clone(v.Gone), func(p catalog.Place) bool {
+		return slices.ContainsFunc(space, func(s Space) bool { return s.Node == p.Node && s.Pool == p.Pool })
+	})
+	if space == nil {
+		space = []Space{} // no pool answers
+	}
+	for _, n := range nodes {
+		if !slices.ContainsFunc(n.Pools, func(p Pool) bool { return !p.Emptied }) || n.HasForeign {
+			continue
+		}
+		places, refused := Choose(Options(&v, []Node{n}, space), 1, v.Size)
+		has := func(why ...Obstacle) bool {
+			return slices.ContainsFunc(refused, func(r Refusal) bool { return slices.Contains(why, r.Why) })
+		}
+		switch {
+		case len(places) > 0:
+			o.Room = append(o.Room, n.ID)
+		case has(PoolTooFull, PoolPromised):
+			o.Full = append(o.Full, n.ID)
+		case has(PoolAway, NodeHasRemains):
+			o.Waits = append(o.Waits, n.ID)
+		}
+	}
+	return o
+}

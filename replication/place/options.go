@@ -1,0 +1,120 @@
+package place
+
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Obstacle says why a pool cannot get a replica of a volume.
+type Obstacle string
+
+// The obstacles.
+const (
+	PoolAway    Obstacle = "away"          // the node cannot be reached, or does not have the pool at present
+	PoolEmptied Obstacle = "being emptied" // the pool is being emptied, or its node is being removed from the cluster
+	// NodeHasOne: its node has a replica of the volume, and a second one there would protect nothing.
+	NodeHasOne     Obstacle = "has a replica"
+	NodeHasRemains Obstacle = "has remains" // a former replica on the node is not deleted yet
+	// NodeHasForeign: its node has a replica of another lineage, which is kept until a person gives it up.
+	NodeHasForeign Obstacle = "has another copy"
+	PoolTooFull    Obstacle = "lacks space"
+	// PoolPromised: if all its volumes were full, the pool would need more space than it is allowed to promise.
+	PoolPromised Obstacle = "promised too much"
+)
+
+// Node is what is known of a storage node, with regard to one volume.
+type Node struct {
+	ID    ids.Node
+	Pools []Pool // its pools according to the catalog
+	// Up says that the leader has a session with the node. Reported has the pools that the node has named in it.
+	Up       bool
+	Reported []ids.Pool
+	// HasForeign says that it has a replica of the volume of another lineage.
+	HasForeign bool
+}
+
+// Pool is a pool of a Node.
+type Pool struct {
+	ID      ids.Pool
+	Emptied bool // it is being emptied, or its node is being removed
+	Away    bool // the leader cannot use it now
+	// IsSource says that the volume is a clone, and that the pool has the snapshot of which it is one. Such a pool is
+	// preferred, because the new replica copies only what was written since.
+	IsSource bool
+}
+
+// Option is a pool that may get a new replica, unless there is an obstacle.
+type Option struct {
+	Space
+	Obstacle Obstacle // what speaks against the pool; empty: nothing, but the free space was not checked
+	IsSource bool     // as in Pool
+}
+
+// Options lists the pools of all nodes, with what speaks against a new replica of the volume in each. space has the
+// free space of the pools that answer and work. If it is nil, free space is ignored.
+func Options(v *catalog.Volume, nodes []Node, space []Space) (out []Option) {
+	for _, n := range nodes {
+		why := n.obstacle(v)
+		for _, o := range n.options(v, space) {
+			if why != "" {
+				o.Obstacle = why
+			}
+			out = append(out, o)
+		}
+	}
+	return out
+}
+
+// Beside chooses another pool of the same node for a replica, for the time when that has left the pool from. The other
+// pool must have at least need bytes free. space is as in Options.
+func Beside(v *catalog.Volume, n Node, from ids.Pool, space []Space, need int64) (p catalog.Place, found bool) {
+	others := slices.DeleteFunc(n.options(v, space), func(o Option) bool { return o.Pool == from })
+	if places, _ := Choose(others, 1, need); len(places) > 0 {
+		return places[0], true
+	}
+	return p, false
+}
+
+// obstacle says what speaks against all pools of the node.
+func (n Node) obstacle(v *catalog.Volume) Obstacle {
+	switch {
+	case catalog.HasNode(v.Replicas, n.ID):
+		return NodeHasOne
+	case n.HasRemains(v):
+		return NodeHasRemains
+	case n.HasForeign:
+		return NodeHasForeign
+	}
+	return ""
+}
+
+// HasRemains tells whether a former replica of the volume on the node is still to be deleted. A replica whose disk is
+// away does not count, since the disk may be lost for good.
+func (n Node) HasRemains(v *catalog.Volume) bool {
+	return slices.ContainsFunc(v.Gone, func(p catalog.Place) bool {
+		return p.Node == n.ID && (!n.Up || slices.Contains(n.Reported, p.Pool))
+	})
+}
+
+// options lists the pools of the node, with the obstacles that concern a single pool and not the whole node.
+func (n Node) options(v *catalog.Volume, space []Space) (out []Option) {
+	for _, p := range n.Pools {
+		o := Option{Space: Space{Node: n.ID, Pool: p.ID}, IsSource: p.IsSource}
+		i := slices.IndexFunc(space, func(s Space) bool { return s.Node == n.ID && s.Pool == p.ID })
+		if i >= 0 {
+			o.Space = space[i]
+		}
+		switch {
+		case p.Emptied:
+			o.Obstacle = PoolEmptied
+		case p.Away || i < 0 && space != nil:
+			o.Obstacle = PoolAway
+		case slices.Contains(v.Gone, catalog.Place{Node: n.ID, Pool: p.ID}):
+			o.Obstacle = NodeHasRemains
+		}
+		out = append(out, o)
+	}
+	return out
+}

@@ -112,7 +112,8 @@ func owners(v catalog.Volume) (out []api.RenameEffect) {
 
 func alarms(st *catalog.State, from, to string) (out []api.RenameEffect) {
 	for _, key := range slices.Sorted(maps.Keys(st.Alarms)) {
-		if a := st.Alarms[key]; a.Subject == warning.Volume(from).String() {
+		a := st.Alarms[key]
+		if of := warning.OfAlarm(a).Subject; of.Type == warning.OfVolume && of.Name == from {
 			out = append(out, effect(api.RestartsAlarm, a.Kind, "Receivers are told that the alarm %s of %s is over, "+
 				"and then that it has begun for %s.", a.Kind, from, to))
 		}

@@ -39,8 +39,9 @@ var told = map[string]struct {
 		[]string{api.LostByKubernetes + " pvc-1"}},
 	"Alarm.Subject": {func(st *catalog.State, _ *catalog.Volume) {
 		st.Alarms = map[string]catalog.Alarm{"1": {Kind: "degraded", Subject: "volume a-1"},
-			"2": {Kind: "degraded", Subject: "volume a-10"}}
-	}, []string{api.RestartsAlarm + " degraded"}},
+			"2": {Kind: "degraded", Subject: "volume a-10"},
+			"3": {Kind: "stale", Subject: `"volume" "a-1" "node2" ""`}, "4": {Subject: `"node" "a-1" "" ""`}}
+	}, []string{api.RestartsAlarm + " degraded", api.RestartsAlarm + " stale"}},
 }
 
 // untouched has all other texts of the catalog, by the reason why a rename need not mention them.
@@ -54,7 +55,7 @@ var untouched = map[string]string{
 		SnapshotExport.Target Volume.Note`,
 	"it is made of Alarm.Subject": "State.Alarms",
 	"it tells what has happened, with the names of that time": `Access.By Alarm.Text Event.Text Keys.Exposed Missed.Text
-		TokenUse.Name Tunable.By`,
+		Event.Args TokenUse.Name Tunable.By`,
 	"it is an address, a path, or the name of an initiator or a port": `Access.From Export.Initiators
 		GroupMember.Initiator Host.IQNs Nexus.Initiator Node.API Node.Address Node.NFS Node.PeerPortal Node.Portal
 		Node.Portmap Outcome.Port Pool.Path Receiver.From Receiver.To Receiver.TokenURL Receiver.URL TokenUse.From`,

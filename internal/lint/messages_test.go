@@ -1,0 +1,160 @@
+package lint
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// excused is a line that may look into a text for people: a part of the line, and why it may.
+type excused struct{ file, line, why string }
+
+func excuses() []excused {
+	return []excused{
+		{"appliance/api/server.go", `"json: `, "encoding/json has no type for an unknown field"},
+		{"appliance/config/load.go", "", "it shortens the messages of the TOML library, and decides nothing"},
+		{"appliance/hints/hints.go", "", "hints have a grammar, by which their words are fitted to the reader"},
+		{"appliance/web/page/events.js", "const names", "it avoids showing a name twice, whatever the words are"},
+		{"appliance/web/page/events.js", "e.text.split", "it joins lines that read alike, whatever the words are"},
+		{"internal/catalog/events.go", `"token "`, "old logs must be applied with the same result as before"},
+		{"plugin/proxmox/lib/PmsApp/Client.pm", "at \\S+ line", "it shortens a message of HTTP::Tiny"},
+	}
+}
+
+// TestNoPatternsOnMessages checks that the product decides on typed facts, and never on the words of an error, a
+// warning or an event. So these can be reworded. What reads the texts of older releases is in files that are named
+// older.
+func TestNoPatternsOnMessages(t *testing.T) {
+	sources := map[string]string{}
+	err := filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		name := strings.TrimPrefix(path, "../../")
+		if d.IsDir() && slices.Contains([]string{".git", "bin", "node_modules", "systemtest", "testdata"}, d.Name()) {
+			return filepath.SkipDir
+		}
+		if !slices.Contains([]string{".go", ".js", ".pm"}, filepath.Ext(name)) || strings.HasSuffix(name, "_test.go") {
+			return nil
+		}
+		b, err := os.ReadFile(path)
+		sources[name] = string(b)
+		return err
+	})
+	if err != nil || len(sources) < 500 {
+		t.Fatalf("%d files were found: %v", len(sources), err)
+	}
+	used := map[excused]bool{}
+	for _, at := range patternsIn(t, sources) {
+		line := strings.TrimSpace(strings.Split(sources[at.Filename], "\n")[at.Line-1])
+		i := slices.IndexFunc(excuses(), func(e excused) bool {
+			return e.file == at.Filename && strings.Contains(line, e.line)
+		})
+		if i >= 0 {
+			used[excuses()[i]] = true
+		} else {
+			t.Errorf("%s:%d decides on words; use a kind, a reason or a field: %.100s", at.Filename, at.Line, line)
+		}
+	}
+	for _, e := range excuses() {
+		if !used[e] {
+			t.Errorf("%s needs no excuse any more (%s)", e.file, e.why)
+		}
+	}
+}
+
+const (
+	inPage = `([\w.?\]]*\.(message|text|hint)|\b(message|text))\b`
+	inPerl = `(\$@|\$\w*(error|message)\b|\{(message|text|hint|content)\})`
+)
+
+// scriptPatterns finds such lines in the page and in the plugin, by the extension of the file.
+var scriptPatterns = map[string]*regexp.Regexp{
+	".js": regexp.MustCompile(`\.(test|exec)\(` + inPage + `|switch \(` + inPage + `|` + inPage +
+		`(\??\.(includes|startsWith|endsWith|indexOf|match|matchAll|search|replace|replaceAll|split)\(|` +
+		` [=!]==? ['"` + "`" + `]\w)`),
+	// Removing the last line feed looks at no words.
+	".pm": regexp.MustCompile(inPerl + `( // ''\))? *([=!]~ *([^s ]|s/[^\\]|s/\\[^n])|(eq|ne) ['"]\w)|` +
+		`\br?index\([^,]*` + inPerl),
+}
+
+// patternsIn returns where the files look for words in a text for people. sources has their contents by name.
+func patternsIn(t *testing.T, sources map[string]string) (found []token.Position) {
+	set := token.NewFileSet()
+	var files []*ast.File
+	for _, name := range slices.Sorted(maps.Keys(sources)) {
+		extension := filepath.Ext(name)
+		switch {
+		case strings.EqualFold(filepath.Base(name), "older"+extension):
+		case extension == ".go":
+			file, err := parser.ParseFile(set, name, sources[name], parser.SkipObjectResolution)
+			if err != nil {
+				t.Fatal(err)
+			}
+			files = append(files, file)
+		default:
+			for i, line := range strings.Split(sources[name], "\n") {
+				if scriptPatterns[extension].MatchString(line) {
+					found = append(found, token.Position{Filename: name, Line: i + 1})
+				}
+			}
+		}
+	}
+	for _, at := range patternsInGo(files) {
+		found = append(found, set.Position(at))
+	}
+	return found
+}
+
+// TestPatternSamples shows what the lint refuses, and what it allows.
+func TestPatternSamples(t *testing.T) {
+	const around = "package p\nconst full = \"full\"\nfunc worse(text string) bool { return re.MatchString(text) }\n"
+	for _, c := range []struct {
+		file    string
+		refused bool
+		samples []string
+	}{
+		{"a.go", true, []string{`_ = strings.Contains(err.Error(), "in use")`,
+			`_ = strings.HasPrefix(a.Text, "node "+n)`,
+			`_, of, _ := strings.Cut(e.Message, " of node ")`, `_ = strings.TrimSuffix(e.Hint, full)`,
+			`_ = err.Error() == "full"`, `_ = full != e.Text`, `_ = e.Message == pool.ErrFull.Error()`,
+			`_ = re.FindStringSubmatch(e.Text)`, `_ = re.Match([]byte(e.Text))`, `regexp.MatchString("a", e.Text)`,
+			`fmt.Sscanf(e.Text[at:], "copied %d", &n)`, `switch e.Text {}`, `_ = worse(a.Text)`,
+			`s := strings.ToLower(fmt.Sprint(err)); _ = strings.Index(s, "full")`,
+			`for _, w := range strings.Fields(e.Text) { _ = w == "volume" }`,
+			`_ = slices.IndexFunc(strings.Fields(e.Text), func(w string) bool { return re.MatchString(w) })`,
+			`_ = strings.Contains(n.Fault, vip.ErrOutside.Error())`}},
+		{"a.go", false, []string{`_ = e.Text == ""`, `_ = err.Error() != logged`, `_ = strings.Split(e.Text, "\n")`,
+			`_ = strings.HasPrefix(v.Name, "vm-")`, `_ = e.Reason == "not-served"`, `_ = worse(v.Name)`,
+			`_ = strings.Contains(e.Text, v.Holding)`}},
+		{"older.go", false, []string{`_ = strings.Contains(err.Error(), "in use")`}},
+		{"a.js", true, []string{`/chap/i.test(e.message)`, `/(\d+) times/.exec(err?.message)`,
+			`a.text.includes(v.name)`,
+			`e.message?.startsWith('the token')`, `e.text === 'full'`, `e.text.split(/x/)`, `switch (e.message) {`,
+			`const told = text => command.exec(text)`}},
+		{"a.js", false, []string{`capital(e.message)`, `e.field === 'name'`, `/^\d*$/.test(s)`, `await r.text()`}},
+		{"A.pm", true, []string{`$error->{message} =~ /not served/`, `$@ !~ m{timeout}`, `$refusal->{text} eq 'full'`,
+			`index($answer->{content}, 'full')`, `($error->{message} // '') =~ /full/`, `$error =~ s/full//`}},
+		{"A.pm", false, []string{`$error->{reason} eq 'not-served'`, `$refusal->{text} =~ s/\n\z//r`,
+			`ref($error) ne 'HASH'`}},
+		{"Older.pm", false, []string{`$error->{message} =~ /not served/`}},
+	} {
+		for _, sample := range c.samples {
+			source := sample
+			if filepath.Ext(c.file) == ".go" {
+				source = around + "func f() { " + sample + " }"
+			}
+			if got := patternsIn(t, map[string]string{c.file: source}); (len(got) > 0) != c.refused {
+				t.Errorf("%s in %s: refused at %v", sample, c.file, got)
+			}
+		}
+	}
+}

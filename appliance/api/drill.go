@@ -78,5 +78,8 @@ var beginDrill = post(row{"POST /v1/drill", leader, admin, "-", "has the leader 
 var drillDone = describe(row{"POST /v1/drill/result", leader, admin, "-",
 	"keeps what a drill has come to in the event log"},
 	func(ctx context.Context, in input[none, DrillResult]) (done, error) {
+		if in.body == (DrillResult{}) { // It would be recorded as a drill that has failed.
+			return done{}, Errorf(ErrInvalid, "send what pmsapp drill --json prints", "the result is empty")
+		}
 		return done{true}, in.backend.DrillDone(ctx, in.request, in.body)
 	})

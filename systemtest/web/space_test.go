@@ -62,6 +62,7 @@ func TestSpacePage(t *testing.T) {
 	b.closes("Close")
 
 	b.press("Shares")
+	b.press("Create a share")
 	b.types("Name", "office")
 	b.types("Size", "16M")
 	b.types("Replicas", "1")

@@ -8,40 +8,39 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// TestEveryEmptyValue gives each flag and each argument of each command the values that variables leave if they are not
+// TestEveryEmptyValue gives each flag and each argument of each command a value that a variable leaves if it is not
 // set. All are refused before the command runs.
 func TestEveryEmptyValue(t *testing.T) {
 	p, err := kong.New(&grammar{}, kong.Name("pmsapp"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	tried := 0
-	for _, command := range p.Model.Leaves(false) {
+	values, tried := []string{"", " , ,", "\u00a0\n"}, 0
+	for i, command := range p.Model.Leaves(false) {
 		var words []string
 		for n := command; n.Parent != nil; n = n.Parent {
 			words = slices.Insert(words, 0, n.Name)
 		}
-		for _, value := range []string{"", " , ,", "\u00a0\n"} {
-			var calls [][]string
-			for _, f := range slices.Concat(command.Flags, p.Model.Flags) {
-				if !f.IsBool() {
-					calls = append(calls, []string{"--" + f.Name, value}, []string{"--" + f.Name + "=" + value})
-				}
-			}
-			for i := range command.Positional {
-				calls = append(calls, append(slices.Repeat([]string{"x"}, i), value))
-			}
-			for _, rest := range calls {
-				tried++
-				args := slices.Concat(words, rest)
-				_, err := parse(p, args)
-				if err == nil || !strings.Contains(err.Error(), "is a shell variable not set?") {
-					t.Errorf("%q: %v", args, err)
-				}
+		try := func(before ...string) {
+			args := slices.Concat(words, before)
+			args[len(args)-1] += values[tried%len(values)]
+			tried++
+			if _, err := parse(p, args); err == nil || !strings.Contains(err.Error(), "is a shell variable not set?") {
+				t.Errorf("%q: %v", args, err)
 			}
 		}
+		common := p.Model.Flags[i%len(p.Model.Flags)] // They are the same for all commands.
+		for _, f := range append(slices.Clone(command.Flags), common) {
+			if !f.IsBool() {
+				try("--"+f.Name, "")
+				try("--" + f.Name + "=")
+			}
+		}
+		for k := range command.Positional {
+			try(append(slices.Repeat([]string{"x"}, k), "")...)
+		}
 	}
-	if tried < 1000 {
+	if tried < 400 {
 		t.Errorf("only %d calls were tried", tried)
 	}
 }

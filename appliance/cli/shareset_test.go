@@ -14,12 +14,12 @@ func TestShareForWhom(t *testing.T) {
 		flags, typed string
 		sent, says   string // sent is the end of the call's body; empty: there is no call
 	}{
-		{"", script, `"replicas":2}`, "PREFIX lets"},
-		{"", "", `"replicas":2}`, "PREFIX --squash none lets"},
+		{"", script, `"durability":"disk"}`, "PREFIX lets"},
+		{"", "", `"durability":"disk"}`, "PREFIX --squash none lets"},
 		{"", "P", `"mode":"1777"}`, "PREFIX lets"},
 		{"", "yes", "", ""},
 		{"--for people", script, `"mode":"1777"}`, "PREFIX lets"},
-		{"--for hypervisors", "p", `"replicas":2}`, "--squash none"},
+		{"--for hypervisors", "p", `"durability":"disk"}`, "--squash none"},
 		{"--for people --owner 7:8 --mode 2770", "h", `"owner":"7:8","mode":"2770"}`, "PREFIX lets"},
 	} {
 		var calls recorder

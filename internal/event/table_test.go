@@ -1,6 +1,7 @@
 package event
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -10,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
+	gocmp "github.com/google/go-cmp/cmp"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden file, and the tables of docs/EVENTS.md")
@@ -32,7 +33,7 @@ func holds(t *testing.T, file, content string) {
 			t.Fatal(err)
 		}
 	}
-	if d := cmp.Diff(strings.Split(read(t, file), "\n"), strings.Split(content, "\n")); d != "" {
+	if d := gocmp.Diff(strings.Split(read(t, file), "\n"), strings.Split(content, "\n")); d != "" {
 		t.Errorf("%s differs from the table; -update writes it:\n%s", file, d)
 	}
 }
@@ -98,20 +99,40 @@ func TestTexts(t *testing.T) {
 func TestManual(t *testing.T) {
 	const file = "../../docs/EVENTS.md"
 	manual := read(t, file)
-	for _, s := range Table() {
-		title := "### " + s.Title + "\n"
+	put := func(title, block string) { // the block is the first paragraph below the title
+		title = "### " + title + "\n"
 		before, rest, found := strings.Cut(manual, title)
 		if !found {
 			t.Fatalf("the manual lacks %q", title)
 		}
 		_, rest, _ = strings.Cut(rest, "\n\n")
-		table := "| event | level | what happened | what to do |\n|---|---|---|---|\n"
-		for _, r := range s.Rows {
-			table += fmt.Sprintf("| `%s` | %s%s | %s |%s |\n", r.Kind, r.Level, when(r.IsTechnical, ", technical"), r.Means, after(" ", r.Advice))
-		}
-		manual = before + title + table + "\n" + rest
+		manual = before + title + block + "\n" + rest
 	}
+	kinds := map[string][]string{} // by their level, and the technical ones
+	for _, s := range Table() {
+		table := "| event | what happened | what to do |\n|---|---|---|\n"
+		for _, r := range s.Rows {
+			table += fmt.Sprintf("| `%s` | %s |%s |\n", r.Kind, r.Means, after(" ", r.Advice))
+			group := cmp.Or(when(r.IsTechnical, "technical"), string(r.Level))
+			kinds[group] = append(kinds[group], "`"+string(r.Kind)+"`")
+		}
+		put(s.Title, table)
+	}
+	put("Levels", item("Critical:", kinds["critical"])+item("Warning:", kinds["warning"])+
+		item("All others have the level info. Of these, the technical ones are:", kinds["technical"]))
 	holds(t, file, manual)
+}
+
+// item returns an item of a list in the manual, in lines of at most 120 columns.
+func item(begin string, names []string) string {
+	text, line := "", "- "+begin
+	for word := range strings.FieldsSeq(strings.Join(names, ", ") + ".") {
+		if len(line)+1+len(word) > 120 {
+			text, line = text+line+"\n", " "
+		}
+		line += " " + word
+	}
+	return text + line + "\n"
 }
 
 // TestEncode: arguments are read as they were written. Those that are too long keep the names that code needs.

@@ -102,6 +102,6 @@ func troubled(s api.Status) []api.Volume {
 func isHealthy(v api.Volume) bool {
 	return v.Served && v.Reason == "" && v.Holding == "" && v.ServerReason == "" && v.Missing() <= 0 &&
 		!slices.ContainsFunc(v.Replicas, func(r api.Replica) bool {
-			return r.State != "in sync" || r.Leaves != "" || r.Missed > 0
+			return r.State != api.ReplicaInSync || r.Leaves != "" || r.Missed > 0
 		})
 }

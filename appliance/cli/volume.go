@@ -91,7 +91,7 @@ func replicas(v api.Volume) (s string) {
 			s += ", "
 		}
 		s += r.Node + " " + r.State
-		if r.State == "running" {
+		if r.State == api.ReplicaRunning {
 			s += " a resync"
 		}
 		if r.Leaves != "" {

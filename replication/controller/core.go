@@ -133,7 +133,6 @@ func (c *Core) drive() {
 	c.driveResyncs()
 	c.driveClones()
 	c.snapshots.drive()
-	c.resumeMoves()
 	c.driveYield()
 }
 

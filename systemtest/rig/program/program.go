@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -40,34 +41,55 @@ type Change struct{ File, Text, With string }
 // BuildWith builds the program with several changes, each in another file.
 func BuildWith(t testing.TB, changes ...Change) string {
 	t.Helper()
-	write := func(name string, content []byte) string {
-		path := filepath.Join(t.TempDir(), name)
-		if err := os.WriteFile(path, content, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
-	replaced := map[string]string{}
+	return buildFrom(t, changed(t, changes))
+}
+
+// changed returns the contents of the changed files, by their absolute paths.
+func changed(t testing.TB, changes []Change) map[string]string {
+	t.Helper()
+	sources := map[string]string{}
 	for _, c := range changes {
 		file, err := filepath.Abs(c.File)
 		if err != nil {
 			t.Fatal(err)
 		}
-		b, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if n := strings.Count(string(b), c.Text); n != 1 {
+		source := read(t, file)
+		if n := strings.Count(source, c.Text); n != 1 {
 			t.Fatalf("%s has the text that is to be changed %d times: %s", file, n, c.Text)
 		}
-		replaced[file] = write(filepath.Base(file), []byte(strings.Replace(string(b), c.Text, c.With, 1)))
+		sources[file] = strings.Replace(source, c.Text, c.With, 1)
+	}
+	return sources
+}
+
+func read(t testing.TB, file string) string {
+	t.Helper()
+	b, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(b)
+}
+
+// buildFrom builds the program with these contents in the place of the files with these absolute paths.
+func buildFrom(t testing.TB, sources map[string]string) string {
+	t.Helper()
+	dir, replaced := t.TempDir(), map[string]string{}
+	write := func(name string, content []byte) string {
+		path := filepath.Join(dir, name)
+		if err := os.WriteFile(path, content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	for file, source := range sources {
+		replaced[file] = write(strconv.Itoa(len(replaced))+".go", []byte(source))
 	}
 	list, err := json.Marshal(map[string]any{"Replace": replaced})
 	if err != nil {
 		t.Fatal(err)
 	}
-	overlay := write("overlay.json", list)
-	return build(t, filepath.Join(t.TempDir(), "pmsapp"), pmsapp, shipped(), "-overlay", overlay)
+	return build(t, filepath.Join(dir, "pmsapp"), pmsapp, shipped(), "-overlay", write("overlay.json", list))
 }
 
 // pmsapp is the package of the program.

@@ -44,7 +44,7 @@ func TestReworded(t *testing.T) {
 	_, err = client.AddReceiver(ctx, api.NewReceiver{Name: "hook", Form: "webhook", URL: server.URL, Secret: signedBy,
 		Least: "info"})
 	must(t, err)
-	// told waits until the receiver has got so many items of a kind, about a warning, that have a name or words in them.
+	// told waits until the receiver has got so many items of a kind, about a warning, and with a name in their text.
 	told := func(times int, kind, warning, name string) {
 		t.Helper()
 		if err := local.Wait(ctx, kind+" "+warning+" "+name, local.Patience, func(context.Context) (bool, error) {

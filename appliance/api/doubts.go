@@ -22,6 +22,7 @@ const (
 	ScheduleWithoutVolumes = "schedule-without-volumes"
 	UnreachableAddress     = "unreachable-address"
 	EmptyGroup             = "empty-group"
+	SquashToRoot           = "squash-to-root"
 )
 
 // maxDoubts is how many doubts an answer has at most.

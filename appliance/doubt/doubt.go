@@ -23,6 +23,7 @@ func All(st *catalog.State) []api.Doubt {
 	out := slices.Concat(quotas(st), schedules(st), logins(st))
 	for id := range st.Shares {
 		out = append(out, OfShare(st, st.Volumes[id])...)
+		out = append(out, squashes(st.Volumes[id].Name, st.Shares[id].Rules)...)
 	}
 	return out
 }

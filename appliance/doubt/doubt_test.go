@@ -60,6 +60,10 @@ var questioned = []struct {
 		st.Shares = map[ids.Volume]catalog.ShareExport{vm: {Rules: []catalog.ShareRule{
 			{Clients: from(works).Networks[0]}}}}
 	}},
+	{"Shares", api.SquashToRoot, func(st *catalog.State, works bool) {
+		st.Shares = map[ids.Volume]catalog.ShareExport{vm: {Rules: []catalog.ShareRule{{Squash: catalog.SquashRoot,
+			Clients: from(true).Networks[0], AnonUID: choose[uint32](works, 65534, 0)}}}}
+	}},
 	{"Trees", api.UnwritableShare, func(st *catalog.State, works bool) {
 		st.Trees = map[ids.Volume]*filetree.Tree{vm: filetree.New(1<<20, 1, 1)}
 		st.Shares = map[ids.Volume]catalog.ShareExport{vm: {Rules: []catalog.ShareRule{{AnonUID: 65534, AnonGID: 65534,

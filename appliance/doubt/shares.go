@@ -27,6 +27,18 @@ func OfShare(st *catalog.State, v catalog.Volume) []api.Doubt {
 	return out
 }
 
+// squashes finds rules whose anonymous user is root, as it is if a call leaves anon_uid out. Clients can use such a
+// share, so this is no warning of the share.
+func squashes(share string, rules []catalog.ShareRule) (out []api.Doubt) {
+	for _, r := range rules {
+		if (r.Squash == catalog.SquashRoot || r.Squash == catalog.SquashAll) && r.AnonUID == 0 {
+			out = append(out, doubt(api.SquashToRoot, share, "share %s squashes users of %s to user 0, so they have "+
+				"the rights of root: export it with the anonymous user and group 65534", share, r.Clients))
+		}
+	}
+	return out
+}
+
 // nobodyWrites tells whether a share is meant for writing, but no client could make its first file. A top folder that
 // has entries may be closed on purpose: people write in the folders below it.
 func nobodyWrites(top filetree.Inode, rules []catalog.ShareRule) (meant bool) {

@@ -87,12 +87,15 @@ const revoke = (s, r) => asks({ text: 'Remove', key: `rule-end-${s.id}-${r.clien
 /** isForPeople tells whether others than root may write to the top folder of a share. */
 const isForPeople = s => !!s.owner && (s.owner !== '0:0' || s.mode === everybody)
 
+/** nobody is the user and the group that root becomes. A rule that does not name them has 0, and root stays root. */
+const nobody = 65534
+
 const allow = s => form({
   key: `rules-${s.id}`, button: 'Allow',
   fields: [{ name: 'clients', label: 'Addresses', type: 'lines', check: rules.needed, hint: 'Such as 192.168.1.21 or 192.168.1.0/24, one on each line' },
     { name: 'squash', label: 'Root user of the client', type: 'select', value: isForPeople(s) ? 'root' : 'none', options: [['none', 'Stays root (hypervisors need that)'], ['root', 'Becomes nobody (root squash)']] },
     { name: 'read_only', label: 'Read-only', type: 'check' }],
-  send: f => ({ path: path('shares', s.name, 'rules'), body: f }),
+  send: f => ({ path: path('shares', s.name, 'rules'), body: { ...f, anon_uid: nobody, anon_gid: nobody } }),
   cli: f => `pmsapp share export ${shell(s.name)}${f.clients.map(c => ` --client ${shell(c)}`).join('')} --squash ${f.squash}${f.read_only ? ' --read-only' : ''}`,
 })
 

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/accounts"
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -31,7 +32,7 @@ type subjects struct {
 func newSubjects(b *Backend) (s subjects) {
 	s.requests = requests.Proposer{Cluster: b.Cluster, Settle: b.Views.Settle}
 	s.schedules = schedules.New(schedules.Config{Cluster: b.Cluster, Controller: b.Controller, Requests: s.requests,
-		EventLog: b.EventLog, Log: b.Log, Now: b.NFS.Now,
+		EventLog: b.EventLog, Log: b.Log, Now: func() time.Time { return b.NFS.Now() },
 		Describe: func(st *catalog.State, x catalog.Snapshot) api.Snapshot {
 			return b.snapshot(st, x, b.Controller.Snapshots(x.Volume))
 		}})

@@ -114,7 +114,7 @@ func (d *Dialer) open(ctx context.Context, node ids.Node, by client) (peer.Sessi
 	}
 	s := newSession(in, by.epoch)
 	if err := s.start(ctx, late); err != nil {
-		return nil, fmt.Errorf("fencing node %s: %w", node, err)
+		return nil, fault.At("fencing node "+node.String(), err)
 	}
 	return s, nil
 }

@@ -182,6 +182,20 @@ func TestOlderLeader(t *testing.T) {
 		b.closes("Close")
 	})
 
+	part("technical events", func(b *browser) {
+		l.says("/v1/events", `[{"index":1,"time":"2026-11-01T10:00:00Z","kind":"node-fenced","technical":true,
+				"text":"n1 obeys"},{"index":2,"time":"2026-11-01T10:00:01Z","kind":"command",
+					"text":"anna cloned a to b",
+				"arguments":{"by":"user anna","did":"cloned a to b","call":"POST /v1/clones"}}]`)
+		b.do("opening the events", chromedp.Navigate(s.URL+"/#/events"))
+		b.until("no technical event", `document.body.innerText.includes('anna cloned') &&
+			!document.body.innerText.includes('n1 obeys')`)
+		b.do("asking for them", chromedp.Click("#technical"))
+		b.sees("n1 obeys")
+		b.press("Tasks")
+		b.sees("POST /v1/clones")
+	})
+
 	part("joined events", func(b *browser) {
 		var all []string
 		for i := range 15 {
@@ -200,20 +214,6 @@ func TestOlderLeader(t *testing.T) {
 		})()`)
 		b.until("that one", `document.querySelectorAll('main tbody tr').length === 1 &&
 			document.querySelector('main tbody').innerText.includes('vm7')`)
-	})
-
-	part("technical events", func(b *browser) {
-		l.says("/v1/events", `[{"index":1,"time":"2026-11-01T10:00:00Z","kind":"node-fenced","technical":true,
-				"text":"n1 obeys"},{"index":2,"time":"2026-11-01T10:00:01Z","kind":"command",
-					"text":"anna cloned a to b",
-				"arguments":{"by":"user anna","did":"cloned a to b","call":"POST /v1/clones"}}]`)
-		b.do("opening the events", chromedp.Navigate(s.URL+"/#/events"))
-		b.until("no technical event", `document.body.innerText.includes('anna cloned') &&
-			!document.body.innerText.includes('n1 obeys')`)
-		b.do("asking for them", chromedp.Click("#technical"))
-		b.sees("n1 obeys")
-		b.do("opening the tasks", chromedp.Navigate(s.URL+"/#/tasks"))
-		b.sees("POST /v1/clones")
 	})
 
 	part("who is connected", func(b *browser) {

@@ -42,6 +42,11 @@ func (s *Server) openAPI() ([]byte, error) {
 		if !taken[name] {
 			schema.AdditionalProperties = nil // a newer node may answer with more keys
 		}
+		for _, p := range schema.Properties {
+			if p.Type == "" && p.Ref == "" { // a json.RawMessage: the arguments of a kind, or the body of a remedy
+				p.Type = huma.TypeObject
+			}
+		}
 		docs.describe(schema, types.TypeFromRef(schemas+name))
 	}
 	return json.Marshal(doc)

@@ -94,7 +94,7 @@ function receivers() {
         { name: 'secret', label: 'Password, token or client secret', type: 'password', optional: true },
         { name: 'refresh_token', label: 'Refresh token', type: 'password', optional: true, when: f => f.token_url, hint: 'Google needs one for the mailbox.' },
         { name: 'least', label: 'Events', type: 'select', value: 'warning', options: [['critical', 'Critical'], ['warning', 'Warnings and critical'], ['info', 'All']] },
-        { name: 'weekly', label: 'Send a weekly report, even if all is well', type: 'check', hint: 'It comes each Monday. A cluster that is down cannot tell you so, but you notice that its report is missing.' }],
+        { name: 'weekly', label: 'Send a report each Monday, even if all is well', type: 'check' }],
       send: f => ({ path: '/v1/notify', body: Object.fromEntries(Object.entries(f).filter(([, value]) => value)) }),
       cli: f => `pmsapp notify add ${shell(f.name || 'NAME')} ${shell(f.url || 'URL')} --form ${f.form}` +
         `${f.to ? ` --to ${shell(f.to)}` : ''}${f.user ? ` --user ${shell(f.user)}` : ''}` +

@@ -167,7 +167,7 @@ func argsOf(command *kong.Node) []string {
 		case f.Name == "yes":
 			args = append(args, "--yes")
 		case f.Required && !f.IsBool(),
-			command.Name == "set" && slices.Contains([]string{"beside", "note", "zone"}, f.Name):
+			command.Name == "set" && slices.Contains([]string{"beside", "note", "owner", "zone"}, f.Name):
 			args = append(args, "--"+f.Name, of(f.Value))
 		}
 	}

@@ -182,7 +182,7 @@ func TestCommandsAsk(t *testing.T) {
 		"a change of the export": {"lun export vm1 --change --initiator iqn.2026-01.test:new",
 			[]string{"pve1 (connected now), iqn.2026-01.test:pve2.",
 				"pmsapp lun export vm1 --add-initiator iqn.2026-01.test:new Change",
-				"need not prove who they are", "as with --paths virtual, and not nodes"}},
+				"need not prove who they are", "its paths change from nodes to virtual"}},
 		"another name":       {"volume rename vm1 web1", []string{"no snapshots of web1", "Rename it?"}},
 		"a similar name":     {"volume rename vm1 vm2", nil},
 		"one host more":      {"lun export vm1 --add-initiator iqn.2026-01.test:new", nil},

@@ -131,9 +131,9 @@ type Upgraded struct {
 var Upgrade = Of[Upgraded]{
 	Row: Row{Kind: "upgrade", Level: Info, Delay: 15, View: "nodes", Topic: begun, Cases: []Case{
 		{"All nodes have the new release.", "When you are sure that it stays, run `pmsapp cluster upgrade finish`."}}},
-	text: func(_ Subject, a Upgraded) string {
-		return fmt.Sprintf("all %d nodes have this release: to use its new features, run pmsapp cluster upgrade "+
-			"finish; after that no node can return to the older release", a.Nodes)
+	text: func(Subject, Upgraded) string {
+		return "every node has this release: to use its new features, run pmsapp cluster upgrade finish; after " +
+			"that no node can return to the older release"
 	},
 	remedy: func(Subject, Upgraded) *Remedy {
 		return &Remedy{Label: "Finish the upgrade", Command: "pmsapp cluster upgrade finish",

@@ -228,8 +228,10 @@ func (s *store) hanging(since time.Time) (longest time.Duration) {
 
 func key(i uint64) []byte { return binary.BigEndian.AppendUint64(nil, i) }
 
-// errNotFound has the text with which hashicorp/raft compares errors.
-var errNotFound = errors.New("not found")
+// raftNotFound is no message for people, and must not be reworded: hashicorp/raft compares errors with this text.
+const raftNotFound = "not found"
+
+var errNotFound = errors.New(raftNotFound)
 
 // Set implements raft.StableStore.
 func (s *store) Set(k, v []byte) error {

@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/shares"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/filetree"
 )
 
@@ -179,7 +180,16 @@ func rulesFor(clients []string, r api.ShareRule) (all []catalog.ShareRule, err e
 
 // ExportShare implements api.Backend.
 func (b *Backend) ExportShare(ctx context.Context, request, name string, w api.ShareRule) (api.Share, error) {
-	return b.ExportShareTo(ctx, request, name, []string{w.Client}, w)
+	s, err := b.ExportShareTo(ctx, request, name, []string{w.Client}, w)
+	return s, ofOneClient(err)
+}
+
+// ofOneClient fits an error about a list of clients to a call that has the field client instead.
+func ofOneClient(err error) error {
+	if _, field := fault.Facts(err); field == "clients" {
+		return fault.In("client", err)
+	}
+	return err
 }
 
 // ExportShareTo implements api.Backend.
@@ -218,7 +228,7 @@ func (b *Backend) ExportShareTo(ctx context.Context, request, name string, clien
 // UnexportShare implements api.Backend.
 func (b *Backend) UnexportShare(ctx context.Context, request, name, client string) error {
 	if client != "" {
-		return b.UnexportShareTo(ctx, request, name, []string{client})
+		return ofOneClient(b.UnexportShareTo(ctx, request, name, []string{client}))
 	}
 	return b.unexportShare(ctx, request, name, func(rules []catalog.ShareRule) ([]catalog.ShareRule, error) {
 		return rules, nil

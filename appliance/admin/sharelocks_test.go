@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/rangelock"
 	"github.com/pmsapp/pmsapp/nfs/share"
@@ -53,6 +54,20 @@ func TestRulesFor(t *testing.T) {
 	for _, bad := range [][]string{nil, {""}, {"192.0.2.1", "hv1"}, {"192.0.2.1", "192.0.2.300"}} {
 		if all, err := rulesFor(bad, api.ShareRule{}); !errors.Is(err, api.ErrInvalid) || all != nil {
 			t.Errorf("%q: %v %v", bad, all, err)
+		}
+	}
+}
+
+// TestFieldOfClients: an error names the field that the call has used, which is client or clients.
+func TestFieldOfClients(t *testing.T) {
+	b, ctx := &Backend{}, t.Context() // the rules are checked before anything else
+	_, one := b.ExportShare(ctx, "", "s", api.ShareRule{Client: "hv1"})
+	_, several := b.ExportShareTo(ctx, "", "s", []string{"hv1"}, api.ShareRule{})
+	_, squash := b.ExportShare(ctx, "", "s", api.ShareRule{Client: "192.0.2.1", Squash: "some"})
+	for err, want := range map[error]string{one: "client", several: "clients", squash: "squash",
+		b.UnexportShare(ctx, "", "s", "hv1"): "client"} {
+		if _, field := fault.Facts(err); field != want {
+			t.Errorf("%v is about %q, want %q", err, field, want)
 		}
 	}
 }

@@ -7,13 +7,13 @@ import (
 	"log/slog"
 	"os"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/ups"
+	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -22,8 +22,8 @@ import (
 type power struct {
 	session *ups.Session // with the UPS's NUT server; nil: no UPS is configured
 
-	mu      sync.Mutex // guards the fields below
-	trouble string     // a warning for status about the UPS; empty: none
+	mu      sync.Mutex       // guards the fields below
+	trouble warning.UPSFault // a warning for status about the UPS; it says nothing if there is none
 	// A warning for status: why the NUT server refuses this node's login, so that it would not wait for the node.
 	refused string
 	off     bool      // the mains have failed, or the UPS is about to be switched off
@@ -50,10 +50,12 @@ func (n *node) openPower(context.Context) error {
 func (p *power) note(news ups.News, trouble string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.trouble = trouble
+	p.trouble = warning.UPSFault{Cause: warning.UPSUnknown, Says: trouble}
 	switch news {
-	case ups.OnBattery, ups.Ending, ups.Forced:
-		p.off = true
+	case ups.OnBattery:
+		p.off, p.trouble.Cause = true, warning.UPSBattery
+	case ups.Ending, ups.Forced:
+		p.off, p.trouble.Cause = true, warning.UPSEnding
 	case ups.OnLine:
 		p.off, p.back = false, time.Now()
 	}
@@ -68,10 +70,19 @@ func (p *power) endedNode(now time.Time) bool {
 }
 
 // Power implements admin.Life.
-func (n *node) Power() string {
-	n.power.mu.Lock()
-	defer n.power.mu.Unlock()
-	return strings.TrimPrefix(strings.TrimSuffix(n.power.trouble+"; "+n.power.refused, "; "), "; ")
+func (n *node) Power() []warning.UPSFault { return n.power.faults() }
+
+// faults returns what is wrong with the UPS now.
+func (p *power) faults() (all []warning.UPSFault) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.trouble.Says != "" {
+		all = append(all, p.trouble)
+	}
+	if p.refused != "" {
+		all = append(all, warning.UPSFault{Cause: warning.UPSLogin, Says: p.refused})
+	}
+	return all
 }
 
 // watchPower follows the UPS until ctx ends. When the battery is low, hosts get the configured time to shut down, and

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/ups"
+	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
@@ -88,4 +89,23 @@ func TestEndedByPower(t *testing.T) {
 		time.Sleep(shutDownLimit + endLimit) // in virtual time
 		is("an admin's shutdown, later", false)
 	})
+}
+
+// TestPowerFaults: a refused login is a warning of its own, and the other warning becomes worse as the power ends.
+func TestPowerFaults(t *testing.T) {
+	p := &power{refused: "refused"}
+	for i, news := range []ups.News{ups.Silent, ups.OnBattery, ups.Ending} {
+		p.note(news, "trouble")
+		all := p.faults()
+		if len(all) != 2 {
+			t.Fatalf("%+v", all)
+		}
+		state, login := warning.Power.About(warning.Node("a"), all[0]), warning.Power.About(warning.Node("a"), all[1])
+		if state.Severity != i+1 || state.ID == login.ID {
+			t.Errorf("%+v and %+v", state, login)
+		}
+	}
+	if p.note(ups.OnLine, ""); len(p.faults()) != 1 {
+		t.Errorf("with mains power: %+v", p.faults())
+	}
 }

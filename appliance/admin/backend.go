@@ -25,6 +25,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/targets"
 	"github.com/pmsapp/pmsapp/appliance/views"
 	"github.com/pmsapp/pmsapp/appliance/vip"
+	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -58,8 +59,8 @@ type Life interface {
 	// CloseVolumes makes the volumes that this node serves finish their I/O, and stops serving them. After that the
 	// nodes may be started again in any order.
 	CloseVolumes(ctx context.Context)
-	// Power says what is wrong with the node's UPS, or that the node runs on battery. It returns "" if all is well.
-	Power() string
+	// Power says what is wrong with the node's UPS, or that the node runs on battery. It returns nil if all is well.
+	Power() []warning.UPSFault
 	// Links returns what the node knows of links that drop large packets.
 	Links() links.View
 	// Stop ends the node in an orderly way a moment later, so that answers under way can still be sent.

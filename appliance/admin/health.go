@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -25,7 +26,10 @@ func (b *Backend) ownHealth() health.Machine {
 	if err := b.Cluster.NoState(); err != nil {
 		out.Fault, out.Gone = err.Error(), true
 	}
-	out.Power = b.Node.Power()
+	out.UPS = b.Node.Power()
+	for _, f := range out.UPS {
+		out.Power = strings.TrimPrefix(out.Power+"; "+f.Says, "; ")
+	}
 	if b.Backups != nil {
 		at, err := b.Backups.Newest()
 		if out.Backup = at; err != nil {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -77,8 +78,9 @@ type Machine struct {
 	Since time.Time `json:",omitzero"`
 	Full  bool      `json:",omitempty"` // the Fault is that no space is free
 	Gone  bool      `json:",omitempty"` // the Fault is that the node's files are not there any more
-	// Power is what is wrong with the node's UPS.
-	Power string `json:",omitempty"`
+	// UPS is what is wrong with the node's UPS. Power says the same in one text; older releases know only that.
+	UPS   []warning.UPSFault `json:",omitempty"`
+	Power string             `json:",omitempty"`
 	// Backup is when the node made its newest backup of the catalog. NoBackup is why the latest attempt failed. A
 	// witness makes no backups.
 	Backup   time.Time     `json:",omitzero"`

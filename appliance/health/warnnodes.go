@@ -101,8 +101,12 @@ func clocksApart(f Facts) (out []warning.Warning) {
 
 func powerFaults(f Facts) (out []warning.Warning) {
 	for _, n := range f.answered() {
-		if says := n.Machine.Power; says != "" {
-			out = append(out, warning.Power.About(warning.Node(n.Name), warning.Report{Says: says}))
+		faults := n.Machine.UPS
+		if len(faults) == 0 && n.Machine.Power != "" { // the node has an older release
+			faults = []warning.UPSFault{{Says: n.Machine.Power}}
+		}
+		for _, fault := range faults {
+			out = append(out, warning.Power.About(warning.Node(n.Name), fault))
 		}
 	}
 	return out

@@ -73,7 +73,17 @@ func TestTwoProblems(t *testing.T) {
 	leftover := func(volume string) warning.Warning {
 		return warning.LeftoverReplica.About(warning.Replica(volume, "node1"), warning.Leftover{})
 	}
+	link := func(to, network string) warning.Warning {
+		return warning.NarrowLink.About(warning.Link("a", to),
+			warning.Packets{Network: network, Ways: []warning.Way{{From: "a", To: to}}})
+	}
+	ups := func(cause warning.UPSCause, says string) warning.Warning {
+		return warning.Power.About(warning.Node("node1"), warning.UPSFault{Cause: cause, Says: says})
+	}
 	for name, c := range map[string][2]warning.Warning{
+		"two links":           {link("c", "cluster"), link("b", "cluster")},
+		"two networks":        {link("b", "cluster"), link("b", "hosts")},
+		"a UPS":               {ups(warning.UPSLogin, "the UPS u: refused"), ups(warning.UPSBattery, "on battery")},
 		"names with _":        {stopped("daily_db"), stopped("daily_web")},
 		"volumes left out":    {leftOut("vm1", "hourly"), leftOut("vm2", "hourly")},
 		"by two schedules":    {leftOut("vm1", "hourly"), leftOut("vm1", "daily")},

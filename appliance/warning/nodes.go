@@ -162,9 +162,34 @@ type Report struct {
 	Says string `json:"says"`
 }
 
+// UPSCause says what is wrong with a UPS.
+type UPSCause string
+
+// These are the causes of Power.
+const (
+	UPSUnknown UPSCause = "unknown" // the node cannot tell how the UPS is
+	UPSBattery UPSCause = "battery"
+	UPSEnding  UPSCause = "ending" // the battery is low, or the UPS is about to be switched off
+	UPSLogin   UPSCause = "login"  // its server refuses the node's login, so it would not wait for the node
+)
+
+// UPSFault has the arguments of Power. Nodes send it to each other, too.
+type UPSFault struct {
+	Cause UPSCause `json:"cause,omitempty"` // empty: the node has an older release
+	Says  string   `json:"says"`
+}
+
 // Power is about a node.
-var Power = Of[Report]{
+var Power = Of[UPSFault]{
 	Row: Row{Kind: "power", Level: Warn, Delay: 1, Topic: network, Cases: []Case{
-		{"A UPS is on battery, low or silent, or would not wait for nodes.", "See [A UPS](INSTALL.md#a-ups)."}}},
-	text: func(s Subject, a Report) string { return s.String() + ": " + a.Says },
+		{"A UPS is on battery, low or silent, or would not wait for nodes.", "See [A UPS](INSTALL.md#a-ups)."}},
+		Worse: "The UPS goes on battery, or its battery becomes low."},
+	part: func(a UPSFault) string {
+		if a.Cause == UPSLogin {
+			return string(UPSLogin)
+		}
+		return ""
+	},
+	severity: func(a UPSFault) int { return max(1, map[UPSCause]int{UPSBattery: 2, UPSEnding: 3}[a.Cause]) },
+	text:     func(s Subject, a UPSFault) string { return s.String() + ": " + a.Says },
 }

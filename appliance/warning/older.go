@@ -87,6 +87,13 @@ func isAbout(text string, w Warning) bool {
 			strings.Contains(text, " left out ") == (w.Subject.Type == OfVolume)
 	case Leftover:
 		return strings.Contains(text, w.Subject.String()+",")
+	case UPSFault:
+		return a.Cause == "" || upsLogin.MatchString(text) == (a.Cause == UPSLogin)
+	case Packets:
+		to := "node " + a.Ways[0].To
+		return (names(to) || strings.Contains(text, to+",")) &&
+			strings.Contains(text, "network for replicas") == (a.Network == "replicas") &&
+			strings.Contains(text, "network for hosts") == (a.Network == "hosts")
 	case Hold:
 		return strings.Contains(text, "paused") == a.Paused
 	}
@@ -98,6 +105,7 @@ func isAbout(text string, w Warning) bool {
 
 var (
 	firstPool = regexp.MustCompile(`^pool (.+?) of node ([^ :]+)[ :]`)
+	upsLogin  = regexp.MustCompile(`^node \S+: the UPS \S+: `)
 	inSync    = regexp.MustCompile(`\bhas (\d+) of \d+ replicas in sync`)
 )
 

@@ -57,10 +57,10 @@ type series struct {
 	// The limit for entries: each event that got an entry of its own moves it forward by passEvery.
 	passed time.Time
 	count  int           // how many events were counted since the last entry
-	first  time.Time       // when the first of the counted events happened
+	first  time.Time     // when the first of the counted events happened
 	last   timed         // the last of the counted events
 	window time.Duration // how long events are counted before an entry reports them
-	end    time.Time       // when the present window ends
+	end    time.Time     // when the present window ends
 }
 
 // takes counts an event. It returns false if the event gets an entry of its own.

@@ -94,7 +94,7 @@ func deedWords() map[string][]string {
 		"DELETE /v1/tokens/{id}":  {"revoked the join token {id}"},
 		"DELETE /v1/nodes/{name}": {"removed the node {name}"},
 		"POST /v1/nodes/{name}/drain": {".cancel=true: stopped draining the node {name}",
-			"began to drain the pool {.pool} of {name}", "began to drain the node {name}"},
+			"began to evacuate the pool {.pool} of {name}", "began to drain the node {name}"},
 		"POST /v1/nodes/{name}/replace":     {"began to replace the node {name} by {.by}"},
 		"POST /v1/nodes/{name}/remove-pool": {"removed the pool {.pool} of {name}"},
 		"POST /v1/pools": {"added the pool {.path} to {.node}",

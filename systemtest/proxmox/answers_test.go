@@ -56,6 +56,12 @@ func (h *host) answers(c *local.Cluster) {
 	}
 
 	disk := h.do("alloc_image", pms, s, "400", "raw", nil, 4096)
+	// A leader appears between the refusal of a call and the look at the portal. The pause uses up the call's time.
+	if a := h.send(map[string]any{"method": "activate_volume", "args": []any{pms, s, disk}, "virtual": 100,
+		"answers": map[string]any{"GET /v1/volumes/" + volumeOf(disk): []scripted{refusal(503, "", "no leader")}},
+	}); a.Error != "" || len(a.Warnings) > 0 {
+		t.Errorf("the activation does not ask the new leader: %s %q", a.Error, a.Warnings)
+	}
 	const sentence = "the volume is not served"
 	a := h.answered("POST /v1/snapshots", []scripted{refusal(409, "another", sentence)}, "volume_snapshot", s, pms,
 		disk, "first")

@@ -196,6 +196,12 @@ func (h *host) inUse(c *local.Cluster, other *host, disk string) {
 		user.mount("self", device, "/mnt/of-the-admin")
 		h.refusesAll("is still in use", changes[:1])
 		user.drop("proc")
+		user.put("proc/4711/fd/0", "")
+		if err := os.Symlink(device, filepath.Join(user.root, "proc/4711/fd/3")); err != nil {
+			h.t.Fatal(err)
+		}
+		h.refusesAll("by process 4711", changes[3:4]) // swtpm has it open
+		user.drop("proc")
 		user.do("deactivate_volume", pms, h.storage, disk)
 
 		user.mount("self", user.device(c, disk, "first"), "/mnt/vzsnap0")

@@ -46,11 +46,15 @@ sub activate_volume {
 # volume, or undef and the error if the cluster does not say it.
 sub reached {
     my ($disk) = @_;
-    my ($v, $refusal);
+    my ($v, $refusal, $has_portal);
     while (1) {
         ($v, $refusal) = $disk->{client}->ask('GET', $disk->url, undef, patience => 5);
         die "disk '$disk->{storeid}:$disk->{volname}' does not exist\n" if $refusal && $refusal->{status} == 404;
-        return ($v, $refusal && $refusal->{text}) if PmsApp::Device::answers($disk->portal);
+        if ($has_portal || PmsApp::Device::answers($disk->portal)) {
+            return ($v, $refusal && $refusal->{text}) if $has_portal || !$refusal || !$refusal->{passes};
+            $has_portal = 1; # A leader may have appeared since the refusal, so the cluster is asked once more.
+            next;
+        }
         last if !PmsApp::Deadline::pause(0.3);
     }
     die(($refusal ? $refusal->{text} : '') . 'The portal ' . $disk->portal . ' does not answer. Look whether a node of '

@@ -85,7 +85,8 @@ sub detach {
 
 # release is `detach` for a target that Proxmox has forgotten. It first unmounts the devices where Proxmox mounts the
 # disks of stopped containers. That writes what the file system still has, and fails while a program uses it. A running
-# container has mounts of its own, which stay, so `detach` refuses its disk.
+# container has mounts of its own, which stay, so `detach` refuses its disk. A device that a program has open is refused,
+# too: swtpm uses the state of a TPM without a mount.
 sub release {
     my ($target) = @_;
     for my $name (sort values %{ devices($target) // {} }) {
@@ -93,8 +94,24 @@ sub release {
             next if $place !~ m{^(?:/var/lib/lxc/\d+/|/mnt/vzsnap\d)} || !grep { $_ eq $place } mounts($name);
             PmsApp::Deadline::run('umount', '--recursive', $place);
         }
+        my $until = PmsApp::Deadline::now() + 2; # udev opens a device for a moment after it has changed.
+        while (my $pid = opener($name)) {
+            die "/dev/$name is still in use on this host, by process $pid: it is $target\n"
+                if PmsApp::Deadline::now() > $until || !PmsApp::Deadline::pause(0.2);
+        }
     }
     detach($target);
+    return;
+}
+
+# opener returns the number of a process that has a device open, or nothing.
+sub opener {
+    my ($name) = @_;
+    for my $file (glob("$root/proc/[0-9]*/fd/*")) {
+        next if (readlink($file) // '') ne "$root/dev/$name";
+        my ($pid) = $file =~ m{/(\d+)/fd/\d+$};
+        return $pid;
+    }
     return;
 }
 

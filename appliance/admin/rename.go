@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/calls"
 	"github.com/pmsapp/pmsapp/appliance/rename"
 	"github.com/pmsapp/pmsapp/appliance/targets"
+	"github.com/pmsapp/pmsapp/appliance/users"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
@@ -87,12 +88,16 @@ func (b *Backend) RenameEffects(ctx context.Context, volume, to string) ([]api.R
 	return append([]api.RenameEffect{}, renameEffects(ctx, st, v, to)...), nameFree(st, to, v.ID)
 }
 
-// renameEffects returns what the caller is told about a new name. A plugin may not learn of schedules and other tokens.
+// renameEffects returns what the caller is told about a new name. A plugin may not learn of schedules and other tokens,
+// and only admins may know the names of tokens and users.
 func renameEffects(ctx context.Context, st *catalog.State, v catalog.Volume, to string) []api.RenameEffect {
-	if api.CallerOf(ctx).IsPlugin() {
+	switch who := api.CallerOf(ctx); {
+	case who.IsPlugin():
 		return nil
+	case who.Role == users.Admin:
+		return rename.Effects(st, v, to)
 	}
-	return rename.Effects(st, v, to)
+	return rename.WithoutTokens(rename.Effects(st, v, to))
 }
 
 // newTarget says on which hosts the name of the volume's target has to be changed. It returns "" if there is no such

@@ -57,7 +57,10 @@ func (s *Server) questioned(c call) handler {
 		if err != nil {
 			return nil, err
 		}
-		return withDoubts(answer, slices.DeleteFunc(s.backend.Doubts(), func(d Doubt) bool { return before[d] })), nil
+		seesTokens := CallerOf(ctx).mayBe() == admin
+		return withDoubts(answer, slices.DeleteFunc(s.backend.Doubts(), func(d Doubt) bool {
+			return before[d] || d.Kind == QuotaBelowUse && !seesTokens
+		})), nil
 	}
 }
 

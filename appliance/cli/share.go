@@ -125,15 +125,13 @@ func (cmd shareCreateCmd) Run(e *env) error {
 		}
 	}
 	return e.call(func(c *api.Client) (err error) {
-		if n.ShareOwner = api.ShareOwner(cmd.ownerFlags); n.ShareOwner == (api.ShareOwner{}) {
-			if cmd.For == "" {
-				if cmd.For, err = e.usersOfShare(); err != nil {
-					return err
-				}
+		if cmd.For == "" && cmd.ownerFlags == (ownerFlags{}) {
+			if cmd.For, err = e.usersOfShare(); err != nil {
+				return err
 			}
-			if cmd.For == forPeople {
-				n.Mode = everybody
-			}
+		}
+		if n.ShareOwner = api.ShareOwner(cmd.ownerFlags); cmd.For == forPeople && n.Mode == "" {
+			n.Mode = everybody
 		}
 		s, err := c.CreateShare(e.ctx, n)
 		if err != nil {

@@ -20,6 +20,7 @@ func TestShareForWhom(t *testing.T) {
 		{"", "yes", "", ""},
 		{"--for people", script, `"mode":"1777"}`, "PREFIX lets"},
 		{"--for hypervisors", "p", `"durability":"disk"}`, "--squash none"},
+		{"--for people --owner 7", script, `"owner":"7","mode":"1777"}`, "PREFIX lets"},
 		{"--for people --owner 7:8 --mode 2770", "h", `"owner":"7:8","mode":"2770"}`, "PREFIX lets"},
 	} {
 		var calls recorder

@@ -29,6 +29,24 @@ func Effects(st *catalog.State, v catalog.Volume, to string) []api.RenameEffect 
 		alarms(st, v.Name, to))
 }
 
+// WithoutTokens returns effects for somebody who may not list tokens and users. They name none.
+func WithoutTokens(effects []api.RenameEffect) (out []api.RenameEffect) {
+	texts := map[string]string{
+		api.LeavesPrefix: "A plugin will lose the volume, because the new name does not begin with its prefix.",
+		api.EntersPrefix: "A plugin may use and delete the volume, because the new name begins with its prefix.",
+		api.LosesHost:    "A plugin will lose a host that has the volume as a LUN. An admin can give it the host.",
+	}
+	for _, e := range effects {
+		if text, ok := texts[e.Kind]; ok {
+			e.Name, e.Text = "", text
+		}
+		if !slices.Contains(out, e) {
+			out = append(out, e)
+		}
+	}
+	return out
+}
+
 func effect(kind, name, format string, a ...any) api.RenameEffect {
 	return api.RenameEffect{Kind: kind, Name: name, Text: fmt.Sprintf(format, a...)}
 }
@@ -38,11 +56,12 @@ func schedules(st *catalog.State, from, to string) (out []api.RenameEffect) {
 		switch had, has := schedule.Matches(x.Volumes, from), schedule.Matches(x.Volumes, to); {
 		case had && !has:
 			patterns := append(slices.DeleteFunc(slices.Clone(x.Volumes), func(p string) bool { return p == from }), to)
-			out = append(out, effect(api.LeavesSchedule, x.Name, "Schedule %s makes no snapshots of %s. To keep the "+
-				"volume in the schedule, run: pmsapp schedule set %s --volumes '%s'", x.Name, to, x.Name,
+			out = append(out, effect(api.LeavesSchedule, x.Name, "Schedule %s will make no snapshots of %s. To keep "+
+				"the volume in the schedule, run: pmsapp schedule set %s --volumes '%s'", x.Name, to, x.Name,
 				strings.Join(patterns, ",")))
 		case has && !had:
-			out = append(out, effect(api.EntersSchedule, x.Name, "Schedule %s makes snapshots of %s, too.", x.Name, to))
+			out = append(out, effect(api.EntersSchedule, x.Name, "Schedule %s will make snapshots of %s, too.",
+				x.Name, to))
 		}
 	}
 	return out

@@ -87,6 +87,21 @@ func TestEffects(t *testing.T) {
 	}
 }
 
+// TestWithoutTokens: operators learn what a rename does to plugins, but not the names of tokens and users.
+func TestWithoutTokens(t *testing.T) {
+	st, v := catalog.Empty(), catalog.Volume{ID: ids.Volume{1}, Name: "a-1"}
+	st.Upgraded, st.Volumes = catalog.Version, map[ids.Volume]catalog.Volume{v.ID: v}
+	st.Access = []catalog.Access{{Name: "secret1", Prefix: "a-"}, {Name: "secret2", Prefix: "b-"}}
+	st.Users = map[string]catalog.User{"secret3": {Name: "secret3", Prefix: "a-"}}
+	st.Maps = map[ids.Volume][]catalog.Mapping{v.ID: {{Host: "h"}}}
+	got := WithoutTokens(Effects(st, v, "b-1"))
+	if len(got) != 3 || slices.ContainsFunc(got, func(e api.RenameEffect) bool {
+		return strings.Contains(e.Name+e.Text, "secret")
+	}) {
+		t.Error(got)
+	}
+}
+
 // TestEveryText walks all fields of the catalog that have texts. A new one has to be added to told or to untouched.
 func TestEveryText(t *testing.T) {
 	var known []string

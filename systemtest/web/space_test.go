@@ -54,7 +54,7 @@ func TestSpacePage(t *testing.T) {
 	b.press("Rename")
 	b.types("New name", "other")
 	b.submit()
-	b.sees("Schedule daily makes no snapshots of other", "Token pms cannot use other", "Nothing was changed yet")
+	b.sees("Schedule daily will make no snapshots of other", "Token pms cannot use other", "Nothing was changed yet")
 	b.look("rename")
 	b.submit()
 	b.sees("a setting cannot work", "because no volume is named pms-a")

@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/reexport"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/say"
 )
 
 // One call creates a volume with everything that its hosts need, and another one ends all of that. Each of them makes
@@ -65,10 +66,10 @@ func toGive(volume string, e *api.NewExport, maps []api.NewMap) string {
 	if e != nil {
 		command := "pmsapp lun export " + volume
 		for _, name := range e.Initiators {
-			command += " --initiator " + name
+			command += " --initiator " + say.Word(name)
 		}
 		if e.CHAPUser != "" {
-			command += " --chap-user " + e.CHAPUser
+			command += " --chap-user " + say.Word(e.CHAPUser)
 		}
 		if e.Paths != "" {
 			command += " --paths " + e.Paths

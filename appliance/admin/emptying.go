@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/say"
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/place"
 )
@@ -359,7 +360,7 @@ func (b *Backend) closePool(ctx context.Context, m catalog.Node, pool ids.Pool) 
 	}
 	// The catalog refuses to remove a pool that has a replica. So a replica must have been placed there meanwhile.
 	return did.Configured, api.Errorf(api.ErrConflict, fmt.Sprintf("pmsapp pool add %s --node %s, then repeat the "+
-		"command", path, m.Name), "a replica came to %s while it was being closed", path)
+		"command", say.Word(path), m.Name), "a replica came to %s while it was being closed", path)
 }
 
 // closed is a node's answer to the question close-pool.

@@ -114,7 +114,7 @@ func beingEmptied(st *catalog.State, refused []place.Refusal) (what, end []strin
 			command = fmt.Sprintf("pmsapp node drain %s --cancel", n.Name)
 		case i >= 0 && n.Pools[i].Draining:
 			text = fmt.Sprintf("pool %s of %s is being evacuated", n.Pools[i].Path, n.Name)
-			command = fmt.Sprintf("pmsapp pool evacuate %s %s --cancel", n.Name, n.Pools[i].Path)
+			command = fmt.Sprintf("pmsapp pool evacuate %s %s --cancel", n.Name, say.Word(n.Pools[i].Path))
 		}
 		if text != "" && !slices.Contains(what, text) {
 			what, end = append(what, text), append(end, command)

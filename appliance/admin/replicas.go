@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/say"
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/place"
 )
@@ -69,7 +70,7 @@ func inOtherPool(st *catalog.State, v catalog.Volume, n ids.Node, p ids.Pool) er
 	name, other := nodeName(st, n), poolPath(st, catalog.Place{Node: n, Pool: p})
 	return api.Errorf(api.ErrConflict, fmt.Sprintf("to use the other pool, first pmsapp volume replica remove %s "+
 		"--node %s, then pmsapp volume replica add %s --node %s --pool %s; in between the volume has one copy less",
-		v.Name, name, v.Name, name, other),
+		v.Name, name, v.Name, name, say.Word(other)),
 		"%s has a replica of %s in its pool %s already, and a node has at most one", name, v.Name,
 		poolPath(st, v.Replicas[i]))
 }

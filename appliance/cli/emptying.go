@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/say"
 )
 
 // emptyPause is the time between two requests for how many replicas are left.
@@ -20,7 +21,7 @@ type emptied struct{ node, pool string }
 func (w emptied) goesOn() string {
 	from, cancel := w.node, "node drain "+w.node
 	if w.pool != "" {
-		from, cancel = w.pool+" on "+w.node, "pool evacuate "+w.node+" "+w.pool
+		from, cancel = w.pool+" on "+w.node, "pool evacuate "+w.node+" "+say.Word(w.pool)
 	}
 	return fmt.Sprintf("replicas go on moving away from %s. Repeat the command to wait for them again. "+
 		"pmsapp %s --cancel lets those stay that are still there", from, cancel)

@@ -96,6 +96,6 @@ func sharing(st *catalog.State, pool ids.Pool) (out []string) {
 // another node, so this one has to be removed first, and made anew from the copy on another node.
 func (c Cluster) InNextPool(v catalog.Volume, next Pool) string {
 	return fmt.Sprintf("Pool %[1]s of %[2]s has %[3]s free. To use it for %[4]s: pmsapp volume replica remove %[4]s "+
-		"--node %[2]s, then pmsapp volume replica add %[4]s --node %[2]s --pool %[1]s. Until that copy is in sync, "+
-		"%[4]s has one copy less.", next.Path, c.nodeOf(next), say.Bytes(next.Free), v.Name)
+		"--node %[2]s, then pmsapp volume replica add %[4]s --node %[2]s --pool %[5]s. Until that copy is in sync, "+
+		"%[4]s has one copy less.", next.Path, c.nodeOf(next), say.Bytes(next.Free), v.Name, say.Word(next.Path))
 }

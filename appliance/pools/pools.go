@@ -17,6 +17,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/say"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -94,7 +95,7 @@ func (p *Pools) OpenAll(configured []string) error {
 	for _, path := range configured {
 		if slices.Contains(p.removed, path) {
 			p.log.Warn("the configuration names a pool that was removed, so it is not opened: delete it from `pools` "+
-				"there, or take the pool back with pmsapp pool add "+path, "pool", path)
+				"there, or take the pool back with pmsapp pool add "+say.Word(path), "pool", path)
 			continue
 		}
 		if !slices.Contains(known, path) { // a new pool

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/event"
+	"github.com/pmsapp/pmsapp/internal/say"
 	"strings"
 )
 
@@ -22,10 +23,10 @@ func Exports(v api.Volume, rules []api.ShareRule) (all []event.Export) {
 	if l := v.LUN; l != nil {
 		options := ""
 		for _, name := range l.Initiators {
-			options += " --initiator " + name
+			options += " --initiator " + say.Word(name)
 		}
 		if l.CHAPUser != "" {
-			options += " --chap-user " + l.CHAPUser
+			options += " --chap-user " + say.Word(l.CHAPUser)
 		}
 		if l.Paths != "" && l.Paths != "virtual" {
 			options += " --paths " + l.Paths

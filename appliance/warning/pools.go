@@ -44,7 +44,7 @@ var PoolFailed = Of[DiskFault]{
 		}
 		return fmt.Sprintf("%s: %s since %s: check the disk (dmesg, smartctl -a); if it does not recover, run "+
 			"pmsapp pool remove %s %s to rebuild its replicas on other disks", s, a.Error, second(a.Since), s.Node,
-			s.Name)
+			say.Word(s.Name))
 	},
 }
 
@@ -119,7 +119,8 @@ var Draining = Of[Drain]{
 		remove, drain := "node remove "+s.Name, "node drain "+s.Name
 		if s.Type == OfPool {
 			text = fmt.Sprintf("%s is being evacuated: %s on the node's evacuated pools", s, left)
-			remove, drain = "pool remove "+s.Node+" "+s.Name, "pool evacuate "+s.Node+" "+s.Name
+			pool := s.Node + " " + say.Word(s.Name)
+			remove, drain = "pool remove "+pool, "pool evacuate "+pool
 		}
 		text += a.obstacles()
 		if a.Left == 0 {

@@ -4,6 +4,7 @@ package say
 import (
 	"fmt"
 	"strings"
+	"unicode"
 )
 
 // MostNamed is how many things Names names at most.
@@ -54,3 +55,14 @@ func FewBytes(n int64) string {
 
 // GiB returns a number of bytes in GiB, with one decimal.
 func GiB(n int64) string { return fmt.Sprintf("%.1f GiB", float64(n)/(1<<30)) }
+
+// Word returns a text as one word of a command that people paste into a shell. It adds quotes only if they are needed.
+func Word(text string) string {
+	special := func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("_-./:@%+=,", r)
+	}
+	if text != "" && !strings.ContainsFunc(text, special) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}

@@ -14,6 +14,11 @@ func TestWords(t *testing.T) {
 		{Capital("pool /p"), "Pool /p"},
 		{Bytes(10<<30 - 1), "10239 MiB"},
 		{Bytes(10 << 30), "10.0 GiB"},
+		{Word("/srv/pool_1"), "/srv/pool_1"},
+		{Word("iqn.1998-01.com.vmware:a"), "iqn.1998-01.com.vmware:a"},
+		{Word("/my disks/$p"), "'/my disks/$p'"},
+		{Word("o'brien; ops"), `'o'\''brien; ops'`},
+		{Word(""), "''"},
 		{FewBytes(0), "0 MiB"},
 		{FewBytes(1), "less than 1 MiB"},
 	} {

@@ -176,7 +176,7 @@ func TestUnchangedYear(t *testing.T) {
 					}
 				}
 				if w := f.scheduler.warnings(f.st, now); len(w) > 0 {
-					t.Fatalf("seed %d, %v: %q", seed, now, w)
+					t.Fatalf("seed %d, %v: %v", seed, now, w)
 				}
 			}
 			f.data[busy]++

@@ -55,7 +55,7 @@ func (b *Backend) gather(ctx context.Context) health.Facts {
 	return f
 }
 
-// statesOf returns what a controller knows of each volume.
+// statesOf returns the controller's status of each volume, by the id of the volume.
 func statesOf(r controller.Status) map[ids.Volume]controller.VolumeStatus {
 	states := make(map[ids.Volume]controller.VolumeStatus, len(r.Volumes))
 	for _, v := range r.Volumes {

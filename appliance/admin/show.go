@@ -24,7 +24,7 @@ var (
 	replicaFutures = map[health.Future]string{health.Moves: api.ReplicaMoving, health.Leaves: api.ReplicaLeaving}
 )
 
-// showHeadline describes a headline as the API has it.
+// showHeadline converts the headline of `status` into the type that REST returns.
 func showHeadline(h health.Headline) api.Safety {
 	levels := map[health.Safety]string{health.Safe: api.SafetyGood, health.AtRisk: api.SafetyWarn,
 		health.Stopped: api.SafetyBad}

@@ -59,8 +59,8 @@ func (c Cluster) Advice(p Pool) string {
 	return strings.Join(text, " ")
 }
 
-// mayGoForGood names the volumes with a replica in a pool that can be purged now. If there is only one volume in
-// the cluster it is not named, because an admin would hardly give up everything to get room.
+// mayGoForGood names the volumes that have a replica in the pool and can be purged now. If the cluster has only one
+// volume, it is not named, because an admin would hardly give up everything to get room.
 func mayGoForGood(st *catalog.State, pool ids.Pool, now time.Time) (some []string) {
 	all := st.VolumesByName()
 	if len(all) < 2 {
@@ -75,7 +75,7 @@ func mayGoForGood(st *catalog.State, pool ids.Pool, now time.Time) (some []strin
 	return some
 }
 
-// sharing names the clones for which deleted snapshots are kept in a pool.
+// sharing names the clones that still read deleted snapshots in the pool, which therefore cannot free their space.
 func sharing(st *catalog.State, pool ids.Pool) (out []string) {
 	clones := st.Clones()
 	for _, list := range st.Snapshots {

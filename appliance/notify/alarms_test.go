@@ -143,8 +143,8 @@ func TestEachKindBecomesWorse(t *testing.T) {
 	}
 }
 
-// TestUpgrade: nobody is told again of the alarms that an older release has begun, neither before the upgrade is
-// finished nor after it. Until then the catalog has only what that release expects, so it can lead again.
+// TestUpgrade: an alarm that an older release has begun causes no second message, before or after `upgrade finish`.
+// Before that command the catalog has only what the older release can read, so one of its nodes can lead again.
 func TestUpgrade(t *testing.T) {
 	older := []catalog.Alarm{
 		{Kind: "pool-full", Subject: "node node1",

@@ -33,7 +33,7 @@ type waits struct {
 	first time.Time           // when the first of those ended
 }
 
-// isQuiet tells whether nothing can happen before the controller reports something.
+// isQuiet tells whether no volume is waiting, and no wait that has ended is left to report.
 func (w *waits) isQuiet() bool { return w.open != nil && len(w.open) == 0 && w.ended.count == 0 }
 
 // look takes the present state of the volumes that hosts may use. It returns a wait when one is to be reported.

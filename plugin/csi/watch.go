@@ -22,8 +22,8 @@ const (
 	askLimit = 3 * time.Second
 	// registering is how long kubelet is left alone after the registrar's socket has appeared.
 	registering = time.Minute
-	// guessAfter is how long a node without LUNs waits for a portal's first answer. Then it reports its own address,
-	// because a node that uses only shares may never reach the portal.
+	// guessAfter is how long a node without LUNs waits for a portal's first answer. If none comes, the node reports
+	// its own address, because a node that uses only shares may never reach the portal.
 	guessAfter = time.Minute
 	// quiet is how long it does not ask a cluster of an older release again, which records an event for each question.
 	quiet = 24 * time.Hour

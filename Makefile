@@ -68,7 +68,7 @@ GOTEST = $(GO) test -vet=off -v
 # that they may (t.Parallel): each cluster has addresses of its own. More of them starve each other, and leaders lose their quorum.
 SIDE   = -p 1 -parallel 3
 # These packages have one cluster or browser at a time, which leaves the processors idle. So two of them run side by side.
-CALM   = web foresight monitoring packages release witness container
+CALM   = web foresight monitoring packages release witness rig/container
 PAIR   = -p 2 -parallel 2
 NOT    = -skip '^(TestAppliance.*|TestBites|TestReworded|TestReplay|TestForever|TestRecord|TestSoak.*|TestGuest.*)$$'
 # The cluster's tests wait for three minutes, and all others need a processor. So those begin first, and run beside the others.

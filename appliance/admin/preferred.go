@@ -17,15 +17,12 @@ func (b *Backend) preferred(w api.NewVolume) (ids.Node, error) {
 	return m.ID, err
 }
 
-// preferring returns the space of the pools with that of one node made larger than any other. The controller chooses
-// the pools with the most free space first, so this node gets a replica unless something speaks against it.
+// preferring returns the space of the pools, with those of one node marked as preferred. So this node gets a replica
+// unless something speaks against it.
 func preferring(n ids.Node, space []controller.Space) []controller.Space {
-	const more = 1 << 60 // bytes; no pool is that large
 	space = slices.Clone(space)
 	for i := range space {
-		if space[i].Node == n && space[i].Free > 0 {
-			space[i].Free += more
-		}
+		space[i].Preferred = space[i].Node == n
 	}
 	return space
 }

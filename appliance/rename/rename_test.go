@@ -50,7 +50,8 @@ var untouched = map[string]string{
 	"it names a host, a group, a user or a receiver, which cannot be renamed": `Access.Hosts Access.User Beside.Hosts
 		Host.Name SnapshotExport.Host Sources.Groups State.AddressGroups State.Hosts State.Receivers State.Users
 		Tunable.Host`,
-	"it is a name of its own": `Access.Name GroupMember.Name Receiver.Name Schedule.Name Snapshot.Name User.Name`,
+	"it is a name of its own": `Access.Name GroupMember.Name Receiver.Name Schedule.Name Snapshot.Name User.Name
+		PoolClass.Class Volume.Class`,
 	"it belongs to the id of a volume or a snapshot, and stays as it is": `Snapshot.Labels Snapshot.Note
 		SnapshotExport.Target Volume.Note`,
 	"it is made of Alarm.Subject": "State.Alarms",

@@ -68,6 +68,7 @@ var kinds = sync.OnceValue(func() map[Kind]commandType {
 		aheadCommands(),
 		alarmCommands(),
 		besideCommands(),
+		classCommands(),
 		cloneCommands(),
 		drainCommands(),
 		durabilityCommands(),

@@ -85,6 +85,9 @@ type State struct {
 	Beside Beside          `json:",omitzero"`  // whether the leadership moves to the node beside the busiest host
 	Space  Space           `json:",omitzero"`  // an admin's settings for the space of pools
 	Keys   Keys            `json:",omitzero"`  // the public keys with which nodes prove that they belong to the cluster
+
+	// Classes has the classes of pools, also of some that were removed (classes.go).
+	Classes map[ids.Pool]PoolClass `json:",omitempty"`
 }
 
 // Node is a member of the cluster.
@@ -174,6 +177,8 @@ type Volume struct {
 	Scratch bool `json:",omitempty"`
 	// Hidden is set if people have deleted the volume, but clones read its snapshots. It is never changed in place.
 	Hidden *Hidden `json:",omitempty"`
+	// Class is the class of the pools in which the replicas are to lie; empty: any class will do (classes.go).
+	Class string `json:",omitempty"`
 }
 
 // Export makes a volume a LUN of a target of its own, for the initiators that are listed.

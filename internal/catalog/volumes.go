@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -126,7 +127,7 @@ func (s *State) checkNew(v Volume) error {
 	case slices.Contains(s.Deleted, v.ID) || s.Trash[v.ID].Since != 0:
 		return fmt.Errorf("volume %s was deleted: %w", v.Name, ErrNoVolume)
 	}
-	if err := v.checkPadding(); err != nil {
+	if err := cmp.Or(v.checkPadding(), checkClass(v.Class)); err != nil {
 		return err
 	}
 	for i, p := range v.Replicas {

@@ -87,7 +87,9 @@ func (c *Core) placesForClone(ev *CloneVolume) ([]catalog.Place, error) {
 	if !isKnown || x.Hidden {
 		return nil, catalog.ErrNoSnapshot
 	}
-	options := slices.DeleteFunc(c.options(&ev.Volume, ev.Space), func(s placing.Option) bool { return !s.IsSource })
+	anywhere := ev.Volume // the clone begins beside its source, and moves to its own class afterwards
+	anywhere.Class = ""
+	options := slices.DeleteFunc(c.options(&anywhere, ev.Space), func(s placing.Option) bool { return !s.IsSource })
 	places, refused := placing.Choose(options, ev.Replicas, 0)
 	e := &PlaceError{Needed: ev.Replicas, Found: len(places), Refused: refused}
 	switch {

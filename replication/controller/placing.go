@@ -57,7 +57,7 @@ func (c *Core) site(tv *catalog.Volume, n *node) placing.Node {
 	for _, id := range n.expect {
 		p := catalog.Place{Node: n.id, Pool: id}
 		out.Pools = append(out.Pools, placing.Pool{ID: id, Emptied: c.takesNone(p), Away: c.fencedPool(p) == nil,
-			IsSource: slices.Contains(sources, id)})
+			IsSource: slices.Contains(sources, id), Class: c.view.ClassOf(id)})
 	}
 	return out
 }
@@ -74,7 +74,8 @@ func (s Status) Sites(members []catalog.Node, v catalog.Volume) (out []placing.N
 			n.Up, n.Reported = s.Nodes[i].Reachable, slices.Concat(s.Nodes[i].Fenced, s.Nodes[i].Busy)
 		}
 		for _, p := range m.Pools {
-			n.Pools = append(n.Pools, placing.Pool{ID: p.ID, Emptied: m.Draining || p.Draining})
+			n.Pools = append(n.Pools, placing.Pool{ID: p.ID, Emptied: m.Draining || p.Draining,
+				Class: s.Classes[p.ID].Class})
 		}
 		out = append(out, n)
 	}
@@ -155,6 +156,7 @@ func (c *Core) sayRefused(refused []placing.Refusal) string {
 		placing.NodeHasForeign: "node %s has a copy of another lineage",
 		placing.PoolTooFull:    "node %s has no free space",
 		placing.PoolPromised:   "the pool of node %s has promised too much",
+		placing.PoolOtherClass: "a pool of node %s has another class than the volume",
 	}
 	var out []string
 	for _, r := range refused {

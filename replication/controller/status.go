@@ -39,6 +39,8 @@ type Status struct {
 	// Leftovers has the replicas whose volumes the catalog does not list. Replicas of deleted volumes are not among
 	// them, because they are being deleted.
 	Leftovers []LeftoverStatus
+	// Classes has the classes of the pools, as in the catalog.
+	Classes map[ids.Pool]catalog.PoolClass
 }
 
 // VolumeStatus is the state of one volume.
@@ -90,7 +92,7 @@ type LeftoverStatus struct {
 
 // Status returns what this leader knows at present.
 func (c *Core) Status() Status {
-	st := Status{Leading: c.leading}
+	st := Status{Leading: c.leading, Classes: c.view.Classes}
 	r := c.r
 	if r != nil && r.applied {
 		st.Epoch = r.epoch

@@ -1,6 +1,7 @@
 package place
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -20,17 +21,32 @@ type Space struct {
 	// Doubtful says that the pool is in memory or on the system's disk, which is probably a mistake. Such a pool is
 	// chosen only if no other one has space.
 	Doubtful bool
+	// Class is the class that the pool's node reports. It counts while the catalog has none for the pool. Rotates says
+	// that the pool lies on a rotating disk.
+	Class   string
+	Rotates bool
+	// Preferred says that the caller wants a replica on the pool's node. That outweighs free space, but not a class.
+	Preferred bool
 }
 
-// before tells whether the pool s is preferred to the pool t. Pools without free space come last.
-func (s Space) before(t Space) bool {
-	if (s.Free > 0) != (t.Free > 0) {
-		return s.Free > 0
+// first returns the order in which true comes before false.
+func first(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
 	}
-	if s.Doubtful != t.Doubtful {
-		return t.Doubtful
-	}
-	return s.Free > t.Free
+	return 1
+}
+
+// sortBest sorts pools so that the best one for a new replica comes first.
+func sortBest(options []Option) {
+	tier := tiers(options)
+	slices.SortStableFunc(options, func(a, b Option) int {
+		return cmp.Or(first(a.IsSource, b.IsSource), first(a.Free > 0, b.Free > 0), first(!a.Doubtful, !b.Doubtful),
+			cmp.Compare(tier(a), tier(b)), first(a.Preferred, b.Preferred), cmp.Compare(b.Free, a.Free))
+	})
 }
 
 // Refusal says why one pool cannot get a new replica.
@@ -41,7 +57,7 @@ type Refusal struct {
 }
 
 // Choose chooses places for new replicas, each on another node, in pools with at least need bytes free. The
-// best pools are chosen first (see Space.before); among equal ones the first. refused says why the other pools were
+// best pools are chosen first (see sortBest); among equal ones the first. refused says why the other pools were
 // not suitable.
 func Choose(options []Option, replicas int, need int64) (places []catalog.Place, refused []Refusal) {
 	var fit []Option
@@ -59,15 +75,7 @@ func Choose(options []Option, replicas int, need int64) (places []catalog.Place,
 		}
 		refused = append(refused, r)
 	}
-	slices.SortStableFunc(fit, func(a, b Option) int {
-		switch {
-		case a.IsSource != b.IsSource && a.IsSource, a.IsSource == b.IsSource && a.before(b.Space):
-			return -1
-		case a.IsSource != b.IsSource, b.before(a.Space):
-			return 1
-		}
-		return 0
-	})
+	sortBest(fit)
 	for _, s := range fit {
 		if len(places) < replicas && !catalog.HasNode(places, s.Node) {
 			places = append(places, catalog.Place{Node: s.Node, Pool: s.Pool})

@@ -1,6 +1,7 @@
 package place
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -22,6 +23,8 @@ const (
 	PoolTooFull    Obstacle = "lacks space"
 	// PoolPromised: if all its volumes were full, the pool would need more space than it is allowed to promise.
 	PoolPromised Obstacle = "promised too much"
+	// PoolOtherClass: the volume names a class, and the pool has another one.
+	PoolOtherClass Obstacle = "has another class"
 )
 
 // Node is what is known of a storage node, with regard to one volume.
@@ -43,6 +46,7 @@ type Pool struct {
 	// IsSource says that the volume is a clone, and that the pool has the snapshot of which it is one. Such a pool is
 	// preferred, because the new replica copies only what was written since.
 	IsSource bool
+	Class    string // according to the catalog; empty: it has none
 }
 
 // Option is a pool that may get a new replica, unless there is an obstacle.
@@ -50,14 +54,17 @@ type Option struct {
 	Space
 	Obstacle Obstacle // what speaks against the pool; empty: nothing, but the free space was not checked
 	IsSource bool     // as in Pool
+	IsAlike  bool     // a replica of the volume lies in a pool of the same class
+	HoldsAll bool     // the whole volume has room in the pool, beside the part that is spared for hosts
 }
 
 // Options lists the pools of all nodes, with what speaks against a new replica of the volume in each. space has the
 // free space of the pools that answer and work. If it is nil, free space is ignored.
 func Options(v *catalog.Volume, nodes []Node, space []Space) (out []Option) {
+	used := classesOf(v, nodes...)
 	for _, n := range nodes {
 		why := n.obstacle(v)
-		for _, o := range n.options(v, space) {
+		for _, o := range n.options(v, space, used) {
 			if why != "" {
 				o.Obstacle = why
 			}
@@ -70,7 +77,7 @@ func Options(v *catalog.Volume, nodes []Node, space []Space) (out []Option) {
 // Beside chooses another pool of the same node for a replica, for the time when that has left the pool from. The other
 // pool must have at least need bytes free. space is as in Options.
 func Beside(v *catalog.Volume, n Node, from ids.Pool, space []Space, need int64) (p catalog.Place, found bool) {
-	others := slices.DeleteFunc(n.options(v, space), func(o Option) bool { return o.Pool == from })
+	others := slices.DeleteFunc(n.options(v, space, classesOf(v, n)), func(o Option) bool { return o.Pool == from })
 	if places, _ := Choose(others, 1, need); len(places) > 0 {
 		return places[0], true
 	}
@@ -98,15 +105,32 @@ func (n Node) HasRemains(v *catalog.Volume) bool {
 	})
 }
 
-// options lists the pools of the node, with the obstacles that concern a single pool and not the whole node.
-func (n Node) options(v *catalog.Volume, space []Space) (out []Option) {
+// classesOf returns the classes of the pools of these nodes in which the volume has replicas.
+func classesOf(v *catalog.Volume, nodes ...Node) (classes []string) {
+	for _, n := range nodes {
+		for _, p := range n.Pools {
+			if p.Class != "" && slices.Contains(v.Replicas, catalog.Place{Node: n.ID, Pool: p.ID}) {
+				classes = append(classes, p.Class)
+			}
+		}
+	}
+	return classes
+}
+
+// options lists the pools of the node, with the obstacles that concern a single pool and not the whole node. used has
+// the classes in which the volume lies.
+func (n Node) options(v *catalog.Volume, space []Space, used []string) (out []Option) {
 	for _, p := range n.Pools {
 		o := Option{Space: Space{Node: n.ID, Pool: p.ID}, IsSource: p.IsSource}
 		i := slices.IndexFunc(space, func(s Space) bool { return s.Node == n.ID && s.Pool == p.ID })
 		if i >= 0 {
 			o.Space = space[i]
 		}
+		o.Class = cmp.Or(p.Class, o.Class)
+		o.IsAlike, o.HoldsAll = slices.Contains(used, o.Class), o.Free-o.Spared >= v.Size
 		switch {
+		case !v.Admits(o.Class):
+			o.Obstacle = PoolOtherClass
 		case p.Emptied:
 			o.Obstacle = PoolEmptied
 		case p.Away || i < 0 && space != nil:

@@ -76,6 +76,7 @@ var kinds = sync.OnceValue(func() map[Kind]commandType {
 		goingBackCommands(),
 		hostCommands(),
 		labelCommands(),
+		maintenanceCommands(),
 		nameCommands(),
 		notifyCommands(),
 		outcomeCommands(),

@@ -107,6 +107,9 @@ func (s *State) putNode(n Node, former ids.Node) error {
 		}
 	}
 	s.keepDrains(&n)
+	if s.InMaintenance(former) {
+		s.Maintenance = n.ID
+	}
 	before := s.Nodes
 	if f, ok := s.Nodes[former]; ok && former != n.ID {
 		if s.Base != 0 && n.Witness && len(f.Pools) > 0 {
@@ -290,4 +293,5 @@ func (s *State) forget(id ids.Node) {
 	s.Former = slices.DeleteFunc(slices.Clone(s.Former), func(n ids.Node) bool { return n == id })
 	s.Removed = keep(s.Removed, MaxRequests, id)
 	s.dropNodeKey(id)
+	s.forgetVote(id)
 }

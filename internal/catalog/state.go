@@ -46,6 +46,9 @@ type State struct {
 	// Upgraded is the version of the commands to which an admin has finished the upgrade, or 0 if no upgrade was
 	// finished (upgrade.go).
 	Upgraded int `json:",omitempty"`
+	// Maintenance is the node that is in maintenance; zero: none is.
+	Maintenance ids.Node `json:",omitzero"`
+	Votes       Votes    `json:",omitzero"`
 
 	Nodes    map[ids.Node]Node
 	Volumes  map[ids.Volume]Volume

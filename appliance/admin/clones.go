@@ -140,7 +140,7 @@ func (b *Backend) clone(ctx context.Context, request string, source catalog.Volu
 	st := b.Cluster.State()
 	own := b.idsOfClone(request)
 	v := catalog.Volume{ID: own.volume, Lineage: own.lineage, Name: c.Name, Logical: source.Logical,
-		Memory: source.Memory, Flatten: c.Flatten}
+		Memory: source.Memory, Flatten: c.Flatten, Class: source.Class}
 	if old, made := st.Volumes[v.ID]; made {
 		if old.Name != c.Name {
 			return v.ID, api.Errorf(api.ErrConflict, "send another Idempotency-Key for each clone",
@@ -164,6 +164,11 @@ func (b *Backend) clone(ctx context.Context, request string, source catalog.Volu
 	if replicas < 1 || replicas > catalog.MaxReplicas {
 		return v.ID, api.Errorf(api.ErrInvalid.In("replicas"), "", "replicas: %d is not 1 to %d", replicas,
 			catalog.MaxReplicas)
+	}
+	if c.Class != "" {
+		if v.Class, err = b.classFor(ctx, c.Class, replicas, nil); err != nil {
+			return v.ID, err
+		}
 	}
 	if err := mayClone(st, source, c); err != nil {
 		return v.ID, err

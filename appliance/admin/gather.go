@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -101,6 +102,7 @@ func (b *Backend) gatherNodes(st *catalog.State, r controller.Status, voters map
 		for i := range n.Pools {
 			p := &n.Pools[i]
 			p.Promised, p.Trash, p.Strays = promised[p.ID].All, promised[p.ID].Trash, notListed(strays, c.ID, p.ID)
+			p.Class = cmp.Or(st.ClassOf(p.ID), p.Class)
 		}
 		if m, answered := said.health[c.ID]; answered {
 			n.Machine = &m
@@ -142,7 +144,7 @@ func gatherPools(c catalog.Node, said map[ids.Node][]api.Pool) (all []health.Poo
 func poolFrom(at catalog.Place, said api.Pool) health.Pool {
 	p := health.Pool{ID: at.Pool, Node: at.Node, Path: said.Path, Size: said.Size, Free: said.Free,
 		State: health.PoolOK, Since: said.Since, Warning: said.Warning, Snapshots: said.Snapshots, Growth: said.Growth,
-		DaysLeft: said.DaysLeft}
+		DaysLeft: said.DaysLeft, Class: said.Class, Detected: said.Detected}
 	if said.State != api.PoolOK {
 		p.State, p.Error = health.PoolFailed, said.State
 	}

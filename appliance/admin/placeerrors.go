@@ -51,6 +51,12 @@ func (b *Backend) toldPlaces(err error) error {
 			"first pmsapp volume replica remove V --node N, then pmsapp volume replica add V --node N --pool PATH",
 			"%v", err)
 	}
+	if len(what) == 0 && slices.ContainsFunc(e.Refused, func(r place.Refusal) bool {
+		return r.Why == place.PoolOtherClass
+	}) {
+		return api.Errorf(api.ErrConflict, "pmsapp pool list shows the classes: add a pool, or name another class",
+			"%v; only pools of the volume's class count", err)
+	}
 	if len(what) == 0 {
 		return err
 	}
@@ -66,7 +72,9 @@ func (b *Backend) toldSize(ctx context.Context, req controller.CreateVolume, err
 	if !errors.Is(err, controller.ErrPromised) && !errors.Is(err, catalog.ErrPromised) || !errors.As(told, &e) {
 		return told
 	}
-	n := b.promisesNow(ctx, ids.Volume{}).LargestNew(req.Replicas, req.On, maxVolume)
+	now := b.promisesNow(ctx, ids.Volume{})
+	now.Pools = slices.DeleteFunc(now.Pools, func(p fullpool.Pool) bool { return !req.Volume.Admits(p.ClassIn(now.State)) })
+	n := now.LargestNew(req.Replicas, req.On, maxVolume)
 	if n < minVolume {
 		return told
 	}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/blockdev"
 	"github.com/pmsapp/pmsapp/appliance/calls"
+	"github.com/pmsapp/pmsapp/appliance/classes"
 	"github.com/pmsapp/pmsapp/appliance/fullpool"
 	"github.com/pmsapp/pmsapp/appliance/pools"
 	"github.com/pmsapp/pmsapp/internal/await"
@@ -27,6 +29,13 @@ func (b *Backend) AddPool(ctx context.Context, _ string, p api.NewPool) (api.Poo
 	if err := checkPath(p.Path); err != nil {
 		return api.Pool{}, err
 	}
+	class := ""
+	if p.Class != "" && p.Class != api.AutoClass {
+		var err error
+		if class, err = b.poolClass(p.Class); err != nil {
+			return api.Pool{}, err
+		}
+	}
 	if err := notOnItself(b.Cluster.State(), p.Path, blockdev.Under("/", p.Path).LUNs()); err != nil {
 		return api.Pool{}, err
 	}
@@ -41,6 +50,11 @@ func (b *Backend) AddPool(ctx context.Context, _ string, p api.NewPool) (api.Poo
 		}
 		return api.Pool{}, api.Errorf(api.ErrConflict.In("path"), hint, "%v", err)
 	}
+	if class != "" { // before the cluster hears of the pool, so that nothing is put into it by its detected class
+		if err := b.nameOwnPool(ctx, catalog.SetPoolClass{Pool: id, Class: class}); err != nil {
+			return api.Pool{}, err
+		}
+	}
 	b.Cluster.Refresh()
 	if !await.Within(ctx, 15*time.Second, func() bool { return b.knownPool(id) }) {
 		return api.Pool{}, api.Errorf(api.ErrNoLeader, "", "%s is a pool, and the cluster will know of it as soon as "+
@@ -48,6 +62,9 @@ func (b *Backend) AddPool(ctx context.Context, _ string, p api.NewPool) (api.Poo
 	}
 	for _, q := range b.ownPools() {
 		if q.ID == id.String() {
+			if c := b.Cluster.State().Classes[id]; c.Named {
+				q.Class, q.ClassNamed = c.Class, true
+			}
 			return q, nil
 		}
 	}
@@ -105,7 +122,10 @@ func (b *Backend) ownPools() []api.Pool {
 			Since: p.Since, Warning: p.Warning}
 		if p.Err != nil {
 			q.State = p.Err.Error()
+		} else {
+			q.Detected = classes.Detect(p.Path)
 		}
+		q.Class = cmp.Or(b.Config.ClassOf(p.Path), q.Detected)
 		if perDay, known := b.growth.PerDay(p.ID); known && p.Size > 0 {
 			q.Growth, q.DaysLeft = &perDay, new(fullpool.DaysLeft(q.Free, perDay))
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/calls"
+	"github.com/pmsapp/pmsapp/appliance/classes"
 	"github.com/pmsapp/pmsapp/appliance/fullpool"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -23,7 +24,8 @@ func poolsSaid(said map[ids.Node][]api.Pool) (out []fullpool.Pool) {
 		for _, p := range pools {
 			if id, err := ids.Parse(p.ID); err == nil {
 				out = append(out, fullpool.Pool{Node: node, ID: ids.Pool(id), Path: p.Path, Size: p.Size, Free: p.Free,
-					Failed: p.State != api.PoolOK, Doubtful: p.Warning != ""})
+					Failed: p.State != api.PoolOK, Doubtful: p.Warning != "", Class: p.Class,
+					Rotates: p.Detected == catalog.HDD})
 			}
 		}
 	}
@@ -71,21 +73,22 @@ func (b *Backend) limitsNow(ctx context.Context, over bool) []catalog.Limit {
 	return b.promisesNow(ctx, ids.Volume{}).Limits()
 }
 
-// usualReplicas is how many replicas a volume has if no number is given.
-const usualReplicas = 2
-
 // Capacity implements api.Backend. Every host of a hypervisor's cluster calls it every few seconds. So it uses what
 // the nodes said for the latest status, if that is recent.
-func (b *Backend) Capacity(ctx context.Context, replicas int) (api.Capacity, error) {
-	replicas = cmp.Or(replicas, usualReplicas)
+func (b *Backend) Capacity(ctx context.Context, replicas int, word string) (api.Capacity, error) {
+	replicas = cmp.Or(replicas, classes.UsualReplicas)
 	if replicas > catalog.MaxReplicas {
 		return api.Capacity{}, api.Errorf(api.ErrInvalid.In("replicas"), "", "replicas: %d is not 1 to %d", replicas,
 			catalog.MaxReplicas)
 	}
-	st := b.Cluster.State()
-	size, free := b.recentSpace(ctx, st).Capacity(replicas)
-	return withinQuotas(st, api.CallerOf(ctx), api.Capacity{Cluster: b.Cluster.ID().String(), Replicas: replicas,
-		Size: size, Free: free}), nil
+	class, err := classes.Read(cmp.Or(word, api.AnyClass), api.AnyClass)
+	if err != nil {
+		return api.Capacity{}, err
+	}
+	st, who := b.Cluster.State(), api.CallerOf(ctx)
+	c := classes.Capacity(b.recentSpace(ctx, st), fullpool.Volumes{Replicas: replicas, Class: class, Prefix: who.Prefix})
+	c.Class = word
+	return withinQuotas(st, who, c), nil
 }
 
 // ownSpace is what this node found when it last looked at its disks.

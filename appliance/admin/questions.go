@@ -49,9 +49,10 @@ func Questions(ready func(context.Context) (*Backend, error)) map[string]cluster
 		"io": answer(ready, func(b *Backend, _ context.Context) (api.IO, error) {
 			return b.ownIO(), nil
 		}),
-		"keep-out":  about(ready, (*Backend).keepOutHere),
-		"let-in":    about(ready, (*Backend).letInHere),
-		"lun-space": about(ready, (*Backend).tellSpaceHere),
+		"keep-out":   about(ready, (*Backend).keepOutHere),
+		"let-in":     about(ready, (*Backend).letInHere),
+		"lun-space":  about(ready, (*Backend).tellSpaceHere),
+		"pool-class": about(ready, (*Backend).nameHere),
 		"pools": answer(ready, func(b *Backend, _ context.Context) ([]api.Pool, error) {
 			return b.ownPools(), nil
 		}),

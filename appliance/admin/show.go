@@ -49,7 +49,7 @@ func showNode(f health.Facts, n health.Node) api.Node {
 		out.Pools = append(out.Pools, api.Pool{ID: p.ID.String(), Node: n.Name, Path: p.Path, Size: p.Size,
 			Free: p.Free, State: showPoolState(p), Since: p.Since, Warning: p.Warning, Drained: p.Draining,
 			Promised: p.Promised, Trash: p.Trash, Unknown: p.Strays, Snapshots: p.Snapshots, Growth: p.Growth,
-			DaysLeft: p.DaysLeft})
+			DaysLeft: p.DaysLeft, Class: p.Class, ClassNamed: f.State.Classes[p.ID].Named, Detected: p.Detected})
 	}
 	return out
 }
@@ -77,7 +77,7 @@ func (b *Backend) showVolume(st *catalog.State, v catalog.Volume, r controller.V
 		Durability: durabilityName(v), Cached: v.Memory || len(v.Volatile) > 0, Losses: v.TimesLost(),
 		Restored: v.Foreign, Wanted: v.Wanted, Note: v.Note, Labels: v.Labels, Scratch: v.Scratch,
 		Dirty: now.Mirror.Dirty, Holding: now.Holding, Scrub: scrubState(v, now.Mirror), Source: sourceOf(st, v),
-		Flatten: flattening(r)}
+		Flatten: flattening(r), Class: v.Class}
 	out.Used, out.Snapshots = b.usedSpace().Of(v)
 	b.showServer(st, v, r, &out)
 	for _, x := range now.Replicas {
@@ -99,7 +99,7 @@ func (b *Backend) showVolume(st *catalog.State, v catalog.Volume, r controller.V
 func showReplica(st *catalog.State, r health.Replica) api.Replica {
 	return api.Replica{Node: nodeName(st, r.Node), Pool: poolPath(st, r.Place), State: replicaStates[r.State],
 		Leaves: replicaFutures[r.Future], Error: r.Error, Done: r.Done, Total: r.Total, Copied: r.Copied,
-		Seconds: r.Seconds, Missed: r.Missed, MissedLeft: r.MissedLeft}
+		Seconds: r.Seconds, Missed: r.Missed, MissedLeft: r.MissedLeft, Class: st.ClassOf(r.Pool)}
 }
 
 // showUnreachable corrects the description of a volume where it has replicas as in sync that cannot be used now. These

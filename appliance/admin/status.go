@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/classes"
 	"github.com/pmsapp/pmsapp/appliance/targets"
 	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -32,6 +33,9 @@ func (b *Backend) look(ctx context.Context) (api.Status, []warning.Warning) {
 	}
 	for _, v := range f.Volumes {
 		out.Volumes = append(out.Volumes, b.showVolume(st, st.Volumes[v.ID], states[v.ID], v))
+	}
+	if f.Leading {
+		out.Classes = classes.Capacities(f.Space())
 	}
 	all := b.warnings(f)
 	out.Alerts, out.Open = []api.Alert{}, openVolumes(st)

@@ -27,6 +27,7 @@ func withinQuotas(st *catalog.State, who api.Caller, c api.Capacity) api.Capacit
 			continue
 		}
 		c.Size, c.Free = min(c.Size, a.Quota), min(c.Free, max(a.Quota-st.SizeUnder(a.Prefix), 0))
+		c.Largest = min(c.Largest, max(a.Quota-st.SizeUnder(a.Prefix), 0))
 		if c.Quota == 0 || a.Quota < c.Quota {
 			c.Quota = a.Quota
 		}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -84,6 +85,9 @@ func (b *Backend) createVolume(ctx context.Context, request string, w api.NewVol
 		v.Scratch = w.Scratch && st.MayWrite(catalog.SpaceSince) == nil
 		req := controller.CreateVolume{Volume: v, Replicas: w.Replicas}
 		if req.On, err = b.places(w); err != nil {
+			return api.Volume{}, err
+		}
+		if req.Volume.Class, err = b.classFor(ctx, cmp.Or(w.Class, api.AnyClass), w.Replicas, req.On); err != nil {
 			return api.Volume{}, err
 		}
 		near, err := b.preferred(w)
@@ -207,7 +211,7 @@ func (b *Backend) spaceFor(ctx context.Context, size int64, over bool) (out []co
 	for _, p := range now.Pools {
 		if !p.Failed {
 			out = append(out, controller.Space{Node: p.Node, Pool: p.ID, Free: p.Free, Spared: p.ForHosts(),
-				Doubtful: p.Doubtful, Tight: now.TooMuch(p, size)})
+				Doubtful: p.Doubtful, Tight: now.TooMuch(p, size), Class: p.Class, Rotates: p.Rotates})
 		}
 	}
 	return out

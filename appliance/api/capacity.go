@@ -12,20 +12,30 @@ type Capacity struct {
 	// Quota is the quota of the caller's token; absent: it has none. Size is at most the quota then, and Free at most
 	// what the sizes of its volumes have left of it.
 	Quota int64 `json:"quota,omitempty"`
+	// Class is the class whose pools are counted; absent: all pools are. Nodes is how many nodes have a pool of it.
+	Class string `json:"class,omitempty"`
+	Nodes int    `json:"nodes,omitempty"`
+	// Largest is how much can be written to one new volume. It may be less than Free, because a replica lies in one
+	// pool.
+	Largest int64 `json:"largest"`
+	// Full says that a volume lies in a full pool, so that its hosts cannot write. Free is 0 then.
+	Full bool `json:"full,omitempty"`
 }
 
 // CapacityBackend computes how much space there is.
 type CapacityBackend interface {
-	// Capacity returns how much space there is for volumes with so many replicas.
-	Capacity(ctx context.Context, replicas int) (Capacity, error)
+	// Capacity returns how much space there is for volumes with so many replicas, in the pools of a class, or in all.
+	Capacity(ctx context.Context, replicas int, class string) (Capacity, error)
+	ClassesBackend
 	SpaceBackend
 }
 
 type capacityQuery struct {
-	Replicas uint64 `query:"replicas"` // how many replicas each volume has, 1 to 3; 0 means 2
+	Replicas uint64 `query:"replicas"`              // how many replicas each volume has, 1 to 3; 0 means 2
+	Class    string `query:"class" empty:"refused"` // count only the pools of this class
 }
 
 var getCapacity = describe(row{"GET /v1/capacity", leader, reader, "*", "tells how much space there is for volumes"},
 	func(ctx context.Context, in input[capacityQuery, none]) (Capacity, error) {
-		return in.backend.Capacity(ctx, int(min(in.query.Replicas, 1<<10)))
+		return in.backend.Capacity(ctx, int(min(in.query.Replicas, 1<<10)), in.query.Class)
 	})

@@ -12,6 +12,9 @@ type NewClone struct {
 	// Flatten has everything copied into the clone, as POST /v1/volumes/{name}/flatten does.
 	Flatten       bool `json:"flatten,omitempty"`
 	OverSubscribe bool `json:"over_subscribe,omitempty"` // as in NewVolume
+	// Class is as in NewVolume; absent: that of the source volume. The clone begins in the pools of its source, and
+	// moves afterwards if these have another class.
+	Class string `json:"class,omitempty" empty:"refused"`
 	// Durability is as in NewVolume; empty: that of the source volume.
 	Durability string            `json:"durability,omitempty"`
 	Note       string            `json:"note,omitempty"`   // as in SetLabels

@@ -22,7 +22,7 @@ var mayBeEmpty = map[string]string{
 		NewSchedule.volumes NewShareRule.client NewShareRule.clients NewSnapshot.volumes NewUser.name NewUser.role
 		NewUser.prefix NewUser.password NewVolume.name PlaceHost.beside RemovePool.pool Rename.name ReplaceNode.by
 		SetPaths.paths SetSchedule.volumes SetServer.server SetSnapshot.name UnlockShare.clients ?command ?node
-		?volume ?until`,
+		?volume ?until PoolClass.pool PoolClass.class VolumeClass.class`,
 	"its type tells an empty list from none, and the back end refuses it": `
 		NewLUN.initiators NewLUN.add_initiators NewLUN.addresses NewExport.initiators NewExport.addresses
 		NewHost.addresses NewSnapshotLUN.addresses SetAddresses.addresses`,

@@ -19,5 +19,5 @@ func (c *Client) VolumeWithSessions(ctx context.Context, name string) (Volume, e
 
 // Capacity tells how much space there is for volumes with so many replicas, 1 to 3.
 func (c *Client) Capacity(ctx context.Context, replicas int) (Capacity, error) {
-	return getCapacity.with(capacityQuery{uint64(replicas)}).ask(ctx, c)
+	return getCapacity.with(capacityQuery{Replicas: uint64(replicas)}).ask(ctx, c)
 }

@@ -5,7 +5,10 @@ import "slices"
 // NodesWithRoom names the nodes that may get a new replica of a volume. The leader makes one only where the whole
 // volume has room. A node that has just started may not have said yet how much is free; it is named, too.
 func (s Status) NodesWithRoom(v Volume) (nodes []string) {
-	fits := func(p Pool) bool { return !p.Drained && (p.State == "unknown" || p.State == "ok" && p.Free >= v.Size) }
+	fits := func(p Pool) bool {
+		return !p.Drained && (v.Class == "" || v.Class == p.Class) &&
+			(p.State == "unknown" || p.State == "ok" && p.Free >= v.Size)
+	}
 	for _, n := range s.Nodes {
 		hasOne := slices.ContainsFunc(v.Replicas, func(r Replica) bool { return r.Node == n.Name })
 		if n.State == "alive" && !n.Drained && !hasOne && slices.ContainsFunc(n.Pools, fits) {

@@ -19,7 +19,7 @@ func (s *Server) table() []call {
 		on(b, addReplica, removeReplica, drain, removePool, replaceNode, forgoReplicas),
 		on(b, mayRemoveNode, mayDeleteVolume, mayPurgeVolume, whatIf),
 		on(b, getTrash, restoreVolume, purgeVolume, forceVolume, withdrawVolume, adoptVolume),
-		on(b, getSpace, setSpace, keepVolume, setToken),
+		on(b, getSpace, setSpace, keepVolume, setVolumeClass, setPoolClass, setToken),
 		on(b, getTrace),
 		on(b, getThrottle, setThrottle, getIO, getTunables, setTunables, getForecast, planDrill, beginDrill,
 			drillDone),

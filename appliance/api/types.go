@@ -26,6 +26,9 @@ type Status struct {
 	NarrowLinks  []NarrowLink `json:"narrow_links,omitempty"` // the links between nodes that drop large packets
 	// Open is there while some volumes are open to every machine. It is not one of the warnings.
 	Open *OpenVolumes `json:"open,omitempty"`
+	// Classes has the space of each class of pools. If some pools have no class, the last entry is for all pools, and
+	// has the class "any". Only the leader tells it.
+	Classes []Capacity `json:"classes,omitempty"`
 }
 
 // Node is a member of the cluster.
@@ -82,6 +85,11 @@ type Pool struct {
 	// DaysLeft is in how many days the pool is full at that rate; -1: in more than a year. It is absent if that is not
 	// known yet.
 	DaysLeft *int64 `json:"days_left,omitempty"`
+	// Class is "ssd", "hdd" or a word of the admin; absent: it is not known. ClassNamed says that a command has named
+	// it. Detected is what the kernel says of the pool's disks: "ssd" or "hdd"; absent: it says nothing.
+	Class      string `json:"class,omitempty"`
+	ClassNamed bool   `json:"class_named,omitempty"`
+	Detected   string `json:"detected_class,omitempty"`
 }
 
 // Volume is a replicated block device.
@@ -150,6 +158,7 @@ type Volume struct {
 	Source  *CloneSource `json:"source,omitempty"`
 	Flatten *Flattening  `json:"flatten,omitempty"`
 	Scratch bool         `json:"scratch,omitempty"` // as in NewVolume
+	Class   string       `json:"class,omitempty"`   // as in NewVolume
 	// Hint is in the answer to a change. It says what has to be done elsewhere because of the change.
 	Hint string `json:"hint,omitempty"`
 	// ExportAgain is in the answer to a restore from the trash. It has the commands that make the exports again with
@@ -188,6 +197,7 @@ type Replica struct {
 	// are left of the one that is being copied. It is absent if that is not known.
 	Missed     int    `json:"snapshots_missed,omitempty"`
 	MissedLeft *int64 `json:"snapshot_bytes_left,omitempty"`
+	Class      string `json:"class,omitempty"` // the class of its pool
 }
 
 // Place is a pool on a node.
@@ -246,6 +256,9 @@ type NewVolume struct {
 	// Scratch makes a volume that does not go to the trash: whoever deletes it, deletes it for good. It has no effect
 	// until the upgrade of the cluster is finished.
 	Scratch bool `json:"scratch,omitempty"`
+	// Class is the class of the pools in which the volume is to lie. If it is absent or "any", the volume gets the
+	// fastest class that has room.
+	Class string `json:"class,omitempty" empty:"refused"`
 	// Durability is "disk" (the default) or "memory".
 	Durability string            `json:"durability,omitempty"`
 	Note       string            `json:"note,omitempty"`   // as in SetLabels
@@ -317,6 +330,8 @@ type NewLUN struct {
 type NewPool struct {
 	Node string `json:"node" required:"false"` // name; empty: the node that is asked
 	Path string `json:"path"`
+	// Class is the pool's class. If it is absent or "auto", the node's configuration or the disk says it.
+	Class string `json:"class,omitempty" empty:"refused"`
 }
 
 // Resync is the body of POST /v1/volumes/{name}/resync.

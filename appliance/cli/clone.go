@@ -21,6 +21,8 @@ type cloneFlags struct {
 	Replicas   int    `help:"How many copies, each on a node of its own: 1 to 3. By default as many as the source volume has." placeholder:"N"`
 	Durability string `enum:",disk,memory" default:"" help:"What an acknowledged write means: disk or memory, as for volume create. By default that of the source volume." placeholder:"disk|memory"`
 
+	Class string `help:"The class of its pools, or any. By default that of the source volume. It begins beside its source, and then moves." placeholder:"CLASS|any"`
+
 	OverSubscribe bool `help:"Promise more than volumes.over_subscription allows."`
 	labelFlags
 	Initiator []string `help:"Export it to the host with this iSCSI name at once; repeat it for several." placeholder:"IQN"`
@@ -32,7 +34,7 @@ type cloneFlags struct {
 
 // request returns the request for a clone of a volume.
 func (f cloneFlags) request(source, name string) (api.NewClone, error) {
-	n := api.NewClone{Source: source, Name: name, Replicas: f.Replicas, Durability: f.Durability,
+	n := api.NewClone{Source: source, Name: name, Replicas: f.Replicas, Durability: f.Durability, Class: f.Class,
 		OverSubscribe: f.OverSubscribe, Note: f.Note, Labels: f.Label, Hosts: f.Host, LUN: f.LUN, SameHosts: f.Export}
 	if len(f.Initiator)+len(f.Address) > 0 {
 		n.Export = &api.NewExport{Initiators: f.Initiator, Addresses: f.Address}

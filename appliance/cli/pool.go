@@ -11,6 +11,7 @@ import (
 type poolCmds struct {
 	List     poolListCmd     `cmd:"" help:"List the pools."`
 	Add      poolAddCmd      `cmd:"" help:"Make an empty directory or a blank device a pool."`
+	Set      poolSetCmd      `cmd:"" help:"Change the class of a pool."`
 	Format   poolFormatCmd   `cmd:"" help:"Prepare a block device of this machine for a pool."`
 	Evacuate poolEvacuateCmd `cmd:"" help:"Move all replicas in a pool to other nodes."`
 	Remove   poolRemoveCmd   `cmd:"" help:"Empty a pool, and have its node do without it."`
@@ -28,13 +29,18 @@ func (poolListCmd) Run(e *env) error {
 		for _, n := range s.Nodes {
 			pools = append(pools, n.Pools...)
 		}
-		return e.show(pools, func(w io.Writer) { listPools(w, pools) })
+		return e.show(pools, func(w io.Writer) {
+			listPools(w, pools)
+			if widthOf(e.Out) > 0 || len(s.Classes) > 1 { // scripts may take each line for a pool
+				showCapacities(w, s.Classes)
+			}
+		})
 	})
 }
 
 // listPools writes a table of pools. Scripts take its columns by their numbers: a new one comes last.
 func listPools(w io.Writer, pools []api.Pool) {
-	row(w, "NODE", "PATH", "SIZE", "FREE", "PROMISED", "IN TRASH", "STATE", "ID", "SNAPSHOTS", "FULL IN")
+	row(w, "NODE", "PATH", "SIZE", "FREE", "PROMISED", "IN TRASH", "STATE", "ID", "SNAPSHOTS", "FULL IN", "CLASS")
 	for _, p := range pools {
 		state := p.State
 		if p.Drained {
@@ -49,7 +55,7 @@ func listPools(w io.Writer, pools []api.Pool) {
 			snapshots = *p.Snapshots
 		}
 		row(w, p.Node, p.Path, bytes(p.Size), bytes(p.Free), promised, bytes(p.Trash), state, p.ID, bytes(snapshots),
-			fullIn(p))
+			fullIn(p), p.Class)
 	}
 	for _, p := range pools {
 		if p.Warning != "" {
@@ -72,18 +78,22 @@ func fullIn(p api.Pool) string {
 }
 
 type poolAddCmd struct {
-	Path string `arg:"" help:"An empty directory, or a blank block device, on the node."`
-	Node string `help:"The node's name; by default the one that is asked." placeholder:"NAME"`
+	Path  string `arg:"" help:"An empty directory, or a blank block device, on the node."`
+	Node  string `help:"The node's name; by default the one that is asked." placeholder:"NAME"`
+	Class string `help:"Its class: ssd, hdd or any other word. By default the disk says whether it is ssd or hdd." placeholder:"CLASS"`
 }
 
 func (cmd poolAddCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
-		p, err := c.AddPool(e.ctx, api.NewPool{Node: cmd.Node, Path: cmd.Path})
+		p, err := c.AddPool(e.ctx, api.NewPool{Node: cmd.Node, Path: cmd.Path, Class: cmd.Class})
 		if err != nil {
 			return err
 		}
 		return e.show(p, func(w io.Writer) {
 			fmt.Fprintf(w, "%s on %s is a pool now (%s free).\n", p.Path, p.Node, bytes(p.Free))
+			if p.Class != "" {
+				fmt.Fprintf(w, "It has the class %s.\n", p.Class)
+			}
 			if p.Warning != "" {
 				fmt.Fprintf(w, "Warning: %s.\n", p.Warning)
 			}

@@ -14,7 +14,7 @@ type shareCmd struct {
 	List     shareListCmd     `cmd:"" help:"List the shares."`
 	Show     shareShowCmd     `cmd:"" help:"Show a share, and what its top-level directories take."`
 	Create   shareCreateCmd   `cmd:"" help:"Create a share."`
-	Set      shareSetCmd      `cmd:"" help:"Change the owner or the mode of a share's top folder."`
+	Set      shareSetCmd      `cmd:"" help:"Change the class of a share, or the owner or the mode of its top folder."`
 	Resize   shareResizeCmd   `cmd:"" help:"Make a share larger while it is in use."`
 	Delete   shareDeleteCmd   `cmd:"" help:"Delete a share and its files."`
 	Export   shareExportCmd   `cmd:"" help:"Export a share to NFS clients."`
@@ -71,6 +71,7 @@ func showShare(w io.Writer, s api.Share) {
 	for _, r := range s.Replicas {
 		line("replica", "on %s in pool %s: %s%s", r.Node, r.Pool, r.State, progress(r))
 	}
+	showClass(line, s.Volume)
 	showDurability(line, s.Volume)
 	if s.Owner != "" { // A leader of an earlier release does not tell it.
 		line("top folder", "owner %s, mode %s", s.Owner, s.Mode)
@@ -109,6 +110,7 @@ type shareCreateCmd struct {
 	Nodes    []string `help:"The nodes that get them; by default those with the most free space." placeholder:"NODE"`
 
 	OverSubscribe bool `help:"Promise more than volumes.over_subscription allows."`
+	classFlag
 	durabilityFlag
 
 	For string `help:"Who uses it: hypervisors, as root, or people, who may all make files in its top folder. A terminal asks." enum:",hypervisors,people" default:"" placeholder:"WHOM"`
@@ -117,8 +119,7 @@ type shareCreateCmd struct {
 
 func (cmd shareCreateCmd) Run(e *env) error {
 	n := api.NewVolume{Name: cmd.Name, Size: int64(cmd.Size), Replicas: cmd.Replicas, Nodes: cmd.Nodes,
-		Durability:    cmd.Durability,
-		OverSubscribe: cmd.OverSubscribe}
+		Durability: cmd.Durability, Class: cmd.Class, OverSubscribe: cmd.OverSubscribe}
 	if n.Replicas == 0 {
 		if n.Replicas = len(n.Nodes); n.Replicas == 0 {
 			n.Replicas = 2

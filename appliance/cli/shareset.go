@@ -17,14 +17,24 @@ type ownerFlags struct {
 
 type shareSetCmd struct {
 	Share string `arg:"" help:"The share's name."`
+	newClassFlag
 	ownerFlags
 }
 
 func (cmd shareSetCmd) Run(e *env) error {
-	if cmd.ownerFlags == (ownerFlags{}) {
-		return usageError{error: errors.New("say what is to change: --owner, --mode or both")}
+	more := cmd.ownerFlags != ownerFlags{}
+	if !more && cmd.Class == "" {
+		return usageError{error: errors.New("say what is to change: --owner, --mode or --class")}
 	}
 	return e.call(func(c *api.Client) error {
+		if cmd.Class != "" {
+			if _, err := c.Share(e.ctx, cmd.Share); err != nil { // the call below would also take a LUN
+				return err
+			}
+			if err := e.setClass(c, cmd.Share, cmd.Class, more); err != nil || !more {
+				return err
+			}
+		}
 		s, err := c.SetShareOwner(e.ctx, cmd.Share, api.ShareOwner(cmd.ownerFlags))
 		if err != nil {
 			return err

@@ -57,6 +57,7 @@ func showStatus(w io.Writer, s api.Status, all bool) {
 	if s.Open != nil {
 		fmt.Fprintf(w, "Note: %s\n", s.Open.Text)
 	}
+	showCapacities(w, s.Classes)
 	fmt.Fprintln(w)
 	nodeTable(w, s.Nodes)
 	listed := troubled(s)

@@ -23,7 +23,7 @@ type volumeCmds struct {
 	Purge    volumePurgeCmd    `cmd:"" help:"Purge a volume in the trash: it cannot be restored afterwards."`
 	Replica  replicaCmd        `cmd:"" help:"Change where a volume's replicas are."`
 	Resize   volumeResizeCmd   `cmd:"" help:"Make a volume larger while it is in use."`
-	Set      volumeSetCmd      `cmd:"" help:"Change the durability, the serving node, the note or the labels of a volume while it is in use."`
+	Set      volumeSetCmd      `cmd:"" help:"Change the class, the durability, the serving node, the note or the labels of a volume while it is in use."`
 	Rename   volumeRenameCmd   `cmd:"" help:"Give a volume another name."`
 	Resync   volumeResyncCmd   `cmd:"" help:"Try a resync that failed again now."`
 	Scrub    volumeScrubCmd    `cmd:"" help:"Read all of a volume's replicas, prove and compare them, and mend what is bad."`
@@ -142,6 +142,7 @@ func showVolume(w io.Writer, v api.Volume) {
 		line("served by", "%s", text)
 	}
 	line("served last", "in epoch %d", v.Epoch)
+	showClass(line, v)
 	showDurability(line, v)
 	if v.Scratch {
 		line("scratch", "it does not go to the trash when it is deleted")

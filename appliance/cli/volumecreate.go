@@ -16,6 +16,7 @@ type volumeCreateCmd struct {
 
 	OverSubscribe bool `help:"Promise more than volumes.over_subscription allows."`
 	Scratch       bool `help:"When it is deleted, it does not go to the trash."`
+	classFlag
 	durabilityFlag
 	labelFlags
 	Initiator []string `help:"Export it to the host with this iSCSI name at once; repeat it for several." placeholder:"IQN"`
@@ -25,7 +26,7 @@ type volumeCreateCmd struct {
 
 func (cmd volumeCreateCmd) Run(e *env) error {
 	n := api.NewVolume{Name: cmd.Name, Size: int64(cmd.Size), Replicas: cmd.Replicas, Nodes: cmd.Nodes,
-		Logical: cmd.Block, Durability: cmd.Durability, Scratch: cmd.Scratch,
+		Logical: cmd.Block, Durability: cmd.Durability, Scratch: cmd.Scratch, Class: cmd.Class,
 		OverSubscribe: cmd.OverSubscribe, Note: cmd.Note, Labels: cmd.Label, Hosts: cmd.Host}
 	if len(cmd.Initiator)+len(cmd.Address) > 0 {
 		n.Export = &api.NewExport{Initiators: cmd.Initiator, Addresses: cmd.Address}

@@ -14,6 +14,8 @@ type volumeSetCmd struct {
 
 	Server string `help:"The storage node that serves the volume, beside the hosts that use it; leader or auto: whichever node leads. The hosts need multipath, and sessions with all nodes." placeholder:"NODE|leader|auto"`
 
+	newClassFlag
+
 	Note     *string           `help:"Any text." placeholder:"TEXT"`
 	Label    map[string]string `help:"A name and any text; repeat it for several: those are all that it has then." mapsep:"none" placeholder:"NAME=TEXT"`
 	NoNote   bool              `help:"Take its note away."`
@@ -31,10 +33,16 @@ func (cmd volumeSetCmd) Run(e *env) error {
 		l.Labels = map[string]string{}
 	}
 	said := l.Note != nil || l.Labels != nil
-	if cmd.Durability == "" && cmd.Server == "" && !said {
-		return usageError{error: errors.New("say what is to change: --durability, --server, --note or --label")}
+	more := cmd.Durability != "" || cmd.Server != "" || said
+	if !more && cmd.Class == "" {
+		return usageError{error: errors.New("say what is to change: --class, --durability, --server, --note or --label")}
 	}
 	return e.call(func(c *api.Client) error {
+		if cmd.Class != "" {
+			if err := e.setClass(c, cmd.Volume, cmd.Class, more); err != nil || !more {
+				return err
+			}
+		}
 		if cmd.Server != "" {
 			v, err := c.SetServer(e.ctx, cmd.Volume, cmd.Server)
 			if err != nil || cmd.Durability == "" && !said {

@@ -26,6 +26,8 @@ type Config struct {
 	// Pools are directories and block devices that hold replicas. A witness has none. An empty directory or a blank
 	// device becomes a pool at the first start.
 	Pools []string `toml:"pools"`
+	// PoolClasses has the classes of pools by their paths. It outweighs what is detected, but not a command.
+	PoolClasses map[string]string `toml:"pool_classes"`
 	// ReadCache is how much of the machine's memory a leader may use for blocks that it has read from its own
 	// replicas, in percent: 0 (none) to 80.
 	ReadCache int     `toml:"read_cache"`

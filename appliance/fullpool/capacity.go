@@ -3,24 +3,95 @@ package fullpool
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// Capacity returns how many bytes volumes with so many replicas could hold if the cluster were empty, and how many
-// hosts can still write to them. Pools that are being emptied do not count.
-func (c Cluster) Capacity(replicas int) (size, free int64) {
-	var sizes, frees []int64
+// Volumes describes the volumes for which space is counted.
+type Volumes struct {
+	Replicas int
+	Class    string // empty: they name no class, and so may lie in any pool
+	Prefix   string // how their names begin
+}
+
+// Room is the space for some volumes, in bytes of volumes.
+type Room struct {
+	Size    int64 // what they could hold if the pools were empty
+	Free    int64 // what their hosts can still write
+	Largest int64 // what can be written to one new volume, each of whose replicas lies in one pool
+	// Full says that one of them lies in a full pool. Free is 0 then, whatever other pools have free: nobody is told
+	// that there is room while hosts are refused.
+	Full bool
+}
+
+// Capacity returns the space for volumes. Pools that are being emptied do not count. The pools of a node count
+// together, because replicas move between them when one fills up.
+func (c Cluster) Capacity(w Volumes) (r Room) {
+	var sizes, frees, largest []int64
+	changes := c.comingAndGoing()
 	for _, n := range c.State.Nodes {
-		var all, left int64
+		var size, free, most int64
 		for _, p := range c.Pools {
-			if p.Node == n.ID && takesReplicas(n, p) {
-				all, left = all+max(p.Size, 0), left+max(p.Free, 0)
+			if p.Node != n.ID || w.Class != "" && p.ClassIn(c.State) != w.Class {
+				continue
+			}
+			r.Full = r.Full || p.IsFull() && p.Free+changes[p.ID] < fullBelow && c.hasOneOf(p, w)
+			if left := writable(p.Free + changes[p.ID]); takesReplicas(n, p) {
+				size, free, most = size+max(p.Size, 0), free+left, max(most, left)
 			}
 		}
-		sizes, frees = append(sizes, all), append(frees, left)
+		sizes, frees, largest = append(sizes, size), append(frees, free), append(largest, most)
 	}
-	return mirrored(sizes, replicas), mirrored(frees, replicas)
+	if slices.Sort(largest); len(largest) >= w.Replicas {
+		r.Largest = largest[len(largest)-w.Replicas]
+	}
+	if r.Size = mirrored(sizes, w.Replicas); !r.Full {
+		r.Free = mirrored(frees, w.Replicas)
+	}
+	return r
+}
+
+// sumsPart stands for the part of a replica that its checksums take, rounded up.
+const sumsPart = 256
+
+// writable returns how much hosts can write to a pool with so many free bytes.
+func writable(free int64) int64 { return max(free-fullBelow-free/sumsPart, 0) }
+
+// hasOneOf tells whether the writes to one of the volumes need room in a pool.
+func (c Cluster) hasOneOf(p Pool, w Volumes) bool {
+	for _, v := range c.State.Volumes {
+		if v.Hidden == nil && p.Has(v.InSync) && (w.Class != "" || v.Class == "") && strings.HasPrefix(v.Name, w.Prefix) {
+			return true
+		}
+	}
+	return false
+}
+
+// comingAndGoing returns by how many bytes the free space of each pool changes without any write of a host. Replicas
+// that are being copied take space, and deleted volumes that give way free it.
+func (c Cluster) comingAndGoing() map[ids.Pool]int64 {
+	out := map[ids.Pool]int64{}
+	for _, v := range c.State.Volumes {
+		used, _ := c.Used.Of(v)
+		for _, r := range v.Replicas {
+			if used != nil && !slices.Contains(v.InSync, r) {
+				has, _ := c.Used.At(v.ID, r.Pool)
+				out[r.Pool] -= max(*used-has.Data, 0)
+			}
+		}
+	}
+	for _, t := range c.State.GivingWay() {
+		if c.State.MayPurge(t, c.Now) != nil {
+			continue
+		}
+		for _, r := range t.Volume.Replicas {
+			has, _ := c.Used.At(t.Volume.ID, r.Pool)
+			out[r.Pool] += has.Data + has.Kept
+		}
+	}
+	return out
 }
 
 // takesReplicas tells whether the catalog knows a pool of a node, and neither of them is being emptied.

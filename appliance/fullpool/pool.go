@@ -22,10 +22,15 @@ type Pool struct {
 	Node       ids.Node
 	ID         ids.Pool
 	Path       string
-	Size, Free int64 // in bytes; -1: the node does not know
-	Failed     bool  // it does not work
-	Doubtful   bool  // it works, but is in memory or on the system's disk
+	Size, Free int64  // in bytes; -1: the node does not know
+	Failed     bool   // it does not work
+	Doubtful   bool   // it works, but is in memory or on the system's disk
+	Class      string // the class that its node reports
+	Rotates    bool   // it lies on a rotating disk
 }
+
+// ClassIn returns the class of the pool: the one in the catalog, or else the one that its node reports.
+func (p Pool) ClassIn(st *catalog.State) string { return cmp.Or(st.ClassOf(p.ID), p.Class) }
 
 // fullBelow is the number of free bytes below which a pool counts as full. Hosts cannot write anything new to it then,
 // because file systems keep such a small rest for themselves.

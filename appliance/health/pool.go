@@ -28,6 +28,8 @@ type Pool struct {
 	Since      time.Time // when its disk began to fail or hang; zero: it does neither
 	Warning    string    // why its directory is a doubtful place although it works
 	Draining   bool      // its replicas are being moved to other nodes
+	Class      string    // according to the catalog, or else to its node; empty: it is not known
+	Detected   string    // the class of its disks, as the kernel tells it
 
 	// Promised is the sum of the full sizes of its replicas, in bytes. Deleted volumes count only with what they use,
 	// and Trash is that part.

@@ -24,7 +24,7 @@ func (f Facts) Space() fullpool.Cluster {
 }
 
 func (p Pool) space() fullpool.Pool {
-	return fullpool.Pool{Node: p.Node, ID: p.ID, Path: p.Path, Size: p.Size, Free: p.Free}
+	return fullpool.Pool{Node: p.Node, ID: p.ID, Path: p.Path, Size: p.Size, Free: p.Free, Class: p.Class}
 }
 
 func (p Pool) isFull() bool       { return p.State == PoolOK && p.space().IsFull() }
@@ -35,7 +35,8 @@ func (f Facts) FreeSpace() []place.Space {
 	out := []place.Space{}
 	for _, p := range f.Pools() {
 		if p.State == PoolOK {
-			out = append(out, place.Space{Node: p.Node, Pool: p.ID, Free: p.Free, Doubtful: p.Warning != ""})
+			out = append(out, place.Space{Node: p.Node, Pool: p.ID, Free: p.Free, Doubtful: p.Warning != "",
+				Class: p.Class, Rotates: p.Detected == catalog.HDD})
 		}
 	}
 	return out

@@ -17,7 +17,7 @@ func Warnings(f Facts) []warning.Warning {
 		twoVoters, noLeader, nodesAway, stateDisks, clocksApart, powerFaults,
 		narrowLinks, virtualFaults, sharesAddress,
 		withoutPool, poolsFailed, poolsFull, poolsFilling, poolsMisplaced, draining,
-		replicasMissing, snapshotsLacking, leftovers, resyncsHeld, longChains,
+		replicasMissing, snapshotsLacking, leftovers, resyncsHeld, longChains, classesLacking,
 		volumesWaiting, hostsStranded, serversMissing, sourcesWaiting, targetsMissing,
 		backupsAtRisk, catalogFilling, keysExposed, releases, upgradeReady,
 	} {

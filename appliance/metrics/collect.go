@@ -64,8 +64,12 @@ var (
 		"those in the trash use.", "node", "pool")
 	poolTrash = desc("pool_trash_bytes", "The part of the promised size that belongs to volumes in the "+
 		"trash.", "node", "pool")
-	poolKept = desc("pool_snapshot_bytes", "The space of a pool that is used only for snapshots.", "node", "pool")
-	poolUp   = desc("pool_up", "Whether a pool works.", "node", "pool")
+	poolKept  = desc("pool_snapshot_bytes", "The space of a pool that is used only for snapshots.", "node", "pool")
+	poolUp    = desc("pool_up", "Whether a pool works.", "node", "pool")
+	poolClass = desc("pool_class_info", "The class of a pool.", "node", "pool", "class")
+
+	classSize = desc("class_size_bytes", "What volumes could hold in the pools of a class if these were empty.", "class")
+	classFree = desc("class_available_bytes", "What hosts can still write to volumes in the pools of a class.", "class")
 
 	volumeSize   = desc("volume_size_bytes", "The size of a volume.", "volume")
 	volumeServed = desc("volume_served", "Whether a volume can be read and written.", "volume")
@@ -147,6 +151,10 @@ func cluster(gauge gauges, s api.Status) {
 			}
 		}
 	}
+	for _, c := range s.Classes {
+		gauge(classSize, float64(c.Size), c.Class)
+		gauge(classFree, float64(c.Free), c.Class)
+	}
 	gauge(votes, float64(there))
 	gauge(needed, float64(all/2+1))
 	gauge(warnings, float64(len(s.Warnings)))
@@ -166,6 +174,9 @@ func cluster(gauge gauges, s api.Status) {
 func pools(gauge gauges, n api.Node, leader bool) {
 	for _, p := range n.Pools {
 		gauge(poolUp, is(p.State == api.PoolOK), n.Name, p.Path)
+		if p.Class != "" {
+			gauge(poolClass, 1, n.Name, p.Path, p.Class)
+		}
 		if p.Size >= 0 {
 			gauge(poolSize, float64(p.Size), n.Name, p.Path)
 			gauge(poolFree, float64(p.Free), n.Name, p.Path)

@@ -59,7 +59,7 @@ func Table() []Row {
 		TwoVoters.Row, NoLeader.Row, NodeAway.Row, NarrowLink.Row, StateDisk.Row,
 		NoPool.Row, PoolFailed.Row, PoolFull.Row, PoolFills.Row, PoolPlace.Row,
 		ReplicaMissing.Row, SnapshotCopies.Row, VolumeWaits.Row, HostPath.Row, VolumeServer.Row,
-		CloneChain.Row, CloneSource.Row, LeftoverReplica.Row,
+		VolumeClass.Row, CloneChain.Row, CloneSource.Row, LeftoverReplica.Row,
 		VirtualAddress.Row, Clock.Row, Power.Row, CatalogBackup.Row, CatalogFull.Row,
 		Draining.Row, ResyncHeld.Row, TargetName.Row, Releases.Row, Upgrade.Row,
 		ScheduleFails.Row, ScheduleLimit.Row, SchedulePaused.Row,

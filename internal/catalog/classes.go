@@ -36,7 +36,7 @@ type PoolClass struct {
 type (
 	// SetPoolClass records the class of a pool. If Found is set, the pool's node has reported the class, and the
 	// command changes nothing where an admin has named one. Otherwise the admin names it. An empty class from the admin
-	// lets the node's reports count again.
+	// lets the node's reports count again. The pool need not be in the catalog: a new one gets its class first.
 	SetPoolClass struct {
 		Pool  ids.Pool
 		Class string `json:",omitempty"`
@@ -85,9 +85,6 @@ func (SetPoolClass) kind() Kind { return "set-pool-class" }
 func (b SetPoolClass) apply(s *State, _ Command) (Result, error) {
 	if err := checkClass(b.Class); err != nil {
 		return Result{}, err
-	}
-	if !s.hasPool(b.Pool) {
-		return Result{}, invalid("no node has pool %s", b.Pool)
 	}
 	c := s.Classes[b.Pool]
 	switch {

@@ -35,7 +35,12 @@ func TestPoolClass(t *testing.T) {
 			t.Errorf("after step %d the class is %q, and not %q", i, got, x.want)
 		}
 	}
-	m.fails(ErrInvalid, SetPoolClass{Pool: ids.Pool{9}, Class: SSD})
+	for i := range 2 * MaxNodes * MaxPools {
+		m.do(SetPoolClass{Pool: ids.Pool{9, byte(i), byte(i >> 8)}, Class: HDD})
+	}
+	if len(m.s.Classes) > MaxNodes*MaxPools || m.s.ClassOf(at.Pool) != SSD {
+		t.Errorf("%d classes are kept, and the pool has %q", len(m.s.Classes), m.s.ClassOf(at.Pool))
+	}
 }
 
 // TestVolumeClass: a volume has a class only after the upgrade, and keeps it in the trash.

@@ -1,0 +1,141 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/calls"
+	"github.com/pmsapp/pmsapp/appliance/classes"
+	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// This file carries out what package classes decides.
+
+// classFor returns the class that a request names for a volume with so many replicas, if the volume can have it. on
+// has the nodes that the request names.
+func (b *Backend) classFor(ctx context.Context, word string, replicas int, on []ids.Node) (string, error) {
+	class, err := classes.Read(word, api.AnyClass)
+	if err != nil || class == "" {
+		return "", err
+	}
+	if err := mayWrite(b.Cluster.State(), catalog.ClassesSince, "a class"); err != nil {
+		return "", err
+	}
+	said := b.recordClasses(ctx)
+	st := b.Cluster.State()
+	return class, classes.NodesOf(st, poolsSaid(said)).Enough(st, class, replicas, on)
+}
+
+// SetVolumeClass implements api.Backend.
+func (b *Backend) SetVolumeClass(ctx context.Context, request, name string, c api.VolumeClass) (api.Volume, error) {
+	v, err := b.volumeNamed(name)
+	if err != nil {
+		return api.Volume{}, err
+	}
+	class, err := b.classFor(ctx, c.Class, cmp.Or(v.Wanted, v.Staying()), nil)
+	if err != nil || class == "" && v.Class == "" {
+		return b.shown(v.ID, err)
+	}
+	return b.shown(v.ID, b.propose(ctx, catalog.Command{Request: request,
+		Body: catalog.SetVolumeClass{Volume: v.ID, Class: class}}))
+}
+
+// poolClass returns the class that a request names for a pool, or "" if the pool's node is to say it.
+func (b *Backend) poolClass(word string) (string, error) {
+	class, err := classes.Read(word, api.AutoClass)
+	if err != nil {
+		return "", err
+	}
+	return class, mayWrite(b.Cluster.State(), catalog.ClassesSince, "a class")
+}
+
+// SetPoolClass implements api.Backend.
+func (b *Backend) SetPoolClass(ctx context.Context, request, node string, c api.PoolClass) (api.Pool, error) {
+	m, err := b.named(node)
+	if err != nil {
+		return api.Pool{}, err
+	}
+	if c.Pool == "" {
+		return api.Pool{}, api.Errorf(api.ErrInvalid.In("pool"), "pmsapp pool list shows them", "pool: name a pool")
+	}
+	pool, err := poolOf(m, c.Pool)
+	if err != nil {
+		return api.Pool{}, err
+	}
+	class, err := b.poolClass(c.Class)
+	if err != nil {
+		return api.Pool{}, err
+	}
+	if err := b.propose(ctx, catalog.Command{Request: request,
+		Body: catalog.SetPoolClass{Pool: pool, Class: class}}); err != nil {
+		return api.Pool{}, err
+	}
+	b.recordClasses(ctx)
+	f := b.gather(ctx)
+	n, _ := f.Node(m.ID)
+	all := showNode(f, n).Pools
+	if i := slices.IndexFunc(all, func(p api.Pool) bool { return p.ID == pool.String() }); i >= 0 {
+		return all[i], nil
+	}
+	return api.Pool{}, api.Errorf(api.ErrConflict, "", "the pool was removed meanwhile")
+}
+
+// nameOwnPool has the leader record the class that an admin has named for a new pool of this node.
+func (b *Backend) nameOwnPool(ctx context.Context, c catalog.SetPoolClass) error {
+	_, err := b.nameHere(ctx, c)
+	if errors.Is(err, cluster.ErrNotLeader) {
+		err = b.Cluster.CallLeader(ctx, "pool-class", c, nil)
+	}
+	if err != nil {
+		return api.Errorf(api.ErrNoLeader, "repeat the call in a few seconds",
+			"the pool was added, but its class is not recorded yet: %v", err)
+	}
+	return nil
+}
+
+// nameHere is the leader's part of nameOwnPool.
+func (b *Backend) nameHere(ctx context.Context, c catalog.SetPoolClass) (struct{}, error) {
+	_, err := b.Cluster.Propose(ctx, catalog.Command{Body: c})
+	return struct{}{}, err
+}
+
+// recordClasses asks the nodes for their pools, records the classes that they report, and returns their answers.
+func (b *Backend) recordClasses(ctx context.Context) map[ids.Node][]api.Pool {
+	said := b.poolsOf(ctx, 2*time.Second)
+	for _, c := range classes.Changes(b.Cluster.State(), poolsSaid(said)) {
+		if err := b.propose(ctx, catalog.Command{Body: c}); err != nil {
+			b.Log.Debug("the class of a pool is not recorded yet", "pool", c.Pool.String(), "err", err)
+			break
+		}
+	}
+	return said
+}
+
+// classesEvery is how often the leader asks for the classes of the pools while no pool is added.
+const classesEvery = 15 * time.Second
+
+// watchClasses keeps the classes in the catalog as the nodes report them, while this node leads.
+func (b *Backend) watchClasses(ctx context.Context) {
+	type asked struct {
+		at    time.Time
+		pools string
+	}
+	calls.WhileLeading(ctx, b.Cluster, time.Second, func() *asked { return &asked{} }, func(ctx context.Context,
+		last *asked) {
+		st, pools := b.Cluster.State(), ""
+		for _, n := range st.NodesByName() {
+			pools += fmt.Sprint(n.Pools)
+		}
+		if st.MayWrite(catalog.ClassesSince) == nil && (pools != last.pools || time.Since(last.at) >= classesEvery) {
+			*last = asked{time.Now(), pools}
+			b.recordClasses(ctx)
+		}
+	})
+}

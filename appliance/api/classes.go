@@ -1,0 +1,53 @@
+package api
+
+import "context"
+
+// These words stand for no class. AnyClass lets a volume lie in any pool, and AutoClass lets a pool's node say its
+// class.
+const (
+	AnyClass  = "any"
+	AutoClass = "auto"
+)
+
+// VolumeClass is the body of POST /v1/volumes/NAME/class.
+type VolumeClass struct {
+	Class string `json:"class"` // the class of the pools in which the volume is to lie, or "any"
+}
+
+// PoolClass is the body of POST /v1/nodes/NAME/pool-class.
+type PoolClass struct {
+	Pool  string `json:"pool"`  // the pool's path or id
+	Class string `json:"class"` // a word, or "auto"
+}
+
+// ClassesBackend changes the classes of volumes and pools. Replicas that lie outside the class of their volume then
+// move in the background.
+type ClassesBackend interface {
+	SetVolumeClass(ctx context.Context, request, volume string, c VolumeClass) (Volume, error)
+	SetPoolClass(ctx context.Context, request, node string, c PoolClass) (Pool, error)
+}
+
+var setVolumeClass = postTo(row{"POST /v1/volumes/{name}/class", leader, operator, "{name}",
+	"changes the class of the pools in which a volume is to lie"}, Backend.SetVolumeClass)
+var setPoolClass = postTo(row{"POST /v1/nodes/{name}/pool-class", leader, admin, "-",
+	"changes the class of a pool"}, Backend.SetPoolClass)
+
+// SetVolumeClass changes the class of a volume, or a share, while it is in use.
+func (c *Client) SetVolumeClass(ctx context.Context, volume string, to VolumeClass) (Volume, error) {
+	return setVolumeClass.send(ctx, c, to, volume)
+}
+
+// SetPoolClass changes the class of a pool of a node.
+func (c *Client) SetPoolClass(ctx context.Context, node string, to PoolClass) (Pool, error) {
+	return setPoolClass.send(ctx, c, to, node)
+}
+
+// ClassCapacity is like Capacity, but counts only the pools of a class.
+func (c *Client) ClassCapacity(ctx context.Context, class string, replicas int) (Capacity, error) {
+	out, err := getCapacity.with(capacityQuery{uint64(replicas), class}).ask(ctx, c)
+	if err == nil && out.Class != class { // an earlier release ignores the parameter, and counts all pools
+		return Capacity{}, Errorf(ErrInvalid.For(ReasonUnknownField).In("class"), "upgrade pmsApp, or name no class",
+			"the cluster's release of pmsApp has no classes of pools")
+	}
+	return out, err
+}

@@ -1,0 +1,100 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+)
+
+// classFlag is the flag of the commands that create volumes and shares.
+type classFlag struct {
+	Class string `help:"Put it only into pools of this class, such as ssd or hdd. By default it gets the fastest class that has room." placeholder:"CLASS"`
+}
+
+// newClassFlag is the flag of the commands that change volumes and shares.
+type newClassFlag struct {
+	Class string `help:"Move it to pools of this class, such as ssd or hdd, while it is in use; any: it may lie in any pool." placeholder:"CLASS|any"`
+}
+
+// setClass changes the class of a volume or a share. more says that another change follows, whose JSON has this one,
+// too.
+func (e *env) setClass(c *api.Client, name, class string, more bool) error {
+	v, err := c.SetVolumeClass(e.ctx, name, api.VolumeClass{Class: class})
+	if err != nil || more && e.JSON {
+		return err
+	}
+	return e.show(v, func(w io.Writer) {
+		switch {
+		case v.Class == "":
+			fmt.Fprintf(w, "%s may lie in pools of any class.\n", v.Name)
+		case isInClass(v):
+			fmt.Fprintf(w, "%s has the class %s, and lies in pools of it.\n", v.Name, v.Class)
+		default:
+			fmt.Fprintf(w, "%s has the class %s. It moves there while hosts use it: pmsapp volume show %[1]s tells "+
+				"how far that is.\n", v.Name, v.Class)
+		}
+	})
+}
+
+// isInClass tells whether all replicas of a volume lie in the class that it names.
+func isInClass(v api.Volume) bool {
+	for _, r := range v.Replicas {
+		if r.Class != v.Class {
+			return false
+		}
+	}
+	return true
+}
+
+// showClass prints the class that a volume names, if it names one.
+func showClass(line func(k, format string, a ...any), v api.Volume) {
+	switch {
+	case v.Class == "":
+	case isInClass(v):
+		line("class", "%s", v.Class)
+	default:
+		line("class", "%s: not all replicas lie in pools of it yet", v.Class)
+	}
+}
+
+// showCapacities prints how much guests can still write to each class.
+func showCapacities(w io.Writer, all []api.Capacity) {
+	for _, c := range all {
+		text := fmt.Sprintf("%s of %s available with %d replicas", bytes(c.Free), bytes(c.Size), c.Replicas)
+		if c.Replicas == 1 {
+			text = fmt.Sprintf("%s of %s available with 1 replica", bytes(c.Free), bytes(c.Size))
+		}
+		switch {
+		case c.Class != api.AnyClass && c.Nodes < c.Replicas:
+			text = "only one node has it"
+		case c.Full:
+			text += fmt.Sprintf(", because a volume lies in a full pool; a new volume has room for %s", bytes(c.Largest))
+		case c.Largest < c.Free/10*9:
+			text += fmt.Sprintf(", at most %s for one volume", bytes(c.Largest))
+		}
+		fmt.Fprintf(w, "Class %s: %s.\n", c.Class, text)
+	}
+}
+
+type poolSetCmd struct {
+	Node  string `arg:"" help:"The node's name."`
+	Path  string `arg:"" help:"The pool's path."`
+	Class string `required:"" help:"Its class: ssd, hdd or any other word; auto: as the node's configuration or the disk says. Volumes that name another class move out of it." placeholder:"CLASS|auto"`
+}
+
+func (cmd poolSetCmd) Run(e *env) error {
+	return e.call(func(c *api.Client) error {
+		p, err := c.SetPoolClass(e.ctx, cmd.Node, api.PoolClass{Pool: cmd.Path, Class: cmd.Class})
+		if err != nil {
+			return err
+		}
+		return e.show(p, func(w io.Writer) {
+			if p.Class == "" {
+				fmt.Fprintf(w, "%s on %s has no class, because the kind of its disk is not known.\n", p.Path, p.Node)
+				return
+			}
+			fmt.Fprintf(w, "%s on %s has the class %s.\n", p.Path, p.Node, p.Class)
+		})
+	})
+}

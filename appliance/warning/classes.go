@@ -1,0 +1,33 @@
+package warning
+
+import "fmt"
+
+// ClassLack has the arguments of VolumeClass.
+type ClassLack struct {
+	Class  string `json:"class"`
+	Nodes  int    `json:"nodes"`           // how many nodes have a replica in the class, or room for one
+	Wanted int    `json:"wanted"`          // how many replicas the volume is to have
+	Short  bool   `json:"short,omitempty"` // the volume lacks a replica, for which another class would have room
+}
+
+// VolumeClass is about a volume.
+var VolumeClass = Of[ClassLack]{
+	Row: Row{Kind: "volume-class", Level: Warn, Delay: 5, View: "volumes", Topic: disks, Cases: []Case{
+		{"Too few nodes have room for a volume in its class.", "Add a pool of the class, or name another."}},
+		Worse: "The volume lacks a replica because of that."},
+	severity: func(a ClassLack) int { return worseIf(a.Short) },
+	text: func(s Subject, a ClassLack) string {
+		what := "cannot get to its class " + a.Class
+		if a.Short {
+			what = "gets no new replica in its class " + a.Class
+		}
+		return fmt.Sprintf("%s %s, which has room for %d of its %d replicas: add a pool (pmsapp pool add PATH "+
+			"--node NODE --class %s), or let it use other pools (pmsapp volume set %s --class any)", s, what, a.Nodes,
+			a.Wanted, a.Class, s.Name)
+	},
+	remedy: func(s Subject, _ ClassLack) *Remedy {
+		return &Remedy{Label: "Allow any class", Command: "pmsapp volume set " + s.Name + " --class any",
+			Body: Body{"class": "any"}, Path: pathOf("volumes", s) + "/class",
+			Effect: "The volume stays where it is, and new replicas may be made in pools of any class."}
+	},
+}

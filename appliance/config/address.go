@@ -36,6 +36,9 @@ func (c *Config) places() []place {
 // complete adds the default port to addresses without a port, and turns all ways to write "all addresses" into
 // 0.0.0.0.
 func (c *Config) complete() {
+	if len(c.PoolClasses) == 0 { // so that Text leaves out a key that the previous release does not know
+		c.PoolClasses = nil
+	}
 	for _, p := range c.places() {
 		*p.value = withPort(strings.TrimSpace(*p.value), p.port)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/seed"
+	"github.com/pmsapp/pmsapp/systemtest/rig/lan"
 	"github.com/pmsapp/pmsapp/systemtest/rig/powerdisk"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 	"github.com/pmsapp/pmsapp/systemtest/rig/turn"
@@ -38,8 +39,8 @@ func TestSoakCheap(t *testing.T) {
 	if program.BuildDisks(t); binary == "" {
 		binary = program.Build(t)
 	}
-	if os.Getenv(insideVar) == "" {
-		apart(t)
+	if !lan.Inside() {
+		lan.Apart(t, watchMachine)
 		return
 	}
 	r, began := seed.Rand(t), time.Now()

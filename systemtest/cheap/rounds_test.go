@@ -7,6 +7,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/systemtest/rig/powerdisk"
+	"github.com/pmsapp/pmsapp/systemtest/rig/qemuguest"
 )
 
 // kind is a kind of round. do gets the index of the leader, and leaves the hardware in order.
@@ -34,7 +35,7 @@ const faultLasts = 6 * time.Second
 
 // flood makes all guests write large files, with more requests than the target has memory for.
 func (s *site) flood() {
-	s.eachGuest("the large writes to end", func(g *guest) { g.flood(s.ctx, 10*time.Second) })
+	s.eachGuest("the large writes to end", func(g *qemuguest.Guest) { g.Flood(s.ctx, 10*time.Second) })
 }
 
 // runSchedule has a snapshot made of all volumes. An attempt may be given up because the guests' writes would wait for
@@ -80,12 +81,12 @@ func (s *site) round(k kind, leader int) (nextLeader int) {
 	over := time.Now()
 	nextLeader = s.settle()
 	s.judge()
-	var longest int64
+	var longest time.Duration
 	for _, g := range s.guests {
-		longest = max(longest, g.waited.Swap(0))
+		longest = max(longest, g.Slowest())
 	}
 	s.t.Logf("%s took %.0f s, and the recovery %.0f s; the slowest request took %.1f s", k.name,
-		over.Sub(began).Seconds(), time.Since(over).Seconds(), time.Duration(longest).Seconds())
+		over.Sub(began).Seconds(), time.Since(over).Seconds(), longest.Seconds())
 	return nextLeader
 }
 
@@ -101,19 +102,19 @@ func (s *site) judge() {
 // prove has the guests read everything. They read only one replica, so a scrub compares the other one with it.
 func (s *site) prove() {
 	s.limit(powerdisk.Speed{})
-	s.eachGuest("the guests to read their disks", (*guest).checkAll)
+	s.eachGuest("the guests to read their disks", (*qemuguest.Guest).CheckAll)
 	began, c := time.Now(), s.cluster.Client()
 	for _, g := range s.guests {
-		s.wait("a scrub of "+g.name, func() (bool, error) {
-			v, err := c.Volume(s.ctx, g.name)
+		s.wait("a scrub of "+g.Name, func() (bool, error) {
+			v, err := c.Volume(s.ctx, g.Name)
 			if err == nil && v.Scrub != nil && v.Scrub.Last != nil && v.Scrub.Last.Began.After(began) {
 				if r := v.Scrub.Last; r.Mended+r.Unreadable+r.Differing > 0 {
-					s.t.Errorf("the replicas of %s are not equal: %+v", g.name, r)
+					s.t.Errorf("the replicas of %s are not equal: %+v", g.Name, r)
 				}
 				return true, nil
 			}
 			if err == nil && (v.Scrub == nil || !v.Scrub.Running) {
-				_, err = c.Scrub(s.ctx, g.name, api.NewScrub{Rate: 10000})
+				_, err = c.Scrub(s.ctx, g.Name, api.NewScrub{Rate: 10000})
 			}
 			return false, err
 		})

@@ -13,8 +13,10 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/systemtest/rig/lan"
 	"github.com/pmsapp/pmsapp/systemtest/rig/powerdisk"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
+	"github.com/pmsapp/pmsapp/systemtest/rig/qemuguest"
 )
 
 const (
@@ -22,6 +24,8 @@ const (
 	volumes  = 200
 	guests   = 8 // they use the first volumes
 	schedule = "nightly"
+	// With this pause between writes, all guests together keep a hard disk busy for about a third of the time.
+	pause = 600 * time.Millisecond
 	// patience bounds each wait. Even on the busiest machine only a hang takes longer.
 	patience = 10 * time.Minute
 )
@@ -35,7 +39,7 @@ type site struct {
 	fail    context.CancelCauseFunc
 	cluster *local.Cluster
 	disks   []*powerdisk.Disk // the pools of the storage nodes
-	guests  []*guest
+	guests  []*qemuguest.Guest
 	blame   blame
 	seen    uint64 // the index of the last event that was judged
 }
@@ -45,18 +49,17 @@ func newSite(t *testing.T, binary, dir string, seed uint64) *site {
 	ctx, fail := context.WithCancelCause(t.Context())
 	s := &site{t: t, ctx: ctx, fail: fail}
 	go s.blame.follow(os.Stdin) // until the process ends
-	makeNetwork(t)
+	lan.Make(t, nodes)
 	s.makeDisks()
 	s.makeCluster(binary, dir)
 	t.Cleanup(func() { s.limit(powerdisk.Speed{}) }) // so that the nodes end soon
 	var wg sync.WaitGroup
 	t.Cleanup(wg.Wait)
 	for i, lun := range s.makeVolumes() {
-		g := &guest{name: lun.Volume, fail: s.fail}
-		g.qemu = startQEMU(t, filepath.Join(dir, g.name), fmt.Sprintf("iscsi://%s/%s/%d", virtualPortal, lun.Target,
-			lun.Number))
-		s.must(g.open(ctx))
-		g.work(ctx, &wg, seed+uint64(i))
+		g, err := qemuguest.Start(ctx, t, qemuguest.Config{Name: lun.Volume, Dir: dir, Fail: s.fail,
+			URL: fmt.Sprintf("iscsi://%s/%s/%d", lan.Portal, lun.Target, lun.Number)})
+		s.must(err)
+		g.Work(ctx, &wg, seed+uint64(i), pause)
 		s.guests = append(s.guests, g)
 	}
 	s.settle()
@@ -79,17 +82,11 @@ func (s *site) makeDisks() {
 	}
 }
 
-// makeCluster starts each daemon in the network namespace that has the name of its configuration file's directory.
+// makeCluster starts each daemon in its network namespace.
 func (s *site) makeCluster(binary, dir string) {
-	start := program.Script(s.t, fmt.Sprintf(`for a; do
-	case $a in */pmsapp.toml) node=$(basename "$(dirname "$a")") ;; esac
-done
-exec ip netns exec "$node" '%s' "$@"`, binary))
-	s.cluster = program.Cluster(s.t, local.Config{Binary: start, Dir: dir, Nodes: nodes, Witness: true,
+	s.cluster = program.Cluster(s.t, local.Config{Binary: lan.Starter(s.t, binary), Dir: dir, Nodes: nodes, Witness: true,
 		Change: func(i int, c *config.Config) {
-			a := nodeAddress(i)
-			c.Address = config.Address{Cluster: a + ":7460", API: a + ":7443", Portal: a + ":3260"}
-			c.Virtual.Portal, c.Virtual.Interface = virtualPortal, "eth0"
+			lan.Connect(i, c)
 			c.State = filepath.Join("/run", c.Name)
 			if i < len(s.disks) {
 				c.Pools = []string{s.disks[i].Device()}
@@ -107,7 +104,7 @@ func (s *site) makeVolumes() (luns []api.LUN) {
 	var wg sync.WaitGroup
 	for first := range guests {
 		wg.Go(func() {
-			for i, size := first, int64(guestSize); i < volumes; i, size = i+guests, 4<<20 {
+			for i, size := first, int64(qemuguest.Size); i < volumes; i, size = i+guests, 4<<20 {
 				v := api.NewVolume{Name: name(i), Size: size, Replicas: 2}
 				if err := local.Wait(s.ctx, "the volume "+v.Name, patience, func(ctx context.Context) (bool, error) {
 					_, err := c.CreateVolume(ctx, v) // On a busy machine a node may be out of reach for a moment.
@@ -200,14 +197,14 @@ func isIncomplete(r api.Replica) bool { return r.State != "in sync" || r.Missed 
 // goOn waits until each guest has had some more writes acknowledged.
 func (s *site) goOn() {
 	s.t.Helper()
-	var before []int64
+	var goesOn []func() bool
 	for _, g := range s.guests {
-		before = append(before, g.writes.Load())
+		goesOn = append(goesOn, g.Watch())
 	}
 	s.wait("the guests to go on", func() (bool, error) {
 		for i, g := range s.guests {
-			if g.writes.Load() <= before[i]+smallFiles+1 { // so many may have been answered before
-				return false, fmt.Errorf("%s stands still", g.name)
+			if !goesOn[i]() {
+				return false, fmt.Errorf("%s stands still", g.Name)
 			}
 		}
 		return true, nil
@@ -215,7 +212,7 @@ func (s *site) goOn() {
 }
 
 // eachGuest has all guests do something at the same time, and waits until they have.
-func (s *site) eachGuest(what string, do func(*guest)) {
+func (s *site) eachGuest(what string, do func(*qemuguest.Guest)) {
 	s.t.Helper()
 	done := make(chan struct{}, guests)
 	for _, g := range s.guests {
@@ -241,4 +238,14 @@ func (s *site) events() (all []api.Event) {
 		s.seen = max(s.seen, e.Index)
 	}
 	return all
+}
+
+// sleep lets time pass. It returns false if ctx ends before.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
 }

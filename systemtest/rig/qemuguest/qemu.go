@@ -1,4 +1,4 @@
-package cheap
+package qemuguest
 
 import (
 	"context"

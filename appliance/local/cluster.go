@@ -148,6 +148,16 @@ func (c *Cluster) newNode(i int) (*Node, error) {
 	return n, nil
 }
 
+// Add writes the configuration of one more storage node, and returns its index. Join makes it a node of the cluster.
+func (c *Cluster) Add() (int, error) {
+	n, err := c.newNode(len(c.Nodes))
+	if err != nil {
+		return 0, err
+	}
+	c.Nodes = append(c.Nodes, n)
+	return len(c.Nodes) - 1, nil
+}
+
 func (c *Cluster) isWitness(i int) bool { return c.cfg.Witness && i == c.cfg.Nodes-1 }
 
 // Form creates the cluster on the first node and starts it. Then the other nodes join, one after the other.

@@ -80,6 +80,9 @@ func Start(ctx context.Context, t *testing.T, cfg Config) (*Guest, error) {
 	return g, nil
 }
 
+// Stop switches the guest off. It must have no work.
+func (g *Guest) Stop() { g.qemu.stop() }
+
 // Frozen calls do while the guest has no request in flight, and returns what its disk has meanwhile.
 func (g *Guest) Frozen(do func()) *Image {
 	image := &Image{owner: g.owner}

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -16,7 +17,10 @@ import (
 
 // qemu is a process that has a LUN open with QEMU's iSCSI driver, as the process of a virtual machine has. It takes the
 // guest's requests by NBD, so no processor has to be emulated.
-type qemu struct{ socket, log string }
+type qemu struct {
+	socket, log string
+	stop func() // ends the process; it may be called twice
+}
 
 // startQEMU starts a process that ends with the test. The names of its files begin with prefix.
 func startQEMU(t *testing.T, prefix, url string) qemu {
@@ -33,10 +37,11 @@ func startQEMU(t *testing.T, prefix, url string) qemu {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
+	q.stop = sync.OnceFunc(func() {
 		cmd.Process.Kill()
 		cmd.Wait()
 	})
+	t.Cleanup(q.stop)
 	return q
 }
 

@@ -121,10 +121,7 @@ func (b *Backend) before(v catalog.Volume, out api.WentBack) api.WentBack {
 // s. Until then that node keeps hosts out: what they would write there is in no snapshot.
 func (b *Backend) awaitHome(ctx context.Context, v ids.Volume, s service) {
 	if !s.Node.IsZero() && s.Node != b.Cluster.Self() {
-		await.True(ctx, func() bool {
-			b.Controller.LookAtMoves() // the snapshot of the present state may have put off the move
-			return !b.Cluster.IsLeader() || serviceOf(b.Cluster.State(), v) != s
-		})
+		await.True(ctx, func() bool { return !b.Cluster.IsLeader() || serviceOf(b.Cluster.State(), v) != s })
 	}
 }
 

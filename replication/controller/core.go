@@ -133,6 +133,7 @@ func (c *Core) drive() {
 	c.driveResyncs()
 	c.driveClones()
 	c.snapshots.drive()
+	c.resumeMoves()
 	c.driveYield()
 }
 

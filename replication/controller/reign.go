@@ -44,6 +44,7 @@ type reign struct {
 	forcing  []forcing
 	making   []*creation
 	deleting []*deletion
+	putOff   []*vol   // the volumes that are to move to another server when they are not occupied any more
 	handing  *handing // nil: there is no hand-over
 	resyncs  int      // how many resyncs are running
 }

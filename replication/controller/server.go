@@ -39,19 +39,6 @@ func (r *Controller) Avoid(ctx context.Context, n ids.Node) error {
 	return err
 }
 
-// LookAtMoves makes Core check whether volumes can move to another server now. A move is put off while a snapshot of
-// the volume is being made or sent, and Core does not look at it again merely because that has ended.
-type LookAtMoves struct{}
-
-func (LookAtMoves) happen(c *Core) {
-	if c.reigns() {
-		c.r.judge.soon()
-	}
-}
-
-// LookAtMoves is for callers who wait until a volume has moved.
-func (r *Controller) LookAtMoves() { r.step(LookAtMoves{}) }
-
 func (c *Core) avoid(ev Avoid) {
 	if !c.reigns() || c.r.nodes[ev.Node] == nil {
 		c.emit(Reply{Request: ev.Request, Err: ErrNotLeading})
@@ -120,8 +107,11 @@ func (c *Core) moveServer(tv *catalog.Volume, v *vol, moving int) (begun bool) {
 	v.home.isDue = v.home.isDue && v.server != c.self
 	to, why := c.serverFor(tv, v.server)
 	v.notWished = why
-	if to == v.server || moving >= maxMoves || v.holds != "" || v.growth != nil || v.change.wish != nil ||
-		c.snapshots.isUsing(v.id) || c.isChanging(v.id) || c.isBeingDeleted(v.id) {
+	if to == v.server || moving >= maxMoves {
+		return false
+	}
+	if c.isOccupied(v) {
+		c.r.putOff = append(c.r.putOff, v)
 		return false
 	}
 	if !slices.ContainsFunc(tv.InSync, c.isThere) { // the leader could have it served nowhere else
@@ -137,6 +127,22 @@ func (c *Core) moveServer(tv *catalog.Volume, v *vol, moving int) (begun bool) {
 	return true
 }
 
+// isOccupied tells whether a volume cannot move because its I/O is held, or because it changes in some other way.
+func (c *Core) isOccupied(v *vol) bool {
+	return v.holds != "" || v.growth != nil || v.change.wish != nil || c.snapshots.isUsing(v.id) ||
+		c.isChanging(v.id) || c.isBeingDeleted(v.id)
+}
+
+// resumeMoves makes driveVolumes due at once if a move was put off, and its volume is not occupied any more. Most of
+// what occupies a volume ends in a later step of drive than driveVolumes, and no further event need follow.
+func (c *Core) resumeMoves() {
+	if slices.ContainsFunc(c.r.putOff, func(v *vol) bool { return !c.isOccupied(v) }) {
+		c.r.putOff = nil
+		c.r.judge.by(c.now)
+		c.at(c.now)
+	}
+}
+
 // movedOn is called when the mirror of a volume that moves has finished its I/O, or could not. A mirror that was told
 // to finish never goes on, so the volume begins anew in either case.
 func (c *Core) movedOn(v *vol) { c.renew(v, v.reason) }
@@ -144,6 +150,7 @@ func (c *Core) movedOn(v *vol) { c.renew(v, v.reason) }
 // driveMoves moves open volumes to the nodes that are to serve them, and answers nodes that have given all of theirs
 // away.
 func (c *Core) driveMoves() {
+	c.r.putOff = nil
 	if !c.view.Servers || len(c.view.Wishes) == 0 && len(c.r.terms) == 0 {
 		c.answerLeaving(nil)
 		return

@@ -2,10 +2,12 @@ package appliance
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/targets"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/replication/initiator"
@@ -15,20 +17,21 @@ import (
 )
 
 // Nodes log in to each other's replicas with keys that can change while the nodes run (pmsapp cluster rekey). Existing
-// sessions go on. Each login uses the keys that are valid at that time.
+// sessions go on. Each login uses the keys that are valid at that time, and TLS if the catalog says so at that time.
 
 // provider offers everything that hosts and other nodes can log in to. peers returns the target with this node's
 // replicas; it is nil on a witness.
 type provider struct {
 	hosts *targets.Registry
 	peers func() *targets.NodeTarget
+	state func() *catalog.State
 }
 
 var _ target.Provider = provider{}
 
 // now returns the provider with the keys that are valid now.
 func (p provider) now() targets.Provider {
-	all := targets.Provider{Hosts: p.hosts}
+	all := targets.Provider{Hosts: p.hosts, Encrypts: p.state().Encrypts()}
 	if p.peers != nil {
 		all.Peers = p.peers()
 	}
@@ -49,6 +52,8 @@ type keyedDialer struct {
 	dialer
 	remote remote.DialerConfig
 	keys   func() [][]byte // the present key first; a second one if another node may already use the next key
+	tls    func(ids.Node) (*tls.Config, error)
+	state  func() *catalog.State
 }
 
 // While two nodes change to new keys, which takes milliseconds, one of them may refuse the other. A refused login is
@@ -71,7 +76,28 @@ func (d keyedDialer) OpenServer(ctx context.Context, n ids.Node, e peer.Epoch) (
 	if n == d.self {
 		return d.openOwnAsServer(ctx, e)
 	}
+	if err := d.awaitEpoch(ctx, e); err != nil {
+		return nil, err
+	}
 	return d.logIn(ctx, func(r *remote.Dialer) (peer.Session, error) { return r.OpenServer(ctx, n, e) })
+}
+
+// errBehind is returned to a server that is to log in under an epoch which its copy of the catalog does not have.
+var errBehind = errors.New("this node's copy of the catalog is behind")
+
+// awaitEpoch waits until this node's catalog has the take-over of an epoch. An older catalog may lack the command that
+// has switched the encryption on, and the session would stay plain for the whole epoch.
+func (d keyedDialer) awaitEpoch(ctx context.Context, e peer.Epoch) error {
+	ctx, cancel := context.WithTimeout(ctx, goOver)
+	defer cancel()
+	for d.state().Epoch < e {
+		select {
+		case <-ctx.Done():
+			return errBehind
+		case <-time.After(time.Millisecond):
+		}
+	}
+	return nil
 }
 
 // logIn opens a session with another node by calling open with each key until the node accepts one.
@@ -82,6 +108,9 @@ func (d keyedDialer) logIn(ctx context.Context, open func(*remote.Dialer) (peer.
 		for _, key := range d.keys() {
 			cfg := d.remote
 			cfg.Key = key
+			if d.state().Encrypts() {
+				cfg.TLS = d.tls
+			}
 			s, err := open(remote.NewDialer(cfg))
 			if err == nil || !refusedKey(err) {
 				return s, err

@@ -181,14 +181,15 @@ func (n *node) openTargets(ctx context.Context) error {
 	n.ending.later("clients' calls to shares", n.shares.Close)
 	replicas := remote.NewServer(remote.ServerConfig{Cluster: n.id.cluster, Node: n.replicas, Log: n.log})
 	n.ending.later("other nodes' commands on disks of this one", replicas.Wait) // after the target
-	offers := provider{hosts: n.targets}
+	offers := provider{hosts: n.targets, state: n.cluster.State}
 	if !n.id.witness {
 		offers.peers = func() *targets.NodeTarget {
 			return targets.NewNodeTarget(n.cluster.Self(), n.cluster.SessionKeys()[0], replicas)
 		}
 	}
 	n.target, err = target.New(target.Config{Provider: offers, Log: n.log, Group: group, GroupOf: n.groupOf(group),
-		Own: ports.LastingSource, Refused: n.refused, Tunables: hostTunables(n.cfg.Timeouts.Hosts)})
+		Own: ports.LastingSource, Refused: n.refused, Tunables: hostTunables(n.cfg.Timeouts.Hosts),
+		TLS: n.cluster.ReplicaServerTLS})
 	if err != nil {
 		return fmt.Errorf("the target: %w", err)
 	}
@@ -217,7 +218,7 @@ func (n *node) openLeader(context.Context) (err error) {
 		remote: remote.DialerConfig{Cluster: n.id.cluster, Self: self, Portal: n.peerPortal, Log: n.log,
 			Dial:     n.lead.links.dialer.Dial,
 			Timeouts: func() initiator.Timeouts { return peerTimeouts(n.timeouts().Peers) }},
-		keys: n.cluster.SessionKeys}
+		keys: n.cluster.SessionKeys, tls: n.cluster.ReplicaClientTLS, state: n.cluster.State}
 	n.detours = detour.NewCaller(n.cluster)
 	n.opener = distant.NewOpener(distant.OpenerConfig{Call: n.callServer, Log: n.log})
 	n.given = &givenVolumes{node: n, open: map[ids.Volume]*given{}}

@@ -83,7 +83,10 @@ const (
 )
 
 // refuses tells whether a peer may not talk to this node, because it was removed or does not belong to the cluster.
-func (c *Cluster) refuses(p peer) bool {
+func (c *Cluster) refuses(p peer) bool { return c.refusesWithin(p, askMembers) }
+
+// refusesWithin is like refuses, and waits for the leader's answer for at most limit.
+func (c *Cluster) refusesWithin(p peer, limit time.Duration) bool {
 	if c.wasRemoved(p.node) {
 		return true
 	}
@@ -103,7 +106,7 @@ func (c *Cluster) refuses(p peer) bool {
 		c.keepJudgement(p, false)
 		return true
 	}
-	return !c.judge(p)
+	return !c.judge(p, limit)
 }
 
 // isSelf tells whether the peer is this node itself. The only node of a restored catalog calls itself while it enters:
@@ -131,15 +134,17 @@ func (c *Cluster) keepJudgement(p peer, member bool) {
 // judge tells whether a peer that this node's catalog does not have is a member. The catalog may be behind, and the
 // peer may be the very leader that would bring it up to date. So only a leader with a quorum can reject a peer. If no
 // such leader can be asked, a valid certificate is enough.
-func (c *Cluster) judge(p peer) (member bool) {
-	ctx, cancel := context.WithTimeout(c.ctx, askMembers)
+func (c *Cluster) judge(p peer, limit time.Duration) (member bool) {
+	ctx, cancel := context.WithTimeout(c.ctx, limit)
 	defer cancel()
 	ans, err := c.askMembership(ctx, membership{Node: p.node, Key: p.key, CA: p.ca})
 	if err != nil {
 		c.log.Info("nobody can say whether a node belongs to the cluster, so its certificate counts", "node",
 			p.node.String(), "err", err)
 		// Without this, each request for a vote would wait until the question to a dead host times out.
-		c.keepJudgement(p, true)
+		if limit >= askMembers {
+			c.keepJudgement(p, true)
+		}
 		return true
 	}
 	if !ans.Member {

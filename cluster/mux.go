@@ -239,21 +239,40 @@ func serverTLS(all []keys) (*tls.Config, error) {
 
 // dial opens a stream of this kind to an address. If node is not zero, the other end must be that node.
 func (id *identity) dial(ctx context.Context, addr string, node ids.Node, kind byte) (*tls.Conn, error) {
-	all, cfg := id.counting(), &tls.Config{}
-	var known [][sha256.Size]byte
-	for _, k := range all {
-		cert, err := k.certificate()
-		if err != nil {
-			return nil, err
-		}
-		cfg.Certificates = append(cfg.Certificates, cert) // TLS picks the one whose CA the server names
-		known = append(known, k.digest())
+	all := id.counting()
+	cfg, known, err := clientTLS(all)
+	if err != nil {
+		return nil, err
 	}
 	c, err := dialTLS(ctx, route{addr, id.connect}, cfg, known, kind)
 	if err != nil {
 		return nil, err
 	}
-	who, err := peerOf(c.ConnectionState().PeerCertificates[0], all)
+	if err := id.checkAnswerer(c.ConnectionState(), all, node, addr); err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+// clientTLS returns a configuration with this node's certificates of all these keys, and the digests of their CAs.
+func clientTLS(all []keys) (cfg *tls.Config, known [][sha256.Size]byte, err error) {
+	cfg = &tls.Config{}
+	for _, k := range all {
+		cert, err := k.certificate()
+		if err != nil {
+			return nil, nil, err
+		}
+		cfg.Certificates = append(cfg.Certificates, cert) // TLS picks the one whose CA the server names
+		known = append(known, k.digest())
+	}
+	return cfg, known, nil
+}
+
+// checkAnswerer returns an error unless the server at addr, whose certificate was verified, is the node that it claims
+// to be. If node is not zero, it must be that node.
+func (id *identity) checkAnswerer(cs tls.ConnectionState, all []keys, node ids.Node, addr string) error {
+	who, err := peerOf(cs.PeerCertificates[0], all)
 	switch {
 	case err != nil:
 	case !node.IsZero() && who.node != node:
@@ -262,11 +281,7 @@ func (id *identity) dial(ctx context.Context, addr string, node ids.Node, kind b
 		err = fmt.Errorf("%w: who answers at %s says that it is node %s, and has another key than that", ErrCall, addr,
 			who.node)
 	}
-	if err != nil {
-		c.Close()
-		return nil, err
-	}
-	return c, nil
+	return err
 }
 
 // dialFunc makes a connection, as DialContext of a net.Dialer does.
@@ -287,11 +302,10 @@ func (r route) connect(ctx context.Context) (net.Conn, error) {
 	return r.dial(ctx, "tcp", r.addr)
 }
 
-// dialTLS opens a stream to a node whose certificate was signed by one of the CAs with these digests. It asks the
-// server for a certificate of the first one.
-func dialTLS(ctx context.Context, to route, cfg *tls.Config, known [][sha256.Size]byte, kind byte) (*tls.Conn,
-	error) {
-	cfg.MinVersion, cfg.NextProtos, cfg.ServerName = tls.VersionTLS13, protocols(), tag(known[0])
+// trustOnly makes a client accept only servers whose certificate was signed by one of the CAs with these digests. The
+// client asks the server for a certificate of the first one.
+func trustOnly(cfg *tls.Config, known [][sha256.Size]byte) {
+	cfg.MinVersion, cfg.ServerName = tls.VersionTLS13, tag(known[0])
 	cfg.InsecureSkipVerify = true // VerifyConnection checks the CA instead of the server's name
 	cfg.VerifyConnection = func(cs tls.ConnectionState) error {
 		roots := x509.NewCertPool()
@@ -307,6 +321,13 @@ func dialTLS(ctx context.Context, to route, cfg *tls.Config, known [][sha256.Siz
 		}
 		return nil
 	}
+}
+
+// dialTLS opens a stream to a node whose certificate was signed by one of the CAs with these digests.
+func dialTLS(ctx context.Context, to route, cfg *tls.Config, known [][sha256.Size]byte, kind byte) (*tls.Conn,
+	error) {
+	trustOnly(cfg, known)
+	cfg.NextProtos = protocols()
 	raw, err := to.connect(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCall, err)

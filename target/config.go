@@ -1,6 +1,7 @@
 package target
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -24,6 +25,9 @@ type Config struct {
 	// the answer. It is also called for connections that were refused because of a limit; then only Login.Remote is
 	// set. It must not block.
 	Refused func(l Login, err error)
+	// TLS, if not nil, returns the configuration for a connection that begins with a TLS handshake. It must demand and
+	// verify a certificate. The Provider decides which logins may or must use TLS (Login.Certified).
+	TLS func() (*tls.Config, error)
 	Limits
 	Tunables
 }

@@ -50,6 +50,9 @@ func (l *loggingIn) run() (*session, error) {
 	}
 	l.pure = iscsi.NewTargetLogin(iscsi.TargetLoginConfig{
 		Wish: wish(cfg.Limits), PortalGroup: l.login.Group, Rand: rand.Reader, Auth: l.auth})
+	if err := l.acceptTLS(); err != nil {
+		return nil, err
+	}
 	for {
 		h, err := l.reader.Next()
 		if err != nil {

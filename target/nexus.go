@@ -105,6 +105,8 @@ type Login struct {
 	Ping func() uint32
 	// User is the CHAP name with which the initiator has authenticated itself; it is empty without authentication.
 	User string
+	// Certified is the common name in the initiator's certificate; it is empty if the connection does not use TLS.
+	Certified string
 }
 
 // Opened is the Provider's answer to a login that it accepts.

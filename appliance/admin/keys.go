@@ -81,7 +81,8 @@ func (b *Backend) Certificate(context.Context) (api.Certificate, error) {
 func (b *Backend) Keys(context.Context) (api.Keys, error) { return keysOf(b.Cluster.State()), nil }
 
 func keysOf(st *catalog.State) api.Keys {
-	out := api.Keys{Changing: st.Keys.Change != nil, Waits: keysWaitFor(st), Exposed: st.Keys.Exposed}
+	out := api.Keys{Changing: st.Keys.Change != nil || st.Traffic.Outdated == catalog.ByKeys,
+		Waits: keysWaitFor(st), Exposed: st.Keys.Exposed}
 	if out.Waits == nil {
 		out.Waits = []string{}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/beside"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/encryption"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/support"
 	"github.com/pmsapp/pmsapp/appliance/views"
@@ -83,6 +84,9 @@ func Questions(ready func(context.Context) (*Backend, error)) map[string]cluster
 		}),
 		"virtual": answer(ready, func(b *Backend, _ context.Context) (health.VirtualView, error) {
 			return b.ownVirtual(), nil
+		}),
+		encryption.Question: answer(ready, func(b *Backend, _ context.Context) (encryption.Report, error) {
+			return b.encryption.Own(), nil
 		}),
 		views.Newest:  answer(ready, (*Backend).newestIndex),
 		views.Reached: about(ready, (*Backend).reachHere),

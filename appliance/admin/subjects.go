@@ -8,6 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/accounts"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/beside"
+	"github.com/pmsapp/pmsapp/appliance/encryption"
 	"github.com/pmsapp/pmsapp/appliance/requests"
 	"github.com/pmsapp/pmsapp/appliance/schedules"
 	"github.com/pmsapp/pmsapp/appliance/targets"
@@ -22,11 +23,13 @@ type subjects struct {
 	api.SchedulesBackend
 	api.UserBackend
 	api.BesideBackend
+	api.EncryptionBackend
 
-	requests  requests.Proposer
-	schedules *schedules.Manager
-	accounts  *accounts.Manager
-	mover     *beside.Mover
+	requests   requests.Proposer
+	schedules  *schedules.Manager
+	accounts   *accounts.Manager
+	mover      *beside.Mover
+	encryption *encryption.Switch
 }
 
 func newSubjects(b *Backend) (s subjects) {
@@ -41,6 +44,9 @@ func newSubjects(b *Backend) (s subjects) {
 	s.mover = beside.NewMover(beside.Config{Name: b.Name, Node: besideNode{b}, Cluster: b.Cluster,
 		Requests: s.requests, EventLog: b.EventLog, Log: b.Log})
 	s.SchedulesBackend, s.UserBackend, s.BesideBackend = s.schedules, s.accounts, s.mover
+	s.encryption = encryption.New(encryption.Config{Cluster: b.Cluster, Requests: s.requests, Log: b.Log,
+		Sessions: b.Target.Sessions, TakeOver: b.Controller.TakeOverAnew})
+	s.EncryptionBackend = s.encryption
 	return s
 }
 

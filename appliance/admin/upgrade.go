@@ -34,5 +34,6 @@ func (b *Backend) FinishUpgrade(ctx context.Context, request string) (api.Upgrad
 		return api.Upgrade{}, err
 	}
 	b.EventLog.Add(event.Event{Kind: event.UpgradeFinished})
+	b.encryption.Await(ctx)
 	return api.Upgrade{Finished: true}, nil
 }

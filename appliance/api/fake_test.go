@@ -43,6 +43,7 @@ type fake struct {
 	DrillBackend
 	TraceBackend
 	BesideBackend
+	EncryptionBackend
 
 	name    string
 	leading bool

@@ -110,6 +110,7 @@ type Backend interface {
 	DrillBackend
 	TraceBackend
 	BesideBackend
+	EncryptionBackend
 	ViewsBackend
 	DoubtsBackend
 }

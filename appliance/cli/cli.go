@@ -77,6 +77,7 @@ type grammar struct {
 	CSI    csiCmds    `cmd:"" name:"csi" help:"The driver for Kubernetes."`
 
 	AddressGroup addressGroupCmds `cmd:"" help:"Address groups: the addresses of several hosts under one name."`
+	Encryption   encryptionCmds   `cmd:"" help:"The encryption of the traffic between replicas."`
 
 	Leader struct {
 		Transfer transferCmd     `cmd:"" help:"Hand the leadership and all volumes over to another node."`

@@ -39,7 +39,8 @@ func forAdmins() []string {
 	return []string{"admin", "catalog", "cluster meet", "cluster rekey", "cluster shutdown", "cluster space --",
 		"cluster upgrade finish", "drill", "join", "node drain", "node remove", "node replace", "node token",
 		"notify add", "notify remove", "pool add", "pool evacuate", "pool format", "pool remove", "token", "tune set",
-		"user add", "user list", "user remove", "user rules --", "volume adopt", "volume force", "volume withdraw"}
+		"user add", "user list", "user remove", "user rules --", "volume adopt", "volume force", "volume withdraw",
+		"encryption traffic"}
 }
 
 // Fit returns a hint without the options that its reader cannot give. Before the first command that the reader cannot

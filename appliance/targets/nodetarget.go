@@ -83,12 +83,17 @@ func (x *leaderNexus) End(error) { x.handler.End() }
 type Provider struct {
 	Hosts *Registry
 	Peers *NodeTarget // nil on a witness
+	// Encrypts says that other nodes must use TLS.
+	Encrypts bool
 }
 
 var _ target.Provider = Provider{}
 
 // Credentials implements target.Provider.
 func (p Provider) Credentials(l target.Login) (iscsi.Auth, error) {
+	if err := p.checkTransport(l); err != nil {
+		return iscsi.Auth{}, err
+	}
 	if p.Peers != nil && p.Peers.is(l.Target) {
 		return p.Peers.auth, nil
 	}
@@ -106,6 +111,9 @@ func (p Provider) Credentials(l target.Login) (iscsi.Auth, error) {
 
 // Open implements target.Provider.
 func (p Provider) Open(l target.Login) (target.Opened, error) {
+	if err := p.checkTransport(l); err != nil {
+		return target.Opened{}, err
+	}
 	if p.Peers != nil && p.Peers.is(l.Target) {
 		return p.Peers.open(l)
 	}

@@ -92,6 +92,7 @@ var kinds = sync.OnceValue(func() map[Kind]commandType {
 		snapshotReadCommands(),
 		sourceCommands(),
 		spaceCommands(),
+		trafficCommands(),
 		trashCommands(),
 		tunableCommands(),
 		upgradeCommands(),

@@ -104,6 +104,9 @@ func (s *State) takeOver(b TakeOver) error {
 	case b.Epoch <= s.Epoch && !(b.Epoch == s.Epoch && b.Node == s.Leader):
 		return fmt.Errorf("the command is of epoch %d, and the catalog has epoch %d: %w", b.Epoch, s.Epoch, ErrEpoch)
 	}
+	if b.Epoch > s.Epoch {
+		s.Traffic.Outdated = 0
+	}
 	s.Epoch, s.Leader = b.Epoch, b.Node
 	return nil
 }

@@ -89,6 +89,8 @@ type State struct {
 	Space  Space           `json:",omitzero"`  // an admin's settings for the space of pools
 	Keys   Keys            `json:",omitzero"`  // the public keys with which nodes prove that they belong to the cluster
 
+	Traffic Traffic `json:",omitzero"` // whether the sessions between replicas are encrypted
+
 	// Classes has the classes of pools, also of some that were removed (classes.go).
 	Classes map[ids.Pool]PoolClass `json:",omitempty"`
 }

@@ -66,7 +66,11 @@ func (s *State) finishUpgrade(b FinishUpgrade) error {
 	if s.Upgraded < SpaceSince && b.To >= SpaceSince {
 		s.keepReach()
 	}
+	encrypted := s.Encrypts()
 	s.Upgraded = max(s.Upgraded, b.To)
+	if !encrypted {
+		s.outdateSessions(BySwitch)
+	}
 	s.beginWanted()
 	return nil
 }

@@ -62,6 +62,13 @@ func (r *Reader) SetDigests(header, data bool) { r.headerDigest, r.dataDigest = 
 // end has declared.
 func (r *Reader) SetMaxData(n int) { r.maxData = n }
 
+// Peek waits until at least one byte has arrived, and returns all bytes that have, without consuming them. They are
+// valid until the next call of a method. It returns io.EOF if the connection has ended.
+func (r *Reader) Peek() ([]byte, error) {
+	err := r.fill(1)
+	return r.buf[r.start:r.end], err
+}
+
 // Next reads the headers of the next PDU. The BHS and the AHS are valid until the next call of Next. If DataLen is
 // not 0, the data segment must be read with ReadData, Discard or Skip before Next is called again.
 //

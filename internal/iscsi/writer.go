@@ -20,10 +20,21 @@ const (
 	maxUnflushed = 1 << 20
 )
 
+// BatchConn is a connection that changes the bytes before it sends them, as TLS does. So a Writer must not write to its
+// socket, and gives it all parts of a batch at once. Neither method refers to the parts after it has returned.
+type BatchConn interface {
+	// WriteBatch sends what TryBatch has left, and then the parts.
+	WriteBatch(parts [][]byte) error
+	// TryBatch takes all parts, and sends as much as the socket takes without waiting. If that is not everything, it
+	// returns false, and WriteBatch has to send the rest.
+	TryBatch(socket syscall.RawConn, parts [][]byte) (done bool, err error)
+}
+
 // Writer sends PDUs. Write collects them. Flush sends what was collected, with one system call if the connection
 // supports that (net.TCPConn). It is not safe for concurrent use.
 type Writer struct {
 	dst          io.Writer
+	batch        BatchConn // dst, if it is one
 	headerDigest bool
 	dataDigest   bool
 
@@ -48,6 +59,7 @@ const tryMost = 16
 // NewWriter returns a Writer without digests.
 func NewWriter(dst io.Writer) *Writer {
 	w := &Writer{dst: dst, buf: make([]byte, firstBuffer)}
+	w.batch, _ = dst.(BatchConn)
 	w.segments = w.backing[:0]
 	return w
 }
@@ -112,10 +124,12 @@ func (w *Writer) Flush() error {
 		return w.err
 	}
 	w.cut()
-	switch len(w.segments) {
-	case 0:
+	switch {
+	case w.batch != nil:
+		w.err = w.batch.WriteBatch(w.segments)
+	case len(w.segments) == 0:
 		return nil
-	case 1:
+	case len(w.segments) == 1:
 		_, w.err = w.dst.Write(w.segments[0])
 	default:
 		_, w.err = w.segments.WriteTo(w.dst)
@@ -131,6 +145,11 @@ func (w *Writer) TryFlush(c syscall.RawConn) (done bool, err error) {
 		return false, w.err
 	}
 	w.cut()
+	if w.batch != nil {
+		done, w.err = w.batch.TryBatch(c, w.segments)
+		w.reset()
+		return done, w.err
+	}
 	if w.try == nil {
 		w.try = w.tryOnce
 	}

@@ -238,7 +238,9 @@ func (c *Core) chooseSuccessor(h *handing) {
 // mirror cannot finish. It can be closed without loss: the I/O that waits was never answered.
 func (c *Core) drainAll(h *handing) {
 	h.step, h.until = handDraining, c.now+c.cfg.DrainTimeout
-	c.tell(event.HandingOver, ids.Volume{}, h.to, event.Args{})
+	if h.to != c.self {
+		c.tell(event.HandingOver, ids.Volume{}, h.to, event.Args{})
+	}
 	for _, v := range c.r.list {
 		switch {
 		case v.stage == opening:
@@ -275,7 +277,11 @@ func (c *Core) drainedFor(h *handing, v *vol, err error) {
 
 // transfer gives the leadership away once all mirrors have finished their I/O.
 func (c *Core) transfer(h *handing) {
-	if h.waiting == 0 && h.step == handDraining {
+	switch {
+	case h.waiting > 0 || h.step != handDraining:
+	case h.to == c.self:
+		c.handToSelf(h)
+	default:
 		h.step, h.until = handTransferring, c.now+c.cfg.DrainTimeout
 		c.emit(TransferLeadership{To: h.to})
 	}

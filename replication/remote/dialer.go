@@ -2,6 +2,7 @@ package remote
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -21,6 +22,8 @@ type DialerConfig struct {
 	Key     []byte // the cluster's key
 	// Portal returns the address of a node's target, as host:port.
 	Portal func(ids.Node) (string, error)
+	// TLS returns the configuration for a connection to a node. If TLS is nil, sessions are not encrypted.
+	TLS func(ids.Node) (*tls.Config, error)
 	// Timeouts returns the present timeouts. Open sessions follow if they change. The default is
 	// initiator.PeerTimeouts.
 	Timeouts func() initiator.Timeouts
@@ -94,7 +97,8 @@ func (d *Dialer) open(ctx context.Context, node ids.Node, by client) (peer.Sessi
 	in, err := initiator.Dial(ctx, initiator.Config{
 		Portal: portal, Initiator: TargetName(d.cfg.Self), Target: TargetName(node),
 		ISID: portOf(by), Own: leader, Peer: other, Vendor: loginKeys(d.cfg.Cluster, by), Wish: wish,
-		Timeouts: timeouts(), Tuned: timeouts, Queue: peerQueue, Log: d.cfg.Log, Dial: d.cfg.Dial,
+		Timeouts: timeouts(), Tuned: timeouts, Queue: peerQueue, Log: d.cfg.Log,
+		Dial: d.secured(node, d.cfg.Dial),
 		Late: func() {
 			select {
 			case late <- struct{}{}:

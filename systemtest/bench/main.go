@@ -31,6 +31,7 @@ var (
 	parent = flag.String("dir", "", "where the data go; a new directory in the system's temporary one by default")
 	copies = flag.String("replicas", "2,1", "of our volumes: 2, 1 or both")
 	beside = flag.String("beside", "", "other versions of the program, separated by commas, in turn with -binary")
+	plain  = flag.Bool("plain", false, "also measure -binary without encryption between the replicas")
 	only   = flag.String("case", "", "only the cases whose names have this in them")
 	traced = flag.Bool("trace", false, "after each case, run it once more on -binary and print its `pmsapp trace`")
 )
@@ -73,6 +74,23 @@ func jobs() []job {
 
 const manySessions = 64
 
+// variant is a cluster of ours to measure.
+type variant struct {
+	name, program string
+	isPlain       bool // the traffic between replicas is not encrypted
+}
+
+func variants() []variant {
+	all := []variant{{name: "pmsapp", program: *binary}}
+	if *plain {
+		all = append(all, variant{name: "plain", program: *binary, isPlain: true})
+	}
+	for program := range strings.FieldsFuncSeq(*beside, func(r rune) bool { return r == ',' }) {
+		all = append(all, variant{name: filepath.Base(program), program: program})
+	}
+	return all
+}
+
 func run(ctx context.Context) error {
 	dir, err := os.MkdirTemp(*parent, "pmsapp-bench-")
 	if err != nil {
@@ -89,18 +107,15 @@ func run(ctx context.Context) error {
 		return fmt.Errorf("files with direct I/O: %w", err)
 	}
 	sides := []*side{theirs, bare}
-	for i, program := range append([]string{*binary}, strings.Split(*beside, ",")...) {
-		if program == "" {
-			continue
-		}
-		ours, stop, err := startOurs(ctx, program, filepath.Join(dir, fmt.Sprint("cluster", i)))
+	for i, v := range variants() {
+		ours, stop, err := startOurs(ctx, v, filepath.Join(dir, fmt.Sprint("cluster", i)))
 		if err != nil {
-			return fmt.Errorf("the cluster of %s: %w", program, err)
+			return fmt.Errorf("the cluster of %s: %w", v.name, err)
 		}
 		defer stop()
 		for _, s := range ours {
 			if i > 0 {
-				s.name = filepath.Base(program) + strings.TrimPrefix(s.name, "pmsapp")
+				s.name = v.name + strings.TrimPrefix(s.name, "pmsapp")
 				s.trace = nil // an older version may not have the command
 			}
 			sides = append(sides, s)

@@ -44,8 +44,8 @@ func (s *side) takes(c load.Case) bool { return !s.writesOnly || c.Write && c.Se
 
 // startOurs starts a cluster of three nodes and makes a LUN for each number of replicas. One replica is always at the
 // leader.
-func startOurs(ctx context.Context, program, dir string) (sides []*side, stop func(), err error) {
-	bin, err := filepath.Abs(program)
+func startOurs(ctx context.Context, v variant, dir string) (sides []*side, stop func(), err error) {
+	bin, err := filepath.Abs(v.program)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -53,7 +53,10 @@ func startOurs(ctx context.Context, program, dir string) (sides []*side, stop fu
 	if err != nil {
 		return nil, nil, err
 	}
-	if err = c.Form(ctx); err == nil {
+	if err = c.Form(ctx); err == nil && v.isPlain {
+		_, err = c.Client().EncryptTraffic(ctx, false)
+	}
+	if err == nil {
 		for _, n := range strings.Split(*copies, ",") {
 			var s *side
 			if s, err = makeLUN(ctx, c, n); err != nil {

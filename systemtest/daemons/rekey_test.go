@@ -5,6 +5,8 @@ import (
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"os"
@@ -14,7 +16,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/local"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/replication/initiator"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/remote"
@@ -25,6 +26,8 @@ type stolen struct {
 	Cluster ids.Cluster
 	Node    ids.Node
 	Secret  []byte
+	// Without Cert, its logins do not use TLS.
+	Cert, Key []byte
 }
 
 func steal(t *testing.T, n *local.Node) (s stolen) {
@@ -40,17 +43,39 @@ func steal(t *testing.T, n *local.Node) (s stolen) {
 func (s stolen) login(ctx context.Context, at *local.Node, node ids.Node) error {
 	mac := hmac.New(sha256.New, s.Secret)
 	mac.Write([]byte("pmsapp cluster: sessions between nodes"))
-	d := remote.NewDialer(remote.DialerConfig{Cluster: s.Cluster, Self: s.Node, Key: mac.Sum(nil),
-		Portal: func(ids.Node) (string, error) { return at.Config.Address.Peers(), nil }})
-	session, err := d.Open(ctx, node, 1)
+	cfg := remote.DialerConfig{Cluster: s.Cluster, Self: s.Node, Key: mac.Sum(nil),
+		Portal: func(ids.Node) (string, error) { return at.Config.Address.Peers(), nil }}
+	if s.Cert != nil {
+		cfg.TLS = func(ids.Node) (*tls.Config, error) {
+			key, err := x509.ParsePKCS8PrivateKey(s.Key)
+			return &tls.Config{InsecureSkipVerify: true, GetClientCertificate: func(*tls.CertificateRequestInfo) (
+				*tls.Certificate, error) {
+				return &tls.Certificate{Certificate: [][]byte{s.Cert}, PrivateKey: key}, nil
+			}}, err
+		}
+	}
+	session, err := remote.NewDialer(cfg).Open(ctx, node, 1)
 	if err == nil {
 		session.Close()
 	}
 	return err
 }
 
-// newKeys gives the nodes new keys while a host writes. No write may be delayed, and the keys from a node's disk must
-// no longer allow a login to any replica.
+// awaitRefusal waits until a node ends the TLS handshake with the thief. It may take a moment until the node has learnt
+// from the leader that the thief's keys are not valid any more.
+func awaitRefusal(t *testing.T, thief stolen, at *local.Node, node ids.Node) {
+	t.Helper()
+	if err := local.Wait(t.Context(), "the former keys of a node to be refused", 5*time.Second,
+		func(ctx context.Context) (bool, error) {
+			err := thief.login(ctx, at, node)
+			return errors.Is(err, initiator.ErrPeerClosed), err
+		}); err != nil {
+		t.Error(err)
+	}
+}
+
+// newKeys gives the nodes new keys while a host writes. No write may wait for long, and the keys from a node's disk
+// must no longer allow a login to any replica.
 func newKeys(t *testing.T, c *local.Cluster, write func() error) {
 	t.Helper()
 	thief, victim := steal(t, c.Nodes[0]), steal(t, c.Nodes[1])
@@ -75,15 +100,7 @@ func newKeys(t *testing.T, c *local.Cluster, write func() error) {
 	if slowest > 5*time.Second {
 		t.Errorf("a write took %v while the keys were changed", slowest)
 	}
-	// A node learns from the leader that all have the new keys, which can take a moment.
-	if err := local.Wait(t.Context(), "the former keys of a node to be refused", 2*time.Second,
-		func(ctx context.Context) (bool, error) {
-			err := thief.login(ctx, c.Nodes[1], victim.Node)
-			refused, is := errors.AsType[*initiator.RefusedError](err)
-			return is && refused.Status == iscsi.LoginAuthFailed, err
-		}); err != nil {
-		t.Error(err)
-	}
+	awaitRefusal(t, thief, c.Nodes[1], victim.Node)
 	s, err := c.Client().Status(t.Context(), false)
 	if must(t, err); s.Leader == "" || len(s.Nodes) != len(c.Nodes) {
 		t.Errorf("%+v", s)

@@ -1,0 +1,53 @@
+package api
+
+import "context"
+
+// Encryption tells whether the traffic between replicas is encrypted.
+type Encryption struct {
+	// Traffic is the setting: TrafficOn, TrafficOff or TrafficUnfinished.
+	Traffic string `json:"traffic"`
+	// Switching is true until the leader has replaced the sessions from before the last change.
+	Switching bool             `json:"switching"`
+	Nodes     []NodeEncryption `json:"nodes"` // the storage nodes, sorted by name
+}
+
+// These are the values of Encryption.Traffic.
+const (
+	TrafficOn         = "on"
+	TrafficOff        = "off"
+	TrafficUnfinished = "unfinished" // it is off until the upgrade of the cluster is finished
+)
+
+// NodeEncryption counts the sessions that other nodes have with the replicas of a node.
+type NodeEncryption struct {
+	Name      string `json:"name"`
+	Answered  bool   `json:"answered"` // otherwise the numbers are not known
+	Encrypted int    `json:"encrypted"`
+	Plain     int    `json:"plain"`
+}
+
+// SetEncryption is the body of POST /v1/encryption.
+type SetEncryption struct {
+	Traffic *bool `json:"traffic"` // whether the traffic between replicas is to be encrypted
+}
+
+// EncryptionBackend shows and switches the encryption of the traffic between replicas.
+type EncryptionBackend interface {
+	Encryption(ctx context.Context) (Encryption, error)
+	SetEncryption(ctx context.Context, request string, s SetEncryption) (Encryption, error)
+}
+
+var getEncryption = get(row{"GET /v1/encryption", leader, reader, "-",
+	"tells whether the traffic between replicas is encrypted"}, Backend.Encryption)
+var setEncryption = post(row{"POST /v1/encryption", leader, admin, "-",
+	"switches the encryption of the traffic between replicas on or off"}, Backend.SetEncryption)
+
+// Encryption tells whether the traffic between replicas is encrypted.
+func (c *Client) Encryption(ctx context.Context) (Encryption, error) {
+	return getEncryption.ask(ctx, c)
+}
+
+// EncryptTraffic switches the encryption of the traffic between replicas on or off.
+func (c *Client) EncryptTraffic(ctx context.Context, on bool) (Encryption, error) {
+	return setEncryption.send(ctx, c, SetEncryption{&on})
+}

@@ -1,0 +1,39 @@
+package targets
+
+import (
+	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/iscsi"
+	"github.com/pmsapp/pmsapp/replication/remote"
+	"github.com/pmsapp/pmsapp/target"
+)
+
+// These are the reasons to refuse a login because of how it is carried.
+var (
+	// errPlain has the status of a wrong key, because a leader repeats such a login for a while. The catalogs of the
+	// two nodes may differ for a moment.
+	errPlain = &target.Refusal{Status: iscsi.LoginAuthFailed,
+		Why: "the traffic between replicas is encrypted, and this login is not"}
+	errBorrowed = &target.Refusal{Status: iscsi.LoginForbidden,
+		Why: "its certificate is that of another node than its iSCSI name says"}
+	errOnlyReplicas = &target.Refusal{Status: iscsi.LoginForbidden, Why: "TLS is only for the sessions between nodes"}
+)
+
+// checkTransport refuses a login that uses TLS and may not, or must use it and does not.
+func (p Provider) checkTransport(l target.Login) error {
+	isForReplicas := !l.Discovery && IsNodeTarget(l.Target)
+	switch {
+	case l.Certified == "" && isForReplicas && p.Encrypts:
+		return errPlain
+	case l.Certified == "":
+		return nil
+	case !isForReplicas:
+		return errOnlyReplicas
+	}
+	id, err := ids.Parse(l.Certified)
+	if err != nil || !strings.EqualFold(l.Initiator, remote.TargetName(ids.Node(id))) {
+		return errBorrowed
+	}
+	return nil
+}

@@ -1,0 +1,124 @@
+package secure
+
+import (
+	"net"
+	"slices"
+	"sync"
+	"syscall"
+	"unsafe"
+)
+
+// readAhead is how many bytes one system call may read from the socket.
+const readAhead = 128 << 10
+
+// wire is the connection that TLS sees. During the handshake it passes everything on to the socket. After that it
+// reads ahead, and keeps what is written until send or trySend is called.
+type wire struct {
+	net.Conn // the socket
+
+	// The following fields belong to the goroutine that reads.
+	in     []byte // nil during the handshake, so that a stranger cannot make a node allocate it
+	unread []byte // what was read from the socket, and not by TLS yet
+
+	// mu guards the two fields below it, because TLS also writes while it reads: alerts, and answers to key updates.
+	// It is not held while the socket is written to.
+	mu          sync.Mutex
+	established bool
+	written     []byte
+
+	// The following fields belong to the goroutine that sends.
+	out    []byte             // an earlier value of written
+	unsent []byte             // the end of out; it comes before written
+	try    func(uintptr) bool // w.tryOnce; stored to avoid an allocation for each call
+	tried  syscall.Errno
+}
+
+func newWire(socket net.Conn, first []byte) *wire {
+	w := &wire{Conn: socket, unread: slices.Clone(first)}
+	w.try = w.tryOnce
+	return w
+}
+
+// establish ends the handshake.
+func (w *wire) establish() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.in, w.established = make([]byte, readAhead), true
+}
+
+// Read implements net.Conn.
+func (w *wire) Read(b []byte) (int, error) {
+	if len(w.unread) == 0 {
+		if w.in == nil {
+			return w.Conn.Read(b)
+		}
+		n, err := w.Conn.Read(w.in)
+		if n == 0 {
+			return 0, err
+		}
+		w.unread = w.in[:n]
+	}
+	n := copy(b, w.unread)
+	w.unread = w.unread[n:]
+	return n, nil
+}
+
+// Write implements net.Conn.
+func (w *wire) Write(b []byte) (int, error) {
+	w.mu.Lock()
+	if !w.established {
+		w.mu.Unlock()
+		return w.Conn.Write(b)
+	}
+	w.written = append(w.written, b...)
+	w.mu.Unlock()
+	return len(b), nil
+}
+
+// hasUnsent tells whether there is something to send. If so, it is in unsent.
+func (w *wire) hasUnsent() bool {
+	if len(w.unsent) == 0 {
+		w.mu.Lock()
+		if len(w.written) > 0 {
+			w.out, w.written = w.written, w.out[:0]
+			w.unsent = w.out
+		}
+		w.mu.Unlock()
+	}
+	return len(w.unsent) > 0
+}
+
+// send sends all that was written.
+func (w *wire) send() error {
+	for w.hasUnsent() {
+		n, err := w.Conn.Write(w.unsent)
+		if w.unsent = w.unsent[n:]; err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// trySend sends as much as the socket takes with one system call, and tells whether that was all.
+func (w *wire) trySend(socket syscall.RawConn) (done bool, err error) {
+	if !w.hasUnsent() {
+		return true, nil
+	}
+	if socket.Write(w.try) != nil {
+		return false, nil // the deadline is over or the socket is closed: send will return the error
+	}
+	if w.tried != 0 && w.tried != syscall.EAGAIN && w.tried != syscall.EINTR {
+		return false, w.tried
+	}
+	return !w.hasUnsent(), nil
+}
+
+// tryOnce makes one system call on a non-blocking descriptor.
+func (w *wire) tryOnce(fd uintptr) bool {
+	// RawSyscall does not inform Go's scheduler. That is faster, and allowed because the call does not block.
+	n, _, e := syscall.RawSyscall(syscall.SYS_WRITE, fd, uintptr(unsafe.Pointer(&w.unsent[0])), uintptr(len(w.unsent)))
+	if w.tried = e; e == 0 {
+		w.unsent = w.unsent[n:]
+	}
+	return true
+}

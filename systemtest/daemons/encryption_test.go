@@ -1,0 +1,130 @@
+package daemons
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/internal/event"
+	"github.com/pmsapp/pmsapp/internal/iscsi"
+	"github.com/pmsapp/pmsapp/replication/initiator"
+	"github.com/pmsapp/pmsapp/replication/peer"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
+)
+
+// TestEncryptedTraffic: a capture between the nodes of a new cluster has nothing of a guest's data, during writes, a
+// resync and a scrub. With the encryption off it has. No replica leaves its set for a switch or a change of keys. Only
+// a node of the cluster can log in to replicas, with its own certificate.
+func TestEncryptedTraffic(t *testing.T) {
+	c := program.Cluster(t, local.Config{Nodes: 3})
+	ctx, leader := t.Context(), c.Index(settled(t, c).Leader)
+	follower, spare := (leader+1)%3, (leader+2)%3
+	d := export(t, c, api.NewVolume{Size: 16 << 20, Replicas: 2,
+		Nodes: []string{c.Nodes[leader].Name, c.Nodes[follower].Name}})
+	settled(t, c)
+	marker := []byte("a guest's secret")
+	data := bytes.Repeat(marker, 1<<20/len(marker))
+	write := func() error { return errors.Join(d.WriteAt(ctx, data[:4096], 0), d.WriteAt(ctx, data, 1<<20)) }
+	packets := startCapture(t, c)
+	expectMarkers := func(during string, want bool) {
+		t.Helper()
+		if found, size := packets.count(t, marker); found > 0 != want || size < len(data) {
+			t.Fatalf("%s: %d markers in %d bytes", during, found, size)
+		}
+	}
+
+	must(t, write())
+	expectMarkers("writes", false)
+	killNodes(t, c, follower)
+	must(t, write())
+	startNodes(t, c, follower)
+	settled(t, c)
+	_, err := c.Client().Scrub(ctx, "v", api.NewScrub{})
+	must(t, err)
+	expect(t, c, "the scrub", func(s api.Status) bool { return s.Volumes[0].Scrub != nil })
+	expectMarkers("a resync and a scrub", false)
+
+	since := settled(t, c).Index
+	for _, on := range []bool{false, true} {
+		var e api.Encryption
+		whileWriting(t, d, func() { e, err = c.Client().EncryptTraffic(ctx, on) })
+		n := e.Nodes[follower]
+		if err != nil || e.Switching || e.Traffic == api.TrafficOn != on || n.Encrypted == 1 != on ||
+			n.Encrypted+n.Plain != 1 {
+			t.Fatalf("after the switch to %v: %+v, %v", on, e, err)
+		}
+		packets.count(t, marker)
+		must(t, write())
+		expectMarkers("writes after a switch", !on)
+	}
+	epoch := settled(t, c).Epoch
+	newKeys(t, c, func() error { return d.WriteAt(ctx, data[:4096], 0) })
+	if settled(t, c).Epoch == epoch {
+		t.Error("the sessions that were made with the former keys go on")
+	}
+	expectNoResync(t, c, since)
+	refusesStrangers(t, c, follower, leader, spare)
+}
+
+// expectNoResync checks that no replica has left its set after an index of the catalog.
+func expectNoResync(t *testing.T, c *local.Cluster, since uint64) {
+	t.Helper()
+	events, err := c.Client().Events(t.Context(), since, 1000)
+	must(t, err)
+	for _, e := range events {
+		if event.Kind(e.Kind) == event.MembersRemoved {
+			t.Errorf("a replica has left its set: %s", e.Text)
+		}
+	}
+}
+
+// whileWriting calls change while a host writes. No write may fail, or wait for long.
+func whileWriting(t *testing.T, d *initiator.Disk, change func()) {
+	t.Helper()
+	ctx, stop := context.WithCancel(t.Context())
+	var host sync.WaitGroup
+	defer host.Wait()
+	defer stop()
+	host.Go(func() {
+		var slowest time.Duration
+		for pause(ctx, time.Millisecond) == nil {
+			begun := time.Now()
+			if err := d.WriteAt(t.Context(), pattern(4096, 1), 8192); err != nil {
+				t.Error(err)
+				return
+			}
+			slowest = max(slowest, time.Since(begun))
+		}
+		if t.Logf("the slowest write took %v", slowest); slowest > 5*time.Second {
+			t.Error("the host has waited too long")
+		}
+	})
+	change()
+}
+
+// refusesStrangers tries logins to the replicas of the node at: of the node other, and of the node spare, which it
+// removes from the cluster.
+func refusesStrangers(t *testing.T, c *local.Cluster, at, other, spare int) {
+	t.Helper()
+	node, own, removed := steal(t, c.Nodes[at]).Node, steal(t, c.Nodes[other]), steal(t, c.Nodes[spare])
+	plain, borrowed := own, own
+	plain.Cert = nil
+	borrowed.Cert, borrowed.Key = removed.Cert, removed.Key
+	for want, s := range map[iscsi.LoginStatus]stolen{iscsi.LoginAuthFailed: plain, iscsi.LoginForbidden: borrowed} {
+		err := s.login(t.Context(), c.Nodes[at], node)
+		if refused, is := errors.AsType[*initiator.RefusedError](err); !is || refused.Status != want {
+			t.Errorf("a login was not refused with %v: %v", want, err)
+		}
+	}
+	err := removed.login(t.Context(), c.Nodes[at], node)
+	if _, isLetIn := errors.AsType[*peer.EpochError](err); !isLetIn {
+		t.Fatalf("a node is refused for another reason than its old epoch: %v", err)
+	}
+	must(t, c.Client().RemoveNode(t.Context(), c.Nodes[spare].Name))
+	awaitRefusal(t, removed, c.Nodes[at], node)
+}

@@ -66,7 +66,7 @@ type Observer interface {
 	// refused.
 	Copied(addr string)
 	// Failed is called when this node cannot go on. err is ErrRemoved, ErrReplaced, ErrCopied, ErrPoolCopied,
-	// ErrDiskHangs or ErrAstray.
+	// ErrSplit, ErrDiskHangs or ErrAstray.
 	Failed(err error)
 }
 
@@ -86,6 +86,7 @@ type Cluster struct {
 	notify    chan bool
 	change    chan struct{} // signals that the state machine has a newer state; has room for one signal
 	refresh   chan struct{} // signals that About returns something new; has room for one signal
+	revote    chan struct{} // signals that watchVotes may have something to do; has room for one signal
 	started   chan struct{} // closed when raft is set
 	ctx       context.Context
 	cancel    context.CancelFunc
@@ -96,6 +97,10 @@ type Cluster struct {
 	web       atomic.Pointer[string]   // the fingerprint of the certificate that browsers get from this node
 	giving    atomic.Pointer[ids.Node] // the node that this leader transfers the leadership to, or last did
 
+	voting  sync.Mutex  // held while this leader decides whether a node votes, and changes Raft's configuration
+	split   atomic.Bool // both of two nodes have gone on alone, so this one has to end
+	marking sync.Once   // sets split
+
 	toldStrange atomic.Int64 // when the log last said that this machine's keys are old, in seconds since 1970
 	refusedOld  atomic.Int64 // when the log last said that another node's program is too old, in seconds since 1970
 
@@ -104,8 +109,9 @@ type Cluster struct {
 	judged   map[peer]judgement
 }
 
-// Open starts this node's part in the cluster. It returns ErrNoCluster, ErrInUse, ErrCorrupt, ErrCopied, or the error
-// of opening the port. handlers, by method, answer the calls of other nodes that this package does not answer itself.
+// Open starts this node's part in the cluster. It returns ErrNoCluster, ErrInUse, ErrCorrupt, ErrCopied, ErrSplit, or
+// the error of opening the port. handlers, by method, answer the calls of other nodes that this package does not answer
+// itself.
 func Open(ctx context.Context, cfg Config, handlers map[string]Handler) (_ *Cluster, err error) {
 	id, err := loadIdentity(cfg.Dir)
 	if err != nil {
@@ -113,7 +119,7 @@ func Open(ctx context.Context, cfg Config, handlers map[string]Handler) (_ *Clus
 	}
 	c := &Cluster{cfg: cfg, id: id, run: rand.Text(), log: cfg.Log, handlers: handlers,
 		notify: make(chan bool, 64), change: make(chan struct{}, 1), refresh: make(chan struct{}, 1),
-		started: make(chan struct{}), judged: map[peer]judgement{}}
+		revote: make(chan struct{}, 1), started: make(chan struct{}), judged: map[peer]judgement{}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.fsm = newFSM(func() {
 		select {
@@ -131,7 +137,7 @@ func Open(ctx context.Context, cfg Config, handlers map[string]Handler) (_ *Clus
 			c.Close()
 		}
 	}()
-	if err := c.wasRefused(); err != nil {
+	if err := errors.Join(c.wasRefused(), c.wasSplit()); err != nil {
 		return nil, err
 	}
 	if err := c.openCatalog(ctx); err != nil {
@@ -148,6 +154,7 @@ func Open(ctx context.Context, cfg Config, handlers map[string]Handler) (_ *Clus
 	c.work.Go(c.watchChanges)
 	c.work.Go(c.watchNodes)
 	c.work.Go(c.enter)
+	c.work.Go(c.watchVotes)
 	c.work.Go(c.watchKeys)
 	c.work.Go(c.watchDisk)
 	c.work.Go(func() {
@@ -229,6 +236,10 @@ func (c *Cluster) handler(method string) Handler {
 		return handle(c.handleKeys)
 	case "web-certificate":
 		return handle(c.handleWebCertificate)
+	case "return-vote":
+		return handle(c.handleReturnVote)
+	case "went-on":
+		return handle(c.handleWentOn)
 	case "membership":
 		return handle(c.handleMembership)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/twonodes"
 )
 
 // entering is what a node sends to the leader, repeatedly, until the catalog describes the node correctly.
@@ -32,7 +33,7 @@ type entrance struct {
 const caughtUp = 64
 
 // enter makes the cluster know this node: as a member, with its current addresses and pools, and as a voter as soon as
-// it has caught up.
+// it has caught up, unless it has handed its vote over (votes.go).
 func (c *Cluster) enter() {
 	pause := 100 * time.Millisecond
 	for {
@@ -50,7 +51,7 @@ func (c *Cluster) enter() {
 		me := c.me()
 		limit := 15 * time.Second
 		pause = 250 * time.Millisecond
-		if c.knows(me) && c.Voters()[me.ID] {
+		if c.knows(me) && c.hasItsPlace() {
 			pause = 2 * time.Second
 			if !c.Leader().IsZero() {
 				continue
@@ -188,6 +189,9 @@ func (c *Cluster) admitNode(ctx context.Context, _ ids.Node, e entering) (entran
 	if c.wasRemoved(n.ID) {
 		return entrance{}, c.removed(n.Name, n.Pools)
 	}
+	if twonodes.IsApart(c.State(), n.ID) {
+		return entrance{}, fmt.Errorf("%w: the cluster has gone on without %s, and has not told it so yet", ErrCall, n.Name)
+	}
 	if !c.knows(n) {
 		if err := c.admissible(ctx, e); err != nil {
 			return entrance{}, err
@@ -199,6 +203,8 @@ func (c *Cluster) admitNode(ctx context.Context, _ ids.Node, e entering) (entran
 	if err := c.dropRemoved(); err != nil {
 		return entrance{}, err
 	}
+	c.voting.Lock()
+	defer c.voting.Unlock()
 	f := c.raft.GetConfiguration()
 	if err := f.Error(); err != nil {
 		return entrance{}, fmt.Errorf("reading Raft's configuration: %w", err)
@@ -216,7 +222,8 @@ func (c *Cluster) admitNode(ctx context.Context, _ ids.Node, e entering) (entran
 		err = c.raft.AddNonvoter(id, addr, 0, 5*time.Second).Error()
 	case have.Suffrage == raft.Voter && have.Address == addr:
 		return entrance{Voter: true}, nil
-	case have.Suffrage == raft.Voter || e.Applied+caughtUp >= c.raft.AppliedIndex():
+	case have.Suffrage == raft.Voter,
+		e.Applied+caughtUp >= c.raft.AppliedIndex() && twonodes.MayVote(c.State(), c.Voters(), n.ID):
 		err = c.raft.AddVoter(id, addr, 0, 5*time.Second).Error()
 	case have.Address != addr:
 		err = c.raft.AddNonvoter(id, addr, 0, 5*time.Second).Error()

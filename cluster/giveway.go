@@ -20,9 +20,9 @@ var errGivesWay = errors.New("this node gives way to the others")
 // leader.
 func (c *Cluster) GiveWay(on bool) { c.transport.givesWay.Store(on) }
 
-// unlessGivingWay sends a request, or fails at once if this node gives way.
+// unlessGivingWay sends a request, or fails at once if this node gives way or its transport is paused.
 func (t *watchedTransport) unlessGivingWay(send func() error) error {
-	if t.givesWay.Load() {
+	if t.givesWay.Load() || t.paused.Load() {
 		return errGivesWay
 	}
 	return send()

@@ -31,6 +31,10 @@ type watchedTransport struct {
 	work  sync.WaitGroup
 
 	givesWay atomic.Bool // see giveway.go
+	// These are for apart (alone.go). listen passes nothing on until the channel is closed that it gets from pause, and
+	// no request is sent while paused is set.
+	pause  chan chan struct{}
+	paused atomic.Bool
 
 	memory
 }
@@ -41,7 +45,7 @@ func newTransport(l raft.StreamLayer, timeout time.Duration, log hclog.Logger,
 	p := newPaces()
 	w := &watchedTransport{NetworkTransport: raft.NewNetworkTransportWithLogger(pacedLayer{l, p}, pooled, timeout,
 		log), timeout: timeout, paces: p, hopes: hopes, rpcs: make(chan raft.RPC), over: make(chan struct{}),
-		memory: newMemory()}
+		pause: make(chan chan struct{}), memory: newMemory()}
 	w.work.Go(w.listen)
 	return w
 }
@@ -68,6 +72,8 @@ func (t *watchedTransport) listen() {
 		select {
 		case <-t.over:
 			return
+		case resume := <-t.pause:
+			<-resume
 		case r := <-in:
 			t.heard(r.Command)
 			if t.turnsDown(r) {

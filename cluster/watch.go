@@ -61,6 +61,9 @@ func (c *Cluster) watchLeadership() {
 			}
 			continue
 		}
+		if !c.reunite() {
+			continue
+		}
 		c.leads.Store(true)
 		c.cfg.Observer.Leads()
 	}
@@ -104,6 +107,7 @@ func rank(l Liveness) int { return map[Liveness]int{Alive: 2, Suspect: 1}[l] }
 
 // watchChanges tells the observer about new states.
 func (c *Cluster) watchChanges() {
+	resting := false // this node is in maintenance
 	for {
 		select {
 		case <-c.ctx.Done():
@@ -113,6 +117,11 @@ func (c *Cluster) watchChanges() {
 				c.cfg.Observer.Failed(c.removed(c.id.Name, c.cfg.About().Pools))
 			}
 			c.rememberPeers()
+			c.lookAtVotes()
+			was := resting
+			if resting = c.State().InMaintenance(c.Self()); was && !resting {
+				c.Refresh() // it asks for its vote at once
+			}
 			index := c.State().Index
 			c.cfg.Observer.Changed()
 			c.fsm.observed.set(index)

@@ -16,6 +16,8 @@ type Votes struct {
 	Apart ids.Node `json:",omitzero"`
 	// Since is the index of the last TakeVote or GoAlone. It stays when Sole ends.
 	Since uint64 `json:",omitempty"`
+	// Partings counts the commands GoAlone.
+	Partings uint64 `json:",omitempty"`
 }
 
 type (
@@ -49,6 +51,7 @@ func (b GoAlone) apply(s *State, _ Command) (Result, error) {
 		return Result{}, ErrNoNode
 	}
 	s.Votes.Apart = b.Without
+	s.Votes.Partings++
 	return Result{}, s.setSole(b.Node)
 }
 

@@ -49,7 +49,7 @@ func TestVotes(t *testing.T) {
 	m.fails(ErrInUse, GoAlone{Node: b.ID, Without: a.ID})
 	m.fails(ErrNoNode, GoAlone{Node: a.ID, Without: a.ID})
 	m.do(GoAlone{Node: a.ID, Without: b.ID})
-	want := Votes{Sole: a.ID, Apart: b.ID, Since: m.s.Index}
+	want := Votes{Sole: a.ID, Apart: b.ID, Since: m.s.Index, Partings: 1}
 	m.do(ReturnVote{Since: late})
 	m.do(Reunite{Since: late})
 	if m.s.Votes != want {
@@ -57,7 +57,7 @@ func TestVotes(t *testing.T) {
 	}
 	m.do(Reunite{Since: want.Since})
 	m.do(ReturnVote{Since: want.Since})
-	if m.s.Votes != (Votes{Since: want.Since}) {
+	if m.s.Votes != (Votes{Since: want.Since, Partings: 1}) {
 		t.Fatalf("%+v", m.s.Votes)
 	}
 	m.do(GoAlone{Node: a.ID, Without: b.ID})

@@ -1,0 +1,182 @@
+package twonodes
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Judge returns these errors, each with a text of its own.
+var (
+	// ErrNotTwo is returned when the cluster does not consist of a storage node and one other node.
+	ErrNotTwo = fault.New(fault.Conflict, "this is no storage node of a cluster of two",
+		"start the nodes that are missing; if they are gone for good, see \"Most catalogs are lost\" in the manual")
+	// ErrUnfinished is returned when older programs may have to read the log.
+	ErrUnfinished = fault.New(fault.Conflict, "the upgrade was not finished",
+		"start the other node; if it is gone for good, see \"Most catalogs are lost\" in the manual")
+	// ErrAnswers is returned when the other node is not dead.
+	ErrAnswers = fault.New(fault.Conflict, "the other node answers",
+		"pmsapp status tells whether a node leads; if none does, repair the network between the two, or switch the "+
+			"other node off")
+	// ErrBehind is returned when the other node may have committed commands that this one does not have.
+	ErrBehind = fault.New(fault.Conflict, "the other node may have gone on without this one",
+		"start that node; if it is gone for good, see \"Most catalogs are lost\" in the manual")
+	// ErrLacks is returned when this node lacks acknowledged writes of some volumes.
+	ErrLacks = fault.New(fault.Conflict, "this node lacks acknowledged writes",
+		"start the other node, or serve the other volumes and let these wait for it: --partly")
+)
+
+// Survivor is what a node knows when an admin wants it to go on alone.
+type Survivor struct {
+	Self ids.Node
+	// State is the catalog after all entries in the node's log, also those that it does not know to be committed.
+	State   *catalog.State
+	Servers Servers // the newest configuration in that log
+	// Told is the highest Votes.Partings with which a leader has told the node that the cluster went on without it.
+	Told uint64
+	// AnswersAt is an address at which the other node answers; empty: there is none.
+	AnswersAt string
+	// Replica describes the node's replica of a volume in a pool.
+	Replica func(v *catalog.Volume, pool ids.Pool) Replica
+	// Partly lets the node go on although it lacks writes of some volumes. These are not served.
+	Partly bool
+}
+
+// Replica is what a node finds on its own disk.
+type Replica struct {
+	// Sound is false if the replica is missing, damaged or foreign, or if its pool has failed or gone back in time.
+	Sound       bool
+	Incarnation ids.ID
+}
+
+// Plan says how a node goes on alone.
+type Plan struct {
+	Without catalog.Node // the other node
+	Already bool         // this node has the only vote, so nothing has to be done
+	Waiting []Lack       // the volumes that this node cannot serve, by name
+}
+
+// Lack names a volume of which a node may lack acknowledged writes.
+type Lack struct {
+	Volume string
+	Why    Reason
+}
+
+// Reason says why a node may lack writes.
+type Reason string
+
+// The reasons.
+const (
+	NoReplica Reason = "no-replica"
+	OutOfSync Reason = "out-of-sync"
+	Unsound   Reason = "unsound"
+	Restarted Reason = "restarted"
+)
+
+// String returns the volume's name and the reason, for people.
+func (l Lack) String() string {
+	return l.Volume + map[Reason]string{
+		NoReplica: " (it has no replica here)",
+		OutOfSync: " (its replica here is not in sync)",
+		Unsound:   " (its replica here is missing or damaged, or its disk went back in time)",
+		Restarted: " (it had writes in memory only, and this node has lost them since)",
+	}[l.Why]
+}
+
+// Other returns the other node of a cluster of two, or false if the catalog does not have self and one more node.
+func Other(st *catalog.State, self ids.Node) (catalog.Node, bool) {
+	if _, known := st.Nodes[self]; known && len(st.Nodes) == 2 {
+		for id, n := range st.Nodes {
+			if id != self {
+				return n, true
+			}
+		}
+	}
+	return catalog.Node{}, false
+}
+
+// Judge decides whether a node may go on alone.
+func Judge(s Survivor) (Plan, error) {
+	st := s.State
+	other, isTwo := Other(st, s.Self)
+	switch {
+	case !isTwo:
+		return Plan{}, fault.Because(ErrNotTwo, "only one of two nodes can go on alone, and this node knows of %d",
+			len(st.Nodes))
+	case st.Nodes[s.Self].Witness:
+		return Plan{}, fault.Because(ErrNotTwo, "a witness cannot go on alone, because it has no data")
+	}
+	p := Plan{Without: other, Already: s.Servers[s.Self] && s.Servers.voters() == 1, Waiting: s.lacks()}
+	switch {
+	case p.Already:
+		return p, nil
+	case s.AnswersAt != "":
+		return Plan{}, fault.Because(ErrAnswers, "%s is not dead: something answers at %s", other.Name, s.AnswersAt)
+	case st.Votes.Sole == other.ID, s.Told > st.Votes.Partings, !s.Servers[s.Self]:
+		return Plan{}, fault.Because(ErrBehind, "%s had the only vote when this node last heard of it, so it may "+
+			"have acknowledged writes that this node lacks", other.Name)
+	case s.Servers.Partner(s.Self) != other.ID:
+		return Plan{}, fault.Because(ErrNotTwo, "a node that was being removed still votes, so it may have gone on "+
+			"with %s", other.Name)
+	case st.MayWrite(catalog.MaintenanceSince) != nil:
+		return Plan{}, fault.Because(ErrUnfinished, "a node can go on alone only if the upgrade of the cluster was "+
+			"finished before")
+	case len(p.Waiting) > 0 && !s.Partly:
+		return Plan{}, fault.Because(ErrLacks, "only %s may have all acknowledged writes of %s", other.Name,
+			named(p.Waiting))
+	}
+	return p, nil
+}
+
+// lacks returns the volumes whose acknowledged writes the node may not have.
+func (s Survivor) lacks() (all []Lack) {
+	for _, v := range s.State.VolumesByName() {
+		// Nobody uses a hidden volume, and a foreign one waits for volume force on any node.
+		if why := s.lacksOf(&v); why != "" && v.Hidden == nil && !v.Foreign {
+			all = append(all, Lack{v.Name, why})
+		}
+	}
+	return all
+}
+
+func (s Survivor) lacksOf(v *catalog.Volume) Reason {
+	here := func(p catalog.Place) bool { return p.Node == s.Self }
+	i := slices.IndexFunc(v.InSync, here)
+	switch {
+	case !slices.ContainsFunc(v.Replicas, here):
+		return NoReplica
+	case i < 0:
+		return OutOfSync
+	case len(v.InSync) == 1: // the other node cannot have more
+		return ""
+	}
+	pool := v.InSync[i].Pool
+	r := s.Replica(v, pool)
+	switch {
+	case !r.Sound:
+		return Unsound
+	case slices.ContainsFunc(v.Volatile, func(x catalog.Volatile) bool {
+		return x.Pool == pool && x.Incarnation != r.Incarnation
+	}):
+		return Restarted
+	}
+	return ""
+}
+
+// maxNamed is how many volumes an error names.
+const maxNamed = 10
+
+func named(all []Lack) string {
+	var names []string
+	for _, l := range all[:min(len(all), maxNamed)] {
+		names = append(names, l.String())
+	}
+	if len(all) > maxNamed {
+		names = append(names, fmt.Sprintf("and %d more", len(all)-maxNamed))
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,54 @@
+package twonodes
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// TestJudge has the cases that TestModel does not reach.
+func TestJudge(t *testing.T) {
+	const a, b, c = side(0), side(1), side(2)
+	onlyThere := func(s *Survivor, change func(*catalog.Volume)) {
+		v := s.State.Volumes[volumeID()]
+		v.Replicas, v.InSync = v.Replicas[1:], v.InSync[1:]
+		change(&v)
+		s.State.Volumes[v.ID] = v
+	}
+	for name, x := range map[string]struct {
+		change  func(*Survivor)
+		err     error
+		says    string
+		waiting int
+	}{
+		"all is here": {change: func(*Survivor) {}},
+		"the other answers": {change: func(s *Survivor) { s.AnswersAt = "10.0.0.2:3260" },
+			err: ErrAnswers, says: "B is not dead: something answers at 10.0.0.2:3260"},
+		"three nodes": {change: func(s *Survivor) { s.State.Nodes[c.id()] = catalog.Node{} }, err: ErrNotTwo},
+		"one node":    {change: func(s *Survivor) { delete(s.State.Nodes, b.id()) }, err: ErrNotTwo},
+		"a witness": {change: func(s *Survivor) { s.State.Nodes[a.id()] = catalog.Node{Witness: true} },
+			err: ErrNotTwo, says: "witness"},
+		"a removed node still votes": {change: func(s *Survivor) { s.Servers[c.id()] = true }, err: ErrNotTwo},
+		"the upgrade is unfinished":  {change: func(s *Survivor) { s.State.Upgraded = 10 }, err: ErrUnfinished},
+		"--partly does not override the catalog": {err: ErrBehind,
+			change: func(s *Survivor) { s.Partly, s.State.Votes.Sole = true, b.id() }},
+		"the only replica is there": {change: func(s *Survivor) { onlyThere(s, func(*catalog.Volume) {}) },
+			err: ErrLacks, says: "vm1 (it has no replica here)"},
+		"that volume may wait": {waiting: 1,
+			change: func(s *Survivor) { onlyThere(s, func(*catalog.Volume) { s.Partly = true }) }},
+		"that volume is deleted": {
+			change: func(s *Survivor) { onlyThere(s, func(v *catalog.Volume) { v.Hidden = &catalog.Hidden{} }) }},
+	} {
+		s := Survivor{Self: a.id(), State: twoNodes(), Servers: configuration{Both: true}.servers(),
+			Replica: func(*catalog.Volume, ids.Pool) Replica { return Replica{true, listed()} }}
+		x.change(&s)
+		plan, err := Judge(s)
+		if !errors.Is(err, x.err) || err != nil && !strings.Contains(err.Error(), x.says) ||
+			len(plan.Waiting) != x.waiting {
+			t.Errorf("%s: got %+v and %v", name, plan, err)
+		}
+	}
+}

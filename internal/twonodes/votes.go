@@ -1,0 +1,60 @@
+package twonodes
+
+import (
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Servers has the nodes in a configuration of Raft. The value is true for those that vote.
+type Servers map[ids.Node]bool
+
+func (s Servers) voters() (n int) {
+	for _, votes := range s {
+		if votes {
+			n++
+		}
+	}
+	return n
+}
+
+// Partner returns the other voter, if there are two and self is one of them. Otherwise it returns zero.
+func (s Servers) Partner(self ids.Node) ids.Node {
+	for n, votes := range s {
+		if votes && n != self && s[self] && s.voters() == 2 {
+			return n
+		}
+	}
+	return ids.Node{}
+}
+
+// CanSpare tells whether the other voters are a majority without n.
+func (s Servers) CanSpare(n ids.Node) bool { return !s[n] || s.voters() > 2 }
+
+// VoteToTake returns the node whose vote the leader is to take, or zero. Among three voters none is taken: the two
+// that would remain need each other in either case.
+func VoteToTake(st *catalog.State, s Servers, leader ids.Node) ids.Node {
+	if other := s.Partner(leader); st.InMaintenance(other) {
+		return other
+	}
+	return ids.Node{}
+}
+
+// MustReturn tells whether the catalog says that self may have the only vote, although it has not, and is not about to
+// take one.
+func MustReturn(st *catalog.State, s Servers, self ids.Node, leads bool) bool {
+	return st.Votes.Sole == self && s.voters() > 1 && !(leads && !VoteToTake(st, s, self).IsZero())
+}
+
+// MayVote tells whether the leader may make a voter of n, when n has caught up.
+func MayVote(st *catalog.State, s Servers, n ids.Node) bool {
+	return !st.InMaintenance(n) || s.voters() > 1
+}
+
+// IsApart tells whether a leader must neither send its log to n, nor use the replicas of n.
+func IsApart(st *catalog.State, n ids.Node) bool { return !n.IsZero() && st.Votes.Apart == n }
+
+// IsSplit tells whether self has gone on alone, too, when a leader says that the cluster has gone on without it. st is
+// the state after all entries in the log of self.
+func IsSplit(st *catalog.State, self ids.Node) bool {
+	return !st.Votes.Apart.IsZero() && st.Votes.Apart != self
+}

@@ -146,6 +146,7 @@ func (b *Backend) Run(ctx context.Context) {
 	work.Go(func() { b.watchScrubs(ctx) })
 	work.Go(func() { b.watchFlattens(ctx) })
 	work.Go(func() { b.emptyTrash(ctx) })
+	work.Go(func() { b.replacer.Run(ctx) })
 	work.Go(func() { b.schedules.Run(ctx) })
 	work.Go(func() { b.watchVirtual(ctx) })
 	work.Go(func() { b.mover.Run(ctx) })

@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/calls"
 	"github.com/pmsapp/pmsapp/appliance/classes"
+	"github.com/pmsapp/pmsapp/appliance/replace"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -65,7 +66,7 @@ func (b *Backend) SetPoolClass(ctx context.Context, request, node string, c api.
 	if c.Pool == "" {
 		return api.Pool{}, api.Errorf(api.ErrInvalid.In("pool"), "pmsapp pool list shows them", "pool: name a pool")
 	}
-	pool, err := poolOf(m, c.Pool)
+	pool, err := replace.PoolOf(m, c.Pool)
 	if err != nil {
 		return api.Pool{}, err
 	}

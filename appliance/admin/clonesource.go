@@ -2,7 +2,6 @@ package admin
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health"
@@ -53,13 +52,4 @@ func describeKept(st *catalog.State, a *api.Trashed, t catalog.Trashed, all []co
 	if len(a.Readers) > 0 {
 		a.Waits = health.WhyWaits(t.Volume.ID, all)
 	}
-}
-
-// namesOf returns the names of volumes, in their order.
-func namesOf(all []catalog.Volume) (out []string) {
-	for _, v := range all {
-		out = append(out, v.Name)
-	}
-	slices.Sort(out)
-	return out
 }

@@ -26,7 +26,7 @@ func (b *Backend) RemoveNode(ctx context.Context, request, name string) error {
 	if !again {
 		var err error
 		if m, err = b.named(name); err != nil {
-			return err
+			return unlessReplaced(st, name, err)
 		}
 		id = ids.ID(m.ID)
 	}

@@ -54,6 +54,7 @@ func Questions(ready func(context.Context) (*Backend, error)) map[string]cluster
 		"let-in":     about(ready, (*Backend).letInHere),
 		"lun-space":  about(ready, (*Backend).tellSpaceHere),
 		"pool-class": about(ready, (*Backend).nameHere),
+		"new-pool":   about(ready, (*Backend).newPoolHere),
 		"pools": answer(ready, func(b *Backend, _ context.Context) ([]api.Pool, error) {
 			return b.ownPools(), nil
 		}),

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/replace"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -16,14 +17,23 @@ import (
 func (b *Backend) MayRemoveNode(ctx context.Context, name string) error {
 	m, err := b.named(name)
 	if err != nil {
-		return err
+		return unlessReplaced(b.Cluster.State(), name, err)
 	}
 	if err := b.mayRemove(ctx, m, false); err != nil {
 		return err
 	}
 	return b.whyNeeded(ctx, m, b.Controller.RemoveNode(m.ID, func() (decided bool, err error) {
-		return true, rehearse(b.Cluster.State(), catalog.RemoveNode{Node: m.ID})
+		return true, b.Cluster.State().Rehearse(time.Now(), catalog.RemoveNode{Node: m.ID})
 	}))
+}
+
+// unlessReplaced returns the error for a node that is not found, unless its replacement has removed it. Scripts remove
+// a node after they have replaced it.
+func unlessReplaced(st *catalog.State, name string, err error) error {
+	if replace.WasReplaced(st, name) {
+		return nil
+	}
+	return err
 }
 
 // mayRemove returns an error if a node must not be removed. again says that the removal has begun already.
@@ -58,15 +68,6 @@ func (b *Backend) whyNeeded(ctx context.Context, m catalog.Node, err error) erro
 	}
 	return api.Errorf(api.ErrConflict, neededHint(b.Cluster.State(), b.gather(ctx), m),
 		"%s is needed: %v", m.Name, err)
-}
-
-// rehearse returns the error with which the catalog would refuse a command. The state stays as it is.
-func rehearse(st *catalog.State, c catalog.Body) error {
-	entry, err := st.Encode(catalog.Command{Time: time.Now(), Body: c})
-	if err == nil {
-		_, _, err = catalog.Apply(st, st.Index+1, entry)
-	}
-	return err
 }
 
 // MayDeleteVolume implements api.Backend.

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/replace"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/say"
 	"github.com/pmsapp/pmsapp/replication/controller"
-	"github.com/pmsapp/pmsapp/replication/place"
 )
 
 // AddReplica implements api.Backend.
@@ -39,7 +39,7 @@ func (b *Backend) AddReplica(ctx context.Context, _, name string, w api.NewRepli
 			return api.Volume{}, err
 		}
 		req.Node = m.ID
-		if req.Pool, err = poolOf(m, w.Pool); err != nil {
+		if req.Pool, err = replace.PoolOf(m, w.Pool); err != nil {
 			return api.Volume{}, err
 		}
 	}
@@ -123,18 +123,6 @@ func (b *Backend) storageNode(name string) (catalog.Node, error) {
 	return m, err
 }
 
-// poolOf finds a pool of a node by its path or id. Without a name it returns the zero id.
-func poolOf(m catalog.Node, name string) (ids.Pool, error) {
-	if name == "" {
-		return ids.Pool{}, nil
-	}
-	i := slices.IndexFunc(m.Pools, func(p catalog.Pool) bool { return p.Path == name || p.ID.String() == name })
-	if i < 0 {
-		return ids.Pool{}, api.Errorf(api.ErrNotFound, "pmsapp pool list shows them", "%s has no pool %q", m.Name, name)
-	}
-	return m.Pools[i].ID, nil
-}
-
 // RemoveReplica implements api.Backend. A repeated call means the same volume and the same node as the first one. It
 // is also recorded that the replica was removed, because there may be a new one when the call is repeated.
 func (b *Backend) RemoveReplica(ctx context.Context, request, name, from string) error {
@@ -156,7 +144,7 @@ func (b *Backend) RemoveReplica(ctx context.Context, request, name, from string)
 		if err := hasReplica(st, v, m); err != nil {
 			return err
 		}
-		if err := (giveUp{node: m, broken: b.gather(ctx).BrokenPools()}).mayGo(v); err != nil {
+		if err := replace.MayGo(v, m, b.gather(ctx).BrokenPools()); err != nil {
 			return err
 		}
 		volume, node = ids.ID(v.ID), ids.ID(m.ID)
@@ -191,76 +179,19 @@ func hasReplica(st *catalog.State, v catalog.Volume, m catalog.Node) error {
 		"no such replica: %s has none of %s", m.Name, v.Name)
 }
 
-// Drain implements api.Backend.
-func (b *Backend) Drain(ctx context.Context, request, name string, w api.Drain) (api.Drained, error) {
-	find := b.storageNode
-	if w.Cancel {
-		find = b.named
-	}
-	m, err := find(name)
+// ForgoReplicas implements api.Backend.
+func (b *Backend) ForgoReplicas(ctx context.Context, request, name string) (api.Volume, error) {
+	v, err := b.volumeNamed(name)
 	if err != nil {
-		return api.Drained{}, err
+		return api.Volume{}, err
 	}
-	pool, err := poolOf(m, w.Pool)
-	if err != nil {
-		return api.Drained{}, err
-	}
-	again, err := b.applied(ctx, request)
-	if err != nil {
-		return api.Drained{}, err
-	}
-	out := api.Drained{Done: true}
-	if !w.Cancel && !again {
-		g := giveUp{node: m, pool: pool, space: b.Space(ctx), known: b.Controller.Status()}
-		if out.Waits, err = mayLeave(b.Cluster.State(), g); err != nil {
-			return api.Drained{}, err
+	if v.Missing() > 0 {
+		if err := b.propose(ctx, catalog.Command{Request: request, Body: catalog.SetWanted{Volume: v.ID,
+			Wanted: max(v.Staying(), 1)}}); err != nil {
+			return api.Volume{}, err
 		}
 	}
-	return out, b.propose(ctx, catalog.Command{Request: request, Body: catalog.SetDrain{Node: m.ID, Pool: pool,
-		On: !w.Cancel}})
-}
-
-// mayLeave returns an error if a replica on a node, or in one pool of it, has nowhere to go, now or later. Otherwise
-// it returns the nodes that are away, and have to come back before everything has moved.
-func mayLeave(st *catalog.State, g giveUp) (waits []string, err error) {
-	m, there := g.node, g.has
-	for _, v := range st.AllVolumes() {
-		if !slices.ContainsFunc(v.Replicas, there) || leavesAlready(v, m.ID) {
-			continue
-		}
-		takers := place.Foresee(v, g.known.Sites(st.NodesByName(), v), g.space)
-		switch {
-		case len(takers.Room) > 0:
-		case takers.None():
-			return nil, api.Errorf(api.ErrConflict,
-				fmt.Sprintf("add a node, or give up the replica: pmsapp volume replica remove %s --node %s; "+
-					"for a restart or a repair nothing has to move: pmsapp hand-over", inCommands(v), m.Name),
-				"%s cannot be emptied: every other node that might take its replica of %s has one, or is being drained",
-				m.Name, v.Name)
-		case len(takers.Waits) == 0:
-			return nil, api.Errorf(api.ErrConflict,
-				"add a pool there, or delete and purge what is not needed; pmsapp pool list shows the free space",
-				"%s cannot be emptied: no other node has %s free for its replica of %s", m.Name, gib(v.Size), v.Name)
-		default:
-			waits = withNames(waits, st, takers.Waits)
-		}
-	}
-	return waits, nil
-}
-
-// withNames adds the names of nodes to a list, unless it has them already.
-func withNames(list []string, st *catalog.State, nodes []ids.Node) []string {
-	for _, n := range nodes {
-		if name := nodeName(st, n); !slices.Contains(list, name) {
-			list = append(list, name)
-		}
-	}
-	return list
-}
-
-// leavesAlready tells whether a volume's replica on a node is already leaving.
-func leavesAlready(v catalog.Volume, n ids.Node) bool {
-	return slices.ContainsFunc(v.Leaving, func(l catalog.Leave) bool { return l.Node == n })
+	return b.show(v.ID)
 }
 
 // held returns how many replicas are on a node, and how many of them have to move away because the node or their pool

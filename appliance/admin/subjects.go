@@ -9,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/beside"
 	"github.com/pmsapp/pmsapp/appliance/encryption"
+	"github.com/pmsapp/pmsapp/appliance/replace"
 	"github.com/pmsapp/pmsapp/appliance/requests"
 	"github.com/pmsapp/pmsapp/appliance/schedules"
 	"github.com/pmsapp/pmsapp/appliance/targets"
@@ -23,11 +24,13 @@ type subjects struct {
 	api.SchedulesBackend
 	api.UserBackend
 	api.BesideBackend
+	replace.Backend
 	api.EncryptionBackend
 
 	requests   requests.Proposer
 	schedules  *schedules.Manager
 	accounts   *accounts.Manager
+	replacer   *replace.Manager
 	mover      *beside.Mover
 	encryption *encryption.Switch
 }
@@ -43,6 +46,9 @@ func newSubjects(b *Backend) (s subjects) {
 		EventLog: b.EventLog, Log: b.Log, Await: b.Views.Within})
 	s.mover = beside.NewMover(beside.Config{Name: b.Name, Node: besideNode{b}, Cluster: b.Cluster,
 		Requests: s.requests, EventLog: b.EventLog, Log: b.Log})
+	s.replacer = replace.New(replace.Config{Node: replaceNode{b}, Cluster: b.Cluster, Controller: b.Controller,
+		Requests: s.requests, EventLog: b.EventLog, Log: b.Log})
+	s.Backend = s.replacer
 	s.SchedulesBackend, s.UserBackend, s.BesideBackend = s.schedules, s.accounts, s.mover
 	s.encryption = encryption.New(encryption.Config{Cluster: b.Cluster, Requests: s.requests, Log: b.Log,
 		Sessions: b.Target.Sessions, TakeOver: b.Controller.TakeOverAnew})

@@ -8,5 +8,4 @@ func names(all []string) string                    { return say.Names(all) }
 func listed(all []string, last string) string      { return say.Listed(all, last) }
 func plural(all []string, one, many string) string { return say.Plural(all, one, many) }
 func capital(s string) string                      { return say.Capital(s) }
-func gib(n int64) string                           { return say.GiB(n) }
 func inMiB(n int64) string                         { return say.FewBytes(n) }

@@ -22,7 +22,7 @@ var mayBeEmpty = map[string]string{
 		NewSchedule.volumes NewShareRule.client NewShareRule.clients NewSnapshot.volumes NewUser.name NewUser.role
 		NewUser.prefix NewUser.password NewVolume.name PlaceHost.beside RemovePool.pool Rename.name ReplaceNode.by
 		SetPaths.paths SetSchedule.volumes SetServer.server SetSnapshot.name UnlockShare.clients ?command ?node
-		?volume ?until PoolClass.pool PoolClass.class VolumeClass.class`,
+		ReplacePool.pool ?volume ?until PoolClass.pool PoolClass.class VolumeClass.class`,
 	"its type tells an empty list from none, and the back end refuses it": `
 		NewLUN.initiators NewLUN.add_initiators NewLUN.addresses NewExport.initiators NewExport.addresses
 		NewHost.addresses NewSnapshotLUN.addresses SetAddresses.addresses`,
@@ -31,6 +31,7 @@ var mayBeEmpty = map[string]string{
 		NewPool.node NewReceiver.least NewReceiver.from NewReceiver.ca NewReplica.node NewReplica.pool NewSchedule.at
 		NewSchedule.zone SetSchedule.at SetSchedule.zone NewShareRule.squash NewSnapshot.name NewVolume.nodes
 		NewVolume.preferred_node NewVolume.durability Restore.as Transfer.to NewAccess.hosts SetAccess.hosts ?after
+		ReplacePool.by
 		?from ?offset ?length ?limit ?replicas ?kind ?profile ?seconds ?schedule ?every_seconds ?at ?zone`,
 	"it stands for none, for no, or for no change": `
 		Force.replica Force.confirm Withdraw.confirm NewClone.hosts NewVolume.hosts NewReplica.instead

@@ -14,10 +14,22 @@ type RemovePool struct {
 type ReplaceNode struct {
 	By  string `json:"by"`            // the node that gets the replicas
 	Yes bool   `json:"yes,omitempty"` // as in RemovePool
+	// Remove also removes the old node from the cluster, when it holds nothing any more.
+	Remove bool `json:"remove,omitempty"`
 }
 
-// Emptying says how far the removal of a pool, or the replacement of a node, has come. The client repeats the call
-// until Done is true.
+// ReplacePool is the body of POST /v1/nodes/NAME/replace-pool.
+type ReplacePool struct {
+	Pool string `json:"pool"` // path or id of the old pool
+	// By is the new pool on the same node: a pool that it has, an empty directory or a blank device. If it is absent,
+	// the replicas go to the pools that the cluster has.
+	By string `json:"by,omitempty" required:"false"`
+	// Yes purges the volumes in the trash whose last copy is in the old pool and cannot be saved.
+	Yes bool `json:"yes,omitempty"`
+}
+
+// Emptying says how far the removal of a pool, or the replacement of a pool or a node, has come. The client repeats
+// the call until Done is true.
 type Emptying struct {
 	Done bool `json:"done"` // no data of any volume is left there, and a pool is removed from the cluster
 	Left int  `json:"left"` // how many replicas are still there, deleted ones included whose data is not removed yet
@@ -37,6 +49,21 @@ type Emptying struct {
 	// Configured says that the node's configuration file still names the pool. The node does not use the pool any more
 	// all the same.
 	Configured bool `json:"configured,omitempty"`
+	// Purged lists the volumes in the trash that this call has purged, because their last copy could not be saved.
+	Purged []string `json:"purged,omitempty"`
+
+	// The other fields are about replacements. Copying is how many new replicas are not in sync yet, or lack snapshots,
+	// and BytesLeft about how much they have yet to get.
+	Copying   int   `json:"copying,omitempty"`
+	BytesLeft int64 `json:"bytes_left,omitempty"`
+	// Obstacles says what keeps the replacement from going on now, in at most 8 sentences for people.
+	Obstacles []string `json:"obstacles,omitempty"`
+	Removed   bool     `json:"removed,omitempty"` // the old pool or node is not in the cluster any more
+}
+
+// ReplacingBackend replaces pools.
+type ReplacingBackend interface {
+	ReplacePool(ctx context.Context, request, node string, p ReplacePool) (Emptying, error)
 }
 
 // EmptyingBackend removes pools, replaces nodes, and lowers the number of replicas that volumes are to have.
@@ -50,6 +77,8 @@ type EmptyingBackend interface {
 
 var removePool = postTo(row{"POST /v1/nodes/{name}/remove-pool", leader, admin, "-",
 	"moves all replicas out of a pool, and gives it up"}, Backend.RemovePool)
+var replacePool = postTo(row{"POST /v1/nodes/{name}/replace-pool", leader, admin, "-",
+	"replaces a pool by another one, and makes its copies there"}, Backend.ReplacePool)
 var replaceNode = postTo(row{"POST /v1/nodes/{name}/replace", leader, admin, "-",
 	"moves all replicas of a node to another"}, Backend.ReplaceNode)
 var forgoReplicas = describe(row{"DELETE /v1/volumes/{name}/missing", leader, operator, "-",
@@ -61,6 +90,11 @@ var forgoReplicas = describe(row{"DELETE /v1/volumes/{name}/missing", leader, op
 // RemovePool takes the next step to remove a pool from a node, and says how far the removal is.
 func (c *Client) RemovePool(ctx context.Context, node string, p RemovePool) (Emptying, error) {
 	return removePool.send(ctx, c, p, node)
+}
+
+// ReplacePool takes the next step to replace a pool of a node, and says how far that is.
+func (c *Client) ReplacePool(ctx context.Context, node string, p ReplacePool) (Emptying, error) {
+	return replacePool.send(ctx, c, p, node)
 }
 
 // ReplaceNode takes the next step to move all replicas of a node to another one, and says how far that is.

@@ -153,6 +153,9 @@ func (f *fake) Drain(context.Context, string, string, Drain) (Drained, error) {
 func (f *fake) RemovePool(context.Context, string, string, RemovePool) (Emptying, error) {
 	return Emptying{Done: true}, nil
 }
+func (f *fake) ReplacePool(context.Context, string, string, ReplacePool) (Emptying, error) {
+	return Emptying{Copying: 1}, nil
+}
 func (f *fake) ReplaceNode(context.Context, string, string, ReplaceNode) (Emptying, error) {
 	return Emptying{Left: 1}, nil
 }

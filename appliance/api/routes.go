@@ -16,7 +16,7 @@ func (s *Server) table() []call {
 		s.fileCalls(),
 		on(b, getVolumes, getVolume, createVolume, deleteVolume, resizeVolume, setDurability, scrub, resync,
 			renameVolume, getRenameEffects, setLabels, setServer),
-		on(b, addReplica, removeReplica, drain, removePool, replaceNode, forgoReplicas),
+		on(b, addReplica, removeReplica, drain, removePool, replacePool, replaceNode, forgoReplicas),
 		on(b, mayRemoveNode, mayDeleteVolume, mayPurgeVolume, whatIf),
 		on(b, getTrash, restoreVolume, purgeVolume, forceVolume, withdrawVolume, adoptVolume),
 		on(b, getSpace, setSpace, keepVolume, setVolumeClass, setPoolClass, setToken),

@@ -92,6 +92,7 @@ type Backend interface {
 	MeetBackend
 	LingerBackend
 	EmptyingBackend
+	ReplacingBackend
 	RemovalBackend
 	IOBackend
 	AdminBackend

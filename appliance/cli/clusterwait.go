@@ -144,6 +144,10 @@ func lacking(s api.Status) string {
 			if r.State != api.ReplicaInSync {
 				return fmt.Sprintf("the replica of %s on %s: %s", v.Name, r.Node, r.State)
 			}
+			if r.Missed > 0 {
+				return fmt.Sprintf("the replica of %s on %s has yet to get %d of its snapshots", v.Name, r.Node,
+					r.Missed)
+			}
 		}
 		if !v.Served {
 			return fmt.Sprintf("%s is not served", v.Name)

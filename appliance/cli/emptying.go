@@ -33,13 +33,17 @@ func (w emptied) goesOn() string {
 // alone.
 func (e *env) empty(c *api.Client, what emptied, once bool, call func() (api.Emptying, error)) (api.Emptying, error) {
 	left, told, begun := -1, "", false
-	var fewer, again []string // of all calls
+	var fewer, again, purged []string // of all calls
 	for {
 		out, err := call()
 		fewer, again = union(fewer, out.Fewer), union(again, out.OtherPool)
-		out.Fewer, out.OtherPool = fewer, again
+		purged = union(purged, out.Purged)
+		out.Fewer, out.OtherPool, out.Purged = fewer, again, purged
 		if err != nil && begun && e.ctx.Err() != nil {
 			return out, fmt.Errorf("interrupted: %s", what.goesOn())
+		}
+		if err != nil && begun {
+			fmt.Fprintf(e.Err, "The command has begun, and cannot go on: %s.\n", what.goesOn())
 		}
 		if err != nil || out.Done {
 			return out, err
@@ -103,6 +107,9 @@ func (what emptied) waitsFor(out api.Emptying) string {
 	if len(out.Unreadable) > 0 {
 		text = append(text, lastThere(out.Unreadable, what.node))
 	}
+	for _, why := range out.Obstacles {
+		text = append(text, "It waits: "+why+".")
+	}
 	return strings.Join(text, "\n")
 }
 
@@ -136,6 +143,9 @@ func (e *env) ended(out api.Ended, format string, a ...any) error {
 func tellEmptying(w io.Writer, what string, out api.Emptying) {
 	if out.Left > 0 {
 		fmt.Fprintf(w, "%s: %s.\n", what, replicasLeft(out.Left))
+	}
+	if len(out.Purged) > 0 {
+		fmt.Fprintf(w, "The last copy of %s, in the trash, could not be saved, and was purged.\n", and(out.Purged))
 	}
 	if len(out.Stays) > 0 {
 		fmt.Fprintf(w, "No other node has room for the replicas of %s. They stay where they are, so that no copy is "+

@@ -11,7 +11,7 @@ import (
 type nodeCmds struct {
 	List    nodeListCmd    `cmd:"" help:"List the nodes."`
 	Drain   nodeDrainCmd   `cmd:"" help:"Move all replicas of a node elsewhere."`
-	Replace nodeReplaceCmd `cmd:"" help:"Move all replicas of a node to another one."`
+	Replace nodeReplaceCmd `cmd:"" help:"Replace a node by another one, whether it runs or is dead."`
 	Remove  nodeRemoveCmd  `cmd:"" help:"Take a node out of the cluster, for good."`
 	Token   nodeTokenCmd   `cmd:"" help:"Make a token with which one machine can join."`
 	Linger  nodeLingerCmd  `cmd:"" help:"Before this machine shuts down: wait until no Proxmox guest needs its node."`

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
 
@@ -10,31 +11,39 @@ import (
 type nodeReplaceCmd struct {
 	Old    string `arg:"" help:"The node that is to go; it may be dead."`
 	New    string `arg:"" help:"The node that gets its replicas."`
-	NoWait bool   `help:"Begin, and do not wait until all replicas have moved."`
-	Yes    bool   `help:"Delete replicas for which no other node has room: their volumes have a copy less."`
+	Keep   bool   `help:"Only move the replicas: the old node stays in the cluster, drained."`
+	NoWait bool   `help:"Begin, and do not wait until all replicas have moved. The same command ends it later."`
+	Yes    bool   `help:"Delete replicas for which no other node has room: their volumes have a copy less. Purge volumes in the trash whose last copy cannot be saved."`
 }
 
 func (cmd nodeReplaceCmd) Run(e *env) error {
+	w := api.ReplaceNode{By: cmd.New, Yes: cmd.Yes, Remove: !cmd.Keep}
 	return e.call(func(c *api.Client) error {
-		out, err := e.empty(c, emptied{node: cmd.Old}, cmd.NoWait, func() (api.Emptying, error) {
-			return c.ReplaceNode(e.ctx, cmd.Old, api.ReplaceNode{By: cmd.New, Yes: cmd.Yes})
+		out, err := e.replace(c, emptied{node: cmd.Old}, cmd.NoWait, func() (api.Emptying, error) {
+			out, err := c.ReplaceNode(e.ctx, cmd.Old, w)
+			if told := (*api.Error)(nil); errors.As(err, &told) && told.Reason == string(api.ReasonUnknownField) {
+				return c.ReplaceNode(e.ctx, cmd.Old, api.ReplaceNode{By: w.By, Yes: w.Yes}) // the leader is older
+			}
+			return out, err
 		})
 		if err != nil {
 			return err
 		}
 		return e.show(out, func(w io.Writer) {
 			tellEmptying(w, cmd.Old, out)
-			if out.Done {
+			switch {
+			case out.Removed:
+				fmt.Fprintf(w, "%s is replaced by %s, and is no longer a node of the cluster. If it runs, stop it "+
+					"now. Before its disks leave the house: pmsapp cluster rekey.\n", cmd.Old, cmd.New)
+			case out.Done:
 				fmt.Fprintf(w, "%s holds nothing any more. Remove it, and stop it afterwards: pmsapp node "+
 					"remove %s.\n", cmd.Old, cmd.Old)
-				return
-			}
-			if len(out.Stays) > 0 {
+			case len(out.Stays) > 0:
 				fmt.Fprintf(w, "To do without %s all the same: pmsapp node remove %s. It says what to do first.\n",
 					cmd.Old, cmd.Old)
-				return
+			default:
+				fmt.Fprintf(w, "The same command tells how far it is, and ends the replacement.\n")
 			}
-			fmt.Fprintf(w, "The same command tells how far it is.\n")
 		})
 	})
 }

@@ -14,6 +14,7 @@ type poolCmds struct {
 	Set      poolSetCmd      `cmd:"" help:"Change the class of a pool."`
 	Format   poolFormatCmd   `cmd:"" help:"Prepare a block device of this machine for a pool."`
 	Evacuate poolEvacuateCmd `cmd:"" help:"Move all replicas in a pool to other nodes."`
+	Replace  poolReplaceCmd  `cmd:"" help:"Replace a pool by a new disk, whether the old one works or is dead."`
 	Remove   poolRemoveCmd   `cmd:"" help:"Empty a pool, and have its node do without it."`
 }
 

@@ -37,10 +37,10 @@ const program = "pmsapp "
 // forAdmins returns how the commands begin that need the role admin.
 func forAdmins() []string {
 	return []string{"admin", "catalog", "cluster meet", "cluster rekey", "cluster shutdown", "cluster space --",
-		"cluster upgrade finish", "drill", "join", "node drain", "node remove", "node replace", "node token",
-		"notify add", "notify remove", "pool add", "pool evacuate", "pool format", "pool remove", "token", "tune set",
-		"user add", "user list", "user remove", "user rules --", "volume adopt", "volume force", "volume withdraw",
-		"encryption traffic"}
+		"cluster upgrade finish", "drill", "encryption traffic", "join", "node drain", "node remove", "node replace",
+		"node token", "notify add", "notify remove", "pool add", "pool evacuate", "pool format", "pool remove",
+		"pool replace", "token", "tune set", "user add", "user list", "user remove", "user rules --", "volume adopt",
+		"volume force", "volume withdraw"}
 }
 
 // Fit returns a hint without the options that its reader cannot give. Before the first command that the reader cannot

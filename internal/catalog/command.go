@@ -93,6 +93,7 @@ var kinds = sync.OnceValue(func() map[Kind]commandType {
 		sourceCommands(),
 		spaceCommands(),
 		trafficCommands(),
+		togetherCommands(),
 		trashCommands(),
 		tunableCommands(),
 		upgradeCommands(),

@@ -1,4 +1,4 @@
-package admin
+package replace
 
 import (
 	"errors"
@@ -12,6 +12,9 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
+
+// always is a giveUp.mayRetire that has nothing against any replica.
+func always(ids.Volume) error { return nil }
 
 // TestPlanEmptying: a replica moves if another node has room for it. Otherwise it stays, or goes if an admin allows
 // that or its pool does not work. Nothing is done if a volume would lose its last good replica.
@@ -112,14 +115,14 @@ func TestPlanEmptying(t *testing.T) {
 		if c.by != 0 {
 			by = node(c.by)
 		}
-		g := giveUp{node: st.Nodes[node(1)], pool: pool(1), by: by, space: c.space,
+		g := giveUp{site: site{st.Nodes[node(1)], pool(1)}, mayRetire: always, by: by, space: c.space,
 			broken: map[ids.Pool]bool{pool(c.broken): true}, off: c.off, now: c.yes, makes: true}
 		plan, err := planEmptying(st, g)
 		if (err == nil) != (c.says == "") || err != nil && (!errors.Is(err, api.ErrConflict) ||
 			!strings.Contains(err.Error(), c.says)) {
 			t.Errorf("%s: %v", c.what, err)
 		}
-		if err == nil && (plan.left != c.left || (len(plan.drops) == 1) != c.drops ||
+		if err == nil && (plan.left+plan.dying != c.left || (len(plan.drops) == 1) != c.drops ||
 			(len(plan.stays) == 1) != c.stays || (len(plan.fewer) == 1) != c.fewer ||
 			!slices.Equal(plan.waits, c.waits)) {
 			t.Errorf("%s: %+v", c.what, plan)
@@ -149,8 +152,8 @@ func TestLastReplicaHint(t *testing.T) {
 	} {
 		v := catalog.Volume{ID: ids.Volume{1}, Name: "v", Size: 1 << 30, Replicas: c.replicas, InSync: c.replicas[:1]}
 		st.Volumes[v.ID] = v
-		_, err := planEmptying(st, giveUp{node: st.Nodes[ids.Node{1}], broken: map[ids.Pool]bool{{2}: c.off},
-			space: []controller.Space{{Node: ids.Node{2}, Pool: ids.Pool{2}}}})
+		_, err := planEmptying(st, giveUp{site: site{node: st.Nodes[ids.Node{1}]},
+			broken: map[ids.Pool]bool{{2}: c.off}, space: []controller.Space{{Node: ids.Node{2}, Pool: ids.Pool{2}}}})
 		var refused *api.Error
 		if !errors.As(err, &refused) || !strings.HasPrefix(refused.Hint, c.hint) ||
 			len(c.replicas) > 1 && strings.Contains(refused.Hint, "delete") {
@@ -160,25 +163,22 @@ func TestLastReplicaHint(t *testing.T) {
 }
 
 // TestDeletes: a node deletes what is left in a pool that works, and the removal waits for that. It does not wait for
-// a pool whose disk has failed. If the node is dead, the admin gets an error.
+// a pool whose disk has failed.
 func TestDeletes(t *testing.T) {
-	m, pool := catalog.Node{Name: "b"}, ids.Pool{1}
+	pool := ids.Pool{1}
 	said := func(state string) []api.Pool { return []api.Pool{{ID: pool.String(), State: state}} }
 	for _, c := range []struct {
 		what          string
 		said          []api.Pool
-		answers, dead bool
-		will, refused bool
+		answers, will bool
 	}{
 		{what: "it works", said: said("ok"), answers: true, will: true},
 		{what: "its disk fails", said: said("the disk fails"), answers: true},
 		{what: "it is not there", answers: true},
 		{what: "its node is slow", will: true},
-		{what: "its node is dead", dead: true, refused: true},
 	} {
-		will, err := deletes(m, pool, c.said, c.answers, c.dead)
-		if will != c.will || errors.Is(err, api.ErrConflict) != c.refused {
-			t.Errorf("%s: %v, %v", c.what, will, err)
+		if will := deletes(pool, c.said, c.answers); will != c.will {
+			t.Errorf("%s: %v", c.what, will)
 		}
 	}
 }
@@ -192,7 +192,7 @@ func TestWaitsForDisk(t *testing.T) {
 	now := health.Facts{Nodes: []health.Node{{ID: a, Name: "a", State: health.Alive, Votes: true, Pools: []health.Pool{
 		{ID: pool, State: health.PoolFailed}, {ID: other, State: health.PoolFailed}}}},
 		Volumes: []health.Volume{{Name: "v", Replicas: replica(pool)}, {Name: "w", Replicas: replica(other)}}}
-	out := emptying{left: 1}.said(now, giveUp{node: catalog.Node{ID: a}, pool: pool})
+	out := emptying{left: 1}.said(now, giveUp{site: site{catalog.Node{ID: a}, pool}})
 	if !slices.Equal(out.Unreadable, []string{"v"}) {
 		t.Errorf("%+v", out)
 	}
@@ -210,16 +210,75 @@ func TestNoMoveToAnotherCopy(t *testing.T) {
 	v := catalog.Volume{ID: ids.Volume{1}, Lineage: ids.Lineage{1}, Name: "v", Size: 1, Replicas: both, InSync: both}
 	st.Volumes[v.ID] = v
 	c := st.Nodes[ids.Node{3}]
-	g := giveUp{node: st.Nodes[ids.Node{1}], space: []controller.Space{{Node: c.ID, Pool: ids.Pool{3}, Free: 9}}}
+	g := giveUp{site: site{node: st.Nodes[ids.Node{1}]},
+		space: []controller.Space{{Node: c.ID, Pool: ids.Pool{3}, Free: 9}}}
 	for _, has := range []bool{false, true} {
 		if has {
 			g.known.Leftovers = []controller.LeftoverStatus{{Node: c.ID, Volume: v.ID, Whole: true}}
 		}
 		plan, _ := planEmptying(st, g)
 		_, drain := mayLeave(st, g)
-		_, _, replace := planReplacing(st, g, c)
+		replace := g.mayTake(site{node: c}, []catalog.Volume{v}, "")
 		if (len(plan.stays) > 0) != has || (drain != nil) != has || (replace != nil) != has {
 			t.Errorf("c has another copy: %t; %+v, %v, %v", has, plan, drain, replace)
+		}
+	}
+}
+
+// TestMayLeave: a node is not drained if one of its replicas could never leave it, and the error says why.
+func TestMayLeave(t *testing.T) {
+	node := func(n byte) ids.Node { return ids.Node{15: n} }
+	pool := func(n byte) ids.Pool { return ids.Pool{15: n} }
+	at := func(n byte) catalog.Place { return catalog.Place{Node: node(n), Pool: pool(n)} }
+	make4 := func() *catalog.State {
+		st := catalog.Empty()
+		for i, name := range []string{"", "a", "b", "c", "w"} {
+			if i > 0 {
+				x := catalog.Node{ID: node(byte(i)), Name: name, Witness: name == "w"}
+				if !x.Witness {
+					x.Pools = []catalog.Pool{{ID: pool(byte(i)), Path: "/p"}}
+				}
+				st.Nodes[x.ID] = x
+			}
+		}
+		id := ids.Volume{15: 1}
+		st.Volumes[id] = catalog.Volume{ID: id, Name: "v", Size: 1 << 30, Replicas: []catalog.Place{at(1), at(2)}}
+		return st
+	}
+	free := func(n byte, bytes int64) controller.Space {
+		return controller.Space{Node: node(n), Pool: pool(n), Free: bytes}
+	}
+	for _, c := range []struct {
+		what   string
+		change func(*catalog.State)
+		drain  byte
+		space  []controller.Space
+		waits  []string
+		says   string // part of the error; empty: there is none
+	}{
+		{"there is room", nil, 1, []controller.Space{free(2, 1), free(3, 1<<30)}, nil, ""},
+		{"it has nothing", nil, 3, nil, nil, ""},
+		{"no room", nil, 1, []controller.Space{free(2, 1<<40), free(3, 1<<29)}, nil,
+			"no other node has 1.0 GiB free for its replica of v"},
+		{"the one that might take it is away", nil, 1, []controller.Space{free(2, 1<<40)}, []string{"c"}, ""},
+		{"all have a replica", func(st *catalog.State) {
+			delete(st.Nodes, node(3))
+		}, 1, []controller.Space{free(2, 1<<40)},
+			nil, "has one, or is being drained"},
+		{"the other is drained", func(st *catalog.State) {
+			x := st.Nodes[node(3)]
+			x.Draining = true
+			st.Nodes[x.ID] = x
+		}, 1, []controller.Space{free(2, 1<<40), free(3, 1<<40)}, nil, "has one, or is being drained"},
+	} {
+		st := make4()
+		if c.change != nil {
+			c.change(st)
+		}
+		waits, err := mayLeave(st, giveUp{site: site{node: st.Nodes[node(c.drain)]}, space: c.space})
+		if (err == nil) != (c.says == "") || err != nil && (!errors.Is(err, api.ErrConflict) ||
+			!strings.Contains(err.Error(), c.says)) || !slices.Equal(waits, c.waits) {
+			t.Errorf("%s: %v, %v", c.what, waits, err)
 		}
 	}
 }

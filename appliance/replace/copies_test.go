@@ -1,18 +1,16 @@
-package admin
+package replace
 
 import (
-	"errors"
 	"fmt"
 	"testing"
 
-	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
-// TestPlanReplacing: the replicas that a node takes over are spread over its pools, and fill none of them.
-func TestPlanReplacing(t *testing.T) {
+// TestPlanCopies: the replicas that a node takes over are spread over its pools, and fill none of them.
+func TestPlanCopies(t *testing.T) {
 	old := catalog.Node{ID: ids.Node{1}, Name: "old", Pools: []catalog.Pool{{ID: ids.Pool{1}}}}
 	by := catalog.Node{ID: ids.Node{2}, Name: "new", Pools: []catalog.Pool{{ID: ids.Pool{21}}, {ID: ids.Pool{22}},
 		{ID: ids.Pool{23}, Draining: true}}}
@@ -25,7 +23,7 @@ func TestPlanReplacing(t *testing.T) {
 		{free: [2]int64{100, 5}, want: "4 0 later 0"},
 		{free: [2]int64{15, 10}, want: "1 1 later 2"},
 		{free: [2]int64{15, 9}, copied: 1, want: "0 0 later 3"},
-		{free: [2]int64{9, 9}, want: "refused"},
+		{free: [2]int64{9, 9}, want: "no room"},
 	} {
 		st := catalog.Empty()
 		for i := range 4 {
@@ -42,17 +40,18 @@ func TestPlanReplacing(t *testing.T) {
 		space := []controller.Space{{Node: by.ID, Pool: ids.Pool{21}, Free: c.free[0]},
 			{Node: by.ID, Pool: ids.Pool{22}, Free: c.free[1]}, {Node: by.ID, Pool: ids.Pool{23}, Free: 1000},
 			{Node: old.ID, Pool: ids.Pool{1}, Free: 1000}}
-		now, later, err := planReplacing(st, giveUp{node: old, space: space}, by)
+		wanted := those(st, func(v catalog.Volume) bool { return len(v.Leaving) == 0 })
+		plan := planCopies(st, giveUp{site: site{node: old}, space: space}, site{node: by}, wanted)
 		in := map[ids.Pool]int{}
-		for _, x := range now {
+		for _, x := range plan.now {
 			in[x.pool]++
 		}
-		got := fmt.Sprintf("%d %d later %d", in[ids.Pool{21}], in[ids.Pool{22}], later)
-		if errors.Is(err, api.ErrConflict) {
-			got = "refused"
+		got := fmt.Sprintf("%d %d later %d", in[ids.Pool{21}], in[ids.Pool{22}], plan.later)
+		if len(plan.noRoom) > 0 {
+			got = "no room"
 		}
 		if got != c.want || in[ids.Pool{23}] > 0 {
-			t.Errorf("%v free, %d being copied: %s, %v; want %s", c.free, c.copied, got, err, c.want)
+			t.Errorf("%v free, %d being copied: %s; want %s", c.free, c.copied, got, c.want)
 		}
 	}
 }

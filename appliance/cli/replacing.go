@@ -1,0 +1,119 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+)
+
+// replacePatience is how long a replacement may stand still, because of an obstacle or without a leader, before its
+// command ends. A machine restarts within that time.
+const replacePatience = 3 * time.Minute
+
+// progressEvery is the least time between two lines that differ only in the number of bytes.
+const progressEvery = 10 * time.Second
+
+// replacement follows the answers to the calls that replace a pool or a node.
+type replacement struct {
+	what emptied
+	out  api.Emptying // the latest answer, with the lists of the earlier ones
+	// moved is when the replacement last made progress or had no obstacle, and shown when its progress was last shown.
+	moved, shown time.Time
+}
+
+// take notes an answer, and returns the lines that tell people what is new.
+func (r *replacement) take(out api.Emptying, now time.Time) (lines []string) {
+	was := r.out
+	out.Fewer, out.OtherPool = union(was.Fewer, out.Fewer), union(was.OtherPool, out.OtherPool)
+	out.Purged, out.Configured = union(was.Purged, out.Purged), was.Configured || out.Configured
+	r.out = out
+	isFurther := out.Left != was.Left || out.Copying != was.Copying
+	waits := r.what.waitsFor(out)
+	if isFurther || out.BytesLeft < was.BytesLeft || waits == "" || r.moved.IsZero() {
+		r.moved = now
+	}
+	if out.Done {
+		return nil
+	}
+	isDue := isFurther || out.BytesLeft != was.BytesLeft && now.Sub(r.shown) >= progressEvery
+	if text := progressOf(out); isDue && text != "" {
+		r.shown, lines = now, append(lines, text)
+	}
+	if waits != "" && waits != r.what.waitsFor(was) {
+		lines = append(lines, waits)
+	}
+	return lines
+}
+
+// isStuck tells whether the same obstacles have held the replacement up for too long.
+func (r *replacement) isStuck(now time.Time) bool { return now.Sub(r.moved) >= replacePatience }
+
+// isOver tells whether there is nothing more to wait for: all is done, or only replicas are left that stay.
+func (r *replacement) isOver() bool {
+	return r.out.Done || len(r.out.Stays) > 0 && r.out.Left <= len(r.out.Stays) && r.out.Copying == 0
+}
+
+func progressOf(out api.Emptying) string {
+	var parts []string
+	if out.Left > 0 {
+		parts = append(parts, replicasLeft(out.Left))
+	}
+	switch {
+	case out.Copying == 1:
+		parts = append(parts, "1 new copy is not complete yet")
+	case out.Copying > 1:
+		parts = append(parts, fmt.Sprintf("%d new copies are not complete yet", out.Copying))
+	}
+	if out.BytesLeft > 0 {
+		parts = append(parts, bytes(out.BytesLeft)+" to go")
+	}
+	return strings.Join(parts, ", ")
+}
+
+// replace repeats a call until a pool or a node is replaced, and shows the progress on standard error. If once is set,
+// it makes a single call. It outlasts the death of the leader.
+func (e *env) replace(c *api.Client, what emptied, once bool, call func() (api.Emptying, error)) (api.Emptying, error) {
+	r := replacement{what: what}
+	for begun := false; ; begun = true {
+		out, err := call()
+		switch {
+		case err != nil && !begun:
+			return out, err
+		case e.ctx.Err() != nil && (err != nil || !out.Done):
+			return out, fmt.Errorf("interrupted: %s", what.goesOn())
+		case err != nil && !errors.Is(err, api.ErrInternal):
+			fmt.Fprintf(e.Err, "The command has begun, and cannot go on: %s.\n", what.goesOn())
+			return out, err
+		case err != nil:
+			out = r.out
+			out.Obstacles = []string{err.Error()}
+		}
+		c.Retry, c.Refused = replacePatience, 0
+		lines := r.take(out, time.Now())
+		if !begun && !once && !r.isOver() && e.asker() != nil {
+			lines = slices.Insert(lines, 0, "This command waits until all is done. If you end it with Ctrl-C, "+
+				what.goesOn()+".")
+		}
+		for _, line := range lines {
+			if !e.JSON {
+				fmt.Fprintln(e.Err, line)
+			}
+		}
+		if once || r.isOver() {
+			return r.out, nil
+		}
+		if r.isStuck(time.Now()) {
+			return r.out, fmt.Errorf("the replacement has stood still for %v, and is not finished. %s\nMend that, and "+
+				"repeat the command", replacePatience, what.waitsFor(r.out))
+		}
+		select {
+		case <-time.After(emptyPause / 2):
+		case <-e.ctx.Done():
+			return r.out, fmt.Errorf("interrupted: %s", what.goesOn())
+		}
+	}
+}

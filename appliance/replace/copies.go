@@ -1,0 +1,162 @@
+package replace
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/say"
+	"github.com/pmsapp/pmsapp/replication/place"
+)
+
+// This file plans the copies that the new node or the new pool gets.
+
+// newCopy is a volume that gets a replica, and the pool for it.
+type newCopy struct {
+	volume catalog.Volume
+	pool   ids.Pool
+}
+
+// copies says which replicas are added now.
+type copies struct {
+	now    []newCopy
+	later  int              // how many wait for their parent, for a deletion, or for the end of other copies
+	noRoom []catalog.Volume // those that no pool can take, although nothing else is being copied
+}
+
+// takes returns how many bytes a copy of a volume takes, with its snapshots. known is false if no node has measured it.
+func (g giveUp) takes(v catalog.Volume) (bytes int64, known bool) {
+	used, snapshots := g.used.Of(v)
+	if used == nil || snapshots == nil {
+		return v.Size, false
+	}
+	return *used + *snapshots, true
+}
+
+// needs returns how many bytes the copies of some volumes are known to take.
+func (g giveUp) needs(all []catalog.Volume) (sum int64) {
+	for _, v := range all {
+		if bytes, known := g.takes(v); known {
+			sum += bytes
+		}
+	}
+	return sum
+}
+
+// room returns the pools of a site that work and are not drained, each with the bytes that copies may take there.
+func (g giveUp) room(to site) (all []place.Space) {
+	for _, s := range g.space {
+		drained := func(p catalog.Pool) bool { return p.ID == s.Pool && p.Draining }
+		at := catalog.Place{Node: s.Node, Pool: s.Pool}
+		if to.has(at) && !g.has(at) && !slices.ContainsFunc(to.node.Pools, drained) {
+			s.Free -= s.Spared
+			all = append(all, s)
+		}
+	}
+	return all
+}
+
+func free(all []place.Space) (sum int64) {
+	for _, s := range all {
+		sum += max(s.Free, 0)
+	}
+	return sum
+}
+
+// mayTake returns an error if a site can be seen not to take the replicas of these volumes. It is asked before the
+// first copy begins.
+func (g giveUp) mayTake(to site, all []catalog.Volume, hint string) error {
+	room := g.room(to)
+	for _, v := range all {
+		node := g.known.Sites([]catalog.Node{to.node}, v)[0]
+		need, _ := g.takes(v)
+		if node.HasForeign {
+			return api.Errorf(api.ErrInvalid, "name another node; pmsapp status tells of that copy",
+				"%s cannot take the replica of %s, because it has a copy of another lineage", to.node.Name, v.Name)
+		}
+		if _, found := place.Beside(&v, node, g.pool, room, g.needs([]catalog.Volume{v})); !found {
+			return api.Errorf(api.ErrConflict, hint, "no pool of %s that works%s has %s free for the replica of %s",
+				to.node.Name, ofClass(v), say.Bytes(need), v.Name)
+		}
+	}
+	return g.fits(all, free(room), to.node.Name, hint)
+}
+
+func ofClass(v catalog.Volume) string {
+	if v.Class == "" {
+		return ""
+	}
+	return " and has the class " + v.Class
+}
+
+// fits returns an error if the copies of some volumes take more than room bytes.
+func (g giveUp) fits(all []catalog.Volume, room int64, where, hint string) error {
+	if need := g.needs(all); need > room {
+		return api.Errorf(api.ErrConflict, hint, "the replicas take %s, and %s has room for %s", say.Bytes(need), where,
+			say.Bytes(room))
+	}
+	return nil
+}
+
+// planCopies chooses the pools at the site to for the volumes that want a replica there. A pool must have room for all
+// that is being copied to it, because a pool that fills up stops the volumes that are there. A clone stays thin: it
+// waits until its parent has its place, and goes to the same pool.
+func planCopies(st *catalog.State, g giveUp, to site, wanted []catalog.Volume) (c copies) {
+	room, isCopying := g.room(to), false
+	reserve := func(pool ids.Pool, v catalog.Volume) {
+		if i := slices.IndexFunc(room, func(s place.Space) bool { return s.Pool == pool }); i >= 0 {
+			need, _ := g.takes(v)
+			room[i].Free, isCopying = room[i].Free-need, true
+		}
+	}
+	isWanted := map[ids.Volume]bool{}
+	for _, v := range wanted {
+		isWanted[v.ID] = true
+	}
+	for _, v := range st.Volumes {
+		for _, p := range v.Replicas {
+			if b, _ := v.BehindIn(p.Pool); to.has(p) && !slices.Contains(v.InSync, p) && !b.Synced {
+				reserve(p.Pool, v)
+			}
+		}
+	}
+	var waitForParent []catalog.Volume
+	for _, v := range wanted {
+		node := g.known.Sites([]catalog.Node{to.node}, v)[0]
+		if catalog.HasNode(v.Replicas, node.ID) || node.HasRemains(&v) { // the old replica is leaving this node
+			c.later++
+			continue
+		}
+		if v.Source != nil && isWanted[v.Source.Volume] {
+			waitForParent = append(waitForParent, v)
+			continue
+		}
+		for i, p := range node.Pools {
+			node.Pools[i].IsSource = v.Source != nil &&
+				slices.Contains(st.Volumes[v.Source.Volume].Replicas, catalog.Place{Node: node.ID, Pool: p.ID})
+		}
+		need, _ := g.takes(v)
+		options := place.Options(&v, []place.Node{node}, append([]place.Space{}, room...)) // nil would mean any space
+		if places, _ := place.Choose(options, 1, max(need, 1)); len(places) > 0 {
+			reserve(places[0].Pool, v)
+			c.now = append(c.now, newCopy{v, places[0].Pool})
+		} else {
+			c.noRoom = append(c.noRoom, v)
+		}
+	}
+	if c.noRoom = append(c.noRoom, waitForParent...); isCopying || c.later > 0 {
+		c.later, c.noRoom = c.later+len(c.noRoom), nil
+	}
+	return c
+}
+
+// obstacles says which volumes find no place at a site.
+func (c copies) obstacles(to site) []string {
+	if len(c.noRoom) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("no pool of %s that works has room for %s", to.node.Name,
+		say.Names(volumesNamed(c.noRoom)))}
+}

@@ -1,0 +1,162 @@
+package replace
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/say"
+	"github.com/pmsapp/pmsapp/replication/controller"
+)
+
+// emptying says what happens to the replicas on a node, or in one of its pools, when that is given up.
+type emptying struct {
+	left  int              // how many replicas have to leave, apart from those of gone
+	gone  []catalog.Volume // volumes with data of a former replica there
+	dying int              // how many of these a node that works is going to delete
+	drops []catalog.Volume // volumes whose replicas leave now, before there are others
+	stays []catalog.Volume // volumes whose replicas stay until another node has room for them
+	fewer []catalog.Volume // volumes whose replicas leave before the controller makes them in another pool of the node
+	waits []string         // the names of nodes that are away, and might have room
+	trash trashPlan
+	// obstacles says which replicas cannot be dropped at this moment. The next call tries it again.
+	obstacles []string
+}
+
+// planEmptying decides what happens to each replica of a node or a pool that is given up. It returns an error if a
+// volume would lose its last good replica, or a snapshot. A replica that works stays until there is another one, unless
+// an admin has allowed it to go now. The same is true of a replica whose node is off, because the node may come back. A
+// replica whose pool does not work is of no use, so it may go.
+func planEmptying(st *catalog.State, g giveUp) (e emptying, err error) {
+	if e.trash = planTrash(st, g); e.trash.refusal != nil {
+		return e, e.trash.refusal
+	}
+	e.left = len(e.trash.wakes) + len(e.trash.awake)
+	for _, v := range st.AllVolumes() {
+		if i := slices.IndexFunc(v.Gone, g.has); i >= 0 {
+			if e.gone = append(e.gone, v); !g.broken[v.Gone[i].Pool] {
+				e.dying++
+			}
+		}
+		if !g.holds(v) || isMereTrash(st, v) {
+			continue
+		}
+		e.left++
+		if err := e.decide(st, g, v); err != nil {
+			return e, err
+		}
+	}
+	return e, nil
+}
+
+// decide adds to the plan what happens to the replica of one volume.
+func (e *emptying) decide(st *catalog.State, g giveUp, v catalog.Volume) error {
+	if v.Foreign {
+		return api.Errorf(api.ErrConflict, "pmsapp volume force "+inCommands(v)+" tells which replicas there are",
+			"%s waits for volume force since the catalog was restored", v.Name)
+	}
+	works := g.works(v)
+	if leavesAlready(v, g.node.ID) || g.isTaken(v) || g.beside && works {
+		return nil
+	}
+	useful := works || g.off
+	good, sound := g.others(v)
+	takers := g.takers(st, v)
+	switch {
+	case g.beside && good == 0:
+		return isUnreadable(v)
+	case g.beside:
+		return e.drop(g, v)
+	case len(takers.Room) > 0:
+	case g.now && g.mayGo(v) != nil:
+		return g.mayGo(v)
+	case useful && g.now && good > 0:
+		return e.drop(g, v)
+	case works && g.movesWithin(v, sound):
+		e.fewer = append(e.fewer, v)
+	case len(takers.Waits) > 0:
+		e.waits = withNames(e.waits, st, takers.Waits)
+	case useful && good > 0:
+		e.stays = append(e.stays, v)
+	case good > 0:
+		return e.drop(g, v)
+	default:
+		return g.isLast(st, v)
+	}
+	return nil
+}
+
+// drop adds to the plan that the replica of a volume leaves now. It returns an error if a snapshot would be lost with
+// it (invariant 27).
+func (e *emptying) drop(g giveUp, v catalog.Volume) error {
+	switch err := g.mayRetire(v.ID); {
+	case err == nil:
+		e.drops = append(e.drops, v)
+	case errors.Is(err, controller.ErrBusy):
+	case errors.Is(err, controller.ErrNotServed):
+		e.obstacles = append(e.obstacles, fmt.Sprintf("%s: %v", v.Name, err))
+	default:
+		return err
+	}
+	return nil
+}
+
+// commands returns the commands of the catalog that carry the plan out. They mark the site as drained, so that the
+// controller moves the other replicas.
+func (e emptying) commands(st *catalog.State, s site) (all []catalog.Body) {
+	if !s.isDrained(st) {
+		all = append(all, catalog.SetDrain{Node: s.node.ID, Pool: s.pool, On: true})
+	}
+	for _, v := range e.drops {
+		all = append(all, retire(st, v, s))
+	}
+	return append(all, e.trash.commands(st, s)...)
+}
+
+// retire returns the command by which a replica leaves. The volume is still to have as many replicas as before, so it
+// gets a new one when there is room.
+func retire(st *catalog.State, v catalog.Volume, s site) catalog.Body {
+	return catalog.RetireReplica{Epoch: st.Epoch, Volume: v.ID, Version: v.Version, Node: s.node.ID,
+		Why: catalog.WhyDrain}
+}
+
+// said returns the plan as the API describes it.
+func (e emptying) said(now health.Facts, g giveUp) api.Emptying {
+	again := slices.DeleteFunc(slices.Concat(e.stays, e.drops, e.fewer),
+		func(v catalog.Volume) bool { return !g.roomBeside(v) })
+	return api.Emptying{Left: e.left + e.dying, Waits: e.waits, Stays: volumesNamed(e.stays),
+		Fewer: volumesNamed(slices.Concat(e.fewer, e.drops)), OtherPool: volumesNamed(again),
+		Unreadable: now.OnlyCopies(g.node.ID, g.pool), Purged: e.trash.purged(), Obstacles: e.obstacles}
+}
+
+// mayLeave returns an error if a replica on a node, or in one pool of it, has nowhere to go, now or later. Otherwise
+// it returns the nodes that are away, and have to come back before everything has moved.
+func mayLeave(st *catalog.State, g giveUp) (waits []string, err error) {
+	m := g.node
+	for _, v := range st.AllVolumes() {
+		if !g.holds(v) || leavesAlready(v, m.ID) || isMereTrash(st, v) {
+			continue
+		}
+		takers := g.takers(st, v)
+		switch {
+		case len(takers.Room) > 0:
+		case takers.None():
+			return nil, api.Errorf(api.ErrConflict,
+				fmt.Sprintf("add a node, or give up the replica: pmsapp volume replica remove %s --node %s; "+
+					"for a restart or a repair nothing has to move: pmsapp hand-over", inCommands(v), m.Name),
+				"%s cannot be emptied: every other node that might take its replica of %s has one, or is being drained",
+				m.Name, v.Name)
+		case len(takers.Waits) == 0:
+			return nil, api.Errorf(api.ErrConflict,
+				"add a pool there, or delete and purge what is not needed; pmsapp pool list shows the free space",
+				"%s cannot be emptied: no other node has %s free for its replica of %s", m.Name, say.GiB(v.Size),
+				v.Name)
+		default:
+			waits = withNames(waits, st, takers.Waits)
+		}
+	}
+	return waits, nil
+}

@@ -1,0 +1,87 @@
+package replace
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/replication/controller"
+)
+
+// mostObstacles is how many obstacles an answer has at most.
+const mostObstacles = 8
+
+// addProgress adds to an answer the replicas that are not whole yet, of those for which counts is true. A replica is
+// whole when it is in sync and has all snapshots.
+func addProgress(out *api.Emptying, st *catalog.State, g giveUp, counts func(catalog.Volume, catalog.Place) bool) {
+	for _, s := range g.known.Volumes {
+		v := st.Volumes[s.Volume]
+		for _, p := range v.Replicas {
+			if g.has(p) || leavesAlready(v, p.Node) || !counts(v, p) {
+				continue
+			}
+			bytes, why, whole := g.lacks(v, s, p)
+			if whole {
+				continue
+			}
+			out.Copying++
+			out.BytesLeft += bytes
+			if why != "" {
+				out.Obstacles = append(out.Obstacles, fmt.Sprintf("the copy of %s on %s: %s", v.Name,
+					st.Nodes[p.Node].Name, why))
+			}
+		}
+	}
+	out.Obstacles = out.Obstacles[:min(len(out.Obstacles), mostObstacles)]
+}
+
+// lacks returns about how many bytes a replica still has to get, and why it does not get them now, if that is so.
+func (g giveUp) lacks(v catalog.Volume, s controller.VolumeStatus, p catalog.Place) (bytes int64, why string,
+	whole bool) {
+	if g.broken[p.Pool] {
+		why = "its node or its disk does not work"
+	} else if s.State != controller.Serving {
+		why = "the volume is not served: " + s.Reason
+	}
+	if !slices.Contains(s.InSync, p) {
+		bytes, _ = g.takes(v)
+		for _, r := range s.Resyncs {
+			if r.Node == p.Node && r.Total > 0 {
+				bytes = int64(float64(bytes) * float64(r.Total-r.Done) / float64(r.Total))
+			}
+			if r.Node == p.Node && r.State == "failed" && why == "" {
+				why = r.Err
+			}
+		}
+		return bytes, why, false
+	}
+	i := slices.IndexFunc(s.Missed, func(m controller.MissedStatus) bool { return m.Node == p.Node })
+	switch {
+	case i < 0:
+		return 0, "", true
+	case s.Missed[i].WaitsForRoom:
+		why = "its pool has no room for the snapshots"
+	case why == "":
+		why = s.Missed[i].Err
+	}
+	return max(s.Missed[i].Left, 0), why, false
+}
+
+// isNew tells whether a replica has never been in sync.
+func isNew(v catalog.Volume, p catalog.Place) bool {
+	b, _ := v.BehindIn(p.Pool)
+	return !slices.Contains(v.InSync, p) && !b.Synced
+}
+
+// heldUp says why replicas that are to leave a site which does not work are not removed: only they have a snapshot.
+func heldUp(st *catalog.State, g giveUp) (why []string) {
+	for _, v := range st.AllVolumes() {
+		if g.holds(v) && !g.works(v) && v.Leaves(g.node.ID) {
+			if err := g.mayRetire(v.ID); err != nil {
+				why = append(why, fmt.Sprintf("%s: %v", v.Name, err))
+			}
+		}
+	}
+	return why
+}

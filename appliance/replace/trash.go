@@ -1,0 +1,129 @@
+package replace
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// trashPlan says what happens to the deleted volumes that have a replica at a site that is given up. Those that are in
+// none of its lists have a good copy elsewhere, and lose this one when the site is removed.
+type trashPlan struct {
+	wakes  []catalog.Trashed // they are served again, hidden, so that their replicas move
+	awake  []catalog.Volume  // they are served, and their replicas have yet to leave
+	drops  []catalog.Volume  // those of awake whose replicas cannot move, and leave now
+	purges []catalog.Trashed // their last good copy cannot be saved, and an admin has accepted that
+	// refusal is about the first volume whose last good copy would be lost. The lists are complete all the same.
+	refusal error
+}
+
+// isMereTrash tells whether a volume is served although it is deleted, and no clone needs it.
+func isMereTrash(st *catalog.State, v catalog.Volume) bool {
+	return v.Hidden != nil && !st.IsRead(v.ID)
+}
+
+// planTrash decides about the volumes in the trash. A replica that works moves if there is room for it. Nothing waits
+// for room, or for a node, on behalf of a deleted volume that has a good copy elsewhere.
+func planTrash(st *catalog.State, g giveUp) (p trashPlan) {
+	all := st.AllTrash()
+	slices.SortFunc(all, func(a, b catalog.Trashed) int { return cmp.Compare(a.Since, b.Since) })
+	isUpgraded := st.MayWrite(catalog.TogetherSince) == nil
+	for _, t := range all {
+		v, isAwake := t.Volume, t.Volume.Hidden != nil
+		isThere := g.holds(v) || slices.ContainsFunc(v.Gone, g.has)
+		if isThere && !isAwake && !isUpgraded && !g.pool.IsZero() {
+			p.refusal = cmp.Or(p.refusal, waitsForUpgrade(v))
+			continue
+		}
+		if !g.holds(v) || isAwake && !isMereTrash(st, v) {
+			continue
+		}
+		moves := g.movesTrash(st, v)
+		switch {
+		case isAwake && (moves || leavesAlready(v, g.node.ID) || v.Hidden.Purged), moves && g.beside:
+			p.awake = append(p.awake, v)
+		case moves && isUpgraded:
+			p.wakes = append(p.wakes, t)
+		case g.isSpare(st, v) && isAwake:
+			if p.awake = append(p.awake, v); g.mayRetire(v.ID) == nil {
+				p.drops = append(p.drops, v)
+			}
+		case g.isSpare(st, v):
+		case g.purge:
+			p.purges = append(p.purges, t)
+		default:
+			p.refusal = cmp.Or(p.refusal, isLastInTrash(st, v))
+		}
+	}
+	return p
+}
+
+// movesTrash tells whether the replica of a deleted volume can be read, and has a place to go.
+func (g giveUp) movesTrash(st *catalog.State, v catalog.Volume) bool {
+	if !g.works(v) || v.Foreign {
+		return false
+	}
+	if g.beside {
+		return g.takesTrash
+	}
+	if v.Hidden == nil && !slices.ContainsFunc(v.InSync, g.has) {
+		return false
+	}
+	return g.takesTrash && g.isTaken(v) || len(g.takers(st, v).Room) > 0
+}
+
+// isSpare tells whether a deleted volume loses nothing with its replica at the site: it has another good one, with the
+// same snapshots. While the replica at the site works, the other one has to work, too.
+func (g giveUp) isSpare(st *catalog.State, v catalog.Volume) bool {
+	here := v.Replicas[slices.IndexFunc(v.Replicas, g.has)]
+	counts := func(p catalog.Place) bool {
+		return !g.has(p) && !v.Leaves(p.Node) && (!g.broken[p.Pool] || !g.works(v) || !slices.Contains(v.InSync, here))
+	}
+	isOnlyHere := func(x catalog.Snapshot) bool {
+		return slices.Contains(x.Whole, here.Pool) && !slices.ContainsFunc(v.Replicas, func(p catalog.Place) bool {
+			return counts(p) && slices.Contains(x.Whole, p.Pool)
+		})
+	}
+	return slices.ContainsFunc(v.InSync, counts) && !slices.ContainsFunc(st.Snapshots[v.ID], isOnlyHere)
+}
+
+func waitsForUpgrade(v catalog.Volume) error {
+	return api.Errorf(api.ErrConflict, fmt.Sprintf("pmsapp cluster upgrade finish allows it; or pmsapp volume purge "+
+		"%s gives it up, and pmsapp volume restore %s brings it back", v.Name, v.Name),
+		"a replica of %s, which is in the trash, is there: it is not moved until the upgrade is finished", v.Name)
+}
+
+func isLastInTrash(st *catalog.State, v catalog.Volume) error {
+	name := v.Name
+	if len(st.TrashNamed(name)) > 1 {
+		name = v.ID.String()
+	}
+	return api.Errorf(api.ErrConflict, "--yes purges it, and so does pmsapp volume purge "+name,
+		"a replica of %s, which is in the trash, is there: it cannot be moved, and no other one has all its data",
+		v.Name)
+}
+
+// commands returns the commands of the catalog that carry the plan out.
+func (p trashPlan) commands(st *catalog.State, s site) (all []catalog.Body) {
+	for _, t := range p.wakes {
+		all = append(all, catalog.WakeTrashed{Volume: t.Volume.ID, Since: t.Since})
+	}
+	for _, v := range p.drops {
+		all = append(all, retire(st, v, s))
+	}
+	for _, t := range p.purges { // a hidden volume that is not served would otherwise stay
+		all = append(all, catalog.PurgeVolume{Volume: t.Volume.ID, Since: t.Since, Flatten: t.Volume.Hidden != nil})
+	}
+	return all
+}
+
+// purged returns the names of the volumes that are purged.
+func (p trashPlan) purged() (names []string) {
+	for _, t := range p.purges {
+		names = append(names, t.Volume.Name)
+	}
+	return names
+}

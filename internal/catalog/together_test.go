@@ -1,0 +1,67 @@
+package catalog
+
+import (
+	"errors"
+	"testing"
+	"time"
+)
+
+// TestTogether: several commands take effect together or not at all, and a rehearsal foretells which.
+func TestTogether(t *testing.T) {
+	m := newMachine(t)
+	n, v := m.three()
+	m.do(Served{1, []VolumeVersion{{Volume: v.ID, Version: 1}}})
+	drain := SetDrain{Node: n[1].ID, On: true}
+	retire := RetireReplica{Epoch: 1, Volume: v.ID, Version: 1, Node: n[1].ID, Why: WhyDrain}
+	m.fails(ErrUnfinished, Together{drain, retire})
+	if err := m.s.Rehearse(time.Time{}, drain, ForgetPool{}); !errors.Is(err, ErrUnfinished) {
+		t.Error(err)
+	}
+	m.do(FinishUpgrade{To: Version})
+
+	if err := m.s.Rehearse(time.Time{}, drain, retire, retire); !errors.Is(err, ErrVersion) {
+		t.Error(err)
+	}
+	m.fails(ErrVersion, Together{drain, retire, retire})
+	m.fails(ErrUnreadable, Together{drain, Together{retire}})
+	m.fails(ErrUnreadable, Together{FinishUpgrade{To: Version}})
+	err := m.s.Rehearse(time.Time{}, drain, retire)
+	if err != nil || m.s.Nodes[n[1].ID].Draining || len(m.s.Volumes[v.ID].Leaving) > 0 {
+		t.Fatal(err, m.s)
+	}
+	m.do(Together{drain, retire})
+	if !m.s.Nodes[n[1].ID].Draining || len(m.s.Volumes[v.ID].Leaving) != 1 {
+		t.Fatal(m.s)
+	}
+}
+
+// TestTrashInTheWay: a pool forgets the replicas of deleted volumes, but never the last one. A deleted volume that is
+// woken stays in the trash.
+func TestTrashInTheWay(t *testing.T) {
+	m := newMachine(t)
+	n, v := m.three()
+	m.do(FinishUpgrade{To: Version})
+	a, b := n[0].Pools[0].ID, n[1].Pools[0].ID
+	m.fails(ErrInUse, ForgetPool{b})
+	m.do(DeleteVolume{1, v.ID, 1, 60})
+	m.do(ForgetPool{b})
+	was := m.s.Trash[v.ID]
+	if m.s.holds(b) || len(was.Volume.InSync) != 1 || was.Volume.Missing() != 1 {
+		t.Fatalf("%+v", was)
+	}
+	m.fails(ErrInUse, ForgetPool{a})
+
+	if m.do(WakeTrashed{v.ID, was.Since + 1}); len(m.s.Volumes) > 0 {
+		t.Fatal("the command meant another deletion")
+	}
+	m.do(WakeTrashed{v.ID, was.Since})
+	m.do(WakeTrashed{v.ID, was.Since})
+	now, kept := m.s.InTrash(v.ID)
+	if !kept || now.Until != was.Until || len(m.s.AllVolumes()) != 1 || len(m.s.VolumesByName()) > 0 {
+		t.Fatalf("%+v", now)
+	}
+	m.do(RestoreVolume{Volume: v.ID, Since: was.Since})
+	if len(m.s.VolumesByName()) != 1 {
+		t.Fatal(m.s)
+	}
+}

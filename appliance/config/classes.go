@@ -20,9 +20,8 @@ func (c Config) ClassOf(path string) string {
 
 func (c Config) validateClasses() error {
 	for _, p := range slices.Sorted(maps.Keys(c.PoolClasses)) {
-		if !slices.ContainsFunc(c.Pools, func(q string) bool { return filepath.Clean(p) == filepath.Clean(q) }) {
-			return bad("pool_classes", "%q is not in pools; pmsapp pool set gives a class to a pool that a command has "+
-				"added", p)
+		if !filepath.IsAbs(p) { // it need not be in pools: the node has to start after a pool was deleted from there
+			return bad("pool_classes", "%q is not an absolute path, as in /srv/pool1", p)
 		}
 		if class := c.PoolClasses[p]; !catalog.IsClass(class) {
 			return bad("pool_classes", "%q cannot be the name of a class: name ssd, hdd, or a word of at most %d "+

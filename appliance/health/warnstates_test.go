@@ -184,6 +184,20 @@ func poolStates() []troubled {
 			fills(s.pool(0), 99, 99)
 			fills(s.pool(1), 900, 3)
 		}},
+		{"a volume outside its class", func(s *site) {
+			s.record(s.volume("vm1", InSync, InSync), func(c *catalog.Volume) { c.Class = "ssd" })
+			s.pool(0).Class, s.pool(1).Class = "ssd", "hdd"
+		}},
+		{"a volume on its way to its class", func(s *site) {
+			s.record(s.volume("vm1", InSync), func(c *catalog.Volume) { c.Class = "ssd" })
+			s.pool(0).Class, s.pool(1).Class = "hdd", "ssd"
+		}},
+		{"a class that keeps a volume from a copy", func(s *site) {
+			v := s.volume("vm1", InSync)
+			v.Wanted = 2
+			s.record(v, func(c *catalog.Volume) { c.Class, c.Wanted = "ssd", 2 })
+			s.pool(0).Class, s.pool(1).Class = "ssd", "hdd"
+		}},
 		{"a pool in memory", func(s *site) { s.pool(0).Warning = "it is in memory" }},
 		{"a drain with room", func(s *site) { s.node(0).Draining = true; s.volume("vm1", InSync) }},
 		{"a drain without room", func(s *site) {

@@ -18,6 +18,7 @@ import (
 type API interface {
 	Self(ctx context.Context) (api.Self, error)
 	Capacity(ctx context.Context, replicas int) (api.Capacity, error)
+	ClassCapacity(ctx context.Context, class string, replicas int) (api.Capacity, error)
 
 	Volumes(ctx context.Context, p api.Page) ([]api.Volume, error)
 	Volume(ctx context.Context, name string) (api.Volume, error)
@@ -82,6 +83,17 @@ func (c *cluster) prefix(ctx context.Context) (string, error) {
 	}
 	c.mine = who.Prefix
 	return c.mine, nil
+}
+
+// capacity returns the space for the volumes of a StorageClass. If that names a class, and the cluster's release has
+// none, the error says so.
+func (c *cluster) capacity(ctx context.Context, p parameters) (api.Capacity, error) {
+	return ask(ctx, func(ctx context.Context) (api.Capacity, error) {
+		if p.class == "" {
+			return c.Capacity(ctx, p.replicas)
+		}
+		return c.ClassCapacity(ctx, p.class, p.replicas)
+	})
 }
 
 // owns returns api.ErrNotFound if an id cannot be that of one of this driver's volumes. The id is the volume's name.

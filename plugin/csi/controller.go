@@ -71,13 +71,11 @@ func (c *Controller) GetCapacity(ctx context.Context, r *csi.GetCapacityRequest)
 	if err != nil {
 		return nil, err
 	}
-	space, err := ask(ctx, func(ctx context.Context) (api.Capacity, error) {
-		return c.cluster.Capacity(ctx,
-			p.replicas)
-	})
+	space, err := c.cluster.capacity(ctx, p)
 	if err != nil {
 		return nil, err
 	}
-	return &csi.GetCapacityResponse{AvailableCapacity: max(space.Free, 0),
+	// Free is 0 while a volume lies in a full pool, but a new one may have room in another pool.
+	return &csi.GetCapacityResponse{AvailableCapacity: max(space.Free, space.Largest, 0),
 		MaximumVolumeSize: wrapperspb.Int64(maxSize), MinimumVolumeSize: wrapperspb.Int64(minSize)}, nil
 }

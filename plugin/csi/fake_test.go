@@ -20,7 +20,7 @@ type fakeCluster struct {
 	snapshots map[string][]api.Snapshot
 	rules     map[string][]api.ShareRule
 	preferred map[string]string // the node that is preferred for a volume
-	older     bool              // it has a release without source addresses
+	older     bool              // it has a release without source addresses and classes
 	loggedIn  string            // the address from which a host uses the LUNs; empty: none does
 	changes   int               // how many calls have changed something
 	// lose is called after each change with its number. If it returns true, the answer is lost.
@@ -85,6 +85,13 @@ func (f *fakeCluster) Capacity(_ context.Context, replicas int) (api.Capacity, e
 	return api.Capacity{Replicas: replicas, Free: 6 << 30 / int64(replicas)}, nil
 }
 
+func (f *fakeCluster) ClassCapacity(_ context.Context, class string, replicas int) (api.Capacity, error) {
+	if f.older {
+		return api.Capacity{}, api.Errorf(api.ErrInvalid, "", "the cluster's release has no classes")
+	}
+	return api.Capacity{Class: class, Replicas: replicas, Largest: 1 << 30, Full: true}, nil
+}
+
 func (f *fakeCluster) Volumes(_ context.Context, p api.Page) ([]api.Volume, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -112,7 +119,7 @@ func (f *fakeCluster) CreateVolume(_ context.Context, n api.NewVolume) (api.Volu
 		return api.Volume{}, api.Errorf(api.ErrNotFound, "", "there is no node %q", n.PreferredNode)
 	}
 	f.preferred[n.Name] = n.PreferredNode
-	return f.add(api.Volume{Name: n.Name, Size: n.Size, Labels: n.Labels, Wanted: n.Replicas})
+	return f.add(api.Volume{Name: n.Name, Size: n.Size, Labels: n.Labels, Wanted: n.Replicas, Class: n.Class})
 }
 
 func (f *fakeCluster) CreateClone(_ context.Context, n api.NewClone) (api.Volume, error) {
@@ -122,7 +129,7 @@ func (f *fakeCluster) CreateClone(_ context.Context, n api.NewClone) (api.Volume
 	if err != nil {
 		return api.Volume{}, err
 	}
-	return f.add(api.Volume{Name: n.Name, Size: of.Size, Labels: n.Labels, Wanted: n.Replicas,
+	return f.add(api.Volume{Name: n.Name, Size: of.Size, Labels: n.Labels, Wanted: n.Replicas, Class: n.Class,
 		Source: &api.CloneSource{Volume: n.Source, Snapshot: n.Snapshot}})
 }
 
@@ -253,7 +260,7 @@ func (f *fakeCluster) Share(ctx context.Context, name string) (api.Share, error)
 }
 
 func (f *fakeCluster) CreateShare(_ context.Context, n api.NewVolume) (api.Share, error) {
-	v, err := f.add(api.Volume{Name: n.Name, Size: n.Size, Labels: n.Labels, Share: true})
+	v, err := f.add(api.Volume{Name: n.Name, Size: n.Size, Labels: n.Labels, Share: true, Class: n.Class})
 	return api.Share{Volume: v}, err
 }
 

@@ -6,6 +6,9 @@ import (
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
 // Sizes of volumes, in bytes. pmsApp has the same limits.
@@ -20,6 +23,7 @@ const (
 type parameters struct {
 	replicas   int    // 1 to 3
 	durability string // "disk" or "memory"; empty: "disk"
+	class      string // of the pools; empty: any
 	guest      string // for people: whose volume it is
 }
 
@@ -43,11 +47,16 @@ func readParameters(all map[string]string) (parameters, error) {
 				return p, refuse(codes.InvalidArgument, "durability: %q is neither disk nor memory", value)
 			}
 			p.durability = value
+		case key == "class":
+			if value != api.AnyClass && !catalog.IsClass(value) {
+				return p, refuse(codes.InvalidArgument, "class: %q is not the name of a class, such as ssd or hdd", value)
+			}
+			p.class = value
 		case strings.EqualFold(key, "fstype"): // Kubernetes has read it, and says the same in the capabilities
 		case !strings.HasPrefix(key, extra):
 			return p, refuse(codes.InvalidArgument,
-				"there is no parameter %q: a StorageClass of this driver has replicas "+
-					"and durability", key)
+				"there is no parameter %q: a StorageClass of this driver has replicas, "+
+					"class and durability", key)
 		}
 	}
 	if claim := all[extra+"pvc/name"]; claim != "" {

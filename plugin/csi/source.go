@@ -64,7 +64,7 @@ func (c *Controller) clone(ctx context.Context, w wish) (api.Volume, error) {
 	}
 	return change(ctx, c.cluster, of.Name, func(ctx context.Context) (api.Volume, error) {
 		v, err := c.cluster.CreateClone(ctx, api.NewClone{Source: of.Name, Snapshot: w.source.snapshot, Name: w.name,
-			Replicas: w.replicas, Durability: w.durability})
+			Replicas: w.replicas, Durability: w.durability, Class: w.class})
 		if errors.Is(err, api.ErrConflict) {
 			if made, e := c.cluster.volume(ctx, w.name); e == nil { // by an earlier attempt, whose answer was lost
 				return made, nil

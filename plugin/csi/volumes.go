@@ -89,11 +89,16 @@ func (c *Controller) CreateVolume(ctx context.Context, r *csi.CreateVolumeReques
 
 // create creates a volume that does not exist. A clone has the size of its source at first, and no labels.
 func (c *Controller) create(ctx context.Context, w wish) (v api.Volume, err error) {
+	if w.class != "" { // an earlier release would only say that it does not know some field
+		if _, err := c.cluster.capacity(ctx, w.parameters); err != nil {
+			return v, err
+		}
+	}
 	if w.source.id != "" {
 		v, err = c.clone(ctx, w)
 	} else {
 		n := api.NewVolume{Name: w.name, Size: w.span.least, Replicas: w.replicas, Durability: w.durability,
-			Labels: w.labels, PreferredNode: w.near}
+			Labels: w.labels, PreferredNode: w.near, Class: w.class}
 		if n.Size == 0 {
 			n.Size = defaultSize
 			if w.span.most > 0 {

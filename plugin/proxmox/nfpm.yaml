@@ -27,6 +27,7 @@ scripts:
 contents:
   - {src: plugin/proxmox/lib/PmsApp/Access.pm, dst: /usr/share/perl5/PmsApp/Access.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Activation.pm, dst: /usr/share/perl5/PmsApp/Activation.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Class.pm, dst: /usr/share/perl5/PmsApp/Class.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Client.pm, dst: /usr/share/perl5/PmsApp/Client.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Deadline.pm, dst: /usr/share/perl5/PmsApp/Deadline.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Device.pm, dst: /usr/share/perl5/PmsApp/Device.pm, file_info: {mode: 0o644}}

@@ -327,6 +327,7 @@ func TestStorage(t *testing.T) {
 		t.Log("only root can make small pools, so none becomes full")
 	}
 	h.answers(c)
+	h.classes(c)
 	if !*real { // PVE::Cluster has neither the storages nor the hosts of the tests
 		h.prefixes(c)
 		h.leftovers(c)

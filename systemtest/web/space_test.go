@@ -10,7 +10,7 @@ import (
 )
 
 // TestSpacePage changes the settings for space and the limits of a token, and keeps a scratch volume. It renames
-// the volume out of its token and its schedule, and makes a share for one group.
+// the volume out of its token and its schedule, names classes, and makes a share for one group.
 func TestSpacePage(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a daemon and a browser")
@@ -60,6 +60,21 @@ func TestSpacePage(t *testing.T) {
 	b.sees("a setting cannot work", "because no volume is named pms-a")
 	b.look("doubt")
 	b.closes("Close")
+
+	b.press("Nodes and pools")
+	b.press("Change the class of a pool")
+	b.types("Class", "fast")
+	b.submit()
+	b.until("the space of the class", `[...document.querySelectorAll('th[scope=row]')].some(e => e.innerText === 'fast')`)
+	b.look("classes")
+	b.press("Volumes")
+	b.press("other")
+	b.sees("any (on fast)")
+	b.press("Change the class")
+	b.types("Class", "fast")
+	b.submit()
+	b.until("a volume with a class", `[...document.querySelectorAll('dd')].some(e => e.innerText === 'fast')`)
+	b.look("class of a volume")
 
 	b.press("Shares")
 	b.press("Create a share")

@@ -6,6 +6,7 @@ import { and, bytes, count, shell } from './format.js'
 import { badge, bar, fold, line, press, table } from './parts.js'
 import { asks, form, sure } from './form.js'
 import { connected, cutsOff } from './sessions.js'
+import { changePoolClass, classSpace, poolClassField } from './classes.js'
 
 export function nodes() {
   const s = want('/v1/status')
@@ -14,17 +15,18 @@ export function nodes() {
     table('Nodes', ['Name', 'State', 'Role', 'Address', 'Version', 'Replicas', ''], s.nodes.map(n => ({ key: n.id, cells: [n.name,
       badge(n.state === 'alive' ? 'good' : 'bad', n.leader ? 'leader' : { alive: 'up', dead: 'away' }[n.state] ?? n.state), n.voter ? n.role : `${n.role}, no vote`,
       n.address, n.version, n.replicas, n.state === 'alive' ? '' : giveUp(n)] })), 'There are no nodes.'),
-    h('section', {}, h('h2', {}, 'Pools'), table('Pools', ['Pool', 'State', 'Used', 'Promised', 'Snapshots', 'Trash', 'Full in', ''], s.nodes.flatMap(n => n.pools.map(p => ({
-      key: p.id, cells: [[n.name, h('div', { class: 'hint' }, p.path)], poolState(s, n, p),
+    h('section', {}, h('h2', {}, 'Pools'), table('Pools', ['Pool', 'Class', 'State', 'Used', 'Promised', 'Snapshots', 'Trash', 'Full in', ''], s.nodes.flatMap(n => n.pools.map(p => ({
+      key: p.id, cells: [[n.name, h('div', { class: 'hint' }, p.path)], p.class ?? '', poolState(s, n, p),
         p.size > 0 ? filled(n, p) : 'unknown', promised(p), p.snapshots ? bytes(p.snapshots) : '', p.trash ? bytes(p.trash) : '', fullIn(p), [evacuate(n, p), remove(s, n, p)]] }))),
     'No node has a pool yet. A pool is a disk, or a directory on a disk of its own, that stores volumes.'),
     fold('new-pool', 'Add a pool', () => form({
       key: 'pool', button: 'Add pool', fields: [
         { name: 'node', label: 'Node', type: 'select', options: s.nodes.filter(n => n.role === 'storage').map(n => [n.name, n.name]) },
         { name: 'path', label: 'Disk or directory', check: p => p.startsWith('/') ? '' : 'Type the whole path, such as /srv/pool1.',
-          hint: 'A whole disk without data, such as /dev/disk/by-id/…, or an empty directory on a disk of its own' }],
-      send: f => ({ path: '/v1/pools', body: f }), cli: f => `pmsapp pool add ${shell(f.path || 'PATH')} --node ${shell(f.node)}`,
-    }))),
+          hint: 'A whole disk without data, such as /dev/disk/by-id/…, or an empty directory on a disk of its own' }, poolClassField],
+      send: f => ({ path: '/v1/pools', body: { ...f, class: f.class || undefined } }),
+      cli: f => `pmsapp pool add ${shell(f.path || 'PATH')} --node ${shell(f.node)}${f.class ? ` --class ${shell(f.class)}` : ''}`,
+    })), changePoolClass(s)), classSpace(s),
     h('section', {}, h('h2', {}, 'Cluster'), upgrade(s),
       fold('token', 'Add a node', () => token()),
       h('p', {}, s.nodes.length > 1 ? [press('Transfer leadership…', () => handOver(s)), ' '] : '', press('Shut down cluster…', shutDown, true)),

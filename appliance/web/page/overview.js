@@ -8,11 +8,12 @@ import { eventList } from './events.js'
 import { stateOf } from './volumes.js'
 import { filled, fullIn, poolState } from './nodes.js'
 import { charts } from './charts.js'
+import { classSpace } from './classes.js'
 
 export function overview() {
   const s = want('/v1/status')
   if (!s || s.refused) return h('p', {}, 'Loading …')
-  return h('div', {}, verdict(s), problems(s), open(s), busy(s), volumesNow(s), s.volumes.length ? charts() : '', pools(s),
+  return h('div', {}, verdict(s), problems(s), open(s), busy(s), volumesNow(s), s.volumes.length ? charts() : '', classSpace(s), pools(s),
     h('section', {}, h('h2', {}, 'Latest events'), latest(want('/v1/events?limit=150'))))
 }
 

@@ -11,6 +11,7 @@ import { charts } from './charts.js'
 import { snapshots } from './snapshots.js'
 import { remove, replicas, resize, stateOf } from './volumes.js'
 import { overSubscription } from './room.js'
+import { changeClass, newClass } from './classes.js'
 
 const href = s => `#/shares/${encodeURIComponent(s.name)}`
 
@@ -19,9 +20,9 @@ export function shares() {
   if (!list || !s) return h('p', {}, 'Loading …')
   if (list.refused) return trouble(list.refused)
   return h('div', {}, h('h1', {}, 'Shares'), s.nodes?.some(n => n.nfs) ? '' : off(),
-    first(list, fold('new-share', 'Create a share', create),
-      table('Shares', ['Name', 'Used', 'State', 'Clients'], list.map(x => ({ key: x.id, cells: [
-        h('a', { href: href(x) }, x.name), bar(x.name, x.used, x.size), badge(...stateOf(x)),
+    first(list, fold('new-share', 'Create a share', () => create(s)),
+      table('Shares', ['Name', 'Used', 'Class', 'State', 'Clients'], list.map(x => ({ key: x.id, cells: [
+        h('a', { href: href(x) }, x.name), bar(x.name, x.used, x.size), x.class ?? '', badge(...stateOf(x)),
         x.rules.map(r => r.client).join(', ') || 'none'] })),
       'There are no shares yet. A share is a directory that hosts mount by NFS.')))
 }
@@ -49,17 +50,17 @@ const owner = s => form({
   send: f => ({ path: path('shares', s.name, 'owner'), body: f }), cli: f => `pmsapp share set ${shell(s.name)}${ownerFlags(f)}`,
 })
 
-function create() {
-  const room = overSubscription()
+function create(s) {
+  const room = overSubscription(), kind = newClass(s)
   return form({
     key: 'create-share', button: 'Create share',
     fields: [{ name: 'name', label: 'Name', check: rules.volumeName }, { name: 'size', label: 'Size', check: rules.size, hint: 'Such as 200G' }, room.field,
-      { name: 'replicas', label: 'Replicas', type: 'select', value: '2', options: [['1', '1'], ['2', '2'], ['3', '3']] },
+      { name: 'replicas', label: 'Replicas', type: 'select', value: '2', options: [['1', '1'], ['2', '2'], ['3', '3']] }, kind.field,
       { name: 'users', label: 'Used by', type: 'select', value: 'hypervisors', options: [['hypervisors', 'Hypervisors, which keep disks there as root'], ['people', 'People, who may all make files there'], ['owner', 'One user or group']] },
       ...ownerFields({ mode: '2775' }, f => f.users === 'owner')],
-    send: f => ({ path: '/v1/shares', body: { name: f.name, size: parseSize(f.size), replicas: Number(f.replicas), ...room.body(f),
+    send: f => ({ path: '/v1/shares', body: { name: f.name, size: parseSize(f.size), replicas: Number(f.replicas), ...kind.body(f), ...room.body(f),
       ...f.users === 'people' ? { mode: everybody } : f.users === 'owner' ? { owner: f.owner, mode: f.mode } : {} } }),
-    cli: f => `pmsapp share create ${shell(f.name || 'NAME')} --size ${f.size ? shell(f.size) : 'SIZE'} --replicas ${f.replicas}${room.flag(f)}${f.users === 'owner' ? ownerFlags(f) : ` --for ${f.users}`}`,
+    cli: f => `pmsapp share create ${shell(f.name || 'NAME')} --size ${f.size ? shell(f.size) : 'SIZE'} --replicas ${f.replicas}${kind.flag(f)}${room.flag(f)}${f.users === 'owner' ? ownerFlags(f) : ` --for ${f.users}`}`,
     more: room.more,
     done: made => { location.hash = href(made) },
   })
@@ -75,7 +76,7 @@ export function share(name) {
     h('section', {}, h('h2', {}, 'Access'), table('Clients', ['Client', 'Permission', 'Root user', ''], s.rules.map(r => ({ key: r.client, cells: [
       r.client, r.read_only ? 'read' : 'read and write', r.squash === 'none' ? 'stays root' : 'becomes nobody', revoke(s, r)] })), 'No client can mount this share yet.'),
     fold(`rule-${s.id}`, 'Allow clients', () => allow(s)), s.rules.length && s.servers.length ? connectShare(s) : ''), locks(s), snapshots({ ...s, share: true }),
-    h('section', {}, h('h2', {}, 'Settings'), resize({ ...s, share: true }),
+    h('section', {}, h('h2', {}, 'Settings'), resize({ ...s, share: true }), changeClass(s, want('/v1/status')),
       s.owner ? fold(`top-${s.id}`, 'Owner of the top folder', () => owner(s)) : '', h('p', {}, s.rules.length ? 'To delete the share, remove all its clients first.'
       : press('Delete…', () => remove({ ...s, share: true }), true))))
 }

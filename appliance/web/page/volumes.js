@@ -13,6 +13,7 @@ import { clone, snapshots } from './snapshots.js'
 import { whose } from './proxmox.js'
 import { charts } from './charts.js'
 import { keepsSpace, overSubscription } from './room.js'
+import { changeClass, classOf, newClass } from './classes.js'
 
 const href = v => `#/${v.share ? 'shares' : 'volumes'}/${encodeURIComponent(v.name)}`
 
@@ -39,16 +40,16 @@ export function volumes() {
   if (!s || s.refused || !want('/v1/hosts')) return h('p', {}, 'Loading …') // the form offers the hosts
   const list = s.volumes.filter(v => !v.share)
   return h('div', {}, h('h1', {}, 'Volumes'), first(list, fold('new-volume', 'Create a volume', () => create(s)),
-    table('Volumes', ['Name', 'Size', 'Used', 'State', 'Access', 'Guest'], list.map(v => ({ key: v.id, cells: [
-      h('a', { href: href(v) }, v.name), bytes(v.size), bytesIf(v.used), badge(...stateOf(v)), allowed(v), v.labels?.guest ?? ''] })),
+    table('Volumes', ['Name', 'Size', 'Used', 'Class', 'State', 'Access', 'Guest'], list.map(v => ({ key: v.id, cells: [
+      h('a', { href: href(v) }, v.name), bytes(v.size), bytesIf(v.used), v.class ?? '', badge(...stateOf(v)), allowed(v), v.labels?.guest ?? ''] })),
     'There are no volumes yet. A volume is a disk that hosts use by iSCSI. Its data is copied to several nodes.')), trash())
 }
 
 /** create is the form for a new volume, which hosts can use at once. */
 export function create(s) {
   const most = s.nodes.filter(n => n.role === 'storage' && n.pools.length).length, room = overSubscription()
-  const name = v => v.name || 'NAME'
-  const body = v => ({ name: v.name, size: parseSize(v.size), replicas: Number(v.replicas), ...room.body(v) })
+  const name = v => v.name || 'NAME', kind = newClass(s)
+  const body = v => ({ name: v.name, size: parseSize(v.size), replicas: Number(v.replicas), ...kind.body(v), ...room.body(v) })
   return form({
     key: 'create', button: 'Create volume',
     fields: [
@@ -57,10 +58,11 @@ export function create(s) {
       room.field,
       { name: 'replicas', label: 'Replicas', type: 'select', value: String(Math.min(2, most)),
         options: [['1', '1: the data is lost with its disk'], ['2', '2: one disk or node may fail'], ['3', '3: two disks or nodes may fail']].slice(0, Math.max(1, most)) },
+      kind.field,
       ...accessFields({ mayNone: true }),
     ],
     send: v => ({ path: '/v1/volumes', body: { ...body(v), ...v.access === 'none' ? {} : { export: exportOf(v) } }, older: body(v) }),
-    cli: v => exportedAt(`pmsapp volume create ${shell(name(v))} --size ${v.size ? shell(v.size.replace(/\s/g, '')) : 'SIZE'} --replicas ${v.replicas}${room.flag(v)}`, name(v), v),
+    cli: v => exportedAt(`pmsapp volume create ${shell(name(v))} --size ${v.size ? shell(v.size.replace(/\s/g, '')) : 'SIZE'} --replicas ${v.replicas}${kind.flag(v)}${room.flag(v)}`, name(v), v),
     more: room.more,
     done: (made, v) => {
       location.hash = href(made)
@@ -82,6 +84,7 @@ export function volume(name) {
     alone(v, s),
     h('dl', {}, h('dt', {}, 'Size'), h('dd', {}, bytes(v.size)),
       v.used === undefined ? '' : [h('dt', {}, 'Used'), h('dd', {}, bytes(v.used), v.snapshots ? `, and ${bytes(v.snapshots)} for snapshots` : '')],
+      classOf(v) ? [h('dt', {}, 'Class'), h('dd', {}, classOf(v))] : '',
       h('dt', {}, 'Durability'),
       h('dd', {}, v.durability === 'memory' ? 'a write is confirmed when every replica has it in memory' : 'a write is confirmed when every replica has it on disk'),
       served(v, s), origin(v), scratch(v),
@@ -150,8 +153,8 @@ function adding(v, s) {
 export function replicas(v) {
   // A replica that is moving is in the list twice, and counts once.
   const stay = v.replicas.filter(r => !r.leaves).length
-  return h('section', {}, h('h2', {}, 'Replicas'), table('Replicas', ['Node', 'Pool', 'State', 'Details', ''], v.replicas.map(r => ({
-    key: r.node + r.pool, cells: [r.node, r.pool,
+  return h('section', {}, h('h2', {}, 'Replicas'), table('Replicas', ['Node', 'Pool', 'Class', 'State', 'Details', ''], v.replicas.map(r => ({
+    key: r.node + r.pool, cells: [r.node, r.pool, r.class ?? '',
       badge(r.state === 'in sync' ? 'good' : r.state === 'resync' || r.state === 'queued' ? 'busy' : 'bad', r.leaves || r.state),
       r.state === 'resync' ? [bar(`Resync to ${r.node}`, r.resync_done, r.resync_total), `, ${span(r.resync_eta_seconds)} left`]
         : r.error ?? '', [r.state === 'failed' ? [again(v, r), ' '] : '', stay > 2 && !r.leaves ? less(v, r) : '']] })), 'There is no replica.'))
@@ -177,7 +180,7 @@ function settings(v, s) {
       send: f => ({ path: path('volumes', v.name, 'labels'), body: f }),
       cli: f => `pmsapp volume set ${shell(v.name)} --note ${shell(f.note)}`,
     })),
-    serving(v, s),
+    changeClass(v, s), serving(v, s),
     guest ? fold(`unknown-${v.id}`, 'Change it without Proxmox', () => h('div', {},
       h('p', {}, 'Proxmox does not learn of these changes. A guest does not start if its disk was renamed or deleted here.'),
       resize(v), renaming(), h('p', {}, deleting()))) : renaming(),

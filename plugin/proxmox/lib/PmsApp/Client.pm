@@ -85,7 +85,8 @@ sub call {
 }
 
 # ask is `call` for callers that decide on the kind of an error. It returns the answer, or undef and a refusal, which
-# has the HTTP `status`, a `text` for people, and `passes` if it may be true only for a moment.
+# has the HTTP `status`, a `text` for people, and `passes` if it may be true only for a moment. `unknown` is the key of
+# the body that the cluster's release does not know, or empty.
 sub ask {
     my ($self, $method, $path, $body, %option) = @_;
     my $patience = $option{patience} // PATIENCE;
@@ -136,8 +137,14 @@ sub refusal {
     return {
         status => $answer->{status},
         passes => passes($answer->{status}, $error),
+        unknown => $error ? unknown_key($error) : '',
         text => 'pmsApp: ' . $self->explain($answer, $error) . "\n",
     };
+}
+
+sub unknown_key {
+    my ($error) = @_;
+    return ($error->{reason} // '') eq 'unknown-field' ? $error->{field} // '' : PmsApp::Older::unknown_key($error);
 }
 
 # passes tells whether an error is only true for a moment, so that the call is repeated.

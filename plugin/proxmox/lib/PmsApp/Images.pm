@@ -10,6 +10,7 @@ use List::Util qw(max);
 use POSIX ();
 
 use PmsApp::Access;
+use PmsApp::Class;
 use PmsApp::Deadline;
 use PmsApp::Device;
 use PmsApp::Disk;
@@ -34,6 +35,7 @@ sub create {
         name => $disk->{volume},
         replicas => int($disk->{scfg}->{'pmsapp-replicas'} || 2),
         export => PmsApp::Access->new($disk->{storeid}, $disk->{scfg})->first_export(),
+        PmsApp::Class::of($disk->{scfg}),
     );
     my @sized = map { +{ %volume, size => $_ } } sizes($bytes);
     my @scratch = map { +{ %$_, scratch => JSON::true } } $scratch ? @sized : ();
@@ -57,7 +59,7 @@ sub first_accepted {
         ($answer, $refusal) = $disk->{client}->ask('POST', $path, $body);
         last if !$refusal || $refusal->{status} != 400;
     }
-    die $refusal->{text} if $refusal;
+    die PmsApp::Class::explain($disk->{storeid}, $refusal) if $refusal;
     return $answer;
 }
 
@@ -87,14 +89,17 @@ sub clone_image {
         $class->volume_snapshot($scfg, $storeid, $volname, $snap);
     }
     my $clone = PmsApp::Disk->new($storeid, $scfg, $class->find_free_diskname($storeid, $scfg, $vmid, 'raw'));
-    $clone->{client}->call('POST', '/v1/clones', {
+    my (undef, $refusal) = $clone->{client}->ask('POST', '/v1/clones', {
         source => $source->{volume},
         snapshot => $snap,
         name => $clone->{volume},
         export => PmsApp::Access->new($storeid, $scfg)->first_export(),
-    }, missing => 1)
-        or die "this pmsApp cluster is too old for linked clones: install the release of this plugin on all its nodes, "
-        . "and then run there: pmsapp cluster upgrade finish\n";
+        PmsApp::Class::of($scfg),
+    });
+    die PmsApp::Class::explain($storeid, $refusal) if $refusal && $refusal->{status} != 404;
+    die "this pmsApp cluster is too old for linked clones: install the release of this plugin on all its nodes, "
+        . "and then run there: pmsapp cluster upgrade finish\n"
+        if $refusal;
     return $of_base ? "$source->{name}/$clone->{name}" : $clone->{name};
 }
 

@@ -12,4 +12,10 @@ sub reason {
     return ($error->{message} // '') =~ /the volume is not served/ ? 'not-served' : '';
 }
 
+# unknown_key returns the key of a request that an error says the node does not know, or an empty text.
+sub unknown_key {
+    my ($error) = @_;
+    return ($error->{message} // '') =~ /unknown field "(\w+)"/ ? $1 : '';
+}
+
 1;

@@ -8,6 +8,7 @@ use warnings;
 use JSON ();
 
 use PmsApp::Access;
+use PmsApp::Class;
 use PmsApp::Client;
 use PmsApp::Deadline;
 use PmsApp::Disk;
@@ -20,6 +21,7 @@ sub on_add_hook {
     my $token = $sensitive{'pmsapp-token'}
         // die '--pmsapp-token is missing: ' . PmsApp::Token::command($storeid, $scfg) . " makes one\n";
     PmsApp::Token::keep($storeid, $scfg, $token);
+    PmsApp::Class::check($storeid, $scfg);
     my $disks = @{ list_images($class, $storeid, $scfg) };
     warn "storage '$storeid' has $disks disks already. If they belong to another Proxmox cluster, remove the storage "
         . "here (pvesm remove $storeid), because guests with the same numbers would share their disks. Then add one "
@@ -38,7 +40,11 @@ sub on_update_hook {
 
 sub on_update_hook_full {
     my ($class, $storeid, $scfg, $update, $delete, $sensitive) = @_;
-    return on_update_hook($class, $storeid, { %$scfg, %$update }, %$sensitive);
+    my %new = (%$scfg, %$update);
+    delete @new{ @{ $delete // [] } };
+    on_update_hook($class, $storeid, { %$scfg, %$update }, %$sensitive);
+    PmsApp::Class::check($storeid, \%new) if grep { exists($update->{$_}) } qw(pmsapp-class pmsapp-replicas);
+    return;
 }
 
 sub on_delete_hook {
@@ -49,10 +55,13 @@ sub on_delete_hook {
 
 sub status {
     my ($class, $storeid, $scfg, $cache) = @_;
-    my $replicas = $scfg->{'pmsapp-replicas'} || 2;
-    my $client = PmsApp::Disk::client_of($storeid, $scfg);
-    my $space = $client->call('GET', "/v1/capacity?replicas=$replicas", undef, patience => 0);
+    my $space = PmsApp::Class::capacity($storeid, $scfg, patience => 0);
     PmsApp::Access::refresh_quietly($storeid, $scfg);
+    # An older cluster has counted all pools, and makes no disk for this storage. Its guests go on.
+    if (defined($scfg->{'pmsapp-class'}) && !defined($space->{class})) {
+        warn PmsApp::Class::too_old($storeid);
+        $space->{free} = 0;
+    }
     return ($space->{size}, $space->{free}, $space->{size} - $space->{free}, 1);
 }
 

@@ -60,6 +60,11 @@ sub properties {
             maximum => 3,
             default => 2,
         },
+        'pmsapp-class' => {
+            description => 'The class of the pools in which new disks are made, such as ssd or hdd.',
+            type => 'string',
+            pattern => '[a-z0-9][a-z0-9_-]{0,31}',
+        },
     };
 }
 
@@ -70,6 +75,7 @@ sub options {
         portal => { optional => 1 },
         'pmsapp-token' => { optional => 1 },
         'pmsapp-replicas' => { optional => 1 },
+        'pmsapp-class' => { optional => 1 },
         map { $_ => { optional => 1 } } qw(nodes disable content bwlimit shared),
     };
 }

@@ -49,7 +49,8 @@ func (h *host) classes(c *local.Cluster) {
 	unknown := []scripted{refusal(400, "", `unknown field "class"`)}
 	for _, a := range []answer{h.answered("POST /v1/volumes", unknown, "alloc_image", pms, s, "450", "raw", nil, 4096),
 		h.answered("POST /v1/clones", unknown, "clone_image", s, pms, plain, "451", "first"),
-		h.answered("GET /v1/capacity", []scripted{{200, `{"size":9,"free":9}`}}, "on_update_hook_full", update...)} {
+		h.answered("GET /v1/capacity?replicas=2&class=fast", []scripted{{200, `{"size":9,"free":9}`}},
+			"on_update_hook_full", update...)} {
 		if !strings.Contains(a.Error, "too old for --pmsapp-class") {
 			t.Errorf("with an older cluster: %+v", a)
 		}

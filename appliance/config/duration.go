@@ -67,6 +67,8 @@ func spell(t reflect.Type, prefix string, file map[string]any) (changed bool, er
 			var c bool
 			if table, ok := value.(map[string]any); ok && f.Type.Kind() == reflect.Struct {
 				c, err = spell(f.Type, prefix+key+".", table)
+			} else if !ok && f.Type.Kind() == reflect.Map { // the library would ignore the value
+				err = bad(prefix+key, "%v is no table: it is written as { \"/srv/pool1\" = \"ssd\" }", value)
 			} else if f.Type == reflect.TypeFor[time.Duration]() {
 				c, err = spellOne(prefix+key, file, key)
 			}

@@ -73,7 +73,9 @@ func (b *Backend) toldSize(ctx context.Context, req controller.CreateVolume, err
 		return told
 	}
 	now := b.promisesNow(ctx, ids.Volume{})
-	now.Pools = slices.DeleteFunc(now.Pools, func(p fullpool.Pool) bool { return !req.Volume.Admits(p.ClassIn(now.State)) })
+	now.Pools = slices.DeleteFunc(now.Pools, func(p fullpool.Pool) bool {
+		return !req.Volume.Admits(p.ClassIn(now.State))
+	})
 	n := now.LargestNew(req.Replicas, req.On, maxVolume)
 	if n < minVolume {
 		return told

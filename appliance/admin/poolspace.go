@@ -86,7 +86,8 @@ func (b *Backend) Capacity(ctx context.Context, replicas int, word string) (api.
 		return api.Capacity{}, err
 	}
 	st, who := b.Cluster.State(), api.CallerOf(ctx)
-	c := classes.Capacity(b.recentSpace(ctx, st), fullpool.Volumes{Replicas: replicas, Class: class, Prefix: who.Prefix})
+	of := fullpool.Volumes{Replicas: replicas, Class: class, Prefix: who.Prefix}
+	c := classes.Capacity(b.recentSpace(ctx, st), of)
 	c.Class = word
 	return withinQuotas(st, who, c), nil
 }

@@ -11,7 +11,8 @@ func TestRotates(t *testing.T) {
 	m.stack("dm-0", "LVM-a", "nvme0n1p1")
 	m.write("sys/devices/virtual/dm-0/queue/rotational", "1\n")
 	m.stack("dm-1", "LVM-b", "nvme0n1p1", "sda1")
-	m.write("proc/self/mounts", "/dev/nvme0n1p1 / ext4 rw 0 0\n/dev/sda1 /srv/a\\040b btrfs rw 0 0\ntank /tank zfs rw 0 0\n")
+	m.write("proc/self/mounts",
+		"/dev/nvme0n1p1 / ext4 rw 0 0\n/dev/sda1 /srv/a\\040b btrfs rw 0 0\ntank /tank zfs rw 0 0\n")
 	for path, want := range map[string][2]bool{"/dev/sda1": {true, true}, "/dev/dm-0": {false, true},
 		"/dev/dm-1": {true, true}, "/srv/a b/pool": {true, true}, "/srv/a bc": {false, true}, "/tank/pool": {}} {
 		if rotates, known := Rotates(m.root, path); [2]bool{rotates, known} != want {

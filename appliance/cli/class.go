@@ -69,7 +69,8 @@ func showCapacities(w io.Writer, all []api.Capacity) {
 		case c.Class != api.AnyClass && c.Nodes < c.Replicas:
 			text = "only one node has it"
 		case c.Full:
-			text += fmt.Sprintf(", because a volume lies in a full pool; a new volume has room for %s", bytes(c.Largest))
+			text += fmt.Sprintf(", because a volume lies in a full pool; a new volume has room for %s",
+				bytes(c.Largest))
 		case c.Largest < c.Free/10*9:
 			text += fmt.Sprintf(", at most %s for one volume", bytes(c.Largest))
 		}

@@ -35,7 +35,8 @@ func (cmd volumeSetCmd) Run(e *env) error {
 	said := l.Note != nil || l.Labels != nil
 	more := cmd.Durability != "" || cmd.Server != "" || said
 	if !more && cmd.Class == "" {
-		return usageError{error: errors.New("say what is to change: --class, --durability, --server, --note or --label")}
+		return usageError{error: errors.New(
+			"say what is to change: --class, --durability, --server, --note or --label")}
 	}
 	return e.call(func(c *api.Client) error {
 		if cmd.Class != "" {

@@ -14,7 +14,8 @@ func TestPoolClasses(t *testing.T) {
 	if again, err := Parse(string(text)); err != nil || again.ClassOf("/srv/a") != "ssd" {
 		t.Errorf("%v\n%s", err, text)
 	}
-	for _, table := range []string{"{'/srv/a' = ''}", "{'/srv/a' = 'SSD'}", "{'a' = 'ssd'}", "{'/srv/a' = 1}", "'ssd'"} {
+	for _, table := range []string{"{'/srv/a' = ''}", "{'/srv/a' = 'SSD'}", "{'a' = 'ssd'}", "{'/srv/a' = 1}",
+		"'ssd'"} {
 		if _, err := Parse("name = 'a'\npool_classes = " + table); !errors.Is(err, ErrInvalid) {
 			t.Errorf("%s: %v", table, err)
 		}

@@ -62,7 +62,8 @@ func writable(free int64) int64 { return max(free-fullBelow-free/sumsPart, 0) }
 // hasOneOf tells whether the writes to one of the volumes need room in a pool.
 func (c Cluster) hasOneOf(p Pool, w Volumes) bool {
 	for _, v := range c.State.Volumes {
-		if v.Hidden == nil && p.Has(v.InSync) && (w.Class != "" || v.Class == "") && strings.HasPrefix(v.Name, w.Prefix) {
+		if v.Hidden == nil && p.Has(v.InSync) && (w.Class != "" || v.Class == "") &&
+			strings.HasPrefix(v.Name, w.Prefix) {
 			return true
 		}
 	}

@@ -46,7 +46,8 @@ func (f Facts) nodesFor(v catalog.Volume) (count int) {
 		}
 		if slices.ContainsFunc(n.Pools, func(p Pool) bool {
 			hasRoom := p.State == PoolUnknown || p.Free-p.space().ForHosts() >= need
-			return p.Works() && v.Admits(p.Class) && (p.space().Has(v.Replicas) || hasRoom && !p.Draining && !n.Draining)
+			takes := hasRoom && !p.Draining && !n.Draining
+			return p.Works() && v.Admits(p.Class) && (takes || p.space().Has(v.Replicas))
 		}) {
 			count++
 		}

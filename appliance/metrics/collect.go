@@ -68,7 +68,7 @@ var (
 	poolUp    = desc("pool_up", "Whether a pool works.", "node", "pool")
 	poolClass = desc("pool_class_info", "The class of a pool.", "node", "pool", "class")
 
-	classSize = desc("class_size_bytes", "What volumes could hold in the pools of a class if these were empty.", "class")
+	classSize = desc("class_size_bytes", "What volumes could hold in the empty pools of a class.", "class")
 	classFree = desc("class_available_bytes", "What hosts can still write to volumes in the pools of a class.", "class")
 
 	volumeSize   = desc("volume_size_bytes", "The size of a volume.", "volume")

@@ -53,7 +53,8 @@ func TestVolumeClass(t *testing.T) {
 	m.fails(ErrUnfinished, SetVolumeClass{v.ID, SSD})
 	m.do(FinishUpgrade{To: Version})
 	m.do(CreateVolume{Epoch: 1, Volume: w})
-	for _, word := range []string{AnyClass, AutoClass, "SSD", "-a", "a b", "a/b", "é", strings.Repeat("a", MaxClass+1)} {
+	for _, word := range []string{AnyClass, AutoClass, "SSD", "-a", "a b", "a/b", "é",
+		strings.Repeat("a", MaxClass+1)} {
 		m.fails(ErrInvalid, SetVolumeClass{v.ID, word})
 		m.fails(ErrInvalid, SetPoolClass{Pool: v.Replicas[0].Pool, Class: word})
 	}

@@ -49,7 +49,8 @@ func readParameters(all map[string]string) (parameters, error) {
 			p.durability = value
 		case key == "class":
 			if value != api.AnyClass && !catalog.IsClass(value) {
-				return p, refuse(codes.InvalidArgument, "class: %q is not the name of a class, such as ssd or hdd", value)
+				return p, refuse(codes.InvalidArgument, "class: %q is not the name of a class, such as ssd or hdd",
+					value)
 			}
 			p.class = value
 		case strings.EqualFold(key, "fstype"): // Kubernetes has read it, and says the same in the capabilities

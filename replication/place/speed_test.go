@@ -32,7 +32,8 @@ func TestClasses(t *testing.T) {
 		{"named, and full", "ssd", "", [2]Space{pool("ssd", 0), pool("hdd", 9000)}, none},
 		{"named, and not known", "ssd", "", [2]Space{pool("", 9000), pool("hdd", 9000)}, none},
 	} {
-		v := catalog.Volume{Size: 100, Class: x.class, Replicas: []catalog.Place{{Node: ids.Node{9}, Pool: ids.Pool{9}}}}
+		v := catalog.Volume{Size: 100, Class: x.class,
+			Replicas: []catalog.Place{{Node: ids.Node{9}, Pool: ids.Pool{9}}}}
 		nodes := []Node{{ID: ids.Node{9}, Pools: []Pool{{ID: ids.Pool{9}, Class: x.lies}}}}
 		for i := range x.pools {
 			s := &x.pools[i]

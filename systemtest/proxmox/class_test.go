@@ -27,7 +27,8 @@ func (h *host) classes(c *local.Cluster) {
 	}
 	for _, n := range st.Nodes {
 		for _, p := range n.Pools {
-			if _, err := c.Client().SetPoolClass(t.Context(), n.Name, api.PoolClass{Pool: p.ID, Class: "fast"}); err != nil {
+			to := api.PoolClass{Pool: p.ID, Class: "fast"}
+			if _, err := c.Client().SetPoolClass(t.Context(), n.Name, to); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -80,6 +80,7 @@ var kinds = sync.OnceValue(func() map[Kind]commandType {
 		nameCommands(),
 		notifyCommands(),
 		outcomeCommands(),
+		poolMoveCommands(),
 		replicaCommands(),
 		reservationCommands(),
 		restoredCommands(),

@@ -57,6 +57,7 @@ func Restored(old *State, lineage ids.Lineage, admin []byte, now time.Time) *Sta
 	s.Epoch, s.Leader = s.Base, ids.Node{}
 	s.Former = slices.SortedFunc(maps.Keys(s.Nodes), func(a, b ids.Node) int { return slices.Compare(a[:], b[:]) })
 	s.Tokens, s.Requests, s.Deleted = nil, nil, nil
+	s.PoolMoves = nil // they may have ended since the backup, so either copy of a replica may be the newer one
 	s.Maintenance, s.Votes = ids.Node{}, Votes{}
 	s.Access = nil // some tokens may have been revoked since the backup, and all of them name the former CA
 	s.Users = maps.Clone(s.Users)

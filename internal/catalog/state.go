@@ -91,6 +91,8 @@ type State struct {
 
 	Traffic Traffic `json:",omitzero"` // whether the sessions between replicas are encrypted
 
+	// PoolMoves has the moves between the pools of a node, the oldest first. It is never changed in place.
+	PoolMoves []PoolMove `json:",omitempty"`
 	// Classes has the classes of pools, also of some that were removed (classes.go).
 	Classes map[ids.Pool]PoolClass `json:",omitempty"`
 }
@@ -182,6 +184,9 @@ type Volume struct {
 	Scratch bool `json:",omitempty"`
 	// Hidden is set if people have deleted the volume, but clones read its snapshots. It is never changed in place.
 	Hidden *Hidden `json:",omitempty"`
+	// Arrivals has the replicas that have moved to another pool since the volume was last served (poolswitch.go). It is
+	// never changed in place.
+	Arrivals []Arrival `json:",omitempty"`
 	// Class is the class of the pools in which the replicas are to lie; empty: any class will do (classes.go).
 	Class string `json:",omitempty"`
 }

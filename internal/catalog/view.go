@@ -45,6 +45,8 @@ type View struct {
 	Ahead bool
 	// TrashGivesWay tells whether volumes in the trash may be purged when a pool needs their space.
 	TrashGivesWay bool
+	// PoolMoves has the moves between the pools of a node, as in State.
+	PoolMoves []PoolMove
 	// Classes has the classes of the pools, as in State.
 	Classes map[ids.Pool]PoolClass
 
@@ -78,7 +80,7 @@ func (s *State) View() *View {
 		Lineage: s.Lineage, Snapshots: s.Snapshots, Cuts: s.MayWrite(snapshotsSince) == nil,
 		Clones: s.MayWrite(ClonesSince) == nil, Shares: s.MayWrite(ShareSnapshotsSince) == nil, state: s,
 		Servers: s.MayWrite(ServersSince) == nil, Wishes: s.wishes(), Ahead: s.MayWrite(AheadSince) == nil,
-		EventArgs: s.KeepsEventArgs(), Classes: s.Classes,
+		EventArgs: s.KeepsEventArgs(), Classes: s.Classes, PoolMoves: s.PoolMoves,
 		Trash: slices.SortedFunc(maps.Keys(s.Trash), func(a, b ids.Volume) int {
 			return slices.Compare(a[:],
 				b[:])

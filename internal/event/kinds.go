@@ -32,6 +32,8 @@ const (
 	ReplicaLeaves   Kind = "replica-leaves"
 	ReplicaLost     Kind = "replica-lost"
 	ReplicaStuck    Kind = "replica-stuck"
+	PoolMove        Kind = "pool-move"
+	PoolMoveFailed  Kind = "pool-move-failed"
 	MembersRemoved  Kind = "members-removed"
 	MemberStale     Kind = "member-stale"
 	MemberForeign   Kind = "member-foreign"

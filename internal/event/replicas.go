@@ -52,6 +52,27 @@ func replicaRows() []Row {
 				after(" instead of that on node ", a.From)
 		},
 	}, {
+		Kind: PoolMove, Level: Info,
+		Means: "A replica begins to move to another pool of its node, or has arrived there.",
+		Text: func(a Args) string {
+			if a.Case != Ended {
+				return fmt.Sprintf("node %s moves %s from pool %s to pool %s", a.Node, a.moving(), a.From, a.To) +
+					after(", because ", a.Why)
+			}
+			text := fmt.Sprintf("node %s has moved %s from pool %s to pool %s", a.Node, a.moving(), a.From, a.To)
+			if a.Others > 0 {
+				text += fmt.Sprintf(", together with %d more that share data with it", a.Others)
+			}
+			return text
+		},
+	}, {
+		Kind: PoolMoveFailed, Level: Warning,
+		Means: "A replica could not move to another pool of its node. It stays where it was.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("node %s cannot move %s from pool %s to pool %s", a.Node, a.moving(), a.From, a.To) +
+				after(": ", a.Why)
+		},
+	}, {
 		Kind: ReplicaRemoved, Level: Info,
 		Means: "A volume has one replica less.",
 		Text: func(a Args) string {
@@ -173,4 +194,12 @@ func removedText(a Args) string {
 	}
 	return "a pool is out of reach: its volumes go on with their other replicas, and it gets what it misses when it " +
 		"is back"
+}
+
+// moving names what moves between two pools.
+func (a Args) moving() string {
+	if a.Volume == "" {
+		return "all replicas"
+	}
+	return "the replica of volume " + a.Volume
 }

@@ -161,6 +161,22 @@ const (
 	// commands of each new session. If the node still knows the term, that changes nothing. The error is ErrTerm if the
 	// node knows a higher one.
 	SetTerm
+	// BeginMove has the node copy the replicas of Move.Volumes from the pool Move.From to the pool Move.To, with the
+	// cuts that they read, and keep the copies up to date. The copies are no replicas yet. The leader repeats the
+	// command, and may name other volumes then; a minute after the last one the node gives the copies up. Without
+	// volumes it does so at once. The error is ErrBusy while an earlier move of one of the pools is ending.
+	BeginMove
+	// ReadMove returns, in Answer.Moved, how far the move out of the pool Move.From is, or the error that has ended it.
+	// The error is ErrNoReplica if there is no move.
+	ReadMove
+	// SealMove makes the copies of Move.Volumes equal to the replicas, durably, and makes them replicas of the same
+	// incarnations. So the node has two replicas of each volume, and changes neither until one is superseded or
+	// deleted. After ErrBusy nothing has changed, and the move goes on. After any other error some copies may be
+	// replicas.
+	SealMove
+	// Supersede says that the replicas of Move.Volumes in Move.To count. Until its process ends, the node ignores those
+	// in Move.From, except for a Delete that names their pool.
+	Supersede
 )
 
 // trait is a property that kinds of commands share. Code that executes or forwards commands depends on it.
@@ -217,6 +233,10 @@ var traits = [...]trait{
 	Flatten:    ranged | changes,
 	EndSource:  patient | lasting,
 	SetTerm:    0,
+	BeginMove:  0,
+	ReadMove:   0,
+	SealMove:   0,
+	Supersede:  0,
 }
 
 func (k Kind) is(t trait) bool { return int(k) < len(traits) && traits[k]&t != 0 }

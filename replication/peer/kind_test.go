@@ -6,7 +6,7 @@ import "testing"
 // none.
 func TestKinds(t *testing.T) {
 	for k := range Kind(255) {
-		if k.Known() != (k >= Read && k <= SetTerm) {
+		if k.Known() != (k >= Read && k <= Supersede) {
 			t.Errorf("kind %d: known is %v", k, k.Known())
 		}
 		for _, c := range []struct {

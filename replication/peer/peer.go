@@ -128,6 +128,7 @@ type Command struct {
 	Others  []Other     // Know: all other replicas; ReadMissed, AddMissed, DropMissed: the one with the missed map
 	Missed  []Extent    // AddMissed, DropMissed: whole regions
 	Cut     Cut         // the cut that a command is about
+	Move    *Move       // the commands for which Kind.Moves holds; nobody changes it
 	Than    ids.ID      // CutDiff, BringCut: the other cut; for CutDiff, zero means the present bytes
 	// Mend is for Write: it repairs bytes that the replica should have had all along. Its cuts should have them, too,
 	// so the replaced bytes are not kept for them.
@@ -165,11 +166,12 @@ type Answer struct {
 	Active      []RegionSeq // ReadMap: the active regions
 	Extents     []Extent
 	Sums        []uint32
-	Birth       ids.ID  // ReadMap: of the replica
-	Incarnation ids.ID  // ReadMap: see FencedReplica; from now on the session's commands are for this incarnation
-	Highest     Seq     // ReadMap: as FencedReplica.Seq
-	Known       []Other // ReadMap: what the replica has on record about the others
-	Cuts        []Cut   // ReadCuts, CutRoom, FreeCut
+	Birth       ids.ID    // ReadMap: of the replica
+	Incarnation ids.ID    // ReadMap: see FencedReplica; from now on the session's commands are for this incarnation
+	Highest     Seq       // ReadMap: as FencedReplica.Seq
+	Known       []Other   // ReadMap: what the replica has on record about the others
+	Cuts        []Cut     // ReadCuts, CutRoom, FreeCut
+	Moved       MoveState // ReadMove
 }
 
 // Errors of commands and sessions.
@@ -188,7 +190,8 @@ var (
 	// one command of a volume's term, for example a Confirm, it never returns ErrNotTold for that term again: if the
 	// node forgets its terms, all sessions of servers end. So who waits for such a Confirm need not expect ErrNotTold.
 	ErrNotTold = errors.New("the leader has not told the node about this yet")
-	// ErrBusy is returned for SetTerm while commands of lower terms are still in progress.
+	// ErrBusy is returned for SetTerm while commands of lower terms are still in progress, and for commands
+	// about a move that have come too early.
 	ErrBusy = errors.New("commands of a lower term are still in progress")
 	// ErrWorking is an ErrBusy of a disk that works through its queue, so that these commands will soon have ended.
 	ErrWorking = fmt.Errorf("%w, on a disk that works", ErrBusy)

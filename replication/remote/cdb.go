@@ -73,6 +73,11 @@ const (
 	actFlatten    action = 0xf034
 	actEndSource  action = 0xf035
 	actSetTerm    action = 0xf036
+
+	actBeginMove action = 0xf037
+	actReadMove  action = 0xf038
+	actSealMove  action = 0xf039
+	actSupersede action = 0xf03a
 )
 
 // actionOf returns the action that carries commands of a kind. It returns false if the kind is unknown.
@@ -165,7 +170,7 @@ func decodeCDB(b []byte) (q request, err error) {
 		length = longLen
 	}
 	if len(b) < length || int(b[7]) != length-8 ||
-		q.act < actFence || q.act > actProgress && q.act < actRead || q.act > actSetTerm {
+		q.act < actFence || q.act > actProgress && q.act < actRead || q.act > actSupersede {
 		return q, errUnknown
 	}
 	q.proved, q.volatile, q.mend = b[3]&flagProved != 0, b[3]&flagVolatile != 0, b[3]&flagMend != 0

@@ -91,6 +91,10 @@
 //	F034h FLATTEN
 //	F035h END SOURCE
 //	F036h SET TERM
+//	F037h BEGIN MOVE   Data-Out: the old pool (16), the new pool (16), and the id of each volume (16)
+//	F038h READ MOVE    the old pool in the place of Seq and Durable; Data-In: done (8), total (8), 1 if ready (4)
+//	F039h SEAL MOVE    Data-Out: as BEGIN MOVE
+//	F03Ah SUPERSEDE    Data-Out: as BEGIN MOVE
 //
 // The CDBs of CUT EXTENTS, CUT DIFF and BRING CUT have 88 bytes. The additional ones are the id of the other cut (16),
 // and Most (8).

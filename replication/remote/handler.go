@@ -136,12 +136,14 @@ func (h *Handler) Want(cdb []byte, expectedOut, expectedIn int64) (out, in int64
 		return min(cutLen, expectedOut), 0
 	case actRead, actReadCut, actFetch:
 		return 0, min(q.length, expectedIn)
+	case actBeginMove, actSealMove, actSupersede:
+		return min(maxMoveLen, expectedOut), 0
 	case actKnow:
 		return min(peer.MaxOthers*otherLen, expectedOut), 0
 	case actAddMissed, actDropMissed:
 		return min(otherLen+maxMissed*extentLen, expectedOut), 0
 	case actFence, actPoll, actReadMap, actExtents, actOwnExtents, actSums, actReadMissed, actReadCuts, actCutExtents,
-		actCutDiff, actBringCut, actCutRoom, actFreeCut, actCutSums, actProgress:
+		actCutDiff, actBringCut, actCutRoom, actFreeCut, actCutSums, actProgress, actReadMove:
 		return 0, expectedIn
 	}
 	return 0, 0
@@ -313,6 +315,11 @@ func (t *Task) payload() (err error) {
 		c.Regions, err = decodeRegions(t.DataOut)
 	case actKnow:
 		c.Others, err = decodeOthers(t.DataOut)
+	case actBeginMove, actSealMove, actSupersede:
+		c.Move, err = decodeMove(t.DataOut)
+	case actReadMove:
+		c.Move = &peer.Move{From: ids.Pool(t.req.birth())}
+		c.Seq, c.Durable = 0, 0
 	case actReadMissed:
 		c.Others = []peer.Other{{ID: peer.ReplicaID{Birth: t.req.birth()}}}
 		c.Seq, c.Durable = 0, 0
@@ -341,6 +348,9 @@ func finished(c *peer.Call) {
 		t.DataIn = data
 	case actReadCuts, actCutRoom, actFreeCut:
 		t.answer(appendCuts(nil, c.Cuts))
+		return
+	case actReadMove:
+		t.answer(appendMoveState(nil, c.Moved))
 		return
 	case actReadMap:
 		t.answer(appendMap(nil, &c.Answer))

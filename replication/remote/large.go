@@ -34,6 +34,8 @@ func (s *Session) submitLarge(act action, c *peer.Call) {
 				c.Err = s.dead(c.Err)
 			}
 		}
+	case actBeginMove, actReadMove, actSealMove, actSupersede:
+		c.Err = s.move(ctx, q, c)
 	case actKnow:
 		_, c.Err = s.exchange(ctx, q, appendOthers(nil, c.Others), 0)
 	case actNameCut:

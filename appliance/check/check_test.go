@@ -124,9 +124,11 @@ func TestJudge(t *testing.T) {
 		"pool missing": {pool(func(p *Pool) { p.Err = os.ErrNotExist }), "warning pools not there"},
 		"pool not mounted": {pool(func(p *Pool) { p.Pool, p.Cluster = ids.Pool{}, ids.Cluster{} }),
 			"warning pools is its disk mounted"},
-		"not empty": {pool(func(p *Pool) { p.Err = replica.ErrNotEmpty }),
+		"not empty": {pool(func(p *Pool) { p.Known, p.Err = ids.Pool{}, replica.ErrNotEmpty }),
 			"error pools neither a pool nor empty"},
-		"foreign pool":  {pool(func(p *Pool) { p.Cluster = ids.Cluster{9} }), "error pools another cluster"},
+		"other data has its name": {pool(func(p *Pool) { p.Err = replica.ErrNotEmpty }), "warning pools other data"},
+		"foreign pool": {pool(func(p *Pool) { p.Known, p.Cluster = ids.Pool{}, ids.Cluster{9} }),
+			"error pools another cluster"},
 		"device in use": {pool(func(p *Pool) { p.Err = replica.ErrInUse }), "error pools mounted"},
 		"device in our use": {func(f *Facts) {
 			f.Runs, f.Status, f.Pools[0].Err = true, status("node1"), replica.ErrInUse

@@ -34,6 +34,7 @@ type Pool struct {
 	replica.Found
 	Err        error
 	Known      ids.Pool // the id of the pool that the node expects there; zero: none
+	Former     bool     // the path has led to a pool, so the node makes no new one there
 	FileSystem uint64   // the device number of its file system
 	File       uint64   // its inode number: paths with the same number lead to the same directory
 	LUN        string   // the device of a LUN of pmsApp that it lies on; empty: none
@@ -136,7 +137,7 @@ func (f Facts) pool(p Pool) (out []Finding) {
 	say := func(s Severity, do, text string, a ...any) []Finding {
 		return append(out, found(s, "pools", do, "%s", p.Path+": "+fmt.Sprintf(text, a...)))
 	}
-	known := !p.Known.IsZero()
+	known := !p.Known.IsZero() || p.Former
 	misplaced := Error
 	if known { // the node has replicas there, and goes on using them
 		misplaced = Warning
@@ -148,6 +149,10 @@ func (f Facts) pool(p Pool) (out []Finding) {
 		return say(misplaced, "name another, or take the disk from the guest", "guest %s has this disk", p.Guest)
 	case errors.Is(p.Err, replica.ErrInUse) && f.Runs:
 		return nil // the running node uses it, and reports its state itself
+	case known && (errors.Is(p.Err, replica.ErrNotEmpty) || !p.Cluster.IsZero() && p.Cluster != f.Node.Cluster &&
+		!f.Node.Cluster.IsZero()):
+		return say(Warning, "connect or mount the pool's disk, and name it by a path that stays (/dev/disk/by-id)",
+			"it was a pool, and leads to other data now, which the node does not touch")
 	case errors.Is(p.Err, replica.ErrInUse):
 		return say(Error, "name another; lsblk shows what uses a device",
 			"another node on this machine has it open, or the device is mounted, or a part of something")

@@ -2,7 +2,6 @@ package check
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"log/slog"
 	"maps"
@@ -133,18 +132,20 @@ func stateOf(path string) (d Dir) {
 // poolsOf examines the pools in the file, and those that the node was given while it ran. If the node does not run now
 // (runs is false), a pool that is open belongs to another node on this machine.
 func poolsOf(c config.Config, runs bool) (out []Pool) {
-	known := map[string]ids.Pool{}
-	if b, err := os.ReadFile(filepath.Join(c.State, "pools")); err == nil {
-		_ = json.Unmarshal(b, &known) // if the file is damaged, the node reports that
-	}
+	known, spent := pools.Remembered(c.State)
 	paths := slices.Clone(c.Pools)
-	for _, path := range slices.Sorted(maps.Keys(known)) {
+	byName := map[string]ids.Pool{}
+	for id, path := range known {
+		byName[path] = id
+	}
+	for _, path := range slices.Sorted(maps.Keys(byName)) {
 		if !slices.Contains(paths, path) {
 			paths = append(paths, path)
 		}
 	}
 	for _, path := range paths {
-		p := Pool{Path: path, Known: known[path], LUN: lunUnder(path), Guest: blockdev.Under("/", path).Guest()}
+		p := Pool{Path: path, Known: byName[path], Former: slices.Contains(spent, path), LUN: lunUnder(path),
+			Guest: blockdev.Under("/", path).Guest()}
 		if p.Found, p.Err = replica.Inspect(path); p.Err == nil && !p.Device {
 			p.Err = unix.Access(path, unix.W_OK|unix.X_OK)
 		}
@@ -155,7 +156,16 @@ func poolsOf(c config.Config, runs bool) (out []Pool) {
 		if unix.Stat(path, &st) == nil {
 			p.FileSystem, p.File = uint64(st.Dev), st.Ino
 		}
-		out = append(out, p)
+		if known[p.Pool] != "" {
+			p.Known = p.Pool
+		}
+		// The node forgets a path of a pool when it finds the pool under another one.
+		moved := func(q Pool) bool {
+			return q.Pool == byName[path] && p.Pool != q.Pool || q.File == p.File && q.FileSystem == p.FileSystem
+		}
+		if slices.Contains(c.Pools, path) || !slices.ContainsFunc(out, moved) {
+			out = append(out, p)
+		}
 	}
 	return out
 }

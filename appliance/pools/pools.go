@@ -1,153 +1,71 @@
-// Package pools keeps the list of a node's pools, and opens them. At the start it does not wait for a disk that hangs,
-// and it opens an absent pool when its disk is back. Package replica reads and writes what is in a pool.
+// Package pools keeps the list of a node's pools, finds them by what is written on them, and opens them. At the start
+// it does not wait for a disk that hangs, and it opens an absent pool when its disk is back. DESIGN.md has the rules.
+// Package replica reads and writes what is in a pool.
 package pools
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
+	"maps"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/say"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
-// Pools are the pools of this node. A file beside the catalog says which directories are pools. If such a directory is
-// empty, its disk is not mounted, and it must not become a new pool. A disk may hang while its pool is being opened.
-// So each known pool is opened by a goroutine of its own, and one that hangs delays neither the node, nor its vote,
-// nor the other pools. The methods are safe for concurrent use.
+// Pools are the pools of this node. Each pool on the list is open, being opened, or absent. A disk that hangs delays
+// neither the node, nor its vote, nor the other pools. The methods are safe for concurrent use.
 type Pools struct {
-	file     string
+	dir      string // the state directory
 	replicas Holder
+	machine  machine
 	log      *slog.Logger
-	work     sync.WaitGroup // waits for the goroutines that open pools
+	work     sync.WaitGroup // waits for the goroutines that read disks and open pools
 	// configured has the paths in the configuration. OpenAll sets it, before anything else is called.
 	configured []string
 
-	saving sync.Mutex // held while the file is written
+	saving sync.Mutex // held while the list is changed and written
 
-	mu      sync.Mutex          // guards the fields below; never held during I/O, because status needs it
-	known   map[string]ids.Pool // the pools by their paths, as in the file
-	removed []string            // paths that the configuration names, but whose pools an admin has removed
-	absent  map[string]error    // the known pools that are not open, with the reason
-	opening map[string]bool     // the paths of pools that are being opened
-	back    []string            // the paths of pools that were opened since Retry last looked
+	mu      sync.Mutex                 // guards the fields below; never held during I/O, because status needs it
+	list    list                       // as in the files
+	open    map[ids.Pool]sight         // where the open pools are
+	opening map[ids.Pool]bool          // the known pools that are being opened
+	absent  map[ids.Pool]error         // why known pools are not open
+	unused  map[string]error           // why configured names are not used
+	looks   map[string]*look           // by name: the looks whose results nobody has taken yet
+	turns   map[placeKey]chan struct{} // see lock
+	adding  map[string]bool            // the names for which Add is running
+	changed bool                       // pools were opened or closed since Retry last looked
 }
 
 // Holder is the part of replica.Store that opens and closes pools.
 type Holder interface {
 	AddPool(path string, may bool) (ids.Pool, error)
+	OpenPool(path string, id ids.Pool) error
 	RemovePool(ctx context.Context, id ids.Pool) error
 	Pools() []replica.PoolInfo
 }
 
-// poolWait is how long the start of a node waits for its pools.
-const poolWait = 5 * time.Second
-
-// errOpening is returned for a pool that takes long to open.
-var errOpening = errors.New("its disk does not answer")
-
-// listName is the file in the state directory with the list of the known pools.
-const listName = "pools"
+var (
+	// errOpening is returned for a pool that takes long to open.
+	errOpening = errors.New("its disk does not answer")
+	// errUnplugged is returned for a pool whose device has gone while it was open.
+	errUnplugged = errors.New("its disk is gone")
+)
 
 // New returns the Pools of a node with this state directory. None is open yet.
 func New(dir string, r Holder, log *slog.Logger) *Pools {
-	return &Pools{file: filepath.Join(dir, listName), replicas: r, log: log, known: map[string]ids.Pool{},
-		absent: map[string]error{}, opening: map[string]bool{}}
-}
-
-// OpenAll opens the configured pools, and those that were added later. It does not wait for a known pool that is
-// absent, or whose disk hangs.
-func (p *Pools) OpenAll(configured []string) error {
-	p.configured = configured
-	b, err := os.ReadFile(p.file)
-	switch {
-	case errors.Is(err, os.ErrNotExist):
-	case err != nil:
-		return fmt.Errorf("reading the list of pools: %w", err)
-	default:
-		if err := json.Unmarshal(b, &p.known); err != nil {
-			return fmt.Errorf("%s is damaged: remove it, after you have made sure that the disks of all pools are "+
-				"mounted: %w", p.file, err)
-		}
-	}
-	if err := p.readRemoved(); err != nil {
-		return err
-	}
-	opened := map[string]<-chan error{}
-	var known []string
-	for path := range p.known {
-		known = append(known, path)
-	}
-	slices.Sort(known)
-	for _, path := range known {
-		opened[path] = p.begin(path)
-	}
-	for _, path := range configured {
-		if slices.Contains(p.removed, path) {
-			p.log.Warn("the configuration names a pool that was removed, so it is not opened: delete it from `pools` "+
-				"there, or take the pool back with pmsapp pool add "+say.Word(path), "pool", path)
-			continue
-		}
-		if !slices.Contains(known, path) { // a new pool
-			if err := <-p.begin(path); err != nil {
-				return err
-			}
-		}
-	}
-	limit := time.NewTimer(poolWait)
-	defer limit.Stop()
-	over := false
-	for _, path := range known {
-		var err error
-		if over {
-			err = p.slow(path, opened[path])
-		} else {
-			select {
-			case err = <-opened[path]:
-			case <-limit.C:
-				over = true
-				err = p.slow(path, opened[path])
-			}
-		}
-		if errors.Is(err, replica.ErrInUse) {
-			return err
-		}
-		if err != nil {
-			// The node's vote and its other pools are worth more than refusing to start. The replicas in this pool
-			// leave the in-sync sets.
-			p.log.Error("a pool cannot be used; the node goes on without it, and tries again", "pool", path, "err",
-				err)
-		}
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.back = nil
-	return nil
-}
-
-// slow returns the result of opening a pool, or errOpening if it is not done yet.
-func (p *Pools) slow(path string, opened <-chan error) error {
-	select {
-	case err := <-opened:
-		return err
-	default:
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.opening[path] {
-		p.absent[path] = errOpening
-	}
-	return errOpening
+	return &Pools{dir: dir, replicas: r, machine: thisMachine{}, log: log, open: map[ids.Pool]sight{},
+		opening: map[ids.Pool]bool{}, absent: map[ids.Pool]error{}, unused: map[string]error{},
+		looks: map[string]*look{}, turns: map[placeKey]chan struct{}{}, adding: map[string]bool{}}
 }
 
 // Open returns the open pools, with the state of their disks.
@@ -171,117 +89,104 @@ func warnInside(all []replica.PoolInfo) []replica.PoolInfo {
 	return all
 }
 
-// Missing returns the known pools that are not open.
+// Missing returns the known pools that are not open, each with the path under which it was last open. If another
+// pool has that path now, its id stands for the path.
 func (p *Pools) Missing() (out []replica.PoolInfo) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for path, err := range p.absent {
-		out = append(out, replica.PoolInfo{ID: p.known[path], Path: path, Size: -1, Free: -1, Err: err})
+	for _, r := range p.list.Pools {
+		if _, open := p.open[r.ID]; !open {
+			if r.Displaced {
+				r.Name = r.ID.String()
+			}
+			out = append(out, replica.PoolInfo{ID: r.ID, Path: r.Name, Size: -1, Free: -1,
+				Err: cmp.Or(p.absent[r.ID], errOpening)})
+		}
 	}
 	slices.SortFunc(out, func(a, b replica.PoolInfo) int { return strings.Compare(a.Path, b.Path) })
 	return out
 }
 
-// begin starts to open a pool, and adds it to the list of known pools. The channel receives the result.
-func (p *Pools) begin(path string) <-chan error {
-	done := make(chan error, 1)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.opening[path] {
-		done <- fmt.Errorf("pool %s is being opened: %w", path, errOpening)
-		return done
-	}
-	p.opening[path] = true
-	was, known := p.known[path]
-	p.work.Go(func() {
-		id, err := p.replicas.AddPool(path, !known)
-		if err == nil && known && !p.isKnown(path) { // the pool was removed while its disk did not answer
-			err = errors.Join(errRemoved, p.replicas.RemovePool(context.Background(), id))
-		}
-		if err == nil {
-			err = p.remember(path, was, id, known)
-		}
-		p.mu.Lock()
-		delete(p.opening, path)
-		_, known = p.known[path]
-		if err == nil {
-			delete(p.absent, path)
-			p.back = append(p.back, path)
-		} else if known {
-			p.absent[path] = err
-		}
-		p.mu.Unlock()
-		done <- err
-	})
-	return done
+// Unused is a path in the configuration that leads to no open pool.
+type Unused struct {
+	Path, Why string
+	Pool      ids.Pool // the missing pool that was there; zero: none
 }
 
-// remember writes to the list that a path has this pool. was is the pool that was known there before.
-func (p *Pools) remember(path string, was, id ids.Pool, known bool) error {
-	if was == id {
-		return nil
+// Unused returns the paths in the configuration that are not used, although they should be.
+func (p *Pools) Unused() (out []Unused) {
+	for _, m := range p.Missing() {
+		if slices.Contains(p.configured, m.Path) {
+			out = append(out, Unused{m.Path, m.Err.Error(), m.ID})
+		}
 	}
-	if known {
-		p.log.Warn("this directory has another pool than before: is the right disk mounted?", "pool", path, "was",
-			was.String(), "is", id.String())
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, name := range slices.Sorted(maps.Keys(p.unused)) {
+		out = append(out, Unused{Path: name, Why: strings.TrimPrefix(p.unused[name].Error(), "pool "+name+": ")})
 	}
+	return out
+}
+
+// current returns the list. The caller does not change it.
+func (p *Pools) current() list {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.list
+}
+
+// change changes the list, and writes it if it differs then. After an error the list is as before.
+func (p *Pools) change(edit func(*list)) error {
 	p.saving.Lock()
 	defer p.saving.Unlock()
-	p.mu.Lock()
-	p.known[path] = id
-	p.mu.Unlock()
-	if err := p.save(); err != nil {
+	was := p.current()
+	next := was.clone()
+	if edit(&next); reflect.DeepEqual(next, was) {
+		return nil
+	}
+	if err := next.write(p.dir, was); err != nil {
 		return err
 	}
-	return p.setRemoved(path, false)
-}
-
-// errRemoved is the result of opening a pool that was removed meanwhile.
-var errRemoved = errors.New("the pool was removed")
-
-func (p *Pools) isKnown(path string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	_, known := p.known[path]
-	return known
-}
-
-// save writes the list of known pools. The caller holds saving.
-func (p *Pools) save() error {
-	p.mu.Lock()
-	b, err := json.Marshal(p.known)
-	p.mu.Unlock()
-	if err == nil {
-		err = cluster.WriteFile(p.file, b)
-	}
-	if err != nil {
-		return fmt.Errorf("writing the list of pools: %w", err)
-	}
+	p.list = next
 	return nil
 }
 
-// Add makes an empty directory a pool, or opens the pool that is in it.
+// Add opens the pool that is at a path, or makes one of an empty directory or a blank device. It makes none under the
+// name of a pool that is missing, because that disk may just not be mounted.
 func (p *Pools) Add(path string) (ids.Pool, error) {
-	is := func() (ids.Pool, bool) {
-		for _, i := range p.replicas.Pools() {
-			if i.Path == path {
-				return i.ID, true
-			}
+	p.mu.Lock()
+	id, named := p.list.byName()[path]
+	l := p.looks[path]
+	busy := p.adding[path] || named && p.opening[id] || l != nil && l.hangs()
+	if !busy {
+		p.adding[path] = true
+	}
+	p.mu.Unlock()
+	if busy {
+		return ids.Pool{}, fmt.Errorf("pool %s is being opened: %w", path, errOpening)
+	}
+	defer func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		delete(p.adding, path)
+	}()
+	at, err := p.machine.locate(path)
+	if err == nil { // otherwise AddPool says what is wrong
+		defer p.lock(at)()
+		if id := p.openAt(at); !id.IsZero() {
+			return id, nil
 		}
-		return ids.Pool{}, false
 	}
-	if id, open := is(); open {
-		return id, nil
-	}
-	if err := <-p.begin(path); err != nil {
+	if id, err = p.replicas.AddPool(path, !named); err != nil {
 		return ids.Pool{}, err
 	}
-	id, _ := is()
-	return id, nil
+	return id, p.opened(id, sight{name: path, place: at}, true)
 }
 
-// Retry tries every few seconds to open the absent pools. It calls came after pools were opened.
-func (p *Pools) Retry(ctx context.Context, came func()) {
+// Retry looks every few seconds for the absent pools. It calls changed after pools were opened or closed.
+func (p *Pools) Retry(ctx context.Context, changed func()) {
 	tick := time.NewTicker(2 * time.Second)
 	defer tick.Stop()
 	for {
@@ -290,18 +195,20 @@ func (p *Pools) Retry(ctx context.Context, came func()) {
 			return
 		case <-tick.C:
 		}
-		p.mu.Lock()
-		back := p.back
-		p.back = nil
-		p.mu.Unlock()
-		if len(back) > 0 {
-			p.log.Info("pools were opened", "pools", strings.Join(back, ", "))
-			came()
+		p.closeUnplugged(ctx)
+		if p.takeChanged() {
+			changed()
 		}
-		for _, i := range p.Missing() {
-			p.begin(i.Path) // does nothing if the pool is still being opened
-		}
+		p.search()
 	}
+}
+
+// takeChanged tells whether pools were opened or closed since its last call.
+func (p *Pools) takeChanged() (changed bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	changed, p.changed = p.changed, false
+	return changed
 }
 
 // Close waits a moment for pools that are being opened. If a disk hangs, its goroutine ends when the disk answers, and

@@ -4,24 +4,28 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"hash/crc32"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/blockdev"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
-// disks plays a replica.Store. Some of its pools hang while they are opened.
+// disks plays a replica.Store and its machine.
 type disks struct {
-	hangs map[string]chan struct{}
+	hangs map[string]chan struct{} // these disks hang while they are opened
+	mute  map[string]chan struct{} // these hang at the first read
 	fails map[string]error
 
 	mu    sync.Mutex
@@ -44,6 +48,32 @@ func (d *disks) AddPool(path string, _ bool) (ids.Pool, error) {
 	defer d.mu.Unlock()
 	d.open = append(d.open, replica.PoolInfo{Path: path, ID: d.ids[path]})
 	return d.ids[path], nil
+}
+
+func (d *disks) OpenPool(path string, _ ids.Pool) error {
+	_, err := d.AddPool(path, false)
+	return err
+}
+
+func (d *disks) locate(name string) (place, error) {
+	return place{key: placeKey{inode: uint64(crc32.ChecksumIEEE([]byte(name)))}}, nil
+}
+
+func (d *disks) inspect(name string) (replica.Found, error) {
+	if c := d.mute[name]; c != nil {
+		<-c
+	}
+	return replica.Found{Pool: d.ids[name]}, nil
+}
+
+func (d *disks) namesOf(blockdev.Identity) []string { return nil }
+func (d *disks) unplugged(place) bool               { return false }
+
+// pools returns the Pools of a node that has these disks.
+func (d *disks) pools(dir string) *Pools {
+	p := New(dir, d, slog.New(slog.DiscardHandler))
+	p.machine = d
+	return p
 }
 
 func (d *disks) RemovePool(_ context.Context, id ids.Pool) error {
@@ -73,7 +103,7 @@ func TestPoolHangsAtStart(t *testing.T) {
 	}
 	vtime.Test(t, func(t *testing.T) {
 		d := &disks{hangs: map[string]chan struct{}{"/hangs": make(chan struct{})}, ids: all, tries: map[string]int{}}
-		p := New(dir, d, slog.New(slog.DiscardHandler))
+		p := d.pools(dir)
 		start := time.Now()
 		if err := p.OpenAll([]string{"/a"}); err != nil || time.Since(start) != poolWait || len(d.Pools()) != 2 {
 			t.Fatal(err, time.Since(start), d.Pools())
@@ -105,24 +135,53 @@ func TestPoolHangsAtStart(t *testing.T) {
 	})
 }
 
-// TestPoolInUse: the node does not start if another process uses one of its pools, or if a new pool cannot be made. It
-// starts if a known pool is absent.
+// TestPoolIsMute: a disk that does not even answer a read delays the start only for a moment, also under a new name.
+func TestPoolIsMute(t *testing.T) {
+	dir := t.TempDir()
+	all := map[string]ids.Pool{"/a": ids.NewPool(), "/mute": ids.NewPool()}
+	if b, _ := json.Marshal(all); os.WriteFile(filepath.Join(dir, "pools"), b, 0o600) != nil {
+		t.Fatal("the list was not written")
+	}
+	vtime.Test(t, func(t *testing.T) {
+		answers := make(chan struct{})
+		d := &disks{mute: map[string]chan struct{}{"/mute": answers, "/new": answers}, ids: all,
+			tries: map[string]int{}}
+		p, start := d.pools(dir), time.Now()
+		if err := p.OpenAll([]string{"/mute", "/new", "/a"}); err != nil || time.Since(start) != lookWait ||
+			len(p.Open()) != 1 || len(p.Unused()) != 2 {
+			t.Fatal(err, time.Since(start), p.Open(), p.Unused())
+		}
+		close(answers)
+		synctest.Wait()
+		awaitAll(p.search(), poolWait)
+		if len(p.Open()) != 2 || d.tries["/new"] != 0 {
+			t.Error(p.Open(), d.tries)
+		}
+	})
+}
+
+// TestPoolInUse: a node does not start if its first pool cannot be made. It starts whatever a known pool does.
 func TestPoolInUse(t *testing.T) {
 	for _, c := range []struct {
 		err   error
 		known bool
 		ends  bool
-	}{{replica.ErrInUse, true, true}, {os.ErrNotExist, true, false}, {os.ErrNotExist, false, true}} {
+	}{{replica.ErrInUse, true, false}, {syscall.EIO, true, false}, {replica.ErrInUse, false, true},
+		{os.ErrNotExist, false, true}} {
 		dir, d := t.TempDir(), &disks{fails: map[string]error{"/a": c.err}, tries: map[string]int{}}
 		if c.known {
-			if err := os.WriteFile(filepath.Join(dir, "pools"), []byte(`{"/a":"`+ids.NewPool().String()+`"}`),
+			d.ids = map[string]ids.Pool{"/a": ids.NewPool()}
+			if err := os.WriteFile(filepath.Join(dir, "pools"), []byte(`{"/a":"`+d.ids["/a"].String()+`"}`),
 				0o600); err != nil {
 				t.Fatal(err)
 			}
 		}
-		p := New(dir, d, slog.New(slog.DiscardHandler))
+		p := d.pools(dir)
 		if err := p.OpenAll([]string{"/a"}); (err != nil) != c.ends || err != nil && !errors.Is(err, c.err) {
 			t.Errorf("%+v: %v", c, err)
+		}
+		if m := p.Missing(); c.known && (len(m) != 1 || !errors.Is(m[0].Err, c.err)) {
+			t.Errorf("%+v: it misses %+v", c, m)
 		}
 		p.Close()
 	}
@@ -143,7 +202,7 @@ func TestPoolInsidePool(t *testing.T) {
 // TestHad: the list of a node's pools can be read while the node does not run.
 func TestHad(t *testing.T) {
 	dir, id := t.TempDir(), ids.NewPool()
-	p := New(dir, &disks{ids: map[string]ids.Pool{"/a": id}, tries: map[string]int{}}, slog.New(slog.DiscardHandler))
+	p := (&disks{ids: map[string]ids.Pool{"/a": id}, tries: map[string]int{}}).pools(dir)
 	if _, err := p.Add("/a"); err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,6 @@ package pools
 import (
 	"encoding/json"
 	"errors"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
@@ -27,7 +26,7 @@ func TestRemove(t *testing.T) {
 	}
 	vtime.Test(t, func(t *testing.T) {
 		d := &disks{hangs: map[string]chan struct{}{"/hangs": make(chan struct{})}, ids: all, tries: map[string]int{}}
-		p := New(dir, d, slog.New(slog.DiscardHandler))
+		p := d.pools(dir)
 		if err := p.OpenAll([]string{"/a"}); err != nil {
 			t.Fatal(err)
 		}
@@ -46,7 +45,7 @@ func TestRemove(t *testing.T) {
 		}
 		p.Close()
 		d = &disks{ids: all, tries: map[string]int{}}
-		p = New(dir, d, slog.New(slog.DiscardHandler))
+		p = d.pools(dir)
 		d.fails = map[string]error{"/a": errors.New("I/O error")}
 		if err := p.OpenAll([]string{"/a"}); err != nil || len(p.Open()) != 1 || d.tries["/c"] != 1 ||
 			d.tries["/a"] != 0 {
@@ -58,7 +57,7 @@ func TestRemove(t *testing.T) {
 		}
 		p.Close()
 		for _, configured := range [][]string{{"/a"}, nil} { // the pool was added again
-			p = New(dir, &disks{ids: all, tries: map[string]int{}}, slog.New(slog.DiscardHandler))
+			p = (&disks{ids: all, tries: map[string]int{}}).pools(dir)
 			if err := p.OpenAll(configured); err != nil || len(p.Open()) != 2 {
 				t.Errorf("after it was added: %v, %+v", err, p.Open())
 			}

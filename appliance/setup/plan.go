@@ -253,7 +253,7 @@ func place(path string, all []Place, wipe bool) (wrong []check.Finding, looked b
 			return []check.Finding{fault("pools", "choose a disk, or a directory in one that is there",
 				"%s is not there", path)}, true
 		}
-		if taken := takenBy(blockdev.Under("/", filepath.Dir(path))); taken != "" {
+		if taken := blockdev.Under("/", filepath.Dir(path)).Taken(); taken != "" {
 			return []check.Finding{fault("pools", "choose another", "%s cannot be a pool: %s", path, taken)}, true
 		}
 		return onSystemDisk(path), true

@@ -15,6 +15,8 @@ var (
 	ErrNotEmpty = fault.New(fault.Conflict, "it is neither a pool nor empty", "empty the directory, or name another")
 	// ErrForeign is returned for a pool of another cluster.
 	ErrForeign = errors.New("the pool belongs to another cluster")
+	// ErrOtherPool is returned by OpenPool if the path leads to another pool of this cluster.
+	ErrOtherPool = errors.New("another pool is there")
 	// ErrDamaged is returned for a superblock, map or epoch that is damaged.
 	ErrDamaged = errors.New("damaged")
 	// ErrVersion is returned for a structure that another version of this program has written.

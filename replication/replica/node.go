@@ -139,9 +139,42 @@ func (n *Store) file() string { return filepath.Join(n.cfg.Dir, "epoch") }
 // AddPool opens a pool. If may is set, an empty directory or a blank device is made a pool. If the pool has accepted a
 // higher epoch than the node, there is a newer leader than that of the present sessions, so these end.
 func (n *Store) AddPool(path string, may bool) (ids.Pool, error) {
+	return n.addPool(path, may, func(id ids.Pool) error {
+		if id.IsZero() && !may {
+			return fmt.Errorf("%w: is it the right device?", ErrNotPool)
+		}
+		return n.notOpen(id)
+	})
+}
+
+// OpenPool does what AddPool does, if the pool with this id is at the path. Otherwise it writes nothing there.
+func (n *Store) OpenPool(path string, id ids.Pool) error {
+	_, err := n.addPool(path, false, func(there ids.Pool) error {
+		switch {
+		case there.IsZero():
+			return ErrNotPool
+		case there != id:
+			return ErrOtherPool
+		}
+		return n.notOpen(id)
+	})
+	return err
+}
+
+// notOpen returns an error if the node has a pool with this id open.
+func (n *Store) notOpen(id ids.Pool) error {
+	for _, q := range n.list() {
+		if q.id == id {
+			return fmt.Errorf("%w: it is a copy of %s", ErrInUse, q.path)
+		}
+	}
+	return nil
+}
+
+func (n *Store) addPool(path string, may bool, accept func(ids.Pool) error) (ids.Pool, error) {
 	// Open the pool before the fence is locked. Otherwise a disk that hangs would keep a new leader from all other
 	// pools, too.
-	p, err := openPool(n.cfg, path, may)
+	p, err := openPool(n.cfg, path, may, accept)
 	if err != nil {
 		return ids.Pool{}, err
 	}
@@ -176,17 +209,16 @@ func (n *Store) AddPool(path string, may bool) (ids.Pool, error) {
 	return p.id, nil
 }
 
-// fits returns an error if the node cannot have this pool: it has the same pool already, or too many.
+// fits returns an error if the node cannot have this pool: it has the same pool already, or too many. The caller
+// holds the lock fence.
 func (n *Store) fits(p *pool) error {
+	if err := n.notOpen(p.id); err != nil {
+		return fmt.Errorf("pool %s: %w", p.path, err)
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.closed {
 		return ErrClosed
-	}
-	for _, q := range n.pools {
-		if q.id == p.id {
-			return fmt.Errorf("pool %s: %w: it is a copy of %s", p.path, ErrInUse, q.path)
-		}
 	}
 	if len(n.pools) == maxNodePools {
 		return fmt.Errorf("pool %s: a node has at most %d pools", p.path, maxNodePools)

@@ -197,7 +197,11 @@ func (d osDisk) pool(path string, may bool, accept func(disk) error) (disk, func
 		if d.table == nil {
 			return nil, nil, nil
 		}
-		return osDisk{table: d.table, on: on, queue: queue, kind: d.kind}, func() error { return nil }, nil
+		files := osDisk{table: d.table, on: on, queue: queue, kind: d.kind}
+		if err == nil {
+			files.root = &poolRoot{path, info}
+		}
+		return files, func() error { return nil }, nil
 	}
 	dev, err := openDevice(path, on)
 	if err != nil {

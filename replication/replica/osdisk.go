@@ -20,6 +20,33 @@ type osDisk struct {
 	on    diskSet                 // the disks on which the files are
 	queue *diskqueue.Queue        // counts the requests of these disks; nil: nothing does
 	kind  func(path string) int64 // returns the f_type of statfs(2), for tests; nil: the kernel is asked
+	root  *poolRoot               // the directory of the pool that has the files; nil: they are in no pool
+}
+
+// poolRoot is the directory of a pool. Its files are reached by their paths. So before each use of a path, check makes
+// sure that no other directory or disk has taken the place of this one.
+type poolRoot struct {
+	path string
+	was  os.FileInfo
+}
+
+func (r *poolRoot) check() error {
+	if r == nil {
+		return nil
+	}
+	is, err := os.Stat(r.path)
+	if errors.Is(err, os.ErrNotExist) || err == nil && !os.SameFile(is, r.was) {
+		return errMoved
+	}
+	return err
+}
+
+// do calls change, if the path still leads to the pool.
+func (r *poolRoot) do(change func() error) error {
+	if err := r.check(); err != nil {
+		return err
+	}
+	return change()
 }
 
 func newOSDisk(path string) osDisk {
@@ -40,6 +67,9 @@ type osFile struct {
 }
 
 func (d osDisk) open(path string, grain int) (file, error) {
+	if err := d.root.check(); err != nil {
+		return nil, err
+	}
 	since := d.on.failures()
 	f, err := os.OpenFile(path, os.O_RDWR|unix.O_DIRECT, 0)
 	if err == nil {
@@ -70,6 +100,9 @@ func (d osDisk) open(path string, grain int) (file, error) {
 }
 
 func (d osDisk) create(path string, size int64, reserve bool) error {
+	if err := d.root.check(); err != nil {
+		return err
+	}
 	since := d.on.failures()
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -97,6 +130,9 @@ func (d osDisk) sync(f *os.File, since uint64) error {
 }
 
 func (d osDisk) extend(path string, size int64) error {
+	if err := d.root.check(); err != nil {
+		return err
+	}
 	since := d.on.failures()
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
@@ -109,9 +145,17 @@ func (d osDisk) extend(path string, size int64) error {
 	return errors.Join(err, d.sync(f, since), f.Close())
 }
 
-func (osDisk) mkdir(path string) error      { return os.Mkdir(path, 0o700) }
-func (osDisk) rename(from, to string) error { return os.Rename(from, to) }
-func (osDisk) removeAll(path string) error  { return os.RemoveAll(path) }
+func (d osDisk) mkdir(path string) error {
+	return d.root.do(func() error { return os.Mkdir(path, 0o700) })
+}
+
+func (d osDisk) rename(from, to string) error {
+	return d.root.do(func() error { return os.Rename(from, to) })
+}
+
+func (d osDisk) removeAll(path string) error {
+	return d.root.do(func() error { return os.RemoveAll(path) })
+}
 
 func (osDisk) list(path string) ([]string, error) {
 	entries, err := os.ReadDir(path)
@@ -123,6 +167,9 @@ func (osDisk) list(path string) ([]string, error) {
 }
 
 func (d osDisk) syncDir(path string) error {
+	if err := d.root.check(); err != nil {
+		return err
+	}
 	f, err := os.Open(path)
 	if err != nil {
 		return err

@@ -57,17 +57,19 @@ type pool struct {
 	clones   clones                  // what is known of the cuts that replicas in this pool read
 }
 
-// openPool opens a pool. If may is set, an empty directory or a blank device is made a pool.
-func openPool(cfg Config, path string, may bool) (*pool, error) {
-	d, give, err := cfg.disk.pool(path, may, func(d disk) error { return notForeign(d, path, cfg.Cluster) })
+// openPool opens a pool. If may is set, an empty directory or a blank device is made a pool. accept sees the id of the
+// pool that is there before anything is written, and may refuse it. It gets zero for a device that is only formatted.
+func openPool(cfg Config, path string, may bool, accept func(ids.Pool) error) (*pool, error) {
+	check := func(d disk) error { return checkLabel(d, path, cfg.Cluster, accept) }
+	d, give, err := cfg.disk.pool(path, may, check)
 	if err != nil {
 		return nil, fmt.Errorf("pool %s: %w", path, err)
 	}
 	if d == nil {
-		return openPoolOn(cfg, path, may)
+		return openPoolOn(cfg, path, may, accept)
 	}
 	cfg.disk = d
-	p, err := openPoolOn(cfg, path, may)
+	p, err := openPoolOn(cfg, path, may, accept)
 	if err != nil {
 		return nil, errors.Join(err, give())
 	}
@@ -75,24 +77,37 @@ func openPool(cfg Config, path string, may bool) (*pool, error) {
 	return p, nil
 }
 
-// notForeign returns an error if the pool on a device belongs to another cluster. Anything else that is wrong with the
-// pool is found when it is opened.
-func notForeign(d disk, path string, cluster ids.Cluster) error {
+// checkLabel returns an error if the pool on a device belongs to another cluster, or if accept refuses it. A damaged
+// superblock does not prove that the device is ours. If there is none, the device was only formatted.
+func checkLabel(d disk, path string, cluster ids.Cluster, accept func(ids.Pool) error) error {
 	b, err := readBlockAt(d, filepath.Join(path, filePool))
+	if errors.Is(err, os.ErrNotExist) {
+		return accept(ids.Pool{})
+	}
 	if err != nil {
-		return nil
+		return fmt.Errorf("the superblock: %w", err)
 	}
-	if super, err := decodePool(b); err == nil && super.cluster != cluster {
-		return foreign(d, super.cluster)
+	_, err = acceptSuper(d, b, cluster, accept)
+	return err
+}
+
+// acceptSuper decodes the superblock of a pool, and returns the pool's id if the pool may be opened.
+func acceptSuper(d disk, b []byte, cluster ids.Cluster, accept func(ids.Pool) error) (ids.Pool, error) {
+	super, err := decodePool(b)
+	switch {
+	case err != nil:
+		return ids.Pool{}, fmt.Errorf("the superblock: %w: %s", err, remedy(d, filePool))
+	case super.cluster != cluster:
+		return ids.Pool{}, foreign(d, super.cluster)
 	}
-	return nil
+	return super.pool, accept(super.pool)
 }
 
 func foreign(d disk, cluster ids.Cluster) error {
 	return fmt.Errorf("%w (%s): name another; or %s", ErrForeign, cluster, remedy(d, ""))
 }
 
-func openPoolOn(cfg Config, path string, may bool) (*pool, error) {
+func openPoolOn(cfg Config, path string, may bool, accept func(ids.Pool) error) (*pool, error) {
 	d, cluster := cfg.disk, cfg.Cluster
 	super, err := d.open(filepath.Join(path, filePool), blockSize)
 	if errors.Is(err, os.ErrNotExist) {
@@ -110,14 +125,14 @@ func openPoolOn(cfg Config, path string, may bool) (*pool, error) {
 	p.freer.inline = cfg.free
 	p.freer.look = p.lookAtClones
 	p.prover = newProver(cfg.Log.With("pool", path), p.queue, p.prove)
-	if err := p.open(cluster); err != nil {
+	if err := p.open(cluster, accept); err != nil {
 		p.close()
 		return nil, fmt.Errorf("pool %s: %w", path, err)
 	}
 	return p, nil
 }
 
-func (p *pool) open(cluster ids.Cluster) error {
+func (p *pool) open(cluster ids.Cluster, accept func(ids.Pool) error) error {
 	err := p.super.lock()
 	if err != nil {
 		return fmt.Errorf("locking: %w", err)
@@ -130,15 +145,9 @@ func (p *pool) open(cluster ids.Cluster) error {
 	if err != nil {
 		return fmt.Errorf("the superblock: %w", err)
 	}
-	super, err := decodePool(b)
-	if err != nil {
-		return fmt.Errorf("the superblock: %w: %s",
-			err, remedy(p.disk, filePool))
+	if p.id, err = acceptSuper(p.disk, b, cluster, accept); err != nil {
+		return err
 	}
-	if super.cluster != cluster {
-		return foreign(p.disk, super.cluster)
-	}
-	p.id = super.pool
 	if p.warn, err = p.settle(); err != nil {
 		return err
 	}

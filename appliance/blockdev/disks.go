@@ -1,0 +1,151 @@
+package blockdev
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// notDisks are the first letters of the names of block devices that are not disks, or that are made of other devices.
+var notDisks = []string{"loop", "ram", "zram", "dm-", "md", "sr", "fd", "nbd", "rbd", "drbd", "zd", "mtd"}
+
+// Disks returns the disks of this machine that can be written, in the order of their names. root is "/", except in
+// tests.
+func Disks(root string) (all []Device, err error) {
+	names, err := os.ReadDir(filepath.Join(root, "sys/block"))
+	if err != nil && !errors.Is(err, os.ErrNotExist) { // a container may not show its disks
+		return nil, fmt.Errorf("listing the disks: %w", err)
+	}
+	for _, n := range names {
+		d := Named(root, n.Name())
+		if d.dir != "" && !d.isCalled(notDisks...) && d.Size() > 0 && d.say("ro") != "1" && d.say("hidden") != "1" {
+			all = append(all, d)
+		}
+	}
+	return all, nil
+}
+
+// Size returns the size of the device in bytes.
+func (d Device) Size() int64 {
+	sectors, _ := strconv.ParseInt(d.say("size"), 10, 64)
+	return sectors * 512
+}
+
+// Model returns the maker and the model of a disk. It is empty if the kernel does not know them.
+func (d Device) Model() string {
+	vendor := d.say("device/vendor")
+	if vendor == "ATA" || strings.HasPrefix(vendor, "0x") { // this is a protocol or a number, and not a vendor
+		vendor = ""
+	}
+	return strings.TrimSpace(vendor + " " + d.say("device/model"))
+}
+
+// Serial returns the serial number of a disk. It is empty if it is not known.
+func (d Device) Serial() string {
+	return cmp.Or(d.say("device/serial"), d.say("serial"), d.udev()["ID_SERIAL_SHORT"])
+}
+
+// parts returns the disk's partitions.
+func (d Device) parts() (all []Device) {
+	files, _ := filepath.Glob(filepath.Join(d.dir, "*/partition"))
+	for _, f := range files {
+		all = append(all, Device{d.root, filepath.Dir(f)})
+	}
+	return all
+}
+
+// Taken says why a device belongs to pmsApp's own storage, or to a guest. It is empty if it does not.
+func (d Device) Taken() string {
+	if len(d.LUNs()) > 0 {
+		return "it is a LUN of pmsApp, or lies on one"
+	}
+	if guest := d.Guest(); guest != "" {
+		return "guest " + guest + " has it"
+	}
+	return ""
+}
+
+// Uses says what on this machine uses the disk: a mounted file system, LVM or RAID. A disk that is reached over a
+// network counts as used, because other machines may use it. The result is empty if nothing uses the disk.
+func (d Device) Uses() string {
+	if taken := d.Taken(); taken != "" {
+		return taken
+	}
+	if d.Remote() {
+		return "it comes by the network, and other machines may use it"
+	}
+	var at, in []string
+	mounts := mounted(d.root)
+	for _, part := range append([]Device{d}, d.parts()...) {
+		at = append(at, mounts[part.say("dev")]...)
+		held, _ := os.ReadDir(filepath.Join(part.dir, "holders"))
+		for _, h := range held {
+			in = append(in, h.Name())
+		}
+	}
+	switch {
+	case len(at) > 0:
+		return "mounted at " + strings.Join(at, ", ")
+	case len(in) > 0:
+		return "a part of " + strings.Join(in, ", ")
+	}
+	return ""
+}
+
+// Holds says which partitions and file systems udev has found on the disk. It is empty if there are none.
+func (d Device) Holds() string {
+	kind := func(u map[string]string) string {
+		s := u["ID_FS_TYPE"]
+		if label := u["ID_FS_LABEL"]; s != "" && label != "" {
+			s += " " + strconv.Quote(label)
+		}
+		return s
+	}
+	parts := d.parts()
+	if len(parts) == 0 {
+		return kind(d.udev())
+	}
+	var found []string
+	for _, p := range parts {
+		found = append(found, cmp.Or(kind(p.udev()), "unknown"))
+	}
+	if len(parts) == 1 {
+		return "a partition: " + found[0]
+	}
+	return fmt.Sprintf("%d partitions: %s", len(parts), strings.Join(found, ", "))
+}
+
+// udev returns what the database of udev knows of the device.
+func (d Device) udev() map[string]string {
+	b, _ := os.ReadFile(filepath.Join(d.root, "run/udev/data/b"+d.say("dev")))
+	found := map[string]string{}
+	for line := range strings.Lines(string(b)) {
+		if property, ok := strings.CutPrefix(strings.TrimSpace(line), "E:"); ok {
+			key, value, _ := strings.Cut(property, "=")
+			found[key] = value
+		}
+	}
+	return found
+}
+
+// mounted returns the mount points of each device, by the device's number, as in "8:1".
+func mounted(root string) map[string][]string {
+	all := map[string][]string{}
+	f, err := os.Open(filepath.Join(root, "proc/self/mountinfo"))
+	if err != nil {
+		return all
+	}
+	defer f.Close()
+	for s := bufio.NewScanner(f); s.Scan(); { // proc(5): ID PARENT MAJOR:MINOR ROOT MOUNTPOINT ...
+		if c := strings.Fields(s.Text()); len(c) > 4 && !slices.Contains(all[c[2]], c[4]) {
+			all[c[2]] = append(all[c[2]], c[4])
+		}
+	}
+	return all
+}

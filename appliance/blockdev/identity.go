@@ -1,0 +1,97 @@
+package blockdev
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// Identity tells a device from all others, whatever names they have. It is made of what the hardware says of itself,
+// so a copy of the device's bytes has another one. It is empty if nothing is known.
+type Identity string
+
+// anonymous begins the identity of a disk without a serial number, as hypervisors give them to guests.
+const anonymous = "anonymous"
+
+// Unique reports whether only one device has this identity. All disks without a serial number share theirs.
+func (i Identity) Unique() bool { return i != "" && !strings.HasPrefix(string(i), anonymous) }
+
+// Identity returns the identity of the device.
+func (d Device) Identity() Identity {
+	if d.dir == "" {
+		return ""
+	}
+	if number := d.say("partition"); number != "" {
+		if disk := d.lower()[0].Identity(); disk != "" {
+			return disk + Identity(", partition "+number)
+		}
+		return ""
+	}
+	id := cmp.Or(d.say("dm/uuid"), d.say("md/uuid"), d.say("loop/backing_file"), d.say("wwid"), d.say("device/wwid"),
+		d.Serial())
+	if id == "" && d.isCalled("sd", "vd", "xvd") {
+		return anonymous
+	}
+	return Identity(strings.ToValidUTF8(id, "?"))
+}
+
+func (d Device) isCalled(prefixes ...string) bool {
+	return slices.ContainsFunc(prefixes, func(s string) bool { return strings.HasPrefix(d.Name(), s) })
+}
+
+// WithIdentity returns the paths of the devices that have an identity. Devices that a guest was given are left out.
+func WithIdentity(root string, id Identity) (paths []string) {
+	names, _ := os.ReadDir(filepath.Join(root, "sys/class/block"))
+	for _, n := range names {
+		if d := Named(root, n.Name()); id != "" && d.Identity() == id && !d.Gone() && d.Guest() == "" {
+			paths = append(paths, d.Path())
+		}
+	}
+	return paths
+}
+
+// Gone reports whether a device that was there has been unplugged, or has lost its medium.
+func (d Device) Gone() bool {
+	if d.dir == "" {
+		return false
+	}
+	size, err := os.ReadFile(filepath.Join(d.dir, "size"))
+	return os.IsNotExist(err) || strings.TrimSpace(string(size)) == "0"
+}
+
+// Path returns a path of the device that stays the same when other disks come and go, or else that of the kernel's
+// name. If possible it contains the model and the serial number, which people can compare with the label on the disk.
+func (d Device) Path() string {
+	if name := d.say("dm/name"); name != "" {
+		return "/dev/mapper/" + name
+	}
+	for _, dir := range []string{"/dev/disk/by-id", "/dev/disk/by-path"} {
+		links, _ := os.ReadDir(filepath.Join(d.root, dir))
+		best := ""
+		for _, l := range links {
+			if strings.HasPrefix(l.Name(), "lvm-") || strings.HasPrefix(l.Name(), "dm-") {
+				continue // this name depends on what is on the disk
+			}
+			to, err := os.Readlink(filepath.Join(d.root, dir, l.Name()))
+			if err == nil && filepath.Base(to) == d.Name() && (best == "" || rank(l.Name()) < rank(best)) {
+				best = l.Name()
+			}
+		}
+		if best != "" {
+			return filepath.Join(dir, best)
+		}
+	}
+	return "/dev/" + d.Name()
+}
+
+// rank orders the names of one disk. Names that are only a number, which tells people nothing, come last.
+func rank(name string) int {
+	for i, s := range []string{"wwn-", "nvme-eui.", "nvme-nvme.", "scsi-3"} {
+		if strings.HasPrefix(name, s) {
+			return i + 1
+		}
+	}
+	return 0
+}

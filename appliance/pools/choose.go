@@ -1,0 +1,110 @@
+package pools
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/say"
+	"github.com/pmsapp/pmsapp/replication/replica"
+)
+
+// This file decides where a pool is. It does no I/O. DESIGN.md has the reasons.
+
+// sight is what was found under a name.
+type sight struct {
+	name string
+	place
+	found replica.Found
+	err   error // errOpening: the disk has not answered yet
+}
+
+// mark returns by what the place is recognized later: by the identity of its disk, or else by its name.
+func (s sight) mark() string {
+	if s.disk.Unique() {
+		return string(s.disk)
+	}
+	return s.name
+}
+
+// isLastPlace tells whether the pool was at this place when it was last open, as far as anybody can tell.
+func (r record) isLastPlace(s sight) bool {
+	if r.Disk != "" {
+		return s.disk == r.Disk
+	}
+	return s.name == r.Name
+}
+
+// choose returns the name under which a pool is to be opened, or the reason why there is none. If a place has several
+// names, the first one in seen is used.
+func choose(r record, seen []sight) (string, error) {
+	var have, last []sight // the places that have the pool, and those of them where it may have been last
+	waits := false         // the pool's own disk may still answer
+	fails := ""            // the name of the pool's own disk, if that cannot be read
+	for _, s := range seen {
+		samePlace := func(o sight) bool { return o.key == s.key }
+		if errors.Is(s.err, errOpening) && (s.name == r.Name || r.isLastPlace(s)) {
+			waits = true
+		}
+		if s.err != nil && r.Disk.Unique() && s.disk == r.Disk && fails == "" {
+			fails = s.name
+		}
+		if s.err != nil || s.found.Pool != r.ID || slices.ContainsFunc(have, samePlace) {
+			continue
+		}
+		if slices.ContainsFunc(seen, func(o sight) bool { return samePlace(o) && r.isLastPlace(o) }) {
+			last = append(last, s)
+		}
+		have = append(have, s)
+	}
+	if len(last) == 1 {
+		return last[0].name, nil
+	}
+	if len(last) > 0 {
+		have = last
+	}
+	switch {
+	case waits:
+		return "", errOpening
+	case fails != "" && len(have) > 0:
+		return fails, nil // the attempt to open it says what is wrong
+	case len(have) == 0:
+		return notFound(r, seen)
+	case len(have) > 1:
+		return "", fmt.Errorf("both %s and %s have it, and one of them is a copy: take the copy out of this machine, "+
+			"or name the original with pmsapp pool add", have[0].name, have[1].name)
+	case slices.Contains(r.Copies, have[0].mark()):
+		return "", fmt.Errorf("its disk is missing, and %s is only a copy that may lack writes: connect the "+
+			"original or, if that is lost, run pmsapp pool add %s", have[0].name, say.Word(have[0].name))
+	}
+	return have[0].name, nil
+}
+
+// notFound says what has the name of a pool that was found nowhere. If that cannot be read, it may be the pool itself.
+// Then notFound returns the name, so that the attempt to open the pool says what is wrong.
+func notFound(r record, seen []sight) (string, error) {
+	i := slices.IndexFunc(seen, func(s sight) bool { return s.name == r.Name })
+	if i < 0 {
+		return "", errOpening
+	}
+	var what string
+	switch s := seen[i]; {
+	case errors.Is(s.err, os.ErrNotExist):
+		what = "there is no such file or device"
+	case errors.Is(s.err, replica.ErrInUse):
+		what = "something else uses the device with this name"
+	case errors.Is(s.err, replica.ErrNotEmpty):
+		what = "this name leads to other data, which are not touched"
+	case s.err != nil:
+		return r.Name, nil
+	case !s.found.Pool.IsZero():
+		what = r.Name + " is another pool now"
+	case s.found.Device:
+		what = "the device with this name is blank"
+	default:
+		what = "the directory is empty: is its disk mounted?"
+	}
+	return "", fmt.Errorf("the pool is missing (%s): connect or mount its disk, and the node finds it by itself; if "+
+		"it has a new path, name that with pmsapp pool add", what)
+}

@@ -1,0 +1,251 @@
+package pools
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/replica"
+)
+
+// This file looks for pools, and opens them. Whatever touches a disk has a goroutine of its own, because it may hang.
+
+// lookWait is how long a search waits for the disks. Then it decides with the answers that it has.
+const lookWait = 2 * time.Second
+
+// look is the reading of what is under a name.
+type look struct {
+	began time.Time
+	done  chan struct{}
+	sight // guarded by Pools.mu
+}
+
+// hangs tells whether the look has taken too long, and has not ended. The caller holds Pools.mu.
+func (l *look) hangs() bool { return errors.Is(l.err, errOpening) && time.Since(l.began) >= lookWait }
+
+// search looks for the pools that are not open, and begins to open those that it finds. It returns a channel for each
+// attempt, which is closed at its end. The node's start and Retry call it, never at the same time.
+func (p *Pools) search() (attempts []<-chan struct{}) {
+	wanted := p.wanted()
+	if len(wanted) == 0 {
+		return nil
+	}
+	names := slices.Clone(p.configured)
+	for _, r := range wanted {
+		names = append(names, r.Name)
+	}
+	for _, r := range wanted {
+		if r.Disk != "" {
+			names = append(names, p.machine.namesOf(r.Disk)...)
+		}
+	}
+	seen := p.lookAt(names)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, r := range wanted {
+		if !p.isWanted(r.ID) {
+			continue // an admin has added or removed it meanwhile
+		}
+		name, err := choose(r, seen)
+		if err != nil {
+			p.absent[r.ID] = err
+			continue
+		}
+		done := make(chan struct{})
+		attempts, p.opening[r.ID] = append(attempts, done), true
+		p.work.Go(func() {
+			defer close(done)
+			p.openKnown(r.ID, name)
+		})
+	}
+	return attempts
+}
+
+// wanted returns the known pools that are neither open nor being opened.
+func (p *Pools) wanted() []record {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(p.list.Pools), func(r record) bool { return !p.isWanted(r.ID) })
+}
+
+// isWanted tells whether wanted would return a pool. The caller holds mu.
+func (p *Pools) isWanted(id ids.Pool) bool {
+	_, open := p.open[id]
+	return !open && !p.opening[id] && p.list.find(id) != nil
+}
+
+// lookAt returns what is under some names, each once, in their order. It waits at most for lookWait. A look that
+// takes longer goes on, and the next call gets its result.
+func (p *Pools) lookAt(names []string) (seen []sight) {
+	var looks []*look
+	var ends []<-chan struct{}
+	p.mu.Lock()
+	for _, name := range names {
+		l := p.looks[name]
+		if l == nil {
+			l = &look{began: time.Now(), done: make(chan struct{}), sight: sight{name: name, err: errOpening}}
+			p.looks[name] = l
+			p.work.Go(func() { p.carryOut(l, name) })
+		}
+		if !slices.Contains(looks, l) {
+			looks = append(looks, l)
+		}
+		if !l.hangs() {
+			ends = append(ends, l.done)
+		}
+	}
+	p.mu.Unlock()
+	awaitAll(ends, lookWait)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, l := range looks {
+		if seen = append(seen, l.sight); !errors.Is(l.err, errOpening) {
+			delete(p.looks, l.name)
+		}
+	}
+	return seen
+}
+
+func (p *Pools) carryOut(l *look, name string) {
+	defer close(l.done)
+	at, err := p.machine.locate(name)
+	var found replica.Found
+	if err == nil {
+		p.mu.Lock()
+		l.place = at
+		p.mu.Unlock()
+		unlock := p.lock(at)
+		if found.Pool = p.openAt(at); found.Pool.IsZero() {
+			found, err = p.machine.inspect(name)
+		}
+		unlock()
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	l.found, l.err = found, err
+}
+
+// awaitAll waits until all channels are closed, but not longer than limit.
+func awaitAll(all []<-chan struct{}, limit time.Duration) {
+	timer := time.NewTimer(limit)
+	defer timer.Stop()
+	for _, c := range all {
+		select {
+		case <-c:
+		case <-timer.C:
+			return
+		}
+	}
+}
+
+// lock waits until nobody else reads or opens a place. A device can be opened only once at a time, so without this its
+// second name would seem to be in use by another process.
+func (p *Pools) lock(at place) (unlock func()) {
+	p.mu.Lock()
+	turn := p.turns[at.key]
+	if turn == nil {
+		turn = make(chan struct{}, 1)
+		p.turns[at.key] = turn
+	}
+	p.mu.Unlock()
+	turn <- struct{}{}
+	return func() { <-turn }
+}
+
+// openAt returns the pool that is open at a place, or zero.
+func (p *Pools) openAt(at place) ids.Pool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for id, s := range p.open {
+		if s.key == at.key {
+			return id
+		}
+	}
+	return ids.Pool{}
+}
+
+// openKnown opens a known pool under a name, unless something else is there by now.
+func (p *Pools) openKnown(id ids.Pool, name string) {
+	at, err := p.machine.locate(name)
+	if err == nil {
+		defer p.lock(at)()
+		if err = p.replicas.OpenPool(name, id); err == nil {
+			err = p.opened(id, sight{name: name, place: at}, false)
+		}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.opening, id)
+	if err != nil {
+		p.absent[id] = err
+	}
+}
+
+// opened notes that the store has opened a pool. If the pool is not on the list, because it was removed while its disk
+// did not answer, it is closed again, unless isNew is set.
+func (p *Pools) opened(id ids.Pool, at sight, isNew bool) error {
+	var was record
+	err := p.change(func(l *list) {
+		if r := l.find(id); r != nil {
+			was = *r
+		} else if !isNew {
+			return
+		}
+		l.opened(id, at)
+		if slices.Contains(p.configured, at.name) {
+			l.spend(at.name)
+		}
+	})
+	known := !was.ID.IsZero()
+	if known && err != nil { // a full state directory must not take the pools away
+		p.log.Error("the place of a pool could not be written down", "pool", at.name, "err", err)
+	}
+	p.mu.Lock()
+	stays := p.list.find(id) != nil
+	if stays {
+		p.open[id], p.changed = at, true
+		delete(p.absent, id)
+		delete(p.unused, at.name)
+	}
+	p.mu.Unlock()
+	switch {
+	case !stays:
+		if err == nil {
+			err = fmt.Errorf("pool %s was removed", at.name)
+		}
+		return errors.Join(err, p.replicas.RemovePool(context.Background(), id))
+	case known && was.Disk != "" && was.Disk != at.disk:
+		p.log.Warn("a pool is on another disk than before", "pool", at.name, "was", was.Disk, "is", at.disk)
+	case known && was.Name != at.name:
+		p.log.Info("a pool has another path than before", "pool", at.name, "was", was.Name)
+	default:
+		p.log.Info("a pool was opened", "pool", at.name)
+	}
+	return nil
+}
+
+// closeUnplugged closes the pools whose devices are gone, so that search finds them when they come back. The kernel
+// never gives the same device back to a process that has it open.
+func (p *Pools) closeUnplugged(ctx context.Context) {
+	p.mu.Lock()
+	var all []sight
+	for id, at := range p.open {
+		at.found.Pool = id
+		all = append(all, at)
+	}
+	p.mu.Unlock()
+	for _, at := range all {
+		id := at.found.Pool
+		if !p.machine.unplugged(at.place) || p.replicas.RemovePool(ctx, id) != nil {
+			continue
+		}
+		p.log.Error("the disk of a pool is gone; the node goes on without it, and looks for it", "pool", at.name)
+		p.mu.Lock()
+		delete(p.open, id)
+		p.absent[id], p.changed = errUnplugged, true
+		p.mu.Unlock()
+	}
+}

@@ -1,0 +1,126 @@
+package pools
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// poolWait is how long the start of a node waits for its known pools, and then for each new one.
+const poolWait = 5 * time.Second
+
+// OpenAll opens the node's pools, wherever they are, and makes pools of the new names in the configuration. Only a
+// node that has no pool yet fails if one cannot be made. For any other its vote and its other pools are worth more.
+func (p *Pools) OpenAll(configured []string) (err error) {
+	p.configured = configured
+	if p.list, err = readList(p.dir); err != nil {
+		return err
+	}
+	first := len(p.list.Pools) == 0
+	// If the configuration drops a name, and has it again later, then it is meant as a new one.
+	if err := p.change(func(l *list) {
+		dropped := func(name string) bool { return !slices.Contains(configured, name) }
+		l.Spent, l.removed = slices.DeleteFunc(l.Spent, dropped), slices.DeleteFunc(l.removed, dropped)
+	}); err != nil {
+		p.log.Error("the list of pools could not be brought up to date", "err", err)
+	}
+	began := time.Now()
+	attempts := p.search()
+	awaitAll(attempts, poolWait-time.Since(began))
+	if err := p.takeConfigured(first); err != nil {
+		return err
+	}
+	for _, m := range p.Missing() {
+		// The replicas in this pool leave the in-sync sets.
+		p.log.Error("a pool cannot be used; the node goes on without it, and tries again", "pool", m.Path, "err", m.Err)
+	}
+	for _, u := range p.Unused() {
+		if u.Pool.IsZero() {
+			p.log.Warn("a path in the configuration is not used as a pool", "path", u.Path, "why", u.Why)
+		}
+	}
+	p.takeChanged()
+	return nil
+}
+
+// takeConfigured deals with the names in the configuration under which no known pool was opened. With strict, it waits
+// for each new pool, and fails if one cannot be made.
+func (p *Pools) takeConfigured(strict bool) error {
+	var names []string
+	l := p.current()
+	for _, name := range p.configured {
+		if slices.Contains(l.removed, name) {
+			p.log.Warn("the configuration names a pool that was removed, so it is not opened: delete it from `pools` "+
+				"there, or take the pool back with pmsapp pool add "+say.Word(name), "pool", name)
+		} else if _, listed := l.byName()[name]; !listed {
+			names = append(names, name)
+		}
+	}
+	for _, s := range p.lookAt(names) {
+		var err error
+		switch known := p.current().find(s.found.Pool); {
+		case known != nil:
+			err = p.secondPlace(*known, s)
+		case !l.isNew(s.name):
+			if s.err == nil && !s.found.Pool.IsZero() {
+				err = fmt.Errorf("it has a pool that is not this node's; pmsapp pool add %s takes it", say.Word(s.name))
+			}
+		case strict:
+			if _, err := p.Add(s.name); err != nil {
+				return err
+			}
+		default:
+			err = p.addSoon(s)
+		}
+		if err != nil {
+			p.setUnused(s.name, err)
+		}
+	}
+	return nil
+}
+
+// secondPlace deals with a configured name that leads to a known pool, which is not open under it. It returns an error
+// if the name leads to a copy.
+func (p *Pools) secondPlace(r record, s sight) error {
+	p.mu.Lock()
+	original, open := p.open[r.ID]
+	p.mu.Unlock()
+	isCopy := open && original.key != s.key
+	if err := p.change(func(l *list) {
+		l.spend(s.name)
+		if r := l.find(r.ID); isCopy && len(r.Copies) < maxCopies {
+			r.Copies = append(without(r.Copies, s.mark()), s.mark())
+		}
+	}); err != nil || !isCopy {
+		return err
+	}
+	return fmt.Errorf("it is a copy of the pool %s; erase it before it is used again", original.name)
+}
+
+// addSoon makes a pool of a new name, and waits at most poolWait for that.
+func (p *Pools) addSoon(s sight) error {
+	if errors.Is(s.err, errOpening) {
+		return s.err
+	}
+	done := make(chan struct{})
+	p.setUnused(s.name, errOpening) // until the pool is open
+	p.work.Go(func() {
+		defer close(done)
+		_, err := p.Add(s.name)
+		p.setUnused(s.name, err)
+	})
+	awaitAll([]<-chan struct{}{done}, poolWait)
+	return nil
+}
+
+// setUnused notes why a configured name is not used, or that nothing is wrong with it.
+func (p *Pools) setUnused(name string, why error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.unused[name] = why; why == nil {
+		delete(p.unused, name)
+	}
+}

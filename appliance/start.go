@@ -86,8 +86,9 @@ func (n *node) guard(context.Context) (err error) {
 // They are closed last.
 func (n *node) openReplicas(context.Context) (err error) {
 	n.replicas, err = replica.OpenStore(replica.Config{Dir: n.cfg.State, Cluster: n.id.cluster, Log: n.log,
-		Cache:  memoryShare(n.cfg.ReadCache),
-		Writes: func() catalog.Writes { return n.cluster.Writes() }})
+		Cache:   memoryShare(n.cfg.ReadCache),
+		MayGrow: func() bool { return n.pools.MayGrow() },
+		Writes:  func() catalog.Writes { return n.cluster.Writes() }})
 	if err != nil {
 		return err
 	}
@@ -130,6 +131,7 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 	}
 	n.ending.later("the catalog's disk, and calls of other nodes", func() { n.closed = n.cluster.Close() })
 	n.ending.later("", func() { close(n.lead.gone) })
+	n.pools.Follow(n.cluster.State)
 	n.recorder = events.NewRecorder(n.cluster)
 	n.events = events.New(n.recordEvents, n.cluster.State, n.log)
 	n.outages = n.newOutageWatch()

@@ -15,8 +15,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
@@ -31,6 +33,8 @@ type Pools struct {
 	work     sync.WaitGroup // waits for the goroutines that read disks and open pools
 	// configured has the paths in the configuration. OpenAll sets it, before anything else is called.
 	configured []string
+
+	state atomic.Pointer[func() *catalog.State] // see Follow; nil until then
 
 	saving sync.Mutex // held while the list is changed and written
 

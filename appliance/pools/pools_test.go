@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/blockdev"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/replica"
@@ -209,5 +210,18 @@ func TestHad(t *testing.T) {
 	p.Close()
 	if !Had(dir, id) || Had(dir, ids.NewPool()) || Had(t.TempDir(), id) {
 		t.Error("the list is not read")
+	}
+}
+
+// TestMayGrow: pools do not grow before the catalog says that the upgrade is finished.
+func TestMayGrow(t *testing.T) {
+	p := (&disks{}).pools(t.TempDir())
+	if p.MayGrow() {
+		t.Error("they grow before the catalog is open")
+	}
+	for version, want := range map[int]bool{0: false, GrowthSince - 1: false, GrowthSince: true} {
+		if p.Follow(func() *catalog.State { return &catalog.State{Upgraded: version} }); p.MayGrow() != want {
+			t.Errorf("version %d: %v", version, !want)
+		}
 	}
 }

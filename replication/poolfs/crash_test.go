@@ -51,14 +51,18 @@ func (m *model) options() Options {
 	return Options{Inline: true, Nonce: func() uint64 { m.nonce++; return m.nonce }}
 }
 
-func newModel(seed uint64) *model {
+func newModel(seed uint64) *model { return newModelOn(seed, testLayout(testSize)) }
+
+// newModelOn formats a device that is as large as a layout, and can grow to testSize.
+func newModelOn(seed uint64, l Layout) *model {
 	m := &model{dev: newSimDevice(seed, testSize), rnd: sim.NewRand(seed + 1), now: map[string]*modelFile{}}
 	m.dev.f.Write(0, bytes.Repeat([]byte{0xa5}, testSize)) // the device begins with garbage
 	m.dev.f.Flush().Done()
 	if seed%2 == 1 {
 		m.dev.grain = 4096
 	}
-	if err := Format(m.dev, testLayout(testSize), m.options()); err != nil {
+	m.dev.hidden = testSize - l.size()
+	if err := Format(m.dev, l, m.options()); err != nil {
 		panic(err)
 	}
 	m.synced()
@@ -346,7 +350,7 @@ func (m *model) adopt(was map[string]*modelFile) error {
 func (fs *FS) consistent() error {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	seen := newBitmap(fs.l.Units)
+	seen := newBitmap(fs.st.l.Units)
 	for _, n := range fs.st.nodes {
 		var err error
 		n.runs(func(o op) {
@@ -375,7 +379,7 @@ func (fs *FS) consistent() error {
 			seen.set(u)
 		}
 	}
-	for u := range fs.l.Units {
+	for u := range fs.st.l.Units {
 		if seen.has(u) == fs.space.free.has(u) {
 			return fmt.Errorf("unit %d is nobody's or somebody's: %v", u, seen.has(u))
 		}

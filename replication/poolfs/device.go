@@ -23,7 +23,7 @@ type Device interface {
 	// Flush makes everything durable that was written past the cache and, if cached is true, also what was written
 	// through the cache. If it fails, every byte that was not flushed may have been lost.
 	Flush(cached bool) error
-	// Size returns the size of the device in bytes.
+	// Size returns the size of the device in bytes. It may grow.
 	Size() int64
 	// Grain returns the length that uncached reads and writes must be multiples of: 512, or a multiple of it up to
 	// 4096.

@@ -26,7 +26,9 @@ type simDevice struct {
 	skip func(what string) bool
 	lazy bool // plants a bug: no flush makes durable what was written through the cache
 	// hold is called before each read, without mu, and may wait.
-	hold func()
+	hold   func()
+	read   func(off int64, n int) // is told of each read
+	hidden int64                  // how many bytes at the end of f the device does not have yet
 }
 
 func newSimDevice(seed uint64, size int64) *simDevice {
@@ -47,7 +49,7 @@ func (d *simDevice) step(what string) (skip bool, err error) {
 }
 
 func (d *simDevice) in(off, n int64, cached bool) error {
-	if off < 0 || off+n > d.f.Size() || !cached && (off%int64(d.grain) != 0 || n%int64(d.grain) != 0) {
+	if off < 0 || off+n > d.f.Size()-d.hidden || !cached && (off%int64(d.grain) != 0 || n%int64(d.grain) != 0) {
 		return syscall.EINVAL
 	}
 	if d.stop != 0 && d.steps >= d.stop {
@@ -64,6 +66,9 @@ func (d *simDevice) ReadAt(b []byte, off int64, cached bool) error {
 	defer d.mu.Unlock()
 	if err := d.in(off, int64(len(b)), cached); err != nil {
 		return err
+	}
+	if d.read != nil {
+		d.read(off, len(b))
 	}
 	d.f.ReadInto(b, off)
 	return nil
@@ -120,8 +125,13 @@ func (d *simDevice) Flush(cached bool) error {
 	return nil
 }
 
-func (d *simDevice) Size() int64 { return d.f.Size() }
-func (d *simDevice) Grain() int  { return d.grain }
+func (d *simDevice) Size() int64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.f.Size() - d.hidden
+}
+
+func (d *simDevice) Grain() int { return d.grain }
 
 // crash loses power, or only kills the process.
 func (d *simDevice) crash(power bool) {

@@ -43,12 +43,14 @@ func (o Options) elsewhere() uint64 {
 // at the same time.
 type FS struct {
 	dev Device
-	l   Layout
+	l   grid // the rest of the layout changes, and is in st
 	opt Options
 
 	failures atomic.Uint64 // see Failures
 
 	work sync.WaitGroup // the goroutine of maintain
+
+	growing sync.Mutex // held by Grow, also during I/O
 
 	mu             sync.Mutex // guards the fields below; not held during I/O
 	runEnded       *sync.Cond // signals that a run has ended
@@ -174,12 +176,12 @@ func Open(dev Device, opt Options) (*FS, error) {
 	if err != nil {
 		return nil, err
 	}
-	fs := &FS{dev: dev, l: l, opt: opt, st: st, dirty: map[*File]struct{}{}, elsewhereCount: opt.elsewhere()}
+	fs := &FS{dev: dev, l: l.grid, opt: opt, st: st, dirty: map[*File]struct{}{}, elsewhereCount: opt.elsewhere()}
 	fs.runEnded, fs.spaceChanged = sync.NewCond(&fs.mu), sync.NewCond(&fs.mu)
 	fs.space = newSpace(st)
 	// The first run writes a checkpoint to the other area, because a crash may have left an incomplete batch in this
 	// one.
-	fs.log = log{area: use, number: max(areas[0].number, areas[1].number), renew: true}
+	fs.log = log{l: l, area: use, number: max(areas[0].number, areas[1].number), renew: true}
 	if opt.Accept != nil {
 		if err := opt.Accept(fs); err != nil {
 			return nil, err
@@ -223,7 +225,7 @@ func (fs *FS) Close() error {
 func (fs *FS) Usage() (size, free int64) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	return int64(fs.l.Units) * fs.l.Unit, int64(fs.l.Units-fs.st.used.count) * fs.l.Unit
+	return int64(fs.st.l.Units) * fs.l.Unit, int64(fs.st.l.Units-fs.st.used.count) * fs.l.Unit
 }
 
 // Taken returns how many bytes of the device a file uses. Holes use none.

@@ -54,12 +54,12 @@ func TestDamagedLog(t *testing.T) {
 		ok(t, f.Flush())
 	}
 	refused := 0
-	for i := range 2 * fs.l.sectors() {
+	for i := range 2 * fs.st.l.sectors() {
 		for _, how := range []string{"flip", "zero", "lost"} {
 			c := newSimDevice(1, testSize)
 			c.f = d.f.Clone()
 			c.cache.File = c.f
-			off := fs.l.area(0) + int64(i)*sectorSize
+			off := fs.st.l.area(0) + int64(i)*sectorSize
 			b := bytes.Clone(c.f.Read(off, sectorSize))
 			before := bytes.Clone(b)
 			switch how {
@@ -85,7 +85,7 @@ func TestDamagedLog(t *testing.T) {
 			if err != nil {
 				t.Fatalf("sector %d, %s: %v", i, how, err)
 			}
-			last := i%fs.l.sectors() >= fs.log.at-perBlock && i%fs.l.sectors() < fs.log.at
+			last := i%fs.st.l.sectors() >= fs.log.at-perBlock && i%fs.st.l.sectors() < fs.log.at
 			for k := range 12 {
 				got := make([]byte, testUnit)
 				ok(t, h.ReadAt(got, int64(k)*testUnit))
@@ -120,7 +120,7 @@ func TestLateReader(t *testing.T) {
 	<-in
 	ok(t, f.Zero(0, testUnit))
 	ok(t, f.Flush())
-	all := int64(fs.l.Units)
+	all := int64(fs.st.l.Units)
 	g := created(t, fs, "/g", all*testUnit)
 	full := bytes.Repeat([]byte{2}, testUnit)
 	for i := range all - 1 {
@@ -154,8 +154,8 @@ func TestFull(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if n != int64(fs.l.Units)-3 {
-		t.Errorf("%d of %d units were to be had", n, fs.l.Units)
+	if n != int64(fs.st.l.Units)-3 {
+		t.Errorf("%d of %d units were to be had", n, fs.st.l.Units)
 	}
 	kept, err := fs.Open("/kept", 512)
 	ok(t, err)
@@ -271,12 +271,12 @@ func TestProbe(t *testing.T) {
 		t.Error(err)
 	}
 	d, fs := made(t, testSize, true)
-	small := newSimDevice(1, fs.l.size()-512)
+	small := newSimDevice(1, fs.st.l.size()-512)
 	small.f.Write(0, d.f.Read(0, small.Size()))
 	if _, err := Open(small, Options{Inline: true}); !errors.Is(err, ErrTooSmall) {
 		t.Errorf("a device that became smaller: %v", err)
 	}
-	newer := fs.l.encode()
+	newer := fs.st.l.encode()
 	binary.BigEndian.PutUint32(newer[8:], version+1)
 	binary.BigEndian.PutUint32(newer[blockSize-4:], crc(newer[:blockSize-4]))
 	d.f.Write(0, newer)

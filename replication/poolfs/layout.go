@@ -1,6 +1,7 @@
 package poolfs
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
@@ -8,8 +9,9 @@ import (
 
 const (
 	blockSize = 4096
-	version   = 1
-	magic     = "PMSDISK\n"
+	// version is the newest version of the superblock. Only a device that has grown has it; all others have 1.
+	version = 2
+	magic   = "PMSDISK\n"
 	// offset of the first area; what is before it is left free for our superblock, and for the signatures of other
 	// systems
 	start = 1 << 20
@@ -17,24 +19,38 @@ const (
 	minUnit  = blockSize
 	maxUnit  = 64 << 20
 	maxUnits = 1<<32 - 2
+
+	areaPerUnit = 24      // bytes of an area for each unit
+	large       = 1 << 30 // a device of this size has largeBase bytes of an area for names and changes
+	largeBase   = 4 << 20
 )
 
 // Layout says where things are on a device. The two areas of the log come first, then the units, which are numbered
-// from 0.
+// from 0. On a device that has grown, the areas are behind the units.
 type Layout struct {
-	Unit  int64  // bytes in a unit: files get their space in units
+	grid
 	Area  int64  // bytes in each of the two areas of the log
-	Data  int64  // offset of unit 0
+	Log   int64  // offset of the first area if it is behind the units; otherwise 0
 	Units uint32 // how many units there are
 }
+
+// grid is the part of a layout that never changes.
+type grid struct {
+	Unit int64 // bytes in a unit: files get their space in units
+	Data int64 // offset of unit 0
+}
+
+// unit returns the offset of a unit. span is the number of units that a file of some size needs.
+func (g grid) unit(n uint32) int64   { return g.Data + int64(n)*g.Unit }
+func (g grid) span(size int64) int64 { return (size + g.Unit - 1) / g.Unit }
 
 // NewLayout divides a device of size bytes into units of unit bytes. Each area of the log is large enough for the
 // places of all units, even if no two neighbours belong together (24 bytes for each unit), and has base bytes more for
 // names and for changes.
 func NewLayout(size, unit, base int64) (Layout, error) {
-	l := Layout{Unit: unit}
+	l := Layout{grid: grid{Unit: unit}}
 	n := max(size-start, 0) / unit
-	l.Area = roundUp(base+24*n, unit)
+	l.Area = roundUp(base+areaPerUnit*n, unit)
 	l.Data = roundUp(start+2*l.Area, unit)
 	left := (size - l.Data) / unit
 	if left < 1 {
@@ -47,8 +63,8 @@ func NewLayout(size, unit, base int64) (Layout, error) {
 // Standard returns the layout of a pool. It has units of 1 MiB, and 4 MiB for names and changes, or 512 KiB on a
 // device below 1 GiB.
 func Standard(size int64) (Layout, error) {
-	base := int64(4 << 20)
-	if size < 1<<30 {
+	base := int64(largeBase)
+	if size < large {
 		base = 512 << 10
 	}
 	return NewLayout(size, 1<<20, base)
@@ -62,23 +78,23 @@ func (l Layout) check() error {
 	case l.Unit < minUnit || l.Unit > maxUnit || l.Unit&(l.Unit-1) != 0:
 		return damaged("the superblock says that a unit has %d bytes", l.Unit)
 	case l.Area < 16*sectorSize || l.Area%blockSize != 0 || l.Area > 1<<40 ||
-		l.Data%blockSize != 0 || l.Data < start+2*l.Area || l.Data > 1<<42:
+		l.Data%blockSize != 0 || l.Data < start || l.Log == 0 && l.Data < start+2*l.Area || l.Data > 1<<42:
 		return damaged("the superblock says that an area has %d bytes, and that units begin at %d", l.Area, l.Data)
 	case l.Units == 0 || l.Units > maxUnits:
 		return damaged("the superblock says that there are %d units", l.Units)
+	case l.Log != 0 && l.Log != l.unit(l.Units):
+		return damaged("the superblock says that the log begins at %d", l.Log)
 	case l.room() <= 0:
 		return damaged("areas of %d bytes are too small for %d units", l.Area, l.Units)
 	}
 	return nil
 }
 
-// size is the size that the device must have. unit and area return the offset of a unit and of an area. sectors is the
-// number of sectors in an area. span is the number of units that a file of some size needs.
-func (l Layout) size() int64           { return l.Data + int64(l.Units)*l.Unit }
-func (l Layout) unit(n uint32) int64   { return l.Data + int64(n)*l.Unit }
-func (l Layout) area(i int) int64      { return start + int64(i)*l.Area }
-func (l Layout) sectors() int          { return int(l.Area / sectorSize) }
-func (l Layout) span(size int64) int64 { return (size + l.Unit - 1) / l.Unit }
+// size is the size that the device must have. area returns the offset of an area. sectors is the number of sectors in
+// an area.
+func (l Layout) size() int64      { return max(l.unit(l.Units), l.area(2)) }
+func (l Layout) area(i int) int64 { return cmp.Or(l.Log, start) + int64(i)*l.Area }
+func (l Layout) sectors() int     { return int(l.Area / sectorSize) }
 
 // room returns how many bytes the names of all files may take in the log. It is half of what is left in an area when
 // every unit is listed by itself; the other half is for changes.
@@ -90,7 +106,11 @@ func (l Layout) room() int64 {
 func (l Layout) encode() []byte {
 	b := make([]byte, blockSize)
 	copy(b, magic)
-	binary.BigEndian.PutUint32(b[8:], version)
+	binary.BigEndian.PutUint32(b[8:], 1)
+	if l.Log != 0 {
+		binary.BigEndian.PutUint32(b[8:], version)
+		binary.BigEndian.PutUint64(b[48:], uint64(l.Log))
+	}
 	binary.BigEndian.PutUint64(b[16:], uint64(l.Unit))
 	binary.BigEndian.PutUint64(b[24:], uint64(l.Area))
 	binary.BigEndian.PutUint64(b[32:], uint64(l.Data))
@@ -106,7 +126,9 @@ func decodeLayout(b []byte) (l Layout, err error) {
 		return l, damaged("no superblock")
 	case crc(b[:blockSize-4]) != binary.BigEndian.Uint32(b[blockSize-4:]):
 		return l, damaged("the superblock does not match its checksum")
-	case binary.BigEndian.Uint32(b[8:]) != version:
+	case binary.BigEndian.Uint32(b[8:]) == version:
+		l.Log = int64(binary.BigEndian.Uint64(b[48:]))
+	case binary.BigEndian.Uint32(b[8:]) != 1:
 		return l, fmt.Errorf("%w: it has version %d, and this program knows %d", ErrVersion,
 			binary.BigEndian.Uint32(b[8:]),
 			version)

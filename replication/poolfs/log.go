@@ -7,6 +7,9 @@ import "fmt"
 type log struct {
 	pending []byte // ops that no run has written yet
 	cached  bool   // the next run has to flush what was written through the cache, too
+	move    *move  // the next run has to move the log; nil: it need not
+	// super is the superblock of the layout to which the log has moved, until it is durable. Only a run changes it.
+	super []byte
 
 	running bool
 	begun   uint64 // the number of the last run that has begun
@@ -15,6 +18,7 @@ type log struct {
 	err     error  // why it has failed
 
 	// The fields below are used only by the goroutine that carries out a run.
+	l       Layout  // where the areas are
 	area    int     // the area that is in use
 	number  uint64  // the highest number of an attempt
 	attempt attempt // what the area in use has in its sectors
@@ -26,9 +30,9 @@ type log struct {
 }
 
 // fits tells whether the area has room for another batch of some bytes.
-func (g *log) fits(l Layout, payload int) bool {
+func (g *log) fits(payload int) bool {
 	n := sectorsFor(payload)
-	return n <= maxBatch && g.at+n <= l.sectors() && g.batch < givenUp-1
+	return n <= maxBatch && g.at+n <= g.l.sectors() && g.batch < givenUp-1
 }
 
 // sync makes everything durable that was done before the call; without cached, it may leave out what was written
@@ -64,6 +68,8 @@ func (fs *FS) run() {
 	fs.noteElsewhere()
 	// If a file has given up units, the cache may still have bytes of theirs. They have to be on the device before
 	// another file uses the units: if they were written later, they would replace its bytes. There is an op then.
+	m := g.move
+	g.move, g.renew = nil, g.renew || m != nil
 	cached := g.cached || g.renew || len(g.pending) > 0
 	ops, files := g.pending, fs.dirty
 	g.pending, g.cached, fs.dirty = nil, false, map[*File]struct{}{}
@@ -74,14 +80,18 @@ func (fs *FS) run() {
 	}
 	fs.space.running, fs.space.freed = fs.space.freed, nil
 	var all []byte
-	if g.renew = g.renew || len(ops) > 0 && !g.fits(fs.l, len(ops)); g.renew {
+	if g.renew = g.renew || len(ops) > 0 && !g.fits(len(ops)); g.renew {
 		all = fs.st.checkpoint() // it includes what ops has
 	}
 	fs.mu.Unlock()
-	var err error
-	if g.renew {
+	err := fs.finishMove()
+	switch {
+	case err != nil:
+	case m != nil:
+		err = fs.moveLog(m, all)
+	case g.renew:
 		err = fs.checkpoint(all)
-	} else {
+	default:
 		err = fs.append(ops, cached)
 	}
 	fs.mu.Lock()
@@ -133,7 +143,7 @@ func (fs *FS) append(ops []byte, cached bool) error {
 	g := &fs.log
 	if len(ops) > 0 {
 		b := putSectors(g.attempt, g.batch, ops)
-		if err := write(fs.dev, b, fs.l.area(g.area)+int64(g.at)*sectorSize); err != nil {
+		if err := write(fs.dev, b, g.l.area(g.area)+int64(g.at)*sectorSize); err != nil {
 			return fmt.Errorf("writing the log: %w", err)
 		}
 		g.batch++
@@ -150,7 +160,7 @@ func (fs *FS) checkpoint(all []byte) error {
 	g.number++
 	a, to := attempt{g.number, fs.opt.nonce()}, 1-g.area
 	b := putSectors(a, 0, all)
-	if err := write(fs.dev, b, fs.l.area(to)); err != nil {
+	if err := write(fs.dev, b, g.l.area(to)); err != nil {
 		return fmt.Errorf("writing a checkpoint: %w", err)
 	}
 	if err := fs.dev.Flush(true); err != nil {
@@ -160,7 +170,7 @@ func (fs *FS) checkpoint(all []byte) error {
 	// again.
 	old := g.area
 	g.area = to
-	if err := write(fs.dev, putSectors(a, givenUp, nil), fs.l.area(old)); err != nil {
+	if err := write(fs.dev, putSectors(a, givenUp, nil), g.l.area(old)); err != nil {
 		return fmt.Errorf("giving up an area of the log: %w", err)
 	}
 	if err := fs.dev.Flush(true); err != nil {

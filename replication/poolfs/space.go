@@ -15,6 +15,13 @@ type bitmap struct {
 
 func newBitmap(n uint32) bitmap { return bitmap{words: make([]uint64, (int64(n)+63)/64)} }
 
+// extend makes room for the units below n.
+func (b *bitmap) extend(n uint32) {
+	words := newBitmap(n).words
+	copy(words, b.words)
+	b.words = words
+}
+
 func (b *bitmap) has(i uint32) bool { return b.words[i/64]&(1<<(i%64)) != 0 }
 
 func (b *bitmap) set(i uint32) {

@@ -27,6 +27,9 @@ type Config struct {
 	Writes func() catalog.Writes
 	// Cache is the largest number of bytes of memory that is used to keep blocks that were read.
 	Cache int64
+	// MayGrow tells whether a pool may grow with its block device, after which older programs cannot open it. It must
+	// not block. If it is nil, no pool does.
+	MayGrow func() bool
 
 	disk disk // nil: the operating system's files
 	free bool // for tests that repeat every step exactly: space is freed at once, and only commands write
@@ -196,6 +199,7 @@ func (n *Store) addPool(path string, may bool, accept func(ids.Pool) error) (ids
 		n.cfg.Log.Warn("a pool's place may not be what was meant", "pool", path, "warning", p.warn)
 	}
 	p.freer.start(n.cfg.Log)
+	p.startGrowing(n.cfg)
 	if !n.cfg.free {
 		p.prover.start()
 	}

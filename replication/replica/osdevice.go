@@ -19,7 +19,7 @@ import (
 type osDevice struct {
 	direct, cached *osFile // both lead to the same bytes, but no range is used through both at once (invariant 3)
 	block          bool    // it is a block device
-	size           int64   // in bytes
+	size           int64   // in bytes, when it was opened
 	grain          int     // offsets and lengths have to be multiples of this for direct I/O, in bytes
 	on             diskSet // the disks on which the device lies
 	page           []byte  // the first page of a block device that is used by direct I/O, mapped for Flush; else nil
@@ -169,7 +169,10 @@ func (d *osDevice) Flush(cached bool) error {
 }
 
 // Size implements poolfs.Device.
-func (d *osDevice) Size() int64 { return d.size }
+func (d *osDevice) Size() int64 {
+	size, _ := d.cached.f.Seek(0, io.SeekEnd) // nobody uses the position of the file
+	return max(size, d.size)
+}
 
 // Grain implements poolfs.Device.
 func (d *osDevice) Grain() int { return d.grain }

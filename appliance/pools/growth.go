@@ -1,0 +1,16 @@
+package pools
+
+import "github.com/pmsapp/pmsapp/internal/catalog"
+
+// GrowthSince is the first version of the catalog whose programs can open a pool that has grown with its block device.
+const GrowthSince = 11
+
+// Follow tells the pools how to get the catalog, which is opened after them.
+func (p *Pools) Follow(state func() *catalog.State) { p.state.Store(&state) }
+
+// MayGrow tells whether pools on block devices may grow. That is so when the upgrade is finished, because then no node
+// can go back to a program that could not open them.
+func (p *Pools) MayGrow() bool {
+	state := p.state.Load()
+	return state != nil && (*state)().MayWrite(GrowthSince) == nil
+}

@@ -1,0 +1,157 @@
+package poolfs
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/pmsapp/pmsapp/internal/block"
+)
+
+// This file makes the files use the space by which their device has grown. DESIGN.md, "Growing", says why a crash does
+// no harm.
+
+// grown returns the layout for the same device when it has size bytes. The units stay where they are, and more follow.
+// The log needs larger areas for them, so it moves to the end of the device. ok is false if the device has grown too
+// little for that: the new areas must not overlap anything that is in use.
+func (l Layout) grown(size int64) (next Layout, ok bool) {
+	if size <= l.size() {
+		return l, false
+	}
+	next = l
+	most := min((size-l.Data)/l.Unit, maxUnits)
+	base := l.Area - areaPerUnit*int64(l.Units)
+	if size >= large {
+		base = max(base, largeBase)
+	}
+	next.Area = roundUp(base+areaPerUnit*most, l.Unit)
+	units := min((size-l.Data-2*next.Area)/l.Unit, maxUnits)
+	if units <= int64(l.Units) {
+		return l, false
+	}
+	next.Units, next.Log = uint32(units), l.Data+units*l.Unit
+	return next, next.Log >= l.size() && next.check() == nil
+}
+
+// replacing returns the superblock of this layout, made so that it differs from an old one only in its first sector.
+// So a crash cannot tear it. The last four bytes of that sector are chosen to give it the CRC of the old sector, and
+// then the CRC of the whole block, which is in the last sector, is the same, too.
+func (l Layout) replacing(old []byte) []byte {
+	const at = sectorSize - 4
+	b := l.encode()
+	copy(b[sectorSize:], old[sectorSize:])
+	le := binary.LittleEndian // the order in which a CRC-32 takes its bytes
+	le.PutUint32(b[at:], le.Uint32(old[at:])^crc(old[:at])^crc(b[:at]))
+	return b
+}
+
+// move is a change of the layout that the log has still to carry out.
+type move struct {
+	to       Layout
+	super    []byte // the superblock of the new layout
+	failures uint64 // what Failures returned before the new areas were zeroed
+}
+
+// CanGrow tells whether the device has space that Grow would use.
+func (fs *FS) CanGrow() bool {
+	_, ok := fs.layout().grown(fs.dev.Size())
+	return ok
+}
+
+func (fs *FS) layout() Layout {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	return fs.st.l
+}
+
+// Grow gives the files the space by which the device has grown, while they are in use. If there is none, it does
+// nothing. Programs that know only version 1 of the superblock cannot open the device afterwards. After an error the
+// files may or may not get the space later.
+func (fs *FS) Grow() error {
+	fs.growing.Lock()
+	defer fs.growing.Unlock()
+	fs.mu.Lock()
+	var err error
+	if fs.closed {
+		err = ErrClosed
+	} else if fs.log.super != nil { // an earlier call has failed half-way, and its areas are in use
+		err = fs.syncLocked(true)
+	}
+	l := fs.st.l
+	fs.mu.Unlock()
+	next, ok := l.grown(fs.dev.Size())
+	if err != nil || !ok {
+		return err
+	}
+	m := &move{to: next, failures: fs.Failures()}
+	old := block.Get(blockSize)
+	defer block.Put(old)
+	if err := fs.dev.ReadAt(old, 0, false); err != nil {
+		return fmt.Errorf("reading the superblock: %w", err)
+	}
+	if there, err := decodeLayout(old); err != nil || there != l {
+		return damaged("the superblock has changed since the device was opened")
+	}
+	m.super = next.replacing(old)
+	if err := fs.dev.Zero(next.Log, 2*next.Area); err != nil {
+		return fmt.Errorf("zeroing the new areas of the log: %w", err)
+	}
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	fs.log.move = m
+	return fs.syncLocked(true)
+}
+
+// moveLog writes the whole state to the first area of a new layout, and then the superblock. It is a part of a run.
+func (fs *FS) moveLog(m *move, all []byte) error {
+	g := &fs.log
+	g.number++
+	a := attempt{g.number, fs.opt.nonce()}
+	b := putSectors(a, 0, all)
+	if err := write(fs.dev, b, m.to.area(0)); err != nil {
+		return fmt.Errorf("writing a checkpoint: %w", err)
+	}
+	if err := fs.dev.Flush(true); err != nil {
+		return err
+	}
+	if fs.Failures() != m.failures { // the zeros or the checkpoint may be lost
+		return fail("flush", ErrLost)
+	}
+	// From here on a crash may leave either superblock, so the old areas are not written any more.
+	fs.mu.Lock()
+	g.l, g.area, g.super = m.to, 0, m.super
+	fs.mu.Unlock()
+	if err := fs.finishMove(); err != nil {
+		return err
+	}
+	g.attempt, g.batch, g.at, g.renew = a, 1, len(b)/sectorSize, false
+	return nil
+}
+
+// finishMove writes the superblock of the layout that the log has moved to, if that is not known to be durable. Then
+// files may get the new units. It is a part of a run.
+func (fs *FS) finishMove() error {
+	g := &fs.log
+	if g.super == nil {
+		return nil
+	}
+	failures := fs.Failures()
+	if err := write(fs.dev, g.super, 0); err != nil {
+		return fmt.Errorf("writing the superblock: %w", err)
+	}
+	if err := fs.dev.Flush(true); err != nil {
+		return err
+	}
+	if fs.Failures() != failures {
+		return fail("flush", ErrLost)
+	}
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	fs.st.used.extend(g.l.Units)
+	fs.space.free.extend(g.l.Units)
+	for u := fs.st.l.Units; u < g.l.Units; u++ {
+		fs.space.free.set(u)
+	}
+	fs.st.l, g.super = g.l, nil
+	fs.spaceChanged.Broadcast()
+	return nil
+}

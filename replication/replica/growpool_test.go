@@ -1,0 +1,59 @@
+package replica
+
+import (
+	"log/slog"
+	"os"
+	"os/exec"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// TestDeviceGrows: an open pool grows with its device as soon as it may, and is opened again with its new size.
+func TestDeviceGrows(t *testing.T) {
+	t.Parallel()
+	images(t, 16<<20, func(t *testing.T, path string) {
+		t.Parallel()
+		var asked, may atomic.Bool
+		state := t.TempDir()
+		n, err := OpenStore(Config{Dir: state, Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler),
+			MayGrow: func() bool { defer asked.Store(true); return may.Load() }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer n.Close()
+		id, err := n.AddPool(path, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		image, isLoop := path, strings.HasPrefix(path, "/dev/")
+		if isLoop {
+			b, _ := os.ReadFile("/sys/block" + strings.TrimPrefix(path, "/dev") + "/loop/backing_file")
+			image = strings.TrimSpace(string(b))
+		}
+		if err = os.Truncate(image, 2<<30); err == nil && isLoop {
+			err = exec.Command("losetup", "--set-capacity", path).Run()
+		}
+		if err != nil || !await.Within(t.Context(), time.Minute, asked.Load) || n.Pools()[0].Size > 16<<20 {
+			t.Fatalf("before it may grow: %+v, %v", n.Pools(), err)
+		}
+		may.Store(true)
+		if !await.Within(t.Context(), time.Minute, func() bool { return n.Pools()[0].Free > 2000<<20 }) {
+			t.Fatalf("it has not grown: %+v", n.Pools())
+		}
+		size := n.Pools()[0].Size
+		n.Close()
+		again, same, err := openOn(t, state, path, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer again.Close()
+		if same != id || again.Pools()[0].Size != size {
+			t.Errorf("after a restart: %+v", again.Pools())
+		}
+	})
+}

@@ -5,8 +5,6 @@ import (
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/protobuf/types/known/wrapperspb"
-
-	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
 // Controller creates and deletes volumes and snapshots, and says which node may use a volume. It keeps no state of its

@@ -22,7 +22,10 @@ import (
 // a node of the cluster can log in to replicas, with its own certificate.
 func TestEncryptedTraffic(t *testing.T) {
 	c := program.Cluster(t, local.Config{Nodes: 3})
-	ctx, leader := t.Context(), c.Index(settled(t, c).Leader)
+	ctx := t.Context()
+	s, err := c.Client().Status(ctx, false)
+	must(t, err)
+	leader := c.Index(s.Leader)
 	follower, spare := (leader+1)%3, (leader+2)%3
 	d := export(t, c, api.NewVolume{Size: 16 << 20, Replicas: 2,
 		Nodes: []string{c.Nodes[leader].Name, c.Nodes[follower].Name}})
@@ -44,7 +47,7 @@ func TestEncryptedTraffic(t *testing.T) {
 	must(t, write())
 	startNodes(t, c, follower)
 	settled(t, c)
-	_, err := c.Client().Scrub(ctx, "v", api.NewScrub{})
+	_, err = c.Client().Scrub(ctx, "v", api.NewScrub{})
 	must(t, err)
 	expect(t, c, "the scrub", func(s api.Status) bool { return s.Volumes[0].Scrub != nil })
 	expectMarkers("a resync and a scrub", false)

@@ -14,6 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
+	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -51,6 +52,11 @@ func (n *node) Taken() []replica.Taken { return n.replicas.Taken() }
 
 // TakenOf implements admin.Life.
 func (n *node) TakenOf(volumes []ids.Volume) []replica.Taken { return n.replicas.TakenOf(volumes) }
+
+// DescribeReplica implements admin.Life.
+func (n *node) DescribeReplica(p ids.Pool, v ids.Volume) (peer.FencedReplica, []peer.EpochRange, bool) {
+	return n.replicas.Describe(p, v)
+}
 
 // Mirrors implements admin.Life. On the leader, the volumes that other nodes serve are included.
 func (n *node) Mirrors() map[ids.Volume]controller.Mirror {

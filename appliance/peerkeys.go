@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
+	"github.com/pmsapp/pmsapp/internal/twonodes"
 	"github.com/pmsapp/pmsapp/replication/initiator"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/remote"
@@ -68,7 +69,7 @@ func (d keyedDialer) Open(ctx context.Context, n ids.Node, e peer.Epoch) (peer.S
 	if n == d.self {
 		return d.dialer.Open(ctx, n, e)
 	}
-	return d.logIn(ctx, func(r *remote.Dialer) (peer.Session, error) { return r.Open(ctx, n, e) })
+	return d.logIn(ctx, n, func(r *remote.Dialer) (peer.Session, error) { return r.Open(ctx, n, e) })
 }
 
 // OpenServer implements peer.ServerDialer.
@@ -79,7 +80,7 @@ func (d keyedDialer) OpenServer(ctx context.Context, n ids.Node, e peer.Epoch) (
 	if err := d.awaitEpoch(ctx, e); err != nil {
 		return nil, err
 	}
-	return d.logIn(ctx, func(r *remote.Dialer) (peer.Session, error) { return r.OpenServer(ctx, n, e) })
+	return d.logIn(ctx, n, func(r *remote.Dialer) (peer.Session, error) { return r.OpenServer(ctx, n, e) })
 }
 
 // errBehind is returned to a server that is to log in under an epoch which its copy of the catalog does not have.
@@ -100,9 +101,16 @@ func (d keyedDialer) awaitEpoch(ctx context.Context, e peer.Epoch) error {
 	return nil
 }
 
+// errApart is returned for a node that may have gone on alone, too. Its replicas must be neither fenced nor overwritten
+// (invariant 31).
+var errApart = errors.New("the cluster has gone on without it, and it has not answered since")
+
 // logIn opens a session with another node by calling open with each key until the node accepts one.
-func (d keyedDialer) logIn(ctx context.Context, open func(*remote.Dialer) (peer.Session, error)) (peer.Session,
-	error) {
+func (d keyedDialer) logIn(ctx context.Context, n ids.Node, open func(*remote.Dialer) (peer.Session, error)) (
+	peer.Session, error) {
+	if twonodes.IsApart(d.state(), n) {
+		return nil, errApart
+	}
 	for begun := time.Now(); ; {
 		var last error
 		for _, key := range d.keys() {

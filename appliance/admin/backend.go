@@ -22,6 +22,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/pools"
 	"github.com/pmsapp/pmsapp/appliance/shares"
 	"github.com/pmsapp/pmsapp/appliance/support"
+	"github.com/pmsapp/pmsapp/appliance/survivor"
 	"github.com/pmsapp/pmsapp/appliance/targets"
 	"github.com/pmsapp/pmsapp/appliance/views"
 	"github.com/pmsapp/pmsapp/appliance/vip"
@@ -53,6 +54,7 @@ type Life interface {
 	Taken() []replica.Taken
 	// TakenOf does the same for the replicas of some volumes.
 	TakenOf(volumes []ids.Volume) []replica.Taken
+	survivor.Disks
 	// Mirrors returns the mirrors of the volumes that this node serves. On the leader it also has those on other nodes:
 	// they refuse I/O (Submit), but do everything else.
 	Mirrors() map[ids.Volume]controller.Mirror
@@ -172,8 +174,7 @@ func (b *Backend) IsSelf(name string) bool {
 func (b *Backend) Forward(ctx context.Context, to string, c api.Call) (reply api.Reply, err error) {
 	if to == "" {
 		if err = b.Cluster.CallLeader(ctx, "api", c, &reply); err != nil {
-			return reply, api.Errorf(api.ErrNoLeader, "repeat the command in a few seconds; pmsapp status tells more",
-				"the leader did not answer: %v", err)
+			return reply, api.Errorf(api.ErrNoLeader, b.noLeaderHint(), "the leader did not answer: %v", err)
 		}
 		return reply, nil
 	}

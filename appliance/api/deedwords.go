@@ -15,6 +15,7 @@ func deedWords() map[string][]string {
 			"itself", "allowed the leadership to move beside the busiest host"},
 		"POST /v1/cluster/shutdown":       {"shut the cluster down"},
 		"POST /v1/cluster/meet":           {"told a node that the others are at {.addresses}"},
+		"POST /v1/cluster/alone":          {"let a node go on alone"},
 		"POST /v1/cluster/linger":         {"announced that a node is about to stop"},
 		"POST /v1/cluster/upgrade/finish": {"finished the upgrade"},
 		"POST /v1/cluster/keys":           {"began to change the keys of all nodes"},

@@ -24,6 +24,7 @@ type fake struct {
 	CapacityBackend
 	UpgradeBackend
 	MeetBackend
+	AloneBackend
 	LingerBackend
 	RemovalBackend
 	AdminBackend

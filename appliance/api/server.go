@@ -90,6 +90,7 @@ type Backend interface {
 	CapacityBackend
 	UpgradeBackend
 	MeetBackend
+	AloneBackend
 	LingerBackend
 	EmptyingBackend
 	ReplacingBackend

@@ -36,7 +36,8 @@ const program = "pmsapp "
 
 // forAdmins returns how the commands begin that need the role admin.
 func forAdmins() []string {
-	return []string{"admin", "catalog", "cluster meet", "cluster rekey", "cluster shutdown", "cluster space --",
+	return []string{"admin", "catalog", "cluster go-alone",
+		"cluster meet", "cluster rekey", "cluster shutdown", "cluster space --",
 		"cluster upgrade finish", "drill", "encryption traffic", "join", "node drain", "node remove", "node replace",
 		"node token", "notify add", "notify remove", "pool add", "pool evacuate", "pool format", "pool remove",
 		"pool replace", "token", "tune set", "user add", "user list", "user remove", "user rules --", "volume adopt",

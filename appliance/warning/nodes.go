@@ -58,6 +58,9 @@ var NoLeader = Of[Election]{
 					"pmsapp cluster meet ADDRESS here, with the new address of each", strings.Join(a.LookedFor, ", "))
 			}
 		}
+		if a.Voters == 2 && len(a.Away) == 1 {
+			text += fmt.Sprintf("; if %s is dead and cannot be started, run pmsapp cluster go-alone here", a.Away[0])
+		}
 		for _, u := range a.Unfit {
 			text += fmt.Sprintf("; %s cannot lead: %s", u.Node, u.Error)
 		}

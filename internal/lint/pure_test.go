@@ -17,6 +17,7 @@ var mayImport = map[string][]string{
 		"internal/ids", "internal/say", "replication/controller", "replication/mirror", "replication/place"},
 	"appliance/fullpool": {"internal/catalog", "internal/ids", "internal/say", "replication/replica"},
 	"replication/place":  {"internal/catalog", "internal/ids"},
+	"internal/twonodes":  {"internal/catalog", "internal/fault", "internal/ids"},
 }
 
 // pureLibrary is what these packages may import of the standard library. clocks is what they must not use of it.

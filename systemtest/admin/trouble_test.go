@@ -195,7 +195,7 @@ func TestLife(t *testing.T) {
 		}
 		wait(t, c, "the leader to step down", func(s api.Status) bool { return s.Leader == "" })
 		refused(t, bin, first, []string{"volume", "create", "x", "--size", "8M"}, "leader",
-			"repeat the command in a few seconds")
+			"pmsapp cluster go-alone")
 		for _, list := range []string{"volume", "pool"} { // without a leader the lists may be outdated or empty
 			if out, _ := pmsapp(t, bin, first, list, "list"); !strings.Contains(out, "no node leads") ||
 				strings.Contains(out, "another node leads") {

@@ -1,0 +1,43 @@
+package api
+
+import "context"
+
+// GoAlone is the body of POST /v1/cluster/alone.
+type GoAlone struct {
+	// OtherIsOff is the admin's word that the other node is switched off. Without it, the call only says what it would
+	// do.
+	OtherIsOff bool `json:"other_is_off,omitempty"`
+	// Partly lets the node go on although it lacks acknowledged writes of some volumes. These wait for the other node.
+	Partly bool `json:"partly,omitempty"`
+}
+
+// Alone is the answer to POST /v1/cluster/alone.
+type Alone struct {
+	Done    bool            `json:"done"`    // the node leads alone
+	Node    string          `json:"node"`    // the node that has answered
+	Without string          `json:"without"` // the other node
+	Waiting []WaitingVolume `json:"waiting,omitempty"`
+}
+
+// WaitingVolume is a volume that a node cannot serve alone.
+type WaitingVolume struct {
+	Volume string `json:"volume"`
+	Reason string `json:"reason"` // "no-replica", "out-of-sync", "unsound" or "restarted"
+}
+
+// AloneBackend lets the survivor of two nodes go on alone.
+type AloneBackend interface {
+	// GoAlone makes this node the only voter, and returns when it leads.
+	GoAlone(ctx context.Context, g GoAlone) (Alone, error)
+}
+
+var goAlone = describe(row{"POST /v1/cluster/alone", anywhere, admin, "-",
+	"lets the survivor of two nodes go on alone"},
+	func(ctx context.Context, in input[none, GoAlone]) (Alone, error) {
+		return in.backend.GoAlone(ctx, in.body)
+	})
+
+// GoAlone makes the node that answers go on without the only other node, which must be dead.
+func (c *Client) GoAlone(ctx context.Context, g GoAlone) (Alone, error) {
+	return goAlone.send(ctx, c, g)
+}

@@ -1,0 +1,108 @@
+// Package survivor carries out an admin's command that one of two nodes goes on alone. It finds out whether the other
+// node answers, and what this node's disks have. Package internal/twonodes decides.
+package survivor
+
+import (
+	"context"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/twonodes"
+	"github.com/pmsapp/pmsapp/replication/peer"
+)
+
+// Disks are the pools of a node.
+type Disks interface {
+	// DescribeReplica is replica.Store.Describe.
+	DescribeReplica(ids.Pool, ids.Volume) (peer.FencedReplica, []peer.EpochRange, bool)
+}
+
+// Node has the parts of a node that the command needs.
+type Node struct {
+	Name    string
+	Cluster *cluster.Cluster
+	// Virtual is the portal at the virtual address, if the leader puts that address on an interface; otherwise empty.
+	Virtual string
+	Disks   Disks
+}
+
+// electionLimit is how long GoAlone waits until the node leads.
+const electionLimit = 20 * time.Second
+
+// GoAlone implements api.AloneBackend.
+func (n Node) GoAlone(ctx context.Context, g api.GoAlone) (api.Alone, error) {
+	plan, err := n.Cluster.GoAlone(ctx, cluster.Alone{AnswersAt: n.answersAt, Replica: n.replica, Partly: g.Partly,
+		Check: !g.OtherIsOff})
+	if err != nil {
+		return api.Alone{}, err
+	}
+	out := api.Alone{Done: g.OtherIsOff, Node: n.Name, Without: plan.Without.Name}
+	for _, l := range plan.Waiting {
+		out.Waiting = append(out.Waiting, api.WaitingVolume{Volume: l.Volume, Reason: string(l.Why)})
+	}
+	if !g.OtherIsOff {
+		return out, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, electionLimit)
+	defer cancel()
+	await.True(ctx, n.Cluster.IsLeader)
+	if !n.Cluster.IsLeader() {
+		return api.Alone{}, api.Errorf(api.ErrNoLeader, "pmsapp status tells when it does",
+			"%s has the only vote now, but does not lead yet", n.Name)
+	}
+	return out, nil
+}
+
+// answersAt returns an address of the other node that takes connections, or "". A node whose link to this one is cut
+// may still be reached in the networks of hosts or admins, and has the virtual address if it leads.
+func (n Node) answersAt(ctx context.Context, other catalog.Node) string {
+	return firstOpen(ctx, []string{other.Address, other.API, other.Portal, other.PeerPortal, n.Virtual})
+}
+
+// firstOpen connects to all addresses at once, and returns the first that takes the connection, or "".
+func firstOpen(ctx context.Context, addrs []string) (open string) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var first sync.Once
+	var all sync.WaitGroup
+	for _, addr := range slices.DeleteFunc(addrs, func(a string) bool { return a == "" }) {
+		all.Go(func() {
+			if conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr); err == nil {
+				conn.Close()
+				first.Do(func() { open = addr; cancel() })
+			}
+		})
+	}
+	all.Wait()
+	return open
+}
+
+// replica judges this node's replica as a take-over does when no other member answers (invariant 14).
+func (n Node) replica(v *catalog.Volume, pool ids.Pool) twonodes.Replica {
+	r, accepted, ok := n.Disks.DescribeReplica(pool, v.ID)
+	return twonodes.Replica{Incarnation: r.Incarnation,
+		Sound: ok && !r.Foreign && v.Owns(pool, r.Spec.Lineage) && r.Spec.Size >= v.Size &&
+			(v.LastServed == 0 || peer.Has(accepted, v.LastServed))}
+}
+
+// Hint says what an admin can do while no node leads, if that is more than to wait. Otherwise it returns "".
+func Hint(servers twonodes.Servers, self ids.Node, isWitness bool) string {
+	votes, listed := servers[self]
+	switch {
+	case len(servers) != 2 || !listed || isWitness:
+		return ""
+	case !votes:
+		return "start the other node, which has the only vote"
+	case servers.Partner(self).IsZero():
+		return ""
+	}
+	return "both nodes are needed, so start the other one; if it is dead and cannot be started, this one can go on " +
+		"without it: pmsapp cluster go-alone"
+}

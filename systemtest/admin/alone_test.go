@@ -1,0 +1,72 @@
+package admin
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
+)
+
+// TestAlone: the leader of two nodes dies, and the other goes on alone. The first one comes back and gets what it has
+// missed. Then the other dies, and the first serves that.
+func TestAlone(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("starts daemons")
+	}
+	bin := program.Build(t)
+	c := program.Cluster(t, local.Config{Binary: bin, Nodes: 2})
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	ok := func(node int, command, says string) {
+		t.Helper()
+		out, err := pmsapp(t, bin, c.Nodes[node].File, strings.Fields(command)...)
+		if err != nil || !strings.Contains(out, says) {
+			t.Fatalf("pmsapp %s: %v: %s", command, err, out)
+		}
+	}
+	no := func(node int, command string, words ...string) {
+		t.Helper()
+		refused(t, bin, c.Nodes[node].File, strings.Fields(command), words...)
+	}
+	want := content(1 << 20)
+	write := func() {
+		t.Helper()
+		slices.Reverse(want)
+		d := login(t, c, "v")
+		defer d.Close()
+		must(d.WriteAt(t.Context(), want, 0))
+	}
+	create(t, bin, c, "v", "--size", "8M")
+	create(t, bin, c, "single", "--size", "8M", "--replicas", "1", "--nodes", "node1")
+	ok(0, "lun export v", "")
+	write()
+	no(1, "cluster go-alone --yes", "node1 is not dead")
+
+	must(c.Kill(0))
+	no(1, "cluster go-alone --yes", "single (it has no replica here)", "--partly")
+	no(1, "cluster go-alone --partly", "Make sure that node1 is switched off", "--yes")
+	ok(1, "cluster go-alone --partly --yes", "These volumes wait for node1: single.")
+	compare(t, c, "v", want)
+	write()
+
+	must(c.Start(0))
+	ok(1, "cluster wait", "")
+	ok(1, "events", "node node2 goes on without node node1")
+	// A command that both have committed after the vote was returned shows that node1 knows of that.
+	wait(t, c, "two votes", func(s api.Status) bool {
+		return !slices.ContainsFunc(s.Nodes, func(n api.Node) bool { return !n.Voter })
+	})
+	ok(1, "snapshot create v", "")
+
+	must(c.Kill(1))
+	ok(0, "cluster go-alone --yes", "node1 leads alone")
+	compare(t, c, "v", want)
+}

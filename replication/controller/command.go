@@ -103,7 +103,8 @@ func (c *Core) eachLeftover(n *node, f func(p catalog.Place, v ids.Volume, delet
 			p := catalog.Place{Node: n.id, Pool: id}
 			tv := c.byID[v]
 			if (tv != nil && (tv.Foreign || c.isDuplicate(tv, p) || slices.Contains(tv.Replicas, p) ||
-				slices.Contains(tv.Gone, p))) || c.isMaking(v) || c.kept(v) {
+				slices.Contains(tv.Gone, p))) || c.isMaking(v) || c.kept(v) ||
+				tv != nil && (c.isSwitching(v) || c.isSecondCopy(tv, p)) {
 				continue
 			}
 			f(p, v, tv == nil && slices.Contains(c.view.Deleted, v) || c.isUnusedClone(n.pools[id].replicas[v]))

@@ -130,6 +130,7 @@ func (c *Core) drive() {
 		return
 	}
 	c.driveReplicas()
+	c.drivePoolMoves()
 	c.driveResyncs()
 	c.driveClones()
 	c.snapshots.drive()
@@ -181,6 +182,7 @@ func (c *Core) touch() {
 		r.resync.soon()
 		r.places.soon()
 		r.clones.soon()
+		r.poolMoves.soon()
 		r.reachDue = true
 		c.snapshots.missing.soon()
 	}

@@ -88,7 +88,7 @@ func (c *Core) duplicates(tv *catalog.Volume) (out []catalog.Place) {
 	for _, p := range places {
 		out = append(out, beside(tv, p)...)
 	}
-	return out
+	return slices.DeleteFunc(out, func(q catalog.Place) bool { return c.isSwitching(tv.ID) || c.isSecondCopy(tv, q) })
 }
 
 // isDuplicate tells whether the replica at q is a duplicate that is to be deleted.

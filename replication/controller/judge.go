@@ -31,6 +31,7 @@ func (f *fence) look(v *catalog.Volume, p catalog.Place) (verdict, peer.FencedRe
 		return unfenced, peer.FencedReplica{}, ""
 	}
 	rep, ok := pl.replicas[v.ID]
+	last := v.EpochOf(p.Pool)
 	switch {
 	case !ok:
 		return foreign, rep, "there is no replica in its pool"
@@ -44,14 +45,14 @@ func (f *fence) look(v *catalog.Volume, p catalog.Place) (verdict, peer.FencedRe
 	// reads as zeros.
 	case rep.Spec.Size < v.Size && !adoptedShort(v, p):
 		return stale, rep, "the replica has not the size that the volume has grown to"
-	case v.LastServed != 0 && slices.Contains(f.distrusted[p.Pool], v.LastServed):
+	case last != 0 && slices.Contains(f.distrusted[p.Pool], last):
 		return stale, rep, fmt.Sprintf("its pool was reverted under epoch %d, under which the volume was last served",
-			v.LastServed)
+			last)
 	// If the volume was last served under the present epoch, then this leader has served it, and has judged its
 	// members before (DESIGN.md, "Previous").
-	case v.LastServed != 0 && v.LastServed != f.epoch && !peer.Has(pl.Accepted, v.LastServed):
+	case last != 0 && last != f.epoch && !peer.Has(pl.Accepted, last):
 		return stale, rep, fmt.Sprintf("its pool does not know epoch %d, under which the volume was last served",
-			v.LastServed)
+			last)
 	}
 	return good, rep, ""
 }

@@ -151,7 +151,7 @@ func (c *Core) moveOne(v *vol, tv *catalog.Volume) bool {
 		switch {
 		case !holds(tv.InSync, p.Node) && c.isLost(p):
 			why = catalog.WhyLost
-		case c.drains(p):
+		case c.drains(p) && !c.emptiesWithin(p):
 			why = catalog.WhyDrain
 		default:
 			continue

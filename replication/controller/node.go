@@ -55,6 +55,9 @@ type node struct {
 	serves  pace     // until when it serves no volume in the leader's place, because it has failed or is about to end
 	leaving []uint64 // the requests of Avoid, which wait until it serves none
 
+	seconds *secondCopies // never nil
+	sealed  uint64        // the number (common.id) at which a SealMove last ended, so that the node may have second copies
+
 	resync ids.Volume              // the volume whose replica on this node is being resynced; zero: none
 	slow   map[ids.Pool]*probation // pools whose disk was too slow
 }
@@ -79,7 +82,7 @@ func (c *Core) adoptNodes() {
 		there[x.ID] = true
 		n := r.nodes[x.ID]
 		if n == nil {
-			n = &node{id: x.ID, since: c.now, fenced: make(map[ids.Pool]bool)}
+			n = &node{id: x.ID, since: c.now, fenced: make(map[ids.Pool]bool), seconds: &secondCopies{}}
 			r.nodes[x.ID] = n
 			r.order = append(r.order, n)
 		}
@@ -170,6 +173,7 @@ func (c *Core) opened(ev Opened) {
 	n.polling, n.pollNext, n.poll = false, false, pace{next: c.now + c.cfg.PollBusy}
 	n.terms, n.telling, n.tellTerms = make(map[ids.Volume]confirmed), make(map[ids.Volume]bool), true
 	n.working = make(map[ids.Volume]bool)
+	n.seconds = &secondCopies{superseded: make(map[replicaKey]bool), deleting: task{longest: resyncMax}}
 	if c.merge(n, ev.Fenced) {
 		c.tell(event.NodeFenced, ids.Volume{}, n.id, event.Args{Epoch: uint64(c.r.epoch)})
 		c.tellLeftovers(n)

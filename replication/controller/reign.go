@@ -47,6 +47,8 @@ type reign struct {
 	putOff   []*vol   // the volumes that are to move to another server when they are not occupied any more
 	handing  *handing // nil: there is no hand-over
 	resyncs  int      // how many resyncs are running
+
+	poolMoves poolMoves // replicas that move to another pool of their node
 }
 
 // reigns tells whether this node has taken over. Before that it decides nothing.

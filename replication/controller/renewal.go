@@ -75,6 +75,9 @@ func (c *Core) judgeTogether() {
 
 // beginAnew lets a volume whose mirror has ended be judged again. It returns false if that has taken too long.
 func (c *Core) beginAnew(tv *catalog.Volume, v *vol) bool {
+	if c.isSwitching(v.id) { // endSwitch has the volumes judged again
+		return true
+	}
 	if !v.isClosed || c.snapshots.isUsing(v.id) || c.isChanging(v.id) {
 		c.r.judge.by(v.until)
 		if v.isClosed { // what is under way ends soon, now that the mirror has ended

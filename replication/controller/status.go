@@ -39,6 +39,8 @@ type Status struct {
 	// Leftovers has the replicas whose volumes the catalog does not list. Replicas of deleted volumes are not among
 	// them, because they are being deleted.
 	Leftovers []LeftoverStatus
+	// PoolMoves has those moves between the pools of a node on which the leader works at present.
+	PoolMoves []PoolMoveStatus
 	// Classes has the classes of the pools, as in the catalog.
 	Classes map[ids.Pool]catalog.PoolClass
 }
@@ -53,8 +55,9 @@ type VolumeStatus struct {
 	// it is not the node that an admin wants. It is empty if it is that node, or if nobody has named one.
 	Server    ids.Node
 	NotWished string
-	Resyncs   []ResyncStatus // one for each replica that is not in sync
-	Missed    []MissedStatus // one for each member that lacks snapshots
+	Resyncs   []ResyncStatus   // one for each replica that is not in sync
+	Missed    []MissedStatus   // one for each member that lacks snapshots
+	PoolMoves []PoolMoveStatus // one for each replica that is being copied to another pool of its node
 	// Flatten is the progress with which the replicas of a clone copy what they read from its source; nil: they do
 	// not.
 	Flatten    *mirror.FlattenStatus
@@ -111,6 +114,7 @@ func (c *Core) Status() Status {
 				vs.State, vs.Reason = Waits, why
 			}
 			vs.Missed = c.snapshots.missed(tv)
+			vs.PoolMoves = c.poolMoveStatus(tv.ID)
 			vs.Flatten, vs.FlattenErr = c.flattenStatus(v, tv)
 			for _, p := range tv.Replicas {
 				if !holds(tv.InSync, p.Node) {
@@ -123,6 +127,7 @@ func (c *Core) Status() Status {
 	if st.Epoch == 0 {
 		return st
 	}
+	st.PoolMoves = c.poolMoveStatus(ids.Volume{})
 	for _, n := range r.order {
 		st.Nodes = append(st.Nodes, c.nodeStatus(n))
 		c.eachLeftover(n, func(p catalog.Place, v ids.Volume, deleted bool) {

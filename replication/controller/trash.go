@@ -75,6 +75,7 @@ func (c *Core) mirrorClosed(ev MirrorClosed) {
 	if v := c.r.vols[ev.Volume]; v != nil && (v.stage == closing || v.stage == ended) {
 		v.isClosed = true
 		c.judgeTogether()
+		c.r.poolMoves.soon()
 	}
 }
 

@@ -210,6 +210,8 @@ func (c *Core) isHeldUp(tv *catalog.Volume, v *vol, j *judgement, p *plan) bool 
 	switch {
 	case c.contested(tv):
 		v.say(p, TakingOver, "the removal of a member is not decided")
+	case c.isSwitching(tv.ID) || c.awaitsSupersede(tv):
+		v.say(p, TakingOver, "a replica moves to another pool")
 	case c.isBlocked(tv):
 		c.sayBlocked(tv, v, p)
 	case !c.chooseServer(tv, v):

@@ -386,7 +386,7 @@ func (f undoFile) Close() error                      { return f.f.close() }
 
 // Reserve implements undo.Reserver.
 func (f undoFile) Reserve(off, n int64) (bool, error) {
-	if o, ok := f.f.(*osFile); ok {
+	if o, ok := unwatched(f.f).(*osFile); ok {
 		return o.allocate(off, n)
 	}
 	return false, nil

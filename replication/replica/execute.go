@@ -92,7 +92,7 @@ func (r *replica) executeOnce(c *peer.Call, s *Session) error {
 // usable returns the reason why a command of a session cannot be carried out, or nil if it can. The caller holds the
 // lock use, shared.
 func (r *replica) usable(c *peer.Call, s *Session) error {
-	if r.gone || r.foreign != nil {
+	if r.gone || r.foreign != nil || r.isSealed() {
 		return fmt.Errorf("volume %s: %w", c.Volume, peer.ErrNoReplica)
 	}
 	if err := r.state(); err != nil {

@@ -37,7 +37,7 @@ func (r *replica) dataExtents(off, end, grain, most int64) ([]peer.Extent, error
 	out := newJoined(end, grain, most)
 	var has []peer.Extent
 	var err error
-	if f, ok := r.data.(seeker); ok {
+	if f, ok := unwatched(r.data).(seeker); ok {
 		has, err = seekExtents(f, off, end, max(grain, sumBlock), out.most)
 	} else {
 		has, err = r.data.extents(off, end)

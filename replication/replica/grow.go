@@ -30,7 +30,7 @@ func (p *pool) grow(spec peer.Spec) error {
 		return fmt.Errorf("volume %s: %w", spec.Volume, peer.ErrNoReplica)
 	}
 	defer r.alone()()
-	if r.gone || r.foreign != nil {
+	if r.gone || r.foreign != nil || r.isSealed() {
 		return fmt.Errorf("volume %s: %w", spec.Volume, peer.ErrNoReplica)
 	}
 	if err := r.state(); err != nil {

@@ -30,6 +30,8 @@ type Config struct {
 	// MayGrow tells whether a pool may grow with its block device, after which older programs cannot open it. It must
 	// not block. If it is nil, no pool does.
 	MayGrow func() bool
+	// Pace waits until so many more bytes may be copied from one pool to another. If it is nil, there is no limit.
+	Pace func(ctx context.Context, bytes int64) error
 
 	disk disk // nil: the operating system's files
 	free bool // for tests that repeat every step exactly: space is freed at once, and only commands write
@@ -613,7 +615,7 @@ func (n *Store) drain(ctx context.Context) map[ids.Pool]bool {
 // lookup returns the replica of a volume and its pool; for Create and Reset it returns only the pool. other says that
 // another pool has a replica of the volume, too. That happens when a disk comes back after its replica was made anew
 // in another pool. The node does not guess which one is meant: until one of them is deleted, it refuses all commands
-// except a Delete that names the pool.
+// except a Delete that names the pool. It happens at the end of a move, too, until a leader supersedes one.
 func (n *Store) lookup(c *peer.Call) (p *pool, r *replica, other bool) {
 	n.mu.Lock()
 	pools := n.pools
@@ -621,7 +623,7 @@ func (n *Store) lookup(c *peer.Call) (p *pool, r *replica, other bool) {
 	if !c.Kind.Makes() {
 		named := c.Kind == peer.Delete && !c.Spec.Pool.IsZero()
 		for _, q := range pools {
-			if f := q.find(c.Volume); f != nil && (!named || q.id == c.Spec.Pool) {
+			if f := q.find(c.Volume); f != nil && (named && q.id == c.Spec.Pool || !named && f.counts()) {
 				other = p != nil
 				p, r = q, f
 			}
@@ -631,7 +633,7 @@ func (n *Store) lookup(c *peer.Call) (p *pool, r *replica, other bool) {
 	for _, q := range pools {
 		if q.id == c.Spec.Pool {
 			p = q
-		} else if q.find(c.Spec.Volume) != nil {
+		} else if q.find(c.Spec.Volume).counts() {
 			other = true
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -39,6 +40,8 @@ type pool struct {
 	shapes *workers
 	freer  *freer  // frees the space of deleted replicas
 	prover *prover // finds out whether the disk takes writes
+
+	moving atomic.Pointer[move] // the last move to or from this pool; nil: there is none
 
 	recorder sync.WaitGroup // waits for goroutines that record epochs or open replicas anew
 
@@ -468,6 +471,7 @@ func (p *pool) renew() (renewed bool) {
 }
 
 func (p *pool) close() {
+	p.endMove()
 	p.prover.close()
 	p.freer.close()
 	for _, r := range p.dirs(ids.Volume{}) {

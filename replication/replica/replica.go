@@ -43,6 +43,12 @@ type replica struct {
 	cuts        cuts        // the old bytes that are kept for snapshots
 	batched     atomic.Bool // the file can carry out many writes at once, so writes are collected into batches
 
+	// These are for moves to another pool (move.go).
+	watch      atomic.Pointer[changes] // is told of each change of the files; nil: they are not being copied
+	twin       atomic.Pointer[replica] // the copy that was sealed last; nil: there was none
+	superseded atomic.Bool             // a leader has said that the replica in another pool counts
+	closed     atomic.Bool             // the same as gone; can be read without use
+
 	knowing sync.Mutex // held, also during I/O, by who changes others
 
 	mu     sync.Mutex   // guards the fields below
@@ -68,6 +74,7 @@ type replica struct {
 func openReplica(d disk, dir string, volume ids.Volume, pool ids.Pool) (*replica, error) {
 	r := &replica{disk: d, dir: dir, spec: peer.Spec{Volume: volume, Pool: pool}, clearing: map[uint32]uint64{},
 		incarnation: ids.New(), failures: d.failures()}
+	r.disk = watchedDisk{d, &r.watch}
 	r.flush.flush = r.flushData
 	r.commit.flush = r.commitMap
 	err := r.open()
@@ -228,6 +235,8 @@ func (r *replica) alone() (release func()) {
 func (r *replica) close() {
 	defer r.alone()()
 	r.gone = true
+	r.closed.Store(true)
+	r.twin.Store(nil)
 	r.closeFiles()
 }
 

@@ -186,6 +186,10 @@ func (s *Session) Submit(c *peer.Call) {
 		c.Done(c)
 		return
 	}
+	if c.Kind.Moves() {
+		s.submitMove(c)
+		return
+	}
 	p, r, other := s.node.lookup(c)
 	if p == nil {
 		if err := s.Err(); err != nil {
@@ -325,7 +329,9 @@ func (j job) run() {
 		j.s.finish(j.c)
 	}
 	if err == nil {
-		j.s.renamed(j.c)
+		if j.r == nil || j.r.counts() { // otherwise the commands are meant for its copy in another pool
+			j.s.renamed(j.c)
+		}
 		if j.c.Kind == peer.EndCut || j.c.Kind == peer.EndSource {
 			j.p.lookAtClones()
 		}

@@ -19,7 +19,7 @@ type Space struct {
 	// chosen.
 	Tight bool
 	// Doubtful says that the pool is in memory or on the system's disk, which is probably a mistake. Such a pool is
-	// chosen only if no other one has space.
+	// chosen only if no other one has space, or if its class speaks for it.
 	Doubtful bool
 	// Class is the class that the pool's node reports. It counts while the catalog has none for the pool. Rotates says
 	// that the pool lies on a rotating disk.
@@ -44,8 +44,8 @@ func first(a, b bool) int {
 func sortBest(options []Option) {
 	tier := tiers(options)
 	slices.SortStableFunc(options, func(a, b Option) int {
-		return cmp.Or(first(a.IsSource, b.IsSource), first(a.Free > 0, b.Free > 0), first(!a.Doubtful, !b.Doubtful),
-			cmp.Compare(tier(a), tier(b)), first(a.Preferred, b.Preferred), cmp.Compare(b.Free, a.Free))
+		return cmp.Or(first(a.IsSource, b.IsSource), first(a.Free > 0, b.Free > 0), cmp.Compare(tier(a), tier(b)),
+			first(!a.Doubtful, !b.Doubtful), first(a.Preferred, b.Preferred), cmp.Compare(b.Free, a.Free))
 	})
 }
 

@@ -1,6 +1,10 @@
 package place
 
-import "github.com/pmsapp/pmsapp/internal/catalog"
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
 
 // speed orders pools from the fastest to the slowest.
 type speed int
@@ -22,7 +26,7 @@ func (s Space) speed() speed {
 		return nvme
 	case s.Class == catalog.SSD:
 		return ssd
-	case s.Class == catalog.HDD:
+	case s.Class == catalog.HDD, s.Class == "": // nothing says that a pool without a class is fast
 		return hdd
 	case s.Rotates:
 		return otherRotating
@@ -32,7 +36,8 @@ func (s Space) speed() speed {
 
 // tiers returns a function that tells how much the class of a pool speaks for it; the lowest number is the best. The
 // classes in which the volume lies already come first, because a write waits for its slowest replica. The others follow
-// by speed. A class speaks only for a pool with room for the whole volume: any other pool counts as one of the slowest.
+// by speed. Last come the pools without room for the whole volume, and doubtful ones that lie on no known disk, since
+// they may be in memory. If all pools are equally fast, none is better.
 func tiers(options []Option) func(Option) speed {
 	own := func(o Option) speed {
 		if o.IsAlike {
@@ -40,13 +45,10 @@ func tiers(options []Option) func(Option) speed {
 		}
 		return o.speed()
 	}
-	last := -slowest - 1
-	for _, o := range options {
-		last = max(last, own(o))
-	}
+	differ := slices.ContainsFunc(options, func(o Option) bool { return own(o) != own(options[0]) })
 	return func(o Option) speed {
-		if !o.HoldsAll {
-			return last
+		if differ && (!o.HoldsAll || o.Doubtful && o.Class == "") {
+			return slowest + 1
 		}
 		return own(o)
 	}

@@ -24,6 +24,11 @@ func TestClasses(t *testing.T) {
 		{"a word on a fast disk", "", "", [2]Space{pool("hdd", 9000), pool("db", 200)}, 1},
 		{"a word on a slow disk", "", "", [2]Space{{Class: "old", Free: 900, Rotates: true}, pool("hdd", 200)}, 1},
 		{"the disk lies", "", "", [2]Space{pool("hdd", 900), {Class: "ssd", Free: 200, Rotates: true}}, 1},
+		{"the system's disk", "", "", [2]Space{pool("hdd", 900), {Class: "ssd", Free: 200, Doubtful: true}}, 1},
+		{"only it has room", "", "", [2]Space{pool("ssd", 99), {Class: "hdd", Free: 200, Doubtful: true}}, 1},
+		{"it is no faster", "", "", [2]Space{{Class: "ssd", Free: 200, Doubtful: true}, pool("ssd", 99)}, 1},
+		{"in memory", "", "", [2]Space{{Free: 900, Doubtful: true}, pool("ssd", 99)}, 1},
+		{"not known", "", "", [2]Space{pool("", 200), pool("hdd", 900)}, 1},
 		{"a preferred node", "", "", [2]Space{pool("ssd", 900), {Class: "ssd", Free: 5, Preferred: true}}, 1},
 		{"a preferred full node", "", "", [2]Space{{Class: "ssd", Preferred: true}, pool("ssd", 900)}, 1},
 		{"a preferred slow node", "", "", [2]Space{{Class: "hdd", Free: 900, Preferred: true}, pool("ssd", 200)}, 1},
@@ -39,7 +44,9 @@ func TestClasses(t *testing.T) {
 			s := &x.pools[i]
 			s.Node, s.Pool = ids.Node{byte(i)}, ids.Pool{byte(i)}
 			nodes = append(nodes, Node{ID: s.Node, Pools: []Pool{{ID: s.Pool, Class: s.Class}}})
-			s.Class = catalog.HDD // what the node reports does not count, because the catalog has a class
+			if s.Class != "" {
+				s.Class = catalog.HDD // what the node reports does not count, because the catalog has a class
+			}
 		}
 		got := none
 		if places, _ := Choose(Options(&v, nodes, x.pools[:]), 1, 1); len(places) > 0 {

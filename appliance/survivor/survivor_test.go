@@ -1,0 +1,83 @@
+package survivor
+
+import (
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/twonodes"
+	"github.com/pmsapp/pmsapp/replication/peer"
+)
+
+// TestAnswersAt: each address of the other node, and the virtual address, shows that it is not dead.
+func TestAnswersAt(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	at := l.Addr().String()
+	for _, other := range []catalog.Node{{Address: at}, {API: at}, {Portal: at}, {PeerPortal: at}} {
+		if got := (Node{}).answersAt(t.Context(), other); got != at {
+			t.Errorf("%+v answers at %q", other, got)
+		}
+	}
+	if got := (Node{Virtual: at}).answersAt(t.Context(), catalog.Node{}); got != at {
+		t.Errorf("the virtual address answers at %q", got)
+	}
+	if got := (Node{}).answersAt(t.Context(), catalog.Node{}); got != "" {
+		t.Errorf("a node without addresses answers at %q", got)
+	}
+}
+
+// disk is a pool with at most one replica.
+type disk struct {
+	replica  peer.FencedReplica
+	accepted []peer.EpochRange
+	isThere  bool
+}
+
+func (d disk) DescribeReplica(ids.Pool, ids.Volume) (peer.FencedReplica, []peer.EpochRange, bool) {
+	return d.replica, d.accepted, d.isThere
+}
+
+func TestSoundReplica(t *testing.T) {
+	v := catalog.Volume{Lineage: ids.Lineage{1}, Size: 8192, LastServed: 5}
+	for name, change := range map[string]func(*disk){
+		"sound":              func(*disk) {},
+		"missing":            func(d *disk) { d.isThere = false },
+		"damaged":            func(d *disk) { d.replica.Foreign = true },
+		"of another lineage": func(d *disk) { d.replica.Spec.Lineage = ids.Lineage{2} },
+		"too small":          func(d *disk) { d.replica.Spec.Size = 4096 },
+		"put back":           func(d *disk) { d.accepted = []peer.EpochRange{{Lo: 1, Hi: 4}} },
+	} {
+		d := disk{peer.FencedReplica{Spec: peer.Spec{Lineage: v.Lineage, Size: v.Size}, Incarnation: ids.ID{7}},
+			[]peer.EpochRange{{Lo: 1, Hi: 5}}, true}
+		change(&d)
+		if got := (Node{Disks: d}).replica(&v, ids.Pool{1}); got.Sound != (name == "sound") ||
+			got.Incarnation != d.replica.Incarnation {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
+func TestHint(t *testing.T) {
+	a, b, c := ids.Node{1}, ids.Node{2}, ids.Node{3}
+	for _, x := range []struct {
+		servers   twonodes.Servers
+		isWitness bool
+		says      string
+	}{
+		{twonodes.Servers{a: true, b: true}, false, "pmsapp cluster go-alone"},
+		{twonodes.Servers{a: false, b: true}, false, "has the only vote"},
+		{twonodes.Servers{a: true, b: false}, false, ""},
+		{twonodes.Servers{a: true, b: true}, true, ""},
+		{twonodes.Servers{a: true, b: true, c: true}, false, ""},
+	} {
+		if got := Hint(x.servers, a, x.isWitness); !strings.Contains(got, x.says) || (got == "") != (x.says == "") {
+			t.Errorf("%+v: %q", x, got)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/ports"
@@ -50,7 +51,7 @@ func advertise(c config.Config) (a addresses, err error) {
 			return a, fmt.Errorf("%s: %w", f.key, err)
 		}
 		if ap.Addr().IsUnspecified() {
-			own, err := ownAddress(ap.Addr().Is4(), c.Virtual.Portal)
+			own, err := ownAddress(ap.Addr().Is4(), c)
 			if err != nil {
 				return a, fmt.Errorf("%s: %w: name the address that the other nodes reach", f.key, err)
 			}
@@ -65,13 +66,17 @@ var errNoAddress = errors.New("this host has no address besides its loopback")
 
 // ownAddress returns the first address of this machine that is neither a loopback nor a link-local address. The
 // virtual address may still be on this machine after a process has died. It is returned only if there is no other one:
-// then it is also this node's own address, and does not move.
-func ownAddress(four bool, virtual string) (netip.Addr, error) {
+// then it is also this node's own address, and does not move. Addresses on direct cables come after the others.
+func ownAddress(four bool, c config.Config) (netip.Addr, error) {
 	all, err := net.InterfaceAddrs()
 	if err != nil {
 		return netip.Addr{}, fmt.Errorf("listing this host's addresses: %w", err)
 	}
-	return firstOwn(all, four, virtual)
+	onCable := func(a net.Addr) bool {
+		own, _ := netip.ParsePrefix(a.String())
+		return slices.ContainsFunc(c.Address.Cables(), func(p netip.Prefix) bool { return p.Addr() == own.Addr() })
+	}
+	return firstOwn(append(slices.DeleteFunc(slices.Clone(all), onCable), all...), four, c.Virtual.Portal)
 }
 
 // firstOwn does the work of ownAddress for a given list of addresses.
@@ -110,6 +115,7 @@ type sockets struct {
 	virtualAPI net.Listener
 	// For iSCSI: the portal for hosts, and the one for other nodes if that has an address of its own.
 	portals []net.Listener
+	streams net.Listener // for the iSCSI sessions of other nodes that come by way of package routes
 	nfs     *shares.Sockets
 }
 
@@ -145,6 +151,9 @@ func (n *node) listen(ctx context.Context) (err error) {
 func (s *sockets) closeHosts() {
 	for _, l := range s.portals {
 		l.Close()
+	}
+	if s.streams != nil {
+		s.streams.Close()
 	}
 	if s.nfs != nil {
 		s.nfs.Close()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"net"
 	"sync"
 	"time"
 
@@ -71,7 +70,7 @@ func (n *node) questions() map[string]cluster.Handler {
 // about returns this node's record for the catalog.
 func (n *node) about() catalog.Node {
 	me := catalog.Node{Name: n.cfg.Name, API: n.addrs.api, Portal: n.addrs.portal, PeerPortal: n.addrs.peers,
-		NFS: n.addrs.nfs, Portmap: n.addrs.portmap, Release: version.Short()}
+		Links: n.cfg.Address.Links, NFS: n.addrs.nfs, Portmap: n.addrs.portmap, Release: version.Short()}
 	for _, p := range n.pools.Open() {
 		me.Pools = append(me.Pools, catalog.Pool{ID: p.ID, Path: p.Path})
 	}
@@ -128,7 +127,9 @@ func (n *node) report() controller.Report {
 			continue
 		}
 		work.Go(func() {
-			c, err := net.DialTimeout("tcp", o.PeerPortal, reachLimit)
+			ctx, cancel := context.WithTimeout(context.Background(), reachLimit)
+			defer cancel()
+			c, err := n.lead.links.router.DialReplicas(ctx, o.Address, o.PeerPortal)
 			if err != nil {
 				return
 			}

@@ -43,7 +43,7 @@ type leadership struct {
 }
 
 func newLeadership(n *node) *leadership {
-	return &leadership{node: n, links: newLinkWatch(),
+	return &leadership{node: n, links: newLinkWatch(n),
 		wake: make(chan struct{}, 1), ready: make(chan struct{}), gone: make(chan struct{}),
 		mirrors: map[ids.Volume]controller.Mirror{}, reading: map[ids.Volume]readable{},
 		back: map[ids.Volume]bool{}, away: map[ids.Volume]bool{}}

@@ -2,6 +2,7 @@ package appliance
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -10,25 +11,58 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/links"
+	"github.com/pmsapp/pmsapp/appliance/routes"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// linkWatch has the parts with which a node notices links that drop large packets, and gets around them (invariant 19).
+// linkWatch has the parts with which a node notices links that are down or drop large packets, and gets around them
+// (invariant 19).
 type linkWatch struct {
 	watcher *links.Watcher
-	dialer  links.Dialer    // makes all connections to other nodes
+	router  *routes.Router  // makes all connections to other nodes
+	dialer  links.Dialer    // makes the router's TCP connections
 	hosts   links.Listeners // the sockets at which hosts connect
 	gaveWay chan struct{}   // signals that the node has begun to give way; has room for one signal
 }
 
-func newLinkWatch() *linkWatch {
-	return &linkWatch{watcher: links.NewWatcher(), gaveWay: make(chan struct{}, 1)}
+func newLinkWatch(n *node) *linkWatch {
+	w := &linkWatch{watcher: links.NewWatcher(), gaveWay: make(chan struct{}, 1)}
+	own := n.ownProbed()
+	w.router = routes.New(routes.Config{Others: n.besidesCluster(own[links.Replicas]), Dial: w.dialer.Dial, Log: n.log})
+	return w
+}
+
+// besidesCluster returns some addresses and those of address.links, each once, and without address.cluster. All have
+// the port of that address.
+func (n *node) besidesCluster(some ...netip.AddrPort) (all []netip.AddrPort) {
+	cluster := n.ownProbed()[links.Cluster]
+	for _, cable := range n.cfg.Address.Cables() {
+		some = append(some, netip.AddrPortFrom(cable.Addr(), cluster.Port()))
+	}
+	for _, a := range some {
+		if a.IsValid() && a != cluster && !slices.Contains(all, a) {
+			all = append(all, a)
+		}
+	}
+	return all
+}
+
+// dialReplicas connects to the node that has this address.peer_portal, by the way that works now.
+func (n *node) dialReplicas(ctx context.Context, _, portal string) (net.Conn, error) {
+	for _, o := range n.cluster.State().Nodes {
+		if o.PeerPortal == portal && !o.Witness {
+			return n.lead.links.router.DialReplicas(ctx, o.Address, portal)
+		}
+	}
+	return nil, fmt.Errorf("no node of the catalog has the portal %s", portal)
 }
 
 // Links implements admin.Life.
 func (n *node) Links() links.View { return n.lead.links.watcher.View() }
 
-// givesWay reports whether this node must neither lead nor serve, because its port drops large packets.
+// givesWay reports whether this node must neither lead nor serve, because its port drops large packets, or is
+// down.
 func (n *node) givesWay() bool { return n.Links().Stance == links.GivesWay }
 
 // watchLinks probes the links to the other nodes until ctx ends.
@@ -37,7 +71,7 @@ func (n *node) watchLinks(ctx context.Context) {
 	defer work.Wait()
 	for _, c := range n.listenForProbes() {
 		defer c.Close()
-		work.Go(func() { n.lead.links.watcher.Listen(c) })
+		work.Go(func() { n.lead.links.watcher.Listen(c, n.cluster.TakeGossip) })
 	}
 	for _, l := range slices.Concat(n.sockets.portals, n.sockets.nfs.Streams(), []net.Listener{n.sockets.api}) {
 		n.fitPackets(l)
@@ -84,13 +118,13 @@ func (n *node) ownProbed() links.Addresses {
 // listenForProbes opens sockets for those addresses of this node at which package cluster does not listen.
 func (n *node) listenForProbes() (all []net.PacketConn) {
 	own := n.ownProbed()
-	for i, a := range own {
-		if !a.IsValid() || slices.Contains(own[:i], a) || covers(n.cfg.Address.Cluster, a.String()) {
+	for _, a := range n.besidesCluster(own[:]...) {
+		if covers(n.cfg.Address.Cluster, a.String()) {
 			continue
 		}
-		c, err := net.ListenPacket("udp", a.String())
+		c, err := routes.ListenPacket(a)
 		if err != nil {
-			n.log.Warn("nobody will notice if this network drops large packets", "address", a.String(), "err", err)
+			n.log.Warn("other nodes will take this address of the node for down", "address", a.String(), "err", err)
 			continue
 		}
 		all = append(all, c)
@@ -101,16 +135,23 @@ func (n *node) listenForProbes() (all []net.PacketConn) {
 // situation says what package links has to know of the cluster.
 func (n *node) situation() links.Situation {
 	self, known := n.cluster.Self(), n.cluster.State().Nodes
+	if len(known) == 0 { // the node may need its cables to get the catalog
+		known = map[ids.Node]catalog.Node{}
+		for _, o := range n.memory.get().Nodes {
+			known[o.ID] = catalog.Node{Witness: o.Witness, Portal: o.Portal, PeerPortal: o.PeerPortal, Links: o.Links}
+		}
+	}
 	s := links.Situation{Nodes: map[ids.Node]links.Addresses{}, Witness: n.id.witness, Electable: n.mayLead(),
-		Led: !n.cluster.Leader().IsZero()}
+		Led: !n.cluster.Leader().IsZero(), Cables: map[ids.Node][]netip.Prefix{}}
 	for id, address := range n.cluster.Addresses() {
+		s.Cables[id] = known[id].Cables()
 		if o := known[id]; o.Witness {
 			s.Nodes[id] = probedAt(address, "", "")
 		} else {
 			s.Nodes[id] = probedAt(address, o.PeerPortal, o.Portal)
 		}
 	}
-	s.Nodes[self] = n.ownProbed()
+	s.Nodes[self], s.Cables[self] = n.ownProbed(), n.cfg.Address.Cables()
 	for id, votes := range n.cluster.Voters() {
 		if votes {
 			s.Voters = append(s.Voters, id)
@@ -125,6 +166,7 @@ func (n *node) linksChanged(was, is links.View) {
 	n.cluster.GiveWay(is.Stance == links.GivesWay)
 	n.warnUnlimited(n.lead.links.hosts.Limit(is.ForHosts))
 	n.lead.links.dialer.Limit(is.Limits)
+	n.lead.links.router.Follow(is.Ways)
 	if is.Stance == links.GivesWay && was.Stance != links.GivesWay {
 		select {
 		case n.lead.links.gaveWay <- struct{}{}:

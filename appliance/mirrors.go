@@ -33,8 +33,8 @@ func (n *node) openAsLeader(ctx context.Context, c mirror.Config) (controller.Mi
 // errLeaves is the answer to a leader that wants to give a volume to a node that is ending.
 var errLeaves = errors.New("this node is about to end, so it begins to serve no volume")
 
-// errGivesWay is the answer to a leader that wants to give a volume to a node whose port drops large packets.
-var errGivesWay = errors.New("this node's network drops large packets, so it begins to serve no volume")
+// errGivesWay is the answer to a leader that wants to give a volume to a node that gives way.
+var errGivesWay = errors.New("this node's network has a fault, so it begins to serve no volume")
 
 // openAsServer opens the mirror of a volume that the leader gives to this node. Each node uses its own settings.
 func (n *node) openAsServer(ctx context.Context, c mirror.Config) (*mirror.Mirror, error) {

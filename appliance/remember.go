@@ -22,7 +22,8 @@ import (
 // memory keeps a part of the catalog for the time when the node has none. After a start the node's state is empty
 // until a leader tells it what is committed, and admins ask most when there is no leader. The file "known" in the
 // state directory has a line "pmsapp known 1 CRC", and then JSON. CRC is the CRC-32C of the JSON, in 8 hexadecimal
-// digits. The content only decides whose API calls are accepted, and which names status shows.
+// digits. The content only decides whose API calls are accepted, which names status shows, and at which addresses the
+// node looks for the others.
 type memory struct {
 	path string
 	log  *slog.Logger
@@ -43,6 +44,10 @@ type knownNode struct {
 	ID      ids.Node
 	Name    string
 	Witness bool
+
+	Portal     string   `json:",omitempty"`
+	PeerPortal string   `json:",omitempty"`
+	Links      []string `json:",omitempty"`
 }
 
 const (
@@ -99,7 +104,7 @@ func (m *memory) keep(s *catalog.State) error {
 	}
 	k := known{Cluster: s.Cluster, Admin: s.Admin}
 	for _, n := range s.NodesByName() {
-		k.Nodes = append(k.Nodes, knownNode{n.ID, n.Name, n.Witness})
+		k.Nodes = append(k.Nodes, knownNode{n.ID, n.Name, n.Witness, n.Portal, n.PeerPortal, n.Links})
 	}
 	body, err := json.Marshal(k)
 	if err != nil {

@@ -33,12 +33,12 @@ func TestMemory(t *testing.T) {
 		t.Fatal("nothing is remembered")
 	}
 	s.Cluster, s.Admin = ids.NewCluster(), bytes.Repeat([]byte{7}, 32)
-	n := catalog.Node{ID: ids.NewNode(), Name: "node1"}
+	n := catalog.Node{ID: ids.NewNode(), Name: "node1", Links: []string{"192.0.2.1/24"}}
 	s.Nodes = map[ids.Node]catalog.Node{n.ID: n}
 	if err := m.keep(s); err != nil {
 		t.Fatal(err)
 	}
-	want := known{s.Cluster, s.Admin, []knownNode{{n.ID, "node1", false}}}
+	want := known{s.Cluster, s.Admin, []knownNode{{ID: n.ID, Name: "node1", Links: n.Links}}}
 	if d := cmp.Diff(want, open(s.Cluster).get()); d != "" {
 		t.Error(d)
 	}

@@ -218,6 +218,7 @@ func (n *node) serve(ctx context.Context, work *sync.WaitGroup) {
 	for _, l := range n.sockets.portals {
 		work.Go(func() { n.serveErr("the portal "+l.Addr().String(), n.target.Serve(l)) })
 	}
+	work.Go(func() { n.serveErr("the sessions of other nodes", n.target.Serve(n.sockets.streams)) })
 	work.Go(func() { n.shares.Run(n.fail) })
 	work.Go(func() { n.serveErr("the API", n.web.ServeTLS(n.sockets.api, "", "")) })
 	if l := n.sockets.virtualAPI; l != nil {

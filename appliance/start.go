@@ -120,15 +120,19 @@ func (n *node) openReplicas(context.Context) (err error) {
 // the catalog. So the cluster is closed only after everything that uses it.
 func (n *node) openCluster(ctx context.Context) (err error) {
 	n.lead = newLeadership(n)
-	t := n.cfg.Timeouts.Cluster
+	t, router := n.cfg.Timeouts.Cluster, n.lead.links.router
+	n.sockets.streams = router.Replicas()
+	n.ending.later("the connections to other nodes", router.Close)
 	n.cluster, err = cluster.Open(ctx, cluster.Config{Dir: n.cfg.State, Listen: n.cfg.Address.Cluster,
 		Advertise: n.addrs.cluster, About: n.about, Evidence: n.replicas.Evidence(), HeartbeatTimeout: t.Heartbeat,
 		ElectionTimeout: t.Election, LeaseTimeout: t.Lease, Observer: n.lead, Log: n.log,
 		DiskWrote: n.replicas.HomeWrote,
-		Dial:      n.lead.links.dialer.Dial, Packet: n.lead.links.watcher.Take}, n.questions())
+		Dial:      router.DialCluster, Accept: router.Listen, Divert: router.Divert,
+		Packet: n.lead.links.watcher.Take}, n.questions())
 	if err != nil {
 		return err
 	}
+	router.UseKeys(n.cluster.ProbeKeys)
 	n.ending.later("the catalog's disk, and calls of other nodes", func() { n.closed = n.cluster.Close() })
 	n.ending.later("", func() { close(n.lead.gone) })
 	n.pools.Follow(n.cluster.State)
@@ -218,7 +222,7 @@ func (n *node) openLeader(context.Context) (err error) {
 		dialer: dialer{self: self, local: n.replicas,
 			limit: func() time.Duration { return n.timeouts().Peers.Recovery }, late: n.cluster.TestDisk},
 		remote: remote.DialerConfig{Cluster: n.id.cluster, Self: self, Portal: n.peerPortal, Log: n.log,
-			Dial:     n.lead.links.dialer.Dial,
+			Dial:     n.dialReplicas,
 			Timeouts: func() initiator.Timeouts { return peerTimeouts(n.timeouts().Peers) }},
 		keys: n.cluster.SessionKeys, tls: n.cluster.ReplicaClientTLS, state: n.cluster.State}
 	n.detours = detour.NewCaller(n.cluster)

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -24,6 +25,12 @@ func (c *Cluster) JoinToken(request string) (text string, digest []byte) {
 			addrs = append([]string{n.Address}, addrs...)
 		} else if n.Address != "" {
 			addrs = append(addrs, n.Address)
+		}
+	}
+	// In a mesh the machine may reach this node only by their own cable. It needs no more than one node that answers.
+	for _, cable := range c.State().Nodes[self].Cables() {
+		if own, err := netip.ParseAddrPort(c.cfg.Advertise); err == nil && own.Addr() != cable.Addr() {
+			addrs = append(addrs, netip.AddrPortFrom(cable.Addr(), own.Port()).String())
 		}
 	}
 	if len(addrs) == 0 {

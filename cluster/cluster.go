@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,6 +43,11 @@ type Config struct {
 	Log      *slog.Logger
 	// Dial makes the TCP connections to other nodes. The default is a net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Accept opens the TCP listener at Listen. The default is net.Listen.
+	Accept func(address string) (net.Listener, error)
+	// Divert sees each packet that gossip sends, and returns true if it has sent the packet by another way. The other
+	// node passes it to TakeGossip. Divert must not block. It may be nil.
+	Divert func(b []byte, to netip.AddrPort) bool
 	// Packet sees each UDP packet that arrives at Listen, and returns true if it is not meant for gossip. It must
 	// neither block nor keep b. It may be nil.
 	Packet func(b []byte) bool
@@ -168,7 +174,11 @@ func Open(ctx context.Context, cfg Config, handlers map[string]Handler) (_ *Clus
 
 // listen opens the port between nodes.
 func (c *Cluster) listen() error {
-	l, err := net.Listen("tcp", c.cfg.Listen)
+	open := c.cfg.Accept
+	if open == nil {
+		open = func(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+	}
+	l, err := open(c.cfg.Listen)
 	if err != nil {
 		return fmt.Errorf("listening on address.cluster %s: %w", c.cfg.Listen, err)
 	}

@@ -44,7 +44,7 @@ func (b *boundConn) look(err error) {
 func (b *boundConn) Close() error {
 	b.unbind()
 	if t, ok := b.Conn.(*tls.Conn); ok && b.late.Load() {
-		if raw, ok := t.NetConn().(*net.TCPConn); ok {
+		if raw, ok := t.NetConn().(interface{ SetLinger(int) error }); ok {
 			raw.SetLinger(0)
 		}
 	}

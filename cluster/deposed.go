@@ -31,7 +31,7 @@ func (d deposed) why() (text string, usual bool) {
 	case d.givenTo != "":
 		return "it gave the leadership to " + d.givenTo, true
 	case d.gaveWay:
-		return "it gives way, because its network drops large packets: pmsapp status says what to do", false
+		return "it gives way, because of a fault of its network: pmsapp status says what to do", false
 	case d.newest > d.term:
 		return "others have begun an election, for they did not hear it in time: look whether this machine, its disk " +
 			"or " +

@@ -147,6 +147,7 @@ func (c *Cluster) knows(n catalog.Node) bool {
 			return false
 		}
 	}
+	n = c.State().Recordable(n)
 	have.Group, n.Group, have.Pools, n.Pools = 0, 0, nil, nil
 	return reflect.DeepEqual(have, n)
 }
@@ -185,7 +186,7 @@ func (c *Cluster) dropRemoved() error {
 // e.Node with the certificate of the caller: another node may have passed the call on, and the nodes of a cluster
 // trust each other in this.
 func (c *Cluster) admitNode(ctx context.Context, _ ids.Node, e entering) (entrance, error) {
-	n := e.Node
+	n := c.State().Recordable(e.Node)
 	if c.wasRemoved(n.ID) {
 		return entrance{}, c.removed(n.Name, n.Pools)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -195,6 +196,7 @@ type gossipWire struct {
 	id        *identity
 	advertise net.TCPAddr
 	udp       net.PacketConn
+	divert    func(b []byte, to netip.AddrPort) bool // as in Config
 	packets   chan *memberlist.Packet
 	streams   chan net.Conn
 	once      sync.Once
@@ -213,8 +215,8 @@ func newGossipWire(id *identity, cfg Config) (*gossipWire, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listening for gossip: %w", err)
 	}
-	w := &gossipWire{id: id, advertise: *adv, udp: udp, packets: make(chan *memberlist.Packet, 64),
-		streams: make(chan net.Conn), over: make(chan struct{})}
+	w := &gossipWire{id: id, advertise: *adv, udp: udp, divert: cfg.Divert,
+		packets: make(chan *memberlist.Packet, 64), streams: make(chan net.Conn), over: make(chan struct{})}
 	w.work.Go(func() {
 		buf := make([]byte, maxPacket)
 		for {
@@ -231,16 +233,22 @@ func newGossipWire(id *identity, cfg Config) (*gossipWire, error) {
 				}
 				continue
 			}
-			if cfg.Packet != nil && cfg.Packet(buf[:n]) {
-				continue
-			}
-			select {
-			case w.packets <- &memberlist.Packet{Buf: append([]byte{}, buf[:n]...), From: from, Timestamp: time.Now()}:
-			default: // the queue is full, and gossip tolerates lost packets
+			if cfg.Packet == nil || !cfg.Packet(buf[:n]) {
+				w.take(buf[:n], from)
 			}
 		}
 	})
 	return w, nil
+}
+
+// TakeGossip takes a copy of a packet of gossip that has arrived at another address than Config.Listen.
+func (c *Cluster) TakeGossip(b []byte, from net.Addr) { c.gossip.wire.take(b, from) }
+
+func (w *gossipWire) take(b []byte, from net.Addr) {
+	select {
+	case w.packets <- &memberlist.Packet{Buf: slices.Clone(b), From: from, Timestamp: time.Now()}:
+	default: // the queue is full, and gossip tolerates lost packets
+	}
 }
 
 func (w *gossipWire) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
@@ -252,7 +260,9 @@ func (w *gossipWire) WriteTo(b []byte, addr string) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	_, err = w.udp.WriteTo(b, to)
+	if a := to.AddrPort(); w.divert == nil || !w.divert(b, netip.AddrPortFrom(a.Addr().Unmap(), a.Port())) {
+		_, err = w.udp.WriteTo(b, to)
+	}
 	return time.Now(), err
 }
 

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -209,16 +210,24 @@ func Join(ctx context.Context, dir, name, token string, witness bool) (Made, err
 	return Made{id.Cluster, id.Node, ca}, nil
 }
 
-// askJoin tries the addresses in the token for up to 15 s, because the cluster may be electing a leader.
+const joinLimit = 15 * time.Second
+
+// askJoin tries the addresses in the token until joinLimit is over, because the cluster may be electing a leader.
 func askJoin(ctx context.Context, t joinToken, req joinRequest) (ans joinAnswer, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, joinLimit)
 	defer cancel()
 	for {
 		var last error
 		for _, addr := range t.addrs {
-			c, err := dialTLS(ctx, route{addr: addr}, &tls.Config{}, [][sha256.Size]byte{t.ca}, streamJoin)
+			// Addresses that never answer must leave time for the others.
+			soon, cancel := context.WithTimeout(ctx, max(time.Second, joinLimit/time.Duration(len(t.addrs)+1)))
+			c, err := dialTLS(soon, route{addr: addr}, &tls.Config{}, [][sha256.Size]byte{t.ca}, streamJoin)
+			cancel()
 			if err == nil {
 				err = ask(ctx, c, "join", req, &ans)
+			}
+			if err == nil && !slices.Contains(ans.Peers, addr) {
+				ans.Peers = slices.Insert(ans.Peers, 0, addr) // the machine may reach the cluster by no other address
 			}
 			if err == nil || errors.Is(err, ErrToken) {
 				return ans, err

@@ -11,7 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// This file tells people of links that drop large packets. Package links finds them.
+// This file tells people of links that are down, or drop large packets. Package links finds them.
 
 // Names has the names of the nodes.
 type Names map[ids.Node]string
@@ -54,8 +54,48 @@ func narrowLink(names Names, f links.Fact) api.NarrowLink {
 		Passes: f.Passes}
 }
 
+// downLinks returns the links that are down as the API has them.
+func downLinks(names Names, v links.View) (all []api.DownLink) {
+	for _, b := range v.Down {
+		all = append(all, downLink(names, b))
+	}
+	return all
+}
+
+func downLink(names Names, b links.Break) api.DownLink {
+	from, to := 0, 1
+	if names.of(b.Nodes[0]) > names.of(b.Nodes[1]) {
+		from, to = 1, 0
+	}
+	return api.DownLink{From: names.of(b.Nodes[from]), To: names.of(b.Nodes[to]), FromAddress: b.At[from].String(),
+		ToAddress: b.At[to].String()}
+}
+
+// breakEvents returns the events for links that have gone down, or work again. Both ends find that out, and the first
+// one records it. A link that ends with a node's removal or with its address does not work again.
+func breakEvents(names Names, self ids.Node, was, is links.View) (out []event.Event) {
+	add := func(kind event.Kind, b links.Break) {
+		if l := downLink(names, b); b.Nodes[0] == self {
+			out = append(out, event.Event{Kind: kind, Node: self,
+				Args: event.Args{From: l.From, To: l.To, Ends: []string{l.FromAddress, l.ToAddress}}})
+		}
+	}
+	for _, b := range is.Lost {
+		if !slices.Contains(was.Lost, b) {
+			add(event.LinkDown, b)
+		}
+	}
+	for _, b := range was.Lost {
+		if slices.Contains(is.Working, b) {
+			add(event.LinkUp, b)
+		}
+	}
+	return out
+}
+
 // LinkEvents returns the events for what a node has found out itself, between two of its views.
 func LinkEvents(names Names, self ids.Node, was, is links.View) (out []event.Event) {
+	out = breakEvents(names, self, was, is)
 	add := func(kind event.Kind, a event.Args) { out = append(out, event.Event{Kind: kind, Node: self, Args: a}) }
 	lacks := func(all links.Facts, f links.Fact) bool {
 		return !slices.ContainsFunc(all, func(o links.Fact) bool { return o.To == f.To && o.Network == f.Network })
@@ -74,6 +114,8 @@ func LinkEvents(names Names, self ids.Node, was, is links.View) (out []event.Eve
 	}
 	switch name := names.of(self); {
 	case is.Stance == was.Stance:
+	case is.Stance == links.GivesWay && is.IsCutOff:
+		add(event.GivingWay, event.Args{Node: name, Network: links.Hosts.String()})
 	case is.Stance == links.GivesWay:
 		add(event.GivingWay, event.Args{Node: name})
 	case is.Stance == links.Insists:

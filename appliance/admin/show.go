@@ -44,6 +44,7 @@ func showNode(f health.Facts, n health.Node) api.Node {
 	out := api.Node{ID: n.ID.String(), Name: n.Name, Role: nodeRoles[n.Role], State: nodeStates[n.State],
 		Voter: n.Votes, Leader: n.ID == f.Leader, Address: c.Address, Portal: c.Portal, NFS: n.NFS, API: c.API,
 		Version: n.Release, Pools: []api.Pool{}, Drained: n.Draining, Fault: n.Fault()}
+	out.Links = c.Links
 	out.Left, _ = held(f.State, c)
 	for _, p := range n.Pools {
 		out.Pools = append(out.Pools, api.Pool{ID: p.ID.String(), Node: n.Name, Path: p.Path, Size: p.Size,

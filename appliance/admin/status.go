@@ -28,6 +28,7 @@ func (b *Backend) look(ctx context.Context) (api.Status, []warning.Warning) {
 		out.Leader, out.LeaderID = f.NodeName(f.Leader), f.Leader.String()
 	}
 	out.NarrowLinks = narrowLinks(NamesIn(st, b.Node.Remembered), b.Node.Links())
+	out.DownLinks = downLinks(NamesIn(st, b.Node.Remembered), b.Node.Links())
 	for _, n := range f.Nodes {
 		out.Nodes = append(out.Nodes, showNode(f, n))
 	}

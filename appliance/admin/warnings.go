@@ -15,6 +15,9 @@ func (b *Backend) warnings(f health.Facts) []warning.Warning {
 	for _, l := range narrowLinks(NamesIn(st, b.Node.Remembered), b.Node.Links()) {
 		f.NarrowLinks = append(f.NarrowLinks, health.NarrowLink(l))
 	}
+	for _, l := range downLinks(NamesIn(st, b.Node.Remembered), b.Node.Links()) {
+		f.DownLinks = append(f.DownLinks, warning.Ends(l))
+	}
 	f.Unbound, f.Twins, f.KeysWaitFor, f.CatalogFilled = b.isUnbound(), twins(st), keysWaitFor(st), st.Filled()
 	if to, err := backups.ParseURL(b.Config.Backup.URL); err == nil { // otherwise no address is configured
 		f.BackupsOpenTo = backups.OpenTo(to)

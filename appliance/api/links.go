@@ -1,11 +1,20 @@
 package api
 
+// DownLink is a link that passes no packets, between two nodes that still reach each other by another one. From is the
+// name that sorts first.
+type DownLink struct {
+	From        string `json:"from"`
+	To          string `json:"to"`
+	FromAddress string `json:"from_address"`
+	ToAddress   string `json:"to_address"`
+}
+
 // NarrowLink is one direction of a link between two nodes in which small packets arrive, and large ones do not.
 type NarrowLink struct {
 	From string `json:"from"` // the name of the node that sends
 	To   string `json:"to"`
-	// Network is "cluster" (address.cluster), "replicas" (address.peer_portal) or "hosts" (address.portal). If the
-	// nodes use one address for several of them, it is the first.
+	// Network is "cluster" (address.cluster), "replicas" (address.peer_portal), "hosts" (address.portal) or "links"
+	// (address.links). If the nodes use one address for several of them, it is the first.
 	Network string `json:"network"`
 	Lost    int    `json:"lost_bytes"`    // packets of this size do not arrive; it counts the IP header, as an MTU does
 	Passes  int    `json:"passing_bytes"` // the largest of the usual sizes that arrives

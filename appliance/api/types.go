@@ -24,6 +24,7 @@ type Status struct {
 	// BoundUnknown is true if the node that answered does not lead. Then Bound is false, whoever has the address.
 	BoundUnknown bool         `json:"virtual_unknown,omitempty"`
 	NarrowLinks  []NarrowLink `json:"narrow_links,omitempty"` // the links between nodes that drop large packets
+	DownLinks    []DownLink   `json:"down_links,omitempty"`   // the links between nodes that pass nothing
 	// Open is there while some volumes are open to every machine. It is not one of the warnings.
 	Open *OpenVolumes `json:"open,omitempty"`
 	// Classes has the space of each class of pools. If some pools have no class, the last entry is for all pools, and
@@ -37,17 +38,18 @@ type Node struct {
 	Name string `json:"name"`
 	Role string `json:"role"` // "storage" or "witness"
 	// State is "alive", "suspect" or "dead", or "not joined": the node is known only from a backup of the catalog.
-	State   string `json:"state"`
-	Voter   bool   `json:"voter"`
-	Leader  bool   `json:"leader"`
-	Address string `json:"address"`       // for other nodes
-	Portal  string `json:"portal"`        // for iSCSI hosts
-	NFS     string `json:"nfs,omitempty"` // for clients of shares; empty: it serves no shares
-	API     string `json:"api"`
-	Version string `json:"version"`
-	Pools   []Pool `json:"pools"`
-	Drained bool   `json:"draining,omitempty"` // its replicas are being moved to other nodes
-	Left    int    `json:"replicas"`           // how many replicas it has
+	State   string   `json:"state"`
+	Voter   bool     `json:"voter"`
+	Leader  bool     `json:"leader"`
+	Address string   `json:"address"`         // for other nodes
+	Links   []string `json:"links,omitempty"` // its addresses on direct cables
+	Portal  string   `json:"portal"`          // for iSCSI hosts
+	NFS     string   `json:"nfs,omitempty"`   // for clients of shares; empty: it serves no shares
+	API     string   `json:"api"`
+	Version string   `json:"version"`
+	Pools   []Pool   `json:"pools"`
+	Drained bool     `json:"draining,omitempty"` // its replicas are being moved to other nodes
+	Left    int      `json:"replicas"`           // how many replicas it has
 	// Fault says why the cluster cannot count on the node although it is alive: its state directory is full, fails, or
 	// does not have the node's files any more.
 	Fault string `json:"fault,omitempty"`

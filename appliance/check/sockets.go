@@ -94,19 +94,20 @@ func (f Facts) leaderHas(s Socket) bool {
 // reachable checks the address that the other nodes are told if the file has 0.0.0.0.
 func (f Facts) reachable() (out []Finding) {
 	ap, err := netip.ParseAddrPort(f.Config.Address.Cluster)
+	own := f.besidesLinks()
 	switch {
 	case err != nil:
 	case ap.Addr().IsLoopback():
 		out = append(out, found(Warning, "address.cluster", "name an address that the other nodes reach",
 			"%s is reached by this machine alone", ap.Addr()))
 	case !ap.Addr().IsUnspecified():
-	case len(f.Own) == 0:
+	case len(own) == 0:
 		out = append(out, found(Error, "address.cluster", "connect the machine, or name an address",
 			"this machine has no address that other nodes could reach"))
-	case len(f.Own) > 1:
+	case len(own) > 1:
 		out = append(out, found(Warning, "address.cluster", "name the one that the other nodes reach",
-			"%s tells the other nodes the first address of this machine, %s, and it has others: %s", ap, f.Own[0],
-			strings.Join(f.Own[1:], ", ")))
+			"%s tells the other nodes the first address of this machine, %s, and it has others: %s", ap, own[0],
+			strings.Join(own[1:], ", ")))
 	}
 	return out
 }

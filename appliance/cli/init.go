@@ -7,18 +7,20 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/setup"
 )
 
 type initCmd struct {
-	Restore string `help:"A backup of a catalog (pmsapp catalog backup): begin that cluster anew. Its volumes wait for pmsapp volume force." placeholder:"FILE" type:"path"`
-	Yes     bool   `help:"With --restore: begin the cluster anew even if nodes of the old one still run."`
+	Restore string   `help:"A backup of a catalog (pmsapp catalog backup): begin that cluster anew. Its volumes wait for pmsapp volume force." placeholder:"FILE" type:"path"`
+	Yes     bool     `help:"With --restore: begin the cluster anew even if nodes of the old one still run."`
+	Link    []string `help:"An address of this machine on a direct cable to another node; repeat it for each cable. It is written to address.links in the configuration file." placeholder:"ADDRESS"`
 }
 
 func (cmd initCmd) Run(e *env) error {
-	c, err := config.Load(e.Config)
-	if err != nil {
-		return err
-	}
+	return setup.WithLinks(e.Config, cmd.Link, func(c config.Config) error { return cmd.begin(e, c) })
+}
+
+func (cmd initCmd) begin(e *env, c config.Config) error {
 	if cmd.Restore != "" && !cmd.Yes {
 		old, err := appliance.ReadBackup(cmd.Restore)
 		if err != nil {

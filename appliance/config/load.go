@@ -69,6 +69,9 @@ func Parse(text string) (Config, error) {
 		return Config{}, fmt.Errorf("%w %q%s", ErrUnknownKey, key, suggestion(key))
 	}
 	c.complete()
+	if len(c.Address.Links) == 0 {
+		c.Address.Links = nil // an empty list means the same as none
+	}
 	if c.Name == "" {
 		host, err := os.Hostname()
 		if err != nil {

@@ -98,7 +98,7 @@ func (c *Config) validateAddress() error {
 		}
 		seen[value] = p.key
 	}
-	return nil
+	return c.validateLinks()
 }
 
 func (v Virtual) validate() error {

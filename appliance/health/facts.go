@@ -36,6 +36,7 @@ type Facts struct {
 	Stranded []Stranding
 
 	// The following facts are needed only for warnings.
+	DownLinks     []warning.Ends
 	NarrowLinks   []NarrowLink // sorted
 	Unbound       bool         // this node has led for a while without the virtual address, and knows no reason
 	Twins         []Twin

@@ -15,7 +15,7 @@ func Warnings(f Facts) []warning.Warning {
 	all := slices.Clone(f.Reported)
 	for _, find := range []rule{
 		twoVoters, noLeader, nodesAway, stateDisks, clocksApart, powerFaults,
-		narrowLinks, virtualFaults, sharesAddress,
+		narrowLinks, downLinks, virtualFaults, sharesAddress,
 		withoutPool, poolsFailed, poolsFull, poolsFilling, poolsMisplaced, draining,
 		replicasMissing, snapshotsLacking, leftovers, resyncsHeld, longChains, classesLacking,
 		volumesWaiting, hostsStranded, serversMissing, sourcesWaiting, targetsMissing,

@@ -49,6 +49,14 @@ func narrowLinks(f Facts) (out []warning.Warning) {
 	return out
 }
 
+// downLinks has one warning for each link that is down.
+func downLinks(f Facts) (out []warning.Warning) {
+	for _, l := range f.DownLinks {
+		out = append(out, warning.DownLink.About(warning.Link(l.From, l.To), l))
+	}
+	return out
+}
+
 // virtualFaults says why the virtual address cannot follow the leader to each node.
 func virtualFaults(f Facts) (out []warning.Warning) {
 	add := func(s warning.Subject, a warning.AddressFault) { out = append(out, warning.VirtualAddress.About(s, a)) }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -145,6 +146,9 @@ func networkStates() []troubled {
 		{"narrow links", func(s *site) {
 			s.NarrowLinks = []NarrowLink{link("a", "b", "replicas", ""), link("b", "a", "replicas", ""),
 				link("w", "a", "hosts", "")}
+		}},
+		{"a link that is down", func(s *site) {
+			s.DownLinks = []warning.Ends{{From: "a", To: "b", FromAddress: "10.10.12.1", ToAddress: "10.10.12.2"}}
 		}},
 		{"a narrow port", func(s *site) {
 			s.NarrowLinks = []NarrowLink{link("a", "b", "cluster", "b"), link("b", "a", "cluster", "b"),

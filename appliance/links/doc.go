@@ -1,10 +1,14 @@
 // Package links finds out which sizes of packets pass between the nodes, and what a node does about a link that drops
 // large ones. Such a link is called narrow. Heartbeats pass it, so nothing else notices the fault, but no data moves.
-// "Links that drop large packets" in cluster/DESIGN.md has the argument.
+// "Links that drop large packets" in cluster/DESIGN.md has the argument. The same probes show which links are down,
+// and so which address of a node works now. Package routes acts on that, and has that argument.
 //
 // The decisions are pure:
 //
+//   - pairs.go says which links two nodes have.
 //   - path.go decides which probes a node sends to one address, and what the answers mean.
+//   - reach.go decides whether a link is up or down.
+//   - ways.go orders the ways to a node, and finds out whether this node has lost the network for hosts.
 //   - prober.go has all paths of a node, answers the probes of other nodes, and collects their facts.
 //   - facts.go has the facts, and finds the node whose port is at fault.
 //   - stance.go decides whether this node gives way.

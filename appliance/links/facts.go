@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -13,13 +14,16 @@ type Network uint8
 
 // The networks. Their numbers are sent to other nodes.
 const (
-	Cluster  Network = iota // address.cluster
-	Replicas                // address.peer_portal
-	Hosts                   // address.portal
-	networks
+	Cluster     Network = iota // address.cluster
+	Replicas                   // address.peer_portal
+	Hosts                      // address.portal
+	networks                   // the numbers from here on are those of cables, which address.links names
+	allNetworks = networks + catalog.MaxLinks
 )
 
-func (n Network) String() string { return [networks]string{"cluster", "replicas", "hosts"}[n] }
+func (n Network) String() string {
+	return [...]string{"cluster", "replicas", "hosts", "links"}[min(n, networks)]
+}
 
 // State is what the probes have shown about one direction of a link.
 type State uint8
@@ -31,6 +35,7 @@ const (
 	Doubted              // the last large probe has not been answered
 	Narrow               // small packets arrive, and large ones do not
 	Mended               // the link was narrow a moment ago, and large packets arrive again
+	Cut                  // the link is down, and the node answers on another one; a link that returns has a second fact
 	states
 )
 
@@ -59,7 +64,7 @@ func (all Facts) Narrow() Facts {
 func (all Facts) wide(a, b ids.Node) bool {
 	var there, back bool
 	for _, f := range all {
-		if !f.joins(a, b) {
+		if !f.joins(a, b) || f.State == Cut {
 			continue
 		}
 		if f.State != Wide {

@@ -36,9 +36,10 @@ func everywhere(transit) bool       { return true }
 type machine struct {
 	mtu       int // 0: 9000
 	isWitness bool
-	isOld     bool // its release knows no probes
-	isUnfit   bool // it cannot lead
-	hasTwo    bool // it has a second network card, for replicas
+	isOld     bool      // its release knows no probes
+	isUnfit   bool      // it cannot lead
+	hasTwo    bool      // it has a second network card, for replicas
+	cables    []Network // the networks in which it has an address of address.links
 }
 
 func twoAndWitness() []machine { return []machine{{}, {}, {isWitness: true}} }
@@ -105,7 +106,7 @@ func (n *testNet) situation(i int) Situation {
 	defer n.mu.Unlock()
 	me := n.machines[i]
 	s := Situation{Nodes: map[ids.Node]Addresses{}, Witness: me.isWitness, Electable: !me.isWitness && !me.isUnfit,
-		Led: n.isLed}
+		Led: n.isLed, Cables: map[ids.Node][]netip.Prefix{}}
 	for k, m := range n.machines {
 		a := Addresses{address(k, Cluster), address(k, Cluster), address(k, Cluster)}
 		switch {
@@ -113,6 +114,9 @@ func (n *testNet) situation(i int) Situation {
 			a = Addresses{address(k, Cluster)}
 		case m.hasTwo:
 			a[Replicas] = address(k, Replicas)
+		}
+		for _, cable := range m.cables {
+			s.Cables[nodeID(k)] = append(s.Cables[nodeID(k)], netip.PrefixFrom(address(k, cable).Addr(), 24))
 		}
 		s.Nodes[nodeID(k)], s.Voters = a, append(s.Voters, nodeID(k))
 	}

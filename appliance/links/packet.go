@@ -31,6 +31,7 @@ const (
 	flagAnswer = 1 << iota
 	flagHurry
 	flagElectable
+	flagInTouch
 )
 
 // packet is a probe or an answer. An answer repeats network, run, sent and size of its probe.
@@ -49,6 +50,7 @@ type packet struct {
 	// Only in an answer:
 	mtu       int // of the sender's route to the other node
 	electable bool
+	inTouch   bool  // the sender hears another node in the network for hosts
 	facts     Facts // the sender's own
 }
 
@@ -98,7 +100,8 @@ func (p packet) encode(key []byte) []byte {
 	facts := p.facts[:min(len(p.facts), maxFacts)]
 	// Append fails only for types without a fixed size.
 	b, _ := binary.Append(nil, binary.BigEndian, wireHeader{Magic: [len(magic)]byte([]byte(magic)),
-		Flags:   flag(p.isAnswer, flagAnswer) | flag(p.hurry, flagHurry) | flag(p.electable, flagElectable),
+		Flags: flag(p.isAnswer, flagAnswer) | flag(p.hurry, flagHurry) | flag(p.electable, flagElectable) |
+			flag(p.inTouch, flagInTouch),
 		Network: uint8(p.network), Facts: uint8(len(facts)), From: p.from, To: p.to, Run: p.run, Sent: int64(p.sent),
 		Size: uint16(p.size), MTU: uint16(min(p.mtu, largest)), Address: p.back.Addr().As16(), Port: p.back.Port()})
 	for _, f := range facts {
@@ -116,7 +119,7 @@ func (p packet) encode(key []byte) []byte {
 func decode(b []byte, keys [][]byte) (packet, bool) {
 	var h wireHeader
 	n, err := binary.Decode(b, binary.BigEndian, &h)
-	if err != nil || !IsPacket(b) || Network(h.Network) >= networks {
+	if err != nil || !IsPacket(b) || Network(h.Network) >= allNetworks {
 		return packet{}, false
 	}
 	facts := make([]wireFact, h.Facts)
@@ -127,13 +130,13 @@ func decode(b []byte, keys [][]byte) (packet, bool) {
 	}
 	p := packet{isAnswer: h.Flags&flagAnswer != 0, hurry: h.Flags&flagHurry != 0, electable: h.Flags&flagElectable != 0,
 		from: h.From, to: h.To, network: Network(h.Network), run: h.Run, sent: time.Duration(h.Sent), size: int(h.Size),
-		mtu: int(h.MTU)}
+		mtu: int(h.MTU), inTouch: h.Flags&flagInTouch != 0}
 	if !p.isAnswer {
 		p.back = netip.AddrPortFrom(netip.AddrFrom16(h.Address).Unmap(), h.Port)
 		return p, len(b)+overhead(p.back.Addr()) == p.size
 	}
 	for _, f := range facts {
-		if Network(f.Network) < networks && State(f.State) < states { // a later release may know more
+		if Network(f.Network) < allNetworks && State(f.State) < states { // a later release may know more
 			p.facts = append(p.facts,
 				Fact{h.From, f.To, Network(f.Network), State(f.State), int(f.Lost), int(f.Passes)})
 		}

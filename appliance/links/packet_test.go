@@ -49,8 +49,8 @@ func FuzzPacket(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		p, _ := decode(b, [][]byte{key})
-		isUnknown := func(f Fact) bool { return f.Network >= networks || f.State >= states }
-		if p.network >= networks || slices.ContainsFunc(p.facts, isUnknown) {
+		isUnknown := func(f Fact) bool { return f.Network >= allNetworks || f.State >= states }
+		if p.network >= allNetworks || slices.ContainsFunc(p.facts, isUnknown) {
 			t.Errorf("accepted: %+v", p)
 		}
 	})

@@ -30,6 +30,9 @@ const (
 
 // path is what a node knows about the packets that it sends to one address. Times count from the start of the process.
 type path struct {
+	pace  time.Duration // between two rounds, if nothing is in doubt
+	reach reach
+
 	state  State // never Mended: that is Wide before the time proven
 	proven time.Duration
 	farMTU int // the largest packet that the other node would send to this one
@@ -56,13 +59,14 @@ func (p *path) due() time.Duration {
 	case p.state == Wide && p.pending:
 		return p.sent + awaited
 	}
-	return p.sent + slowPace
+	return p.sent + p.pace
 }
 
 // round returns the sizes of the probes to send now, in their order. mtu is that of this node's route. The small probe
 // is the last one, so its answer shows that the larger ones have had their time.
 func (p *path) round(now time.Duration, mtu int) []int {
 	p.sent = now
+	p.reach.probed(now)
 	if p.state == Silent {
 		return []int{smallest}
 	}
@@ -96,6 +100,7 @@ func (p *path) answered(now, sent time.Duration, size, farMTU int) {
 		p.misses, p.best = 0, 0
 	}
 	p.heard, p.farMTU = now, farMTU
+	p.reach.answered(now)
 	switch {
 	case p.state == Silent:
 		p.state = Doubted

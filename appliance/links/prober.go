@@ -1,7 +1,6 @@
 package links
 
 import (
-	"bytes"
 	"cmp"
 	"maps"
 	"net/netip"
@@ -11,38 +10,11 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// Addresses has the addresses at which a node receives probes, by network. An address is invalid if the node has none
-// in that network, or if it is not known.
-type Addresses [networks]netip.AddrPort
-
-// link is the way from this node to another one in one network.
-type link struct {
-	node      ids.Node
-	network   Network
-	near, far netip.AddrPort
-}
-
-// linksOf lists the links between this node and the others. Networks with the same addresses have one link.
-func linksOf(self ids.Node, nodes map[ids.Node]Addresses) (all []link) {
-	for _, id := range slices.SortedFunc(maps.Keys(nodes), byID) {
-		for n := range networks {
-			l := link{id, n, nodes[self][n], nodes[id][n]}
-			isSame := func(o link) bool { return o.near == l.near && o.far == l.far }
-			if id != self && l.near.IsValid() && l.far.IsValid() && l.near.Addr().Is4() == l.far.Addr().Is4() &&
-				!slices.ContainsFunc(all, isSame) {
-				all = append(all, l)
-			}
-		}
-	}
-	return all
-}
-
-func byID(a, b ids.Node) int { return bytes.Compare(a[:], b[:]) }
-
 // report is what another node has said in its newest answer.
 type report struct {
 	asked     time.Duration // when the probe was sent: what the answer says is newer than that
 	electable bool
+	inTouch   bool
 	facts     Facts
 }
 
@@ -58,18 +30,27 @@ type prober struct {
 	run  uint64
 	mtu  func(to netip.AddrPort) int // of the route to an address; 0 if there is none
 
-	electable bool
+	situation Situation
 	links     []link
 	paths     map[link]*path
 	reports   map[ids.Node]report
+	chosen    choice // zero if it has to be worked out anew
 }
 
 // adopt makes the prober follow the nodes of the cluster.
 func (p *prober) adopt(s Situation) {
-	p.electable, p.links = s.Electable, linksOf(p.self, s.Nodes)
+	p.situation, p.links, p.chosen = s, nil, choice{}
+	pace := slowPace
+	for _, n := range s.others(p.self) {
+		some := s.between(p.self, n)
+		if p.links = append(p.links, some...); len(some) > 1 {
+			pace = briskPace
+		}
+	}
 	paths, reports := map[link]*path{}, map[ids.Node]report{}
 	for _, l := range p.links {
 		paths[l] = cmp.Or(p.paths[l], &path{sent: -slowPace})
+		paths[l].pace = pace
 		if r, ok := p.reports[l.node]; ok {
 			reports[l.node] = r
 		}
@@ -116,14 +97,29 @@ func (p *prober) receive(now time.Duration, in packet) []addressed {
 			path.hurried = now + awaited
 		}
 		return []addressed{{packet{isAnswer: true, from: p.self, to: in.from, network: in.network, run: in.run,
-			sent: in.sent, size: in.size, mtu: p.mtu(in.back), electable: p.electable, facts: p.own(now)}, in.back}}
+			sent: in.sent, size: in.size, mtu: p.mtu(in.back), electable: p.situation.Electable,
+			inTouch: p.isInTouch(now), facts: p.own(now)}, in.back}}
 	}
 	if path == nil || in.run != p.run || now-in.sent > forgotten {
 		return nil
 	}
-	path.answered(now, in.sent, in.size, in.mtu)
+	for _, l := range p.links {
+		if l.node != in.from {
+			continue
+		}
+		other := p.paths[l]
+		was := other.reach.health
+		if other == path {
+			path.answered(now, in.sent, in.size, in.mtu)
+		} else {
+			other.reach.passedOver(now, in.sent)
+		}
+		if other.reach.health != was {
+			p.chosen = choice{}
+		}
+	}
 	if in.sent >= p.reports[in.from].asked {
-		p.reports[in.from] = report{in.sent, in.electable, in.facts}
+		p.reports[in.from] = report{in.sent, in.electable, in.inTouch, in.facts}
 	}
 	return nil
 }
@@ -135,6 +131,9 @@ func (p *prober) own(now time.Duration) (all Facts) {
 	for _, l := range p.links {
 		f := p.paths[l].fact(now)
 		f.From, f.To, f.Network = p.self, l.node, l.network
+		if r, ok := p.reports[l.node]; ok && now-r.asked <= forgotten && p.isBroken(l) {
+			all = append(all, Fact{From: p.self, To: l.node, Network: l.network, State: Cut})
+		}
 		switch f.State {
 		case Silent:
 		case Wide:

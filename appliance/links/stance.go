@@ -1,6 +1,7 @@
 package links
 
 import (
+	"net/netip"
 	"slices"
 	"time"
 
@@ -9,7 +10,8 @@ import (
 
 // Situation is what a node knows of its cluster, apart from the links.
 type Situation struct {
-	Nodes     map[ids.Node]Addresses // also this node
+	Nodes     map[ids.Node]Addresses      // also this node
+	Cables    map[ids.Node][]netip.Prefix // address.links of each node
 	Voters    []ids.Node
 	Witness   bool // this node is one
 	Electable bool // this node could lead, as far as its role and its disks are concerned
@@ -22,7 +24,7 @@ type Stance uint8
 // The stances.
 const (
 	Stands   Stance = iota // the node leads and serves as usual
-	GivesWay               // it neither leads nor serves, because its port is at fault and another node can lead
+	GivesWay               // it neither leads nor serves, because its port has a fault and another node can lead
 	Insists                // it stands although its port is at fault, because the others have elected nobody
 )
 

@@ -30,7 +30,7 @@ type Config struct {
 	Changed   func(was, is View)
 }
 
-// View is what a node knows about narrow links, and what it does about them. Nobody changes its slices and maps.
+// View is what a node knows about its links, and what it does about them. Nobody changes its slices and maps.
 type View struct {
 	Narrow  Facts
 	AtFault []ids.Node // see Facts.AtFault
@@ -42,11 +42,23 @@ type View struct {
 	// Otherwise it is 0.
 	ForHosts int
 	Stance   Stance
+
+	Ways map[netip.AddrPort]Ways // to each other node, by its address.cluster
+	Down []Break                 // all that this node knows of
+	// Lost has the links that this node has found to be down. As with Found, they stay while the other node is silent.
+	Lost     []Break
+	Working  []Break // the links of this node that are up
+	IsCutOff bool    // this node has lost the network for hosts, and another one that could lead has not
 }
 
 func (v View) equal(o View) bool {
 	return slices.Equal(v.Narrow, o.Narrow) && slices.Equal(v.AtFault, o.AtFault) && slices.Equal(v.Found, o.Found) &&
-		maps.Equal(v.Limits, o.Limits) && v.ForHosts == o.ForHosts && v.Stance == o.Stance
+		maps.Equal(v.Limits, o.Limits) && v.ForHosts == o.ForHosts && v.Stance == o.Stance &&
+		slices.Equal(v.Down, o.Down) && slices.Equal(v.Lost, o.Lost) && slices.Equal(v.Working, o.Working) &&
+		v.IsCutOff == o.IsCutOff &&
+		maps.EqualFunc(v.Ways, o.Ways, func(a, b Ways) bool {
+			return slices.Equal(a.Cluster, b.Cluster) && slices.Equal(a.Replicas, b.Replicas)
+		})
 }
 
 // Watcher watches the links of a node. Its methods are safe for concurrent use.
@@ -121,8 +133,10 @@ func (w *Watcher) Run(ctx context.Context, cfg Config) {
 // look updates the stance, and returns the view.
 func look(now time.Duration, p *prober, s *standing, in Situation) View {
 	all, electable := p.known(now)
-	s.step(now, !in.Witness && all.replaceable(p.self, electable, in.Voters), in.Led)
-	v := View{Narrow: all.Narrow(), Limits: p.limits(all), ForHosts: all.portPasses(p.self), Stance: s.stance}
+	isCutOff, chosen := p.isCutOff(now), p.choose()
+	s.step(now, !in.Witness && (isCutOff || all.replaceable(p.self, electable, in.Voters)), in.Led)
+	v := View{Narrow: all.Narrow(), Limits: p.limits(all), ForHosts: all.portPasses(p.self), Stance: s.stance,
+		Ways: chosen.ways, Lost: chosen.lost, Working: chosen.working, Down: in.breaks(all), IsCutOff: isCutOff}
 	for _, f := range v.Narrow {
 		for _, n := range []ids.Node{f.From, f.To} {
 			if !slices.Contains(v.AtFault, n) && all.AtFault(n) {

@@ -105,14 +105,17 @@ func setOption(c syscall.Conn, level, option, value int) error {
 	return control(c, func(fd int) error { return unix.SetsockoptInt(fd, level, option, value) })
 }
 
-// Listen passes the packets that arrive at a socket to the Watcher, until the socket is closed.
-func (w *Watcher) Listen(c net.PacketConn) {
+// Listen passes the packets that arrive at a socket to the Watcher, until the socket is closed. other gets those that
+// are not meant for this package, and must not keep b.
+func (w *Watcher) Listen(c net.PacketConn, other func(b []byte, from net.Addr)) {
 	buf := make([]byte, largest)
 	for {
-		n, _, err := c.ReadFrom(buf)
+		n, from, err := c.ReadFrom(buf)
 		if err != nil { // a socket that is not connected is told of no errors of the network
 			return
 		}
-		w.Take(buf[:n])
+		if n > 0 && !w.Take(buf[:n]) {
+			other(buf[:n], from)
+		}
 	}
 }

@@ -57,6 +57,8 @@ var (
 	warning  = desc("warning", "Warnings of a kind, as docs/EVENTS.md names it.", "kind")
 	bound    = desc("virtual_address_bound", "Whether the leader holds the virtual address.")
 	nodeUp   = desc("node_up", "Whether a node is there, as the leader sees it.", "node")
+	linkDown = desc("link_down", "A link between two nodes that is down, as the leader sees it.", "from", "to",
+		"from_address", "to_address")
 
 	poolSize     = desc("pool_size_bytes", "The size of a pool.", "node", "pool")
 	poolFree     = desc("pool_free_bytes", "The free space of a pool.", "node", "pool")
@@ -141,6 +143,9 @@ type gauges func(d *prometheus.Desc, v float64, labels ...string)
 
 // cluster adds the metrics that only the leader knows.
 func cluster(gauge gauges, s api.Status) {
+	for _, l := range s.DownLinks {
+		gauge(linkDown, 1, l.From, l.To, l.FromAddress, l.ToAddress)
+	}
 	there, all := 0, 0
 	for _, n := range s.Nodes {
 		gauge(nodeUp, is(n.State == api.NodeAlive), n.Name)

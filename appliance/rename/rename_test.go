@@ -59,6 +59,7 @@ var untouched = map[string]string{
 		Event.Args TokenUse.Name Tunable.By`,
 	"it is an address, a path, or the name of an initiator or a port": `Access.From Export.Initiators
 		GroupMember.Initiator Host.IQNs Nexus.Initiator Node.API Node.Address Node.NFS Node.PeerPortal Node.Portal
+		Node.Links
 		Node.Portmap Outcome.Port Pool.Path Receiver.From Receiver.To Receiver.TokenURL Receiver.URL TokenUse.From`,
 	"it is for a login": `Export.CHAPUser Host.CHAPUser Host.MutualUser Receiver.ClientID Receiver.User User.Password`,
 	"it is an id, or a word of the program": `Access.Role Alarm.Kind Event.Kind Event.Warning Export.Paths Host.Paths

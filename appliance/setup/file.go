@@ -53,20 +53,23 @@ func save(file string, cfg config.Config) error {
 
 // rewrite returns the text of the file with the settings replaced that differ between had and cfg.
 func rewrite(text string, had, cfg config.Config) string {
-	of := func(c config.Config) []string {
-		pools := []string{}
-		for _, p := range c.Pools {
-			pools = append(pools, strconv.Quote(p))
+	list := func(all []string) string {
+		var quoted []string
+		for _, s := range all {
+			quoted = append(quoted, strconv.Quote(s))
 		}
-		return []string{strconv.Quote(c.Name), "[" + strings.Join(pools, ", ") + "]", strconv.Quote(c.Address.Cluster),
+		return "[" + strings.Join(quoted, ", ") + "]"
+	}
+	of := func(c config.Config) []string {
+		return []string{strconv.Quote(c.Name), list(c.Pools), strconv.Quote(c.Address.Cluster),
 			strconv.Quote(c.Address.Portal), strconv.Quote(c.Virtual.Portal), strconv.Itoa(c.Virtual.Prefix),
 			strconv.Quote(c.Virtual.Interface), strconv.Quote(c.Address.NFS), strconv.Quote(c.Address.Portmap),
-			strconv.Itoa(c.ReadCache)}
+			strconv.Itoa(c.ReadCache), list(c.Address.Links)}
 	}
 	was, is := of(had), of(cfg)
 	for i, s := range [][2]string{{"", "name"}, {"", "pools"}, {"address", "cluster"}, {"address", "portal"},
 		{"virtual", "portal"}, {"virtual", "prefix"}, {"virtual", "interface"}, {"address", "nfs"},
-		{"address", "portmap"}, {"", "read_cache"}} {
+		{"address", "portmap"}, {"", "read_cache"}, {"address", "links"}} {
 		// The name is always written, because without it the machine's host name counts, which may change.
 		if was[i] != is[i] || s[1] == "name" {
 			text = set(text, s[0], s[1], is[i])

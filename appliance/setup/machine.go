@@ -12,11 +12,12 @@ import (
 
 // Machine has the addresses and disks that users can choose from, and what the configuration file says now.
 type Machine struct {
-	Name    string `json:"name"`
-	Cluster string `json:"cluster"` // the suggested address for other nodes; empty: the machine has none
-	Portal  string `json:"portal"`  // the suggested address for hosts
-	Virtual string `json:"virtual"` // the virtual address in the file, which follows the leader
-	Shares  bool   `json:"shares"`  // whether the file has an address for shares
+	Name    string   `json:"name"`
+	Cluster string   `json:"cluster"`         // the suggested address for other nodes; empty: the machine has none
+	Portal  string   `json:"portal"`          // the suggested address for hosts
+	Virtual string   `json:"virtual"`         // the virtual address in the file, which follows the leader
+	Shares  bool     `json:"shares"`          // whether the file has an address for shares
+	Links   []string `json:"links,omitempty"` // the addresses on direct cables that the file has
 	// Service is the systemd service that will run the node; empty: the node ends with the terminal of the set-up.
 	Service   string    `json:"service"`
 	Addresses []Address `json:"addresses"`
@@ -56,6 +57,7 @@ func lookAt(ctx context.Context, cfg config.Config, host spaces.Machine) (Machin
 		return own[0].Address
 	}
 	m.Cluster, m.Portal = suggest(cfg.Address.Cluster), suggest(cfg.Address.Portal)
+	m.Links = cfg.Address.Links
 	m.ReadCache, m.Proxmox = readCache(cfg, host.Root), has(host.Root, proxmoxProgram)
 	found, err := host.Find(ctx)
 	if err != nil {

@@ -29,6 +29,8 @@ type Plan struct {
 	// Cluster and Portal are addresses of this machine: Cluster is for the other nodes, and Portal for hosts.
 	Cluster string `json:"cluster"`
 	Portal  string `json:"portal"`
+	// Links has the machine's addresses on direct cables to other nodes. One that it has now needs no prefix length.
+	Links []string `json:"links,omitzero"`
 	// Virtual is the virtual address, which follows the leader and is the same on every node; "": none. If it is left
 	// out, a machine that joins gets the one of the cluster.
 	Virtual *string `json:"virtual"`
@@ -86,6 +88,9 @@ func (p Plan) config(file config.Config, own []Address) (c config.Config, wrong 
 			continue
 		}
 		*a.to = withHost(*a.to, a.chosen)
+	}
+	if p.Links != nil {
+		c.Address.Links = withPrefixes(p.Links, own)
 	}
 	if p.Witness {
 		c.Pools, p.Pools, p.Virtual, p.Shares = []string{}, nil, new(string), new(bool)

@@ -37,7 +37,8 @@ var NarrowLink = Of[Packets]{
 			ways = append(ways, fmt.Sprintf(form, w.From, w.To))
 		}
 		in := map[string]string{"replicas": " in the network for replicas (address.peer_portal or portal)",
-			"hosts": " in the network for hosts (address.portal)"}[a.Network]
+			"hosts": " in the network for hosts (address.portal)",
+			"links": " on their direct cable (address.links)"}[a.Network]
 		where, meanwhile := "the switch ports of both nodes and everything between them", ""
 		if s.Type == OfNode {
 			where = "the switch port, bridge and network card of " + s.String()
@@ -46,6 +47,27 @@ var NarrowLink = Of[Packets]{
 		return fmt.Sprintf("packets of %d bytes are lost %s%s, and those of %d bytes pass: set the MTU of %s to %d, "+
 			"or that of all nodes and hosts to %d%s", a.Lost, strings.Join(ways, " and "), in, a.Passes, where, a.Lost,
 			a.Passes, meanwhile)
+	},
+}
+
+// Ends has the arguments of DownLink. Its fields are those of api.DownLink.
+type Ends struct {
+	From        string `json:"from"`
+	To          string `json:"to"`
+	FromAddress string `json:"from_address"`
+	ToAddress   string `json:"to_address"`
+}
+
+// DownLink is about a link.
+var DownLink = Of[Ends]{
+	Row: Row{Kind: "link-down", Level: Warn, Delay: 1, Topic: network, Cases: []Case{
+		{"A link between two nodes is down, and another one works.",
+			"[Check the cable](RECOVERY.md#a-link-is-down)."}}},
+	part: func(a Ends) string { return a.FromAddress + " " + a.ToAddress },
+	text: func(_ Subject, a Ends) string {
+		return fmt.Sprintf("the link between node %s (%s) and node %s (%s) is down, and the nodes reach each other "+
+			"by another network: check the cable, both interfaces, and that no firewall closes the port of "+
+			"address.cluster there", a.From, a.FromAddress, a.To, a.ToAddress)
 	},
 }
 

@@ -56,7 +56,8 @@ type None struct{}
 // Table returns all rows, in the order in which pmsapp status shows their warnings.
 func Table() []Row {
 	return []Row{
-		TwoVoters.Row, NoLeader.Row, NodeAway.Row, NarrowLink.Row, StateDisk.Row,
+		TwoVoters.Row, NoLeader.Row, NodeAway.Row, NarrowLink.Row, DownLink.Row,
+		StateDisk.Row,
 		NoPool.Row, PoolFailed.Row, PoolFull.Row, PoolFills.Row, PoolPlace.Row,
 		ReplicaMissing.Row, SnapshotCopies.Row, VolumeWaits.Row, HostPath.Row, VolumeServer.Row,
 		VolumeClass.Row, CloneChain.Row, CloneSource.Row, LeftoverReplica.Row,

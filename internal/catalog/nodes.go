@@ -85,7 +85,7 @@ func (s *State) putNode(n Node, former ids.Node) error {
 	case slices.Contains(s.Removed, n.ID):
 		return fmt.Errorf("node %s was removed: %w", n.Name, ErrNoNode)
 	}
-	if err := cmp.Or(s.knowsRestored(n), s.knowsUpgraded(n)); err != nil {
+	if err := cmp.Or(s.knowsRestored(n), s.knowsUpgraded(n), checkLinks(n)); err != nil {
 		return err
 	}
 	for _, t := range []string{n.Address, n.API, n.Portal, n.PeerPortal, n.NFS, n.Portmap, n.Release} {

@@ -102,15 +102,16 @@ type Node struct {
 	ID         ids.Node
 	Name       string
 	Witness    bool
-	Address    string // host:port for the other nodes
-	API        string // host:port for admins
-	Portal     string // host:port for iSCSI hosts
-	PeerPortal string // host:port for the iSCSI sessions of other nodes
-	NFS        string `json:",omitempty"` // host:port for NFS clients; empty: the node serves none
-	Portmap    string `json:",omitempty"` // host:port of the port mapper, which tells clients the port of NFS
-	Group      uint16 // target portal group; no other node of the cluster has it, or had it while unused ones were left
-	Version    int    // the newest version of the commands that the node's program knows
-	Release    string // the release of the node's program, for people to read
+	Address    string   // host:port for the other nodes
+	API        string   // host:port for admins
+	Portal     string   // host:port for iSCSI hosts
+	PeerPortal string   // host:port for the iSCSI sessions of other nodes
+	Links      []string `json:",omitempty"` // its addresses on direct cables, with prefix lengths, the preferred one first
+	NFS        string   `json:",omitempty"` // host:port for NFS clients; empty: the node serves none
+	Portmap    string   `json:",omitempty"` // host:port of the port mapper, which tells clients the port of NFS
+	Group      uint16   // target portal group; no other node of the cluster has it, or had it while unused ones were left
+	Version    int      // the newest version of the commands that the node's program knows
+	Release    string   // the release of the node's program, for people to read
 	Pools      []Pool
 	Draining   bool `json:",omitempty"` // the node's replicas are being moved to other nodes
 }

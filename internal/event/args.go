@@ -40,6 +40,7 @@ type Args struct {
 	Damaged   []string `json:"damaged,omitempty"` // snapshots that are damaged
 	Read      []string `json:"read,omitempty"`    // those of Snapshots that clones read
 	Files     []string `json:"files,omitempty"`
+	Ends      []string `json:"ends,omitempty"` // the addresses of a link, at the nodes From and To
 	Exports   []Export `json:"exports,omitempty"`
 
 	Count      int64     `json:"count,omitempty"`

@@ -48,6 +48,8 @@ const (
 	LeaderBeside    Kind = "leader-beside"
 	Yielding        Kind = "yielding"
 	LinkNarrow      Kind = "link-narrow"
+	LinkDown        Kind = "link-down"
+	LinkUp          Kind = "link-up"
 	LinkMended      Kind = "link-mended"
 	GivingWay       Kind = "giving-way"
 	EpochRefused    Kind = "epoch-refused"

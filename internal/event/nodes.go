@@ -64,13 +64,26 @@ func nodeRows() []Row {
 			return fmt.Sprintf("large packets pass again from node %s to node %s%s", a.From, a.To, a.inNetwork())
 		},
 	}, {
+		Kind: LinkDown, Level: Warning,
+		Means:  "A link between two nodes is down, and another one works.",
+		Advice: "[Check the cable](RECOVERY.md#a-link-is-down).",
+		Text:   func(a Args) string { return a.link() + " is down, and the nodes reach each other by another network" },
+	}, {
+		Kind: LinkUp, Level: Info,
+		Means: "A link that was down is used again.",
+		Text:  func(a Args) string { return a.link() + " works again" },
+	}, {
 		Kind: GivingWay, Level: Info,
-		Means:  "A node neither leads nor serves, because its port drops large packets.",
-		Advice: "Correct its MTU.",
+		Means:  "A node neither leads nor serves, because of a fault of its port.",
+		Advice: "Correct its MTU, or its cable.",
 		Text: func(a Args) string {
 			if a.Case == Ended {
-				return fmt.Sprintf("node %s may lead although its network drops large packets, because the other "+
+				return fmt.Sprintf("node %s may lead although its network has a fault, because the other "+
 					"nodes have elected no leader", a.Node)
+			}
+			if a.Network != "" {
+				return fmt.Sprintf("node %s neither leads nor serves volumes while it is cut off%s", a.Node,
+					a.inNetwork())
 			}
 			return fmt.Sprintf("node %s neither leads nor serves volumes while its network drops large packets", a.Node)
 		},

@@ -70,7 +70,14 @@ func (a Args) holders() string {
 // inNetwork names the network of a link, unless it is the cluster's own.
 func (a Args) inNetwork() string {
 	return map[string]string{"replicas": " in the network for replicas (address.peer_portal or portal)",
-		"hosts": " in the network for hosts (address.portal)"}[a.Network]
+		"hosts": " in the network for hosts (address.portal)",
+		"links": " on their direct cable (address.links)"}[a.Network]
+}
+
+// link names a link by its nodes and their addresses.
+func (a Args) link() string {
+	return "the link between node " + a.From + " and node " + a.To +
+		when(len(a.Ends) > 0, " ("+strings.Join(a.Ends, " and ")+")")
 }
 
 // fed names what a UPS feeds.

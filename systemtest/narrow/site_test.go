@@ -72,6 +72,12 @@ func (s *site) setPort(node int, how string) {
 
 // newSite starts a cluster with volumes.
 func newSite(t *testing.T, number, witnessMTU int) *site {
+	return newCabledSite(t, number, witnessMTU, func(*site) {}, func(*site, int, *config.Address) {})
+}
+
+// newCabledSite is like newSite. lay adds cables before the nodes start, and change adapts the addresses of a node.
+func newCabledSite(t *testing.T, number, witnessMTU int, lay func(*site),
+	change func(s *site, node int, a *config.Address)) *site {
 	if os.Getenv(inside) == "" {
 		t.Skip("needs root, to make networks")
 	}
@@ -90,6 +96,7 @@ ip -n s%[1]d-node%[2]d addr add %[3]s/24 dev eth0
 ip -n s%[1]d-node%[2]d link set eth0 mtu %[4]d gso_max_segs 1 up`, number, i+1, s.address(i+1), mtu)
 	}
 	s.sh("ip link set s%[1]d mtu 8500\nip link set s%[1]d mtu 9000 up", number)
+	lay(s)
 	wrapper := program.Script(t, fmt.Sprintf(`for a; do
 	case $a in */pmsapp.toml) n=$(basename "$(dirname "$a")") ;; esac
 done
@@ -98,6 +105,7 @@ exec ip netns exec "s%d-$n" %s "$@"`, number, program.Build(t)))
 		Change: func(i int, c *config.Config) {
 			ip := s.address(i + 1)
 			c.Address = config.Address{Cluster: ip + ":7460", API: ip + ":7443", Portal: ip + ":3260"}
+			change(s, i, &c.Address)
 			c.Virtual.Portal, c.Virtual.Interface = s.address(10)+":3260", "eth0"
 		}})
 	for k := range volumes {

@@ -14,7 +14,7 @@ export function nodes() {
   return h('div', {}, h('h1', {}, 'Nodes and pools'),
     table('Nodes', ['Name', 'State', 'Role', 'Address', 'Version', 'Replicas', ''], s.nodes.map(n => ({ key: n.id, cells: [n.name,
       badge(n.state === 'alive' ? 'good' : 'bad', n.leader ? 'leader' : { alive: 'up', dead: 'away' }[n.state] ?? n.state), n.voter ? n.role : `${n.role}, no vote`,
-      n.address, n.version, n.replicas, n.state === 'alive' ? '' : giveUp(n)] })), 'There are no nodes.'),
+      [n.address, ...n.links ?? []].join(', '), n.version, n.replicas, n.state === 'alive' ? '' : giveUp(n)] })), 'There are no nodes.'),
     h('section', {}, h('h2', {}, 'Pools'), table('Pools', ['Pool', 'Class', 'State', 'Used', 'Promised', 'Snapshots', 'Trash', 'Full in', ''], s.nodes.flatMap(n => n.pools.map(p => ({
       key: p.id, cells: [[n.name, h('div', { class: 'hint' }, p.path)], p.class ?? '', poolState(s, n, p),
         p.size > 0 ? filled(n, p) : 'unknown', promised(p), p.snapshots ? bytes(p.snapshots) : '', p.trash ? bytes(p.trash) : '', fullIn(p), [evacuate(n, p), remove(s, n, p)]] }))),

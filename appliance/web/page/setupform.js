@@ -1,5 +1,6 @@
 // The form of a machine's set-up. The machine checks all choices before it changes anything, and the form says beside
 // each field what is wrong.
+import { cables } from './setuplinks.js'
 import { h } from './dom.js'
 import { Refused } from './api.js'
 import { badge, capital, trouble } from './parts.js'
@@ -60,7 +61,8 @@ export function plan(m, ready) {
   const shares = choice('checkbox', 'shares', 'shares', m.shares, 'Serve NFS shares',
     h('span', { class: 'hint' }, 'A share is a directory that hosts mount. Nodes that join by this page then serve shares, too. To switch this on later, you have to edit the configuration file of every node.'),
     h('span', { class: 'wrong', id: 'shares-wrong' }))
-  const storage = h('div', {}, where(m, cluster, portal, virtual), h('section', {}, h('h2', {}, 'Storage'),
+  const links = cables(m, () => [cluster.value, portal.value])
+  const storage = h('div', {}, where(m, { cluster, portal, virtual, links }), h('section', {}, h('h2', {}, 'Storage'),
     h('fieldset', { id: 'pools', tabindex: '-1' }, h('legend', { class: 'unseen' }, 'Disks for volumes'), disks.length ? disks.map(d => d.shown)
       : h('p', { class: 'empty' }, 'No disk was found on this machine.'), spaces.map(s => s.shown)),
     m.spaces_error ? h('p', { class: 'hint' }, `Room in LVM or ZFS may be missing from this list: ${m.spaces_error}`) : '',
@@ -76,7 +78,7 @@ export function plan(m, ready) {
   const read = () => ({
     name: name.value.trim(), join: joins.checked ? token.value.trim() : '', witness: joins.checked && votes.checked,
     // A machine that joins gets the virtual address of the cluster.
-    cluster: cluster.value, ...(joins.checked ? {} : { virtual: virtual.value.trim() }),
+    cluster: cluster.value, ...links.read(), ...(joins.checked ? {} : { virtual: virtual.value.trim() }),
     ...(joins.checked ? {} : { shares: shares.firstChild.checked }),
     ...(joins.checked && votes.checked ? {} : { portal: portal.value,
       pools: [...[...disks, ...spaces].filter(d => d.tick.checked).map(d => d.path), ...directory.value.trim() ? [directory.value.trim()] : []],
@@ -89,6 +91,7 @@ export function plan(m, ready) {
   const retell = () => {
     joining.hidden = !joins.checked
     third.hidden = joins.checked
+    links.retell()
     storage.lastChild.hidden = joins.checked && votes.checked
     portal.closest('.field').hidden = joins.checked && votes.checked
     virtual.closest('.field').hidden = shares.hidden = joins.checked
@@ -173,10 +176,11 @@ export function plan(m, ready) {
 }
 
 /** where is the part of the form about addresses. */
-function where(m, cluster, portal, virtual) {
+function where(m, { cluster, portal, virtual, links }) {
   return h('section', {}, h('h2', {}, 'Addresses'),
-    field('cluster', 'Address for other nodes', cluster, 'The nodes copy data between these addresses. Choose the fastest network.'),
+    field('cluster', 'Address for other nodes', cluster, 'Choose a network that all nodes are in.'),
     field('portal', 'Address for hosts', portal, 'Choose the network of your hypervisors.'),
+    links.shown,
     field('virtual', m.proxmox ? 'Virtual address' : 'Virtual address (optional)', virtual,
       'Hosts connect to this address. When a node fails, the address moves to another node, and hosts go on with it. Choose an address in the network of the hosts that no machine uses and no DHCP server gives out.'))
 }

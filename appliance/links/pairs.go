@@ -1,0 +1,86 @@
+package links
+
+import (
+	"bytes"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Addresses has the addresses at which a node receives probes, by network. An address is invalid if the node has none
+// in that network, or if it is not known.
+type Addresses [networks]netip.AddrPort
+
+// link is the way from one node to another one in one network.
+type link struct {
+	node      ids.Node // at the far end
+	network   Network
+	near, far netip.AddrPort
+}
+
+func (l link) sameAs(o link) bool { return l.near == o.near && l.far == o.far }
+
+func byID(a, b ids.Node) int { return bytes.Compare(a[:], b[:]) }
+
+// Faces tells whether two entries of address.links are the ends of one cable: each is in the subnet of the other.
+func Faces(a, b netip.Prefix) bool {
+	return a.Addr() != b.Addr() && a.Contains(b.Addr()) && b.Contains(a.Addr())
+}
+
+// in returns the link between two nodes in one of the networks that every node has.
+func (s Situation) in(n Network, from, to ids.Node) link {
+	return link{to, n, s.Nodes[from][n], s.Nodes[to][n]}
+}
+
+// cables returns the links that address.links gives two nodes, in the order in which the first one prefers them. The
+// network of a cable is numbered by the list of the node with the lower id, so both ends give it the same number.
+func (s Situation) cables(from, to ids.Node) (all []link) {
+	end := func(n ids.Node, p netip.Prefix) netip.AddrPort {
+		return netip.AddrPortFrom(p.Addr(), s.Nodes[n][Cluster].Port())
+	}
+	for i, near := range s.Cables[from] {
+		k := slices.IndexFunc(s.Cables[to], func(far netip.Prefix) bool { return Faces(near, far) })
+		if k < 0 || !s.Nodes[from][Cluster].IsValid() || !s.Nodes[to][Cluster].IsValid() {
+			continue
+		}
+		if byID(from, to) > 0 {
+			i = k
+		}
+		all = append(all, link{to, networks + Network(i), end(from, near), end(to, s.Cables[to][k])})
+	}
+	return all
+}
+
+// distinct leaves out the links that cannot work, and those with the same addresses as an earlier one.
+func distinct(some ...link) (all []link) {
+	for _, l := range some {
+		if l.near.IsValid() && l.far.IsValid() && l.near.Addr().Is4() == l.far.Addr().Is4() &&
+			!slices.ContainsFunc(all, l.sameAs) {
+			all = append(all, l)
+		}
+	}
+	return all
+}
+
+// between lists the links between two nodes.
+func (s Situation) between(from, to ids.Node) []link {
+	common := []link{s.in(Cluster, from, to), s.in(Replicas, from, to), s.in(Hosts, from, to)}
+	return distinct(append(common, s.cables(from, to)...)...)
+}
+
+// others returns the nodes besides self, sorted.
+func (s Situation) others(self ids.Node) []ids.Node {
+	return slices.DeleteFunc(slices.SortedFunc(maps.Keys(s.Nodes), byID), func(n ids.Node) bool { return n == self })
+}
+
+// isExpected tells whether it is a fault if a link has never worked. That is not so in the network for hosts, in which
+// nodes need not reach each other. And an address on a cable only has to reach the other end of that cable.
+func (s Situation) isExpected(from ids.Node, l link) bool {
+	isOnCable := func(n ids.Node, a netip.AddrPort) bool {
+		return slices.ContainsFunc(s.Cables[n], func(p netip.Prefix) bool { return p.Addr() == a.Addr() })
+	}
+	return slices.ContainsFunc(s.cables(from, l.node), l.sameAs) ||
+		l.network != Hosts && !isOnCable(from, l.near) && !isOnCable(l.node, l.far)
+}

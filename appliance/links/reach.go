@@ -1,0 +1,85 @@
+package links
+
+import "time"
+
+// Health says whether a link passes any packets. A link is only found to be down while the same node answers on
+// another link. So nothing changes while a node is dead, or stands still.
+type Health uint8
+
+// The states of health.
+const (
+	Untried   Health = iota // nothing is known yet
+	Up                      // the node answers on this link
+	Returning               // it answers again after the link was down, but not for long enough to trust the link
+	Unheard                 // it answers on another link, and has never done so on this one since this process began
+	Down                    // it answers on another link, and has ceased to answer on this one
+)
+
+// Answers tells whether packets pass the link now.
+func (h Health) Answers() bool { return h == Up || h == Returning }
+
+const (
+	briskPace = 250 * time.Millisecond // between two rounds of probes, on a node that has a choice of links
+	// A link is down when the node has answered on other links for downAfter, and at least downMisses times.
+	downAfter, downMisses = 600 * time.Millisecond, 3
+	// A link that was down has to answer for firstSettle before it is used again. The time doubles, up to lastSettle,
+	// whenever the link fails within steady of its return.
+	firstSettle, lastSettle, steady = 5 * time.Second, 5 * time.Minute, 10 * time.Minute
+)
+
+// reach decides the health of a link. Times count from the start of the process.
+type reach struct {
+	health Health
+	since  time.Duration // when it began to be Returning, or Up
+	settle time.Duration // how long it has to be Returning; 0 until it has failed
+
+	isAwaited bool          // a probe was sent after the last answer
+	oldest    time.Duration // when the first such probe was sent
+	// misses counts the answers on other links to probes that are not older than that. first and last say when they
+	// have arrived.
+	misses      int
+	first, last time.Duration
+}
+
+// probed is called when probes are sent on the link.
+func (r *reach) probed(now time.Duration) {
+	if !r.isAwaited {
+		r.isAwaited, r.oldest = true, now
+	}
+}
+
+// answered is called when an answer has arrived on the link.
+func (r *reach) answered(now time.Duration) {
+	r.isAwaited, r.misses = false, 0
+	switch {
+	case r.health == Down:
+		r.health, r.since = Returning, now
+	case r.health != Up && now-r.since >= r.settle:
+		r.health, r.since = Up, now
+	}
+}
+
+// passedOver is called when the node has answered on another link, to a probe that was sent at the time sent.
+func (r *reach) passedOver(now, sent time.Duration) {
+	if !r.isAwaited || sent < r.oldest {
+		return
+	}
+	if r.misses == 0 || now-r.last > downAfter { // a time in which the node was silent on all links does not count
+		r.misses, r.first = 0, now
+	}
+	r.misses, r.last = r.misses+1, now
+	if r.misses < downMisses || now-r.first < downAfter {
+		return
+	}
+	switch r.health {
+	case Untried:
+		r.health = Unheard
+	case Returning:
+		r.health = Down
+	case Up:
+		if now-r.since >= steady {
+			r.settle = 0
+		}
+		r.health, r.settle = Down, min(max(2*r.settle, firstSettle), lastSettle)
+	}
+}

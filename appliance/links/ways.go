@@ -1,0 +1,130 @@
+package links
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Way is an address of another node, with the port of its address.cluster.
+type Way struct {
+	To     netip.AddrPort
+	Health Health
+}
+
+// Ways has the ways to one node, in the order of preference.
+type Ways struct {
+	// Cluster is for Raft, gossip and calls. They prefer address.cluster, so a failing cable does not disturb them.
+	Cluster []Way
+	// Replicas is for sessions with replicas. They prefer address.links, then address.peer_portal.
+	Replicas []Way
+}
+
+// Break names a link by its two ends. The node with the lower id is first.
+type Break struct {
+	Nodes [2]ids.Node
+	At    [2]netip.Addr
+}
+
+func breakOf(from ids.Node, l link) Break {
+	if byID(from, l.node) > 0 {
+		return Break{[2]ids.Node{l.node, from}, [2]netip.Addr{l.far.Addr(), l.near.Addr()}}
+	}
+	return Break{[2]ids.Node{from, l.node}, [2]netip.Addr{l.near.Addr(), l.far.Addr()}}
+}
+
+// choice has the parts of a View that change only with the situation, or with the health of a link.
+type choice struct {
+	ways          map[netip.AddrPort]Ways
+	lost, working []Break
+}
+
+// choose returns the present choice. It is called for each packet, so it keeps its result.
+func (p *prober) choose() choice {
+	if p.chosen.ways == nil {
+		p.chosen.ways = p.ways()
+		p.chosen.lost, p.chosen.working = p.ownLinks()
+	}
+	return p.chosen
+}
+
+// ways returns the ways to all other nodes, by their address.cluster.
+func (p *prober) ways() map[netip.AddrPort]Ways {
+	along := func(preferred ...link) (all []Way) {
+		for _, l := range distinct(preferred...) {
+			isMeant := func(o link) bool { return o.node == l.node && o.sameAs(l) }
+			if i := slices.IndexFunc(p.links, isMeant); i >= 0 {
+				all = append(all, Way{l.far, p.paths[p.links[i]].reach.health})
+			}
+		}
+		return all
+	}
+	s, out := p.situation, map[netip.AddrPort]Ways{}
+	// A new machine may have the address of a dead one. The node that has answered last comes last, and counts.
+	heardLast := func(a, b ids.Node) int { return cmp.Compare(p.reports[a].asked, p.reports[b].asked) }
+	for _, n := range slices.SortedStableFunc(slices.Values(s.others(p.self)), heardLast) {
+		cluster := s.in(Cluster, p.self, n)
+		fast := append(s.cables(p.self, n), s.in(Replicas, p.self, n))
+		out[cluster.far] = Ways{along(append([]link{cluster}, fast...)...), along(append(fast, cluster)...)}
+	}
+	return out
+}
+
+// isBroken tells whether people are to be told of a link. A link that returns counts until it is used again, so a
+// cable that comes and goes is one fault.
+func (p *prober) isBroken(l link) bool {
+	h := p.paths[l].reach.health
+	return h == Down || h == Returning || h == Unheard && p.situation.isExpected(p.self, l)
+}
+
+// ownLinks returns the links of this node that are down, and those that are up.
+func (p *prober) ownLinks() (down, up []Break) {
+	for _, l := range p.links {
+		if p.isBroken(l) {
+			down = append(down, breakOf(p.self, l))
+		} else if p.paths[l].reach.health == Up {
+			up = append(up, breakOf(p.self, l))
+		}
+	}
+	return down, up
+}
+
+// breaks returns the links that some facts call Cut, each once, and sorted.
+func (s Situation) breaks(facts Facts) (all []Break) {
+	for _, f := range facts {
+		if f.State != Cut {
+			continue
+		}
+		for _, l := range s.between(f.From, f.To) {
+			if b := breakOf(f.From, l); l.network == f.Network && !slices.Contains(all, b) {
+				all = append(all, b)
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b Break) int { return cmp.Or(a.At[0].Compare(b.At[0]), a.At[1].Compare(b.At[1])) })
+	return all
+}
+
+// isAtHosts tells whether a link begins at the address at which hosts reach this node.
+func (p *prober) isAtHosts(l link) bool { return l.near == p.situation.Nodes[p.self][Hosts] }
+
+// isInTouch tells whether some node has just answered in the network for hosts. The time is shorter than downAfter. So
+// if a switch fails, all nodes have ceased to be in touch before the first one finds a link down.
+func (p *prober) isInTouch(now time.Duration) bool {
+	return slices.ContainsFunc(p.links, func(l link) bool {
+		path := p.paths[l]
+		return p.isAtHosts(l) && path.reach.health.Answers() && now-path.heard <= 2*briskPace
+	})
+}
+
+// isCutOff tells whether this node has lost the network for hosts, while a node that could lead still has it. Raft
+// goes on by another link, so nothing else would move the leadership to where hosts reach it.
+func (p *prober) isCutOff(now time.Duration) bool {
+	return !p.isInTouch(now) && slices.ContainsFunc(p.links, func(l link) bool {
+		r := p.reports[l.node]
+		return p.isAtHosts(l) && p.isBroken(l) && r.electable && r.inTouch && now-r.asked <= prompt
+	})
+}

@@ -1,0 +1,171 @@
+package resume
+
+import (
+	"encoding/binary"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// moveLimit is how long the end that listens waits for a move to be completed. Then it takes the other end for dead.
+const moveLimit = 10 * time.Second
+
+// Acceptor has the streams that other machines have begun. The zero value is ready for use, and its methods are safe
+// for concurrent use.
+type Acceptor struct {
+	mu      sync.Mutex // guards the fields below
+	streams map[streamID]*accepted
+	sweepAt int // streams that have ended are taken out when there are so many
+}
+
+// accepted is a stream at the end that listens.
+type accepted struct {
+	*Conn
+	moving sync.Mutex // is held during a move
+
+	// Acceptor.mu guards these.
+	attempt uint64       // the newest move that has arrived
+	waiting *net.TCPConn // its connection, until the other end's count has arrived
+}
+
+// Admit decides whether a new stream may begin. isSignedBy tells whether its hello was signed with one of the keys.
+type Admit func(s Service, isSignedBy func(keys [][]byte) bool) bool
+
+// Accept reads the hello of a new connection, and returns the stream that begins with it. It returns false if a known
+// stream has moved to the connection, or if it has closed the connection. The caller sets a deadline for the hello.
+func (a *Acceptor) Accept(tcp *net.TCPConn, admit Admit) (*Conn, Service, bool) {
+	h, err := readHello(tcp)
+	if err != nil {
+		tcp.Close()
+		return nil, 0, false
+	}
+	r := h.Request
+	if r.Attempt > 0 {
+		a.move(tcp, r)
+		return nil, 0, false
+	}
+	c := newConn(r.Stream, tcp)
+	if !admit(r.Service, h.isSignedBy) || !a.add(c) {
+		refuse(tcp)
+		return nil, 0, false
+	}
+	return c, r.Service, true
+}
+
+func refuse(tcp *net.TCPConn) {
+	_ = send(tcp, answer{Magic: wireMagic()})
+	tcp.Close()
+}
+
+// add makes a stream known, and answers its hello. It returns false if the stream is known already.
+func (a *Acceptor) add(c *Conn) bool {
+	s := &accepted{Conn: c}
+	s.moving.Lock() // the first move must not come before the answer is written
+	defer s.moving.Unlock()
+	a.mu.Lock()
+	if len(a.streams) >= a.sweepAt {
+		maps.DeleteFunc(a.streams, func(_ streamID, s *accepted) bool { return s.hasEnded() })
+		a.sweepAt = 2*len(a.streams) + 8
+	}
+	if a.streams == nil {
+		a.streams = map[streamID]*accepted{}
+	}
+	isNew := a.streams[c.id] == nil
+	if isNew {
+		a.streams[c.id] = s
+	}
+	a.mu.Unlock()
+	if isNew && (send(c.tcp, answer{Magic: wireMagic(), Accepted: true}) != nil || c.SetDeadline(time.Time{}) != nil) {
+		c.Close()
+	}
+	return isNew
+}
+
+func (c *Conn) hasEnded() bool {
+	select {
+	case <-c.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// move moves a stream to a connection. If it fails, the stream stands still until the next attempt.
+func (a *Acceptor) move(tcp *net.TCPConn, r request) {
+	_ = tcp.SetDeadline(time.Now().Add(moveLimit)) // if the socket is closed, the answer fails
+	s := a.begin(tcp, r)
+	if s == nil {
+		refuse(tcp)
+		return
+	}
+	s.moving.Lock()
+	defer s.moving.Unlock()
+	if !a.isNewest(s, r.Attempt) {
+		tcp.Close() // the newer attempt may be complete, so the stream must not be paused
+		return
+	}
+	s.pause()
+	_ = send(tcp, answer{Magic: wireMagic(), Accepted: true, Received: s.drain()}) // without it no count comes
+	received, ok := readCount(tcp)
+	a.finish(s, tcp)
+	if ok {
+		_ = s.goOn(tcp, received) // the stream's user gets the error
+		return
+	}
+	tcp.Close()
+	time.AfterFunc(moveLimit, func() {
+		if a.isNewest(s, r.Attempt) {
+			s.end(fmt.Errorf("%w: the other end has given up the move", ErrBroken))
+		}
+	})
+}
+
+// readCount reads the other end's count. If the count has arrived, it returns it even after an interruption. The other
+// end has then gone on by this connection, and may have forgotten the bytes that follow the count.
+func readCount(tcp *net.TCPConn) (received uint64, ok bool) {
+	var b [8]byte
+	n, err := io.ReadFull(tcp, b[:])
+	if err != nil {
+		control(tcp, func(fd int) {
+			rest, _ := unix.Read(fd, b[n:])
+			n += max(rest, 0)
+		})
+	}
+	return binary.BigEndian.Uint64(b[:]), n == len(b)
+}
+
+// begin makes an attempt the newest one of its stream, and interrupts the one before. It returns nil if the stream has
+// ended, or if the other end has given the attempt up and made a newer one.
+func (a *Acceptor) begin(tcp *net.TCPConn, r request) *accepted {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	s := a.streams[r.Stream]
+	if s == nil || s.hasEnded() || r.Attempt <= s.attempt {
+		return nil
+	}
+	if s.waiting != nil {
+		_ = s.waiting.SetDeadline(longAgo())
+	}
+	s.attempt, s.waiting = r.Attempt, tcp
+	return s
+}
+
+// finish keeps later attempts from interrupting a connection.
+func (a *Acceptor) finish(s *accepted, tcp *net.TCPConn) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if s.waiting == tcp {
+		s.waiting = nil
+	}
+}
+
+func (a *Acceptor) isNewest(s *accepted, attempt uint64) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return s.attempt == attempt
+}

@@ -1,0 +1,196 @@
+package resume
+
+import (
+	"errors"
+	"net"
+	"os"
+	"sync"
+	"time"
+)
+
+// Conn is one end of a stream. It implements net.Conn. It does not implement syscall.Conn, because it has to count all
+// bytes that pass the socket.
+type Conn struct {
+	id            streamID
+	local, remote net.Addr      // those of the first TCP connection
+	done          chan struct{} // closed when err is set
+	attempts      uint64        // how many moves this end has begun; only Move uses it
+
+	mu      sync.Mutex // guards the fields below
+	changed sync.Cond  // is signalled when a direction becomes free, or when its deadline, paused or err changes
+	tcp     *net.TCPConn
+	paused  bool  // a move has begun, so Read and Write leave tcp alone
+	err     error // why the stream has ended
+	in, out direction
+
+	// These fields belong to whoever has made the direction busy, and to the move while the stream is paused.
+	received uint64 // how many bytes this end has taken from its sockets
+	unread   []byte // the last of them, if a move has taken them
+	sent     kept
+}
+
+// direction is the reading or the writing side of a Conn.
+type direction struct {
+	user     user
+	deadline time.Time
+}
+
+// user says who uses a direction of the socket.
+type user uint8
+
+const (
+	nobody user = iota
+	caller      // a call of Read or Write
+	mover       // the goroutine that sends kept bytes again, to which the deadline of Write does not apply
+)
+
+func newConn(id streamID, tcp *net.TCPConn) *Conn {
+	c := &Conn{id: id, tcp: tcp, local: tcp.LocalAddr(), remote: tcp.RemoteAddr(), done: make(chan struct{})}
+	c.changed.L = &c.mu
+	return c
+}
+
+// Read implements net.Conn.
+func (c *Conn) Read(p []byte) (int, error) {
+	for {
+		tcp, err := c.acquire(&c.in)
+		if err != nil {
+			return 0, err
+		}
+		var n int
+		if len(c.unread) > 0 {
+			n = copy(p, c.unread)
+			if c.unread = c.unread[n:]; len(c.unread) == 0 {
+				c.unread = nil
+			}
+		} else {
+			n, err = tcp.Read(p)
+			c.received += uint64(n)
+		}
+		if !c.release(&c.in, err) {
+			return n, err
+		}
+	}
+}
+
+// Write implements net.Conn. It copies the bytes after it has sent them, so the other end does not wait for the copy.
+func (c *Conn) Write(p []byte) (written int, _ error) {
+	for {
+		tcp, err := c.acquire(&c.out)
+		if err != nil {
+			return written, err
+		}
+		n, err := tcp.Write(p[written:])
+		c.sent.add(p[written:][:n], func() int { return unacknowledged(tcp) })
+		written += n
+		if !c.release(&c.out, err) {
+			return written, err
+		}
+	}
+}
+
+// acquire waits until the caller may use a direction, and returns the socket.
+func (c *Conn) acquire(d *direction) (*net.TCPConn, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for {
+		switch {
+		case c.err != nil:
+			return nil, c.err
+		case !c.paused && d.user == nobody:
+			d.user = caller
+			return c.tcp, nil
+		case d.deadline.IsZero():
+			c.changed.Wait()
+		case time.Now().Before(d.deadline):
+			timer := time.AfterFunc(time.Until(d.deadline), c.wake)
+			c.changed.Wait()
+			timer.Stop()
+		default:
+			return nil, os.ErrDeadlineExceeded
+		}
+	}
+}
+
+func (c *Conn) wake() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.changed.Broadcast()
+}
+
+// release frees a direction. It reports whether err only says that a move has interrupted the call.
+func (c *Conn) release(d *direction, err error) (isInterrupted bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	d.user = nobody
+	c.changed.Broadcast()
+	return c.paused && errors.Is(err, os.ErrDeadlineExceeded)
+}
+
+// Close ends the stream. The bytes that were written are still delivered, if the present connection works.
+func (c *Conn) Close() error {
+	c.end(net.ErrClosed)
+	return nil
+}
+
+// end ends the stream with a cause, unless it has ended before.
+func (c *Conn) end(cause error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.err == nil {
+		c.err = cause
+		c.tcp.Close()
+		close(c.done)
+		c.changed.Broadcast()
+	}
+}
+
+// Done returns a channel that is closed when the stream was closed at this end, or could not move.
+func (c *Conn) Done() <-chan struct{} { return c.done }
+
+// LocalAddr returns the address at which the stream began.
+func (c *Conn) LocalAddr() net.Addr { return c.local }
+
+// RemoteAddr returns the address that the other end had when the stream began.
+func (c *Conn) RemoteAddr() net.Addr { return c.remote }
+
+// SetLinger is that of the present TCP connection.
+func (c *Conn) SetLinger(seconds int) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.tcp.SetLinger(seconds)
+}
+
+// SetDeadline implements net.Conn.
+func (c *Conn) SetDeadline(t time.Time) error { return c.setDeadline(t, &c.in, &c.out) }
+
+// SetReadDeadline implements net.Conn.
+func (c *Conn) SetReadDeadline(t time.Time) error { return c.setDeadline(t, &c.in) }
+
+// SetWriteDeadline implements net.Conn.
+func (c *Conn) SetWriteDeadline(t time.Time) error { return c.setDeadline(t, &c.out) }
+
+func (c *Conn) setDeadline(t time.Time, of ...*direction) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, d := range of {
+		d.deadline = t
+	}
+	c.changed.Broadcast()
+	return c.applyDeadlines()
+}
+
+// applyDeadlines gives the socket the deadlines that hold now. The lock is held.
+func (c *Conn) applyDeadlines() error {
+	read, write := c.in.deadline, c.out.deadline
+	switch {
+	case c.paused:
+		read, write = longAgo(), longAgo()
+	case c.out.user == mover:
+		write = time.Time{}
+	}
+	return errors.Join(c.tcp.SetReadDeadline(read), c.tcp.SetWriteDeadline(write))
+}
+
+// longAgo returns a deadline that interrupts the calls on a socket.
+func longAgo() time.Time { return time.Unix(1, 0) }

@@ -1,0 +1,86 @@
+package resume
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"syscall"
+)
+
+var (
+	// ErrUnknown is returned by Open if the other end does not understand the hello, like a node of an older release.
+	ErrUnknown = errors.New("the other end knows no streams")
+	// ErrRefused is returned by Open if the other end does not offer the service, or does not know the keys.
+	ErrRefused = errors.New("the other node refuses the connection: it is starting, or has other keys")
+)
+
+// Open begins a stream on a new connection, which it closes if it fails. The hello is signed with the keys, if any.
+func Open(ctx context.Context, tcp *net.TCPConn, s Service, keys [][]byte) (*Conn, error) {
+	r := request{Magic: wireMagic(), Service: s}
+	rand.Read(r.Stream[:])
+	err := within(ctx, tcp, func() error {
+		a, err := ask(tcp, r.signed(keys))
+		switch {
+		case errors.Is(err, errMagic), errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF),
+			errors.Is(err, syscall.ECONNRESET):
+			return ErrUnknown
+		case err == nil && !a.Accepted:
+			return ErrRefused
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return newConn(r.Stream, tcp), nil
+}
+
+// Move moves a stream that Open has returned to a new connection, which it closes if it fails. After ErrBroken the
+// stream is over. After any other error it stands still, until another Move succeeds. There must be only one call of
+// Move at a time.
+func (c *Conn) Move(ctx context.Context, tcp *net.TCPConn) error {
+	c.pause()
+	c.attempts++
+	var a answer
+	err := within(ctx, tcp, func() (err error) {
+		a, err = ask(tcp, hello{Request: request{Magic: wireMagic(), Stream: c.id, Attempt: c.attempts}})
+		if err == nil && !a.Accepted {
+			c.runOut()
+			return fmt.Errorf("%w: the other end has closed it", ErrBroken)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	// The other end goes on when it has the count, so ctx must not close the connection any more. The count fits into
+	// the socket's buffer.
+	if err := send(tcp, c.drain()); err != nil {
+		tcp.Close()
+		return err
+	}
+	return c.goOn(tcp, a.Received)
+}
+
+func ask(tcp *net.TCPConn, h hello) (answer, error) {
+	if err := send(tcp, h); err != nil {
+		return answer{}, err
+	}
+	return readAnswer(tcp)
+}
+
+// within calls f, which uses a connection. It closes the connection if f fails, or if ctx ends first.
+func within(ctx context.Context, tcp *net.TCPConn, f func() error) error {
+	stop := context.AfterFunc(ctx, func() { tcp.Close() })
+	err := f()
+	if !stop() && !errors.Is(err, ErrBroken) {
+		err = ctx.Err()
+	}
+	if err != nil {
+		tcp.Close()
+	}
+	return err
+}

@@ -1,0 +1,88 @@
+package resume
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+
+	"golang.org/x/sys/unix"
+)
+
+// ErrBroken is returned by a stream that has ended because it could not move.
+var ErrBroken = errors.New("the stream could not go on by another connection")
+
+// pause makes Read and Write wait, and returns when neither uses the socket. From then on this end sends nothing new,
+// and forgets nothing that it has sent.
+func (c *Conn) pause() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.paused = true
+	_ = c.applyDeadlines() // this fails if the socket is closed, which interrupts its users, too
+	for c.in.user != nobody || c.out.user != nobody {
+		c.changed.Wait()
+	}
+}
+
+// drain takes all bytes that have arrived at the socket, and returns how many this end has received in all. Both ends
+// must be paused: then the number includes all bytes that the other end has forgotten.
+func (c *Conn) drain() uint64 {
+	control(c.tcp, func(fd int) {
+		for {
+			c.unread = slices.Grow(c.unread, chunkSize)
+			n, err := unix.Read(fd, c.unread[len(c.unread):cap(c.unread)])
+			if n <= 0 && !errors.Is(err, unix.EINTR) {
+				return
+			}
+			n = max(n, 0)
+			c.unread, c.received = c.unread[:len(c.unread)+n], c.received+uint64(n)
+		}
+	})
+	return c.received
+}
+
+// goOn ends the pause with a new connection, which belongs to the stream from now on. The other end has received so
+// many bytes, and gets the rest again.
+func (c *Conn) goOn(tcp *net.TCPConn, received uint64) error {
+	again, ok := c.sent.from(received)
+	if !ok {
+		c.end(fmt.Errorf("%w: the other end has received %d bytes, and this one has those from %d to %d", ErrBroken,
+			received, c.sent.first, c.sent.total))
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.err != nil {
+		tcp.Close()
+		return c.err
+	}
+	_ = c.tcp.SetLinger(0) // the kernel is not to deliver the rest of the old connection when its cable is back
+	c.tcp.Close()
+	c.tcp, c.paused, c.out.user = tcp, false, mover
+	c.changed.Broadcast()
+	go c.resend(tcp, again) // ends with the socket, or at the next pause
+	return c.applyDeadlines()
+}
+
+// resend sends bytes before any new ones. It runs beside Read, because both ends may have much to send.
+func (c *Conn) resend(tcp *net.TCPConn, again net.Buffers) {
+	_, err := again.WriteTo(tcp)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err != nil && !c.paused {
+		_ = tcp.CloseWrite() // the connection has failed, and no byte may follow the gap
+	}
+	c.out.user = nobody
+	_ = c.applyDeadlines() // if the socket is closed, its next user learns of it
+	c.changed.Broadcast()
+}
+
+// runOut ends the pause of a stream that the other end has closed. Read still returns the bytes that have arrived,
+// because they may be the answer that the other end wrote before it closed. Then Read and Write fail.
+func (c *Conn) runOut() {
+	c.drain()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.tcp.Close()
+	c.paused = false
+	c.changed.Broadcast()
+}

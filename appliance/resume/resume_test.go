@@ -1,0 +1,266 @@
+package resume
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"math/rand/v2"
+	"net"
+	"os"
+	"sync"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// rig is a machine that accepts streams on loopback.
+type rig struct {
+	t       *testing.T
+	address *net.TCPAddr
+	streams chan *Conn
+}
+
+func newRig(t *testing.T) *rig {
+	var config net.ListenConfig
+	config.SetMultipathTCP(false)
+	l, err := config.Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	r, a := &rig{t, l.Addr().(*net.TCPAddr), make(chan *Conn, 1)}, &Acceptor{}
+	admit := func(_ Service, isSignedBy func([][]byte) bool) bool { return isSignedBy([][]byte{[]byte("key")}) }
+	go func() {
+		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+			go func() {
+				if s, _, isNew := a.Accept(c.(*net.TCPConn), admit); isNew {
+					r.streams <- s
+				}
+			}()
+		}
+	}()
+	return r
+}
+
+func (r *rig) dial() *net.TCPConn {
+	tcp, err := net.DialTCP("tcp", nil, r.address)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	r.t.Cleanup(func() { tcp.Close() })
+	return tcp
+}
+
+func (r *rig) open() (near, far *Conn) {
+	near, err := Open(r.t.Context(), r.dial(), 1, [][]byte{[]byte("former"), []byte("key")})
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	far = <-r.streams
+	for _, c := range []*Conn{near, far} {
+		r.t.Cleanup(func() { c.Close() })
+		c.SetDeadline(time.Now().Add(time.Minute))
+	}
+	return near, far
+}
+
+// deafen makes the kernel drop all packets for the present connection of an end, as a pulled cable does.
+func (r *rig) deafen(c *Conn) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	drop := unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}
+	control(c.tcp, func(fd int) {
+		program := unix.SockFprog{Len: 1, Filter: &drop}
+		if err := unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &program); err != nil {
+			r.t.Error(err)
+		}
+	})
+}
+
+// TestMoves: every byte arrives once and in order in both directions, however the connections fail: in one direction,
+// in both, not at all, and in the middle of a move.
+func TestMoves(t *testing.T) {
+	r := newRig(t)
+	near, far := r.open()
+	var work sync.WaitGroup
+	stop, progress := make(chan struct{}), make(chan struct{})
+	for i, ends := range [][2]*Conn{{near, far}, {far, near}} {
+		total := make(chan int, 1)
+		work.Go(func() { total <- pour(t, ends[0], byte(i), stop) })
+		work.Go(func() {
+			if got, want := drink(t, ends[1], byte(i), progress), <-total; got != want {
+				t.Errorf("%d of %d bytes have arrived", got, want)
+			}
+		})
+	}
+	for i := 0; i < 24 && !t.Failed(); i++ {
+		<-progress
+		if i&1 != 0 {
+			r.deafen(near)
+		}
+		if i&2 != 0 {
+			r.deafen(far)
+		}
+		if i&4 != 0 { // the other end pauses and answers, and never gets the count
+			near.pause()
+			near.attempts++
+			h := hello{Request: request{Magic: wireMagic(), Stream: near.id, Attempt: near.attempts}}
+			if a, err := ask(r.dial(), h); err != nil || !a.Accepted {
+				t.Error(a, err)
+			}
+		}
+		if err := near.Move(t.Context(), r.dial()); err != nil {
+			t.Error(err)
+		}
+	}
+	close(stop)
+	work.Wait()
+}
+
+// pour writes random bytes that are never 0 until stop is closed, and then a 0. It returns their number.
+func pour(t *testing.T, c *Conn, seed byte, stop <-chan struct{}) (total int) {
+	source, buf := rand.NewChaCha8([32]byte{seed}), make([]byte, 100<<10)
+	for {
+		p := buf[:1+rand.N(len(buf))]
+		fill(source, p)
+		select {
+		case <-stop:
+			p = []byte{0}
+		default:
+		}
+		if _, err := c.Write(p); err != nil {
+			t.Error(err)
+			return total
+		}
+		if p[0] == 0 {
+			return total
+		}
+		total += len(p)
+	}
+}
+
+func fill(source *rand.ChaCha8, p []byte) {
+	source.Read(p)
+	for i := range p {
+		p[i] |= 1
+	}
+}
+
+// drink reads and compares what pour writes. It signals its progress to whoever waits for that.
+func drink(t *testing.T, c *Conn, seed byte, progress chan<- struct{}) (total int) {
+	source, got, want := rand.NewChaCha8([32]byte{seed}), make([]byte, 30<<10), make([]byte, 30<<10)
+	for {
+		n, err := c.Read(got)
+		p, isLast := bytes.CutSuffix(got[:n], []byte{0})
+		if fill(source, want[:len(p)]); err != nil || !bytes.Equal(p, want[:len(p)]) {
+			t.Errorf("wrong bytes after %d: %v", total, err)
+			c.Close()
+			isLast = true
+		}
+		select {
+		case progress <- struct{}{}:
+		default:
+		}
+		if total += len(p); isLast {
+			return total
+		}
+	}
+}
+
+// TestLateHello: the hello of an attempt that was given up does not disturb the stream.
+func TestLateHello(t *testing.T) {
+	r := newRig(t)
+	near, far := r.open()
+	near.attempts++
+	if err := near.Move(t.Context(), r.dial()); err != nil {
+		t.Fatal(err)
+	}
+	late := hello{Request: request{Magic: wireMagic(), Stream: near.id, Attempt: 1}}
+	if a, err := ask(r.dial(), late); err != nil || a.Accepted {
+		t.Fatal(a, err)
+	}
+	near.Write([]byte("x"))
+	near.Close()
+	if got, err := io.ReadAll(far); string(got) != "x" || err != nil {
+		t.Errorf("%q, %v", got, err)
+	}
+}
+
+// TestClosedBeforeTheMove: the last words of an end that has closed the stream can be read, and then the stream ends.
+func TestClosedBeforeTheMove(t *testing.T) {
+	r := newRig(t)
+	near, far := r.open()
+	far.Write([]byte("answer"))
+	far.Close()
+	if err := near.Move(t.Context(), r.dial()); !errors.Is(err, ErrBroken) {
+		t.Fatal(err)
+	}
+	if got, err := io.ReadAll(near); string(got) != "answer" || err == nil {
+		t.Errorf("%q, %v", got, err)
+	}
+}
+
+// TestPaused: deadlines and Close end the calls on a stream whose move has failed.
+func TestPaused(t *testing.T) {
+	r := newRig(t)
+	near, _ := r.open()
+	over, cancel := context.WithCancel(t.Context())
+	cancel()
+	if near.Move(over, r.dial()) == nil {
+		t.Fatal("the stream has moved")
+	}
+	near.SetReadDeadline(time.Now().Add(10 * time.Millisecond))
+	if _, err := near.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Error(err)
+	}
+	time.AfterFunc(10*time.Millisecond, func() { near.Close() })
+	if _, err := near.Write([]byte("x")); !errors.Is(err, net.ErrClosed) {
+		t.Error(err)
+	}
+}
+
+func TestOtherKeys(t *testing.T) {
+	if _, err := Open(t.Context(), newRig(t).dial(), 1, [][]byte{[]byte("other")}); !errors.Is(err, ErrRefused) {
+		t.Error(err)
+	}
+}
+
+// TestKept: the bytes that are not acknowledged are always kept, and not many more.
+func TestKept(t *testing.T) {
+	var k kept
+	all, acknowledged, random := make([]byte, 4<<20), 0, rand.New(rand.NewPCG(1, 2))
+	rand.NewChaCha8([32]byte{}).Read(all)
+	for sent := 0; sent < len(all)-4*chunkSize; {
+		p := all[sent:][:random.IntN(4)*chunkSize+random.IntN(2)*random.IntN(chunkSize)]
+		sent += len(p)
+		acknowledged = max(acknowledged, sent-random.IntN(2)*random.IntN(8*chunkSize))
+		k.add(p, func() int { return sent - acknowledged })
+		rest, ok := k.from(uint64(acknowledged))
+		if !ok || !bytes.Equal(bytes.Join(rest, nil), all[acknowledged:sent]) || len(k.chunks)+len(k.spare) > 20 {
+			t.Fatalf("%d of %d bytes are acknowledged, and %d chunks from %d are kept", acknowledged, sent,
+				len(k.chunks), k.first)
+		}
+	}
+	for _, place := range []uint64{k.first - 1, k.total + 1} {
+		if _, ok := k.from(place); ok {
+			t.Errorf("the bytes from %d are said to be kept", place)
+		}
+	}
+}
+
+// FuzzHello: what is read as a hello is the beginning of the input.
+func FuzzHello(f *testing.F) {
+	var b bytes.Buffer
+	send(&b, request{Magic: wireMagic(), Attempt: 3}.signed([][]byte{{1}}))
+	f.Add(b.Bytes())
+	f.Fuzz(func(t *testing.T, in []byte) {
+		var out bytes.Buffer
+		if h, err := readHello(bytes.NewReader(in)); err == nil {
+			if send(&out, h); !bytes.HasPrefix(in, out.Bytes()) {
+				t.Errorf("%x was read as %x", in, out.Bytes())
+			}
+		}
+	})
+}

@@ -1,0 +1,33 @@
+package routes
+
+import (
+	"net"
+	"net/netip"
+)
+
+// Divert sends a UDP packet for a node's address.cluster by another way, if that address does not answer. It returns
+// false if the caller is to send the packet as usual.
+func (r *Router) Divert(b []byte, node netip.AddrPort) bool {
+	known, _ := r.waysTo(peer{node, forCluster})
+	best := known.best()
+	if best < 0 || known[best].To == node {
+		return false
+	}
+	udp := r.socket()
+	if udp == nil {
+		return false
+	}
+	_, err := udp.WriteToUDPAddrPort(b, known[best].To)
+	return err == nil
+}
+
+// socket returns a socket without an address of its own, so that its packets get that of the link which they take. It
+// returns nil if there is none.
+func (r *Router) socket() *net.UDPConn {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.udp == nil && r.ctx.Err() == nil {
+		r.udp, _ = net.ListenUDP("udp", nil) // the next packet tries again
+	}
+	return r.udp
+}

@@ -1,0 +1,71 @@
+package lint
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// dialers has all files that make connections themselves, by the reason why they need not go through package routes.
+var dialers = map[string]string{
+	"package routes or the probes of links use it": "appliance/links/dialer.go appliance/links/wire.go",
+	"it is the default for tests and for a machine that joins; a node passes its router in": `cluster/mux.go
+		replication/initiator/config.go replication/remote/secure.go`,
+	"it is a client of the API": "appliance/api/dial.go appliance/cli/initrunning.go appliance/setup/fingerprint.go",
+	"it takes the way of a host": `appliance/drill/source.go appliance/targets/asksource.go internal/nfsclient/client.go
+		plugin/csi/system.go`,
+	"the other end is no node": "appliance/notify/mail.go appliance/ups/session.go nfs/callback.go",
+}
+
+// TestDialers: a connection between nodes has to take the link that works now, which package routes knows. So each
+// file that connects by other means has to be in dialers.
+func TestDialers(t *testing.T) {
+	var found []string
+	for _, dir := range []string{"appliance", "cluster", "cmd", "internal", "nfs", "plugin", "replication", "target"} {
+		err := filepath.WalkDir("../../"+dir, func(path string, _ fs.DirEntry, err error) error {
+			if err != nil || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") ||
+				strings.HasSuffix(filepath.Dir(path), "test") {
+				return err
+			}
+			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+			if err == nil && dials(file) {
+				found = append(found, strings.TrimPrefix(path, "../../"))
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	var known []string
+	for _, files := range dialers {
+		known = append(known, strings.Fields(files)...)
+	}
+	for _, file := range found {
+		if !slices.Contains(known, file) {
+			t.Errorf("%s connects by itself: use package routes, or say in dialers why not", file)
+		}
+	}
+	for _, file := range known {
+		if !slices.Contains(found, file) {
+			t.Errorf("%s does not connect: take it out of dialers", file)
+		}
+	}
+}
+
+// dials tells whether a file uses a Dialer or a Dial function of package net or tls.
+func dials(file *ast.File) bool {
+	for n := range ast.Preorder(file) {
+		if s, ok := n.(*ast.SelectorExpr); ok && strings.HasPrefix(s.Sel.Name, "Dial") {
+			if from, ok := s.X.(*ast.Ident); ok && (from.Name == "net" || from.Name == "tls") {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -10,7 +10,7 @@ import (
 
 // GoAlone implements api.Backend.
 func (b *Backend) GoAlone(ctx context.Context, g api.GoAlone) (api.Alone, error) {
-	n := survivor.Node{Name: b.Name, Cluster: b.Cluster, Disks: b.Node}
+	n := survivor.Node{Name: b.Name, Cluster: b.Cluster, Disks: b.Node, Status: b.Controller.Status}
 	if b.Config.Virtual.Interface != "" {
 		n.Virtual = b.Virtual
 	}

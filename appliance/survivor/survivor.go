@@ -15,6 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/twonodes"
+	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -31,10 +32,11 @@ type Node struct {
 	// Virtual is the portal at the virtual address, if the leader puts that address on an interface; otherwise empty.
 	Virtual string
 	Disks   Disks
+	Status  func() controller.Status
 }
 
-// electionLimit is how long GoAlone waits until the node leads.
-const electionLimit = 20 * time.Second
+// takeOverLimit is how long GoAlone waits until the node leads, and has taken the volumes over.
+const takeOverLimit = 20 * time.Second
 
 // GoAlone implements api.AloneBackend.
 func (n Node) GoAlone(ctx context.Context, g api.GoAlone) (api.Alone, error) {
@@ -50,14 +52,23 @@ func (n Node) GoAlone(ctx context.Context, g api.GoAlone) (api.Alone, error) {
 	if !g.OtherIsOff {
 		return out, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, electionLimit)
+	ctx, cancel := context.WithTimeout(ctx, takeOverLimit)
 	defer cancel()
-	await.True(ctx, n.Cluster.IsLeader)
+	await.True(ctx, n.hasTakenOver)
 	if !n.Cluster.IsLeader() {
 		return api.Alone{}, api.Errorf(api.ErrNoLeader, "pmsapp status tells when it does",
 			"%s has the only vote now, but does not lead yet", n.Name)
 	}
 	return out, nil
+}
+
+// hasTakenOver tells whether this node leads, and serves each volume or knows that it cannot.
+func (n Node) hasTakenOver() bool {
+	s := n.Status()
+	isPending := func(v controller.VolumeStatus) bool {
+		return v.State == controller.NotLeading || v.State == controller.TakingOver || v.State == controller.Opening
+	}
+	return n.Cluster.IsLeader() && s.Epoch != 0 && !slices.ContainsFunc(s.Volumes, isPending)
 }
 
 // answersAt returns an address of the other node that takes connections, or "". A node whose link to this one is cut

@@ -5,13 +5,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/local"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
 // TestAlone: the leader of two nodes dies, and the other goes on alone. The first one comes back and gets what it has
-// missed. Then the other dies, and the first serves that.
+// missed.
 func TestAlone(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -59,14 +58,7 @@ func TestAlone(t *testing.T) {
 
 	must(c.Start(0))
 	ok(1, "cluster wait", "")
-	ok(1, "events", "node node2 goes on without node node1")
-	// A command that both have committed after the vote was returned shows that node1 knows of that.
-	wait(t, c, "two votes", func(s api.Status) bool {
-		return !slices.ContainsFunc(s.Nodes, func(n api.Node) bool { return !n.Voter })
-	})
-	ok(1, "snapshot create v", "")
-
-	must(c.Kill(1))
-	ok(0, "cluster go-alone --yes", "node1 leads alone")
+	ok(1, "event list", "let a node go on alone")
+	ok(1, "leader transfer node1", "") // the leader reads from its own replica
 	compare(t, c, "v", want)
 }

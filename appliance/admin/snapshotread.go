@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/exports"
@@ -41,9 +42,6 @@ func (b *Backend) ExportSnapshot(ctx context.Context, request, volume, name stri
 	if err != nil {
 		return api.SnapshotLUN{}, err
 	}
-	if x.Export == nil {
-		b.endLeftOverExport(ctx, request)
-	}
 	st := b.Cluster.State()
 	all := st.SnapshotExports()
 	target := targets.SnapshotTarget(v.Name, x.Name, x.ID, func(name string) bool {
@@ -63,6 +61,9 @@ func (b *Backend) ExportSnapshot(ctx context.Context, request, volume, name stri
 	}
 	if body.Export.From, err = sourcesOf(st, wanted, old); err != nil {
 		return api.SnapshotLUN{}, err
+	}
+	if x.Export == nil && errors.Is(st.Rehearse(time.Now(), body), catalog.ErrLimit) { // nothing else speaks against it
+		b.endLeftOverExport(ctx, request)
 	}
 	if x.Export != nil && st.MayWrite(catalog.AddressesSince) == nil { // addresses may lose the snapshot
 		err = b.changeSources(ctx, request, catalog.ChangeSources{Epoch: st.Epoch, Snapshot: &body})

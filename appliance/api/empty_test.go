@@ -41,6 +41,7 @@ var mayBeEmpty = map[string]string{
 		SetRules.delete_for_good SetSpace.trash
 		NewVolume.owner NewVolume.mode ShareOwner.owner ShareOwner.mode
 		SetTunables.profile SetTunables.set SetTunables.reset
+		?class ?server ?durability ?host ?paths ?beside
 		SetTunables.if_was ?purge ?unexport ?flatten ?tokens ?sessions ?local ?parts ?keep_last ?keep_hourly
 		?keep_daily ?keep_weekly ?keep_monthly ?keep_yearly`,
 	"it is a text for people, and selects nothing": `

@@ -17,7 +17,7 @@ func (s *Server) table() []call {
 		on(b, getVolumes, getVolume, createVolume, deleteVolume, resizeVolume, setDurability, scrub, resync,
 			renameVolume, getRenameEffects, setLabels, setServer),
 		on(b, addReplica, removeReplica, drain, removePool, replacePool, replaceNode, forgoReplicas),
-		on(b, mayRemoveNode, mayDeleteVolume, mayPurgeVolume, whatIf),
+		on(b, mayRemoveNode, mayDeleteVolume, mayPurgeVolume, rehearse, whatIf),
 		on(b, getTrash, restoreVolume, purgeVolume, forceVolume, withdrawVolume, adoptVolume),
 		on(b, getSpace, setSpace, keepVolume, setVolumeClass, setPoolClass, setToken),
 		on(b, getTrace),

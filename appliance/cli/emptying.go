@@ -153,7 +153,8 @@ func tellEmptying(w io.Writer, what string, out api.Emptying) {
 			"with). With --yes they are deleted now, and each of these volumes has one copy less.\n",
 			strings.Join(out.Stays, ", "))
 		if again, _ := split(out.Stays, out.OtherPool); len(again) > 0 {
-			fmt.Fprintf(w, "After that a new copy of %s is made in another pool of the same node.\n", and(again))
+			fmt.Fprintf(w, "After that a new copy of %s is made in another pool of the same node. pmsapp pool "+
+				"replace moves replicas there without that gap.\n", and(again))
 		}
 	}
 	again, nowhere := split(out.Fewer, out.OtherPool)

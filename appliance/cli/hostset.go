@@ -20,6 +20,12 @@ func (cmd hostSetCmd) Run(e *env) error {
 		return usageError{error: errors.New("say what is to change: --address, --beside or --paths")}
 	}
 	return e.call(func(c *api.Client) error {
+		if several(cmd.Address != nil, cmd.Paths != "", cmd.Beside != "") { // none may be refused after the first
+			rest := api.Rehearsal{Host: cmd.Host, Paths: cmd.Paths, Beside: cmd.Beside}
+			if err := c.Rehearse(e.ctx, rest); err != nil {
+				return err
+			}
+		}
 		// A program gets one answer, which is the one about the last change.
 		if cmd.Address != nil {
 			h, err := cmd.setAddresses(e, c)

@@ -14,15 +14,22 @@ import (
 // command ends. A machine restarts within that time.
 const replacePatience = 3 * time.Minute
 
+// obstacleEnds is how long an obstacle has to stay away to count as overcome. What fails is tried again meanwhile.
+const obstacleEnds = time.Minute
+
 // progressEvery is the least time between two lines that differ only in the number of bytes.
 const progressEvery = 10 * time.Second
 
 // replacement follows the answers to the calls that replace a pool or a node.
 type replacement struct {
-	what emptied
-	out  api.Emptying // the latest answer, with the lists of the earlier ones
-	// moved is when the replacement last made progress or had no obstacle, and shown when its progress was last shown.
-	moved, shown time.Time
+	what  emptied
+	out   api.Emptying // the latest answer, with the lists of the earlier ones
+	shown time.Time    // when the progress was last shown
+	// obstacle is the text of the latest obstacles, and seen when an answer had them. Obstacles have held the
+	// replacement up from since on, with least bytes left; since is zero if they do not.
+	obstacle    string
+	seen, since time.Time
+	least       int64
 }
 
 // take notes an answer, and returns the lines that tell people what is new.
@@ -30,27 +37,32 @@ func (r *replacement) take(out api.Emptying, now time.Time) (lines []string) {
 	was := r.out
 	out.Fewer, out.OtherPool = union(was.Fewer, out.Fewer), union(was.OtherPool, out.OtherPool)
 	out.Purged, out.Configured = union(was.Purged, out.Purged), was.Configured || out.Configured
-	r.out = out
-	isFurther := out.Left != was.Left || out.Copying != was.Copying
-	waits := r.what.waitsFor(out)
-	if isFurther || out.BytesLeft < was.BytesLeft || waits == "" || r.moved.IsZero() {
-		r.moved = now
-	}
-	if out.Done {
+	if r.out = out; out.Done {
 		return nil
 	}
+	isFurther := out.Left != was.Left || out.Copying != was.Copying
 	isDue := isFurther || out.BytesLeft != was.BytesLeft && now.Sub(r.shown) >= progressEvery
 	if text := progressOf(out); isDue && text != "" {
 		r.shown, lines = now, append(lines, text)
 	}
-	if waits != "" && waits != r.what.waitsFor(was) {
-		lines = append(lines, waits)
+	if isFurther || out.BytesLeft < r.least || now.Sub(r.seen) >= obstacleEnds {
+		r.since = time.Time{}
+	}
+	if waits := r.what.waitsFor(out); waits != "" {
+		if waits != r.obstacle {
+			lines = append(lines, waits)
+		}
+		if r.obstacle, r.seen = waits, now; r.since.IsZero() {
+			r.since, r.least = now, out.BytesLeft
+		}
 	}
 	return lines
 }
 
-// isStuck tells whether the same obstacles have held the replacement up for too long.
-func (r *replacement) isStuck(now time.Time) bool { return now.Sub(r.moved) >= replacePatience }
+// isStuck tells whether obstacles have held the replacement up for too long.
+func (r *replacement) isStuck(now time.Time) bool {
+	return !r.since.IsZero() && now.Sub(r.since) >= replacePatience
+}
 
 // isOver tells whether there is nothing more to wait for: all is done, or only replicas are left that stay.
 func (r *replacement) isOver() bool {
@@ -108,7 +120,7 @@ func (e *env) replace(c *api.Client, what emptied, once bool, call func() (api.E
 		}
 		if r.isStuck(time.Now()) {
 			return r.out, fmt.Errorf("the replacement has stood still for %v, and is not finished. %s\nMend that, and "+
-				"repeat the command", replacePatience, what.waitsFor(r.out))
+				"repeat the command", replacePatience, r.obstacle)
 		}
 		select {
 		case <-time.After(emptyPause / 2):

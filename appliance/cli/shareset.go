@@ -28,14 +28,20 @@ func (cmd shareSetCmd) Run(e *env) error {
 	}
 	return e.call(func(c *api.Client) error {
 		if cmd.Class != "" {
-			if _, err := c.Share(e.ctx, cmd.Share); err != nil { // the call below would also take a LUN
+			if _, err := c.Share(e.ctx, cmd.Share); err != nil { // the calls below would also take a LUN
 				return err
 			}
-			if err := e.setClass(c, cmd.Share, cmd.Class, more); err != nil || !more {
+			if !more {
+				return e.setClass(c, cmd.Share, cmd.Class, false)
+			}
+			if err := c.Rehearse(e.ctx, api.Rehearsal{Volume: cmd.Share, Class: cmd.Class}); err != nil {
 				return err
 			}
 		}
 		s, err := c.SetShareOwner(e.ctx, cmd.Share, api.ShareOwner(cmd.ownerFlags))
+		if err == nil && cmd.Class != "" {
+			err = e.setClass(c, cmd.Share, cmd.Class, true)
+		}
 		if err != nil {
 			return err
 		}

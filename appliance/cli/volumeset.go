@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
@@ -39,20 +40,12 @@ func (cmd volumeSetCmd) Run(e *env) error {
 			"say what is to change: --class, --durability, --server, --note or --label")}
 	}
 	return e.call(func(c *api.Client) error {
-		if cmd.Class != "" {
-			if err := e.setClass(c, cmd.Volume, cmd.Class, more); err != nil || !more {
+		// Each setting has a call of its own. None may be refused after another one was made, so all but the labels are
+		// rehearsed, and the labels come first. A program gets one answer, which is the one about the last change.
+		rest := api.Rehearsal{Volume: cmd.Volume, Class: cmd.Class, Server: cmd.Server, Durability: cmd.Durability}
+		if several(said, cmd.Class != "", cmd.Server != "", cmd.Durability != "") {
+			if err := c.Rehearse(e.ctx, rest); err != nil {
 				return err
-			}
-		}
-		if cmd.Server != "" {
-			v, err := c.SetServer(e.ctx, cmd.Volume, cmd.Server)
-			if err != nil || cmd.Durability == "" && !said {
-				return e.servedBy(v, err)
-			}
-			if !e.JSON { // the JSON of the next answer has this, too
-				if err := e.servedBy(v, nil); err != nil {
-					return err
-				}
 			}
 		}
 		if err := e.consent(cmd.Yes || cmd.Durability != api.Memory, "Change the durability?", func() (string, error) {
@@ -62,9 +55,27 @@ func (cmd volumeSetCmd) Run(e *env) error {
 		}
 		if said {
 			v, err := c.SetLabels(e.ctx, cmd.Volume, l)
-			if err != nil || cmd.Durability == "" {
-				return e.labelled(v, err)
+			if err != nil || !e.JSON || rest == (api.Rehearsal{Volume: cmd.Volume}) {
+				if err := e.labelled(v, err); err != nil {
+					return err
+				}
 			}
+		}
+		if cmd.Class != "" {
+			if err := e.setClass(c, cmd.Volume, cmd.Class, cmd.Server != "" || cmd.Durability != ""); err != nil {
+				return err
+			}
+		}
+		if cmd.Server != "" {
+			v, err := c.SetServer(e.ctx, cmd.Volume, cmd.Server)
+			if err != nil || !e.JSON || cmd.Durability == "" {
+				if err := e.servedBy(v, err); err != nil {
+					return err
+				}
+			}
+		}
+		if cmd.Durability == "" {
+			return nil
 		}
 		v, err := c.SetDurability(e.ctx, cmd.Volume, api.NewDurability{Durability: cmd.Durability})
 		if err != nil {
@@ -74,6 +85,11 @@ func (cmd volumeSetCmd) Run(e *env) error {
 			fmt.Fprintf(w, "%s has the durability %s. %s\n", v.Name, v.Durability, whatItMeans(v))
 		})
 	})
+}
+
+// several tells whether more than one of the settings of a command is given.
+func several(given ...bool) bool {
+	return len(slices.DeleteFunc(given, func(is bool) bool { return !is })) > 1
 }
 
 // risksMemory says what the durability memory means for the hosts that use a volume now. It is empty if there are

@@ -97,7 +97,7 @@ func (f Facts) lacksCopy(v Volume) string {
 			return startThem([]string{node.Name})
 		case !p.Works():
 			return fmt.Sprintf("Look at the disk of pool %[1]s of %[2]s: it has the other copy of %[3]s. If the "+
-				"disk does not come back, run pmsapp pool remove %[2]s %[4]s to rebuild its copies on another disk.",
+				"disk does not come back, run pmsapp pool replace %[2]s %[4]s NEW to rebuild its copies on a new disk.",
 				p.Path, node.Name, v.Name, say.Word(p.Path))
 		}
 	}

@@ -131,7 +131,7 @@ func draining(f Facts) (out []warning.Warning) {
 }
 
 // drain describes the replicas that have to leave a node. It looks for room only for those in one pool, or for all if
-// pool is zero. Nobody serves the volumes in the trash, so their replicas do not move.
+// pool is zero. The volumes in the trash are named until the leader serves them to move them.
 func (f Facts) drain(n Node, pool ids.Pool) (d warning.Drain) {
 	mustLeave := func(r catalog.Place) bool {
 		p, _ := f.On(r)

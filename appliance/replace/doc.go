@@ -3,6 +3,6 @@
 //
 // Each call does what can be done now, and the client repeats it until everything is done. All that has to last is in
 // the catalog, so the leader may change between two calls. The decisions are pure (giveup.go, plan.go, trash.go,
-// copies.go, swap.go, progress.go), and Manager carries them out (manager.go, drain.go, removepool.go, pool.go,
-// node.go). DESIGN.md says why a call that is refused has changed nothing.
+// copies.go, swap.go, within.go, progress.go), and Manager carries them out (manager.go, drain.go, removepool.go,
+// pool.go, node.go). DESIGN.md says why a call that is refused has changed nothing.
 package replace

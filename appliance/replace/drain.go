@@ -35,7 +35,11 @@ func (m *Manager) Drain(ctx context.Context, request, name string, w api.Drain) 
 			return api.Drained{}, err
 		}
 	}
-	return out, m.c.Requests.Commit(ctx, request, catalog.SetDrain{Node: n.ID, Pool: pool, On: !w.Cancel})
+	all := []catalog.Body{catalog.SetDrain{Node: n.ID, Pool: pool, On: !w.Cancel}}
+	if w.Cancel {
+		all = append(all, cancelMoves(m.c.Cluster.State(), site{n, pool})...)
+	}
+	return out, m.c.Requests.Commit(ctx, request, all...)
 }
 
 // trashEvery is how often the leader looks for deleted volumes in drained pools.

@@ -85,10 +85,12 @@ func (m *Manager) look(ctx context.Context, s site, yes bool) (*catalog.State, h
 	space := m.c.Node.Space(ctx)
 	now := m.c.Node.Gather(ctx)
 	n, _ := now.Node(s.node.ID)
-	return now.State, now, giveUp{site: s, space: space, used: now.Used, known: now.Controller,
+	g := giveUp{site: s, space: space, used: now.Used, known: now.Controller,
 		broken: now.BrokenPools(), off: n.State == health.Dead, now: yes, purge: yes,
 		makes:     m.c.Node.MakesReplicas(),
 		mayRetire: func(v ids.Volume) error { return m.c.Controller.MayRetire(v, s.node.ID) }}
+	g.followMoves(now.State)
+	return now.State, now, g
 }
 
 // commit commits the commands of a plan, all or none. committed is false if a volume has changed since the plan was
@@ -154,7 +156,7 @@ func (m *Manager) addCopies(ctx context.Context, out *api.Emptying, g giveUp, to
 		if err != nil {
 			later++
 		}
-		if err != nil && !errors.Is(err, controller.ErrBusy) {
+		if err != nil && !errors.Is(err, controller.ErrBusy) && !isOpening(g.known, x.volume.ID) {
 			out.Obstacles = append(out.Obstacles, fmt.Sprintf("%s: %v", x.volume.Name, err))
 		}
 	}

@@ -105,11 +105,16 @@ func (m *Manager) moveNode(ctx context.Context, request string, now health.Facts
 	}
 
 	c, begun := planCopies(st, g, to, wanted), api.Emptying{}
+	later := m.addCopies(ctx, &begun, g, to, c, g.node.ID) + len(c.noRoom) + len(plan.trash.wakes)
 	var out api.Emptying
-	if m.addCopies(ctx, &begun, g, to, c, g.node.ID)+len(c.noRoom) > 0 { // a drain would let the rest go to any node
+	if later == 0 {
+		out, err = m.carryOut(ctx, request, now, g, plan)
+	} else { // a drain would let the rest go to any node
+		_, err = m.commit(ctx, "", trashPlan{wakes: plan.trash.wakes}.commands(st, g.site))
 		plan.drops, plan.trash.purges = nil, nil
 		out = plan.said(now, g)
-	} else if out, err = m.carryOut(ctx, request, now, g, plan); err != nil {
+	}
+	if err != nil {
 		return out, err
 	}
 	out.Copying = len(c.now)

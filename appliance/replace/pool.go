@@ -61,7 +61,7 @@ func (m *Manager) lookAtSwap(ctx context.Context, name string, w api.ReplacePool
 	}
 	old, err := m.poolNamed(name, w.Pool)
 	recorded := isRecorded(st, record(name, w.Pool))
-	if err != nil && (!recorded || old.node.ID.IsZero()) {
+	if err != nil && (!recorded || old.node.ID.IsZero() || !errors.Is(err, api.ErrNotFound)) {
 		return s, now, err
 	}
 	_, now, g := m.look(ctx, old, false)
@@ -118,7 +118,7 @@ func (m *Manager) emptyOld(ctx context.Context, request string, now health.Facts
 	if out.Obstacles = append(out.Obstacles, heldUp(now.State, s.giveUp)...); len(plan.stays) > 0 {
 		out.Stays, out.Obstacles = nil, append(out.Obstacles, "no other node has room for "+say.Names(out.Stays))
 	}
-	if err == nil && plan.left == 0 {
+	if isNeeded := s.addMoves(&out, now.State); err == nil && plan.left == 0 && !isNeeded {
 		_, out.Configured, err = m.close(ctx, s.giveUp)
 	}
 	return out, err

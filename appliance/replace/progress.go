@@ -6,6 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
@@ -84,4 +85,11 @@ func heldUp(st *catalog.State, g giveUp) (why []string) {
 		}
 	}
 	return why
+}
+
+// isOpening tells whether a volume is about to be served. That is no obstacle worth telling.
+func isOpening(known controller.Status, v ids.Volume) bool {
+	return slices.ContainsFunc(known.Volumes, func(s controller.VolumeStatus) bool {
+		return s.Volume == v && (s.State == controller.TakingOver || s.State == controller.Opening)
+	})
 }

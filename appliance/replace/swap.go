@@ -49,7 +49,7 @@ func newSwap(st *catalog.State, g giveUp, path string, recorded bool) (swap, err
 		return s, api.Errorf(api.ErrConflict, "pmsapp status tells how to cancel that",
 			"%s, or its new pool, is being emptied", s.to.node.Name)
 	}
-	s.beside = path != ""
+	s.beside = g.beside || path != ""
 	if class := s.newClass(st); class != "" { // plan as if the pool had it already
 		s.known.Classes = maps.Clone(s.known.Classes)
 		if s.known.Classes == nil {
@@ -57,7 +57,9 @@ func newSwap(st *catalog.State, g giveUp, path string, recorded bool) (swap, err
 		}
 		s.known.Classes[s.to.pool] = catalog.PoolClass{Class: class}
 	}
-	s.takesTrash = s.needsPool() || s.mayTake(s.to, append(s.live(st), inTrash(st, s.site)...), "") == nil
+	if !g.beside { // otherwise the moves that are under way have decided it
+		s.takesTrash = s.needsPool() || s.mayTake(s.to, s.all(st), "") == nil
+	}
 	return s, nil
 }
 
@@ -82,6 +84,11 @@ func (s swap) needsPool() bool { return s.path != "" && s.to.pool.IsZero() }
 // isInPlace tells whether the new pool is to have the path of the old one, which has to be removed first.
 func (s swap) isInPlace() bool { return s.needsPool() && s.path == pathOf(s.site) }
 
+// all returns the volumes with a replica in the old pool, also those in the trash.
+func (s swap) all(st *catalog.State) []catalog.Volume {
+	return append(those(st, s.holds), inTrash(st, s.site)...)
+}
+
 // live returns the volumes with a replica in the old pool, apart from those in the trash that nobody needs.
 func (s swap) live(st *catalog.State) []catalog.Volume {
 	return those(st, func(v catalog.Volume) bool { return s.holds(v) && !isMereTrash(st, v) })
@@ -101,11 +108,7 @@ func (s swap) wanted(st *catalog.State) []catalog.Volume {
 func (s swap) mayEmpty(st *catalog.State) error {
 	plan, err := planEmptying(st, s.giveUp)
 	if err == nil {
-		err = refusal(st, plan.commands(st, s.site))
-	}
-	if err == nil && s.beside && slices.ContainsFunc(s.live(st), s.works) && !s.hasBegun {
-		err = api.Errorf(api.ErrConflict, "leave the new pool out, and other nodes take its replicas",
-			"%s works, and its replicas cannot move within the node", pathOf(s.site))
+		err = refusal(st, append(plan.commands(st, s.site), s.commands(st)...))
 	}
 	if err != nil || s.hasBegun || s.needsPool() {
 		return err
@@ -130,7 +133,9 @@ func (s swap) mayEmpty(st *catalog.State) error {
 }
 
 // commands returns what the catalog has to be told, beside the plan for emptying the old pool.
-func (s swap) commands(st *catalog.State) []catalog.Body { return s.classCommands(st) }
+func (s swap) commands(st *catalog.State) []catalog.Body {
+	return append(s.classCommands(st), s.moveCommands(st)...)
+}
 
 // newClass returns the class that the new pool inherits, or "". It inherits a class that an admin has given to the old
 // pool, or that its volumes need. A pool that has replicas, or a class from an admin, keeps its own.

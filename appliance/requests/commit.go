@@ -2,6 +2,7 @@ package requests
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -33,3 +34,16 @@ func (p Proposer) Commit(ctx context.Context, request string, commands ...catalo
 	}
 	return nil
 }
+
+// ErrRehearsed is returned in a rehearsal for a command that the catalog would accept.
+var ErrRehearsed = errors.New("the command was only rehearsed")
+
+type rehearsalKey struct{}
+
+// Rehearsing returns a context in which Propose commits nothing. It returns the catalog's refusal or ErrRehearsed, so a
+// method that is called with this context ends at its first command.
+func Rehearsing(ctx context.Context) context.Context {
+	return context.WithValue(ctx, rehearsalKey{}, true)
+}
+
+func isRehearsal(ctx context.Context) bool { return ctx.Value(rehearsalKey{}) != nil }

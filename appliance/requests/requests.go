@@ -3,12 +3,14 @@
 package requests
 
 import (
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
 	"strings"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/calls"
@@ -91,6 +93,9 @@ func KeyUsed() error {
 // Propose commits the command of an admin, and tries until the outcome is known. The request id makes it harmless to
 // try again. After a success the next step of the call finds the change in the views of this node, too.
 func (p Proposer) Propose(ctx context.Context, c catalog.Command) (err error) {
+	if isRehearsal(ctx) {
+		return cmp.Or(p.Cluster.State().Rehearse(time.Now(), c.Body), ErrRehearsed)
+	}
 	if c.Request, _, err = p.ID(ctx, c.Request); err != nil {
 		return err
 	}

@@ -84,7 +84,8 @@ var NodeAway = Of[Absence]{
 		if a.NotJoined {
 			return s.String() + " has not joined since the catalog was restored"
 		}
-		return s.String() + " does not answer"
+		return fmt.Sprintf("%s does not answer; if it never comes back, let a new machine join, and run pmsapp node "+
+			"replace %s NEW", s, s.Name)
 	},
 }
 

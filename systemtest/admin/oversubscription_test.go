@@ -89,12 +89,10 @@ func TestOverSubscription(t *testing.T) {
 	if err := cl.Drain(ctx, "node2", api.Drain{}); err != nil {
 		t.Fatal(err)
 	}
-	wait(t, c, "status to say that what is in the trash is not moved", func(s api.Status) bool {
-		return slices.ContainsFunc(s.Warnings, func(w string) bool {
-			return strings.HasPrefix(w, "node node2 is being drained") &&
-				strings.HasSuffix(w,
-					"; volumes in the trash are not moved: purge or restore b, or their replicas here are lost")
-		})
+	wait(t, c, "the volume in the trash to move, too", func(api.Status) bool {
+		all, err := cl.Trash(ctx)
+		return err == nil && len(all) == 1 && len(all[0].Replicas) == 2 &&
+			!slices.ContainsFunc(all[0].Replicas, func(r api.Replica) bool { return r.Node == "node2" })
 	})
 	if err := cl.Drain(ctx, "node2", api.Drain{Cancel: true}); err != nil {
 		t.Fatal(err)

@@ -186,6 +186,12 @@ func (h *host) revoked(c *local.Cluster) {
 	h.do("on_update_hook_full", change(h.obeys(c, wrong))...)
 	h.do("activate_volume", pms, s, disk)
 	h.has(disk, 1)
+	// The storage follows a new virtual address, but only if its cluster answers there.
+	moved := func(server string) []any {
+		return []any{pms, s, map[string]any{"server": server}, []string{}, map[string]any{}}
+	}
+	h.refused("no answer from https://127.0.0.2", "on_update_hook_full", moved("127.0.0.2")...)
+	h.do("on_update_hook_full", moved("localhost")...)
 	// Somebody removes the storage, and adds it again.
 	h.do("on_delete_hook", pms, s)
 	h.warned("disks already", "on_add_hook", pms, s, "pmsapp-token", token(t, c, "again", "pms-"))

@@ -42,6 +42,8 @@ sub on_update_hook_full {
     my ($class, $storeid, $scfg, $update, $delete, $sensitive) = @_;
     my %new = (%$scfg, %$update);
     delete @new{ @{ $delete // [] } };
+    PmsApp::Token::try_server($storeid, \%new)
+        if $new{server} ne $scfg->{server} && !exists($sensitive->{'pmsapp-token'});
     on_update_hook($class, $storeid, { %$scfg, %$update }, %$sensitive);
     PmsApp::Class::check($storeid, \%new) if grep { exists($update->{$_}) } qw(pmsapp-class pmsapp-replicas);
     return;

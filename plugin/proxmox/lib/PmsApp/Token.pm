@@ -58,6 +58,16 @@ sub keep {
     return;
 }
 
+# try_server refuses a new address at which the storage's cluster does not answer. The token names the cluster's CA, so
+# another cluster is refused, too.
+sub try_server {
+    my ($storeid, $scfg) = @_;
+    my ($token) = of($storeid);
+    PmsApp::Client->new(server => $scfg->{server}, port => $scfg->{port}, token => $token)
+        ->call('GET', '/v1/login', undef, patience => 0);
+    return;
+}
+
 # others returns the other storages on the same cluster of pmsApp, each with its prefix. Two storages may reach one
 # cluster at different addresses, so a token of the cluster, if there is one, tells it, too.
 sub others {

@@ -70,7 +70,7 @@ sub properties {
 
 sub options {
     return {
-        server => { fixed => 1 },
+        server => {}, # It is needed, and changes with the virtual address.
         port => { optional => 1 },
         portal => { optional => 1 },
         'pmsapp-token' => { optional => 1 },

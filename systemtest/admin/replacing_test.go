@@ -1,0 +1,121 @@
+package admin
+
+import (
+	"encoding/json"
+	"errors"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
+)
+
+// TestReplacing replaces a dead disk, a disk that works, and a dead node, each by one command, while there are
+// snapshots, a clone and a volume in the trash. Commands that are refused change nothing.
+func TestReplacing(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("starts daemons")
+	}
+	bin := program.Build(t)
+	c := program.Cluster(t, local.Config{Binary: bin, Nodes: 3})
+	file := c.Nodes[2].File
+	ok := func(args ...string) string {
+		t.Helper()
+		out, err := pmsapp(t, bin, file, append(args, "--token-file", c.TokenFile())...)
+		if err != nil {
+			t.Fatalf("pmsapp %s: %s", strings.Join(args, " "), out)
+		}
+		return out
+	}
+	want := content(8 << 20)
+	for _, name := range []string{"v", "old"} {
+		create(t, bin, c, name, "--size", "8M", "--nodes", "node1,node2")
+		ok("lun", "export", name)
+		d := login(t, c, name)
+		if err := d.WriteAt(t.Context(), want, 0); err != nil {
+			t.Fatal(err)
+		}
+		d.Close()
+		ok("snapshot", "create", name, "--name", "s")
+	}
+	ok("volume", "clone", "v", "clone", "--snapshot", "s")
+	ok("lun", "export", "clone")
+	ok("lun", "unexport", "old")
+	ok("volume", "delete", "old", "--yes")
+	ok("host", "add", "h", "--iqn", "iqn.2020-01.org.example:h")
+	isWhole := func(nodes ...string) { // at once, because the commands wait for that
+		t.Helper()
+		s := wait(t, c, "a leader", func(s api.Status) bool { return s.Leader != "" })
+		for _, v := range s.Volumes {
+			if !on(s, v.Name, nodes...) || slices.ContainsFunc(v.Replicas, func(r api.Replica) bool {
+				return r.Missed > 0
+			}) {
+				t.Fatalf("%+v", v)
+			}
+		}
+	}
+
+	dead, second, third := c.Nodes[1].Config.Pools[0], t.TempDir(), t.TempDir()
+	if err := errors.Join(c.Kill(1), os.Rename(dead, dead+".lost"), c.Start(1)); err != nil {
+		t.Fatal(err)
+	}
+	wait(t, c, "node2 to be there, without its pool", func(s api.Status) bool {
+		return slices.ContainsFunc(s.Warnings, func(w string) bool { return strings.Contains(w, "pool replace node2") })
+	})
+	settings := func() string {
+		s := wait(t, c, "a leader", func(s api.Status) bool { return s.Leader != "" })
+		var all []any
+		for _, n := range s.Nodes {
+			all = append(all, n.Drained, len(n.Pools), n.Pools[0].Drained)
+		}
+		for _, v := range s.Volumes {
+			all = append(all, len(v.Replicas), v.Note, v.Server, v.Durability)
+		}
+		text, _ := json.Marshal(all)
+		return string(text) + ok("host", "list")
+	}
+	before := settings()
+	for _, args := range [][]string{
+		{"pool", "replace", "node2", dead, "/no/such/disk"},
+		{"pool", "remove", "node1", c.Nodes[0].Config.Pools[0] + "x", "--yes"},
+		{"node", "replace", "node1", "nobody", "--yes"},
+		{"node", "remove", "node1", "--yes"},
+		{"volume", "set", "v", "--note", "x", "--server", "nobody"},
+		{"volume", "set", "v", "--durability", "memory", "--label", "a b=c", "--yes"},
+		{"host", "set", "h", "--paths", "nodes", "--beside", "nobody"},
+	} {
+		refused(t, bin, file, append(args, "--token-file", c.TokenFile()))
+		if after := settings(); after != before {
+			t.Fatalf("pmsapp %s has changed\n%s\nto\n%s", strings.Join(args, " "), before, after)
+		}
+	}
+
+	ok("pool", "replace", "node2", dead, second)
+	isWhole("node1", "node2")
+	ok("pool", "replace", "node2", dead, second) // a repetition finds that all is done
+	ok("pool", "replace", "node1", c.Nodes[0].Config.Pools[0], third)
+	isWhole("node1", "node2")
+
+	// The volume in the trash has its only copy on node1 now. It moves, too.
+	ok("node", "replace", "node1", "node3", "--keep")
+	ok("node", "drain", "node1", "--cancel")
+	if err := c.Kill(1); err != nil {
+		t.Fatal(err)
+	}
+	wait(t, c, "node2 to be missed", func(s api.Status) bool {
+		return s.Leader != "" && slices.ContainsFunc(s.Nodes, func(n api.Node) bool { return n.State == "dead" })
+	})
+	if out := ok("node", "replace", "node2", "node1"); !strings.Contains(out, "is no longer a node") {
+		t.Errorf("%s", out)
+	}
+	ok("node", "remove", "node2") // as scripts do
+	isWhole("node1", "node3")
+	ok("volume", "restore", "old")
+	ok("lun", "export", "old")
+	compare(t, c, "old", want)
+	compare(t, c, "clone", want)
+}

@@ -10,7 +10,8 @@ import (
 
 // GoAlone implements api.Backend.
 func (b *Backend) GoAlone(ctx context.Context, g api.GoAlone) (api.Alone, error) {
-	n := survivor.Node{Name: b.Name, Cluster: b.Cluster, Disks: b.Node, Status: b.Controller.Status}
+	n := survivor.Node{Name: b.Name, Cluster: b.Cluster, Disks: b.Node, Status: b.Controller.Status,
+		Event: b.EventLog.Add}
 	if b.Config.Virtual.Interface != "" {
 		n.Virtual = b.Virtual
 	}

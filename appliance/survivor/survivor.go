@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/twonodes"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -33,6 +34,7 @@ type Node struct {
 	Virtual string
 	Disks   Disks
 	Status  func() controller.Status
+	Event   func(event.Event)
 }
 
 // takeOverLimit is how long GoAlone waits until the node leads, and has taken the volumes over.
@@ -55,6 +57,10 @@ func (n Node) GoAlone(ctx context.Context, g api.GoAlone) (api.Alone, error) {
 	ctx, cancel := context.WithTimeout(ctx, takeOverLimit)
 	defer cancel()
 	await.True(ctx, n.hasTakenOver)
+	if !plan.Already {
+		n.Event(event.Event{Kind: event.WentAlone, Node: n.Cluster.Self(),
+			Args: event.Args{From: plan.Without.Name, Count: int64(len(plan.Waiting))}})
+	}
 	if !n.Cluster.IsLeader() {
 		return api.Alone{}, api.Errorf(api.ErrNoLeader, "pmsapp status tells when it does",
 			"%s has the only vote now, but does not lead yet", n.Name)

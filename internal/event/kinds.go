@@ -55,6 +55,7 @@ const (
 	EpochRefused    Kind = "epoch-refused"
 	NodeDrained     Kind = "node-drained"
 	CopyRefused     Kind = "copy-refused"
+	WentAlone       Kind = "went-alone"
 	JoinTokenUsed   Kind = "join-token-used"
 	KeysChanged     Kind = "keys-changed"
 	UpgradeFinished Kind = "upgrade-finished"

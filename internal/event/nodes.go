@@ -108,6 +108,17 @@ func nodeRows() []Row {
 				"one goes on", a.Address)
 		},
 	}, {
+		Kind: WentAlone, Level: Warning,
+		Means:  "An admin has let one of two nodes go on alone.",
+		Advice: "[Start the other one](RECOVERY.md#one-of-two-nodes-is-dead).",
+		Text: func(a Args) string {
+			text := fmt.Sprintf("node %s goes on without node %s, so new writes have only one copy", a.Node, a.From)
+			if a.Count > 0 {
+				text += "; it cannot serve " + count(a.Count, "volume")
+			}
+			return text
+		},
+	}, {
 		Kind: JoinTokenUsed, Level: Warning, IsFromCatalog: true,
 		Means:  "A machine has joined, and has the cluster's keys.",
 		Advice: "If the machine is not yours, see below.",

@@ -224,9 +224,13 @@ func (b *Backend) ShutdownCluster(ctx context.Context, _ string) error {
 		strings.Join(who, "; "))
 }
 
-// mayLead refuses to hand the leadership to a node if hosts would lose their storage by that.
+// mayLead refuses to hand the leadership to a node if it is in maintenance, or hosts would lose their storage.
 func (b *Backend) mayLead(ctx context.Context, next catalog.Node) error {
 	st := b.Cluster.State()
+	if st.InMaintenance(next.ID) {
+		return api.Errorf(api.ErrConflict, fmt.Sprintf("pmsapp node maintenance %s --end ends that", next.Name),
+			"%s is in maintenance, so it would hand the leadership on at once", next.Name)
+	}
 	views := b.virtualOf(ctx, time.Second)
 	node := func(c catalog.Node) health.Node {
 		n := health.Node{Name: c.Name, NFS: c.NFS}

@@ -46,6 +46,7 @@ func showNode(f health.Facts, n health.Node) api.Node {
 		Version: n.Release, Pools: []api.Pool{}, Drained: n.Draining, Fault: n.Fault()}
 	out.Links = c.Links
 	out.Left, _ = held(f.State, c)
+	out.Maintenance = f.State.InMaintenance(n.ID)
 	for _, p := range n.Pools {
 		out.Pools = append(out.Pools, api.Pool{ID: p.ID.String(), Node: n.Name, Path: p.Path, Size: p.Size,
 			Free: p.Free, State: showPoolState(p), Since: p.Since, Warning: p.Warning, Drained: p.Draining,

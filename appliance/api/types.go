@@ -27,6 +27,8 @@ type Status struct {
 	DownLinks    []DownLink   `json:"down_links,omitempty"`   // the links between nodes that pass nothing
 	// Open is there while some volumes are open to every machine. It is not one of the warnings.
 	Open *OpenVolumes `json:"open,omitempty"`
+	// Maintenance is there while a node is in maintenance.
+	Maintenance *Maintenance `json:"maintenance,omitempty"`
 	// Classes has the space of each class of pools. If some pools have no class, the last entry is for all pools, and
 	// has the class "any". Only the leader tells it.
 	Classes []Capacity `json:"classes,omitempty"`
@@ -50,6 +52,8 @@ type Node struct {
 	Pools   []Pool   `json:"pools"`
 	Drained bool     `json:"draining,omitempty"` // its replicas are being moved to other nodes
 	Left    int      `json:"replicas"`           // how many replicas it has
+	// Maintenance says that the node is in maintenance. Status.Maintenance tells more.
+	Maintenance bool `json:"maintenance,omitempty"`
 	// Fault says why the cluster cannot count on the node although it is alive: its state directory is full, fails, or
 	// does not have the node's files any more.
 	Fault string `json:"fault,omitempty"`

@@ -51,6 +51,9 @@ func showStatus(w io.Writer, s api.Status, all bool) {
 	if s.Safety.Text != "" {
 		fmt.Fprintln(w, strings.TrimSpace(s.Safety.Text+" "+s.Safety.Todo))
 	}
+	if s.Maintenance != nil {
+		fmt.Fprintln(w, s.Maintenance.Text)
+	}
 	for _, text := range s.Warnings {
 		fmt.Fprintf(w, "Warning: %s\n", text)
 	}

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -96,7 +97,7 @@ func (f Facts) whatMayStop(now foresight.Outcome, deaths []foresight.Death) Head
 	low := f.poolsWith(func(_ Volume, r Replica, p Pool) bool { return r.State == InSync && p.isAlmostFull() })
 	switch {
 	case len(deaths) > 0:
-		h.Text, h.Todo = ifAnyDies(deaths, " now", lost), f.deathsTodo(deaths)
+		h.Text, h.Todo = ifAnyDies(deaths, " now", lost), cmp.Or(f.maintenanceTodo(), f.deathsTodo(deaths))
 	case lost != "":
 		h.Text, h.Todo = lost, "Change that in pmsapp.toml there, and restart the node: a warning tells more."
 	case len(faulty) > 0:
@@ -129,14 +130,19 @@ func (f Facts) notServed() (stopped, held, changing []string) {
 		case waits:
 			stopped = append(stopped, v.Name)
 		case v.Served(), v.State == controller.NotLeading && f.Self != f.Leader:
-		case slices.Contains([]controller.State{controller.NotLeading, controller.TakingOver, controller.Opening,
-			controller.Draining}, v.State):
+		case v.IsChangingServer():
 			changing = append(changing, v.Name)
 		default:
 			stopped = append(stopped, v.Name)
 		}
 	}
 	return stopped, held, changing
+}
+
+// IsChangingServer tells whether a volume is not served only because a node is taking it over.
+func (v Volume) IsChangingServer() bool {
+	return slices.Contains([]controller.State{controller.NotLeading, controller.TakingOver, controller.Opening,
+		controller.Draining}, v.State)
 }
 
 // lackSnapshots names the volumes of which a replica that is in sync lacks snapshots.

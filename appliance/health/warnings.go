@@ -20,9 +20,11 @@ func Warnings(f Facts) []warning.Warning {
 		replicasMissing, snapshotsLacking, leftovers, resyncsHeld, longChains, classesLacking,
 		volumesWaiting, hostsStranded, serversMissing, sourcesWaiting, targetsMissing,
 		backupsAtRisk, catalogFilling, keysExposed, releases, upgradeReady,
+		maintenanceOverdue,
 	} {
 		all = append(all, find(f)...)
 	}
+	all = slices.DeleteFunc(all, f.isExpected)
 	warning.Sort(all)
 	return all
 }

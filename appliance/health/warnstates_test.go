@@ -134,6 +134,27 @@ func nodeStates() []troubled {
 			s.node(0).Machine.Ahead, s.node(1).Machine.Ahead = time.Hour, -11*time.Second
 		}},
 		{"clocks of two nodes", func(s *site) { s.node(1).Machine.Ahead, s.node(2).Machine = -time.Hour, nil }},
+		{"a node in maintenance is away", func(s *site) {
+			s.State.Maintenance, s.node(1).State = s.node(1).ID, Dead
+			s.volume("vm1", InSync, Unreachable)
+		}},
+		{"a resync fails after a maintenance", func(s *site) {
+			s.State.Maintenance = s.node(1).ID
+			s.volume("vm1", InSync, ResyncFailed)
+			s.volume("vm2", InSync, Resyncing)
+		}},
+		{"another node dies during a maintenance", func(s *site) {
+			s.State.Maintenance, s.node(1).State = s.node(2).ID, Dead
+			s.volume("vm1", InSync, Unreachable)
+		}},
+		{"a forgotten maintenance", func(s *site) {
+			s.State.Maintenance, s.State.Window = s.node(1).ID, catalog.Window{Since: s.Now, Overdue: true}
+		}},
+		{"a node does not come back from its maintenance", func(s *site) {
+			s.State.Maintenance, s.State.Window = s.node(1).ID, catalog.Window{Since: s.Now, Overdue: true}
+			s.node(1).State = Dead
+			s.volume("vm1", InSync, Unreachable)
+		}},
 		{"a UPS", func(s *site) { s.node(1).Machine.Power = "the UPS u is on battery" }},
 	}
 }

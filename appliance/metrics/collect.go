@@ -57,6 +57,7 @@ var (
 	warning  = desc("warning", "Warnings of a kind, as docs/EVENTS.md names it.", "kind")
 	bound    = desc("virtual_address_bound", "Whether the leader holds the virtual address.")
 	nodeUp   = desc("node_up", "Whether a node is there, as the leader sees it.", "node")
+	excused  = desc("node_maintenance", "Whether a node is in a maintenance that is not overdue.", "node")
 	linkDown = desc("link_down", "A link between two nodes that is down, as the leader sees it.", "from", "to",
 		"from_address", "to_address")
 
@@ -149,6 +150,7 @@ func cluster(gauge gauges, s api.Status) {
 	there, all := 0, 0
 	for _, n := range s.Nodes {
 		gauge(nodeUp, is(n.State == api.NodeAlive), n.Name)
+		gauge(excused, is(n.Maintenance && s.Maintenance != nil && !s.Maintenance.Overdue), n.Name)
 		if n.Voter {
 			all++
 			if n.State == api.NodeAlive {

@@ -34,6 +34,7 @@ groups:
           last_over_time((
             max by (job) (pmsapp_cluster_votes - (pmsapp_cluster_votes_needed > 1))
           )[3m:15s]) <= 0
+          unless on (job) last_over_time((max by (job) (pmsapp_node_maintenance))[3m:15s]) == 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -44,6 +45,7 @@ groups:
           last_over_time((
             max by (job, volume) (pmsapp_volume_replicas_wanted - pmsapp_volume_replicas_in_sync)
           )[3m:15s]) > 0
+          unless on (job) last_over_time((max by (job) (pmsapp_node_maintenance))[3m:15s]) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -59,7 +61,9 @@ groups:
           summary: "a resync of volume {{ $labels.volume }} does not go on"
           action: pmsapp event list says why
       - alert: PmsappNodeDown
-        expr: last_over_time((max by (job, node) (pmsapp_node_up))[3m:15s]) == 0
+        expr: |
+          last_over_time((max by (job, node) (pmsapp_node_up))[3m:15s]) == 0
+          unless on (job, node) last_over_time((max by (job, node) (pmsapp_node_maintenance))[3m:15s]) == 1
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -48,6 +48,7 @@ type State struct {
 	Upgraded int `json:",omitempty"`
 	// Maintenance is the node that is in maintenance; zero: none is.
 	Maintenance ids.Node `json:",omitzero"`
+	Window      Window   `json:",omitzero"`
 	Votes       Votes    `json:",omitzero"`
 
 	Nodes    map[ids.Node]Node

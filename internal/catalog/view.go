@@ -72,6 +72,8 @@ type NodeView struct {
 	Draining []ids.Pool
 	// Leaves tells whether the whole node is being drained. Such a node should not lead either.
 	Leaves bool
+	// Maintenance and Excused are what State.InMaintenance and State.IsExcused say of the node.
+	Maintenance, Excused bool
 }
 
 // View returns the part of the state that package replication reads.
@@ -91,6 +93,7 @@ func (s *State) View() *View {
 	}
 	for _, n := range s.Nodes {
 		w := NodeView{ID: n.ID, Name: n.Name, Witness: n.Witness, Leaves: n.Draining}
+		w.Maintenance, w.Excused = s.InMaintenance(n.ID), s.IsExcused(n.ID)
 		for _, p := range n.Pools {
 			w.Pools = append(w.Pools, p.ID)
 			if p.Draining || n.Draining {

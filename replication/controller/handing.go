@@ -123,8 +123,8 @@ func (c *Core) reachOf(r Report) int {
 }
 
 // successors lists the storage nodes to which this one may hand over if nobody has named one. These are all others,
-// except those that are being drained.
-func (c *Core) successors() []ids.Node { return slices.DeleteFunc(c.others(), c.isDrained) }
+// except those that are being drained or are in maintenance.
+func (c *Core) successors() []ids.Node { return slices.DeleteFunc(c.others(), c.shouldNotLead) }
 
 // best returns the electable node that reaches the most volumes. If several nodes reach equally many, it is the one
 // with the longest Raft log. The node must reach more volumes than least.

@@ -44,8 +44,11 @@ func (c *Core) drains(p catalog.Place) bool {
 	return slices.Contains(c.nodeView(p.Node).Draining, p.Pool)
 }
 
-// isDrained tells whether a whole node is being emptied. Such a node should not lead either.
+// isDrained tells whether a whole node is being emptied.
 func (c *Core) isDrained(id ids.Node) bool { return c.nodeView(id).Leaves }
+
+// shouldNotLead tells whether a node is being drained or is in maintenance. It leads only if no other node can.
+func (c *Core) shouldNotLead(id ids.Node) bool { return c.isDrained(id) || c.nodeView(id).Maintenance }
 
 // planMoves begins the moves and the new replicas that are due, and cancels moves that are not needed any more. At
 // most Config.Replacements are under way. Volumes with only one replica in sync come first.
@@ -106,7 +109,7 @@ func (c *Core) isNew(tv *catalog.Volume, p catalog.Place) bool {
 	return !holds(tv.InSync, p.Node) && !b.Synced && !tv.Leaves(p.Node)
 }
 
-// noteAway records since when pools with replicas have been out of reach.
+// noteAway records since when pools with replicas have been out of reach. The time of a maintenance does not count.
 func (c *Core) noteAway() {
 	there := make(map[ids.Pool]bool)
 	for _, list := range [][]catalog.Volume{c.view.Volumes, c.view.Trashed} {
@@ -116,7 +119,7 @@ func (c *Core) noteAway() {
 					continue
 				}
 				there[p.Pool] = true
-				if _, known := c.auto.away[p.Pool]; c.fencedPool(p) != nil {
+				if _, known := c.auto.away[p.Pool]; c.fencedPool(p) != nil || c.nodeView(p.Node).Excused {
 					delete(c.auto.away, p.Pool)
 				} else if !known {
 					c.auto.away[p.Pool] = c.now
@@ -234,10 +237,10 @@ func (c *Core) tellDrained() {
 	}
 }
 
-// handFromDrained begins to hand the leadership over if this node is being drained and another one is not.
+// handFromDrained begins to hand the leadership over if this node should not lead, and another one may.
 func (c *Core) handFromDrained() {
 	r := c.r
-	if !c.isDrained(c.self) || r.handing != nil || c.isMakingOrDeleting() {
+	if !c.shouldNotLead(c.self) || r.handing != nil || c.isMakingOrDeleting() {
 		return
 	}
 	among := c.successors()

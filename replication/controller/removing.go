@@ -50,8 +50,11 @@ func (c *Core) isRemoving(n ids.Node) bool {
 	return is
 }
 
-// takesNone tells whether a pool may get no new replica, because it is being emptied, or its node is being removed.
-func (c *Core) takesNone(p catalog.Place) bool { return c.drains(p) || c.isRemoving(p.Node) }
+// takesNone tells whether a pool may get no new replica, because it is being emptied, or its node is being removed or
+// is in maintenance.
+func (c *Core) takesNone(p catalog.Place) bool {
+	return c.drains(p) || c.isRemoving(p.Node) || c.nodeView(p.Node).Maintenance
+}
 
 // RemoveNode calls remove, which removes a node from the cluster. But if the node is the only one that has some
 // snapshot, it returns an ErrAlone with the names, and does not call remove. A node that has been out of reach for so

@@ -69,6 +69,8 @@ func (c *Core) serverFor(tv *catalog.Volume, now ids.Node) (server ids.Node, why
 		return c.self, "some host has no session with that node"
 	case n == nil:
 		return c.self, "that node is not in the cluster any more"
+	case c.nodeView(want).Maintenance:
+		return c.self, "that node is in maintenance"
 	case c.now < n.serves.next:
 		c.r.judge.by(n.serves.next)
 		return c.self, "that node has failed to serve lately, or is about to end"

@@ -74,7 +74,7 @@ func (c *Core) chooseForWitness(w *witness) {
 }
 
 // nextForWitness chooses among the storage nodes that can lead. Nodes that did not take the leadership before come
-// last, and otherwise the longest Raft log decides. The result is zero if no node can lead.
+// last, as does one in maintenance. Otherwise the longest Raft log decides. The result is zero if no node can lead.
 func (c *Core) nextForWitness(w *witness) (to ids.Node) {
 	var log uint64
 	hasFailed := false
@@ -83,7 +83,7 @@ func (c *Core) nextForWitness(w *witness) (to ids.Node) {
 		if !ok {
 			continue
 		}
-		f := slices.Contains(w.failed, n)
+		f := slices.Contains(w.failed, n) || c.nodeView(n).Maintenance
 		if to.IsZero() || hasFailed && !f || hasFailed == f && r.LastIndex > log {
 			to, log, hasFailed = n, r.LastIndex, f
 		}

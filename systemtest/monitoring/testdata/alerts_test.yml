@@ -25,6 +25,19 @@ tests:
       - {eval_time: 3m, alertname: PmsappReplicaMissing}
       - {eval_time: 10m, alertname: PmsappResyncStands}
       - {eval_time: 10m, alertname: PmsappLeaderChanges}
+  - name: a node is away during its maintenance
+    interval: 30s
+    input_series:
+      - {series: 'pmsapp_node_up{node="n1"}', values: '1 0x60'}
+      - {series: 'pmsapp_node_maintenance{node="n1"}', values: '1x61'}
+      - {series: 'pmsapp_cluster_votes', values: '3 2x60'}
+      - {series: 'pmsapp_cluster_votes_needed', values: '2x61'}
+      - {series: 'pmsapp_volume_replicas_wanted{volume="vm1"}', values: '2x61'}
+      - {series: 'pmsapp_volume_replicas_in_sync{volume="vm1"}', values: '2 1x60'}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: PmsappNodeDown}
+      - {eval_time: 20m, alertname: PmsappVotesAtMinimum}
+      - {eval_time: 20m, alertname: PmsappReplicaMissing}
   - name: a node stays away
     interval: 30s
     input_series:

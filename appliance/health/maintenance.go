@@ -1,0 +1,66 @@
+package health
+
+import (
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/warning"
+)
+
+// This file has what changes in the judgement of a cluster while a node is in maintenance.
+
+// excused returns the node that may be away without a warning, if there is one.
+func (f Facts) excused() (n Node, ok bool) {
+	n, ok = f.Node(f.State.Maintenance)
+	return n, ok && f.State.IsExcused(n.ID)
+}
+
+// isExpected tells whether a warning says no more than that the node in maintenance is away, or is catching up.
+func (f Facts) isExpected(w warning.Warning) bool {
+	n, ok := f.excused()
+	if !ok {
+		return false
+	}
+	s := w.Subject
+	switch a := w.Args.(type) {
+	case warning.Absence:
+		return s.Name == n.Name
+	case warning.Copies:
+		i := slices.IndexFunc(f.Volumes, func(v Volume) bool { return v.Name == s.Name })
+		return a.Cause == warning.CopyBehind && i >= 0 && f.lacksOnly(f.Volumes[i], n)
+	case warning.Transfer:
+		return a.To == n.Name && a.Error == "" && !a.WaitsForRoom
+	}
+	return s.Type == warning.OfLink && (s.Name == n.Name || s.Node == n.Name) && n.State != Alive
+}
+
+// lacksOnly tells whether all replicas of a volume are good, but for one on n that is away or is being resynced.
+func (f Facts) lacksOnly(v Volume, n Node) bool {
+	return !slices.ContainsFunc(v.Replicas, func(r Replica) bool {
+		p, _ := f.On(r.Place)
+		if r.Node == n.ID {
+			return n.State == Alive && (r.State == ResyncFailed || p.Sick())
+		}
+		return r.State != InSync || p.Sick()
+	})
+}
+
+// maintenanceOverdue reminds of a maintenance that an admin may have forgotten.
+func maintenanceOverdue(f Facts) []warning.Warning {
+	n, ok := f.Node(f.State.Maintenance)
+	if !ok || f.State.IsExcused(n.ID) {
+		return nil
+	}
+	return only(warning.Maintenance.About(warning.Node(n.Name),
+		warning.Overdue{Since: f.State.Window.Since.UTC().Truncate(time.Second), Away: n.State != Alive}))
+}
+
+// maintenanceTodo replaces the advice of a headline while the node in maintenance is all that the cluster lacks.
+func (f Facts) maintenanceTodo() string {
+	n, ok := f.excused()
+	isGone := func(o Node) bool { return o.ID != n.ID && (o.State != Alive || o.Faulty()) }
+	if !ok || n.State == Alive && n.Votes || slices.ContainsFunc(f.Nodes, isGone) {
+		return ""
+	}
+	return "Restart no other node until the maintenance of " + n.Name + " has ended."
+}

@@ -1,0 +1,27 @@
+package warning
+
+import (
+	"fmt"
+	"time"
+)
+
+// Overdue has the arguments of Maintenance.
+type Overdue struct {
+	Since time.Time `json:"since"`          // when the maintenance began
+	Away  bool      `json:"away,omitempty"` // the node does not answer
+}
+
+// Maintenance is about a node.
+var Maintenance = Of[Overdue]{
+	Row: Row{Kind: "maintenance", Level: Warn, Delay: 1, View: "nodes", Topic: begun, Cases: []Case{
+		{"The maintenance of a node lasts longer than expected.", "[End it](RECOVERY.md#maintenance)."}}},
+	text: func(s Subject, a Overdue) string {
+		text := fmt.Sprintf("%s has been in maintenance since %s, which is longer than expected; ", s, second(a.Since))
+		if a.Away {
+			return text + fmt.Sprintf("its absence now counts as a failure: start it, or allow more time with pmsapp "+
+				"node maintenance %s", s.Name)
+		}
+		return text + fmt.Sprintf("it runs, but neither leads nor gets new replicas: if the work is done, type pmsapp "+
+			"node maintenance %s --cancel", s.Name)
+	},
+}

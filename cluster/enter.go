@@ -191,7 +191,8 @@ func (c *Cluster) admitNode(ctx context.Context, _ ids.Node, e entering) (entran
 		return entrance{}, c.removed(n.Name, n.Pools)
 	}
 	if twonodes.IsApart(c.State(), n.ID) {
-		return entrance{}, fmt.Errorf("%w: the cluster has gone on without %s, and has not told it so yet", ErrCall, n.Name)
+		return entrance{}, fmt.Errorf("%w: the cluster has gone on without %s, and has not told it so yet", ErrCall,
+			n.Name)
 	}
 	if !c.knows(n) {
 		if err := c.admissible(ctx, e); err != nil {
@@ -226,6 +227,7 @@ func (c *Cluster) admitNode(ctx context.Context, _ ids.Node, e entering) (entran
 	case have.Suffrage == raft.Voter,
 		e.Applied+caughtUp >= c.raft.AppliedIndex() && twonodes.MayVote(c.State(), c.Voters(), n.ID):
 		err = c.raft.AddVoter(id, addr, 0, 5*time.Second).Error()
+		c.lookAtVotes()
 	case have.Address != addr:
 		err = c.raft.AddNonvoter(id, addr, 0, 5*time.Second).Error()
 	}

@@ -109,7 +109,7 @@ func nodeRows() []Row {
 		},
 	}, {
 		Kind: WentAlone, Level: Warning,
-		Means:  "An admin has let one of two nodes go on alone.",
+		Means:  "One of two nodes goes on alone.",
 		Advice: "[Start the other one](RECOVERY.md#one-of-two-nodes-is-dead).",
 		Text: func(a Args) string {
 			text := fmt.Sprintf("node %s goes on without node %s, so new writes have only one copy", a.Node, a.From)

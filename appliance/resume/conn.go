@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// Conn is one end of a stream. It implements net.Conn. It does not implement syscall.Conn, because it has to count all
-// bytes that pass the socket.
+// Conn is one end of a stream. It implements net.Conn.
 type Conn struct {
 	id            streamID
 	local, remote net.Addr      // those of the first TCP connection
 	done          chan struct{} // closed when err is set
 	attempts      uint64        // how many moves this end has begun; only Move uses it
+	batch         batch
 
 	mu      sync.Mutex // guards the fields below
 	changed sync.Cond  // is signalled when a direction becomes free, or when its deadline, paused or err changes

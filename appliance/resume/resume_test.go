@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pmsapp/pmsapp/internal/iscsi"
 )
 
 // rig is a machine that accepts streams on loopback.
@@ -130,7 +132,7 @@ func pour(t *testing.T, c *Conn, seed byte, stop <-chan struct{}) (total int) {
 			p = []byte{0}
 		default:
 		}
-		if _, err := c.Write(p); err != nil {
+		if err := write(c, p); err != nil {
 			t.Error(err)
 			return total
 		}
@@ -139,6 +141,25 @@ func pour(t *testing.T, c *Conn, seed byte, stop <-chan struct{}) (total int) {
 		}
 		total += len(p)
 	}
+}
+
+// write writes by one of the ways that there are.
+func write(c *Conn, p []byte) (err error) {
+	var batch iscsi.BatchConn = c
+	cut := rand.N(len(p))
+	switch rand.N(4) {
+	case 0:
+		_, err = c.Write(p)
+	case 1:
+		_, err = c.Write(p[c.TryWrite(p):])
+	case 2:
+		err = batch.WriteBatch([][]byte{p[:cut/2], p[cut/2 : cut], p[cut:]})
+	default:
+		if _, err = batch.TryBatch(nil, [][]byte{p[:cut/2], p[cut/2 : cut]}); err == nil {
+			err = batch.WriteBatch([][]byte{p[cut:]})
+		}
+	}
+	return err
 }
 
 func fill(source *rand.ChaCha8, p []byte) {

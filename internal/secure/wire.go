@@ -99,10 +99,17 @@ func (w *wire) send() error {
 	return nil
 }
 
+// tryWriter is a connection whose socket must not be written to directly. TryWrite sends what it can without waiting.
+type tryWriter interface{ TryWrite([]byte) int }
+
 // trySend sends as much as the socket takes with one system call, and tells whether that was all.
 func (w *wire) trySend(socket syscall.RawConn) (done bool, err error) {
 	if !w.hasUnsent() {
 		return true, nil
+	}
+	if c, ok := w.Conn.(tryWriter); ok {
+		w.unsent = w.unsent[c.TryWrite(w.unsent):]
+		return !w.hasUnsent(), nil
 	}
 	if socket.Write(w.try) != nil {
 		return false, nil // the deadline is over or the socket is closed: send will return the error

@@ -76,18 +76,17 @@ func ownAddress(four bool, c config.Config) (netip.Addr, error) {
 		own, _ := netip.ParsePrefix(a.String())
 		return slices.ContainsFunc(c.Address.Cables(), func(p netip.Prefix) bool { return p.Addr() == own.Addr() })
 	}
-	return firstOwn(append(slices.DeleteFunc(slices.Clone(all), onCable), all...), four, c.Virtual.Portal)
+	return firstOwn(append(slices.DeleteFunc(slices.Clone(all), onCable), all...), four, c.Virtual)
 }
 
 // firstOwn does the work of ownAddress for a given list of addresses.
-func firstOwn(all []net.Addr, four bool, virtual string) (netip.Addr, error) {
-	moves, _ := netip.ParseAddrPort(virtual)
+func firstOwn(all []net.Addr, four bool, virtual config.Virtual) (netip.Addr, error) {
 	last := netip.Addr{}
 	for _, a := range all {
 		p, err := netip.ParsePrefix(a.String())
 		switch {
 		case err != nil || p.Addr().Is4() != four || !p.Addr().IsGlobalUnicast():
-		case p.Addr() == moves.Addr():
+		case virtual.Moves(p.Addr()):
 			last = p.Addr()
 		default:
 			return p.Addr(), nil
@@ -110,9 +109,8 @@ func covers(listen, addr string) bool {
 // own.
 type sockets struct {
 	api net.Listener
-	// virtualAPI listens for the API at the virtual address. It is nil if api accepts those connections, too, or if
-	// there is no virtual address.
-	virtualAPI net.Listener
+	// virtualAPI listens for the API at the virtual addresses, unless api accepts those connections, too.
+	virtualAPI []net.Listener
 	// For iSCSI: the portal for hosts, and the one for other nodes if that has an address of its own.
 	portals []net.Listener
 	streams net.Listener // for the iSCSI sessions of other nodes that come by way of package routes
@@ -126,7 +124,9 @@ func (n *node) listen(ctx context.Context) (err error) {
 	if s.api, err = ports.Listen("address.api", a.API); err != nil {
 		return err
 	}
-	s.listenVirtual(ctx, n.cfg, n.log)
+	for _, v := range n.cfg.Virtual.Portals() {
+		s.listenVirtual(ctx, v.Addr(), n.cfg.Address.API, n.log)
+	}
 	portals := [][2]string{{"address.portal", a.Portal}}
 	if a.Peers() != a.Portal {
 		portals = append(portals, [2]string{"address.peer_portal", a.PeerPortal})
@@ -162,18 +162,30 @@ func (s *sockets) closeHosts() {
 
 func (s *sockets) close() {
 	s.closeHosts()
-	for _, l := range []net.Listener{s.api, s.virtualAPI} {
+	for _, l := range append([]net.Listener{s.api}, s.virtualAPI...) {
 		if l != nil {
 			l.Close()
 		}
 	}
 }
 
+// holdVirtual takes the addresses that follow the leader, or gives them up.
+func (n *node) holdVirtual(hold bool) {
+	for _, h := range []*vip.Holder{n.virtual, n.formerVirtual} {
+		switch {
+		case h == nil:
+		case hold:
+			h.Hold()
+		default:
+			h.Release()
+		}
+	}
+}
+
 // virtualServices returns the services that need sockets of their own at the virtual address: those of iSCSI and NFS
 // whose usual sockets do not accept connections to it.
-func (n *node) virtualServices() (all []vip.Service) {
-	virtual := netip.MustParseAddrPort(n.cfg.Virtual.Portal)
-	if !covers(n.cfg.Address.Portal, n.cfg.Virtual.Portal) {
+func (n *node) virtualServices(virtual netip.AddrPort) (all []vip.Service) {
+	if !covers(n.cfg.Address.Portal, virtual.String()) {
 		all = append(all, vip.Service{Port: virtual.Port(), Stream: n.target.Serve})
 	}
 	all = append(all, n.shares.VirtualServices(virtual.Addr())...)

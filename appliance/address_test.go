@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/netip"
 	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/config"
 )
 
 // TestOwnAddress: a node tells the other nodes an address of its own, not the virtual one. Only if the machine has no
@@ -26,7 +28,7 @@ func TestOwnAddress(t *testing.T) {
 		{at("127.0.0.1/8", "192.0.2.10/24"), "192.0.2.10"},
 		{at("127.0.0.1/8", "169.254.1.1/16"), ""},
 	} {
-		got, err := firstOwn(c.have, true, "192.0.2.10:3260")
+		got, err := firstOwn(c.have, true, config.Virtual{Portal: "192.0.2.10:3260"})
 		if c.want == "" {
 			if !errors.Is(err, errNoAddress) {
 				t.Errorf("%v: %v, %v", c.have, got, err)

@@ -111,10 +111,11 @@ func webNames(cfg config.Config, api string) []string {
 	if host, err := os.Hostname(); err == nil && host != cfg.Name {
 		names = append(names, host)
 	}
-	for _, addr := range []string{api, cfg.Virtual.Portal} {
-		if a, err := netip.ParseAddrPort(addr); err == nil {
-			names = append(names, a.Addr().String())
-		}
+	if a, err := netip.ParseAddrPort(api); err == nil {
+		names = append(names, a.Addr().String())
+	}
+	for _, v := range cfg.Virtual.Portals() {
+		names = append(names, v.Addr().String())
 	}
 	return names
 }
@@ -122,14 +123,10 @@ func webNames(cfg config.Config, api string) []string {
 // listenVirtual opens a socket for the API at the virtual address, unless the usual socket of the API accepts
 // connections to it anyway. The socket is opened while another node has the address, so that it is ready when the
 // address moves here. A failure is only logged: the node can run without this socket.
-func (s *sockets) listenVirtual(ctx context.Context, cfg config.Config, log *slog.Logger) {
-	v, err := netip.ParseAddrPort(cfg.Virtual.Portal)
-	api, aerr := netip.ParseAddrPort(cfg.Address.API)
-	if err != nil || aerr != nil {
-		return
-	}
-	at := netip.AddrPortFrom(v.Addr(), api.Port()).String()
-	if covers(cfg.Address.API, at) {
+func (s *sockets) listenVirtual(ctx context.Context, virtual netip.Addr, usual string, log *slog.Logger) {
+	api, err := netip.ParseAddrPort(usual)
+	at := netip.AddrPortFrom(virtual, api.Port()).String()
+	if err != nil || covers(usual, at) {
 		return
 	}
 	free := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) error {
@@ -141,7 +138,10 @@ func (s *sockets) listenVirtual(ctx context.Context, cfg config.Config, log *slo
 		}
 		return err
 	}}
-	if s.virtualAPI, err = free.Listen(ctx, "tcp", at); err != nil {
+	l, err := free.Listen(ctx, "tcp", at)
+	if err != nil {
 		log.Warn("the API does not answer at the virtual address", "address", at, "err", err)
+		return
 	}
+	s.virtualAPI = append(s.virtualAPI, l)
 }

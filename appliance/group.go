@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -58,9 +59,9 @@ func (n *node) group(ctx context.Context) (uint16, error) {
 
 // groupOf returns a function that tells the portal group of an address: own, or the group of the virtual address.
 func (n *node) groupOf(own uint16) func(netip.AddrPort) uint16 {
-	virtual, err := netip.ParseAddrPort(n.cfg.Virtual.Portal)
+	virtual := n.cfg.Virtual.Portals()
 	return func(portal netip.AddrPort) uint16 {
-		if err == nil && portal == virtual {
+		if slices.Contains(virtual, portal) {
 			return targets.VirtualGroup
 		}
 		return own

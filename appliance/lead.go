@@ -252,18 +252,13 @@ func (l *leadership) run(ctx context.Context) {
 			l.holdWaiting()
 			want = l.answersVirtual() && l.node.cluster.State().Leader == l.node.cluster.Self()
 		}
-		if l.node.virtual != nil && want != held {
-			if held = want; held {
-				l.node.virtual.Hold()
-			} else {
-				l.node.virtual.Release()
-			}
+		if want != held {
+			held = want
+			l.node.holdVirtual(held)
 		}
 		select {
 		case <-ctx.Done():
-			if held {
-				l.node.virtual.Release()
-			}
+			l.node.holdVirtual(false)
 			l.endSnapshots()
 			return
 		case <-l.wake:

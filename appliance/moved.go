@@ -54,9 +54,8 @@ func (n *node) watchAddress(ctx context.Context) {
 // instead returns the address that has taken the place of a former one on a network card. It is of the same family
 // (IPv4 or IPv6), and not the virtual address. The result is invalid if there is none.
 func instead(has []netip.Addr, former netip.Addr, c config.Config) netip.Addr {
-	virtual, _ := netip.ParseAddrPort(c.Virtual.Portal)
 	for _, a := range has {
-		if a.Is4() == former.Is4() && a != virtual.Addr() {
+		if a.Is4() == former.Is4() && !c.Virtual.Moves(a) {
 			return a
 		}
 	}

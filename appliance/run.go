@@ -64,13 +64,14 @@ type node struct {
 	given  *givenVolumes
 
 	// What it does as the leader:
-	lead       *leadership
-	throttle   *throttle.Throttle // limits resyncs and scrubs
-	controller *controller.Controller
-	detours    *detour.Caller  // carries the calls between a leader and the nodes that serve its volumes
-	opener     *distant.Opener // opens mirrors on other nodes, which serve their volumes
-	virtual    *vip.Holder     // takes and releases the virtual address; nil: there is none
-	clients    clients         // connections to the virtual address while another node has it
+	lead          *leadership
+	throttle      *throttle.Throttle // limits resyncs and scrubs
+	controller    *controller.Controller
+	detours       *detour.Caller  // carries the calls between a leader and the nodes that serve its volumes
+	opener        *distant.Opener // opens mirrors on other nodes, which serve their volumes
+	virtual       *vip.Holder     // takes and releases the virtual address; nil: there is none
+	formerVirtual *vip.Holder     // holds virtual.former; nil: that is not set
+	clients       clients         // connections to the virtual address while another node has it
 
 	// What admins and monitoring use:
 	io    metrics.Volumes
@@ -221,7 +222,7 @@ func (n *node) serve(ctx context.Context, work *sync.WaitGroup) {
 	work.Go(func() { n.serveErr("the sessions of other nodes", n.target.Serve(n.sockets.streams)) })
 	work.Go(func() { n.shares.Run(n.fail) })
 	work.Go(func() { n.serveErr("the API", n.web.ServeTLS(n.sockets.api, "", "")) })
-	if l := n.sockets.virtualAPI; l != nil {
+	for _, l := range n.sockets.virtualAPI {
 		work.Go(func() { n.serveErr("the API at the virtual address", n.web.ServeTLS(l, "", "")) })
 	}
 }

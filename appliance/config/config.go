@@ -74,6 +74,9 @@ func (a Address) Peers() string {
 type Virtual struct {
 	// Portal is the address with the port for iSCSI, host:port.
 	Portal string `toml:"portal"`
+	// Former is the virtual address from before a change, without a port. The leader has it, too, until all hosts use
+	// the new one. Nobody is told of it.
+	Former string `toml:"former"`
 	// Prefix is the length of the network's prefix in bits, 1 to 32.
 	Prefix int `toml:"prefix"`
 	// Interface is the network interface that gets the address while this node leads. If it is empty, the address is

@@ -200,7 +200,7 @@ func (c Config) Text() ([]byte, error) {
 	}
 	file := b.Bytes()
 	for name, says := range map[string]bool{"snapshot_hold": c.Timeouts.SnapshotHold != d.Timeouts.SnapshotHold,
-		"user": c.UPS.User != "", "password_file": c.UPS.PasswordFile != ""} {
+		"user": c.UPS.User != "", "password_file": c.UPS.PasswordFile != "", "former": c.Virtual.Former != ""} {
 		if !says {
 			file = withoutKey(file, name)
 		}

@@ -102,8 +102,8 @@ func (c *Config) validateAddress() error {
 }
 
 func (v Virtual) validate() error {
-	if v.Portal == "" {
-		return nil
+	if err := v.validateFormer(); err != nil || v.Portal == "" {
+		return err
 	}
 	ap, err := netip.ParseAddrPort(v.Portal) // an error means that it is a host name
 	switch {

@@ -1,0 +1,40 @@
+package config
+
+import (
+	"net/netip"
+	"slices"
+)
+
+// Portals returns the addresses that follow the leader, each with the port for iSCSI: Portal, and then Former if that
+// is set. It is empty if there is no virtual address, or if that is a name which has not been resolved.
+func (v Virtual) Portals() []netip.AddrPort {
+	portal, err := netip.ParseAddrPort(v.Portal)
+	if err != nil {
+		return nil
+	}
+	if former, err := netip.ParseAddr(v.Former); err == nil {
+		return []netip.AddrPort{portal, netip.AddrPortFrom(former, portal.Port())}
+	}
+	return []netip.AddrPort{portal}
+}
+
+// Moves tells whether an address follows the leader, and so is not this machine's own.
+func (v Virtual) Moves(a netip.Addr) bool {
+	return slices.ContainsFunc(v.Portals(), func(p netip.AddrPort) bool { return p.Addr() == a })
+}
+
+func (v Virtual) validateFormer() error {
+	if v.Former == "" {
+		return nil
+	}
+	portal, _ := netip.ParseAddrPort(v.Portal)
+	switch a, err := netip.ParseAddr(v.Former); {
+	case err != nil || a.IsUnspecified():
+		return bad("virtual.former", "%q is no address without a port, as in \"192.168.1.10\"", v.Former)
+	case v.Portal == "" || portal.Addr() == a:
+		return bad("virtual.former", "it is the old virtual address: name the new one in virtual.portal")
+	case v.Interface != "" && !a.Is4():
+		return bad("virtual.former", "%s: on an interface the virtual address must be IPv4", a)
+	}
+	return nil
+}

@@ -59,6 +59,7 @@ func TestLinkEvents(t *testing.T) {
 	one := links.View{Found: links.Facts{narrowFact(a, b, links.Cluster)}}
 	two := links.View{Found: links.Facts{one.Found[0], narrowFact(a, c, links.Cluster)}, Stance: links.GivesWay}
 	removed := links.View{Found: links.Facts{narrowFact(a, ids.Node{4}, links.Cluster)}}
+	own, theirs := []links.Break{{Nodes: [2]ids.Node{a, b}}}, []links.Break{{Nodes: [2]ids.Node{c, a}}}
 	for _, x := range []struct {
 		was, is links.View
 		want    string
@@ -68,6 +69,10 @@ func TestLinkEvents(t *testing.T) {
 		{two, two, ""},
 		{two, links.View{}, "link-mended link-mended"},
 		{removed, links.View{}, ""},
+		{links.View{Working: own}, links.View{Lost: own}, "link-down"},
+		{links.View{Lost: own}, links.View{Working: own}, "link-up"},
+		{links.View{Lost: own}, links.View{}, ""},
+		{links.View{}, links.View{Lost: theirs}, ""},
 	} {
 		var kinds []string
 		for _, e := range LinkEvents(names, a, x.was, x.is) {

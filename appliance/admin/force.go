@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/replace"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -28,7 +29,7 @@ func (b *Backend) ForceVolume(ctx context.Context, request, name string, f api.F
 		if to, err = b.named(f.Replica); err != nil {
 			return api.Forced{}, err
 		}
-		if pool, err = poolAt(to, f.Pool); err != nil {
+		if pool, err = replace.PoolOf(to, f.Pool); err != nil {
 			return api.Forced{}, err
 		}
 	}
@@ -66,20 +67,6 @@ func (b *Backend) ForceVolume(ctx context.Context, request, name string, f api.F
 	b.awaitServed(ctx, v.ID)
 	out.Done = true
 	return out, nil
-}
-
-// poolAt finds a pool of a node by its path or its id. Without a name it returns the zero id.
-func poolAt(n catalog.Node, name string) (ids.Pool, error) {
-	for _, p := range n.Pools {
-		if name != "" && (p.Path == name || p.ID.String() == name) {
-			return p.ID, nil
-		}
-	}
-	if name != "" {
-		return ids.Pool{}, api.Errorf(api.ErrNotFound, "pmsapp pool list shows them", "node %s has no pool %q", n.Name,
-			name)
-	}
-	return ids.Pool{}, nil
 }
 
 // nodeNames returns the names of the nodes of places. A node that the catalog does not know is named by its id.

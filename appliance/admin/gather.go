@@ -144,7 +144,7 @@ func gatherPools(c catalog.Node, said map[ids.Node][]api.Pool) (all []health.Poo
 func poolFrom(at catalog.Place, said api.Pool) health.Pool {
 	p := health.Pool{ID: at.Pool, Node: at.Node, Path: said.Path, Size: said.Size, Free: said.Free,
 		State: health.PoolOK, Since: said.Since, Warning: said.Warning, Snapshots: said.Snapshots, Growth: said.Growth,
-		DaysLeft: said.DaysLeft, Class: said.Class, Detected: said.Detected}
+		Flush: said.Flush, DaysLeft: said.DaysLeft, Class: said.Class, Detected: said.Detected}
 	if said.State != api.PoolOK {
 		p.State, p.Error = health.PoolFailed, said.State
 	}

@@ -27,6 +27,7 @@ func (b *Backend) ownHealth() health.Machine {
 	if err := b.Cluster.NoState(); err != nil {
 		out.Fault, out.Gone = err.Error(), true
 	}
+	b.tellDisks(&out)
 	out.UPS = b.Node.Power()
 	for _, f := range out.UPS {
 		out.Power = strings.TrimPrefix(out.Power+"; "+f.Says, "; ")

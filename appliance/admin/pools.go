@@ -119,7 +119,7 @@ func (b *Backend) ownPools() []api.Pool {
 	all, own := []api.Pool{}, b.own.Load()
 	for _, p := range append(b.Pools.Open(), b.Pools.Missing()...) {
 		q := api.Pool{ID: p.ID.String(), Node: b.Name, Path: p.Path, Size: p.Size, Free: p.Free, State: api.PoolOK,
-			Since: p.Since, Warning: p.Warning}
+			Since: p.Since, Warning: p.Warning, Flush: p.Flush.Seconds()}
 		if p.Err != nil {
 			q.State = p.Err.Error()
 		} else {

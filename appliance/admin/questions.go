@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/beside"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/disks"
 	"github.com/pmsapp/pmsapp/appliance/encryption"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/support"
@@ -41,6 +42,9 @@ func Questions(ready func(context.Context) (*Backend, error)) map[string]cluster
 				return closed{}, err
 			}
 			return b.closeOwnPool(ctx, pool)
+		}),
+		disks.Question: answer(ready, func(b *Backend, ctx context.Context) ([]api.NodeDisk, error) {
+			return b.disks.Here(ctx), nil
 		}),
 		"extents":  about(ready, (*Backend).extentsHere),
 		"identity": answer(ready, (*Backend).identities),

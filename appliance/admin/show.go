@@ -51,6 +51,7 @@ func showNode(f health.Facts, n health.Node) api.Node {
 		out.Pools = append(out.Pools, api.Pool{ID: p.ID.String(), Node: n.Name, Path: p.Path, Size: p.Size,
 			Free: p.Free, State: showPoolState(p), Since: p.Since, Warning: p.Warning, Drained: p.Draining,
 			Promised: p.Promised, Trash: p.Trash, Unknown: p.Strays, Snapshots: p.Snapshots, Growth: p.Growth,
+			Flush:    p.Flush,
 			DaysLeft: p.DaysLeft, Class: p.Class, ClassNamed: f.State.Classes[p.ID].Named, Detected: p.Detected})
 	}
 	return out

@@ -8,6 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/accounts"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/beside"
+	"github.com/pmsapp/pmsapp/appliance/disks"
 	"github.com/pmsapp/pmsapp/appliance/encryption"
 	"github.com/pmsapp/pmsapp/appliance/replace"
 	"github.com/pmsapp/pmsapp/appliance/requests"
@@ -24,10 +25,12 @@ type subjects struct {
 	api.SchedulesBackend
 	api.UserBackend
 	api.BesideBackend
+	api.DisksBackend
 	replace.Backend
 	api.EncryptionBackend
 
 	requests   requests.Proposer
+	disks      *disks.Lister
 	schedules  *schedules.Manager
 	accounts   *accounts.Manager
 	replacer   *replace.Manager
@@ -53,6 +56,8 @@ func newSubjects(b *Backend) (s subjects) {
 	s.encryption = encryption.New(encryption.Config{Cluster: b.Cluster, Requests: s.requests, Log: b.Log,
 		Sessions: b.Target.Sessions, TakeOver: b.Controller.TakeOverAnew})
 	s.EncryptionBackend = s.encryption
+	s.disks = newDisks(b)
+	s.DisksBackend = s.disks
 	return s
 }
 

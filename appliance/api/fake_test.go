@@ -44,6 +44,7 @@ type fake struct {
 	DrillBackend
 	TraceBackend
 	BesideBackend
+	DisksBackend
 	EncryptionBackend
 
 	name    string

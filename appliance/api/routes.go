@@ -29,6 +29,7 @@ func (s *Server) table() []call {
 		on(b, getShares, getShare, createShare, deleteShare, exportShare, endShareRules, unexportShare, getShareLocks,
 			unlockShare, setShareOwner),
 		on(b, getBeside, setBeside, placeHost),
+		on(b, getDisks),
 		on(b, getEncryption, setEncryption),
 		on(b, getReceivers, addReceiver, removeReceiver, testReceiver),
 		on(b, login, getSelf, logout, changePassword, getOwnSessions, endOwnSessions, endSession, getUserSessions,

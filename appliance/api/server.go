@@ -112,6 +112,7 @@ type Backend interface {
 	DrillBackend
 	TraceBackend
 	BesideBackend
+	DisksBackend
 	EncryptionBackend
 	ViewsBackend
 	DoubtsBackend

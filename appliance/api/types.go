@@ -91,6 +91,9 @@ type Pool struct {
 	// DaysLeft is in how many days the pool is full at that rate; -1: in more than a year. It is absent if that is not
 	// known yet.
 	DaysLeft *int64 `json:"days_left,omitempty"`
+	// Flush is how many seconds a small durable write takes while hosts write nothing. It is absent until the node has
+	// measured that a few times.
+	Flush float64 `json:"flush_seconds,omitempty"`
 	// Class is "ssd", "hdd" or a word of the admin; absent: it is not known. ClassNamed says that a command has named
 	// it. Detected is what the kernel says of the pool's disks: "ssd" or "hdd"; absent: it says nothing.
 	Class      string `json:"class,omitempty"`

@@ -71,8 +71,8 @@ type Facts struct {
 // Judge returns the faults that the facts show, errors first.
 func Judge(f Facts) []Finding {
 	all := slices.Concat(f.node(), f.sockets(), f.links(), f.virtual(),
-		f.state(), f.pools(), f.Machine.judge(f.Node.Witness),
-		f.cluster(), f.Host)
+		f.state(), f.pools(), f.flushes(),
+		f.Machine.judge(f.Node.Witness), f.cluster(), f.Host)
 	slices.SortStableFunc(all, func(a, b Finding) int { return cmp.Compare(rank(a), rank(b)) })
 	return all
 }

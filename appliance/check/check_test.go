@@ -133,6 +133,12 @@ func TestJudge(t *testing.T) {
 		"device in our use": {func(f *Facts) {
 			f.Runs, f.Status, f.Pools[0].Err = true, status("node1"), replica.ErrInUse
 		}, ""},
+		"flushes are fast": {pool(func(p *Pool) { p.Flush = 2 * time.Millisecond }), ""},
+		"flushes are slow": {pool(func(p *Pool) { p.Flush = 25 * time.Millisecond }), "warning pools at most 40 of"},
+		"the node says that a device's flushes are slow": {func(f *Facts) {
+			f.Runs, f.Status, f.Pools[0].Err = true, status("node1"), replica.ErrInUse
+			f.Status.Nodes[0].Pools = []api.Pool{{Path: f.Pools[0].Path, Flush: 0.05}}
+		}, "warning pools a flush takes 50 ms"},
 		"file system copies": {pool(func(p *Pool) { p.Err = replica.ErrCopies }), "error pools copies on write"},
 		"pool on root": {pool(func(p *Pool) { p.Warning = "it is on the root file system" }),
 			"warning pools root file system"},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"syscall"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/cluster"
@@ -33,12 +34,13 @@ type Pool struct {
 	Path string
 	replica.Found
 	Err        error
-	Known      ids.Pool // the id of the pool that the node expects there; zero: none
-	Former     bool     // the path has led to a pool, so the node makes no new one there
-	FileSystem uint64   // the device number of its file system
-	File       uint64   // its inode number: paths with the same number lead to the same directory
-	LUN        string   // the device of a LUN of pmsApp that it lies on; empty: none
-	Guest      string   // the Proxmox guest that was given its disk; empty: none
+	Known      ids.Pool      // the id of the pool that the node expects there; zero: none
+	Former     bool          // the path has led to a pool, so the node makes no new one there
+	FileSystem uint64        // the device number of its file system
+	File       uint64        // its inode number: paths with the same number lead to the same directory
+	LUN        string        // the device of a LUN of pmsApp that it lies on; empty: none
+	Flush      time.Duration // how long a small durable write takes there; 0: it was not measured
+	Guest      string        // the Proxmox guest that was given its disk; empty: none
 }
 
 const (

@@ -152,6 +152,11 @@ func poolsOf(c config.Config, runs bool) (out []Pool) {
 		if p.Err == nil && !runs {
 			p.Err = pools.InUse(path)
 		}
+		isOurs := !p.Pool.IsZero() && known[p.Pool] != ""
+		isNew := p.Pool.IsZero() && p.Known.IsZero() && !p.Former
+		if p.Err == nil && !p.Device && (isOurs || isNew) {
+			p.Flush = measureFlush(path)
+		}
 		var st unix.Stat_t
 		if unix.Stat(path, &st) == nil {
 			p.FileSystem, p.File = uint64(st.Dev), st.Ino

@@ -56,6 +56,7 @@ type grammar struct {
 	Status   statusCmd  `cmd:"" help:"Show the state of the cluster."`
 	Support  supportCmd `cmd:"" help:"Pack what somebody who helps needs to see: logs, states and goroutines of all nodes, without secrets."`
 	Node     nodeCmds   `cmd:"" help:"Nodes."`
+	Disk     diskCmds   `cmd:"" help:"Disks: what the nodes have, and how healthy it is."`
 	Pool     poolCmds   `cmd:"" help:"Pools: directories and block devices that hold replicas."`
 	Volume   volumeCmds `cmd:"" help:"Volumes: replicated block devices."`
 	Snapshot struct {

@@ -81,6 +81,11 @@ type Machine struct {
 	// UPS is what is wrong with the node's UPS. Power says the same in one text; older releases know only that.
 	UPS   []warning.UPSFault `json:",omitempty"`
 	Power string             `json:",omitempty"`
+	// Disks has the disks that the node needs, if their health is known. Unused has the paths in its configuration
+	// that lead to no open pool.
+	Disks       []Disk       `json:",omitempty"`
+	Unused      []UnusedPath `json:",omitempty"`
+	DisksComing bool         `json:",omitempty"` // Disks may be empty only because the node has just started
 	// Backup is when the node made its newest backup of the catalog. NoBackup is why the latest attempt failed. A
 	// witness makes no backups.
 	Backup   time.Time     `json:",omitzero"`

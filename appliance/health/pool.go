@@ -40,6 +40,8 @@ type Pool struct {
 	// Snapshots is how many bytes are kept only for snapshots. Growth is by how many bytes a day the pool fills, and
 	// DaysLeft in how many days it is full then; -1: in more than a year. Each of them is nil if it is not known.
 	Snapshots, Growth, DaysLeft *int64
+	// Flush is how many seconds a small durable write takes; 0: not known.
+	Flush float64
 }
 
 // Works tells whether a pool works. A pool of which the state is not known counts as working.

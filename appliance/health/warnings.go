@@ -16,6 +16,7 @@ func Warnings(f Facts) []warning.Warning {
 	for _, find := range []rule{
 		twoVoters, noLeader, nodesAway, stateDisks, clocksApart, powerFaults,
 		narrowLinks, downLinks, virtualFaults, sharesAddress,
+		pathsUnused, disksAiling, disksWearingTogether,
 		withoutPool, poolsFailed, poolsFull, poolsFilling, poolsMisplaced, draining,
 		replicasMissing, snapshotsLacking, leftovers, resyncsHeld, longChains, classesLacking,
 		volumesWaiting, hostsStranded, serversMissing, sourcesWaiting, targetsMissing,

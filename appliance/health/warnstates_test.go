@@ -223,6 +223,17 @@ func poolStates() []troubled {
 			s.record(v, func(c *catalog.Volume) { c.Class, c.Wanted = "ssd", 2 })
 			s.pool(0).Class, s.pool(1).Class = "ssd", "hdd"
 		}},
+		{"a path that is not used", func(s *site) {
+			s.node(0).Machine = &Machine{Unused: []UnusedPath{{Path: "/dev/sdc", Why: "it is a copy of the pool /p"},
+				{Path: "/p", Why: "another warning tells of it", Pool: s.pool(0).ID}}}
+		}},
+		{"failing disks", func(s *site) {
+			s.node(0).Machine = &Machine{Disks: []Disk{{Name: "sda", Faults: []string{"it cannot read 8 of its sectors"}},
+				{Name: "sdb", Model: "HD 4000", Serial: "Z1", Pools: []string{"/mnt/disk 1", "/p"},
+					Faults: []string{"its own test says that it fails", "it has replaced 900 bad sectors"}}}}
+		}},
+		{"worn disks", func(s *site) { s.wear(90, 120) }},
+		{"disks that wear out together", func(s *site) { s.wear(75, 78); s.volume("vm1", InSync, InSync) }},
 		{"a pool in memory", func(s *site) { s.pool(0).Warning = "it is in memory" }},
 		{"a drain with room", func(s *site) { s.node(0).Draining = true; s.volume("vm1", InSync) }},
 		{"a drain without room", func(s *site) {

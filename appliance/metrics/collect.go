@@ -20,6 +20,8 @@ type Source interface {
 	Status(ctx context.Context) (api.Status, error)
 	// Leading reports whether this node leads.
 	Leading() bool
+	// OwnDisks returns the disks of this node.
+	OwnDisks() []api.NodeDisk
 }
 
 // Handler answers scrapes. name is the node's name, and version the program's version.
@@ -68,6 +70,7 @@ var (
 	poolTrash = desc("pool_trash_bytes", "The part of the promised size that belongs to volumes in the "+
 		"trash.", "node", "pool")
 	poolKept  = desc("pool_snapshot_bytes", "The space of a pool that is used only for snapshots.", "node", "pool")
+	poolFlush = desc("pool_flush_seconds", "How long a small durable write takes in an idle pool.", "node", "pool")
 	poolUp    = desc("pool_up", "Whether a pool works.", "node", "pool")
 	poolClass = desc("pool_class_info", "The class of a pool.", "node", "pool", "class")
 
@@ -101,6 +104,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	leader, me := c.n.Leading(), c.name
 	gauge(build, 1, c.version)
 	gauge(leads, is(leader), me)
+	disks(gauge, c.n.OwnDisks())
 	ctx, cancel := context.WithTimeout(context.Background(), scrapeLimit/2)
 	defer cancel()
 	had := c.io.all()
@@ -187,6 +191,9 @@ func pools(gauge gauges, n api.Node, leader bool) {
 		if p.Size >= 0 {
 			gauge(poolSize, float64(p.Size), n.Name, p.Path)
 			gauge(poolFree, float64(p.Free), n.Name, p.Path)
+		}
+		if p.Flush > 0 {
+			gauge(poolFlush, p.Flush, n.Name, p.Path)
 		}
 		if p.Snapshots != nil {
 			gauge(poolKept, float64(*p.Snapshots), n.Name, p.Path)

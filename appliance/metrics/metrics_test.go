@@ -28,6 +28,12 @@ type fakeNode struct {
 	during func() // called while the node answers; nil: nothing
 }
 
+func (f *fakeNode) OwnDisks() []api.NodeDisk {
+	return []api.NodeDisk{{Node: "n1", Name: "vda", Use: api.DiskUsed, Health: api.DiskUnknown},
+		{Node: "n1", Name: "sdb", Model: "M", Serial: "S", Use: api.DiskPool, Health: api.DiskFailing,
+			Wear: new(int64(25)), Celsius: new(int64(40)), Errors: new(int64(0))}}
+}
+
 func (f *fakeNode) Status(context.Context) (api.Status, error) {
 	s := f.status
 	if f.during != nil {
@@ -70,6 +76,9 @@ func TestLeaderTellsTheCluster(t *testing.T) {
 		`pmsapp_build_info{version="1.2.3"} 1`, `pmsapp_node_leads{node="n1"} 1`, `pmsapp_epoch{node="n1"} 7`,
 		`pmsapp_cluster_votes 2`, `pmsapp_cluster_votes_needed 2`, `pmsapp_node_up{node="n2"} 0`, `pmsapp_warnings 1`,
 		`pmsapp_warning{kind="pool-full"} 1`,
+		`pmsapp_disk_info{disk="sdb",model="M",node="n1",serial="S",use="pool"} 1`,
+		`pmsapp_disk_failing{disk="sdb",node="n1"} 1`, `pmsapp_disk_wear_ratio{disk="sdb",node="n1"} 0.25`,
+		`pmsapp_disk_temperature_celsius{disk="sdb",node="n1"} 40`, `pmsapp_disk_errors{disk="sdb",node="n1"} 0`,
 		`pmsapp_pool_free_bytes{node="n1",pool="/p1"} 400`, `pmsapp_pool_snapshot_bytes{node="n1",pool="/p1"} 70`, `pmsapp_pool_up{node="n2",pool="/p2"} 0`,
 		`pmsapp_volume_replicas_in_sync{volume="vm1"} 1`, `pmsapp_volume_replicas_wanted{volume="vm1"} 2`,
 		`pmsapp_volume_resync_left_bytes{volume="vm1"} 90`,
@@ -83,7 +92,8 @@ func TestLeaderTellsTheCluster(t *testing.T) {
 			t.Errorf("%s is missing in\n%s", line, got)
 		}
 	}
-	if strings.Contains(got, "gone") || strings.Contains(got, `pool_size_bytes{node="n2"`) {
+	if strings.Contains(got, "gone") || strings.Contains(got, `failing{disk="vda"`) ||
+		strings.Contains(got, `pool_size_bytes{node="n2"`) {
 		t.Error("there are metrics of what there is not")
 	}
 }

@@ -111,6 +111,17 @@ func (p *Pools) Missing() (out []replica.PoolInfo) {
 	return out
 }
 
+// Paths returns the paths of the open pools, sorted. It asks no disk.
+func (p *Pools) Paths() (all []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, at := range p.open {
+		all = append(all, at.name)
+	}
+	slices.Sort(all)
+	return all
+}
+
 // Unused is a path in the configuration that leads to no open pool.
 type Unused struct {
 	Path, Why string

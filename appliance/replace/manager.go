@@ -201,7 +201,8 @@ func inTrash(st *catalog.State, s site) (all []catalog.Volume) {
 	return all
 }
 
-// PoolOf finds a pool of a node by its path or id. Without a name it returns the zero id.
+// PoolOf finds a pool of a node by its path or id. Without a name it returns the zero id. It refuses a path
+// that two pools have: when a disk is gone, another one may get its name.
 func PoolOf(m catalog.Node, name string) (ids.Pool, error) {
 	if name == "" {
 		return ids.Pool{}, nil
@@ -209,6 +210,10 @@ func PoolOf(m catalog.Node, name string) (ids.Pool, error) {
 	i := slices.IndexFunc(m.Pools, func(p catalog.Pool) bool { return p.Path == name || p.ID.String() == name })
 	if i < 0 {
 		return ids.Pool{}, api.Errorf(api.ErrNotFound, "pmsapp pool list shows them", "%s has no pool %q", m.Name, name)
+	}
+	if k := slices.IndexFunc(m.Pools[i+1:], func(p catalog.Pool) bool { return p.Path == name }); k >= 0 {
+		return ids.Pool{}, api.Errorf(api.ErrConflict, "name the one that you mean by its id; pmsapp pool list shows it",
+			"two pools of %s have had the path %s: %s and %s", m.Name, name, m.Pools[i].ID, m.Pools[i+1+k].ID)
 	}
 	return m.Pools[i].ID, nil
 }

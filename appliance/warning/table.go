@@ -59,6 +59,7 @@ func Table() []Row {
 		TwoVoters.Row, NoLeader.Row, NodeAway.Row, NarrowLink.Row, DownLink.Row,
 		StateDisk.Row,
 		NoPool.Row, PoolFailed.Row, PoolFull.Row, PoolFills.Row, PoolPlace.Row,
+		PoolUnused.Row, DiskFailing.Row, DiskWorn.Row, DisksWear.Row,
 		ReplicaMissing.Row, SnapshotCopies.Row, VolumeWaits.Row, HostPath.Row, VolumeServer.Row,
 		VolumeClass.Row, CloneChain.Row, CloneSource.Row, LeftoverReplica.Row,
 		VirtualAddress.Row, Clock.Row, Power.Row, CatalogBackup.Row, CatalogFull.Row,

@@ -18,7 +18,7 @@ var removers = map[string]string{
 		cluster.shrink cluster.sweepTrees cluster.unused local.LoseState setup.identity setup.launch setup.movable`,
 	"a pool begins empty, and leaves names that are not ours": "replica.removeAll replica.rename",
 	"it has just made the file, under a name that was free": `cli.Run cli.newAdmin ownfile.Prepare
-		setup.look`,
+		setup.look smart.publish`,
 	"the user or Kubernetes has named this very file": `ownfile.Replace setup.end csi.listen csi.registerAgain
 		csi.remove`,
 	"the name says that this node has made the backup":      "backups.store",

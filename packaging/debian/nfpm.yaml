@@ -23,6 +23,9 @@ depends:
   - libc6
 recommends:
   - bash-completion
+# It tells the health of disks. It is not recommended, because it would bring a mail server along.
+suggests:
+  - smartmontools
 umask: 0o022
 scripts:
   postinstall: packaging/debian/postinst
@@ -34,6 +37,8 @@ contents:
   - {src: "${WORK}/pmsapp.service", dst: /usr/lib/systemd/system/pmsapp.service, expand: true, file_info: {mode: 0o644}}
   - {src: "${WORK}/pmsapp-setup.service", dst: /usr/lib/systemd/system/pmsapp-setup.service, expand: true, file_info: {mode: 0o644}}
   - {src: "${WORK}/pmsapp-linger.service", dst: /usr/lib/systemd/system/pmsapp-linger.service, expand: true, file_info: {mode: 0o644}}
+  - {src: "${WORK}/pmsapp-disks.service", dst: /usr/lib/systemd/system/pmsapp-disks.service, expand: true, file_info: {mode: 0o644}}
+  - {src: "${WORK}/pmsapp-disks.timer", dst: /usr/lib/systemd/system/pmsapp-disks.timer, expand: true, file_info: {mode: 0o644}}
   - {src: "${WORK}/sysusers.conf", dst: /usr/lib/sysusers.d/pmsapp.conf, expand: true, file_info: {mode: 0o644}}
   # The example configuration is not a conffile, because every node changes it, and dpkg would ask about it or stop at
   # each upgrade. postinst copies it to /etc/pmsapp if there is none. It is not in /usr/share/doc, because some systems

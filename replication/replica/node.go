@@ -245,6 +245,8 @@ type PoolInfo struct {
 	Since time.Time
 	// Warning is what the admin should know about the place of a pool that works; "" if there is nothing to say.
 	Warning string
+	// Flush is how long a small durable write takes while hosts write nothing; 0: it is not known yet.
+	Flush time.Duration
 }
 
 // Pools describes all pools of the node.
@@ -253,7 +255,7 @@ func (n *Store) Pools() (out []PoolInfo) {
 	pools := slices.Clone(n.pools)
 	n.mu.Unlock()
 	for _, p := range pools {
-		i := PoolInfo{ID: p.id, Path: p.path, Epoch: p.highest(), Warning: p.warn}
+		i := PoolInfo{ID: p.id, Path: p.path, Epoch: p.highest(), Warning: p.warn, Flush: p.prover.flushTime()}
 		i.Since, i.Err = p.prover.state()
 		size, free, err := p.disk.usage(p.path)
 		_, failed, _ := p.history()

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,6 +23,8 @@ const (
 	// hangsAfter is how long that small write may take, while the disk makes no other progress, before the disk counts
 	// as hanging.
 	hangsAfter = 5 * time.Second
+	// timedWrites is of how many small writes the time is remembered, and fewTimed how many are needed to tell it.
+	timedWrites, fewTimed = 12, 3
 )
 
 // prover finds out whether a disk still takes writes and keeps them, even while no host writes (DESIGN.md, "A pool is
@@ -36,10 +39,11 @@ type prover struct {
 	began time.Time    // when the disk was opened, which writes, too
 	last  atomic.Int64 // when the newest write became durable, in nanoseconds since began
 
-	mu     sync.Mutex // guards the fields below; never held during I/O
-	trying time.Time  // when the small write began that is under way; zero if there is none
-	failed error      // why the last small write has failed; nil if it has not
-	since  time.Time  // when the first failed one began, if the last ones have all failed
+	mu     sync.Mutex      // guards the fields below; never held during I/O
+	trying time.Time       // when the small write began that is under way; zero if there is none
+	failed error           // why the last small write has failed; nil if it has not
+	took   []time.Duration // how long the last timedWrites small writes have taken
+	since  time.Time       // when the first failed one began, if the last ones have all failed
 }
 
 func newProver(log *slog.Logger, queue *diskqueue.Queue, try func() error) *prover {
@@ -107,6 +111,7 @@ func (p *prover) prove() {
 	})
 	ended := p.queue.Await()
 	err := p.try()
+	took := time.Since(began)
 	ended()
 	if !late.Stop() {
 		<-hung
@@ -120,6 +125,9 @@ func (p *prover) prove() {
 	if err != nil && was == nil {
 		p.since = began
 	}
+	if err == nil {
+		p.took = append(p.took[max(0, len(p.took)+1-timedWrites):], took)
+	}
 	p.mu.Unlock()
 	switch {
 	case err != nil && was == nil:
@@ -127,6 +135,17 @@ func (p *prover) prove() {
 	case err == nil && was != nil:
 		p.log.Info("a disk takes writes again")
 	}
+}
+
+// flushTime returns how long a small durable write takes, or 0 if that is not known yet. It is one of the shortest
+// times, because other work on the disk slows some writes down.
+func (p *prover) flushTime() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.took) < fewTimed {
+		return 0
+	}
+	return slices.Sorted(slices.Values(p.took))[len(p.took)/4]
 }
 
 // state returns nil if the disk is known to take writes. Otherwise it returns what is wrong, and since when.

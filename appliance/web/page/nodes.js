@@ -4,6 +4,7 @@ import { get, path } from './api.js'
 import { want } from './store.js'
 import { and, bytes, count, shell } from './format.js'
 import { badge, bar, fold, line, press, table } from './parts.js'
+import { disks } from './disks.js'
 import { asks, form, sure } from './form.js'
 import { connected, cutsOff } from './sessions.js'
 import { changePoolClass, classSpace, poolClassField } from './classes.js'
@@ -27,6 +28,7 @@ export function nodes() {
       send: f => ({ path: '/v1/pools', body: { ...f, class: f.class || undefined } }),
       cli: f => `pmsapp pool add ${shell(f.path || 'PATH')} --node ${shell(f.node)}${f.class ? ` --class ${shell(f.class)}` : ''}`,
     })), changePoolClass(s)), classSpace(s),
+    disks(),
     h('section', {}, h('h2', {}, 'Cluster'), upgrade(s),
       fold('token', 'Add a node', () => token()),
       h('p', {}, s.nodes.length > 1 ? [press('Transfer leadership…', () => handOver(s)), ' '] : '', press('Shut down cluster…', shutDown, true)),

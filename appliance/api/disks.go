@@ -1,0 +1,64 @@
+package api
+
+import (
+	"context"
+	"time"
+)
+
+// Disks is the answer to GET /v1/disks.
+type Disks struct {
+	Disks []NodeDisk `json:"disks"` // sorted by node and name; at most 256 of each node
+	// Silent has the nodes that did not answer. They are away, or have a release that does not know the question.
+	Silent []string `json:"silent"`
+}
+
+// NodeDisk is a disk of a node. The figures of its health are absent if the disk does not tell them.
+type NodeDisk struct {
+	Node   string `json:"node"`
+	Name   string `json:"name"` // the kernel's name, such as sdb
+	Path   string `json:"path"` // a path that stays the same when other disks come and go, if there is one
+	Model  string `json:"model,omitempty"`
+	Serial string `json:"serial,omitempty"`
+	Size   int64  `json:"size"` // bytes
+
+	Use   string   `json:"use"`             // DiskPool, DiskUsed, DiskData or DiskFree
+	Pools []string `json:"pools,omitempty"` // the paths of the pools that lie on it
+	State bool     `json:"state,omitempty"` // the node's state directory lies on it
+	Holds string   `json:"holds,omitempty"` // with DiskUsed and DiskData: what uses it, or what is on it
+
+	Health   string    `json:"health"`           // DiskOK, DiskWorn, DiskFailing or DiskUnknown
+	Faults   []string  `json:"faults,omitempty"` // why it counts as failing
+	Note     string    `json:"note,omitempty"`   // why its health is not known, or not up to date
+	Examined time.Time `json:"examined,omitzero"`
+	Wear     *int64    `json:"wear_percent,omitempty"` // how much of its rated life an SSD has used; may exceed 100
+	Celsius  *int64    `json:"celsius,omitempty"`
+	Hours    *int64    `json:"power_on_hours,omitempty"`
+	Errors   *int64    `json:"errors,omitempty"` // bad sectors and uncorrected errors in its whole life
+}
+
+// These are the values of NodeDisk.Use.
+const (
+	DiskPool = "pool" // a pool of the node lies on it
+	DiskUsed = "used" // something else uses it
+	DiskData = "data" // nothing uses it, but it has partitions or a file system
+	DiskFree = "free" // nothing uses it, and the machine knows of nothing on it
+)
+
+// These are the values of NodeDisk.Health.
+const (
+	DiskOK      = "ok"
+	DiskWorn    = "worn"
+	DiskFailing = "failing"
+	DiskUnknown = "unknown"
+)
+
+// DisksBackend lists the disks of the nodes.
+type DisksBackend interface {
+	Disks(ctx context.Context) (Disks, error)
+}
+
+var getDisks = get(row{"GET /v1/disks", asked, reader, "-", "lists the disks of all nodes, with their health"},
+	Backend.Disks)
+
+// Disks lists the disks of all nodes that answer.
+func (c *Client) Disks(ctx context.Context) (Disks, error) { return getDisks.ask(ctx, c) }

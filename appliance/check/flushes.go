@@ -1,0 +1,67 @@
+package check
+
+import (
+	"os"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+)
+
+// slowFlush is the time for a small durable write from which on a disk is too slow for guests. A guest that waits for
+// each write, as a database does, then gets at most 100 of them in a second.
+const slowFlush = 10 * time.Millisecond
+
+// flushes finds the pools whose flushes are slow. The running node has measured them; otherwise Look has.
+func (f Facts) flushes() (out []Finding) {
+	for _, p := range f.Pools {
+		took := p.Flush
+		if told := f.told(p.Path).Flush; told > 0 {
+			took = time.Duration(told * float64(time.Second))
+		}
+		if took >= slowFlush {
+			out = append(out, found(Warning, "pools",
+				"use an SSD with power-loss protection for system disks and databases, and keep this pool for archives",
+				"%s: a flush takes %d ms, so a guest that waits for each write gets at most %d of them a second",
+				p.Path, took.Milliseconds(), max(1, time.Second/took)))
+		}
+	}
+	return out
+}
+
+// told returns what the running node says of its pool at a path, or the zero Pool.
+func (f Facts) told(path string) api.Pool {
+	if f.Status == nil || !f.Runs {
+		return api.Pool{}
+	}
+	for _, n := range f.Status.Nodes {
+		if i := slices.IndexFunc(n.Pools, func(p api.Pool) bool { return p.Path == path }); i >= 0 &&
+			n.Name == f.Config.Name {
+			return n.Pools[i]
+		}
+	}
+	return api.Pool{}
+}
+
+// measureFlush returns how long a small durable write takes in a directory, or 0 if it cannot tell. It writes to a
+// file without a name, so nothing stays. The result is among the fastest tries, because other work slows some down.
+func measureFlush(dir string) time.Duration {
+	const tries, limit = 12, time.Second
+	f, err := os.OpenFile(dir, os.O_WRONLY|unix.O_TMPFILE, 0o600)
+	if err != nil {
+		return 0
+	}
+	defer f.Close()
+	var took []time.Duration
+	for first := time.Now(); len(took) < tries && (len(took) < 2 || time.Since(first) < limit); {
+		began := time.Now()
+		if _, err := f.WriteAt(make([]byte, 4096), 0); err != nil || unix.Fdatasync(int(f.Fd())) != nil {
+			return 0
+		}
+		took = append(took, time.Since(began))
+	}
+	slices.Sort(took)
+	return took[len(took)/4]
+}

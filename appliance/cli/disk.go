@@ -1,0 +1,106 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/disks"
+	"github.com/pmsapp/pmsapp/appliance/smart"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// diskCmds are the commands about disks.
+type diskCmds struct {
+	List    diskListCmd    `cmd:"" help:"List the disks of all nodes, used or free, with their health."`
+	Examine diskExamineCmd `cmd:"" help:"Ask the disks of this machine for their health now, as root."`
+}
+
+type diskListCmd struct{}
+
+func (diskListCmd) Run(e *env) error {
+	return e.call(func(c *api.Client) error {
+		all, err := c.Disks(e.ctx)
+		if err != nil {
+			return err
+		}
+		return e.show(all, func(w io.Writer) { listDisks(w, all) })
+	})
+}
+
+// listDisks writes a table of disks, and below it what does not fit into a cell.
+func listDisks(w io.Writer, all api.Disks) {
+	figure := func(n *int64, unit string) string {
+		if n == nil {
+			return "-"
+		}
+		return fmt.Sprint(*n, unit)
+	}
+	row(w, "NODE", "DISK", "SIZE", "MODEL", "SERIAL", "HEALTH", "WEAR", "TEMP", "ERRORS", "USE")
+	var notes []string
+	noted := map[string][]string{} // the disks to which each note applies
+	for _, d := range all.Disks {
+		row(w, d.Node, d.Name, bytes(d.Size), d.Model, d.Serial, d.Health,
+			figure(d.Wear, " %"), figure(d.Celsius, " C"), figure(d.Errors, ""), diskUse(d))
+		for _, note := range []string{strings.Join(d.Faults, "; "), d.Note} {
+			if note != "" && noted[note] == nil {
+				notes = append(notes, note)
+			}
+			noted[note] = append(noted[note], d.Name+" on "+d.Node)
+		}
+	}
+	for _, note := range notes {
+		fmt.Fprintf(w, "%s: %s\n", strings.Join(noted[note], ", "), note)
+	}
+	if len(all.Silent) > 0 {
+		fmt.Fprintf(w, "%s did not answer.\n", say.Names(all.Silent))
+	}
+}
+
+func diskUse(d api.NodeDisk) string {
+	switch d.Use {
+	case api.DiskPool:
+		return "pool " + strings.Join(d.Pools, ", ")
+	case api.DiskFree:
+		return "free: " + d.Path
+	}
+	return d.Use + ": " + d.Holds
+}
+
+type diskExamineCmd struct{}
+
+// examineLimit is how long a disk may take to answer smartctl.
+const examineLimit = 30 * time.Second
+
+func (diskExamineCmd) Run(e *env) error {
+	if os.Geteuid() != 0 {
+		return errors.New("only root may ask disks for their health: use sudo")
+	}
+	program, err := exec.LookPath("smartctl")
+	if err != nil {
+		return errors.New("smartctl is not there: install the package smartmontools")
+	}
+	own, err := disks.Own("/")
+	if err != nil {
+		return err
+	}
+	outcomes, err := smart.Examiner{Program: program, Dir: smart.Dir, Limit: examineLimit}.Examine(e.ctx, own)
+	if err != nil {
+		return fmt.Errorf("examining the disks: %w", err)
+	}
+	byName := map[string]smart.Outcome{}
+	for i, d := range own {
+		byName[d.Name()] = outcomes[i]
+	}
+	return e.show(byName, func(w io.Writer) {
+		row(w, "DISK", "OUTCOME")
+		for _, d := range own {
+			row(w, d.Name(), string(byName[d.Name()]))
+		}
+	})
+}

@@ -1,0 +1,139 @@
+package health
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/warning"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// This file has the rules for warnings about disks.
+
+// Disk is a disk below a node's pools or its state directory, whose health is known. Nodes send it to each other as
+// JSON, so its fields keep their names.
+type Disk struct {
+	Name          string   // the kernel's name
+	Model, Serial string   `json:",omitempty"`
+	Pools         []string `json:",omitempty"` // the paths of the pools on it
+	Faults        []string `json:",omitempty"` // why it counts as failing; none: it does not
+	Wear          *int64   `json:",omitempty"` // in percent; nil: not known
+	Worn          bool     `json:",omitempty"` // it does not fail, but Wear is so high that it should be replaced
+}
+
+func (d Disk) label(n Node) warning.Disk {
+	return warning.Disk{Node: n.Name, Name: d.Name, Model: d.Model, Serial: d.Serial, Pools: d.Pools}
+}
+
+// UnusedPath is a path in a node's configuration that leads to no open pool.
+type UnusedPath struct {
+	Path, Why string
+	Pool      ids.Pool `json:",omitzero"` // the missing pool that was there; zero: none
+}
+
+// pathsUnused finds the paths of which no other warning tells. The catalog forgets a missing pool without replicas.
+func pathsUnused(f Facts) (out []warning.Warning) {
+	for _, n := range f.Nodes {
+		for _, u := range cmp.Or(n.Machine, &Machine{}).Unused {
+			if !slices.ContainsFunc(n.Pools, func(p Pool) bool { return p.ID == u.Pool }) {
+				out = append(out, warning.PoolUnused.About(warning.Pool(u.Path, n.Name), warning.Report{Says: u.Why}))
+			}
+		}
+	}
+	return out
+}
+
+// toldOf returns the warnings of a kind that people were told of.
+func (f Facts) toldOf(kind warning.Kind) (all []warning.Warning) {
+	for _, a := range f.State.Alarms {
+		if a.Kind == string(kind) {
+			all = append(all, warning.OfAlarm(a))
+		}
+	}
+	slices.SortFunc(all, func(a, b warning.Warning) int { return cmp.Compare(a.Text, b.Text) })
+	return all
+}
+
+// knowsNoDisks tells whether a node of the cluster cannot tell of its disks, for example while it restarts.
+// The warnings about its disks stay then.
+func (f Facts) knowsNoDisks(name string) bool {
+	return slices.ContainsFunc(f.Nodes, func(n Node) bool {
+		return n.Name == name && (n.Machine == nil || n.Machine.DisksComing)
+	})
+}
+
+func disksAiling(f Facts) (out []warning.Warning) {
+	for _, n := range f.Nodes {
+		for _, d := range cmp.Or(n.Machine, &Machine{}).Disks {
+			if len(d.Faults) > 0 {
+				out = append(out, warning.DiskFailing.About(warning.Node(n.Name),
+					warning.Failing{Disk: d.label(n), Faults: d.Faults}))
+			} else if d.Worn && d.Wear != nil {
+				out = append(out, warning.DiskWorn.About(warning.Node(n.Name),
+					warning.Wear{Disk: d.label(n), Percent: *d.Wear}))
+			}
+		}
+	}
+	for _, w := range append(f.toldOf(warning.DiskFailing.Kind), f.toldOf(warning.DiskWorn.Kind)...) {
+		if f.knowsNoDisks(w.Subject.Name) {
+			out = append(out, w)
+		}
+	}
+	return out
+}
+
+// Two disks wear out together if both have used bothWorn percent of their lives, and differ by at most wearApart.
+// Mirrored disks get the same writes, so that is the rule for two that were bought together.
+const bothWorn = 70
+
+var wearApart = threshold{5, 10}
+
+// disksWearingTogether finds pairs of disks that have replicas of the same volume.
+func disksWearingTogether(f Facts) (out []warning.Warning) {
+	type worn struct {
+		warning.Wear
+		pools []ids.Pool
+	}
+	var all []worn
+	for _, n := range f.Nodes {
+		for _, d := range cmp.Or(n.Machine, &Machine{}).Disks {
+			if d.Wear == nil || *d.Wear < bothWorn {
+				continue
+			}
+			w := worn{Wear: warning.Wear{Disk: d.label(n), Percent: *d.Wear}}
+			for _, p := range n.Pools {
+				if slices.Contains(d.Pools, p.Path) {
+					w.pools = append(w.pools, p.ID)
+				}
+			}
+			all = append(all, w)
+		}
+	}
+	told := f.toldOf(warning.DisksWear.Kind)
+	for i, a := range all {
+		for _, b := range all[i+1:] {
+			w := warning.DisksWear.About(warning.Link(a.Node, b.Node), warning.WornPair{First: a.Wear, Second: b.Wear})
+			known := slices.ContainsFunc(told, func(t warning.Warning) bool { return t.ID == w.ID })
+			if a.Node != b.Node && max(a.Percent-b.Percent, b.Percent-a.Percent) <= wearApart.at(known) &&
+				f.mirrors(a.pools, b.pools) {
+				out = append(out, w)
+			}
+		}
+	}
+	for _, w := range told {
+		if f.knowsNoDisks(w.Subject.Name) || f.knowsNoDisks(w.Subject.Node) {
+			out = append(out, w)
+		}
+	}
+	return out
+}
+
+// mirrors tells whether some volume has a replica in each of two sets of pools.
+func (f Facts) mirrors(a, b []ids.Pool) bool {
+	return slices.ContainsFunc(f.Volumes, func(v Volume) bool {
+		in := func(pools []ids.Pool) bool {
+			return slices.ContainsFunc(v.Replicas, func(r Replica) bool { return slices.Contains(pools, r.Pool) })
+		}
+		return in(a) && in(b)
+	})
+}

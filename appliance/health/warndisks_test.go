@@ -1,0 +1,46 @@
+package health
+
+import (
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/warning"
+)
+
+// wear gives the pools of a and b disks that have used so much of their lives.
+func (s *site) wear(percent ...int64) {
+	for i, p := range percent {
+		n := s.node(i)
+		n.Machine = &Machine{Disks: []Disk{{Name: "sdb", Model: "SSD", Serial: "S" + n.Name, Pools: []string{"/p"},
+			Wear: &p, Worn: p >= 90}}}
+	}
+}
+
+// TestWearTogether: only disks that mirror each other wear out together. The warning does not come and go with one
+// percent, nor with a restart of a node.
+func TestWearTogether(t *testing.T) {
+	s := newSite()
+	s.volume("alone", InSync)
+	if s.wear(80, 80); s.look()[warning.DisksWear.Kind] != 0 {
+		t.Error("the disks have no volume in common")
+	}
+	s.volume("vm1", InSync, InSync)
+	for _, c := range []struct {
+		a, b int64
+		want int
+	}{{69, 70, 0}, {70, 76, 0}, {71, 76, 1}, {71, 81, 1}, {71, 82, 0}, {76, 82, 0}, {80, 82, 1}, {0, 82, 0}} {
+		if s.wear(c.a, c.b); s.look()[warning.DisksWear.Kind] != c.want {
+			t.Errorf("%+v: the warning is wrong", c)
+		}
+	}
+	s.wear(95, 95)
+	s.look()
+	for _, c := range []struct {
+		machine *Machine
+		want    int
+	}{{nil, 1}, {&Machine{DisksComing: true}, 1}, {&Machine{}, 0}} {
+		s.node(0).Machine, s.node(1).Machine = c.machine, c.machine
+		if got := s.look(); got[warning.DisksWear.Kind] != c.want || got[warning.DiskWorn.Kind] != c.want {
+			t.Errorf("%+v: %v", c.machine, got)
+		}
+	}
+}

@@ -1,0 +1,181 @@
+package smart
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// output has the parts of smartctl's JSON that are used. ATA, NVMe and SCSI disks each fill some of them.
+type output struct {
+	Format      []int  `json:"json_format_version"`
+	Model       string `json:"model_name"`
+	SCSIModel   string `json:"scsi_model_name"`
+	Serial      string `json:"serial_number"`
+	Rotation    number `json:"rotation_rate"`
+	Temperature struct{ Current number }
+	PowerOn     struct{ Hours number } `json:"power_on_time"`
+	Status      struct{ Passed *bool } `json:"smart_status"`
+
+	Attributes struct{ Table []attribute } `json:"ata_smart_attributes"`
+	Statistics struct {
+		Pages []struct {
+			Number number
+			Table  []struct{ Offset, Value number }
+		}
+	} `json:"ata_device_statistics"`
+
+	NVMe struct {
+		Warning number `json:"critical_warning"`
+		Used    number `json:"percentage_used"`
+		Errors  number `json:"media_errors"`
+	} `json:"nvme_smart_health_information_log"`
+
+	SCSIUsed    number                 `json:"scsi_percentage_used_endurance_indicator"`
+	SCSIDefects number                 `json:"scsi_grown_defect_list"`
+	SCSIPending struct{ Count number } `json:"scsi_pending_defects"`
+	SCSIErrors  map[string]struct {
+		Uncorrected number `json:"total_uncorrected_errors"`
+	} `json:"scsi_error_counter_log"`
+}
+
+// attribute is a row of an ATA disk's table. Makers give the ids their own meanings, and smartctl knows these by the
+// disk's model. So an attribute counts only if its name is right, too.
+type attribute struct {
+	ID, Value number
+	Name      string
+	Raw       struct {
+		Text string `json:"string"`
+	}
+}
+
+// number is a whole number that may be absent. Anything else in its place counts as absent, so that one odd field of a
+// disk does not hide the others.
+type number struct{ n *int64 }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (n *number) UnmarshalJSON(b []byte) error {
+	if json.Unmarshal(b, &n.n) != nil {
+		n.n = nil
+	}
+	return nil
+}
+
+// within returns the number, or nil if it is absent or cannot be true.
+func (n number) within(least, most int64) *int64 {
+	if n.n == nil || *n.n < least || *n.n > most {
+		return nil
+	}
+	return n.n
+}
+
+func (n number) is(x int64) bool { return n.within(x, x) != nil }
+
+// maxCount is the largest number that a counter of a disk can really have.
+const maxCount = 1<<32 - 2
+
+func (n number) count() *int64 { return n.within(0, maxCount) }
+
+// Parse reads what `smartctl --json` has written.
+func Parse(b []byte) (Reading, error) {
+	var o output
+	var odd *json.UnmarshalTypeError // the other fields are read all the same
+	if err := json.Unmarshal(b, &o); err != nil && !errors.As(err, &odd) {
+		return Reading{}, fmt.Errorf("smartctl's answer is no JSON: %w", err)
+	}
+	if len(o.Format) == 0 || o.Format[0] != 1 {
+		return Reading{}, errors.New("smartctl's answer has a format that this program does not know")
+	}
+	r := Reading{Model: Printable(cmp.Or(o.Model, o.SCSIModel)), Serial: Printable(o.Serial), Passed: o.passed(),
+		Celsius: o.Temperature.Current.within(1, 150), Hours: o.PowerOn.Hours.within(0, 1e6)}
+	r.Wear = cmp.Or(o.NVMe.Used.within(0, 255), o.SCSIUsed.within(0, 255), o.ataWear())
+	r.Replaced = cmp.Or(o.SCSIDefects.count(),
+		o.raw(5, "Reallocated_Sector_Ct", "Reallocate_NAND_Blk_Cnt", "Retired_Block_Count"))
+	r.Pending = cmp.Or(o.SCSIPending.Count.count(), o.raw(197, "Current_Pending_Sector"))
+	r.Uncorrected = cmp.Or(o.NVMe.Errors.count(), o.scsiUncorrected(),
+		o.raw(187, "Reported_Uncorrect", "Uncorrectable_Error_Cnt"))
+	return r, nil
+}
+
+// These are bits of the critical warning of an NVMe disk.
+const (
+	nvmeHot      = 1 << 1
+	nvmeDegraded = 1 << 2 // many disks set it only because they have reached their rated wear
+)
+
+func (o output) passed() *bool {
+	warning := o.NVMe.Warning.within(1, 255)
+	if warning == nil {
+		return o.Status.Passed
+	}
+	harmless := int64(nvmeHot)
+	if o.NVMe.Used.within(100, 255) != nil {
+		harmless |= nvmeDegraded
+	}
+	return new(*warning&^harmless == 0)
+}
+
+// raw returns the counter of an attribute. It is the first number of the text: some makers put more into the value.
+func (o output) raw(id int64, names ...string) *int64 {
+	for _, a := range o.Attributes.Table {
+		var n int64
+		if a.ID.is(id) && slices.Contains(names, a.Name) {
+			if _, err := fmt.Sscanf(a.Raw.Text, "%d", &n); err == nil {
+				return number{&n}.count()
+			}
+		}
+	}
+	return nil
+}
+
+// lifeLeft has the attributes whose value goes down from 100 as an SSD wears, the most trustworthy first.
+var lifeLeft = []struct {
+	id   int64
+	name string
+}{{202, "Percent_Lifetime_Remain"}, {231, "SSD_Life_Left"}, {245, "Percent_Life_Remaining"},
+	{177, "Wear_Leveling_Count"}, {233, "Media_Wearout_Indicator"}}
+
+// ataWear prefers the standard's "Percentage Used Endurance Indicator" (ACS-3, page 7 of the device statistics).
+func (o output) ataWear() *int64 {
+	if o.Rotation.within(1, maxCount) != nil {
+		return nil
+	}
+	for _, page := range o.Statistics.Pages {
+		for _, row := range page.Table {
+			if used := row.Value.within(0, 255); page.Number.is(7) && row.Offset.is(8) && used != nil {
+				return used
+			}
+		}
+	}
+	for _, want := range lifeLeft {
+		for _, a := range o.Attributes.Table {
+			if left := a.Value.within(0, 100); a.ID.is(want.id) && a.Name == want.name && left != nil {
+				return new(100 - *left)
+			}
+		}
+	}
+	return nil
+}
+
+func (o output) scsiUncorrected() (sum *int64) {
+	for _, kind := range []string{"read", "write", "verify"} {
+		if n := o.SCSIErrors[kind].Uncorrected.count(); n != nil {
+			sum = new(*cmp.Or(sum, new(int64)) + *n)
+		}
+	}
+	return sum
+}
+
+// maxText is how many characters of a disk's own text are kept.
+const maxText = 64
+
+// Printable returns a text of a disk's firmware in a form that is safe in a terminal, a mail and a metric.
+func Printable(s string) string {
+	runes := []rune(strings.Join(strings.Fields(s), " "))
+	runes = slices.DeleteFunc(runes, func(r rune) bool { return !unicode.IsPrint(r) })
+	return string(runes[:min(len(runes), maxText)])
+}

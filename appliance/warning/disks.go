@@ -1,0 +1,105 @@
+package warning
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// This file has the rows about disks.
+
+// PoolUnused is about a path in the configuration of a node.
+var PoolUnused = Of[Report]{
+	Row: Row{Kind: "pool-unused", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
+		{"A path in `pools` is missing, not empty, or a copy.", "Mend it or take it out; restart the node."}}},
+	text: func(s Subject, a Report) string {
+		return s.String() + " is in the configuration, but is not used: " + a.Says
+	},
+}
+
+// Disk says which disk a warning is about.
+type Disk struct {
+	Node   string   `json:"node"`
+	Name   string   `json:"disk"` // the kernel's name
+	Model  string   `json:"model,omitempty"`
+	Serial string   `json:"serial,omitempty"`
+	Pools  []string `json:"pools,omitempty"` // the paths of the pools on it; none: it has only the state directory
+}
+
+// key stays the same when the disk gets another name.
+func (d Disk) key() string { return cmp.Or(d.Serial, d.Name) }
+
+// title names the disk so that people find it in the machine.
+func (d Disk) title() string {
+	if label := strings.TrimSpace(d.Model + " " + d.Serial); label != "" {
+		return fmt.Sprintf("disk %s of %s (%s)", d.Name, d.Node, label)
+	}
+	return fmt.Sprintf("disk %s of %s", d.Name, d.Node)
+}
+
+// todo says how the disk is replaced.
+func (d Disk) todo() string {
+	if len(d.Pools) == 0 {
+		return "it has the node's state directory, so set up another machine, and run pmsapp node replace " +
+			d.Node + " NEW"
+	}
+	commands := make([]string, len(d.Pools))
+	for i, path := range d.Pools {
+		commands[i] = fmt.Sprintf("pmsapp pool replace %s %s NEW", d.Node, say.Word(path))
+	}
+	return "add a new disk, and run " + say.Listed(commands, "and")
+}
+
+// Failing has the arguments of DiskFailing.
+type Failing struct {
+	Disk
+	Faults []string `json:"faults"`
+}
+
+// DiskFailing is about a node.
+var DiskFailing = Of[Failing]{
+	Row: Row{Kind: "disk-failing", Level: Warn, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
+		{"A disk says that it fails, or has many errors.", "`pmsapp pool replace NODE OLD NEW`"}}},
+	part: Failing.key,
+	text: func(_ Subject, a Failing) string {
+		return fmt.Sprintf("%s is failing: %s; %s", a.title(), say.Listed(a.Faults, "and"), a.todo())
+	},
+}
+
+// Wear has the arguments of DiskWorn.
+type Wear struct {
+	Disk
+	Percent int64 `json:"wear_percent"`
+}
+
+// DiskWorn is about a node.
+var DiskWorn = Of[Wear]{
+	Row: Row{Kind: "disk-worn", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
+		{"An SSD has used 90 % of its rated life.", "`pmsapp pool replace NODE OLD NEW`"}},
+		Worse: "The SSD has used all of its rated life."},
+	part:     Wear.key,
+	severity: func(a Wear) int { return worseIf(a.Percent >= 100) },
+	text: func(_ Subject, a Wear) string {
+		return fmt.Sprintf("%s has used %d %% of its rated life; %s", a.title(), a.Percent, a.todo())
+	},
+}
+
+// WornPair has the arguments of DisksWear.
+type WornPair struct {
+	First  Wear `json:"first"`
+	Second Wear `json:"second"`
+}
+
+// DisksWear is about two nodes.
+var DisksWear = Of[WornPair]{
+	Row: Row{Kind: "disks-wear-together", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
+		{"Two mirrored SSDs are equally worn, by 70 % or more.", "Replace one of them early."}}},
+	part: func(a WornPair) string { return a.First.key() + " " + a.Second.key() },
+	text: func(_ Subject, a WornPair) string {
+		return fmt.Sprintf("%s and %s mirror each other, and have used %d %% and %d %% of their rated lives, so they "+
+			"may fail together; replace one early: %s", a.First.title(), a.Second.title(), a.First.Percent,
+			a.Second.Percent, a.First.todo())
+	},
+}

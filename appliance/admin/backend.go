@@ -145,6 +145,7 @@ func (b *Backend) Run(ctx context.Context) {
 	work.Go(func() { b.watchGrowth(ctx) })
 	work.Go(func() { b.watchSpace(ctx) })
 	work.Go(func() { b.watchClasses(ctx) })
+	work.Go(func() { b.rebalance(ctx) })
 	work.Go(func() { b.watchScrubs(ctx) })
 	work.Go(func() { b.watchFlattens(ctx) })
 	work.Go(func() { b.emptyTrash(ctx) })

@@ -48,7 +48,7 @@ func (b *Backend) toldPlaces(err error) error {
 	what, end := beingEmptied(b.Cluster.State(), e.Refused)
 	if allHaveOne(e.Refused) {
 		return api.Errorf(api.ErrConflict, "add a node: pmsapp node token; to use another pool of the same node N, "+
-			"first pmsapp volume replica remove V --node N, then pmsapp volume replica add V --node N --pool PATH",
+			"run pmsapp volume replica move V --from N --pool PATH",
 			"%v", err)
 	}
 	if len(what) == 0 && slices.ContainsFunc(e.Refused, func(r place.Refusal) bool {

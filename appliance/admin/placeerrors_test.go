@@ -46,7 +46,7 @@ func TestInOtherPool(t *testing.T) {
 		{ID: ids.Pool{1}, Path: "/p"}, {ID: ids.Pool{2}, Path: "/q"}}}}}
 	if err := inOtherPool(st, v, n, ids.Pool{2}); !errors.Is(err, api.ErrConflict) ||
 		!strings.Contains(err.Error(), "a has a replica of vm1 in its pool /p already") ||
-		!strings.Contains(err.Error(), "pmsapp volume replica add vm1 --node a --pool /q") {
+		!strings.Contains(err.Error(), "pmsapp volume replica move vm1 --from a --pool /q") {
 		t.Error(err)
 	}
 	for _, p := range []ids.Pool{{}, {1}} { // the command may be repeated

@@ -18,10 +18,16 @@ import (
 )
 
 // AddReplica implements api.Backend.
-func (b *Backend) AddReplica(ctx context.Context, _, name string, w api.NewReplica) (api.Volume, error) {
+func (b *Backend) AddReplica(ctx context.Context, request, name string, w api.NewReplica) (api.Volume, error) {
 	v, err := b.volumeNamed(name)
 	if err != nil {
 		return api.Volume{}, err
+	}
+	if w.IsWithinNode() {
+		if err := b.moveToPool(ctx, request, v, w); err != nil {
+			return api.Volume{}, err
+		}
+		return b.show(v.ID)
 	}
 	req := controller.AddReplica{Volume: v.ID, Why: catalog.WhyAsked, Replicas: w.Replicas}
 	switch {
@@ -68,9 +74,8 @@ func inOtherPool(st *catalog.State, v catalog.Volume, n ids.Node, p ids.Pool) er
 		return nil
 	}
 	name, other := nodeName(st, n), poolPath(st, catalog.Place{Node: n, Pool: p})
-	return api.Errorf(api.ErrConflict, fmt.Sprintf("to use the other pool, first pmsapp volume replica remove %s "+
-		"--node %s, then pmsapp volume replica add %s --node %s --pool %s; in between the volume has one copy less",
-		v.Name, name, v.Name, name, say.Word(other)),
+	return api.Errorf(api.ErrConflict, fmt.Sprintf("to use the other pool: pmsapp volume replica move %s --from %s "+
+		"--pool %s", v.Name, name, say.Word(other)),
 		"%s has a replica of %s in its pool %s already, and a node has at most one", name, v.Name,
 		poolPath(st, v.Replicas[i]))
 }

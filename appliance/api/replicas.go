@@ -3,7 +3,8 @@ package api
 import "context"
 
 // NewReplica is the body of POST /v1/volumes/NAME/replicas. One of Node, Instead and Replicas is required: with it, a
-// repeated call cannot add a second replica.
+// repeated call cannot add a second replica. With Instead and Pool, and no other Node, the replica moves within its
+// node.
 type NewReplica struct {
 	// The name of the node that gets the replica; empty: the one with the most free space.
 	Node     string `json:"node,omitempty"`
@@ -13,6 +14,24 @@ type NewReplica struct {
 	// OverSubscribe allows the pool to promise more space to volumes than the setting volumes.over_subscription
 	// allows.
 	OverSubscribe bool `json:"over_subscribe,omitempty"`
+}
+
+// IsWithinNode tells whether the call moves a replica to another pool of its own node. If Pool is the one that has the
+// replica, the call cancels such a move.
+func (r NewReplica) IsWithinNode() bool {
+	return r.Instead != "" && r.Pool != "" && (r.Node == "" || r.Node == r.Instead)
+}
+
+// PoolMove is the move of a replica to another pool of its node.
+type PoolMove struct {
+	To string `json:"to"` // the path of the new pool
+	// Reason is "asked", "class" (the volume names another class), "full" (the pool is filling up) or "drain".
+	Reason string `json:"reason"`
+	State  string `json:"state"` // "running", "waiting" or "failed"; Why says why
+	Why    string `json:"why,omitempty"`
+	// Done is how many bytes are copied, of Total. Both include the volumes that move together with this one.
+	Done  int64 `json:"done"`
+	Total int64 `json:"total"`
 }
 
 // AddReplica adds a replica to a volume, or moves one.

@@ -10,6 +10,7 @@ type Task struct {
 	Volume string `json:"volume"` // the volume's name
 	Node   string `json:"node,omitempty"`
 	From   string `json:"from,omitempty"` // for a move: the node whose replica is removed when the new one is in sync
+	Pool   string `json:"pool,omitempty"` // for a move within the node: the path of the new pool
 	State  string `json:"state"`          // "running", "waiting" or "failed"; Why gives the reason
 	Why    string `json:"why,omitempty"`
 	Done   int64  `json:"done"` // how many bytes are done, of Total

@@ -1,12 +1,12 @@
 package health
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/fullpool"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/place"
 )
 
@@ -62,11 +62,12 @@ func (f Facts) NodesWithRoom(v Volume) (names []string) {
 
 // roomTodo says how to get room in a pool that is full, or almost.
 func (f Facts) roomTodo(full Pool) string {
-	return strings.TrimSpace(f.Space().Advice(full.space()) + " " + f.inNextPool(full))
+	return strings.TrimSpace(f.Space().Advice(full.space()) + " " +
+		cmp.Or(f.inNextPool(full), f.Space().ByAnotherDisk(full.space())))
 }
 
-// inNextPool says how a volume can get from a full pool to another pool of the same node. That costs it a copy for a
-// while, so it needs a good one on another node. The result is empty if no other pool has room for such a volume.
+// inNextPool says how a volume can get from a full pool to another pool of the same node. The result is empty if no
+// other pool has room for a volume.
 func (f Facts) inNextPool(full Pool) string {
 	var move catalog.Volume // the largest one that has room in another pool
 	var next Pool
@@ -74,7 +75,7 @@ func (f Facts) inNextPool(full Pool) string {
 	for _, v := range f.volumesOn(full.Node, full.ID) {
 		record := f.State.Volumes[v.ID]
 		to, found := place.Beside(&record, f.Controller.Sites(members, record)[0], full.ID, space, record.Size)
-		if found && record.Size > move.Size && f.hasCopyBesides(v, full.Node) {
+		if found && record.Size > move.Size {
 			move = record
 			next, _ = f.On(to)
 		}
@@ -83,12 +84,4 @@ func (f Facts) inNextPool(full Pool) string {
 		return ""
 	}
 	return f.Space().InNextPool(move, next.space())
-}
-
-// hasCopyBesides tells whether a volume has a good replica that can be reached on another node than this one.
-func (f Facts) hasCopyBesides(v Volume, n ids.Node) bool {
-	return slices.ContainsFunc(v.Replicas, func(r Replica) bool {
-		p, node := f.On(r.Place)
-		return r.Node != n && r.State == InSync && node.State == Alive && p.Works()
-	})
 }

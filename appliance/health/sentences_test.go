@@ -87,8 +87,8 @@ func TestNodesWithRoom(t *testing.T) {
 	}
 }
 
-// TestInNextPool: the volume that is to go to another pool of the same node is the largest one that fits there, and
-// has a good copy elsewhere.
+// TestInNextPool: the volume that is to go to another pool of the same node is the largest one that fits there, even
+// if it has only one copy.
 func TestInNextPool(t *testing.T) {
 	s := sceneOf("a b w").free("a b", 0).addPool("a", 5<<30).addPool("a", 4<<30)
 	for name, gib := range map[string]int64{"large": 6, "small": 1, "vm1": 2} {
@@ -96,11 +96,16 @@ func TestInNextPool(t *testing.T) {
 	}
 	f := s.volume("alone", "a").that(func(v *Volume) { v.Size = 3 << 30 }).facts()
 	if got := f.inNextPool(f.Nodes[0].Pools[0]); !strings.HasPrefix(got, "Pool /2 of a has 5120 MiB free. To use it "+
-		"for vm1:") {
+		"for alone:") {
 		t.Errorf("%q", got)
 	}
-	if got := s.are("b", Dead).facts().inNextPool(f.Nodes[0].Pools[0]); got != "" {
-		t.Errorf("the only copy that can be reached is to be removed: %q", got)
+	f.State.Upgraded = catalog.Version
+	for id, n := range f.State.Nodes {
+		n.Version = catalog.Version
+		f.State.Nodes[id] = n
+	}
+	if got := f.roomTodo(f.Nodes[1].Pools[0]); !strings.HasSuffix(got, "themselves: pmsapp pool add PATH --node b.") {
+		t.Errorf("a node with one pool: %q", got)
 	}
 }
 

@@ -76,7 +76,7 @@ type Forecast struct {
 // PoolFills is about a pool.
 var PoolFills = Of[Forecast]{
 	Row: Row{Kind: "pool-fills", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
-		{"A pool will be full within two weeks.", "Add a pool, or move or delete volumes."}},
+		{"A pool will be full within two weeks.", "Add a pool, and replicas move there; or delete volumes."}},
 		Worse: "The pool will be full within three days."},
 	severity: func(a Forecast) int { return worseIf(a.Urgent) },
 	text: func(s Subject, a Forecast) string {

@@ -23,7 +23,7 @@ export function tasks() {
     h('section', {}, h('h2', {}, 'Running'), !now ? h('p', {}, 'Loading …') : now.refused ? trouble(now.refused) : table('Running tasks',
       ['Task', 'Volume', 'State', 'Progress', 'Time left'], now.map(t => ({ key: t.id, cells: [kinds[t.kind] ?? t.kind,
         h('a', { href: `#/volumes/${encodeURIComponent(t.volume)}` }, t.volume),
-        [badge(t.state === 'failed' ? 'bad' : 'busy', t.state), t.node ? ` ${t.from ? `from ${t.from} ` : ''}to ${t.node}` : '', t.why ? `: ${t.why}` : ''],
+        [badge(t.state === 'failed' ? 'bad' : 'busy', t.state), t.node ? ` ${t.from ? `from ${t.from} ` : ''}to ${t.pool ? `pool ${t.pool} of ` : ''}${t.node}` : '', t.why ? `: ${t.why}` : ''],
         t.total > 0 ? bar(`${kinds[t.kind] ?? t.kind} of ${t.volume}`, t.done, t.total, `${bytes(t.done)} of ${bytes(t.total)}`) : '',
         t.state === 'running' ? span(t.eta_seconds) : ''] })), 'No task is running.'), pause(want('/v1/resync'))),
     h('section', {}, h('h2', {}, 'Changes by users and programs'), !events ? h('p', {}, 'Loading …') : events.refused ? trouble(events.refused)

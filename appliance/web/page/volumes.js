@@ -149,6 +149,29 @@ function adding(v, s) {
   })) : ''
 }
 
+/** moving is the form that moves a replica to another pool of its node. It is empty if no such node has two pools. */
+function moving(v, s) {
+  const places = v.replicas.flatMap(r => (s.nodes.find(n => n.name === r.node)?.pools ?? [])
+    .filter(p => p.path !== r.pool && (!v.class || p.class === v.class)).map(p => ({ instead: r.node, pool: p.path })))
+  const chosen = f => JSON.parse(f.pool)
+  return places.length ? fold(`move-${v.id}`, 'Move a replica to another pool', () => form({
+    key: `replica-move-${v.id}`, button: 'Move replica',
+    fields: [{ name: 'pool', label: 'New pool', type: 'select', options: places.map(p => [JSON.stringify(p), `${p.pool} of ${p.instead}`]),
+      hint: 'Its snapshots, and volumes that share data with it, move along. Hosts can use them meanwhile.' }],
+    send: f => ({ path: path('volumes', v.name, 'replicas'), body: chosen(f) }),
+    cli: f => `pmsapp volume replica move ${shell(v.name)} --from ${shell(chosen(f).instead)} --pool ${shell(chosen(f).pool)}`,
+  })) : ''
+}
+
+/** moves says how far a replica has come on its way to another pool. */
+function moves(v, r) {
+  const { to, state, why, done, total, reason } = r.move
+  return [state === 'running' ? [`Moves to ${to} `, bar(`Move to ${to}`, done, total)] : `${state === 'failed' ? 'Cannot move' : 'Waits to move'} to ${to}: ${why}`, ' ',
+    reason === 'asked' ? asks({ text: 'Stay', key: `replica-stay-${v.id}-${r.node}`, title: `Leave the replica on ${r.node} in ${r.pool}`, danger: false,
+      says: 'What was copied to the other pool is deleted.', change: { path: path('volumes', v.name, 'replicas'), body: { instead: r.node, pool: r.pool } },
+      cli: `pmsapp volume replica move ${shell(v.name)} --from ${shell(r.node)} --cancel` }) : '']
+}
+
 /** replicas shows where the replicas of a volume are, and in what state. */
 export function replicas(v) {
   // A replica that is moving is in the list twice, and counts once.
@@ -157,7 +180,7 @@ export function replicas(v) {
     key: r.node + r.pool, cells: [r.node, r.pool, r.class ?? '',
       badge(r.state === 'in sync' ? 'good' : r.state === 'resync' || r.state === 'queued' ? 'busy' : 'bad', r.leaves || r.state),
       r.state === 'resync' ? [bar(`Resync to ${r.node}`, r.resync_done, r.resync_total), `, ${span(r.resync_eta_seconds)} left`]
-        : r.error ?? '', [r.state === 'failed' ? [again(v, r), ' '] : '', stay > 2 && !r.leaves ? less(v, r) : '']] })), 'There is no replica.'))
+        : r.error ?? (r.move ? moves(v, r) : ''), [r.state === 'failed' ? [again(v, r), ' '] : '', stay > 2 && !r.leaves ? less(v, r) : '']] })), 'There is no replica.'))
 }
 
 /** less removes a replica of a volume that has three. */
@@ -175,6 +198,7 @@ function settings(v, s) {
   return h('section', {}, h('h2', {}, 'Settings'),
     guest ? '' : resize(v),
     single(v) ? '' : adding(v, s),
+    moving(v, s),
     fold(`note-${v.id}`, 'Note', () => form({
       key: `labels-${v.id}`, button: 'Save', fields: [{ name: 'note', label: 'Note', value: v.note ?? '', optional: true }],
       send: f => ({ path: path('volumes', v.name, 'labels'), body: f }),

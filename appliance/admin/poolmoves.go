@@ -1,0 +1,119 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/calls"
+	"github.com/pmsapp/pmsapp/appliance/fullpool"
+	"github.com/pmsapp/pmsapp/appliance/rebalance"
+	"github.com/pmsapp/pmsapp/appliance/replace"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/say"
+	"github.com/pmsapp/pmsapp/replication/controller"
+)
+
+// moveToPool makes the replica of a volume on a node move to another pool there. If the call names the pool that has
+// the replica, it stays there.
+func (b *Backend) moveToPool(ctx context.Context, request string, v catalog.Volume, w api.NewReplica) error {
+	if again, err := b.applied(ctx, request); again || err != nil {
+		return err
+	}
+	n, err := b.storageNode(w.Instead)
+	if err != nil {
+		return err
+	}
+	to, err := replace.PoolOf(n, w.Pool)
+	if err != nil {
+		return err
+	}
+	st := b.Cluster.State()
+	i := slices.IndexFunc(v.Replicas, func(p catalog.Place) bool { return p.Node == n.ID })
+	if i < 0 {
+		return api.Errorf(api.ErrNotFound.In("instead"), "pmsapp volume show "+v.Name+" lists its replicas",
+			"%s has no replica of %s", n.Name, v.Name)
+	}
+	if err := st.MayWrite(catalog.PoolMovesSince); err != nil {
+		return fmt.Errorf("moving a replica to another pool of its node: %w", err)
+	}
+	m := catalog.PoolMove{Volume: v.ID, From: v.Replicas[i].Pool, To: to, Why: catalog.WhyAsked}
+	if m.From == to {
+		return b.propose(ctx, catalog.Command{Request: request, Body: catalog.CancelPoolMove{Volume: v.ID, From: to}})
+	}
+	if err := b.mayMove(ctx, v, n, m); err != nil {
+		return err
+	}
+	return b.toldPlaces(b.propose(ctx, catalog.Command{Request: request, Body: catalog.MoveToPool{Volume: v.ID,
+		From: m.From, To: to, Why: m.Why, Limits: b.limitsNow(ctx, w.OverSubscribe)}}))
+}
+
+// mayMove returns an error if a move between two pools of the node n could not end, or would be undone.
+func (b *Backend) mayMove(ctx context.Context, v catalog.Volume, n catalog.Node, m catalog.PoolMove) error {
+	c := b.spaceNow(ctx)
+	view := c.State.View()
+	if !v.Admits(view.ClassOf(m.To)) {
+		return api.Errorf(api.ErrConflict.In("pool"), "name another class, and the volume moves by itself: pmsapp "+
+			"volume set "+v.Name+" --class CLASS", "%s is to lie in pools of class %s, and %s of %s is none", v.Name,
+			v.Class, view.PoolPath(m.To), n.Name)
+	}
+	var to fullpool.Pool
+	for _, id := range []ids.Pool{m.From, m.To} {
+		i := slices.IndexFunc(c.Pools, func(p fullpool.Pool) bool { return p.ID == id })
+		if i < 0 {
+			return api.Errorf(api.ErrConflict, "pmsapp pool list shows why; for a dead disk: pmsapp pool replace",
+				"pool %s of %s does not work, or does not answer", view.PoolPath(id), n.Name)
+		}
+		to = c.Pools[i]
+	}
+	var moving []catalog.Volume
+	for _, x := range view.MovingWith(m) {
+		moving = append(moving, *x)
+	}
+	used, needs := b.measure(ctx, moving), int64(0)
+	for _, x := range moving {
+		t, _ := used.At(x.ID, m.From)
+		needs += t.Data + t.Kept
+	}
+	isBegun := slices.ContainsFunc(view.PoolMoves, func(o catalog.PoolMove) bool {
+		return o.IsWanted() && o.Volume == m.Volume && o.To == m.To
+	})
+	if room := max(to.Free-to.ForHosts(), 0); needs > room && !isBegun {
+		return api.Errorf(api.ErrConflict.In("pool"), "name another pool; pmsapp pool list shows the free space",
+			"%s takes %s with its snapshots and the volumes that share data with it, and pool %s of %s has room for %s",
+			v.Name, say.Bytes(needs), to.Path, n.Name, say.Bytes(room))
+	}
+	return nil
+}
+
+// rebalanceEvery is how often the leader looks whether replicas have to move by themselves.
+const rebalanceEvery = 2 * time.Second
+
+// rebalance moves replicas into the classes of their volumes, and out of pools that are filling up.
+func (b *Backend) rebalance(ctx context.Context) {
+	begin := func() *rebalance.Planner { return &rebalance.Planner{} }
+	calls.WhileLeading(ctx, b.Cluster, rebalanceEvery, begin, func(ctx context.Context, p *rebalance.Planner) {
+		if !rebalance.MayApply(b.Cluster.State()) {
+			return
+		}
+		c := b.spaceNow(ctx)
+		if concerned := rebalance.Concerned(c); len(concerned) > 0 {
+			c.Used = b.measure(ctx, concerned)
+		}
+		plan := p.Decide(c)
+		for _, body := range plan.Commands {
+			if err := b.propose(ctx, catalog.Command{Body: body}); err != nil {
+				b.Log.Info("a move between two pools was not recorded; it is decided again", "err", err)
+			}
+		}
+		if l := plan.Leaves; l != nil {
+			req := controller.AddReplica{Volume: l.Volume, Instead: l.Node, Why: catalog.WhyAsked}
+			if err := b.addReplica(ctx, req, false); err != nil {
+				b.Log.Debug("a replica cannot move to a node with a pool of its class", "err", err)
+			}
+		}
+	})
+}

@@ -87,6 +87,7 @@ func (n *node) guard(context.Context) (err error) {
 func (n *node) openReplicas(context.Context) (err error) {
 	n.replicas, err = replica.OpenStore(replica.Config{Dir: n.cfg.State, Cluster: n.id.cluster, Log: n.log,
 		Cache:   memoryShare(n.cfg.ReadCache),
+		Pace:    func(ctx context.Context, bytes int64) error { return n.throttle.Wait(ctx, bytes) },
 		MayGrow: func() bool { return n.pools.MayGrow() },
 		Writes:  func() catalog.Writes { return n.cluster.Writes() }})
 	if err != nil {

@@ -117,3 +117,39 @@ func (b *Backend) rebalance(ctx context.Context) {
 		}
 	})
 }
+
+// showPoolMove describes the move of a volume's replica out of its pool. It returns nil if there is none.
+func showPoolMove(st *catalog.State, v ids.Volume, at catalog.Place, under []controller.PoolMoveStatus) *api.PoolMove {
+	var out *api.PoolMove
+	for _, m := range st.PoolMoves {
+		i := slices.IndexFunc(under, func(s controller.PoolMoveStatus) bool { return s.Since == m.Since })
+		if m.From != at.Pool || m.Cancelled || i < 0 && m.Volume != v && !m.Volume.IsZero() {
+			continue
+		}
+		out = &api.PoolMove{To: poolPath(st, catalog.Place{Node: at.Node, Pool: m.To}), Reason: m.Why,
+			State: "waiting", Why: "others come first, or one of the two pools does not answer"}
+		switch {
+		case m.Failed != "":
+			out.State, out.Why = "failed", m.Failed
+		case i >= 0:
+			out.State, out.Why, out.Done, out.Total = "running", under[i].Waits, under[i].Done, under[i].Total
+			if out.Why != "" {
+				out.State = "waiting"
+			}
+			return out
+		}
+	}
+	return out
+}
+
+// poolMoveTasks returns a task for each replica of a volume that moves to another pool of its node.
+func poolMoveTasks(st *catalog.State, v api.Volume) (out []api.Task) {
+	for _, r := range v.Replicas {
+		if m := r.Move; m != nil {
+			out = append(out, paused(st, api.Task{ID: "pool-move." + v.ID + "." + r.Node, Kind: api.TaskMove,
+				Volume: v.Name, Node: r.Node, Pool: m.To, State: m.State, Why: m.Why, Done: m.Done, Total: m.Total,
+				Seconds: -1}))
+		}
+	}
+	return out
+}

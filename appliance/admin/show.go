@@ -84,7 +84,9 @@ func (b *Backend) showVolume(st *catalog.State, v catalog.Volume, r controller.V
 	out.Used, out.Snapshots = b.usedSpace().Of(v)
 	b.showServer(st, v, r, &out)
 	for _, x := range now.Replicas {
-		out.Replicas = append(out.Replicas, showReplica(st, x))
+		shown := showReplica(st, x)
+		shown.Move = showPoolMove(st, v.ID, x.Place, r.PoolMoves)
+		out.Replicas = append(out.Replicas, shown)
 	}
 	for _, p := range v.Gone {
 		out.Gone = append(out.Gone, api.Place{Node: nodeName(st, p.Node), Pool: poolPath(st, p)})

@@ -57,6 +57,7 @@ func replicaTasks(st *catalog.State, v catalog.Volume, replicas []health.Replica
 		}
 		out = append(out, paused(st, t))
 	}
+	out = append(out, poolMoveTasks(st, shown)...)
 	if s := shown.Scrub; s != nil && s.Running {
 		out = append(out, paused(st, api.Task{ID: "scrub." + shown.ID, Kind: api.TaskScrub, Volume: v.Name,
 			State: "running",

@@ -207,6 +207,8 @@ type Replica struct {
 	Missed     int    `json:"snapshots_missed,omitempty"`
 	MissedLeft *int64 `json:"snapshot_bytes_left,omitempty"`
 	Class      string `json:"class,omitempty"` // the class of its pool
+	// Move is absent unless the replica is to move to another pool of its node.
+	Move *PoolMove `json:"move,omitempty"`
 }
 
 // Place is a pool on a node.

@@ -97,6 +97,9 @@ func replicas(v api.Volume) (s string) {
 		if r.Leaves != "" {
 			s += ", " + r.Leaves
 		}
+		if r.Move != nil {
+			s += ", " + moveProgress(r.Move)
+		}
 		if (r.State == api.ReplicaRunning || r.State == api.ReplicaResync) && r.Total > 0 {
 			s += fmt.Sprintf(" %d%%, %s to go", 100*r.Done/r.Total, seconds(r.Seconds))
 		}
@@ -153,6 +156,11 @@ func showVolume(w io.Writer, v api.Volume) {
 	showScrub(line, v.Scrub)
 	for _, r := range v.Replicas {
 		line("replica", "on %s in pool %s: %s%s", r.Node, r.Pool, r.State, progress(r))
+		if m := r.Move; m != nil && m.Why != "" {
+			line("", "it %s: %s", moveProgress(m), m.Why)
+		} else if m != nil {
+			line("", "it %s, %s", moveProgress(m), moveReason(m))
+		}
 		if r.Leaves != "" {
 			line("", "%s", map[string]string{"moving": "it leaves when the one that takes its place is in sync",
 				"leaving": "it is to leave"}[r.Leaves])

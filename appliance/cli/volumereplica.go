@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 
@@ -10,7 +11,7 @@ import (
 type replicaCmd struct {
 	Add    replicaAddCmd    `cmd:"" help:"Give a volume one more replica."`
 	Remove replicaRemoveCmd `cmd:"" help:"Take a replica from a volume and delete its data there."`
-	Move   replicaMoveCmd   `cmd:"" help:"Move a replica to another node, or make a lost one anew there."`
+	Move   replicaMoveCmd   `cmd:"" help:"Move a replica to another node or pool, or make a lost one anew on another node."`
 }
 
 type replicaAddCmd struct {
@@ -44,16 +45,68 @@ type replicaMoveCmd struct {
 	Volume string `arg:"" help:"The volume's name."`
 	From   string `required:"" help:"The node whose replica leaves when the new one is in sync." placeholder:"NODE"`
 	To     string `help:"The node that gets the new one; by default the one with the most free space." placeholder:"NODE"`
-	Pool   string `help:"The pool on that node; by default the one with the most free space." placeholder:"PATH"`
+	Pool   string `help:"The pool on that node; by default the one with the most free space. Without --to: another pool of the node that has the replica." placeholder:"PATH"`
+	Cancel bool   `help:"End a move to another pool of the node: the replica stays where it is."`
 
 	OverSubscribe bool `help:"Promise more than volumes.over_subscription allows."`
 }
 
 func (cmd replicaMoveCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
+		if cmd.Cancel {
+			return cmd.cancel(e, c)
+		}
 		return e.changed(c.AddReplica(e.ctx, cmd.Volume, api.NewReplica{Node: cmd.To, Pool: cmd.Pool, Instead: cmd.From,
 			OverSubscribe: cmd.OverSubscribe}))
 	})
+}
+
+// cancel asks for the pool that has the replica, which ends a move out of it.
+func (cmd replicaMoveCmd) cancel(e *env, c *api.Client) error {
+	v, err := findVolume(e, c, cmd.Volume)
+	if err != nil {
+		return err
+	}
+	for _, r := range v.Replicas {
+		switch m := r.Move; {
+		case r.Node != cmd.From || m == nil:
+		case m.Reason == "asked":
+			return e.changed(c.AddReplica(e.ctx, cmd.Volume, api.NewReplica{Instead: r.Node, Pool: r.Pool}))
+		default:
+			return api.Errorf(api.ErrConflict, "pmsapp resync pause stops all copies for a while",
+				"the cluster has begun this move itself, %s, and would begin it again", moveReason(m))
+		}
+	}
+	return e.done("No replica of %s on %s moves to another pool. Nothing was changed.", v.Name, cmd.From)
+}
+
+// moveReason says why a replica moves to another pool.
+func moveReason(m *api.PoolMove) string {
+	return cmp.Or(map[string]string{"class": "for the class of the volume", "full": "because its pool is filling up",
+		"drain": "because its pool is being emptied"}[m.Reason], "as an admin has asked")
+}
+
+// moveProgress says in a few words how far the move of a replica to another pool is.
+func moveProgress(m *api.PoolMove) string {
+	switch {
+	case m.State == "failed":
+		return "cannot move to pool " + m.To
+	case m.Total > 0:
+		return fmt.Sprintf("moves to pool %s %d%%", m.To, 100*m.Done/m.Total)
+	}
+	return "moves to pool " + m.To
+}
+
+// movingToPool says which replica is on its way to another pool. It is empty if there is none.
+func movingToPool(s api.Status) string {
+	for _, v := range s.Volumes {
+		for _, r := range v.Replicas {
+			if r.Move != nil && r.Move.State != "failed" {
+				return fmt.Sprintf("the replica of %s on %s %s", v.Name, r.Node, moveProgress(r.Move))
+			}
+		}
+	}
+	return ""
 }
 
 type replicaRemoveCmd struct {

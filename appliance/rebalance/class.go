@@ -27,14 +27,14 @@ func forClass(c fullpool.Cluster, view *catalog.View, n ids.Node) (catalog.MoveT
 	return catalog.MoveToPool{}, false
 }
 
-// misplacedOn returns the pool of a volume's replica on a node, if that pool works, is known to be of another class
-// than the volume names, and the replica is not about to leave anyway.
+// misplacedOn returns the pool of a volume's replica on a node, if that pool works, is not of the class
+// that the volume names, and the replica is not about to leave anyway.
 func misplacedOn(c fullpool.Cluster, v *catalog.Volume, n ids.Node) (ids.Pool, bool) {
 	if _, leaves := v.LeaveOf(n); v.Class == "" || v.Foreign || v.Hidden != nil || leaves {
 		return ids.Pool{}, false
 	}
 	for _, p := range usable(c, n) {
-		if class := c.State.ClassOf(p.ID); v.IsIn(p.ID) && class != "" && !v.Admits(class) {
+		if v.IsIn(p.ID) && !v.Admits(c.State.ClassOf(p.ID)) {
 			return p.ID, true
 		}
 	}

@@ -55,6 +55,8 @@ func (f Facts) deathsTodo(deaths []foresight.Death) string {
 		return startThem(away)
 	case len(faulty) > 0:
 		return notCounted(faulty) + " " + statesTodo
+	case f.Votes == 1 && len(f.Nodes) > 1:
+		return "Only one node votes. Another one gets its vote when it runs and has caught up."
 	case f.Votes == 1:
 		return "Add a second node, and a witness: " + fmt.Sprintf(how, "", "they join")
 	case f.Votes == 2 && f.StorageNodes() < 2:

@@ -1,0 +1,23 @@
+package health
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/internal/foresight"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// TestOneOfTwoIsDead: the survivor names the command that lets it go on, and afterwards does not ask for a second node.
+func TestOneOfTwoIsDead(t *testing.T) {
+	s := newSite()
+	s.Nodes, s.Votes, s.Leader = s.Nodes[:2], 2, ids.Node{}
+	s.node(1).State = Dead
+	if w := noLeader(s.Facts); len(w) != 1 || !strings.Contains(w[0].Text, "pmsapp cluster go-alone") {
+		t.Errorf("without a leader: %+v", w)
+	}
+	s.Votes, s.Leader, s.node(1).Votes = 1, s.Self, false
+	if todo := s.deathsTodo([]foresight.Death{{Node: "a", Everything: true}}); !strings.Contains(todo, "caught up") {
+		t.Errorf("alone: %s", todo)
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/iocount"
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica"
@@ -57,6 +58,9 @@ func (n *node) TakenOf(volumes []ids.Volume) []replica.Taken { return n.replicas
 func (n *node) DescribeReplica(p ids.Pool, v ids.Volume) (peer.FencedReplica, []peer.EpochRange, bool) {
 	return n.replicas.Describe(p, v)
 }
+
+// PoolIO implements admin.Life.
+func (n *node) PoolIO() map[ids.Pool]iocount.IO { return n.replicas.Counted() }
 
 // Mirrors implements admin.Life. On the leader, the volumes that other nodes serve are included.
 func (n *node) Mirrors() map[ids.Volume]controller.Mirror {

@@ -30,6 +30,7 @@ import (
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/iocount"
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/replica"
 	"github.com/pmsapp/pmsapp/replication/throttle"
@@ -55,6 +56,8 @@ type Life interface {
 	// TakenOf does the same for the replicas of some volumes.
 	TakenOf(volumes []ids.Volume) []replica.Taken
 	survivor.Disks
+	// PoolIO returns what each pool of this node has read and written. It waits for no disk.
+	PoolIO() map[ids.Pool]iocount.IO
 	// Mirrors returns the mirrors of the volumes that this node serves. On the leader it also has those on other nodes:
 	// they refuse I/O (Submit), but do everything else.
 	Mirrors() map[ids.Volume]controller.Mirror
@@ -144,6 +147,7 @@ func (b *Backend) Run(ctx context.Context) {
 	work.Go(func() { b.watchFill(ctx) })
 	work.Go(func() { b.watchGrowth(ctx) })
 	work.Go(func() { b.watchSpace(ctx) })
+	work.Go(func() { b.history.Run(ctx) })
 	work.Go(func() { b.watchClasses(ctx) })
 	work.Go(func() { b.rebalance(ctx) })
 	work.Go(func() { b.watchScrubs(ctx) })

@@ -94,8 +94,9 @@ func (b *Backend) Capacity(ctx context.Context, replicas int, word string) (api.
 
 // ownSpace is what this node found when it last looked at its disks.
 type ownSpace struct {
-	replicas  []replica.Taken
-	snapshots map[ids.Pool]int64 // bytes that are kept for snapshots in each pool
+	replicas    []replica.Taken
+	snapshots   map[ids.Pool]int64 // bytes that are kept for snapshots in each pool
+	used, sizes map[ids.Pool]int64 // bytes of each pool that works
 }
 
 // ownSpace returns what the replicas of this node take, or nil if that is not known yet.
@@ -163,10 +164,10 @@ func (b *Backend) watchGrowth(ctx context.Context) {
 }
 
 func (b *Backend) lookAtPools() {
-	used, snapshots := map[ids.Pool]int64{}, map[ids.Pool]int64{}
+	used, sizes, snapshots := map[ids.Pool]int64{}, map[ids.Pool]int64{}, map[ids.Pool]int64{}
 	for _, p := range b.Pools.Open() {
 		if p.Err == nil && p.Size > 0 {
-			used[p.ID], snapshots[p.ID] = p.Size-p.Free, 0
+			used[p.ID], sizes[p.ID], snapshots[p.ID] = p.Size-p.Free, p.Size, 0
 		}
 	}
 	b.growth.Look(time.Now(), used)
@@ -174,5 +175,5 @@ func (b *Backend) lookAtPools() {
 	for _, r := range replicas {
 		snapshots[r.Pool] += r.Kept
 	}
-	b.own.Store(&ownSpace{replicas, snapshots})
+	b.own.Store(&ownSpace{replicas, snapshots, used, sizes})
 }

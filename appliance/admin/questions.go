@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/disks"
 	"github.com/pmsapp/pmsapp/appliance/encryption"
 	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/history"
 	"github.com/pmsapp/pmsapp/appliance/support"
 	"github.com/pmsapp/pmsapp/appliance/views"
 	"github.com/pmsapp/pmsapp/cluster"
@@ -93,8 +94,11 @@ func Questions(ready func(context.Context) (*Backend, error)) map[string]cluster
 		encryption.Question: answer(ready, func(b *Backend, _ context.Context) (encryption.Report, error) {
 			return b.encryption.Own(), nil
 		}),
-		views.Newest:  answer(ready, (*Backend).newestIndex),
-		views.Reached: about(ready, (*Backend).reachHere),
+		history.AskSample: about(ready, (*Backend).historySample),
+		history.AskFrames: about(ready, (*Backend).historyFrames),
+		history.AskPoints: about(ready, (*Backend).historyPoints),
+		views.Newest:      answer(ready, (*Backend).newestIndex),
+		views.Reached:     about(ready, (*Backend).reachHere),
 	}
 }
 

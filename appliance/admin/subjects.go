@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/beside"
 	"github.com/pmsapp/pmsapp/appliance/disks"
 	"github.com/pmsapp/pmsapp/appliance/encryption"
+	"github.com/pmsapp/pmsapp/appliance/history"
 	"github.com/pmsapp/pmsapp/appliance/replace"
 	"github.com/pmsapp/pmsapp/appliance/requests"
 	"github.com/pmsapp/pmsapp/appliance/schedules"
@@ -25,6 +26,7 @@ type subjects struct {
 	api.SchedulesBackend
 	api.UserBackend
 	api.BesideBackend
+	api.HistoryBackend
 	api.DisksBackend
 	replace.Backend
 	api.EncryptionBackend
@@ -35,6 +37,7 @@ type subjects struct {
 	accounts   *accounts.Manager
 	replacer   *replace.Manager
 	mover      *beside.Mover
+	history    *history.Keeper
 	encryption *encryption.Switch
 }
 
@@ -58,6 +61,8 @@ func newSubjects(b *Backend) (s subjects) {
 	s.EncryptionBackend = s.encryption
 	s.disks = newDisks(b)
 	s.DisksBackend = s.disks
+	s.history = newHistory(b)
+	s.HistoryBackend = s.history
 	return s
 }
 

@@ -81,7 +81,7 @@ func (b *Backend) measureHere(ctx context.Context, volumes []ids.Volume) ([]repl
 			others := slices.DeleteFunc(slices.Clone(was.replicas), func(t replica.Taken) bool {
 				return slices.Contains(volumes, t.Volume)
 			})
-			if b.own.CompareAndSwap(was, &ownSpace{append(others, taken...), was.snapshots}) {
+			if b.own.CompareAndSwap(was, &ownSpace{append(others, taken...), was.snapshots, was.used, was.sizes}) {
 				break
 			}
 		}

@@ -33,6 +33,7 @@ type fake struct {
 	AddressesBackend
 	TuneBackend
 	IOBackend
+	HistoryBackend
 	NotifyBackend
 	fakeUsers
 	SnapshotsBackend

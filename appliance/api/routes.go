@@ -20,7 +20,7 @@ func (s *Server) table() []call {
 		on(b, mayRemoveNode, mayDeleteVolume, mayPurgeVolume, rehearse, whatIf),
 		on(b, getTrash, restoreVolume, purgeVolume, forceVolume, withdrawVolume, adoptVolume),
 		on(b, getSpace, setSpace, keepVolume, setVolumeClass, setPoolClass, setToken),
-		on(b, getTrace),
+		on(b, getTrace, getHistory, getVolumeHistory, getPoolHistory),
 		on(b, getThrottle, setThrottle, getIO, getTunables, setTunables, getForecast, planDrill, beginDrill,
 			drillDone),
 		on(b, getHosts, addHost, removeHost, setPaths, getSessions, getMaps, mapLUN, unmapLUN, exportLUN, unexportLUN,

@@ -96,6 +96,7 @@ type Backend interface {
 	ReplacingBackend
 	RemovalBackend
 	IOBackend
+	HistoryBackend
 	AdminBackend
 	LabelsBackend
 	ServersBackend

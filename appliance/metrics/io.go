@@ -8,12 +8,11 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/iocount"
 )
 
-// bounds are the upper limits of the histograms' buckets for I/O latency, in nanoseconds: from the latency of a cache
-// to the duration of a failover.
-var bounds = [...]int64{100e3, 250e3, 500e3, 1e6, 2500e3, 5e6, 10e6, 25e6, 50e6, 100e6, 250e6, 500e6, 1e9, 2500e6, 5e9,
-	10e9, 30e9}
+// bounds are the upper limits of the histograms' buckets for I/O latency, in nanoseconds.
+var bounds = iocount.Bounds
 
 // ops are the kinds of I/O that are counted separately.
 var ops = [...]string{"read", "write", "unmap", "flush", "other"}

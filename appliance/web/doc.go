@@ -13,5 +13,6 @@
 //	form.js       forms, and questions before dangerous changes; rules.js checks what users type
 //	older.js      reads the errors of leaders with an older release
 //	access.js     which hosts may use a volume; sessions.js which are connected, and the question before they lose it
+//	history.js    I/O and space over time; charts.js draws a chart, and axes.js chooses its scales
 //	overview.js … the views, which views.js lists
 package web

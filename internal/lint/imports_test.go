@@ -28,7 +28,7 @@ var layers = map[string][]string{
 // subjects are the packages that carry out one subject of the API each. They get what they need of the node from
 // package admin, by interfaces of their own. So they import neither each other nor nodeParts.
 var (
-	subjects  = []string{"appliance/schedules", "appliance/accounts", "appliance/beside"}
+	subjects  = []string{"appliance/schedules", "appliance/accounts", "appliance/beside", "appliance/history"}
 	nodeParts = []string{"appliance", "appliance/admin", "appliance/pools", "appliance/shares", "appliance/views",
 		"appliance/vip", "appliance/notify", "appliance/metrics", "cluster"}
 )

@@ -55,12 +55,12 @@ func (q *Queue) Turn(ctx context.Context, c peer.Class) (done func(), err error)
 		q.withdraw(l, place)
 		return nil, context.Cause(ctx)
 	}
-	began := q.now()
+	began := q.Now()
 	return func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.running--
-		l.learn(q.now() - began)
+		l.learn(q.Now() - began)
 		q.admit(l)
 	}, nil
 }
@@ -92,7 +92,7 @@ func (l *lane) learn(took time.Duration) {
 func (q *Queue) admit(l *lane) {
 	limit := l.most
 	hosts, last := int(q.hosts.Load()), time.Duration(q.lastHost.Load())
-	if hosts > 0 || last != 0 && q.now()-last < hostsGone {
+	if hosts > 0 || last != 0 && q.Now()-last < hostsGone {
 		limit = min(max(l.limit, hosts/hostsPerJob), l.most)
 	}
 	for l.running < limit && l.waiting.Len() > 0 {

@@ -47,15 +47,15 @@ func New(written func() uint64) *Queue {
 	return q
 }
 
-// now returns the present time, which is never 0.
-func (q *Queue) now() time.Duration { return time.Since(q.began) + 1 }
+// Now returns the present time on the clock of the queue, which is never 0.
+func (q *Queue) Now() time.Duration { return time.Since(q.began) + 1 }
 
-// Arrive notes that the node has accepted a command. Leave has to be called when it has ended.
-func (q *Queue) Arrive(c *peer.Command) {
+// Arrive notes that the node has accepted a command, and returns Now. Leave has to be called when it has ended.
+func (q *Queue) Arrive(c *peer.Command) time.Duration {
+	now := q.Now()
 	if c.Kind.Patient() {
-		return
+		return now
 	}
-	now := q.now()
 	q.commands.add(1, now)
 	if c.Kind.Reads() {
 		q.reading.commands.Add(1)
@@ -64,6 +64,7 @@ func (q *Queue) Arrive(c *peer.Command) {
 		q.hosts.Add(1)
 		q.lastHost.Store(int64(now))
 	}
+	return now
 }
 
 // Leave notes that a command has ended.
@@ -87,7 +88,7 @@ func isOfHost(c *peer.Command) bool {
 
 // Await notes that somebody waits for the disk who has no command, until ended is called.
 func (q *Queue) Await() (ended func()) {
-	q.commands.add(1, q.now())
+	q.commands.add(1, q.Now())
 	return func() { q.commands.count.Add(-1) }
 }
 
@@ -119,7 +120,7 @@ func (q *Queue) Begin(a Access, n int) Request {
 	if q == nil {
 		return Request{}
 	}
-	r := Request{q: q, generation: &q.generations[q.present.Load()], access: a, began: q.now()}
+	r := Request{q: q, generation: &q.generations[q.present.Load()], access: a, began: q.Now()}
 	r.generation.add(n, r.began)
 	if a.writes() {
 		q.writes.add(n, r.began)
@@ -136,7 +137,7 @@ func (r Request) EndMany(n int) {
 	if q == nil || n == 0 {
 		return
 	}
-	now := q.now()
+	now := q.Now()
 	isProgress := r.access == Read || r.access == Write || now-r.began >= fromMemory
 	r.generation.moved(now)
 	r.generation.count.Add(int64(-n))

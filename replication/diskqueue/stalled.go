@@ -18,7 +18,7 @@ const passedOver = 12 * time.Second
 func (q *Queue) Stalled() (d time.Duration, waits bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	now := q.now()
+	now := q.Now()
 	writes := min(q.writes.still(now), now-time.Duration(q.ahead.Load()))
 	d = min(max(q.commands.still(now), writes), now-q.kernel.moved(now))
 	former := 1 - q.present.Load()
@@ -43,7 +43,7 @@ func (q *Queue) IsWorking(since time.Time) bool {
 func (q *Queue) Wrote() time.Time {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.began.Add(max(time.Duration(q.wrote.Load()), q.kernel.moved(q.now())))
+	return q.began.Add(max(time.Duration(q.wrote.Load()), q.kernel.moved(q.Now())))
 }
 
 // counter follows the number of writes that the kernel has completed on a disk. It shows progress that the requests of

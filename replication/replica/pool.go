@@ -12,6 +12,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/iocount"
 	"github.com/pmsapp/pmsapp/replication/diskqueue"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -42,6 +43,8 @@ type pool struct {
 	prover *prover // finds out whether the disk takes writes
 
 	moving atomic.Pointer[move] // the last move to or from this pool; nil: there is none
+
+	reads, writes iocount.Counter // the commands that the pool has carried out
 
 	recorder sync.WaitGroup // waits for goroutines that record epochs or open replicas anew
 

@@ -105,6 +105,7 @@ func (j job) inTurn(c peer.Class) {
 	if done, err := j.p.queue.Turn(j.s.ctx, c); err == nil {
 		defer done()
 	}
+	j.began = j.p.queue.Now()
 	j.run()
 }
 

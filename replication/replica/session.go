@@ -220,8 +220,7 @@ func (s *Session) Submit(c *peer.Call) {
 	s.running[p.id]++
 	s.count++
 	s.mu.Unlock()
-	j := (job{s: s, c: c, p: p, r: r})
-	p.queue.Arrive(&c.Command)
+	j := job{s: s, c: c, p: p, r: r, began: p.queue.Arrive(&c.Command)}
 	switch class := c.Class(); {
 	case class == peer.Shaping:
 		p.shapes.run(j)
@@ -311,6 +310,8 @@ type job struct {
 	r      *replica
 	lane   *lane  // the job carries out the batches of this lane
 	marked *batch // the job carries out these writes of a batch, which need a mark
+
+	began time.Duration // when the command came, or got its turn, on the clock of the pool's queue
 }
 
 // run carries out a job. If the session has ended meanwhile, the command is only answered.
@@ -343,6 +344,9 @@ func (j job) run() {
 func (j job) end(err error) {
 	s, c := j.s, j.c
 	j.p.queue.Leave(&c.Command)
+	if err == nil {
+		j.count()
+	}
 	c.BehindReads = c.Kind.Changes() && j.p.queue.IsReading()
 	if cause := s.ended(j.p); cause != nil {
 		err = cause

@@ -72,6 +72,9 @@ func TestPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(host.Close)
+	if err := host.WriteAt(t.Context(), make([]byte, 4096), 0); err != nil {
+		t.Fatal(err)
+	}
 	b.until("the host in the table", `[...document.querySelectorAll('tbody th')].some(e =>
 		e.innerText === 'iqn.1998-01.com.vmware:esx1')`)
 	b.look("volume")
@@ -153,6 +156,7 @@ func TestPage(t *testing.T) {
 	b.press("Add replica")
 	b.sees("second 2 in sync")
 	b.poolsKnown(c)
+	b.hasWrites("datastore1")
 
 	// The leader fails. The next leader carries out a request that is made in the meantime.
 	leader := elsewhere(t, c)
@@ -166,10 +170,12 @@ func TestPage(t *testing.T) {
 	b.press("Overview")
 	b.sees("dies now, everything stops until it is back.")
 	b.look("a node is away")
+	b.hasWrites("datastore1")
 	if err := c.Start(leader); err != nil {
 		t.Fatal(err)
 	}
 	b.sees("All data is on 2 nodes. If any one dies now, nothing stops.")
+	b.history(c, "datastore1")
 
 	// A button starts a drill that makes the leader fail.
 	b.press("Settings")

@@ -1,71 +1,160 @@
-// Charts of how fast hosts read and write, since the page was opened.
+// @ts-check
+// One chart of a history: its lines and axes, the marks of events, and the cursor.
 import { drawn, h } from './dom.js'
-import { known, want } from './store.js'
-import { bytes } from './format.js'
+import { timeTicks } from './axes.js'
 
-const most = 100 // the most points in a chart
-let node = '', last = null
-const rates = new Map() // the points of each volume, the newest last
+/**
+ * @typedef {object} Line
+ * @property {string} name  its name in the legend; in small letters, it is also its class
+ * @property {(point: any) => number | undefined} of  returns its value, or nothing where the line has a gap
+ * @property {boolean} [filled]  the area below it has its colour
+ * @property {boolean} [limit]  it is a limit, which is left out if it is far above the other lines
+ *
+ * @typedef {object} Chart
+ * @property {string} title
+ * @property {Line[]} lines
+ * @property {(values: number[]) => import('./axes.js').Scale} scale
+ * @property {(value: number) => string} write  writes a value with its unit
+ *
+ * @typedef {object} Steps  a history, in which a step is named by its place from the left
+ * @property {string} range
+ * @property {number} from  when the first step begins, in ms since 1970
+ * @property {number} length  the length of a step, in ms
+ * @property {any[]} points  the point of each step, or undefined
+ * @property {Map<number, any[]>} events  the events of those steps that have any
+ *
+ * @typedef {object} Cursor
+ * @property {number | undefined} step  where it is in all charts
+ * @property {string} chart  the title of the chart in which the user has put it
+ * @property {(step: number | undefined, chart: string) => void} move
+ * @property {(step: number) => {when: string, text: string, more: any}} about  tells what else there is to a step
+ */
 
-/** take adds a point to each chart, if the answer is a new one. */
-function take(io) {
-  if (last?.time === io.time) return
-  if (node !== io.node) rates.clear() // each node has its own counts
-  const seconds = (new Date(io.time) - new Date(last?.time)) / 1000
-  if (node === io.node && seconds > 0) {
-    const had = new Map(last.volumes.map(v => [v.name, v]))
-    for (const v of io.volumes) {
-      const points = rates.get(v.name) ?? []
-      points.push(point(v, had.get(v.name), seconds, io.up_to))
-      rates.set(v.name, points.slice(-most))
-    }
-  }
-  node = io.node
-  last = io
+/** @param {number} share */
+const percent = share => `${(100 * share).toFixed(2)}%`
+
+/**
+ * chart shows a chart. Its legend has the values at the cursor, or else the newest ones.
+ * @param {Chart} c
+ * @param {Steps} steps
+ * @param {Cursor} cursor
+ */
+export function chart(c, steps, cursor) {
+  const { points } = steps, { step } = cursor, last = points.length - 1
+  const values = c.lines.map(line => points.map(p => p && line.of(p)))
+  const scale = c.scale(values.filter((_, i) => !c.lines[i].limit).flat().filter(v => v !== undefined))
+  const x = (/** @type {number} */ i) => i / last, y = (/** @type {number} */ v) => 1 - scale.share(v)
+  const shown = step ?? newest(steps), texts = values.map(all => all[shown] === undefined ? '–' : c.write(all[shown]))
+  const key = (/** @type {Line} */ line) => h('span', { class: `key ${line.name.toLowerCase()}` }, line.name)
+  const about = cursor.about(shown), own = step !== undefined && cursor.chart === c.title
+  const within = values.map(all => all.map(v => v !== undefined && y(v) >= 0 ? y(v) : undefined))
+  const tip = !own ? '' : h('div', { class: x(step) > 0.5 ? 'tip left' : 'tip' }, h('b', {}, about.when),
+    points[step] ? c.lines.map((line, i) => h('div', {}, key(line), h('b', {}, texts[i]))) : '', about.more)
+  if (tip) tip.style.setProperty('--at', percent(x(shown)))
+  return h('figure', { 'data-key': c.title },
+    h('figcaption', {}, h('strong', {}, c.title), c.lines.map((line, i) => h('span', {}, key(line), ' ', h('b', {}, texts[i])))),
+    h('div', { class: 'plot', role: 'slider', tabindex: 0, 'aria-label': `${c.title} over time`, 'aria-valuemin': 0,
+      'aria-valuemax': last, 'aria-valuenow': shown,
+      'aria-valuetext': `${about.when}: ${c.lines.map((line, i) => `${line.name} ${texts[i]}`).join(', ')}. ${about.text}`,
+      ...controls(c.title, steps, cursor) },
+    drawn('svg', { 'aria-hidden': true }, grid(c, scale, steps),
+      drawn('svg', { viewBox: `0 0 ${last} 100`, preserveAspectRatio: 'none' },
+        c.lines.map((line, i) => drawn('g', { class: line.name.toLowerCase() }, paths(within[i], line.filled)))),
+      drawn('g', {}, [...steps.events].map(([i, events]) => mark(percent(x(i)), events))),
+      step === undefined ? '' : drawn('g', {}, upright(percent(x(step)), 'cursor'), c.lines.map((line, i) => {
+        const at = within[i][step]
+        return at === undefined ? '' : drawn('circle', { class: line.name.toLowerCase(), cx: percent(x(step)), cy: percent(at), r: 4 })
+      }))), tip))
 }
 
-const sum = list => list.reduce((a, b) => a + b, 0)
+/**
+ * newest returns the newest step with a point. If that is not recent, it returns the present step, which has none.
+ * @param {Steps} steps
+ */
+function newest({ points }) {
+  const last = points.length - 1
+  return [last, last - 1, last - 2, last - 3].find(i => points[i]) ?? last
+}
 
-/** point returns the rates and the p99 latency of a volume between two answers. */
-function point(v, before, seconds, upTo) {
-  const kinds = ['read', 'write'].map(k => {
-    const times = v[k].in.map((n, i) => n - (before?.[k].in[i] ?? 0)), all = sum(times)
-    let n = 0, i = 0
-    while (i < times.length - 1 && (n += times[i]) < 0.99 * all) i++
-    return { each: all / seconds, bytes: (v[k].bytes - (before?.[k].bytes ?? 0)) / seconds, p99: all ? upTo[Math.min(i, upTo.length - 1)] : 0 }
+const upright = (/** @type {string} */ x, name = '') => drawn('line', { class: name, x1: x, x2: x, y1: 0, y2: '100%' })
+
+/**
+ * grid draws both axes.
+ * @param {Chart} c
+ * @param {import('./axes.js').Scale} scale
+ * @param {Steps} steps
+ */
+function grid(c, scale, { range, from, length, points }) {
+  const span = (points.length - 1) * length
+  return drawn('g', {}, scale.ticks.map(v => {
+    const y = percent(1 - scale.share(v))
+    return [drawn('line', { x1: 0, x2: '100%', y1: y, y2: y }), drawn('text', { x: -8, y, dy: '.35em', 'text-anchor': 'end' }, v ? c.write(v) : '0')]
+  }), timeTicks(range, from, from + span).map(({ time, text }) => {
+    const share = (time - from) / span, x = percent(share)
+    return [upright(x), share > 0.96 ? '' : drawn('text', { x, y: '100%', dy: '1.4em', 'text-anchor': 'middle' }, text)]
+  }))
+}
+
+/**
+ * paths draws a line, and the area below it. Where a step has no value, both have a gap.
+ * @param {(number | undefined)[]} heights  from 0 at the top to 1 at the bottom
+ * @param {boolean} [filled]
+ */
+function paths(heights, filled) {
+  let line = '', area = ''
+  heights.forEach((y, i) => {
+    if (y === undefined) return
+    const at = `${i},${(100 * y).toFixed(1)}`, begins = heights[i - 1] === undefined
+    line += begins ? `M${at}h0` : `L${at}` // h0 makes a dot of a point that has no neighbour
+    area += `${begins ? `M${i},100` : ''}L${at}${heights[i + 1] === undefined ? 'V100z' : ''}`
   })
-  return { each: kinds[0].each + kinds[1].each, bytes: kinds[0].bytes + kinds[1].bytes, p99: Math.max(kinds[0].p99, kinds[1].p99) }
+  return [filled ? drawn('path', { class: 'area', d: area }) : '', drawn('path', { d: line })]
 }
 
-/** charts shows the charts of a volume or, without a name, of all volumes together. */
-export function charts(name) {
-  const io = want('/v1/io')
-  if (!io || io.refused) return ''
-  take(io)
-  const points = name ? rates.get(name) ?? [] : together()
-  const now = points.at(-1) ?? { each: 0, bytes: 0, p99: 0 }
-  return h('section', { class: 'charts', 'data-key': 'charts' }, h('h2', {}, 'I/O of hosts'), h('div', {},
-    chart('IOPS', points.map(p => p.each), Math.round(now.each).toLocaleString()),
-    chart('Throughput', points.map(p => p.bytes), `${bytes(Math.round(now.bytes))}/s`),
-    chart('p99 latency', points.map(p => p.p99), now.p99 ? `${+(now.p99 * 1000).toPrecision(3)} ms` : 'no I/O')))
+/**
+ * mark draws a dot above a step that has events. A problem also gets a line.
+ * @param {string} x
+ * @param {any[]} events
+ */
+function mark(x, events) {
+  const level = ['critical', 'warning'].find(l => events.some(e => e.level === l && e.kind !== 'warning-over'))
+  return drawn('g', { class: `mark ${level ?? 'info'}` }, level ? upright(x) : '', drawn('circle', { cx: x, cy: -8, r: level ? 5 : 4 }))
 }
 
-/** together adds up the points of all volumes. For the latency it takes the highest one. */
-function together() {
-  const lists = [...rates.values()], n = Math.max(0, ...lists.map(l => l.length))
-  return Array.from({ length: n }, (_, i) => lists.reduce((all, l) => {
-    const p = l[l.length - n + i]
-    return p ? { each: all.each + p.each, bytes: all.bytes + p.bytes, p99: Math.max(all.p99, p.p99) } : all
-  }, { each: 0, bytes: 0, p99: 0 }))
-}
+/** reach is the distance in pixels from which the pointer is drawn to a mark. */
+const reach = 5
 
-/** little has the least value at the top of each chart, so that a little I/O also looks like little. */
-const little = { IOPS: 10, Throughput: 2 ** 20, 'p99 latency': 0.005 }
-
-/** chart draws the values of one chart as a line, and shows the newest value as text. */
-function chart(title, values, now) {
-  const top = Math.max(...values, little[title]), at = (v, i) => `${(most - values.length + i) * 3},${(60 - 56 * v / top).toFixed(1)}`
-  return h('figure', { 'data-key': title }, h('figcaption', {}, title, ' ', h('b', {}, now)),
-    drawn('svg', { viewBox: `0 0 ${3 * most} 60`, preserveAspectRatio: 'none', role: 'img', 'aria-label': `${title}: ${now}` },
-      drawn('polyline', { points: values.map(at).join(' ') })), known.trouble ? h('figcaption', {}, 'not updated') : '')
+/**
+ * controls returns the handlers by which the pointer and the keyboard move the cursor.
+ * @param {string} title
+ * @param {Steps} steps
+ * @param {Cursor} cursor
+ */
+function controls(title, steps, cursor) {
+  const last = steps.points.length - 1, marks = [...steps.events.keys()].sort((a, b) => a - b)
+  const move = (/** @type {number | undefined} */ to) => cursor.move(to === undefined ? to : Math.max(0, Math.min(last, to)), title)
+  const point = (/** @type {PointerEvent} */ e) => {
+    const box = /** @type {Element} */ (e.currentTarget).getBoundingClientRect(), at = (e.clientX - box.left) / box.width * last
+    const [near] = marks.filter(i => Math.abs(i - at) * box.width / last < reach).sort((a, b) => Math.abs(a - at) - Math.abs(b - at))
+    move(near !== undefined && e.clientY < box.top + box.height / 4 ? near : Math.round(at))
+  }
+  return {
+    onpointerdown: point,
+    onpointermove: point,
+    onpointerleave: (/** @type {PointerEvent} */ e) => { if (e.pointerType === 'mouse') move(undefined) },
+    onfocus: () => move(cursor.step ?? newest(steps)),
+    onblur: (/** @type {FocusEvent} */ e) => {
+      // The cursor stays if another chart gets the focus.
+      if (!(e.relatedTarget instanceof Element && e.relatedTarget.matches('.plot'))) queueMicrotask(() => move(undefined))
+    },
+    onkeydown: (/** @type {KeyboardEvent} */ e) => {
+      const at = cursor.step ?? newest(steps), far = e.shiftKey ? 10 : 1
+      /** @type {Record<string, number | undefined>} */
+      const targets = { ArrowLeft: at - far, ArrowRight: at + far, Home: 0, End: newest(steps), Escape: undefined,
+        PageUp: marks.filter(i => i < at).pop() ?? at, PageDown: marks.find(i => i > at) ?? at }
+      if (!(e.key in targets) || e.altKey || e.ctrlKey || e.metaKey) return
+      e.preventDefault()
+      move(targets[e.key])
+    },
+  }
 }

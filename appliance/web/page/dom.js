@@ -32,7 +32,8 @@ function add(e, children) {
   }
 }
 
-const handlers = ['onclick', 'onsubmit', 'oninput', 'onchange', 'ontoggle', 'onclose', 'onkeydown']
+const handlers = ['onclick', 'onsubmit', 'oninput', 'onchange', 'ontoggle', 'onclose', 'onkeydown', 'onpointerdown', 'onpointermove',
+  'onpointerleave', 'onfocus', 'onblur']
 
 /**
  * show gives `place` the same children as `wanted`. It keeps an element, and only updates it, if the new one has the
@@ -79,7 +80,8 @@ function update(have, want) {
   const own = have.nodeName === 'DETAILS' || have.nodeName === 'DIALOG' ? 'open' : null
   for (const a of [...have.attributes]) if (a.name !== own && !want.hasAttribute(a.name)) have.removeAttribute(a.name)
   for (const a of want.attributes) {
-    if (a.name !== own && have.getAttribute(a.name) !== a.value) have.setAttribute(a.name, a.value)
+    if (a.name === 'style') have.style.cssText = a.value // the page's policy forbids setting it as an attribute
+    else if (a.name !== own && have.getAttribute(a.name) !== a.value) have.setAttribute(a.name, a.value)
   }
   for (const name of handlers) if (have[name] !== want[name]) have[name] = want[name]
   show(have, want)

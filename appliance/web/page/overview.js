@@ -2,18 +2,18 @@
 import { h } from './dom.js'
 import { known, want } from './store.js'
 import { and, bytes, count, span } from './format.js'
-import { badge, bar, capital, table } from './parts.js'
+import { badge, bar, capital, poolLink, table } from './parts.js'
 import { asks } from './form.js'
 import { eventList } from './events.js'
 import { stateOf } from './volumes.js'
 import { filled, fullIn, poolState } from './nodes.js'
-import { charts } from './charts.js'
+import { history } from './history.js'
 import { classSpace } from './classes.js'
 
 export function overview() {
   const s = want('/v1/status')
   if (!s || s.refused) return h('p', {}, 'Loading …')
-  return h('div', {}, verdict(s), problems(s), open(s), busy(s), volumesNow(s), s.volumes.length ? charts() : '', classSpace(s), pools(s),
+  return h('div', {}, verdict(s), problems(s), open(s), busy(s), volumesNow(s), s.volumes.length ? history('/v1/history') : '', classSpace(s), pools(s),
     h('section', {}, h('h2', {}, 'Latest events'), latest(want('/v1/events?limit=150'))))
 }
 
@@ -94,6 +94,6 @@ function pools(s) {
   return h('section', {}, h('h2', {}, 'Nodes'), h('p', {}, away.length ? `${and(away)} ${away.length === 1 ? 'is' : 'are'} away.`
     : `All ${s.nodes.length} nodes are up.`, known.trouble ? ' (This is old.)' : ''),
   h('ul', { class: 'pools' }, storage.flatMap(n => n.pools.map(p => h('li', { 'data-key': n.name + p.path },
-    h('b', {}, n.name), h('span', { class: 'hint' }, ` ${p.path} `), p.size > 0 ? filled(n, p) : poolState(s, n, p),
+    h('b', {}, n.name), ' ', poolLink(n, p), ' ', p.size > 0 ? filled(n, p) : poolState(s, n, p),
     p.days_left >= 0 && p.days_left < 90 ? `, full in ${fullIn(p)}` : '')))))
 }

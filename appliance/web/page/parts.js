@@ -47,6 +47,12 @@ export function bar(label, value, most, text) {
     h('span', {}, text ?? `${bytes(value)} of ${bytes(most)}`))
 }
 
+/** poolName names a pool in the address of its page. Two pools of a node may have had the same path. */
+export const poolName = (n, p) => `${n.name}:${n.pools.filter(q => q.path === p.path).length > 1 ? p.id : p.path}`
+
+/** poolLink links to the page of a pool. */
+export const poolLink = (n, p) => h('a', { class: 'pool', href: `#/nodes/${encodeURIComponent(poolName(n, p))}` }, p.path)
+
 /** line shows a command, with a button that copies it. */
 export function line(text) {
   return h('div', { class: 'line' }, h('code', {}, text), h('button', {

@@ -7,7 +7,7 @@ import { badge, bar, first, fold, line, press, table, trouble } from './parts.js
 import { asks, form } from './form.js'
 import * as rules from './rules.js'
 import { connectShare } from './connect.js'
-import { charts } from './charts.js'
+import { history } from './history.js'
 import { snapshots } from './snapshots.js'
 import { remove, replicas, resize, stateOf } from './volumes.js'
 import { overSubscription } from './room.js'
@@ -72,7 +72,7 @@ export function share(name) {
   if (s.refused) return h('div', {}, h('h1', {}, name), trouble(s.refused), h('a', { href: '#/shares' }, 'All shares'))
   return h('div', { 'data-key': s.id }, h('h1', {}, s.name, ' ', badge(...stateOf(s))),
     s.servers.length ? (s.warnings ?? []).map(w => h('p', { class: 'error' }, w)) : off(),
-    h('p', {}, bar('Used', s.used, s.size), s.used || s.files > 1 ? ` by ${count(s.files, 'file')}` : ': the share is empty'), replicas(s), charts(s.name),
+    h('p', {}, bar('Used', s.used, s.size), s.used || s.files > 1 ? ` by ${count(s.files, 'file')}` : ': the share is empty'), replicas(s), history(path('volumes', s.name, 'history')),
     h('section', {}, h('h2', {}, 'Access'), table('Clients', ['Client', 'Permission', 'Root user', ''], s.rules.map(r => ({ key: r.client, cells: [
       r.client, r.read_only ? 'read' : 'read and write', r.squash === 'none' ? 'stays root' : 'becomes nobody', revoke(s, r)] })), 'No client can mount this share yet.'),
     fold(`rule-${s.id}`, 'Allow clients', () => allow(s)), s.rules.length && s.servers.length ? connectShare(s) : ''), locks(s), snapshots({ ...s, share: true }),

@@ -15,6 +15,8 @@ export const found = new Map()
 
 /** wanted has the paths of all answers that the present view shows. */
 let wanted = new Set(['/v1/status'])
+/** rests has, for answers that change seldom, how long they are good, and until when the present one is. */
+const rests = new Map()
 /** changed shows the view anew. */
 let changed = () => {}
 let timer = 0
@@ -23,11 +25,12 @@ let round = 0
 
 /**
  * want returns the answer to a call, and has it requested again regularly while this view is shown. It returns null
- * until the first answer has come.
+ * until the first answer has come. If the answer changes seldom, `rest` says for how many ms it is good.
  */
-export function want(path) {
+export function want(path, rest = 0) {
   if (!wanted.has(path)) {
     wanted.add(path)
+    if (rest) rests.set(path, { rest, until: 0 })
     ask(path, round).then(changed)
   }
   return known.answers.get(path) ?? null
@@ -51,6 +54,8 @@ async function ask(path, of) {
     const answer = await get(path)
     if (of !== round) return
     known.answers.set(path, answer)
+    const seldom = rests.get(path)
+    if (seldom) seldom.until = performance.now() + seldom.rest
     if (path === '/v1/status') heard(answer)
   } catch (e) {
     if (of !== round) return
@@ -77,7 +82,7 @@ function heard(status) {
 /** refresh requests everything that the view shows, now. */
 export async function refresh() {
   clearTimeout(timer)
-  await Promise.all([...wanted].map(path => ask(path, round)))
+  await Promise.all([...wanted].filter(path => !(rests.get(path)?.until > performance.now())).map(path => ask(path, round)))
   try {
     changed()
   } finally { // even if a view fails, the page goes on
@@ -101,6 +106,7 @@ export function stop() {
   round++
   clearTimeout(timer)
   known.answers.clear()
+  rests.forEach(seldom => { seldom.until = 0 })
   known.trouble = null
 }
 

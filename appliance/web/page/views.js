@@ -5,6 +5,7 @@ import { shares, share } from './shares.js'
 import { schedules, schedule } from './schedules.js'
 import { hosts } from './hosts.js'
 import { nodes } from './nodes.js'
+import { pool } from './pool.js'
 import { events } from './events.js'
 import { tasks } from './tasks.js'
 import { settings } from './settings.js'
@@ -20,7 +21,7 @@ export const views = [
   ['shares', 'Shares', shares, share],
   ['schedules', 'Schedules', schedules, schedule],
   ['hosts', 'Hosts', hosts],
-  ['nodes', 'Nodes and pools', nodes],
+  ['nodes', 'Nodes and pools', nodes, pool],
   ['events', 'Events', events],
   ['tasks', 'Tasks', tasks],
   ['settings', 'Settings', settings],

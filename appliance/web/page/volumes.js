@@ -11,7 +11,7 @@ import { access, accessFields, allowed, exportedAt, exporting, exportOf } from '
 import { connected } from './sessions.js'
 import { clone, snapshots } from './snapshots.js'
 import { whose } from './proxmox.js'
-import { charts } from './charts.js'
+import { history } from './history.js'
 import { keepsSpace, overSubscription } from './room.js'
 import { changeClass, classOf, newClass } from './classes.js'
 
@@ -89,7 +89,7 @@ export function volume(name) {
       h('dd', {}, v.durability === 'memory' ? 'a write is confirmed when every replica has it in memory' : 'a write is confirmed when every replica has it on disk'),
       served(v, s), origin(v), scratch(v),
       v.scrub?.last ? [h('dt', {}, 'Last scrub'), h('dd', {}, new Date(v.scrub.last.ended).toLocaleDateString())] : ''),
-    replicas(v), access(v), charts(v.name), snapshots(v), settings(v, s))
+    replicas(v), access(v), history(path('volumes', v.name, 'history')), snapshots(v), settings(v, s))
 }
 
 /** served says which node serves a volume, if an admin has chosen one. Otherwise the leader serves it. */

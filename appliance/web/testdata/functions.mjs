@@ -54,3 +54,14 @@ for (const name of ['datastore1', 'vm-101-disk-0', 'my-vm-1-data']) assert.equal
 assert.equal(cloneName(disk, [disk, { name: 'pms-vm-101-disk-9' }]), 'pms-vm-101-disk-10')
 assert.equal(cloneName({ name: 's2-pms-vm-1-base-5-disk-0' }, []), 's2-pms-vm-1-vm-5-disk-9')
 assert.equal(cloneName({ name: 'datastore1' }, []), '')
+
+// The axes of charts end at round values, and a latency of any size has a place on its axis.
+const { linear, logarithmic, timeTicks } = await load('axes.js')
+assert.deepEqual(linear([], 10).ticks, [0, 5, 10])
+assert.deepEqual(linear([3, 1730], 10).ticks, [0, 500, 1000, 1500, 2000])
+assert.deepEqual(linear([900 * 2 ** 20], 2 ** 20, true).ticks.map(n => n / 2 ** 20), [0, 256, 512, 768, 1024])
+for (const s of [1e-6, 0.002, 30]) assert.ok(logarithmic([s]).share(s) >= 0 && logarithmic([s]).share(s) <= 1)
+for (const [range, hours] of [['hour', 1], ['day', 24], ['week', 168], ['year', 8760]]) {
+  const from = Date.UTC(2026, 2, 28, 23, 17), n = timeTicks(range, from, from + hours * 3_600_000).length
+  assert.ok(n >= 6 && n <= 7, `${n} ticks in a ${range}`)
+}

@@ -46,7 +46,7 @@ exec "$@"`
 
 const (
 	nodes   = "/srv"            // the directory of the nodes, in a mount namespace of their own
-	working = 150 * time.Second // half of the time that the charts show
+	working = 150 * time.Second // how long the host works, so that the charts show something
 	host    = "iqn.1998-01.com.vmware:esx1"
 )
 

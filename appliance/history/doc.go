@@ -1,0 +1,13 @@
+// Package history keeps the I/O and the space of the cluster, of each pool and of each volume, for an hour, a day, a
+// week and a year. Each storage node has all of it, in files of its state directory. DESIGN.md says why that is
+// enough.
+//
+//	figures.go  the numbers of one subject, and how they add up
+//	frame.go    the figures of all subjects for one step, and their bytes
+//	index.go    the four rings of frames: which frame is kept, and which is made next; it has no clock and no I/O
+//	store.go    the files
+//	meter.go    turns the counters of this node into a sample each 10 seconds
+//	keeper.go   the loops that measure and record
+//	peers.go    what nodes ask each other
+//	read.go     the answers of the API; marks.go chooses their events
+package history

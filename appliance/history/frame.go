@@ -1,0 +1,141 @@
+package history
+
+import (
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"iter"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// records are the bytes of a table (docs/FORMATS.md, "The history").
+type records []byte
+
+// recordHead is the length of a key and of the byte that says how many bytes follow.
+const recordHead = 9
+
+func (t table) records() records {
+	b := make([]byte, 0, 48*len(t))
+	for k, f := range t {
+		b = append(binary.BigEndian.AppendUint64(b, uint64(k)), 0)
+		start, n := len(b), len(f)
+		for n > 0 && f[n-1] == 0 {
+			n--
+		}
+		for _, x := range f[:n] {
+			b = binary.AppendUvarint(b, x)
+		}
+		b[start-1] = byte(len(b) - start)
+	}
+	return b
+}
+
+// each yields the key of each record, and the bytes of its figures. It ends at a record that is cut off.
+func (r records) each() iter.Seq2[key, []byte] {
+	return func(yield func(key, []byte) bool) {
+		for b := r; len(b) >= recordHead; {
+			end := recordHead + int(b[recordHead-1])
+			if end > len(b) || !yield(key(binary.BigEndian.Uint64(b)), b[recordHead:end]) {
+				return
+			}
+			b = b[end:]
+		}
+	}
+}
+
+// all yields the figures of each record.
+func (r records) all() iter.Seq2[key, figures] {
+	return func(yield func(key, figures) bool) {
+		for k, b := range r.each() {
+			if !yield(k, parseFigures(b)) {
+				return
+			}
+		}
+	}
+}
+
+// find returns the figures of one subject.
+func (r records) find(wanted key) (f figures, found bool) {
+	for k, b := range r.each() {
+		if k == wanted {
+			return parseFigures(b), true
+		}
+	}
+	return f, false
+}
+
+// parseFigures reads the figures of a record. Missing ones are 0, and those of a later release are ignored.
+func parseFigures(b []byte) (f figures) {
+	for i := range f {
+		x, n := binary.Uvarint(b)
+		if n <= 0 {
+			break
+		}
+		f[i], b = x, b[n:]
+	}
+	return f
+}
+
+// frame has the figures of all subjects for one step of a ring.
+type frame struct {
+	cluster ids.Cluster
+	ring    ring
+	entry
+	samples uint32 // for how many steps of the finest ring there are figures; never 0
+	records records
+}
+
+const (
+	magic        = "PMSHIST\n"
+	frameVersion = 1
+	headLength   = 52
+	// maxRecords bounds the records of a frame. A year's frame of a cluster with the most volumes needs a quarter.
+	maxRecords = 1 << 20
+)
+
+var (
+	castagnoli = crc32.MakeTable(crc32.Castagnoli)
+	errDamaged = errors.New("it is damaged, or was written by another version")
+)
+
+func (f frame) bytes() []byte {
+	be := binary.BigEndian
+	b := append(make([]byte, 0, headLength+len(f.records)+4), magic...)
+	b = be.AppendUint16(be.AppendUint16(b, frameVersion), uint16(f.ring))
+	b = be.AppendUint64(append(b, f.cluster[:]...), uint64(f.Step))
+	b = be.AppendUint32(be.AppendUint32(b, f.Weight), f.samples)
+	b = be.AppendUint32(be.AppendUint32(b, uint32(len(f.records))), crc32.Checksum(f.records, castagnoli))
+	b = be.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	return append(b, f.records...)
+}
+
+// parseHead reads the head of a frame, and returns how long its records are.
+func parseHead(b []byte) (f frame, length int, err error) {
+	be := binary.BigEndian
+	if len(b) < headLength+4 || string(b[:8]) != magic || be.Uint16(b[8:]) != frameVersion ||
+		be.Uint32(b[headLength:]) != crc32.Checksum(b[:headLength], castagnoli) {
+		return frame{}, 0, errDamaged
+	}
+	f = frame{ring: ring(be.Uint16(b[10:])), cluster: ids.Cluster(b[12:28]), samples: be.Uint32(b[40:]),
+		entry: entry{Step: int64(be.Uint64(b[28:])), Weight: be.Uint32(b[36:])}}
+	n := be.Uint32(b[44:])
+	if f.ring >= ringCount || f.Step < 0 || f.Weight == 0 || f.samples == 0 || n > maxRecords {
+		return frame{}, 0, errDamaged
+	}
+	return f, int(n), nil
+}
+
+// parseFrame reads a frame. Bytes after its end are left over from a longer one. The records are a part of b.
+func parseFrame(b []byte) (frame, error) {
+	f, length, err := parseHead(b)
+	if err != nil {
+		return frame{}, err
+	}
+	rest := b[headLength+4:]
+	if len(rest) < length || binary.BigEndian.Uint32(b[48:]) != crc32.Checksum(rest[:length], castagnoli) {
+		return frame{}, errDamaged
+	}
+	f.records = rest[:length]
+	return f, nil
+}

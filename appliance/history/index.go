@@ -1,0 +1,119 @@
+package history
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+)
+
+// ring is a fixed number of frames with steps of the same length. A new frame takes the place of the oldest one.
+type ring int
+
+const (
+	hour ring = iota
+	day
+	week
+	year
+	ringCount
+)
+
+// rings describes the rings. Each step is a multiple of the one before, and much shorter than the ring before.
+var rings = [ringCount]struct {
+	name    string
+	seconds int64 // the length of a step
+	places  int64
+}{
+	hour: {api.LastHour, 10, 360},
+	day:  {api.LastDay, 300, 288},
+	week: {api.LastWeek, 1800, 336},
+	year: {api.LastYear, 86400, 366},
+}
+
+// stepAt returns the number of the step that contains a time. Steps are counted from 1970 on.
+func (r ring) stepAt(t time.Time) int64 { return max(t.Unix(), 0) / rings[r].seconds }
+
+// begin returns when a step begins.
+func (r ring) begin(step int64) time.Time { return time.Unix(step*rings[r].seconds, 0).UTC() }
+
+func (r ring) place(step int64) int64 { return step % rings[r].places }
+
+// parts returns how many steps of the ring before make one step of r.
+func (r ring) parts() int64 { return rings[r].seconds / rings[r-1].seconds }
+
+// entry says which frame is at a place of a ring.
+type entry struct {
+	Step int64
+	// Weight says how complete the frame is: it is the sum of the weights of its samples. 0: there is no frame.
+	Weight uint32
+}
+
+// The weights of samples. That of the leader is more than those of all other nodes, because hosts were served only on
+// the leader's side of a broken network.
+const (
+	followerWeight = 1
+	leaderWeight   = 8
+)
+
+// index has an entry for each place of each ring.
+type index [ringCount][]entry
+
+func newIndex() (x index) {
+	for r := range x {
+		x[r] = make([]entry, rings[r].places)
+	}
+	return x
+}
+
+func (x index) has(r ring, step int64) bool {
+	e := x[r][r.place(step)]
+	return e.Weight > 0 && e.Step == step
+}
+
+// wants tells whether a frame is to replace what is at its place. A frame of the future comes from a wrong clock: it
+// is not wanted, and gives way to any other.
+func (x index) wants(r ring, e entry, now time.Time) bool {
+	old, present := x[r][r.place(e.Step)], r.stepAt(now)
+	switch {
+	case e.Weight == 0 || e.Step >= present:
+		return false
+	case old.Weight == 0 || old.Step >= present:
+		return true
+	}
+	return cmp.Or(cmp.Compare(e.Step, old.Step), cmp.Compare(e.Weight, old.Weight)) > 0
+}
+
+// due returns the steps of a ring for which the ring before has more than the ring itself, the oldest first.
+func (x index) due(r ring, now time.Time) (steps []int64) {
+	weights := map[int64]uint32{}
+	for _, e := range x[r-1] {
+		weights[e.Step/r.parts()] += e.Weight
+	}
+	for step, weight := range weights {
+		if x.wants(r, entry{step, weight}, now) {
+			steps = append(steps, step)
+		}
+	}
+	slices.Sort(steps)
+	return steps
+}
+
+// wanted is a frame that another node lacks.
+type wanted struct {
+	ring ring
+	step int64
+}
+
+// betterThan returns the frames that a node with another index wants, the newest first.
+func (x index) betterThan(other index, now time.Time) (all []wanted) {
+	for r := range ringCount {
+		for _, e := range x[r] {
+			if other.wants(r, e, now) {
+				all = append(all, wanted{r, e.Step})
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b wanted) int { return b.ring.begin(b.step + 1).Compare(a.ring.begin(a.step + 1)) })
+	return all
+}

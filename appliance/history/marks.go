@@ -1,0 +1,66 @@
+package history
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+)
+
+// mostMarks is how many events of one step an answer has. When a node fails, there may be one for each volume.
+const mostMarks = 3
+
+// severity is 0 for an event that is only information.
+func severity(e api.Event) int { return slices.Index([]string{"warning", "critical"}, e.Level) + 1 }
+
+// explains tells whether an event may explain a change of the figures.
+func explains(e api.Event, q Question) bool {
+	switch event.Kind(e.Kind) {
+	case event.TookOver, event.Failover, event.ResyncStarted, event.ResyncDone, event.Scrubbed, event.VolumeMoved,
+		event.WentBack, event.VolumePurged, event.UpgradeFinished:
+		return true
+	case event.SnapshotTaken, event.VolumeGrown, event.VolumeRenamed, event.VolumeDeleted, event.VolumeRestored:
+		return !q.Volume.IsZero() && e.Volume != ""
+	}
+	return severity(e) > 0 && !e.Technical
+}
+
+// concerns tells whether an event is about the subject of a question, or about something that it depends on.
+func concerns(st *catalog.State, e catalog.Event, q Question) bool {
+	switch {
+	case e.Volume.IsZero():
+		return true
+	case !q.Volume.IsZero():
+		return e.Volume == q.Volume
+	case !q.Pool.IsZero():
+		return slices.ContainsFunc(st.Volumes[e.Volume].Replicas, func(p catalog.Place) bool { return p.Pool == q.Pool })
+	}
+	return true
+}
+
+// marks returns the events for a history that begins at from, in the order of the event log.
+func (k *Keeper) marks(q Question, r ring, from time.Time) []api.Event {
+	st := k.Cluster.State()
+	var all []api.Event
+	for _, entry := range st.Events {
+		if entry.Time.Before(from) || !concerns(st, entry, q) {
+			continue
+		}
+		if e := k.Show(st, entry); explains(e, q) {
+			all = append(all, e)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b api.Event) int { return cmp.Compare(severity(b), severity(a)) })
+	marks, inStep := []api.Event{}, map[int64]int{}
+	for _, e := range all {
+		if step := r.stepAt(e.Time); inStep[step] < mostMarks {
+			inStep[step]++
+			marks = append(marks, e)
+		}
+	}
+	slices.SortStableFunc(marks, func(a, b api.Event) int { return cmp.Compare(a.Index, b.Index) })
+	return marks
+}

@@ -1,0 +1,68 @@
+package history
+
+import (
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/iocount"
+	"github.com/pmsapp/pmsapp/replication/replica"
+)
+
+// Readings is what a node knows of itself at one moment.
+type Readings struct {
+	VolumeIO  map[ids.Volume]iocount.IO // the I/O of hosts that this node has served since it started
+	PoolIO    map[ids.Pool]iocount.IO
+	Replicas  []replica.Taken
+	PoolSpace map[ids.Pool]Space // only of pools that work
+}
+
+// Space says how full a pool is, in bytes.
+type Space struct{ Size, Used, Snapshots int64 }
+
+func (s Space) figures() figures {
+	return figures{size: uint64(max(s.Size, 0)), used: uint64(max(s.Used, 0)), snapshots: uint64(max(s.Snapshots, 0))}
+}
+
+// interval is the time from one sample to the next.
+const interval = 10 * time.Second
+
+// sampleOf returns the figures of what has happened between two readings, which are took apart. If the process has
+// stood still for longer than a step, the counts are scaled down to one step, so that the rates stay right.
+func sampleOf(st *catalog.State, before, now Readings, took time.Duration) table {
+	share := 1.0
+	if took > interval*3/2 {
+		share = float64(interval) / float64(took)
+	}
+	t, hosts := make(table, len(st.Volumes)+len(now.PoolIO)+1), iocount.IO{}
+	for id, io := range now.VolumeIO {
+		io = since(io, before.VolumeIO[id])
+		hosts = iocount.IO{Read: hosts.Read.Plus(io.Read), Write: hosts.Write.Plus(io.Write)}
+		if _, exists := st.Volumes[id]; exists || io != (iocount.IO{}) {
+			t.add(keyOf(id), figuresOf(io, share))
+		}
+	}
+	for _, r := range now.Replicas {
+		v, exists := st.Volumes[r.Volume]
+		if !exists {
+			v = st.Trash[r.Volume].Volume
+		}
+		if v.Size > 0 {
+			t.add(keyOf(r.Volume), Space{Size: v.Visible(), Used: r.Data + r.Kept, Snapshots: r.Kept}.figures())
+		}
+	}
+	for id, io := range now.PoolIO {
+		t.add(keyOf(id), figuresOf(since(io, before.PoolIO[id]), share))
+	}
+	var all Space
+	for id, s := range now.PoolSpace {
+		t.add(keyOf(id), s.figures())
+		all = Space{Size: all.Size + s.Size, Used: all.Used + s.Used, Snapshots: all.Snapshots + s.Snapshots}
+	}
+	t.add(wholeCluster, figuresOf(hosts, share).plus(all.figures()))
+	return t
+}
+
+func since(now, before iocount.IO) iocount.IO {
+	return iocount.IO{Read: now.Read.Since(before.Read), Write: now.Write.Since(before.Write)}
+}

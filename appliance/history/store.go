@@ -1,0 +1,156 @@
+package history
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// leftFree is how much space of the state directory's disk the history leaves to the catalog.
+const leftFree = 256 << 20
+
+var errNoRoom = fmt.Errorf("the disk has less than %d MiB free, which are left to the catalog", leftFree>>20)
+
+// store has a file for each place of each ring. It overwrites files in place and never flushes them, so it adds no
+// flush to the disk of the catalog. A file that cannot be read counts as missing. A store is not safe for concurrent
+// use.
+type store struct {
+	dir     string
+	cluster ids.Cluster
+	free    func(dir string) (uint64, error) // tells how many bytes of the disk are free
+	index   index
+	buffer  []byte // has the frame that was read last
+}
+
+// openStore reads the heads of all files.
+func openStore(state string, cluster ids.Cluster, free func(string) (uint64, error)) *store {
+	s := &store{dir: filepath.Join(state, "history"), cluster: cluster, free: free, index: newIndex()}
+	for r := range ringCount {
+		for place := range rings[r].places {
+			f, _, err := parseHead(s.readFile(r, place, headLength+4))
+			if err == nil && f.cluster == cluster && f.ring == r && r.place(f.Step) == place {
+				s.index[r][place] = f.entry
+			}
+		}
+	}
+	return s
+}
+
+func freeSpace(dir string) (uint64, error) {
+	var st syscall.Statfs_t
+	err := syscall.Statfs(dir, &st)
+	return st.Bavail * uint64(st.Bsize), err
+}
+
+func (s *store) path(r ring, place int64) string {
+	return filepath.Join(s.dir, fmt.Sprintf("%s.%d", rings[r].name, place))
+}
+
+// readFile returns as much of a file as can be read, up to a limit. The bytes are valid until the next call.
+func (s *store) readFile(r ring, place, limit int64) []byte {
+	f, err := os.Open(s.path(r, place))
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil
+	}
+	length := int(min(info.Size(), limit))
+	if cap(s.buffer) < length {
+		s.buffer = make([]byte, length+length/8)
+	}
+	n, _ := io.ReadFull(f, s.buffer[:length])
+	return s.buffer[:n]
+}
+
+// read returns a frame, whose records are valid until the next call. If its file is damaged, the store forgets the
+// frame, so that it gets it anew from another node or from a finer ring.
+func (s *store) read(r ring, step int64) (f frame, found bool) {
+	if step < 0 || !s.index.has(r, step) {
+		return frame{}, false
+	}
+	place := r.place(step)
+	f, err := parseFrame(s.readFile(r, place, headLength+4+maxRecords))
+	if err != nil || f.cluster != s.cluster || f.ring != r || f.entry != s.index[r][place] {
+		s.index[r][place] = entry{}
+		return frame{}, false
+	}
+	return f, true
+}
+
+// keep writes a frame, if it is better than what is at its place.
+func (s *store) keep(f frame, now time.Time) error {
+	if f.cluster != s.cluster || len(f.records) > maxRecords || !s.index.wants(f.ring, f.entry, now) {
+		return nil
+	}
+	if free, err := s.free(filepath.Dir(s.dir)); err != nil {
+		return fmt.Errorf("looking at the state directory: %w", err)
+	} else if free < leftFree {
+		return errNoRoom
+	}
+	if err := os.Mkdir(s.dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	place := f.ring.place(f.Step)
+	file, err := os.OpenFile(s.path(f.ring, place), os.O_WRONLY|os.O_CREATE|syscall.O_NOFOLLOW, 0o600)
+	if err != nil {
+		return err
+	}
+	s.index[f.ring][place] = entry{}
+	_, err = file.Write(f.bytes())
+	if err = errors.Join(err, file.Close()); err == nil {
+		s.index[f.ring][place] = f.entry
+	}
+	return err
+}
+
+// sum makes the frame of a step from the frames of the ring before, which part returns.
+func (s *store) sum(r ring, step int64, part func(ring, int64) (frame, bool)) (f frame, found bool) {
+	f, all := frame{cluster: s.cluster, ring: r, entry: entry{Step: step}}, table{}
+	for i := range r.parts() {
+		if p, found := part(r-1, step*r.parts()+i); found {
+			f.Weight, f.samples = f.Weight+p.Weight, f.samples+p.samples
+			for k, x := range p.records.all() {
+				all.add(k, x)
+			}
+		}
+	}
+	f.records = all.records()
+	return f, f.Weight > 0
+}
+
+// roll makes the frames of the coarser rings whose steps have ended, and those for which more is known by now.
+func (s *store) roll(now time.Time) error {
+	for r := day; r < ringCount; r++ {
+		for _, step := range s.index.due(r, now) {
+			f, _ := s.sum(r, step, s.read)
+			if err := s.keep(f, now); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// soFar is like read. For a step that has not ended, or has just ended, it returns what the finer rings have.
+func (s *store) soFar(r ring, step int64, now time.Time) (frame, bool) {
+	present := r.stepAt(now)
+	if step < present {
+		if f, found := s.read(r, step); found {
+			return f, true
+		}
+	}
+	if r == hour || step < present-1 || step > present {
+		return frame{}, false
+	}
+	return s.sum(r, step, func(r ring, step int64) (frame, bool) { return s.soFar(r, step, now) })
+}

@@ -47,7 +47,8 @@ func TestFigures(t *testing.T) {
 				t.Errorf("%+v, %v", h, err)
 			}
 		}
-		if got := *a.history("vm", "").Points[0].Space; got != (api.HistorySpace{Size: 1 << 30, Used: 100, Snapshots: 30}) {
+		got := *a.history("vm", "").Points[0].Space
+		if got != (api.HistorySpace{Size: 1 << 30, Used: 100, Snapshots: 30}) {
 			t.Errorf("the volume has %+v", got)
 		}
 		h, err := a.life.Load().PoolHistory(t.Context(), b.pool.String(), api.LastYear)

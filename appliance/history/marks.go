@@ -36,7 +36,7 @@ func concerns(st *catalog.State, e catalog.Event, q Question) bool {
 	case !q.Volume.IsZero():
 		return e.Volume == q.Volume
 	case !q.Pool.IsZero():
-		return slices.ContainsFunc(st.Volumes[e.Volume].Replicas, func(p catalog.Place) bool { return p.Pool == q.Pool })
+		return isIn(st.Volumes[e.Volume], q.Pool)
 	}
 	return true
 }

@@ -33,7 +33,8 @@ func (k *Keeper) VolumeHistory(ctx context.Context, name, over string) (api.Hist
 		v, found = st.Volumes[ids.Volume(id)]
 	}
 	if !found {
-		return api.History{}, api.Errorf(api.ErrNotFound, "pmsapp volume list shows them", "there is no volume %q", name)
+		return api.History{}, api.Errorf(api.ErrNotFound, "pmsapp volume list shows them",
+			"there is no volume %q", name)
 	}
 	return k.answer(ctx, Question{Range: over, Volume: v.ID})
 }
@@ -129,7 +130,7 @@ func (q Question) rivals(st *catalog.State) map[key]string {
 		return names
 	}
 	add := func(v catalog.Volume) {
-		if q.Pool.IsZero() || slices.ContainsFunc(v.Replicas, func(p catalog.Place) bool { return p.Pool == q.Pool }) {
+		if q.Pool.IsZero() || isIn(v, q.Pool) {
 			names[keyOf(v.ID)] = v.Name
 		}
 	}
@@ -140,6 +141,11 @@ func (q Question) rivals(st *catalog.State) map[key]string {
 		add(t.Volume)
 	}
 	return names
+}
+
+// isIn tells whether a volume has a replica in a pool.
+func isIn(v catalog.Volume, pool ids.Pool) bool {
+	return slices.ContainsFunc(v.Replicas, func(p catalog.Place) bool { return p.Pool == pool })
 }
 
 // pointOf returns the point for the figures x, which are in the frame f.

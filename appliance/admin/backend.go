@@ -158,6 +158,7 @@ func (b *Backend) Run(ctx context.Context) {
 	work.Go(func() { b.watchVirtual(ctx) })
 	work.Go(func() { b.mover.Run(ctx) })
 	work.Go(func() { b.encryption.Run(ctx) })
+	work.Go(func() { b.maintenance.Run(ctx) })
 	work.Go(func() { b.watchKeptOut(ctx) })
 	work.Go(func() { b.notifier.Run(ctx) })
 	if b.Backups != nil {

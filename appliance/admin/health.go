@@ -20,7 +20,7 @@ import (
 func (b *Backend) ownHealth() health.Machine {
 	h := b.Node.Home()
 	out := health.Machine{State: h.Path, Size: h.Size, Free: h.Free, Since: h.Since,
-		Full: errors.Is(h.Err, replica.ErrFull), Clock: time.Now()}
+		Full: errors.Is(h.Err, replica.ErrFull), Clock: time.Now(), Started: b.Started}
 	if h.Err != nil {
 		out.Fault = h.Err.Error()
 	}

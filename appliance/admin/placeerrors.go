@@ -119,6 +119,9 @@ func beingEmptied(st *catalog.State, refused []place.Refusal) (what, end []strin
 		n := st.Nodes[r.Place.Node]
 		text, command := "", ""
 		switch i := slices.IndexFunc(n.Pools, func(p catalog.Pool) bool { return p.ID == r.Place.Pool }); {
+		case st.InMaintenance(n.ID):
+			text = fmt.Sprintf("node %s is in maintenance", n.Name)
+			command = fmt.Sprintf("pmsapp node maintenance %s --end", n.Name)
 		case n.Draining:
 			text = fmt.Sprintf("node %s is being drained", n.Name)
 			command = fmt.Sprintf("pmsapp node drain %s --cancel", n.Name)

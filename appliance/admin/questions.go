@@ -167,6 +167,13 @@ func (r *recent) get(st *catalog.State, ask func() answers) answers {
 	return r.last
 }
 
+// forget makes the next call of get ask the nodes again.
+func (r *recent) forget() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.last = answers{}
+}
+
 // byName returns the answers of nodes by the names of the nodes.
 func byName[A any](st *catalog.State, said map[ids.Node]A) map[string]A {
 	out := make(map[string]A, len(said))

@@ -5,6 +5,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/classes"
+	"github.com/pmsapp/pmsapp/appliance/maintenance"
 	"github.com/pmsapp/pmsapp/appliance/targets"
 	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -44,6 +45,7 @@ func (b *Backend) look(ctx context.Context) (api.Status, []warning.Warning) {
 		out.Alerts, out.Warnings = append(out.Alerts, w.Alert()), append(out.Warnings, w.Text)
 	}
 	out.Safety = showHeadline(f.Headline())
+	out.Maintenance = maintenance.Show(f, b.Cluster.CanSpareVote)
 	for i, v := range f.Volumes {
 		showUnreachable(f, v, &out.Volumes[i])
 	}

@@ -10,7 +10,9 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/beside"
 	"github.com/pmsapp/pmsapp/appliance/disks"
 	"github.com/pmsapp/pmsapp/appliance/encryption"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/history"
+	"github.com/pmsapp/pmsapp/appliance/maintenance"
 	"github.com/pmsapp/pmsapp/appliance/replace"
 	"github.com/pmsapp/pmsapp/appliance/requests"
 	"github.com/pmsapp/pmsapp/appliance/schedules"
@@ -30,15 +32,17 @@ type subjects struct {
 	api.DisksBackend
 	replace.Backend
 	api.EncryptionBackend
+	api.MaintenanceBackend
 
-	requests   requests.Proposer
-	disks      *disks.Lister
-	schedules  *schedules.Manager
-	accounts   *accounts.Manager
-	replacer   *replace.Manager
-	mover      *beside.Mover
-	history    *history.Keeper
-	encryption *encryption.Switch
+	requests    requests.Proposer
+	disks       *disks.Lister
+	schedules   *schedules.Manager
+	accounts    *accounts.Manager
+	replacer    *replace.Manager
+	mover       *beside.Mover
+	history     *history.Keeper
+	encryption  *encryption.Switch
+	maintenance *maintenance.Keeper
 }
 
 func newSubjects(b *Backend) (s subjects) {
@@ -59,6 +63,12 @@ func newSubjects(b *Backend) (s subjects) {
 	s.encryption = encryption.New(encryption.Config{Cluster: b.Cluster, Requests: s.requests, Log: b.Log,
 		Sessions: b.Target.Sessions, TakeOver: b.Controller.TakeOverAnew})
 	s.EncryptionBackend = s.encryption
+	s.maintenance = maintenance.New(maintenance.Config{Cluster: b.Cluster, Requests: s.requests, Log: b.Log,
+		Named: b.named, Facts: func(ctx context.Context) health.Facts {
+			b.said.forget()
+			return b.gather(ctx)
+		}})
+	s.MaintenanceBackend = s.maintenance
 	s.disks = newDisks(b)
 	s.DisksBackend = s.disks
 	s.history = newHistory(b)

@@ -9,6 +9,8 @@ func deedWords() map[string][]string {
 		"POST /v1/space": {"changed the settings for space"},
 		"POST /v1/leader/transfer": {"handed the leadership over to {.to}",
 			"handed the leadership over"},
+		"POST /v1/nodes/{name}/maintenance":   {"began the maintenance of {name}"},
+		"DELETE /v1/nodes/{name}/maintenance": {"ended the maintenance of {name}"},
 		"POST /v1/encryption": {".traffic=false: switched the encryption of the traffic between replicas off",
 			"switched the encryption of the traffic between replicas on"},
 		"POST /v1/leader/beside": {".on=false: forbade the leadership to move by " +

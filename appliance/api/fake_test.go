@@ -47,6 +47,7 @@ type fake struct {
 	BesideBackend
 	DisksBackend
 	EncryptionBackend
+	MaintenanceBackend
 
 	name    string
 	leading bool

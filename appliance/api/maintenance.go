@@ -1,6 +1,9 @@
 package api
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // Maintenance describes the maintenance of a node. Only the leader knows MayStop and Whole.
 type Maintenance struct {
@@ -17,4 +20,34 @@ type Maintenance struct {
 	Whole      bool   `json:"whole"`
 	WholeWaits string `json:"whole_waits,omitempty"`
 	Text       string `json:"text"` // says in a sentence how far it is, and what to do next
+}
+
+// NewMaintenance is the body of POST /v1/nodes/NAME/maintenance.
+type NewMaintenance struct {
+	// ExpectSeconds is how long the maintenance is expected to last at most, up to a week. Absent: four hours.
+	ExpectSeconds *int64 `json:"expect_seconds,omitempty"`
+}
+
+// MaintenanceBackend begins and ends the maintenance of a node. Status tells how far it is.
+type MaintenanceBackend interface {
+	BeginMaintenance(ctx context.Context, request, node string, m NewMaintenance) error
+	EndMaintenance(ctx context.Context, request, node string) error
+}
+
+var beginMaintenance = describe(row{"POST /v1/nodes/{name}/maintenance", leader, admin, "-",
+	"begins the maintenance of a node"},
+	func(ctx context.Context, in input[none, NewMaintenance]) (done, error) {
+		return done{true}, in.backend.BeginMaintenance(ctx, in.request, in.name, in.body)
+	})
+var endMaintenance = act(row{"DELETE /v1/nodes/{name}/maintenance", leader, admin, "-",
+	"ends the maintenance of a node at once"}, Backend.EndMaintenance)
+
+// BeginMaintenance begins the maintenance of a node. Status.Maintenance tells when the node may be shut down.
+func (c *Client) BeginMaintenance(ctx context.Context, node string, m NewMaintenance) error {
+	return errorOf(beginMaintenance.send(ctx, c, m, node))
+}
+
+// EndMaintenance ends the maintenance of a node at once, whether the node is back or not.
+func (c *Client) EndMaintenance(ctx context.Context, node string) error {
+	return errorOf(endMaintenance.ask(ctx, c, node))
 }

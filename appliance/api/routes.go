@@ -30,7 +30,7 @@ func (s *Server) table() []call {
 			unlockShare, setShareOwner),
 		on(b, getBeside, setBeside, placeHost),
 		on(b, getDisks),
-		on(b, getEncryption, setEncryption),
+		on(b, getEncryption, setEncryption, beginMaintenance, endMaintenance),
 		on(b, getReceivers, addReceiver, removeReceiver, testReceiver),
 		on(b, login, getSelf, logout, changePassword, getOwnSessions, endOwnSessions, endSession, getUserSessions,
 			endUserSessions),

@@ -115,6 +115,7 @@ type Backend interface {
 	BesideBackend
 	DisksBackend
 	EncryptionBackend
+	MaintenanceBackend
 	ViewsBackend
 	DoubtsBackend
 }

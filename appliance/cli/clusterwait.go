@@ -163,6 +163,8 @@ func lackOfNode(n api.Node) string {
 		return fmt.Sprintf("node %s is %s", n.Name, n.State)
 	case n.Fault != "":
 		return fmt.Sprintf("the cluster cannot count on node %s: %s", n.Name, n.Fault)
+	case !n.Voter && n.Maintenance:
+		return fmt.Sprintf("node %s has no vote until its maintenance is ended", n.Name)
 	case !n.Voter:
 		return fmt.Sprintf("node %s does not vote yet", n.Name)
 	}

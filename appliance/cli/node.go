@@ -15,6 +15,8 @@ type nodeCmds struct {
 	Remove  nodeRemoveCmd  `cmd:"" help:"Take a node out of the cluster, for good."`
 	Token   nodeTokenCmd   `cmd:"" help:"Make a token with which one machine can join."`
 	Linger  nodeLingerCmd  `cmd:"" help:"Before this machine shuts down: wait until no Proxmox guest needs its node."`
+
+	Maintenance nodeMaintenanceCmd `cmd:"" help:"Prepare a node for a restart while guests run; --end takes it back."`
 }
 
 type nodeListCmd struct{}
@@ -35,6 +37,9 @@ func nodeTable(w io.Writer, nodes []api.Node) {
 		state := n.State
 		if n.Drained {
 			state += ", draining"
+		}
+		if n.Maintenance {
+			state += ", maintenance"
 		}
 		row(w, n.Name, n.Role, state, yes(n.Voter), yes(n.Leader), n.Address, n.Portal, n.API, n.Version)
 	}

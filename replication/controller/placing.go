@@ -161,6 +161,9 @@ func (c *Core) sayRefused(refused []placing.Refusal) string {
 	var out []string
 	for _, r := range refused {
 		text := fmt.Sprintf(phrases[r.Why], c.nodeName(r.Place.Node))
+		if n := c.nodeView(r.Place.Node); n.Maintenance && r.Why == placing.PoolEmptied {
+			text = "node " + n.Name + " is in maintenance"
+		}
 		if !slices.Contains(out, text) {
 			out = append(out, text)
 		}

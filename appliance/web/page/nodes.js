@@ -7,15 +7,16 @@ import { badge, bar, fold, line, press, table } from './parts.js'
 import { disks } from './disks.js'
 import { asks, form, sure } from './form.js'
 import { connected, cutsOff } from './sessions.js'
+import { maintain, progress, traffic } from './maintenance.js'
 import { changePoolClass, classSpace, poolClassField } from './classes.js'
 
 export function nodes() {
   const s = want('/v1/status')
   if (!s || s.refused) return h('p', {}, 'Loading …')
-  return h('div', {}, h('h1', {}, 'Nodes and pools'),
+  return h('div', {}, h('h1', {}, 'Nodes and pools'), progress(s),
     table('Nodes', ['Name', 'State', 'Role', 'Address', 'Version', 'Replicas', ''], s.nodes.map(n => ({ key: n.id, cells: [n.name,
-      badge(n.state === 'alive' ? 'good' : 'bad', n.leader ? 'leader' : { alive: 'up', dead: 'away' }[n.state] ?? n.state), n.voter ? n.role : `${n.role}, no vote`,
-      [n.address, ...n.links ?? []].join(', '), n.version, n.replicas, n.state === 'alive' ? '' : giveUp(n)] })), 'There are no nodes.'),
+      n.maintenance ? badge('busy', n.state === 'alive' ? 'maintenance' : 'maintenance, away') : badge(n.state === 'alive' ? 'good' : 'bad', n.leader ? 'leader' : { alive: 'up', dead: 'away' }[n.state] ?? n.state), n.voter ? n.role : `${n.role}, no vote`,
+      [n.address, ...n.links ?? []].join(', '), n.version, n.replicas, [maintain(s, n), n.state === 'alive' || n.maintenance ? '' : giveUp(n)]] })), 'There are no nodes.'),
     h('section', {}, h('h2', {}, 'Pools'), table('Pools', ['Pool', 'Class', 'State', 'Used', 'Promised', 'Snapshots', 'Trash', 'Full in', ''], s.nodes.flatMap(n => n.pools.map(p => ({
       key: p.id, cells: [[n.name, h('div', { class: 'hint' }, p.path)], p.class ?? '', poolState(s, n, p),
         p.size > 0 ? filled(n, p) : 'unknown', promised(p), p.snapshots ? bytes(p.snapshots) : '', p.trash ? bytes(p.trash) : '', fullIn(p), [evacuate(n, p), remove(s, n, p)]] }))),
@@ -29,7 +30,7 @@ export function nodes() {
       cli: f => `pmsapp pool add ${shell(f.path || 'PATH')} --node ${shell(f.node)}${f.class ? ` --class ${shell(f.class)}` : ''}`,
     })), changePoolClass(s)), classSpace(s),
     disks(),
-    h('section', {}, h('h2', {}, 'Cluster'), upgrade(s),
+    h('section', {}, h('h2', {}, 'Cluster'), upgrade(s), traffic(),
       fold('token', 'Add a node', () => token()),
       h('p', {}, s.nodes.length > 1 ? [press('Transfer leadership…', () => handOver(s)), ' '] : '', press('Shut down cluster…', shutDown, true)),
       h('p', {}, 'Download: ', h('a', { href: '/v1/catalog', download: 'pmsapp-catalog.backup' }, 'catalog backup'),

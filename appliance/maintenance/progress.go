@@ -1,0 +1,140 @@
+package maintenance
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// Show tells how far the maintenance is, or returns nil if no node is in maintenance. canSpareVote tells whether the
+// other voters are a majority without a node.
+func Show(f health.Facts, canSpareVote func(ids.Node) bool) *api.Maintenance {
+	n, known := f.Node(f.State.Maintenance)
+	if !known {
+		return nil
+	}
+	w := f.State.Window
+	m := &api.Maintenance{Node: n.Name, Since: w.Since.UTC(), Until: w.Until.UTC(), Overdue: w.Overdue}
+	if !f.Leading {
+		const unknown = "no leader has answered"
+		m.StopWaits, m.WholeWaits, m.Text = unknown, unknown, n.Name+" is in maintenance."
+		return m
+	}
+	m.StopWaits, m.WholeWaits = stopWaits(f, n, canSpareVote(n.ID)), wholeWaits(f, n)
+	m.MayStop, m.Whole = m.StopWaits == "", m.WholeWaits == ""
+	switch {
+	case !answers(n):
+		m.Text = n.Name + " is in maintenance, and is away."
+	case m.Whole:
+		m.Text = fmt.Sprintf("%s is back from its maintenance, and has all its data: type pmsapp node maintenance %s "+
+			"--end.", n.Name, n.Name)
+	case hasRestarted(f, n):
+		m.Text = fmt.Sprintf("%s is back from its maintenance, but %s.", n.Name, m.WholeWaits)
+	case m.MayStop:
+		m.Text = n.Name + " is in maintenance, and may be shut down."
+	default:
+		m.Text = fmt.Sprintf("%s is in maintenance. Do not shut it down yet: %s.", n.Name, m.StopWaits)
+	}
+	return m
+}
+
+// stopWaits returns the first reason why a node may not be shut down, or "".
+func stopWaits(f health.Facts, n health.Node, isVoteSpare bool) string {
+	if why, _ := needed(f, n); why != "" {
+		return why
+	}
+	st := f.State
+	var served, moving, copied []string
+	for _, v := range f.Volumes {
+		switch c := st.Volumes[v.ID]; {
+		case st.ServerOf(c) == n.ID:
+			served = append(served, v.Name)
+		case v.IsChangingServer():
+			moving = append(moving, v.Name)
+		case answers(n) && hasLastSnapshot(st, c, n.ID):
+			copied = append(copied, v.Name)
+		}
+	}
+	switch {
+	case n.ID == f.Leader:
+		return n.Name + " still leads"
+	case st.Leader != f.Leader:
+		return f.NodeName(f.Leader) + " has not taken over yet"
+	case len(served) > 0:
+		return fmt.Sprintf("%s still serves %s", n.Name, say.Names(served))
+	case len(moving) > 0:
+		return fmt.Sprintf("%s %s not served yet", say.Names(moving), say.Plural(moving, "is", "are"))
+	case f.Virtual != "" && !f.Bound:
+		return f.NodeName(f.Leader) + " does not have the virtual address yet"
+	case !isVoteSpare:
+		return n.Name + " has not handed its vote over yet"
+	case len(copied) > 0:
+		return fmt.Sprintf("only %s has some snapshots of %s, which are still to be copied", n.Name, say.Names(copied))
+	}
+	return ""
+}
+
+// hasLastSnapshot tells whether only the replica on a node has some snapshot of a volume, although another replica is
+// in sync.
+func hasLastSnapshot(st *catalog.State, v catalog.Volume, n ids.Node) bool {
+	own := slices.IndexFunc(v.InSync, func(p catalog.Place) bool { return p.Node == n })
+	return own >= 0 && len(v.InSync) > 1 && slices.ContainsFunc(st.Snapshots[v.ID], func(x catalog.Snapshot) bool {
+		return slices.Contains(x.Whole, v.InSync[own].Pool) && !isWholeElsewhere(x, v, n)
+	})
+}
+
+// isWholeElsewhere tells whether an in-sync replica on another node than n has a snapshot.
+func isWholeElsewhere(x catalog.Snapshot, v catalog.Volume, n ids.Node) bool {
+	return slices.ContainsFunc(v.InSync, func(p catalog.Place) bool {
+		return p.Node != n && slices.Contains(x.Whole, p.Pool)
+	})
+}
+
+// hasRestarted tells whether a node runs as another process than when its maintenance began.
+func hasRestarted(f health.Facts, n health.Node) bool {
+	return answers(n) && !n.Machine.Started.Equal(f.State.Window.Started)
+}
+
+// wholeWaits returns the first thing that a node lacks after its restart, or "".
+func wholeWaits(f health.Facts, n health.Node) string {
+	switch {
+	case !answers(n):
+		return n.Name + " does not answer"
+	case !hasRestarted(f, n):
+		return n.Name + " has not been restarted"
+	case n.Faulty():
+		return n.Fault()
+	}
+	var behind, lacking []string
+	for _, v := range f.State.AllVolumes() {
+		i := slices.IndexFunc(v.Replicas, func(p catalog.Place) bool { return p.Node == n.ID })
+		if i < 0 || v.Leaves(n.ID) {
+			continue
+		}
+		p := v.Replicas[i]
+		lacks := func(x catalog.Snapshot) bool {
+			return !slices.Contains(x.Whole, p.Pool) && isWholeElsewhere(x, v, n.ID)
+		}
+		switch pool, _ := f.On(p); {
+		case !pool.Works():
+			return fmt.Sprintf("its pool %s does not work", pool.Path)
+		case !slices.Contains(v.InSync, p):
+			behind = append(behind, v.Name)
+		case slices.ContainsFunc(f.State.Snapshots[v.ID], lacks):
+			lacking = append(lacking, v.Name)
+		}
+	}
+	switch {
+	case len(behind) > 0:
+		return fmt.Sprintf("its %s of %s %s not in sync yet", say.Plural(behind, "replica", "replicas"),
+			say.Names(behind), say.Plural(behind, "is", "are"))
+	case len(lacking) > 0:
+		return "it still lacks snapshots of " + say.Names(lacking)
+	}
+	return ""
+}

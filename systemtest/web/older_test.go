@@ -318,6 +318,15 @@ func TestOlderLeader(t *testing.T) {
 		b.closes("Cancel")
 	})
 
+	part("disks", func(b *browser) {
+		l.says("/v1/disks", `{"silent":["n2"],"disks":[
+			{"node":"n1","name":"sdb","model":"<b>HD</b>","serial":"Z1","size":4000000000000,"use":"pool",
+			"pools":["/srv/a"],"health":"failing","faults":["it cannot read 8 of its sectors"],"celsius":41,"errors":8},
+			{"node":"n1","name":"sdc","path":"/dev/sdc","size":4096,"use":"free","health":"ok","wear_percent":0}]}`)
+		b.do("opening the disks", chromedp.Navigate(s.URL+"/#/nodes"))
+		b.sees("<b>HD</b>", "It cannot read 8 of its sectors.", "/dev/sdc", "The disks of n2 are not known")
+	})
+
 	part("a pool is emptied", func(b *browser) {
 		b.do("opening the pools", chromedp.Navigate(s.URL+"/#/nodes"))
 		draining := strings.Replace(oldStatus, `"promised":10`, `"promised":10,"draining":true`, 1)

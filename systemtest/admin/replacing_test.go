@@ -42,7 +42,7 @@ func TestReplacing(t *testing.T) {
 		d.Close()
 		ok("snapshot", "create", name, "--name", "s")
 	}
-	ok("volume", "clone", "v", "clone", "--snapshot", "s")
+	ok("clone", "create", "v", "s", "clone")
 	ok("lun", "export", "clone")
 	ok("lun", "unexport", "old")
 	ok("volume", "delete", "old", "--yes")

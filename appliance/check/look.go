@@ -40,7 +40,7 @@ func Look(ctx context.Context, file string, ask func(context.Context) (api.Statu
 		r.Findings = []Finding{found(Error, "file", "docs/pmsapp.example.toml has every key", "%v", err)}
 		return r
 	}
-	f := Facts{Config: c, Own: ownAddresses(c.Virtual.Portal), Virtual: virtualFault(c), State: stateOf(c.State),
+	f := Facts{Config: c, Own: ownAddresses(c.Virtual), Virtual: virtualFault(c), State: stateOf(c.State),
 		Machine: machineNow(), Runs: runs(c.State), Host: slices.Concat(Neighbours(os.DirFS("/"), c), backup(file, c),
 			Firewall(os.DirFS("/"), c), certificate(c, time.Now()))}
 	f.Node.Cluster, f.Node.Witness, f.Node.Err = cluster.Peek(c.State)
@@ -89,12 +89,11 @@ func try(all []Socket, state string) []Socket {
 }
 
 // ownAddresses returns the addresses of this machine that others can reach, without the virtual one.
-func ownAddresses(virtual string) (out []string) {
-	moves, _ := netip.ParseAddrPort(virtual)
+func ownAddresses(virtual config.Virtual) (out []string) {
 	all, _ := net.InterfaceAddrs()
 	for _, a := range all {
 		if p, err := netip.ParsePrefix(a.String()); err == nil && p.Addr().IsGlobalUnicast() &&
-			p.Addr() != moves.Addr() {
+			!virtual.Moves(p.Addr()) {
 			out = append(out, p.Addr().String())
 		}
 	}

@@ -29,8 +29,11 @@ type copies struct {
 // takes returns how many bytes a copy of a volume takes, with its snapshots. known is false if no node has measured it.
 func (g giveUp) takes(v catalog.Volume) (bytes int64, known bool) {
 	used, snapshots := g.used.Of(v)
-	if used == nil || snapshots == nil {
+	if used == nil {
 		return v.Size, false
+	}
+	if snapshots == nil {
+		return *used, true
 	}
 	return *used + *snapshots, true
 }

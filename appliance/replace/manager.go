@@ -93,6 +93,21 @@ func (m *Manager) look(ctx context.Context, s site, yes bool) (*catalog.State, h
 	return now.State, now, g
 }
 
+// measure returns what the volumes take that are at a site, or lack a copy. Until the site is drained they are all
+// measured, because room is checked then. Afterwards only those are of which this leader knows nothing.
+func (m *Manager) measure(ctx context.Context, st *catalog.State, g giveUp) fullpool.Used {
+	all := append(inTrash(st, g.site), those(st, func(v catalog.Volume) bool {
+		return g.holds(v) || len(v.InSync) < max(v.Wanted, len(v.Replicas))
+	})...)
+	if g.isDrained(st) {
+		all = slices.DeleteFunc(all, func(v catalog.Volume) bool { _, known := g.takes(v); return known })
+	}
+	if len(all) == 0 {
+		return g.used
+	}
+	return m.c.Node.Measure(ctx, all)
+}
+
 // commit commits the commands of a plan, all or none. committed is false if a volume has changed since the plan was
 // made. That is no refusal: the next call makes a new plan.
 func (m *Manager) commit(ctx context.Context, request string, all []catalog.Body) (committed bool, err error) {
@@ -212,7 +227,8 @@ func PoolOf(m catalog.Node, name string) (ids.Pool, error) {
 		return ids.Pool{}, api.Errorf(api.ErrNotFound, "pmsapp pool list shows them", "%s has no pool %q", m.Name, name)
 	}
 	if k := slices.IndexFunc(m.Pools[i+1:], func(p catalog.Pool) bool { return p.Path == name }); k >= 0 {
-		return ids.Pool{}, api.Errorf(api.ErrConflict, "name the one that you mean by its id; pmsapp pool list shows it",
+		return ids.Pool{}, api.Errorf(api.ErrConflict,
+			"name the one that you mean by its id; pmsapp pool list shows it",
 			"two pools of %s have had the path %s: %s and %s", m.Name, name, m.Pools[i].ID, m.Pools[i+1+k].ID)
 	}
 	return m.Pools[i].ID, nil

@@ -86,9 +86,7 @@ func (m *Manager) moveNode(ctx context.Context, request string, now health.Facts
 	all := slices.Concat(wanted, slices.DeleteFunc(inTrash(st, g.site), func(v catalog.Volume) bool {
 		return !g.isTaken(v)
 	}))
-	if len(all) > 0 {
-		g.used = m.c.Node.Measure(ctx, all)
-	}
+	g.used = m.measure(ctx, st, g)
 	if g.takesTrash = g.mayTake(to, all, "") == nil; !g.takesTrash {
 		wanted = live
 	}

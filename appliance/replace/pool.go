@@ -66,9 +66,7 @@ func (m *Manager) lookAtSwap(ctx context.Context, name string, w api.ReplacePool
 	}
 	_, now, g := m.look(ctx, old, false)
 	g.purge = w.Yes
-	if !old.pool.IsZero() {
-		g.used = m.c.Node.Measure(ctx, append(those(now.State, old.holds), inTrash(now.State, old)...))
-	}
+	g.used = m.measure(ctx, now.State, g)
 	s, err = newSwap(now.State, g, w.By, recorded)
 	return s, now, err
 }
@@ -129,6 +127,9 @@ func (m *Manager) fillNew(ctx context.Context, out *api.Emptying, st *catalog.St
 	c := planCopies(st, s.giveUp, s.to, s.wanted(st))
 	later := m.addCopies(ctx, out, s.giveUp, s.to, c, ids.Node{})
 	out.Copying = len(c.now)
+	if s.path != "" && len(s.room(s.to)) == 0 {
+		later, out.Obstacles = later+1, append(out.Obstacles, s.path+" does not work")
+	}
 	addProgress(out, st, s.giveUp, func(v catalog.Volume, p catalog.Place) bool {
 		return s.to.has(p) || !s.broken[p.Pool] && (s.path == "" || isNew(v, p))
 	})

@@ -42,7 +42,7 @@ func (g giveUp) lacks(v catalog.Volume, s controller.VolumeStatus, p catalog.Pla
 	whole bool) {
 	if g.broken[p.Pool] {
 		why = "its node or its disk does not work"
-	} else if s.State != controller.Serving {
+	} else if s.State == controller.Waits || s.State == controller.NeedsForce {
 		why = "the volume is not served: " + s.Reason
 	}
 	if !slices.Contains(s.InSync, p) {

@@ -34,18 +34,23 @@ type DiskFault struct {
 var PoolFailed = Of[DiskFault]{
 	Row: Row{Kind: "pool-failed", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
 		{"The disk of a pool is not there.", "Mount it, or plug it in; the node finds it by itself."},
-		{"The disk of a pool fails, hangs or is damaged.", "Check the disk with `dmesg` and `smartctl -a`."}}},
+		{"The disk of a pool fails, hangs or is damaged.", "Check `dmesg`; if it is dead: `pmsapp pool replace`."}}},
 	text: func(s Subject, a DiskFault) string {
 		switch {
 		case a.Error == "":
-			return s.String() + ": its disk is missing; mount it or plug it in, and the node finds it by itself"
+			return s.String() + ": its disk is missing; mount it or plug it in, and the node finds it by itself; " +
+				"if it is dead, run " + replacing(s)
 		case a.Since.IsZero():
-			return s.String() + ": " + a.Error
+			return s.String() + ": " + a.Error + "; if its disk is dead, run " + replacing(s)
 		}
-		return fmt.Sprintf("%s: %s since %s: check the disk (dmesg, smartctl -a); if it does not recover, run "+
-			"pmsapp pool remove %s %s to rebuild its replicas on other disks", s, a.Error, second(a.Since), s.Node,
-			say.Word(s.Name))
+		return fmt.Sprintf("%s: %s since %s: check the disk (dmesg, smartctl -a); if it does not recover, run %s",
+			s, a.Error, second(a.Since), replacing(s))
 	},
+}
+
+// replacing names the command that replaces a pool.
+func replacing(s Subject) string {
+	return fmt.Sprintf("pmsapp pool replace %s %s NEW to rebuild its replicas on a new disk", s.Node, say.Word(s.Name))
 }
 
 // FreeSpace has the arguments of PoolFull.
@@ -143,8 +148,7 @@ func (a Drain) obstacles() (text string) {
 		if more := len(a.Trash) - few; more > 0 {
 			names += fmt.Sprintf(", %d more", more)
 		}
-		text += fmt.Sprintf("; volumes in the trash are not moved: purge or restore %s, or their replicas here are "+
-			"lost", names)
+		text += fmt.Sprintf("; in the trash, %s could not be moved yet", names)
 	}
 	return text
 }

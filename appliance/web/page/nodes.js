@@ -6,6 +6,7 @@ import { and, bytes, count, shell } from './format.js'
 import { badge, bar, fold, line, press, table } from './parts.js'
 import { disks } from './disks.js'
 import { asks, form, sure } from './form.js'
+import { replaceNode, replacePool } from './replace.js'
 import { connected, cutsOff } from './sessions.js'
 import { maintain, progress, traffic } from './maintenance.js'
 import { changePoolClass, classSpace, poolClassField } from './classes.js'
@@ -16,10 +17,10 @@ export function nodes() {
   return h('div', {}, h('h1', {}, 'Nodes and pools'), progress(s),
     table('Nodes', ['Name', 'State', 'Role', 'Address', 'Version', 'Replicas', ''], s.nodes.map(n => ({ key: n.id, cells: [n.name,
       n.maintenance ? badge('busy', n.state === 'alive' ? 'maintenance' : 'maintenance, away') : badge(n.state === 'alive' ? 'good' : 'bad', n.leader ? 'leader' : { alive: 'up', dead: 'away' }[n.state] ?? n.state), n.voter ? n.role : `${n.role}, no vote`,
-      [n.address, ...n.links ?? []].join(', '), n.version, n.replicas, [maintain(s, n), n.state === 'alive' || n.maintenance ? '' : giveUp(n)]] })), 'There are no nodes.'),
+      [n.address, ...n.links ?? []].join(', '), n.version, n.replicas, [maintain(s, n), n.state === 'alive' || n.maintenance ? '' : [replaceNode(s.nodes, n), ' ', giveUp(n)]]] })), 'There are no nodes.'),
     h('section', {}, h('h2', {}, 'Pools'), table('Pools', ['Pool', 'Class', 'State', 'Used', 'Promised', 'Snapshots', 'Trash', 'Full in', ''], s.nodes.flatMap(n => n.pools.map(p => ({
       key: p.id, cells: [[n.name, h('div', { class: 'hint' }, p.path)], p.class ?? '', poolState(s, n, p),
-        p.size > 0 ? filled(n, p) : 'unknown', promised(p), p.snapshots ? bytes(p.snapshots) : '', p.trash ? bytes(p.trash) : '', fullIn(p), [evacuate(n, p), remove(s, n, p)]] }))),
+        p.size > 0 ? filled(n, p) : 'unknown', promised(p), p.snapshots ? bytes(p.snapshots) : '', p.trash ? bytes(p.trash) : '', fullIn(p), [replacePool(n, p), ' ', evacuate(n, p), remove(s, n, p)]] }))),
     'No node has a pool yet. A pool is a disk, or a directory on a disk of its own, that stores volumes.'),
     fold('new-pool', 'Add a pool', () => form({
       key: 'pool', button: 'Add pool', fields: [
@@ -59,7 +60,7 @@ const at = (n, p) => r => r.node === n.name && r.pool === p.path
 /** left counts the replicas of a pool, with former ones whose data is still there. */
 const left = (s, n, p) => s.volumes.flatMap(v => [...v.replicas, ...v.gone ?? []]).filter(at(n, p)).length
 
-/** trashed names the volumes in the trash that have data in a pool. This data does not move. */
+/** trashed names the volumes in the trash that have data in a pool. */
 function trashed(n, p) {
   const list = want('/v1/trash')
   const names = (Array.isArray(list) ? list : []).filter(t => t.replicas?.some(at(n, p))).map(t => t.name), more = names.length - 8
@@ -71,14 +72,14 @@ const evacuate = (n, p) => asks({ key: `empty-${p.id}`, danger: false, change: {
   ...p.draining ? { text: 'Stop evacuation', title: `Stop the evacuation of ${p.path} on ${n.name}`, says: 'Replicas that have not moved yet stay in this pool.' }
     : { text: 'Evacuate', title: `Evacuate ${p.path} on ${n.name}`, says: ['All replicas of this pool move to other nodes that have space. Hosts can use the volumes meanwhile.',
       'Do not take the disk out before this page shows the pool as empty, and you have removed the pool.',
-      trashed(n, p) ? `Volumes in the trash do not move. Restore them, or purge them: ${trashed(n, p)}.` : ''].filter(Boolean) },
+      trashed(n, p) ? `Volumes in the trash move, too, if there is room: ${trashed(n, p)}.` : ''].filter(Boolean) },
   cli: `pmsapp pool evacuate ${shell(n.name)} ${shell(p.path)}${p.draining ? ' --cancel' : ''}` })
 
 /** unknown counts the replicas that are in a pool, and not in the catalog: it was restored from an older backup. */
 const unknown = p => p.unknown_replicas ? `${count(p.unknown_replicas, 'replica')} that the catalog does not know` : ''
 
 /** remove lets a node do without an empty pool. */
-const remove = (s, n, p) => !p.draining || left(s, n, p) || trashed(n, p) || unknown(p) ? '' : [' ', asks({ text: 'Remove', key: `remove-${p.id}`, danger: false,
+const remove = (s, n, p) => !p.draining || left(s, n, p) || unknown(p) ? '' : [' ', asks({ text: 'Remove', key: `remove-${p.id}`, danger: false,
   title: `Remove ${p.path} from ${n.name}`, says: 'The node then does not use this pool, and you can take its disk out. If the node\'s configuration file names the pool, delete it there, too.',
   change: { path: path('nodes', n.name, 'remove-pool'), body: { pool: p.path } }, cli: `pmsapp pool remove ${shell(n.name)} ${shell(p.path)}`,
   left: a => a.done ? '' : `The pool is not removed yet${a.left ? `: ${count(a.left, 'replica')} left` : ''}. Leave its disk in, and try again in a moment.`,

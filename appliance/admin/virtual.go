@@ -15,6 +15,9 @@ import (
 
 func (b *Backend) ownVirtual() health.VirtualView {
 	v := health.VirtualView{Portal: b.Virtual, Shares: sharesPort(b.Cluster.State().NodesByName())}
+	if all := b.Config.Virtual.Portals(); len(all) > 1 {
+		v.Former = all[1].String()
+	}
 	if b.VirtualAddress == nil {
 		return v
 	}

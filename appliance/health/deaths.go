@@ -60,7 +60,7 @@ func Misfit(now, next Node, shares bool) string {
 	// Hosts have the virtual address now, and it should follow the leader.
 	follows := here != nil && here.Portal != "" && here.Fault == "" && there != nil
 	switch {
-	case follows && there.Portal != here.Portal:
+	case follows && there.Portal != here.Portal && there.Former != here.Portal:
 		return fmt.Sprintf("virtual.portal is %s on %s, and %s on %s", here.Portal, now.Name,
 			cmp.Or(there.Portal, "not set"), next.Name)
 	case follows && there.Fault != "" && !there.Outside:

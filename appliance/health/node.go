@@ -99,6 +99,7 @@ type Machine struct {
 // keep their names.
 type VirtualView struct {
 	Portal string `json:",omitempty"` // virtual.portal of its configuration; empty: there is none
+	Former string `json:",omitempty"` // virtual.former, with the port of Portal; empty: there is none
 	Fault  string `json:",omitempty"` // why the node does not have the address, or could not take it
 	// Outside says that the Fault is only that the address is outside the networks of the node's interface. The node
 	// takes it all the same.

@@ -36,9 +36,9 @@ const program = "pmsapp "
 
 // forAdmins returns how the commands begin that need the role admin.
 func forAdmins() []string {
-	return []string{"admin", "catalog", "cluster go-alone",
-		"cluster meet", "cluster rekey", "cluster shutdown", "cluster space --",
-		"cluster upgrade finish", "drill", "encryption traffic", "node maintenance", "join", "node drain", "node remove", "node replace",
+	return []string{"admin", "catalog", "cluster go-alone", "cluster meet", "cluster rekey", "cluster shutdown",
+		"cluster space --", "cluster upgrade finish", "drill", "encryption traffic", "join", "node drain",
+		"node maintenance", "node remove", "node replace",
 		"node token", "notify add", "notify remove", "pool add", "pool evacuate", "pool format", "pool remove",
 		"pool replace", "token", "tune set", "user add", "user list", "user remove", "user rules --", "volume adopt",
 		"volume force", "volume withdraw"}

@@ -33,7 +33,7 @@ func (cmd clusterWaitCmd) Run(e *env) error {
 		switch {
 		case err == nil:
 			now := time.Now()
-			if lack = cmp.Or(lacking(s), starting(joined, now), copies.awaited(s, now)); lack == "" {
+			if lack = cmp.Or(lacking(s), movingToPool(s), starting(joined, now), copies.awaited(s, now)); lack == "" {
 				text := []string{"All nodes are there, and every replica is in sync."}
 				text = slices.Concat(text, notStarted(joined), withoutCopies(s), restartStops(s, ""))
 				return e.done("%s", strings.Join(text, "\n"))

@@ -215,7 +215,7 @@ func TestNames(t *testing.T) {
 	}{
 		{"the name is gone", func(s *site) { s.must(os.Remove(s.path("sdb"))) },
 			"b misses: no such file; c at sdc", "b at its device; c at sdc"},
-		{"the disk is gone", func(s *site) { s.lose("b") }, "b misses; c at sdc", ""},
+		{"the disk is gone", func(s *site) { s.lose("b") }, "b misses: no such file; c at sdc", ""},
 		{"the configuration has another name", func(s *site) { s.name("id", "b"); s.configured[0] = "id" },
 			"b at id; c at sdc", ""},
 		{"it is mounted elsewhere", func(s *site) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
@@ -112,6 +113,9 @@ func (p *Pools) lookAt(names []string) (seen []sight) {
 func (p *Pools) carryOut(l *look, name string) {
 	defer close(l.done)
 	at, err := p.machine.locate(name)
+	if err == nil && p.machine.unplugged(at) {
+		at, err = place{}, os.ErrNotExist // a device without a medium has kept its name
+	}
 	var found replica.Found
 	if err == nil {
 		p.mu.Lock()

@@ -110,7 +110,7 @@ type Node struct {
 	Links      []string `json:",omitempty"` // its addresses on direct cables, with prefix lengths, the preferred one first
 	NFS        string   `json:",omitempty"` // host:port for NFS clients; empty: the node serves none
 	Portmap    string   `json:",omitempty"` // host:port of the port mapper, which tells clients the port of NFS
-	Group      uint16   // target portal group; no other node of the cluster has it, or had it while unused ones were left
+	Group      uint16   // target portal group; no other node has it, or had it while unused ones were left
 	Version    int      // the newest version of the commands that the node's program knows
 	Release    string   // the release of the node's program, for people to read
 	Pools      []Pool

@@ -68,14 +68,13 @@ func (r *rig) open() (near, far *Conn) {
 	return near, far
 }
 
-// deafen makes the kernel drop all packets for the present connection of an end, as a pulled cable does.
+// deafen makes the kernel drop all packets for the present connection of an end, as a pulled cable does. It asks
+// for a higher TTL than they have.
 func (r *rig) deafen(c *Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	drop := unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}
 	control(c.tcp, func(fd int) {
-		program := unix.SockFprog{Len: 1, Filter: &drop}
-		if err := unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &program); err != nil {
+		if err := unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_MINTTL, 255); err != nil {
 			r.t.Error(err)
 		}
 	})
@@ -124,15 +123,16 @@ func TestMoves(t *testing.T) {
 // pour writes random bytes that are never 0 until stop is closed, and then a 0. It returns their number.
 func pour(t *testing.T, c *Conn, seed byte, stop <-chan struct{}) (total int) {
 	source, buf := rand.NewChaCha8([32]byte{seed}), make([]byte, 100<<10)
+	random := rand.New(rand.NewPCG(1, uint64(seed)))
 	for {
-		p := buf[:1+rand.N(len(buf))]
+		p := buf[:1+random.IntN(len(buf))]
 		fill(source, p)
 		select {
 		case <-stop:
 			p = []byte{0}
 		default:
 		}
-		if err := write(c, p); err != nil {
+		if err := write(c, p, random); err != nil {
 			t.Error(err)
 			return total
 		}
@@ -144,10 +144,10 @@ func pour(t *testing.T, c *Conn, seed byte, stop <-chan struct{}) (total int) {
 }
 
 // write writes by one of the ways that there are.
-func write(c *Conn, p []byte) (err error) {
+func write(c *Conn, p []byte, random *rand.Rand) (err error) {
 	var batch iscsi.BatchConn = c
-	cut := rand.N(len(p))
-	switch rand.N(4) {
+	cut := random.IntN(len(p))
+	switch random.IntN(4) {
 	case 0:
 		_, err = c.Write(p)
 	case 1:

@@ -11,6 +11,7 @@
 //	api.js        makes calls, and repeats a change during a failover
 //	parts.js      tables, badges, errors; format.js writes sizes and times
 //	form.js       forms, and questions before dangerous changes; rules.js checks what users type
+//	roles.js      who is logged in, and what that role may do
 //	older.js      reads the errors of leaders with an older release
 //	access.js     which hosts may use a volume; sessions.js which are connected, and the question before they lose it
 //	history.js    I/O and space over time; charts.js draws a chart, and axes.js chooses its scales

@@ -47,6 +47,7 @@ func TestPage(t *testing.T) {
 	b.press("First steps")
 	b.sees("Add a user", "Create a volume")
 	b.look("first steps")
+	b.formsFollow()
 
 	b.press("Volumes")
 	b.press("Create a volume")
@@ -230,6 +231,8 @@ func TestPage(t *testing.T) {
 	b.types("Type second to confirm", "second")
 	b.press("Purge")
 	b.until("an empty trash", `!document.body.innerText.includes('Trash (')`)
+
+	b.roles()
 }
 
 // poolsKnown checks that each node records how full its pools are, and reports how much space snapshots take.

@@ -90,5 +90,5 @@ export function changePoolClass(s) {
       { name: 'note', type: 'note', label: 'Volumes that name another class move out of the pool.' }],
     send: (/** @type {Values} */ f) => ({ path: path('nodes', chosen(f).node, 'pool-class'), body: { pool: chosen(f).path, class: f.class || 'auto' } }),
     cli: (/** @type {Values} */ f) => `pmsapp pool set ${shell(chosen(f).node)} ${shell(chosen(f).path)} --class ${shell(f.class || 'auto')}`,
-  })) : ''
+  }), 'admin') : ''
 }

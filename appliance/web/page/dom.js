@@ -38,7 +38,8 @@ const handlers = ['onclick', 'onsubmit', 'oninput', 'onchange', 'ontoggle', 'onc
 /**
  * show gives `place` the same children as `wanted`. It keeps an element, and only updates it, if the new one has the
  * same `data-key`, or is of the same kind at the same place. If both have the same `data-keep`, the element stays as it
- * is, with everything in it: for instance a form that a user is filling in.
+ * is, with everything in it: for instance a form that a user is filling in. If it has a method `follow`, that gets the
+ * new element, and takes over what it wants.
  */
 export function show(place, wanted) {
   const keyed = new Map(), keys = new Set([...wanted.children].map(c => c.dataset.key))
@@ -75,7 +76,7 @@ function update(have, want) {
     if (have.data !== want.data) have.data = want.data
     return
   }
-  if (have.dataset.keep !== undefined && have.dataset.keep === want.dataset.keep) return
+  if (have.dataset.keep !== undefined && have.dataset.keep === want.dataset.keep) return have.follow?.(want)
   // Whether one of these is open is the choice of the user, and stays.
   const own = have.nodeName === 'DETAILS' || have.nodeName === 'DIALOG' ? 'open' : null
   for (const a of [...have.attributes]) if (a.name !== own && !want.hasAttribute(a.name)) have.removeAttribute(a.name)

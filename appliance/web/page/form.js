@@ -3,12 +3,15 @@ import { h } from './dom.js'
 import { Refused, change, id, once } from './api.js'
 import { unknownField } from './older.js'
 import { refresh } from './store.js'
+import { may, roleFor } from './roles.js'
 import { capital, trouble } from './parts.js'
 
 /**
  * form is a form that makes one change. Its fields are {name, label, hint, value, type, options, check, optional,
  * when, sentAs}. check(value, values) returns what is wrong with a value, or nothing. A field whose when(values) is
  * false is hidden, and its value is empty. A field of the type "note" is only a text.
+ *
+ * While the form is in a view, its choices follow the cluster: see follow.
  *
  * If a node's error names a field of the request, it is shown at the field with that name, and otherwise below the
  * form. A field that has another name in the request says so by sentAs.
@@ -46,6 +49,7 @@ export function form(f) {
     inputs[x.name] = control(x, `${key}-${x.name}`)
     rows[x.name] = row(x, inputs[x.name], `${key}-${x.name}`)
     inputs[x.name].oninput = () => {
+      inputs[x.name].touched = true
       tell(inputs[x.name], '')
       retell()
     }
@@ -59,6 +63,11 @@ export function form(f) {
       submit.disabled = false
       retell()
     })
+  }
+  e.fields = fields
+  e.follow = newer => {
+    for (const x of fields) follow(x, newer.fields.find(y => y.name === x.name), inputs[x.name])
+    retell()
   }
   let agreed = ''
   e.onsubmit = async ev => {
@@ -108,6 +117,19 @@ export function form(f) {
 
 const shows = (x, values) => !x.when || x.when(values)
 
+/**
+ * follow gives the field x the choices that it has in a newer form. A new default counts only if the user has not
+ * chosen anything. What the user has chosen stays even if it is not offered any more: the node then says why.
+ */
+function follow(x, newer, input) {
+  if (!x.options || !newer?.options || JSON.stringify([x.options, x.value]) === JSON.stringify([newer.options, newer.value])) return
+  const now = input.touched || newer.value === x.value ? value(x, input) : newer.value
+  const gone = !input.touched ? [] : x.options.filter(([v]) => [now].flat().includes(v) && !newer.options.some(([w]) => w === v))
+  Object.assign(x, { options: newer.options, value: newer.value })
+  input.replaceChildren(...control({ ...x, options: [...x.options, ...gone], value: now }, input.id).childNodes)
+  if (x.type === 'select') input.selectedIndex = Math.max(0, [...input.options].findIndex(o => o.value === now))
+}
+
 /** make sends the change of a form, and returns the answer. */
 async function make(f, { method = 'POST', path, body, older }, say) {
   if (f.once) return once(method, path, body, id()).catch(unanswered)
@@ -154,7 +176,7 @@ function row(x, input, id) {
 function control(x, id) {
   if (x.type === 'note') return h('span')
   if (x.type === 'ticks') {
-    return h('fieldset', {}, h('legend', {}, x.label), x.options.map(([value, text], i) => h('div', { class: 'choice' },
+    return h('fieldset', { id }, h('legend', {}, x.label), x.options.map(([value, text], i) => h('div', { class: 'choice' },
       h('input', { type: 'checkbox', id: `${id}-${i}`, value, checked: x.value?.includes(value) }), h('label', { for: `${id}-${i}` }, text))))
   }
   const props = { id, name: x.name, 'aria-describedby': `${id}-wrong${x.hint ? ` ${id}-hint` : ''}` }
@@ -219,6 +241,6 @@ export function sure(title, says, f) {
 /** typed is a field for a word that users have to type before a change that is hard to undo. */
 export const typed = (word, when) => ({ name: 'confirm', label: `Type ${word} to confirm`, when, check: x => x === word ? '' : `Type ${word}.` })
 
-/** asks is a button that asks a question before it makes a change, which is {method, path, body}. */
-export const asks = ({ text, key, title, says, change, cli, danger = true, left, gone }) => h('button', { type: 'button', class: 'small',
+/** asks is a button that asks a question before it makes a change, which is {method, path, body}, if the user may make it. */
+export const asks = ({ text, key, title, says, change, cli, danger = true, left, gone }) => !may(roleFor(change.path)) ? '' : h('button', { type: 'button', class: 'small',
   onclick: () => sure(title, says, { key, button: text, danger, fields: [], send: () => change, cli: () => cli, left, gone }) }, `${text}…`)

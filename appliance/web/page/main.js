@@ -7,6 +7,7 @@ import { notice } from './form.js'
 import { login } from './login.js'
 import { views } from './views.js'
 import { span } from './format.js'
+import { may, whoIs } from './roles.js'
 import { begins } from './start.js'
 
 const top = document.getElementById('top'), main = document.getElementById('main')
@@ -86,9 +87,9 @@ function out() {
 /** head is the top of the page, with the menu. */
 function head(view) {
   return h('div', {}, h('a', { class: 'home', href: '#/' }, h('img', { src: icon, alt: '' }), 'pmsApp'),
-    h('nav', { 'aria-label': 'Views' }, views.filter(v => v[0] !== 'start' || v === view || begins()).map(([path, name]) =>
+    h('nav', { 'aria-label': 'Views' }, views.filter(v => v[0] !== 'start' || v === view || may('admin') && begins()).map(([path, name]) =>
       h('a', { href: `#/${path}`, 'aria-current': path === view[0] ? 'page' : undefined }, name))),
-    h('button', { class: 'small', onclick: logOut }, 'Log out'))
+    h('span', { class: 'who' }, whoIs()), h('button', { class: 'small', onclick: logOut }, 'Log out'))
 }
 
 /**

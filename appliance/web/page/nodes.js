@@ -3,7 +3,8 @@ import { h } from './dom.js'
 import { get, path } from './api.js'
 import { want } from './store.js'
 import { and, bytes, count, shell } from './format.js'
-import { badge, bar, fold, line, press, table } from './parts.js'
+import { badge, bar, fold, line, poolLink, press, table } from './parts.js'
+import { may } from './roles.js'
 import { disks } from './disks.js'
 import { asks, form, sure } from './form.js'
 import { replaceNode, replacePool } from './replace.js'
@@ -19,7 +20,7 @@ export function nodes() {
       n.maintenance ? badge('busy', n.state === 'alive' ? 'maintenance' : 'maintenance, away') : badge(n.state === 'alive' ? 'good' : 'bad', n.leader ? 'leader' : { alive: 'up', dead: 'away' }[n.state] ?? n.state), n.voter ? n.role : `${n.role}, no vote`,
       [n.address, ...n.links ?? []].join(', '), n.version, n.replicas, [maintain(s, n), n.state === 'alive' || n.maintenance ? '' : [replaceNode(s.nodes, n), ' ', giveUp(n)]]] })), 'There are no nodes.'),
     h('section', {}, h('h2', {}, 'Pools'), table('Pools', ['Pool', 'Class', 'State', 'Used', 'Promised', 'Snapshots', 'Trash', 'Full in', ''], s.nodes.flatMap(n => n.pools.map(p => ({
-      key: p.id, cells: [[n.name, h('div', { class: 'hint' }, p.path)], p.class ?? '', poolState(s, n, p),
+      key: p.id, cells: [[n.name, h('div', {}, poolLink(n, p))], p.class ?? '', poolState(s, n, p),
         p.size > 0 ? filled(n, p) : 'unknown', promised(p), p.snapshots ? bytes(p.snapshots) : '', p.trash ? bytes(p.trash) : '', fullIn(p), [replacePool(n, p), ' ', evacuate(n, p), remove(s, n, p)]] }))),
     'No node has a pool yet. A pool is a disk, or a directory on a disk of its own, that stores volumes.'),
     fold('new-pool', 'Add a pool', () => form({
@@ -29,14 +30,14 @@ export function nodes() {
           hint: 'A whole disk without data, such as /dev/disk/by-id/…, or an empty directory on a disk of its own' }, poolClassField],
       send: f => ({ path: '/v1/pools', body: { ...f, class: f.class || undefined } }),
       cli: f => `pmsapp pool add ${shell(f.path || 'PATH')} --node ${shell(f.node)}${f.class ? ` --class ${shell(f.class)}` : ''}`,
-    })), changePoolClass(s)), classSpace(s),
+    }), 'admin'), changePoolClass(s)), classSpace(s),
     disks(),
-    h('section', {}, h('h2', {}, 'Cluster'), upgrade(s), traffic(),
-      fold('token', 'Add a node', () => token()),
-      h('p', {}, s.nodes.length > 1 ? [press('Transfer leadership…', () => handOver(s)), ' '] : '', press('Shut down cluster…', shutDown, true)),
-      h('p', {}, 'Download: ', h('a', { href: '/v1/catalog', download: 'pmsapp-catalog.backup' }, 'catalog backup'),
+    may('operator') && h('section', {}, h('h2', {}, 'Cluster'), upgrade(s), traffic(),
+      fold('token', 'Add a node', () => token(), 'admin'),
+      h('p', {}, s.nodes.length > 1 ? [press('Transfer leadership…', () => handOver(s)), ' '] : '', press('Shut down cluster…', shutDown, true, 'admin')),
+      may('admin') && h('p', {}, 'Download: ', h('a', { href: '/v1/catalog', download: 'pmsapp-catalog.backup' }, 'catalog backup'),
         '. It has the settings of the cluster and the passwords of its hosts, but not the data of volumes. Keep it where nobody else can read it.'),
-      h('p', {}, 'Download: ', h('a', { href: '/v1/support', download: 'pmsapp-support.zip' }, 'support file'), ', with logs and states of all nodes, without passwords.')))
+      may('admin') && h('p', {}, 'Download: ', h('a', { href: '/v1/support', download: 'pmsapp-support.zip' }, 'support file'), ', with logs and states of all nodes, without passwords.')))
 }
 
 /**

@@ -3,6 +3,7 @@ import { h } from './dom.js'
 import { known, want } from './store.js'
 import { and, bytes, count, span } from './format.js'
 import { badge, bar, capital, poolLink, table } from './parts.js'
+import { may } from './roles.js'
 import { asks } from './form.js'
 import { eventList } from './events.js'
 import { stateOf } from './volumes.js'
@@ -82,7 +83,7 @@ const most = 6 // how many volumes are named at most
 function volumesNow(s) {
   const bad = s.volumes.filter(v => stateOf(v)[0] !== 'good').sort((a, b) => stateOf(a)[0].localeCompare(stateOf(b)[0])) // "bad" comes before "busy"
   const served = s.volumes.filter(v => stateOf(v)[0] !== 'bad').length, named = s.volumes.length <= most ? s.volumes : bad
-  return h('section', {}, h('h2', {}, 'Volumes'), !s.volumes.length ? h('p', {}, 'There are no volumes yet. ', h('a', { href: '#/volumes' }, 'Create the first volume'))
+  return h('section', {}, h('h2', {}, 'Volumes'), !s.volumes.length ? h('p', {}, 'There are no volumes yet. ', may('operator') && h('a', { href: '#/volumes' }, 'Create the first volume'))
     : [h('p', {}, `${served} of ${count(s.volumes.length, 'volume')} available${bad.length ? `, ${bad.length} with a problem:` : ', without problems.'}`),
       h('p', {}, named.slice(0, most).map((v, i) => [i ? ', ' : '', link(v), ' ', badge(...stateOf(v))]),
         named.length > most ? [' and ', h('a', { href: '#/volumes' }, `${named.length - most} more`)] : '')])

@@ -2,6 +2,7 @@
 import { h } from './dom.js'
 import { Refused } from './api.js'
 import { found, known, redraw } from './store.js'
+import { may } from './roles.js'
 import { bytes } from './format.js'
 
 /** badge shows a state in a few words. kind is good, busy, bad or quiet. */
@@ -71,8 +72,8 @@ export function line(text) {
   }, 'Copy'))
 }
 
-/** press is a small button in a text or a table. */
-export const press = (text, onclick, danger) => h('button', { type: 'button', class: `small${danger ? ' danger' : ''}`, onclick }, text)
+/** press is a small button in a text or a table, for a change. Users see it only if they have at least the role. */
+export const press = (text, onclick, danger, role = 'operator') => !may(role) ? '' : h('button', { type: 'button', class: `small${danger ? ' danger' : ''}`, onclick }, text)
 
 /**
  * pages links to this page on the other nodes, as far as they are known. If the address of this page is the virtual
@@ -103,12 +104,20 @@ export const capital = s => s ? (/^[a-z]+[\s,.:;]/.test(s) && !command.test(s) ?
   (/[.!?:]$/.test(s) ? '' : '.') : ''
 
 /**
- * fold is a part that users can open. make is called when it is opened for the first time, and returns what is in it.
+ * fold is a part with a form, which users can open if they have at least the role. make is called when it is opened for
+ * the first time, and returns what is in it. While it is open, the choices of its form follow the cluster.
  */
-export function fold(key, title, make) {
+export function fold(key, title, make, role = 'operator') {
+  if (!may(role)) return ''
   const e = h('details', { class: 'fold', 'data-key': key, 'data-keep': key }, h('summary', {}, title))
-  const fill = d => { if (d.open && d.children.length === 1) d.append(make()) }
-  e.ontoggle = ev => fill(ev.currentTarget)
+  e.make = make
+  e.ontoggle = () => { if (e.open && e.children.length === 1) e.append(e.make()) }
+  e.follow = newer => {
+    e.make = newer.make
+    if (!e.open || !e.querySelector('select, fieldset')) return
+    const forms = [...h('div', {}, e.make()).querySelectorAll('form')]
+    for (const f of e.querySelectorAll('form')) f.follow(forms.find(x => x.dataset.keep === f.dataset.keep) ?? f)
+  }
   return e
 }
 

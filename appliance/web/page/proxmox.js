@@ -3,12 +3,14 @@
 import { h } from './dom.js'
 import { shell } from './format.js'
 import { fold, line } from './parts.js'
+import { may } from './roles.js'
 import { form } from './form.js'
 import { want } from './store.js'
 import { guestOf, storageName, tokenFor } from './proxmoxnames.js'
 
 /** proxmox is the form that makes the token. s is the status of the cluster. */
 export function proxmox(s) {
+  if (!may('admin')) return ''
   const place = h('div', { 'aria-live': 'polite' })
   const tokens = () => [want('/v1/access') ?? []].flat().filter(t => t.name), token = f => tokenFor(f.name || 'NAME', tokens())
   tokens() // requested early, because the new prefix must differ from theirs

@@ -1,6 +1,6 @@
 // @ts-check
 // The dialogs that replace a pool or a node.
-import { h } from './dom.js'
+import { press } from './parts.js'
 import { path } from './api.js'
 import { and, bytes, count, shell } from './format.js'
 import { sure } from './form.js'
@@ -29,7 +29,7 @@ function progress(key, a) {
 }
 
 /** @param {() => void} onclick */
-const button = onclick => h('button', { type: 'button', class: 'small', onclick }, 'Replace…')
+const button = onclick => press('Replace…', onclick, false, 'admin')
 
 /**
  * replacePool is the button that replaces a pool by a new disk.

@@ -4,6 +4,7 @@ import { get, path } from './api.js'
 import { want } from './store.js'
 import { ago, and, count, shell, span } from './format.js'
 import { badge, first, fold, press, table, trouble } from './parts.js'
+import { may } from './roles.js'
 import { asks, form, sure } from './form.js'
 
 const href = x => `#/schedules/${encodeURIComponent(x.name)}`
@@ -53,7 +54,7 @@ export function schedule(name) {
       fact('Complete until', x.last && x.complete_until ? `${when(x.complete_until, x.zone)}; a volume that has not changed gets no new snapshot` : ''),
       fact('Snapshots', x.snapshots ? `${x.snapshots} (newest: ${ago(x.last)})` : 'none yet'), fact('Next snapshot', x.next ? when(x.next, x.zone) : '')),
     h('p', {}, press('Make snapshots now…', () => run(x)), ' ', pause(x), ' ', press('Delete…', () => remove(x), true)),
-    h('section', {}, h('h2', {}, 'Settings'), fold(`schedule-${x.name}`, 'Change the schedule', () => rules(x))))
+    may('operator') && h('section', {}, h('h2', {}, 'Settings'), fold(`schedule-${x.name}`, 'Change the schedule', () => rules(x))))
 }
 
 /** numbers returns how many snapshots each rule keeps, from the values of the form. */

@@ -4,6 +4,7 @@ import { get, path } from './api.js'
 import { want } from './store.js'
 import { count, shell, span } from './format.js'
 import { badge, fold, part, press, table, trouble } from './parts.js'
+import { may } from './roles.js'
 import { form, sure } from './form.js'
 import { drill } from './drill.js'
 import { space } from './space.js'
@@ -13,7 +14,7 @@ const profiles = [['esxi', 'ESXi'], ['proxmox', 'Proxmox'], ['xcp-ng', 'XCP-ng']
   ['linux-multipath', 'Linux with multipath'], ['lan', 'Others, in a quiet network of their own']]
 
 export function settings() {
-  return h('div', {}, h('h1', {}, 'Settings'), account(), users(), receivers(), space(), forecast(), drill(), timeouts(), tokens())
+  return h('div', {}, h('h1', {}, 'Settings'), account(), may('admin') && users(), receivers(), space(), forecast(), drill(), timeouts(), may('admin') && tokens())
 }
 
 const failures = { process: 'The process crashes', power: 'The machine loses power', hang: 'The machine hangs', link: 'The network is cut' }
@@ -59,14 +60,14 @@ function timeouts() {
     h('details', { 'data-key': 'timeouts' }, h('summary', {}, summary(t)), table('Timeouts', ['Timeout', 'Value', 'Set by', 'Range'], t.timeouts.map(x => ({ key: x.name + (x.host ?? ''), cells: [
       x.host ? `${x.name} for ${x.host}` : x.name, x.value,
       { cluster: `cluster${x.by ? `: ${x.by}` : ''}`, file: "the leader's configuration file", default: 'default' }[x.from] ?? x.from, x.range] })))),
-    fold('profile', 'Apply a profile for your hosts', () => profile(t.profile)),
+    fold('profile', 'Apply a profile for your hosts', () => profile(t.profile), 'admin'),
     fold('timeout', 'Change one timeout', () => form({
       key: 'timeout', button: 'Save',
       fields: [{ name: 'name', label: 'Timeout', type: 'select', options: t.timeouts.filter(x => !x.host).map(x => [x.name, `${x.name}: ${x.value}`]) },
         { name: 'value', sentAs: 'set', label: 'Value', hint: 'A number with a unit: 500ms, 10s, 2m. Type "reset" to use the value of the configuration files again.' }],
       send: f => ({ path: '/v1/tunables', body: f.value === 'reset' ? { reset: [f.name] } : { set: { [f.name]: f.value } } }),
       cli: f => f.value === 'reset' ? `pmsapp tune reset ${f.name}` : `pmsapp tune set ${f.name}=${shell(f.value || 'VALUE')}`,
-    }))])
+    }), 'admin')])
 }
 
 const forms = [['mail', 'Mail'], ['webhook', 'Webhook (JSON, signed)'], ['slack', 'Slack'], ['ntfy', 'ntfy'], ['matrix', 'Matrix']]
@@ -81,7 +82,7 @@ const reached = r => r.error ? [badge('bad', 'not reached'), ' ', r.error] : r.w
 function receivers() {
   return part('Notifications', want('/v1/notify'), list => [
     table('Receivers', ['Name', 'Sent to', 'Report', 'State', ''], list.map(r => ({ key: r.name, cells: [r.name, `${r.form} ${r.to || r.url}`,
-      r.weekly ? 'weekly' : '', reached(r), [press('Send test…', test(r)), ' ', press('Remove…', remove(r))]] })), 'Nobody is notified. Problems are shown on this page only.'),
+      r.weekly ? 'weekly' : '', reached(r), [press('Send test…', test(r)), ' ', press('Remove…', remove(r), false, 'admin')]] })), 'Nobody is notified. Problems are shown on this page only.'),
     fold('receiver', 'Add a receiver', () => form({
       key: 'receiver', button: 'Add receiver',
       fields: [{ name: 'name', label: 'Name', hint: 'Such as on-call' }, { name: 'form', label: 'Type', type: 'select', options: forms },
@@ -100,7 +101,7 @@ function receivers() {
         `${f.to ? ` --to ${shell(f.to)}` : ''}${f.user ? ` --user ${shell(f.user)}` : ''}` +
         `${f.token_url ? ` --token-url ${shell(f.token_url)} --client-id ${shell(f.client_id || 'ID')}` : ''}` +
         `${f.refresh_token ? ' --refresh-token-file FILE' : ''} --least ${f.least}${f.weekly ? ' --weekly' : ''}`,
-    }))])
+    }), 'admin')])
 }
 
 const test = r => () => sure(`Send a test to ${r.name}`, 'It gets a test message now.', {

@@ -4,6 +4,7 @@ import { path } from './api.js'
 import { want } from './store.js'
 import { and, count, parseSize, shell } from './format.js'
 import { badge, bar, first, fold, line, press, table, trouble } from './parts.js'
+import { may } from './roles.js'
 import { asks, form } from './form.js'
 import * as rules from './rules.js'
 import { connectShare } from './connect.js'
@@ -76,7 +77,7 @@ export function share(name) {
     h('section', {}, h('h2', {}, 'Access'), table('Clients', ['Client', 'Permission', 'Root user', ''], s.rules.map(r => ({ key: r.client, cells: [
       r.client, r.read_only ? 'read' : 'read and write', r.squash === 'none' ? 'stays root' : 'becomes nobody', revoke(s, r)] })), 'No client can mount this share yet.'),
     fold(`rule-${s.id}`, 'Allow clients', () => allow(s)), s.rules.length && s.servers.length ? connectShare(s) : ''), locks(s), snapshots({ ...s, share: true }),
-    h('section', {}, h('h2', {}, 'Settings'), resize({ ...s, share: true }), changeClass(s, want('/v1/status')),
+    may('operator') && h('section', {}, h('h2', {}, 'Settings'), resize({ ...s, share: true }), changeClass(s, want('/v1/status')),
       s.owner ? fold(`top-${s.id}`, 'Owner of the top folder', () => owner(s)) : '', h('p', {}, s.rules.length ? 'To delete the share, remove all its clients first.'
       : press('Delete…', () => remove({ ...s, share: true }), true))))
 }

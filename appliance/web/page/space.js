@@ -25,7 +25,7 @@ export function space() {
         now.from === 'file' ? ' This comes from the configuration file of the leader.' : ''),
       h('dt', {}, 'In a full pool'),
       h('dd', {}, now.trash === 'keeps' ? 'The trash keeps its volumes until their time is over.' : 'The trash gives way: its oldest volumes are purged.')),
-    fold('space', 'Change the settings for space', () => change(now))])
+    fold('space', 'Change the settings for space', () => change(now), 'admin')])
 }
 
 /** @param {Space} now */

@@ -3,6 +3,7 @@ import { h } from './dom.js'
 import { known, want } from './store.js'
 import { count } from './format.js'
 import { badge } from './parts.js'
+import { may } from './roles.js'
 import { token } from './nodes.js'
 import { newUser } from './users.js'
 import { create } from './volumes.js'
@@ -11,6 +12,7 @@ import { create } from './volumes.js'
 export const begins = () => known.answers.get('/v1/status')?.volumes?.length === 0
 
 export function start() {
+  if (!may('admin')) return h('div', {}, h('h1', {}, 'First steps'), h('p', {}, 'These steps need the role admin.'))
   const s = want('/v1/status'), users = want('/v1/users')
   if (!s || s.refused || !want('/v1/hosts')) return h('p', {}, 'Loading …') // the form for a volume offers the hosts
   const votes = s.nodes.filter(n => n.voter).length, storage = s.nodes.filter(n => n.role === 'storage').length

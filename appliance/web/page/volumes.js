@@ -4,6 +4,7 @@ import { get, path } from './api.js'
 import { want } from './store.js'
 import { and, bytes, bytesIf, count, flagSize, parseSize, shell, span } from './format.js'
 import { badge, bar, first, fold, line, press, table } from './parts.js'
+import { may } from './roles.js'
 import { asks, form, notice, sure, typed } from './form.js'
 import * as rules from './rules.js'
 import { scratch } from './space.js'
@@ -195,7 +196,7 @@ const again = (v, r) => asks({ text: 'Retry', key: `resync-${v.id}`, title: `Ret
 function settings(v, s) {
   const renaming = () => fold(`name-${v.id}`, 'Rename', () => rename(v)), deleting = () => press('Delete…', () => remove(v), true)
   const guest = !!whose(v)
-  return h('section', {}, h('h2', {}, 'Settings'),
+  return may('operator') && h('section', {}, h('h2', {}, 'Settings'),
     guest ? '' : resize(v),
     single(v) ? '' : adding(v, s),
     moving(v, s),

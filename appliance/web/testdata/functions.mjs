@@ -65,3 +65,10 @@ for (const [range, hours] of [['hour', 1], ['day', 24], ['week', 168], ['year', 
   const from = Date.UTC(2026, 2, 28, 23, 17), n = timeTicks(range, from, from + hours * 3_600_000).length
   assert.ok(n >= 6 && n <= 7, `${n} ticks in a ${range}`)
 }
+
+// The page hides no change from an operator that the nodes would allow.
+const { roleFor } = await load('roles.js')
+const changes = readFileSync(process.argv[3], 'utf8').split('\n').map(line => line.split(/ +/)).filter(([method]) => /^(POST|DELETE)$/.test(method))
+assert.ok(changes.length > 50)
+for (const [, path, , , operator] of changes) if (operator === 'yes') assert.equal(roleFor(path), 'operator', path)
+for (const path of ['/v1/nodes/pm1/drain', '/v1/cluster/upgrade/finish', '/v1/volumes/vm1/force']) assert.equal(roleFor(path), 'admin', path)

@@ -69,7 +69,7 @@ var notes = map[smart.Outcome]string{
 	"":           "it was not examined: install smartmontools, and run systemctl start pmsapp-disks",
 	smart.Asleep: "it sleeps, and is not woken",
 	smart.Silent: "it does not answer smartctl",
-	smart.Unable: "smartctl cannot ask it: it may be virtual, or behind a RAID controller or USB",
+	smart.Unable: "it tells nothing of its health: it may be virtual, or behind a RAID controller or USB",
 }
 
 // judge adds to a disk what a report says of its health.

@@ -55,6 +55,10 @@ var mayLackBody = map[string]string{
 	"POST /v1/volumes/{name}/resync":   "it only tries again at once what the leader would try again later",
 	"POST " + snapshotPath + "/export": "only the hosts that may use the volume get the snapshot",
 	"POST /v1/tunables":                "it names no timeout, so the back end refuses it",
+	"POST /v1/pools":                   "it has no path, so the back end refuses it",
+	"POST /v1/volumes":                 "it has no name, so the back end refuses it",
+	"POST /v1/shares":                  "it has no name, so the back end refuses it",
+	"POST /v1/clones":                  "it has no source, so the back end refuses it",
 }
 
 // sent is a request of a client.

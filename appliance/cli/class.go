@@ -77,25 +77,3 @@ func showCapacities(w io.Writer, all []api.Capacity) {
 		fmt.Fprintf(w, "Class %s: %s.\n", c.Class, text)
 	}
 }
-
-type poolSetCmd struct {
-	Node  string `arg:"" help:"The node's name."`
-	Path  string `arg:"" help:"The pool's path."`
-	Class string `required:"" help:"Its class: ssd, hdd or any other word; auto: as the node's configuration or the disk says. Volumes that name another class move out of it." placeholder:"CLASS|auto"`
-}
-
-func (cmd poolSetCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		p, err := c.SetPoolClass(e.ctx, cmd.Node, api.PoolClass{Pool: cmd.Path, Class: cmd.Class})
-		if err != nil {
-			return err
-		}
-		return e.show(p, func(w io.Writer) {
-			if p.Class == "" {
-				fmt.Fprintf(w, "%s on %s has no class, because the kind of its disk is not known.\n", p.Path, p.Node)
-				return
-			}
-			fmt.Fprintf(w, "%s on %s has the class %s.\n", p.Path, p.Node, p.Class)
-		})
-	})
-}

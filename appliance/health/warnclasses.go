@@ -15,11 +15,13 @@ func classesLacking(f Facts) (out []warning.Warning) {
 		return nil
 	}
 	for _, v := range f.State.VolumesByName() {
-		if v.Class == "" {
+		if v.Class == "" || slices.ContainsFunc(f.State.PoolMoves, func(m catalog.PoolMove) bool {
+			return m.Volume == v.ID && m.IsWanted()
+		}) {
 			continue
 		}
 		lack := warning.ClassLack{Class: v.Class, Wanted: cmp.Or(v.Wanted, v.Staying()), Nodes: f.nodesFor(v)}
-		if lack.Nodes >= lack.Wanted {
+		if lack.Nodes = min(lack.Nodes, lack.Wanted-f.stuck(v)); lack.Nodes >= lack.Wanted {
 			continue
 		}
 		anywhere := v
@@ -36,21 +38,41 @@ func classesLacking(f Facts) (out []warning.Warning) {
 	return out
 }
 
-// nodesFor counts the nodes on which a volume has a replica in its class, or room for one. A pool whose node does not
-// answer counts as having room. A replica that moves within its node needs what it uses, and a new one the whole size.
+// nodesFor counts the nodes on which a volume has a replica in its class, or room for one.
 func (f Facts) nodesFor(v catalog.Volume) (count int) {
 	for _, n := range f.Nodes {
-		need := v.Size
-		if used, kept := f.Used.Of(v); used != nil && catalog.HasNode(v.Replicas, n.ID) {
-			need = *used + *cmp.Or(kept, new(int64))
+		if f.hasClassFor(n, v) {
+			count++
 		}
-		if slices.ContainsFunc(n.Pools, func(p Pool) bool {
-			hasRoom := p.State == PoolUnknown || p.Free-p.space().ForHosts() >= need
-			takes := hasRoom && !p.Draining && !n.Draining
-			return p.Works() && v.Admits(p.Class) && (takes || p.space().Has(v.Replicas))
+	}
+	return count
+}
+
+// stuck counts the replicas that lie outside their class, on a node whose pools of that class have no room. They do not
+// go to another node by themselves.
+func (f Facts) stuck(v catalog.Volume) (count int) {
+	for _, r := range f.State.Misplaced(v) {
+		_, leaves := v.LeaveOf(r.Node)
+		n, _ := f.Node(r.Node)
+		if !leaves && !f.hasClassFor(n, v) && slices.ContainsFunc(n.Pools, func(p Pool) bool {
+			return p.Class == v.Class
 		}) {
 			count++
 		}
 	}
 	return count
+}
+
+// hasClassFor tells whether a node has a replica of a volume in its class, or room for one. A pool whose node does not
+// answer counts as having room. A replica that moves within its node needs what it uses, and a new one the whole size.
+func (f Facts) hasClassFor(n Node, v catalog.Volume) bool {
+	need := v.Size
+	if used, kept := f.Used.Of(v); used != nil && catalog.HasNode(v.Replicas, n.ID) {
+		need = *used + *cmp.Or(kept, new(int64))
+	}
+	return slices.ContainsFunc(n.Pools, func(p Pool) bool {
+		hasRoom := p.State == PoolUnknown || p.Free-p.space().ForHosts() >= need
+		takes := hasRoom && !p.Draining && !n.Draining
+		return p.Works() && v.Admits(p.Class) && (takes || v.IsIn(p.ID))
+	})
 }

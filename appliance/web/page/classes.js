@@ -88,7 +88,7 @@ export function changePoolClass(s) {
     key: 'set-pool-class', button: 'Change class',
     fields: [{ name: 'pool', label: 'Pool', type: 'select', options: all.map(p => [p.id, `${p.node}: ${p.path}`]) }, poolClassField,
       { name: 'note', type: 'note', label: 'Volumes that name another class move out of the pool.' }],
-    send: (/** @type {Values} */ f) => ({ path: path('nodes', chosen(f).node, 'pool-class'), body: { pool: chosen(f).path, class: f.class || 'auto' } }),
+    send: (/** @type {Values} */ f) => ({ path: path('nodes', chosen(f).node, 'pool-class'), body: { pool: chosen(f).id, class: f.class || 'auto' } }),
     cli: (/** @type {Values} */ f) => `pmsapp pool set ${shell(chosen(f).node)} ${shell(chosen(f).path)} --class ${shell(f.class || 'auto')}`,
   }), 'admin') : ''
 }

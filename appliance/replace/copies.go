@@ -80,6 +80,9 @@ func (g giveUp) mayTake(to site, all []catalog.Volume, hint string) error {
 				"%s cannot take the replica of %s, because it has a copy of another lineage", to.node.Name, v.Name)
 		}
 		if _, found := place.Beside(&v, node, g.pool, room, g.needs([]catalog.Volume{v})); !found {
+			if v.Class != "" {
+				hint += "; pmsapp volume set " + inCommands(v) + " --class any lets it lie in any pool"
+			}
 			return api.Errorf(api.ErrConflict, hint, "no pool of %s that works%s has %s free for the replica of %s",
 				to.node.Name, ofClass(v), say.Bytes(need), v.Name)
 		}

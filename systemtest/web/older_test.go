@@ -327,6 +327,22 @@ func TestOlderLeader(t *testing.T) {
 		b.sees("<b>HD</b>", "It cannot read 8 of its sectors.", "/dev/sdc", "The disks of n2 are not known")
 	})
 
+	part("a pool is replaced", func(b *browser) {
+		const call = "/v1/nodes/n1/replace-pool"
+		l.says("/v1/status", oldStatus)
+		l.says(call, `{"done":false,"left":2,"copying":1,"bytes_left":1048576,"obstacles":["n2 is slow"]}`)
+		b.do("opening the pools", chromedp.Navigate(s.URL+"/#/nodes"))
+		b.press("Replace…")
+		b.types("New disk or directory", "/srv/b")
+		b.submit()
+		b.sees("2 replicas left, 1 being copied", "It waits: n2 is slow.")
+		if body := l.heard(call); body != `{"pool":"/srv/a","by":"/srv/b"}` {
+			b.t.Error(body)
+		}
+		l.says(call, `{"done":true,"left":0}`)
+		b.until("the dialog to ask again, and end", `!document.querySelector('dialog')`)
+	})
+
 	part("a pool is emptied", func(b *browser) {
 		b.do("opening the pools", chromedp.Navigate(s.URL+"/#/nodes"))
 		draining := strings.Replace(oldStatus, `"promised":10`, `"promised":10,"draining":true`, 1)

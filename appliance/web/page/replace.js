@@ -10,7 +10,7 @@ import { sure } from './form.js'
 /** @typedef {{done: boolean, left: number, copying?: number, bytes_left?: number, obstacles?: string[], stays?: string[], unreadable?: string[]}} Progress */
 /** @typedef {Record<string, string>} Values */
 
-const keepOpen = 'Keep this dialog open until it says that all is done. If you close it, begin the same replacement again later: it goes on where it was.'
+const keepOpen = 'This dialog shows the progress, and closes when all is done. If you close it, begin the same replacement again later: it goes on where it was.'
 
 /**
  * progress says how far a replacement is, and has its form sent again in a moment, as long as the form is shown. It

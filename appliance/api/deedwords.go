@@ -35,8 +35,9 @@ func deedWords() map[string][]string {
 			"began to flatten {name}"},
 		"POST /v1/volumes/{name}/durability": {"set the durability of {name} to {.durability}"},
 		"POST /v1/volumes/{name}/replicas": {"moved the replica of {name} on {.instead} to pool {.pool} of {.node}",
-			"moved the replica of {name} on {.instead} to pool {.pool}", "moved a replica of {name} from {.instead} to " +
-				"{.node}", "moved a replica of {name} away from {.instead}", "added a replica of {name} on {.node}",
+			"moved the replica of {name} on {.instead} to pool {.pool}",
+			"moved a replica of {name} from {.instead} to {.node}", "moved a replica of {name} away from {.instead}",
+			"added a replica of {name} on {.node}",
 			"added a replica of {name}"},
 		"DELETE /v1/volumes/{name}/replicas/{node}": {"removed the replica of {name} on {node}"},
 		"DELETE /v1/volumes/{name}/missing":         {"let {name} do without its missing replicas"},

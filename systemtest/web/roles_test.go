@@ -17,8 +17,9 @@ func (b *browser) formsFollow() {
 		b.until("the nodes", `(window.alone = %t, true)`, alone)
 		b.redrawn()
 		b.until(fmt.Sprint(choices, " choices of replicas"), `(f => f?.elements.replicas.length === %d &&
-			f.elements.replicas.value === %q && f.querySelector('.cli code').textContent.includes('--replicas ' + %[2]q) &&
-			f.elements.name.value === 'typed')(document.querySelector('form[data-keep=create]'))`, choices, chosen)
+			f.elements.replicas.value === %q && f.elements.name.value === 'typed' &&
+			f.querySelector('.cli code').textContent.includes('--replicas ' + %[2]q)
+		)(document.querySelector('form[data-keep=create]'))`, choices, chosen)
 	}
 	b.until("typing a name", `(document.querySelector('form[data-keep=create]').elements.name.value = 'typed', true)`)
 	offers(true, 1, "1")
@@ -57,9 +58,9 @@ func (b *browser) roles() {
 			!document.body.innerText.includes('Loading'))`, "#/"+view, title)
 	}
 	as("rita", "read-only")
-	for view, title := range map[string]string{"": "Overview", "volumes": "Volumes", "volumes/datastore1": "datastore1",
-		"shares": "Shares", "schedules": "Schedules", "hosts": "Hosts", "nodes": "Nodes", "tasks": "Tasks",
-		"settings": "Settings"} {
+	for view, title := range map[string]string{"": "Overview", "volumes": "Volumes", "shares": "Shares",
+		"volumes/datastore1": "datastore1", "schedules": "Schedules", "hosts": "Hosts", "nodes": "Nodes",
+		"tasks": "Tasks", "settings": "Settings"} {
 		visit(view, title)
 		if got := b.list(`[...document.querySelectorAll('main :is(button, .fold > summary, form, a[download], .error)')]
 			.filter(e => !e.closest('.history, .line')).map(e => e.textContent).filter(t => t !== 'Change password…')`,

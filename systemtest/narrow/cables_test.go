@@ -93,38 +93,28 @@ func (s *site) wantAllStayed() {
 
 // TestDirectCable: the replicas of two nodes lose their cable, go on by the switch, and return. Then the leader loses
 // its port at the switch. Its cable still gives it a majority, but it leaves the lead to the node that hosts reach.
+// The files name the cable only by peer_portal, like those of earlier releases.
 func TestDirectCable(t *testing.T) {
-	for i, key := range []string{"links", "peer_portal"} {
-		t.Run(key, func(t *testing.T) {
-			lay := func(s *site) { s.layCable(0, 1) }
-			s := newCabledSite(t, 6+i, 9000, lay, func(s *site, n int, a *config.Address) {
-				switch {
-				case n == witness:
-				case key == "links":
-					a.Links = []string{s.onCable(n, 1-n) + "/24"}
-				default:
-					a.PeerPortal = s.onCable(n, 1-n) + ":3260"
-				}
-			})
-			s.startGuests()
-			leader := s.leader()
-			s.pullAndPlug(0, 1)
-			s.wantAllStayed()
-			if key == "links" {
-				s.setPort(leader, "down")
-				s.awaitGuests()
-				s.awaitEvent("giving-way", "cut off in the network for hosts")
-				s.until("the other node to lead, and to hear its neighbour", func(st api.Status) bool {
-					return st.Leader == s.Nodes[1-leader].Name && len(st.DownLinks) == 1 &&
-						!slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.State != api.NodeAlive })
-				})
-			}
-		})
-	}
+	s := newCabledSite(t, 6, 9000, func(s *site) { s.layCable(0, 1) }, func(s *site, n int, a *config.Address) {
+		if n != witness {
+			a.PeerPortal = s.onCable(n, 1-n) + ":3260"
+		}
+	})
+	s.startGuests()
+	leader := s.leader()
+	s.pullAndPlug(0, 1)
+	s.wantAllStayed()
+	s.setPort(leader, "down")
+	s.awaitGuests()
+	s.awaitEvent("giving-way", "cut off in the network for hosts")
+	s.until("the other node to lead, and to hear its neighbour", func(st api.Status) bool {
+		return st.Leader == s.Nodes[1-leader].Name && len(st.DownLinks) == 1 &&
+			!slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.State != api.NodeAlive })
+	})
 }
 
 // TestMesh: three nodes form a cluster although each has given the others an address that only one of them can reach.
-// No link counts as down for that.
+// No link counts as down for that. When a cable is pulled, its pair goes on by the switch.
 func TestMesh(t *testing.T) {
 	s := newCabledSite(t, 8, 9000, func(s *site) { s.layCable(0, 1); s.layCable(1, 2); s.layCable(2, 0) },
 		func(s *site, n int, a *config.Address) {

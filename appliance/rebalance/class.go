@@ -64,7 +64,8 @@ func toOtherNode(c fullpool.Cluster) *Leaving {
 		for _, p := range v.Replicas {
 			_, isMisplaced := misplacedOn(c, &v, p.Node)
 			hasClass := func(x catalog.Pool) bool { return st.ClassOf(x.ID) == v.Class }
-			if isMisplaced && len(v.InSync) == len(v.Replicas) && !slices.ContainsFunc(st.Nodes[p.Node].Pools, hasClass) &&
+			if isMisplaced && len(v.InSync) == len(v.Replicas) &&
+				!slices.ContainsFunc(st.Nodes[p.Node].Pools, hasClass) &&
 				slices.ContainsFunc(st.NodesByName(), hasRoom) {
 				return &Leaving{Volume: v.ID, Node: p.Node}
 			}

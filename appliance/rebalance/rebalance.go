@@ -131,7 +131,8 @@ func (p *Planner) callOff(c fullpool.Cluster) (out []catalog.Body) {
 // hasMove tells whether a move is wanted on a node.
 func hasMove(st *catalog.State, n ids.Node) bool {
 	return slices.ContainsFunc(st.PoolMoves, func(m catalog.PoolMove) bool {
-		return m.IsWanted() && slices.ContainsFunc(st.Nodes[n].Pools, func(p catalog.Pool) bool { return p.ID == m.From })
+		isFrom := func(p catalog.Pool) bool { return p.ID == m.From }
+		return m.IsWanted() && slices.ContainsFunc(st.Nodes[n].Pools, isFrom)
 	})
 }
 

@@ -263,7 +263,8 @@ func (w *moveWorld) admin() {
 	pools := []ids.Pool{poolID("a.1"), poolID("a.2")}
 	i := w.rnd.IntN(2)
 	var b catalog.Body = catalog.MoveToPool{Volume: v, From: pools[i], To: pools[1-i], Why: catalog.WhyAsked}
-	if w.sometimes(3) || slices.ContainsFunc(w.st.PoolMoves, func(m catalog.PoolMove) bool { return m.From != pools[i] }) {
+	goesBack := func(m catalog.PoolMove) bool { return m.From != pools[i] }
+	if w.sometimes(3) || slices.ContainsFunc(w.st.PoolMoves, goesBack) {
 		b = catalog.CancelPoolMove{Volume: v, From: pools[i]}
 	}
 	w.proposals = append(w.proposals, Propose{P: b})
@@ -318,8 +319,8 @@ func TestPoolMoves(t *testing.T) {
 		for _, m := range w.st.PoolMoves {
 			w.apply(catalog.CancelPoolMove{Volume: m.Volume, From: m.From})
 		}
-		for _, b := range []catalog.Body{catalog.MoveToPool{From: poolID("a.1"), To: poolID("a.2"), Why: catalog.WhyDrain},
-			catalog.RestoreVolume{Volume: volumeID("trashed"), Since: 1}} {
+		all := catalog.MoveToPool{From: poolID("a.1"), To: poolID("a.2"), Why: catalog.WhyDrain}
+		for _, b := range []catalog.Body{all, catalog.RestoreVolume{Volume: volumeID("trashed"), Since: 1}} {
 			if _, err := w.apply(b); err != nil {
 				t.Fatal(err)
 			}
@@ -328,7 +329,8 @@ func TestPoolMoves(t *testing.T) {
 		}
 		isLeft := slices.ContainsFunc(w.volumes(), func(v catalog.Volume) bool { return v.IsIn(poolID("a.1")) })
 		if w.broken != nil || !isQuiet() || isLeft || len(w.copies) != 4 {
-			t.Fatalf("seed %d: %v\nmoves %+v\ncopies %v\n%+v", seed, w.broken, w.st.PoolMoves, w.copies, w.core.Status())
+			t.Fatalf("seed %d: %v\nmoves %+v\ncopies %v\n%+v", seed, w.broken, w.st.PoolMoves, w.copies,
+				w.core.Status())
 		}
 	}
 	if switches < seeds/2 {

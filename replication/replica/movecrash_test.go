@@ -48,7 +48,8 @@ func newMovers(seed uint64) (*movers, error) {
 	k.parent = peer.Spec{Volume: ids.Volume{1}, Lineage: ids.Lineage{1}, Pool: k.pools[0], Size: 4 * crashRegion,
 		Region: crashRegion}
 	k.clone = k.parent
-	k.clone.Volume, k.clone.Source = ids.Volume{2}, peer.Source{Volume: ids.Volume{1}, Cut: ids.ID{3}, Size: k.parent.Size}
+	k.clone.Volume = ids.Volume{2}
+	k.clone.Source = peer.Source{Volume: ids.Volume{1}, Cut: ids.ID{3}, Size: k.parent.Size}
 	k.moving = []ids.Volume{k.clone.Volume, k.parent.Volume}[:2-seed>>2&1]
 	k.has[k.parent.Volume] = make([]byte, k.parent.Size)
 	err := errors.Join(k.do(peer.Command{Kind: peer.Create, Spec: k.parent}), k.write(k.parent.Volume, 0, 160<<10),

@@ -49,9 +49,10 @@ func TestPoolMove(t *testing.T) {
 		t.Helper()
 		st, err := c.WaitStatus(ctx, volume+" to arrive", local.Patience, func(s api.Status) bool {
 			i := slices.IndexFunc(s.Volumes, func(v api.Volume) bool { return v.Name == volume })
-			return i >= 0 && s.Volumes[i].Served && !slices.ContainsFunc(s.Volumes[i].Replicas, func(r api.Replica) bool {
+			isAway := func(r api.Replica) bool {
 				return r.Pool != pool(r.Node, where) || r.Move != nil || r.State != api.ReplicaInSync
-			})
+			}
+			return i >= 0 && s.Volumes[i].Served && !slices.ContainsFunc(s.Volumes[i].Replicas, isAway)
 		})
 		must(nil, err)
 		return st

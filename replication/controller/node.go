@@ -56,7 +56,8 @@ type node struct {
 	leaving []uint64 // the requests of Avoid, which wait until it serves none
 
 	seconds *secondCopies // never nil
-	sealed  uint64        // the number (common.id) at which a SealMove last ended, so that the node may have second copies
+	// sealed is the number (common.id) at which a SealMove last ended, so that the node may have second copies.
+	sealed uint64
 
 	resync ids.Volume              // the volume whose replica on this node is being resynced; zero: none
 	slow   map[ids.Pool]*probation // pools whose disk was too slow

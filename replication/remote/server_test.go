@@ -43,6 +43,9 @@ func TestServer(t *testing.T) {
 		if k == peer.CutSums {
 			c.Len = 8192 // the fake node answers with two checksums
 		}
+		if k.Moves() {
+			c.Move = &peer.Move{From: ids.Pool{1}, To: ids.Pool{2}}
+		}
 		if k == peer.Clear {
 			c.Regions = []peer.RegionSeq{{Region: 1}}
 		}

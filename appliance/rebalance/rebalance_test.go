@@ -174,3 +174,14 @@ func TestWaits(t *testing.T) {
 		t.Errorf("the volume names no class any more: %+v", plan)
 	}
 }
+
+// TestManySmall: a large pool is relieved even if each of its volumes is a tiny part of it.
+func TestManySmall(t *testing.T) {
+	s := newSite().pool("a1", "ssd", 1000).pool("a2", "ssd", 1000)
+	for i := range 162 {
+		s.volume(fmt.Sprint("v", i), "a1", "", 5)
+	}
+	if got := s.settle(t); strings.Count(got, ">a2") != 3 {
+		t.Errorf("from 81 %% to below 80: %q", got)
+	}
+}

@@ -23,6 +23,9 @@ const (
 
 func isFilling(p fullpool.Pool) bool { return p.Size > 0 && percent(p, 0) >= Filling }
 
+// worthwhile returns how many bytes a family has to take of a pool for its move to help.
+func worthwhile(p fullpool.Pool) int64 { return min(p.Size/100, 1<<30) }
+
 // forRoom chooses a family of volumes that leaves a pool of a node because it is filling up. The fullest pool comes
 // first.
 func forRoom(c fullpool.Cluster, view *catalog.View, n ids.Node) (catalog.MoveToPool, bool) {
@@ -51,7 +54,7 @@ func relief(c fullpool.Cluster, view *catalog.View, from, to fullpool.Pool) (bes
 	for _, family := range view.Families(from.ID) {
 		bytes, isKnown := takes(c, from.ID, family)
 		switch {
-		case !isKnown || bytes < from.Size/100 || percent(to, bytes) > min(percent(from, 0)-gain, mostFilled):
+		case !isKnown || bytes < worthwhile(from) || percent(to, bytes) > min(percent(from, 0)-gain, mostFilled):
 		case slices.ContainsFunc(family, isMisplaced) || hasFailed(view, from.ID, to.ID, family):
 		case best == nil, isEnough(bytes) && bytes < size, !isEnough(size) && bytes > size:
 			best, size = family[max(slices.IndexFunc(family, isListed(c.State)), 0)], bytes

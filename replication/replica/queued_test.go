@@ -249,6 +249,7 @@ func TestOwnWorkIsPaced(t *testing.T) {
 			peer.Read, peer.Write, peer.Zero, peer.Flush, peer.Confirm, peer.Extents, peer.SetTerm, peer.BeginCut,
 			peer.ReadCut, peer.CutExtents, peer.CutDiff, // hosts and backups read snapshots
 			peer.ReadMissed, peer.OwnExtents, peer.ReadCuts, peer.DropCut, // they need only memory
+			peer.BeginMove, peer.ReadMove, peer.SealMove, peer.Supersede, // hosts wait, or they need only memory
 			peer.MendCut, peer.SpoilCut}, // they are rare
 	} {
 		for _, k := range kinds {

@@ -34,7 +34,7 @@ type DiskFault struct {
 var PoolFailed = Of[DiskFault]{
 	Row: Row{Kind: "pool-failed", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
 		{"The disk of a pool is not there.", "Mount it, or plug it in; the node finds it by itself."},
-		{"The disk of a pool fails, hangs or is damaged.", "Check `dmesg`; if it is dead: `pmsapp pool replace`."}}},
+		{"The disk of a pool fails, hangs or is damaged.", "See `dmesg`; if it is dead, `pmsapp pool replace`."}}},
 	text: func(s Subject, a DiskFault) string {
 		switch {
 		case a.Error == "":

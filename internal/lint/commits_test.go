@@ -19,7 +19,7 @@ var inSteps = map[string]string{
 		admin.DeleteShare admin.DeleteVolume admin.EndVolume admin.ExportSnapshot`,
 	"it takes only one of its steps, or repeats one that was refused": `admin.Export admin.ExportShare
 		admin.ExportShareTo admin.RemoveGroupMember admin.SetGroupMember admin.SetHostAddresses admin.UnexportShare
-		admin.UnexportShareTo`,
+		admin.UnexportShareTo admin.AddReplica`,
 	"only its first step can be refused; the others tidy up, or follow from it": `accounts.ChangePassword
 		accounts.EndSessions accounts.Login accounts.RemoveUser admin.FlattenVolume admin.RemoveNode
 		admin.RemoveReplica admin.SetPoolClass admin.SetVolumeClass schedules.RunSchedule`,

@@ -112,14 +112,18 @@ func TestFullSocket(t *testing.T) {
 	must(t, err)
 	var want []byte
 	part := make([]byte, 50_000)
-	for done := true; done; {
-		rand.Read(part)
+	fill := func() {
+		for i := range part {
+			part[i] = byte((len(want) + i) % 251)
+		}
 		want = append(want, part...)
+	}
+	for done := true; done; {
+		fill()
 		done, err = client.TryBatch(raw, [][]byte{part[:48], part[48:]})
 		must(t, err)
 	}
-	rand.Read(part)
-	want = append(want, part...)
+	fill()
 	var sending sync.WaitGroup
 	sending.Go(func() {
 		if err := client.WriteBatch([][]byte{part}); err != nil {

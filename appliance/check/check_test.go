@@ -137,7 +137,7 @@ func TestJudge(t *testing.T) {
 		"flushes are slow": {pool(func(p *Pool) { p.Flush = 25 * time.Millisecond }), "warning pools at most 40 of"},
 		"the node says that a device's flushes are slow": {func(f *Facts) {
 			f.Runs, f.Status, f.Pools[0].Err = true, status("node1"), replica.ErrInUse
-			f.Status.Nodes[0].Pools = []api.Pool{{Path: f.Pools[0].Path, Flush: 0.05}}
+			f.Status.Nodes = []api.Node{{Name: "node1", Pools: []api.Pool{{Path: f.Pools[0].Path, Flush: 0.05}}}}
 		}, "warning pools a flush takes 50 ms"},
 		"file system copies": {pool(func(p *Pool) { p.Err = replica.ErrCopies }), "error pools copies on write"},
 		"pool on root": {pool(func(p *Pool) { p.Warning = "it is on the root file system" }),

@@ -120,10 +120,24 @@ func (c *Core) placesForNew(ev *CreateVolume) ([]catalog.Place, error) {
 	return nil, e
 }
 
+// optionsToAdd is like options. But a node in maintenance gets an additional replica if the request names that node: an
+// admin may have replaced its disk.
+func (c *Core) optionsToAdd(tv *catalog.Volume, ev *AddReplica) []placing.Option {
+	n := c.r.nodes[ev.Node]
+	if n == nil || !ev.Instead.IsZero() || !c.nodeView(n.id).Maintenance {
+		return c.options(tv, ev.Space)
+	}
+	site := c.site(tv, n)
+	for i, p := range site.Pools {
+		site.Pools[i].Emptied = c.isGivenUp(catalog.Place{Node: n.id, Pool: p.ID})
+	}
+	return placing.Options(tv, []placing.Node{site}, ev.Space)
+}
+
 // placeToAdd chooses the place for a replica that an admin asks for. If the request names a node or a pool, that is
 // used.
 func (c *Core) placeToAdd(tv *catalog.Volume, ev *AddReplica) (catalog.Place, error) {
-	options := slices.DeleteFunc(c.options(tv, ev.Space), func(s placing.Option) bool {
+	options := slices.DeleteFunc(c.optionsToAdd(tv, ev), func(s placing.Option) bool {
 		return !ev.Node.IsZero() && s.Node != ev.Node || !ev.Pool.IsZero() && s.Pool != ev.Pool
 	})
 	places, refused := placing.Choose(options, 1, 1)

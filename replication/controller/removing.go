@@ -50,10 +50,13 @@ func (c *Core) isRemoving(n ids.Node) bool {
 	return is
 }
 
-// takesNone tells whether a pool may get no new replica, because it is being emptied, or its node is being removed or
-// is in maintenance.
+// isGivenUp tells whether a pool is being emptied, or its node is being removed.
+func (c *Core) isGivenUp(p catalog.Place) bool { return c.drains(p) || c.isRemoving(p.Node) }
+
+// takesNone tells whether the leader may not choose a pool for a new replica, because it is given up, or its node is in
+// maintenance.
 func (c *Core) takesNone(p catalog.Place) bool {
-	return c.drains(p) || c.isRemoving(p.Node) || c.nodeView(p.Node).Maintenance
+	return c.isGivenUp(p) || c.nodeView(p.Node).Maintenance
 }
 
 // RemoveNode calls remove, which removes a node from the cluster. But if the node is the only one that has some

@@ -212,7 +212,7 @@ func (c *Core) grant(v *vol, tv *catalog.Volume) {
 		c.granted(v, nil)
 	case c.fencedPool(w.place) == nil:
 		c.granted(v, fmt.Errorf("%w: node %s went away", ErrNoPlace, c.nodeName(w.place.Node)))
-	case c.takesNone(w.place):
+	case c.isGivenUp(w.place):
 		c.granted(v, fmt.Errorf("%w: the pool of node %s is being emptied now", ErrNoPlace, c.nodeName(w.place.Node)))
 	default:
 		if !c.clearPlace(v, tv) {

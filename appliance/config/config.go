@@ -52,7 +52,7 @@ type Address struct {
 	PeerPortal string `toml:"peer_portal"`
 	// Links has this node's addresses on cables that lead directly to other nodes, the preferred one first. Each has
 	// the length of its prefix instead of a port, as in "10.10.12.1/24". Two nodes use those that are in one subnet.
-	Links []string `toml:"links,omitempty"`
+	Links []string `toml:"links"`
 	// NFS is for clients of shares: NFS over TCP, and MOUNT over TCP and UDP. The usual port is 2049. Empty: the node
 	// serves no shares.
 	NFS string `toml:"nfs"`

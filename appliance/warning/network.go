@@ -61,7 +61,7 @@ type Ends struct {
 // DownLink is about a link.
 var DownLink = Of[Ends]{
 	Row: Row{Kind: "link-down", Level: Warn, Delay: 1, Topic: network, Cases: []Case{
-		{"A link between two nodes is down, and another one works.",
+		{"One of the links between two nodes is down.",
 			"[Check the cable](RECOVERY.md#a-link-is-down)."}}},
 	part: func(a Ends) string { return a.FromAddress + " " + a.ToAddress },
 	text: func(_ Subject, a Ends) string {

@@ -65,7 +65,7 @@ func nodeRows() []Row {
 		},
 	}, {
 		Kind: LinkDown, Level: Warning,
-		Means:  "A link between two nodes is down, and another one works.",
+		Means:  "One of the links between two nodes is down.",
 		Advice: "[Check the cable](RECOVERY.md#a-link-is-down).",
 		Text:   func(a Args) string { return a.link() + " is down, and the nodes reach each other by another network" },
 	}, {

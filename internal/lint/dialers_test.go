@@ -16,7 +16,8 @@ var dialers = map[string]string{
 	"package routes or the probes of links use it": "appliance/links/dialer.go appliance/links/wire.go",
 	"it is the default for tests and for a machine that joins; a node passes its router in": `cluster/mux.go
 		replication/initiator/config.go replication/remote/secure.go`,
-	"it is a client of the API":                                "appliance/api/dial.go appliance/cli/initrunning.go appliance/setup/fingerprint.go",
+	"it is a client of the API": `appliance/api/dial.go appliance/cli/initrunning.go
+		appliance/setup/fingerprint.go`,
 	"it tries every address of a node that is said to be dead": "appliance/survivor/survivor.go",
 	"it takes the way of a host": `appliance/drill/source.go appliance/targets/asksource.go internal/nfsclient/client.go
 		plugin/csi/system.go`,

@@ -61,6 +61,12 @@ func TestSoundReplica(t *testing.T) {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
+	v.Arrivals = []catalog.Arrival{{Pool: ids.Pool{1}, Epoch: 6}}
+	younger := disk{peer.FencedReplica{Spec: peer.Spec{Lineage: v.Lineage, Size: v.Size}},
+		[]peer.EpochRange{{Lo: 6, Hi: 6}}, true}
+	if !(Node{Disks: younger}).replica(&v, ids.Pool{1}).Sound {
+		t.Error("a replica that has moved to a new pool is not sound")
+	}
 }
 
 func TestHint(t *testing.T) {

@@ -228,7 +228,8 @@ func poolStates() []troubled {
 				{Path: "/p", Why: "another warning tells of it", Pool: s.pool(0).ID}}}
 		}},
 		{"failing disks", func(s *site) {
-			s.node(0).Machine = &Machine{Disks: []Disk{{Name: "sda", Faults: []string{"it cannot read 8 of its sectors"}},
+			s.node(0).Machine = &Machine{Disks: []Disk{
+				{Name: "sda", Faults: []string{"it cannot read 8 of its sectors"}},
 				{Name: "sdb", Model: "HD 4000", Serial: "Z1", Pools: []string{"/mnt/disk 1", "/p"},
 					Faults: []string{"its own test says that it fails", "it has replaced 900 bad sectors"}}}}
 		}},

@@ -138,7 +138,7 @@ func (p *Pools) Unused() (out []Unused) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(p.unused)) {
-		out = append(out, Unused{Path: name, Why: strings.TrimPrefix(p.unused[name].Error(), "pool "+name+": ")})
+		out = append(out, Unused{Path: name, Why: p.unused[name].Error()})
 	}
 	return out
 }

@@ -49,7 +49,7 @@ type attribute struct {
 	ID, Value number
 	Name      string
 	Raw       struct {
-		Text string `json:"string"`
+		Figures string `json:"string"`
 	}
 }
 
@@ -124,7 +124,7 @@ func (o output) raw(id int64, names ...string) *int64 {
 	for _, a := range o.Attributes.Table {
 		var n int64
 		if a.ID.is(id) && slices.Contains(names, a.Name) {
-			if _, err := fmt.Sscanf(a.Raw.Text, "%d", &n); err == nil {
+			if _, err := fmt.Sscanf(a.Raw.Figures, "%d", &n); err == nil {
 				return number{&n}.count()
 			}
 		}

@@ -3,7 +3,6 @@ package history
 import (
 	"bytes"
 	"maps"
-	"math/rand/v2"
 	"os"
 	"syscall"
 	"testing"
@@ -14,9 +13,9 @@ import (
 
 func plenty(string) (uint64, error) { return 1 << 40, nil }
 
-// busy returns the figures of a guest that reads and writes about 1,000 times a second, for so many samples.
+// busy returns the figures of a guest that reads and writes 1,000 times a second, for so many samples.
 func busy(samples uint64) figures {
-	n := samples * (4000 + rand.Uint64N(2000))
+	n := samples * 5000
 	return figures{size: 500 << 30, used: 300 << 30, snapshots: 40 << 30, p99: 25_000, reads: n, readBytes: n << 16,
 		readTime: n * 800, writes: n, writeBytes: n << 16, writeTime: n * 3000}
 }

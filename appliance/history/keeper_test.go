@@ -62,7 +62,7 @@ func TestFigures(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
-	inSite(t, func(t *testing.T, _ *site, a, _ *node) {
+	inSite(t, func(t *testing.T, s *site, a, b *node) {
 		k, ctx := a.life.Load(), t.Context()
 		if _, err := k.History(ctx, "month"); !errors.Is(err, api.ErrInvalid) {
 			t.Error(err)
@@ -74,6 +74,11 @@ func TestRefusals(t *testing.T) {
 			if _, err := k.PoolHistory(ctx, id, ""); !errors.Is(err, api.ErrNotFound) {
 				t.Error(id, err)
 			}
+		}
+		a.stop()
+		b.stop()
+		if h, err := s.nodes[2].life.Load().History(ctx, ""); !errors.Is(err, api.ErrNoLeader) {
+			t.Errorf("a witness that is alone answers %+v, %v", h, err)
 		}
 	})
 }
@@ -212,7 +217,7 @@ func TestHangingDisk(t *testing.T) {
 		a.life.Load().turn <- struct{}{}
 		time.Sleep(time.Minute)
 		b.has(api.LastHour, 6, 600)
-		a.has(api.LastHour, 7, 700) // It has waited for 10 s.
+		a.has(api.LastHour, 6, 600)
 		a.stop()
 	})
 }

@@ -76,7 +76,7 @@ func (k *Keeper) answer(ctx context.Context, q Question) (api.History, error) {
 		return api.History{}, err
 	}
 	h, err := k.Points(ctx, q)
-	if err != nil || k.Cluster.Witness() || k.failing.Load() {
+	if err != nil || k.failing.Load() {
 		said, _ := calls.Ask[api.History](ctx, k.Cluster, 2*patience, k.others(), AskPoints, q)
 		for _, theirs := range said {
 			if err != nil || len(theirs.Points) >= len(h.Points) {
@@ -97,6 +97,10 @@ func (k *Keeper) Points(ctx context.Context, q Question) (api.History, error) {
 	if err != nil {
 		return api.History{}, err
 	}
+	if k.Cluster.Witness() {
+		return api.History{}, api.Errorf(api.ErrNoLeader, "pmsapp status tells which nodes are away",
+			"no storage node answers, and a witness has no history")
+	}
 	now, subject, names := k.Now(), wholeCluster, q.rivals(k.Cluster.State())
 	if !q.Volume.IsZero() {
 		subject = keyOf(q.Volume)
@@ -107,7 +111,7 @@ func (k *Keeper) Points(ctx context.Context, q Question) (api.History, error) {
 	first := last - rings[r].places + 1
 	h := api.History{Range: rings[r].name, From: r.begin(first), To: now.UTC(), Step: rings[r].seconds,
 		Points: []api.HistoryPoint{}}
-	ctx, cancel := context.WithTimeout(ctx, 5*patience)
+	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	if k.use(ctx, func(s *store) {
 		for step := max(first, 0); step <= last; step++ {
@@ -118,7 +122,7 @@ func (k *Keeper) Points(ctx context.Context, q Question) (api.History, error) {
 		}
 	}) != nil {
 		return api.History{}, api.Errorf(api.ErrNoLeader, "pmsapp status tells whether the disk works",
-			"the history cannot be read now, because the disk of the state directory does not answer")
+			"the history cannot be read now, because the disk of the state directory is busy or hangs")
 	}
 	return h, nil
 }

@@ -155,12 +155,16 @@ func (b *Backend) tryPool(ctx context.Context, q newPool) (replica.Found, error)
 		id, _ := ids.Parse(p.ID)
 		return replica.Found{Pool: ids.Pool(id)}, err
 	}
-	found, err := replica.Inspect(q.Path)
-	if err != nil {
-		return found, err
-	}
-	if !b.knownPool(found.Pool) {
-		err = cmp.Or(pools.InUse(q.Path), b.mayOpen(ctx, q.Path))
+	var found replica.Found
+	var err error
+	await.Within(ctx, time.Second, func() bool { // the search for a missing pool opens devices for a moment
+		if found, err = replica.Inspect(q.Path); err == nil && !b.knownPool(found.Pool) {
+			err = pools.InUse(q.Path)
+		}
+		return !errors.Is(err, replica.ErrInUse)
+	})
+	if err == nil && !b.knownPool(found.Pool) {
+		err = b.mayOpen(ctx, q.Path)
 	}
 	return found, cmp.Or(err, notOnItself(b.Cluster.State(), q.Path, blockdev.Under("/", q.Path).LUNs()))
 }

@@ -86,9 +86,10 @@ func (m *Manager) look(ctx context.Context, s site, yes bool) (*catalog.State, h
 	now := m.c.Node.Gather(ctx)
 	n, _ := now.Node(s.node.ID)
 	g := giveUp{site: s, space: space, used: now.Used, known: now.Controller,
-		broken: now.BrokenPools(), off: n.State == health.Dead, now: yes, purge: yes,
+		broken: now.BrokenPools(), off: n.State == health.Dead, now: yes,
 		makes:     m.c.Node.MakesReplicas(),
 		mayRetire: func(v ids.Volume) error { return m.c.Controller.MayRetire(v, s.node.ID) }}
+	g.purge = yes && !g.off // a node that is off may come back with the copy
 	g.followMoves(now.State)
 	return now.State, now, g
 }

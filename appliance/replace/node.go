@@ -30,6 +30,7 @@ func (m *Manager) ReplaceNode(ctx context.Context, request, name string, w api.R
 		return api.Emptying{}, err
 	}
 	_, now, g := m.look(ctx, site{node: old}, w.Yes)
+	g.purge = g.purge || w.Yes && w.Remove
 	out := api.Emptying{Done: true}
 	if !old.Witness {
 		if out, err = m.moveNode(ctx, request, now, g, site{node: by}); err != nil {
@@ -68,6 +69,8 @@ func (m *Manager) successor(old catalog.Node, w api.ReplaceNode) (by catalog.Nod
 	case old.Witness && !w.Remove:
 		err = api.Errorf(api.ErrConflict, "join the new one as a witness, then pmsapp node remove "+old.Name,
 			"%s is a witness: it holds nothing", old.Name)
+	case m.c.Cluster.State().InMaintenance(by.ID):
+		err = api.Errorf(api.ErrConflict, "pmsapp node maintenance "+by.Name+" --end", "%s is in maintenance", by.Name)
 	case by.Draining:
 		err = api.Errorf(api.ErrConflict, "pmsapp node drain "+by.Name+" --cancel", "%s is being drained", by.Name)
 	}

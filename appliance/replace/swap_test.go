@@ -37,7 +37,7 @@ func TestSwap(t *testing.T) {
 		v := volume(1, "v", c.on...)
 		st.Volumes[v.ID], g.broken[g.pool] = v, c.dead
 		g.used = fullpool.UsedFrom(map[ids.Node][]replica.Taken{
-			{2}: {{Volume: v.ID, Pool: ids.Pool{2}, Kept: c.takes}}})
+			{2}: {{Volume: v.ID, Pool: ids.Pool{2}, Data: c.takes}}})
 		s, err := newSwap(st, g, c.by, c.recorded)
 		got := "gone"
 		if err == nil && !s.isGone() {

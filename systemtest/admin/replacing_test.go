@@ -85,7 +85,7 @@ func TestReplacing(t *testing.T) {
 		{"node", "replace", "node1", "nobody", "--yes"},
 		{"node", "remove", "node1", "--yes"},
 		{"volume", "set", "v", "--note", "x", "--server", "nobody"},
-		{"volume", "set", "v", "--durability", "memory", "--label", "a b=c", "--yes"},
+		{"volume", "set", "v", "--durability", "memory", "--label", strings.Repeat("k", 2000) + "=c", "--yes"},
 		{"host", "set", "h", "--paths", "nodes", "--beside", "nobody"},
 	} {
 		refused(t, bin, file, append(args, "--token-file", c.TokenFile()))

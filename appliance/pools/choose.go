@@ -58,7 +58,7 @@ func choose(r record, seen []sight) (string, error) {
 		}
 		have = append(have, s)
 	}
-	if len(last) == 1 {
+	if len(last) == 1 || len(last) > 1 && r.Disk.Unique() { // a disk with two cables is two devices
 		return last[0].name, nil
 	}
 	if len(last) > 0 {
@@ -92,10 +92,10 @@ func notFound(r record, seen []sight) (string, error) {
 	switch s := seen[i]; {
 	case errors.Is(s.err, os.ErrNotExist):
 		what = "there is no such file or device"
-	case errors.Is(s.err, replica.ErrInUse):
-		what = "something else uses the device with this name"
 	case errors.Is(s.err, replica.ErrNotEmpty):
 		what = "this name leads to other data, which are not touched"
+	case s.err != nil && r.Disk.Unique() && s.disk != "" && s.disk != r.Disk:
+		what = "this name leads to another disk: " + s.err.Error()
 	case s.err != nil:
 		return r.Name, nil
 	case !s.found.Pool.IsZero():

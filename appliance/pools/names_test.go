@@ -255,7 +255,7 @@ func TestNames(t *testing.T) {
 				s.must(err)
 				s.Cleanup(func() { f.Close() })
 			}
-		}), "b misses; c at sdc", "b misses: something else uses; c at sdc"},
+		}), "b misses; c at sdc", "b misses: blank; c at sdc"}, // the search does not claim the device
 		{"a copy comes first in the configuration", func(s *site) {
 			s.copyOfB()
 			s.name("sda", "copy")

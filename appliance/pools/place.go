@@ -42,6 +42,6 @@ func (thisMachine) locate(name string) (place, error) {
 	return place{key: placeKey{device: uint64(st.Rdev)}, disk: d.Identity(), device: d}, nil
 }
 
-func (thisMachine) inspect(name string) (replica.Found, error) { return replica.Inspect(name) }
+func (thisMachine) inspect(name string) (replica.Found, error) { return replica.Peek(name) }
 func (thisMachine) namesOf(id blockdev.Identity) []string      { return blockdev.WithIdentity("/", id) }
 func (thisMachine) unplugged(p place) bool                     { return p.device.Gone() }

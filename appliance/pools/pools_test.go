@@ -188,6 +188,17 @@ func TestPoolInUse(t *testing.T) {
 	}
 }
 
+// TestOneNewPoolFails: a new node starts with the pools that it can make, and says which it cannot.
+func TestOneNewPoolFails(t *testing.T) {
+	d := &disks{fails: map[string]error{"/a": replica.ErrInUse}, ids: map[string]ids.Pool{"/b": ids.NewPool()},
+		tries: map[string]int{}}
+	p := d.pools(t.TempDir())
+	defer p.Close()
+	if err := p.OpenAll([]string{"/a", "/b"}); err != nil || len(p.Open()) != 1 || len(p.Unused()) != 1 {
+		t.Error(err, p.Open(), p.Unused())
+	}
+}
+
 // TestPoolInsidePool: the admin is warned of a pool in the directory of another one, whose free space is the same.
 func TestPoolInsidePool(t *testing.T) {
 	d := &disks{open: []replica.PoolInfo{{Path: "/srv/a"}, {Path: "/srv/a/x", Warning: "more"}, {Path: "/srv/ab"}}}

@@ -145,8 +145,8 @@ func awaitAll(all []<-chan struct{}, limit time.Duration) {
 	}
 }
 
-// lock waits until nobody else reads or opens a place. A device can be opened only once at a time, so without this its
-// second name would seem to be in use by another process.
+// lock waits until nobody else reads or opens a place. Without this a pool that is being opened would seem to be
+// damaged under its second name, or to be in use by another process.
 func (p *Pools) lock(at place) (unlock func()) {
 	p.mu.Lock()
 	turn := p.turns[at.key]

@@ -1,6 +1,7 @@
 package pools
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,8 +13,8 @@ import (
 // poolWait is how long the start of a node waits for its known pools, and then for each new one.
 const poolWait = 5 * time.Second
 
-// OpenAll opens the node's pools, wherever they are, and makes pools of the new names in the configuration. Only a
-// node that has no pool yet fails if one cannot be made. For any other its vote and its other pools are worth more.
+// OpenAll opens the node's pools, wherever they are, and makes pools of the new names in the configuration. It fails
+// only if the node has no pool yet, and none can be made. Otherwise its vote and its other pools are worth more.
 func (p *Pools) OpenAll(configured []string) (err error) {
 	p.configured = configured
 	if p.list, err = readList(p.dir); err != nil {
@@ -47,9 +48,10 @@ func (p *Pools) OpenAll(configured []string) (err error) {
 }
 
 // takeConfigured deals with the names in the configuration under which no known pool was opened. With strict, it waits
-// for each new pool, and fails if one cannot be made.
+// for each new pool, and fails if none can be made.
 func (p *Pools) takeConfigured(strict bool) error {
 	var names []string
+	var failed error
 	l := p.current()
 	for _, name := range p.configured {
 		if slices.Contains(l.removed, name) {
@@ -69,15 +71,17 @@ func (p *Pools) takeConfigured(strict bool) error {
 				err = fmt.Errorf("it has a pool that is not this node's; pmsapp pool add %s takes it", say.Word(s.name))
 			}
 		case strict:
-			if _, err := p.Add(s.name); err != nil {
-				return err
-			}
+			_, err = p.Add(s.name)
+			failed = cmp.Or(failed, err)
 		default:
 			err = p.addSoon(s)
 		}
 		if err != nil {
 			p.setUnused(s.name, err)
 		}
+	}
+	if len(p.current().Pools) == 0 {
+		return failed
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ func Holds(path string) (n int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	_, err = poolfs.Open(readOnly{file, size}, poolfs.Options{Accept: func(fs *poolfs.FS) error {
+	_, err = poolfs.Open(readOnly{&osFile{f: file}, size}, poolfs.Options{Accept: func(fs *poolfs.FS) error {
 		names, err := (&poolDisk{fs: fs, root: path}).list(filepath.Join(path, dirReplicas))
 		for _, name := range names {
 			if _, _, gone := deletedName(name, extGone); !gone && !strings.HasSuffix(name, ".new") {

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/poolfs"
 )
@@ -32,7 +33,14 @@ type Found struct {
 // Inspect looks at a path, and changes nothing there. If a node would refuse the path as a pool, Inspect returns the
 // reason: ErrNotEmpty, ErrDamaged, ErrCopies or ErrInUse. The latter means that a device is mounted, belongs to
 // something else such as a RAID, or is open in a node. If there is nothing at the path, it returns os.ErrNotExist.
-func Inspect(path string) (Found, error) {
+func Inspect(path string) (Found, error) { return inspect(path, unix.O_EXCL) }
+
+// Peek is like Inspect, but does not claim a block device, and leaves its page cache alone. So it cannot tell whether
+// the device is in use, and nobody who uses the device, or begins to, is disturbed.
+func Peek(path string) (Found, error) { return inspect(path, unix.O_DIRECT) }
+
+// inspect opens a block device with deviceFlag.
+func inspect(path string, deviceFlag int) (Found, error) {
 	info, err := os.Stat(path)
 	switch {
 	case err != nil:
@@ -40,7 +48,7 @@ func Inspect(path string) (Found, error) {
 	case info.IsDir():
 		return inspectDir(path)
 	}
-	return inspectDevice(path, info)
+	return inspectDevice(path, info, deviceFlag)
 }
 
 func inspectDir(path string) (f Found, err error) {
@@ -75,11 +83,11 @@ func inspectDir(path string) (f Found, err error) {
 // errSeen stops the opening of a device once Inspect knows enough.
 var errSeen = errors.New("seen")
 
-func inspectDevice(path string, info os.FileInfo) (f Found, err error) {
+func inspectDevice(path string, info os.FileInfo, deviceFlag int) (f Found, err error) {
 	f.Device, f.Free = true, -1
 	flags := os.O_RDONLY
 	if info.Mode()&os.ModeDevice != 0 {
-		flags |= unix.O_EXCL
+		flags |= deviceFlag
 	}
 	file, err := os.OpenFile(path, flags, 0)
 	if errors.Is(err, syscall.EBUSY) {
@@ -92,7 +100,8 @@ func inspectDevice(path string, info os.FileInfo) (f Found, err error) {
 	if f.Size, err = file.Seek(0, io.SeekEnd); err != nil {
 		return f, err
 	}
-	_, err = poolfs.Open(readOnly{file, f.Size}, poolfs.Options{Accept: func(fs *poolfs.FS) error {
+	dev := readOnly{&osFile{f: file, direct: flags&unix.O_DIRECT != 0, memory: block.Align}, f.Size}
+	_, err = poolfs.Open(dev, poolfs.Options{Accept: func(fs *poolfs.FS) error {
 		_, f.Free = fs.Usage()
 		b, err := readBlockAt(&poolDisk{fs: fs, root: path}, filepath.Join(path, filePool))
 		if errors.Is(err, os.ErrNotExist) {
@@ -119,14 +128,11 @@ func inspectDevice(path string, info os.FileInfo) (f Found, err error) {
 
 // readOnly is a device that refuses every change.
 type readOnly struct {
-	*os.File
+	file *osFile
 	size int64
 }
 
-func (d readOnly) ReadAt(b []byte, off int64, _ bool) error {
-	_, err := d.File.ReadAt(b, off)
-	return err
-}
+func (d readOnly) ReadAt(b []byte, off int64, _ bool) error { return d.file.readAt(b, off) }
 
 func (readOnly) WriteAt([]byte, int64, bool) error { return syscall.EROFS }
 func (readOnly) Zero(int64, int64) error           { return syscall.EROFS }

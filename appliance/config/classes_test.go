@@ -15,7 +15,7 @@ func TestPoolClasses(t *testing.T) {
 		t.Errorf("%v\n%s", err, text)
 	}
 	for _, table := range []string{"{'/srv/a' = ''}", "{'/srv/a' = 'SSD'}", "{'a' = 'ssd'}", "{'/srv/a' = 1}",
-		"'ssd'"} {
+		"'ssd'", "{'/dev/sdb' = 'ssd'}"} {
 		if _, err := Parse("name = 'a'\npool_classes = " + table); !errors.Is(err, ErrInvalid) {
 			t.Errorf("%s: %v", table, err)
 		}

@@ -34,11 +34,12 @@ func (c Cluster) Capacity(w Volumes) (r Room) {
 	for _, n := range c.State.Nodes {
 		var size, free, most int64
 		for _, p := range c.Pools {
-			if p.Node != n.ID || w.Class != "" && p.ClassIn(c.State) != w.Class {
+			if p.Node != n.ID {
 				continue
 			}
-			r.Full = r.Full || p.IsFull() && p.Free+changes[p.ID] < fullBelow && c.hasOneOf(p, w)
-			if left := writable(p.Free + changes[p.ID]); takesReplicas(n, p) {
+			counts := w.Class == "" || p.ClassIn(c.State) == w.Class
+			r.Full = r.Full || p.IsFull() && p.Free+changes[p.ID] < fullBelow && c.hasOneOf(p, w, counts)
+			if left := writable(p.Free + changes[p.ID]); counts && takesReplicas(n, p) {
 				size, free, most = size+max(p.Size, 0), free+left, max(most, left)
 			}
 		}
@@ -59,11 +60,12 @@ const sumsPart = 256
 // writable returns how much hosts can write to a pool with so many free bytes.
 func writable(free int64) int64 { return max(free-fullBelow-free/sumsPart, 0) }
 
-// hasOneOf tells whether the writes to one of the volumes need room in a pool.
-func (c Cluster) hasOneOf(p Pool, w Volumes) bool {
+// hasOneOf tells whether the writes to one of the volumes need room in a pool. counts says that the pool is of their
+// class. A prefix names the volumes of one storage, and all of these count, whatever class they have got since.
+func (c Cluster) hasOneOf(p Pool, w Volumes, counts bool) bool {
 	for _, v := range c.State.Volumes {
-		if v.Hidden == nil && p.Has(v.InSync) && (w.Class != "" || v.Class == "") &&
-			strings.HasPrefix(v.Name, w.Prefix) {
+		isMeant := w.Prefix != "" || counts && (w.Class != "" || v.Class == "")
+		if isMeant && v.Hidden == nil && p.Has(v.InSync) && strings.HasPrefix(v.Name, w.Prefix) {
 			return true
 		}
 	}

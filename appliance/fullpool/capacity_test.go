@@ -34,6 +34,7 @@ func TestCapacity(t *testing.T) {
 		}, Volumes{2, "hdd", ""}, Room{}},
 		{"hosts are refused", full, Volumes{Replicas: 2}, Room{120, 0, 100, true}},
 		{"hosts of another class", full, Volumes{2, "hdd", ""}, Room{100, 100, 100, false}},
+		{"older disks of a storage", full, Volumes{2, "hdd", "pms-"}, Room{100, 0, 100, true}},
 		{"hosts of another storage", full, Volumes{2, "ssd", "k8s-"}, Room{20, 10, 10, false}},
 		{"a copy is under way", func(c *Cluster) {
 			v := c.State.Volumes[id]

@@ -33,24 +33,29 @@ type accepted struct {
 	waiting *net.TCPConn // its connection, until the other end's count has arrived
 }
 
-// Admit decides whether a new stream may begin. isSignedBy tells whether its hello was signed with one of the keys.
-type Admit func(s Service, isSignedBy func(keys [][]byte) bool) bool
+// Admit decides whether a new stream may begin. isSigned tells whether its hello was signed with one of the keys.
+type Admit func(s Service, isSigned bool) bool
 
 // Accept reads the hello of a new connection, and returns the stream that begins with it. It returns false if a known
 // stream has moved to the connection, or if it has closed the connection. The caller sets a deadline for the hello.
-func (a *Acceptor) Accept(tcp *net.TCPConn, admit Admit) (*Conn, Service, bool) {
+// A stream moves only by a hello that is signed with one of the keys, because a move makes this end buffer bytes.
+func (a *Acceptor) Accept(tcp *net.TCPConn, keys [][]byte, admit Admit) (*Conn, Service, bool) {
 	h, err := readHello(tcp)
 	if err != nil {
 		tcp.Close()
 		return nil, 0, false
 	}
-	r := h.Request
+	r, isSigned := h.Request, h.isSignedBy(keys)
 	if r.Attempt > 0 {
-		a.move(tcp, r)
+		if isSigned {
+			a.move(tcp, r)
+		} else {
+			refuse(tcp)
+		}
 		return nil, 0, false
 	}
 	c := newConn(r.Stream, tcp)
-	if !admit(r.Service, h.isSignedBy) || !a.add(c) {
+	if !admit(r.Service, isSigned) || !a.add(c) {
 		refuse(tcp)
 		return nil, 0, false
 	}

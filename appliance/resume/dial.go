@@ -41,15 +41,15 @@ func Open(ctx context.Context, tcp *net.TCPConn, s Service, keys [][]byte) (*Con
 // Move moves a stream that Open has returned to a new connection, which it closes if it fails. After ErrBroken the
 // stream is over. After any other error it stands still, until another Move succeeds. There must be only one call of
 // Move at a time.
-func (c *Conn) Move(ctx context.Context, tcp *net.TCPConn) error {
+func (c *Conn) Move(ctx context.Context, tcp *net.TCPConn, keys [][]byte) error {
 	c.pause()
 	c.attempts++
 	var a answer
 	err := within(ctx, tcp, func() (err error) {
-		a, err = ask(tcp, hello{Request: request{Magic: wireMagic(), Stream: c.id, Attempt: c.attempts}})
+		a, err = ask(tcp, request{Magic: wireMagic(), Stream: c.id, Attempt: c.attempts}.signed(keys))
 		if err == nil && !a.Accepted {
 			c.runOut()
-			return fmt.Errorf("%w: the other end has closed it", ErrBroken)
+			return fmt.Errorf("%w: the other end has closed it, or has other keys", ErrBroken)
 		}
 		return err
 	})

@@ -24,11 +24,14 @@ func (c *Conn) pause() {
 	}
 }
 
+// maxUnread is more than the sockets of both ends can hold. It only stops an end that does not pause.
+const maxUnread = 128 << 20
+
 // drain takes all bytes that have arrived at the socket, and returns how many this end has received in all. Both ends
 // must be paused: then the number includes all bytes that the other end has forgotten.
 func (c *Conn) drain() uint64 {
 	control(c.tcp, func(fd int) {
-		for {
+		for len(c.unread) < maxUnread {
 			c.unread = slices.Grow(c.unread, chunkSize)
 			n, err := unix.Read(fd, c.unread[len(c.unread):cap(c.unread)])
 			if n <= 0 && !errors.Is(err, unix.EINTR) {

@@ -24,6 +24,8 @@ type rig struct {
 	streams chan *Conn
 }
 
+func keys() [][]byte { return [][]byte{[]byte("key")} }
+
 func newRig(t *testing.T) *rig {
 	var config net.ListenConfig
 	config.SetMultipathTCP(false)
@@ -33,11 +35,11 @@ func newRig(t *testing.T) *rig {
 	}
 	t.Cleanup(func() { l.Close() })
 	r, a := &rig{t, l.Addr().(*net.TCPAddr), make(chan *Conn, 1)}, &Acceptor{}
-	admit := func(_ Service, isSignedBy func([][]byte) bool) bool { return isSignedBy([][]byte{[]byte("key")}) }
+	admit := func(_ Service, isSigned bool) bool { return isSigned }
 	go func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
 			go func() {
-				if s, _, isNew := a.Accept(c.(*net.TCPConn), admit); isNew {
+				if s, _, isNew := a.Accept(c.(*net.TCPConn), keys(), admit); isNew {
 					r.streams <- s
 				}
 			}()
@@ -107,12 +109,12 @@ func TestMoves(t *testing.T) {
 		if i&4 != 0 { // the other end pauses and answers, and never gets the count
 			near.pause()
 			near.attempts++
-			h := hello{Request: request{Magic: wireMagic(), Stream: near.id, Attempt: near.attempts}}
+			h := request{Magic: wireMagic(), Stream: near.id, Attempt: near.attempts}.signed(keys())
 			if a, err := ask(r.dial(), h); err != nil || !a.Accepted {
 				t.Error(a, err)
 			}
 		}
-		if err := near.Move(t.Context(), r.dial()); err != nil {
+		if err := near.Move(t.Context(), r.dial(), keys()); err != nil {
 			t.Error(err)
 		}
 	}
@@ -190,17 +192,19 @@ func drink(t *testing.T, c *Conn, seed byte, progress chan<- struct{}) (total in
 	}
 }
 
-// TestLateHello: the hello of an attempt that was given up does not disturb the stream.
+// TestLateHello: the hello of an attempt that was given up does not disturb the stream, nor does an unsigned one.
 func TestLateHello(t *testing.T) {
 	r := newRig(t)
 	near, far := r.open()
 	near.attempts++
-	if err := near.Move(t.Context(), r.dial()); err != nil {
+	if err := near.Move(t.Context(), r.dial(), keys()); err != nil {
 		t.Fatal(err)
 	}
-	late := hello{Request: request{Magic: wireMagic(), Stream: near.id, Attempt: 1}}
-	if a, err := ask(r.dial(), late); err != nil || a.Accepted {
-		t.Fatal(a, err)
+	for _, h := range []hello{request{Magic: wireMagic(), Stream: near.id, Attempt: 1}.signed(keys()),
+		request{Magic: wireMagic(), Stream: near.id, Attempt: 3}.signed(nil)} {
+		if a, err := ask(r.dial(), h); err != nil || a.Accepted {
+			t.Fatal(a, err)
+		}
 	}
 	near.Write([]byte("x"))
 	near.Close()
@@ -215,7 +219,7 @@ func TestClosedBeforeTheMove(t *testing.T) {
 	near, far := r.open()
 	far.Write([]byte("answer"))
 	far.Close()
-	if err := near.Move(t.Context(), r.dial()); !errors.Is(err, ErrBroken) {
+	if err := near.Move(t.Context(), r.dial(), keys()); !errors.Is(err, ErrBroken) {
 		t.Fatal(err)
 	}
 	if got, err := io.ReadAll(near); string(got) != "answer" || err == nil {
@@ -229,7 +233,7 @@ func TestPaused(t *testing.T) {
 	near, _ := r.open()
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
-	if near.Move(over, r.dial()) == nil {
+	if near.Move(over, r.dial(), keys()) == nil {
 		t.Fatal("the stream has moved")
 	}
 	near.SetReadDeadline(time.Now().Add(10 * time.Millisecond))

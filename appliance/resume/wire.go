@@ -26,7 +26,7 @@ const FirstByte = 'R'
 // Service says what a stream is for. This package only carries it.
 type Service uint8
 
-// streamID is random. Whoever knows it can move the stream.
+// streamID is a random name of a stream.
 type streamID [16]byte
 
 type signature [16]byte

@@ -119,7 +119,8 @@ func (l *listener) sort(tcp *net.TCPConn) {
 	first, ok := peek(tcp)
 	switch {
 	case ok && first == resume.FirstByte:
-		if c, service, isNew := l.streams.Accept(tcp, l.admits); isNew && service == forReplicas {
+		c, service, isNew := l.streams.Accept(tcp, l.router.presentKeys(), l.admits)
+		if isNew && service == forReplicas {
 			l.router.replicas.put(l.ctx, c)
 		} else if isNew {
 			l.put(l.ctx, c)
@@ -132,8 +133,8 @@ func (l *listener) sort(tcp *net.TCPConn) {
 }
 
 // admits implements resume.Admit. Package cluster checks its callers itself, by TLS.
-func (l *listener) admits(s resume.Service, isSignedBy func([][]byte) bool) bool {
-	return s == forCluster || s == forReplicas && !l.router.replicas.isClosed() && isSignedBy(l.router.presentKeys())
+func (l *listener) admits(s resume.Service, isSigned bool) bool {
+	return s == forCluster || s == forReplicas && !l.router.replicas.isClosed() && isSigned
 }
 
 // peek waits for the first byte of a connection, and leaves it there.

@@ -80,7 +80,8 @@ func (r *Router) spawn(f func()) bool {
 }
 
 // UseKeys sets the keys by which nodes prove that they may reach the iSCSI target at the port of address.cluster. That
-// target also has the LUNs, which a firewall may keep from this network. Until the call nobody is let in.
+// target also has the LUNs, which a firewall may keep from this network. Until the call nobody is let in, and
+// no stream can move.
 func (r *Router) UseKeys(keys func() [][]byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -278,5 +279,5 @@ func (r *Router) move(c *resume.Conn, p peer, to netip.AddrPort) (began bool, _ 
 	if err != nil {
 		return false, err
 	}
-	return true, c.Move(ctx, conn.(*net.TCPConn))
+	return true, c.Move(ctx, conn.(*net.TCPConn), r.presentKeys())
 }

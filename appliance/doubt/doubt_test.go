@@ -80,6 +80,7 @@ var others = map[string]string{
 	"the answer says why a node does not serve or lead as is asked": "Volumes Beside",
 	"the answer has the contradictions between timeouts":            "Tunables",
 	"status warns of a volume that cannot get to its class":         "Classes",
+	"volume show and an event say why a move has failed":            "PoolMoves",
 	"pmsapp check examines the node's file":                         "Nodes",
 	"only a message shows it, and one that fails is a warning":      "Receivers",
 }

@@ -32,6 +32,7 @@ type moveWorld struct {
 	copies     map[replicaKey]int
 	superseded map[replicaKey]bool
 	copying    bool
+	damaged    ids.Pool // the replicas in this pool are reported as damaged
 
 	open    map[ids.Volume]bool // the volumes with a mirror
 	written map[ids.Volume]int
@@ -145,7 +146,8 @@ func (w *moveWorld) fenced(e peer.Epoch) (f peer.Fenced) {
 		w.accepted[p.Pool] = peer.Accept(fp.Accepted, e)
 		for _, v := range w.volumes() {
 			if _, isThere := w.copies[replicaKey{v.ID, p}]; isThere {
-				fp.Replicas = append(fp.Replicas, peer.FencedReplica{Seq: 1, Spec: specOf(&v, p)})
+				fp.Replicas = append(fp.Replicas, peer.FencedReplica{Seq: 1, Spec: specOf(&v, p),
+					Foreign: p.Pool == w.damaged})
 			}
 		}
 		f.Pools = append(f.Pools, fp)
@@ -335,5 +337,23 @@ func TestPoolMoves(t *testing.T) {
 	}
 	if switches < seeds/2 {
 		t.Errorf("only %d moves have ended among the faults", switches)
+	}
+}
+
+// TestDamagedAfterSwitch: if the only replica turns out to be damaged right after its move, the old copy stays.
+func TestDamagedAfterSwitch(t *testing.T) {
+	w, v := newMoveWorld(1), volumeID("other")
+	from, to := poolID("a.1"), poolID("a.2")
+	w.faults = false
+	w.proposals = append(w.proposals, Propose{P: catalog.MoveToPool{Volume: v, From: from, To: to,
+		Why: catalog.WhyAsked}})
+	hasSwitched := func() bool { return w.st.Volumes[v].InSync[0].Pool == to }
+	w.run(3000, hasSwitched)
+	w.damaged = to
+	clear(w.superseded)
+	w.lead()
+	w.run(500, func() bool { return false })
+	if _, stays := w.copies[keyIn(v, from)]; !hasSwitched() || !stays || w.superseded[keyIn(v, from)] {
+		t.Errorf("switched: %v; the copies are %v", hasSwitched(), w.copies)
 	}
 }

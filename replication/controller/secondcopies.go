@@ -39,7 +39,7 @@ func (f *fence) sameLineage(p catalog.Place, v ids.Volume, other peer.FencedRepl
 	return isFound && rep.Spec.Lineage == other.Spec.Lineage
 }
 
-// secondCopiesIn returns the volumes of which a pool has a second copy that may go, because the replica is there.
+// secondCopiesIn returns the volumes of which a pool has a second copy that may go.
 func (c *Core) secondCopiesIn(q catalog.Place) (out []*catalog.Volume) {
 	pl := c.fencedPool(q)
 	if pl == nil {
@@ -47,11 +47,19 @@ func (c *Core) secondCopiesIn(q catalog.Place) (out []*catalog.Volume) {
 	}
 	for _, id := range pl.order {
 		tv := c.anyVolume(id)
-		if c.isSecondCopy(tv, q) && !c.isSwitching(id) && c.r.hasReplica(placeOf(tv, q.Node), id) {
+		if c.isSecondCopy(tv, q) && !c.isSwitching(id) && c.doesWithoutSecond(tv, q.Node) {
 			out = append(out, tv)
 		}
 	}
 	return out
+}
+
+// doesWithoutSecond tells whether a volume cannot need the second copy on a node. If its replica there is damaged, the
+// second copy may be the last sound one, until the volume is served by other members.
+func (c *Core) doesWithoutSecond(tv *catalog.Volume, n ids.Node) bool {
+	rep, isFound := c.r.replicaAt(placeOf(tv, n), tv.ID)
+	v := c.r.vols[tv.ID]
+	return isFound && (!rep.Foreign || !holds(tv.InSync, n) && (v == nil || v.stage == open))
 }
 
 // awaitsSupersede tells whether the node of a member still refuses commands because it has a second copy. A node that

@@ -146,6 +146,8 @@ func argsOf(command *kong.Node) []string {
 			return "1G"
 		case v.Name == "name=value":
 			return "recovery_timeout=5s"
+		case v.Enum != "":
+			return v.EnumSlice()[0]
 		case v.Name == "url":
 			return "https://example.com"
 		case v.Name == "client":

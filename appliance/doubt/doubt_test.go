@@ -74,9 +74,10 @@ var questioned = []struct {
 // others has all other parts of the catalog, by the reason why this package does not question them.
 var others = map[string]string{
 	"it has no setting": `Index Cluster Lineage Epoch Leader Base Former Trash Counted Deleted Events Requests Removed
-		LastGroup Reservations Outcomes Alarms Keys`,
+		LastGroup Reservations Outcomes Alarms Keys Votes`,
 	"each value that is accepted works": `Admin Upgraded Tokens Users Rules
-		Resync Space Maps`,
+		Resync Space Maps Traffic`,
+	"a maintenance that would stop something is refused":            "Maintenance Window",
 	"the answer says why a node does not serve or lead as is asked": "Volumes Beside",
 	"the answer has the contradictions between timeouts":            "Tunables",
 	"status warns of a volume that cannot get to its class":         "Classes",

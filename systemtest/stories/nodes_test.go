@@ -1,0 +1,66 @@
+package stories
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/local"
+)
+
+// deadNode has a storage node die for good. A new machine joins, and one command must lead to two copies again.
+func (s *site) deadNode() {
+	i := s.rand.IntN(2)
+	dead := s.cluster.Nodes[i].Name
+	s.measured(dead+" dies", func() { s.must(s.cluster.Kill(i)) })
+	s.leader()
+	fresh, err := s.cluster.Add()
+	s.must(err)
+	s.must(s.cluster.Join(s.ctx, fresh))
+	s.step("node", "replace", dead, s.cluster.Nodes[fresh].Name, "--yes")
+	s.settled(func(st api.Status) error {
+		if slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.Name == dead }) {
+			return fmt.Errorf("%s is still a node", dead)
+		}
+		return twoCopies(st)
+	})
+}
+
+// restartBoth restarts the storage nodes one after the other, the leader first.
+func (s *site) restartBoth() {
+	first := s.leader()
+	for _, i := range []int{first, 1 - first} {
+		name := s.cluster.Nodes[i].Name
+		s.step("node", "maintenance", name)
+		s.pmsapp("node", "maintenance", name) // The leader may have been killed after the command had ended.
+		s.measured(name+" is switched off", func() { s.must(s.cluster.Terminate(i, local.Patience)) })
+		s.during(name+" is off", func() error {
+			s.guests[0].Rewrite()
+			return nil
+		})
+		s.must(s.cluster.Start(i))
+		s.step("node", "maintenance", name, "--end")
+		s.settled(twoCopies)
+	}
+}
+
+// survivor has one of two nodes die. The other goes on alone, and later the first one comes back.
+func (s *site) survivor() {
+	dead := s.rand.IntN(2)
+	s.measured(s.cluster.Nodes[dead].Name+" dies, and the other node goes on alone", func() {
+		s.must(s.cluster.Kill(dead))
+		s.until("the other node to have no leader", func(st api.Status) error {
+			if st.Leader != "" {
+				return fmt.Errorf("%s leads", st.Leader)
+			}
+			return nil
+		})
+		s.pmsapp("cluster", "go-alone", "--yes")
+	})
+	s.during("the guests overwrite their disks", func() error {
+		s.guests[0].Rewrite()
+		return nil
+	})
+	s.must(s.cluster.Start(dead))
+	s.step("cluster", "wait")
+}

@@ -1,0 +1,72 @@
+package stories
+
+import (
+	"flag"
+	"os"
+	"os/exec"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/systemtest/rig/lan"
+	"github.com/pmsapp/pmsapp/systemtest/rig/powerdisk"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
+	"github.com/pmsapp/pmsapp/systemtest/rig/turn"
+)
+
+var (
+	calm   = flag.Bool("calm", false, "kill no leader, so that the standstills are those of the steps themselves")
+	show   = flag.Bool("show", false, "print what the commands print")
+	daemon = flag.String("program", "", "the absolute path of the pmsapp to test; by default it is built")
+)
+
+// story is something that happens at a site.
+type story struct {
+	name string
+	hardware
+	tell func(*site)
+}
+
+func stories() []story {
+	const roomy = 4 << 30
+	return []story{
+		{"full-pool", hardware{witness: true, disk: smallDisk}, (*site).fullPool},
+		{"dead-disk", hardware{witness: true, disk: roomy}, (*site).deadDisk},
+		{"restart-with-witness", hardware{witness: true, disk: roomy}, (*site).restartBoth},
+		{"pulled-cable", hardware{witness: true, cable: true, disk: roomy}, (*site).pulledCable},
+		{"worn-disk", hardware{witness: true, disk: roomy}, (*site).wornDisk},
+		{"dead-node", hardware{witness: true, disk: roomy}, (*site).deadNode},
+		{"restart-without-witness", hardware{disk: roomy}, (*site).restartBoth},
+		{"survivor", hardware{disk: roomy}, (*site).survivor},
+	}
+}
+
+// TestStories tells the stories of this turn, or all without TURN, each at a site of its own.
+func TestStories(t *testing.T) {
+	if err := powerdisk.Usable(); err != nil {
+		t.Skip(err)
+	}
+	for _, tool := range []string{"qemu-nbd", "ip"} {
+		if _, err := exec.LookPath(tool); err != nil {
+			t.Skip(err)
+		}
+	}
+	binary := *daemon
+	if program.BuildDisks(t); binary == "" {
+		binary = program.Build(t)
+	}
+	all, some := stories(), 3
+	if os.Getenv("TURN") == "" {
+		some = len(all)
+	}
+	for _, i := range turn.Of(t, len(all), some) {
+		t.Run(all[i].name, func(t *testing.T) {
+			if !lan.Inside() {
+				t.Parallel()
+				lan.Apart(t, nil)
+				return
+			}
+			s := newSite(t, binary, all[i].hardware)
+			all[i].tell(s)
+			s.prove()
+		})
+	}
+}

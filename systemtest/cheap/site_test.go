@@ -22,7 +22,8 @@ import (
 const (
 	nodes    = 3 // the last one is the witness
 	volumes  = 200
-	guests   = 8 // they use the first volumes
+	guests   = 8  // they use the first volumes
+	large    = 80 // files of each guest
 	schedule = "nightly"
 	// With this pause between writes, all guests together keep a hard disk busy for about a third of the time.
 	pause = 600 * time.Millisecond
@@ -56,7 +57,7 @@ func newSite(t *testing.T, binary, dir string, seed uint64) *site {
 	var wg sync.WaitGroup
 	t.Cleanup(wg.Wait)
 	for i, lun := range s.makeVolumes() {
-		g, err := qemuguest.Start(ctx, t, qemuguest.Config{Name: lun.Volume, Dir: dir, Fail: s.fail,
+		g, err := qemuguest.Start(ctx, t, qemuguest.Config{Name: lun.Volume, Dir: dir, Fail: s.fail, Large: large,
 			URL: fmt.Sprintf("iscsi://%s/%s/%d", lan.Portal, lun.Target, lun.Number)})
 		s.must(err)
 		g.Work(ctx, &wg, seed+uint64(i), pause)
@@ -84,7 +85,8 @@ func (s *site) makeDisks() {
 
 // makeCluster starts each daemon in its network namespace.
 func (s *site) makeCluster(binary, dir string) {
-	s.cluster = program.Cluster(s.t, local.Config{Binary: lan.Starter(s.t, binary), Dir: dir, Nodes: nodes, Witness: true,
+	start := lan.Starter(s.t, binary)
+	s.cluster = program.Cluster(s.t, local.Config{Binary: start, Dir: dir, Nodes: nodes, Witness: true,
 		Change: func(i int, c *config.Config) {
 			lan.Connect(i, c)
 			c.State = filepath.Join("/run", c.Name)
@@ -104,7 +106,7 @@ func (s *site) makeVolumes() (luns []api.LUN) {
 	var wg sync.WaitGroup
 	for first := range guests {
 		wg.Go(func() {
-			for i, size := first, int64(qemuguest.Size); i < volumes; i, size = i+guests, 4<<20 {
+			for i, size := first, qemuguest.Size(large); i < volumes; i, size = i+guests, 4<<20 {
 				v := api.NewVolume{Name: name(i), Size: size, Replicas: 2}
 				if err := local.Wait(s.ctx, "the volume "+v.Name, patience, func(ctx context.Context) (bool, error) {
 					_, err := c.CreateVolume(ctx, v) // On a busy machine a node may be out of reach for a moment.

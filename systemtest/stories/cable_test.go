@@ -71,6 +71,6 @@ func (s *site) cableCarries() {
 	before := carried()
 	s.must(local.Wait(s.ctx, "the replicas to use the cable", patience, func(context.Context) (bool, error) {
 		s.guests[0].Rewrite()
-		return carried()-before > qemuguest.Size/2, nil
+		return carried()-before > qemuguest.Size(large)/2, nil
 	}))
 }

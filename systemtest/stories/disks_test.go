@@ -7,11 +7,10 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/systemtest/rig/powerdisk"
-	"github.com/pmsapp/pmsapp/systemtest/rig/qemuguest"
 )
 
 // smallDisk has room for what a site begins with, but not for what the guests of fullPool write.
-const smallDisk = 16 * qemuguest.Size / (1 << 20) << 20
+const smallDisk = 192 << 20
 
 // fullPool gives each node a second disk. Then the guests overwrite their disks again and again, while snapshots keep
 // the old bytes. That is more than the first disks hold, so replicas must move before a guest is refused.
@@ -21,7 +20,7 @@ func (s *site) fullPool() {
 	}
 	s.pmsapp("cluster", "wait")
 	var made []string
-	for round := range 5 {
+	for round := range 8 {
 		made = append(made, fmt.Sprint("round", round))
 		s.pmsapp("snapshot", "create", "vm-mail", "vm-files", "--name", made[round])
 		s.during("the guests overwrite their disks", func() error {

@@ -19,6 +19,9 @@ import (
 	"github.com/pmsapp/pmsapp/systemtest/rig/qemuguest"
 )
 
+// large is how many large files a guest has.
+const large = 14
+
 // witness is the index of the witness, if the site has one.
 const witness = 2
 
@@ -54,8 +57,12 @@ func newSite(t *testing.T, binary string, h hardware) *site {
 	s.makeVolumes()
 	var working sync.WaitGroup
 	t.Cleanup(working.Wait)
+	pause := 150 * time.Millisecond
+	if *calm {
+		pause = 20 * time.Millisecond // so that some request meets each standstill at its beginning
+	}
 	for _, g := range s.guests {
-		g.Work(ctx, &working, s.rand.Uint64(), 30*time.Millisecond)
+		g.Work(ctx, &working, s.rand.Uint64(), pause)
 	}
 	s.goOn()
 	s.pmsapp("schedule", "run", "nightly")
@@ -105,7 +112,8 @@ func (s *site) makeCluster() {
 // in the trash. All have data, and all but the last have a guest.
 func (s *site) makeVolumes() {
 	for _, name := range []string{"vm-mail", "vm-files", "old"} {
-		_, err := program.CreateVolume(s.ctx, s.cluster, api.NewVolume{Name: name, Size: qemuguest.Size, Replicas: 2})
+		v := api.NewVolume{Name: name, Size: qemuguest.Size(large), Replicas: 2}
+		_, err := program.CreateVolume(s.ctx, s.cluster, v)
 		s.must(err)
 	}
 	for _, name := range []string{"vm-mail", "vm-files"} {
@@ -133,7 +141,7 @@ func (s *site) guestOf(volume string, from *qemuguest.Image) *qemuguest.Guest {
 	lun, err := s.cluster.Client().Export(s.ctx, api.NewLUN{Volume: volume})
 	s.must(err)
 	g, err := qemuguest.Start(s.ctx, s.t, qemuguest.Config{Name: volume, Dir: s.t.TempDir(), Fail: s.fail, From: from,
-		URL: fmt.Sprintf("iscsi://%s/%s/%d", lan.Portal, lun.Target, lun.Number)})
+		Large: large, URL: fmt.Sprintf("iscsi://%s/%s/%d", lan.Portal, lun.Target, lun.Number)})
 	s.must(err)
 	return g
 }

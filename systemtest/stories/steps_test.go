@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/local"
 )
 
 // command runs a command of an admin, who knows the addresses of all nodes.
@@ -38,10 +39,24 @@ func (s *site) pmsapp(args ...string) {
 	s.must(s.command(args...))
 }
 
-// step runs a command that must succeed although the leader is killed meanwhile.
+// step runs a command while the leader is killed. It may be refused because that node is away. Then it must succeed
+// when the admin repeats it after the node has come back.
 func (s *site) step(args ...string) {
 	s.t.Helper()
-	s.during("pmsapp "+strings.Join(args, " "), func() error { return s.command(args...) })
+	var refused error
+	s.during("pmsapp "+strings.Join(args, " "), func() error {
+		if refused = s.command(args...); *calm {
+			return refused
+		}
+		return nil
+	})
+	if refused != nil {
+		s.t.Log("The command is repeated:", refused)
+		s.must(local.Wait(s.ctx, "the command to succeed", local.Patience, func(context.Context) (bool, error) {
+			err := s.command(args...)
+			return err == nil, err
+		}))
+	}
 }
 
 // during runs do. Unless the flag -calm is set, it kills the leader at a random moment of the first second, and starts

@@ -20,20 +20,20 @@ import (
 const (
 	blockSize  = 4096
 	fileSize   = 512 << 10
-	smallFiles = 2  // a program writes a few blocks to each of them, again and again
-	largeFiles = 80 // each of them is written by one request
+	smallFiles = 2 // a program writes a few blocks to each of them, again and again
 )
 
-// Size is the size of a guest's disk.
-const Size = (smallFiles + largeFiles) * fileSize
+// Size returns the size of a disk with so many large files. Each of these is written by one request.
+func Size(largeFiles int) int64 { return int64(smallFiles+largeFiles) * fileSize }
 
 // Config describes a guest.
 type Config struct {
-	Name string
-	URL  string                  // of its LUN, as QEMU wants it
-	Dir  string                  // for QEMU's socket and log
-	Fail context.CancelCauseFunc // is called if the guest gets an error, or reads wrong bytes
-	From *Image                  // what the disk has at the beginning; nil: zeros
+	Name  string
+	URL   string                  // of its LUN, as QEMU wants it
+	Dir   string                  // for QEMU's socket and log
+	Fail  context.CancelCauseFunc // is called if the guest gets an error, or reads wrong bytes
+	Large int                     // how many large files the disk has
+	From  *Image                  // what the disk has at the beginning; nil: zeros
 }
 
 // Guest is a virtual machine. Its methods are safe for concurrent use.
@@ -50,7 +50,7 @@ type Guest struct {
 // Image is the content of a guest's disk at one instant.
 type Image struct {
 	owner    string
-	versions [smallFiles + largeFiles]versions
+	versions []versions // of each file
 }
 
 // versions says how often each block of a file was written.
@@ -67,7 +67,7 @@ type file struct {
 // Start starts a guest that does nothing yet. Its requests fail when ctx ends, and its QEMU ends with the test.
 func Start(ctx context.Context, t *testing.T, cfg Config) (*Guest, error) {
 	t.Helper()
-	from := cmp.Or(cfg.From, &Image{owner: cfg.Name})
+	from := cmp.Or(cfg.From, &Image{owner: cfg.Name, versions: make([]versions, smallFiles+cfg.Large)})
 	g := &Guest{Name: cfg.Name, owner: from.owner, fail: cfg.Fail,
 		qemu: startQEMU(t, filepath.Join(cfg.Dir, cfg.Name), cfg.URL)}
 	for i, v := range from.versions {
@@ -86,10 +86,10 @@ func (g *Guest) Stop() { g.qemu.stop() }
 // Frozen calls do while the guest has no request in flight, and returns what its disk has meanwhile.
 func (g *Guest) Frozen(do func()) *Image {
 	image := &Image{owner: g.owner}
-	for i, f := range g.files {
+	for _, f := range g.files {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		image.versions[i] = f.versions
+		image.versions = append(image.versions, f.versions)
 	}
 	do()
 	return image
@@ -122,7 +122,8 @@ func (g *Guest) Work(ctx context.Context, wg *sync.WaitGroup, seed uint64, pause
 			g.check(f, r.IntN(len(f.versions)-15), 16)
 		})
 	}
-	repeat(smallFiles, 4*time.Second, func(r *rand.Rand) { g.replace(g.files[smallFiles+r.IntN(largeFiles)]) })
+	large := g.files[smallFiles:]
+	repeat(smallFiles, 4*time.Second, func(r *rand.Rand) { g.replace(large[r.IntN(len(large))]) })
 }
 
 // Flood writes all large files at the same time, and begins again with each that is done, for some time. Then it

@@ -19,7 +19,7 @@ import (
 // guest's requests by NBD, so no processor has to be emulated.
 type qemu struct {
 	socket, log string
-	stop func() // ends the process; it may be called twice
+	stop        func() // ends the process; it may be called twice
 }
 
 // startQEMU starts a process that ends with the test. The names of its files begin with prefix.

@@ -13,7 +13,7 @@ export SEED ?= 0x$(shell git rev-parse --short=12 HEAD 2>/dev/null || echo 1)
 PACKAGES := libiscsi-bin tgt qemu-utils qemu-block-extra iproute2 e2fsprogs mount util-linux gcc libc6-dev rpcbind nfs-common libnfs-utils mmdebstrap btrfs-progs xfsprogs systemd systemd-container apt-utils gpg gpg-agent man-db zsh fish qemu-user prometheus python3-aiosmtpd chromium npm qemu-system-x86 ovmf fdisk mtools grub-common curl openssh-client libjson-perl libio-socket-ssl-perl fuse3 shellcheck libperl-critic-perl
 TOOLS := iscsi-test-cu tgtd qemu-img qemu-io qemu-nbd ip tc mkfs.ext4 mount fsfreeze gcc rpcinfo showmount nfs-cp mmdebstrap mkfs.btrfs mkfs.xfs systemd-analyze systemd-nspawn apt-ftparchive gpg gpg-agent man zsh fish qemu-arm promtool aiosmtpd chromium npm qemu-system-x86_64 sfdisk mcopy grub-mkimage curl ssh-keygen perl:JSON perl:IO::Socket::SSL fusermount3 shellcheck perlcritic chrt
 
-.PHONY: build install package appliance demo test test-packages test-long test-proxmox test-kubernetes image-test check vet lint simulation race race-build fuzz bites bites-simulated bites-real reworded sites cheap guest guest-failovers soak sim reservations bench bench-nfs bench-net bench-guest scale deps
+.PHONY: build install package appliance demo test test-packages test-long test-proxmox test-kubernetes image-test check vet lint simulation race race-build fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers soak sim reservations bench bench-nfs bench-net bench-guest scale deps
 
 build:
 	CGO_ENABLED=0 $(GO) build ./...
@@ -70,7 +70,7 @@ SIDE   = -p 1 -parallel 3
 # These packages have one cluster or browser at a time, which leaves the processors idle. So two of them run side by side.
 CALM   = web foresight monitoring packages release witness rig/container
 PAIR   = -p 2 -parallel 2
-NOT    = -skip '^(TestAppliance.*|TestBites|TestReworded|TestReplay|TestForever|TestRecord|TestSoak.*|TestGuest.*)$$'
+NOT    = -skip '^(TestAppliance.*|TestBites|TestReworded|TestReplay|TestForever|TestRecord|TestSoak.*|TestStories|TestGuest.*)$$'
 # The cluster's tests wait for three minutes, and all others need a processor. So those begin first, and run beside the others.
 UNITS  = ./cluster/... ./replication/... ./internal/... ./target/... ./nfs/... ./appliance/... ./plugin/... ./packaging/...
 UNIT   = $(GOTEST) -timeout 10m $(UNITS) ./cmd/...
@@ -124,9 +124,13 @@ sites: deps
 cheap: deps
 	@$(GOTEST) -timeout 25m -run '^TestSoakCheap$$' ./systemtest/cheap | .ci/left-out
 
+# A pool fills, a disk or a node dies, a cable is pulled, hosts are restarted: under QEMU guests, while leaders are killed (root).
+stories: deps
+	@$(GOTEST) -parallel 2 -timeout 25m -run '^TestStories$$' ./systemtest/stories | .ci/left-out
+
 test-long: deps
 	@.ci/beside "$(MAKE) -sk race-build bites-simulated" "$(MAKE) -s sites bites-real guest"
-	@$(MAKE) -s reworded cheap race
+	@$(MAKE) -s reworded cheap stories race
 
 # On a Proxmox host with the package pmsapp-proxmox (root): the tests of the storage plugin through the host's own PVE::Storage, with
 # three nodes of pmsApp on 127.0.0.0/8. Their storage is never written to the host's configuration, and no other one is touched.

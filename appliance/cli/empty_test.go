@@ -57,6 +57,7 @@ func TestOptionalArguments(t *testing.T) {
 		"schedule preview name":      "it only looks",
 		"snapshot list volume":       "it only looks",
 		"snapshot diff with":         "it only looks",
+		"pool replace new":           "the pools that the cluster has get the replicas of the one that is named",
 		"support file":               "it writes one new file",
 		"tune reset name":            "it needs --all then",
 		"tune profile name":          "it only looks",

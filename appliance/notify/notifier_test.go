@@ -369,7 +369,7 @@ func TestRestartTellsNobody(t *testing.T) {
 		if len(w.inbox) != 1 || len(w.inbox[0].Items) != 2 || len(w.st.Alarms) != 21 {
 			t.Fatalf("%+v, %d alarms", w.inbox, len(w.st.Alarms))
 		}
-		if m := w.inbox[0]; m.Items[0].Node != "node1" || m.Title != "node node1 does not answer (and 1 more)" {
+		if m := w.inbox[0]; m.Items[0].Node != "node1" || m.Title != m.Items[0].Text+" (and 1 more)" {
 			t.Errorf("%+v", m)
 		}
 		w.set(func() { w.troubles = nil })

@@ -44,6 +44,7 @@ func TestSlowDisk(t *testing.T) {
 		}
 		answered++
 		narrowest = min(narrowest, sent-answered+int(c.max+1-c.cmdSN))
+		c.ping() // The memory of a write is freed only after its answer was sent, and this server has none to spare.
 	}
 	if narrowest > 17 {
 		t.Errorf("the window was never narrower than %d commands", narrowest)

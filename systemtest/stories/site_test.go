@@ -109,10 +109,11 @@ func (s *site) makeCluster() {
 }
 
 // makeVolumes makes two volumes with a snapshot each, a clone of the first snapshot, a schedule, and a volume that is
-// in the trash. All have data, and all but the last have a guest.
+// in the trash. All have data, and all but the last have a guest. No guest writes to the last MiB, so the clone always
+// needs its source.
 func (s *site) makeVolumes() {
 	for _, name := range []string{"vm-mail", "vm-files", "old"} {
-		v := api.NewVolume{Name: name, Size: qemuguest.Size(large), Replicas: 2}
+		v := api.NewVolume{Name: name, Size: qemuguest.Size(large) + 1<<20, Replicas: 2}
 		_, err := program.CreateVolume(s.ctx, s.cluster, v)
 		s.must(err)
 	}

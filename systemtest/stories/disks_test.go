@@ -51,8 +51,8 @@ func (s *site) deadDisk() {
 	i := s.rand.IntN(2)
 	name, dead := s.cluster.Nodes[i].Name, s.disks[i]
 	s.measured("the disk of "+name+" dies", func() {
-		s.must(dead.Fail(powerdisk.Fault{Op: powerdisk.Read, Count: -1}, powerdisk.Fault{Op: powerdisk.Write, Count: -1},
-			powerdisk.Fault{Op: powerdisk.Flush, Count: -1}))
+		all := func(op powerdisk.Op) powerdisk.Fault { return powerdisk.Fault{Op: op, Count: -1} }
+		s.must(dead.Fail(all(powerdisk.Read), all(powerdisk.Write), all(powerdisk.Flush)))
 		s.until("the pool to fail", func(st api.Status) error {
 			if p := poolsOf(st, name); len(p) != 1 || p[0].State == "ok" {
 				return fmt.Errorf("its pools are %+v", p)

@@ -22,7 +22,8 @@ func (s *site) command(args ...string) error {
 		addresses = append(addresses, n.Config.Address.API)
 	}
 	cmd := exec.CommandContext(ctx, s.binary, args...)
-	cmd.Env = append(os.Environ(), "PMSAPP_API="+strings.Join(addresses, ","), "PMSAPP_TOKEN_FILE="+s.cluster.TokenFile())
+	cmd.Env = append(os.Environ(), "PMSAPP_API="+strings.Join(addresses, ","),
+		"PMSAPP_TOKEN_FILE="+s.cluster.TokenFile())
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("pmsapp %s: %w\n%s", strings.Join(args, " "), err, out)

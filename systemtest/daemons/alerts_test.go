@@ -242,8 +242,8 @@ func TestLostReplicaIsTold(t *testing.T) {
 // TestOddProgramsAreTold: status warns of a node whose clock is wrong, and of one that runs another release.
 func TestOddProgramsAreTold(t *testing.T) {
 	t.Parallel()
-	late := program.BuildChanged(t, "../../appliance/admin/health.go", "Clock: time.Now()}",
-		"Clock: time.Now().Add(-time.Hour)}")
+	late := program.BuildChanged(t, "../../appliance/admin/health.go", "Clock: time.Now(),",
+		"Clock: time.Now().Add(-time.Hour),")
 	other := program.BuildChanged(t, "../../internal/version/version.go", `const Release = "`, `const Release = "9.`)
 	c := program.Cluster(t, local.Config{Nodes: 3})
 	for _, x := range []struct{ kind, bin, text string }{

@@ -129,23 +129,21 @@ func TestWithdraw(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	select {
-	case err := <-ended:
-		t.Fatal("a call that is held has ended before its volume was withdrawn:", err)
-	default:
-	}
 	for _, v := range []string{"v", "m", "s"} {
-		withdraw(t, c, bin, v)
-		if v == "s" {
-			cancel() // clients of a deleted share get an error
+		select {
+		case err := <-ended:
+			t.Fatalf("a call that is held has ended before %s was withdrawn: %v", v, err)
+		default:
 		}
+		withdraw(t, c, bin, v)
 		if err := c.Client().DeleteVolume(t.Context(), v, true); err != nil {
 			t.Fatal(err)
 		}
 	}
 	cancel()
 	for range 2 {
-		if err := <-ended; !errors.Is(err, context.Canceled) { // a client that finds no server tries for ever
+		// A host that finds no target tries for ever. A client of a share without exports gets a stale handle.
+		if err := <-ended; !errors.Is(err, context.Canceled) && !errors.Is(err, nfs3.ErrStale) {
 			t.Error("a client was answered for good:", err)
 		}
 	}

@@ -21,8 +21,11 @@ import (
 // mountShare creates a share, exports it, and mounts it like a client that tries all nodes in turn.
 func mountShare(t *testing.T, c *local.Cluster, replicas int, nodes ...string) (*nfsclient.Client, nfs3.Handle) {
 	t.Helper()
-	if _, err := c.Client().CreateShare(t.Context(), api.NewVolume{Name: "s", Size: 256 << 20, Replicas: replicas,
-		Nodes: nodes}); err != nil {
+	if err := program.Granted(t.Context(), func(ctx context.Context) error {
+		_, err := c.Client().CreateShare(ctx, api.NewVolume{Name: "s", Size: 256 << 20, Replicas: replicas,
+			Nodes: nodes})
+		return err
+	}); err != nil {
 		t.Fatal(err)
 	}
 	s, err := c.Client().ExportShare(t.Context(), "s", api.ShareRule{Client: "127.0.0.0/8", Squash: "none"})

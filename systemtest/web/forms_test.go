@@ -87,6 +87,7 @@ func tries(server string) map[string][]try {
 			{said{"path": "/" + markup + "/that/is/not/there"}, said{"path": "img"}},
 			{said{"class": markup}, said{"class": "lower-case letters"}}},
 		"set-pool-class": {{said{"class": markup}, said{"class": "lower-case letters"}}},
+		"replace-pool":   {{said{"by": "srv"}, said{"by": "Type the whole path"}}},
 		"access":         {{said{"name": markup}, said{"name": "img"}}},
 		"proxmox":        {{said{"name": ""}, said{"name": "required"}}, {said{"name": markup}, said{"name": "img"}}},
 		"password":       {{said{"password": "short"}, said{"password": password}}},

@@ -51,7 +51,7 @@ func (r *run) directory(ctx context.Context, p place, old nfs.File, now *nfs.Ref
 
 // entries calls do for the entries of a directory. Directories come one after the other, and other files in parallel.
 // It returns the first error, after all calls have ended.
-func (r *run) entries(ctx context.Context, in nfs.Share, dir nfs.Ref,
+func (r *run) entries(ctx context.Context, in Past, dir nfs.Ref,
 	do func(context.Context, nfs.Entry) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

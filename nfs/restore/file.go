@@ -470,7 +470,7 @@ func (r *run) dataInEither(ctx context.Context, old, now nfs.File, off uint64) (
 var errShort = errors.New("restore: the file has become shorter")
 
 // read fills b with the bytes of a file at off.
-func (r *run) read(ctx context.Context, from nfs.Share, f nfs.Ref, off uint64, b []byte) error {
+func (r *run) read(ctx context.Context, from Past, f nfs.Ref, off uint64, b []byte) error {
 	got, err := from.Read(ctx, f, off, b)
 	if err == nil && got.N < len(b) {
 		err = errShort

@@ -21,17 +21,30 @@ var (
 	ErrExists = errors.New("restore: there is a file or directory with this name")
 )
 
-// Files are the files of a share, or of a snapshot of it.
-type Files interface {
-	nfs.Share
+// Past has files that are only read: those of a snapshot, or of a backup. Its methods are those of nfs.Share, except
+// that a Ref is only valid after one of them has returned it.
+type Past interface {
+	Root() nfs.Ref
+	Peek(nfs.Ref) (nfs.File, error)
+	PeekName(dir nfs.Ref, name string) (nfs.File, error)
+	Confirm(context.Context) error
+	Readdir(ctx context.Context, dir nfs.Ref, cookie uint64, v nfs3.Verifier, max int) (nfs.ReaddirResult, error)
+	Readlink(context.Context, nfs.Ref) (string, *nfs3.Attr, error)
+	Read(ctx context.Context, f nfs.Ref, off uint64, p []byte) (nfs.ReadResult, error)
 	// NextData returns the first range of a regular file, from off on, that has no hole. The range has at most
 	// nfs3.MaxIO bytes. n is 0 if the rest of the file is a hole.
 	NextData(ctx context.Context, f nfs.Ref, off uint64) (at uint64, n int, err error)
 }
 
+// Files are the files of a share, or of a snapshot of it.
+type Files interface {
+	nfs.Share
+	Past
+}
+
 // Config says what is restored, and where.
 type Config struct {
-	Past Files // the files of the snapshot
+	Past Past  // the files of the snapshot
 	Live Files // the share as it is now
 	// Became returns which present file a file of the snapshot has become, if it still exists. nil: that has the same
 	// Ref.

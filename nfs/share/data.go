@@ -36,6 +36,23 @@ func (p *Past) NextData(ctx context.Context, r nfs.Ref, off uint64) (at uint64, 
 	return at, n, err
 }
 
+// Extents returns where the bytes of a regular file are in the snapshot: the first extents, at most the given number,
+// that overlap [off, end). They are cut to that range and to the file's size. What is between them reads as zeros.
+func (p *Past) Extents(r nfs.Ref, off, end int64, most int) (all []filetree.Span, err error) {
+	err = p.read(2+most/64, func(t *filetree.Tree) error {
+		file, err := regular(t, p.LiveRef(r))
+		if end = min(end, file.Size); err != nil || off >= end {
+			return err
+		}
+		for _, x := range t.Extents(p.LiveRef(r).Ino, off, end, most) {
+			lo, hi := max(x.File, off), min(x.File+x.Len, end)
+			all = append(all, filetree.Span{File: lo, Vol: x.Vol + lo - x.File, Len: hi - lo})
+		}
+		return nil
+	})
+	return all, err
+}
+
 func nextData(t *filetree.Tree, r nfs.Ref, off uint64) (at uint64, n int, err error) {
 	file, err := regular(t, r)
 	if err != nil || off >= uint64(file.Size) {

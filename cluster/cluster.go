@@ -51,6 +51,8 @@ type Config struct {
 	// Packet sees each UDP packet that arrives at Listen, and returns true if it is not meant for gossip. It must
 	// neither block nor keep b. It may be nil.
 	Packet func(b []byte) bool
+	// Backup gets the streams that other nodes open by DialBackup, and must close them. If it is nil, they are refused.
+	Backup func(conn net.Conn, from ids.Node)
 
 	// ledLong and joinWait are used by tests instead of the constants ledLong and JoinWait; 0 means the constant.
 	ledLong, joinWait time.Duration
@@ -189,6 +191,7 @@ func (c *Cluster) listen() error {
 	}
 	c.mux.streams[streamRaft] = func(conn net.Conn, _ ids.Node) { c.stable.put(c.guard(conn)) }
 	c.mux.streams[streamGossip] = func(conn net.Conn, _ ids.Node) { c.gossip.wire.put(conn) }
+	c.mux.streams[streamBackup] = c.cfg.Backup
 	c.mux.streams[streamCall] = func(conn net.Conn, from ids.Node) {
 		find := c.handler
 		if refuse := c.tooOld(conn, from); refuse != nil {
@@ -358,6 +361,15 @@ func (c *Cluster) Call(ctx context.Context, to ids.Node, method string, in, out 
 		return err
 	}
 	return ask(ctx, conn, method, in, out)
+}
+
+// DialBackup opens an authenticated and encrypted stream to Config.Backup of another node.
+func (c *Cluster) DialBackup(ctx context.Context, to ids.Node) (net.Conn, error) {
+	n, ok := c.State().Nodes[to]
+	if !ok {
+		return nil, fmt.Errorf("node %s: %w", to, catalog.ErrNoNode)
+	}
+	return c.reach(ctx, to, n.Address, streamBackup)
 }
 
 // Close stops this node's part in the cluster. Raft stops before the port closes, so that this node neither proposes

@@ -21,6 +21,7 @@ const (
 	streamRaft   = 'R'
 	streamGossip = 'G'
 	streamCall   = 'C'
+	streamBackup = 'B' // between the leader and a backup process on this node
 	streamJoin   = 'J' // the only kind that needs no certificate
 )
 

@@ -9,6 +9,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io/fs"
+	"maps"
 	"mime"
 	"net/http"
 	"path"
@@ -66,12 +67,13 @@ func New(api http.Handler) (*Server, error) {
 		return nil, err
 	}
 	s.fixed = "/" + hex.EncodeToString(all.Sum(nil)[:8])
-	style := sha256.Sum256(plain["style.css"])
-	s.policy = fmt.Sprintf(policy, base64.StdEncoding.EncodeToString(style[:]))
+	style, modules := takeStyle(plain), preloads(plain)
+	digest := sha256.Sum256(style)
+	s.policy = fmt.Sprintf(policy, base64.StdEncoding.EncodeToString(digest[:]))
 	for name, b := range plain {
 		switch path.Ext(name) {
 		case ".html":
-			b = s.whole(b, plain["style.css"])
+			b = s.whole(bytes.Replace(b, []byte(rest), modules, 1), style)
 		case ".js":
 			b = remarks.ReplaceAll(b, nil)
 		}
@@ -91,9 +93,45 @@ var (
 	// remarks are comments on lines of their own. They are not sent, because browsers do not need them.
 	remarks = regexp.MustCompile(`(?m)^ *//.*\n|^ */\*\*(?s:.*?)\*/\n`)
 
+	styleRemarks = regexp.MustCompile(`(?m)^ */\*.*\*/\n`)
+
+	// imported matches the names of the modules that a module imports.
+	imported = regexp.MustCompile(`(?m) from '\./([a-z]+\.js)'$`)
+
 	// named matches the names of other files in the HTML.
 	named = regexp.MustCompile(`(href|src)="(/[a-z]+\.(js|svg))"`)
 )
+
+// takeStyle removes all style sheets from the files, and returns them as one: first style.css, on which the others
+// build, and then the others by their names.
+func takeStyle(plain map[string][]byte) []byte {
+	style := plain["style.css"]
+	delete(plain, "style.css")
+	for _, name := range slices.Sorted(maps.Keys(plain)) {
+		if path.Ext(name) == ".css" {
+			style = append(style, plain[name]...)
+			delete(plain, name)
+		}
+	}
+	return styleRemarks.ReplaceAll(style, nil)
+}
+
+// rest is the place in the HTML that names all modules, so that a browser requests them at once.
+const rest = `<template id="rest">`
+
+// preloads returns rest with the names of main.js and of all modules that it needs.
+func preloads(plain map[string][]byte) []byte {
+	b, needed := []byte(rest), []string{"main.js"}
+	for i := 0; i < len(needed); i++ {
+		b = fmt.Appendf(b, `<link rel="modulepreload" href="/%s">`, needed[i])
+		for _, m := range imported.FindAllSubmatch(plain[needed[i]], -1) {
+			if name := string(m[1]); !slices.Contains(needed, name) {
+				needed = append(needed, name)
+			}
+		}
+	}
+	return b
+}
 
 // whole returns an HTML file with the style in it, and with the fixed paths of all other files.
 func (s *Server) whole(b, style []byte) []byte {

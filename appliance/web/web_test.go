@@ -86,7 +86,7 @@ func TestFiles(t *testing.T) {
 			t.Errorf("%s takes something from elsewhere, or text as HTML", path)
 		}
 	}
-	if sent > 150<<10 {
+	if sent > 250<<10 {
 		t.Errorf("%d bytes are sent", sent)
 	}
 	if !strings.Contains(page, "<style>:root {") || strings.Contains(page, `rel="stylesheet"`) {

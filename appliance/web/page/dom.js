@@ -6,11 +6,20 @@
  * without a value. Children are nodes, texts, or lists of these. A text is never read as HTML.
  */
 export function h(tag, props, ...children) {
-  const e = document.createElement(tag)
+  return fill(document.createElement(tag), props, children)
+}
+
+/**
+ * fill gives a new element its props and its children.
+ * @template {Element} E
+ * @param {E} e
+ */
+function fill(e, props, children) {
   for (const [key, value] of Object.entries(props ?? {})) {
     if (value === undefined || value === null || value === false) continue
     if (key.startsWith('on')) e[key] = value
-    else e.setAttribute(key, value === true ? '' : String(value))
+    else if (key === 'style') e.style.cssText = value // the page's policy forbids setting it as an attribute
+    else e.setAttribute(key, value === true && !key.startsWith('aria-') ? '' : String(value))
   }
   add(e, children)
   return e
@@ -18,10 +27,7 @@ export function h(tag, props, ...children) {
 
 /** drawn does the same as h, for an element of a drawing (SVG). */
 export function drawn(tag, props, ...children) {
-  const e = document.createElementNS('http://www.w3.org/2000/svg', tag)
-  for (const [key, value] of Object.entries(props ?? {})) e.setAttribute(key, String(value))
-  add(e, children)
-  return e
+  return fill(document.createElementNS('http://www.w3.org/2000/svg', tag), props, children)
 }
 
 /** add appends children to an element, and leaves out empty ones. */
@@ -81,7 +87,7 @@ function update(have, want) {
   const own = have.nodeName === 'DETAILS' || have.nodeName === 'DIALOG' ? 'open' : null
   for (const a of [...have.attributes]) if (a.name !== own && !want.hasAttribute(a.name)) have.removeAttribute(a.name)
   for (const a of want.attributes) {
-    if (a.name === 'style') have.style.cssText = a.value // the page's policy forbids setting it as an attribute
+    if (a.name === 'style') have.style.cssText = a.value
     else if (a.name !== own && have.getAttribute(a.name) !== a.value) have.setAttribute(a.name, a.value)
   }
   for (const name of handlers) if (have[name] !== want[name]) have[name] = want[name]

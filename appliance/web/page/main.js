@@ -6,35 +6,45 @@ import { capital, pages } from './parts.js'
 import { notice } from './form.js'
 import { login } from './login.js'
 import { views } from './views.js'
-import { span } from './format.js'
+import { count, span } from './format.js'
 import { may, whoIs } from './roles.js'
+import { icon } from './icons.js'
 import { begins } from './start.js'
 
 const top = document.getElementById('top'), main = document.getElementById('main')
-const icon = new URL('./icon.svg', import.meta.url).href
+const logo = new URL('./icon.svg', import.meta.url).href
 let shown = null // the address whose view is shown
 
-/** at returns the parts of the address behind "#/". */
-const at = () => location.hash.replace(/^#\/?/, '').split('/').map(decodeURIComponent)
+/** address returns what is behind "#/". What follows a "?" there belongs to the view: it says how a list is sorted, for instance. */
+const address = () => location.hash.replace(/^#\/?|\?.*/g, '')
+
+/** decoded reads a part of the address. One that was typed wrongly stays as it is. */
+function decoded(part) {
+  try {
+    return decodeURIComponent(part)
+  } catch {
+    return part
+  }
+}
 
 /** draw shows the view that the address names, or the login if nobody is logged in. */
 function draw() {
   if (!known.who) return again()
-  const [first, one] = at()
+  const at = address(), [first, ...names] = at.split('/').map(decoded)
   const view = views.find(v => v[0] === first) ?? views[0]
   show(top, h('div', {}, head(view)))
-  const made = h('div', {}, late(), part(view, one))
-  if (shown !== location.hash) main.replaceChildren()
+  const made = h('div', {}, late(), part(view, names))
+  if (shown !== at) main.replaceChildren()
   const typing = document.activeElement
   show(main, made)
   if (typing !== document.activeElement && typing.isConnected) typing.focus({ preventScroll: true })
-  if (shown !== location.hash) reveal()
-  if (shown !== null && shown !== location.hash) {
+  if (shown !== at) reveal()
+  if (shown !== null && shown !== at) {
     main.focus()
     scrollTo(0, 0)
   }
-  shown = location.hash
-  document.title = `${one ?? view[1]} – pmsApp`
+  shown = at
+  document.title = `${names[0] || view[1]} – pmsApp`
 }
 
 /** reveal scrolls the menu, which is wider than a phone, so that the chosen entry is visible. */
@@ -44,9 +54,9 @@ function reveal() {
 }
 
 /** part returns what a view shows. If the view fails, the page says so, because what it showed before would be old. */
-function part(view, one) {
+function part(view, names) {
   try {
-    return one ? view[3]?.(one) ?? view[2]() : view[2]()
+    return names[0] ? view[3]?.(...names) ?? view[2]() : view[2]()
   } catch (e) {
     console.error(e)
     return h('p', { class: 'error' }, `This page cannot be shown: ${e.message}. The other pages may work.`)
@@ -86,10 +96,19 @@ function out() {
 
 /** head is the top of the page, with the menu. */
 function head(view) {
-  return h('div', {}, h('a', { class: 'home', href: '#/' }, h('img', { src: icon, alt: '' }), 'pmsApp'),
+  return h('div', {}, h('a', { class: 'home', href: '#/' }, h('img', { src: logo, alt: '' }), 'pmsApp'),
     h('nav', { 'aria-label': 'Views' }, views.filter(v => v[0] !== 'start' || v === view || may('admin') && begins()).map(([path, name]) =>
-      h('a', { href: `#/${path}`, 'aria-current': path === view[0] ? 'page' : undefined }, name))),
+      h('a', { href: `#/${path}`, 'aria-current': path === view[0] ? 'page' : undefined }, icon(path || 'overview'), name))), pulse(),
     h('span', { class: 'who' }, whoIs()), h('button', { class: 'small', onclick: logOut }, 'Log out'))
+}
+
+/** pulse repeats the level of the headline in every view. */
+function pulse() {
+  const s = known.answers.get('/v1/status'), warnings = s?.alerts?.length
+  if (!s?.safety) return ''
+  const [level, sign, text] = known.trouble ? ['bad', 'cross', 'No answer'] : s.safety.level === 'bad' ? ['bad', 'cross', 'Act now']
+    : warnings ? ['warn', 'warning', count(warnings, 'warning')] : s.safety.level === 'good' ? ['good', 'check', 'All is well'] : ['warn', 'warning', 'At risk']
+  return h('a', { class: `pulse ${level}`, href: '#/', title: known.trouble ? undefined : s.safety.text, 'data-key': 'pulse' }, icon(sign), h('span', {}, text))
 }
 
 /**
@@ -128,7 +147,7 @@ function began(who) {
 
 addEventListener('resize', reveal)
 addEventListener('hashchange', () => {
-  leave()
+  if (address() !== shown) leave()
   draw()
 })
 

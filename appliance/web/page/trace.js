@@ -1,0 +1,107 @@
+// @ts-check
+// Where the time of a volume's requests goes, as a picture: a bar for each step, on one axis of time.
+import { h } from './dom.js'
+import { get, path } from './api.js'
+import { redraw } from './store.js'
+import { bytes, count, shell } from './format.js'
+import { capital, line, trouble } from './parts.js'
+import { duration } from './axes.js'
+import { card, meter } from './widgets.js'
+
+/**
+ * @typedef {{step: string, node?: string}} Step
+ * @typedef {{kind: string, bytes: number, seconds: number, steps: (Step & {begin: number, end: number})[] | null}} Request
+ * @typedef {object} Group  the requests of one kind and size
+ * @property {string} kind
+ * @property {number} up_to
+ * @property {number} requests
+ * @property {number} median
+ * @property {number} p99
+ * @property {(Step & {share: number})[] | null} steps
+ * @property {Request} typical
+ * @property {Request} slowest
+ * @typedef {object} Trace  the answer of GET /v1/volumes/NAME/trace
+ * @property {string} node
+ * @property {number} arrived
+ * @property {number} followed
+ * @property {string[] | null} summary
+ * @property {Group[] | null} groups
+ * @property {Request[] | null} waiting
+ * @property {{node: string, median: number}[] | null} round_trips
+ */
+
+const seconds = 5
+
+/**
+ * last is the newest trace that the user has asked for. It runs while it has neither an answer nor an error.
+ * @type {{volume: string, answer?: Trace, error?: unknown}}
+ */
+let last = { volume: '' }
+
+/** @param {{id: string, name: string}} v */
+async function run(v) {
+  /** @type {typeof last} */
+  const mine = last = { volume: v.id }
+  redraw()
+  try {
+    mine.answer = await get(`${path('volumes', v.name, 'trace')}?seconds=${seconds}`)
+  } catch (e) {
+    mine.error = e
+  }
+  redraw()
+}
+
+/**
+ * trace is the section in which users follow the requests to a volume or a share.
+ * @param {{id: string, name: string}} v
+ */
+export function trace(v) {
+  const mine = last.volume === v.id ? last : undefined, runs = mine && !mine.answer && !mine.error
+  return card('Where the time goes', { icon: 'activity', key: 'trace', class: 'trace' },
+    h('div', { class: 'row' },
+      h('button', { type: 'button', 'aria-disabled': runs && 'true', onclick: () => runs || run(v) }, `Trace for ${seconds} seconds`),
+      h('span', { class: 'hint' }, 'This follows the requests of hosts through the network and the disks. It changes nothing.')),
+    h('div', { 'aria-live': 'polite' }, runs ? meter('Following the requests', undefined) : mine?.error ? trouble(mine.error)
+      : mine?.answer?.summary?.map(text => h('p', {}, capital(text)))),
+    mine?.answer ? picture(mine.answer) : '',
+    h('details', { class: 'cli' }, h('summary', {}, 'As a command'), line(`pmsapp trace ${shell(v.name)}`)))
+}
+
+/** @param {Step} s */
+const named = ({ step, node }) => ({
+  data: 'Data from the host', reservations: 'Change of a reservation', order: 'Earlier request', held: 'Volume waits',
+  disk: `Disk of ${node}`, replica: `Replica on ${node}`, confirm: `Confirmation by ${node}`, answer: 'Answer to the host',
+})[step] ?? step
+
+/** @param {number} share */
+const percent = share => `${(100 * share).toFixed(1)}%`
+
+/** @param {Trace} t */
+const picture = t => h('div', {},
+  t.waiting?.length ? h('div', { class: 'requests' }, t.waiting.slice(0, 2).map(r => request(`A ${r.kind} that still waits`, r))) : '',
+  t.groups?.map((g, i) => h('details', { open: i < 2, 'data-key': `${g.kind} ${g.up_to}` },
+    h('summary', {}, h('b', {}, count(g.requests, g.kind, g.kind === 'flush' ? 'flushes' : undefined), g.up_to ? ` of up to ${bytes(g.up_to)}` : ''),
+      h('span', { class: 'hint' }, ` median ${duration(g.median)}, p99 ${duration(g.p99)}`)),
+    shares(g), h('div', { class: 'requests' }, request('A typical request', g.typical), request('The slowest request', g.slowest)))),
+  t.followed ? h('p', { class: 'hint' }, `${t.node} followed ${t.followed} of ${count(t.arrived, 'request')}. `,
+    t.round_trips?.map(trip => `A round trip to ${trip.node} takes ${duration(trip.median)}. `)) : '')
+
+/**
+ * shares divides one bar among the steps for which the requests of a group have waited.
+ * @param {Group} g
+ */
+function shares(g) {
+  const steps = (g.steps ?? []).filter(s => s.share >= 0.005)
+  return [h('div', { class: 'shares' }, steps.map(s => h('i', { class: s.step, style: `width: ${percent(s.share)}` }))),
+    h('p', { class: 'legend' }, steps.map(s => h('span', { class: `key ${s.step}` }, named(s), ' ', h('b', {}, `${Math.round(100 * s.share)} %`))))]
+}
+
+/**
+ * request draws the steps of one request below each other. Steps that ran at the same time overlap.
+ * @param {string} title
+ * @param {Request} r
+ */
+const request = (title, r) => h('figure', {}, h('figcaption', {}, h('strong', {}, title), h('b', {}, duration(r.seconds))),
+  h('ol', {}, r.steps?.map(s => h('li', { class: s.step }, h('span', {}, named(s)),
+    h('span', { class: 'track' }, h('i', { style: `left: ${percent(s.begin / r.seconds)}; width: ${percent((s.end - s.begin) / r.seconds)}` })),
+    h('span', { class: 'num' }, duration(s.end - s.begin))))))

@@ -1,0 +1,142 @@
+package repository
+
+import (
+	"context"
+	"errors"
+
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/fault"
+)
+
+// Problem names a kind of error. It passes through gob and JSON, and is the reason that REST sends.
+type Problem string
+
+// Error implements error, so that errors.Is(err, ErrFull) works.
+func (p Problem) Error() string { return sentences[p].text }
+
+// Unwrap gives package fault the kind, the reason and the hint.
+func (p Problem) Unwrap() error {
+	s := sentences[p]
+	return fault.Named(string(p), s.kind, s.text, s.hint)
+}
+
+// The problems. Their sentences say when each is returned.
+const (
+	ErrPassphrase   Problem = "wrong-passphrase"
+	ErrKey          Problem = "wrong-key"
+	ErrNoBucket     Problem = "no-such-bucket"
+	ErrFull         Problem = "repository-full"
+	ErrNotThere     Problem = "repository-not-there"
+	ErrNotEmpty     Problem = "place-not-empty"
+	ErrExists       Problem = "repository-exists"
+	ErrUnreachable  Problem = "repository-unreachable"
+	ErrHangs        Problem = "repository-hangs"
+	ErrHostKey      Problem = "unknown-host-key"
+	ErrCertificate  Problem = "unknown-certificate"
+	ErrDenied       Problem = "repository-denied"
+	ErrDamaged      Problem = "damaged-piece"
+	ErrNoLock       Problem = "no-object-lock"
+	ErrNoVersions   Problem = "no-versions"
+	ErrClock        Problem = "clock-far-off"
+	ErrReadOnly     Problem = "repository-read-only"
+	ErrNotConfirmed Problem = "writer-not-confirmed"
+	ErrNoBackup     Problem = "no-such-backup"
+	ErrNewer        Problem = "newer-backup"
+)
+
+var sentences = map[Problem]struct {
+	kind       fault.Kind
+	text, hint string
+}{
+	ErrPassphrase: {fault.Invalid, "the passphrase does not open this repository",
+		"type it as it is on the recovery sheet, with its hyphens"},
+	ErrKey: {fault.Invalid, "the server does not accept the key",
+		"for S3, check both parts of the key at the provider; for SFTP, add the public key to the user's authorized_keys"},
+	ErrNoBucket: {fault.Invalid, "the server has no such bucket",
+		"check the name and the region, or create the bucket at the provider"},
+	ErrFull: {fault.Conflict, "the place of the repository is full",
+		"give it more space or a higher quota; deleted backups free their space only after about three weeks"},
+	ErrNotThere: {fault.Conflict, "the repository is not there",
+		"check the address, and that the disk is plugged in and mounted"},
+	ErrNotEmpty: {fault.Conflict, "the place is not empty, and has no repository",
+		"name an empty directory, or a new prefix in the bucket"},
+	ErrExists: {fault.Conflict, "the place already has a repository",
+		"give its passphrase from the recovery sheet, or name an empty place"},
+	ErrUnreachable: {fault.Conflict, "the server of the repository cannot be reached",
+		"check its name and port, the network, and that it runs"},
+	ErrHangs: {fault.Conflict, "the place of the repository does not answer",
+		"check the server or the disk, and the way to it"},
+	ErrHostKey: {fault.Conflict, "the server does not have the key with the known fingerprint",
+		"compare with ssh-keygen -l on the server, and accept a new fingerprint only if you know why it has changed"},
+	ErrCertificate: {fault.Conflict, "the server's certificate is not trusted",
+		"give the certificate of its CA, or write s3+http:// if the server has no TLS"},
+	ErrDenied: {fault.Conflict, "the place of the repository refuses access",
+		"allow the user or the key to list, read, write and delete there"},
+	ErrDamaged: {fault.Conflict, "a piece in the repository is damaged or missing",
+		"check the disk or the server that has the repository; a new backup stores the piece again if the volume has it"},
+	ErrNoLock: {fault.Invalid, "the place does not keep object locks",
+		"use a bucket that was created with object lock, and a key that may set and read retention"},
+	ErrNoVersions: {fault.Invalid, "the place keeps no earlier versions, so it cannot show the past",
+		"only a bucket with object lock or versioning can do that"},
+	ErrClock: {fault.Conflict, "the clocks of this node and of the repository's place are far apart",
+		"set both clocks, best by NTP"},
+	ErrReadOnly: {fault.Conflict, "the repository is open only for reading",
+		"if this cluster is to write there, use pmsapp repository take-over"},
+	ErrNotConfirmed: {fault.NoLeader, "this node could not confirm that it still leads, so it stopped writing",
+		"the next leader goes on with the job"},
+	ErrNoBackup: {fault.NotFound, "the repository has no such backup", "pmsapp backup list shows what it has"},
+	ErrNewer:    {fault.Conflict, "a newer release of pmsApp has made this backup", "upgrade pmsApp"},
+}
+
+// Failure is an error in a form that passes through gob. net/rpc reduces errors to their text, so put a *Failure into
+// the reply, and return its Err on the other side.
+type Failure struct {
+	Problem Problem        // empty if the error is of no known kind
+	Text    string         // the whole message
+	Ranges  []block.Extent // for ErrDamaged: what cannot be read of an image
+}
+
+// Error implements error.
+func (f *Failure) Error() string { return f.Text }
+
+// Unwrap returns the problem, if there is one.
+func (f *Failure) Unwrap() error {
+	switch f.Problem {
+	case "":
+		return nil
+	case canceled:
+		return context.Canceled
+	}
+	return f.Problem
+}
+
+// Err returns f as an error, and nil for a nil f.
+func (f *Failure) Err() error {
+	if f == nil {
+		return nil
+	}
+	return f
+}
+
+// canceled carries context.Canceled through the pipe.
+const canceled Problem = "canceled"
+
+// FailureOf converts an error, and returns nil for nil.
+func FailureOf(err error) *Failure {
+	if err == nil {
+		return nil
+	}
+	f := &Failure{Text: err.Error()}
+	if inner, ok := errors.AsType[*Failure](err); ok {
+		f.Ranges = inner.Ranges
+	}
+	if !errors.As(err, &f.Problem) && errors.Is(err, context.Canceled) {
+		f.Problem = canceled
+	}
+	return f
+}
+
+// because returns the problem with a detail after its sentence.
+func (p Problem) because(detail string) *Failure {
+	return &Failure{Problem: p, Text: p.Error() + ": " + detail}
+}

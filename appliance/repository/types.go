@@ -1,0 +1,130 @@
+package repository
+
+import (
+	"context"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Kind says what a backup has.
+type Kind string
+
+// The kinds of backups.
+const (
+	KindImage Kind = "image" // the bytes of a volume
+	KindShare Kind = "share" // the files of a share
+)
+
+// Backup describes a backup. What List returns is untrusted input: names may be any text.
+type Backup struct {
+	// The caller sets these fields.
+	Cluster    string // the cluster's name
+	Volume     ids.Volume
+	VolumeName string
+	Lineage    ids.Lineage // the volume's
+	Snapshot   ids.ID      // the snapshot's cut
+	Name       string      // the snapshot's name
+	Time       time.Time   // when the snapshot was made
+	Run        ids.ID      // zero if the backup belongs to no run
+	Schedule   string      // empty if a person has made the backup
+	Size       int64       // the bytes that hosts see
+	BlockSize  int
+
+	// The repository sets these.
+	ID       string // of the manifest
+	Kind     Kind
+	Content  string // the id of the image, or of the share's top directory; equal images have equal ids
+	Base     string // the ID of the backup that it began with; empty if all data were read
+	Finished time.Time
+	Read     int64 // bytes that were read from the snapshot
+	Sent     int64 // bytes that were uploaded
+	// Unreadable has the ranges that no replica could read, and that are stored as zeros: the backup is damaged. If
+	// there are more than MaxRanges, neighbours are joined.
+	Unreadable []block.Extent
+	// Checkpoint means that this is no backup yet, and has only the bytes before Offset. List leaves it out.
+	Checkpoint bool
+	Offset     int64
+}
+
+// MaxRanges is the length of the longest list of unreadable or damaged ranges.
+const MaxRanges = 1000
+
+// Source is the snapshot that is backed up, as snapshot.Device offers it. It must be safe for concurrent use.
+// Offsets and lengths are multiples of 512 if the size is one.
+type Source interface {
+	// ReadAt fills b. The error wraps block.ErrMedium if no replica can read some of the bytes.
+	ReadAt(ctx context.Context, b []byte, off int64) error
+	// Data names, in ascending order, the ranges of [off, end) outside of which all bytes are zeros.
+	Data(ctx context.Context, off, end int64, fn func(block.Extent) error) error
+	// Diff names, in ascending order, the ranges outside of which the snapshot equals the snapshot than.
+	Diff(ctx context.Context, than ids.ID, off, end int64, fn func(block.Extent) error) error
+}
+
+// ImageJob asks for the backup of a volume.
+type ImageJob struct {
+	Backup Backup
+	// Base is the ID of a backup whose snapshot still exists, or empty. If it is of another volume or lineage, or a
+	// piece of it is missing, all data are read (invariant 34).
+	Base string
+	// Turn is the time after which WriteImage saves a checkpoint and returns it. The next call for the same snapshot
+	// goes on from there by itself. 0 means no checkpoints.
+	Turn time.Duration
+}
+
+// Progress says how far a job is.
+type Progress struct {
+	Done, Total int64 // bytes of the volume, or of the data that are checked
+	Read, Sent  int64 // as in Backup
+}
+
+// Run names the backups of one instant. That it is in the repository means that the run is complete.
+type Run struct {
+	ID       string // of the manifest; the repository sets it
+	Run      ids.ID
+	Cluster  string
+	Name     string
+	Schedule string
+	Time     time.Time
+	Backups  []string // their IDs
+}
+
+// RunFiles are the files of a run. The repository does not look into them.
+type RunFiles struct{ Catalog, Site []byte }
+
+// Token says who writes to a repository (invariant 36).
+type Token struct {
+	Number  uint64
+	ID      ids.ID
+	Lineage ids.Lineage // the catalog's
+	Cluster string      // the cluster's name, for messages
+	Time    time.Time   // when it was saved; the repository sets it
+}
+
+// CheckJob asks for a check (invariant 37).
+type CheckJob struct {
+	Backups []string // IDs of backups and runs
+	// From and To choose the pieces that are downloaded. Each piece has a fixed number from 0 up to 100, by its id,
+	// and is downloaded if From <= number < To. So 0 and 100 read all data, 0 and 0 none, and checks with adjoining
+	// ranges read everything in turn.
+	From, To float64
+}
+
+// Checked is the result of a check.
+type Checked struct {
+	Pieces     int64 // how many were found
+	Downloaded int64 // bytes
+	Damage     []Damage
+}
+
+// Damage says what is wrong with one backup or run.
+type Damage struct {
+	Backup string         // its ID
+	Ranges []block.Extent // of an image: what cannot be restored
+	Files  []string       // of a share or a run: the first paths that cannot be restored
+	Pieces []string       // the ids of the pieces and lists that are damaged or missing, for Mend
+}
+
+// Usage is what a repository takes in its place, without old versions of objects.
+type Usage struct{ Objects, Bytes int64 }

@@ -26,6 +26,7 @@ import (
 // only what newSubjects gives it.
 type subjects struct {
 	api.SchedulesBackend
+	api.BackupsBackend
 	api.UserBackend
 	api.BesideBackend
 	api.HistoryBackend

@@ -22,7 +22,8 @@ var mayBeEmpty = map[string]string{
 		NewSchedule.volumes NewShareRule.client NewShareRule.clients NewSnapshot.volumes NewUser.name NewUser.role
 		NewUser.prefix NewUser.password NewVolume.name PlaceHost.beside RemovePool.pool Rename.name ReplaceNode.by
 		SetPaths.paths SetSchedule.volumes SetServer.server SetSnapshot.name UnlockShare.clients ?command ?node
-		ReplacePool.pool ?volume ?until PoolClass.pool PoolClass.class VolumeClass.class`,
+		ReplacePool.pool ?volume ?until PoolClass.pool PoolClass.class VolumeClass.class
+		NewRepository.name NewRepository.address ConfirmSheet.passphrase NewBackup.volumes`,
 	"its type tells an empty list from none, and the back end refuses it": `
 		NewLUN.initiators NewLUN.add_initiators NewLUN.addresses NewExport.initiators NewExport.addresses
 		NewHost.addresses NewSnapshotLUN.addresses SetAddresses.addresses`,
@@ -59,6 +60,11 @@ var mayLackBody = map[string]string{
 	"POST /v1/volumes":                 "it has no name, so the back end refuses it",
 	"POST /v1/shares":                  "it has no name, so the back end refuses it",
 	"POST /v1/clones":                  "it has no source, so the back end refuses it",
+	"POST /v1/schedules":               "it has no name, so the back end refuses it",
+	"POST /v1/schedules/{name}":        "it changes nothing",
+	"POST /v1/repositories":            "it has no name, so the back end refuses it",
+	"POST /v1/repositories/{name}":     "it changes nothing",
+	"POST /v1/backups":                 "it has no volumes, so the back end refuses it",
 }
 
 // sent is a request of a client.

@@ -39,6 +39,7 @@ type fake struct {
 	SnapshotsBackend
 	ClonesBackend
 	SchedulesBackend
+	BackupsBackend
 	TasksBackend
 	SnapshotReadBackend
 	SnapshotRestoreBackend

@@ -40,6 +40,11 @@ func (s *Server) table() []call {
 		s.snapshotReadCalls(),
 		on(b, getSchedules, createSchedule, getSchedule, setSchedule, deleteSchedule, runSchedule, previewSchedule,
 			getTasks),
+		on(b, getRepositories, addRepository, getRepository, setRepository, removeRepository, getRecoverySheet,
+			confirmSheet, takeOverRepository, getSFTPServer),
+		on(b, getBackups, createBackup, getBackup, deleteBackup, restoreBackup, restoreBackupFiles, getBackupRuns,
+			restoreSite),
+		on(b, getBackupJobs, getBackupJob, cancelBackupJob, verifyBackups),
 	)
 }
 

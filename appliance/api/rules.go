@@ -14,7 +14,7 @@ const (
 // Rules are the limits that an admin has set for operators and plugins.
 type Rules struct {
 	// DeleteForGood says who may delete a volume or a share at once and for good, without the trash, and who may
-	// delete what is in the trash: "admins" only, or "operators", which includes plugins.
+	// delete what is in the trash, and backups: "admins" only, or "operators", which includes plugins.
 	DeleteForGood string `json:"delete_for_good"`
 	// LockDays is for how many days from now operators and plugins may lock a snapshot. Admins may lock one for up to
 	// 100 years.
@@ -40,7 +40,7 @@ var setRules = post(row{"POST /v1/rules", leader, admin, "-", "changes what oper
 
 // deletesForGood reports whether a request deletes data without moving it to the trash.
 func (c call) deletesForGood(r *http.Request) bool {
-	if c.pattern == purgeVolume.pattern {
+	if c.pattern == purgeVolume.pattern || c.pattern == deleteBackup.pattern {
 		return true
 	}
 	asked := r.URL.Query().Get("purge")
@@ -64,6 +64,10 @@ func (s *Server) ruled(ctx context.Context, c call, r *http.Request) error {
 	rules, err := s.backend.Rules(ctx)
 	if err != nil || rules.DeleteForGood != ByAdmins {
 		return err
+	}
+	if c.pattern == deleteBackup.pattern {
+		return Errorf(ErrRole, "an admin can delete it, or give operators that right: pmsapp user rules "+
+			"--delete-for-good operators", "%s may not delete backups: only admins may in this cluster", who.Name)
 	}
 	hint := "delete it without --purge (API: without purge=1), and it goes to the trash; "
 	if c.pattern == purgeVolume.pattern {

@@ -43,6 +43,8 @@ type Schedule struct {
 	CompleteUntil time.Time `json:"complete_until,omitzero"`
 	// Trouble says why no snapshots were made lately, or not of all volumes. It is absent if all is well.
 	Trouble string `json:"trouble,omitempty"`
+	// BackupTo is the repository that the snapshots are sent to. Then the rules say which backups are kept there.
+	BackupTo string `json:"backup_to,omitempty"`
 }
 
 // NewSchedule is the body of POST /v1/schedules.
@@ -51,6 +53,7 @@ type NewSchedule struct {
 	Name    string   `json:"name"`
 	Volumes []string `json:"volumes"` // the names of volumes, or patterns such as vm-*
 	ScheduleRules
+	BackupTo string `json:"backup_to,omitempty" empty:"refused"` // as in Schedule
 }
 
 // SetSchedule is the body of POST /v1/schedules/{name}. What is left out stays as it is.
@@ -58,6 +61,7 @@ type SetSchedule struct {
 	Volumes []string `json:"volumes,omitempty"`
 	Paused  *bool    `json:"paused,omitempty"`
 	ScheduleRules
+	BackupTo string `json:"backup_to,omitempty" empty:"refused"` // as in Schedule; "none": no more backups
 }
 
 // SchedulePreview says what a schedule will do.

@@ -107,6 +107,7 @@ type Backend interface {
 	SnapshotsBackend
 	ClonesBackend
 	SchedulesBackend
+	BackupsBackend
 	TasksBackend
 	SnapshotReadBackend
 	SnapshotRestoreBackend

@@ -32,6 +32,8 @@ type Status struct {
 	// Classes has the space of each class of pools. If some pools have no class, the last entry is for all pools, and
 	// has the class "any". Only the leader tells it.
 	Classes []Capacity `json:"classes,omitempty"`
+	// Backups is there if the cluster has a repository for backups.
+	Backups *BackupStatus `json:"backups,omitempty"`
 }
 
 // Node is a member of the cluster.
@@ -168,6 +170,10 @@ type Volume struct {
 	Flatten *Flattening  `json:"flatten,omitempty"`
 	Scratch bool         `json:"scratch,omitempty"` // as in NewVolume
 	Class   string       `json:"class,omitempty"`   // as in NewVolume
+	// Backups has the newest backup of the volume in each repository that has one.
+	Backups []LastBackup `json:"backups,omitempty"`
+	// Restoring is the job that fills the volume from a backup. As long as it is there, no host can use the volume.
+	Restoring *BackupJob `json:"restoring,omitempty"`
 	// Hint is in the answer to a change. It says what has to be done elsewhere because of the change.
 	Hint string `json:"hint,omitempty"`
 	// ExportAgain is in the answer to a restore from the trash. It has the commands that make the exports again with

@@ -1,0 +1,84 @@
+package api
+
+import "context"
+
+// These are the kinds of jobs with a repository.
+const (
+	JobBackup  = "backup"
+	JobRestore = "restore"
+	JobCheck   = "check"
+	JobClean   = "clean" // deletes the backups that schedules do not keep, and the data that no backup needs
+)
+
+// These are the states of such a job.
+const (
+	JobWaiting = "waiting"
+	JobRunning = "running"
+	JobDone    = "done"
+	JobFailed  = "failed"
+)
+
+// BackupJob is work with a repository. It goes on when the leader changes.
+type BackupJob struct {
+	ID         string   `json:"id"`
+	Kind       string   `json:"kind"` // "backup", "restore", "check" or "clean"
+	Repository string   `json:"repository"`
+	Name       string   `json:"name,omitempty"`    // of the backups that it makes, or of the one that it restores
+	Volumes    []string `json:"volumes,omitempty"` // the volumes that it backs up, or the one that it restores
+	Volume     string   `json:"volume,omitempty"`  // the one of them that it works on now
+	// State is "waiting" or "running", or "done" or "failed" after the job has ended. Why says what it waits for, or
+	// why it or its last attempt has failed.
+	State string `json:"state"`
+	Why   string `json:"why,omitempty"`
+	// Done is how many bytes of Volume are done, of Total. Total is 0 as long as it is not known.
+	Done    int64   `json:"done"`
+	Total   int64   `json:"total"`
+	Seconds float64 `json:"eta_seconds"` // about how long Volume still takes; negative: that is not known
+}
+
+// Ended reports whether the job is done or has failed.
+func (j BackupJob) Ended() bool { return j.State == JobDone || j.State == JobFailed }
+
+// VerifyBackups is the body of POST /v1/repositories/{name}/verify.
+type VerifyBackups struct {
+	AllData bool `json:"all_data,omitempty"` // download all data of the newest run, and not only its lists
+}
+
+// BackupJobsBackend follows the jobs with repositories.
+type BackupJobsBackend interface {
+	// BackupJobs lists the jobs that run or wait.
+	BackupJobs(ctx context.Context) ([]BackupJob, error)
+	// BackupJob also returns a job that has ended lately.
+	BackupJob(ctx context.Context, id string) (BackupJob, error)
+	CancelBackupJob(ctx context.Context, request, id string) error
+	VerifyBackups(ctx context.Context, request, repository string, v VerifyBackups) (BackupJob, error)
+}
+
+var getBackupJobs = get(row{"GET /v1/backup-jobs", leader, reader, "-",
+	"lists the backups, restores and checks that run or wait"}, Backend.BackupJobs)
+var getBackupJob = getOne(row{"GET /v1/backup-jobs/{id}", leader, reader, "-",
+	"tells how far a job is, or how it has ended"}, Backend.BackupJob)
+var cancelBackupJob = act(row{"DELETE /v1/backup-jobs/{id}", leader, operator, "-", "cancels a backup or a restore"},
+	Backend.CancelBackupJob)
+var verifyBackups = postTo(row{"POST /v1/repositories/{name}/verify", leader, operator, "-",
+	"begins a check of a repository"}, Backend.VerifyBackups)
+
+// BackupJobs lists the jobs with repositories that run or wait.
+func (c *Client) BackupJobs(ctx context.Context) ([]BackupJob, error) {
+	return getBackupJobs.ask(ctx, c)
+}
+
+// BackupJob returns a job that runs, waits, or has ended lately.
+func (c *Client) BackupJob(ctx context.Context, id string) (BackupJob, error) {
+	return getBackupJob.ask(ctx, c, id)
+}
+
+// CancelBackupJob cancels a backup or a restore.
+func (c *Client) CancelBackupJob(ctx context.Context, id string) error {
+	return errorOf(cancelBackupJob.ask(ctx, c, id))
+}
+
+// VerifyBackups begins a check of a repository.
+func (c *Client) VerifyBackups(ctx context.Context, repository string, v VerifyBackups) (BackupJob, error) {
+	return verifyBackups.send(ctx, c, v, repository)
+}

@@ -1,0 +1,143 @@
+package api
+
+import (
+	"context"
+	"time"
+)
+
+// RestoreBackup is the body of POST /v1/backups/{volume}/{backup}/restore. The backup becomes a new volume or share.
+type RestoreBackup struct {
+	Repository string `json:"repository,omitempty" empty:"refused"` // absent: the only one that has such a backup
+	As         string `json:"as,omitempty" empty:"refused"`         // the name of the new volume; absent: the old one
+	Replicas   int    `json:"replicas,omitempty"`                   // of the new volume; absent: 2, or 1 with one node
+	Class      string `json:"class,omitempty" empty:"refused"`      // as in NewVolume
+	// Incomplete accepts zeros in place of pieces that cannot be read. Without it such a piece ends the restore.
+	Incomplete bool `json:"incomplete,omitempty"`
+	DryRun     bool `json:"dry_run,omitempty"` // changes nothing, and says what would be done
+}
+
+// RestoreBackupFiles is the body of POST /v1/backups/{volume}/{backup}/restore-files.
+type RestoreBackupFiles struct {
+	Repository string `json:"repository,omitempty" empty:"refused"` // as in RestoreBackup
+	Into       string `json:"into,omitempty" empty:"refused"`       // the share that gets the files; absent: their own
+	GoBack
+}
+
+// BackupRestore is the answer to a call that restores a backup.
+type BackupRestore struct {
+	Backup Backup `json:"backup"`
+	Volume string `json:"volume"`  // the name of the new volume or share
+	SameID bool   `json:"same_id"` // it has the id of the volume in the backup, and so its serial number
+	// Job tells how far the restore is. It is absent in a dry run.
+	Job *BackupJob `json:"job,omitempty"`
+}
+
+// BackupRun is the backups of one instant, with what is needed to restore the whole site.
+type BackupRun struct {
+	Name     string    `json:"name"`
+	Time     time.Time `json:"time"`
+	Schedule string    `json:"schedule,omitempty"` // absent: a person has made it
+	Volumes  int       `json:"volumes"`            // how many backups it names
+}
+
+// RestoreSite is the body of POST /v1/repositories/{name}/restore.
+type RestoreSite struct {
+	Run        string `json:"run,omitempty" empty:"refused"` // the name of a run; absent: the newest complete one
+	DryRun     bool   `json:"dry_run,omitempty"`             // changes nothing, and says what would be done
+	Incomplete bool   `json:"incomplete,omitempty"`          // as in RestoreBackup
+}
+
+// These are the states of a step of a site's restore.
+const (
+	StepPlanned   = "planned"   // it is still to be done
+	StepRestoring = "restoring" // the data of the volume are on their way
+	StepDone      = "done"
+	StepSkipped   = "skipped" // it is left out, because the cluster has something else in its place
+	StepFailed    = "failed"
+)
+
+// SiteStep is one thing that the restore of a site brings back.
+type SiteStep struct {
+	// Kind is "volume", "share", "address-group", "host", "export", "map", "share-rule" or "schedule".
+	Kind  string `json:"kind"`
+	Name  string `json:"name"`
+	State string `json:"state"`         // "planned", "restoring", "done", "skipped" or "failed"
+	Why   string `json:"why,omitempty"` // why it is skipped or has failed, or in what it differs from the old one
+	Size  int64  `json:"size,omitempty"`
+	Job   string `json:"job,omitempty"` // the id of the job, while the state is "restoring"
+}
+
+// SiteRestore is the answer to POST /v1/repositories/{name}/restore. The call does what is still to be done, and can
+// be repeated at any time. It does not wait for the data of volumes.
+type SiteRestore struct {
+	Run   BackupRun  `json:"run"`
+	Steps []SiteStep `json:"steps"`
+	Notes []string   `json:"notes"` // what is not restored, and what people have to do
+}
+
+// BackupRestoreBackend restores backups.
+type BackupRestoreBackend interface {
+	// RestoreBackup returns when the catalog has the job. The repository is that of r.
+	RestoreBackup(ctx context.Context, request, volume, backup string, r RestoreBackup) (BackupRestore, error)
+	// RestoreBackupFiles answers as RestoreSnapshot does for a share.
+	RestoreBackupFiles(ctx context.Context, request, volume, backup string, r RestoreBackupFiles) (WentBack, error)
+	// BackupRuns lists the complete runs of a repository, the oldest first.
+	BackupRuns(ctx context.Context, repository string) ([]BackupRun, error)
+	RestoreSite(ctx context.Context, request, repository string, r RestoreSite) (SiteRestore, error)
+}
+
+var restoreBackup = describe(row{"POST " + backupPath + "/restore", leader, operator, "-",
+	"restores a backup as a new volume or share"},
+	func(ctx context.Context, in input[none, RestoreBackup]) (BackupRestore, error) {
+		if in.noBody {
+			return BackupRestore{}, errNoBody("the whole backup")
+		}
+		return in.backend.RestoreBackup(ctx, in.request, in.name, in.path("backup"), in.body)
+	})
+var restoreBackupFiles = describe(row{"POST " + backupPath + "/restore-files", leader, operator, "-",
+	"restores files of a backup into a share"},
+	func(ctx context.Context, in input[none, RestoreBackupFiles]) (WentBack, error) {
+		if in.noBody {
+			return WentBack{}, errNoBody("all files of the share")
+		}
+		return in.backend.RestoreBackupFiles(ctx, in.request, in.name, in.path("backup"), in.body)
+	})
+var getBackupRuns = getOne(row{"GET /v1/repositories/{name}/runs", leader, reader, "-",
+	"lists the complete runs in a repository, the oldest first"}, Backend.BackupRuns)
+var restoreSite = describe(row{"POST /v1/repositories/{name}/restore", leader, admin, "-",
+	"restores all volumes, shares, hosts, exports and schedules of a run"},
+	func(ctx context.Context, in input[none, RestoreSite]) (SiteRestore, error) {
+		if in.noBody {
+			return SiteRestore{}, errNoBody("the newest run")
+		}
+		return in.backend.RestoreSite(ctx, in.request, in.name, in.body)
+	})
+
+// RestoreBackup begins to restore a backup. BackupJob tells how far it is.
+func (c *Client) RestoreBackup(ctx context.Context, volume, backup string, r RestoreBackup) (BackupRestore, error) {
+	return restoreBackup.send(ctx, c, r, volume, backup)
+}
+
+// RestoreBackupFiles restores files of a backup into a share, and returns when they are restored. Meanwhile it calls
+// told about every 20 seconds with what is done.
+func (c *Client) RestoreBackupFiles(ctx context.Context, volume, backup string, r RestoreBackupFiles,
+	told func(WentBack)) (WentBack, error) {
+	request := NewRequest()
+	for {
+		out, err := restoreBackupFiles.sendAs(ctx, c, request, r, volume, backup)
+		if err != nil || out.Done || r.DryRun {
+			return out, err
+		}
+		told(out)
+	}
+}
+
+// BackupRuns lists the complete runs in a repository, the oldest first.
+func (c *Client) BackupRuns(ctx context.Context, repository string) ([]BackupRun, error) {
+	return getBackupRuns.ask(ctx, c, repository)
+}
+
+// RestoreSite restores what a run has, and this cluster lacks.
+func (c *Client) RestoreSite(ctx context.Context, repository string, r RestoreSite) (SiteRestore, error) {
+	return restoreSite.send(ctx, c, r, repository)
+}

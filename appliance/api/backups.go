@@ -1,0 +1,139 @@
+package api
+
+import (
+	"context"
+	"time"
+)
+
+// LatestBackup stands for the newest backup of a volume, wherever a call takes the name of a backup.
+const LatestBackup = "latest"
+
+// NoRepository is the value of backup_to by which a schedule stops making backups.
+const NoRepository = "none"
+
+// Backup is the content of a snapshot, kept in a repository.
+type Backup struct {
+	Repository string `json:"repository"`
+	// Volume is the name that the volume has in this cluster, or else the one that it had when the backup was made.
+	Volume   string    `json:"volume"`
+	VolumeID string    `json:"volume_id"`
+	Name     string    `json:"name"` // the name of its snapshot
+	ID       string    `json:"id"`
+	Time     time.Time `json:"time"` // the instant that it keeps
+	Size     int64     `json:"size"` // the volume's size at that instant, in bytes
+	Share    bool      `json:"share,omitempty"`
+	// Schedule is the schedule that made it, and deletes it by its rules; absent: it stays until somebody deletes it.
+	Schedule string `json:"schedule,omitempty"`
+	Gone     bool   `json:"volume_gone,omitempty"` // this cluster does not have the volume
+	// Read is how many bytes had changed and were read, and Sent how many went to the repository.
+	Read int64 `json:"read_bytes"`
+	Sent int64 `json:"sent_bytes"`
+	// Unreadable is how many bytes no replica could read. They are zeros in the backup, which counts as damaged.
+	Unreadable int64 `json:"unreadable,omitempty"`
+}
+
+// LastBackup is the newest backup of a volume in one repository, as the catalog knows it.
+type LastBackup struct {
+	Repository string    `json:"repository"`
+	Name       string    `json:"name"`
+	Time       time.Time `json:"time"`              // the instant that it keeps
+	Checked    bool      `json:"checked"`           // it has passed the check
+	Damaged    bool      `json:"damaged,omitempty"` // some bytes could not be read, and are zeros in it
+}
+
+// BackupStatus is the part of the status that is about backups.
+type BackupStatus struct {
+	Repositories []Repository `json:"repositories"`
+	Unprotected  []string     `json:"unprotected"` // the volumes and shares that no schedule backs up, by name
+	Jobs         []BackupJob  `json:"jobs"`        // the jobs that run or wait
+}
+
+// NewBackup is the body of POST /v1/backups.
+type NewBackup struct {
+	Volumes    []string `json:"volumes"`                              // all are kept as they are at the same instant
+	Repository string   `json:"repository,omitempty" empty:"refused"` // absent: the only one that is written to
+	Name       string   `json:"name,omitempty" empty:"refused"`       // as in NewSnapshot
+}
+
+// BackupsQuery is the query of GET /v1/backups.
+type BackupsQuery struct {
+	Repository string `query:"repository" empty:"refused"` // absent: all repositories
+	Volume     string `query:"volume" empty:"refused"`     // a name or an id; absent: all volumes
+}
+
+// BackupList is the answer to GET /v1/backups.
+type BackupList struct {
+	Backups []Backup `json:"backups"` // by volume, the oldest first
+	// Silent lists the repositories that could not be read. Their backups are missing from the list. If the query names
+	// a repository, or there is only one, the call fails instead.
+	Silent []SilentRepository `json:"silent,omitempty"`
+}
+
+// SilentRepository is a repository that could not be read.
+type SilentRepository struct {
+	Name  string `json:"name"`
+	Error string `json:"error"`
+}
+
+// BackupName names one backup.
+type BackupName struct {
+	Repository string // empty: the only one that has such a backup
+	Volume     string // a name or an id
+	Backup     string // a name, an id, or LatestBackup
+}
+
+// backupQuery is the query of the calls about one backup.
+type backupQuery struct {
+	Repository string `query:"repository" empty:"refused"` // absent: the only one that has such a backup
+}
+
+// BackupsBackend makes, lists, deletes and restores the backups of volumes and shares.
+type BackupsBackend interface {
+	RepositoriesBackend
+	BackupJobsBackend
+	BackupRestoreBackend
+	ListBackups(ctx context.Context, q BackupsQuery) (BackupList, error)
+	Backup(ctx context.Context, n BackupName) (Backup, error)
+	// CreateBackup returns when the snapshots exist, and the catalog has the job.
+	CreateBackup(ctx context.Context, request string, n NewBackup) (BackupJob, error)
+	DeleteBackup(ctx context.Context, request string, n BackupName) error
+}
+
+const backupPath = "/v1/backups/{volume}/{backup}"
+
+var getBackups = describe(row{"GET /v1/backups", leader, reader, "-",
+	"lists the backups in the repositories, by volume and the oldest first"},
+	func(ctx context.Context, in input[BackupsQuery, none]) (BackupList, error) {
+		return in.backend.ListBackups(ctx, in.query)
+	})
+var createBackup = post(row{"POST /v1/backups", leader, operator, "-", "begins a backup of volumes"},
+	Backend.CreateBackup)
+var getBackup = describe(row{"GET " + backupPath, leader, reader, "-", "tells of a backup"},
+	func(ctx context.Context, in input[backupQuery, none]) (Backup, error) {
+		return in.backend.Backup(ctx, BackupName{in.query.Repository, in.name, in.path("backup")})
+	})
+var deleteBackup = describe(row{"DELETE " + backupPath, leader, operator, "-", "deletes a backup for good"},
+	func(ctx context.Context, in input[backupQuery, none]) (done, error) {
+		return done{true}, in.backend.DeleteBackup(ctx, in.request,
+			BackupName{in.query.Repository, in.name, in.path("backup")})
+	})
+
+// Backups lists backups.
+func (c *Client) Backups(ctx context.Context, q BackupsQuery) (BackupList, error) {
+	return getBackups.with(q).ask(ctx, c)
+}
+
+// Backup returns one backup.
+func (c *Client) Backup(ctx context.Context, n BackupName) (Backup, error) {
+	return getBackup.with(backupQuery{n.Repository}).ask(ctx, c, n.Volume, n.Backup)
+}
+
+// CreateBackup begins a backup. BackupJob tells how far it is.
+func (c *Client) CreateBackup(ctx context.Context, n NewBackup) (BackupJob, error) {
+	return createBackup.send(ctx, c, n)
+}
+
+// DeleteBackup deletes a backup for good.
+func (c *Client) DeleteBackup(ctx context.Context, n BackupName) error {
+	return errorOf(deleteBackup.with(backupQuery{n.Repository}).ask(ctx, c, n.Volume, n.Backup))
+}

@@ -1,0 +1,210 @@
+package api
+
+import (
+	"context"
+	"time"
+)
+
+// These are the kinds of places in which a repository can be.
+const (
+	RepositoryS3        = "s3"
+	RepositorySFTP      = "sftp"
+	RepositoryDirectory = "directory"
+)
+
+// Repository is a place outside the cluster that keeps backups. The answer comes from the catalog, and has no secrets.
+type Repository struct {
+	Name    string `json:"name"`
+	Address string `json:"address"`        // s3://HOST/BUCKET/PREFIX, sftp://USER@HOST/PATH, or the path of a directory
+	Kind    string `json:"kind"`           // "s3", "sftp" or "directory"
+	Node    string `json:"node,omitempty"` // the node that reaches the place; absent: the leader does
+	// Removable says that the place is often away, as a USB disk is. A run is then overdue only after 8 days.
+	Removable bool `json:"removable,omitempty"`
+	// LockDays says for how many days every state of the bucket can be restored, whatever was done with its keys;
+	// absent: nothing is locked. LockedUntil is how long the lock lasts that was read back last.
+	LockDays    int       `json:"lock_days,omitempty"`
+	LockedUntil time.Time `json:"locked_until,omitzero"`
+	Limit       int64     `json:"limit,omitempty"` // how many bytes a second are sent at most; absent: no limit
+	VerifyData  int       `json:"verify_data"`     // how many percent of the data are read back in a month
+	// ReadOnly says that this cluster only restores from the repository, until an admin takes it over. Writer names the
+	// cluster that has written to it in place of this one, if that is known.
+	ReadOnly bool      `json:"read_only,omitempty"`
+	Writer   string    `json:"writer,omitempty"`
+	AsOf     time.Time `json:"as_of,omitzero"` // the bucket is read as it was at this time; absent: as it is
+	// Confirmed says that somebody has typed the passphrase of the recovery sheet.
+	Confirmed   bool   `json:"confirmed"`
+	Fingerprint string `json:"fingerprint,omitempty"` // of the SFTP server's key
+	PublicKey   string `json:"public_key,omitempty"`  // the line for the SFTP user's authorized_keys
+
+	Schedules []string `json:"schedules"` // the schedules that send backups there
+	// LastRun is the instant that the newest complete run has kept, and LastRunName its name. Both are absent if there
+	// is none.
+	LastRun     time.Time `json:"last_run,omitzero"`
+	LastRunName string    `json:"last_run_name,omitempty"`
+	LastCheck   time.Time `json:"last_check,omitzero"`   // when a check was passed last
+	LastCleaned time.Time `json:"last_cleaned,omitzero"` // when unused data were removed last
+	// Trouble says why the last job or check has failed, and what to do. It is absent if all is well.
+	Trouble string `json:"trouble,omitempty"`
+}
+
+// RepositoryKeys are what a server wants to see before it lets the cluster in. No call returns them.
+type RepositoryKeys struct {
+	KeyID     string `json:"key_id,omitempty" empty:"refused"`     // for S3: the id of the access key
+	SecretKey string `json:"secret_key,omitempty" empty:"refused"` // for S3: its secret
+	// CA has the certificates, in PEM, that an S3 server's certificate must be signed by; absent: those of the system.
+	CA string `json:"ca,omitempty" empty:"refused"`
+	// PrivateKey is a key for SFTP in the format of OpenSSH, without a passphrase; absent: the cluster's own key.
+	PrivateKey string `json:"private_key,omitempty" empty:"refused"`
+	// Fingerprint is that of the SFTP server's key, as in SHA256:47DEQpj8... A server with another key is refused.
+	Fingerprint string `json:"fingerprint,omitempty" empty:"refused"`
+}
+
+// NewRepository is the body of POST /v1/repositories.
+type NewRepository struct {
+	Name    string `json:"name"`                           // letters, digits and hyphens
+	Address string `json:"address"`                        // as in Repository
+	Node    string `json:"node,omitempty" empty:"refused"` // as in Repository; a directory needs it
+	RepositoryKeys
+	// Passphrase opens a repository that exists, which is then added read-only. Without it a repository is created,
+	// and the place must be empty.
+	Passphrase string `json:"passphrase,omitempty" empty:"refused"`
+	Removable  bool   `json:"removable,omitempty"` // as in Repository
+	// LockDays is as in Repository, and only for S3. If it is absent, a new repository in a bucket with object lock
+	// gets 30 days.
+	LockDays   *int      `json:"lock_days,omitempty"`
+	Limit      int64     `json:"limit,omitempty"`       // as in Repository
+	VerifyData *int      `json:"verify_data,omitempty"` // as in Repository; absent: 100, but 5 for S3
+	AsOf       time.Time `json:"as_of,omitzero"`        // as in Repository; it needs Passphrase
+}
+
+// AddedRepository is the answer to POST /v1/repositories.
+type AddedRepository struct {
+	Repository
+	// Sheet is there if the repository was created by this call, and absent if it was found.
+	Sheet  *RecoverySheet `json:"sheet,omitempty"`
+	Advice []string       `json:"advice,omitempty"` // what people should know or do now
+}
+
+// RecoverySheet has all that is needed to restore from a repository after the cluster is lost, except for the keys of
+// the server, which can be made anew.
+type RecoverySheet struct {
+	Address    string   `json:"address"`
+	Passphrase string   `json:"passphrase"`
+	Lines      []string `json:"lines"` // the whole sheet, to be printed in a font of fixed width
+}
+
+// SetRepository is the body of POST /v1/repositories/{name}. What is left out stays as it is.
+type SetRepository struct {
+	// Address and Node say where the same repository is now. They are refused if another one is there.
+	Address string `json:"address,omitempty" empty:"refused"`
+	Node    string `json:"node,omitempty" empty:"refused"`
+	RepositoryKeys
+	Removable  *bool  `json:"removable,omitempty"`
+	LockDays   *int   `json:"lock_days,omitempty"`
+	Limit      *int64 `json:"limit,omitempty"` // 0: no limit
+	VerifyData *int   `json:"verify_data,omitempty"`
+}
+
+// ConfirmSheet is the body of POST /v1/repositories/{name}/confirm.
+type ConfirmSheet struct {
+	Passphrase string `json:"passphrase"` // as it is on the recovery sheet
+}
+
+// SFTPServer is the answer to GET /v1/sftp-server.
+type SFTPServer struct {
+	Fingerprint string `json:"fingerprint"` // of the key that the server has shown; people must compare it
+	PublicKey   string `json:"public_key"`  // the line that the user's authorized_keys needs for this cluster
+}
+
+// sftpQuery is the query of GET /v1/sftp-server.
+type sftpQuery struct {
+	Address string `query:"address" empty:"refused"` // sftp://USER@HOST/PATH
+}
+
+// RepositoriesBackend manages the repositories for backups.
+type RepositoriesBackend interface {
+	// Repositories lists the repositories by name.
+	Repositories(ctx context.Context) ([]Repository, error)
+	Repository(ctx context.Context, name string) (Repository, error)
+	AddRepository(ctx context.Context, request string, n NewRepository) (AddedRepository, error)
+	SetRepository(ctx context.Context, request, name string, s SetRepository) (Repository, error)
+	// RemoveRepository makes the cluster forget a repository. Nothing is deleted there.
+	RemoveRepository(ctx context.Context, request, name string) error
+	RecoverySheet(ctx context.Context, name string) (RecoverySheet, error)
+	ConfirmSheet(ctx context.Context, request, name string, c ConfirmSheet) (Repository, error)
+	TakeOverRepository(ctx context.Context, request, name string) (Repository, error)
+	SFTPServer(ctx context.Context, address string) (SFTPServer, error)
+}
+
+var getRepositories = getList(row{"GET /v1/repositories", leader, reader, "-",
+	"lists the repositories for backups, by name"}, Backend.Repositories, repositoryName, repositoryName)
+var addRepository = post(row{"POST /v1/repositories", leader, admin, "-",
+	"creates a repository for backups, or adds one that exists"}, Backend.AddRepository)
+var getRepository = getOne(row{"GET /v1/repositories/{name}", leader, reader, "-", "tells of a repository"},
+	Backend.Repository)
+var setRepository = postTo(row{"POST /v1/repositories/{name}", leader, admin, "-",
+	"changes the settings or the keys of a repository"}, Backend.SetRepository)
+var removeRepository = act(row{"DELETE /v1/repositories/{name}", leader, admin, "-",
+	"forgets a repository, and deletes nothing there"}, Backend.RemoveRepository)
+var getRecoverySheet = getOne(row{"GET /v1/repositories/{name}/sheet", leader, admin, "-",
+	"returns the recovery sheet of a repository, which has its passphrase"}, Backend.RecoverySheet)
+var confirmSheet = postTo(row{"POST /v1/repositories/{name}/confirm", leader, admin, "-",
+	"records that somebody has the recovery sheet"}, Backend.ConfirmSheet)
+var takeOverRepository = describe(row{"POST /v1/repositories/{name}/take-over", leader, admin, "-",
+	"makes this cluster the one that writes to a repository"},
+	func(ctx context.Context, in input[none, none]) (Repository, error) {
+		return in.backend.TakeOverRepository(ctx, in.request, in.name)
+	})
+var getSFTPServer = describe(row{"GET /v1/sftp-server", leader, admin, "-",
+	"tells the fingerprint of an SFTP server, and the cluster's public key"},
+	func(ctx context.Context, in input[sftpQuery, none]) (SFTPServer, error) {
+		return in.backend.SFTPServer(ctx, in.query.Address)
+	})
+
+func repositoryName(r Repository) string { return r.Name }
+
+// Repositories lists the repositories for backups, by name.
+func (c *Client) Repositories(ctx context.Context) ([]Repository, error) {
+	return getRepositories.ask(ctx, c)
+}
+
+// Repository returns a repository.
+func (c *Client) Repository(ctx context.Context, name string) (Repository, error) {
+	return getRepository.ask(ctx, c, name)
+}
+
+// AddRepository creates a repository in an empty place, or adds one that exists. If the place has one and n has no
+// passphrase, the error's field is "passphrase".
+func (c *Client) AddRepository(ctx context.Context, n NewRepository) (AddedRepository, error) {
+	return addRepository.send(ctx, c, n)
+}
+
+// SetRepository changes a repository. What s leaves out stays as it is.
+func (c *Client) SetRepository(ctx context.Context, name string, s SetRepository) (Repository, error) {
+	return setRepository.send(ctx, c, s, name)
+}
+
+// RemoveRepository makes the cluster forget a repository. Nothing is deleted there.
+func (c *Client) RemoveRepository(ctx context.Context, name string) error {
+	return errorOf(removeRepository.ask(ctx, c, name))
+}
+
+// RecoverySheet returns the recovery sheet of a repository.
+func (c *Client) RecoverySheet(ctx context.Context, name string) (RecoverySheet, error) {
+	return getRecoverySheet.ask(ctx, c, name)
+}
+
+// ConfirmSheet records that somebody has the recovery sheet, if the passphrase is right.
+func (c *Client) ConfirmSheet(ctx context.Context, name, passphrase string) (Repository, error) {
+	return confirmSheet.send(ctx, c, ConfirmSheet{passphrase}, name)
+}
+
+// TakeOverRepository makes this cluster the one that writes to a repository. Any other one only reads from then on.
+func (c *Client) TakeOverRepository(ctx context.Context, name string) (Repository, error) {
+	return takeOverRepository.ask(ctx, c, name)
+}
+
+// SFTPServer asks an SFTP server for its key, without logging in.
+func (c *Client) SFTPServer(ctx context.Context, address string) (SFTPServer, error) {
+	return getSFTPServer.with(sftpQuery{address}).ask(ctx, c)
+}

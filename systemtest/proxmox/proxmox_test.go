@@ -96,6 +96,9 @@ func TestLife(t *testing.T) {
 	if err != nil || len(volumes) != 1 || volumes[0].Labels["guest"] != "100 (web)" && !*real {
 		t.Errorf("the volume does not tell whose it is: %+v %v", volumes, err)
 	}
+	if !*real {
+		h.tellsNewName(c.Client(), disk)
+	}
 	fail()
 	g.writes()
 	back()

@@ -5,12 +5,11 @@ package PmsApp::Activation;
 use strict;
 use warnings;
 
-use PVE::Cluster;
-
 use PmsApp::Access;
 use PmsApp::Deadline;
 use PmsApp::Device;
 use PmsApp::Disk;
+use PmsApp::Guests;
 use PmsApp::Leftovers;
 
 sub path {
@@ -37,7 +36,7 @@ sub activate_volume {
         return 1;
     }
     PmsApp::Access->new($storeid, $scfg)->admit($v, $disk->{is_base});
-    name_guest($disk, $v);
+    PmsApp::Guests::name($disk, $v);
     PmsApp::Access::export_snapshot($disk, $snap) if defined($snap);
     return 1;
 }
@@ -59,15 +58,6 @@ sub reached {
     }
     die(($refusal ? $refusal->{text} : '') . 'The portal ' . $disk->portal . ' does not answer. Look whether a node of '
         . "pmsApp leads (pmsapp status), and whether this host reaches that address.\n");
-}
-
-# name_guest labels a volume with its guest's number and name.
-sub name_guest {
-    my ($disk, $v) = @_;
-    my ($vmid, $guest) = ($disk->{vmid}, undef);
-    PmsApp::Deadline::attempt(sub { $guest = PVE::Cluster::get_guest_config_property('name', $vmid)->{$vmid}->{name} });
-    $disk->label($v, guest => defined($guest) ? "$vmid ($guest)" : "$vmid");
-    return;
 }
 
 # deactivate_volume leaves the address of a disk as it is: another host may use the disk.

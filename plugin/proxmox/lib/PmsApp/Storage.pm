@@ -12,6 +12,7 @@ use PmsApp::Class;
 use PmsApp::Client;
 use PmsApp::Deadline;
 use PmsApp::Disk;
+use PmsApp::Guests;
 use PmsApp::Prefix;
 use PmsApp::Token;
 
@@ -59,6 +60,7 @@ sub status {
     my ($class, $storeid, $scfg, $cache) = @_;
     my $space = PmsApp::Class::capacity($storeid, $scfg, patience => 0);
     PmsApp::Access::refresh_quietly($storeid, $scfg);
+    PmsApp::Guests::refresh($storeid, $scfg);
     # An older cluster has counted all pools, and makes no disk for this storage. Its guests go on.
     if (defined($scfg->{'pmsapp-class'}) && !defined($space->{class})) {
         warn PmsApp::Class::too_old($storeid);

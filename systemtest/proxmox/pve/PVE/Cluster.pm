@@ -22,8 +22,11 @@ sub cfs_read_file {
 
 sub get_guest_config_property {
     my ($property, $vmid) = @_;
-    die "the stand-in knows names alone\n" if $property ne 'name';
-    return { defined($guests->{$vmid}) ? ($vmid => { name => $guests->{$vmid} }) : () };
+    die "the stand-in knows names alone\n" if $property ne 'name' && $property ne 'hostname';
+    my $places = get_vmlist()->{ids} // {};
+    my $key = sub { (($places->{ $_[0] } // {})->{type} // '') eq 'lxc' ? 'hostname' : 'name' };
+    my @found = grep { defined($guests->{$_}) && $key->($_) eq $property } $vmid // keys %$guests;
+    return { map { $_ => { $property => $guests->{$_} } } @found };
 }
 
 sub decoded {

@@ -82,6 +82,10 @@ func (b *Backend) showVolume(st *catalog.State, v catalog.Volume, r controller.V
 		Dirty: now.Mirror.Dirty, Holding: now.Holding, Scrub: scrubState(v, now.Mirror), Source: sourceOf(st, v),
 		Flatten: flattening(r), Class: v.Class}
 	out.Used, out.Snapshots = b.usedSpace().Of(v)
+	out.BelongsTo = api.OwnerOf(v.Name, v.Labels)
+	if all := st.SnapshotsOf(v.ID); len(all) > 0 {
+		out.SnapshotCount, out.LastSnapshot = len(all), all[len(all)-1].Time
+	}
 	b.showServer(st, v, r, &out)
 	for _, x := range now.Replicas {
 		shown := showReplica(st, x)

@@ -267,6 +267,7 @@ func (b *Backend) Trash(context.Context) ([]api.Trashed, error) {
 	for _, t := range st.AllTrash() {
 		a := api.Trashed{ID: t.Volume.ID.String(), Name: t.Volume.Name, Size: t.Volume.Visible(), Deleted: t.Time,
 			Left: secondsLeft(t, st), Replicas: []api.Replica{}, Guest: t.Volume.Labels[api.GuestLabel]}
+		a.BelongsTo = api.OwnerOf(t.Volume.Name, t.Volume.Labels)
 		describeKept(st, &a, t, states)
 		a.Used, a.Snapshots = used.Of(t.Volume)
 		for _, p := range t.Volume.Replicas {

@@ -66,6 +66,8 @@ type HistoryBackend interface {
 	History(ctx context.Context, over string) (History, error)
 	VolumeHistory(ctx context.Context, name, over string) (History, error)
 	PoolHistory(ctx context.Context, id, over string) (History, error)
+	// Load takes LastMinute, too, and that is what an empty range stands for.
+	Load(ctx context.Context, over string) (Load, error)
 }
 
 // History returns the I/O of all hosts, and the space of all pools. over is LastHour, LastDay, LastWeek or LastYear.

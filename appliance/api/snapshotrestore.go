@@ -69,6 +69,7 @@ type RestoredDirectories struct {
 // SnapshotRestoreBackend puts volumes back to the content of snapshots.
 type SnapshotRestoreBackend interface {
 	RestoreSnapshot(ctx context.Context, request, volume, snapshot string, g GoBack) (WentBack, error)
+	SnapshotFiles(ctx context.Context, share, snapshot string, q DirectoryQuery) (Directory, error)
 }
 
 var restoreSnapshot = describe(row{"POST " + snapshotPath + "/restore", leader, operator, "{name}",

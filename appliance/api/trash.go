@@ -27,7 +27,8 @@ type Trashed struct {
 	// Waits says why the volume's disks cannot be reached, which its clones need. It is set only if there are Readers.
 	Waits string `json:"waits,omitempty"`
 	// Guest is the GuestLabel that the volume had.
-	Guest string `json:"guest,omitempty"`
+	Guest     string `json:"guest,omitempty"`
+	BelongsTo Owner  `json:"belongs_to,omitzero"` // as in Volume
 }
 
 // Restore is the body of POST /v1/trash/{name}/restore.

@@ -164,6 +164,11 @@ type Volume struct {
 	// Note and Labels are any text that people and programs attach to the volume.
 	Note   string            `json:"note,omitempty"`
 	Labels map[string]string `json:"labels,omitempty"`
+	// BelongsTo is the guest or the claim that has the volume; absent: neither Proxmox nor Kubernetes manages it.
+	BelongsTo Owner `json:"belongs_to,omitzero"`
+	// SnapshotCount is how many snapshots the volume has, and LastSnapshot when the newest one was made.
+	SnapshotCount int       `json:"snapshot_count,omitempty"`
+	LastSnapshot  time.Time `json:"last_snapshot,omitzero"`
 	// Source is the snapshot whose data a clone shares; absent: the volume has all of its data itself. Flatten is how
 	// far the clone is with copying that data; absent: it is not being copied.
 	Source  *CloneSource `json:"source,omitempty"`

@@ -97,10 +97,6 @@ func (k *Keeper) Points(ctx context.Context, q Question) (api.History, error) {
 	if err != nil {
 		return api.History{}, err
 	}
-	if k.Cluster.Witness() {
-		return api.History{}, api.Errorf(api.ErrNoLeader, "pmsapp status tells which nodes are away",
-			"no storage node answers, and a witness has no history")
-	}
 	now, subject, names := k.Now(), wholeCluster, q.rivals(k.Cluster.State())
 	if !q.Volume.IsZero() {
 		subject = keyOf(q.Volume)
@@ -111,20 +107,32 @@ func (k *Keeper) Points(ctx context.Context, q Question) (api.History, error) {
 	first := last - rings[r].places + 1
 	h := api.History{Range: rings[r].name, From: r.begin(first), To: now.UTC(), Step: rings[r].seconds,
 		Points: []api.HistoryPoint{}}
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	if k.use(ctx, func(s *store) {
+	if err := k.look(ctx, func(s *store) {
 		for step := max(first, 0); step <= last; step++ {
 			f, _ := s.soFar(r, step, now)
 			if x, found := f.records.find(subject); found {
 				h.Points = append(h.Points, pointOf(f, x, names))
 			}
 		}
-	}) != nil {
-		return api.History{}, api.Errorf(api.ErrNoLeader, "pmsapp status tells whether the disk works",
-			"the history cannot be read now, because the disk of the state directory is busy or hangs")
+	}); err != nil {
+		return api.History{}, err
 	}
 	return h, nil
+}
+
+// look lets read use the files of this node for the answer to a call.
+func (k *Keeper) look(ctx context.Context, read func(*store)) error {
+	if k.Cluster.Witness() {
+		return api.Errorf(api.ErrNoLeader, "pmsapp status tells which nodes are away",
+			"no storage node answers, and a witness has no history")
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if k.use(ctx, read) != nil {
+		return api.Errorf(api.ErrNoLeader, "pmsapp status tells whether the disk works",
+			"the history cannot be read now, because the disk of the state directory is busy or hangs")
+	}
+	return nil
 }
 
 // rivals returns the names of the volumes among which the busiest ones are sought.

@@ -166,7 +166,8 @@ func (s *Server) pass(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		r.Header.Set("Authorization", "Bearer "+c.Value)
-		r = api.FromPage(r)
+		packed(s.api, w, api.FromPage(r))
+		return
 	}
 	s.api.ServeHTTP(w, r)
 }

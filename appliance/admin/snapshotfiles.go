@@ -1,0 +1,40 @@
+package admin
+
+import (
+	"context"
+	"errors"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/shares"
+	"github.com/pmsapp/pmsapp/internal/nfs3"
+)
+
+// SnapshotFiles implements api.Backend.
+func (b *Backend) SnapshotFiles(ctx context.Context, share, name string, q api.DirectoryQuery) (api.Directory, error) {
+	v, x, err := b.snapshotNamed(share, name)
+	if err != nil {
+		return api.Directory{}, err
+	}
+	if !v.Share {
+		return api.Directory{}, api.Errorf(api.ErrInvalid, "clone the snapshot, and let a host mount the clone",
+			"%s is no share, so its files are not known", v.Name)
+	}
+	files, err := b.filesOf(ctx, v, x, api.GoBack{Path: q.Path})
+	if err != nil {
+		return api.Directory{}, err
+	}
+	past, err := b.NFS.Past(ctx, v.ID, x.ID)
+	if err != nil {
+		return api.Directory{}, filesError(v, x, err)
+	}
+	all, err := shares.List(ctx, past, files.Path)
+	if errors.Is(err, nfs3.ErrNoEnt) || errors.Is(err, nfs3.ErrNotDir) {
+		return api.Directory{}, api.Errorf(api.ErrNotFound.In("path"), "",
+			"snapshot %s of %s has no directory %.200q", x.Name, v.Name, files.Path)
+	} else if err != nil {
+		return api.Directory{}, filesError(v, x, err)
+	}
+	d := q.Part(files.Path, all)
+	shares.Compare(d, files.Live)
+	return d, nil
+}

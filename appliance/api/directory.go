@@ -1,0 +1,72 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"time"
+)
+
+// MaxEntries is how many entries a Directory has at most.
+const MaxEntries = 5000
+
+// Directory lists a directory of a share as it was at some time, or a part of it.
+type Directory struct {
+	Path    string           `json:"path"`    // as in dir/subdir; empty: the top of the share
+	Total   int              `json:"total"`   // how many entries the whole directory has
+	Entries []DirectoryEntry `json:"entries"` // sorted by name, byte by byte
+}
+
+// The types of a DirectoryEntry.
+const (
+	EntryFile      = "file"
+	EntryDirectory = "directory"
+	EntryLink      = "link"
+	EntryOther     = "other"
+)
+
+// What has become of a DirectoryEntry in the share.
+const (
+	EntrySame    = "same"
+	EntryChanged = "changed"
+	EntryGone    = "gone"
+)
+
+// DirectoryEntry is a name in a Directory.
+type DirectoryEntry struct {
+	Name     string    `json:"name"`
+	Type     string    `json:"type"` // "file", "directory", "link" or "other"
+	Size     int64     `json:"size"` // in bytes
+	Modified time.Time `json:"modified"`
+	// Now says what is at this place of the share now: "same" for something of the same type, size and time of
+	// modification, "changed" for anything else, and "gone" for nothing. A directory is the same as long as it exists.
+	// Now is absent if that is not known.
+	Now string `json:"now,omitempty"`
+	// Garbled says that the real name is not UTF-8. Such a file can only be restored with its directory.
+	Garbled bool `json:"garbled,omitempty"`
+}
+
+// DirectoryQuery says which directory is wanted, and which part of it.
+type DirectoryQuery struct {
+	Path  string `query:"path" empty:"refused"`  // as in dir/subdir; the top of the share if it is absent or "/"
+	After string `query:"after"`                 // only entries whose names come after this one
+	Limit uint64 `query:"limit" empty:"refused"` // how many entries at most; never more than MaxEntries
+}
+
+// Part returns the part of a directory that q asks for. all has its entries in any order.
+func (q DirectoryQuery) Part(path string, all []DirectoryEntry) Directory {
+	name := func(e DirectoryEntry) string { return e.Name }
+	return Directory{Path: path, Total: len(all),
+		Entries: PageOf(Page{After: q.After, Limit: min(cmp.Or(q.Limit, MaxEntries), MaxEntries)}, all, name, name)}
+}
+
+// The names of files are data of the share's users, so the call needs the role that may read snapshots.
+var getSnapshotFiles = describe(row{"GET " + snapshotPath + "/files", leader, operator, "{name}",
+	"lists a directory in a snapshot of a share"},
+	func(ctx context.Context, in input[DirectoryQuery, none]) (Directory, error) {
+		return in.backend.SnapshotFiles(ctx, in.name, in.path("snapshot"), in.query)
+	})
+
+// SnapshotFiles lists a directory in a snapshot of a share.
+func (c *Client) SnapshotFiles(ctx context.Context, share, snapshot string, q DirectoryQuery) (Directory, error) {
+	return getSnapshotFiles.with(q).ask(ctx, c, share, snapshot)
+}

@@ -1,0 +1,60 @@
+package api
+
+import (
+	"regexp"
+	"strings"
+)
+
+// The systems to which volumes can belong.
+const (
+	Proxmox    = "proxmox"
+	Kubernetes = "kubernetes"
+)
+
+// Owner is the guest or the claim to which a volume belongs. Its system creates, resizes, renames and deletes the
+// volume, and does not learn of it if somebody else does. The volumes of one guest have the same System, Scope and ID.
+type Owner struct {
+	System string `json:"system"` // Proxmox or Kubernetes
+	// Scope is the prefix of the Proxmox storage, or the namespace of the claim. It is absent if there is none.
+	Scope string `json:"scope,omitempty"`
+	// ID is the number of the guest, or the name of the claim. If Kubernetes has not told the claim, it is the name of
+	// the PersistentVolume.
+	ID       string `json:"id"`
+	Name     string `json:"name,omitempty"`     // the name of the guest; absent: it is not known
+	Template bool   `json:"template,omitempty"` // the guest is a template of Proxmox
+}
+
+// claimLabel is the label in which the CSI driver has the name of a PersistentVolume.
+const claimLabel = "csi-name"
+
+var (
+	// A prefix may itself look like the name of a disk, so the last part that can be one counts.
+	usualDisk = regexp.MustCompile(`^(.*-|)(vm|base)-(\d+)-(disk-\d+|cloudinit|fleece-\d+)$`)
+	anyDisk   = regexp.MustCompile(`^(.*?)(vm|base)-(\d+)-(.+)$`)
+)
+
+// OwnerOf returns to whom a volume with this name and these labels belongs. It is the zero Owner if neither the Proxmox
+// plugin nor the CSI driver manages the volume. It reads only what all releases of these two have written.
+func OwnerOf(name string, labels map[string]string) Owner {
+	if pv := labels[claimLabel]; pv != "" {
+		if namespace, claim, ok := strings.Cut(labels[GuestLabel], "/"); ok && claim != "" {
+			return Owner{System: Kubernetes, Scope: namespace, ID: claim}
+		}
+		return Owner{System: Kubernetes, ID: pv}
+	}
+	m := usualDisk.FindStringSubmatch(name)
+	usual := m != nil
+	if !usual {
+		if m = anyDisk.FindStringSubmatch(name); m == nil {
+			return Owner{}
+		}
+	}
+	o := Owner{System: Proxmox, Scope: m[1], ID: m[3], Template: m[2] == "base"}
+	// A disk that was given to another guest has the label of the former one until the plugin corrects it.
+	if number, guest, _ := strings.Cut(labels[GuestLabel], " "); number == o.ID {
+		o.Name = strings.TrimSuffix(strings.TrimPrefix(guest, "("), ")")
+	} else if o.Scope == "" || !usual && !strings.HasPrefix(m[4], "state-") {
+		return Owner{}
+	}
+	return o
+}

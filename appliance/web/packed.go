@@ -1,0 +1,51 @@
+package web
+
+import (
+	"compress/gzip"
+	"net/http"
+	"strconv"
+	"strings"
+)
+
+// packFrom is the length from which on an answer to the page is compressed. The page asks for the status every few
+// seconds. With 1,000 volumes that is about a megabyte, which shrinks to a twentieth.
+const packFrom = 16 << 10
+
+// packing is a http.ResponseWriter that compresses long JSON.
+type packing struct {
+	http.ResponseWriter
+	z *gzip.Writer // nil while the answer is sent as it is
+}
+
+// packed lets h answer a call of the page, and compresses the answer if that is worth it.
+func packed(h http.Handler, w http.ResponseWriter, r *http.Request) {
+	if r.Method != http.MethodGet || !strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
+		h.ServeHTTP(w, r)
+		return
+	}
+	p := &packing{ResponseWriter: w}
+	h.ServeHTTP(p, r)
+	if p.z != nil {
+		p.z.Close()
+	}
+}
+
+func (p *packing) WriteHeader(status int) {
+	h := p.Header()
+	if n, _ := strconv.Atoi(h.Get("Content-Length")); n >= packFrom && h.Get("Content-Type") == "application/json" {
+		h.Del("Content-Length")
+		h.Set("Content-Encoding", "gzip")
+		p.z, _ = gzip.NewWriterLevel(p.ResponseWriter, gzip.BestSpeed) // only a wrong level is an error
+	}
+	p.ResponseWriter.WriteHeader(status)
+}
+
+func (p *packing) Write(b []byte) (int, error) {
+	if p.z != nil {
+		return p.z.Write(b)
+	}
+	return p.ResponseWriter.Write(b)
+}
+
+// Unwrap lets a http.ResponseController reach the connection.
+func (p *packing) Unwrap() http.ResponseWriter { return p.ResponseWriter }

@@ -62,6 +62,10 @@ var untouched = map[string]string{
 		GroupMember.Initiator Host.IQNs Nexus.Initiator Node.API Node.Address Node.NFS Node.PeerPortal Node.Portal
 		Node.Links
 		Node.Portmap Outcome.Port Pool.Path Receiver.From Receiver.To Receiver.TokenURL Receiver.URL TokenUse.From`,
+	"it is about a repository, which knows volumes by id, and follows its node to a new name": `BackupOrigin.Name
+		Failure.Cause Failure.Job Failure.Text Repository.Unique RepositorySettings.Address RepositorySettings.CA
+		RepositorySettings.HostKey RepositorySettings.Name RepositorySettings.Node RepositorySettings.Region
+		Restoring.Name Run.Name Secrets.Key Secrets.KeyID Secrets.Passphrase WantedBackup.Redo WantedBackup.Stage`,
 	"it is for a login": `Export.CHAPUser Host.CHAPUser Host.MutualUser Receiver.ClientID Receiver.User User.Password`,
 	"it is an id, or a word of the program": `Access.Role Alarm.Kind Event.Kind Event.Warning Export.Paths Host.Paths
 		Leave.Why Missed.Kind Missed.Warning Node.Release Outcome.Digest Receiver.Form Receiver.Least Request.ID

@@ -82,6 +82,7 @@ var kinds = sync.OnceValue(func() map[Kind]commandType {
 		outcomeCommands(),
 		poolMoveCommands(),
 		replicaCommands(),
+		repositoryCommands(),
 		reservationCommands(),
 		restoredCommands(),
 		resyncCommands(),

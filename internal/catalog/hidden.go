@@ -66,12 +66,13 @@ func (s *State) deleteSnapshots(v ids.Volume, gone func(*Snapshot) bool) {
 		}
 		changed = true
 		if len(s.Readers(v, x.ID)) > 0 {
-			x.Hidden, x.Until, x.Due, x.Export = true, 0, nil, nil
+			x.Hidden, x.Until, x.Due, x.Export, x.BackupTo = true, 0, nil, nil, ids.ID{}
 			left = append(left, x)
 		}
 	}
 	if changed {
 		s.setSnapshots(v, left)
+		s.dropLostBackups(v)
 	}
 }
 

@@ -94,8 +94,12 @@ func Restored(old *State, lineage ids.Lineage, admin []byte, now time.Time) *Sta
 		for i := range list {
 			list[i].Until = 0 // somebody may have wanted to keep it longer, since the backup
 			list[i].Due = nil // likewise: no schedule deletes it
+			list[i].BackupTo = ids.ID{}
 		}
 		s.setSnapshots(id, list)
+	}
+	for _, r := range old.Repositories {
+		s.setRepository(r.restored())
 	}
 	s.Nodes = map[ids.Node]Node{}
 	for id, n := range old.Nodes {
@@ -118,6 +122,10 @@ func Restored(old *State, lineage ids.Lineage, admin []byte, now time.Time) *Sta
 func (v Volume) foreign() Volume {
 	v.Foreign = true
 	v.GoingBack = nil // the volume may have reached the snapshot, and have been written, since the backup
+	if v.Restoring != nil {
+		// Hosts may have written to it since, so the restore must not go on. It has no export, so an admin decides.
+		v.Restoring, v.Note = nil, "it was being restored from a backup when the catalog was saved, and may be incomplete"
+	}
 	v.Scratch = false // it may have become an ordinary volume since then
 	v.Leaving, v.Gone = nil, nil
 	v.Version++

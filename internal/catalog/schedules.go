@@ -40,6 +40,8 @@ type Schedule struct {
 	// began.
 	Done    time.Time
 	Changed uint64 // the index of the last PutSchedule
+	// BackupTo is the repository to which its snapshots are sent; zero: they are not. Keep is about the backups then.
+	BackupTo ids.ID `json:",omitzero"`
 }
 
 // Due is what a snapshot of a schedule was made for.
@@ -149,6 +151,9 @@ func (s *State) putSchedule(b PutSchedule) error {
 	case x.ID.IsZero() || !had && x.Done.IsZero():
 		return invalid("schedule %s has no id, or no beginning", x.Name)
 	}
+	if _, ok := s.Repositories[x.BackupTo]; !ok && !x.BackupTo.IsZero() {
+		return fault.In("backup_to", ErrNoRepository)
+	}
 	if x.Done.IsZero() {
 		x.Done = old.Done
 	}
@@ -185,7 +190,7 @@ func (s *State) pruneSnapshots(c Command, b PruneSnapshots) error {
 	}
 	for v, gone := range b.Snapshots {
 		s.deleteSnapshots(v, func(x *Snapshot) bool {
-			return slices.Contains(gone, x.ID) && x.Due != nil && x.Due.Schedule == b.Schedule &&
+			return slices.Contains(gone, x.ID) && x.Due != nil && x.Due.Schedule == b.Schedule && x.BackupTo.IsZero() &&
 				s.mayDrop(x, c.Time) == nil && s.snapshotInUse(x) == nil
 		})
 	}

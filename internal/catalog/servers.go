@@ -86,7 +86,8 @@ func (s *State) PathsOf(v ids.Volume) string {
 func (s *State) wishes() map[ids.Volume]string {
 	var out map[ids.Volume]string
 	for id, v := range s.Volumes {
-		if v.Server.IsZero() || v.Share || v.Foreign || v.Hidden != nil || v.GoingBack != nil {
+		if v.Server.IsZero() || v.Share || v.Foreign || v.Hidden != nil || v.GoingBack != nil ||
+			v.Restoring != nil {
 			continue
 		}
 		if out == nil {

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -42,7 +43,10 @@ func (s *State) takeSnapshot(c Command, b TakeSnapshot) error {
 		return fmt.Errorf("%w snapshots: at most %d are allowed for all volumes together", ErrLimit, MaxAllSnapshots)
 	}
 	x := Snapshot{Group: b.Group, Name: b.Name, Time: b.Time, Lineage: s.Lineage, Index: s.Index, By: b.By,
-		LockedUntil: b.LockedUntil, Note: b.Note, Labels: b.Labels, Due: b.Due}
+		LockedUntil: b.LockedUntil, Note: b.Note, Labels: b.Labels, Due: b.Due, BackupTo: s.backupTarget(b)}
+	if !x.BackupTo.IsZero() {
+		x.By = BySchedule // no backup holds a pool's space (invariant 39)
+	}
 	if err := x.checkDetails(c.Time); err != nil {
 		return err
 	}
@@ -60,6 +64,9 @@ func (s *State) takeSnapshot(c Command, b TakeSnapshot) error {
 			return err
 		}
 	}
+	if err := s.wantBackups(c, b); err != nil {
+		return err
+	}
 	return s.scheduled(b.Due)
 }
 
@@ -72,7 +79,7 @@ func (s *State) addSnapshot(epoch uint64, cut SettledCut, x Snapshot) error {
 	if err := s.mayNameSnapshot(v.ID, x.Name, ids.ID{}); err != nil {
 		return err
 	}
-	if err := v.isListed(); err != nil {
+	if err := cmp.Or(v.isListed(), v.Usable()); err != nil {
 		return err
 	}
 	if err := v.checkFiles(cut.Files); err != nil {

@@ -62,6 +62,9 @@ type Snapshot struct {
 	// Files says where the file tree of a share's snapshot is. nil: the volume is a LUN, or the snapshot was found
 	// after the catalog was restored from a backup, so its files are not known. Never changed in place
 	Files *ImageAt `json:",omitempty"`
+	// BackupTo is the repository for which the snapshot was made, or zero. The catalog deletes such a snapshot when no
+	// backup needs it any more.
+	BackupTo ids.ID `json:",omitzero"`
 }
 
 // Maker tells on whose behalf a snapshot was made.
@@ -91,6 +94,9 @@ type (
 		Note        string            `json:",omitempty"`
 		Labels      map[string]string `json:",omitempty"`
 		Due         *Due              `json:",omitempty"` // the schedule that wants it, since version 7
+		// BackupTo is the repository to which a person wants the snapshots sent. The command then adds a run, with the id
+		// Group, and the snapshots count as scheduled ones. With Due, the schedule's BackupTo counts instead.
+		BackupTo ids.ID `json:",omitzero"`
 	}
 	// DropSnapshot deletes a snapshot, unless it is locked or in use. If clones read the snapshot, it is only hidden,
 	// and goes with the last of them. With Expired, the command is refused if the snapshot has not expired. It succeeds

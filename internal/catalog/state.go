@@ -13,8 +13,8 @@ import (
 // Version is the newest version of the commands that this program knows, and the one that a new form gets (DESIGN.md).
 // It is raised for that form first if somebody may use a program that has this version without it. 2 has a shorter form
 // of changes of trees (binary.go), 3 knows catalogs that were restored, and Withdraw; 4 FinishUpgrade, RenameVolume,
-// SetAdmin and SetWanted; 5 to 11 what has a constant ...Since of that number.
-const Version = 11
+// SetAdmin and SetWanted; 5 to 12 what has a constant ...Since of that number.
+const Version = 12
 
 // Limits. If a list in the state exceeds its limit, the oldest entries are removed.
 const (
@@ -96,6 +96,8 @@ type State struct {
 	PoolMoves []PoolMove `json:",omitempty"`
 	// Classes has the classes of pools, also of some that were removed (classes.go).
 	Classes map[ids.Pool]PoolClass `json:",omitempty"`
+	// Repositories has the places for backups, by their ids, with the work that is wanted there.
+	Repositories map[ids.ID]Repository `json:",omitempty"`
 }
 
 // Node is a member of the cluster.
@@ -191,6 +193,8 @@ type Volume struct {
 	Arrivals []Arrival `json:",omitempty"`
 	// Class is the class of the pools in which the replicas are to lie; empty: any class will do (classes.go).
 	Class string `json:",omitempty"`
+	// Restoring is set until the volume has all bytes of the backup that it is made of. It is never changed in place.
+	Restoring *Restoring `json:",omitempty"`
 }
 
 // Export makes a volume a LUN of a target of its own, for the initiators that are listed.

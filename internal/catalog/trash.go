@@ -178,9 +178,11 @@ func (s *State) deleteVolume(c Command, b DeleteVolume) error {
 	t := Trashed{Volume: v, Since: s.Index, Time: c.Time, Until: s.Counted + b.Keep}
 	if s.IsRead(v.ID) {
 		s.hide(t, b.Keep == 0)
+		s.dropLostBackups(v.ID)
 		return nil
 	}
 	s.dropVolume(v.ID)
+	s.dropLostBackups(v.ID)
 	if b.Keep > 0 {
 		s.setTrash(t)
 		return nil
@@ -250,6 +252,7 @@ func (s *State) erase(v Volume) {
 	delete(s.Reservations, v.ID)
 	s.endOutcomes(v.ID)
 	s.setSnapshots(v.ID, nil)
+	s.forgetBackups(v.ID)
 	s.Deleted = keep(s.Deleted, MaxDeleted, v.ID)
 	s.release(v.Source)
 }

@@ -95,6 +95,9 @@ func (s *State) createVolume(c Command, b CreateVolume) error {
 	if err := s.mayPromise(b.Limits, v.Replicas, v.Size); err != nil {
 		return err
 	}
+	if err := s.beginRestore(&v, c.Time); err != nil {
+		return err
+	}
 	v.InSync = slices.Clone(v.Replicas) // all replicas begin in sync (invariant 15)
 	v.Version, v.LastServed, v.Leaving, v.Gone, v.Adopted, v.Behind = 1, 0, nil, nil, Adoption{}, nil
 	v.Arrivals = nil
@@ -143,14 +146,14 @@ func (s *State) checkNew(v Volume) error {
 	return nil
 }
 
-// mayExport returns an error unless the leader that proposes the command serves the volume (invariant 17), and people
-// have not deleted it.
+// mayExport returns an error unless the leader that proposes the command serves the volume (invariant 17), people
+// have not deleted it, and it is not being restored from a backup (invariant 40).
 func (s *State) mayExport(epoch uint64, id ids.Volume) error {
 	if err := s.isServed(epoch, id); err != nil {
 		return err
 	}
 	v := s.Volumes[id]
-	return v.isListed()
+	return cmp.Or(v.isListed(), v.Usable())
 }
 
 // isServed returns an error unless the leader that proposes the command serves the volume, which may be hidden.

@@ -1,0 +1,145 @@
+package catalog
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// MaxAttempts is how often in a row a backup may fail for reasons of its own. Then it is given up, and its run goes on
+// without it.
+const MaxAttempts = 3
+
+// JobKind is a kind of work in a repository.
+type JobKind string
+
+// Values of JobKind.
+const (
+	JobBackup  JobKind = "backup"
+	JobCheck   JobKind = "check"
+	JobRun     JobKind = "run"   // saves the record of a run, which makes it complete
+	JobPrune   JobKind = "prune" // applies the rules of schedules
+	JobDelete  JobKind = "delete"
+	JobClean   JobKind = "clean"
+	JobLocks   JobKind = "locks"
+	JobRestore JobKind = "restore"
+)
+
+// Cause tells why a job has failed.
+type Cause string
+
+// Values of Cause. Those up to CauseFull are about the place, and so about all jobs.
+const (
+	CauseUnreachable Cause = "unreachable" // the server or the repository's node does not answer, or hangs
+	CauseNotThere    Cause = "not-there"   // the place has no repository, or another one: a disk is not mounted
+	CauseDenied      Cause = "denied"      // the server refuses the key, or is not the one that is trusted
+	CausePassphrase  Cause = "passphrase"
+	CauseClock       Cause = "clock" // the clocks of the node and the server differ too much
+	CauseFull        Cause = "full"
+	CauseDamaged     Cause = "damaged" // something in the repository cannot be read
+	CauseVolume      Cause = "volume"  // the snapshot cannot be read, or the restored volume cannot be written
+	CauseCrashed     Cause = "crashed" // the child process has died
+	CauseOther       Cause = "other"
+)
+
+// IsOfPlace tells whether the cause lies in the repository's place, and not in one job.
+func (c Cause) IsOfPlace() bool {
+	return slices.Contains([]Cause{CauseUnreachable, CauseNotThere, CauseDenied, CausePassphrase, CauseClock,
+		CauseFull}, c)
+}
+
+// Failure describes the attempts of a job that have failed in a row. The zero value says that none has.
+type Failure struct {
+	Job   JobKind
+	Cause Cause
+	Text  string `json:",omitempty"` // for people to read; nothing decides by it
+	Count int
+	First time.Time
+	Last  time.Time `json:",omitzero"` // the pause begins then; zero: a person has ended the pause
+}
+
+// JobFailed records that a job has failed. Secrets of the repository are taken out of Text.
+type JobFailed struct {
+	Job
+	Kind     JobKind
+	Snapshot ids.ID `json:",omitzero"` // of the backup, if the job was one
+	Cause    Cause
+	Text     string `json:",omitempty"`
+}
+
+// again returns the failure after one more attempt.
+func (f Failure) again(job JobKind, cause Cause, text string, now time.Time) Failure {
+	if f.Count == 0 {
+		f.First = now
+	}
+	return Failure{Job: job, Cause: cause, Text: text, Count: f.Count + 1, First: f.First, Last: now}
+}
+
+// Redact returns a text without the secrets, cut to MaxText bytes. Errors of servers may repeat what they were sent.
+func (x Secrets) Redact(text string) string {
+	for _, secret := range []Secret{x.Key, x.Passphrase, x.KeyID} {
+		if secret != "" {
+			text = strings.ReplaceAll(text, string(secret), secret.String())
+		}
+	}
+	return strings.ToValidUTF8(text[:min(len(text), MaxText)], "")
+}
+
+// FailureOf returns the failures in a row of a kind of job.
+func (r *Repository) FailureOf(job JobKind) Failure {
+	if i := slices.IndexFunc(r.Failures, func(f Failure) bool { return f.Job == job }); i >= 0 {
+		return r.Failures[i]
+	}
+	return Failure{}
+}
+
+// succeeded forgets the failures of a kind of job, and those that said that the place could not be used. A place that
+// was full may still be so.
+func (r *Repository) succeeded(job JobKind) {
+	r.Failures = without(r.Failures, func(f Failure) bool {
+		return f.Job == job || f.Cause.IsOfPlace() && f.Cause != CauseFull && f.Job != JobLocks &&
+			(job != JobCheck && job != JobLocks || f.Cause != CauseDenied) // these write no objects
+	})
+}
+
+// endPauses has the jobs that have failed tried again at once.
+func (r *Repository) endPauses() {
+	r.Failures = slices.Clone(r.Failures)
+	for i := range r.Failures {
+		r.Failures[i].Last = time.Time{}
+	}
+}
+
+func (JobFailed) kind() Kind { return "job-failed" }
+func (b JobFailed) apply(s *State, c Command) (Result, error) {
+	known := []JobKind{JobBackup, JobCheck, JobRun, JobPrune, JobDelete, JobClean, JobLocks}
+	if !slices.Contains(known, b.Kind) || b.Cause == "" || len(b.Cause) > 32 {
+		return Result{}, invalid("a job %.32q that has failed because of %.32q", b.Kind, b.Cause)
+	}
+	var w WantedBackup
+	_, err := s.report(b.Job, func(r *Repository) error {
+		text := r.Secrets.Redact(b.Text)
+		isOwn := b.Kind == JobBackup && !b.Cause.IsOfPlace()
+		if !isOwn {
+			f := r.FailureOf(b.Kind).again(b.Kind, b.Cause, text, c.Time)
+			r.Failures = append(without(r.Failures, func(o Failure) bool { return o.Job == b.Kind }), f)
+		}
+		_ = r.changeWanted(b.Snapshot, func(x *WantedBackup) { // there is nothing to record if it is not wanted
+			if x.Stage == StageBegun && x.Offset == 0 {
+				x.Stage = StageWaiting
+			}
+			if isOwn && x.Stage != StageSaved {
+				x.Failure = x.Failure.again(b.Kind, b.Cause, text, c.Time)
+			}
+			w = *x
+		})
+		if w.Failure.Count >= MaxAttempts {
+			r.giveUp(w, w.Failure, c.Time)
+		}
+		return nil
+	})
+	s.dropSpent(b.Repository, w.Volume, c.Time)
+	return Result{}, err
+}

@@ -1,0 +1,181 @@
+package catalog
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// ErrRestoring is returned when a volume is to be used that is not completely restored from a backup (invariant 40).
+var ErrRestoring = fault.New(fault.Conflict, "the volume is being restored from a backup, and cannot be used yet",
+	"pmsapp status shows how far that has come")
+
+// Restoring is set while a new volume is filled from a backup. CreateVolume sets it, and only RestoreDone ends it.
+type Restoring struct {
+	Repository ids.ID
+	Backup     BackupID
+	Name       string    // of the backup
+	Began      time.Time `json:",omitzero"`  // CreateVolume sets it
+	Offset     int64     `json:",omitempty"` // all bytes before it are durable. For a share it only shows progress
+	Incomplete bool      `json:",omitempty"` // what cannot be read becomes zeros
+	Failure    Failure   `json:",omitzero"`
+	// RestoreDone gives the volume these exports. The fields Volume in them do not count.
+	Export *Export      `json:",omitempty"`
+	Maps   []Mapping    `json:",omitempty"`
+	Share  *ShareExport `json:",omitempty"`
+}
+
+// Restore names the restore about which a leader reports. A report returns ErrNotWanted if the volume is gone or is not
+// being restored. It does so, too, if the volume has another lineage by now: volume force may have lost what was
+// written.
+type Restore struct {
+	Epoch   uint64
+	Volume  ids.Volume
+	Lineage ids.Lineage // of the volume, when the job began
+}
+
+type (
+	// RestoreProgress records that all bytes before Offset were written and flushed.
+	RestoreProgress struct {
+		Restore
+		Offset int64
+	}
+	// RestoreFailed records that an attempt has failed. Secrets of the repository are taken out of Text.
+	RestoreFailed struct {
+		Restore
+		Cause Cause
+		Text  string `json:",omitempty"`
+	}
+	// ResumeRestore has a restore that has failed tried again at once. A person asks for it.
+	ResumeRestore struct {
+		Volume     ids.Volume
+		Incomplete bool `json:",omitempty"`
+	}
+	// RestoreDone records that all bytes were written and flushed, and exports the volume as Restoring says. If one of
+	// these exports is not possible any more, it is left out, and Result.Left has the volume. The command succeeds if the
+	// volume is not being restored.
+	RestoreDone struct{ Restore }
+)
+
+// IsFreeID tells whether a restored volume may have this id: the catalog has no such volume, and has not deleted one.
+func (s *State) IsFreeID(id ids.Volume) bool {
+	_, isThere := s.Volumes[id]
+	_, isTrashed := s.Trash[id]
+	return !id.IsZero() && !isThere && !isTrashed && !slices.Contains(s.Deleted, id)
+}
+
+// Usable returns ErrRestoring while the volume is being restored from a backup.
+func (v *Volume) Usable() error {
+	if v.Restoring != nil {
+		return fmt.Errorf("%s: %w", v.Name, ErrRestoring)
+	}
+	return nil
+}
+
+// beginRestore checks and completes Restoring of a new volume.
+func (s *State) beginRestore(v *Volume, now time.Time) error {
+	if v.Restoring == nil {
+		return nil
+	}
+	g := *v.Restoring
+	r, ok := s.Repositories[g.Repository]
+	switch {
+	case !ok:
+		return ErrNoRepository
+	case g.Backup.Snapshot.IsZero() || v.Source != nil || len(g.Name) > MaxText || len(g.Maps) > MaxHosts:
+		return invalid("%s cannot be restored from this backup", v.Name)
+	case slices.Contains(r.Deletions, g.Backup):
+		return fault.Because(ErrInUse, "backup %s is being deleted: choose another one", g.Name)
+	}
+	g.Began, g.Offset, g.Failure = now, 0, Failure{}
+	v.Restoring = &g
+	return nil
+}
+
+// changeRestoring replaces Restoring by a copy that change has changed.
+func (v *Volume) changeRestoring(change func(*Restoring)) {
+	if v.Restoring != nil {
+		g := *v.Restoring
+		change(&g)
+		v.Restoring = &g
+	}
+}
+
+// reportRestore applies a leader's report about a restore.
+func (s *State) reportRestore(b Restore, change func(*Restoring)) (Result, error) {
+	if err := s.current(b.Epoch); err != nil {
+		return Result{}, err
+	}
+	v := s.Volumes[b.Volume]
+	if v.Restoring == nil || v.Lineage != b.Lineage {
+		return Result{}, ErrNotWanted
+	}
+	v.changeRestoring(change)
+	s.setVolume(v)
+	return Result{}, nil
+}
+
+func (RestoreProgress) kind() Kind { return "restore-progress" }
+func (b RestoreProgress) apply(s *State, _ Command) (Result, error) {
+	return s.reportRestore(b.Restore, func(g *Restoring) {
+		if b.Offset > g.Offset {
+			g.Offset, g.Failure = b.Offset, Failure{}
+		}
+	})
+}
+
+func (RestoreFailed) kind() Kind { return "restore-failed" }
+func (b RestoreFailed) apply(s *State, c Command) (Result, error) {
+	if b.Cause == "" || len(b.Cause) > 32 {
+		return Result{}, invalid("a restore that has failed because of %.32q", b.Cause)
+	}
+	return s.reportRestore(b.Restore, func(g *Restoring) {
+		g.Failure = g.Failure.again(JobRestore, b.Cause, s.Repositories[g.Repository].Secrets.Redact(b.Text), c.Time)
+	})
+}
+
+func (ResumeRestore) kind() Kind { return "resume-restore" }
+func (b ResumeRestore) apply(s *State, _ Command) (Result, error) {
+	v, ok := s.Volumes[b.Volume]
+	if !ok {
+		return Result{}, ErrNoVolume
+	}
+	v.changeRestoring(func(g *Restoring) { g.Failure, g.Incomplete = Failure{}, g.Incomplete || b.Incomplete })
+	s.setVolume(v)
+	return Result{}, nil
+}
+
+func (RestoreDone) kind() Kind { return "restore-done" }
+func (b RestoreDone) apply(s *State, _ Command) (Result, error) {
+	v, ok := s.Volumes[b.Volume]
+	if !ok || v.Lineage != b.Lineage {
+		return Result{}, ErrNotWanted
+	}
+	if err := s.isServed(b.Epoch, b.Volume); err != nil || v.Restoring == nil {
+		return Result{}, err
+	}
+	g := v.Restoring
+	v.Restoring = nil
+	s.setVolume(v)
+	var result Result
+	try := func(err error) { // each of these changes nothing if it fails
+		if err != nil {
+			result.Left = []ids.Volume{v.ID}
+		}
+	}
+	if g.Export != nil {
+		e := *g.Export
+		e.Volume = v.ID
+		try(s.setExport(SetExport{Epoch: b.Epoch, Export: e}))
+	}
+	for _, m := range g.Maps {
+		try(s.mapLUN(MapLUN{Epoch: b.Epoch, Volume: v.ID, Map: m}))
+	}
+	if g.Share != nil {
+		try(s.exportShare(ExportShare{Epoch: b.Epoch, Export: ShareExport{Volume: v.ID, Rules: g.Share.Rules}}))
+	}
+	return result, nil
+}

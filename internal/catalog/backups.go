@@ -1,0 +1,400 @@
+package catalog
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// This file follows a backup from its snapshot until it is saved. backupchecks.go has the rest of its way.
+
+// MaxRuns is how many runs that people have asked for may wait for one repository.
+const MaxRuns = 256
+
+// ErrNotWanted is returned for a report about a backup or a restore that was cancelled or replaced. Its job ends.
+var ErrNotWanted = fault.New(fault.Conflict, "the job was cancelled", "")
+
+// BackupID identifies a backup in a repository: it is the content of this snapshot, which need not exist any more.
+type BackupID struct {
+	Volume   ids.Volume
+	Snapshot ids.ID
+}
+
+// BackupOrigin says what a backup is made of, and for whom.
+type BackupOrigin struct {
+	BackupID
+	Name     string    // that of the snapshot when it was made
+	Run      ids.ID    // the run for which it is made
+	Schedule ids.ID    `json:",omitzero"` // zero: a person has asked for it
+	Time     time.Time // the time in the schedule, or else that of the snapshot
+	Index    uint64    // the index of the command that made the snapshot
+}
+
+// Run is the backups of one instant, while they are being made.
+type Run struct {
+	ID       ids.ID // the Group of its first snapshots
+	Name     string // that of its first snapshots
+	Schedule ids.ID `json:",omitzero"` // zero: a person has asked for it
+	Time     time.Time
+	Good     int  `json:",omitempty"` // how many of its backups have passed their check
+	Closed   bool `json:",omitempty"` // the schedule's next run has begun, so this one waits for no more backups
+}
+
+// CompleteRun describes a run that is saved in its repository.
+type CompleteRun struct {
+	Run
+	Ended   time.Time
+	Volumes int // for how many volumes it names a backup
+}
+
+// BackupFigures says what a backup has taken. All sizes are in bytes.
+type BackupFigures struct {
+	Size    int64 `json:",omitempty"` // of the volume, or of the share's files
+	Changed int64 `json:",omitempty"` // since the base
+	Read    int64 `json:",omitempty"`
+	Sent    int64 `json:",omitempty"`
+	Damaged int64 `json:",omitempty"` // what no replica could read; the backup has zeros there
+	Seconds int64 `json:",omitempty"`
+	Full    bool  `json:",omitempty"` // it was made without a base
+}
+
+// Stage tells how far a wanted backup has come.
+type Stage string
+
+// Values of Stage.
+const (
+	StageWaiting Stage = "waiting" // no work would be lost, so the schedule's next snapshot takes its place
+	StageBegun   Stage = "begun"   // a job works on it, or it has a checkpoint
+	StageSaved   Stage = "saved"   // it is in the repository, and waits for its check
+)
+
+// Redo tells why a backup is made although the repository has one of the snapshot. It is made without a base then.
+type Redo string
+
+// Values of Redo.
+const (
+	RedoCompare Redo = "compare" // the monthly repetition, which must give the same id
+	RedoMend    Redo = "mend"    // the backup has failed a check, and is replaced
+)
+
+// WantedBackup is a backup that is to be made, or that has not passed its check yet.
+type WantedBackup struct {
+	BackupOrigin
+	Stage   Stage
+	Redo    Redo          `json:",omitempty"`
+	Turn    uint64        // the backup with the lowest one goes first. A checkpoint makes it the highest
+	Offset  int64         `json:",omitempty"` // how far its last checkpoint has come, in bytes
+	Figures BackupFigures `json:",omitzero"`  // once it is saved
+	Failure Failure       `json:",omitzero"`  // failures that are not those of the repository's place
+}
+
+// LastBackup is what the catalog remembers of the backups of a volume in a repository.
+type LastBackup struct {
+	// BackupOrigin names the newest backup that has passed its check. It is zero if there is none.
+	BackupOrigin
+	Figures  BackupFigures `json:",omitzero"`
+	Checked  time.Time     `json:",omitzero"`  // when it was last checked
+	Bad      bool          `json:",omitempty"` // it has failed a check since, and is not mended yet
+	Compared time.Time     `json:",omitzero"`  // when the volume was last read without a base, or that was given up
+	Failure  Failure       `json:",omitzero"`  // why a later backup was given up
+}
+
+type (
+	// BackupProgress records that a job has begun a backup, or with an Offset that it has saved a checkpoint. After a
+	// checkpoint the other backups go first. It returns ErrNotWanted.
+	BackupProgress struct {
+		Job
+		Snapshot ids.ID
+		Offset   int64 `json:",omitempty"`
+	}
+	// BackupSaved records that a backup is whole in the repository (invariant 33). It returns ErrNotWanted. Differs says
+	// that a repetition has given another id, and has replaced the first backup.
+	BackupSaved struct {
+		Job
+		Snapshot ids.ID
+		Figures  BackupFigures
+		Differs  bool `json:",omitempty"`
+	}
+	// RepeatBackup has the last backup of a volume made again, without a base. It changes nothing if that is wanted
+	// already.
+	RepeatBackup struct {
+		Job
+		Volume ids.Volume
+	}
+	// CancelBackups ends the backups of these volumes that are not saved yet.
+	CancelBackups struct {
+		Repository ids.ID
+		Volumes    []ids.Volume
+	}
+	// RunSaved records that a run is complete in the repository. It succeeds if the run is not wanted any more.
+	RunSaved struct {
+		Job
+		Run     ids.ID
+		Volumes int // for how many volumes it names a backup. 0: there was nothing to name, and no run was saved
+	}
+)
+
+// WantedOf returns the wanted backup of a snapshot. A job whose backup is not wanted any more ends.
+func (r *Repository) WantedOf(snapshot ids.ID) (WantedBackup, bool) {
+	if i := slices.IndexFunc(r.Wanted, func(w WantedBackup) bool { return w.Snapshot == snapshot }); i >= 0 {
+		return r.Wanted[i], true
+	}
+	return WantedBackup{}, false
+}
+
+// IsUnderWay tells whether a schedule's last backup of a volume has begun and is not saved. The schedule leaves such a
+// volume out.
+func (s *State) IsUnderWay(x Schedule, v ids.Volume) bool {
+	return slices.ContainsFunc(s.Repositories[x.BackupTo].Wanted, func(w WantedBackup) bool {
+		return w.Volume == v && w.Schedule == x.ID && w.Stage == StageBegun && w.Redo == ""
+	})
+}
+
+// backupTarget returns the repository to which the snapshots of a command go, or zero.
+func (s *State) backupTarget(b TakeSnapshot) ids.ID {
+	if b.Due != nil {
+		return s.Schedules[b.Due.Schedule].BackupTo
+	}
+	return b.BackupTo
+}
+
+// wantBackups makes a run of the snapshots that a command has just added, or adds them to the run of the same time.
+func (s *State) wantBackups(c Command, b TakeSnapshot) error {
+	to := s.backupTarget(b)
+	if to.IsZero() {
+		return nil
+	}
+	run := Run{ID: b.Group, Name: b.Name, Time: b.Time}
+	_, err := s.changeRepository(to, func(r *Repository) error {
+		if b.Due != nil {
+			run.Schedule, run.Time = b.Due.Schedule, b.Due.At
+		} else if err := r.mayAskForRun(); err != nil {
+			return err
+		}
+		run = r.beginRun(run)
+		r.Wanted = slices.Clone(r.Wanted)
+		for _, cut := range b.Cuts {
+			r.want(WantedBackup{Stage: StageWaiting, Turn: s.Index, BackupOrigin: BackupOrigin{Name: b.Name,
+				BackupID: BackupID{cut.Volume, cut.ID}, Run: run.ID, Schedule: run.Schedule, Time: run.Time,
+				Index: s.Index}})
+		}
+		return nil
+	})
+	for _, cut := range b.Cuts {
+		s.dropSpent(to, cut.Volume, c.Time)
+	}
+	return err
+}
+
+// mayAskForRun returns an error if a person cannot have a backup made. Otherwise it ends the pauses, because the person
+// waits for an answer.
+func (r *Repository) mayAskForRun() error {
+	if len(r.Runs) >= MaxRuns {
+		return fmt.Errorf("%w backups wait for %s: wait, or use pmsapp backup cancel", ErrLimit, r.Name)
+	}
+	r.endPauses()
+	return r.MayWrite()
+}
+
+// beginRun adds a run, and closes the one that its schedule had before. If the schedule has an open run for the same
+// time, it returns that one instead.
+func (r *Repository) beginRun(run Run) Run {
+	isSibling := func(o Run) bool { return !run.Schedule.IsZero() && o.Schedule == run.Schedule }
+	if i := slices.IndexFunc(r.Runs, func(o Run) bool { return isSibling(o) && !o.Closed }); i >= 0 {
+		open := r.Runs[i]
+		if open.Time.Equal(run.Time) {
+			return open
+		}
+		r.Runs = without(r.Runs, func(o Run) bool { return isSibling(o) && o.Closed })
+		r.Runs[slices.IndexFunc(r.Runs, isSibling)].Closed = true
+	}
+	r.Runs = append(slices.Clip(r.Runs), run)
+	return run
+}
+
+// want adds a backup to r.Wanted, which the caller has cloned. It takes the place and the turn of one that its schedule
+// wanted before and that has not begun, so a repository that comes back gets the newest data.
+func (r *Repository) want(w WantedBackup) {
+	if i := slices.IndexFunc(r.Wanted, func(o WantedBackup) bool {
+		return o.Volume == w.Volume && !w.Schedule.IsZero() && o.Schedule == w.Schedule && o.Stage == StageWaiting &&
+			o.Redo == ""
+	}); i >= 0 {
+		w.Turn = r.Wanted[i].Turn
+		r.Wanted = slices.Delete(r.Wanted, i, i+1)
+	}
+	r.Wanted = append(r.Wanted, w)
+}
+
+// Awaits tells whether a run waits for one of its backups, or for the check of one.
+func (r *Repository) Awaits(run Run) bool {
+	return slices.ContainsFunc(r.Wanted, func(w WantedBackup) bool {
+		return w.Run == run.ID && (!run.Closed || w.Stage == StageSaved)
+	})
+}
+
+// dropEmptyRuns removes the runs that have got no backup, and wait for none.
+func (r *Repository) dropEmptyRuns() {
+	r.Runs = without(r.Runs, func(run Run) bool { return run.Good == 0 && !r.Awaits(run) })
+}
+
+// changeWanted changes the wanted backup of a snapshot, or returns ErrNotWanted.
+func (r *Repository) changeWanted(snapshot ids.ID, change func(*WantedBackup)) error {
+	i := slices.IndexFunc(r.Wanted, func(w WantedBackup) bool { return w.Snapshot == snapshot })
+	if i < 0 {
+		return ErrNotWanted
+	}
+	r.Wanted = slices.Clone(r.Wanted)
+	change(&r.Wanted[i])
+	return nil
+}
+
+func (r *Repository) unwant(snapshot ids.ID) {
+	r.Wanted = without(r.Wanted, func(w WantedBackup) bool { return w.Snapshot == snapshot })
+}
+
+// changeLast changes what is remembered of a volume's backups. If nothing is left, the volume is forgotten.
+func (r *Repository) changeLast(v ids.Volume, change func(*LastBackup)) {
+	all := map[ids.Volume]LastBackup{}
+	maps.Copy(all, r.Last)
+	last := all[v]
+	change(&last)
+	if all[v] = last; last == (LastBackup{}) {
+		delete(all, v)
+	}
+	if r.Last = all; len(all) == 0 {
+		r.Last = nil
+	}
+}
+
+// dropSpent deletes the snapshots of a volume that were made for a repository, and are neither the base of the next
+// backup nor wanted for one. Those that are locked or in use stay until the next time.
+func (s *State) dropSpent(repository ids.ID, v ids.Volume, now time.Time) {
+	r := s.Repositories[repository]
+	s.deleteSnapshots(v, func(x *Snapshot) bool {
+		if x.BackupTo != repository || x.ID == r.Last[v].Snapshot {
+			return false
+		}
+		_, isWanted := r.WantedOf(x.ID)
+		return !isWanted && s.mayDrop(x, now) == nil && s.snapshotInUse(x) == nil
+	})
+}
+
+// dropLostBackups cancels the backups of a volume that cannot be made any more, because their snapshot or the volume
+// was deleted (invariant 39). One that is saved still gets its check, as long as the volume is not in the trash.
+func (s *State) dropLostBackups(id ids.Volume) {
+	v, isThere := s.Volumes[id]
+	isLost := func(w WantedBackup) bool {
+		return w.Volume == id && (!isThere || v.Hidden != nil || w.Stage != StageSaved && !s.HasSnapshot(w.BackupID))
+	}
+	for _, r := range s.Repositories {
+		if slices.ContainsFunc(r.Wanted, isLost) {
+			r.Wanted = without(r.Wanted, isLost)
+			r.dropEmptyRuns()
+			s.setRepository(r)
+		}
+	}
+}
+
+// forgetBackups forgets the backups of a volume that is deleted for good. They stay in their repositories.
+func (s *State) forgetBackups(v ids.Volume) {
+	for _, r := range s.Repositories {
+		r.changeLast(v, func(last *LastBackup) { *last = LastBackup{} })
+		s.setRepository(r)
+	}
+}
+
+// HasSnapshot tells whether the snapshot of a backup exists, and people have not deleted it.
+func (s *State) HasSnapshot(b BackupID) bool {
+	return slices.ContainsFunc(s.Snapshots[b.Volume], func(x Snapshot) bool { return x.ID == b.Snapshot && !x.Hidden })
+}
+
+func (BackupProgress) kind() Kind { return "backup-progress" }
+func (b BackupProgress) apply(s *State, _ Command) (Result, error) {
+	return s.report(b.Job, func(r *Repository) error {
+		return r.changeWanted(b.Snapshot, func(w *WantedBackup) {
+			if w.Stage == StageSaved {
+				return
+			}
+			if w.Stage = StageBegun; b.Offset > 0 {
+				w.Offset, w.Turn, w.Failure = b.Offset, s.Index, Failure{}
+				r.succeeded(JobBackup)
+			}
+		})
+	})
+}
+
+func (BackupSaved) kind() Kind { return "backup-saved" }
+func (b BackupSaved) apply(s *State, _ Command) (Result, error) {
+	return s.report(b.Job, func(r *Repository) error {
+		r.succeeded(JobBackup)
+		return r.changeWanted(b.Snapshot, func(w *WantedBackup) {
+			w.Stage, w.Offset, w.Figures = StageSaved, 0, b.Figures
+			if last := r.Last[w.Volume]; b.Differs && last.Index > w.Index {
+				r.changeLast(w.Volume, func(last *LastBackup) { last.Bad = true }) // it may have inherited the fault
+			}
+		})
+	})
+}
+
+func (RepeatBackup) kind() Kind { return "repeat-backup" }
+func (b RepeatBackup) apply(s *State, _ Command) (Result, error) {
+	return s.report(b.Job, func(r *Repository) error {
+		last := r.Last[b.Volume]
+		if v, ok := s.Volumes[b.Volume]; !ok || v.Hidden != nil || !s.HasSnapshot(last.BackupID) {
+			return ErrNoSnapshot
+		}
+		w := WantedBackup{BackupOrigin: last.BackupOrigin, Stage: StageWaiting, Redo: RedoCompare, Turn: s.Index}
+		if last.Bad {
+			w.Redo = RedoMend
+		}
+		if _, isWanted := r.WantedOf(w.Snapshot); !isWanted {
+			r.Wanted = append(slices.Clip(r.Wanted), w)
+		}
+		return nil
+	})
+}
+
+func (CancelBackups) kind() Kind { return "cancel-backups" }
+func (b CancelBackups) apply(s *State, c Command) (Result, error) {
+	_, err := s.changeRepository(b.Repository, func(r *Repository) error {
+		for _, w := range r.Wanted {
+			if w.Stage != StageSaved && slices.Contains(b.Volumes, w.Volume) {
+				r.giveUp(w, Failure{}, c.Time)
+			}
+		}
+		return nil
+	})
+	for _, v := range b.Volumes {
+		s.dropSpent(b.Repository, v, c.Time)
+	}
+	return Result{}, err
+}
+
+// giveUp ends a wanted backup. why is zero if a person has cancelled it. A repetition is not due again for a while.
+func (r *Repository) giveUp(w WantedBackup, why Failure, now time.Time) {
+	r.unwant(w.Snapshot)
+	r.changeLast(w.Volume, func(last *LastBackup) {
+		if why.Count > 0 {
+			last.Failure = why
+		}
+		if w.Redo != "" && !last.Snapshot.IsZero() {
+			last.Compared = now
+		}
+	})
+}
+
+func (RunSaved) kind() Kind { return "run-saved" }
+func (b RunSaved) apply(s *State, c Command) (Result, error) {
+	return s.report(b.Job, func(r *Repository) error {
+		if i := slices.IndexFunc(r.Runs, func(run Run) bool { return run.ID == b.Run }); i >= 0 && b.Volumes > 0 {
+			r.LastRun, r.Upkeep.PruneDue = CompleteRun{Run: r.Runs[i], Ended: c.Time, Volumes: b.Volumes}, true
+		}
+		r.Runs = without(r.Runs, func(run Run) bool { return run.ID == b.Run })
+		r.succeeded(JobRun)
+		return nil
+	})
+}

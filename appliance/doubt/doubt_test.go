@@ -82,6 +82,7 @@ var others = map[string]string{
 	"the answer has the contradictions between timeouts":            "Tunables",
 	"status warns of a volume that cannot get to its class":         "Classes",
 	"volume show and an event say why a move has failed":            "PoolMoves",
+	"the place is opened before a change, and status warns later":   "Repositories",
 	"pmsapp check examines the node's file":                         "Nodes",
 	"only a message shows it, and one that fails is a warning":      "Receivers",
 }

@@ -64,7 +64,7 @@ var untouched = map[string]string{
 		Node.Portmap Outcome.Port Pool.Path Receiver.From Receiver.To Receiver.TokenURL Receiver.URL TokenUse.From`,
 	"it is about a repository, which knows volumes by id, and follows its node to a new name": `BackupOrigin.Name
 		Failure.Cause Failure.Job Failure.Text Repository.Unique RepositorySettings.Address RepositorySettings.CA
-		RepositorySettings.HostKey RepositorySettings.Name RepositorySettings.Node RepositorySettings.Region
+		RepositorySettings.Fingerprint RepositorySettings.Name RepositorySettings.Node OtherWriter.Cluster
 		Restoring.Name Run.Name Secrets.Key Secrets.KeyID Secrets.Passphrase WantedBackup.Redo WantedBackup.Stage`,
 	"it is for a login": `Export.CHAPUser Host.CHAPUser Host.MutualUser Receiver.ClientID Receiver.User User.Password`,
 	"it is an id, or a word of the program": `Access.Role Alarm.Kind Event.Kind Event.Warning Export.Paths Host.Paths

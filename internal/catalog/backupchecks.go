@@ -145,10 +145,7 @@ func (r *Repository) passed(id BackupID, now time.Time) {
 				Bad: last.Bad && !w.Figures.Full}
 		}
 	})
-	if i := slices.IndexFunc(r.Runs, func(run Run) bool { return run.ID == w.Run }); i >= 0 {
-		r.Runs = slices.Clone(r.Runs)
-		r.Runs[i].Good++
-	}
+	r.changeRun(w.Run, func(run *Run) { run.Good++ })
 }
 
 // failedCheck records that a backup has failed a check. hasSnapshot tells whether it can be made again.

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,6 +15,9 @@ import (
 
 // MaxRuns is how many runs that people have asked for may wait for one repository.
 const MaxRuns = 256
+
+// maxEnded is how many runs that have ended a repository remembers.
+const maxEnded = 32
 
 // ErrNotWanted is returned for a report about a backup or a restore that was cancelled or replaced. Its job ends.
 var ErrNotWanted = fault.New(fault.Conflict, "the job was cancelled", "")
@@ -40,8 +44,10 @@ type Run struct {
 	Name     string // that of its first snapshots
 	Schedule ids.ID `json:",omitzero"` // zero: a person has asked for it
 	Time     time.Time
-	Good     int  `json:",omitempty"` // how many of its backups have passed their check
-	Closed   bool `json:",omitempty"` // the schedule's next run has begun, so this one waits for no more backups
+	Good     int     `json:",omitempty"` // how many of its backups have passed their check
+	Lost     int     `json:",omitempty"` // how many were cancelled or given up
+	Failure  Failure `json:",omitzero"`  // why the last one was given up
+	Closed   bool    `json:",omitempty"` // the schedule's next run has begun, so this one waits for no more backups
 }
 
 // CompleteRun describes a run that is saved in its repository.
@@ -125,10 +131,11 @@ type (
 		Job
 		Volume ids.Volume
 	}
-	// CancelBackups ends the backups of these volumes that are not saved yet.
+	// CancelBackups ends the backups of a run that are not saved yet, and with Check the check that a person wants.
 	CancelBackups struct {
 		Repository ids.ID
-		Volumes    []ids.Volume
+		Run        ids.ID `json:",omitzero"`
+		Check      bool   `json:",omitempty"`
 	}
 	// RunSaved records that a run is complete in the repository. It succeeds if the run is not wanted any more.
 	RunSaved struct {
@@ -209,8 +216,8 @@ func (r *Repository) beginRun(run Run) Run {
 		if open.Time.Equal(run.Time) {
 			return open
 		}
-		r.Runs = without(r.Runs, func(o Run) bool { return isSibling(o) && o.Closed })
-		r.Runs[slices.IndexFunc(r.Runs, isSibling)].Closed = true
+		r.endRuns(func(o Run) bool { return isSibling(o) && o.Closed })
+		r.changeRun(open.ID, func(o *Run) { o.Closed = true })
 	}
 	r.Runs = append(slices.Clip(r.Runs), run)
 	return run
@@ -238,7 +245,25 @@ func (r *Repository) Awaits(run Run) bool {
 
 // dropEmptyRuns removes the runs that have got no backup, and wait for none.
 func (r *Repository) dropEmptyRuns() {
-	r.Runs = without(r.Runs, func(run Run) bool { return run.Good == 0 && !r.Awaits(run) })
+	r.endRuns(func(run Run) bool { return run.Good == 0 && !r.Awaits(run) })
+}
+
+// endRuns moves runs to r.Ended.
+func (r *Repository) endRuns(ends func(Run) bool) {
+	for _, run := range r.Runs {
+		if ends(run) {
+			r.Ended = keep(r.Ended, maxEnded, run)
+		}
+	}
+	r.Runs = without(r.Runs, ends)
+}
+
+// changeRun changes a run, if it has not ended.
+func (r *Repository) changeRun(id ids.ID, change func(*Run)) {
+	if i := slices.IndexFunc(r.Runs, func(run Run) bool { return run.ID == id }); i >= 0 {
+		r.Runs = slices.Clone(r.Runs)
+		change(&r.Runs[i])
+	}
 }
 
 // changeWanted changes the wanted backup of a snapshot, or returns ErrNotWanted.
@@ -292,7 +317,11 @@ func (s *State) dropLostBackups(id ids.Volume) {
 	}
 	for _, r := range s.Repositories {
 		if slices.ContainsFunc(r.Wanted, isLost) {
-			r.Wanted = without(r.Wanted, isLost)
+			for _, w := range r.Wanted {
+				if isLost(w) {
+					r.giveUp(w, Failure{}, r.Last[id].Compared)
+				}
+			}
 			r.dropEmptyRuns()
 			s.setRepository(r)
 		}
@@ -360,23 +389,29 @@ func (b RepeatBackup) apply(s *State, _ Command) (Result, error) {
 
 func (CancelBackups) kind() Kind { return "cancel-backups" }
 func (b CancelBackups) apply(s *State, c Command) (Result, error) {
+	var volumes []ids.Volume
 	_, err := s.changeRepository(b.Repository, func(r *Repository) error {
 		for _, w := range r.Wanted {
-			if w.Stage != StageSaved && slices.Contains(b.Volumes, w.Volume) {
+			if w.Stage != StageSaved && w.Run == b.Run {
 				r.giveUp(w, Failure{}, c.Time)
+				volumes = append(volumes, w.Volume)
 			}
+		}
+		if b.Check {
+			r.Check = nil
 		}
 		return nil
 	})
-	for _, v := range b.Volumes {
+	for _, v := range volumes {
 		s.dropSpent(b.Repository, v, c.Time)
 	}
 	return Result{}, err
 }
 
-// giveUp ends a wanted backup. why is zero if a person has cancelled it. A repetition is not due again for a while.
+// giveUp ends a wanted backup. why is zero if it was cancelled. A repetition is not due again for a while.
 func (r *Repository) giveUp(w WantedBackup, why Failure, now time.Time) {
 	r.unwant(w.Snapshot)
+	r.changeRun(w.Run, func(run *Run) { run.Lost, run.Failure = run.Lost+1, cmp.Or(why, run.Failure) })
 	r.changeLast(w.Volume, func(last *LastBackup) {
 		if why.Count > 0 {
 			last.Failure = why
@@ -393,7 +428,7 @@ func (b RunSaved) apply(s *State, c Command) (Result, error) {
 		if i := slices.IndexFunc(r.Runs, func(run Run) bool { return run.ID == b.Run }); i >= 0 && b.Volumes > 0 {
 			r.LastRun, r.Upkeep.PruneDue = CompleteRun{Run: r.Runs[i], Ended: c.Time, Volumes: b.Volumes}, true
 		}
-		r.Runs = without(r.Runs, func(run Run) bool { return run.ID == b.Run })
+		r.endRuns(func(run Run) bool { return run.ID == b.Run })
 		r.succeeded(JobRun)
 		return nil
 	})

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/fault"
@@ -29,7 +30,7 @@ type Writer struct {
 // the repository has no token any more.
 type OtherWriter struct {
 	Token   WriterToken
-	Cluster ids.Cluster
+	Cluster string // for people to read
 	Lineage ids.Lineage
 	Time    time.Time // when the token was saved, by its writer's clock
 }
@@ -93,6 +94,8 @@ func (WriterFound) kind() Kind { return "writer-found" }
 func (b WriterFound) apply(s *State, _ Command) (Result, error) {
 	return s.report(b.Job, func(r *Repository) error {
 		if !r.Writer.TakingOver {
+			b.Other.Cluster = b.Other.Cluster[:min(len(b.Other.Cluster), MaxName)]
+			b.Other.Cluster = strings.ToValidUTF8(b.Other.Cluster, "")
 			r.Writer.Other, r.Deletions, r.Upkeep.PruneDue = &b.Other, nil, false
 		}
 		return nil

@@ -72,6 +72,9 @@ func replicaCommands() []commandType {
 
 func (ResizeVolume) kind() Kind { return "resize-volume" }
 func (b ResizeVolume) apply(s *State, _ Command) (Result, error) {
+	if v := s.Volumes[b.Volume]; v.Restoring != nil && !v.Share { // the files of a share may need more room than before
+		return Result{}, v.Usable()
+	}
 	return Result{}, s.resizeVolume(b)
 }
 

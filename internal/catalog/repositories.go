@@ -19,7 +19,7 @@ const BackupsSince = 12
 // Limits of repositories.
 const (
 	MaxRepositories = 16
-	MaxLockDays     = 3650
+	maxBackupLock   = 3650
 	maxCredential   = 32 << 10 // bytes of a key, or of certificates
 )
 
@@ -54,9 +54,9 @@ type RepositorySettings struct {
 	Name    string
 	Address string // s3://..., sftp://..., or a directory. It has no secret
 	Secrets Secrets
-	Region  string `json:",omitempty"` // S3: the bucket's region; empty: the server is asked
 	CA      string `json:",omitempty"` // S3: the certificates that are trusted, in PEM; empty: those of the system
-	HostKey string `json:",omitempty"` // SFTP: the server's public key
+	// Fingerprint is that of the SFTP server's key.
+	Fingerprint string `json:",omitempty"`
 	// Node is the name of the node on which jobs run; empty: they run on the leader. It is a name, so that a machine
 	// keeps its repositories when it comes back with a new identity. The node may have been removed.
 	Node       string `json:",omitempty"`
@@ -87,6 +87,7 @@ type Repository struct {
 	Deletions []BackupID     `json:",omitempty"` // the backups that are to be deleted
 	Check     *WantedCheck   `json:",omitempty"` // the check that a person has asked for
 
+	Ended   []Run                     `json:",omitempty"` // the newest runs that have ended in any way, for those who wait for one
 	LastRun CompleteRun               `json:",omitzero"`
 	Last    map[ids.Volume]LastBackup `json:",omitempty"` // also of volumes in the trash
 }
@@ -183,14 +184,14 @@ func (x *RepositorySettings) Validate() error {
 	case CheckSnapshotName(x.Name) != nil || len(x.Name) > maxScheduleName:
 		return invalidIn("name", "a repository's name has 1 to %d letters, digits, and _ - . : but it is %.64q",
 			maxScheduleName, x.Name)
-	case x.Address == "" || len(x.Address) > MaxText || len(x.Region) > MaxText:
+	case x.Address == "" || len(x.Address) > MaxText:
 		return invalidIn("address", "a repository's address has 1 to %d bytes", MaxText)
 	case x.Secrets.Passphrase == "" || len(x.Secrets.Passphrase) > MaxText:
 		return invalidIn("passphrase", "a passphrase has 1 to %d bytes", MaxText)
-	case max(len(x.Secrets.KeyID), len(x.Secrets.Key), len(x.CA), len(x.HostKey)) > maxCredential:
+	case max(len(x.Secrets.KeyID), len(x.Secrets.Key), len(x.CA), len(x.Fingerprint)) > maxCredential:
 		return invalid("a key or a certificate has at most %d bytes", maxCredential)
-	case x.LockDays < 0 || x.LockDays > MaxLockDays:
-		return invalidIn("lock_days", "backups can be locked for 0 to %d days, not %d", MaxLockDays, x.LockDays)
+	case x.LockDays < 0 || x.LockDays > maxBackupLock:
+		return invalidIn("lock_days", "backups can be locked for 0 to %d days, not %d", maxBackupLock, x.LockDays)
 	case x.Limit < 0:
 		return invalidIn("limit", "the limit cannot be negative")
 	case x.VerifyData < 0 || x.VerifyData > 100:

@@ -35,6 +35,9 @@ func (b SetServer) apply(s *State, _ Command) (Result, error) {
 	if v.Share && !b.Server.IsZero() {
 		return Result{}, invalid("%s is a share, and the leader serves all shares", v.Name)
 	}
+	if err := v.Usable(); err != nil && !b.Server.IsZero() {
+		return Result{}, err
+	}
 	v.Server = b.Server
 	s.setVolume(v)
 	return Result{}, nil

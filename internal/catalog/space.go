@@ -112,9 +112,9 @@ func (b KeepVolume) apply(s *State, _ Command) (Result, error) {
 }
 
 // SkipsTrash tells whether the deletion of a volume is for good, whoever asks for it. A scratch volume goes to the
-// trash only if one of its snapshots is locked.
+// trash only if one of its snapshots is locked. Half a backup is of no use to anybody.
 func (s *State) SkipsTrash(v Volume, now time.Time) bool {
-	return v.Scratch && s.mayErase(v, now) == nil
+	return (v.Scratch || v.Restoring != nil) && s.mayErase(v, now) == nil
 }
 
 func (PurgeForRoom) kind() Kind { return "purge-for-room" }

@@ -200,7 +200,7 @@ func (b *copying) write(ctx context.Context, p part) error {
 // and returns them.
 func (d *Device) readSome(ctx context.Context, b []byte, off int64) (bad []block.Extent, err error) {
 	_, err = d.ask(ctx, peer.Command{Kind: peer.ReadCut, Off: off, Len: int64(len(b)), Data: b})
-	if !errors.Is(err, block.ErrMedium) || errors.Is(err, errNowhere) {
+	if !errors.Is(err, block.ErrMedium) || errors.Is(err, ErrNowhere) {
 		return nil, err
 	}
 	n := (len(b) + blockSize - 1) / blockSize / 2 * blockSize

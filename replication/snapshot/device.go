@@ -164,6 +164,6 @@ func extents(a peer.Answer, err error, off, n int64) ([]block.Extent, error) {
 	return list, err
 }
 
-// errNowhere is returned if all nodes have answered that they do not have the whole snapshot. It is a
+// ErrNowhere is returned if all nodes have answered that they do not have the whole snapshot. It is a
 // block.ErrMedium, since a host cannot get the bytes any more.
-var errNowhere = fmt.Errorf("no node has the whole snapshot: %w", block.ErrMedium)
+var ErrNowhere = fmt.Errorf("no node has the whole snapshot: %w", block.ErrMedium)

@@ -44,7 +44,7 @@ func (d *Device) walk(ctx context.Context, c peer.Command, exact bool, off, end 
 			// The answer depends on the present volume, so it counts only if this node still leads (invariant 11).
 			_, err = await(d.cfg.Live, &block.Request{Op: block.Read})
 		}
-		if exact && err != nil && !errors.Is(err, errNowhere) { // errNowhere means here that no node has both cuts
+		if exact && err != nil && !errors.Is(err, ErrNowhere) { // ErrNowhere means here that no node has both cuts
 			return err
 		}
 		unknown := err != nil

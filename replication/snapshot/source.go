@@ -56,7 +56,7 @@ func (d *Device) ask(ctx context.Context, c peer.Command) (peer.Answer, error) {
 		case !missing && medium:
 			return peer.Answer{}, block.ErrMedium
 		case !missing:
-			return peer.Answer{}, errNowhere
+			return peer.Answer{}, ErrNowhere
 		case time.Now().After(until):
 			return peer.Answer{}, block.ErrHeld
 		}

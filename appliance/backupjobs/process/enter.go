@@ -1,0 +1,53 @@
+package process
+
+import (
+	"errors"
+	"net"
+	"os"
+	"os/signal"
+	"runtime/debug"
+	"syscall"
+	"time"
+)
+
+const (
+	// memoryLimit is the child's GOMEMLIMIT. Above it the child collects garbage more often, but goes on.
+	memoryLimit = 384 << 20
+	// niceness gives the child a tenth of the processor time that a guest gets, if both want it. With the lowest
+	// priority, a busy machine would never finish a backup.
+	niceness = 10
+	// diskPriority is the lowest level of the class "best effort", and groupOfProcesses is IOPRIO_WHO_PGRP; see
+	// ioprio_set(2).
+	diskPriority, groupOfProcesses = 2<<13 | 7, 2
+)
+
+// Enter is the first thing that a child does. It makes the process give way to the node and to guests, and returns the
+// connection to the parent. args are the arguments after Command.
+func Enter(args []string) (net.Conn, Scratch, error) {
+	f := os.NewFile(3, "parent")
+	if info, err := f.Stat(); err != nil || info.Mode()&os.ModeSocket == 0 || len(args) != 2 {
+		return nil, Scratch{}, errors.New("only a node starts this command")
+	}
+	defer f.Close()
+	conn, err := net.FileConn(f)
+	if err != nil {
+		return nil, Scratch{}, err
+	}
+	// A service manager signals all processes of a service. The node ends its children itself, so that its own end is
+	// not taken for the failure of a job.
+	signal.Ignore(os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	debug.SetMemoryLimit(memoryLimit)
+	// Priorities belong to threads. The child has a process group of its own, and so these calls reach all its threads.
+	// A container may refuse them; the child then works all the same.
+	_ = syscall.Setpriority(syscall.PRIO_PGRP, 0, niceness)
+	_, _, _ = syscall.Syscall(syscall.SYS_IOPRIO_SET, groupOfProcesses, 0, diskPriority)
+	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0)
+	return conn, Scratch{Disk: args[0], Memory: args[1]}, nil
+}
+
+// Used returns how much processor time this process has used.
+func Used() time.Duration {
+	var u syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // cannot fail with these arguments
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}

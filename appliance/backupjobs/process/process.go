@@ -1,0 +1,95 @@
+// Package process starts the child process that works with repositories, and ends it. The child is this program with a
+// hidden command. Its only input is a connection to its parent, so no secret appears in its arguments, in its
+// environment or in a file.
+package process
+
+import (
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"os/exec"
+	"runtime"
+	"syscall"
+)
+
+// Command is the first argument of a child. The others are its Scratch.
+const Command = "backup-child"
+
+// program is the running program, even if an upgrade has replaced its file meanwhile.
+const program = "/proc/self/exe"
+
+// Process is a child, and the connection to it.
+type Process struct {
+	net.Conn
+	process *os.Process
+}
+
+// Starter starts the children of one node.
+type Starter struct {
+	Dir   string // a directory on a disk for their caches
+	Owner string // differs between all nodes that run on one machine
+	Log   *slog.Logger
+}
+
+// Start starts a child. If it ends by itself with an error, the beginning of what it has printed is logged.
+func (s Starter) Start() (*Process, error) {
+	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return nil, fmt.Errorf("making the connection to the backup process: %w", err)
+	}
+	ours, theirs := os.NewFile(uintptr(pair[0]), "child"), os.NewFile(uintptr(pair[1]), "parent")
+	defer ours.Close()
+	defer theirs.Close()
+	conn, err := net.FileConn(ours)
+	if err != nil {
+		return nil, fmt.Errorf("making the connection to the backup process: %w", err)
+	}
+	scratch, err := s.newScratch()
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	var printed beginning
+	// The guardian of the virtual address shares this process' descriptors, and outlives it by some seconds. So the end
+	// of the connection alone would not end the child at once: Pdeathsig does.
+	cmd := &exec.Cmd{Path: program, Args: []string{"pmsapp", Command, scratch.Disk, scratch.Memory}, Env: []string{},
+		Stderr: &printed, ExtraFiles: []*os.File{theirs},
+		SysProcAttr: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}}
+	started := make(chan error)
+	// Nobody waits for this goroutine. It ends with the child, and the kernel may keep a killed child for as long as a
+	// disk or a NAS hangs.
+	go func() {
+		runtime.LockOSThread() // Pdeathsig is sent when the thread ends that has started the child
+		defer runtime.UnlockOSThread()
+		defer s.remove(scratch)
+		err := cmd.Start()
+		started <- err
+		if err != nil {
+			return
+		}
+		if err := cmd.Wait(); err != nil && len(printed) > 0 {
+			s.Log.Warn("the backup process has ended", "err", err, "printed", string(printed))
+		}
+	}()
+	if err := <-started; err != nil {
+		conn.Close()
+		return nil, fmt.Errorf("starting the backup process: %w", err)
+	}
+	return &Process{conn, cmd.Process}, nil
+}
+
+// Close kills the child, and ends the connection. It does not wait for the child.
+func (p *Process) Close() error {
+	_ = p.process.Kill() // fails only if the child has ended already
+	return p.Conn.Close()
+}
+
+// beginning keeps the first bytes that are written to it. After a panic they say where it happened.
+type beginning []byte
+
+func (b *beginning) Write(p []byte) (int, error) {
+	const most = 8 << 10
+	*b = append(*b, p[:min(len(p), most-len(*b))]...)
+	return len(p), nil
+}

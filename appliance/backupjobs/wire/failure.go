@@ -1,0 +1,30 @@
+package wire
+
+import "github.com/pmsapp/pmsapp/internal/fault"
+
+// failure is an error that has come from the other end, or is on its way there.
+type failure struct {
+	Text                string
+	Kind                fault.Kind `json:",omitempty"`
+	Hint, Reason, Field string     `json:",omitempty"`
+}
+
+func failureOf(err error) *failure {
+	f := &failure{Text: err.Error()}
+	f.Kind, f.Hint = fault.Of(err)
+	f.Reason, f.Field = fault.Facts(err)
+	return f
+}
+
+func (f *failure) Error() string { return f.Text }
+
+// Unwrap gives package fault the kind, the hint and the facts.
+func (f *failure) Unwrap() error {
+	return fault.With(f.Reason, f.Field, fault.New(f.Kind, f.Text, f.Hint))
+}
+
+// Is makes errors.Is recognize an error of the other process by its reason.
+func (f *failure) Is(target error) bool {
+	reason, _ := fault.Facts(target)
+	return reason != "" && reason == f.Reason
+}

@@ -1,0 +1,193 @@
+package wire
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/rpc"
+	"sync"
+
+	"github.com/pmsapp/pmsapp/internal/block"
+)
+
+// A frame is a call or an answer. Numbers are big endian.
+//
+//	0  kind: 'Q' for a call, 'A' for an answer
+//	1  the number of the call, 8 bytes
+//	9  the length of the JSON, 4 bytes
+//	13 the length of the bulk, 4 bytes
+//	17 the JSON, and then the bulk
+const (
+	kindQuestion = 'Q'
+	kindAnswer   = 'A'
+	headSize     = 17
+	maxJSON      = 256 << 20 // a run has a backup of the catalog
+)
+
+var errMalformed = errors.New("a message is malformed or too long")
+
+// frame is a frame whose bulk has not been read yet.
+type frame struct {
+	seq  uint64
+	json []byte
+	bulk int64
+}
+
+// frames sends frames, and sorts those that arrive by their kind.
+type frames struct {
+	conn    io.ReadWriteCloser
+	in      *bufio.Reader // belongs to the client's codec from an answer until taken, otherwise to receive
+	sending sync.Mutex    // held while a frame is written
+
+	questions, answers chan frame
+	taken              chan struct{} // says that the bulk of an answer was read; has room for one
+
+	open context.Context // ends with Close
+	end  context.CancelFunc
+}
+
+func newFrames(conn io.ReadWriteCloser) *frames {
+	f := &frames{conn: conn, in: bufio.NewReader(conn), questions: make(chan frame), answers: make(chan frame),
+		taken: make(chan struct{}, 1)}
+	f.open, f.end = context.WithCancel(context.Background())
+	return f
+}
+
+// Close ends the connection.
+func (f *frames) Close() error {
+	f.end()
+	return f.conn.Close()
+}
+
+// send writes a frame. If that fails, the connection ends, since the other end cannot find the next frame.
+func (f *frames) send(kind byte, seq uint64, v any, bulk []byte) error {
+	body, err := json.Marshal(v)
+	if err == nil && len(body) > maxJSON {
+		err = errMalformed
+	}
+	if err == nil {
+		b := binary.BigEndian.AppendUint64(append(make([]byte, 0, headSize+len(body)), kind), seq)
+		b = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(b, uint32(len(body))), uint32(len(bulk)))
+		f.sending.Lock()
+		if _, err = f.conn.Write(append(b, body...)); err == nil && len(bulk) > 0 {
+			_, err = f.conn.Write(bulk)
+		}
+		f.sending.Unlock()
+	}
+	if err != nil {
+		f.Close()
+	}
+	return err
+}
+
+// receive passes frames to the codecs until the connection ends, or a frame is malformed.
+func (f *frames) receive() {
+	defer close(f.questions)
+	defer close(f.answers)
+	defer f.Close()
+	for {
+		kind, fr, err := readFrame(f.in)
+		if err != nil {
+			return
+		}
+		to := f.questions
+		if kind == kindAnswer {
+			to = f.answers
+		}
+		select {
+		case to <- fr:
+		case <-f.open.Done():
+			return
+		}
+		if kind == kindAnswer {
+			<-f.taken
+		}
+	}
+}
+
+// readFrame reads a frame up to its bulk.
+func readFrame(r io.Reader) (kind byte, fr frame, err error) {
+	var head [headSize]byte
+	if _, err := io.ReadFull(r, head[:]); err != nil {
+		return 0, fr, err
+	}
+	kind, fr.seq = head[0], binary.BigEndian.Uint64(head[1:])
+	n := int64(binary.BigEndian.Uint32(head[9:]))
+	fr.bulk = int64(binary.BigEndian.Uint32(head[13:]))
+	if n > maxJSON || kind != kindAnswer && (kind != kindQuestion || fr.bulk > 0) {
+		return 0, fr, errMalformed
+	}
+	// Memory grows with the bytes that arrive, and not with the length that the sender has announced.
+	if fr.json, err = io.ReadAll(io.LimitReader(r, n)); err == nil && int64(len(fr.json)) < n {
+		err = io.ErrUnexpectedEOF
+	}
+	return kind, fr, err
+}
+
+// clientCodec implements rpc.ClientCodec.
+type clientCodec struct {
+	*frames
+	now frame
+}
+
+func (c *clientCodec) WriteRequest(r *rpc.Request, q any) error {
+	return c.send(kindQuestion, r.Seq, q, nil)
+}
+
+func (c *clientCodec) ReadResponseHeader(r *rpc.Response) error {
+	var ok bool
+	if c.now, ok = <-c.answers; !ok {
+		return io.EOF
+	}
+	r.Seq = c.now.seq
+	return nil
+}
+
+func (c *clientCodec) ReadResponseBody(reply any) (err error) {
+	defer func() {
+		if err != nil {
+			c.Close()
+		}
+		c.taken <- struct{}{}
+	}()
+	a, expected := reply.(*Answer)
+	if !expected || c.now.bulk > int64(len(a.bulk)) {
+		return errMalformed
+	}
+	a.bulk = a.bulk[:c.now.bulk]
+	if _, err := io.ReadFull(c.in, a.bulk); err != nil {
+		return err
+	}
+	return json.Unmarshal(c.now.json, a)
+}
+
+// serverCodec implements rpc.ServerCodec.
+type serverCodec struct {
+	*frames
+	now frame
+}
+
+func (c *serverCodec) ReadRequestHeader(r *rpc.Request) error {
+	var ok bool
+	if c.now, ok = <-c.questions; !ok {
+		return io.EOF
+	}
+	r.ServiceMethod, r.Seq = "End.Do", c.now.seq
+	return nil
+}
+
+func (c *serverCodec) ReadRequestBody(q any) error { return json.Unmarshal(c.now.json, q) }
+
+func (c *serverCodec) WriteResponse(r *rpc.Response, reply any) error {
+	a, ok := reply.(*Answer)
+	if !ok { // the call could not be decoded
+		return c.Close()
+	}
+	if len(a.bulk) > 0 {
+		defer block.Put(a.bulk)
+	}
+	return c.send(kindAnswer, r.Seq, a, a.bulk)
+}

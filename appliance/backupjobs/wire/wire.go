@@ -1,0 +1,157 @@
+// Package wire lets two processes call each other over one connection, by net/rpc. Arguments and results are JSON, so
+// that two releases can talk. The bytes of a volume follow an answer as they are, and are read straight into the
+// caller's buffer. An error keeps its kind, its hint and its facts (package fault).
+//
+// A single call cannot be cancelled. Whoever loses interest closes the connection, which ends all calls in both
+// directions.
+package wire
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/rpc"
+	"sync"
+	"sync/atomic"
+)
+
+// ErrClosed is returned for a call whose connection has ended before the answer came. The call may have had its effect.
+var ErrClosed = errors.New("the connection has ended")
+
+// Handlers has the functions that answer calls, by the name of the method. They run concurrently, and their context
+// ends with the connection.
+type Handlers map[string]func(ctx context.Context, in json.RawMessage) (out any, bulk []byte, err error)
+
+// Counted returns handlers that do the same as h, and keep in n how many of them are running.
+func (h Handlers) Counted(n *atomic.Int64) Handlers {
+	counted := Handlers{}
+	for method, handle := range h {
+		counted[method] = func(ctx context.Context, in json.RawMessage) (any, []byte, error) {
+			n.Add(1)
+			defer n.Add(-1)
+			return handle(ctx, in)
+		}
+	}
+	return counted
+}
+
+// End is one end of a connection. It is safe for concurrent use.
+type End struct {
+	frames *frames
+	client *rpc.Client
+	work   sync.WaitGroup
+}
+
+// Open begins to answer the calls that arrive on conn. Closing conn must end its reads and writes that are under way.
+func Open(conn io.ReadWriteCloser, h Handlers) *End {
+	e := &End{frames: newFrames(conn)}
+	e.client = rpc.NewClientWithCodec(&clientCodec{frames: e.frames})
+	server := rpc.NewServer()
+	if err := server.RegisterName("End", &service{e.frames.open, h}); err != nil {
+		panic(err) // service has no method that net/rpc accepts
+	}
+	e.work.Go(func() { server.ServeCodec(&serverCodec{frames: e.frames}) })
+	e.work.Go(e.frames.receive)
+	return e
+}
+
+// Done is closed when the connection has ended.
+func (e *End) Done() <-chan struct{} { return e.frames.open.Done() }
+
+// Close ends the connection. It does not wait.
+func (e *End) Close() { e.frames.Close() }
+
+// Wait returns when the connection has ended, and all handlers have returned.
+func (e *End) Wait() { e.work.Wait() }
+
+// Method is the name of a method, with the types of its argument and its result.
+type Method[In, Out any] string
+
+// Call calls the method at the other end.
+func (m Method[In, Out]) Call(e *End, in In) (Out, error) {
+	out, _, err := m.Fetch(e, in, nil)
+	return out, err
+}
+
+// Fetch is Call for a method that also answers with bytes. It puts them into b, and returns their number.
+func (m Method[In, Out]) Fetch(e *End, in In, b []byte) (out Out, n int, err error) {
+	q := Question{Method: string(m)}
+	if q.In, err = json.Marshal(in); err != nil {
+		return out, 0, fmt.Errorf("encoding the call %s: %w", m, err)
+	}
+	a := Answer{bulk: b}
+	if err := e.client.Call("End.Do", &q, &a); err != nil {
+		e.Close()
+		return out, 0, fmt.Errorf("%w: %w", ErrClosed, err)
+	}
+	if a.Failure != nil {
+		return out, 0, a.Failure
+	}
+	if err := json.Unmarshal(a.Out, &out); err != nil {
+		return out, 0, fmt.Errorf("decoding the answer to %s: %w", m, err)
+	}
+	return out, len(a.bulk), nil
+}
+
+// Handle makes fn answer the method.
+func (m Method[In, Out]) Handle(h Handlers, fn func(context.Context, In) (Out, error)) {
+	m.HandleFetch(h, func(ctx context.Context, in In) (Out, []byte, error) {
+		out, err := fn(ctx, in)
+		return out, nil, err
+	})
+}
+
+// HandleFetch is Handle for a method that also answers with bytes. fn takes their buffer from block.Get, and this
+// package gives it back.
+func (m Method[In, Out]) HandleFetch(h Handlers, fn func(context.Context, In) (Out, []byte, error)) {
+	h[string(m)] = func(ctx context.Context, raw json.RawMessage) (any, []byte, error) {
+		var in In
+		if err := json.Unmarshal(raw, &in); err != nil {
+			return nil, nil, fmt.Errorf("decoding the call %s: %w", m, err)
+		}
+		return fn(ctx, in)
+	}
+}
+
+// None is the argument or the result of a method that needs none.
+type None struct{}
+
+// Question and Answer are the argument and the reply of every call. They are exported because net/rpc demands that.
+type (
+	Question struct {
+		Method string
+		In     json.RawMessage
+	}
+	Answer struct {
+		Out     json.RawMessage `json:",omitempty"`
+		Failure *failure        `json:",omitempty"`
+		bulk    []byte
+	}
+)
+
+// service is what net/rpc calls.
+type service struct {
+	ctx      context.Context
+	handlers Handlers
+}
+
+// Do answers a call. Errors go into the answer, because net/rpc would keep only their text.
+func (s *service) Do(q *Question, a *Answer) error {
+	handle := s.handlers[q.Method]
+	if handle == nil {
+		a.Failure = failureOf(fmt.Errorf("the call %.40q is not known at the other end", q.Method))
+		return nil
+	}
+	out, bulk, err := handle(s.ctx, q.In)
+	if err == nil {
+		a.Out, err = json.Marshal(out)
+	}
+	if err != nil {
+		a.Failure = failureOf(err)
+		return nil
+	}
+	a.bulk = bulk
+	return nil
+}

@@ -191,7 +191,8 @@ func moveError(err error) error {
 }
 
 // copy calls do for each chunk, when both disks have time for it. isFirst says that the chunks are copied for the
-// first time: only these count as progress, and wait for the budget of copies. Later passes have to outrun the hosts.
+// first time, or read back: only these wait for the budget of copies, and each of the two is half of the progress.
+// Later passes have to outrun the hosts.
 func (m *move) copy(ctx context.Context, list []peer.Extent, isFirst bool, do func(peer.Extent) error) error {
 	if len(list) > smallPass/changeUnit {
 		m.mu.Lock()
@@ -212,7 +213,7 @@ func (m *move) copy(ctx context.Context, list []peer.Extent, isFirst bool, do fu
 		m.copied.Add(x.Len)
 		if isFirst {
 			m.mu.Lock()
-			m.state.Done += x.Len
+			m.state.Done += x.Len / 2
 			m.mu.Unlock()
 		}
 		return do(x)

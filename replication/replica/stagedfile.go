@@ -85,7 +85,7 @@ func (f *stagedFile) flush() error {
 	return f.to.flush()
 }
 
-// copyWhole makes the copy, with the same holes as the file.
+// copyWhole makes the copy, with the same holes as the file, and reads it back.
 func (f *stagedFile) copyWhole(ctx context.Context) error {
 	if err := f.open(true); err != nil {
 		return err
@@ -94,14 +94,15 @@ func (f *stagedFile) copyWhole(ctx context.Context) error {
 	if f.name == fileSuper {
 		return f.copySuper()
 	}
+	var written fileDigest
 	for off := int64(0); off < f.size; off += copyWindow {
 		end := min(off+copyWindow, f.size)
 		if end-off == copyWindow { // the last window may have become longer
 			f.s.changes.forget(f.name, off, end)
 		}
-		parts, err := f.dataIn(off, end)
+		parts, err := dataIn(f.from, off, end)
 		if err == nil && len(parts) > 0 {
-			err = f.s.m.copy(ctx, parts, true, func(x peer.Extent) error { return f.copyPart(x, true) })
+			err = f.s.m.copy(ctx, parts, true, func(x peer.Extent) error { return f.copyPart(x, &written) })
 		}
 		if err == nil && len(parts) > 0 && end < f.size { // a disk's cache must not collect more than it soon writes
 			err = f.to.flush()
@@ -110,7 +111,7 @@ func (f *stagedFile) copyWhole(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return f.readBack(ctx, &written)
 }
 
 // copySuper copies the superblock, which has to name the new pool.
@@ -149,29 +150,29 @@ const maxFileSize = 1 << 62
 // copyChanged copies a range in which the copy may have older bytes. What is a hole in the file becomes one there.
 func (f *stagedFile) copyChanged(x peer.Extent) error {
 	if f.isReserved() {
-		return f.copyPart(x, false)
+		return f.copyPart(x, nil)
 	}
-	parts, err := f.dataIn(x.Off, x.Off+x.Len)
+	parts, err := dataIn(f.from, x.Off, x.Off+x.Len)
 	at := x.Off
 	for _, part := range append(parts, peer.Extent{Off: x.Off + x.Len}) {
 		if err == nil && part.Off > at {
 			err = f.to.zero(at, part.Off-at)
 		}
 		if err == nil && part.Len > 0 {
-			err = f.copyPart(part, false)
+			err = f.copyPart(part, nil)
 		}
 		at = part.Off + part.Len
 	}
 	return err
 }
 
-// dataIn returns the chunks between off and end that may have data. off is a multiple of blockSize.
-func (f *stagedFile) dataIn(off, end int64) (out []peer.Extent, err error) {
+// dataIn returns the chunks of a file between off and end that may have data. off is a multiple of blockSize.
+func dataIn(f file, off, end int64) (out []peer.Extent, err error) {
 	var has []peer.Extent
-	if s, ok := f.from.(seeker); ok {
+	if s, ok := f.(seeker); ok {
 		has, err = seekExtents(s, off, end, blockSize, maxExtents)
 	} else {
-		has, err = f.from.extents(off, end)
+		has, err = f.extents(off, end)
 	}
 	for _, x := range has {
 		from := max(x.Off/blockSize*blockSize, off)
@@ -191,16 +192,20 @@ func chunks(out []peer.Extent, ranges ...peer.Extent) []peer.Extent {
 	return out
 }
 
-// copyPart copies a range. If the range of the copy is still empty, zeros at both ends of the volume's data are left
-// out: a pool on a block device calls large units data, and a file system need not get them whole.
-func (f *stagedFile) copyPart(x peer.Extent, isEmpty bool) error {
+// copyPart copies a range. first is nil unless the range is copied for the first time, and then gets its bytes. In that
+// case zeros at both ends of the volume's data are left out: a pool on a block device calls large units data, and a
+// file system need not get them whole.
+func (f *stagedFile) copyPart(x peer.Extent, first *fileDigest) error {
 	buf := block.Get(int(x.Len))
 	defer block.Put(buf)
 	if err := f.from.readAt(buf, x.Off); err != nil {
 		return err
 	}
 	b, off := buf, x.Off
-	if isEmpty && f.name == fileData {
+	if first != nil {
+		first.add(b, off)
+	}
+	if first != nil && f.name == fileData {
 		for len(b) >= blockSize && allZero(b[:blockSize]) {
 			b, off = b[blockSize:], off+blockSize
 		}

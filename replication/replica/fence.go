@@ -1,0 +1,283 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/peer"
+)
+
+// Open fences the node for a new epoch: it ends the sessions of former leaders and of their servers, and has the pools
+// record the epoch. It returns the session of the new leader (invariant 8). If the leader of the present epoch calls
+// Open again, because its connection was lost, only the leader's former session ends.
+func (n *Store) Open(ctx context.Context, e peer.Epoch) (peer.Session, error) {
+	select {
+	case n.fence <- struct{}{}:
+		defer func() { <-n.fence }()
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	n.mu.Lock()
+	switch {
+	case n.closed:
+		n.mu.Unlock()
+		return nil, ErrClosed
+	case e < n.accepted || e == 0:
+		defer n.mu.Unlock()
+		return nil, &peer.EpochError{Accepted: n.accepted}
+	}
+	highest := n.accepted
+	if e > n.accepted {
+		n.endAll(&peer.EpochError{Accepted: e})
+	} else {
+		n.endLeader()
+	}
+	// From here on no command of a former leader begins.
+	n.accepted = e
+	if n.terms == nil {
+		n.terms = newTerms()
+	}
+	s := newSession(n, e)
+	n.mu.Unlock()
+	if err := n.acknowledge(ctx, s); err != nil {
+		return nil, err
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.closed || n.accepted > e {
+		return nil, &peer.EpochError{Accepted: n.accepted}
+	}
+	s.fenced.Highest = highest
+	n.sessions = append(n.sessions, s)
+	return s, nil
+}
+
+// acknowledge has those pools record the session's epoch that have not done so yet, and updates what the session tells
+// the leader about the pools. The caller holds the lock fence.
+func (n *Store) acknowledge(ctx context.Context, s *Session) error {
+	n.mu.Lock()
+	pools := slices.Clone(n.pools)
+	n.mu.Unlock()
+	written := n.cfg.Writes()
+	recorded := n.recordEpoch(ctx, s, pools, written)
+	if err := n.remember(s.epoch, recorded, written); err != nil {
+		return err
+	}
+	busy := n.drain(ctx)
+	for p := range n.reopen(ctx, pools, busy) {
+		busy[p] = busy[p] || !s.admits(p) // a pool that the session may use already is not called busy for this
+	}
+	f := peer.Fenced{Highest: s.fenced.Highest}
+	for _, p := range pools {
+		st, known := s.pools[p.id]
+		if !known {
+			continue // the pool could not record the epoch, so it counts as absent
+		}
+		fp := peer.FencedPool{Pool: p.id, Accepted: st.before, Reverted: st.reverted, Busy: !st.recorded || busy[p.id]}
+		fp.Working = fp.Busy && p.queue.IsWorking(s.began)
+		if k := len(st.before); k > 0 {
+			fp.Previous = st.before[k-1].Hi
+		}
+		if !fp.Busy {
+			for _, r := range p.all() {
+				fp.Replicas = append(fp.Replicas, r.describe())
+			}
+			s.admit(p.id, fp.Replicas)
+			s.terms.allow(p.id)
+		}
+		f.Pools = append(f.Pools, fp)
+	}
+	s.setFenced(f)
+	return nil
+}
+
+// reopen opens those replicas anew whose disk has failed a flush. It does so in all pools at the same time, except in
+// busy ones. It returns the pools in which that takes longer than recordWait: a disk that begins to fail may hang
+// next.
+func (n *Store) reopen(ctx context.Context, pools []*pool, busy map[ids.Pool]bool) map[ids.Pool]bool {
+	under := map[ids.Pool]<-chan struct{}{}
+	for _, p := range pools {
+		if busy[p.id] {
+			continue
+		}
+		if over := p.reopen(n.renewed); over != nil {
+			under[p.id] = over
+		}
+	}
+	left := map[ids.Pool]bool{}
+	if len(under) == 0 {
+		return left
+	}
+	ctx, cancel := context.WithTimeout(ctx, recordWait)
+	defer cancel()
+	for p, over := range under {
+		select {
+		case <-over:
+			continue
+		default:
+		}
+		select {
+		case <-over:
+		case <-ctx.Done():
+			left[p] = true
+		}
+	}
+	return left
+}
+
+// renewed logs that a replica was opened anew because its disk had failed a flush.
+func (n *Store) renewed() {
+	n.cfg.Log.Warn("a replica was opened anew after its disk had failed to write")
+}
+
+// recordEpoch has all pools record the epoch at the same time, and returns the pools that have recorded it. If the
+// disk of a pool takes too long, the next call of recordEpoch asks for the result. The caller holds the lock fence.
+func (n *Store) recordEpoch(ctx context.Context, s *Session, pools []*pool, w catalog.Writes) (have []ids.Pool) {
+	for _, p := range pools {
+		st := s.pools[p.id]
+		if st.recorded || st.result != nil {
+			continue
+		}
+		before, failed, ok := p.history()
+		switch {
+		case failed != nil && !isFull(failed):
+			delete(s.pools, p.id)
+			continue
+		case !ok: // an earlier epoch is still being recorded: the pool is busy
+		case n.own.epoch == s.epoch && slices.Contains(n.own.pools, p.id) && !peer.Has(before, s.epoch):
+			// The pool had recorded this very epoch, and does not have it any more: its disk was put back to an
+			// earlier state. To record the epoch again would hide that.
+			st.before, st.recorded, st.reverted = before, true, true
+		default:
+			result := make(chan error, 1)
+			if before, ok := p.begin(s.epoch, w, func(err error) { result <- err }); ok {
+				st.before, st.result, st.again = before, result, failed != nil
+			}
+		}
+		s.pools[p.id] = st
+	}
+	ctx, cancel := context.WithTimeout(ctx, recordWait)
+	defer cancel()
+	// A leader waits for this answer about as long as recordWait. If a pool records the epoch behind a long queue, the
+	// leader has to hear in time that it works.
+	defer time.AfterFunc(drainWait, func() {
+		if slices.ContainsFunc(pools, func(p *pool) bool { return p.isRecording() && p.queue.IsWorking(s.began) }) {
+			cancel()
+		}
+	}).Stop()
+	for _, p := range pools {
+		st, known := s.pools[p.id]
+		if !known || !st.recorded && st.result == nil {
+			continue
+		}
+		if !st.recorded {
+			ok, err := result(ctx, st.result)
+			if !ok {
+				continue
+			}
+			if err != nil {
+				if !st.again {
+					n.cfg.Log.Error("a pool could not record an epoch",
+						"pool", p.path, "epoch", uint64(s.epoch), "err", err)
+				}
+				delete(s.pools, p.id)
+				continue
+			}
+			st.recorded, st.result = true, nil
+			s.pools[p.id] = st
+		}
+		have = append(have, p.id)
+	}
+	return have
+}
+
+// result returns the outcome of recording an epoch. ok is false if there is none before ctx ends. An outcome that is
+// there already counts even if ctx has ended, because earlier pools may have used up the time.
+func result(ctx context.Context, from <-chan error) (ok bool, failed error) {
+	select {
+	case failed = <-from:
+		return true, failed
+	default:
+	}
+	select {
+	case failed = <-from:
+		return true, failed
+	case <-ctx.Done():
+		return false, nil
+	}
+}
+
+// remember records the epoch on the catalog's disk, together with the pools that have recorded it.
+func (n *Store) remember(e peer.Epoch, pools []ids.Pool, w catalog.Writes) error {
+	if n.broken != nil {
+		return n.broken
+	}
+	next := nodeRecord{count: n.record.count + 1, epoch: e, pools: slices.Clone(pools), written: w}
+	if n.own.epoch == e {
+		for _, p := range n.own.pools {
+			if !slices.Contains(next.pools, p) {
+				next.pools = append(next.pools, p)
+			}
+		}
+		if len(next.pools) == len(n.own.pools) {
+			return nil
+		}
+	}
+	if len(next.pools) > maxNodePools {
+		next.pools = next.pools[:maxNodePools]
+	}
+	if err := n.record.write(next.encode()); err != nil {
+		err = diskError("recording the epoch on the catalog's disk", err)
+		if !errors.Is(err, peer.ErrNoSpace) {
+			n.broken = err
+		}
+		return err
+	}
+	n.own = next
+	return nil
+}
+
+// lost returns the sessions that have ended and for whose commands the fence has to wait. It does not wait for those of
+// servers under the present terms, because SetTerm does. The caller holds mu.
+func (n *Store) lost() (out []*Session) {
+	for _, s := range n.sessions {
+		if s.Err() != nil && (!s.isServer() || s.terms != n.terms) {
+			out = append(out, s)
+		}
+	}
+	return out
+}
+
+// drain waits until the commands of sessions that have ended are done, but not longer than drainWait. It returns the
+// pools in which commands are still in progress.
+func (n *Store) drain(ctx context.Context) map[ids.Pool]bool {
+	n.mu.Lock()
+	sessions := n.lost()
+	n.mu.Unlock()
+	limit := time.NewTimer(drainWait)
+	defer limit.Stop()
+	busy := map[ids.Pool]bool{}
+	over := false
+	for _, s := range sessions {
+		if !over {
+			select {
+			case <-s.idle:
+			case <-limit.C:
+				over = true
+			case <-ctx.Done():
+				over = true
+			}
+		}
+		for _, p := range s.inProgress() {
+			busy[p] = true
+		}
+	}
+	n.mu.Lock()
+	n.sessions = slices.DeleteFunc(n.sessions, func(s *Session) bool { return s.finished() })
+	n.mu.Unlock()
+	return busy
+}

@@ -18,7 +18,7 @@ type clusterWaitCmd struct {
 func (cmd clusterWaitCmd) Run(e *env) error {
 	ctx, cancel := context.WithTimeout(e.ctx, cmd.For)
 	defer cancel()
-	lack, copies := "", comingCopies{}
+	lack, copies, moves := "", comingCopies{}, comingMoves{}
 	for {
 		c, err := e.client() // a new client each time, because a node that restarts gets a new token
 		if err != nil {
@@ -33,7 +33,8 @@ func (cmd clusterWaitCmd) Run(e *env) error {
 		switch {
 		case err == nil:
 			now := time.Now()
-			if lack = cmp.Or(lacking(s), movingToPool(s), starting(joined, now), copies.awaited(s, now)); lack == "" {
+			lack = cmp.Or(lacking(s), moves.awaited(s, now), starting(joined, now), copies.awaited(s, now))
+			if lack == "" {
 				text := []string{"All nodes are there, and every replica is in sync."}
 				text = slices.Concat(text, notStarted(joined), withoutCopies(s), restartStops(s, ""))
 				return e.done("%s", strings.Join(text, "\n"))

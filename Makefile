@@ -104,8 +104,8 @@ reworded:
 # The race detector makes a test ten to thirty times slower, and can only find something where goroutines run side by side. So it leaves
 # out packages and tests that have no goroutines, and the tests that plant bugs. With -short, tests that end a process at each of its
 # steps take a few of these steps. `make test` has run all of this. Without the setting each package would sleep for a second at its end.
-ALONE  = internal/(catalog|reserve|schedule|lint)|packaging/.*
-SINGLE = ^Test(Inspect|RefusedDevices|ForeignDevice|Self|SelfClone|CrashPoints|CrashPointsFree|Damage|DamagedLog|JournalCrashes|SnapshotCrashes|AgainstModel|ListingWhileItChanges|Difference|ImagePasses)$$|Bite$$
+ALONE  = internal/(catalog|reserve|schedule|lint|twonodes)|packaging/.*
+SINGLE = ^Test(Inspect|RefusedDevices|ForeignDevice|Self|SelfClone|CrashPoints|CrashPointsFree|GrowCrashPoints|Damage|DamagedLog|JournalCrashes|SnapshotCrashes|AgainstModel|ListingWhileItChanges|Difference|ImagePasses)$$|Bite$$
 KNOWN  = suppressions='$(CURDIR)/.ci/known-races'
 RACED  = $$($(GO) list $(UNITS) | grep -vE '/($(ALONE))$$')
 race:

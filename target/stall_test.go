@@ -49,9 +49,11 @@ func TestStalled(t *testing.T) {
 		"ends no unasked data": func(c *client) { c.send(writeCommand(64<<10, false), make([]byte, 512)) },
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			p := &fakeProvider{}
 			s, addr := serve(t, p, func(c *target.Config) {
-				c.Tunables.NoopInterval, c.Tunables.NoopTimeout = 100*time.Millisecond, 100*time.Millisecond
+				// With shorter times the initiator of a busy machine would count as silent.
+				c.Tunables.NoopInterval, c.Tunables.NoopTimeout = 100*time.Millisecond, time.Second
 			})
 			small, large := s.Free()
 			c := login(t, addr)

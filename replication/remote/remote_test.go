@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"reflect"
 	"slices"
 	"sync"
 	"testing"
@@ -272,7 +273,7 @@ func TestLargeAnswers(t *testing.T) {
 		n.extents = append(n.extents, peer.Extent{Off: int64(i) << 20, Len: 4096})
 	}
 	s := open(t, serve(t, n), 1)
-	if diff := cmp.Diff(n.fenced, s.Fenced()); diff != "" {
+	if !reflect.DeepEqual(n.fenced, s.Fenced()) {
 		t.Error("fenced differs")
 	}
 	if f, err := s.Poll(t.Context()); err != nil || len(f.Pools) != 2 || len(f.Pools[1].Replicas) != 30000 {
@@ -287,20 +288,20 @@ func TestLargeAnswers(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if c := call(s, peer.Command{Kind: peer.ReadMap}); !cmp.Equal(c.Active, n.active) || c.Birth != (ids.ID{7}) ||
+	if c := call(s, peer.Command{Kind: peer.ReadMap}); !slices.Equal(c.Active, n.active) || c.Birth != (ids.ID{7}) ||
 		c.Incarnation != (ids.ID{6}) || c.Highest != 8 ||
 		!cmp.Equal(c.Known, []peer.Other{{ID: peer.ReplicaID{Birth: ids.ID{9}}, Absent: true, Seq: 5}}) {
 		t.Error("the map differs")
 	}
 	if c := call(s, peer.Command{Kind: peer.Extents, Len: 1 << 40, Grain: 4 << 20, Most: 3}); c.Err != nil ||
-		!cmp.Equal(c.Extents, n.extents) {
+		!slices.Equal(c.Extents, n.extents) {
 		t.Error("extents differ", c.Err)
 	}
 	if c := n.got[len(n.got)-1]; c.Grain != 4<<20 || c.Most != 3 || c.Seq != 0 || c.Durable != 0 {
 		t.Errorf("the node got %+v", c)
 	}
 	if c := call(s, peer.Command{Kind: peer.Sums, Len: int64(len(n.sums)) * 4096}); c.Err != nil ||
-		!cmp.Equal(c.Sums, n.sums) {
+		!slices.Equal(c.Sums, n.sums) {
 		t.Error("sums differ", c.Err)
 	}
 	if c := call(s, peer.Command{Kind: peer.Clear, Regions: n.active}); c.Err != nil {
@@ -318,7 +319,7 @@ func TestLargeAnswers(t *testing.T) {
 		cleared = append(cleared, c.Regions...)
 	}
 	n.mu.Unlock()
-	if !cmp.Equal(cleared, n.active) {
+	if !slices.Equal(cleared, n.active) {
 		t.Error("cleared differs", len(cleared))
 	}
 }

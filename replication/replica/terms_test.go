@@ -368,7 +368,8 @@ func TestServerBehindOthers(t *testing.T) {
 	waits := begin(a, peer.Command{Kind: peer.PrepareCut, Volume: v, Term: 1})
 	must(t, x.leader, setTerm(v, 2))
 	a = x.serve(x.a, 1)
-	if err := <-waits; !errors.Is(err, peer.ErrLost) {
+	// On a busy machine the new term may come before the command has begun to wait.
+	if err := <-waits; !errors.Is(err, peer.ErrLost) && !errors.Is(err, peer.ErrTerm) {
 		t.Error(err)
 	}
 	if f := a.Fenced(); f.Pools[0].Busy {

@@ -44,6 +44,9 @@ func (s *site) pmsapp(args ...string) {
 // when the admin repeats it after the node has come back.
 func (s *site) step(args ...string) {
 	s.t.Helper()
+	if *calm { // QEMU's initiator connects at most every 3 s, and an admin is not as quick as this test
+		<-time.After(3 * time.Second)
+	}
 	var refused error
 	s.during("pmsapp "+strings.Join(args, " "), func() error {
 		if refused = s.command(args...); *calm {

@@ -30,6 +30,8 @@ type BackupJob struct {
 	// why it or its last attempt has failed.
 	State string `json:"state"`
 	Why   string `json:"why,omitempty"`
+	// Retrying says that the last attempt has failed, and that the job waits for the next one.
+	Retrying bool `json:"retrying,omitempty"`
 	// Done is how many bytes of Volume are done, of Total. Total is 0 as long as it is not known.
 	Done    int64   `json:"done"`
 	Total   int64   `json:"total"`
@@ -39,6 +41,9 @@ type BackupJob struct {
 // Ended reports whether the job is done or has failed.
 func (j BackupJob) Ended() bool { return j.State == JobDone || j.State == JobFailed }
 
+// HasFailed reports whether the job, or its last attempt, has failed.
+func (j BackupJob) HasFailed() bool { return j.State == JobFailed || j.Retrying }
+
 // VerifyBackups is the body of POST /v1/repositories/{name}/verify.
 type VerifyBackups struct {
 	AllData bool `json:"all_data,omitempty"` // download all data of the newest run, and not only its lists
@@ -46,7 +51,7 @@ type VerifyBackups struct {
 
 // BackupJobsBackend follows the jobs with repositories.
 type BackupJobsBackend interface {
-	// BackupJobs lists the jobs that run or wait.
+	// BackupJobs lists the jobs that run or wait, and the restores that have failed.
 	BackupJobs(ctx context.Context) ([]BackupJob, error)
 	// BackupJob also returns a job that has ended lately.
 	BackupJob(ctx context.Context, id string) (BackupJob, error)

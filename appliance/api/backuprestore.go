@@ -9,7 +9,7 @@ import (
 type RestoreBackup struct {
 	Repository string `json:"repository,omitempty" empty:"refused"` // absent: the only one that has such a backup
 	As         string `json:"as,omitempty" empty:"refused"`         // the name of the new volume; absent: the old one
-	Replicas   int    `json:"replicas,omitempty"`                   // of the new volume; absent: 2, or 1 with one node
+	Replicas   int    `json:"replicas,omitempty"`                   // absent: as many as the old volume had
 	Class      string `json:"class,omitempty" empty:"refused"`      // as in NewVolume
 	// Incomplete accepts zeros in place of pieces that cannot be read. Without it such a piece ends the restore.
 	Incomplete bool `json:"incomplete,omitempty"`
@@ -45,6 +45,8 @@ type RestoreSite struct {
 	Run        string `json:"run,omitempty" empty:"refused"` // the name of a run; absent: the newest complete one
 	DryRun     bool   `json:"dry_run,omitempty"`             // changes nothing, and says what would be done
 	Incomplete bool   `json:"incomplete,omitempty"`          // as in RestoreBackup
+	// Retry has the restores of volumes that have failed tried again. Set it in the first call only.
+	Retry bool `json:"retry,omitempty"`
 }
 
 // These are the states of a step of a site's restore.
@@ -68,7 +70,7 @@ type SiteStep struct {
 }
 
 // SiteRestore is the answer to POST /v1/repositories/{name}/restore. The call does what is still to be done, and can
-// be repeated at any time. It does not wait for the data of volumes.
+// be repeated at any time. It does not wait for the data of volumes, which get their exports when they are whole.
 type SiteRestore struct {
 	Run   BackupRun  `json:"run"`
 	Steps []SiteStep `json:"steps"`
@@ -125,7 +127,7 @@ func (c *Client) RestoreBackupFiles(ctx context.Context, volume, backup string, 
 	request := NewRequest()
 	for {
 		out, err := restoreBackupFiles.sendAs(ctx, c, request, r, volume, backup)
-		if err != nil || out.Done || r.DryRun {
+		if err != nil || out.Files == nil || out.Done || r.DryRun {
 			return out, err
 		}
 		told(out)

@@ -66,6 +66,9 @@ type grammar struct {
 	Clone    cloneCmds    `cmd:"" help:"Clones: volumes that began as a snapshot."`
 	Schedule scheduleCmds `cmd:"" help:"Schedules: snapshots that are made and deleted regularly."`
 
+	Repository repositoryCmds `cmd:"" help:"Repositories: places outside the cluster that keep backups."`
+	Backup     backupCmds     `cmd:"" help:"Backups: snapshots of volumes and shares, kept in a repository."`
+
 	Resync resyncCmd  `cmd:"" help:"Copies in the background: resyncs and scrubs of all volumes."`
 	Tune   tuneCmd    `cmd:"" help:"Timeouts of the whole cluster, towards hosts and between nodes."`
 	LUN    lunCmds    `cmd:"" name:"lun" help:"LUNs: volumes exported by iSCSI."`

@@ -49,6 +49,9 @@ func TestEveryEmptyValue(t *testing.T) {
 // without an argument only if it then changes nothing, or only one thing. A new one has to be added here.
 func TestOptionalArguments(t *testing.T) {
 	without := map[string]string{
+		"backup list volume":         "it only looks",
+		"backup restore volume":      "it needs --all then",
+		"backup restore backup":      "it needs --all then",
 		"cluster upgrade check node": "it only looks",
 		"join token":                 "it asks for the token, or reads it from a file",
 		"leader transfer to":         "one node gets the leadership",

@@ -69,18 +69,28 @@ func TestGivenFiles(t *testing.T) {
 	const secret, mail = "Sécret 12345678", "notify add ops smtp://mail.example --to a@example.com"
 	const host = "host add h --iqn iqn.2026-01.test:h --chap-user u"
 	secrets := savedtest.Files(secret + "\n")
+	keys := savedtest.Files("id\n" + secret + "\n")
+	const repository = "repository add r sftp://u@nas.example/b --fingerprint SHA256:x"
 	given := map[string]struct {
 		command, want string
 		forms         map[string]string
 	}{
-		"token-file":                    {"status --token-file", token, savedtest.Pasted(token + "\n")},
-		"lun export chap-secret-file":   {"lun export v --chap-user u --chap-secret-file", secret, secrets},
-		"host add secrets-file":         {host + " --secrets-file", secret, secrets},
-		"user add password-file":        {"user add anna --role admin --password-file", secret, secrets},
-		"user password password-file":   {"user password anna --password-file", secret, secrets},
-		"notify add secret-file":        {mail + " --secret-file", secret, secrets},
-		"notify add refresh-token-file": {mail + " --refresh-token-file", secret, secrets},
-		"notify add ca":                 {mail + " --ca", ca, cas},
+		"token-file":                         {"status --token-file", token, savedtest.Pasted(token + "\n")},
+		"lun export chap-secret-file":        {"lun export v --chap-user u --chap-secret-file", secret, secrets},
+		"host add secrets-file":              {host + " --secrets-file", secret, secrets},
+		"user add password-file":             {"user add anna --role admin --password-file", secret, secrets},
+		"user password password-file":        {"user password anna --password-file", secret, secrets},
+		"notify add secret-file":             {mail + " --secret-file", secret, secrets},
+		"notify add refresh-token-file":      {mail + " --refresh-token-file", secret, secrets},
+		"repository add key-file":            {"repository add r s3://s3.example/bucket --key-file", secret, keys},
+		"repository set key-file":            {"repository set r --key-file", secret, keys},
+		"repository add ssh-key-file":        {repository + " --ssh-key-file", secret, secrets},
+		"repository set ssh-key-file":        {"repository set r --ssh-key-file", secret, secrets},
+		"repository add ca":                  {repository + " --ca", ca, cas},
+		"repository set ca":                  {"repository set r --ca", ca, cas},
+		"repository add passphrase-file":     {repository + " --passphrase-file", secret, secrets},
+		"repository confirm passphrase-file": {"repository confirm r --passphrase-file", secret, secrets},
+		"notify add ca":                      {mail + " --ca", ca, cas},
 	}
 	for _, name := range fileFlags(t) {
 		if _, ok := given[name]; !ok && otherFiles[name] == "" {

@@ -72,28 +72,30 @@ func zoneHere(etc string) string {
 }
 
 type scheduleCreateCmd struct {
-	Name    string   `arg:"" help:"A name for the schedule, with which the names of its snapshots begin."`
-	Volumes []string `required:"" help:"The volumes' names, or patterns such as 'vm-*'; '*' stands for all." placeholder:"PATTERN"`
+	Name     string   `arg:"" help:"A name for the schedule, with which the names of its snapshots begin."`
+	Volumes  []string `required:"" help:"The volumes' names, or patterns such as 'vm-*'; '*' stands for all." placeholder:"PATTERN"`
+	BackupTo string   `help:"Send the snapshots to this repository. Then the rules say which backups are kept there." placeholder:"REPOSITORY"`
 	scheduleRules
 }
 
 func (cmd scheduleCreateCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		s, err := c.CreateSchedule(e.ctx, api.NewSchedule{Name: cmd.Name, Volumes: cmd.Volumes,
-			ScheduleRules: cmd.here()})
+			ScheduleRules: cmd.here(), BackupTo: cmd.BackupTo})
 		return e.schedule(s, err)
 	})
 }
 
 type scheduleSetCmd struct {
-	Name    string   `arg:"" help:"The schedule's name."`
-	Volumes []string `help:"The volumes' names, or patterns such as 'vm-*': those are all that it has then." placeholder:"PATTERN"`
-	Yes     bool     `help:"Do not ask about snapshots that the new rules delete."`
+	Name     string   `arg:"" help:"The schedule's name."`
+	Volumes  []string `help:"The volumes' names, or patterns such as 'vm-*': those are all that it has then." placeholder:"PATTERN"`
+	BackupTo string   `help:"Send the snapshots to this repository; none: make no more backups." placeholder:"REPOSITORY"`
+	Yes      bool     `help:"Do not ask about snapshots that the new rules delete."`
 	scheduleRules
 }
 
 func (cmd scheduleSetCmd) Run(e *env) error {
-	if cmd.Volumes == nil && cmd.scheduleRules == (scheduleRules{}) {
+	if cmd.Volumes == nil && cmd.BackupTo == "" && cmd.scheduleRules == (scheduleRules{}) {
 		return usageError{error: errors.New("say what is to change, as with --keep-daily 14")}
 	}
 	return e.call(func(c *api.Client) error {
@@ -103,7 +105,8 @@ func (cmd scheduleSetCmd) Run(e *env) error {
 		}); err != nil {
 			return err
 		}
-		out, err := c.SetSchedule(e.ctx, cmd.Name, api.SetSchedule{Volumes: cmd.Volumes, ScheduleRules: cmd.api()})
+		out, err := c.SetSchedule(e.ctx, cmd.Name, api.SetSchedule{Volumes: cmd.Volumes, ScheduleRules: cmd.api(),
+			BackupTo: cmd.BackupTo})
 		return e.schedule(out, err)
 	})
 }
@@ -157,8 +160,12 @@ func (scheduleListCmd) Run(e *env) error {
 		return e.show(list, func(w io.Writer) {
 			row(w, "SCHEDULE", "VOLUMES", "EVERY", "KEEPS", "SNAPSHOTS", "NEXT", "TROUBLE")
 			for _, s := range list {
-				row(w, s.Name, strings.Join(s.Volumes, ","), everyOf(s), keepsOf(s.ScheduleRules),
-					fmt.Sprint(s.Snapshots), nextOf(s), s.Trouble)
+				keeps := keepsOf(s.ScheduleRules)
+				if s.BackupTo != "" {
+					keeps += " in " + s.BackupTo
+				}
+				row(w, s.Name, strings.Join(s.Volumes, ","), everyOf(s), keeps, fmt.Sprint(s.Snapshots), nextOf(s),
+					s.Trouble)
 			}
 		})
 	})
@@ -236,10 +243,15 @@ func (e *env) schedule(s api.Schedule, err error) error {
 		if s.Zone != nil {
 			line("time zone", "%s", *s.Zone)
 		}
+		if s.BackupTo != "" {
+			line("backups to", "%s", s.BackupTo)
+		}
 		line("keeps", "%s", keepsOf(s.ScheduleRules))
 		line("snapshots", "%d", s.Snapshots)
 		if !s.Last.IsZero() {
 			line("newest", "%s", s.Last.Local().Format("2006-01-02 15:04"))
+		}
+		if !s.Last.IsZero() && s.BackupTo == "" {
 			line("complete", "until %s: a volume that has not changed gets no new snapshot",
 				s.CompleteUntil.Local().Format("2006-01-02 15:04"))
 		}

@@ -150,6 +150,8 @@ func argsOf(command *kong.Node) []string {
 			return v.EnumSlice()[0]
 		case v.Name == "url":
 			return "https://example.com"
+		case v.Name == "address" && v.Flag == nil:
+			return "sftp://u@example.com/x"
 		case v.Name == "client":
 			return "192.0.2.1"
 		case v.Name == "role":
@@ -160,7 +162,7 @@ func argsOf(command *kong.Node) []string {
 		return "x"
 	}
 	for _, p := range command.Positional {
-		if p.Required {
+		if p.Required || command.Path() == "backup restore" {
 			args = append(args, of(p))
 		}
 	}
@@ -169,7 +171,8 @@ func argsOf(command *kong.Node) []string {
 		case f.Name == "yes":
 			args = append(args, "--yes")
 		case f.Required && !f.IsBool(),
-			command.Name == "set" && slices.Contains([]string{"beside", "note", "owner", "zone"}, f.Name):
+			command.Name == "set" && slices.Contains([]string{"beside", "note", "owner", "zone", "fingerprint"},
+				f.Name):
 			args = append(args, "--"+f.Name, of(f.Value))
 		}
 	}

@@ -22,56 +22,66 @@ type snapshotRestoreCmd struct {
 func (cmd snapshotRestoreCmd) Run(e *env) error {
 	g := api.GoBack{DryRun: cmd.DryRun, Path: cmd.Path, To: cmd.To, Delete: cmd.Delete}
 	return e.call(func(c *api.Client) error {
-		if err := cmd.mayReplace(e, c, g); err != nil {
-			return err
-		}
-		out, err := c.RestoreFiles(e.ctx, cmd.Volume, cmd.Snapshot, g, func(now api.WentBack) {
-			fmt.Fprintf(e.Err, "%s of at most %s are copied.\n", bytes(now.Files.Copied), bytes(now.Bytes))
+		return e.goBack(g, cmd.Yes, func(g api.GoBack, told func(api.WentBack)) (api.WentBack, error) {
+			return c.RestoreFiles(e.ctx, cmd.Volume, cmd.Snapshot, g, told)
 		})
-		if err != nil {
-			return err
-		}
-		if err := e.show(out, func(w io.Writer) {
-			switch {
-			case out.Files != nil:
-				fmt.Fprint(w, filesRestored(out, cmd.DryRun, cmd.Delete || cmd.To != ""))
-				if cmd.DryRun && cmd.To == "" {
-					fmt.Fprint(w, breaksOpenFiles(out.Files))
-				}
-			case cmd.DryRun:
-				fmt.Fprintf(w, "At most %s of %s would be written.\n", bytes(out.Bytes), out.Volume)
-				if out.NoRoom != "" {
-					fmt.Fprintln(w, "There is too little room for that now:", out.NoRoom)
-				}
-				return
-			default:
-				fmt.Fprintf(w,
-					"%s is being restored to %s: at most %s are written, and hosts wait until then. pmsapp status "+
-						"tells how far it is.\n", out.Volume, out.Snapshot, bytes(out.Bytes))
-			}
-			if out.Before != "" {
-				fmt.Fprintf(w, "What it was is its snapshot %s.\n", out.Before)
-			}
-		}); err != nil {
-			return err
-		}
-		if n := out.Files; n != nil && !cmd.DryRun && changed(n) == 0 && n.Stayed > 0 {
-			return errors.New("nothing was restored, because clients were using the files: stop what uses them, and " +
-				"repeat the command")
-		}
-		return nil
 	})
+}
+
+// restorer makes the call that restores a snapshot, or files of a backup. It calls told with the progress.
+type restorer func(g api.GoBack, told func(api.WentBack)) (api.WentBack, error)
+
+// goBack restores, and prints the result. yes says that nobody is asked.
+func (e *env) goBack(g api.GoBack, yes bool, restore restorer) error {
+	if err := e.mayReplace(g, yes, restore); err != nil {
+		return err
+	}
+	out, err := restore(g, func(now api.WentBack) {
+		fmt.Fprintf(e.Err, "%s of at most %s are copied.\n", bytes(now.Files.Copied), bytes(now.Bytes))
+	})
+	if err != nil {
+		return err
+	}
+	if err := e.show(out, func(w io.Writer) {
+		switch {
+		case out.Files != nil:
+			fmt.Fprint(w, filesRestored(out, g.DryRun, g.Delete || g.To != ""))
+			if g.DryRun && g.To == "" {
+				fmt.Fprint(w, breaksOpenFiles(out.Files))
+			}
+		case g.DryRun:
+			fmt.Fprintf(w, "At most %s of %s would be written.\n", bytes(out.Bytes), out.Volume)
+			if out.NoRoom != "" {
+				fmt.Fprintln(w, "There is too little room for that now:", out.NoRoom)
+			}
+			return
+		default:
+			fmt.Fprintf(w,
+				"%s is being restored to %s: at most %s are written, and hosts wait until then. pmsapp status "+
+					"tells how far it is.\n", out.Volume, out.Snapshot, bytes(out.Bytes))
+		}
+		if out.Before != "" {
+			fmt.Fprintf(w, "What it was is its snapshot %s.\n", out.Before)
+		}
+	}); err != nil {
+		return err
+	}
+	if n := out.Files; n != nil && !g.DryRun && changed(n) == 0 && n.Stayed > 0 {
+		return errors.New("nothing was restored, because clients were using the files: stop what uses them, and " +
+			"repeat the command")
+	}
+	return nil
 }
 
 // mayReplace makes sure that nobody loses files of a share that he is using. At a terminal it asks before the restore
 // changes files. In a script it returns an error if clients have written to one of them not long ago, unless --yes was
 // given.
-func (cmd snapshotRestoreCmd) mayReplace(e *env, c *api.Client, g api.GoBack) error {
-	if cmd.Yes || cmd.DryRun || cmd.To != "" {
+func (e *env) mayReplace(g api.GoBack, yes bool, restore restorer) error {
+	if yes || g.DryRun || g.To != "" {
 		return nil
 	}
 	g.DryRun = true
-	plan := func() (api.WentBack, error) { return c.RestoreSnapshot(e.ctx, cmd.Volume, cmd.Snapshot, g) }
+	plan := func() (api.WentBack, error) { return restore(g, func(api.WentBack) {}) }
 	if e.asker() != nil {
 		return e.consent(false, "Restore them?", func() (string, error) {
 			out, err := plan()

@@ -60,6 +60,7 @@ func showStatus(w io.Writer, s api.Status, all bool) {
 	if s.Open != nil {
 		fmt.Fprintf(w, "Note: %s\n", s.Open.Text)
 	}
+	showBackupStatus(w, s.Backups)
 	showCapacities(w, s.Classes)
 	fmt.Fprintln(w)
 	nodeTable(w, s.Nodes)
@@ -104,8 +105,8 @@ func troubled(s api.Status) []api.Volume {
 
 // isHealthy tells whether hosts can use a volume where they should, and all its replicas are complete and stay.
 func isHealthy(v api.Volume) bool {
-	return v.Served && v.Reason == "" && v.Holding == "" && v.ServerReason == "" && v.Missing() <= 0 &&
-		!slices.ContainsFunc(v.Replicas, func(r api.Replica) bool {
-			return r.State != api.ReplicaInSync || r.Leaves != "" || r.Missed > 0
-		})
+	return v.Served && v.Restoring == nil && v.Reason == "" && v.Holding == "" && v.ServerReason == "" &&
+		v.Missing() <= 0 && !slices.ContainsFunc(v.Replicas, func(r api.Replica) bool {
+		return r.State != api.ReplicaInSync || r.Leaves != "" || r.Missed > 0
+	})
 }

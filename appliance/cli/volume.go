@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -74,6 +75,9 @@ func volumeTable(w io.Writer, volumes []api.Volume) {
 		// A reason that contains this text says more, because it names the nodes, too.
 		if v.Holding != "" && !strings.Contains(why, v.Holding) {
 			why = v.Holding
+		}
+		if v.Restoring != nil {
+			why = cmp.Or(why, "its restore from a backup "+jobProgress(*v.Restoring))
 		}
 		cells := []string{v.Name, bytes(v.Size), state, replicas(v), usedBytes(v.Used)}
 		if isServed {
@@ -154,6 +158,7 @@ func showVolume(w io.Writer, v api.Volume) {
 		line("to reconcile", "%d regions", v.Dirty)
 	}
 	showScrub(line, v.Scrub)
+	showBackups(line, v)
 	for _, r := range v.Replicas {
 		line("replica", "on %s in pool %s: %s%s", r.Node, r.Pool, r.State, progress(r))
 		if m := r.Move; m != nil && m.Why != "" {

@@ -1,0 +1,238 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// backupCmds are the commands about backups of volumes and shares.
+type backupCmds struct {
+	Create  backupCreateCmd  `cmd:"" help:"Back up volumes or shares now. The backup stays until you delete it."`
+	List    backupListCmd    `cmd:"" help:"List the backups in the repositories."`
+	Show    backupShowCmd    `cmd:"" help:"Show a backup."`
+	Restore backupRestoreCmd `cmd:"" help:"Restore a volume, files of a share, or the whole site."`
+	Verify  backupVerifyCmd  `cmd:"" help:"Check a repository now."`
+	Cancel  backupCancelCmd  `cmd:"" help:"Cancel a backup or a restore that runs or waits."`
+	Delete  backupDeleteCmd  `cmd:"" help:"Delete a backup for good."`
+}
+
+type backupCreateCmd struct {
+	Volumes []string `arg:"" name:"volume" help:"The names of volumes or shares: all are kept as they are at one instant."`
+	To      string   `help:"The repository, if there are several." placeholder:"REPOSITORY"`
+	Name    string   `help:"The name of the backup and of its snapshot; by default the time." placeholder:"NAME"`
+	waitFlag
+}
+
+func (cmd backupCreateCmd) Run(e *env) error {
+	return e.call(func(c *api.Client) error {
+		j, err := c.CreateBackup(e.ctx, api.NewBackup{Volumes: cmd.Volumes, Repository: cmd.To, Name: cmd.Name})
+		if err != nil {
+			return err
+		}
+		return cmd.follow(e, c, j, fmt.Sprintf("Backup %s of %s is in %s.", j.Name, someOf(j.Volumes), j.Repository))
+	})
+}
+
+type backupListCmd struct {
+	Volume string `arg:"" optional:"" help:"Only the backups of this volume or share."`
+	From   string `help:"Only those in this repository." placeholder:"REPOSITORY"`
+	Runs   bool   `help:"List the complete runs instead, which restore --all can restore."`
+}
+
+func (cmd backupListCmd) Run(e *env) error {
+	if cmd.Runs && cmd.Volume != "" {
+		return usageError{error: fmt.Errorf("a run has all volumes: leave out %s, or --runs", say.Word(cmd.Volume))}
+	}
+	return e.call(func(c *api.Client) error {
+		if cmd.Runs {
+			return e.listRuns(c, cmd.From)
+		}
+		list, err := c.Backups(e.ctx, api.BackupsQuery{Repository: cmd.From, Volume: cmd.Volume})
+		if err != nil {
+			return err
+		}
+		for _, s := range list.Silent {
+			fmt.Fprintf(e.Err, "Warning: the backups in %s are missing here: %s\n", s.Name, s.Error)
+		}
+		return e.show(list, func(w io.Writer) {
+			row(w, "VOLUME", "BACKUP", "TIME", "SIZE", "SENT", "REPOSITORY", "NOTE")
+			for _, b := range list.Backups {
+				row(w, b.Volume, b.Name, minute(b.Time), bytes(b.Size), bytes(b.Sent), b.Repository, backupNote(b))
+			}
+		})
+	})
+}
+
+// backupNote says in a few words what is unusual about a backup.
+func backupNote(b api.Backup) string {
+	var all []string
+	if b.Unreadable > 0 {
+		all = append(all, "damaged")
+	}
+	if b.Gone {
+		all = append(all, "the volume is not in this cluster")
+	}
+	return strings.Join(all, "; ")
+}
+
+func (e *env) listRuns(c *api.Client, from string) error {
+	from, err := e.onlyRepository(c, from)
+	if err != nil {
+		return err
+	}
+	runs, err := c.BackupRuns(e.ctx, from)
+	if err != nil {
+		return err
+	}
+	return e.show(runs, func(w io.Writer) {
+		row(w, "RUN", "TIME", "VOLUMES", "SCHEDULE")
+		for _, r := range runs {
+			row(w, r.Name, minute(r.Time), fmt.Sprint(r.Volumes), r.Schedule)
+		}
+	})
+}
+
+// onlyRepository returns the name that the flag --from has. Without it the cluster must have just one repository.
+func (e *env) onlyRepository(c *api.Client, from string) (string, error) {
+	if from != "" {
+		return from, nil
+	}
+	all, err := c.Repositories(e.ctx)
+	switch {
+	case err != nil:
+		return "", err
+	case len(all) == 0:
+		return "", api.Errorf(api.ErrNotFound, "pmsapp repository add adds one", "the cluster has no repository")
+	case len(all) > 1:
+		return "", api.Errorf(api.ErrInvalid, "name one with --from; pmsapp repository list shows them",
+			"the cluster has %d repositories", len(all))
+	}
+	return all[0].Name, nil
+}
+
+// backupArgs name one backup.
+type backupArgs struct {
+	Volume string `arg:"" help:"The name or the id of the volume or share."`
+	Backup string `arg:"" help:"The name or the id of the backup, or latest."`
+	From   string `help:"The repository, if several have this backup." placeholder:"REPOSITORY"`
+}
+
+func (a backupArgs) name() api.BackupName {
+	return api.BackupName{Repository: a.From, Volume: a.Volume, Backup: a.Backup}
+}
+
+// exactly names a backup so that it stays the same one, whatever is made or renamed meanwhile.
+func exactly(b api.Backup) api.BackupName {
+	return api.BackupName{Repository: b.Repository, Volume: b.VolumeID, Backup: b.ID}
+}
+
+type backupShowCmd struct{ backupArgs }
+
+func (cmd backupShowCmd) Run(e *env) error {
+	return e.call(func(c *api.Client) error {
+		b, err := c.Backup(e.ctx, cmd.name())
+		if err != nil {
+			return err
+		}
+		return e.show(b, func(w io.Writer) {
+			row(w, "volume", b.Volume+" ("+b.VolumeID+")")
+			row(w, "name", b.Name)
+			row(w, "id", b.ID)
+			row(w, "repository", b.Repository)
+			row(w, "time", minute(b.Time)+", "+ago(b.Time))
+			row(w, "size", bytes(b.Size))
+			row(w, "changed", bytes(b.Read))
+			row(w, "sent", bytes(b.Sent))
+			if b.Schedule == "" {
+				row(w, "kept", "until somebody deletes it")
+			} else {
+				row(w, "kept", "by the rules of the schedule "+b.Schedule)
+			}
+			if b.Unreadable > 0 {
+				row(w, "damaged", "no replica could read "+bytes(b.Unreadable)+", which are zeros in this backup")
+			}
+		})
+	})
+}
+
+type backupDeleteCmd struct {
+	backupArgs
+	Yes bool `help:"Do not ask."`
+}
+
+func (cmd backupDeleteCmd) Run(e *env) error {
+	return e.call(func(c *api.Client) error {
+		b, err := c.Backup(e.ctx, cmd.name())
+		if err != nil {
+			return err
+		}
+		effect := fmt.Sprintf("nobody can bring backup %s of %s back, which was made %s", b.Name, b.Volume, ago(b.Time))
+		if err := e.certain(cmd.Yes, effect, "Delete it?", nil); err != nil {
+			return err
+		}
+		if err := c.DeleteBackup(e.ctx, exactly(b)); err != nil {
+			return err
+		}
+		return e.done("Backup %s of %s is deleted. Its space in %s becomes free in about three weeks.", b.Name,
+			b.Volume, b.Repository)
+	})
+}
+
+type backupVerifyCmd struct {
+	From    string `help:"The repository, if there are several." placeholder:"REPOSITORY"`
+	AllData bool   `help:"Download all data of the newest backups, and not only their lists. A provider may charge for that."`
+	waitFlag
+}
+
+func (cmd backupVerifyCmd) Run(e *env) error {
+	return e.call(func(c *api.Client) error {
+		from, err := e.onlyRepository(c, cmd.From)
+		if err != nil {
+			return err
+		}
+		j, err := c.VerifyBackups(e.ctx, from, api.VerifyBackups{AllData: cmd.AllData})
+		if err != nil {
+			return err
+		}
+		return cmd.follow(e, c, j, "The check of "+j.Repository+" has found no damage.")
+	})
+}
+
+type backupCancelCmd struct {
+	Job string `arg:"" help:"The id of a job, or the name of a volume that is backed up or restored."`
+}
+
+func (cmd backupCancelCmd) Run(e *env) error {
+	return e.call(func(c *api.Client) error {
+		all, err := c.BackupJobs(e.ctx)
+		if err != nil {
+			return err
+		}
+		all = slices.DeleteFunc(all, func(j api.BackupJob) bool {
+			return j.ID != cmd.Job && !slices.Contains(j.Volumes, cmd.Job)
+		})
+		if len(all) == 0 {
+			return api.Errorf(api.ErrNotFound, "pmsapp status shows the jobs", "%q is no job, and has none", cmd.Job)
+		}
+		if len(all) > 1 {
+			var each []string
+			for _, j := range all {
+				each = append(each, j.ID+" ("+jobTitle(j)+")")
+			}
+			return api.Errorf(api.ErrConflict, "name one by its id", "%s has %d jobs: %s", cmd.Job, len(all),
+				strings.Join(each, ", "))
+		}
+		j := all[0]
+		if err := c.CancelBackupJob(e.ctx, j.ID); err != nil {
+			return err
+		}
+		rest := map[string]string{api.JobBackup: " The backups that it has finished stay.",
+			api.JobRestore: " The unfinished volume is deleted."}
+		return e.done("%s is cancelled.%s", say.Capital(jobTitle(j)), rest[j.Kind])
+	})
+}

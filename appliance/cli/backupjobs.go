@@ -1,0 +1,190 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// This file has how commands wait for the jobs with repositories, and what they say about them.
+
+const (
+	jobPatience  = 5 * time.Minute // for how long a waiting command outlasts a cluster without a leader
+	jobReportGap = 5 * time.Second // between two lines about progress
+)
+
+// waitFlag is the flag of the commands that begin a job.
+type waitFlag struct {
+	NoWait bool `help:"Return when the work has begun; pmsapp status tells how far it is."`
+}
+
+// follow waits for a job, unless the flag forbids it, and prints the result. success says what the job has done.
+func (f waitFlag) follow(e *env, c *api.Client, j api.BackupJob, success string) error {
+	if f.NoWait && !j.Ended() {
+		return e.show(j, func(w io.Writer) {
+			fmt.Fprintf(w, "%s has begun. pmsapp status tells how far it is.\n", say.Capital(jobTitle(j)))
+		})
+	}
+	for w := e.waiter(c); !j.Ended(); {
+		if j.Retrying {
+			return fmt.Errorf("%s has failed: %s. The cluster tries it again by itself, unless you run pmsapp backup "+
+				"cancel %s", jobTitle(j), j.Why, j.ID)
+		}
+		w.report(j)
+		if !w.pause() {
+			return fmt.Errorf("interrupted: %s goes on; pmsapp backup cancel %s ends it", jobTitle(j), j.ID)
+		}
+		now, err := c.BackupJob(e.ctx, j.ID)
+		switch {
+		case err == nil && len(now.Volumes) == 0: // The cluster forgets them when the job ends.
+			now.Volumes = j.Volumes
+			fallthrough
+		case err == nil:
+			j = now
+		case e.ctx.Err() == nil:
+			return fmt.Errorf("%s has begun, but its result is not known: %w", jobTitle(j), err)
+		}
+	}
+	if j.State == api.JobFailed {
+		return fmt.Errorf("%s has failed: %s", jobTitle(j), j.Why)
+	}
+	return e.show(j, func(w io.Writer) { fmt.Fprintln(w, success) })
+}
+
+// waiter paces the questions of a command that waits for jobs, and its lines about their progress.
+type waiter struct {
+	e        *env
+	gap      time.Duration // the last pause
+	reported time.Time
+	line     string // the last one
+}
+
+// waiter makes c outlast a failover.
+func (e *env) waiter(c *api.Client) *waiter {
+	c.Retry, c.Refused = jobPatience, 0
+	return &waiter{e: e, gap: 25 * time.Millisecond, reported: time.Now().Add(time.Second - jobReportGap)}
+}
+
+// pause waits until the next question is due. It returns false if the command is interrupted.
+func (w *waiter) pause() bool {
+	w.gap = min(w.gap*3/2, time.Second)
+	select {
+	case <-time.After(w.gap):
+		return true
+	case <-w.e.ctx.Done():
+		return false
+	}
+}
+
+// report prints how far a job is on standard error, if that is news, and the last line is not too recent.
+func (w *waiter) report(j api.BackupJob) {
+	line := say.Capital(jobTitle(j)) + " " + jobProgress(j) + "."
+	if w.e.JSON || line == w.line || time.Since(w.reported) < jobReportGap {
+		return
+	}
+	w.line, w.reported = line, time.Now()
+	fmt.Fprintln(w.e.Err, line)
+}
+
+// jobTitle names a job, as in "the backup of vm1 to offsite".
+func jobTitle(j api.BackupJob) string {
+	switch j.Kind {
+	case api.JobBackup:
+		return "the backup of " + say.Names(j.Volumes) + " to " + j.Repository
+	case api.JobRestore:
+		return "the restore of " + say.Names(j.Volumes) + " from " + j.Repository
+	case api.JobClean:
+		return "the cleaning of " + j.Repository
+	}
+	return "the " + j.Kind + " of " + j.Repository
+}
+
+// jobProgress says how far a job is, as the rest of a sentence about it.
+func jobProgress(j api.BackupJob) string {
+	text := "runs"
+	switch {
+	case j.State == api.JobFailed:
+		text = "has failed"
+	case j.Retrying:
+		text = "has failed, and is tried again"
+	case j.State == api.JobWaiting:
+		text = "waits"
+	case j.Total > 0:
+		text = fmt.Sprintf("has done %s of %s (%d %%)", bytes(j.Done), bytes(j.Total), 100*j.Done/j.Total)
+		if len(j.Volumes) > 1 && j.Volume != "" {
+			text += " of " + j.Volume
+		}
+		if j.Seconds > 0 {
+			text += ", " + seconds(j.Seconds) + " to go"
+		}
+	}
+	if j.Why != "" {
+		text += ": " + j.Why
+	}
+	return text
+}
+
+// fewJobs is how many jobs have a line in the status.
+const fewJobs = 6
+
+// showBackupStatus prints the lines of the status about backups. s is nil if the cluster has no repository.
+func showBackupStatus(w io.Writer, s *api.BackupStatus) {
+	if s == nil {
+		return
+	}
+	for _, r := range s.Repositories {
+		switch {
+		case r.ReadOnly:
+			fmt.Fprintf(w, "Repository %s is only read: %s.\n", r.Name, whyReadOnly(r))
+		case r.LastRun.IsZero():
+			fmt.Fprintf(w, "Backups to %s: no run is complete yet.\n", r.Name)
+		default:
+			fmt.Fprintf(w, "Backups to %s: the last good run is %s old.\n", r.Name, age(time.Since(r.LastRun)))
+		}
+	}
+	if len(s.Unprotected) > 0 {
+		fmt.Fprintf(w, "No schedule backs up %s.\n", someOf(s.Unprotected))
+	}
+	jobs := waitingLast(s.Jobs)
+	for _, j := range jobs[:min(len(jobs), fewJobs)] {
+		fmt.Fprintf(w, "%s %s.\n", say.Capital(jobTitle(j)), jobProgress(j))
+	}
+	if more := len(jobs) - fewJobs; more > 0 {
+		fmt.Fprintf(w, "--json lists %s more.\n", plural(more, "job"))
+	}
+}
+
+// waitingLast returns the jobs with those that wait at the end.
+func waitingLast(all []api.BackupJob) []api.BackupJob {
+	var first, last []api.BackupJob
+	for _, j := range all {
+		if j.State == api.JobWaiting {
+			last = append(last, j)
+		} else {
+			first = append(first, j)
+		}
+	}
+	return slices.Concat(first, last)
+}
+
+// showBackups prints the lines of `volume show` about backups.
+func showBackups(line func(k, format string, a ...any), v api.Volume) {
+	if j := v.Restoring; j != nil {
+		line("restoring", "no host can use it yet: the restore of backup %s from %s %s", j.Name, j.Repository,
+			jobProgress(*j))
+	}
+	for _, b := range v.Backups {
+		state := "not checked yet"
+		switch {
+		case b.Damaged:
+			state = "damaged"
+		case b.Checked:
+			state = "checked"
+		}
+		line("last backup", "%s in %s, %s, %s", b.Name, b.Repository, ago(b.Time), state)
+	}
+}

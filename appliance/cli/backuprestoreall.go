@@ -1,0 +1,131 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+)
+
+var errSiteInterrupted = errors.New("interrupted: the volumes that were begun go on; repeat the command for the rest")
+
+// site restores the whole site. A call does what can be done now, and does not wait for data, so it is repeated.
+func (cmd backupRestoreCmd) site(e *env, c *api.Client) error {
+	from, err := e.onlyRepository(c, cmd.From)
+	if err != nil {
+		return err
+	}
+	r := api.RestoreSite{Run: cmd.RunName, DryRun: true, Incomplete: cmd.Incomplete, Retry: true}
+	out, err := c.RestoreSite(e.ctx, from, r)
+	if err != nil {
+		return err
+	}
+	if !cmd.DryRun {
+		if err := e.consent(cmd.Yes, "Restore it?", func() (string, error) { return sitePlan(out), nil }); err != nil {
+			return err
+		}
+		r.Run, r.DryRun = out.Run.Name, false // A newer run may become complete meanwhile.
+		if out, err = cmd.repeat(e, c, from, r); err != nil {
+			return err
+		}
+	}
+	if err := e.show(out, func(w io.Writer) { showSite(w, out, cmd.DryRun) }); err != nil {
+		return err
+	}
+	if n := len(stepsIn(out, api.StepFailed)); n > 0 && !cmd.DryRun {
+		return fmt.Errorf("%s failed: mend that, and repeat the command", plural(n, "step"))
+	}
+	return nil
+}
+
+func (cmd backupRestoreCmd) repeat(e *env, c *api.Client, from string, r api.RestoreSite) (api.SiteRestore, error) {
+	for w := e.waiter(c); ; {
+		out, err := c.RestoreSite(e.ctx, from, r)
+		switch {
+		case e.ctx.Err() != nil:
+			return out, errSiteInterrupted
+		case err != nil || len(stepsIn(out, api.StepRestoring, api.StepPlanned)) == 0:
+			return out, err
+		}
+		r.Retry = false
+		switch {
+		case slices.ContainsFunc(stepsIn(out, api.StepPlanned), isVolume): // The call had no time for all.
+			w.pause()
+		case cmd.NoWait:
+			return out, nil
+		default:
+			if err := awaitVolumes(w, c, stepsIn(out, api.StepRestoring)); err != nil {
+				return out, err
+			}
+		}
+	}
+}
+
+func isVolume(s api.SiteStep) bool { return s.Kind == "volume" || s.Kind == "share" }
+
+// awaitVolumes returns when the jobs of all these steps have ended, or have failed.
+func awaitVolumes(w *waiter, c *api.Client, steps []api.SiteStep) error {
+	awaited := map[string]bool{}
+	for _, s := range steps {
+		awaited[s.Job] = true
+	}
+	for w.pause() {
+		jobs, err := c.BackupJobs(w.e.ctx)
+		if err != nil && w.e.ctx.Err() == nil {
+			return err
+		}
+		if jobs = slices.DeleteFunc(jobs, func(j api.BackupJob) bool {
+			return !awaited[j.ID] || j.HasFailed()
+		}); len(jobs) == 0 {
+			return nil
+		}
+		w.report(waitingLast(jobs)[0])
+	}
+	return errSiteInterrupted
+}
+
+// stepsIn returns the steps that are in one of these states.
+func stepsIn(s api.SiteRestore, states ...string) []api.SiteStep {
+	return slices.DeleteFunc(slices.Clone(s.Steps), func(x api.SiteStep) bool {
+		return !slices.Contains(states, x.State)
+	})
+}
+
+// sitePlan says in a sentence what the restore of a site would create. It is empty if there is nothing to do.
+func sitePlan(s api.SiteRestore) string {
+	planned, volumes, size := stepsIn(s, api.StepPlanned), 0, int64(0)
+	if len(planned) == 0 {
+		return ""
+	}
+	for _, x := range planned {
+		if isVolume(x) {
+			volumes, size = volumes+1, size+x.Size
+		}
+	}
+	return fmt.Sprintf("Run %s was made %s. It brings back %s of %s in all, and %s. Nothing is overwritten.",
+		s.Run.Name, ago(s.Run.Time), plural(volumes, "volume"), bytes(size), plural(len(planned)-volumes, "setting"))
+}
+
+func showSite(w io.Writer, s api.SiteRestore, dry bool) {
+	fmt.Fprintf(w, "Run %s has the site as it was on %s, %s.\n\n", s.Run.Name, minute(s.Run.Time), ago(s.Run.Time))
+	row(w, "KIND", "NAME", "SIZE", "STATE", "NOTE")
+	for _, x := range s.Steps {
+		size := ""
+		if x.Size > 0 {
+			size = bytes(x.Size)
+		}
+		row(w, x.Kind, x.Name, size, x.State, x.Why)
+	}
+	fmt.Fprintln(w)
+	for _, text := range s.Notes {
+		fmt.Fprintln(w, text)
+	}
+	switch {
+	case dry:
+		fmt.Fprintln(w, "Nothing was changed.")
+	case len(stepsIn(s, api.StepRestoring, api.StepPlanned)) > 0:
+		fmt.Fprintln(w, "Hosts get each volume when it is whole. pmsapp status tells how far they are.")
+	}
+}

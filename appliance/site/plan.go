@@ -1,0 +1,300 @@
+package site
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Run is what a repository has for the restore of a site.
+type Run struct {
+	Site    Site
+	Time    time.Time
+	Named   []string     // the ids of the backups that the run names
+	Backups []api.Backup // all backups of the repository
+}
+
+// Options are the choices of the admin.
+type Options struct {
+	Incomplete bool // zeros may take the place of pieces that cannot be read
+	Retry      bool // the restores of volumes that have failed are tried again
+}
+
+// Fill asks for a volume that is filled from a backup, and gets its exports when it is whole. If the volume exists,
+// its restore is tried again.
+type Fill struct {
+	Volume     // with the id that it is to have
+	Backup     api.Backup
+	Incomplete bool
+}
+
+// step is one line of a plan.
+type step struct {
+	api.SiteStep
+	// do is the call that carries a planned step out: a Fill, a member, an api.NewHost, an api.NewLUN, an api.NewMap, a
+	// rule or a catalog.Schedule. It is nil while the step waits for another one.
+	do any
+}
+
+// key tells a step from the others.
+func (s step) key() string { return s.Kind + " " + s.Name }
+
+type member struct {
+	group string
+	api.GroupMember
+}
+
+type rule struct {
+	share string
+	api.ShareRule
+}
+
+// planner compares a run with a cluster.
+type planner struct {
+	Run
+	Options
+	st   *catalog.State
+	jobs func(ids.Volume) (api.BackupJob, bool) // returns the job that fills a volume, if it has one
+	// the results of the steps that this call has carried out, by their keys
+	tried map[string]error
+
+	steps   []step
+	foreign map[string]bool // the hosts that are refused, or whose names stand for other machines in this cluster
+}
+
+// plan returns the steps in the order in which they are to be carried out.
+func (p planner) plan() []step {
+	p.foreign = map[string]bool{}
+	for _, g := range p.Site.Groups {
+		p.group(g)
+	}
+	for _, h := range p.Site.Hosts {
+		p.host(h)
+	}
+	backups := p.chosen()
+	for _, v := range p.volumes(backups) {
+		p.volume(v, backups[v.ID.String()])
+	}
+	for _, x := range p.Site.Schedules {
+		p.schedule(x)
+	}
+	return p.steps
+}
+
+// add appends a step. One that was carried out and is still to be done has failed.
+func (p *planner) add(kind, name, state, why string, do any) *step {
+	// Names come from the file, so they are cut to a length that people can read.
+	s := step{api.SiteStep{Kind: kind, Name: fmt.Sprintf("%.200s", name), State: state, Why: why}, do}
+	if err, again := p.tried[s.key()]; again && state == api.StepPlanned {
+		s.State, s.Why, s.do = api.StepFailed, cmp.Or(why, "it had no effect"), nil
+		if err != nil {
+			s.Why = told(err)
+		}
+	}
+	p.steps = append(p.steps, s)
+	return &p.steps[len(p.steps)-1]
+}
+
+// told returns the text of an error with its hint.
+func told(err error) string {
+	if _, hint := fault.Of(err); hint != "" {
+		return fmt.Sprintf("%.1000s (%s)", err, hint)
+	}
+	return fmt.Sprintf("%.1000s", err)
+}
+
+func (p *planner) group(g api.AddressGroup) {
+	for _, m := range g.Members {
+		name := m.Name + " in " + g.Name
+		if slices.ContainsFunc(p.st.AddressGroups[g.Name], func(o catalog.GroupMember) bool {
+			return o.Name == m.Name
+		}) {
+			p.add("address-group", name, api.StepDone, "", nil)
+		} else {
+			p.add("address-group", name, api.StepPlanned, "", member{g.Name, m})
+		}
+	}
+}
+
+func (p *planner) host(h api.NewHost) {
+	there, ok := p.st.Hosts[h.Name]
+	switch {
+	case !ok:
+		p.foreign[h.Name] = p.add("host", h.Name, api.StepPlanned, "", h).State == api.StepFailed
+	case slices.ContainsFunc(there.IQNs, func(iqn string) bool { return !slices.Contains(h.IQNs, iqn) }):
+		p.foreign[h.Name] = true
+		p.add("host", h.Name, api.StepSkipped, "this cluster has a host of that name with other initiators", nil)
+	default:
+		p.add("host", h.Name, api.StepDone, "", nil)
+	}
+}
+
+// chosen returns the backup of each volume, by the volume's id: the one that the run names, or else the newest one
+// from before the run.
+func (p *planner) chosen() map[string]*api.Backup {
+	all, named := map[string]*api.Backup{}, map[string]bool{}
+	for _, id := range p.Named {
+		named[id] = true
+	}
+	for _, b := range p.Backups {
+		had := all[b.VolumeID]
+		if named[b.ID] || !b.Time.After(p.Time) && (had == nil || !named[had.ID] && b.Time.After(had.Time)) {
+			all[b.VolumeID] = &b
+		}
+	}
+	return all
+}
+
+// volumes returns the volumes of the file, and those that only the run names, as it does if the file is damaged.
+func (p *planner) volumes(backups map[string]*api.Backup) []Volume {
+	var more []Volume
+	for _, b := range backups {
+		id, err := ids.Parse(b.VolumeID)
+		if _, known := p.Site.Volume(ids.Volume(id)); err == nil && !known && slices.Contains(p.Named, b.ID) {
+			more = append(more, Volume{ID: ids.Volume(id), Name: b.Volume})
+		}
+	}
+	slices.SortFunc(more, func(a, b Volume) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID.String(), b.ID.String()))
+	})
+	return slices.Concat(p.Site.Volumes, more)
+}
+
+// IDFor returns the id under which the cluster has a volume of another time, or can get it. That is the old id unless
+// the cluster has deleted it. Then it is derived from the old one, so that a repeated restore finds its volume.
+func IDFor(st *catalog.State, old ids.Volume) ids.Volume {
+	for id := old; ; {
+		if v, there := st.Volumes[id]; there && v.Hidden == nil || st.IsFreeID(id) {
+			return id
+		}
+		sum := sha256.Sum256(slices.Concat([]byte("restored volume "), st.Cluster[:], id[:]))
+		copy(id[:], sum[:])
+	}
+}
+
+// volume plans a volume, and what gives it to hosts. b is nil if it has no backup.
+func (p *planner) volume(v Volume, b *api.Backup) {
+	old := v.ID
+	v.ID = IDFor(p.st, old)
+	kind := "volume"
+	if there := p.st.Volumes[v.ID]; there.Share || b != nil && b.Share || len(v.Rules) > 0 {
+		kind = "share"
+	}
+	_, exists := p.st.Volumes[v.ID]
+	_, taken := p.st.VolumeNamed(v.Name)
+	job, filling := p.jobs(v.ID)
+	var s *step
+	switch {
+	case exists && !filling:
+		s = p.add(kind, v.Name, api.StepDone, "", nil)
+	case filling && !job.HasFailed():
+		s = p.add(kind, v.Name, api.StepRestoring, "", nil)
+		s.Job = job.ID
+	case filling && (!p.Retry || b == nil):
+		s = p.add(kind, v.Name, api.StepFailed, job.Why, nil)
+	case b == nil:
+		s = p.add(kind, v.Name, api.StepSkipped, "the repository has no backup of it", nil)
+	case !exists && taken:
+		s = p.add(kind, v.Name, api.StepSkipped, "this cluster has another volume of that name: rename that one, and "+
+			"repeat the restore", nil)
+	default:
+		f := Fill{v, *b, p.Incomplete}
+		f.Maps = slices.DeleteFunc(slices.Clone(v.Maps), func(m api.NewMap) bool { return p.foreign[m.Host] })
+		s = p.add(kind, v.Name, api.StepPlanned, job.Why, f)
+	}
+	if b != nil && s.State != api.StepSkipped {
+		s.Size, s.Why = b.Size, cmp.Or(s.Why, p.differences(*b, v.ID != old))
+	}
+	p.access(v, s.State)
+}
+
+// differences says in what a volume that is restored from b is not what the site had at the time of the run.
+func (p *planner) differences(b api.Backup, newID bool) string {
+	var all []string
+	if b.Time.Before(p.Time.Add(-time.Minute)) {
+		all = append(all, "its backup is older than the run: "+b.Time.UTC().Format("2006-01-02 15:04 MST"))
+	}
+	if b.Unreadable > 0 {
+		all = append(all, "its backup is damaged, and has zeros where no replica could be read")
+	}
+	if newID {
+		all = append(all, "its serial number is a new one, because this cluster has deleted the old volume")
+	}
+	return strings.Join(all, "; ")
+}
+
+// access plans the export, the maps and the rules of a volume. The catalog makes them when the volume becomes
+// whole (invariant 40). A call is needed only for those that were not possible then, and says why. state is that of the
+// volume's own step.
+func (p *planner) access(v Volume, state string) {
+	add := func(kind, name string, exists bool, obstacle string, do any) {
+		switch {
+		case state == api.StepSkipped || state == api.StepFailed:
+			p.add(kind, name, api.StepSkipped, "its volume is not restored", nil)
+		case exists:
+			p.add(kind, name, api.StepDone, "", nil)
+		case obstacle != "":
+			p.add(kind, name, api.StepSkipped, obstacle, nil)
+		case state == api.StepDone:
+			p.add(kind, name, api.StepPlanned, "", do)
+		default:
+			p.add(kind, name, api.StepPlanned, "", nil)
+		}
+	}
+	const otherwise = "hosts get the volume in another way in this cluster"
+	id, maps := v.ID.String(), p.st.Maps[v.ID]
+	_, exported := p.st.Exports[v.ID]
+	if v.Export != nil {
+		add("export", v.Name, exported, reasonIf(len(maps) > 0, otherwise), v.Export.LUN(id))
+	}
+	for _, m := range v.Maps {
+		m.Volume = id
+		add("map", v.Name+" to "+m.Host, slices.ContainsFunc(maps, func(o catalog.Mapping) bool {
+			return o.Host == m.Host
+		}),
+			cmp.Or(reasonIf(p.foreign[m.Host], "its host is not restored"), reasonIf(exported, otherwise)), m)
+	}
+	for _, r := range v.Rules {
+		clients, _ := api.ParseClients(r.Client) // If it is wrong, the step fails, and says why.
+		add("share-rule", v.Name+" to "+r.Client, slices.ContainsFunc(p.st.Shares[v.ID].Rules,
+			func(o catalog.ShareRule) bool { return o.Clients == clients }), "", rule{id, r})
+	}
+}
+
+func reasonIf(is bool, reason string) string {
+	if is {
+		return reason
+	}
+	return ""
+}
+
+// schedule plans a schedule. It is paused, so that it neither makes nor deletes anything until an admin has looked at
+// the site.
+func (p *planner) schedule(x Schedule) {
+	n := catalog.Schedule{ID: x.ID, Name: x.Name, Volumes: x.Volumes, Times: x.Times, Keep: x.Keep, Paused: true}
+	for _, r := range p.st.RepositoriesByName() {
+		if r.Unique == x.RepositoryID && r.AsOf.IsZero() {
+			n.BackupTo = r.ID
+		}
+	}
+	_, exists := p.st.Schedules[x.ID]
+	switch _, err := p.st.ScheduleNamed(n.Name); {
+	case exists:
+		p.add("schedule", n.Name, api.StepDone, "", nil)
+	case err == nil:
+		p.add("schedule", n.Name, api.StepSkipped, "this cluster has another schedule of that name", nil)
+	case x.BackupTo != "" && n.BackupTo.IsZero():
+		p.add("schedule", n.Name, api.StepSkipped, fmt.Sprintf("it made backups to %.100s, which this cluster lacks, "+
+			"or has only as it was in the past", x.BackupTo), nil)
+	default:
+		p.add("schedule", n.Name, api.StepPlanned, "", n)
+	}
+}

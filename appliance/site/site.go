@@ -1,0 +1,178 @@
+// Package site describes a whole site in a file, site.json, which each run of backups keeps, and brings the site back
+// from it: volumes and shares with their old ids, hosts, exports, maps and schedules.
+//
+// site.go has the file. plan.go compares it with a catalog, and says what is to be done; that is pure. restore.go
+// carries the plan out.
+//
+// The restore keeps no state of its own. Each step is planned from what the catalog has, and takes effect by one
+// command, so a restore that was interrupted goes on when it is repeated. Nothing is ever changed or overwritten: where
+// the cluster has something else under a name, the step is skipped, and so are those that depend on it.
+//
+// Whoever can write to a repository can write the file. So its settings take effect only through the code that checks
+// the calls of admins.
+package site
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/schedule"
+)
+
+// format is the version of the file. Keys may be added without raising it, unless a program that ignores them would
+// let more hosts in.
+const format = 1
+
+// Limits of a file. No catalog reaches them.
+const (
+	maxBytes = 64 << 20
+	maxSteps = 1 << 18
+)
+
+// Site is the content of site.json. It has the CHAP secrets of hosts.
+type Site struct {
+	Format    int                `json:"format"`
+	Volumes   []Volume           `json:"volumes"`
+	Groups    []api.AddressGroup `json:"address_groups"`
+	Hosts     []api.NewHost      `json:"hosts"`
+	Schedules []Schedule         `json:"schedules"`
+}
+
+// Volume has the settings of a volume or a share. Its size is that of its backup.
+type Volume struct {
+	ID         ids.Volume        `json:"id"`
+	Name       string            `json:"name"`
+	Replicas   int               `json:"replicas"`
+	Durability string            `json:"durability,omitempty"`
+	Class      string            `json:"class,omitempty"`
+	Scratch    bool              `json:"scratch,omitempty"`
+	Note       string            `json:"note,omitempty"`
+	Labels     map[string]string `json:"labels,omitempty"` // plugins find their volumes by these, and by the name
+	Export     *api.NewExport    `json:"export,omitempty"`
+	Maps       []api.NewMap      `json:"maps,omitempty"`
+	Rules      []api.ShareRule   `json:"share_rules,omitempty"`
+}
+
+// Schedule is a schedule. It keeps its id, by which it knows its backups.
+type Schedule struct {
+	ID      ids.ID         `json:"id"`
+	Name    string         `json:"name"`
+	Volumes []string       `json:"volumes"`
+	Times   schedule.Times `json:"times"`
+	Keep    schedule.Keep  `json:"keep"`
+	// BackupTo is the name of its repository. That may have another name in another cluster, so RepositoryID, which is
+	// kopia's, counts.
+	BackupTo     string `json:"backup_to,omitempty"`
+	RepositoryID string `json:"repository_id,omitempty"`
+}
+
+// Of returns site.json for a state of the catalog.
+func Of(st *catalog.State) []byte {
+	s := Site{Format: format}
+	for _, v := range st.VolumesByName() {
+		s.Volumes = append(s.Volumes, volumeOf(st, v))
+	}
+	for _, name := range slices.Sorted(maps.Keys(st.AddressGroups)) {
+		g := api.AddressGroup{Name: name}
+		for _, m := range st.AddressGroups[name] {
+			g.Members = append(g.Members, api.GroupMember{Name: m.Name, Initiator: m.Initiator,
+				Addresses: addressesOf(catalog.Sources{Networks: m.Networks})})
+		}
+		s.Groups = append(s.Groups, g)
+	}
+	for _, name := range slices.Sorted(maps.Keys(st.Hosts)) {
+		h := st.Hosts[name]
+		s.Hosts = append(s.Hosts, api.NewHost{Name: h.Name, IQNs: h.IQNs, CHAPUser: h.CHAPUser,
+			CHAPSecret: string(h.CHAPSecret), MutualUser: h.MutualUser, MutualSecret: string(h.MutualSecret),
+			Paths: h.Paths, Addresses: addressesOf(h.From)})
+	}
+	for _, x := range st.SchedulesByName() {
+		s.Schedules = append(s.Schedules, scheduleOf(st, x))
+	}
+	b, _ := json.MarshalIndent(s, "", " ") // These types can always be encoded.
+	return b
+}
+
+func volumeOf(st *catalog.State, v catalog.Volume) Volume {
+	out := Volume{ID: v.ID, Name: v.Name, Replicas: v.Wanted, Class: v.Class, Scratch: v.Scratch, Note: v.Note,
+		Labels: v.Labels}
+	if v.Memory {
+		out.Durability = "memory"
+	}
+	if e, ok := st.Exports[v.ID]; ok {
+		out.Export = &api.NewExport{Initiators: e.Initiators, CHAPUser: e.CHAPUser, CHAPSecret: string(e.CHAPSecret),
+			Paths: e.Paths, Addresses: addressesOf(e.From), ReadOnly: &e.ReadOnly}
+	}
+	for _, m := range st.Maps[v.ID] {
+		out.Maps = append(out.Maps, api.NewMap{Volume: v.Name, Host: m.Host, LUN: &m.LUN, ReadOnly: m.ReadOnly})
+	}
+	for _, r := range st.Shares[v.ID].Rules {
+		out.Rules = append(out.Rules, api.ShareRule{Client: r.Clients.String(), ReadOnly: r.ReadOnly,
+			Squash: string(r.Squash), AnonUID: r.AnonUID, AnonGID: r.AnonGID, Secure: r.Secure,
+			ManageGIDs: r.ManageGIDs})
+	}
+	return out
+}
+
+func scheduleOf(st *catalog.State, x catalog.Schedule) Schedule {
+	out := Schedule{ID: x.ID, Name: x.Name, Volumes: x.Volumes, Times: x.Times, Keep: x.Keep}
+	if r, ok := st.Repositories[x.BackupTo]; ok {
+		out.BackupTo, out.RepositoryID = r.Name, r.Unique
+	}
+	return out
+}
+
+func addressesOf(f catalog.Sources) (out []string) {
+	for _, g := range f.Groups {
+		out = append(out, api.GroupMark+g)
+	}
+	for _, n := range f.Networks {
+		out = append(out, n.String())
+	}
+	return out
+}
+
+// Parse reads site.json. It checks only what a plan relies on: the settings are checked when they take effect.
+func Parse(b []byte) (Site, error) {
+	if len(b) > maxBytes {
+		return Site{}, errors.New("site.json is too large")
+	}
+	var s Site
+	if err := json.Unmarshal(b, &s); err != nil {
+		return Site{}, fmt.Errorf("site.json cannot be read: %.200s", err)
+	}
+	if s.Format != format {
+		return Site{}, fmt.Errorf("site.json has the format %d, and this release knows %d", s.Format, format)
+	}
+	steps := len(s.Hosts) + len(s.Schedules)
+	for _, g := range s.Groups {
+		steps += len(g.Members)
+	}
+	seen := map[ids.Volume]bool{}
+	for _, v := range s.Volumes {
+		if v.ID.IsZero() || seen[v.ID] {
+			return Site{}, fmt.Errorf("site.json has no id of its own for the volume %.100q", v.Name)
+		}
+		seen[v.ID] = true
+		steps += 2 + len(v.Maps) + len(v.Rules)
+	}
+	if steps > maxSteps || len(s.Volumes) > catalog.MaxVolumes {
+		return Site{}, errors.New("site.json describes more than a cluster can have")
+	}
+	return s, nil
+}
+
+// Volume returns the settings of a volume.
+func (s Site) Volume(id ids.Volume) (Volume, bool) {
+	i := slices.IndexFunc(s.Volumes, func(v Volume) bool { return v.ID == id })
+	if i < 0 {
+		return Volume{}, false
+	}
+	return s.Volumes[i], true
+}

@@ -1,40 +1,79 @@
 // @ts-check
-// The maintenance of a node, and the encryption of the traffic between nodes.
+// The guides for the maintenance of one node and of all in turn, and the encryption of the traffic between nodes.
 import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
-import { shell } from './format.js'
-import { asks } from './form.js'
+import { and, shell } from './format.js'
+import { pages } from './parts.js'
+import { asks, form } from './form.js'
+import { note } from './guide.js'
+import { chooses, remember } from './links.js'
+import { pickNode } from './members.js'
 
-/**
- * @typedef {{id: string, name: string, state: string}} Node
- * @typedef {{node: string, whole: boolean, whole_waits?: string, text: string}} Maintenance
- * @typedef {{nodes: Node[], maintenance?: Maintenance}} Status
- */
+/** @import { Guide, Maintenance, Status, Step } from './guidetypes.js' */
 
-/**
- * maintain returns the button that begins or ends the maintenance of a node.
- * @param {Status} s
- * @param {Node} n
- */
-export function maintain(s, n) {
-  const m = s.maintenance, at = path('nodes', n.name, 'maintenance'), cli = `pmsapp node maintenance ${shell(n.name)}`
-  if (!m) {
-    return s.nodes.length < 2 || n.state !== 'alive' ? '' : asks({ text: 'Maintenance', key: `maintain-${n.id}`, danger: false, title: `Begin the maintenance of ${n.name}`,
-      says: ['The other nodes take over what this node does. Hosts notice a pause of less than a second.',
-        'Wait until this page says that the node may be shut down. For four hours its absence raises no alarm.'], change: { path: at, body: {} }, cli })
-  }
-  return m.node !== n.name ? '' : asks({ text: 'End maintenance', key: `maintained-${n.id}`, danger: !m.whole, title: `End the maintenance of ${n.name}`,
-    says: m.whole ? 'The node has all its replicas and snapshots. The next node may follow.'
-      : `The node is not ready: ${m.whole_waits}. If you end the maintenance now, the cluster counts on the node again, so do not shut it down.`,
-    change: { method: 'DELETE', path: at }, cli: `${cli} ${m.whole ? '--end' : '--cancel'}` })
+/** @param {string} [names] */
+const list = names => names?.split(',') ?? []
+
+/** @type {Guide} */
+export const maintenance = {
+  title: 'Maintenance of a node', icon: 'repair', says: 'Shut one machine down for a while, without an alarm, while guests run.',
+  plan(s, { node = s.maintenance?.node, ended }) {
+    const name = s.nodes.find(n => n.name === node)?.name
+    if (name) remember({ node: name })
+    return {
+      title: name && `Maintenance of ${name}`,
+      steps: [pickNode(s, 'Choose the node', name), ...turn(s, name ?? 'the node', list(ended))],
+      end: `${name} has all its replicas and snapshots, and the cluster counts on it again.`,
+    }
+  },
+}
+
+/** @type {Guide} */
+export const restartAll = {
+  title: 'Restart all hosts in turn', icon: 'restore', says: 'Update and restart one machine after the other, while guests run.',
+  plan(s, { order, ended }) {
+    // The leader is the last, so that hosts pause as seldom as possible. The address keeps the order when another node leads.
+    const rank = (/** @type {Status['nodes'][0]} */ n) => n.maintenance ? 0 : n.leader ? 2 : 1
+    order ??= s.nodes.filter(n => n.role === 'storage').sort((a, b) => rank(a) - rank(b)).map(n => n.name).join()
+    remember({ order })
+    const names = list(order).filter(name => s.nodes.some(n => n.name === name))
+    return { steps: names.flatMap(name => turn(s, name, list(ended))), end: `${and(names)} have restarted, and have all their replicas and snapshots.` }
+  },
 }
 
 /**
- * progress says how far the maintenance is, if there is one.
- * @param {Status} s
+ * turn returns the steps of one node's maintenance. ended names the nodes whose maintenance this guide has ended.
+ * @type {(s: Status, node: string, ended: string[]) => Step[]}
  */
-export const progress = s => s.maintenance ? h('p', { role: 'status' }, s.maintenance.text) : ''
+function turn(s, node, ended) {
+  const m = s.maintenance?.node === node ? s.maintenance : undefined, isOver = !m && ended.includes(node)
+  const cli = `pmsapp node maintenance ${shell(node)}`
+  return [
+    { title: `Begin the maintenance of ${node}`, done: isOver || !!m,
+      says: ['Move the guests of its host to another host first. The other nodes then take over what it does, and hosts notice a pause of less than a second.',
+        s.nodes.filter(n => n.voter).length === 2 && 'Without a witness it also hands its vote over. Everything stops if the other node fails meanwhile.'],
+      body: () => form({ key: `maintain-${node}`, button: 'Begin maintenance', fields: [], cli: () => cli,
+        send: () => ({ path: path('nodes', node, 'maintenance'), body: {} }) }) },
+    { title: `Restart the machine of ${node}`, done: isOver || m?.whole, body: () => m && restarting(s, m),
+      says: 'For four hours its absence raises no alarm. Afterwards it gets what it has missed.' },
+    { title: `End the maintenance of ${node}`, done: isOver,
+      body: () => [note('good', `${node} is back, and has all its replicas and snapshots.`),
+        form({ key: `maintained-${node}`, button: 'End maintenance', fields: [], cli: () => `${cli} --end`,
+          send: () => ({ method: 'DELETE', path: path('nodes', node, 'maintenance') }), done: chooses(() => ({ ended: [...ended, node].join() })) })] }]
+}
+
+/** @type {(s: Status, m: Maintenance) => any} */
+const restarting = (s, m) => [note(m.may_stop && s.nodes.some(n => n.name === m.node && n.state === 'alive') ? 'good' : 'busy', m.text),
+  s.nodes.some(n => n.name === m.node && n.api === location.host) &&
+    h('p', {}, `This page comes from ${m.node}, so it stops with that machine. `, pages()),
+  h('p', { class: 'row' },
+    asks({ text: 'Allow four more hours', key: `longer-${m.node}`, title: `Allow the maintenance of ${m.node} more time`, danger: false,
+      says: 'For four hours from now its absence raises no alarm.', change: { path: path('nodes', m.node, 'maintenance'), body: {} },
+      cli: `pmsapp node maintenance ${shell(m.node)}` }),
+    asks({ text: 'Cancel maintenance', key: `unmaintain-${m.node}`, title: `Cancel the maintenance of ${m.node}`,
+      says: 'The cluster then counts on the node again, so do not shut it down.',
+      change: { method: 'DELETE', path: path('nodes', m.node, 'maintenance') }, cli: `pmsapp node maintenance ${shell(m.node)} --cancel` }))]
 
 /** traffic says whether the traffic between replicas is encrypted, and offers to switch that. */
 export function traffic() {

@@ -1,64 +1,140 @@
 // @ts-check
-// The dialogs that replace a pool or a node.
-import { press } from './parts.js'
+// The guides that replace a disk or a node.
+import { h } from './dom.js'
 import { path } from './api.js'
-import { and, bytes, count, shell } from './format.js'
-import { sure } from './form.js'
+import { bytes, count, shell } from './format.js'
+import { badge, capital, press } from './parts.js'
+import { form } from './form.js'
+import { advance, note, picking, some, waits } from './guide.js'
+import { address, chooses, opens } from './links.js'
+import { begin, forget, hasStopped, runOf } from './runs.js'
+import { diskName, disksOf, newDisk } from './adddisk.js'
+import { pickNode, token } from './members.js'
 
-/** @typedef {{id: string, path: string}} Pool */
-/** @typedef {{id: string, name: string, role: string, state: string, draining?: boolean}} Node */
-/** @typedef {{done: boolean, left: number, copying?: number, bytes_left?: number, obstacles?: string[], stays?: string[], unreadable?: string[]}} Progress */
-/** @typedef {Record<string, string>} Values */
+/** @import { Guide, Member, Pool, Status, Values } from './guidetypes.js' */
+/** @import { Run } from './runs.js' */
 
-const keepOpen = 'This dialog shows the progress, and closes when all is done. If you close it, begin the same replacement again later: it goes on where it was.'
+/** @type {(node?: string, pool?: string) => string} */
+export const poolKey = (node, pool) => `pool ${node} ${pool}`
 
 /**
- * progress says how far a replacement is, and has its form sent again in a moment, as long as the form is shown. It
- * returns nothing when the replacement is done.
- * @param {string} key
- * @param {Progress} a
+ * volumesOn returns the volumes that have a replica on a node, or in one of its pools.
+ * @type {(s: Status, node?: string, pool?: string) => Status['volumes']}
  */
-function progress(key, a) {
-  if (a.done) return ''
-  if (a.stays && a.left <= a.stays.length && !a.copying) return `No other node has room for ${and(a.stays)}. Add a node, and try again.`
-  const form = /** @type {HTMLFormElement | null} */ (document.querySelector(`dialog form[data-keep="${key}"]`))
-  setTimeout(() => form?.isConnected && form.requestSubmit(), 2000)
-  return [`${count(a.left, 'replica')} left, ${a.copying ?? 0} being copied${a.bytes_left ? `, ${bytes(a.bytes_left)} to go` : ''}.`,
-    ...a.unreadable ? [`The last copy of ${and(a.unreadable)} is there, and cannot be read.`] : [],
-    ...(a.obstacles ?? []).map(why => `It waits: ${why}.`)].join(' ')
+export const volumesOn = (s, node, pool) => s.volumes.filter(v => v.replicas.some(r => r.node === node && (!pool || r.pool === pool)))
+
+/**
+ * pickPool is the step in which users choose a pool.
+ * @type {(s: Status, title: string, picked: any) => import('./guidetypes.js').Step}
+ */
+export const pickPool = (s, title, picked) => picking(title, picked, () => s.nodes.flatMap(n => n.pools.map(p => ({
+  choices: { node: n.name, pool: p.path }, title: `${p.path} on ${n.name}`,
+  state: n.state !== 'alive' ? badge('bad', 'away') : p.state === 'ok' ? '' : badge('bad', 'failed'),
+  detail: `${p.size > 0 ? `${bytes(p.free)} free of ${bytes(p.size)}, ` : ''}${count(volumesOn(s, n.name, p.path).length, 'volume')}`,
+}))), 'No node has a pool.')
+
+/** @type {(s: Status, node?: string, pool?: string) => string} */
+function copies(s, node, pool) {
+  const all = volumesOn(s, node, pool), used = all.reduce((sum, v) => sum + (v.used ?? 0) + (v.snapshots ?? 0), 0)
+  return !all.length ? 'No volume has a replica there.' : `${count(all.length, 'volume')} ${all.length === 1 ? 'gets' : 'get'} a new replica, with all snapshots: ` +
+    `${some(all.map(v => v.name))}.${used ? ` That is about ${bytes(used)}.` : ''} Hosts can use the volumes meanwhile.`
 }
 
-/** @param {() => void} onclick */
-const button = onclick => press('Replace…', onclick, false, 'admin')
+/**
+ * progress shows how far a replacement is.
+ * @type {(key: string, r?: Run) => any}
+ */
+export function progress(key, r) {
+  if (!r) return ''
+  const a = r.progress, left = a.bytes_left ?? 0
+  const why = r.refusal && [capital(r.refusal.message), ' ', capital(r.refusal.hint)]
+  if (hasStopped(r)) return [note('bad', 'The cluster refuses to go on. ', why), h('p', {}, press('Begin again', () => forget(key)))]
+  return [advance(r.title, r.most - left, r.most, ''),
+    waits(`${count(a.left, 'replica')} left, ${a.copying ?? 0} being copied${left ? `, ${bytes(left)} to go` : ''}.`),
+    [why, a.stays && `No other node has room for ${some(a.stays)}. Add a disk or a node.`,
+      a.unreadable && `The last copy of ${some(a.unreadable)} is there, and cannot be read.`,
+      ...(a.obstacles ?? []).map(text => `It waits: ${text}.`)].filter(Boolean).map(text => note('busy', text)),
+    h('p', { class: 'hint' }, 'You can look at other pages, or reload this one. If you close the tab, the copies go on, but the last step waits ' +
+      'until somebody begins the same replacement again.'),
+    h('p', {}, press('Stop here', () => forget(key)))]
+}
+
+/** @type {Guide} */
+export const replaceDisk = {
+  title: 'Replace a disk', icon: 'disk', says: 'Put a new disk in the place of one that is dead, failing or too small.',
+  plan(s, { node, pool }) {
+    const key = poolKey(node, pool), run = runOf(key), n = s.nodes.find(x => x.name === node)
+    const old = n?.pools.find(p => p.path === pool), disk = disksOf(node).find(d => d.pools?.includes(pool ?? ''))
+    const name = (run || old) && `${pool} on ${node}`
+    return {
+      title: name && `Replace ${name}`,
+      steps: [
+        pickPool(s, 'Choose the old disk', name && `${name}${disk ? `: ${diskName(disk)}` : ''}`),
+        { title: 'Put in the new disk, and pick it', done: !!run,
+          says: old && old.state !== 'ok' ? 'The old disk does not work, so the data comes from the other nodes. If it has only come loose, plug it in: the node finds it by itself.'
+            : 'Leave the old disk in until the end.',
+          body: () => n && old && (n.state === 'alive' ? swapping(key, n, old)
+            : [note('bad', `${node} does not answer. Start it first.`), opens('Replace the node…', 'replace-node', { node })]) },
+        { title: 'Copy the data, and remove the old pool', done: run?.progress.done, says: run || !old ? '' : copies(s, node, pool), body: () => progress(key, run) }],
+      end: ['The disk is replaced. You can take the old one out.',
+        run?.progress.fewer && `There was no room for a new replica of ${some(run.progress.fewer)}.`,
+        run?.progress.configured && `Take ${pool} out of "pools" in the configuration file of ${node}.`],
+    }
+  },
+}
+
+/** @type {(key: string, n: Member, old: Pool) => any} */
+function swapping(key, n, old) {
+  const disk = newDisk(n.name, 'by', n.pools.filter(p => p.id !== old.id && p.state === 'ok' && !p.draining))
+  const call = (/** @type {Values} */ f) => ({ path: path('nodes', n.name, 'replace-pool'), body: { pool: old.path, by: disk.path(f) } })
+  const what = { title: `Replace ${old.path} on ${n.name}`, address: address('replace-disk', { node: n.name, pool: old.path }) }
+  return form({
+    key: `replace-pool-${old.id}`, button: 'Replace', fields: disk.fields, send: call,
+    cli: (/** @type {Values} */ f) => `pmsapp pool replace ${shell(n.name)} ${shell(old.path)} ${shell(disk.path(f) || 'NEW')}`,
+    done: chooses((answer, f) => begin(key, { ...what, call: call(f) }, answer)),
+  })
+}
 
 /**
- * replacePool is the button that replaces a pool by a new disk.
- * @param {Node} n
- * @param {Pool} p
+ * successors returns the nodes that could take the place of a node. One that has all its volumes already cannot.
+ * @type {(s: Status, old: Member) => Member[]}
  */
-export const replacePool = (n, p) => n.state !== 'alive' ? '' : button(() => sure(`Replace ${p.path} on ${n.name}`,
-  ['All replicas of this pool are made on the new disk, with their snapshots. Then this pool is removed. Hosts can use the volumes meanwhile.', keepOpen], {
-    key: 'replace-pool', button: 'Replace', danger: false,
-    fields: [{ name: 'by', label: 'New disk or directory', check: (/** @type {string} */ x) => x.startsWith('/') ? '' : 'Type the whole path, such as /srv/pool2.',
-      hint: `A whole disk without data, an empty directory on a disk of its own, or another pool of ${n.name}` }],
-    send: (/** @type {Values} */ f) => ({ path: path('nodes', n.name, 'replace-pool'), body: { pool: p.path, by: f.by } }),
-    cli: (/** @type {Values} */ f) => `pmsapp pool replace ${shell(n.name)} ${shell(p.path)} ${shell(f.by || 'NEW')}`,
-    left: (/** @type {Progress} */ a) => progress('replace-pool', a),
-  }))
+function successors(s, old) {
+  const held = s.volumes.filter(v => v.replicas.some(r => r.node === old.name && !r.leaves))
+  return s.nodes.filter(n => n.id !== old.id && n.role === old.role && n.state === 'alive' && !n.draining &&
+    !(held.length && held.every(v => v.replicas.some(r => r.node === n.name))))
+}
 
-/**
- * replaceNode is the button that replaces a node that is away by another one with its role.
- * @param {Node[]} all
- * @param {Node} n
- */
-export function replaceNode(all, n) {
-  const others = all.filter(x => x.id !== n.id && x.role === n.role && x.state === 'alive' && !x.draining)
-  return !others.length ? '' : button(() => sure(`Replace ${n.name}`,
-    [`All replicas of ${n.name} are made on the other node, with their snapshots. Then ${n.name} is removed from the cluster, for good.`, keepOpen], {
-      key: 'replace-node', button: 'Replace',
-      fields: [{ name: 'by', label: 'New node', type: 'select', options: others.map(x => [x.name, x.name]) }],
-      send: (/** @type {Values} */ f) => ({ path: path('nodes', n.name, 'replace'), body: { by: f.by, remove: true } }),
-      cli: (/** @type {Values} */ f) => `pmsapp node replace ${shell(n.name)} ${shell(f.by)}`,
-      left: (/** @type {Progress} */ a) => progress('replace-node', a),
-    }))
+/** @type {Guide} */
+export const replaceNode = {
+  title: 'Replace a node', icon: 'nodes', says: 'Let a new machine take the place of one that is dead or old.',
+  plan(s, { node }) {
+    const key = `node ${node}`, run = runOf(key), old = s.nodes.find(n => n.name === node), name = (run || old) && node
+    const others = old ? successors(s, old) : [], witness = old?.role === 'witness'
+    return {
+      title: name && `Replace ${name}`,
+      steps: [
+        pickNode(s, 'Choose the old node', name),
+        { title: 'Let the new machine join', done: !!run || some(others.map(n => n.name)),
+          says: `Install pmsApp there, and give it another name${witness ? '' : ' and a disk'}.`,
+          body: () => [token(witness), waits('Waiting for the machine to join …')] },
+        { title: 'Begin the replacement', done: !!run, body: () => old && handing(key, old, others),
+          says: [old && copies(s, node), `In the end ${name ?? 'the old node'} is removed from the cluster, for good.`] },
+        { title: 'Copy the data, and remove the old node', done: run?.progress.done, body: () => progress(key, run) }],
+      end: [`${node} is replaced. Its disk still has keys that open the cluster.`, h('p', {}, opens('Change the keys…', 'new-keys', {}, true))],
+    }
+  },
+}
+
+/** @type {(key: string, old: Member, others: Member[]) => any} */
+function handing(key, old, others) {
+  const call = (/** @type {Values} */ f) => ({ path: path('nodes', old.name, 'replace'), body: { by: f.by, remove: true } })
+  const what = { title: `Replace ${old.name}`, address: address('replace-node', { node: old.name }) }
+  return form({
+    key: `replace-node-${old.id}`, button: `Replace ${old.name}`, danger: true, send: call,
+    fields: [{ name: 'by', label: 'New node', type: 'radios', value: others.length === 1 ? others[0].name : '',
+      options: others.map(n => [n.name, n.name, n.role === 'witness' ? '' : `${count(n.pools.length, 'pool')}, ${count(n.replicas, 'replica')}`]) }],
+    cli: (/** @type {Values} */ f) => `pmsapp node replace ${shell(old.name)} ${shell(f.by || 'NEW')}`,
+    done: chooses((answer, f) => begin(key, { ...what, call: call(f) }, answer)),
+  })
 }

@@ -1,0 +1,73 @@
+// @ts-check
+// The choice of a new disk, and the guide that adds one.
+import { h } from './dom.js'
+import { want } from './store.js'
+import { bytes, count, shell } from './format.js'
+import { badge } from './parts.js'
+import { form } from './form.js'
+import { poolClassField } from './classes.js'
+import { picking } from './guide.js'
+import { chooses } from './links.js'
+
+/** @import { Guide, Member, Pool, Status, Values } from './guidetypes.js' */
+/** @import { Disk } from './disks.js' */
+
+/** @type {(node?: string) => Disk[]} */
+export const disksOf = node => (want('/v1/disks')?.disks ?? []).filter((/** @type {Disk} */ d) => d.node === node)
+
+/**
+ * diskName names a disk so that people find it in the machine.
+ * @param {Disk} d
+ */
+export const diskName = d => [d.name, d.model, d.serial && `serial number ${d.serial}`].filter(Boolean).join(', ')
+
+/**
+ * newDisk has the fields in which users pick a blank disk of a node or one of the pools `others`, or type a path into
+ * the field `name`. No disk is picked beforehand.
+ * @type {(node: string, name: string, others?: Pool[]) => {fields: object[], path: (f: Values) => string}}
+ */
+export function newDisk(node, name, others = []) {
+  const blank = disksOf(node).filter(d => d.use === 'free' && d.health !== 'failing')
+  return {
+    fields: [
+      { name: 'disk', label: 'New disk', type: 'radios', value: 'typed', options: [
+        ...blank.map(d => [d.path, `${bytes(d.size)}: ${diskName(d)}`, `${d.path}${d.health === 'worn' ? '; it is worn' : ''}`]),
+        ...others.map(p => [p.path, `The pool ${p.path}`, `${bytes(p.free)} free of ${bytes(p.size)}`]),
+        ['typed', 'A directory, or a path that I type', blank.length ? '' : `${node} sees no blank disk. One that you plug in appears in this list.`]] },
+      { name, label: 'Disk or directory', when: (/** @type {Values} */ f) => f.disk === 'typed',
+        check: (/** @type {string} */ x) => x.startsWith('/') ? '' : 'Type the whole path, such as /srv/pool2.',
+        hint: 'An empty directory on a disk of its own, or a whole disk without data, such as /dev/disk/by-id/…' }],
+    path: f => f.disk === 'typed' ? f[name] : f.disk,
+  }
+}
+
+/** @param {Member} n */
+export const nodeState = n => n.state === 'alive' ? badge('good', n.leader ? 'leader' : 'up') : badge('bad', 'away')
+
+/** @type {Guide} */
+export const addDisk = {
+  title: 'Add a disk', icon: 'plus', says: 'Give a node more room. The disk becomes a pool, and hosts notice nothing.',
+  plan(s, { node, added }) {
+    const n = s.nodes.find(x => x.name === node), pool = n?.pools.find(p => p.id === added)
+    return {
+      title: n && `Add a disk to ${n.name}`,
+      steps: [
+        picking('Choose the node', n?.name, () => s.nodes.filter(x => x.role === 'storage').map(x => ({ choices: { node: x.name }, title: x.name,
+          state: nodeState(x), detail: count(x.pools.length, 'pool') })), 'There is no storage node.'),
+        { title: 'Pick the disk', done: pool && `${pool.path}, ${bytes(pool.size)}`, body: () => adding(node ?? ''),
+          says: 'A disk that has data is refused. Replicas move to the new pool by themselves when another pool of its class fills up.' }],
+      end: [`${node} has the new pool.`, h('p', {}, 'A volume needs room on each node that has a replica of it, so the other nodes may need a disk, too.')],
+    }
+  },
+}
+
+/** @param {string} node */
+function adding(node) {
+  const disk = newDisk(node, 'path')
+  return form({
+    key: `pool-${node}`, button: 'Add pool', fields: [...disk.fields, poolClassField],
+    send: (/** @type {Values} */ f) => ({ path: '/v1/pools', body: { node, path: disk.path(f), class: f.class || undefined } }),
+    cli: (/** @type {Values} */ f) => `pmsapp pool add ${shell(disk.path(f) || 'PATH')} --node ${shell(node)}${f.class ? ` --class ${shell(f.class)}` : ''}`,
+    done: chooses(made => ({ added: made.id })),
+  })
+}

@@ -1,0 +1,53 @@
+// @ts-check
+// The guides for a cluster that has no leader: going on alone, and finding nodes at new addresses.
+import { h } from './dom.js'
+import { shell } from './format.js'
+import { form } from './form.js'
+import { answered, note, previewed, some, waits } from './guide.js'
+import { chooses, opens } from './links.js'
+import * as rules from './rules.js'
+
+/** @import { Guide, Values } from './guidetypes.js' */
+
+/** @type {Guide} */
+export const goAlone = {
+  title: 'Go on alone', icon: 'warning', says: 'Let the survivor of two nodes serve the volumes without the other one.',
+  plan(s, { without }) {
+    const other = s.nodes.find(n => n.voter && n.name !== s.answered_by)?.name ?? without ?? 'the other node'
+    if (s.leader && !without) return { steps: [], end: `${s.leader} leads, so no node has to go on alone.` }
+    return {
+      title: `Go on without ${other}`,
+      steps: [
+        { title: `Make sure that ${other} is off, and go on`, done: !!without, body: () => answered(previewed('/v1/cluster/alone', { partly: true }), going),
+          says: [`Start ${other} if you can: no data is lost, and this step ends by itself.`,
+            `Otherwise ${s.answered_by} takes the only vote. What hosts write from then on has one copy. This needs the admin token, because users cannot log in now.`] },
+        { title: 'Wait until the volumes are served', done: !!s.leader, body: () => waits(`${s.answered_by} is taking over …`) }],
+      end: [`${s.leader} leads. When ${without} is repaired, just start it: it gets what it has missed, and votes again.`,
+        h('p', {}, opens(`Replace ${without}…`, 'replace-node', { node: without }))],
+    }
+  },
+}
+
+/** @param {{without: string, waiting?: {volume: string}[]}} plan */
+function going({ without, waiting }) {
+  const ticked = (/** @type {boolean} */ is) => is ? '' : 'Make sure of this first.'
+  return [waiting ? note('busy', `This node lacks writes of ${some(waiting.map(w => w.volume))}. These go on waiting for ${without}.`) : note('good', 'This node has all writes of all volumes.'),
+    form({ key: `alone-${!!waiting}`, button: 'Go on alone', danger: true, fields: [
+      { name: 'off', type: 'check', label: `${without} is switched off, and not only cut off from this node`, check: ticked },
+      { name: 'only', type: 'check', label: `Nobody has let ${without} go on alone`, check: ticked }],
+    send: () => ({ path: '/v1/cluster/alone', body: { other_is_off: true, partly: !!waiting } }),
+    cli: () => `pmsapp cluster go-alone${waiting ? ' --partly' : ''}`, done: chooses(() => ({ without })) })]
+}
+
+/** @type {Guide} */
+export const meet = {
+  title: 'Find nodes at new addresses', icon: 'link', says: 'Tell this node where the others are, after all of them have got new addresses.',
+  plan: s => ({
+    steps: [{ title: 'Name the new addresses', done: !!s.leader, says: 'The nodes recognize each other by their keys, and then elect a leader.', body: () => [form({
+      key: 'meet', button: 'Look there', fields: [{ name: 'addresses', label: 'Addresses of the other nodes', type: 'lines', check: rules.needed, hint: 'One on each line' }],
+      send: (/** @type {Values} */ f) => ({ path: '/v1/cluster/meet', body: f }),
+      cli: (/** @type {Values} */ f) => `pmsapp cluster meet ${f.addresses.map(shell).join(' ') || 'ADDRESS'}`,
+    }), waits('Waiting for a leader …')] }],
+    end: `${s.leader} leads, so the nodes have found each other.`,
+  }),
+}

@@ -1,0 +1,70 @@
+// @ts-check
+// The guides for a volume whose in-sync replicas are gone: going on with an older replica, or ending its exports.
+import { h } from './dom.js'
+import { path } from './api.js'
+import { shell, time } from './format.js'
+import { badge, capital } from './parts.js'
+import { form, typed } from './form.js'
+import { answered, note, picking, previewed, waits } from './guide.js'
+import { chooses, opens } from './links.js'
+import { pageOf } from './moves.js'
+
+/** @import { Guide, Status, Values, Volume } from './guidetypes.js' */
+/** @typedef {{node: string, pool: string, in_sync: boolean, left?: string, incomplete?: boolean, why?: string, recommended?: boolean}} Candidate */
+
+/** @type {(s: Status, v?: Volume) => import('./guidetypes.js').Step} */
+const pickWaiting = (s, v) => picking('Choose the volume', v?.name, () => s.volumes.filter(x => !x.served).map(x => ({
+  choices: { volume: x.name }, title: x.name, detail: x.reason })), 'All volumes are served.')
+
+/** @param {string} [text] */
+const harm = text => text ? note('bad', capital(text)) : ''
+
+/** @type {Guide} */
+export const force = {
+  title: 'Go on with an older replica', icon: 'clock', says: 'Serve a volume whose newest replica is lost for good. The writes that the older one lacks are lost.',
+  plan(s, { volume, node, pool, forced }) {
+    const v = s.volumes.find(x => x.name === volume), at = path('volumes', volume ?? '', 'force')
+    if (v?.served && !forced) return { steps: [], end: `${v.name} is served, so it needs no other replica.` }
+    return {
+      title: v && `Go on with an older replica of ${v.name}`,
+      steps: [
+        pickWaiting(s, v),
+        { title: 'Choose the replica', done: node && `${pool} on ${node}`, says: 'If the missing node or disk can come back, bring it back instead: then nothing is lost.',
+          body: () => answered(previewed(at, { replica: '' }), all => [all.advice && h('p', {}, capital(all.advice)),
+            picking('Replica', false, () => (all.replicas ?? []).map(option), 'No replica was found.').body?.(),
+            h('p', {}, opens('Give the volume up…', 'withdraw', { volume }))]) },
+        { title: 'Accept the loss', done: !!forced, says: 'Stop the hosts that use the volume. Make sure that the missing node cannot start where hosts reach it and this cluster does not.',
+          body: () => answered(previewed(at, { replica: node, pool, incomplete: true }), plan => [harm(plan.why), harm(plan.loss), harm(plan.running), form({
+            key: `force-${v?.id}-${node}-${pool}`, button: 'Go on with this replica', danger: true, done: chooses(() => ({ forced: '1' })),
+            fields: [{ name: 'incomplete', type: 'check', label: 'Also if its content is not that of any one moment' }, typed(volume)],
+            send: (/** @type {Values} */ f) => ({ path: at, body: { replica: node, pool, ...f } }),
+            left: (/** @type {{done: boolean, why?: string}} */ a) => a.done ? '' : capital(a.why ?? 'nothing was changed'),
+            cli: (/** @type {Values} */ f) => `pmsapp volume force ${shell(volume)} --replica ${shell(node)} --pool ${shell(pool)}${f.incomplete ? ' --incomplete' : ''}` })]) },
+        { title: 'Wait until it is served', done: v?.served, body: () => waits(capital(v?.reason ?? 'the leader opens the volume')) }],
+      end: `${volume} is served. Check the file systems on it before guests use them.`,
+    }
+  },
+}
+
+/** @param {Candidate} r */
+const option = r => ({ choices: { node: r.node, pool: r.pool }, title: `${r.pool} on ${r.node}`,
+  state: r.why ? badge('bad', 'cannot be used') : r.recommended ? badge('good', 'recommended') : r.incomplete ? badge('busy', 'incomplete') : '',
+  detail: r.why ?? (r.in_sync ? 'in sync' : r.left ? `in sync until ${time(r.left)}` : 'not in sync') })
+
+/** @type {Guide} */
+export const withdraw = {
+  title: 'Give a volume up', icon: 'cross', says: 'End the exports of a volume that cannot be served, so that it can be deleted.',
+  plan(s, { volume }) {
+    const v = s.volumes.find(x => x.name === volume), at = path('volumes', volume ?? '', 'withdraw')
+    return {
+      title: v && `Give ${v.name} up`,
+      steps: [
+        pickWaiting(s, v),
+        { title: 'End its exports', done: !v?.lun && !v?.maps?.length, says: 'Hosts that wait for the volume then get errors. Its data is not changed.',
+          body: () => answered(previewed(at, {}), plan => [harm(plan.running), form({
+            key: `withdraw-${v?.id}`, button: 'End the exports', danger: true, fields: [typed(volume)],
+            send: (/** @type {Values} */ f) => ({ path: at, body: f }), cli: () => `pmsapp volume withdraw ${shell(volume)}` })]) }],
+      end: [`${volume} has no exports.`, v && h('p', {}, h('a', { href: pageOf(v) }, 'Delete it on its page'))],
+    }
+  },
+}

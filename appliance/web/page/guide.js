@@ -1,0 +1,138 @@
+// @ts-check
+// How a guide is shown. A guide is a pure function from the cluster's status and the address to a list of steps, and it
+// is called again with each new status. The first step that is not done is the present one. So a guide has no state that
+// a reload or a failover could lose, and it notices what happens elsewhere.
+import { h } from './dom.js'
+import { id, once } from './api.js'
+import { redraw } from './store.js'
+import { may } from './roles.js'
+import { bytes } from './format.js'
+import { badge, line, trouble } from './parts.js'
+import { heading } from './widgets.js'
+import { chosen, further, roleOf } from './links.js'
+
+/** @import { Guide, Status, Step } from './guidetypes.js' */
+
+/** @type {(name: string, guide: Guide, s: Status, back: [string, string]) => any} */
+export function guided(name, guide, s, back) {
+  const { steps, title = guide.title, end = 'All steps are done.' } = guide.plan(s, chosen())
+  const now = steps.findIndex(x => !x.done), allowed = may(roleOf(name))
+  followWithFocus(name, now)
+  return h('div', { class: 'guide', 'data-key': `guide ${name}` },
+    heading(title, { back, says: guide.says, badge: now < 0 ? badge('good', 'done') : '' }),
+    allowed ? '' : note('busy', `These steps need the role ${roleOf(name)}.`),
+    h('section', {}, h('ol', { class: 'steps' }, steps.map((x, i) => step(x, i === now, now < 0 || i < now, allowed))),
+      now >= 0 ? '' : h('div', { class: 'note good present', tabindex: -1, 'data-key': 'end' }, paragraphs(end))))
+}
+
+/** @type {(x: Step, isNow: boolean, isDone: boolean, allowed: boolean) => any} */
+const step = (x, isNow, isDone, allowed) => h('li', { class: isNow ? 'now' : isDone ? 'done' : '', 'data-key': x.title, 'aria-current': isNow && 'step' },
+  h('h2', isNow ? { class: 'present', tabindex: -1 } : {}, x.title, isDone ? h('span', { class: 'unseen' }, ' (done)') : ''),
+  h('div', { class: 'says' }, paragraphs(isDone ? x.done === true ? '' : x.done : x.says)),
+  isNow && allowed ? h('div', { class: 'body' }, x.body?.()) : '')
+
+/** @param {any} says */
+const paragraphs = says => [says].flat().filter(Boolean).map(x => /^(DIV|P|UL|OL|DL|TABLE)$/.test(x.nodeName) ? x : h('p', {}, x))
+
+let last = { name: '', now: 0 }
+
+/**
+ * followWithFocus moves the focus to a new step, if the element that had it has gone with the step before.
+ * @type {(name: string, now: number) => void}
+ */
+function followWithFocus(name, now) {
+  const moved = last.name === name && last.now !== now
+  last = { name, now }
+  if (!moved) return
+  queueMicrotask(() => {
+    const next = document.querySelector('.guide .present')
+    if (next instanceof HTMLElement && document.activeElement === document.body) next.focus()
+  })
+}
+
+/**
+ * note is a tinted box that screen readers announce when its text changes. kind is good, busy or bad.
+ * @type {(kind: string, ...text: any[]) => any}
+ */
+export const note = (kind, ...text) => h('p', { class: `note ${kind}`, role: 'status' }, text)
+
+/**
+ * waits says what the guide is waiting for.
+ * @type {(...text: any[]) => any}
+ */
+export const waits = (...text) => h('p', { class: 'waits', role: 'status' }, text)
+
+/**
+ * advance shows how far a copy is. Without a total it shows only that something is going on.
+ * @type {(label: string, done: number, total: number, text?: any) => any}
+ */
+export const advance = (label, done, total, text) => h('div', { class: 'advance' },
+  h('progress', { 'aria-label': label, max: 1, value: total > 0 ? Math.min(1, done / total).toFixed(3) : undefined }),
+  h('span', {}, text ?? (total > 0 ? `${bytes(done)} of ${bytes(total)}` : '')))
+
+/**
+ * byHand lists what a person has to do at a machine. An item is a text, or a text and its commands.
+ * @param {(string | string[])[]} items
+ */
+export const byHand = items => h('ul', { class: 'byhand' }, items.filter(Boolean).map(item => {
+  const [text, ...commands] = [item].flat()
+  return h('li', {}, text, commands.map(line))
+}))
+
+/** @typedef {{choices: Record<string, string>, title: string, detail?: any, state?: any}} Option */
+
+/** few is up to how many options are shown side by side. More are in a menu. */
+const few = 12
+
+/**
+ * picking is a step in which users say what the guide is about. picked is what the address names already.
+ * @type {(title: string, picked: any, options: () => Option[], none: string) => Step}
+ */
+export const picking = (title, picked, options, none) => ({ title, done: picked, body: () => {
+  const all = options()
+  if (all.length > few) return menu(title, all)
+  return !all.length ? h('p', { class: 'empty' }, none) : h('ul', { class: 'picks' }, all.map(o =>
+    h('li', { 'data-key': further(o.choices) }, h('a', { href: further(o.choices) }, h('b', {}, o.title), o.state, h('span', { class: 'hint' }, o.detail)))))
+} })
+
+/** @type {(title: string, all: Option[]) => any} */
+const menu = (title, all) => h('div', { class: 'row' },
+  h('select', { id: 'pick', 'aria-label': title }, all.map(o => h('option', { value: further(o.choices), 'data-key': o.title }, o.title))),
+  h('button', { type: 'button', class: 'main', onclick: (/** @type {any} */ e) => { location.hash = e.currentTarget.previousSibling.value } }, 'Continue'))
+
+/** @type {Map<string, {until: number, answer: any}>} */
+const previews = new Map()
+/** good is how long a preview is good, in ms. */
+const good = 10_000
+
+/**
+ * previewed returns the answer to a POST that only says what it would do. As with want, that is null at first, and
+ * {refused} after an error.
+ * @type {(path: string, body: object) => any}
+ */
+export function previewed(path, body) {
+  const key = path + JSON.stringify(body), now = performance.now()
+  for (const [other, p] of previews) if (p.until + good < now) previews.delete(other)
+  const p = previews.get(key) ?? { until: 0, answer: null }
+  if (p.until < now) {
+    previews.set(key, Object.assign(p, { until: Infinity }))
+    once('POST', path, body, id()).catch(refused => ({ refused })).then(answer => {
+      Object.assign(p, { answer, until: performance.now() + good })
+      redraw()
+    })
+  }
+  return p.answer
+}
+
+/**
+ * answered shows an answer, or that it has not come yet, or its error.
+ * @type {(answer: any, show: (answer: any) => any) => any}
+ */
+export const answered = (answer, show) => !answer ? h('p', {}, 'Loading …') : answer.refused ? trouble(answer.refused) : show(answer)
+
+/**
+ * some names the first items of a list, and counts the others.
+ * @param {string[]} names
+ */
+export const some = names => names.length > 6 ? `${names.slice(0, 5).join(', ')} and ${names.length - 5} more`
+  : names.length > 1 ? `${names.slice(0, -1).join(', ')} and ${names.at(-1)}` : names.join('')

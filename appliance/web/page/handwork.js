@@ -1,0 +1,86 @@
+// @ts-check
+// The steps for warnings that only a person at a machine can mend, and the guide that shows them.
+import { h } from './dom.js'
+import { shell } from './format.js'
+import { capital } from './parts.js'
+import { byHand, note, waits } from './guide.js'
+
+/** @import { Alert, Guide } from './guidetypes.js' */
+/** @typedef {{type: string, name: string, node: string, args: any, alert: Alert}} Facts */
+
+/** @type {(a: Alert) => Facts} */
+export const factsOf = a => ({ type: '', name: '', node: '', ...a.subject, args: a.arguments ?? {}, alert: a })
+
+/** @type {(node: string) => string[]} */
+const restart = node => [`Restart pmsApp on ${node}. Without a witness, begin its maintenance first.`, 'systemctl restart pmsapp']
+/** @type {(node: string) => string[]} */
+const readLog = node => [`Read the log of ${node}:`, 'journalctl -u pmsapp -e']
+/** @type {(node: string) => string[]} */
+const askDisk = node => [`Ask the kernel of ${node} about the disk:`, 'dmesg -T | tail -50']
+
+/**
+ * handwork has the steps by the kinds of warnings. A step is a text, or a text and its commands.
+ * @type {Record<string, (w: Facts) => (string | string[])[]>}
+ */
+export const handwork = {
+  'no-leader': ({ args }) => [args.away ? `Start ${args.away.join(' or ')}.` : 'Wait for some seconds: the nodes may be electing a leader.',
+    'Check the network between the nodes, and that no firewall closes the port of address.cluster.', readLog('this node')],
+  'node-away': ({ name, args }) => args.not_joined ? [`Let ${name} join again, under its old name and with its pools.`]
+    : [`Check that the machine of ${name} is switched on, and that its network cable is plugged in.`,
+      [`Start pmsApp on ${name}. It joins by itself, and its replicas get what they have missed.`, 'systemctl start pmsapp'], readLog(name)],
+  'link': ({ type, name, node, args }) => [
+    `Set the MTU of the switch ports, bridges and network cards ${type === 'node' ? `of ${name}` : `between ${node} and ${name}`} to ${args.lost_bytes}.`,
+    `Or set the MTU of all nodes and hosts to ${args.passing_bytes}.`,
+    [`Try the size on ${args.ways?.[0].from}, with the address of ${args.ways?.[0].to}:`, `ping -M do -s ${args.lost_bytes - 28} ADDRESS`]],
+  'link-down': ({ args }) => [`Check the cable between ${args.from} and ${args.to}.`, ['Look at the interfaces of both nodes:', 'ip link'],
+    [`Try the link on ${args.from}. If that passes, a firewall closes the port of address.cluster.`, `ping ${shell(String(args.to_address).replace(/:\d+$|[[\]]/g, ''))}`]],
+  'state-disk': ({ name, args }) => args.cause === 'gone' ? [`Do not stop ${name}. Move its files back to ${args.path}: a copy does not help.`]
+    : args.cause === 'fails' ? [askDisk(name), 'If the disk is dead, replace the node.']
+      : [[`See what fills the file system on ${name}, and delete something. Leave the files of pmsApp alone.`, `df -h ${shell(args.path)}`]],
+  'pool-failed': ({ name, node }) => [`Plug the disk of ${name} in, or mount it. ${node} finds it by itself.`, askDisk(node),
+    'If the disk has failed and works again, restart the node. If it is dead, replace it.'],
+  'pool-unused': ({ name, node }) => [`Mount the disk of ${name} on ${node}, or take the path out of "pools" in pmsapp.toml there.`, restart(node)],
+  'volume-waits': () => ['Start the node, or plug in the disk, that the warning names. Hosts then go on by themselves.',
+    'Only if that one is lost for good, go on with an older replica.'],
+  'host-path': ({ args }) => [`A host with multipath has to log in at ${args.leads ? 'every node' : `${args.portal}, too`}.`,
+    args.leads ? `A host with one path has to log in at ${args.virtual || args.portal}.` : 'For a host with one path, such as QEMU, let the leader serve the volume.'],
+  'clone-source': ({ args }) => [args.away ? `Start ${args.away.join(' or ')}.` : 'Plug in the disks of the deleted volume.',
+    'Only if they never come back, let the clones copy what can still be read.'],
+  'leftover-replica': ({ name, node }) => [`The replica ${name} on ${node} only takes space. If you need its data, adopt it before you remove the pool.`,
+    `To get the space back, replace the pool of ${node}.`],
+  'virtual-address': ({ name, args }) => args.cause === 'unbound' ? ['Transfer the leadership, so that another node takes the address.']
+    : args.cause === 'differs' ? ['Make virtual.portal the same in pmsapp.toml on all storage nodes.', restart('each node whose file you have changed')]
+      : [[`Compare ${args.address} with the networks of ${name}. It has to be a free address in one of them.`, 'ip address'],
+        'Correct virtual.portal or virtual.interface in pmsapp.toml, or give the other host another address.', restart(name)],
+  'clock': ({ name }) => [[`Let ${name} set its clock by NTP:`, 'timedatectl set-ntp true'], ['Check that it reaches a time server:', 'timedatectl status']],
+  'power': ({ name, args }) => ({
+    battery: ['Bring the power back. The nodes shut down in order when the battery is low.'],
+    ending: ['Shut the guests down now, unless the power comes back.'],
+    login: [`Make the user and the password for the UPS in pmsapp.toml of ${name} the same as in upsd.users of its server.`, restart(name)],
+  })[String(args.cause)] ?? [`Check the cable of the UPS, and that ${name} reaches its server.`, readLog(name)],
+  'catalog-backup': ({ name, args }) => args.open_to ? ['Use an address that begins with https:// in [backup] of pmsapp.toml.', restart('each node')]
+    : [readLog(name), `Correct [backup] in pmsapp.toml of ${name}, or make room in its state directory.`],
+  'catalog-full': () => ['Find the shares that have the most files.', 'Pack small files into archives, or move them to another cluster.', 'Delete old snapshots of these shares.'],
+  'shares-address': ({ args }) => [[`Set these keys under [address] in pmsapp.toml of ${args.without?.join(' and ') ?? 'every storage node'}:`,
+    'nfs = "0.0.0.0:2049"', 'portmap = "0.0.0.0:111"'], restart('each of them')],
+}
+
+/**
+ * whichOf returns the choices by which the guide finds a warning again.
+ * @param {Alert} a
+ */
+export const whichOf = a => ({ kind: a.kind, name: a.subject?.name, node: a.subject?.node })
+
+/**
+ * mendByHand makes the guide for such a warning. buttons returns the other remedies of a warning.
+ * @type {(buttons: (a: Alert, s: import('./guidetypes.js').Status) => any) => Guide}
+ */
+export const mendByHand = buttons => ({
+  title: 'What to do', icon: 'repair', says: 'This page notices by itself when the warning is over.',
+  plan: (s, { kind, name, node }) => ({
+    steps: (s.alerts ?? []).filter(a => a.kind === kind && a.subject?.name === name && a.subject?.node === node && Object.hasOwn(handwork, a.kind)).slice(0, 1).map(a => ({
+      title: 'Mend the cause', body: () => [note(a.level === 'critical' ? 'bad' : 'busy', capital(a.text)), byHand(handwork[a.kind](factsOf(a))),
+        h('p', { class: 'row' }, buttons(a, s)), waits('Waiting for the warning to end …')] })),
+    end: s.leader ? 'The warning is over.' : 'No node leads, so it is not known whether the warning is over.',
+  }),
+})

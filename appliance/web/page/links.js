@@ -1,0 +1,60 @@
+// @ts-check
+// The addresses of guides. An address has all that was chosen in a guide, so it shows the same step after a reload, and
+// on another node. It never has a secret, and opening it never changes anything.
+import { h } from './dom.js'
+import { may } from './roles.js'
+import { redraw } from './store.js'
+
+/** @import { Choices } from './guidetypes.js' */
+
+/** roles has the guides that need less than the role admin. */
+const roles = new Map([['warning', 'read-only'], ['make-room', 'operator'], ['move-replica', 'operator'], ['hand-over', 'operator']])
+
+/** @param {string} guide */
+export const roleOf = guide => roles.get(guide) ?? 'admin'
+
+/** @param {Choices} choices */
+function query(choices) {
+  const text = String(new URLSearchParams(Object.entries(choices).flatMap(([key, value]) => value ? [[key, value]] : [])))
+  return text && `?${text}`
+}
+
+/** @type {(guide: string, choices?: Choices) => string} */
+export const address = (guide, choices = {}) => `#/repairs/${guide}${query(choices)}`
+
+/**
+ * opens is a link to a guide that looks like a button. Users see it only if they may follow the guide.
+ * @type {(text: string, guide: string, choices?: Choices, main?: boolean) => any}
+ */
+export const opens = (text, guide, choices, main) => !may(roleOf(guide)) ? ''
+  : h('a', { class: `button small${main ? ' main' : ''}`, href: address(guide, choices) }, text)
+
+/** @returns {Choices} */
+export const chosen = () => Object.fromEntries(new URLSearchParams(location.hash.split('?')[1]))
+
+/**
+ * further returns the present address with more choices.
+ * @param {Choices} more
+ */
+export const further = more => location.hash.split('?')[0] + query({ ...chosen(), ...more })
+
+/**
+ * remember adds choices to the present address.
+ * @param {Choices} more
+ */
+export const remember = more => history.replaceState(null, '', further(more))
+
+/**
+ * chooses returns a function for the moment when a change has been made. It adds choices to the address, and shows the
+ * next step, unless the user has left the guide meanwhile.
+ * @param {(answer: any, values: any) => Choices} more
+ */
+export function chooses(more) {
+  const guide = location.hash.split('?')[0]
+  return (/** @type {any} */ answer, /** @type {any} */ values) => {
+    const choices = more(answer, values)
+    if (location.hash.split('?')[0] !== guide) return
+    remember(choices)
+    redraw()
+  }
+}

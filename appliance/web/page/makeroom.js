@@ -1,0 +1,73 @@
+// @ts-check
+// The guide for a pool that is full, or will be soon.
+import { h } from './dom.js'
+import { path } from './api.js'
+import { want } from './store.js'
+import { ago, bytes, bytesIf, shell } from './format.js'
+import { press, table } from './parts.js'
+import { asks, sure, typed } from './form.js'
+import { advance, byHand } from './guide.js'
+import { opens } from './links.js'
+import { pickPool, volumesOn } from './replace.js'
+import { pageOf } from './moves.js'
+
+/** @import { Guide, Pool, Status, Volume } from './guidetypes.js' */
+
+/** most is how many volumes or snapshots are offered of each kind. */
+const most = 5
+
+/** @type {<T>(all: T[], size: (x: T) => number | undefined) => T[]} */
+const largest = (all, size) => all.toSorted((a, b) => (size(b) ?? 0) - (size(a) ?? 0)).slice(0, most)
+
+/** @type {Guide} */
+export const makeRoom = {
+  title: 'Make room in a pool', icon: 'activity', says: 'See what fills a pool, and free space or add some.',
+  plan(s, { node, pool, warned }) {
+    const p = s.nodes.find(n => n.name === node)?.pools.find(x => x.path === pool)
+    const isShort = s.alerts?.some(a => ['pool-full', 'pool-fills'].includes(a.kind) && a.subject?.node === node && a.subject?.name === pool)
+    return {
+      title: p && `Make room in ${pool} on ${node}`,
+      steps: [
+        pickPool(s, 'Choose the pool', p && `${pool} on ${node}`),
+        { title: 'Free space, or add some', done: warned && s.leader && !isShort && p?.state === 'ok', body: () => p && ways(s, p),
+          says: 'When a pool is full, hosts cannot write to new blocks. They can still read, and overwrite what is there.' }],
+      end: p && `The pool has ${bytes(p.free)} free of ${bytes(p.size)}, and its warning is over.`,
+    }
+  },
+}
+
+/** @type {(s: Status, p: Pool) => any} */
+function ways(s, p) {
+  const held = volumesOn(s, p.node, p.path)
+  const way = (/** @type {string} */ title, /** @type {any} */ content) => content && h('div', { 'data-key': title }, h('h3', {}, title), content)
+  return [p.size > 0 && advance('Used space', p.size - p.free, p.size, `${bytes(p.free)} free of ${bytes(p.size)}`),
+    way('Purge deleted volumes', trash(p)),
+    way('Delete snapshots', snapshots(held)),
+    way('Add space', h('p', { class: 'row' }, opens('Add a disk…', 'add-disk', { node: p.node }),
+      opens('Replace by a larger disk…', 'replace-disk', { node: p.node, pool: p.path }))),
+    way('Move a volume away', held.length > 0 && table('The largest volumes', ['Volume', 'Used', 'Snapshots', ''], largest(held, v => v.used).map(v => ({ key: v.id,
+      cells: [h('a', { href: pageOf(v) }, v.name), bytesIf(v.used), v.snapshots ? bytes(v.snapshots) : '', opens('Move…', 'move-replica', { volume: v.name, from: p.node })] })), '')),
+    way('Elsewhere', byHand([['Let Linux guests discard the blocks that they do not use:', 'fstrim -a'],
+      'Make the device or the file system of the pool larger. The pool grows by itself.']))]
+}
+
+/** @param {Pool} p */
+function trash(p) {
+  const all = want('/v1/trash'), size = (/** @type {any} */ t) => t.used === undefined ? undefined : t.used + (t.snapshots ?? 0)
+  const here = (Array.isArray(all) ? all : []).filter(t => !t.purged && t.replicas?.some((/** @type {any} */ r) => r.node === p.node && r.pool === p.path))
+  return here.length > 0 && table('Volumes in the trash', ['Volume', 'Deleted', 'Frees', ''], largest(here, size).map(t => ({ key: t.id,
+    cells: [t.name, ago(t.deleted), bytesIf(size(t)), press('Purge…', () => sure(`Purge ${t.name}`, 'Its data and its snapshots cannot be restored afterwards.', {
+      key: `delete-purge-${t.id}`, button: 'Purge', fields: [typed(t.name)],
+      send: () => ({ method: 'DELETE', path: path('trash', t.id) }), cli: () => `pmsapp volume purge ${shell(t.name)} --yes`,
+    }), true)] })), '')
+}
+
+/** @param {Volume[]} held */
+function snapshots(held) {
+  const all = largest(held, v => v.snapshots).flatMap(v => want(path('volumes', v.name, 'snapshots')) ?? [])
+    .filter(x => !x.refused && !(new Date(x.locked_until) > new Date()))
+  return all.length > 0 && table('The largest snapshots', ['Snapshot', 'Volume', 'Made', 'Keeps', ''], largest(all, x => x.used).map(x => ({ key: x.id,
+    cells: [x.name, x.volume, ago(x.time), bytesIf(x.used), asks({ text: 'Delete', key: `room-${x.id}`, title: `Delete the snapshot ${x.name} of ${x.volume}`,
+      says: 'It cannot be restored afterwards. What an older snapshot needs of its data stays in the pool.',
+      change: { method: 'DELETE', path: path('volumes', x.volume, 'snapshots', x.name) }, cli: `pmsapp snapshot delete ${shell(x.volume)} ${shell(x.name)}` })] })), '')
+}

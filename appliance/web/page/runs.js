@@ -1,0 +1,114 @@
+// @ts-check
+// Changes that take many calls, such as the replacement of a disk. The cluster does what can be done at each call, and
+// the client repeats the call until the answer says that all is done. The page does that in every view. It keeps the
+// call in the storage of the tab, so it goes on after a reload, and no link can make it begin. Such a call has no secret.
+import { Refused, id, once } from './api.js'
+import { known, redraw } from './store.js'
+import { chosen, further, remember } from './links.js'
+
+/**
+ * @typedef {{done: boolean, left: number, copying?: number, bytes_left?: number, obstacles?: string[], stays?: string[],
+ *   fewer?: string[], unreadable?: string[], waits?: string[], configured?: boolean}} Progress
+ *
+ * @typedef {object} Run
+ * @property {string} id
+ * @property {string} title
+ * @property {string} address  of its guide
+ * @property {string} user  who has begun it
+ * @property {{path: string, body: object}} call
+ * @property {Progress} progress  the newest answer
+ * @property {number} most  the most bytes that were left at any time
+ * @property {number} refusals  how many calls in a row were refused
+ * @property {{message: string, hint?: string}} [refusal]  the last of them
+ */
+
+const pause = 2000 // ms
+/** patience is after how many refusals in a row the page gives up. A new leader refuses calls for some seconds. */
+const patience = 10
+
+/** @type {Record<string, Run>} */
+const runs = load()
+let timer = 0
+
+function load() {
+  try {
+    return JSON.parse(sessionStorage.getItem('runs') ?? '{}')
+  } catch { // the browser allows no storage
+    return {}
+  }
+}
+
+function save() {
+  try {
+    sessionStorage.setItem('runs', JSON.stringify(runs))
+  } catch { /* after a reload the user has to begin again, and the cluster goes on where it was */ }
+}
+
+const user = () => /** @type {{name: string} | null} */ (known.who)?.name
+
+/** @param {Run} r */
+export const hasStopped = r => r.refusals >= patience
+
+/** unfinished returns the runs of this user that are not done. */
+export const unfinished = () => Object.values(runs).filter(r => r.user === user() && !r.progress.done)
+
+/**
+ * runOf returns the run about something, for its guide. One that is done counts only if the address names it, because
+ * the same path may be replaced again.
+ * @param {string} key
+ */
+export function runOf(key) {
+  const r = runs[key]
+  if (!r || r.user !== user() || r.progress.done && chosen().run !== r.id) return undefined
+  if (chosen().run !== r.id) remember({ run: r.id })
+  return r
+}
+
+/** @param {string} key */
+export const isRunning = key => unfinished().includes(runs[key])
+
+/**
+ * begin records that the first call of a run was accepted. It returns the choices that name the run.
+ * @type {(key: string, what: {title: string, address: string, call: Run['call']}, progress: Progress) => {run: string}}
+ */
+export function begin(key, what, progress) {
+  const r = runs[key] = { ...what, id: id().slice(0, 8), user: user() ?? '', progress, most: progress.bytes_left ?? 0, refusals: 0 }
+  save()
+  later()
+  return { run: r.id }
+}
+
+/**
+ * forget ends the calls of a run. The cluster finishes the copies that it has begun.
+ * @param {string} key
+ */
+export function forget(key) {
+  delete runs[key]
+  save()
+  history.replaceState(null, '', further({ run: '' }))
+  redraw()
+}
+
+function later() {
+  if (timer || !Object.values(runs).some(r => !r.progress.done && !hasStopped(r))) return
+  timer = setTimeout(async () => {
+    await Promise.all(unfinished().filter(r => !hasStopped(r)).map(repeat))
+    save()
+    timer = 0
+    later()
+    if (user()) redraw()
+  }, pause)
+}
+
+/** @param {Run} r */
+async function repeat(r) {
+  try {
+    r.progress = await once('POST', r.call.path, r.call.body, id())
+    Object.assign(r, { most: Math.max(r.most, r.progress.bytes_left ?? 0), refusals: 0, refusal: undefined })
+  } catch (e) {
+    if (!(e instanceof Refused) || e.status === 503 || e.status === 401) return // a failover, or the user logs in again
+    Object.assign(r, { refusals: r.refusals + 1, refusal: { message: e.message, hint: e.hint } })
+  }
+}
+
+later()

@@ -9,7 +9,8 @@ import { capital, trouble } from './parts.js'
 /**
  * form is a form that makes one change. Its fields are {name, label, hint, value, type, options, check, optional,
  * when, sentAs}. check(value, values) returns what is wrong with a value, or nothing. A field whose when(values) is
- * false is hidden, and its value is empty. A field of the type "note" is only a text.
+ * false is hidden, and its value is empty. A field of the type "note" is only a text. The options of "radios" may have a
+ * hint as their third element. "text-lines" is a text of several lines, such as a certificate.
  *
  * While the form is in a view, its choices follow the cluster: see follow.
  *
@@ -119,14 +120,17 @@ const shows = (x, values) => !x.when || x.when(values)
 
 /**
  * follow gives the field x the choices that it has in a newer form. A new default counts only if the user has not
- * chosen anything. What the user has chosen stays even if it is not offered any more: the node then says why.
+ * chosen anything. What the user has chosen stays even if it is not offered any more: the node then says why. Only a
+ * radio button goes, because it stands for a thing that is gone.
  */
 function follow(x, newer, input) {
   if (!x.options || !newer?.options || JSON.stringify([x.options, x.value]) === JSON.stringify([newer.options, newer.value])) return
   const now = input.touched || newer.value === x.value ? value(x, input) : newer.value
-  const gone = !input.touched ? [] : x.options.filter(([v]) => [now].flat().includes(v) && !newer.options.some(([w]) => w === v))
+  const gone = !input.touched || x.type === 'radios' ? [] : x.options.filter(([v]) => [now].flat().includes(v) && !newer.options.some(([w]) => w === v))
   Object.assign(x, { options: newer.options, value: newer.value })
+  const focused = input.contains(document.activeElement) && document.activeElement.value
   input.replaceChildren(...control({ ...x, options: [...x.options, ...gone], value: now }, input.id).childNodes)
+  if (focused !== false) [...input.querySelectorAll('input')].find(i => i.value === focused)?.focus()
   if (x.type === 'select') input.selectedIndex = Math.max(0, [...input.options].findIndex(o => o.value === now))
 }
 
@@ -155,11 +159,12 @@ function right(fields, inputs, values) {
   let first = null
   for (const x of fields) {
     if (x.type === 'note' || !shows(x, values)) continue
-    const wrong = !x.optional && values[x.name] === '' ? 'This field is required.' : x.check?.(values[x.name], values) ?? ''
+    const wrong = !x.optional && values[x.name] === '' ? x.type === 'radios' ? 'Choose one of these.' : 'This field is required.' : x.check?.(values[x.name], values) ?? ''
     tell(inputs[x.name], wrong)
     if (wrong) first ??= inputs[x.name]
   }
-  first?.focus()
+  const target = first?.querySelector('input') ?? first
+  target?.focus()
   return !first
 }
 
@@ -167,7 +172,7 @@ function right(fields, inputs, values) {
 function row(x, input, id) {
   if (x.type === 'note') return h('p', { class: 'hint' }, x.label)
   const hint = x.hint ? h('span', { class: 'hint', id: `${id}-hint` }, x.hint) : ''
-  if (x.type === 'ticks') return h('div', { class: 'field' }, input, hint)
+  if (x.type === 'ticks' || x.type === 'radios') return h('div', { class: `field ${x.type}` }, input, hint, input.wrong)
   return h('div', { class: `field ${x.type ?? 'text'}` },
     h('label', { for: id }, x.label, x.optional ? h('span', { class: 'optional' }, ' (optional)') : ''), input, hint, input.wrong)
 }
@@ -179,10 +184,16 @@ function control(x, id) {
     return h('fieldset', { id }, h('legend', {}, x.label), x.options.map(([value, text], i) => h('div', { class: 'choice' },
       h('input', { type: 'checkbox', id: `${id}-${i}`, value, checked: x.value?.includes(value) }), h('label', { for: `${id}-${i}` }, text))))
   }
+  if (x.type === 'radios') {
+    const all = h('fieldset', { id, role: 'radiogroup', 'aria-describedby': `${id}-wrong` }, h('legend', {}, x.label), x.options.map(([value, text, hint], i) => h('div', { class: 'choice' },
+      h('input', { type: 'radio', name: x.name, id: `${id}-${i}`, value, checked: value === x.value }),
+      h('label', { for: `${id}-${i}` }, text, hint && h('span', { class: 'hint' }, hint)))))
+    return Object.assign(all, { wrong: h('span', { class: 'wrong', id: `${id}-wrong` }) })
+  }
   const props = { id, name: x.name, 'aria-describedby': `${id}-wrong${x.hint ? ` ${id}-hint` : ''}` }
   const input = x.type === 'select' ? h('select', props, x.options.map(([value, text]) => h('option', { value, selected: value === x.value }, text)))
     : x.type === 'check' ? h('input', { ...props, type: 'checkbox', checked: x.value })
-      : x.type === 'lines' ? h('textarea', { ...props, rows: 3, spellcheck: 'false' }, x.value ?? '')
+      : x.type === 'lines' || x.type === 'text-lines' ? h('textarea', { ...props, rows: 3, spellcheck: 'false' }, x.value ?? '')
         : h('input', { ...props, type: x.type ?? 'text', value: x.value ?? '', spellcheck: 'false', autocapitalize: 'none' })
   input.wrong = h('span', { class: 'wrong', id: `${id}-wrong` })
   return input
@@ -192,6 +203,7 @@ function control(x, id) {
 function value(x, input) {
   if (x.type === 'check') return input.checked
   if (x.type === 'ticks') return [...input.querySelectorAll('input')].filter(i => i.checked).map(i => i.value)
+  if (x.type === 'radios') return input.querySelector(':checked')?.value ?? ''
   if (x.type === 'lines') return input.value.split(/[\s,;]+/).filter(Boolean)
   return x.type === 'password' ? input.value : input.value.trim()
 }

@@ -3,38 +3,35 @@ import { h } from './dom.js'
 import { get, path } from './api.js'
 import { want } from './store.js'
 import { and, bytes, count, shell } from './format.js'
-import { badge, bar, fold, line, poolLink, press, table } from './parts.js'
+import { badge, bar, poolLink, press, table } from './parts.js'
 import { may } from './roles.js'
 import { disks } from './disks.js'
-import { asks, form, sure } from './form.js'
-import { replaceNode, replacePool } from './replace.js'
-import { connected, cutsOff } from './sessions.js'
-import { maintain, progress, traffic } from './maintenance.js'
-import { changePoolClass, classSpace, poolClassField } from './classes.js'
+import { asks } from './form.js'
+import { heading } from './widgets.js'
+import { note } from './guide.js'
+import { opens } from './links.js'
+import { isRunning } from './runs.js'
+import { poolKey } from './replace.js'
+import { cutsOff } from './sessions.js'
+import { traffic } from './maintenance.js'
+import { changePoolClass, classSpace } from './classes.js'
 
 export function nodes() {
   const s = want('/v1/status')
   if (!s || s.refused) return h('p', {}, 'Loading …')
-  return h('div', {}, h('h1', {}, 'Nodes and pools'), progress(s),
+  return h('div', {}, heading('Nodes and pools', {}, s.nodes.length > 1 && opens('Restart all hosts in turn…', 'restart-all'),
+    opens('Add a node…', 'add-node'), opens('Add a disk…', 'add-disk', {}, true)), s.maintenance && note('busy', s.maintenance.text),
     table('Nodes', ['Name', 'State', 'Role', 'Address', 'Version', 'Replicas', ''], s.nodes.map(n => ({ key: n.id, cells: [n.name,
       n.maintenance ? badge('busy', n.state === 'alive' ? 'maintenance' : 'maintenance, away') : badge(n.state === 'alive' ? 'good' : 'bad', n.leader ? 'leader' : { alive: 'up', dead: 'away' }[n.state] ?? n.state), n.voter ? n.role : `${n.role}, no vote`,
-      [n.address, ...n.links ?? []].join(', '), n.version, n.replicas, [maintain(s, n), n.state === 'alive' || n.maintenance ? '' : [replaceNode(s.nodes, n), ' ', giveUp(n)]]] })), 'There are no nodes.'),
+      [n.address, ...n.links ?? []].join(', '), n.version, n.replicas, may('admin') ? nodeActions(s, n) : ''] })), 'There are no nodes.'),
     h('section', {}, h('h2', {}, 'Pools'), table('Pools', ['Pool', 'Class', 'State', 'Used', 'Promised', 'Snapshots', 'Trash', 'Full in', ''], s.nodes.flatMap(n => n.pools.map(p => ({
       key: p.id, cells: [[n.name, h('div', {}, poolLink(n, p))], p.class ?? '', poolState(s, n, p),
-        p.size > 0 ? filled(n, p) : 'unknown', promised(p), p.snapshots ? bytes(p.snapshots) : '', p.trash ? bytes(p.trash) : '', fullIn(p), [replacePool(n, p), ' ', evacuate(n, p), remove(s, n, p)]] }))),
+        p.size > 0 ? filled(n, p) : 'unknown', promised(p), p.snapshots ? bytes(p.snapshots) : '', p.trash ? bytes(p.trash) : '', fullIn(p), may('admin') ? poolActions(s, n, p) : ''] }))),
     'No node has a pool yet. A pool is a disk, or a directory on a disk of its own, that stores volumes.'),
-    fold('new-pool', 'Add a pool', () => form({
-      key: 'pool', button: 'Add pool', fields: [
-        { name: 'node', label: 'Node', type: 'select', options: s.nodes.filter(n => n.role === 'storage').map(n => [n.name, n.name]) },
-        { name: 'path', label: 'Disk or directory', check: p => p.startsWith('/') ? '' : 'Type the whole path, such as /srv/pool1.',
-          hint: 'A whole disk without data, such as /dev/disk/by-id/…, or an empty directory on a disk of its own' }, poolClassField],
-      send: f => ({ path: '/v1/pools', body: { ...f, class: f.class || undefined } }),
-      cli: f => `pmsapp pool add ${shell(f.path || 'PATH')} --node ${shell(f.node)}${f.class ? ` --class ${shell(f.class)}` : ''}`,
-    }), 'admin'), changePoolClass(s)), classSpace(s),
+    changePoolClass(s)), classSpace(s),
     disks(),
     may('operator') && h('section', {}, h('h2', {}, 'Cluster'), upgrade(s), traffic(),
-      fold('token', 'Add a node', () => token(), 'admin'),
-      h('p', {}, s.nodes.length > 1 ? [press('Transfer leadership…', () => handOver(s)), ' '] : '', press('Shut down cluster…', shutDown, true, 'admin')),
+      h('p', { class: 'row' }, s.nodes.length > 1 && opens('Transfer leadership…', 'hand-over'), opens('Change the keys…', 'new-keys'), press('Shut down cluster…', shutDown, true, 'admin')),
       may('admin') && h('p', {}, 'Download: ', h('a', { href: '/v1/catalog', download: 'pmsapp-catalog.backup' }, 'catalog backup'),
         '. It has the settings of the cluster and the passwords of its hosts, but not the data of volumes. Keep it where nobody else can read it.'),
       may('admin') && h('p', {}, 'Download: ', h('a', { href: '/v1/support', download: 'pmsapp-support.zip' }, 'support file'), ', with logs and states of all nodes, without passwords.')))
@@ -45,9 +42,15 @@ export function nodes() {
  */
 const promised = p => [bytes(p.promised), p.promised > p.size && p.size > 0 ? h('div', { class: 'hint' }, `${(p.promised / p.size).toFixed(1)} times its size`) : '']
 
-/** giveUp removes a node that is away from the cluster. */
-const giveUp = n => asks({ text: 'Remove', key: `remove-node-${n.id}`, title: `Remove ${n.name}`, says: ['Do this only if this machine never comes back. Its replicas are made anew on other nodes that have space.',
-  'If the machine comes back after all, it has to join the cluster again, with empty pools.'], change: { method: 'DELETE', path: path('nodes', n.name) }, cli: `pmsapp node remove ${shell(n.name)}` })
+/** nodeActions has the guides for a node. */
+const nodeActions = (s, n) => h('div', { class: 'row' }, s.nodes.length > 1 && [
+  n.maintenance ? opens('Go on with the maintenance…', 'maintenance', { node: n.name }) : n.state === 'alive' && !s.maintenance && opens('Maintenance…', 'maintenance', { node: n.name }),
+  n.state !== 'alive' && !n.maintenance && opens('Replace…', 'replace-node', { node: n.name }),
+  (n.draining || n.state !== 'alive' && !n.maintenance) && opens('Remove…', 'remove-node', { node: n.name })])
+
+/** poolActions has what can be done to a pool. While it is being replaced, the replacement decides what happens to it. */
+const poolActions = (s, n, p) => h('div', { class: 'row' }, isRunning(poolKey(n.name, p.path)) ? opens('Show the progress', 'replace-disk', { node: n.name, pool: p.path })
+  : [n.state === 'alive' && opens('Replace…', 'replace-disk', { node: n.name, pool: p.path }), evacuate(n, p), remove(s, n, p)])
 
 const shutDown = () => cutsOff(null, 'Shut down the cluster', ['Shut the hosts down first: they lose their disks, and running guests get I/O errors.',
   'All volumes are closed, and pmsApp stops on all nodes. Then you can switch the machines off. The cluster starts again with them, in any order.'], {
@@ -108,27 +111,4 @@ export const filled = (n, p) => bar(`${n.name} ${p.path}`, p.size - p.free, p.si
 export const fullIn = p => p.days_left === undefined ? '' : p.days_left < 0 ? 'over a year' : count(p.days_left, 'day')
 
 /** upgrade offers to finish an upgrade when all nodes run the new version. */
-const upgrade = s => s.alerts?.some(a => a.kind === 'upgrade') ? h('p', {}, 'All nodes run the new version. ', asks({ text: 'Finish the upgrade', key: 'upgrade',
-  title: 'Finish the upgrade', says: 'The cluster can then use what is new in this version. Afterwards no node can go back to the version before.',
-  change: { path: '/v1/cluster/upgrade/finish' }, cli: 'pmsapp cluster upgrade finish' })) : ''
-
-/**
- * token makes a join token for a new machine, and says how to use it. The token is shown only once, so the element has
- * `data-keep`, and updates of the page do not remove it.
- */
-export function token() {
-  const place = h('div', { 'aria-live': 'polite' })
-  return h('div', { 'data-keep': 'token' }, form({
-    key: 'token', button: 'Create join token', fields: [{ name: 'witness', label: 'For a witness, which votes and stores no data', type: 'check' }],
-    send: f => ({ path: '/v1/tokens', body: f }), cli: f => `pmsapp node token${f.witness ? ' --witness' : ''}`,
-    done: (made, f) => place.replaceChildren(h('p', {}, 'The token is valid for one machine, and for one hour. Paste it into the set-up page of that machine:'), line(made.token),
-      h('p', {}, 'Or run this command there, and then start the service pmsapp:'), line(`pmsapp join${f.witness ? ' --witness' : ''} ${made.token}`)),
-  }), place)
-}
-
-const handOver = s => sure('Transfer leadership', [['Hosts notice a pause of less than a second. ', connected()]], {
-  key: 'hand-over', button: 'Transfer', danger: false,
-  fields: [{ name: 'to', label: 'New leader', type: 'select', options: [['', 'Best node'],
-    ...s.nodes.filter(n => n.role === 'storage' && n.state === 'alive' && !n.leader).map(n => [n.name, n.name])], optional: true }],
-  send: f => ({ path: '/v1/leader/transfer', body: f }), cli: f => `pmsapp hand-over${f.to ? ` ${shell(f.to)}` : ''}`,
-})
+const upgrade = s => s.alerts?.some(a => a.kind === 'upgrade') ? h('p', {}, 'All nodes run the new version. ', opens('Finish the upgrade…', 'upgrade')) : ''

@@ -4,7 +4,7 @@ import { known, want } from './store.js'
 import { count } from './format.js'
 import { badge } from './parts.js'
 import { may } from './roles.js'
-import { token } from './nodes.js'
+import { token } from './members.js'
 import { newUser } from './users.js'
 import { create } from './volumes.js'
 

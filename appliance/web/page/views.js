@@ -6,6 +6,7 @@ import { schedules, schedule } from './schedules.js'
 import { hosts } from './hosts.js'
 import { nodes } from './nodes.js'
 import { pool } from './pool.js'
+import { repair, repairs } from './repairs.js'
 import { events } from './events.js'
 import { tasks } from './tasks.js'
 import { settings } from './settings.js'
@@ -22,6 +23,7 @@ export const views = [
   ['schedules', 'Schedules', schedules, schedule],
   ['hosts', 'Hosts', hosts],
   ['nodes', 'Nodes and pools', nodes, pool],
+  ['repairs', 'Repairs', repairs, repair],
   ['events', 'Events', events],
   ['tasks', 'Tasks', tasks],
   ['settings', 'Settings', settings],

@@ -1,0 +1,111 @@
+// @ts-check
+// The jobs with repositories, and the guides that begin a backup or a check.
+import { h } from './dom.js'
+import { path } from './api.js'
+import { want } from './store.js'
+import { bytes, count, shell, span } from './format.js'
+import { badge, capital, table, trouble } from './parts.js'
+import { asks, form } from './form.js'
+import { advance, note, picking, some, waits } from './guide.js'
+import { chooses, further, opens } from './links.js'
+
+/** @import { Guide, Status, Step, Values } from './guidetypes.js' */
+/** @import { Job, Repository } from './backuptypes.js' */
+
+/** @type {(s: Status) => Repository[]} */
+export const repositoriesOf = s => s.backups?.repositories ?? []
+
+/** @type {Record<string, string>} */
+const kinds = { backup: 'Backup', restore: 'Restore', check: 'Check', clean: 'Cleaning' }
+
+/** @param {Job} j */
+const titleOf = j => `${kinds[j.kind] ?? j.kind} of ${j.volumes?.length ? some(j.volumes) : j.repository}`
+
+/** @param {Job} j */
+export const jobBar = j => advance(titleOf(j), j.done, j.total, [(j.volumes?.length ?? 0) > 1 && j.volume,
+  j.total > 0 && `${bytes(j.done)} of ${bytes(j.total)}`, j.eta_seconds >= 1 && `${span(j.eta_seconds)} left`].filter(Boolean).join(', '))
+
+/** @param {Job} j */
+const cancel = j => j.kind !== 'backup' && j.kind !== 'restore' ? '' : asks({ text: `Cancel the ${j.kind}`, key: `cancel-${j.id}`, title: `Cancel the ${j.kind} of ${some(j.volumes ?? [])}`,
+  says: j.kind === 'backup' ? 'Backups that are complete stay.' : 'The new volume is not filled any further. The backup stays as it is.',
+  change: { method: 'DELETE', path: path('backup-jobs', j.id) }, cli: `pmsapp backup cancel ${shell(j.id)}` })
+
+/**
+ * jobs shows the jobs that run or wait.
+ * @param {Job[]} all
+ */
+export const jobs = all => table('Jobs', ['Job', 'Repository', 'State', 'Progress', ''], all.map(j => ({ key: j.id, cells: [titleOf(j), j.repository,
+  [badge('busy', j.state), j.why && h('div', { class: 'hint' }, capital(j.why))], j.state === 'running' ? jobBar(j) : '', cancel(j)] })), 'No job is running.')
+
+/**
+ * following is the step of a guide that follows a job to its end.
+ * @type {(title: string, says: any, id?: string) => Step}
+ */
+export function following(title, says, id) {
+  const j = id ? want(path('backup-jobs', id)) : null
+  const again = h('p', {}, h('a', { class: 'button small', href: further({ job: '' }) }, 'Begin again'))
+  return { title, says, done: j?.state === 'done', body: () => !j ? waits('Loading …')
+    : j.refused?.status === 404 ? [note('busy', 'The job was cancelled, or ended some time ago. The events say how.'), again]
+      : j.refused ? trouble(j.refused)
+        : j.state === 'failed' ? [note('bad', capital(j.why || 'the job has failed')), again]
+          : [j.state === 'running' ? jobBar(j) : waits('The job waits for its turn …'), j.why && note('busy', capital(j.why)), h('p', {}, cancel(j))] }
+}
+
+/**
+ * pickRepository is the step in which users choose one of some repositories. If there is only one, that is taken.
+ * @type {(all: Repository[], name?: string) => [Repository | undefined, Step]}
+ */
+function pickRepository(all, name) {
+  const r = all.length === 1 ? all[0] : all.find(x => x.name === name)
+  const step = picking('Choose the repository', r?.name, () => all.map(x => ({ choices: { repository: x.name }, title: x.name, detail: x.address })), '')
+  return [r, all.length ? step : { ...step, body: () => [h('p', {}, 'There is no repository that this cluster writes to.'), opens('Add a repository…', 'add-repository', {}, true)] }]
+}
+
+/** @type {Guide} */
+export const backUp = {
+  title: 'Back up now', icon: 'backups', says: 'Send volumes or shares to a repository. Such a backup stays until you delete it.',
+  plan(s, { volume, repository, job }) {
+    const [r, pick] = pickRepository(repositoriesOf(s).filter(x => !x.read_only), repository)
+    return {
+      title: volume && `Back up ${volume}`,
+      steps: [pick,
+        { title: 'Begin the backup', done: !!job, body: () => r && backing(s, r, volume), says: 'All are kept as they are at the same instant.' },
+        following('Send the data', 'Only what has changed since the last backup is read. The cluster goes on if you close this page, and after a failover.', job)],
+      end: ['The backup is complete.', r && h('p', {}, h('a', { href: `#/backups/${encodeURIComponent(r.name)}` }, `Show the backups in ${r.name}`))],
+    }
+  },
+}
+
+/** @type {(s: Status, r: Repository, volume?: string) => any} */
+function backing(s, r, volume) {
+  const all = s.volumes.filter(v => !v.restoring).map(v => v.name), volumes = (/** @type {Values} */ f) => f.which === 'all' ? all : f.volumes
+  return form({
+    key: `back-up-${r.name}-${all.length}`, button: 'Back up', done: chooses(j => ({ job: j.id })),
+    fields: [
+      { name: 'which', label: 'What', type: 'radios', value: volume ? 'some' : 'all', options: [['all', `All: ${count(all.length, 'volume')}`, some(all)], ['some', 'Those that I name']] },
+      { name: 'volumes', label: 'Volumes', type: 'lines', value: volume, when: (/** @type {Values} */ f) => f.which === 'some', hint: 'Names of volumes and shares, one on each line',
+        check: (/** @type {string[]} */ names) => names.length ? '' : 'Type at least one name.' },
+      { name: 'name', label: 'Name of the backup', optional: true, hint: 'If it is empty, the backup is named by the time.',
+        check: (/** @type {string} */ x) => /^[\w.:-]{0,63}$/.test(x) ? '' : 'Only letters, digits and _ - . : are allowed, at most 63.' }],
+    send: (/** @type {Values} */ f) => ({ path: '/v1/backups', body: { volumes: volumes(f), repository: r.name, name: f.name || undefined } }),
+    cli: (/** @type {Values} */ f) => `pmsapp backup create ${volumes(f).map(shell).join(' ') || 'VOLUME'} --to ${shell(r.name)}${f.name ? ` --name ${shell(f.name)}` : ''}`,
+  })
+}
+
+/** @type {Guide} */
+export const verify = {
+  title: 'Check the backups', icon: 'check', says: 'Prove now that the newest backups can be read. The cluster also does that by itself.',
+  plan(s, { repository, job }) {
+    const [r, pick] = pickRepository(repositoriesOf(s), repository)
+    return {
+      steps: [pick,
+        { title: 'Begin the check', done: !!job, says: 'It proves that all pieces of the newest backups are there.', body: () => r && form({
+          key: `verify-${r.name}`, button: 'Check', done: chooses(j => ({ job: j.id })),
+          fields: [{ name: 'all_data', type: 'check', label: 'Also download all data', hint: 'That takes as long as a restore, and a provider may charge for it.' }],
+          send: (/** @type {Values} */ f) => ({ path: path('repositories', r.name, 'verify'), body: f }),
+          cli: (/** @type {Values} */ f) => `pmsapp backup verify --from ${shell(r.name)}${f.all_data ? ' --all-data' : ''}` }) },
+        following('Read the repository', '', job)],
+      end: 'The check has found no damage.',
+    }
+  },
+}

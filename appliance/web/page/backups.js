@@ -1,0 +1,95 @@
+// @ts-check
+// The view of all repositories, the page of one, and that of a volume's backups in it.
+import { h } from './dom.js'
+import { path } from './api.js'
+import { want } from './store.js'
+import { bytes, count, shell, time } from './format.js'
+import { badge, capital, fold, line, press, table } from './parts.js'
+import { may } from './roles.js'
+import { asks, sure, typed } from './form.js'
+import { card, heading, nothing, stats } from './widgets.js'
+import { note, some } from './guide.js'
+import { opens } from './links.js'
+import { jobs, repositoriesOf } from './backupjobs.js'
+import { backupTable, byVolume, damage, fromList, listed, moment } from './backuplist.js'
+import { changing } from './places.js'
+
+/** @import { Status } from './guidetypes.js' */
+/** @import { Job, Repository } from './backuptypes.js' */
+
+/** @param {...string} names */
+const href = (...names) => `#/backups/${names.map(encodeURIComponent).join('/')}`
+
+/** @type {(s: Status, r: Repository) => any} */
+const state = (s, r) => r.trouble || s.alerts?.some(a => a.subject?.type === 'repository' && a.subject.name === r.name && a.level !== 'info') ? badge('bad', 'needs attention')
+  : r.read_only ? badge('quiet', 'read-only') : !r.confirmed ? badge('busy', 'sheet not confirmed') : r.last_run ? badge('good', 'good') : badge('quiet', 'no run yet')
+
+/** @param {Repository} r */
+const figures = r => stats([['Last complete run', r.last_run ? moment(r.last_run) : 'none'], ['Last check', r.last_check ? moment(r.last_check) : 'none'],
+  ['Object lock', r.lock_days ? count(r.lock_days, 'day') : 'none', r.lock_days ? '' : 'An intruder can delete these backups.']])
+
+/** @param {Repository} r */
+const where = r => `${r.address}${r.node ? ` on ${r.node}` : ''}`
+
+export function backups() {
+  const s = want('/v1/status')
+  if (!s || s.refused) return h('p', {}, 'Loading …')
+  const all = repositoriesOf(s), left = s.backups?.unprotected ?? [], written = all.find(r => !r.read_only)
+  if (!all.length) {
+    return h('div', {}, heading('Backups'), h('section', {}, nothing('backups', 'A fire, a theft or ransomware takes all replicas and all snapshots. Backups survive that in a ' +
+      'repository outside the house: a bucket of S3, an SFTP server, or a USB disk.', opens('Add a repository…', 'add-repository', {}, true), opens('Restore from a backup…', 'restore-all'))))
+  }
+  return h('div', {}, heading('Backups', {}, opens('Add a repository…', 'add-repository'), opens('Restore…', 'restore'), written && opens('Back up now…', 'back-up', {}, true)),
+    left.length > 0 && h('div', { class: 'note busy row' }, `No schedule backs up ${some(left)}.`, written && opens('Add a schedule…', 'schedule-backups', { repository: written.name })),
+    h('div', { class: 'cards' }, all.map(r => card([h('a', { href: href(r.name) }, r.name), ' ', state(s, r)], { key: r.name, icon: 'backups' },
+      h('p', { class: 'hint where' }, where(r)), figures(r), r.trouble && note('bad', capital(r.trouble))))),
+    card('Jobs', { key: 'jobs' }, jobs(s.backups.jobs ?? [])))
+}
+
+/** @type {(name: string, volume?: string) => any} */
+export function repository(name, volume) {
+  const s = want('/v1/status')
+  if (!s || s.refused) return h('p', {}, 'Loading …')
+  const r = repositoriesOf(s).find(x => x.name === name), back = ['#/backups', 'Backups']
+  if (!r) return h('div', {}, heading(name, { back }), h('p', {}, 'There is no repository with this name.'))
+  if (volume) {
+    const list = listed({ repository: name, volume })
+    return h('div', {}, heading(`Backups of ${list?.backups?.[0]?.volume ?? 'a volume'}`, { back: [href(name), name] }), h('section', {}, fromList(list, backupTable)))
+  }
+  const running = (s.backups.jobs ?? []).filter((/** @type {Job} */ j) => j.repository === name)
+  return h('div', { 'data-key': name }, heading(name, { back, badge: state(s, r), says: where(r) }, opens('Check…', 'verify', { repository: name }),
+    opens('Restore everything…', 'restore-all', { repository: name }), !r.read_only && opens('Back up now…', 'back-up', { repository: name }, true)),
+  r.trouble && note('bad', capital(r.trouble)),
+  r.as_of ? note('busy', `The bucket is read as it was on ${time(r.as_of)}.`)
+    : r.read_only && h('div', { class: 'note busy row' }, `This cluster only reads the repository${r.writer ? `, because ${r.writer} writes to it` : ''}.`, takeOver(r)),
+  h('section', { 'data-key': 'facts' }, figures(r), facts(r)),
+  running.length > 0 && card('Jobs', { key: 'jobs' }, jobs(running)),
+  card('Volumes and shares', { key: 'volumes' }, fromList(listed({ repository: name }), all => table('Volumes with backups', ['Name', 'Size', 'Backups', 'Newest', 'Oldest', ''],
+    byVolume(all).map(of => ({ of, b: of[of.length - 1] })).map(({ of, b }) => ({ key: b.volume_id, cells: [
+      [h('a', { href: href(name, b.volume_id) }, b.volume), ' ', b.volume_gone && badge('quiet', 'not in this cluster'), damage(b)], bytes(b.size), of.length,
+      moment(b.time), moment(of[0].time), opens('Restore…', 'restore', { volume: b.volume_id })] })), 'There is no backup yet.'))),
+  may('admin') && card('Settings', { key: 'settings' }, r.public_key && [h('p', {}, 'The user on the server needs this line in ~/.ssh/authorized_keys:'), line(r.public_key)],
+    fold(`repository-${name}`, 'Change the settings', () => changing(s, r), 'admin'),
+    h('p', { class: 'row' }, opens('Recovery sheet…', 'sheet', { repository: name }), press('Remove…', () => remove(r), true, 'admin'))))
+}
+
+/** @param {Repository} r */
+const facts = r => h('dl', {}, [
+  ['Schedules', r.schedules?.length ? r.schedules.map((x, i) => [i ? ', ' : '', h('a', { href: `#/schedules/${encodeURIComponent(x)}` }, x)])
+    : ['none ', !r.read_only && opens('Add a schedule…', 'schedule-backups', { repository: r.name })]],
+  ['Recovery sheet', r.confirmed ? 'confirmed' : ['not confirmed ', opens('Confirm…', 'sheet', { repository: r.name })]],
+  ['Read back', `${r.verify_data} % of the data each month`], ['Speed limit', r.limit && `${bytes(r.limit)} per second`],
+  ['Locked until', r.locked_until && time(r.locked_until)], ['Last cleaning', r.last_cleaned && moment(r.last_cleaned)],
+].filter(([, value]) => value).map(([title, value]) => [h('dt', {}, title), h('dd', {}, value)]))
+
+/** @param {{name: string}} r */
+export const takeOver = ({ name }) => asks({ text: 'Take over', key: `take-over-${name}`, title: `Take ${name} over`,
+  says: ['This cluster then writes its backups there, and its schedules delete old ones.', 'Any other cluster that uses the repository only reads it from then on, and makes no backups.'],
+  change: { path: path('repositories', name, 'take-over') }, cli: `pmsapp repository take-over ${shell(name)}` })
+
+/** @param {Repository} r */
+const remove = r => sure(`Remove ${r.name}`, ['The cluster forgets the repository and its passphrase. Nothing is deleted there.',
+  r.confirmed ? 'With the recovery sheet you can add it again.' : 'Its recovery sheet was never confirmed. Without the sheet nobody can ever read these backups again.'], {
+  key: `delete-repository-${r.name}`, button: 'Remove repository', fields: [typed(r.name)], done: () => { location.hash = '#/backups' },
+  send: () => ({ method: 'DELETE', path: path('repositories', r.name) }), cli: () => `pmsapp repository remove ${shell(r.name)}`,
+})

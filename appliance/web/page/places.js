@@ -1,0 +1,144 @@
+// @ts-check
+// The steps that add a repository, and the form for its settings. Keys and passphrases are only in the body of the
+// call. They are never in the address, in the storage of the browser, or in "As a command".
+import { h } from './dom.js'
+import { path } from './api.js'
+import { redraw } from './store.js'
+import { flagSize, parseSize, shell } from './format.js'
+import { line } from './parts.js'
+import { form } from './form.js'
+import { picking } from './guide.js'
+import { chooses } from './links.js'
+
+/** @import { Choices, Status, Step, Values } from './guidetypes.js' */
+/** @import { Repository } from './backuptypes.js' */
+
+/** @type {Record<string, {title: string, detail: string, example: string, form: RegExp}>} */
+export const places = {
+  s3: { title: 'A bucket of S3', detail: 'At a provider, or your own. With object lock, an intruder cannot destroy the backups.',
+    example: 's3://s3.example.com/bucket/office', form: /^s3(\+http)?:\/\/[^/@]+\/./ },
+  sftp: { title: 'An SFTP server', detail: 'A NAS or a server in another house.', example: 'sftp://backup@nas.lan/backups', form: /^sftp:\/\/[^/:@]+@[^/@]+\/./ },
+  directory: { title: 'A directory of a node', detail: 'A USB disk, or a NAS that is mounted there.', example: '/mnt/usb1', form: /^\/./ },
+}
+
+/** @type {(kind: string, value?: string) => object} */
+const addressField = (kind, value) => ({ name: 'address', label: kind === 'directory' ? 'Directory' : 'Address', value, hint: `Such as ${places[kind].example}`,
+  check: (/** @type {string} */ x) => places[kind].form.test(x) ? '' : `Type it as in ${places[kind].example}${kind === 'directory' ? '' : ', without a password'}.` })
+
+/**
+ * shown returns an address for a command. One that has another form may contain a password.
+ * @type {(kind: string, address: string) => string}
+ */
+const shown = (kind, address) => places[kind].form.test(address) ? shell(address) : 'ADDRESS'
+
+/** @type {(name: string, label: string, most: number, hint: string, value?: number) => object} */
+const numberField = (name, label, most, hint, value) => ({ name, label, hint, optional: true, value: value === undefined ? '' : String(value),
+  check: (/** @type {string} */ x) => /^\d*$/.test(x) && Number(x) <= most ? '' : `Type a number from 0 to ${most}.` })
+
+/** @type {(s: Status, kind: string, r?: Repository) => object[]} */
+const accessFields = (s, kind, r) => kind === 's3' ? [
+  { name: 'key_id', label: r ? 'Id of a new access key' : 'Id of the access key', optional: !!r },
+  { name: 'secret_key', label: 'Secret of the key', type: 'password', when: (/** @type {Values} */ f) => !r || !!f.key_id },
+  { name: 'own_ca', label: 'The server has a certificate of our own CA', type: 'check' },
+  { name: 'ca', label: 'Certificate of the CA', type: 'text-lines', when: (/** @type {Values} */ f) => f.own_ca, hint: 'It begins with -----BEGIN CERTIFICATE-----' }]
+  : kind === 'directory' ? [
+    { name: 'node', label: 'Node', type: 'select', value: r?.node, options: s.nodes.filter(n => n.role === 'storage').map(n => [n.name, n.name]) },
+    { name: 'removable', label: 'The disk is often unplugged', type: 'check', value: r?.removable, hint: 'A backup then counts as overdue only after 8 days.' }]
+    : r ? [{ name: 'fingerprint', label: 'Fingerprint of the server', value: r.fingerprint }] : []
+
+/** @type {(kind: string, r?: Repository) => object[]} */
+const writingFields = (kind, r) => [
+  ...kind === 's3' ? [numberField('lock_days', 'Days of object lock', 36500, 'Nobody can destroy the backups of so many days. By default 30, if the bucket has object lock.', r?.lock_days)] : [],
+  { name: 'limit', label: 'Speed limit', optional: true, value: r?.limit ? flagSize(r.limit) : '', hint: 'Bytes a second, such as 5M',
+    check: (/** @type {string} */ x) => x && !(parseSize(x) > 0) ? 'Type a number with a unit, such as 5M.' : '' },
+  ...r ? [numberField('verify_data', 'Percent of the data to read back each month', 100, 'A provider may charge for that.', r.verify_data)] : []]
+
+/** @param {Values} f */
+function bodyOf(f) {
+  const texts = ['name', 'address', 'node', 'key_id', 'secret_key', 'ca', 'fingerprint', 'passphrase'].filter(key => f[key]).map(key => [key, f[key]])
+  const numbers = ['lock_days', 'verify_data'].filter(key => f[key]).map(key => [key, Number(f[key])])
+  return { ...Object.fromEntries([...texts, ...numbers]), removable: f.removable, limit: f.limit ? parseSize(f.limit) : 0, as_of: f.as_of ? new Date(f.as_of).toISOString() : undefined }
+}
+
+/** @param {Values} f */
+const flagsOf = f => [f.node && `--node ${shell(f.node)}`, f.key_id && '--key-file FILE', f.own_ca && '--ca FILE', f.fingerprint && `--fingerprint ${shell(f.fingerprint)}`,
+  f.removable && '--removable', f.lock_days && `--lock-days ${shell(f.lock_days)}`, f.verify_data && `--verify-data ${shell(f.verify_data)}`,
+  f.limit && `--limit ${shell(f.limit.replace(/\s/g, ''))}`, f.as_of && `--as-of ${bodyOf(f).as_of}`].filter(Boolean).map(flag => ` ${flag}`).join('')
+
+/**
+ * server is what the SFTP server has said. It is not in the address, because a link must not tell which key to trust.
+ * @type {{address: string, fingerprint: string, public_key: string} | null}
+ */
+let server = null
+addEventListener('hashchange', () => { server = null })
+
+/** advice has what the cluster has advised when a repository was added, by its name. */
+export const advice = new Map()
+
+/**
+ * placeSteps returns the steps that add a repository. others are options beside the kinds of places. With `exists`, the
+ * place has a repository, and the steps ask for its passphrase.
+ * @type {(s: Status, chosen: Choices, how: {added?: Repository, exists?: boolean, others?: import('./guide.js').Option[]}) => Step[]}
+ */
+export function placeSteps(s, { kind = '' }, { added, exists = false, others = [] }) {
+  const place = Object.hasOwn(places, kind) ? places[kind] : undefined
+  return [
+    picking(exists ? 'Say where the backups are' : 'Choose the kind of place', place?.title ?? added?.name,
+      () => [...others, ...Object.entries(places).map(([key, { title, detail }]) => ({ choices: { kind: key }, title, detail }))], ''),
+    ...kind === 'sftp' ? [{ title: 'Name the server', done: added ? true : server?.address, body: asking }] : [],
+    { title: exists ? 'Open the repository' : 'Create the repository', done: added?.address, body: () => adding(s, kind, exists),
+      says: exists ? 'The recovery sheet has the address and the passphrase. The repository is only read.'
+        : 'The place has to be empty. All data is compressed and encrypted before it leaves the cluster.' }]
+}
+
+const asking = () => form({
+  key: 'sftp-server', button: 'Ask the server', fields: [addressField('sftp')],
+  send: (/** @type {Values} */ f) => ({ method: 'GET', path: `/v1/sftp-server?${new URLSearchParams({ address: f.address })}` }),
+  cli: (/** @type {Values} */ f) => `pmsapp repository add NAME ${shown('sftp', f.address)}`,
+  done: (/** @type {any} */ answer, /** @type {Values} */ f) => {
+    server = { ...answer, address: f.address }
+    redraw()
+  },
+})
+
+/** @type {(s: Status, kind: string, exists: boolean) => any} */
+function adding(s, kind, exists) {
+  const known = kind === 'sftp' ? server : null, all = (/** @type {Values} */ f) => ({ ...f, ...known })
+  let isFound = exists
+  return [known && [h('p', {}, 'Add this line to ~/.ssh/authorized_keys of the user on the server:'), line(known.public_key),
+    h('p', {}, 'The server has shown a key with the fingerprint ', h('code', {}, known.fingerprint), '. Compare it with what this command prints there:'),
+    line('for f in /etc/ssh/*.pub; do ssh-keygen -lf "$f"; done')],
+  form({
+    key: `repository-${kind}`, button: exists ? 'Open repository' : 'Create repository',
+    fields: [
+      { name: 'name', label: 'Name', value: kind === 's3' ? 'offsite' : '', hint: 'Schedules and commands know the repository by this name.',
+        check: (/** @type {string} */ x) => /^[a-z0-9][a-z0-9-]*$/i.test(x) ? '' : 'Only letters, digits and hyphens are allowed.' },
+      known ? { name: 'same', label: 'The fingerprints are the same', type: 'check', check: (/** @type {boolean} */ is) => is ? '' : 'Compare them first.' } : addressField(kind),
+      ...accessFields(s, kind),
+      { name: 'passphrase', label: 'Passphrase', type: 'password', optional: !exists, when: () => isFound, hint: 'It is on the recovery sheet of that repository.' },
+      ...!exists ? writingFields(kind) : kind === 's3' ? [{ name: 'as_of', label: 'As it was at', type: 'datetime-local', optional: true,
+        hint: 'If an intruder has changed a bucket with object lock, name a time before that.' }] : []],
+    more: (/** @type {{field?: string}} */ e) => { isFound ||= e.field === 'passphrase' },
+    send: (/** @type {Values} */ f) => ({ path: '/v1/repositories', body: bodyOf(all(f)) }),
+    cli: (/** @type {Values} */ f) => `pmsapp repository add ${shell(f.name || 'NAME')} ${shown(kind, known?.address ?? f.address)}${flagsOf(all(f))}`,
+    done: chooses(made => {
+      advice.set(made.name, made.advice)
+      return { repository: made.name }
+    }),
+  })]
+}
+
+/**
+ * changing is the form for the settings of a repository.
+ * @type {(s: Status, r: Repository) => any}
+ */
+export function changing(s, r) {
+  const changed = (/** @type {Values} */ f) => ({ ...f, ...Object.fromEntries(Object.entries(r).filter(([key, now]) =>
+    ['address', 'node', 'fingerprint', 'lock_days'].includes(key) && String(now) === f[key]).map(([key]) => [key, ''])) })
+  return form({
+    key: `set-repository-${r.name}`, button: 'Save', fields: [addressField(r.kind, r.address), ...accessFields(s, r.kind, r), ...writingFields(r.kind, r)],
+    send: (/** @type {Values} */ f) => ({ path: path('repositories', r.name), body: bodyOf(changed(f)) }),
+    cli: (/** @type {Values} */ f) => `pmsapp repository set ${shell(r.name)}${f.address === r.address ? '' : ` --address ${shown(r.kind, f.address)}`}${flagsOf(changed(f))}` +
+      `${r.limit && !f.limit ? ' --limit 0' : ''}${r.removable && f.removable === false ? ' --no-removable' : ''}`,
+  })
+}

@@ -1,0 +1,117 @@
+// @ts-check
+// The guides that restore one volume from a backup, and everything after the cluster was lost.
+import { h } from './dom.js'
+import { path } from './api.js'
+import { want } from './store.js'
+import { ago, bytes, count, shell, time } from './format.js'
+import { badge, capital, press, table } from './parts.js'
+import { may } from './roles.js'
+import { form } from './form.js'
+import { answered, note, picking, previewed, waits } from './guide.js'
+import { address, chooses, further, opens } from './links.js'
+import { begin, forget, hasStopped, runOf } from './runs.js'
+import { following, jobBar, repositoriesOf } from './backupjobs.js'
+import { byVolume, damage, fromList, listed } from './backuplist.js'
+import { placeSteps } from './places.js'
+import { takeOver } from './backups.js'
+import { pageOf } from './moves.js'
+import * as rules from './rules.js'
+
+/** @import { Guide, Status, Step, Values } from './guidetypes.js' */
+/** @import { Backup, Job, SiteRestore, SiteStep } from './backuptypes.js' */
+
+const incomplete = { name: 'incomplete', type: 'check', label: 'Accept zeros in place of pieces that are damaged in the repository' }
+
+/** @type {Guide} */
+export const restore = {
+  title: 'Restore from a backup', icon: 'restore', says: 'Bring a backup back as a new volume or share. Nothing is overwritten.',
+  plan(s, { volume, repository, backup, job, as }) {
+    const list = repositoriesOf(s).length ? listed({ volume }) : {}, made = s.volumes.find(v => v.name === as)
+    /** @type {Backup[]} */
+    const all = list?.backups ?? []
+    const b = all.find(x => x.id === backup && x.repository === repository), name = volume && (all[0]?.volume ?? volume)
+    const from = (/** @type {Step} */ step) => ({ ...step, body: () => fromList(list, () => step.body?.()) })
+    return {
+      title: name && `Restore ${name}`,
+      steps: [
+        from(picking('Choose the volume', name, () => byVolume(all).map(of => ({ choices: { volume: of[0].volume_id }, title: of[0].volume,
+          state: of[0].volume_gone && badge('quiet', 'not in this cluster'), detail: `${bytes(of[0].size)}, ${count(of.length, 'backup')}` })), 'There are no backups.')),
+        from(picking('Choose the backup', b ? `${b.name}, of ${time(b.time)}` : !!job, () => all.toSorted((x, y) => Date.parse(y.time) - Date.parse(x.time)).map(x => ({
+          choices: { repository: x.repository, backup: x.id }, title: `${time(x.time)} in ${x.repository}`, state: damage(x), detail: `${x.name}, ${ago(x.time)}` })), 'It has no backup.')),
+        { title: 'Name the new volume', done: job && as, body: () => b && restoring(s, b), says: b && `It has ${bytes(b.size)}. Hosts can use it when all its data is there.` },
+        following('Copy the data', 'The cluster goes on if you close this page, and after a failover.', job)],
+      end: [`${as} is restored. Say on its page who may use it.`, made && h('p', {}, h('a', { href: pageOf(made) }, `Show ${as}`))],
+    }
+  },
+}
+
+/** @type {(s: Status, b: Backup) => any} */
+const restoring = (s, b) => form({
+  key: `restore-backup-${b.id}`, button: 'Restore',
+  fields: [{ name: 'as', label: 'Name', check: rules.volumeName, value: s.volumes.some(v => v.name === b.volume) ? `${b.volume}-restored` : b.volume }, incomplete],
+  send: (/** @type {Values} */ f) => ({ path: path('backups', b.volume_id, b.id, 'restore'),
+    body: { repository: b.repository, as: f.as === b.volume ? undefined : f.as, incomplete: f.incomplete } }),
+  cli: (/** @type {Values} */ f) => `pmsapp backup restore ${shell(b.volume)} ${shell(b.name)} --from ${shell(b.repository)}` +
+    `${f.as === b.volume ? '' : ` --as ${shell(f.as || 'NAME')}`}${f.incomplete ? ' --incomplete' : ''}`,
+  done: chooses(answer => ({ job: answer.job.id, as: answer.volume })),
+})
+
+/** @type {Guide} */
+export const restoreAll = {
+  title: 'Restore everything', icon: 'download', says: 'After a fire: bring all volumes and shares back, with their hosts, exports and schedules.',
+  plan(s, chosen) {
+    const all = repositoriesOf(s), r = all.find(x => x.name === chosen.repository), key = `site ${r?.name}`, run = runOf(key)
+    /** @type {SiteRestore | undefined} */
+    const site = run?.progress
+    const failed = site?.steps.filter(x => x.state === 'failed') ?? []
+    return {
+      steps: [
+        ...placeSteps(s, chosen, { added: r, exists: true, others: all.map(x => ({ choices: { repository: x.name }, title: x.name, detail: x.address })) }),
+        { title: 'See what comes back, and begin', done: site && `The run ${site.run.name}, of ${time(site.run.time)}`, body: () => r && preview(s, key, r.name, chosen),
+          says: 'Nothing that this cluster has is overwritten. Let all storage nodes join first, so that the volumes get all their replicas.' },
+        { title: 'Copy the data', done: run?.progress.done && !failed.length, says: 'Each volume can be used as soon as its own data is there.', body: () => run && site && [
+          hasStopped(run) ? note('bad', capital(run.refusal?.message), ' ', capital(run.refusal?.hint))
+            : run.progress.done ? note('bad', `${count(failed.length, 'item')} could not be restored.`) : waits('Keep this tab open: exports and schedules follow when their volumes are there.'),
+          siteTable(s, site.steps), h('p', {}, press(run.progress.done || hasStopped(run) ? 'Begin again' : 'Stop here', () => forget(key)))] }],
+      end: site && [`${count(site.steps.filter(x => x.state === 'done' && hasData(x)).length, 'volume')} restored.`,
+        site.steps.some(x => x.why) && h('div', {}, siteTable(s, site.steps.filter(x => x.why))), notes(site),
+        r?.read_only && !r.as_of && h('p', {}, 'To make backups there again, take the repository over, and resume the schedules. ', takeOver(r)),
+        h('p', {}, h('a', { href: '#/volumes' }, 'Show the volumes'))],
+    }
+  },
+}
+
+/** @param {SiteStep} x */
+const hasData = x => x.kind === 'volume' || x.kind === 'share'
+
+/** @param {SiteRestore} site */
+const notes = site => h('ul', { class: 'byhand' }, (site.notes ?? []).map(text => h('li', {}, capital(text))))
+
+/** @type {Record<string, [string, string]>} */
+const states = { planned: ['quiet', 'will be restored'], restoring: ['busy', 'restoring'], done: ['good', 'is there'], skipped: ['quiet', 'left out'], failed: ['bad', 'failed'] }
+
+/** @type {(s: Status, steps: SiteStep[]) => any} */
+const siteTable = (s, steps) => table('What is restored', ['Name', 'Kind', 'Size', 'State'], steps.map(x => {
+  const job = s.backups?.jobs?.find((/** @type {Job} */ j) => j.id === x.job && j.state === 'running')
+  return { key: `${x.kind} ${x.name}`, cells: [x.name, x.kind.replace('-', ' '), x.size ? bytes(x.size) : '',
+    [job ? jobBar(job) : badge(...states[x.state] ?? ['quiet', x.state]), x.why && h('div', { class: 'hint' }, capital(x.why))]] }
+}), 'The run has nothing.')
+
+/** @type {(s: Status, key: string, repository: string, chosen: import('./guidetypes.js').Choices) => any} */
+function preview(s, key, repository, { point, other }) {
+  if (other) {
+    return answered(want(path('repositories', repository, 'runs'), Infinity), runs => picking('Run', false, () => runs.toReversed().map((/** @type {any} */ x) => ({
+      choices: { point: x.name, other: '' }, title: time(x.time), detail: `${x.name}, ${count(x.volumes, 'volume')}` })), 'The repository has no complete run.').body?.())
+  }
+  const at = path('repositories', repository, 'restore'), storage = s.nodes.filter(n => n.pools.length).length
+  return answered(may('admin') && previewed(at, { run: point, dry_run: true }, `${s.nodes.flatMap(n => n.pools).length} ${s.volumes.length}`), (/** @type {SiteRestore} */ site) => {
+    const call = (/** @type {Values} */ f) => ({ path: at, body: { run: site.run.name, ...f } })
+    const what = { title: `Restore everything from ${repository}`, address: address('restore-all', { repository }) }
+    return [h('p', {}, h('b', {}, `All comes back as it was on ${time(site.run.time)}`), `, ${ago(site.run.time)}. `, h('a', { href: further({ other: '1' }) }, 'Choose another run')),
+      storage < 2 && h('div', { class: 'note busy row' }, 'Only one node has a pool, so each volume gets one replica.', opens('Add a node…', 'add-node')),
+      h('div', { 'data-key': 'site' }, siteTable(s, site.steps)), notes(site),
+      h('div', { 'data-key': 'begin' }, form({ key: `restore-all-${site.run.name}`, button: 'Restore everything', fields: [incomplete], send: call,
+        cli: (/** @type {Values} */ f) => `pmsapp backup restore --all --from ${shell(repository)} --run ${shell(site.run.name)}${f.incomplete ? ' --incomplete' : ''}`,
+        done: chooses((answer, f) => begin(key, { ...what, call: call(f) }, answer)) }))]
+  })
+}

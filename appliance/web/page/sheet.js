@@ -1,0 +1,69 @@
+// @ts-check
+// The guides that begin backups to a new repository, and that show its recovery sheet again.
+import { h } from './dom.js'
+import { path } from './api.js'
+import { want } from './store.js'
+import { and, shell } from './format.js'
+import { capital } from './parts.js'
+import { form } from './form.js'
+import { answered, note } from './guide.js'
+import { further, opens } from './links.js'
+import { repositoriesOf } from './backupjobs.js'
+import { advice, placeSteps } from './places.js'
+import { backupSchedule } from './schedules.js'
+
+/** @import { Guide, Step, Values } from './guidetypes.js' */
+/** @import { Repository } from './backuptypes.js' */
+
+/**
+ * sheetSteps returns the steps that print the recovery sheet and prove that somebody has it. The sheet is hidden before
+ * the passphrase is asked for, so that it is typed from the paper.
+ * @type {(r: Repository | undefined, isPrinted: boolean) => Step[]}
+ */
+const sheetSteps = (r, isPrinted) => [
+  { title: 'Print the recovery sheet', done: isPrinted, says: 'Without its passphrase nobody can read the backups after a fire. Keep it in another house, where only you can get at it.',
+    body: () => r && answered(want(path('repositories', r.name, 'sheet'), Infinity), sheet => [
+      (advice.get(r.name) ?? []).map((/** @type {string} */ text) => note('advice', capital(text))),
+      h('pre', { class: 'sheet' }, sheet.lines.join('\n')),
+      h('p', { class: 'row' }, h('button', { type: 'button', class: 'main', onclick: () => print() }, 'Print'),
+        h('a', { class: 'button', href: further({ printed: '1' }) }, 'I have the sheet'))]) },
+  { title: 'Type the passphrase from the sheet', done: r?.confirmed, says: 'That proves that the sheet can be read.', body: () => r && [form({
+    key: `confirm-sheet-${r.name}`, button: 'Confirm', fields: [{ name: 'passphrase', label: 'Passphrase', type: 'password' }],
+    send: (/** @type {Values} */ f) => ({ path: path('repositories', r.name, 'confirm'), body: f }), cli: () => `pmsapp repository confirm ${shell(r.name)}`,
+  }), h('p', {}, h('a', { href: further({ printed: '' }) }, 'Show the sheet again'))] }]
+
+/** @type {Guide} */
+export const addRepository = {
+  title: 'Add a repository', icon: 'plus', says: 'Keep backups outside the house, so that they survive a fire, a theft or ransomware.',
+  plan(s, chosen) {
+    const r = repositoriesOf(s).find(x => x.name === chosen.repository), place = placeSteps(s, chosen, { added: r })
+    if (r?.read_only) {
+      return { steps: place, end: [`The place had a repository, so this cluster only reads it until you take it over on its page.`,
+        h('p', { class: 'row' }, opens('Restore a volume…', 'restore'), opens('Restore everything…', 'restore-all', { repository: r.name }))] }
+    }
+    return {
+      steps: [...place, ...sheetSteps(r, !!chosen.printed || !!r?.confirmed),
+        { title: 'Send backups there regularly', done: r?.schedules?.length && `By the schedule ${and(r.schedules)}`, body: () => r && backupSchedule(r.name),
+          says: 'A schedule makes the backups, and deletes the old ones by its rules.' }],
+      end: ['The backups are set up. The overview says how old the last good one is.', h('p', {}, opens('Back up now…', 'back-up', { repository: r?.name }, true))],
+    }
+  },
+}
+
+/** @type {Guide} */
+export const sheet = {
+  title: 'Recovery sheet', icon: 'key', says: 'It has all that is needed to restore after the whole cluster is lost.',
+  plan(s, { repository, printed }) {
+    const r = repositoriesOf(s).find(x => x.name === repository)
+    return r ? { title: `Recovery sheet of ${r.name}`, steps: sheetSteps(r, !!printed), end: 'The recovery sheet is confirmed.' } : { steps: [], end: 'There is no such repository.' }
+  },
+}
+
+/** @type {Guide} */
+export const scheduleBackups = {
+  title: 'Schedule backups', icon: 'schedules', says: 'A schedule makes backups regularly, and deletes the old ones by its rules.',
+  plan: (s, { repository, made }) => ({
+    steps: [{ title: 'Create the schedule', done: made, body: () => backupSchedule(repository ?? repositoriesOf(s)[0]?.name, chooses(x => ({ made: x.name }))) }],
+    end: ['The schedule is active.', h('p', {}, h('a', { href: `#/schedules/${encodeURIComponent(made ?? '')}` }, `Show ${made}`))],
+  }),
+}

@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { shell } from './format.js'
 import { form } from './form.js'
-import { answered, note, previewed, some, waits } from './guide.js'
+import { answered, note, previewed, some, waits, whatWorks } from './guide.js'
 import { chooses, opens } from './links.js'
 import * as rules from './rules.js'
 
@@ -18,7 +18,7 @@ export const goAlone = {
     return {
       title: `Go on without ${other}`,
       steps: [
-        { title: `Make sure that ${other} is off, and go on`, done: !!without, body: () => answered(previewed('/v1/cluster/alone', { partly: true }), going),
+        { title: `Make sure that ${other} is off, and go on`, done: !!without, body: () => answered(previewed('/v1/cluster/alone', { partly: true }, whatWorks(s)), going),
           says: [`Start ${other} if you can: no data is lost, and this step ends by itself.`,
             `Otherwise ${s.answered_by} takes the only vote. What hosts write from then on has one copy. This needs the admin token, because users cannot log in now.`] },
         { title: 'Wait until the volumes are served', done: !!s.leader, body: () => waits(`${s.answered_by} is taking over …`) }],

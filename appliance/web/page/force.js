@@ -5,7 +5,7 @@ import { path } from './api.js'
 import { shell, time } from './format.js'
 import { badge, capital } from './parts.js'
 import { form, typed } from './form.js'
-import { answered, note, picking, previewed, waits } from './guide.js'
+import { answered, note, picking, previewed, waits, whatWorks } from './guide.js'
 import { chooses, opens } from './links.js'
 import { pageOf } from './moves.js'
 
@@ -30,11 +30,11 @@ export const force = {
       steps: [
         pickWaiting(s, v),
         { title: 'Choose the replica', done: node && `${pool} on ${node}`, says: 'If the missing node or disk can come back, bring it back instead: then nothing is lost.',
-          body: () => answered(previewed(at, { replica: '' }), all => [all.advice && h('p', {}, capital(all.advice)),
+          body: () => answered(previewed(at, { replica: '' }, whatWorks(s)), all => [all.advice && h('p', {}, capital(all.advice)),
             picking('Replica', false, () => (all.replicas ?? []).map(option), 'No replica was found.').body?.(),
             h('p', {}, opens('Give the volume up…', 'withdraw', { volume }))]) },
         { title: 'Accept the loss', done: !!forced, says: 'Stop the hosts that use the volume. Make sure that the missing node cannot start where hosts reach it and this cluster does not.',
-          body: () => answered(previewed(at, { replica: node, pool, incomplete: true }), plan => [harm(plan.why), harm(plan.loss), harm(plan.running), form({
+          body: () => answered(previewed(at, { replica: node, pool, incomplete: true }, whatWorks(s)), plan => [harm(plan.why), harm(plan.loss), harm(plan.running), form({
             key: `force-${v?.id}-${node}-${pool}`, button: 'Go on with this replica', danger: true, done: chooses(() => ({ forced: '1' })),
             fields: [{ name: 'incomplete', type: 'check', label: 'Also if its content is not that of any one moment' }, typed(volume)],
             send: (/** @type {Values} */ f) => ({ path: at, body: { replica: node, pool, ...f } }),
@@ -61,7 +61,7 @@ export const withdraw = {
       steps: [
         pickWaiting(s, v),
         { title: 'End its exports', done: !v?.lun && !v?.maps?.length, says: 'Hosts that wait for the volume then get errors. Its data is not changed.',
-          body: () => answered(previewed(at, {}), plan => [harm(plan.running), form({
+          body: () => answered(previewed(at, {}, whatWorks(s)), plan => [harm(plan.running), form({
             key: `withdraw-${v?.id}`, button: 'End the exports', danger: true, fields: [typed(volume)],
             send: (/** @type {Values} */ f) => ({ path: at, body: f }), cli: () => `pmsapp volume withdraw ${shell(volume)}` })]) }],
       end: [`${volume} has no exports.`, v && h('p', {}, h('a', { href: pageOf(v) }, 'Delete it on its page'))],

@@ -100,29 +100,35 @@ const menu = (title, all) => h('div', { class: 'row' },
   h('select', { id: 'pick', 'aria-label': title }, all.map(o => h('option', { value: further(o.choices), 'data-key': o.title }, o.title))),
   h('button', { type: 'button', class: 'main', onclick: (/** @type {any} */ e) => { location.hash = e.currentTarget.previousSibling.value } }, 'Continue'))
 
-/** @type {Map<string, {until: number, answer: any}>} */
+/** previews has the answers to the previews of the present address. */
 const previews = new Map()
-/** good is how long a preview is good, in ms. */
-const good = 10_000
+addEventListener('hashchange', () => previews.clear())
+/** retry is after how many ms a preview is requested again that was refused. */
+const retry = 10_000
 
 /**
  * previewed returns the answer to a POST that only says what it would do. As with want, that is null at first, and
- * {refused} after an error.
- * @type {(path: string, body: object) => any}
+ * {refused} after an error. It is requested again when `facts` changes, which names what the answer depends on.
+ * @type {(path: string, body: object, facts: string) => any}
  */
-export function previewed(path, body) {
-  const key = path + JSON.stringify(body), now = performance.now()
-  for (const [other, p] of previews) if (p.until + good < now) previews.delete(other)
-  const p = previews.get(key) ?? { until: 0, answer: null }
-  if (p.until < now) {
-    previews.set(key, Object.assign(p, { until: Infinity }))
+export function previewed(path, body, facts) {
+  const key = path + JSON.stringify(body), p = previews.get(key) ?? { answer: null }
+  if (p.facts !== facts || p.until < performance.now()) {
+    previews.set(key, Object.assign(p, { facts, until: Infinity }))
     once('POST', path, body, id()).catch(refused => ({ refused })).then(answer => {
-      Object.assign(p, { answer, until: performance.now() + good })
+      if (p.facts !== facts) return
+      Object.assign(p, { answer, until: answer.refused ? performance.now() + retry : Infinity })
       redraw()
     })
   }
   return p.answer
 }
+
+/**
+ * whatWorks changes whenever a node or a pool comes, goes or fails.
+ * @param {Status} s
+ */
+export const whatWorks = s => JSON.stringify([s.leader, s.nodes.map(n => [n.name, n.state, n.pools.map(p => p.state)])])
 
 /**
  * answered shows an answer, or that it has not come yet, or its error.

@@ -76,7 +76,7 @@ export const whichOf = a => ({ kind: a.kind, name: a.subject?.name, node: a.subj
  * @type {(buttons: (a: Alert, s: import('./guidetypes.js').Status) => any) => Guide}
  */
 export const mendByHand = buttons => ({
-  title: 'What to do', icon: 'repair', says: 'This page notices by itself when the warning is over.',
+  title: 'What to do', icon: 'repairs', says: 'This page notices by itself when the warning is over.',
   plan: (s, { kind, name, node }) => ({
     steps: (s.alerts ?? []).filter(a => a.kind === kind && a.subject?.name === name && a.subject?.node === node && Object.hasOwn(handwork, a.kind)).slice(0, 1).map(a => ({
       title: 'Mend the cause', body: () => [note(a.level === 'critical' ? 'bad' : 'busy', capital(a.text)), byHand(handwork[a.kind](factsOf(a))),

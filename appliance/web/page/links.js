@@ -7,11 +7,11 @@ import { redraw } from './store.js'
 
 /** @import { Choices } from './guidetypes.js' */
 
-/** roles has the guides that need less than the role admin. */
-const roles = new Map([['warning', 'read-only'], ['make-room', 'operator'], ['move-replica', 'operator'], ['hand-over', 'operator']])
+/** ofOperators has the guides that operators may follow. */
+const ofOperators = new Set(['make-room', 'move-replica', 'hand-over', 'back-up', 'restore', 'verify', 'schedule-backups'])
 
 /** @param {string} guide */
-export const roleOf = guide => roles.get(guide) ?? 'admin'
+export const roleOf = guide => guide === 'warning' ? 'read-only' : ofOperators.has(guide) ? 'operator' : 'admin'
 
 /** @param {Choices} choices */
 function query(choices) {

@@ -17,7 +17,7 @@ const list = names => names?.split(',') ?? []
 
 /** @type {Guide} */
 export const maintenance = {
-  title: 'Maintenance of a node', icon: 'repair', says: 'Shut one machine down for a while, without an alarm, while guests run.',
+  title: 'Maintenance of a node', icon: 'repairs', says: 'Shut one machine down for a while, without an alarm, while guests run.',
   plan(s, { node = s.maintenance?.node, ended }) {
     const name = s.nodes.find(n => n.name === node)?.name
     if (name) remember({ node: name })

@@ -10,7 +10,7 @@ import { icon } from './icons.js'
 import { opens } from './links.js'
 import { factsOf, handwork, whichOf } from './handwork.js'
 import { keepNode } from './members.js'
-import { isRunning, unfinished } from './runs.js'
+import { hasStopped, isRunning, unfinished } from './runs.js'
 import { poolKey } from './replace.js'
 import { pageOf } from './moves.js'
 import * as rules from './rules.js'
@@ -138,12 +138,12 @@ export function warnings(s) {
   const all = s.alerts ?? [], going = underWay(s)
   if (!all.length && !going.length) return ''
   const item = (/** @type {string} */ key, /** @type {string} */ level, /** @type {any} */ text, /** @type {any} */ offers) => h('li', { class: level, 'data-key': key },
-    icon({ critical: 'cross', warning: 'warning', running: 'repair' }[level] ?? 'info'), h('p', {}, text), h('div', { class: 'row' }, offers))
+    icon({ critical: 'cross', warning: 'warning', running: 'repairs' }[level] ?? 'info'), h('p', {}, text), h('div', { class: 'row' }, offers))
   return h('section', { class: 'warnings', 'data-key': 'warnings' }, h('h2', {}, all.length ? count(all.length, 'warning') : 'Under way'), h('ul', {},
     going.map(r => item(r.address, 'running', r.title, may('admin') && shows('Show the progress', r.address))),
     all.map(a => item(JSON.stringify(a.subject ? whichOf(a) : a.text), a.level ?? 'warning', capital(a.text), remedy(a, s)))))
 }
 
 /** @type {(s: Status) => {title: string, address: string}[]} */
-const underWay = s => [...unfinished().map(r => ({ title: `${r.title}: ${count(r.progress.left, 'replica')} left.`, address: r.address })),
+const underWay = s => [...unfinished().map(r => ({ title: `${r.title}: this is ${hasStopped(r) ? 'not finished, and has stopped' : 'under way'}.`, address: r.address })),
   ...s.maintenance ? [{ title: s.maintenance.text, address: '#/repairs/maintenance' }] : []]

@@ -18,8 +18,15 @@ import { maintenance, restartAll } from './maintenance.js'
 import { newKeys, upgrade } from './renewals.js'
 import { goAlone, meet } from './alone.js'
 import { force, withdraw } from './force.js'
+import { backUp, verify } from './backupjobs.js'
+import { addRepository, scheduleBackups, sheet } from './sheet.js'
+import { restore, restoreAll } from './restore.js'
 
 /** @import { Guide } from './guidetypes.js' */
+
+const ofBackups = { 'back-up': backUp, restore, 'restore-all': restoreAll, verify }
+/** ofRepositories has the guides that are opened only from the pages about backups. */
+const ofRepositories = { 'add-repository': addRepository, sheet, 'schedule-backups': scheduleBackups }
 
 /**
  * shelves has the guides by their subjects, and then by their names in addresses.
@@ -29,11 +36,12 @@ const shelves = {
   'Disks and space': { 'replace-disk': replaceDisk, 'add-disk': addDisk, 'make-room': makeRoom, 'move-replica': moveReplica },
   'Nodes': { 'restart-all': restartAll, maintenance, 'add-node': addNode, 'replace-node': replaceNode, 'remove-node': removeNode, 'hand-over': handOver,
     upgrade, 'new-keys': newKeys },
+  'Backups': ofBackups,
   'When volumes are not served': { 'go-alone': goAlone, meet, force, withdraw },
 }
 
 /** @type {Map<string, Guide>} */
-export const guides = new Map([['warning', mendByHand(changes)], ...Object.values(shelves).flatMap(Object.entries)])
+export const guides = new Map([['warning', mendByHand(changes)], ...[...Object.values(shelves), ofRepositories].flatMap(Object.entries)])
 
 export function repairs() {
   const s = want('/v1/status')
@@ -50,5 +58,6 @@ export function repairs() {
 /** @param {string} name */
 export function repair(name) {
   const s = want('/v1/status'), guide = guides.get(name)
-  return !guide || !s || s.refused ? repairs() : guided(name, guide, s, ['#/repairs', 'Repairs'])
+  if (!guide || !s || s.refused) return repairs()
+  return guided(name, guide, s, name in ofBackups || name in ofRepositories ? ['#/backups', 'Backups'] : ['#/repairs', 'Repairs'])
 }

@@ -53,7 +53,7 @@ export function progress(key, r) {
     waits(`${count(a.left, 'replica')} left, ${a.copying ?? 0} being copied${left ? `, ${bytes(left)} to go` : ''}.`),
     [why, a.stays && `No other node has room for ${some(a.stays)}. Add a disk or a node.`,
       a.unreadable && `The last copy of ${some(a.unreadable)} is there, and cannot be read.`,
-      ...(a.obstacles ?? []).map(text => `It waits: ${text}.`)].filter(Boolean).map(text => note('busy', text)),
+      ...(a.obstacles ?? []).map((/** @type {string} */ text) => `It waits: ${text}.`)].filter(Boolean).map(text => note('busy', text)),
     h('p', { class: 'hint' }, 'You can look at other pages, or reload this one. If you close the tab, the copies go on, but the last step waits ' +
       'until somebody begins the same replacement again.'),
     h('p', {}, press('Stop here', () => forget(key)))]

@@ -5,9 +5,8 @@ import { path } from './api.js'
 import { want } from './store.js'
 import { ago, bytes, count, shell, time } from './format.js'
 import { badge, capital, press, table } from './parts.js'
-import { may } from './roles.js'
 import { form } from './form.js'
-import { answered, note, picking, previewed, waits } from './guide.js'
+import { answered, note, picking, previewed, waits, whatWorks } from './guide.js'
 import { address, chooses, further, opens } from './links.js'
 import { begin, forget, hasStopped, runOf } from './runs.js'
 import { following, jobBar, repositoriesOf } from './backupjobs.js'
@@ -104,7 +103,7 @@ function preview(s, key, repository, { point, other }) {
       choices: { point: x.name, other: '' }, title: time(x.time), detail: `${x.name}, ${count(x.volumes, 'volume')}` })), 'The repository has no complete run.').body?.())
   }
   const at = path('repositories', repository, 'restore'), storage = s.nodes.filter(n => n.pools.length).length
-  return answered(may('admin') && previewed(at, { run: point, dry_run: true }, `${s.nodes.flatMap(n => n.pools).length} ${s.volumes.length}`), (/** @type {SiteRestore} */ site) => {
+  return answered(previewed(at, { run: point, dry_run: true }, whatWorks(s)), (/** @type {SiteRestore} */ site) => {
     const call = (/** @type {Values} */ f) => ({ path: at, body: { run: site.run.name, ...f } })
     const what = { title: `Restore everything from ${repository}`, address: address('restore-all', { repository }) }
     return [h('p', {}, h('b', {}, `All comes back as it was on ${time(site.run.time)}`), `, ${ago(site.run.time)}. `, h('a', { href: further({ other: '1' }) }, 'Choose another run')),

@@ -17,7 +17,7 @@ export const may = role => (ranks.get(who()?.role ?? '') ?? Infinity) >= (ranks.
 
 /** ofAdmins matches the paths of the changes that only admins may make. A test compares it with the nodes' table. */
 const ofAdmins = new RegExp('^/v1/((access|admin|cluster|drill|encryption|leader/beside|nodes|pools|rules|space|tokens|tunables|users)(/|$)' +
-  '|notify(/[^/]+)?$|volumes/[^/]+/(adopt|force|withdraw)$)')
+  '|notify(/[^/]+)?$|repositories(/[^/]+(/(confirm|take-over|restore))?)?$|volumes/[^/]+/(adopt|force|withdraw)$)')
 
 /**
  * roleFor returns the role that a change needs.

@@ -7,16 +7,13 @@ import { known, redraw } from './store.js'
 import { chosen, further, remember } from './links.js'
 
 /**
- * @typedef {{done: boolean, left: number, copying?: number, bytes_left?: number, obstacles?: string[], stays?: string[],
- *   fewer?: string[], unreadable?: string[], waits?: string[], configured?: boolean}} Progress
- *
  * @typedef {object} Run
  * @property {string} id
  * @property {string} title
  * @property {string} address  of its guide
  * @property {string} user  who has begun it
  * @property {{path: string, body: object}} call
- * @property {Progress} progress  the newest answer
+ * @property {{done: boolean} & any} progress  the newest answer
  * @property {number} most  the most bytes that were left at any time
  * @property {number} refusals  how many calls in a row were refused
  * @property {{message: string, hint?: string}} [refusal]  the last of them
@@ -69,7 +66,7 @@ export const isRunning = key => unfinished().includes(runs[key])
 
 /**
  * begin records that the first call of a run was accepted. It returns the choices that name the run.
- * @type {(key: string, what: {title: string, address: string, call: Run['call']}, progress: Progress) => {run: string}}
+ * @type {(key: string, what: {title: string, address: string, call: Run['call']}, progress: any) => {run: string}}
  */
 export function begin(key, what, progress) {
   const r = runs[key] = { ...what, id: id().slice(0, 8), user: user() ?? '', progress, most: progress.bytes_left ?? 0, refusals: 0 }

@@ -1,7 +1,7 @@
 // Schedules for snapshots: the list, the page of each schedule, and a preview of the snapshots that it would keep.
 import { h } from './dom.js'
 import { get, path } from './api.js'
-import { want } from './store.js'
+import { known, want } from './store.js'
 import { ago, and, count, shell, span } from './format.js'
 import { badge, first, fold, press, table, trouble } from './parts.js'
 import { may } from './roles.js'
@@ -32,13 +32,15 @@ function when(t, zone) {
 /** state shows whether a schedule makes its snapshots. */
 const state = x => x.paused ? badge('quiet', 'paused') : x.trouble ? badge('bad', 'needs attention') : badge('good', 'active')
 
+const repository = x => x.backup_to ? h('a', { href: `#/backups/${encodeURIComponent(x.backup_to)}` }, x.backup_to) : ''
+
 export function schedules() {
   const list = want('/v1/schedules')
   if (!list) return h('p', {}, 'Loading …')
   if (list.refused) return h('div', {}, h('h1', {}, 'Schedules'), trouble(list.refused))
   return h('div', {}, h('h1', {}, 'Schedules'), first(list, fold('new-schedule', 'Create a schedule', () => rules()),
-    table('Schedules', ['Name', 'Volumes', 'Schedule', 'Keeps', 'Next snapshot', 'State'], list.map(x => ({ key: x.name, cells: [
-      h('a', { href: href(x) }, x.name), x.volumes.join(', '), at(x), kept(x), x.next ? when(x.next, x.zone) : '', state(x)] })),
+    table('Schedules', ['Name', 'Volumes', 'Schedule', 'Keeps', 'Backups to', 'Next snapshot', 'State'], list.map(x => ({ key: x.name, cells: [
+      h('a', { href: href(x) }, x.name), x.volumes.join(', '), at(x), kept(x), repository(x), x.next ? when(x.next, x.zone) : '', state(x)] })),
     'There are no schedules yet. A schedule makes snapshots of volumes regularly, and deletes the old ones.')))
 }
 
@@ -48,7 +50,7 @@ export function schedule(name) {
   if (x.refused) return h('div', {}, h('h1', {}, name), trouble(x.refused), h('a', { href: '#/schedules' }, 'All schedules'))
   const fact = (what, says) => says ? [h('dt', {}, what), h('dd', {}, says)] : ''
   return h('div', { 'data-key': x.name }, h('h1', {}, x.name, ' ', state(x)), x.trouble ? h('p', { class: 'error' }, `${x.trouble}.`) : '',
-    h('dl', {}, fact('Schedule', `${at(x)}, ${x.zone}`), fact('Keeps', kept(x)),
+    h('dl', {}, fact('Schedule', `${at(x)}, ${x.zone}`), fact('Keeps', kept(x)), fact('Backups to', repository(x)),
       fact('Volumes', x.matching_volumes.length ? and(x.matching_volumes) : 'none: no volume has such a name'),
       fact('Left out', x.matching_shares ? `${and(x.matching_shares)}: snapshots of shares begin when the upgrade is finished` : ''),
       fact('Complete until', x.last && x.complete_until ? `${when(x.complete_until, x.zone)}; a volume that has not changed gets no new snapshot` : ''),
@@ -61,6 +63,9 @@ export function schedule(name) {
 const numbers = f => Object.fromEntries(keeps.map(([key]) => [key, Number(f[key]) || 0]))
 const body = f => ({ volumes: f.volumes, every_seconds: Number(f.every), at: f.at, zone: f.zone || 'UTC', ...numbers(f) })
 
+/** backupTo returns the repository for the request: nothing if it stays as it is in the schedule x. */
+const backupTo = (f, x) => f.backup_to && f.backup_to !== (x?.backup_to ?? 'none') ? f.backup_to : undefined
+
 /** word writes an interval as the command line takes it. */
 const word = s => s % day === 0 ? `${s / day}d` : s % 3600 === 0 ? `${s / 3600}h` : `${s / 60}m`
 
@@ -69,25 +74,29 @@ const flags = f => `${f.volumes.map(v => ` --volumes ${shell(v)}`).join('') || '
 
 /**
  * rules is the form for a new schedule, or to change the schedule x. Beside it is a preview of the snapshots that will
- * be kept.
+ * be kept. A new schedule begins with the values of `proposed`.
  */
-function rules(x) {
-  const beside = h('div', { 'aria-live': 'polite' }), now = x ?? { every_seconds: 3600, keep_last: 3, keep_hourly: 24, keep_daily: 7, keep_weekly: 4, keep_monthly: 6 }
+function rules(x, proposed, done = made => { location.hash = href(made) }) {
+  const beside = h('div', { 'aria-live': 'polite' }), now = x ?? proposed ?? { every_seconds: 3600, keep_last: 3, keep_hourly: 24, keep_daily: 7, keep_weekly: 4, keep_monthly: 6 }
   const options = (often.some(([s]) => s === now.every_seconds) ? often : [...often, [now.every_seconds, every(now.every_seconds)]]).map(([s, text]) => [String(s), text])
+  const repositories = (known.answers.get('/v1/status')?.backups?.repositories ?? []).filter(r => !r.read_only || r.name === now.backup_to)
   const number = s => /^\d*$/.test(s) ? '' : 'Type a number.'
   const e = form({
     key: x ? `schedule-${x.name}` : 'schedule', button: x ? 'Save' : 'Create schedule',
-    fields: [...x ? [] : [{ name: 'name', label: 'Name', hint: 'Such as hourly. The names of its snapshots begin with it.',
+    fields: [...x ? [] : [{ name: 'name', label: 'Name', value: now.name, hint: 'Such as hourly. The names of its snapshots begin with it.',
       check: s => /^[\w.:-]{1,40}$/.test(s) ? '' : 'Only letters, digits and _ - . : are allowed, at most 40.' }],
     { name: 'volumes', label: 'Volumes', type: 'lines', value: now.volumes?.join('\n') ?? '*', check: list => list.length ? '' : 'Type at least one name.',
       hint: 'Names of volumes and shares, one on each line. * stands for any text: vm-* is all whose names begin with vm-, also later ones. Their snapshots are of the same instant.' },
     { name: 'every', sentAs: 'every_seconds', label: 'Schedule', type: 'select', value: String(now.every_seconds), options },
     { name: 'at', label: 'Time of day', type: 'time', value: now.at ?? '00:00', when: f => Number(f.every) >= day },
     { name: 'zone', label: 'Time zone', value: now.zone ?? Intl.DateTimeFormat().resolvedOptions().timeZone, hint: 'Such as Europe/Berlin' },
+    { name: 'backup_to', label: 'Send backups to', type: 'select', value: now.backup_to ?? 'none', when: () => repositories.length > 0,
+      options: [['none', 'no repository: only snapshots are made'], ...repositories.map(r => [r.name, r.name])],
+      hint: 'With a repository, the rules below say which backups are kept there. The pools then keep only the newest snapshot.' },
     ...keeps.map(([key, label]) => ({ name: key, label, type: 'number', value: now[key] ? String(now[key]) : '', optional: true, check: number }))],
-    send: f => ({ path: x ? path('schedules', x.name) : '/v1/schedules', body: x ? body(f) : { name: f.name, ...body(f) } }),
-    cli: f => `pmsapp schedule ${x ? `set ${shell(x.name)}` : `create ${shell(f.name || 'NAME')}`}${flags(f)}`,
-    done: made => { location.hash = href(made) },
+    send: f => ({ path: x ? path('schedules', x.name) : '/v1/schedules', body: { name: f.name, ...body(f), backup_to: backupTo(f, x) } }),
+    cli: f => `pmsapp schedule ${x ? `set ${shell(x.name)}` : `create ${shell(f.name || 'NAME')}`}${flags(f)}${backupTo(f, x) ? ` --backup-to ${shell(f.backup_to)}` : ''}`,
+    done,
   })
   let newest = 0
   const look = async () => {
@@ -95,21 +104,25 @@ function rules(x) {
     const { every_seconds: seconds, zone, at } = body({ ...f, volumes: [] })
     const query = new URLSearchParams({ every_seconds: seconds, zone, ...seconds >= day ? { at } : {}, ...numbers(f) })
     const p = await get(`/v1/schedule-preview?${query}`).catch(refused => ({ refused }))
-    if (mine === newest) beside.replaceChildren(h('h3', {}, 'What will be kept'), ...(p.refused ? [trouble(p.refused)] : preview(p, zone)).flat(Infinity))
+    if (mine === newest) beside.replaceChildren(h('h3', {}, 'What will be kept'), ...(p.refused ? [trouble(p.refused)] : preview(p, zone, f.backup_to === 'none' ? 'snapshot' : 'backup')).flat(Infinity))
   }
   e.addEventListener('input', look)
-  look()
-  return h('div', { class: 'beside' }, e, beside)
+  // A view may make this form anew many times, and only the one that is shown needs a preview.
+  queueMicrotask(() => e.isConnected && look())
+  return Object.assign(h('div', { class: 'beside', 'data-keep': e.dataset.keep + '-beside' }, e, beside), { follow: newer => e.follow(newer.firstChild) })
 }
 
+/** backupSchedule is the form for a schedule that backs up all volumes each night. */
+export const backupSchedule = (to, done) => rules(undefined, { name: 'nightly', every_seconds: day, at: '02:30', keep_daily: 7, keep_weekly: 4, keep_monthly: 12, backup_to: to }, done)
+
 /** preview shows which snapshots each volume has after the schedule has run for a long time. */
-function preview(p, zone) {
+function preview(p, zone, what) {
   const of = keeps.map(([, , word]) => ({ word, all: p.kept.filter(k => k.rule === word) })).filter(r => r.all.length)
   const moment = k => h('time', { datetime: k.time }, when(k.time, zone))
-  return [h('p', {}, `When the schedule has run for long, each volume has ${count(p.kept.length, 'snapshot')}:`),
+  return [h('p', {}, `When the schedule has run for long, each volume has ${count(p.kept.length, what)}:`),
     table('What will be kept', ['Kept', 'Newest', 'Oldest'], of.map(({ word, all }) => ({ key: word, cells: [
       `${all.length} ${word}`, moment(all[0]), moment(all.at(-1))] }))),
-    h('p', { class: 'hint' }, `The next snapshot is made on ${when(p.next[0], zone)}.`)]
+    h('p', { class: 'hint' }, `The next ${what} is made on ${when(p.next[0], zone)}.`)]
 }
 
 const run = x => sure(`Make the snapshots of ${x.name} now`, `${count(x.matching_volumes.length, 'volume')} get a snapshot of the same instant. The schedule goes on as before.`, {

@@ -7,7 +7,7 @@ import { and, shell } from './format.js'
 import { capital } from './parts.js'
 import { form } from './form.js'
 import { answered, note } from './guide.js'
-import { further, opens } from './links.js'
+import { chooses, further, opens } from './links.js'
 import { repositoriesOf } from './backupjobs.js'
 import { advice, placeSteps } from './places.js'
 import { backupSchedule } from './schedules.js'
@@ -43,7 +43,7 @@ export const addRepository = {
     }
     return {
       steps: [...place, ...sheetSteps(r, !!chosen.printed || !!r?.confirmed),
-        { title: 'Send backups there regularly', done: r?.schedules?.length && `By the schedule ${and(r.schedules)}`, body: () => r && backupSchedule(r.name),
+        { title: 'Send backups there regularly', done: r?.schedules?.length && `By the schedule ${and(r.schedules)}`, body: () => r && backupSchedule(r.name, () => {}),
           says: 'A schedule makes the backups, and deletes the old ones by its rules.' }],
       end: ['The backups are set up. The overview says how old the last good one is.', h('p', {}, opens('Back up now…', 'back-up', { repository: r?.name }, true))],
     }

@@ -4,6 +4,7 @@ import { known, want } from './store.js'
 import { count } from './format.js'
 import { badge } from './parts.js'
 import { may } from './roles.js'
+import { opens } from './links.js'
 import { token } from './members.js'
 import { newUser } from './users.js'
 import { create } from './volumes.js'
@@ -25,6 +26,8 @@ export function start() {
       `${storage < 2 ? 'Data is safe when a second storage node has a copy of it. ' : ''}A cluster works while more than half of its nodes are up. ` +
       'With three nodes, any one of them may fail. The third one can be a witness: a small machine that votes and stores no data.',
       votes > 2 && storage > 1 ? '' : token()),
+    s.volumes.length ? '' : step('restore', 'Restore from a backup', '', 'If this cluster takes the place of one that was lost, bring its volumes, hosts and schedules back. ' +
+      'You need the recovery sheet, and nothing of the old machines.', h('p', {}, opens('Restore from a backup…', 'restore-all'))),
     step('volume', 'Create a volume', s.volumes.length && count(s.volumes.length, 'volume'),
       s.volumes.length ? ['The page of the volume has the commands for your hosts. ', h('a', { href: '#/volumes' }, 'All volumes')]
         : 'A volume is a disk for your hosts. After you have created it, its page has the commands for Proxmox, ESXi, XCP-ng, Windows and Linux.',

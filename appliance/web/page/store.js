@@ -36,6 +36,11 @@ export function want(path, rest = 0) {
   return known.answers.get(path) ?? null
 }
 
+/** anew has the answers whose paths begin with a text requested again in the next round, although they change seldom. */
+export function anew(prefix) {
+  for (const [path, seldom] of rests) if (path.startsWith(prefix)) seldom.until = 0
+}
+
 /** leave forgets which answers the view needed, and what the user searched for in it. */
 export function leave() {
   wanted = new Set(['/v1/status'])

@@ -7,6 +7,7 @@ import { hosts } from './hosts.js'
 import { nodes } from './nodes.js'
 import { pool } from './pool.js'
 import { repair, repairs } from './repairs.js'
+import { backups, repository } from './backups.js'
 import { events } from './events.js'
 import { tasks } from './tasks.js'
 import { settings } from './settings.js'
@@ -21,6 +22,7 @@ export const views = [
   ['volumes', 'Volumes', volumes, volume],
   ['shares', 'Shares', shares, share],
   ['schedules', 'Schedules', schedules, schedule],
+  ['backups', 'Backups', backups, repository],
   ['hosts', 'Hosts', hosts],
   ['nodes', 'Nodes and pools', nodes, pool],
   ['repairs', 'Repairs', repairs, repair],

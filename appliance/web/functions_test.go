@@ -8,15 +8,29 @@ import (
 	"testing"
 )
 
-// TestFunctions runs testdata/functions.mjs, which tests functions of the page that need no browser.
+// TestFunctions tests functions of the page that need no browser.
 func TestFunctions(t *testing.T) {
+	// The plugin has the same rules for prefixes.
+	runScript(t, "testdata/functions.mjs", "../../systemtest/proxmox/testdata/prefixes.json",
+		"../api/testdata/roles.txt")
+}
+
+// TestEachWarningHasARemedy fails for a kind of warning for which the page has neither a button nor steps.
+func TestEachWarningHasARemedy(t *testing.T) {
+	runScript(t, "testdata/remedies.mjs", "../health/testdata/alerts.txt")
+}
+
+// runScript runs Node.js in a copy of the page's files. paths names the script, and the files that it gets.
+func runScript(t *testing.T, paths ...string) {
+	t.Helper()
 	node, err := exec.LookPath("node")
 	if err != nil {
 		t.Skip("needs node")
 	}
-	script, err := filepath.Abs("testdata/functions.mjs")
-	if err != nil {
-		t.Fatal(err)
+	for i := range paths {
+		if paths[i], err = filepath.Abs(paths[i]); err != nil {
+			t.Fatal(err)
+		}
 	}
 	page, err := fs.Sub(files, "page")
 	if err != nil {
@@ -30,15 +44,7 @@ func TestFunctions(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "package.json"), []byte(`{"type":"module"}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	prefixes, err := filepath.Abs("../../systemtest/proxmox/testdata/prefixes.json") // The plugin has the same rules.
-	if err != nil {
-		t.Fatal(err)
-	}
-	roles, err := filepath.Abs("../api/testdata/roles.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	run := exec.CommandContext(t.Context(), node, script, prefixes, roles)
+	run := exec.CommandContext(t.Context(), node, paths...)
 	run.Dir = dir
 	if out, err := run.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)

@@ -5,6 +5,7 @@ import { path } from './api.js'
 import { anew, known, want } from './store.js'
 import { ago, bytes, shell, time } from './format.js'
 import { badge, capital, press, table } from './parts.js'
+import { may } from './roles.js'
 import { sure, typed } from './form.js'
 import { card } from './widgets.js'
 import { answered, note } from './guide.js'
@@ -52,6 +53,9 @@ export function byVolume(all) {
 export const moment = t => h('time', { datetime: t, title: time(t) }, ago(t))
 
 /** @param {Backup} b */
+const filesOf = b => `#/shares/${[b.volume, 'backup', b.repository, b.name].map(encodeURIComponent).join('/')}`
+
+/** @param {Backup} b */
 export const damage = b => b.unreadable ? badge('bad', `${bytes(b.unreadable)} damaged`) : ''
 
 /**
@@ -60,7 +64,8 @@ export const damage = b => b.unreadable ? badge('bad', `${bytes(b.unreadable)} d
  */
 export const backupTable = all => table('Backups', ['Backup', 'Of', 'Repository', 'Kept', 'Changed', 'Sent', ''], all.toSorted((a, b) => Date.parse(b.time) - Date.parse(a.time)).map(b => ({
   key: b.repository + b.id, cells: [[b.name, ' ', damage(b)], moment(b.time), b.repository, b.schedule ? `by ${b.schedule}` : 'until it is deleted', bytes(b.read_bytes), bytes(b.sent_bytes),
-    h('div', { class: 'row' }, opens('Restore…', 'restore', { volume: b.volume_id, repository: b.repository, backup: b.id }), press('Delete…', () => remove(b, all.length), true))],
+    h('div', { class: 'row' }, b.share && may('operator') && h('a', { class: 'button small', href: filesOf(b) }, 'Browse files'),
+      opens('Restore…', 'restore', { volume: b.volume_id, repository: b.repository, backup: b.id }), press('Delete…', () => remove(b, all.length), true))],
 })), 'There is no backup yet.')
 
 /** @type {(b: Backup, all: number) => void} */

@@ -1,0 +1,57 @@
+// Tests that every warning has a remedy on the page. The working directory has the page's files. The argument is the
+// file with the warnings of all states that package health tests, which has every kind.
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { pathToFileURL } from 'node:url'
+
+// As much of a browser as the remedies need.
+globalThis.Node = class {
+  constructor(tag) { Object.assign(this, { tag, text: '', attributes: {}, style: {} }) }
+  append(child) { this.text += child instanceof Node ? child.text : child }
+  setAttribute(key, value) { this.attributes[key] = value }
+}
+globalThis.document = { hidden: true, addEventListener() {}, createElement: tag => new Node(tag), createElementNS: (_, tag) => new Node(tag) }
+globalThis.addEventListener = () => {}
+globalThis.location = { hash: '#/' }
+
+const load = file => import(pathToFileURL(file))
+const { hasRemedy, remedy } = await load('remedies.js')
+const { factsOf, handwork } = await load('handwork.js')
+const { guides } = await load('repairs.js')
+const { known } = await load('store.js')
+
+const alerts = readFileSync(process.argv[2], 'utf8').split('\n').filter(line => line.startsWith('{')).map(line => JSON.parse(line))
+const status = { leader: 'a', nodes: [], volumes: [] }
+const offers = a => remedy(a, status).flat(Infinity).filter(Boolean)
+const shown = a => offers(a).map(e => `${e.text} ${e.attributes.href ?? ''}`)
+const hasGap = text => /undefined|NaN|\[object/.test(text)
+
+known.who = { name: 'user anna', role: 'admin' }
+assert.ok(new Set(alerts.map(a => a.kind)).size > 30)
+assert.deepEqual([...new Set(alerts.map(a => a.kind))].filter(kind => !hasRemedy(kind)), [], 'remedies.js or handwork.js needs these kinds')
+for (const a of alerts) {
+  const which = JSON.stringify(a)
+  assert.ok(offers(a).length, `there is no button for ${which}`)
+  assert.deepEqual(shown({ ...a, text: 'other words' }), shown(a), `the text decides in ${which}`)
+  assert.ok(!shown(a).some(hasGap), `${shown(a)} lacks a fact of ${which}`)
+  for (const e of offers(a)) {
+    const guide = /^#\/repairs\/([^?]*)/.exec(e.attributes.href ?? '')?.[1]
+    assert.ok(guide === undefined || guides.has(guide), `there is no guide ${guide}`)
+  }
+  const steps = handwork[a.kind]?.(factsOf(a))
+  assert.ok(!steps || steps.length && !steps.flat().some(hasGap), `${steps} lacks a fact of ${which}`)
+  // A warning that stands for many volumes has no call of the leader.
+  if (a.subject.type === 'volume') assert.ok(offers({ ...a, likewise: ['w'], remedy: undefined }).length, `there is no button for many like ${which}`)
+}
+
+// The guide opens with the right things chosen.
+assert.deepEqual(shown({ kind: 'pool-failed', text: '', subject: { type: 'pool', name: '/srv/a&b', node: 'n1' } }), [
+  'What to do… #/repairs/warning?kind=pool-failed&name=%2Fsrv%2Fa%26b&node=n1', 'Replace the disk of n1… #/repairs/replace-disk?node=n1&pool=%2Fsrv%2Fa%26b'])
+
+// Warnings of older and of newer leaders lead to a view.
+assert.deepEqual(shown({ kind: 'pool-full', text: '' }), ['Show the nodes #/nodes'])
+assert.deepEqual(shown({ kind: 'toString', text: '', subject: { type: 'cluster' }, view: 'tasks' }), ['Show the tasks #/tasks'])
+
+// A read-only user gets the steps and the views, and nothing that makes a change.
+known.who = { name: 'user rita', role: 'read-only' }
+for (const e of alerts.flatMap(offers)) assert.match(e.attributes.href ?? e.text, /^#\/(repairs\/warning\?|(?!repairs))/)

@@ -1,0 +1,87 @@
+// @ts-check
+// The cards beside the picture of the cluster: the capacity, the last good backup, and the busiest guests.
+import { drawn, h } from './dom.js'
+import { ago, bytes, count, time } from './format.js'
+import { badge, capital } from './parts.js'
+import { may } from './roles.js'
+import { perSecond } from './axes.js'
+import { card, meter } from './widgets.js'
+import { sum } from './topology.js'
+import { busiestGuests } from './owners.js'
+
+/** @param {number} share  how full something is */
+const fullness = share => share > 0.9 ? 'bad' : share > 0.8 ? 'busy' : ''
+
+/**
+ * capacity shows how full the pools are, how much hosts can still write, and for how long that lasts.
+ * @param {any} s  the status
+ */
+export function capacity(s) {
+  /** @type {any[]} */
+  const pools = s.nodes.flatMap((/** @type {any} */ n) => n.state === 'alive' ? n.pools : []).filter((/** @type {any} */ p) => p.state === 'ok' && p.size > 0)
+  const about = { icon: 'disk', key: 'capacity', more: ['#/nodes', 'Pools'] }
+  if (!pools.length) return card('Capacity', about, h('p', { class: 'empty' }, 'No pool works now.'))
+  /** @type {any[]} */
+  const classes = s.classes ?? [], named = classes.filter(c => c.class !== 'any'), whole = named.length < classes.length ? classes.slice(-1) : named
+  const filled = (/** @type {any[]} */ list) => list.length ? 1 - sum(list, p => p.free) / sum(list, p => p.size) : 0, share = filled(pools)
+  const replicas = Math.max(1, ...whole.map(c => c.replicas))
+  return card('Capacity', about,
+    h('div', { class: 'gauge' }, ring(share), h('div', {}, h('b', { class: 'large' }, bytes(sum(whole.length ? whole : pools, c => c.free)), ' free'),
+      h('div', { class: 'hint' }, whole.some(c => c.full) ? 'A volume lies in a full pool.' : whole.length ? `for data with ${count(replicas, 'replica')}` : 'in all pools'))),
+    classes.length < 2 ? '' : h('ul', { class: 'ranked' }, named.map(c => {
+      const share = filled(pools.filter(p => p.class === c.class))
+      return h('li', {}, h('b', {}, c.class), h('span', { class: 'hint num' }, `${bytes(c.free)} free`), meter(`Class ${c.class}`, share, fullness(share)))
+    })), forecast(pools))
+}
+
+/** @param {number} share */
+const ring = share => drawn('svg', { class: `ring ${fullness(share)}`, viewBox: '0 0 40 40', role: 'img', 'aria-label': `The pools are ${Math.round(100 * share)} % full.` },
+  drawn('circle', { cx: 20, cy: 20, r: 17 }),
+  drawn('circle', { cx: 20, cy: 20, r: 17, pathLength: 1, 'stroke-dasharray': `${share.toFixed(3)} 1`, transform: 'rotate(-90 20 20)' }),
+  drawn('text', { x: 20, y: 20, dy: '.35em' }, `${Math.round(100 * share)}%`))
+
+/**
+ * forecast names the pool that will be full first.
+ * @param {any[]} pools
+ */
+function forecast(pools) {
+  const watched = pools.filter(p => p.days_left !== undefined), [first] = watched.filter(p => p.days_left >= 0).sort((a, b) => a.days_left - b.days_left)
+  if (!first) return h('p', { class: 'hint' }, watched.length ? 'At the present rate it lasts for more than a year.' : 'The forecast comes after a week.')
+  return h('p', { class: first.days_left < 30 ? 'note busy' : 'hint' }, `${first.path} on ${first.node} is full in `, h('b', {}, count(first.days_left, 'day')),
+    first.growth_per_day > 0 ? `, at ${bytes(first.growth_per_day)} a day.` : '.')
+}
+
+/**
+ * lastBackup shows when a run of backups was last complete, and what is not backed up.
+ * @param {any} s  the status
+ */
+export function lastBackup({ backups, volumes }) {
+  const about = { icon: 'backups', key: 'backup' }, title = 'Last good backup'
+  if (!backups) {
+    return card(title, about, h('b', { class: 'large' }, 'None'),
+      h('p', { class: 'hint' }, 'Replicas do not help after a fire. ', may('admin') && h('a', { href: '#/backups' }, 'Set up backups')))
+  }
+  /** @type {any[]} */
+  const all = backups.repositories ?? [], [newest] = all.filter(r => r.last_run).sort((a, b) => Date.parse(b.last_run) - Date.parse(a.last_run))
+  const failing = all.find(r => r.trouble), left = backups.unprotected?.length ?? 0
+  const job = backups.jobs?.find((/** @type {any} */ j) => j.kind === 'backup' && j.state === 'running')
+  return card(title, { ...about, more: ['#/backups', 'Details'] },
+    h('div', { class: 'row' }, h('b', { class: 'large' }, newest ? h('time', { datetime: newest.last_run, title: time(newest.last_run) }, ago(newest.last_run)) : 'None yet'),
+      failing ? badge('bad', 'failing') : left ? badge('busy', `${left} of ${volumes.length} left out`) : newest && volumes.length ? badge('good', 'all volumes') : ''),
+    newest && h('p', { class: 'hint' }, `It is in ${newest.name}`, newest.last_check ? `, which was checked ${ago(newest.last_check)}.` : '.'),
+    failing && h('p', { class: 'hint' }, `${failing.name}: ${capital(failing.trouble)}`),
+    job && [h('p', { class: 'hint' }, `Backing up ${job.volume ?? ''} …`), meter('The running backup', job.total ? job.done / job.total : undefined)])
+}
+
+/**
+ * busiest shows the guests that have read and written most in the last minute.
+ * @param {any} load  the answer of GET /v1/load
+ */
+export function busiest(load) {
+  /** @type {{title: string, href: string, iops: number, throughput: number}[]} */
+  const all = load?.volumes ? busiestGuests(load, 4) : [], most = Math.max(...all.map(g => g.iops))
+  return card('Busiest guests', { icon: 'activity', key: 'busiest' }, !all.length
+    ? h('p', { class: 'hint' }, load?.volumes ? 'Nothing was read or written in the last minute.' : 'They are not known now.')
+    : h('ul', { class: 'ranked' }, all.map(g => h('li', { 'data-key': g.href }, h('a', { href: g.href }, g.title),
+      h('span', { class: 'hint num' }, `${perSecond(g.iops)} IOPS, ${bytes(Math.round(g.throughput))}/s`), meter(`Load of ${g.title}`, g.iops / most)))))
+}

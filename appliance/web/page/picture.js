@@ -1,0 +1,171 @@
+// @ts-check
+// The picture of the cluster. Its boxes are links, its wires are a drawing behind them, and "In words" says the same.
+import { drawn, h } from './dom.js'
+import { known, redraw } from './store.js'
+import { bytes, count } from './format.js'
+import { badge, poolLink } from './parts.js'
+import { perSecond } from './axes.js'
+import { icon } from './icons.js'
+import { meter } from './widgets.js'
+import { hostsOf, linksOf, machinesOf, sum } from './topology.js'
+import { layout, mostDisks, mostHosts } from './layout.js'
+
+/**
+ * @typedef {import('./topology.js').Host} Host
+ * @typedef {import('./topology.js').Machine} Machine
+ * @typedef {import('./topology.js').Link} Link
+ * @typedef {import('./layout.js').Box} Box
+ * @typedef {import('./layout.js').Wire & {key: string, kind: string, flows?: boolean, sign?: string, text?: string}} Wire
+ */
+
+/** width is the room for the picture. It is a guess until the browser has placed the picture once. */
+let width = Math.min(740, innerWidth - 58)
+
+const watcher = new ResizeObserver(([{ contentRect }]) => {
+  if (!contentRect.width || Math.floor(contentRect.width) === width) return
+  width = Math.floor(contentRect.width)
+  requestAnimationFrame(redraw)
+})
+
+/** watch follows the width of the picture that is on the page. */
+function watch() {
+  const room = document.querySelector('.picture')
+  watcher.disconnect()
+  if (room) watcher.observe(room)
+}
+
+/** mostLinks is how many links get a wire of their own. The words name all. */
+const mostLinks = 4
+
+/**
+ * picture shows the cluster.
+ * @param {any} status
+ * @param {{sessions?: any[], disks?: any[], load?: import('./topology.js').Load[]}} more  what is known of these
+ */
+export function picture(status, { sessions, disks = [], load }) {
+  const all = hostsOf(status, sessions, load ?? []), nodes = machinesOf(status, disks, load ?? []), names = nodes.map(n => n.name)
+  const links = linksOf(status).filter(l => names.includes(l.from) && names.includes(l.to)), own = links.slice(0, mostLinks)
+  const hosts = fitted(all, sessions), at = layout(width, hosts.length, nodes, own.length)
+  /** @type {Wire[]} */
+  const wires = [
+    ...hosts.map((x, i) => ({ ...at.uplink(i), key: `host ${x.key}`, kind: x.kind, flows: x.flows && !!status.leader })),
+    ...nodes.flatMap((n, i) => n.witness || !n.up ? [] : { ...at.feed(i), key: `feed ${n.name}`, kind: n.serves ? 'good' : 'idle', flows: n.flows })
+      .sort((a, b) => b.kind.localeCompare(a.kind)), // where wires overlap, those in use are on top
+    ...at.shape === 'pair' ? direct(at, nodes, own) : onBus(at, nodes, own)]
+  queueMicrotask(watch)
+  return h('figure', { class: `picture ${at.shape}${known.trouble ? ' old' : ''}`, 'aria-label': 'The hosts, nodes and pools of the cluster' },
+    h('div', { style: `height: ${at.height}px` },
+      drawn('svg', { 'aria-hidden': true }, wires.map(w => drawn('g', { class: `wire ${w.kind}`, 'data-key': w.key },
+        drawn('path', { d: w.d }), w.flows && drawn('path', { class: 'flow', d: w.d })))),
+      hosts.map((x, i) => host(x, at.hosts[i])), hub(status, load, at.hub), nodes.map((n, i) => node(n, at.nodes[i])),
+      wires.filter(w => w.sign).map(w => h('span', { class: `sign ${w.kind}`, style: `left: ${w.x}px; top: ${w.y}px`, title: w.text,
+        'aria-hidden': true, 'data-key': `sign ${w.key}` }, icon(w.sign ?? ''), w.text && h('span', {}, w.text)))),
+    h('figcaption', {}, h('details', {}, h('summary', {}, 'In words'),
+      h('ul', {}, [...links, ...nodes, ...all].map(x => h('li', {}, x.words))))))
+}
+
+/**
+ * fitted returns as many hosts as have room. The last one may stand for all others.
+ * @param {Host[]} all
+ * @param {any[] | undefined} sessions
+ * @returns {Host[]}
+ */
+function fitted(all, sessions) {
+  const most = mostHosts(width), rest = all.slice(most - 1), up = rest.filter(x => x.kind === 'good').length
+  const other = { key: ' others', href: '#/hosts', icon: 'hosts', flows: rest.some(x => x.flows), words: '' }
+  if (!all.length) return [{ ...other, name: 'Hosts', detail: sessions ? 'none connected' : 'not known', kind: 'idle' }]
+  if (all.length <= most) return all
+  return [...all.slice(0, most - 1), { ...other, name: `${rest.length} more`, detail: `${up} connected`, kind: up ? 'good' : 'idle' }]
+}
+
+/**
+ * cut returns how the wire to a node that is away looks.
+ * @param {Machine} n
+ */
+const cut = n => n.kind === 'bad' ? { kind: 'bad', sign: 'cross' } : { kind: 'idle' }
+
+/**
+ * told returns the wire of a link.
+ * @param {import('./layout.js').Places} at
+ * @param {Machine[]} nodes
+ * @param {Link} l
+ * @param {number} lane
+ * @returns {Wire}
+ */
+function told(at, nodes, l, lane) {
+  const [from, to] = [l.from, l.to].map(name => nodes.findIndex(n => n.name === name))
+  const [back, on] = at.shape === 'column' ? ['up', 'down'] : ['left', 'right']
+  return { ...at.between(from, to, lane), key: `${l.kind} ${l.from} ${l.to} ${lane}`, kind: l.kind, text: l.text, flows: l.kind === 'resync',
+    sign: l.kind === 'bad' ? 'cross' : from < to ? on : back }
+}
+
+/**
+ * direct returns the wires between the nodes of a pair, and to their witnesses.
+ * @param {import('./layout.js').Places} at
+ * @param {Machine[]} nodes
+ * @param {Link[]} links
+ * @returns {Wire[]}
+ */
+const direct = (at, nodes, links) => nodes.flatMap((a, i) => nodes.flatMap((b, j) => {
+  if (j <= i || a.witness) return []
+  const own = links.filter(l => [l.from, l.to].every(name => name === a.name || name === b.name)), away = [a, b].find(n => !n.up)
+  if (own.length && !away) return own.slice(0, b.witness ? 1 : 3).map((l, lane) => told(at, nodes, l, lane))
+  const wire = { ...b.serves > a.serves ? at.between(j, i, 0) : at.between(i, j, 0), key: `link ${a.name} ${b.name}` }
+  if (away) return { ...wire, ...cut(away) }
+  if (b.witness) return { ...wire, kind: 'vote' }
+  const both = { ...wire, flows: a.written && b.written }
+  if (a.behind || b.behind) return { ...both, kind: 'resync', sign: 'warning', text: 'not in sync' }
+  return a.mirrored ? { ...both, kind: 'mirror', sign: 'check', text: 'in sync' } : { ...wire, kind: 'vote' }
+}))
+
+/**
+ * onBus returns the bus, the wire from each node to it, and those of the links.
+ * @param {import('./layout.js').Places} at
+ * @param {Machine[]} nodes
+ * @param {Link[]} links
+ * @returns {Wire[]}
+ */
+const onBus = (at, nodes, links) => [{ d: at.bus ?? '', x: 0, y: 0, key: 'bus', kind: 'mirror', flows: nodes.filter(n => n.written).length > 1 },
+  ...nodes.flatMap((n, i) => !at.stub ? [] : { ...at.stub(i), key: `stub ${n.name}`, ...n.up ? { kind: n.witness ? 'vote' : 'mirror' } : cut(n) }),
+  ...links.map((l, i) => told(at, nodes, l, i + 1))]
+
+/** @param {Box} b */
+const placed = b => `left: ${b.x}px; top: ${b.y}px; width: ${b.w}px; height: ${b.h}px`
+
+/**
+ * @param {Host} x
+ * @param {Box} box
+ */
+const host = (x, box) => h('a', { class: `host ${x.kind}`, href: x.href, style: placed(box), title: x.words || undefined, 'data-key': `host ${x.key}` },
+  icon(x.icon), h('span', {}, h('b', {}, x.name), h('small', {}, x.detail)))
+
+/**
+ * hub shows how much all hosts read and write.
+ * @param {any} status
+ * @param {import('./topology.js').Load[] | undefined} load
+ * @param {Box} box
+ */
+function hub(status, load, box) {
+  const total = (/** @type {'iops' | 'throughput'} */ figure) => sum(load ?? [], l => l.read[figure] + l.write[figure])
+  const says = !status.leader ? [icon('cross'), h('b', {}, 'No leader: hosts wait')] : !load?.length ? [icon('activity'), load ? 'no reads or writes' : 'iSCSI and NFS']
+    : [icon('activity'), h('span', {}, h('b', {}, perSecond(total('iops'))), ' IOPS'), h('b', {}, `${bytes(Math.round(total('throughput')))}/s`)]
+  return h('div', { class: status.leader ? 'hub' : 'hub bad', style: placed(box), title: load?.length ? 'The average of the last minute' : undefined, 'data-key': 'hub' }, says)
+}
+
+/**
+ * node shows a node with its pools. If they do not all fit, those with a problem come first.
+ * @param {Machine} n
+ * @param {Box} box
+ */
+function node(n, box) {
+  const fit = n.disks.length <= mostDisks, order = ['bad', 'busy', 'idle', 'good']
+  const disks = fit ? n.disks : n.disks.toSorted((a, b) => order.indexOf(a.kind) - order.indexOf(b.kind)).slice(0, mostDisks - 1)
+  return h('div', { class: `node ${n.kind}`, style: placed(box), 'data-key': `node ${n.name}` },
+    h('div', { class: 'head' }, icon(n.kind === 'bad' ? 'cross' : n.kind === 'busy' ? 'warning' : n.witness ? 'witness' : 'nodes'),
+      h('a', { href: '#/nodes', title: n.words }, n.name), badge(n.kind, n.state), h('small', {}, n.detail)),
+    n.copied === undefined ? '' : meter(`Resyncs to ${n.name}`, n.copied, 'busy'),
+    h('ul', {}, disks.map(({ pool, kind, text }) => h('li', { class: kind, title: `${pool.path}: ${kind === 'bad' && pool.state !== 'ok' ? pool.state : text}` },
+      icon(kind === 'bad' ? 'cross' : kind === 'busy' ? 'warning' : 'disk'), poolLink(n.node, pool), h('small', {}, text),
+      n.up && pool.state === 'ok' && meter(`${n.name} ${pool.path}`, 1 - pool.free / pool.size, kind === 'good' ? '' : kind))),
+    fit ? '' : h('li', {}, icon('disk'), h('a', { href: '#/nodes' }, count(n.disks.length - disks.length, 'more pool')))))
+}

@@ -47,8 +47,7 @@ const ring = share => drawn('svg', { class: `ring ${fullness(share)}`, viewBox: 
 function forecast(pools) {
   const watched = pools.filter(p => p.days_left !== undefined), [first] = watched.filter(p => p.days_left >= 0).sort((a, b) => a.days_left - b.days_left)
   if (!first) return h('p', { class: 'hint' }, watched.length ? 'At the present rate it lasts for more than a year.' : 'The forecast comes after a week.')
-  return h('p', { class: first.days_left < 30 ? 'note busy' : 'hint' }, `${first.path} on ${first.node} is full in `, h('b', {}, count(first.days_left, 'day')),
-    first.growth_per_day > 0 ? `, at ${bytes(first.growth_per_day)} a day.` : '.')
+  return h('p', { class: first.days_left < 30 ? 'note busy' : 'hint' }, `${first.path} on ${first.node} will be full in `, h('b', {}, count(first.days_left, 'day')), '.')
 }
 
 /**

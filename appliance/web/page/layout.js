@@ -18,7 +18,7 @@
  * @property {string} [bus]
  */
 
-const hostHeight = 52, hubTop = 92, hubHeight = 36, nodesTop = 172, laneGap = 26
+const hostHeight = 52, hubTop = 104, hubHeight = 36, nodesTop = 196, laneGap = 26
 
 /** mostDisks is how many rows of pools a node has at most. */
 export const mostDisks = 4

@@ -53,7 +53,7 @@ export function picture(status, { sessions, disks = [], load }) {
       .sort((a, b) => b.kind.localeCompare(a.kind)), // where wires overlap, those in use are on top
     ...at.shape === 'pair' ? direct(at, nodes, own) : onBus(at, nodes, own)]
   queueMicrotask(watch)
-  return h('figure', { class: `picture ${at.shape}${known.trouble ? ' old' : ''}`, 'aria-label': 'The hosts, nodes and pools of the cluster' },
+  return h('figure', { class: `picture as-${at.shape}${known.trouble ? ' old' : ''}`, 'aria-label': 'The hosts, nodes and pools of the cluster' },
     h('div', { style: `height: ${at.height}px` },
       drawn('svg', { 'aria-hidden': true }, wires.map(w => drawn('g', { class: `wire ${w.kind}`, 'data-key': w.key },
         drawn('path', { d: w.d }), w.flows && drawn('path', { class: 'flow', d: w.d })))),
@@ -160,8 +160,9 @@ function hub(status, load, box) {
 function node(n, box) {
   const fit = n.disks.length <= mostDisks, order = ['bad', 'busy', 'idle', 'good']
   const disks = fit ? n.disks : n.disks.toSorted((a, b) => order.indexOf(a.kind) - order.indexOf(b.kind)).slice(0, mostDisks - 1)
-  return h('div', { class: `node ${n.kind}`, style: placed(box), 'data-key': `node ${n.name}` },
-    h('div', { class: 'head' }, icon(n.kind === 'bad' ? 'cross' : n.kind === 'busy' ? 'warning' : n.witness ? 'witness' : 'nodes'),
+  const kind = n.kind === 'good' && (n.behind || n.disks.some(d => d.kind === 'bad' || d.kind === 'busy')) ? 'busy' : n.kind
+  return h('div', { class: `node ${kind}`, style: placed(box), 'data-key': `node ${n.name}` },
+    h('div', { class: 'head' }, icon(kind === 'bad' ? 'cross' : kind === 'busy' ? 'warning' : n.witness ? 'witness' : 'nodes'),
       h('a', { href: '#/nodes', title: n.words }, n.name), badge(n.kind, n.state), h('small', {}, n.detail)),
     n.copied === undefined ? '' : meter(`Resyncs to ${n.name}`, n.copied, 'busy'),
     h('ul', {}, disks.map(({ pool, kind, text }) => h('li', { class: kind, title: `${pool.path}: ${kind === 'bad' && pool.state !== 'ok' ? pool.state : text}` },

@@ -22,7 +22,7 @@ type picture struct {
 	width, height     int64
 }
 
-// browse logs in and takes the pictures. Before the last one it kills a node.
+// browse logs in and takes the pictures. Before the second one it kills a node.
 func browse(ctx context.Context, c *local.Cluster, dir string) error {
 	ctx, end := chromedp.NewExecAllocator(ctx, append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox,
 		chromedp.IgnoreCertErrors, chromedp.Flag("font-render-hinting", "none"),

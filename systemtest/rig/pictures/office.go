@@ -77,7 +77,7 @@ func backUp(ctx context.Context, c *local.Cluster) error {
 		return err
 	}
 	nightly := api.NewSchedule{Name: "nightly", Volumes: []string{"*"}, BackupTo: added.Name,
-		ScheduleRules: api.ScheduleRules{Every: new(int64(24 * 3600)), KeepDaily: new(14)}}
+		ScheduleRules: api.ScheduleRules{Seconds: new(uint64(24 * 3600)), KeepDaily: new(uint64(14))}}
 	if _, err := c.Client().CreateSchedule(ctx, nightly); err != nil {
 		return err
 	}

@@ -125,11 +125,13 @@ func TestUse(t *testing.T) {
 	}
 	b.press("Overview")
 	b.sees("dies now, everything stops until it is back.")
+	b.pictureAway(status.Leader, c.Nodes[away].Name)
 	b.call("POST", "/v1/resync", `{"limit":1048576}`)
 	if err := c.Start(away); err != nil {
 		t.Fatal(err)
 	}
 	b.sees("Running resyncs")
+	b.pictureResync(status.Leader, c.Nodes[away].Name)
 	b.until("bytes left, and the time", `(() => {
 		const cell = head => document.querySelector('td[data-head="' + head + '"]')?.innerText
 		return /^[0-9.]+ MiB$/.test(cell('Data left')) && /^[0-9]+ (s|min)$/.test(cell('Time left'))
@@ -144,6 +146,7 @@ func TestUse(t *testing.T) {
 		t.Error(err)
 	}
 
+	b.trace("vm1", disk)
 	b.servingNode(c, disk)
 	b.schedules()
 

@@ -10,3 +10,10 @@ requestAnimationFrame(() => setTimeout(() => {
     document.getElementById('main').replaceChildren('The page was not loaded completely. This node may be starting. ', again)
   })
 }))
+
+/** early makes a call, and returns null if it fails. */
+const early = path => fetch(path, { signal: AbortSignal.timeout(15_000) }).then(r => r.ok ? r.json() : null).catch(() => null)
+
+// The cookie of an earlier visit may still be valid. Then the user wants to see the state of the cluster, so it is
+// requested while the other files load.
+export const session = early('/session'), status = early('/v1/status')

@@ -91,7 +91,7 @@ function grid(c, scale, { range, from, length, points }) {
     return [drawn('line', { x1: 0, x2: '100%', y1: y, y2: y }), drawn('text', { x: -8, y, dy: '.35em', 'text-anchor': 'end' }, v ? c.write(v) : '0')]
   }), timeTicks(range, from, from + span).map(({ time, text }) => {
     const share = (time - from) / span, x = percent(share)
-    return [upright(x), share > 0.96 ? '' : drawn('text', { x, y: '100%', dy: '1.4em', 'text-anchor': 'middle' }, text)]
+    return [upright(x, 'tick'), share > 0.96 ? '' : drawn('text', { x, y: '100%', dy: '1.4em', 'text-anchor': 'middle' }, text)]
   }))
 }
 

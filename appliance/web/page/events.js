@@ -2,6 +2,7 @@ import { h } from './dom.js'
 import { found, redraw, want } from './store.js'
 import { ago, time } from './format.js'
 import { table } from './parts.js'
+import { icon } from './icons.js'
 
 /** names tells whether a text contains a name as a whole word: a text about vm10 does not name vm1. */
 export const names = (text, name) => (text.match(/[a-z0-9]([\w.-]*\w)?/gi) ?? []).includes(name)
@@ -44,6 +45,12 @@ function what(e, brief) {
   return [of && `${of}: `, text, e.others && ` (and ${e.others} similar event${e.others > 1 ? 's' : ''})`].filter(Boolean).join('')
 }
 
+/** sign shows how severe an event is. */
+function sign(e) {
+  const [name, kind] = e.kind === 'warning-over' ? ['check', 'good'] : { critical: ['cross', 'bad'], warning: ['warning', 'busy'] }[e.level] ?? ['info', '']
+  return h('span', { class: kind, role: 'img', 'aria-label': e.kind === 'warning-over' ? 'over' : e.level ?? 'info' }, icon(name))
+}
+
 /**
  * eventList shows events, the newest first. In brief, it shows only the last six, without the columns that only help a
  * search.
@@ -53,7 +60,7 @@ export function eventList(list, brief) {
   if (list.refused) return h('p', {}, 'The events cannot be read now.')
   const all = found.get('Events') ? newest(list) : alike(newest(list))
   return table('Events', ['Time', 'Event', 'Node or volume', 'Kind'], (brief ? all.slice(0, 6) : all).map(e => ({
-    key: e.key, cells: [h('time', { datetime: e.time, title: time(e.time) }, ago(e.time)), what(e, brief),
+    key: e.key, cells: [h('time', { datetime: e.time, title: time(e.time) }, ago(e.time)), h('span', { class: 'event' }, sign(e), what(e, brief)),
       ...brief ? ['', ''] : [[e.node, e.volume].filter(Boolean).join(', '), e.kind]] })), 'There are no events yet.', brief ? 0 : list.length)
 }
 

@@ -1,10 +1,12 @@
 // @ts-check
 // I/O and space over time, as the cluster has recorded them: four charts with one cursor, and the events of that time.
 import { h, show } from './dom.js'
-import { redraw, want } from './store.js'
+import { known, redraw, want } from './store.js'
 import { bytes, count, time } from './format.js'
 import { capital, trouble } from './parts.js'
 import { names, says } from './events.js'
+import { called } from './owners.js'
+import { icon } from './icons.js'
 import { chart } from './charts.js'
 import { duration, linear, logarithmic, perSecond, stepTime } from './axes.js'
 
@@ -59,7 +61,7 @@ export function history(path) {
   const answer = want(`${path}?range=${chosen}`, ranges.get(chosen)?.rest) ?? (shownLast.path === path ? shownLast.answer : null)
   shownLast = { path, answer }
   return h('section', { class: 'history', 'data-key': 'history' },
-    h('header', {}, h('h2', {}, 'History'), h('div', { class: 'ranges', role: 'group', 'aria-label': 'Range of the history' },
+    h('header', {}, h('h2', {}, icon('clock'), 'History'), h('div', { class: 'ranges', role: 'group', 'aria-label': 'Range of the history' },
       [...ranges.keys()].map(r => h('button', { type: 'button', class: 'small', 'aria-pressed': String(r === chosen), onclick: () => choose(r) },
         r[0].toUpperCase() + r.slice(1))))),
     !answer ? h('p', {}, 'Loading …') : answer.refused ? trouble(answer.refused) : body(path, answer))
@@ -105,7 +107,16 @@ function body(path, answer) {
     h('div', { class: 'charts' }, charts.map(c => chart(c, steps, { step, chart: cursor.chart, move, about: i => about(steps, i) }))),
     h('p', { class: 'hint' }, `Each point stands for ${ranges.get(steps.range)?.step}, and dots mark events. `,
       h('span', { class: 'keys' }, 'The arrow keys move through time, and Page Up and Page Down to events.')),
-    eventList(answer.events))
+    eventList(steps, jump))
+}
+
+/**
+ * owner names the guest or the claim that a volume belongs to. It returns nothing if there is none.
+ * @param {string} name
+ */
+function owner(name, before = '') {
+  const o = known.answers.get('/v1/status')?.volumes?.find((/** @type {any} */ v) => v.name === name)?.belongs_to
+  return o ? before + called(o) : ''
 }
 
 /**
@@ -119,7 +130,7 @@ function slowest({ range, from, length, points }, jump) {
   if (!worst) return h('p', { class: 'empty' }, 'Nothing was read or written in this time.')
   const [first] = points[at].busiest ?? []
   return h('p', {}, `It was slowest ${range === 'hour' ? 'at' : 'on'} `, h('b', {}, stepTime(range, from + at * length)), ', with a p99 latency of ', h('b', {}, duration(worst)), '. ',
-    first ? ['The busiest volume then was ', h('b', {}, first.volume), ` (${perSecond(first.iops)} IOPS, ${flow(first.throughput)}). `] : '',
+    first ? ['The busiest volume then was ', h('b', {}, first.volume), owner(first.volume, ' of '), ` (${perSecond(first.iops)} IOPS, ${flow(first.throughput)}). `] : '',
     h('button', { type: 'button', class: 'small', onclick: () => jump(at) }, 'Show in the charts'))
 }
 
@@ -144,7 +155,7 @@ function about({ range, from, length, points, events }, i) {
     when: stepTime(range, from + i * length),
     text: [gap, busiest.length ? `Busiest: ${busiest.map(v => v.volume).join(', ')}.` : '', ...happened.map(sentence)].filter(Boolean).join(' '),
     more: [gap && h('p', {}, gap), busiest.length ? h('p', { class: 'empty' }, 'Busiest volumes') : '',
-      busiest.map(v => h('div', {}, h('span', {}, v.volume), h('span', {}, `${perSecond(v.iops)} IOPS, ${flow(v.throughput)}`))),
+      busiest.map(v => h('div', {}, h('span', {}, owner(v.volume) || v.volume), h('span', {}, `${perSecond(v.iops)} IOPS, ${flow(v.throughput)}`))),
       happened.map(e => h('p', {}, dot(e), sentence(e)))],
   }
 }
@@ -153,9 +164,15 @@ function about({ range, from, length, points, events }, i) {
 const listed = 50
 
 /**
- * eventList lists the newest of the events that the charts mark.
- * @param {any[]} events
+ * eventList lists the newest of the events that the charts mark. The time of each moves the cursor there.
+ * @param {Steps} steps
+ * @param {(step: number) => void} jump
  */
-const eventList = events => !events.length ? '' : h('details', {}, h('summary', {}, `${count(events.length, 'event')} in this time`),
-  events.slice(-listed).reverse().map(e => h('p', {}, dot(e), h('time', { class: 'hint', datetime: e.time }, time(e.time)), ' ', sentence(e))),
-  events.length > listed ? h('p', {}, h('a', { href: '#/events' }, 'All events')) : '')
+function eventList({ events }, jump) {
+  const all = [...events].flatMap(([step, list]) => list.map(e => ({ step, e })))
+  return !all.length ? '' : h('details', {}, h('summary', {}, `${count(all.length, 'event')} in this time`),
+    all.slice(-listed).reverse().map(({ step, e }) => h('p', {}, dot(e),
+      h('button', { type: 'button', class: 'small', title: 'Show in the charts', onclick: () => jump(step) }, h('time', { datetime: e.time }, time(e.time))),
+      ' ', sentence(e))),
+    all.length > listed ? h('p', {}, h('a', { href: '#/events' }, 'All events')) : '')
+}

@@ -2,6 +2,9 @@ import { h } from './dom.js'
 import { change, Refused } from './api.js'
 import { capital, pages } from './parts.js'
 
+/** logo is the address of the product's sign. */
+export const logo = new URL('./icon.svg', import.meta.url).href
+
 const field = (id, label, props, hint) => h('div', { class: 'field' }, h('label', { for: id }, label),
   h('input', { id, name: id, ...props, 'aria-describedby': `${id}-hint` }), h('span', { class: 'hint', id: `${id}-hint` }, hint))
 
@@ -15,7 +18,7 @@ const whole = text => h('code', { class: 'whole' }, text)
 export function login(began, why = '') {
   const said = h('div', { 'aria-live': 'polite' })
   const button = h('button', { class: 'main' }, 'Log in')
-  const f = h('form', { 'data-key': 'login', class: 'login' }, h('h1', {}, 'pmsApp'), why ? h('p', {}, why) : '',
+  const f = h('form', { 'data-key': 'login', class: 'login' }, h('h1', { class: 'home' }, h('img', { src: logo, alt: '' }), 'pmsApp'), why ? h('p', {}, why) : '',
     field('user', 'User', { autocomplete: 'username', autocapitalize: 'none', spellcheck: 'false' }, 'Leave this empty to log in with the admin token.'),
     field('password', 'Password or token', { type: 'password', autocomplete: 'current-password' },
       ['The admin token is on the node where it was made last, usually the first one: ', whole('cat /var/lib/pmsapp/admin.token'),

@@ -1,10 +1,10 @@
 // The frame of the page: the login, the menu, and the view that the address names.
 import { h, show } from './dom.js'
 import { known, leave, start, stop } from './store.js'
-import { get } from './api.js'
+import { session, status } from './begin.js'
 import { capital, pages } from './parts.js'
 import { notice } from './form.js'
-import { login } from './login.js'
+import { login, logo } from './login.js'
 import { views } from './views.js'
 import { count, span } from './format.js'
 import { may, whoIs } from './roles.js'
@@ -12,7 +12,6 @@ import { icon } from './icons.js'
 import { begins } from './start.js'
 
 const top = document.getElementById('top'), main = document.getElementById('main')
-const logo = new URL('./icon.svg', import.meta.url).href
 let shown = null // the address whose view is shown
 
 /** address returns what is behind "#/". What follows a "?" there belongs to the view: it says how a list is sorted, for instance. */
@@ -151,13 +150,11 @@ addEventListener('hashchange', () => {
   draw()
 })
 
-// The cookie of an earlier visit may still be valid. Then the user wants to see the state of the cluster, so the page
-// requests it at the same time.
-const early = get('/v1/status').catch(() => null), r = await fetch('/session').catch(() => null)
-if (r?.ok) {
-  const s = await early
+const who = await session
+if (who) {
+  const s = await status
   if (s) known.answers.set('/v1/status', s)
-  began(await r.json())
+  began(who)
 } else {
   draw()
 }

@@ -66,6 +66,36 @@ for (const [range, hours] of [['hour', 1], ['day', 24], ['week', 168], ['year', 
   assert.ok(n >= 6 && n <= 7, `${n} ticks in a ${range}`)
 }
 
+// In the picture of any cluster, at any width, no box covers another one or leaves the picture, and each wire has a way.
+const { layout, mostHosts } = await load('layout.js')
+for (const width of [260, 330, 560, 740, 1300]) {
+  for (let storage = 1; storage <= 8; storage++) {
+    for (const witnesses of [0, 1, 2, 3]) {
+      const nodes = Array.from({ length: storage + witnesses }, (_, i) => ({ witness: i >= storage, disks: Array(i < storage ? i : 0) }))
+      const at = layout(width, mostHosts(width), nodes, 4), boxes = [...at.hosts, at.hub, ...at.nodes], what = `${width} ${storage}+${witnesses}`
+      for (const a of boxes) {
+        assert.ok(a.w >= 80 && a.x > -1 && a.x + a.w < width + 1 && a.y + a.h <= at.height, what)
+        assert.ok(boxes.every(b => a === b || a.x + a.w <= b.x || b.x + b.w <= a.x || a.y + a.h <= b.y || b.y + b.h <= a.y), what)
+      }
+      const wires = nodes.flatMap((_, i) => [at.feed(i), at.uplink(0), ...i ? [at.between(0, i, 1), at.between(i, 0, 4)] : []])
+      for (const w of wires) assert.doesNotMatch(`${w.d} ${w.x} ${w.y}`, /NaN|undefined/, what)
+    }
+  }
+}
+
+// The picture names each thing that has failed, and claims nothing about what it cannot know.
+const { hostsOf, linksOf, machinesOf } = await load('topology.js')
+const pools = [['ok', 500], ['ok', 1], ['the disk failed', -1], ['ok', 500]].map(([state, free], i) => ({ path: `/p${i}`, size: 1000, free, state }))
+const cluster = { leader: 'a', nodes: [{ name: 'b', state: 'dead', pools }, { name: 'a', state: 'alive', leader: true, pools }],
+  down_links: [{ from: 'a', to: 'b' }], volumes: [{ name: 'v', served: true, maps: [{ host: 'esx1' }],
+    replicas: [{ node: 'a', state: 'resync', resync_done: 1, resync_total: 4, resync_eta_seconds: -1 }, { node: 'b', state: 'in sync' }] }] }
+assert.deepEqual(machinesOf(cluster, [{ node: 'a', pools: ['/p3'], health: 'failing' }], []).map(n => [n.kind, n.copied, n.disks.map(d => d.kind).join()]),
+  [['good', 0.25, 'good,bad,bad,busy'], ['bad', undefined, 'idle,idle,idle,idle']])
+assert.deepEqual(linksOf(cluster).map(l => [l.kind, l.from, l.to]), [['bad', 'a', 'b'], ['resync', 'b', 'a']])
+assert.deepEqual(hostsOf(cluster, undefined, []), [])
+assert.deepEqual(hostsOf(cluster, [{ initiator: 'iqn.1993-08.org.debian:01:3fa85f6417b2', remote: '192.0.2.7:4000', node: 'a' }], [])
+  .map(x => [x.name, x.kind]), [['192.0.2.7', 'good'], ['esx1', 'idle']])
+
 // The page hides no change from an operator that the nodes would allow.
 const { roleFor } = await load('roles.js')
 const changes = readFileSync(process.argv[3], 'utf8').split('\n').map(line => line.split(/ +/)).filter(([method]) => /^(POST|DELETE)$/.test(method))

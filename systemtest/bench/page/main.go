@@ -32,6 +32,7 @@ var (
 	binary = flag.String("binary", "bin/pmsapp", "the program")
 	page   = flag.Bool("page", true, "measure the page, too")
 	idle   = flag.Duration("for", time.Minute, "how long the nodes are watched, without the page and with it")
+	many   = flag.Int("volumes", 3, "how many volumes the cluster has")
 	loads  = flag.Int("loads", 11, "how often the page is opened")
 )
 
@@ -64,8 +65,9 @@ func run(ctx context.Context) error {
 	if err := c.Form(ctx); err != nil {
 		return err
 	}
-	for _, name := range []string{"vm1", "vm2", "vm3"} {
-		if _, err := c.Client().CreateVolume(ctx, api.NewVolume{Name: name, Size: 1 << 30, Replicas: 2}); err != nil {
+	for i := range *many {
+		v := api.NewVolume{Name: fmt.Sprintf("vm%d", i+1), Size: 1 << 30, Replicas: 2, OverSubscribe: true}
+		if _, err := c.Client().CreateVolume(ctx, v); err != nil {
 			return err
 		}
 	}

@@ -18,7 +18,7 @@ func (b *browser) pictureAway(up, away string) {
 		all[0].querySelector('a').innerText === %q && all[0].querySelector('.badge').innerText === 'away'
 	)(document.querySelectorAll('.picture .node.bad'))`, away)
 	b.until("its links to both others with a cross", `document.querySelectorAll('.picture .wire.bad').length === 2 &&
-		document.querySelectorAll('.picture .sign.bad').length === 2`)
+		document.querySelectorAll('.picture .flag.bad').length === 2`)
 	b.until("the host", `document.querySelector('.picture a.host.good b')?.innerText === 'host'`)
 	b.until("the way of its data", `!!document.querySelector('.wire[data-key="feed ' + %q + '"] .flow')`, up)
 	b.press("In words")

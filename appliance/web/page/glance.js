@@ -26,7 +26,7 @@ export function capacity(s) {
   const filled = (/** @type {any[]} */ list) => list.length ? 1 - sum(list, p => p.free) / sum(list, p => p.size) : 0, share = filled(pools)
   const replicas = Math.max(1, ...whole.map(c => c.replicas))
   return card('Capacity', about,
-    h('div', { class: 'gauge' }, ring(share), h('div', {}, h('b', { class: 'large' }, bytes(sum(whole.length ? whole : pools, c => c.free)), ' free'),
+    h('div', { class: 'dial' }, ring(share), h('div', {}, h('b', { class: 'large' }, bytes(sum(whole.length ? whole : pools, c => c.free)), ' free'),
       h('div', { class: 'hint' }, whole.some(c => c.full) ? 'A volume lies in a full pool.' : whole.length ? `for data with ${count(replicas, 'replica')}` : 'in all pools'))),
     classes.length < 2 ? '' : h('ul', { class: 'ranked' }, named.map(c => {
       const share = filled(pools.filter(p => p.class === c.class))
@@ -62,11 +62,12 @@ export function lastBackup({ backups, volumes }) {
   }
   /** @type {any[]} */
   const all = backups.repositories ?? [], [newest] = all.filter(r => r.last_run).sort((a, b) => Date.parse(b.last_run) - Date.parse(a.last_run))
-  const failing = all.find(r => r.trouble), left = backups.unprotected?.length ?? 0
+  const failing = all.find(r => r.trouble), unprotected = new Set(backups.unprotected)
+  const left = volumes.filter((/** @type {any} */ v) => unprotected.has(v.name) || !v.backups?.length && !v.scratch).length
   const job = backups.jobs?.find((/** @type {any} */ j) => j.kind === 'backup' && j.state === 'running')
   return card(title, { ...about, more: ['#/backups', 'Details'] },
     h('div', { class: 'row' }, h('b', { class: 'large' }, newest ? h('time', { datetime: newest.last_run, title: time(newest.last_run) }, ago(newest.last_run)) : 'None yet'),
-      failing ? badge('bad', 'failing') : left ? badge('busy', `${left} of ${volumes.length} left out`) : newest && volumes.length ? badge('good', 'all volumes') : ''),
+      failing ? badge('bad', 'failing') : newest && left ? badge('busy', `${count(left, 'volume')} left out`) : newest && volumes.length ? badge('good', 'all volumes') : ''),
     newest && h('p', { class: 'hint' }, `It is in ${newest.name}`, newest.last_check ? `, which was checked ${ago(newest.last_check)}.` : '.'),
     failing && h('p', { class: 'hint' }, `${failing.name}: ${capital(failing.trouble)}`),
     job && [h('p', { class: 'hint' }, `Backing up ${job.volume ?? ''} …`), meter('The running backup', job.total ? job.done / job.total : undefined)])

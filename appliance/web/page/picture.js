@@ -58,7 +58,7 @@ export function picture(status, { sessions, disks = [], load }) {
       drawn('svg', { 'aria-hidden': true }, wires.map(w => drawn('g', { class: `wire ${w.kind}`, 'data-key': w.key },
         drawn('path', { d: w.d }), w.flows && drawn('path', { class: 'flow', d: w.d })))),
       hosts.map((x, i) => host(x, at.hosts[i])), hub(status, load, at.hub), nodes.map((n, i) => node(n, at.nodes[i])),
-      wires.filter(w => w.sign).map(w => h('span', { class: `sign ${w.kind}`, style: `left: ${w.x}px; top: ${w.y}px`, title: w.text,
+      wires.filter(w => w.sign).map(w => h('span', { class: `flag ${w.kind}`, style: `left: ${w.x}px; top: ${w.y}px`, title: w.text,
         'aria-hidden': true, 'data-key': `sign ${w.key}` }, icon(w.sign ?? ''), w.text && h('span', {}, w.text)))),
     h('figcaption', {}, h('details', {}, h('summary', {}, 'In words'),
       h('ul', {}, [...links, ...nodes, ...all].map(x => h('li', {}, x.words))))))

@@ -132,7 +132,9 @@ const copying = r => r.state === 'resync' || r.state === 'running'
  */
 export function machinesOf(status, disks, load) {
   /** @type {any[]} */
-  const volumes = status.volumes, nodes = status.nodes
+  const volumes = status.volumes
+  /** @type {any[]} */
+  const nodes = status.nodes
   const busy = new Map(load.map(l => [l.volume, l]))
   return nodes.map(node => {
     const { name } = node, [kind, state] = stateOf(node), up = node.state === 'alive', witness = node.role === 'witness'

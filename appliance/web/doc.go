@@ -15,5 +15,8 @@
 //	older.js      reads the errors of leaders with an older release
 //	access.js     which hosts may use a volume; sessions.js which are connected, and the question before they lose it
 //	history.js    I/O and space over time; charts.js draws a chart, and axes.js chooses its scales
+//	picture.js    the picture of the cluster; topology.js says what it shows, and layout.js where
+//	widgets.js    headings, cards and meters; icons.js has the icons
+//	style.css     colours, spacing and all shared parts; the server appends the other style sheets to it
 //	overview.js … the views, which views.js lists
 package web

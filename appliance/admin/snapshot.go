@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -111,7 +112,7 @@ func (b *Backend) volumesNamed(names []string) (all []ids.Volume, err error) {
 	for _, name := range names {
 		v, err := b.volumeNamed(name)
 		if err == nil {
-			err = requests.MaySnapshot(b.Cluster.State(), v)
+			err = cmp.Or(v.Usable(), requests.MaySnapshot(b.Cluster.State(), v))
 		}
 		switch {
 		case err != nil:

@@ -65,6 +65,9 @@ func (b *Backend) ownSupport(ctx context.Context) []support.Part {
 	for _, x := range st.Exports {
 		secrets = append(secrets, string(x.CHAPSecret))
 	}
+	for _, r := range st.Repositories {
+		secrets = append(secrets, string(r.Secrets.Passphrase), string(r.Secrets.KeyID), string(r.Secrets.Key))
+	}
 	return support.Node(support.Source{Started: b.Started, Version: version.Full(), Log: b.Recent, State: state,
 		Secrets: secrets})
 }

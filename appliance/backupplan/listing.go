@@ -116,7 +116,7 @@ func Named(st *catalog.State, r catalog.Repository, l Listing) (out []Backup) {
 func fallback(r catalog.Repository, last catalog.LastBackup, all []Backup) (Backup, bool) {
 	others := slices.DeleteFunc(slices.Clone(all), func(b Backup) bool {
 		_, isWanted := r.WantedOf(b.Snapshot)
-		return isWanted || b.BackupID == last.BackupID
+		return isWanted || b.BackupID == last.BackupID || slices.Contains(r.Deletions, b.BackupID)
 	})
 	if len(others) == 0 {
 		return Listing{Backups: all}.Of(last.BackupID)

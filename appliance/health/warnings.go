@@ -3,6 +3,7 @@ package health
 import (
 	"slices"
 
+	"github.com/pmsapp/pmsapp/appliance/backupstatus"
 	"github.com/pmsapp/pmsapp/appliance/warning"
 )
 
@@ -21,7 +22,7 @@ func Warnings(f Facts) []warning.Warning {
 		replicasMissing, snapshotsLacking, leftovers, resyncsHeld, longChains, classesLacking,
 		volumesWaiting, hostsStranded, serversMissing, sourcesWaiting, targetsMissing,
 		backupsAtRisk, catalogFilling, keysExposed, releases, upgradeReady,
-		maintenanceOverdue,
+		maintenanceOverdue, volumesBackedUp,
 	} {
 		all = append(all, find(f)...)
 	}
@@ -29,6 +30,8 @@ func Warnings(f Facts) []warning.Warning {
 	warning.Sort(all)
 	return all
 }
+
+func volumesBackedUp(f Facts) []warning.Warning { return backupstatus.Warnings(f.State, f.Now) }
 
 // only returns a single warning as the result of a rule.
 func only(w warning.Warning) []warning.Warning { return []warning.Warning{w} }

@@ -20,7 +20,7 @@ var updateWarnings = flag.Bool("update-warnings", false, "write the golden files
 
 // allStates returns the troubled states, and one with the warnings that other packages find.
 func allStates() []troubled {
-	return append(troubledStates(), troubled{"schedules and receivers", func(s *site) {
+	return append(slices.Concat(troubledStates(), backupStates()), troubled{"schedules and receivers", func(s *site) {
 		s.Reported = []warning.Warning{
 			warning.ReceiverFails.About(warning.Receiver("ops"),
 				warning.Failure{Since: s.Now, Error: "no route to host"}),

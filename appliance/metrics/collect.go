@@ -121,6 +121,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	}
 	if leader {
 		cluster(gauge, s)
+		backups(gauge, s)
 	}
 	names := make(map[ids.Volume]string, len(s.Volumes))
 	for _, v := range s.Volumes {

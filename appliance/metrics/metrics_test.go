@@ -98,6 +98,27 @@ func TestLeaderTellsTheCluster(t *testing.T) {
 	}
 }
 
+// TestBackups: the leader reports the times of backups that exist and are good, and no others.
+func TestBackups(t *testing.T) {
+	s, at := cluster3(), time.Unix(1000, 0)
+	s.Backups = &api.BackupStatus{Unprotected: []string{"vm2"}, Repositories: []api.Repository{
+		{Name: "a", LastRun: at, LastCheck: at, LockedUntil: at}, {Name: "b", ReadOnly: true, Trouble: "away"}}}
+	s.Volumes[0].Backups = []api.LastBackup{{Repository: "a", Time: at, Checked: true}, {Repository: "b", Time: at}}
+	got := text(t, &fakeNode{leads: true, status: s}, &Volumes{})
+	for _, line := range []string{`pmsapp_volumes_without_backup 1`, `pmsapp_repository_failing{repository="b"} 1`,
+		`pmsapp_repository_writable{repository="b"} 0`,
+		`pmsapp_repository_last_run_timestamp_seconds{repository="a"} 1000`,
+		`pmsapp_volume_last_backup_timestamp_seconds{repository="a",volume="vm1"} 1000`,
+	} {
+		if !strings.Contains(got, line+"\n") {
+			t.Errorf("%s is missing in\n%s", line, got)
+		}
+	}
+	if strings.Contains(got, `seconds{repository="b"`) {
+		t.Errorf("there is a time of a backup that does not exist, or is bad:\n%s", got)
+	}
+}
+
 // TestFollowerTellsItself: a node that does not lead reports only itself. What two nodes report would be counted
 // twice.
 func TestFollowerTellsItself(t *testing.T) {

@@ -58,7 +58,11 @@ func futureSnapshots(volume string, has []catalog.Snapshot, running []catalog.Sc
 	var pruned []ids.ID
 	for _, x := range running {
 		if schedule.Matches(x.Volumes, volume) {
-			e.snapshots += x.Keep.Total() + 1
+			if x.BackupTo.IsZero() {
+				e.snapshots += x.Keep.Total() + 1
+			} else {
+				e.snapshots += 3 // the base, the one under way, and one that waits
+			}
 			e.schedules, pruned = append(e.schedules, x.Name), append(pruned, x.ID)
 		}
 	}

@@ -209,6 +209,8 @@ func snapshotable(st *catalog.State, x catalog.Schedule, serving map[ids.Volume]
 			why = fmt.Sprintf("it has %d snapshots, which is the most; delete some", catalog.MaxSnapshots)
 		case v.GoingBack != nil:
 			why = "it was being restored to a snapshot"
+		case v.Restoring != nil:
+			why = "it was being restored from a backup"
 		case state == controller.Waits || state == controller.NeedsForce:
 			why = "it was not served"
 		case state != controller.Serving:
@@ -234,7 +236,7 @@ func whyNone(x catalog.Schedule, lacks []lack) string {
 
 // outdated returns the snapshots that the rules of a schedule do not keep any more. Locked snapshots do not count for
 // the rules, as in Proxmox. Neither do snapshots that no node has as a whole, so that a damaged snapshot never takes
-// the place of a good one.
+// the place of a good one. The snapshots that were made for backups are deleted by the catalog.
 func outdated(st *catalog.State, x catalog.Schedule) map[ids.Volume][]ids.ID {
 	calendar, err := x.Times.Calendar()
 	if err != nil || x.Paused {
@@ -245,7 +247,8 @@ func outdated(st *catalog.State, x catalog.Schedule) map[ids.Volume][]ids.ID {
 		var good []catalog.Snapshot
 		var times []time.Time
 		for _, s := range st.Snapshots[id] {
-			if s.Due != nil && s.Due.Schedule == x.ID && len(s.Whole) > 0 && (s.LockedUntil.IsZero() || s.Unlocked) {
+			if s.Due != nil && s.Due.Schedule == x.ID && s.BackupTo.IsZero() && len(s.Whole) > 0 &&
+				(s.LockedUntil.IsZero() || s.Unlocked) {
 				good, times = append(good, s), append(times, s.Due.At)
 			}
 		}

@@ -41,9 +41,17 @@ type snapshotter interface {
 // A volume that is left out must not change before the others have their snapshot. Otherwise this snapshot and the
 // last one of that volume would not show the same instant. So carryOut looks again afterwards. If one of the volumes
 // has changed in the meantime, all of them get a snapshot of the same instant.
+//
+// A schedule that makes backups takes unchanged volumes, too, and leaves out those whose last backup is under way.
 func (d dueSnapshot) carryOut(ctx context.Context, st *catalog.State, s snapshotter) (dueSnapshot, error) {
-	all := d.volumes
-	d.volumes = s.changed(ctx, d.schedule, all)
+	all, backsUp := d.volumes, !d.schedule.BackupTo.IsZero()
+	if backsUp {
+		d.volumes = slices.DeleteFunc(slices.Clone(all), func(v ids.Volume) bool {
+			return st.IsUnderWay(d.schedule, v)
+		})
+	} else {
+		d.volumes = s.changed(ctx, d.schedule, all)
+	}
 	if len(d.volumes) == 0 {
 		d.volumes = all
 		if d.at.Equal(d.schedule.Done) { // the time is recorded already
@@ -57,7 +65,7 @@ func (d dueSnapshot) carryOut(ctx context.Context, st *catalog.State, s snapshot
 	}
 	before := d.lacks
 	d.lacks = slices.Concat(before, leftOut(st, d.volumes, made))
-	if len(d.volumes) == len(all) {
+	if backsUp || len(d.volumes) == len(all) {
 		return d, nil
 	}
 	rest := slices.DeleteFunc(slices.Clone(all), func(v ids.Volume) bool { return slices.Contains(d.volumes, v) })

@@ -65,6 +65,8 @@ func Table() []Row {
 		VirtualAddress.Row, Clock.Row, Power.Row, CatalogBackup.Row, CatalogFull.Row,
 		Draining.Row, Maintenance.Row, ResyncHeld.Row, TargetName.Row, Releases.Row, Upgrade.Row,
 		ScheduleFails.Row, ScheduleLimit.Row, SchedulePaused.Row,
+		BackupOverdue.Row, RepositoryFails.Row, OtherWriter.Row, BackupFails.Row, BackupBad.Row, BackupDamaged.Row,
+		RestoreFails.Row, LockShort.Row, SheetUnconfirmed.Row, NotCleaned.Row, Unprotected.Row,
 		Keys.Row, SharesAddress.Row, ReceiverFails.Row,
 	}
 }
@@ -93,6 +95,7 @@ const (
 	service = "Service"
 	disks   = "Disks and space"
 	network = "Network and clock"
+	backups = "Backups"
 	begun   = "What somebody has begun"
 )
 

@@ -41,13 +41,14 @@ type Type string
 
 // These are the types of subjects.
 const (
-	OfCluster  Type = "cluster"
-	OfNode     Type = "node"
-	OfLink     Type = "link"
-	OfPool     Type = "pool"
-	OfVolume   Type = "volume"
-	OfSchedule Type = "schedule"
-	OfReceiver Type = "receiver"
+	OfCluster    Type = "cluster"
+	OfNode       Type = "node"
+	OfLink       Type = "link"
+	OfPool       Type = "pool"
+	OfVolume     Type = "volume"
+	OfSchedule   Type = "schedule"
+	OfReceiver   Type = "receiver"
+	OfRepository Type = "repository"
 )
 
 // Cluster returns the subject of warnings about the whole cluster.
@@ -73,6 +74,9 @@ func Schedule(name string) Subject { return Subject{Type: OfSchedule, Name: name
 
 // Receiver returns the subject of warnings about a receiver of messages.
 func Receiver(name string) Subject { return Subject{Type: OfReceiver, Name: name} }
+
+// Repository returns the subject of warnings about a repository for backups.
+func Repository(name string) Subject { return Subject{Type: OfRepository, Name: name} }
 
 // String returns the subject in the words of a text, such as "volume vm1".
 func (s Subject) String() string {

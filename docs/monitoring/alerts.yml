@@ -122,3 +122,23 @@ groups:
         annotations:
           summary: "volume {{ $labels.volume }} was not scrubbed for 35 days"
           action: "pmsapp volume scrub {{ $labels.volume }}"
+      - alert: PmsappBackupsLate
+        expr: |
+          last_over_time((
+            max by (job, kind) (pmsapp_warning{kind=~"backup-overdue|backup-fails|repository|repository-cleaning"})
+          )[3m:15s]) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "backups are late, or jobs in a repository fail ({{ $labels.kind }})"
+          action: pmsapp status says which, and why
+      - alert: PmsappBackupsUnsafe
+        expr: |
+          last_over_time((
+            max by (job, kind) (pmsapp_warning{kind=~"backup-(check|damaged)|repository-(writer|lock|sheet)"})
+          )[3m:15s]) > 0
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "backups may not be there when they are needed ({{ $labels.kind }})"
+          action: pmsapp status says which, and what to do

@@ -95,6 +95,7 @@ func (b WantCheck) apply(s *State, _ Command) (Result, error) {
 func (BackupsChecked) kind() Kind { return "backups-checked" }
 func (b BackupsChecked) apply(s *State, c Command) (Result, error) {
 	_, err := s.report(b.Job, func(r *Repository) error {
+		s.tellFailedChecks(r, b.Failed, c.Time)
 		for _, id := range b.Passed {
 			r.passed(id, c.Time)
 		}
@@ -143,6 +144,11 @@ func (r *Repository) passed(id BackupID, now time.Time) {
 		default:
 			*last = LastBackup{BackupOrigin: w.BackupOrigin, Figures: w.Figures, Checked: now, Compared: last.Compared,
 				Bad: last.Bad && !w.Figures.Full}
+			if i := slices.IndexFunc(r.Wanted, func(o WantedBackup) bool {
+				return o.Volume == w.Volume && o.Index > w.Index && !o.Schedule.IsZero()
+			}); i >= 0 {
+				last.Owed = r.Wanted[i].Time
+			}
 		}
 	})
 	r.changeRun(w.Run, func(run *Run) { run.Good++ })
@@ -152,6 +158,7 @@ func (r *Repository) passed(id BackupID, now time.Time) {
 func (r *Repository) failedCheck(id BackupID, hasSnapshot bool, now time.Time) {
 	if r.Last[id.Volume].BackupID == id {
 		r.changeLast(id.Volume, func(last *LastBackup) { last.Checked, last.Bad = now, true })
+		r.Deletions = without(r.Deletions, func(o BackupID) bool { return o.Volume == id.Volume }) // they may be good
 	}
 	if w, isWanted := r.WantedOf(id.Snapshot); !isWanted || w.Stage != StageSaved {
 		return
@@ -189,7 +196,7 @@ func (b DeleteBackups) apply(s *State, c Command) (Result, error) {
 			}
 			r.unwant(id.Snapshot)
 			if r.Last[id.Volume].BackupID == id {
-				r.changeLast(id.Volume, func(last *LastBackup) { *last = LastBackup{} })
+				r.changeLast(id.Volume, func(last *LastBackup) { *last = LastBackup{Owed: last.Owed} })
 			}
 			r.wantDeletion(id)
 		}

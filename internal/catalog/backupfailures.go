@@ -136,6 +136,7 @@ func (b JobFailed) apply(s *State, c Command) (Result, error) {
 			w = *x
 		})
 		if w.Failure.Count >= MaxAttempts {
+			s.tellGivenUp(r, w, c.Time)
 			r.giveUp(w, w.Failure, c.Time)
 		}
 		return nil

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -55,8 +56,8 @@ type (
 		Incomplete bool `json:",omitempty"`
 	}
 	// RestoreDone records that all bytes were written and flushed, and exports the volume as Restoring says. If one of
-	// these exports is not possible any more, it is left out, and Result.Left has the volume. The command succeeds if the
-	// volume is not being restored.
+	// these exports is not possible any more, it is left out, and Result.Left has the volume. The command succeeds
+	// if the volume is not being restored.
 	RestoreDone struct{ Restore }
 )
 
@@ -85,7 +86,7 @@ func (s *State) beginRestore(v *Volume, now time.Time) error {
 	switch {
 	case !ok:
 		return ErrNoRepository
-	case g.Backup.Snapshot.IsZero() || v.Source != nil || len(g.Name) > MaxText || len(g.Maps) > MaxHosts:
+	case g.Backup.Snapshot.IsZero() || v.Source != nil || len(g.Name) > MaxName || len(g.Maps) > MaxHosts:
 		return invalid("%s cannot be restored from this backup", v.Name)
 	case slices.Contains(r.Deletions, g.Backup):
 		return fault.Because(ErrInUse, "backup %s is being deleted: choose another one", g.Name)
@@ -149,7 +150,7 @@ func (b ResumeRestore) apply(s *State, _ Command) (Result, error) {
 }
 
 func (RestoreDone) kind() Kind { return "restore-done" }
-func (b RestoreDone) apply(s *State, _ Command) (Result, error) {
+func (b RestoreDone) apply(s *State, c Command) (Result, error) {
 	v, ok := s.Volumes[b.Volume]
 	if !ok || v.Lineage != b.Lineage {
 		return Result{}, ErrNotWanted
@@ -161,9 +162,10 @@ func (b RestoreDone) apply(s *State, _ Command) (Result, error) {
 	v.Restoring = nil
 	s.setVolume(v)
 	var result Result
+	args := map[string]any{"snapshot": g.Name}
 	try := func(err error) { // each of these changes nothing if it fails
 		if err != nil {
-			result.Left = []ids.Volume{v.ID}
+			result.Left, args["case"] = []ids.Volume{v.ID}, event.Failed
 		}
 	}
 	if g.Export != nil {
@@ -177,5 +179,6 @@ func (b RestoreDone) apply(s *State, _ Command) (Result, error) {
 	if g.Share != nil {
 		try(s.exportShare(ExportShare{Epoch: b.Epoch, Export: ShareExport{Volume: v.ID, Rules: g.Share.Rules}}))
 	}
+	s.tellOf(event.BackupRestored, new(s.Repositories[g.Repository]), v.ID, c.Time, args)
 	return result, nil
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -107,6 +108,8 @@ type LastBackup struct {
 	Bad      bool          `json:",omitempty"` // it has failed a check since, and is not mended yet
 	Compared time.Time     `json:",omitzero"`  // when the volume was last read without a base, or that was given up
 	Failure  Failure       `json:",omitzero"`  // why a later backup was given up
+	// Owed is the time of the first backup that a schedule has wanted since; zero: none. It stays if that is given up.
+	Owed time.Time `json:",omitzero"`
 }
 
 type (
@@ -117,8 +120,8 @@ type (
 		Snapshot ids.ID
 		Offset   int64 `json:",omitempty"`
 	}
-	// BackupSaved records that a backup is whole in the repository (invariant 33). It returns ErrNotWanted. Differs says
-	// that a repetition has given another id, and has replaced the first backup.
+	// BackupSaved records that a backup is whole in the repository (invariant 33). It returns ErrNotWanted. Differs
+	// says that a repetition has given another id, and has replaced the first backup.
 	BackupSaved struct {
 		Job
 		Snapshot ids.ID
@@ -183,8 +186,13 @@ func (s *State) wantBackups(c Command, b TakeSnapshot) error {
 			return err
 		}
 		run = r.beginRun(run)
-		r.Wanted = slices.Clone(r.Wanted)
+		r.endPauses() // a person may wait for the answer, or have plugged the disk in
+		r.Wanted, r.Last = slices.Clone(r.Wanted), maps.Collect(maps.All(r.Last))
 		for _, cut := range b.Cuts {
+			if last := r.Last[cut.Volume]; b.Due != nil && (last.Owed.IsZero() || last.Owed.After(run.Time)) {
+				last.Owed = run.Time
+				r.Last[cut.Volume] = last
+			}
 			r.want(WantedBackup{Stage: StageWaiting, Turn: s.Index, BackupOrigin: BackupOrigin{Name: b.Name,
 				BackupID: BackupID{cut.Volume, cut.ID}, Run: run.ID, Schedule: run.Schedule, Time: run.Time,
 				Index: s.Index}})
@@ -197,13 +205,11 @@ func (s *State) wantBackups(c Command, b TakeSnapshot) error {
 	return err
 }
 
-// mayAskForRun returns an error if a person cannot have a backup made. Otherwise it ends the pauses, because the person
-// waits for an answer.
+// mayAskForRun returns an error if a person cannot have a backup made.
 func (r *Repository) mayAskForRun() error {
 	if len(r.Runs) >= MaxRuns {
 		return fmt.Errorf("%w backups wait for %s: wait, or use pmsapp backup cancel", ErrLimit, r.Name)
 	}
-	r.endPauses()
 	return r.MayWrite()
 }
 
@@ -357,11 +363,14 @@ func (b BackupProgress) apply(s *State, _ Command) (Result, error) {
 }
 
 func (BackupSaved) kind() Kind { return "backup-saved" }
-func (b BackupSaved) apply(s *State, _ Command) (Result, error) {
+func (b BackupSaved) apply(s *State, c Command) (Result, error) {
 	return s.report(b.Job, func(r *Repository) error {
 		r.succeeded(JobBackup)
 		return r.changeWanted(b.Snapshot, func(w *WantedBackup) {
 			w.Stage, w.Offset, w.Figures = StageSaved, 0, b.Figures
+			if b.Differs {
+				s.tellOf(event.BackupDiffered, r, w.Volume, c.Time, map[string]any{"snapshot": w.Name})
+			}
 			if last := r.Last[w.Volume]; b.Differs && last.Index > w.Index {
 				r.changeLast(w.Volume, func(last *LastBackup) { last.Bad = true }) // it may have inherited the fault
 			}
@@ -427,6 +436,7 @@ func (b RunSaved) apply(s *State, c Command) (Result, error) {
 	return s.report(b.Job, func(r *Repository) error {
 		if i := slices.IndexFunc(r.Runs, func(run Run) bool { return run.ID == b.Run }); i >= 0 && b.Volumes > 0 {
 			r.LastRun, r.Upkeep.PruneDue = CompleteRun{Run: r.Runs[i], Ended: c.Time, Volumes: b.Volumes}, true
+			s.tellRun(r, r.Runs[i], c.Time)
 		}
 		r.endRuns(func(run Run) bool { return run.ID == b.Run })
 		r.succeeded(JobRun)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -103,11 +104,15 @@ func (b WriterFound) apply(s *State, _ Command) (Result, error) {
 }
 
 func (TakeOverRepository) kind() Kind { return "take-over-repository" }
-func (b TakeOverRepository) apply(s *State, _ Command) (Result, error) {
+func (b TakeOverRepository) apply(s *State, c Command) (Result, error) {
 	return s.changeRepository(b.Repository, func(r *Repository) error {
 		if !r.AsOf.IsZero() {
 			return fault.Because(ErrInvalid, "%s shows a bucket as it was in the past, and cannot be written to: "+
 				"add a new repository for new backups", r.Name)
+		}
+		s.tellOf(event.RepositoryChanged, r, ids.Volume{}, c.Time, map[string]any{"case": event.Adopted})
+		if r.ReadOnly {
+			r.Added = c.Time // cleaning and locks are this cluster's duty only from now on
 		}
 		r.ReadOnly, r.Writer.Other, r.Writer.TakingOver = false, nil, true
 		r.Upkeep.CheckDue = true // the other writer may have deleted what this catalog takes for its last backups

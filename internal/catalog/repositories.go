@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -87,7 +88,7 @@ type Repository struct {
 	Deletions []BackupID     `json:",omitempty"` // the backups that are to be deleted
 	Check     *WantedCheck   `json:",omitempty"` // the check that a person has asked for
 
-	Ended   []Run                     `json:",omitempty"` // the newest runs that have ended in any way, for those who wait for one
+	Ended   []Run                     `json:",omitempty"` // the newest runs that have ended in any way
 	LastRun CompleteRun               `json:",omitzero"`
 	Last    map[ids.Volume]LastBackup `json:",omitempty"` // also of volumes in the trash
 }
@@ -270,7 +271,7 @@ func (b AddRepository) apply(s *State, c Command) (Result, error) {
 }
 
 func (SetRepository) kind() Kind { return "set-repository" }
-func (b SetRepository) apply(s *State, _ Command) (Result, error) {
+func (b SetRepository) apply(s *State, c Command) (Result, error) {
 	return s.changeRepository(b.Repository, func(r *Repository) error {
 		if r.Changed != b.Seen {
 			return ErrRepositoryChanged
@@ -281,6 +282,7 @@ func (b SetRepository) apply(s *State, _ Command) (Result, error) {
 		if b.Settings.LockDays > r.LockDays {
 			r.Upkeep.Locked = time.Time{} // the longer locks are due at once
 		}
+		s.tellChanges(r, b.Settings, c.Time)
 		r.RepositorySettings, r.Changed = b.Settings, s.Index
 		r.endPauses()
 		return nil
@@ -305,6 +307,7 @@ func (b RemoveRepository) apply(s *State, c Command) (Result, error) {
 				v.Name, r.Name)
 		}
 	}
+	s.tellOf(event.RepositoryChanged, &r, ids.Volume{}, c.Time, map[string]any{"case": event.Ended})
 	s.Repositories = maps.Clone(s.Repositories)
 	if delete(s.Repositories, r.ID); len(s.Repositories) == 0 {
 		s.Repositories = nil

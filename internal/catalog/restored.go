@@ -124,7 +124,8 @@ func (v Volume) foreign() Volume {
 	v.GoingBack = nil // the volume may have reached the snapshot, and have been written, since the backup
 	if v.Restoring != nil {
 		// Hosts may have written to it since, so the restore must not go on. It has no export, so an admin decides.
-		v.Restoring, v.Note = nil, "it was being restored from a backup when the catalog was saved, and may be incomplete"
+		v.Restoring = nil
+		v.Note = "it was being restored from a backup when the catalog was saved, and may be incomplete"
 	}
 	v.Scratch = false // it may have become an ordinary volume since then
 	v.Leaving, v.Gone = nil, nil

@@ -94,8 +94,8 @@ type (
 		Note        string            `json:",omitempty"`
 		Labels      map[string]string `json:",omitempty"`
 		Due         *Due              `json:",omitempty"` // the schedule that wants it, since version 7
-		// BackupTo is the repository to which a person wants the snapshots sent. The command then adds a run, with the id
-		// Group, and the snapshots count as scheduled ones. With Due, the schedule's BackupTo counts instead.
+		// BackupTo is the repository to which a person wants the snapshots sent. The command then adds a run, with
+		// the id Group, and the snapshots count as scheduled ones. With Due, the schedule's BackupTo counts instead.
 		BackupTo ids.ID `json:",omitzero"`
 	}
 	// DropSnapshot deletes a snapshot, unless it is locked or in use. If clones read the snapshot, it is only hidden,

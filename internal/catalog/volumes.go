@@ -149,11 +149,17 @@ func (s *State) checkNew(v Volume) error {
 // mayExport returns an error unless the leader that proposes the command serves the volume (invariant 17), people
 // have not deleted it, and it is not being restored from a backup (invariant 40).
 func (s *State) mayExport(epoch uint64, id ids.Volume) error {
+	v := s.Volumes[id]
+	return cmp.Or(s.mayUnexport(epoch, id), v.Usable())
+}
+
+// mayUnexport is mayExport for commands that take a volume from hosts.
+func (s *State) mayUnexport(epoch uint64, id ids.Volume) error {
 	if err := s.isServed(epoch, id); err != nil {
 		return err
 	}
 	v := s.Volumes[id]
-	return cmp.Or(v.isListed(), v.Usable())
+	return v.isListed()
 }
 
 // isServed returns an error unless the leader that proposes the command serves the volume, which may be hidden.
@@ -207,7 +213,7 @@ func (s *State) setExport(b SetExport) error {
 }
 
 func (s *State) removeExport(b RemoveExport) error {
-	if err := s.mayExport(b.Epoch, b.Volume); err != nil {
+	if err := s.mayUnexport(b.Epoch, b.Volume); err != nil {
 		return err
 	}
 	s.Exports = maps.Clone(s.Exports)

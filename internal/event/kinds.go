@@ -81,6 +81,13 @@ const (
 	LocksFreed      Kind = "locks-freed"
 	CatalogRestored Kind = "catalog-restored"
 
+	BackupDone        Kind = "backup-done"
+	BackupFailed      Kind = "backup-failed"
+	BackupBad         Kind = "backup-bad"
+	BackupDiffered    Kind = "backup-differed"
+	BackupRestored    Kind = "backup-restored"
+	RepositoryChanged Kind = "repository-changed"
+
 	Command           Kind = "command"
 	LoginRefused      Kind = "login-refused"
 	PasswordRefused   Kind = "password-refused"

@@ -52,6 +52,7 @@ func Table() []Section {
 		{"Replicas", replicaRows()},
 		{"Nodes and the leader", nodeRows()},
 		{"Volumes and snapshots", volumeRows()},
+		{"Backups and repositories", backupRows()},
 		{"People and access", accessRows()},
 		{"Power and drills", powerRows()},
 	}

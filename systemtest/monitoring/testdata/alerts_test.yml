@@ -193,3 +193,17 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="PmsappPoolDown",alertstate="firing",node="n1",pool="/p",severity="critical"}', value: 1}
           - {labels: 'ALERTS{alertname="PmsappVolumeNotServed",alertstate="firing",severity="critical",volume="vm1"}', value: 1}
+  - name: backups are overdue, one has failed its check, and a repository is away for some minutes
+    interval: 30s
+    input_series:
+      - {series: 'pmsapp_build_info{instance="n1"}', values: '1x80'}
+      - {series: 'pmsapp_warning{kind="backup-overdue",instance="n1"}', values: '1x80'}
+      - {series: 'pmsapp_warning{kind="backup-check",instance="n1"}', values: '1x80'}
+      - {series: 'pmsapp_warning{kind="backup-missing",instance="n1"}', values: '1x80'}
+      - {series: 'pmsapp_warning{kind="repository",instance="n1"}', values: '_x50 1x30'}
+    promql_expr_test:
+      - expr: 'ALERTS{alertstate="firing",alertname=~"PmsappBackups.*"}'
+        eval_time: 35m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="PmsappBackupsLate",alertstate="firing",kind="backup-overdue",severity="warning"}', value: 1}
+          - {labels: 'ALERTS{alertname="PmsappBackupsUnsafe",alertstate="firing",kind="backup-check",severity="critical"}', value: 1}

@@ -1,0 +1,221 @@
+package warning
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// This file has the rows about repositories and the backups in them.
+
+// Volumes names some volumes in the arguments of a warning.
+type Volumes struct {
+	Count int      `json:"count"`
+	First []string `json:"volumes"` // the first three
+}
+
+// VolumesOf returns the arguments that stand for a list of volumes.
+func VolumesOf(names []string) Volumes {
+	return Volumes{len(names), names[:min(len(names), namedAlike)]}
+}
+
+func (v Volumes) words() string {
+	if v.Count > len(v.First) {
+		return fmt.Sprintf("%s and %d more", strings.Join(v.First, ", "), v.Count-len(v.First))
+	}
+	return say.Names(v.First)
+}
+
+// LateBackups has the arguments of BackupOverdue.
+type LateBackups struct {
+	Volumes
+	Due      time.Time `json:"due"`                  // the time of the oldest backup that is missing
+	ForAWeek bool      `json:"for_a_week,omitempty"` // the warning has been there for a week
+}
+
+// BackupOverdue is about a repository.
+var BackupOverdue = Of[LateBackups]{
+	Row: Row{Kind: "backup-overdue", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
+		{"Backups are late by one interval; on a removable disk, by 8 days.", "`pmsapp repository show NAME`"}},
+		Worse: "They are late by another week."},
+	severity: func(a LateBackups) int { return worseIf(a.ForAWeek) },
+	text: func(s Subject, a LateBackups) string {
+		return fmt.Sprintf("%s lacks the backups of %s that have been due since %s: pmsapp repository show %s says why",
+			s, a.words(), minute(a.Due), s.Name)
+	},
+}
+
+// JobTrouble has the arguments of the warnings about jobs that fail.
+type JobTrouble struct {
+	Repository string          `json:"repository"`
+	Job        catalog.JobKind `json:"job,omitempty"`
+	Cause      catalog.Cause   `json:"cause,omitempty"`
+	Error      string          `json:"error,omitempty"`
+	NodeGone   string          `json:"node_gone,omitempty"` // the repository's node, if the cluster does not have it
+}
+
+// Trouble says what has failed, why, and what to do.
+func (a JobTrouble) Trouble() string {
+	if a.NodeGone != "" {
+		return fmt.Sprintf("its jobs are to run on %s, which is no storage node of the cluster: pmsapp repository "+
+			"set %s --node NODE", a.NodeGone, a.Repository)
+	}
+	job := map[catalog.JobKind]string{catalog.JobBackup: "a backup", catalog.JobCheck: "a check",
+		catalog.JobRun: "the end of a run", catalog.JobPrune: "the search for old backups",
+		catalog.JobDelete: "a deletion", catalog.JobClean: "the cleaning", catalog.JobLocks: "the extension of locks",
+		catalog.JobRestore: "the restore"}[a.Job]
+	text := job + " has failed"
+	if a.Error != "" {
+		text += ": " + a.Error
+	}
+	if todo := map[catalog.Cause]string{
+		catalog.CauseUnreachable: "check the server, and the way to it",
+		catalog.CauseNotThere:    "check the address, and that the disk is plugged in and mounted",
+		catalog.CauseDenied:      "check what the server allows, or give new keys with pmsapp repository set",
+		catalog.CausePassphrase:  "remove the repository, and add it with its present passphrase",
+		catalog.CauseClock:       "set the clocks of the nodes and of the server",
+		catalog.CauseFull:        "give the place more space; deleted backups free theirs only after about three weeks",
+		catalog.CauseCrashed:     "look at the node's log, and at its free memory",
+	}[a.Cause]; todo != "" {
+		text += "; " + todo
+	}
+	return text
+}
+
+// RepositoryFails is about a repository.
+var RepositoryFails = Of[JobTrouble]{
+	Row: Row{Kind: "repository", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
+		{"Jobs in a repository fail. They are tried again.", "The text says why, and what to do."},
+		{"The node of a repository was removed.", "`pmsapp repository set NAME --node NODE`"}}},
+	text: func(s Subject, a JobTrouble) string { return s.String() + ": " + a.Trouble() },
+}
+
+// BackupFails is about a volume that a schedule backs up.
+var BackupFails = Of[JobTrouble]{
+	Row: Row{Kind: "backup-fails", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
+		{"The latest backup of a volume was given up.", "Mend what the text says, and `pmsapp backup create`."}}},
+	part: func(a JobTrouble) string { return a.Repository },
+	text: func(s Subject, a JobTrouble) string {
+		return fmt.Sprintf("%s has no new backup in repository %s: %s", s, a.Repository, a.Trouble())
+	},
+}
+
+// RestoreFails is about a volume that is being restored from a backup.
+var RestoreFails = Of[JobTrouble]{
+	Row: Row{Kind: "backup-restore", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
+		{"A restore from a backup fails. It is tried again.", "The text says why, and what to do."},
+		{"The backup is damaged, so the restore stops.", "Delete the volume; restore with `--incomplete`."}}},
+	text: func(s Subject, a JobTrouble) string {
+		text := fmt.Sprintf("%s is not restored from repository %s yet: %s", s, a.Repository, a.Trouble())
+		if a.Cause == catalog.CauseDamaged {
+			text += "; delete the volume, and restore another backup, or this one with --incomplete"
+		}
+		return text
+	},
+}
+
+// Damage has the arguments of BackupBad and BackupDamaged.
+type Damage struct {
+	Repository string `json:"repository"`
+	Bytes      int64  `json:"bytes,omitempty"` // that no replica could read
+}
+
+func (a Damage) backUp(s Subject) *Remedy {
+	return &Remedy{Label: "Back up now", Command: fmt.Sprintf("pmsapp backup create %s --to %s", s.Name, a.Repository),
+		Path: "/v1/backups", Body: Body{"volumes": []string{s.Name}, "repository": a.Repository},
+		Effect: "A new backup is made, which stays until somebody deletes it."}
+}
+
+// BackupBad is about a volume.
+var BackupBad = Of[Damage]{
+	Row: Row{Kind: "backup-check", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
+		{"The last backup of a volume has failed a check.", "Check the disks; `pmsapp backup create`."}}},
+	part:   func(a Damage) string { return a.Repository },
+	remedy: func(s Subject, a Damage) *Remedy { return a.backUp(s) },
+	text: func(s Subject, a Damage) string {
+		return fmt.Sprintf("the last backup of %s in repository %s has failed a check, and is not replaced yet: check "+
+			"the disks of the repository, and make a new one with %s", s, a.Repository, a.backUp(s).Command)
+	},
+}
+
+// BackupDamaged is about a volume.
+var BackupDamaged = Of[Damage]{
+	Row: Row{Kind: "backup-damaged", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
+		{"A backup has zeros where no replica could read.", "`pmsapp volume scrub`; rewrite what is lost."}}},
+	part: func(a Damage) string { return a.Repository },
+	text: func(s Subject, a Damage) string {
+		return fmt.Sprintf("the last backup of %s in repository %s has zeros in place of %d bytes that no replica "+
+			"could read: pmsapp volume scrub %s shows what is lost; older backups may have it", s, a.Repository,
+			a.Bytes, s.Name)
+	},
+}
+
+// Unprotected is about the cluster, if it writes to a repository.
+var Unprotected = Of[Volumes]{
+	Row: Row{Kind: "backup-missing", Level: Info, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
+		{"No schedule backs some volumes up.", "Add them to one, or give them the label `backup=none`."}}},
+	text: func(_ Subject, a Volumes) string {
+		return fmt.Sprintf("no schedule backs up %s: make one with pmsapp schedule create NAME --backup-to "+
+			"REPOSITORY, or say that a volume needs no backup with pmsapp volume set VOLUME --label backup=none",
+			a.words())
+	},
+}
+
+// Lock has the arguments of LockShort.
+type Lock struct {
+	Days  int       `json:"days"`  // as promised
+	Until time.Time `json:"until"` // when the locks end
+}
+
+// LockShort is about a repository.
+var LockShort = Of[Lock]{
+	Row: Row{Kind: "repository-lock", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
+		{"The locks of backups end sooner than is promised.", "Let the key set retention."}}},
+	text: func(s Subject, a Lock) string {
+		return fmt.Sprintf("the backups in %s are locked only until %s, and not for %d more days: the locks have not "+
+			"been extended; pmsapp repository show %s says why", s, minute(a.Until), a.Days, s.Name)
+	},
+}
+
+// SheetUnconfirmed is about a repository.
+var SheetUnconfirmed = Of[None]{
+	Row: Row{Kind: "repository-sheet", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
+		{"Nobody has confirmed the recovery sheet.", "Print it, and `pmsapp repository confirm NAME`."}}},
+	text: func(s Subject, _ None) string {
+		return fmt.Sprintf("the recovery sheet of %s is not confirmed, and without it the backups are lost with the "+
+			"cluster: print it, keep it in another place, and run pmsapp repository confirm %s", s, s.Name)
+	},
+}
+
+// Writer has the arguments of OtherWriter.
+type Writer struct {
+	Who string `json:"who"` // what has happened, as words
+}
+
+// OtherWriter is about a repository.
+var OtherWriter = Of[Writer]{
+	Row: Row{Kind: "repository-writer", Level: Warn, Delay: 1, View: "backups", Topic: backups, Cases: []Case{
+		{"Somebody else has written there.", "Find out who; `pmsapp repository take-over`."}}},
+	text: func(s Subject, a Writer) string {
+		return fmt.Sprintf("this cluster makes no backups in %s, because the last writer there was %s: if no other "+
+			"cluster is to write there, run pmsapp repository take-over %s", s, a.Who, s.Name)
+	},
+}
+
+// Cleaning has the arguments of NotCleaned.
+type Cleaning struct {
+	Last time.Time `json:"last"` // when it was last cleaned fully, or added
+}
+
+// NotCleaned is about a repository.
+var NotCleaned = Of[Cleaning]{
+	Row: Row{Kind: "repository-cleaning", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
+		{"A repository was not cleaned for 14 days, and only grows.", "`pmsapp repository show NAME`"}}},
+	text: func(s Subject, a Cleaning) string {
+		return fmt.Sprintf("%s has not been cleaned since %s, so it grows and becomes slow: pmsapp repository show %s "+
+			"says why", s, minute(a.Last), s.Name)
+	},
+}

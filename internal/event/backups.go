@@ -1,0 +1,60 @@
+package event
+
+import "fmt"
+
+// backupRows has the section "Backups". Args.Name is the repository.
+func backupRows() []Row {
+	return []Row{{
+		Kind: BackupDone, Level: Info, IsFromCatalog: true,
+		Means: "A run is complete. Schedules that run more than once a day leave this out.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("run %s is complete in repository %s, with %s", a.Snapshot, a.Name,
+				count(a.Count, "new backup")) + when(a.Others > 0, fmt.Sprintf("; %d could not be made", a.Others))
+		},
+	}, {
+		Kind: BackupFailed, Level: Warning, IsFromCatalog: true,
+		Means:  "A backup was given up after three attempts.",
+		Advice: "The text says why. The next run tries again.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("backup %s of volume %s to repository %s was given up", a.Snapshot, a.Volume, a.Name) +
+				after(": ", a.Error)
+		},
+	}, {
+		Kind: BackupBad, Level: Critical, IsFromCatalog: true,
+		Means:  "A backup has failed its check. It is made again.",
+		Advice: "Check the disks of the repository.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("a backup of volume %s in repository %s has failed its check%s: it is made again "+
+				"if its snapshot exists, and older backups may be damaged, too", a.Volume, a.Name,
+				when(a.Others > 0, ", like "+count(a.Others, "other backup")))
+		},
+	}, {
+		Kind: BackupDiffered, Level: Critical, IsFromCatalog: true,
+		Means:  "A backup was repeated from all data, and differed.",
+		Advice: "Distrust older backups, and report it.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("backup %s of volume %s in repository %s differed from its snapshot, and was replaced: "+
+				"the backups of the month before it may be wrong, too", a.Snapshot, a.Volume, a.Name)
+		},
+	}, {
+		Kind: BackupRestored, Level: Info, IsFromCatalog: true,
+		Means: "A volume is restored from a backup, and can be used.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("volume %s is restored from backup %s in repository %s", a.Volume, a.Snapshot, a.Name) +
+				when(a.Case == Failed, ", but some of its former exports are not possible any more: export it anew")
+		},
+	}, {
+		Kind: RepositoryChanged, Level: Warning, IsFromCatalog: true,
+		Means:  "A repository was changed, removed or taken over.",
+		Advice: "If no admin did, suspect an intruder.",
+		Text: func(a Args) string {
+			switch a.Case {
+			case Ended:
+				return fmt.Sprintf("repository %s was removed from the cluster, and gets no more backups", a.Name)
+			case Adopted:
+				return fmt.Sprintf("repository %s was taken over: this cluster writes and deletes there", a.Name)
+			}
+			return fmt.Sprintf("repository %s was changed", a.Name) + after(": ", a.Why)
+		},
+	}}
+}

@@ -17,6 +17,9 @@ func (c *Child) Create(cfg repository.Config) (string, error) { return ask(c, ca
 // Open opens a repository, and returns its id. The child chooses the caches.
 func (c *Child) Open(cfg repository.Config) (string, error) { return ask(c, callOpen, cfg) }
 
+// Refresh makes the child see what others have written since Open.
+func (c *Child) Refresh() error { return tell(c, callRefresh, none{}) }
+
 // List returns all complete backups, the oldest first.
 func (c *Child) List() ([]repository.Backup, error) { return ask(c, callList, none{}) }
 

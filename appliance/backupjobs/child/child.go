@@ -14,7 +14,7 @@ import (
 )
 
 // ErrDied is returned if the process, or the connection to its node, has ended in the middle of a call.
-var ErrDied = fault.Named("backup-process-died", fault.Conflict, "the process for backups has ended unexpectedly",
+var ErrDied = fault.New(fault.Conflict, "the process for backups has ended unexpectedly",
 	"the log of its node says why; the kernel ends it first when memory is short")
 
 // Hooks are the functions that a Child calls.

@@ -71,6 +71,7 @@ func (s *server) handlers() wire.Handlers {
 	callHostKey.Handle(h, repository.HostKey)
 	callCreate.Handle(h, s.opener(repository.Create))
 	callOpen.Handle(h, s.opener(repository.Open))
+	callRefresh.Handle(h, do(s, func(r opened, ctx context.Context, _ none) error { return r.Refresh(ctx) }))
 	callList.Handle(h, get(s, opened.List))
 	callCheckpoints.Handle(h, get(s, opened.Checkpoints))
 	callDelete.Handle(h, do(s, func(r opened, ctx context.Context, ids []string) error {

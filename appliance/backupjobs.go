@@ -1,0 +1,46 @@
+package appliance
+
+import (
+	"context"
+	"io"
+	"net"
+	"path/filepath"
+
+	"github.com/pmsapp/pmsapp/appliance/backupjobs"
+	"github.com/pmsapp/pmsapp/appliance/backupjobs/process"
+	"github.com/pmsapp/pmsapp/appliance/site"
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// openBackupJobs makes the part of the node that works with repositories.
+func (n *node) openBackupJobs(context.Context) error {
+	children := process.Starter{Dir: filepath.Join(n.cfg.State, "repository-cache"), Owner: n.cluster.Self().String(),
+		Log: n.log}
+	children.Sweep()
+	n.jobs = backupjobs.New(backupjobs.Config{Cluster: n.cluster, Mirror: n.ownMirror, Pace: n.throttle.Wait,
+		Now: n.shares.Now, Site: site.Of, Log: n.log,
+		Leads:        func() bool { return n.cluster.IsLeader() && !n.isLeaving() && !n.lead.isClosing() },
+		OpenSnapshot: func(x catalog.Snapshot) (backupjobs.Snapshot, error) { return n.controller.OpenSnapshot(x) },
+		Start:        func() (io.ReadWriteCloser, error) { return children.Start() }})
+	return nil
+}
+
+// ownMirror returns the mirror of a volume if this node leads and serves the volume itself, and otherwise nil.
+func (n *node) ownMirror(v ids.Volume) block.Device {
+	m := n.lead.open()[v]
+	if _, away := m.(*awayMirror); away {
+		return nil
+	}
+	return m
+}
+
+// relayBackup runs a child process for the leader.
+func (n *node) relayBackup(conn net.Conn, from ids.Node) {
+	if !n.lead.acts() {
+		conn.Close()
+		return
+	}
+	n.jobs.Relay(conn, from)
+}

@@ -1,0 +1,74 @@
+package backupjobs
+
+var (
+	errVolume = fault.New(fault.Conflict, "the volume cannot be written",
+		"pmsapp status tells which nodes or disks are missing")
+	errPoolFull = fault.New(fault.Conflict, "a pool of the volume is full",
+		"make room there, and the restore goes on by itself; or delete the volume")
+	errHoles = fault.Named(string(repository.ErrDamaged), fault.Conflict, "the backup is damaged",
+		"restore another backup, or repeat the command with --incomplete to accept zeros there")
+)
+
+// restore fills a new volume from its backup, and then lets hosts use it (invariant 40).
+func (j *Jobs) restore(ctx context.Context, t *task) {
+	about := catalog.Restore{Epoch: t.epoch, Volume: t.restores.ID, Lineage: t.restores.Lineage}
+	err := j.fill(ctx, t, about)
+	if err == nil {
+		err = j.propose(ctx, catalog.RestoreDone{Restore: about})
+	}
+	if err != nil {
+		j.failed(ctx, t, err, func(cause catalog.Cause, text string) catalog.Body {
+			return catalog.RestoreFailed{Restore: about, Cause: cause, Text: text}
+		})
+	}
+}
+
+// fill writes all data of the backup that are missing, and flushes them.
+func (j *Jobs) fill(ctx context.Context, t *task, about catalog.Restore) error {
+	v := t.restores
+	var to block.Device
+	if !await.Within(ctx, servedLimit, func() bool { to = j.cfg.Mirror(v.ID); return to != nil }) {
+		return fault.Because(errVolume, "the leader does not serve %s", v.Name)
+	}
+	c, err := j.open(ctx, t.place.reading(), child.Hooks{})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	l, err := list(c)
+	if err != nil {
+		return err
+	}
+	b, ok := l.Of(v.Restoring.Backup)
+	if !ok {
+		return repository.ErrNoBackup
+	}
+	image, err := c.OpenImage(b.ID)
+	if err != nil {
+		return err
+	}
+	zeros, err := imagecopy.Copy(ctx, imagecopy.Config{From: image, To: to, Offset: v.Restoring.Offset,
+		Incomplete: v.Restoring.Incomplete, Pace: j.cfg.Pace, Every: j.cfg.Commit,
+		Progress: func(done int64) { j.report(t, done, image.Size()) },
+		Commit: func(offset int64) error {
+			return j.propose(ctx, catalog.RestoreProgress{Restore: about, Offset: offset})
+		}})
+	if len(zeros) > 0 && v.Restoring.Incomplete {
+		j.cfg.Log.Warn("a restored volume has zeros where its backup cannot be read", "volume", v.Name,
+			"ranges", imagecopy.Words(zeros))
+	}
+	return explainCopy(err, zeros)
+}
+
+// explainCopy says what an error of a restore means, and what to do.
+func explainCopy(err error, damaged []block.Extent) error {
+	switch {
+	case errors.Is(err, block.ErrNoSpace):
+		return errPoolFull
+	case errors.Is(err, imagecopy.ErrWrite):
+		return fault.Because(errVolume, "%v", err)
+	case errors.Is(err, repository.ErrDamaged) && len(damaged) > 0:
+		return fault.Because(errHoles, "the backup cannot be read at %s", imagecopy.Words(damaged))
+	}
+	return err
+}

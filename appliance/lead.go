@@ -100,6 +100,7 @@ func (l *leadership) Follows() {
 	l.node.offers.endAll(asLeader)
 	l.node.shares.Lead(false)
 	l.node.shares.Drop(targets.ErrNotServed)
+	l.node.jobs.Wake()
 	l.look()
 }
 
@@ -115,6 +116,7 @@ func (l *leadership) Changed() {
 	l.node.given.changed()
 	l.node.retune()
 	l.node.controller.ViewChanged()
+	l.node.jobs.Wake()
 	l.look()
 }
 
@@ -232,6 +234,13 @@ func (l *leadership) close() {
 	l.closing = true
 	l.mu.Unlock()
 	l.look()
+}
+
+// isClosing reports whether close was called.
+func (l *leadership) isClosing() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.closing
 }
 
 // run keeps the virtual address at the leader, as soon as every LUN there can take commands, if only to hold them. So

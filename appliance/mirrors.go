@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/backupjobs/imagecopy"
 	"github.com/pmsapp/pmsapp/appliance/metrics"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -65,7 +66,7 @@ type counted struct {
 
 // Guest implements mirror.Budget.
 func (c counted) Guest(r *block.Request, took time.Duration) {
-	if distant.IsProbe(r) {
+	if _, restores := r.Owner.(imagecopy.Own); restores || distant.IsProbe(r) {
 		return
 	}
 	c.volume.Done(r, took)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/backupjobs"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/detour"
 	"github.com/pmsapp/pmsapp/appliance/events"
@@ -67,11 +68,12 @@ type node struct {
 	lead          *leadership
 	throttle      *throttle.Throttle // limits resyncs and scrubs
 	controller    *controller.Controller
-	detours       *detour.Caller  // carries the calls between a leader and the nodes that serve its volumes
-	opener        *distant.Opener // opens mirrors on other nodes, which serve their volumes
-	virtual       *vip.Holder     // takes and releases the virtual address; nil: there is none
-	formerVirtual *vip.Holder     // holds virtual.former; nil: that is not set
-	clients       clients         // connections to the virtual address while another node has it
+	detours       *detour.Caller   // carries the calls between a leader and the nodes that serve its volumes
+	opener        *distant.Opener  // opens mirrors on other nodes, which serve their volumes
+	virtual       *vip.Holder      // takes and releases the virtual address; nil: there is none
+	formerVirtual *vip.Holder      // holds virtual.former; nil: that is not set
+	jobs          *backupjobs.Jobs // makes and restores backups
+	clients       clients          // connections to the virtual address while another node has it
 
 	// What admins and monitoring use:
 	io    metrics.Volumes
@@ -139,11 +141,12 @@ func (n *node) run(ctx context.Context, reloads <-chan config.Reloadable) (err e
 		// Before the cluster: replicas record how far the catalog was, and the cluster checks that (invariant 9,
 		// Votes).
 		n.openReplicas,
-		n.listen,      // before anything runs: if a port is in use, the admin has to be told at once
-		n.openCluster, // from here on other nodes ask this one; most questions wait until the start is complete
-		n.openTargets, // what hosts and other nodes log in to
-		n.openLeader,  // what this node does when it leads
-		n.openAdmin,   // last, since it uses everything above
+		n.listen,         // before anything runs: if a port is in use, the admin has to be told at once
+		n.openCluster,    // from here on other nodes ask this one; most questions wait until the start is complete
+		n.openTargets,    // what hosts and other nodes log in to
+		n.openLeader,     // what this node does when it leads
+		n.openBackupJobs, // uses the controller
+		n.openAdmin,      // last, since it uses everything above
 	} {
 		if err := phase(ctx); errors.Is(err, errStopped) {
 			return nil
@@ -164,6 +167,7 @@ func (n *node) run(ctx context.Context, reloads <-chan config.Reloadable) (err e
 
 	n.log.Info("stopping")
 	n.leaves()
+	n.jobs.Wake() // ends the work with repositories, which an admin's request may wait for
 	stop, stopped := context.WithTimeout(context.Background(), 10*time.Second)
 	defer stopped()
 	// 1. Other nodes take over before this one stops serving. So hosts wait for milliseconds, and not until the others
@@ -206,6 +210,7 @@ func (n *node) serve(ctx context.Context, work *sync.WaitGroup) {
 	work.Go(func() { n.memory.run(ctx, n.cluster.State) })
 	work.Go(func() { n.pools.Retry(ctx, n.cluster.Refresh) })
 	work.Go(func() { n.admin.Run(ctx) })
+	work.Go(func() { n.jobs.Run(ctx) })
 	work.Go(func() { n.onePath.Run(ctx) })
 	if n.power.session != nil {
 		work.Go(func() { n.watchPower(ctx) })

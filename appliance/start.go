@@ -129,7 +129,7 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 		ElectionTimeout: t.Election, LeaseTimeout: t.Lease, Observer: n.lead, Log: n.log,
 		DiskWrote: n.replicas.HomeWrote,
 		Dial:      router.DialCluster, Accept: router.Listen, Divert: router.Divert,
-		Packet: n.lead.links.watcher.Take}, n.questions())
+		Packet: n.lead.links.watcher.Take, Backup: n.relayBackup}, n.questions())
 	if err != nil {
 		return err
 	}
@@ -273,7 +273,7 @@ func (n *node) openAdmin(context.Context) error {
 	n.admin = admin.New(admin.Parts{Name: n.cfg.Name, Virtual: n.cfg.Virtual.Portal, Node: n, Log: n.log,
 		Cluster: n.cluster, Controller: n.controller, EventLog: n.events, Pools: n.pools, Budget: n.throttle,
 		Targets: n.targets, Target: n.target, NFS: n.shares, VirtualAddress: n.virtual, Recent: n.recent,
-		Started: time.Now(), Config: n.cfg, Backups: keeper, Counts: &n.io, Views: following})
+		Started: time.Now(), Config: n.cfg, Backups: keeper, Counts: &n.io, Views: following, Jobs: n.jobs})
 	n.api = api.NewServer(n.admin, n.adminDigest, n.log)
 	n.api.Own(n.ownToken())
 	n.api.Metrics(metrics.Handler(n.cfg.Name, n.admin, &n.io, version.Short(), n.log))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/agreed"
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/backupjobs"
 	"github.com/pmsapp/pmsapp/appliance/backups"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/events"
@@ -93,6 +94,7 @@ type Parts struct {
 
 	Counts  *metrics.Volumes // counts the I/O of hosts on this node
 	Backups *backups.Keeper  // makes backups of the catalog; nil on a witness
+	Jobs    *backupjobs.Jobs // works with the repositories for backups of volumes
 	Recent  *support.Log     // the latest lines of the node's log
 	Started time.Time
 	Config  config.Config

@@ -1,5 +1,15 @@
 package backupjobs
 
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/backupplan"
+	"github.com/pmsapp/pmsapp/appliance/repository"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
 // backUp gives a backup its turn. It ends with the backup, or with a checkpoint.
 func (w *worker) backUp(ctx context.Context, want catalog.WantedBackup) error {
 	l, err := w.list()

@@ -1,5 +1,16 @@
 package backupjobs
 
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/backupplan"
+	"github.com/pmsapp/pmsapp/appliance/repository"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
 // check checks backups, and records which of them have passed (invariant 37). The child is new.
 func (w *worker) check(ctx context.Context, c backupplan.Check) error {
 	l, err := w.list()

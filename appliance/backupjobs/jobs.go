@@ -3,6 +3,23 @@
 // DESIGN.md argues why every step may be cut short.
 package backupjobs
 
+import (
+	"cmp"
+	"context"
+	"io"
+	"log/slog"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/agreed"
+	"github.com/pmsapp/pmsapp/appliance/backupplan"
+	"github.com/pmsapp/pmsapp/appliance/repository"
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
 // Cluster is the part of *cluster.Cluster that this package needs.
 type Cluster interface {
 	Self() ids.Node

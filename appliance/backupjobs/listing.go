@@ -1,5 +1,14 @@
 package backupjobs
 
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/backupjobs/child"
+	"github.com/pmsapp/pmsapp/appliance/backupplan"
+	"github.com/pmsapp/pmsapp/appliance/repository"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
 // listing is what a repository has, in the form for decisions, and with all that the manifests say.
 type listing struct {
 	backupplan.Listing
@@ -26,7 +35,7 @@ func list(c *child.Child) (*listing, error) {
 	}
 	for _, r := range runs {
 		run := backupplan.Run{ID: r.ID, Run: r.Run, Order: r.Order}
-		for _, b := range r.Backups {
+		for _, b := range r.Of {
 			run.Backups = append(run.Backups, catalog.BackupID(b))
 		}
 		l.Runs = append(l.Runs, run)

@@ -1,5 +1,13 @@
 package backupjobs
 
+import (
+	"cmp"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
 // Activity is a job or a restore that runs now. What waits or has ended is in the catalog.
 type Activity struct {
 	Repository ids.ID

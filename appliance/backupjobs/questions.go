@@ -1,5 +1,14 @@
 package backupjobs
 
+import (
+	"context"
+	"errors"
+
+	"github.com/pmsapp/pmsapp/appliance/backupjobs/child"
+	"github.com/pmsapp/pmsapp/appliance/repository"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
 // This file has the work that a person waits for. It runs beside the jobs, and ends with its context or with the
 // leadership of this node.
 

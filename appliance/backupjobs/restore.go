@@ -1,5 +1,18 @@
 package backupjobs
 
+import (
+	"context"
+	"errors"
+
+	"github.com/pmsapp/pmsapp/appliance/backupjobs/child"
+	"github.com/pmsapp/pmsapp/appliance/backupjobs/imagecopy"
+	"github.com/pmsapp/pmsapp/appliance/repository"
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
+)
+
 var (
 	errVolume = fault.New(fault.Conflict, "the volume cannot be written",
 		"pmsapp status tells which nodes or disks are missing")

@@ -1,5 +1,18 @@
 package backupjobs
 
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/snapshot"
+)
+
 // errSnapshot is returned if a snapshot cannot be read at all. Its reason lets it pass through the child.
 var errSnapshot = fault.Named(fault.NotServed, fault.Conflict, "the snapshot cannot be read",
 	"pmsapp status tells which nodes or disks are missing")

@@ -1,5 +1,17 @@
 package backupjobs
 
+import (
+	"bytes"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/backupjobs/child"
+	"github.com/pmsapp/pmsapp/appliance/backupplan"
+	"github.com/pmsapp/pmsapp/appliance/repository"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
 // saveRun makes a run complete. It saves the catalog as it is now, and names the last good backup of each volume.
 func (w *worker) saveRun(ctx context.Context, run catalog.Run) error {
 	l, err := w.list()
@@ -15,14 +27,15 @@ func (w *worker) saveRun(ctx context.Context, run catalog.Run) error {
 	record := repository.Run{Run: run.ID, Cluster: w.clusterName(), Name: run.Name, Time: run.Time,
 		Schedule: st.Schedules[run.Schedule].Name, Order: r.Writer.Saved.Number}
 	for _, b := range backupplan.Named(st, r, l.Listing) {
-		record.Backups = append(record.Backups, repository.BackupOf(b.BackupID))
+		record.Backups, record.Of = append(record.Backups, b.ID), append(record.Of, repository.BackupOf(b.BackupID))
 	}
 	if saved.Volumes = len(record.Backups); saved.Volumes > 0 {
 		var file bytes.Buffer
 		if err := catalog.WriteBackup(&file, st); err != nil {
 			return err
 		}
-		if _, err := w.child.SaveRun(record, repository.RunFiles{Catalog: file.Bytes(), Site: w.cfg.Site(st)}); err != nil {
+		files := repository.RunFiles{Catalog: file.Bytes(), Site: w.cfg.Site(st)}
+		if _, err := w.child.SaveRun(record, files); err != nil {
 			return err
 		}
 	}

@@ -1,5 +1,16 @@
 package backupjobs
 
+import (
+	"context"
+	"fmt"
+
+	"github.com/pmsapp/pmsapp/appliance/backupjobs/child"
+	"github.com/pmsapp/pmsapp/appliance/backupplan"
+	"github.com/pmsapp/pmsapp/appliance/repository"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
 // worker does the jobs of one repository, one after the other, for as long as there are any.
 type worker struct {
 	*Jobs

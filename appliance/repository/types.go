@@ -29,6 +29,9 @@ type Backup struct {
 	Time       time.Time   // when the snapshot was made
 	Run        ids.ID      // zero if the backup belongs to no run
 	Schedule   string      // empty if a person has made the backup
+	ScheduleID ids.ID      // that schedule's id; its name may be given to another one
+	Due        time.Time   // the time in the schedule, or else Time
+	Order      uint64      // the number of the token under which it was first saved; it orders backups
 	Size       int64       // the bytes that hosts see
 	BlockSize  int
 
@@ -87,7 +90,16 @@ type Run struct {
 	Name     string
 	Schedule string
 	Time     time.Time
-	Backups  []string // their IDs
+	Order    uint64   // the number of the token under which it was saved
+	Backups  []string // their IDs, as they were when the run was saved
+	// Of names the same backups by their snapshots. A backup that is made again gets a new ID, but keeps these.
+	Of []BackupOf
+}
+
+// BackupOf identifies a backup by what it is of.
+type BackupOf struct {
+	Volume   ids.Volume
+	Snapshot ids.ID
 }
 
 // RunFiles are the files of a run. The repository does not look into them.

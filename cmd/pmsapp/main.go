@@ -7,6 +7,7 @@ import (
 	"os/signal"
 	"syscall"
 
+	"github.com/pmsapp/pmsapp/appliance/backupjobs/child"
 	"github.com/pmsapp/pmsapp/appliance/cli"
 )
 
@@ -14,6 +15,9 @@ func main() { os.Exit(run(context.Background(), os.Args[1:])) }
 
 // run ends when the command has, or in order when a signal asks for it, and returns the exit status.
 func run(ctx context.Context, args []string) int {
+	if len(args) > 0 && args[0] == child.Command { // only a node starts it, so the command line does not know it
+		return child.Main(args[1:], os.Stderr)
+	}
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	return cli.Run(ctx, args, cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, CSI: driver})

@@ -21,6 +21,7 @@ var removers = map[string]string{
 		setup.look smart.publish`,
 	"the user or Kubernetes has named this very file": `ownfile.Replace setup.end csi.listen csi.registerAgain
 		csi.remove`,
+	"the name has the id of this node":                      "process.remove",
 	"the name says that this node has made the backup":      "backups.store",
 	"a demo has marked the directory, and uses these names": "demo.freshDir",
 	"it is a stand-in for tests, in a directory of its own": "csitest.iscsiadm csitest.multipath",

@@ -21,7 +21,7 @@ const (
 	callHostKey     wire.Method[string, string]                          = "host-key"
 	callCreate      wire.Method[repository.Config, string]               = "create"
 	callOpen        wire.Method[repository.Config, string]               = "open"
-	callRefresh wire.Method[none, none] = "refresh"
+	callRefresh     wire.Method[none, none]                              = "refresh"
 	callList        wire.Method[none, []repository.Backup]               = "list"
 	callCheckpoints wire.Method[none, []repository.Backup]               = "checkpoints"
 	callDelete      wire.Method[[]string, none]                          = "delete"

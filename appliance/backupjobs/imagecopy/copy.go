@@ -2,6 +2,22 @@
 // so only what is not zeros is written, and a copy that was cut short can be repeated from any committed offset.
 package imagecopy
 
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/repository"
+	"github.com/pmsapp/pmsapp/internal/block"
+	"golang.org/x/sync/errgroup"
+)
+
 // Image is the backup of a volume, as repository.Image is.
 type Image interface {
 	Size() int64

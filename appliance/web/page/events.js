@@ -3,6 +3,7 @@ import { found, redraw, want } from './store.js'
 import { ago, time } from './format.js'
 import { table } from './parts.js'
 import { icon } from './icons.js'
+import { heading } from './widgets.js'
 
 /** names tells whether a text contains a name as a whole word: a text about vm10 does not name vm1. */
 export const names = (text, name) => (text.match(/[a-z0-9]([\w.-]*\w)?/gi) ?? []).includes(name)
@@ -70,6 +71,6 @@ let technical = false
 export function events() {
   const list = want('/v1/events?limit=500')
   const toggle = h('input', { type: 'checkbox', id: 'technical', checked: technical, onchange: e => { technical = e.target.checked; redraw() } })
-  return h('div', {}, h('h1', {}, 'Events'), h('p', {}, h('label', {}, toggle, ' Show technical events')),
+  return h('div', {}, heading('Events', {}, h('label', {}, toggle, ' Show technical events')),
     eventList(Array.isArray(list) ? list.filter(e => technical || !e.technical) : list))
 }

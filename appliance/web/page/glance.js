@@ -18,19 +18,22 @@ const fullness = share => share > 0.9 ? 'bad' : share > 0.8 ? 'busy' : ''
  */
 export function capacity(s) {
   /** @type {any[]} */
-  const pools = s.nodes.flatMap((/** @type {any} */ n) => n.state === 'alive' ? n.pools : []).filter((/** @type {any} */ p) => p.state === 'ok' && p.size > 0)
-  const about = { icon: 'disk', key: 'capacity', more: ['#/nodes', 'Pools'] }
+  const all = s.nodes.flatMap((/** @type {any} */ n) => n.pools.map((/** @type {any} */ p) => n.state === 'alive' ? p : { state: 'unknown' }))
+  const pools = all.filter(p => p.state === 'ok' && p.size > 0), about = { icon: 'disk', key: 'capacity', more: ['#/nodes', 'Pools'] }
   if (!pools.length) return card('Capacity', about, h('p', { class: 'empty' }, 'No pool works now.'))
+  // While a pool is away, the room for two replicas may be 0 although hosts can go on writing. Then the pools count.
   /** @type {any[]} */
-  const classes = s.classes ?? [], named = classes.filter(c => c.class !== 'any'), whole = named.length < classes.length ? classes.slice(-1) : named
-  const filled = (/** @type {any[]} */ list) => list.length ? 1 - sum(list, p => p.free) / sum(list, p => p.size) : 0, share = filled(pools)
-  const replicas = Math.max(1, ...whole.map(c => c.replicas))
+  const classes = pools.length === all.length ? s.classes ?? [] : [], named = classes.filter(c => c.class !== 'any')
+  const whole = named.length < classes.length ? classes.slice(-1) : named, replicas = Math.max(1, ...whole.map(c => c.replicas))
+  const filled = (/** @type {any[]} */ list) => list.length ? 1 - sum(list, p => p.free) / sum(list, p => p.size) : 0
   return card('Capacity', about,
-    h('div', { class: 'dial' }, ring(share), h('div', {}, h('b', { class: 'large' }, bytes(sum(whole.length ? whole : pools, c => c.free)), ' free'),
-      h('div', { class: 'hint' }, whole.some(c => c.full) ? 'A volume lies in a full pool.' : whole.length ? `for data with ${count(replicas, 'replica')}` : 'in all pools'))),
+    h('div', { class: 'dial' }, ring(filled(pools)), h('div', {}, h('b', { class: 'large' }, bytes(sum(whole.length ? whole : pools, c => c.free)), ' free'),
+      h('div', { class: 'hint' }, whole.some(c => c.full) ? 'A volume lies in a full pool.'
+        : whole.length ? `for data with ${count(replicas, 'replica')}` : `in ${pools.length} of ${count(all.length, 'pool')}`))),
     classes.length < 2 ? '' : h('ul', { class: 'ranked' }, named.map(c => {
       const share = filled(pools.filter(p => p.class === c.class))
-      return h('li', {}, h('b', {}, c.class), h('span', { class: 'hint num' }, `${bytes(c.free)} free`), meter(`Class ${c.class}`, share, fullness(share)))
+      return h('li', {}, h('b', {}, c.class), h('span', { class: 'hint num' }, c.nodes < c.replicas ? 'on one node only' : `${bytes(c.free)} free`),
+        meter(`Class ${c.class}`, share, fullness(share)))
     })), forecast(pools))
 }
 
@@ -57,8 +60,8 @@ function forecast(pools) {
 export function lastBackup({ backups, volumes }) {
   const about = { icon: 'backups', key: 'backup' }, title = 'Last good backup'
   if (!backups) {
-    return card(title, about, h('b', { class: 'large' }, 'None'),
-      h('p', { class: 'hint' }, 'Replicas do not help after a fire. ', may('admin') && h('a', { href: '#/backups' }, 'Set up backups')))
+    return card(title, { ...about, more: may('admin') ? ['#/backups', 'Set up'] : undefined }, h('b', { class: 'large' }, 'None'),
+      h('p', { class: 'hint' }, 'Replicas do not help after a fire.'))
   }
   /** @type {any[]} */
   const all = backups.repositories ?? [], [newest] = all.filter(r => r.last_run).sort((a, b) => Date.parse(b.last_run) - Date.parse(a.last_run))

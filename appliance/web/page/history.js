@@ -130,7 +130,7 @@ function slowest({ range, from, length, points }, jump) {
   if (!worst) return h('p', { class: 'empty' }, 'Nothing was read or written in this time.')
   const [first] = points[at].busiest ?? []
   return h('p', {}, `It was slowest ${range === 'hour' ? 'at' : 'on'} `, h('b', {}, stepTime(range, from + at * length)), ', with a p99 latency of ', h('b', {}, duration(worst)), '. ',
-    first ? ['The busiest volume then was ', h('b', {}, first.volume), owner(first.volume, ' of '), ` (${perSecond(first.iops)} IOPS, ${flow(first.throughput)}). `] : '',
+    first ? ['The busiest volume then was ', h('b', {}, first.volume), owner(first.volume, ' of '), `, with ${perSecond(first.iops)} IOPS and ${flow(first.throughput)}. `] : '',
     h('button', { type: 'button', class: 'small', onclick: () => jump(at) }, 'Show in the charts'))
 }
 

@@ -16,7 +16,7 @@ import { busiest, capacity, lastBackup } from './glance.js'
 export function overview() {
   const s = want('/v1/status')
   if (!s || s.refused) return h('p', {}, 'Loading …')
-  return h('div', {}, verdict(s), warnings(s), glance(s), resyncs(s), volumesNow(s), open(s), s.volumes.length ? history('/v1/history') : '',
+  return h('div', {}, verdict(s), glance(s), resyncs(s), volumesNow(s), open(s), s.volumes.length ? history('/v1/history') : '',
     card('Latest events', { key: 'events', more: ['#/events', 'All events'] }, latest(want('/v1/events?limit=150'))))
 }
 
@@ -33,13 +33,14 @@ function verdict(s) {
     h('div', {}, h('h1', {}, v.text), v.todo ? h('p', {}, v.todo) : ''))
 }
 
-/** glance has the picture of the cluster, and the cards beside it. With many nodes the picture takes the whole width. */
+/** glance has the picture of the cluster, the warnings below it, and the cards beside it if the nodes leave room. */
 function glance(s) {
   const load = want('/v1/load', 8000), available = s.volumes.filter(v => stateOf(v)[0] !== 'bad').length
   return h('div', { class: s.nodes.length > 4 ? 'glance many' : 'glance', 'data-key': 'glance' },
-    card('Cluster', { icon: 'nodes', more: s.volumes.length ? ['#/volumes', `${available} of ${count(s.volumes.length, 'volume')} available`] : undefined },
+    card('Cluster', { icon: 'nodes', key: 'cluster', more: s.volumes.length ? ['#/volumes', `${available} of ${count(s.volumes.length, 'volume')} available`] : undefined },
       picture(s, { sessions: want('/v1/sessions', 8000)?.sessions, disks: want('/v1/disks', 60_000)?.disks, load: load?.volumes })),
-    h('div', {}, capacity(s), lastBackup(s), busiest(load)))
+    warnings(s),
+    h('div', { 'data-key': 'cards' }, capacity(s), lastBackup(s), busiest(load)))
 }
 
 /** open names the volumes that every machine can use, with links to the pages on which they can be closed. */

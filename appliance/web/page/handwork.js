@@ -61,6 +61,17 @@ export const handwork = {
   'catalog-backup': ({ name, args }) => args.open_to ? ['Use an address that begins with https:// in [backup] of pmsapp.toml.', restart('each node')]
     : [readLog(name), `Correct [backup] in pmsapp.toml of ${name}, or make room in its state directory.`],
   'catalog-full': () => ['Find the shares that have the most files.', 'Pack small files into archives, or move them to another cluster.', 'Delete old snapshots of these shares.'],
+  'repository': ({ name, args }) => args.node_gone ? [`Plug the disk into another node, and name that node in the settings of ${name}.`] : ({
+    'unreachable': ['Check that the server runs, and that the nodes reach it.'],
+    'not-there': ['Plug the disk in, and mount it. If the repository has moved, name its new address in its settings.'],
+    'denied': ['Check what the server allows this user or key. New keys go into the settings of the repository.'],
+    'passphrase': [`Remove ${name}, and add it again with its present passphrase.`],
+    'clock': [['Let the nodes and the server set their clocks by NTP:', 'timedatectl set-ntp true']],
+    'full': ['Give the place more space. Deleted backups free theirs only after about three weeks.'],
+  })[String(args.cause)] ?? [readLog('the node that runs its jobs')],
+  'repository-lock': () => ['Allow the access key to read and set the retention of objects (s3:GetObjectRetention and s3:PutObjectRetention).'],
+  'backup-damaged': ({ name }) => [`Scrub ${name} on its page, which shows what no replica can read.`,
+    'Find out in the guest which files have these bytes, and restore them from an older backup. The next backup is whole again.'],
   'shares-address': ({ args }) => [[`Set these keys under [address] in pmsapp.toml of ${args.without?.join(' and ') ?? 'every storage node'}:`,
     'nfs = "0.0.0.0:2049"', 'portmap = "0.0.0.0:111"'], restart('each of them')],
 }

@@ -12,6 +12,7 @@ import { factsOf, handwork, whichOf } from './handwork.js'
 import { keepNode } from './members.js'
 import { hasStopped, isRunning, unfinished } from './runs.js'
 import { poolKey } from './replace.js'
+import { takeOver } from './backups.js'
 import { pageOf } from './moves.js'
 import * as rules from './rules.js'
 
@@ -29,6 +30,12 @@ function volume({ name, alert }, s) {
 
 /** @param {string} name */
 const schedule = name => shows(`Show ${name}`, `#/schedules/${encodeURIComponent(name)}`)
+
+/** @param {string} name */
+const repository = name => shows(`Show ${name}`, `#/backups/${encodeURIComponent(name)}`)
+
+/** @type {(w: Facts) => any} */
+const backUp = ({ name, args, alert }) => opens('Back up now…', 'back-up', { volume: alert.likewise ? '' : name, repository: args.repository })
 
 /** @type {(disk: {node: string, pools?: string[]}) => any} */
 const replacing = ({ node, pools }) => !pools ? opens(`Replace ${node}…`, 'replace-node', { node })
@@ -79,6 +86,17 @@ const buttons = {
   'schedule-paused': ({ name }, s, call) => [call, schedule(name)],
   'keys': ({ args }) => opens(args.exposed && !args.waits_for ? 'Change the keys…' : 'Show the progress', 'new-keys'),
   'receiver': (w, s, call) => [call, shows('Show the receivers', '#/settings')],
+  'repository': ({ name }) => repository(name),
+  'repository-lock': ({ name }) => repository(name),
+  'repository-cleaning': ({ name }) => repository(name),
+  'repository-sheet': ({ name }) => opens('Print and confirm the sheet…', 'sheet', { repository: name }),
+  'repository-writer': ({ name }) => [repository(name), takeOver({ name })],
+  'backup-overdue': ({ name }) => [repository(name), opens('Back up now…', 'back-up', { repository: name })],
+  'backup-missing': () => opens('Add a schedule…', 'schedule-backups'),
+  'backup-fails': w => [backUp(w), repository(w.args.repository)],
+  'backup-check': w => [backUp(w), repository(w.args.repository)],
+  'backup-damaged': volume,
+  'backup-restore': (w, s) => [volume(w, s), repository(w.args.repository)],
 }
 
 /** @param {string} name */

@@ -63,7 +63,7 @@ export const sheet = {
 export const scheduleBackups = {
   title: 'Schedule backups', icon: 'schedules', says: 'A schedule makes backups regularly, and deletes the old ones by its rules.',
   plan: (s, { repository, made }) => ({
-    steps: [{ title: 'Create the schedule', done: made, body: () => backupSchedule(repository ?? repositoriesOf(s)[0]?.name, chooses(x => ({ made: x.name }))) }],
+    steps: [{ title: 'Create the schedule', done: made, body: () => backupSchedule(repository ?? repositoriesOf(s).find(r => !r.read_only)?.name, chooses(x => ({ made: x.name }))) }],
     end: ['The schedule is active.', h('p', {}, h('a', { href: `#/schedules/${encodeURIComponent(made ?? '')}` }, `Show ${made}`))],
   }),
 }

@@ -1,0 +1,57 @@
+// Tests that each call of the REST interface is either made by the page, or listed with the reason why it is not. The
+// working directory has the page's files. The arguments are the table of all calls, and that list.
+import assert from 'node:assert/strict'
+import { readdirSync, readFileSync } from 'node:fs'
+
+const lines = file => readFileSync(file, 'utf8').split('\n').map(line => /^(GET|POST|DELETE) (\S+) *(.*)/.exec(line)).filter(Boolean)
+const calls = lines(process.argv[2]).map(([, method, path]) => `${method} ${path}`)
+const reasons = new Map(lines(process.argv[3]).map(([, method, path, why]) => [`${method} ${path}`, why]))
+
+/** argumentsAt returns the texts of the arguments of a function call, whose "(" is before `at`. */
+function argumentsAt(source, at) {
+  const all = ['']
+  for (let depth = 0; depth || source[at] !== ')'; at++) {
+    depth += '([{'.includes(source[at]) - ')]}'.includes(source[at])
+    if (source[at] === ',' && !depth) all.push('')
+    else all[all.length - 1] += source[at]
+  }
+  return all.map(text => text.trim())
+}
+
+/** pathsIn finds the paths in a module. In their parts, "*" stands for anything that is not a literal. */
+const pathsIn = source => [
+  ...[...source.matchAll(/(?<![\w.])path\(/g)].map(m => ({ at: m.index, parts: argumentsAt(source, m.index + 5).map(x => /^'([^']*)'$/.exec(x)?.[1] ?? '*') })),
+  ...[...source.matchAll(/['`]\/v1\/([^'`?]+)/g)].map(m => ({ at: m.index, parts: m[1].split('/').map(x => x.startsWith('${') ? '*' : x.replace(/\$\{.*/, '')) }))]
+
+/** methodsAt tells with which methods the path at a place is called. If it gets a name there, the uses of the name count. */
+function methodsAt(source, at, isUse = false) {
+  const before = source.slice(source.lastIndexOf('\n', at) + 1, at).replace(/`\$\{$/, '')
+  const named = /(?:method: '(\w+)', path: |(?:change|once)\('(\w+)', )$/.exec(before)
+  if (named) return [named[1] ?? named[2]]
+  if (/(\bpath: |previewed\()$/.test(before)) return ['POST']
+  if (/(\b(want|get|history)\(|href: )$/.test(before)) return ['GET']
+  const name = /(\w+) = (?:(?:\w+|\(.*\)) => )?$/.exec(before)?.[1]
+  if (isUse) return []
+  const uses = name ? [...source.matchAll(new RegExp(`\\b${name}\\b`, 'g'))].flatMap(m => methodsAt(source, m.index, true)) : []
+  return uses.length ? uses : ['GET']
+}
+
+/** fits tells whether the parts of a path make a call. A first part that is not a literal is "volumes" or "shares". */
+function fits(parts, call) {
+  const wanted = call.split('/').slice(2)
+  return wanted.length === parts.length && wanted.every((w, i) => parts[i] === w || parts[i] === '*' && (i ? w.startsWith('{') : /^(volumes|shares)$/.test(w)))
+}
+
+const made = new Set()
+for (const file of readdirSync('.').filter(name => name.endsWith('.js'))) {
+  const source = readFileSync(file, 'utf8').replace(/^ *(\/\/|\/?\*).*/gm, '')
+  for (const { at, parts } of pathsIn(source)) {
+    for (const method of methodsAt(source, at)) calls.filter(call => call.startsWith(`${method} /v1/`) && fits(parts, call)).forEach(call => made.add(call))
+  }
+}
+
+assert.ok(made.has('DELETE /v1/nodes/{name}') && made.has('POST /v1/volumes/{name}/force') && made.has('GET /v1/status'), 'the search finds nothing')
+assert.deepEqual({
+  'the page does not make these, and uncalled.txt gives no reason': calls.filter(call => !made.has(call) && !reasons.get(call)),
+  'uncalled.txt lists these, but the page makes them, or they do not exist': [...reasons.keys()].filter(call => made.has(call) || !calls.includes(call)),
+}, { 'the page does not make these, and uncalled.txt gives no reason': [], 'uncalled.txt lists these, but the page makes them, or they do not exist': [] })

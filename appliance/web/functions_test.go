@@ -20,6 +20,12 @@ func TestEachWarningHasARemedy(t *testing.T) {
 	runScript(t, "testdata/remedies.mjs", "../health/testdata/alerts.txt")
 }
 
+// TestCallsOfThePage fails for a call of the REST interface that the page cannot make, unless testdata/uncalled.txt has
+// the reason.
+func TestCallsOfThePage(t *testing.T) {
+	runScript(t, "testdata/calls.mjs", "../api/testdata/roles.txt", "testdata/uncalled.txt")
+}
+
 // runScript runs Node.js in a copy of the page's files. paths names the script, and the files that it gets.
 func runScript(t *testing.T, paths ...string) {
 	t.Helper()

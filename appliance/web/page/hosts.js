@@ -9,6 +9,7 @@ import * as rules from './rules.js'
 import { chapFields, has } from './access.js'
 import { addressField, addressFlags, addressesOf, groups, hostAddresses } from './addresses.js'
 import { others } from './sessions.js'
+import { hostPaths, paths } from './paths.js'
 import { proxmox } from './proxmox.js'
 
 export function hosts() {
@@ -21,9 +22,9 @@ export function hosts() {
     first(list, fold('new-host', 'Add a host', () => form(adding)),
       table('Hosts', ['Name', 'Initiators', 'Addresses', 'Volumes', 'Connected', ''], list.map(x => ({ key: x.name, cells: [x.name, x.iqns.join(', '), x.addresses?.join(', ') ?? 'any', uses(x, volumes),
         x.sessions.length ? `${count(x.sessions.length, 'session')}, newest ${ago(x.sessions.map(y => y.since).sort().at(-1))}` : 'no',
-        [volumes.some(v => !can(x, v)) ? [press('Add a volume…', () => give(x, volumes)), ' '] : '', press('Addresses…', () => hostAddresses(x)), ' ',
+        [volumes.some(v => !can(x, v)) ? [press('Add a volume…', () => give(x, volumes)), ' '] : '', press('Addresses…', () => hostAddresses(x)), ' ', hostPaths(x), ' ',
           x.luns.length ? '' : remove(x)]] })),
-      'There are no hosts yet. You can also export a volume to initiators that belong to no host of this list.')), proxmox(s), groups(), others(volumes))
+      'There are no hosts yet. You can also export a volume to initiators that belong to no host of this list.')), proxmox(s), groups(), others(volumes), paths(list))
 }
 
 const adding = {

@@ -7,6 +7,7 @@ import { badge, fold, part, press, table, trouble } from './parts.js'
 import { may } from './roles.js'
 import { form, sure } from './form.js'
 import { drill } from './drill.js'
+import { rights } from './rights.js'
 import { space } from './space.js'
 import { account, tokens, users } from './users.js'
 
@@ -14,7 +15,7 @@ const profiles = [['esxi', 'ESXi'], ['proxmox', 'Proxmox'], ['xcp-ng', 'XCP-ng']
   ['linux-multipath', 'Linux with multipath'], ['lan', 'Others, in a quiet network of their own']]
 
 export function settings() {
-  return h('div', {}, h('h1', {}, 'Settings'), account(), may('admin') && users(), receivers(), space(), forecast(), drill(), timeouts(), may('admin') && tokens())
+  return h('div', {}, h('h1', {}, 'Settings'), account(), may('admin') && [users(), rights()], receivers(), space(), forecast(), drill(), timeouts(), may('admin') && tokens())
 }
 
 const failures = { process: 'The process crashes', power: 'The machine loses power', hang: 'The machine hangs', link: 'The network is cut' }

@@ -5,6 +5,7 @@ import { known, want } from './store.js'
 import { ago, and, shell, time } from './format.js'
 import { badge, fold, line, part, press, table } from './parts.js'
 import { form, notice, sure } from './form.js'
+import { logOutUser } from './rights.js'
 import { limit, limits } from './space.js'
 
 const roles = [['read-only', 'Read-only'], ['operator', 'Operator: volumes, shares and hosts'], ['admin', 'Administrator: everything']]
@@ -20,13 +21,13 @@ export function account() {
   if (!Array.isArray(list)) return ''
   return h('section', {}, h('h2', {}, `Your account: ${name}`), table('Your sessions', ['Logged in', 'From', 'Expires', ''], list.map(s => ({ key: s.name, cells: [
     h('time', { datetime: s.made, title: time(s.made) }, ago(s.made)), s.from, time(s.expires), s.this ? badge('quiet', 'this session')
-      : press('Log out…', () => ends(`Log out the session from ${s.from || 'an unknown address'}`, path('login', 'sessions', s.name), name), false, 'read-only')] })), 'There are no sessions.'),
+      : press('Log out…', () => ends(`Log out the session from ${s.from || 'an unknown address'}`, { method: 'DELETE', path: path('login', 'sessions', s.name) }, name), false, 'read-only')] })), 'There are no sessions.'),
   h('p', {}, press('Change password…', () => ownPassword(name), false, 'read-only'), ' ',
-    list.length > 1 ? press('Log out all other sessions…', () => ends('Log out all other sessions', '/v1/login/sessions?others=1', name), false, 'read-only') : ''))
+    list.length > 1 ? press('Log out all other sessions…', () => ends('Log out all other sessions', { method: 'DELETE', path: '/v1/login/sessions?others=1' }, name), false, 'read-only') : ''))
 }
 
-const ends = (title, where, name) => sure(title, 'Whoever uses such a session has to log in again.', {
-  key: `end-${where}`, button: 'Log out', danger: false, fields: [], send: () => ({ method: 'DELETE', path: where }), cli: () => `pmsapp user sessions ${shell(name)} --end`,
+const ends = (title, change, name) => sure(title, 'Whoever uses such a session has to log in again.', {
+  key: `end-${change.path}`, button: 'Log out', danger: false, fields: [], send: () => change, cli: () => `pmsapp user sessions ${shell(name)} --end`,
 })
 
 const ownPassword = user => sure('Change your password', 'You are logged out everywhere else.', {
@@ -37,7 +38,7 @@ const ownPassword = user => sure('Change your password', 'You are logged out eve
 export function users() {
   return part('Users', want('/v1/users'), list => [
     table('Users', ['Name', 'Role', ''], list.map(u => ({ key: u.name, cells: [u.name, u.prefix ? `${u.role} of ${u.prefix}…` : u.role,
-      [press('Change password…', () => password(u)), ' ', press('Remove…', () => removeUser(u))]] })),
+      [press('Change password…', () => password(u)), ' ', logOutUser(u), ' ', press('Remove…', () => removeUser(u))]] })),
     'There are no users. Only the admin token can log in.'),
     fold('user', 'Add a user', () => newUser('operator'))])
 }

@@ -28,9 +28,9 @@ function methodsAt(source, at, isUse = false) {
   const before = source.slice(source.lastIndexOf('\n', at) + 1, at).replace(/`\$\{$/, '')
   const named = /(?:method: '(\w+)', path: |(?:change|once)\('(\w+)', )$/.exec(before)
   if (named) return [named[1] ?? named[2]]
-  if (/(\bpath: |previewed\()$/.test(before)) return ['POST']
+  if (/(\bpath: (\w+ \? (.* : )?)?|previewed\()$/.test(before)) return ['POST']
   if (/(\b(want|get|history)\(|href: )$/.test(before)) return ['GET']
-  const name = /(\w+) = (?:(?:\w+|\(.*\)) => )?$/.exec(before)?.[1]
+  const name = /(\w+) = (?:(?:\w+|\(.*\)) => )?(?:\w+ \? (?:.* : )?)?$/.exec(before)?.[1]
   if (isUse) return []
   const uses = name ? [...source.matchAll(new RegExp(`\\b${name}\\b`, 'g'))].flatMap(m => methodsAt(source, m.index, true)) : []
   return uses.length ? uses : ['GET']
@@ -51,7 +51,7 @@ for (const file of readdirSync('.').filter(name => name.endsWith('.js'))) {
 }
 
 assert.ok(made.has('DELETE /v1/nodes/{name}') && made.has('POST /v1/volumes/{name}/force') && made.has('GET /v1/status'), 'the search finds nothing')
-assert.deepEqual({
-  'the page does not make these, and uncalled.txt gives no reason': calls.filter(call => !made.has(call) && !reasons.get(call)),
-  'uncalled.txt lists these, but the page makes them, or they do not exist': [...reasons.keys()].filter(call => made.has(call) || !calls.includes(call)),
-}, { 'the page does not make these, and uncalled.txt gives no reason': [], 'uncalled.txt lists these, but the page makes them, or they do not exist': [] })
+assert.deepEqual([
+  ...calls.filter(call => !made.has(call) && !reasons.get(call)).map(call => `${call}: the page does not make it, and uncalled.txt gives no reason`),
+  ...[...reasons.keys()].filter(call => made.has(call)).map(call => `${call}: the page makes it, so take it out of uncalled.txt`),
+  ...[...reasons.keys()].filter(call => !calls.includes(call)).map(call => `${call}: uncalled.txt has it, but there is no such call`)], [])

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -88,10 +89,20 @@ func tries(server string) map[string][]try {
 			{said{"class": markup}, said{"class": "lower-case letters"}}},
 		"set-pool-class": {{said{"class": markup}, said{"class": "lower-case letters"}}},
 		"replace-pool":   {{said{"by": "srv"}, said{"by": "Type the whole path"}}},
-		"access":         {{said{"name": markup}, said{"name": "img"}}},
-		"proxmox":        {{said{"name": ""}, said{"name": "required"}}, {said{"name": markup}, said{"name": "img"}}},
-		"password":       {{said{"password": "short"}, said{"password": password}}},
-		"timeout":        {{said{"value": "soon"}, said{"value": "soon"}}},
+		"rights":         {{said{"lock_days": "ever"}, said{"lock_days": "Type a number"}}},
+		"remove-node":    {{said{"confirm": "another"}, said{"confirm": "Type "}}},
+		"sftp-server":    {{said{"address": "sftp://u:secret@nas/a"}, said{"address": "without a password"}}},
+		"repository-directory": {{said{"name": markup, "address": "usb", "limit": "fast"},
+			said{"name": "Only letters", "address": "/mnt/usb1", "limit": "with a unit"}},
+			{said{}, said{"passphrase": "free"}}},
+		"repository-s3": {{said{"name": markup, "address": "s3://id:secret@host/b", "lock_days": "x", "limit": "fast"},
+			said{"name": "Only letters", "address": "without a password", "key_id": "required",
+				"secret_key": "required", "lock_days": "Type a number", "limit": "with a unit"}},
+			{said{}, said{"passphrase": "free", "ca": "free"}}},
+		"access":   {{said{"name": markup}, said{"name": "img"}}},
+		"proxmox":  {{said{"name": ""}, said{"name": "required"}}, {said{"name": markup}, said{"name": "img"}}},
+		"password": {{said{"password": "short"}, said{"password": password}}},
+		"timeout":  {{said{"value": "soon"}, said{"value": "soon"}}},
 		"receiver": {{said{"name": "mail", "url": "mail.example.com"}, said{"url": "begins with"}},
 			{said{"url": server, "to": "ops@example.com", "token_url": "login"}, said{"client_id": "required"}},
 			{said{"client_id": "app"}, said{"token_url": "https://HOST/PATH"}},
@@ -142,7 +153,7 @@ func TestForms(t *testing.T) {
 	for i := 0; i < len(seen); i++ {
 		f.view(seen[i])
 		for _, link := range b.list(`[...document.querySelectorAll('nav a, main a')].map(a => a.getAttribute('href'))`) {
-			if !slices.Contains(seen, link) {
+			if !slices.ContainsFunc(seen, func(s string) bool { return stepOf(s) == stepOf(link) }) {
 				seen = append(seen, link)
 			}
 		}
@@ -157,6 +168,12 @@ func TestForms(t *testing.T) {
 	}
 	b.guestDisk()
 }
+
+// choices matches what the address of a guide is about.
+var choices = regexp.MustCompile(`\b(pool|volume|from|name)=[^&]*`)
+
+// stepOf returns the same text for the addresses that show a step of a guide for different things.
+func stepOf(address string) string { return choices.ReplaceAllString(address, "$1") }
 
 // forms tests all forms of the page.
 type forms struct {
@@ -195,7 +212,7 @@ func (f *forms) view(address string) {
 func (f *forms) form(address, key string) {
 	f.t.Helper()
 	at := fmt.Sprintf(`document.querySelector('form[data-keep="' + CSS.escape(%q) + '"]')`, key)
-	fields := f.list(`[...` + at + `.querySelectorAll('input:not([type=checkbox]), textarea')]
+	fields := f.list(`[...` + at + `.querySelectorAll('input:not([type=checkbox], [type=radio]), textarea')]
 		.filter(e => e.name !== 'confirm' || e.checkVisibility()).map(e => e.name)`) // a name to type, if hosts are connected
 	kind := ""
 	for k := range f.tries {

@@ -327,20 +327,31 @@ func TestOlderLeader(t *testing.T) {
 		b.sees("<b>HD</b>", "It cannot read 8 of its sectors.", "/dev/sdc", "The disks of n2 are not known")
 	})
 
+	part("a new disk is picked", func(b *browser) {
+		b.do("opening the guide", chromedp.Navigate(s.URL+"/#/repairs/add-disk?node=n1"))
+		b.ticks("4 KiB: sdc")
+		b.press("As a command")
+		b.sees("pmsapp pool add /dev/sdc --node n1")
+		l.says("/v1/disks", `{"silent":[],"disks":[]}`) // the disk is pulled out
+		b.sees("n1 sees no blank disk.")
+		b.press("Add pool")
+		b.sees("Choose one of these.")
+	})
+
 	part("a pool is replaced", func(b *browser) {
 		const call = "/v1/nodes/n1/replace-pool"
 		l.says("/v1/status", oldStatus)
 		l.says(call, `{"done":false,"left":2,"copying":1,"bytes_left":1048576,"obstacles":["n2 is slow"]}`)
 		b.do("opening the pools", chromedp.Navigate(s.URL+"/#/nodes"))
 		b.press("Replace…")
-		b.types("New disk or directory", "/srv/b")
+		b.types("Disk or directory", "/srv/b")
 		b.submit()
 		b.sees("2 replicas left, 1 being copied", "It waits: n2 is slow.")
 		if body := l.heard(call); body != `{"pool":"/srv/a","by":"/srv/b"}` {
 			b.t.Error(body)
 		}
 		l.says(call, `{"done":true,"left":0}`)
-		b.until("the dialog to ask again, and end", `!document.querySelector('dialog')`)
+		b.sees("The disk is replaced.")
 	})
 
 	part("a pool is emptied", func(b *browser) {

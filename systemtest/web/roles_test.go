@@ -60,7 +60,7 @@ func (b *browser) roles() {
 	as("rita", "read-only")
 	for view, title := range map[string]string{"": "Overview", "volumes": "Volumes", "shares": "Shares",
 		"volumes/datastore1": "datastore1", "schedules": "Schedules", "hosts": "Hosts", "nodes": "Nodes",
-		"tasks": "Tasks", "settings": "Settings"} {
+		"backups": "Backups", "repairs": "Repairs", "tasks": "Tasks", "settings": "Settings"} {
 		visit(view, title)
 		if got := b.list(`[...document.querySelectorAll('main :is(button, .fold > summary, form, a[download], .error)')]
 			.filter(e => !e.closest('.history, .trace, .line')).map(e => e.textContent)
@@ -71,7 +71,7 @@ func (b *browser) roles() {
 	}
 	as("otto", "operator")
 	visit("nodes", "Nodes")
-	if got := b.list(`[...document.querySelectorAll('main :is(button, .fold > summary, a[download])')]
+	if got := b.list(`[...document.querySelectorAll('main :is(button, .button, .fold > summary, a[download])')]
 		.map(e => e.textContent)`); len(got) != 1 || got[0] != "Transfer leadership…" {
 		b.t.Errorf("an operator sees in Nodes and pools: %q", got)
 	}

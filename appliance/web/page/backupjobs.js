@@ -35,7 +35,7 @@ const cancel = j => j.kind !== 'backup' && j.kind !== 'restore' ? '' : asks({ te
  * @param {Job[]} all
  */
 export const jobs = all => table('Jobs', ['Job', 'Repository', 'State', 'Progress', ''], all.map(j => ({ key: j.id, cells: [titleOf(j), j.repository,
-  [badge('busy', j.state), j.why && h('div', { class: 'hint' }, capital(j.why))], j.state === 'running' ? jobBar(j) : '', cancel(j)] })), 'No job is running.')
+  [j.state === 'failed' || j.retrying ? badge('bad', j.retrying ? 'is tried again' : 'failed') : badge('busy', j.state), j.why && h('div', { class: 'hint' }, capital(j.why))], j.state === 'running' ? jobBar(j) : '', cancel(j)] })), 'No job is running.')
 
 /**
  * following is the step of a guide that follows a job to its end.
@@ -48,7 +48,8 @@ export function following(title, says, id) {
     : j.refused?.status === 404 ? [note('busy', 'The job was cancelled, or ended some time ago. The events say how.'), again]
       : j.refused ? trouble(j.refused)
         : j.state === 'failed' ? [note('bad', capital(j.why || 'the job has failed')), again]
-          : [j.state === 'running' ? jobBar(j) : waits('The job waits for its turn …'), j.why && note('busy', capital(j.why)), h('p', {}, cancel(j))] }
+          : [j.state === 'running' ? jobBar(j) : waits(j.retrying ? 'The job has failed, and is tried again …' : 'The job waits for its turn …'),
+            j.why && note(j.retrying ? 'bad' : 'busy', capital(j.why)), h('p', {}, cancel(j))] }
 }
 
 /**

@@ -64,7 +64,7 @@ export const damage = b => b.unreadable ? badge('bad', `${bytes(b.unreadable)} d
  */
 export const backupTable = all => table('Backups', ['Backup', 'Of', 'Repository', 'Kept', 'Changed', 'Sent', ''], all.toSorted((a, b) => Date.parse(b.time) - Date.parse(a.time)).map(b => ({
   key: b.repository + b.id, cells: [[b.name, ' ', damage(b)], moment(b.time), b.repository, b.schedule ? `by ${b.schedule}` : 'until it is deleted', bytes(b.read_bytes), bytes(b.sent_bytes),
-    h('div', { class: 'row' }, b.share && may('operator') && h('a', { class: 'button small', href: filesOf(b) }, 'Browse files'),
+    h('div', { class: 'row actions' }, b.share && may('operator') && h('a', { class: 'button small', href: filesOf(b) }, 'Browse files'),
       opens('Restore…', 'restore', { volume: b.volume_id, repository: b.repository, backup: b.id }), press('Delete…', () => remove(b, all.length), true))],
 })), 'There is no backup yet.')
 

@@ -8,7 +8,7 @@
  * @typedef {{repository: string, volume: string, volume_id: string, name: string, id: string, time: string, size: number, share?: boolean,
  *   schedule?: string, volume_gone?: boolean, read_bytes: number, sent_bytes: number, unreadable?: number}} Backup
  * @typedef {{id: string, kind: string, repository: string, name?: string, volumes?: string[], volume?: string, state: string, why?: string,
- *   done: number, total: number, eta_seconds: number}} Job
+ *   retrying?: boolean, done: number, total: number, eta_seconds: number}} Job
  * @typedef {{kind: string, name: string, state: string, why?: string, size?: number, job?: string}} SiteStep
  * @typedef {{run: {name: string, time: string}, steps: SiteStep[], notes?: string[]}} SiteRestore
  */

@@ -43,13 +43,13 @@ export function nodes() {
 const promised = p => [bytes(p.promised), p.promised > p.size && p.size > 0 ? h('div', { class: 'hint' }, `${(p.promised / p.size).toFixed(1)} times its size`) : '']
 
 /** nodeActions has the guides for a node. */
-const nodeActions = (s, n) => h('div', { class: 'row' }, s.nodes.length > 1 && [
+const nodeActions = (s, n) => h('div', { class: 'row actions' }, s.nodes.length > 1 && [
   n.maintenance ? opens('Go on with the maintenance…', 'maintenance', { node: n.name }) : n.state === 'alive' && !s.maintenance && opens('Maintenance…', 'maintenance', { node: n.name }),
   n.state !== 'alive' && !n.maintenance && opens('Replace…', 'replace-node', { node: n.name }),
   (n.draining || n.state !== 'alive' && !n.maintenance) && opens('Remove…', 'remove-node', { node: n.name })])
 
 /** poolActions has what can be done to a pool. While it is being replaced, the replacement decides what happens to it. */
-const poolActions = (s, n, p) => h('div', { class: 'row' }, isRunning(poolKey(n.name, p.path)) ? opens('Show the progress', 'replace-disk', { node: n.name, pool: p.path })
+const poolActions = (s, n, p) => h('div', { class: 'row actions' }, isRunning(poolKey(n.name, p.path)) ? opens('Show the progress', 'replace-disk', { node: n.name, pool: p.path })
   : [n.state === 'alive' && opens('Replace…', 'replace-disk', { node: n.name, pool: p.path }), evacuate(n, p), remove(s, n, p)])
 
 const shutDown = () => cutsOff(null, 'Shut down the cluster', ['Shut the hosts down first: they lose their disks, and running guests get I/O errors.',

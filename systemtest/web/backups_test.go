@@ -1,0 +1,134 @@
+package web
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
+)
+
+// TestFire has an admin set up backups to a USB disk, and use them. Then the cluster is lost, and a new one gets all
+// back with nothing but the disk and the recovery sheet.
+func TestFire(t *testing.T) {
+	t.Parallel()
+	usb := t.TempDir()
+	o := newOffice(t, local.Config{Nodes: 1}, 1)
+	passphrase := o.addRepository(usb)
+
+	o.press("Back up now…")
+	o.types("Name of the backup", "first")
+	o.submit()
+	o.sees("The backup is complete.")
+	o.press("Show the backups in usb")
+	o.sees("Last complete run", "vm1")
+	o.look("repository")
+	o.press("Check…")
+	o.press("Check")
+	o.sees("The check has found no damage.")
+	o.press("Backups")
+	o.look("backups")
+
+	o.press("Restore…")
+	o.picks("vm1")
+	o.isAt("Choose the backup")
+	o.until("picking the backup", `(e => (e?.click(), !!e))(document.querySelector('.picks a'))`)
+	o.isAt("Name the new volume")
+	o.press("Restore")
+	o.sees("vm1-restored is restored.")
+	o.call("POST", "/v1/luns", `{"volume":"vm1-restored"}`)
+	restored := host(t, o.c, "vm1-restored")
+	o.reads(restored)
+	restored.Close()
+	o.disk.Close()
+	o.c.Close()
+
+	o.c = program.Cluster(t, local.Config{Nodes: 1})
+	o.logIn(o.c, 0)
+	o.press("First steps")
+	o.press("Restore from a backup…")
+	o.picks("A directory of a node")
+	o.types("Name", "usb")
+	o.types("Directory", usb)
+	o.types("Passphrase", "not the passphrase")
+	o.submit()
+	o.until("a refusal at the field", `!!document.querySelector('[name=passphrase][aria-invalid]')`)
+	o.types("Passphrase", passphrase)
+	o.keepsSecret(passphrase)
+	o.submit()
+	o.sees("All comes back as it was on", "will be restored", "nightly")
+	o.look("preview of a restore")
+	o.press("Restore everything")
+	o.until("the restore to begin", `location.hash.includes('run=')`)
+	o.reload()
+	o.sees("1 volume restored.")
+	o.keepsSecret(passphrase)
+	o.look("restored")
+	o.reads(host(t, o.c, "vm1"))
+
+	o.press("Take over…")
+	o.closes("Take over")
+	o.deleteBackup()
+}
+
+// addRepository follows the guide for a new repository in a directory, and returns the passphrase of its sheet.
+func (o office) addRepository(dir string) string {
+	o.press("Backups")
+	o.press("Add a repository…")
+	o.picks("A directory of a node")
+	o.types("Name", "usb")
+	o.types("Directory", dir)
+	o.submit()
+	o.isAt("Print the recovery sheet")
+	sheet, err := o.c.Client().RecoverySheet(o.t.Context(), "usb")
+	o.must(err)
+	o.sees(sheet.Passphrase)
+	o.look("recovery sheet")
+	o.press("I have the sheet")
+	o.types("Passphrase", sheet.Passphrase)
+	o.keepsSecret(sheet.Passphrase)
+	o.submit()
+	o.sees("What will be kept", "backups:")
+	o.look("schedule for backups")
+	o.press("Create schedule")
+	o.sees("The backups are set up.")
+	return sheet.Passphrase
+}
+
+// keepsSecret checks that a secret is neither in the address, nor in the browser's storage, nor in a text of the page,
+// such as "As a command".
+func (b *browser) keepsSecret(secret string) {
+	b.t.Helper()
+	for _, text := range b.list(`[decodeURIComponent(location.href), JSON.stringify([{...sessionStorage}, {...localStorage},
+		history.state]), document.body.textContent]`) {
+		if strings.Contains(text, secret) {
+			b.t.Error("the secret is in ", text)
+		}
+	}
+}
+
+// deleteBackup makes a second backup and deletes it, changes a setting, and removes the repository.
+func (o office) deleteBackup() {
+	o.press("Backups")
+	o.press("Back up now…")
+	o.types("Name of the backup", "second")
+	o.submit()
+	o.press("Show the backups in usb")
+	o.press("vm1")
+	o.sees("first", "second")
+	o.look("backups of a volume")
+	o.until("deleting the older one", `(e => (e?.click(), !!e))(document.querySelector('tbody tr:last-child .danger'))`)
+	o.types("Type vm1 to confirm", "vm1")
+	o.closes("Delete backup")
+	o.until("a list without it", `document.querySelectorAll('tbody tr').length === 1`)
+
+	o.press("usb")
+	o.press("Change the settings")
+	o.types("Speed limit", "5M")
+	o.submit()
+	o.sees("5 MiB per second")
+	o.press("Remove…")
+	o.types("Type usb to confirm", "usb")
+	o.submit()
+	o.sees("Backups survive that in a repository")
+}

@@ -1,0 +1,287 @@
+package web
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/replication/initiator"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
+)
+
+// office is a cluster with a guest's disk, vm1, and an admin who has only the page.
+type office struct {
+	*browser
+	c    *local.Cluster
+	disk *initiator.Disk
+}
+
+// guestData is what the guest has written.
+func guestData() []byte { return bytes.Repeat([]byte("the guest's data"), 1<<19) } // 8 MiB
+
+// newOffice makes the volume, and opens the page of the last node.
+func newOffice(t *testing.T, cfg local.Config, replicas int) office {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("starts daemons and a browser")
+	}
+	o := office{browser: open(t), c: program.Cluster(t, cfg)}
+	o.logIn(o.c, cfg.Nodes-1)
+	o.disk = o.filled("vm1", replicas)
+	return o
+}
+
+func (o office) must(err error) {
+	o.t.Helper()
+	if err != nil {
+		o.t.Fatal(err)
+	}
+}
+
+// filled makes a volume to which a guest has written.
+func (o office) filled(name string, replicas int) *initiator.Disk {
+	o.t.Helper()
+	ctx, cancel := context.WithTimeout(o.t.Context(), wait)
+	defer cancel()
+	o.must(program.Granted(ctx, func(ctx context.Context) error {
+		_, err := o.c.Client().CreateVolume(ctx, api.NewVolume{Name: name, Size: 32 << 20, Replicas: replicas,
+			Export: &api.NewExport{Initiators: []string{"iqn.2026-11.test:host"}}})
+		return err
+	}))
+	d := host(o.t, o.c, name)
+	o.must(d.WriteAt(ctx, guestData(), 0))
+	return d
+}
+
+// reads checks that a disk has the guest's data.
+func (o office) reads(d *initiator.Disk) {
+	o.t.Helper()
+	ctx, cancel := context.WithTimeout(o.t.Context(), wait)
+	defer cancel()
+	got := make([]byte, len(guestData()))
+	if err := d.ReadAt(ctx, got, 0); err != nil || !bytes.Equal(got, guestData()) {
+		o.t.Fatal("the guest's data is not there: ", err)
+	}
+}
+
+// isAt waits until a step of the guide is the present one.
+func (b *browser) isAt(step string) {
+	b.t.Helper()
+	b.until("the step "+step, `document.querySelector('[aria-current=step] h2')?.textContent === %q`, step)
+}
+
+// picks follows the link of a guide's list that has this title.
+func (b *browser) picks(title string) {
+	b.t.Helper()
+	b.until("picking "+title, `[...document.querySelectorAll('.picks b')].filter(e => e.textContent === %q)
+		.slice(0, 1).map(e => e.click()).length > 0`, title)
+}
+
+// guide opens a guide from the view Repairs.
+func (b *browser) guide(title string) {
+	b.t.Helper()
+	b.press("Repairs")
+	b.picks(title)
+}
+
+func (b *browser) reload() {
+	b.t.Helper()
+	b.leaves(func() { b.until("reloading", `(setTimeout(() => location.reload()), true)`) })
+}
+
+// hasReplicas waits until vm1 has its replicas in these pools, and all are in sync.
+func (o office) hasReplicas(pools ...string) {
+	o.t.Helper()
+	_, err := o.c.WaitStatus(o.t.Context(), "the replicas", wait, func(s api.Status) bool {
+		return len(s.Volumes) == 1 && len(s.Volumes[0].Replicas) == len(pools) &&
+			!slices.ContainsFunc(s.Volumes[0].Replicas, func(r api.Replica) bool {
+				return r.State != "in sync" || !slices.Contains(pools, r.Pool)
+			})
+	})
+	o.must(err)
+}
+
+// TestRepairs has an admin mend a full pool and a dead disk, move a volume, and restart both hosts, without a shell.
+func TestRepairs(t *testing.T) {
+	t.Parallel()
+	small := t.TempDir()
+	if err := syscall.Mount("tmpfs", small, "tmpfs", 0, "size=256m"); errors.Is(err, os.ErrPermission) {
+		t.Skip("needs root, to mount a file system")
+	} else if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := syscall.Unmount(small, syscall.MNT_DETACH); err != nil {
+			t.Error(err)
+		}
+	})
+	fresh, larger := t.TempDir(), t.TempDir()
+	o := newOffice(t, local.Config{Nodes: 3, Witness: true, Change: func(i int, c *config.Config) {
+		if i == 0 {
+			c.Pools = []string{filepath.Join(small, "pool")}
+			if err := os.Mkdir(c.Pools[0], 0o700); err != nil {
+				t.Error(err)
+			}
+		}
+	}}, 2)
+	o.fullPool(small)
+	o.move(larger)
+	o.deadDisk(fresh)
+	o.hasReplicas(larger, fresh)
+	o.restartBoth()
+	o.reads(o.disk)
+	o.allGuides()
+}
+
+// fullPool fills the file system of node1's pool. The guide offers the deleted volume that takes space there.
+func (o office) fullPool(mounted string) {
+	o.filled("old", 2).Close()
+	o.call("DELETE", "/v1/volumes/old?unexport=1", `undefined`)
+	var fs syscall.Statfs_t
+	o.must(syscall.Statfs(mounted, &fs))
+	f, err := os.Create(filepath.Join(mounted, "filler"))
+	o.must(err)
+	o.must(errors.Join(syscall.Fallocate(int(f.Fd()), 0, 0, int64(fs.Bavail)*int64(fs.Bsize)-2<<20), f.Close()))
+
+	o.press("Overview")
+	o.sees("is almost full")
+	o.look("a warning with its remedies")
+	o.press("Make room…")
+	o.sees("Purge deleted volumes", "Move a volume away")
+	o.look("full pool")
+	o.press("Purge…")
+	o.types("Type old to confirm", "old")
+	o.submit()
+	o.sees("its warning is over")
+	o.must(os.Remove(f.Name()))
+}
+
+// move gives node1 another disk, and moves the replica there.
+func (o office) move(to string) {
+	o.guide("Add a disk")
+	o.picks("node1")
+	o.types("Disk or directory", to)
+	o.submit()
+	o.sees("node1 has the new pool.")
+	o.guide("Move a volume")
+	o.picks("vm1")
+	o.isAt("Choose the replica")
+	o.picks("node1")
+	o.ticks(to)
+	o.look("move")
+	o.press("Move replica")
+	o.sees("The replica is in " + to + " on node1.")
+}
+
+// deadDisk takes the disk of node2 away. Its replacement goes on after a reload, and under another leader.
+func (o office) deadDisk(fresh string) {
+	dead := o.c.Nodes[1].Config.Pools[0]
+	o.must(o.c.Terminate(1, wait))
+	o.must(os.Rename(dead, dead+".dead"))
+	o.must(o.c.Start(1))
+	o.call("POST", "/v1/resync", `{"paused":true}`)
+
+	o.press("Overview")
+	o.press("Replace the disk of node2…")
+	o.sees("The old disk does not work", "1 volume gets a new replica, with all snapshots: vm1.")
+	o.types("Disk or directory", fresh)
+	o.press("As a command")
+	o.sees("pmsapp pool replace node2 " + dead + " " + fresh)
+	o.look("dead disk")
+	o.do("pressing Enter", chromedp.KeyEvent("\r"))
+	const copying = "Copy the data, and remove the old pool"
+	o.until("the focus on the next step", `document.activeElement.textContent === %q`, copying)
+	o.sees("1 being copied")
+	o.look("replacing")
+	o.reload()
+	o.isAt(copying)
+
+	o.press("Overview") // the page goes on in every view
+	o.must(o.c.Terminate(0, wait))
+	o.must(o.c.Start(0))
+	o.press("Show the progress")
+	o.call("POST", "/v1/resync", `{"paused":false}`)
+	o.sees("The disk is replaced.")
+	o.look("replaced")
+}
+
+// restartBoth restarts the storage nodes in the order that the guide names.
+func (o office) restartBoth() {
+	o.guide("Restart all hosts in turn")
+	o.sees("Begin the maintenance of node1", "Begin the maintenance of node2")
+	for _, name := range o.list(`new URLSearchParams(location.hash.split('?')[1]).get('order').split(',')`) {
+		o.isAt("Begin the maintenance of " + name)
+		o.press("Begin maintenance")
+		o.sees(name + " is in maintenance, and may be shut down.")
+		o.must(o.c.Terminate(o.c.Index(name), wait))
+		o.reads(o.disk)
+		o.reload()
+		o.isAt("Restart the machine of " + name)
+		o.must(o.c.Start(o.c.Index(name)))
+		o.isAt("End the maintenance of " + name)
+		o.accessible("restart of " + name)
+		o.press("End maintenance")
+	}
+	o.sees("have restarted, and have all their replicas and snapshots.")
+	o.look("restarted")
+}
+
+// allGuides opens each guide, as a link from elsewhere would.
+func (o office) allGuides() {
+	o.press("Repairs")
+	o.look("repairs")
+	names, err := chromedp.Run(o.ctx, chromedp.Evaluate[[]string](
+		`import('/repairs.js').then(m => [...m.guides.keys()])`, chromedp.EvalAwaitPromise))
+	o.must(err)
+	for _, name := range names {
+		o.until("opening "+name, `(location.hash.startsWith('#/repairs/' + %[1]q) || (location.hash = '#/repairs/' + %[1]q),
+			document.querySelector('.guide')?.dataset.key === 'guide ' + %[1]q && !/Loading/.test(document.body.innerText))`, name)
+		o.accessible("guide " + name)
+	}
+}
+
+// TestLostNode has one of two nodes die for good. The other one goes on alone, a new machine takes the place of the
+// dead one while the guide is open, and the keys are changed.
+func TestLostNode(t *testing.T) {
+	t.Parallel()
+	o := newOffice(t, local.Config{Nodes: 2}, 2)
+	o.hasReplicas(o.c.Nodes[0].Config.Pools[0], o.c.Nodes[1].Config.Pools[0])
+	o.must(o.c.Kill(0))
+	o.press("Go on alone…")
+	o.sees("This node has all writes of all volumes.")
+	o.press("Go on alone")
+	o.sees("Make sure of this first.")
+	o.ticks("node1 is switched off")
+	o.ticks("Nobody has let node1")
+	o.look("going on alone")
+	o.press("Go on alone")
+	o.sees("node2 leads.")
+	o.reads(o.disk)
+
+	o.press("Replace node1…")
+	o.isAt("Let the new machine join")
+	i, err := o.c.Add()
+	o.must(err)
+	o.must(o.c.Join(o.t.Context(), i))
+	o.isAt("Begin the replacement")
+	o.sees("1 pool, ")
+	o.look("replacing a node")
+	o.press("Replace node1")
+	o.sees("node1 is replaced.")
+	o.hasReplicas(o.c.Nodes[1].Config.Pools[0], o.c.Nodes[i].Config.Pools[0])
+
+	o.press("Change the keys…")
+	o.sees("These removed machines have valid keys now: node1.")
+	o.press("Change the keys")
+	o.sees("The old keys are worthless.")
+}

@@ -41,7 +41,7 @@ func TestFire(t *testing.T) {
 	o.reads(restored)
 	restored.Close()
 	o.disk.Close()
-	o.c.Close()
+	o.must(o.c.Kill(0))
 
 	o.c = program.Cluster(t, local.Config{Nodes: 1})
 	o.logIn(o.c, 0)

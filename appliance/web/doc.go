@@ -16,6 +16,9 @@
 //	access.js     which hosts may use a volume; sessions.js which are connected, and the question before they lose it
 //	history.js    I/O and space over time; charts.js draws a chart, and axes.js chooses its scales
 //	picture.js    the picture of the cluster; topology.js says what it shows, and layout.js where
+//	guide.js      shows the steps of a guide; links.js has its address, and runs.js repeats its long changes
+//	repairs.js    lists all guides; remedies.js has the buttons of each warning, and handwork.js the steps by hand
+//	backups.js    repositories and their backups; places.js, sheet.js, backupjobs.js and restore.js have the guides
 //	widgets.js    headings, cards and meters; icons.js has the icons
 //	style.css     colours, spacing and all shared parts; the server appends the other style sheets to it
 //	overview.js … the views, which views.js lists

@@ -6,6 +6,8 @@ import { Refused, id, once } from './api.js'
 import { known, redraw } from './store.js'
 import { chosen, further, remember } from './links.js'
 
+/** @import { Job, SiteStep } from './backuptypes.js' */
+
 /**
  * @typedef {object} Run
  * @property {string} id
@@ -14,6 +16,7 @@ import { chosen, further, remember } from './links.js'
  * @property {string} user  who has begun it
  * @property {{path: string, body: object}} call
  * @property {{done: boolean} & any} progress  the newest answer
+ * @property {number} asked  when it came
  * @property {number} most  the most bytes that were left at any time
  * @property {number} refusals  how many calls in a row were refused
  * @property {{message: string, hint?: string}} [refusal]  the last of them
@@ -69,7 +72,7 @@ export const isRunning = key => unfinished().includes(runs[key])
  * @type {(key: string, what: {title: string, address: string, call: Run['call']}, progress: any) => {run: string}}
  */
 export function begin(key, what, progress) {
-  const r = runs[key] = { ...what, id: id().slice(0, 8), user: user() ?? '', progress, most: progress.bytes_left ?? 0, refusals: 0 }
+  const r = runs[key] = { ...what, id: id().slice(0, 8), user: user() ?? '', progress: judged(progress), asked: Date.now(), most: progress.bytes_left ?? 0, refusals: 0 }
   save()
   later()
   return { run: r.id }
@@ -86,10 +89,27 @@ export function forget(key) {
   redraw()
 }
 
+/**
+ * judged makes sure that an answer says whether all is done. That of a site's restore says it by its steps.
+ * @param {{done?: boolean, steps?: SiteStep[]}} answer
+ */
+const judged = answer => ({ ...answer, done: answer.done ?? !answer.steps?.some(x => x.state === 'planned' || x.state === 'restoring') })
+
+/**
+ * waitsForJobs tells whether all jobs that a run waits for are still under way. A call would then change nothing, and
+ * cost requests at the provider of a repository. A hidden tab has no new status, so it calls once a minute.
+ * @param {Run} r
+ */
+function waitsForJobs(r) {
+  const awaited = /** @type {SiteStep[]} */ (r.progress.steps ?? []).flatMap(x => x.job ?? [])
+  const going = /** @type {Job[]} */ (known.answers.get('/v1/status')?.backups?.jobs ?? []).filter(j => j.state !== 'failed').map(j => j.id)
+  return awaited.length > 0 && awaited.every(job => going.includes(job)) && !(document.hidden && Date.now() - r.asked > 60_000)
+}
+
 function later() {
   if (timer || !Object.values(runs).some(r => !r.progress.done && !hasStopped(r))) return
   timer = setTimeout(async () => {
-    await Promise.all(unfinished().filter(r => !hasStopped(r)).map(repeat))
+    await Promise.all(unfinished().filter(r => !hasStopped(r) && !waitsForJobs(r)).map(repeat))
     save()
     timer = 0
     later()
@@ -100,8 +120,8 @@ function later() {
 /** @param {Run} r */
 async function repeat(r) {
   try {
-    r.progress = await once('POST', r.call.path, r.call.body, id())
-    Object.assign(r, { most: Math.max(r.most, r.progress.bytes_left ?? 0), refusals: 0, refusal: undefined })
+    r.progress = judged(await once('POST', r.call.path, r.call.body, id()))
+    Object.assign(r, { asked: Date.now(), most: Math.max(r.most, r.progress.bytes_left ?? 0), refusals: 0, refusal: undefined })
   } catch (e) {
     if (!(e instanceof Refused) || e.status === 503 || e.status === 401) return // a failover, or the user logs in again
     Object.assign(r, { refusals: r.refusals + 1, refusal: { message: e.message, hint: e.hint } })

@@ -10,7 +10,7 @@ type Config struct {
 	Address    string // see package address
 	Passphrase string
 	// ID is kopia's unique id, in hex. If it is set, a place that has no repository or another one is ErrNotThere.
-	// Open needs it for writing.
+	// Without it, Open only reads.
 	ID string
 
 	AccessKey, SecretKey string // for S3; neither may be empty
@@ -23,16 +23,14 @@ type Config struct {
 	LockDays int       // if not 0, objects are locked for so many days and LockMargin
 	Limit    int64     // bytes a second that are uploaded, at most; 0 means no limit
 
-	// Cache is the directory for indexes and lists, which are encrypted or say nothing about the data. One process
-	// uses it at a time. Each Open makes a new cache in it, and Close removes that, so no check sees old bytes.
+	// Cache is a directory for copies of indexes and lists, which stay encrypted. All repositories and processes may
+	// share it, and it grows to 512 MiB at most. If it is empty, a temporary one is used until Close.
 	Cache string
-	// Memory is a directory in memory, such as one in /run, for at most 32 MiB of pieces. Empty means Cache.
-	Memory string
 	// Timeout is how long the place may do nothing before a call ends with ErrHangs. 0 means two minutes.
 	Timeout time.Duration
 }
 
-// LockMargin is how much longer than Config.LockDays an object is locked. ExtendLocks must run at least that often.
+// LockMargin is how much longer than Config.LockDays an object is locked. ExtendLocks must run more often than that.
 const LockMargin = 7 * 24 * time.Hour
 
 // Hooks are the functions that a repository calls. Each may be nil.
@@ -43,6 +41,4 @@ type Hooks struct {
 	// Alive is called after each call to the storage, and every second while one is within its time or waits for the
 	// limit. It must not block.
 	Alive func()
-	// Now replaces the clock, in tests.
-	Now func() time.Time
 }

@@ -51,7 +51,7 @@ var sentences = map[Problem]struct {
 	ErrPassphrase: {fault.Invalid, "the passphrase does not open this repository",
 		"type it as it is on the recovery sheet, with its hyphens"},
 	ErrKey: {fault.Invalid, "the server does not accept the key",
-		"for S3, check both parts of the key at the provider; for SFTP, add the public key to the user's authorized_keys"},
+		"for S3, check both parts of the key; for SFTP, add the public key to the user's authorized_keys"},
 	ErrNoBucket: {fault.Invalid, "the server has no such bucket",
 		"check the name and the region, or create the bucket at the provider"},
 	ErrFull: {fault.Conflict, "the place of the repository is full",
@@ -73,7 +73,7 @@ var sentences = map[Problem]struct {
 	ErrDenied: {fault.Conflict, "the place of the repository refuses access",
 		"allow the user or the key to list, read, write and delete there"},
 	ErrDamaged: {fault.Conflict, "a piece in the repository is damaged or missing",
-		"check the disk or the server that has the repository; a new backup stores the piece again if the volume has it"},
+		"check the repository's disk or server; the next backup stores the piece again if the volume still has it"},
 	ErrNoLock: {fault.Invalid, "the place does not keep object locks",
 		"use a bucket that was created with object lock, and a key that may set and read retention"},
 	ErrNoVersions: {fault.Invalid, "the place keeps no earlier versions, so it cannot show the past",
@@ -94,6 +94,7 @@ type Failure struct {
 	Problem Problem        // empty if the error is of no known kind
 	Text    string         // the whole message
 	Ranges  []block.Extent // for ErrDamaged: what cannot be read of an image
+	Pieces  []string       // for ErrDamaged: the ids of the pieces and lists, for Mend
 }
 
 // Error implements error.
@@ -128,7 +129,7 @@ func FailureOf(err error) *Failure {
 	}
 	f := &Failure{Text: err.Error()}
 	if inner, ok := errors.AsType[*Failure](err); ok {
-		f.Ranges = inner.Ranges
+		f.Ranges, f.Pieces = inner.Ranges, inner.Pieces
 	}
 	if !errors.As(err, &f.Problem) && errors.Is(err, context.Canceled) {
 		f.Problem = canceled

@@ -1,0 +1,140 @@
+package repository
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/kopia/kopia/repo/blob"
+)
+
+// The keys of what contexts carry.
+type (
+	abortKey   struct{} // the context.CancelCauseFunc of the operation
+	advanceKey struct{} // the *atomic.Bool that tells that a call to the place has made progress
+	storeKey   struct{} // the *store that kopia is to open
+)
+
+// operate runs fn as one operation. When the place fails, the operation's context ends, and operate returns that
+// failure. This is needed because kopia tries some calls for ever, and reduces some errors to their text.
+func operate(ctx context.Context, fn func(context.Context) error) error {
+	if ctx.Value(abortKey{}) == nil {
+		var abort context.CancelCauseFunc
+		ctx, abort = context.WithCancelCause(ctx)
+		defer abort(nil)
+		ctx = context.WithValue(ctx, abortKey{}, abort)
+	}
+	err := fn(ctx)
+	if err != nil && ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+// fail ends the operation if err means that the place has failed, and not just one object. It returns err.
+func fail(ctx context.Context, err error) error {
+	abort, ok := ctx.Value(abortKey{}).(context.CancelCauseFunc)
+	if ok && err != nil && ctx.Err() == nil && !isAboutObject(err) {
+		abort(err)
+	}
+	return err
+}
+
+func isAboutObject(err error) bool {
+	return errors.Is(err, blob.ErrBlobNotFound) || errors.Is(err, blob.ErrInvalidRange)
+}
+
+// advance tells the call that ctx belongs to that it has made progress.
+func advance(ctx context.Context) {
+	if moved, ok := ctx.Value(advanceKey{}).(*atomic.Bool); ok {
+		moved.Store(true)
+	}
+}
+
+// do is call for a function without a result.
+func (s *store) do(ctx context.Context, fn func(context.Context) error) error {
+	_, err := call(ctx, s, 0, func(ctx context.Context) (struct{}, error) { return struct{}{}, fn(ctx) })
+	return err
+}
+
+// call makes a call to the place that sends so many bytes. In an open repository it tries three times to reach the
+// server. fn may go on after call has returned, so it must use nothing that the caller changes afterwards.
+func call[T any](ctx context.Context, s *store, sends int, fn func(context.Context) (T, error)) (T, error) {
+	// An upload shows no progress. It gets the timeout once more for each 4 MiB, which is enough for 1 Mbit/s.
+	bound := s.timeout * time.Duration(1+sends>>22)
+	for try := 1; ; try++ {
+		v, err := attempt(ctx, s, bound, fn)
+		if try == 3 || !errors.Is(err, ErrUnreachable) || !s.opened.Load() {
+			return v, fail(ctx, err)
+		}
+		if err := s.wait(ctx, time.After(time.Duration(try*try)*time.Second)); err != nil {
+			return v, err
+		}
+	}
+}
+
+// attempt runs fn, and gives up on it when it has made no progress for the time bound. A call to a dead NAS cannot be
+// interrupted, so it is left behind.
+func attempt[T any](ctx context.Context, s *store, bound time.Duration, fn func(context.Context) (T, error)) (
+	none T, _ error) {
+	if ctx.Err() != nil {
+		return none, context.Cause(ctx)
+	}
+	defer s.alive()
+	var moved atomic.Bool
+	ctx, cancel := context.WithCancelCause(context.WithValue(ctx, advanceKey{}, &moved))
+	defer cancel(nil)
+	type result struct {
+		v   T
+		err error
+	}
+	done := make(chan result, 1)
+	go func() {
+		v, err := fn(ctx)
+		done <- result{v, err}
+	}()
+	tick := time.NewTicker(min(time.Second, bound))
+	defer tick.Stop()
+	for since := time.Now(); ; {
+		select {
+		case r := <-done:
+			return r.v, r.err
+		case <-ctx.Done():
+			return none, context.Cause(ctx)
+		case <-tick.C:
+			s.alive()
+			if moved.Swap(false) {
+				since = time.Now()
+			} else if time.Since(since) >= bound {
+				cancel(ErrHangs.because("it has done nothing for " + bound.String()))
+			}
+		}
+	}
+}
+
+// wait waits for a time, and says meanwhile that the job is alive.
+func (s *store) wait(ctx context.Context, over <-chan time.Time) error {
+	for {
+		select {
+		case <-over:
+			return nil
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(time.Second):
+			s.alive()
+		}
+	}
+}
+
+// asDamage returns the error for something that kopia could not read. If the place had failed, the operation would
+// have ended. So otherwise what is stored is wrong.
+func asDamage(ctx context.Context, err error) error {
+	if _, typed := errors.AsType[Problem](err); typed || err == nil {
+		return err
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return ErrDamaged.because(err.Error())
+}

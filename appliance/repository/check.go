@@ -1,0 +1,121 @@
+package repository
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"sync"
+
+	"github.com/kopia/kopia/repo/content"
+	"github.com/kopia/kopia/repo/object"
+	"golang.org/x/sync/errgroup"
+)
+
+// Check proves that the lists of backups and runs resolve, that their packs are there with the right length, and that
+// the chosen pieces decrypt (invariant 37). It trusts nothing that this process or the cache knows. Damage is in the
+// result; an error means that it could not check. progress may be nil.
+func (r *Repository) Check(ctx context.Context, j CheckJob, progress func(Progress)) (out Checked, _ error) {
+	err := operate(ctx, func(ctx context.Context) error {
+		r.store.cache.forget()
+		fresh := &Repository{store: r.store, passphrase: r.passphrase, cacheDir: r.cacheDir}
+		err := fresh.connect(ctx)
+		if err == nil {
+			defer fresh.kopia.Close(ctx)
+			out, err = fresh.check(ctx, j, progress)
+		}
+		return err
+	})
+	return out, err
+}
+
+// checker finds the contents that are lost or damaged.
+type checker struct {
+	CheckJob
+	r        *Repository
+	packs    packLengths
+	work     *errgroup.Group
+	seen     map[[16]byte]struct{} // the pieces that were downloaded, by their hash
+	progress func(Progress)
+	before   int64 // the size of the backups that were walked
+
+	mu  sync.Mutex // guards what follows
+	bad map[content.ID]bool
+	at  Progress
+	out Checked
+}
+
+func (r *Repository) check(ctx context.Context, j CheckJob, progress func(Progress)) (Checked, error) {
+	c := &checker{CheckJob: j, r: r, progress: progress, seen: map[[16]byte]struct{}{}, bad: map[content.ID]bool{}}
+	all := make([]stored, len(j.Backups))
+	var err error
+	for i, id := range j.Backups {
+		if all[i], err = r.load(ctx, id); err != nil {
+			return Checked{}, err
+		}
+		c.at.Total += all[i].Size
+	}
+	if c.packs, err = r.packLengths(ctx); err != nil {
+		return Checked{}, err
+	}
+	// The first walk finds what is bad, while downloads go on. Only if there is any, a second one finds where.
+	work, each := errgroup.WithContext(ctx)
+	c.work = work
+	work.SetLimit(readsAtOnce / 2)
+	first, found := walker{r: r, visit: c.visit}, false
+	for i := 0; err == nil && i < len(all); i++ {
+		var damage *Damage
+		damage, err = first.backup(each, all[i])
+		found, c.before = found || damage != nil, c.before+all[i].Size
+	}
+	if err := errors.Join(err, work.Wait()); err != nil || !found && len(c.bad) == 0 {
+		return c.out, err
+	}
+	second := walker{r: r, visit: func(_ context.Context, id content.ID, _ int64) (bool, error) {
+		return !c.bad[id], nil
+	}}
+	for _, b := range all {
+		damage, err := second.backup(ctx, b)
+		if err != nil {
+			return c.out, err
+		}
+		if damage != nil {
+			c.out.Damage = append(c.out.Damage, *damage)
+		}
+	}
+	return c.out, nil
+}
+
+// visit looks a content up, and begins to download it if it is chosen. One that Mend has forgotten is downloaded, too.
+func (c *checker) visit(ctx context.Context, id content.ID, end int64) (bool, error) {
+	info, there, err := c.r.lookUp(ctx, c.packs, id)
+	if err != nil {
+		return false, err
+	}
+	c.mu.Lock()
+	if c.out.Pieces++; !there {
+		c.bad[id] = true
+	}
+	if done := min(c.before+end, c.at.Total); c.progress != nil && done > c.at.Done {
+		c.at.Done, c.at.Read = done, c.out.Downloaded
+		c.progress(c.at)
+	}
+	c.mu.Unlock()
+	var hash [16]byte
+	copy(hash[:], id.Hash())
+	number := float64(binary.BigEndian.Uint32(hash[:])) / (1 << 32) * 100
+	// Lists and directories have a prefix, and the walker reads them.
+	if _, seen := c.seen[hash]; seen || !there || id.HasPrefix() || !info.Deleted && (number < c.From || number >= c.To) {
+		return true, nil
+	}
+	c.seen[hash] = struct{}{}
+	c.work.Go(func() error {
+		_, err := c.r.readObject(ctx, object.DirectObjectID(id), int64(info.OriginalLength))
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.out.Downloaded += int64(info.PackedLength); errors.Is(err, ErrDamaged) {
+			c.bad[id], err = true, nil
+		}
+		return err
+	})
+	return true, nil
+}

@@ -1,0 +1,178 @@
+package repository
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kopia/kopia/repo"
+	"github.com/kopia/kopia/repo/blob"
+	"github.com/kopia/kopia/repo/format"
+	"github.com/minio/minio-go/v7"
+	"golang.org/x/sync/errgroup"
+)
+
+// ExtendLocks locks all objects for Config.LockDays and LockMargin from now on, reads one lock back, and returns when
+// that one ends (invariant 38). It may run beside any job.
+func (r *Repository) ExtendLocks(ctx context.Context) (until time.Time, _ error) {
+	b, ok := r.store.place.(*bucket)
+	switch {
+	case r.store.readOnly:
+		return until, ErrReadOnly
+	case !ok || b.lock == 0:
+		return until, ErrNoLock
+	}
+	err := operate(ctx, func(ctx context.Context) error {
+		want := b.lockEnd()
+		all, err := blob.ListAllBlobs(ctx, r.store, "")
+		if err != nil {
+			return err
+		}
+		work, each := errgroup.WithContext(ctx)
+		work.SetLimit(readsAtOnce / 2)
+		for _, o := range all {
+			if needsLock(o.BlobID) && each.Err() == nil {
+				work.Go(func() error {
+					return r.store.do(each, func(ctx context.Context) error { return b.extend(ctx, o.BlobID, want) })
+				})
+			}
+		}
+		if err := errors.Join(work.Wait(), ctx.Err()); err != nil {
+			return err
+		}
+		until, err = call(ctx, r.store, 0, func(ctx context.Context) (time.Time, error) {
+			return b.lockedUntil(ctx, format.KopiaRepositoryBlobID, want)
+		})
+		return err
+	})
+	return until, err
+}
+
+// needsLock tells whether a restore needs the object. The others are notes about sessions and cleanings.
+func needsLock(id blob.ID) bool {
+	return slices.ContainsFunc(repo.GetLockingStoragePrefixes(), func(prefix blob.ID) bool {
+		return strings.HasPrefix(string(id), string(prefix))
+	})
+}
+
+func (b *bucket) lockEnd() time.Time { return time.Now().Add(b.lock).UTC().Truncate(time.Second) }
+
+// lockProblem is s3Problem for a request about a lock.
+func lockProblem(err error) error {
+	answer, _ := errors.AsType[minio.ErrorResponse](err)
+	if answer.StatusCode == http.StatusNotImplemented || slices.Contains([]string{"InvalidRequest", "InvalidArgument",
+		"InvalidBucketState", "NoSuchObjectLockConfiguration", "ObjectLockConfigurationNotFoundError"}, answer.Code) {
+		return ErrNoLock.because(answer.Code + ": " + answer.Error())
+	}
+	return s3Problem(err)
+}
+
+// lockedUntil returns when the lock of an object ends, or ErrNoLock if that is before want.
+func (b *bucket) lockedUntil(ctx context.Context, id blob.ID, want time.Time) (time.Time, error) {
+	mode, until, err := b.s3.GetObjectRetention(ctx, b.name, b.key(id), "")
+	if err != nil {
+		return time.Time{}, lockProblem(err)
+	}
+	if mode == nil || *mode != minio.Compliance || until == nil || until.Before(want) {
+		return time.Time{}, ErrNoLock.because("it has accepted a lock, but does not show it")
+	}
+	return *until, nil
+}
+
+// tryLock proves that the bucket keeps a lock: it shows it, and refuses to delete the version.
+func (b *bucket) tryLock(ctx context.Context, id blob.ID, version string, want time.Time) error {
+	if _, err := b.lockedUntil(ctx, id, want); err != nil {
+		return err
+	}
+	if b.s3.RemoveObject(ctx, b.name, b.key(id), minio.RemoveObjectOptions{VersionID: version}) == nil {
+		return ErrNoLock.because("it has deleted a locked object")
+	}
+	return nil
+}
+
+func (b *bucket) extend(ctx context.Context, id blob.ID, until time.Time) error {
+	mode := minio.Compliance
+	err := b.s3.PutObjectRetention(ctx, b.name, b.key(id),
+		minio.PutObjectRetentionOptions{Mode: &mode, RetainUntilDate: &until})
+	if err == nil {
+		return nil
+	}
+	// A server refuses to shorten a lock, which happens after LockDays was lowered.
+	if _, err := b.lockedUntil(ctx, id, until); err == nil {
+		return nil
+	}
+	if _, err := b.stat(ctx, id); errors.Is(err, blob.ErrBlobNotFound) { // a cleaning has deleted it meanwhile
+		return nil
+	}
+	return lockProblem(err)
+}
+
+// pastView shows a bucket as it was at an instant: of each object the newest version that is not newer, unless that
+// is a mark of deletion. It lists the versions once. Nothing that was written later has any effect on it.
+type pastView struct {
+	at time.Time
+
+	mu      sync.Mutex                // held while objects is filled
+	objects map[blob.ID]objectVersion // nil until then; not changed afterwards
+}
+
+type objectVersion struct {
+	blob.Metadata
+	id      string
+	deleted bool
+}
+
+func (p *pastView) load(ctx context.Context, b *bucket) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.objects != nil {
+		return nil
+	}
+	found, versioned := map[blob.ID]objectVersion{}, false
+	opts := minio.ListObjectsOptions{Prefix: b.prefix, WithVersions: true}
+	err := b.objects(ctx, opts, func(id blob.ID, o minio.ObjectInfo) error {
+		advance(ctx)
+		versioned = versioned || o.VersionID != "" && o.VersionID != "null"
+		newest, seen := found[id] // of equal times, the first is the newest
+		if !o.LastModified.After(p.at) && (!seen || o.LastModified.After(newest.Timestamp)) {
+			found[id] = objectVersion{blob.Metadata{BlobID: id, Length: o.Size, Timestamp: o.LastModified},
+				o.VersionID, o.IsDeleteMarker || strings.Contains(string(id), "/")}
+		}
+		return nil
+	})
+	if err == nil && len(found) > 0 && !versioned {
+		err = ErrNoVersions
+	}
+	if err == nil {
+		p.objects = found
+	}
+	return err
+}
+
+func (p *pastView) find(ctx context.Context, b *bucket, id blob.ID) (objectVersion, error) {
+	if err := p.load(ctx, b); err != nil {
+		return objectVersion{}, err
+	}
+	if v, ok := p.objects[id]; ok && !v.deleted {
+		return v, nil
+	}
+	return objectVersion{}, blob.ErrBlobNotFound
+}
+
+func (p *pastView) list(ctx context.Context, b *bucket, prefix blob.ID, fn func(blob.Metadata) error) error {
+	if err := p.load(ctx, b); err != nil {
+		return err
+	}
+	for id, v := range p.objects {
+		if !v.deleted && strings.HasPrefix(string(id), string(prefix)) {
+			if err := fn(v.Metadata); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

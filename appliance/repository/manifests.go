@@ -1,0 +1,240 @@
+package repository
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/kopia/kopia/fs"
+	"github.com/kopia/kopia/repo/manifest"
+	"github.com/kopia/kopia/repo/object"
+	"github.com/kopia/kopia/snapshot"
+
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// The tags of our kopia snapshots, and their values. docs/FORMATS.md describes them.
+const (
+	tagVersion = "tag:pmsapp"
+	tagIs      = "tag:is"
+	tagVolume  = "tag:volume"
+	tagRecord  = "tag:record"
+
+	version                       = "1"
+	isBackup, isCheckpoint, isRun = "backup", "checkpoint", "run"
+)
+
+// record is what a manifest says about a backup, a checkpoint or a run. It is stored, so its names never change.
+type record struct {
+	Kind       Kind           `json:"kind,omitempty"`
+	Cluster    string         `json:"cluster"`
+	Volume     ids.Volume     `json:"volume,omitzero"`
+	VolumeName string         `json:"volume_name,omitempty"`
+	Lineage    ids.Lineage    `json:"lineage,omitzero"`
+	Snapshot   ids.ID         `json:"snapshot,omitzero"`
+	Name       string         `json:"name"`
+	Time       time.Time      `json:"time"`
+	Run        ids.ID         `json:"run,omitzero"`
+	Schedule   string         `json:"schedule,omitempty"`
+	Size       int64          `json:"size,omitempty"`
+	BlockSize  int            `json:"block_size,omitempty"`
+	Content    string         `json:"content,omitempty"`
+	Base       string         `json:"base,omitempty"`
+	Finished   time.Time      `json:"finished"`
+	Read       int64          `json:"read,omitempty"`
+	Sent       int64          `json:"sent,omitempty"`
+	Unreadable []block.Extent `json:"unreadable,omitempty"`
+	Offset     int64          `json:"offset,omitempty"`
+	Zeros      []object.ID    `json:"zeros,omitempty"`
+	Backups    []string       `json:"backups,omitempty"` // of a run
+}
+
+func (c record) backup(m *manifest.EntryMetadata) Backup {
+	return Backup{Cluster: c.Cluster, Volume: c.Volume, VolumeName: c.VolumeName, Lineage: c.Lineage,
+		Snapshot: c.Snapshot, Name: c.Name, Time: c.Time, Run: c.Run, Schedule: c.Schedule, Size: c.Size,
+		BlockSize: c.BlockSize, ID: string(m.ID), Kind: c.Kind, Content: c.Content, Base: c.Base, Finished: c.Finished,
+		Read: c.Read, Sent: c.Sent, Unreadable: c.Unreadable, Checkpoint: m.Labels[tagIs] == isCheckpoint,
+		Offset: c.Offset}
+}
+
+// stored is a backup, a checkpoint or a run, with what only this package needs.
+type stored struct {
+	Backup
+	is    string
+	root  *snapshot.DirEntry
+	zeros []object.ID
+}
+
+// save saves the manifest of a backup whose objects the session has written, and deletes the checkpoints that it makes
+// needless. It sets ID and Finished, and adds the session's uploads to Sent.
+func (s *session) save(ctx context.Context, b Backup, root *snapshot.DirEntry) (Backup, error) {
+	zeros, err := s.zeros(ctx)
+	if err != nil {
+		return b, err
+	}
+	if err := s.kopia.Flush(ctx); err != nil { // pieces and index come before the manifest (invariant 33)
+		return b, err
+	}
+	b.Finished, b.Sent = s.r.store.now().UTC(), b.Sent+s.sent()
+	c := record{Kind: b.Kind, Cluster: b.Cluster, Volume: b.Volume, VolumeName: b.VolumeName, Lineage: b.Lineage,
+		Snapshot: b.Snapshot, Name: b.Name, Time: b.Time.UTC(), Run: b.Run, Schedule: b.Schedule, Size: b.Size,
+		BlockSize: b.BlockSize, Content: b.Content, Base: b.Base, Finished: b.Finished, Read: b.Read, Sent: b.Sent,
+		Unreadable: b.Unreadable, Offset: b.Offset, Zeros: zeros}
+	is := isBackup
+	if b.Checkpoint {
+		is = isCheckpoint
+	}
+	older, err := s.r.Checkpoints(ctx)
+	if err != nil {
+		return b, err
+	}
+	for _, o := range older {
+		// A checkpoint of another snapshot keeps its pieces for this one, until the volume has a newer backup.
+		if o.Volume == b.Volume && (o.Snapshot == b.Snapshot || !b.Checkpoint && !o.Time.After(b.Time)) {
+			if err := s.delete(ctx, o.ID); err != nil {
+				return b, err
+			}
+		}
+	}
+	if b.ID, err = s.putManifest(ctx, is, "/"+b.Volume.String(), c, root); err != nil {
+		return b, err
+	}
+	return b, s.kopia.Flush(ctx)
+}
+
+// putManifest adds a kopia snapshot to the session. Its pin keeps kopia's own rules from deleting it.
+func (s *session) putManifest(ctx context.Context, is, path string, c record, root *snapshot.DirEntry) (string, error) {
+	text, err := json.Marshal(c)
+	if err != nil {
+		return "", err
+	}
+	m := &snapshot.Manifest{
+		Source:      snapshot.SourceInfo{UserName: "pmsapp", Host: cmp.Or(c.Cluster, "cluster"), Path: path},
+		Description: cmp.Or(c.VolumeName, is) + " " + c.Name,
+		StartTime:   fs.UTCTimestampFromTime(c.Time), EndTime: fs.UTCTimestampFromTime(c.Finished),
+		RootEntry: root, Pins: []string{"pmsapp"},
+		Tags: map[string]string{tagVersion: version, tagIs: is, tagRecord: string(text)},
+	}
+	if c.VolumeName != "" {
+		m.Tags[tagVolume] = c.VolumeName
+	}
+	if is == isCheckpoint {
+		m.IncompleteReason = isCheckpoint
+	}
+	if sum := root.DirSummary; sum != nil {
+		m.Stats.TotalFileSize, m.Stats.TotalFileCount = sum.TotalFileSize, int32(sum.TotalFileCount)
+	}
+	id, err := snapshot.SaveSnapshot(ctx, s.kopia, m)
+	return string(id), err
+}
+
+// find returns the manifests with the given labels.
+func (r *Repository) find(ctx context.Context, labels map[string]string) (all []*manifest.EntryMetadata, _ error) {
+	err := operate(ctx, func(ctx context.Context) (err error) {
+		all, err = r.kopia.FindManifests(ctx, labels)
+		return r.damaged(ctx, err)
+	})
+	return all, err
+}
+
+// records calls fn for all backups, checkpoints or runs. It leaves out the snapshots that others have made with kopia.
+func (r *Repository) records(ctx context.Context, is string, fn func(*manifest.EntryMetadata, record)) error {
+	all, err := r.find(ctx, map[string]string{manifest.TypeLabelKey: snapshot.ManifestType, tagIs: is})
+	for _, m := range all {
+		var c record
+		if json.Unmarshal([]byte(m.Labels[tagRecord]), &c) == nil {
+			fn(m, c)
+		}
+	}
+	return err
+}
+
+func (r *Repository) backups(ctx context.Context, is string) (all []Backup, _ error) {
+	err := r.records(ctx, is, func(m *manifest.EntryMetadata, c record) { all = append(all, c.backup(m)) })
+	slices.SortFunc(all, func(a, b Backup) int {
+		return cmp.Or(a.Time.Compare(b.Time), a.Finished.Compare(b.Finished), cmp.Compare(a.ID, b.ID))
+	})
+	return all, err
+}
+
+// List returns all complete backups, the oldest first.
+func (r *Repository) List(ctx context.Context) ([]Backup, error) { return r.backups(ctx, isBackup) }
+
+// Checkpoints returns the checkpoints of backups that were begun, the oldest first.
+func (r *Repository) Checkpoints(ctx context.Context) ([]Backup, error) {
+	return r.backups(ctx, isCheckpoint)
+}
+
+// Backup returns a complete backup, or ErrNoBackup.
+func (r *Repository) Backup(ctx context.Context, id string) (Backup, error) {
+	b, err := r.loadBackup(ctx, id)
+	return b.Backup, err
+}
+
+// loadBackup is load for a complete backup.
+func (r *Repository) loadBackup(ctx context.Context, id string) (stored, error) {
+	b, err := r.load(ctx, id)
+	if err == nil && b.is != isBackup {
+		return stored{}, ErrNoBackup
+	}
+	return b, err
+}
+
+// load returns a backup, a checkpoint or a run.
+func (r *Repository) load(ctx context.Context, id string) (b stored, _ error) {
+	err := operate(ctx, func(ctx context.Context) error {
+		var (
+			m snapshot.Manifest
+			c record
+		)
+		meta, err := r.kopia.GetManifest(ctx, manifest.ID(id), &m)
+		switch {
+		case errors.Is(err, manifest.ErrNotFound), err == nil && meta.Labels[tagVersion] == "":
+			return ErrNoBackup
+		case err != nil:
+			return r.damaged(ctx, err)
+		case meta.Labels[tagVersion] != version:
+			return ErrNewer
+		case json.Unmarshal([]byte(meta.Labels[tagRecord]), &c) != nil || m.RootEntry == nil:
+			return ErrDamaged.because("the manifest " + id + " is not what pmsApp writes")
+		}
+		b = stored{c.backup(meta), meta.Labels[tagIs], m.RootEntry, c.Zeros}
+		return nil
+	})
+	return b, err
+}
+
+// Delete deletes backups, checkpoints and runs by their IDs, all of them or none. One that is gone is no error. Their
+// space becomes free by later cleanings.
+func (r *Repository) Delete(ctx context.Context, ids ...string) error {
+	return r.write(ctx, func(ctx context.Context, s *session) error {
+		for _, id := range ids {
+			if _, err := r.load(ctx, id); errors.Is(err, ErrNoBackup) {
+				continue
+			}
+			if err := s.delete(ctx, id); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// delete deletes a manifest. For kopia a deletion counts only if it is newer than the manifest, which it would not be
+// after a clock was set back. So kopia's clock is held at a later time for the call.
+func (s *session) delete(ctx context.Context, id string) error {
+	meta, err := s.kopia.GetManifest(ctx, manifest.ID(id), nil)
+	if errors.Is(err, manifest.ErrNotFound) {
+		return nil
+	}
+	if err != nil {
+		return s.r.damaged(ctx, err)
+	}
+	s.r.earliest.Store(meta.ModTime.UnixNano() + 1)
+	defer s.r.earliest.Store(0)
+	return s.kopia.DeleteManifest(ctx, meta.ID)
+}

@@ -1,0 +1,47 @@
+package repository
+
+import (
+	"context"
+	"errors"
+
+	"github.com/kopia/kopia/repo/content"
+	"github.com/kopia/kopia/repo/manifest"
+)
+
+// Mend forgets damaged pieces. No backup that has one is a base any more, so the next backup reads all data, and
+// stores the piece again. That mends the older backups, too. A piece that was sound stays readable.
+func (r *Repository) Mend(ctx context.Context, pieces []string) error {
+	return r.write(ctx, func(ctx context.Context, s *session) error {
+		for _, p := range pieces {
+			id, err := content.ParseID(p)
+			if err != nil || id.Prefix() == manifest.ContentPrefix {
+				continue
+			}
+			if err := s.kopia.ContentManager().DeleteContent(ctx, id); err != nil &&
+				!errors.Is(err, content.ErrContentNotFound) {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// forgetLost forgets all contents whose packs are missing or too short, so that no new backup relies on them.
+func (r *Repository) forgetLost(ctx context.Context) error {
+	return operate(ctx, func(ctx context.Context) error {
+		packs, err := r.packLengths(ctx)
+		if err != nil {
+			return err
+		}
+		var lost []string
+		if err := r.kopia.ContentReader().IterateContents(ctx, content.IterateOptions{}, func(c content.Info) error {
+			if !packs.hold(c) {
+				lost = append(lost, c.ContentID.String())
+			}
+			return nil
+		}); err != nil {
+			return r.damaged(ctx, err)
+		}
+		return r.Mend(ctx, lost)
+	})
+}

@@ -1,0 +1,179 @@
+package repository
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kopia/kopia/repo"
+	"github.com/kopia/kopia/repo/blob"
+	"github.com/kopia/kopia/repo/format"
+)
+
+// Repository is an open repository. It is safe for concurrent use, but only one call that writes may run at a time.
+type Repository struct {
+	kopia      repo.DirectRepository
+	store      *store
+	passphrase string
+	cacheDir   string
+	temporary  bool         // Close removes cacheDir
+	earliest   atomic.Int64 // while it is not 0, kopia's clock shows at least this time, in Unix nanoseconds
+	lists      memo[list]
+	pieces     memo[[]byte]
+}
+
+// register tells kopia about the store. kopia opens a repository only by a file of configuration, which would have the
+// keys. Ours only names this type, and the store comes with the context.
+var register = sync.OnceFunc(func() {
+	blob.AddSupportedStorage(storeType, struct{}{}, func(ctx context.Context, _ *struct{}, _ bool) (blob.Storage, error) {
+		return ctx.Value(storeKey{}).(*store), nil
+	})
+})
+
+const kopiaConfig = `{"storage":{"type":"` + storeType + `","config":{}},"hostname":"pmsapp","username":"pmsapp"}`
+
+// Create makes a repository in an empty place, and opens it. Otherwise it returns ErrExists or ErrNotEmpty. It makes
+// the last directory of the path if that is missing.
+func Create(ctx context.Context, c Config, h Hooks) (*Repository, error) {
+	p, err := newPlace(c)
+	if err != nil {
+		return nil, err
+	}
+	return openIn(ctx, newStore(p, c, h), c, true)
+}
+
+// Open opens a repository. An empty place is ErrNotThere.
+func Open(ctx context.Context, c Config, h Hooks) (*Repository, error) {
+	p, err := newPlace(c)
+	if err != nil {
+		return nil, err
+	}
+	c.ReadOnly = c.ReadOnly || c.ID == ""
+	return openIn(ctx, newStore(p, c, h), c, false)
+}
+
+func newStore(p place, c Config, h Hooks) *store {
+	return &store{place: p, hooks: h, readOnly: c.ReadOnly || !c.AsOf.IsZero(), limit: c.Limit, now: time.Now,
+		timeout: cmp.Or(max(c.Timeout, 0), 2*time.Minute), uploads: make(chan struct{}, uploadsAtOnce)}
+}
+
+func openIn(ctx context.Context, s *store, c Config, create bool) (*Repository, error) {
+	r := &Repository{store: s, passphrase: c.Passphrase, cacheDir: c.Cache}
+	err := operate(ctx, func(ctx context.Context) (err error) {
+		if create {
+			if err := s.create(ctx, c.Passphrase); err != nil {
+				return err
+			}
+		}
+		if s.id, err = s.uniqueID(ctx); err != nil {
+			return err
+		}
+		if c.ID != "" && c.ID != s.id && !create {
+			return ErrNotThere.because("another repository is in its place")
+		}
+		// The view of the past must not see copies of objects that somebody has overwritten since.
+		if r.temporary = c.Cache == "" || !c.AsOf.IsZero(); r.temporary {
+			r.cacheDir, err = os.MkdirTemp("", "pmsapp-cache-")
+		} else {
+			err = os.MkdirAll(r.cacheDir, 0o700)
+		}
+		if err != nil {
+			return fmt.Errorf("making the cache for backups: %w", err)
+		}
+		s.cache = newCache(r.cacheDir, s.id)
+		return r.connect(ctx)
+	})
+	if err != nil {
+		_ = r.Close()
+		return nil, err
+	}
+	s.opened.Store(true)
+	return r, nil
+}
+
+func (s *store) create(ctx context.Context, passphrase string) error {
+	if passphrase == "" {
+		return &Failure{Problem: ErrPassphrase, Text: "a repository needs a passphrase"}
+	}
+	if _, err := s.uniqueID(ctx); !errors.Is(err, ErrNotThere) {
+		return cmp.Or[error](err, ErrExists)
+	}
+	if s.readOnly {
+		return ErrReadOnly
+	}
+	if err := s.do(ctx, s.place.prepare); err != nil {
+		return err
+	}
+	if _, err := s.GetMetadata(ctx, format.KopiaBlobCfgBlobID); err == nil { // from an interrupted creation
+		if err := s.DeleteBlob(ctx, format.KopiaBlobCfgBlobID); err != nil {
+			return err
+		}
+	}
+	// The passphrase is random, so deriving the key need not cost the 64 MiB of kopia's default.
+	return repo.Initialize(ctx, s, &repo.NewRepositoryOptions{FormatBlockKeyDerivationAlgorithm: "pbkdf2-sha256-600000",
+		BlockFormat: format.ContentFormat{Hash: "BLAKE3-256-128", EnablePasswordChange: true,
+			MutableParameters: format.MutableParameters{Version: format.FormatVersion3}}}, passphrase)
+}
+
+// connect has kopia open the store, without a cache of its own.
+func (r *Repository) connect(ctx context.Context) error {
+	register()
+	config := filepath.Join(r.cacheDir, r.store.id[:16]+".config")
+	if b, _ := os.ReadFile(config); string(b) != kopiaConfig {
+		if err := replaceFile(config, []byte(kopiaConfig)); err != nil {
+			return fmt.Errorf("writing into the cache for backups: %w", err)
+		}
+	}
+	k, err := repo.Open(context.WithValue(ctx, storeKey{}, r.store), config, r.passphrase, &repo.Options{
+		TimeNowFunc: r.kopiaTime, DisableRepositoryLog: true, DoNotWaitForUpgrade: true, OnFatalError: func(error) {}})
+	if errors.Is(err, repo.ErrInvalidPassword) {
+		return ErrPassphrase
+	}
+	if err != nil {
+		return r.damaged(ctx, err)
+	}
+	r.kopia = k.(repo.DirectRepository)
+	return nil
+}
+
+func (r *Repository) kopiaTime() time.Time {
+	now := r.store.now().Round(0)
+	if earliest := time.Unix(0, r.earliest.Load()); now.Before(earliest) {
+		return earliest
+	}
+	return now
+}
+
+// damaged is asDamage for what passes through the cache. It empties the cache, so that the next try sees the place.
+func (r *Repository) damaged(ctx context.Context, err error) error {
+	if err = asDamage(ctx, err); errors.Is(err, ErrDamaged) {
+		r.store.cache.forget()
+	}
+	return err
+}
+
+// ID returns kopia's unique id of the repository, for Config.ID.
+func (r *Repository) ID() string { return r.store.id }
+
+// Refresh makes r see what other processes have written since Open.
+func (r *Repository) Refresh(ctx context.Context) error {
+	return operate(ctx, func(ctx context.Context) error { return r.damaged(ctx, r.kopia.Refresh(ctx)) })
+}
+
+// Close closes the repository. No other call may be under way.
+func (r *Repository) Close() (err error) {
+	if r.kopia != nil {
+		err = r.kopia.Close(context.Background())
+	}
+	r.store.place.close()
+	if r.temporary {
+		err = errors.Join(err, os.RemoveAll(r.cacheDir))
+	}
+	return err
+}

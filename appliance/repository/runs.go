@@ -1,0 +1,105 @@
+package repository
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/kopia/kopia/repo/manifest"
+	"github.com/kopia/kopia/repo/object"
+	"github.com/kopia/kopia/snapshot"
+)
+
+// The files of a run, and how long each may be.
+const (
+	catalogFile, siteFile = "catalog.backup", "site.json"
+	maxRunFile            = 1 << 30
+)
+
+// SaveRun makes a run complete, and returns it with its ID. If the repository has a run with this id already, it is
+// replaced. A backup that the run names and the repository lacks is ErrNoBackup.
+func (r *Repository) SaveRun(ctx context.Context, run Run, f RunFiles) (Run, error) {
+	err := r.write(ctx, func(ctx context.Context, s *session) error {
+		for _, id := range run.Backups {
+			if _, err := r.loadBackup(ctx, id); err != nil {
+				return err
+			}
+		}
+		var files []*snapshot.DirEntry
+		for name, b := range map[string][]byte{catalogFile: f.Catalog, siteFile: f.Site} {
+			id, err := s.put(ctx, "", b)
+			if err != nil {
+				return err
+			}
+			files = append(files, &snapshot.DirEntry{Name: name, FileSize: int64(len(b)), ObjectID: id})
+		}
+		root, err := s.putFolder(ctx, run.Time, files...)
+		if err != nil {
+			return err
+		}
+		if err := s.kopia.Flush(ctx); err != nil { // invariant 33
+			return err
+		}
+		older, err := r.Runs(ctx)
+		for _, o := range older {
+			if err == nil && o.Run == run.Run {
+				err = s.delete(ctx, o.ID)
+			}
+		}
+		if err == nil {
+			run.ID, err = s.putManifest(ctx, isRun, "/runs", record{Cluster: run.Cluster, Name: run.Name, Run: run.Run,
+				Time: run.Time.UTC(), Schedule: run.Schedule, Finished: r.store.now().UTC(), Backups: run.Backups}, root)
+		}
+		return err
+	})
+	if err != nil {
+		return Run{}, err
+	}
+	return run, nil
+}
+
+// Runs returns the complete runs, the oldest first.
+func (r *Repository) Runs(ctx context.Context) (all []Run, _ error) {
+	err := r.records(ctx, isRun, func(m *manifest.EntryMetadata, c record) {
+		all = append(all, Run{ID: string(m.ID), Run: c.Run, Cluster: c.Cluster, Name: c.Name, Schedule: c.Schedule,
+			Time: c.Time, Backups: c.Backups})
+	})
+	slices.SortFunc(all, func(a, b Run) int { return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.ID, b.ID)) })
+	return all, err
+}
+
+// ReadRun returns the files of a run.
+func (r *Repository) ReadRun(ctx context.Context, id string) (f RunFiles, _ error) {
+	run, err := r.load(ctx, id)
+	if err != nil {
+		return f, err
+	}
+	if run.is != isRun {
+		return f, ErrNoBackup
+	}
+	files, err := r.readFolder(ctx, run.root.ObjectID)
+	for _, e := range files {
+		switch {
+		case err != nil:
+		case e.Name == catalogFile:
+			f.Catalog, err = r.readObject(ctx, e.ObjectID, maxRunFile)
+		case e.Name == siteFile:
+			f.Site, err = r.readObject(ctx, e.ObjectID, maxRunFile)
+		}
+	}
+	return f, err
+}
+
+// readFolder returns the entries of one of kopia's directories, with the names that are stored.
+func (r *Repository) readFolder(ctx context.Context, id object.ID) ([]*snapshot.DirEntry, error) {
+	b, err := r.readObject(ctx, id, maxRunFile)
+	if err != nil {
+		return nil, err
+	}
+	var m snapshot.DirManifest
+	if json.Unmarshal(b, &m) != nil || slices.Contains(m.Entries, nil) {
+		return nil, ErrDamaged.because(id.String() + " is no directory")
+	}
+	return m.Entries, nil
+}

@@ -1,0 +1,255 @@
+package repository
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"io"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kopia/kopia/repo/blob"
+	"github.com/kopia/kopia/repo/format"
+)
+
+const (
+	storeType      = "pmsapp"            // under this name kopia knows the store
+	scheduleObject = "kopia.maintenance" // kopia writes it first in each cleaning
+	uploadsAtOnce  = 4
+	// How far the clocks may be apart for a write, and for a cleaning. The second is kopia's own limit.
+	writeSkew, cleanSkew = 24 * time.Hour, 5 * time.Minute
+)
+
+// store is the only way from kopia to the place. It sees to it that nothing is written to a place without the
+// repository (invariant 35) or by a former leader (36), that no call hangs, and that uploads keep the limit.
+type store struct {
+	blob.DefaultProviderImplementation
+	place    place
+	hooks    Hooks
+	readOnly bool
+	timeout  time.Duration
+	limit    int64
+	now      func() time.Time
+	uploads  chan struct{} // has an element for each upload under way
+
+	id     string // the repository's unique id; empty only while it is created
+	cache  *cache // nil until the id is known
+	opened atomic.Bool
+	// sessions counts the write sessions. Outside of them kopia is told that the store is read-only, since it would
+	// otherwise compact manifests while it lists them.
+	sessions atomic.Int32
+
+	mu       sync.Mutex // guards nextSend
+	nextSend time.Time  // when the limit allows the next upload
+}
+
+func (s *store) alive() {
+	if s.hooks.Alive != nil {
+		s.hooks.Alive()
+	}
+}
+
+func (s *store) IsReadOnly() bool                    { return s.readOnly || s.sessions.Load() == 0 }
+func (s *store) DisplayName() string                 { return storeType }
+func (s *store) ConnectionInfo() blob.ConnectionInfo { return blob.ConnectionInfo{Type: storeType} }
+
+func isPack(id blob.ID) bool  { return id != "" && (id[0] == 'p' || id[0] == 'q') }
+func isIndex(id blob.ID) bool { return id != "" && strings.IndexByte("xnml", id[0]) >= 0 }
+
+// uniqueID reads the id of the repository that is in the place.
+func (s *store) uniqueID(ctx context.Context) (string, error) {
+	b, err := s.download(ctx, format.KopiaRepositoryBlobID, 0, -1)
+	if isAboutObject(err) {
+		return "", ErrNotThere
+	}
+	if err != nil {
+		return "", err
+	}
+	f, err := format.ParseKopiaRepositoryJSON(b)
+	if err != nil || len(f.UniqueID) != format.UniqueIDLengthBytes {
+		return "", ErrDamaged.because("the object " + format.KopiaRepositoryBlobID + " is not what kopia writes")
+	}
+	return hex.EncodeToString(f.UniqueID), nil
+}
+
+// present makes sure that the place still has the repository. A disk that is not mounted looks like an empty one.
+func (s *store) present(ctx context.Context) error {
+	if s.id == "" {
+		return nil
+	}
+	id, err := s.uniqueID(ctx)
+	if err == nil && id != s.id {
+		err = ErrNotThere.because("another repository is in its place")
+	}
+	return fail(ctx, err)
+}
+
+// mayChange makes the checks that come before each write and deletion.
+func (s *store) mayChange(ctx context.Context, confirm bool) error {
+	if s.readOnly {
+		return fail(ctx, ErrReadOnly)
+	}
+	if err := s.present(ctx); err != nil || !confirm || s.hooks.Confirm == nil {
+		return err
+	}
+	if err := s.hooks.Confirm(ctx); err != nil {
+		return fail(ctx, ErrNotConfirmed.because(err.Error()))
+	}
+	return nil
+}
+
+// received collects a download, and tells its call about the progress.
+type received struct {
+	ctx context.Context
+	b   []byte
+}
+
+func (r *received) Write(p []byte) (int, error) {
+	advance(r.ctx)
+	r.b = append(r.b, p...)
+	return len(p), nil
+}
+
+func (s *store) download(ctx context.Context, id blob.ID, off, n int64) ([]byte, error) {
+	return call(ctx, s, 0, func(ctx context.Context) ([]byte, error) {
+		got := &received{ctx, make([]byte, 0, min(max(n, 0), 2*maxPiece))}
+		if err := s.place.get(ctx, id, off, n, got); err != nil {
+			return nil, err
+		}
+		if n >= 0 && int64(len(got.b)) != n {
+			return nil, blob.ErrInvalidRange
+		}
+		return got.b, nil
+	})
+}
+
+// GetBlob implements blob.Storage.
+func (s *store) GetBlob(ctx context.Context, id blob.ID, off, n int64, out blob.OutputBuffer) (err error) {
+	out.Reset()
+	var b []byte
+	if s.cache != nil && isCached(id) {
+		b, err = s.cache.get(id, off, n, func() ([]byte, error) { return s.download(ctx, id, 0, -1) })
+	} else {
+		b, err = s.download(ctx, id, off, n)
+	}
+	if isAboutObject(err) {
+		if err := s.present(ctx); err != nil {
+			return err
+		}
+	}
+	if err == nil {
+		_, err = out.Write(b)
+	}
+	return err
+}
+
+// GetMetadata implements blob.Storage.
+func (s *store) GetMetadata(ctx context.Context, id blob.ID) (blob.Metadata, error) {
+	return call(ctx, s, 0, func(ctx context.Context) (blob.Metadata, error) { return s.place.stat(ctx, id) })
+}
+
+// ListBlobs implements blob.Storage. fn gets nothing of a listing that fails.
+func (s *store) ListBlobs(ctx context.Context, prefix blob.ID, fn func(blob.Metadata) error) error {
+	all, err := call(ctx, s, 0, func(ctx context.Context) (all []blob.Metadata, _ error) {
+		err := s.place.list(ctx, prefix, func(m blob.Metadata) error {
+			advance(ctx)
+			all = append(all, m)
+			return ctx.Err()
+		})
+		return all, err
+	})
+	if isAboutObject(err) {
+		err = fail(ctx, ErrNotThere.because("it cannot be listed"))
+	}
+	if err == nil && len(all) == 0 {
+		err = s.present(ctx)
+	}
+	for i := 0; err == nil && i < len(all); i++ {
+		err = fn(all[i])
+	}
+	return err
+}
+
+// DeleteBlob implements blob.Storage.
+func (s *store) DeleteBlob(ctx context.Context, id blob.ID) error {
+	if err := s.mayChange(ctx, true); err != nil {
+		return err
+	}
+	return s.do(ctx, func(ctx context.Context) error { return s.place.remove(ctx, id) })
+}
+
+// PutBlob implements blob.Storage. The place locks objects by itself, whatever opts say.
+func (s *store) PutBlob(ctx context.Context, id blob.ID, data blob.Bytes, opts blob.PutOptions) error {
+	select {
+	case s.uploads <- struct{}{}:
+		defer func() { <-s.uploads }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	if err := s.pace(ctx, data.Length()); err != nil {
+		return err
+	}
+	if err := s.mayChange(ctx, isIndex(id)); err != nil {
+		return err
+	}
+	if !isPack(id) { // kopia keeps the buffer of a pack that has failed, but uses the others again
+		var own bytes.Buffer
+		if _, err := data.WriteTo(&own); err != nil {
+			return err
+		}
+		data = ownBytes(own.Bytes())
+	}
+	_, err := call(ctx, s, data.Length(), func(ctx context.Context) (struct{}, error) {
+		return struct{}{}, s.place.put(ctx, id, data)
+	})
+	if isAboutObject(err) {
+		err = fail(ctx, ErrNotThere.because("it takes no new objects"))
+	}
+	if err != nil || opts.GetModTime == nil && id != scheduleObject {
+		return err
+	}
+	return s.compareClocks(ctx, id, opts.GetModTime)
+}
+
+// compareClocks compares the time of an object that was just written with ours. kopia asks for that time at the
+// beginning of each session, so nothing else is written while a clock is far off.
+func (s *store) compareClocks(ctx context.Context, id blob.ID, written *time.Time) error {
+	m, err := s.GetMetadata(ctx, id)
+	if err != nil {
+		return err
+	}
+	if written != nil {
+		*written = m.Timestamp
+	}
+	now := s.now()
+	if skew := now.Sub(m.Timestamp).Abs(); skew > writeSkew || id == scheduleObject && skew > cleanSkew {
+		return fail(ctx, ErrClock.because("it is "+now.UTC().Format(time.DateTime)+" here, and "+
+			m.Timestamp.UTC().Format(time.DateTime)+" there (UTC)"))
+	}
+	return nil
+}
+
+// pace waits until the limit allows an upload of n bytes. The object itself is sent as fast as the line allows.
+func (s *store) pace(ctx context.Context, n int) error {
+	if s.limit <= 0 {
+		return nil
+	}
+	s.mu.Lock()
+	delay := max(time.Until(s.nextSend), 0)
+	s.nextSend = time.Now().Add(delay + time.Duration(float64(n)/float64(s.limit)*float64(time.Second)))
+	s.mu.Unlock()
+	return s.wait(ctx, time.After(delay))
+}
+
+// ownBytes implements blob.Bytes.
+type ownBytes []byte
+
+func (b ownBytes) Length() int                        { return len(b) }
+func (b ownBytes) WriteTo(w io.Writer) (int64, error) { return bytes.NewReader(b).WriteTo(w) }
+func (b ownBytes) Reader() io.ReadSeekCloser          { return ownReader{bytes.NewReader(b)} }
+
+type ownReader struct{ *bytes.Reader }
+
+func (ownReader) Close() error { return nil }

@@ -1,0 +1,186 @@
+package repository
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path"
+	"slices"
+
+	"github.com/kopia/kopia/repo/blob"
+	"github.com/kopia/kopia/repo/content"
+	"github.com/kopia/kopia/repo/object"
+	"github.com/kopia/kopia/snapshot"
+
+	"github.com/pmsapp/pmsapp/internal/block"
+)
+
+// maxDepth bounds the nesting of directories and lists, and maxFiles the paths in a Damage.
+const maxDepth, maxFiles = 4096, 100
+
+// packLengths has the length of each pack that is in the place.
+type packLengths map[blob.ID]int64
+
+func (r *Repository) packLengths(ctx context.Context) (packLengths, error) {
+	packs := packLengths{}
+	for _, prefix := range content.PackBlobIDPrefixes {
+		if err := r.store.ListBlobs(ctx, prefix, func(m blob.Metadata) error {
+			packs[m.BlobID] = m.Length
+			return nil
+		}); err != nil {
+			return nil, err
+		}
+	}
+	return packs, nil
+}
+
+// hold tells whether the pack of a content is there, and long enough.
+func (p packLengths) hold(c content.Info) bool {
+	return int64(c.PackOffset)+int64(c.PackedLength) <= p[c.PackBlobID]
+}
+
+// walker visits all contents that backups consist of. It visits a list or a directory only once if nothing is wrong
+// below it, so a second backup of a volume costs only as much as it differs.
+type walker struct {
+	r *Repository
+	// visit tells whether a content is sound. The content ends at the offset end of the file that it belongs to.
+	visit  func(ctx context.Context, id content.ID, end int64) (bool, error)
+	sound  map[object.ID]bool
+	damage Damage          // of the backup that is walked
+	named  map[string]bool // what damage.Pieces has
+	faults int             // how often damage was found
+}
+
+// backup walks a backup, a checkpoint or a run, and returns its damage, or nil.
+func (w *walker) backup(ctx context.Context, b stored) (*Damage, error) {
+	if w.sound == nil {
+		w.sound = map[object.ID]bool{}
+	}
+	w.damage, w.named, w.faults = Damage{Backup: b.ID}, map[string]bool{}, 0
+	if err := w.node(ctx, b.root, "/", 0); err != nil || w.faults == 0 {
+		return nil, err
+	}
+	d := w.damage
+	if b.Kind != KindImage {
+		d.Ranges = nil
+		return &d, nil
+	}
+	if d.Ranges = joinRanges(d.Ranges); slices.Contains(d.Files, "/") {
+		d.Ranges = []block.Extent{{Len: b.Size}} // kopia's program cannot find the image
+	}
+	d.Files = nil
+	return &d, nil
+}
+
+// fault records that a range cannot be restored because of some pieces.
+func (w *walker) fault(x block.Extent, pieces ...string) {
+	w.faults++
+	if w.damage.Ranges = append(w.damage.Ranges, x); len(w.damage.Ranges) > 4*MaxRanges {
+		w.damage.Ranges = joinRanges(w.damage.Ranges)
+	}
+	for _, p := range pieces {
+		if !w.named[p] {
+			w.named[p], w.damage.Pieces = true, append(w.damage.Pieces, p)
+		}
+	}
+}
+
+// unless records err as a fault if it is damage, and returns it otherwise.
+func (w *walker) unless(err error, x block.Extent) error {
+	if errors.Is(err, ErrDamaged) {
+		w.fault(x, FailureOf(err).Pieces...)
+		return nil
+	}
+	return err
+}
+
+// node walks a file or a directory.
+func (w *walker) node(ctx context.Context, e *snapshot.DirEntry, name string, depth int) error {
+	isDir := e.Type == snapshot.EntryTypeDirectory
+	if w.sound[e.ObjectID] {
+		return nil
+	}
+	before := w.faults
+	err := w.object(ctx, e.ObjectID, block.Extent{Len: e.FileSize}, depth)
+	var below []*snapshot.DirEntry
+	if isDir && err == nil && w.faults == before {
+		below, err = w.r.readFolder(ctx, e.ObjectID)
+		err = w.unless(err, block.Extent{})
+	}
+	if w.faults > before && len(w.damage.Files) < maxFiles {
+		w.damage.Files = append(w.damage.Files, name)
+	}
+	for i := 0; err == nil && i < len(below); i++ {
+		err = w.node(ctx, below[i], path.Join(name, below[i].Name), depth+1)
+	}
+	if isDir {
+		w.sound[e.ObjectID] = err == nil && w.faults == before
+	}
+	return err
+}
+
+// object walks an object that has the range x of its file.
+func (w *walker) object(ctx context.Context, id object.ID, x block.Extent, depth int) error {
+	if depth > maxDepth {
+		w.fault(x)
+		return nil
+	}
+	inner, isList := id.IndexObjectID()
+	if !isList {
+		c, _, _ := id.ContentID()
+		ok, err := w.visit(ctx, c, x.Off+x.Len)
+		if err == nil && !ok {
+			w.fault(x, c.String())
+		}
+		return err
+	}
+	if w.sound[id] {
+		return nil
+	}
+	before := w.faults
+	if err := w.object(ctx, inner, block.Extent{Off: x.Off}, depth+1); err != nil {
+		return err
+	}
+	if w.faults > before {
+		w.fault(x)
+		return nil
+	}
+	parts, err := w.r.readList(ctx, id)
+	err = w.unless(err, x)
+	for i := 0; err == nil && i < len(parts); i++ {
+		err = w.object(ctx, parts[i].Object, block.Extent{Off: x.Off + parts[i].Start, Len: parts[i].Length}, depth+1)
+	}
+	w.sound[id] = err == nil && w.faults == before
+	return err
+}
+
+// lookUp returns the entry of a content in the index, and whether there is one whose pack is there.
+func (r *Repository) lookUp(ctx context.Context, packs packLengths, id content.ID) (content.Info, bool, error) {
+	info, err := r.kopia.ContentInfo(ctx, id)
+	if errors.Is(err, content.ErrContentNotFound) {
+		return info, false, nil
+	}
+	r.store.alive()
+	return info, err == nil && packs.hold(info), cmp.Or(r.damaged(ctx, err), ctx.Err())
+}
+
+// whole tells whether all lists of a backup resolve and all its packs are there (invariant 34). It forgets the pieces
+// that are lost, since kopia would not upload them again while its index has them.
+func (r *Repository) whole(ctx context.Context, b stored) (ok bool, _ error) {
+	err := operate(ctx, func(ctx context.Context) error {
+		packs, err := r.packLengths(ctx)
+		if err != nil {
+			return err
+		}
+		w := walker{r: r, visit: func(ctx context.Context, id content.ID, _ int64) (bool, error) {
+			info, there, err := r.lookUp(ctx, packs, id)
+			return there && !info.Deleted, err
+		}}
+		damage, err := w.backup(ctx, b)
+		if ok = err == nil && damage == nil; damage != nil {
+			return r.Mend(ctx, damage.Pieces)
+		}
+		return err
+	})
+	return ok, err
+}

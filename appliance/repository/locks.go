@@ -85,13 +85,11 @@ func (b *bucket) lockedUntil(ctx context.Context, id blob.ID, want time.Time) (t
 
 // tryLock proves that the bucket keeps a lock: it shows it, and refuses to delete the version.
 func (b *bucket) tryLock(ctx context.Context, id blob.ID, version string, want time.Time) error {
-	if _, err := b.lockedUntil(ctx, id, want); err != nil {
-		return err
-	}
+	_, err := b.lockedUntil(ctx, id, want)
 	if b.s3.RemoveObject(ctx, b.name, b.key(id), minio.RemoveObjectOptions{VersionID: version}) == nil {
 		return ErrNoLock.because("it has deleted a locked object")
 	}
-	return nil
+	return err
 }
 
 func (b *bucket) extend(ctx context.Context, id blob.ID, until time.Time) error {

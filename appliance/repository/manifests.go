@@ -40,6 +40,9 @@ type record struct {
 	Time       time.Time      `json:"time"`
 	Run        ids.ID         `json:"run,omitzero"`
 	Schedule   string         `json:"schedule,omitempty"`
+	ScheduleID ids.ID         `json:"schedule_id,omitzero"`
+	Due        time.Time      `json:"due,omitzero"`
+	Order      uint64         `json:"order,omitempty"`
 	Size       int64          `json:"size,omitempty"`
 	BlockSize  int            `json:"block_size,omitempty"`
 	Content    string         `json:"content,omitempty"`
@@ -51,6 +54,13 @@ type record struct {
 	Offset     int64          `json:"offset,omitempty"`
 	Zeros      []object.ID    `json:"zeros,omitempty"`
 	Backups    []string       `json:"backups,omitempty"` // of a run
+	Of         []recordOf     `json:"of,omitempty"`      // of a run
+}
+
+// recordOf is a BackupOf as it is stored.
+type recordOf struct {
+	Volume   ids.Volume `json:"volume"`
+	Snapshot ids.ID     `json:"snapshot"`
 }
 
 func (c record) backup(m *manifest.EntryMetadata) Backup {
@@ -58,7 +68,7 @@ func (c record) backup(m *manifest.EntryMetadata) Backup {
 		Snapshot: c.Snapshot, Name: c.Name, Time: c.Time, Run: c.Run, Schedule: c.Schedule, Size: c.Size,
 		BlockSize: c.BlockSize, ID: string(m.ID), Kind: c.Kind, Content: c.Content, Base: c.Base, Finished: c.Finished,
 		Read: c.Read, Sent: c.Sent, Unreadable: c.Unreadable, Checkpoint: m.Labels[tagIs] == isCheckpoint,
-		Offset: c.Offset}
+		Offset: c.Offset, ScheduleID: c.ScheduleID, Due: c.Due, Order: c.Order}
 }
 
 // stored is a backup, a checkpoint or a run, with what only this package needs.
@@ -83,7 +93,8 @@ func (s *session) save(ctx context.Context, b Backup, root *snapshot.DirEntry) (
 	c := record{Kind: b.Kind, Cluster: b.Cluster, Volume: b.Volume, VolumeName: b.VolumeName, Lineage: b.Lineage,
 		Snapshot: b.Snapshot, Name: b.Name, Time: b.Time.UTC(), Run: b.Run, Schedule: b.Schedule, Size: b.Size,
 		BlockSize: b.BlockSize, Content: b.Content, Base: b.Base, Finished: b.Finished, Read: b.Read, Sent: b.Sent,
-		Unreadable: b.Unreadable, Offset: b.Offset, Zeros: zeros}
+		Unreadable: b.Unreadable, Offset: b.Offset, Zeros: zeros, ScheduleID: b.ScheduleID, Due: b.Due.UTC(),
+		Order: b.Order}
 	is := isBackup
 	if b.Checkpoint {
 		is = isCheckpoint
@@ -94,7 +105,7 @@ func (s *session) save(ctx context.Context, b Backup, root *snapshot.DirEntry) (
 	}
 	for _, o := range older {
 		// A checkpoint of another snapshot keeps its pieces for this one, until the volume has a newer backup.
-		if o.Volume == b.Volume && (o.Snapshot == b.Snapshot || !b.Checkpoint && !o.Time.After(b.Time)) {
+		if o.Volume == b.Volume && (o.Snapshot == b.Snapshot || !b.Checkpoint && o.Order <= b.Order) {
 			if err := s.delete(ctx, o.ID); err != nil {
 				return b, err
 			}
@@ -156,12 +167,13 @@ func (r *Repository) records(ctx context.Context, is string, fn func(*manifest.E
 func (r *Repository) backups(ctx context.Context, is string) (all []Backup, _ error) {
 	err := r.records(ctx, is, func(m *manifest.EntryMetadata, c record) { all = append(all, c.backup(m)) })
 	slices.SortFunc(all, func(a, b Backup) int {
-		return cmp.Or(a.Time.Compare(b.Time), a.Finished.Compare(b.Finished), cmp.Compare(a.ID, b.ID))
+		return cmp.Or(cmp.Compare(a.Order, b.Order), a.Time.Compare(b.Time), a.Finished.Compare(b.Finished),
+			cmp.Compare(a.ID, b.ID))
 	})
 	return all, err
 }
 
-// List returns all complete backups, the oldest first.
+// List returns all complete backups, the oldest first by their Order.
 func (r *Repository) List(ctx context.Context) ([]Backup, error) { return r.backups(ctx, isBackup) }
 
 // Checkpoints returns the checkpoints of backups that were begun, the oldest first.

@@ -47,9 +47,13 @@ func (r *Repository) SaveRun(ctx context.Context, run Run, f RunFiles) (Run, err
 				err = s.delete(ctx, o.ID)
 			}
 		}
+		c := record{Cluster: run.Cluster, Name: run.Name, Run: run.Run, Time: run.Time.UTC(), Schedule: run.Schedule,
+			Order: run.Order, Finished: r.store.now().UTC(), Backups: run.Backups}
+		for _, of := range run.Of {
+			c.Of = append(c.Of, recordOf(of))
+		}
 		if err == nil {
-			run.ID, err = s.putManifest(ctx, isRun, "/runs", record{Cluster: run.Cluster, Name: run.Name, Run: run.Run,
-				Time: run.Time.UTC(), Schedule: run.Schedule, Finished: r.store.now().UTC(), Backups: run.Backups}, root)
+			run.ID, err = s.putManifest(ctx, isRun, "/runs", c, root)
 		}
 		return err
 	})
@@ -62,10 +66,16 @@ func (r *Repository) SaveRun(ctx context.Context, run Run, f RunFiles) (Run, err
 // Runs returns the complete runs, the oldest first.
 func (r *Repository) Runs(ctx context.Context) (all []Run, _ error) {
 	err := r.records(ctx, isRun, func(m *manifest.EntryMetadata, c record) {
-		all = append(all, Run{ID: string(m.ID), Run: c.Run, Cluster: c.Cluster, Name: c.Name, Schedule: c.Schedule,
-			Time: c.Time, Backups: c.Backups})
+		run := Run{ID: string(m.ID), Run: c.Run, Cluster: c.Cluster, Name: c.Name, Schedule: c.Schedule,
+			Time: c.Time, Order: c.Order, Backups: c.Backups}
+		for _, of := range c.Of {
+			run.Of = append(run.Of, BackupOf(of))
+		}
+		all = append(all, run)
 	})
-	slices.SortFunc(all, func(a, b Run) int { return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(all, func(a, b Run) int {
+		return cmp.Or(cmp.Compare(a.Order, b.Order), a.Time.Compare(b.Time), cmp.Compare(a.ID, b.ID))
+	})
 	return all, err
 }
 

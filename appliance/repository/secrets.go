@@ -2,38 +2,38 @@ package repository
 
 import (
 	"crypto/ed25519"
-	"crypto/rand"
+	"crypto/sha256"
+	"crypto/x509"
 	"encoding/pem"
 	"strings"
 
 	"golang.org/x/crypto/ssh"
 )
 
-// NewPassphrase returns a passphrase of 150 random bits that people can type from paper: six groups of five capital
-// letters and digits, without I, O, 0 and 1.
-func NewPassphrase() string {
+// NewPassphrase makes a passphrase of 150 bits from a secret seed of 32 bytes. People can type it from paper: it has six
+// groups of five capital letters and digits, without I, O, 0 and 1.
+func NewPassphrase(seed []byte) string {
+	bits := sha256.Sum256(seed)
 	const letters = "ABCDEFGHJKLMNPQRSTUVWXYZ23456789"
 	groups := make([]string, 6)
 	for i := range groups {
-		var group [5]byte
-		rand.Read(group[:])
+		group := bits[5*i:][:5]
 		for j, b := range group {
 			group[j] = letters[int(b)%len(letters)]
 		}
-		groups[i] = string(group[:])
+		groups[i] = string(group)
 	}
 	return strings.Join(groups, "-")
 }
 
-// NewSSHKey returns a new private key in OpenSSH's format.
-func NewSSHKey() string {
-	seed := make([]byte, ed25519.SeedSize)
-	rand.Read(seed)
-	b, err := ssh.MarshalPrivateKey(ed25519.NewKeyFromSeed(seed), "pmsapp")
+// NewSSHKey makes a private key in PEM from a secret seed of 32 bytes. Equal seeds give equal texts.
+func NewSSHKey(seed []byte) string {
+	bits := sha256.Sum256(seed)
+	b, err := x509.MarshalPKCS8PrivateKey(ed25519.NewKeyFromSeed(bits[:]))
 	if err != nil {
 		panic(err) // only for a type of key that the package does not know
 	}
-	return string(pem.EncodeToMemory(b))
+	return string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: b}))
 }
 
 // PublicKey returns the line for authorized_keys that belongs to a private key.

@@ -21,7 +21,8 @@ var dialers = map[string]string{
 	"it tries every address of a node that is said to be dead": "appliance/survivor/survivor.go",
 	"it takes the way of a host": `appliance/drill/source.go appliance/targets/asksource.go internal/nfsclient/client.go
 		plugin/csi/system.go`,
-	"the other end is no node": "appliance/notify/mail.go appliance/ups/session.go nfs/callback.go",
+	"the other end is no node": `appliance/notify/mail.go appliance/ups/session.go nfs/callback.go
+		appliance/repository/sftp.go`,
 }
 
 // TestDialers: a connection between nodes has to take the link that works now, which package routes knows. So each

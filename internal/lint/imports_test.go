@@ -33,15 +33,18 @@ var (
 		"appliance/vip", "appliance/notify", "appliance/metrics", "cluster"}
 )
 
-// isWalledOff tells whether a subject would reach past its interfaces by an import.
+// isWalledOff tells whether a package would reach past its interfaces by an import.
 func isWalledOff(from, to string) bool {
 	const module = "github.com/pmsapp/pmsapp/"
 	from, to = strings.TrimPrefix(from, module), strings.TrimPrefix(to, module)
+	if strings.HasPrefix(to, "github.com/kopia/") { // its API may change with each release
+		return from != "appliance/repository"
+	}
 	return from != to && contains(subjects, from) && (contains(subjects, to) || contains(nodeParts, to))
 }
 
 // TestImports checks the direction of imports: cmd imports plugin and appliance, plugin imports appliance, appliance
-// imports its siblings, and those import internal. It also keeps the subjects apart.
+// imports its siblings, and those import internal. It also keeps the subjects apart, and kopia in one package.
 func TestImports(t *testing.T) {
 	out, err := exec.Command("go", "list", "-json=ImportPath,Imports,TestImports,XTestImports",
 		"github.com/pmsapp/pmsapp/...").Output()

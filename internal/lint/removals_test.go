@@ -21,8 +21,10 @@ var removers = map[string]string{
 		setup.look smart.publish`,
 	"the user or Kubernetes has named this very file": `ownfile.Replace setup.end csi.listen csi.registerAgain
 		csi.remove`,
-	"the name has the id of this node":                      "process.remove",
-	"the name says that this node has made the backup":      "backups.store",
+	"the name has the id of this node":                 "process.remove",
+	"the name says that this node has made the backup": "backups.store",
+	"the name is one of kopia's or of the cache, or the repository has made the directory": `repository.Close
+		repository.remove repository.rename repository.replaceFile repository.sweep`,
 	"a demo has marked the directory, and uses these names": "demo.freshDir",
 	"it is a stand-in for tests, in a directory of its own": "csitest.iscsiadm csitest.multipath",
 }

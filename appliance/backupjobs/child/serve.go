@@ -122,7 +122,7 @@ func (s *server) opener(open func(context.Context, repository.Config, repository
 	context.Context, repository.Config) (string, error) {
 	return func(ctx context.Context, c repository.Config) (string, error) {
 		<-s.started
-		c.Cache, c.Memory = s.scratch.Disk, s.scratch.Memory
+		c.Cache = s.scratch.Disk
 		r, err := open(ctx, c, repository.Hooks{Confirm: s.confirm, Alive: func() { s.signs.Add(1) }})
 		if err != nil {
 			return "", err

@@ -5,6 +5,7 @@ package backupstatus
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -71,7 +72,7 @@ func writer(st *catalog.State, r catalog.Repository) string {
 		return "this cluster in an earlier state of the place, which somebody has brought back" + at
 	case o.Lineage == st.Lineage:
 		return "a copy of this cluster" + at
-	case o.Cluster == st.Cluster.String() || o.Token == r.Writer.Saved:
+	case o.Cluster != "" && strings.HasPrefix(st.Cluster.String(), o.Cluster) || o.Token == r.Writer.Saved:
 		return "this cluster in another history of its catalog, which was restored" + at
 	}
 	return fmt.Sprintf("the cluster %.64q%s", o.Cluster, at)

@@ -1,6 +1,7 @@
 package warning
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -53,7 +54,7 @@ type JobTrouble struct {
 	Repository string          `json:"repository"`
 	Job        catalog.JobKind `json:"job,omitempty"`
 	Cause      catalog.Cause   `json:"cause,omitempty"`
-	Error      string          `json:"error,omitempty"`
+	Error      string          `json:"error,omitempty"`     // it says what to do, too
 	NodeGone   string          `json:"node_gone,omitempty"` // the repository's node, if the cluster does not have it
 }
 
@@ -67,22 +68,7 @@ func (a JobTrouble) Trouble() string {
 		catalog.JobRun: "the end of a run", catalog.JobPrune: "the search for old backups",
 		catalog.JobDelete: "a deletion", catalog.JobClean: "the cleaning", catalog.JobLocks: "the extension of locks",
 		catalog.JobRestore: "the restore"}[a.Job]
-	text := job + " has failed"
-	if a.Error != "" {
-		text += ": " + a.Error
-	}
-	if todo := map[catalog.Cause]string{
-		catalog.CauseUnreachable: "check the server, and the way to it",
-		catalog.CauseNotThere:    "check the address, and that the disk is plugged in and mounted",
-		catalog.CauseDenied:      "check what the server allows, or give new keys with pmsapp repository set",
-		catalog.CausePassphrase:  "remove the repository, and add it with its present passphrase",
-		catalog.CauseClock:       "set the clocks of the nodes and of the server",
-		catalog.CauseFull:        "give the place more space; deleted backups free theirs only after about three weeks",
-		catalog.CauseCrashed:     "look at the node's log, and at its free memory",
-	}[a.Cause]; todo != "" {
-		text += "; " + todo
-	}
-	return text
+	return job + " has failed: " + cmp.Or(a.Error, string(a.Cause))
 }
 
 // RepositoryFails is about a repository.
@@ -109,11 +95,7 @@ var RestoreFails = Of[JobTrouble]{
 		{"A restore from a backup fails. It is tried again.", "The text says why, and what to do."},
 		{"The backup is damaged, so the restore stops.", "Delete the volume; restore with `--incomplete`."}}},
 	text: func(s Subject, a JobTrouble) string {
-		text := fmt.Sprintf("%s is not restored from repository %s yet: %s", s, a.Repository, a.Trouble())
-		if a.Cause == catalog.CauseDamaged {
-			text += "; delete the volume, and restore another backup, or this one with --incomplete"
-		}
-		return text
+		return fmt.Sprintf("%s is not restored from repository %s yet: %s", s, a.Repository, a.Trouble())
 	},
 }
 

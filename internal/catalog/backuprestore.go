@@ -58,7 +58,10 @@ type (
 	// RestoreDone records that all bytes were written and flushed, and exports the volume as Restoring says. If one of
 	// these exports is not possible any more, it is left out, and Result.Left has the volume. The command succeeds
 	// if the volume is not being restored.
-	RestoreDone struct{ Restore }
+	RestoreDone struct {
+		Restore
+		Zeros int64 `json:",omitempty"` // how many bytes could not be read, in a restore that may be incomplete
+	}
 )
 
 // IsFreeID tells whether a restored volume may have this id: the catalog has no such volume, and has not deleted one.
@@ -162,7 +165,7 @@ func (b RestoreDone) apply(s *State, c Command) (Result, error) {
 	v.Restoring = nil
 	s.setVolume(v)
 	var result Result
-	args := map[string]any{"snapshot": g.Name}
+	args := map[string]any{"snapshot": g.Name, "unreadable": b.Zeros}
 	try := func(err error) { // each of these changes nothing if it fails
 		if err != nil {
 			result.Left, args["case"] = []ids.Volume{v.ID}, event.Failed

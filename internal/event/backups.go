@@ -24,6 +24,10 @@ func backupRows() []Row {
 		Means:  "A backup has failed its check. It is made again.",
 		Advice: "Check the disks of the repository.",
 		Text: func(a Args) string {
+			if a.Volume == "" {
+				return fmt.Sprintf("the newest run in repository %s has failed its check%s: the next run replaces it",
+					a.Name, when(a.Others > 0, ", like "+count(a.Others, "backup")))
+			}
 			return fmt.Sprintf("a backup of volume %s in repository %s has failed its check%s: it is made again "+
 				"if its snapshot exists, and older backups may be damaged, too", a.Volume, a.Name,
 				when(a.Others > 0, ", like "+count(a.Others, "other backup")))
@@ -41,6 +45,7 @@ func backupRows() []Row {
 		Means: "A volume is restored from a backup, and can be used.",
 		Text: func(a Args) string {
 			return fmt.Sprintf("volume %s is restored from backup %s in repository %s", a.Volume, a.Snapshot, a.Name) +
+				when(a.Unreadable > 0, fmt.Sprintf(", with zeros in place of %d damaged bytes", a.Unreadable)) +
 				when(a.Case == Failed, ", but some of its former exports are not possible any more: export it anew")
 		},
 	}, {

@@ -128,7 +128,8 @@ func TestClaim(t *testing.T) {
 		"a restored catalog":  {catalog.Writer{Saved: saved}, []catalog.OtherWriter{{Token: saved}}, none},
 		"the place went back": {catalog.Writer{Saved: saved}, ours(token(4, 7)), none},
 		"no token is left":    {catalog.Writer{Saved: saved}, nil, none},
-		"a take-over":         {catalog.Writer{Saved: saved, Next: next, TakingOver: true}, ours(token(8, 3)), token(9, 9)},
+		"a take-over": {catalog.Writer{Saved: saved, Next: next, TakingOver: true},
+			ours(token(8, 3)), token(9, 9)},
 	} {
 		got := ClaimOf(st, catalog.Repository{Writer: c.writer}, c.found, ids.ID{9})
 		if got.Token != c.want || (got.Other != nil) != (c.want == none) {
@@ -178,7 +179,8 @@ func TestAfterJump(t *testing.T) {
 	for _, years := range []int{1, -1} {
 		for _, even := range []time.Duration{time.Minute, evenFor} {
 			c := Clock{s.now.AddDate(years, 0, 0), even}
-			if j, _ := Next(r, c); (j.Kind == catalog.JobClean) != (even == evenFor) || LocksDue(r, c) != (even == evenFor) {
+			if j, _ := Next(r, c); (j.Kind == catalog.JobClean) != (even == evenFor) ||
+				LocksDue(r, c) != (even == evenFor) {
 				t.Errorf("%d years, even for %v: %s, locks %v", years, even, j.Kind, LocksDue(r, c))
 			}
 		}
@@ -210,7 +212,8 @@ func TestPauses(t *testing.T) {
 	s.night()
 	w := s.repository().Wanted[0]
 	for range catalog.MaxAttempts {
-		s.must(catalog.JobFailed{Job: s.job(), Kind: catalog.JobBackup, Snapshot: w.Snapshot, Cause: catalog.CauseVolume})
+		s.must(catalog.JobFailed{Job: s.job(), Kind: catalog.JobBackup, Snapshot: w.Snapshot,
+			Cause: catalog.CauseVolume})
 	}
 	s.settle()
 	if r := s.repository(); r.LastRun.Good != 2 || r.LastRun.Lost != 1 || r.Last[w.Volume].Failure.Count == 0 ||

@@ -98,8 +98,9 @@ func newWorld(seed uint64, keep schedule.Keep) *world {
 		Pools: []catalog.Pool{{ID: place.Pool}}}
 	s.must(catalog.AddRepository{ID: ids.ID{repositoryID}, Unique: "u", Settings: catalog.RepositorySettings{
 		Name: "offsite", Address: "/r", Secrets: catalog.Secrets{Passphrase: "secret"}, VerifyData: 100}})
-	s.must(catalog.PutSchedule{Schedule: catalog.Schedule{ID: ids.ID{nightlyID}, Name: "nightly", Volumes: []string{"*"},
-		Times: schedule.Times{Every: schedule.Day}, Keep: keep, Done: w.now, BackupTo: ids.ID{repositoryID}}})
+	s.must(catalog.PutSchedule{Schedule: catalog.Schedule{ID: ids.ID{nightlyID}, Name: "nightly",
+		Volumes: []string{"*"}, Times: schedule.Times{Every: schedule.Day}, Keep: keep, Done: w.now,
+		BackupTo: ids.ID{repositoryID}}})
 	for i := range 3 {
 		s.create(fmt.Sprint("vm", i), nil)
 	}

@@ -41,8 +41,8 @@ func (s *site) happen() {
 	case n < 74 && b.ID != "" && len(all) < 6:
 		s.create(fmt.Sprint("old", s.lastID), &catalog.Restoring{Repository: ids.ID{repositoryID}, Backup: b.BackupID})
 	case n < 76 && b.ID != "" && len(s.repository().Deletions) == 0:
-		if s.propose(catalog.DeleteBackups{Repository: ids.ID{repositoryID}, Backups: []catalog.BackupID{b.BackupID}}) ==
-			nil {
+		deletion := catalog.DeleteBackups{Repository: ids.ID{repositoryID}, Backups: []catalog.BackupID{b.BackupID}}
+		if s.propose(deletion) == nil {
 			s.doomed[b.BackupID] = true
 		}
 	case n < 78 && b.ID != "":

@@ -108,7 +108,19 @@ func TestNeverHalfAVolume(t *testing.T) {
 		Reserve{Epoch: 1, Volume: v.ID},
 	}
 	harmless := map[string]string{
-		"it needs a snapshot or an export, and the volume has none": ``,
+		"it needs a snapshot or an export, and the volume has none": `change-sources drop-snapshot end-source
+			prune-snapshots set-flatten set-snapshot set-whole went-back`,
+		"it is about a restored catalog, in which no restore goes on": "adopt-volume find-snapshot",
+		"it takes the volume from hosts": `remove-export take-away unexport-share unexport-snapshot unmap-lun
+			withdraw`,
+		"it is about replicas": `add-member add-replica begin-copy cancel-pool-move drop-replica force-volume
+			forget-replica move-to-pool recall-replica remove-member rescue retire-replica scrubbed served
+			set-durability set-volatile set-volume-class set-wanted switch-pool`,
+		"it is about the trash, which the volume skips": `delete-volume keep-volume purge-for-room purge-volume
+			restore-volume wake-trashed`,
+		"it changes only words": "add-events rename-volume set-alarms set-labels",
+		"it is about backups, or a step of the restore": `backups-checked backups-deleted change-tree create-volume
+			delete-backups prune-backups repeat-backup restore-done restore-failed restore-progress resume-restore`,
 	}
 	known := map[Kind]bool{}
 	for _, b := range refused {

@@ -1,0 +1,71 @@
+package schedules
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/schedule"
+)
+
+// TestBackupTo: a schedule that makes backups takes unchanged volumes, too, and keeps only the base of each. It leaves
+// out a volume whose backup is under way, without a warning, and one that is being restored.
+func TestBackupTo(t *testing.T) {
+	now := time.Date(2026, 1, 1, 0, 7, 0, 0, time.UTC)
+	f := newFollower(t, now, 3600, schedule.Keep{Last: 5}, "vm-idle", "vm-large", "vm-restored")
+	idle, large, restored := f.named("vm-idle"), f.named("vm-large"), f.st.Volumes[f.named("vm-restored")]
+	job := catalog.Job{Epoch: 1, Repository: ids.ID{1}}
+	f.st.Repositories = map[ids.ID]catalog.Repository{job.Repository: {ID: job.Repository,
+		RepositorySettings: catalog.RepositorySettings{Name: "offsite"}}}
+	x := f.st.Schedules[f.id]
+	if err := withBackupTo(f.st, &x, "offsite"); err != nil {
+		t.Fatal(err)
+	}
+	restored.Restoring = &catalog.Restoring{}
+	f.st.Schedules[f.id], f.st.Volumes[restored.ID] = x, restored
+	must := func(b catalog.Body) {
+		t.Helper()
+		if err := f.record(t.Context(), b); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for range 4 {
+		now = now.Add(time.Hour)
+		f.look(now, now)
+		for _, w := range f.st.Repositories[job.Repository].Wanted {
+			must(catalog.BackupProgress{Job: job, Snapshot: w.Snapshot, Offset: 1})
+			if w.Volume == idle {
+				must(catalog.BackupSaved{Job: job, Snapshot: w.Snapshot})
+				must(catalog.BackupsChecked{Job: job, Passed: []catalog.BackupID{w.BackupID}})
+			}
+		}
+	}
+	if all := f.st.Snapshots; f.taken != 4 || len(all[idle]) != 1 || now.Sub(all[idle][0].Time) > time.Hour ||
+		len(all[large]) != 1 || len(all[restored.ID]) != 0 {
+		t.Errorf("%d times: %+v", f.taken, all)
+	}
+	if got := f.scheduler.warnings(f.st, now); len(got) != 1 || got[0].Subject.Name != restored.Name {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestWithBackupTo(t *testing.T) {
+	st := catalog.Empty()
+	st.Upgraded = catalog.Version
+	st.Repositories = map[ids.ID]catalog.Repository{{1}: {ID: ids.ID{1}, ReadOnly: true,
+		RepositorySettings: catalog.RepositorySettings{Name: "found"}}}
+	for name, want := range map[string]error{"found": catalog.ErrNotWriter, "other": catalog.ErrNoRepository} {
+		if err := withBackupTo(st, &catalog.Schedule{}, name); !errors.Is(err, want) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	x := catalog.Schedule{BackupTo: ids.ID{1}}
+	for _, name := range []string{"", "found", api.NoRepository} {
+		if err := withBackupTo(st, &x, name); err != nil || x.BackupTo.IsZero() != (name == api.NoRepository) {
+			t.Errorf("%q: %v, %v", name, x.BackupTo, err)
+		}
+	}
+}

@@ -26,7 +26,7 @@ func (b *Backend) CreateVolume(ctx context.Context, request string, w api.NewVol
 	if err := b.mayEquip(w); err != nil {
 		return api.Volume{}, err
 	}
-	v, err := b.createVolume(ctx, request, w, false)
+	v, err := b.createVolume(ctx, request, w, catalog.Volume{})
 	if err != nil {
 		return api.Volume{}, err
 	}

@@ -43,7 +43,7 @@ func (b *Backend) CreateShare(ctx context.Context, request string, w api.NewVolu
 	if err := b.mayEquip(w); err != nil {
 		return api.Share{}, err
 	}
-	v, err := b.createVolume(ctx, request, w, true)
+	v, err := b.createVolume(ctx, request, w, catalog.Volume{Share: true})
 	if err != nil {
 		return api.Share{}, err
 	}

@@ -24,12 +24,23 @@ const snapshotsSince = 5
 // CreateSnapshots implements api.Backend. The id of the snapshots' group is derived from the request. So a repeated
 // call returns the snapshots that the first one made or, if that is still in progress, waits for them.
 func (b *Backend) CreateSnapshots(ctx context.Context, request string, n api.NewSnapshot) ([]api.Snapshot, error) {
+	return b.createSnapshots(ctx, request, n, ids.ID{})
+}
+
+// snapshotGroup returns the id of the group of snapshots that a request makes.
+func (b *Backend) snapshotGroup(request string) ids.ID {
+	sum := sha256.Sum256([]byte("snapshot " + b.Cluster.ID().String() + " " + request))
+	return ids.ID(sum[:16])
+}
+
+// createSnapshots is CreateSnapshots. Unless backupTo is zero, the snapshots are sent to that repository.
+func (b *Backend) createSnapshots(ctx context.Context, request string, n api.NewSnapshot,
+	backupTo ids.ID) ([]api.Snapshot, error) {
 	st := b.Cluster.State()
 	if err := mayWrite(st, snapshotsSince, "a snapshot"); err != nil {
 		return nil, err
 	}
-	sum := sha256.Sum256([]byte("snapshot " + b.Cluster.ID().String() + " " + request))
-	group := ids.ID(sum[:16])
+	group := b.snapshotGroup(request)
 	made := st.SnapshotGroup(group)
 	if len(made) > 0 && !b.areOf(made, n.Volumes) {
 		return nil, api.Errorf(api.ErrConflict, "send another Idempotency-Key for each call",
@@ -58,7 +69,7 @@ func (b *Backend) CreateSnapshots(ctx context.Context, request string, n api.New
 		}
 		if made, err = b.Controller.Snapshot(ctx, controller.Snapshot{Volumes: volumes, Wish: catalog.TakeSnapshot{
 			Group: group, Name: n.Name, By: by, Keep: n.Seconds, LockedUntil: n.LockedUntil, Note: n.Note,
-			Labels: n.Labels}}); err != nil {
+			Labels: n.Labels, BackupTo: backupTo}}); err != nil {
 			return nil, err
 		}
 	}

@@ -45,6 +45,7 @@ func (b *Backend) look(ctx context.Context) (api.Status, []warning.Warning) {
 		out.Alerts, out.Warnings = append(out.Alerts, w.Alert()), append(out.Warnings, w.Text)
 	}
 	out.Safety = showHeadline(f.Headline())
+	out.Backups = b.BackupStatus(st)
 	out.Maintenance = maintenance.Show(f, b.Cluster.CanSpareVote)
 	for i, v := range f.Volumes {
 		showUnreachable(f, v, &out.Volumes[i])

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/accounts"
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/backupcalls"
 	"github.com/pmsapp/pmsapp/appliance/beside"
 	"github.com/pmsapp/pmsapp/appliance/disks"
 	"github.com/pmsapp/pmsapp/appliance/encryption"
@@ -26,7 +27,8 @@ import (
 // only what newSubjects gives it.
 type subjects struct {
 	api.SchedulesBackend
-	api.BackupsBackend
+	*backupcalls.Calls
+	filesToCome
 	api.UserBackend
 	api.BesideBackend
 	api.HistoryBackend
@@ -45,6 +47,9 @@ type subjects struct {
 	encryption  *encryption.Switch
 	maintenance *maintenance.Keeper
 }
+
+// filesToCome stands for the calls about files in backups, until Backend has them.
+type filesToCome struct{ api.BackupsBackend }
 
 func newSubjects(b *Backend) (s subjects) {
 	s.requests = requests.Proposer{Cluster: b.Cluster, Settle: b.Views.Settle}
@@ -70,6 +75,8 @@ func newSubjects(b *Backend) (s subjects) {
 			return b.gather(ctx)
 		}})
 	s.MaintenanceBackend = s.maintenance
+	s.Calls = backupcalls.New(backupcalls.Config{Cluster: b.Cluster, Requests: s.requests, Jobs: b.Jobs,
+		Node: backupNode{b}, State: b.Config.State})
 	s.disks = newDisks(b)
 	s.DisksBackend = s.disks
 	s.history = newHistory(b)

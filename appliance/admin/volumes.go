@@ -38,9 +38,10 @@ func regionOf(size int64) int64 {
 }
 
 // createVolume creates a volume, or a share. Its ids are derived from the request, so a repeated call creates nothing
-// twice.
-func (b *Backend) createVolume(ctx context.Context, request string, w api.NewVolume, share bool) (_ api.Volume,
+// twice. v has what w cannot say: that it is a share, or that it is restored from a backup, and with which id.
+func (b *Backend) createVolume(ctx context.Context, request string, w api.NewVolume, v catalog.Volume) (_ api.Volume,
 	err error) {
+	share := v.Share
 	if err := mayNameVolume(b.Cluster.State(), "name", w.Name); err != nil {
 		return api.Volume{}, err
 	}
@@ -63,10 +64,9 @@ func (b *Backend) createVolume(ctx context.Context, request string, w api.NewVol
 		return api.Volume{}, err
 	}
 	seed := sha256.Sum256([]byte("volume " + b.Cluster.ID().String() + " " + request))
-	v := catalog.Volume{Name: w.Name, Region: regionOf(w.Size), Logical: w.Logical, Share: share, Memory: memory}
+	v.Name, v.Region, v.Logical, v.Memory = w.Name, regionOf(w.Size), w.Logical, memory
 	v.Size, v.Padding = catalog.Padded(w.Size)
-	copy(v.ID[:], seed[:16])
-	copy(v.Lineage[:], seed[16:])
+	v.ID, v.Lineage = cmp.Or(v.ID, ids.Volume(seed[:16])), ids.Lineage(seed[16:])
 	st := b.Cluster.State()
 	if err := nameFree(st, w.Name, v.ID); err != nil {
 		return api.Volume{}, err

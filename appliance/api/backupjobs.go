@@ -7,7 +7,7 @@ const (
 	JobBackup  = "backup"
 	JobRestore = "restore"
 	JobCheck   = "check"
-	JobClean   = "clean" // deletes the backups that schedules do not keep, and the data that no backup needs
+	JobClean   = "clean" // removes the data that no backup needs
 )
 
 // These are the states of such a job.

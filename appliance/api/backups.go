@@ -18,7 +18,7 @@ type Backup struct {
 	Volume   string    `json:"volume"`
 	VolumeID string    `json:"volume_id"`
 	Name     string    `json:"name"` // the name of its snapshot
-	ID       string    `json:"id"`
+	ID       string    `json:"id"`   // that of its snapshot
 	Time     time.Time `json:"time"` // the instant that it keeps
 	Size     int64     `json:"size"` // the volume's size at that instant, in bytes
 	Share    bool      `json:"share,omitempty"`

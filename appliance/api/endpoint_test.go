@@ -39,6 +39,8 @@ func TestClientCalls(t *testing.T) {
 			arg := reflect.New(f.Type().In(k)).Elem()
 			if arg.Kind() == reflect.String {
 				arg.SetString("a/b")
+			} else if name, ok := arg.Addr().Interface().(*BackupName); ok {
+				*name = BackupName{Volume: "a/b", Backup: "a/b"}
 			}
 			in = append(in, arg)
 		}

@@ -119,6 +119,7 @@ type SFTPServer struct {
 // sftpQuery is the query of GET /v1/sftp-server.
 type sftpQuery struct {
 	Address string `query:"address" empty:"refused"` // sftp://USER@HOST/PATH
+	Node    string `query:"node"`                    // the node that reaches the server; absent: the leader
 }
 
 // RepositoriesBackend manages the repositories for backups.
@@ -133,7 +134,7 @@ type RepositoriesBackend interface {
 	RecoverySheet(ctx context.Context, name string) (RecoverySheet, error)
 	ConfirmSheet(ctx context.Context, request, name string, c ConfirmSheet) (Repository, error)
 	TakeOverRepository(ctx context.Context, request, name string) (Repository, error)
-	SFTPServer(ctx context.Context, address string) (SFTPServer, error)
+	SFTPServer(ctx context.Context, address, node string) (SFTPServer, error)
 }
 
 var getRepositories = getList(row{"GET /v1/repositories", leader, reader, "-",
@@ -158,7 +159,7 @@ var takeOverRepository = describe(row{"POST /v1/repositories/{name}/take-over", 
 var getSFTPServer = describe(row{"GET /v1/sftp-server", leader, admin, "-",
 	"tells the fingerprint of an SFTP server, and the cluster's public key"},
 	func(ctx context.Context, in input[sftpQuery, none]) (SFTPServer, error) {
-		return in.backend.SFTPServer(ctx, in.query.Address)
+		return in.backend.SFTPServer(ctx, in.query.Address, in.query.Node)
 	})
 
 func repositoryName(r Repository) string { return r.Name }
@@ -204,7 +205,7 @@ func (c *Client) TakeOverRepository(ctx context.Context, name string) (Repositor
 	return takeOverRepository.ask(ctx, c, name)
 }
 
-// SFTPServer asks an SFTP server for its key, without logging in.
-func (c *Client) SFTPServer(ctx context.Context, address string) (SFTPServer, error) {
-	return getSFTPServer.with(sftpQuery{address}).ask(ctx, c)
+// SFTPServer asks an SFTP server for its key, without logging in. An empty node stands for the leader.
+func (c *Client) SFTPServer(ctx context.Context, address, node string) (SFTPServer, error) {
+	return getSFTPServer.with(sftpQuery{address, node}).ask(ctx, c)
 }

@@ -205,6 +205,7 @@ func (cmd backupVerifyCmd) Run(e *env) error {
 
 type backupCancelCmd struct {
 	Job string `arg:"" help:"The id of a job, or the name of a volume that is backed up or restored."`
+	Yes bool   `help:"Do not ask before a restore is cancelled."`
 }
 
 func (cmd backupCancelCmd) Run(e *env) error {
@@ -228,6 +229,14 @@ func (cmd backupCancelCmd) Run(e *env) error {
 				strings.Join(each, ", "))
 		}
 		j := all[0]
+		if j.Kind == api.JobRestore {
+			if err := e.consent(cmd.Yes, "Cancel it?", func() (string, error) {
+				return "This deletes the unfinished volume. If you restore it again in this cluster, it gets a new " +
+					"serial number.", nil
+			}); err != nil {
+				return err
+			}
+		}
 		if err := c.CancelBackupJob(e.ctx, j.ID); err != nil {
 			return err
 		}

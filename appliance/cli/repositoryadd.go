@@ -167,7 +167,7 @@ func withHint(err error) error {
 // trustServer shows the cluster's public key and the fingerprint of an SFTP server, and returns the fingerprint if the
 // person at the terminal says that it is right. A script has to name it.
 func (e *env) trustServer(c *api.Client, n api.NewRepository) (fingerprint string, err error) {
-	s, err := c.SFTPServer(e.ctx, n.Address)
+	s, err := c.SFTPServer(e.ctx, n.Address, n.Node)
 	if err != nil {
 		return "", err
 	}

@@ -101,7 +101,15 @@ func (cmd scheduleSetCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		if err := e.consent(cmd.Yes, "Change the schedule?", func() (string, error) {
 			p, err := c.PreviewSchedule(e.ctx, cmd.Name, cmd.api())
-			return deletedBy(p), err
+			if err != nil || p.Deletes > 0 {
+				return deletedBy(p), err
+			}
+			now, err := c.Schedule(e.ctx, cmd.Name)
+			if err != nil || now.BackupTo == "" || !keepsLess(cmd.api(), now.ScheduleRules) {
+				return "", err
+			}
+			return "With these rules, backups in " + now.BackupTo + " may be deleted after the next run. Nobody can " +
+				"bring them back.", nil
 		}); err != nil {
 			return err
 		}
@@ -109,6 +117,14 @@ func (cmd scheduleSetCmd) Run(e *env) error {
 			BackupTo: cmd.BackupTo})
 		return e.schedule(out, err)
 	})
+}
+
+// keepsLess tells whether a change lowers one of the numbers that say what a schedule keeps.
+func keepsLess(change, now api.ScheduleRules) bool {
+	less := func(a, b *uint64) bool { return a != nil && b != nil && *a < *b }
+	return less(change.KeepLast, now.KeepLast) || less(change.KeepHourly, now.KeepHourly) ||
+		less(change.KeepDaily, now.KeepDaily) || less(change.KeepWeekly, now.KeepWeekly) ||
+		less(change.KeepMonthly, now.KeepMonthly) || less(change.KeepYearly, now.KeepYearly)
 }
 
 // deletedBy says how many snapshots the rules of a preview delete that the schedule's present rules keep. It is empty

@@ -62,7 +62,7 @@ type planner struct {
 	Run
 	Options
 	st   *catalog.State
-	jobs func(ids.Volume) (api.BackupJob, bool) // returns the job that fills a volume, if it has one
+	jobs func(*catalog.State, catalog.Volume) *api.BackupJob // as Cluster.Filling
 	// the results of the steps that this call has carried out, by their keys
 	tried map[string]error
 
@@ -91,10 +91,9 @@ func (p planner) plan() []step {
 
 // add appends a step. One that was carried out and is still to be done has failed.
 func (p *planner) add(kind, name, state, why string, do any) *step {
-	// Names come from the file, so they are cut to a length that people can read.
-	s := step{api.SiteStep{Kind: kind, Name: fmt.Sprintf("%.200s", name), State: state, Why: why}, do}
+	s := step{api.SiteStep{Kind: kind, Name: short(name), State: state, Why: why}, do}
 	if err, again := p.tried[s.key()]; again && state == api.StepPlanned {
-		s.State, s.Why, s.do = api.StepFailed, cmp.Or(why, "it had no effect"), nil
+		s.State, s.Why, s.do = api.StepFailed, "it was tried, and is still not done", nil
 		if err != nil {
 			s.Why = told(err)
 		}
@@ -102,6 +101,9 @@ func (p *planner) add(kind, name, state, why string, do any) *step {
 	p.steps = append(p.steps, s)
 	return &p.steps[len(p.steps)-1]
 }
+
+// short cuts a name from the file to a length that people can read.
+func short(name string) string { return fmt.Sprintf("%.400s", name) }
 
 // told returns the text of an error with its hint.
 func told(err error) string {
@@ -190,7 +192,9 @@ func (p *planner) volume(v Volume, b *api.Backup) {
 	}
 	_, exists := p.st.Volumes[v.ID]
 	_, taken := p.st.VolumeNamed(v.Name)
-	job, filling := p.jobs(v.ID)
+	job := p.jobs(p.st, p.st.Volumes[v.ID])
+	filling := job != nil
+	_, wasTried := p.tried[step{SiteStep: api.SiteStep{Kind: kind, Name: short(v.Name)}}.key()]
 	var s *step
 	switch {
 	case exists && !filling:
@@ -198,7 +202,7 @@ func (p *planner) volume(v Volume, b *api.Backup) {
 	case filling && !job.HasFailed():
 		s = p.add(kind, v.Name, api.StepRestoring, "", nil)
 		s.Job = job.ID
-	case filling && (!p.Retry || b == nil):
+	case filling && (!p.Retry || b == nil || wasTried):
 		s = p.add(kind, v.Name, api.StepFailed, job.Why, nil)
 	case b == nil:
 		s = p.add(kind, v.Name, api.StepSkipped, "the repository has no backup of it", nil)
@@ -208,7 +212,7 @@ func (p *planner) volume(v Volume, b *api.Backup) {
 	default:
 		f := Fill{v, *b, p.Incomplete}
 		f.Maps = slices.DeleteFunc(slices.Clone(v.Maps), func(m api.NewMap) bool { return p.foreign[m.Host] })
-		s = p.add(kind, v.Name, api.StepPlanned, job.Why, f)
+		s = p.add(kind, v.Name, api.StepPlanned, "", f)
 	}
 	if b != nil && s.State != api.StepSkipped {
 		s.Size, s.Why = b.Size, cmp.Or(s.Why, p.differences(*b, v.ID != old))

@@ -11,7 +11,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
-	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // Settings are the calls of admins by which the settings of a site take effect.
@@ -30,8 +29,8 @@ type Cluster struct {
 	Propose func(context.Context, catalog.Command) error
 	// Fill creates a volume and has it filled, or tries its restore again. It does not wait for the data.
 	Fill func(ctx context.Context, request string, f Fill) error
-	// Filling returns the job that fills a volume, if the volume is not whole yet.
-	Filling func(ids.Volume) (api.BackupJob, bool)
+	// Filling returns the job that fills a volume, or nil if the volume is whole.
+	Filling func(*catalog.State, catalog.Volume) *api.BackupJob
 }
 
 // turn is the time after which Restore begins no further step, so that its call is answered in time.

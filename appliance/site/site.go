@@ -99,6 +99,12 @@ func Of(st *catalog.State) []byte {
 	return b
 }
 
+// VolumeOf returns the settings of a volume that the catalog has.
+func VolumeOf(st *catalog.State, id ids.Volume) (Volume, bool) {
+	v, ok := st.Volumes[id]
+	return volumeOf(st, v), ok
+}
+
 func volumeOf(st *catalog.State, v catalog.Volume) Volume {
 	out := Volume{ID: v.ID, Name: v.Name, Replicas: v.Wanted, Class: v.Class, Scratch: v.Scratch, Note: v.Note,
 		Labels: v.Labels}

@@ -101,7 +101,10 @@ func (s *State) createVolume(c Command, b CreateVolume) error {
 	v.InSync = slices.Clone(v.Replicas) // all replicas begin in sync (invariant 15)
 	v.Version, v.LastServed, v.Leaving, v.Gone, v.Adopted, v.Behind = 1, 0, nil, nil, Adoption{}, nil
 	v.Arrivals = nil
-	v.Volatile, v.Losses, v.Foreign, v.Note, v.Labels, v.Hidden = nil, 0, false, "", nil, nil
+	v.Volatile, v.Losses, v.Foreign, v.Hidden = nil, 0, false, nil
+	if v.Restoring == nil || CheckLabels(v.Note, v.Labels) != nil { // a restored volume has them from its beginning
+		v.Note, v.Labels = "", nil
+	}
 	v.Forced = 0
 	if v.Source == nil { // a clone may have fewer replicas at first than it is to have
 		v.Wanted, v.Flatten = 0, false

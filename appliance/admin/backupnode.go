@@ -1,0 +1,54 @@
+package admin
+
+import (
+	"context"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/backupcalls"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/filetree"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// backupNode implements backupcalls.Node.
+type backupNode struct{ *Backend }
+
+func (n backupNode) SnapshotFor(ctx context.Context, request string, w api.NewSnapshot, to ids.ID) (ids.ID, error) {
+	_, err := n.createSnapshots(ctx, request, w, to)
+	return n.snapshotGroup(request), err
+}
+
+// CreateRestoring lets pools promise more than their limit, since the old cluster may have done so. An export or a rule
+// that is not valid is left out, so that the data come back all the same.
+func (n backupNode) CreateRestoring(ctx context.Context, request string, w backupcalls.NewVolume) error {
+	g := w.Restoring
+	if w.Export != nil {
+		if e, err := changedExport(n.Cluster.State(), w.ID, w.Export.LUN(w.Name)); err == nil {
+			g.Export = &e
+		}
+	}
+	for _, m := range w.Maps {
+		if m.LUN != nil {
+			g.Maps = append(g.Maps, catalog.Mapping{Host: m.Host, LUN: *m.LUN, ReadOnly: m.ReadOnly})
+		}
+	}
+	var rules []catalog.ShareRule
+	for _, r := range w.Rules {
+		rule, err := ruleFor(r.Client, r)
+		if err != nil { // Without it, a wider rule would apply to its clients.
+			rules = nil
+			break
+		}
+		rules = append(rules, rule)
+	}
+	if len(rules) > 0 {
+		g.Share = &catalog.ShareExport{Rules: rules}
+	}
+	if w.Share {
+		w.Logical = filetree.Block
+	}
+	_, err := n.createVolume(ctx, request, api.NewVolume{Name: w.Name, Size: w.Size, Replicas: w.Replicas,
+		Logical: w.Logical, OverSubscribe: true, Scratch: w.Scratch, Class: w.Class, Durability: w.Durability},
+		catalog.Volume{ID: w.ID, Share: w.Share, Restoring: &g, Note: w.Note, Labels: w.Labels})
+	return err
+}

@@ -18,10 +18,9 @@ export const goAlone = {
     return {
       title: `Go on without ${other}`,
       steps: [
-        { title: `Make sure that ${other} is off, and go on`, done: !!without, body: () => answered(previewed('/v1/cluster/alone', { partly: true }, whatWorks(s)), going),
+        { title: `Make sure that ${other} is off, and go on`, done: !!s.leader, body: () => answered(previewed('/v1/cluster/alone', { partly: true }, whatWorks(s)), going),
           says: [`Start ${other} if you can: no data is lost, and this step ends by itself.`,
-            `Otherwise ${s.answered_by} takes the only vote. What hosts write from then on has one copy. This needs the admin token, because users cannot log in now.`] },
-        { title: 'Wait until the volumes are served', done: !!s.leader, body: () => waits(`${s.answered_by} is taking over …`) }],
+            `Otherwise ${s.answered_by} takes the only vote. What hosts write from then on has one copy. This needs the admin token, because users cannot log in now.`] }],
       end: [`${s.leader} leads. When ${without} is repaired, just start it: it gets what it has missed, and votes again.`,
         h('p', {}, opens(`Replace ${without}…`, 'replace-node', { node: without }))],
     }

@@ -69,8 +69,8 @@ export function repository(name, volume) {
       [h('a', { href: href(name, b.volume_id) }, b.volume), ' ', b.volume_gone && badge('quiet', 'not in this cluster'), damage(b)], bytes(b.size), of.length,
       moment(b.time), moment(of[0].time), opens('Restore…', 'restore', { volume: b.volume_id })] })), 'There is no backup yet.'))),
   may('admin') && card('Settings', { key: 'settings' }, r.public_key && [h('p', {}, 'The user on the server needs this line in ~/.ssh/authorized_keys:'), line(r.public_key)],
-    fold(`repository-${name}`, 'Change the settings', () => changing(s, r), 'admin'),
-    h('p', { class: 'row' }, opens('Recovery sheet…', 'sheet', { repository: name }), press('Remove…', () => remove(r), true, 'admin'))))
+    h('div', { class: 'row' }, fold(`repository-${name}`, 'Change the settings', () => changing(s, r), 'admin'),
+      opens('Recovery sheet…', 'sheet', { repository: name }), press('Remove…', () => remove(r), true, 'admin'))))
 }
 
 /** @param {Repository} r */

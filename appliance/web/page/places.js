@@ -21,6 +21,9 @@ export const places = {
   directory: { title: 'A directory of a node', detail: 'A USB disk, or a NAS that is mounted there.', example: '/mnt/usb1', form: /^\/./ },
 }
 
+/** secret makes a field hide its text. Browsers neither fill the password of the login into it, nor offer to store it. */
+export const secret = { type: 'password', autocomplete: 'one-time-code' }
+
 /** @type {(kind: string, value?: string) => object} */
 const addressField = (kind, value) => ({ name: 'address', label: kind === 'directory' ? 'Directory' : 'Address', value, hint: `Such as ${places[kind].example}`,
   check: (/** @type {string} */ x) => places[kind].form.test(x) ? '' : `Type it as in ${places[kind].example}${kind === 'directory' ? '' : ', without a password'}.` })
@@ -38,7 +41,7 @@ const numberField = (name, label, most, hint, value) => ({ name, label, hint, op
 /** @type {(s: Status, kind: string, r?: Repository) => object[]} */
 const accessFields = (s, kind, r) => kind === 's3' ? [
   { name: 'key_id', label: r ? 'Id of a new access key' : 'Id of the access key', optional: !!r },
-  { name: 'secret_key', label: 'Secret of the key', type: 'password', when: (/** @type {Values} */ f) => !r || !!f.key_id },
+  { name: 'secret_key', label: 'Secret of the key', ...secret, when: (/** @type {Values} */ f) => !r || !!f.key_id },
   { name: 'own_ca', label: 'The server has a certificate of our own CA', type: 'check' },
   { name: 'ca', label: 'Certificate of the CA', type: 'text-lines', when: (/** @type {Values} */ f) => f.own_ca, hint: 'It begins with -----BEGIN CERTIFICATE-----' }]
   : kind === 'directory' ? [
@@ -115,7 +118,7 @@ function adding(s, kind, exists) {
         check: (/** @type {string} */ x) => /^[a-z0-9][a-z0-9-]*$/i.test(x) ? '' : 'Only letters, digits and hyphens are allowed.' },
       known ? { name: 'same', label: 'The fingerprints are the same', type: 'check', check: (/** @type {boolean} */ is) => is ? '' : 'Compare them first.' } : addressField(kind),
       ...accessFields(s, kind),
-      { name: 'passphrase', label: 'Passphrase', type: 'password', optional: !exists, when: () => isFound, hint: 'It is on the recovery sheet of that repository.' },
+      { name: 'passphrase', label: 'Passphrase', ...secret, optional: !exists, when: () => isFound, hint: 'It is on the recovery sheet of that repository.' },
       ...!exists ? writingFields(kind) : kind === 's3' ? [{ name: 'as_of', label: 'As it was at', type: 'datetime-local', optional: true,
         hint: 'If an intruder has changed a bucket with object lock, name a time before that.' }] : []],
     more: (/** @type {{field?: string}} */ e) => { isFound ||= e.field === 'passphrase' },

@@ -15,7 +15,7 @@ export const newKeys = {
   title: 'Change the keys', icon: 'key', says: 'Make the keys worthless that a removed, sold or stolen machine has.',
   plan(s, { begun }) {
     const keys = may('admin') ? want('/v1/cluster/keys') : null, away = s.nodes.filter(n => n.state !== 'alive').map(n => n.name)
-    const hasBegun = !!begun || !!keys?.changing
+    const hasBegun = !!keys?.changing || !!begun && !keys?.exposed?.length
     return {
       steps: [
         { title: 'Have all nodes up', done: hasBegun || !away.length, says: 'A node that is away would not get its new keys.',

@@ -9,7 +9,7 @@ import { form } from './form.js'
 import { answered, note } from './guide.js'
 import { chooses, further, opens } from './links.js'
 import { repositoriesOf } from './backupjobs.js'
-import { advice, placeSteps } from './places.js'
+import { advice, placeSteps, secret } from './places.js'
 import { backupSchedule } from './schedules.js'
 
 /** @import { Guide, Step, Values } from './guidetypes.js' */
@@ -28,7 +28,7 @@ const sheetSteps = (r, isPrinted) => [
       h('p', { class: 'row' }, h('button', { type: 'button', class: 'main', onclick: () => print() }, 'Print'),
         h('a', { class: 'button', href: further({ printed: '1' }) }, 'I have the sheet'))]) },
   { title: 'Type the passphrase from the sheet', done: r?.confirmed, says: 'That proves that the sheet can be read.', body: () => r && [form({
-    key: `confirm-sheet-${r.name}`, button: 'Confirm', fields: [{ name: 'passphrase', label: 'Passphrase', type: 'password' }],
+    key: `confirm-sheet-${r.name}`, button: 'Confirm', fields: [{ name: 'passphrase', label: 'Passphrase', ...secret }],
     send: (/** @type {Values} */ f) => ({ path: path('repositories', r.name, 'confirm'), body: f }), cli: () => `pmsapp repository confirm ${shell(r.name)}`,
   }), h('p', {}, h('a', { href: further({ printed: '' }) }, 'Show the sheet again'))] }]
 

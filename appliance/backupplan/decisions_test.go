@@ -221,3 +221,24 @@ func TestPauses(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 }
+
+// TestCleaningAlwaysFails: backups go on, whatever the cause is, although a late cleaning goes before them.
+func TestCleaningAlwaysFails(t *testing.T) {
+	for _, cause := range []catalog.Cause{catalog.CauseClock, catalog.CauseUnreachable, catalog.CauseCrashed} {
+		s := afterNights(0, schedule.Keep{Last: 9})
+		for range 6 {
+			s.night()
+			for range 100 {
+				s.now = s.now.Add(10 * time.Second)
+				if j, _ := Next(s.repository(), Clock{s.now, s.even}); j.Kind == catalog.JobClean {
+					s.must(catalog.JobFailed{Job: s.job(), Kind: j.Kind, Cause: cause})
+				} else {
+					s.work()
+				}
+			}
+		}
+		if len(s.runs) != 6 {
+			t.Errorf("%s: %d runs in 6 nights", cause, len(s.runs))
+		}
+	}
+}

@@ -30,9 +30,9 @@ func isOver(t time.Time, d time.Duration, now time.Time) bool {
 	return now.Sub(t) >= d || t.Sub(now) > max(d, evenFor)
 }
 
-// Pause returns how long the next attempt waits after a failure. A backup that fails for reasons of its own is given up
+// pauseAfter returns how long the next attempt waits after a failure. A backup that fails for reasons of its own is given up
 // after few attempts, so they are further apart.
-func Pause(f catalog.Failure) time.Duration {
+func pauseAfter(f catalog.Failure) time.Duration {
 	first := firstPause
 	if f.Job == catalog.JobBackup && !f.Cause.IsOfPlace() && f.Count > 1 {
 		first *= 8
@@ -40,17 +40,23 @@ func Pause(f catalog.Failure) time.Duration {
 	return min(first<<min(max(f.Count-1, 0), 10), longestPause)
 }
 
-func pauses(f catalog.Failure, now time.Time) bool {
-	return f.Count > 0 && now.Sub(f.Last) < Pause(f) && f.Last.Sub(now) < longestPause
+func pauses(f catalog.Failure, now time.Time) bool { return isWithin(f, pauseAfter(f), now) }
+
+// isWithin tells whether there was a failure less than the time d ago.
+func isWithin(f catalog.Failure, d time.Duration, now time.Time) bool {
+	return f.Count > 0 && now.Sub(f.Last) < d && f.Last.Sub(now) < longestPause
 }
 
 // isPaused tells whether a kind of job waits after a failure of its own, or after one that says that the place cannot
 // be used. In a place that is full, deletions and cleaning must go on. A key that may not delete can still write.
+//
+// The other kinds wait only half as long, so they get their turn first. Otherwise a cleaning that always hangs would
+// stop all backups.
 func isPaused(r catalog.Repository, job catalog.JobKind, now time.Time) bool {
 	return slices.ContainsFunc(r.Failures, func(f catalog.Failure) bool {
 		isAboutAll := f.Cause.IsOfPlace() && f.Cause != catalog.CauseFull && f.Cause != catalog.CauseDenied &&
 			f.Job != catalog.JobLocks
-		return (f.Job == job || isAboutAll) && pauses(f, now)
+		return f.Job == job && pauses(f, now) || isAboutAll && isWithin(f, pauseAfter(f)/2, now)
 	})
 }
 

@@ -1,0 +1,235 @@
+package backupjobs
+
+// restore restores a backup as a new volume, and compares that with the snapshot.
+func (w *world) restore(name string, id catalog.BackupID) {
+	w.t.Helper()
+	v := w.create(name, &catalog.Restoring{Repository: w.id, Backup: id})
+	w.await("the end of the restore", func() bool { return w.State().Volumes[v].Restoring == nil })
+	if !bytes.Equal(w.mirror(v).(*blocktest.Memory).Bytes(0, volumeSize), w.bytesOf(id.Snapshot)) {
+		w.t.Error("the restored volume differs from the snapshot")
+	}
+}
+
+// once calls fault the first time that a job comes to each of its steps. It returns the number of faults so far.
+func (w *world) once(fault func()) *atomic.Int64 {
+	var mu sync.Mutex
+	var faults atomic.Int64
+	seen, last, confirmations := map[string]bool{}, "", 0
+	w.step.Store(new(func(name string) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if name == "confirm" {
+			confirmations++
+			name = fmt.Sprint(name, confirmations, last)
+		} else {
+			last, confirmations = name, 0
+		}
+		for _, a := range w.jobs.Present() {
+			name += string(a.Kind)
+		}
+		if !seen[name] && last != "catalog.JobFailed" {
+			seen[name] = true
+			faults.Add(1)
+			fault()
+		}
+		return nil
+	}))
+	return &faults
+}
+
+// TestEveryStep: wherever a child dies or the leader changes, only whole backups are listed, and the work gets done.
+func TestEveryStep(t *testing.T) {
+	t.Parallel()
+	for name, fault := range map[string]func(*world){"child": (*world).killChildren, "leader": (*world).failOver} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t, nil, func(c *Config) { c.Commit = time.Nanosecond })
+			first := w.want()
+			w.settle()
+			faults := w.once(func() { fault(w) })
+			var last catalog.BackupID
+			for before := int64(-1); faults.Load() > before; w.settle() { // a fault may hide the steps after it
+				before, last = faults.Load(), w.want()
+			}
+			w.do(catalog.DeleteBackups{Repository: w.id, Backups: []catalog.BackupID{first}})
+			w.restore("restored", last)
+			w.settle()
+			r, all := w.repository(), w.listed()
+			if all[0].Snapshot == first.Snapshot || all[len(all)-1].Snapshot != last.Snapshot || all[len(all)-1].Base == "" ||
+				r.Last[w.volume].BackupID != last || r.LastRun.ID != last.Snapshot || len(r.Failures) > 0 ||
+				r.MayWrite() != nil || faults.Load() < 15 {
+				t.Errorf("after %d faults: %+v\n%+v", faults.Load(), all, r)
+			}
+			if i := slices.IndexFunc(r.Ended, func(run catalog.Run) bool { return run.Lost > 0 }); name == "leader" && i >= 0 {
+				t.Errorf("failovers have used up the attempts of a backup: %+v", r.Ended[i])
+			}
+		})
+	}
+}
+
+// TestFormerLeader: a node that cannot have its reign confirmed adds nothing to the repository.
+func TestFormerLeader(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, nil)
+	var refused atomic.Bool
+	w.step.Store(new(func(name string) error {
+		refused.CompareAndSwap(false, name == "confirm" && w.deposed.Load())
+		w.deposed.CompareAndSwap(false, name == "catalog.BackupProgress")
+		return nil
+	}))
+	w.want()
+	w.await("a refusal", refused.Load)
+	if all, r := w.listed(), w.repository(); len(all) > 0 || r.Wanted[0].Failure.Count > 0 {
+		t.Errorf("%+v\n%+v", all, r)
+	}
+}
+
+// TestSecondCluster: of two clusters in one place only one writes, also after the other has taken over.
+func TestSecondCluster(t *testing.T) {
+	t.Parallel()
+	first := newWorld(t, nil)
+	first.want()
+	first.settle()
+	second := newWorld(t, first)
+	second.want()
+	second.await("the other writer", func() bool { return second.repository().Writer.Other != nil })
+	if all := first.listed(); len(all) != 1 {
+		t.Fatalf("%+v", all)
+	}
+	second.do(catalog.TakeOverRepository{Repository: second.id})
+	second.settle()
+	id := first.want()
+	first.await("the other writer", func() bool { return first.repository().Writer.Other != nil })
+	all, err := first.jobs.List(t.Context(), PlaceOf(first.repository()))
+	if len(all) != 2 || all[1].Snapshot == id.Snapshot {
+		t.Errorf("%+v, %v", all, err)
+	}
+}
+
+// TestLostSnapshot: a snapshot that no node has is not saved as zeros.
+func TestLostSnapshot(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, nil)
+	w.unserved.Store(&snapshot.ErrNowhere)
+	w.want()
+	w.settle()
+	if all, r := w.listed(), w.repository(); len(all) > 0 || r.Last[w.volume].Failure.Cause != catalog.CauseVolume {
+		t.Errorf("%+v\n%+v", all, r)
+	}
+}
+
+// TestNotThere: nothing is written in the place of a disk that is not mounted, and the backup is made when it is back.
+func TestNotThere(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, nil)
+	place, away := w.repository().Address, filepath.Join(t.TempDir(), "away")
+	if err := errors.Join(os.Rename(place, away), os.Mkdir(place, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	w.want()
+	w.await("more failures than a backup has attempts", func() bool {
+		r := w.repository()
+		f := r.FailureOf(catalog.JobBackup)
+		return f.Cause == catalog.CauseNotThere && f.Count > catalog.MaxAttempts
+	})
+	if err := syscall.Rename(away, place); err != nil { // fails unless the place is empty
+		t.Fatal(err)
+	}
+	if w.settle(); len(w.listed()) != 1 {
+		t.Error("the backup was not made")
+	}
+}
+
+// TestUpkeep: a check finds a damaged pack, and the backup is made again. The monthly repetition replaces a backup that
+// differs. One manifest is left each time, and cleaning keeps what it needs.
+func TestUpkeep(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, nil)
+	id := w.want()
+	w.settle()
+	if err := filepath.WalkDir(w.repository().Address, func(path string, e fs.DirEntry, err error) error {
+		rel, _ := filepath.Rel(w.repository().Address, path)
+		if err != nil || e.IsDir() || rel[0] != 'p' {
+			return err
+		}
+		b, err := os.ReadFile(path)
+		return errors.Join(err, os.WriteFile(path, make([]byte, len(b)), 0))
+	}); err != nil {
+		t.Fatal(err)
+	}
+	w.do(catalog.WantCheck{Repository: w.id, AllData: true})
+	w.settle()
+	if r := w.repository(); r.Upkeep.AnsweredBad == 0 || r.Last[w.volume].Bad || len(w.listed()) != 1 {
+		t.Fatalf("%+v", r)
+	}
+	w.bytesOf(id.Snapshot)[0]++ // as if the first backup had missed a change
+	w.do(catalog.RepeatBackup{Job: catalog.Job{Epoch: w.State().Epoch, Repository: w.id}, Volume: w.volume})
+	w.settle()
+	cleaner := &worker{Jobs: w.jobs, task: newTask(w.State(), w.repository())}
+	err := cleaner.do(t.Context(), backupplan.Job{Kind: catalog.JobClean, Full: true})
+	cleaner.closeChild()
+	if w.settle(); err != nil || w.repository().Upkeep.CleanedFully.IsZero() || len(w.listed()) != 1 {
+		t.Fatal(err)
+	}
+}
+
+// TestHungChild: a child that never answers holds up neither a cancellation, nor a hand-over, nor a shutdown.
+func TestHungChild(t *testing.T) {
+	t.Parallel()
+	var hangs, follows atomic.Bool
+	var running atomic.Int64
+	w := newWorld(t, nil, func(c *Config) {
+		start := c.Start
+		c.Leads = func() bool { return !follows.Load() }
+		c.Start = func() (io.ReadWriteCloser, error) {
+			if !hangs.Load() {
+				return start()
+			}
+			ours, theirs := net.Pipe()
+			running.Add(1)
+			go func() { io.Copy(io.Discard, theirs); running.Add(-1) }()
+			return ours, nil
+		}
+	})
+	hangs.Store(true)
+	children := func(n int64) { w.await(fmt.Sprint(n, " children"), func() bool { return running.Load() == n }) }
+	id := w.want()
+	children(1)
+	w.do(catalog.CancelBackups{Repository: w.id, Run: id.Snapshot})
+	children(0)
+	w.want()
+	asked := make(chan error)
+	go func() { _, err := w.jobs.List(t.Context(), PlaceOf(w.repository())); asked <- err }()
+	children(2)
+	follows.Store(true)
+	if children(0); !errors.Is(<-asked, errNotLeader) {
+		t.Error("the question has not ended with the reign")
+	}
+	follows.Store(false)
+	children(1)
+	w.stop()
+	if r := w.repository(); len(r.Failures) > 0 || r.Wanted[0].Failure.Count > 0 {
+		t.Errorf("the child was ended by its silence: %+v", r)
+	}
+}
+
+// TestBetter: which of two backups of one snapshot stays.
+func TestBetter(t *testing.T) {
+	holes := []block.Extent{{Len: 4096}}
+	for _, c := range []struct {
+		why           catalog.Redo
+		first, again  repository.Backup
+		keeps, differs bool
+	}{
+		{catalog.RedoCompare, repository.Backup{Content: "a"}, repository.Backup{Content: "a"}, true, false},
+		{catalog.RedoCompare, repository.Backup{Content: "a"}, repository.Backup{Content: "b"}, false, true},
+		{catalog.RedoCompare, repository.Backup{Content: "a"}, repository.Backup{Unreadable: holes}, true, false},
+		{catalog.RedoCompare, repository.Backup{Unreadable: holes}, repository.Backup{Content: "b"}, false, false},
+		{catalog.RedoMend, repository.Backup{Content: "a"}, repository.Backup{Content: "a"}, false, false},
+	} {
+		c.first.ID = "first"
+		if kept, differs := better(c.why, c.first, c.again); (kept.ID == "first") != c.keeps || differs != c.differs {
+			t.Errorf("%+v: %+v, %v", c, kept, differs)
+		}
+	}
+}

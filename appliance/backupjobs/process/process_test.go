@@ -1,0 +1,53 @@
+package process
+
+// TestMain lets the test's program be a child, which says that it has entered, and then waits for the end.
+func TestMain(m *testing.M) {
+	if len(os.Args) > 1 && os.Args[1] == Command {
+		conn, _, err := Enter(os.Args[2:])
+		if err != nil {
+			os.Exit(2)
+		}
+		conn.Write([]byte{1})
+		io.Copy(io.Discard, conn)
+		return
+	}
+	os.Exit(m.Run())
+}
+
+// TestChild: a child has no environment and gives way, and one that is suspended is ended without a trace.
+func TestChild(t *testing.T) {
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "of the node")
+	s := Starter{Dir: t.TempDir(), Owner: "a", Log: slog.New(slog.DiscardHandler)}
+	p, err := s.Start()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Close()
+	if _, err := p.Read(make([]byte, 1)); err != nil {
+		t.Fatal(err)
+	}
+	proc := fmt.Sprint("/proc/", p.process.Pid)
+	for file, want := range map[string]string{"environ": "", "oom_score_adj": "1000\n"} {
+		if got, err := os.ReadFile(proc + "/" + file); err != nil || string(got) != want {
+			t.Errorf("%s: %q, %v", file, got, err)
+		}
+	}
+	threads, _ := os.ReadDir(proc + "/task")
+	for _, thread := range threads {
+		id, _ := strconv.Atoi(thread.Name())
+		if raw, err := syscall.Getpriority(syscall.PRIO_PROCESS, id); err != nil || 20-raw < niceness {
+			t.Errorf("thread %d has the nice value %d: %v", id, 20-raw, err)
+		}
+	}
+	if err := p.process.Signal(syscall.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	p.Close()
+	if !await.Within(t.Context(), time.Minute, func() bool {
+		left, _ := os.ReadDir(s.Dir)
+		_, err := os.Stat(proc)
+		return len(left) == 0 && err != nil
+	}) {
+		t.Error("the child or its cache is left")
+	}
+}

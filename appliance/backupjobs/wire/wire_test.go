@@ -1,0 +1,92 @@
+package wire
+
+var errFull = fault.Named("full", fault.Conflict, "it is full", "make room")
+
+const (
+	fill  Method[int, None]      = "fill"  // answers with so many bytes, each of which is that number
+	back  Method[string, string] = "back"  // asks the caller's echo
+	echo  Method[string, string] = "echo"
+	fails Method[None, None]     = "fails"
+	waits Method[None, None]     = "waits"
+)
+
+func connect(t *testing.T) (caller, callee *End) {
+	a, b := net.Pipe()
+	ours, theirs := Handlers{}, Handlers{}
+	echo.Handle(ours, func(_ context.Context, s string) (string, error) { return s + s, nil })
+	back.Handle(theirs, func(_ context.Context, s string) (string, error) { return echo.Call(callee, s) })
+	fill.HandleFetch(theirs, func(_ context.Context, n int) (None, []byte, error) {
+		return None{}, append(block.Get(n)[:0], bytes.Repeat([]byte{byte(n)}, n)...), nil
+	})
+	fails.Handle(theirs, func(context.Context, None) (None, error) {
+		return None{}, fault.In("size", fmt.Errorf("writing: %w", errFull))
+	})
+	waits.Handle(theirs, func(ctx context.Context, _ None) (None, error) { <-ctx.Done(); return None{}, nil })
+	caller, callee = Open(a, ours), Open(b, theirs)
+	t.Cleanup(func() { caller.Close(); caller.Wait(); callee.Wait() })
+	return caller, callee
+}
+
+// TestCalls: calls go both ways at the same time, and each caller gets its own bytes.
+func TestCalls(t *testing.T) {
+	e, _ := connect(t)
+	var work sync.WaitGroup
+	for i := range 50 {
+		work.Go(func() {
+			size, b := i*1001, make([]byte, 1<<16)
+			if _, n, err := fill.Fetch(e, size, b); err != nil || !bytes.Equal(b[:n], bytes.Repeat([]byte{byte(size)}, size)) {
+				t.Errorf("%d bytes instead of %d: %v", n, size, err)
+			}
+			if got, err := back.Call(e, "a"); got != "aa" {
+				t.Errorf("%q, %v", got, err)
+			}
+		})
+	}
+	work.Wait()
+}
+
+// TestErrors: an error keeps all that programs and people need, and the connection goes on.
+func TestErrors(t *testing.T) {
+	e, _ := connect(t)
+	if _, err := echo.Call(e, ""); err == nil || errors.Is(err, ErrClosed) {
+		t.Errorf("a method that is not known: %v", err)
+	}
+	_, err := fails.Call(e, None{})
+	kind, hint := fault.Of(err)
+	_, field := fault.Facts(err)
+	if !errors.Is(err, errFull) || errors.Is(err, io.EOF) || kind != fault.Conflict || hint != "make room" ||
+		field != "size" || err.Error() != "writing: it is full" {
+		t.Errorf("%v, %v, %q, %q", err, kind, hint, field)
+	}
+}
+
+// TestEnd: an answer that does not fit the buffer ends the connection, and with it all calls and handlers.
+func TestEnd(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		e, other := connect(t)
+		waited := make(chan error)
+		go func() { _, err := waits.Call(e, None{}); waited <- err }()
+		synctest.Wait()
+		_, _, err := fill.Fetch(e, 10, make([]byte, 9))
+		if cut := <-waited; !errors.Is(err, ErrClosed) || !errors.Is(cut, ErrClosed) {
+			t.Errorf("%v, %v", err, cut)
+		}
+		other.Wait()
+	})
+}
+
+// FuzzFrames: whatever arrives, the end neither panics nor hangs.
+func FuzzFrames(f *testing.F) {
+	head := "\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x02\x00\x00\x00"
+	for _, seed := range []string{"Q" + head + "\x00{}", "Q" + head + "\x00[]", "A" + head + "\x01{}x", "X" + head} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(_ *testing.T, b []byte) {
+		e := Open(struct {
+			io.ReadCloser
+			io.Writer
+		}{io.NopCloser(bytes.NewReader(b)), io.Discard}, Handlers{})
+		_, _, _ = fill.Fetch(e, 1, make([]byte, 1))
+		e.Wait()
+	})
+}

@@ -16,8 +16,7 @@ import (
 
 // openBackupJobs makes the part of the node that works with repositories.
 func (n *node) openBackupJobs(context.Context) error {
-	children := process.Starter{Dir: filepath.Join(n.cfg.State, "repository-cache"), Owner: n.cluster.Self().String(),
-		Log: n.log}
+	children := process.Starter{Cache: filepath.Join(n.cfg.State, "repository-cache"), Log: n.log}
 	children.Sweep()
 	n.jobs = backupjobs.New(backupjobs.Config{Cluster: n.cluster, Mirror: n.ownMirror, Pace: n.throttle.Wait,
 		Now: n.shares.Now, Site: site.Of, Log: n.log,

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/backupplan"
 	"github.com/pmsapp/pmsapp/appliance/repository"
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
@@ -89,10 +90,13 @@ func better(why catalog.Redo, first, again repository.Backup) (kept repository.B
 }
 
 func figuresOf(b repository.Backup, took time.Duration) catalog.BackupFigures {
-	f := catalog.BackupFigures{Size: b.Size, Changed: b.Read, Read: b.Read, Sent: b.Sent, Full: b.Base == "",
-		Seconds: int64(took.Round(time.Second).Seconds())}
-	for _, x := range b.Unreadable {
-		f.Damaged += x.Len
+	return catalog.BackupFigures{Size: b.Size, Changed: b.Read, Read: b.Read, Sent: b.Sent, Full: b.Base == "",
+		Damaged: lengthOf(b.Unreadable), Seconds: int64(took.Round(time.Second).Seconds())}
+}
+
+func lengthOf(ranges []block.Extent) (n int64) {
+	for _, x := range ranges {
+		n += x.Len
 	}
-	return f
+	return n
 }

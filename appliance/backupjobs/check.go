@@ -1,11 +1,13 @@
 package backupjobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"slices"
 
+	"github.com/pmsapp/pmsapp/appliance/backupjobs/child"
 	"github.com/pmsapp/pmsapp/appliance/backupplan"
 	"github.com/pmsapp/pmsapp/appliance/repository"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -31,33 +33,32 @@ func (w *worker) check(ctx context.Context, c backupplan.Check) error {
 		w.cfg.Log.Error("a backup is damaged", "repository", r.Name, "manifest", d.Backup, "volume", b.VolumeName,
 			"backup", b.Name, "ranges", len(d.Ranges), "files", d.Files)
 	}
-	if err := w.mend(ctx, pieces); err != nil {
-		// The damage is recorded all the same. The check of the next backup finds the pieces again.
-		w.cfg.Log.Warn("damaged pieces are still in use", "repository", r.Name, "err", r.Secrets.Redact(err.Error()))
-	}
 	// A volume that is not served must not hold up the others. Its backup stays unchecked, and is tried again.
 	var postponed error
-	var compared []catalog.BackupID
+	var judged []catalog.BackupID
 	for _, id := range c.New {
 		if b, _ := l.Of(id); !slices.Contains(failed, id) {
-			isEqual, err := w.compare(ctx, id, b.ID)
+			samples, err := w.compare(ctx, id, b.ID)
 			switch {
 			case errors.Is(err, errSnapshot):
 				postponed = err
 				continue
 			case err != nil:
 				return err
-			case !isEqual:
+			case !samples.Equal:
 				w.cfg.Log.Error("a backup differs from its snapshot", "repository", r.Name, "manifest", b.ID)
-				failed = append(failed, id)
+				failed, pieces = append(failed, id), append(pieces, samples.Pieces...)
 			}
 		}
-		compared = append(compared, id)
+		judged = append(judged, id)
 	}
-	if c.New = compared; postponed != nil && len(compared) == 0 {
+	if c.New = judged; postponed != nil && len(judged) == 0 {
 		return postponed
 	}
-	return w.propose(ctx, c.Outcome(w.task.about(), failed))
+	// The pieces are forgotten first, or the backup that is made again would use them. The damage is recorded even if
+	// that fails, as it does in a place that is full.
+	mended := w.mend(ctx, pieces)
+	return cmp.Or(w.propose(ctx, c.Outcome(w.task.about(), failed)), mended)
 }
 
 // subjectsOf returns what a check looks at, by the ids of the manifests. A run counts as a backup of no volume. missing
@@ -86,21 +87,17 @@ func subjectsOf(c backupplan.Check, l *listing) (subjects map[string]catalog.Bac
 	return subjects, missing
 }
 
-// compare tells whether samples of a backup equal its snapshot. If that was deleted, nothing speaks against it.
-func (w *worker) compare(ctx context.Context, id catalog.BackupID, manifest string) (bool, error) {
+// compare compares samples of a backup with its snapshot. If that was deleted, nothing speaks against the backup.
+func (w *worker) compare(ctx context.Context, id catalog.BackupID, manifest string) (child.Compared, error) {
 	if !w.cfg.Cluster.State().HasSnapshot(id) {
-		return true, nil
+		return child.Compared{Equal: true}, nil
 	}
 	src, err := w.openSource(ctx, id)
 	if err != nil {
-		return false, err
+		return child.Compared{}, err
 	}
 	defer src.Close()
-	differing, err := w.child.Compare(manifest, src)
-	if errors.Is(err, repository.ErrDamaged) {
-		return false, nil
-	}
-	return len(differing) == 0, err
+	return w.child.Compare(manifest, src)
 }
 
 // mend makes the repository forget damaged pieces, so that the next backup stores them again. Only the writer may.

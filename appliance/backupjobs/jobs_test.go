@@ -1,5 +1,29 @@
 package backupjobs
 
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/backupplan"
+	"github.com/pmsapp/pmsapp/appliance/repository"
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/block/blocktest"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/replication/snapshot"
+)
+
 // restore restores a backup as a new volume, and compares that with the snapshot.
 func (w *world) restore(name string, id catalog.BackupID) {
 	w.t.Helper()
@@ -217,8 +241,8 @@ func TestHungChild(t *testing.T) {
 func TestBetter(t *testing.T) {
 	holes := []block.Extent{{Len: 4096}}
 	for _, c := range []struct {
-		why           catalog.Redo
-		first, again  repository.Backup
+		why            catalog.Redo
+		first, again   repository.Backup
 		keeps, differs bool
 	}{
 		{catalog.RedoCompare, repository.Backup{Content: "a"}, repository.Backup{Content: "a"}, true, false},

@@ -25,9 +25,9 @@ var (
 // restore fills a new volume from its backup, and then lets hosts use it (invariant 40).
 func (j *Jobs) restore(ctx context.Context, t *task) {
 	about := catalog.Restore{Epoch: t.epoch, Volume: t.restores.ID, Lineage: t.restores.Lineage}
-	err := j.fill(ctx, t, about)
+	zeros, err := j.fill(ctx, t, about)
 	if err == nil {
-		err = j.propose(ctx, catalog.RestoreDone{Restore: about})
+		err = j.propose(ctx, catalog.RestoreDone{Restore: about, Zeros: zeros})
 	}
 	if err != nil {
 		j.failed(ctx, t, err, func(cause catalog.Cause, text string) catalog.Body {
@@ -36,41 +36,42 @@ func (j *Jobs) restore(ctx context.Context, t *task) {
 	}
 }
 
-// fill writes all data of the backup that are missing, and flushes them.
-func (j *Jobs) fill(ctx context.Context, t *task, about catalog.Restore) error {
+// fill writes all data of the backup that are missing, and flushes them. It returns how many bytes could not be
+// read.
+func (j *Jobs) fill(ctx context.Context, t *task, about catalog.Restore) (zeros int64, err error) {
 	v := t.restores
 	var to block.Device
 	if !await.Within(ctx, servedLimit, func() bool { to = j.cfg.Mirror(v.ID); return to != nil }) {
-		return fault.Because(errVolume, "the leader does not serve %s", v.Name)
+		return 0, fault.Because(errVolume, "the leader does not serve %s", v.Name)
 	}
 	c, err := j.open(ctx, t.place.reading(), child.Hooks{})
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer c.Close()
 	l, err := list(c)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	b, ok := l.Of(v.Restoring.Backup)
 	if !ok {
-		return repository.ErrNoBackup
+		return 0, repository.ErrNoBackup
 	}
 	image, err := c.OpenImage(b.ID)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	zeros, err := imagecopy.Copy(ctx, imagecopy.Config{From: image, To: to, Offset: v.Restoring.Offset,
+	damaged, err := imagecopy.Copy(ctx, imagecopy.Config{From: image, To: to, Offset: v.Restoring.Offset,
 		Incomplete: v.Restoring.Incomplete, Pace: j.cfg.Pace, Every: j.cfg.Commit,
 		Progress: func(done int64) { j.report(t, done, image.Size()) },
 		Commit: func(offset int64) error {
 			return j.propose(ctx, catalog.RestoreProgress{Restore: about, Offset: offset})
 		}})
-	if len(zeros) > 0 && v.Restoring.Incomplete {
+	if len(damaged) > 0 && v.Restoring.Incomplete {
 		j.cfg.Log.Warn("a restored volume has zeros where its backup cannot be read", "volume", v.Name,
-			"ranges", imagecopy.Words(zeros))
+			"ranges", imagecopy.Words(damaged))
 	}
-	return explainCopy(err, zeros)
+	return lengthOf(damaged), explainCopy(err, damaged)
 }
 
 // explainCopy says what an error of a restore means, and what to do.

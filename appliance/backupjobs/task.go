@@ -73,8 +73,9 @@ func (t *task) isWanted(st *catalog.State) bool {
 var errNotLeader = fault.New(fault.NoLeader, "this node does not lead any more", "repeat the command in a few seconds")
 
 // propose commits a task's report. If the outcome is unknown, the task ends, and the catalog tells the next one.
+// The report has the time by which the next job is chosen, whatever this node's clock says.
 func (j *Jobs) propose(ctx context.Context, b catalog.Body) error {
-	_, err := j.cfg.Cluster.Propose(ctx, catalog.Command{Body: b})
+	_, err := j.cfg.Cluster.Propose(ctx, catalog.Command{Body: b, Time: j.cfg.Now()})
 	return err
 }
 

@@ -1,5 +1,30 @@
 package backupjobs
 
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/backupjobs/child"
+	"github.com/pmsapp/pmsapp/appliance/backupjobs/process"
+	"github.com/pmsapp/pmsapp/appliance/repository"
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/block/blocktest"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
 // TestMain lets the test's program be a child.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == child.Command {
@@ -22,8 +47,8 @@ type world struct {
 	random *rand.ChaCha8
 	live   []byte
 
-	deposed  atomic.Bool                       // no majority confirms that the node leads
-	unserved atomic.Pointer[error]             // what reads of snapshots return
+	deposed  atomic.Bool                             // no majority confirms that the node leads
+	unserved atomic.Pointer[error]                   // what reads of snapshots return
 	step     atomic.Pointer[func(name string) error] // is called before each confirmation and each report
 
 	mu        sync.Mutex // guards the fields below
@@ -58,7 +83,7 @@ func newWorld(t *testing.T, shared *world, change ...func(*Config)) *world {
 
 func (w *world) run(change []func(*Config)) {
 	log := slog.New(slog.NewTextHandler(w.t.Output(), nil))
-	starter := process.Starter{Dir: w.t.TempDir(), Owner: w.node.ID.String(), Log: slog.New(slog.DiscardHandler)}
+	starter := process.Starter{Cache: w.t.TempDir(), Log: slog.New(slog.DiscardHandler)}
 	cfg := Config{Cluster: w, Leads: func() bool { return true }, OpenSnapshot: w.openSnapshot, Mirror: w.mirror,
 		Pace: func(context.Context, int64) error { return nil }, Now: w.now, Log: log,
 		Site: func(*catalog.State) []byte { return []byte("{}") },
@@ -81,7 +106,10 @@ func (w *world) run(change []func(*Config)) {
 	w.stop = func() { cancel(); work.Wait() }
 	w.t.Cleanup(func() {
 		w.stop()
-		w.await("the end of all children", func() bool { left, _ := os.ReadDir(starter.Dir); return len(left) == 0 })
+		w.await("the end of all children", func() bool {
+			left, _ := os.ReadDir(starter.Temporary())
+			return len(left) == 0
+		})
 	})
 }
 

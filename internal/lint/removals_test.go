@@ -15,13 +15,13 @@ import (
 var removers = map[string]string{
 	"it is in the node's state directory, under a name that only the node uses": `appliance.follow cluster.Adopt
 		cluster.WriteFile cluster.cancel cluster.commit cluster.dropTrees cluster.makeJournal cluster.putAside
-		cluster.shrink cluster.sweepTrees cluster.unused local.LoseState setup.identity setup.launch setup.movable`,
+		cluster.shrink cluster.sweepTrees cluster.unused local.LoseState
+		process.remove setup.identity setup.launch setup.movable`,
 	"a pool begins empty, and leaves names that are not ours": "replica.removeAll replica.rename",
 	"it has just made the file, under a name that was free": `cli.Run cli.newAdmin ownfile.Prepare
 		setup.look smart.publish`,
 	"the user or Kubernetes has named this very file": `ownfile.Replace setup.end csi.listen csi.registerAgain
 		csi.remove`,
-	"the name has the id of this node":                 "process.remove",
 	"the name says that this node has made the backup": "backups.store",
 	"the name is one of kopia's or of the cache, or the repository has made the directory": `repository.Close
 		repository.remove repository.rename repository.replaceFile repository.sweep`,

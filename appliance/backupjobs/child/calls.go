@@ -36,8 +36,14 @@ func (c *Child) WriteImage(j repository.ImageJob, src repository.Source) (reposi
 	return ask(c, callWriteImage, imageJob{j, h})
 }
 
-// Compare returns those of some random pieces of an image that differ from the snapshot.
-func (c *Child) Compare(backup string, src repository.Source) ([]block.Extent, error) {
+// Compared is the result of comparing samples of a backup with its snapshot.
+type Compared struct {
+	Equal  bool
+	Pieces []string // those that are damaged, for Mend
+}
+
+// Compare compares some random pieces of an image with its snapshot.
+func (c *Child) Compare(backup string, src repository.Source) (Compared, error) {
 	h, withdraw := c.snapshots.offer(src)
 	defer withdraw()
 	return ask(c, callCompare, comparison{backup, h})

@@ -1,5 +1,21 @@
 package child
 
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/backupjobs/wire"
+	"github.com/pmsapp/pmsapp/appliance/repository"
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
+)
+
 // attach returns a Child whose process has these handlers.
 func attach(t *testing.T, h wire.Handlers, hooks Hooks) (*Child, *wire.End) {
 	ours, theirs := net.Pipe()
@@ -68,7 +84,7 @@ func TestSilentLeader(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
 		_, theirs := net.Pipe()
 		began := time.Now()
-		if Serve(theirs, process.Scratch{}); time.Since(began) != silence {
+		if Serve(theirs, ""); time.Since(began) != silence {
 			t.Error(time.Since(began))
 		}
 	})

@@ -26,7 +26,7 @@ const (
 	callCheckpoints wire.Method[none, []repository.Backup]               = "checkpoints"
 	callDelete      wire.Method[[]string, none]                          = "delete"
 	callWriteImage  wire.Method[imageJob, repository.Backup]             = "write-image"
-	callCompare     wire.Method[comparison, []block.Extent]              = "compare"
+	callCompare     wire.Method[comparison, Compared]                    = "compare"
 	callOpenImage   wire.Method[string, openImage]                       = "open-image"
 	callSaveRun     wire.Method[newRun, repository.Run]                  = "save-run"
 	callRuns        wire.Method[none, []repository.Run]                  = "runs"

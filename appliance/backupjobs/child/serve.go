@@ -12,7 +12,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backupjobs/process"
 	"github.com/pmsapp/pmsapp/appliance/backupjobs/wire"
 	"github.com/pmsapp/pmsapp/appliance/repository"
-	"github.com/pmsapp/pmsapp/internal/block"
 )
 
 // Command is the hidden command that runs Main.
@@ -21,18 +20,18 @@ const Command = process.Command
 // Main is the life of a child. args are the arguments after Command. It returns the exit status, as soon as the
 // connection has ended or the leader is silent. The process must end then, whatever its goroutines wait for.
 func Main(args []string, stderr io.Writer) int {
-	conn, scratch, err := process.Enter(args)
+	conn, cache, err := process.Enter(args)
 	if err != nil {
 		fmt.Fprintln(stderr, "pmsapp:", err)
 		return 2
 	}
-	Serve(conn, scratch)
+	Serve(conn, cache)
 	return 0
 }
 
 // server is the child's side.
 type server struct {
-	scratch process.Scratch
+	cache   string
 	end     *wire.End
 	started chan struct{} // closed when end is set
 	pulsed  chan struct{} // says that the leader is there; has room for one
@@ -45,8 +44,8 @@ type server struct {
 }
 
 // Serve answers the leader until the connection ends, or the leader has been silent for too long.
-func Serve(conn io.ReadWriteCloser, scratch process.Scratch) {
-	s := &server{scratch: scratch, started: make(chan struct{}), pulsed: make(chan struct{}, 1)}
+func Serve(conn io.ReadWriteCloser, cache string) {
+	s := &server{cache: cache, started: make(chan struct{}), pulsed: make(chan struct{}, 1)}
 	s.end = wire.Open(conn, s.handlers())
 	defer s.end.Close()
 	close(s.started)
@@ -122,7 +121,7 @@ func (s *server) opener(open func(context.Context, repository.Config, repository
 	context.Context, repository.Config) (string, error) {
 	return func(ctx context.Context, c repository.Config) (string, error) {
 		<-s.started
-		c.Cache = s.scratch.Disk
+		c.Cache = s.cache
 		r, err := open(ctx, c, repository.Hooks{Confirm: s.confirm, Alive: func() { s.signs.Add(1) }})
 		if err != nil {
 			return "", err
@@ -158,8 +157,17 @@ func (s *server) writeImage(r opened, ctx context.Context, j imageJob) (reposito
 	return r.WriteImage(ctx, j.Job, offered{s.end, j.Source}, s.report)
 }
 
-func (s *server) compare(r opened, ctx context.Context, c comparison) ([]block.Extent, error) {
-	return r.Compare(ctx, c.Backup, offered{s.end, c.Source})
+func (s *server) compare(r opened, ctx context.Context, c comparison) (Compared, error) {
+	differing, err := r.Compare(ctx, c.Backup, offered{s.end, c.Source})
+	return compared(len(differing), err)
+}
+
+// compared turns damage that a comparison has met into its result.
+func compared(differing int, err error) (Compared, error) {
+	if f, ok := errors.AsType[*repository.Failure](err); ok && errors.Is(err, repository.ErrDamaged) {
+		return Compared{Pieces: f.Pieces}, nil
+	}
+	return Compared{Equal: differing == 0}, err
 }
 
 func (s *server) check(r opened, ctx context.Context, j repository.CheckJob) (repository.Checked, error) {

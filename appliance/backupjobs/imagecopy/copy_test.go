@@ -1,5 +1,19 @@
 package imagecopy
 
+import (
+	"bytes"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/repository"
+	"github.com/pmsapp/pmsapp/internal/block"
+)
+
 // image has data in some ranges. Those in damaged cannot be read.
 type image struct {
 	bytes   []byte
@@ -48,7 +62,9 @@ type volume struct {
 	losses           uint64
 }
 
-func newVolume(size int64) *volume { return &volume{cached: make([]byte, size), durable: make([]byte, size)} }
+func newVolume(size int64) *volume {
+	return &volume{cached: make([]byte, size), durable: make([]byte, size)}
+}
 
 func (v *volume) Geometry() block.Geometry {
 	v.mu.Lock()

@@ -22,16 +22,15 @@ const (
 )
 
 // Enter is the first thing that a child does. It makes the process give way to the node and to guests, and returns the
-// connection to the parent. args are the arguments after Command.
-func Enter(args []string) (net.Conn, Scratch, error) {
+// connection to the parent and the directory of the cache. args are the arguments after Command.
+func Enter(args []string) (conn net.Conn, cache string, err error) {
 	f := os.NewFile(3, "parent")
 	if info, err := f.Stat(); err != nil || info.Mode()&os.ModeSocket == 0 || len(args) != 2 {
-		return nil, Scratch{}, errors.New("only a node starts this command")
+		return nil, "", errors.New("only a node starts this command")
 	}
 	defer f.Close()
-	conn, err := net.FileConn(f)
-	if err != nil {
-		return nil, Scratch{}, err
+	if conn, err = net.FileConn(f); err != nil {
+		return nil, "", err
 	}
 	// A service manager signals all processes of a service. The node ends its children itself, so that its own end is
 	// not taken for the failure of a job.
@@ -42,7 +41,7 @@ func Enter(args []string) (net.Conn, Scratch, error) {
 	_ = syscall.Setpriority(syscall.PRIO_PGRP, 0, niceness)
 	_, _, _ = syscall.Syscall(syscall.SYS_IOPRIO_SET, groupOfProcesses, 0, diskPriority)
 	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0)
-	return conn, Scratch{Disk: args[0], Memory: args[1]}, nil
+	return conn, args[0], os.Setenv("TMPDIR", args[1])
 }
 
 // Used returns how much processor time this process has used.

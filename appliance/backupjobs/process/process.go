@@ -9,11 +9,12 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"syscall"
 )
 
-// Command is the first argument of a child. The others are its Scratch.
+// Command is the first argument of a child. The others name its cache, and its folder for temporary files.
 const Command = "backup-child"
 
 // program is the running program, even if an upgrade has replaced its file meanwhile.
@@ -27,9 +28,28 @@ type Process struct {
 
 // Starter starts the children of one node.
 type Starter struct {
-	Dir   string // a directory on a disk for their caches
-	Owner string // differs between all nodes that run on one machine
+	Cache string // the directory for the cache that all children share
 	Log   *slog.Logger
+}
+
+// Temporary returns the directory in which each child has a folder for temporary files. A child is ended by killing it,
+// so its parent removes that folder.
+func (s Starter) Temporary() string { return filepath.Join(s.Cache, "temporary") }
+
+// Sweep removes what children have left when their parent died. Call it before the first Start.
+func (s Starter) Sweep() { s.remove(s.Temporary()) }
+
+func (s Starter) newFolder() (string, error) {
+	if err := os.MkdirAll(s.Temporary(), 0o700); err != nil {
+		return "", err
+	}
+	return os.MkdirTemp(s.Temporary(), "")
+}
+
+func (s Starter) remove(dir string) {
+	if err := os.RemoveAll(dir); err != nil {
+		s.Log.Warn("the temporary files of a backup process cannot be removed", "err", err)
+	}
 }
 
 // Start starts a child. If it ends by itself with an error, the beginning of what it has printed is logged.
@@ -45,15 +65,15 @@ func (s Starter) Start() (*Process, error) {
 	if err != nil {
 		return nil, fmt.Errorf("making the connection to the backup process: %w", err)
 	}
-	scratch, err := s.newScratch()
+	folder, err := s.newFolder()
 	if err != nil {
 		conn.Close()
-		return nil, err
+		return nil, fmt.Errorf("making a folder for the backup process: %w", err)
 	}
 	var printed beginning
 	// The guardian of the virtual address shares this process' descriptors, and outlives it by some seconds. So the end
 	// of the connection alone would not end the child at once: Pdeathsig does.
-	cmd := &exec.Cmd{Path: program, Args: []string{"pmsapp", Command, scratch.Disk, scratch.Memory}, Env: []string{},
+	cmd := &exec.Cmd{Path: program, Args: []string{"pmsapp", Command, s.Cache, folder}, Env: []string{},
 		Stderr: &printed, ExtraFiles: []*os.File{theirs},
 		SysProcAttr: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}}
 	started := make(chan error)
@@ -62,7 +82,7 @@ func (s Starter) Start() (*Process, error) {
 	go func() {
 		runtime.LockOSThread() // Pdeathsig is sent when the thread ends that has started the child
 		defer runtime.UnlockOSThread()
-		defer s.remove(scratch)
+		defer s.remove(folder)
 		err := cmd.Start()
 		started <- err
 		if err != nil {

@@ -1,5 +1,18 @@
 package process
 
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"strconv"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/await"
+)
+
 // TestMain lets the test's program be a child, which says that it has entered, and then waits for the end.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == Command {
@@ -17,7 +30,7 @@ func TestMain(m *testing.M) {
 // TestChild: a child has no environment and gives way, and one that is suspended is ended without a trace.
 func TestChild(t *testing.T) {
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "of the node")
-	s := Starter{Dir: t.TempDir(), Owner: "a", Log: slog.New(slog.DiscardHandler)}
+	s := Starter{Cache: t.TempDir(), Log: slog.New(slog.DiscardHandler)}
 	p, err := s.Start()
 	if err != nil {
 		t.Fatal(err)
@@ -44,10 +57,10 @@ func TestChild(t *testing.T) {
 	}
 	p.Close()
 	if !await.Within(t.Context(), time.Minute, func() bool {
-		left, _ := os.ReadDir(s.Dir)
+		left, _ := os.ReadDir(s.Temporary())
 		_, err := os.Stat(proc)
 		return len(left) == 0 && err != nil
 	}) {
-		t.Error("the child or its cache is left")
+		t.Error("the child or its folder is left")
 	}
 }

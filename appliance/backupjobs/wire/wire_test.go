@@ -1,10 +1,26 @@
 package wire
 
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/vtime"
+)
+
 var errFull = fault.Named("full", fault.Conflict, "it is full", "make room")
 
 const (
-	fill  Method[int, None]      = "fill"  // answers with so many bytes, each of which is that number
-	back  Method[string, string] = "back"  // asks the caller's echo
+	fill  Method[int, None]      = "fill" // answers with so many bytes, each of which is that number
+	back  Method[string, string] = "back" // asks the caller's echo
 	echo  Method[string, string] = "echo"
 	fails Method[None, None]     = "fails"
 	waits Method[None, None]     = "waits"

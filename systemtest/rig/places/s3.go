@@ -1,0 +1,72 @@
+package places
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+)
+
+// S3Server is a MinIO that speaks plain HTTP.
+type S3Server struct {
+	server
+	AccessKey, SecretKey string
+	Client               *minio.Client // has these keys
+}
+
+// S3 starts a server without buckets.
+func S3(t testing.TB) *S3Server {
+	t.Helper()
+	program, dir := find(t, "minio", "conda-forge's package minio-server"), t.TempDir()
+	must(t, os.Mkdir(dir+"/data", 0o700))
+	s := &S3Server{AccessKey: "test-access-key", SecretKey: "test-secret-key"}
+	s.server = serve(t, func(endpoint string) *exec.Cmd {
+		cmd := exec.Command(program, "server", "--quiet", "--address", endpoint, dir+"/data")
+		// It asks nobody for updates, has no web page, and accepts a directory on the system's disk.
+		cmd.Env = []string{"HOME=" + dir, "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CI_CD=1",
+			"MINIO_ROOT_USER=" + s.AccessKey, "MINIO_ROOT_PASSWORD=" + s.SecretKey}
+		return cmd
+	}, func(endpoint string) (err error) {
+		s.Client, err = minio.New(endpoint, &minio.Options{Region: "us-east-1", MaxRetries: 1,
+			Creds: credentials.NewStaticV4(s.AccessKey, s.SecretKey, "")})
+		if err == nil {
+			_, err = s.Client.ListBuckets(t.Context())
+		}
+		return err
+	})
+	return s
+}
+
+// Bucket makes a bucket, and returns its address. A locked one has object lock and versions.
+func (s *S3Server) Bucket(t testing.TB, name string, locked bool) string {
+	t.Helper()
+	must(t, s.Client.MakeBucket(t.Context(), name, minio.MakeBucketOptions{ObjectLocking: locked}))
+	return "s3+http://" + s.Endpoint + "/" + name
+}
+
+// Wreck does to a bucket what somebody with its keys can do: it overwrites each object, deletes it, and deletes all
+// versions that were there and are not locked. It returns how many of these the server has kept.
+func (s *S3Server) Wreck(t testing.TB, bucket string) (kept int) {
+	t.Helper()
+	var all []minio.ObjectInfo
+	for o := range s.Client.ListObjectsIter(t.Context(), bucket,
+		minio.ListObjectsOptions{Recursive: true, WithVersions: true}) {
+		must(t, o.Err)
+		all = append(all, o)
+	}
+	for _, o := range all {
+		const note = "pay"
+		_, err := s.Client.PutObject(t.Context(), bucket, o.Key, strings.NewReader(note), int64(len(note)),
+			minio.PutObjectOptions{SendContentMd5: true})
+		must(t, err)
+		must(t, s.Client.RemoveObject(t.Context(), bucket, o.Key, minio.RemoveObjectOptions{}))
+		if s.Client.RemoveObject(t.Context(), bucket, o.Key,
+			minio.RemoveObjectOptions{VersionID: o.VersionID, GovernanceBypass: true}) != nil {
+			kept++
+		}
+	}
+	return kept
+}

@@ -8,7 +8,8 @@ import { form } from './form.js'
 import * as rules from './rules.js'
 import { connectLUN } from './connect.js'
 import { addressField, addressFlags, addressesOf, from } from './addresses.js'
-import { guestOf } from './proxmoxnames.js'
+import { guarded } from './guard.js'
+import { card } from './widgets.js'
 import { cutsOff, logins } from './sessions.js'
 
 /** knownHosts returns the hosts that were added by name. There are none until the first answer has come. */
@@ -131,17 +132,17 @@ export function allowed(v) {
 
 /** access is the section about hosts on the page of a volume. */
 export function access(v) {
-  const maps = v.maps ?? []
+  const maps = v.maps ?? [], free = !guarded(v), about = { icon: 'hosts', key: 'access' }
   knownHosts() // requested early, because the form offers these hosts
   if (!v.lun && !maps.length) {
-    return h('section', {}, h('h2', {}, 'Access'), h('p', {}, 'No host can use this volume yet.'),
-      fold(`use-${v.id}`, 'Export to hosts', () => form(exporting(v))))
+    return card('Access', about, h('p', {}, 'No host can use this volume yet.'),
+      free && fold(`use-${v.id}`, 'Export to hosts', () => form(exporting(v))))
   }
-  return h('section', {}, h('h2', {}, 'Access'), maps.map(m => h('p', { 'data-key': m.host }, `Host ${m.host}, as LUN ${m.lun}${m.read_only ? ', read-only' : ''}. `,
-    press('Remove…', () => unmap(v, m)))),
+  return card('Access', about, maps.map(m => h('p', { 'data-key': m.host }, `Host ${m.host}, as LUN ${m.lun}${m.read_only ? ', read-only' : ''}. `,
+    free && press('Remove…', () => unmap(v, m)))),
   v.lun ? [h('p', {}, 'Exported to ', and(v.lun.initiators) || (v.lun.addresses ? 'every host' : 'every host in the network'), from(v.lun.addresses),
     v.lun.read_only ? ', read-only.' : '.',
     v.lun.chap_user ? ` CHAP user: ${v.lun.chap_user}.` : '')] : '',
-  logins(v), guestOf(v) ? '' : [h('h3', {}, 'Connect a host'), connectLUN(v.lun ?? { ...maps[0], number: maps[0].lun })],
-  v.lun ? h('p', {}, press('Change access…', () => change(v)), ' ', press('Stop exporting…', () => end(v))) : '')
+  logins(v), v.belongs_to ? '' : [h('h3', {}, 'Connect a host'), connectLUN(v.lun ?? { ...maps[0], number: maps[0].lun })],
+  v.lun && free ? h('p', {}, press('Change access…', () => change(v)), ' ', press('Stop exporting…', () => end(v))) : '')
 }

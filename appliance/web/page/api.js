@@ -60,8 +60,8 @@ export const get = path => once('GET', path)
  * has no leader, the node cannot be reached, or a new leader is still taking over. Before each repetition,
  * waiting(true) is called.
  */
-export async function change(method, path, body, waiting = () => {}) {
-  const key = id(), until = Date.now() + patience
+export async function change(method, path, body, waiting = () => {}, key = id()) {
+  const until = Date.now() + patience
   let lost = -Infinity
   for (;;) {
     try {

@@ -19,6 +19,7 @@ import { capital, trouble } from './parts.js'
  *
  * - send(values) returns the change as {method, path, body}. If it also has `older`, that is the body for a leader of
  *   an older release.
+ * - run(values) takes the place of send if the form makes its calls itself. It returns the answer.
  * - cli(values) returns the same change as a command.
  * - more(error, values) returns what to add to an error, or a promise of it.
  * - effects(values) returns texts on what else the change does. If there are any, they are shown, and the change is sent
@@ -66,6 +67,7 @@ export function form(f) {
     })
   }
   e.fields = fields
+  e.values = read
   e.follow = newer => {
     for (const x of fields) follow(x, newer.fields.find(y => y.name === x.name), inputs[x.name])
     retell()
@@ -85,7 +87,7 @@ export function form(f) {
         said.replaceChildren(...effects.map(text => h('p', { class: 'error' }, text)), h('p', {}, `Nothing was changed yet. Press "${button}" again to go on.`))
         return
       }
-      const answer = await make(f, f.send(values), text => said.replaceChildren(h('p', {}, text)))
+      const answer = f.run ? await f.run(values) : await make(f, f.send(values), text => said.replaceChildren(h('p', {}, text)))
       const more = (answer || f.once) && f.left?.(answer)
       if (more) {
         said.replaceChildren(h('p', {}, more))
@@ -237,7 +239,7 @@ export function notice(title, says) {
 
 /**
  * sure asks before a change. says is one or more paragraphs on what the change does, and who is affected. f is as in
- * form. In a dangerous question the focus is on Cancel, so that Enter alone changes nothing.
+ * form. In a dangerous question the focus is on Cancel, so that Enter alone changes nothing. It returns the form.
  */
 export function sure(title, says, f) {
   const danger = f.danger ?? true
@@ -248,6 +250,7 @@ export function sure(title, says, f) {
   const cancel = h('button', { type: 'button', autofocus: danger, onclick: () => d.close() }, 'Cancel')
   asked.querySelector('[type=submit]').after(cancel)
   const d = box(title, paragraphs(says), asked)
+  return asked
 }
 
 /** typed is a field for a word that users have to type before a change that is hard to undo. */

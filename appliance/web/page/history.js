@@ -7,6 +7,7 @@ import { capital, trouble } from './parts.js'
 import { names, says } from './events.js'
 import { called } from './owners.js'
 import { icon } from './icons.js'
+import { sumOf } from './instants.js'
 import { chart } from './charts.js'
 import { duration, linear, logarithmic, perSecond, stepTime } from './axes.js'
 
@@ -54,11 +55,12 @@ function choose(range) {
 let shownLast = { path: '', answer: /** @type {any} */ (null) }
 
 /**
- * history shows the history that a call returns.
- * @param {string} path
+ * history shows the history that a call returns, or the sum of those of several volumes.
+ * @param {...string} paths
  */
-export function history(path) {
-  const answer = want(`${path}?range=${chosen}`, ranges.get(chosen)?.rest) ?? (shownLast.path === path ? shownLast.answer : null)
+export function history(...paths) {
+  const path = paths.join(' '), all = paths.map(p => want(`${p}?range=${chosen}`, ranges.get(chosen)?.rest))
+  const answer = all.includes(null) ? (shownLast.path === path ? shownLast.answer : null) : all.find(a => a.refused) ?? (all.length > 1 ? sumOf(all) : all[0])
   shownLast = { path, answer }
   return h('section', { class: 'history', 'data-key': 'history' },
     h('header', {}, h('h2', {}, icon('clock'), 'History'), h('div', { class: 'ranges', role: 'group', 'aria-label': 'Range of the history' },

@@ -6,7 +6,7 @@ import { fold, line } from './parts.js'
 import { may } from './roles.js'
 import { form } from './form.js'
 import { want } from './store.js'
-import { guestOf, storageName, tokenFor } from './proxmoxnames.js'
+import { storageName, tokenFor } from './proxmoxnames.js'
 
 /** proxmox is the form that makes the token. s is the status of the cluster. */
 export function proxmox(s) {
@@ -23,12 +23,6 @@ export function proxmox(s) {
       done: (made, f) => place.replaceChildren(h('p', {}, 'Run this on one Proxmox node. The token in it is not shown again.'),
         line(`pvesm add pmsapp ${shell(f.name)} ${address(s)} --pmsapp-token ${made.token}`)),
     }), place))
-}
-
-/** whose says that a volume is a guest's disk. It is empty for other volumes. */
-export function whose(v) {
-  const guest = guestOf(v)
-  return guest ? `This is a disk of guest ${guest.label}. Change it in Proxmox.` : ''
 }
 
 /** address returns the flags for the virtual address. They name a port only if it is not the usual one. */

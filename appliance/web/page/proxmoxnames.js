@@ -2,7 +2,7 @@
 // The names that the Proxmox plugin uses. plugin/proxmox/lib/PmsApp/Prefix.pm has the same rules for prefixes, and
 // systemtest/proxmox/testdata/prefixes.json has examples for both.
 
-/** @typedef {{name: string, labels?: Record<string, string>}} Volume */
+/** @typedef {import('./owners.js').Owned} Volume */
 /** @typedef {{name: string, prefix?: string}} Token */
 
 /** A prefix has at most this many characters. */
@@ -58,29 +58,15 @@ export function tokenFor(storage, tokens) {
 }
 
 /**
- * guestOf returns whose disk a volume is, or undefined if it is none of the plugin. The plugin adds the guest's name
- * as a label when a host activates the disk.
- * @param {Volume} v
- * @returns {{prefix: string, number: string, label: string} | undefined}
- */
-export function guestOf(v) {
-  const [, prefix, number, rest] = /^(.*-|)(?:vm|base)-(\d+)-(disk-\d+|cloudinit|fleece-\d+)$/.exec(v.name) ?? /^(.*?)(?:vm|base)-(\d+)-(.+)$/.exec(v.name) ?? []
-  const label = v.labels?.guest
-  if (!number) return undefined
-  if (label?.split(' ')[0] === number) return { prefix, number, label }
-  return prefix && /^(disk-\d+|cloudinit|fleece-\d+|state-.+)$/.test(rest) ? { prefix, number, label: number } : undefined
-}
-
-/**
  * cloneName returns a free name under which Proxmox shows a clone as another disk of the same guest, or '' if the
  * volume is no guest's disk. The number is high, so that the clone stands out.
  * @param {Volume} v
  * @param {Volume[]} volumes
  */
 export function cloneName(v, volumes) {
-  const guest = guestOf(v), taken = new Set(volumes.map(x => x.name.toLowerCase()))
-  if (!guest) return ''
-  const name = (/** @type {string} */ kind, /** @type {number} */ n) => `${guest.prefix}${kind}-${guest.number}-disk-${n}`
+  const guest = v.belongs_to, taken = new Set(volumes.map(x => x.name.toLowerCase()))
+  if (guest?.system !== 'proxmox') return ''
+  const name = (/** @type {string} */ kind, /** @type {number} */ n) => `${guest.scope ?? ''}${kind}-${guest.id}-disk-${n}`
   let n = 9
   while (['vm', 'base'].some(kind => taken.has(name(kind, n).toLowerCase()))) n++
   return name('vm', n)

@@ -3,29 +3,35 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { and, count, parseSize, shell } from './format.js'
-import { badge, bar, first, fold, line, press, table, trouble } from './parts.js'
+import { badge, fold, line, press, table, trouble } from './parts.js'
 import { may } from './roles.js'
 import { asks, form } from './form.js'
 import * as rules from './rules.js'
 import { connectShare } from './connect.js'
 import { history } from './history.js'
 import { snapshots } from './snapshots.js'
-import { remove, replicas, resize, stateOf } from './volumes.js'
+import { trace } from './trace.js'
+import { remove, replicas, resize, waits } from './volumes.js'
+import { card, heading, nothing } from './widgets.js'
+import { list } from './list.js'
+import { columns, filters, keyFigures, loadRange, stateOf, textOf } from './figures.js'
+import { ownerKey, volumeHref as href } from './owners.js'
+import { guarded, ownerNote } from './guard.js'
+import { together } from './volumelist.js'
+import { backupsOf } from './backuplist.js'
+import { files } from './files.js'
 import { overSubscription } from './room.js'
 import { changeClass, newClass } from './classes.js'
 
-const href = s => `#/shares/${encodeURIComponent(s.name)}`
-
 export function shares() {
-  const list = want('/v1/shares'), s = want('/v1/status')
-  if (!list || !s) return h('p', {}, 'Loading …')
-  if (list.refused) return trouble(list.refused)
-  return h('div', {}, h('h1', {}, 'Shares'), s.nodes?.some(n => n.nfs) ? '' : off(),
-    first(list, fold('new-share', 'Create a share', () => create(s)),
-      table('Shares', ['Name', 'Used', 'Class', 'State', 'Clients'], list.map(x => ({ key: x.id, cells: [
-        h('a', { href: href(x) }, x.name), bar(x.name, x.used, x.size), x.class ?? '', badge(...stateOf(x)),
-        x.rules.map(r => r.client).join(', ') || 'none'] })),
-      'There are no shares yet. A share is a directory that hosts mount by NFS.')))
+  const all = want('/v1/shares'), s = want('/v1/status')
+  if (!all || !s) return h('p', {}, 'Loading …')
+  if (all.refused) return trouble(all.refused)
+  const clients = x => `for ${x.rules.map(r => r.client).join(', ') || 'no client'}`
+  return h('div', {}, heading('Shares'), s.nodes?.some(n => n.nfs) ? '' : off(), fold('new-share', 'Create a share', () => create(s)),
+    h('section', { 'data-key': 'shares' }, !all.length ? nothing('shares', 'There are no shares yet. A share is a directory that hosts mount by NFS.')
+      : list(all, { caption: 'Shares', key: x => x.id, name: x => x.name, group: ownerKey, text: x => `${textOf(x)} ${clients(x)}`,
+        columns: columns(s, x => [clients(x), x.class].filter(Boolean).join(' · ')), filters: filters(s), tools: loadRange(), actions: together(s) })))
 }
 
 /** off says how to switch on NFS. Without it, a share can be created, and nobody can mount it. */
@@ -63,23 +69,26 @@ function create(s) {
       ...f.users === 'people' ? { mode: everybody } : f.users === 'owner' ? { owner: f.owner, mode: f.mode } : {} } }),
     cli: f => `pmsapp share create ${shell(f.name || 'NAME')} --size ${f.size ? shell(f.size) : 'SIZE'} --replicas ${f.replicas}${kind.flag(f)}${room.flag(f)}${f.users === 'owner' ? ownerFlags(f) : ` --for ${f.users}`}`,
     more: room.more,
-    done: made => { location.hash = href(made) },
+    done: made => { location.hash = href({ ...made, share: true }) },
   })
 }
 
-export function share(name) {
-  const s = want(path('shares', name))
-  if (!s) return h('p', {}, 'Loading …')
-  if (s.refused) return h('div', {}, h('h1', {}, name), trouble(s.refused), h('a', { href: '#/shares' }, 'All shares'))
-  return h('div', { 'data-key': s.id }, h('h1', {}, s.name, ' ', badge(...stateOf(s))),
-    s.servers.length ? (s.warnings ?? []).map(w => h('p', { class: 'error' }, w)) : off(),
-    h('p', {}, bar('Used', s.used, s.size), s.used || s.files > 1 ? ` by ${count(s.files, 'file')}` : ': the share is empty'), replicas(s), history(path('volumes', s.name, 'history')),
-    h('section', {}, h('h2', {}, 'Access'), table('Clients', ['Client', 'Permission', 'Root user', ''], s.rules.map(r => ({ key: r.client, cells: [
-      r.client, r.read_only ? 'read' : 'read and write', r.squash === 'none' ? 'stays root' : 'becomes nobody', revoke(s, r)] })), 'No client can mount this share yet.'),
-    fold(`rule-${s.id}`, 'Allow clients', () => allow(s)), s.rules.length && s.servers.length ? connectShare(s) : ''), locks(s), snapshots({ ...s, share: true }),
-    may('operator') && h('section', {}, h('h2', {}, 'Settings'), resize({ ...s, share: true }), changeClass(s, want('/v1/status')),
-      s.owner ? fold(`top-${s.id}`, 'Owner of the top folder', () => owner(s)) : '', h('p', {}, s.rules.length ? 'To delete the share, remove all its clients first.'
-      : press('Delete…', () => remove({ ...s, share: true }), true))))
+/** share shows a single share or, if the address goes on, the files that it had at some time. */
+export function share(name, ...more) {
+  if (more.length > 1) return files(name, ...more)
+  const found = want(path('shares', name)), status = want('/v1/status'), back = ['#/shares', 'Shares']
+  if (!found) return h('p', {}, 'Loading …')
+  if (found.refused) return h('div', {}, heading(name, { back }), trouble(found.refused))
+  const s = { ...found, share: true }, free = !guarded(s)
+  return h('div', { 'data-key': s.id }, heading(s.name, { back, badge: badge(...stateOf(s)), says: s.used || s.files > 1 ? count(s.files, 'file') : 'The share is empty.' }), ownerNote(s), waits(s),
+    s.servers.length ? (s.warnings ?? []).map(w => h('p', { class: 'note bad' }, w)) : off(), keyFigures([s], status),
+    card('Access', { icon: 'hosts', key: 'access' }, table('Clients', ['Client', 'Permission', 'Root user', ''], s.rules.map(r => ({ key: r.client, cells: [
+      r.client, r.read_only ? 'read' : 'read and write', r.squash === 'none' ? 'stays root' : 'becomes nobody', free ? revoke(s, r) : ''] })), 'No client can mount this share yet.'),
+    free && fold(`rule-${s.id}`, 'Allow clients', () => allow(s)), s.rules.length && s.servers.length ? connectShare(s) : ''), locks(s), snapshots(s), backupsOf(s),
+    history(path('volumes', s.name, 'history')), trace(s), replicas(s),
+    may('operator') && card('Settings', { icon: 'settings', key: 'settings' }, free && resize(s), changeClass(s, status),
+      s.owner ? fold(`top-${s.id}`, 'Owner of the top folder', () => owner(s)) : '',
+      free && h('p', {}, s.rules.length ? 'To delete the share, remove all its clients first.' : press('Delete…', () => remove(s), true))))
 }
 
 const revoke = (s, r) => asks({ text: 'Remove', key: `rule-end-${s.id}-${r.client}`, title: `Remove the access of ${r.client} to ${s.name}`,

@@ -2,43 +2,52 @@
 import { h } from './dom.js'
 import { get, path } from './api.js'
 import { want } from './store.js'
-import { ago, and, bytes, bytesIf, shell, span, time } from './format.js'
-import { badge, fold, press, table, trouble } from './parts.js'
+import { ago, and, bytes, shell } from './format.js'
+import { fold, press, trouble } from './parts.js'
+import { may } from './roles.js'
 import { form, sure, typed } from './form.js'
+import { card } from './widgets.js'
 import { connectLUN } from './connect.js'
 import { connected } from './sessions.js'
 import { addressField, addressFlags, addressesOf } from './addresses.js'
-import { whose } from './proxmox.js'
-import { cloneName, guestOf } from './proxmoxnames.js'
+import { cloneName } from './proxmoxnames.js'
+import { isGuest, madeHere, ownerHref, ownerKnows, systemOf } from './owners.js'
+import { guarded, whose } from './guard.js'
+import { snapshotList } from './snapshotlist.js'
+import { filesHref } from './files.js'
 import * as rules from './rules.js'
 
 /** snapshots shows the snapshots of a volume or a share, the newest first. */
 export function snapshots(v) {
   const list = want(path('volumes', v.name, 'snapshots'))
-  return h('section', {}, h('h2', {}, 'Snapshots'), !list ? h('p', {}, 'Loading …') : list.refused ? trouble(list.refused)
-    : table('Snapshots', ['Name', 'Created', 'Used', 'Available on', 'Kept', ''], [...list].reverse().map(s => ({ key: s.id, cells: [
-      [s.name, s.note ? h('div', { class: 'hint' }, s.note) : '', s.readers ? h('div', { class: 'hint' }, `Clones: ${and(s.readers.map(r => r.volume))}`) : ''], h('time', { datetime: s.time, title: time(s.time) }, ago(s.time)),
-      bytesIf(s.used), s.places.filter(p => p.reached).map(p => p.node).join(', ') || badge('bad', 'no node that is up'), kept(s),
-      [v.share ? s.files ? [press('Restore files…', () => files(v, s)), ' '] : '' : [press('Clone…', () => clone(v, s)), ' ', press('Restore…', () => back(v, s)), ' ',
-        s.export ? press('Show export…', () => reading(v, s, s.export)) : press('Export…', () => read(v, s)), ' '], press('Delete…', () => remove(v, s))]] })),
-    'There are no snapshots. A snapshot is made in a moment, and takes space only for what changes afterwards.'),
+  return card('Snapshots', { icon: 'snapshot', key: 'snapshots' }, !list ? h('p', {}, 'Loading …') : list.refused ? trouble(list.refused)
+    : !list.length ? h('p', { class: 'empty' }, 'There are no snapshots. A snapshot is made in a moment, and takes space only for what changes afterwards.')
+      : snapshotList(list, () => v, { id: v.id, last: [{ head: '', cell: s => actions(v, s) }] }),
   v.share && list?.length ? h('p', { class: 'hint' }, 'Users of the share find the files of each snapshot in its directory ', h('code', {}, '.snapshots'), ', and can copy them from there.') : '',
-  fold(`snapshot-${v.id}`, 'Create a snapshot', () => form({
-    key: `snapshot-new-${v.id}`, button: 'Create snapshot', fields: [
+  isGuest(v.belongs_to) ? h('p', { class: 'hint' }, 'The disks of a guest are snapshotted and restored together on ', h('a', { href: ownerHref(v) }, 'its page'), '.') : '',
+  fold(`snapshot-${v.id}`, 'Create a snapshot', () => form(snapshotting([v]))))
+}
+
+/** actions returns the buttons of a snapshot. */
+const actions = (v, s) => [
+  v.share ? s.files && [may('operator') && h('a', { class: 'button small', href: filesHref({ share: v.name, name: s.name }) }, 'Browse'), !guarded(v) && press('Restore files…', () => files(v, s))]
+    : [press('Clone…', () => clone(v, s)), !guarded(v) && press('Restore…', () => back(v, s)),
+      s.export ? press('Show export…', () => reading(v, s, s.export)) : press('Export…', () => read(v, s))],
+  !(guarded(v) && ownerKnows(v, s)) && press('Delete…', () => remove(v, s))]
+
+/** snapshotting describes the form that makes snapshots of some volumes, all of one instant. */
+export function snapshotting(all) {
+  const labels = all.some(v => isGuest(v.belongs_to)) ? madeHere : undefined
+  return {
+    key: `snapshot-new-${all.length > 1 ? 'many' : all[0].id}`, button: 'Create snapshot', fields: [
       { name: 'name', label: 'Name', optional: true, hint: 'Such as before-upgrade. Without a name the snapshot is named after the time.',
         check: s => /^[\w.:-]{0,128}$/.test(s) ? '' : 'Only letters, digits and _ - . : are allowed, at most 128.' },
       { name: 'expire', label: 'Keep', type: 'select', value: '0', options: [['0', 'Until it is deleted'], ['1', '1 day'], ['7', '7 days'], ['30', '30 days']] },
       { name: 'note', label: 'Note', optional: true }],
-    send: f => ({ path: '/v1/snapshots', body: { volumes: [v.name], name: f.name, expire_seconds: f.expire * 86400, note: f.note } }),
-    cli: f => `pmsapp snapshot create ${shell(v.name)}${f.name ? ` --name ${shell(f.name)}` : ''}${f.expire === '0' ? '' : ` --expire ${f.expire}d`}` +
+    send: f => ({ path: '/v1/snapshots', body: { volumes: all.map(v => v.name), name: f.name, expire_seconds: f.expire * 86400, note: f.note, labels } }),
+    cli: f => `pmsapp snapshot create ${all.map(v => shell(v.name)).join(' ')}${f.name ? ` --name ${shell(f.name)}` : ''}${f.expire === '0' ? '' : ` --expire ${f.expire}d`}` +
       `${f.note ? ` --note ${shell(f.note)}` : ''}`,
-  })))
-}
-
-/** kept says until when a snapshot is kept. */
-function kept(s) {
-  const lock = s.locked_until && new Date(s.locked_until) > new Date() ? `locked until ${new Date(s.locked_until).toLocaleDateString()}` : ''
-  return [s.export ? 'exported' : '', s.seconds_left < 0 ? '' : `for ${span(s.seconds_left)}`, lock].filter(Boolean).join(', ') || (s.schedule ? `as schedule ${s.schedule} says` : 'until it is deleted')
+  }
 }
 
 /** back asks before a volume goes back to a snapshot, and says how much data has changed since then. */
@@ -50,7 +59,7 @@ async function back(v, s) {
   } catch {
     // the question does not need this number, and the restore itself reports what is wrong
   }
-  sure(`Restore ${v.name} to ${s.name}`, [...whose(v) ? [whose(v)] : [], `${much}What the volume is now is kept as another snapshot first.`,
+  sure(`Restore ${v.name} to ${s.name}`, [...whose(v), `${much}What the volume is now is kept as another snapshot first.`,
     ['Log out all hosts before, because none may use the volume meanwhile. ', connected(v)]], {
     key: `back-${s.id}`, button: 'Restore', fields: [typed(v.name)],
     send: () => ({ path: path('volumes', v.name, 'snapshots', s.name, 'restore'), body: {} }),
@@ -59,7 +68,7 @@ async function back(v, s) {
 }
 
 /** files restores files of a snapshot to a share. What they replace is kept as another snapshot. */
-const files = (v, s) => sure(`Restore files of ${s.name}`, ['What is replaced is kept as another snapshot first. Clients can use the share meanwhile, but programs that have a replaced file open get errors. So shut down guests whose disk images come back. The page Tasks shows the progress.'], {
+const files = (v, s) => sure(`Restore files of ${s.name}`, [...whose(v), 'What is replaced is kept as another snapshot first. Clients can use the share meanwhile, but programs that have a replaced file open get errors. So shut down guests whose disk images come back. The page Tasks shows the progress.'], {
   key: `files-${s.id}`, button: 'Restore', fields: [
     { name: 'path', label: 'File or directory', optional: true, hint: 'Such as projects/plan.odt. Without a name everything is restored.' },
     { name: 'to', label: 'Restore to', optional: true, hint: 'A new name, such as projects/plan-of-monday.odt. Without one, the files come back to their old places.' },
@@ -90,7 +99,8 @@ export function clone(v, s, copied = false) {
 
 /** remove deletes a snapshot. If hosts can read the snapshot, it first shows how to stop the export. */
 const remove = (v, s) => s.export ? reading(v, s, s.export, `${s.name} is exported`, 'Hosts can read this snapshot, so it cannot be deleted. Log the hosts out, and stop the export first.')
-  : sure(`Delete ${s.name}`, [`The state of ${v.name} of ${ago(s.time)} cannot be restored afterwards. The other snapshots stay.`,
+  : sure(`Delete ${s.name}`, [...ownerKnows(v, s) ? [`If ${systemOf(v.belongs_to)} lists this snapshot, delete it there instead.`] : [],
+    `The state of ${v.name} of ${ago(s.time)} cannot be restored afterwards. The other snapshots stay.`,
     ...s.readers ? [`So do its clones: ${and(s.readers.map(r => r.volume))}. The space that they share becomes free when they are purged or flattened.`] : []], {
     key: `snapshot-delete-${s.id}`, button: 'Delete snapshot', fields: [],
     send: () => ({ method: 'DELETE', path: path('volumes', v.name, 'snapshots', s.name) }),
@@ -108,7 +118,7 @@ const read = (v, s) => sure(`Export ${s.name}`, 'The hosts of the volume get the
 
 /** reading shows how hosts connect to an exported snapshot, and can stop the export. */
 const reading = (v, s, lun, title = `${s.name} is exported`, says = 'To use it, connect a host as below. Log the hosts out before you stop the export.') => sure(title, [says,
-  guestOf(v) ? 'To read it in Proxmox, use "Clone…" instead, and attach the clone to a guest.' : connectLUN({ ...lun, volume: `${v.name}-${s.name}`, number: lun.lun })], {
+  isGuest(v.belongs_to) ? 'To read it in Proxmox, use "Clone…" instead, and attach the clone to a guest.' : connectLUN({ ...lun, volume: `${v.name}-${s.name}`, number: lun.lun })], {
   key: `snapshot-unexport-${s.id}`, button: 'Stop export', fields: [],
   send: () => ({ method: 'DELETE', path: path('volumes', v.name, 'snapshots', s.name, 'export') }),
   cli: () => `pmsapp snapshot unexport ${shell(v.name)} ${shell(s.name)}`,

@@ -1,6 +1,8 @@
 // The views of the page, and their addresses. A view is a function that returns what is shown.
 import { overview } from './overview.js'
-import { volumes, volume } from './volumes.js'
+import { volumes } from './volumelist.js'
+import { volume } from './volumes.js'
+import { allSnapshots } from './snapshotlist.js'
 import { shares, share } from './shares.js'
 import { schedules, schedule } from './schedules.js'
 import { hosts } from './hosts.js'
@@ -21,6 +23,7 @@ export const views = [
   ['', 'Overview', overview],
   ['volumes', 'Volumes', volumes, volume],
   ['shares', 'Shares', shares, share],
+  ['snapshots', 'Snapshots', allSnapshots],
   ['schedules', 'Schedules', schedules, schedule],
   ['backups', 'Backups', backups, repository],
   ['hosts', 'Hosts', hosts],

@@ -1,50 +1,30 @@
-// The list of volumes, the page of each, and the trash.
+// The page of a volume, and the form for a new one.
 import { h } from './dom.js'
 import { get, path } from './api.js'
 import { want } from './store.js'
-import { and, bytes, bytesIf, count, flagSize, parseSize, shell, span } from './format.js'
-import { badge, bar, first, fold, line, press, table } from './parts.js'
+import { and, bytes, flagSize, parseSize, shell, span } from './format.js'
+import { badge, bar, fold, line, press, table } from './parts.js'
 import { may } from './roles.js'
 import { asks, form, notice, sure, typed } from './form.js'
 import * as rules from './rules.js'
+import { card, heading } from './widgets.js'
 import { scratch } from './space.js'
-import { access, accessFields, allowed, exportedAt, exporting, exportOf } from './access.js'
+import { access, accessFields, exportedAt, exporting, exportOf } from './access.js'
 import { connected } from './sessions.js'
 import { clone, snapshots } from './snapshots.js'
-import { whose } from './proxmox.js'
 import { history } from './history.js'
-import { keepsSpace, overSubscription } from './room.js'
+import { trace } from './trace.js'
+import { overSubscription } from './room.js'
 import { changeClass, classOf, newClass } from './classes.js'
+import { keyFigures, stateOf } from './figures.js'
+import { volumeHref as href } from './owners.js'
+import { guarded, ownerNote, whose } from './guard.js'
+import { opens } from './links.js'
+import { jobBar } from './backupjobs.js'
+import { backupsOf } from './backuplist.js'
+import { guest } from './guest.js'
 
-const href = v => `#/${v.share ? 'shares' : 'volumes'}/${encodeURIComponent(v.name)}`
-
-/** stateOf returns the state of a volume as the arguments of badge. */
-export function stateOf(v) {
-  const good = v.replicas.filter(r => r.state === 'in sync').length
-  const wanted = Math.max(v.replicas_wanted ?? 0, v.replicas.filter(r => !r.leaves).length)
-  if (!v.served) return ['bad', v.state || 'not served']
-  if (v.holding) return ['bad', 'I/O waits']
-  if (!good) return ['bad', 'no replica reachable']
-  if (good < wanted) return ['busy', `${good} of ${wanted} in sync`]
-  return good === 1 ? ['busy', 'one replica only'] : ['good', `${good} in sync`]
-}
-
-/**
- * withSnapshots returns how many bytes a volume and its snapshots use in each pool that has them, or undefined if that
- * is not known.
- */
-const withSnapshots = v => v.used === undefined ? undefined : v.used + (v.snapshots ?? 0)
-
-/** volumes shows the list of volumes, without shares, and the form for a new one. */
-export function volumes() {
-  const s = want('/v1/status')
-  if (!s || s.refused || !want('/v1/hosts')) return h('p', {}, 'Loading …') // the form offers the hosts
-  const list = s.volumes.filter(v => !v.share)
-  return h('div', {}, h('h1', {}, 'Volumes'), first(list, fold('new-volume', 'Create a volume', () => create(s)),
-    table('Volumes', ['Name', 'Size', 'Used', 'Class', 'State', 'Access', 'Guest'], list.map(v => ({ key: v.id, cells: [
-      h('a', { href: href(v) }, v.name), bytes(v.size), bytesIf(v.used), v.class ?? '', badge(...stateOf(v)), allowed(v), v.labels?.guest ?? ''] })),
-    'There are no volumes yet. A volume is a disk that hosts use by iSCSI. Its data is copied to several nodes.')), trash())
-}
+export { stateOf }
 
 /** create is the form for a new volume, which hosts can use at once. */
 export function create(s) {
@@ -73,30 +53,33 @@ export function create(s) {
   })
 }
 
-/** volume shows a single volume, with everything that can be done to it. */
-export function volume(name) {
-  const s = want('/v1/status')
+/** volume shows a single volume, with everything that can be done to it. Guests have addresses among the volumes. */
+export function volume(name, scope) {
+  if (name.startsWith('guest:')) return guest(name.slice('guest:'.length), scope)
+  const s = want('/v1/status'), back = ['#/volumes', 'Volumes']
   if (!s || s.refused) return h('p', {}, 'Loading …')
   const v = s.volumes.find(x => x.name === name)
-  if (!v) return h('div', {}, h('h1', {}, name), h('p', {}, 'There is no volume with this name. ', h('a', { href: '#/volumes' }, 'All volumes')))
-  return h('div', { 'data-key': v.id }, h('h1', {}, v.name, ' ', badge(...stateOf(v))),
-    whose(v) ? h('p', {}, h('strong', {}, whose(v))) : '',
-    v.note ? h('p', {}, v.note) : '', v.reason ? h('p', { class: 'error' }, v.reason) : '', v.holding ? h('p', { class: 'error' }, `I/O waits: ${v.holding}`) : '',
-    alone(v, s),
-    h('dl', {}, h('dt', {}, 'Size'), h('dd', {}, bytes(v.size)),
-      v.used === undefined ? '' : [h('dt', {}, 'Used'), h('dd', {}, bytes(v.used), v.snapshots ? `, and ${bytes(v.snapshots)} for snapshots` : '')],
+  if (!v) return h('div', {}, heading(name, { back }), h('p', {}, 'There is no volume with this name.'))
+  return h('div', { 'data-key': v.id }, heading(v.name, { back, badge: badge(...stateOf(v)), says: v.note }), ownerNote(v),
+    waits(v), alone(v, s), keyFigures([v], s),
+    h('div', { class: 'cards', 'data-key': 'where' }, replicas(v), card('Details', { icon: 'info', class: 'facts' }, h('dl', {}, served(v, s),
       classOf(v) ? [h('dt', {}, 'Class'), h('dd', {}, classOf(v))] : '',
       h('dt', {}, 'Durability'),
       h('dd', {}, v.durability === 'memory' ? 'a write is confirmed when every replica has it in memory' : 'a write is confirmed when every replica has it on disk'),
-      served(v, s), origin(v), scratch(v),
-      v.scrub?.last ? [h('dt', {}, 'Last scrub'), h('dd', {}, new Date(v.scrub.last.ended).toLocaleDateString())] : ''),
-    replicas(v), access(v), history(path('volumes', v.name, 'history')), snapshots(v), settings(v, s))
+      origin(v), scratch(v),
+      v.scrub?.last ? [h('dt', {}, 'Last scrub'), h('dd', {}, new Date(v.scrub.last.ended).toLocaleDateString())] : ''))),
+    access(v), history(path('volumes', v.name, 'history')), trace(v), snapshots(v), backupsOf(v), settings(v, s))
 }
 
-/** served says which node serves a volume, if an admin has chosen one. Otherwise the leader serves it. */
+/** waits says why hosts cannot use a volume or a share, and offers the ways out if it is not served. */
+export const waits = v => v.restoring ? h('section', {}, jobBar(v.restoring))
+  : [v.reason ? h('div', { class: 'note bad' }, h('p', {}, v.reason), !v.served && h('p', { class: 'row' },
+    opens('Go on with an older replica…', 'force', { volume: v.name }), opens('Give up…', 'withdraw', { volume: v.name }))) : '',
+  v.holding ? h('p', { class: 'note bad' }, `I/O waits: ${v.holding}`) : '']
+
+/** served says which node serves a volume, and why it is not the one that an admin has chosen. */
 function served(v, s) {
-  if (!v.server && (!v.served_by || v.served_by === s.leader)) return ''
-  return [h('dt', {}, 'Served by'), h('dd', {}, v.served_by || 'no node',
+  return [h('dt', {}, 'Served by'), h('dd', {}, v.served_by || v.served && s.leader || 'no node',
     v.server_reason ? `. It is to be ${v.server || 'the leader'}, but ${v.server_reason}.` : '')]
 }
 
@@ -150,20 +133,6 @@ function adding(v, s) {
   })) : ''
 }
 
-/** moving is the form that moves a replica to another pool of its node. It is empty if no such node has two pools. */
-function moving(v, s) {
-  const places = v.replicas.flatMap(r => (s.nodes.find(n => n.name === r.node)?.pools ?? [])
-    .filter(p => p.path !== r.pool && (!v.class || p.class === v.class)).map(p => ({ instead: r.node, pool: p.path })))
-  const chosen = f => JSON.parse(f.pool)
-  return places.length ? fold(`move-${v.id}`, 'Move a replica to another pool', () => form({
-    key: `replica-move-${v.id}`, button: 'Move replica',
-    fields: [{ name: 'pool', label: 'New pool', type: 'select', options: places.map(p => [JSON.stringify(p), `${p.pool} of ${p.instead}`]),
-      hint: 'Its snapshots, and volumes that share data with it, move along. Hosts can use them meanwhile.' }],
-    send: f => ({ path: path('volumes', v.name, 'replicas'), body: chosen(f) }),
-    cli: f => `pmsapp volume replica move ${shell(v.name)} --from ${shell(chosen(f).instead)} --pool ${shell(chosen(f).pool)}`,
-  })) : ''
-}
-
 /** moves says how far a replica has come on its way to another pool. */
 function moves(v, r) {
   const { to, state, why, done, total, reason } = r.move
@@ -177,11 +146,12 @@ function moves(v, r) {
 export function replicas(v) {
   // A replica that is moving is in the list twice, and counts once.
   const stay = v.replicas.filter(r => !r.leaves).length
-  return h('section', {}, h('h2', {}, 'Replicas'), table('Replicas', ['Node', 'Pool', 'Class', 'State', 'Details', ''], v.replicas.map(r => ({
+  return card('Replicas', { icon: 'nodes' }, table('Replicas', ['Node', 'Pool', 'Class', 'State', 'Details', ''], v.replicas.map(r => ({
     key: r.node + r.pool, cells: [r.node, r.pool, r.class ?? '',
       badge(r.state === 'in sync' ? 'good' : r.state === 'resync' || r.state === 'queued' ? 'busy' : 'bad', r.leaves || r.state),
       r.state === 'resync' ? [bar(`Resync to ${r.node}`, r.resync_done, r.resync_total), `, ${span(r.resync_eta_seconds)} left`]
-        : r.error ?? (r.move ? moves(v, r) : ''), [r.state === 'failed' ? [again(v, r), ' '] : '', stay > 2 && !r.leaves ? less(v, r) : '']] })), 'There is no replica.'))
+        : r.error ?? (r.move ? moves(v, r) : ''), [r.state === 'failed' ? [again(v, r), ' '] : '', stay > 2 && !r.leaves ? [less(v, r), ' '] : '',
+      r.leaves || r.move ? '' : opens('Move…', 'move-replica', { volume: v.name, from: r.node })]] })), 'There is no replica.'))
 }
 
 /** less removes a replica of a volume that has three. */
@@ -194,25 +164,21 @@ const again = (v, r) => asks({ text: 'Retry', key: `resync-${v.id}`, title: `Ret
   change: { path: path('volumes', v.name, 'resync'), body: { node: r.node } }, cli: `pmsapp volume resync ${shell(v.name)} --node ${shell(r.node)}` })
 
 function settings(v, s) {
-  const renaming = () => fold(`name-${v.id}`, 'Rename', () => rename(v)), deleting = () => press('Delete…', () => remove(v), true)
-  const guest = !!whose(v)
-  return may('operator') && h('section', {}, h('h2', {}, 'Settings'),
-    guest ? '' : resize(v),
+  const free = !guarded(v)
+  return may('operator') && card('Settings', { icon: 'settings', key: 'settings' },
+    free && resize(v),
     single(v) ? '' : adding(v, s),
-    moving(v, s),
     fold(`note-${v.id}`, 'Note', () => form({
       key: `labels-${v.id}`, button: 'Save', fields: [{ name: 'note', label: 'Note', value: v.note ?? '', optional: true }],
       send: f => ({ path: path('volumes', v.name, 'labels'), body: f }),
       cli: f => `pmsapp volume set ${shell(v.name)} --note ${shell(f.note)}`,
     })),
     changeClass(v, s), serving(v, s),
-    guest ? fold(`unknown-${v.id}`, 'Change it without Proxmox', () => h('div', {},
-      h('p', {}, 'Proxmox does not learn of these changes. A guest does not start if its disk was renamed or deleted here.'),
-      resize(v), renaming(), h('p', {}, deleting()))) : renaming(),
+    free && fold(`name-${v.id}`, 'Rename', () => rename(v)),
     h('p', {}, asks({ text: 'Scrub', key: `scrub-${v.id}`, title: `Scrub ${v.name}`, danger: false,
       says: 'All data is read from every replica and compared. Bad data is repaired from a good replica. Hosts can use the volume meanwhile. The progress is on the page Tasks.',
       change: { path: path('volumes', v.name, 'scrub'), body: {} }, cli: `pmsapp volume scrub ${shell(v.name)}` }), ' ',
-    press('Copy…', () => clone(v, undefined, true)), ' ', guest ? '' : deleting()))
+    press('Copy…', () => clone(v, undefined, true)), ' ', free && press('Delete…', () => remove(v), true)))
 }
 
 /** targetOf returns the name that the target of a volume gets when the volume is renamed. */
@@ -256,7 +222,7 @@ export function resize(v) {
 /** remove asks before it deletes a volume with its exports, or a share. */
 export function remove(v) {
   const kind = v.share ? 'share' : 'volume', used = !!v.lun || !!v.maps?.length
-  sure(`Delete ${v.name}`, [`${bytes(v.size)} on ${and(v.replicas.map(r => r.node)) || 'no node'}.`,
+  sure(`Delete ${v.name}`, [...whose(v), `${bytes(v.size)} on ${and(v.replicas.map(r => r.node)) || 'no node'}.`,
     ...used ? [['Hosts that use it lose this disk at once, and their guests get I/O errors. ', connected(v)]] : [],
     v.scratch ? `This is a scratch ${kind}: it does not go to the trash, and you cannot restore it.`
       : `The ${kind} goes to the trash, from where you can restore it. There it still takes its space in the pools.`], {
@@ -265,27 +231,4 @@ export function remove(v) {
     cli: () => `pmsapp ${kind} delete ${shell(v.name)}${used ? ' --unexport' : ''}`,
     done: () => { location.hash = `#/${kind}s` },
   })
-}
-
-const purge = t => sure(`Purge ${t.name}`, ['Its data and its snapshots cannot be restored afterwards.',
-  withSnapshots(t) === undefined ? 'Its space in the pools becomes free.' : `This frees ${bytes(withSnapshots(t))} in each pool that has it.`], {
-  key: `delete-purge-${t.id}`, button: 'Purge', fields: [typed(t.name)],
-  send: () => ({ method: 'DELETE', path: path('trash', t.id) }), cli: () => `pmsapp volume purge ${shell(t.name)} --yes`,
-})
-
-const restore = (t, room = overSubscription()) => sure(`Restore ${t.name}`, [], {
-  key: `restore-${t.id}`, button: 'Restore', danger: false,
-  fields: [{ name: 'as', label: 'Name', value: t.name, check: rules.volumeName }, room.field],
-  send: f => ({ path: path('trash', t.id, 'restore'), body: { as: f.as, ...room.body(f) } }),
-  cli: f => `pmsapp volume restore ${shell(t.name)}${f.as === t.name ? '' : ` --as ${shell(f.as)}`}${room.flag(f)}`, more: room.offer,
-  done: v => v.export_again && notice(`${v.name} is back`, ['It was deleted together with its exports. These commands make them again:',
-    ...v.export_again.map(command => h('div', {}, line(command)))]),
-})
-
-function trash() {
-  const list = want('/v1/trash')
-  if (!list?.length) return ''
-  return h('section', {}, h('h2', {}, `Trash (${count(list.length, 'volume')})`), keepsSpace(), table('Trash', ['Name', 'Size', 'Used', 'Purged in', 'Guest', ''], list.map(t => ({
-    key: t.id, cells: [t.name, bytes(t.size), bytesIf(withSnapshots(t)), t.purged ? `when ${and((t.readers ?? []).map(r => r.volume)) || 'no clone'} does not need it` : t.seconds_left < 0 ? 'never' : span(t.seconds_left),
-      t.guest ?? '', t.purged ? '' : [press('Restore…', () => restore(t)), ' ', press('Purge…', () => purge(t), true)]] })), ''))
 }

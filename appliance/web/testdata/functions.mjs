@@ -34,7 +34,7 @@ for (const [b, c, want] of [
 }
 
 // Every storage of Proxmox gets a token that the cluster makes, with a prefix that the plugin accepts.
-const { cloneName, guestOf, storageName, tokenFor } = await load('proxmoxnames.js')
+const { cloneName, storageName, tokenFor } = await load('proxmoxnames.js')
 for (const { storage, taken, prefix } of JSON.parse(readFileSync(process.argv[2], 'utf8'))) {
   const tokens = taken.map((p, i) => ({ name: `other${i}`, prefix: p })), token = tokenFor(storage, tokens)
   assert.equal(storageName(storage), '')
@@ -45,14 +45,10 @@ for (const { storage, taken, prefix } of JSON.parse(readFileSync(process.argv[2]
 assert.match(tokenFor('a.b', [{ name: 'a-b', prefix: 'a_b-' }]).name, /^a-b-[0-9a-f]{8}$/)
 for (const name of ['a', '1a', 'a-', 'a b']) assert.notEqual(storageName(name), '')
 
-// A guest's disk is known by its name, and its clone gets a name that Proxmox shows.
-const disk = { name: 'pms-vm-101-disk-0', labels: { guest: '101 (dc1)' } }
-assert.equal(guestOf(disk).label, '101 (dc1)')
-assert.equal(guestOf({ ...disk, name: 'pms-vm-102-disk-0' }).label, '102') // It was given to another guest.
-assert.equal(guestOf({ name: 'pms-vm-101-state-vm-7-x' }).number, '101')
-for (const name of ['datastore1', 'vm-101-disk-0', 'my-vm-1-data']) assert.equal(guestOf({ name }), undefined)
+// The clone of a guest's disk gets a name that Proxmox shows.
+const disk = { name: 'pms-vm-101-disk-0', belongs_to: { system: 'proxmox', scope: 'pms-', id: '101' } }
 assert.equal(cloneName(disk, [disk, { name: 'pms-vm-101-disk-9' }]), 'pms-vm-101-disk-10')
-assert.equal(cloneName({ name: 's2-pms-vm-1-base-5-disk-0' }, []), 's2-pms-vm-1-vm-5-disk-9')
+assert.equal(cloneName({ belongs_to: { system: 'proxmox', scope: 's2-pms-vm-1-', id: '5' } }, []), 's2-pms-vm-1-vm-5-disk-9')
 assert.equal(cloneName({ name: 'datastore1' }, []), '')
 
 // The axes of charts end at round values, and a latency of any size has a place on its axis.

@@ -1,0 +1,112 @@
+// @ts-check
+// The page of a guest of Proxmox: its disks are snapshotted, backed up and restored together.
+import { h } from './dom.js'
+import { Refused, change, get, path } from './api.js'
+import { want } from './store.js'
+import { and, bytes, bytesIf, count, shell, time } from './format.js'
+import { badge, press, trouble } from './parts.js'
+import { may } from './roles.js'
+import { typed } from './form.js'
+import { card, heading, nothing } from './widgets.js'
+import { history } from './history.js'
+import { list } from './list.js'
+import { many } from './many.js'
+import { columns, keyFigures, linkTo, named, stateOf, sum, textOf, two, when, worst } from './figures.js'
+import { called, isGuest, kindOf, ownerHref, ownerKey, titleOf } from './owners.js'
+import { instantsOf } from './instants.js'
+import { kept, removeAll } from './snapshotlist.js'
+import { backUp, snapshot } from './volumelist.js'
+
+/**
+ * @typedef {import('./figures.js').Volume} Volume
+ * @typedef {import('./owners.js').Owner} Owner
+ * @typedef {import('./instants.js').Instant} Instant
+ */
+
+const back = ['#/volumes', 'Volumes']
+
+/**
+ * guest shows the guest with a number, whose disks are in the storage with a prefix.
+ * @param {string} id
+ */
+export function guest(id, scope = '') {
+  const s = want('/v1/status')
+  if (!s || s.refused) return h('p', {}, 'Loading …')
+  /** @type {Volume[]} */
+  const numbered = s.volumes.filter((/** @type {Volume} */ v) => isGuest(v.belongs_to) && v.belongs_to?.id === id)
+  const all = numbered.filter(v => (v.belongs_to?.scope ?? '') === scope), first = all.find(v => v.belongs_to?.name) ?? all[0], o = first?.belongs_to
+  if (!o) return h('div', {}, heading(`Guest ${id}`, { back }), h('p', {}, 'This guest has no disks here.'))
+  // Proxmox makes scratch volumes for a guest's RAM, and during its backups. They are no part of the guest's state.
+  const disks = all.filter(v => !v.scratch), acts = may('operator') && disks.length > 0
+  const button = (/** @type {string} */ text, /** @type {() => void} */ onclick, kind = '') => h('button', { type: 'button', class: kind, onclick }, text)
+  return h('div', { 'data-key': ownerKey(first) },
+    heading(titleOf(first), { back, badge: badge(...stateOf(worst(all))), says: `${kindOf(o)}. Add, enlarge and remove its disks in Proxmox.` },
+      acts && s.backups && button('Back up all disks…', () => backUp(disks, s, called(o))),
+      acts && button('Snapshot all disks…', () => snapshot(disks, called(o)), 'main')),
+    elsewhere(numbered.filter(v => !all.includes(v) && v.belongs_to?.name === o.name)), keyFigures(all, s),
+    card('Disks', { icon: 'volumes', key: 'disks' }, list(all, { caption: 'Disks', id: ownerKey(first), prefix: 'disks-', key: v => v.id, name: v => v.name, text: textOf,
+      columns: [{ head: 'Name', by: v => v.name, cell: v => named('volumes', linkTo(v), v.scratch ? 'Scratch volume, which snapshots and backups leave out' : v.note) }, ...columns(s, () => '').slice(1)] })),
+    history(...all.map(v => path('volumes', v.name, 'history'))), card('Snapshots', { icon: 'snapshot', key: 'instants' }, instants(o, disks)))
+}
+
+/**
+ * elsewhere names other storages that have disks of a guest with the same number and name. The cluster cannot know
+ * whether they belong to the same Proxmox cluster.
+ * @param {Volume[]} others
+ */
+const elsewhere = others => others.length ? h('p', { class: 'note busy' }, 'A guest with this number also has disks in another storage: ',
+  [...new Map(others.map(v => [ownerKey(v), v])).values()].map((v, i) => [i ? ', ' : '', h('a', { href: ownerHref(v) }, v.belongs_to?.scope)]),
+  '. What you do here leaves them out. To snapshot them all at one instant, select them in the list of volumes.') : ''
+
+/**
+ * instants lists the snapshots of the disks, one line for each instant.
+ * @param {Owner} o
+ * @param {Volume[]} disks
+ */
+function instants(o, disks) {
+  const answers = disks.map(v => want(path('volumes', v.name, 'snapshots'))), refused = answers.find(a => a?.refused)
+  if (refused) return trouble(refused.refused)
+  if (answers.includes(null)) return h('p', {}, 'Loading …')
+  const all = instantsOf(disks, answers), volumeOf = (/** @type {{volume: string}} */ s) => disks.find(v => v.name === s.volume) ?? disks[0]
+  const used = (/** @type {Instant} */ x) => x.snapshots.some(s => s.used !== undefined) ? sum(x.snapshots, s => s.used) : undefined
+  return !all.length ? nothing('snapshot', 'There are no snapshots. A snapshot is made in a moment, and takes space only for what changes afterwards.') : list(all, {
+    caption: 'Snapshots of the guest', id: ownerKey(disks[0]), sort: 'Created', key: x => x.key, name: x => x.snapshots[0].name,
+    text: ({ snapshots: [s] }) => `${s.name} ${s.note ?? ''} ${s.schedule ?? ''}`,
+    columns: [
+      { head: 'Name', by: x => x.snapshots[0].name, cell: ({ snapshots: [s] }) => h('div', {}, two(s.name, s.note)) },
+      { head: 'Created', down: true, by: x => Date.parse(x.snapshots[0].time), cell: x => when(x.snapshots[0].time) },
+      { head: 'Disks', cell: x => x.lacks.length ? badge('busy', `${x.snapshots.length} of ${disks.length}`) : disks.length > 1 ? `all ${disks.length}` : '' },
+      { head: 'Used', class: 'num', down: true, by: used, cell: x => bytesIf(used(x)) },
+      { head: 'Kept', cell: x => kept(x.snapshots[0]) },
+      { head: '', cell: x => x.ofOwner ? h('span', { class: 'hint' }, 'Roll back in Proxmox') : o.template ? '' : press('Restore…', () => restore(o, x)) }],
+    actions: [['Delete…', chosen => removeAll(chosen.flatMap(x => x.snapshots), volumeOf), true]],
+  })
+}
+
+/**
+ * mayRestore says how much the restore of a disk writes. It fails if a host uses the disk, or a pool has no room.
+ * @param {import('./snapshotlist.js').Snapshot} s
+ */
+async function mayRestore(s) {
+  const [v, plan] = await Promise.all([get(`${path('volumes', s.volume)}?sessions=1`), change('POST', path('volumes', s.volume, 'snapshots', s.id, 'restore'), { dry_run: true })])
+  const hosts = [...new Set((v.sessions ?? []).map((/** @type {any} */ x) => x.host || x.initiator))]
+  if (hosts.length) throw new Refused(409, { message: `It is in use by ${and(hosts)}.`, hint: 'Shut the guest down in Proxmox.' })
+  if (plan.no_room) throw new Refused(409, { message: plan.no_room })
+  return `${bytes(plan.bytes)} changed since then.`
+}
+
+/**
+ * restore puts all disks back to one instant. No disk is touched unless all of them can be restored.
+ * @param {Owner} o
+ * @param {Instant} x
+ */
+function restore(o, x) {
+  const [{ name, time: made }] = x.snapshots
+  many(`Restore ${called(o)} to ${name}`, [`Its disks become what they were on ${time(made)}. What they are now is kept as snapshots first.`,
+    'Shut the guest down in Proxmox before. Its settings there stay as they are.',
+    ...x.lacks.length ? [h('div', { class: 'note busy' }, `${count(x.lacks.length, 'disk has', 'disks have')} no snapshot of that instant. The guest then has disks of different times.`)] : []],
+  [...x.snapshots.map(s => ({ name: s.volume, check: () => mayRestore(s), cli: () => `pmsapp snapshot restore ${shell(s.volume)} ${shell(s.name)}`,
+    run: () => change('POST', path('volumes', s.volume, 'snapshots', s.id, 'restore'), {}).then(r => r.before && `What it was is kept as ${r.before}.`) })),
+  ...x.lacks.map(disk => ({ name: disk, skip: 'It stays as it is.' }))],
+  { key: 'back-guest', button: 'Restore', atOnce: 1, fields: [typed(o.id)], together: 'The disks are of different times now, so do not start the guest.' })
+}

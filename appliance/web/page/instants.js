@@ -1,0 +1,57 @@
+// @ts-check
+// What the disks of a guest have in common: the instants of their snapshots, and the sum of their histories. Nothing
+// here touches the document.
+import { ownerKnows } from './owners.js'
+
+/**
+ * @typedef {import('./snapshotlist.js').Snapshot} Snapshot
+ * @typedef {{key: string, snapshots: Snapshot[], ofOwner: boolean, lacks: string[]}} Instant
+ * @typedef {{iops: number, throughput: number, latency: number}} IO
+ * @typedef {{time: string, read: IO, write: IO, p99: number, space?: {size: number, used: number, snapshots: number}}} Point
+ * @typedef {{from: string, to: string, points: Point[], events: {index: number, time: string}[]}} History
+ */
+
+/**
+ * instantsOf joins the snapshots of some disks that were made at one instant. Proxmox makes its own disk by disk, so
+ * those are joined by their name. `lacks` has the disks without such a snapshot.
+ * @param {import('./owners.js').Owned[]} disks
+ * @param {Snapshot[][]} snapshots  of each disk
+ * @returns {Instant[]}
+ */
+export function instantsOf(disks, snapshots) {
+  /** @type {Map<string, Instant>} */
+  const all = new Map()
+  disks.forEach((disk, i) => {
+    for (const s of snapshots[i]) {
+      const ofOwner = ownerKnows(disk, s), key = ofOwner ? `named ${s.name}` : s.group
+      const instant = all.get(key) ?? { key, snapshots: [], ofOwner, lacks: disks.map(d => d.name) }
+      all.set(key, { ...instant, snapshots: [...instant.snapshots, s], lacks: instant.lacks.filter(name => name !== disk.name) })
+    }
+  })
+  return [...all.values()]
+}
+
+/** @type {(a: IO, b: IO) => IO} */
+const plus = (a, b) => ({ iops: a.iops + b.iops, throughput: a.throughput + b.throughput,
+  latency: (a.latency * a.iops + b.latency * b.iops) / (a.iops + b.iops || 1) })
+
+/**
+ * sumOf adds up the histories of several volumes. Latencies are weighted by the requests, and the worst p99 counts.
+ * @template {History} H
+ * @param {H[]} all
+ * @returns {H}
+ */
+export function sumOf(all) {
+  /** @type {Map<string, Point>} */
+  const points = new Map()
+  for (const p of all.flatMap(x => x.points)) {
+    const q = points.get(p.time), [a, b] = [p.space, q?.space]
+    points.set(p.time, !q ? p : { ...p, read: plus(p.read, q.read), write: plus(p.write, q.write), p99: Math.max(p.p99, q.p99),
+      space: a && b ? { size: a.size + b.size, used: a.used + b.used, snapshots: a.snapshots + b.snapshots } : a ?? b })
+  }
+  // The answers may have been made in different steps. The oldest one says which times count.
+  const first = all.reduce((a, b) => Date.parse(b.to) < Date.parse(a.to) ? b : a)
+  const within = (/** @type {{time: string}} */ x) => Date.parse(x.time) >= Date.parse(first.from) && Date.parse(x.time) <= Date.parse(first.to)
+  return { ...first, points: [...points.values()].filter(within),
+    events: [...new Map(all.flatMap(x => x.events).map(e => [e.index, e])).values()].filter(within).sort((a, b) => a.index - b.index) }
+}

@@ -15,6 +15,9 @@ func TestFunctions(t *testing.T) {
 		"../api/testdata/roles.txt")
 }
 
+// TestLists tests what decides the lines of a list, and what joins the disks of a guest.
+func TestLists(t *testing.T) { runScript(t, "testdata/lists.mjs") }
+
 // TestEachWarningHasARemedy fails for a kind of warning for which the page has neither a button nor steps.
 func TestEachWarningHasARemedy(t *testing.T) {
 	runScript(t, "testdata/remedies.mjs", "../health/testdata/alerts.txt")

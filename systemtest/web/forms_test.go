@@ -61,6 +61,7 @@ func tries(server string) map[string][]try {
 		"rename":  {{said{"name": markup}, said{"name": letters}}, {said{"name": "files"}, said{"name": "files"}}},
 		"delete":  {{said{"confirm": "another"}, said{"confirm": "Type "}}},
 		"restore": {{said{"as": markup}, said{"as": letters}}, {said{"as": "used"}, said{"as": "used"}}},
+		"snapshot-set": {{said{"note": long}, said{"note": "note"}}},
 		"snapshot-new": {{said{"name": markup}, said{"name": "Only letters, digits and _"}},
 			{said{"name": "x", "note": long}, said{"note": "note"}}},
 		"schedule": {{said{"name": markup, "volumes": ""},

@@ -63,7 +63,7 @@ func (b *browser) roles() {
 		"backups": "Backups", "repairs": "Repairs", "tasks": "Tasks", "settings": "Settings"} {
 		visit(view, title)
 		if got := b.list(`[...document.querySelectorAll('main :is(button, .fold > summary, form, a[download], .error)')]
-			.filter(e => !e.closest('.history, .trace, .line')).map(e => e.textContent)
+			.filter(e => !e.closest('.history, .trace, .line, .list thead')).map(e => e.textContent)
 			.filter(t => t !== 'Change password…')`,
 		); len(got) > 0 {
 			b.t.Errorf("a read-only user sees in %s: %q", title, got)

@@ -116,7 +116,7 @@ const gauge = (...parts) => h('div', { class: 'gauge' }, parts.map(([kind, share
 function space(all) {
   const size = sum(all, v => v.size), used = sum(all, v => v.used), kept = sum(all, v => v.snapshots), most = Math.max(size, used + kept)
   return all.every(v => v.used === undefined) ? h('span', { class: 'hint' }, bytes(size))
-    : [h('div', {}, bytes(used), h('span', { class: 'hint' }, ` of ${bytes(size)}`)), gauge(['used', used / most], ['kept', kept / most])]
+    : [h('div', {}, h('span', {}, bytes(used)), ' ', h('span', { class: 'hint' }, `of ${bytes(size)}`)), gauge(['used', used / most], ['kept', kept / most])]
 }
 
 /**
@@ -130,13 +130,13 @@ export function columns(status, about) {
   const servers = (/** @type {Volume[]} */ all) => [...new Set(all.map(v => v.served_by ?? (v.served ? status.leader : 'no node')))].sort().join(', ')
   const flat = !!new URLSearchParams(query()).get('flat')
   return [
-    { head: 'Name', by: v => flat ? v.name : titleOf(v), cell: (v, all, line) => line.inner ? h('div', {}, linkTo(v))
+    { head: 'Name', class: 'title', by: v => flat ? v.name : titleOf(v), cell: (v, all, line) => line.inner ? h('div', {}, linkTo(v))
       : line.group && v.belongs_to ? named(signOf(v), h('a', { href: ownerHref(v) }, titleOf(v)), `${kindOf(v.belongs_to)}${all.length > 1 ? ` · ${count(all.length, isGuest(v.belongs_to) ? 'disk' : 'volume')}` : ''}`)
         : named(signOf(v), linkTo(v), v.belongs_to ? called(v.belongs_to) : about(v)) },
     { head: 'State', class: 'state', down: true, by: (_, all) => badness(worst(all)), cell: (_, all) => badge(...stateOf(worst(all))) },
     { head: 'Load', class: 'gauged', down: true, by: (_, all) => weight(loadOf(all, load)), cell: (_, all) => {
       const l = loadOf(all, load)
-      return load && (l.iops ? [h('div', {}, `${perSecond(l.iops)} IOPS `, h('span', { class: 'hint' }, flow(l.throughput))), gauge(['load', weight(l) / highest])] : h('span', { class: 'hint' }, 'idle'))
+      return load && (l.iops ? [h('div', {}, h('span', {}, `${perSecond(l.iops)} IOPS`), ' ', h('span', { class: 'hint' }, flow(l.throughput))), gauge(['load', weight(l) / highest])] : h('span', { class: 'hint' }, 'idle'))
     } },
     { head: 'p99', class: 'num', down: true, by: (_, all) => loadOf(all, load).p99 || undefined, cell: (_, all) => {
       const { p99 } = loadOf(all, load)

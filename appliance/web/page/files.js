@@ -52,7 +52,7 @@ export function files(share, kind, ...rest) {
   const pasts = pastsOf(share, status), past = pasts.find(p => p.name === name && p.repository === repository) ?? { share, name, repository }
   const after = new URLSearchParams(query()).get('after')
   const q = new URLSearchParams({ path: `/${folders.join('/')}`, ...repository && { repository }, ...after && { after } })
-  const answer = want(`${repository ? path('backups', share, name, 'files') : path('volumes', share, 'snapshots', name, 'files')}?${q}`, 60_000)
+  const answer = want(`${repository ? path('backups', share, name, 'files') : path('volumes', share, 'snapshots', name, 'files')}?${q}`, repository ? 300_000 : 15_000)
   const option = (/** @type {Past} */ p) => h('option', { value: filesHref(p, folders), selected: p === past, 'data-key': filesHref(p) },
     `${p.time ? `${time(p.time)}: ` : ''}${p.repository ? `backup in ${p.repository}` : 'snapshot'} ${p.name}`)
   return h('div', {}, top, h('section', { class: 'files' },

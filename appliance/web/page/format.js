@@ -60,7 +60,7 @@ export const ago = t => {
 }
 
 /** count writes a number with a word, as in "1 node" and "2 nodes". */
-export const count = (n, one, many = one + 's') => `${n} ${n === 1 ? one : many}`
+export const count = (n, one, many = one + 's') => `${n > 999 ? n.toLocaleString() : n} ${n === 1 ? one : many}`
 
 /** and writes a list as in a sentence: "a, b and c". */
 export const and = list => list.length < 2 ? list.join('') : `${list.slice(0, -1).join(', ')} and ${list.at(-1)}`

@@ -46,7 +46,8 @@ export function guest(id, scope = '') {
     elsewhere(numbered.filter(v => !all.includes(v) && v.belongs_to?.name === o.name)), keyFigures(all, s),
     card('Disks', { icon: 'volumes', key: 'disks' }, list(all, { caption: 'Disks', id: ownerKey(first), prefix: 'disks-', key: v => v.id, name: v => v.name, text: textOf,
       columns: [{ head: 'Name', by: v => v.name, cell: v => named('volumes', linkTo(v), v.scratch ? 'Scratch volume, which snapshots and backups leave out' : v.note) }, ...columns(s, () => '').slice(1)] })),
-    history(...all.map(v => path('volumes', v.name, 'history'))), card('Snapshots', { icon: 'snapshot', key: 'instants' }, instants(o, disks)))
+    history(...all.map(v => path('volumes', v.name, 'history'))),
+    card('Snapshots', { icon: 'snapshot', key: 'instants' }, instants(o, disks)))
 }
 
 /**

@@ -9,6 +9,7 @@ const ring = (x, y, r) => `M${x - r} ${y}a${r} ${r} 0 1 0 ${2 * r} 0a${r} ${r} 0
 const box = (x, y, width, height) =>
   `M${x + 2} ${y}h${width - 4}q2 0 2 2v${height - 4}q0 2-2 2h${4 - width}q-2 0-2-2v${4 - height}q0-2 2-2z`
 
+const snapshot = `M3 9q0-2 2-2h2.5L9 4.5h6L16.5 7H19q2 0 2 2v9q0 2-2 2H5q-2 0-2-2z${ring(12, 13, 3.5)}`
 const folder = 'M3 7q0-2 2-2h4l2 3h8q2 0 2 2v7q0 2-2 2H5q-2 0-2-2z'
 
 /** @type {Record<string, string>} */
@@ -27,7 +28,8 @@ const strokes = {
   disk: `${box(3, 13, 18, 7)}M3.5 14L7 5h10l3.5 9M17 16.5h.1`,
   guest: `${box(3, 4, 18, 16)}M7 10l3 2.5L7 15M13 15h4`,
   claim: 'M12 3l8 4.5v9L12 21l-8-4.5v-9zM4 7.5l8 4.5 8-4.5M12 12v9',
-  snapshot: `M3 9q0-2 2-2h2.5L9 4.5h6L16.5 7H19q2 0 2 2v9q0 2-2 2H5q-2 0-2-2z${ring(12, 13, 3.5)}`,
+  snapshot,
+  snapshots: snapshot,
   folder,
   file: 'M5 5q0-2 2-2h7l5 5v11q0 2-2 2H7q-2 0-2-2zM14 3v5h5',
   link: 'M9 7H7a5 5 0 0 0 0 10h2M15 7h2a5 5 0 0 1 0 10h-2M8 12h8',

@@ -21,9 +21,12 @@ import { ownerKnows } from './owners.js'
 export function instantsOf(disks, snapshots) {
   /** @type {Map<string, Instant>} */
   const all = new Map()
+  /** @type {Map<string, number>} */
+  const sizes = new Map()
+  for (const s of snapshots.flat()) sizes.set(s.group, (sizes.get(s.group) ?? 0) + 1)
   disks.forEach((disk, i) => {
     for (const s of snapshots[i]) {
-      const ofOwner = ownerKnows(disk, s), key = ofOwner ? `named ${s.name}` : s.group
+      const ofOwner = sizes.get(s.group) === 1 && ownerKnows(disk, s), key = ofOwner ? `named ${s.name}` : s.group
       const instant = all.get(key) ?? { key, snapshots: [], ofOwner, lacks: disks.map(d => d.name) }
       all.set(key, { ...instant, snapshots: [...instant.snapshots, s], lacks: instant.lacks.filter(name => name !== disk.name) })
     }

@@ -144,7 +144,7 @@ function step(e) {
  */
 function toolbar({ l, items, view, shown, memory, sortOf, set }) {
   const filter = (/** @type {string} */ text, /** @type {string} */ only, /** @type {number} */ n) => h('button', { type: 'button', class: 'small',
-    'data-key': `only ${only}`, 'aria-pressed': view.only === only, onclick: () => set({ only }) }, text, ' ', h('span', { class: 'count' }, n.toLocaleString()))
+    'data-key': `only ${only}`, 'aria-pressed': String(view.only === only), onclick: () => set({ only }) }, text, ' ', h('span', { class: 'count' }, n.toLocaleString()))
   const filters = (l.filters ?? []).filter(([name, is]) => view.only === slug(name) || items.some(is))
   return h('div', { class: 'toolbar', 'data-key': 'toolbar' },
     h('input', { type: 'search', class: 'find', placeholder: 'Search', 'aria-label': `Search in ${l.caption}`, 'data-is': view.find, 'data-key': 'find',
@@ -155,7 +155,7 @@ function toolbar({ l, items, view, shown, memory, sortOf, set }) {
     filters.length ? h('div', { class: 'ranges', role: 'group', 'aria-label': `Filter of ${l.caption}` }, filter('All', '', shown.found),
       filters.map(([name]) => filter(name, slug(name), shown.counts.get(slug(name)) ?? 0))) : '',
     h('div', { class: 'tools', 'data-key': 'tools' }, l.tools,
-      l.group && items.some(l.group) ? h('button', { type: 'button', class: 'small', 'aria-pressed': !view.flat, onclick: () => set({ flat: !view.flat }) }, 'Grouped') : '',
+      l.group && items.some(l.group) ? h('button', { type: 'button', class: 'small', 'aria-pressed': String(!view.flat), onclick: () => set({ flat: !view.flat }) }, 'Grouped') : '',
       // A phone does not show the heads of the columns.
       h('select', { class: 'sorts', 'aria-label': `Order of ${l.caption}`, 'data-is': shown.sort, onchange: (/** @type {any} */ e) => set({ sort: e.target.value }) },
         l.columns.filter(c => c.by).map(c => h('option', { value: shown.sort.replace(/^-/, '') === slug(c.head) ? shown.sort : sortOf(c) }, `By ${c.head.toLowerCase()}`)))),
@@ -174,7 +174,7 @@ function table(p) {
     h('thead', {}, h('tr', {}, selects && h('td', { class: 'tick' }, tick(p, `Select all ${shown.matching.length}`, shown.matching, '')), full.map(i => head(p, l.columns[i])))),
     h('tbody', {}, shown.lines.map((line, n) => {
       const name = l.name(line.items[0], line)
-      const opener = line.open === undefined ? h('span', { class: 'opener' }) : h('button', { type: 'button', class: 'plain opener', 'aria-expanded': line.open,
+      const opener = line.open === undefined ? h('span', { class: 'opener' }) : h('button', { type: 'button', class: 'plain opener', 'aria-expanded': String(line.open),
         'aria-label': `Parts of ${name}`, onclick: () => {
           if (!memory.toggled.delete(line.key)) memory.toggled.add(line.key)
           redraw()

@@ -13,7 +13,7 @@ import { addressField, addressFlags, addressesOf } from './addresses.js'
 import { cloneName } from './proxmoxnames.js'
 import { isGuest, madeHere, ownerHref, ownerKnows, systemOf } from './owners.js'
 import { guarded, whose } from './guard.js'
-import { snapshotList } from './snapshotlist.js'
+import { kept, snapshotList } from './snapshotlist.js'
 import { filesHref } from './files.js'
 import * as rules from './rules.js'
 
@@ -33,7 +33,25 @@ const actions = (v, s) => [
   v.share ? s.files && [may('operator') && h('a', { class: 'button small', href: filesHref({ share: v.name, name: s.name }) }, 'Browse'), !guarded(v) && press('Restore files…', () => files(v, s))]
     : [press('Clone…', () => clone(v, s)), !guarded(v) && press('Restore…', () => back(v, s)),
       s.export ? press('Show export…', () => reading(v, s, s.export)) : press('Export…', () => read(v, s))],
-  !(guarded(v) && ownerKnows(v, s)) && press('Delete…', () => remove(v, s))]
+  !(guarded(v) && ownerKnows(v, s)) && [press('Change…', () => keep(v, s)), press('Delete…', () => remove(v, s))]]
+
+const periods = [['1', '1 day'], ['7', '7 days'], ['30', '30 days']]
+
+/** keep changes how long a snapshot is kept, its lock, and its note. */
+function keep(v, s) {
+  const opened = Date.now(), until = f => new Date(opened + f.lock * 86_400_000).toISOString().replace(/\.\d+/, '')
+  sure(`Change ${s.name}`, `Kept now: ${kept(s)}.`, {
+    key: `snapshot-set-${s.id}`, button: 'Save', danger: false, fields: [
+      { name: 'expire', label: 'Keep', type: 'select', value: 'same', options: [['same', 'As it is'], ['0', 'Without an expiry'], ...periods] },
+      { name: 'lock', label: 'Lock', type: 'select', value: 'same', options: [['same', 'As it is'], ...periods], hint: 'Nobody can delete a locked snapshot, not even an admin.' },
+      { name: 'note', label: 'Note', optional: true, value: s.note ?? '' }],
+    effects: f => f.lock === 'same' ? [] : ['A lock cannot be made shorter. The snapshot takes its space until then, even if a pool runs full.'],
+    send: f => ({ path: path('volumes', v.name, 'snapshots', s.name),
+      body: { note: f.note, expire_seconds: f.expire === 'same' ? undefined : f.expire * 86400, locked_until: f.lock === 'same' ? undefined : until(f) } }),
+    cli: f => `pmsapp snapshot set ${shell(v.name)} ${shell(s.name)}${f.expire === 'same' ? '' : ` --expire ${f.expire === '0' ? 0 : `${f.expire}d`}`}` +
+      `${f.lock === 'same' ? '' : ` --lock-until ${until(f)}`} --note ${shell(f.note)}`,
+  })
+}
 
 /** snapshotting describes the form that makes snapshots of some volumes, all of one instant. */
 export function snapshotting(all) {
@@ -42,7 +60,7 @@ export function snapshotting(all) {
     key: `snapshot-new-${all.length > 1 ? 'many' : all[0].id}`, button: 'Create snapshot', fields: [
       { name: 'name', label: 'Name', optional: true, hint: 'Such as before-upgrade. Without a name the snapshot is named after the time.',
         check: s => /^[\w.:-]{0,128}$/.test(s) ? '' : 'Only letters, digits and _ - . : are allowed, at most 128.' },
-      { name: 'expire', label: 'Keep', type: 'select', value: '0', options: [['0', 'Until it is deleted'], ['1', '1 day'], ['7', '7 days'], ['30', '30 days']] },
+      { name: 'expire', label: 'Keep', type: 'select', value: '0', options: [['0', 'Until it is deleted'], ...periods] },
       { name: 'note', label: 'Note', optional: true }],
     send: f => ({ path: '/v1/snapshots', body: { volumes: all.map(v => v.name), name: f.name, expire_seconds: f.expire * 86400, note: f.note, labels } }),
     cli: f => `pmsapp snapshot create ${all.map(v => shell(v.name)).join(' ')}${f.name ? ` --name ${shell(f.name)}` : ''}${f.expire === '0' ? '' : ` --expire ${f.expire}d`}` +

@@ -96,6 +96,17 @@ function serving(v, s) {
   }))
 }
 
+/** durability is the form that chooses when a write is confirmed. */
+const durability = v => fold(`durability-${v.id}`, 'Change the durability', () => form({
+  key: `durable-${v.id}`, button: 'Save',
+  fields: [{ name: 'durability', label: 'A write is confirmed', type: 'select', value: v.durability ?? 'disk',
+    options: [['disk', 'When every replica has it on disk'], ['memory', 'When every replica has it in memory']] }],
+  effects: f => f.durability === 'memory' && v.durability !== 'memory' ? ['If all replicas lose power at once, writes that hosts have not flushed may be lost.',
+    'Rescan the disk on each host afterwards. Otherwise it never flushes.'] : [],
+  send: f => ({ path: path('volumes', v.name, 'durability'), body: f }),
+  cli: f => `pmsapp volume set ${shell(v.name)} --durability ${f.durability}`,
+}))
+
 /** origin says which snapshot a clone shares data with, and how it can get data of its own. */
 function origin(v) {
   if (!v.source) return ''
@@ -173,7 +184,7 @@ function settings(v, s) {
       send: f => ({ path: path('volumes', v.name, 'labels'), body: f }),
       cli: f => `pmsapp volume set ${shell(v.name)} --note ${shell(f.note)}`,
     })),
-    changeClass(v, s), serving(v, s),
+    changeClass(v, s), serving(v, s), durability(v),
     free && fold(`name-${v.id}`, 'Rename', () => rename(v)),
     h('p', {}, asks({ text: 'Scrub', key: `scrub-${v.id}`, title: `Scrub ${v.name}`, danger: false,
       says: 'All data is read from every replica and compared. Bad data is repaired from a good replica. Hosts can use the volume meanwhile. The progress is on the page Tasks.',

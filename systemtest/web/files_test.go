@@ -1,0 +1,78 @@
+package web
+
+import (
+	"errors"
+	"net"
+	"strconv"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/nfs3"
+	"github.com/pmsapp/pmsapp/internal/nfsclient"
+)
+
+// yesterdaysFile restores a deleted file to its place, and an overwritten one beside the present one. The names have
+// characters that mean something in HTML and in addresses.
+func (w crowd) yesterdaysFile() {
+	w.t.Helper()
+	const folder, gone, changed = "Plans? 100% #1", markup + ".txt", "budget.ods"
+	ctx, client := w.t.Context(), w.c.Client()
+	w.call("POST", "/v1/shares", `{"name":"office","size":67108864,"replicas":1,"mode":"1777"}`)
+	w.call("POST", "/v1/shares/office/rules", `{"clients":["127.0.0.0/8"],"squash":"none"}`)
+	address, _, _ := net.SplitHostPort(w.c.Nodes[0].Config.Address.API)
+	nfs := nfsclient.New(nfsclient.Dial(net.JoinHostPort(address, strconv.Itoa(int(w.c.NFS)))))
+	defer nfs.Close()
+	top, _, err := nfs.Mount(ctx, "/office")
+	w.must(err)
+	dir, err := nfs.Mkdir(ctx, top, folder, nfs3.SetAttr{})
+	w.must(err)
+	write := func(name, text string) {
+		w.t.Helper()
+		f, err := nfs.Create(ctx, nfs3.CreateArgs{Where: nfs3.DirOp{Dir: dir.File, Name: name}})
+		w.must(err)
+		_, err = nfs.Write(ctx, f.File, 0, []byte(text), nfs3.FileSync)
+		w.must(err)
+	}
+	for _, name := range []string{gone, changed, "same", "Latin-1 \xe4"} {
+		write(name, "yesterday")
+	}
+	w.call("POST", "/v1/snapshots", `{"volumes":["office"],"name":"monday"}`)
+	write(changed, "today, and longer")
+	_, err = nfs.Remove(ctx, dir.File, gone)
+	w.must(err)
+
+	d, err := client.SnapshotFiles(ctx, "office", "monday", api.DirectoryQuery{Path: folder, After: gone, Limit: 2})
+	if e := d.Entries; err != nil || d.Total != 4 || len(e) != 2 || !e[0].Garbled || e[1].Now != api.EntryChanged {
+		w.t.Errorf("a part of the directory: %+v, %v", d, err)
+	}
+	for path, want := range map[string]error{"..": api.ErrInvalid, "none": api.ErrNotFound,
+		folder + "/same": api.ErrNotFound} {
+		if _, err := client.SnapshotFiles(ctx, "office", "monday", api.DirectoryQuery{Path: path}); !errors.Is(err, want) {
+			w.t.Errorf("the directory %q: %v", path, err)
+		}
+	}
+
+	w.press("Shares")
+	w.press("office")
+	w.press("Browse")
+	w.press(folder)
+	w.sees(gone, "deleted", "changed")
+	w.look("files")
+	for name, plan := range map[string]string{gone: "9 B to copy.", changed: "It becomes budget (monday).ods."} {
+		w.until("restoring "+name, `(e => !!e && (e.click(), true))([...document.querySelectorAll('.list tbody tr')]
+			.find(e => e.querySelector('bdi').textContent === %q)?.querySelector('button'))`, name)
+		w.sees(plan)
+		w.until("text that stays text", `!document.querySelector('.typed')`)
+		w.press("Restore")
+		w.sees("1 done")
+		w.closes("Close")
+	}
+	w.until("the file to be back", `!document.querySelector('.list').innerText.includes('deleted')`)
+	for name, want := range map[string]string{gone: "yesterday", "budget (monday).ods": "yesterday",
+		changed: "today, and longer"} {
+		f, err := nfs.Lookup(ctx, dir.File, name)
+		w.must(err)
+		if got, err := nfs.Read(ctx, f.File, 0, 100); err != nil || string(got.Data) != want {
+			w.t.Errorf("%s has %q: %v", name, got.Data, err)
+		}
+	}
+}

@@ -1,0 +1,90 @@
+package web
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/replication/initiator"
+)
+
+// erpDisk is the name of a disk of the guest erp.
+func erpDisk(i int) string { return fmt.Sprint("pms-vm-104-disk-", i) }
+
+// busyGuest makes the guest erp with two disks, and lets it write. It returns the open disks.
+func (w crowd) busyGuest() (disks []*initiator.Disk) {
+	w.t.Helper()
+	for i := range 2 {
+		_, err := w.c.Client().CreateVolume(w.t.Context(), api.NewVolume{Name: erpDisk(i), Size: 4 << 20, Replicas: 1,
+			Labels: map[string]string{api.GuestLabel: "104 (erp)"},
+			Export: &api.NewExport{Initiators: []string{"iqn.2026-11.test:host"}}})
+		w.must(err)
+		disks = append(disks, host(w.t, w.c, erpDisk(i)))
+	}
+	w.fill(disks, "good")
+	return disks
+}
+
+// block returns what fill writes.
+func block(word string) []byte { return bytes.Repeat([]byte(word), 1<<20/len(word)) }
+
+func (w crowd) fill(disks []*initiator.Disk, word string) {
+	w.t.Helper()
+	for _, d := range disks {
+		w.must(d.WriteAt(w.t.Context(), block(word), 0))
+	}
+}
+
+// slowNight finds the guest that was busy in the last day: in the overview's history, and by sorting the list.
+func (w crowd) slowNight() {
+	w.t.Helper()
+	w.hasWrites(erpDisk(1))
+	w.press("Overview")
+	w.press("Day")
+	w.sees("It was slowest on ", "The busiest volume then was ")
+	w.press("Volumes")
+	w.until("choosing the day", `(e => e && (e.value = 'day', e.dispatchEvent(new Event('change'))))(
+		document.querySelector('[aria-label="Time of the load"]'))`)
+	w.press("Load")
+	w.leaves(func() { w.until("reloading", `(location.reload(), true)`) })
+	w.firstLine("erp")
+	w.until("the view in the address", `location.hash === '#/volumes?load=day&sort=-load'`)
+	w.press("erp")
+	w.sees("Proxmox guest 104. ", erpDisk(0), erpDisk(1), "It was slowest on ")
+}
+
+// guestGoesBack makes a snapshot of both disks on the guest's page, and restores them. As long as the guest has one of
+// them open, none may be touched.
+func (w crowd) guestGoesBack(disks []*initiator.Disk) {
+	w.t.Helper()
+	ctx, client := w.t.Context(), w.c.Client()
+	w.press("Snapshot all disks…")
+	w.types("Name", "before-update")
+	w.press("Create snapshot")
+	w.sees("all 2")
+	w.call("POST", "/v1/snapshots", `{"volumes":["`+erpDisk(0)+`"],"name":"of-proxmox"}`)
+	w.sees("Roll back in Proxmox")
+	w.look("guest")
+	w.fill(disks, "bad!")
+	disks[0].Close()
+
+	w.press("Restore…")
+	w.sees("1 not possible, 1 planned", "It is in use by iqn.2026-11.test:host. Shut the guest down in Proxmox.",
+		"1 MiB changed since then.")
+	w.types("Type 104 to confirm", "104")
+	w.press("Restore")
+	w.sees("Nothing was changed.")
+	if all, err := client.Snapshots(ctx, erpDisk(0), api.Page{}); err != nil || len(all) != 2 {
+		w.t.Fatalf("a restore has begun: %+v, %v", all, err)
+	}
+	disks[1].Close()
+	w.until("the restore, once the guest has logged out", `(d => (d.querySelector('[type=submit]:not([hidden])')?.click(),
+		d.innerText.includes('2 done')))(document.querySelector('dialog'))`)
+	w.closes("Close")
+	for i := range disks {
+		got := make([]byte, 1<<20)
+		if w.must(host(w.t, w.c, erpDisk(i)).ReadAt(ctx, got, 0)); !bytes.Equal(got, block("good")) {
+			w.t.Errorf("%s begins with %q", erpDisk(i), got[:8])
+		}
+	}
+}

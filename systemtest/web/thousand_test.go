@@ -1,0 +1,274 @@
+package web
+
+import (
+	"bytes"
+	"crypto/tls"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/appliance/web"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
+)
+
+var allReal = flag.Bool("real", false, "TestThousand makes all volumes and snapshots, which takes minutes")
+
+// The crowd of TestThousand: guests with two disks each, and the snapshots of each disk.
+const crowdDisks, crowdSnapshots = 1000, 10
+
+// crowd is a cluster with many volumes, and an admin who has only the page.
+type crowd struct {
+	*browser
+	c *local.Cluster
+}
+
+// TestThousand uses the lists among 1,000 volumes and 10,000 snapshots, and prints how long they take. All that it
+// changes is real. The crowd around it is copies of a real volume and its snapshots, which are added to the node's
+// answers, unless -real is given.
+func TestThousand(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("starts a daemon and a browser")
+	}
+	w := crowd{open(t), program.Cluster(t, local.Config{Nodes: 1, NFS: true})}
+	page := w.gather()
+	disks := w.busyGuest()
+	token, err := os.ReadFile(w.c.TokenFile())
+	w.must(err)
+	w.do("opening the page", chromedp.Navigate(page+"/#/volumes"))
+	w.types("Password or token", strings.TrimSpace(string(token)))
+	w.press("Log in")
+	w.sees("1,002 volumes · 501 guests")
+	w.times()
+	w.keepsPlace()
+	w.yesterdaysFile()
+	w.manyAtOnce()
+	w.slowNight()
+	w.guestGoesBack(disks)
+}
+
+func (w crowd) must(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// disk returns the name and the labels of a disk of the crowd.
+func disk(i int) (string, map[string]string) {
+	guest := 1000 + i/2
+	return fmt.Sprintf("pms-vm-%d-disk-%d", guest, i%2),
+		map[string]string{api.GuestLabel: fmt.Sprintf("%d (desk-%d)", guest, i/2)}
+}
+
+// gather makes the crowd, and returns the address of the page.
+func (w crowd) gather() string {
+	w.t.Helper()
+	ctx, client, node := w.t.Context(), w.c.Client(), "https://"+w.c.Nodes[0].Config.Address.API
+	var names []string
+	for i := 0; i == 0 || *allReal && i < crowdDisks; i++ {
+		name, labels := disk(i)
+		_, err := client.CreateVolume(ctx, api.NewVolume{Name: name, Size: 1 << 20, Replicas: 1, Labels: labels})
+		w.must(err)
+		names = append(names, name)
+	}
+	for i := range crowdSnapshots {
+		for some := range slices.Chunk(names, 100) {
+			_, err := client.CreateSnapshots(ctx, api.NewSnapshot{Volumes: some, Name: fmt.Sprint("hourly-", i),
+				Scheduled: true})
+			w.must(err)
+		}
+	}
+	if *allReal {
+		return node
+	}
+	to, err := url.Parse(node)
+	w.must(err)
+	proxy := httputil.NewSingleHostReverseProxy(to)
+	proxy.Transport = &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+	proxy.ModifyResponse = addCrowd
+	proxy.ErrorHandler = func(to http.ResponseWriter, _ *http.Request, err error) { api.Refuse(to, err) }
+	page, err := web.New(proxy)
+	w.must(err)
+	s := httptest.NewTLSServer(page)
+	w.t.Cleanup(s.Close)
+	return s.URL
+}
+
+// addCrowd adds copies of the crowd's first disk to the status, and of its snapshots to the list of all snapshots.
+func addCrowd(r *http.Response) error {
+	first, _ := disk(0)
+	switch r.Request.URL.Path {
+	case "/v1/status":
+		return rewrite(r, func(s *api.Status) {
+			v := s.Volumes[slices.IndexFunc(s.Volumes, func(v api.Volume) bool { return v.Name == first })]
+			for i := 1; i < crowdDisks; i++ {
+				v.Name, v.Labels = disk(i)
+				v.ID, v.BelongsTo = fmt.Sprintf("%032x", i), api.OwnerOf(v.Name, v.Labels)
+				s.Volumes = append(s.Volumes, v)
+			}
+		})
+	case "/v1/snapshots":
+		return rewrite(r, func(all *[]api.Snapshot) {
+			for _, s := range slices.Clone(*all) {
+				for i, id := 1, s.ID; i < crowdDisks && (i > 1 || s.Volume == first); i++ {
+					s.Volume, _ = disk(i)
+					s.ID = fmt.Sprintf("%.24s%08x", id, i)
+					*all = append(*all, s)
+				}
+			}
+		})
+	}
+	return nil
+}
+
+// rewrite changes the answer to a successful GET.
+func rewrite[T any](r *http.Response, change func(*T)) error {
+	if r.Request.Method != http.MethodGet || r.StatusCode != http.StatusOK {
+		return nil
+	}
+	defer r.Body.Close()
+	var answer T
+	if err := json.NewDecoder(r.Body).Decode(&answer); err != nil {
+		return err
+	}
+	change(&answer)
+	b, err := json.Marshal(answer)
+	r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(b)), int64(len(b))
+	r.Header.Set("Content-Length", strconv.Itoa(len(b)))
+	return err
+}
+
+// evaluates returns what a promise of the page yields.
+func (w crowd) evaluates(expression string) string {
+	w.t.Helper()
+	s, err := chromedp.Run(w.ctx, chromedp.Evaluate[string](expression, chromedp.EvalAwaitPromise))
+	w.must(err)
+	return s
+}
+
+// times prints how long the first view, sorting and filtering take, each with the layout. A busy machine needs any
+// time for them, so nothing is asserted.
+func (w crowd) times() {
+	w.t.Helper()
+	const measure = `(() => {
+		const median = act => [0, 1, 2, 3, 4].map(i => {
+			const begin = performance.now()
+			act(i)
+			document.body.offsetHeight
+			return Math.round(performance.now() - begin)
+		}).sort((a, b) => a - b)[2]
+		const sort = median(i => document.querySelectorAll('.list thead button')[i % 3].click())
+		const filter = median(i => {
+			const e = document.querySelector('.list .find')
+			e.value = ['d', 'desk', 'desk-1', 'disk-0', ''][i]
+			e.dispatchEvent(new Event('input'))
+		})
+		return 'sorting ' + sort + ' ms, filtering ' + filter + ' ms'
+	})()`
+	for _, view := range []string{"snapshots", "volumes"} {
+		w.leaves(func() { w.until("reloading", `(location.hash = %q, location.reload(), true)`, "#/"+view) })
+		w.until("a page of lines", `document.querySelectorAll('.list tbody tr').length === 50`)
+		first := w.evaluates(`Math.round(performance.getEntriesByName('list')[0].startTime) + ' ms'`)
+		w.t.Logf("%s: first view %s, %s", view, first, w.evaluates(measure))
+		w.look("a thousand " + view)
+	}
+}
+
+// finds types into the search field of the first list.
+func (w crowd) finds(text string) {
+	w.t.Helper()
+	w.until("searching "+text, `(e => e && (e.focus(), e.value = %q, e.dispatchEvent(new Event('input'))))(
+		document.querySelector('.list .find'))`, text)
+}
+
+// clicks clicks the control that has this label for screen readers.
+func (w crowd) clicks(label string) {
+	w.t.Helper()
+	w.until("clicking "+label, `(e => !!e && (e.focus(), e.click(), true))(
+		[...document.querySelectorAll('[aria-label]')].find(e => e.ariaLabel === %q))`, label)
+}
+
+// firstLine waits until the first line of the first list begins with a text.
+func (w crowd) firstLine(text string) {
+	w.t.Helper()
+	w.until("a list that begins with "+text, `document.querySelector('.list tbody th')?.innerText.trim().startsWith(%q)`,
+		text)
+}
+
+// keepsPlace checks that the keyboard moves through a list, and that neither a refresh nor Back loses the user's place.
+func (w crowd) keepsPlace() {
+	w.t.Helper()
+	w.press("Volumes")
+	w.firstLine("desk-0")
+	w.clicks("Next page")
+	w.firstLine("desk-50")
+	w.clicks("Select desk-80")
+	w.until("the arrow key", `(document.activeElement.dispatchEvent(new KeyboardEvent('keydown', {key: 'ArrowDown',
+		bubbles: true})), window.scrolled = scrollY) > 0`)
+	const place = `document.activeElement.closest('tr')?.innerText.includes('desk-81') && scrollY === scrolled &&
+		location.hash === '#/volumes?page=2' && document.querySelectorAll('.tick :checked').length === 1 &&
+		document.querySelector('.selection b').innerText === '2 selected'`
+	w.redrawn()
+	w.until("the same place after a refresh", place)
+	w.press("desk-81")
+	w.sees("Proxmox guest 1081. ")
+	w.until("going back", `(history.back(), true)`)
+	w.until("the same place after Back", place)
+	w.finds("1499 disk-1")
+	w.firstLine("desk-499")
+	w.sees("2 selected, 2 of them not shown")
+	w.until("going back", `(history.back(), true)`)
+	w.until("no search", `document.querySelector('.list .find').value === ''`)
+	w.firstLine("desk-50")
+	w.press("Select none")
+}
+
+// manyAtOnce deletes volumes together, and restores them, which fails for one. It must spare a guest's disks, and a
+// volume that a host may use.
+func (w crowd) manyAtOnce() {
+	w.t.Helper()
+	for _, name := range []string{"old-1", "old-2", "old-exported"} {
+		w.call("POST", "/v1/volumes", `{"name":"`+name+`","size":1048576,"replicas":1}`)
+	}
+	w.call("POST", "/v1/luns", `{"volume":"old-exported","initiators":["iqn.2026-11.test:host"]}`)
+	w.press("Volumes")
+	w.finds("old-")
+	w.clicks("Select all 3")
+	w.finds("erp")
+	w.clicks("Select erp")
+	w.press("Delete…")
+	w.sees("3 left out, 2 planned", "It belongs to guest 104 (erp). Delete it in Proxmox.", "It is exported to host.")
+	w.look("deleting many")
+	w.types("Type delete 2 to confirm", "delete 2")
+	w.press("Delete")
+	w.sees("3 left out, 2 done", "Trash (2 volumes)")
+	w.closes("Close")
+	w.press("Select none")
+
+	w.call("POST", "/v1/volumes", `{"name":"old-2","size":1048576,"replicas":1}`) // so the old one cannot come back
+	w.finds("")
+	w.clicks("Select all 2")
+	w.press("Restore…")
+	w.press("Restore")
+	w.sees("1 failed, 1 done", "to try the rest again", "Trash (1 volume)")
+	w.closes("Cancel")
+	all, err := w.c.Client().Volumes(w.t.Context(), api.Page{Prefix: "old-"})
+	if err != nil || len(all) != 3 {
+		w.t.Errorf("%+v, %v", all, err)
+	}
+}

@@ -46,7 +46,8 @@ func (w crowd) yesterdaysFile() {
 	}
 	for path, want := range map[string]error{"..": api.ErrInvalid, "none": api.ErrNotFound,
 		folder + "/same": api.ErrNotFound} {
-		if _, err := client.SnapshotFiles(ctx, "office", "monday", api.DirectoryQuery{Path: path}); !errors.Is(err, want) {
+		_, err := client.SnapshotFiles(ctx, "office", "monday", api.DirectoryQuery{Path: path})
+		if !errors.Is(err, want) {
 			w.t.Errorf("the directory %q: %v", path, err)
 		}
 	}

@@ -78,8 +78,8 @@ func (w crowd) guestGoesBack(disks []*initiator.Disk) {
 		w.t.Fatalf("a restore has begun: %+v, %v", all, err)
 	}
 	disks[1].Close()
-	w.until("the restore, once the guest has logged out", `(d => (d.querySelector('[type=submit]:not([hidden])')?.click(),
-		d.innerText.includes('2 done')))(document.querySelector('dialog'))`)
+	w.until("the restore, once the guest has logged out", `(d => d.innerText.includes('2 done') ||
+		!!d.querySelector('[type=submit]').click())(document.querySelector('dialog'))`)
 	w.closes("Close")
 	for i := range disks {
 		got := make([]byte, 1<<20)

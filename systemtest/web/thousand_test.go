@@ -206,8 +206,8 @@ func (w crowd) clicks(label string) {
 // firstLine waits until the first line of the first list begins with a text.
 func (w crowd) firstLine(text string) {
 	w.t.Helper()
-	w.until("a list that begins with "+text, `document.querySelector('.list tbody th')?.innerText.trim().startsWith(%q)`,
-		text)
+	w.until("a list that begins with "+text,
+		`document.querySelector('.list tbody th')?.innerText.trim().startsWith(%q)`, text)
 }
 
 // keepsPlace checks that the keyboard moves through a list, and that neither a refresh nor Back loses the user's place.

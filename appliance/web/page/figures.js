@@ -8,7 +8,7 @@ import { duration, perSecond } from './axes.js'
 import { stats } from './widgets.js'
 import { icon } from './icons.js'
 import { choose, query } from './list.js'
-import { called, isGuest, kindOf, ownerHref, titleOf, volumeHref, weight } from './owners.js'
+import { busiestGuests, called, isGuest, kindOf, ownerHref, titleOf, volumeHref, weight } from './owners.js'
 
 /**
  * Volume is a volume or a share as REST has it. The fields that lists need are named here.
@@ -116,7 +116,7 @@ const gauge = (...parts) => h('div', { class: 'gauge' }, parts.map(([kind, share
 function space(all) {
   const size = sum(all, v => v.size), used = sum(all, v => v.used), kept = sum(all, v => v.snapshots), most = Math.max(size, used + kept)
   return all.every(v => v.used === undefined) ? h('span', { class: 'hint' }, bytes(size))
-    : [h('div', {}, h('span', {}, bytes(used)), ' ', h('span', { class: 'hint' }, `of ${bytes(size)}`)), gauge(['used', used / most], ['kept', kept / most])]
+    : [h('div', {}, bytes(used), h('span', { class: 'hint' }, ` of ${bytes(size)}`)), gauge(['used', used / most], ['kept', kept / most])]
 }
 
 /**
@@ -126,17 +126,18 @@ function space(all) {
  * @returns {Column[]}
  */
 export function columns(status, about) {
-  const load = loads(), highest = Math.max(1, ...[...load?.values() ?? []].map(l => weight(l.read) + weight(l.write)))
+  const load = loads(), highest = Math.max(1, ...busiestGuests({ volumes: [...load?.values() ?? []] }, 1).map(weight))
   const servers = (/** @type {Volume[]} */ all) => [...new Set(all.map(v => v.served_by ?? (v.served ? status.leader : 'no node')))].sort().join(', ')
   const flat = !!new URLSearchParams(query()).get('flat')
   return [
     { head: 'Name', class: 'title', by: v => flat ? v.name : titleOf(v), cell: (v, all, line) => line.inner ? h('div', {}, linkTo(v))
-      : line.group && v.belongs_to ? named(signOf(v), h('a', { href: ownerHref(v) }, titleOf(v)), `${kindOf(v.belongs_to)}${all.length > 1 ? ` · ${count(all.length, isGuest(v.belongs_to) ? 'disk' : 'volume')}` : ''}`)
+      : line.group && v.belongs_to ? named(signOf(v), h('a', { href: ownerHref(v) }, titleOf(v)), all.length < 2 ? kindOf(v.belongs_to)
+        : isGuest(v.belongs_to) ? `Proxmox ${v.belongs_to.id} · ${all.length} disks` : `${kindOf(v.belongs_to)} · ${all.length} volumes`)
         : named(signOf(v), linkTo(v), v.belongs_to ? called(v.belongs_to) : about(v)) },
     { head: 'State', class: 'state', down: true, by: (_, all) => badness(worst(all)), cell: (_, all) => badge(...stateOf(worst(all))) },
     { head: 'Load', class: 'gauged', down: true, by: (_, all) => weight(loadOf(all, load)), cell: (_, all) => {
       const l = loadOf(all, load)
-      return load && (l.iops ? [h('div', {}, h('span', {}, `${perSecond(l.iops)} IOPS`), ' ', h('span', { class: 'hint' }, flow(l.throughput))), gauge(['load', weight(l) / highest])] : h('span', { class: 'hint' }, 'idle'))
+      return load && (l.iops ? [h('div', {}, `${perSecond(l.iops)} IOPS `, h('span', { class: 'hint extra' }, flow(l.throughput))), gauge(['load', weight(l) / highest])] : h('span', { class: 'hint' }, 'idle'))
     } },
     { head: 'p99', class: 'num', down: true, by: (_, all) => loadOf(all, load).p99 || undefined, cell: (_, all) => {
       const { p99 } = loadOf(all, load)

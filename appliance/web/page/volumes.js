@@ -71,10 +71,9 @@ export function volume(name, scope) {
     access(v), history(path('volumes', v.name, 'history')), trace(v), snapshots(v), backupsOf(v), settings(v, s))
 }
 
-/** waits says why hosts cannot use a volume or a share, and offers the ways out if it is not served. */
+/** waits says why hosts cannot use a volume or a share. */
 export const waits = v => v.restoring ? h('section', {}, jobBar(v.restoring))
-  : [v.reason ? h('div', { class: 'note bad' }, h('p', {}, v.reason), !v.served && h('p', { class: 'row' },
-    opens('Go on with an older replica…', 'force', { volume: v.name }), opens('Give up…', 'withdraw', { volume: v.name }))) : '',
+  : [v.reason ? h('div', { class: 'note bad' }, v.reason, !v.served && [' ', h('a', { href: '#/repairs' }, 'What can be done')]) : '',
   v.holding ? h('p', { class: 'note bad' }, `I/O waits: ${v.holding}`) : '']
 
 /** served says which node serves a volume, and why it is not the one that an admin has chosen. */

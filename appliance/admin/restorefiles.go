@@ -37,15 +37,7 @@ func (b *Backend) restoreFiles(ctx context.Context, request string, v catalog.Vo
 		return api.WentBack{}, err
 	}
 	if g.DryRun {
-		plan, refused := b.planRestore(ctx, v, x, cfg)
-		if !isRefusal(refused) {
-			return api.WentBack{}, refused
-		}
-		if refused != nil {
-			out.Refused = refused.Error()
-		}
-		out.Bytes, out.Files = plan.Bytes, restoredFiles(plan)
-		return out, nil
+		return b.dryRestore(ctx, out, snapshotOrigin(v, x), cfg)
 	}
 	r, mine, err := b.restores.join(ctx, v, request, out)
 	if err != nil {
@@ -63,6 +55,30 @@ func (b *Backend) restoreFiles(ctx context.Context, request string, v catalog.Vo
 	return r.answer(ctx)
 }
 
+// origin says where the files come from that are restored in the share v.
+type origin struct {
+	v       catalog.Volume
+	x       catalog.Snapshot  // of a backup it has only the name
+	explain func(error) error // says why files could not be restored, and what to do
+}
+
+func snapshotOrigin(v catalog.Volume, x catalog.Snapshot) origin {
+	return origin{v, x, func(err error) error { return filesError(v, x, err) }}
+}
+
+// dryRestore completes the answer to a dry run.
+func (b *Backend) dryRestore(ctx context.Context, out api.WentBack, o origin, cfg restore.Config) (api.WentBack, error) {
+	plan, refused := b.planRestore(ctx, o, cfg)
+	if !isRefusal(refused) {
+		return api.WentBack{}, refused
+	}
+	if refused != nil {
+		out.Refused = refused.Error()
+	}
+	out.Bytes, out.Files = plan.Bytes, restoredFiles(plan)
+	return out, nil
+}
+
 // filesOf opens the files of a snapshot, and the share, for a restore.
 func (b *Backend) filesOf(ctx context.Context, v catalog.Volume, x catalog.Snapshot, g api.GoBack) (restore.Config,
 	error) {
@@ -75,17 +91,25 @@ func (b *Backend) filesOf(ctx context.Context, v catalog.Volume, x catalog.Snaps
 			"snapshot %s of %s was found on a replica, and nobody knows its files",
 			x.Name, v.Name)
 	}
-	b.awaitServed(ctx, v.ID)
-	_, live, err := b.shareServed(v.Name)
-	if err != nil {
+	if cfg, err = b.intoShare(ctx, v, cfg); err != nil {
 		return cfg, err
 	}
 	past, err := b.NFS.Past(ctx, v.ID, x.ID)
 	if err != nil {
 		return cfg, filesError(v, x, err)
 	}
-	cfg.Live, cfg.Past, cfg.Became = live, past, past.LiveRef
-	cfg.UsedSince = nfs3.TimeOf(b.NFS.Now().Add(-api.InUseFor))
+	cfg.Past, cfg.Became = past, past.LiveRef
+	return cfg, nil
+}
+
+// intoShare adds the share that gets the files to the settings for a restore.
+func (b *Backend) intoShare(ctx context.Context, v catalog.Volume, cfg restore.Config) (restore.Config, error) {
+	b.awaitServed(ctx, v.ID)
+	_, live, err := b.shareServed(v.Name)
+	if err != nil {
+		return cfg, err
+	}
+	cfg.Live, cfg.UsedSince = live, nfs3.TimeOf(b.NFS.Now().Add(-api.InUseFor))
 	cfg.IsLocked = func(f nfs.Ref) bool {
 		t := b.Cluster.State().Trees[v.ID]
 		if t == nil {
@@ -123,24 +147,23 @@ func placesOf(g api.GoBack) (restore.Config, error) {
 }
 
 // planRestore finds out what a restore would do. It returns an error if the restore has to be refused.
-func (b *Backend) planRestore(ctx context.Context, v catalog.Volume, x catalog.Snapshot, cfg restore.Config) (
-	restore.Report, error) {
+func (b *Backend) planRestore(ctx context.Context, o origin, cfg restore.Config) (restore.Report, error) {
 	cfg.DryRun = true
 	plan, err := restore.Run(ctx, cfg)
 	if err != nil {
-		return plan, filesError(v, x, err)
+		return plan, o.explain(err)
 	}
 	if err := standsInTheWay(plan); err != nil {
 		return plan, err
 	}
 	space, err := cfg.Live.Statfs(ctx)
 	if err != nil {
-		return plan, filesError(v, x, err)
+		return plan, o.explain(err)
 	}
-	if err := fitsShare(v, plan, space); err != nil {
+	if err := fitsShare(o.v, plan, space); err != nil {
 		return plan, err
 	}
-	return plan, b.hasRoomToGoBack(ctx, v, x, plan.Bytes)
+	return plan, b.hasRoomToGoBack(ctx, o.v, o.x, plan.Bytes)
 }
 
 // standsInTheWay returns an error if present files must not be replaced.
@@ -200,7 +223,8 @@ func someNames(n restore.Names) string {
 // beginRestore checks that files can be restored, keeps the present state as a snapshot, and begins.
 func (b *Backend) beginRestore(ctx context.Context, r *restoring, v catalog.Volume, x catalog.Snapshot,
 	cfg restore.Config) error {
-	plan, err := b.planRestore(ctx, v, x, cfg)
+	o := snapshotOrigin(v, x)
+	plan, err := b.planRestore(ctx, o, cfg)
 	if err != nil {
 		return err
 	}
@@ -208,13 +232,9 @@ func (b *Backend) beginRestore(ctx context.Context, r *restoring, v catalog.Volu
 	if err := b.hold(ctx, x); err != nil {
 		return err
 	}
-	cfg, r.out.Before, err = withBefore(cfg, func() (catalog.Snapshot, error) { return b.keepBefore(ctx, v, x) })
-	if err != nil {
+	if cfg, err = b.readyRestore(ctx, r, o, cfg, plan); err != nil {
 		return err
 	}
-	r.out.Bytes = plan.Bytes
-	close(r.ready)
-	cfg.Copied = func(n int64) { r.copied.Add(n) }
 	ctx = context.WithoutCancel(ctx) // the work goes on if the caller gives up
 	b.restores.run(ctx, func(ctx context.Context) {
 		holding, stop := context.WithCancel(ctx)
@@ -235,17 +255,35 @@ func (b *Backend) beginRestore(ctx context.Context, r *restoring, v catalog.Volu
 		if err == nil {
 			err = unreadable(v, x, report)
 		}
-		r.out.Files, r.out.Done = restoredFiles(report), err == nil
-		if err != nil {
-			err = filesError(v, x, err)
-		}
-		if err == nil && r.out.Before != "" && !hasChanged(report) {
-			r.needless = b.dropBefore(ctx, v, r.out.Before)
-		}
-		b.tellRestored(ctx, r, v, x, err)
-		b.restores.end(r, err)
+		b.endRestore(ctx, r, o, report, err)
 	})
 	return nil
+}
+
+// readyRestore keeps the present state of the share as a snapshot, and returns the settings for the restore itself.
+func (b *Backend) readyRestore(ctx context.Context, r *restoring, o origin, cfg restore.Config, plan restore.Report) (
+	_ restore.Config, err error) {
+	cfg, r.out.Before, err = withBefore(cfg, func() (catalog.Snapshot, error) { return b.keepBefore(ctx, o.v, o.x) })
+	if err != nil {
+		return cfg, err
+	}
+	r.out.Bytes = plan.Bytes
+	close(r.ready)
+	cfg.Copied = func(n int64) { r.copied.Add(n) }
+	return cfg, nil
+}
+
+// endRestore records how a restore has ended that readyRestore has begun.
+func (b *Backend) endRestore(ctx context.Context, r *restoring, o origin, report restore.Report, err error) {
+	r.out.Files, r.out.Done = restoredFiles(report), err == nil
+	if err != nil {
+		err = o.explain(err)
+	}
+	if err == nil && r.out.Before != "" && !hasChanged(report) {
+		r.needless = b.dropBefore(ctx, o.v, r.out.Before)
+	}
+	b.tellRestored(ctx, r, o.v, o.x, err)
+	b.restores.end(r, err)
 }
 
 // withBefore lets keep make a snapshot of the share if the restore may change present files, and returns its name. The
@@ -282,12 +320,14 @@ func (b *Backend) keepBefore(ctx context.Context, v catalog.Volume, x catalog.Sn
 func (b *Backend) tellRestored(ctx context.Context, r *restoring, v catalog.Volume, x catalog.Snapshot, err error) {
 	if err != nil {
 		b.EventLog.Add(event.Event{Kind: event.RestoreFailed, Volume: v.ID, Args: event.Args{Volume: v.Name,
-			Snapshot: x.Name}.With(err)})
+			Snapshot: x.Name, From: r.out.Repository}.With(err)})
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, restoreStep)
 	defer cancel()
-	entry := events.Entry(b.Cluster.State(), restoredEvent(v, x, r.out.Files), time.Now())
+	e := restoredEvent(v, x, r.out.Files)
+	e.Args.From = r.out.Repository
+	entry := events.Entry(b.Cluster.State(), e, time.Now())
 	if err := b.propose(ctx, catalog.Command{Request: r.request,
 		Body: catalog.AddEvents{Events: []catalog.Event{entry}}}); err != nil {
 		b.Log.Warn("files are restored, but the event log does not have that", "share", v.Name, "err", err)

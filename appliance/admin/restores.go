@@ -91,7 +91,7 @@ func (r *restores) join(ctx context.Context, v catalog.Volume, request string, o
 		return x, false, nil
 	default:
 		return nil, false, api.Errorf(api.ErrConflict, "repeat the command when that has ended: pmsapp status shows it",
-			"files of snapshot %s are being restored in %s", x.out.Snapshot, v.Name)
+			"%s are being restored in %s", x.files(), v.Name)
 	}
 	x = &restoring{volume: v.ID, request: request, asked: asked, begun: time.Now(), out: out, done: make(chan struct{}),
 		ready: make(chan struct{})}
@@ -125,9 +125,17 @@ func (x *restoring) answer(ctx context.Context) (api.WentBack, error) {
 	return x.progress(), ctx.Err()
 }
 
+// files says for people what is restored.
+func (x *restoring) files() string {
+	if x.out.Repository != "" {
+		return "files of backup " + x.out.Snapshot
+	}
+	return "files of snapshot " + x.out.Snapshot
+}
+
 // progress describes a restore that is under way.
 func (x *restoring) progress() api.WentBack {
-	out := api.WentBack{Volume: x.out.Volume, Snapshot: x.out.Snapshot,
+	out := api.WentBack{Volume: x.out.Volume, Snapshot: x.out.Snapshot, Repository: x.out.Repository,
 		Files: &api.RestoredFiles{Copied: x.copied.Load()}}
 	select {
 	case <-x.ready:
@@ -152,7 +160,7 @@ func (r *restores) task(v ids.Volume) (t api.Task, ok bool) {
 	}
 	p := x.progress()
 	t = api.Task{ID: "restore." + v.String(), Kind: api.TaskRestore, Volume: p.Volume, State: "running",
-		Why: "files of snapshot " + p.Snapshot, Done: min(p.Files.Copied, p.Bytes), Total: p.Bytes, Seconds: -1,
+		Why: x.files(), Done: min(p.Files.Copied, p.Bytes), Total: p.Bytes, Seconds: -1,
 		Request: x.request}
 	if t.Done > 0 {
 		t.Seconds = time.Since(x.begun).Seconds() / float64(t.Done) * float64(t.Total-t.Done)

@@ -77,12 +77,21 @@ type SiteRestore struct {
 	Notes []string   `json:"notes"` // what is not restored, and what people have to do
 }
 
+// backupFilesQuery is the query of GET /v1/backups/{volume}/{backup}/files.
+type backupFilesQuery struct {
+	Repository string `query:"repository" empty:"refused"` // absent: the only one that has such a backup
+	Path       string `query:"path" empty:"refused"`       // as in dir/subdir; the top of the share if it is absent or "/"
+	After      string `query:"after"`                      // only entries whose names come after this one
+	Limit      uint64 `query:"limit" empty:"refused"`      // how many entries at most; never more than MaxEntries
+}
+
 // BackupRestoreBackend restores backups.
 type BackupRestoreBackend interface {
 	// RestoreBackup returns when the catalog has the job. The repository is that of r.
 	RestoreBackup(ctx context.Context, request, volume, backup string, r RestoreBackup) (BackupRestore, error)
 	// RestoreBackupFiles answers as RestoreSnapshot does for a share.
 	RestoreBackupFiles(ctx context.Context, request, volume, backup string, r RestoreBackupFiles) (WentBack, error)
+	BackupFiles(ctx context.Context, n BackupName, q DirectoryQuery) (Directory, error)
 	// BackupRuns lists the complete runs of a repository, the oldest first.
 	BackupRuns(ctx context.Context, repository string) ([]BackupRun, error)
 	RestoreSite(ctx context.Context, request, repository string, r RestoreSite) (SiteRestore, error)
@@ -103,6 +112,13 @@ var restoreBackupFiles = describe(row{"POST " + backupPath + "/restore-files", l
 			return WentBack{}, errNoBody("all files of the share")
 		}
 		return in.backend.RestoreBackupFiles(ctx, in.request, in.name, in.path("backup"), in.body)
+	})
+var getBackupFiles = describe(row{"GET " + backupPath + "/files", leader, operator, "-",
+	"lists a directory in the backup of a share"},
+	func(ctx context.Context, in input[backupFilesQuery, none]) (Directory, error) {
+		q := in.query
+		return in.backend.BackupFiles(ctx, BackupName{q.Repository, in.name, in.path("backup")},
+			DirectoryQuery{q.Path, q.After, q.Limit})
 	})
 var getBackupRuns = getOne(row{"GET /v1/repositories/{name}/runs", leader, reader, "-",
 	"lists the complete runs in a repository, the oldest first"}, Backend.BackupRuns)
@@ -132,6 +148,12 @@ func (c *Client) RestoreBackupFiles(ctx context.Context, volume, backup string, 
 		}
 		told(out)
 	}
+}
+
+// BackupFiles lists a directory in the backup of a share.
+func (c *Client) BackupFiles(ctx context.Context, n BackupName, q DirectoryQuery) (Directory, error) {
+	query := backupFilesQuery{n.Repository, q.Path, q.After, q.Limit}
+	return getBackupFiles.with(query).ask(ctx, c, n.Volume, n.Backup)
 }
 
 // BackupRuns lists the complete runs in a repository, the oldest first.

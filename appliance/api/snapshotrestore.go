@@ -25,8 +25,10 @@ type GoBack struct {
 type WentBack struct {
 	Volume   string `json:"volume"`
 	Snapshot string `json:"snapshot"`
-	Before   string `json:"before,omitempty"` // the snapshot that keeps what the volume contained until then
-	Bytes    int64  `json:"bytes"`            // how many bytes may differ: at most as many are written
+	// Repository is set if the files are those of a backup. Snapshot is then the name of the backup.
+	Repository string `json:"repository,omitempty"`
+	Before     string `json:"before,omitempty"` // the snapshot that keeps what the volume contained until then
+	Bytes      int64  `json:"bytes"`            // how many bytes may differ: at most as many are written
 	// NoRoom is set by a dry run if a pool has too little room: without dry_run the call would be refused. It says what
 	// to delete there.
 	NoRoom string `json:"no_room,omitempty"`

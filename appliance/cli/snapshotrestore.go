@@ -155,8 +155,12 @@ func filesRestored(out api.WentBack, dry, deletes bool) string {
 			n.Directories.Attributes), were(2))
 	}
 	if n.Deleted > 0 {
-		fmt.Fprintf(&text, "%s %s deleted that the snapshot does not have.\n", filesAnd(n.Deleted,
-			n.Directories.Deleted), were(n.Deleted))
+		from := "snapshot"
+		if out.Repository != "" {
+			from = "backup"
+		}
+		fmt.Fprintf(&text, "%s %s deleted that the %s does not have.\n", filesAnd(n.Deleted, n.Directories.Deleted),
+			were(n.Deleted), from)
 	}
 	switch {
 	case changed(n) > 0:

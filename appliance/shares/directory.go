@@ -10,14 +10,15 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/nfs"
+	"github.com/pmsapp/pmsapp/nfs/restore"
 )
 
 // readAtOnce is how many entries of a directory are read at once.
 const readAtOnce = 4096
 
-// List returns the entries of a directory of a snapshot. path is as in dir/subdir. The error is nfs3.ErrNoEnt or
-// nfs3.ErrNotDir if the snapshot has no such directory.
-func List(ctx context.Context, past nfs.Share, path string) (all []api.DirectoryEntry, err error) {
+// List returns the entries of a directory of a snapshot or a backup. path is as in dir/subdir. The error is
+// nfs3.ErrNoEnt or nfs3.ErrNotDir if there is no such directory.
+func List(ctx context.Context, past restore.Past, path string) (all []api.DirectoryEntry, err error) {
 	dir, err := find(past, path)
 	if err != nil {
 		return nil, err
@@ -35,7 +36,7 @@ func List(ctx context.Context, past nfs.Share, path string) (all []api.Directory
 }
 
 // Compare says in the entries of a past directory what has become of them in the share.
-func Compare(d api.Directory, live nfs.Share) {
+func Compare(d api.Directory, live restore.Past) {
 	dir, missing := find(live, d.Path)
 	for i, then := range d.Entries {
 		f, err := nfs.File{}, missing
@@ -57,7 +58,7 @@ func Compare(d api.Directory, live nfs.Share) {
 }
 
 // find returns the file that has a path. It follows no symbolic link.
-func find(s nfs.Share, path string) (nfs.File, error) {
+func find(s restore.Past, path string) (nfs.File, error) {
 	f, err := s.Peek(s.Root())
 	for name := range strings.SplitSeq(path, "/") {
 		if name != "" && err == nil {

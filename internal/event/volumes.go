@@ -139,18 +139,18 @@ func volumeRows() []Row {
 		Means:  "Files of a snapshot were restored in a share.",
 		Advice: "Look at the files that it names: they stayed.",
 		Text: func(a Args) string {
-			return fmt.Sprintf("the restore of snapshot %s in share %s brought back %s", a.Snapshot, a.Volume,
+			return fmt.Sprintf("the restore of %s %s in share %s brought back %s", filesFrom(a), a.Snapshot, a.Volume,
 				count(a.Count, "file")) + when(a.Deleted > 0, ", and deleted "+count(a.Deleted, "file")+
-				" that the snapshot does not have") + when(a.Others > 0, "; clients were using "+count(a.Others,
-				"file")+", which did not change: "+strings.Join(a.Files, ", "))
+				" that the "+filesFrom(a)+" does not have") + when(a.Others > 0, "; clients were using "+
+				count(a.Others, "file")+", which did not change: "+strings.Join(a.Files, ", "))
 		},
 	}, {
 		Kind: RestoreFailed, Level: Info,
 		Means:  "Not all files came back to a share.",
 		Advice: "Run the same command again; it skips the others.",
 		Text: func(a Args) string {
-			return fmt.Sprintf("not all files of snapshot %s came back to share %s; the same command goes on with "+
-				"the others: %s", a.Snapshot, a.Volume, a.Error)
+			return fmt.Sprintf("not all files of %s %s came back to share %s; the same command goes on with "+
+				"the others: %s", filesFrom(a), a.Snapshot, a.Volume, a.Error)
 		},
 	}, {
 		Kind: WentBack, Level: Info,
@@ -175,4 +175,12 @@ func volumeRows() []Row {
 				"force", a.Index, a.Count)
 		},
 	}}
+}
+
+// filesFrom says what files were restored from. For a backup, From has the name of its repository.
+func filesFrom(a Args) string {
+	if a.From != "" {
+		return "backup"
+	}
+	return "snapshot"
 }

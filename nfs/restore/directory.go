@@ -39,7 +39,7 @@ func (r *run) directory(ctx context.Context, p place, old nfs.File, now *nfs.Ref
 		return err
 	}
 	want := old.Attr
-	if !r.Delete && existed { // it may have newer entries, so its old mtime would be wrong
+	if !r.Delete && !r.Alone && existed { // it may have newer entries, so its old mtime would be wrong
 		want.Mtime = present.Attr.Mtime
 	}
 	set, err := r.attributes(ctx, present, want)

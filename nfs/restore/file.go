@@ -166,20 +166,30 @@ func (r *run) replace(ctx context.Context, p place, old nfs.File, now *nfs.File,
 		return nfs.Ref{}, nil
 	}
 	at := p.temporary(old.Ref)
-	if err := r.discard(ctx, at); err != nil {
-		return nfs.Ref{}, err
+	if !r.continues(old) {
+		if err := r.discard(ctx, at); err != nil {
+			return nfs.Ref{}, err
+		}
 	}
 	ref, err := create(at)
 	if err == nil {
 		err = r.arrive(ctx, at.at(&ref), p, now)
 	}
 	if err != nil {
-		// If this fails, too, the next attempt removes the temporary file.
-		_ = r.discard(context.WithoutCancel(ctx), at)
+		if !r.continues(old) { // If this fails, too, the next attempt removes the temporary file.
+			_ = r.discard(context.WithoutCancel(ctx), at)
+		}
 		return ref, err
 	}
 	r.count(restored)
 	return ref, nil
+}
+
+// continues tells whether an attempt goes on with the temporary file that an earlier one has left. That was written
+// durably from its beginning on, so its size tells how far it has come. The temporary name of a file with several names
+// may be one of them.
+func (r *run) continues(old nfs.File) bool {
+	return r.Alone && old.Attr.Type == nfs3.Regular && old.Attr.Nlink == 1
 }
 
 // arrive gives a file that was made at a temporary place its name p. now is the present file that loses this name, or
@@ -293,7 +303,7 @@ func (r *run) isSame(ctx context.Context, old, now nfs.File) (bool, error) {
 		if a.Filesize != b.Filesize || a.Mtime != b.Mtime {
 			return false, nil
 		}
-		if r.DryRun { // the data is almost always the same, and a dry run must be short
+		if r.DryRun || r.Alone { // the data is almost always the same, and a dry run must be short
 			return true, nil
 		}
 		return r.sameData(ctx, old, now)
@@ -356,10 +366,12 @@ func (r *run) make(ctx context.Context, at place, old nfs.File) (nfs.Ref, error)
 	switch old.Attr.Type {
 	case nfs3.Regular:
 		// Until the file is complete, only its owner may read it.
-		made, err = r.Live.Create(ctx, r.caller(), at.at(nil), nfs.Create{Mode: nfs3.Guarded,
-			Attr: owned(old.Attr, 0o600)})
-		if err == nil {
-			err = r.copyData(ctx, old, made.Node.Ref)
+		how := nfs.Create{Mode: nfs3.Guarded, Attr: owned(old.Attr, 0o600)}
+		if r.continues(old) {
+			how.Mode = nfs3.Unchecked
+		}
+		if made, err = r.Live.Create(ctx, r.caller(), at.at(nil), how); err == nil {
+			err = r.copyData(ctx, old, made.Node)
 		}
 	case nfs3.Symlink:
 		var text string
@@ -379,13 +391,14 @@ func (r *run) make(ctx context.Context, at place, old nfs.File) (nfs.Ref, error)
 // hole is the unit in which zeros are left out of a copy, in bytes.
 const hole = 64 << 10
 
-// copyData copies the content of an old file to a new, empty one. It reads no holes, and zeros become holes, too.
-func (r *run) copyData(ctx context.Context, old nfs.File, to nfs.Ref) error {
-	size := old.Attr.Filesize
+// copyData copies the content of an old file to a new one, from the end of that on. It reads no holes, and zeros become
+// holes, too.
+func (r *run) copyData(ctx context.Context, old, made nfs.File) error {
+	size, to := old.Attr.Filesize, made.Ref
 	buf := block.Get(nfs3.MaxIO)
 	defer block.Put(buf)
-	end := uint64(0) // of what was written
-	for off := uint64(0); off < size; {
+	end := made.Attr.Filesize // of what was written
+	for off := end; off < size; {
 		next, n, err := r.Past.NextData(ctx, old.Ref, off)
 		if err != nil {
 			return err

@@ -55,6 +55,9 @@ type Config struct {
 	To string
 	// Delete also deletes what directories contain now and did not contain then. Without it such files stay.
 	Delete bool
+	// Alone says that the share has nothing but what earlier attempts of the same restore have written. So a file that
+	// has its name is complete, and is not compared, and a file that has not got its name yet is continued.
+	Alone bool
 	// DryRun changes nothing, and only counts.
 	DryRun bool
 	// Until is the time up to which changes of the present files may be lost, because a snapshot has them. Files that

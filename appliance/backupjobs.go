@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/nfs/restore"
 )
 
 // openBackupJobs makes the part of the node that works with repositories.
@@ -19,7 +20,7 @@ func (n *node) openBackupJobs(context.Context) error {
 	children := process.Starter{Cache: filepath.Join(n.cfg.State, "repository-cache"), Log: n.log}
 	children.Sweep()
 	n.jobs = backupjobs.New(backupjobs.Config{Cluster: n.cluster, Mirror: n.ownMirror, Pace: n.throttle.Wait,
-		Now: n.shares.Now, Site: site.Of, Log: n.log,
+		Share: n.ownShare, Now: n.shares.Now, Site: site.Of, Log: n.log,
 		Leads:        func() bool { return n.cluster.IsLeader() && !n.isLeaving() && !n.lead.isClosing() },
 		OpenSnapshot: func(x catalog.Snapshot) (backupjobs.Snapshot, error) { return n.controller.OpenSnapshot(x) },
 		Start:        func() (io.ReadWriteCloser, error) { return children.Start() }})
@@ -33,6 +34,14 @@ func (n *node) ownMirror(v ids.Volume) block.Device {
 		return nil
 	}
 	return m
+}
+
+// ownShare returns a share that is open on this node, or nil.
+func (n *node) ownShare(v ids.Volume) restore.Files {
+	if s := n.shares.Served(v); s != nil {
+		return s
+	}
+	return nil
 }
 
 // relayBackup runs a child process for the leader.

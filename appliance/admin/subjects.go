@@ -28,7 +28,6 @@ import (
 type subjects struct {
 	api.SchedulesBackend
 	*backupcalls.Calls
-	filesToCome
 	api.UserBackend
 	api.BesideBackend
 	api.HistoryBackend
@@ -47,9 +46,6 @@ type subjects struct {
 	encryption  *encryption.Switch
 	maintenance *maintenance.Keeper
 }
-
-// filesToCome stands for the calls about files in backups, until Backend has them.
-type filesToCome struct{ api.BackupsBackend }
 
 func newSubjects(b *Backend) (s subjects) {
 	s.requests = requests.Proposer{Cluster: b.Cluster, Settle: b.Views.Settle}

@@ -18,6 +18,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/nfs/restore"
 )
 
 // Cluster is the part of *cluster.Cluster that this package needs.
@@ -46,6 +47,8 @@ type Config struct {
 	OpenSnapshot func(catalog.Snapshot) (Snapshot, error)
 	// Mirror returns the mirror of a volume that this node serves itself, or nil.
 	Mirror func(ids.Volume) block.Device
+	// Share returns a share that is open on this node, or nil.
+	Share func(ids.Volume) restore.Files
 	// Pace returns when so many bytes may be read or written without harm to guests.
 	Pace func(ctx context.Context, bytes int64) error
 	// Start starts a child on this node. Closing the connection kills it.

@@ -57,6 +57,9 @@ func (j *Jobs) fill(ctx context.Context, t *task, about catalog.Restore) (zeros 
 	if !ok {
 		return 0, repository.ErrNoBackup
 	}
+	if v.Share {
+		return j.fillShare(ctx, t, about, c, b.ID)
+	}
 	image, err := c.OpenImage(b.ID)
 	if err != nil {
 		return 0, err

@@ -16,6 +16,7 @@ type backupCmds struct {
 	List    backupListCmd    `cmd:"" help:"List the backups in the repositories."`
 	Show    backupShowCmd    `cmd:"" help:"Show a backup."`
 	Restore backupRestoreCmd `cmd:"" help:"Restore a volume, files of a share, or the whole site."`
+	Browse  backupBrowseCmd  `cmd:"" help:"Show all backups of a repository as files, on any machine and without a cluster."`
 	Verify  backupVerifyCmd  `cmd:"" help:"Check a repository now."`
 	Cancel  backupCancelCmd  `cmd:"" help:"Cancel a backup or a restore that runs or waits."`
 	Delete  backupDeleteCmd  `cmd:"" help:"Delete a backup for good."`

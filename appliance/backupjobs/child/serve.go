@@ -66,6 +66,7 @@ type opened = *repository.Repository
 func (s *server) handlers() wire.Handlers {
 	h := wire.Handlers{}
 	s.images.handle(h)
+	s.handleFiles(h)
 	callPulse.Handle(h, s.pulse)
 	callHostKey.Handle(h, repository.HostKey)
 	callCreate.Handle(h, s.opener(repository.Create))

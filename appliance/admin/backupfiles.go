@@ -1,0 +1,161 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/backupcalls"
+	"github.com/pmsapp/pmsapp/appliance/backupjobs"
+	"github.com/pmsapp/pmsapp/appliance/backupjobs/child"
+	"github.com/pmsapp/pmsapp/appliance/repository"
+	"github.com/pmsapp/pmsapp/appliance/shares"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/nfs3"
+	"github.com/pmsapp/pmsapp/internal/say"
+	"github.com/pmsapp/pmsapp/nfs"
+	"github.com/pmsapp/pmsapp/nfs/restore"
+)
+
+// shareBackup finds the backup of a share.
+func (b *Backend) shareBackup(ctx context.Context, n api.BackupName) (backupcalls.Found, error) {
+	f, err := b.Find(ctx, n)
+	if err == nil && !f.Shown.Share {
+		err = api.Errorf(api.ErrInvalid, "restore it as a new volume, and let a host mount that; or use pmsapp backup browse",
+			"%s is no share, so its files are not known", f.Shown.Volume)
+	}
+	return f, err
+}
+
+// BackupFiles implements api.Backend.
+func (b *Backend) BackupFiles(ctx context.Context, n api.BackupName, q api.DirectoryQuery) (api.Directory, error) {
+	at, err := placesOf(api.GoBack{Path: q.Path})
+	if err != nil {
+		return api.Directory{}, err
+	}
+	f, err := b.shareBackup(ctx, n)
+	if err != nil {
+		return api.Directory{}, err
+	}
+	var all []api.DirectoryEntry
+	err = b.Jobs.LookAtFiles(ctx, backupjobs.PlaceOf(f.Repository), f.Backup.ID, func(files restore.Past) (err error) {
+		all, err = shares.List(ctx, files, at.Path)
+		return err
+	})
+	if errors.Is(err, nfs3.ErrNoEnt) || errors.Is(err, nfs3.ErrNotDir) {
+		return api.Directory{}, api.Errorf(api.ErrNotFound.In("path"), "", "backup %s of %s has no directory %.200q",
+			f.Shown.Name, f.Shown.Volume, at.Path)
+	} else if err != nil {
+		return api.Directory{}, err
+	}
+	d := q.Part(at.Path, all)
+	if live := b.NFS.Served(f.Backup.Volume); live != nil {
+		shares.Compare(d, live)
+	}
+	return d, nil
+}
+
+// RestoreBackupFiles implements api.Backend. It is restoreFiles with a backup in place of the snapshot.
+func (b *Backend) RestoreBackupFiles(ctx context.Context, request, volume, backup string, g api.RestoreBackupFiles) (
+	api.WentBack, error) {
+	cfg, err := placesOf(g.GoBack)
+	if err != nil {
+		return api.WentBack{}, err
+	}
+	f, err := b.shareBackup(ctx, api.BackupName{Repository: g.Repository, Volume: volume, Backup: backup})
+	if err != nil {
+		return api.WentBack{}, err
+	}
+	v, err := b.shareFor(f, g.Into)
+	if err != nil {
+		return api.WentBack{}, err
+	}
+	again, err := b.applied(ctx, request) // it has ended, and only the answer was lost
+	if err != nil {
+		return api.WentBack{}, err
+	}
+	if cfg, err = b.intoShare(ctx, v, cfg); err != nil {
+		return api.WentBack{}, err
+	}
+	cfg.Became = func(nfs.Ref) nfs.Ref { return nfs.Ref{} } // no present file is known to be one of the backup
+	o := backupOrigin(v, f)
+	out := api.WentBack{Volume: v.Name, Snapshot: f.Shown.Name, Repository: f.Shown.Repository,
+		Files: &api.RestoredFiles{}}
+	if g.DryRun {
+		err := b.Jobs.LookAtFiles(ctx, backupjobs.PlaceOf(f.Repository), f.Backup.ID, func(files restore.Past) (err error) {
+			cfg.Past = files
+			out, err = b.dryRestore(ctx, out, o, cfg)
+			return err
+		})
+		return out, err
+	}
+	r, mine, err := b.restores.join(ctx, v, request, out)
+	switch {
+	case err != nil:
+		return api.WentBack{}, err
+	case mine && again:
+		r.out.Done = true
+		b.restores.end(r, nil)
+	case mine: // the work goes on if the caller gives up
+		b.restores.run(context.WithoutCancel(ctx), func(ctx context.Context) { b.copyBackupFiles(ctx, r, f, o, cfg) })
+	}
+	return r.answer(ctx)
+}
+
+// shareFor returns the share that gets the files of a backup: the one that is named into, or else their own.
+func (b *Backend) shareFor(f backupcalls.Found, into string) (catalog.Volume, error) {
+	if into == "" && f.Shown.Gone {
+		return catalog.Volume{}, api.Errorf(api.ErrNotFound.In("into"),
+			"name another share with --into, or restore the whole backup as a new share",
+			"the cluster does not have the share %s of this backup", say.Word(f.Shown.Volume))
+	}
+	v, err := b.shareNamed(cmp.Or(into, f.Shown.VolumeID))
+	if err != nil {
+		return v, err
+	}
+	return v, v.Usable()
+}
+
+// copyBackupFiles plans a restore of files from a backup, carries it out, and ends it.
+func (b *Backend) copyBackupFiles(ctx context.Context, r *restoring, f backupcalls.Found, o origin, cfg restore.Config) {
+	err := b.Jobs.ReadFiles(ctx, backupjobs.PlaceOf(f.Repository), f.Backup.ID, func(files restore.Past) error {
+		cfg.Past = files
+		plan, err := b.planRestore(ctx, o, cfg)
+		if err != nil {
+			return err
+		}
+		if cfg, err = b.readyRestore(ctx, r, o, cfg, plan); err != nil {
+			return err
+		}
+		report, err := restore.Run(ctx, cfg)
+		if err == nil && report.Failed.Count > 0 {
+			err = api.Errorf(api.ErrConflict, "another backup may have them; a restore as a new share, with --as and "+
+				"--incomplete, brings back what is left of them",
+				"%s of backup %s did not come back to %s, because some of their data cannot be read or written: %s; "+
+					"all others are restored", fileCount(report.Failed.Count), o.x.Name, o.v.Name, someNames(report.Failed))
+		}
+		b.endRestore(ctx, r, o, report, err)
+		return nil
+	})
+	if err != nil { // nothing was changed
+		b.restores.end(r, err)
+	}
+}
+
+func backupOrigin(v catalog.Volume, f backupcalls.Found) origin {
+	x := catalog.Snapshot{Name: f.Shown.Name}
+	return origin{v, x, func(err error) error {
+		switch {
+		case errors.Is(err, restore.ErrNoFile):
+			return api.Errorf(api.ErrNotFound.In("path"), "the page and pmsapp backup browse show what it has",
+				"backup %s of %s has no such file or directory", x.Name, f.Shown.Volume)
+		case errors.Is(err, repository.ErrDamaged), errors.Is(err, child.ErrDied):
+			return err
+		case errors.Is(err, nfs3.ErrStale):
+			return api.Errorf(api.ErrConflict, "repeat the command: it goes on with the rest",
+				"a client has removed a directory of %s meanwhile", v.Name)
+		}
+		return filesError(v, x, err)
+	}}
+}

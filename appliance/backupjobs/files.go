@@ -1,0 +1,114 @@
+package backupjobs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+
+	"github.com/pmsapp/pmsapp/appliance/backupjobs/child"
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/nfs3"
+	"github.com/pmsapp/pmsapp/nfs"
+	"github.com/pmsapp/pmsapp/nfs/restore"
+)
+
+// ReadFiles runs fn with the files of a backup. fn may take long. Its reads give way to guests.
+func (j *Jobs) ReadFiles(ctx context.Context, p Place, backup string, fn func(restore.Past) error) error {
+	return j.Read(ctx, p, func(c *child.Child) error { return j.withFiles(c, backup, fn) })
+}
+
+// LookAtFiles is ReadFiles for a question, of which only a few are answered at a time.
+func (j *Jobs) LookAtFiles(ctx context.Context, p Place, backup string, fn func(restore.Past) error) error {
+	_, err := lookUp(ctx, j, p, func(c *child.Child) (struct{}, error) { return struct{}{}, j.withFiles(c, backup, fn) })
+	return err
+}
+
+func (j *Jobs) withFiles(c *child.Child, backup string, fn func(restore.Past) error) error {
+	files, err := c.OpenFiles(backup, false)
+	if err != nil {
+		return err
+	}
+	return fn(pacedFiles{files, j.cfg.Pace})
+}
+
+// pacedFiles are files whose bytes come only as fast as they may be written.
+type pacedFiles struct {
+	restore.Past
+	pace func(ctx context.Context, bytes int64) error
+}
+
+func (p pacedFiles) Read(ctx context.Context, f nfs.Ref, off uint64, b []byte) (nfs.ReadResult, error) {
+	if err := p.pace(ctx, int64(len(b))); err != nil {
+		return nfs.ReadResult{}, err
+	}
+	return p.Past.Read(ctx, f, off, b)
+}
+
+// fillShare is fill for a share. Each write of nfs/restore is durable, and the files themselves tell how far an earlier
+// attempt has come. They are trusted only if Restoring.Offset says that this history of the share began empty.
+// Otherwise, as after volume force, all that is there is compared with the backup.
+func (j *Jobs) fillShare(ctx context.Context, t *task, about catalog.Restore, c *child.Child, backup string) error {
+	v := t.restores
+	var live restore.Files
+	if !await.Within(ctx, servedLimit, func() bool { live = j.cfg.Share(v.ID); return live != nil }) {
+		return fault.Because(errVolume, "the leader has not opened %s", v.Name)
+	}
+	files, err := c.OpenFiles(backup, v.Restoring.Incomplete)
+	if err != nil {
+		return err
+	}
+	top, err := live.Readdir(ctx, live.Root(), 0, nfs3.Verifier{}, 1)
+	if err != nil {
+		return explainFiles(err)
+	}
+	space, err := live.Statfs(ctx)
+	if err != nil {
+		return explainFiles(err)
+	}
+	var done atomic.Int64
+	done.Store(int64(space.Total - space.Free))
+	alone := v.Restoring.Offset > 0 || len(top.Entries) == 0
+	if alone {
+		if err := j.propose(ctx, catalog.RestoreProgress{Restore: about, Offset: max(1, done.Load())}); err != nil {
+			return err
+		}
+	}
+	report, err := restore.Run(ctx, restore.Config{Past: pacedFiles{files, j.cfg.Pace}, Live: live, Alone: alone,
+		Delete: !alone, Became: func(nfs.Ref) nfs.Ref { return nfs.Ref{} },
+		Copied: func(n int64) { j.report(t, min(done.Add(n), files.Bytes()), files.Bytes()) }})
+	switch failed := report.Failed; {
+	case err != nil:
+		return explainFiles(err)
+	case failed.Count > 0 && v.Restoring.Incomplete: // only directories and symbolic links cannot be replaced by zeros
+		j.cfg.Log.Warn("a restored share lacks what cannot be read of its backup", "share", v.Name, "count", failed.Count,
+			"first", failed.First)
+	case failed.Count > 0:
+		return fault.Because(errHoles, "the backup cannot be read in %s", pathsOf(failed))
+	}
+	return nil
+}
+
+// pathsOf lists the first paths of a report, and counts the others.
+func pathsOf(n restore.Names) string {
+	text := fmt.Sprintf("%.100q", n.First)
+	if text = strings.Trim(text, "[]"); n.Count > int64(len(n.First)) {
+		text += fmt.Sprintf(" and %d more", n.Count-int64(len(n.First)))
+	}
+	return text
+}
+
+// explainFiles says what an error of the share means. Those of the repository stay as they are.
+func explainFiles(err error) error {
+	switch {
+	case errors.Is(err, nfs3.ErrNoSpace), errors.Is(err, block.ErrNoSpace):
+		return fault.Because(errPoolFull, "the share, or one of its pools, is full")
+	case errors.Is(err, block.ErrEnded), errors.Is(err, block.ErrHeld), errors.Is(err, nfs3.ErrJukebox):
+		return fault.Because(errVolume, "%v", err)
+	}
+	return err
+}

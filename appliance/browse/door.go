@@ -1,0 +1,71 @@
+package browse
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"net"
+	"os"
+	"strconv"
+	"strings"
+)
+
+// door is a listener that lets in only root, which the kernel's client counts as, and the user of this process. Any
+// other user of the machine could otherwise read all backups. Its connections end with ctx.
+type door struct {
+	net.Listener
+	ctx context.Context
+}
+
+// Accept implements net.Listener.
+func (d *door) Accept() (net.Conn, error) {
+	for {
+		c, err := d.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		if uid, known := userOf(c); known && (uid == 0 || uid == os.Geteuid()) {
+			return guest{c, context.AfterFunc(d.ctx, func() { c.Close() })}, nil
+		}
+		c.Close()
+	}
+}
+
+// guest is a connection that was let in.
+type guest struct {
+	net.Conn
+	forget func() bool
+}
+
+func (g guest) Close() error {
+	g.forget()
+	return g.Conn.Close()
+}
+
+// userOf returns the user who owns the other end of a connection within this machine.
+func userOf(c net.Conn) (uid int, known bool) {
+	for range 3 { // the kernel may skip a line while other connections come and go
+		table, err := os.ReadFile("/proc/net/tcp")
+		if uid, known = ownerIn(string(table), c.RemoteAddr().(*net.TCPAddr), c.LocalAddr().(*net.TCPAddr)); known {
+			return uid, err == nil
+		}
+	}
+	return 0, false
+}
+
+// ownerIn finds the owner of a socket in the kernel's table (proc_net(5)). Only an established socket counts, since one
+// that was closed is shown as root's.
+func ownerIn(table string, from, to *net.TCPAddr) (uid int, known bool) {
+	spelled := func(a *net.TCPAddr) string {
+		return fmt.Sprintf("%08X:%04X", binary.NativeEndian.Uint32(a.IP.To4()), a.Port)
+	}
+	const established = "01"
+	local, remote := spelled(from), spelled(to)
+	for line := range strings.Lines(table) {
+		if f := strings.Fields(line); len(f) > 7 && f[1] == local && f[2] == remote && f[3] == established {
+			uid, err := strconv.Atoi(f[7])
+			return uid, err == nil
+		}
+	}
+	return 0, false
+}

@@ -1,0 +1,101 @@
+package browse
+
+import (
+	"context"
+	"crypto/sha256"
+	"io/fs"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/go-git/go-billy/v5"
+	gonfs "github.com/willscott/go-nfs"
+
+	"github.com/pmsapp/pmsapp/internal/nfs3"
+)
+
+// handler implements go-nfs' Handler and CachingHandler. A handle is a checksum of the path. No handle is forgotten,
+// because a guest that runs from an image would get errors.
+type handler struct {
+	tree *tree
+
+	mu    sync.Mutex // guards what follows
+	paths map[handle]string
+	// listed is the directory that was listed last, and listing has its entries. go-nfs asks for all of them for each
+	// page that it sends.
+	listed  string
+	listing []fs.FileInfo
+}
+
+type handle [16]byte
+
+func newHandler(t *tree) *handler { return &handler{tree: t, paths: map[handle]string{}} }
+
+// names splits a path.
+func names(path string) []string {
+	return strings.FieldsFunc(path, func(r rune) bool { return r == '/' })
+}
+
+// Mount lets a client mount any directory. libnfs mounts that of the file that it wants.
+func (h *handler) Mount(_ context.Context, _ net.Conn, r gonfs.MountRequest) (gonfs.MountStatus, billy.Filesystem,
+	[]gonfs.AuthFlavor) {
+	path := string(r.Dirpath)
+	n, err := h.tree.find(path)
+	if err == nil && n.folder.target != "" {
+		path = names(path)[0] + "/" + n.folder.target
+	} else if err != nil || n.Attr.Type != nfs3.Directory {
+		return gonfs.MountStatusErrNoEnt, view{tree: h.tree}, nil
+	}
+	return gonfs.MountStatusOk, view{h.tree, path}, []gonfs.AuthFlavor{gonfs.AuthFlavorUnix, gonfs.AuthFlavorNull}
+}
+
+func (h *handler) ToHandle(in billy.Filesystem, below []string) []byte {
+	path := strings.Join(slices.Concat(names(in.(view).mounted), below), "/")
+	sum := sha256.Sum256([]byte(path))
+	key := handle(sum[:len(handle{})])
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.paths[key] = path
+	return key[:]
+}
+
+func (h *handler) FromHandle(b []byte) (billy.Filesystem, []string, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(b) == len(handle{}) {
+		if path, known := h.paths[handle(b)]; known {
+			return view{tree: h.tree}, names(path), nil
+		}
+	}
+	return nil, nil, &gonfs.NFSStatusError{NFSStatus: gonfs.NFSStatusStale}
+}
+
+// VerifierFor returns the same verifier for all directories, since none of them ever changes.
+func (h *handler) VerifierFor(path string, entries []fs.FileInfo) uint64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.listed, h.listing = path, entries
+	return 1
+}
+
+func (h *handler) DataForVerifier(path string, _ uint64) []fs.FileInfo {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if path != h.listed {
+		return nil
+	}
+	return h.listing
+}
+
+// HandleLimit only limits the entries in one answer, to half of it.
+func (h *handler) HandleLimit() int { return 4096 }
+
+func (h *handler) InvalidateHandle(billy.Filesystem, []byte) error { return nil }
+func (h *handler) Change(billy.Filesystem) billy.Change            { return nil }
+
+// FSStat says that there is no space, as nothing can be written.
+func (h *handler) FSStat(_ context.Context, _ billy.Filesystem, s *gonfs.FSStat) error {
+	*s = gonfs.FSStat{}
+	return nil
+}

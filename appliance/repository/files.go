@@ -1,0 +1,224 @@
+package repository
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync"
+
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/nfs3"
+	"github.com/pmsapp/pmsapp/nfs"
+)
+
+// Files has the files of a backup. Those of a volume's backup are one file, its image. It implements restore.Past, and
+// is safe for concurrent use. An error about a damaged piece is also an nfs3.ErrIO.
+//
+// A Ref is the same whenever a backup is opened, because a restore finds what an earlier attempt has left by it.
+// Directories and files with several names have the generation 0, and are remembered. Any other file is known by its
+// position: its generation is its number in its directory, from 1 on, and its inode number is that much higher than
+// the directory's. So memory does not grow with the number of files.
+type Files struct {
+	// Incomplete makes Read return zeros for what cannot be read. It must be set before the first call.
+	Incomplete bool
+
+	reader *Reader
+	backup stored
+	root   nfs.Ref
+
+	mu    sync.Mutex        // guards known
+	known map[uint64]*entry // by inode number
+}
+
+// Files opens the files of the backup with an ID.
+func (x *Reader) Files(ctx context.Context, id string) (*Files, error) {
+	b, err := x.r.loadBackup(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	top, ok := entryOf(b.root, note{})
+	if !ok || top.attr.Type != nfs3.Directory {
+		return nil, ErrDamaged.because("the top of the backup is no directory")
+	}
+	root := nfs.Ref{Ino: inodeOf(0, b.root.ObjectID.String())}
+	return &Files{reader: x, backup: b, root: root, known: map[uint64]*entry{root.Ino: top}}, nil
+}
+
+// inodeOf returns an inode number for a name below another inode number.
+func inodeOf(above uint64, name string) uint64 {
+	sum := sha256.Sum256(append(binary.BigEndian.AppendUint64(nil, above), name...))
+	return binary.BigEndian.Uint64(sum[:])>>2 + 1
+}
+
+// child returns the file that is entry i of the directory d, which has the Ref dir.
+func (f *Files) child(dir nfs.Ref, d directory, i int) nfs.File {
+	e, ref := d[i], nfs.Ref{}
+	switch {
+	case e.attr.Type == nfs3.Directory:
+		ref.Ino = inodeOf(dir.Ino, e.name)
+	case e.inode != 0:
+		ref.Ino = inodeOf(f.root.Ino, "/"+strconv.FormatUint(e.inode, 10))
+	default:
+		return e.file(nfs.Ref{Ino: dir.Ino + uint64(i+1), Gen: uint32(i + 1)})
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.known[ref.Ino] == nil {
+		f.known[ref.Ino] = e
+	}
+	return f.known[ref.Ino].file(ref)
+}
+
+func (e *entry) file(ref nfs.Ref) nfs.File {
+	f := nfs.File{Ref: ref, Attr: e.attr}
+	f.Attr.Fileid = ref.Ino
+	return f
+}
+
+// entry finds a file by its Ref.
+func (f *Files) entry(ref nfs.Ref) (*entry, error) {
+	if ref.Gen > 0 {
+		d, err := f.directory(nfs.Ref{Ino: ref.Ino - uint64(ref.Gen)})
+		if err != nil {
+			return nil, err
+		}
+		if uint64(ref.Gen) > uint64(len(d)) {
+			return nil, nfs3.ErrStale
+		}
+		return d[ref.Gen-1], nil
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if e := f.known[ref.Ino]; e != nil {
+		return e, nil
+	}
+	return nil, nfs3.ErrStale
+}
+
+// typed finds a file that must have the type t. Otherwise the error is wrong.
+func (f *Files) typed(ref nfs.Ref, t nfs3.FileType, wrong nfs3.Status) (*entry, error) {
+	e, err := f.entry(ref)
+	if err == nil && e.attr.Type != t {
+		return nil, wrong
+	}
+	return e, err
+}
+
+// directory returns the entries of a directory. A symbolic link is never followed.
+func (f *Files) directory(ref nfs.Ref) (directory, error) {
+	e, err := f.typed(ref, nfs3.Directory, nfs3.ErrNotDir)
+	if err != nil {
+		return nil, err
+	}
+	d, err := f.reader.directory(e.object)
+	return d, withStatus(err)
+}
+
+// withStatus lets a restore go on with other files after a damaged piece.
+func withStatus(err error) error {
+	if errors.Is(err, ErrDamaged) {
+		return fmt.Errorf("%w (%w)", err, nfs3.ErrIO)
+	}
+	return err
+}
+
+// Bytes returns about how much data the files have.
+func (f *Files) Bytes() int64 {
+	if s := f.backup.root.DirSummary; s != nil {
+		return min(s.TotalFileSize, f.backup.Size)
+	}
+	return f.backup.Size
+}
+
+// Root implements restore.Past.
+func (f *Files) Root() nfs.Ref { return f.root }
+
+// Confirm implements restore.Past. A backup never changes.
+func (f *Files) Confirm(ctx context.Context) error { return ctx.Err() }
+
+// Peek implements restore.Past.
+func (f *Files) Peek(ref nfs.Ref) (nfs.File, error) {
+	e, err := f.entry(ref)
+	if err != nil {
+		return nfs.File{}, err
+	}
+	return e.file(ref), nil
+}
+
+// PeekName implements restore.Past. No directory has the name "..".
+func (f *Files) PeekName(dir nfs.Ref, name string) (nfs.File, error) {
+	d, err := f.directory(dir)
+	if err != nil {
+		return nfs.File{}, err
+	}
+	i, found := d.find(name)
+	if !found {
+		return nfs.File{}, nfs3.ErrNoEnt
+	}
+	return f.child(dir, d, i), nil
+}
+
+// Readdir implements restore.Past. The entries are sorted by name, and the first has the cookie 3.
+func (f *Files) Readdir(_ context.Context, dir nfs.Ref, cookie uint64, _ nfs3.Verifier, most int) (
+	out nfs.ReaddirResult, _ error) {
+	d, err := f.directory(dir)
+	from := int(min(max(cookie, 2)-2, uint64(len(d))))
+	for i := from; i < len(d) && len(out.Entries) < most; i++ {
+		out.Entries = append(out.Entries, nfs.Entry{Name: d[i].name, Cookie: uint64(i + 3), Node: f.child(dir, d, i)})
+	}
+	out.EOF = from+len(out.Entries) == len(d)
+	return out, err
+}
+
+// Readlink implements restore.Past.
+func (f *Files) Readlink(ctx context.Context, ref nfs.Ref) (string, *nfs3.Attr, error) {
+	e, err := f.typed(ref, nfs3.Symlink, nfs3.ErrInval)
+	if err != nil {
+		return "", nil, err
+	}
+	text, err := f.reader.r.readObject(ctx, e.object, nfs3.MaxTarget)
+	return string(text), nil, withStatus(err)
+}
+
+// Read implements restore.Past. p may have any length.
+func (f *Files) Read(ctx context.Context, ref nfs.Ref, off uint64, p []byte) (nfs.ReadResult, error) {
+	e, err := f.typed(ref, nfs3.Regular, nfs3.ErrInval)
+	if err != nil || off >= e.attr.Filesize {
+		return nfs.ReadResult{EOF: err == nil}, err
+	}
+	p = p[:min(uint64(len(p)), e.attr.Filesize-off)]
+	err = f.reader.read(ctx, f.backup, e, p, int64(off))
+	for _, x := range e.unreadable {
+		if err == nil && x.Off < int64(off)+int64(len(p)) && int64(off) < x.Off+x.Len {
+			err = ErrDamaged.because("this part of the file could not be read when the backup was made")
+		}
+	}
+	if err != nil && !(f.Incomplete && errors.Is(err, ErrDamaged)) {
+		return nfs.ReadResult{}, withStatus(err)
+	}
+	return nfs.ReadResult{N: len(p), EOF: off+uint64(len(p)) == e.attr.Filesize}, nil
+}
+
+// NextData implements restore.Past. What could not be read for the backup counts as data, so that Read reports it.
+func (f *Files) NextData(ctx context.Context, ref nfs.Ref, off uint64) (at uint64, n int, err error) {
+	e, err := f.typed(ref, nfs3.Regular, nfs3.ErrInval)
+	if err != nil || off >= e.attr.Filesize {
+		return 0, 0, err
+	}
+	next := block.Extent{Off: int64(off), Len: e.size() - int64(off)}
+	if e.isImage() {
+		next, err = f.reader.nextData(ctx, f.backup, e, int64(off))
+	}
+	if f.Incomplete && errors.Is(err, ErrDamaged) { // a list is damaged, and Read tells how far that reaches
+		next, err = block.Extent{Off: int64(off), Len: e.size() - int64(off)}, nil
+	}
+	for _, x := range e.unreadable {
+		if from := max(x.Off, int64(off)); !f.Incomplete && from < min(x.Off+x.Len, next.Off) {
+			next = block.Extent{Off: from, Len: min(x.Off+x.Len, e.size()) - from}
+		}
+	}
+	return uint64(next.Off), int(min(next.Len, nfs3.MaxIO)), withStatus(err)
+}

@@ -57,8 +57,12 @@ func (w *worker) write(ctx context.Context, want catalog.WantedBackup, l *listin
 		VolumeName: v.Name, Lineage: d.Lineage, Snapshot: d.Snapshot, Name: want.Name, Time: src.Time, Run: d.Run,
 		Schedule: st.Schedules[d.Schedule].Name, ScheduleID: d.Schedule, Due: d.Time, Order: d.Order,
 		Size: src.Visible(), BlockSize: v.Logical}}
-	if base, ok := backupplan.BaseOf(st, r, want, l.Listing); ok {
+	base, ok := backupplan.BaseOf(st, r, want, l.Listing)
+	if ok {
 		job.Base = base.ID
+	}
+	if v.Share {
+		return w.writeShare(ctx, job, src, base.BackupID)
 	}
 	return w.child.WriteImage(job, src)
 }

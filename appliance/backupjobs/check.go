@@ -97,6 +97,9 @@ func (w *worker) compare(ctx context.Context, id catalog.BackupID, manifest stri
 		return child.Compared{}, err
 	}
 	defer src.Close()
+	if src.Files != nil {
+		return w.child.CompareShare(manifest, repository.TreeAt(*src.Files), src)
+	}
 	return w.child.Compare(manifest, src)
 }
 

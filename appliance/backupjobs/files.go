@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/pmsapp/pmsapp/appliance/backupjobs/child"
+	"github.com/pmsapp/pmsapp/appliance/repository"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -16,6 +17,28 @@ import (
 	"github.com/pmsapp/pmsapp/nfs"
 	"github.com/pmsapp/pmsapp/nfs/restore"
 )
+
+// writeShare has the child store the files of a snapshot. base counts only if the job has one.
+func (w *worker) writeShare(ctx context.Context, j repository.ImageJob, src *source, base catalog.BackupID) (
+	repository.Backup, error) {
+	if src.Files == nil {
+		return repository.Backup{}, fault.Because(errSnapshot, "nobody knows the files of snapshot %s", src.Name)
+	}
+	job := repository.ShareJob{ImageJob: j, Tree: repository.TreeAt(*src.Files)}
+	if j.Base == "" {
+		return w.child.WriteShare(job, src, nil)
+	}
+	than, err := w.openSource(ctx, base)
+	if err != nil {
+		return repository.Backup{}, err
+	}
+	defer than.Close()
+	if than.Files == nil {
+		return w.child.WriteShare(job, src, nil)
+	}
+	job.BaseTree = repository.TreeAt(*than.Files)
+	return w.child.WriteShare(job, src, than)
+}
 
 // ReadFiles runs fn with the files of a backup. fn may take long. Its reads give way to guests.
 func (j *Jobs) ReadFiles(ctx context.Context, p Place, backup string, fn func(restore.Past) error) error {
@@ -52,30 +75,31 @@ func (p pacedFiles) Read(ctx context.Context, f nfs.Ref, off uint64, b []byte) (
 // fillShare is fill for a share. Each write of nfs/restore is durable, and the files themselves tell how far an earlier
 // attempt has come. They are trusted only if Restoring.Offset says that this history of the share began empty.
 // Otherwise, as after volume force, all that is there is compared with the backup.
-func (j *Jobs) fillShare(ctx context.Context, t *task, about catalog.Restore, c *child.Child, backup string) error {
+func (j *Jobs) fillShare(ctx context.Context, t *task, about catalog.Restore, c *child.Child, backup string) (
+	zeros int64, _ error) {
 	v := t.restores
 	var live restore.Files
 	if !await.Within(ctx, servedLimit, func() bool { live = j.cfg.Share(v.ID); return live != nil }) {
-		return fault.Because(errVolume, "the leader has not opened %s", v.Name)
+		return 0, fault.Because(errVolume, "the leader has not opened %s", v.Name)
 	}
 	files, err := c.OpenFiles(backup, v.Restoring.Incomplete)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	top, err := live.Readdir(ctx, live.Root(), 0, nfs3.Verifier{}, 1)
 	if err != nil {
-		return explainFiles(err)
+		return 0, explainFiles(err)
 	}
 	space, err := live.Statfs(ctx)
 	if err != nil {
-		return explainFiles(err)
+		return 0, explainFiles(err)
 	}
 	var done atomic.Int64
 	done.Store(int64(space.Total - space.Free))
 	alone := v.Restoring.Offset > 0 || len(top.Entries) == 0
 	if alone {
 		if err := j.propose(ctx, catalog.RestoreProgress{Restore: about, Offset: max(1, done.Load())}); err != nil {
-			return err
+			return 0, err
 		}
 	}
 	report, err := restore.Run(ctx, restore.Config{Past: pacedFiles{files, j.cfg.Pace}, Live: live, Alone: alone,
@@ -83,14 +107,15 @@ func (j *Jobs) fillShare(ctx context.Context, t *task, about catalog.Restore, c 
 		Copied: func(n int64) { j.report(t, min(done.Add(n), files.Bytes()), files.Bytes()) }})
 	switch failed := report.Failed; {
 	case err != nil:
-		return explainFiles(err)
+		return 0, explainFiles(err)
 	case failed.Count > 0 && v.Restoring.Incomplete: // only directories and symbolic links cannot be replaced by zeros
 		j.cfg.Log.Warn("a restored share lacks what cannot be read of its backup", "share", v.Name, "count", failed.Count,
 			"first", failed.First)
+		return max(files.Lost(), 1), nil
 	case failed.Count > 0:
-		return fault.Because(errHoles, "the backup cannot be read in %s", pathsOf(failed))
+		return 0, fault.Because(errHoles, "the backup cannot be read in %s", pathsOf(failed))
 	}
-	return nil
+	return files.Lost(), nil
 }
 
 // pathsOf lists the first paths of a report, and counts the others.

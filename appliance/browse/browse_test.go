@@ -4,9 +4,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,6 +23,8 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/repository/sharetest"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/nfs3"
+	"github.com/pmsapp/pmsapp/internal/nfsclient"
 	"github.com/pmsapp/pmsapp/internal/seed"
 	"github.com/pmsapp/pmsapp/nfs/restore"
 )
@@ -40,7 +46,9 @@ func (d disk) Diff(ctx context.Context, _ ids.ID, off, end int64, fn func(block.
 func run(t *testing.T, program string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, program, args...).CombinedOutput()
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Env = append(os.Environ(), "no_proxy=127.0.0.1")
+	out, err := cmd.CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("%s %q: %w: %.300s", program, args, err, out)
 	}
@@ -91,8 +99,7 @@ func TestBrowse(t *testing.T) {
 	if got, err := run(t, "nfs-cat", s.URL("files/latest/caf\xe9")); got != "the menu" {
 		t.Errorf("the file has %q: %v", got, err)
 	}
-	dir := t.TempDir()
-	top, copied := filepath.Join(dir, "top.qcow2"), filepath.Join(dir, "copy.img")
+	copied := filepath.Join(t.TempDir(), "copy.img")
 	share.Must(run(t, "nfs-cp", s.URL("vm1/monday/vm1.img"), copied))
 	if got, err := os.ReadFile(copied); !bytes.Equal(got, image) {
 		t.Errorf("the copy has other bytes: %v", err)
@@ -100,7 +107,51 @@ func TestBrowse(t *testing.T) {
 	if _, err := run(t, "nfs-cp", copied, s.URL("vm1/monday/new.img")); err == nil {
 		t.Error("a file was written")
 	}
-	share.Must(run(t, "qemu-img", "create", "-f", "qcow2", "-F", "raw", "-b", copied, top))
+	overlay(t, s, image)
+}
+
+// overlay writes to a qcow2 file on top of the image, and copies the two to one disk. qemu's own NFS client cannot be
+// told a port, and a test cannot mount. So qemu asks by HTTP, and each request becomes READs of the server.
+func overlay(t *testing.T, s *Server, image disk) {
+	c := nfsclient.New(nfsclient.Dial(fmt.Sprint("127.0.0.1:", s.Port())))
+	defer c.Close()
+	dir, _, err := c.Mount(t.Context(), "/vm1/latest")
+	found, lookup := c.Lookup(t.Context(), dir, "vm1.img")
+	if err := errors.Join(err, lookup); err != nil {
+		t.Fatal(err)
+	}
+	file := mounted{t.Context(), c, found.File}
+	bridge := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.ServeContent(w, r, "vm1.img", time.Time{}, io.NewSectionReader(file, 0, int64(found.Attr.Filesize)))
+	}))
+	defer bridge.Close()
+	top, moved := filepath.Join(t.TempDir(), "top.qcow2"), filepath.Join(t.TempDir(), "moved.img")
+	for _, command := range [][]string{
+		{"qemu-img", "create", "-f", "qcow2", "-F", "raw", "-b", bridge.URL + "/vm1.img", top},
+		{"qemu-io", "-c", "write -P 7 5000000 1000", top},
+		{"qemu-img", "convert", "-O", "raw", top, moved},
+	} {
+		if _, err := run(t, command[0], command[1:]...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := bytes.Clone(image)
+	copy(want[5_000_000:], bytes.Repeat([]byte{7}, 1000))
+	if got, err := os.ReadFile(moved); !bytes.Equal(got, want) {
+		t.Errorf("the disk has other bytes: %v", err)
+	}
+}
+
+// mounted is a file on the server.
+type mounted struct {
+	ctx  context.Context
+	c    *nfsclient.Client
+	file nfs3.Handle
+}
+
+func (m mounted) ReadAt(b []byte, off int64) (int, error) {
+	got, err := m.c.Read(m.ctx, m.file, uint64(off), uint32(len(b)))
+	return copy(b, got.Data), err
 }
 
 // TestNames: names in manifests are untrusted input, and are not unique. Each backup still gets a folder of its own.

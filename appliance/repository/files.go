@@ -185,21 +185,31 @@ func (f *Files) Readlink(ctx context.Context, ref nfs.Ref) (string, *nfs3.Attr, 
 
 // Read implements restore.Past. p may have any length.
 func (f *Files) Read(ctx context.Context, ref nfs.Ref, off uint64, p []byte) (nfs.ReadResult, error) {
+	got, _, err := f.ReadOrZeros(ctx, ref, off, p)
+	return got, err
+}
+
+// ReadOrZeros is Read, and also returns how many bytes have become zeros because of Incomplete.
+func (f *Files) ReadOrZeros(ctx context.Context, ref nfs.Ref, off uint64, p []byte) (_ nfs.ReadResult, lost int64,
+	_ error) {
 	e, err := f.typed(ref, nfs3.Regular, nfs3.ErrInval)
 	if err != nil || off >= e.attr.Filesize {
-		return nfs.ReadResult{EOF: err == nil}, err
+		return nfs.ReadResult{EOF: err == nil}, 0, err
 	}
 	p = p[:min(uint64(len(p)), e.attr.Filesize-off)]
-	err = f.reader.read(ctx, f.backup, e, p, int64(off))
+	lost, err = f.reader.read(ctx, f.backup, e, p, int64(off))
 	for _, x := range e.unreadable {
-		if err == nil && x.Off < int64(off)+int64(len(p)) && int64(off) < x.Off+x.Len {
-			err = ErrDamaged.because("this part of the file could not be read when the backup was made")
+		if n := min(x.Off+x.Len, int64(off)+int64(len(p))) - max(x.Off, int64(off)); n > 0 {
+			lost = min(lost+n, int64(len(p)))
+			if err == nil {
+				err = &Failure{Problem: ErrDamaged, Text: "no replica could read these bytes when the backup was made"}
+			}
 		}
 	}
 	if err != nil && !(f.Incomplete && errors.Is(err, ErrDamaged)) {
-		return nfs.ReadResult{}, withStatus(err)
+		return nfs.ReadResult{}, 0, withStatus(err)
 	}
-	return nfs.ReadResult{N: len(p), EOF: off+uint64(len(p)) == e.attr.Filesize}, nil
+	return nfs.ReadResult{N: len(p), EOF: off+uint64(len(p)) == e.attr.Filesize}, lost, nil
 }
 
 // NextData implements restore.Past. What could not be read for the backup counts as data, so that Read reports it.
@@ -216,7 +226,7 @@ func (f *Files) NextData(ctx context.Context, ref nfs.Ref, off uint64) (at uint6
 		next, err = block.Extent{Off: int64(off), Len: e.size() - int64(off)}, nil
 	}
 	for _, x := range e.unreadable {
-		if from := max(x.Off, int64(off)); !f.Incomplete && from < min(x.Off+x.Len, next.Off) {
+		if from := max(x.Off, int64(off)); from < min(x.Off+x.Len, next.Off) {
 			next = block.Extent{Off: from, Len: min(x.Off+x.Len, e.size()) - from}
 		}
 	}

@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -88,32 +89,43 @@ func (x *Reader) image(ctx context.Context, b stored, e *entry) (*openImage, err
 	return m, err
 }
 
-// read fills p with the bytes of a regular file at off. If pieces are damaged, p has zeros there.
-func (x *Reader) read(ctx context.Context, b stored, e *entry, p []byte, off int64) error {
+// read fills p with the bytes of a regular file at off. If pieces are damaged, p has zeros there, and lost says
+// how many.
+func (x *Reader) read(ctx context.Context, b stored, e *entry, p []byte, off int64) (lost int64, damage error) {
 	clear(p)
 	fetch, ahead := x.smallFetcher(e), true
 	if e.isImage() {
 		m, err := x.image(ctx, b, e)
 		if err != nil {
-			return err
+			return int64(len(p)), err
 		}
 		x.mu.Lock()
 		fetch, ahead, m.end = m.ReadAt, m.end == off || len(p) >= longRead, off+int64(len(p))
 		x.mu.Unlock()
 	}
-	var damage error
 	for len(p) > 0 {
 		part := p[:min(int64(len(p)), window-off%window)]
 		if !x.window(e, off, len(part), ahead, fetch).fill(ctx, part, off) {
 			err := fetch(ctx, part, off)
 			if err != nil && !errors.Is(err, ErrDamaged) {
-				return err
+				return 0, err
 			}
-			damage = errors.Join(damage, err)
+			lost, damage = lost+lostBy(err, part), errors.Join(damage, err)
 		}
 		p, off = p[len(part):], off+int64(len(part))
 	}
-	return damage
+	return lost, damage
+}
+
+// lostBy returns how many bytes of a read are missing because of its error, which may be nil.
+func lostBy(err error, read []byte) (n int64) {
+	if err == nil {
+		return 0
+	}
+	for _, x := range FailureOf(err).Ranges {
+		n += x.Len
+	}
+	return cmp.Or(n, int64(len(read)))
 }
 
 // fetcher reads a part of one file from the repository.

@@ -128,7 +128,7 @@ func (c *comparison) sample(ctx context.Context, s sample) error {
 	} else if err != nil {
 		return err
 	}
-	err := c.reader.read(ctx, c.backup, s.stored, got, off)
+	_, err := c.reader.read(ctx, c.backup, s.stored, got, off)
 	if err == nil && !bytes.Equal(got, want) {
 		c.differs(s.path)
 		return nil

@@ -47,6 +47,7 @@ type (
 		Text    []byte      `json:",omitempty"`
 		Off     uint64      `json:",omitempty"`
 		N       int         `json:",omitempty"`
+		Lost    int64       `json:",omitempty"` // of this read
 		EOF     bool        `json:",omitempty"`
 	}
 	fileEntry struct {
@@ -124,8 +125,8 @@ func readFile(ctx context.Context, f *repository.Files, q fileQuestion, a *fileA
 		return nil, nfs3.ErrInval
 	}
 	b := block.Get(q.N)
-	got, err := f.Read(ctx, q.File, q.Off, b)
-	if a.EOF = got.EOF; got.N == 0 {
+	got, lost, err := f.ReadOrZeros(ctx, q.File, q.Off, b)
+	if a.EOF, a.Lost = got.EOF, lost; got.N == 0 {
 		block.Put(b)
 		return nil, err
 	}
@@ -136,6 +137,7 @@ func readFile(ctx context.Context, f *repository.Files, q fileQuestion, a *fileA
 type Files struct {
 	c    *Child
 	open openFiles
+	lost atomic.Int64
 }
 
 // OpenFiles opens the files of a backup. They can be read until the child ends, or opens other ones. With incomplete,
@@ -145,7 +147,7 @@ func (c *Child) OpenFiles(backup string, incomplete bool) (*Files, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Files{c, open}, nil
+	return &Files{c: c, open: open}, nil
 }
 
 // ask makes a call. b gets the bytes that follow the answer.
@@ -162,6 +164,9 @@ func (f *Files) ask(m wire.Method[fileQuestion, fileAnswer], q fileQuestion, b [
 
 // Bytes returns about how much data the files have.
 func (f *Files) Bytes() int64 { return f.open.Bytes }
+
+// Lost returns how many bytes were read as zeros because they are damaged.
+func (f *Files) Lost() int64 { return f.lost.Load() }
 
 // Root implements restore.Past.
 func (f *Files) Root() nfs.Ref { return f.open.Root }
@@ -207,5 +212,6 @@ func (f *Files) NextData(_ context.Context, ref nfs.Ref, off uint64) (uint64, in
 // Read implements restore.Past.
 func (f *Files) Read(_ context.Context, ref nfs.Ref, off uint64, p []byte) (nfs.ReadResult, error) {
 	a, n, err := f.ask(callReadFile, fileQuestion{File: ref, Off: off, N: len(p)}, p)
+	f.lost.Add(a.Lost)
 	return nfs.ReadResult{N: n, EOF: a.EOF}, err
 }

@@ -67,6 +67,8 @@ func (s *server) handlers() wire.Handlers {
 	h := wire.Handlers{}
 	s.images.handle(h)
 	s.handleFiles(h)
+	callWriteShare.Handle(h, with(s, s.writeShare))
+	callCompareShare.Handle(h, with(s, s.compareShare))
 	callPulse.Handle(h, s.pulse)
 	callHostKey.Handle(h, repository.HostKey)
 	callCreate.Handle(h, s.opener(repository.Create))

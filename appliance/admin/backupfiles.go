@@ -22,7 +22,7 @@ import (
 func (b *Backend) shareBackup(ctx context.Context, n api.BackupName) (backupcalls.Found, error) {
 	f, err := b.Find(ctx, n)
 	if err == nil && !f.Shown.Share {
-		err = api.Errorf(api.ErrInvalid, "restore it as a new volume, and let a host mount that; or use pmsapp backup browse",
+		err = api.Errorf(api.ErrInvalid, "restore it as a new volume, and let a host mount that",
 			"%s is no share, so its files are not known", f.Shown.Volume)
 	}
 	return f, err
@@ -83,7 +83,8 @@ func (b *Backend) RestoreBackupFiles(ctx context.Context, request, volume, backu
 	out := api.WentBack{Volume: v.Name, Snapshot: f.Shown.Name, Repository: f.Shown.Repository,
 		Files: &api.RestoredFiles{}}
 	if g.DryRun {
-		err := b.Jobs.LookAtFiles(ctx, backupjobs.PlaceOf(f.Repository), f.Backup.ID, func(files restore.Past) (err error) {
+		place := backupjobs.PlaceOf(f.Repository)
+		err := b.Jobs.LookAtFiles(ctx, place, f.Backup.ID, func(files restore.Past) (err error) {
 			cfg.Past = files
 			out, err = b.dryRestore(ctx, out, o, cfg)
 			return err
@@ -118,7 +119,8 @@ func (b *Backend) shareFor(f backupcalls.Found, into string) (catalog.Volume, er
 }
 
 // copyBackupFiles plans a restore of files from a backup, carries it out, and ends it.
-func (b *Backend) copyBackupFiles(ctx context.Context, r *restoring, f backupcalls.Found, o origin, cfg restore.Config) {
+func (b *Backend) copyBackupFiles(ctx context.Context, r *restoring, f backupcalls.Found, o origin,
+	cfg restore.Config) {
 	err := b.Jobs.ReadFiles(ctx, backupjobs.PlaceOf(f.Repository), f.Backup.ID, func(files restore.Past) error {
 		cfg.Past = files
 		plan, err := b.planRestore(ctx, o, cfg)
@@ -133,7 +135,8 @@ func (b *Backend) copyBackupFiles(ctx context.Context, r *restoring, f backupcal
 			err = api.Errorf(api.ErrConflict, "another backup may have them; a restore as a new share, with --as and "+
 				"--incomplete, brings back what is left of them",
 				"%s of backup %s did not come back to %s, because some of their data cannot be read or written: %s; "+
-					"all others are restored", fileCount(report.Failed.Count), o.x.Name, o.v.Name, someNames(report.Failed))
+					"all others are restored", fileCount(report.Failed.Count), o.x.Name, o.v.Name,
+				someNames(report.Failed))
 		}
 		b.endRestore(ctx, r, o, report, err)
 		return nil

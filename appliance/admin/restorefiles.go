@@ -67,7 +67,8 @@ func snapshotOrigin(v catalog.Volume, x catalog.Snapshot) origin {
 }
 
 // dryRestore completes the answer to a dry run.
-func (b *Backend) dryRestore(ctx context.Context, out api.WentBack, o origin, cfg restore.Config) (api.WentBack, error) {
+func (b *Backend) dryRestore(ctx context.Context, out api.WentBack, o origin, cfg restore.Config) (api.WentBack,
+	error) {
 	plan, refused := b.planRestore(ctx, o, cfg)
 	if !isRefusal(refused) {
 		return api.WentBack{}, refused

@@ -80,7 +80,7 @@ type SiteRestore struct {
 // backupFilesQuery is the query of GET /v1/backups/{volume}/{backup}/files.
 type backupFilesQuery struct {
 	Repository string `query:"repository" empty:"refused"` // absent: the only one that has such a backup
-	Path       string `query:"path" empty:"refused"`       // as in dir/subdir; the top of the share if it is absent or "/"
+	Path       string `query:"path" empty:"refused"`       // as in dir/subdir; absent: the top of the share
 	After      string `query:"after"`                      // only entries whose names come after this one
 	Limit      uint64 `query:"limit" empty:"refused"`      // how many entries at most; never more than MaxEntries
 }

@@ -47,7 +47,9 @@ func (j *Jobs) ReadFiles(ctx context.Context, p Place, backup string, fn func(re
 
 // LookAtFiles is ReadFiles for a question, of which only a few are answered at a time.
 func (j *Jobs) LookAtFiles(ctx context.Context, p Place, backup string, fn func(restore.Past) error) error {
-	_, err := lookUp(ctx, j, p, func(c *child.Child) (struct{}, error) { return struct{}{}, j.withFiles(c, backup, fn) })
+	_, err := lookUp(ctx, j, p, func(c *child.Child) (struct{}, error) {
+		return struct{}{}, j.withFiles(c, backup, fn)
+	})
 	return err
 }
 
@@ -109,8 +111,8 @@ func (j *Jobs) fillShare(ctx context.Context, t *task, about catalog.Restore, c 
 	case err != nil:
 		return 0, explainFiles(err)
 	case failed.Count > 0 && v.Restoring.Incomplete: // only directories and symbolic links cannot be replaced by zeros
-		j.cfg.Log.Warn("a restored share lacks what cannot be read of its backup", "share", v.Name, "count", failed.Count,
-			"first", failed.First)
+		j.cfg.Log.Warn("a restored share lacks what cannot be read of its backup", "share", v.Name,
+			"count", failed.Count, "first", failed.First)
 		return max(files.Lost(), 1), nil
 	case failed.Count > 0:
 		return 0, fault.Because(errHoles, "the backup cannot be read in %s", pathsOf(failed))

@@ -157,10 +157,11 @@ func (m mounted) ReadAt(b []byte, off int64) (int, error) {
 // TestNames: names in manifests are untrusted input, and are not unique. Each backup still gets a folder of its own.
 func TestNames(t *testing.T) {
 	var all []repository.Backup
-	for i, name := range []string{"vm1", "vm1", "..", "../../etc", "", "a\x00b\x1b", latest, strings.Repeat("ä", 300)} {
+	long := strings.Repeat("ä", 300)
+	for i, name := range []string{"vm1", "vm1", "..", "../../etc", "", "a\x00b\x1b", latest, long} {
 		for j := range 2 {
-			all = append(all, repository.Backup{ID: fmt.Sprint(i, "/", j), Volume: ids.Volume{byte(i)}, VolumeName: name,
-				Name: name})
+			all = append(all, repository.Backup{ID: fmt.Sprint(i, "/", j), Volume: ids.Volume{byte(i)},
+				VolumeName: name, Name: name})
 		}
 	}
 	top, found := newTree(t.Context(), Config{Backups: all}).top, map[string]bool{}

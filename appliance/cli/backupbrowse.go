@@ -80,7 +80,8 @@ func (cmd backupBrowseCmd) config(e *env) (c repository.Config, err error) {
 		return c, usageError{error: errors.New("standard input can have the access key or the passphrase, but not " +
 			"both: give one of them in a file")}
 	}
-	keys, err := repositoryFlags{KeyFile: cmd.KeyFile, CA: cmd.CA, SSHKeyFile: cmd.SSHKeyFile}.keys(e, a.Kind == address.S3)
+	files := repositoryFlags{KeyFile: cmd.KeyFile, CA: cmd.CA, SSHKeyFile: cmd.SSHKeyFile}
+	keys, err := files.keys(e, a.Kind == address.S3)
 	if err != nil {
 		return c, err
 	}

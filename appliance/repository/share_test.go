@@ -53,7 +53,8 @@ func newOffice(t *testing.T) *office {
 func (o *office) backUp(x *sharetest.Snapshot, base shareBackup, turn time.Duration) shareBackup {
 	o.t.Helper()
 	j := ShareJob{Tree: TreeAt(x.Tree), ImageJob: ImageJob{Turn: turn, Backup: Backup{Cluster: "office",
-		Volume: ids.Volume{5}, VolumeName: "files", Snapshot: x.ID, Name: "night", Time: time.Now(), Size: sharetest.Size}}}
+		Volume: ids.Volume{5}, VolumeName: "files", Snapshot: x.ID, Name: "night", Time: time.Now(),
+		Size: sharetest.Size}}}
 	var than Bytes
 	if base.snapshot != nil {
 		j.Base, j.BaseTree, than = base.ID, TreeAt(base.snapshot.Tree), base.snapshot
@@ -167,8 +168,8 @@ func TestShareModel(t *testing.T) {
 	if left, err := o.r.Checkpoints(t.Context()); o.turns == 0 || len(left) > 0 || err != nil {
 		t.Fatalf("%d checkpoints were made, and %d are left: %v", o.turns, len(left), err)
 	}
-	if differ, err := o.r.CompareShare(t.Context(), base.ID, TreeAt(base.snapshot.Tree), base.snapshot); differ != nil ||
-		err != nil {
+	differ, err := o.r.CompareShare(t.Context(), base.ID, TreeAt(base.snapshot.Tree), base.snapshot)
+	if differ != nil || err != nil {
 		t.Fatalf("%q differ: %v", differ, err)
 	}
 	fresh := sharetest.New(t)

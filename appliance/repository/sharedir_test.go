@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 	"unicode/utf8"
 
 	"github.com/kopia/kopia/snapshot"
@@ -47,7 +46,7 @@ func (o *office) forge(entries []*snapshot.DirEntry, notes map[string]note) (b s
 		}
 		list := put(notes)
 		list.Name, list.Type = notesName, snapshot.EntryTypeFile
-		b.Backup, err = s.save(ctx, Backup{Kind: KindShare, Volume: ids.Volume{6}, Snapshot: ids.New(), Time: time.Now()},
+		b.Backup, err = s.save(ctx, Backup{Kind: KindShare, Volume: ids.Volume{6}, Snapshot: ids.New()},
 			folder("files", folder("evil", append(entries, &list)...), sound))
 		return err
 	}))
@@ -75,7 +74,8 @@ func TestHostileNames(t *testing.T) {
 	for _, name := range []string{"", ".", "..", "../x", "/etc/x", "a/b", "a\x00b", strings.Repeat("x", 256)} {
 		refused("a directory "+name, o.forge(entries{named(name, "d")}, nil))
 		if name != "" {
-			refused("a real name "+name, o.forge(entries{named("x", "f")}, map[string]note{"x": {RealName: []byte(name)}}))
+			refused("a real name "+name, o.forge(entries{named("x", "f")},
+				map[string]note{"x": {RealName: []byte(name)}}))
 		}
 	}
 	refused("a special file", o.forge(nil, map[string]note{"x": {Special: nfs3.FIFO, Entry: named("..", "")}}))

@@ -151,7 +151,8 @@ func (c *Child) OpenFiles(backup string, incomplete bool) (*Files, error) {
 }
 
 // ask makes a call. b gets the bytes that follow the answer.
-func (f *Files) ask(m wire.Method[fileQuestion, fileAnswer], q fileQuestion, b []byte) (a fileAnswer, n int, err error) {
+func (f *Files) ask(m wire.Method[fileQuestion, fileAnswer], q fileQuestion, b []byte) (a fileAnswer, n int,
+	err error) {
 	defer f.c.asks()(&err)
 	switch a, n, err = m.Fetch(f.c.end, q, b); {
 	case errors.Is(err, repository.ErrDamaged):

@@ -32,7 +32,8 @@ type Share struct {
 // New returns an empty share, which ends with the test.
 func New(t *testing.T) *Share {
 	t.Helper()
-	s := &Share{t: t, volume: &volume{pages: pages{}, tree: filetree.New(Size, 7, 1000)}, snapshots: map[ids.ID]*Snapshot{}}
+	s := &Share{t: t, volume: &volume{pages: pages{}, tree: filetree.New(Size, 7, 1000)},
+		snapshots: map[ids.ID]*Snapshot{}}
 	var err error
 	s.Share, err = share.Open(t.Context(), share.Config{ID: ids.Volume{5}, Device: s.volume, Catalog: s.volume,
 		Now: time.Now, Log: slog.New(slog.DiscardHandler)})

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/systemtest/rig/places"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
@@ -69,6 +70,42 @@ func TestFire(t *testing.T) {
 	o.press("Take over…")
 	o.closes("Take over")
 	o.deleteBackup()
+}
+
+// TestPlaces adds a repository in a bucket with object lock, and one behind SFTP.
+func TestPlaces(t *testing.T) {
+	t.Parallel()
+	o := newOffice(t, local.Config{Nodes: 1}, 1)
+	s3, sftp := places.S3(t), places.SFTP(t)
+	o.press("Backups")
+	o.press("Add a repository…")
+	o.picks("A bucket of S3")
+	o.types("Address", s3.Bucket(t, "office", true))
+	o.types("Id of the access key", s3.AccessKey)
+	o.types("Secret of the key", s3.SecretKey)
+	o.keepsSecret(s3.SecretKey)
+	o.look("a bucket")
+	o.submit()
+	o.isAt("Print the recovery sheet")
+	o.keepsSecret(s3.SecretKey)
+
+	o.press("Backups")
+	o.sees("30 days")
+	o.press("Add a repository…")
+	o.picks("An SFTP server")
+	o.types("Address", sftp.Address)
+	o.submit()
+	o.sees(sftp.Fingerprint)
+	sftp.Allow(t, o.list(`[document.querySelector('.guide .line code').textContent]`)[0])
+	o.ticks("The fingerprints are the same")
+	o.types("Name", "nas")
+	o.look("an SFTP server")
+	o.submit()
+	o.isAt("Print the recovery sheet")
+
+	o.press("Overview")
+	o.press("Print and confirm the sheet…")
+	o.isAt("Print the recovery sheet")
 }
 
 // addRepository follows the guide for a new repository in a directory, and returns the passphrase of its sheet.

@@ -346,7 +346,7 @@ func TestOlderLeader(t *testing.T) {
 		b.press("Replace…")
 		b.types("Disk or directory", "/srv/b")
 		b.submit()
-		b.sees("2 replicas left, 1 being copied", "It waits: n2 is slow.")
+		b.sees("The old place still has 2 replicas. 1 replica is being copied.", "It waits: n2 is slow.")
 		if body := l.heard(call); body != `{"pool":"/srv/a","by":"/srv/b"}` {
 			b.t.Error(body)
 		}

@@ -140,7 +140,6 @@ func TestRepairs(t *testing.T) {
 	o.hasReplicas(larger, fresh)
 	o.restartBoth()
 	o.reads(o.disk)
-	o.allGuides()
 }
 
 // fullPool fills the file system of node1's pool. The guide offers the deleted volume that takes space there.
@@ -164,6 +163,12 @@ func (o office) fullPool(mounted string) {
 	o.submit()
 	o.sees("its warning is over")
 	o.must(os.Remove(f.Name()))
+	_, err = o.c.WaitStatus(o.t.Context(), "room", wait, func(s api.Status) bool { // or replicas move by themselves
+		return !slices.ContainsFunc(s.Nodes, func(n api.Node) bool {
+			return len(n.Pools) > 0 && n.Pools[0].Free < 128<<20
+		})
+	})
+	o.must(err)
 }
 
 // move gives node1 another disk, and moves the replica there.
@@ -201,7 +206,7 @@ func (o office) deadDisk(fresh string) {
 	o.do("pressing Enter", chromedp.KeyEvent("\r"))
 	const copying = "Copy the data, and remove the old pool"
 	o.until("the focus on the next step", `document.activeElement.textContent === %q`, copying)
-	o.sees("1 being copied")
+	o.sees("1 replica is being copied.", "resyncs are paused")
 	o.look("replacing")
 	o.reload()
 	o.isAt(copying)
@@ -284,4 +289,54 @@ func TestLostNode(t *testing.T) {
 	o.sees("These removed machines have valid keys now: node1.")
 	o.press("Change the keys")
 	o.sees("The old keys are worthless.")
+
+	o.guide("Transfer leadership")
+	o.press("Transfer")
+	o.sees("node3 leads.")
+	o.allGuides()
+}
+
+// TestLostData has the node with the newest data die for good. One volume goes on with an older replica, and another
+// one, which has no other replica, is given up. Then the node is removed.
+func TestLostData(t *testing.T) {
+	t.Parallel()
+	o := newOffice(t, local.Config{Nodes: 3, Witness: true}, 2)
+	older := o.c.Nodes[0].Config.Pools[0]
+	o.hasReplicas(older, o.c.Nodes[1].Config.Pools[0])
+	o.call("POST", "/v1/volumes", `{"name":"lone","size":1048576,"replicas":1,"nodes":["node2"],"export":{}}`)
+	o.must(o.c.Terminate(0, wait))
+	ctx, cancel := context.WithTimeout(t.Context(), wait)
+	defer cancel()
+	o.must(o.disk.WriteAt(ctx, make([]byte, 4096), 16<<20))
+	o.disk.Close()
+	o.must(o.c.Kill(1))
+	o.must(o.c.Start(0))
+	_, err := o.c.WaitStatus(t.Context(), "a leader", wait, func(s api.Status) bool { return s.Leader == "node1" })
+	o.must(err)
+	o.sees("vm1 is not served")
+
+	o.guide("Go on with an older replica")
+	o.picks("vm1")
+	o.sees("in sync until")
+	o.look("older replicas")
+	o.picks(older + " on node1")
+	o.types("Type vm1 to confirm", "vm1")
+	o.look("the loss")
+	o.submit()
+	o.sees("vm1 is served.")
+	o.reads(host(t, o.c, "vm1"))
+
+	o.guide("Give a volume up")
+	o.picks("lone")
+	o.types("Type lone to confirm", "lone")
+	o.submit()
+	o.sees("lone has no exports.")
+	o.call("DELETE", "/v1/volumes/lone?purge=1", `undefined`)
+
+	o.guide("Remove a node")
+	o.picks("node2")
+	o.types("Type node2 to confirm", "node2")
+	o.look("removing a node")
+	o.submit()
+	o.sees("node2 is removed.")
 }

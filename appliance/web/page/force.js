@@ -7,7 +7,7 @@ import { badge, capital } from './parts.js'
 import { form, typed } from './form.js'
 import { answered, note, picking, previewed, waits, whatWorks } from './guide.js'
 import { chooses, opens } from './links.js'
-import { pageOf } from './moves.js'
+import { volumeHref } from './owners.js'
 
 /** @import { Guide, Status, Values, Volume } from './guidetypes.js' */
 /** @typedef {{node: string, pool: string, in_sync: boolean, left?: string, incomplete?: boolean, why?: string, recommended?: boolean}} Candidate */
@@ -64,7 +64,7 @@ export const withdraw = {
           body: () => answered(previewed(at, {}, whatWorks(s)), plan => [harm(plan.running), form({
             key: `withdraw-${v?.id}`, button: 'End the exports', danger: true, fields: [typed(volume)],
             send: (/** @type {Values} */ f) => ({ path: at, body: f }), cli: () => `pmsapp volume withdraw ${shell(volume)}` })]) }],
-      end: [`${volume} has no exports.`, v && h('p', {}, h('a', { href: pageOf(v) }, 'Delete it on its page'))],
+      end: [`${volume} has no exports.`, v && h('p', {}, h('a', { href: volumeHref(v) }, 'Delete it on its page'))],
     }
   },
 }

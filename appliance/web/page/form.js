@@ -196,7 +196,7 @@ function control(x, id) {
   const input = x.type === 'select' ? h('select', props, x.options.map(([value, text]) => h('option', { value, selected: value === x.value }, text)))
     : x.type === 'check' ? h('input', { ...props, type: 'checkbox', checked: x.value })
       : x.type === 'lines' || x.type === 'text-lines' ? h('textarea', { ...props, rows: 3, spellcheck: 'false' }, x.value ?? '')
-        : h('input', { ...props, type: x.type ?? 'text', value: x.value ?? '', spellcheck: 'false', autocapitalize: 'none' })
+        : h('input', { ...props, type: x.type ?? 'text', value: x.value ?? '', autocomplete: x.autocomplete, spellcheck: 'false', autocapitalize: 'none' })
   input.wrong = h('span', { class: 'wrong', id: `${id}-wrong` })
   return input
 }

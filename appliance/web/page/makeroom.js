@@ -5,11 +5,13 @@ import { path } from './api.js'
 import { want } from './store.js'
 import { ago, bytes, bytesIf, shell } from './format.js'
 import { press, table } from './parts.js'
-import { asks, sure, typed } from './form.js'
-import { advance, byHand } from './guide.js'
+import { asks } from './form.js'
+import { purge } from './trash.js'
+import { meter } from './widgets.js'
+import { byHand } from './guide.js'
 import { opens } from './links.js'
 import { pickPool, volumesOn } from './replace.js'
-import { pageOf } from './moves.js'
+import { volumeHref } from './owners.js'
 
 /** @import { Guide, Pool, Status, Volume } from './guidetypes.js' */
 
@@ -40,13 +42,13 @@ export const makeRoom = {
 function ways(s, p) {
   const held = volumesOn(s, p.node, p.path)
   const way = (/** @type {string} */ title, /** @type {any} */ content) => content && h('div', { 'data-key': title }, h('h3', {}, title), content)
-  return [p.size > 0 && advance('Used space', p.size - p.free, p.size, `${bytes(p.free)} free of ${bytes(p.size)}`),
+  return [p.size > 0 && h('div', { class: 'advance' }, meter('Used space', 1 - p.free / p.size, p.free < p.size / 10 ? 'bad' : ''), `${bytes(p.free)} free of ${bytes(p.size)}`),
     way('Purge deleted volumes', trash(p)),
     way('Delete snapshots', snapshots(held)),
     way('Add space', h('p', { class: 'row' }, opens('Add a disk…', 'add-disk', { node: p.node }),
       opens('Replace by a larger disk…', 'replace-disk', { node: p.node, pool: p.path }))),
     way('Move a volume away', held.length > 0 && table('The largest volumes', ['Volume', 'Used', 'Snapshots', ''], largest(held, v => v.used).map(v => ({ key: v.id,
-      cells: [h('a', { href: pageOf(v) }, v.name), bytesIf(v.used), v.snapshots ? bytes(v.snapshots) : '', opens('Move…', 'move-replica', { volume: v.name, from: p.node })] })), '')),
+      cells: [h('a', { href: volumeHref(v) }, v.name), bytesIf(v.used), v.snapshots ? bytes(v.snapshots) : '', opens('Move…', 'move-replica', { volume: v.name, from: p.node })] })), '')),
     way('Elsewhere', byHand([['Let Linux guests discard the blocks that they do not use:', 'fstrim -a'],
       'Make the device or the file system of the pool larger. The pool grows by itself.']))]
 }
@@ -56,10 +58,7 @@ function trash(p) {
   const all = want('/v1/trash'), size = (/** @type {any} */ t) => t.used === undefined ? undefined : t.used + (t.snapshots ?? 0)
   const here = (Array.isArray(all) ? all : []).filter(t => !t.purged && t.replicas?.some((/** @type {any} */ r) => r.node === p.node && r.pool === p.path))
   return here.length > 0 && table('Volumes in the trash', ['Volume', 'Deleted', 'Frees', ''], largest(here, size).map(t => ({ key: t.id,
-    cells: [t.name, ago(t.deleted), bytesIf(size(t)), press('Purge…', () => sure(`Purge ${t.name}`, 'Its data and its snapshots cannot be restored afterwards.', {
-      key: `delete-purge-${t.id}`, button: 'Purge', fields: [typed(t.name)],
-      send: () => ({ method: 'DELETE', path: path('trash', t.id) }), cli: () => `pmsapp volume purge ${shell(t.name)} --yes`,
-    }), true)] })), '')
+    cells: [t.name, ago(t.deleted), bytesIf(size(t)), press('Purge…', () => purge(t), true)] })), '')
 }
 
 /** @param {Volume[]} held */

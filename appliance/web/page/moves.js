@@ -5,14 +5,12 @@ import { path } from './api.js'
 import { bytes, shell } from './format.js'
 import { badge } from './parts.js'
 import { asks, form } from './form.js'
+import { volumeHref } from './owners.js'
 import { overSubscription } from './room.js'
 import { advance, note, picking, waits } from './guide.js'
 import { chooses, opens } from './links.js'
 
 /** @import { Guide, Replica, Status, Values, Volume } from './guidetypes.js' */
-
-/** @param {Volume} v */
-export const pageOf = v => `#/${v.share ? 'shares' : 'volumes'}/${encodeURIComponent(v.name)}`
 
 /** @type {Guide} */
 export const moveReplica = {
@@ -32,7 +30,7 @@ export const moveReplica = {
           says: v?.used === undefined ? '' : `About ${bytes(v.used + (v.snapshots ?? 0))} are copied, with the snapshots.` },
         { title: 'Copy the data', done: isDone, body: () => v && old && copying(v, old, arrived),
           says: 'The old replica is removed when the new one is in sync. The cluster goes on if you close this page.' }],
-      end: [`The replica is in ${pool} on ${to}.`, v && h('p', {}, h('a', { href: pageOf(v) }, `Show ${v.name}`))],
+      end: [`The replica is in ${pool} on ${to}.`, v && h('p', {}, h('a', { href: volumeHref(v) }, `Show ${v.name}`))],
     }
   },
 }

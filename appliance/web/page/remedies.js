@@ -13,7 +13,7 @@ import { keepNode } from './members.js'
 import { hasStopped, isRunning, unfinished } from './runs.js'
 import { poolKey } from './replace.js'
 import { takeOver } from './backups.js'
-import { pageOf } from './moves.js'
+import { volumeHref } from './owners.js'
 import * as rules from './rules.js'
 
 /** @import { Alert, Call, Status, Values } from './guidetypes.js' */
@@ -25,7 +25,7 @@ const shows = (text, href) => h('a', { class: 'button small', href }, text)
 /** @type {(w: Facts, s: Status) => any} */
 function volume({ name, alert }, s) {
   const v = s.volumes.find(x => x.name === name)
-  return v && !alert.likewise ? shows(`Show ${name}`, pageOf(v)) : shows('Show the volumes', '#/volumes')
+  return v && !alert.likewise ? shows(`Show ${name}`, volumeHref(v)) : shows('Show the volumes', '#/volumes')
 }
 
 /** @param {string} name */

@@ -2,8 +2,9 @@
 // The guides that replace a disk or a node.
 import { h } from './dom.js'
 import { path } from './api.js'
-import { bytes, count, shell } from './format.js'
-import { badge, capital, press } from './parts.js'
+import { want } from './store.js'
+import { bytes, count, shell, span } from './format.js'
+import { badge, capital, press, table } from './parts.js'
 import { form } from './form.js'
 import { advance, note, picking, some, waits } from './guide.js'
 import { address, chooses, opens } from './links.js'
@@ -40,23 +41,35 @@ function copies(s, node, pool) {
     `${some(all.map(v => v.name))}.${used ? ` That is about ${bytes(used)}.` : ''} Hosts can use the volumes meanwhile.`
 }
 
+/** shown is how many of the running copies are listed. */
+const shown = 8
+
+function copiesNow() {
+  const tasks = want('/v1/tasks'), all = (Array.isArray(tasks) ? tasks : []).filter(t => ['resync', 'move'].includes(t.kind) && t.state === 'running')
+  return all.length > 0 && h('div', { 'data-key': 'copies' }, table('Running copies', ['Volume', 'To node', 'Progress', 'Time left'], all.slice(0, shown).map(t => ({
+    key: t.id, cells: [t.volume, t.node, advance(`Copy of ${t.volume}`, t.done, t.total), t.eta_seconds >= 1 ? span(t.eta_seconds) : ''] })), ''))
+}
+
 /**
  * progress shows how far a replacement is.
- * @type {(key: string, r?: Run) => any}
+ * @type {(s: Status, key: string, r?: Run) => any}
  */
-export function progress(key, r) {
+function progress(s, key, r) {
   if (!r) return ''
   const a = r.progress, left = a.bytes_left ?? 0
   const why = r.refusal && [capital(r.refusal.message), ' ', capital(r.refusal.hint)]
   if (hasStopped(r)) return [note('bad', 'The cluster refuses to go on. ', why), h('p', {}, press('Begin again', () => forget(key)))]
   return [advance(r.title, r.most - left, r.most, ''),
-    waits(`${count(a.left, 'replica')} left, ${a.copying ?? 0} being copied${left ? `, ${bytes(left)} to go` : ''}.`),
+    waits([a.left && `The old place still has ${count(a.left, 'replica')}.`, a.copying && `${count(a.copying, 'replica is', 'replicas are')} being copied.`,
+      left && `${bytes(left)} are left to copy.`].filter(Boolean).join(' ') || 'Taking the last steps …'),
+    s.alerts?.some(x => x.kind === 'resync-held' && x.arguments?.paused) && note('busy', 'Nothing is copied while resyncs are paused. ', h('a', { href: '#/tasks' }, 'Resume them under Tasks')),
+    copiesNow(),
     [why, a.stays && `No other node has room for ${some(a.stays)}. Add a disk or a node.`,
       a.unreadable && `The last copy of ${some(a.unreadable)} is there, and cannot be read.`,
       ...(a.obstacles ?? []).map((/** @type {string} */ text) => `It waits: ${text}.`)].filter(Boolean).map(text => note('busy', text)),
     h('p', { class: 'hint' }, 'You can look at other pages, or reload this one. If you close the tab, the copies go on, but the last step waits ' +
       'until somebody begins the same replacement again.'),
-    h('p', {}, press('Stop here', () => forget(key)))]
+    h('p', { 'data-key': 'stop' }, press('Stop here', () => forget(key)))]
 }
 
 /** @type {Guide} */
@@ -70,12 +83,12 @@ export const replaceDisk = {
       title: name && `Replace ${name}`,
       steps: [
         pickPool(s, 'Choose the old disk', name && `${name}${disk ? `: ${diskName(disk)}` : ''}`),
-        { title: 'Put in the new disk, and pick it', done: !!run,
+        { title: 'Put in the new disk, and pick it', done: run?.call.body.by,
           says: old && old.state !== 'ok' ? 'The old disk does not work, so the data comes from the other nodes. If it has only come loose, plug it in: the node finds it by itself.'
             : 'Leave the old disk in until the end.',
           body: () => n && old && (n.state === 'alive' ? swapping(key, n, old)
             : [note('bad', `${node} does not answer. Start it first.`), opens('Replace the node…', 'replace-node', { node })]) },
-        { title: 'Copy the data, and remove the old pool', done: run?.progress.done, says: run || !old ? '' : copies(s, node, pool), body: () => progress(key, run) }],
+        { title: 'Copy the data, and remove the old pool', done: run?.progress.done, says: run || !old ? '' : copies(s, node, pool), body: () => progress(s, key, run) }],
       end: ['The disk is replaced. You can take the old one out.',
         run?.progress.fewer && `There was no room for a new replica of ${some(run.progress.fewer)}.`,
         run?.progress.configured && `Take ${pool} out of "pools" in the configuration file of ${node}.`],
@@ -118,9 +131,9 @@ export const replaceNode = {
         { title: 'Let the new machine join', done: !!run || some(others.map(n => n.name)),
           says: `Install pmsApp there, and give it another name${witness ? '' : ' and a disk'}.`,
           body: () => [token(witness), waits('Waiting for the machine to join …')] },
-        { title: 'Begin the replacement', done: !!run, body: () => old && handing(key, old, others),
+        { title: 'Begin the replacement', done: run && `${run.call.body.by} takes its place.`, body: () => old && handing(key, old, others),
           says: [old && copies(s, node), `In the end ${name ?? 'the old node'} is removed from the cluster, for good.`] },
-        { title: 'Copy the data, and remove the old node', done: run?.progress.done, body: () => progress(key, run) }],
+        { title: 'Copy the data, and remove the old node', done: run?.progress.done, body: () => progress(s, key, run) }],
       end: [`${node} is replaced. Its disk still has keys that open the cluster.`, h('p', {}, opens('Change the keys…', 'new-keys', {}, true))],
     }
   },

@@ -13,7 +13,7 @@ import { following, jobBar, repositoriesOf } from './backupjobs.js'
 import { byVolume, damage, fromList, listed } from './backuplist.js'
 import { placeSteps } from './places.js'
 import { takeOver } from './backups.js'
-import { pageOf } from './moves.js'
+import { volumeHref } from './owners.js'
 import * as rules from './rules.js'
 
 /** @import { Guide, Status, Step, Values } from './guidetypes.js' */
@@ -39,7 +39,7 @@ export const restore = {
           choices: { repository: x.repository, backup: x.id }, title: `${time(x.time)} in ${x.repository}`, state: damage(x), detail: `${x.name}, ${ago(x.time)}` })), 'It has no backup.')),
         { title: 'Name the new volume', done: job && as, body: () => b && restoring(s, b), says: b && `It has ${bytes(b.size)}. Hosts can use it when all its data is there.` },
         following('Copy the data', 'The cluster goes on if you close this page, and after a failover.', job)],
-      end: [`${as} is restored. Say on its page who may use it.`, made && h('p', {}, h('a', { href: pageOf(made) }, `Show ${as}`))],
+      end: [`${as} is restored. Say on its page who may use it.`, made && h('p', {}, h('a', { href: volumeHref(made) }, `Show ${as}`))],
     }
   },
 }

@@ -14,7 +14,7 @@ import { chosen, further, remember } from './links.js'
  * @property {string} title
  * @property {string} address  of its guide
  * @property {string} user  who has begun it
- * @property {{path: string, body: object}} call
+ * @property {{path: string, body: any}} call
  * @property {{done: boolean} & any} progress  the newest answer
  * @property {number} asked  when it came
  * @property {number} most  the most bytes that were left at any time

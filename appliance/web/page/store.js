@@ -2,6 +2,8 @@
 import { get, Refused } from './api.js'
 
 const every = 3000 // ms
+/** afterError is after how many ms an answer that changes seldom is requested again, if the call has failed. */
+const afterError = 10_000
 
 /**
  * known has the answers by their paths, and what is wrong. `trouble` is the newest error if this node does not answer,
@@ -64,7 +66,8 @@ async function ask(path, of) {
     if (path === '/v1/status') heard(answer)
   } catch (e) {
     if (of !== round) return
-    const had = known.answers.get(path)
+    const had = known.answers.get(path), seldom = rests.get(path)
+    if (seldom) seldom.until = performance.now() + Math.min(seldom.rest, afterError)
     if (e instanceof Refused && e.status === 401) {
       known.who = null
     } else if (path === '/v1/status') {

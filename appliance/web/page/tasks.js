@@ -4,6 +4,7 @@ import { want } from './store.js'
 import { ago, bytes, span, time } from './format.js'
 import { badge, bar, table, trouble } from './parts.js'
 import { asks } from './form.js'
+import { jobs } from './backupjobs.js'
 import { newest } from './events.js'
 
 const kinds = { resync: 'Resync', move: 'Move of a replica', scrub: 'Scrub', restore: 'Restore from a snapshot', flatten: 'Flatten' }
@@ -18,7 +19,7 @@ function pause(r) {
 }
 
 export function tasks() {
-  const now = want('/v1/tasks'), events = want('/v1/events?limit=500')
+  const now = want('/v1/tasks'), events = want('/v1/events?limit=500'), backups = want('/v1/status')?.backups?.jobs
   return h('div', {}, h('h1', {}, 'Tasks'),
     h('section', {}, h('h2', {}, 'Running'), !now ? h('p', {}, 'Loading …') : now.refused ? trouble(now.refused) : table('Running tasks',
       ['Task', 'Volume', 'State', 'Progress', 'Time left'], now.map(t => ({ key: t.id, cells: [kinds[t.kind] ?? t.kind,
@@ -26,6 +27,7 @@ export function tasks() {
         [badge(t.state === 'failed' ? 'bad' : 'busy', t.state), t.node ? ` ${t.from ? `from ${t.from} ` : ''}to ${t.pool ? `pool ${t.pool} of ` : ''}${t.node}` : '', t.why ? `: ${t.why}` : ''],
         t.total > 0 ? bar(`${kinds[t.kind] ?? t.kind} of ${t.volume}`, t.done, t.total, `${bytes(t.done)} of ${bytes(t.total)}`) : '',
         t.state === 'running' ? span(t.eta_seconds) : ''] })), 'No task is running.'), pause(want('/v1/resync'))),
+    backups?.length > 0 && h('section', { 'data-key': 'backups' }, h('h2', {}, 'Backups and restores'), jobs(backups)),
     h('section', {}, h('h2', {}, 'Changes by users and programs'), !events ? h('p', {}, 'Loading …') : events.refused ? trouble(events.refused)
       : table('Changes', ['Time', 'User', 'Change', 'Result'], newest(events.filter(e => e.kind === 'command')).map(e => {
         const { by: who = '', did: what = e.text, call, error: why } = e.arguments ?? {}

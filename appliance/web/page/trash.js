@@ -33,7 +33,7 @@ const frees = t => taken(t) === undefined ? 'Its space in the pools becomes free
 const whose = t => t.belongs_to ? called(t.belongs_to) : t.guest ?? ''
 
 /** @param {Trashed} t */
-const purge = t => sure(`Purge ${t.name}`, ['Its data and its snapshots cannot be restored afterwards.', frees(t)], {
+export const purge = t => sure(`Purge ${t.name}`, ['Its data and its snapshots cannot be restored afterwards.', frees(t)], {
   key: `delete-purge-${t.id}`, button: 'Purge', fields: [typed(t.name)],
   send: () => ({ method: 'DELETE', path: path('trash', t.id) }), cli: () => `pmsapp volume purge ${shell(t.name)} --yes`,
 })

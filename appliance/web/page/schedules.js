@@ -112,8 +112,9 @@ function rules(x, proposed, done = made => { location.hash = href(made) }) {
   return Object.assign(h('div', { class: 'beside', 'data-keep': e.dataset.keep + '-beside' }, e, beside), { follow: newer => e.follow(newer.firstChild) })
 }
 
-/** backupSchedule is the form for a schedule that backs up all volumes each night. */
-export const backupSchedule = (to, done) => rules(undefined, { name: 'nightly', every_seconds: day, at: '02:30', keep_daily: 7, keep_weekly: 4, keep_monthly: 12, backup_to: to }, done)
+/** backupSchedule is the form for a schedule that backs up all volumes each night. `other` has other values to begin with. */
+export const backupSchedule = (to, done, other = {}) => rules(undefined,
+  { name: 'nightly', every_seconds: day, at: '02:30', keep_daily: 7, keep_weekly: 4, keep_monthly: 12, backup_to: to, ...other }, done)
 
 /** preview shows which snapshots each volume has after the schedule has run for a long time. */
 function preview(p, zone, what) {

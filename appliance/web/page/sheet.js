@@ -62,8 +62,14 @@ export const sheet = {
 /** @type {Guide} */
 export const scheduleBackups = {
   title: 'Schedule backups', icon: 'schedules', says: 'A schedule makes backups regularly, and deletes the old ones by its rules.',
-  plan: (s, { repository, made }) => ({
-    steps: [{ title: 'Create the schedule', done: made, body: () => backupSchedule(repository ?? repositoriesOf(s).find(r => !r.read_only)?.name, chooses(x => ({ made: x.name }))) }],
-    end: ['The schedule is active.', h('p', {}, h('a', { href: `#/schedules/${encodeURIComponent(made ?? '')}` }, `Show ${made}`))],
-  }),
+  plan(s, { repository, made }) {
+    const others = repositoriesOf(s).flatMap(r => r.schedules ?? []), to = repository ?? repositoriesOf(s).find(r => !r.read_only)?.name
+    const link = (/** @type {string} */ name) => h('a', { href: `#/schedules/${encodeURIComponent(name)}` }, name)
+    const rest = others.length && s.backups.unprotected?.length ? { name: '', volumes: s.backups.unprotected } : {}
+    return {
+      steps: [{ title: 'Create the schedule', done: made, body: () => backupSchedule(to, chooses(x => ({ made: x.name })), rest),
+        says: others.length > 0 && h('p', {}, 'Or add the volumes to a schedule that makes backups already: ', others.map((name, i) => [i ? ', ' : '', link(name)]), '.') }],
+      end: made && h('p', {}, 'The schedule ', link(made), ' is active.'),
+    }
+  },
 }

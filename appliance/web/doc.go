@@ -21,5 +21,5 @@
 //	backups.js    repositories and their backups; places.js, sheet.js, backupjobs.js and restore.js have the guides
 //	widgets.js    headings, cards and meters; icons.js has the icons
 //	style.css     colours, spacing and all shared parts; the server appends the other style sheets to it
-//	overview.js … the views, which views.js lists
+//	overview.js … the views, which views.js lists; all but the overview are loaded afterwards, through later.js
 package web

@@ -67,13 +67,13 @@ func New(api http.Handler) (*Server, error) {
 		return nil, err
 	}
 	s.fixed = "/" + hex.EncodeToString(all.Sum(nil)[:8])
-	style, modules := takeStyle(plain), preloads(plain)
+	style := takeStyle(plain)
 	digest := sha256.Sum256(style)
 	s.policy = fmt.Sprintf(policy, base64.StdEncoding.EncodeToString(digest[:]))
 	for name, b := range plain {
 		switch path.Ext(name) {
 		case ".html":
-			b = s.whole(bytes.Replace(b, []byte(rest), modules, 1), style)
+			b = s.whole(withPreloads(b, plain), style)
 		case ".js":
 			b = remarks.ReplaceAll(b, nil)
 		}
@@ -116,21 +116,25 @@ func takeStyle(plain map[string][]byte) []byte {
 	return styleRemarks.ReplaceAll(style, nil)
 }
 
-// rest is the place in the HTML that names all modules, so that a browser requests them at once.
-const rest = `<template id="rest">`
-
-// preloads returns rest with the names of main.js and of all modules that it needs.
-func preloads(plain map[string][]byte) []byte {
-	b, needed := []byte(rest), []string{"main.js"}
-	for i := 0; i < len(needed); i++ {
-		b = fmt.Appendf(b, `<link rel="modulepreload" href="/%s">`, needed[i])
-		for _, m := range imported.FindAllSubmatch(plain[needed[i]], -1) {
-			if name := string(m[1]); !slices.Contains(needed, name) {
-				needed = append(needed, name)
+// withPreloads fills the templates of an HTML file with the names of modules, so that a browser can request them at
+// once: "rest" with main.js and all that it needs, and "later" with what later.js needs besides.
+func withPreloads(html []byte, plain map[string][]byte) []byte {
+	var needed []string
+	for _, t := range []struct{ id, module string }{{"rest", "main.js"}, {"later", "later.js"}} {
+		tag, first := fmt.Sprintf("<template id=%q>", t.id), len(needed)
+		filled := []byte(tag)
+		needed = append(needed, t.module)
+		for i := first; i < len(needed); i++ {
+			filled = fmt.Appendf(filled, `<link rel="modulepreload" href="/%s">`, needed[i])
+			for _, m := range imported.FindAllSubmatch(plain[needed[i]], -1) {
+				if name := string(m[1]); !slices.Contains(needed, name) {
+					needed = append(needed, name)
+				}
 			}
 		}
+		html = bytes.Replace(html, []byte(tag), filled, 1)
 	}
-	return b
+	return html
 }
 
 // whole returns an HTML file with the style in it, and with the fixed paths of all other files.

@@ -86,8 +86,13 @@ func TestFiles(t *testing.T) {
 			t.Errorf("%s takes something from elsewhere, or text as HTML", path)
 		}
 	}
+	t.Logf("%d KiB are sent", sent>>10)
 	if sent > 250<<10 {
 		t.Errorf("%d bytes are sent", sent)
+	}
+	first, _, _ := strings.Cut(page, `<template id="later">`)
+	if n := strings.Count(first, "modulepreload"); n < 10 || n > 40 {
+		t.Errorf("the first view waits for %d modules", n)
 	}
 	if !strings.Contains(page, "<style>:root {") || strings.Contains(page, `rel="stylesheet"`) {
 		t.Error("the style comes later than the page")

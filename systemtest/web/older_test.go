@@ -130,9 +130,14 @@ func TestOlderLeader(t *testing.T) {
 		defer l.loses("")
 		b.do("opening the page", chromedp.Navigate(s.URL))
 		b.sees("Reload")
-		l.loses("")
+		l.loses("/later.js")
 		b.leaves(func() { b.press("Reload") })
 		b.sees("This node does not know yet whether the data is safe.")
+		b.press("Hosts")
+		b.sees("The page was not loaded completely.")
+		l.loses("")
+		b.leaves(func() { b.press("Reload") })
+		b.sees("Add a host")
 	})
 
 	part("views", func(b *browser) {

@@ -1,15 +1,21 @@
 // A browser shows nothing while it loads scripts. So this script lets it show the frame of the page first, and then
-// loads all other files at once. The template "rest" in the HTML names them.
+// loads all files of the overview at once. The template "rest" in the HTML names them.
 requestAnimationFrame(() => setTimeout(() => {
   document.head.append(document.getElementById('rest').content)
+  if (location.hash.length > 2) document.head.append(document.getElementById('later').content) // the address names another view
   import('./main.js').catch(e => {
     console.error(e)
-    const again = document.createElement('button')
-    again.textContent = 'Reload'
-    again.onclick = () => location.reload()
-    document.getElementById('main').replaceChildren('The page was not loaded completely. This node may be starting. ', again)
+    document.getElementById('main').replaceChildren(...incomplete())
   })
 }))
+
+/** incomplete says that some files did not come, and offers to try again. */
+export function incomplete() {
+  const again = document.createElement('button')
+  again.textContent = 'Reload'
+  again.onclick = () => location.reload()
+  return ['The page was not loaded completely. This node may be starting. ', again]
+}
 
 /** early makes a call, and returns null if it fails. */
 const early = path => fetch(path, { signal: AbortSignal.timeout(15_000) }).then(r => r.ok ? r.json() : null).catch(() => null)

@@ -4,6 +4,7 @@ import { path } from './api.js'
 import { want } from './store.js'
 import { ago, count, shell } from './format.js'
 import { first, fold, press, table, trouble } from './parts.js'
+import { heading } from './widgets.js'
 import { asks, form, sure } from './form.js'
 import * as rules from './rules.js'
 import { chapFields, has } from './access.js'
@@ -17,8 +18,7 @@ export function hosts() {
   if (!list || !s) return h('p', {}, 'Loading …')
   if (list.refused) return trouble(list.refused)
   const volumes = (s.volumes ?? []).filter(v => !v.share)
-  return h('div', {}, h('h1', {}, 'Hosts'),
-    h('p', {}, 'A host is known by the names of its iSCSI initiators.'),
+  return h('div', {}, heading('Hosts', { says: 'A host is known by the names of its iSCSI initiators.' }),
     first(list, fold('new-host', 'Add a host', () => form(adding)),
       table('Hosts', ['Name', 'Initiators', 'Addresses', 'Volumes', 'Connected', ''], list.map(x => ({ key: x.name, cells: [x.name, x.iqns.join(', '), x.addresses?.join(', ') ?? 'any', uses(x, volumes),
         x.sessions.length ? `${count(x.sessions.length, 'session')}, newest ${ago(x.sessions.map(y => y.since).sort().at(-1))}` : 'no',

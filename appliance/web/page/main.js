@@ -6,10 +6,10 @@ import { capital, pages } from './parts.js'
 import { notice } from './form.js'
 import { login, logo } from './login.js'
 import { views } from './views.js'
+import { load } from './loader.js'
 import { count, span } from './format.js'
 import { may, whoIs } from './roles.js'
 import { icon } from './icons.js'
-import { begins } from './start.js'
 
 const top = document.getElementById('top'), main = document.getElementById('main')
 let shown = null // the address whose view is shown
@@ -93,6 +93,9 @@ function out() {
   draw()
 }
 
+/** begins tells whether the cluster has no volume yet. */
+const begins = () => known.answers.get('/v1/status')?.volumes?.length === 0
+
 /** head is the top of the page, with the menu. */
 function head(view) {
   return h('div', {}, h('a', { class: 'home', href: '#/' }, h('img', { src: logo, alt: '' }), 'pmsApp'),
@@ -158,3 +161,5 @@ if (who) {
 } else {
   draw()
 }
+// The other views are loaded before anybody needs them, because this node may be gone by then.
+setTimeout(load, 300)

@@ -6,9 +6,9 @@ import { badge, bar, table } from './parts.js'
 import { may } from './roles.js'
 import { icon } from './icons.js'
 import { card, nothing } from './widgets.js'
-import { warnings } from './remedies.js'
+import { later, loaded } from './loader.js'
 import { eventList } from './events.js'
-import { stateOf } from './volumes.js'
+import { stateOf } from './figures.js'
 import { history } from './history.js'
 import { picture } from './picture.js'
 import { busiest, capacity, lastBackup } from './glance.js'
@@ -35,11 +35,11 @@ function verdict(s) {
 
 /** glance has the picture of the cluster, the warnings below it, and the cards beside it if the nodes leave room. */
 function glance(s) {
-  const load = want('/v1/load', 8000), available = s.volumes.filter(v => stateOf(v)[0] !== 'bad').length
+  const load = s.leader ? want('/v1/load', 8000) : null, available = s.volumes.filter(v => stateOf(v)[0] !== 'bad').length
   return h('div', { class: s.nodes.length > 4 ? 'glance many' : 'glance', 'data-key': 'glance' },
     card('Cluster', { icon: 'nodes', key: 'cluster', more: s.volumes.length ? ['#/volumes', `${available} of ${count(s.volumes.length, 'volume')} available`] : undefined },
       picture(s, { sessions: want('/v1/sessions', 8000)?.sessions, disks: want('/v1/disks', 60_000)?.disks, load: load?.volumes })),
-    warnings(s),
+    s.alerts?.length || loaded ? later('warnings')(s) : '',
     h('div', { 'data-key': 'cards' }, capacity(s), lastBackup(s), busiest(load)))
 }
 

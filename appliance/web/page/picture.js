@@ -48,7 +48,7 @@ export function picture(status, { sessions, disks = [], load }) {
   const hosts = fitted(all, sessions), at = layout(width, hosts.length, nodes, own.length)
   /** @type {Wire[]} */
   const wires = [
-    ...hosts.map((x, i) => ({ ...at.uplink(i), key: `host ${x.key}`, kind: x.kind, flows: x.flows && !!status.leader })),
+    ...hosts.map((x, i) => ({ ...at.uplink(i), key: `host ${x.key}`, kind: status.leader ? x.kind : 'bad', flows: x.flows })),
     ...nodes.flatMap((n, i) => n.witness || !n.up ? [] : { ...at.feed(i), key: `feed ${n.name}`, kind: n.serves ? 'good' : 'idle', flows: n.flows })
       .sort((a, b) => b.kind.localeCompare(a.kind)), // where wires overlap, those in use are on top
     ...at.shape === 'pair' ? direct(at, nodes, own) : onBus(at, nodes, own)]

@@ -1,6 +1,6 @@
 // The first steps after the set-up of the first node, in the order in which they help.
 import { h } from './dom.js'
-import { known, want } from './store.js'
+import { want } from './store.js'
 import { count } from './format.js'
 import { badge } from './parts.js'
 import { may } from './roles.js'
@@ -8,9 +8,6 @@ import { opens } from './links.js'
 import { token } from './members.js'
 import { newUser } from './users.js'
 import { create } from './volumes.js'
-
-/** begins tells whether the cluster has no volume yet. */
-export const begins = () => known.answers.get('/v1/status')?.volumes?.length === 0
 
 export function start() {
   if (!may('admin')) return h('div', {}, h('h1', {}, 'First steps'), h('p', {}, 'These steps need the role admin.'))

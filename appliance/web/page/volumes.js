@@ -24,8 +24,6 @@ import { jobBar } from './backupjobs.js'
 import { backupsOf } from './backuplist.js'
 import { guest } from './guest.js'
 
-export { stateOf }
-
 /** create is the form for a new volume, which hosts can use at once. */
 export function create(s) {
   const most = s.nodes.filter(n => n.role === 'storage' && n.pools.length).length, room = overSubscription()

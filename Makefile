@@ -13,7 +13,7 @@ export SEED ?= 0x$(shell git rev-parse --short=12 HEAD 2>/dev/null || echo 1)
 PACKAGES := libiscsi-bin tgt qemu-utils qemu-block-extra iproute2 e2fsprogs mount util-linux gcc libc6-dev rpcbind nfs-common libnfs-utils mmdebstrap btrfs-progs xfsprogs systemd systemd-container apt-utils gpg gpg-agent man-db zsh fish qemu-user prometheus python3-aiosmtpd chromium npm qemu-system-x86 ovmf fdisk mtools grub-common curl openssh-client openssh-server libjson-perl libio-socket-ssl-perl fuse3 shellcheck libperl-critic-perl
 TOOLS := iscsi-test-cu tgtd qemu-img qemu-io qemu-nbd ip tc mkfs.ext4 mount fsfreeze gcc rpcinfo showmount nfs-cp mmdebstrap mkfs.btrfs mkfs.xfs systemd-analyze systemd-nspawn apt-ftparchive gpg gpg-agent man zsh fish qemu-arm promtool aiosmtpd chromium npm qemu-system-x86_64 sfdisk mcopy grub-mkimage curl ssh-keygen sshd perl:JSON perl:IO::Socket::SSL fusermount3 shellcheck perlcritic chrt
 
-.PHONY: build install package appliance demo test test-packages test-long test-proxmox test-kubernetes image-test check vet lint simulation race race-build fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers soak sim reservations bench bench-nfs bench-net bench-guest scale deps
+.PHONY: build install package appliance demo test test-packages test-long test-proxmox test-kubernetes image-test check vet lint simulation race race-build fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers soak sim reservations bench bench-nfs bench-backup bench-net bench-guest scale deps
 
 build:
 	CGO_ENABLED=0 $(GO) build ./...
@@ -187,6 +187,11 @@ bench: deps build
 bench-nfs: build
 	@.ci/deps "ganesha.nfsd rpcbind" "nfs-ganesha nfs-ganesha-vfs rpcbind"
 	$(GO) run ./systemtest/bench/nfs
+
+# Backups beside Debian's restic, in turn.
+bench-backup: build
+	@.ci/deps "restic" "restic"
+	$(GO) run ./systemtest/bench/backup
 
 # A LUN whose nodes and hosts are on machines of their own, with the round trips and rates of real networks (root).
 bench-net: build

@@ -3,6 +3,7 @@ package load
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"log/slog"
 	"net"
@@ -77,13 +78,26 @@ func (d *Disk) Connect(ctx context.Context) error {
 	}
 	d.sessions = append(d.sessions, session)
 	for range 10 { // the first commands report unit attentions
-		c := d.command(session, []byte{0, 0, 0, 0, 0, 0})
+		c := d.command(session, []byte{0, 0, 0, 0, 0, 0}, nil)
 		if c.Err == nil && c.Status == initiator.StatusGood {
 			return nil
 		}
 		err = fmt.Errorf("TEST UNIT READY: %v, status %#x, sense %x", c.Err, c.Status, c.Sense)
 	}
 	return err
+}
+
+// WriteAt implements io.WriterAt, for whole blocks and at most 1 MiB. Connect must have been called.
+func (d *Disk) WriteAt(b []byte, off int64) (int, error) {
+	cdb := make([]byte, 16)
+	cdb[0] = 0x8a // WRITE (16)
+	binary.BigEndian.PutUint64(cdb[2:], uint64(off/512))
+	binary.BigEndian.PutUint32(cdb[10:], uint32(len(b)/512))
+	c := d.command(d.sessions[0], cdb, b)
+	if c.Err != nil || c.Status != initiator.StatusGood {
+		return 0, fmt.Errorf("WRITE: %v, status %#x, sense %x", c.Err, c.Status, c.Sense)
+	}
+	return len(b), nil
 }
 
 // Close ends all sessions.
@@ -94,9 +108,10 @@ func (d *Disk) Close() {
 	d.sessions = nil
 }
 
-func (d *Disk) command(session *initiator.Session, cdb []byte) *initiator.Command {
+func (d *Disk) command(session *initiator.Session, cdb, data []byte) *initiator.Command {
 	ended := make(chan struct{})
-	c := &initiator.Command{LUN: uint64(d.LUN) << 48, CDB: cdb, Done: func(*initiator.Command) { close(ended) }}
+	c := &initiator.Command{LUN: uint64(d.LUN) << 48, CDB: cdb, DataOut: data,
+		Done: func(*initiator.Command) { close(ended) }}
 	session.Submit(c)
 	<-ended
 	return c

@@ -26,8 +26,9 @@ type Case struct {
 type Result struct {
 	Count   int // the number of commands
 	Took    time.Duration
-	Quick   time.Duration // in which a tenth of the commands ended; a busy machine changes it least
-	Slowest float64       // the share of the slowest session, relative to the mean
+	Quick   time.Duration   // in which a tenth of the commands ended; a busy machine changes it least
+	Times   []time.Duration // how long each command took, the shortest first
+	Slowest float64         // the share of the slowest session, relative to the mean
 }
 
 // Rate returns the number of commands per second.
@@ -118,7 +119,7 @@ func (r *run) result(took time.Duration) Result {
 	}
 	out.Slowest = float64(slices.Min(r.counts)*len(r.counts)) / float64(max(out.Count, 1))
 	if slices.Sort(r.times); len(r.times) > 0 {
-		out.Quick = r.times[len(r.times)/10]
+		out.Quick, out.Times = r.times[len(r.times)/10], r.times
 	}
 	return out
 }

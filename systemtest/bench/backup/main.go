@@ -1,0 +1,173 @@
+// Command backup compares the backups of a cluster of real daemons with those that Debian's restic makes of an image
+// file with the same bytes. Both write to a directory on the same file system. `make bench-backup` runs it, and nothing
+// else may run on the machine. Each figure is measured once.
+//
+// Our times are those that a person waits for: they include the snapshot and the check, and a restore writes two
+// replicas. restic's image never grows beyond the data, because it would read the zeros of 1 TiB for half an hour.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+	"time"
+)
+
+const mib = 1 << 20
+
+var (
+	program = flag.String("binary", "bin/pmsapp", "the program")
+	data    = flag.Int64("data", 1024, "how much data the volume has, in MiB; they compress to a half")
+	size    = flag.Int64("size", 1024, "the size to which the volume grows after its first backup, in GiB")
+	idle    = flag.Duration("idle", 5*time.Second, "how long the guest is measured without a backup, before and after")
+	parent  = flag.String("dir", "", "where the data go; a new directory in the system's temporary one by default")
+)
+
+func main() {
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := run(ctx); err != nil {
+		fmt.Fprintln(os.Stderr, "bench-backup:", err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context) error {
+	if *data < 1 || *size<<10 <= *data {
+		return errors.New("-data must be at least 1, and less than -size")
+	}
+	dir, err := os.MkdirTemp(*parent, "pmsapp-bench-backup-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	var b bench
+	if b.restic, err = startRestic(ctx, filepath.Join(dir, "restic")); err != nil {
+		return err
+	}
+	defer b.restic.image.Close()
+	if b.ours, err = startOurs(ctx, filepath.Join(dir, "ours")); err != nil {
+		return err
+	}
+	defer b.ours.close()
+	fmt.Printf("%d MiB of data, in a volume that grows to %d GiB\n\n", *data, *size)
+	row("", "pmsapp", "restic", "target")
+	for _, step := range []func(context.Context) error{b.first, b.restore, b.guest, b.unchanged, b.changed} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	row("most memory of the child", fmt.Sprint(b.ours.peak.Load()/mib, " MiB"), fmt.Sprint(b.restic.peak/mib, " MiB"),
+		"512 MiB with 1 TiB of data")
+	return nil
+}
+
+func row(what, ours, restic, target string) {
+	fmt.Printf("%-28s %-34s %-20s %s\n", what, ours, restic, target)
+}
+
+func seconds(d time.Duration) string { return fmt.Sprintf("%.2f s", d.Seconds()) }
+
+// rate tells the time for all data, and the speed.
+func rate(d time.Duration) string {
+	return fmt.Sprintf("%s, %.0f MB/s", seconds(d), float64(*data*mib)/1e6/d.Seconds())
+}
+
+// bench has the two sides. Its methods are the steps, and each prints a row.
+type bench struct {
+	ours   *ours
+	restic *restic
+}
+
+// write gives the same new bytes to both sides, in the MiBs with the given numbers.
+func (b bench) write(ctx context.Context, seed byte, where []int) error {
+	random, buf := rand.NewChaCha8([32]byte{seed}), make([]byte, mib)
+	for _, i := range where {
+		for off := 0; off < mib; off += 4096 {
+			random.Read(buf[off : off+2048])
+		}
+		for _, to := range []io.WriterAt{b.ours.disk, b.restic.image} {
+			if _, err := to.WriteAt(buf, int64(i)*mib); err != nil || ctx.Err() != nil {
+				return errors.Join(err, ctx.Err())
+			}
+		}
+	}
+	return b.restic.image.Sync()
+}
+
+// both makes a backup on each side.
+func (b bench) both(ctx context.Context) (ours backup, restic time.Duration, err error) {
+	if ours, err = b.ours.backUp(ctx, mainRepository, nil); err == nil {
+		restic, err = b.restic.backUp(ctx)
+	}
+	return ours, restic, err
+}
+
+func (b bench) first(ctx context.Context) error {
+	all := make([]int, *data)
+	for i := range all {
+		all[i] = i
+	}
+	if err := b.write(ctx, 1, all); err != nil {
+		return err
+	}
+	ours, restic, err := b.both(ctx)
+	if err == nil {
+		row("first backup", rate(ours.took), rate(restic), "as fast as restic, and 100 MB/s")
+	}
+	return err
+}
+
+func (b bench) restore(ctx context.Context) error {
+	ours, err := b.ours.restore(ctx)
+	if err != nil {
+		return err
+	}
+	restic, err := b.restic.restore(ctx)
+	if err == nil {
+		row("restore", rate(ours), rate(restic), "as fast as restic, and 100 MB/s")
+	}
+	return err
+}
+
+func (b bench) guest(ctx context.Context) error {
+	without, with, err := b.ours.guest(ctx)
+	if err == nil {
+		row("p99 of a guest's writes", fmt.Sprintf("%.2f x (%v, else %v)", float64(with)/float64(without),
+			with.Round(time.Microsecond), without.Round(time.Microsecond)), "", "1.5 x")
+	}
+	return err
+}
+
+func (b bench) unchanged(ctx context.Context) error {
+	if err := b.ours.grow(ctx); err != nil {
+		return err
+	}
+	ours, restic, err := b.both(ctx)
+	if err == nil {
+		row("nothing changed", fmt.Sprintf("%s, %d bytes read", seconds(ours.took), ours.Read), seconds(restic), "2 s")
+	}
+	return err
+}
+
+func (b bench) changed(ctx context.Context) error {
+	runs := rand.New(rand.NewPCG(1, 2)).Perm(int(*data))[:max(1, *data/100)]
+	if err := b.write(ctx, 2, runs); err != nil {
+		return err
+	}
+	ours, restic, err := b.both(ctx)
+	if err == nil {
+		row(fmt.Sprintf("%.1f %% changed, in runs", 100*float64(len(runs))/float64(*data)),
+			fmt.Sprintf("%s, %.2f %% read, %.1f x", seconds(ours.took), 100*float64(ours.Read)/float64(*data*mib),
+				restic.Seconds()/ours.took.Seconds()), seconds(restic), "1.3 % read, 10 x as fast as restic")
+	}
+	return err
+}

@@ -1,9 +1,9 @@
 package backupjobs
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -55,10 +55,11 @@ func (w *worker) check(ctx context.Context, c backupplan.Check) error {
 	if c.New = judged; postponed != nil && len(judged) == 0 {
 		return postponed
 	}
-	// The pieces are forgotten first, or the backup that is made again would use them. The damage is recorded even if
-	// that fails, as it does in a place that is full.
-	mended := w.mend(ctx, pieces)
-	return cmp.Or(w.propose(ctx, c.Outcome(w.task.about(), failed)), mended)
+	// Damaged pieces are forgotten first. Otherwise the backup that is made again would use them, and count as mended.
+	if err := w.mend(ctx, pieces); err != nil {
+		return fmt.Errorf("the check has found damaged pieces, and cannot have them replaced: %w", err)
+	}
+	return w.propose(ctx, c.Outcome(w.task.about(), failed))
 }
 
 // subjectsOf returns what a check looks at, by the ids of the manifests. A run counts as a backup of no volume. missing

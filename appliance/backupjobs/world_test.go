@@ -66,6 +66,7 @@ func newWorld(t *testing.T, shared *world, change ...func(*Config)) *world {
 			Pools: []catalog.Pool{{ID: ids.NewPool(), Path: "/pool"}}}}
 	w.do(catalog.Bootstrap{Cluster: ids.NewCluster(), Lineage: ids.NewLineage(), Admin: make([]byte, 32)})
 	w.do(catalog.PutNode{Node: w.node})
+	w.do(catalog.FinishUpgrade{To: catalog.Version})
 	w.failOver()
 	w.volume = w.create("disk", nil)
 	w.run(change)
@@ -226,7 +227,7 @@ func (w *world) want() catalog.BackupID {
 
 func (w *world) await(what string, holds func() bool) {
 	w.t.Helper()
-	if !await.Within(context.Background(), 5*time.Minute, holds) {
+	if !await.Within(context.Background(), 2*time.Minute, func() bool { return holds() || w.t.Failed() }) {
 		w.t.Fatalf("%s has not come: %+v", what, w.repository())
 	}
 }

@@ -81,7 +81,8 @@ func TestUnitFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, line := range []string{"Restart=on-failure", "StartLimitIntervalSec=0", "TimeoutStopSec=30"} {
+	for _, line := range []string{"Restart=on-failure", "StartLimitIntervalSec=0", "TimeoutStopSec=30",
+		"OOMPolicy=continue"} {
 		if !strings.Contains(string(b), "\n"+line+"\n") {
 			t.Error("it does not say", line)
 		}

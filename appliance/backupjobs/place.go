@@ -62,17 +62,26 @@ func (j *Jobs) start(ctx context.Context, node string, h child.Hooks) (*child.Ch
 	return child.Attach(ctx, conn, h), nil
 }
 
-// open starts a child, and has it open a repository.
+// open starts a child for long work, and has it open a repository.
 func (j *Jobs) open(ctx context.Context, p Place, h child.Hooks) (*child.Child, error) {
 	c, err := j.start(ctx, p.Node, h)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := c.Open(p.Config); err != nil {
+	if err := prepare(c, p); err != nil {
 		c.Close()
 		return nil, err
 	}
 	return c, nil
+}
+
+// prepare has a child open a repository, and then give way to guests (invariant 39). Short questions keep the usual
+// priority, so that a busy node still answers people.
+func prepare(c *child.Child, p Place) error {
+	if _, err := c.Open(p.Config); err != nil {
+		return err
+	}
+	return c.GiveWay()
 }
 
 // confirmLimit is how long a child waits until a majority has confirmed that this node leads.

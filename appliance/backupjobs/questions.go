@@ -60,7 +60,7 @@ func lookUp[T any](ctx context.Context, j *Jobs, p Place, fn func(*child.Child) 
 // Read runs fn with a child that has opened a repository for reading. fn may take long.
 func (j *Jobs) Read(ctx context.Context, p Place, fn func(*child.Child) error) error {
 	return j.ask(ctx, p.Node, child.Hooks{}, func(c *child.Child) error {
-		if _, err := c.Open(p.reading().Config); err != nil {
+		if err := prepare(c, p.reading()); err != nil {
 			return err
 		}
 		return fn(c)

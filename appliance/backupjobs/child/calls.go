@@ -8,6 +8,9 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 )
 
+// GiveWay lowers the child's priority for processors and disks.
+func (c *Child) GiveWay() error { return tell(c, callGiveWay, none{}) }
+
 // HostKey returns the fingerprint of an SFTP server. It needs no open repository.
 func (c *Child) HostKey(address string) (string, error) { return ask(c, callHostKey, address) }
 

@@ -18,6 +18,7 @@ type none = wire.None
 // may be of another release, so the calls and their fields are only added to.
 const (
 	callPulse       wire.Method[none, pulse]                             = "pulse"
+	callGiveWay     wire.Method[none, none]                              = "give-way"
 	callHostKey     wire.Method[string, string]                          = "host-key"
 	callCreate      wire.Method[repository.Config, string]               = "create"
 	callOpen        wire.Method[repository.Config, string]               = "open"

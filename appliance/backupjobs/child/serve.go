@@ -70,6 +70,7 @@ func (s *server) handlers() wire.Handlers {
 	callWriteShare.Handle(h, with(s, s.writeShare))
 	callCompareShare.Handle(h, with(s, s.compareShare))
 	callPulse.Handle(h, s.pulse)
+	callGiveWay.Handle(h, func(context.Context, none) (none, error) { process.GiveWay(); return none{}, nil })
 	callHostKey.Handle(h, repository.HostKey)
 	callCreate.Handle(h, s.opener(repository.Create))
 	callOpen.Handle(h, s.opener(repository.Open))

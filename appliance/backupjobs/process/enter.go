@@ -13,7 +13,7 @@ import (
 const (
 	// memoryLimit is the child's GOMEMLIMIT. Above it the child collects garbage more often, but goes on.
 	memoryLimit = 384 << 20
-	// niceness gives the child a tenth of the processor time that a guest gets, if both want it. With the lowest
+	// niceness gives the child a tenth of the processor time that the node gets, if both want it. With the lowest
 	// priority, a busy machine would never finish a backup.
 	niceness = 10
 	// diskPriority is the lowest level of the class "best effort", and groupOfProcesses is IOPRIO_WHO_PGRP; see
@@ -21,8 +21,8 @@ const (
 	diskPriority, groupOfProcesses = 2<<13 | 7, 2
 )
 
-// Enter is the first thing that a child does. It makes the process give way to the node and to guests, and returns the
-// connection to the parent and the directory of the cache. args are the arguments after Command.
+// Enter is the first thing that a child does. It limits the child's memory, and returns the connection to the parent
+// and the directory of the cache. args are the arguments after Command.
 func Enter(args []string) (conn net.Conn, cache string, err error) {
 	f := os.NewFile(3, "parent")
 	if info, err := f.Stat(); err != nil || info.Mode()&os.ModeSocket == 0 || len(args) != 2 {
@@ -36,12 +36,16 @@ func Enter(args []string) (conn net.Conn, cache string, err error) {
 	// not taken for the failure of a job.
 	signal.Ignore(os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	debug.SetMemoryLimit(memoryLimit)
+	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0) // a container may refuse this
+	return conn, args[0], os.Setenv("TMPDIR", args[1])
+}
+
+// GiveWay lowers the child's priority for processors and disks, for good.
+func GiveWay() {
 	// Priorities belong to threads. The child has a process group of its own, and so these calls reach all its threads.
 	// A container may refuse them; the child then works all the same.
 	_ = syscall.Setpriority(syscall.PRIO_PGRP, 0, niceness)
 	_, _, _ = syscall.Syscall(syscall.SYS_IOPRIO_SET, groupOfProcesses, 0, diskPriority)
-	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0)
-	return conn, args[0], os.Setenv("TMPDIR", args[1])
 }
 
 // Used returns how much processor time this process has used.

@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"runtime"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // Command is the first argument of a child. The others name its cache, and its folder for temporary files.
@@ -80,8 +82,10 @@ func (s Starter) Start() (*Process, error) {
 	// Nobody waits for this goroutine. It ends with the child, and the kernel may keep a killed child for as long as a
 	// disk or a NAS hangs.
 	go func() {
-		runtime.LockOSThread() // Pdeathsig is sent when the thread ends that has started the child
-		defer runtime.UnlockOSThread()
+		// The thread is never unlocked, and so ends after the child. Pdeathsig would be sent if it ended before.
+		runtime.LockOSThread()
+		// A child gets none of the rights that the service manager has given to the node. Old kernels give none.
+		_ = unix.Prctl(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0)
 		defer s.remove(folder)
 		err := cmd.Start()
 		started <- err

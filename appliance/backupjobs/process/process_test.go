@@ -20,6 +20,7 @@ func TestMain(m *testing.M) {
 		if err != nil {
 			os.Exit(2)
 		}
+		GiveWay()
 		conn.Write([]byte{1})
 		io.Copy(io.Discard, conn)
 		return

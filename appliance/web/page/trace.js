@@ -96,12 +96,15 @@ function shares(g) {
     h('p', { class: 'legend' }, steps.map(s => h('span', { class: `key ${s.step}` }, named(s), ' ', h('b', {}, `${Math.round(100 * s.share)} %`))))]
 }
 
+/** waits are the steps that usually take no time. A request shows them only if they have delayed it. */
+const waits = ['reservations', 'order', 'held']
+
 /**
  * request draws the steps of one request below each other. Steps that ran at the same time overlap.
  * @param {string} title
  * @param {Request} r
  */
 const request = (title, r) => h('figure', {}, h('figcaption', {}, h('strong', {}, title), h('b', {}, duration(r.seconds))),
-  h('ol', {}, r.steps?.map(s => h('li', { class: s.step }, h('span', {}, named(s)),
+  h('ol', {}, r.steps?.filter(s => !waits.includes(s.step) || s.end - s.begin >= r.seconds / 20).map(s => h('li', { class: s.step }, h('span', {}, named(s)),
     h('span', { class: 'track' }, h('i', { style: `left: ${percent(s.begin / r.seconds)}; width: ${percent((s.end - s.begin) / r.seconds)}` })),
     h('span', { class: 'num' }, duration(s.end - s.begin))))))

@@ -60,7 +60,7 @@ export function chart(c, steps, cursor) {
     drawn('svg', { 'aria-hidden': true }, grid(c, scale, steps),
       drawn('svg', { viewBox: `0 0 ${last} 100`, preserveAspectRatio: 'none' },
         c.lines.map((line, i) => drawn('g', { class: line.name.toLowerCase() }, paths(within[i], line.filled)))),
-      drawn('g', {}, [...steps.events].map(([i, events]) => mark(percent(x(i)), events))),
+      drawn('g', {}, levels.map(level => [...steps.events].map(([i, events]) => levelOf(events) === level && mark(percent(x(i)), level)))),
       step === undefined ? '' : drawn('g', {}, upright(percent(x(step)), 'cursor'), c.lines.map((line, i) => {
         const at = within[i][step]
         return at === undefined ? '' : drawn('circle', { class: line.name.toLowerCase(), cx: percent(x(step)), cy: percent(at), r: 4 })
@@ -111,15 +111,18 @@ function paths(heights, filled) {
   return [filled ? drawn('path', { class: 'area', d: area }) : '', drawn('path', { d: line })]
 }
 
+/** levels is the order in which marks are drawn, so that no mark hides a more severe one. */
+const levels = ['info', 'warning', 'critical']
+
+/** @param {any[]} events */
+const levelOf = events => levels.findLast(l => events.some(e => e.level === l && e.kind !== 'warning-over')) ?? 'info'
+
 /**
  * mark draws a dot above a step that has events. A problem also gets a line.
  * @param {string} x
- * @param {any[]} events
+ * @param {string} level
  */
-function mark(x, events) {
-  const level = ['critical', 'warning'].find(l => events.some(e => e.level === l && e.kind !== 'warning-over'))
-  return drawn('g', { class: `mark ${level ?? 'info'}` }, level ? upright(x) : '', drawn('circle', { cx: x, cy: -8, r: level ? 5 : 4 }))
-}
+const mark = (x, level) => drawn('g', { class: `mark ${level}` }, level !== 'info' && upright(x), drawn('circle', { cx: x, cy: -8, r: level === 'info' ? 4 : 5 }))
 
 /** reach is the distance in pixels from which the pointer is drawn to a mark. */
 const reach = 5

@@ -118,7 +118,7 @@ function restore({ share, name, repository }, folders, entries, status) {
       const plan = await change('POST', call, { ...body(e, f), dry_run: true }), { restored, in_use_names: used } = plan.files
       if (plan.refused) throw new Refused(409, { message: plan.refused })
       return [f.where === 'beside' ? `It becomes ${beside(e, name)}.` : !restored ? 'It seems to be unchanged.' : e.now === 'changed' ? 'It replaces the present one.' : '',
-        restored && `${e.type === 'directory' ? `${count(restored, 'entry', 'entries')}, ` : ''}${bytes(plan.bytes)} to copy.`,
+        restored && `${e.type === 'directory' ? `${count(restored, 'entry', 'entries')}, ` : ''}${bytes(e.type === 'file' ? e.size : plan.bytes)} to copy.`,
         used && `Clients have just written to ${and(used)}, and get errors if they have that open.`].filter(Boolean).join(' ')
     },
     run: async (f, tell) => {

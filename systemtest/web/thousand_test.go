@@ -182,7 +182,7 @@ func (w crowd) times() {
 	})()`
 	for _, view := range []string{"snapshots", "volumes"} {
 		w.leaves(func() { w.until("reloading", `(location.hash = %q, location.reload(), true)`, "#/"+view) })
-		w.until("a page of lines", `document.querySelectorAll('.list tbody tr').length === 50`)
+		w.until("a page of lines", `document.querySelectorAll('.list tbody tr').length === 25`)
 		first := w.evaluates(`Math.round(performance.getEntriesByName('list')[0].startTime) + ' ms'`)
 		w.t.Logf("%s: first view %s, %s", view, first, w.evaluates(measure))
 		w.look("a thousand " + view)
@@ -216,17 +216,17 @@ func (w crowd) keepsPlace() {
 	w.press("Volumes")
 	w.firstLine("desk-0")
 	w.clicks("Next page")
-	w.firstLine("desk-50")
-	w.clicks("Select desk-80")
+	w.firstLine("desk-25")
+	w.clicks("Select desk-45")
 	w.until("the arrow key", `(document.activeElement.dispatchEvent(new KeyboardEvent('keydown', {key: 'ArrowDown',
 		bubbles: true})), window.scrolled = scrollY) > 0`)
-	const place = `document.activeElement.closest('tr')?.innerText.includes('desk-81') && scrollY === scrolled &&
+	const place = `document.activeElement.closest('tr')?.innerText.includes('desk-46') && scrollY === scrolled &&
 		location.hash === '#/volumes?page=2' && document.querySelectorAll('.tick :checked').length === 1 &&
 		document.querySelector('.selection b').innerText === '2 selected'`
 	w.redrawn()
 	w.until("the same place after a refresh", place)
-	w.press("desk-81")
-	w.sees("Proxmox guest 1081. ")
+	w.press("desk-46")
+	w.sees("Proxmox guest 1046. ")
 	w.until("going back", `(history.back(), true)`)
 	w.until("the same place after Back", place)
 	w.finds("1499 disk-1")
@@ -234,7 +234,7 @@ func (w crowd) keepsPlace() {
 	w.sees("2 selected, 2 of them not shown")
 	w.until("going back", `(history.back(), true)`)
 	w.until("no search", `document.querySelector('.list .find').value === ''`)
-	w.firstLine("desk-50")
+	w.firstLine("desk-25")
 	w.press("Select none")
 }
 

@@ -33,7 +33,7 @@
  */
 
 /** perPage is how many lines a page has. The browser draws no others, so a list of any length is fast. */
-export const perPage = 50
+export const perPage = 25
 
 /**
  * viewOf reads a view from the query of an address. If several lists share an address, their prefixes differ.
@@ -77,9 +77,10 @@ const natural = name => name.toLowerCase().replace(/\d+/g, digits => digits.padS
 function sorted(groups, plan, sort) {
   const order = plan.orders.get(sort.replace(/^-/, '')), sign = sort.startsWith('-') ? -1 : 1
   if (!order || groups.length < 2) return groups
+  const texts = new Map() // many snapshots have the same name
   const valued = groups.map(items => {
     const value = order(items[0], items)
-    return { items, value: typeof value === 'string' ? natural(value) : value }
+    return { items, value: typeof value !== 'string' ? value : texts.get(value) ?? texts.set(value, natural(value)).get(value) }
   })
   valued.sort(({ value: a }, { value: b }) => a === b ? 0 : a === undefined ? 1 : b === undefined ? -1 : a < b ? -sign : sign)
   return valued.map(x => x.items)

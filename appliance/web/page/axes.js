@@ -32,14 +32,16 @@ export function logarithmic(values) {
   return { ticks: Array.from({ length: high - low + 1 }, (_, i) => 10 ** (low + i)), share: v => Math.max(0, (Math.log10(v) - low) / (high - low)) }
 }
 
+const { format: digits } = new Intl.NumberFormat()
+
 /** @param {number} n */
-const short = n => Number(n.toPrecision(n < 1 ? 2 : 3)).toLocaleString()
+const short = n => digits(Number(n.toPrecision(n < 1 ? 2 : 3)))
 
 /**
  * perSecond writes a number of requests per second.
  * @param {number} n
  */
-export const perSecond = n => n >= 1e4 ? `${short(n / 1000)}k` : n >= 100 ? Math.round(n).toLocaleString() : short(n)
+export const perSecond = n => n >= 1e4 ? `${short(n / 1000)}k` : n >= 100 ? digits(Math.round(n)) : short(n)
 
 /**
  * duration writes a latency.

@@ -99,6 +99,9 @@ export function beside({ name, type }, past) {
   return `${stem} (${past.replaceAll(':', '.')})${ending}` // Windows allows no colon in a name
 }
 
+/** mostChecked is up to how many entries are checked beforehand. Each check is a line in the event log. */
+const mostChecked = 20
+
 /**
  * restore asks before it restores entries of a folder.
  * @param {Past} past
@@ -114,7 +117,7 @@ function restore({ share, name, repository }, folders, entries, status) {
   /** @type {(e: Entry) => import('./many.js').Step} */
   const step = e => ({
     name: e.name, skip: !!e.garbled && 'Its name is not UTF-8. Restore the folder that has it.',
-    check: async f => {
+    check: entries.length > mostChecked ? undefined : async f => {
       const plan = await change('POST', call, { ...body(e, f), dry_run: true }), { restored, in_use_names: used } = plan.files
       if (plan.refused) throw new Refused(409, { message: plan.refused })
       return [f.where === 'beside' ? `It becomes ${beside(e, name)}.` : !restored ? 'It seems to be unchanged.' : e.now === 'changed' ? 'It replaces the present one.' : '',

@@ -243,6 +243,10 @@ function pages({ l, shown: { page, pages: last }, set }, find) {
  */
 function selection({ l, items, shown, memory: { selected }, selects }) {
   const is = (/** @type {T} */ item) => selected.has(l.key(item)), chosen = selects && selected.size ? items.filter(is) : []
+  if (chosen.length < selected.size) { // what was deleted must not be selected when it is restored
+    selected.clear()
+    for (const item of chosen) selected.add(l.key(item))
+  }
   if (!chosen.length) return ''
   const hidden = chosen.length - shown.matching.filter(is).length
   return h('div', { class: 'selection', role: 'group', 'aria-label': 'Actions for the selection', 'data-key': 'selection' },

@@ -4,7 +4,7 @@ import { h, show } from './dom.js'
 import { Refused } from './api.js'
 import { anew } from './store.js'
 import { badge, capital } from './parts.js'
-import { sure } from './form.js'
+import { notice, sure } from './form.js'
 
 /**
  * A Step is the change of one thing. `values` are those of the question's fields.
@@ -49,8 +49,8 @@ function report(rows) {
 }
 
 /**
- * many asks before some steps, and then runs them. If the user closes the question, no more steps begin. Pressing the
- * button again repeats those that have failed.
+ * many asks before some steps, and then runs them. If the user closes the question, no more steps begin, unless they
+ * belong together. Pressing the button again repeats those that have failed.
  * @param {string} title
  * @param {any[]} says
  * @param {Step[]} steps
@@ -72,9 +72,9 @@ export function many(title, says, steps, { together, atOnce = 4, fields = [], ..
     Object.assign(r, { state, text })
     timer ||= setTimeout(draw, 200)
   }
-  /** @type {(all: Row[], act: (r: Row, isNewest: () => boolean) => Promise<void>) => Promise<void>} */
-  const each = async (all, act) => {
-    const mine = ++round, isNewest = () => mine === round && place.isConnected
+  /** @type {(all: Row[], act: (r: Row, isNewest: () => boolean) => Promise<void>, toTheEnd?: boolean) => Promise<void>} */
+  const each = async (all, act, toTheEnd = false) => {
+    const mine = ++round, isNewest = () => mine === round && (toTheEnd || place.isConnected)
     await Promise.all(Array.from({ length: atOnce }, async () => {
       for (let r; isNewest() && (r = all.shift());) await act(r, isNewest)
     }))
@@ -88,25 +88,28 @@ export function many(title, says, steps, { together, atOnce = 4, fields = [], ..
   const run = async (/** @type {any} */ values) => {
     for (const r of among('failed')) mark(r, 'planned', '')
     if (together) await check(values)
-    if (together && among('refused').length) return {}
+    if (together && (among('refused').length || !place.isConnected)) return {}
     await each(open(), async r => {
       if (together && among('failed').length) return
       mark(r, 'running', '')
       await r.step.run?.(values, text => mark(r, 'running', text)).then(said => mark(r, 'done', typeof said === 'string' ? said : ''), e => mark(r, 'failed', why(e)))
-    })
+    }, !!together)
     anew('')
+    if (!place.isConnected && among('failed').length) notice(title, [outcome(), place])
     return {}
   }
   const end = () => {
-    const form = /** @type {HTMLElement} */ (place.parentElement?.querySelector('form'))
-    for (const e of form.querySelectorAll('.field, [type=submit]')) e.toggleAttribute('hidden', true)
-    Object.assign(/** @type {HTMLElement} */ (form.querySelector('[type=submit] + button')), { textContent: 'Close', className: 'main' }).focus()
+    for (const e of asked.querySelectorAll('.field, [type=submit]')) e.toggleAttribute('hidden', true)
+    Object.assign(asked.querySelector('[type=submit] + button'), { textContent: 'Close', className: 'main' }).focus()
   }
+  const outcome = () => !together ? '' : among('done').length ? together : among('failed').length ? '' : 'Nothing was changed.'
   const left = () => {
-    if (!open().length) end()
-    return !open().length ? 'Done.' : `${!together ? '' : among('done').length ? together : 'Nothing was changed.'} Press "${q.button}" to try the rest again.`
+    if (open().length) return `${outcome()} Press "${q.button}" to try the rest again.`
+    end()
+    return 'Done.'
   }
   const cli = (/** @type {any} */ values) => steps.filter(s => !s.skip).slice(0, listed).map(s => s.cli?.(values)).join('\n')
+  /** @type {any} */
   const asked = sure(title, [...says, place], { ...q, fields, run, left, cli })
   draw()
   if (!open().length) return end()

@@ -83,7 +83,7 @@ export function backUp(all, status, of = several(all)) {
 /** @param {Volume[]} all */
 const scrub = all => many(`Scrub ${several(all)}`,
   ['All data is read from every replica and compared. Bad data is repaired from a good replica. Hosts go on meanwhile. The progress is on the page Tasks.'],
-  all.map(v => ({ name: v.name, run: () => change('POST', path('volumes', v.name, 'scrub'), {}).then(() => 'The scrub has begun, or waits for its turn.'),
+  all.map(v => ({ name: v.name, run: () => change('POST', path('volumes', v.name, 'scrub'), {}).then(() => 'The scrub was started.'),
     cli: () => `pmsapp volume scrub ${shell(v.name)}` })), { key: 'scrub-many', button: 'Scrub', danger: false })
 
 /**
@@ -96,7 +96,7 @@ function remove(all) {
     : (v.lun || v.maps?.length) && `It is exported to ${allowed(v)}. Delete it on its own page.`
   const fate = (/** @type {Volume} */ v) => v.scratch ? 'It is a scratch volume, and cannot be restored.' : 'It goes to the trash.'
   many(`Delete ${several(all)}`, ['You can restore volumes from the trash. There they still take their space in the pools.'], all.map(v => ({
-    name: v.name, skip: skip(v), check: () => get(path('volumes', v.name, 'removal')).then(() => fate(v)),
+    name: v.name, skip: skip(v), says: fate(v), check: () => get(path('volumes', v.name, 'removal')).then(() => fate(v)),
     run: () => change('DELETE', path('volumes', v.name)).then(() => v.scratch ? '' : 'It is in the trash.'), cli: () => `pmsapp volume delete ${shell(v.name)}`,
   })), { key: 'delete-many', button: 'Delete', fields: [typed(`delete ${all.filter(v => !skip(v)).length}`)] })
 }

@@ -11,6 +11,11 @@ import (
 	"github.com/kopia/kopia/snapshot/snapshotgc"
 )
 
+// movedAfter is how old a piece must be before a cleaning moves it out of a nearly empty pack. kopia also moves pieces
+// that are marked as deleted, and begins their waiting time anew. That time is two full cleanings. With kopia's two
+// hours, such pieces would be uploaded again every other week, and never dropped.
+const movedAfter = 20 * 24 * time.Hour
+
 // Clean runs kopia's maintenance with all its margins. A quick cleaning compacts indexes. A full one also finds the
 // pieces that no backup names, and frees the space of those that earlier full cleanings have found. If a backup is
 // damaged, it finds none, does the rest, and returns ErrDamaged.
@@ -26,13 +31,14 @@ func (r *Repository) Clean(ctx context.Context, full bool) error {
 			func(ctx context.Context, p maintenance.RunParameters) error {
 				ran = true
 				safety := maintenance.SafetyFull
+				safety.RewriteMinAge = movedAfter
 				if full {
 					damage = r.damaged(ctx, snapshotgc.Run(ctx, s.kopia, true, safety, p.MaintenanceStartTime))
 				}
 				err := maintenance.Run(ctx, p, safety)
 				if err != nil && ctx.Err() == nil {
-					// kopia gives up if it cannot move a piece out of a nearly empty pack, even one that no backup
-					// names. Without moving any, it gets to the step that drops such a piece.
+					// kopia gives up if it cannot move a piece out of a nearly empty pack. Without moving any, it
+					// gets to the steps that free space. A check finds that piece.
 					safety.RewriteMinAge = math.MaxInt64
 					err = r.damaged(ctx, maintenance.Run(ctx, p, safety))
 				}

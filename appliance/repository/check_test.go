@@ -1,0 +1,166 @@
+package repository
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/kopia/kopia/repo/content"
+	"github.com/kopia/kopia/repo/object"
+
+	"github.com/pmsapp/pmsapp/internal/block"
+)
+
+// where returns the index entry of the first piece of an image's second segment, or of that segment's list.
+func where(t *testing.T, r *Repository, backup string, ofList bool) content.Info {
+	t.Helper()
+	m, err := r.OpenImage(t.Context(), backup)
+	noError(t, err)
+	pieces, err := m.segment(t.Context(), 1)
+	noError(t, err)
+	id := pieces[0].Object
+	if ofList {
+		id, _ = m.segments[1].Object.IndexObjectID()
+	}
+	c, _, _ := id.ContentID()
+	info, err := r.kopia.ContentInfo(t.Context(), c)
+	noError(t, err)
+	r.lists, r.pieces = memo[list]{}, memo[[]byte]{}
+	return info
+}
+
+func flip(p *memoryPlace, c content.Info) {
+	o := p.objects[c.PackBlobID]
+	o.b = bytes.Clone(o.b)
+	o.b[c.PackOffset+c.PackedLength/2]++
+	p.objects[c.PackBlobID] = o
+}
+
+// TestDamage damages what two backups share. The check must name the range, a restore must get all the rest, and the
+// next backup must mend the older ones.
+func TestDamage(t *testing.T) {
+	r, p := inMemory(t)
+	ctx := t.Context()
+	piece, segment := block.Extent{Off: segmentSize, Len: minPiece}, block.Extent{Off: segmentSize, Len: 2 * minPiece}
+	for i, c := range []struct {
+		name    string
+		ofList  bool
+		harm    func(content.Info)
+		lost    block.Extent
+		needsTo float64 // the share of the data that the check must download to find it
+	}{
+		{"a wrong byte in a piece", false, func(c content.Info) { flip(p, c) }, piece, 100},
+		{"a wrong byte in a list", true, func(c content.Info) { flip(p, c) }, segment, 0},
+		{"a missing pack", false, func(c content.Info) { delete(p.objects, c.PackBlobID) }, piece, 0},
+		{"a short pack", false, func(c content.Info) {
+			p.objects[c.PackBlobID] = memoryObject{b: p.objects[c.PackBlobID].b[:c.PackOffset+1]}
+		}, piece, 0},
+	} {
+		m := newModel(segmentSize + 2*minPiece)
+		m.fill(0, minPiece, 1)
+		m.fill(segmentSize+minPiece, minPiece, 1)
+		_, before := backUp(t, r, m, "")
+		m.fill(segmentSize, minPiece, uint64(100*(i+1)))
+		_, first := backUp(t, r, m, before.ID)
+		_, second := backUp(t, r, m, first.ID)
+		c.harm(where(t, r, first.ID, c.ofList))
+
+		got, err := r.Check(ctx, CheckJob{Backups: []string{before.ID, first.ID, second.ID}, To: c.needsTo}, nil)
+		if noError(t, err); len(got.Damage) != 2 || !slices.Equal(got.Damage[1].Ranges, []block.Extent{c.lost}) ||
+			got.Damage[0].Backup != first.ID || len(got.Damage[0].Pieces) != 1 {
+			t.Fatalf("%s: %+v", c.name, got)
+		}
+		image, err := r.OpenImage(ctx, first.ID)
+		noError(t, err)
+		read, want := bytes.Repeat([]byte{1}, 3*minPiece), make([]byte, 3*minPiece)
+		err = image.ReadAt(ctx, read, segmentSize-minPiece)
+		noError(t, m.ReadAt(ctx, want, segmentSize-minPiece))
+		clear(want[minPiece:][:c.lost.Len])
+		if wantError(t, err, ErrDamaged); !slices.Equal(FailureOf(err).Ranges, []block.Extent{c.lost}) ||
+			!bytes.Equal(read, want) {
+			t.Fatalf("%s: %+v, or wrong bytes", c.name, FailureOf(err))
+		}
+
+		if c.needsTo > 0 { // all else the proof of the base finds by itself
+			noError(t, r.Mend(ctx, got.Damage[0].Pieces))
+		}
+		if _, third := backUp(t, r, m, second.ID); third.Base != "" {
+			t.Errorf("%s: a damaged backup was the base", c.name)
+		}
+		restores(t, r, first.ID, m)
+		isSound(t, r, first.ID, second.ID)
+	}
+}
+
+// TestLostPack checks that a backup without a base does not rely on a pack that is gone, and that adjoining checks
+// download each piece once.
+func TestLostPack(t *testing.T) {
+	r, p := inMemory(t)
+	m := newModel(segmentSize + 20*minPiece)
+	m.fill(segmentSize, m.size, 1)
+	_, b := backUp(t, r, m, "")
+	delete(p.objects, where(t, r, b.ID, false).PackBlobID)
+	_, b = backUp(t, r, m, "")
+	restores(t, r, b.ID, m)
+	downloaded := func(from, to float64) int64 {
+		got, err := r.check(t.Context(), CheckJob{[]string{b.ID, b.ID}, from, to}, nil)
+		noError(t, err)
+		return got.Downloaded
+	}
+	if all := downloaded(0, 100); all == 0 || downloaded(0, 0) != 0 || downloaded(0, 40)+downloaded(40, 100) != all {
+		t.Error("the parts of the checks do not add up")
+	}
+}
+
+// TestSixtyDays makes a backup each day, keeps a week of them, and cleans. Space must become free, although another
+// backup has a damaged piece. A checkpoint must keep its pieces.
+func TestSixtyDays(t *testing.T) {
+	r, p := inMemory(t)
+	m, ctx := newModel(segmentSize+minPiece), t.Context()
+	slow := newModel(2 * segmentSize)
+	slow.fill(0, 1, 99)
+	slow.fill(segmentSize, 1, 99)
+	slow, begun := slow.cut("")
+	begun.Turn, begun.Backup.Volume[0] = 1, 7
+	_, err := r.WriteImage(ctx, begun, slow, nil)
+	noError(t, err)
+
+	m.fill(segmentSize, minPiece, 1)
+	_, damaged := backUp(t, r, m, "")
+	flip(p, where(t, r, damaged.ID, false))
+
+	m.fill(0, minPiece, 1)
+	var kept []string
+	var oldest []content.Info
+	for day := range 60 {
+		p.locked(func() { p.clock = p.clock.Add(24 * time.Hour) })
+		m.fill(segmentSize, minPiece, uint64(1000*(day+1)))
+		_, b := backUp(t, r, m, append([]string{""}, kept...)[len(kept)])
+		if kept = append(kept, b.ID); day < 21 {
+			oldest = append(oldest, where(t, r, b.ID, false))
+		}
+		if len(kept) > 7 {
+			noError(t, r.Delete(ctx, kept[0]))
+			kept = kept[1:]
+		}
+		noError(t, r.Clean(ctx, day%7 == 6))
+		if day%7 == 6 {
+			isSound(t, r, kept...)
+		}
+	}
+	other := p.open(t, false)
+	noError(t, other.Delete(ctx, damaged.ID))
+	allWhole(t, other, m, kept[0])
+	for day, c := range oldest {
+		_, err := other.readObject(ctx, object.DirectObjectID(c.ContentID), minPiece)
+		if _, there := p.objects[c.PackBlobID]; there || err == nil {
+			t.Errorf("the piece of day %d still takes space", day)
+		}
+	}
+	slow.bad = block.Extent{Len: segmentSize}
+	b, err := r.WriteImage(ctx, begun, slow, nil)
+	noError(t, err)
+	slow.bad = block.Extent{}
+	restores(t, r, b.ID, slow)
+}

@@ -149,7 +149,7 @@ func TestSixtyDays(t *testing.T) {
 			isSound(t, r, kept...)
 		}
 	}
-	other := p.open(t, false)
+	other := p.open(t)
 	noError(t, other.Delete(ctx, damaged.ID))
 	allWhole(t, other, m, kept[0])
 	for day, c := range oldest {

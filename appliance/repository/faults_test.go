@@ -19,7 +19,7 @@ import (
 // nobody has deleted; and the job must succeed when it is repeated.
 func TestEveryCallFails(t *testing.T) {
 	r, p := inMemory(t)
-	other, ctx := p.open(t, false), t.Context()
+	other, ctx := p.open(t), t.Context()
 	m := newModel(segmentSize + minPiece)
 	m.fill(0, minPiece, 1)
 	_, dropped := backUp(t, r, m, "")
@@ -54,16 +54,21 @@ func TestEveryCallFails(t *testing.T) {
 		"token":    func() error { return r.SaveToken(ctx, Token{Number: 1}) },
 		"cleaning": func() error { return r.Clean(ctx, true) },
 	} {
+		checked := int32(-1) // the number of changes after which the repository was checked last
 		for n, failed := 0, true; failed; n++ {
 			p.locked(func() { p.objects = maps.Clone(before) })
 			noError(t, r.Refresh(ctx))
-			var calls atomic.Int32
+			var calls, changes atomic.Int32
 			p.intercept(func(op string, _ blob.ID, effect func() error) error {
 				// A call that changes something has two numbers: one fails before the effect, and one after it.
 				if int(calls.Add(1)) > n {
 					return ErrFull
 				}
-				if err := effect(); op != "put" && op != "remove" || int(calls.Add(1)) <= n {
+				err := effect()
+				if op != "put" && op != "remove" {
+					return err
+				}
+				if changes.Add(1); int(calls.Add(1)) <= n {
 					return err
 				}
 				return ErrFull
@@ -73,6 +78,10 @@ func TestEveryCallFails(t *testing.T) {
 			if failed = int(calls.Load()) > n; failed != (err != nil) || failed && !errors.Is(err, ErrFull) {
 				t.Fatalf("%s with a failure of call %d of %d: %v", name, n, calls.Load(), err)
 			}
+			if changes.Load() == checked { // the job has left the same as the time before
+				continue
+			}
+			checked = changes.Load()
 			allWhole(t, other, m, kept.ID)
 			noError(t, r.Refresh(ctx))
 			noError(t, job())
@@ -84,7 +93,6 @@ func TestEveryCallFails(t *testing.T) {
 // allWhole checks that each listed backup equals its snapshot, that each run is sound, and that a backup is listed.
 func allWhole(t *testing.T, r *Repository, m *model, listed string) {
 	t.Helper()
-	r.store.cache.forget()
 	noError(t, r.Refresh(t.Context()))
 	all, err := r.List(t.Context())
 	noError(t, err)

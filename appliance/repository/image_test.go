@@ -22,7 +22,7 @@ func TestImagesAgainstModel(t *testing.T) {
 	for _, c := range []struct {
 		rounds int
 		edges  []int64
-	}{{25, []int64{0, segmentSize, 2 * segmentSize}}, {4, []int64{0, 128 << 30, 1 << 40}}} {
+	}{{16, []int64{0, segmentSize, 2 * segmentSize}}, {3, []int64{0, 128 << 30, 1 << 40}}} {
 		last := c.edges[len(c.edges)-1]
 		m, base := newModel(last+3*minPiece+512), Backup{}
 		for range c.rounds {

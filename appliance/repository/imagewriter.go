@@ -56,7 +56,6 @@ type builder struct {
 	changed, data pieceMarks
 	segments      list // each is written by one goroutine
 	work          *errgroup.Group
-	buffers       sync.Pool
 
 	mu         sync.Mutex // guards what follows
 	out        imageOutput
@@ -72,7 +71,6 @@ func (s *session) image(ctx context.Context, in imageInput) (out imageOutput, er
 		return out, fmt.Errorf("an image cannot have %d bytes", in.size)
 	}
 	b := &builder{imageInput: in, s: s, segments: newList(in.size, segmentSize), done: in.from}
-	b.buffers.New = func() any { return new([maxPiece]byte) }
 	if b.changed, b.data, err = in.marks(ctx); err != nil {
 		return out, err
 	}
@@ -190,8 +188,11 @@ func (b *builder) keep(ctx context.Context, i int64, pieces list) error {
 
 // putPieces reads and stores neighbouring pieces of the segment at start.
 func (b *builder) putPieces(ctx context.Context, start int64, run list) (err error) {
-	buffer := b.buffers.Get().(*[maxPiece]byte)
-	defer b.buffers.Put(buffer)
+	buffer, ok := b.s.r.buffers.Get().(*[maxPiece]byte)
+	if !ok {
+		buffer = new([maxPiece]byte)
+	}
+	defer b.s.r.buffers.Put(buffer)
 	first, last := run[0], run[len(run)-1]
 	all := buffer[:last.Start+last.Length-first.Start]
 	if err := b.read(ctx, all, start+first.Start); err != nil {

@@ -26,6 +26,8 @@ type Repository struct {
 	earliest   atomic.Int64 // while it is not 0, kopia's clock shows at least this time, in Unix nanoseconds
 	lists      memo[list]
 	pieces     memo[[]byte]
+	zeroIDs    sync.Map  // the content.ID of so many zeros, by their number as int64
+	buffers    sync.Pool // of *[maxPiece]byte
 }
 
 // register tells kopia about the store. kopia opens a repository only by a file of configuration, which would have the
@@ -116,7 +118,8 @@ func (s *store) create(ctx context.Context, passphrase string) error {
 		}
 	}
 	// The passphrase is random, so deriving the key need not cost the 64 MiB of kopia's default.
-	return repo.Initialize(ctx, s, &repo.NewRepositoryOptions{FormatBlockKeyDerivationAlgorithm: "pbkdf2-sha256-600000",
+	return repo.Initialize(ctx, s, &repo.NewRepositoryOptions{
+		FormatBlockKeyDerivationAlgorithm: "pbkdf2-sha256-600000",
 		BlockFormat: format.ContentFormat{Hash: "BLAKE3-256-128", EnablePasswordChange: true,
 			MutableParameters: format.MutableParameters{Version: format.FormatVersion3}}}, passphrase)
 }

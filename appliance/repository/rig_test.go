@@ -121,19 +121,27 @@ func (p *memoryPlace) close()                                {}
 
 const testPassphrase = "ABCDE-FGHJK"
 
-// inMemory creates a repository in a new place in memory.
+// newRepository has the objects of a new repository. It is made once, since deriving a key takes long.
+var newRepository = sync.OnceValues(func() (map[blob.ID]memoryObject, error) {
+	p := &memoryPlace{objects: map[blob.ID]memoryObject{}}
+	return p.objects, newStore(p, Config{}, Hooks{}).create(context.Background(), testPassphrase)
+})
+
+// inMemory opens a new repository in memory.
 func inMemory(t *testing.T) (*Repository, *memoryPlace) {
 	t.Helper()
-	p := &memoryPlace{objects: map[blob.ID]memoryObject{}, clock: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
-	return p.open(t, true), p
+	objects, err := newRepository()
+	noError(t, err)
+	p := &memoryPlace{objects: maps.Clone(objects), clock: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
+	return p.open(t), p
 }
 
-func (p *memoryPlace) open(t *testing.T, create bool) *Repository {
+func (p *memoryPlace) open(t *testing.T) *Repository {
 	t.Helper()
 	c := Config{Passphrase: testPassphrase, Cache: t.TempDir()}
 	s := newStore(p, c, Hooks{})
 	s.now = p.now
-	r, err := openIn(t.Context(), s, c, create)
+	r, err := openIn(t.Context(), s, c, false)
 	noError(t, err)
 	t.Cleanup(func() { noError(t, r.Close()) })
 	return r

@@ -83,9 +83,16 @@ func (s *session) zeroPieceLocked(ctx context.Context, n int64) (object.ID, erro
 	if id, ok := s.zeroPieces[n]; ok {
 		return id, nil
 	}
+	if known, ok := s.r.zeroIDs.Load(n); ok { // this saves hashing them for each backup
+		if info, err := s.kopia.ContentInfo(ctx, known.(content.ID)); err == nil && !info.Deleted {
+			s.zeroPieces[n] = object.DirectObjectID(info.ContentID)
+			return s.zeroPieces[n], nil
+		}
+	}
 	id, err := s.put(ctx, "", make([]byte, n))
-	if err == nil {
+	if c, _, ok := id.ContentID(); ok && err == nil {
 		s.zeroPieces[n] = id
+		s.r.zeroIDs.Store(n, c)
 	}
 	return id, err
 }

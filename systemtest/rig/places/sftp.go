@@ -47,7 +47,7 @@ func SFTP(t testing.TB) *SFTPServer {
 			"ListenAddress " + endpoint, `HostKey "` + dir + `/key"`, `AuthorizedKeysFile "` + s.allowed + `"`,
 			"PidFile none", "StrictModes no", "UsePAM no", "AuthenticationMethods publickey", "PermitUserRC no",
 			"DisableForwarding yes", "PermitTTY no", "MaxStartups 100", "Subsystem sftp internal-sftp",
-			`ForceCommand internal-sftp -d "` + dir + `"`, ""}, "\n")), 0o600))
+			"ForceCommand internal-sftp", ""}, "\n")), 0o600))
 		return exec.Command(program, "-D", "-e", "-f", dir+"/config")
 	}, func(endpoint string) error {
 		c, err := net.Dial("tcp", endpoint)
@@ -57,7 +57,7 @@ func SFTP(t testing.TB) *SFTPServer {
 		return err
 	})
 	host, port, _ := net.SplitHostPort(s.Endpoint)
-	s.Address = "sftp://" + me.Username + "@" + s.Endpoint + "/~/backups"
+	s.Address = "sftp://" + me.Username + "@" + s.Endpoint + s.Dir
 	s.KnownHosts = "[" + host + "]:" + port + " " + strings.TrimSpace(string(ssh.MarshalAuthorizedKey(public)))
 	return s
 }

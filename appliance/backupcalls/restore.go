@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backupjobs"
+	"github.com/pmsapp/pmsapp/appliance/backupjobs/child"
 	"github.com/pmsapp/pmsapp/appliance/repository"
 	"github.com/pmsapp/pmsapp/appliance/site"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -59,13 +60,18 @@ func (c *Calls) settingsFor(ctx context.Context, f Found, v site.Volume, w api.R
 	}
 	old, known := site.VolumeOf(c.state(), f.Backup.Volume)
 	if !known {
-		runs, err := c.runs(ctx, f.Repository)
-		if err != nil {
-			return v, err
-		}
-		if i := slices.IndexFunc(runs, func(r repository.Run) bool { return r.Run == f.Backup.Run }); i >= 0 {
-			s, _ := c.siteOf(ctx, f.Repository, runs[i]) // The data matter more than the settings.
-			old, _ = s.Volume(f.Backup.Volume)
+		if err := c.cfg.Jobs.LookUp(ctx, backupjobs.PlaceOf(f.Repository), func(r *child.Child) error {
+			runs, _ := r.Runs() // The data matter more than the settings.
+			for _, run := range slices.Backward(runs) {
+				if slices.Contains(run.Of, repository.BackupOf(f.id())) {
+					s, _ := siteOf(r, run)
+					old, _ = s.Volume(f.Backup.Volume)
+					break
+				}
+			}
+			return nil
+		}); err != nil {
+			return v, redacted(f.Repository, err)
 		}
 	}
 	old = c.fitted(old)
@@ -108,15 +114,10 @@ func (c *Calls) fill(ctx context.Context, request string, f Found, v site.Volume
 			Backup: f.id(), Name: f.Shown.Name, Incomplete: incomplete}})
 }
 
-func (c *Calls) runs(ctx context.Context, r catalog.Repository) ([]repository.Run, error) {
-	all, err := c.cfg.Jobs.Runs(ctx, backupjobs.PlaceOf(r))
-	return all, redacted(r, err)
-}
-
-func (c *Calls) siteOf(ctx context.Context, r catalog.Repository, run repository.Run) (site.Site, error) {
-	files, err := c.cfg.Jobs.ReadRun(ctx, backupjobs.PlaceOf(r), run.ID)
+func siteOf(r *child.Child, run repository.Run) (site.Site, error) {
+	files, err := r.ReadRun(run.ID)
 	if err != nil {
-		return site.Site{}, redacted(r, err)
+		return site.Site{}, err
 	}
 	return site.Parse(files.Site)
 }
@@ -132,18 +133,18 @@ func (c *Calls) BackupRuns(ctx context.Context, name string) ([]api.BackupRun, e
 	if err != nil {
 		return nil, err
 	}
-	all, err := c.runs(ctx, r)
+	all, err := c.cfg.Jobs.Runs(ctx, backupjobs.PlaceOf(r))
 	out := make([]api.BackupRun, len(all))
 	for i, run := range all {
 		out[i] = showRun(run)
 	}
-	return out, err
+	return out, redacted(r, err)
 }
 
-// runNamed returns the newest run with this name or id. Without a name it returns the newest of all.
+// runNamed returns the newest run with this name. Without a name it returns the newest of all.
 func runNamed(all []repository.Run, r catalog.Repository, name string) (repository.Run, error) {
 	for _, run := range slices.Backward(all) {
-		if name == "" || run.Name == name || run.Run.String() == name {
+		if name == "" || run.Name == name {
 			return run, nil
 		}
 	}
@@ -155,34 +156,53 @@ func runNamed(all []repository.Run, r catalog.Repository, name string) (reposito
 		"%s has no complete run %.200q", r.Name, name)
 }
 
+// wholeRun is what a repository has for the restore of a site.
+type wholeRun struct {
+	run     repository.Run
+	backups []Found
+	site    site.Site
+	lost    error // why there is no site
+}
+
+func (c *Calls) readRun(ctx context.Context, r catalog.Repository, name string) (w wholeRun, err error) {
+	var unknown error
+	err = c.cfg.Jobs.LookUp(ctx, backupjobs.PlaceOf(r), func(open *child.Child) error {
+		runs, err := open.Runs()
+		if err != nil {
+			return err
+		}
+		if w.run, unknown = runNamed(runs, r, name); unknown != nil {
+			return nil
+		}
+		w.site, w.lost = siteOf(open, w.run)
+		all, err := open.List()
+		w.backups = described(c.state(), r, all)
+		return err
+	})
+	return w, cmp.Or(redacted(r, err), unknown)
+}
+
 // RestoreSite implements api.BackupRestoreBackend.
 func (c *Calls) RestoreSite(ctx context.Context, request, name string, w api.RestoreSite) (api.SiteRestore, error) {
 	r, err := c.state().RepositoryNamed(name)
 	if err != nil {
 		return api.SiteRestore{}, err
 	}
-	runs, err := c.runs(ctx, r)
+	found, err := c.readRun(ctx, r, w.Run)
 	if err != nil {
 		return api.SiteRestore{}, err
 	}
-	run, err := runNamed(runs, r, w.Run)
-	if err != nil {
-		return api.SiteRestore{}, err
-	}
-	all, err := c.list(ctx, r)
-	if err != nil {
-		return api.SiteRestore{}, err
-	}
-	out, source := api.SiteRestore{Run: showRun(run)}, site.Run{Time: run.Time}
-	if source.Site, err = c.siteOf(ctx, r, run); err != nil && !w.Incomplete {
+	if found.lost != nil && !w.Incomplete {
 		return api.SiteRestore{}, api.Errorf(api.ErrConflict, "repeat the command, or name another run with --run; "+
-			"--incomplete restores the volumes without hosts, exports and labels", "the settings of the site: %v", err)
+			"--incomplete restores the volumes without hosts, exports and labels", "the settings of the site: %v",
+			redacted(r, found.lost))
 	}
+	out, source := api.SiteRestore{Run: showRun(found.run)}, site.Run{Site: found.site, Time: found.run.Time}
 	byID := map[string]Found{}
-	for _, f := range all {
+	for _, f := range found.backups {
 		byID[f.Shown.ID], source.Backups = f, append(source.Backups, f.Shown)
 	}
-	for _, b := range run.Of {
+	for _, b := range found.run.Of {
 		source.Named = append(source.Named, b.Snapshot.String())
 	}
 	cluster, o := c.siteCluster(byID), site.Options{Incomplete: w.Incomplete, Retry: w.Retry}

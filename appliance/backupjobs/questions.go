@@ -96,7 +96,9 @@ func (j *Jobs) Runs(ctx context.Context, p Place) ([]repository.Run, error) {
 	return lookUp(ctx, j, p, (*child.Child).Runs)
 }
 
-// ReadRun returns the files of a run. id is that of its manifest.
-func (j *Jobs) ReadRun(ctx context.Context, p Place, id string) (repository.RunFiles, error) {
-	return lookUp(ctx, j, p, func(c *child.Child) (repository.RunFiles, error) { return c.ReadRun(id) })
+// LookUp runs fn with a child that has opened a repository for reading, for several short questions. Each opening takes
+// about half a second.
+func (j *Jobs) LookUp(ctx context.Context, p Place, fn func(*child.Child) error) error {
+	_, err := lookUp(ctx, j, p, func(c *child.Child) (struct{}, error) { return struct{}{}, fn(c) })
+	return err
 }

@@ -113,7 +113,7 @@ func jobProgress(j api.BackupJob) string {
 		text = "has failed, and is tried again"
 	case j.State == api.JobWaiting:
 		text = "waits"
-	case j.Total > 0:
+	case j.Total > 0 && j.Done < j.Total:
 		text = fmt.Sprintf("has done %s of %s (%d %%)", bytes(j.Done), bytes(j.Total), 100*j.Done/j.Total)
 		if len(j.Volumes) > 1 && j.Volume != "" {
 			text += " of " + j.Volume

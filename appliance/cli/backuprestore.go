@@ -59,19 +59,19 @@ func (cmd backupRestoreCmd) Run(e *env) error {
 		return usageError{error: errors.New(text)}
 	}
 	return e.call(func(c *api.Client) error {
-		if cmd.All {
+		name := api.BackupName{Repository: cmd.From, Volume: cmd.Volume, Backup: cmd.Backup}
+		switch {
+		case cmd.All:
 			return cmd.site(e, c)
+		case cmd.ofNew():
+			return cmd.volume(e, c, name)
 		}
-		b, err := c.Backup(e.ctx, api.BackupName{Repository: cmd.From, Volume: cmd.Volume, Backup: cmd.Backup})
+		b, err := c.Backup(e.ctx, name)
 		if err != nil {
 			return err
 		}
-		if b.Unreadable > 0 {
-			fmt.Fprintf(e.Err, "Warning: no replica could read %s when this backup was made, so they are zeros in it\n",
-				bytes(b.Unreadable))
-		}
 		files := cmd.ofFiles()
-		if !files && b.Share && !b.Gone && !cmd.ofNew() {
+		if !files && b.Share && !b.Gone {
 			v, err := c.Volume(e.ctx, b.VolumeID)
 			if err != nil {
 				return err
@@ -81,17 +81,26 @@ func (cmd backupRestoreCmd) Run(e *env) error {
 		if files {
 			return cmd.files(e, c, b)
 		}
-		return cmd.volume(e, c, b)
+		return cmd.volume(e, c, exactly(b))
 	})
 }
 
+func (e *env) warnDamaged(b api.Backup) {
+	if b.Unreadable > 0 {
+		fmt.Fprintf(e.Err, "Warning: no replica could read %s when this backup was made, so they are zeros in it\n",
+			bytes(b.Unreadable))
+	}
+}
+
 // volume restores a backup as a new volume or share.
-func (cmd backupRestoreCmd) volume(e *env, c *api.Client, b api.Backup) error {
-	out, err := c.RestoreBackup(e.ctx, b.VolumeID, b.ID, api.RestoreBackup{Repository: b.Repository, As: cmd.As,
+func (cmd backupRestoreCmd) volume(e *env, c *api.Client, n api.BackupName) error {
+	out, err := c.RestoreBackup(e.ctx, n.Volume, n.Backup, api.RestoreBackup{Repository: n.Repository, As: cmd.As,
 		Replicas: cmd.Replicas, Class: cmd.Class, Incomplete: cmd.Incomplete, DryRun: cmd.DryRun})
 	if err != nil {
 		return err
 	}
+	b := out.Backup
+	e.warnDamaged(b)
 	serial, next := " Its serial number is a new one.", "pmsapp lun export or pmsapp lun map gives it to hosts."
 	if out.SameID {
 		serial = " Its serial number is the old one."
@@ -115,6 +124,7 @@ func (cmd backupRestoreCmd) files(e *env, c *api.Client, b api.Backup) error {
 		return errors.New("--incomplete and --no-wait are not possible for files that go into a share that exists: " +
 			"restore the backup as a new share, with --as")
 	}
+	e.warnDamaged(b)
 	g := api.GoBack{DryRun: cmd.DryRun, Path: cmd.Path, To: cmd.To, Delete: cmd.Delete}
 	return e.goBack(g, cmd.Yes, func(g api.GoBack, told func(api.WentBack)) (api.WentBack, error) {
 		return c.RestoreBackupFiles(e.ctx, b.VolumeID, b.ID, api.RestoreBackupFiles{Repository: b.Repository,

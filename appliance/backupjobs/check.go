@@ -27,8 +27,12 @@ func (w *worker) check(ctx context.Context, c backupplan.Check) error {
 	}
 	_, r := w.now()
 	var pieces []string
+	var run repository.Run // the newest one, if it is damaged
 	for _, d := range checked.Damage {
 		failed, pieces = append(failed, subjects[d.Backup]), append(pieces, d.Pieces...)
+		if damaged, isRun := l.runs[d.Backup]; isRun {
+			run = damaged
+		}
 		b := l.manifests[d.Backup]
 		w.cfg.Log.Error("a backup is damaged", "repository", r.Name, "manifest", d.Backup, "volume", b.VolumeName,
 			"backup", b.Name, "ranges", len(d.Ranges), "files", d.Files)
@@ -56,7 +60,7 @@ func (w *worker) check(ctx context.Context, c backupplan.Check) error {
 		return postponed
 	}
 	// Damaged pieces are forgotten first. Otherwise the backup that is made again would use them, and count as mended.
-	if err := w.mend(ctx, pieces); err != nil {
+	if err := w.mend(ctx, pieces, run, l); err != nil {
 		return fmt.Errorf("the check has found damaged pieces, and cannot have them replaced: %w", err)
 	}
 	return w.propose(ctx, c.Outcome(w.task.about(), failed))
@@ -104,13 +108,18 @@ func (w *worker) compare(ctx context.Context, id catalog.BackupID, manifest stri
 	return w.child.Compare(manifest, src)
 }
 
-// mend makes the repository forget damaged pieces, so that the next backup stores them again. Only the writer may.
-func (w *worker) mend(ctx context.Context, pieces []string) error {
+// mend makes the repository forget damaged pieces, so that the next backup stores them again. A damaged run is
+// saved anew, since the whole site cannot be restored without it. Only the writer does this.
+func (w *worker) mend(ctx context.Context, pieces []string, run repository.Run, l *listing) error {
 	if _, r := w.now(); len(pieces) == 0 || r.MayWrite() != nil {
 		return nil
 	}
 	if isWriter, err := w.claim(ctx); err != nil || !isWriter {
 		return err
 	}
-	return w.child.Mend(pieces)
+	if err := w.child.Mend(pieces); err != nil || run.ID == "" {
+		return err
+	}
+	_, err := w.writeRun(run, l)
+	return err
 }

@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -34,29 +33,30 @@ func (w *world) restore(name string, id catalog.BackupID) {
 	}
 }
 
-// once calls fault the first time that a job comes to each of its steps. It returns the number of faults so far.
-func (w *world) once(fault func()) *atomic.Int64 {
+// faultOnce lets each step of each job go wrong the first time. The child dies when it asks for a confirmation, and the
+// leader changes just before a report. faultOnce returns the number of faults so far.
+func (w *world) faultOnce() *atomic.Int64 {
 	var mu sync.Mutex
 	var faults atomic.Int64
 	seen, last, confirmations := map[string]bool{}, "", 0
-	w.step.Store(new(func(name string) error {
+	w.step.Store(new(func(name string) {
 		mu.Lock()
 		defer mu.Unlock()
+		fault := w.failOver
 		if name == "confirm" {
 			confirmations++
-			name = fmt.Sprint(name, confirmations, last)
+			name, fault = fmt.Sprint(last, confirmations), w.killChildren
+			if now := w.jobs.Present(); last == "catalog.TokenSaved" && len(now) > 0 {
+				name += string(now[0].Kind)
+			}
 		} else {
 			last, confirmations = name, 0
-		}
-		for _, a := range w.jobs.Present() {
-			name += string(a.Kind)
 		}
 		if !seen[name] && last != "catalog.JobFailed" {
 			seen[name] = true
 			faults.Add(1)
 			fault()
 		}
-		return nil
 	}))
 	return &faults
 }
@@ -64,30 +64,23 @@ func (w *world) once(fault func()) *atomic.Int64 {
 // TestEveryStep: wherever a child dies or the leader changes, only whole backups are listed, and the work gets done.
 func TestEveryStep(t *testing.T) {
 	t.Parallel()
-	for name, fault := range map[string]func(*world){"child": (*world).killChildren, "leader": (*world).failOver} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			w := newWorld(t, nil, func(c *Config) { c.Commit = time.Nanosecond })
-			first := w.want()
-			w.settle()
-			faults := w.once(func() { fault(w) })
-			var last catalog.BackupID
-			for before := int64(-1); faults.Load() > before; w.settle() { // a fault may hide the steps after it
-				before, last = faults.Load(), w.want()
-			}
-			w.do(catalog.DeleteBackups{Repository: w.id, Backups: []catalog.BackupID{first}})
-			w.restore("restored", last)
-			w.settle()
-			r, all := w.repository(), w.listed()
-			if all[0].Snapshot == first.Snapshot || all[len(all)-1].Snapshot != last.Snapshot || all[len(all)-1].Base == "" ||
-				r.Last[w.volume].BackupID != last || r.LastRun.ID != last.Snapshot || len(r.Failures) > 0 ||
-				r.MayWrite() != nil || faults.Load() < 15 {
-				t.Errorf("after %d faults: %+v\n%+v", faults.Load(), all, r)
-			}
-			if i := slices.IndexFunc(r.Ended, func(run catalog.Run) bool { return run.Lost > 0 }); name == "leader" && i >= 0 {
-				t.Errorf("failovers have used up the attempts of a backup: %+v", r.Ended[i])
-			}
-		})
+	w := newWorld(t, nil, func(c *Config) { c.Commit = time.Nanosecond })
+	first := w.want()
+	w.settle()
+	faults := w.faultOnce()
+	var last catalog.BackupID
+	for before := int64(-1); faults.Load() > before; w.settle() { // a fault may hide the steps after it
+		before, last = faults.Load(), w.want()
+	}
+	w.do(catalog.DeleteBackups{Repository: w.id, Backups: []catalog.BackupID{first}})
+	w.settle()
+	w.restore("restored", last)
+	r, all := w.repository(), w.listed()
+	newest := all[len(all)-1]
+	if all[0].Snapshot == first.Snapshot || newest.Snapshot != last.Snapshot || newest.Base == "" ||
+		r.Last[w.volume].BackupID != last || r.LastRun.ID != last.Snapshot || len(r.Failures) > 0 ||
+		r.MayWrite() != nil || faults.Load() < 12 {
+		t.Errorf("after %d faults: %+v\n%+v", faults.Load(), all, r)
 	}
 }
 
@@ -96,10 +89,9 @@ func TestFormerLeader(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, nil)
 	var refused atomic.Bool
-	w.step.Store(new(func(name string) error {
+	w.step.Store(new(func(name string) {
 		refused.CompareAndSwap(false, name == "confirm" && w.deposed.Load())
 		w.deposed.CompareAndSwap(false, name == "catalog.BackupProgress")
-		return nil
 	}))
 	w.want()
 	w.await("a refusal", refused.Load)
@@ -164,8 +156,8 @@ func TestNotThere(t *testing.T) {
 	}
 }
 
-// TestUpkeep: a check finds a damaged pack, and the backup is made again. The monthly repetition replaces a backup that
-// differs. One manifest is left each time, and cleaning keeps what it needs.
+// TestUpkeep: a check finds a damaged pack, and the backup and its run are made again. The monthly repetition replaces
+// a backup that differs. One manifest is left each time, and cleaning keeps what it needs.
 func TestUpkeep(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, nil)
@@ -183,10 +175,12 @@ func TestUpkeep(t *testing.T) {
 	}
 	w.do(catalog.WantCheck{Repository: w.id, AllData: true})
 	w.settle()
-	if r := w.repository(); r.Upkeep.AnsweredBad == 0 || r.Last[w.volume].Bad || len(w.listed()) != 1 {
+	if r := w.repository(); r.Upkeep.AnsweredBad == 0 || r.Last[w.volume].Bad {
 		t.Fatalf("%+v", r)
 	}
-	w.bytesOf(id.Snapshot)[0]++ // as if the first backup had missed a change
+	w.mu.Lock()
+	w.snapshots[id.Snapshot][0]++ // as if the first backup had missed a change
+	w.mu.Unlock()
 	w.do(catalog.RepeatBackup{Job: catalog.Job{Epoch: w.State().Epoch, Repository: w.id}, Volume: w.volume})
 	w.settle()
 	cleaner := &worker{Jobs: w.jobs, task: newTask(w.State(), w.repository())}

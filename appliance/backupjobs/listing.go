@@ -13,6 +13,7 @@ import (
 type listing struct {
 	backupplan.Listing
 	manifests map[string]repository.Backup // of backups and checkpoints, by id
+	runs      map[string]repository.Run    // by the id of the manifest
 }
 
 // list asks a child what its repository has.
@@ -29,7 +30,7 @@ func list(c *child.Child) (*listing, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &listing{manifests: map[string]repository.Backup{}}
+	l := &listing{manifests: map[string]repository.Backup{}, runs: map[string]repository.Run{}}
 	for _, b := range slices.Concat(backups, checkpoints) {
 		l.add(b)
 	}
@@ -38,7 +39,7 @@ func list(c *child.Child) (*listing, error) {
 		for _, b := range r.Of {
 			run.Backups = append(run.Backups, catalog.BackupID(b))
 		}
-		l.Runs = append(l.Runs, run)
+		l.Runs, l.runs[r.ID] = append(l.Runs, run), r
 	}
 	return l, nil
 }

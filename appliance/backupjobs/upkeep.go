@@ -12,7 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// saveRun makes a run complete. It saves the catalog as it is now, and names the last good backup of each volume.
+// saveRun makes a run complete.
 func (w *worker) saveRun(ctx context.Context, run catalog.Run) error {
 	l, err := w.list()
 	if err != nil {
@@ -23,23 +23,32 @@ func (w *worker) saveRun(ctx context.Context, run catalog.Run) error {
 		saved.Volumes = len(l.Runs[i].Backups) // an earlier attempt has saved it, and could not record that
 		return w.propose(ctx, saved)
 	}
-	st, r := w.now()
-	record := repository.Run{Run: run.ID, Cluster: w.clusterName(), Name: run.Name, Time: run.Time,
-		Schedule: st.Schedules[run.Schedule].Name, Order: r.Writer.Saved.Number}
-	for _, b := range backupplan.Named(st, r, l.Listing) {
-		record.Backups, record.Of = append(record.Backups, b.ID), append(record.Of, repository.BackupOf(b.BackupID))
-	}
-	if saved.Volumes = len(record.Backups); saved.Volumes > 0 {
-		var file bytes.Buffer
-		if err := catalog.WriteBackup(&file, st); err != nil {
-			return err
-		}
-		files := repository.RunFiles{Catalog: file.Bytes(), Site: w.cfg.Site(st)}
-		if _, err := w.child.SaveRun(record, files); err != nil {
-			return err
-		}
+	st, _ := w.now()
+	saved.Volumes, err = w.writeRun(repository.Run{Run: run.ID, Name: run.Name, Time: run.Time,
+		Schedule: st.Schedules[run.Schedule].Name}, l)
+	if err != nil {
+		return err
 	}
 	return w.propose(ctx, saved)
+}
+
+// writeRun saves a run with the catalog as it is now, and with the last good backup of each volume. It returns how many
+// backups that are. If there is none, it saves nothing.
+func (w *worker) writeRun(run repository.Run, l *listing) (int, error) {
+	st, r := w.now()
+	run.Cluster, run.Order, run.Backups, run.Of = w.clusterName(), r.Writer.Saved.Number, nil, nil
+	for _, b := range backupplan.Named(st, r, l.Listing) {
+		run.Backups, run.Of = append(run.Backups, b.ID), append(run.Of, repository.BackupOf(b.BackupID))
+	}
+	if len(run.Of) == 0 {
+		return 0, nil
+	}
+	var file bytes.Buffer
+	if err := catalog.WriteBackup(&file, st); err != nil {
+		return 0, err
+	}
+	_, err := w.child.SaveRun(run, repository.RunFiles{Catalog: file.Bytes(), Site: w.cfg.Site(st)})
+	return len(run.Of), err
 }
 
 // prune deletes the runs and checkpoints that nothing needs, and proposes the backups that schedules do not keep. The

@@ -47,9 +47,9 @@ type world struct {
 	random *rand.ChaCha8
 	live   []byte
 
-	deposed  atomic.Bool                             // no majority confirms that the node leads
-	unserved atomic.Pointer[error]                   // what reads of snapshots return
-	step     atomic.Pointer[func(name string) error] // is called before each confirmation and each report
+	deposed  atomic.Bool                       // no majority confirms that the node leads
+	unserved atomic.Pointer[error]             // what reads of snapshots return
+	step     atomic.Pointer[func(name string)] // is called before each confirmation and each report
 
 	mu        sync.Mutex // guards the fields below
 	state     *catalog.State
@@ -129,19 +129,19 @@ func (w *world) State() *catalog.State {
 	return w.state
 }
 
-func (w *world) at(name string) error {
+func (w *world) at(name string) {
 	if step := w.step.Load(); step != nil {
-		return (*step)(name)
+		(*step)(name)
 	}
-	return nil
 }
 
-func (w *world) Confirmed(context.Context) bool { return w.at("confirm") == nil && !w.deposed.Load() }
+func (w *world) Confirmed(context.Context) bool {
+	w.at("confirm")
+	return !w.deposed.Load()
+}
 
 func (w *world) Propose(_ context.Context, c catalog.Command) (catalog.Result, error) {
-	if err := w.at(fmt.Sprintf("%T", c.Body)); err != nil {
-		return catalog.Result{}, err
-	}
+	w.at(fmt.Sprintf("%T", c.Body))
 	return w.apply(c.Body)
 }
 
@@ -227,7 +227,7 @@ func (w *world) want() catalog.BackupID {
 
 func (w *world) await(what string, holds func() bool) {
 	w.t.Helper()
-	if !await.Within(context.Background(), 2*time.Minute, func() bool { return holds() || w.t.Failed() }) {
+	if !await.Within(context.Background(), 5*time.Minute, func() bool { return holds() || w.t.Failed() }) {
 		w.t.Fatalf("%s has not come: %+v", what, w.repository())
 	}
 }

@@ -13,9 +13,9 @@ import (
 const (
 	// memoryLimit is the child's GOMEMLIMIT. Above it the child collects garbage more often, but goes on.
 	memoryLimit = 384 << 20
-	// niceness gives the child a tenth of the processor time that the node gets, if both want it. With the lowest
+	// niceness gives the child a third of the processor time that the node gets, if both want it. With the lowest
 	// priority, a busy machine would never finish a backup.
-	niceness = 10
+	niceness = 5
 	// diskPriority is the lowest level of the class "best effort", and groupOfProcesses is IOPRIO_WHO_PGRP; see
 	// ioprio_set(2).
 	diskPriority, groupOfProcesses = 2<<13 | 7, 2

@@ -103,8 +103,9 @@ func (c *checker) visit(ctx context.Context, id content.ID, end int64) (bool, er
 	var hash [16]byte
 	copy(hash[:], id.Hash())
 	number := float64(binary.BigEndian.Uint32(hash[:])) / (1 << 32) * 100
+	chosen := info.Deleted || number >= c.From && number < c.To
 	// Lists and directories have a prefix, and the walker reads them.
-	if _, seen := c.seen[hash]; seen || !there || id.HasPrefix() || !info.Deleted && (number < c.From || number >= c.To) {
+	if _, seen := c.seen[hash]; seen || !there || id.HasPrefix() || !chosen {
 		return true, nil
 	}
 	c.seen[hash] = struct{}{}

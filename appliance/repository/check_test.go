@@ -113,6 +113,30 @@ func TestLostPack(t *testing.T) {
 	}
 }
 
+// TestCleaningWithDamage checks that a cleaning takes nothing from a damaged backup, and succeeds once that is deleted.
+func TestCleaningWithDamage(t *testing.T) {
+	r, p := inMemory(t)
+	m, ctx := newModel(segmentSize+minPiece), t.Context()
+	m.fill(segmentSize, minPiece, 1)
+	s, b := backUp(t, r, m, "")
+	list := where(t, r, b.ID, true)
+	sound := p.objects[list.PackBlobID]
+	flip(p, list)
+	r.store.cache.forget()
+	for range 5 {
+		p.locked(func() { p.clock = p.clock.Add(7 * 24 * time.Hour) })
+		wantError(t, r.Clean(ctx, true), ErrDamaged)
+	}
+	broken := p.objects[list.PackBlobID]
+	p.objects[list.PackBlobID] = sound
+	r.store.cache.forget()
+	restores(t, r, b.ID, s)
+	p.objects[list.PackBlobID] = broken
+	r.store.cache.forget()
+	noError(t, r.Delete(ctx, b.ID))
+	noError(t, r.Clean(ctx, true))
+}
+
 // TestSixtyDays makes a backup each day, keeps a week of them, and cleans. Space must become free, although another
 // backup has a damaged piece. A checkpoint must keep its pieces.
 func TestSixtyDays(t *testing.T) {

@@ -3,6 +3,7 @@ package repository
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"time"
 
@@ -57,8 +58,10 @@ func (r *Repository) Clean(ctx context.Context, full bool) error {
 		return err
 	case !ran:
 		return errors.New("another process on this machine is cleaning the repository")
+	case damage != nil:
+		return fmt.Errorf("cleanings free no more space until the damaged backups are deleted: %w", damage)
 	}
-	return damage
+	return nil
 }
 
 // Usage lists the repository, and returns what it takes.

@@ -36,7 +36,8 @@ func (r *Repository) Compare(ctx context.Context, id string, src Source) (differ
 	work.SetLimit(writersAtOnce)
 	for _, off := range offsets {
 		x := block.Extent{Off: off, Len: min(minPiece, m.size-off)}
-		if slices.ContainsFunc(b.Unreadable, func(u block.Extent) bool { return u.Off < off+x.Len && off < u.Off+u.Len }) {
+		overlaps := func(u block.Extent) bool { return u.Off < off+x.Len && off < u.Off+u.Len }
+		if slices.ContainsFunc(b.Unreadable, overlaps) {
 			continue
 		}
 		work.Go(func() error {

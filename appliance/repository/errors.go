@@ -69,7 +69,7 @@ var sentences = map[Problem]struct {
 	ErrHostKey: {fault.Conflict, "the server does not have the key with the known fingerprint",
 		"compare with ssh-keygen -l on the server, and accept a new fingerprint only if you know why it has changed"},
 	ErrCertificate: {fault.Conflict, "the server's certificate is not trusted",
-		"give the certificate of its CA, or write s3+http:// if the server has no TLS"},
+		"give the certificate of its CA, and check this node's clock; write s3+http:// if the server has no TLS"},
 	ErrDenied: {fault.Conflict, "the place of the repository refuses access",
 		"allow the user or the key to list, read, write and delete there"},
 	ErrDamaged: {fault.Conflict, "a piece in the repository is damaged or missing",

@@ -47,7 +47,7 @@ func TestEveryCallFails(t *testing.T) {
 			return err
 		},
 		"run": func() error {
-			_, err := r.SaveRun(ctx, Run{Run: ids.ID{1}, Backups: []string{kept.ID}}, RunFiles{[]byte("c"), []byte("s")})
+			_, err := r.SaveRun(ctx, Run{Run: ids.ID{1}, Backups: []string{kept.ID}}, RunFiles{Site: []byte("s")})
 			return err
 		},
 		"deletion": func() error { return r.Delete(ctx, spare.ID) },

@@ -193,7 +193,8 @@ func TestJoinRanges(t *testing.T) {
 	}
 	joined := joinRanges(slices.Clone(all))
 	for _, x := range all {
-		if !slices.ContainsFunc(joined, func(j block.Extent) bool { return j.Off <= x.Off && x.Off+x.Len <= j.Off+j.Len }) {
+		covers := func(j block.Extent) bool { return j.Off <= x.Off && x.Off+x.Len <= j.Off+j.Len }
+		if !slices.ContainsFunc(joined, covers) {
 			t.Fatalf("%v is lost", x)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// writersAtOnce is how many reads of a snapshot are hashed and stored at a time. Each may wait with a pack of 20 MiB.
+	// writersAtOnce is how many reads of a snapshot are stored at a time. Each may wait with a pack of 20 MiB.
 	writersAtOnce = 6
 	readSize      = 2 << 20 // neighbouring pieces are read together up to this size
 	// The unreadable bytes of an image are found to the block of 4096 bytes, until there are so many. After that the
@@ -64,7 +64,8 @@ type builder struct {
 
 // image stores an image: the base with the changed pieces, or zeros with the pieces that have data.
 func (s *session) image(ctx context.Context, in imageInput) (out imageOutput, err error) {
-	if in.earlier == nil || in.earlier.size != in.size || in.from < 0 || in.from%segmentSize != 0 || in.from >= in.size {
+	if in.earlier == nil || in.earlier.size != in.size || in.from < 0 || in.from >= in.size ||
+		in.from%segmentSize != 0 {
 		in.earlier, in.from = nil, 0
 	}
 	if in.size <= 0 {

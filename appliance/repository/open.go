@@ -33,9 +33,10 @@ type Repository struct {
 // register tells kopia about the store. kopia opens a repository only by a file of configuration, which would have the
 // keys. Ours only names this type, and the store comes with the context.
 var register = sync.OnceFunc(func() {
-	blob.AddSupportedStorage(storeType, struct{}{}, func(ctx context.Context, _ *struct{}, _ bool) (blob.Storage, error) {
+	find := func(ctx context.Context, _ *struct{}, _ bool) (blob.Storage, error) {
 		return ctx.Value(storeKey{}).(*store), nil
-	})
+	}
+	blob.AddSupportedStorage(storeType, struct{}{}, find)
 })
 
 const kopiaConfig = `{"storage":{"type":"` + storeType + `","config":{}},"hostname":"pmsapp","username":"pmsapp"}`

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// NewPassphrase makes a passphrase of 150 bits from a secret seed of 32 bytes. People can type it from paper: it has six
-// groups of five capital letters and digits, without I, O, 0 and 1.
+// NewPassphrase makes a passphrase of 150 bits from a secret seed of 32 bytes. People can type it from paper: it has
+// six groups of five capital letters and digits, without I, O, 0 and 1.
 func NewPassphrase(seed []byte) string {
 	bits := sha256.Sum256(seed)
 	const letters = "ABCDEFGHJKLMNPQRSTUVWXYZ23456789"

@@ -38,10 +38,11 @@ func (r *Repository) write(ctx context.Context, fn func(context.Context, *sessio
 	s := &session{r: r, zeroPieces: map[int64]object.ID{}, zeroSegments: map[int64]object.ID{}}
 	opts := repo.WriteSessionOptions{OnUpload: func(n int64) { s.uploaded.Add(n) }}
 	return operate(ctx, func(ctx context.Context) error {
-		return repo.DirectWriteSession(ctx, r.kopia, opts, func(ctx context.Context, w repo.DirectRepositoryWriter) error {
-			s.kopia = w
-			return fn(ctx, s)
-		})
+		return repo.DirectWriteSession(ctx, r.kopia, opts,
+			func(ctx context.Context, w repo.DirectRepositoryWriter) error {
+				s.kopia = w
+				return fn(ctx, s)
+			})
 	})
 }
 

@@ -74,8 +74,8 @@ func (r *Repository) SaveToken(ctx context.Context, t Token) error {
 		t.Time = r.store.now().UTC()
 		text, err := json.Marshal(tokenRecord(t))
 		if err == nil {
-			_, err = s.kopia.PutManifest(ctx, map[string]string{manifest.TypeLabelKey: tokenType, "token": string(text)},
-				struct{}{})
+			labels := map[string]string{manifest.TypeLabelKey: tokenType, "token": string(text)}
+			_, err = s.kopia.PutManifest(ctx, labels, struct{}{})
 		}
 		return err
 	})

@@ -125,7 +125,8 @@ func (b Backup) isOf(other Backup, kind Kind) bool {
 }
 
 // putFolder stores the top directory of a kopia snapshot that has only the given files.
-func (s *session) putFolder(ctx context.Context, at time.Time, files ...*snapshot.DirEntry) (*snapshot.DirEntry, error) {
+func (s *session) putFolder(ctx context.Context, at time.Time, files ...*snapshot.DirEntry) (
+	*snapshot.DirEntry, error) {
 	var build snapshotfs.DirManifestBuilder
 	stamp := fs.UTCTimestampFromTime(at)
 	for _, f := range files {

@@ -19,7 +19,7 @@ const cacheLimit = 512 << 20
 
 // cachedName matches the objects that are cached: indexes, and packs of lists and manifests. Their names are hashes or
 // random, so a name never stands for other bytes.
-var cachedName = regexp.MustCompile(`^(q|x[nsr])[0-9a-z_-]{16,128}$`)
+var cachedName = regexp.MustCompile(`^(q|x[nsr])[0-9a-z_-]+$`)
 
 // copyName matches the files that the cache has made: DIR/copy-REPOSITORY-OBJECT, perhaps with a temporary suffix.
 var copyName = regexp.MustCompile(`^copy-[0-9a-f]{16}-(q|x[nsr])[0-9a-z_.-]+$`)

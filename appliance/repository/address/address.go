@@ -54,10 +54,10 @@ type Address struct {
 }
 
 var (
-	hostName   = regexp.MustCompile(`^[a-z0-9]([a-z0-9._-]{0,251}[a-z0-9])?$`)
-	bucketName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{1,61}[A-Za-z0-9]$`)
-	regionName = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
-	userName   = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9._@-]{0,63}$`)
+	hostName   = regexp.MustCompile(`^[a-z0-9]([a-z0-9._-]*[a-z0-9])?$`)
+	bucketName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]+[A-Za-z0-9]$`)
+	regionName = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
+	userName   = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9._@-]*$`)
 )
 
 func invalid(format string, a ...any) (Address, error) {
@@ -128,7 +128,7 @@ func (a Address) s3(u *url.URL, parts []string) (Address, error) {
 	case len(parts) == 0:
 		return invalid("the address must name the server first and then the bucket, as in s3://s3.example.com/bucket")
 	case !bucketName.MatchString(parts[0]):
-		return invalid("the name of a bucket has 3 to 63 letters, digits, dots and hyphens")
+		return invalid("the name of a bucket has 3 or more letters, digits, dots and hyphens")
 	case err != nil || len(query) > 0 || len(regions) > 1 || len(regions) == 1 && !regionName.MatchString(regions[0]):
 		return invalid("the only option of an address is the region, as in ?region=eu-central-1")
 	}

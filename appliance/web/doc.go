@@ -19,6 +19,10 @@
 //	guide.js      shows the steps of a guide; links.js has its address, and runs.js repeats its long changes
 //	repairs.js    lists all guides; remedies.js has the buttons of each warning, and handwork.js the steps by hand
 //	backups.js    repositories and their backups; places.js, sheet.js, backupjobs.js and restore.js have the guides
+//	list.js       lists of any length; arrange.js chooses their lines, and figures.js has the columns of volumes
+//	many.js       the question before a change of many things, with a result for each
+//	owners.js     guests and claims; guard.js keeps harm from their volumes, and guest.js is the page of a guest
+//	files.js      the files of a share's snapshot or backup
 //	widgets.js    headings, cards and meters; icons.js has the icons
 //	style.css     colours, spacing and all shared parts; the server appends the other style sheets to it
 //	overview.js … the views, which views.js lists; all but the overview are loaded afterwards, through later.js

@@ -263,7 +263,7 @@ func (w crowd) manyAtOnce() {
 	w.call("POST", "/v1/volumes", `{"name":"old-2","size":1048576,"replicas":1}`) // so the old one cannot come back
 	w.finds("")
 	w.clicks("Select all 2")
-	w.press("Restore…")
+	w.until("restoring them", `(e => !!e && (e.click(), true))(document.querySelector('.selection button'))`)
 	w.press("Restore")
 	w.sees("1 failed, 1 done", "to try the rest again", "Trash (1 volume)")
 	w.closes("Cancel")

@@ -30,8 +30,8 @@ import { notice, sure } from './form.js'
 /** @typedef {{step: Step, state: keyof typeof states, text: string}} Row */
 
 /** states has the kind of badge and the text for each state of a step, in the order in which they are listed. */
-const states = { failed: ['bad', 'failed'], refused: ['bad', 'not possible'], running: ['busy', 'running'], skipped: ['quiet', 'left out'],
-  checking: ['quiet', 'checking'], planned: ['quiet', 'planned'], done: ['good', 'done'] }
+const states = { failed: ['bad', 'failed'], refused: ['bad', 'not possible'], running: ['busy', 'running'], checking: ['quiet', 'checking'],
+  planned: ['quiet', 'planned'], done: ['good', 'done'], skipped: ['quiet', 'left out'] }
 
 /** listed is how many steps the question lists, and how many commands. */
 const listed = 1000

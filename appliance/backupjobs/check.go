@@ -13,7 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// check checks backups, and records which of them have passed (invariant 37). The child is new.
+// check checks backups, and records which of them have passed (invariant 37).
 func (w *worker) check(ctx context.Context, c backupplan.Check) error {
 	l, err := w.list()
 	if err != nil {

@@ -2,6 +2,7 @@ package backupjobs
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -15,18 +16,20 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/backupjobs/child"
 	"github.com/pmsapp/pmsapp/appliance/backupplan"
 	"github.com/pmsapp/pmsapp/appliance/repository"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/block/blocktest"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/snapshot"
 )
 
 // restore restores a backup as a new volume, and compares that with the snapshot.
 func (w *world) restore(name string, id catalog.BackupID) {
 	w.t.Helper()
-	v := w.create(name, &catalog.Restoring{Repository: w.id, Backup: id})
+	v := w.create(name, volumeSize, &catalog.Restoring{Repository: w.id, Backup: id})
 	w.await("the end of the restore", func() bool { return w.State().Volumes[v].Restoring == nil })
 	if !bytes.Equal(w.mirror(v).(*blocktest.Memory).Bytes(0, volumeSize), w.bytesOf(id.Snapshot)) {
 		w.t.Error("the restored volume differs from the snapshot")
@@ -81,6 +84,80 @@ func TestEveryStep(t *testing.T) {
 		r.Last[w.volume].BackupID != last || r.LastRun.ID != last.Snapshot || len(r.Failures) > 0 ||
 		r.MayWrite() != nil || faults.Load() < 12 {
 		t.Errorf("after %d faults: %+v\n%+v", faults.Load(), all, r)
+	}
+}
+
+// sparse is a snapshot with a few bytes in each GiB. It counts how often its beginning is read.
+type sparse struct {
+	memorySnapshot
+	reads *atomic.Int64
+}
+
+func (s sparse) ReadAt(_ context.Context, b []byte, off int64) error {
+	if clear(b); off%(1<<30) == 0 {
+		b[0] = byte(1 + off>>30)
+	}
+	if off == 0 {
+		s.reads.Add(1)
+	}
+	return nil
+}
+
+func (sparse) Data(_ context.Context, off, end int64, fn func(block.Extent) error) (err error) {
+	for at := (off + 1<<30 - 1) >> 30 << 30; at < end && err == nil; at += 1 << 30 {
+		err = fn(block.Extent{Off: at, Len: 4096})
+	}
+	return err
+}
+
+// TestCheckpoints: the next leader goes on from a checkpoint, and does not read again what that has.
+func TestCheckpoints(t *testing.T) {
+	t.Parallel()
+	var reads, readsWhenSaved atomic.Int64
+	w := newWorld(t, nil, func(c *Config) {
+		c.Turn = time.Nanosecond
+		c.OpenSnapshot = func(catalog.Snapshot) (Snapshot, error) { return sparse{reads: &reads}, nil }
+	})
+	w.volume = w.create("large", 2<<30, nil)
+	var failedOver atomic.Bool
+	w.step.Store(new(func(name string) {
+		if r := w.repository(); len(r.Wanted) > 0 && r.Wanted[0].Offset > 0 && !failedOver.Swap(true) {
+			w.failOver()
+		}
+		if name == "catalog.BackupSaved" {
+			readsWhenSaved.Store(reads.Load())
+		}
+	}))
+	id := w.want()
+	w.settle()
+	if r := w.repository(); !failedOver.Load() || readsWhenSaved.Load() != 1 || r.Last[w.volume].BackupID != id {
+		t.Errorf("the beginning was read %d times: %+v", readsWhenSaved.Load(), r)
+	}
+}
+
+// TestRelay: a node starts a child only for the leader, and ends it with the stream. A witness starts none.
+func TestRelay(t *testing.T) {
+	for name, c := range map[string]struct{ fromLeader, witness, answers bool }{
+		"leader": {true, false, true}, "other node": {false, false, false}, "witness": {true, true, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := &world{t: t, node: catalog.Node{ID: ids.NewNode(), Witness: c.witness}, state: catalog.Empty()}
+			w.state.Nodes = map[ids.Node]catalog.Node{w.node.ID: w.node}
+			w.run([]func(*Config){func(c *Config) { c.Leads = func() bool { return false } }})
+			from := ids.NewNode()
+			if c.fromLeader {
+				from = w.Leader()
+			}
+			ours, theirs := net.Pipe()
+			var relay sync.WaitGroup
+			defer relay.Wait()
+			relay.Go(func() { w.jobs.Relay(theirs, from) })
+			far := child.Attach(t.Context(), ours, child.Hooks{})
+			defer far.Close()
+			if err := far.GiveWay(); (err == nil) != c.answers || (len(w.children) > 0) != c.answers {
+				t.Errorf("%d children: %v", len(w.children), err)
+			}
+		})
 	}
 }
 

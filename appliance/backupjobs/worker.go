@@ -72,9 +72,6 @@ func (w *worker) begin(job backupplan.Job) {
 
 // do carries out a job, and records its outcome.
 func (w *worker) do(ctx context.Context, job backupplan.Job) error {
-	if job.Kind == catalog.JobCheck {
-		w.closeChild() // a check must not see what is only in a cache (invariant 37)
-	}
 	if job.Kind != catalog.JobBackup {
 		w.listing = nil // what deletes or names backups goes by a new listing (invariant 35)
 	}

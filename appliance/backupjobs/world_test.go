@@ -61,14 +61,15 @@ type world struct {
 // newWorld makes a cluster with a repository. It is a new one, or the one of another world.
 func newWorld(t *testing.T, shared *world, change ...func(*Config)) *world {
 	w := &world{t: t, state: catalog.Empty(), id: ids.New(), began: time.Now(), live: make([]byte, volumeSize),
-		random: rand.NewChaCha8([32]byte{}), snapshots: map[ids.ID][]byte{}, mirrors: map[ids.Volume]*blocktest.Memory{},
+		random: rand.NewChaCha8([32]byte{}), snapshots: map[ids.ID][]byte{},
+		mirrors: map[ids.Volume]*blocktest.Memory{},
 		node: catalog.Node{ID: ids.NewNode(), Name: "node", Version: catalog.Version,
 			Pools: []catalog.Pool{{ID: ids.NewPool(), Path: "/pool"}}}}
 	w.do(catalog.Bootstrap{Cluster: ids.NewCluster(), Lineage: ids.NewLineage(), Admin: make([]byte, 32)})
 	w.do(catalog.PutNode{Node: w.node})
 	w.do(catalog.FinishUpgrade{To: catalog.Version})
 	w.failOver()
-	w.volume = w.create("disk", nil)
+	w.volume = w.create("disk", volumeSize, nil)
 	w.run(change)
 	r := catalog.Repository{RepositorySettings: catalog.RepositorySettings{Name: "usb", Address: t.TempDir(),
 		Secrets: catalog.Secrets{Passphrase: "a passphrase"}}}
@@ -192,10 +193,10 @@ func (w *world) killChildren() {
 	w.children = nil
 }
 
-func (w *world) create(name string, g *catalog.Restoring) ids.Volume {
-	v := catalog.Volume{ID: ids.NewVolume(), Lineage: ids.NewLineage(), Name: name, Size: volumeSize, Region: 1 << 20,
+func (w *world) create(name string, size int64, g *catalog.Restoring) ids.Volume {
+	v := catalog.Volume{ID: ids.NewVolume(), Lineage: ids.NewLineage(), Name: name, Size: size, Region: 1 << 20,
 		Logical: 512, Replicas: []catalog.Place{{Node: w.node.ID, Pool: w.node.Pools[0].ID}}, Restoring: g}
-	m := blocktest.NewMemory(volumeSize, 512)
+	m := blocktest.NewMemory(size, 512)
 	w.t.Cleanup(m.Close)
 	w.mu.Lock()
 	w.mirrors[v.ID] = m

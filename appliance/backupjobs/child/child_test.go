@@ -124,7 +124,8 @@ func TestBytes(t *testing.T) {
 	of, withdraw := c.snapshots.offer(src)
 	far, ctx := offered{end, of}, t.Context()
 	got, want := make([]byte, 2*maxRead+512), make([]byte, 2*maxRead+512)
-	if err := errors.Join(far.ReadAt(ctx, got, 512), src.ReadAt(ctx, want, 512)); err != nil || !bytes.Equal(got, want) {
+	err := errors.Join(far.ReadAt(ctx, got, 512), src.ReadAt(ctx, want, 512))
+	if err != nil || !bytes.Equal(got, want) {
 		t.Errorf("other bytes, or %v", err)
 	}
 	if err := far.ReadAt(ctx, got, maxRead); !errors.Is(err, block.ErrMedium) {

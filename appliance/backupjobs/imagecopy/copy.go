@@ -151,7 +151,8 @@ func (c *copier) copyChunk(ctx context.Context, x block.Extent) error {
 	var writes []*block.Request
 	var size int64
 	for _, r := range notZeros(b, int(c.geometry.MaxLen)) {
-		writes = append(writes, &block.Request{Op: block.Write, Off: x.Off + r.Off, Len: r.Len, Data: b[r.Off:][:r.Len]})
+		data := b[r.Off:][:r.Len]
+		writes = append(writes, &block.Request{Op: block.Write, Off: x.Off + r.Off, Len: r.Len, Data: data})
 		size += r.Len
 	}
 	if err := c.Pace(ctx, size); err != nil {

@@ -50,7 +50,8 @@ func TestCalls(t *testing.T) {
 	for i := range 50 {
 		work.Go(func() {
 			size, b := i*1001, make([]byte, 1<<16)
-			if _, n, err := fill.Fetch(e, size, b); err != nil || !bytes.Equal(b[:n], bytes.Repeat([]byte{byte(size)}, size)) {
+			_, n, err := fill.Fetch(e, size, b)
+			if err != nil || !bytes.Equal(b[:n], bytes.Repeat([]byte{byte(size)}, size)) {
 				t.Errorf("%d bytes instead of %d: %v", n, size, err)
 			}
 			if got, err := back.Call(e, "a"); got != "aa" {

@@ -328,3 +328,12 @@ func TestBetter(t *testing.T) {
 		}
 	}
 }
+
+// TestRedact: an error that repeats a key loses the key, and keeps its meaning.
+func TestRedact(t *testing.T) {
+	p := Place{Config: repository.Config{AccessKey: "AKIA0123456789", SecretKey: "e"}}
+	err := p.redact(fmt.Errorf("%w: AKIA0123456789", repository.ErrKey))
+	if !errors.Is(err, repository.ErrKey) || err.Error() != repository.ErrKey.Error()+": [secret]" {
+		t.Error(err)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"strings"
 	"sync"
 	"time"
 
@@ -60,6 +61,30 @@ func (j *Jobs) start(ctx context.Context, node string, h child.Hooks) (*child.Ch
 		return nil, err
 	}
 	return child.Attach(ctx, conn, h), nil
+}
+
+// reach returns errNoNode unless a node can run a child now.
+func (j *Jobs) reach(ctx context.Context, node string) error {
+	c, err := j.start(ctx, node, child.Hooks{})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if c.GiveWay() != nil {
+		return fault.Because(errNoNode, "node %s, which reaches the repository, does not answer", node)
+	}
+	return nil
+}
+
+// redact takes the keys for S3 out of the text of an error, because a server may repeat what it was sent. A key that is
+// shorter than any real one is left alone: it would match parts of words.
+func (p Place) redact(err error) error {
+	for _, key := range []string{p.Config.SecretKey, p.Config.AccessKey} {
+		if err != nil && len(key) >= 12 && strings.Contains(err.Error(), key) {
+			err = fault.Because(err, "%s", strings.ReplaceAll(err.Error(), key, catalog.Secret(key).String()))
+		}
+	}
+	return err
 }
 
 // open starts a child for long work, and has it open a repository.

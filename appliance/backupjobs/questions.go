@@ -12,20 +12,20 @@ import (
 // This file has the work that a person waits for. It runs beside the jobs, and ends with its context or with the
 // leadership of this node.
 
-// ask runs fn with a new child on a node.
-func (j *Jobs) ask(ctx context.Context, node string, h child.Hooks, fn func(*child.Child) error) error {
+// ask runs fn with a new child on the node of a place.
+func (j *Jobs) ask(ctx context.Context, p Place, h child.Hooks, fn func(*child.Child) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	key := taskKey{questionTask, ids.New()}
 	j.mu.Lock()
 	j.tasks[key] = &task{cancel: cancel}
 	j.mu.Unlock()
 	defer j.forget(key)
-	c, err := j.start(ctx, node, h)
+	c, err := j.start(ctx, p.Node, h)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	return fn(c)
+	return p.redact(fn(c))
 }
 
 // answer is ask for a short question. Only a few of them are answered at a time.
@@ -37,7 +37,7 @@ func answer[T any](ctx context.Context, j *Jobs, p Place, h child.Hooks, fn func
 	case <-ctx.Done():
 		return out, context.Cause(ctx)
 	}
-	err = j.ask(ctx, p.Node, h, func(c *child.Child) (err error) {
+	err = j.ask(ctx, p, h, func(c *child.Child) (err error) {
 		out, err = fn(c)
 		return err
 	})
@@ -59,7 +59,7 @@ func lookUp[T any](ctx context.Context, j *Jobs, p Place, fn func(*child.Child) 
 
 // Read runs fn with a child that has opened a repository for reading. fn may take long.
 func (j *Jobs) Read(ctx context.Context, p Place, fn func(*child.Child) error) error {
-	return j.ask(ctx, p.Node, child.Hooks{}, func(c *child.Child) error {
+	return j.ask(ctx, p, child.Hooks{}, func(c *child.Child) error {
 		if err := prepare(c, p.reading()); err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package backupjobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -98,11 +99,14 @@ func pause(ctx context.Context) {
 // failed records the failure of a task by the command that report makes. Work that was cancelled, or cut short by the
 // end of the reign, has not failed.
 func (j *Jobs) failed(ctx context.Context, t *task, err error, report func(catalog.Cause, string) catalog.Body) {
+	if errors.Is(err, child.ErrDied) && t.place.Node != "" {
+		err = cmp.Or(j.reach(ctx, t.place.Node), err) // a backup must not be given up because that node has died
+	}
 	if ctx.Err() != nil || !j.isWanted(t) {
 		return
 	}
 	r := j.cfg.Cluster.State().Repositories[t.repository]
-	cause, text := causeOf(err, t.place), r.Secrets.Redact(textOf(err))
+	cause, text := causeOf(err), r.Secrets.Redact(textOf(err))
 	j.cfg.Log.Warn("work with a repository has failed", "repository", r.Name, "cause", string(cause), "err", text)
 	if errors.Is(err, repository.ErrNotConfirmed) || j.propose(ctx, report(cause, text)) != nil {
 		pause(ctx)
@@ -118,7 +122,7 @@ func textOf(err error) string {
 }
 
 // causeOf tells the catalog's cause of an error.
-func causeOf(err error, p Place) catalog.Cause {
+func causeOf(err error) catalog.Cause {
 	is := func(all ...error) bool {
 		return slices.ContainsFunc(all, func(e error) bool { return errors.Is(err, e) })
 	}
@@ -126,8 +130,6 @@ func causeOf(err error, p Place) catalog.Cause {
 	case is(errSnapshot, errVolume, errPoolFull):
 		return catalog.CauseVolume
 	case is(repository.ErrUnreachable, repository.ErrHangs, errNoNode):
-		return catalog.CauseUnreachable
-	case is(child.ErrDied) && p.Node != "": // the node may have died, and a backup must not be given up for that
 		return catalog.CauseUnreachable
 	case is(child.ErrDied):
 		return catalog.CauseCrashed

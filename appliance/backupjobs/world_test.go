@@ -70,8 +70,9 @@ func newWorld(t *testing.T, shared *world, change ...func(*Config)) *world {
 	w.do(catalog.FinishUpgrade{To: catalog.Version})
 	w.failOver()
 	w.volume = w.create("disk", volumeSize, nil)
+	place := t.TempDir() // it is removed after the jobs have stopped
 	w.run(change)
-	r := catalog.Repository{RepositorySettings: catalog.RepositorySettings{Name: "usb", Address: t.TempDir(),
+	r := catalog.Repository{RepositorySettings: catalog.RepositorySettings{Name: "usb", Address: place,
 		Secrets: catalog.Secrets{Passphrase: "a passphrase"}}}
 	var err error
 	if shared != nil {

@@ -25,7 +25,7 @@ func (cmd volumeDeleteCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		was, scratch := e.scratch(c, cmd.Volume)
 		if err := e.consent(cmd.Yes, "Delete it?", func() (string, error) {
-			return cmd.effect(e, c, scratch)
+			return cmd.effect(e, c, was.Scratch)
 		}); err != nil {
 			return err
 		}

@@ -22,10 +22,11 @@ func (cmd volumeKeepCmd) Run(e *env) error {
 	})
 }
 
-// scratch returns a volume or a share if it is a scratch one. If it cannot be found, the command itself says why.
+// scratch returns a volume or a share, and whether it skips the trash: it is a scratch one, or is only half restored
+// from a backup. If it cannot be found, the command itself says why.
 func (e *env) scratch(c *api.Client, name string) (api.Volume, bool) {
 	v, err := c.Volume(e.ctx, name)
-	return v, err == nil && v.Scratch
+	return v, err == nil && (v.Scratch || v.Restoring != nil)
 }
 
 // skippedTrash tells whether a scratch volume that was deleted cannot be restored. It can if it has a locked snapshot.

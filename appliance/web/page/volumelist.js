@@ -94,9 +94,10 @@ const scrub = all => many(`Scrub ${several(all)}`,
 function remove(all) {
   const skip = (/** @type {Volume} */ v) => v.belongs_to ? `It belongs to ${called(v.belongs_to)}. Delete it in ${systemOf(v.belongs_to)}.`
     : (v.lun || v.maps?.length) && `It is exported to ${allowed(v)}. Delete it on its own page.`
-  const fate = (/** @type {Volume} */ v) => v.scratch ? 'It is a scratch volume, and cannot be restored.' : 'It goes to the trash.'
+  const fate = (/** @type {Volume} */ v) => v.scratch ? 'It is a scratch volume, and cannot be restored.'
+    : v.restoring ? 'Its restore from a backup is cancelled.' : 'It goes to the trash.'
   many(`Delete ${several(all)}`, ['You can restore volumes from the trash. There they still take their space in the pools.'], all.map(v => ({
     name: v.name, skip: skip(v), says: fate(v), check: () => get(path('volumes', v.name, 'removal')).then(() => fate(v)),
-    run: () => change('DELETE', path('volumes', v.name)).then(() => v.scratch ? '' : 'It is in the trash.'), cli: () => `pmsapp volume delete ${shell(v.name)}`,
+    run: () => change('DELETE', path('volumes', v.name)).then(() => v.scratch || v.restoring ? '' : 'It is in the trash.'), cli: () => `pmsapp volume delete ${shell(v.name)}`,
   })), { key: 'delete-many', button: 'Delete', fields: [typed(`delete ${all.filter(v => !skip(v)).length}`)] })
 }

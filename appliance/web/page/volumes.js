@@ -233,6 +233,7 @@ export function remove(v) {
   sure(`Delete ${v.name}`, [...whose(v), `${bytes(v.size)} on ${and(v.replicas.map(r => r.node)) || 'no node'}.`,
     ...used ? [['Hosts that use it lose this disk at once, and their guests get I/O errors. ', connected(v)]] : [],
     v.scratch ? `This is a scratch ${kind}: it does not go to the trash, and you cannot restore it.`
+      : v.restoring ? `Its restore is cancelled, and the ${kind} does not go to the trash. The backup stays.`
       : `The ${kind} goes to the trash, from where you can restore it. There it still takes its space in the pools.`], {
     key: `delete-${v.id}`, button: `Delete ${kind}`, fields: [typed(v.name)],
     send: () => ({ method: 'DELETE', path: path(`${kind}s`, v.name) + (used ? '?unexport=1' : '') }),

@@ -65,6 +65,9 @@ func call[T any](ctx context.Context, s *store, sends int, fn func(context.Conte
 	bound := s.timeout * time.Duration(1+sends>>22)
 	for try := 1; ; try++ {
 		v, err := attempt(ctx, s, bound, fn)
+		if f, ok := errors.AsType[*Failure](err); ok {
+			err = f // without the words that package sharded has put in front
+		}
 		if try == 3 || !errors.Is(err, ErrUnreachable) || !s.opened.Load() {
 			return v, fail(ctx, err)
 		}

@@ -54,6 +54,9 @@ func TestEveryCallFails(t *testing.T) {
 		"token":    func() error { return r.SaveToken(ctx, Token{Number: 1}) },
 		"cleaning": func() error { return r.Clean(ctx, true) },
 	} {
+		if testing.Short() && name == "cleaning" { // it makes most of the calls
+			continue
+		}
 		checked := int32(-1) // the number of changes after which the repository was checked last
 		for n, failed := 0, true; failed; n++ {
 			p.locked(func() { p.objects = maps.Clone(before) })

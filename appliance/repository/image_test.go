@@ -24,6 +24,9 @@ func TestImagesAgainstModel(t *testing.T) {
 		edges  []int64
 	}{{16, []int64{0, segmentSize, 2 * segmentSize}}, {3, []int64{0, 128 << 30, 1 << 40}}} {
 		last := c.edges[len(c.edges)-1]
+		if testing.Short() && last == 1<<40 {
+			continue
+		}
 		m, base := newModel(last+3*minPiece+512), Backup{}
 		for range c.rounds {
 			switch random.IntN(5) {

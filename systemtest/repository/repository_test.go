@@ -68,7 +68,8 @@ func open(t *testing.T, how opener, c repository.Config) *repository.Repository 
 func refused(t *testing.T, how opener, c repository.Config, want error, change func(*repository.Config)) {
 	t.Helper()
 	change(&c)
-	if _, err := how(t.Context(), c, repository.Hooks{}); !errors.Is(err, want) {
+	if _, err := how(t.Context(), c, repository.Hooks{}); !errors.Is(err, want) ||
+		strings.Contains(err.Error(), "shard") {
 		t.Errorf("%s: got %v, want: %v", c.Address, err, want)
 	}
 }

@@ -68,13 +68,14 @@ func TestFiles(t *testing.T) {
 			t.Errorf("the policy lacks %s", want)
 		}
 	}
-	imports := regexp.MustCompile(`(?m)^import .*from '\.(/[^']+)'`)
+	imports := regexp.MustCompile(`(?m)^(?:import|export) .*from '\.(/[^']+)'`)
 	for path, f := range s.files {
 		if path == "/" {
 			continue
 		}
 		sent += len(f.packed)
-		if strings.HasSuffix(path, ".js") && !strings.Contains(page, `"`+s.fixed+path+`"`) {
+		onlyTypes := strings.TrimSpace(string(f.plain)) == "export {}" // no browser loads such a module
+		if strings.HasSuffix(path, ".js") && !onlyTypes && !strings.Contains(page, `"`+s.fixed+path+`"`) {
 			t.Errorf("no page names %s: it would be loaded late", path)
 		}
 		for _, m := range imports.FindAllStringSubmatch(string(f.plain), -1) {

@@ -42,14 +42,18 @@ func (x *recorder) take() (got string) {
 
 // otherFiles has the flags and arguments that name a file which TestGivenFiles does not write, each with the reason.
 var otherFiles = map[string]string{
-	"config":              "package config tests its forms",
-	"join file":           "TestGivenJoinToken",
-	"init restore":        "a backup is no text",
-	"admin token out":     "the command writes it",
-	"token add out":       "the command writes it",
-	"catalog backup file": "the command writes it",
-	"support file":        "the command writes it",
-	"setup issue":         "the command writes it",
+	"config":                        "package config tests its forms",
+	"join file":                     "TestGivenJoinToken",
+	"backup browse passphrase-file": "TestGivenToBrowse",
+	"backup browse key-file":        "TestGivenToBrowse",
+	"backup browse ssh-key-file":    "TestGivenToBrowse",
+	"backup browse ca":              "it is read by the same code as that of repository add",
+	"init restore":                  "a backup is no text",
+	"admin token out":               "the command writes it",
+	"token add out":                 "the command writes it",
+	"catalog backup file":           "the command writes it",
+	"support file":                  "the command writes it",
+	"setup issue":                   "the command writes it",
 }
 
 // TestGivenFiles: each flag that names a file with a token, a secret or a certificate takes it in all forms in which

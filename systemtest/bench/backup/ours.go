@@ -157,7 +157,8 @@ func (o *ours) restore(ctx context.Context) (time.Duration, error) {
 // grow gives the volume its large size, and makes the backup that the next one begins with.
 func (o *ours) grow(ctx context.Context) error {
 	o.disk.Close()
-	if _, err := o.Client().ResizeVolume(ctx, volume, api.NewSize{Size: *size << 30}); err != nil {
+	large := api.NewSize{Size: *size << 30, OverSubscribe: true}
+	if _, err := o.Client().ResizeVolume(ctx, volume, large); err != nil {
 		return err
 	}
 	if _, err := o.backUp(ctx, mainRepository, nil); err != nil {

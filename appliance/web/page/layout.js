@@ -76,7 +76,7 @@ const fromHub = (width, to) => curve(width / 2, hubTop + hubHeight, middle(to), 
 function pair(width, disks, witnesses) {
   const h = heightOf(Math.max(...disks)), bottom = nodesTop + h
   const nodes = [...spread(disks.length, width, { y: nodesTop, h, most: 300, gap: width < 560 ? 36 : 150 }),
-    ...spread(witnesses, width, { y: bottom + 30, h: heightOf(0), most: 168, gap: 16 })]
+    ...spread(witnesses, width, { y: bottom + 30, h: heightOf(0), most: 216, gap: 16 })]
   /** @type {Places['between']} */
   const between = (from, to, lane) => {
     const a = nodes[from], b = nodes[to]
@@ -86,7 +86,7 @@ function pair(width, disks, witnesses) {
     }
     const [top, low] = a.y < b.y ? [a, b] : [b, a], side = Math.sign(middle(top) - middle(low))
     const edge = middle(low) + side * low.w / 2, y = low.y + low.h / 2
-    if (witnesses > 1 || side * (middle(top) - edge) < 8) return curve(middle(top), bottom, middle(low) + side * 30, low.y)
+    if (witnesses > 1 || side * (middle(top) - edge) < 24) return curve(middle(top), bottom, middle(low) + side * low.w / 4, low.y)
     return through(1, [middle(top), bottom], [middle(top), y], [edge, y])
   }
   return { shape: 'pair', nodes, height: bottom + (witnesses ? 30 + heightOf(0) : 0), feed: i => fromHub(width, nodes[i]), between }

@@ -3,8 +3,10 @@ package appliance
 import (
 	"context"
 	"io"
+	"math"
 	"net"
 	"path/filepath"
+	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/backupjobs"
 	"github.com/pmsapp/pmsapp/appliance/backupjobs/process"
@@ -21,6 +23,7 @@ func (n *node) openBackupJobs(context.Context) error {
 	children.Sweep()
 	n.jobs = backupjobs.New(backupjobs.Config{Cluster: n.cluster, Mirror: n.ownMirror, Pace: n.throttle.Wait,
 		Share: n.ownShare, Now: n.shares.Now, Site: site.Of, Log: n.log,
+		Room:         n.roomFor,
 		Leads:        func() bool { return n.cluster.IsLeader() && !n.isLeaving() && !n.lead.isClosing() },
 		OpenSnapshot: func(x catalog.Snapshot) (backupjobs.Snapshot, error) { return n.controller.OpenSnapshot(x) },
 		Start:        func() (io.ReadWriteCloser, error) { return children.Start() }})
@@ -42,6 +45,17 @@ func (n *node) ownShare(v ids.Volume) restore.Files {
 		return s
 	}
 	return nil
+}
+
+// roomFor returns how many more bytes copies may put into the pools of a volume. Pools that do not answer do not count.
+func (n *node) roomFor(ctx context.Context, v ids.Volume) int64 {
+	room := int64(math.MaxInt64)
+	for _, s := range n.admin.Space(ctx) {
+		if slices.Contains(n.cluster.State().Volumes[v].InSync, catalog.Place{Node: s.Node, Pool: s.Pool}) {
+			room = min(room, s.Free-s.Spared)
+		}
+	}
+	return room
 }
 
 // relayBackup runs a child process for the leader.

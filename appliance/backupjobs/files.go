@@ -104,7 +104,8 @@ func (j *Jobs) fillShare(ctx context.Context, t *task, about catalog.Restore, c 
 			return 0, err
 		}
 	}
-	report, err := restore.Run(ctx, restore.Config{Past: pacedFiles{files, j.cfg.Pace}, Live: live, Alone: alone,
+	past := pacedFiles{files, j.paceRestore(v.ID)}
+	report, err := restore.Run(ctx, restore.Config{Past: past, Live: live, Alone: alone,
 		Delete: !alone, Became: func(nfs.Ref) nfs.Ref { return nfs.Ref{} },
 		Copied: func(n int64) { j.report(t, min(done.Add(n), files.Bytes()), files.Bytes()) }})
 	switch failed := report.Failed; {

@@ -51,6 +51,8 @@ type Config struct {
 	Share func(ids.Volume) restore.Files
 	// Pace returns when so many bytes may be read or written without harm to guests.
 	Pace func(ctx context.Context, bytes int64) error
+	// Room returns how many more bytes copies may put into the pools of a volume.
+	Room func(context.Context, ids.Volume) int64
 	// Start starts a child on this node. Closing the connection kills it.
 	Start func() (io.ReadWriteCloser, error)
 	// Now returns the time on which the nodes agree.

@@ -337,3 +337,17 @@ func TestRedact(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestRoom: a restore takes the room that copies may have and no more, and does not ask for each write.
+func TestRoom(t *testing.T) {
+	room, asked := int64(10<<30), 0
+	pace := New(Config{Room: func(context.Context, ids.Volume) int64 { asked++; return room },
+		Pace: func(_ context.Context, bytes int64) error { room -= bytes; return nil }}).paceRestore(ids.Volume{})
+	var err error
+	for err == nil && room >= 0 {
+		err = pace(t.Context(), 4<<20)
+	}
+	if !errors.Is(err, errPoolFull) || room != 0 || asked > 50 {
+		t.Errorf("%d bytes are left after %d questions: %v", room, asked, err)
+	}
+}

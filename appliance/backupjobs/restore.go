@@ -19,7 +19,7 @@ var (
 	errPoolFull = fault.New(fault.Conflict, "a pool of the volume is full",
 		"make room there, and the restore goes on by itself; or delete the volume")
 	errHoles = fault.Named(string(repository.ErrDamaged), fault.Conflict, "the backup is damaged",
-		"restore another backup, or repeat the command with --incomplete to accept zeros there")
+		"repeat the restore with --incomplete to accept zeros there, or cancel it and restore another backup")
 )
 
 // restore fills a new volume from its backup, and then lets hosts use it (invariant 40).
@@ -65,7 +65,7 @@ func (j *Jobs) fill(ctx context.Context, t *task, about catalog.Restore) (zeros 
 		return 0, err
 	}
 	damaged, err := imagecopy.Copy(ctx, imagecopy.Config{From: image, To: to, Offset: v.Restoring.Offset,
-		Incomplete: v.Restoring.Incomplete, Pace: j.cfg.Pace, Every: j.cfg.Commit,
+		Incomplete: v.Restoring.Incomplete, Pace: j.paceRestore(v.ID), Every: j.cfg.Commit,
 		Progress: func(done int64) { j.report(t, done, image.Size()) },
 		Commit: func(offset int64) error {
 			return j.propose(ctx, catalog.RestoreProgress{Restore: about, Offset: offset})

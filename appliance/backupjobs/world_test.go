@@ -89,6 +89,7 @@ func (w *world) run(change []func(*Config)) {
 	starter := process.Starter{Cache: w.t.TempDir(), Log: slog.New(slog.DiscardHandler)}
 	cfg := Config{Cluster: w, Leads: func() bool { return true }, OpenSnapshot: w.openSnapshot, Mirror: w.mirror,
 		Pace: func(context.Context, int64) error { return nil }, Now: w.now, Log: log,
+		Room: func(context.Context, ids.Volume) int64 { return 1 << 40 },
 		Site: func(*catalog.State) []byte { return []byte("{}") },
 		Start: func() (io.ReadWriteCloser, error) {
 			p, err := starter.Start()

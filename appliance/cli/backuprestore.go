@@ -114,6 +114,9 @@ func (cmd backupRestoreCmd) volume(e *env, c *api.Client, n api.BackupName) erro
 				out.Volume, bytes(b.Size), serial)
 		})
 	}
+	if cmd.Incomplete {
+		serial = " It has zeros where the backup cannot be read; pmsapp event list says how many." + serial
+	}
 	return cmd.follow(e, c, *out.Job, fmt.Sprintf("%s has the content of backup %s.%s %s", out.Volume, b.Name, serial,
 		next))
 }

@@ -3,6 +3,7 @@ package web
 import (
 	"errors"
 	"net"
+	"slices"
 	"strconv"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -10,8 +11,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/nfsclient"
 )
 
-// yesterdaysFile restores a deleted file to its place, and an overwritten one beside the present one. The names have
-// characters that mean something in HTML and in addresses.
+// yesterdaysFile restores a deleted file from a snapshot to its place, and an overwritten one from a backup beside the
+// present one. The names have characters that mean something in HTML and in addresses.
 func (w crowd) yesterdaysFile() {
 	w.t.Helper()
 	const folder, gone, changed = "Plans? 100% #1", markup + ".txt", "budget.ods"
@@ -36,6 +37,9 @@ func (w crowd) yesterdaysFile() {
 		write(name, "yesterday")
 	}
 	w.call("POST", "/v1/snapshots", `{"volumes":["office"],"name":"monday"}`)
+	_, err = client.AddRepository(ctx, api.NewRepository{Name: "usb", Address: w.t.TempDir(), Node: w.c.Nodes[0].Name})
+	w.must(err)
+	w.call("POST", "/v1/backups", `{"volumes":["office"],"name":"night"}`)
 	write(changed, "today, and longer")
 	_, err = nfs.Remove(ctx, dir.File, gone)
 	w.must(err)
@@ -52,13 +56,26 @@ func (w crowd) yesterdaysFile() {
 		}
 	}
 
+	_, err = w.c.WaitStatus(ctx, "the backup", 3*wait, func(s api.Status) bool {
+		return slices.ContainsFunc(s.Volumes, func(v api.Volume) bool { return len(v.Backups) > 0 })
+	})
+	w.must(err)
 	w.press("Shares")
 	w.press("office")
 	w.press("Browse")
 	w.press(folder)
+	asOf := func(past string) {
+		w.t.Helper()
+		w.until("choosing "+past, `(o => !!o && (o.selected = true, o.parentNode.dispatchEvent(new Event('change'))))(
+			[...document.querySelectorAll('#past option')].find(o => o.text.endsWith(%q)))`, past)
+		w.until("its folder", `!!document.querySelector('.list') &&
+			document.querySelector('#past [selected]').text.endsWith(%q)`, past)
+	}
+	asOf("snapshot monday")
 	w.sees(gone, "deleted", "changed")
 	w.look("files")
-	for name, plan := range map[string]string{gone: "9 B to copy.", changed: "It becomes budget (monday).ods."} {
+	restore := func(name, plan string) {
+		w.t.Helper()
 		w.until("restoring "+name, `(e => !!e && (e.click(), true))([...document.querySelectorAll('.list tbody tr')]
 			.find(e => e.querySelector('bdi').textContent === %q)?.querySelector('button'))`, name)
 		w.sees(plan)
@@ -67,8 +84,11 @@ func (w crowd) yesterdaysFile() {
 		w.sees("1 done")
 		w.closes("Close")
 	}
+	restore(gone, "9 B to copy.")
 	w.until("the file to be back", `!document.querySelector('.list').innerText.includes('deleted')`)
-	for name, want := range map[string]string{gone: "yesterday", "budget (monday).ods": "yesterday",
+	asOf("backup in usb night")
+	restore(changed, "It becomes budget (night).ods.")
+	for name, want := range map[string]string{gone: "yesterday", "budget (night).ods": "yesterday",
 		changed: "today, and longer"} {
 		f, err := nfs.Lookup(ctx, dir.File, name)
 		w.must(err)

@@ -156,9 +156,6 @@ func (s sight) restore(v catalog.Volume) api.BackupJob {
 			return a.Kind == catalog.JobRestore && a.Volume == v.ID
 		}, g.Failure)
 	}
-	j.State = api.JobFailed
-	j.Why = g.Failure.Text + ". Repeat the restore with --incomplete to accept zeros there, or cancel it, and " +
-		"restore " +
-		"another backup"
+	j.State, j.Why = api.JobFailed, g.Failure.Text
 	return j
 }

@@ -146,9 +146,6 @@ func showBackupStatus(w io.Writer, s *api.BackupStatus) {
 			fmt.Fprintf(w, "Backups to %s: the last good run is %s old.\n", r.Name, age(time.Since(r.LastRun)))
 		}
 	}
-	if len(s.Unprotected) > 0 {
-		fmt.Fprintf(w, "No schedule backs up %s.\n", someOf(s.Unprotected))
-	}
 	jobs := waitingLast(s.Jobs)
 	for _, j := range jobs[:min(len(jobs), fewJobs)] {
 		fmt.Fprintf(w, "%s %s.\n", say.Capital(jobTitle(j)), jobProgress(j))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/repository/address"
@@ -89,6 +90,9 @@ type repositoryAddCmd struct {
 	repositoryFlags
 }
 
+// addPatience is for how long the command outlasts a cluster without a leader.
+const addPatience = 2 * time.Minute
+
 func (cmd repositoryAddCmd) Run(e *env) error {
 	n, kind, err := cmd.request(e)
 	if err != nil {
@@ -100,6 +104,8 @@ func (cmd repositoryAddCmd) Run(e *env) error {
 				return err
 			}
 		}
+		// Only a repetition of this very call knows the passphrase of a repository that a dying leader has created.
+		c.Retry = addPatience
 		added, err := c.AddRepository(e.ctx, n)
 		if told, ok := errors.AsType[*api.Error](err); ok && told.Field == "passphrase" && n.Passphrase == "" {
 			t := e.asker()

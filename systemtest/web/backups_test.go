@@ -3,11 +3,15 @@ package web
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/local"
 	"github.com/pmsapp/pmsapp/systemtest/rig/places"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
+
+// forJobs is how long a job may take. Jobs have a low priority, so they are slow beside other tests.
+const forJobs = 3 * time.Minute
 
 // TestFire has an admin set up backups to a USB disk, and use them. Then the cluster is lost, and a new one gets all
 // back with nothing but the disk and the recovery sheet.
@@ -15,6 +19,7 @@ func TestFire(t *testing.T) {
 	t.Parallel()
 	usb := t.TempDir()
 	o := newOffice(t, local.Config{Nodes: 1}, 1)
+	o.patience = forJobs
 	passphrase := o.addRepository(usb)
 
 	o.press("Back up now…")
@@ -76,6 +81,7 @@ func TestFire(t *testing.T) {
 func TestPlaces(t *testing.T) {
 	t.Parallel()
 	o := newOffice(t, local.Config{Nodes: 1}, 1)
+	o.patience = forJobs
 	s3, sftp := places.S3(t), places.SFTP(t)
 	o.press("Backups")
 	o.press("Add a repository…")

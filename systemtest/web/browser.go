@@ -22,6 +22,8 @@ const wait = 40 * time.Second
 type browser struct {
 	t   *testing.T
 	ctx context.Context
+	// patience is how long until waits, if that is more than wait.
+	patience time.Duration
 }
 
 // open starts a browser. It ends when the test ends.
@@ -39,7 +41,7 @@ func open(t *testing.T) *browser {
 	if err := chromedp.Do(ctx, chromedp.Navigate("about:blank")); err != nil { // the browser ends with this context
 		t.Fatal("starting the browser (Debian package chromium): ", err)
 	}
-	return &browser{t, ctx}
+	return &browser{t: t, ctx: ctx}
 }
 
 // do runs actions in the page. If they fail, it fails the test with the text that the page shows.
@@ -75,7 +77,7 @@ func (b *browser) sees(words ...string) {
 // another page, the expression cannot be evaluated, so errors count only after the timeout.
 func (b *browser) until(what, expression string, texts ...any) {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, wait)
+	ctx, cancel := context.WithTimeout(b.ctx, max(b.patience, wait))
 	defer cancel()
 	for {
 		is, err := chromedp.Run(ctx, chromedp.Evaluate[bool](fmt.Sprintf(expression, texts...)))

@@ -122,7 +122,7 @@ func TestOlderLeader(t *testing.T) {
 	t.Cleanup(s.Close)
 	tab := open(t)
 	part := func(name string, f func(b *browser)) {
-		t.Run(name, func(t *testing.T) { f(&browser{t, tab.ctx}) })
+		t.Run(name, func(t *testing.T) { f(&browser{t: t, ctx: tab.ctx}) })
 	}
 
 	part("half a page", func(b *browser) {

@@ -9,7 +9,7 @@ import { poolClassField } from './classes.js'
 import { picking } from './guide.js'
 import { chooses } from './links.js'
 
-/** @import { Guide, Member, Pool, Status, Values } from './guidetypes.js' */
+/** @import { Guide, Member, Pool, Status, Values } from './guide.js' */
 /** @import { Disk } from './disks.js' */
 
 /** @type {(node?: string) => Disk[]} */

@@ -7,7 +7,7 @@ import { answered, note, previewed, some, waits, whatWorks } from './guide.js'
 import { chooses, opens } from './links.js'
 import * as rules from './rules.js'
 
-/** @import { Guide, Values } from './guidetypes.js' */
+/** @import { Guide, Values } from './guide.js' */
 
 /** @type {Guide} */
 export const goAlone = {

@@ -24,6 +24,9 @@ const patience = 30_000
  */
 const settling = 5_000
 
+/** farAway matches the calls that ask a repository, which may take as long as a change. */
+const farAway = /^.v1.(backups|repositories|sftp-server)\b/
+
 const pause = ms => new Promise(done => setTimeout(done, ms))
 
 /** id makes the key of a change. By the key the cluster knows the change, however often it is sent. */
@@ -39,7 +42,7 @@ export async function once(method, path, body, key) {
   if (body !== undefined) headers['Content-Type'] = 'application/json'
   const r = await fetch(path, {
     method, headers, body: body === undefined ? undefined : JSON.stringify(body),
-    signal: AbortSignal.timeout(method === 'GET' ? 15_000 : 125_000),
+    signal: AbortSignal.timeout(method === 'GET' && !farAway.test(path) ? 15_000 : 125_000),
   })
   const text = await r.text()
   let said

@@ -12,7 +12,7 @@ import { answered, note } from './guide.js'
 import { opens } from './links.js'
 import { jobs, repositoriesOf } from './backupjobs.js'
 
-/** @import { Backup, Job } from './backuptypes.js' */
+/** @import { Backup, Job } from './backupjobs.js' */
 
 /** rest is for how many ms a list is good. Each list costs requests at the provider. */
 const rest = 300_000

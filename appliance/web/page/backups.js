@@ -14,8 +14,8 @@ import { jobs, repositoriesOf } from './backupjobs.js'
 import { backupTable, byVolume, damage, fromList, listed, moment } from './backuplist.js'
 import { changing } from './places.js'
 
-/** @import { Status } from './guidetypes.js' */
-/** @import { Job, Repository } from './backuptypes.js' */
+/** @import { Status } from './guide.js' */
+/** @import { Job, Repository } from './backupjobs.js' */
 
 /** @param {...string} names */
 const href = (...names) => `#/backups/${names.map(encodeURIComponent).join('/')}`

@@ -9,10 +9,10 @@ import { answered, note, picking, previewed, waits, whatWorks } from './guide.js
 import { chooses, opens } from './links.js'
 import { volumeHref } from './owners.js'
 
-/** @import { Guide, Status, Values, Volume } from './guidetypes.js' */
+/** @import { Guide, Status, Values, Volume } from './guide.js' */
 /** @typedef {{node: string, pool: string, in_sync: boolean, left?: string, incomplete?: boolean, why?: string, recommended?: boolean}} Candidate */
 
-/** @type {(s: Status, v?: Volume) => import('./guidetypes.js').Step} */
+/** @type {(s: Status, v?: Volume) => import('./guide.js').Step} */
 const pickWaiting = (s, v) => picking('Choose the volume', v?.name, () => s.volumes.filter(x => !x.served).map(x => ({
   choices: { volume: x.name }, title: x.name, detail: x.reason })), 'All volumes are served.')
 

@@ -5,7 +5,7 @@ import { shell } from './format.js'
 import { capital } from './parts.js'
 import { byHand, note, waits } from './guide.js'
 
-/** @import { Alert, Guide } from './guidetypes.js' */
+/** @import { Alert, Guide } from './guide.js' */
 /** @typedef {{type: string, name: string, node: string, args: any, alert: Alert}} Facts */
 
 /** @type {(a: Alert) => Facts} */
@@ -84,7 +84,7 @@ export const whichOf = a => ({ kind: a.kind, name: a.subject?.name, node: a.subj
 
 /**
  * mendByHand makes the guide for such a warning. buttons returns the other remedies of a warning.
- * @type {(buttons: (a: Alert, s: import('./guidetypes.js').Status) => any) => Guide}
+ * @type {(buttons: (a: Alert, s: import('./guide.js').Status) => any) => Guide}
  */
 export const mendByHand = buttons => ({
   title: 'What to do', icon: 'repairs', says: 'This page notices by itself when the warning is over.',

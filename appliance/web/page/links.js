@@ -5,7 +5,7 @@ import { h } from './dom.js'
 import { may } from './roles.js'
 import { redraw } from './store.js'
 
-/** @import { Choices } from './guidetypes.js' */
+/** @import { Choices } from './guide.js' */
 
 /** ofOperators has the guides that operators may follow. */
 const ofOperators = new Set(['make-room', 'move-replica', 'hand-over', 'back-up', 'restore', 'verify', 'schedule-backups'])

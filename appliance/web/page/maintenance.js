@@ -10,7 +10,7 @@ import { note } from './guide.js'
 import { chooses, remember } from './links.js'
 import { pickNode } from './members.js'
 
-/** @import { Guide, Maintenance, Status, Step } from './guidetypes.js' */
+/** @import { Guide, Maintenance, Status, Step } from './guide.js' */
 
 /** @param {string} [names] */
 const list = names => names?.split(',') ?? []

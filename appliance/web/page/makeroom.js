@@ -13,7 +13,7 @@ import { opens } from './links.js'
 import { pickPool, volumesOn } from './replace.js'
 import { volumeHref } from './owners.js'
 
-/** @import { Guide, Pool, Status, Volume } from './guidetypes.js' */
+/** @import { Guide, Pool, Status, Volume } from './guide.js' */
 
 /** most is how many volumes or snapshots are offered of each kind. */
 const most = 5

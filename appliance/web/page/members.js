@@ -10,7 +10,7 @@ import { answered, note, picking, some, waits } from './guide.js'
 import { chooses, opens, remember } from './links.js'
 import { nodeState } from './adddisk.js'
 
-/** @import { Guide, Member, Status, Step, Values } from './guidetypes.js' */
+/** @import { Guide, Member, Status, Step, Values } from './guide.js' */
 
 /**
  * pickNode is the step in which users choose a node.

@@ -10,7 +10,7 @@ import { overSubscription } from './room.js'
 import { advance, note, picking, waits } from './guide.js'
 import { chooses, opens } from './links.js'
 
-/** @import { Guide, Replica, Status, Values, Volume } from './guidetypes.js' */
+/** @import { Guide, Replica, Status, Values, Volume } from './guide.js' */
 
 /** @type {Guide} */
 export const moveReplica = {

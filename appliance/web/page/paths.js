@@ -8,7 +8,7 @@ import { capital, fold, press, table, trouble } from './parts.js'
 import { asks, sure } from './form.js'
 import { note, waits } from './guide.js'
 
-/** @import { Member, Values } from './guidetypes.js' */
+/** @import { Member, Values } from './guide.js' */
 
 /**
  * hostPaths is the button that says by which portals a host comes.

@@ -10,8 +10,8 @@ import { form } from './form.js'
 import { picking } from './guide.js'
 import { chooses } from './links.js'
 
-/** @import { Choices, Status, Step, Values } from './guidetypes.js' */
-/** @import { Repository } from './backuptypes.js' */
+/** @import { Choices, Status, Step, Values } from './guide.js' */
+/** @import { Repository } from './backupjobs.js' */
 
 /** @type {Record<string, {title: string, detail: string, example: string, form: RegExp}>} */
 export const places = {

@@ -16,7 +16,7 @@ import { takeOver } from './backups.js'
 import { volumeHref } from './owners.js'
 import * as rules from './rules.js'
 
-/** @import { Alert, Call, Status, Values } from './guidetypes.js' */
+/** @import { Alert, Call, Status, Values } from './guide.js' */
 /** @import { Facts } from './handwork.js' */
 
 /** @type {(text: string, href: string) => any} */

@@ -8,7 +8,7 @@ import { form } from './form.js'
 import { answered, byHand, note, some, waits } from './guide.js'
 import { chooses, opens } from './links.js'
 
-/** @import { Guide } from './guidetypes.js' */
+/** @import { Guide } from './guide.js' */
 
 /** @type {Guide} */
 export const newKeys = {

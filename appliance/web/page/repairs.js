@@ -22,7 +22,7 @@ import { backUp, verify } from './backupjobs.js'
 import { addRepository, scheduleBackups, sheet } from './sheet.js'
 import { restore, restoreAll } from './restore.js'
 
-/** @import { Guide } from './guidetypes.js' */
+/** @import { Guide } from './guide.js' */
 
 const ofBackups = { 'back-up': backUp, restore, 'restore-all': restoreAll, verify }
 /** ofRepositories has the guides that are opened only from the pages about backups. */

@@ -12,7 +12,7 @@ import { begin, forget, hasStopped, runOf } from './runs.js'
 import { diskName, disksOf, newDisk } from './adddisk.js'
 import { pickNode, token } from './members.js'
 
-/** @import { Guide, Member, Pool, Status, Values } from './guidetypes.js' */
+/** @import { Guide, Member, Pool, Status, Values } from './guide.js' */
 /** @import { Run } from './runs.js' */
 
 /** @type {(node?: string, pool?: string) => string} */
@@ -26,7 +26,7 @@ export const volumesOn = (s, node, pool) => s.volumes.filter(v => v.replicas.som
 
 /**
  * pickPool is the step in which users choose a pool.
- * @type {(s: Status, title: string, picked: any) => import('./guidetypes.js').Step}
+ * @type {(s: Status, title: string, picked: any) => import('./guide.js').Step}
  */
 export const pickPool = (s, title, picked) => picking(title, picked, () => s.nodes.flatMap(n => n.pools.map(p => ({
   choices: { node: n.name, pool: p.path }, title: `${p.path} on ${n.name}`,

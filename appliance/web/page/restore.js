@@ -16,8 +16,8 @@ import { takeOver } from './backups.js'
 import { volumeHref } from './owners.js'
 import * as rules from './rules.js'
 
-/** @import { Guide, Status, Step, Values } from './guidetypes.js' */
-/** @import { Backup, Job, SiteRestore, SiteStep } from './backuptypes.js' */
+/** @import { Guide, Status, Step, Values } from './guide.js' */
+/** @import { Backup, Job, SiteRestore, SiteStep } from './backupjobs.js' */
 
 const incomplete = { name: 'incomplete', type: 'check', label: 'Accept zeros in place of pieces that are damaged in the repository' }
 
@@ -96,7 +96,7 @@ const siteTable = (s, steps) => table('What is restored', ['Name', 'Kind', 'Size
     [job ? jobBar(job) : badge(...states[x.state] ?? ['quiet', x.state]), x.why && h('div', { class: 'hint' }, capital(x.why))]] }
 }), 'The run has nothing.')
 
-/** @type {(s: Status, key: string, repository: string, chosen: import('./guidetypes.js').Choices) => any} */
+/** @type {(s: Status, key: string, repository: string, chosen: import('./guide.js').Choices) => any} */
 function preview(s, key, repository, { point, other }) {
   if (other) {
     return answered(want(path('repositories', repository, 'runs'), Infinity), runs => picking('Run', false, () => runs.toReversed().map((/** @type {any} */ x) => ({

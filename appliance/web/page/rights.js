@@ -7,7 +7,7 @@ import { ago, count, shell } from './format.js'
 import { fold, part, press } from './parts.js'
 import { form, sure } from './form.js'
 
-/** @import { Values } from './guidetypes.js' */
+/** @import { Values } from './guide.js' */
 
 /** rights shows the rules for operators and plugins. It shows nothing if the leader has an older release. */
 export function rights() {

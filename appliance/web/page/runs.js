@@ -6,7 +6,7 @@ import { Refused, id, once } from './api.js'
 import { known, redraw } from './store.js'
 import { chosen, further, remember } from './links.js'
 
-/** @import { Job, SiteStep } from './backuptypes.js' */
+/** @import { Job, SiteStep } from './backupjobs.js' */
 
 /**
  * @typedef {object} Run

@@ -12,8 +12,8 @@ import { repositoriesOf } from './backupjobs.js'
 import { advice, placeSteps, secret } from './places.js'
 import { backupSchedule } from './schedules.js'
 
-/** @import { Guide, Step, Values } from './guidetypes.js' */
-/** @import { Repository } from './backuptypes.js' */
+/** @import { Guide, Step, Values } from './guide.js' */
+/** @import { Repository } from './backupjobs.js' */
 
 /**
  * sheetSteps returns the steps that print the recovery sheet and prove that somebody has it. The sheet is hidden before

@@ -57,17 +57,18 @@ const passing = e => !(e instanceof Refused) || e.status === 503
 
 /** ask requests an answer, and keeps it or the error. */
 async function ask(path, of) {
+  const seldom = rests.get(path)
+  if (seldom) seldom.until = Infinity // it is not requested again meanwhile, unless anew sets this to 0
   try {
     const answer = await get(path)
     if (of !== round) return
     known.answers.set(path, answer)
-    const seldom = rests.get(path)
-    if (seldom) seldom.until = performance.now() + seldom.rest
+    if (seldom?.until) seldom.until = performance.now() + seldom.rest
     if (path === '/v1/status') heard(answer)
   } catch (e) {
     if (of !== round) return
-    const had = known.answers.get(path), seldom = rests.get(path)
-    if (seldom) seldom.until = performance.now() + Math.min(seldom.rest, afterError)
+    const had = known.answers.get(path)
+    if (seldom?.until) seldom.until = performance.now() + Math.min(seldom.rest, afterError)
     if (e instanceof Refused && e.status === 401) {
       known.who = null
     } else if (path === '/v1/status') {
@@ -87,10 +88,22 @@ function heard(status) {
   known.leaderless = status.leader ? 0 : known.leaderless || Date.now()
 }
 
+/** slow is how long a round waits for an answer that changes seldom, in ms. A repository may take minutes. */
+const slow = 2000
+
+/** askInRound asks as a part of a round. A slow answer does not hold the status up, and is shown when it comes. */
+function askInRound(path) {
+  const asked = ask(path, round)
+  return !rests.has(path) ? asked : new Promise(done => {
+    const late = setTimeout(() => done(void asked.then(redraw)), slow)
+    asked.then(() => done(clearTimeout(late)))
+  })
+}
+
 /** refresh requests everything that the view shows, now. */
 export async function refresh() {
   clearTimeout(timer)
-  await Promise.all([...wanted].filter(path => !(rests.get(path)?.until > performance.now())).map(path => ask(path, round)))
+  await Promise.all([...wanted].filter(path => !(rests.get(path)?.until > performance.now())).map(askInRound))
   try {
     changed()
   } finally { // even if a view fails, the page goes on

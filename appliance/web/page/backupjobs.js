@@ -34,7 +34,7 @@ const titleOf = j => `${kinds[j.kind] ?? j.kind} of ${j.volumes?.length ? some(j
 
 /** @param {Job} j */
 export const jobBar = j => advance(titleOf(j), j.done, j.total, [(j.volumes?.length ?? 0) > 1 && j.volume,
-  j.total > 0 && `${bytes(j.done)} of ${bytes(j.total)}`, j.eta_seconds >= 1 && `${span(j.eta_seconds)} left`].filter(Boolean).join(', '))
+  j.total > 0 && `${bytes(j.done)} of ${bytes(j.total)}`, j.eta_seconds >= 1 && `${span(j.eta_seconds)} left`].filter(Boolean).join(', ') || 'Working in the repository …')
 
 /** @param {Job} j */
 const cancel = j => j.kind !== 'backup' && j.kind !== 'restore' ? '' : asks({ text: `Cancel the ${j.kind}`, key: `cancel-${j.id}`, title: `Cancel the ${j.kind} of ${some(j.volumes ?? [])}`,

@@ -6,7 +6,7 @@ import { want } from './store.js'
 import { and, shell } from './format.js'
 import { capital } from './parts.js'
 import { form } from './form.js'
-import { answered, note } from './guide.js'
+import { answered, byHand, note } from './guide.js'
 import { chooses, further, opens } from './links.js'
 import { repositoriesOf } from './backupjobs.js'
 import { advice, placeSteps, secret } from './places.js'
@@ -23,10 +23,11 @@ import { backupSchedule } from './schedules.js'
 const sheetSteps = (r, isPrinted) => [
   { title: 'Print the recovery sheet', done: isPrinted, says: 'Without its passphrase nobody can read the backups after a fire. Keep it in another house, where only you can get at it.',
     body: () => r && answered(want(path('repositories', r.name, 'sheet'), Infinity), sheet => [
-      (advice.get(r.name) ?? []).map((/** @type {string} */ text) => note('advice', capital(text))),
+      !r.lock_days && note('busy', 'This place has no object lock, so somebody who takes over the cluster can destroy the backups in it.'),
       h('pre', { class: 'sheet' }, sheet.lines.join('\n')),
       h('p', { class: 'row' }, h('button', { type: 'button', class: 'main', onclick: () => print() }, 'Print'),
-        h('a', { class: 'button', href: further({ printed: '1' }) }, 'I have the sheet'))]) },
+        h('a', { class: 'button', href: further({ printed: '1' }) }, 'I have the sheet')),
+      advice.get(r.name) && h('details', {}, h('summary', {}, 'More advice for this place'), byHand(advice.get(r.name).map(capital)))]) },
   { title: 'Type the passphrase from the sheet', done: r?.confirmed, says: 'That proves that the sheet can be read.', body: () => r && [form({
     key: `confirm-sheet-${r.name}`, button: 'Confirm', fields: [{ name: 'passphrase', label: 'Passphrase', ...secret }],
     send: (/** @type {Values} */ f) => ({ path: path('repositories', r.name, 'confirm'), body: f }), cli: () => `pmsapp repository confirm ${shell(r.name)}`,

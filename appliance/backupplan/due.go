@@ -30,8 +30,8 @@ func isOver(t time.Time, d time.Duration, now time.Time) bool {
 	return now.Sub(t) >= d || t.Sub(now) > max(d, evenFor)
 }
 
-// pauseAfter returns how long the next attempt waits after a failure. A backup that fails for reasons of its own is given up
-// after few attempts, so they are further apart.
+// pauseAfter returns how long the next attempt waits after a failure. A backup that fails for reasons of its own is
+// given up after few attempts, so they are further apart.
 func pauseAfter(f catalog.Failure) time.Duration {
 	first := firstPause
 	if f.Job == catalog.JobBackup && !f.Cause.IsOfPlace() && f.Count > 1 {

@@ -52,6 +52,17 @@ func TestBackupTo(t *testing.T) {
 	}
 }
 
+// TestNamesOfRuns: two runs in one minute have different names, although the snapshots of the first are gone.
+func TestNamesOfRuns(t *testing.T) {
+	st, now := catalog.Empty(), time.Date(2026, 1, 1, 0, 7, 30, 0, time.UTC)
+	x := catalog.Schedule{Name: "nightly", BackupTo: ids.ID{1}}
+	first := snapshotName(st, x, now, now, nil)
+	st.Repositories = map[ids.ID]catalog.Repository{x.BackupTo: {Ended: []catalog.Run{{Name: first}}}}
+	if second := snapshotName(st, x, now, now, nil); second == first {
+		t.Error(second)
+	}
+}
+
 func TestWithBackupTo(t *testing.T) {
 	st := catalog.Empty()
 	st.Upgraded = catalog.Version

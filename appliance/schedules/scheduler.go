@@ -278,7 +278,7 @@ func crowded(st *catalog.State) bool {
 
 // snapshotName names the snapshots of a schedule after the time for which they are made, in the schedule's time zone.
 // If one of the volumes has a snapshot of that name, the name contains the present time instead, as exactly as
-// necessary.
+// necessary. So it does if a recent run of backups has that name: its snapshots may be gone, but its backups are not.
 func snapshotName(st *catalog.State, x catalog.Schedule, at, now time.Time, volumes []ids.Volume) string {
 	zone, err := time.LoadLocation(x.Times.Zone)
 	if err != nil {
@@ -286,7 +286,10 @@ func snapshotName(st *catalog.State, x catalog.Schedule, at, now time.Time, volu
 	}
 	name := x.Name + "-" + at.In(zone).Format("2006-01-02T15:04")
 	for _, form := range []string{"2006-01-02T15:04:05", "2006-01-02T15:04:05.00"} {
-		if !slices.ContainsFunc(volumes, func(v ids.Volume) bool {
+		wasRun := slices.ContainsFunc(st.Repositories[x.BackupTo].Ended, func(r catalog.Run) bool {
+			return r.Name == name
+		})
+		if !wasRun && !slices.ContainsFunc(volumes, func(v ids.Volume) bool {
 			_, err := st.SnapshotOf(v, name)
 			return err == nil
 		}) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 const (
@@ -98,9 +99,10 @@ func Repetition(st *catalog.State, r catalog.Repository, c Clock) (catalog.Repea
 	if r.MayWrite() != nil {
 		return catalog.RepeatBackup{}, false
 	}
-	isComparing := slices.ContainsFunc(r.Wanted, func(w catalog.WantedBackup) bool {
-		return w.Redo == catalog.RedoCompare
-	})
+	isComparing, isWanted := false, map[ids.Volume]bool{}
+	for _, w := range r.Wanted {
+		isComparing, isWanted[w.Volume] = isComparing || w.Redo == catalog.RedoCompare, true
+	}
 	for _, id := range lastBackups(r) {
 		last := r.Last[id.Volume]
 		// after a repair that has failed, the next one waits for a day
@@ -110,8 +112,7 @@ func Repetition(st *catalog.State, r catalog.Repository, c Clock) (catalog.Repea
 			continue
 		}
 		v, isThere := st.Volumes[id.Volume]
-		if isThere && v.Hidden == nil && !v.Foreign && st.HasSnapshot(id) &&
-			!slices.ContainsFunc(r.Wanted, func(w catalog.WantedBackup) bool { return w.Volume == id.Volume }) {
+		if isThere && v.Hidden == nil && !v.Foreign && st.HasSnapshot(id) && !isWanted[id.Volume] {
 			return catalog.RepeatBackup{Job: catalog.Job{Epoch: st.Epoch, Repository: r.ID}, Volume: id.Volume}, true
 		}
 	}

@@ -152,8 +152,14 @@ func savedBackups(r catalog.Repository) (all []catalog.BackupID, oldest ids.ID) 
 // lastBackups returns the last backups of all volumes, in the order of the volumes' ids. Those that are being made
 // again are left out.
 func lastBackups(r catalog.Repository) (all []catalog.BackupID) {
+	isSaved := map[ids.ID]bool{}
+	for _, w := range r.Wanted {
+		if w.Stage == catalog.StageSaved {
+			isSaved[w.Snapshot] = true
+		}
+	}
 	for _, last := range r.Last {
-		if w, _ := r.WantedOf(last.Snapshot); !last.Snapshot.IsZero() && w.Stage != catalog.StageSaved {
+		if !last.Snapshot.IsZero() && !isSaved[last.Snapshot] {
 			all = append(all, last.BackupID)
 		}
 	}

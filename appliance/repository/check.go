@@ -17,6 +17,7 @@ import (
 func (r *Repository) Check(ctx context.Context, j CheckJob, progress func(Progress)) (out Checked, _ error) {
 	err := operate(ctx, func(ctx context.Context) error {
 		r.store.cache.forget()
+		r.packs.Store(nil) // the backups that mend what the check finds must see the same
 		fresh := &Repository{store: r.store, passphrase: r.passphrase, cacheDir: r.cacheDir}
 		err := fresh.connect(ctx)
 		if err == nil {
@@ -54,9 +55,11 @@ func (r *Repository) check(ctx context.Context, j CheckJob, progress func(Progre
 		}
 		c.at.Total += all[i].Size
 	}
-	if c.packs, err = r.packLengths(ctx); err != nil {
+	packs, err := r.listPacks(ctx)
+	if err != nil {
 		return Checked{}, err
 	}
+	c.packs = packs.lengths
 	// The first walk finds what is bad, while downloads go on. Only if there is any, a second one finds where.
 	work, each := errgroup.WithContext(ctx)
 	c.work = work

@@ -2,10 +2,13 @@ package repository
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/kopia/kopia/repo/blob"
 	"github.com/kopia/kopia/repo/content"
 	"github.com/kopia/kopia/repo/object"
 
@@ -111,6 +114,42 @@ func TestLostPack(t *testing.T) {
 	if all := downloaded(0, 100); all == 0 || downloaded(0, 0) != 0 || downloaded(0, 40)+downloaded(40, 100) != all {
 		t.Error("the parts of the checks do not add up")
 	}
+}
+
+// TestListingServesMany checks that the backups of a run do not each list a large repository. Packs that are newer than
+// the listing do not count as lost, and a pack that is lost meanwhile is replaced after the check.
+func TestListingServesMany(t *testing.T) {
+	r, p := inMemory(t)
+	for i := range manyPacks {
+		p.objects[blob.ID(fmt.Sprintf("p%032x", i))] = memoryObject{b: []byte{1}}
+	}
+	var listings atomic.Int32
+	p.intercept(func(op string, id blob.ID, effect func() error) error {
+		if op == "list" && id == "p" {
+			listings.Add(1)
+		}
+		return effect()
+	})
+	m := newModel(segmentSize + 4*minPiece)
+	m.fill(segmentSize, m.size, 1)
+	backUp(t, r, m, "")
+	_, base := backUp(t, r, m, "")
+	for range 3 {
+		if _, b := backUp(t, r, m, base.ID); b.Base != base.ID {
+			t.Fatal("the base was not used")
+		}
+	}
+	if n := listings.Load(); n != 2 { // the second one finds the packs of the base
+		t.Errorf("the packs were listed %d times, want 2", n)
+	}
+	backUp(t, r, m, "")
+	lost := where(t, r, base.ID, false).PackBlobID
+	p.locked(func() { delete(p.objects, lost) })
+	if got, err := r.Check(t.Context(), CheckJob{Backups: []string{base.ID}}, nil); err != nil || len(got.Damage) != 1 {
+		t.Fatalf("the check has found %+v, %v", got.Damage, err)
+	}
+	_, b := backUp(t, r, m, "")
+	restores(t, r, b.ID, m)
 }
 
 // TestCleaningWithDamage checks that a cleaning takes nothing from a damaged backup, and succeeds once that is deleted.

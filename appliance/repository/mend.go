@@ -28,20 +28,28 @@ func (r *Repository) Mend(ctx context.Context, pieces []string) error {
 
 // forgetLost forgets all contents whose packs are missing or too short, so that no new backup relies on them.
 func (r *Repository) forgetLost(ctx context.Context) error {
+	if packs, isRecent := r.recentPacks(); isRecent && packs.swept {
+		return nil
+	}
 	return operate(ctx, func(ctx context.Context) error {
-		packs, err := r.packLengths(ctx)
+		packs, err := r.listPacks(ctx)
 		if err != nil {
 			return err
 		}
 		var lost []string
 		if err := r.kopia.ContentReader().IterateContents(ctx, content.IterateOptions{}, func(c content.Info) error {
-			if !packs.hold(c) {
+			if !packs.lengths.hold(c) {
 				lost = append(lost, c.ContentID.String())
 			}
 			return nil
 		}); err != nil {
 			return r.damaged(ctx, err)
 		}
-		return r.Mend(ctx, lost)
+		if err := r.Mend(ctx, lost); err != nil {
+			return err
+		}
+		packs.swept = true
+		r.packs.Store(&packs)
+		return nil
 	})
 }

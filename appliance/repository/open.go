@@ -28,6 +28,8 @@ type Repository struct {
 	pieces     memo[[]byte]
 	zeroIDs    sync.Map  // the content.ID of so many zeros, by their number as int64
 	buffers    sync.Pool // of *[maxPiece]byte
+
+	packs atomic.Pointer[packListing] // the last listing, or nil
 }
 
 // register tells kopia about the store. kopia opens a repository only by a file of configuration, which would have the

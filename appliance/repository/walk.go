@@ -7,7 +7,6 @@ import (
 	"path"
 	"slices"
 
-	"github.com/kopia/kopia/repo/blob"
 	"github.com/kopia/kopia/repo/content"
 	"github.com/kopia/kopia/repo/object"
 	"github.com/kopia/kopia/snapshot"
@@ -17,27 +16,6 @@ import (
 
 // maxDepth bounds the nesting of directories and lists, and maxFiles the paths in a Damage.
 const maxDepth, maxFiles = 4096, 100
-
-// packLengths has the length of each pack that is in the place.
-type packLengths map[blob.ID]int64
-
-func (r *Repository) packLengths(ctx context.Context) (packLengths, error) {
-	packs := packLengths{}
-	for _, prefix := range content.PackBlobIDPrefixes {
-		if err := r.store.ListBlobs(ctx, prefix, func(m blob.Metadata) error {
-			packs[m.BlobID] = m.Length
-			return nil
-		}); err != nil {
-			return nil, err
-		}
-	}
-	return packs, nil
-}
-
-// hold tells whether the pack of a content is there, and long enough.
-func (p packLengths) hold(c content.Info) bool {
-	return int64(c.PackOffset)+int64(c.PackedLength) <= p[c.PackBlobID]
-}
 
 // walker visits all contents that backups consist of. It visits a list or a directory only once if nothing is wrong
 // below it, so a second backup of a volume costs only as much as it differs.
@@ -167,17 +145,27 @@ func (r *Repository) lookUp(ctx context.Context, packs packLengths, id content.I
 // whole tells whether all lists of a backup resolve and all its packs are there (invariant 34). It forgets the pieces
 // that are lost, since kopia would not upload them again while its index has them.
 func (r *Repository) whole(ctx context.Context, b stored) (ok bool, _ error) {
-	err := operate(ctx, func(ctx context.Context) error {
-		packs, err := r.packLengths(ctx)
-		if err != nil {
-			return err
-		}
+	walk := func(ctx context.Context, packs packListing) (*Damage, error) {
 		w := walker{r: r, visit: func(ctx context.Context, id content.ID, _ int64) (bool, error) {
-			info, there, err := r.lookUp(ctx, packs, id)
+			info, there, err := r.lookUp(ctx, packs.lengths, id)
 			return there && !info.Deleted, err
 		}}
 		damage, err := w.backup(ctx, b)
-		if ok = err == nil && damage == nil; damage != nil {
+		ok = err == nil && damage == nil
+		return damage, err
+	}
+	err := operate(ctx, func(ctx context.Context) error {
+		if packs, isRecent := r.recentPacks(); isRecent {
+			if damage, err := walk(ctx, packs); damage == nil {
+				return err
+			}
+		}
+		packs, err := r.listPacks(ctx)
+		if err != nil {
+			return err
+		}
+		damage, err := walk(ctx, packs)
+		if damage != nil {
 			return r.Mend(ctx, damage.Pieces)
 		}
 		return err

@@ -3,8 +3,6 @@ package backupcalls
 import (
 	"cmp"
 	"fmt"
-	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -47,20 +45,8 @@ func sheetOf(r catalog.Repository) api.RecoverySheet {
 		Lines: strings.Split(strings.TrimSpace(text.String()), "\n")}
 }
 
-// generated matches the passphrases of recovery sheets, however people write their hyphens and letters.
-var generated = regexp.MustCompile(`^[A-Za-z2-9]{5}([- ]*[A-Za-z2-9]{5}){5}$`)
-
 // typed returns the passphrase that somebody means who has typed it from paper.
-func typed(text string) catalog.Secret {
-	if text = strings.TrimSpace(text); !generated.MatchString(text) {
-		return catalog.Secret(text)
-	}
-	var groups []string
-	for group := range slices.Chunk([]byte(strings.NewReplacer("-", "", " ", "").Replace(strings.ToUpper(text))), 5) {
-		groups = append(groups, string(group))
-	}
-	return catalog.Secret(strings.Join(groups, "-"))
-}
+func typed(text string) catalog.Secret { return catalog.Secret(repository.TypedPassphrase(text)) }
 
 // whatElse says what is needed beside the sheet.
 func whatElse(a address.Address, r catalog.Repository) string {

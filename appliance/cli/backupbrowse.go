@@ -89,8 +89,9 @@ func (cmd backupBrowseCmd) config(e *env) (c repository.Config, err error) {
 	if err != nil {
 		return c, err
 	}
-	c = repository.Config{Address: a.String(), Passphrase: lines[0], ReadOnly: true, AccessKey: keys.KeyID,
-		SecretKey: keys.SecretKey, CA: keys.CA, SSHKey: keys.PrivateKey, Fingerprint: cmd.Fingerprint}
+	c = repository.Config{Address: a.String(), Passphrase: repository.TypedPassphrase(lines[0]), ReadOnly: true,
+		AccessKey: keys.KeyID, SecretKey: keys.SecretKey, CA: keys.CA, SSHKey: keys.PrivateKey,
+		Fingerprint: cmd.Fingerprint}
 	if cmd.AsOf != nil {
 		c.AsOf = cmd.AsOf.Time
 	}

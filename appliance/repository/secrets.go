@@ -5,6 +5,8 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/pem"
+	"regexp"
+	"slices"
 	"strings"
 
 	"golang.org/x/crypto/ssh"
@@ -22,6 +24,21 @@ func NewPassphrase(seed []byte) string {
 			group[j] = letters[int(b)%len(letters)]
 		}
 		groups[i] = string(group)
+	}
+	return strings.Join(groups, "-")
+}
+
+// generated matches the passphrases of NewPassphrase, however people write their hyphens and letters.
+var generated = regexp.MustCompile(`^[A-Za-z2-9]{5}([- ]*[A-Za-z2-9]{5}){5}$`)
+
+// TypedPassphrase returns the passphrase that somebody means who has typed it from paper.
+func TypedPassphrase(text string) string {
+	if text = strings.TrimSpace(text); !generated.MatchString(text) {
+		return text
+	}
+	var groups []string
+	for group := range slices.Chunk([]byte(strings.NewReplacer("-", "", " ", "").Replace(strings.ToUpper(text))), 5) {
+		groups = append(groups, string(group))
 	}
 	return strings.Join(groups, "-")
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/say"
 )
 
 var errSiteInterrupted = errors.New("interrupted: the volumes that were begun go on; repeat the command for the rest")
@@ -22,6 +23,7 @@ func (cmd backupRestoreCmd) site(e *env, c *api.Client) error {
 	if err != nil {
 		return err
 	}
+	untouched := leftAlone(out)
 	if !cmd.DryRun {
 		if err := e.consent(cmd.Yes, "Restore it?", func() (string, error) { return sitePlan(out), nil }); err != nil {
 			return err
@@ -31,6 +33,7 @@ func (cmd backupRestoreCmd) site(e *env, c *api.Client) error {
 			return err
 		}
 	}
+	out.Notes = append(untouched, out.Notes...)
 	if err := e.show(out, func(w io.Writer) { showSite(w, out, cmd.DryRun) }); err != nil {
 		return err
 	}
@@ -38,6 +41,22 @@ func (cmd backupRestoreCmd) site(e *env, c *api.Client) error {
 		return fmt.Errorf("%s failed: mend that, and repeat the command", plural(n, "step"))
 	}
 	return nil
+}
+
+// leftAlone returns a note about the volumes that the cluster had before the command. Their steps are done, but they
+// may have any content: after an attack they are the damaged ones.
+func leftAlone(plan api.SiteRestore) []string {
+	var names []string
+	for _, s := range stepsIn(plan, api.StepDone) {
+		if isVolume(s) {
+			names = append(names, s.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{"This command restores no data of " + say.Names(names) + ", which the cluster has already. If a " +
+		"volume is damaged, restore it beside the present one: pmsapp backup restore VOLUME BACKUP --as NAME."}
 }
 
 func (cmd backupRestoreCmd) repeat(e *env, c *api.Client, from string, r api.RestoreSite) (api.SiteRestore, error) {

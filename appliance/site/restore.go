@@ -109,6 +109,10 @@ func Notes(steps []api.SiteStep, r api.Repository) []string {
 	notes := []string{"Users, tokens and receivers of messages are not restored: make them anew, also the tokens of " +
 		"plugins, with their old prefixes.",
 		"The configuration of guests, such as /etc/pve, is not in a backup, unless you kept a copy of it in a share."}
+	if has("map") {
+		notes = append(notes, "In a new cluster the target of mapped LUNs has a new name. Let their hosts discover it "+
+			"and log in again.")
+	}
 	if has("share") {
 		notes = append(notes, "Clients of shares have to mount them again.")
 	}

@@ -90,7 +90,7 @@ export const backUp = {
 
 /** @type {(s: Status, r: Repository, volume?: string) => any} */
 function backing(s, r, volume) {
-  const all = s.volumes.filter(v => !v.restoring).map(v => v.name), volumes = (/** @type {Values} */ f) => f.which === 'all' ? all : f.volumes
+  const all = s.volumes.filter(v => !v.restoring && !v.scratch).map(v => v.name), volumes = (/** @type {Values} */ f) => f.which === 'all' ? all : f.volumes
   return form({
     key: `back-up-${r.name}-${all.length}`, button: 'Back up', done: chooses(j => ({ job: j.id })),
     fields: [

@@ -69,7 +69,7 @@ export const backupTable = all => table('Backups', ['Backup', 'Of', 'Repository'
 })), 'There is no backup yet.')
 
 /** @type {(b: Backup, all: number) => void} */
-const remove = (b, all) => sure(`Delete the backup ${b.name} of ${b.volume}`, [`It keeps ${time(b.time)}, and cannot be restored afterwards. Its space becomes free after about three weeks.`,
+const remove = (b, all) => sure(`Delete the backup ${b.name} of ${b.volume}`, [`It has the data of ${time(b.time)}, and cannot be restored afterwards. Its space becomes free after about three weeks.`,
   ...all === 1 ? [`This is the only backup of ${b.volume} in this list.`] : []], {
   key: `delete-backup-${b.id}`, button: 'Delete backup', fields: [typed(b.volume)], done: () => anew('/v1/backups?'),
   send: () => ({ method: 'DELETE', path: `${path('backups', b.volume_id, b.id)}?${new URLSearchParams({ repository: b.repository })}` }),

@@ -36,7 +36,7 @@ export const force = {
         { title: 'Accept the loss', done: !!forced, says: 'Stop the hosts that use the volume. Make sure that the missing node cannot start where hosts reach it and this cluster does not.',
           body: () => answered(previewed(at, { replica: node, pool, incomplete: true }, whatWorks(s)), plan => [harm(plan.why), harm(plan.loss), harm(plan.running), form({
             key: `force-${v?.id}-${node}-${pool}`, button: 'Go on with this replica', danger: true, done: chooses(() => ({ forced: '1' })),
-            fields: [{ name: 'incomplete', type: 'check', label: 'Also if its content is not that of any one moment' }, typed(volume)],
+            fields: [{ name: 'incomplete', type: 'check', label: 'Accept an incomplete replica, which mixes data of different times' }, typed(volume)],
             send: (/** @type {Values} */ f) => ({ path: at, body: { replica: node, pool, ...f } }),
             left: (/** @type {{done: boolean, why?: string}} */ a) => a.done ? '' : capital(a.why ?? 'nothing was changed'),
             cli: (/** @type {Values} */ f) => `pmsapp volume force ${shell(volume)} --replica ${shell(node)} --pool ${shell(pool)}${f.incomplete ? ' --incomplete' : ''}` })]) },

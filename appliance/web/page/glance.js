@@ -7,6 +7,7 @@ import { may } from './roles.js'
 import { perSecond } from './axes.js'
 import { card, meter } from './widgets.js'
 import { sum } from './topology.js'
+import { backedUp } from './figures.js'
 import { busiestGuests } from './owners.js'
 
 /** @param {number} share  how full something is */
@@ -66,7 +67,7 @@ export function lastBackup({ backups, volumes }) {
   /** @type {any[]} */
   const all = backups.repositories ?? [], [newest] = all.filter(r => r.last_run).sort((a, b) => Date.parse(b.last_run) - Date.parse(a.last_run))
   const failing = all.find(r => r.trouble), unprotected = new Set(backups.unprotected)
-  const left = volumes.filter((/** @type {any} */ v) => unprotected.has(v.name) || !v.backups?.length && !v.scratch).length
+  const left = volumes.filter((/** @type {any} */ v) => unprotected.has(v.name) || !v.scratch && !backedUp([v])).length
   const job = backups.jobs?.find((/** @type {any} */ j) => j.kind === 'backup' && j.state === 'running')
   return card(title, { ...about, more: ['#/backups', 'Details'] },
     h('div', { class: 'row' }, h('b', { class: 'large' }, newest ? h('time', { datetime: newest.last_run, title: time(newest.last_run) }, ago(newest.last_run)) : 'None yet'),

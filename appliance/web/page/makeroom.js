@@ -11,7 +11,7 @@ import { meter } from './widgets.js'
 import { byHand } from './guide.js'
 import { opens } from './links.js'
 import { pickPool, volumesOn } from './replace.js'
-import { volumeHref } from './owners.js'
+import { ownerKnows, systemOf, volumeHref } from './owners.js'
 
 /** @import { Guide, Pool, Status, Volume } from './guide.js' */
 
@@ -63,10 +63,12 @@ function trash(p) {
 
 /** @param {Volume[]} held */
 function snapshots(held) {
-  const all = largest(held, v => v.snapshots).flatMap(v => want(path('volumes', v.name, 'snapshots')) ?? [])
+  const all = largest(held, v => v.snapshots).flatMap(v => [want(path('volumes', v.name, 'snapshots')) ?? []].flat()
+    .map(x => ({ ...x, owner: !x.refused && ownerKnows(v, x) && v.belongs_to })))
     .filter(x => !x.refused && !(new Date(x.locked_until) > new Date()))
   return all.length > 0 && table('The largest snapshots', ['Snapshot', 'Volume', 'Made', 'Keeps', ''], largest(all, x => x.used).map(x => ({ key: x.id,
-    cells: [x.name, x.volume, ago(x.time), bytesIf(x.used), asks({ text: 'Delete', key: `room-${x.id}`, title: `Delete the snapshot ${x.name} of ${x.volume}`,
+    cells: [x.name, x.volume, ago(x.time), bytesIf(x.used), x.owner ? h('span', { class: 'hint' }, `Delete it in ${systemOf(x.owner)}`) : asks({
+      text: 'Delete', key: `room-${x.id}`, title: `Delete the snapshot ${x.name} of ${x.volume}`,
       says: 'It cannot be restored afterwards. What an older snapshot needs of its data stays in the pool.',
-      change: { method: 'DELETE', path: path('volumes', x.volume, 'snapshots', x.name) }, cli: `pmsapp snapshot delete ${shell(x.volume)} ${shell(x.name)}` })] })), '')
+      change: { method: 'DELETE', path: path('volumes', x.volume, 'snapshots', x.id) }, cli: `pmsapp snapshot delete ${shell(x.volume)} ${shell(x.name)}` })] })), '')
 }

@@ -141,6 +141,7 @@ export function changing(s, r) {
   return form({
     key: `set-repository-${r.name}`, button: 'Save', fields: [addressField(r.kind, r.address), ...accessFields(s, r.kind, r), ...writingFields(r.kind, r)],
     send: (/** @type {Values} */ f) => ({ path: path('repositories', r.name), body: bodyOf(changed(f)) }),
+    done: (/** @type {Repository} */ saved) => { r = saved }, // the form stays open, and the next change may undo this one
     cli: (/** @type {Values} */ f) => `pmsapp repository set ${shell(r.name)}${f.address === r.address ? '' : ` --address ${shown(r.kind, f.address)}`}${flagsOf(changed(f))}` +
       `${r.limit && !f.limit ? ' --limit 0' : ''}${r.removable && f.removable === false ? ' --no-removable' : ''}`,
   })

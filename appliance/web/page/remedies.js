@@ -110,7 +110,7 @@ const toLeader = name => asks({ text: 'Let the leader serve it', key: `to-leader
   change: { path: path('volumes', name, 'server'), body: { server: 'leader' } }, cli: `pmsapp volume set ${shell(name)} --server leader` })
 
 /** @type {(name: string, id: string) => any} */
-const flattenAll = (name, id) => press('Do without its disks…', () => sure(`Purge ${name}`, 'Its clones copy what can still be read. The rest of what they share with it is lost.', {
+const flattenAll = (name, id) => press(`Purge ${name}…`, () => sure(`Purge ${name}`, 'Its clones copy what can still be read. The rest of what they share with it is lost.', {
   key: `delete-source-${id}`, button: 'Purge', fields: [typed(name)],
   send: () => ({ method: 'DELETE', path: `${path('trash', id)}?flatten=1` }), cli: () => `pmsapp volume purge ${shell(id)} --flatten`,
 }), true)

@@ -37,8 +37,11 @@ export const pickPool = (s, title, picked) => picking(title, picked, () => s.nod
 /** @type {(s: Status, node?: string, pool?: string) => string} */
 function copies(s, node, pool) {
   const all = volumesOn(s, node, pool), used = all.reduce((sum, v) => sum + (v.used ?? 0) + (v.snapshots ?? 0), 0)
+  const works = (/** @type {string} */ at) => s.nodes.some(n => n.name === node && n.state === 'alive' && n.pools.some(p => p.path === at && p.state === 'ok'))
+  const lost = all.filter(v => v.replicas.every(r => r.node === node && !works(r.pool))).map(v => v.name)
   return !all.length ? 'No volume has a replica there.' : `${count(all.length, 'volume')} ${all.length === 1 ? 'gets' : 'get'} a new replica, with all snapshots: ` +
-    `${some(all.map(v => v.name))}.${used ? ` That is about ${bytes(used)}.` : ''} Hosts can use the volumes meanwhile.`
+    `${some(all.map(v => v.name))}.${used ? ` That is about ${bytes(used)}.` : ''} ` +
+    (lost.length ? `But no other node has a replica of ${some(lost)}, so that data cannot be copied now.` : 'Hosts can use the volumes meanwhile.')
 }
 
 /** shown is how many of the running copies are listed. */

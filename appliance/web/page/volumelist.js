@@ -46,7 +46,17 @@ function summary(all) {
  * @param {any} status
  * @returns {[string, (chosen: Volume[]) => void][]}
  */
-export const together = status => [['Snapshot…', snapshot], ...status.backups ? [/** @type {[string, any]} */ (['Back up…', (/** @type {Volume[]} */ all) => backUp(all, status)])] : [], ['Scrub…', scrub]]
+export const together = status => [['Snapshot…', (/** @type {Volume[]} */ all) => snapshot(lasting(all))],
+  ...status.backups ? [/** @type {[string, any]} */ (['Back up…', (/** @type {Volume[]} */ all) => backUp(lasting(all), status)])] : [], ['Scrub…', scrub]]
+
+/**
+ * lasting leaves out the scratch volumes that were selected with their guests, as the page of a guest does.
+ * @param {Volume[]} all
+ */
+function lasting(all) {
+  const rest = all.filter(v => !(v.scratch && v.belongs_to))
+  return rest.length ? rest : all
+}
 
 /** @param {Volume[]} all */
 const several = all => all.length === 1 ? all[0].name : count(all.length, all[0].share ? 'share' : 'volume')

@@ -37,7 +37,8 @@ func sheetOf(r catalog.Repository) api.RecoverySheet {
 	write("    kopia repository connect %s --readonly", kopiaPlace(a))
 	write("    kopia snapshot list --all")
 	write("    kopia restore ID DIRECTORY --write-sparse-files\n")
-	write("ID is from the list. A volume becomes a raw image, and a share its files.")
+	write("ID is from the list, and kopia ls ID shows what it has: the raw image of a")
+	write("volume, as NAME.img, or the files of a share.")
 	if a.Kind != address.Directory {
 		write("kopia reads images slowly from a server, so copy the repository to a disk first.")
 	}

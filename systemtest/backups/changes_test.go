@@ -1,0 +1,124 @@
+package backups
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/replication/initiator"
+	"github.com/pmsapp/pmsapp/systemtest/rig/places"
+)
+
+// TestChanges: after all that can happen to a volume, its next backup has its bytes, and reads little where a base is
+// left (invariant 34). The repository is behind SFTP.
+func TestChanges(t *testing.T) {
+	t.Parallel()
+	server, s := places.SFTP(t), newSite(t, local.Config{Nodes: 3, Witness: true})
+	shown := s.refuses("--fingerprint "+server.Fingerprint, "repository add nas", server.Address)
+	add := "repository add nas " + server.Address + " --fingerprint "
+	s.refuses("known fingerprint", add+"SHA256:"+strings.Repeat("A", 43))
+	key := sheet(shown).lines("ssh-")[0]
+	s.refuses(key, add+server.Fingerprint)
+	server.Allow(t, "ssh-"+key)
+	s.run(add + server.Fingerprint)
+	s.says(s.run("repository show nas"), key, "whoever takes over the cluster can destroy")
+
+	mostRead := map[string]int64{} // by the name of the backup
+	backUp := func(volume, name string, want []byte, read int64) {
+		t.Helper()
+		mostRead[name] = read
+		s.run("backup create " + volume + " --name " + name)
+		s.restores(volume, "latest", want)
+	}
+	again := func(d *disk, volume string) {
+		s.run("lun export " + volume)
+		d.Disk = s.login(volume, initiator.DiskConfig{})
+	}
+	away := func(d *disk, volume string) {
+		d.Close()
+		s.run("lun unexport " + volume)
+	}
+	vm := s.newDisk("vm1", 8*mib+512, 8*mib+512)
+	s.run("snapshot create vm1 --name gold")
+	gold := slices.Clone(vm.want)
+	s.run("backup create vm1 --name first")
+
+	s.run("clone create vm1 gold clone")
+	backUp("clone", "cloned", gold, 9*mib)
+
+	away(vm, "vm1")
+	s.run("volume resize vm1 70M")
+	s.run("volume rename vm1 web")
+	again(vm, "web")
+	vm.want = append(vm.want, make([]byte, 70*mib-len(vm.want))...)
+	vm.write(65*mib, 4096)
+	s.must(vm.Zero(t.Context(), mib, mib))
+	clear(vm.want[mib : 2*mib])
+	backUp("web", "grown", vm.want, 3*mib)
+	s.restores("web", "first", gold)
+
+	away(vm, "web")
+	s.run("snapshot restore web gold --yes")
+	copy(vm.want, gold)
+	clear(vm.want[len(gold):])
+	again(vm, "web")
+	leader := s.Index(s.idle().Leader)
+	s.run("volume set web --server " + s.Nodes[1-leader].Name)
+	vm.write(4*mib, 4096)
+	backUp("web", "elsewhere", vm.want, 3*mib)
+
+	vm.Close()
+	s.run("volume delete web --unexport")
+	s.says(s.run("backup list web"), "the volume is not in this cluster")
+	s.run("volume restore web")
+	backUp("web", "untrashed", vm.want, 9*mib)
+
+	// A new volume under the old name shares nothing with the old one but the name.
+	s.run("volume delete web --purge --yes")
+	other := s.newDisk("web", 8*mib, 4096)
+	backUp("web", "anew", other.want, mib)
+	s.restores("web", "untrashed", vm.want)
+
+	s.run("backup delete web first --yes")
+	list := ask[api.BackupList](s, "backup list").Backups
+	for _, b := range list {
+		if b.Read > mostRead[b.Name] || b.Sent > mib { // All have nearly the pieces of the first one.
+			t.Errorf("this backup has read more than %d bytes, or has sent much: %+v", mostRead[b.Name], b)
+		}
+	}
+	if len(list) != len(mostRead) {
+		t.Errorf("%+v", list)
+	}
+}
+
+// TestFullPool: a backup that is slow holds no space. When a host needs it, the snapshot goes, and the backup with it
+// (invariant 39). The next backup is right.
+func TestFullPool(t *testing.T) {
+	t.Parallel()
+	pool := tempMount(t, "160M")
+	s := newSite(t, local.Config{Nodes: 1, Change: func(_ int, c *config.Config) { c.Pools = []string{pool} }})
+	s.run("repository add usb --limit 100K", filepath.Join(t.TempDir(), "backups"))
+	const size = 72 * mib
+	vm := s.newDisk("vm1", size, size)
+	job := ask[api.BackupJob](s, "backup create vm1 --no-wait")
+	s.sending()
+	for off := 0; off < size; off += mib {
+		vm.write(off, mib)
+	}
+	s.idle()
+	if j, err := s.Client().BackupJob(t.Context(), job.ID); err != nil || j.State != api.JobFailed {
+		t.Errorf("%+v, %v", j, err)
+	}
+	if list := ask[api.BackupList](s, "backup list"); len(list.Backups) > 0 {
+		t.Errorf("%+v", list)
+	}
+	s.must(vm.Zero(t.Context(), 4*mib, size-4*mib))
+	clear(vm.want[4*mib:])
+	s.run("repository set usb --limit 0")
+	s.run("backup create vm1")
+	s.restores("vm1", "latest", vm.want)
+}

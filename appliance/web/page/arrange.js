@@ -98,8 +98,8 @@ function sorted(groups, plan, sort) {
 export function arrange(items, plan, view, toggled) {
   const words = view.find.toLowerCase().split(/\s+/).filter(Boolean), filter = plan.filters.get(view.only)
   const found = !words.length ? items : items.filter(item => {
-    const text = plan.text(item).toLowerCase()
-    return words.every(word => text.includes(word))
+    const searched = plan.text(item).toLowerCase()
+    return words.every(word => searched.includes(word))
   })
   const matching = filter ? found.filter(filter) : found
   const groupOf = (/** @type {T} */ item) => !view.flat && plan.group?.(item) || ''

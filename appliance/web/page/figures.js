@@ -8,7 +8,7 @@ import { duration, perSecond } from './axes.js'
 import { stats } from './widgets.js'
 import { icon } from './icons.js'
 import { choose, query } from './list.js'
-import { busiestGuests, called, isGuest, kindOf, ownerHref, titleOf, volumeHref, weight } from './owners.js'
+import { busiestGuests, called, isGuest, kindOf, ownerHref, ownerKey, titleOf, volumeHref, weight } from './owners.js'
 
 /**
  * Volume is a volume or a share as REST has it. The fields that lists need are named here.
@@ -120,6 +120,17 @@ function space(all) {
 }
 
 /**
+ * extent says what an owner is, and for how many of its volumes a line stands. A search may have left some out.
+ * @param {import('./owners.js').Owner} o
+ * @param {number} shown
+ * @param {number} all
+ */
+function extent(o, shown, all) {
+  const n = shown < all ? `${shown} of ${all}` : shown
+  return Math.max(shown, all) < 2 ? kindOf(o) : isGuest(o) ? `Proxmox ${o.id} · ${n} disks` : `${kindOf(o)} · ${n} volumes`
+}
+
+/**
  * columns returns the columns for some volumes of a status.
  * @param {any} status
  * @param {(v: Volume) => string} about  what is said under the name of a volume without an owner
@@ -129,10 +140,12 @@ export function columns(status, about) {
   const load = loads(), highest = Math.max(1, ...busiestGuests({ volumes: [...load?.values() ?? []] }, 1).map(weight))
   const servers = (/** @type {Volume[]} */ all) => [...new Set(all.map(v => v.served_by ?? (v.served ? status.leader : 'no node')))].sort().join(', ')
   const flat = !!new URLSearchParams(query()).get('flat')
+  /** @type {Map<string, number>} */
+  const sizes = new Map()
+  for (const key of status.volumes.map(ownerKey)) sizes.set(key, (sizes.get(key) ?? 0) + 1)
   return [
     { head: 'Name', class: 'title', by: v => flat ? v.name : titleOf(v), cell: (v, all, line) => line.inner ? h('div', {}, linkTo(v))
-      : line.group && v.belongs_to ? named(signOf(v), h('a', { href: ownerHref(v) }, titleOf(v)), all.length < 2 ? kindOf(v.belongs_to)
-        : isGuest(v.belongs_to) ? `Proxmox ${v.belongs_to.id} · ${all.length} disks` : `${kindOf(v.belongs_to)} · ${all.length} volumes`)
+      : line.group && v.belongs_to ? named(signOf(v), h('a', { href: ownerHref(v) }, titleOf(v)), extent(v.belongs_to, all.length, sizes.get(ownerKey(v)) ?? 0))
         : named(signOf(v), linkTo(v), v.belongs_to ? called(v.belongs_to) : about(v)) },
     { head: 'State', class: 'state', down: true, by: (_, all) => badness(worst(all)), cell: (_, all) => badge(...stateOf(worst(all))) },
     { head: 'Load', class: 'gauged', down: true, by: (_, all) => weight(loadOf(all, load)), cell: (_, all) => {

@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { change, get, path } from './api.js'
 import { want } from './store.js'
-import { bytes, count, shell } from './format.js'
+import { and, bytes, count, shell } from './format.js'
 import { fold } from './parts.js'
 import { sure, typed } from './form.js'
 import { heading, nothing } from './widgets.js'
@@ -61,8 +61,19 @@ function lasting(all) {
 /** @param {Volume[]} all */
 const several = all => all.length === 1 ? all[0].name : count(all.length, all[0].share ? 'share' : 'volume')
 
+/**
+ * incomplete warns if some volumes are only a part of the disks of a guest.
+ * @param {Volume[]} all
+ */
+function incomplete(all) {
+  const chosen = new Set(all.map(v => v.id)), owners = new Set(all.map(ownerKey))
+  const guests = [...new Set(want('/v1/status').volumes.flatMap((/** @type {Volume} */ v) =>
+    v.belongs_to && !v.scratch && !chosen.has(v.id) && owners.has(ownerKey(v)) ? called(v.belongs_to) : []))]
+  return guests.length ? h('p', { class: 'note busy' }, `This leaves out other disks of ${guests.length > 3 ? count(guests.length, 'guest') : and(guests)}.`) : ''
+}
+
 /** @param {Volume[]} all */
-const names = all => h('div', { class: 'many' }, h('ul', { tabindex: 0, 'aria-label': 'Volumes' }, all.map(v =>
+const names = all => h('div', { class: 'many' }, incomplete(all), h('ul', { tabindex: 0, 'aria-label': 'Volumes' }, all.map(v =>
   h('li', {}, h('b', {}, v.name), v.belongs_to && h('span', { class: 'hint' }, called(v.belongs_to))))))
 
 /**

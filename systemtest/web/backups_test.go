@@ -170,6 +170,7 @@ func (o office) deleteBackup() {
 	o.types("Speed limit", "5M")
 	o.submit()
 	o.sees("5 MiB per second")
+	o.call("DELETE", "/v1/schedules/nightly", `undefined`)
 	o.press("Remove…")
 	o.types("Type usb to confirm", "usb")
 	o.submit()

@@ -281,6 +281,7 @@ func TestLostNode(t *testing.T) {
 	o.isAt("Begin the replacement")
 	o.sees("1 pool, ")
 	o.look("replacing a node")
+	o.types("Type node1 to confirm", "node1")
 	o.press("Replace node1")
 	o.sees("node1 is replaced.")
 	o.hasReplicas(o.c.Nodes[1].Config.Pools[0], o.c.Nodes[i].Config.Pools[0])

@@ -81,18 +81,21 @@ export const backUp = {
     return {
       title: volume && `Back up ${volume}`,
       steps: [pick,
-        { title: 'Begin the backup', done: !!job, body: () => r && backing(s, r, volume), says: 'All are kept as they are at the same instant.' },
+        { title: 'Begin the backup', done: !!job, body: () => r && backing(r, volume), says: 'All are kept as they are at the same instant.' },
         following('Send the data', 'Only what has changed since the last backup is read. The cluster goes on if you close this page, and after a failover.', job)],
       end: ['The backup is complete.', r && h('p', {}, h('a', { href: `#/backups/${encodeURIComponent(r.name)}` }, `Show the backups in ${r.name}`))],
     }
   },
 }
 
-/** @type {(s: Status, r: Repository, volume?: string) => any} */
-function backing(s, r, volume) {
-  const all = s.volumes.filter(v => !v.restoring && !v.scratch).map(v => v.name), volumes = (/** @type {Values} */ f) => f.which === 'all' ? all : f.volumes
+/** worthBackups names the volumes that "All" stands for at this moment. */
+const worthBackups = () => /** @type {Status} */ (want('/v1/status')).volumes.filter(v => !v.restoring && !v.scratch).map(v => v.name)
+
+/** @type {(r: Repository, volume?: string) => any} */
+function backing(r, volume) {
+  const all = worthBackups(), volumes = (/** @type {Values} */ f) => f.which === 'all' ? worthBackups() : f.volumes
   return form({
-    key: `back-up-${r.name}-${all.length}`, button: 'Back up', done: chooses(j => ({ job: j.id })),
+    key: `back-up-${r.name}`, button: 'Back up', done: chooses(j => ({ job: j.id })),
     fields: [
       { name: 'which', label: 'What', type: 'radios', value: volume ? 'some' : 'all', options: [['all', `All: ${count(all.length, 'volume')}`, some(all)], ['some', 'Those that I name']] },
       { name: 'volumes', label: 'Volumes', type: 'lines', value: volume, when: (/** @type {Values} */ f) => f.which === 'some', hint: 'Names of volumes and shares, one on each line',

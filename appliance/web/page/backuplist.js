@@ -2,7 +2,7 @@
 // The lists of backups.
 import { h } from './dom.js'
 import { path } from './api.js'
-import { anew, known, want } from './store.js'
+import { anew, known, redraw, want } from './store.js'
 import { ago, bytes, shell, time } from './format.js'
 import { badge, capital, press, table } from './parts.js'
 import { may } from './roles.js'
@@ -17,6 +17,8 @@ import { jobs, repositoriesOf } from './backupjobs.js'
 /** rest is for how many ms a list is good. Each list costs requests at the provider. */
 const rest = 300_000
 let lastJobs = ''
+/** deleted has the backups that the user has deleted. A repository lists them until their deletion has had its turn. */
+const deleted = new Set()
 
 /**
  * listed returns the backups of a volume or of a repository, as want does. The list is requested again when a job has
@@ -36,7 +38,8 @@ export function listed(of) {
  * @type {(answer: any, show: (all: Backup[]) => any) => any}
  */
 export const fromList = (answer, show) => answered(answer, list => [
-  (list.silent ?? []).map((/** @type {{name: string, error: string}} */ r) => note('bad', `The backups in ${r.name} are not known. `, capital(r.error))), show(list.backups ?? [])])
+  (list.silent ?? []).map((/** @type {{name: string, error: string}} */ r) => note('bad', `The backups in ${r.name} are not known. `, capital(r.error))),
+  show((list.backups ?? []).filter((/** @type {Backup} */ b) => !deleted.has(b.repository + b.id)))])
 
 /**
  * byVolume returns the backups of each volume. Both are sorted as in the list.
@@ -71,7 +74,10 @@ export const backupTable = all => table('Backups', ['Backup', 'Of', 'Repository'
 /** @type {(b: Backup, all: number) => void} */
 const remove = (b, all) => sure(`Delete the backup ${b.name} of ${b.volume}`, [`It has the data of ${time(b.time)}, and cannot be restored afterwards. Its space becomes free after about three weeks.`,
   ...all === 1 ? [`This is the only backup of ${b.volume} in this list.`] : []], {
-  key: `delete-backup-${b.id}`, button: 'Delete backup', fields: [typed(b.volume)], done: () => anew('/v1/backups?'),
+  key: `delete-backup-${b.id}`, button: 'Delete backup', fields: [typed(b.volume)], done: () => {
+    deleted.add(b.repository + b.id)
+    redraw()
+  },
   send: () => ({ method: 'DELETE', path: `${path('backups', b.volume_id, b.id)}?${new URLSearchParams({ repository: b.repository })}` }),
   cli: () => `pmsapp backup delete ${shell(b.volume)} ${shell(b.name)} --from ${shell(b.repository)}`,
 })

@@ -5,7 +5,7 @@ import { path } from './api.js'
 import { want } from './store.js'
 import { bytes, count, shell, span } from './format.js'
 import { badge, capital, press, table } from './parts.js'
-import { form } from './form.js'
+import { form, typed } from './form.js'
 import { advance, note, picking, some, waits } from './guide.js'
 import { address, chooses, opens } from './links.js'
 import { begin, forget, hasStopped, runOf } from './runs.js'
@@ -149,7 +149,7 @@ function handing(key, old, others) {
   return form({
     key: `replace-node-${old.id}`, button: `Replace ${old.name}`, danger: true, send: call,
     fields: [{ name: 'by', label: 'New node', type: 'radios', value: others.length === 1 ? others[0].name : '',
-      options: others.map(n => [n.name, n.name, n.role === 'witness' ? '' : `${count(n.pools.length, 'pool')}, ${count(n.replicas, 'replica')}`]) }],
+      options: others.map(n => [n.name, n.name, n.role === 'witness' ? '' : `${count(n.pools.length, 'pool')}, ${count(n.replicas, 'replica')}`]) }, typed(old.name)],
     cli: (/** @type {Values} */ f) => `pmsapp node replace ${shell(old.name)} ${shell(f.by || 'NEW')}`,
     done: chooses((answer, f) => begin(key, { ...what, call: call(f) }, answer)),
   })

@@ -92,6 +92,7 @@ func tries(server string) map[string][]try {
 		"replace-pool":   {{said{"by": "srv"}, said{"by": "Type the whole path"}}},
 		"rights":         {{said{"lock_days": "ever"}, said{"lock_days": "Type a number"}}},
 		"remove-node":    {{said{"confirm": "another"}, said{"confirm": "Type "}}},
+		"replace-node":   {{said{"confirm": "another"}, said{"confirm": "Type "}}},
 		"sftp-server":    {{said{"address": "sftp://u:secret@nas/a"}, said{"address": "without a password"}}},
 		"repository-directory": {{said{"name": markup, "address": "usb", "limit": "fast"},
 			said{"name": "Only letters", "address": "/mnt/usb1", "limit": "with a unit"}},

@@ -19,7 +19,7 @@ import { chosen, further, roleOf } from './links.js'
  * @typedef {{node: string, pool: string, state: string, leaves?: string, error?: string, resync_done: number, resync_total: number,
  *   snapshots_missed?: number, move?: {to: string, state: string, why?: string, done: number, total: number}}} Replica
  * @typedef {{id: string, name: string, size: number, served: boolean, replicas: Replica[], share?: boolean, class?: string,
- *   used?: number, snapshots?: number, reason?: string, lun?: object, maps?: object[], [more: string]: any}} Volume
+ *   belongs_to?: any, used?: number, snapshots?: number, reason?: string, lun?: object, maps?: object[], [more: string]: any}} Volume
  * @typedef {{label: string, effect: string, command: string, method: string, path: string, body?: object, needs?: string}} Call
  * @typedef {{kind: string, text: string, level?: string, subject?: {type: string, name?: string, node?: string},
  *   arguments?: any, likewise?: string[], view?: string, remedy?: Call}} Alert

@@ -113,6 +113,11 @@ func Notes(steps []api.SiteStep, r api.Repository) []string {
 		notes = append(notes, "In a new cluster the target of mapped LUNs has a new name. Let their hosts discover it "+
 			"and log in again.")
 	}
+	if has("map") {
+		notes = append(notes, "The target of mapped LUNs is named after the cluster: let those hosts discover the "+
+			"targets "+
+			"again. They find the old LUN numbers and serial numbers.")
+	}
 	if has("share") {
 		notes = append(notes, "Clients of shares have to mount them again.")
 	}

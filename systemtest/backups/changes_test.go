@@ -34,10 +34,6 @@ func TestChanges(t *testing.T) {
 		s.run("backup create " + volume + " --name " + name)
 		s.restores(volume, "latest", want)
 	}
-	again := func(d *disk, volume string) {
-		s.run("lun export " + volume)
-		d.Disk = s.login(volume, initiator.DiskConfig{})
-	}
 	away := func(d *disk, volume string) {
 		d.Close()
 		s.run("lun unexport " + volume)
@@ -53,7 +49,8 @@ func TestChanges(t *testing.T) {
 	away(vm, "vm1")
 	s.run("volume resize vm1 70M")
 	s.run("volume rename vm1 web")
-	again(vm, "web")
+	s.run("lun export web")
+	vm.Disk = s.login("web", initiator.DiskConfig{})
 	vm.want = append(vm.want, make([]byte, 70*mib-len(vm.want))...)
 	vm.write(65*mib, 4096)
 	s.must(vm.Zero(t.Context(), mib, mib))
@@ -65,9 +62,10 @@ func TestChanges(t *testing.T) {
 	s.run("snapshot restore web gold --yes")
 	copy(vm.want, gold)
 	clear(vm.want[len(gold):])
-	again(vm, "web")
-	leader := s.Index(s.idle().Leader)
-	s.run("volume set web --server " + s.Nodes[1-leader].Name)
+	s.run("lun export web --paths nodes")
+	other := s.Nodes[1-s.Index(s.idle().Leader)]
+	s.says(s.run("volume set web --server "+other.Name), other.Name)
+	vm.Disk = s.login("web", initiator.DiskConfig{})
 	vm.write(4*mib, 4096)
 	backUp("web", "elsewhere", vm.want, 3*mib)
 
@@ -79,8 +77,8 @@ func TestChanges(t *testing.T) {
 
 	// A new volume under the old name shares nothing with the old one but the name.
 	s.run("volume delete web --purge --yes")
-	other := s.newDisk("web", 8*mib, 4096)
-	backUp("web", "anew", other.want, mib)
+	anew := s.newDisk("web", 8*mib, 4096)
+	backUp("web", "anew", anew.want, mib)
 	s.restores("web", "untrashed", vm.want)
 
 	s.run("backup delete web first --yes")
@@ -99,7 +97,7 @@ func TestChanges(t *testing.T) {
 // (invariant 39). The next backup is right.
 func TestFullPool(t *testing.T) {
 	t.Parallel()
-	pool := tempMount(t, "160M")
+	pool := tempMount(t, "128M")
 	s := newSite(t, local.Config{Nodes: 1, Change: func(_ int, c *config.Config) { c.Pools = []string{pool} }})
 	s.run("repository add usb --limit 100K", filepath.Join(t.TempDir(), "backups"))
 	const size = 72 * mib

@@ -109,7 +109,7 @@ func (s *site) complete(made []api.Snapshot) string {
 
 // TestFire: hosts write, the leader dies during a run, and in the middle of a later run all nodes are lost with all
 // their disks. A new and smaller cluster gets the site back from the recovery sheet, although it dies in the middle of
-// that, too. Hosts log in as before, and find the bytes and the serial numbers of the last complete run.
+// that, too. Hosts log in with their old secrets, and find the bytes and the serial numbers of the last complete run.
 func TestFire(t *testing.T) {
 	t.Parallel()
 	server, dir := places.S3(t), t.TempDir()
@@ -184,6 +184,7 @@ func TestFire(t *testing.T) {
 	}) {
 		t.Errorf("%+v", done.Steps)
 	}
+	asHost.Target = ask[api.Volume](s, "volume show db").Maps[0].Target // It is named after the cluster.
 	for i, d := range []*initiator.Disk{s.login("vm1", initiator.DiskConfig{}), s.login("db", asHost)} {
 		s.equal([]string{"vm1", "db"}[i], d, [][]byte{wantVM, wantDB}[i])
 		if got := s.serial(d); !bytes.Equal(got, serials[i]) {

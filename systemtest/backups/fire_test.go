@@ -202,8 +202,9 @@ func TestFire(t *testing.T) {
 	s.refuses("take-over", "backup create vm1")
 	s.run("repository take-over offsite --yes")
 	s.run("schedule resume nightly")
-	s.complete(ask[[]api.Snapshot](s, "schedule run nightly"))
-	if b := ask[api.Backup](s, "backup show vm1 latest"); b.Name == run || b.Sent > mib {
+	made := ask[[]api.Snapshot](s, "schedule run nightly") // In the same minute it has the name of the old run.
+	s.complete(made)
+	if b := ask[api.Backup](s, "backup show vm1 latest"); b.ID != made[2].ID || b.Sent > mib {
 		t.Errorf("%+v", b)
 	}
 }

@@ -179,9 +179,10 @@ endif
 reservations:
 	$(GO) test ./systemtest/daemons -run '^TestReservations$$' -timeout 0 -v -failovers $(if $(filter command line environment,$(origin N)),$(N),50)
 
-# Against Debian's tgtd, in turn; see docs/BENCHMARKS.md. Nothing else should run on the machine.
+# Against Debian's tgtd, and against a plain file, in turn; see docs/BENCHMARKS.md. Nothing else should run on the machine.
 bench: deps build
 	$(GO) run ./systemtest/bench
+	$(GO) run ./systemtest/bench -uncached
 
 # A share beside Debian's nfs-ganesha, in turn.
 bench-nfs: build

@@ -18,7 +18,7 @@ import (
 )
 
 // files writes the same bytes to several files, directly and durably, without a network and without checksums. It shows
-// how fast the disk is by itself if it has all copies.
+// how fast the disk is by itself if it has all copies. It reads from the first file.
 type files []*os.File
 
 // startFiles returns a side that keeps the given number of copies in files.
@@ -32,7 +32,7 @@ func startFiles(dir string, copies int) (*side, error) {
 		}
 		all = append(all, f)
 	}
-	return &side{name: fmt.Sprint("the disk, ", copies, " copies"), disk: all, writesOnly: true}, nil
+	return &side{name: fmt.Sprint("the disk, ", copies, " copies"), disk: all, isBare: true}, nil
 }
 
 // Connect implements disk.
@@ -45,8 +45,11 @@ func (all files) Close() {
 	}
 }
 
-// Run implements disk for cases that write. Each command that may be under way has a goroutine.
+// Run implements disk. Each write that may be under way has a goroutine.
 func (all files) Run(ctx context.Context, c load.Case, length time.Duration) (load.Result, error) {
+	if !c.Write {
+		return readFile(ctx, all[0], c, length)
+	}
 	places, began := *size/int64(c.Bytes), time.Now()
 	var sent, done atomic.Int64
 	next := func() (place int64, ok bool) {

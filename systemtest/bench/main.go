@@ -2,6 +2,7 @@
 // copy, with its write cache off. All use the same file system. One client measures one after the other, and the
 // command prints medians and ratios. The cluster has two LUNs: one with two replicas, one of them at the leader, and
 // one with a single replica, at the leader. Writes are also compared with the disk itself, which gets two copies.
+// With -uncached it measures reads from the disk instead, and compares them with a plain file.
 // `make bench` runs it. It needs root and the Debian package tgt, and nothing else may run on the machine.
 package main
 
@@ -24,16 +25,17 @@ import (
 )
 
 var (
-	binary = flag.String("binary", "bin/pmsapp", "the program")
-	rounds = flag.Int("rounds", 20, "how often each case is run on each side")
-	length = flag.Duration("time", 150*time.Millisecond, "of one run")
-	size   = flag.Int64("size", 512<<20, "of the LUNs, in bytes")
-	parent = flag.String("dir", "", "where the data go; a new directory in the system's temporary one by default")
-	copies = flag.String("replicas", "2,1", "of our volumes: 2, 1 or both")
-	beside = flag.String("beside", "", "other versions of the program, separated by commas, in turn with -binary")
-	plain  = flag.Bool("plain", false, "also measure -binary without encryption between the replicas")
-	only   = flag.String("case", "", "only the cases whose names have this in them")
-	traced = flag.Bool("trace", false, "after each case, run it once more on -binary and print its `pmsapp trace`")
+	binary   = flag.String("binary", "bin/pmsapp", "the program")
+	rounds   = flag.Int("rounds", 20, "how often each case is run on each side")
+	length   = flag.Duration("time", 150*time.Millisecond, "of one run")
+	size     = flag.Int64("size", 512<<20, "of the LUNs, in bytes")
+	parent   = flag.String("dir", "", "where the data go; a new directory in the system's temporary one by default")
+	copies   = flag.String("replicas", "2,1", "of our volumes: 2, 1 or both")
+	beside   = flag.String("beside", "", "other versions of the program, separated by commas, in turn with -binary")
+	plain    = flag.Bool("plain", false, "also measure -binary without encryption between the replicas")
+	only     = flag.String("case", "", "only the cases whose names have this in them")
+	uncached = flag.Bool("uncached", false, "measure reads from the disk, beside a plain file with direct I/O")
+	traced   = flag.Bool("trace", false, "after each case, run it once more on -binary and print its `pmsapp trace`")
 )
 
 func main() {
@@ -50,13 +52,21 @@ func main() {
 type job struct {
 	name string
 	load.Case
-	targets map[int]float64 // the ratio to tgtd to reach, by the number of replicas
+	targets map[int]float64 // the ratio to the first side to reach, by the number of replicas
 }
 
 func jobs() []job {
 	const k = 1 << 10
 	random := func(write bool, depth, sessions int) load.Case {
 		return load.Case{Write: write, Bytes: 4 * k, Depth: depth, Random: true, Sessions: sessions}
+	}
+	if *uncached {
+		return []job{
+			{"4k-random-read-from-disk-qd1", random(false, 1, 1), map[int]float64{2: 0.55}},
+			{"4k-random-read-from-disk-qd32", random(false, 32, 1), map[int]float64{2: 0.5}},
+			{"256k-sequential-read-from-disk-qd8", load.Case{Bytes: 256 * k, Depth: 8}, nil},
+			{"office", load.Case{Office: true, Bytes: 4 * k, Depth: 4, Random: true, Sessions: 8}, nil},
+		}
 	}
 	return []job{
 		{"4k-random-write-qd1", random(true, 1, 1), map[int]float64{2: 0.9, 1: 1}},
@@ -97,16 +107,20 @@ func run(ctx context.Context) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	theirs, err := startTgtd(ctx, dir)
-	if err != nil {
-		return fmt.Errorf("tgtd: %w", err)
+	var sides []*side
+	if !*uncached { // tgtd always reads through the page cache
+		theirs, err := startTgtd(ctx, dir)
+		if err != nil {
+			return fmt.Errorf("tgtd: %w", err)
+		}
+		defer theirs.stop()
+		sides = append(sides, theirs)
 	}
-	defer theirs.stop()
 	bare, err := startFiles(dir, 2)
 	if err != nil {
 		return fmt.Errorf("files with direct I/O: %w", err)
 	}
-	sides := []*side{theirs, bare}
+	sides = append(sides, bare)
 	for i, v := range variants() {
 		ours, stop, err := startOurs(ctx, v, filepath.Join(dir, fmt.Sprint("cluster", i)))
 		if err != nil {
@@ -174,13 +188,13 @@ func compare(ctx context.Context, j job, sides []*side) error {
 	sides = slices.DeleteFunc(slices.Clone(sides), func(s *side) bool { return !s.takes(j.Case) })
 	for _, s := range sides {
 		// Writes remove blocks from our cache, and not from the page cache. So each side first reads everything again.
-		if !j.Write {
+		if !j.Write && !*uncached {
 			if _, err := s.disk.Run(ctx, load.Case{Bytes: 1 << 20, Depth: 8}, 0); err != nil {
 				return fmt.Errorf("%s on %s: %w", j.name, s.name, err)
 			}
 		}
 	}
-	all := make([]measure.Runs, len(sides))
+	all, times := make([]measure.Runs, len(sides)), make([][]time.Duration, len(sides))
 	for round := range *rounds + 1 {
 		for _, i := range measure.Order(round, len(sides)) {
 			s := sides[i]
@@ -192,13 +206,17 @@ func compare(ctx context.Context, j job, sides []*side) error {
 			if round > 0 { // the first round only warms up
 				all[i].Add(r.Rate(), r.Count, before, measure.Use(s.procs))
 				all[i].Fair = append(all[i].Fair, r.Slowest)
+				times[i] = append(times[i], r.Times...)
 			}
 		}
 	}
 	fmt.Println(j.name)
 	for i, s := range sides {
 		fmt.Print(all[i].Line(s.name, &all[0], j.targets[s.copies], s.procs))
-		if j.Sessions > 1 {
+		if j.Office {
+			slices.Sort(times[i])
+			fmt.Printf("   p99 %.1f ms", times[i][len(times[i])*99/100].Seconds()*1e3)
+		} else if j.Sessions > 1 {
 			fmt.Printf("   slowest session %.2f of the mean; memory", measure.Median(all[i].Fair))
 			for _, p := range s.procs {
 				fmt.Printf(" %s %d MiB", p.Name, measure.Memory(p.PID)>>20)

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/local"
 	"github.com/pmsapp/pmsapp/systemtest/bench/load"
 	"github.com/pmsapp/pmsapp/systemtest/bench/measure"
@@ -28,8 +29,7 @@ type side struct {
 	procs  []measure.Proc
 	stop   func()
 	trace  []string // the command that traces its LUN; nil if there is none
-	// writesOnly says that the side has no sessions, and takes part only in cases that write by one.
-	writesOnly bool
+	isBare bool     // the side is the disk itself, which has neither sessions nor a cache
 }
 
 // disk is what a side is measured by. *load.Disk says what the methods do.
@@ -40,7 +40,7 @@ type disk interface {
 }
 
 // takes tells whether the side takes part in a case.
-func (s *side) takes(c load.Case) bool { return !s.writesOnly || c.Write && c.Sessions <= 1 }
+func (s *side) takes(c load.Case) bool { return !s.isBare || (c.Write || *uncached) && c.Sessions <= 1 }
 
 // startOurs starts a cluster of three nodes and makes a LUN for each number of replicas. One replica is always at the
 // leader.
@@ -49,7 +49,12 @@ func startOurs(ctx context.Context, v variant, dir string) (sides []*side, stop 
 	if err != nil {
 		return nil, nil, err
 	}
-	c, err := local.New(local.Config{Binary: bin, Dir: dir, Nodes: 3, Log: slog.New(slog.DiscardHandler)})
+	c, err := local.New(local.Config{Binary: bin, Dir: dir, Nodes: 3, Log: slog.New(slog.DiscardHandler),
+		Change: func(_ int, c *config.Config) {
+			if *uncached {
+				c.ReadCache = 0
+			}
+		}})
 	if err != nil {
 		return nil, nil, err
 	}

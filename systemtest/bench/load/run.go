@@ -20,6 +20,9 @@ type Case struct {
 	Depth    int // the number of commands under way in each session
 	Random   bool
 	Sessions int // 0 means 1
+	// Office makes the sessions work like the guests of an office: three of ten commands write, and the sessions have
+	// the depths from 1 to Depth.
+	Office bool
 }
 
 // Result is the result of one run.
@@ -79,7 +82,9 @@ func (d *Disk) Run(ctx context.Context, c Case, length time.Duration) (Result, e
 		r.off = d.next
 	}
 	for i := range sessions * c.Depth {
-		r.slots = append(r.slots, r.newSlot(i%sessions))
+		if session := i % sessions; !c.Office || i/sessions <= session%c.Depth {
+			r.slots = append(r.slots, r.newSlot(session))
+		}
 	}
 	r.began = time.Now()
 	for _, s := range r.slots {
@@ -104,11 +109,6 @@ func (r *run) newSlot(session int) *slot {
 	}
 	s := &slot{r: r, session: session, buf: buf}
 	s.cmd = initiator.Command{LUN: uint64(r.d.LUN) << 48, CDB: make([]byte, 16), Done: r.done, Owner: s}
-	if r.c.Write {
-		s.cmd.DataOut = buf
-	} else {
-		s.cmd.DataIn = buf
-	}
 	return s
 }
 
@@ -148,9 +148,9 @@ func (r *run) prepare(s *slot) bool {
 	}
 	r.sent++
 	cdb := s.cmd.CDB
-	cdb[0] = 0x88 // READ (16)
-	if r.c.Write {
-		cdb[0] = 0x8a // WRITE (16)
+	cdb[0], s.cmd.DataIn, s.cmd.DataOut = 0x88, s.buf, nil // READ (16)
+	if r.c.Write || r.c.Office && r.random.IntN(10) < 3 {
+		cdb[0], s.cmd.DataIn, s.cmd.DataOut = 0x8a, nil, s.buf // WRITE (16)
 	}
 	binary.BigEndian.PutUint64(cdb[2:], uint64(off/512))
 	binary.BigEndian.PutUint32(cdb[10:], uint32(r.c.Bytes/512))

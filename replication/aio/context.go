@@ -1,0 +1,113 @@
+package aio
+
+import (
+	"fmt"
+	"syscall"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/cpu"
+	"golang.org/x/sys/unix"
+)
+
+// Request is a read or a write of a file with direct I/O: the kernel's struct iocb (linux/aio_abi.h). It does not keep
+// its buffer alive. Whoever submits it does that until it has ended.
+type Request struct {
+	Tag   uint64    // comes back in the Event
+	words [2]uint32 // a key of the kernel, and the flags of the I/O; their order depends on the machine's byte order
+	op    uint16
+	_     int16 // priority
+	fd    uint32
+	buf   uint64
+	bytes uint64
+	off   int64
+	_     uint64
+	_     [2]uint32 // flags, and the descriptor that is notified
+}
+
+const (
+	opRead  = 0 // IOCB_CMD_PREAD
+	opWrite = 1 // IOCB_CMD_PWRITE
+)
+
+// Read returns a request that fills b with the bytes at off.
+func Read(tag int, fd uintptr, b []byte, off int64) Request {
+	return Request{Tag: uint64(tag), op: opRead, fd: uint32(fd),
+		buf: uint64(uintptr(unsafe.Pointer(unsafe.SliceData(b)))), bytes: uint64(len(b)), off: off}
+}
+
+// Write returns a request that writes b at off.
+func Write(tag int, fd uintptr, b []byte, off int64) Request {
+	r := Read(tag, fd, b, off)
+	r.op = opWrite
+	return r
+}
+
+// withoutWaiting returns the request with the flag that makes it fail with EAGAIN instead of waiting for a lock of the
+// file, or for room in the device's queue.
+func (r Request) withoutWaiting() Request {
+	if cpu.IsBigEndian {
+		r.words[0] = unix.RWF_NOWAIT
+	} else {
+		r.words[1] = unix.RWF_NOWAIT
+	}
+	return r
+}
+
+// Event says that a request has ended: the kernel's struct io_event.
+type Event struct {
+	Tag    uint64
+	_      uint64
+	Result int64 // how many bytes were read or written, or the negated number of an error
+	_      int64
+}
+
+// Context is a context of the kernel's asynchronous I/O (io_setup(2)).
+type Context struct {
+	id       uintptr
+	patience unix.Timespec // the argument of Reap, where the kernel can read it without an allocation
+}
+
+// New returns a context for so many requests at a time. The kernel refuses it if fs.aio-max-nr allows no more, or if
+// it was built without asynchronous I/O.
+func New(requests int) (*Context, error) {
+	c := new(Context)
+	if _, _, e := unix.Syscall(unix.SYS_IO_SETUP, uintptr(requests), uintptr(unsafe.Pointer(&c.id)), 0); e != 0 {
+		return nil, fmt.Errorf("io_setup: %w", e)
+	}
+	return c, nil
+}
+
+// Close gives the context back to the kernel.
+func (c *Context) Close() { _, _, _ = unix.Syscall(unix.SYS_IO_DESTROY, c.id, 0, 0) }
+
+// Submit gives requests to the kernel, and returns how many of the first ones it has taken. If it has taken none, the
+// error is about the first one.
+func (c *Context) Submit(list []*Request) (taken int, err syscall.Errno) {
+	for {
+		n, _, e := unix.Syscall(unix.SYS_IO_SUBMIT, c.id, uintptr(len(list)), uintptr(unsafe.Pointer(&list[0])))
+		if e == 0 {
+			return int(n), 0
+		}
+		if e != syscall.EINTR {
+			return 0, e
+		}
+	}
+}
+
+// Reap waits until at least so many requests have ended, but no longer than patience. It returns the events, which it
+// stores in room. Only one goroutine at a time may call it.
+func (c *Context) Reap(least int, room []Event, patience time.Duration) []Event {
+	c.patience = unix.NsecToTimespec(int64(patience))
+	n, _, e := unix.Syscall6(unix.SYS_IO_GETEVENTS, c.id, uintptr(least), uintptr(len(room)),
+		uintptr(unsafe.Pointer(&room[0])), uintptr(unsafe.Pointer(&c.patience)), 0)
+	switch e {
+	case 0:
+		return room[:n]
+	case syscall.EINTR:
+		return nil
+	}
+	// The device may still use the buffers of the requests, and this process would use them for something else. Only
+	// the end of the process keeps wrong bytes from the disk and from hosts.
+	panic(fmt.Sprintf("io_getevents: %v with requests under way", e))
+}

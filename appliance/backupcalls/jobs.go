@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/backupstatus"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
@@ -116,7 +115,7 @@ func (c *Calls) BackupJobs(context.Context) ([]api.BackupJob, error) {
 
 // BackupStatus returns the part of the status about backups, or nil if the cluster has no repository.
 func (c *Calls) BackupStatus(st *catalog.State) *api.BackupStatus {
-	s := backupstatus.Of(st)
+	s := statusOf(st)
 	if s != nil {
 		s.Jobs = c.look(st).all()
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backupjobs"
-	"github.com/pmsapp/pmsapp/appliance/backupstatus"
 	"github.com/pmsapp/pmsapp/appliance/repository"
 	"github.com/pmsapp/pmsapp/appliance/repository/address"
 	"github.com/pmsapp/pmsapp/appliance/requests"
@@ -44,7 +43,7 @@ func (c *Calls) Repository(_ context.Context, name string) (api.Repository, erro
 }
 
 func show(st *catalog.State, r catalog.Repository) api.Repository {
-	out := backupstatus.Repository(st, r)
+	out := summary(st, r)
 	if out.Kind == api.RepositorySFTP {
 		out.PublicKey, _ = repository.PublicKey(string(r.Secrets.Key)) // The key was checked before it was stored.
 	}

@@ -331,7 +331,7 @@ func TestBetter(t *testing.T) {
 
 // TestRedact: an error that repeats a key loses the key, and keeps its meaning.
 func TestRedact(t *testing.T) {
-	p := Place{Config: repository.Config{AccessKey: "AKIA0123456789", SecretKey: "e"}}
+	p := Place{secrets: catalog.Secrets{KeyID: "AKIA0123456789", Key: "e"}}
 	err := p.redact(fmt.Errorf("%w: AKIA0123456789", repository.ErrKey))
 	if !errors.Is(err, repository.ErrKey) || err.Error() != repository.ErrKey.Error()+": [secret]" {
 		t.Error(err)

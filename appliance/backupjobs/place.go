@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"net"
-	"strings"
 	"sync"
 	"time"
 
@@ -20,6 +19,8 @@ import (
 type Place struct {
 	Node   string // the name of the node on which the child runs; empty: it runs on this one
 	Config repository.Config
+
+	secrets catalog.Secrets // those that Config has
 }
 
 // PlaceOf returns the place of a repository. It need not be in the catalog yet.
@@ -31,7 +32,7 @@ func PlaceOf(r catalog.Repository) Place {
 	} else {
 		c.AccessKey, c.SecretKey = string(r.Secrets.KeyID), string(r.Secrets.Key)
 	}
-	return Place{r.Node, c}
+	return Place{r.Node, c, r.Secrets}
 }
 
 // reading returns the same place, to be opened only for reading.
@@ -76,13 +77,13 @@ func (j *Jobs) reach(ctx context.Context, node string) error {
 	return nil
 }
 
-// redact takes the keys for S3 out of the text of an error, because a server may repeat what it was sent. A key that is
-// shorter than any real one is left alone: it would match parts of words.
+// redact takes the secrets out of the text of an error, because a server may repeat what it was sent.
 func (p Place) redact(err error) error {
-	for _, key := range []string{p.Config.SecretKey, p.Config.AccessKey} {
-		if err != nil && len(key) >= 12 && strings.Contains(err.Error(), key) {
-			err = fault.Because(err, "%s", strings.ReplaceAll(err.Error(), key, catalog.Secret(key).String()))
-		}
+	if err == nil {
+		return nil
+	}
+	if text := p.secrets.Hide(err.Error()); text != err.Error() {
+		return fault.Because(err, "%s", text)
 	}
 	return err
 }

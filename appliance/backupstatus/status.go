@@ -1,5 +1,5 @@
-// Package backupstatus tells how well the volumes are protected by backups: the part of pmsapp status about them, and
-// its warnings. It is pure, and reads only the catalog. So every node can answer, and no repository is asked.
+// Package backupstatus tells how well the volumes are protected by backups, and finds the warnings about them. It is
+// pure, and reads only the catalog. So every node can answer, and no repository is asked.
 package backupstatus
 
 import (
@@ -8,61 +8,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/repository/address"
 	"github.com/pmsapp/pmsapp/appliance/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/schedule"
 )
 
-// Of returns the part of the status about backups, without the jobs. It is nil if the cluster has no repository.
-func Of(st *catalog.State) *api.BackupStatus {
-	if len(st.Repositories) == 0 {
-		return nil
-	}
-	out := &api.BackupStatus{Unprotected: Unprotected(st), Jobs: []api.BackupJob{}}
-	for _, r := range st.RepositoriesByName() {
-		out.Repositories = append(out.Repositories, Repository(st, r))
-	}
-	return out
-}
-
-// Repository describes a repository, without its secrets and without the public key that belongs to one of them.
-func Repository(st *catalog.State, r catalog.Repository) api.Repository {
-	out := api.Repository{Name: r.Name, Address: r.Address, Node: r.Node, Removable: r.Removable, LockDays: r.LockDays,
-		LockedUntil: r.Upkeep.LockedUntil, Limit: r.Limit, VerifyData: r.VerifyData, ReadOnly: r.MayWrite() != nil,
-		AsOf: r.AsOf, Confirmed: r.Confirmed, Fingerprint: r.Fingerprint, Schedules: []string{},
-		LastRun: r.LastRun.Time, LastRunName: r.LastRun.Name, LastCleaned: r.Upkeep.Cleaned}
-	if a, err := address.Parse(r.Address); err == nil {
-		out.Kind = string(a.Kind)
-	}
-	for _, x := range st.SchedulesByName() {
-		if x.BackupTo == r.ID {
-			out.Schedules = append(out.Schedules, x.Name)
-		}
-	}
-	if r.Writer.Other != nil {
-		out.Writer = writer(st, r)
-	}
-	bad := 0
-	for _, last := range r.Last {
-		if last.Bad {
-			bad++
-		} else if last.Checked.After(out.LastCheck) {
-			out.LastCheck = last.Checked
-		}
-	}
-	if t, ok := trouble(st, r); ok {
-		out.Trouble = t.Trouble()
-	} else if bad > 0 {
-		out.Trouble = fmt.Sprintf("%d of the last backups have failed a check: check the disks of the repository", bad)
-	}
-	return out
-}
-
-// writer says who has written to a repository in place of this cluster.
-func writer(st *catalog.State, r catalog.Repository) string {
+// Writer says who has written to a repository in place of this cluster.
+func Writer(st *catalog.State, r catalog.Repository) string {
 	o := r.Writer.Other
 	at := o.Time.UTC().Format(", at 2006-01-02 15:04 UTC")
 	switch {
@@ -78,8 +30,8 @@ func writer(st *catalog.State, r catalog.Repository) string {
 	return fmt.Sprintf("the cluster %.64q%s", o.Cluster, at)
 }
 
-// trouble returns why jobs in a repository fail, if they do.
-func trouble(st *catalog.State, r catalog.Repository) (warning.JobTrouble, bool) {
+// Trouble returns why jobs in a repository fail, if they do.
+func Trouble(st *catalog.State, r catalog.Repository) (warning.JobTrouble, bool) {
 	if n, ok := st.RepositoryNode(r.RepositorySettings); r.Node != "" && (!ok || n.Witness) {
 		return warning.JobTrouble{Repository: r.Name, NodeGone: r.Node}, true
 	}
@@ -91,17 +43,6 @@ func trouble(st *catalog.State, r catalog.Repository) (warning.JobTrouble, bool)
 
 func troubleOf(r catalog.Repository, f catalog.Failure) warning.JobTrouble {
 	return warning.JobTrouble{Repository: r.Name, Job: f.Job, Cause: f.Cause, Error: f.Text}
-}
-
-// LastBackups returns the newest backup of a volume in each repository that has one.
-func LastBackups(st *catalog.State, v ids.Volume) (out []api.LastBackup) {
-	for _, r := range st.RepositoriesByName() {
-		if last := r.Last[v]; !last.Snapshot.IsZero() {
-			out = append(out, api.LastBackup{Repository: r.Name, Name: last.Name, Time: last.Time, Checked: !last.Bad,
-				Damaged: last.Figures.Damaged > 0})
-		}
-	}
-	return out
 }
 
 // Unprotected returns the names of the volumes that no running schedule backs up. It leaves out those that need no

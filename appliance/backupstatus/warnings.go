@@ -36,7 +36,7 @@ func Warnings(st *catalog.State, now time.Time) (out []warning.Warning) {
 
 func ofRepository(st *catalog.State, r catalog.Repository, now time.Time) (out []warning.Warning) {
 	it := warning.Repository(r.Name)
-	t, fails := trouble(st, r)
+	t, fails := Trouble(st, r)
 	isUnplugged := r.Removable && t.Cause == catalog.CauseNotThere
 	if fails && !isUnplugged {
 		out = append(out, warning.RepositoryFails.About(it, t))
@@ -54,7 +54,7 @@ func ofRepository(st *catalog.State, r catalog.Repository, now time.Time) (out [
 	}
 	switch cleaned := cmp.Or(r.Upkeep.CleanedFully, r.Added); {
 	case r.Writer.Other != nil:
-		out = append(out, warning.OtherWriter.About(it, warning.Writer{Who: writer(st, r)}))
+		out = append(out, warning.OtherWriter.About(it, warning.Writer{Who: Writer(st, r)}))
 	case now.Sub(cleaned) > uncleanedFor && !isUnplugged:
 		out = append(out, warning.NotCleaned.About(it, warning.Cleaning{Last: cleaned}))
 	}

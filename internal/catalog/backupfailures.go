@@ -77,13 +77,25 @@ func (f Failure) again(job JobKind, cause Cause, text string, now time.Time) Fai
 	return Failure{Job: job, Cause: cause, Text: text, Count: f.Count + 1, First: f.First, Last: now}
 }
 
-// Redact returns a text without the secrets, cut to MaxText bytes. Errors of servers may repeat what they were sent.
-func (x Secrets) Redact(text string) string {
-	for _, secret := range []Secret{x.Key, x.Passphrase, x.KeyID} {
-		if secret != "" {
+// Hide returns a text without the secrets. Errors of servers may repeat what they were sent. A key that is shorter
+// than any server allows is left alone, since it would match parts of words. So is a short id of a key: on their own
+// servers people choose words such as "backup", and these stand in our sentences, too.
+func (x Secrets) Hide(text string) string {
+	const shortestKey, shortestID = 8, 12
+	hide := func(secret Secret, shortest int) {
+		if len(secret) >= shortest {
 			text = strings.ReplaceAll(text, string(secret), secret.String())
 		}
 	}
+	hide(x.Key, shortestKey)
+	hide(x.Passphrase, shortestKey)
+	hide(x.KeyID, shortestID)
+	return text
+}
+
+// Redact is Hide, and cuts the text to MaxText bytes.
+func (x Secrets) Redact(text string) string {
+	text = x.Hide(text)
 	return strings.ToValidUTF8(text[:min(len(text), MaxText)], "")
 }
 

@@ -20,7 +20,7 @@ import (
 
 func offsite() AddRepository {
 	return AddRepository{ID: ids.ID{1}, Unique: "u", Settings: RepositorySettings{Name: "offsite", Address: "s3://h/b",
-		Secrets: Secrets{Passphrase: "hush-1", KeyID: "hush-2", Key: "hush-3"}}}
+		Secrets: Secrets{Passphrase: "hush-the-phrase", KeyID: "hush-the-key-id", Key: "hush-the-key"}}}
 }
 
 // withRepository returns a cluster with a repository and a volume that is served.
@@ -332,7 +332,7 @@ func TestChangesAreAnnounced(t *testing.T) {
 // event, even if a server repeats them.
 func TestSecretsStayHidden(t *testing.T) {
 	m, _, v, j := withRepository(t)
-	const echo = "hush-1 hush-2 hush-3 is refused"
+	const echo = "hush-the-phrase hush-the-key-id hush-the-key is refused"
 	_, it := m.restoring(v, "back", false, Restoring{Backup: m.backUp("a", v.ID)})
 	id := m.wantBackup("b", v.ID)
 	m.do(RestoreFailed{it, CauseDenied, echo})

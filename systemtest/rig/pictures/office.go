@@ -50,7 +50,8 @@ func openOffice(ctx context.Context, c *local.Cluster) (office, error) {
 			return o, err
 		}
 		if g.disk, err = initiator.OpenDisk(ctx, initiator.DiskConfig{Initiator: host, Portals: []string{c.Virtual},
-			Target: targets.TargetName(name), LUN: targets.DefaultLUN, Log: slog.New(slog.DiscardHandler)}); err != nil {
+			Target: targets.TargetName(name), LUN: targets.DefaultLUN,
+			Log: slog.New(slog.DiscardHandler)}); err != nil {
 			return o, err
 		}
 	}

@@ -2,7 +2,9 @@ package appliance
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"log/slog"
 	"maps"
 	"sync"
 	"time"
@@ -13,6 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/shares"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/version"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -50,6 +53,9 @@ func (n *node) questions() map[string]cluster.Handler {
 		}
 		return n.admin, nil
 	})
+	for name, h := range all { // these serve the calls of admins, and are often put to all nodes at once
+		all[name] = contained(n.log, h)
+	}
 	all["address"] = cluster.Handle(n.handleAddress)
 	all["api"] = cluster.Handle(n.handleAPI)
 	all["clients"] = cluster.Handle(n.clients.handleClients)
@@ -65,6 +71,17 @@ func (n *node) questions() map[string]cluster.Handler {
 		"served": cluster.Handle(n.handleServed),
 	}))
 	return all
+}
+
+// contained returns a handler that answers with an error where h panics.
+func contained(log *slog.Logger, h cluster.Handler) cluster.Handler {
+	return func(ctx context.Context, from ids.Node, body json.RawMessage) (out any, _ error) {
+		err := contain.Call(log, func() (err error) {
+			out, err = h(ctx, from, body)
+			return err
+		})
+		return out, err
+	}
 }
 
 // about returns this node's record for the catalog.

@@ -7,17 +7,17 @@ import (
 	"testing"
 
 	"github.com/getkin/kin-openapi/openapi3"
+
+	"github.com/pmsapp/pmsapp/internal/contain"
 )
 
 // tells returns the answer to GET path. ok is false if the fake back end lacks the method that the call needs.
 func (f *fake) tells(t *testing.T, path string) (r Reply, ok bool) {
-	defer func() {
-		if !ok {
-			recover()
-			t.Logf("the fake does not know %s", path)
-		}
-	}()
-	return f.server.Do(t.Context(), Call{Method: http.MethodGet, Path: path}), true
+	r = f.server.Do(t.Context(), Call{Method: http.MethodGet, Path: path})
+	if ok = !strings.Contains(string(r.Body), contain.ErrPanic.Error()); !ok {
+		t.Logf("the fake does not know %s", path)
+	}
+	return r, ok
 }
 
 // TestOpenAPI: the document is valid OpenAPI 3.1 and describes all that a client must know of each call, and the

@@ -16,6 +16,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/contain"
 )
 
 const (
@@ -327,7 +329,11 @@ func (s *Server) Do(ctx context.Context, c Call) Reply {
 	}
 	r.Header.Set("Idempotency-Key", c.Request)
 	w := &recorder{header: http.Header{}}
-	s.mux.ServeHTTP(w, r)
+	// For a client's own call, package http keeps a panic from ending the node.
+	if err := contain.Call(s.log, func() error { s.mux.ServeHTTP(w, r); return nil }); err != nil {
+		b, _ := json.Marshal(envelope{asError(err)})
+		return Reply{Status: http.StatusInternalServerError, Body: b}
+	}
 	if !json.Valid(w.body.Bytes()) { // the mux itself has answered, and not in JSON
 		b, _ :=
 			json.Marshal(

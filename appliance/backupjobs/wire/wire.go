@@ -12,9 +12,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/rpc"
 	"sync"
 	"sync/atomic"
+
+	"github.com/pmsapp/pmsapp/internal/contain"
 )
 
 // ErrClosed is returned for a call whose connection has ended before the answer came. The call may have had its effect.
@@ -35,6 +38,21 @@ func (h Handlers) Counted(n *atomic.Int64) Handlers {
 		}
 	}
 	return counted
+}
+
+// Contained returns handlers that do the same as h, and answer with an error where h panics.
+func (h Handlers) Contained(log *slog.Logger) Handlers {
+	contained := Handlers{}
+	for method, handle := range h {
+		contained[method] = func(ctx context.Context, in json.RawMessage) (out any, bulk []byte, _ error) {
+			err := contain.Call(log, func() (err error) {
+				out, bulk, err = handle(ctx, in)
+				return err
+			})
+			return out, bulk, err
+		}
+	}
+	return contained
 }
 
 // End is one end of a connection. It is safe for concurrent use.

@@ -2,8 +2,10 @@ package repository
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -164,7 +166,10 @@ func TestCleaningWithDamage(t *testing.T) {
 	r.store.cache.forget()
 	for range 5 {
 		p.locked(func() { p.clock = p.clock.Add(7 * 24 * time.Hour) })
-		wantError(t, r.Clean(ctx, true), ErrDamaged)
+		err := r.Clean(ctx, true)
+		if wantError(t, err, ErrDamaged); !strings.HasSuffix(err.Error(), "deleted: nightly of vm1") {
+			t.Error(err)
+		}
 	}
 	broken := p.objects[list.PackBlobID]
 	p.objects[list.PackBlobID] = sound
@@ -177,7 +182,7 @@ func TestCleaningWithDamage(t *testing.T) {
 }
 
 // TestSixtyDays makes a backup each day, keeps a week of them, and cleans. Space must become free, although another
-// backup has a damaged piece. A checkpoint must keep its pieces.
+// backup has two damaged pieces, of which a check has found one. Its other pieces stay, as do those of a checkpoint.
 func TestSixtyDays(t *testing.T) {
 	r, p := inMemory(t)
 	m, ctx := newModel(segmentSize+minPiece), t.Context()
@@ -192,6 +197,12 @@ func TestSixtyDays(t *testing.T) {
 	m.fill(segmentSize, minPiece, 1)
 	_, damaged := backUp(t, r, m, "")
 	flip(p, where(t, r, damaged.ID, false))
+	m.fill(0, minPiece, 40)
+	m.fill(segmentSize, minPiece, 70)
+	before, forgotten := backUp(t, r, m, "")
+	lost := where(t, r, forgotten.ID, false)
+	flip(p, lost)
+	noError(t, r.Mend(ctx, []string{lost.ContentID.String()}))
 
 	m.fill(0, minPiece, 1)
 	var kept []string
@@ -213,7 +224,13 @@ func TestSixtyDays(t *testing.T) {
 		}
 	}
 	other := p.open(t)
-	noError(t, other.Delete(ctx, damaged.ID))
+	image, err := other.OpenImage(ctx, forgotten.ID)
+	noError(t, err)
+	got, want := make([]byte, minPiece), make([]byte, minPiece)
+	if noError(t, errors.Join(image.ReadAt(ctx, got, 0), before.ReadAt(ctx, want, 0))); !bytes.Equal(got, want) {
+		t.Error("the sound piece of a damaged backup has other bytes")
+	}
+	noError(t, other.Delete(ctx, damaged.ID, forgotten.ID))
 	allWhole(t, other, m, kept[0])
 	for day, c := range oldest {
 		_, err := other.readObject(ctx, object.DirectObjectID(c.ContentID), minPiece)

@@ -1,15 +1,22 @@
 package repository
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
+	"github.com/kopia/kopia/repo"
 	"github.com/kopia/kopia/repo/blob"
+	"github.com/kopia/kopia/repo/content"
 	"github.com/kopia/kopia/repo/maintenance"
+	"github.com/kopia/kopia/repo/object"
 	"github.com/kopia/kopia/snapshot/snapshotgc"
+
+	"github.com/pmsapp/pmsapp/internal/block"
 )
 
 // movedAfter is how old a piece must be before a cleaning moves it out of a nearly empty pack. kopia also moves pieces
@@ -18,8 +25,8 @@ import (
 const movedAfter = 20 * 24 * time.Hour
 
 // Clean runs kopia's maintenance with all its margins. A quick cleaning compacts indexes. A full one also finds the
-// pieces that no backup names, and frees the space of those that earlier full cleanings have found. If a backup is
-// damaged, it finds none, does the rest, and returns ErrDamaged.
+// pieces that no backup names, and frees the space of those that earlier full cleanings have found. If a list or a
+// directory of a backup cannot be read, it finds none, does the rest, and returns ErrDamaged.
 func (r *Repository) Clean(ctx context.Context, full bool) error {
 	mode := maintenance.ModeQuick
 	if full {
@@ -34,7 +41,7 @@ func (r *Repository) Clean(ctx context.Context, full bool) error {
 				safety := maintenance.SafetyFull
 				safety.RewriteMinAge = movedAfter
 				if full {
-					damage = r.damaged(ctx, snapshotgc.Run(ctx, s.kopia, true, safety, p.MaintenanceStartTime))
+					damage = r.mark(ctx, s, safety, p.MaintenanceStartTime)
 				}
 				err := maintenance.Run(ctx, p, safety)
 				if err != nil && ctx.Err() == nil {
@@ -59,9 +66,63 @@ func (r *Repository) Clean(ctx context.Context, full bool) error {
 	case !ran:
 		return errors.New("another process on this machine is cleaning the repository")
 	case damage != nil:
-		return fmt.Errorf("cleanings free no more space until the damaged backups are deleted: %w", damage)
+		return damage
 	}
 	return nil
+}
+
+// mark marks the pieces as deleted that no backup names. kopia gives up if a backup names a piece that is lost,
+// although it knows all others then. So it tries again, and is not told of such pieces.
+func (r *Repository) mark(ctx context.Context, s *session, safety maintenance.SafetyParameters, at time.Time) error {
+	err := snapshotgc.Run(ctx, s.kopia, true, safety, at)
+	if err != nil && ctx.Err() == nil {
+		err = snapshotgc.Run(ctx, withoutLost{s.kopia, r}, true, safety, at)
+	}
+	if err = r.damaged(ctx, err); errors.Is(err, ErrDamaged) {
+		return &Failure{Problem: ErrDamaged, Text: "cleanings free no more space until these damaged backups are " +
+			"deleted: " + cmp.Or(r.unlisted(ctx), err.Error())}
+	}
+	return err
+}
+
+// withoutLost is a repository in which objects do not have the pieces that are lost.
+type withoutLost struct {
+	repo.DirectRepositoryWriter
+	r *Repository
+}
+
+// VerifyObject returns the contents of an object. It fails if a list cannot be read, as nobody knows what that names.
+func (k withoutLost) VerifyObject(ctx context.Context, id object.ID) (all []content.ID, _ error) {
+	w := walker{r: k.r, sound: map[object.ID]bool{}, named: map[string]bool{}}
+	w.visit = func(ctx context.Context, c content.ID, _ int64) (bool, error) {
+		if info, err := k.ContentInfo(ctx, c); err == nil && info.Deleted {
+			if _, err := k.ContentReader().GetContent(ctx, c); err != nil { // kopia would try to store it again
+				return true, ctx.Err()
+			}
+		}
+		all = append(all, c)
+		return true, nil
+	}
+	if err := w.object(ctx, id, block.Extent{}, 0); err != nil || w.faults > 0 {
+		return nil, cmp.Or[error](err, ErrDamaged)
+	}
+	return all, nil
+}
+
+// unlisted names the first backups of which a list or a directory cannot be read.
+func (r *Repository) unlisted(ctx context.Context) string {
+	const most = 5
+	w := walker{r: r, visit: func(context.Context, content.ID, int64) (bool, error) { return true, nil }}
+	all, _ := r.List(ctx) // without names, the caller shows kopia's error
+	var names []string
+	for i := 0; i < len(all) && len(names) < most; i++ {
+		if b, err := r.load(ctx, all[i].ID); err == nil {
+			if damage, _ := w.backup(ctx, b); damage != nil {
+				names = append(names, fmt.Sprintf("%.64s of %.64s", b.Name, b.VolumeName))
+			}
+		}
+	}
+	return strings.Join(names, ", ")
 }
 
 // Usage lists the repository, and returns what it takes.

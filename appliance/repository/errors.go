@@ -35,6 +35,7 @@ const (
 	ErrCertificate  Problem = "unknown-certificate"
 	ErrDenied       Problem = "repository-denied"
 	ErrDamaged      Problem = "damaged-piece"
+	ErrBadIndex     Problem = "damaged-index"
 	ErrNoLock       Problem = "no-object-lock"
 	ErrNoVersions   Problem = "no-versions"
 	ErrClock        Problem = "clock-far-off"
@@ -74,6 +75,8 @@ var sentences = map[Problem]struct {
 		"allow the user or the key to list, read, write and delete there"},
 	ErrDamaged: {fault.Conflict, "a piece in the repository is damaged or missing",
 		"check the repository's disk or server; the next backup stores the piece again if the volume still has it"},
+	ErrBadIndex: {fault.Conflict, "the index of the repository is damaged, so nothing more is written there",
+		"its backups can still be restored; check its disk or server, and add a new repository for new backups"},
 	ErrNoLock: {fault.Invalid, "the place does not keep object locks",
 		"use a bucket that was created with object lock, and a key that may set and read retention"},
 	ErrNoVersions: {fault.Invalid, "the place keeps no earlier versions, so it cannot show the past",

@@ -14,6 +14,7 @@ import (
 	"github.com/kopia/kopia/repo"
 	"github.com/kopia/kopia/repo/blob"
 	"github.com/kopia/kopia/repo/format"
+	"github.com/kopia/kopia/repo/manifest"
 )
 
 // Repository is an open repository. It is safe for concurrent use, but only one call that writes may run at a time.
@@ -30,6 +31,7 @@ type Repository struct {
 	buffers    sync.Pool // of *[maxPiece]byte
 
 	packs atomic.Pointer[packListing] // the last listing, or nil
+	lacks atomic.Bool
 }
 
 // register tells kopia about the store. kopia opens a repository only by a file of configuration, which would have the
@@ -92,13 +94,13 @@ func openIn(ctx context.Context, s *store, c Config, create bool) (*Repository, 
 			return fmt.Errorf("making the cache for backups: %w", err)
 		}
 		s.cache = newCache(r.cacheDir, s.id)
-		return r.connect(ctx)
+		return r.begin(ctx)
 	})
 	if err != nil {
 		_ = r.Close()
 		return nil, err
 	}
-	s.opened.Store(true)
+	r.store.opened.Store(true)
 	return r, nil
 }
 
@@ -125,6 +127,22 @@ func (s *store) create(ctx context.Context, passphrase string) error {
 		FormatBlockKeyDerivationAlgorithm: "pbkdf2-sha256-600000",
 		BlockFormat: format.ContentFormat{Hash: "BLAKE3-256-128", EnablePasswordChange: true,
 			MutableParameters: format.MutableParameters{Version: format.FormatVersion3}}}, passphrase)
+}
+
+// begin has kopia read the index and the manifests. If these are damaged, only a reader goes on: a cleaning would take
+// the pieces for garbage that they do not name.
+func (r *Repository) begin(ctx context.Context) error {
+	err := r.connect(ctx)
+	if err == nil {
+		_, err = r.find(ctx, map[string]string{manifest.TypeLabelKey: tokenType})
+	}
+	switch {
+	case !errors.Is(err, ErrDamaged):
+		return err
+	case !r.store.readOnly:
+		return ErrBadIndex
+	}
+	return r.damaged(ctx, r.salvage(ctx))
 }
 
 // connect has kopia open the store, without a cache of its own.

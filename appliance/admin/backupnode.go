@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"net/netip"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backupcalls"
@@ -17,6 +18,8 @@ func (n backupNode) SnapshotFor(ctx context.Context, request string, w api.NewSn
 	_, err := n.createSnapshots(ctx, request, w, to)
 	return n.snapshotGroup(request), err
 }
+
+func (n backupNode) VirtualPortals() []netip.AddrPort { return n.Config.Virtual.Portals() }
 
 // CreateRestoring lets pools promise more than their limit, since the old cluster may have done so. An export or a rule
 // that is not valid is left out, so that the data come back all the same.

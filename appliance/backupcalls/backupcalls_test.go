@@ -1,12 +1,14 @@
 package backupcalls
 
 import (
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/repository"
+	"github.com/pmsapp/pmsapp/appliance/repository/address"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -72,6 +74,23 @@ func TestJobStates(t *testing.T) {
 		st := &catalog.State{Repositories: map[ids.ID]catalog.Repository{{1}: c.r}}
 		if j, ok := (sight{st: st}).one(run.ID.String()); !ok || j.State != c.state || j.Retrying != c.retrying {
 			t.Errorf("%s: %+v", name, j)
+		}
+	}
+}
+
+// TestOwnShare: a mount is the cluster's own if both the server and the name are.
+func TestOwnShare(t *testing.T) {
+	st := catalog.Empty()
+	st.Nodes = map[ids.Node]catalog.Node{{1}: {NFS: "192.0.2.1:2049"}}
+	st.Volumes = map[ids.Volume]catalog.Volume{{1}: {ID: ids.Volume{1}, Name: "files", Share: true}}
+	virtual := []netip.AddrPort{netip.MustParseAddrPort("192.0.2.10:3260")}
+	for source, want := range map[string]bool{"192.0.2.1:/files": true, "192.0.2.10:/files/backups": true,
+		"127.0.0.1:/files": true, "192.0.2.2:/files": false, "127.0.0.1:/tunnel": false, ":": false} {
+		server, export, _ := strings.Cut(source, ":")
+		m := address.Mount{Export: export}
+		m.Server, _ = netip.ParseAddr(server)
+		if _, got := ownShare(st, virtual, m); got != want {
+			t.Errorf("%s: %v", source, got)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
+	"net/netip"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backupjobs"
@@ -29,6 +30,8 @@ type Node interface {
 	// call creates nothing twice.
 	CreateRestoring(ctx context.Context, request string, v NewVolume) error
 	DeleteVolume(ctx context.Context, request, name string, purge bool) error
+	// VirtualPortals returns the addresses that follow the leader.
+	VirtualPortals() []netip.AddrPort
 }
 
 // NewVolume is a volume that is to be filled from a backup.

@@ -3,6 +3,7 @@ package backupcalls
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -30,6 +31,9 @@ func (f Found) id() catalog.BackupID {
 	return catalog.BackupID{Volume: f.Backup.Volume, Snapshot: f.Backup.Snapshot}
 }
 
+// errLacks is returned together with the backups that are left.
+var errLacks = errors.New("a part of the list of backups is damaged, so some may be missing, also the newest")
+
 // list returns the backups in a repository, the oldest first.
 func (c *Calls) list(ctx context.Context, r catalog.Repository) ([]Found, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, listWait, repository.ErrHangs)
@@ -38,7 +42,10 @@ func (c *Calls) list(ctx context.Context, r catalog.Repository) ([]Found, error)
 	if err != nil {
 		return nil, redacted(r, cmp.Or(context.Cause(ctx), err))
 	}
-	return described(c.state(), r, all), nil
+	if all.Lacks {
+		err = fmt.Errorf("%s: %w", r.Name, errLacks)
+	}
+	return described(c.state(), r, all.Backups), err
 }
 
 // described describes the backups of a listing. A volume has one name in all of them: the one that it has in the
@@ -70,9 +77,9 @@ func described(st *catalog.State, r catalog.Repository, all []repository.Backup)
 }
 
 // search returns the backups that a query asks for. It asks the repositories at the same time, and names those that
-// fail. If only one is asked, its failure is the error.
-func (c *Calls) search(ctx context.Context, q api.BackupsQuery) (all []Found, silent []api.SilentRepository,
-	err error) {
+// fail, or with exact also those that lack backups. If only one is asked, its failure is the error.
+func (c *Calls) search(ctx context.Context, q api.BackupsQuery, exact bool) (all []Found,
+	silent []api.SilentRepository, err error) {
 	st := c.state()
 	asked := st.RepositoriesByName()
 	if q.Repository != "" {
@@ -89,9 +96,9 @@ func (c *Calls) search(ctx context.Context, q api.BackupsQuery) (all []Found, si
 	}
 	work.Wait()
 	for i, err := range errs {
-		if err != nil && len(asked) == 1 {
+		if lacks := errors.Is(err, errLacks); err != nil && !lacks && len(asked) == 1 {
 			return nil, nil, err
-		} else if err != nil {
+		} else if err != nil && (exact || !lacks) {
 			silent = append(silent, api.SilentRepository{Name: asked[i].Name, Error: err.Error()})
 		}
 	}
@@ -102,7 +109,7 @@ func (c *Calls) search(ctx context.Context, q api.BackupsQuery) (all []Found, si
 
 // ListBackups implements api.BackupsBackend.
 func (c *Calls) ListBackups(ctx context.Context, q api.BackupsQuery) (api.BackupList, error) {
-	all, silent, err := c.search(ctx, q)
+	all, silent, err := c.search(ctx, q, true)
 	out := api.BackupList{Backups: make([]api.Backup, len(all)), Silent: silent}
 	for i, f := range all {
 		out.Backups[i] = f.Shown
@@ -124,13 +131,14 @@ func (c *Calls) Find(ctx context.Context, n api.BackupName) (Found, error) {
 	if n.Volume == "" {
 		return Found{}, api.Errorf(api.ErrInvalid, "", "no volume is named")
 	}
-	all, silent, err := c.search(ctx, api.BackupsQuery{Repository: n.Repository, Volume: n.Volume})
+	all, silent, err := c.search(ctx, api.BackupsQuery{Repository: n.Repository, Volume: n.Volume},
+		n.Backup == api.LatestBackup)
 	if err != nil {
 		return Found{}, err
 	}
 	if len(silent) > 0 { // It may have a newer backup, or another one of that name.
-		return Found{}, api.Errorf(api.ErrConflict.In("repository"), "name another repository with --from",
-			"%s", silent[0].Error)
+		return Found{}, api.Errorf(api.ErrConflict.In("repository"), "name another repository with --from; "+
+			"if pmsapp backup list shows the backup, you can also give its name", "%s", silent[0].Error)
 	}
 	return choose(all, n)
 }

@@ -109,6 +109,9 @@ func (c *Calls) add(ctx context.Context, request string, r catalog.Repository, n
 	if err := c.state().Rehearse(time.Now(), trial); err != nil {
 		return err
 	}
+	if err := c.notOnShare(ctx, r.RepositorySettings); err != nil {
+		return err
+	}
 	if r.ReadOnly {
 		r.Unique, err = c.cfg.Jobs.Probe(ctx, backupjobs.PlaceOf(r))
 	} else if r.Unique, err = c.create(ctx, r); errors.Is(err, repository.ErrNoLock) && n.LockDays == nil {
@@ -208,6 +211,9 @@ func (c *Calls) SetRepository(ctx context.Context, request, name string, s api.S
 	}
 	if s.Address != "" || s.Node != "" || s.RepositoryKeys != (api.RepositoryKeys{}) {
 		if err := withNode(st, &r.RepositorySettings, c.cfg.State); err != nil {
+			return api.Repository{}, err
+		}
+		if err := c.notOnShare(ctx, r.RepositorySettings); err != nil {
 			return api.Repository{}, err
 		}
 		if _, err := c.cfg.Jobs.Probe(ctx, backupjobs.PlaceOf(r)); err != nil {

@@ -17,7 +17,7 @@ import (
 )
 
 // RestoreBackup implements api.BackupRestoreBackend. If the volume is being restored from this backup already, it has
-// that tried again.
+// that tried again. If its restore is stuck at another backup, this one takes the place of that.
 func (c *Calls) RestoreBackup(ctx context.Context, request, volume, backup string, w api.RestoreBackup) (
 	api.BackupRestore, error) {
 	f, err := c.Find(ctx, api.BackupName{Repository: w.Repository, Volume: volume, Backup: backup})
@@ -30,6 +30,12 @@ func (c *Calls) RestoreBackup(ctx context.Context, request, volume, backup strin
 	switch g := there.Restoring; {
 	case exists && (there.ID == v.ID || g != nil && g.Backup == f.id() && g.Repository == f.Repository.ID):
 		v.ID = there.ID
+	case g.IsStuck() && g.Backup.Volume == f.Backup.Volume:
+		if v.ID = there.ID; there.Visible() != f.Backup.Size {
+			return api.BackupRestore{}, api.Errorf(api.ErrConflict.For(api.ReasonNameTaken).In("as"),
+				"give the new one another name with --as, or cancel that restore first",
+				"%s is being restored from a backup of another size", v.Name)
+		}
 	case exists:
 		return api.BackupRestore{}, api.Errorf(api.ErrConflict.For(api.ReasonNameTaken).In("as"),
 			"no volume is overwritten: give the new one another name with --as, or rename this one first",
@@ -106,7 +112,12 @@ func (c *Calls) fitted(v site.Volume) site.Volume {
 
 // fill creates a volume that is restored from a backup. If the volume exists, its restore is tried again.
 func (c *Calls) fill(ctx context.Context, request string, f Found, v site.Volume, incomplete bool) error {
-	if _, exists := c.state().Volumes[v.ID]; exists {
+	there, exists := c.state().Volumes[v.ID]
+	switch g := there.Restoring; {
+	case g.IsStuck() && (g.Backup != f.id() || g.Repository != f.Repository.ID) && there.Visible() == f.Backup.Size:
+		return c.propose(ctx, request, catalog.SwitchRestore{Volume: v.ID, Repository: f.Repository.ID, Backup: f.id(),
+			Name: f.Shown.Name, Incomplete: incomplete})
+	case exists:
 		return c.propose(ctx, request, catalog.ResumeRestore{Volume: v.ID, Incomplete: incomplete})
 	}
 	return c.cfg.Node.CreateRestoring(ctx, request, NewVolume{Volume: v, Size: f.Backup.Size,
@@ -160,6 +171,7 @@ func runNamed(all []repository.Run, r catalog.Repository, name string) (reposito
 type wholeRun struct {
 	run     repository.Run
 	backups []Found
+	lacks   bool // newer runs may be missing
 	site    site.Site
 	lost    error // why there is no site
 }
@@ -175,8 +187,8 @@ func (c *Calls) readRun(ctx context.Context, r catalog.Repository, name string) 
 			return nil
 		}
 		w.site, w.lost = siteOf(open, w.run)
-		all, err := open.List()
-		w.backups = described(c.state(), r, all)
+		all, err := backupjobs.ListOf(open)
+		w.backups, w.lacks = described(c.state(), r, all.Backups), all.Lacks
 		return err
 	})
 	return w, cmp.Or(redacted(r, err), unknown)
@@ -191,6 +203,10 @@ func (c *Calls) RestoreSite(ctx context.Context, request, name string, w api.Res
 	found, err := c.readRun(ctx, r, w.Run)
 	if err != nil {
 		return api.SiteRestore{}, err
+	}
+	if found.lacks && w.Run == "" {
+		return api.SiteRestore{}, api.Errorf(api.ErrConflict.In("run"), "name a run with --run; pmsapp backup list "+
+			"--runs shows those that are left", "%s: %v", r.Name, errLacks)
 	}
 	if found.lost != nil && !w.Incomplete {
 		return api.SiteRestore{}, api.Errorf(api.ErrConflict, "repeat the command, or name another run with --run; "+

@@ -2,6 +2,8 @@ package backupcalls
 
 import (
 	"cmp"
+	"context"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -142,4 +144,31 @@ func withNode(st *catalog.State, x *catalog.RepositorySettings, state string) er
 		}
 	}
 	return nil
+}
+
+// notOnShare refuses a directory for which the repository's node has mounted a share of this cluster.
+func (c *Calls) notOnShare(ctx context.Context, x catalog.RepositorySettings) error {
+	if !strings.HasPrefix(x.Address, "/") {
+		return nil
+	}
+	m, err := c.cfg.Jobs.MountOf(ctx, x.Node, x.Address)
+	if share, ok := ownShare(c.state(), c.cfg.Node.VirtualPortals(), m); ok {
+		return api.Errorf(api.ErrInvalid.In("address"), "use another disk, or better another machine",
+			"%s is on the share %s of this cluster: backups there would be lost with it", x.Address, share)
+	}
+	return err
+}
+
+// ownShare returns the name of the cluster's share that a mount shows, if it shows one.
+func ownShare(st *catalog.State, virtual []netip.AddrPort, m address.Mount) (string, bool) {
+	own := slices.Clone(virtual)
+	for _, n := range st.Nodes {
+		if at, err := netip.ParseAddrPort(n.NFS); err == nil {
+			own = append(own, at)
+		}
+	}
+	name, _, _ := strings.Cut(strings.TrimLeft(m.Export, "/"), "/")
+	v, _ := st.VolumeNamed(name)
+	return v.Name, v.Share && (m.Server.IsLoopback() ||
+		slices.ContainsFunc(own, func(at netip.AddrPort) bool { return at.Addr() == m.Server }))
 }

@@ -151,7 +151,7 @@ func (s sight) restore(v catalog.Volume) api.BackupJob {
 		return j
 	}
 	j.Repository, j.Name, j.Done, j.Total = s.st.Repositories[g.Repository].Name, g.Name, g.Offset, v.Visible()
-	if g.Failure.Cause != catalog.CauseDamaged {
+	if !g.IsStuck() {
 		return s.underWay(j, func(a backupjobs.Activity) bool {
 			return a.Kind == catalog.JobRestore && a.Volume == v.ID
 		}, g.Failure)

@@ -74,9 +74,27 @@ func (p pacedFiles) Read(ctx context.Context, f nfs.Ref, off uint64, b []byte) (
 	return p.Past.Read(ctx, f, off, b)
 }
 
+// countedFiles records how many bytes have become zeros, before these are written. The next attempt does not read a
+// file again that is complete. Of one that is not, it may count some bytes twice.
+type countedFiles struct {
+	*child.Files
+	record   func(lost int64) error
+	recorded atomic.Int64
+}
+
+func (c *countedFiles) Read(ctx context.Context, f nfs.Ref, off uint64, b []byte) (nfs.ReadResult, error) {
+	got, err := c.Files.Read(ctx, f, off, b)
+	if lost := c.Lost(); err == nil && lost > c.recorded.Load() {
+		if err = c.record(lost); err == nil {
+			c.recorded.Store(lost)
+		}
+	}
+	return got, err
+}
+
 // fillShare is fill for a share. Each write of nfs/restore is durable, and the files themselves tell how far an earlier
 // attempt has come. They are trusted only if Restoring.Offset says that this history of the share began empty.
-// Otherwise, as after volume force, all that is there is compared with the backup.
+// Otherwise, as after volume force or a switch to another backup, all that is there is compared with the backup.
 func (j *Jobs) fillShare(ctx context.Context, t *task, about catalog.Restore, c *child.Child, backup string) (
 	zeros int64, _ error) {
 	v := t.restores
@@ -104,7 +122,9 @@ func (j *Jobs) fillShare(ctx context.Context, t *task, about catalog.Restore, c 
 			return 0, err
 		}
 	}
-	past := pacedFiles{files, j.paceRestore(v.ID)}
+	past := pacedFiles{&countedFiles{Files: files, record: func(lost int64) error {
+		return j.propose(ctx, catalog.RestoreProgress{Restore: about, Zeros: v.Restoring.Zeros + lost})
+	}}, j.paceRestore(v.ID)}
 	report, err := restore.Run(ctx, restore.Config{Past: past, Live: live, Alone: alone,
 		Delete: !alone, Became: func(nfs.Ref) nfs.Ref { return nfs.Ref{} },
 		Copied: func(n int64) { j.report(t, min(done.Add(n), files.Bytes()), files.Bytes()) }})
@@ -114,11 +134,11 @@ func (j *Jobs) fillShare(ctx context.Context, t *task, about catalog.Restore, c 
 	case failed.Count > 0 && v.Restoring.Incomplete: // only directories and symbolic links cannot be replaced by zeros
 		j.cfg.Log.Warn("a restored share lacks what cannot be read of its backup", "share", v.Name,
 			"count", failed.Count, "first", failed.First)
-		return max(files.Lost(), 1), nil
+		return max(v.Restoring.Zeros+files.Lost(), 1), nil
 	case failed.Count > 0:
 		return 0, fault.Because(errHoles, "the backup cannot be read in %s", pathsOf(failed))
 	}
-	return files.Lost(), nil
+	return v.Restoring.Zeros + files.Lost(), nil
 }
 
 // pathsOf lists the first paths of a report, and counts the others.

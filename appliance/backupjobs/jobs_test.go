@@ -194,7 +194,7 @@ func TestSecondCluster(t *testing.T) {
 	id := first.want()
 	first.await("the other writer", func() bool { return first.repository().Writer.Other != nil })
 	all, err := first.jobs.List(t.Context(), PlaceOf(first.repository()))
-	if len(all) != 2 || all[1].Snapshot == id.Snapshot {
+	if len(all.Backups) != 2 || all.Backups[1].Snapshot == id.Snapshot {
 		t.Errorf("%+v, %v", all, err)
 	}
 }

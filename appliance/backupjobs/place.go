@@ -61,6 +61,7 @@ func (j *Jobs) start(ctx context.Context, node string, h child.Hooks) (*child.Ch
 	if err != nil {
 		return nil, err
 	}
+	h.Log = j.cfg.Log
 	return child.Attach(ctx, conn, h), nil
 }
 

@@ -6,6 +6,8 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/backupjobs/child"
 	"github.com/pmsapp/pmsapp/appliance/repository"
+	"github.com/pmsapp/pmsapp/appliance/repository/address"
+	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -25,7 +27,7 @@ func (j *Jobs) ask(ctx context.Context, p Place, h child.Hooks, fn func(*child.C
 		return err
 	}
 	defer c.Close()
-	return p.redact(fn(c))
+	return p.redact(contain.Call(j.cfg.Log, func() error { return fn(c) }))
 }
 
 // answer is ask for a short question. Only a few of them are answered at a time.
@@ -86,9 +88,28 @@ func (j *Jobs) HostKey(ctx context.Context, node, address string) (string, error
 	})
 }
 
-// List returns the complete backups in a repository, the oldest first.
-func (j *Jobs) List(ctx context.Context, p Place) ([]repository.Backup, error) {
-	return lookUp(ctx, j, p, (*child.Child).List)
+// MountOf tells which NFS server has a directory of a node.
+func (j *Jobs) MountOf(ctx context.Context, node, dir string) (address.Mount, error) {
+	return answer(ctx, j, Place{Node: node}, child.Hooks{}, func(c *child.Child) (address.Mount, error) {
+		return c.MountOf(dir)
+	})
+}
+
+// Listed is the answer of List.
+type Listed struct {
+	Backups []repository.Backup // the complete ones, the oldest first
+	Lacks   bool                // manifests are damaged, so some may be missing
+}
+
+// List returns the backups in a repository.
+func (j *Jobs) List(ctx context.Context, p Place) (Listed, error) { return lookUp(ctx, j, p, ListOf) }
+
+// ListOf is List for a repository that is open.
+func ListOf(c *child.Child) (l Listed, err error) {
+	if l.Backups, err = c.List(); err == nil {
+		l.Lacks, err = c.Lacks()
+	}
+	return l, err
 }
 
 // Runs returns the complete runs in a repository, the oldest first.

@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/fault"
 )
 
@@ -19,13 +20,17 @@ var (
 	errPoolFull = fault.New(fault.Conflict, "a pool of the volume is full",
 		"make room there, and the restore goes on by itself; or delete the volume")
 	errHoles = fault.Named(string(repository.ErrDamaged), fault.Conflict, "the backup is damaged",
-		"repeat the restore with --incomplete to accept zeros there, or cancel it and restore another backup")
+		"repeat the restore with another backup, or with --incomplete to accept zeros there")
 )
 
 // restore fills a new volume from its backup, and then lets hosts use it (invariant 40).
 func (j *Jobs) restore(ctx context.Context, t *task) {
 	about := catalog.Restore{Epoch: t.epoch, Volume: t.restores.ID, Lineage: t.restores.Lineage}
-	zeros, err := j.fill(ctx, t, about)
+	var zeros int64
+	err := contain.Call(j.cfg.Log, func() (err error) {
+		zeros, err = j.fill(ctx, t, about)
+		return err
+	})
 	if err == nil {
 		err = j.propose(ctx, catalog.RestoreDone{Restore: about, Zeros: zeros})
 	}
@@ -64,17 +69,18 @@ func (j *Jobs) fill(ctx context.Context, t *task, about catalog.Restore) (zeros 
 	if err != nil {
 		return 0, err
 	}
-	damaged, err := imagecopy.Copy(ctx, imagecopy.Config{From: image, To: to, Offset: v.Restoring.Offset,
-		Incomplete: v.Restoring.Incomplete, Pace: j.paceRestore(v.ID), Every: j.cfg.Commit,
+	g := v.Restoring
+	lost, err := imagecopy.Copy(ctx, imagecopy.Config{From: image, To: to, Offset: g.Offset, Incomplete: g.Incomplete,
+		Zeros: g.Zeros, Clear: g.Switched, Pace: j.paceRestore(v.ID), Every: j.cfg.Commit,
 		Progress: func(done int64) { j.report(t, done, image.Size()) },
-		Commit: func(offset int64) error {
-			return j.propose(ctx, catalog.RestoreProgress{Restore: about, Offset: offset})
+		Commit: func(offset, zeros int64) error {
+			return j.propose(ctx, catalog.RestoreProgress{Restore: about, Offset: offset, Zeros: zeros})
 		}})
-	if len(damaged) > 0 && v.Restoring.Incomplete {
+	if len(lost.Ranges) > 0 && g.Incomplete {
 		j.cfg.Log.Warn("a restored volume has zeros where its backup cannot be read", "volume", v.Name,
-			"ranges", imagecopy.Words(damaged))
+			"ranges", imagecopy.Words(lost.Ranges))
 	}
-	return lengthOf(damaged), explainCopy(err, damaged)
+	return lost.Bytes, explainCopy(err, lost.Ranges)
 }
 
 // explainCopy says what an error of a restore means, and what to do.

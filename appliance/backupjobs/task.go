@@ -143,7 +143,7 @@ func causeOf(err error) catalog.Cause {
 		return catalog.CauseClock
 	case is(repository.ErrFull):
 		return catalog.CauseFull
-	case is(repository.ErrDamaged, errHoles):
+	case is(repository.ErrDamaged, repository.ErrBadIndex, errHoles):
 		return catalog.CauseDamaged
 	}
 	return catalog.CauseOther

@@ -8,6 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backupplan"
 	"github.com/pmsapp/pmsapp/appliance/repository"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -30,7 +31,7 @@ func (j *Jobs) work(ctx context.Context, t *task) {
 		if !ok {
 			return
 		}
-		if err := w.do(ctx, job); err != nil {
+		if err := contain.Call(j.cfg.Log, func() error { return w.do(ctx, job) }); err != nil {
 			w.closeChild()
 			j.failed(ctx, t, err, func(cause catalog.Cause, text string) catalog.Body {
 				return catalog.JobFailed{Job: t.about(), Kind: job.Kind, Snapshot: job.Backup.Snapshot, Cause: cause,

@@ -34,6 +34,9 @@ func isOver(t time.Time, d time.Duration, now time.Time) bool {
 // pauseAfter returns how long the next attempt waits after a failure. A backup that fails for reasons of its own is
 // given up after few attempts, so they are further apart.
 func pauseAfter(f catalog.Failure) time.Duration {
+	if f.Job == catalog.JobClean && f.Cause == catalog.CauseDamaged { // it takes long, and has done all that it can
+		return day
+	}
 	first := firstPause
 	if f.Job == catalog.JobBackup && !f.Cause.IsOfPlace() && f.Count > 1 {
 		first *= 8
@@ -119,14 +122,11 @@ func Repetition(st *catalog.State, r catalog.Repository, c Clock) (catalog.Repea
 	return catalog.RepeatBackup{}, false
 }
 
-// IsStuck tells whether a restore waits for a person, because the backup cannot be read.
-func IsStuck(g *catalog.Restoring) bool { return g.Failure.Cause == catalog.CauseDamaged }
-
 // Restores returns the volumes whose restores are to run now, the oldest first. They run beside the jobs of their
 // repositories.
 func Restores(st *catalog.State, now time.Time) (out []catalog.Volume) {
 	for _, v := range st.Volumes {
-		if g := v.Restoring; g != nil && !IsStuck(g) && !pauses(g.Failure, now) {
+		if g := v.Restoring; g != nil && !g.IsStuck() && !pauses(g.Failure, now) {
 			out = append(out, v)
 		}
 	}

@@ -50,6 +50,9 @@ func (cmd backupBrowseCmd) Run(e *env) error {
 	if len(all) == 0 {
 		return errors.New("the repository has no backups")
 	}
+	if r.Lacks() {
+		fmt.Fprintln(e.Err, "Warning: a part of the list of backups is damaged, so the newest may be missing")
+	}
 	reader := r.NewReader(e.ctx)
 	defer reader.Close()
 	s, err := browse.Listen(browse.Config{Backups: all, Port: cmd.Port, Trouble: troubleTo(e.Err),

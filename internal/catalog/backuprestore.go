@@ -22,6 +22,8 @@ type Restoring struct {
 	Began      time.Time `json:",omitzero"`  // CreateVolume sets it
 	Offset     int64     `json:",omitempty"` // all bytes before it are durable. For a share it only shows progress
 	Incomplete bool      `json:",omitempty"` // what cannot be read becomes zeros
+	Zeros      int64     `json:",omitempty"` // how many bytes have become zeros for that reason so far
+	Switched   bool      `json:",omitempty"` // it began with another backup, whose bytes must go while Offset is 0
 	Failure    Failure   `json:",omitzero"`
 	// RestoreDone gives the volume these exports. The fields Volume in them do not count.
 	Export *Export      `json:",omitempty"`
@@ -43,6 +45,7 @@ type (
 	RestoreProgress struct {
 		Restore
 		Offset int64
+		Zeros  int64 `json:",omitempty"` // as in Restoring
 	}
 	// RestoreFailed records that an attempt has failed. Secrets of the repository are taken out of Text.
 	RestoreFailed struct {
@@ -53,6 +56,16 @@ type (
 	// ResumeRestore has a restore that has failed tried again at once. A person asks for it.
 	ResumeRestore struct {
 		Volume     ids.Volume
+		Incomplete bool `json:",omitempty"`
+	}
+	// SwitchRestore has a restore that is stuck begin again with another backup of the same volume. A person asks for
+	// it. The volume keeps its id, which it would lose for good if it were deleted. The proposer has to know that the
+	// two backups have the same size.
+	SwitchRestore struct {
+		Volume     ids.Volume
+		Repository ids.ID
+		Backup     BackupID
+		Name       string
 		Incomplete bool `json:",omitempty"`
 	}
 	// RestoreDone records that all bytes were written and flushed, and exports the volume as Restoring says. If one of
@@ -79,6 +92,9 @@ func (v *Volume) Usable() error {
 	return nil
 }
 
+// IsStuck tells whether a restore waits for a person, because the backup cannot be read. Nothing writes to its volume.
+func (g *Restoring) IsStuck() bool { return g != nil && g.Failure.Cause == CauseDamaged }
+
 // beginRestore checks and completes Restoring of a new volume.
 func (s *State) beginRestore(v *Volume, now time.Time) error {
 	if v.Restoring == nil {
@@ -94,7 +110,7 @@ func (s *State) beginRestore(v *Volume, now time.Time) error {
 	case slices.Contains(r.Deletions, g.Backup):
 		return fault.Because(ErrInUse, "backup %s is being deleted: choose another one", g.Name)
 	}
-	g.Began, g.Offset, g.Failure = now, 0, Failure{}
+	g.Began, g.Offset, g.Zeros, g.Failure = now, 0, 0, Failure{}
 	v.Restoring = &g
 	return nil
 }
@@ -125,7 +141,7 @@ func (s *State) reportRestore(b Restore, change func(*Restoring)) (Result, error
 func (RestoreProgress) kind() Kind { return "restore-progress" }
 func (b RestoreProgress) apply(s *State, _ Command) (Result, error) {
 	return s.reportRestore(b.Restore, func(g *Restoring) {
-		if b.Offset > g.Offset {
+		if g.Zeros = max(g.Zeros, b.Zeros); b.Offset > g.Offset {
 			g.Offset, g.Failure = b.Offset, Failure{}
 		}
 	})
@@ -148,6 +164,25 @@ func (b ResumeRestore) apply(s *State, _ Command) (Result, error) {
 		return Result{}, ErrNoVolume
 	}
 	v.changeRestoring(func(g *Restoring) { g.Failure, g.Incomplete = Failure{}, g.Incomplete || b.Incomplete })
+	s.setVolume(v)
+	return Result{}, nil
+}
+
+func (SwitchRestore) kind() Kind { return "switch-restore" }
+func (b SwitchRestore) apply(s *State, c Command) (Result, error) {
+	v, ok := s.Volumes[b.Volume]
+	switch {
+	case !ok:
+		return Result{}, ErrNoVolume
+	case !v.Restoring.IsStuck() || v.Restoring.Backup.Volume != b.Backup.Volume:
+		return Result{}, fault.Because(ErrInUse, "%s does not wait for another backup of that volume", v.Name)
+	}
+	v.changeRestoring(func(g *Restoring) {
+		g.Repository, g.Backup, g.Name, g.Incomplete, g.Switched = b.Repository, b.Backup, b.Name, b.Incomplete, true
+	})
+	if err := s.beginRestore(&v, c.Time); err != nil {
+		return Result{}, err
+	}
 	s.setVolume(v)
 	return Result{}, nil
 }

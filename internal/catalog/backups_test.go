@@ -120,7 +120,8 @@ func TestNeverHalfAVolume(t *testing.T) {
 			restore-volume wake-trashed`,
 		"it changes only words": "add-events rename-volume set-alarms set-labels",
 		"it is about backups, or a step of the restore": `backups-checked backups-deleted change-tree create-volume
-			delete-backups prune-backups repeat-backup restore-done restore-failed restore-progress resume-restore`,
+			delete-backups prune-backups repeat-backup restore-done restore-failed restore-progress resume-restore
+			switch-restore`,
 	}
 	known := map[Kind]bool{}
 	for _, b := range refused {
@@ -163,6 +164,24 @@ func namesVolume(t reflect.Type, depth int) bool {
 	return false
 }
 
+// TestSwitchRestore: only a restore that is stuck takes another backup, and only one of the same volume.
+func TestSwitchRestore(t *testing.T) {
+	m, _, like, j := withRepository(t)
+	old, last := m.backUp("old", like.ID), m.backUp("new", like.ID)
+	v, it := m.restoring(like, "back", false, Restoring{Backup: last})
+	instead := SwitchRestore{Volume: v.ID, Repository: j.Repository, Backup: old, Name: "old"}
+	m.do(RestoreProgress{it, 4096, 512})
+	m.fails(ErrInUse, instead)
+	m.do(RestoreFailed{Restore: it, Cause: CauseDamaged})
+	m.fails(ErrInUse, SwitchRestore{Volume: v.ID, Repository: j.Repository, Backup: BackupID{v.ID, old.Snapshot}})
+	m.do(instead)
+	if g := m.s.Volumes[v.ID].Restoring; g.Backup != old || g.Offset+g.Zeros != 0 || !g.Switched || g.IsStuck() {
+		t.Errorf("%+v", g)
+	}
+	m.do(RestoreDone{Restore: it})
+	m.fails(ErrInUse, instead)
+}
+
 // TestRestore: a restore protects its backup and its repository, begins anew after volume force, and ends with the
 // exports that are still possible.
 func TestRestore(t *testing.T) {
@@ -176,7 +195,7 @@ func TestRestore(t *testing.T) {
 	if m.do(PruneBackups{j, []BackupID{old}}); len(m.offsite().Deletions) > 0 {
 		t.Error("a backup is pruned while it is restored")
 	}
-	m.do(RestoreProgress{it, 4096})
+	m.do(RestoreProgress{it, 4096, 512})
 	if back := Restored(m.s, ids.NewLineage(), nil, m.at).Volumes[v.ID]; back.Restoring != nil || back.Note == "" {
 		t.Errorf("a restored catalog would overwrite what hosts have written, or says nothing: %+v", back)
 	}
@@ -185,11 +204,11 @@ func TestRestore(t *testing.T) {
 	m.do(ForceVolume{Epoch: 2, Volume: v.ID, Version: v.Version, Place: v.Replicas[0], From: v.Lineage,
 		Lineage: ids.Lineage{7}})
 	m.serve(v.ID)
-	m.fails(ErrEpoch, RestoreProgress{it, 8192})
+	m.fails(ErrEpoch, RestoreProgress{it, 8192, 0})
 	it.Epoch = 2
-	m.fails(ErrNotWanted, RestoreProgress{it, 8192})
+	m.fails(ErrNotWanted, RestoreProgress{it, 8192, 0})
 	m.fails(ErrNotWanted, RestoreDone{Restore: it})
-	if g := m.s.Volumes[v.ID].Restoring; g.Offset != 0 {
+	if g := m.s.Volumes[v.ID].Restoring; g.Offset != 0 || g.Zeros != 0 {
 		t.Errorf("it goes on at %d with a replica that may lack what is before", g.Offset)
 	}
 	it.Lineage = ids.Lineage{7}

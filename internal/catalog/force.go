@@ -172,7 +172,7 @@ func (s *State) forceVolume(b ForceVolume) (Result, error) {
 	v.Version++
 	v.Behind = nil // no other replica was ever in sync in this lineage
 	v.updateBehind(nil, time.Time{})
-	v.changeRestoring(func(g *Restoring) { g.Offset = 0 }) // the replica may lack what was written
+	v.changeRestoring(func(g *Restoring) { g.Offset, g.Zeros = 0, 0 }) // the replica may lack what was written
 	if v.GoingBack != nil && !s.canGoBack(&v, b.Place.Pool) {
 		v.GoingBack = nil
 	}

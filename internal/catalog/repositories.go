@@ -139,6 +139,7 @@ func repositoryCommands() []commandType {
 		commandOf[RestoreProgress](BackupsSince),
 		commandOf[RestoreFailed](BackupsSince),
 		commandOf[ResumeRestore](BackupsSince),
+		commandOf[SwitchRestore](BackupsSince),
 		commandOf[RestoreDone](BackupsSince),
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/repository"
+	"github.com/pmsapp/pmsapp/appliance/repository/address"
 	"github.com/pmsapp/pmsapp/internal/block"
 )
 
@@ -13,6 +14,9 @@ func (c *Child) GiveWay() error { return tell(c, callGiveWay, none{}) }
 
 // HostKey returns the fingerprint of an SFTP server. It needs no open repository.
 func (c *Child) HostKey(address string) (string, error) { return ask(c, callHostKey, address) }
+
+// MountOf tells which NFS server has a directory. It needs no open repository.
+func (c *Child) MountOf(dir string) (address.Mount, error) { return ask(c, callMountOf, dir) }
 
 // Create makes a repository in an empty place, opens it, and returns its id. The child chooses the caches.
 func (c *Child) Create(cfg repository.Config) (string, error) { return ask(c, callCreate, cfg) }
@@ -25,6 +29,9 @@ func (c *Child) Refresh() error { return tell(c, callRefresh, none{}) }
 
 // List returns all complete backups, the oldest first.
 func (c *Child) List() ([]repository.Backup, error) { return ask(c, callList, none{}) }
+
+// Lacks tells whether backups and runs may be missing in the lists.
+func (c *Child) Lacks() (bool, error) { return ask(c, callLacks, none{}) }
 
 // Checkpoints returns the backups that are not complete.
 func (c *Child) Checkpoints() ([]repository.Backup, error) { return ask(c, callCheckpoints, none{}) }

@@ -1,9 +1,11 @@
 package child
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,6 +25,8 @@ type Hooks struct {
 	Confirm func(context.Context) error
 	// Progress is told every second how far a backup or a check is. It may be nil.
 	Progress func(repository.Progress)
+	// Log is told if the leader panics while it answers the child. Jobs sets it.
+	Log *slog.Logger
 }
 
 // Child is the leader's handle of a child. It is safe for concurrent use. Its methods are those of
@@ -51,7 +55,7 @@ func Attach(ctx context.Context, conn io.ReadWriteCloser, hooks Hooks) *Child {
 		}
 		return none{}, hooks.Confirm(ctx)
 	})
-	c.end = wire.Open(conn, h.Counted(&c.answering))
+	c.end = wire.Open(conn, h.Contained(cmp.Or(hooks.Log, slog.New(slog.DiscardHandler))).Counted(&c.answering))
 	c.work.Go(func() {
 		select {
 		case <-c.life.Done():

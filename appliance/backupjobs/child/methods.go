@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/backupjobs/wire"
 	"github.com/pmsapp/pmsapp/appliance/repository"
+	"github.com/pmsapp/pmsapp/appliance/repository/address"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -24,6 +25,8 @@ const (
 	callOpen        wire.Method[repository.Config, string]               = "open"
 	callRefresh     wire.Method[none, none]                              = "refresh"
 	callList        wire.Method[none, []repository.Backup]               = "list"
+	callLacks       wire.Method[none, bool]                              = "lacks"
+	callMountOf     wire.Method[string, address.Mount]                   = "mount-of"
 	callCheckpoints wire.Method[none, []repository.Backup]               = "checkpoints"
 	callDelete      wire.Method[[]string, none]                          = "delete"
 	callWriteImage  wire.Method[imageJob, repository.Backup]             = "write-image"

@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backupjobs/process"
 	"github.com/pmsapp/pmsapp/appliance/backupjobs/wire"
 	"github.com/pmsapp/pmsapp/appliance/repository"
+	"github.com/pmsapp/pmsapp/appliance/repository/address"
 )
 
 // Command is the hidden command that runs Main.
@@ -76,6 +77,10 @@ func (s *server) handlers() wire.Handlers {
 	callOpen.Handle(h, s.opener(repository.Open))
 	callRefresh.Handle(h, do(s, func(r opened, ctx context.Context, _ none) error { return r.Refresh(ctx) }))
 	callList.Handle(h, get(s, opened.List))
+	callLacks.Handle(h, get(s, func(r opened, _ context.Context) (bool, error) { return r.Lacks(), nil }))
+	callMountOf.Handle(h, func(_ context.Context, dir string) (address.Mount, error) {
+		return address.MountOf(dir), nil
+	})
 	callCheckpoints.Handle(h, get(s, opened.Checkpoints))
 	callDelete.Handle(h, do(s, func(r opened, ctx context.Context, ids []string) error {
 		return r.Delete(ctx, ids...)

@@ -13,9 +13,10 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/pmsapp/pmsapp/appliance/repository"
 	"github.com/pmsapp/pmsapp/internal/block"
-	"golang.org/x/sync/errgroup"
 )
 
 // Image is the backup of a volume, as repository.Image is.
@@ -31,12 +32,14 @@ type Config struct {
 	To         block.Device
 	Offset     int64 // all bytes before it were copied earlier
 	Incomplete bool  // what cannot be read becomes zeros, and does not end the copy
+	Zeros      int64 // how many bytes before Offset have become zeros for that reason
+	Clear      bool  // the volume may have the bytes of another image, so a copy from 0 first makes it zeros
 	// Pace returns when so many bytes may be written.
 	Pace func(ctx context.Context, bytes int64) error
 	// Progress is told up to which offset the copy has begun.
 	Progress func(offset int64)
-	// Commit records that all bytes before an offset are durable. It is called about once in the time Every.
-	Commit func(offset int64) error
+	// Commit records Offset and Zeros for the next copy. It is called about once in the time Every.
+	Commit func(offset, zeros int64) error
 	Every  time.Duration
 }
 
@@ -61,18 +64,26 @@ type copier struct {
 	Config
 	geometry block.Geometry // as it was at the beginning
 
-	mu      sync.Mutex // guards damaged
-	damaged []block.Extent
+	mu   sync.Mutex // guards lost
+	lost Lost
 }
 
-// Copy copies the image, and flushes the volume. It returns the first ranges that could not be read, in ascending
-// order. Unless the copy is Incomplete, the error is then repository.ErrDamaged. Copy returns only when the volume has
-// answered all requests.
-func Copy(ctx context.Context, cfg Config) (damaged []block.Extent, err error) {
-	c := &copier{Config: cfg, geometry: cfg.To.Geometry()}
+// Lost says what a copy could not read.
+type Lost struct {
+	Ranges []block.Extent // the first ones that this call has found, in ascending order
+	Bytes  int64          // of all ranges, with Config.Zeros
+}
+
+// Copy copies the image, and flushes the volume. If something is lost and the copy is not Incomplete, the error is
+// repository.ErrDamaged. Copy returns only when the volume has answered all requests.
+func Copy(ctx context.Context, cfg Config) (_ Lost, err error) {
+	c := &copier{Config: cfg, geometry: cfg.To.Geometry(), lost: Lost{Bytes: cfg.Zeros}}
 	size := c.From.Size()
 	if size > c.geometry.Visible() || size%int64(c.geometry.Logical) != 0 {
-		return nil, fmt.Errorf("%w: an image of %d bytes does not fit", ErrWrite, size)
+		return Lost{}, fmt.Errorf("%w: an image of %d bytes does not fit", ErrWrite, size)
+	}
+	for off := int64(0); c.Clear && c.Offset == 0 && off < size && err == nil; off += window {
+		err = cmp.Or(c.submit(&block.Request{Op: block.Zero, Off: off, Len: min(window, size-off)}), ctx.Err())
 	}
 	for off := c.Offset; err == nil; {
 		if off, err = c.copyForAWhile(ctx, off); err == nil {
@@ -81,10 +92,10 @@ func Copy(ctx context.Context, cfg Config) (damaged []block.Extent, err error) {
 		if err != nil || off >= size {
 			break
 		}
-		err = c.Commit(off)
+		err = c.Commit(off, c.lost.Bytes)
 	}
-	slices.SortFunc(c.damaged, func(a, b block.Extent) int { return cmp.Compare(a.Off, b.Off) })
-	return c.damaged, err
+	slices.SortFunc(c.lost.Ranges, func(a, b block.Extent) int { return cmp.Compare(a.Off, b.Off) })
+	return c.lost, err
 }
 
 // copyForAWhile copies from off until the image ends, or a commit is due. It returns the offset before which all bytes
@@ -137,8 +148,10 @@ func (c *copier) copyChunk(ctx context.Context, x block.Extent) error {
 	err := c.From.ReadAt(ctx, b, x.Off)
 	if f, ok := errors.AsType[*repository.Failure](err); ok && len(f.Ranges) > 0 {
 		c.mu.Lock()
-		if len(c.damaged) < repository.MaxRanges {
-			c.damaged = append(c.damaged, f.Ranges...)
+		for _, r := range f.Ranges {
+			if c.lost.Bytes += r.Len; len(c.lost.Ranges) < repository.MaxRanges {
+				c.lost.Ranges = append(c.lost.Ranges, r)
+			}
 		}
 		c.mu.Unlock()
 		if c.Incomplete {

@@ -78,6 +78,8 @@ func (v *volume) Submit(r *block.Request) {
 	switch v.requests++; {
 	case v.failAt > 0 && v.requests >= v.failAt:
 		r.Err = block.ErrNoSpace
+	case r.Op == block.Zero:
+		clear(v.cached[r.Off:][:r.Len])
 	case r.Len > grain:
 		r.Err = block.ErrRange
 	case r.Op == block.Flush:
@@ -91,7 +93,7 @@ func (v *volume) Submit(r *block.Request) {
 // config commits after each chunk, and begins the next copy there.
 func config(from Image, to block.Device) *Config {
 	c := &Config{From: from, To: to, Pace: func(context.Context, int64) error { return nil }, Progress: func(int64) {}}
-	c.Commit = func(offset int64) error { c.Offset = offset; return nil }
+	c.Commit = func(offset, zeros int64) error { c.Offset, c.Zeros = offset, zeros; return nil }
 	return c
 }
 
@@ -130,14 +132,32 @@ func TestDamage(t *testing.T) {
 	m.damaged = block.Extent{Off: chunk, Len: grain}
 	v := newVolume(m.Size())
 	c := config(m, v)
-	named, err := Copy(t.Context(), *c)
-	if !errors.Is(err, repository.ErrDamaged) || c.Offset > chunk || Words(named) != "bytes 4194304 to 4259839" {
-		t.Fatalf("%s, %d committed: %v", Words(named), c.Offset, err)
+	lost, err := Copy(t.Context(), *c)
+	if !errors.Is(err, repository.ErrDamaged) || c.Offset > chunk || Words(lost.Ranges) != "bytes 4194304 to 4259839" {
+		t.Fatalf("%+v, %d committed: %v", lost, c.Offset, err)
 	}
 	c.Incomplete = true
-	named, err = Copy(t.Context(), *c)
-	if clear(m.bytes[chunk:][:grain]); err != nil || len(named) != 1 || !bytes.Equal(v.durable, m.bytes) {
-		t.Fatal(named, err)
+	lost, err = Copy(t.Context(), *c)
+	if clear(m.bytes[chunk:][:grain]); err != nil || len(lost.Ranges) != 1 || !bytes.Equal(v.durable, m.bytes) {
+		t.Fatal(lost, err)
+	}
+	// The next leader goes on behind the damage, and still knows how much it was.
+	if lost, err = Copy(t.Context(), *c); err != nil || len(lost.Ranges) != 0 || lost.Bytes != grain {
+		t.Error(lost, err)
+	}
+}
+
+// TestClear: nothing is left of the image with which a restore began, and a copy that goes on clears nothing.
+func TestClear(t *testing.T) {
+	m := newImage()
+	v := newVolume(m.Size())
+	copy(v.cached, bytes.Repeat([]byte{1}, len(v.cached)))
+	c := config(m, v)
+	c.Clear = true
+	for range 2 {
+		if _, err := Copy(t.Context(), *c); err != nil || c.Offset == 0 || !bytes.Equal(v.durable, m.bytes) {
+			t.Fatal(c.Offset, err)
+		}
 	}
 }
 

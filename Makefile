@@ -13,10 +13,13 @@ export SEED ?= 0x$(shell git rev-parse --short=12 HEAD 2>/dev/null || echo 1)
 PACKAGES := libiscsi-bin tgt qemu-utils qemu-block-extra iproute2 e2fsprogs mount util-linux gcc libc6-dev rpcbind nfs-common libnfs-utils mmdebstrap btrfs-progs xfsprogs systemd systemd-container apt-utils gpg gpg-agent man-db zsh fish qemu-user prometheus python3-aiosmtpd chromium npm qemu-system-x86 ovmf fdisk mtools grub-common curl openssh-client openssh-server libjson-perl libio-socket-ssl-perl fuse3 shellcheck libperl-critic-perl
 TOOLS := iscsi-test-cu tgtd qemu-img qemu-io qemu-nbd ip tc mkfs.ext4 mount fsfreeze gcc rpcinfo showmount nfs-cp mmdebstrap mkfs.btrfs mkfs.xfs systemd-analyze systemd-nspawn apt-ftparchive gpg gpg-agent man zsh fish qemu-arm promtool aiosmtpd chromium npm qemu-system-x86_64 sfdisk mcopy grub-mkimage curl ssh-keygen sshd perl:JSON perl:IO::Socket::SSL fusermount3 shellcheck perlcritic chrt
 
-.PHONY: build install package appliance demo test test-packages test-long test-proxmox test-kubernetes image-test check vet lint simulation race race-build fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers soak sim reservations bench bench-nfs bench-backup bench-net bench-guest scale deps
+# The compiler and the linters take less time if they may use more memory. Tests keep the setting that the program has.
+ROOMY := GOGC=400
+
+.PHONY: build install package appliance demo test test-packages test-long test-proxmox test-kubernetes image-test check vet lint simulation race race-early race-rest race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers soak sim reservations bench bench-nfs bench-backup bench-net bench-guest scale deps
 
 build:
-	CGO_ENABLED=0 $(GO) build ./...
+	$(ROOMY) CGO_ENABLED=0 $(GO) build ./...
 	CGO_ENABLED=0 $(GO) build -trimpath -o bin/pmsapp ./cmd/pmsapp
 
 # The program, the service and, where there is none, a configuration to edit. DESTDIR is for packages.
@@ -53,12 +56,12 @@ check: vet lint
 
 vet:
 	@test -z "$$(gofmt -l .)" || { echo "gofmt these files:"; gofmt -l .; exit 1; }
-	$(GO) vet ./...
+	$(ROOMY) $(GO) vet ./...
 	$(GO) vet -tags figures ./systemtest/guest
 
 lint:
-	GOOS=linux GOARCH=arm GOARM=6 CGO_ENABLED=0 $(GO) build -o /dev/null ./cmd/... # a witness on a small machine
-	$(GO) tool -modfile=internal/tools/go.mod staticcheck ./...
+	$(ROOMY) GOOS=linux GOARCH=arm GOARM=6 CGO_ENABLED=0 $(GO) build -o /dev/null ./cmd/... # a witness on a small machine
+	$(ROOMY) $(GO) tool -modfile=internal/tools/go.mod staticcheck ./...
 	.ci/lint-scripts
 	GO="$(GO)" .ci/api-diff
 
@@ -107,14 +110,14 @@ reworded:
 ALONE  = internal/(catalog|reserve|schedule|lint|twonodes)|packaging/.*
 SINGLE = ^Test(Inspect|RefusedDevices|ForeignDevice|Self|SelfClone|CrashPoints|CrashPointsFree|GrowCrashPoints|Damage|DamagedLog|JournalCrashes|SnapshotCrashes|AgainstModel|ListingWhileItChanges|Difference|ImagePasses)$$|Bite$$
 KNOWN  = suppressions='$(CURDIR)/.ci/known-races'
-RACED  = $$($(GO) list $(UNITS) | grep -vE '/($(ALONE))$$')
-race:
-	@CGO_ENABLED=1 GORACE="atexit_sleep_ms=100 $(KNOWN)" $(GOTEST) -race -short -timeout 40m -skip '$(SINGLE)' $(RACED) | STRICT=0 .ci/left-out
-	@GORACE="$(KNOWN)" $(GOTEST) -timeout 20m -run '^TestSoak$$' ./systemtest/soak -races | .ci/left-out
+race: race-early race-rest race-soak
 
-# This compiles what `make race` needs into Go's cache.
-race-build:
-	@CGO_ENABLED=1 $(GO) list -race -test -export -deps $(RACED) ./cmd/pmsapp >/dev/null
+race-early race-rest:
+	@$(GO) list $(UNITS) | grep -vE '/($(ALONE))$$' | CGO_ENABLED=1 GORACE="atexit_sleep_ms=100 $(KNOWN)" \
+	  .ci/race $(@:race-%=%) bin/race.log $(GOTEST) -race -short -timeout 60m -skip '$(SINGLE)'
+
+race-soak:
+	@GORACE="$(KNOWN)" $(GOTEST) -timeout 20m -run '^TestSoak$$' ./systemtest/soak -races | .ci/left-out
 
 # An upgrade, copied disks and wrong settings of appliances; and disks that lose their power or fail under load (root).
 sites: deps
@@ -129,8 +132,8 @@ stories: deps
 	@$(GOTEST) -parallel 2 -timeout 25m -run '^TestStories$$' ./systemtest/stories | .ci/left-out
 
 test-long: deps
-	@.ci/beside "$(MAKE) -sk race-build bites-simulated" "$(MAKE) -s sites bites-real guest"
-	@$(MAKE) -s reworded cheap stories race
+	@.ci/beside "$(MAKE) -sk race-early bites-simulated" "$(MAKE) -s sites bites-real guest reworded cheap stories race-soak"
+	@$(MAKE) -s race-rest
 
 # On a Proxmox host with the package pmsapp-proxmox (root): the tests of the storage plugin through the host's own PVE::Storage, with
 # three nodes of pmsApp on 127.0.0.0/8. Their storage is never written to the host's configuration, and no other one is touched.

@@ -18,7 +18,7 @@
 //	picture.js    the picture of the cluster; topology.js says what it shows, and layout.js where
 //	guide.js      shows the steps of a guide; links.js has its address, and runs.js repeats its long changes
 //	repairs.js    lists all guides; remedies.js has the buttons of each warning, and handwork.js the steps by hand
-//	backups.js    repositories and their backups; places.js, sheet.js, backupjobs.js and restore.js have the guides
+//	backups.js    repositories and their backups; places.js, sheet.js, backupjobs.js and restore*.js have the guides
 //	list.js       lists of any length; arrange.js chooses their lines, and figures.js has the columns of volumes
 //	many.js       the question before a change of many things, with a result for each
 //	owners.js     guests and claims; guard.js keeps harm from their volumes, and guest.js is the page of a guest

@@ -82,9 +82,42 @@ func (w crowd) guestGoesBack(disks []*initiator.Disk) {
 		!!d.querySelector('[type=submit]').click())(document.querySelector('dialog'))`)
 	w.closes("Close")
 	for i := range disks {
-		got := make([]byte, 1<<20)
-		if w.must(host(w.t, w.c, erpDisk(i)).ReadAt(ctx, got, 0)); !bytes.Equal(got, block("good")) {
-			w.t.Errorf("%s begins with %q", erpDisk(i), got[:8])
-		}
+		w.isGood(erpDisk(i))
+	}
+}
+
+// isGood checks that a volume has what the guest wrote first.
+func (w crowd) isGood(volume string) {
+	w.t.Helper()
+	got := make([]byte, 1<<20)
+	if w.must(host(w.t, w.c, volume).ReadAt(w.t.Context(), got, 0)); !bytes.Equal(got, block("good")) {
+		w.t.Errorf("%s begins with %q", volume, got[:8])
+	}
+}
+
+// guestFromBackup backs the guest up on its page, and restores both disks as those of a new guest.
+func (w crowd) guestFromBackup() {
+	w.t.Helper()
+	w.patience = forJobs
+	w.press("Back up all disks…")
+	w.closes("Back up")
+	w.sees("No job is running.")
+	w.until("going back", `(history.back(), true)`)
+	w.press("Restore from a backup…")
+	w.until("picking the backup", `[...document.querySelectorAll('.picks b')]
+		.filter(e => e.textContent.endsWith('in usb: 2 disks')).map(e => e.click()).length > 0`)
+	for number, refusal := range map[string]string{"104": "Guest 104 has disks here.", "1x": "a number from 100 on"} {
+		w.types("Number", number)
+		w.submit()
+		w.sees(refusal)
+	}
+	w.types("Number", "204")
+	w.look("restoring a guest")
+	w.press("Restore")
+	w.sees("The disks of guest 204 are restored.", "qm rescan --vmid 204")
+	for i := range 2 {
+		name := fmt.Sprint("pms-vm-204-disk-", i)
+		w.call("POST", "/v1/luns", `{"volume":"`+name+`"}`)
+		w.isGood(name)
 	}
 }

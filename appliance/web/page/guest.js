@@ -13,6 +13,7 @@ import { list } from './list.js'
 import { many } from './many.js'
 import { columns, keyFigures, linkTo, named, stateOf, sum, textOf, two, when, worst } from './figures.js'
 import { called, isGuest, kindOf, ownerHref, ownerKey, titleOf } from './owners.js'
+import { address } from './links.js'
 import { instantsOf } from './instants.js'
 import { kept, removeAll } from './snapshotlist.js'
 import { backUp, snapshot } from './volumelist.js'
@@ -41,6 +42,7 @@ export function guest(id, scope = '') {
   const button = (/** @type {string} */ text, /** @type {() => void} */ onclick, kind = '') => h('button', { type: 'button', class: kind, onclick }, text)
   return h('div', { 'data-key': ownerKey(first) },
     heading(titleOf(first), { back, badge: badge(...stateOf(worst(all))), says: `${kindOf(o)}. Add, enlarge and remove its disks in Proxmox.` },
+      acts && !o.template && disks.some(v => v.backups) && h('a', { class: 'button', href: address('restore-guest', { guest: id, scope }) }, 'Restore from a backup…'),
       acts && s.backups && button('Back up all disks…', () => backUp(disks, s, called(o))),
       acts && button('Snapshot all disks…', () => snapshot(disks, called(o)), 'main')),
     elsewhere(numbered.filter(v => !all.includes(v) && v.belongs_to?.name === o.name)), keyFigures(all, s),

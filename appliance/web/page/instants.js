@@ -1,11 +1,13 @@
 // @ts-check
-// What the disks of a guest have in common: the instants of their snapshots, and the sum of their histories. Nothing
-// here touches the document.
+// What the disks of a guest have in common: the instants of their snapshots and backups, and the sum of their histories.
+// Nothing here touches the document.
 import { ownerKnows } from './owners.js'
 
 /**
  * @typedef {import('./snapshotlist.js').Snapshot} Snapshot
  * @typedef {{key: string, snapshots: Snapshot[], ofOwner: boolean, lacks: string[]}} Instant
+ * @typedef {import('./backupjobs.js').Backup} Backup
+ * @typedef {{scope: string, id: string, instants: Backup[][]}} BackedUpGuest
  * @typedef {{iops: number, throughput: number, latency: number}} IO
  * @typedef {{time: string, read: IO, write: IO, p99: number, space?: {size: number, used: number, snapshots: number}}} Point
  * @typedef {{from: string, to: string, points: Point[], events: {index: number, time: string}[]}} History
@@ -32,6 +34,44 @@ export function instantsOf(disks, snapshots) {
     }
   })
   return [...all.values()]
+}
+
+/** guestDisk matches the names that the Proxmox plugin gives to the disks of a guest. A backup has no labels. */
+const guestDisk = /^(.*-|)vm-(\d+)-(disk-\d+|cloudinit)$/
+
+/**
+ * diskFor returns the name that a disk of a guest has if it belongs to the guest with another number.
+ * @type {(name: string, id: string) => string}
+ */
+export const diskFor = (name, id) => name.replace(guestDisk, (_, scope, old, rest) => `${scope}vm-${id}-${rest}`)
+
+/**
+ * ownerByName returns the guest after which a volume is named, if there is one.
+ * @param {string} name
+ */
+export function ownerByName(name) {
+  const [, scope, id] = guestDisk.exec(name) ?? []
+  return id ? { scope, id } : undefined
+}
+
+/**
+ * guestsIn joins backups by their guest, and then by their instant and repository, the newest first. It goes by the
+ * names, so it also finds disks that are gone.
+ * @param {Backup[]} backups
+ * @returns {BackedUpGuest[]}
+ */
+export function guestsIn(backups) {
+  /** @type {Map<string, {scope: string, id: string, at: Map<string, Backup[]>}>} */
+  const all = new Map()
+  for (const b of backups) {
+    const o = !b.share && ownerByName(b.volume)
+    if (!o) continue
+    const key = `${o.scope} ${o.id}`, g = all.get(key) ?? { ...o, at: new Map() }, instant = `${b.repository} ${b.time}`
+    g.at.set(instant, [...g.at.get(instant) ?? [], b])
+    all.set(key, g)
+  }
+  return [...all.values()].sort((a, b) => Number(a.id) - Number(b.id))
+    .map(({ at, ...g }) => ({ ...g, instants: [...at.values()].sort(([a], [b]) => Date.parse(b.time) - Date.parse(a.time)) }))
 }
 
 /** @type {(a: IO, b: IO) => IO} */

@@ -8,7 +8,7 @@ import { redraw } from './store.js'
 /** @import { Choices } from './guide.js' */
 
 /** ofOperators has the guides that operators may follow. */
-const ofOperators = new Set(['make-room', 'move-replica', 'hand-over', 'back-up', 'restore', 'verify', 'schedule-backups'])
+const ofOperators = new Set(['make-room', 'move-replica', 'hand-over', 'back-up', 'restore', 'restore-guest', 'verify', 'schedule-backups'])
 
 /** @param {string} guide */
 export const roleOf = guide => guide === 'warning' ? 'read-only' : ofOperators.has(guide) ? 'operator' : 'admin'

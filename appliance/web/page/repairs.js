@@ -21,10 +21,11 @@ import { force, withdraw } from './force.js'
 import { backUp, verify } from './backupjobs.js'
 import { addRepository, scheduleBackups, sheet } from './sheet.js'
 import { restore, restoreAll } from './restore.js'
+import { restoreGuest } from './restoreguest.js'
 
 /** @import { Guide } from './guide.js' */
 
-const ofBackups = { 'back-up': backUp, restore, 'restore-all': restoreAll, verify }
+const ofBackups = { 'back-up': backUp, restore, 'restore-guest': restoreGuest, 'restore-all': restoreAll, verify }
 /** ofRepositories has the guides that are opened only from the pages about backups. */
 const ofRepositories = { 'add-repository': addRepository, sheet, 'schedule-backups': scheduleBackups }
 

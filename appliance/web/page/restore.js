@@ -14,12 +14,13 @@ import { byVolume, damage, fromList, listed } from './backuplist.js'
 import { placeSteps } from './places.js'
 import { takeOver } from './backups.js'
 import { volumeHref } from './owners.js'
+import { ownerByName } from './instants.js'
 import * as rules from './rules.js'
 
 /** @import { Guide, Status, Step, Values } from './guide.js' */
 /** @import { Backup, Job, SiteRestore, SiteStep } from './backupjobs.js' */
 
-const incomplete = { name: 'incomplete', type: 'check', label: 'Accept zeros in place of pieces that are damaged in the repository' }
+export const incomplete = { name: 'incomplete', type: 'check', label: 'Accept zeros in place of pieces that are damaged in the repository' }
 
 /** @type {Guide} */
 export const restore = {
@@ -37,12 +38,20 @@ export const restore = {
           state: of[0].volume_gone && badge('quiet', 'not in this cluster'), detail: `${bytes(of[0].size)}, ${count(of.length, 'backup')}` })), 'There are no backups.')),
         from(picking('Choose the backup', b ? `${b.name}, of ${time(b.time)}` : !!job, () => all.toSorted((x, y) => Date.parse(y.time) - Date.parse(x.time)).map(x => ({
           choices: { repository: x.repository, backup: x.id }, title: `${time(x.time)} in ${x.repository}`, state: damage(x), detail: `${x.name}, ${ago(x.time)}` })), 'It has no backup.')),
-        { title: 'Name the new volume', done: job && as, body: () => b && restoring(s, b), says: b && `It has ${bytes(b.size)}. Hosts can use it when all its data is there.` },
+        { title: 'Name the new volume', done: job && as, body: () => b && [wholeGuest(b), h('div', { 'data-key': 'name' }, restoring(s, b))],
+          says: b && `It has ${bytes(b.size)}. Hosts can use it when all its data is there.` },
         following('Copy the data', 'The cluster goes on if you close this page, and after a failover.', job)],
       end: [`${as} is restored. Say on its page who may use it.`, made && h('p', {}, h('a', { href: volumeHref(made) }, `Show ${as}`))],
     }
   },
 }
+
+/**
+ * wholeGuest leads to the guide for all disks, if a backup is of a guest's disk.
+ * @param {Backup} b
+ */
+const wholeGuest = (b, o = ownerByName(b.volume)) => o && h('div', { class: 'note row' }, `This is one disk of guest ${o.id}.`,
+  opens('Restore all its disks…', 'restore-guest', { guest: o.id, scope: o.scope, repository: b.repository, at: b.time }))
 
 /** @type {(s: Status, b: Backup) => any} */
 const restoring = (s, b) => form({

@@ -5,7 +5,7 @@ import { pathToFileURL } from 'node:url'
 const load = name => import(pathToFileURL(name))
 const { arrange, perPage, queryWith, viewOf } = await load('arrange.js')
 const { busiestGuests, ownerHref, ownerKey, ownerKnows, titleOf } = await load('owners.js')
-const { instantsOf, sumOf } = await load('instants.js')
+const { diskFor, guestsIn, instantsOf, sumOf } = await load('instants.js')
 
 const guest = (id, name, scope = 'pms-') => ({ system: 'proxmox', scope, id, name })
 const erp = guest('104', 'erp'), mail = guest('20', 'Mail')
@@ -69,3 +69,10 @@ const at = s => new Date(s * 1000).toISOString(), point = (s, iops, latency) => 
 const event = { index: 7, time: at(11) }
 assert.deepEqual(sumOf([{ from: at(10), to: at(25), points: [point(10, 3, 1), point(20, 9, 9)], events: [event] }, { from: at(0), to: at(15), points: [point(10, 1, 5)], events: [event] }]),
   { from: at(0), to: at(15), points: [{ ...point(10, 4, 2), p99: 5, space: undefined }], events: [event] })
+
+// The backups of a guest are joined by instant and repository. Another storage's guest with the same number is not in them.
+const backup = (volume, day, repository = 'usb') => ({ volume, repository, time: `2027-01-0${day}T02:30:00Z` })
+assert.deepEqual(guestsIn([backup('pms-vm-1000-disk-0', 1), backup('pms-vm-104-disk-0', 1), backup('pms-vm-104-disk-0', 2), backup('pms-vm-104-disk-1', 2),
+  backup('pms-vm-104-disk-1', 2, 'nas'), backup('lab-vm-104-disk-0', 2), backup('pms-vm-104-disk-0-restored', 2), backup('archive', 2)])
+  .map(g => `${g.scope}${g.id}: ${g.instants.map(of => of.length)}`), ['pms-104: 2,1,1', 'lab-104: 1', 'pms-1000: 1'])
+assert.equal(diskFor('vm-1-pms-vm-104-disk-1', '$1'), 'vm-1-pms-vm-$1-disk-1')

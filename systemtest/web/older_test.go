@@ -189,7 +189,7 @@ func TestOlderLeader(t *testing.T) {
 
 	part("technical events", func(b *browser) {
 		l.says("/v1/events", `[{"index":1,"time":"2026-11-01T10:00:00Z","kind":"node-fenced","technical":true,
-				"text":"n1 obeys"},{"index":2,"time":"2026-11-01T10:00:01Z","kind":"command",
+				"level":"warning","text":"n1 obeys"},{"index":2,"time":"2026-11-01T10:00:01Z","kind":"command",
 					"text":"anna cloned a to b",
 				"arguments":{"by":"user anna","did":"cloned a to b","call":"POST /v1/clones"}}]`)
 		b.do("opening the events", chromedp.Navigate(s.URL+"/#/events"))
@@ -197,6 +197,9 @@ func TestOlderLeader(t *testing.T) {
 			!document.body.innerText.includes('n1 obeys')`)
 		b.do("asking for them", chromedp.Click("#technical"))
 		b.sees("n1 obeys")
+		b.press("Problems")
+		b.until("only problems", `document.body.innerText.includes('n1 obeys') &&
+			!document.body.innerText.includes('anna cloned')`)
 		b.press("Tasks")
 		b.sees("POST /v1/clones")
 	})

@@ -167,8 +167,8 @@ func TestSetUp(t *testing.T) {
 		"a name, a size and an initiator", time.Since(began).Seconds())
 	b.look("first volume")
 
-	b.until("the first steps", `(location.hash = '#/start', true)`)
-	b.sees("Add nodes")
+	b.press("First steps") // they stay in the menu until somebody is notified
+	b.sees("Add nodes", "Get notified")
 	b.look("first steps")
 	b.types("Password", "correct horse battery")
 	b.types("Name", "anna")

@@ -3,6 +3,7 @@ import { found, redraw, want } from './store.js'
 import { ago, time } from './format.js'
 import { table } from './parts.js'
 import { icon } from './icons.js'
+import { choose, query } from './list.js'
 import { heading } from './widgets.js'
 
 /** names tells whether a text contains a name as a whole word: a text about vm10 does not name vm1. */
@@ -61,16 +62,21 @@ export function eventList(list, brief) {
   if (list.refused) return h('p', {}, 'The events cannot be read now.')
   const all = found.get('Events') ? newest(list) : alike(newest(list))
   return table('Events', ['Time', 'Event', 'Node or volume', 'Kind'], (brief ? all.slice(0, 6) : all).map(e => ({
-    key: e.key, cells: [h('time', { datetime: e.time, title: time(e.time) }, ago(e.time)), h('span', { class: 'event' }, sign(e), what(e, brief)),
+    key: e.key, cells: [h('time', { datetime: e.time, title: brief ? time(e.time) : ago(e.time) }, brief ? ago(e.time) : time(e.time)), h('span', { class: 'event' }, sign(e), what(e, brief)),
       ...brief ? ['', ''] : [[e.node, e.volume].filter(Boolean).join(', '), e.kind]] })), 'There are no events yet.', brief ? 0 : list.length)
 }
 
 /** technical says whether the view of all events shows those that only engineers need. */
 let technical = false
 
+/** levels has the filters of that view: the name in the address, the text, and the levels that it leaves. */
+const levels = [['', 'All'], ['problems', 'Problems', ['warning', 'critical']], ['critical', 'Critical', ['critical']]]
+
 export function events() {
-  const list = want('/v1/events?limit=500')
+  const list = want('/v1/events?limit=500'), [only, , left] = levels.find(([name]) => name === new URLSearchParams(query()).get('only')) ?? levels[0]
+  const filter = h('div', { class: 'ranges', role: 'group', 'aria-label': 'Level of the events' }, levels.map(([name, text]) =>
+    h('button', { type: 'button', class: 'small', 'aria-pressed': String(name === only), onclick: () => choose({ only: name }) }, text)))
   const toggle = h('input', { type: 'checkbox', id: 'technical', checked: technical, onchange: e => { technical = e.target.checked; redraw() } })
-  return h('div', {}, heading('Events', {}, h('label', {}, toggle, ' Show technical events')),
-    eventList(Array.isArray(list) ? list.filter(e => technical || !e.technical) : list))
+  return h('div', {}, heading('Events', {}, h('label', {}, toggle, ' Show technical events'), filter),
+    h('section', {}, eventList(Array.isArray(list) ? list.filter(e => (technical || !e.technical) && (!left || left.includes(e.level))) : list)))
 }

@@ -3,7 +3,7 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { ago, count, shell } from './format.js'
-import { first, fold, press, table, trouble } from './parts.js'
+import { first, fold, listing, press, table, trouble } from './parts.js'
 import { heading } from './widgets.js'
 import { asks, form, sure } from './form.js'
 import * as rules from './rules.js'
@@ -45,7 +45,7 @@ const can = (host, v) => v.lun ? has(v.lun, host) : !!v.maps?.some(m => m.host =
  */
 function uses(host, volumes) {
   const all = [...host.luns.map(l => [l.volume, ` (LUN ${l.lun})`]), ...volumes.filter(v => v.lun && has(v.lun, host)).map(v => [v.name, ''])]
-  return all.length ? all.map(([name, more], i) => [i ? ', ' : '', h('a', { href: `#/volumes/${encodeURIComponent(name)}` }, name), more]) : 'none'
+  return all.length ? listing(all.map(([name, more]) => [h('a', { href: `#/volumes/${encodeURIComponent(name)}` }, name), more])) : 'none'
 }
 
 /**

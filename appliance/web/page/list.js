@@ -113,7 +113,6 @@ function settle(e, arrives) {
     if (x.type === 'checkbox') Object.assign(x, { checked: is === 'all', indeterminate: is === 'some' })
     else if (x.value !== is) x.value = is
   }
-  if (arrives) performance.mark('list') // for those who measure the first view
   const link = arrives && [...e?.querySelectorAll('a') ?? []].find(a => a.href === history.state?.left)
   if (!link) return
   link.focus({ preventScroll: true })

@@ -1,6 +1,6 @@
 // The frame of the page: the login, the menu, and the view that the address names.
 import { h, show } from './dom.js'
-import { known, leave, start, stop } from './store.js'
+import { known, leave, start, stop, want } from './store.js'
 import { session, status } from './begin.js'
 import { capital, pages } from './parts.js'
 import { notice } from './form.js'
@@ -93,8 +93,8 @@ function out() {
   draw()
 }
 
-/** begins tells whether the cluster has no volume yet. */
-const begins = () => known.answers.get('/v1/status')?.volumes?.length === 0
+/** begins tells whether the cluster has no volume yet, or tells nobody of its problems. */
+const begins = () => known.answers.get('/v1/status')?.volumes?.length === 0 || want('/v1/notify')?.length === 0
 
 /** head is the top of the page, with the menu. */
 function head(view) {

@@ -48,6 +48,16 @@ export function bar(label, value, most, text) {
     h('span', {}, text ?? `${bytes(value)} of ${bytes(most)}`))
 }
 
+/** named is how many items of a list in a text are named. */
+const named = 8
+
+/** listing shows texts or links with commas between them. The rest of a long list is folded. */
+export function listing(all) {
+  const commas = some => some.map((x, i) => [i ? ', ' : '', x])
+  return all.length <= named + 1 ? commas(all)
+    : [commas(all.slice(0, named)), h('details', {}, h('summary', {}, `and ${(all.length - named).toLocaleString()} more`), commas(all.slice(named)))]
+}
+
 /** poolName names a pool in the address of its page. Two pools of a node may have had the same path. */
 export const poolName = (n, p) => `${n.name}:${n.pools.filter(q => q.path === p.path).length > 1 ? p.id : p.path}`
 

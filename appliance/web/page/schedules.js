@@ -3,7 +3,8 @@ import { h } from './dom.js'
 import { get, path } from './api.js'
 import { known, want } from './store.js'
 import { ago, and, count, shell, span } from './format.js'
-import { badge, first, fold, press, table, trouble } from './parts.js'
+import { badge, first, fold, listing, press, table, trouble } from './parts.js'
+import { heading } from './widgets.js'
 import { may } from './roles.js'
 import { asks, form, sure } from './form.js'
 
@@ -49,13 +50,14 @@ export function schedule(name) {
   if (!x) return h('p', {}, 'Loading …')
   if (x.refused) return h('div', {}, h('h1', {}, name), trouble(x.refused), h('a', { href: '#/schedules' }, 'All schedules'))
   const fact = (what, says) => says ? [h('dt', {}, what), h('dd', {}, says)] : ''
-  return h('div', { 'data-key': x.name }, h('h1', {}, x.name, ' ', state(x)), x.trouble ? h('p', { class: 'error' }, `${x.trouble}.`) : '',
+  return h('div', { 'data-key': x.name }, heading(x.name, { back: ['#/schedules', 'Schedules'], badge: state(x) },
+    press('Make snapshots now…', () => run(x)), pause(x), press('Delete…', () => remove(x), true)),
+    x.trouble ? h('p', { class: 'error' }, `${x.trouble}.`) : '',
     h('dl', {}, fact('Schedule', `${at(x)}, ${x.zone}`), fact('Keeps', kept(x)), fact('Backups to', repository(x)),
-      fact('Volumes', x.matching_volumes.length ? and(x.matching_volumes) : 'none: no volume has such a name'),
+      fact('Volumes', x.matching_volumes.length ? listing(x.matching_volumes) : 'none: no volume has such a name'),
       fact('Left out', x.matching_shares ? `${and(x.matching_shares)}: snapshots of shares begin when the upgrade is finished` : ''),
       fact('Complete until', x.last && x.complete_until ? `${when(x.complete_until, x.zone)}; a volume that has not changed gets no new snapshot` : ''),
       fact('Snapshots', x.snapshots ? `${x.snapshots} (newest: ${ago(x.last)})` : 'none yet'), fact('Next snapshot', x.next ? when(x.next, x.zone) : '')),
-    h('p', {}, press('Make snapshots now…', () => run(x)), ' ', pause(x), ' ', press('Delete…', () => remove(x), true)),
     may('operator') && h('section', {}, h('h2', {}, 'Settings'), fold(`schedule-${x.name}`, 'Change the schedule', () => rules(x))))
 }
 

@@ -84,26 +84,29 @@ function receivers() {
   return part('Notifications', want('/v1/notify'), list => [
     table('Receivers', ['Name', 'Sent to', 'Report', 'State', ''], list.map(r => ({ key: r.name, cells: [r.name, `${r.form} ${r.to || r.url}`,
       r.weekly ? 'weekly' : '', reached(r), [press('Send test…', test(r)), ' ', press('Remove…', remove(r), false, 'admin')]] })), 'Nobody is notified. Problems are shown on this page only.'),
-    fold('receiver', 'Add a receiver', () => form({
-      key: 'receiver', button: 'Add receiver',
-      fields: [{ name: 'name', label: 'Name', hint: 'Such as on-call' }, { name: 'form', label: 'Type', type: 'select', options: forms },
-        { name: 'url', label: 'Server', hint: 'For mail smtps://mail.example.com or smtp://mail.example.com:587. For all others the https:// address.' },
-        { name: 'to', label: 'To', optional: true, hint: 'A mail address, or a Matrix room' },
-        { name: 'user', label: 'User name on the server', optional: true },
-        { name: 'token_url', label: 'Address that gives access tokens', optional: true, when: f => f.form === 'mail',
-          hint: 'Needed for Microsoft 365 and Google, which take no passwords: https://login.microsoftonline.com/TENANT/oauth2/v2.0/token or https://oauth2.googleapis.com/token.' },
-        { name: 'client_id', label: 'Client ID of the registered application', when: f => f.token_url },
-        { name: 'secret', label: 'Password, token or client secret', type: 'password', optional: true },
-        { name: 'refresh_token', label: 'Refresh token', type: 'password', optional: true, when: f => f.token_url, hint: 'Google needs one for the mailbox.' },
-        { name: 'least', label: 'Events', type: 'select', value: 'warning', options: [['critical', 'Critical'], ['warning', 'Warnings and critical'], ['info', 'All']] },
-        { name: 'weekly', label: 'Send a report each Monday, even if all is well', type: 'check' }],
-      send: f => ({ path: '/v1/notify', body: Object.fromEntries(Object.entries(f).filter(([, value]) => value)) }),
-      cli: f => `pmsapp notify add ${shell(f.name || 'NAME')} ${shell(f.url || 'URL')} --form ${f.form}` +
-        `${f.to ? ` --to ${shell(f.to)}` : ''}${f.user ? ` --user ${shell(f.user)}` : ''}` +
-        `${f.token_url ? ` --token-url ${shell(f.token_url)} --client-id ${shell(f.client_id || 'ID')}` : ''}` +
-        `${f.refresh_token ? ' --refresh-token-file FILE' : ''} --least ${f.least}${f.weekly ? ' --weekly' : ''}`,
-    }), 'admin')])
+    fold('receiver', 'Add a receiver', newReceiver, 'admin')])
 }
+
+/** newReceiver is the form for a receiver of messages. */
+export const newReceiver = () => form({
+  key: 'receiver', button: 'Add receiver',
+  fields: [{ name: 'name', label: 'Name', hint: 'Such as on-call' }, { name: 'form', label: 'Type', type: 'select', options: forms },
+    { name: 'url', label: 'Server', hint: 'For mail smtps://mail.example.com or smtp://mail.example.com:587. For all others the https:// address.' },
+    { name: 'to', label: 'To', optional: true, hint: 'A mail address, or a Matrix room' },
+    { name: 'user', label: 'User name on the server', optional: true },
+    { name: 'token_url', label: 'Address that gives access tokens', optional: true, when: f => f.form === 'mail',
+      hint: 'Needed for Microsoft 365 and Google, which take no passwords: https://login.microsoftonline.com/TENANT/oauth2/v2.0/token or https://oauth2.googleapis.com/token.' },
+    { name: 'client_id', label: 'Client ID of the registered application', when: f => f.token_url },
+    { name: 'secret', label: 'Password, token or client secret', type: 'password', optional: true },
+    { name: 'refresh_token', label: 'Refresh token', type: 'password', optional: true, when: f => f.token_url, hint: 'Google needs one for the mailbox.' },
+    { name: 'least', label: 'Events', type: 'select', value: 'warning', options: [['critical', 'Critical'], ['warning', 'Warnings and critical'], ['info', 'All']] },
+    { name: 'weekly', label: 'Send a report each Monday, even if all is well', type: 'check' }],
+  send: f => ({ path: '/v1/notify', body: Object.fromEntries(Object.entries(f).filter(([, value]) => value)) }),
+  cli: f => `pmsapp notify add ${shell(f.name || 'NAME')} ${shell(f.url || 'URL')} --form ${f.form}` +
+    `${f.to ? ` --to ${shell(f.to)}` : ''}${f.user ? ` --user ${shell(f.user)}` : ''}` +
+    `${f.token_url ? ` --token-url ${shell(f.token_url)} --client-id ${shell(f.client_id || 'ID')}` : ''}` +
+    `${f.refresh_token ? ' --refresh-token-file FILE' : ''} --least ${f.least}${f.weekly ? ' --weekly' : ''}`,
+})
 
 const test = r => () => sure(`Send a test to ${r.name}`, 'It gets a test message now.', {
   key: `test-${r.name}`, button: 'Send', danger: false, fields: [],

@@ -69,8 +69,14 @@ func (b *browser) accessible(name string) {
 		}
 		ctx, cancel := context.WithTimeout(b.ctx, 2*wait)
 		defer cancel()
+		if has, err := chromedp.Run(ctx, chromedp.Evaluate[bool](`!!window.axe`)); err == nil && has {
+			source = ""
+		}
+		// No other rules depend on the colours, and the light page is checked by all.
 		found, err := chromedp.Run(ctx, chromedp.Evaluate[[]string](source+`;
-			axe.run(document, {resultTypes: ['violations']}).then(r => !r.passes.length ? ['nothing was looked at'] : r.violations
+			axe.run(document, {resultTypes: ['violations'],
+				...matchMedia('(prefers-color-scheme: dark)').matches && {runOnly: ['color-contrast', 'link-in-text-block']},
+			}).then(r => !r.passes.length ? ['nothing was looked at'] : r.violations
 				.filter(v => v.impact === 'serious' || v.impact === 'critical')
 				.flatMap(v => v.nodes.map(n => v.id + ' at ' + n.target.join(' ') + ': ' + n.failureSummary)))`,
 			chromedp.EvalAwaitPromise))

@@ -7,11 +7,13 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 )
 
@@ -26,22 +28,47 @@ type browser struct {
 	patience time.Duration
 }
 
-// open starts a browser. It ends when the test ends.
-func open(t *testing.T) *browser {
-	t.Helper()
+// chromium is the browser that all tests share. The first one starts it, and endChromium ends it.
+var chromium, endChromium = func() (func() (context.Context, error), func()) {
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox,
 		chromedp.IgnoreCertErrors, // the certificate is from the cluster's own CA
 		chromedp.Flag("disable-background-networking", true), chromedp.Flag("host-resolver-rules",
 			"MAP * ~NOTFOUND, EXCLUDE 127.*"),
 		chromedp.WindowSize(1280, 900))
-	ctx, cancel := chromedp.NewExecAllocator(t.Context(), options...)
-	t.Cleanup(cancel)
-	ctx, end := chromedp.NewContext(ctx)
-	t.Cleanup(end)
-	if err := chromedp.Do(ctx, chromedp.Navigate("about:blank")); err != nil { // the browser ends with this context
+	ctx, end := chromedp.NewExecAllocator(context.Background(), options...)
+	return sync.OnceValues(func() (context.Context, error) {
+		ctx, _ := chromedp.NewContext(ctx) // it ends with its parent
+		return ctx, chromedp.Do(ctx, chromedp.Navigate("about:blank"))
+	}), end
+}()
+
+// openCalm opens a window with cookies and storage of its own. It is closed when the test ends.
+func openCalm(t *testing.T) *browser {
+	t.Helper()
+	ctx, err := chromium()
+	if err == nil {
+		var end func()
+		ctx, end = chromedp.NewContext(ctx, chromedp.WithNewBrowserContext())
+		t.Cleanup(end)
+		err = chromedp.Do(ctx, chromedp.Navigate("about:blank"))
+	}
+	if err != nil {
 		t.Fatal("starting the browser (Debian package chromium): ", err)
 	}
 	return &browser{t: t, ctx: ctx}
+}
+
+// open does the same, and shortens the page's pause of 3 s between two requests for the status. The tests would spend
+// most of their time in that pause.
+func open(t *testing.T) *browser {
+	t.Helper()
+	b := openCalm(t)
+	b.do("shortening the pause", chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
+		_, err := cdp.Call(ctx, t, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{
+			Source: `(real => window.setTimeout = (f, ms) => real(f, ms === 3000 ? 700 : ms))(setTimeout)`})
+		return err
+	}))
+	return b
 }
 
 // do runs actions in the page. If they fail, it fails the test with the text that the page shows.
@@ -79,7 +106,7 @@ func (b *browser) until(what, expression string, texts ...any) {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.ctx, max(b.patience, wait))
 	defer cancel()
-	for {
+	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
 		is, err := chromedp.Run(ctx, chromedp.Evaluate[bool](fmt.Sprintf(expression, texts...)))
 		if err == nil && is {
 			return
@@ -87,7 +114,7 @@ func (b *browser) until(what, expression string, texts ...any) {
 		select {
 		case <-ctx.Done():
 			b.t.Fatalf("%s: %v; the page shows: %s", what, err, b.text())
-		case <-time.After(100 * time.Millisecond):
+		case <-time.After(pause):
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 // TestSpacePage changes the settings for space and the limits of a token, and keeps a scratch volume. It renames
 // the volume out of its token and its schedule, names classes, and makes a share for one group.
 func TestSpacePage(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a daemon and a browser")
 	}

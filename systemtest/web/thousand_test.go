@@ -36,15 +36,14 @@ type crowd struct {
 	c *local.Cluster
 }
 
-// TestThousand uses the lists among 1,000 volumes and 10,000 snapshots, and prints how long they take. All that it
-// changes is real. The crowd around it is copies of a real volume and its snapshots, which are added to the node's
-// answers, unless -real is given.
+// TestThousand uses the lists among 1,000 volumes and 10,000 snapshots. All that it changes is real. The crowd
+// around it is copies of a real volume and its snapshots, which are added to the node's answers, unless -real is given.
 func TestThousand(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a daemon and a browser")
 	}
-	w := crowd{open(t), program.Cluster(t, local.Config{Nodes: 1, NFS: true})}
+	w := crowd{openCalm(t), program.Cluster(t, local.Config{Nodes: 1, NFS: true})}
 	page := w.gather()
 	disks := w.busyGuest()
 	token, err := os.ReadFile(w.c.TokenFile())
@@ -53,12 +52,13 @@ func TestThousand(t *testing.T) {
 	w.types("Password or token", strings.TrimSpace(string(token)))
 	w.press("Log in")
 	w.sees("1,002 volumes · 501 guests")
-	w.times()
+	w.longLists()
 	w.keepsPlace()
 	w.yesterdaysFile()
 	w.manyAtOnce()
 	w.slowNight()
 	w.guestGoesBack(disks)
+	w.guestFromBackup()
 }
 
 func (w crowd) must(err error) {
@@ -153,38 +153,13 @@ func rewrite[T any](r *http.Response, change func(*T)) error {
 	return err
 }
 
-// evaluates returns what a promise of the page yields.
-func (w crowd) evaluates(expression string) string {
+// longLists looks at the first page of the long lists.
+func (w crowd) longLists() {
 	w.t.Helper()
-	s, err := chromedp.Run(w.ctx, chromedp.Evaluate[string](expression, chromedp.EvalAwaitPromise))
-	w.must(err)
-	return s
-}
-
-// times prints how long the first view, sorting and filtering take, each with the layout. A busy machine needs any
-// time for them, so nothing is asserted.
-func (w crowd) times() {
-	w.t.Helper()
-	const measure = `(() => {
-		const median = act => [0, 1, 2, 3, 4].map(i => {
-			const begin = performance.now()
-			act(i)
-			document.body.offsetHeight
-			return Math.round(performance.now() - begin)
-		}).sort((a, b) => a - b)[2]
-		const sort = median(i => document.querySelectorAll('.list thead button')[i % 3].click())
-		const filter = median(i => {
-			const e = document.querySelector('.list .find')
-			e.value = ['d', 'desk', 'desk-1', 'disk-0', ''][i]
-			e.dispatchEvent(new Event('input'))
-		})
-		return 'sorting ' + sort + ' ms, filtering ' + filter + ' ms'
-	})()`
-	for _, view := range []string{"snapshots", "volumes"} {
-		w.leaves(func() { w.until("reloading", `(location.hash = %q, location.reload(), true)`, "#/"+view) })
+	for view, sum := range map[string]string{"Snapshots": "10,000 snapshots", "Volumes": "1,002 volumes"} {
+		w.press(view)
+		w.sees(sum)
 		w.until("a page of lines", `document.querySelectorAll('.list tbody tr').length === 25`)
-		first := w.evaluates(`Math.round(performance.getEntriesByName('list')[0].startTime) + ' ms'`)
-		w.t.Logf("%s: first view %s, %s", view, first, w.evaluates(measure))
 		w.look("a thousand " + view)
 	}
 }

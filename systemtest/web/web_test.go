@@ -21,14 +21,14 @@ import (
 // TestPage covers an admin's first day: logging in, making a volume for a host, typing invalid input, and using the
 // page while a node fails.
 func TestPage(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts daemons and a browser")
 	}
 	// This makes the nodes believe that a service manager restarts them, so that they accept a drill in which a node
 	// fails.
-	t.Setenv("INVOCATION_ID", "a test's")
-	t.Setenv("SYSTEMD_EXEC_PID", "")
-	c := program.Cluster(t, local.Config{Binary: program.Build(t), Nodes: 3, Witness: true})
+	managed := program.Script(t, "unset SYSTEMD_EXEC_PID; export INVOCATION_ID=test; exec "+program.Build(t)+` "$@"`)
+	c := program.Cluster(t, local.Config{Binary: managed, Nodes: 3, Witness: true})
 	token, err := os.ReadFile(c.TokenFile())
 	if err != nil {
 		t.Fatal(err)

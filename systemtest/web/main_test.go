@@ -1,0 +1,8 @@
+package web
+
+import "testing"
+
+func TestMain(m *testing.M) {
+	m.Run()
+	endChromium()
+}

@@ -9,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/appliance/repository"
 	"github.com/pmsapp/pmsapp/appliance/repository/quickkey"
 	"github.com/pmsapp/pmsapp/replication/initiator"
 	"github.com/pmsapp/pmsapp/systemtest/rig/places"
@@ -93,6 +94,13 @@ func TestChanges(t *testing.T) {
 	if len(list) != len(mostRead) {
 		t.Errorf("%+v", list)
 	}
+
+	own := repository.NewSSHKey([]byte("of the admin"))
+	public, err := repository.PublicKey(own)
+	s.must(err)
+	server.Allow(t, public)
+	s.same("the browsed image", s.browse("clone/latest/clone.img", server.Address, "--ssh-key-file", s.file(own),
+		"--fingerprint", paper.lines("Server key:")[0], "--passphrase-file", s.file(paper.passphrase())), gold)
 }
 
 // TestFullPool: a backup that is slow holds no space. When a host needs it, the snapshot goes, and the backup with it

@@ -235,6 +235,8 @@ func TestIntruder(t *testing.T) {
 	add, more := paper.commands("pmsapp")[0], []string{"--key-file", key, "--passphrase-file",
 		s.file(paper.passphrase())}
 	s.refuses("not there", add, more...)
+	s.same("the browsed image", s.browse("vm1/good/vm1.img", append(more, "--as-of", before.Format(time.RFC3339),
+		paper.lines("Address:")[0])...), want)
 	s.run(add+" --as-of "+before.Format(time.RFC3339), more...)
 	s.says(s.run("backup restore --all"), "Run good", "its serial number is a new one")
 	s.equal("vm1", s.login("vm1", initiator.DiskConfig{}), want)

@@ -2,6 +2,7 @@ package backups
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"flag"
@@ -290,6 +291,22 @@ func (s *site) restores(volume, backup string, want []byte, more ...string) {
 	s.run("backup restore "+volume+" "+backup+" --as "+as, more...)
 	s.same("backup "+backup+" of "+volume, s.content(as), want)
 	s.run("volume delete " + as + " --unexport --purge --yes")
+}
+
+// browse runs pmsapp backup browse without a cluster, and returns the bytes of one of its files.
+func (s *site) browse(file string, args ...string) []byte {
+	s.t.Helper()
+	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	cmd := exec.CommandContext(ctx, s.binary, append([]string{"backup", "browse", "--json"}, args...)...)
+	cmd.Env, cmd.Stderr = []string{"TMPDIR=" + s.t.TempDir()}, s.t.Output()
+	out, err := cmd.StdoutPipe()
+	s.must(cmp.Or(err, cmd.Start()))
+	defer func() { cancel(); _ = cmd.Wait() }() // It was killed.
+	var told struct{ URL string }
+	s.must(json.NewDecoder(out).Decode(&told))
+	b, err := exec.CommandContext(ctx, "nfs-cat", strings.Replace(told.URL, "?", file+"?", 1)).Output()
+	s.must(err)
+	return b
 }
 
 // mount mounts a share at the leader.

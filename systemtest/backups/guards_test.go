@@ -1,0 +1,119 @@
+package backups
+
+import (
+	"archive/zip"
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/appliance/repository/quickkey"
+	"github.com/pmsapp/pmsapp/systemtest/rig/places"
+)
+
+// TestGuards: a schedule keeps the backups that its rules say, and one snapshot. No command can use a volume whose
+// restore has stopped (invariant 40), and another backup can complete it. Changes of a repository are announced, and
+// nothing shows its secrets.
+func TestGuards(t *testing.T) {
+	t.Parallel()
+	server, dir, s := places.S3(t), t.TempDir(), newSite(t, local.Config{Nodes: 1})
+	vm := s.newDisk("vm1", 4*mib, 4*mib)
+	offsite := sheet(s.run("repository add offsite "+server.Bucket(t, "guards", false)+"/office --key-file",
+		s.file(server.AccessKey, server.SecretKey)))
+	server.QuickKey(t, "guards", "office", offsite.passphrase())
+	s.warns("repository-sheet")
+	s.warns("backup-missing")
+	s.run("repository confirm offsite --passphrase-file", s.file(offsite.passphrase()))
+	s.run(nightly("offsite"))
+	var runs []api.Snapshot
+	for range 4 {
+		vm.write(0, 4096)
+		made := ask[[]api.Snapshot](s, "schedule run nightly")
+		s.complete(made)
+		runs = append(runs, made[0])
+	}
+	var left []api.Backup
+	st := s.until("old backups to be deleted", func(api.Status) bool {
+		left = ask[api.BackupList](s, "backup list").Backups
+		return len(left) <= 2
+	})
+	if len(left) != 2 || left[0].ID != runs[2].ID || left[1].ID != runs[3].ID {
+		t.Errorf("%+v are left of %+v", left, runs)
+	}
+	if got := ask[[]api.Snapshot](s, "snapshot list vm1"); len(got) != 1 || got[0].ID != runs[3].ID ||
+		slices.ContainsFunc(st.Alerts, func(a api.Alert) bool { return a.View == "backups" }) {
+		t.Errorf("%+v, %q", got, st.Warnings)
+	}
+
+	usb := sheet(s.run("repository add usb", dir))
+	quickkey.InDirectory(t, dir, usb.passphrase())
+	db := s.newDisk("db", 16*mib, 4096)
+	older := slices.Clone(db.want)
+	s.run("backup create db --to usb --name older")
+	for off := 0; off < len(db.want); off += 4 * mib {
+		db.write(off, mib)
+	}
+	s.run("backup create db --to usb --name newer")
+	damage(t, dir)
+	s.refuses("another backup", "backup restore db newer --as half")
+	s.warns("backup-restore")
+	s.run("host add pve1 --iqn " + hostIQN)
+	for _, command := range []string{"lun export half", "lun map half pve1", "snapshot create half",
+		"volume copy half whole", "volume resize half +1M", "backup create half --to usb",
+		"volume set half --server " + s.Nodes[0].Name, "repository remove usb --yes"} {
+		s.refuses("being restored", command)
+	}
+	if made := ask[[]api.Snapshot](s, "schedule run nightly"); len(made) != 2 {
+		t.Errorf("the schedule has taken %+v", made)
+	}
+	id := ask[api.Volume](s, "volume show half").ID
+	s.refuses("no volume is overwritten", "backup restore vm1 latest --as half")
+	s.run("backup restore db older --as half")
+	if s.same("half", s.content("half"), older); ask[api.Volume](s, "volume show half").ID != id {
+		t.Error("the volume has another id")
+	}
+	s.refuses("no volume is overwritten", "backup restore db newer --as half")
+	s.refuses("--incomplete", "backup restore db newer --as cancelled")
+	s.run("backup cancel cancelled")
+	s.refuses("cancelled", "volume restore cancelled") // Half a volume does not go to the trash.
+	s.idle()
+	s.run("repository set offsite --limit 9M")
+	s.run("repository remove usb --yes")
+
+	shown := s.everythingShown()
+	s.says(shown, "repository offsite was changed: limit", "repository usb was removed", runs[3].Name+" is complete")
+	for i, secret := range []string{server.SecretKey, offsite.passphrase(), usb.passphrase()} {
+		if at := strings.Index(shown, secret); at >= 0 {
+			t.Errorf("secret %d is shown after %q", i, shown[max(at-200, 0):at])
+		}
+	}
+}
+
+// everythingShown returns what people who are no admins may get to see: answers, the log, and the support file.
+func (s *site) everythingShown() string {
+	s.t.Helper()
+	var all strings.Builder
+	for _, command := range []string{"status", "event list", "repository list", "repository show offsite",
+		"backup list", "schedule show nightly", "volume show vm1"} {
+		fmt.Fprintln(&all, s.run(command), s.run(command+" --json"))
+	}
+	log, err := os.ReadFile(s.Nodes[0].Log)
+	s.must(err)
+	all.Write(log)
+	packed, err := s.Client().Support(s.t.Context())
+	s.must(err)
+	files, err := zip.NewReader(bytes.NewReader(packed), int64(len(packed)))
+	s.must(err)
+	for _, f := range files.File {
+		in, err := f.Open()
+		s.must(err)
+		_, err = io.Copy(&all, in)
+		s.must(err)
+	}
+	return all.String()
+}

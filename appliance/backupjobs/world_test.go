@@ -18,7 +18,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backupjobs/child"
 	"github.com/pmsapp/pmsapp/appliance/backupjobs/process"
 	"github.com/pmsapp/pmsapp/appliance/repository"
-	"github.com/pmsapp/pmsapp/appliance/repository/quickkey"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/block/blocktest"
@@ -59,8 +58,6 @@ type world struct {
 	children  []io.Closer
 }
 
-var template quickkey.Template
-
 // newWorld makes a cluster with a repository. It is a new one, or the one of another world.
 func newWorld(t *testing.T, shared *world, change ...func(*Config)) *world {
 	w := &world{t: t, state: catalog.Empty(), id: ids.New(), began: time.Now(), live: make([]byte, volumeSize),
@@ -73,21 +70,14 @@ func newWorld(t *testing.T, shared *world, change ...func(*Config)) *world {
 	w.do(catalog.FinishUpgrade{To: catalog.Version})
 	w.failOver()
 	w.volume = w.create("disk", volumeSize, nil)
-	const passphrase = "a passphrase"
-	place := template.Directory(t, passphrase, func(dir string) { // it is removed after the jobs have stopped
-		r, err := repository.Create(t.Context(), repository.Config{Address: dir, Passphrase: passphrase},
-			repository.Hooks{})
-		if err != nil || r.Close() != nil {
-			t.Fatal(err)
-		}
-	})
+	place := t.TempDir() // it is removed after the jobs have stopped
 	w.run(change)
 	r := catalog.Repository{RepositorySettings: catalog.RepositorySettings{Name: "usb", Address: place,
-		Secrets: catalog.Secrets{Passphrase: passphrase}}}
+		Secrets: catalog.Secrets{Passphrase: "a passphrase"}}}
 	var err error
 	if shared != nil {
 		r = shared.repository()
-	} else if r.Unique, err = w.jobs.Probe(t.Context(), PlaceOf(r)); err != nil {
+	} else if r.Unique, err = w.jobs.Create(t.Context(), PlaceOf(r)); err != nil {
 		t.Fatal(err)
 	}
 	w.do(catalog.AddRepository{ID: w.id, Settings: r.RepositorySettings, Unique: r.Unique})

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -16,7 +15,6 @@ import (
 
 	"github.com/kopia/kopia/repo/blob"
 
-	"github.com/pmsapp/pmsapp/appliance/repository/quickkey"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -123,26 +121,18 @@ func (p *memoryPlace) close()                                {}
 
 const testPassphrase = "ABCDE-FGHJK"
 
-var template quickkey.Template
-
-// inDirectory returns a directory with a new repository that is quick to open.
-func inDirectory(t *testing.T) string {
-	t.Helper()
-	return template.Directory(t, testPassphrase, func(dir string) {
-		noError(t, newStore(newFolder(localDisk{}, dir), Config{}, Hooks{}).create(t.Context(), testPassphrase))
-	})
-}
+// newRepository has the objects of a new repository. It is made once, since deriving a key takes long.
+var newRepository = sync.OnceValues(func() (map[blob.ID]memoryObject, error) {
+	p := &memoryPlace{objects: map[blob.ID]memoryObject{}}
+	return p.objects, newStore(p, Config{}, Hooks{}).create(context.Background(), testPassphrase)
+})
 
 // inMemory opens a new repository in memory.
 func inMemory(t *testing.T) (*Repository, *memoryPlace) {
 	t.Helper()
-	dir := inDirectory(t)
-	p := &memoryPlace{objects: map[blob.ID]memoryObject{}, clock: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
-	for _, name := range []string{quickkey.Format, quickkey.Settings} {
-		b, err := os.ReadFile(dir + "/" + name + ".f")
-		noError(t, err)
-		p.objects[blob.ID(name)] = memoryObject{b: b}
-	}
+	objects, err := newRepository()
+	noError(t, err)
+	p := &memoryPlace{objects: maps.Clone(objects), clock: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
 	return p.open(t), p
 }
 

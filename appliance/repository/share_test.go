@@ -40,9 +40,9 @@ type shareBackup struct {
 
 func newOffice(t *testing.T) *office {
 	t.Helper()
-	o := &office{Share: sharetest.New(t), t: t, cfg: Config{Address: inDirectory(t), Passphrase: testPassphrase}}
+	o := &office{Share: sharetest.New(t), t: t, cfg: Config{Address: t.TempDir(), Passphrase: "only for a test"}}
 	var err error
-	o.r, err = openIn(t.Context(), newStore(newFolder(localDisk{}, o.cfg.Address), o.cfg, Hooks{}), o.cfg, false)
+	o.r, err = Create(t.Context(), o.cfg, Hooks{})
 	o.Must(nil, err)
 	o.reader = o.r.NewReader(t.Context())
 	t.Cleanup(func() { o.reader.Close(); o.r.Close() })

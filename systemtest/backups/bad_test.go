@@ -17,7 +17,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/local"
-	"github.com/pmsapp/pmsapp/appliance/repository/quickkey"
 	"github.com/pmsapp/pmsapp/systemtest/rig/places"
 )
 
@@ -31,7 +30,6 @@ func TestBadCommands(t *testing.T) {
 	vm := s.newDisk("vm1", 4*mib, mib)
 	s.refuses("repository add", "backup create vm1")
 	paper := sheet(s.run("repository add offsite " + bucket + "/office --key-file " + key))
-	server.QuickKey(t, "bad", "office", paper.passphrase())
 	s.run("backup create vm1 --name good")
 	right, wrong := " --passphrase-file "+s.file(paper.passphrase()), " --passphrase-file "+s.file("a wrong passphrase")
 	office, empty := "repository add x "+bucket+"/office --key-file "+key, "repository add x "+bucket+"/new --key-file "
@@ -120,7 +118,6 @@ func TestBadPlaces(t *testing.T) {
 	system("mount", "--bind", stick, port)
 	t.Cleanup(func() { _ = exec.Command("umount", "-l", port).Run() }) // It may be pulled at that moment.
 	paper := sheet(s.run("repository add usb --removable", port))
-	quickkey.InDirectory(t, port, paper.passphrase())
 	s.work(s.newDisk("guest", 4*mib, 4096).Disk, 4*mib)
 	vm := s.newDisk("vm1", 64*mib, 2*mib)
 	first := slices.Clone(vm.want)

@@ -10,7 +10,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/local"
 	"github.com/pmsapp/pmsapp/appliance/repository"
-	"github.com/pmsapp/pmsapp/appliance/repository/quickkey"
 	"github.com/pmsapp/pmsapp/replication/initiator"
 	"github.com/pmsapp/pmsapp/systemtest/rig/places"
 )
@@ -27,7 +26,6 @@ func TestChanges(t *testing.T) {
 	s.refuses(key, add+server.Fingerprint)
 	server.Allow(t, "ssh-"+key)
 	paper := sheet(s.run(add + server.Fingerprint))
-	quickkey.InDirectory(t, server.Dir, paper.passphrase())
 	s.says(s.run("repository show nas"), key, "whoever takes over the cluster can destroy")
 
 	mostRead := map[string]int64{} // by the name of the backup
@@ -109,8 +107,7 @@ func TestFullPool(t *testing.T) {
 	t.Parallel()
 	pool := tempMount(t, "128M")
 	s := newSite(t, local.Config{Nodes: 1, Change: func(_ int, c *config.Config) { c.Pools = []string{pool} }})
-	dir := filepath.Join(t.TempDir(), "backups")
-	quickkey.InDirectory(t, dir, sheet(s.run("repository add usb --limit 100K", dir)).passphrase())
+	s.run("repository add usb --limit 100K", filepath.Join(t.TempDir(), "backups"))
 	const size = 72 * mib
 	vm := s.newDisk("vm1", size, size)
 	job := ask[api.BackupJob](s, "backup create vm1 --no-wait")

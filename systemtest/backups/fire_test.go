@@ -117,7 +117,6 @@ func TestFire(t *testing.T) {
 	key := old.file(server.AccessKey, server.SecretKey)
 	paper := sheet(old.run("repository add offsite", server.Bucket(t, "fire", true)+"/office", "--key-file", key,
 		"--limit", "2M"))
-	server.QuickKey(t, "fire", "office", paper.passphrase())
 	old.warns("repository-sheet")
 	old.run("repository confirm offsite --passphrase-file", old.file(strings.ToLower(paper.passphrase())))
 

@@ -12,7 +12,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/local"
-	"github.com/pmsapp/pmsapp/appliance/repository/quickkey"
 	"github.com/pmsapp/pmsapp/systemtest/rig/places"
 )
 
@@ -25,7 +24,6 @@ func TestGuards(t *testing.T) {
 	vm := s.newDisk("vm1", 4*mib, 4*mib)
 	offsite := sheet(s.run("repository add offsite "+server.Bucket(t, "guards", false)+"/office --key-file",
 		s.file(server.AccessKey, server.SecretKey)))
-	server.QuickKey(t, "guards", "office", offsite.passphrase())
 	s.warns("repository-sheet")
 	s.warns("backup-missing")
 	s.run("repository confirm offsite --passphrase-file", s.file(offsite.passphrase()))
@@ -51,7 +49,6 @@ func TestGuards(t *testing.T) {
 	}
 
 	usb := sheet(s.run("repository add usb", dir))
-	quickkey.InDirectory(t, dir, usb.passphrase())
 	db := s.newDisk("db", 16*mib, 4096)
 	older := slices.Clone(db.want)
 	s.run("backup create db --to usb --name older")

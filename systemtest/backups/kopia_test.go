@@ -19,7 +19,6 @@ func TestWithoutUs(t *testing.T) {
 	server, s := places.S3(t), newSite(t, local.Config{Nodes: 1, NFS: true})
 	paper := sheet(s.run("repository add offsite", server.Bucket(t, "plain", false)+"/office", "--key-file",
 		s.file(server.AccessKey, server.SecretKey)))
-	server.QuickKey(t, "plain", "office", paper.passphrase())
 	s.says(string(paper), "Nothing is locked there")
 	vm, files := s.newDisk("vm1", 80*mib, 2*mib), s.office()
 	s.newShare("files", files)

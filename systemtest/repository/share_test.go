@@ -25,7 +25,9 @@ func TestShareWithoutUs(t *testing.T) {
 		strings.Repeat("x", 255)}
 	changed := []string{"caf\xe9", "caf\xe8", "%pmsapp.json", "a.kopia-entry", strings.Repeat("\xff", 255)}
 	// This text makes kopia's own backups leave out the directory.
-	text := func(name string) string { return fmt.Sprintf("Signature: 8a477f597d28d172789f06886806bc55\n*\n%x", name) }
+	text := func(name string) string {
+		return fmt.Sprintf("Signature: 8a477f597d28d172789f06886806bc55\n*\n%x", name)
+	}
 	s.Dir("odd")
 	for _, name := range append(kept, changed...) {
 		s.Put("odd/"+name, 0, []byte(text(name)))

@@ -1,8 +1,6 @@
 package places
 
 import (
-	"bytes"
-	"io"
 	"os"
 	"os/exec"
 	"strings"
@@ -10,8 +8,6 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
-
-	"github.com/pmsapp/pmsapp/appliance/repository/quickkey"
 )
 
 // S3Server is a MinIO that speaks plain HTTP.
@@ -49,23 +45,6 @@ func (s *S3Server) Bucket(t testing.TB, name string, locked bool) string {
 	t.Helper()
 	must(t, s.Client.MakeBucket(t.Context(), name, minio.MakeBucketOptions{ObjectLocking: locked}))
 	return "s3+http://" + s.Endpoint + "/" + name
-}
-
-// QuickKey makes the repository under a prefix quick to open, as package quickkey says.
-func (s *S3Server) QuickKey(t testing.TB, bucket, prefix, passphrase string) {
-	t.Helper()
-	quickkey.Convert(t, passphrase, func(name string) []byte {
-		o, err := s.Client.GetObject(t.Context(), bucket, prefix+"/"+name, minio.GetObjectOptions{})
-		must(t, err)
-		defer o.Close()
-		b, err := io.ReadAll(o)
-		must(t, err)
-		return b
-	}, func(name string, b []byte) {
-		_, err := s.Client.PutObject(t.Context(), bucket, prefix+"/"+name, bytes.NewReader(b), int64(len(b)),
-			minio.PutObjectOptions{SendContentMd5: true})
-		must(t, err)
-	})
 }
 
 // Wreck does to a bucket what somebody with its keys can do: it overwrites each object, deletes it, and deletes all

@@ -107,6 +107,7 @@ reworded:
 # The race detector makes a test ten to thirty times slower, and can only find something where goroutines run side by side. So it leaves
 # out packages and tests that have no goroutines, and the tests that plant bugs. With -short, tests that end a process at each of its
 # steps take a few of these steps. `make test` has run all of this. Without the setting each package would sleep for a second at its end.
+# With the tag testing, kopia derives the keys of new repositories at once; otherwise each opening would take seconds here.
 ALONE  = internal/(catalog|reserve|schedule|lint|twonodes)|packaging/.*
 SINGLE = ^Test(Inspect|RefusedDevices|ForeignDevice|Self|SelfClone|CrashPoints|CrashPointsFree|GrowCrashPoints|Damage|DamagedLog|JournalCrashes|SnapshotCrashes|AgainstModel|ListingWhileItChanges|Difference|ImagePasses)$$|Bite$$
 KNOWN  = suppressions='$(CURDIR)/.ci/known-races'
@@ -114,7 +115,7 @@ race: race-early race-rest race-soak
 
 race-early race-rest:
 	@$(GO) list $(UNITS) | grep -vE '/($(ALONE))$$' | CGO_ENABLED=1 GORACE="atexit_sleep_ms=100 $(KNOWN)" \
-	  .ci/race $(@:race-%=%) bin/race.log $(GOTEST) -race -short -timeout 60m -skip '$(SINGLE)'
+	  .ci/race $(@:race-%=%) bin/race.log $(GOTEST) -race -tags testing -short -timeout 60m -skip '$(SINGLE)'
 
 race-soak:
 	@GORACE="$(KNOWN)" $(GOTEST) -timeout 20m -run '^TestSoak$$' ./systemtest/soak -races | .ci/left-out

@@ -122,9 +122,8 @@ func (s *store) create(ctx context.Context, passphrase string) error {
 			return err
 		}
 	}
-	// The passphrase is random, so deriving the key need not cost the 64 MiB of kopia's default.
 	return repo.Initialize(ctx, s, &repo.NewRepositoryOptions{
-		FormatBlockKeyDerivationAlgorithm: "pbkdf2-sha256-600000",
+		FormatBlockKeyDerivationAlgorithm: keyDerivation,
 		BlockFormat: format.ContentFormat{Hash: "BLAKE3-256-128", EnablePasswordChange: true,
 			MutableParameters: format.MutableParameters{Version: format.FormatVersion3}}}, passphrase)
 }
@@ -140,7 +139,7 @@ func (r *Repository) begin(ctx context.Context) error {
 	case !errors.Is(err, ErrDamaged):
 		return err
 	case !r.store.readOnly:
-		return ErrBadIndex
+		return ErrBadIndex.because(err.Error())
 	}
 	return r.damaged(ctx, r.salvage(ctx))
 }

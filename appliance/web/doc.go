@@ -25,5 +25,5 @@
 //	files.js      the files of a share's snapshot or backup
 //	widgets.js    headings, cards and meters; icons.js has the icons
 //	style.css     colours, spacing and all shared parts; the server appends the other style sheets to it
-//	overview.js … the views, which views.js lists; all but the overview are loaded afterwards, through later.js
+//	overview.js … the views, which views.js lists; all but the overview are loaded afterwards, by loader.js
 package web

@@ -98,6 +98,10 @@ var (
 	// imported matches the names of the modules that a module imports.
 	imported = regexp.MustCompile(`(?m) from '\./([a-z]+\.js)'$`)
 
+	// deferred matches the names of the modules that are loaded later, and inMenu the address and the module of a view.
+	deferred = regexp.MustCompile(`later\('([a-z]+\.js)'`)
+	inMenu   = regexp.MustCompile(`\['([a-z]+)', '[^']*', ` + deferred.String())
+
 	// named matches the names of other files in the HTML.
 	named = regexp.MustCompile(`(href|src)="(/[a-z]+\.(js|svg))"`)
 )
@@ -116,25 +120,47 @@ func takeStyle(plain map[string][]byte) []byte {
 	return styleRemarks.ReplaceAll(style, nil)
 }
 
-// withPreloads fills the templates of an HTML file with the names of modules, so that a browser can request them at
-// once: "rest" with main.js and all that it needs, and "later" with what later.js needs besides.
+// withPreloads puts templates with the names of modules into an HTML file, so that a browser can request them at once.
+// "rest" has main.js and all that it needs. The others have what is needed besides: "later" for all views, and
+// "view ADDRESS" for one view of the menu.
 func withPreloads(html []byte, plain map[string][]byte) []byte {
-	var needed []string
-	for _, t := range []struct{ id, module string }{{"rest", "main.js"}, {"later", "later.js"}} {
-		tag, first := fmt.Sprintf("<template id=%q>", t.id), len(needed)
-		filled := []byte(tag)
-		needed = append(needed, t.module)
-		for i := first; i < len(needed); i++ {
-			filled = fmt.Appendf(filled, `<link rel="modulepreload" href="/%s">`, needed[i])
-			for _, m := range imported.FindAllSubmatch(plain[needed[i]], -1) {
-				if name := string(m[1]); !slices.Contains(needed, name) {
-					needed = append(needed, name)
-				}
+	first := needed(plain, "main.js")
+	var all []byte
+	template := func(id string, modules []string) {
+		all = fmt.Appendf(all, "<template id=%q>", id)
+		for _, name := range modules {
+			if id == "rest" || !slices.Contains(first, name) {
+				all = fmt.Appendf(all, `<link rel="modulepreload" href="/%s">`, name)
 			}
 		}
-		html = bytes.Replace(html, []byte(tag), filled, 1)
+		all = append(all, "</template>"...)
 	}
-	return html
+	template("rest", first)
+	var later []string
+	for _, name := range first {
+		for _, m := range deferred.FindAllSubmatch(plain[name], -1) {
+			later = append(later, string(m[1]))
+		}
+	}
+	template("later", needed(plain, later...))
+	for _, m := range inMenu.FindAllSubmatch(plain["views.js"], -1) {
+		template("view "+string(m[1]), needed(plain, string(m[2])))
+	}
+	return bytes.Replace(html, []byte("<!-- modules -->"), all, 1)
+}
+
+// needed returns some modules and all that they import, each once.
+func needed(plain map[string][]byte, modules ...string) (all []string) {
+	for i := 0; i < len(modules); i++ {
+		if slices.Contains(all, modules[i]) {
+			continue
+		}
+		all = append(all, modules[i])
+		for _, m := range imported.FindAllSubmatch(plain[modules[i]], -1) {
+			modules = append(modules, string(m[1]))
+		}
+	}
+	return all
 }
 
 // whole returns an HTML file with the style in it, and with the fixed paths of all other files.

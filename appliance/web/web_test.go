@@ -95,6 +95,11 @@ func TestFiles(t *testing.T) {
 	if n := strings.Count(first, "modulepreload"); n < 10 || n > 40 {
 		t.Errorf("the first view waits for %d modules", n)
 	}
+	_, list, _ := strings.Cut(page, `<template id="view volumes">`)
+	list, _, _ = strings.Cut(list, "</template>")
+	if n := strings.Count(list, "modulepreload"); n == 0 || n > 15 {
+		t.Errorf("the list of volumes waits for %d more modules", n)
+	}
 	if !strings.Contains(page, "<style>:root {") || strings.Contains(page, `rel="stylesheet"`) {
 		t.Error("the style comes later than the page")
 	}

@@ -34,7 +34,10 @@ var chromium, endChromium = func() (func() (context.Context, error), func()) {
 		chromedp.IgnoreCertErrors, // the certificate is from the cluster's own CA
 		chromedp.Flag("disable-background-networking", true), chromedp.Flag("host-resolver-rules",
 			"MAP * ~NOTFOUND, EXCLUDE 127.*"),
-		chromedp.WindowSize(1280, 900))
+		// Without this each window starts processes for parts of the browser that nobody sees.
+		chromedp.Flag("disable-features", "Translate,BlinkGenPropertyTrees,WebUIOmniboxPopup,WebUIOmniboxAimPopup,"+
+			"InitialWebUI,PreloadTopChromeWebUI,SpareRendererForSitePerProcess"),
+		chromedp.DisableGPU, chromedp.WindowSize(1280, 900))
 	ctx, end := chromedp.NewExecAllocator(context.Background(), options...)
 	return sync.OnceValues(func() (context.Context, error) {
 		ctx, _ := chromedp.NewContext(ctx) // it ends with its parent

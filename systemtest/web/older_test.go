@@ -130,7 +130,7 @@ func TestOlderLeader(t *testing.T) {
 		defer l.loses("")
 		b.do("opening the page", chromedp.Navigate(s.URL))
 		b.sees("Reload")
-		l.loses("/later.js")
+		l.loses("/hosts.js")
 		b.leaves(func() { b.press("Reload") })
 		b.sees("This node does not know yet whether the data is safe.")
 		b.press("Hosts")

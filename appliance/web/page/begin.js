@@ -1,8 +1,12 @@
 // A browser shows nothing while it loads scripts. So this script lets it show the frame of the page first, and then
-// loads all files of the overview at once. The template "rest" in the HTML names them.
+// loads all files of the overview at once. The template "rest" in the HTML names them. If the address names another
+// view, its files are loaded, too.
 requestAnimationFrame(() => setTimeout(() => {
   document.head.append(document.getElementById('rest').content)
-  if (location.hash.length > 2) document.head.append(document.getElementById('later').content) // the address names another view
+  if (location.hash.length > 2) {
+    const view = document.getElementById(`view ${location.hash.replace(/^#\/?|\?.*/g, '')}`)
+    document.head.append((view ?? document.getElementById('later')).content)
+  }
   import('./main.js').catch(e => {
     console.error(e)
     document.getElementById('main').replaceChildren(...incomplete())

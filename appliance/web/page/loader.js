@@ -1,32 +1,42 @@
 // @ts-check
-// Loads later.js, which has all that the first view does not need.
+// Loads the modules that the overview does not need: each when its view is opened, and all soon after the first view.
 import { h } from './dom.js'
 import { redraw } from './store.js'
 import { incomplete } from './begin.js'
 
 /**
- * loaded is that module, or false if it could not be loaded.
- * @type {any}
+ * modules has these modules by their files. One that is not there yet is undefined, and false if it could not be loaded.
+ * @type {Map<string, any>}
  */
-export let loaded
+const modules = new Map()
 
-/** load loads it once. The template "later" in the HTML names its files, so that they are all requested at once. */
-export async function load() {
+/** @param {string} file */
+export const isLoaded = file => !!modules.get(file)
+
+/** @param {string} file */
+const load = async file => modules.set(file, await import(`./${file}`).catch(e => {
+  console.error(e)
+  return false
+}))
+
+/** loadAll loads them all. The template "later" in the HTML names their files, so that these are requested at once. */
+export async function loadAll() {
   const files = document.getElementById('later')
-  if (!(files instanceof HTMLTemplateElement)) return
-  files.replaceWith(files.content)
-  loaded = await import('./later.js').catch(e => {
-    console.error(e)
-    return false
-  })
+  if (files instanceof HTMLTemplateElement) files.replaceWith(files.content)
+  await Promise.all([...modules.keys()].map(load))
   redraw()
 }
 
 /**
- * later returns a function of later.js that shows something. Until that is loaded, it shows that it waits.
+ * later returns a function of such a module that shows something. Until the module is loaded, it shows that it waits.
+ * @param {string} file
  * @param {string} name
  */
-export const later = name => (/** @type {any[]} */ ...given) => {
-  load()
-  return loaded ? loaded[name](...given) : h('p', {}, loaded === false ? incomplete() : 'Loading …')
+export function later(file, name) {
+  modules.set(file, undefined)
+  return (/** @type {any[]} */ ...given) => {
+    const module = modules.get(file)
+    if (module === undefined) load(file).then(redraw)
+    return module ? module[name](...given) : h('p', {}, module === false ? incomplete() : 'Loading …')
+  }
 }

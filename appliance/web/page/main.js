@@ -6,7 +6,7 @@ import { capital, pages } from './parts.js'
 import { notice } from './form.js'
 import { login, logo } from './login.js'
 import { views } from './views.js'
-import { load } from './loader.js'
+import { loadAll } from './loader.js'
 import { count, span } from './format.js'
 import { may, whoIs } from './roles.js'
 import { icon } from './icons.js'
@@ -155,11 +155,10 @@ addEventListener('hashchange', () => {
 
 const who = await session
 if (who) {
-  const s = await status
-  if (s) known.answers.set('/v1/status', s)
-  began(who)
+  main.replaceChildren()
+  start(who, draw, await status)
 } else {
   draw()
 }
 // The other views are loaded before anybody needs them, because this node may be gone by then.
-setTimeout(load, 300)
+setTimeout(loadAll, 300)

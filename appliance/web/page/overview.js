@@ -6,12 +6,14 @@ import { badge, bar, table } from './parts.js'
 import { may } from './roles.js'
 import { icon } from './icons.js'
 import { card, nothing } from './widgets.js'
-import { later, loaded } from './loader.js'
+import { isLoaded, later } from './loader.js'
 import { eventList } from './events.js'
 import { stateOf } from './figures.js'
 import { history } from './history.js'
 import { picture } from './picture.js'
 import { busiest, capacity, lastBackup } from './glance.js'
+
+const warnings = later('remedies.js', 'warnings')
 
 export function overview() {
   const s = want('/v1/status')
@@ -39,7 +41,7 @@ function glance(s) {
   return h('div', { class: s.nodes.length > 4 ? 'glance many' : 'glance', 'data-key': 'glance' },
     card('Cluster', { icon: 'nodes', key: 'cluster', more: s.volumes.length ? ['#/volumes', `${available} of ${count(s.volumes.length, 'volume')} available`] : undefined },
       picture(s, { sessions: want('/v1/sessions', 8000)?.sessions, disks: want('/v1/disks', 60_000)?.disks, load: load?.volumes })),
-    s.alerts?.length || loaded ? later('warnings')(s) : '',
+    s.alerts?.length || isLoaded('remedies.js') ? warnings(s) : '',
     h('div', { 'data-key': 'cards' }, capacity(s), lastBackup(s), busiest(load)))
 }
 

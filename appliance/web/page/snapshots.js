@@ -11,9 +11,10 @@ import { connectLUN } from './connect.js'
 import { connected } from './sessions.js'
 import { addressField, addressFlags, addressesOf } from './addresses.js'
 import { cloneName } from './proxmoxnames.js'
-import { isGuest, madeHere, ownerHref, ownerKnows, systemOf } from './owners.js'
+import { isGuest, ownerHref, ownerKnows, systemOf } from './owners.js'
 import { guarded, whose } from './guard.js'
 import { kept, snapshotList } from './snapshotlist.js'
+import { periods, snapshotting } from './newsnapshot.js'
 import { filesHref } from './files.js'
 import * as rules from './rules.js'
 
@@ -35,8 +36,6 @@ const actions = (v, s) => [
       s.export ? press('Show export…', () => reading(v, s, s.export)) : press('Export…', () => read(v, s))],
   !(guarded(v) && ownerKnows(v, s)) && [press('Change…', () => keep(v, s)), press('Delete…', () => remove(v, s))]]
 
-const periods = [['1', '1 day'], ['7', '7 days'], ['30', '30 days']]
-
 /** keep changes how long a snapshot is kept, its lock, and its note. */
 function keep(v, s) {
   const opened = Date.now(), until = f => new Date(opened + f.lock * 86_400_000).toISOString().replace(/\.\d+/, '')
@@ -51,21 +50,6 @@ function keep(v, s) {
     cli: f => `pmsapp snapshot set ${shell(v.name)} ${shell(s.name)}${f.expire === 'same' ? '' : ` --expire ${f.expire === '0' ? 0 : `${f.expire}d`}`}` +
       `${f.lock === 'same' ? '' : ` --lock-until ${until(f)}`} --note ${shell(f.note)}`,
   })
-}
-
-/** snapshotting describes the form that makes snapshots of some volumes, all of one instant. */
-export function snapshotting(all) {
-  const labels = all.some(v => isGuest(v.belongs_to)) ? madeHere : undefined
-  return {
-    key: `snapshot-new-${all.length > 1 ? 'many' : all[0].id}`, button: 'Create snapshot', fields: [
-      { name: 'name', label: 'Name', optional: true, hint: 'Such as before-upgrade. Without a name the snapshot is named after the time.',
-        check: s => /^[\w.:-]{0,128}$/.test(s) ? '' : 'Only letters, digits and _ - . : are allowed, at most 128.' },
-      { name: 'expire', label: 'Keep', type: 'select', value: '0', options: [['0', 'Until it is deleted'], ...periods] },
-      { name: 'note', label: 'Note', optional: true }],
-    send: f => ({ path: '/v1/snapshots', body: { volumes: all.map(v => v.name), name: f.name, expire_seconds: f.expire * 86400, note: f.note, labels } }),
-    cli: f => `pmsapp snapshot create ${all.map(v => shell(v.name)).join(' ')}${f.name ? ` --name ${shell(f.name)}` : ''}${f.expire === '0' ? '' : ` --expire ${f.expire}d`}` +
-      `${f.note ? ` --note ${shell(f.note)}` : ''}`,
-  }
 }
 
 /** back asks before a volume goes back to a snapshot, and says how much data has changed since then. */

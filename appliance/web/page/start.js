@@ -8,7 +8,7 @@ import { opens } from './links.js'
 import { token } from './members.js'
 import { newReceiver } from './settings.js'
 import { newUser } from './users.js'
-import { create } from './volumes.js'
+import { create } from './newvolume.js'
 
 export function start() {
   if (!may('admin')) return h('div', {}, h('h1', {}, 'First steps'), h('p', {}, 'These steps need the role admin.'))

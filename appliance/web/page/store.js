@@ -33,7 +33,8 @@ export function want(path, rest = 0) {
   if (!wanted.has(path)) {
     wanted.add(path)
     if (rest) rests.set(path, { rest, until: 0 })
-    ask(path, round).then(changed)
+    else rests.delete(path) // another view may have been content with an older answer
+    ask(path, round).then(soon)
   }
   return known.answers.get(path) ?? null
 }
@@ -51,6 +52,16 @@ export function leave() {
 
 /** redraw shows the view anew, from what is known already. */
 export const redraw = () => changed()
+
+let due = 0
+
+/** soon shows the view anew, once for all answers that have come meanwhile. */
+function soon() {
+  due ||= setTimeout(() => {
+    due = 0
+    changed()
+  })
+}
 
 /** passing tells whether an error may be over soon: this node did not answer, or the cluster is electing a leader. */
 const passing = e => !(e instanceof Refused) || e.status === 503
@@ -114,11 +125,18 @@ export async function refresh() {
 
 /**
  * start begins the requests for a user who has logged in. call shows the view: it is called now, and after each round.
+ * If the page has just got a status, the first round begins after the usual pause.
  */
-export function start(who, call) {
+export function start(who, call, status = null) {
   known.who = who
   changed = call
-  refresh()
+  if (status) {
+    known.answers.set('/v1/status', status)
+    heard(status)
+    timer = setTimeout(refresh, every)
+  } else {
+    refresh()
+  }
   changed()
 }
 

@@ -12,9 +12,9 @@ import { list } from './list.js'
 import { many } from './many.js'
 import { columns, filters, loadRange, sum, textOf } from './figures.js'
 import { called, isGuest, ownerKey, systemOf, titleOf } from './owners.js'
-import { snapshotting } from './snapshots.js'
+import { snapshotting } from './newsnapshot.js'
 import { trash } from './trash.js'
-import { create } from './volumes.js'
+import { create } from './newvolume.js'
 
 /** @typedef {import('./figures.js').Volume} Volume */
 

@@ -1,4 +1,4 @@
-// The page of a volume, and the form for a new one.
+// The page of a volume.
 import { h } from './dom.js'
 import { get, path } from './api.js'
 import { want } from './store.js'
@@ -9,13 +9,13 @@ import { asks, form, notice, sure, typed } from './form.js'
 import * as rules from './rules.js'
 import { card, heading } from './widgets.js'
 import { scratch } from './space.js'
-import { access, accessFields, exportedAt, exporting, exportOf } from './access.js'
+import { access } from './access.js'
 import { connected } from './sessions.js'
 import { clone, snapshots } from './snapshots.js'
 import { history } from './history.js'
 import { trace } from './trace.js'
 import { overSubscription } from './room.js'
-import { changeClass, classOf, newClass } from './classes.js'
+import { changeClass, classOf } from './classes.js'
 import { keyFigures, stateOf } from './figures.js'
 import { volumeHref as href } from './owners.js'
 import { guarded, ownerNote, whose } from './guard.js'
@@ -23,33 +23,6 @@ import { opens } from './links.js'
 import { jobBar } from './backupjobs.js'
 import { backupsOf } from './backuplist.js'
 import { guest } from './guest.js'
-
-/** create is the form for a new volume, which hosts can use at once. */
-export function create(s) {
-  const most = s.nodes.filter(n => n.role === 'storage' && n.pools.length).length, room = overSubscription()
-  const name = v => v.name || 'NAME', kind = newClass(s)
-  const body = v => ({ name: v.name, size: parseSize(v.size), replicas: Number(v.replicas), ...kind.body(v), ...room.body(v) })
-  return form({
-    key: 'create', button: 'Create volume',
-    fields: [
-      { name: 'name', label: 'Name', check: rules.volumeName, hint: 'Such as vm-datastore1. It is part of the name of the iSCSI target.' },
-      { name: 'size', label: 'Size', check: rules.size, hint: 'Such as 500G. Space in the pools is taken as the volume is filled, and you can enlarge it later.' },
-      room.field,
-      { name: 'replicas', label: 'Replicas', type: 'select', value: String(Math.min(2, most)),
-        options: [['1', '1: the data is lost with its disk'], ['2', '2: one disk or node may fail'], ['3', '3: two disks or nodes may fail']].slice(0, Math.max(1, most)) },
-      kind.field,
-      ...accessFields({ mayNone: true }),
-    ],
-    send: v => ({ path: '/v1/volumes', body: { ...body(v), ...v.access === 'none' ? {} : { export: exportOf(v) } }, older: body(v) }),
-    cli: v => exportedAt(`pmsapp volume create ${shell(name(v))} --size ${v.size ? shell(v.size.replace(/\s/g, '')) : 'SIZE'} --replicas ${v.replicas}${kind.flag(v)}${room.flag(v)}`, name(v), v),
-    more: room.more,
-    done: (made, v) => {
-      location.hash = href(made)
-      // An older leader creates the volume without the export.
-      if (v.access !== 'none' && !made.lun) sure(`Export ${made.name}`, 'The volume was created. Export it to its hosts now.', exporting({ ...made, lun: undefined }))
-    },
-  })
-}
 
 /** volume shows a single volume, with everything that can be done to it. Guests have addresses among the volumes. */
 export function volume(name, scope) {

@@ -109,10 +109,8 @@ func opened(ctx context.Context, url, tokenFile string) error {
 	}
 	size, err := chromedp.Run(ctx, chromedp.Evaluate[int](`new Promise(async done => {
 		// The page loads its other views by itself, soon after the first one.
-		while (!performance.getEntriesByType('resource').some(e => e.name.endsWith('/later.js'))) {
-			await new Promise(next => setTimeout(next, 50))
-		}
-		await import(document.querySelector('link[href$="/later.js"]').href)
+		while (document.getElementById('later')) await new Promise(next => setTimeout(next, 50))
+		await Promise.all([...document.querySelectorAll('link[rel=modulepreload]')].map(e => import(e.href)))
 		done(`+wire+`)
 	})`, chromedp.EvalAwaitPromise))
 	if err != nil {

@@ -203,7 +203,9 @@ func TestPauses(t *testing.T) {
 		now := time.Unix(1e9, 0)
 		r := catalog.Repository{Failures: []catalog.Failure{{Job: c.job, Cause: c.cause, Count: 99, Last: now}}}
 		for _, job := range []catalog.JobKind{catalog.JobBackup, catalog.JobDelete, catalog.JobClean} {
-			if isPaused(r, job, now) == slices.Contains(c.want, job) || isPaused(r, job, now.Add(longestPause)) {
+			isLong := job == c.job && c.cause == catalog.CauseDamaged // it would walk all backups again, in vain
+			if isPaused(r, job, now) == slices.Contains(c.want, job) || isPaused(r, job, now.Add(day)) ||
+				isPaused(r, job, now.Add(longestPause)) != isLong {
 				t.Errorf("after %s, %s: %s", c.job, c.cause, job)
 			}
 		}

@@ -144,7 +144,9 @@ func TestRepairs(t *testing.T) {
 
 // fullPool fills the file system of node1's pool. The guide offers the deleted volume that takes space there.
 func (o office) fullPool(mounted string) {
-	o.filled("old", 2).Close()
+	old := o.filled("old", 2)
+	o.must(old.WriteAt(o.t.Context(), guestData(), 8<<20)) // the warning ends only well above its threshold
+	old.Close()
 	o.call("DELETE", "/v1/volumes/old?unexport=1", `undefined`)
 	var fs syscall.Statfs_t
 	o.must(syscall.Statfs(mounted, &fs))

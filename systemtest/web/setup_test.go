@@ -179,7 +179,8 @@ func TestSetUp(t *testing.T) {
 	b.sees("pmsapp join --witness ")
 	// The page must keep showing the token, because it cannot be requested again.
 	b.redrawn()
-	join := b.list(`[...document.querySelectorAll('main .line code')].map(e => e.textContent)`)[1] // the command
+	lines := b.list(`[...document.querySelectorAll('main .line code')].map(e => e.textContent)`)
+	join := strings.TrimSuffix(lines[1], "-") + lines[0] // somebody may send the command with the token in it
 
 	w := machine(t)
 	code = setUp(t, bin, w)

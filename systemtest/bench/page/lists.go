@@ -24,7 +24,8 @@ func fill(ctx context.Context, c *local.Cluster) error {
 		work.Go(func() error {
 			_, err := c.Client().CreateVolume(ctx, api.NewVolume{Name: names[i], Size: 1 << 20, Replicas: 2,
 				Labels: map[string]string{api.GuestLabel: fmt.Sprintf("%d (desk-%d)", guest, i/2)},
-				Export: &api.NewExport{Initiators: []string{"iqn.2026-11.test:host"}, Addresses: []string{"127.0.0.1"}}})
+				Export: &api.NewExport{Initiators: []string{"iqn.2026-11.test:host"},
+					Addresses: []string{"127.0.0.1"}}})
 			return err
 		})
 	}

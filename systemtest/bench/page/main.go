@@ -31,7 +31,7 @@ import (
 var (
 	binary    = flag.String("binary", "bin/pmsapp", "the program")
 	page      = flag.Bool("page", true, "measure the page, too")
-	idle      = flag.Duration("for", time.Minute, "how long the nodes are watched, without the page and with it; 0: not at all")
+	idle      = flag.Duration("for", time.Minute, "how long idle nodes are watched, twice; 0: not at all")
 	many      = flag.Int("volumes", 3, "how many volumes the cluster has")
 	snapshots = flag.Int("snapshots", 0, "how many snapshots each volume has; with some, the lists are measured")
 	loads     = flag.Int("loads", 11, "how often the page is opened")

@@ -52,6 +52,10 @@ func TestThousand(t *testing.T) {
 	w.types("Password or token", strings.TrimSpace(string(token)))
 	w.press("Log in")
 	w.sees("1,002 volumes · 501 guests")
+	if *onlyTimes {
+		w.times(page)
+		return
+	}
 	w.longLists()
 	w.keepsPlace()
 	w.yesterdaysFile()

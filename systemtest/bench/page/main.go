@@ -3,7 +3,6 @@
 // daemons and a browser.
 //
 //	make build && go run ./systemtest/bench/page
-//	go run ./systemtest/bench/page -volumes 1000 -snapshots 10 -for 0 -loads 5
 //
 // With -page=false it starts no browser, and measures only the idle nodes. To compare two versions on a busy machine,
 // run it for both at the same time.
@@ -25,16 +24,16 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/local"
 )
 
 var (
-	binary    = flag.String("binary", "bin/pmsapp", "the program")
-	page      = flag.Bool("page", true, "measure the page, too")
-	idle      = flag.Duration("for", time.Minute, "how long idle nodes are watched, twice; 0: not at all")
-	many      = flag.Int("volumes", 3, "how many volumes the cluster has")
-	snapshots = flag.Int("snapshots", 0, "how many snapshots each volume has; with some, the lists are measured")
-	loads     = flag.Int("loads", 11, "how often the page is opened")
+	binary = flag.String("binary", "bin/pmsapp", "the program")
+	page   = flag.Bool("page", true, "measure the page, too")
+	idle   = flag.Duration("for", time.Minute, "how long the nodes are watched, without the page and with it")
+	many   = flag.Int("volumes", 3, "how many volumes the cluster has")
+	loads  = flag.Int("loads", 11, "how often the page is opened")
 )
 
 func main() {
@@ -66,8 +65,11 @@ func run(ctx context.Context) error {
 	if err := c.Form(ctx); err != nil {
 		return err
 	}
-	if err := fill(ctx, c); err != nil {
-		return err
+	for i := range *many {
+		v := api.NewVolume{Name: fmt.Sprintf("vm%d", i+1), Size: 1 << 30, Replicas: 2, OverSubscribe: true}
+		if _, err := c.Client().CreateVolume(ctx, v); err != nil {
+			return err
+		}
 	}
 	if !*page {
 		return spent(ctx, c, "without a page")
@@ -108,9 +110,7 @@ func opened(ctx context.Context, url, tokenFile string) error {
 		return err
 	}
 	size, err := chromedp.Run(ctx, chromedp.Evaluate[int](`new Promise(async done => {
-		// The page loads its other views by itself, soon after the first one.
-		while (document.getElementById('later')) await new Promise(next => setTimeout(next, 50))
-		await Promise.all([...document.querySelectorAll('link[rel=modulepreload]')].map(e => import(e.href)))
+		while (!document.querySelector('form')) await new Promise(next => setTimeout(next, 5))
 		done(`+wire+`)
 	})`, chromedp.EvalAwaitPromise))
 	if err != nil {
@@ -126,22 +126,19 @@ func opened(ctx context.Context, url, tokenFile string) error {
 	if err := painted(ctx, "a line of text", url+"/v1/login", "body"); err != nil {
 		return err
 	}
-	if err := painted(ctx, "the overview", url, ".verdict h1"); err != nil || *snapshots == 0 {
-		return err
-	}
-	return lists(ctx, url)
+	return painted(ctx, "the page", url, ".verdict h1")
 }
 
-// steps returns the times of the steps of opening a page, in ms after the start. The last one is when the element with
-// the selector %q was painted, or a little later.
+// steps returns the times of the steps of opening a page, in ms after the start. %q is the selector of the element to
+// wait for, the largest one that is painted.
 const steps = `new Promise(async done => {
-	while (!document.querySelector(%q)) {
-		await new Promise(next => new MutationObserver(next).observe(document, {childList: true, subtree: true}))
-	}
-	await new Promise(next => requestAnimationFrame(() => setTimeout(next)))
-	const shown = performance.now(), n = performance.getEntriesByType('navigation')[0]
-	new PerformanceObserver(l => done([n.requestStart, n.responseEnd, l.getEntries().at(-1).startTime, shown]))
-		.observe({type: 'paint', buffered: true})
+	const of = type => new Promise(got => new PerformanceObserver(l => got(l.getEntries().at(-1).startTime))
+		.observe({type, buffered: true}))
+	const first = await of('paint')
+	while (!document.querySelector(%q)) await new Promise(next => setTimeout(next, 5))
+	await new Promise(next => requestAnimationFrame(() => setTimeout(next, 50)))
+	const n = performance.getEntriesByType('navigation')[0]
+	done([n.requestStart, n.responseEnd, first, await of('largest-contentful-paint')])
 })`
 
 // painted opens a page repeatedly, and prints the medians of the times when it was painted and of the steps before.
@@ -165,9 +162,9 @@ func painted(ctx context.Context, what, url, wanted string) error {
 		slices.Sort(times[i])
 		middle[i] = times[i][len(times[i])/2]
 	}
-	shown := times[3]
-	fmt.Printf("%s is shown after %.0f ms, the median of %d (%.0f to %.0f); asked for after %.0f ms, there after "+
-		"%.0f, first paint after %.0f\n", what, middle[3], len(shown), shown[0], shown[len(shown)-1], middle[0],
-		middle[1], middle[2])
+	first := times[2]
+	fmt.Printf("first paint of %s: %.0f ms, the median of %d (%.0f to %.0f); asked for after %.0f ms, there after "+
+		"%.0f, the most of it painted after %.0f\n", what, middle[2], len(first), first[0], first[len(first)-1],
+		middle[0], middle[1], middle[3])
 	return nil
 }

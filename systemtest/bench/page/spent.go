@@ -25,9 +25,6 @@ type usage struct {
 // spent prints how much CPU time and memory the nodes use while they get no requests, and how often their threads go
 // to sleep.
 func spent(ctx context.Context, c *local.Cluster, when string) error {
-	if *idle == 0 {
-		return nil
-	}
 	s, err := c.Client().Status(ctx, false)
 	if err != nil {
 		return err

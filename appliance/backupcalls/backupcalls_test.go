@@ -51,6 +51,39 @@ func TestChoose(t *testing.T) {
 	}
 }
 
+// TestLatestIsNotSuspect: a backup against which a check has spoken is used only if somebody names it.
+func TestLatestIsNotSuspect(t *testing.T) {
+	volume := ids.Volume{1}
+	origin := func(snapshot byte) catalog.BackupOrigin {
+		return catalog.BackupOrigin{BackupID: catalog.BackupID{Volume: volume, Snapshot: ids.ID{snapshot}}}
+	}
+	older, newest := origin(1), origin(2)
+	damaged := catalog.Failure{Cause: catalog.CauseDamaged, Count: catalog.MaxAttempts}
+	for name, c := range map[string]struct {
+		last    catalog.LastBackup
+		wanted  []catalog.WantedBackup
+		refused bool
+	}{
+		"of another cluster": {},
+		"passed":             {last: catalog.LastBackup{BackupOrigin: newest}},
+		"turned bad":         {last: catalog.LastBackup{BackupOrigin: newest, Bad: true}, refused: true},
+		"given up":           {last: catalog.LastBackup{BackupOrigin: older, Failure: damaged}, refused: true},
+		"waits for its check": {last: catalog.LastBackup{BackupOrigin: older, Failure: damaged},
+			wanted: []catalog.WantedBackup{{BackupOrigin: newest, Stage: catalog.StageSaved}}},
+		"is made again": {last: catalog.LastBackup{BackupOrigin: older}, refused: true,
+			wanted: []catalog.WantedBackup{{BackupOrigin: newest, Redo: catalog.RedoMend}}},
+	} {
+		r := catalog.Repository{Last: map[ids.Volume]catalog.LastBackup{volume: c.last}, Wanted: c.wanted}
+		for backup, refused := range map[string]bool{"latest": c.refused, "tuesday": false} {
+			all := described(catalog.Empty(), r, []repository.Backup{{Volume: volume, Snapshot: older.Snapshot},
+				{Volume: volume, Snapshot: newest.Snapshot, Name: "tuesday"}})
+			if _, err := choose(all, api.BackupName{Volume: "vm1", Backup: backup}); (err != nil) != refused {
+				t.Errorf("%s, as %s: %v", name, backup, err)
+			}
+		}
+	}
+}
+
 // TestJobStates: the catalog alone tells a waiting command how its backup stands, so any leader can answer it.
 func TestJobStates(t *testing.T) {
 	run := catalog.Run{ID: ids.ID{5}}

@@ -163,5 +163,24 @@ func choose(all []Found, n api.BackupName) (Found, error) {
 		return Found{}, api.Errorf(api.ErrConflict, "name one by its id, which pmsapp backup list --json shows",
 			"%d backups of %.200s have the name %.200s", len(all), n.Volume, n.Backup)
 	}
-	return all[len(all)-1], nil
+	f := all[len(all)-1]
+	if n.Backup == api.LatestBackup && f.isSuspect() {
+		return Found{}, api.Errorf(api.ErrConflict, "name the backup that you want; pmsapp backup list shows all",
+			"the newest backup of %.200s, %s, has not passed its check and may be damaged", n.Volume, f.Shown.Name)
+	}
+	return f, nil
+}
+
+// isSuspect reports whether a check has spoken against f, which is the newest backup of its volume. Such a backup
+// stays in the repository, because it may be better than none.
+func (f Found) isSuspect() bool {
+	w, isWanted := f.Repository.WantedOf(f.Backup.Snapshot)
+	last := f.Repository.Last[f.Backup.Volume]
+	switch {
+	case last.BackupID == f.id():
+		return last.Bad
+	case isWanted:
+		return w.Redo == catalog.RedoMend
+	}
+	return last.Failure.Cause == catalog.CauseDamaged // It was given up for that.
 }

@@ -26,13 +26,15 @@ func (c *client) slowWrite() {
 // TestSlowDisk: a host sends writes as fast as its window allows, and the disk is slow. Every write succeeds. The
 // window narrows while the backlog is crowded, and is as wide as before in the end.
 func TestSlowDisk(t *testing.T) {
+	// A new write can arrive before an older one has got the memory that has just become free. So a whole window must
+	// not need all of the backlog.
+	const window, total = 21, 100
 	p := &fakeProvider{}
-	s, addr := serve(t, p, scarce)
+	s, addr := serve(t, p, scarce, func(c *target.Config) { c.Queue = window })
 	c := login(t, addr)
 	c.ping()
 	x := p.last()
-	const total = 100
-	sent, answered, narrowest := 0, 0, 24
+	sent, answered, narrowest := 0, 0, window
 	for answered < total {
 		for ; sent < total && !iscsi.SNLess(c.max, c.cmdSN); sent++ {
 			c.slowWrite()
@@ -44,12 +46,12 @@ func TestSlowDisk(t *testing.T) {
 		}
 		answered++
 		narrowest = min(narrowest, sent-answered+int(c.max+1-c.cmdSN))
-		c.ping() // The memory of a write is freed only after its answer was sent, and this server has none to spare.
+		c.ping() // The memory of a write is freed only after its answer was sent.
 	}
 	if narrowest > 17 {
 		t.Errorf("the window was never narrower than %d commands", narrowest)
 	}
-	if width := c.max + 1 - c.cmdSN; width != 24 || s.Backlog() != 0 {
+	if width := c.max + 1 - c.cmdSN; width != window || s.Backlog() != 0 {
 		t.Errorf("in the end the window has %d commands, and the backlog %d bytes", width, s.Backlog())
 	}
 	for _, b := range x.written {

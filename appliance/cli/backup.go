@@ -58,7 +58,7 @@ func (cmd backupListCmd) Run(e *env) error {
 			return err
 		}
 		for _, s := range list.Silent {
-			fmt.Fprintf(e.Err, "Warning: backups in %s are missing here: %s\n", s.Name, s.Error)
+			fmt.Fprintf(e.Err, "Warning: backups in %s are missing here: %s\n", shown(s.Name), shown(s.Error))
 		}
 		return e.show(list, func(w io.Writer) {
 			row(w, "VOLUME", "BACKUP", "TIME", "SIZE", "SENT", "REPOSITORY", "NOTE")

@@ -124,7 +124,7 @@ func (e *env) call(f func(c *api.Client) error) error {
 	c.OnDoubt(func(d api.Doubt) { doubts = append(doubts, d) })
 	err = f(c)
 	for _, d := range doubts {
-		fmt.Fprintf(e.Err, "Warning: %s\n", d.Text)
+		fmt.Fprintf(e.Err, "Warning: %s\n", shown(d.Text))
 	}
 	return err
 }
@@ -183,6 +183,6 @@ func (e *env) known(c *api.Client) (api.Status, error) {
 		return api.Status{}, api.Errorf(api.ErrNoLeader, "pmsapp status tells which nodes are missing",
 			"no node leads: %s does not know what there is", s.Answered)
 	}
-	fmt.Fprintf(e.Err, "Warning: no node leads: this is what %s knew last\n", s.Answered)
+	fmt.Fprintf(e.Err, "Warning: no node leads: this is what %s knew last\n", shown(s.Answered))
 	return s, nil
 }

@@ -58,7 +58,7 @@ func (w *worker) next(ctx context.Context) (backupplan.Job, bool) {
 			w.cfg.Log.Warn("a backup cannot be repeated", "repository", r.Name, "err", err)
 			pause(ctx)
 		}
-		st, r = w.now()
+		_, r = w.now()
 	}
 	job, ok := backupplan.Next(r, w.clock())
 	w.begin(job)

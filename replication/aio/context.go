@@ -6,7 +6,6 @@ import (
 	"time"
 	"unsafe"
 
-	"golang.org/x/sys/cpu"
 	"golang.org/x/sys/unix"
 )
 
@@ -14,7 +13,7 @@ import (
 // its buffer alive. Whoever submits it does that until it has ended.
 type Request struct {
 	Tag   uint64    // comes back in the Event
-	words [2]uint32 // a key of the kernel, and the flags of the I/O; their order depends on the machine's byte order
+	_     [2]uint32 // a key of the kernel, and the flags of the I/O
 	op    uint16
 	_     int16 // priority
 	fd    uint32
@@ -40,17 +39,6 @@ func Read(tag int, fd uintptr, b []byte, off int64) Request {
 func Write(tag int, fd uintptr, b []byte, off int64) Request {
 	r := Read(tag, fd, b, off)
 	r.op = opWrite
-	return r
-}
-
-// withoutWaiting returns the request with the flag that makes it fail with EAGAIN instead of waiting for a lock of the
-// file, or for room in the device's queue.
-func (r Request) withoutWaiting() Request {
-	if cpu.IsBigEndian {
-		r.words[0] = unix.RWF_NOWAIT
-	} else {
-		r.words[1] = unix.RWF_NOWAIT
-	}
 	return r
 }
 

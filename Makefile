@@ -16,7 +16,7 @@ TOOLS := iscsi-test-cu tgtd qemu-img qemu-io qemu-nbd ip tc mkfs.ext4 mount fsfr
 # The compiler and the linters take less time if they may use more memory. Tests keep the setting that the program has.
 ROOMY := GOGC=400
 
-.PHONY: build install package appliance demo test test-packages test-long test-proxmox test-kubernetes image-test check vet lint simulation race race-early race-rest race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers soak sim reservations bench bench-nfs bench-backup bench-net bench-guest scale deps
+.PHONY: build install package appliance demo test test-packages test-long test-proxmox test-kubernetes image-test check vet lint simulation race race-early race-rest race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-turn guest-failovers soak sim reservations bench bench-nfs bench-backup bench-net bench-guest scale deps
 
 build:
 	$(ROOMY) CGO_ENABLED=0 $(GO) build ./...
@@ -133,7 +133,7 @@ stories: deps
 	@$(GOTEST) -parallel 2 -timeout 25m -run '^TestStories$$' ./systemtest/stories | .ci/left-out
 
 test-long: deps
-	@.ci/beside "$(MAKE) -sk race-early bites-simulated" "$(MAKE) -s sites bites-real guest reworded cheap stories race-soak"
+	@.ci/beside "$(MAKE) -sk race-early bites-simulated" "$(MAKE) -s sites bites-real guest-turn reworded cheap stories race-soak"
 	@$(MAKE) -s race-rest
 
 # On a Proxmox host with the package pmsapp-proxmox (root): the tests of the storage plugin through the host's own PVE::Storage, with
@@ -157,6 +157,12 @@ image-test: deps
 GUESTS ?= 1
 guest: deps
 	@$(GOTEST) -parallel $(GUESTS) -timeout 30m -run '^TestGuest' ./systemtest/guest | .ci/left-out
+
+# One half of these tests in even turns, and the other half in odd ones.
+HALF = '^TestGuest(Tools|Pods|Waits)$$'
+guest-turn: deps
+	@$(GOTEST) -parallel $(GUESTS) -timeout 30m $(if $(filter %0 %2 %4 %6 %8,$(TURN)),-run,-run '^TestGuest' -skip) $(HALF) \
+	  ./systemtest/guest | .ci/left-out
 
 # The same two kinds of host, over N leaders' deaths each.
 guest-failovers: deps

@@ -244,7 +244,7 @@ func TestOddProgramsAreTold(t *testing.T) {
 	t.Parallel()
 	late := program.BuildChanged(t, "../../appliance/admin/health.go", "Clock: time.Now(),",
 		"Clock: time.Now().Add(-time.Hour),")
-	other := program.BuildChanged(t, "../../internal/version/version.go", `const Release = "`, `const Release = "9.`)
+	other := program.BuildChanged(t, "../../appliance/calls.go", "Release: version.", `Release: "9." + version.`)
 	c := program.Cluster(t, local.Config{Nodes: 3})
 	for _, x := range []struct{ kind, bin, text string }{
 		{"clock", late, "the clock of node node2 is 1h0m0s behind the others'"},

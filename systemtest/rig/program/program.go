@@ -131,10 +131,10 @@ func keep(t testing.TB, name, pkg string, env []string, flags ...string) string 
 	return bin
 }
 
-// build builds a program at the path bin.
+// build builds a program at the path bin. It has no tables for debuggers, which would take half of the linker's time.
 func build(t testing.TB, bin, pkg string, env []string, flags ...string) string {
 	t.Helper()
-	cmd := exec.Command("go", append(append([]string{"build"}, flags...), "-o", bin, pkg)...)
+	cmd := exec.Command("go", append(append([]string{"build", "-ldflags=-w"}, flags...), "-o", bin, pkg)...)
 	cmd.Env = append(os.Environ(), env...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("building %s: %v\n%s", pkg, err, out)

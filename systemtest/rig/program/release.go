@@ -24,7 +24,7 @@ func Release(t testing.TB, commit string) string {
 		exec.Command("git", "-C", top, "archive", "--output", filepath.Join(dir, "source.tar"), commit),
 		exec.Command("tar", "-xf", filepath.Join(dir, "source.tar"), "-C", dir),
 		// With -trimpath the build cache is used, wherever dir is.
-		exec.Command("go", "build", "-trimpath", "-o", bin, "./cmd/pmsapp"),
+		exec.Command("go", "build", "-trimpath", "-ldflags=-w", "-o", bin, "./cmd/pmsapp"),
 	} {
 		if c.Args[0] == "go" {
 			c.Dir, c.Env = dir, append(c.Environ(), "CGO_ENABLED=0", "GOWORK=off")

@@ -13,10 +13,11 @@ export SEED ?= 0x$(shell git rev-parse --short=12 HEAD 2>/dev/null || echo 1)
 PACKAGES := libiscsi-bin tgt qemu-utils qemu-block-extra iproute2 e2fsprogs mount util-linux gcc libc6-dev rpcbind nfs-common libnfs-utils mmdebstrap btrfs-progs xfsprogs systemd systemd-container apt-utils gpg gpg-agent man-db zsh fish qemu-user prometheus python3-aiosmtpd chromium npm qemu-system-x86 ovmf fdisk mtools grub-common curl openssh-client openssh-server libjson-perl libio-socket-ssl-perl fuse3 shellcheck libperl-critic-perl
 TOOLS := iscsi-test-cu tgtd qemu-img qemu-io qemu-nbd ip tc mkfs.ext4 mount fsfreeze gcc rpcinfo showmount nfs-cp mmdebstrap mkfs.btrfs mkfs.xfs systemd-analyze systemd-nspawn apt-ftparchive gpg gpg-agent man zsh fish qemu-arm promtool aiosmtpd chromium npm qemu-system-x86_64 sfdisk mcopy grub-mkimage curl ssh-keygen sshd perl:JSON perl:IO::Socket::SSL fusermount3 shellcheck perlcritic chrt
 
-# The compiler and the linters take less time if they may use more memory. Tests keep the setting that the program has.
+# The compiler, the linters, the simulation and the race detector take less time if they may use more memory. Other tests keep the
+# setting that the program has.
 ROOMY := GOGC=400
 
-.PHONY: build install package appliance demo test test-packages test-long test-proxmox test-kubernetes image-test check vet lint simulation race race-early race-rest race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-turn guest-failovers soak sim reservations bench bench-nfs bench-backup bench-net bench-guest scale deps
+.PHONY: build install package appliance demo test test-packages test-long test-proxmox test-kubernetes image-test check vet lint simulation race race-early race-rest race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers soak sim reservations bench bench-nfs bench-backup bench-net bench-guest scale deps
 
 build:
 	$(ROOMY) CGO_ENABLED=0 $(GO) build ./...
@@ -89,13 +90,13 @@ test-packages:
 	@{ $(UNIT); $(SYSTEM); $(CALMLY); } | .ci/left-out
 
 simulation:
-	@$(GOTEST) -timeout 60m $(NOT) ./systemtest/sim/... | .ci/left-out
+	@$(ROOMY) $(GOTEST) -timeout 60m $(NOT) ./systemtest/sim/... | .ci/left-out
 
 # The simulation, and daemons whose power fails, against invariants broken on purpose: each break must be found.
 bites: bites-simulated bites-real
 
 bites-simulated:
-	@$(GOTEST) -timeout 60m -run '^TestBites$$' ./systemtest/sim | .ci/left-out
+	@$(ROOMY) $(GOTEST) -timeout 60m -run '^TestBites$$' ./systemtest/sim | .ci/left-out
 
 bites-real:
 	@$(GOTEST) -p 1 -timeout 30m -run '^TestBites$$' ./systemtest/sim/treesim ./systemtest/soak | .ci/left-out
@@ -114,7 +115,7 @@ KNOWN  = suppressions='$(CURDIR)/.ci/known-races'
 race: race-early race-rest race-soak
 
 race-early race-rest:
-	@$(GO) list $(UNITS) | grep -vE '/($(ALONE))$$' | CGO_ENABLED=1 GORACE="atexit_sleep_ms=100 $(KNOWN)" \
+	@$(GO) list $(UNITS) | grep -vE '/($(ALONE))$$' | $(ROOMY) CGO_ENABLED=1 GORACE="atexit_sleep_ms=100 $(KNOWN)" \
 	  .ci/race $(@:race-%=%) bin/race.log $(GOTEST) -race -tags testing -short -timeout 60m -skip '$(SINGLE)'
 
 race-soak:
@@ -133,7 +134,7 @@ stories: deps
 	@$(GOTEST) -parallel 2 -timeout 25m -run '^TestStories$$' ./systemtest/stories | .ci/left-out
 
 test-long: deps
-	@.ci/beside "$(MAKE) -sk race-early bites-simulated" "$(MAKE) -s sites bites-real guest-turn reworded cheap stories race-soak"
+	@.ci/beside "$(MAKE) -sk race-early bites-simulated" "$(MAKE) -s sites bites-real guest reworded cheap stories race-soak"
 	@$(MAKE) -s race-rest
 
 # On a Proxmox host with the package pmsapp-proxmox (root): the tests of the storage plugin through the host's own PVE::Storage, with
@@ -157,12 +158,6 @@ image-test: deps
 GUESTS ?= 1
 guest: deps
 	@$(GOTEST) -parallel $(GUESTS) -timeout 30m -run '^TestGuest' ./systemtest/guest | .ci/left-out
-
-# One half of these tests in even turns, and the other half in odd ones.
-HALF = '^TestGuest(Tools|Pods|Waits)$$'
-guest-turn: deps
-	@$(GOTEST) -parallel $(GUESTS) -timeout 30m $(if $(filter %0 %2 %4 %6 %8,$(TURN)),-run,-run '^TestGuest' -skip) $(HALF) \
-	  ./systemtest/guest | .ci/left-out
 
 # The same two kinds of host, over N leaders' deaths each.
 guest-failovers: deps

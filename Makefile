@@ -106,11 +106,12 @@ reworded:
 	@$(GOTEST) -timeout 20m -run '^TestReworded$$' ./systemtest/daemons | .ci/left-out
 
 # The race detector makes a test ten to thirty times slower, and can only find something where goroutines run side by side. So it leaves
-# out packages and tests that have no goroutines, and the tests that plant bugs. With -short, tests that end a process at each of its
-# steps take a few of these steps. `make test` has run all of this. Without the setting each package would sleep for a second at its end.
+# out packages and tests that have no goroutines or only check texts, and the tests that plant bugs. With -short, tests that end a process
+# at each of its steps take a few of these steps. `make test` has run all of this. Without the setting each package would sleep for a
+# second at its end.
 # With the tag testing, kopia derives the keys of new repositories at once; otherwise each opening would take seconds here.
-ALONE  = internal/(catalog|reserve|schedule|lint|twonodes)|packaging/.*
-SINGLE = ^Test(Inspect|RefusedDevices|ForeignDevice|Self|SelfClone|CrashPoints|CrashPointsFree|GrowCrashPoints|Damage|DamagedLog|JournalCrashes|SnapshotCrashes|AgainstModel|ListingWhileItChanges|Difference|ImagePasses)$$|Bite$$
+ALONE  = internal/(catalog|reserve|schedule|lint|twonodes)|appliance/backupplan|packaging/.*
+SINGLE = ^Test(Inspect|RefusedDevices|ForeignDevice|Self|SelfClone|CrashPoints|CrashPointsFree|GrowCrashPoints|Damage|DamagedLog|JournalCrashes|SnapshotCrashes|AgainstModel|ListingWhileItChanges|Difference|ImagePasses|StrangersText|NamedFieldsExist|OpenAPI)$$|Bite$$
 KNOWN  = suppressions='$(CURDIR)/.ci/known-races'
 race: race-early race-rest race-soak
 

@@ -17,9 +17,10 @@ import (
 // go build does nothing if it is up to date, all tests together link it only once.
 func Build(t testing.TB) string { return keep(t, "pmsapp", pmsapp, shipped()) }
 
-// BuildRace builds the program with the race detector, and keeps it in the same way.
+// BuildRace builds the program with the race detector, and keeps it in the same way. It has the tag of the unit tests
+// in `make race`, so that nothing is compiled twice.
 func BuildRace(t testing.TB) string {
-	return keep(t, "race/pmsapp", pmsapp, []string{"CGO_ENABLED=1"}, "-race")
+	return keep(t, "race/pmsapp", pmsapp, []string{"CGO_ENABLED=1"}, "-race", "-tags=testing")
 }
 
 // BuildDisks builds the program that serves disks whose power can fail (systemtest/rig/powerdisk), and keeps it in the

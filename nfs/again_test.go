@@ -68,6 +68,8 @@ func TestWriteAgain(t *testing.T) {
 	if r, err := d.c.Read(t.Context(), f, 0, 10); err != nil || string(r.Data) != "V" {
 		t.Errorf("the file has %q, the client wrote V last and has its answer; %v", r.Data, err)
 	}
+	slow.mu.Lock()
+	defer slow.mu.Unlock()
 	if len(slow.wrote) != 2 {
 		t.Error("written:", slow.wrote)
 	}

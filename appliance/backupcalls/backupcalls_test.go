@@ -51,7 +51,7 @@ func TestChoose(t *testing.T) {
 	}
 }
 
-// TestLatestIsNotSuspect: a backup against which a check has spoken is used only if somebody names it.
+// TestLatestIsNotSuspect: a backup that has failed a check is used only if somebody names it.
 func TestLatestIsNotSuspect(t *testing.T) {
 	volume := ids.Volume{1}
 	origin := func(snapshot byte) catalog.BackupOrigin {

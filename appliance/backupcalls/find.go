@@ -171,7 +171,7 @@ func choose(all []Found, n api.BackupName) (Found, error) {
 	return f, nil
 }
 
-// isSuspect reports whether a check has spoken against f, which is the newest backup of its volume. Such a backup
+// isSuspect reports whether f, which is the newest backup of its volume, has failed a check. Such a backup
 // stays in the repository, because it may be better than none.
 func (f Found) isSuspect() bool {
 	w, isWanted := f.Repository.WantedOf(f.Backup.Snapshot)
@@ -182,5 +182,5 @@ func (f Found) isSuspect() bool {
 	case isWanted:
 		return w.Redo == catalog.RedoMend
 	}
-	return last.Failure.Cause == catalog.CauseDamaged // It was given up for that.
+	return last.Failure.Cause == catalog.CauseDamaged // The backup was given up because it was damaged.
 }

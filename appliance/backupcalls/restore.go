@@ -17,7 +17,7 @@ import (
 )
 
 // RestoreBackup implements api.BackupRestoreBackend. If the volume is being restored from this backup already, it has
-// that tried again. If its restore is stuck at another backup, this one takes the place of that.
+// that tried again. If its restore from another backup is stuck, the restore switches to this backup.
 func (c *Calls) RestoreBackup(ctx context.Context, request, volume, backup string, w api.RestoreBackup) (
 	api.BackupRestore, error) {
 	f, err := c.Find(ctx, api.BackupName{Repository: w.Repository, Volume: volume, Backup: backup})

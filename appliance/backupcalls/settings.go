@@ -146,7 +146,7 @@ func withNode(st *catalog.State, x *catalog.RepositorySettings, state string) er
 	return nil
 }
 
-// notOnShare refuses a directory for which the repository's node has mounted a share of this cluster.
+// notOnShare refuses a repository whose directory is on a mounted share of this cluster.
 func (c *Calls) notOnShare(ctx context.Context, x catalog.RepositorySettings) error {
 	if !strings.HasPrefix(x.Address, "/") {
 		return nil

@@ -94,7 +94,8 @@ func (c *countedFiles) Read(ctx context.Context, f nfs.Ref, off uint64, b []byte
 
 // fillShare is fill for a share. Each write of nfs/restore is durable, and the files themselves tell how far an earlier
 // attempt has come. They are trusted only if Restoring.Offset says that this history of the share began empty.
-// Otherwise, as after volume force or a switch to another backup, all that is there is compared with the backup.
+// Otherwise every file in the share is compared with the backup. That happens after `volume force`, and after the
+// restore was switched to another backup.
 func (j *Jobs) fillShare(ctx context.Context, t *task, about catalog.Restore, c *child.Child, backup string) (
 	zeros int64, _ error) {
 	v := t.restores

@@ -109,7 +109,7 @@ func (k withoutLost) VerifyObject(ctx context.Context, id object.ID) (all []cont
 	return all, nil
 }
 
-// unlisted names the first backups of which a list or a directory cannot be read.
+// unlisted returns the names of up to five backups that have an unreadable list of pieces, or an unreadable directory.
 func (r *Repository) unlisted(ctx context.Context) string {
 	const most = 5
 	w := walker{r: r, visit: func(context.Context, content.ID, int64) (bool, error) { return true, nil }}

@@ -77,9 +77,9 @@ func (f Failure) again(job JobKind, cause Cause, text string, now time.Time) Fai
 	return Failure{Job: job, Cause: cause, Text: text, Count: f.Count + 1, First: f.First, Last: now}
 }
 
-// Hide returns a text without the secrets. Errors of servers may repeat what they were sent. A key that is shorter
-// than any server allows is left alone, since it would match parts of words. So is a short id of a key: on their own
-// servers people choose words such as "backup", and these stand in our sentences, too.
+// Hide removes the secrets from a text, because a server's error message may repeat them. It does not remove very
+// short keys, which would match parts of words. Nor does it remove short key ids: admins choose ids such as "backup",
+// and our own messages contain such words.
 func (x Secrets) Hide(text string) string {
 	const shortestKey, shortestID = 8, 12
 	hide := func(secret Secret, shortest int) {

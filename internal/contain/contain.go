@@ -1,6 +1,7 @@
 // Package contain keeps a panic within the call in which it happens. It is for work that a person or another node has
 // asked for. Such a call is repeated at the next leader, or is put to all nodes at once, so one bug would end them all.
-// It is not for the mirror, the replicas or the catalog: these must stop if their state is wrong.
+// The mirror, the replicas and the catalog must not use this package, because the node has to stop if their state is
+// wrong.
 package contain
 
 import (

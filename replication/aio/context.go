@@ -95,7 +95,7 @@ func (c *Context) Reap(least int, room []Event, patience time.Duration) []Event 
 	case syscall.EINTR:
 		return nil
 	}
-	// The device may still use the buffers of the requests, and this process would use them for something else. Only
-	// the end of the process keeps wrong bytes from the disk and from hosts.
+	// The device may still use the buffers of the requests, and this process would use them for something else. So
+	// the process must end, or wrong bytes could reach the disk or a host.
 	panic(fmt.Sprintf("io_getevents: %v with requests under way", e))
 }

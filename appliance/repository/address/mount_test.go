@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestMountIn: the innermost mount counts, and of two at one place the later one.
+// TestMountIn: the innermost mount counts. If two mounts have the same mount point, the later one counts.
 func TestMountIn(t *testing.T) {
 	const table = `22 1 8:1 / / rw shared:1 - ext4 /dev/sda1 rw
 30 22 0:50 / /mnt/my\040files rw - nfs storage:/files/sub rw,vers=3,mountaddr=192.0.2.9,addr=192.0.2.1

@@ -29,7 +29,10 @@ exec /host/init
 `
 
 // image has what a guest is started from.
-type image struct{ kernel, root string }
+type image struct {
+	kernel, root string
+	unbound      bool // the guest is not bound to one processor
+}
 
 // noImage is used by tests without a guest.
 func noImage(*testing.T) image { return image{} }

@@ -6,6 +6,7 @@ import (
 	_ "embed"
 	"encoding/json"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"net/http"
 	"os"
@@ -18,6 +19,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/pmsapp/pmsapp/appliance/local"
 )
@@ -86,6 +89,9 @@ func startMachine(t *testing.T, img image, n int, disks ...string) *machine {
 	for i, file := range disks {
 		cmd.Args = append(cmd.Args, fmt.Sprintf("ubd%d=%s", i+1, file))
 	}
+	if !img.unbound {
+		cmd = exec.Command("taskset", append([]string{"--cpu-list", processor(t, n)}, cmd.Args...)...)
+	}
 	cmd.Stdout, cmd.Stderr = console, console
 	cmd.Env = append(os.Environ(), "TMPDIR=/dev/shm") // the guest's memory is a file there
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -101,6 +107,25 @@ func startMachine(t *testing.T, img image, n int, disks ...string) *machine {
 		<-m.ended
 	})
 	return m
+}
+
+// processor returns the processor to which a guest is bound. The guest's kernel and its programs are processes that
+// take turns, at each system call and page fault. If each has to wake the other on another processor, the guest is
+// three to five times slower. The guests of a test get different processors, and so do most tests of a large machine.
+func processor(t *testing.T, n int) string {
+	t.Helper()
+	var set unix.CPUSet
+	if err := unix.SchedGetaffinity(0, &set); err != nil {
+		t.Fatal(err)
+	}
+	var allowed []string
+	for i := 0; len(allowed) < set.Count(); i++ {
+		if set.IsSet(i) {
+			allowed = append(allowed, strconv.Itoa(i))
+		}
+	}
+	first := int(crc32.ChecksumIEEE([]byte(t.Name())) >> 16)
+	return allowed[(first+n)%len(allowed)]
 }
 
 // answers waits until the guest accepts commands.

@@ -30,6 +30,7 @@ func TestPeers(t *testing.T) {
 	if yes {
 		return
 	}
+	img.unbound = true // Three guests that are bound to two processors would not get equal shares.
 	newBridge(t)
 	host := startMachine(t, img, 1)
 	first, second := startMachine(t, img, 2, peerDisks(t)...), startMachine(t, img, 3, peerDisks(t)...)

@@ -60,8 +60,9 @@ vet:
 	$(ROOMY) $(GO) vet ./...
 	$(GO) vet -tags figures ./systemtest/guest
 
+# The build for ARM is for a witness on a small machine. It has the flags of program.BuildARM, so that nothing is compiled twice.
 lint:
-	$(ROOMY) GOOS=linux GOARCH=arm GOARM=6 CGO_ENABLED=0 $(GO) build -o /dev/null ./cmd/... # a witness on a small machine
+	$(ROOMY) GOOS=linux GOARCH=arm GOARM=6 CGO_ENABLED=0 $(GO) build -gcflags='all=-l -dwarf=false' -ldflags=-w -o /dev/null ./cmd/...
 	$(ROOMY) $(GO) tool -modfile=internal/tools/go.mod staticcheck ./...
 	.ci/lint-scripts
 	GO="$(GO)" .ci/api-diff

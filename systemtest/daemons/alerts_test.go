@@ -242,9 +242,7 @@ func TestLostReplicaIsTold(t *testing.T) {
 // TestOddProgramsAreTold: status warns of a node whose clock is wrong, and of one that runs another release.
 func TestOddProgramsAreTold(t *testing.T) {
 	t.Parallel()
-	late := program.BuildChanged(t, "../../appliance/admin/health.go", "Clock: time.Now(),",
-		"Clock: time.Now().Add(-time.Hour),")
-	other := program.BuildChanged(t, "../../appliance/calls.go", "Release: version.", `Release: "9." + version.`)
+	late, other := altered(t, "clock"), altered(t, "release")
 	c := program.Cluster(t, local.Config{Nodes: 3})
 	for _, x := range []struct{ kind, bin, text string }{
 		{"clock", late, "the clock of node node2 is 1h0m0s behind the others'"},

@@ -16,8 +16,7 @@ import (
 // are on one machine, so a person has to say beside which node the host is.
 func TestBeside(t *testing.T) {
 	t.Parallel()
-	c := program.Cluster(t, local.Config{Nodes: 3, Binary: program.BuildChanged(t, "../../appliance/beside/place.go",
-		"least = time.Minute, 100", "least = time.Second, 1")})
+	c := program.Cluster(t, local.Config{Nodes: 3, Binary: altered(t, "beside")})
 	ctx, client := t.Context(), c.Client()
 	_, err := program.CreateVolume(ctx, c, api.NewVolume{Name: "v", Size: 64 << 20, Replicas: 3})
 	must(t, err)

@@ -144,8 +144,7 @@ func TestTold(t *testing.T) {
 	hook := &webhook{t: t, hold: sync.OnceFunc(func() { close(arrived); <-dead })}
 	server := httptest.NewServer(hook)
 	defer server.Close()
-	c := program.Cluster(t, local.Config{Nodes: 3, Binary: program.BuildChanged(t, "../../appliance/notify/pace.go",
-		"const minute = time.Minute", "const minute = time.Second")})
+	c := program.Cluster(t, local.Config{Nodes: 3, Binary: altered(t, "notify")})
 	ctx, client := t.Context(), c.Client()
 	s, err := c.WaitStatus(ctx, "a leader", local.Patience, func(s api.Status) bool { return s.Leader != "" })
 	must(t, err)

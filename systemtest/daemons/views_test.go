@@ -14,14 +14,14 @@ import (
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
-// slowViews builds a program in which each view of the catalog (package views) follows much later than an admin's next
-// command or a host's login arrives.
-func slowViews(t *testing.T) string {
-	const pause = "time.Sleep(40 * time.Millisecond); "
+// slowViews returns the changes by which each view of the catalog (package views) follows much later than an admin's
+// next command or a host's login arrives.
+func slowViews() []program.Change {
+	const pause = `if altered("views") { time.Sleep(40 * time.Millisecond) }; `
 	before := func(file, text, code string) program.Change {
 		return program.Change{File: "../../" + file, Text: text, With: code + text}
 	}
-	return program.BuildWith(t,
+	return []program.Change{
 		// the copy of the catalog on a node that does not lead
 		before("cluster/cluster.go", "id.impostor = ", "lag = func() { if !c.leads.Load() { "+pause+"} }; "),
 		program.Change{File: "../../cluster/fsm.go", Text: "func (f *fsm) Apply(l *raft.Log) any {",
@@ -31,7 +31,8 @@ func slowViews(t *testing.T) string {
 		// what the controller tells the targets of its mirrors
 		before("appliance/lead.go", "l.mu.Lock()\n\tif m, ok := dev.(controller.Mirror)", pause+pause),
 		// the size of a mirror, on whichever node it is
-		before("replication/mirror/mirror.go", "m.withCore(func(c *Core) {\n\t\tc.Resize(size)", pause+pause+pause))
+		before("replication/mirror/mirror.go", "m.withCore(func(c *Core) {\n\t\tc.Resize(size)", pause+pause+pause),
+	}
 }
 
 const viewsInitiator = "iqn.2026-11.app.pmsapp:views"
@@ -171,7 +172,7 @@ func (s *story) look(t *testing.T, after string) {
 // TestEachCallWaitsForViews in package api shows that all other calls wait in the same way.
 func TestViews(t *testing.T) {
 	t.Parallel()
-	c := program.Cluster(t, local.Config{Nodes: 3, Witness: true, Binary: slowViews(t)})
+	c := program.Cluster(t, local.Config{Nodes: 3, Witness: true, Binary: altered(t, "views")})
 	ctx := t.Context()
 	st, err := c.Client().Status(ctx, false)
 	must(t, err)

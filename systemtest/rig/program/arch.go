@@ -12,8 +12,9 @@ import (
 // has to run it. If there is none, the test is skipped.
 func BuildARM(t testing.TB) string {
 	t.Helper()
-	bin := build(t, filepath.Join(t.TempDir(), "pmsapp"), pmsapp, append(shipped(), "GOOS=linux", "GOARCH=arm",
-		"GOARM=6"))
+	// `make lint` compiles with the same flags, so that nothing is compiled twice.
+	bin := recipe{pkg: pmsapp, env: []string{"GOOS=linux", "GOARCH=arm", "GOARM=6"},
+		flags: []string{"-gcflags=all=" + hastily}}.build(t, filepath.Join(t.TempDir(), "pmsapp"))
 	if exec.Command(bin, "--version").Run() == nil {
 		return bin
 	}

@@ -1,6 +1,7 @@
 package program
 
 import (
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -8,7 +9,7 @@ import (
 )
 
 // Release builds the program at a commit of this repository's history. If the clone does not have that commit, the
-// test is skipped.
+// test is skipped. A commit never changes, so its program stays in the directory bin for all later tests.
 func Release(t testing.TB, commit string) string {
 	t.Helper()
 	root, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
@@ -16,22 +17,28 @@ func Release(t testing.TB, commit string) string {
 		t.Skip("this is no git checkout, so there is no release to compare with")
 	}
 	top := strings.TrimSpace(string(root))
-	if exec.Command("git", "-C", top, "cat-file", "-e", commit+"^{commit}").Run() != nil {
+	id, err := exec.Command("git", "-C", top, "rev-parse", "--verify", "--short=12", commit+"^{commit}").Output()
+	if err != nil {
 		t.Skipf("this clone does not have commit %s: git fetch --unshallow", commit)
 	}
-	dir, bin := t.TempDir(), filepath.Join(t.TempDir(), "pmsapp-"+commit)
-	for _, c := range []*exec.Cmd{
-		exec.Command("git", "-C", top, "archive", "--output", filepath.Join(dir, "source.tar"), commit),
-		exec.Command("tar", "-xf", filepath.Join(dir, "source.tar"), "-C", dir),
+	return once(t, "releases/pmsapp-"+strings.TrimSpace(string(id)), func(bin string) {
+		if _, err := os.Stat(bin); err == nil {
+			return
+		}
+		dir := t.TempDir()
+		for _, c := range []*exec.Cmd{
+			exec.Command("git", "-C", top, "archive", "--output", filepath.Join(dir, "source.tar"), commit),
+			exec.Command("tar", "-xf", filepath.Join(dir, "source.tar"), "-C", dir),
+		} {
+			if out, err := c.CombinedOutput(); err != nil {
+				t.Fatalf("%s: %v\n%s", strings.Join(c.Args, " "), err, out)
+			}
+		}
 		// With -trimpath the build cache is used, wherever dir is.
-		exec.Command("go", "build", "-trimpath", "-ldflags=-w", "-o", bin, "./cmd/pmsapp"),
-	} {
-		if c.Args[0] == "go" {
-			c.Dir, c.Env = dir, append(c.Environ(), "CGO_ENABLED=0", "GOWORK=off")
+		r := recipe{pkg: "./cmd/pmsapp", dir: dir, env: []string{"GOWORK=off"}, flags: []string{"-trimpath"},
+			hasty: true}
+		if err := os.Rename(r.build(t, bin+".new"), bin); err != nil {
+			t.Fatal(err)
 		}
-		if out, err := c.CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v\n%s", strings.Join(c.Args, " "), err, out)
-		}
-	}
-	return bin
+	})
 }

@@ -1,0 +1,25 @@
+package daemons
+
+import (
+	"testing"
+
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
+)
+
+// altered returns a program that differs from the real one in the way that name says. Under every name its
+// notifications have seconds instead of minutes, because these times are constants.
+func altered(t *testing.T, name string) string {
+	t.Helper()
+	return program.BuildAltered(t, name, append(slowViews(),
+		program.Change{File: "../../appliance/notify/pace.go", Text: "const minute = time.Minute",
+			With: "const minute = time.Second"},
+		program.Change{File: "../../appliance/beside/place.go", Text: "const Period, least = time.Minute, 100",
+			With: `var Period, least = func() (time.Duration, int64) {
+				if altered("beside") { return time.Second, 1 }
+				return time.Minute, 100
+			}()`},
+		program.Change{File: "../../appliance/admin/health.go", Text: "Clock: time.Now(),",
+			With: `Clock: time.Now().Add(map[bool]time.Duration{true: -time.Hour}[altered("clock")]),`},
+		program.Change{File: "../../appliance/calls.go", Text: "Release: version.",
+			With: `Release: map[bool]string{true: "9."}[altered("release")] + version.`}))
+}

@@ -87,7 +87,8 @@ func TestGuestTools(t *testing.T) {
 	if *build {
 		m.toolchain()
 	}
-	second := other.start("churn", "churn -dir /mnt/s -workers 2 -seed 9")
+	// Without pauses the second client would take the processors from the first one, whose steps the test waits for.
+	second := other.start("churn", "churn -dir /mnt/s -workers 2 -seed 9 -pause 20ms")
 	type result struct {
 		step
 		took time.Duration

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+	"time"
 )
 
 // keep is the most entries that a worker keeps.
@@ -28,6 +29,7 @@ type churnConfig struct {
 	workers  int
 	seed     uint64
 	manifest string
+	pause    time.Duration // after each operation of a worker
 }
 
 // runChurn creates, writes, appends to, renames, links and removes files, symbolic links and directories. Each worker
@@ -45,7 +47,7 @@ func runChurn(ctx context.Context, cfg churnConfig, out io.Writer) error {
 		work.Go(func() {
 			sub := fmt.Sprintf("churn-%d-%d", cfg.seed, i)
 			c := &churner{dir: filepath.Join(cfg.dir, sub), rand: rand.New(rand.NewPCG(cfg.seed, 1<<32|uint64(i))),
-				p: p, have: map[string]entry{}}
+				p: p, have: map[string]entry{}, pause: cfg.pause}
 			if errs[i] = c.run(ctx); errs[i] != nil {
 				cancel()
 			}
@@ -97,11 +99,12 @@ func (e entry) summed() entry {
 }
 
 type churner struct {
-	dir  string
-	rand *rand.Rand
-	p    *pulse
-	have map[string]entry
-	next int
+	dir   string
+	rand  *rand.Rand
+	p     *pulse
+	have  map[string]entry
+	next  int
+	pause time.Duration
 }
 
 func (c *churner) run(ctx context.Context) error {
@@ -114,6 +117,7 @@ func (c *churner) run(ctx context.Context) error {
 			return fmt.Errorf("operation %d of %s, %s: %w", n, c.dir, kind, err)
 		}
 		c.p.beat(kind)
+		time.Sleep(c.pause)
 		if n%500 == 0 {
 			if err := compare(c.dir, c.have); err != nil {
 				return fmt.Errorf("after operation %d of %s: %w", n, c.dir, err)

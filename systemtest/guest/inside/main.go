@@ -58,10 +58,12 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		return runBlocks(ctx, blocksConfig{dir: *dir, workers: *workers, size: *size, seed: *seed}, out)
 	case "churn":
 		manifest := fs.String("manifest", "", "the file that says in the end what is there")
+		pause := fs.Duration("pause", 0, "after each operation of a worker")
 		if err := fs.Parse(args[1:]); err != nil {
 			return err
 		}
-		return runChurn(ctx, churnConfig{dir: *dir, workers: *workers, seed: *seed, manifest: *manifest}, out)
+		return runChurn(ctx, churnConfig{dir: *dir, workers: *workers, seed: *seed, manifest: *manifest,
+			pause: *pause}, out)
 	case "compare":
 		manifest := fs.String("manifest", "", "what churn wrote")
 		if err := fs.Parse(args[1:]); err != nil {

@@ -27,6 +27,8 @@ type Config struct {
 	// The first three bytes of the nodes' addresses, as in "127.0.0"; another network is used if this one is taken.
 	Network string
 	NFS     bool // each node serves shares, all at the same port; so does the virtual address
+	// Thrifty lets WaitStatus ask as seldom as Wait does. Without it, the time of a wait is fit for measurements.
+	Thrifty bool
 	// Change modifies the configuration of a node before it is written. It may be nil.
 	Change func(node int, c *config.Config)
 	Log    *slog.Logger

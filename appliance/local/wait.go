@@ -21,14 +21,22 @@ const Patience = time.Minute
 var ErrWait = errors.New("waited in vain")
 
 // Wait calls f again and again until it returns true. After limit it returns an ErrWait that contains what, and the
-// last error of f.
+// last error of f. If f takes long, Wait may return a quarter of a second late.
 func Wait(ctx context.Context, what string, limit time.Duration, f func(context.Context) (bool, error)) error {
+	return wait(ctx, what, limit, longestPause, f)
+}
+
+// These are the bounds of the pause between two questions of a wait.
+const shortestPause, longestPause = 25 * time.Millisecond, 250 * time.Millisecond
+
+// wait is Wait with pauses that are not longer than longest. Asking for the status 40 times a second takes half a
+// processor, and slows what is waited for. So costly questions become rarer as the wait goes on.
+func wait(ctx context.Context, what string, limit, longest time.Duration, f func(context.Context) (bool, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	tick := time.NewTicker(25 * time.Millisecond)
-	defer tick.Stop()
 	var last error
-	for {
+	for began := time.Now(); ; {
+		asked := time.Now()
 		yes, err := f(ctx)
 		if yes {
 			return nil
@@ -37,7 +45,7 @@ func Wait(ctx context.Context, what string, limit time.Duration, f func(context.
 			last = err
 		}
 		select {
-		case <-tick.C:
+		case <-time.After(max(shortestPause, min(20*time.Since(asked), time.Since(began)/4, longest))):
 		case <-ctx.Done():
 			return errors.Join(fmt.Errorf("%w %v for %s", ErrWait, limit, what), last)
 		}
@@ -49,7 +57,11 @@ func Wait(ctx context.Context, what string, limit time.Duration, f func(context.
 func (c *Cluster) WaitStatus(ctx context.Context, what string, limit time.Duration, f func(api.Status) bool) (
 	s api.Status, err error) {
 	var ended error
-	err = Wait(ctx, what, limit, func(ctx context.Context) (bool, error) {
+	longest := shortestPause
+	if c.cfg.Thrifty {
+		longest = longestPause
+	}
+	err = wait(ctx, what, limit, longest, func(ctx context.Context) (bool, error) {
 		for _, n := range c.Nodes {
 			if n.proc != nil && !n.Running() && n.proc.Err() != nil && !killed(n.proc.Err()) {
 				ended = fmt.Errorf("%s ended: %w: %s", n.Name, n.proc.Err(), n.Tail(5))

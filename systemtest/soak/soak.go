@@ -81,7 +81,7 @@ func Run(ctx context.Context, cfg Config) (rounds []Round, err error) {
 		}
 	}
 	if s.cluster, err = local.New(local.Config{Binary: cfg.Binary, Dir: cfg.Dir, Nodes: nodes, Change: s.onDisks,
-		Log: slog.New(slog.DiscardHandler)}); err != nil {
+		Thrifty: true, Log: slog.New(slog.DiscardHandler)}); err != nil {
 		return nil, err
 	}
 	defer func() {

@@ -22,6 +22,7 @@ func Cluster(t testing.TB, cfg local.Config) *local.Cluster {
 	if cfg.Dir == "" {
 		cfg.Dir = t.TempDir()
 	}
+	cfg.Thrifty = true
 	c, err := local.New(cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -141,7 +141,7 @@ func (s *site) setUp(t *testing.T) {
 // off.
 func (s *site) losesPower(t *testing.T, h *host) {
 	m := s.node1.in(t)
-	m.Cut()
+	h.busy(t, m.Cut)
 	s.copy = s.node1.clone("copy")
 	h.goesOn(t)
 	m.Boot()

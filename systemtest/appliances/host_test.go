@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -20,6 +21,7 @@ const (
 	writers   = 4
 	blocks    = 64 // per writer
 	blockSize = 4096
+	pause     = 100 * time.Millisecond // after each write; it leaves the processors to machines that boot
 )
 
 // host writes numbers to a LUN. Before it writes the next number to a block, it reads the previous one back.
@@ -27,6 +29,7 @@ type host struct {
 	disk   *initiator.Disk
 	cancel context.CancelFunc
 	work   sync.WaitGroup
+	haste  atomic.Int32 // while it is not 0, the writers make no pauses
 
 	mu      sync.Mutex // guards the fields below
 	writes  [writers]int
@@ -92,7 +95,19 @@ func (h *host) write(ctx context.Context, w int) error {
 		h.writes[w]++
 		h.longest = max(h.longest, time.Since(began))
 		h.mu.Unlock()
+		if h.haste.Load() == 0 {
+			<-time.After(pause)
+		}
 	}
+}
+
+// busy calls do while the host writes as fast as it can, so that requests are under way when a node ends.
+func (h *host) busy(t *testing.T, do func()) {
+	t.Helper()
+	h.haste.Add(1)
+	defer h.haste.Add(-1)
+	h.goesOn(t)
+	do()
 }
 
 func (h *host) state() (writes [writers]int, failed error) {
@@ -113,6 +128,8 @@ func (h *host) tell(t *testing.T) {
 // command refused.
 func (h *host) goesOn(t *testing.T) {
 	t.Helper()
+	h.haste.Add(1)
+	defer h.haste.Add(-1)
 	before, _ := h.state()
 	if err := local.Wait(t.Context(), "the host to write on", time.Minute, func(context.Context) (bool, error) {
 		now, failed := h.state()

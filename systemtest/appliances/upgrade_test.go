@@ -39,11 +39,11 @@ func (s *site) upgraded(t *testing.T, h *host, packages string) {
 	}
 	all[0].Is("the node goes on", program, was)
 
-	s.interrupted(t, all[0], upgrade)
+	s.interrupted(t, h, all[0], upgrade)
 	for _, m := range all {
 		networkd := "systemctl show -P MainPID systemd-networkd; ip -4 address | grep -o " + m.address
 		was := m.Run(networkd)
-		m.Run(upgrade)
+		h.busy(t, func() { m.Run(upgrade) })
 		m.Is("the new package is there", "dpkg-query -W -f '${Version}' pmsapp", version)
 		m.Is("the new program runs", "cmp /usr/bin/pmsapp /proc/$("+program+")/exe && echo yes", "yes\n")
 		m.Is("the network goes on", networkd, was)
@@ -64,7 +64,7 @@ func (s *site) upgraded(t *testing.T, h *host, packages string) {
 
 // interrupted kills an upgrade that waits for another machine. The node must go on with its program, and both the
 // console and apt must say how to finish the upgrade.
-func (s *site) interrupted(t *testing.T, m machine, upgrade string) {
+func (s *site) interrupted(t *testing.T, h *host, m machine, upgrade string) {
 	witness := s.witness.in(t)
 	witness.Cut()
 	was := m.Run(program)
@@ -83,7 +83,7 @@ func (s *site) interrupted(t *testing.T, m machine, upgrade string) {
 	m.Is("the node goes on", program, was)
 	witness.Boot()
 	witness.Ready()
-	m.Run("dpkg --configure -a")
+	h.busy(t, func() { m.Run("dpkg --configure -a") })
 	if out := m.console(); strings.Contains(out, "interrupted") {
 		t.Error("the console goes on telling of it: ", out)
 	}

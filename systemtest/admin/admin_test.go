@@ -9,12 +9,17 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/local"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 	"github.com/rogpeppe/go-internal/testscript"
 )
+
+// writePause is the time between two writes of a host that works during a long test. Without it the host would take a
+// whole processor.
+const writePause = 10 * time.Millisecond
 
 // pmsapp runs a command as an admin does and returns its output.
 func pmsapp(t *testing.T, bin, file string, args ...string) (string, error) {

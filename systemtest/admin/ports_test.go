@@ -85,6 +85,7 @@ func TestGarbage(t *testing.T) {
 				return
 			}
 			longest = max(longest, time.Since(begun))
+			<-time.After(writePause)
 		}
 	})
 	var pids []int

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/local"
@@ -76,6 +77,7 @@ func TestReplicas(t *testing.T) {
 				failed = err
 				return
 			}
+			<-time.After(writePause)
 		}
 	})
 	refused(t, bin, c.Nodes[0].File, []string{"volume", "replica", "add", "w"}, "no volume")

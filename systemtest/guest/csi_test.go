@@ -28,6 +28,7 @@ type worker struct {
 	node       spec.NodeClient
 	controller *csi.Controller
 	id         string
+	multipathd bool // it runs on this host
 }
 
 // These are the ways in which hosts run open-iscsi and the driver. spread says whether the host sees what the driver's
@@ -52,7 +53,7 @@ pod='exec /host/pmsapp csi node'`
 // newWorker boots a guest and starts the node service. host is usual or contained.
 func newWorker(t *testing.T, img image, n int, c *csi.Controller, host string) *worker {
 	t.Helper()
-	w := &worker{machine: newMachine(t, img, n), controller: c}
+	w := &worker{machine: newMachine(t, img, n), controller: c, multipathd: host == contained}
 	b, err := os.ReadFile(program.Build(t))
 	if err == nil {
 		err = os.WriteFile(filepath.Join(w.shared, "pmsapp"), b, 0o755)
@@ -115,8 +116,18 @@ func (w *worker) use(id string, how *spec.VolumeCapability) (dir string) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	if _, err := w.node.NodeStageVolume(w.t.Context(), &spec.NodeStageVolumeRequest{VolumeId: id,
-		StagingTargetPath: staging(id), VolumeCapability: how, PublishContext: p.PublishContext}); err != nil {
+	// multipathd may have just taken the disk, while its own device is still missing. Then the driver says
+	// Unavailable, and kubelet repeats the call.
+	if err := local.Wait(w.t.Context(), "the staging", 5*time.Minute, func(ctx context.Context) (bool, error) {
+		_, err := w.node.NodeStageVolume(ctx, &spec.NodeStageVolumeRequest{VolumeId: id,
+			StagingTargetPath: staging(id), VolumeCapability: how, PublishContext: p.PublishContext})
+		if err != nil && !(w.multipathd && status.Code(err) == codes.Unavailable) {
+			w.t.Fatal(err)
+		} else if err != nil {
+			w.t.Log("The call is repeated:", err)
+		}
+		return err == nil, err
+	}); err != nil {
 		w.t.Fatal(err)
 	}
 	if _, err := w.node.NodePublishVolume(w.t.Context(), &spec.NodePublishVolumeRequest{VolumeId: id,

@@ -49,10 +49,11 @@ type site struct {
 	rand   *rand.Rand
 }
 
+// newSite starts a cluster. Unless cfg names a program, keys are derived at once.
 func newSite(t *testing.T, cfg local.Config) *site {
 	t.Helper()
-	if cfg.Binary = *daemon; cfg.Binary == "" {
-		cfg.Binary = program.Build(t)
+	if cfg.Binary = cmp.Or(*daemon, cfg.Binary); cfg.Binary == "" {
+		cfg.Binary = program.BuildForBackups(t)
 	}
 	if cfg.Nodes > 1 { // On a busy machine the leader is not to change unless a test kills it.
 		cfg.Change = func(_ int, c *config.Config) {

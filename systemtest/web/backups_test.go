@@ -18,7 +18,7 @@ const forJobs = 3 * time.Minute
 func TestFire(t *testing.T) {
 	t.Parallel()
 	usb := t.TempDir()
-	o := newOffice(t, local.Config{Nodes: 1}, 1)
+	o := newOffice(t, local.Config{Binary: program.BuildForBackups(t), Nodes: 1}, 1)
 	o.patience = forJobs
 	passphrase := o.addRepository(usb)
 
@@ -49,7 +49,7 @@ func TestFire(t *testing.T) {
 	o.disk.Close()
 	o.must(o.c.Kill(0))
 
-	o.c = program.Cluster(t, local.Config{Nodes: 1})
+	o.c = program.Cluster(t, local.Config{Binary: program.BuildForBackups(t), Nodes: 1})
 	o.logIn(o.c, 0)
 	o.press("First steps")
 	o.press("Restore from a backup…")
@@ -80,7 +80,7 @@ func TestFire(t *testing.T) {
 // TestPlaces adds a repository in a bucket with object lock, and one behind SFTP.
 func TestPlaces(t *testing.T) {
 	t.Parallel()
-	o := newOffice(t, local.Config{Nodes: 1}, 1)
+	o := newOffice(t, local.Config{Binary: program.BuildForBackups(t), Nodes: 1}, 1)
 	o.patience = forJobs
 	s3, sftp := places.S3(t), places.SFTP(t)
 	o.press("Backups")

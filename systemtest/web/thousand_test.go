@@ -43,7 +43,7 @@ func TestThousand(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a daemon and a browser")
 	}
-	w := crowd{openCalm(t), program.Cluster(t, local.Config{Nodes: 1, NFS: true})}
+	w := crowd{openCalm(t), program.Cluster(t, local.Config{Binary: program.BuildForBackups(t), Nodes: 1, NFS: true})}
 	page := w.gather()
 	disks := w.busyGuest()
 	token, err := os.ReadFile(w.c.TokenFile())

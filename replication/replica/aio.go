@@ -1,16 +1,14 @@
 package replica
 
 import (
-	"fmt"
 	"os"
 	"runtime"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
-	"unsafe"
 
-	"golang.org/x/sys/unix"
+	"github.com/pmsapp/pmsapp/replication/aio"
 )
 
 // fileWrite is a read or write of a file. Several of them are carried out together.
@@ -34,50 +32,39 @@ type manyWriter interface {
 // time. One system call submits all of them, and another one waits for their end. Without it each of them would need a
 // thread, which is put to sleep and woken again.
 type queue struct {
-	context  uintptr
-	blocks   [maxBatch]iocb
-	order    [maxBatch]*iocb
-	events   [maxBatch]ioEvent
-	patience unix.Timespec // reapEvery, for the kernel
+	kernel   kernel
+	requests [maxBatch]aio.Request
+	order    [maxBatch]*aio.Request // the requests that are submitted
+	events   [maxBatch]aio.Event
+}
+
+// kernel carries out the requests of a queue. aio.Context says what the methods do.
+type kernel interface {
+	Submit(list []*aio.Request) (taken int, err syscall.Errno)
+	Reap(least int, room []aio.Event, patience time.Duration) []aio.Event
+	Close()
 }
 
 // reapEvery is how often those reads and writes of a list are collected that have ended, while others have not. A slow
 // disk may need seconds for a list, and its progress has to be seen before that.
 const reapEvery = 250 * time.Millisecond
 
-// iocb and ioEvent are structures of the kernel (linux/aio_abi.h).
-type iocb struct {
-	data  uint64
-	_     [2]uint32 // key and flags of the I/O, in the machine's byte order
-	op    uint16
-	_     int16 // priority
-	fd    uint32
-	buf   uint64
-	bytes uint64
-	off   int64
-	_     uint64
-	_     [2]uint32 // flags, and the descriptor that is notified
-}
+// set makes r the request number i of the list.
+func (q *queue) set(i int, r aio.Request) { q.requests[i], q.order[i] = r, &q.requests[i] }
 
-type ioEvent struct {
-	data, _   uint64
-	result, _ int64
-}
-
-const (
-	iocbRead  = 0 // IOCB_CMD_PREAD
-	iocbWrite = 1 // IOCB_CMD_PWRITE
-)
-
-func newQueue() (*queue, error) {
-	q := new(queue)
-	if _, _, e := unix.Syscall(unix.SYS_IO_SETUP, maxBatch, uintptr(unsafe.Pointer(&q.context)), 0); e != 0 {
-		return nil, fmt.Errorf("io_setup: %w", e)
+// submit gives the first n requests to the kernel, and returns how many of them are under way. It calls refused with
+// the tag of each of the others.
+func (q *queue) submit(n int, refused func(tag uint64)) (under int) {
+	for at := 0; at < n; {
+		taken, _ := q.kernel.Submit(q.order[at:n])
+		if taken == 0 {
+			refused(q.order[at].Tag)
+			at++
+		}
+		at, under = at+taken, under+taken
 	}
-	return q, nil
+	return under
 }
-
-func (q *queue) close() { _, _, _ = unix.Syscall(unix.SYS_IO_DESTROY, q.context, 0, 0) }
 
 // takesMany implements manyWriter. It is only worth it with direct I/O: through the page cache the kernel would carry
 // out one write after the other.
@@ -97,7 +84,7 @@ func (o *osFile) writeMany(from *queues, list []fileWrite) {
 		return
 	}
 	defer from.put(q)
-	fd, n := uint32(o.f.Fd()), 0
+	fd, n := o.f.Fd(), 0
 	for i := range list {
 		w := &list[i]
 		w.err = nil
@@ -105,46 +92,25 @@ func (o *osFile) writeMany(from *queues, list []fileWrite) {
 			w.err = o.alone(w)
 			continue
 		}
-		op := uint16(iocbWrite)
 		if w.read {
-			op = iocbRead
+			q.set(n, aio.Read(i, fd, w.data, w.off))
+		} else {
+			q.set(n, aio.Write(i, fd, w.data, w.off))
 		}
-		q.blocks[n] = iocb{data: uint64(i), op: op, fd: fd,
-			buf: uint64(uintptr(unsafe.Pointer(unsafe.SliceData(w.data)))), bytes: uint64(len(w.data)), off: w.off}
-		q.order[n] = &q.blocks[n]
 		n++
 	}
-	under, requests := 0, o.queue.Begin(accessOf(!list[0].read, false), n)
-	for at := 0; at < n; {
-		taken, _, e := unix.Syscall(unix.SYS_IO_SUBMIT, q.context, uintptr(n-at), uintptr(unsafe.Pointer(&q.order[at])))
-		switch {
-		case e == syscall.EINTR:
-		case e != 0 || taken == 0: // the error is about the first one of those that were submitted
-			w := &list[q.order[at].data]
-			requests.End()
-			w.err = o.alone(w)
-			at++
-		default:
-			at, under = at+int(taken), under+int(taken)
-		}
-	}
+	requests := o.queue.Begin(accessOf(!list[0].read, false), n)
+	under := q.submit(n, func(tag uint64) {
+		requests.End()
+		list[tag].err = o.alone(&list[tag])
+	})
 	for under > 0 {
-		q.patience = unix.NsecToTimespec(int64(reapEvery))
-		came, _, e := unix.Syscall6(unix.SYS_IO_GETEVENTS, q.context, uintptr(under), maxBatch,
-			uintptr(unsafe.Pointer(&q.events[0])), uintptr(unsafe.Pointer(&q.patience)), 0)
-		if e != 0 && e != syscall.EINTR {
-			// The device may still write what is in these buffers, and this process would use them for something else.
-			// Only the end of the process keeps wrong bytes from the disk.
-			panic(fmt.Sprintf("io_getevents: %v with %d writes under way", e, under))
-		}
-		if e != 0 {
-			continue
-		}
-		under -= int(came)
-		requests.EndMany(int(came))
-		for _, x := range q.events[:came] {
-			w := &list[x.data]
-			w.err = o.ended(w, x.result)
+		came := q.kernel.Reap(under, q.events[:], reapEvery)
+		under -= len(came)
+		requests.EndMany(len(came))
+		for _, x := range came {
+			w := &list[x.Tag]
+			w.err = o.ended(w, x.Result)
 		}
 	}
 	runtime.KeepAlive(list)
@@ -182,14 +148,14 @@ func (o *osFile) ended(w *fileWrite, result int64) error {
 // queues has the queues of a pool that are not in use.
 type queues struct {
 	// refused says that the kernel has given us no further queue: fs.aio-max-nr allows no more, or it was built
-	// without them. From then on no writes are collected into batches.
+	// without them. From then on no reads or writes are collected into batches.
 	refused atomic.Bool
 
 	mu   sync.Mutex // guards the fields below
 	idle []*queue
 }
 
-// get returns a queue that nobody uses. It returns nil if the kernel has none for us; the caller then writes one by
+// get returns a queue that nobody uses. It returns nil if the kernel has none for us; the caller then does without
 // one.
 func (s *queues) get() *queue {
 	s.mu.Lock()
@@ -199,12 +165,12 @@ func (s *queues) get() *queue {
 		s.idle = s.idle[:n-1]
 		return q
 	}
-	q, err := newQueue()
+	k, err := aio.New(maxBatch)
 	if err != nil {
 		s.refused.Store(true)
 		return nil
 	}
-	return q
+	return &queue{kernel: k}
 }
 
 func (s *queues) put(q *queue) {
@@ -217,8 +183,10 @@ func (s *queues) put(q *queue) {
 func (s *queues) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	var all sync.WaitGroup
 	for _, q := range s.idle {
-		q.close()
+		all.Go(q.kernel.Close) // each call sleeps for some milliseconds
 	}
+	all.Wait()
 	s.idle = nil
 }

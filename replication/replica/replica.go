@@ -42,6 +42,7 @@ type replica struct {
 	batches     batcher     // writes that wait to be carried out together
 	cuts        cuts        // the old bytes that are kept for snapshots
 	batched     atomic.Bool // the file can carry out many writes at once, so writes are collected into batches
+	readsAlone  atomic.Bool // the files do not allow batches of reads, so each read has a worker
 
 	// These are for moves to another pool (move.go).
 	watch      atomic.Pointer[changes] // is told of each change of the files; nil: they are not being copied
@@ -113,6 +114,7 @@ func (r *replica) open() error {
 	}
 	many, ok := r.data.(manyWriter)
 	r.batched.Store(ok && many.takesMany())
+	r.readsAlone.Store(!isDirect(r.data))
 	if n, err := r.data.size(); err != nil || n < spec.Size { // a longer file was left by a growth, and ends with zeros
 		return fmt.Errorf("the data: %w: it has %d bytes, and should have %d (%w)", ErrDamaged, n, spec.Size,
 			errors.Join(err))

@@ -229,6 +229,8 @@ func (s *Session) Submit(c *peer.Call) {
 	case c.Lent != nil && p.work.lend(c.Lent, j):
 	case r != nil && r.batchable(c, p):
 		r.batches.add(j)
+	case r != nil && r.joinsReads(c, p):
+		p.readLane.add(j)
 	default:
 		p.work.run(j)
 	}
@@ -302,7 +304,8 @@ func (s *Session) release() error {
 	return s.endedOne()
 }
 
-// job is work for a worker: either the command c, or the batches of a lane, or a part of one batch.
+// job is work for a worker: either the command c, or the batches of a lane, or a part of one batch, or a batch of
+// reads.
 type job struct {
 	s      *Session
 	c      *peer.Call
@@ -310,6 +313,7 @@ type job struct {
 	r      *replica
 	lane   *lane  // the job carries out the batches of this lane
 	marked *batch // the job carries out these writes of a batch, which need a mark
+	reads  bool   // the job carries out reads that wait in the pool's lane
 
 	began time.Duration // when the command came, or got its turn, on the clock of the pool's queue
 }
@@ -322,6 +326,9 @@ func (j job) run() {
 		return
 	case j.lane != nil:
 		j.r.runBatches(j.p, j.lane)
+		return
+	case j.reads:
+		j.p.runReads()
 		return
 	}
 	err := j.s.begin(j.c)

@@ -71,7 +71,11 @@ func (l *Logs) Keep(list ...Range) error {
 // since they may be only partly repaired.
 func (l *Logs) Mend() (end func()) {
 	l.mending.Lock()
-	return l.mending.Unlock
+	l.mends.Add(1)
+	return func() {
+		l.mends.Add(1)
+		l.mending.Unlock()
+	}
 }
 
 // keep is Keep for ranges with at most maxKeep pieces together.

@@ -38,6 +38,8 @@ type Logs struct {
 	opt   Options
 	stage atomic.Uint32 // opening, serving or leaving
 
+	mends atomic.Uint64 // rises when a repair of live bytes begins and when it ends, so it is odd during one
+
 	// The locks, in the order in which they must be taken. All except mu are held during I/O.
 	tidying tidyLock // held to change complete logs or the names of files; guards freed
 	writing mutex    // held to write old bytes, or to stop doing so

@@ -1,0 +1,84 @@
+package replica
+
+import (
+	"runtime"
+
+	"github.com/pmsapp/pmsapp/replication/aio"
+	"github.com/pmsapp/pmsapp/replication/diskqueue"
+)
+
+// readBatch is a number of reads of one replica that go to the kernel together.
+type readBatch struct {
+	reads []laneRead // the tag of a request is the index of its read
+}
+
+// runReads carries out the next batch of the pool's lane of reads. A read that is alone needs one system call less
+// without the kernel's asynchronous I/O.
+func (p *pool) runReads() {
+	x := p.readLane.take(p)
+	defer p.readLane.put(x)
+	if len(x.reads) == 1 {
+		x.reads[0].job.run()
+		p.readLane.ended(p, 1)
+		return
+	}
+	q := p.queues.get()
+	if q == nil {
+		for i := range x.reads {
+			x.reads[i].leave()
+		}
+		return
+	}
+	defer p.queues.put(q)
+	requests, under := x.submit(p, q)
+	for under > 0 {
+		came := q.kernel.Reap(1, q.events[:], reapEvery)
+		under -= len(came)
+		requests.EndMany(len(came))
+		x.answer(p, came)
+	}
+	runtime.KeepAlive(x)
+}
+
+// submit begins the reads, and returns how many of them the kernel has taken. It leaves the others to workers.
+func (x *readBatch) submit(p *pool, q *queue) (requests diskqueue.Request, under int) {
+	n := 0
+	for i := range x.reads {
+		k := &x.reads[i]
+		switch k.begin() {
+		case readFromDisk:
+			q.set(n, aio.Read(i, k.at.f.f.Fd(), k.job.c.Data, k.at.off))
+			n++
+		case readFromCache:
+			k.release()
+			p.readLane.ended(p, 1)
+			k.job.end(nil)
+		case readByWorker:
+			k.leave()
+		}
+	}
+	requests = p.queue.Begin(diskqueue.Read, n)
+	return requests, q.submit(n, func(tag uint64) {
+		requests.End()
+		x.reads[tag].leave()
+	})
+}
+
+// answer proves the reads that the kernel has ended, and answers them. It proves all before it answers the first, so
+// that the answers come close enough together to share a write to their connection.
+func (x *readBatch) answer(p *pool, came []aio.Event) {
+	proved := came[:0]
+	for _, e := range came {
+		if k := &x.reads[e.Tag]; k.finish(e.Result) {
+			k.release()
+			proved = append(proved, e)
+		} else {
+			k.leave()
+		}
+	}
+	p.readLane.ended(p, len(proved))
+	for _, e := range proved {
+		k := &x.reads[e.Tag]
+		k.job.end(k.err)
+	}
+}

@@ -42,10 +42,13 @@ func (p *pool) runReads() {
 
 // submit begins the reads, and returns how many of them the kernel has taken. It leaves the others to workers.
 func (x *readBatch) submit(p *pool, q *queue) (requests diskqueue.Request, under int) {
+	var ways [maxLaneReads]readWay
+	for i := range x.reads { // all begin first, so that a worker with one of them takes no lock from the others
+		ways[i] = x.reads[i].begin()
+	}
 	n := 0
 	for i := range x.reads {
-		k := &x.reads[i]
-		switch k.begin() {
+		switch k := &x.reads[i]; ways[i] {
 		case readFromDisk:
 			q.set(n, aio.Read(i, k.at.f.f.Fd(), k.job.c.Data, k.at.off))
 			n++

@@ -17,7 +17,7 @@ TOOLS := iscsi-test-cu tgtd qemu-img qemu-io qemu-nbd ip tc mkfs.ext4 mount fsfr
 # setting that the program has.
 ROOMY := GOGC=400
 
-.PHONY: build install package appliance demo test test-packages test-long test-proxmox test-kubernetes image-test check vet lint simulation race race-early race-rest race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers soak sim reservations bench bench-nfs bench-backup bench-net bench-guest scale deps
+.PHONY: build install package appliance demo test test-packages test-long test-proxmox test-kubernetes image-test check vet lint simulation race race-early race-rest race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers soak sim reservations bench bench-ceph bench-nfs bench-backup bench-net bench-guest scale deps
 
 build:
 	$(ROOMY) CGO_ENABLED=0 $(GO) build ./...
@@ -190,6 +190,11 @@ reservations:
 bench: deps build
 	$(GO) run ./systemtest/bench
 	$(GO) run ./systemtest/bench -uncached
+
+# A LUN beside an image of Debian's Ceph, in turn, by QEMU's own drivers.
+bench-ceph: build
+	@.ci/deps "ceph ceph-mon ceph-osd monmaptool rbd qemu-img" "ceph-mon ceph-osd ceph-common qemu-utils qemu-block-extra"
+	$(GO) run ./systemtest/bench/ceph
 
 # A share beside Debian's nfs-ganesha, in turn.
 bench-nfs: build

@@ -52,16 +52,15 @@ const reapEvery = 250 * time.Millisecond
 // set makes r the request number i of the list.
 func (q *queue) set(i int, r aio.Request) { q.requests[i], q.order[i] = r, &q.requests[i] }
 
-// submit gives the first n requests to the kernel, and returns how many of them are under way. It calls refused with
+// submit gives some requests of order to the kernel, and returns how many of them are under way. It calls refused with
 // the tag of each of the others.
-func (q *queue) submit(n int, refused func(tag uint64)) (under int) {
-	for at := 0; at < n; {
-		taken, _ := q.kernel.Submit(q.order[at:n])
+func (q *queue) submit(list []*aio.Request, refused func(tag uint64)) (under int) {
+	for len(list) > 0 {
+		taken, _ := q.kernel.Submit(list)
 		if taken == 0 {
-			refused(q.order[at].Tag)
-			at++
+			refused(list[0].Tag)
 		}
-		at, under = at+taken, under+taken
+		list, under = list[max(taken, 1):], under+taken
 	}
 	return under
 }
@@ -100,7 +99,7 @@ func (o *osFile) writeMany(from *queues, list []fileWrite) {
 		n++
 	}
 	requests := o.queue.Begin(accessOf(!list[0].read, false), n)
-	under := q.submit(n, func(tag uint64) {
+	under := q.submit(q.order[:n], func(tag uint64) {
 		requests.End()
 		list[tag].err = o.alone(&list[tag])
 	})

@@ -7,6 +7,10 @@ import (
 	"github.com/pmsapp/pmsapp/replication/diskqueue"
 )
 
+// submitAtOnce is how many reads one io_submit gets. The call waits if the device's queue is short. So the reads that
+// have ended are collected between two calls; otherwise a slow disk would show no progress for a whole batch.
+const submitAtOnce = 8
+
 // readBatch is a number of reads of one replica that go to the kernel together.
 type readBatch struct {
 	reads []laneRead // the tag of a request is the index of its read
@@ -30,23 +34,35 @@ func (p *pool) runReads() {
 		return
 	}
 	defer p.queues.put(q)
-	requests, under := x.submit(p, q)
-	for under > 0 {
-		came := q.kernel.Reap(1, q.events[:], reapEvery)
-		under -= len(came)
-		requests.EndMany(len(came))
-		x.answer(p, came)
+	left := q.order[:x.begin(p, q)]
+	requests := p.queue.Begin(diskqueue.Read, len(left))
+	refused := func(tag uint64) {
+		requests.End()
+		x.reads[tag].leave()
+	}
+	for under := 0; len(left) > 0 || under > 0; {
+		n := min(len(left), submitAtOnce)
+		under += q.submit(left[:n], refused)
+		least := 0
+		if left = left[n:]; len(left) == 0 {
+			least = min(under, 1)
+		}
+		if came := q.kernel.Reap(least, q.events[:], reapEvery); len(came) > 0 {
+			under -= len(came)
+			requests.EndMany(len(came))
+			x.answer(p, came)
+		}
 	}
 	runtime.KeepAlive(x)
 }
 
-// submit begins the reads, and returns how many of them the kernel has taken. It leaves the others to workers.
-func (x *readBatch) submit(p *pool, q *queue) (requests diskqueue.Request, under int) {
+// begin begins the reads, and returns for how many of them it has put a request into q. It answers the others from the
+// cache, or leaves them to workers.
+func (x *readBatch) begin(p *pool, q *queue) (n int) {
 	var ways [maxLaneReads]readWay
 	for i := range x.reads { // all begin first, so that a worker with one of them takes no lock from the others
 		ways[i] = x.reads[i].begin()
 	}
-	n := 0
 	for i := range x.reads {
 		switch k := &x.reads[i]; ways[i] {
 		case readFromDisk:
@@ -60,11 +76,7 @@ func (x *readBatch) submit(p *pool, q *queue) (requests diskqueue.Request, under
 			k.leave()
 		}
 	}
-	requests = p.queue.Begin(diskqueue.Read, n)
-	return requests, q.submit(n, func(tag uint64) {
-		requests.End()
-		x.reads[tag].leave()
-	})
+	return n
 }
 
 // answer proves the reads that the kernel has ended, and answers them. It proves all before it answers the first, so

@@ -23,6 +23,7 @@ type heldKernel struct {
 	kernel
 	before  func()          // is called before requests are submitted; may be nil
 	refuses func(int) bool  // tells whether the request with a tag is refused; may be nil
+	isEarly bool            // the reads that were taken end as soon as the batch looks, without waiting
 	taken   []aio.Event     // the requests that were taken, which the real kernel has ended
 	given   chan struct{}   // is closed when the batch waits for the first time
 	waits   bool            // given was closed
@@ -46,7 +47,14 @@ func (k *heldKernel) Submit(list []*aio.Request) (int, syscall.Errno) {
 	return taken, errno
 }
 
-func (k *heldKernel) Reap(_ int, room []aio.Event, _ time.Duration) []aio.Event {
+func (k *heldKernel) Reap(least int, room []aio.Event, _ time.Duration) []aio.Event {
+	if least == 0 {
+		if !k.isEarly {
+			return nil
+		}
+		room, k.taken = append(room[:0], k.taken...), nil
+		return room
+	}
 	if !k.waits {
 		k.waits = true
 		close(k.given)
@@ -256,6 +264,17 @@ func TestReadBatchHangs(t *testing.T) {
 	k.endAll()
 	k.fails(t, 0, peer.ErrEpoch)
 	k.fails(t, 1, peer.ErrEpoch)
+}
+
+// TestReadBatchOnShortQueue: reads that have ended are answered before all of their batch are submitted, which takes
+// long if the device's queue is short.
+func TestReadBatchOnShortQueue(t *testing.T) {
+	p, all := readable(t, newProved(t))
+	k := p.arrive(&heldKernel{isEarly: true}, p.hostReads(make([]int64, submitAtOnce+1)...))
+	k.expect(t, submitAtOnce)
+	k.has(t, 0, all)
+	k.endAll()
+	k.allHave(t, all)
 }
 
 // TestReadsWithoutQueues: if the kernel has no queues for asynchronous I/O left, each read has a worker of its own.

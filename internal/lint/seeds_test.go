@@ -16,7 +16,7 @@ var (
 	// forTests matches the files of tests, and of packages that only tests use.
 	forTests = regexp.MustCompile(`_test\.go$|test/|/internal/sim/`)
 	// measures matches the files of benchmarks and of the programs that make figures. No verdict depends on them.
-	measures = regexp.MustCompile(`bench_test\.go$|/bench/(\w+\.go|load|measure|net|nfs|page|scale)|/rig/pictures`)
+	measures = regexp.MustCompile(`bench_test\.go$|/bench/(\w+\.go|ceph|load|measure|net|nfs|page|scale)|/rig/pictures`)
 	// takesSeed matches the names of the functions, fields and variables that get a seed.
 	takesSeed = regexp.MustCompile(`^New(PCG|ChaCha8|Source|Rand)$|[sS]eed$`)
 )

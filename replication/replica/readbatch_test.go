@@ -230,7 +230,7 @@ func TestReadBatchBesideWrite(t *testing.T) {
 	p, all := readable(t, newKept(t))
 	k := p.arrive(new(heldKernel), p.hostReads(0, 4096))
 	k.expect(t, 0, 1)
-	next := random(4096)
+	next := filled(4096, 7)
 	p.write(0, next)
 	k.endAll()
 	k.allHave(t, all)
@@ -342,7 +342,7 @@ func TestReadBatchOfClone(t *testing.T) {
 	c := parent.clone(parent.cut())
 	c.write(0, all[4096:][:4096])
 	copy(all, all[4096:][:4096])
-	parent.write(piece, random(4096))
+	parent.write(piece, filled(4096, 7))
 	_, _, err := c.keptRead(2*piece, 4096)
 	noErr(t, err)
 	parent.settled()
@@ -350,7 +350,7 @@ func TestReadBatchOfClone(t *testing.T) {
 	list[5].Len, list[5].Data = 8192, block.Get(8192) // half of it is the clone's own
 	var wrote error
 	k := c.arrive(&heldKernel{before: func() {
-		wrote = doCall(parent.s, write(parent.spec.Volume, 4*piece, random(4096), parent.seq))
+		wrote = doCall(parent.s, write(parent.spec.Volume, 4*piece, filled(4096, 7), parent.seq))
 	}}, list)
 	k.expect(t, 0, 3, 4)
 	noErr(t, wrote)
@@ -366,8 +366,9 @@ func TestReadBatchOfClone(t *testing.T) {
 // TestReadBatchOfCut: the same holds for a snapshot. If a block is repaired while it is read, the read is repeated.
 func TestReadBatchOfCut(t *testing.T) {
 	p, all := readable(t, newProved(t))
+	p.again() // the checksums are unknown now, so they would not show bytes that were only partly repaired
 	cut := p.cut()
-	p.write(0, random(4096))
+	p.write(0, filled(4096, 7))
 	reads := func(offs ...int64) []peer.Command {
 		list := p.hostReads(offs...)
 		for i := range list {

@@ -52,13 +52,13 @@ func (t *Tree) record(k Key, r Reply) {
 		return
 	}
 	t.seq++
-	t.replies.set(t.by, k, recorded{r, t.seq})
-	t.order.set(t.by, number(t.seq), k)
+	mapSet(&t.replies, t.by, k, recorded{r, t.seq})
+	mapSet(&t.order, t.by, number(t.seq), k)
 	t.meta += metaReply
 	for t.order.n > MaxReplies {
-		for seq, old := range t.order.from(0) {
-			t.order.delete(t.by, seq)
-			t.replies.delete(t.by, old)
+		for seq, old := range mapFrom(&t.order, 0) {
+			mapDelete(&t.order, t.by, seq)
+			mapDelete(&t.replies, t.by, old)
 			t.meta -= metaReply
 			break
 		}
@@ -157,12 +157,12 @@ func nameOK(name string) bool {
 }
 
 func (t *Tree) putEntry(dir, cookie uint64, name string, ino uint64) {
-	t.entries.set(t.by, entryKey{dir, cookie}, dirent{name, ino})
+	mapSet(&t.entries, t.by, entryKey{dir, cookie}, dirent{name, ino})
 	t.meta += metaEntry + int64(len(name))
 }
 
 func (t *Tree) dropEntry(dir uint64, e Entry) {
-	t.entries.delete(t.by, entryKey{dir, e.Cookie})
+	mapDelete(&t.entries, t.by, entryKey{dir, e.Cookie})
 	t.meta -= metaEntry + int64(len(e.Name))
 }
 

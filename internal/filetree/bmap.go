@@ -18,10 +18,17 @@ type edit struct{ _ byte }
 
 // bmap is an ordered map. It is a B+ tree whose copies share unchanged nodes, so copying the struct copies the map. A
 // change first copies all nodes on its way that another edit has made. An empty map has no root.
+//
+// The type has no methods and does not name the type of its root. The compiler builds all methods of a generic type
+// again in each package from whose types it can be reached. A Tree is a part of the catalog, so that would add a second
+// to the compilation of nearly every package, and of its tests.
 type bmap[K ordered[K], V any] struct {
-	root *page[K, V]
+	root any // nil or a *page[K, V]
 	n    int // number of items
 }
+
+// rootOf returns the root of a map that is not empty.
+func rootOf[K ordered[K], V any](m *bmap[K, V]) *page[K, V] { return m.root.(*page[K, V]) }
 
 type pair[K, V any] struct {
 	key K
@@ -76,11 +83,11 @@ func (p *page[K, V]) mine(e *edit) (*page[K, V], *bnode[K, V]) {
 	return newPage(c), c
 }
 
-func (m *bmap[K, V]) get(k K) (v V, ok bool) {
+func mapGet[K ordered[K], V any](m *bmap[K, V], k K) (v V, ok bool) {
 	if m.root == nil {
 		return v, false
 	}
-	n := m.root.node()
+	n := rootOf(m).node()
 	for !n.leaf() {
 		n = n.kids[n.child(k)].node()
 	}
@@ -91,13 +98,13 @@ func (m *bmap[K, V]) get(k K) (v V, ok bool) {
 	return v, ok
 }
 
-func (m *bmap[K, V]) set(e *edit, k K, v V) {
+func mapSet[K ordered[K], V any](m *bmap[K, V], e *edit, k K, v V) {
 	if m.root == nil {
 		m.root = newPage(&bnode[K, V]{by: e, items: []pair[K, V]{{k, v}}})
 		m.n = 1
 		return
 	}
-	root, right, added := m.root.set(e, k, v)
+	root, right, added := rootOf(m).set(e, k, v)
 	if right != nil {
 		root = newPage(&bnode[K, V]{by: e, kids: []*page[K, V]{root, right}, keys: []K{root.low(), right.low()}})
 	}
@@ -162,17 +169,17 @@ func splitAt(i, n int) int {
 	return n / 2
 }
 
-// delete removes a key. It returns false if the key does not exist.
-func (m *bmap[K, V]) delete(e *edit, k K) bool {
-	if _, ok := m.get(k); !ok {
+// mapDelete removes a key. It returns false if the key does not exist.
+func mapDelete[K ordered[K], V any](m *bmap[K, V], e *edit, k K) bool {
+	if _, ok := mapGet(m, k); !ok {
 		return false
 	}
 	m.n--
-	m.root = m.root.delete(e, k)
-	n := m.root.node()
+	m.root = rootOf(m).delete(e, k)
+	n := rootOf(m).node()
 	for !n.leaf() && len(n.kids) == 1 {
 		m.root = n.kids[0]
-		n = m.root.node()
+		n = rootOf(m).node()
 	}
 	if n.size() == 0 {
 		m.root = nil
@@ -213,21 +220,21 @@ func (n *bnode[K, V]) merge(e *edit, i int) {
 	n.kids, n.keys = slices.Delete(n.kids, i+1, i+2), slices.Delete(n.keys, i+1, i+2)
 }
 
-// from iterates over the items from key k on, in order. The map must not be changed meanwhile, but a copy may be.
-func (m *bmap[K, V]) from(k K) iter.Seq2[K, V] {
+// mapFrom iterates over the items from key k on, in order. The map must not be changed meanwhile, but a copy may be.
+func mapFrom[K ordered[K], V any](m *bmap[K, V], k K) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		if m.root != nil {
-			m.root.from(k, (*page[K, V]).node, yield)
+			rootOf(m).from(k, (*page[K, V]).node, yield)
 		}
 	}
 }
 
-// all iterates over all items. Leaves that are only on disk are read, but not kept in memory.
-func (m *bmap[K, V]) all() iter.Seq2[K, V] {
+// mapAll iterates over all items. Leaves that are only on disk are read, but not kept in memory.
+func mapAll[K ordered[K], V any](m *bmap[K, V]) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		if m.root != nil {
 			var lowest K
-			m.root.from(lowest, (*page[K, V]).peek, yield)
+			rootOf(m).from(lowest, (*page[K, V]).peek, yield)
 		}
 	}
 }
@@ -251,12 +258,12 @@ func (p *page[K, V]) from(k K, look func(*page[K, V]) *bnode[K, V], yield func(K
 	return true
 }
 
-// floor returns the item with the highest key that is at most k.
-func (m *bmap[K, V]) floor(k K) (key K, val V, ok bool) {
+// mapFloor returns the item with the highest key that is at most k.
+func mapFloor[K ordered[K], V any](m *bmap[K, V], k K) (key K, val V, ok bool) {
 	if m.root == nil {
 		return key, val, false
 	}
-	return m.root.floor(k)
+	return rootOf(m).floor(k)
 }
 
 func (p *page[K, V]) floor(k K) (key K, val V, ok bool) {

@@ -20,7 +20,7 @@ func (m *bmap[K, V]) check(t *testing.T, want []pair[K, V], same func(a, b V) bo
 	}
 	var zero K
 	var got []pair[K, V]
-	for k, v := range m.from(zero) {
+	for k, v := range mapFrom(m, zero) {
 		got = append(got, pair[K, V]{k, v})
 	}
 	if !slices.EqualFunc(got, want, func(a, b pair[K, V]) bool {
@@ -29,7 +29,7 @@ func (m *bmap[K, V]) check(t *testing.T, want []pair[K, V], same func(a, b V) bo
 		t.Fatalf("%v\nnot\n%v", got, want)
 	}
 	if m.root != nil {
-		m.root.shape(t, 0)
+		rootOf(m).shape(t, 0)
 	}
 }
 
@@ -76,15 +76,15 @@ func TestMapAgainstModel(t *testing.T) {
 			if i%2000 > 1200 { // in this part of each round the map shrinks
 				_, had := model[k]
 				delete(model, k)
-				if m.delete(e, k) != had {
+				if mapDelete(&m, e, k) != had {
 					t.Fatal("delete")
 				}
 			} else {
 				model[k] = i
-				m.set(e, k, i)
+				mapSet(&m, e, k, i)
 			}
 			q := num(r.IntN(space))
-			if v, ok := m.get(q); ok != (func() bool { _, ok := model[q]; return ok }()) || ok && v != model[q] {
+			if v, ok := mapGet(&m, q); ok != (func() bool { _, ok := model[q]; return ok }()) || ok && v != model[q] {
 				t.Fatal("get", q, v, ok)
 			}
 			if i%500 == 0 {
@@ -97,7 +97,7 @@ func TestMapAgainstModel(t *testing.T) {
 				if !found {
 					j--
 				}
-				if k, _, ok := m.floor(q); ok != (j >= 0) || ok && k != all[j].key {
+				if k, _, ok := mapFloor(&m, q); ok != (j >= 0) || ok && k != all[j].key {
 					t.Fatal("floor", q, k, ok)
 				}
 				kept, keptModel, e = m, all, new(edit)
@@ -109,7 +109,7 @@ func TestMapAgainstModel(t *testing.T) {
 func TestGrowingNumbersFillTheirNodes(t *testing.T) {
 	var m bmap[num, int]
 	for i := range 100 * fanout {
-		m.set(new(edit), num(i), i)
+		mapSet(&m, new(edit), num(i), i)
 	}
 	leaves := 0
 	var count func(*page[num, int])
@@ -122,7 +122,7 @@ func TestGrowingNumbersFillTheirNodes(t *testing.T) {
 			count(k)
 		}
 	}
-	if count(m.root); leaves > 101 {
+	if count(rootOf(&m)); leaves > 101 {
 		t.Fatalf("%d leaves for 100 full ones", leaves)
 	}
 }

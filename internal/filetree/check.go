@@ -30,8 +30,8 @@ func (t *Tree) Check() error {
 	if t.order.n != t.replies.n || t.order.n > MaxReplies {
 		return bad("%d replies, %d in order", t.replies.n, t.order.n)
 	}
-	for seq, k := range t.order.all() {
-		if r, ok := t.replies.get(k); !ok || r.seq != uint64(seq) || r.seq > t.seq || k == (Key{}) {
+	for seq, k := range mapAll(&t.order) {
+		if r, ok := mapGet(&t.replies, k); !ok || r.seq != uint64(seq) || r.seq > t.seq || k == (Key{}) {
 			return bad("reply %d", seq)
 		}
 	}
@@ -43,7 +43,7 @@ func (t *Tree) checkSpace() error {
 	var all []Span
 	for _, s := range []*space{&t.free, &t.ahead, &t.freed} {
 		sum := int64(0)
-		for off, n := range s.m.all() {
+		for off, n := range mapAll(&s.m) {
 			all = append(all, Span{Vol: int64(off), Len: n})
 			sum += n
 		}
@@ -54,7 +54,7 @@ func (t *Tree) checkSpace() error {
 	used := map[uint64]int64{}
 	var last extentKey
 	var end int64
-	for k, x := range t.extents.all() {
+	for k, x := range mapAll(&t.extents) {
 		n, ok := t.Inode(k.ino)
 		switch {
 		case !ok || n.Type != Regular:
@@ -79,7 +79,7 @@ func (t *Tree) checkSpace() error {
 	if at != t.size {
 		return bad("%d bytes of the volume are accounted for, of %d", at, t.size)
 	}
-	for ino, n := range t.inodes.all() {
+	for ino, n := range mapAll(&t.inodes) {
 		if n.Used != used[uint64(ino)] {
 			return bad("inode %d: %d bytes used, %d in extents", ino, n.Used, used[uint64(ino)])
 		}
@@ -90,7 +90,7 @@ func (t *Tree) checkSpace() error {
 // checkNames checks the numbers of links and entries.
 func (t *Tree) checkNames() error {
 	links, children, subdirs := map[uint64]uint32{}, map[uint64]int64{}, map[uint64]uint32{}
-	for k, d := range t.entries.all() {
+	for k, d := range mapAll(&t.entries) {
 		n, ok := t.Inode(d.ino)
 		dir, isDir := t.Inode(k.dir)
 		base := cookieOf(d.name)
@@ -111,10 +111,10 @@ func (t *Tree) checkNames() error {
 		}
 	}
 	rooted := map[uint64]bool{Root: true}
-	for i, n := range t.inodes.all() {
+	for i, n := range mapAll(&t.inodes) {
 		ino := uint64(i)
-		_, orphan := t.orphans.get(i)
-		_, text := t.texts.get(i)
+		_, orphan := mapGet(&t.orphans, i)
+		_, text := mapGet(&t.texts, i)
 		want := links[ino]
 		if n.Type == Directory && (ino == Root || want == 1) {
 			want = 2 + subdirs[ino]
@@ -133,14 +133,14 @@ func (t *Tree) checkNames() error {
 		}
 	}
 	for _, m := range []*bmap[number, struct{}]{&t.orphans, &t.marks} {
-		for ino := range m.all() {
+		for ino := range mapAll(m) {
 			if n, ok := t.Inode(uint64(ino)); !ok || n.Type != Regular {
 				return bad("%d is an orphan or marked, and no file", ino)
 			}
 		}
 	}
-	for ino := range t.texts.all() {
-		if _, ok := t.inodes.get(ino); !ok {
+	for ino := range mapAll(&t.texts) {
+		if _, ok := mapGet(&t.inodes, ino); !ok {
 			return bad("the text of %d, which does not exist", ino)
 		}
 	}

@@ -113,21 +113,21 @@ func (t *Tree) mappable(o *Op) Status {
 
 // mapSpan adds an extent, and merges it with adjacent ones.
 func (t *Tree) mapSpan(ino uint64, p Span) {
-	if x, ok := t.extents.get(extentKey{ino, p.File + p.Len}); ok && x.vol == p.Vol+p.Len {
+	if x, ok := mapGet(&t.extents, extentKey{ino, p.File + p.Len}); ok && x.vol == p.Vol+p.Len {
 		t.dropExtent(ino, p.File+p.Len)
 		p.Len += x.len
 	}
-	if k, x, ok := t.extents.floor(extentKey{ino, p.File}); ok && k.ino == ino && k.off+x.len == p.File &&
+	if k, x, ok := mapFloor(&t.extents, extentKey{ino, p.File}); ok && k.ino == ino && k.off+x.len == p.File &&
 		x.vol+x.len == p.Vol {
 		t.dropExtent(ino, k.off)
 		p.File, p.Vol, p.Len = k.off, x.vol, p.Len+x.len
 	}
-	t.extents.set(t.by, extentKey{ino, p.File}, extent{p.Vol, p.Len})
+	mapSet(&t.extents, t.by, extentKey{ino, p.File}, extent{p.Vol, p.Len})
 	t.meta += metaExtent
 }
 
 func (t *Tree) dropExtent(ino uint64, off int64) {
-	t.extents.delete(t.by, extentKey{ino, off})
+	mapDelete(&t.extents, t.by, extentKey{ino, off})
 	t.meta -= metaExtent
 }
 
@@ -136,7 +136,7 @@ func (t *Tree) dropExtent(ino uint64, off int64) {
 func (t *Tree) freeTail(ino uint64, off int64, n int64) bool {
 	node, _ := t.Inode(ino)
 	for done := int64(0); ; done++ {
-		k, x, ok := t.extents.floor(extentKey{ino, MaxFile})
+		k, x, ok := mapFloor(&t.extents, extentKey{ino, MaxFile})
 		if !ok || k.ino != ino || k.off+x.len <= off {
 			t.putInode(ino, node)
 			return true
@@ -149,7 +149,7 @@ func (t *Tree) freeTail(ino uint64, off int64, n int64) bool {
 		t.freed.add(t.by, x.vol+keep, x.len-keep)
 		node.Used -= x.len - keep
 		if keep > 0 {
-			t.extents.set(t.by, k, extent{x.vol, keep})
+			mapSet(&t.extents, t.by, k, extent{x.vol, keep})
 		} else {
 			t.dropExtent(ino, k.off)
 		}
@@ -165,7 +165,7 @@ func (t *Tree) cut(o *Op, r *Result) {
 	r.Freed = n.Used > 0
 	if n.Nlink == 0 {
 		if t.freeTail(o.Ino, 0, o.Size) {
-			t.orphans.delete(t.by, number(o.Ino))
+			mapDelete(&t.orphans, t.by, number(o.Ino))
 			t.meta -= 8
 			t.forget(o.Ino)
 		}

@@ -161,7 +161,7 @@ func putMap[K ordered[K], V any](b []byte, w *Writer, live *int64, m *bmap[K, V]
 	if m.root == nil {
 		return putUint(b, 0), nil
 	}
-	at, err := m.root.save(w, f)
+	at, err := rootOf(m).save(w, f)
 	if err != nil {
 		return nil, err
 	}
@@ -191,7 +191,7 @@ func openMap[K ordered[K], V any](s *scanner, in *File, check bool, m *bmap[K, V
 	if in.image != nil {
 		return nil // Its branches are loaded when they are used, too.
 	}
-	return m.root.loadBranches(check)
+	return rootOf(m).loadBranches(check)
 }
 
 // savedVersion is the first byte of the result of SaveTo.
@@ -261,14 +261,15 @@ func OpenTree(in *File, head []byte, check bool) (*Tree, error) {
 // If excess is nil, it removes those that were not used since the last such call. Otherwise it removes any, until
 // excess bytes are free.
 func (t *Tree) Forget(excess *int64) (kept int64) {
-	return t.inodes.forget(excess) + t.texts.forget(excess) + t.entries.forget(excess) + t.extents.forget(excess) +
-		t.orphans.forget(excess) + t.marks.forget(excess) + t.locks.forget(excess) + t.replies.forget(excess) +
-		t.order.forget(excess) + t.free.m.forget(excess) + t.ahead.m.forget(excess) + t.freed.m.forget(excess)
+	return mapForget(&t.inodes, excess) + mapForget(&t.texts, excess) + mapForget(&t.entries, excess) +
+		mapForget(&t.extents, excess) + mapForget(&t.orphans, excess) + mapForget(&t.marks, excess) +
+		mapForget(&t.locks, excess) + mapForget(&t.replies, excess) + mapForget(&t.order, excess) +
+		mapForget(&t.free.m, excess) + mapForget(&t.ahead.m, excess) + mapForget(&t.freed.m, excess)
 }
 
-func (m *bmap[K, V]) forget(excess *int64) int64 {
+func mapForget[K ordered[K], V any](m *bmap[K, V], excess *int64) int64 {
 	if m.root == nil {
 		return 0
 	}
-	return m.root.forget(excess)
+	return rootOf(m).forget(excess)
 }

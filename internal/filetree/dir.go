@@ -25,7 +25,7 @@ func cookieOf(name string) uint64 {
 func (t *Tree) find(dir uint64, name string) (e Entry, ok bool) {
 	base := cookieOf(name)
 	want := base
-	for k, d := range t.entries.from(entryKey{dir, base}) {
+	for k, d := range mapFrom(&t.entries, entryKey{dir, base}) {
 		if k.dir != dir || k.cookie >= base+slots {
 			break
 		}
@@ -47,7 +47,7 @@ func (t *Tree) Lookup(dir uint64, name string) (Entry, bool) { return t.find(dir
 
 // Entries returns up to n entries of a directory whose cookies are above the given one, in ascending order.
 func (t *Tree) Entries(dir, cookie uint64, n int) (all []Entry) {
-	for k, d := range t.entries.from(entryKey{dir, cookie + 1}) {
+	for k, d := range mapFrom(&t.entries, entryKey{dir, cookie + 1}) {
 		if k.dir != dir || len(all) >= n {
 			break
 		}

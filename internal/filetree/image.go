@@ -216,14 +216,14 @@ func (t *Tree) Err() error {
 func (t *Tree) AsOf(now int64) *Tree {
 	n := *t
 	n.by = new(edit)
-	for ino := range t.marks.from(0) {
+	for ino := range mapFrom(&t.marks, 0) {
 		f, _ := n.Inode(uint64(ino))
 		f.Mtime, f.Ctime = max(f.Mtime, now), max(f.Ctime, now)
 		n.putInode(uint64(ino), f)
 		n.meta -= 8
 	}
 	n.marks = bmap[number, struct{}]{}
-	for off, l := range t.ahead.m.from(0) {
+	for off, l := range mapFrom(&t.ahead.m, 0) {
 		n.freed.add(n.by, int64(off), l)
 	}
 	n.ahead, n.clock, n.by = space{}, max(t.clock, now), nil

@@ -38,22 +38,22 @@ func asOf(t *testing.T, tree *Tree, now int64) []byte {
 	t.Helper()
 	n := *tree
 	n.by = new(edit)
-	for seq, k := range tree.order.all() {
-		n.order.delete(n.by, seq)
-		n.replies.delete(n.by, k)
+	for seq, k := range mapAll(&tree.order) {
+		mapDelete(&n.order, n.by, seq)
+		mapDelete(&n.replies, n.by, k)
 	}
-	for ino := range tree.locks.all() {
-		n.locks.delete(n.by, ino)
+	for ino := range mapAll(&tree.locks) {
+		mapDelete(&n.locks, n.by, ino)
 	}
 	for _, s := range tree.ahead.list(0, 1<<30) {
 		n.ahead.remove(n.by, s.Vol, s.Len)
 		n.freed.add(n.by, s.Vol, s.Len)
 	}
-	for ino := range tree.marks.all() {
+	for ino := range mapAll(&tree.marks) {
 		f, _ := n.Inode(uint64(ino))
 		f.Mtime, f.Ctime = max(f.Mtime, now), max(f.Ctime, now)
 		n.putInode(uint64(ino), f)
-		n.marks.delete(n.by, ino)
+		mapDelete(&n.marks, n.by, ino)
 	}
 	n.clock = max(n.clock, now)
 	return saved(t, &n)
@@ -131,7 +131,7 @@ func TestImagePasses(t *testing.T) {
 	for range 8 {
 		got.Forget(nil)
 	}
-	if n := got.inodes.root.inner.Load(); n != nil || !bytes.Equal(saved(t, got.AsOf(1)), want) {
+	if n := rootOf(&got.inodes).inner.Load(); n != nil || !bytes.Equal(saved(t, got.AsOf(1)), want) {
 		t.Fatal("nodes that nobody uses stay in memory, or do not come back")
 	}
 }

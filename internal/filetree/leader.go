@@ -15,7 +15,7 @@ func (t *Tree) mark(o *Op, r *Result) {
 	case t.marks.n >= MaxMarks:
 		r.Status = NoSpace
 	default:
-		t.marks.set(t.by, number(o.Ino), struct{}{})
+		mapSet(&t.marks, t.by, number(o.Ino), struct{}{})
 		t.meta += 8
 		n.Ctime = t.now(o)
 		n.Mtime = n.Ctime
@@ -24,7 +24,7 @@ func (t *Tree) mark(o *Op, r *Result) {
 }
 
 func (t *Tree) unmark(ino uint64) {
-	if t.marks.delete(t.by, number(ino)) {
+	if mapDelete(&t.marks, t.by, number(ino)) {
 		t.meta -= 8
 	}
 }
@@ -65,11 +65,11 @@ func (t *Tree) move(o *Op, r *Result, from, to *space) {
 func (t *Tree) open(o *Op, r *Result) {
 	t.clock = max(t.clock, t.ceil)
 	now := t.now(o)
-	for off, n := range t.ahead.m.from(0) {
+	for off, n := range mapFrom(&t.ahead.m, 0) {
 		t.freed.add(t.by, int64(off), n)
 	}
 	t.ahead = space{}
-	for ino := range t.marks.from(0) {
+	for ino := range mapFrom(&t.marks, 0) {
 		n, _ := t.Inode(uint64(ino))
 		n.Mtime, n.Ctime = now, now
 		t.putInode(uint64(ino), n)
@@ -87,7 +87,7 @@ func (t *Tree) Renewed(gen uint32) *Tree {
 	n.by = new(edit)
 	for n.gen = gen; n.gen == 0 || n.gen == t.gen; n.gen++ {
 	}
-	for ino := range t.locks.from(0) {
+	for ino := range mapFrom(&t.locks, 0) {
 		n.setLocks(uint64(ino), &rangelock.Table{})
 	}
 	n.by = nil
@@ -103,7 +103,7 @@ func (t *Tree) Doubted(size int64) *Tree {
 		n.freed.add(n.by, n.size, size-n.size)
 		n.size = size
 	}
-	for off, l := range t.free.m.from(0) {
+	for off, l := range mapFrom(&t.free.m, 0) {
 		n.freed.add(n.by, int64(off), l)
 	}
 	n.free, n.by = space{}, nil

@@ -19,7 +19,7 @@ func (t *Tree) Locks() (all []FileLock) {
 	if t.locks.n > 0 {
 		names = t.names()
 	}
-	for ino, locks := range t.locks.from(0) {
+	for ino, locks := range mapFrom(&t.locks, 0) {
 		for _, l := range locks.All() {
 			all = append(all, FileLock{uint64(ino), names[uint64(ino)], l})
 		}
@@ -31,8 +31,8 @@ func (t *Tree) Locks() (all []FileLock) {
 func (t *Tree) names() map[uint64]string {
 	out := map[uint64]string{}
 	dirs := map[uint64]string{Root: ""}
-	for k, d := range t.entries.all() {
-		if _, locked := t.locks.get(number(d.ino)); locked && out[d.ino] == "" {
+	for k, d := range mapAll(&t.entries) {
+		if _, locked := mapGet(&t.locks, number(d.ino)); locked && out[d.ino] == "" {
 			out[d.ino] = t.path(dirs, k.dir) + "/" + d.name
 		}
 	}
@@ -51,7 +51,7 @@ func (t *Tree) path(known map[uint64]string, dir uint64) string {
 		dir = n.Aux
 	}
 	for _, child := range slices.Backward(up) {
-		for k, d := range t.entries.from(entryKey{dir, 0}) {
+		for k, d := range mapFrom(&t.entries, entryKey{dir, 0}) {
 			if k.dir != dir {
 				break
 			}
@@ -68,7 +68,7 @@ func (t *Tree) path(known map[uint64]string, dir uint64) string {
 // LockOwners returns the hosts that have locks. Only Addr and Host are set.
 func (t *Tree) LockOwners() (all []rangelock.Owner) {
 	seen := map[rangelock.Owner]bool{}
-	for _, locks := range t.locks.from(0) {
+	for _, locks := range mapFrom(&t.locks, 0) {
 		for _, l := range locks.All() {
 			if o := (rangelock.Owner{Addr: l.Owner.Addr, Host: l.Owner.Host}); !seen[o] {
 				seen[o] = true

@@ -63,7 +63,7 @@ func (t *Tree) lockable(o *Op) (*rangelock.Table, rangelock.Lock, Status) {
 
 // table returns the locks of a file. They must not be changed.
 func (t *Tree) table(ino uint64) *rangelock.Table {
-	if have, ok := t.locks.get(number(ino)); ok {
+	if have, ok := mapGet(&t.locks, number(ino)); ok {
 		return have
 	}
 	return &rangelock.Table{}
@@ -101,7 +101,7 @@ func (t *Tree) release(o *Op, r *Result) {
 		return
 	}
 	var all []uint64
-	for ino := range t.locks.from(0) {
+	for ino := range mapFrom(&t.locks, 0) {
 		all = append(all, uint64(ino))
 	}
 	for _, ino := range all {
@@ -122,7 +122,7 @@ func (t *Tree) without(ino uint64, host rangelock.Owner, state uint32) (*rangelo
 // HasLocks tells whether a host has locks that it did not take in the given state. If state is 0, all its locks
 // count.
 func (t *Tree) HasLocks(host rangelock.Owner, state uint32) bool {
-	for ino := range t.locks.from(0) {
+	for ino := range mapFrom(&t.locks, 0) {
 		if _, some := t.without(uint64(ino), host, state); some {
 			return true
 		}
@@ -134,9 +134,9 @@ func (t *Tree) HasLocks(host rangelock.Owner, state uint32) bool {
 func (t *Tree) setLocks(ino uint64, locks *rangelock.Table) {
 	t.meta += metaLocks(locks) - metaLocks(t.table(ino))
 	if locks.Len() == 0 {
-		t.locks.delete(t.by, number(ino))
+		mapDelete(&t.locks, t.by, number(ino))
 	} else {
-		t.locks.set(t.by, number(ino), locks)
+		mapSet(&t.locks, t.by, number(ino), locks)
 	}
 }
 
@@ -170,7 +170,7 @@ func (t *Tree) loadLocks(s *scanner, states bool) {
 
 // checkLocks checks that only files with a name have locks.
 func (t *Tree) checkLocks() error {
-	for ino, locks := range t.locks.from(0) {
+	for ino, locks := range mapFrom(&t.locks, 0) {
 		if n, s := t.live(uint64(ino)); s != OK || n.Type != Regular || locks.Len() == 0 {
 			return bad("%d locks of %d, which is no file", locks.Len(), ino)
 		}

@@ -46,7 +46,7 @@ func (t *Tree) create(o *Op, r *Result) {
 		n.Nlink, n.Aux, links = 2, o.Dir, 1
 	case Symlink:
 		n.Size, n.Aux = int64(len(o.Name2)), 0
-		t.texts.set(t.by, number(ino), o.Name2)
+		mapSet(&t.texts, t.by, number(ino), o.Name2)
 		t.meta += int64(len(o.Name2)) + 8
 	case Regular:
 		if set.Fields&SetSize != 0 {
@@ -187,7 +187,7 @@ func (t *Tree) unlink(ino uint64, n Inode, now int64, r *Result) {
 	if t.freeTail(ino, 0, fewExtents) {
 		t.forget(ino)
 	} else {
-		t.orphans.set(t.by, number(ino), struct{}{})
+		mapSet(&t.orphans, t.by, number(ino), struct{}{})
 		t.meta += 8
 	}
 }
@@ -197,11 +197,11 @@ const fewExtents = 8
 
 // forget removes the inode of a file without extents.
 func (t *Tree) forget(ino uint64) {
-	t.inodes.delete(t.by, number(ino))
+	mapDelete(&t.inodes, t.by, number(ino))
 	t.meta -= metaInode
-	if s, ok := t.texts.get(number(ino)); ok {
+	if s, ok := mapGet(&t.texts, number(ino)); ok {
 		t.meta -= int64(len(s)) + 8
-		t.texts.delete(t.by, number(ino))
+		mapDelete(&t.texts, t.by, number(ino))
 	}
 }
 

@@ -154,12 +154,12 @@ func TestCookiesThatMeet(t *testing.T) {
 	e := new(edit)
 	base := cookieOf("x")
 	for i := range uint64(slots) { // as if all these names had the same hash
-		m.entries.set(e, entryKey{Root, base + i}, dirent{fmt.Sprint("other", i), 99})
+		mapSet(&m.entries, e, entryKey{Root, base + i}, dirent{fmt.Sprint("other", i), 99})
 	}
 	if s := m.try(Op{Kind: Create, Dir: Root, Name: "x", Type: Regular}).Status; s != NoSpace {
 		t.Fatal(s)
 	}
-	m.entries.delete(e, entryKey{Root, base + 7})
+	mapDelete(&m.entries, e, entryKey{Root, base + 7})
 	m.do(Op{Kind: Create, Dir: Root, Name: "x", Type: Regular})
 	if got, ok := m.Lookup(Root, "x"); !ok || got.Cookie != base+7 {
 		t.Fatal(got, ok)

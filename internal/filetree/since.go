@@ -16,7 +16,7 @@ func (t *Tree) ChangedSince(clock int64) bool {
 	if t.marks.n > 0 {
 		return true
 	}
-	for _, n := range t.inodes.all() {
+	for _, n := range mapAll(&t.inodes) {
 		if n.Ctime > clock {
 			return true
 		}

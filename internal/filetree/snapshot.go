@@ -42,7 +42,7 @@ func (s *saver) uints(all ...uint64) {
 // put writes the number of items of a map, and then the items.
 func put[K ordered[K], V any](s *saver, m *bmap[K, V], f *form[K, V]) {
 	s.uints(uint64(m.n))
-	for k, v := range m.all() {
+	for k, v := range mapAll(m) {
 		s.b = f.putVal(f.putKey(s.b[:0], k), v)
 		s.put(s.b)
 	}
@@ -60,8 +60,8 @@ func (t *Tree) Save(w io.Writer) error {
 	put(s, &t.orphans, setForm())
 	put(s, &t.marks, setForm())
 	s.uints(uint64(t.order.n))
-	for seq, k := range t.order.all() {
-		r, _ := t.replies.get(k)
+	for seq, k := range mapAll(&t.order) {
+		r, _ := mapGet(&t.replies, k)
 		s.put(k[:])
 		s.uints(uint64(seq), uint64(r.Status), r.Ino)
 	}
@@ -120,7 +120,7 @@ func (t *Tree) load(s *scanner) {
 	s.each(func() { t.putInode(uint64(inodes.key(s)), inodes.val(s)) })
 	s.each(func() {
 		ino, text := texts.key(s), texts.val(s)
-		t.texts.set(t.by, ino, text)
+		mapSet(&t.texts, t.by, ino, text)
 		t.meta += int64(len(text)) + 8
 	})
 	s.each(func() {
@@ -128,12 +128,12 @@ func (t *Tree) load(s *scanner) {
 		t.putEntry(k.dir, k.cookie, d.name, d.ino)
 	})
 	s.each(func() {
-		t.extents.set(t.by, extents.key(s), extents.val(s))
+		mapSet(&t.extents, t.by, extents.key(s), extents.val(s))
 		t.meta += metaExtent
 	})
 	for _, set := range []*bmap[number, struct{}]{&t.orphans, &t.marks} {
 		s.each(func() {
-			set.set(t.by, number(s.uint(math.MaxInt64)), struct{}{})
+			mapSet(set, t.by, number(s.uint(math.MaxInt64)), struct{}{})
 			t.meta += 8
 		})
 	}
@@ -141,14 +141,14 @@ func (t *Tree) load(s *scanner) {
 		var k Key
 		copy(k[:], s.bytes(len(k)))
 		seq := s.uint(math.MaxInt64)
-		t.order.set(t.by, number(seq), k)
-		t.replies.set(t.by, k, recorded{Reply{Status(s.uint(math.MaxUint32)), s.uint(math.MaxInt64)}, seq})
+		mapSet(&t.order, t.by, number(seq), k)
+		mapSet(&t.replies, t.by, k, recorded{Reply{Status(s.uint(math.MaxUint32)), s.uint(math.MaxInt64)}, seq})
 		t.meta += metaReply
 	})
 	for _, sp := range []*space{&t.free, &t.ahead, &t.freed} {
 		s.each(func() {
 			off, n := spaces.key(s), spaces.val(s)
-			sp.m.set(t.by, off, n)
+			mapSet(&sp.m, t.by, off, n)
 			sp.sum += n
 		})
 	}

@@ -8,50 +8,50 @@ type space struct {
 
 // has tells whether the whole range [off, off+n) is in the set.
 func (s *space) has(off, n int64) bool {
-	k, l, ok := s.m.floor(number(off))
+	k, l, ok := mapFloor(&s.m, number(off))
 	return ok && n > 0 && int64(k)+l >= off+n
 }
 
 // meets tells whether a part of the range [off, off+n) is in the set.
 func (s *space) meets(off, n int64) bool {
-	k, l, ok := s.m.floor(number(off + n - 1))
+	k, l, ok := mapFloor(&s.m, number(off+n-1))
 	return ok && int64(k)+l > off
 }
 
 // add adds a span. No part of it may be in the set.
 func (s *space) add(e *edit, off, n int64) {
 	s.sum += n
-	if l, ok := s.m.get(number(off + n)); ok {
-		s.m.delete(e, number(off+n))
+	if l, ok := mapGet(&s.m, number(off+n)); ok {
+		mapDelete(&s.m, e, number(off+n))
 		n += l
 	}
 	if off > 0 {
-		if k, l, ok := s.m.floor(number(off - 1)); ok && int64(k)+l == off {
+		if k, l, ok := mapFloor(&s.m, number(off-1)); ok && int64(k)+l == off {
 			off, n = int64(k), n+l
 		}
 	}
-	s.m.set(e, number(off), n)
+	mapSet(&s.m, e, number(off), n)
 }
 
 // remove removes a span, which must be in the set.
 func (s *space) remove(e *edit, off, n int64) {
-	k, l, _ := s.m.floor(number(off))
+	k, l, _ := mapFloor(&s.m, number(off))
 	s.sum -= n
-	s.m.delete(e, k)
+	mapDelete(&s.m, e, k)
 	if before := off - int64(k); before > 0 {
-		s.m.set(e, k, before)
+		mapSet(&s.m, e, k, before)
 	}
 	if after := int64(k) + l - off - n; after > 0 {
-		s.m.set(e, number(off+n), after)
+		mapSet(&s.m, e, number(off+n), after)
 	}
 }
 
 // list returns up to n spans that end behind the offset from.
 func (s *space) list(from int64, n int) (all []Span) {
-	if k, l, ok := s.m.floor(number(from)); ok && int64(k) < from && int64(k)+l > from && n > 0 {
+	if k, l, ok := mapFloor(&s.m, number(from)); ok && int64(k) < from && int64(k)+l > from && n > 0 {
 		all = append(all, Span{Vol: int64(k), Len: l})
 	}
-	for k, l := range s.m.from(number(from)) {
+	for k, l := range mapFrom(&s.m, number(from)) {
 		if len(all) >= n {
 			break
 		}

@@ -154,17 +154,17 @@ func New(size int64, gen uint32, now int64) *Tree {
 }
 
 // Inode returns the inode of a file that has a name or is an orphan.
-func (t *Tree) Inode(ino uint64) (Inode, bool) { return t.inodes.get(number(ino)) }
+func (t *Tree) Inode(ino uint64) (Inode, bool) { return mapGet(&t.inodes, number(ino)) }
 
 // Target returns the target of a symbolic link.
 func (t *Tree) Target(ino uint64) string {
-	s, _ := t.texts.get(number(ino))
+	s, _ := mapGet(&t.texts, number(ino))
 	return s
 }
 
 // Replied returns the recorded answer to a call.
 func (t *Tree) Replied(k Key) (Reply, bool) {
-	r, ok := t.replies.get(k)
+	r, ok := mapGet(&t.replies, k)
 	return r.Reply, ok
 }
 
@@ -179,7 +179,7 @@ func (t *Tree) Ceiling() int64 { return t.ceil }
 
 // Marked tells whether clients may have seen later times of a file than the tree has.
 func (t *Tree) Marked(ino uint64) bool {
-	_, ok := t.marks.get(number(ino))
+	_, ok := mapGet(&t.marks, number(ino))
 	return ok
 }
 
@@ -201,7 +201,7 @@ func (t *Tree) Space() (free, ahead, freed int64) { return t.free.sum, t.ahead.s
 
 // Orphans returns up to n files that have no name and whose extents are still to be freed.
 func (t *Tree) Orphans(n int) (all []uint64) {
-	for ino := range t.orphans.from(0) {
+	for ino := range mapFrom(&t.orphans, 0) {
 		if len(all) == n {
 			break
 		}
@@ -219,10 +219,10 @@ func (t *Tree) Freed(from int64, n int) []Span { return t.freed.list(from, n) }
 // Extents returns the extents of a file that overlap [off, end), in ascending order, but at most n. They are not cut
 // to the range. The parts between them are holes.
 func (t *Tree) Extents(ino uint64, off, end int64, n int) (all []Span) {
-	if k, x, ok := t.extents.floor(extentKey{ino, off}); ok && k.ino == ino && k.off < off && k.off+x.len > off {
+	if k, x, ok := mapFloor(&t.extents, extentKey{ino, off}); ok && k.ino == ino && k.off < off && k.off+x.len > off {
 		all = append(all, Span{k.off, x.vol, x.len})
 	}
-	for k, x := range t.extents.from(extentKey{ino, off}) {
+	for k, x := range mapFrom(&t.extents, extentKey{ino, off}) {
 		if k.ino != ino || k.off >= end || len(all) >= n {
 			break
 		}
@@ -233,15 +233,15 @@ func (t *Tree) Extents(ino uint64, off, end int64, n int) (all []Span) {
 
 // MappedEnd returns the end of a file's last extent, or 0 if the file has none.
 func (t *Tree) MappedEnd(ino uint64) int64 {
-	if k, x, ok := t.extents.floor(extentKey{ino, MaxFile}); ok && k.ino == ino {
+	if k, x, ok := mapFloor(&t.extents, extentKey{ino, MaxFile}); ok && k.ino == ino {
 		return k.off + x.len
 	}
 	return 0
 }
 
 func (t *Tree) putInode(ino uint64, n Inode) {
-	if _, had := t.inodes.get(number(ino)); !had {
+	if _, had := mapGet(&t.inodes, number(ino)); !had {
 		t.meta += metaInode
 	}
-	t.inodes.set(t.by, number(ino), n)
+	mapSet(&t.inodes, t.by, number(ino), n)
 }

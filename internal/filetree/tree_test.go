@@ -18,7 +18,7 @@ func compare(t *testing.T, tree *Tree, m *model) {
 		t.Fatal(err)
 	}
 	live := 0
-	for i, n := range tree.inodes.from(0) {
+	for i, n := range mapFrom(&tree.inodes, 0) {
 		ino := uint64(i)
 		if n.Nlink == 0 {
 			continue
@@ -68,7 +68,7 @@ func compare(t *testing.T, tree *Tree, m *model) {
 	}
 	use := bytes.Repeat([]byte{'u'}, int(tree.Size()/Block))
 	for kind, s := range map[byte]*space{'f': &tree.free, 'a': &tree.ahead, 'd': &tree.freed} {
-		for off, n := range s.m.from(0) {
+		for off, n := range mapFrom(&s.m, 0) {
 			for b := range n / Block {
 				use[int64(off)/Block+b] = kind
 			}
@@ -96,7 +96,7 @@ type random struct {
 
 func (r *random) ino(types ...Type) uint64 {
 	var all []uint64
-	for ino, n := range r.tree.inodes.from(0) {
+	for ino, n := range mapFrom(&r.tree.inodes, 0) {
 		if slices.Contains(types, n.Type) {
 			all = append(all, uint64(ino))
 		}

@@ -11,7 +11,7 @@ type Usage struct {
 // Usages returns the usage of all entries of the root. It reads the whole tree.
 func (t *Tree) Usages() (all []Usage) {
 	seen := map[uint64]bool{}
-	for k, d := range t.entries.from(entryKey{Root, 0}) {
+	for k, d := range mapFrom(&t.entries, entryKey{Root, 0}) {
 		if k.dir != Root {
 			break
 		}
@@ -29,7 +29,7 @@ func (t *Tree) Usages() (all []Usage) {
 			u.Used += n.Used
 			u.Files++
 			if n.Type == Directory {
-				for k, e := range t.entries.from(entryKey{ino, 0}) {
+				for k, e := range mapFrom(&t.entries, entryKey{ino, 0}) {
 					if k.dir != ino {
 						break
 					}

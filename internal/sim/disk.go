@@ -95,6 +95,26 @@ func (f *File) Durable(off, n int64) []byte {
 	return b
 }
 
+// SameDurable tells whether two files have the same bytes on stable media in a range. It copies nothing.
+func (f *File) SameDurable(o *File, off, n int64) bool {
+	same := true
+	f.parts(off, n, func(c **chunk, from, end int64) {
+		o.parts(off, end-from, func(other **chunk, _, _ int64) {
+			same = same && (*c == *other || bytes.Equal((*c).durable(from, end), (*other).durable(from, end)))
+		})
+		off += end - from
+	})
+	return same
+}
+
+// durable returns the bytes on stable media of a chunk, which may be nil. They must not be changed.
+func (c *chunk) durable(from, end int64) []byte {
+	if c == nil {
+		return zeros[from:end]
+	}
+	return c.dur[from:end]
+}
+
 // Write writes bytes. They are not durable yet.
 func (f *File) Write(off int64, data []byte) {
 	f.parts(off, int64(len(data)), func(c **chunk, from, end int64) {
@@ -171,7 +191,7 @@ func (f *File) Extents(off, n int64, fn func(off, n int64)) {
 	tell(false)
 }
 
-var zeros [Sector]byte
+var zeros [chunkSize]byte
 
 // Flush is a flush in progress, with the sectors that it will make durable.
 type Flush struct {

@@ -210,3 +210,26 @@ func TestExtents(t *testing.T) {
 }
 
 func fill(c byte, n int) []byte { return slices.Repeat([]byte{c}, n) }
+
+func TestSameDurable(t *testing.T) {
+	const size, at = 3 * chunkSize, chunkSize + 700
+	a, b := NewFile(size), NewFile(size+Sector)
+	a.Zero(0, Sector)
+	a.Flush().Done()
+	a.Write(at, []byte{1})
+	if !a.SameDurable(b, 0, size) {
+		t.Error("zeros, or bytes that are not flushed, make a difference")
+	}
+	a.Flush().Done()
+	if a.SameDurable(b, 0, size) || b.SameDurable(a, at, 1) {
+		t.Error("the byte makes no difference")
+	}
+	if !a.SameDurable(b, 5, at-5) || !a.SameDurable(b, at+1, size-at-1) {
+		t.Error("the byte makes a difference beside it")
+	}
+	b.Write(at, []byte{1})
+	b.Flush().Done()
+	if !a.SameDurable(b, 0, size) {
+		t.Error("the same bytes differ")
+	}
+}

@@ -419,7 +419,7 @@ func (c *Cluster) compareReplicas(vol int, all []*simReplica, a, b *simReplica) 
 	size, region := min(a.spec.Size, b.spec.Size), a.spec.Region
 	for off := int64(0); off < size; off += region {
 		n := min(region, size-off)
-		if bytes.Equal(a.proper(off, n), b.proper(off, n)) {
+		if a.sameProper(b, off, n) {
 			continue
 		}
 		g := uint32(off / region)

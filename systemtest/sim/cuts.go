@@ -58,7 +58,7 @@ func (r *simReplica) keepOld(c *peer.Command) {
 
 // was returns the content of a replica at a cut.
 func (r *simReplica) was(x *simCut) []byte {
-	out := slices.Clone(r.unflipped(r.data.Read(0, x.Size), 0, x.Size))
+	out := r.unflipped(r.data.Read(0, x.Size), 0, x.Size)
 	for b, old := range x.kept {
 		copy(out[b*blockSize:], old)
 	}

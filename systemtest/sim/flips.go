@@ -217,6 +217,15 @@ func (r *simReplica) proper(off, n int64) []byte {
 	return r.unflipped(r.data.Durable(off, n), off, n)
 }
 
+// sameProper tells whether proper returns the same bytes for two replicas. It is called very often, so it copies them
+// only where a bit has flipped.
+func (r *simReplica) sameProper(o *simReplica, off, n int64) bool {
+	if len(r.within(off, n)) == 0 && len(o.within(off, n)) == 0 {
+		return r.data.SameDurable(o.data, off, n)
+	}
+	return bytes.Equal(r.proper(off, n), o.proper(off, n))
+}
+
 // unflipped returns the bytes b of a range as if no bit had flipped.
 func (r *simReplica) unflipped(b []byte, off, n int64) []byte {
 	bad := r.within(off, n)

@@ -34,7 +34,7 @@ func signature(b []byte) string {
 			return s.name
 		}
 	}
-	if len(bytes.TrimLeft(b, "\x00")) > 0 {
+	if bytes.Count(b, []byte{0}) < len(b) {
 		return "data of an unknown kind"
 	}
 	return ""

@@ -443,9 +443,9 @@ func TestTreesOfAnother(t *testing.T) {
 	}
 }
 
-// TestFullDisk: if the disk is full, a snapshot frees the space that it has taken, and the former snapshot stays
+// TestFullTrees: if the disk is full, a snapshot frees the space that it has taken, and the former snapshot stays
 // complete.
-func TestFullDisk(t *testing.T) {
+func TestFullTrees(t *testing.T) {
 	w, dir, loaded := newShare(1), t.TempDir(), new(atomic.Int64)
 	s, err := openStore(catalogPath(dir))
 	if err != nil {

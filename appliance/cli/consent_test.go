@@ -236,6 +236,9 @@ func TestCommandsAsk(t *testing.T) {
 		"a lock elsewhere":    {"snapshot create plain --lock-until " + halfYear, nil},
 		"a snapshot's longer": {"snapshot set vm1 s --lock-until 2190-01-01", []string{"not even an admin"}},
 	} {
+		if testing.Short() && !strings.HasPrefix(x.command, "lun ") { // The race detector needs a few commands only.
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			o := &office{}
 			flags, _ := serveAPI(t, o)

@@ -72,6 +72,9 @@ func TestFaults(t *testing.T) {
 	} {
 		// The fault begins, and ends, at different moments of the nodes' rounds.
 		for shift := time.Duration(0); shift < slowPace; shift += slowPace/3 + 1 {
+			if testing.Short() && shift > 0 { // The race detector needs one of them only.
+				break
+			}
 			t.Run(fmt.Sprint(c.name, " after ", shift), func(t *testing.T) {
 				inNetwork(t, slices.Clone(c.machines), func(t *testing.T, n *testNet) {
 					want := map[int][]Stance{}
@@ -131,6 +134,10 @@ func TestNoFalseAlarm(t *testing.T) {
 			return 0, port(0)(p) && r.Float64() < small
 		}
 	}
+	lasts := 4 * time.Minute
+	if testing.Short() { // The race detector needs each fault once only.
+		lasts = time.Minute
+	}
 	// inMinute returns how much of the present minute has passed.
 	inMinute := func() time.Duration { return time.Duration(time.Now().UnixNano()) % time.Minute }
 	for name, f := range map[string]fault{
@@ -155,7 +162,7 @@ func TestNoFalseAlarm(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inNetwork(t, twoAndWitness(), func(t *testing.T, n *testNet) {
-				n.suffer(f, 4*time.Minute)
+				n.suffer(f, lasts)
 				n.wantStances(t, nil)
 				n.with(func() {
 					if n.alarms > 0 {

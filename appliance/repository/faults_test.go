@@ -54,7 +54,7 @@ func TestEveryCallFails(t *testing.T) {
 		"token":    func() error { return r.SaveToken(ctx, Token{Number: 1}) },
 		"cleaning": func() error { return r.Clean(ctx, true) },
 	} {
-		if testing.Short() && name == "cleaning" { // it makes most of the calls
+		if testing.Short() && name != "backup" && name != "deletion" { // The race detector needs some jobs only.
 			continue
 		}
 		checked := int32(-1) // the number of changes after which the repository was checked last

@@ -112,6 +112,7 @@ func TestLocksExclude(t *testing.T) {
 					if held == nil {
 						break
 					}
+					time.Sleep(100 * time.Microsecond) // Otherwise the holder may wait long for a processor.
 				}
 				in <- n
 				if len(in) != 1 {

@@ -98,7 +98,11 @@ func (x *sparse) writeSome(t *testing.T, value byte) {
 // TestSparseFile: writes of any size and in any order, and changes of the size, all end, and the file has what was
 // written. The smaller shares become full, and their free space is soon in small pieces.
 func TestSparseFile(t *testing.T) {
-	for seed := range uint64(12) {
+	seeds := uint64(12)
+	if testing.Short() { // The race detector needs each size once only.
+		seeds = 4
+	}
+	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			vtime.Test(t, func(t *testing.T) {
 				w, c := newWorld(t, 2<<20<<(seed%4), seed), newClient(1)

@@ -68,6 +68,9 @@ func (x *thin) taken(t *testing.T, f nfs.Ref) (df, du int64) {
 // the rest.
 func TestThinImages(t *testing.T) {
 	for _, gib := range []int64{1, 10} {
+		if testing.Short() && gib > 1 { // The race detector needs one size only.
+			continue
+		}
 		t.Run(fmt.Sprint(gib, " GiB"), func(t *testing.T) {
 			vtime.Test(t, func(t *testing.T) {
 				size := gib << 30

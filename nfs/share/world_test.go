@@ -218,9 +218,8 @@ func (w *world) check() {
 	if _, _, freed := w.tree.Space(); freed != 0 || len(w.tree.Orphans(1)) > 0 {
 		w.t.Fatalf("%d bytes are still to be zeroed", freed)
 	}
-	zero := make([]byte, len(w.disk))
 	for _, s := range w.tree.Free(0, 1<<20) {
-		if !bytes.Equal(w.disk[s.Vol:s.Vol+s.Len], zero[:s.Len]) {
+		if int64(bytes.Count(w.disk[s.Vol:s.Vol+s.Len], []byte{0})) != s.Len {
 			w.t.Fatalf("free space at %d does not read as zeros", s.Vol)
 		}
 	}

@@ -276,9 +276,7 @@ func TestWriteMany(t *testing.T) {
 			if rnd.IntN(5) == 0 {
 				b = make([]byte, len(b)+1)[1:]
 			}
-			for i := range b {
-				b[i] = byte(rnd.Uint32())
-			}
+			scramble(b, rnd)
 			if slices.ContainsFunc(list, func(w fileWrite) bool { return w.off == off }) {
 				continue
 			}

@@ -89,12 +89,12 @@ func TestClone(t *testing.T) {
 		}
 		at := int64(0)
 		for _, x := range c.ranged(peer.Extents, 0, c.spec.Size).Extents {
-			if x.Off < at || !allZero(model[at:x.Off]) {
+			if x.Off < at || !onlyZeros(model[at:x.Off]) {
 				t.Fatalf("a hole has data before %d", x.Off)
 			}
 			at = x.Off + x.Len
 		}
-		if !allZero(model[at:]) {
+		if !onlyZeros(model[at:]) {
 			t.Fatal("the last hole has data")
 		}
 	}

@@ -100,9 +100,7 @@ func TestDevicePool(t *testing.T) {
 			c := peer.Command{Kind: kind, Volume: spec.Volume, Off: off, Len: n, Seq: seq, Durable: seq - 1}
 			if kind == peer.Write {
 				c.Data = make([]byte, n)
-				for i := range c.Data {
-					c.Data[i] = byte(rnd.Uint32())
-				}
+				scramble(c.Data, rnd)
 				copy(want[off:], c.Data)
 			} else {
 				clear(want[off : off+n])

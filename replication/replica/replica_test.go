@@ -3,6 +3,7 @@ package replica
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"log/slog"
 	"math/rand/v2"
@@ -23,6 +24,16 @@ import (
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// scramble fills b with random bytes, eight at a time. Its length must be a multiple of eight.
+func scramble(b []byte, rnd *rand.Rand) {
+	for i := 0; i < len(b); i += 8 {
+		binary.LittleEndian.PutUint64(b[i:], rnd.Uint64())
+	}
+}
+
+// onlyZeros is allZero for many MiB. The race detector would check each word that allZero reads.
+func onlyZeros(b []byte) bool { return bytes.Count(b, []byte{0}) == len(b) }
 
 // host is a machine whose node can be restarted.
 type host struct {
@@ -129,12 +140,12 @@ func TestReadsWhatWasWritten(t *testing.T) {
 		at := int64(0)
 		for _, x := range must(t, s, peer.Command{Kind: peer.Extents, Volume: spec.Volume, Off: 0,
 			Len: spec.Size}).Extents {
-			if x.Off < at || !allZero(model[at:x.Off]) {
+			if x.Off < at || !onlyZeros(model[at:x.Off]) {
 				t.Fatalf("a hole has data before %d", x.Off)
 			}
 			at = x.Off + x.Len
 		}
-		if at > spec.Size || !allZero(model[at:]) {
+		if at > spec.Size || !onlyZeros(model[at:]) {
 			t.Fatal("the last hole has data")
 		}
 	}
@@ -148,9 +159,7 @@ func TestReadsWhatWasWritten(t *testing.T) {
 		}
 		raw := make([]byte, n+8)
 		b := raw[rnd.IntN(2)*8:][:n] // the buffer is sometimes not aligned
-		for j := range b {
-			b[j] = byte(rnd.Uint32())
-		}
+		scramble(b, rnd)
 		must(t, s, write(spec.Volume, off, b, peer.Seq(i+1)))
 		copy(model[off:], b)
 	}

@@ -505,7 +505,11 @@ func (m *machine) heal() error {
 // opening of the logs or later. Whatever can be read in the meantime must be right. When the disk works again,
 // everything must be there. Only what fails for longer may be lost.
 func TestSickDisk(t *testing.T) {
-	for seed := range uint64(24) {
+	seeds := uint64(24)
+	if testing.Short() { // The race detector needs a few of these lives only.
+		seeds = 5
+	}
+	for seed := range seeds {
 		vtime.Test(t, func(t *testing.T) {
 			m := newMachine(seed)
 			lost := false

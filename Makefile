@@ -106,19 +106,26 @@ bites-real:
 reworded:
 	@$(GOTEST) -timeout 20m -run '^TestReworded$$' ./systemtest/daemons | .ci/left-out
 
-# The race detector makes a test ten to thirty times slower, and can only find something where goroutines run side by side. So it leaves
-# out packages and tests that have no goroutines or only check texts, and the tests that plant bugs. With -short, tests that end a process
-# at each of its steps take a few of these steps. `make test` has run all of this. Without the setting each package would sleep for a
-# second at its end.
-# With the tag testing, kopia derives the keys of new repositories at once; otherwise each opening would take seconds here.
-ALONE  = internal/(catalog|reserve|schedule|lint|twonodes)|appliance/backupplan|packaging/.*
-SINGLE = ^Test(Inspect|RefusedDevices|ForeignDevice|Self|SelfClone|CrashPoints|CrashPointsFree|GrowCrashPoints|Damage|DamagedLog|JournalCrashes|SnapshotCrashes|AgainstModel|ListingWhileItChanges|Difference|ImagePasses|StrangersText|NamedFieldsExist|OpenAPI)$$|Bite$$
+# The race detector makes a test ten to thirty times slower, and can only find something where goroutines run side by side. So it takes
+# only packages whose code or tests start goroutines (SHARED), but not those that only check texts (ALONE). It leaves out tests that have
+# no goroutines, only check texts or repeat the calls of other tests, and those that plant bugs (SINGLE). With -short, tests that repeat
+# the same code take a few of their cases. `make test` has run all of this.
+SHARED = ^\s*go |\.Go\(|\bchan\b|AfterFunc\(|httptest\.New\w*Server\(|\.Parallel\(|vtime\.Test\(
+ALONE  = internal/lint
+SINGLE = ^Test(Inspect|RefusedDevices|ForeignDevice|Self|SelfClone|CrashPoints|CrashPointsFree|GrowCrashPoints|Damage|DamagedLog|JournalCrashes|SnapshotCrashes|AgainstModel|ListingWhileItChanges|Difference|ImagePasses|StrangersText|NamedFieldsExist|OpenAPI|Chaos|ChaosServers|Requests|Foretold|PoolMoves|RoomOfMany|UnchangedYear|Packed|EveryEmptyValue|GivenFiles|SixtyDays|FullTrees)$$|Bites?$$
+# With the tag testing, kopia derives the keys of new repositories at once; otherwise each opening would take seconds here. Reports of
+# races need no DWARF. program.BuildRace has the same flags, so that nothing is compiled twice.
+RACE   = -race -tags testing -gcflags=all=-dwarf=false
+# Without these settings each package would sleep for a second at its end, and the detector would get new pages from the kernel for
+# each buffer of some dozen KiB.
+QUICK  = atexit_sleep_ms=100 clear_shadow_mmap_threshold=16777216
 KNOWN  = suppressions='$(CURDIR)/.ci/known-races'
 race: race-early race-rest race-soak
 
 race-early race-rest:
-	@$(GO) list $(UNITS) | grep -vE '/($(ALONE))$$' | $(ROOMY) CGO_ENABLED=1 GORACE="atexit_sleep_ms=100 $(KNOWN)" \
-	  .ci/race $(@:race-%=%) bin/race.log $(GOTEST) -race -tags testing -short -timeout 60m -skip '$(SINGLE)'
+	@$(GO) list -f '{{.ImportPath}} {{.Dir}}' $(UNITS) | while read -r p dir; do ! grep -qE '$(SHARED)' "$$dir"/*.go || echo $$p; done | \
+	  grep -vE '/($(ALONE))$$' | $(ROOMY) CGO_ENABLED=1 GORACE="$(QUICK) $(KNOWN)" \
+	  .ci/race $(@:race-%=%) bin/race.log $(GOTEST) $(RACE) -short -timeout 60m -skip '$(SINGLE)'
 
 race-soak:
 	@GORACE="$(KNOWN)" $(GOTEST) -timeout 20m -run '^TestSoak$$' ./systemtest/soak -races | .ci/left-out

@@ -17,10 +17,11 @@ import (
 // go build does nothing if it is up to date, all tests together link it only once.
 func Build(t testing.TB) string { return recipe{pkg: pmsapp}.keep(t, "pmsapp") }
 
-// BuildRace builds the program with the race detector, and keeps it in the same way. It has the tag of the unit tests
+// BuildRace builds the program with the race detector, and keeps it in the same way. It has the flags of the unit tests
 // in `make race`, so that nothing is compiled twice.
 func BuildRace(t testing.TB) string {
-	r := recipe{pkg: pmsapp, env: []string{"CGO_ENABLED=1"}, flags: []string{"-race", "-tags=testing"}}
+	flags := []string{"-race", "-tags=testing", "-gcflags=all=-dwarf=false"}
+	r := recipe{pkg: pmsapp, env: []string{"CGO_ENABLED=1"}, flags: flags}
 	return r.keep(t, "race/pmsapp")
 }
 

@@ -16,6 +16,7 @@ type confirms struct {
 	begun     uint64        // the last request that had arrived when this Confirm was sent
 	confirmed uint64        // the last request that is covered by an answer of the node
 	wantedTo  uint64        // the last request that needs a confirmation
+	leaseEnd  time.Duration // until when the last confirmation covers reads from a lease
 	waiters   *request      // requests that wait for the next answer of this node
 }
 
@@ -49,7 +50,7 @@ func (c *Core) wantConfirms(q *request) {
 		need &^= bit(lowest(from)) // the member that is read from confirms the epoch with its answer
 	}
 	for i := range c.slots {
-		if need.has(i) {
+		if need.has(i) && !c.isLeaseFresh(q, i) {
 			c.wantConfirm(i, q.received)
 		}
 	}
@@ -87,7 +88,7 @@ func (c *Core) confirmAnswered(k *call, o outcome) {
 		c.pumpConfirm(i)
 		return
 	}
-	s.confirmed = max(s.confirmed, s.begun)
+	s.confirmed, s.leaseEnd = max(s.confirmed, s.begun), s.askedAt+Lease
 	if c.tracing.trace != nil && i != 0 {
 		c.tracing.trace.Trip(s.node, c.now-s.askedAt)
 	}
@@ -102,13 +103,13 @@ func (c *Core) confirmAnswered(k *call, o outcome) {
 	c.pumpConfirm(i)
 }
 
-// confirmed tells whether all confirmers have said, since q arrived, that they have accepted no newer leader. If not,
-// q is put on the list of requests that wait for one of those that have not.
+// confirmed tells whether all confirmers have said, since q arrived, that they have accepted no newer leader, or
+// whether a lease covers q. If not, q is put on the list of requests that wait for one of those that have not.
 func (c *Core) confirmed(q *request) bool {
 	need := c.confirmers() &^ q.own
 	waitFor := -1
 	for i := range c.slots {
-		if need.has(i) && c.slots[i].confirmed < q.received {
+		if need.has(i) && c.slots[i].confirmed < q.received && !c.isLeased(q, i) {
 			c.wantConfirm(i, q.received)
 			waitFor = i
 		}

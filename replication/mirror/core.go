@@ -54,16 +54,17 @@ type Core struct {
 	proposals uint64         // the number of the last proposal
 	retiring  retirement     // the member that the controller wants to leave
 
-	arrival uint64        // the number of the last request or range lock; they are numbered as they arrive
-	reqs    requestList   // all requests, in the order of their deadlines
-	live    int           // admitted requests that are not finished; a draining mirror admits none
-	burst   burst         // the reads that have arrived last, and share their confirmations
-	askedAt time.Duration // when a client's last request arrived
-	order   order         // the range locks
-	ready   spanQueue     // range locks that were granted, and whose owners have not begun yet
-	parked  parkedList    // parts of requests that cannot start or go on now
-	waiting copierList    // copies that cannot start now
-	rescan  bool          // something has changed: try everything again that is parked or waiting
+	arrival uint64           // the number of the last request or range lock; they are numbered as they arrive
+	reqs    requestList      // all requests, in the order of their deadlines
+	live    int              // admitted requests that are not finished; a draining mirror admits none
+	burst   burst            // the reads that have arrived last, and share their confirmations
+	askedAt time.Duration    // when a client's last request arrived
+	writer  block.Connection // the connection whose write was acknowledged last (lease.go)
+	order   order            // the range locks
+	ready   spanQueue        // range locks that were granted, and whose owners have not begun yet
+	parked  parkedList       // parts of requests that cannot start or go on now
+	waiting copierList       // copies that cannot start now
+	rescan  bool             // something has changed: try everything again that is parked or waiting
 
 	seq        peer.Seq           // the highest sequence number that was given to a mark
 	durable    peer.Seq           // each member has recorded a mark with this number or a higher one (invariant 14)

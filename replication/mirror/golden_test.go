@@ -28,7 +28,7 @@ var update = flag.Bool("update", false, "write the present effects into the gold
 //
 //	open self=A members=A,B [version=1] [hold=30s] [cool=5s] [size=1m] [window=64k] [look=128k]
 //	   [copies=4] [memory=yes] [volatile=A,B] [room=yes] [budget=yes] [linked=A,B] [lookup=64k] [higher=B]
-//	write|read|zero|flush|update|map NAME [OFF LEN] [fua] [burst=N]
+//	write|read|zero|flush|update|map NAME [OFF LEN] [fua] [burst=N] [by=CONNECTION]
 //	ok CALL... [data=N] [active=REGION@SEQ,...] [extents=OFF+LEN,...] [inc=N]
 //	   the answer to readmap may also have [birth=N] [high=SEQ] [known=NODE@EPOCH/SEQ,... or NODE, if it is present]
 //	err CALL... lost|medium|full|epoch|noreplica
@@ -151,7 +151,7 @@ func (s *script) command(f []string) {
 	case "open":
 		s.open(args)
 	case "write", "read", "zero", "flush", "update", "map":
-		s.submit(f[0], words, block.Burst(number("burst")))
+		s.submit(f[0], words, block.Burst(number("burst")), block.Connection(number("by")))
 	case "ok":
 		for _, w := range words {
 			s.answer(w, nil, args)
@@ -294,9 +294,9 @@ func (s *script) open(args map[string]string) {
 	}
 }
 
-func (s *script) submit(op string, w []string, burst block.Burst) {
-	r := &block.Request{Burst: burst, Op: map[string]block.Op{"write": block.Write, "read": block.Read,
-		"zero": block.Zero, "flush": block.Flush, "update": block.Update, "map": block.Map}[op]}
+func (s *script) submit(op string, w []string, burst block.Burst, by block.Connection) {
+	r := &block.Request{Burst: burst, Connection: by, Op: map[string]block.Op{"write": block.Write,
+		"read": block.Read, "zero": block.Zero, "flush": block.Flush, "update": block.Update, "map": block.Map}[op]}
 	if r.FUA = w[len(w)-1] == "fua"; r.FUA {
 		w = w[:len(w)-1]
 	}

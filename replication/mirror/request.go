@@ -19,6 +19,7 @@ type request struct {
 	span     span          // locks the range
 	arrival  uint64        // its number, in the order of arrival
 	received uint64        // this node had received it when the request with this number arrived (Core.received)
+	at       time.Duration // when it arrived
 	deadline time.Duration // when it has waited for too long, and ends with ErrHeld
 	state    reqState
 	locked   bool // span is in the tree of range locks
@@ -93,7 +94,8 @@ func (c *Core) enter(r *block.Request) {
 	c.arrival++
 	*q = request{
 		r: r, op: r.Op, off: r.Off, len: r.Len, data: r.Data,
-		arrival: c.arrival, received: c.received(r), deadline: c.now + c.t.Hold, state: deferred, fua: r.FUA,
+		arrival: c.arrival, received: c.received(r), at: c.now, deadline: c.now + c.t.Hold,
+		state: deferred, fua: r.FUA,
 	}
 	if c.tracing.trace != nil {
 		c.follow(q)
@@ -277,6 +279,7 @@ func (c *Core) complete(q *request) {
 	case &c.catchUp.request:
 		c.caughtUp(q.err)
 	default:
+		c.noteWriter(q)
 		q.r.Err, q.r.Retained = q.err, q.retained
 		c.emit(Effect{Kind: Complete, Request: q.r, Took: c.now - (q.deadline - c.t.Hold)})
 	}

@@ -79,7 +79,7 @@ func (x *Nexus) Accept(t *target.Task) target.Want {
 	}
 	c.st = st
 	w := x.data(c)
-	w.Ping = x.mustPing(c)
+	w.Ping, w.Alters = x.mustPing(c), alters(c.kind, t.CDB)
 	return w
 }
 
@@ -247,6 +247,7 @@ func (c *io) submit(op block.Op, lba, n uint64, data []byte, fua bool) {
 	if c.kind == kRead {
 		c.req.Burst = c.burst()
 	}
+	c.req.Connection = c.connection()
 	c.st.dev.Submit(&c.req)
 }
 
@@ -279,6 +280,7 @@ func (c *io) finish() {
 	}
 	c.more = c.more[:0]
 	c.req.Data, c.req.Lent, c.req.Trace, c.req.MayRetain, c.req.Burst = nil, nil, nil, false, 0
+	c.req.Connection = 0
 	if c.req.Retained {
 		retained := t.DataOut
 		t.DataOut, c.req.Retained = nil, false

@@ -39,6 +39,7 @@ type LU struct {
 
 	space         space       // space in the pools, for log page 0Ch
 	swp           atomic.Bool // SOFTWARE WRITE PROTECT, until the unit is reset or stands by
+	exclusive     atomic.Bool // set by SetExclusive
 	arbiter       *arbiter
 	around        Around
 	openQuestions atomic.Int32 // commands about reservations that were sent to the serving node and are not answered

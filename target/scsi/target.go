@@ -9,6 +9,7 @@ import (
 
 	gotgt "github.com/gostor/gotgt/pkg/scsi"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/reserve"
 	"github.com/pmsapp/pmsapp/target"
 )
@@ -110,6 +111,8 @@ func (u unit) writeProtected() (sense, bool) {
 // Nexus is the I_T nexus of a host's session (SAM-5 4.7). It implements target.Nexus: it executes the session's
 // commands on the units of the target's LUN map.
 type Nexus struct {
+	connection block.Connection // 0: its commands get no lease
+
 	target *Target
 	login  target.Login
 	port   uint16        // relative target port identifier: the group of the portal

@@ -236,12 +236,12 @@ func (s *session) solicit(t *Task) (ready bool) {
 }
 
 // mustWait tells whether a task that has all its data has to wait all the same. It waits until the initiator has
-// answered the ping that the nexus wants. It also waits for earlier tasks if it or one of them has the ORDERED
-// attribute (SAM-5 8.6). Only tasks of this session count, since the control mode page reports one task set per
+// answered the ping that the nexus or a login wants. It also waits for earlier tasks if it or one of them has the
+// ORDERED attribute (SAM-5 8.6). Only tasks of this session count, since the control mode page reports one task set per
 // session (TST=001b). Called with mu.
 func (s *session) mustWait(t *Task) bool {
 	switch {
-	case t.Accepted.Ping > s.pings.answered:
+	case s.awaitsPing(t):
 		return true
 	case s.ordered == 0 || t.Attr == HeadOfQueue:
 		return false

@@ -28,6 +28,9 @@ type Config struct {
 	// TLS, if not nil, returns the configuration for a connection that begins with a TLS handshake. It must demand and
 	// verify a certificate. The Provider decides which logins may or must use TLS (Login.Certified).
 	TLS func() (*tls.Config, error)
+	// Route, if not nil, is asked about each login before the Provider. If it returns a route, the connection is
+	// relayed to another node. It is not asked about a connection that another node relays. It must not block.
+	Route func(l Login) *Route
 	Limits
 	Tunables
 }

@@ -63,7 +63,7 @@ func (x *fakeNexus) Accept(t *target.Task) target.Want {
 	if t.CDB[0] == fakeRead {
 		w.In = int64(length(t.CDB))
 	} else {
-		w.Out = int64(length(t.CDB))
+		w.Out, w.Alters = int64(length(t.CDB)), true
 	}
 	return w
 }
@@ -207,7 +207,7 @@ func (p *fakeProvider) Open(l target.Login) (target.Opened, error) {
 	p.mu.Lock()
 	p.nexus = append(p.nexus, x)
 	p.mu.Unlock()
-	return target.Opened{Nexus: x, Keys: p.keys}, nil
+	return target.Opened{Nexus: x, Keys: p.keys, Moving: l.Group == movingGroup}, nil
 }
 
 func (p *fakeProvider) Discover(l target.Login) []target.Discovered {

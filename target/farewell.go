@@ -54,7 +54,10 @@ func (s *session) drop(cause error) {
 func (o *sender) farewell() {
 	s := o.s
 	s.mu.Lock()
-	bye := s.farewells
+	bye, wait := s.farewells, uint16(returnAfter)
+	if errors.Is(s.cause, ErrRerouted) {
+		wait = 0
+	}
 	o.exp, o.max = s.window.exp, s.window.max
 	s.mu.Unlock()
 	if !bye {
@@ -71,7 +74,7 @@ func (o *sender) farewell() {
 	h.SetITT(iscsi.NoTag)
 	h.SetAsyncEvent(iscsi.AsyncDropConnection, 0)
 	h.SetAsyncParam(1, s.cid)
-	h.SetAsyncParam(2, returnAfter)
+	h.SetAsyncParam(2, wait)
 	if err := o.put(h, nil, true); err == nil {
 		o.w.Flush()
 	}

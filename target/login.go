@@ -27,14 +27,17 @@ type loggingIn struct {
 	deadline time.Time
 	patience time.Time // until then the server retries for the initiator if the provider refuses with Refusal.Again
 
+	opening []iscsi.LoginPDU // the requests up to the one that completes the initiator's names
+	relay   *relay           // not nil: another node carries the login out
+
 	last   iscsi.BHS // the last login request
 	window int       // the session's command window, once the session exists
 	statSN uint32    // the StatSN of the next response
 }
 
 // run carries out the login of a connection. On success it returns a session that is registered and has a nexus, and
-// whose last login response was sent. Otherwise the caller sends l.answer, if there is one, after it has reported the
-// failure.
+// whose last login response was sent. If it sets l.relay, the caller runs that. Otherwise the caller sends l.answer, if
+// there is one, after it has reported the failure.
 func (l *loggingIn) run() (*session, error) {
 	cfg := &l.srv.cfg
 	l.began = time.Now()
@@ -48,11 +51,14 @@ func (l *loggingIn) run() (*session, error) {
 	if cfg.GroupOf != nil {
 		l.login.Group = cfg.GroupOf(l.login.Portal)
 	}
-	l.pure = iscsi.NewTargetLogin(iscsi.TargetLoginConfig{
-		Wish: wish(cfg.Limits), PortalGroup: l.login.Group, Rand: rand.Reader, Auth: l.auth})
 	if err := l.acceptTLS(); err != nil {
 		return nil, err
 	}
+	if err := l.acceptRelay(); err != nil {
+		return nil, err
+	}
+	l.pure = iscsi.NewTargetLogin(iscsi.TargetLoginConfig{
+		Wish: wish(cfg.Limits), PortalGroup: l.login.Group, Rand: rand.Reader, Auth: l.auth})
 	for {
 		h, err := l.reader.Next()
 		if err != nil {
@@ -66,11 +72,16 @@ func (l *loggingIn) run() (*session, error) {
 		if err := l.reader.ReadData(data); err != nil {
 			return nil, err
 		}
+		if l.login.Initiator == "" && len(l.opening) <= maxOpening {
+			l.opening = append(l.opening, iscsi.LoginPDU{BHS: l.last, Data: data})
+		}
 		pdu, step := l.pure.Request(&l.last, data)
-		switch step {
-		case iscsi.LoginReady:
+		switch {
+		case l.relay != nil:
+			return nil, errRelayed
+		case step == iscsi.LoginReady:
 			return l.open()
-		case iscsi.LoginFailed:
+		case step == iscsi.LoginFailed:
 			if l.refusal != nil {
 				return nil, l.refuse(l.refusal)
 			}
@@ -130,6 +141,9 @@ func (l *loggingIn) auth(n iscsi.Names) (iscsi.Auth, iscsi.LoginStatus) {
 	l.names(n)
 	var a iscsi.Auth
 	err := l.patient(nil, func() (err error) {
+		if to := l.route(); to != nil {
+			return l.connect(to)
+		}
 		a, err = l.srv.cfg.Provider.Credentials(l.login)
 		return err
 	})
@@ -154,7 +168,7 @@ func refusalOf(err error) *Refusal {
 func (l *loggingIn) open() (*session, error) {
 	n := l.pure.Names()
 	l.names(n)
-	l.login.Vendor, l.login.User = n.Vendor, l.pure.User()
+	l.login.Vendor, l.login.User, l.opening = n.Vendor, l.pure.User(), nil
 	s, err := l.srv.register(l, n)
 	if err != nil {
 		return nil, l.refuse(refusalOf(err))
@@ -182,6 +196,9 @@ func (l *loggingIn) open() (*session, error) {
 			return nil, l.refuse(r)
 		}
 		keys = o.Keys
+		if o.Moving {
+			l.srv.doubtOthers(s)
+		}
 	}
 	s.opened.Store(true)
 	l.srv.letIn(l)

@@ -107,6 +107,9 @@ type Login struct {
 	User string
 	// Certified is the common name in the initiator's certificate; it is empty if the connection does not use TLS.
 	Certified string
+	// Relay is the common name in the certificate of the node that relays the connection; it is empty if none does.
+	// Portal, Group and Remote are then those of the initiator's connection with that node.
+	Relay string
 }
 
 // Opened is the Provider's answer to a login that it accepts.
@@ -120,6 +123,9 @@ type Opened struct {
 	// Trusted exempts the session from the limit on the memory of all sessions (Limits.Memory). It is for other
 	// nodes, which limit themselves what they send.
 	Trusted bool
+	// Moving says that the login has come to an address that moves between nodes. Before it is answered, all other such
+	// sessions with its target are sent a ping. They alter nothing until they have answered it (DESIGN.md, "Relays").
+	Moving bool
 }
 
 // Discovered is a target in the answer to SendTargets.
@@ -157,6 +163,11 @@ type Refusal struct {
 	// a response that says "unavailable", ESXi would give the target up for good, whereas every initiator tries again
 	// after its connection was closed.
 	Again bool
+	// Soon may be set with Again. It means that a fraction of a second is usually enough, so the Provider is asked
+	// again more often.
+	Soon bool
+	// Anew may be set with Again. It means that only a new login can succeed, so the connection is closed at once.
+	Anew bool
 	// Quiet means that the initiator expects the refusal, so that only the debug log has it.
 	Quiet bool
 }
@@ -191,6 +202,9 @@ var (
 	// ErrMoved is in the cause when another node serves the volume now, or will soon. The initiator can log in there
 	// and go on.
 	ErrMoved = errors.New("target: another node serves the volume now")
+	// ErrRerouted is an ErrMoved after which the initiator may log in again at once, because its address stays where it
+	// is.
+	ErrRerouted = fmt.Errorf("%w, by way of the same address", ErrMoved)
 	// ErrCrowded is the cause when there was no memory for the data of a command that has to wait. The initiator's next
 	// session sends data only when it is asked for them.
 	ErrCrowded = errors.New("target: too many writes wait, so the host has to log in again and send less at once")

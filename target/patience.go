@@ -11,6 +11,15 @@ import (
 // pause doubles each time.
 const firstPause = 50 * time.Millisecond
 
+// For the first soonFor of a login, the pause after a refusal with Refusal.Soon is soonPause.
+const soonFor, soonPause = 2 * time.Second, 15 * time.Millisecond
+
+// isSoon tells whether err is a refusal that usually ends within a fraction of a second.
+func isSoon(err error) bool {
+	var r *Refusal
+	return errors.As(err, &r) && r.Soon
+}
+
 // mayPass tells whether err is a refusal that may end by itself (Refusal.Again).
 func mayPass(err error) bool {
 	var r *Refusal
@@ -31,13 +40,16 @@ func isQuiet(err error) bool {
 func (l *loggingIn) patient(over <-chan struct{}, ask func() error) error {
 	for pause := firstPause; ; pause *= 2 {
 		err := ask()
-		if !mayPass(err) || l.login.Discovery {
+		if !mayPass(err) || refusalOf(err).Anew || l.login.Discovery {
 			return err
 		}
 		left := time.Until(l.patience)
 		if left <= 0 {
 			l.srv.waitedInVain(l.login.Remote.Addr())
 			return err
+		}
+		if isSoon(err) && time.Since(l.began) < soonFor {
+			pause = soonPause
 		}
 		timer := time.NewTimer(min(pause, left))
 		select {

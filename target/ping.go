@@ -21,6 +21,7 @@ type pings struct {
 	wanted   uint32    // the newest ping that the nexus has asked for: sent, or the one after that
 	sent     uint32    // the newest ping that was sent
 	answered uint32    // the newest ping that was answered
+	doubted  uint32    // the ping that the last login of another session has caused (doubt)
 	since    time.Time // since when the initiator owes an answer, if answered is less than sent
 }
 
@@ -29,6 +30,27 @@ type pings struct {
 func (s *session) ping() uint32 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.wantPing()
+}
+
+// doubt is called before another session with the target is let in. The initiator may have given this session up for
+// that one. When doubt returns, each task that alters something has either reached the nexus, or waits until the
+// initiator has answered a ping. That needs exec, because a task that was accepted earlier may be about to be executed.
+func (s *session) doubt() {
+	s.exec.Lock()
+	defer s.exec.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.pings.doubted = s.wantPing()
+}
+
+// awaitsPing tells whether a task has to wait for the answer to a ping. Called with mu.
+func (s *session) awaitsPing(t *Task) bool {
+	return t.Accepted.Ping > s.pings.answered || t.Accepted.Alters && s.pings.doubted > s.pings.answered
+}
+
+// wantPing does the work of ping. Called with mu.
+func (s *session) wantPing() uint32 {
 	p := &s.pings
 	p.wanted = max(p.sent, probeTag) + 1
 	if p.wanted <= max(p.answered, probeTag)+maxPings {
@@ -87,6 +109,6 @@ func (s *session) owes(now time.Time, t *Tunables) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := &s.pings
-	return p.answered < p.sent && now.Sub(p.since) >= limit && (len(s.postponed) > 0 ||
-		slices.ContainsFunc(s.barred, func(t *Task) bool { return t.Accepted.Ping > p.answered }))
+	return p.answered < p.sent && now.Sub(p.since) >= limit &&
+		(len(s.postponed) > 0 || slices.ContainsFunc(s.barred, s.awaitsPing))
 }

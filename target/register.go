@@ -117,8 +117,26 @@ func (s *Server) remove(se *session) {
 	if s.ports[se.port] == se {
 		delete(s.ports, se.port)
 	}
+	if all := s.moving[se.port.target]; slices.Contains(all, se) {
+		s.moving[se.port.target] = slices.DeleteFunc(slices.Clone(all), func(o *session) bool { return o == se })
+		if len(all) == 1 {
+			delete(s.moving, se.port.target)
+		}
+	}
 	s.mu.Unlock()
 	close(se.gone)
+}
+
+// doubtOthers enters a session at a moving address into the tables, and makes the other such sessions with its target
+// prove that their initiators still use them (invariant 8, fence).
+func (s *Server) doubtOthers(se *session) {
+	s.mu.Lock()
+	others := s.moving[se.port.target]
+	s.moving[se.port.target] = append(slices.Clip(others), se)
+	s.mu.Unlock()
+	for _, o := range others {
+		o.doubt()
+	}
 }
 
 // abandon ends a session whose login failed after the session was registered.

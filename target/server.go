@@ -46,6 +46,7 @@ type Server struct {
 	conns     map[net.Conn]*guest // every accepted connection
 	sessions  map[*session]struct{}
 	ports     map[port]*session        // by initiator port and target, to find the session that a login reinstates
+	moving    map[string][]*session    // the sessions with Opened.Moving, by their targets; never changed in place
 	tsihs     map[uint16]*session      // by target session identifying handle
 	nextTSIH  uint16                   // the TSIH that was given last
 	refused   repeated                 // when refusals were last logged
@@ -75,7 +76,8 @@ func New(cfg Config) (*Server, error) {
 	}
 	s := &Server{cfg: cfg, log: cfg.Log, budget: newBudget(cfg.Limits), begin: time.Now(), quit: make(chan struct{}),
 		listeners: map[net.Listener]struct{}{}, conns: map[net.Conn]*guest{}, sessions: map[*session]struct{}{},
-		ports: map[port]*session{}, tsihs: map[uint16]*session{}, refused: repeated{}, vain: map[netip.Addr]time.Time{}}
+		ports: map[port]*session{}, tsihs: map[uint16]*session{}, refused: repeated{}, vain: map[netip.Addr]time.Time{},
+		moving: map[string][]*session{}}
 	if err := s.Tune(cfg.Tunables, nil); err != nil {
 		return nil, err
 	}
@@ -190,6 +192,11 @@ func (s *Server) makeRoom() bool {
 func (s *Server) serve(c net.Conn) {
 	l := &loggingIn{srv: s, conn: c}
 	se, err := l.run()
+	if l.relay != nil {
+		l.relay.run(l)
+		s.leave(c)
+		return
+	}
 	if err != nil {
 		if s.cfg.Refused != nil && l.login.Initiator != "" {
 			s.cfg.Refused(l.login, err)

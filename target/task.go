@@ -130,6 +130,9 @@ type Want struct {
 	// answered that ping or a later one. So it is certain that the initiator has not given the task up by then, and
 	// repeated it elsewhere (DESIGN.md, "Old commands").
 	Ping uint32
+	// Alters says that the task may change something. It then also waits for the pings that logins cause
+	// (Opened.Moving).
+	Alters bool
 	// Later postpones the task, because its unit cannot carry it out now. The other fields are ignored. The nexus calls
 	// Login.Ping when it wants to be shown the task again (DESIGN.md, "Postponed commands").
 	Later bool

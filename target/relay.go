@@ -1,0 +1,177 @@
+package target
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/iscsi"
+)
+
+// A relay copies the bytes of an initiator's connection to another node and back, and executes nothing. "Relays" in
+// DESIGN.md argues why that is safe.
+
+// Route says to which node a login is relayed.
+type Route struct {
+	// Dial connects to the other node. The connection must use TLS, with this node's certificate.
+	Dial func(ctx context.Context) (net.Conn, error)
+	// Valid ends when the other node is not the right one any more. Then the relay ends, too.
+	Valid context.Context
+	// Release is called exactly once, when the route is no longer used.
+	Release func()
+}
+
+const (
+	// maxOpening is over how many login requests an initiator may spread its names if it is to be relayed.
+	maxOpening = 8
+	// farewellGrace is how long a relay whose route has ended goes on passing bytes to the initiator. The other node
+	// learns of the change at about the same time, and initiators come back sooner after its farewell than after a
+	// reset.
+	farewellGrace = 50 * time.Millisecond
+	// relayBuffer is how many bytes a relay copies at once in each direction.
+	relayBuffer = 64 << 10
+)
+
+var (
+	// errRelayed ends this node's part in a login.
+	errRelayed = errors.New("target: the login is relayed")
+	// errNotRelayable refuses an initiator that does not wait for the answers to its login requests, or sends too many.
+	errNotRelayable = &Refusal{Status: iscsi.LoginInitiatorError, Why: "its login cannot be passed on to another node"}
+)
+
+// relay is an initiator's connection together with the one to the node that carries out its login.
+type relay struct {
+	route       *Route
+	host, other net.Conn
+	valid       context.Context // ends with the route, or when the server shuts down
+	end         context.CancelFunc
+	answer      []byte // the beginning of what the other node has sent for the initiator
+}
+
+// route returns the route of a login, or nil if this node has to answer it.
+func (l *loggingIn) route() *Route {
+	if l.srv.cfg.Route == nil || l.login.Relay != "" || l.login.Certified != "" {
+		return nil
+	}
+	return l.srv.cfg.Route(l.login)
+}
+
+// connect passes the beginning of a login on to another node, and waits until that node answers. Then it sets l.relay
+// and returns errRelayed. Until then the initiator has noticed nothing, so the login may still take another route.
+func (l *loggingIn) connect(to *Route) error {
+	if len(l.opening) > maxOpening || l.reader.Buffered() > 0 {
+		to.Release()
+		return errNotRelayable
+	}
+	r := &relay{route: to, host: l.conn}
+	r.valid, r.end = context.WithCancel(to.Valid)
+	go func() { // ends with r.valid, which close ends
+		select {
+		case <-l.srv.quit:
+			r.end()
+		case <-r.valid.Done():
+		}
+	}()
+	if err := r.open(l); err != nil {
+		r.close()
+		l.srv.log.Debug("a login is not relayed yet", "target", l.login.Target, "err", err)
+		return &Refusal{Status: iscsi.LoginUnavailable, Again: true, Soon: true,
+			Why: "the node that serves its volume does not answer"}
+	}
+	l.relay = r
+	return errRelayed
+}
+
+// open does the work of connect.
+func (r *relay) open(l *loggingIn) (err error) {
+	ctx, cancel := context.WithDeadline(r.valid, l.deadline)
+	defer cancel()
+	other, err := r.route.Dial(ctx)
+	if err != nil {
+		return err
+	}
+	r.other = other
+	stop := context.AfterFunc(ctx, func() { other.Close() })
+	defer func() {
+		if !stop() {
+			err = context.Cause(ctx)
+		}
+	}()
+	reader, writer := iscsi.NewReader(other), iscsi.NewWriter(other)
+	if err := writeOrigin(writer, l.login); err != nil {
+		return err
+	}
+	for i, p := range l.opening {
+		if i > 0 { // This node has answered the request before, with the same empty response.
+			if _, err := reader.Next(); err != nil {
+				return err
+			}
+			if err := reader.Discard(); err != nil {
+				return err
+			}
+		}
+		if err := errors.Join(writer.Write(&p.BHS, nil, p.Data), writer.Flush()); err != nil {
+			return err
+		}
+	}
+	r.answer = make([]byte, 1)
+	_, err = io.ReadFull(other, r.answer)
+	return err
+}
+
+// run copies bytes in both directions until one side or the route ends.
+func (r *relay) run(l *loggingIn) {
+	log := l.srv.log.With("remote", l.login.Remote.String(), "initiator", l.login.Initiator, "target", l.login.Target)
+	log.Info("relay begins")
+	r.host.SetDeadline(time.Time{})
+	// The other node ends a connection that has not logged in by then.
+	defer time.AfterFunc(l.limit, func() { l.srv.letIn(l) }).Stop()
+	context.AfterFunc(r.valid, func() {
+		last := time.Now().Add(farewellGrace)
+		r.other.SetDeadline(last)
+		r.host.SetWriteDeadline(last)
+	})
+	left := make(chan struct{})
+	go func() {
+		defer close(left)
+		// If the other node takes nothing any more, it may still have sent a farewell.
+		if readErr, _ := pass(r.other, r.host); readErr != nil {
+			r.other.Close()
+		}
+	}()
+	_, writeErr := r.host.Write(r.answer)
+	var readErr error
+	if writeErr == nil {
+		readErr, writeErr = pass(r.host, r.other)
+	}
+	if c, ok := r.host.(*net.TCPConn); ok && readErr != io.EOF {
+		c.SetLinger(0) // a reset makes the initiator log in again at once
+	}
+	log.Info("relay ended", "cause", cmp.Or(context.Cause(r.route.Valid), readErr, writeErr))
+	r.host.Close()
+	r.close()
+	<-left
+}
+
+// pass copies bytes until one of the two connections fails or ends.
+func pass(to io.Writer, from io.Reader) (readErr, writeErr error) {
+	buf := make([]byte, relayBuffer)
+	for readErr == nil && writeErr == nil {
+		var n int
+		if n, readErr = from.Read(buf); n > 0 {
+			_, writeErr = to.Write(buf[:n])
+		}
+	}
+	return readErr, writeErr
+}
+
+func (r *relay) close() {
+	if r.other != nil {
+		r.other.Close()
+	}
+	r.end()
+	r.route.Release()
+}

@@ -118,7 +118,8 @@ func TestNeverHalfAVolume(t *testing.T) {
 			set-durability set-volatile set-volume-class set-wanted switch-pool`,
 		"it is about the trash, which the volume skips": `delete-volume keep-volume purge-for-room purge-volume
 			restore-volume wake-trashed`,
-		"it changes only words": "add-events rename-volume set-alarms set-labels",
+		"it says where, or how, it would be served": "follow set-use",
+		"it changes only words":                     "add-events rename-volume set-alarms set-labels",
 		"it is about backups, or a step of the restore": `backups-checked backups-deleted change-tree create-volume
 			delete-backups prune-backups repeat-backup restore-done restore-failed restore-progress resume-restore
 			switch-restore`,

@@ -177,6 +177,7 @@ func (s *State) adoptPools(n Node) {
 		s.setNode(other)
 		if len(left) == 0 {
 			s.moveServers(other.ID, n.ID)
+			s.moveHome(other.ID, n.ID)
 			s.forget(other.ID)
 		}
 	}
@@ -295,4 +296,5 @@ func (s *State) forget(id ids.Node) {
 	s.Removed = keep(s.Removed, MaxRequests, id)
 	s.dropNodeKey(id)
 	s.forgetVote(id)
+	s.moveHome(id, ids.Node{})
 }

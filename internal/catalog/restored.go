@@ -59,6 +59,8 @@ func Restored(old *State, lineage ids.Lineage, admin []byte, now time.Time) *Sta
 	s.Tokens, s.Requests, s.Deleted = nil, nil, nil
 	s.PoolMoves = nil // they may have ended since the backup, so either copy of a replica may be the newer one
 	s.Maintenance, s.Votes = ids.Node{}, Votes{}
+	// The cluster that has made the backup may still have the home addresses.
+	s.Homes = nil
 	s.Access = nil // some tokens may have been revoked since the backup, and all of them name the former CA
 	s.Users = maps.Clone(s.Users)
 	for name, u := range s.Users {
@@ -82,6 +84,7 @@ func Restored(old *State, lineage ids.Lineage, admin []byte, now time.Time) *Sta
 			h.Purged, h.Until = false, Forever
 			v.Hidden = &h
 		}
+		v.Follows = ids.Node{}
 		s.Volumes[id] = v.foreign()
 	}
 	for id, t := range old.Trash {

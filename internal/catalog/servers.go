@@ -7,10 +7,12 @@ import (
 // ServersSince is the first version of the commands that knows that another node than the leader may serve a volume.
 const ServersSince = 8
 
-// SetServer records which node an admin wants to serve a volume. If Server is zero, the leader serves it.
+// SetServer records which node an admin wants to serve a volume: Server, or with WithLeader whichever node leads. If
+// neither is set, the volume follows its hosts.
 type SetServer struct {
-	Volume ids.Volume
-	Server ids.Node `json:",omitzero"`
+	Volume     ids.Volume
+	Server     ids.Node `json:",omitzero"`
+	WithLeader bool     `json:",omitempty"`
 }
 
 // serverCommands returns the commands of this file and of serversaccess.go, each with the first version of the catalog
@@ -38,7 +40,12 @@ func (b SetServer) apply(s *State, _ Command) (Result, error) {
 	if err := v.Usable(); err != nil && !b.Server.IsZero() {
 		return Result{}, err
 	}
-	v.Server = b.Server
+	if b.WithLeader && !b.Server.IsZero() {
+		return Result{}, invalid("both the leader and %s are to serve %s", b.Server, v.Name)
+	}
+	if v.Server, v.WithLeader = b.Server, b.WithLeader; !v.Server.IsZero() || v.WithLeader {
+		v.Follows = ids.Node{}
+	}
 	s.setVolume(v)
 	return Result{}, nil
 }
@@ -67,7 +74,7 @@ func (s *State) ServerOf(v Volume) ids.Node {
 
 // PathsOf says by which portals the hosts of a volume reach it. It is PathsNodes if every host uses the portals of all
 // nodes, or if there is no host; and it is empty if some hosts have the default, and all others use all nodes.
-// Otherwise it is what one of the others has.
+// Otherwise it is what one of the others has. An export whose hosts are relayed counts as PathsNodes.
 func (s *State) PathsOf(v ids.Volume) string {
 	paths := PathsNodes
 	note := func(p string) {
@@ -75,7 +82,7 @@ func (s *State) PathsOf(v ids.Volume) string {
 			paths = p
 		}
 	}
-	if e, ok := s.Exports[v]; ok {
+	if e, ok := s.Exports[v]; ok && (e.Paths != "" || !s.IsRelayed(v)) {
 		note(e.Paths)
 	}
 	for _, m := range s.Maps[v] {
@@ -89,7 +96,7 @@ func (s *State) PathsOf(v ids.Volume) string {
 func (s *State) wishes() map[ids.Volume]string {
 	var out map[ids.Volume]string
 	for id, v := range s.Volumes {
-		if v.Server.IsZero() || v.Share || v.Foreign || v.Hidden != nil || v.GoingBack != nil ||
+		if v.Wished().IsZero() || v.Share || v.Foreign || v.Hidden != nil || v.GoingBack != nil ||
 			v.Restoring != nil {
 			continue
 		}

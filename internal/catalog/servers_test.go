@@ -59,7 +59,7 @@ func TestServerReturns(t *testing.T) {
 func TestWishes(t *testing.T) {
 	m := newMachine(t)
 	n, v := m.three()
-	m.do(FinishUpgrade{To: Version})
+	m.do(FinishUpgrade{To: FollowingSince - 1})
 	if w := m.s.View().Wishes; len(w) != 0 {
 		t.Fatal(w)
 	}
@@ -72,6 +72,11 @@ func TestWishes(t *testing.T) {
 		if got, ok := m.s.View().Wishes[v.ID]; !ok || got != c.want {
 			t.Errorf("an export with the paths %q: %q, %v", c.export, got, ok)
 		}
+	}
+	m.do(FinishUpgrade{To: Version})
+	m.do(SetExport{1, Export{Volume: v.ID, LUN: 1}})
+	if got := m.s.View().Wishes[v.ID]; got != PathsNodes {
+		t.Errorf("an export whose hosts are relayed: %q", got)
 	}
 	m.do(SetServer{Volume: v.ID})
 	if w := m.s.View().Wishes; len(w) != 0 {

@@ -182,6 +182,9 @@ func (s *State) served(b Served) (Result, error) {
 			continue
 		}
 		v.LastServed, v.ServedBy = b.Epoch, w.Server
+		if s.Relays() {
+			v.ServedOn = cmp.Or(w.Server, s.Leader)
+		}
 		v.noteNextMark(w.NextMark)
 		if s.MayWrite(ServersSince) == nil {
 			v.Servings++

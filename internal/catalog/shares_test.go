@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -20,7 +21,7 @@ func sameTrees() cmp.Option {
 	return cmp.Options{cmp.Comparer(func(a, b *filetree.Tree) bool {
 		var x, y bytes.Buffer
 		return a == b || a.Save(&x) == nil && b.Save(&y) == nil && bytes.Equal(x.Bytes(), y.Bytes())
-	}), cmp.Comparer(func(a, b netip.Prefix) bool { return a == b })}
+	}), cmpopts.EquateComparable(netip.Prefix{}, netip.Addr{})}
 }
 
 // share creates a share on the first two nodes, served in epoch 1.

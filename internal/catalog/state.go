@@ -13,8 +13,8 @@ import (
 // Version is the newest version of the commands that this program knows, and the one that a new form gets (DESIGN.md).
 // It is raised for that form first if somebody may use a program that has this version without it. 2 has a shorter form
 // of changes of trees (binary.go), 3 knows catalogs that were restored, and Withdraw; 4 FinishUpgrade, RenameVolume,
-// SetAdmin and SetWanted; 5 to 12 what has a constant ...Since of that number.
-const Version = 12
+// SetAdmin and SetWanted; 5 to 13 what has a constant ...Since of that number.
+const Version = 13
 
 // Limits. If a list in the state exceeds its limit, the oldest entries are removed.
 const (
@@ -98,6 +98,8 @@ type State struct {
 	Classes map[ids.Pool]PoolClass `json:",omitempty"`
 	// Repositories has the places for backups, by their ids, with the work that is wanted there.
 	Repositories map[ids.ID]Repository `json:",omitempty"`
+	// Homes has the home addresses, in ascending order. It is never changed in place.
+	Homes []Home `json:",omitempty"`
 }
 
 // Node is a member of the cluster.
@@ -149,8 +151,17 @@ type Volume struct {
 	// a node has begun to serve it. Both are zero until the upgrade to version 8 is finished.
 	ServedBy ids.Node `json:",omitzero"`
 	Servings uint64   `json:",omitempty"`
-	// Server is the node that an admin wants to serve the volume; zero: the leader is to serve it.
-	Server ids.Node `json:",omitzero"`
+	// ServedOn is the node that has served the volume last, as the leader or in its place. It stays when that node is
+	// removed. It is zero until the volume begins to be served after the upgrade to version 13.
+	ServedOn ids.Node `json:",omitzero"`
+	// Server is the node that an admin wants to serve the volume; zero: the admin has named none. WithLeader says that
+	// the admin wants the leader to serve it. If neither is set, the volume follows its hosts (following.go), and
+	// Follows is the node beside them; zero: the leader is to serve it.
+	Server     ids.Node `json:",omitzero"`
+	WithLeader bool     `json:",omitempty"`
+	Follows    ids.Node `json:",omitzero"`
+	// Use says whether several hosts use the volume at the same time.
+	Use Use `json:",omitempty"`
 	// Wanted is how many replicas the volume is to have. It is never lower than the number of replicas that stay, and
 	// 0 until the upgrade is finished.
 	Wanted  int      `json:",omitempty"`
@@ -228,6 +239,17 @@ func (s *State) setVolume(v Volume) {
 		s.Volumes = map[ids.Volume]Volume{}
 	}
 	s.Volumes[v.ID] = v
+}
+
+// setVolumes replaces volumes that exist. It copies the map only once.
+func (s *State) setVolumes(all []Volume) {
+	if len(all) == 0 {
+		return
+	}
+	s.Volumes = maps.Clone(s.Volumes)
+	for _, v := range all {
+		s.Volumes[v.ID] = v
+	}
 }
 
 func (s *State) setNode(n Node) {

@@ -118,6 +118,10 @@ func needs(b Body, since int) int {
 		if slices.ContainsFunc(b.Volumes, func(w VolumeVersion) bool { return w.NextMark != 0 }) {
 			since = max(since, AheadSince)
 		}
+	case SetServer:
+		if b.WithLeader {
+			since = max(since, FollowingSince)
+		}
 	case Outcomes:
 		if b.Serving != 0 {
 			since = max(since, ServersSince)

@@ -37,10 +37,12 @@ type View struct {
 	Clones bool
 	// Shares tells whether there may be snapshots of shares.
 	Shares bool
-	// Servers tells whether another node than the leader may serve a volume. Wishes has the volumes for which an admin
-	// wants that, each with what State.PathsOf says of it.
+	// Servers tells whether another node than the leader may serve a volume. Wishes has the volumes for which that is
+	// wanted (Volume.Wished), each with what State.PathsOf says of it.
 	Servers bool
 	Wishes  map[ids.Volume]string
+	// Leases tells whether servers may answer reads from a lease, which the next server has to wait out.
+	Leases bool
 	// Ahead tells whether the catalog can record what shows that an absent replica is ahead of the members.
 	Ahead bool
 	// TrashGivesWay tells whether volumes in the trash may be purged when a pool needs their space.
@@ -82,7 +84,7 @@ func (s *State) View() *View {
 		Lineage: s.Lineage, Snapshots: s.Snapshots, Cuts: s.MayWrite(snapshotsSince) == nil,
 		Clones: s.MayWrite(ClonesSince) == nil, Shares: s.MayWrite(ShareSnapshotsSince) == nil, state: s,
 		Servers: s.MayWrite(ServersSince) == nil, Wishes: s.wishes(), Ahead: s.MayWrite(AheadSince) == nil,
-		EventArgs: s.KeepsEventArgs(), Classes: s.Classes, PoolMoves: s.PoolMoves,
+		EventArgs: s.KeepsEventArgs(), Classes: s.Classes, PoolMoves: s.PoolMoves, Leases: s.Relays(),
 		Trash: slices.SortedFunc(maps.Keys(s.Trash), func(a, b ids.Volume) int {
 			return slices.Compare(a[:],
 				b[:])

@@ -106,6 +106,7 @@ func (s *State) createVolume(c Command, b CreateVolume) error {
 		v.Note, v.Labels = "", nil
 	}
 	v.Forced = 0
+	v.ServedOn, v.WithLeader, v.Follows, v.Use = ids.Node{}, false, ids.Node{}, UseUnknown
 	if v.Source == nil { // a clone may have fewer replicas at first than it is to have
 		v.Wanted, v.Flatten = 0, false
 	}
@@ -221,6 +222,7 @@ func (s *State) removeExport(b RemoveExport) error {
 	}
 	s.Exports = maps.Clone(s.Exports)
 	delete(s.Exports, b.Volume)
+	s.endFollowing(b.Volume)
 	s.endReservations(b.Volume)
 	s.endOutcomes(b.Volume)
 	return nil

@@ -42,6 +42,7 @@ func (s *State) withdraw(b Withdraw) error {
 	}
 	s.Exports, s.Shares = maps.Clone(s.Exports), maps.Clone(s.Shares)
 	delete(s.Exports, v.ID)
+	s.endFollowing(v.ID)
 	delete(s.Shares, v.ID)
 	s.setMaps(v.ID, nil)
 	s.endSnapshotExports(v.ID)

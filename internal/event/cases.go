@@ -41,5 +41,8 @@ const (
 	Strangers     Case = "strangers"      // the limit is that of clients without an export
 	LetIn         Case = "let-in"         // the console has made somebody an admin
 	Login         Case = "login"          // it is about the node's login at the server of the UPS
+	Silent        Case = "silent"         // a node does not answer
+	Unfit         Case = "unfit"          // a node is about to end, or its network has a fault
+	InMaintenance Case = "in-maintenance" // a node is in maintenance
 	Forced        Case = "forced"         // NUT has set the flag FSD
 )

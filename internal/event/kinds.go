@@ -42,6 +42,8 @@ const (
 	Leftover        Kind = "leftover-replica"
 
 	TookOver        Kind = "took-over"
+	HomeAway        Kind = "home-address-away"
+	HomeBack        Kind = "home-address-back"
 	NodeFenced      Kind = "node-fenced"
 	NodeUnreachable Kind = "node-unreachable"
 	HandingOver     Kind = "handing-over"

@@ -1,6 +1,9 @@
 package event
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // nodeRows has the section "Nodes and the leader".
 func nodeRows() []Row {
@@ -41,6 +44,20 @@ func nodeRows() []Row {
 		Means:  "The leadership moved to the node beside the busiest host.",
 		Advice: "`pmsapp leader beside off` forbids it.",
 		Text:   func(a Args) string { return a.Why },
+	}, {
+		Kind: HomeAway, Level: Info,
+		Means:  "The leader has taken the home address of a node.",
+		Advice: "It goes back when the node is well.",
+		Text: func(a Args) string {
+			why := map[Case]string{Silent: "the node does not answer", InMaintenance: "the node is in maintenance",
+				Unfit: "the node is about to stop, or its network has a fault"}[a.Case]
+			return fmt.Sprintf("the leader has taken %s, the home address of node %s: %s", a.Address, a.Node,
+				cmp.Or(why, "the node cannot take it: "+a.Error))
+		},
+	}, {
+		Kind: HomeBack, Level: Info,
+		Means: "A node has its home address again.",
+		Text:  func(a Args) string { return fmt.Sprintf("node %s has its home address %s again", a.Node, a.Address) },
 	}, {
 		Kind: Yielding, Level: Info,
 		Means: "The leader hands over, because another node can serve more volumes.",

@@ -524,7 +524,7 @@ func (s *script) do(cmd string, a []string) {
 	case "restore", "purge":
 		s.w.untrash(volumeID(a[0]), cmd == "restore")
 		s.step(Changed{View: s.w.view})
-	case "servers", "wish", "servedby", "later", "replaced", "avoid", "recall", "virtual":
+	case "servers", "leases", "wish", "servedby", "later", "replaced", "avoid", "recall", "virtual":
 		s.servers(cmd, a)
 	case "status":
 		s.status()

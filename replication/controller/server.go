@@ -11,7 +11,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// The leader serves a volume, unless an admin wants another node to do so: see "Other nodes that serve" in DESIGN.md.
+// The leader serves a volume, unless an admin wants another node to do so, or the volume follows its hosts to one: see
+// "Other nodes that serve" in DESIGN.md.
 
 const (
 	// A node whose mirror has ended by itself gets no volumes for serverMin. The pause doubles each time, up to
@@ -50,10 +51,10 @@ func (c *Core) avoid(ev Avoid) {
 	c.r.judge.soon()
 }
 
-// serverFor returns the node that is to serve a volume, and, if that is not the node that an admin wants, the reason.
+// serverFor returns the node that is to serve a volume, and, if that is not the node that is wished, the reason.
 func (c *Core) serverFor(tv *catalog.Volume, now ids.Node) (server ids.Node, why string) {
 	paths, isWished := c.view.Wishes[tv.ID]
-	want := tv.Server
+	want := tv.Wished()
 	n := c.r.nodes[want]
 	isMember := func(p catalog.Place) bool { return p.Node == want && c.fencedPool(p) != nil }
 	switch {
@@ -90,7 +91,10 @@ func (c *Core) serverFor(tv *catalog.Volume, now ids.Node) (server ids.Node, why
 func (c *Core) chooseServer(tv *catalog.Volume, v *vol) (isKnown bool) {
 	v.chosen, v.notWished = c.serverFor(tv, ids.Node{})
 	v.former = tv.ServedBy
-	if v.chosen != c.self && v.chosen != v.former && !v.hosts.areAt(v.chosen) {
+	// A volume follows hosts that come by a moving address, and these reach it at any node. A host that has had it
+	// recalled does not.
+	isFollowing := v.chosen == tv.Follows && c.now >= v.home.stay.next
+	if v.chosen != c.self && v.chosen != v.former && !isFollowing && !v.hosts.areAt(v.chosen) {
 		v.chosen, v.notWished = c.self, "its hosts have to be connected there first"
 		if c.cfg.Virtual {
 			v.home.stay.next = max(v.home.stay.next, c.r.began+stayMin)
@@ -201,7 +205,7 @@ func (c *Core) noteServer(tv *catalog.Volume, v *vol) {
 	}
 	a := event.Args{IsLeader: v.server == c.self, Why: v.notWished}
 	if v.notWished != "" {
-		a.To = c.nodeName(tv.Server)
+		a.To = c.nodeName(tv.Wished())
 	}
 	c.tell(event.VolumeMoved, v.id, v.server, a)
 }

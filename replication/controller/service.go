@@ -57,6 +57,8 @@ type service struct {
 	former    ids.Node   // the node that served it last in the leader's place; zero: the leader did
 	records   []*record  // for a restored volume: what its replicas have on record about each other
 	sweep     pace       // the pause before the deletion of duplicates is tried again
+	// leasesOver is when the leases of the last server have ended at the latest; 0: no member is fenced yet.
+	leasesOver time.Duration
 
 	// While the mirror is being closed, and the volume is to begin anew.
 	isClosed bool          // the mirror has ended, and sends no more commands
@@ -66,7 +68,7 @@ type service struct {
 
 	// While the mirror is open.
 	server    ids.Node        // the node that serves the volume; it stays here until another one does
-	notWished string          // why that is not the node that an admin wants; empty: it is
+	notWished string          // why that is not the node that is wished; empty: it is
 	hosts     hostsAt         // whether its hosts can use it at the node that is to serve it
 	home      homing          // what keeps it at the leader for hosts with one path
 	isMoving  bool            // the mirror finishes its I/O because another node is to serve the volume

@@ -177,6 +177,7 @@ func (c *Core) judgeVolume(tv *catalog.Volume, v *vol, j *judgement, p *plan) {
 		}
 	}
 	c.r.judgeMembers(tv, j)
+	c.noteRefusal(v, j)
 	if j.bad()+j.count[restarted] > 0 && j.count[unfenced] > 0 {
 		for i, m := range tv.InSync {
 			if j.isBad(i) {
@@ -216,6 +217,8 @@ func (c *Core) isHeldUp(tv *catalog.Volume, v *vol, j *judgement, p *plan) bool 
 		c.sayBlocked(tv, v, p)
 	case !c.chooseServer(tv, v):
 		v.say(p, TakingOver, "its replicas are told which node serves it")
+	case c.awaitsLease(tv, v):
+		v.say(p, TakingOver, "its last server may still answer reads for a moment")
 	default:
 		return c.growAdopted(tv, v, j)
 	}

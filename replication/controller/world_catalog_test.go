@@ -166,7 +166,7 @@ func applyRemoveUnfenced(v *catalog.View, p catalog.RemoveUnfenced) (left []ids.
 func applyServed(v *catalog.View, p catalog.Served) (left []ids.Volume) {
 	for _, vv := range p.Volumes {
 		if tv := find(v, vv.Volume); tv != nil && tv.Version == vv.Version {
-			tv.LastServed, tv.ServedBy = p.Epoch, vv.Server
+			tv.LastServed, tv.ServedBy, tv.ServedOn = p.Epoch, vv.Server, vv.Server
 			if vv.Lost {
 				tv.Losses, tv.Volatile = tv.Losses+1, nil
 			}

@@ -53,51 +53,76 @@ func guard(w *ward) {
 			return
 		}
 	}
-	if w.armed == 0 {
+	left := 0 // how many addresses this node still has
+	for i := range w.posts {
+		if w.posts[i].armed == 0 {
+			w.heard[i].Fd = -1
+		} else {
+			left++
+		}
+	}
+	if left == 0 {
 		return
 	}
-	// Close everything but the connections to the address, so that locks, listeners and the sessions between nodes end
-	// as they would without a guardian.
+	// Close everything but the connections to the addresses, so that locks, listeners and the sessions between nodes
+	// end as they would without a guardian.
 	for fd := uintptr(0); fd < mostFiles; fd++ {
-		if int32(fd) != w.arpSocket && int32(fd) != w.netlink && !ofAddress(w, fd) {
+		keep, local := int32(fd) == w.netlink, localAddress(w, fd)
+		for i := range w.posts {
+			keep = keep || w.posts[i].armed == 1 && (int32(fd) == w.heard[i].Fd || local == w.posts[i].address)
+		}
+		if !keep {
 			syscall.RawSyscall6(unix.SYS_CLOSE, fd, 0, 0, 0, 0, 0)
 		}
 	}
 	syscall.RawSyscall6(unix.SYS_CLOSE_RANGE, mostFiles, uintptr(^uint32(0)), 0, 0, 0, 0)
-	n, _, errno := syscall.RawSyscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&w.heard)), 1,
-		uintptr(unsafe.Pointer(&w.patience)), 0, 0, 0)
-	// Now the next leader has the address, or no node will take it. The connections are reset (linger of 0 s), so that
-	// clients learn that no answer will come. They connect again, to the node that has announced the address.
-	for fd := uintptr(0); fd < mostFiles; fd++ {
-		if int32(fd) != w.netlink && int32(fd) != w.arpSocket {
-			syscall.RawSyscall6(unix.SYS_SETSOCKOPT, fd, unix.SOL_SOCKET, unix.SO_LINGER,
-				uintptr(unsafe.Pointer(&w.linger)), unsafe.Sizeof(w.linger), 0)
-			syscall.RawSyscall6(unix.SYS_CLOSE, fd, 0, 0, 0, 0, 0)
+	for left > 0 {
+		// The kernel subtracts the time that it has waited from w.patience.
+		n, _, errno := syscall.RawSyscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&w.heard)), postCount,
+			uintptr(unsafe.Pointer(&w.patience)), 0, 0, 0)
+		isOver := errno != 0 || n == 0
+		for i := range w.posts {
+			p := &w.posts[i]
+			if w.heard[i].Fd < 0 || !isOver && w.heard[i].Revents == 0 {
+				continue
+			}
+			// Now another node has the address, or none will take it. The connections are reset (linger of 0 s), so
+			// that clients learn that no answer will come. They connect again, to the node that has announced it.
+			for fd := uintptr(0); fd < mostFiles; fd++ {
+				if localAddress(w, fd) == p.address {
+					syscall.RawSyscall6(unix.SYS_SETSOCKOPT, fd, unix.SOL_SOCKET, unix.SO_LINGER,
+						uintptr(unsafe.Pointer(&w.linger)), unsafe.Sizeof(w.linger), 0)
+					syscall.RawSyscall6(unix.SYS_CLOSE, fd, 0, 0, 0, 0, 0)
+				}
+			}
+			if !isOver { // otherwise a new process of this node may already have the address
+				syscall.RawSyscall6(unix.SYS_WRITE, uintptr(w.netlink), uintptr(unsafe.Pointer(&p.request)), p.length,
+					0, 0, 0)
+			}
+			w.heard[i].Fd = -1
+			left--
 		}
-	}
-	if errno == 0 && n == 1 { // otherwise a new process of this node may already have the address
-		syscall.RawSyscall6(unix.SYS_WRITE, uintptr(w.netlink), uintptr(unsafe.Pointer(&w.request)), w.length, 0, 0, 0)
 	}
 }
 
-// ofAddress reports whether a file descriptor is a connection that a client has made to the virtual address, so that
-// its local end has this address.
+// localAddress returns the IPv4 address of the local end of a connection, in the byte order of a sockaddr_in. It
+// returns 0 if the file descriptor is no such connection.
 //
 //go:nosplit
 //go:norace
 //go:noinline
-func ofAddress(w *ward, fd uintptr) bool {
+func localAddress(w *ward, fd uintptr) uint32 {
 	w.length4 = uint32(len(w.address))
 	_, _, errno := syscall.RawSyscall6(unix.SYS_GETPEERNAME, fd, uintptr(unsafe.Pointer(&w.address)),
 		uintptr(unsafe.Pointer(&w.length4)), 0, 0, 0)
 	if errno != 0 {
-		return false
+		return 0
 	}
 	w.length4 = uint32(len(w.address))
 	_, _, errno = syscall.RawSyscall6(unix.SYS_GETSOCKNAME, fd, uintptr(unsafe.Pointer(&w.address)),
 		uintptr(unsafe.Pointer(&w.length4)), 0, 0, 0)
 	if errno != 0 {
-		return false
+		return 0
 	}
 	at := uintptr(4) // the offset of the address in a sockaddr_in
 	switch *(*uint16)(unsafe.Pointer(&w.address)) {
@@ -105,11 +130,11 @@ func ofAddress(w *ward, fd uintptr) bool {
 	case unix.AF_INET6: // ::ffff:a.b.c.d in a sockaddr_in6
 		if *(*uint32)(unsafe.Add(unsafe.Pointer(&w.address), 8)) != 0 ||
 			*(*uint32)(unsafe.Add(unsafe.Pointer(&w.address), 12)) != 0 {
-			return false
+			return 0
 		}
 		at = 20
 	default:
-		return false
+		return 0
 	}
-	return *(*uint32)(unsafe.Add(unsafe.Pointer(&w.address), at)) == w.virtual
+	return *(*uint32)(unsafe.Add(unsafe.Pointer(&w.address), at))
 }

@@ -28,6 +28,7 @@ type Guardian struct {
 	pid   int
 	page  []byte // memory that both processes share; contains ward
 	ward  *ward
+	post  int           // the index of the address that arm and disarm are about
 	files []int         // file descriptors that only the guardian uses
 	ended chan struct{} // closed when the process has ended
 	over  atomic.Bool   // the process is meant to end
@@ -35,25 +36,47 @@ type Guardian struct {
 
 // ward is what the guardian knows. It is in memory that both processes share. They also share the file descriptors.
 type ward struct {
-	armed     uint32 // 1: this node has the address, and the fields below are valid; set last, atomically
-	virtual   uint32 // the address, in the byte order of a sockaddr_in
-	arpSocket int32  // a packet socket that becomes readable when another node announces the address; -1: none
-	netlink   int32
-	parent    uintptr
-	patience  unix.Timespec
-	length    uintptr // the length of request, in bytes
-	request   [64]byte
-	name      [16]byte
-	death     unix.PollFd // polls the process that is watched
-	heard     unix.PollFd // polls arpSocket
-	linger    unix.Linger
-	length4   uint32 // the length of address, in bytes
-	address   [32]byte
+	posts [postCount]post
+	// heard polls, for each post, a packet socket that becomes readable when another node announces the address.
+	heard    [postCount]unix.PollFd
+	netlink  int32
+	parent   uintptr
+	patience unix.Timespec
+	name     [16]byte
+	death    unix.PollFd // polls the process that is watched
+	linger   unix.Linger
+	length4  uint32 // the length of address, in bytes
+	address  [32]byte
 }
 
-// NewGuardian starts the guardian of an address. It should be called early: the guardian keeps a copy of the memory
-// that this process has at that time.
-func NewGuardian(addr netip.Addr, lifetime time.Duration, log *slog.Logger) (g *Guardian, err error) {
+// A guardian has two posts: the virtual address, and the node's own home address. Two guardians would close each
+// other's connections.
+const (
+	virtualPost = iota
+	homePost
+	postCount
+)
+
+// post is an address that the guardian looks after.
+type post struct {
+	armed   uint32  // 1: this node has the address, and the fields below are valid; set last, atomically
+	address uint32  // in the byte order of a sockaddr_in
+	length  uintptr // the length of request, in bytes
+	request [64]byte
+}
+
+// ForHome returns the same guardian for the Holder of this node's own home address. Both may be used at the same time.
+// Close must not be called on the result.
+func (g *Guardian) ForHome() *Guardian {
+	if g == nil {
+		return nil
+	}
+	return &Guardian{ward: g.ward, post: homePost}
+}
+
+// NewGuardian starts the guardian of the virtual address. It should be called early: the guardian keeps a copy of the
+// memory that this process has at that time.
+func NewGuardian(lifetime time.Duration, log *slog.Logger) (g *Guardian, err error) {
 	g = &Guardian{ended: make(chan struct{})}
 	defer func() {
 		if err != nil {
@@ -77,13 +100,12 @@ func NewGuardian(addr netip.Addr, lifetime time.Duration, log *slog.Logger) (g *
 	if err := unix.Connect(nl, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
 		return nil, fmt.Errorf("a netlink socket: %w", err)
 	}
-	four := addr.As4()
 	g.ward = (*ward)(unsafe.Pointer(&g.page[0]))
-	*g.ward = ward{virtual: binary.NativeEndian.Uint32(four[:]), arpSocket: -1, netlink: int32(nl),
+	*g.ward = ward{netlink: int32(nl),
 		parent:   uintptr(os.Getpid()),
 		patience: unix.NsecToTimespec(patience(lifetime).Nanoseconds()), death: unix.PollFd{
 			Fd: int32(pidfd), Events: unix.POLLIN},
-		heard: unix.PollFd{Events: unix.POLLIN}, linger: unix.Linger{Onoff: 1}}
+		linger: unix.Linger{Onoff: 1}}
 	copy(g.ward.name[:], "pmsapp-guardian")
 	if err := g.fork(); err != nil {
 		return nil, err
@@ -136,7 +158,7 @@ func (g *Guardian) wait(log *slog.Logger) {
 // arm tells the guardian that the address is on the interface now. Announcements that other nodes made before do not
 // count, unless the guardian was armed already.
 func (g *Guardian) arm(c Config) error {
-	if g == nil || g.ward.armed == 1 {
+	if g == nil || g.ward.posts[g.post].armed == 1 {
 		return nil
 	}
 	link, err := net.InterfaceByName(c.Interface)
@@ -147,19 +169,21 @@ func (g *Guardian) arm(c Config) error {
 	if err != nil {
 		return err
 	}
-	g.ward.arpSocket, g.ward.heard.Fd = int32(arpSocket), int32(arpSocket)
-	g.ward.length = uintptr(copy(g.ward.request[:], deleteAddress(c.Addr, c.Addr.BitLen(), link.Index)))
-	atomic.StoreUint32(&g.ward.armed, 1)
+	p, four := &g.ward.posts[g.post], c.Addr.As4()
+	g.ward.heard[g.post] = unix.PollFd{Fd: int32(arpSocket), Events: unix.POLLIN}
+	p.address = binary.NativeEndian.Uint32(four[:])
+	p.length = uintptr(copy(p.request[:], deleteAddress(c.Addr, c.Addr.BitLen(), link.Index)))
+	atomic.StoreUint32(&p.armed, 1)
 	return nil
 }
 
 // disarm tells the guardian that this node does not have the address. Then it does nothing when this process dies.
 func (g *Guardian) disarm() {
-	if g == nil || g.ward.armed == 0 {
+	if g == nil || g.ward.posts[g.post].armed == 0 {
 		return
 	}
-	atomic.StoreUint32(&g.ward.armed, 0)
-	unix.Close(int(g.ward.arpSocket))
+	atomic.StoreUint32(&g.ward.posts[g.post].armed, 0)
+	unix.Close(int(g.ward.heard[g.post].Fd))
 }
 
 // Close ends the guardian, and waits until it has ended.

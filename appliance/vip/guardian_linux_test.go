@@ -18,10 +18,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/local"
 	"github.com/vishvananda/netlink"
 	"go.uber.org/goleak"
 	"golang.org/x/sys/unix"
+
+	"github.com/pmsapp/pmsapp/appliance/local"
 )
 
 const (
@@ -35,7 +36,7 @@ func TestGuardianEnds(t *testing.T) {
 	defer goleak.VerifyNone(t)
 	var log strings.Builder
 	for _, kill := range []bool{false, true} {
-		g, err := NewGuardian(netip.MustParseAddr(guarded), 5*time.Second, slog.New(slog.NewTextHandler(&log, nil)))
+		g, err := NewGuardian(5*time.Second, slog.New(slog.NewTextHandler(&log, nil)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -58,7 +59,7 @@ func TestGuardianEnds(t *testing.T) {
 // TestGuardianIgnores: the guardian ignores the signals that a process group gets, except those that no process can
 // ignore.
 func TestGuardianIgnores(t *testing.T) {
-	g, err := NewGuardian(netip.MustParseAddr(guarded), 5*time.Second, slog.New(slog.DiscardHandler))
+	g, err := NewGuardian(5*time.Second, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,7 +94,7 @@ func TestGuardian(t *testing.T) {
 
 // leader is the process of a leader, in a network namespace of its own. It runs until it is killed.
 func leader(t *testing.T, lock string) {
-	g, err := NewGuardian(netip.MustParseAddr(guarded), time.Minute, slog.Default())
+	g, err := NewGuardian(time.Minute, slog.Default())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -39,8 +39,19 @@ type Config struct {
 	// Lately reports whether another node of this cluster had the address a moment ago, so that its kernel may still
 	// answer for it. Only then may the address be taken although a host answers for it. nil stands for no.
 	Lately func() bool
+	// Manner returns how the address is held at present. nil stands for Defends.
+	Manner func() Manner
 	Log    *slog.Logger
 }
+
+// Manner says what a Holder does about other hosts that have its address.
+type Manner uint8
+
+const (
+	Defends Manner = iota // it announces the address again whenever it hears of another holder
+	Insists               // it announces the address every second, because the former holder may come back with it
+	Yields                // it does nothing, and its owner asks IsContested
+)
 
 // Service is a port of the address. Either function may be nil. Each serves until the socket that it was given is
 // closed.
@@ -65,6 +76,7 @@ type Holder struct {
 	addrs  addresses
 	bound  atomic.Bool            // what Bound returns
 	fault  atomic.Pointer[string] // what Trouble returns
+	rival  atomic.Bool            // what IsContested returns
 	cancel context.CancelFunc
 	work   sync.WaitGroup
 
@@ -93,6 +105,19 @@ type addresses interface {
 func New(c Config) *Holder {
 	log := c.Log.With("virtual", c.Addr.String(), "interface", c.Interface)
 	return &Holder{cfg: c, addrs: kernel{}, conflict: conflict{cfg: c, log: log}}
+}
+
+// Address returns the address that the Holder is for.
+func (h *Holder) Address() netip.Addr { return h.cfg.Addr }
+
+// IsContested reports whether another host has the address, too.
+func (h *Holder) IsContested() bool { return h.rival.Load() }
+
+func (h *Holder) manner() Manner {
+	if h.cfg.Manner == nil {
+		return Defends
+	}
+	return h.cfg.Manner()
 }
 
 // Bound reports whether this node has the address.
@@ -158,6 +183,7 @@ func (h *Holder) hold(ctx context.Context) {
 	defer func() {
 		h.bound.Store(false)
 		h.fault.Store(nil)
+		h.rival.Store(false)
 		all.close()
 		h.cfg.Guardian.disarm()
 		h.conflict.close()
@@ -183,6 +209,7 @@ func (h *Holder) hold(ctx context.Context) {
 			trouble = err.Error()
 		}
 		h.fault.Store(&trouble)
+		h.rival.Store(h.conflict.rival != "")
 		switch {
 		case err != nil:
 			h.bound.Store(false)
@@ -226,6 +253,9 @@ func (h *Holder) step(ctx context.Context, all *sockets) (time.Duration, error) 
 		}
 		// A third of the lifetime, so that two renewals may fail.
 		pause = h.cfg.Lifetime / 3
+		if h.manner() == Insists {
+			pause, h.announceLeft = min(pause, time.Second), max(h.announceLeft, 1)
+		}
 		if fresh {
 			h.announceLeft = announcements
 			h.cfg.Guardian.disarm() // the interface may have been created anew
@@ -272,7 +302,7 @@ func (h *Holder) take(ctx context.Context) (fresh bool, err error) {
 		}
 	case first: // an earlier process has left the address here, and another node may have had it since
 		h.conflict.expect()
-	case h.conflict.look():
+	case h.conflict.look() && h.manner() != Yields:
 		h.announceLeft = max(h.announceLeft, 1)
 	}
 	h.added = true

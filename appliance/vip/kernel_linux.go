@@ -1,6 +1,7 @@
 package vip
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -92,9 +93,10 @@ func (kernel) add(c Config, p place) error {
 
 // route returns the route from the address to its network, for an interface without an address of its own in that
 // network. If the interface gets one later, the kernel prefers the route of that address, whose metric is 0. The
-// kernel removes the route together with the address.
+// kernel removes the route together with the address. So each moving address has a route with a metric of its own.
 func route(c Config, link netlink.Link) *netlink.Route {
-	const metric = 1 << 16
+	a := c.Addr.As16()
+	metric := 1<<16 + int(binary.BigEndian.Uint16(a[14:]))
 	to := netip.PrefixFrom(c.Addr, c.Prefix).Masked()
 	return &netlink.Route{LinkIndex: link.Attrs().Index, Dst: network(to), Src: c.Addr.AsSlice(),
 		Scope: netlink.SCOPE_LINK, Priority: metric}

@@ -72,11 +72,22 @@ func ownAddress(four bool, c config.Config) (netip.Addr, error) {
 	if err != nil {
 		return netip.Addr{}, fmt.Errorf("listing this host's addresses: %w", err)
 	}
+	all = slices.DeleteFunc(all, isHome(c))
 	onCable := func(a net.Addr) bool {
 		own, _ := netip.ParsePrefix(a.String())
 		return slices.ContainsFunc(c.Address.Cables(), func(p netip.Prefix) bool { return p.Addr() == own.Addr() })
 	}
 	return firstOwn(append(slices.DeleteFunc(slices.Clone(all), onCable), all...), four, c.Virtual)
+}
+
+// isHome returns a function that reports whether an address of this machine is a home address. A process that has died
+// may have left one behind, and the catalog is not open yet.
+func isHome(c config.Config) func(net.Addr) bool {
+	added := vip.Added(c.Virtual.Interface, c.Virtual.Lifetime)
+	return func(a net.Addr) bool {
+		p, err := netip.ParsePrefix(a.String())
+		return err == nil && !c.Virtual.Moves(p.Addr()) && slices.Contains(added, p.Addr())
+	}
 }
 
 // firstOwn does the work of ownAddress for a given list of addresses.
@@ -178,17 +189,27 @@ func (n *node) holdVirtual(hold bool) {
 			h.Hold()
 		default:
 			h.Release()
+			n.targets.Leave(h.Address())
 		}
 	}
 }
 
 // virtualServices returns the services that need sockets of their own at the virtual address: those of iSCSI and NFS
 // whose usual sockets do not accept connections to it.
-func (n *node) virtualServices(virtual netip.AddrPort) (all []vip.Service) {
-	if !covers(n.cfg.Address.Portal, virtual.String()) {
-		all = append(all, vip.Service{Port: virtual.Port(), Stream: n.target.Serve})
+func (n *node) virtualServices(virtual netip.AddrPort) []vip.Service {
+	return n.fitted(append(n.portalAt(virtual), n.shares.VirtualServices(virtual.Addr())...))
+}
+
+// portalAt returns the service for iSCSI at a moving address, unless the usual socket accepts connections to it.
+func (n *node) portalAt(a netip.AddrPort) []vip.Service {
+	if covers(n.cfg.Address.Portal, a.String()) {
+		return nil
 	}
-	all = append(all, n.shares.VirtualServices(virtual.Addr())...)
+	return []vip.Service{{Port: a.Port(), Stream: n.target.Serve}}
+}
+
+// fitted makes the connections of services use packets that the links pass.
+func (n *node) fitted(all []vip.Service) []vip.Service {
 	for i, s := range all {
 		if s.Stream != nil {
 			all[i].Stream = func(l net.Listener) error { n.fitPackets(l); return s.Stream(l) }

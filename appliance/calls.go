@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/detour"
+	"github.com/pmsapp/pmsapp/appliance/homes"
 	"github.com/pmsapp/pmsapp/appliance/shares"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -67,8 +68,9 @@ func (n *node) questions() map[string]cluster.Handler {
 	all["reserve"] = cluster.Handle(n.handleReserve)
 	all["stop"] = cluster.Handle(n.handleStop)
 	maps.Copy(all, detour.Handlers(n.started, map[string]cluster.Handler{
-		"serve":  cluster.Handle(n.handleServe),
-		"served": cluster.Handle(n.handleServed),
+		"serve":        cluster.Handle(n.handleServe),
+		"served":       cluster.Handle(n.handleServed),
+		homes.Question: cluster.Handle(n.handleBeat),
 	}))
 	return all
 }
@@ -100,6 +102,14 @@ func (n *node) handleAPI(ctx context.Context, _ ids.Node, c api.Call) (api.Reply
 		return api.Reply{}, err
 	}
 	return n.api.Do(ctx, c), nil
+}
+
+// handleBeat answers the leader, which asks whether this node can have its home address.
+func (n *node) handleBeat(ctx context.Context, from ids.Node, b homes.Beat) (homes.Report, error) {
+	if err := n.up(ctx); err != nil {
+		return homes.Report{}, err
+	}
+	return n.homes.Answer(ctx, from, b), nil
 }
 
 // handleReport answers a leader that considers handing over to this node (invariant 19).

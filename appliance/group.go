@@ -57,11 +57,11 @@ func (n *node) group(ctx context.Context) (uint16, error) {
 	}
 }
 
-// groupOf returns a function that tells the portal group of an address: own, or the group of the virtual address.
+// groupOf returns a function that tells the portal group of an address: own, or that of the moving addresses.
 func (n *node) groupOf(own uint16) func(netip.AddrPort) uint16 {
 	virtual := n.cfg.Virtual.Portals()
 	return func(portal netip.AddrPort) uint16 {
-		if slices.Contains(virtual, portal) {
+		if slices.Contains(virtual, portal) || (moving{n}).IsHome(portal) {
 			return targets.VirtualGroup
 		}
 		return own

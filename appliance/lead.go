@@ -77,6 +77,7 @@ func (l *leadership) Leads() {
 	l.mu.Unlock()
 	l.node.io.TookOver(l.node.cluster.LastContact())
 	l.node.shares.Lead(true)
+	l.node.homes.Wake()
 	if l.node.replicas.WasFenced() {
 		l.node.controller.Lead()
 	} else {
@@ -100,6 +101,7 @@ func (l *leadership) Follows() {
 	l.node.offers.endAll(asLeader)
 	l.node.shares.Lead(false)
 	l.node.shares.Drop(targets.ErrNotServed)
+	l.node.homes.Wake()
 	l.node.jobs.Wake()
 	l.look()
 }
@@ -109,6 +111,7 @@ func (l *leadership) Changed() {
 	if !l.acts() {
 		return
 	}
+	l.node.homes.Wake()
 	if err := l.applyExports(); err != nil {
 		l.node.log.Error("the exports in the catalog cannot all be offered to hosts", "err", err)
 	}
@@ -305,10 +308,10 @@ func (l *leadership) answersVirtual() bool {
 	return l.node.targets.KnownBut(func(v ids.Volume) bool { return away[v] || isForOthers(st, v) })
 }
 
-// isForOthers reports whether another node is to serve a volume, as an admin wants, and all hosts use the portals of
-// all nodes. So no host waits for the volume at the virtual address.
+// isForOthers reports whether another node is to serve a volume, and all hosts reach it at any node. So no host
+// waits for the volume at the virtual address.
 func isForOthers(st *catalog.State, v ids.Volume) bool {
-	return !st.Volumes[v].Server.IsZero() && st.PathsOf(v) == catalog.PathsNodes
+	return !st.Volumes[v].Wished().IsZero() && st.PathsOf(v) == catalog.PathsNodes
 }
 
 // holdWaiting makes the LUNs of volumes that this leader cannot serve hold their I/O (invariant 5).

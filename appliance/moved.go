@@ -31,7 +31,7 @@ func (n *node) watchAddress(ctx context.Context) {
 	defer tick.Stop()
 	card, last, seen := "", netip.Addr{}, 0
 	for {
-		cards, err := cardAddresses()
+		cards, err := cardAddresses(isHome(n.cfg))
 		if on := cardWith(cards, advertised.Addr()); on != "" {
 			card, seen = on, 0
 		} else if to := instead(cards[card], advertised.Addr(), n.cfg); err == nil && to.IsValid() {
@@ -74,8 +74,9 @@ func cardWith(cards map[string][]netip.Addr, addr netip.Addr) string {
 	return ""
 }
 
-// cardAddresses returns the addresses of each network card at which other machines can reach it.
-func cardAddresses() (map[string][]netip.Addr, error) {
+// cardAddresses returns the addresses of each network card at which other machines can reach it, apart from those for
+// which skip returns true.
+func cardAddresses(skip func(net.Addr) bool) (map[string][]netip.Addr, error) {
 	cards, err := net.Interfaces()
 	if err != nil {
 		return nil, err
@@ -87,7 +88,7 @@ func cardAddresses() (map[string][]netip.Addr, error) {
 			return nil, err
 		}
 		for _, a := range all {
-			if p, err := netip.ParsePrefix(a.String()); err == nil && p.Addr().IsGlobalUnicast() {
+			if p, err := netip.ParsePrefix(a.String()); err == nil && p.Addr().IsGlobalUnicast() && !skip(a) {
 				out[card.Name] = append(out[card.Name], p.Addr())
 			}
 		}

@@ -51,7 +51,8 @@ func (r *reservations) groups(v ids.Volume) []scsi.PortGroup {
 	if r.left.outdates(s, v) {
 		return []scsi.PortGroup{{ID: s.Nodes[r.cluster.Self()].Group, Access: scsi.StandingBy}}
 	}
-	return targets.Groups(exports.Ports(s, r.virtual), s.Nodes[s.Leader].Group, exports.Active(s, s.Volumes[v]))
+	return targets.Groups(exports.Ports(s, r.virtual), s.Nodes[s.Leader].Group, exports.Active(s, s.Volumes[v]),
+		s.IsRelayed(v))
 }
 
 // askLimit is how long another node may take to carry out a command about reservations. It is longer than the default

@@ -16,6 +16,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/detour"
 	"github.com/pmsapp/pmsapp/appliance/events"
+	"github.com/pmsapp/pmsapp/appliance/homes"
 	"github.com/pmsapp/pmsapp/appliance/metrics"
 	"github.com/pmsapp/pmsapp/appliance/onepath"
 	"github.com/pmsapp/pmsapp/appliance/outages"
@@ -72,6 +73,7 @@ type node struct {
 	opener        *distant.Opener  // opens mirrors on other nodes, which serve their volumes
 	virtual       *vip.Holder      // takes and releases the virtual address; nil: there is none
 	formerVirtual *vip.Holder      // holds virtual.former; nil: that is not set
+	homes         *homes.Keeper    // holds home addresses, and has volumes follow them
 	jobs          *backupjobs.Jobs // makes and restores backups
 	clients       clients          // connections to the virtual address while another node has it
 
@@ -172,6 +174,9 @@ func (n *node) run(ctx context.Context, reloads <-chan config.Reloadable) (err e
 	defer stopped()
 	// 1. Other nodes take over before this one stops serving. So hosts wait for milliseconds, and not until the others
 	//    have noticed the end.
+	if cause == nil && !n.isShutDown() {
+		n.homes.Leave(stop) // first, because QEMU pauses if its address moves right after its volume
+	}
 	n.giveBack(stop, cause)
 	n.handOver(stop, cause)
 	// 2. Hosts can no longer connect to this node. Otherwise they would come back while the rest ends.
@@ -212,6 +217,7 @@ func (n *node) serve(ctx context.Context, work *sync.WaitGroup) {
 	work.Go(func() { n.admin.Run(ctx) })
 	work.Go(func() { n.jobs.Run(ctx) })
 	work.Go(func() { n.onePath.Run(ctx) })
+	work.Go(func() { n.homes.Run(ctx) })
 	if n.power.session != nil {
 		work.Go(func() { n.watchPower(ctx) })
 	}

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"net/netip"
 	"runtime/debug"
 	"strconv"
 	"time"
@@ -73,7 +72,7 @@ func (n *node) guard(context.Context) (err error) {
 	if v.Portal == "" || v.Interface == "" {
 		return nil
 	}
-	if n.guardian, err = vip.NewGuardian(netip.MustParseAddrPort(v.Portal).Addr(), v.Lifetime, n.log); err != nil {
+	if n.guardian, err = vip.NewGuardian(v.Lifetime, n.log); err != nil {
 		n.log.Warn("the guardian of the virtual address did not start; if this process dies, clients of shares find "+
 			"the next "+
 			"leader some seconds later", "err", err)
@@ -176,7 +175,7 @@ func (n *node) openTargets(ctx context.Context) error {
 	n.targets = targets.New(targets.Config{Group: group, Portals: n.discoverable, Certain: n.certain, Hold: hold,
 		Current: n.current, Around: scsi.Around{Elsewhere: targets.Patient(n.reservations.elsewhere, hold),
 			Groups: n.reservations.groups, Postpones: n.onePath.Postpones},
-		Cluster: n.id.cluster, Verifier: admin.Verifier(n.cluster), Log: n.log})
+		Cluster: n.id.cluster, Verifier: admin.Verifier(n.cluster), Moving: moving{n}, Log: n.log})
 	n.reservations.targets = n.targets
 	n.offers = newOffers(n.targets)
 	n.shares, err = shares.NewServer(shares.ServerConfig{Sockets: n.sockets.nfs, Cluster: n.cluster, Events: n.events,
@@ -196,7 +195,7 @@ func (n *node) openTargets(ctx context.Context) error {
 	}
 	n.target, err = target.New(target.Config{Provider: offers, Log: n.log, Group: group, GroupOf: n.groupOf(group),
 		Own: ports.LastingSource, Refused: n.refused, Tunables: hostTunables(n.cfg.Timeouts.Hosts),
-		TLS: n.cluster.ReplicaServerTLS})
+		TLS: n.cluster.ReplicaServerTLS, Route: n.targets.Route})
 	if err != nil {
 		return fmt.Errorf("the target: %w", err)
 	}
@@ -243,6 +242,7 @@ func (n *node) openLeader(context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("the controller: %w", err)
 	}
+	n.homes = n.newHomes()
 	v := n.cfg.Virtual
 	if v.Portal == "" {
 		return nil
@@ -273,7 +273,8 @@ func (n *node) openAdmin(context.Context) error {
 	n.admin = admin.New(admin.Parts{Name: n.cfg.Name, Virtual: n.cfg.Virtual.Portal, Node: n, Log: n.log,
 		Cluster: n.cluster, Controller: n.controller, EventLog: n.events, Pools: n.pools, Budget: n.throttle,
 		Targets: n.targets, Target: n.target, NFS: n.shares, VirtualAddress: n.virtual, Recent: n.recent,
-		Started: time.Now(), Config: n.cfg, Backups: keeper, Counts: &n.io, Views: following, Jobs: n.jobs})
+		Started: time.Now(), Config: n.cfg, Backups: keeper, Counts: &n.io, Views: following, Jobs: n.jobs,
+		Homes: n.homes})
 	n.api = api.NewServer(n.admin, n.adminDigest, n.log)
 	n.api.Own(n.ownToken())
 	n.api.Metrics(metrics.Handler(n.cfg.Name, n.admin, &n.io, version.Short(), n.log))

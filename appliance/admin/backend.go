@@ -16,6 +16,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/fullpool"
 	"github.com/pmsapp/pmsapp/appliance/giveway"
 	"github.com/pmsapp/pmsapp/appliance/growth"
+	"github.com/pmsapp/pmsapp/appliance/homes"
 	"github.com/pmsapp/pmsapp/appliance/linger"
 	"github.com/pmsapp/pmsapp/appliance/links"
 	"github.com/pmsapp/pmsapp/appliance/metrics"
@@ -91,6 +92,7 @@ type Parts struct {
 	Target         *target.Server
 	NFS            *shares.Server
 	VirtualAddress *vip.Holder // nil: this node never has the virtual address
+	Homes          *homes.Keeper
 
 	Counts  *metrics.Volumes // counts the I/O of hosts on this node
 	Backups *backups.Keeper  // makes backups of the catalog; nil on a witness

@@ -173,6 +173,10 @@ func (b *Backend) clone(ctx context.Context, request string, source catalog.Volu
 	if err := mayClone(st, source, c); err != nil {
 		return v.ID, err
 	}
+	near, err := b.preferred(api.NewVolume{PreferredNode: c.PreferredNode})
+	if err != nil {
+		return v.ID, err
+	}
 	if c.Flatten {
 		if err := b.hasRoomForCopy(ctx, source, v, c.Snapshot, replicas); err != nil {
 			return v.ID, err
@@ -189,7 +193,7 @@ func (b *Backend) clone(ctx context.Context, request string, source catalog.Volu
 	v.Source = &catalog.Source{Volume: source.ID, Snapshot: x.ID, Size: x.Size}
 	req := controller.CloneVolume{Volume: v, Replicas: replicas, Limits: b.limitsNow(ctx, c.OverSubscribe)}
 	err = b.placed(ctx, v.Size, c.OverSubscribe, func(space []controller.Space) error {
-		req.Space = space
+		req.Space = preferring(near, space)
 		_, err := b.Controller.CloneVolume(ctx, req)
 		return err
 	})

@@ -42,7 +42,7 @@ func (b *Backend) gather(ctx context.Context) health.Facts {
 		work.Go(func() { paths = b.Survey(ctx) })
 		said = b.said.get(st, func() answers { return b.askAll(ctx) })
 		work.Wait()
-		f.Stranded = strandings(st, paths)
+		f.Stranded, f.HomeFaults = strandings(st, paths), b.Homes.Faults()
 	} else {
 		said = answers{pools: map[ids.Node][]api.Pool{self: b.ownPools()},
 			virtual: map[ids.Node]health.VirtualView{self: b.ownVirtual()},

@@ -16,6 +16,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/targets"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/target"
 )
 
 // AddHost implements api.Backend.
@@ -291,6 +292,7 @@ func (b *Backend) ownSessions() []api.Session {
 			HeaderDigest: s.Params.HeaderDigest,
 			DataDigest:   s.Params.DataDigest, ImmediateData: s.Params.ImmediateData, InitialR2T: s.Params.InitialR2T,
 			FirstBurst: s.Params.FirstBurst, MaxBurst: s.Params.MaxBurst, Commands: s.Tasks,
+			Moving: s.Login.Group == targets.VirtualGroup, Relay: b.relayOf(s.Login),
 			Waits: api.Waits{Volume: s.Waits.Unit, Data: s.Waits.Data, Order: s.Waits.Order, Memory: s.Waits.Memory,
 				Answers:       s.Waits.Taking,
 				OldestSeconds: s.Waits.Oldest.Seconds()}})
@@ -299,6 +301,15 @@ func (b *Backend) ownSessions() []api.Session {
 		return cmp.Or(cmp.Compare(a.Initiator, b.Initiator), a.Since.Compare(b.Since))
 	})
 	return all
+}
+
+// relayOf returns the name of the node that relays a login, or "".
+func (b *Backend) relayOf(l target.Login) string {
+	id, err := ids.Parse(l.Relay)
+	if err != nil {
+		return ""
+	}
+	return nodeName(b.Cluster.State(), ids.Node(id))
 }
 
 // sessionsOf returns the sessions of hosts on all nodes that answer within the limit.

@@ -28,6 +28,9 @@ func (b *Backend) Rehearse(ctx context.Context, r api.Rehearsal) error {
 	if r.Server != "" {
 		try(b.SetServer(ctx, "", r.Volume, api.SetServer{Server: r.Server}))
 	}
+	if r.Use != "" {
+		try(b.SetUse(ctx, "", r.Volume, api.SetUse{Use: r.Use}))
+	}
 	if r.Durability != "" {
 		try(b.SetDurability(ctx, "", r.Volume, api.NewDurability{Durability: r.Durability}))
 	}

@@ -94,9 +94,10 @@ func (b *Backend) addReplica(ctx context.Context, req controller.AddReplica, ove
 				"the former replica of %s on %s has not left yet", v.Name, nodeName(st, req.Node))
 			return false
 		}
-		req.Space = b.spaceFor(ctx, v.Size, over)
-		req.Limits = b.limitsNow(ctx, over)
-		err = b.Controller.AddReplica(ctx, req)
+		err = b.placed(ctx, v.Size, over, func(space []controller.Space) error {
+			req.Space, req.Limits = space, b.limitsNow(ctx, over)
+			return b.Controller.AddReplica(ctx, req)
+		})
 		occupied := errors.Is(err, controller.ErrBusy) || errors.Is(err, controller.ErrNoPlace)
 		return !occupied || !makesRoom(v, req.Node, req.Space)
 	})

@@ -17,8 +17,8 @@ import (
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
-// This file is about which node serves a volume. The leader does, unless an admin wants another node to. The
-// controller moves the volume; here people say what they want, and are told what is.
+// This file is about which node serves a volume. The leader does, unless an admin wants another node to, or the
+// volume follows its hosts. The controller moves the volume; here people say what they want, and are told what is.
 
 // SetServer implements api.Backend. It returns when the node serves the volume, or when something prevents that.
 func (b *Backend) SetServer(ctx context.Context, request, name string, w api.SetServer) (api.Volume, error) {
@@ -43,16 +43,15 @@ func (b *Backend) SetServer(ctx context.Context, request, name string, w api.Set
 		}
 	}
 	if err := b.propose(ctx, catalog.Command{Request: request, Body: catalog.SetServer{Volume: v.ID,
-		Server: n.ID}}); err != nil {
+		Server: n.ID, WithLeader: w.Server == "leader" && st.Relays()}}); err != nil {
 		return api.Volume{}, err
 	}
-	to := st.Nodes[cmp.Or(n.ID, b.Cluster.Self())]
+	to := st.Nodes[cmp.Or(b.Cluster.State().Volumes[v.ID].Wished(), b.Cluster.Self())]
 	if st.ServerOf(v) != to.ID {
 		if lost := b.Cuts(ctx, v.ID, to.ID); len(lost) > 0 {
 			out, err := b.show(v.ID)
 			out.Hint = fmt.Sprintf("%s serves %s as soon as %s %s a session there, too: log in at %s. That needs "+
-				"multipath, which QEMU and the guests of the Proxmox plugin do not have.", to.Name, v.Name,
-				names(lost), plural(lost, "has", "have"), to.Portal)
+				"multipath.", to.Name, v.Name, names(lost), plural(lost, "has", "have"), to.Portal)
 			return out, err
 		}
 	}
@@ -104,7 +103,11 @@ func (b *Backend) Cuts(ctx context.Context, v ids.Volume, n ids.Node) (hosts []s
 		return nil
 	}
 	st := b.Cluster.State()
-	return withoutPath(shown, b.sessionsOf(ctx, st, time.Second), nodeName(st, n))
+	now := b.sessionsOf(ctx, st, time.Second)
+	if st.IsRelayed(v) { // these hosts find the next server at the same address
+		now.Sessions = slices.DeleteFunc(now.Sessions, func(s api.Session) bool { return s.Moving })
+	}
+	return withoutPath(shown, now, nodeName(st, n))
 }
 
 // withoutPath returns the hosts that use a volume and have no session for it with a node. If the node did not report
@@ -144,18 +147,19 @@ func (b *Backend) awaitServer(ctx context.Context, v ids.Volume, n ids.Node, lim
 	await.Within(ctx, limit, func() bool { return serviceOf(b.Cluster.State(), v).Node == n })
 }
 
-// showServer adds to the description of a volume which node serves it, and which one an admin wants. r is the state of
+// showServer adds to the description of a volume which node serves it, and which one is to. r is the state of
 // the volume, which only the leader knows.
 func (b *Backend) showServer(st *catalog.State, v catalog.Volume, r controller.VolumeStatus, out *api.Volume) {
 	server := st.ServerOf(v)
 	if out.Served || !b.Leading() && (server != st.Leader || server == b.Cluster.Led()) {
 		out.ServedBy = nodeName(st, server)
 	}
-	wanted := st.Leader
+	wanted := cmp.Or(v.Wished(), st.Leader)
 	if !v.Server.IsZero() {
-		wanted, out.Server = v.Server, nodeName(st, v.Server)
+		out.Server = nodeName(st, v.Server)
 	}
-	if server == wanted || v.Server.IsZero() && server.IsZero() {
+	out.WithLeader, out.Follows, out.Use = v.WithLeader, st.Nodes[v.Follows].Name, useOf(st, v)
+	if server == wanted || v.Wished().IsZero() && server.IsZero() {
 		return
 	}
 	name := nodeName(st, wanted)

@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/encryption"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/history"
+	"github.com/pmsapp/pmsapp/appliance/homes"
 	"github.com/pmsapp/pmsapp/appliance/maintenance"
 	"github.com/pmsapp/pmsapp/appliance/replace"
 	"github.com/pmsapp/pmsapp/appliance/requests"
@@ -35,6 +36,7 @@ type subjects struct {
 	replace.Backend
 	api.EncryptionBackend
 	api.MaintenanceBackend
+	api.HomesBackend
 
 	requests    requests.Proposer
 	disks       *disks.Lister
@@ -73,6 +75,7 @@ func newSubjects(b *Backend) (s subjects) {
 	s.MaintenanceBackend = s.maintenance
 	s.Calls = backupcalls.New(backupcalls.Config{Cluster: b.Cluster, Requests: s.requests, Jobs: b.Jobs,
 		Node: backupNode{b}, State: b.Config.State})
+	s.HomesBackend = homes.Calls{Keeper: b.Homes, Requests: s.requests, Named: b.named, Sessions: b.Sessions}
 	s.disks = newDisks(b)
 	s.DisksBackend = s.disks
 	s.history = newHistory(b)

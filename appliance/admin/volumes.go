@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -103,9 +102,6 @@ func (b *Backend) createVolume(ctx context.Context, request string, w api.NewVol
 	return b.show(v.ID)
 }
 
-// reachWait is how long the creation of a volume waits for pools that the leader has not reached yet.
-const reachWait = 10 * time.Second
-
 // makeVolume creates a volume where there is space. If this node became leader a moment ago, it has not reached all
 // pools yet, and makeVolume waits for them.
 func (b *Backend) makeVolume(ctx context.Context, req controller.CreateVolume, near ids.Node, over bool) error {
@@ -114,24 +110,6 @@ func (b *Backend) makeVolume(ctx context.Context, req controller.CreateVolume, n
 		_, err := b.Controller.CreateVolume(ctx, req)
 		return err
 	})
-}
-
-// placed calls create with the space of the pools. It calls it again while no place was found, and this node has not
-// reached all pools yet.
-func (b *Backend) placed(ctx context.Context, size int64, over bool,
-	create func([]controller.Space) error) (err error) {
-	await.Within(ctx, reachWait, func() bool {
-		early := reaching(b.Controller.Status())
-		err = create(b.spaceFor(ctx, size, over))
-		return !early || !errors.Is(err, controller.ErrNoPlace)
-	})
-	return err
-}
-
-// reaching tells whether the leader still opens its first session with some node, and so knows nothing of the node's
-// pools.
-func reaching(st controller.Status) bool {
-	return slices.ContainsFunc(st.Nodes, func(x controller.NodeStatus) bool { return !x.Reachable && x.Err == "" })
 }
 
 // places checks that a volume can have its replicas, and finds the nodes that the admin has named for them.

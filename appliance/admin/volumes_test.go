@@ -3,7 +3,10 @@ package admin
 import (
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
@@ -29,17 +32,20 @@ func TestEnoughNodes(t *testing.T) {
 	}
 }
 
-// TestReaching: the creation of a volume waits for pools of which nothing is known yet, but not for pools that are
-// away.
+// TestReaching: a call that places a replica waits for pools of which nothing is known yet, and for a moment for a node
+// that has just started. It does not wait for pools that are away.
 func TestReaching(t *testing.T) {
-	up, away, first := controller.NodeStatus{Reachable: true}, controller.NodeStatus{Err: "connection refused"},
-		controller.NodeStatus{}
+	up, first := controller.NodeStatus{Reachable: true}, controller.NodeStatus{}
+	away, back := controller.NodeStatus{Err: "refused"}, controller.NodeStatus{Node: ids.Node{1}, Err: "refused"}
+	opinions := map[ids.Node]cluster.Liveness{back.Node: cluster.Alive}
 	for _, x := range []struct {
-		nodes []controller.NodeStatus
-		want  bool
-	}{{nil, false}, {[]controller.NodeStatus{up, away}, false}, {[]controller.NodeStatus{up, first}, true}} {
-		if got := reaching(controller.Status{Nodes: x.nodes}); got != x.want {
-			t.Errorf("%+v: %v", x.nodes, got)
+		other  controller.NodeStatus
+		waited time.Duration
+		want   bool
+	}{{up, 0, false}, {away, 0, false}, {first, returnWait, true}, {back, 0, true}, {back, returnWait, false}} {
+		if got := reaching(controller.Status{Nodes: []controller.NodeStatus{up, x.other}}, opinions,
+			x.waited); got != x.want {
+			t.Errorf("%+v after %v: %v", x.other, x.waited, got)
 		}
 	}
 }

@@ -12,6 +12,8 @@ type NewClone struct {
 	// Flatten has everything copied into the clone, as POST /v1/volumes/{name}/flatten does.
 	Flatten       bool `json:"flatten,omitempty"`
 	OverSubscribe bool `json:"over_subscribe,omitempty"` // as in NewVolume
+	// PreferredNode names a node that gets a replica if it has the source's snapshot, and room.
+	PreferredNode string `json:"preferred_node,omitempty"`
 	// Class is as in NewVolume; absent: that of the source volume. The clone begins in the pools of its source, and
 	// moves afterwards if these have another class.
 	Class string `json:"class,omitempty" empty:"refused"`

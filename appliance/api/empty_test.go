@@ -23,7 +23,8 @@ var mayBeEmpty = map[string]string{
 		NewUser.prefix NewUser.password NewVolume.name PlaceHost.beside RemovePool.pool Rename.name ReplaceNode.by
 		SetPaths.paths SetSchedule.volumes SetServer.server SetSnapshot.name UnlockShare.clients ?command ?node
 		ReplacePool.pool ?volume ?until PoolClass.pool PoolClass.class VolumeClass.class
-		NewRepository.name NewRepository.address ConfirmSheet.passphrase NewBackup.volumes`,
+		NewRepository.name NewRepository.address ConfirmSheet.passphrase NewBackup.volumes
+		SetUse.use NewHomeAddresses.addresses`,
 	"its type tells an empty list from none, and the back end refuses it": `
 		NewLUN.initiators NewLUN.add_initiators NewLUN.addresses NewExport.initiators NewExport.addresses
 		NewHost.addresses NewSnapshotLUN.addresses SetAddresses.addresses`,
@@ -32,7 +33,7 @@ var mayBeEmpty = map[string]string{
 		NewPool.node NewReceiver.least NewReceiver.from NewReceiver.ca NewReplica.node NewReplica.pool NewSchedule.at
 		NewSchedule.zone SetSchedule.at SetSchedule.zone NewShareRule.squash NewSnapshot.name NewVolume.nodes
 		NewVolume.preferred_node NewVolume.durability Restore.as Transfer.to NewAccess.hosts SetAccess.hosts ?after
-		ReplacePool.by
+		ReplacePool.by NewClone.preferred_node
 		?from ?offset ?length ?limit ?replicas ?kind ?profile ?seconds ?schedule ?every_seconds ?at ?zone`,
 	"it stands for none, for no, or for no change": `
 		Force.replica Force.confirm Withdraw.confirm NewClone.hosts NewVolume.hosts NewReplica.instead
@@ -42,7 +43,7 @@ var mayBeEmpty = map[string]string{
 		SetRules.delete_for_good SetSpace.trash
 		NewVolume.owner NewVolume.mode ShareOwner.owner ShareOwner.mode
 		SetTunables.profile SetTunables.set SetTunables.reset
-		?class ?server ?durability ?host ?paths ?beside
+		?class ?server ?use ?durability ?host ?paths ?beside
 		SetTunables.if_was ?purge ?unexport ?flatten ?tokens ?sessions ?local ?parts ?keep_last ?keep_hourly
 		?keep_daily ?keep_weekly ?keep_monthly ?keep_yearly`,
 	"it is a text for people, and selects nothing": `

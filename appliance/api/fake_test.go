@@ -48,6 +48,8 @@ type fake struct {
 	BesideBackend
 	DisksBackend
 	EncryptionBackend
+	HomesBackend
+	UseBackend
 	MaintenanceBackend
 
 	name    string

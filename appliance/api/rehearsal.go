@@ -12,6 +12,7 @@ type Rehearsal struct {
 	Class      string `query:"class"`
 	Server     string `query:"server"`
 	Durability string `query:"durability"`
+	Use        string `query:"use"`
 
 	Host   string `query:"host"`
 	Paths  string `query:"paths"`

@@ -118,6 +118,8 @@ type Backend interface {
 	BesideBackend
 	DisksBackend
 	EncryptionBackend
+	HomesBackend
+	UseBackend
 	MaintenanceBackend
 	ViewsBackend
 	DoubtsBackend

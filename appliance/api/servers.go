@@ -5,7 +5,7 @@ import "context"
 // SetServer is the body of POST /v1/volumes/NAME/server.
 type SetServer struct {
 	// Server is the name of the node that is to serve the volume, "leader" for the node that leads, whichever that is,
-	// or "auto" to leave it to the leader, which serves the volume itself at present.
+	// or "auto" to have the volume follow its hosts.
 	Server string `json:"server"`
 }
 

@@ -131,11 +131,17 @@ type Volume struct {
 	Share  bool   `json:"share,omitempty"`
 	Served bool   `json:"served"`
 	Epoch  uint64 `json:"last_served_epoch"`
-	// ServedBy is the node that serves the volume: its hosts' I/O goes there. Server is the node that an admin wants to
-	// serve it; absent: the leader is to. ServerReason says why another node serves it now.
+	// ServedBy is the node that serves the volume: its hosts' I/O goes there. Server is the node that an admin has
+	// named to serve it. ServerReason says why another node than the wished one serves it now.
 	ServedBy     string `json:"served_by,omitempty"`
 	Server       string `json:"server,omitempty"`
 	ServerReason string `json:"server_reason,omitempty"`
+	// WithLeader says that an admin wants the leader to serve the volume. If neither that nor Server is set, the volume
+	// follows its hosts, and Follows is the node whose home address they use; absent: the leader is to serve it.
+	WithLeader bool   `json:"with_leader,omitempty"`
+	Follows    string `json:"follows,omitempty"`
+	// Use is "exclusive", "shared" or "unknown". It is absent for a share, and until the upgrade is finished.
+	Use string `json:"use,omitempty"`
 
 	Replicas []Replica `json:"replicas"`
 	// Wanted is how many replicas the volume is to have. Missing ones are made as soon as a node has room. It is

@@ -81,6 +81,7 @@ type grammar struct {
 	CSI    csiCmds    `cmd:"" name:"csi" help:"The driver for Kubernetes."`
 
 	AddressGroup addressGroupCmds `cmd:"" help:"Address groups: the addresses of several hosts under one name."`
+	HomeAddress  homeAddressCmds  `cmd:"" help:"Home addresses, by which a volume follows its host to the node beside it."`
 	Encryption   encryptionCmds   `cmd:"" help:"The encryption of the traffic between replicas."`
 
 	Leader struct {

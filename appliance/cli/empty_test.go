@@ -53,6 +53,8 @@ func TestOptionalArguments(t *testing.T) {
 		"backup restore volume":      "it needs --all then",
 		"backup restore backup":      "it needs --all then",
 		"cluster upgrade check node": "it only looks",
+		"home-address add node":      "it needs --proposed then",
+		"home-address add address":   "it needs --proposed then",
 		"join token":                 "it asks for the token, or reads it from a file",
 		"leader transfer to":         "one node gets the leadership",
 		"hand-over to":               "one node gets the leadership",

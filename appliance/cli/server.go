@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
@@ -18,6 +19,8 @@ func (e *env) servedBy(v api.Volume, err error) error {
 	return e.show(v, func(w io.Writer) {
 		switch {
 		case v.ServerReason != "": // the hint says when the node will serve it
+		case v.Follows != "":
+			fmt.Fprintf(w, "%s serves %s, beside its hosts.\n", v.Follows, v.Name)
 		case v.Server == "":
 			fmt.Fprintf(w, "The leader serves %s.\n", v.Name)
 		default:
@@ -32,6 +35,11 @@ func (e *env) servedBy(v api.Volume, err error) error {
 // server says which node serves a volume and, if an admin wants another one, why that does not.
 func server(v api.Volume) string {
 	switch {
+	case v.Follows != "" && v.ServerReason != "":
+		return fmt.Sprintf("%s, and not %s beside its hosts, because %s", cmp.Or(v.ServedBy, "no node"), v.Follows,
+			v.ServerReason)
+	case v.Follows != "":
+		return v.ServedBy + ", because its hosts use the home address of this node"
 	case v.ServerReason != "":
 		return fmt.Sprintf("%s, and not %s as wished, because %s", cmp.Or(v.ServedBy, "no node"),
 			cmp.Or(v.Server, "the leader"), v.ServerReason)
@@ -41,11 +49,31 @@ func server(v api.Volume) string {
 	return v.ServedBy
 }
 
-// hasServers tells whether an admin wants another node than the leader to serve one of the volumes, or another node
-// does although the leader is to. Otherwise the leader serves all, and a list need not say so.
+// showRelays prints which nodes pass the connections of a volume's hosts on to its server, and what would spare them
+// that.
+func showRelays(line func(k, format string, a ...any), v api.Volume) {
+	var relays []string
+	for _, s := range v.Sessions {
+		if s.Relay != "" && !slices.Contains(relays, s.Relay) {
+			relays = append(relays, s.Relay)
+		}
+	}
+	for _, node := range relays {
+		if slices.ContainsFunc(v.Replicas, func(r api.Replica) bool { return r.Node == node }) {
+			line("relayed by", "%s", node)
+		} else {
+			spare := max(0, slices.IndexFunc(v.Replicas, func(r api.Replica) bool { return r.Node != v.ServedBy }))
+			line("relayed by", "%s, which has no replica: pmsapp volume replica move %s --from %s --to %s", node,
+				v.Name, v.Replicas[spare].Node, node)
+		}
+	}
+}
+
+// hasServers tells whether another node than the leader is to serve one of the volumes, or does although the leader is
+// to. Otherwise the leader serves all, and a list need not say so.
 func hasServers(volumes []api.Volume) bool {
 	for _, v := range volumes {
-		if v.Server != "" || v.ServerReason != "" {
+		if v.Server != "" || v.Follows != "" || v.ServerReason != "" {
 			return true
 		}
 	}

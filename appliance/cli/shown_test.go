@@ -162,7 +162,7 @@ func argsOf(command *kong.Node) []string {
 		return "x"
 	}
 	for _, p := range command.Positional {
-		if p.Required || command.Path() == "backup restore" {
+		if p.Required || slices.Contains([]string{"backup restore", "home-address add"}, command.Path()) {
 			args = append(args, of(p))
 		}
 	}

@@ -121,6 +121,11 @@ func (cmd volumeShowCmd) Run(e *env) error {
 		if err != nil {
 			return err
 		}
+		if v.LUN != nil && v.Use != "" && !e.JSON { // its hosts may be relayed
+			if with, err := c.VolumeWithSessions(e.ctx, v.Name); err == nil {
+				v.Sessions = with.Sessions
+			}
+		}
 		return e.show(v, func(w io.Writer) { showVolume(w, v) })
 	})
 }
@@ -147,6 +152,10 @@ func showVolume(w io.Writer, v api.Volume) {
 	}
 	if text := server(v); text != "" {
 		line("served by", "%s", text)
+	}
+	showRelays(line, v)
+	if v.Use == api.UseExclusive {
+		line("use", "exclusive: one host at a time")
 	}
 	line("served last", "in epoch %d", v.Epoch)
 	showClass(line, v)

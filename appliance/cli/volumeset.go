@@ -13,7 +13,9 @@ type volumeSetCmd struct {
 	Volume     string `arg:"" help:"The volume's name."`
 	Durability string `enum:",disk,memory" default:"" placeholder:"disk|memory" help:"disk: a write is acknowledged when every in-sync replica has it on stable media. memory: when every one has it in memory; what hosts have not flushed is lost if all replicas lose power, or restart, at once, and hosts must look at the disk again to learn of its write cache."`
 
-	Server string `help:"The storage node that serves the volume, beside the hosts that use it; leader or auto: whichever node leads. The hosts need multipath, and sessions with all nodes." placeholder:"NODE|leader|auto"`
+	Server string `help:"The storage node that serves the volume. leader: whichever node leads. auto: the node whose home address its hosts use, or else the leader." placeholder:"NODE|leader|auto"`
+
+	Use string `enum:",shared,exclusive" default:"" placeholder:"shared|exclusive" help:"exclusive: each host has one connection, and no two hosts use the volume at the same time; reads are faster then. shared: several hosts may use it at once."`
 
 	newClassFlag
 
@@ -34,16 +36,17 @@ func (cmd volumeSetCmd) Run(e *env) error {
 		l.Labels = map[string]string{}
 	}
 	said := l.Note != nil || l.Labels != nil
-	more := cmd.Durability != "" || cmd.Server != "" || said
+	more := cmd.Durability != "" || cmd.Server != "" || cmd.Use != "" || said
 	if !more && cmd.Class == "" {
 		return usageError{error: errors.New(
-			"say what is to change: --class, --durability, --server, --note or --label")}
+			"say what is to change: --class, --durability, --server, --use, --note or --label")}
 	}
 	return e.call(func(c *api.Client) error {
 		// Each setting has a call of its own. None may be refused after another one was made, so all but the labels are
 		// rehearsed, and the labels come first. A program gets one answer, which is the one about the last change.
-		rest := api.Rehearsal{Volume: cmd.Volume, Class: cmd.Class, Server: cmd.Server, Durability: cmd.Durability}
-		if several(said, cmd.Class != "", cmd.Server != "", cmd.Durability != "") {
+		rest := api.Rehearsal{Volume: cmd.Volume, Class: cmd.Class, Server: cmd.Server, Durability: cmd.Durability,
+			Use: cmd.Use}
+		if several(said, cmd.Class != "", cmd.Server != "", cmd.Use != "", cmd.Durability != "") {
 			if err := c.Rehearse(e.ctx, rest); err != nil {
 				return err
 			}
@@ -57,6 +60,14 @@ func (cmd volumeSetCmd) Run(e *env) error {
 			v, err := c.SetLabels(e.ctx, cmd.Volume, l)
 			if err != nil || !e.JSON || rest == (api.Rehearsal{Volume: cmd.Volume}) {
 				if err := e.labelled(v, err); err != nil {
+					return err
+				}
+			}
+		}
+		if cmd.Use != "" {
+			v, err := c.SetUse(e.ctx, cmd.Volume, cmd.Use)
+			if err != nil || !e.JSON || rest == (api.Rehearsal{Volume: cmd.Volume, Use: cmd.Use}) {
+				if err := e.used(v, err); err != nil {
 					return err
 				}
 			}
@@ -85,6 +96,14 @@ func (cmd volumeSetCmd) Run(e *env) error {
 			fmt.Fprintf(w, "%s has the durability %s. %s\n", v.Name, v.Durability, whatItMeans(v))
 		})
 	})
+}
+
+// used prints whether a volume is exclusive now. If err is not nil, it only returns err.
+func (e *env) used(v api.Volume, err error) error {
+	if err != nil {
+		return err
+	}
+	return e.show(v, func(w io.Writer) { fmt.Fprintf(w, "%s is %s.\n", v.Name, v.Use) })
 }
 
 // several tells whether more than one of the settings of a command is given.

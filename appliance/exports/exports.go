@@ -34,14 +34,15 @@ func Active(s *catalog.State, v catalog.Volume) uint16 {
 // who serves it. Usually it is the same node again. So hosts are not told to look for another path meanwhile.
 // A node whose replica is not in sync does not get the volume.
 func isPresumed(s *catalog.State, v catalog.Volume) bool {
-	return s.ServerOf(v).IsZero() && !v.ServedBy.IsZero() && v.ServedBy == v.Server && !v.Foreign &&
+	return s.ServerOf(v).IsZero() && !v.ServedBy.IsZero() && v.ServedBy == v.Wished() && !v.Foreign &&
 		catalog.HasNode(v.InSync, v.ServedBy)
 }
 
 // unit returns a volume as hosts see it.
 func unit(s *catalog.State, v catalog.Volume) targets.Unit {
 	return targets.Unit{Volume: v.ID, Name: v.Name, Geometry: Geometry(v), Access: Active(s, v),
-		Presumed: isPresumed(s, v), Reserved: s.Reservations[v.ID], Index: s.Index}
+		Presumed: isPresumed(s, v), Exclusive: v.Use == catalog.UseExclusive,
+		Reserved: s.Reservations[v.ID], Index: s.Index}
 }
 
 // Mapped returns the hosts in the catalog, and the volumes that are mapped to them.

@@ -32,6 +32,8 @@ type Facts struct {
 	Nodes []Node
 	// Volumes is sorted by name. It does not have deleted volumes.
 	Volumes []Volume
+	// HomeFaults says what is wrong with home addresses. Only the leader knows that.
+	HomeFaults []warning.HomeFault
 	// Stranded has the volumes that some connected hosts cannot use. Only the leader knows them.
 	Stranded []Stranding
 

@@ -16,7 +16,7 @@ func Warnings(f Facts) []warning.Warning {
 	all := slices.Clone(f.Reported)
 	for _, find := range []rule{
 		twoVoters, noLeader, nodesAway, stateDisks, clocksApart, powerFaults,
-		narrowLinks, downLinks, virtualFaults, sharesAddress,
+		narrowLinks, downLinks, virtualFaults, homeFaults, sharesAddress,
 		pathsUnused, disksAiling, disksWearingTogether,
 		withoutPool, poolsFailed, poolsFull, poolsFilling, poolsMisplaced, draining,
 		replicasMissing, snapshotsLacking, leftovers, resyncsHeld, longChains, classesLacking,

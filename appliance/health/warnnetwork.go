@@ -85,6 +85,13 @@ func virtualFaults(f Facts) (out []warning.Warning) {
 	return out
 }
 
+func homeFaults(f Facts) (out []warning.Warning) {
+	for _, x := range f.HomeFaults {
+		out = append(out, warning.HomeAddress.About(warning.Node(x.Node), x))
+	}
+	return out
+}
+
 func sharesAddress(f Facts) []warning.Warning {
 	if len(f.State.Shares) == 0 {
 		return nil

@@ -180,6 +180,10 @@ func networkStates() []troubled {
 			*s.node(1).Virtual = VirtualView{Portal: "192.0.2.9:3260", Outside: true,
 				Fault: "it is outside the networks of its interface eth0"}
 		}},
+		{"a home address that another machine has", func(s *site) {
+			s.HomeFaults = []warning.HomeFault{{Node: "b", Address: "192.0.2.52",
+				Error: "the host with the hardware address 02:00:00:00:00:07 has it, too"}}
+		}},
 		{"virtual addresses that differ", func(s *site) { s.node(0).Virtual.Portal = "192.0.2.9:3260" }},
 		{"no node has the virtual address", func(s *site) { s.Virtual, s.Unbound = "192.0.2.9:3260", true }},
 		{"no NFS", func(s *site) { s.shares("", "") }},
@@ -304,7 +308,7 @@ func volumeStates() []troubled {
 				Leads: true}}
 		}},
 		{"chosen servers", func(s *site) {
-			s.Virtual = "192.0.2.9:3260"
+			s.Virtual, s.State.Upgraded = "192.0.2.9:3260", catalog.FollowingSince-1 // before relays
 			chosen(s, s.volume("vm1", InSync), ids.Node{9})
 			chosen(s, s.volume("vm2", InSync), s.node(1).ID)
 			id := chosen(s, s.volume("vm3", InSync, InSync), s.node(1).ID)

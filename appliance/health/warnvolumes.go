@@ -43,9 +43,10 @@ func hostsStranded(f Facts) (out []warning.Warning) {
 
 // WithOnePath returns the hosts that reach a volume at one address only: the virtual address, or the node to which
 // they are redirected. virtual tells whether there is a virtual address; without one, hosts use all nodes by default.
+// Hosts that are relayed reach the volume at every node, and do not count.
 func WithOnePath(st *catalog.State, v ids.Volume, virtual bool) (out []warning.OnePath) {
 	usesOne := func(paths string) bool { return paths != catalog.PathsNodes && (paths != "" || virtual) }
-	if e, ok := st.Exports[v]; ok && usesOne(e.Paths) {
+	if e, ok := st.Exports[v]; ok && usesOne(e.Paths) && (e.Paths != "" || !st.IsRelayed(v)) {
 		out = append(out, "")
 	}
 	for _, m := range st.Maps[v] {

@@ -18,6 +18,9 @@
 // node ("Other nodes that serve volumes" in replication/controller/DESIGN.md). Nothing here concerns the safety of
 // data: a recall is an ordinary move, and a postponed command has not begun.
 //
+// A host that comes to a moving address for an exported volume needs none of this once the cluster relays such logins.
+// What remains are mapped LUNs, and hosts at the leader's own portal.
+//
 // Hosts are told apart by their iSCSI names. So QEMU counts as having multipath if another initiator of the same name
 // has a session with the server.
 //

@@ -63,10 +63,11 @@ func (k *Keeper) Postpones(v ids.Volume, l target.Login) bool {
 	st, isVirtual := k.cfg.State(), l.Group == targets.VirtualGroup
 	p := path{v, serverOf(st, v), l.Initiator, l.ISID, l.Group}
 	switch leads := k.cfg.Leads(); {
-	case isVirtual && !leads: // the address goes to the next leader, where the host repeats the command
+	// The address goes to the next leader, or relays the next login to the server. The host repeats the command there.
+	case isVirtual && (!leads || st.IsRelayed(v)):
 		l.Drop(targets.ErrNotServed)
 		return true
-	case !leads, !isVirtual && st.Volumes[v].Server.IsZero() && (p.server.IsZero() || p.server == k.cfg.Self):
+	case !leads, !isVirtual && st.Volumes[v].Wished().IsZero() && (p.server.IsZero() || p.server == k.cfg.Self):
 		return false
 	}
 	k.mu.Lock()

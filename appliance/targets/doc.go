@@ -12,7 +12,9 @@
 // uses, and where its login is redirected to), logins.go and refusals.go (who may log in to what), view.go (what a
 // host finds there), units.go (what answers its commands), waiting.go (held I/O), absence.go (hosts that do
 // not wait that long), asking.go (questions for the node that serves a volume), groups.go (ALUA), moves.go (a volume
-// that goes from one server to another). registry.go updates all of this when the catalog changes. nodetarget.go is for
-// other nodes that use this node's replicas, verify.go for nodes that check which units hosts find at a portal.
-// sources.go keeps out addresses that are about to lose a volume, and asksource.go tells a host its own address.
+// that goes from one server to another), routes.go (logins that are relayed to it), deadends.go (relays that
+// fail), entrances.go (by which addresses its hosts come). registry.go updates all of this when the catalog changes.
+// nodetarget.go is for other nodes that use this node's replicas, verify.go for nodes that check which units hosts find
+// at a portal. sources.go keeps out addresses that are about to lose a volume, and asksource.go tells a host its own
+// address.
 package targets

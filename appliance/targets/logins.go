@@ -16,6 +16,12 @@ import (
 // Credentials returns how a host has to prove its identity. A host that has failed several times is refused for a
 // while.
 func (r *Registry) Credentials(l target.Login) (iscsi.Auth, error) {
+	if l.Relay != "" && !r.isMoving(l) { // this node does not know yet that the upgrade is finished
+		return iscsi.Auth{}, errNoServer
+	}
+	if l.Relay != "" && r.cfg.Moving.IsLeaving() { // the session would end at once, and QEMU would pause then
+		return iscsi.Auth{}, errNoServer
+	}
 	r.mu.Lock()
 	late := r.slow.blocked(attemptOf(l), r.now())
 	r.mu.Unlock()
@@ -29,6 +35,9 @@ func (r *Registry) Credentials(l target.Login) (iscsi.Auth, error) {
 	defer r.mu.Unlock()
 	if err != nil {
 		return iscsi.Auth{}, err
+	}
+	if r.awaitsServer(l, w) { // before the host has had an answer, so that its login may still take another route
+		return iscsi.Auth{}, errNoServer
 	}
 	return iscsi.Auth{Initiator: w.chap, Own: w.own}, nil
 }
@@ -50,6 +59,9 @@ func (r *Registry) Open(l target.Login) (target.Opened, error) {
 		me := attemptOf(l)
 		r.slow.clearFailures(func(a attempt) bool { return a == me })
 	}
+	if r.awaitsServer(l, w) && !slices.Contains([]uint16{0, r.cfg.Group}, r.destination(l)) {
+		return target.Opened{}, errTooLate
+	}
 	if err := r.belongs(l, w); err != nil {
 		return target.Opened{}, err
 	}
@@ -58,7 +70,10 @@ func (r *Registry) Open(l target.Login) (target.Opened, error) {
 	}
 	s := &session{Nexus: w.target.Nexus(l), login: l, view: w, in: r, ended: make(chan struct{})}
 	w.sessions[s] = struct{}{}
-	return target.Opened{Nexus: s}, nil
+	if r.isMoving(l) {
+		s.AllowLeases()
+	}
+	return target.Opened{Nexus: s, Moving: r.isMoving(l)}, nil
 }
 
 func (r *Registry) now() time.Time {
@@ -139,6 +154,11 @@ func (r *Registry) admitDiscovery(l target.Login) error {
 func (r *Registry) Discover(l target.Login) []target.Discovered {
 	portals := r.cfg.Portals()
 	found := target.Portal{Addr: l.Portal, Group: l.Group}
+	if r.isMoving(l) && r.cfg.Moving.IsHome(l.Portal) { // a host uses only one moving address
+		portals = append([]target.Portal{found}, slices.DeleteFunc(slices.Clone(portals), func(p target.Portal) bool {
+			return p.Group == VirtualGroup
+		})...)
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var all []target.Discovered

@@ -136,6 +136,8 @@ func (r *Registry) access(w *view) (group uint16) {
 // stands by for a failed disk. The caller holds mu.
 func (r *Registry) belongs(l target.Login, w *view) error {
 	switch {
+	case r.awaitsServer(l, w):
+		return errNoServer
 	case w.paths == PathsNodes:
 		return nil
 	case l.Group == VirtualGroup: // the address comes to this node only when all its units take commands

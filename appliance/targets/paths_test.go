@@ -167,7 +167,9 @@ func TestNoPathToStandby(t *testing.T) {
 	h := newRegistry(&certain)
 	h.cfg.Portals = three
 	leader := uint16(0)
-	h.cfg.Around.Groups = func(ids.Volume) []scsi.PortGroup { return Groups([]uint16{3, 4, VirtualGroup}, leader, 0) }
+	h.cfg.Around.Groups = func(ids.Volume) []scsi.PortGroup {
+		return Groups([]uint16{3, 4, VirtualGroup}, leader, 0, false)
+	}
 	export := Export{Unit: Unit{Volume: v, Name: "vol", Geometry: geometry}, LUN: 1, Paths: PathsRedirect}
 	apply := func() {
 		t.Helper()
@@ -223,7 +225,7 @@ func TestOnlyPortal(t *testing.T) {
 		if paths == PathsRedirect {
 			h.cfg.Portals = three
 		}
-		h.cfg.Around.Groups = func(ids.Volume) []scsi.PortGroup { return Groups([]uint16{3}, 3, 0) }
+		h.cfg.Around.Groups = func(ids.Volume) []scsi.PortGroup { return Groups([]uint16{3}, 3, 0, false) }
 		host := Host{Name: "a", IQNs: []string{"iqn.a"}, Paths: paths}
 		var units []Unit
 		for n := range uint16(2) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -32,6 +33,7 @@ type Config struct {
 	// Verifier are the credentials of nodes that log in to check the LUNs at a portal. If it has no secret, no node
 	// can.
 	Verifier iscsi.Auth
+	Moving   Moving           // nil: no login is relayed
 	Now      func() time.Time // time.Now if nil
 	Log      *slog.Logger
 }
@@ -45,9 +47,11 @@ type Registry struct {
 
 	mu        sync.Mutex // guards the fields below
 	views     map[viewKey]*view
-	closing   map[owner]struct{} // owners of views that are about to end or change: logins are refused for now
-	narrowing []*narrowed        // logins from addresses that are about to lose a view are refused for now, too
-	slow      backoff            // delays logins after failures
+	closing   map[owner]struct{}      // owners of views that are about to end or change: logins are refused for now
+	narrowing []*narrowed             // logins from addresses that are about to lose a view are refused for now, too
+	slow      backoff                 // delays logins after failures
+	routes    map[*route]struct{}     // the logins that this node relays
+	dialing   map[netip.Addr]*dialing // by moving address, while its relays reach no server
 
 	units   map[ids.Volume]*unit
 	devices map[ids.Volume]served   // the devices of the volumes that this node serves
@@ -57,6 +61,7 @@ type Registry struct {
 // New returns a Registry without targets.
 func New(cfg Config) *Registry {
 	return &Registry{cfg: cfg, views: map[viewKey]*view{}, closing: map[owner]struct{}{},
+		routes: map[*route]struct{}{}, dialing: map[netip.Addr]*dialing{},
 		units: map[ids.Volume]*unit{}, devices: map[ids.Volume]served{}, waits: map[ids.Volume]*waiting{}}
 }
 
@@ -106,6 +111,7 @@ func (r *Registry) Apply(exports []Export, hosts []Host, mapped []Unit) error {
 			r.removeUnit(u)
 		}
 	}
+	r.reroute()
 	return errors.Join(errs...)
 }
 

@@ -18,9 +18,10 @@ type Unit struct {
 	Access   uint16 // the port group of the node that serves the volume; 0: no node does
 	// Presumed says that a new leader has not yet decided who serves the volume. Access is the node that has served it
 	// for the former leader, and will probably go on.
-	Presumed bool
-	Reserved reserve.State // registrations and reservations of hosts
-	Index    uint64        // the index of the catalog's state that Reserved comes from
+	Presumed  bool
+	Exclusive bool          // it has one user at a time
+	Reserved  reserve.State // registrations and reservations of hosts
+	Index     uint64        // the index of the catalog's state that Reserved comes from
 }
 
 // target returns the name of the target that the volume has if it is exported.
@@ -46,11 +47,13 @@ func (r *Registry) setUnit(now Unit) {
 		r.units[now.Volume] = u
 		u.lu.Reserved(now.Reserved, now.Index) // has to be set before anything is served
 		u.lu.Expect(now.Geometry)
+		u.lu.SetExclusive(now.Exclusive)
 		r.connect(u)
 		return
 	}
 	u.lu.Reserved(now.Reserved, now.Index)
 	u.lu.Expect(now.Geometry)
+	u.lu.SetExclusive(now.Exclusive)
 	moved := u.Access != now.Access || u.Presumed && !now.Presumed
 	u.Unit = now
 	if moved {
@@ -149,8 +152,18 @@ func (r *Registry) standBy(v ids.Volume, goOn func(*view) bool) {
 	delete(r.devices, v)
 	delete(r.waits, v)
 	for _, w := range r.views {
-		if w.has(v) && !(w.paths == PathsNodes && goOn(w)) {
-			w.drop(ErrNotServed, every)
+		if !w.has(v) {
+			continue
+		}
+		stay := w.paths == PathsNodes && goOn(w)
+		for s := range w.sessions {
+			switch l := s.login; {
+			case stay && !(w.isExport() && r.isMoving(l)): // a moving address never stands by for an export
+			case r.findsNext(l, r.units[v]):
+				l.Drop(errRerouted)
+			default:
+				l.Drop(ErrNotServed)
+			}
 		}
 	}
 }

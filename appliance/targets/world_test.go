@@ -81,7 +81,7 @@ func (w *world) node(group uint16, addr string) *worldNode {
 			if v == w.second {
 				serves = groupA
 			}
-			return Groups([]uint16{groupA, groupB}, w.leader, serves)
+			return Groups([]uint16{groupA, groupB}, w.leader, serves, false)
 		}}})
 	var err error
 	n.server, err = target.New(target.Config{Provider: Provider{Hosts: n.hosts}, Group: group,

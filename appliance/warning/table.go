@@ -62,7 +62,7 @@ func Table() []Row {
 		PoolUnused.Row, DiskFailing.Row, DiskWorn.Row, DisksWear.Row,
 		ReplicaMissing.Row, SnapshotCopies.Row, VolumeWaits.Row, HostPath.Row, VolumeServer.Row,
 		VolumeClass.Row, CloneChain.Row, CloneSource.Row, LeftoverReplica.Row,
-		VirtualAddress.Row, Clock.Row, Power.Row, CatalogBackup.Row, CatalogFull.Row,
+		VirtualAddress.Row, HomeAddress.Row, Clock.Row, Power.Row, CatalogBackup.Row, CatalogFull.Row,
 		Draining.Row, Maintenance.Row, ResyncHeld.Row, TargetName.Row, Releases.Row, Upgrade.Row,
 		ScheduleFails.Row, ScheduleLimit.Row, SchedulePaused.Row,
 		BackupOverdue.Row, RepositoryFails.Row, OtherWriter.Row, BackupFails.Row, BackupBad.Row, BackupDamaged.Row,

@@ -14,6 +14,7 @@
 //	roles.js      who is logged in, and what that role may do
 //	older.js      reads the errors of leaders with an older release
 //	access.js     which hosts may use a volume; sessions.js which are connected, and the question before they lose it
+//	homes.js      the home addresses
 //	history.js    I/O and space over time; charts.js draws a chart, and axes.js chooses its scales
 //	picture.js    the picture of the cluster; topology.js says what it shows, and layout.js where
 //	guide.js      shows the steps of a guide; links.js has its address, and runs.js repeats its long changes

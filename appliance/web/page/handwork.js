@@ -48,6 +48,8 @@ export const handwork = {
     'Only if they never come back, let the clones copy what can still be read.'],
   'leftover-replica': ({ name, node }) => [`The replica ${name} on ${node} only takes space. If you need its data, adopt it before you remove the pool.`,
     `To get the space back, replace the pool of ${node}.`],
+  'home-address': ({ name, args }) => [`Find out which other machine has ${args.address}, and give it another address.`, readLog(name),
+    'Or remove the home address under "Nodes and pools", and add another one.'],
   'virtual-address': ({ name, args }) => args.cause === 'unbound' ? ['Transfer the leadership, so that another node takes the address.']
     : args.cause === 'differs' ? ['Make virtual.portal the same in pmsapp.toml on all storage nodes.', restart('each node whose file you have changed')]
       : [[`Compare ${args.address} with the networks of ${name}. It has to be a free address in one of them.`, 'ip address'],

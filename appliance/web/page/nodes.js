@@ -14,6 +14,7 @@ import { isRunning } from './runs.js'
 import { poolKey } from './replace.js'
 import { cutsOff } from './sessions.js'
 import { traffic } from './maintenance.js'
+import { homes } from './homes.js'
 import { changePoolClass, classSpace } from './classes.js'
 
 export function nodes() {
@@ -29,7 +30,7 @@ export function nodes() {
         p.size > 0 ? filled(n, p) : 'unknown', promised(p), p.snapshots ? bytes(p.snapshots) : '', p.trash ? bytes(p.trash) : '', fullIn(p), may('admin') ? poolActions(s, n, p) : ''] }))),
     'No node has a pool yet. A pool is a disk, or a directory on a disk of its own, that stores volumes.'),
     changePoolClass(s)), classSpace(s),
-    disks(),
+    disks(), homes(),
     may('operator') && h('section', {}, h('h2', {}, 'Cluster'), upgrade(s), traffic(),
       h('p', { class: 'row' }, s.nodes.length > 1 && opens('Transfer leadership…', 'hand-over'), opens('Change the keys…', 'new-keys'), press('Shut down cluster…', shutDown, true, 'admin')),
       may('admin') && h('p', {}, 'Download: ', h('a', { href: '/v1/catalog', download: 'pmsapp-catalog.backup' }, 'catalog backup'),

@@ -6,6 +6,7 @@ import { badge, fold } from './parts.js'
 import { may } from './roles.js'
 import { opens } from './links.js'
 import { token } from './members.js'
+import { addHomes, knownHomes, whatHomesDo } from './homes.js'
 import { newReceiver } from './settings.js'
 import { newUser } from './users.js'
 import { create } from './newvolume.js'
@@ -15,6 +16,7 @@ export function start() {
   const s = want('/v1/status'), users = want('/v1/users'), receivers = want('/v1/notify')
   if (!s || s.refused || !want('/v1/hosts')) return h('p', {}, 'Loading …') // the form for a volume offers the hosts
   const votes = s.nodes.filter(n => n.voter).length, storage = s.nodes.filter(n => n.role === 'storage').length
+  const homes = storage > 1 && knownHomes()
   const step = (key, title, done, says, ...more) => h('section', { 'data-key': key }, h('h2', {}, title, ' ', done ? badge('good', done) : ''), h('p', {}, says), more)
   return h('div', {}, h('h1', {}, 'First steps'),
     step('user', 'Add a user', users?.length && count(users.length, 'user'),
@@ -24,6 +26,7 @@ export function start() {
       `${storage < 2 ? 'Data is safe when a second storage node has a copy of it. ' : ''}A cluster works while more than half of its nodes are up. ` +
       'With three nodes, any one of them may fail. The third one can be a witness: a small machine that votes and stores no data.',
       votes > 2 && storage > 1 ? '' : token()),
+    homes ? step('homes', 'Serve each host from its own machine', !homes.lacking && count(homes.addresses.length, 'home address', 'home addresses'), whatHomesDo, addHomes(homes)) : '',
     step('told', 'Get notified', receivers?.length && count(receivers.length, 'receiver'),
       'The cluster goes on when a disk or a node fails, so nobody may notice. Have problems sent to you by mail or chat.',
       receivers?.length ? '' : fold('first-receiver', 'Add a receiver', newReceiver, 'admin')),

@@ -48,10 +48,11 @@ export const waits = v => v.restoring ? h('section', {}, jobBar(v.restoring))
   : [v.reason ? h('div', { class: 'note bad' }, v.reason, !v.served && [' ', h('a', { href: '#/repairs' }, 'What can be done')]) : '',
   v.holding ? h('p', { class: 'note bad' }, `I/O waits: ${v.holding}`) : '']
 
-/** served says which node serves a volume, and why it is not the one that an admin has chosen. */
+/** served says which node serves a volume, and why. */
 function served(v, s) {
   return [h('dt', {}, 'Served by'), h('dd', {}, v.served_by || v.served && s.leader || 'no node',
-    v.server_reason ? `. It is to be ${v.server || 'the leader'}, but ${v.server_reason}.` : '')]
+    v.server_reason ? `. It is to be ${v.server || v.follows || 'the leader'}, but ${v.server_reason}.`
+      : v.follows ? ', because its hosts use the home address of this node' : '')]
 }
 
 /** serving is the form that chooses the node which serves a volume. */
@@ -59,13 +60,23 @@ function serving(v, s) {
   const nodes = s.nodes.filter(n => n.role === 'storage').map(n => [n.name, n.name])
   return nodes.length < 2 ? '' : fold(`server-${v.id}`, 'Serving node', () => form({
     key: `serve-${v.id}`, button: 'Save',
-    fields: [{ name: 'server', label: 'Node', type: 'select', value: v.server ?? 'leader', options: [['leader', 'the leader'], ...nodes],
-      hint: 'Reads are fastest if the node is on the same machine as the host that uses the volume. The host needs multipath, and a session with each node. QEMU and the guests of the Proxmox plugin never have that.' }],
+    fields: [{ name: 'server', label: 'Node', type: 'select', value: v.server ?? (v.with_leader || !v.use ? 'leader' : 'auto'),
+      options: [...v.use ? [['auto', 'the node beside its hosts']] : [], ['leader', 'the leader'], ...nodes],
+      hint: 'Reads are fastest if the node is on the same machine as the host that uses the volume. A volume follows a host that uses a home address by itself.' }],
     send: f => ({ path: path('volumes', v.name, 'server'), body: f }),
     cli: f => `pmsapp volume set ${shell(v.name)} --server ${shell(f.server)}`,
     done: made => made.hint && notice(`The serving node of ${made.name}`, [made.hint]),
   }))
 }
+
+/** use is the form that says whether several hosts use a volume at the same time. */
+const use = v => !v.use ? '' : fold(`use-${v.id}`, 'Use by hosts', () => form({
+  key: `use-${v.id}`, button: 'Save',
+  fields: [{ name: 'use', label: 'Use', type: 'select', value: v.use === 'exclusive' ? v.use : 'shared', options: [['shared', 'shared: several hosts at once'], ['exclusive', 'exclusive: one host at a time']],
+    hint: 'Reads of an exclusive volume do not wait for the other nodes. Each host must have only one connection with it.' }],
+  send: f => ({ path: path('volumes', v.name, 'use'), body: f }),
+  cli: f => `pmsapp volume set ${shell(v.name)} --use ${shell(f.use)}`,
+}))
 
 /** durability is the form that chooses when a write is confirmed. */
 const durability = v => fold(`durability-${v.id}`, 'Change the durability', () => form({
@@ -155,7 +166,7 @@ function settings(v, s) {
       send: f => ({ path: path('volumes', v.name, 'labels'), body: f }),
       cli: f => `pmsapp volume set ${shell(v.name)} --note ${shell(f.note)}`,
     })),
-    changeClass(v, s), serving(v, s), durability(v),
+    changeClass(v, s), serving(v, s), use(v), durability(v),
     free && fold(`name-${v.id}`, 'Rename', () => rename(v)),
     h('p', {}, asks({ text: 'Scrub', key: `scrub-${v.id}`, title: `Scrub ${v.name}`, danger: false,
       says: 'All data is read from every replica and compared. Bad data is repaired from a good replica. Hosts can use the volume meanwhile. The progress is on the page Tasks.',

@@ -1,0 +1,71 @@
+package api
+
+import "context"
+
+// HomeAddresses is the answer to GET /v1/home-addresses.
+type HomeAddresses struct {
+	Addresses []HomeAddress `json:"addresses"`
+	// Lacking names the storage nodes that could get a home address. It is absent while the cluster can have none.
+	Lacking []string `json:"lacking,omitempty"`
+}
+
+// HomeAddress is the address that the hosts beside a node use. Their volumes follow them to that node.
+type HomeAddress struct {
+	Address string `json:"address"`
+	Portal  string `json:"portal"`         // the address with the port for iSCSI
+	Node    string `json:"node,omitempty"` // absent: its node was removed
+	Away    bool   `json:"away,omitempty"` // the leader is to have it, because its node is not well
+	At      string `json:"at,omitempty"`   // the node that has it now; absent: none has said so
+	// Hardware has the address of the node's network card for hosts, by which a host recognises the node beside it. It
+	// is absent until the node has answered the present leader.
+	Hardware []string `json:"hardware_addresses,omitempty"`
+	Fault    string   `json:"fault,omitempty"` // why a node cannot take it, or which other machine has it, too
+}
+
+// NewHomeAddresses is the body of POST /v1/home-addresses, and the answer to GET /v1/home-addresses/proposal.
+type NewHomeAddresses struct {
+	Addresses []NewHomeAddress `json:"addresses"`
+}
+
+// NewHomeAddress gives a storage node a free IPv4 address in the network of the virtual address.
+type NewHomeAddress struct {
+	Node    string `json:"node"`
+	Address string `json:"address"`
+}
+
+// HomesBackend manages the home addresses.
+type HomesBackend interface {
+	HomeAddresses(ctx context.Context) (HomeAddresses, error)
+	ProposeHomeAddresses(ctx context.Context) (NewHomeAddresses, error)
+	AddHomeAddresses(ctx context.Context, request string, n NewHomeAddresses) (HomeAddresses, error)
+	RemoveHomeAddress(ctx context.Context, request, address string) error
+}
+
+var getHomes = get(row{"GET /v1/home-addresses", leader, reader, "*", "lists the home addresses"},
+	Backend.HomeAddresses)
+var proposeHomes = get(row{"GET /v1/home-addresses/proposal", leader, admin, "-",
+	"finds free home addresses for the storage nodes that have none"}, Backend.ProposeHomeAddresses)
+var addHomes = post(row{"POST /v1/home-addresses", leader, admin, "-", "gives storage nodes home addresses"},
+	Backend.AddHomeAddresses)
+var removeHome = act(row{"DELETE /v1/home-addresses/{address}", leader, admin, "-",
+	"removes a home address that no host uses"}, Backend.RemoveHomeAddress)
+
+// HomeAddresses lists the home addresses.
+func (c *Client) HomeAddresses(ctx context.Context) (HomeAddresses, error) {
+	return getHomes.ask(ctx, c)
+}
+
+// ProposeHomeAddresses finds free home addresses for the storage nodes that have none. It changes nothing.
+func (c *Client) ProposeHomeAddresses(ctx context.Context) (NewHomeAddresses, error) {
+	return proposeHomes.ask(ctx, c)
+}
+
+// AddHomeAddresses gives storage nodes home addresses, all of them or none.
+func (c *Client) AddHomeAddresses(ctx context.Context, n NewHomeAddresses) (HomeAddresses, error) {
+	return addHomes.send(ctx, c, n)
+}
+
+// RemoveHomeAddress removes a home address that no host uses.
+func (c *Client) RemoveHomeAddress(ctx context.Context, address string) error {
+	return errorOf(removeHome.ask(ctx, c, address))
+}

@@ -1,0 +1,28 @@
+package api
+
+import "context"
+
+// These are the values of Volume.Use.
+const (
+	UseUnknown   = "unknown"   // nobody has said it; the volume is treated as a shared one
+	UseShared    = "shared"    // several hosts may use the volume at the same time
+	UseExclusive = "exclusive" // each user has one connection, and no two use the volume at the same time
+)
+
+// SetUse is the body of POST /v1/volumes/NAME/use.
+type SetUse struct {
+	Use string `json:"use"` // "shared" or "exclusive"
+}
+
+// UseBackend says whether several hosts use a volume at the same time.
+type UseBackend interface {
+	SetUse(ctx context.Context, request, volume string, s SetUse) (Volume, error)
+}
+
+var setUse = postTo(row{"POST /v1/volumes/{name}/use", leader, operator, "{name}",
+	"says whether several hosts use a volume at the same time"}, Backend.SetUse)
+
+// SetUse says whether several hosts use a volume at the same time. An exclusive volume answers reads sooner.
+func (c *Client) SetUse(ctx context.Context, volume, use string) (Volume, error) {
+	return setUse.send(ctx, c, SetUse{use}, volume)
+}

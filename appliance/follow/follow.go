@@ -1,0 +1,84 @@
+// Package follow decides which node is to serve a volume, from the address by which its hosts come. It is pure. Package
+// homes gives it the facts, and commits its wishes; docs/adr/following.md has the reasons.
+package follow
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Steady is how long the sessions of a volume must speak for the same node before the volume follows them.
+const Steady = 3 * time.Second
+
+// After mostChanges changes of a volume's wish within calm, the next one waits for calm.
+const (
+	mostChanges = 3
+	calm        = 10 * time.Minute
+)
+
+// wishFor returns the node that is to serve a volume whose sessions have all come by one moving address. It returns
+// false if the volume's wish is to stay as it is.
+func wishFor(st *catalog.State, id ids.Volume, by netip.Addr) (to ids.Node, changes bool) {
+	v := st.Volumes[id]
+	if h, isHome := st.HomeAt(by); isHome && !h.Away {
+		if !catalog.HasNode(v.Replicas, h.Node) {
+			return to, false
+		}
+		to = h.Node
+	}
+	return to, st.CanFollow(v) && to != v.Follows
+}
+
+// Tracker watches the volumes that one node serves. Its zero value is ready for use.
+type Tracker struct{ pending map[catalog.Wish]time.Time }
+
+// Observe takes, for each volume, the moving address by which all its sessions come now. It returns the new wishes for
+// which the sessions have spoken at each call for the last Steady.
+func (t *Tracker) Observe(now time.Time, st *catalog.State, entrances map[ids.Volume]netip.Addr) (due []catalog.Wish) {
+	pending := map[catalog.Wish]time.Time{}
+	for id, by := range entrances {
+		to, changes := wishFor(st, id, by)
+		if !changes {
+			continue
+		}
+		w := catalog.Wish{Volume: id, Node: to}
+		since, isKnown := t.pending[w]
+		if !isKnown {
+			since = now
+		}
+		if pending[w] = since; now.Sub(since) >= Steady {
+			due = append(due, w)
+		}
+	}
+	t.pending = pending
+	return due
+}
+
+// Damper keeps a leader from moving a volume to and fro. Its zero value is ready for use.
+type Damper struct{ changes map[ids.Volume][]time.Time }
+
+// Admit returns those wishes of a node that are to be committed now.
+func (d *Damper) Admit(now time.Time, st *catalog.State, from ids.Node, wishes []catalog.Wish) []catalog.Wish {
+	return slices.DeleteFunc(slices.Clone(wishes), func(w catalog.Wish) bool {
+		v, times := st.Volumes[w.Volume], d.changes[w.Volume]
+		isCalming := len(times) >= mostChanges && now.Sub(times[len(times)-1]) < calm
+		return st.ServerOf(v) != from || v.Follows == w.Node || !st.CanFollow(v) || isCalming
+	})
+}
+
+// Count notes wishes that were committed.
+func (d *Damper) Count(now time.Time, wishes []catalog.Wish) {
+	isOld := func(t time.Time) bool { return now.Sub(t) >= calm }
+	if d.changes == nil {
+		d.changes = map[ids.Volume][]time.Time{}
+	}
+	maps.DeleteFunc(d.changes, func(_ ids.Volume, times []time.Time) bool { return isOld(times[len(times)-1]) })
+	for _, w := range wishes {
+		d.changes[w.Volume] = append(slices.DeleteFunc(d.changes[w.Volume], isOld), now)
+	}
+}

@@ -1,0 +1,75 @@
+package homes
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Question is the name of the question between nodes that Keeper.Answer answers.
+const Question = "home"
+
+// beatEvery is how long a node keeps a beat before it answers. So a call is nearly always under way, and the leader
+// notices at once if the node's process ends.
+const beatEvery = 200 * time.Millisecond
+
+// Beat is what the leader asks each storage node again and again. Nodes send it as JSON, so its fields keep their
+// names. It may arrive twice, or late.
+type Beat struct {
+	Index   uint64 // of the leader's catalog
+	Keep    bool   `json:",omitempty"` // the answer is due after beatEvery, and not at once
+	Clients Clients
+}
+
+// Report is the answer to a Beat.
+type Report struct {
+	Index    uint64                 // of the node's copy of the catalog
+	IsUnfit  bool                   `json:",omitempty"` // the node cannot have its address at present
+	Holdings map[netip.Addr]Holding `json:",omitempty"` // the addresses that it is to have
+	Wishes   []catalog.Wish         `json:",omitempty"` // for the volumes that it serves
+	Hardware []string               `json:",omitempty"` // the address of its network card for hosts
+	Clients  Clients
+}
+
+// Holding says whether a node has an address that it is to have.
+type Holding struct {
+	IsBound bool   `json:",omitempty"`
+	Fault   string `json:",omitempty"` // for people: why it does not have it, or which other machine has it, too
+}
+
+// Answer answers a Beat of the leader.
+func (k *Keeper) Answer(ctx context.Context, leader ids.Node, b Beat) Report {
+	k.clients.hear(leader, b.Clients)
+	k.mu.Lock()
+	isFirst := k.needs == 0
+	if isFirst {
+		k.needs = b.Index
+	}
+	k.mu.Unlock()
+	if isFirst {
+		k.Wake()
+	}
+	if b.Keep {
+		select {
+		case <-time.After(beatEvery):
+		case <-k.leaving:
+		case <-ctx.Done():
+		}
+	}
+	st := k.cfg.Cluster.State()
+	own, _ := st.HomeOf(k.cfg.Cluster.Self())
+	r := Report{Index: st.Index, Clients: k.clients.tell(leader),
+		IsUnfit: k.cfg.IsUnfit() || !k.cfg.Virtual.IsValid() || k.cfg.Targets.IsDeadEnd(own.Address)}
+	if card, err := net.InterfaceByName(k.cfg.Network.Interface); err == nil && len(card.HardwareAddr) > 0 {
+		r.Hardware = []string{card.HardwareAddr.String()}
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	r.Holdings, r.Wishes = k.states, slices.Clone(k.wishes)
+	return r
+}

@@ -1,0 +1,88 @@
+package homes
+
+import (
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+)
+
+const (
+	// mostMisses is how many beats in a row a node has to miss before it loses its address.
+	mostMisses = 2
+	// An address goes home when its node has been well for leastPause. That time doubles, up to mostPause, whenever
+	// the node loses the address again within mostPause.
+	leastPause, mostPause = 10 * time.Second, 10 * time.Minute
+	// learnLimit is how long a node may take to learn from its copy of the catalog that it is to have its address.
+	learnLimit = 3 * time.Second
+)
+
+// standing is what the leader knows of one storage node. It has no clock, and does nothing by itself.
+type standing struct {
+	misses   int       // how many beats in a row the node has not answered
+	report   Report    // its last answer
+	isBehind bool      // at that answer its copy of the catalog was older than the leader's at the question
+	unaware  time.Time // since when it is to have its address, and does not try to take it; zero: that is not so
+	fault    string    // why it could not take its address when it last tried; empty: it could
+	well     time.Time // since when nothing speaks against the node; zero: something does
+	pause    time.Duration
+	returned time.Time // when its address last went home
+}
+
+// newStanding returns the standing of a node under a new leader. Hosts have waited for the election already, so the
+// first beat decides.
+func newStanding() *standing { return &standing{misses: mostMisses - 1, pause: leastPause} }
+
+// objection returns why a node must not have its address now, or "".
+func (s *standing) objection(now time.Time, st *catalog.State, h catalog.Home) event.Case {
+	x := s.report.Holdings[h.Address]
+	switch {
+	case s.misses >= mostMisses:
+		return event.Silent
+	case st.InMaintenance(h.Node):
+		return event.InMaintenance
+	case s.report.IsUnfit:
+		return event.Unfit
+	case !h.Away && !x.IsBound && x.Fault != "":
+		return event.Failed
+	case !s.unaware.IsZero() && now.Sub(s.unaware) >= learnLimit: // it answers only by way of a third node
+		return event.Unfit
+	}
+	return ""
+}
+
+// judge is called after each beat. It returns whether the address has to change its place and, if it has to leave its
+// node, why. awaitsResync says that a volume which is used by the address could not follow it home yet.
+func (s *standing) judge(now time.Time, st *catalog.State, h catalog.Home, awaitsResync bool) (moves bool,
+	why event.Case) {
+	x, tries := s.report.Holdings[h.Address]
+	if tries && !h.Away && (x.IsBound || x.Fault != "") {
+		s.fault = x.Fault
+	}
+	if tries || h.Away {
+		s.unaware = time.Time{}
+	} else if s.unaware.IsZero() {
+		s.unaware = now
+	}
+	why = s.objection(now, st, h)
+	switch {
+	case why != "":
+		s.well = time.Time{}
+		return !h.Away, why
+	case s.well.IsZero():
+		s.well = now
+	}
+	return h.Away && s.misses == 0 && !s.isBehind && now.Sub(s.well) >= s.pause && !awaitsResync, ""
+}
+
+// moved is called when a change of the address's place was committed.
+func (s *standing) moved(now time.Time, isAway bool) {
+	switch {
+	case !isAway:
+		s.returned = now
+	case !s.returned.IsZero() && now.Sub(s.returned) < mostPause:
+		s.pause = min(2*s.pause, mostPause)
+	default:
+		s.pause = leastPause
+	}
+}

@@ -1,0 +1,69 @@
+package appliance
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+
+	"github.com/pmsapp/pmsapp/appliance/homes"
+	"github.com/pmsapp/pmsapp/appliance/vip"
+	"github.com/pmsapp/pmsapp/internal/secure"
+)
+
+// This file connects the node with the moving addresses: the relays of package targets, and package homes.
+
+// moving implements targets.Moving.
+type moving struct{ n *node }
+
+func (m moving) Relays() bool { return m.n.cluster.State().Relays() }
+
+func (m moving) IsLeaving() bool { return m.n.isLeaving() }
+
+func (m moving) Leader() uint16 {
+	st := m.n.cluster.State()
+	return st.Nodes[st.Leader].Group
+}
+
+func (m moving) IsHome(portal netip.AddrPort) bool {
+	_, is := m.n.cluster.State().HomeAt(portal.Addr())
+	return is
+}
+
+// Dial always uses TLS, because the certificate is what allows this node to speak for a host.
+func (m moving) Dial(ctx context.Context, group uint16) (net.Conn, error) {
+	for _, o := range m.n.cluster.State().Nodes {
+		if o.Group != group || o.Witness {
+			continue
+		}
+		cfg, err := m.n.cluster.ReplicaClientTLS(o.ID)
+		if err != nil {
+			return nil, err
+		}
+		socket, err := m.n.lead.links.router.DialReplicas(ctx, o.Address, o.PeerPortal)
+		if err != nil {
+			return nil, err
+		}
+		c, err := secure.Client(ctx, socket, cfg)
+		if err != nil {
+			socket.Close()
+			return nil, err
+		}
+		return c, nil
+	}
+	return nil, fmt.Errorf("no node of the catalog has the portal group %d", group)
+}
+
+// newHomes returns the keeper of the home addresses.
+func (n *node) newHomes() *homes.Keeper {
+	v := n.cfg.Virtual
+	cfg := homes.Config{Cluster: n.cluster, Call: n.detours.Call, Spread: n.spread, Targets: n.targets,
+		Events: n.events, IsUnfit: func() bool { return n.isLeaving() || n.givesWay() }, Log: n.log}
+	if portals := v.Portals(); len(portals) > 0 {
+		cfg.Virtual = portals[0]
+		cfg.Network = vip.Config{Prefix: v.Prefix, Interface: v.Interface, Lifetime: v.Lifetime,
+			Guardian: n.guardian.ForHome()}
+		cfg.Services = func(a netip.AddrPort) []vip.Service { return n.fitted(n.portalAt(a)) }
+	}
+	return homes.New(cfg)
+}

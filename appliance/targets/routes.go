@@ -1,0 +1,140 @@
+package targets
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/iscsi"
+	"github.com/pmsapp/pmsapp/target"
+)
+
+// A login at a moving address goes to the node that serves its volume. The moving addresses are the virtual address and
+// the home addresses, and all of them are in VirtualGroup. Package target relays the connection.
+
+// Moving is what a Registry needs to relay logins at the moving addresses. Only Dial may block.
+type Moving interface {
+	// Relays reports whether the upgrade is finished that brings relays.
+	Relays() bool
+	// Leader returns the portal group of the leader that the catalog names, or 0.
+	Leader() uint16
+	// IsLeaving reports whether this node is about to end.
+	IsLeaving() bool
+	// IsHome reports whether a portal is at a home address.
+	IsHome(portal netip.AddrPort) bool
+	// Dial connects to the node with a portal group, as target.Route.Dial does.
+	Dial(ctx context.Context, group uint16) (net.Conn, error)
+}
+
+var (
+	// errRerouted ends a session whose host finds the next server at the same address.
+	errRerouted = fmt.Errorf("this node no longer serves the volume: %w", target.ErrRerouted)
+	// errAddressLeft ends the connections to an address that this node has given up.
+	errAddressLeft = fmt.Errorf("this node no longer has the address: %w", target.ErrMoved)
+	// errOtherServer ends a relay.
+	errOtherServer = errors.New("another node serves the volume now")
+	// errNoServer makes a login at a moving address wait for the next server.
+	errNoServer = &target.Refusal{Status: iscsi.LoginUnavailable, Why: target.ErrUnavailable.Why, Again: true,
+		Soon: true}
+	// errTooLate ends a login that has got too far to be relayed. The next login of the host is.
+	errTooLate = &target.Refusal{Status: iscsi.LoginUnavailable, Why: "its volume has moved during the login",
+		Again: true, Anew: true}
+)
+
+// route is a login that this node relays.
+type route struct {
+	login target.Login
+	to    uint16 // the portal group of the other node
+	end   context.CancelCauseFunc
+}
+
+// isMoving reports whether a login has come to a moving address of a cluster that relays.
+func (r *Registry) isMoving(l target.Login) bool {
+	return l.Group == VirtualGroup && r.cfg.Moving != nil && r.cfg.Moving.Relays()
+}
+
+// Route is target.Config.Route.
+func (r *Registry) Route(l target.Login) *target.Route {
+	if !r.isMoving(l) || l.Discovery || r.verifies(l) || IsNodeTarget(l.Target) ||
+		strings.EqualFold(l.Target, SourceTarget) {
+		return nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	to := r.destination(l)
+	if to == 0 || to == r.cfg.Group {
+		return nil
+	}
+	valid, end := context.WithCancelCause(context.Background())
+	x := &route{login: l, to: to, end: end}
+	r.routes[x] = struct{}{}
+	return &target.Route{Valid: valid,
+		Dial: func(ctx context.Context) (net.Conn, error) { return r.dial(ctx, l.Portal.Addr(), to) },
+		Release: func() {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			delete(r.routes, x)
+			end(nil)
+		}}
+}
+
+// destination returns the portal group of the node that has to answer a login at a moving address. For an exported
+// volume that is its server. In all other cases it is the leader: it holds the I/O of a volume without a server, has
+// the mapped LUNs of hosts with one path, and alone may say that a target does not exist. The caller holds mu.
+func (r *Registry) destination(l target.Login) uint16 {
+	w := r.views[viewKey{target: strings.ToLower(l.Target)}]
+	switch {
+	case w == nil:
+		return r.cfg.Moving.Leader()
+	case r.anyHere(w):
+		return r.cfg.Group
+	}
+	return cmp.Or(r.access(w), r.cfg.Moving.Leader())
+}
+
+// reroute ends the relays that lead to another node than the catalog says now. The caller holds mu.
+func (r *Registry) reroute() {
+	for x := range r.routes {
+		if r.destination(x.login) != x.to {
+			x.end(errOtherServer)
+		}
+	}
+}
+
+// awaitsServer reports whether a login at a moving address has to wait, because its unit would stand by. The caller
+// holds mu.
+func (r *Registry) awaitsServer(l target.Login, w *view) bool {
+	switch {
+	case !r.isMoving(l):
+		return false
+	case w.isExport():
+		return !r.anyHere(w)
+	}
+	return r.cfg.Moving.Leader() != r.cfg.Group || w.paths != PathsNodes && !r.anyHere(w)
+}
+
+// findsNext reports whether the host of a session that ends finds the next server at the same address at once. It does
+// not if the virtual address is about to leave this node, too. The caller holds mu.
+func (r *Registry) findsNext(l target.Login, u *unit) bool {
+	return r.isMoving(l) && (l.Relay != "" || r.cfg.Moving.IsHome(l.Portal) || u != nil && r.isElsewhere(u))
+}
+
+// Leave ends the sessions and relays of the hosts that are connected to an address of this node, after it has given the
+// address up.
+func (r *Registry) Leave(a netip.Addr) {
+	isThere := func(l target.Login) bool { return r.isMoving(l) && l.Relay == "" && l.Portal.Addr() == a }
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, w := range r.views {
+		w.drop(errAddressLeft, isThere)
+	}
+	for x := range r.routes {
+		if isThere(x.login) {
+			x.end(errAddressLeft)
+		}
+	}
+}

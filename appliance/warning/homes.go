@@ -1,0 +1,21 @@
+package warning
+
+import "fmt"
+
+// HomeFault has the arguments of HomeAddress.
+type HomeFault struct {
+	Node    string `json:"-"`
+	Address string `json:"address"`
+	Error   string `json:"error"`
+}
+
+// HomeAddress is about the node that is to have a home address.
+var HomeAddress = Of[HomeFault]{
+	Row: Row{Kind: "home-address", Level: Warn, Delay: 1, View: "nodes", Topic: network, Cases: []Case{
+		{"A node cannot take a home address, or another host has it.", "Replace the home address."}}},
+	part: func(a HomeFault) string { return a.Address },
+	text: func(s Subject, a HomeFault) string {
+		return fmt.Sprintf("%s, home address %s: %s; mend that, or run pmsapp home-address remove %s, and add "+
+			"another one", s, a.Address, a.Error, a.Address)
+	},
+}

@@ -1,0 +1,63 @@
+// @ts-check
+// The home addresses, by which a volume follows its host to the node beside it.
+import { h } from './dom.js'
+import { path } from './api.js'
+import { want } from './store.js'
+import { and, shell } from './format.js'
+import { badge, fold, table } from './parts.js'
+import { may } from './roles.js'
+import { asks, form } from './form.js'
+
+/** @typedef {{address: string, node?: string, away?: boolean, at?: string, fault?: string}} Home */
+/** @typedef {{addresses?: Home[], lacking?: string[]}} Homes */
+/** @typedef {Record<string, string>} Values what is typed into the form */
+
+export const whatHomesDo = 'A host that uses the home address of the node on its own machine reads from its own disks, and not over the network. ' +
+  'The Proxmox plugin and the CSI driver do that by themselves. If the node fails, the leader takes its address.'
+
+/**
+ * knownHomes returns the home addresses. There are none to show while the cluster can have none.
+ * @returns {Homes | undefined}
+ */
+export function knownHomes() {
+  /** @type {Homes | undefined} */
+  const x = want('/v1/home-addresses')
+  return x?.addresses?.length || x?.lacking ? x : undefined
+}
+
+/** homes is the section about home addresses. */
+export function homes() {
+  const x = knownHomes()
+  if (!x) return ''
+  const rows = (x.addresses ?? []).map(a => ({ key: a.address, cells: [a.address, a.node ?? 'a removed node', place(a), may('admin') ? remove(a) : ''] }))
+  return h('section', { 'data-key': 'homes' }, h('h2', {}, 'Home addresses'), h('p', {}, whatHomesDo),
+    table('Home addresses', ['Address', 'Node', 'Now at', ''], rows, 'There are no home addresses.'), addHomes(x))
+}
+
+/** @param {Home} a */
+const place = a => [badge(a.fault ? 'bad' : a.at && !a.away ? 'good' : 'busy', a.at ?? 'no node'), a.fault ? h('div', {}, a.fault) : '']
+
+/**
+ * addHomes offers free addresses for the nodes that have none. They are looked for when the form is opened.
+ * @param {Homes} x
+ */
+export const addHomes = ({ lacking }) => !lacking ? '' : fold('add-homes', `Add home addresses for ${and(lacking)}`, () => {
+  const proposal = want('/v1/home-addresses/proposal', 600_000)
+  if (!proposal) return h('p', {}, 'Looking for free addresses …')
+  /** @type {Home[]} */
+  const found = proposal.addresses ?? []
+  const typed = (/** @type {Values} */ f) => lacking.map((node, i) => ({ node, address: f[`home${i}`] }))
+  return form({
+    key: `add-homes-${lacking.join()}`, button: 'Add addresses',
+    fields: lacking.map((node, i) => ({ name: `home${i}`, label: `Home address of ${node}`, value: found.find(a => a.node === node)?.address,
+      hint: i ? undefined : 'A free address in the network of the virtual address. No DHCP server may give it out.' })),
+    send: (/** @type {Values} */ f) => ({ path: '/v1/home-addresses', body: { addresses: typed(f) } }),
+    cli: (/** @type {Values} */ f) => typed(f).map(a => `pmsapp home-address add ${shell(a.node)} ${shell(a.address || 'ADDRESS')}`).join(' && '),
+  })
+}, 'admin')
+
+/** @param {Home} a */
+const remove = a => asks({ text: 'Remove', key: `home-remove-${a.address}`, title: `Remove the home address ${a.address}`,
+  says: 'This is refused while a host is connected to it. Hosts that you have set up with it by hand need another address then.',
+  change: { method: 'DELETE', path: path('home-addresses', a.address) }, cli: `pmsapp home-address remove ${shell(a.address)}`,
+  left: undefined, gone: undefined })

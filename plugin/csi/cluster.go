@@ -30,6 +30,8 @@ type API interface {
 	DeleteVolume(ctx context.Context, name string, purge bool) error
 	Export(ctx context.Context, l api.NewLUN) (api.LUN, error)
 	Unexport(ctx context.Context, volume string) error
+	SetUse(ctx context.Context, volume, use string) (api.Volume, error)
+	HomeAddresses(ctx context.Context) (api.HomeAddresses, error)
 	AddressGroup(ctx context.Context, name string) (api.AddressGroup, error)
 
 	Snapshots(ctx context.Context, volume string, p api.Page) ([]api.Snapshot, error)

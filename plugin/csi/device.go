@@ -16,12 +16,17 @@ import (
 )
 
 // lun says how a node reaches a volume. The ticket is empty if the export has none.
-type lun struct{ portal, target, serial, ticket string }
+type lun struct {
+	portal, target, serial, ticket string
+	homes                          string // the value of homesKey
+	isHome                         bool   // portal is at a home address
+}
 
 // attach logs in to a volume if this node has no session with it, and returns the path of the device. It finds the
 // device by the serial number of the volume. So it is never another volume's device, whatever name or number it has.
 func (n *Node) attach(ctx context.Context, l lun) (device string, err error) {
 	if disks, _ := n.disks(l.target); disks[l.serial] == "" || n.isStale(l.target, l.ticket) {
+		l = n.atHome(ctx, l)
 		err := n.login(ctx, l)
 		if n.report.tried(l.portal, err); err != nil {
 			return "", err
@@ -72,6 +77,11 @@ func (n *Node) login(ctx context.Context, l lun) error {
 	settings := []string{"--op", "update", "--name", "node.startup", "--value", "manual"}
 	// Pods wait for a cluster that is away, however long that takes.
 	settings = append(settings, "--name", "node.session.timeo.replacement_timeout", "--value", "-1")
+	// An exclusive volume has one connection, whatever iscsid.conf says.
+	settings = append(settings, "--name", "node.session.nr_sessions", "--value", "1")
+	if l.isHome { // another node takes the address before this one notices the loss of its connection
+		settings = append(settings, "--name", "node.session.iscsi.DefaultTime2Wait", "--value", "0")
+	}
 	if l.ticket != "" {
 		settings = append(settings, "--name", "node.session.auth.authmethod", "--value", "CHAP",
 			"--name", "node.session.auth.username", "--value", l.ticket,

@@ -58,7 +58,8 @@ func (n *Node) NodeGetCapabilities(context.Context, *csi.NodeGetCapabilitiesRequ
 
 // lunOf reads how to reach a volume from what the controller has said.
 func lunOf(published map[string]string) (lun, error) {
-	l := lun{published[portalKey], published[targetKey], published[serialKey], published[ticketKey]}
+	l := lun{portal: published[portalKey], target: published[targetKey], serial: published[serialKey],
+		ticket: published[ticketKey], homes: published[homesKey]}
 	if l.portal == "" || l.target == "" || l.serial == "" {
 		return l, missing("publish context of this driver's controller")
 	}

@@ -40,6 +40,11 @@ func published(d *disk) map[string]string {
 		serialKey: d.serial, ticketKey: "a/first"}
 }
 
+// lunAt says how to reach a volume at the virtual address.
+func lunAt(target, serial string) lun {
+	return lun{portal: "192.0.2.10:3260", target: target, serial: serial, ticket: "a/first"}
+}
+
 // TestPodLife takes a volume through the life of a container, with each call made twice.
 func TestPodLife(t *testing.T) {
 	for i := range 4 {
@@ -124,7 +129,7 @@ func TestPodLife(t *testing.T) {
 func TestOtherVolume(t *testing.T) {
 	d := &disk{strings.Repeat("1", 32), 8 << 20}
 	n, h := newHost(t, d)
-	l := lun{"192.0.2.10:3260", targets.TargetName("k8s-pvc-1"), d.serial, "a/first"}
+	l := lunAt(targets.TargetName("k8s-pvc-1"), d.serial)
 	first, err := n.attach(t.Context(), l)
 	if err != nil {
 		t.Fatal(err)

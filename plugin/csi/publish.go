@@ -94,8 +94,10 @@ func (c *Controller) openLUN(ctx context.Context, v api.Volume, n NodeID) (map[s
 	if len(v.LUN.Portals) == 0 {
 		return nil, refuse(codes.Unavailable, "%s has no portal: the cluster needs a virtual address", v.Name)
 	}
-	return map[string]string{portalKey: v.LUN.Portals[0], targetKey: v.LUN.Target, serialKey: v.ID,
-		ticketKey: v.LUN.CHAPUser}, nil
+	how := map[string]string{portalKey: v.LUN.Portals[0], targetKey: v.LUN.Target, serialKey: v.ID,
+		ticketKey: v.LUN.CHAPUser}
+	c.addHomes(ctx, v, how)
+	return how, nil
 }
 
 // export exports a volume to a node, unless somebody else is faster. It returns the volume as it is afterwards.

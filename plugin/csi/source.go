@@ -63,8 +63,16 @@ func (c *Controller) clone(ctx context.Context, w wish) (api.Volume, error) {
 			w.source.id, size)
 	}
 	return change(ctx, c.cluster, of.Name, func(ctx context.Context) (api.Volume, error) {
-		v, err := c.cluster.CreateClone(ctx, api.NewClone{Source: of.Name, Snapshot: w.source.snapshot, Name: w.name,
-			Replicas: w.replicas, Durability: w.durability, Class: w.class})
+		n := api.NewClone{Source: of.Name, Snapshot: w.source.snapshot, Name: w.name, Replicas: w.replicas,
+			Durability: w.durability, Class: w.class}
+		if of.Use != "" { // an earlier release cannot prefer a node for a clone
+			n.PreferredNode = w.near
+		}
+		v, err := c.cluster.CreateClone(ctx, n)
+		if n.PreferredNode != "" && errors.Is(err, api.ErrNotFound) { // pmsApp has no node of this name
+			n.PreferredNode = ""
+			v, err = c.cluster.CreateClone(ctx, n)
+		}
 		if errors.Is(err, api.ErrConflict) {
 			if made, e := c.cluster.volume(ctx, w.name); e == nil { // by an earlier attempt, whose answer was lost
 				return made, nil

@@ -64,7 +64,7 @@ func TestWatchAddress(t *testing.T) {
 		{"a login after its upgrade", fakeNetwork{mine: "10.0.0.1", answer: "192.0.2.3"}, true, true, "192.0.2.3"},
 	} {
 		if *f = step.now; step.login {
-			if _, err := n.attach(t.Context(), lun{"192.0.2.10:3260", "target", "serial", "a/first"}); err == nil {
+			if _, err := n.attach(t.Context(), lunAt("target", "serial")); err == nil {
 				t.Fatal("the login has succeeded")
 			}
 		}
@@ -88,7 +88,7 @@ func TestRestartWithoutPortal(t *testing.T) {
 		d := &disk{strings.Repeat("1", 32), 8 << 20}
 		n, h := newHost(t, d)
 		if hasLUN {
-			must[string](t)(n.attach(t.Context(), lun{"192.0.2.10:3260", "target", d.serial, "a/first"}))
+			must[string](t)(n.attach(t.Context(), lunAt("target", d.serial)))
 		}
 		n, f := NewNode(n.id, h), &fakeNetwork{mine: "10.0.0.1", err: errLost}
 		w := watchOf(t, n, f)
@@ -125,7 +125,7 @@ func TestPatience(t *testing.T) {
 				t.Errorf("%s has the limits %q instead of %q; multipath: %t", session, got, want, multipath)
 			}
 		}
-		must[string](t)(n.attach(t.Context(), lun{"192.0.2.10:3260", "new", d.serial, "a/first"}))
+		must[string](t)(n.attach(t.Context(), lunAt("new", d.serial)))
 		limits("session1", "sdab", "off 86400")
 
 		for _, user := range []string{"a/older", "admin"} { // an older driver logs in, and then somebody else

@@ -34,6 +34,7 @@ contents:
   - {src: plugin/proxmox/lib/PmsApp/Disk.pm, dst: /usr/share/perl5/PmsApp/Disk.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/DiskFile.pm, dst: /usr/share/perl5/PmsApp/DiskFile.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Guests.pm, dst: /usr/share/perl5/PmsApp/Guests.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Home.pm, dst: /usr/share/perl5/PmsApp/Home.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Images.pm, dst: /usr/share/perl5/PmsApp/Images.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Leftovers.pm, dst: /usr/share/perl5/PmsApp/Leftovers.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Older.pm, dst: /usr/share/perl5/PmsApp/Older.pm, file_info: {mode: 0o644}}

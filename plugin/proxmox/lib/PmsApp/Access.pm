@@ -44,7 +44,7 @@ sub new {
         initiator => PmsApp::Device::initiator(),
         node => PVE::INotify::nodename(),
         scfg => $scfg,
-        portal => PmsApp::Disk::portal({ scfg => $scfg }),
+        portal => PmsApp::Disk::common_portal($scfg),
     }, $class);
 }
 
@@ -194,7 +194,7 @@ sub shuts_out_older {
     my ($self) = @_;
     return 0 if !$self->missing_nodes(1);
     return 1 if $self->{group} eq 'hosts';
-    my $server = PmsApp::Disk::portal({ scfg => { server => $self->{scfg}->{server} } });
+    my $server = PmsApp::Disk::common_portal({ server => $self->{scfg}->{server} });
     return (PmsApp::Source::routed($self->{portal}) // '') ne (PmsApp::Source::routed($server) // '');
 }
 

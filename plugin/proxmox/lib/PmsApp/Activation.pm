@@ -10,6 +10,7 @@ use PmsApp::Deadline;
 use PmsApp::Device;
 use PmsApp::Disk;
 use PmsApp::Guests;
+use PmsApp::Home;
 use PmsApp::Leftovers;
 
 sub path {
@@ -37,6 +38,7 @@ sub activate_volume {
     }
     PmsApp::Access->new($storeid, $scfg)->admit($v, $disk->{is_base});
     PmsApp::Guests::name($disk, $v);
+    $disk->claim($v) if !defined($snap);
     PmsApp::Access::export_snapshot($disk, $snap) if defined($snap);
     return 1;
 }
@@ -49,7 +51,7 @@ sub reached {
     while (1) {
         ($v, $refusal) = $disk->{client}->ask('GET', $disk->url, undef, patience => 5);
         die "disk '$disk->{storeid}:$disk->{volname}' does not exist\n" if $refusal && $refusal->{status} == 404;
-        if ($has_portal || PmsApp::Device::answers($disk->portal)) {
+        if ($has_portal || answers($disk)) {
             return ($v, $refusal && $refusal->{text}) if $has_portal || !$refusal || !$refusal->{passes};
             $has_portal = 1; # A leader may have appeared since the refusal, so the cluster is asked once more.
             next;
@@ -58,6 +60,17 @@ sub reached {
     }
     die(($refusal ? $refusal->{text} : '') . 'The portal ' . $disk->portal . ' does not answer. Look whether a node of '
         . "pmsApp leads (pmsapp status), and whether this host reaches that address.\n");
+}
+
+# answers tells whether the portal of a disk takes connections. If that is at a home address, and only the virtual address
+# does, this host goes on with the virtual one.
+sub answers {
+    my ($disk) = @_;
+    my ($portal, $common) = ($disk->portal, PmsApp::Disk::common_portal($disk->{scfg}));
+    return 1 if PmsApp::Device::answers($portal);
+    return 0 if $portal eq $common || !PmsApp::Device::answers($common);
+    PmsApp::Home::forget($disk->{client});
+    return 1;
 }
 
 # deactivate_volume leaves the address of a disk as it is: another host may use the disk.
@@ -76,7 +89,9 @@ sub map_volume {
     my ($v) = reached($disk);
     my $serial = defined($snap) ? $disk->get('snapshots', $snap)->{id} : $v && $v->{id};
     PmsApp::Leftovers::note_device($disk, $v) if $v;
-    return PmsApp::Device::attach($disk->portal, ($disk->place($snap))[0], $serial);
+    my $portal = $disk->portal;
+    return PmsApp::Device::attach($portal, ($disk->place($snap))[0], $serial,
+        $portal ne PmsApp::Disk::common_portal($scfg));
 }
 
 # unmap_volume ends what map_volume has done. For other disks it does nothing.

@@ -33,8 +33,9 @@ sub initiator {
 
 # attach logs in to a target if this host has no session with it, and returns the path of the device with a serial
 # number. If the cluster has not told the number, the host logs in anew, and takes the only device of the target.
+# $is_home says that the portal is at a home address.
 sub attach {
-    my ($portal, $target, $serial) = @_;
+    my ($portal, $target, $serial, $is_home) = @_;
     if (!defined($serial) || !(devices($target) // {})->{$serial}) {
         detach($target); # a session from before another disk got this name
         my @record = ('--mode', 'node', '--targetname', $target, '--portal', $portal);
@@ -43,6 +44,10 @@ sub attach {
         iscsiadm(@record, '--op', 'update', '--name', 'node.startup', '--value', 'manual');
         # A container waits for a cluster that is away, as a virtual machine does.
         iscsiadm(@record, '--op', 'update', '--name', 'node.session.timeo.replacement_timeout', '--value', '-1');
+        # An exclusive disk has one connection, whatever iscsid.conf says.
+        iscsiadm(@record, '--op', 'update', '--name', 'node.session.nr_sessions', '--value', '1');
+        # Another node takes a home address before this host notices the loss of its connection.
+        iscsiadm(@record, '--op', 'update', '--name', 'node.session.iscsi.DefaultTime2Wait', '--value', '0') if $is_home;
         iscsiadm(@record, '--login');
     } else {
         resized($target); # The session may be left over from before another host has made the disk larger.

@@ -7,6 +7,7 @@ use warnings;
 
 use PmsApp::Client;
 use PmsApp::Device;
+use PmsApp::Home;
 use PmsApp::Token;
 
 # The snapshot of a template's disk that linked clones begin as. Proxmox's own storage types use the same name.
@@ -82,6 +83,16 @@ sub label {
     return;
 }
 
+# claim tells pmsApp that one host at a time uses the volume $v, unless somebody has said how it is used. Reads are faster
+# then. That is not worth a failure, so it only warns.
+sub claim {
+    my ($self, $v) = @_;
+    return if ($v->{use} // '') ne 'unknown' || $self->{is_base};
+    my (undef, $refusal) = $self->{client}->ask('POST', $self->url('use'), { use => 'exclusive' }, patience => 5);
+    warn $refusal->{text} if $refusal;
+    return;
+}
+
 # target is the iSCSI name of the volume's target. pmsApp's docs/REST.md has the rule, which never changes.
 sub target {
     my ($self) = @_;
@@ -90,9 +101,17 @@ sub target {
     return "iqn.2026-11.app.pmsapp:$name";
 }
 
+# portal returns where this host logs in: at the home address of the node beside it, or else where all hosts can.
 sub portal {
     my ($self) = @_;
-    my ($portal, $server) = @{ $self->{scfg} }{qw(portal server)};
+    my ($home) = PmsApp::Home::chosen($self->{client}, $self->{scfg});
+    return $home // common_portal($self->{scfg});
+}
+
+# common_portal returns the portal that a storage names, or that at the address of its server.
+sub common_portal {
+    my ($scfg) = @_;
+    my ($portal, $server) = @{$scfg}{qw(portal server)};
     return $portal =~ /:\d+$/ ? $portal : "$portal:3260" if $portal;
     return ($server =~ /:/ ? "[$server]" : $server) . ':3260';
 }

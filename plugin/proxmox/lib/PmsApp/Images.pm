@@ -14,6 +14,7 @@ use PmsApp::Class;
 use PmsApp::Deadline;
 use PmsApp::Device;
 use PmsApp::Disk;
+use PmsApp::Home;
 use PmsApp::Leftovers;
 
 sub alloc_image {
@@ -39,7 +40,7 @@ sub create {
     );
     my @sized = map { +{ %volume, size => $_ } } sizes($bytes);
     my @scratch = map { +{ %$_, scratch => JSON::true } } $scratch ? @sized : ();
-    return first_accepted($disk, '/v1/volumes', @scratch ? (@scratch, $sized[-1]) : @sized);
+    return first_accepted($disk, '/v1/volumes', near($disk, @scratch ? (@scratch, $sized[-1]) : @sized));
 }
 
 # sizes returns the size for a disk in whole sectors and, if it differs, the size that older clusters need.
@@ -50,15 +51,29 @@ sub sizes {
     return map { int } $exact, $older == $exact ? () : $older;
 }
 
-# first_accepted posts one body after the other while the cluster finds them invalid, as an older one does with what it
-# does not know.
-sub first_accepted {
+# near returns the bodies that make a volume, and before them one that asks for a replica beside this host.
+sub near {
+    my ($disk, @bodies) = @_;
+    my %preference = PmsApp::Home::preference($disk->{client}, $disk->{scfg});
+    return %preference ? ({ %{ $bodies[0] }, %preference }, @bodies) : @bodies;
+}
+
+# try_each posts one body after the other while the cluster finds them invalid, as an older one does with what it does
+# not know, or does not know their preferred node. It returns the last answer and refusal.
+sub try_each {
     my ($disk, $path, @bodies) = @_;
     my ($answer, $refusal);
     for my $body (@bodies) {
         ($answer, $refusal) = $disk->{client}->ask('POST', $path, $body);
-        last if !$refusal || $refusal->{status} != 400;
+        last if !$refusal || $refusal->{status} != 400 && !($refusal->{status} == 404 && $body->{preferred_node});
     }
+    return ($answer, $refusal);
+}
+
+# first_accepted is try_each, but dies if all bodies are refused.
+sub first_accepted {
+    my ($disk, $path, @bodies) = @_;
+    my ($answer, $refusal) = try_each($disk, $path, @bodies);
     die PmsApp::Class::explain($disk->{storeid}, $refusal) if $refusal;
     return $answer;
 }
@@ -89,13 +104,13 @@ sub clone_image {
         $class->volume_snapshot($scfg, $storeid, $volname, $snap);
     }
     my $clone = PmsApp::Disk->new($storeid, $scfg, $class->find_free_diskname($storeid, $scfg, $vmid, 'raw'));
-    my (undef, $refusal) = $clone->{client}->ask('POST', '/v1/clones', {
+    my (undef, $refusal) = try_each($clone, '/v1/clones', near($clone, {
         source => $source->{volume},
         snapshot => $snap,
         name => $clone->{volume},
         export => PmsApp::Access->new($storeid, $scfg)->first_export(),
         PmsApp::Class::of($scfg),
-    });
+    }));
     die PmsApp::Class::explain($storeid, $refusal) if $refusal && $refusal->{status} != 404;
     die "this pmsApp cluster is too old for linked clones: install the release of this plugin on all its nodes, "
         . "and then run there: pmsapp cluster upgrade finish\n"

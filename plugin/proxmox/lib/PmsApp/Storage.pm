@@ -13,6 +13,7 @@ use PmsApp::Client;
 use PmsApp::Deadline;
 use PmsApp::Disk;
 use PmsApp::Guests;
+use PmsApp::Home;
 use PmsApp::Prefix;
 use PmsApp::Token;
 
@@ -60,6 +61,7 @@ sub status {
     my ($class, $storeid, $scfg, $cache) = @_;
     my $space = PmsApp::Class::capacity($storeid, $scfg, patience => 0);
     PmsApp::Access::refresh_quietly($storeid, $scfg);
+    PmsApp::Home::refresh(PmsApp::Disk::client_of($storeid, $scfg), $scfg, PmsApp::Disk::common_portal($scfg));
     PmsApp::Guests::refresh($storeid, $scfg);
     # An older cluster has counted all pools, and makes no disk for this storage. Its guests go on.
     if (defined($scfg->{'pmsapp-class'}) && !defined($space->{class})) {

@@ -1,0 +1,92 @@
+package csi
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/targets"
+)
+
+// A node logs in at the home address of the pmsApp node beside it, and the volume follows it there. A wrong choice
+// costs only speed, because every home address leads to every volume.
+
+const (
+	// homesKey is the key of the publish context that lists the home addresses. Semicolons are between them. Each has
+	// its portal, the name of its node, and that node's hardware addresses, with spaces between them.
+	homesKey = "homes"
+	// besideFile is a file of the node with the name of the pmsApp node beside it. It is for virtual machines.
+	besideFile = "/etc/pmsapp/beside"
+	// homeLimit is how long a home address may take to answer before the node uses the virtual one.
+	homeLimit = 2 * time.Second
+)
+
+// addHomes marks a volume as exclusive, and adds the home addresses to its publish context. Neither is worth a failure.
+// A cluster that does not say how the volume is used has neither.
+func (c *Controller) addHomes(ctx context.Context, v api.Volume, how map[string]string) {
+	if v.Use == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, homeLimit)
+	defer cancel()
+	if v.Use == api.UseUnknown { // one node at a time may log in to a LUN
+		_, _ = c.cluster.SetUse(ctx, v.Name, api.UseExclusive)
+	}
+	all, _ := c.cluster.HomeAddresses(ctx)
+	var homes []string
+	for _, h := range all.Addresses {
+		if h.Node != "" {
+			homes = append(homes, strings.Join(append([]string{h.Portal, h.Node}, h.Hardware...), " "))
+		}
+	}
+	if len(homes) > 0 {
+		how[homesKey] = strings.Join(homes, ";")
+	}
+}
+
+// homeIn returns the portal of the pmsApp node beside this one, or "". That is the node which besideFile names. Without
+// the file it is the one with a network card of this machine, or with the name of this node.
+func (n *Node) homeIn(homes string) string {
+	named, _ := setting(n.system.Path(besideFile))
+	files, _ := filepath.Glob(n.system.Path("/sys/class/net/*/address"))
+	var cards []string
+	for _, f := range files {
+		if b, err := os.ReadFile(f); err == nil {
+			cards = append(cards, strings.TrimSpace(string(b)))
+		}
+	}
+	for home := range strings.SplitSeq(homes, ";") {
+		f := strings.Fields(home)
+		if len(f) < 2 {
+			continue
+		}
+		hasCard := slices.ContainsFunc(f[2:], func(a string) bool { return slices.Contains(cards, a) })
+		if f[1] == named || named == "" && (hasCard || f[1] == n.id.Name) {
+			return f[0]
+		}
+	}
+	return ""
+}
+
+// atHome returns how to reach a volume at the home address beside this node. It returns l itself if there is none, or
+// if that address does not see the node come from where the virtual one does: the export would not let the node in.
+func (n *Node) atHome(ctx context.Context, l lun) lun {
+	home := n.homeIn(l.homes)
+	if home == "" {
+		return l
+	}
+	ctx, cancel := context.WithTimeout(ctx, homeLimit)
+	defer cancel()
+	there, err := targets.AskSource(ctx, home)
+	if err != nil {
+		return l
+	}
+	if here, err := targets.AskSource(ctx, l.portal); err == nil && here == there {
+		l.portal, l.isHome = home, true
+	}
+	return l
+}

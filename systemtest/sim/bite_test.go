@@ -55,9 +55,9 @@ func TestBites(t *testing.T) {
 			var mu sync.Mutex
 			var found uint64
 			var why error
-			spread := b.isOfServers()
+			kind := Options{Break: b, Spread: b.isOfServers(), Following: b.isOfFollowing()}
 			look := func(seed uint64) bool {
-				r := Run(Options{Seed: seed, Break: b, Spread: spread})
+				r := Run(kind.with(seed))
 				mu.Lock()
 				defer mu.Unlock()
 				if r.Err != nil && (found == 0 || seed < found) {
@@ -72,7 +72,8 @@ func TestBites(t *testing.T) {
 				t.Fatalf("%d seeds did not notice", bound)
 			}
 			// A seed that also fails without the break says nothing about the break.
-			o := Options{Seed: found, Spread: spread}
+			o := kind.with(found)
+			o.Break = BreakNothing
 			if r := Run(o); r.Err != nil {
 				t.Errorf("seed %d fails unbroken too: %v\n%s", found, r.Err, replay(o))
 			}

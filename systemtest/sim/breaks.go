@@ -107,7 +107,7 @@ func Breaks() []Break {
 		BreakLastState, BreakLeads, BreakPartly,
 		BreakZeros, BreakNotWhole, BreakReleased, BreakUnused,
 		BreakSource, BreakUnrescued, BreakCatchUp, BreakFalseAlarm,
-	}, serverBreaks()...)
+	}, slices.Concat(serverBreaks(), followingBreaks())...)
 }
 
 func (c *Cluster) breaks(b Break) bool { return c.broken == b }
@@ -303,7 +303,7 @@ func (n *node) breakView(v *catalog.View) *catalog.View {
 		}
 		return &w
 	}
-	return n.breakWishes(v)
+	return n.breakWishes(n.breakLeases(v))
 }
 
 // breakFenced may change a node's answer to a fence.

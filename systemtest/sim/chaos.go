@@ -224,6 +224,7 @@ func (c *Cluster) pause(n *node, frozen bool) {
 		return
 	}
 	p := n.proc
+	frozen = frozen && c.plan.following != clocksRun
 	p.Pause(frozen)
 	c.trace(n.host, "node: stands still, its clock too: %v", frozen)
 	c.after(300*time.Millisecond, 8*time.Second, func() {

@@ -175,7 +175,7 @@ func (cl *client) answer(o *op, m msgDone) {
 		o.ret = cl.c.hist.tick()
 		cl.done++
 	case notReady:
-		if !cl.c.plan.spread {
+		if !cl.c.plan.hasPaths() {
 			cl.drop()
 			return
 		}

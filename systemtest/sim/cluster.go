@@ -107,6 +107,9 @@ func (c *Cluster) volName(id ids.Volume) string { return fmt.Sprint("v", c.volIn
 func (c *Cluster) controllerConfig() controller.Config {
 	cfg := controller.Default()
 	cfg.ReplaceAfter, cfg.Replacements = c.plan.replace, c.plan.replacements
+	if c.plan.following != notFollowing { // the usual waits for silent nodes would hide the wait for a lease
+		cfg.Grace, cfg.SuspectGrace = 20*time.Millisecond, 10*time.Millisecond
+	}
 	return cfg
 }
 
@@ -272,6 +275,7 @@ func (c *Cluster) answered(n *node, o *op) {
 	c.checkServed(o)
 	c.checkMapped(o)
 	c.checkReplaced(o)
+	c.noteLease(n, o)
 	c.checkOldWrite(o)
 	if o.kind != opRead {
 		c.checkAcknowledged(o)
@@ -434,6 +438,9 @@ func (c *Cluster) compareReplicas(vol int, all []*simReplica, a, b *simReplica) 
 // checkHeld checks invariant 5: a command is answered soon after hold_timeout has passed. Calls to members that the
 // command still waits for may take recovery_timeout in addition.
 func (c *Cluster) checkHeld() {
+	if c.plan.following != notFollowing { // the mirrors' clocks are wrong on purpose
+		return
+	}
 	for _, n := range c.nodes {
 		if n.controller == nil || !n.proc.Running() || c.w.Now()-n.resumed < 1500*time.Millisecond {
 			continue

@@ -170,8 +170,9 @@ func (r *controllerShell) failCut(v ids.Volume, epoch peer.Epoch, o mirror.CutOr
 const holdLimit = 1100 * time.Millisecond
 
 // checkCutHeld is called when a cut should have ended. It checks that writes are not held any more (invariant 21).
+// The mirror measures that time, and its clock is wrong in following runs.
 func (r *controllerShell) checkCutHeld(m *mirrorShell, id ids.ID) {
-	if r.mirrors[m.id] == m && m.far == nil && m.core.Status().Cutting == id {
+	if r.mirrors[m.id] == m && m.far == nil && m.core.Status().Cutting == id && r.n.c.plan.following == notFollowing {
 		r.n.c.fail("invariant 21: writes to volume %d wait for cut %.4s for more than %v", m.vol, id, holdLimit)
 	}
 }

@@ -31,6 +31,8 @@ type hostSession struct {
 	// answered. waiting has the commands that wait for a ping.
 	alive   int64
 	waiting []*op
+	// began is the time of the login, and doubted that of the last login of another session in a following run.
+	began, doubted int64
 }
 
 // hostCmd is a command that was submitted to a mirror.
@@ -70,6 +72,12 @@ func (s status) String() string {
 }
 
 func (fe *frontend) accept(end *simworld.End) {
+	if !fe.relays(end) {
+		fe.answer(end)
+	}
+}
+
+func (fe *frontend) answer(end *simworld.End) {
 	s := &hostSession{fe: fe, initiator: -1, end: end, cmds: map[uint32]*hostCmd{}}
 	fe.sessions = append(fe.sessions, s)
 	end.Recv = s.recv
@@ -99,6 +107,11 @@ func (s *hostSession) recv(m any) {
 // the mirror, which keeps their ranges locked.
 func (s *hostSession) login(initiator int) {
 	s.initiator, s.alive = initiator, s.fe.n.c.hist.tick()
+	if s.began = s.alive; s.fe.n.c.plan.following != notFollowing {
+		s.doubtOthers()
+		s.send(msgLoggedIn{})
+		return
+	}
 	old := s.fe.sessions
 	s.fe.sessions = []*hostSession{s}
 	for _, o := range old {
@@ -148,7 +161,7 @@ func (s *hostSession) command(o *op) {
 	s.cmds[o.id] = cmd
 	s.seen = append(s.seen, o)
 	r := &block.Request{Off: int64(o.block) * blockSize, Len: int64(o.n) * blockSize, Owner: cmd, Done: cmd.done,
-		FUA: o.fua}
+		FUA: o.fua, Connection: s.connection()}
 	switch o.kind {
 	case opRead:
 		r.Op, r.Data = block.Read, make([]byte, r.Len)

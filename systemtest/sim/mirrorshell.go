@@ -36,6 +36,9 @@ type mirrorShell struct {
 	told    bool // the controller was told that the closed mirror has nothing under way any more
 	ended   bool
 
+	// The mirror's clock shows stoppedAt until its process's clock shows stoppedUntil (following.go).
+	stoppedAt, stoppedUntil time.Duration
+
 	since    map[*block.Request]time.Duration // when each unfinished request was submitted
 	drained  func(error)                      // called when the mirror has drained
 	resynced map[ids.Node]func(error)         // by node, called when the resync to it has ended
@@ -81,7 +84,7 @@ func (m *mirrorShell) do(fn func()) {
 		return
 	}
 	m.busy = true
-	m.core.Tick(m.n.proc.Now())
+	m.core.Tick(m.now())
 	fn()
 	for {
 		m.buf = m.core.Effects(m.buf[:0])
@@ -104,7 +107,7 @@ func (m *mirrorShell) do(fn func()) {
 	m.timer.Stop()
 	if at, ok := m.core.Next(); ok {
 		// The timer fires only after time has passed, because a Tick at the same moment has no effect.
-		m.timer = m.n.proc.After(max(at-m.n.proc.Now(), 10*time.Microsecond), func() { m.do(func() {}) })
+		m.timer = m.n.proc.After(max(m.until(at), 10*time.Microsecond), func() { m.do(func() {}) })
 	}
 }
 

@@ -45,14 +45,17 @@ func (cl *client) resumePath() bool {
 }
 
 // awaitsPing tells whether a command has to wait until its host has answered a ping that was sent after the mirror was
-// opened. If so, it sends the ping.
+// opened, and after the last login that has doubted the session. If so, it sends the ping.
 func (s *hostSession) awaitsPing(o *op, m *mirrorShell) bool {
 	c := s.fe.n.c
-	if !c.plan.spread || !o.changes() || s.alive > m.began || c.breaks(BreakOldWrite) {
+	if !c.plan.spread || !o.changes() || s.alive > max(m.began, s.doubted) || c.breaks(BreakOldWrite) {
 		return false
 	}
 	if o.givenUp != 0 {
 		c.stats[statOldWrite]++
+		if s.alive > m.began {
+			c.stats[statDoubted]++
+		}
 	}
 	s.waiting = append(s.waiting, o)
 	s.send(msgPing{c.hist.tick()})

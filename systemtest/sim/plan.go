@@ -41,6 +41,7 @@ type plan struct {
 	setsBack     bool          // members are put back within an epoch (setback.go)
 	servers      bool          // an admin has other nodes than the leader serve volumes
 	spread       bool          // this is a spread run (DESIGN.md)
+	following    following     // whether this is a following run, and of which kind (following.go)
 	minute       bool          // a server stands still for a minute
 	window       float64       // the probability that a server's write waits for the other node's window
 	replace      time.Duration // the setting replace_after
@@ -147,6 +148,9 @@ func (p *plan) next(cl *client) *op {
 		o.vol = 0 // volume 0 is never deleted
 	}
 	o.kind = []opKind{opRead, opWrite, opZero}[r.Weighted([]int{45, 47, 8})]
+	if p.following != notFollowing && r.Chance(0.6) { // a lease needs many reads between the writes of others
+		o.kind = opRead
+	}
 	if o.kind == opWrite && p.swaps && o.id%4 == 0 {
 		o.kind = opSwap
 	}
@@ -198,7 +202,7 @@ func (p *plan) build() {
 		first = append(first, entry{term: 1, cmd: cmd})
 	}
 	if p.upgrade == upgradeDone {
-		cmd, err := catalog.Encode(catalog.Command{Body: catalog.FinishUpgrade{To: catalog.Version}})
+		cmd, err := catalog.Encode(catalog.Command{Body: catalog.FinishUpgrade{To: p.version()}})
 		if err != nil {
 			c.fail("%v", err)
 		}

@@ -25,7 +25,7 @@ func (c *Cluster) startRemovals() {
 // finishUpgrade is an admin who finishes the upgrade.
 func (c *Cluster) finishUpgrade() {
 	if l := c.leader(); l != nil {
-		l.propose(catalog.FinishUpgrade{To: catalog.Version}, func(catalog.Result, error) {})
+		l.propose(catalog.FinishUpgrade{To: c.plan.version()}, func(catalog.Result, error) {})
 	}
 	if c.truth.state.Upgraded == 0 {
 		c.after(100*time.Millisecond, time.Second, c.finishUpgrade)

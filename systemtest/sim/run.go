@@ -21,8 +21,10 @@ type Options struct {
 	Break Break // the invariant to break on purpose
 	// Spread makes it a spread run, in which other nodes than the leader serve the volumes (DESIGN.md).
 	Spread bool
-	Lines  int          // how many lines of the trace are kept
-	Live   func(string) // gets every line of the trace immediately
+	// Following makes it a following run, in which hosts are relayed and read from leases (DESIGN.md).
+	Following bool
+	Lines     int          // how many lines of the trace are kept
+	Live      func(string) // gets every line of the trace immediately
 }
 
 // Result is the result of a run.
@@ -66,8 +68,11 @@ func Run(o Options) Result {
 	if o.Seed%8 == 4 || c.broken.isOfSetBacks() {
 		c.plan.forSetBacks()
 	}
-	if o.Spread {
+	if o.Spread || o.Following {
 		c.plan.spreadOut()
+	}
+	if o.Following {
+		c.plan.follow()
 	}
 	c.plan.build()
 	err := c.guarded()
@@ -102,7 +107,11 @@ func (c *Cluster) run() error {
 	if err := c.until("the volumes are created", 60*time.Second, c.createVolumes()); err != nil {
 		return err
 	}
-	for i := range 1 + c.w.Rand.Intn(maxClients) {
+	clients := 1 + c.w.Rand.Intn(maxClients)
+	if c.plan.following == oneUser {
+		clients = 1
+	}
+	for i := range clients {
 		c.clients = append(c.clients, newClient(c, i))
 	}
 	c.watch()
@@ -114,6 +123,7 @@ func (c *Cluster) run() error {
 	c.startClones(c.seed)
 	c.startServers()
 	c.startSpread()
+	c.startFollowing()
 	c.w.RunUntil(c.w.Now()+c.plan.chaos, c.never)
 	c.calm()
 	if err := c.orForce("clients are answered again after the faults", 40*time.Second, c.progress); err != nil {

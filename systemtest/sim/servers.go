@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	simworld "github.com/pmsapp/pmsapp/internal/sim"
 	"github.com/pmsapp/pmsapp/replication/mirror"
@@ -148,6 +149,13 @@ func (m *mirrorShell) found(to ids.Node, f peer.Fenced) {
 		return
 	}
 	v, place, ok := m.n.volumePlace(m.id, to)
+	if !ok { // The node's copy of the catalog may be behind. The product judges by the volume in the leader's order.
+		v = m.params.Volume
+		i := slices.IndexFunc(v.Replicas, func(p catalog.Place) bool { return p.Node == to })
+		if ok = i >= 0; ok {
+			place = v.Replicas[i]
+		}
+	}
 	for _, p := range f.Pools {
 		for _, r := range p.Replicas {
 			if ok && r.Spec.Volume == m.id && p.Pool == place.Pool && !p.Busy && !r.Foreign &&

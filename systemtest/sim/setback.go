@@ -213,6 +213,9 @@ func (c *Cluster) loseBusyWrites() error {
 	if c.seed%4 != 1 || v == nil || len(v.InSync) < 2 || c.plan.restores || c.forces[0] != nil {
 		return nil
 	}
+	if c.plan.following != notFollowing { // their clocks are wrong, and their leaders do not wait for the better member
+		return nil
+	}
 	c.w.RunUntil(c.w.Now()+2*time.Second, c.never)
 	host, _ := c.nodes[0].hostOf(v.InSync[c.w.Rand.Intn(len(v.InSync))].Node)
 	p := c.nodes[host].pools[0]

@@ -23,6 +23,7 @@ var (
 	seedsFlag   = flag.Uint64("seeds", 200, "TestFixedSeeds: how many")
 	freshFlag   = flag.Uint64("fresh", 50, "TestFreshSeeds: how many")
 	spreadFlag  = flag.Bool("spread", false, "TestReplay, TestFixedSeeds, TestFreshSeeds: spread runs")
+	followFlag  = flag.Bool("following", false, "TestReplay, TestFixedSeeds, TestFreshSeeds: following runs")
 	foreverFlag = flag.Bool("forever", false, "TestForever: go on until a seed fails, or somebody stops it")
 )
 
@@ -31,6 +32,9 @@ func replay(o Options) string {
 	s := fmt.Sprintf("go test ./systemtest/sim -run '^TestReplay$' -v -seed=%d", o.Seed)
 	if o.Spread {
 		s += " -spread"
+	}
+	if o.Following {
+		s += " -following"
 	}
 	if o.Break != BreakNothing {
 		s += fmt.Sprintf(" -break=%q", string(o.Break))
@@ -69,13 +73,13 @@ func each(first, n uint64, fn func(seed uint64) (stop bool)) {
 }
 
 // try runs n seeds from first on, and reports those that fail. It stops after the first few failures. It returns the
-// sums of their statistics.
-func try(t *testing.T, first, n uint64, spread bool) map[string]int {
+// sums of their statistics. kind has the options of all runs.
+func try(t *testing.T, first, n uint64, kind Options) map[string]int {
 	var mu sync.Mutex
 	var bad []uint64
 	stats := map[string]int{}
 	each(first, n, func(seed uint64) bool {
-		r := Run(Options{Seed: seed, Spread: spread})
+		r := Run(kind.with(seed))
 		mu.Lock()
 		defer mu.Unlock()
 		stats["events"] += r.Events
@@ -90,7 +94,7 @@ func try(t *testing.T, first, n uint64, spread bool) map[string]int {
 	})
 	slices.Sort(bad)
 	for _, seed := range bad {
-		report(t, Options{Seed: seed, Spread: spread})
+		report(t, kind.with(seed))
 	}
 	if len(bad) == 0 && n >= 50 && stats[statVouched] == 0 {
 		t.Errorf("no %s", statVouched)
@@ -101,11 +105,30 @@ func try(t *testing.T, first, n uint64, spread bool) map[string]int {
 	return stats
 }
 
-func TestFixedSeeds(t *testing.T) { try(t, *fromFlag, *seedsFlag, *spreadFlag) }
+func (o Options) with(seed uint64) Options {
+	o.Seed = seed
+	return o
+}
+
+// flagged returns the kind of runs that the flags ask for.
+func flagged() Options { return Options{Spread: *spreadFlag, Following: *followFlag} }
+
+func TestFixedSeeds(t *testing.T) { try(t, *fromFlag, *seedsFlag, flagged()) }
+
+// TestFollowingSeeds runs fixed seeds as following runs. Everything that these runs are made for must happen in some of
+// them.
+func TestFollowingSeeds(t *testing.T) {
+	stats := try(t, 1, 24, Options{Following: true})
+	for _, k := range []string{statRelays, statLeased, statDoubted, statStopped} {
+		if stats[k] == 0 && !t.Failed() {
+			t.Errorf("no %s", k)
+		}
+	}
+}
 
 // TestSpreadSeeds runs fixed seeds as spread runs. Everything that these runs are made for must happen in some of them.
 func TestSpreadSeeds(t *testing.T) {
-	stats := try(t, 1, 24, true)
+	stats := try(t, 1, 24, Options{Spread: true})
 	for _, k := range []string{statCut, statMinute, statLagging, statPutBack, statRepeated, statReplaced, statOldWrite,
 		statWindow, statHung, statUnmapped, statDetour, statIsolated} {
 		if stats[k] == 0 && !t.Failed() {
@@ -118,7 +141,7 @@ func TestSpreadSeeds(t *testing.T) {
 func TestFreshSeeds(t *testing.T) {
 	first := seed.Rand(t).Uint64N(1<<40) + 1<<20
 	t.Logf("seeds from %d", first)
-	try(t, first, *freshFlag, *spreadFlag)
+	try(t, first, *freshFlag, flagged())
 }
 
 // TestForever is run by `make sim`.
@@ -128,8 +151,9 @@ func TestForever(t *testing.T) {
 	}
 	for first := seed.Rand(t).Uint64N(1<<40) + 1<<20; !t.Failed(); first += 1000 {
 		fmt.Printf("seeds %d to %d\n", first, first+999)
-		try(t, first, 1000, false)
-		try(t, first, 250, true)
+		try(t, first, 1000, Options{})
+		try(t, first, 250, Options{Spread: true})
+		try(t, first, 250, Options{Following: true})
 	}
 }
 
@@ -144,7 +168,8 @@ func TestReplay(t *testing.T) {
 			b = x
 		}
 	}
-	r := Run(Options{Seed: *seedFlag, Break: b, Spread: *spreadFlag, Live: func(s string) { fmt.Println(s) }})
+	r := Run(Options{Seed: *seedFlag, Break: b, Spread: *spreadFlag, Following: *followFlag,
+		Live: func(s string) { fmt.Println(s) }})
 	t.Logf("%d events, %d answers, %v", r.Events, r.Ops, r.Stats)
 	if r.Err != nil {
 		t.Errorf("seed %d: %v", *seedFlag, r.Err)

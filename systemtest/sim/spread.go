@@ -229,6 +229,7 @@ func (c *Cluster) standStill(n *node, d time.Duration, frozen bool, woken func()
 		return
 	}
 	p := n.proc
+	frozen = frozen && c.plan.following != clocksRun
 	p.Pause(frozen)
 	n.asleep = true
 	c.trace(n.host, "node: stands still for %v, its clock too: %v", d, frozen)
@@ -248,6 +249,9 @@ func (m *mirrorShell) isReplaced() bool { return m.n.c.latest[m.vol] != m }
 // checkReplaced is called when a mirror has carried out a command. A mirror that was replaced before the command came
 // must not be able to do that (invariants 8 and 11).
 func (c *Cluster) checkReplaced(o *op) {
+	if c.plan.following == oneUser && o.kind == opRead { // the history shows whether it is stale
+		return
+	}
 	if c.plan.spread && o.replaced && o.kind != opFlush {
 		c.fail("invariant 11: %v is answered with success by %s, which was replaced before", o, c.hostName(o.node))
 	}
@@ -308,6 +312,9 @@ type volumeEpoch struct {
 // change would make its resync begin anew.
 func (c *Cluster) checkPartial(r *simReplica, told []peer.Other) {
 	if !c.plan.spread || c.breaks(BreakServerPutBack) { // that break also causes full copies, which are not its harm
+		return
+	}
+	if c.stats[statAlone] > 0 { // the others were ahead of a member that was put back, and rightly get a full copy
 		return
 	}
 	for _, e := range told {

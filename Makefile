@@ -17,7 +17,7 @@ TOOLS := iscsi-test-cu tgtd qemu-img qemu-io qemu-nbd ip tc mkfs.ext4 mount fsfr
 # setting that the program has.
 ROOMY := GOGC=400
 
-.PHONY: build install package appliance demo test test-packages test-long test-proxmox test-kubernetes image-test check vet lint simulation race race-early race-rest race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers soak sim reservations bench bench-ceph bench-nfs bench-backup bench-net bench-guest scale deps
+.PHONY: build install package appliance demo test test-packages test-long test-proxmox test-kubernetes image-test check vet lint simulation race race-early race-rest race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers migrations soak sim reservations bench bench-ceph bench-nfs bench-backup bench-net bench-guest scale deps
 
 build:
 	$(ROOMY) CGO_ENABLED=0 $(GO) build ./...
@@ -188,6 +188,10 @@ ifeq ($(PROFILE),cheap)
 else
 	$(FRESH) $(GO) test ./systemtest/soak -count 1 -run '^TestSoak$$' -timeout 0 -v -rounds $(N) $(if $(KINDS),-kinds $(KINDS)) $(if $(REPLICAS),-replicas $(REPLICAS)) $(if $(MEMORY),-memory) $(if $(RAW),-raw) $(if $(AWAY),-away $(AWAY)) $(if $(FOR),-for $(FOR)) $(if $(DIR),-dir $(DIR))
 endif
+
+# A guest under QEMU migrates N times between two home addresses, while nodes fail (root).
+migrations: deps
+	$(FRESH) $(GO) test ./systemtest/following -count 1 -run '^TestMigrations$$' -timeout 0 -v -migrations $(N)
 
 # Hosts with reservations over N leaders killed under load.
 reservations:

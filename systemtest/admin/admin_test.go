@@ -11,10 +11,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rogpeppe/go-internal/testscript"
+
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/local"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
-	"github.com/rogpeppe/go-internal/testscript"
 )
 
 // writePause is the time between two writes of a host that works during a long test. Without it the host would take a

@@ -81,10 +81,10 @@ func (g *guest) goesOn(when string) {
 	}
 }
 
-// TestOnePath: an admin wants node2 to serve a volume, but its host is QEMU, which uses only the virtual address. The
-// guest never gets an error: not if it starts while node2 serves the volume, and not while the leader changes. The
-// volume does not go to and fro meanwhile, and node2 gets it when all hosts have sessions there. The headline is red
-// while a connected host cannot use the volume.
+// TestOnePath: an admin wants node2 to serve a volume, but its host is QEMU, which has only one path. The guest never
+// gets an error. At the virtual address it is relayed, also while the leader changes. At the leader's own portal it
+// makes the volume return there, and node2 gets it when all hosts have sessions with node2. The headline is red while a
+// connected host cannot use the volume.
 func TestOnePath(t *testing.T) {
 	t.Parallel()
 	needs(t, "qemu-utils qemu-block-extra", "qemu-io")
@@ -128,26 +128,22 @@ func TestOnePath(t *testing.T) {
 	}
 	idle.Logout(ctx)
 
-	g := startGuest(t, fmt.Sprintf("iscsi://%s/%s/%d", c.Virtual, lun.Target, lun.Number))
+	at := func(portal string) string { return fmt.Sprintf("iscsi://%s/%s/%d", portal, lun.Target, lun.Number) }
+	g := startGuest(t, at(c.Virtual))
 	g.goesOn("after its start")
-	await("the leader to serve the volume", isWell(first))
+	await(wished+" to go on serving the volume", isWell(wished))
 	must(t, c.Terminate(c.Index(first), local.Patience))
 	g.goesOn("after the end of the leader")
 	must(t, c.Start(c.Index(first)))
 	await("the restart of "+first, isWell(wished))
 	must(t, client.Transfer(ctx, first))
-	await("the next leader to find the guest", func(s api.Status) bool {
-		return s.Leader == first && isWell(first)(s) && strings.Contains(s.Volumes[0].ServerReason, "has no session")
-	})
+	await(first+" to relay the guest", func(s api.Status) bool { return s.Leader == first && isWell(wished)(s) })
 	g.goesOn("after the hand-over")
-	events, err := client.Events(ctx, 0, 1000)
-	must(t, err)
-	away := slices.DeleteFunc(events, func(e api.Event) bool {
-		return e.Kind != "volume-moved" || program.Args(e).IsLeader
-	})
-	if len(away) != 1 {
-		t.Errorf("the volume is to leave the leader only before the guest starts: %+v", away)
-	}
+	g.stop()
+
+	g = startGuest(t, at(c.Nodes[c.Index(first)].Config.Address.Portal))
+	g.goesOn("at the leader's own portal")
+	await("the leader to serve the volume", isWell(first))
 
 	logIn(first)
 	g.stop()

@@ -1,13 +1,15 @@
 package web
 
 import (
+	"context"
+
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/local"
 	"github.com/pmsapp/pmsapp/replication/initiator"
 )
 
 // servingNode gives vm1 to the storage node that does not lead, and back to the leader. The page refuses that as long
-// as the host, which has disk open, uses only the virtual address.
+// as its export sends logins to the leader. The host closes disk first.
 func (b *browser) servingNode(c *local.Cluster, disk *initiator.Disk) {
 	b.t.Helper()
 	st, err := c.WaitStatus(b.t.Context(), "a storage node to lead", wait, func(s api.Status) bool {
@@ -34,12 +36,13 @@ func (b *browser) servingNode(c *local.Cluster, disk *initiator.Disk) {
 	b.press("Volumes")
 	b.press("vm1")
 	b.press("Serving node")
+	disk.Close()
+	b.call("POST", "/v1/luns", `{"volume":"vm1","paths":"redirect","change":true}`)
 	choose(other)
 	b.sees("is used at one address only")
 	b.look("serving node refused")
 
-	disk.Close()
-	b.call("POST", "/v1/luns", `{"volume":"vm1","paths":"nodes","change":true}`)
+	b.call("POST", "/v1/luns", `{"volume":"vm1","paths":"virtual","change":true}`)
 	choose(other)
 	wanted(other)
 	b.until("the name of the serving node", `[...document.querySelectorAll('dt')]
@@ -47,4 +50,27 @@ func (b *browser) servingNode(c *local.Cluster, disk *initiator.Disk) {
 	b.look("serving node")
 	b.call("POST", "/v1/volumes/vm1/server", `{"server":"leader"}`)
 	wanted("")
+}
+
+// homeAddresses adds the home addresses that the page proposes.
+func (b *browser) homeAddresses(c *local.Cluster) {
+	b.t.Helper()
+	count := func(want int) (all []api.HomeAddress) {
+		b.t.Helper()
+		if err := local.Wait(b.t.Context(), "the home addresses", wait, func(ctx context.Context) (bool, error) {
+			x, err := c.Client().HomeAddresses(ctx)
+			all = x.Addresses
+			return len(all) == want, err
+		}); err != nil {
+			b.t.Fatal(err)
+		}
+		return all
+	}
+	b.press("Nodes")
+	b.press("Add home addresses for node1 and node2")
+	b.sees("Home address of node2")
+	b.look("home addresses proposed")
+	b.press("Add addresses")
+	b.sees(count(2)[1].Address)
+	b.look("home addresses")
 }

@@ -148,6 +148,7 @@ func TestUse(t *testing.T) {
 
 	b.trace("vm1", disk)
 	b.servingNode(c, disk)
+	b.homeAddresses(c)
 	b.schedules()
 
 	// The session ends on the node while the user types. The browser still has its cookie.

@@ -54,7 +54,7 @@ func TestBenchnet(t *testing.T) {
 	}
 	cell := `\s+\d+ \S+`
 	for _, j := range jobs() {
-		row := regexp.MustCompile(`(?m)^` + j.name + cell + strings.Repeat(cell+`\s+\d+\.\d+ x`, 3) + `$`)
+		row := regexp.MustCompile(`(?m)^` + j.name + cell + strings.Repeat(cell+`\s+\d+\.\d+ x`, len(places)-1) + `$`)
 		if n := len(row.FindAllString(out.String(), -1)); n != 2 {
 			t.Errorf("%s has %d rows with results", j.name, n)
 		}

@@ -15,8 +15,10 @@ import (
 )
 
 // places are where the host is that uses the volume. The volume has replicas at the leader and at this follower. The
-// third node is a witness. The leader serves the volume, except at the last place.
-var places = [...]string{"beside the leader", "beside a follower", "on its own machine", "follower that serves"}
+// third node is a witness. The leader serves the volume, except at the last two places. At the last one the host is a
+// guest of the Proxmox plugin beside the follower. With a version that has no home addresses, the leader serves it.
+var places = [...]string{"beside the leader", "beside a follower", "on its own machine", "follower that serves",
+	"at its home address"}
 
 // version is a program that is measured, with a cluster of its own.
 type version struct {
@@ -25,15 +27,19 @@ type version struct {
 	machines []*machine // one for each node
 	cluster  *local.Cluster
 	host     *machine
-	lun      load.Disk               // the leader serves it
-	given    load.Disk               // the follower serves it
+	lun      load.Disk // the leader serves it
+	given    load.Disk // the follower serves it
+	guest    load.Disk // it is exclusive, and the follower serves it at its home address
+	hasHomes bool
 	disks    [len(places)]*load.Disk // the LUN, as a host sees it from each place
 }
 
 const (
 	nodes       = 3
-	served      = len(places) - 1 // the place beside the follower that serves the volume
+	served      = len(places) - 2 // the place beside the follower that serves the volume
+	atHome      = len(places) - 1
 	givenVolume = "given"
+	guestVolume = "guest"
 	// patience is how long the nodes' connections may be silent. The cluster needs twice this time to start.
 	patience = time.Second
 	maxTries = 5 // of a run
@@ -76,7 +82,8 @@ exec ip netns exec "%s-$node" "${0%%/*}/program" "$@"
 		Log: slog.New(slog.DiscardHandler), Change: func(i int, c *config.Config) {
 			a := address(i)
 			c.Address = config.Address{Cluster: a + ":7460", API: a + ":7443", Portal: a + ":3260"}
-			c.Virtual = config.Default().Virtual
+			// Only hosts on the node's own machine use a moving address, so the switch need not know any.
+			c.Virtual.Portal, c.Virtual.Interface = "127.0.0.50:3260", "lo"
 			// Nobody fails here. So on a busy machine the leader stays, and the replicas stay in sync.
 			c.Timeouts.Cluster.Heartbeat, c.Timeouts.Cluster.Election = patience, patience
 			c.Timeouts.Cluster.Lease = patience
@@ -103,11 +110,14 @@ func (v *version) start(ctx context.Context, host *machine) error {
 		return err
 	}
 	v.lun, v.given, v.host = *lun, *given, host
+	if err := v.addGuest(ctx); err != nil {
+		return err
+	}
 	if err := v.find(ctx); err != nil {
 		return err
 	}
 	// Every block is written and read once before anything is measured. So no place pays for the allocation of blocks.
-	for _, place := range []int{0, served} {
+	for _, place := range []int{0, served, atHome} {
 		for _, write := range []bool{true, false} {
 			if _, err := v.run(ctx, place, load.Case{Write: write, Bytes: 1 << 20, Depth: 8}, 0); err != nil {
 				return err
@@ -117,12 +127,35 @@ func (v *version) start(ctx context.Context, host *machine) error {
 	return nil
 }
 
+// homeOf returns the home address of a storage node.
+func homeOf(node int) string { return fmt.Sprintf("127.0.0.%d", 51+node) }
+
+// addGuest makes the home addresses, and the disk of a guest.
+func (v *version) addGuest(ctx context.Context) error {
+	guest, err := load.New(ctx, v.cluster, guestVolume, *size, []string{"node1", "node2"})
+	if err != nil {
+		return err
+	}
+	v.guest = *guest
+	c := v.cluster.Client()
+	if _, err := c.SetUse(ctx, guestVolume, api.UseExclusive); err != nil && v.isOther {
+		return nil // a version that does not know this call
+	} else if err != nil {
+		return err
+	}
+	_, err = c.AddHomeAddresses(ctx, api.NewHomeAddresses{Addresses: []api.NewHomeAddress{
+		{Node: "node1", Address: homeOf(0)}, {Node: "node2", Address: homeOf(1)}}})
+	v.hasHomes = err == nil
+	return err
+}
+
 // find finds out which node leads, and puts the hosts in their places: beside the leader, beside the other node with a
-// replica, and on a machine of their own. It also has that other node serve the second volume.
+// replica, and on a machine of their own. It also has that other node serve the other volumes.
 func (v *version) find(ctx context.Context) error {
 	st, err := v.cluster.WaitStatus(ctx, "both replicas to be in sync", local.Patience, func(st api.Status) bool {
-		whole := st.Leader != "" && len(st.Volumes) == 2 && st.Volumes[0].Served && st.Volumes[1].Served
+		whole := st.Leader != "" && len(st.Volumes) == 3
 		for _, volume := range st.Volumes {
+			whole = whole && volume.Served
 			for _, r := range volume.Replicas {
 				whole = whole && r.State == "in sync"
 			}
@@ -133,21 +166,30 @@ func (v *version) find(ctx context.Context) error {
 		return err
 	}
 	leader := v.cluster.Index(st.Leader) // 0 or 1, because a witness does not lead
-	for i, m := range []*machine{v.machines[leader], v.machines[1-leader], v.host, v.machines[1-leader]} {
+	follower, to := v.machines[1-leader], v.cluster.Nodes[1-leader].Name
+	for i, m := range []*machine{v.machines[leader], follower, v.host, follower, follower} {
 		if v.disks[i] != nil {
 			v.disks[i].Close()
 		}
 		d, server := v.lun, leader
 		if i == served {
 			d, server = v.given, 1-leader
-			to := fmt.Sprintf("node%d", server+1)
 			if _, err := v.cluster.Client().SetServer(ctx, givenVolume, to); err != nil && v.isOther {
 				server = leader // a version that does not know this command
 			} else if err != nil {
 				return err
 			}
 		}
+		if i == atHome {
+			d = v.guest
+		}
 		d.Portal, d.Dial = v.cluster.Nodes[server].Config.Address.Portal, m.dial
+		if i == atHome && v.hasHomes { // the volume would follow there by itself, but during a run
+			if _, err := v.cluster.Client().SetServer(ctx, guestVolume, to); err != nil {
+				return err
+			}
+			d.Portal = homeOf(1-leader) + ":3260"
+		}
 		v.disks[i] = &d
 	}
 	return nil

@@ -33,6 +33,7 @@ func (p *plan) print(w io.Writer) {
 				return measure.Compare(ours.rates, other.rates).String()
 			})
 		}
+		p.printLeases(w, i)
 		p.printPairs(w, i)
 	}
 	if len(p.versions) > 1 {
@@ -53,6 +54,17 @@ func (p *plan) print(w io.Writer) {
 					return fmt.Sprintf("%.1f", p.waits(point{i, j, v, place}, point{longest, j, v, place}))
 				})
 			}
+		}
+	}
+}
+
+// printLeases prints how fast a host reads from a lease, relative to one beside the same server that has none.
+func (p *plan) printLeases(w io.Writer, network int) {
+	for j, job := range p.jobs {
+		if !job.Write {
+			with, without := p.results[point{network, j, 0, atHome}], p.results[point{network, j, 0, served}]
+			fmt.Fprintf(w, "%s with a lease, relative to that without: %v\n", job.name,
+				measure.Compare(with.rates, without.rates))
 		}
 	}
 }

@@ -1,0 +1,128 @@
+package following
+
+import (
+	"context"
+	"flag"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/systemtest/rig/qemuguest"
+	"github.com/pmsapp/pmsapp/systemtest/rig/turn"
+)
+
+var leads = flag.Bool("leads", false, "TestHomeFails: the guest's node leads, too")
+
+// guest is a guest that works until the test ends.
+type guest struct {
+	*qemuguest.Guest
+	s *site
+}
+
+// startGuest starts a guest that writes often, so that some request meets each standstill at its beginning.
+func (s *site) startGuest(name, url string) guest {
+	s.t.Helper()
+	g, err := qemuguest.Start(s.ctx, s.t, qemuguest.Config{Name: name, URL: url, Dir: s.t.TempDir(), Fail: s.fail,
+		Large: 2})
+	s.must(err)
+	ctx, stop := context.WithCancel(s.ctx)
+	var working sync.WaitGroup
+	s.t.Cleanup(func() { stop(); working.Wait() })
+	g.Work(ctx, &working, s.rand.Uint64(), 25*time.Millisecond)
+	return guest{g, s}
+}
+
+// goesOn waits until the guest has had more writes acknowledged, and logs its longest standstill since the last call.
+func (g guest) goesOn(after string) {
+	g.s.t.Helper()
+	has := g.Watch()
+	g.s.until(g.Name+" to go on", func(context.Context) (bool, error) { return has(), nil })
+	g.s.t.Logf("%s: %s stood still for %.2f s", after, g.Name, g.Slowest().Seconds())
+}
+
+// TestHomeFails: a guest uses the home address of the node that does not lead, and its volume follows it there. Another
+// guest is relayed by that node. Each fault of the node sends both to the leader, and they come back afterwards. A run
+// takes one of the faults by TURN, or all without it.
+func TestHomeFails(t *testing.T) {
+	some := 1
+	if os.Getenv("TURN") == "" {
+		some = len(faults)
+	}
+	for _, i := range turn.Of(t, len(faults), some) {
+		t.Run(strings.ReplaceAll(faults[i].name, " ", "-"), func(t *testing.T) {
+			apart(t, func(s *site) { s.homeFails(faults[i]) })
+		})
+	}
+}
+
+func (s *site) homeFails(f fault) {
+	own := 1 - s.inSync()
+	if *leads {
+		own = 1 - own
+	}
+	other := 1 - own
+	beside := s.startGuest("beside", s.export("beside", qemuguest.Size(2))(own))
+	urlAt := s.export("relayed", qemuguest.Size(2))
+	_, err := s.Client().SetServer(s.ctx, "relayed", s.Nodes[other].Name)
+	s.must(err)
+	relayed := s.startGuest("relayed", urlAt(own))
+	both := func(after string) {
+		s.t.Helper()
+		beside.goesOn(after)
+		relayed.goesOn(after)
+	}
+	s.until("the volume to follow", func(ctx context.Context) (bool, error) {
+		v, err := s.Client().Volume(ctx, "beside")
+		return v.Follows == s.Nodes[own].Name, err
+	})
+	s.servedBy("beside", own)
+	both("the volume has followed")
+	s.tellsWhy(own)
+
+	<-time.After(3 * time.Second) // QEMU's initiator connects at most every 3 s
+	f.strike(s, own)
+	both("the node " + f.name)
+	s.homeIs(own, other)
+	s.servedBy("beside", other)
+
+	// A node that has stood still now passes on the writes that the relayed guest has repeated long ago.
+	f.undo(s, own)
+	s.homeIs(own, own)
+	s.servedBy("beside", own)
+	both("the node is back")
+	beside.CheckAll()
+	relayed.CheckAll()
+	events, err := s.Client().Events(s.ctx, 0, 1000)
+	s.must(err)
+	for _, kind := range []string{"home-address-away", "home-address-back"} {
+		if !slices.ContainsFunc(events, func(e api.Event) bool { return e.Kind == kind }) {
+			s.t.Errorf("there is no event %s", kind)
+		}
+	}
+}
+
+// tellsWhy checks what an admin is told of the two volumes, and of an address that hosts use.
+func (s *site) tellsWhy(own int) {
+	name := s.Nodes[own].Name
+	for _, x := range []struct{ command, want string }{
+		{"volume show beside", name + ", because its hosts use the home address"},
+		{"volume show relayed", "relayed by " + name},
+		{"home-address list", s.homes[own].Address + " " + name + " " + name},
+		{"home-address remove " + s.homes[own].Address, "is used by"},
+		{"home-address add node1 10.79.0.51", "another host has it"},
+		{"home-address add node1 10.79.0.12", "the own address of node2"},
+		{"home-address add node1 10.79.0.60", "node1 has the home address"},
+		{"home-address add node1 10.80.0.60", "the network of the virtual address"},
+		{"home-address add node3 10.79.0.60", "is a witness"},
+		{"home-address add node1 10.79.0.60/24", "no IPv4 address"},
+	} {
+		if out, _ := s.pmsapp(strings.Fields(x.command)...); !strings.Contains(strings.Join(strings.Fields(out), " "),
+			x.want) {
+			s.t.Errorf("pmsapp %s does not say %q:\n%s", x.command, x.want, out)
+		}
+	}
+}

@@ -1,0 +1,204 @@
+package following
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/internal/seed"
+	"github.com/pmsapp/pmsapp/systemtest/rig/lan"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
+)
+
+var (
+	daemon = flag.String("program", "", "the absolute path of the pmsapp to test; by default it is built")
+	logs   = flag.String("logs", "", "a directory for the nodes' files and logs, which is kept")
+)
+
+// patience bounds each wait. Even on the busiest machine only a hang takes longer.
+const patience = 3 * time.Minute
+
+// site is a cluster with the storage nodes node1 and node2, which have home addresses, and the witness node3.
+type site struct {
+	*local.Cluster
+	t      *testing.T
+	ctx    context.Context // ends when a guest fails, with that as its cause
+	fail   context.CancelCauseFunc
+	rand   *rand.Rand
+	binary string
+	client *api.Client
+	homes  []api.HomeAddress // by the index of the node
+}
+
+// apart runs a test with a site, in a network of its own.
+func apart(t *testing.T, test func(*site)) {
+	for _, tool := range []string{"qemu-nbd", "qemu-system-x86_64", "gcc", "ip"} {
+		if _, err := exec.LookPath(tool); err != nil {
+			t.Skip(err)
+		}
+	}
+	binary := *daemon
+	if binary == "" {
+		binary = program.Build(t)
+	}
+	if !lan.Inside() {
+		t.Parallel()
+		lan.Apart(t, nil)
+		return
+	}
+	s := &site{t: t, rand: seed.Rand(t), binary: binary}
+	s.ctx, s.fail = context.WithCancelCause(t.Context())
+	dir := t.TempDir()
+	if *logs != "" {
+		dir = filepath.Join(*logs, t.Name())
+		s.must(os.MkdirAll(dir, 0o755))
+	}
+	lan.Make(t, 3)
+	s.Cluster = program.Cluster(t, local.Config{Binary: lan.Starter(t, binary), Dir: dir, Nodes: 3, Witness: true,
+		Change: func(i int, c *config.Config) {
+			lan.Connect(i, c)
+			c.State = filepath.Join("/run", c.Name) // so that the machine's disk delays no election
+		}})
+	token, err := api.ReadToken(s.TokenFile())
+	s.must(err)
+	s.client, err = api.NewClient([]string{s.Nodes[2].Config.Address.API}, token)
+	s.must(err)
+	s.client.Retry = 15 * time.Second
+	s.addHomes()
+	test(s)
+}
+
+// Client returns a client that asks the witness. A call to a node that stands still would get no answer.
+func (s *site) Client() *api.Client { return s.client }
+
+// addHomes lets the cluster propose the home addresses. Another machine has the first one that it would take.
+func (s *site) addHomes() {
+	lan.Sh(s.t, "ip addr add 10.79.0.51/24 dev switch")
+	s.must(program.Granted(s.ctx, func(context.Context) error {
+		_, err := s.pmsapp("home-address", "add", "--proposed", "--yes")
+		return err
+	}))
+	x, err := s.Client().HomeAddresses(s.ctx)
+	s.must(err)
+	if s.homes = x.Addresses; len(s.homes) != 2 || s.homes[0].Address != "10.79.0.52" || s.homes[1].Node != "node2" {
+		s.t.Fatalf("the home addresses are %+v", x)
+	}
+}
+
+// pmsapp runs a command of the program, and returns what it prints.
+func (s *site) pmsapp(args ...string) (string, error) {
+	cmd := exec.CommandContext(s.ctx, s.binary, args...)
+	cmd.Env = append(os.Environ(), "PMSAPP_TOKEN_FILE="+s.TokenFile(),
+		"PMSAPP_API="+s.Nodes[0].Config.Address.API+","+s.Nodes[1].Config.Address.API)
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		err = fmt.Errorf("pmsapp %q: %w: %s", args, err, out)
+	}
+	return string(out), err
+}
+
+// must ends the test if a guest has failed, or else if there is an error.
+func (s *site) must(err error) {
+	s.t.Helper()
+	if cause := context.Cause(s.ctx); cause != nil {
+		err = cause
+	}
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// export makes an exclusive volume, and returns a function that tells its URL at the home address of a node.
+func (s *site) export(name string, size int64) (urlAt func(node int) string) {
+	s.t.Helper()
+	v, err := program.CreateVolume(s.ctx, s.Cluster, api.NewVolume{Name: name, Size: size, Replicas: 2,
+		Export: &api.NewExport{}})
+	s.must(err)
+	_, err = s.Client().SetUse(s.ctx, name, api.UseExclusive)
+	s.must(err)
+	return func(node int) string {
+		return fmt.Sprintf("iscsi://%s/%s/%d", s.homes[node].Portal, v.LUN.Target, v.LUN.Number)
+	}
+}
+
+// until waits until something holds.
+func (s *site) until(what string, holds func(context.Context) (bool, error)) {
+	s.t.Helper()
+	s.must(local.Wait(s.ctx, what, patience, func(ctx context.Context) (bool, error) {
+		ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // the witness may pass a call to a leader that is gone
+		defer cancel()
+		return holds(ctx)
+	}))
+}
+
+// servedBy waits until a node serves a volume.
+func (s *site) servedBy(volume string, node int) {
+	s.t.Helper()
+	s.until(s.Nodes[node].Name+" to serve "+volume, func(ctx context.Context) (bool, error) {
+		v, err := s.Client().Volume(ctx, volume)
+		return err == nil && v.Served && v.ServedBy == s.Nodes[node].Name && v.ServerReason == "", err
+	})
+}
+
+// inSync waits until all nodes are alive and all replicas are in sync. It returns the index of the leader.
+func (s *site) inSync() (leader int) {
+	s.t.Helper()
+	isBehind := func(r api.Replica) bool { return r.State != "in sync" }
+	s.until("all replicas to be in sync", func(ctx context.Context) (bool, error) {
+		st, err := s.Client().Status(ctx, false)
+		leader = s.Index(st.Leader)
+		return err == nil && (leader == 0 || leader == 1) && st.Bound &&
+			!slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.State != "alive" }) &&
+			!slices.ContainsFunc(st.Volumes, func(v api.Volume) bool {
+				return !v.Served || slices.ContainsFunc(v.Replicas, isBehind)
+			}), err
+	})
+	return leader
+}
+
+// homeIs waits until the home address of a node is at the node at.
+func (s *site) homeIs(node, at int) {
+	s.t.Helper()
+	s.until(fmt.Sprintf("%s to be at %s", s.homes[node].Address, s.Nodes[at].Name),
+		func(ctx context.Context) (bool, error) {
+			x, err := s.Client().HomeAddresses(ctx)
+			return err == nil && x.Addresses[node].At == s.Nodes[at].Name && x.Addresses[node].Away == (node != at), err
+		})
+}
+
+// fault is something that happens to a node, and that undo ends.
+type fault struct {
+	name         string
+	strike, undo func(s *site, node int)
+}
+
+func link(state string) func(*site, int) {
+	return func(s *site, node int) { lan.Sh(s.t, "ip link set port%d %s", node+1, state) }
+}
+
+func restart(s *site, node int) { s.must(s.Start(node)) }
+
+var (
+	killed = fault{"is killed", func(s *site, node int) { s.must(s.Kill(node)) }, restart}
+	ended  = fault{"ends in order", func(s *site, node int) { s.must(s.Terminate(node, patience)) }, restart}
+	paused = fault{"stands still", func(s *site, node int) { s.must(s.Pause(node)) },
+		func(s *site, node int) { s.must(s.Resume(node)) }}
+	cut       = fault{"loses its link", link("down"), link("up")}
+	powerless = fault{"loses its power", func(s *site, node int) { cut.strike(s, node); killed.strike(s, node) },
+		func(s *site, node int) { // A machine that boots has none of its former addresses.
+			lan.Sh(s.t, "ip -n node%d addr flush dev eth0 dynamic", node+1)
+			cut.undo(s, node)
+			restart(s, node)
+		}}
+	faults = []fault{killed, powerless, paused, ended, cut}
+)

@@ -46,6 +46,10 @@ type Holding struct {
 func (k *Keeper) Answer(ctx context.Context, leader ids.Node, b Beat) Report {
 	k.clients.hear(leader, b.Clients)
 	k.mu.Lock()
+	if time.Since(k.heard) > beatLimit {
+		k.resumed = time.Now()
+	}
+	k.heard = time.Now()
 	isFirst := k.needs == 0
 	if isFirst {
 		k.needs = b.Index
@@ -72,4 +76,12 @@ func (k *Keeper) Answer(ctx context.Context, leader ids.Node, b Beat) Report {
 	defer k.mu.Unlock()
 	r.Holdings, r.Wishes = k.states, slices.Clone(k.wishes)
 	return r
+}
+
+// mayHaveLost reports whether the leader may have taken this node's address without its knowing, because beats were
+// missing lately. If the node defended the address then, it would take the hosts from the leader for a moment.
+func (k *Keeper) mayHaveLost() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return time.Since(k.heard) > beatLimit || time.Since(k.resumed) < learnLimit
 }

@@ -79,7 +79,9 @@ type Keeper struct {
 	needs  uint64
 	wishes []catalog.Wish         // what the sessions of this node speak for
 	states map[netip.Addr]Holding // of the addresses that this node is to have
-	watch  *watch                 // nil: this node does not lead
+	// heard is when the last beat has come, and resumed when the first one came after a silence.
+	heard, resumed time.Time
+	watch          *watch // nil: this node does not lead
 }
 
 // holding is an address that this node has, or tries to take.
@@ -187,7 +189,7 @@ func (k *Keeper) holder(a netip.Addr, isOwn bool) *vip.Holder {
 		switch {
 		case !isOwn:
 			return vip.Insists
-		case k.cfg.Cluster.Leader().IsZero():
+		case k.mayHaveLost():
 			return vip.Yields
 		}
 		return vip.Defends

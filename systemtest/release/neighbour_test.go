@@ -16,7 +16,7 @@ const neighbour = "306bf150"
 
 // TestNeighbour upgrades a cluster that uses all features of version 8, node by node and under load. In each mixture,
 // each storage node leads while the other one serves a volume, and makes snapshots and clones. A node can go back until
-// the upgrade is finished.
+// the upgrade is finished. A guest under QEMU runs through all of it.
 func TestNeighbour(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts daemons")
@@ -25,7 +25,7 @@ func TestNeighbour(t *testing.T) {
 	c := program.Cluster(t, local.Config{Binary: old, Nodes: 3, Witness: true, NFS: true})
 	files := store(t, c)
 	l := startLoad(t, c, "load", iscsi.Credentials{Name: "host", Secret: []byte(secret)})
-	b := newBeside(t, c)
+	b, g := newBeside(t, c), startGuest(t, c)
 	granted := func(what string, call func(context.Context) error) {
 		t.Helper()
 		if err := program.Granted(t.Context(), call); err != nil {
@@ -75,6 +75,7 @@ func TestNeighbour(t *testing.T) {
 		t.Fatal(err)
 	}
 	work()
+	g.isRelayed(b.follower(t).Name)
 	files.kept(t, c)
 	for _, v := range []string{"load", "beside"} {
 		if all, err := c.Client().Snapshots(t.Context(), v, api.Page{}); err != nil || len(all) != made {

@@ -71,13 +71,31 @@ func (m *machine) Failed(err error) {
 
 func newMachine(t *testing.T, i int) *machine {
 	t.Helper()
-	ip := fmt.Sprintf("127.0.0.%d:0", i+1)
-	l, err := net.Listen("tcp", ip)
-	if err != nil {
-		t.Fatal(err)
+	addr := freeAddress(t, fmt.Sprintf("127.0.0.%d", i+1))
+	return &machine{t: t, dir: t.TempDir(), addr: addr, name: fmt.Sprint("node", i), pool: ids.NewPool()}
+}
+
+// given has the addresses that machines have got. The kernel would give that of a stopped machine out again.
+var given sync.Map
+
+// freeAddress returns an address whose port is free for TCP and for UDP, and that no other machine has.
+func freeAddress(t *testing.T, ip string) string {
+	t.Helper()
+	for {
+		l, err := net.Listen("tcp", ip+":0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		addr := l.Addr().String()
+		l.Close()
+		if _, isGiven := given.LoadOrStore(addr, true); isGiven {
+			continue
+		}
+		if udp, err := net.ListenPacket("udp", addr); err == nil {
+			udp.Close()
+			return addr
+		}
 	}
-	defer l.Close()
-	return &machine{t: t, dir: t.TempDir(), addr: l.Addr().String(), name: fmt.Sprint("node", i), pool: ids.NewPool()}
 }
 
 func (m *machine) open() error {

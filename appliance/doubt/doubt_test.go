@@ -77,6 +77,7 @@ var others = map[string]string{
 		LastGroup Reservations Outcomes Alarms Keys Votes`,
 	"each value that is accepted works": `Admin Upgraded Tokens Users Rules
 		Resync Space Maps Traffic`,
+	"the address is checked first, and status warns later":          "Homes",
 	"a maintenance that would stop something is refused":            "Maintenance Window",
 	"the answer says why a node does not serve or lead as is asked": "Volumes Beside",
 	"the answer has the contradictions between timeouts":            "Tunables",

@@ -55,6 +55,7 @@ var untouched = map[string]string{
 	"it belongs to the id of a volume or a snapshot, and stays as it is": `Snapshot.Labels Snapshot.Note
 		SnapshotExport.Target Volume.Note`,
 	"it says why a replica moves to another pool, or cannot": "PoolMove.Failed PoolMove.Why",
+	"it is one of two fixed words":                           "Volume.Use",
 	"it is made of Alarm.Subject":                            "State.Alarms",
 	"it tells what has happened, with the names of that time": `Access.By Alarm.Text Event.Text Keys.Exposed Missed.Text
 		Event.Args TokenUse.Name Tunable.By`,

@@ -66,7 +66,7 @@ func (b *browser) homeAddresses(c *local.Cluster) {
 		}
 		return all
 	}
-	b.press("Nodes")
+	b.press("Nodes and pools")
 	b.press("Add home addresses for node1 and node2")
 	b.sees("Home address of node2")
 	b.look("home addresses proposed")

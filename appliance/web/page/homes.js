@@ -38,23 +38,25 @@ export function homes() {
 const place = a => [badge(a.fault ? 'bad' : a.at && !a.away ? 'good' : 'busy', a.at ?? 'no node'), a.fault ? h('div', {}, a.fault) : '']
 
 /**
- * addHomes offers free addresses for the nodes that have none. They are looked for when the form is opened.
+ * addHomes offers free addresses for the nodes that have none. The form comes only when they are known, because it does
+ * not change while it is open.
  * @param {Homes} x
  */
-export const addHomes = ({ lacking }) => !lacking ? '' : fold('add-homes', `Add home addresses for ${and(lacking)}`, () => {
-  const proposal = want('/v1/home-addresses/proposal', 600_000)
+export function addHomes({ lacking }) {
+  if (!lacking || !may('admin')) return ''
+  const proposal = want('/v1/home-addresses/proposal', 60_000)
   if (!proposal) return h('p', {}, 'Looking for free addresses …')
   /** @type {Home[]} */
   const found = proposal.addresses ?? []
   const typed = (/** @type {Values} */ f) => lacking.map((node, i) => ({ node, address: f[`home${i}`] }))
-  return form({
+  return fold('add-homes', `Add home addresses for ${and(lacking)}`, () => form({
     key: `add-homes-${lacking.join()}`, button: 'Add addresses',
     fields: lacking.map((node, i) => ({ name: `home${i}`, label: `Home address of ${node}`, value: found.find(a => a.node === node)?.address,
       hint: i ? undefined : 'A free address in the network of the virtual address. No DHCP server may give it out.' })),
     send: (/** @type {Values} */ f) => ({ path: '/v1/home-addresses', body: { addresses: typed(f) } }),
     cli: (/** @type {Values} */ f) => typed(f).map(a => `pmsapp home-address add ${shell(a.node)} ${shell(a.address || 'ADDRESS')}`).join(' && '),
-  })
-}, 'admin')
+  }), 'admin')
+}
 
 /** @param {Home} a */
 const remove = a => asks({ text: 'Remove', key: `home-remove-${a.address}`, title: `Remove the home address ${a.address}`,

@@ -50,6 +50,7 @@ func tries(server string) map[string][]try {
 			{said{}, said{"chap_user": "free"}}},
 		"space":           {{said{"times": "much"}, said{"times": "Type a number"}}},
 		"snapshot-export": {{said{"addresses": "pve1"}, said{"addresses": noAddress}}},
+		"add-homes":       {{said{"home0": markup, "home1": ""}, said{"home0": "IPv4 address", "home1": "required"}}},
 		"host-addresses":  {{said{"addresses": markup}, said{"addresses": noAddress}}},
 		"group-member": {{said{"group": "", "member": ""},
 			said{"group": "required", "member": "required", "addresses": "Name at least one"}},

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"os"
@@ -238,17 +239,20 @@ func TestPage(t *testing.T) {
 // poolsKnown checks that each node records how full its pools are, and reports how much space snapshots take.
 func (b *browser) poolsKnown(c *local.Cluster) {
 	b.t.Helper()
-	s, err := c.Client().Status(b.t.Context(), false)
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	for _, n := range s.Nodes {
-		for _, p := range n.Pools {
-			if _, err := os.Stat(filepath.Join(c.Nodes[c.Index(n.Name)].Config.State, "growth")); err != nil ||
-				p.Snapshots == nil || p.DaysLeft != nil {
-				b.t.Errorf("pool %s: %+v, %v", p.Path, p, err)
+	// A node that has just started has not looked at its pools yet.
+	if err := local.Wait(b.t.Context(), "the figures of the pools", wait, func(ctx context.Context) (bool, error) {
+		s, err := c.Client().Status(ctx, false)
+		for _, n := range s.Nodes {
+			for _, p := range n.Pools {
+				if _, err := os.Stat(filepath.Join(c.Nodes[c.Index(n.Name)].Config.State, "growth")); err != nil ||
+					p.Snapshots == nil || p.DaysLeft != nil {
+					return false, fmt.Errorf("pool %s: %+v, %v", p.Path, p, err)
+				}
 			}
 		}
+		return err == nil, err
+	}); err != nil {
+		b.t.Error(err)
 	}
 }
 

@@ -37,6 +37,9 @@ export function homes() {
 /** @param {Home} a */
 const place = a => [badge(a.fault ? 'bad' : a.at && !a.away ? 'good' : 'busy', a.at ?? 'no node'), a.fault ? h('div', {}, a.fault) : '']
 
+/** @param {string} x */
+const isAddress = x => /^\d{1,3}(\.\d{1,3}){3}$/.test(x) ? '' : 'Type an IPv4 address, such as 192.168.1.21.'
+
 /**
  * addHomes offers free addresses for the nodes that have none. The form comes only when they are known, because it does
  * not change while it is open.
@@ -45,13 +48,13 @@ const place = a => [badge(a.fault ? 'bad' : a.at && !a.away ? 'good' : 'busy', a
 export function addHomes({ lacking }) {
   if (!lacking || !may('admin')) return ''
   const proposal = want('/v1/home-addresses/proposal', 60_000)
-  if (!proposal) return h('p', {}, 'Looking for free addresses …')
+  if (!proposal) return h('p', {}, 'Loading free addresses …')
   /** @type {Home[]} */
   const found = proposal.addresses ?? []
   const typed = (/** @type {Values} */ f) => lacking.map((node, i) => ({ node, address: f[`home${i}`] }))
   return fold('add-homes', `Add home addresses for ${and(lacking)}`, () => form({
     key: `add-homes-${lacking.join()}`, button: 'Add addresses',
-    fields: lacking.map((node, i) => ({ name: `home${i}`, label: `Home address of ${node}`, value: found.find(a => a.node === node)?.address,
+    fields: lacking.map((node, i) => ({ name: `home${i}`, label: `Home address of ${node}`, value: found.find(a => a.node === node)?.address, check: isAddress,
       hint: i ? undefined : 'A free address in the network of the virtual address. No DHCP server may give it out.' })),
     send: (/** @type {Values} */ f) => ({ path: '/v1/home-addresses', body: { addresses: typed(f) } }),
     cli: (/** @type {Values} */ f) => typed(f).map(a => `pmsapp home-address add ${shell(a.node)} ${shell(a.address || 'ADDRESS')}`).join(' && '),

@@ -5,6 +5,8 @@ import (
 	"flag"
 	"testing"
 	"time"
+
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
 var migrations = flag.Int("migrations", 4, "TestMigrations: how often the guest migrates")
@@ -18,7 +20,7 @@ const (
 
 // TestMigrations: two QEMU processes migrate a writing guest back and forth between the home addresses. The volume
 // follows the first migrations. After these, a fault strikes one of the two nodes before every other migration, and
-// ends after it.
+// ends after it. The guest stays nowhere long enough to be followed then, so an admin moves the volume now and then.
 func TestMigrations(t *testing.T) {
 	apart(t, func(s *site) {
 		at, dir := s.inSync(), t.TempDir()
@@ -51,6 +53,12 @@ func TestMigrations(t *testing.T) {
 			if undo(); i < calmMigrations {
 				s.servedBy("vm", at)
 				t.Logf("migration %d: %s serves after %.1f s", i+1, s.Nodes[at].Name, time.Since(ended).Seconds())
+			}
+			if i > calmMigrations && i%4 == 3 {
+				s.must(program.Granted(s.ctx, func(ctx context.Context) error {
+					_, err := s.Client().SetServer(ctx, "vm", s.Nodes[i/4%2].Name)
+					return err
+				}))
 			}
 			m.works(round)
 		}

@@ -84,7 +84,7 @@ CALMLY = $(GOTEST) $(PAIR) -timeout 25m $(NOT) $(CALM:%=./systemtest/%)
 
 # The linters and the simulation only need processors. They get the time in which the other tests wait.
 test: deps build vet
-	@echo "Every test, a line for each package: about 45 minutes on two processors."
+	@echo "Every test, a line for each package: about 35 minutes on two processors."
 	@.ci/beside "$(MAKE) -sk lint simulation" "$(MAKE) -s test-packages"
 
 test-packages:

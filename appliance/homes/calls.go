@@ -49,7 +49,7 @@ func (c Calls) HomeAddresses(context.Context) (api.HomeAddresses, error) {
 	return out, nil
 }
 
-// holderOf returns the node that is to have an address, and what it has last said of it.
+// holderOf returns the node that is to have an address, and that node's last report about the address.
 func (k *Keeper) holderOf(st *catalog.State, h catalog.Home) (catalog.Node, Holding) {
 	id := h.Node
 	if h.Away {

@@ -32,7 +32,8 @@ type watch struct {
 	damper follow.Damper
 }
 
-// lead begins or ends the watch, and extends it to new nodes. Only Run calls it.
+// lead starts or stops the beats that this node sends as the leader. If they run already, it starts them for nodes that
+// have joined since. Only Run calls it.
 func (k *Keeper) lead(ctx context.Context, is bool) {
 	k.mu.Lock()
 	old := k.watch

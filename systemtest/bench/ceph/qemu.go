@@ -38,7 +38,8 @@ func (s side) run(ctx context.Context, c load.Case, count int) (rate float64, er
 	return float64(count) / max(seconds, 0.001), err
 }
 
-// fill writes every block of all sides, at the same time, so that their files lie in the same parts of the disk.
+// fill writes every block of the LUN and of Ceph's image. It writes both at the same time, so that their files lie in
+// the same parts of the disk.
 func fill(ctx context.Context, sides []side) error {
 	errs := make([]error, len(sides))
 	var all sync.WaitGroup

@@ -23,7 +23,8 @@ func BuildChanged(t testing.TB, file, text, with string) string {
 // Change replaces Text, which the source file File must contain exactly once, with With.
 type Change struct{ File, Text, With string }
 
-// BuildAltered builds one program for several tests, because a change makes the compiler repeat all packages above it.
+// BuildAltered builds one program with the changed source files of several tests. They share it because each such build
+// has to compile all packages again that import a changed one.
 // All calls must have the same changes, each in another file. Their code can call altered(name), which is true for the
 // name of this call: the result is a script that tells the program so.
 func BuildAltered(t testing.TB, name string, changes []Change) string {

@@ -8,7 +8,8 @@ import (
 	"hash/fnv"
 	"io"
 	"os"
-	"syscall"
+
+	"github.com/pmsapp/pmsapp/internal/exclusive"
 )
 
 // bbolt maps its file into memory and trusts the content. If the file was truncated, or another program has
@@ -37,14 +38,16 @@ type boltMeta struct {
 // for a sound file, and for one that bbolt itself refuses with an error. It changes nothing. It does not check a file
 // that another process has open, because bbolt reports that.
 func checkBolt(path string) error {
-	f, err := os.Open(path)
+	file, err := os.Open(path)
 	if err != nil {
 		return nil // bbolt reports this error when it opens the file
 	}
-	defer f.Close()
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB); err != nil {
+	f, err := exclusive.LockShared(file)
+	if err != nil {
+		file.Close()
 		return nil
 	}
+	defer f.Close()
 	info, err := f.Stat()
 	if err != nil || info.Size() == 0 {
 		return nil

@@ -21,6 +21,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/pools"
 	"github.com/pmsapp/pmsapp/appliance/vip"
 	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/exclusive"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
@@ -57,30 +58,13 @@ func Look(ctx context.Context, file string, ask func(context.Context) (api.Statu
 
 // runs reports whether a running node has the state directory open. A node has the file of the catalog locked as long
 // as it runs.
-func runs(state string) bool {
-	f, err := os.Open(filepath.Join(state, "catalog.db"))
-	if err != nil {
-		return false
-	}
-	defer f.Close() // this also releases the lock
-	return errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB), syscall.EWOULDBLOCK)
-}
+func runs(state string) bool { return exclusive.Locked(filepath.Join(state, "catalog.db")) }
 
 // try opens each socket for a moment. If one is in use, it finds out by which program.
 func try(all []Socket, state string) []Socket {
 	for i := range all {
 		s := &all[i]
-		if s.Network == "udp" {
-			var p net.PacketConn
-			if p, s.Err = net.ListenPacket(s.Network, s.Addr); s.Err == nil {
-				p.Close()
-			}
-		} else {
-			var l net.Listener
-			if l, s.Err = net.Listen(s.Network, s.Addr); s.Err == nil {
-				l.Close()
-			}
-		}
+		s.Err = exclusive.TryPort(s.Network, s.Addr)
 		if ap, err := netip.ParseAddrPort(s.Addr); err == nil && errors.Is(s.Err, syscall.EADDRINUSE) {
 			s.Holder, s.Ours = holder(s.Network, ap, state)
 		}

@@ -1,9 +1,12 @@
 package local
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"os"
+
+	"github.com/pmsapp/pmsapp/internal/exclusive"
 )
 
 // firstPort is the first port that a network uses. It is above 1024, and below the ports that the kernel gives to
@@ -65,16 +68,9 @@ func (n *network) port(hosts ...int) (uint16, error) {
 func (n *network) try(hosts []int, port uint16) error {
 	for _, h := range hosts {
 		addr := fmt.Sprintf("%s.%d:%d", n.prefix, h, port)
-		l, err := net.Listen("tcp", addr)
-		if err != nil {
+		if err := cmp.Or(exclusive.TryPort("tcp", addr), exclusive.TryPort("udp", addr)); err != nil {
 			return err
 		}
-		l.Close()
-		u, err := net.ListenPacket("udp", addr)
-		if err != nil {
-			return err
-		}
-		u.Close()
 	}
 	return nil
 }

@@ -4,10 +4,8 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"syscall"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/pmsapp/pmsapp/internal/exclusive"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -33,12 +31,8 @@ func InUse(path string) error {
 		}
 		return nil
 	}
-	f, err := os.Open(locked)
-	if err != nil {
-		return nil // a directory without a superblock is no pool yet; other errors are found when the pool is opened
-	}
-	defer f.Close() // this also releases the lock
-	if errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB), syscall.EWOULDBLOCK) {
+	// A directory without a superblock is no pool yet. Other errors are found when the pool is opened.
+	if exclusive.Locked(locked) {
 		return replica.ErrInUse
 	}
 	return nil

@@ -11,9 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/pmsapp/pmsapp/appliance/blockdev"
+	"github.com/pmsapp/pmsapp/internal/exclusive"
 	"github.com/pmsapp/pmsapp/internal/ownfile"
 )
 
@@ -91,18 +90,20 @@ const (
 // ask runs smartctl for one disk. A process that waits for a dying disk cannot be killed, so ask leaves it behind. The
 // process has inherited a lock, and as long as it lives, no other one is started for that disk.
 func (e Examiner) ask(ctx context.Context, name string) (Outcome, []byte, error) {
-	lock, err := os.OpenFile(filepath.Join(e.Dir, name+".lock"), os.O_CREATE|os.O_RDONLY, 0o600)
+	file, err := os.OpenFile(filepath.Join(e.Dir, name+".lock"), os.O_CREATE|os.O_RDONLY, 0o600)
 	if err != nil {
 		return "", nil, err
 	}
-	defer lock.Close()
-	if unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil {
+	lock, err := exclusive.Lock(file)
+	if err != nil {
+		file.Close()
 		return Silent, nil, nil
 	}
+	defer lock.Close()
 	var output capped
 	cmd := exec.Command(e.Program, "--json", fmt.Sprint("--nocheck=standby,", exitAsleep), "--info", "--health",
 		"--attributes", "--log=error", "--log=devstat", "/dev/"+name)
-	cmd.Stdout, cmd.ExtraFiles = &output, []*os.File{lock}
+	cmd.Stdout, cmd.ExtraFiles = &output, []*os.File{file}
 	if err := cmd.Start(); err != nil {
 		return "", nil, err
 	}

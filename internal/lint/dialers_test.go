@@ -2,9 +2,6 @@ package lint
 
 import (
 	"go/ast"
-	"go/parser"
-	"go/token"
-	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -29,22 +26,11 @@ var dialers = map[string]string{
 // file that connects by other means has to be in dialers.
 func TestDialers(t *testing.T) {
 	var found []string
-	for _, dir := range []string{"appliance", "cluster", "cmd", "internal", "nfs", "plugin", "replication", "target"} {
-		err := filepath.WalkDir("../../"+dir, func(path string, _ fs.DirEntry, err error) error {
-			if err != nil || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") ||
-				strings.HasSuffix(filepath.Dir(path), "test") {
-				return err
-			}
-			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
-			if err == nil && dials(file) {
-				found = append(found, strings.TrimPrefix(path, "../../"))
-			}
-			return err
-		})
-		if err != nil {
-			t.Fatal(err)
+	eachProductFile(t, func(path string, file *ast.File) {
+		if !strings.HasSuffix(filepath.Dir(path), "test") && dials(file) {
+			found = append(found, path)
 		}
-	}
+	})
 	var known []string
 	for _, files := range dialers {
 		known = append(known, strings.Fields(files)...)

@@ -2,10 +2,6 @@ package lint
 
 import (
 	"go/ast"
-	"go/parser"
-	"go/token"
-	"io/fs"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -36,26 +32,16 @@ func TestRemovals(t *testing.T) {
 	for _, names := range removers {
 		known = append(known, strings.Fields(names)...)
 	}
-	for _, dir := range []string{"appliance", "cluster", "cmd", "internal", "nfs", "plugin", "replication", "target"} {
-		err := filepath.WalkDir("../../"+dir, func(path string, _ fs.DirEntry, err error) error {
-			if err != nil || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") {
-				return err
-			}
-			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
-			if err != nil || file.Name.Name == "main" { // Those are the tools that build packages and images.
-				return err
-			}
-			for _, d := range file.Decls {
-				if f, ok := d.(*ast.FuncDecl); ok && removes(f) {
-					found = append(found, file.Name.Name+"."+f.Name.Name)
-				}
-			}
-			return nil
-		})
-		if err != nil {
-			t.Fatal(err)
+	eachProductFile(t, func(_ string, file *ast.File) {
+		if file.Name.Name == "main" { // Those are the tools that build packages and images.
+			return
 		}
-	}
+		for _, d := range file.Decls {
+			if f, ok := d.(*ast.FuncDecl); ok && removes(f) {
+				found = append(found, file.Name.Name+"."+f.Name.Name)
+			}
+		}
+	})
 	for _, name := range found {
 		if !slices.Contains(known, name) {
 			t.Errorf("%s removes or replaces a file: why can that not be a file of somebody else?", name)

@@ -8,8 +8,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/exclusive"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -155,8 +156,8 @@ func (n *Node) detach(ctx context.Context, target string) error {
 // release makes sure that nothing uses a disk of a target any more, so that it can go.
 func (n *Node) release(ctx context.Context, disk, target string) error {
 	at := n.pathOf(disk)
-	f, err := os.OpenFile(at, os.O_RDONLY|syscall.O_EXCL, 0)
-	if errors.Is(err, syscall.EBUSY) {
+	f, err := exclusive.Open(at, os.O_RDONLY)
+	if errors.Is(err, exclusive.ErrHeld) {
 		return refuse(codes.FailedPrecondition, "%s is still in use on this node: it is %s", at, target)
 	}
 	if err == nil {

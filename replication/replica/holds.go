@@ -8,23 +8,14 @@ import (
 	"path/filepath"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/pmsapp/pmsapp/internal/exclusive"
 	"github.com/pmsapp/pmsapp/replication/poolfs"
 )
 
 // Holds returns how many volumes have data in the pool on a block device, or on a regular file that is used like one.
 // It changes nothing there. Replicas that were deleted, or never finished, do not count.
 func Holds(path string) (n int, err error) {
-	info, err := os.Stat(path)
-	if err != nil {
-		return 0, err
-	}
-	flags := os.O_RDONLY
-	if info.Mode()&os.ModeDevice != 0 {
-		flags |= unix.O_EXCL
-	}
-	file, err := os.OpenFile(path, flags, 0)
+	file, err := exclusive.Open(path, os.O_RDONLY)
 	if err != nil {
 		return 0, err
 	}
@@ -33,7 +24,7 @@ func Holds(path string) (n int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	_, err = poolfs.Open(readOnly{&osFile{f: file}, size}, poolfs.Options{Accept: func(fs *poolfs.FS) error {
+	_, err = poolfs.Open(readOnly{&osFile{f: file.File}, size}, poolfs.Options{Accept: func(fs *poolfs.FS) error {
 		names, err := (&poolDisk{fs: fs, root: path}).list(filepath.Join(path, dirReplicas))
 		for _, name := range names {
 			if _, _, gone := deletedName(name, extGone); !gone && !strings.HasSuffix(name, ".new") {

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/exclusive"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/poolfs"
 )
@@ -33,14 +34,14 @@ type Found struct {
 // Inspect looks at a path, and changes nothing there. If a node would refuse the path as a pool, Inspect returns the
 // reason: ErrNotEmpty, ErrDamaged, ErrCopies or ErrInUse. The latter means that a device is mounted, belongs to
 // something else such as a RAID, or is open in a node. If there is nothing at the path, it returns os.ErrNotExist.
-func Inspect(path string) (Found, error) { return inspect(path, unix.O_EXCL) }
+func Inspect(path string) (Found, error) { return inspect(path, inspectClaimed) }
 
 // Peek is like Inspect, but does not claim a block device, and leaves its page cache alone. So it cannot tell whether
 // the device is in use, and nobody who uses the device, or begins to, is disturbed.
-func Peek(path string) (Found, error) { return inspect(path, unix.O_DIRECT) }
+func Peek(path string) (Found, error) { return inspect(path, inspectUnclaimed) }
 
-// inspect opens a block device with deviceFlag.
-func inspect(path string, deviceFlag int) (Found, error) {
+// inspect leaves all that is not a directory to device.
+func inspect(path string, device func(path string, info os.FileInfo) (Found, error)) (Found, error) {
 	info, err := os.Stat(path)
 	switch {
 	case err != nil:
@@ -48,7 +49,32 @@ func inspect(path string, deviceFlag int) (Found, error) {
 	case info.IsDir():
 		return inspectDir(path)
 	}
-	return inspectDevice(path, info, deviceFlag)
+	return device(path, info)
+}
+
+func inspectClaimed(path string, _ os.FileInfo) (Found, error) {
+	c, err := exclusive.Open(path, os.O_RDONLY)
+	if errors.Is(err, exclusive.ErrHeld) {
+		err = ErrInUse
+	}
+	if err != nil {
+		return Found{Device: true, Free: -1}, err
+	}
+	defer c.Close()
+	return inspectDevice(path, &osFile{f: c.File})
+}
+
+func inspectUnclaimed(path string, info os.FileInfo) (Found, error) {
+	flags := os.O_RDONLY
+	if info.Mode()&os.ModeDevice != 0 {
+		flags |= unix.O_DIRECT
+	}
+	f, err := os.OpenFile(path, flags, 0)
+	if err != nil {
+		return Found{Device: true, Free: -1}, err
+	}
+	defer f.Close()
+	return inspectDevice(path, &osFile{f: f, direct: flags&unix.O_DIRECT != 0, memory: block.Align})
 }
 
 func inspectDir(path string) (f Found, err error) {
@@ -83,24 +109,12 @@ func inspectDir(path string) (f Found, err error) {
 // errSeen stops the opening of a device once Inspect knows enough.
 var errSeen = errors.New("seen")
 
-func inspectDevice(path string, info os.FileInfo, deviceFlag int) (f Found, err error) {
+func inspectDevice(path string, file *osFile) (f Found, err error) {
 	f.Device, f.Free = true, -1
-	flags := os.O_RDONLY
-	if info.Mode()&os.ModeDevice != 0 {
-		flags |= deviceFlag
-	}
-	file, err := os.OpenFile(path, flags, 0)
-	if errors.Is(err, syscall.EBUSY) {
-		return f, ErrInUse
-	}
-	if err != nil {
+	if f.Size, err = file.f.Seek(0, io.SeekEnd); err != nil {
 		return f, err
 	}
-	defer file.Close()
-	if f.Size, err = file.Seek(0, io.SeekEnd); err != nil {
-		return f, err
-	}
-	dev := readOnly{&osFile{f: file, direct: flags&unix.O_DIRECT != 0, memory: block.Align}, f.Size}
+	dev := readOnly{file, f.Size}
 	_, err = poolfs.Open(dev, poolfs.Options{Accept: func(fs *poolfs.FS) error {
 		_, f.Free = fs.Usage()
 		b, err := readBlockAt(&poolDisk{fs: fs, root: path}, filepath.Join(path, filePool))

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/exclusive"
 	"github.com/pmsapp/pmsapp/replication/diskqueue"
 	"github.com/pmsapp/pmsapp/replication/poolfs"
 )
@@ -36,18 +37,14 @@ func openDevice(path string, on diskSet) (_ *osDevice, err error) {
 	if !info.Mode().IsRegular() && (!d.block || info.Mode()&os.ModeCharDevice != 0) {
 		return nil, fmt.Errorf("%s is neither a directory nor a block device", path)
 	}
-	flags := os.O_RDWR
-	if d.block {
-		flags |= unix.O_EXCL
-	}
-	f, err := os.OpenFile(path, flags, 0)
-	if errors.Is(err, syscall.EBUSY) {
+	f, err := exclusive.Open(path, os.O_RDWR)
+	if errors.Is(err, exclusive.ErrHeld) {
 		return nil, fmt.Errorf("%w: it is mounted, or a part of something, or another process has it", ErrInUse)
 	}
 	if err != nil {
 		return nil, err
 	}
-	d.cached = &osFile{f: f}
+	d.cached = &osFile{f: f.File, claim: f}
 	defer func() {
 		if err != nil {
 			d.close()

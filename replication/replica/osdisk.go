@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/exclusive"
 	"github.com/pmsapp/pmsapp/replication/diskqueue"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -58,8 +59,9 @@ func newOSDisk(path string) osDisk {
 // through the page cache, but never in both ways (invariant 3; docs/adr/direct-io.md).
 type osFile struct {
 	f      *os.File
-	direct bool // it is used with direct I/O
-	memory int  // buffers must be aligned to this for direct I/O, in bytes
+	claim  *exclusive.Claim // closes f, if f has a lock or a block device for itself; else nil
+	direct bool             // it is used with direct I/O
+	memory int              // buffers must be aligned to this for direct I/O, in bytes
 
 	on    diskSet          // the disks on which the file is
 	since uint64           // how many flushes had failed on these disks when the file was opened
@@ -324,15 +326,22 @@ func (o *osFile) size() (int64, error) {
 }
 
 func (o *osFile) lock() error {
-	if err := unix.Flock(int(o.f.Fd()), unix.LOCK_EX|unix.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
+	c, err := exclusive.Lock(o.f)
+	if errors.Is(err, exclusive.ErrHeld) {
 		return ErrInUse
 	} else if err != nil {
 		return err
 	}
+	o.claim = c
 	return nil
 }
 
-func (o *osFile) close() error { return o.f.Close() }
+func (o *osFile) close() error {
+	if o.claim != nil {
+		return o.claim.Close()
+	}
+	return o.f.Close()
+}
 
 // again calls fn, and calls it once more whenever a signal has interrupted it.
 func again(fn func() error) error {

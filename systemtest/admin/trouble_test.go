@@ -18,6 +18,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/local"
 	"github.com/pmsapp/pmsapp/appliance/targets"
+	"github.com/pmsapp/pmsapp/internal/exclusive"
 	"github.com/pmsapp/pmsapp/replication/initiator"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
@@ -272,7 +273,7 @@ func TestReadOnly(t *testing.T) {
 	bin := filepath.Join(dir, "pmsapp")
 	b, err := os.ReadFile(program.Build(t))
 	if err == nil {
-		err = os.WriteFile(bin, b, 0o755)
+		err = exclusive.WriteProgram(bin, b, 0o755)
 	}
 	if err == nil {
 		err = os.Chmod(dir, 0o755)

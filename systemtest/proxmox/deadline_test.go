@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"io"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/internal/exclusive"
 )
 
 // waiting is a call that needs the cluster, with its deadline in seconds in a task, and outside of tasks.
@@ -164,7 +164,7 @@ func TestClusterOff(t *testing.T) {
 	// The alarm also ends a command that hangs.
 	h.put("sys/class/iscsi_session/session1/targetname", "iqn.2026-11.app.pmsapp:pms-vm-100-disk-0\n")
 	h.drop("bin/iscsiadm")
-	if err := os.WriteFile(filepath.Join(h.root, "bin/iscsiadm"), []byte("#!/bin/sh\nexec sleep 30\n"),
+	if err := exclusive.WriteProgram(filepath.Join(h.root, "bin/iscsiadm"), []byte("#!/bin/sh\nexec sleep 30\n"),
 		0o755); err != nil {
 		t.Fatal(err)
 	}

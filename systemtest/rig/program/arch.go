@@ -1,11 +1,11 @@
 package program
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
-	"syscall"
 	"testing"
+
+	"github.com/pmsapp/pmsapp/internal/exclusive"
 )
 
 // BuildARM builds the program for the oldest supported processors, 32-bit ARM version 6. On other machines an emulator
@@ -37,11 +37,7 @@ func BuildARM(t testing.TB) string {
 func Script(t testing.TB, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "pmsapp")
-	// If another test forked a process while the file is open for writing, that process would have it open for a
-	// moment, too, and Linux could not start the script (ETXTBSY).
-	syscall.ForkLock.RLock()
-	defer syscall.ForkLock.RUnlock()
-	if err := os.WriteFile(path, []byte("#!/bin/sh\n"+text+"\n"), 0o700); err != nil {
+	if err := exclusive.WriteProgram(path, []byte("#!/bin/sh\n"+text+"\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	return path

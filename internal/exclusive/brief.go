@@ -1,0 +1,34 @@
+package exclusive
+
+import (
+	"io"
+	"net"
+	"os"
+	"syscall"
+)
+
+// The functions of this file leave what they have opened to another process, which would not know that it has to wait.
+// So no child is started while they work.
+
+// TryPort returns an error if nobody can listen at an address. The network is "tcp" or "udp".
+func TryPort(network, address string) (err error) {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	var socket io.Closer
+	if network == "udp" {
+		socket, err = net.ListenPacket(network, address)
+	} else {
+		socket, err = net.Listen(network, address)
+	}
+	if err != nil {
+		return err
+	}
+	return socket.Close()
+}
+
+// WriteProgram is like os.WriteFile, for a file that is then started. Linux starts no file that is open for writing.
+func WriteProgram(path string, content []byte, perm os.FileMode) error {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	return os.WriteFile(path, content, perm)
+}

@@ -1,0 +1,149 @@
+// Package exclusive claims what only one may have at a time: the lock of a file, a block device, or a port.
+//
+// The kernel ends a claim when the last copy of its descriptor is closed. A child process has copies of all descriptors
+// from fork until exec, and a node starts other programs at any time. So a claim can outlive Close for a moment, and
+// would then look like the claim of another process. This package remembers what the process has just closed, and waits
+// for that. What another process holds is refused at once.
+//
+// Close does not unlock explicitly. A block device cannot be given back in that way, and a lock has to last as long as
+// a write hangs in its file.
+package exclusive
+
+import (
+	"errors"
+	"maps"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// ErrHeld says that somebody else has the claim.
+var ErrHeld = errors.New("it is in use")
+
+const (
+	patience   = 2 * time.Second // how long a claim may outlive Close
+	retryEvery = time.Millisecond
+)
+
+// Claim is an open file that holds a claim. It has to be closed by its own Close.
+type Claim struct {
+	*os.File
+	of object
+}
+
+// object names a file by its file system and inode, and a block device by its number alone.
+type object struct{ device, inode uint64 }
+
+func objectOf(info os.FileInfo) object {
+	st := info.Sys().(*syscall.Stat_t)
+	if isDevice(info) {
+		return object{device: uint64(st.Rdev)}
+	}
+	return object{uint64(st.Dev), st.Ino}
+}
+
+func isDevice(info os.FileInfo) bool { return info.Mode()&os.ModeDevice != 0 }
+
+// closed has the claims that this process has closed lately, and has not taken again.
+var closed = struct {
+	sync.Mutex
+	at map[object]time.Time
+}{at: map[object]time.Time{}}
+
+// Open opens a file. A block device is opened for this process alone, which keeps file systems, LVM and RAID away. If
+// one of these or another process has it, Open returns ErrHeld.
+func Open(path string, flag int) (*Claim, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, err
+	}
+	if isDevice(info) {
+		flag |= unix.O_EXCL
+	}
+	c := &Claim{of: objectOf(info)}
+	open := func() (err error) {
+		c.File, err = os.OpenFile(path, flag, 0)
+		return err
+	}
+	if isDevice(info) {
+		err = take(c.of, 0, open)
+	} else {
+		err = open()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// Lock locks an open file against all others. If it returns an error, such as ErrHeld, the caller closes the file. It
+// also waits for udev, which locks a block device for a moment whenever a program has written to it.
+func Lock(f *os.File) (*Claim, error) { return lock(f, unix.LOCK_EX) }
+
+// LockShared is like Lock, but only excludes those who call Lock.
+func LockShared(f *os.File) (*Claim, error) { return lock(f, unix.LOCK_SH) }
+
+func lock(f *os.File, how int) (*Claim, error) {
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	var least time.Duration
+	if isDevice(info) {
+		least = patience
+	}
+	c := &Claim{File: f, of: objectOf(info)}
+	if err := take(c.of, least, func() error { return unix.Flock(int(f.Fd()), how|unix.LOCK_NB) }); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// Locked reports whether somebody has called Lock for the file at a path. A file that cannot be opened is not locked.
+func Locked(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	c, err := LockShared(f)
+	if err != nil {
+		f.Close()
+		return errors.Is(err, ErrHeld)
+	}
+	c.Close()
+	return false
+}
+
+// Close closes the file, and so gives the claim back.
+func (c *Claim) Close() error {
+	now := time.Now()
+	closed.Lock()
+	maps.DeleteFunc(closed.at, func(_ object, at time.Time) bool { return now.Sub(at) > patience })
+	closed.at[c.of] = now
+	closed.Unlock()
+	return c.File.Close()
+}
+
+// take calls try until the object is not busy. It waits for least, or longer if a claim of this process may still last.
+func take(o object, least time.Duration, try func() error) error {
+	closed.Lock()
+	wait := max(least, min(patience, time.Until(closed.at[o].Add(patience))))
+	closed.Unlock()
+	for end := time.Now().Add(wait); ; time.Sleep(retryEvery) {
+		last := !time.Now().Before(end)
+		switch err := try(); {
+		case err == nil:
+			closed.Lock()
+			delete(closed.at, o)
+			closed.Unlock()
+			return nil
+		case !errors.Is(err, syscall.EBUSY) && !errors.Is(err, syscall.EWOULDBLOCK):
+			return err
+		case last:
+			return ErrHeld
+		}
+	}
+}

@@ -1,0 +1,31 @@
+package lint
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// eachProductFile calls visit for each Go file of the product that is no test. The path begins at the project's root.
+func eachProductFile(t *testing.T, visit func(path string, file *ast.File)) {
+	t.Helper()
+	for _, dir := range []string{"appliance", "cluster", "cmd", "internal", "nfs", "plugin", "replication", "target"} {
+		err := filepath.WalkDir("../../"+dir, func(path string, _ fs.DirEntry, err error) error {
+			if err != nil || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") {
+				return err
+			}
+			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+			if err == nil {
+				visit(strings.TrimPrefix(path, "../../"), file)
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}

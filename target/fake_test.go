@@ -48,7 +48,8 @@ type fakeNexus struct {
 	stalled  atomic.Bool  // tasks with fakeLater are postponed
 	stops    atomic.Int64 // number of tasks whose Stop was called
 
-	delivered atomic.Int64 // number of answers that the initiator has acknowledged
+	interrupts atomic.Int64 // number of tasks whose Interrupt was called
+	delivered  atomic.Int64 // number of answers that the initiator has acknowledged
 }
 
 func length(cdb []byte) int { return int(binary.BigEndian.Uint32(cdb[2:])) }
@@ -90,7 +91,7 @@ func (x *fakeNexus) Execute(t *target.Task) {
 	}
 	if hold {
 		x.held = append(x.held, t)
-		t.Stop = func() { x.stops.Add(1) }
+		t.Stop, t.Interrupt = func() { x.stops.Add(1) }, func() { x.interrupts.Add(1) }
 	}
 	x.mu.Unlock()
 	if !hold {

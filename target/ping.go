@@ -34,14 +34,24 @@ func (s *session) ping() uint32 {
 }
 
 // doubt is called before another session with the target is let in. The initiator may have given this session up for
-// that one. When doubt returns, each task that alters something has either reached the nexus, or waits until the
-// initiator has answered a ping. That needs exec, because a task that was accepted earlier may be about to be executed.
+// that one. When doubt returns, each task that alters something has either submitted its last write, or waits until
+// the initiator has answered a ping. That needs exec, because a task that was accepted earlier may be about to be
+// executed.
 func (s *session) doubt() {
 	s.exec.Lock()
 	defer s.exec.Unlock()
+	var interrupts []func() // They are copied, because the tasks may be reused once mu is released.
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	s.pings.doubted = s.wantPing()
+	for _, t := range s.tasks {
+		if t.stage == executing && t.Interrupt != nil {
+			interrupts = append(interrupts, t.Interrupt)
+		}
+	}
+	s.mu.Unlock()
+	for _, interrupt := range interrupts {
+		interrupt()
+	}
 }
 
 // awaitsPing tells whether a task has to wait for the answer to a ping. Called with mu.

@@ -155,25 +155,36 @@ func TestOriginOfStranger(t *testing.T) {
 }
 
 // TestLoginPing: after a login at a moving address, another such session writes nothing until it has answered a ping.
-// That also holds for a write that was accepted before and still waited for its data. It may go on reading.
+// That also holds for a write that was accepted before and still waited for its data. A task that is being executed is
+// interrupted before the login is answered. The session may go on reading.
 func TestLoginPing(t *testing.T) {
 	p := &fakeProvider{}
 	_, addr := serve(t, p, atMoving)
 	old := login(t, addr, func(c *iscsi.InitiatorLoginConfig) { c.Wish.InitialR2T = true })
 	x := p.last()
+	running := writeCommand(512, true)
+	running[33] = fakeHold
+	old.send(running, make([]byte, 512))
 	early := writeCommand(512, true)
 	old.send(early, nil)
 	r2t := old.expect(iscsi.OpR2T)
+	eventually(t, "a task is held", func() bool { _, _, held := x.count(); return held > 0 })
 
-	login(t, addr, isid(2)).write(make([]byte, 512))
+	fresh := login(t, addr, isid(2))
+	if n := x.interrupts.Load(); n != 1 {
+		t.Fatalf("%d tasks were interrupted, and one is being executed", n)
+	}
+	fresh.write(make([]byte, 512))
 	ping := old.expect(iscsi.OpNopIn)
 	old.dataOut(early.ITT(), r2t.TTT(), 0, 0, make([]byte, 512), true)
 	old.send(writeCommand(512, true), make([]byte, 512))
 	old.read(512)
-	if n, _, _ := x.count(); n != 1 {
-		t.Fatalf("%d tasks were executed before the answer to the ping, and only the read may be", n)
+	if n, _, _ := x.count(); n != 2 {
+		t.Fatalf("%d tasks were executed between the login and the answer to the ping, and only the read may be", n-1)
 	}
 	old.pong(ping.TTT())
-	old.expect(iscsi.OpSCSIResponse)
-	old.expect(iscsi.OpSCSIResponse)
+	x.release()
+	for range 3 {
+		old.expect(iscsi.OpSCSIResponse)
+	}
 }

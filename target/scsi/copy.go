@@ -2,7 +2,6 @@ package scsi
 
 import (
 	"bytes"
-	"errors"
 	"sync"
 	"sync/atomic"
 
@@ -15,9 +14,6 @@ import (
 
 // copyChunk is how many bytes an EXTENDED COPY reads and writes at a time. It needs no other memory.
 const copyChunk = 1 << 20
-
-// errStopped ends a copy whose task was aborted.
-var errStopped = errors.New("scsi: the copy was aborted")
 
 // copyRange is a segment whose devices have been found: n bytes, which lie within both devices. If a segment overlaps
 // itself on one device, it is copied in the order in which no part is overwritten before it was read. back means from
@@ -38,10 +34,6 @@ func (g *copyRange) isOver() bool {
 }
 
 // copying is an EXTENDED COPY in progress. It reads a chunk, writes it, and goes on with the next one.
-//
-// Unlike all other commands it submits requests after Execute has returned. So it sets Task.Stop, which the
-// connection layer calls to stop the task. A write is submitted only while mu is held and stopped is false, so none
-// is submitted after Stop has returned (invariant 4, dead writes stay dead).
 type copying struct {
 	x        *Nexus
 	c        *io
@@ -52,14 +44,14 @@ type copying struct {
 	ranges   []copyRange // the ranges that are still to be copied
 	size     int64       // bytes of one chunk
 
-	turns atomic.Int32 // calls of advance that have not been dealt with
-	req   block.Request
-	buf   []byte
-	done  int64 // bytes of the first range that were copied
-	n     int64 // bytes of the present chunk
+	turns  atomic.Int32 // calls of advance that have not been dealt with
+	req    block.Request
+	buf    []byte
+	done   int64 // bytes of the first range that were copied
+	n      int64 // bytes of the present chunk
+	writes lateWrites
 
-	mu         sync.Mutex // guards the fields below, and makes Stop wait for the submission of a write
-	stopped    bool
+	mu         sync.Mutex   // guards progressed
 	progressed copyProgress // the progress that RECEIVE COPY RESULTS reports
 }
 
@@ -96,7 +88,7 @@ func (x *Nexus) extendedCopy(c *io) (sense, bool) {
 	}
 	k.buf = block.Get(int(k.size))
 	k.req.Done = func(*block.Request) { k.advance() }
-	t.Stop = k.stop
+	t.Stop, t.Interrupt = k.writes.stop, k.writes.interrupt
 	k.goesOn(0, 0)
 	k.advance()
 	return sense{}, false
@@ -188,13 +180,6 @@ func (x *Nexus) designated(t copyTarget) unit {
 	return unit{}
 }
 
-// stop is Task.Stop. When it returns, the copy submits no more writes.
-func (k *copying) stop() {
-	k.mu.Lock()
-	k.stopped = true
-	k.mu.Unlock()
-}
-
 // advance goes on with a copy after a request has ended. If a request ends within Submit, advance calls itself
 // through Done. Then the inner call only counts, and the outer one does the work, so that the stack does not grow.
 func (k *copying) advance() {
@@ -258,18 +243,8 @@ func (k *copying) write() {
 	if isZero(r.Data) {
 		r.Op, r.Data = block.Zero, nil
 	}
-	k.mu.Lock()
-	stopped, over := k.stopped, g.isOver()
-	if !stopped && !over {
-		defer k.mu.Unlock()
-		g.to.Submit(r)
-		return
-	}
-	k.mu.Unlock()
-	if stopped {
-		k.end(errStopped, false)
-	} else {
-		k.end(block.ErrNotBegun, true)
+	if err := k.writes.submit(g.to, r, g.isOver); err != nil {
+		k.end(err, true)
 	}
 }
 

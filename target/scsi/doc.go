@@ -9,7 +9,7 @@
 // used; every other entry of the table is replaced (table.go). Commands that access blocks do not use the table
 // (io.go).
 //
-// Except for EXTENDED COPY and COMPARE AND WRITE (copy.go, lock.go), a command submits all its block requests within
+// Except for EXTENDED COPY and COMPARE AND WRITE (latewrites.go), a command submits all its block requests within
 // Execute. So when Execute has returned, the order of these requests relative to all later commands is settled,
 // whether or not somebody still waits for the answer. This is how an abort satisfies invariant 4 (dead writes stay
 // dead; see block.Device).

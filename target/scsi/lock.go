@@ -2,7 +2,6 @@ package scsi
 
 import (
 	"errors"
-	"sync"
 	"sync/atomic"
 
 	"github.com/gostor/gotgt/pkg/api"
@@ -21,19 +20,15 @@ import (
 //  3. If the blocks match, commit a record of this command. It replaces all records for the same bytes.
 //  4. Compare again and write, in one update. If another kind of write has changed the blocks in between, delete the
 //     record before the miscompare is answered.
-//
-// Like a copy it submits a write after Execute has returned, so it sets Task.Stop.
 type lock struct {
-	c   *io
-	l   *locks
-	dev block.Device
-	out outcome.Outcome
-	req block.Request
-	buf []byte
+	c      *io
+	l      *locks
+	dev    block.Device
+	out    outcome.Outcome
+	req    block.Request
+	buf    []byte
+	writes lateWrites
 	*hearer
-
-	mu      sync.Mutex // guards stopped, and makes Stop wait for the submission of the update
-	stopped bool
 }
 
 func (c *io) lock(l *locks, port string) {
@@ -42,16 +37,14 @@ func (c *io) lock(l *locks, port string) {
 	k := &lock{c: c, l: l, dev: c.st.dev, out: outcome.Of(port, off, t.DataOut[:half], t.DataOut[half:]),
 		buf:    block.Get(int(half)),
 		hearer: &hearer{flight: c.unit.flight, arbiter: c.unit.lu.arbiter}}
-	t.Stop = k.stop
+	t.Stop, t.Interrupt = k.stop, k.writes.interrupt
 	l.enter(k)
 }
 
 // stop is Task.Stop. When it returns, the update was submitted and keeps its range locked, or it never will be
 // submitted.
 func (k *lock) stop() {
-	k.mu.Lock()
-	k.stopped = true
-	k.mu.Unlock()
+	k.writes.stop()
 	k.unheard.Store(true)
 }
 
@@ -123,19 +116,9 @@ func (k *lock) recorded(err error) {
 		}
 	})
 	k.req.Modify = k.modify
-	k.mu.Lock()
-	stopped := k.stopped
-	if !stopped && !k.c.isLate() {
-		defer k.mu.Unlock() // The request may end within Submit. Ending it does not take this lock.
-		k.dev.Submit(&k.req)
-		return
-	}
-	k.mu.Unlock()
-	k.l.forget(k.out, nil) // The record is deleted, because the command will not be carried out.
-	if stopped {
-		k.end(errStopped)
-	} else {
-		k.end(block.ErrNotBegun)
+	if err := k.writes.submit(k.dev, &k.req, k.c.isLate); err != nil {
+		k.l.forget(k.out, nil) // The record is deleted, because the command will not be carried out.
+		k.end(err)
 	}
 }
 

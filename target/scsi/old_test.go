@@ -178,3 +178,56 @@ func TestNothingAfterService(t *testing.T) {
 		}
 	}
 }
+
+// TestNothingAfterInterrupt: the host of a command has perhaps logged in again, and writes something newer. Commands
+// that submit one request after the other submit no more writes, and are answered, because the host may still wait.
+func TestNothingAfterInterrupt(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		reads  int // the command is interrupted during this read
+		copies bool
+		writes int
+		status byte
+	}{
+		{"a copy", 1, true, 0, busyStatus},
+		{"a copy that has written something", 2, true, 1, 2}, // COPY ABORTED
+		{"COMPARE AND WRITE", 1, false, 0, busyStatus},
+	} {
+		r := newRig(t)
+		list := copyList(1, [][]byte{r.designator()}, segment{0, 0, 4096, 0, 4096}) // 2 MiB, in two parts
+		dev := &slowRead{Memory: r.dev, reads: c.reads}
+		if err := r.lu.Serve(dev, r.keeper); err != nil {
+			t.Fatal(err)
+		}
+		command, out := xcopy(0, list), list
+		if !c.copies {
+			command, out = rw16(0x89, 0, 0, 1), append(make([]byte, 512), fill(512, 1)...)
+		}
+		w, ended := r.start(command, out, 0)
+		w.Interrupt()
+		r.dev.Submit(dev.held)
+		<-ended
+		if w.Status != c.status || w.Drop != nil || r.dev.Writes() != c.writes {
+			t.Errorf("%s: status %02xh, sense %x, drop %v, %d writes", c.name, w.Status, w.Sense, w.Drop,
+				r.dev.Writes())
+		}
+		r.good(r.do(command, out, 0))
+	}
+}
+
+// slowRead is a device that keeps one read until the test submits it.
+type slowRead struct {
+	*blocktest.Memory
+	reads int // the number of that read
+	held  *block.Request
+}
+
+func (d *slowRead) Submit(q *block.Request) {
+	if q.Op == block.Read && q.Len > 0 {
+		if d.reads--; d.reads == 0 {
+			d.held = q
+			return
+		}
+	}
+	d.Memory.Submit(q)
+}

@@ -24,9 +24,10 @@ type Client struct {
 	// Refused replaces Retry, if it is shorter, while all addresses refuse the connection. 0: it has no effect.
 	Refused time.Duration
 
-	bases []string
-	token string
-	http  *http.Client
+	bases    []string
+	token    string
+	http     *http.Client
+	watchdog *watchdog // the innermost transport of http
 
 	onDoubt func(Doubt) // nil: doubts are ignored
 }
@@ -37,10 +38,9 @@ func NewClient(addrs []string, token string) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{token: token, http: &http.Client{
-		Transport: &http.Transport{TLSClientConfig: clientTLS(ca), MaxIdleConnsPerHost: 2,
-			IdleConnTimeout: 30 * time.Second, DialContext: dialer().DialContext},
-	}}
+	watched := newWatchdog(&http.Transport{TLSClientConfig: clientTLS(ca), MaxIdleConnsPerHost: 2,
+		IdleConnTimeout: 30 * time.Second, TLSHandshakeTimeout: time.Minute, DialContext: dialer().DialContext})
+	c := &Client{token: token, http: &http.Client{Transport: watched}, watchdog: watched}
 	for _, a := range addrs {
 		if !strings.Contains(a, "://") {
 			a = "https://" + a
@@ -87,7 +87,7 @@ func (c *Client) callAs(ctx context.Context, request, method, path string, in, o
 	for {
 		var last error
 		refused := c.Refused > 0
-		for _, base := range c.bases {
+		for _, base := range c.watchdog.inOrder(c.bases) {
 			last = c.once(ctx, base, method, path, request, body, out)
 			if last == nil || !again(last) {
 				return last
@@ -134,7 +134,7 @@ func (c *Client) once(ctx context.Context, base, method, path, request string, b
 			err = u.Err
 		}
 		hint := "is pmsapp serve running there?"
-		if errors.Is(ctx.Err(), context.Canceled) {
+		if errors.Is(ctx.Err(), context.Canceled) || errors.Is(err, errHung) {
 			hint = "the node may carry the command out all the same"
 		} else if at, parsed := url.Parse(base); parsed == nil && at.Port() == "" {
 			hint = "no port was given, and pmsapp's is usually 7443"

@@ -137,7 +137,7 @@ func (e endpoint[Q, B, A]) sendOnce(ctx context.Context, c *Client, body B) (out
 	if err != nil {
 		return out, err
 	}
-	for _, base := range c.bases {
+	for _, base := range c.watchdog.inOrder(c.bases) {
 		err = c.once(ctx, base, e.method(), e.url(), NewRequest(), b, &out)
 		var dial *net.OpError
 		if !errors.As(err, &dial) || dial.Op != "dial" { // the request may have reached the node

@@ -195,7 +195,7 @@ func (c *Client) ReadSnapshot(ctx context.Context, volume, snapshot string, offs
 			q.Length = new(uint64(offset + length - at))
 		}
 		before := at
-		for _, base := range c.bases {
+		for _, base := range c.watchdog.inOrder(c.bases) {
 			if err = c.readParts(ctx, base+snapshotData.with(q).url(volume, snapshot), &at, fn); err == nil ||
 				!again(err) || at > before {
 				break

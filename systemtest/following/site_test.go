@@ -78,7 +78,7 @@ func apart(t *testing.T, test func(*site)) {
 	test(s)
 }
 
-// Client returns a client that asks the witness. A call to a node that stands still would get no answer.
+// Client returns a client that asks the witness. A call to a node that stands still would wait for 10 s.
 func (s *site) Client() *api.Client { return s.client }
 
 // addHomes lets the cluster propose the home addresses. Another machine has the first one that it would take.

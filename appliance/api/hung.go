@@ -1,0 +1,111 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// The kernel of a node that hangs, or is stopped, still accepts connections and acknowledges packets. A call has no
+// time limit, because some take minutes. So while a call lasts, the client asks the node for a TLS handshake now and
+// then, which a node that works answers at once.
+
+// errHung ends a call to a node that has not answered a handshake.
+var errHung = errors.New("the node accepts connections, but does not answer them")
+
+// avoidFor is how long a node that hangs is asked only after all others.
+const avoidFor = time.Minute
+
+// watchdog is a transport that ends the calls to a node that hangs. Several goroutines may use it.
+type watchdog struct {
+	*http.Transport
+	every time.Duration // the pause before each handshake
+	limit time.Duration // how long a handshake may take
+
+	mu   sync.Mutex           // guards hung
+	hung map[string]time.Time // when a node was last found to hang, by its host and port
+}
+
+func newWatchdog(t *http.Transport) *watchdog {
+	return &watchdog{Transport: t, every: silence, limit: silence, hung: map[string]time.Time{}}
+}
+
+// RoundTrip implements http.RoundTripper. The node is watched until the body of its answer is closed.
+func (w *watchdog) RoundTrip(r *http.Request) (*http.Response, error) {
+	ctx, end := context.WithCancelCause(r.Context())
+	go w.watch(ctx, r.URL, end)
+	resp, err := w.Transport.RoundTrip(r.WithContext(ctx))
+	if err != nil {
+		end(nil)
+		return nil, err
+	}
+	resp.Body = watchedBody{resp.Body, end}
+	return resp, nil
+}
+
+// watch calls end if the node hangs before ctx has ended.
+func (w *watchdog) watch(ctx context.Context, node *url.URL, end context.CancelCauseFunc) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(w.every):
+		}
+		if w.hangs(ctx, node) {
+			w.mu.Lock()
+			w.hung[node.Host] = time.Now()
+			w.mu.Unlock()
+			end(errHung)
+			return
+		}
+	}
+}
+
+// hangs reports whether a node accepts a connection, and then says nothing. A node that refuses it does not hang: it
+// may be ending, and still finish its calls.
+func (w *watchdog) hangs(ctx context.Context, node *url.URL) bool {
+	c, err := w.DialContext(ctx, "tcp", net.JoinHostPort(node.Hostname(), cmp.Or(node.Port(), "443")))
+	if err != nil {
+		return false
+	}
+	secure := tls.Client(c, w.TLSClientConfig)
+	defer secure.Close()
+	ctx, cancel := context.WithTimeoutCause(ctx, w.limit, errHung)
+	defer cancel()
+	return secure.HandshakeContext(ctx) != nil && errors.Is(context.Cause(ctx), errHung)
+}
+
+// inOrder returns the URLs of nodes in the order in which they are to be asked.
+func (w *watchdog) inOrder(bases []string) []string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var well, hung []string
+	for _, base := range bases {
+		if time.Since(w.hung[strings.TrimPrefix(base, "https://")]) < avoidFor {
+			hung = append(hung, base)
+		} else {
+			well = append(well, base)
+		}
+	}
+	return slices.Concat(well, hung)
+}
+
+// watchedBody is the body of an answer. Closing it ends the watch.
+type watchedBody struct {
+	io.ReadCloser
+	end context.CancelCauseFunc
+}
+
+func (b watchedBody) Close() error {
+	defer b.end(nil)
+	return b.ReadCloser.Close()
+}

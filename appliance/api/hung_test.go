@@ -1,0 +1,86 @@
+package api
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// stuckNode starts a node of the world's cluster that keeps each call until release is closed. It calls greets before
+// each handshake but the first one. With beginsAnswer it sends the head of the answer first.
+func (w *world) stuckNode(t *testing.T, beginsAnswer bool, release <-chan struct{}, greets func()) string {
+	h := httptest.NewUnstartedServer(http.HandlerFunc(func(out http.ResponseWriter, _ *http.Request) {
+		if beginsAnswer {
+			out.(http.Flusher).Flush()
+		}
+		<-release
+		out.Write([]byte(`{"answered_by":"stuck"}`))
+	}))
+	var handshakes atomic.Int32
+	h.TLS = &tls.Config{Certificates: w.as.TLS.Certificates,
+		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+			if handshakes.Add(1) > 1 {
+				greets()
+			}
+			return nil, nil
+		}}
+	h.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelInfo)
+	h.StartTLS()
+	t.Cleanup(h.Close)
+	return h.URL
+}
+
+// TestHungNode: a node stands still in the middle of a call. Each kind of call ends, and the next one begins at the
+// other node.
+func TestHungNode(t *testing.T) {
+	w := newWorld(t)
+	for name, call := range map[string]func(context.Context, *Client) error{
+		"a call that is repeated":  func(ctx context.Context, c *Client) error { return errorOf(c.Status(ctx, true)) },
+		"a call that is sent once": func(ctx context.Context, c *Client) error { return c.Transfer(ctx, "") },
+		"a download": func(ctx context.Context, c *Client) error {
+			return errorOf(c.ReadSnapshot(ctx, "v", "s", 0, -1, nil))
+		},
+	} {
+		for _, beginsAnswer := range []bool{false, true} {
+			t.Run(name, func(t *testing.T) {
+				ended := t.Context().Done()
+				stuck := w.stuckNode(t, beginsAnswer, ended, func() { <-ended })
+				c := w.client(t, stuck)
+				c.watchdog.every, c.watchdog.limit = 20*time.Millisecond, 50*time.Millisecond
+				if err := call(t.Context(), c); !errors.Is(err, errHung) || !again(err) {
+					t.Errorf("the call ends with %v", err)
+				}
+				c.bases, c.watchdog.limit = append(c.bases, w.as.URL), time.Hour
+				if got := c.watchdog.inOrder(c.bases); !slices.Equal(got, []string{w.as.URL, stuck}) {
+					t.Fatalf("the nodes are asked in the order %v", got)
+				}
+				if s, err := c.Status(t.Context(), true); err != nil || s.Answered != "a" {
+					t.Errorf("the next call is answered by %q: %v", s.Answered, err)
+				}
+			})
+		}
+	}
+}
+
+// TestLongCall: a call goes on as long as its node answers handshakes.
+func TestLongCall(t *testing.T) {
+	w := newWorld(t)
+	release := make(chan struct{})
+	var handshakes atomic.Int32
+	c := w.client(t, w.stuckNode(t, false, release, func() {
+		if handshakes.Add(1) == 5 {
+			close(release)
+		}
+	}), w.as.URL)
+	c.watchdog.every, c.watchdog.limit = time.Millisecond, time.Hour
+	if s, err := c.Status(t.Context(), true); err != nil || s.Answered != "stuck" {
+		t.Errorf("the call is answered by %q: %v", s.Answered, err)
+	}
+}

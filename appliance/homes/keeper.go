@@ -182,7 +182,7 @@ func (k *Keeper) hold(wanted map[netip.Addr]bool) {
 func (k *Keeper) holder(a netip.Addr, isOwn bool) *vip.Holder {
 	c := k.cfg.Network
 	c.Addr, c.Services = a, k.cfg.Services(netip.AddrPortFrom(a, k.cfg.Virtual.Port()))
-	c.Log = k.cfg.Log.With("home", true)
+	c.Kind, c.Log = "home address", k.cfg.Log.With("home", true)
 	c.Former = func() []vip.Connection { return k.clients.former(a) }
 	c.Lately = func() bool { return true }
 	c.Manner = func() vip.Manner {

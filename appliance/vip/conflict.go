@@ -61,7 +61,7 @@ func (f *conflict) open(addrs addresses) {
 		f.arpSocket = arpSocket
 	} else if !f.warned {
 		f.warned = true
-		f.log.Warn("this node cannot find out whether another host has the virtual address", "err", err)
+		f.log.Warn("this node cannot find out whether another host has the "+f.cfg.Kind, "err", err)
 	}
 }
 
@@ -134,9 +134,9 @@ func (f *conflict) look() (defend bool) {
 			return rival != ""
 		case c.has && expired:
 			rival = c.mac
-		case !c.has && expired && c.mac != f.asked:
+		case !c.has && expired && c.mac != f.asked && f.cfg.manner() == Defends: // otherwise another node may ask
 			f.asked = c.mac
-			f.log.Warn("another host asks whether it may have the virtual address: "+
+			f.log.Warn("another host asks whether it may have the "+f.cfg.Kind+": "+
 				"is it configured there, or given out by a DHCP server?", "mac", c.mac)
 		}
 	}
@@ -145,10 +145,10 @@ func (f *conflict) look() (defend bool) {
 // tell logs that a conflict has begun or ended.
 func (f *conflict) tell(rival string) {
 	if rival == "" {
-		f.log.Info("no other host has the virtual address any more", "mac", f.rival)
+		f.log.Info("no other host has the "+f.cfg.Kind+" any more", "mac", f.rival)
 		return
 	}
-	f.log.Warn("another host has the virtual address, too, so that hosts sometimes reach the wrong one: "+
+	f.log.Warn("another host has the "+f.cfg.Kind+", too, so that hosts sometimes reach the wrong one: "+
 		"give one of them another address", "mac", rival)
 }
 

@@ -1,6 +1,7 @@
 package vip
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,8 @@ const retry = 100 * time.Millisecond
 // Config describes the virtual address.
 type Config struct {
 	Addr netip.Addr
+	// Kind is what the log calls the address. It is "virtual address" if it is empty.
+	Kind string
 	// Prefix is the length of the address's network, in bits. It is used only while the interface has no address of
 	// its own in that network.
 	Prefix    int
@@ -103,6 +106,7 @@ type addresses interface {
 
 // New returns a Holder that does not hold the address yet.
 func New(c Config) *Holder {
+	c.Kind = cmp.Or(c.Kind, "virtual address")
 	log := c.Log.With("virtual", c.Addr.String(), "interface", c.Interface)
 	return &Holder{cfg: c, addrs: kernel{}, conflict: conflict{cfg: c, log: log}}
 }
@@ -113,11 +117,11 @@ func (h *Holder) Address() netip.Addr { return h.cfg.Addr }
 // IsContested reports whether another host has the address, too.
 func (h *Holder) IsContested() bool { return h.rival.Load() }
 
-func (h *Holder) manner() Manner {
-	if h.cfg.Manner == nil {
+func (c Config) manner() Manner {
+	if c.Manner == nil {
 		return Defends
 	}
-	return h.cfg.Manner()
+	return c.Manner()
 }
 
 // Bound reports whether this node has the address.
@@ -192,11 +196,11 @@ func (h *Holder) hold(ctx context.Context) {
 				return
 			}
 			if err := h.addrs.remove(h.cfg); err != nil {
-				log.Warn("the virtual address could not be removed; it expires by itself", "err", err, "lifetime",
+				log.Warn("the "+h.cfg.Kind+" could not be removed; it expires by itself", "err", err, "lifetime",
 					h.cfg.Lifetime)
 			}
 		}
-		log.Info("virtual address released")
+		log.Info(h.cfg.Kind + " released")
 	}()
 	var lastLogged string // the last failure that was logged
 	for {
@@ -215,19 +219,19 @@ func (h *Holder) hold(ctx context.Context) {
 			h.bound.Store(false)
 			if err.Error() != lastLogged {
 				lastLogged = err.Error()
-				log.Warn("this node does not have the virtual address completely yet; hosts can use the node's own "+
+				log.Warn("this node does not have the "+h.cfg.Kind+" completely yet; hosts can use the node's own "+
 					"address", "err", err)
 			}
 		case !h.bound.Load():
 			lastLogged = ""
 			h.bound.Store(true)
-			log.Info("virtual address held")
+			log.Info(h.cfg.Kind + " held")
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case err := <-all.ended: // a server ended by itself, or ctx would be done: serve again
-			log.Warn("a server at the virtual address has ended, and is started again", "err", err)
+			log.Warn("a server at the "+h.cfg.Kind+" has ended, and is started again", "err", err)
 			h.bound.Store(false)
 			select {
 			case <-ctx.Done():
@@ -253,7 +257,7 @@ func (h *Holder) step(ctx context.Context, all *sockets) (time.Duration, error) 
 		}
 		// A third of the lifetime, so that two renewals may fail.
 		pause = h.cfg.Lifetime / 3
-		if h.manner() == Insists {
+		if h.cfg.manner() == Insists {
 			pause, h.announceLeft = min(pause, time.Second), max(h.announceLeft, 1)
 		}
 		if fresh {
@@ -261,16 +265,15 @@ func (h *Holder) step(ctx context.Context, all *sockets) (time.Duration, error) 
 			h.cfg.Guardian.disarm() // the interface may have been created anew
 		}
 		if err := h.cfg.Guardian.arm(h.cfg); err != nil {
-			h.cfg.Log.Warn("the guardian of the virtual address does not work; if this process dies, clients of "+
-				"shares find the "+
-				"next leader some seconds later", "err", err)
+			h.cfg.Log.Warn("the guardian of the "+h.cfg.Kind+" does not work; if this process dies, clients find "+
+				"the next node some seconds later", "err", err)
 		}
 	}
 	err := all.open() // before the announcement, so that clients which follow it are not refused
 	if h.announceLeft > 0 {
 		h.announceLeft--
 		if err := h.addrs.announce(h.cfg); err != nil {
-			h.cfg.Log.Warn("the virtual address was not announced; hosts may take a while to find it", "err", err)
+			h.cfg.Log.Warn("the "+h.cfg.Kind+" was not announced; hosts may take a while to find it", "err", err)
 		}
 		if err := h.wake(); err != nil {
 			h.cfg.Log.Warn("clients that wait for the former leader's answers were not notified; they may need a "+
@@ -302,7 +305,7 @@ func (h *Holder) take(ctx context.Context) (fresh bool, err error) {
 		}
 	case first: // an earlier process has left the address here, and another node may have had it since
 		h.conflict.expect()
-	case h.conflict.look() && h.manner() != Yields:
+	case h.conflict.look() && h.cfg.manner() != Yields:
 		h.announceLeft = max(h.announceLeft, 1)
 	}
 	h.added = true

@@ -130,7 +130,7 @@ func (kernel) remove(c Config) error {
 		return fmt.Errorf("removing the address from %s: %w", c.Interface, err)
 	}
 	if err := endOwnConnections(c.Addr); err != nil {
-		c.Log.Warn("programs on this machine were not told that the virtual address has moved; they find out by "+
+		c.Log.Warn("programs on this machine were not told that the "+c.Kind+" has moved; they find out by "+
 			"their own timeouts", "err", err)
 	}
 	return nil

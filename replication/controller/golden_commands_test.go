@@ -17,13 +17,7 @@ import (
 
 // do carries out one command of a script. The commands of larger subjects are in the files world_*_test.go.
 func (s *script) do(cmd string, a []string) {
-	num := func(i int) int {
-		n, err := strconv.Atoi(a[i])
-		if err != nil {
-			s.t.Fatal(err)
-		}
-		return n
-	}
+	num := s.numbers(a)
 	switch cmd {
 	case "node":
 		s.w.addNode(a[0], false, a[1:]...)
@@ -133,6 +127,15 @@ func (s *script) do(cmd string, a []string) {
 		s.copies = true
 	case "rescues": // the upgrade is finished that lets the catalog know replicas which are ahead
 		s.w.view.Ahead = true
+	default:
+		s.happen(cmd, a)
+	}
+}
+
+// happen carries out the commands that tell Core of an event, or of the outcome of what it has begun.
+func (s *script) happen(cmd string, a []string) {
+	num := s.numbers(a)
+	switch cmd {
 	case "lead": // lead [first]: with first, no leader has reached the node before
 		s.step(Leading{View: s.w.view, IsFirst: len(a) > 0})
 	case "follow":
@@ -275,6 +278,15 @@ func (s *script) do(cmd string, a []string) {
 		s.step(Reported{Node: nodeID(a[0]), Report: r})
 	case "untransferred":
 		s.step(TransferFailed{Err: errors.New("no")})
+	default:
+		s.request(cmd, a)
+	}
+}
+
+// request carries out the commands about the calls of admins, and passes on those of other subjects.
+func (s *script) request(cmd string, a []string) {
+	num := s.numbers(a)
+	switch cmd {
 	case "create": // create v2 2 [on...]: free space is 100 in x.1, 90 in x.2 ...
 		s.req++
 		ev := CreateVolume{Request: s.req, Replicas: num(1), Volume: catalog.Volume{
@@ -407,5 +419,16 @@ func (s *script) do(cmd string, a []string) {
 		s.status()
 	default:
 		s.t.Fatalf("unknown command %q", cmd)
+	}
+}
+
+// numbers returns a function that reads an argument as a number.
+func (s *script) numbers(a []string) func(i int) int {
+	return func(i int) int {
+		n, err := strconv.Atoi(a[i])
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		return n
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/systemtest/rig/lan"
 	"github.com/pmsapp/pmsapp/systemtest/rig/qemuguest"
 	"github.com/pmsapp/pmsapp/systemtest/rig/turn"
 )
@@ -125,4 +126,30 @@ func (s *site) tellsWhy(own int) {
 			s.t.Errorf("pmsapp %s does not say %q:\n%s", x.command, x.want, out)
 		}
 	}
+}
+
+// TestRelayIsCut: a guest is relayed to the leader, and then the two storage nodes stop hearing each other. The host
+// still reaches both. So the address has to go to the leader, and must stay there until the link is back.
+func TestRelayIsCut(t *testing.T) {
+	apart(t, func(s *site) {
+		leader := s.inSync()
+		own := 1 - leader
+		urlAt := s.export("relayed", qemuguest.Size(2))
+		s.admin("volume set relayed --server " + s.Nodes[leader].Name)
+		g := s.startGuest("relayed", urlAt(own))
+		g.goesOn("the start")
+		between := func(do string) {
+			for i := range 2 {
+				lan.Sh(s.t, "ip -n node%d neigh %s %s lladdr 02:00:00:00:00:99 dev eth0", i+1, do, lan.Address(1-i))
+			}
+		}
+		between("replace")
+		s.homeIs(own, leader)
+		g.goesOn("the link is cut")
+		between("delete")
+		s.homeIs(own, own)
+		s.inSync()
+		g.goesOn("the link is back")
+		g.CheckAll()
+	})
 }

@@ -54,6 +54,9 @@ func newSite(t *testing.T, binary string, h hardware) *site {
 	s := &site{hardware: h, t: t, ctx: ctx, fail: fail, rand: seed.Rand(t), binary: binary, dir: t.TempDir(),
 		images: map[string]*qemuguest.Image{}}
 	s.makeCluster()
+	if *homes {
+		s.pmsapp("home-address", "add", "--proposed", "--yes")
+	}
 	s.makeVolumes()
 	var working sync.WaitGroup
 	t.Cleanup(working.Wait)
@@ -142,9 +145,21 @@ func (s *site) guestOf(volume string, from *qemuguest.Image) *qemuguest.Guest {
 	lun, err := s.cluster.Client().Export(s.ctx, api.NewLUN{Volume: volume})
 	s.must(err)
 	g, err := qemuguest.Start(s.ctx, s.t, qemuguest.Config{Name: volume, Dir: s.t.TempDir(), Fail: s.fail, From: from,
-		Large: large, URL: fmt.Sprintf("iscsi://%s/%s/%d", lan.Portal, lun.Target, lun.Number)})
+		Large: large, URL: fmt.Sprintf("iscsi://%s/%s/%d", s.portalFor(volume), lun.Target, lun.Number)})
 	s.must(err)
 	return g
+}
+
+// portalFor returns the portal for the next guest. With -homes the guests are on the two hosts in turn, and their
+// volumes are exclusive, as Proxmox' are.
+func (s *site) portalFor(volume string) string {
+	if !*homes {
+		return lan.Portal
+	}
+	s.pmsapp("volume", "set", volume, "--use", "exclusive")
+	x, err := s.cluster.Client().HomeAddresses(s.ctx)
+	s.must(err)
+	return x.Addresses[len(s.guests)%len(x.Addresses)].Portal
 }
 
 // must ends the test if a guest has failed, or else if there is an error.

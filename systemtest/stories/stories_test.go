@@ -15,6 +15,7 @@ import (
 var (
 	calm   = flag.Bool("calm", false, "kill no leader, so that the standstills are those of the steps themselves")
 	show   = flag.Bool("show", false, "print what the commands print")
+	homes  = flag.Bool("homes", false, "the guests use home addresses, so that their volumes follow them")
 	daemon = flag.String("program", "", "the absolute path of the pmsapp to test; by default it is built")
 )
 

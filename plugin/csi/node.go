@@ -131,10 +131,14 @@ func (n *Node) stageLUN(ctx context.Context, r *csi.NodeStageVolumeRequest) erro
 	case !mounted:
 		kind := cmp.Or(how.GetFsType(), fileSystems()[0])
 		err = n.mountLUN(ctx, device, at, kind, how.GetMountFlags())
-		if now := n.device(l); err != nil && now != "" && now != device { // multipathd has taken the disk meanwhile
-			err = n.mountLUN(ctx, now, at, kind, how.GetMountFlags())
+		if err == nil || n.device(l) == device {
+			return err
 		}
-		return err
+		// multipathd has taken the disk meanwhile, and udev may not have made the new device yet.
+		if device, err = n.attach(ctx, l); err != nil {
+			return err
+		}
+		return n.mountLUN(ctx, device, at, kind, how.GetMountFlags())
 	case m.source != device:
 		return refuse(codes.AlreadyExists, "%s is mounted at %s, and not this volume's %s", m.source, at, device)
 	}

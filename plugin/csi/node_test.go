@@ -1,12 +1,14 @@
 package csi
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
@@ -198,5 +200,54 @@ func TestFormat(t *testing.T) {
 	}
 	if _, _, err := n.format(t.Context(), h.Path("/dev/sdz"), "ext4"); err == nil || len(h.Ran()) > 0 {
 		t.Error("a file system was made on a disk that cannot be read")
+	}
+}
+
+// lateMultipathd is a host whose multipathd takes a disk just before a command wants it. udev makes the new device
+// only after the driver has looked for it once.
+type lateMultipathd struct {
+	*csitest.Host
+	before string // the command
+	disk   string // the name of the disk, once it is taken
+	looks  int
+}
+
+func (h *lateMultipathd) Run(ctx context.Context, name string, args ...string) (string, error) {
+	if name != h.before || h.disk != "" {
+		return h.Host.Run(ctx, name, args...)
+	}
+	h.disk = filepath.Base(args[slices.IndexFunc(args, func(a string) bool { return strings.Contains(a, "/dev/sd") })])
+	dm := h.Host.Path("/sys/block/" + h.disk + "/holders/dm-0/dm")
+	return "", errors.Join(errors.New("the device is busy"), os.MkdirAll(dm, 0o755),
+		os.WriteFile(dm+"/uuid", []byte("mpath-3600\n"), 0o600), os.WriteFile(dm+"/name", []byte("mpatha\n"), 0o600))
+}
+
+func (h *lateMultipathd) Path(file string) string {
+	at := h.Host.Path(file)
+	if file == "/dev/mapper/mpatha" {
+		if h.looks++; h.looks == 2 { // If this fails, the driver finds no device.
+			_ = errors.Join(os.MkdirAll(filepath.Dir(at), 0o755), os.Symlink("../"+h.disk, at))
+		}
+	}
+	return at
+}
+
+// TestLateMultipathd: whenever multipathd takes the disk, the same call goes on with multipath's device.
+func TestLateMultipathd(t *testing.T) {
+	for _, before := range []string{"mkfs.ext4", "mount"} {
+		d := &disk{strings.Repeat("1", 32), 64 << 20}
+		n, h := newHost(t, d)
+		n.system = &lateMultipathd{Host: h, before: before}
+		staging := filepath.Join(t.TempDir(), "staging")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if _, err := n.NodeStageVolume(ctx, &csi.NodeStageVolumeRequest{VolumeId: "k8s-pvc-1",
+			StagingTargetPath: staging, VolumeCapability: mode(csi.VolumeCapability_AccessMode_SINGLE_NODE_WRITER),
+			PublishContext: published(d)}); err != nil {
+			t.Fatalf("before %s: %v", before, err)
+		}
+		if m, _, err := n.mountAt(staging); !strings.HasSuffix(m.source, "/dev/mapper/mpatha") {
+			t.Errorf("before %s: %q is mounted: %v", before, m.source, err)
+		}
 	}
 }

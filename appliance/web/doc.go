@@ -4,7 +4,7 @@
 // The page uses the REST interface (package api) like any other program. This package only adds a login for browsers:
 // instead of a header, calls have a cookie, which no script can read.
 //
-//	begin.js      lets the browser show something before it loads the other files
+//	begin.js      lets the browser show something, and then requests the files and the answers of the first view
 //	main.js       the login, the menu, and the view that the address names
 //	store.js      what the page knows, which it requests again every few seconds
 //	dom.js        makes elements, and changes on the page only what differs
@@ -26,5 +26,5 @@
 //	files.js      the files of a share's snapshot or backup
 //	widgets.js    headings, cards and meters; icons.js has the icons
 //	style.css     colours, spacing and all shared parts; the server appends the other style sheets to it
-//	overview.js … the views, which views.js lists; all but the overview are loaded afterwards, by loader.js
+//	overview.js … the views, which views.js lists; loader.js loads the first one, and the others afterwards
 package web

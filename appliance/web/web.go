@@ -100,7 +100,7 @@ var (
 
 	// deferred matches the names of the modules that are loaded later, and inMenu the address and the module of a view.
 	deferred = regexp.MustCompile(`later\('([a-z]+\.js)'`)
-	inMenu   = regexp.MustCompile(`\['([a-z]+)', '[^']*', ` + deferred.String())
+	inMenu   = regexp.MustCompile(`\['([a-z]*)', '[^']*', ` + deferred.String())
 
 	// named matches the names of other files in the HTML.
 	named = regexp.MustCompile(`(href|src)="(/[a-z]+\.(js|svg))"`)
@@ -122,7 +122,7 @@ func takeStyle(plain map[string][]byte) []byte {
 
 // withPreloads puts templates with the names of modules into an HTML file, so that a browser can request them at once.
 // "rest" has main.js and all that it needs. The others have what is needed besides: "later" for all views, and
-// "view ADDRESS" for one view of the menu.
+// "view ADDRESS" for one view of the menu. The address of the overview is empty.
 func withPreloads(html []byte, plain map[string][]byte) []byte {
 	first := needed(plain, "main.js")
 	var all []byte

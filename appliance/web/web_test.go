@@ -92,13 +92,15 @@ func TestFiles(t *testing.T) {
 		t.Errorf("%d bytes are sent", sent)
 	}
 	first, _, _ := strings.Cut(page, `<template id="later">`)
-	if n := strings.Count(first, "modulepreload"); n < 10 || n > 40 {
-		t.Errorf("the first view waits for %d modules", n)
+	if n := strings.Count(first, "modulepreload"); n < 10 || n > 18 {
+		t.Errorf("every view waits for %d modules", n)
 	}
-	_, list, _ := strings.Cut(page, `<template id="view volumes">`)
-	list, _, _ = strings.Cut(list, "</template>")
-	if n := strings.Count(list, "modulepreload"); n == 0 || n > 15 {
-		t.Errorf("the list of volumes waits for %d more modules", n)
+	for _, view := range []string{"", "volumes", "snapshots"} {
+		_, list, _ := strings.Cut(page, `<template id="view `+view+`">`)
+		list, _, _ = strings.Cut(list, "</template>")
+		if n := strings.Count(list, "modulepreload"); n == 0 || n > 22 {
+			t.Errorf("#/%s waits for %d more modules", view, n)
+		}
 	}
 	if !strings.Contains(page, "<style>:root {") || strings.Contains(page, `rel="stylesheet"`) {
 		t.Error("the style comes later than the page")

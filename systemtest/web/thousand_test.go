@@ -163,6 +163,8 @@ func (w crowd) longLists() {
 	for view, sum := range map[string]string{"Snapshots": "10,000 snapshots", "Volumes": "1,002 volumes"} {
 		w.press(view)
 		w.sees(sum)
+		w.do("reloading", chromedp.Reload()) // a first view gets its answers in another way
+		w.sees(sum)
 		w.until("a page of lines", `document.querySelectorAll('.list tbody tr').length === 25`)
 		w.look("a thousand " + view)
 	}

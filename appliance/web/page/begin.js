@@ -1,12 +1,9 @@
 // A browser shows nothing while it loads scripts. So this script lets it show the frame of the page first, and then
-// loads all files of the overview at once. The template "rest" in the HTML names them. If the address names another
-// view, its files are loaded, too.
+// loads all files of the first view at once. Templates in the HTML name them.
+const address = location.hash.replace(/^#\/?|\?.*/g, '')
 requestAnimationFrame(() => setTimeout(() => {
-  document.head.append(document.getElementById('rest').content)
-  if (location.hash.length > 2) {
-    const view = document.getElementById(`view ${location.hash.replace(/^#\/?|\?.*/g, '')}`)
-    document.head.append((view ?? document.getElementById('later')).content)
-  }
+  const view = document.getElementById(`view ${address}`) ?? document.getElementById('later')
+  document.head.append(document.getElementById('rest').content, view.content)
   import('./main.js').catch(e => {
     console.error(e)
     document.getElementById('main').replaceChildren(...incomplete())
@@ -27,3 +24,9 @@ const early = path => fetch(path, { signal: AbortSignal.timeout(15_000) }).then(
 // The cookie of an earlier visit may still be valid. Then the user wants to see the state of the cluster, so it is
 // requested while the other files load.
 export const session = early('/session'), status = early('/v1/status')
+
+/** needs has the other calls that the long lists make, by the addresses of their views. */
+const needs = new Map([['volumes', ['/v1/hosts', '/v1/load', '/v1/trash']], ['snapshots', ['/v1/snapshots']]])
+
+/** ahead makes these calls for the first view, if a user is logged in. It has promises of the answers, by their paths. */
+export const ahead = new Map(needs.get(address)?.map(path => [path, session.then(who => who && early(path))]))

@@ -1,5 +1,5 @@
 // @ts-check
-// Loads the modules that the overview does not need: each when its view is opened, and all soon after the first view.
+// Loads the modules of the views: each when its view is opened, and all soon after the first view.
 import { h } from './dom.js'
 import { redraw } from './store.js'
 import { incomplete } from './begin.js'
@@ -29,14 +29,15 @@ export async function loadAll() {
 
 /**
  * later returns a function of such a module that shows something. Until the module is loaded, it shows that it waits.
+ * The function has a method `load`, which loads the module beforehand.
  * @param {string} file
  * @param {string} name
  */
 export function later(file, name) {
   modules.set(file, undefined)
-  return (/** @type {any[]} */ ...given) => {
+  return Object.assign((/** @type {any[]} */ ...given) => {
     const module = modules.get(file)
     if (module === undefined) load(file).then(redraw)
     return module ? module[name](...given) : h('p', {}, module === false ? incomplete() : 'Loading …')
-  }
+  }, { load: () => load(file) })
 }

@@ -1,7 +1,7 @@
 // The frame of the page: the login, the menu, and the view that the address names.
 import { h, show } from './dom.js'
-import { known, leave, start, stop, want } from './store.js'
-import { session, status } from './begin.js'
+import { expect, known, leave, start, stop, want } from './store.js'
+import { ahead, session, status } from './begin.js'
 import { capital, pages } from './parts.js'
 import { notice } from './form.js'
 import { login, logo } from './login.js'
@@ -155,6 +155,8 @@ addEventListener('hashchange', () => {
 
 const who = await session
 if (who) {
+  ahead.forEach((answer, path) => expect(path, answer))
+  await views.find(v => v[0] === address())?.[2].load() // so that the page is not drawn a first time without it
   main.replaceChildren()
   start(who, draw, await status)
 } else {

@@ -6,14 +6,13 @@ import { badge, bar, table } from './parts.js'
 import { may } from './roles.js'
 import { icon } from './icons.js'
 import { card, nothing } from './widgets.js'
-import { isLoaded, later } from './loader.js'
+import { isLoaded } from './loader.js'
+import { warnings } from './views.js'
 import { eventList } from './events.js'
 import { stateOf } from './figures.js'
 import { history } from './history.js'
 import { picture } from './picture.js'
 import { busiest, capacity, lastBackup } from './glance.js'
-
-const warnings = later('remedies.js', 'warnings')
 
 export function overview() {
   const s = want('/v1/status')

@@ -19,6 +19,8 @@ export const found = new Map()
 let wanted = new Set(['/v1/status'])
 /** rests has, for answers that change seldom, how long they are good, and until when the present one is. */
 const rests = new Map()
+/** expected has the calls that were made before the first view was there, until it wants their answers. */
+const expected = new Map()
 /** changed shows the view anew. */
 let changed = () => {}
 let timer = 0
@@ -32,11 +34,24 @@ let round = 0
 export function want(path, rest = 0) {
   if (!wanted.has(path)) {
     wanted.add(path)
-    if (rest) rests.set(path, { rest, until: 0 })
+    const early = expected.get(path)
+    expected.delete(path)
+    if (rest) rests.set(path, { rest, until: early?.answer ? performance.now() + rest : 0 })
     else rests.delete(path) // another view may have been content with an older answer
-    ask(path, round).then(soon)
+    if (early?.answer) known.answers.set(path, early.answer)
+    else ask(path, round, early?.coming).then(soon)
   }
   return known.answers.get(path) ?? null
+}
+
+/**
+ * expect names a call that was made for the first view, so that want does not make it again. `coming` is a promise of
+ * the answer, or of null if the call fails. The view does not wait for it.
+ */
+export function expect(path, coming) {
+  const early = { coming }
+  coming.then(answer => { early.answer = answer })
+  expected.set(path, early)
 }
 
 /** anew has the answers whose paths begin with a text requested again in the next round, although they change seldom. */
@@ -47,6 +62,7 @@ export function anew(prefix) {
 /** leave forgets which answers the view needed, and what the user searched for in it. */
 export function leave() {
   wanted = new Set(['/v1/status'])
+  expected.clear()
   found.clear()
 }
 
@@ -66,12 +82,12 @@ function soon() {
 /** passing tells whether an error may be over soon: this node did not answer, or the cluster is electing a leader. */
 const passing = e => !(e instanceof Refused) || e.status === 503
 
-/** ask requests an answer, and keeps it or the error. */
-async function ask(path, of) {
+/** ask requests an answer, unless one is coming already, and keeps it or the error. */
+async function ask(path, of, coming) {
   const seldom = rests.get(path)
   if (seldom) seldom.until = Infinity // it is not requested again meanwhile, unless anew sets this to 0
   try {
-    const answer = await get(path)
+    const answer = await (coming?.then(early => early ?? get(path)) ?? get(path))
     if (of !== round) return
     known.answers.set(path, answer)
     if (seldom?.until) seldom.until = performance.now() + seldom.rest
@@ -145,6 +161,7 @@ export function stop() {
   round++
   clearTimeout(timer)
   known.answers.clear()
+  expected.clear()
   rests.forEach(seldom => { seldom.until = 0 })
   known.trouble = null
 }

@@ -1,13 +1,12 @@
 // The views of the page, and their addresses. A view is a function that returns what is shown.
 import { later } from './loader.js'
-import { overview } from './overview.js'
 
 /**
  * views has the views in the order of the menu: [address, name, view]. A fourth element is the view of a single item,
  * whose name follows in the address.
  */
 export const views = [
-  ['', 'Overview', overview],
+  ['', 'Overview', later('overview.js', 'overview')],
   ['volumes', 'Volumes', later('volumelist.js', 'volumes'), later('volumes.js', 'volume')],
   ['shares', 'Shares', later('shares.js', 'shares'), later('shares.js', 'share')],
   ['snapshots', 'Snapshots', later('snapshotlist.js', 'allSnapshots')],
@@ -21,3 +20,6 @@ export const views = [
   ['settings', 'Settings', later('settings.js', 'settings')],
   ['start', 'First steps', later('start.js', 'start')],
 ]
+
+/** warnings is a part of the overview. It is named here, so that it is loaded with the views whichever is the first. */
+export const warnings = later('remedies.js', 'warnings')

@@ -98,3 +98,23 @@ const changes = readFileSync(process.argv[3], 'utf8').split('\n').map(line => li
 assert.ok(changes.length > 50)
 for (const [, path, , , operator] of changes) if (operator === 'yes') assert.equal(roleFor(path), 'operator', path)
 for (const path of ['/v1/nodes/pm1/drain', '/v1/cluster/upgrade/finish', '/v1/volumes/vm1/force']) assert.equal(roleFor(path), 'admin', path)
+
+// A call that was made for the first view is made again only if it has failed, or if the user has left that view.
+const { expect, leave, want } = await load('store.js')
+const asked = []
+globalThis.fetch = async path => {
+  asked.push(path)
+  return Response.json('new')
+}
+let arrive
+const paths = ['/there', '/coming', '/failed', '/left']
+const early = [Promise.resolve('early'), new Promise(done => { arrive = done }), Promise.resolve(null), Promise.resolve('early')]
+paths.forEach((path, i) => expect(path, early[i]))
+await early[0]
+assert.deepEqual(paths.slice(0, 3).map(path => want(path)), ['early', null, null])
+leave()
+assert.equal(want('/left'), null)
+arrive('early')
+while (!paths.every(path => known.answers.has(path))) await new Promise(setImmediate)
+assert.deepEqual(paths.map(path => known.answers.get(path)), ['early', 'early', 'new', 'new'])
+assert.deepEqual(asked.sort(), ['/failed', '/left'])

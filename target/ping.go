@@ -34,9 +34,9 @@ func (s *session) ping() uint32 {
 }
 
 // doubt is called before another session with the target is let in. The initiator may have given this session up for
-// that one. When doubt returns, each task that alters something has either submitted its last write, or waits until
-// the initiator has answered a ping. That needs exec, because a task that was accepted earlier may be about to be
-// executed.
+// that one. When doubt returns, each change that this session has asked for is either ordered before those of later
+// sessions, or waits until the initiator has answered a ping. That needs exec, because a task that was accepted earlier
+// may be about to be executed.
 func (s *session) doubt() {
 	s.exec.Lock()
 	defer s.exec.Unlock()

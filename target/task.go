@@ -111,8 +111,8 @@ type Task struct {
 	// dead writes stay dead). The nexus still has to call Done. Stop is not needed if everything is submitted within
 	// Execute. It may be called even after Done.
 	Stop func()
-	// Interrupt is set together with Stop, and promises the same. But the initiator may still wait for the task, so the
-	// nexus ends it with an answer, or with Again.
+	// Interrupt is set together with Stop. When it has returned, the task submits no more writes. The initiator may
+	// still wait for the task, so the nexus ends it with an answer, or with Again.
 	Interrupt func()
 	// Delivered, if it is not nil when Done is called, is called once the initiator has acknowledged the answer. It
 	// is never called if there is no acknowledgement or no answer. It must not block.

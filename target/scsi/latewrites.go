@@ -2,13 +2,18 @@ package scsi
 
 import (
 	"errors"
+	"fmt"
 	"sync"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 )
 
-// errStopped ends a command whose task was aborted.
-var errStopped = errors.New("scsi: the command was aborted")
+var (
+	// errStopped ends a command whose task was aborted.
+	errStopped = errors.New("scsi: the command was aborted")
+	// errDoubted ends a command whose host may have given it up. Its device works, so its unit does not stall.
+	errDoubted = fmt.Errorf("scsi: another session has logged in: %w", block.ErrNotBegun)
+)
 
 // lateWrites submits the writes of a command after Execute has returned, for EXTENDED COPY and COMPARE AND WRITE.
 // It submits none after stop or interrupt has returned (invariant 4, dead writes stay dead).
@@ -24,13 +29,19 @@ func (w *lateWrites) stop() {
 	w.refusal = errStopped
 }
 
-// interrupt is for Task.Interrupt. The command then ends as if its unit had lost its device.
+// interrupt is for Task.Interrupt. The command is postponed, unless it has written something.
 func (w *lateWrites) interrupt() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.refusal == nil {
-		w.refusal = block.ErrNotBegun
+		w.refusal = errDoubted
 	}
+}
+
+func (w *lateWrites) isInterrupted() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return errors.Is(w.refusal, errDoubted)
 }
 
 // submit submits a write, or returns the error with which its command has to end. isLate tells whether the command's

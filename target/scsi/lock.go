@@ -80,6 +80,8 @@ func (k *lock) read() {
 		}
 		at := differs(k.buf, k.compare())
 		switch {
+		case at < 0 && k.writes.isInterrupted(): // Its record would replace one that the other session may need.
+			k.end(errDoubted)
 		case at < 0:
 			k.l.record(k)
 		case differs(k.buf, k.write()) < 0 && k.l.recall(k):

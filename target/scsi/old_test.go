@@ -2,6 +2,7 @@ package scsi_test
 
 import (
 	"errors"
+	"sync/atomic"
 	"testing"
 
 	"github.com/pmsapp/pmsapp/internal/block"
@@ -199,6 +200,9 @@ func TestNothingAfterInterrupt(t *testing.T) {
 		if err := r.lu.Serve(dev, r.keeper); err != nil {
 			t.Fatal(err)
 		}
+		var pings atomic.Uint32
+		r.nexus = r.target.Nexus(target.Login{Ping: func() uint32 { return pings.Add(1) }})
+		r.attention(0x2900)
 		command, out := xcopy(0, list), list
 		if !c.copies {
 			command, out = rw16(0x89, 0, 0, 1), append(make([]byte, 512), fill(512, 1)...)
@@ -211,7 +215,14 @@ func TestNothingAfterInterrupt(t *testing.T) {
 			t.Errorf("%s: status %02xh, sense %x, drop %v, %d writes", c.name, w.Status, w.Sense, w.Drop,
 				r.dev.Writes())
 		}
-		r.good(r.do(command, out, 0))
+		// A command that was postponed is shown again after a ping, and no other one waits meanwhile.
+		if isPostponed := c.writes == 0; w.Again != isPostponed || (pings.Load() == 1) != isPostponed {
+			t.Errorf("%s: postponed %t, with %d pings", c.name, w.Again, pings.Load())
+		}
+		again := r.do(command, out, 0)
+		if r.good(again); again.Accepted.Later {
+			t.Errorf("%s: the unit has stalled", c.name)
+		}
 	}
 }
 

@@ -75,11 +75,11 @@ func (lu *LU) postpones(c *io) bool {
 }
 
 // interrupted is called when a command of x on dev has ended with err, and has been postponed. If dev is still the
-// unit's device, the unit stalls. If the unit has gone on with another one, the command is repeated at once.
+// unit's device, and was the cause, the unit stalls. Otherwise the command is repeated at once.
 func (lu *LU) interrupted(x *Nexus, dev block.Device, err error) {
 	lu.mu.Lock()
 	s := lu.stall.Load()
-	if s == nil && lu.state.Load().dev == dev {
+	if s == nil && lu.state.Load().dev == dev && !errors.Is(err, errDoubted) {
 		s = &stall{since: time.Now(), overdue: errors.Is(err, block.ErrHeld), probed: dev}
 		lu.stall.Store(s)
 		lu.probe(s)

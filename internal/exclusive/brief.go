@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// The functions of this file leave what they have opened to another process, which would not know that it has to wait.
-// So no child is started while they work.
+// Another process uses the port or the file next, and would not wait for our child. So no child is started while these
+// functions work.
 
 // TryPort returns an error if nobody can listen at an address. The network is "tcp" or "udp".
 func TryPort(network, address string) (err error) {

@@ -31,7 +31,7 @@ const (
 // Claim is an open file that holds a claim. It has to be closed by its own Close.
 type Claim struct {
 	*os.File
-	of object
+	of object // zero: the file claims nothing
 }
 
 // object names a file by its file system and inode, and a block device by its number alone.
@@ -60,15 +60,13 @@ func Open(path string, flag int) (*Claim, error) {
 	if err != nil {
 		return nil, err
 	}
-	if isDevice(info) {
-		flag |= unix.O_EXCL
-	}
-	c := &Claim{of: objectOf(info)}
+	c := new(Claim)
 	open := func() (err error) {
 		c.File, err = os.OpenFile(path, flag, 0)
 		return err
 	}
 	if isDevice(info) {
+		c.of, flag = objectOf(info), flag|unix.O_EXCL
 		err = take(c.of, 0, open)
 	} else {
 		err = open()
@@ -119,6 +117,9 @@ func Locked(path string) bool {
 
 // Close closes the file, and so gives the claim back.
 func (c *Claim) Close() error {
+	if c.of == (object{}) {
+		return c.File.Close()
+	}
 	now := time.Now()
 	closed.Lock()
 	maps.DeleteFunc(closed.at, func(_ object, at time.Time) bool { return now.Sub(at) > patience })

@@ -42,6 +42,9 @@ func TestLock(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			if plain, err := Open(path, os.O_RDONLY); err != nil || plain.Close() != nil { // this claims nothing
+				t.Fatal(err)
+			}
 			if _, took, err := tryLock(t, path); !errors.Is(err, ErrHeld) || took != 0 || !Locked(path) {
 				t.Fatalf("a lock that is held: %v after %v", err, took)
 			}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -38,7 +39,7 @@ func NewClient(addrs []string, token string) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	watched := newWatchdog(&http.Transport{TLSClientConfig: clientTLS(ca), MaxIdleConnsPerHost: 2,
+	watched := newWatchdog(len(addrs) > 1, &http.Transport{TLSClientConfig: clientTLS(ca), MaxIdleConnsPerHost: 2,
 		IdleConnTimeout: 30 * time.Second, TLSHandshakeTimeout: time.Minute, DialContext: dialer().DialContext})
 	c := &Client{token: token, http: &http.Client{Transport: watched}, watchdog: watched}
 	for _, a := range addrs {
@@ -71,11 +72,27 @@ func isOwnRequest(id string) bool {
 // call sends a call to each address in turn until a node answers. While no node answers or leads, it begins again
 // until Retry has passed. All attempts carry the same request id, so that the call has its effect only once.
 func (c *Client) call(ctx context.Context, method, path string, in, out any) error {
-	return c.callAs(ctx, NewRequest(), method, path, in, out)
+	return c.callAs(ctx, anyNode, NewRequest(), method, path, in, out)
+}
+
+// addressee says which nodes may get a call.
+type addressee int
+
+const (
+	anyNode addressee = iota
+	// oneNode is for a call that changes the node which gets it. Another node would not know that it is a repetition.
+	// So the first node that accepts a connection gets all attempts.
+	oneNode
+)
+
+// isUnsent tells whether a call has failed because no connection was made.
+func isUnsent(err error) bool {
+	var dial *net.OpError
+	return errors.As(err, &dial) && dial.Op == "dial"
 }
 
 // callAs is call with a given request id.
-func (c *Client) callAs(ctx context.Context, request, method, path string, in, out any) error {
+func (c *Client) callAs(ctx context.Context, to addressee, request, method, path string, in, out any) error {
 	var body []byte
 	if in != nil {
 		var err error
@@ -83,16 +100,23 @@ func (c *Client) callAs(ctx context.Context, request, method, path string, in, o
 			return fmt.Errorf("encoding the call: %w", err)
 		}
 	}
-	begun := time.Now()
+	begun, bases := time.Now(), c.bases
 	for {
 		var last error
 		refused := c.Refused > 0
-		for _, base := range c.watchdog.inOrder(c.bases) {
+		if to == anyNode {
+			bases = c.watchdog.inOrder(c.bases)
+		}
+		for _, base := range bases {
 			last = c.once(ctx, base, method, path, request, body, out)
 			if last == nil || !again(last) {
 				return last
 			}
 			refused = refused && errors.Is(last, syscall.ECONNREFUSED)
+			if to == oneNode && !isUnsent(last) {
+				bases = []string{base}
+				break
+			}
 		}
 		limit := c.Retry
 		if refused {
@@ -136,6 +160,8 @@ func (c *Client) once(ctx context.Context, base, method, path, request string, b
 		hint := "is pmsapp serve running there?"
 		if errors.Is(ctx.Err(), context.Canceled) || errors.Is(err, errHung) {
 			hint = "the node may carry the command out all the same"
+		} else if errors.Is(err, errNotReady) {
+			hint = "it may still be starting"
 		} else if at, parsed := url.Parse(base); parsed == nil && at.Port() == "" {
 			hint = "no port was given, and pmsapp's is usually 7443"
 		}

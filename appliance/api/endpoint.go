@@ -3,8 +3,6 @@ package api
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"net"
 	"net/http"
 	"net/url"
 	"reflect"
@@ -114,20 +112,19 @@ func (e endpoint[Q, B, A]) with(query Q) endpoint[Q, B, A] {
 
 // ask makes the call without a body. path has the values of the wildcards in the path.
 func (e endpoint[Q, B, A]) ask(ctx context.Context, c *Client, path ...string) (out A, err error) {
-	err = c.call(ctx, e.method(), e.url(path...), nil, &out)
+	err = c.callAs(ctx, e.addressee(nil), NewRequest(), e.method(), e.url(path...), nil, &out)
 	return out, err
 }
 
 // send makes the call with a body.
 func (e endpoint[Q, B, A]) send(ctx context.Context, c *Client, body B, path ...string) (out A, err error) {
-	err = c.call(ctx, e.method(), e.url(path...), body, &out)
-	return out, err
+	return e.sendAs(ctx, c, NewRequest(), body, path...)
 }
 
 // sendAs is send for a call that the caller repeats with the same request id.
 func (e endpoint[Q, B, A]) sendAs(ctx context.Context, c *Client, request string, body B, path ...string) (out A,
 	err error) {
-	err = c.callAs(ctx, request, e.method(), e.url(path...), body, &out)
+	err = c.callAs(ctx, e.addressee(body), request, e.method(), e.url(path...), body, &out)
 	return out, err
 }
 
@@ -139,13 +136,23 @@ func (e endpoint[Q, B, A]) sendOnce(ctx context.Context, c *Client, body B) (out
 	}
 	for _, base := range c.watchdog.inOrder(c.bases) {
 		err = c.once(ctx, base, e.method(), e.url(), NewRequest(), b, &out)
-		var dial *net.OpError
-		if !errors.As(err, &dial) || dial.Op != "dial" { // the request may have reached the node
+		if !isUnsent(err) {
 			break
 		}
 	}
 	return out, err
 }
+
+// addressee returns which nodes may get the call with this body.
+func (r row) addressee(body any) addressee {
+	named, ok := body.(interface{ namesNode() bool })
+	if r.method() != http.MethodGet && (r.at == anywhere || r.at == asked && !(ok && named.namesNode())) {
+		return oneNode
+	}
+	return anyNode
+}
+
+func (p NewPool) namesNode() bool { return p.Node != "" }
 
 // errorOf leaves out the answer to a call.
 func errorOf(_ any, err error) error { return err }

@@ -8,10 +8,12 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -19,8 +21,11 @@ import (
 // time limit, because some take minutes. So while a call lasts, the client asks the node for a TLS handshake now and
 // then, which a node that works answers at once.
 
-// errHung ends a call to a node that has not answered a handshake.
-var errHung = errors.New("the node accepts connections, but does not answer them")
+// These end a call to a node that has not answered a handshake. After errNotReady the call was not sent.
+var (
+	errHung     = errors.New("the node has stopped answering")
+	errNotReady = errors.New("the node accepts connections, but does not answer them")
+)
 
 // avoidFor is how long a node that hangs is asked only after all others.
 const avoidFor = time.Minute
@@ -30,20 +35,24 @@ type watchdog struct {
 	*http.Transport
 	every time.Duration // the pause before each handshake
 	limit time.Duration // how long a handshake may take
+	// hasChoice says that the client knows several nodes. Otherwise a call waits for a node that is still starting.
+	hasChoice bool
 
 	mu   sync.Mutex           // guards hung
 	hung map[string]time.Time // when a node was last found to hang, by its host and port
 }
 
-func newWatchdog(t *http.Transport) *watchdog {
-	return &watchdog{Transport: t, every: silence, limit: silence, hung: map[string]time.Time{}}
+func newWatchdog(hasChoice bool, t *http.Transport) *watchdog {
+	return &watchdog{Transport: t, every: silence, limit: silence, hasChoice: hasChoice, hung: map[string]time.Time{}}
 }
 
 // RoundTrip implements http.RoundTripper. The node is watched until the body of its answer is closed.
 func (w *watchdog) RoundTrip(r *http.Request) (*http.Response, error) {
 	ctx, end := context.WithCancelCause(r.Context())
-	go w.watch(ctx, r.URL, end)
-	resp, err := w.Transport.RoundTrip(r.WithContext(ctx))
+	var isSent atomic.Bool
+	go w.watch(ctx, r.URL, &isSent, end)
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { isSent.Store(true) }}
+	resp, err := w.Transport.RoundTrip(r.WithContext(httptrace.WithClientTrace(ctx, trace)))
 	if err != nil {
 		end(nil)
 		return nil, err
@@ -53,20 +62,25 @@ func (w *watchdog) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // watch calls end if the node hangs before ctx has ended.
-func (w *watchdog) watch(ctx context.Context, node *url.URL, end context.CancelCauseFunc) {
+func (w *watchdog) watch(ctx context.Context, node *url.URL, isSent *atomic.Bool, end context.CancelCauseFunc) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(w.every):
 		}
-		if w.hangs(ctx, node) {
-			w.mu.Lock()
-			w.hung[node.Host] = time.Now()
-			w.mu.Unlock()
-			end(errHung)
-			return
+		if !w.hasChoice && !isSent.Load() || !w.hangs(ctx, node) {
+			continue
 		}
+		w.mu.Lock()
+		w.hung[node.Host] = time.Now()
+		w.mu.Unlock()
+		if isSent.Load() {
+			end(errHung)
+		} else {
+			end(errNotReady)
+		}
+		return
 	}
 }
 

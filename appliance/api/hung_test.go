@@ -5,10 +5,12 @@ import (
 	"crypto/tls"
 	"errors"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -80,7 +82,68 @@ func TestLongCall(t *testing.T) {
 		}
 	}), w.as.URL)
 	c.watchdog.every, c.watchdog.limit = time.Millisecond, time.Hour
+	c.watchdog.hasChoice = false // so that the call's own handshake is the first one
 	if s, err := c.Status(t.Context(), true); err != nil || s.Answered != "stuck" {
 		t.Errorf("the call is answered by %q: %v", s.Answered, err)
+	}
+}
+
+// TestStartingNode: a node listens, and does not serve yet. A client that knows another node goes on there.
+func TestStartingNode(t *testing.T) {
+	w := newWorld(t)
+	starting, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer starting.Close()
+	c := w.client(t, starting.Addr().String(), starting.Addr().String())
+	c.watchdog.every, c.watchdog.limit = time.Millisecond, time.Millisecond
+	if _, err := c.Status(t.Context(), true); !errors.Is(err, errNotReady) || !again(err) {
+		t.Errorf("with a choice, the call ends with %v", err)
+	}
+	c = w.client(t, starting.Addr().String())
+	c.watchdog.every, c.watchdog.limit = time.Millisecond, time.Millisecond
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	if _, err := c.Status(ctx, true); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("without a choice, the call does not wait: %v", err)
+	}
+}
+
+// TestOneNode: a call that changes the node which gets it is not repeated at another node, although its answer is lost.
+func TestOneNode(t *testing.T) {
+	w := newWorld(t)
+	calls := map[string]func(*Client) error{
+		addPool.pattern: func(c *Client) error { return errorOf(c.AddPool(t.Context(), NewPool{Path: "/dev/sdb"})) },
+		goAlone.pattern: func(c *Client) error { return errorOf(c.GoAlone(t.Context(), GoAlone{})) },
+		linger.pattern:  func(c *Client) error { return errorOf(c.Linger(t.Context(), NewRequest())) },
+		meet.pattern:    func(c *Client) error { return c.Meet(t.Context(), nil) },
+	}
+	for _, e := range tableOf(t) {
+		if isSingle := e.addressee(nil) == oneNode; isSingle != (calls[e.pattern] != nil) {
+			t.Errorf("%s goes to one node only: %t; this test has to know that", e.pattern, isSingle)
+		}
+	}
+	asked := func(call func(*Client) error) (hosts []string) {
+		c := w.client(t, "off:1", "first:1", "second:1")
+		c.http.Transport = transport(func(r *http.Request) error {
+			if hosts = append(hosts, r.URL.Hostname()); r.URL.Hostname() == "off" {
+				return &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+			}
+			return errHung
+		})
+		if err := call(c); !errors.Is(err, errHung) {
+			t.Errorf("the call ends with %v", err)
+		}
+		return hosts
+	}
+	for pattern, call := range calls {
+		if got := asked(call); !slices.Equal(got, []string{"off", "first"}) {
+			t.Errorf("%s was sent to %v", pattern, got)
+		}
+	}
+	named := func(c *Client) error { return errorOf(c.AddPool(t.Context(), NewPool{Path: "/dev/sdb", Node: "a"})) }
+	if got := asked(named); len(got) != 3 {
+		t.Errorf("a call that names its node was sent to %v", got)
 	}
 }

@@ -23,6 +23,6 @@ var linger = describe(row{"POST /v1/cluster/linger", anywhere, admin, "-",
 // Linger notes that the node that answers is about to stop, and tells whether guests need it. Calls with the same
 // request id (NewRequest) get fresh answers, but only one entry in the event log.
 func (c *Client) Linger(ctx context.Context, request string) (out Lingering, err error) {
-	err = c.callAs(ctx, request, linger.method(), linger.url(), nil, &out)
+	err = c.callAs(ctx, linger.addressee(nil), request, linger.method(), linger.url(), nil, &out)
 	return out, err
 }

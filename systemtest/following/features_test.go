@@ -1,6 +1,7 @@
 package following
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -37,11 +38,13 @@ func TestFeaturesMeet(t *testing.T) {
 	})
 }
 
-// admin runs a command of the program, which must succeed.
+// admin runs a command of the program until it succeeds. A node may not have noticed yet that a guest has ended.
 func (s *site) admin(command string) {
 	s.t.Helper()
-	_, err := s.pmsapp(strings.Fields(command)...)
-	s.must(err)
+	s.until("pmsapp "+command, func(context.Context) (bool, error) {
+		_, err := s.pmsapp(strings.Fields(command)...)
+		return err == nil, err
+	})
 }
 
 // boot starts a guest at the home address of a node, and waits until its volume has followed it. Then it checks that

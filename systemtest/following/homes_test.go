@@ -2,6 +2,7 @@ package following
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"os"
 	"slices"
@@ -129,7 +130,7 @@ func (s *site) tellsWhy(own int) {
 }
 
 // TestRelayIsCut: a guest is relayed to the leader, and then the two storage nodes stop hearing each other. The host
-// still reaches both. So the address has to go to the leader, and must stay there until the link is back.
+// still reaches both. So the address has to go to the leader, and comes back with the link.
 func TestRelayIsCut(t *testing.T) {
 	apart(t, func(s *site) {
 		leader := s.inSync()
@@ -144,7 +145,11 @@ func TestRelayIsCut(t *testing.T) {
 			}
 		}
 		between("replace")
-		s.homeIs(own, leader)
+		s.until("the leader to have the address", func(ctx context.Context) (bool, error) {
+			st, err := s.Client().Status(ctx, false)
+			x, err2 := s.Client().HomeAddresses(ctx)
+			return err == nil && err2 == nil && x.Addresses[own].At == st.Leader, errors.Join(err, err2)
+		})
 		g.goesOn("the link is cut")
 		between("delete")
 		s.homeIs(own, own)

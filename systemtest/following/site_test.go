@@ -84,10 +84,7 @@ func (s *site) Client() *api.Client { return s.client }
 // addHomes lets the cluster propose the home addresses. Another machine has the first one that it would take.
 func (s *site) addHomes() {
 	lan.Sh(s.t, "ip addr add 10.79.0.51/24 dev switch")
-	s.must(program.Granted(s.ctx, func(context.Context) error {
-		_, err := s.pmsapp("home-address", "add", "--proposed", "--yes")
-		return err
-	}))
+	s.admin("home-address add --proposed --yes")
 	x, err := s.Client().HomeAddresses(s.ctx)
 	s.must(err)
 	if s.homes = x.Addresses; len(s.homes) != 2 || s.homes[0].Address != "10.79.0.52" || s.homes[1].Node != "node2" {

@@ -57,11 +57,27 @@ func (b *Backend) toldPlaces(err error) error {
 		return api.Errorf(api.ErrConflict, "pmsapp pool list shows the classes: add a pool, or name another class",
 			"%v; only pools of the volume's class count", err)
 	}
+	if off := b.unreachable(); len(what) == 0 && len(off) > 0 {
+		return api.Errorf(api.ErrConflict.For(api.ReasonNoPlace), "start "+say.Plural(off, "that node", "those nodes")+
+			", add a pool or a node, or name fewer replicas", "%v; %s cannot be reached", err, say.Names(off))
+	}
 	if len(what) == 0 {
 		return err
 	}
 	return api.Errorf(api.ErrConflict, listed(end, "or")+" ends that; or add a pool or a node",
 		"%v; %s, and so gets no new replicas", err, listed(what, "and"))
+}
+
+// unreachable returns the names of the storage nodes with which the leader has no session.
+func (b *Backend) unreachable() (names []string) {
+	st := b.Cluster.State()
+	for _, x := range b.Controller.Status().Nodes {
+		if n, is := st.Nodes[x.Node]; is && !x.Reachable && !n.Witness {
+			names = append(names, n.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // toldSize explains why a new volume was not made. If the pools have promised too much, it names the largest size that

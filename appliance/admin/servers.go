@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -159,6 +160,9 @@ func (b *Backend) showServer(st *catalog.State, v catalog.Volume, r controller.V
 		out.Server = nodeName(st, v.Server)
 	}
 	out.WithLeader, out.Follows, out.Use = v.WithLeader, st.Nodes[v.Follows].Name, useOf(st, v)
+	if len(st.Homes) > 0 && st.CanFollow(v) {
+		out.FollowWait = int64(math.Ceil(b.Homes.FollowWait(v.ID).Seconds()))
+	}
 	if server == wanted || v.Wished().IsZero() && server.IsZero() {
 		return
 	}

@@ -140,6 +140,8 @@ type Volume struct {
 	// follows its hosts, and Follows is the node whose home address they use; absent: the leader is to serve it.
 	WithLeader bool   `json:"with_leader,omitempty"`
 	Follows    string `json:"follows,omitempty"`
+	// FollowWait is for how many more seconds the volume does not follow its hosts, because it has moved too often.
+	FollowWait int64 `json:"follow_wait_seconds,omitempty"`
 	// Use is "exclusive", "shared" or "unknown". It is absent for a share, and until the upgrade is finished.
 	Use string `json:"use,omitempty"`
 

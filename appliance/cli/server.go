@@ -52,6 +52,9 @@ func server(v api.Volume) string {
 // showRelays prints which nodes pass the connections of a volume's hosts on to its server, and what would spare them
 // that.
 func showRelays(line func(k, format string, a ...any), v api.Volume) {
+	if v.FollowWait > 0 {
+		line("follows", "again in %d min, because it has moved three times in ten minutes", (v.FollowWait+59)/60)
+	}
 	var relays []string
 	for _, s := range v.Sessions {
 		if s.Relay != "" && !slices.Contains(relays, s.Relay) {

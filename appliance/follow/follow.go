@@ -65,10 +65,18 @@ type Damper struct{ changes map[ids.Volume][]time.Time }
 // Admit returns those wishes of a node that are to be committed now.
 func (d *Damper) Admit(now time.Time, st *catalog.State, from ids.Node, wishes []catalog.Wish) []catalog.Wish {
 	return slices.DeleteFunc(slices.Clone(wishes), func(w catalog.Wish) bool {
-		v, times := st.Volumes[w.Volume], d.changes[w.Volume]
-		isCalming := len(times) >= mostChanges && now.Sub(times[len(times)-1]) < calm
-		return st.ServerOf(v) != from || v.Follows == w.Node || !st.CanFollow(v) || isCalming
+		v := st.Volumes[w.Volume]
+		return st.ServerOf(v) != from || v.Follows == w.Node || !st.CanFollow(v) || d.Wait(now, w.Volume) > 0
 	})
+}
+
+// Wait returns for how long no wish for a volume is admitted, because it has moved too often.
+func (d *Damper) Wait(now time.Time, id ids.Volume) time.Duration {
+	times := d.changes[id]
+	if len(times) < mostChanges {
+		return 0
+	}
+	return max(0, calm-now.Sub(times[len(times)-1]))
 }
 
 // Count notes wishes that were committed.

@@ -86,8 +86,12 @@ func TestDamper(t *testing.T) {
 	for _, x := range []struct {
 		minute int
 		want   int
-	}{{0, 1}, {4, 1}, {11, 1}, {12, 1}, {13, 0}, {21, 0}, {22, 1}, {23, 1}} {
+		wait   time.Duration // in minutes
+	}{{0, 1, 0}, {4, 1, 0}, {11, 1, 0}, {12, 1, 0}, {13, 0, 9}, {21, 0, 1}, {22, 1, 0}, {23, 1, 0}} {
 		now := start.Add(time.Duration(x.minute) * time.Minute)
+		if wait := d.Wait(now, wish(b)[0].Volume); wait != x.wait*time.Minute {
+			t.Errorf("in minute %d, the volume waits for %v", x.minute, wait)
+		}
 		got := d.Admit(now, st, a, wish(b))
 		if d.Count(now, got); len(got) != x.want {
 			t.Errorf("in minute %d, %d wishes are admitted", x.minute, len(got))

@@ -186,11 +186,28 @@ func (w *watch) commit(b catalog.Body) bool {
 	return err == nil
 }
 
+// FollowWait returns for how long a volume does not follow its hosts, because it has moved too often. Only the leader
+// knows that.
+func (k *Keeper) FollowWait(id ids.Volume) time.Duration {
+	w := k.watching()
+	if w == nil {
+		return 0
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.damper.Wait(time.Now(), id)
+}
+
+// watching returns the leader's part, or nil if this node does not lead.
+func (k *Keeper) watching() *watch {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.watch
+}
+
 // seen returns a copy of what the leader knows of a node. It knows nothing if this node does not lead.
 func (k *Keeper) seen(id ids.Node) standing {
-	k.mu.Lock()
-	w := k.watch
-	k.mu.Unlock()
+	w := k.watching()
 	if w == nil {
 		return standing{}
 	}

@@ -23,7 +23,8 @@ func TestFeaturesMeet(t *testing.T) {
 		s.admin("clone create vm then copy")
 		s.admin("lun export copy")
 		clone := s.boot("copy", own, then)
-		s.boot("copy", leader, clone.Frozen(clone.Stop))
+		clone = s.boot("copy", leader, clone.Frozen(clone.Stop))
+		s.dampens("copy", own, leader, clone.Frozen(clone.Stop))
 		g.CheckAll()
 		g.Stop()
 
@@ -38,6 +39,17 @@ func TestFeaturesMeet(t *testing.T) {
 	})
 }
 
+// dampens moves a volume for the third time. After that the admin is told that it waits, unless another node has begun
+// to lead, and so to count anew.
+func (s *site) dampens(volume string, node, leader int, image *qemuguest.Image) {
+	s.t.Helper()
+	defer s.start(volume, node, image).Stop()
+	s.until("volume show to say that the volume waits", func(context.Context) (bool, error) {
+		out, err := s.pmsapp("volume", "show", volume)
+		return strings.Contains(out, "because it has moved three times") || s.inSync() != leader, err
+	})
+}
+
 // admin runs a command of the program until it succeeds. A node may not have noticed yet that a guest has ended.
 func (s *site) admin(command string) {
 	s.t.Helper()
@@ -47,15 +59,21 @@ func (s *site) admin(command string) {
 	})
 }
 
-// boot starts a guest at the home address of a node, and waits until its volume has followed it. Then it checks that
-// the disk has an image (nil: zeros), and writes to it.
-func (s *site) boot(volume string, node int, image *qemuguest.Image) *qemuguest.Guest {
+// start starts a guest at the home address of a node. Its disk has an image (nil: zeros).
+func (s *site) start(volume string, node int, image *qemuguest.Image) *qemuguest.Guest {
 	s.t.Helper()
 	v, err := s.Client().Volume(s.ctx, volume)
 	s.must(err)
 	g, err := qemuguest.Start(s.ctx, s.t, qemuguest.Config{Name: volume, Dir: s.t.TempDir(), Fail: s.fail, Large: 1,
 		URL: fmt.Sprintf("iscsi://%s/%s/%d", s.homes[node].Portal, v.LUN.Target, v.LUN.Number), From: image})
 	s.must(err)
+	return g
+}
+
+// boot starts a guest, and waits until its volume has followed it. Then the guest checks its disk, and writes to it.
+func (s *site) boot(volume string, node int, image *qemuguest.Image) *qemuguest.Guest {
+	s.t.Helper()
+	g := s.start(volume, node, image)
 	s.servedBy(volume, node)
 	g.CheckAll()
 	g.Rewrite()

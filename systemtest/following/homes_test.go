@@ -151,6 +151,10 @@ func TestRelayIsCut(t *testing.T) {
 			return err == nil && err2 == nil && x.Addresses[own].At == st.Leader, errors.Join(err, err2)
 		})
 		g.goesOn("the link is cut")
+		s.until("a new volume to be refused for want of that node", func(context.Context) (bool, error) {
+			_, err := s.Client().CreateVolume(s.ctx, api.NewVolume{Name: "new", Size: 1 << 20, Replicas: 2})
+			return err != nil && strings.Contains(err.Error(), "cannot be reached"), err
+		})
 		between("delete")
 		s.homeIs(own, own)
 		s.inSync()

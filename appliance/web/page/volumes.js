@@ -52,7 +52,9 @@ export const waits = v => v.restoring ? h('section', {}, jobBar(v.restoring))
 function served(v, s) {
   return [h('dt', {}, 'Served by'), h('dd', {}, v.served_by || v.served && s.leader || 'no node',
     v.server_reason ? `. It is to be ${v.server || v.follows || 'the leader'}, but ${v.server_reason}.`
-      : v.follows ? ', because its hosts use the home address of this node' : '')]
+      : v.follows ? ', because its hosts use the home address of this node' : '',
+    v.follow_wait_seconds ? h('p', { class: 'hint' }, 'It has moved three times in ten minutes, and follows its hosts ' +
+      `again in ${Math.ceil(v.follow_wait_seconds / 60)} min.`) : '')]
 }
 
 /** serving is the form that chooses the node which serves a volume. */

@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/kopia/kopia/repo/blob"
+	"golang.org/x/sys/unix"
 )
 
 // localDisk is the file system of this machine.
@@ -37,6 +38,9 @@ func (localDisk) write(_ context.Context, name string, data blob.Bytes) error {
 	if _, err = data.WriteTo(f); err == nil {
 		err = f.Sync()
 	}
+	// A backup would push what guests read out of the page cache, and take fresh memory for each pack. This is only
+	// advice, and a file system may refuse it.
+	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
 	return errors.Join(err, f.Close())
 }
 

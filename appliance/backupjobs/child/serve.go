@@ -162,6 +162,7 @@ func (s *server) report(p repository.Progress) {
 }
 
 func (s *server) writeImage(r opened, ctx context.Context, j imageJob) (repository.Backup, error) {
+	process.LeaveProcessors()
 	defer s.report(repository.Progress{})
 	return r.WriteImage(ctx, j.Job, offered{s.end, j.Source}, s.report)
 }

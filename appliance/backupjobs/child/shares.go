@@ -3,6 +3,7 @@ package child
 import (
 	"context"
 
+	"github.com/pmsapp/pmsapp/appliance/backupjobs/process"
 	"github.com/pmsapp/pmsapp/appliance/backupjobs/wire"
 	"github.com/pmsapp/pmsapp/appliance/repository"
 )
@@ -45,6 +46,7 @@ func (c *Child) CompareShare(backup string, tree repository.TreeAt, src Bytes) (
 }
 
 func (s *server) writeShare(r opened, ctx context.Context, j shareJob) (repository.Backup, error) {
+	process.LeaveProcessors()
 	defer s.report(repository.Progress{})
 	var than repository.Bytes
 	if j.Than != 0 {

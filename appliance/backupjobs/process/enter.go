@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"os/signal"
+	"runtime"
 	"runtime/debug"
 	"syscall"
 	"time"
@@ -47,6 +48,13 @@ func GiveWay() {
 	_ = syscall.Setpriority(syscall.PRIO_PGRP, 0, niceness)
 	_, _, _ = syscall.Syscall(syscall.SYS_IOPRIO_SET, groupOfProcesses, 0, diskPriority)
 }
+
+// processors is how many processors the child may use at its start.
+var processors = runtime.GOMAXPROCS(0)
+
+// LeaveProcessors leaves half of the processors to others, for good. A low priority is not enough: if the child runs on
+// all of them, a thread that serves a guest often waits for the scheduler's next tick, which may be 4 ms away.
+func LeaveProcessors() { runtime.GOMAXPROCS(max(processors/2, 1)) }
 
 // Used returns how much processor time this process has used.
 func Used() time.Duration {

@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"runtime"
 	"strconv"
 	"syscall"
 	"testing"
@@ -13,15 +14,18 @@ import (
 	"github.com/pmsapp/pmsapp/internal/await"
 )
 
-// TestMain lets the test's program be a child, which says that it has entered, and then waits for the end.
+// TestMain lets the test's program be a child, which says how many processors it uses, and waits for the end.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == Command {
 		conn, _, err := Enter(os.Args[2:])
 		if err != nil {
 			os.Exit(2)
 		}
+		before := runtime.GOMAXPROCS(0)
 		GiveWay()
-		conn.Write([]byte{1})
+		LeaveProcessors()
+		LeaveProcessors() // as the next backup does
+		fmt.Fprintln(conn, before, runtime.GOMAXPROCS(0))
 		io.Copy(io.Discard, conn)
 		return
 	}
@@ -37,8 +41,12 @@ func TestChild(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	if _, err := p.Read(make([]byte, 1)); err != nil {
+	var before, after int
+	if _, err := fmt.Fscanln(p, &before, &after); err != nil {
 		t.Fatal(err)
+	}
+	if after != max(before/2, 1) {
+		t.Errorf("the child uses %d of %d processors", after, before)
 	}
 	proc := fmt.Sprint("/proc/", p.process.Pid)
 	for file, want := range map[string]string{"environ": "", "oom_score_adj": "1000\n"} {

@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/pmsapp/pmsapp/appliance/backupjobs"
-	"github.com/pmsapp/pmsapp/appliance/backupjobs/process"
-	"github.com/pmsapp/pmsapp/appliance/site"
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs/process"
+	"github.com/pmsapp/pmsapp/appliance/backup/site"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -21,11 +21,11 @@ import (
 func (n *node) openBackupJobs(context.Context) error {
 	children := process.Starter{Cache: filepath.Join(n.cfg.State, "repository-cache"), Log: n.log}
 	children.Sweep()
-	n.jobs = backupjobs.New(backupjobs.Config{Cluster: n.cluster, Mirror: n.ownMirror, Pace: n.throttle.Wait,
+	n.jobs = jobs.New(jobs.Config{Cluster: n.cluster, Mirror: n.ownMirror, Pace: n.throttle.Wait,
 		Share: n.ownShare, Now: n.shares.Now, Site: site.Of, Log: n.log,
 		Room:         n.roomFor,
 		Leads:        func() bool { return n.cluster.IsLeader() && !n.isLeaving() && !n.lead.isClosing() },
-		OpenSnapshot: func(x catalog.Snapshot) (backupjobs.Snapshot, error) { return n.controller.OpenSnapshot(x) },
+		OpenSnapshot: func(x catalog.Snapshot) (jobs.Snapshot, error) { return n.controller.OpenSnapshot(x) },
 		Start:        func() (io.ReadWriteCloser, error) { return children.Start() }})
 	return nil
 }

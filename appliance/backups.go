@@ -4,16 +4,16 @@ import (
 	"context"
 	"path/filepath"
 
-	"github.com/pmsapp/pmsapp/appliance/backups"
+	"github.com/pmsapp/pmsapp/appliance/backup/catalogbackup"
 )
 
 // backups makes the object that saves backups of the catalog on this node. It returns nil on a witness, which keeps no
 // backups.
-func (n *node) backups() (*backups.Keeper, error) {
+func (n *node) backups() (*catalogbackup.Keeper, error) {
 	if n.id.witness {
 		return nil, nil
 	}
-	c := backups.Config{Dir: filepath.Join(n.cfg.State, "backups"), Also: n.cfg.Backup.Directory, Log: n.log,
+	c := catalogbackup.Config{Dir: filepath.Join(n.cfg.State, "backups"), Also: n.cfg.Backup.Directory, Log: n.log,
 		Owner:   n.cluster.ID().String()[:8] + "-" + n.cfg.Name,
 		Leads:   n.cluster.IsLeader,
 		Catalog: func(ctx context.Context) ([]byte, error) { return n.admin.BackupCatalog(ctx) },
@@ -27,9 +27,9 @@ func (n *node) backups() (*backups.Keeper, error) {
 		}}
 	if s := n.cfg.Backup.URL; s != "" {
 		var err error
-		if c.URL, err = backups.ParseURL(s); err != nil {
+		if c.URL, err = catalogbackup.ParseURL(s); err != nil {
 			return nil, err
 		}
 	}
-	return backups.New(c), nil
+	return catalogbackup.New(c), nil
 }

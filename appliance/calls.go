@@ -11,9 +11,9 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/detour"
-	"github.com/pmsapp/pmsapp/appliance/homes"
-	"github.com/pmsapp/pmsapp/appliance/shares"
+	"github.com/pmsapp/pmsapp/appliance/hosts/homes"
+	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
+	"github.com/pmsapp/pmsapp/appliance/network/detour"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/contain"

@@ -1,7 +1,7 @@
 package appliance
 
 import (
-	"github.com/pmsapp/pmsapp/appliance/exports"
+	"github.com/pmsapp/pmsapp/appliance/hosts/exports"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/calls"
-	"github.com/pmsapp/pmsapp/appliance/exports"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/hosts/exports"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"

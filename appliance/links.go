@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/admin"
-	"github.com/pmsapp/pmsapp/appliance/links"
-	"github.com/pmsapp/pmsapp/appliance/routes"
+	"github.com/pmsapp/pmsapp/appliance/network/links"
+	"github.com/pmsapp/pmsapp/appliance/network/routes"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )

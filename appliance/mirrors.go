@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/backupjobs/imagecopy"
-	"github.com/pmsapp/pmsapp/appliance/metrics"
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs/imagecopy"
+	"github.com/pmsapp/pmsapp/appliance/monitor/metrics"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"

@@ -6,8 +6,8 @@ import (
 	"net"
 	"net/netip"
 
-	"github.com/pmsapp/pmsapp/appliance/homes"
-	"github.com/pmsapp/pmsapp/appliance/vip"
+	"github.com/pmsapp/pmsapp/appliance/hosts/homes"
+	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
 	"github.com/pmsapp/pmsapp/internal/secure"
 )
 

@@ -5,10 +5,10 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/replication/controller"
 
-	"github.com/pmsapp/pmsapp/appliance/outages"
+	"github.com/pmsapp/pmsapp/appliance/monitor/outages"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 

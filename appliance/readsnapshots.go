@@ -1,8 +1,8 @@
 package appliance
 
 import (
-	"github.com/pmsapp/pmsapp/appliance/exports"
-	"github.com/pmsapp/pmsapp/appliance/shares"
+	"github.com/pmsapp/pmsapp/appliance/hosts/exports"
+	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/snapshot"

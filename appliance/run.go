@@ -12,19 +12,19 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/backupjobs"
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
+	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/config"
-	"github.com/pmsapp/pmsapp/appliance/detour"
-	"github.com/pmsapp/pmsapp/appliance/events"
-	"github.com/pmsapp/pmsapp/appliance/homes"
-	"github.com/pmsapp/pmsapp/appliance/metrics"
-	"github.com/pmsapp/pmsapp/appliance/onepath"
-	"github.com/pmsapp/pmsapp/appliance/outages"
-	"github.com/pmsapp/pmsapp/appliance/pools"
-	"github.com/pmsapp/pmsapp/appliance/shares"
-	"github.com/pmsapp/pmsapp/appliance/support"
-	"github.com/pmsapp/pmsapp/appliance/targets"
-	"github.com/pmsapp/pmsapp/appliance/vip"
+	"github.com/pmsapp/pmsapp/appliance/hosts/homes"
+	"github.com/pmsapp/pmsapp/appliance/hosts/onepath"
+	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
+	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
+	"github.com/pmsapp/pmsapp/appliance/monitor/metrics"
+	"github.com/pmsapp/pmsapp/appliance/monitor/outages"
+	"github.com/pmsapp/pmsapp/appliance/monitor/support"
+	"github.com/pmsapp/pmsapp/appliance/network/detour"
+	"github.com/pmsapp/pmsapp/appliance/storage/pools"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/distant"
@@ -69,13 +69,13 @@ type node struct {
 	lead          *leadership
 	throttle      *throttle.Throttle // limits resyncs and scrubs
 	controller    *controller.Controller
-	detours       *detour.Caller   // carries the calls between a leader and the nodes that serve its volumes
-	opener        *distant.Opener  // opens mirrors on other nodes, which serve their volumes
-	virtual       *vip.Holder      // takes and releases the virtual address; nil: there is none
-	formerVirtual *vip.Holder      // holds virtual.former; nil: that is not set
-	homes         *homes.Keeper    // holds home addresses, and has volumes follow them
-	jobs          *backupjobs.Jobs // makes and restores backups
-	clients       clients          // connections to the virtual address while another node has it
+	detours       *detour.Caller  // carries the calls between a leader and the nodes that serve its volumes
+	opener        *distant.Opener // opens mirrors on other nodes, which serve their volumes
+	virtual       *vip.Holder     // takes and releases the virtual address; nil: there is none
+	formerVirtual *vip.Holder     // holds virtual.former; nil: that is not set
+	homes         *homes.Keeper   // holds home addresses, and has volumes follow them
+	jobs          *jobs.Jobs      // makes and restores backups
+	clients       clients         // connections to the virtual address while another node has it
 
 	// What admins and monitoring use:
 	io    metrics.Volumes

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/config"
-	"github.com/pmsapp/pmsapp/appliance/tune"
+	"github.com/pmsapp/pmsapp/appliance/nodes/tune"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/initiator"
@@ -25,7 +25,7 @@ func (n *node) timeouts() config.Timeouts {
 }
 
 // longestElection returns how long it may take from the death of a leader until the next one is elected, with one vote
-// that is split. appliance/tune/DESIGN.md gives the reasons for the factors.
+// that is split. appliance/nodes/tune/DESIGN.md gives the reasons for the factors.
 func (n *node) longestElection() time.Duration {
 	c := n.timeouts().Cluster
 	return 3*c.Heartbeat + 2*c.Election

@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/survivor"
+	"github.com/pmsapp/pmsapp/appliance/nodes/survivor"
 )
 
 // GoAlone implements api.Backend.

@@ -7,28 +7,28 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/agreed"
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/backupjobs"
-	"github.com/pmsapp/pmsapp/appliance/backups"
+	"github.com/pmsapp/pmsapp/appliance/backup/catalogbackup"
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
+	"github.com/pmsapp/pmsapp/appliance/base/agreed"
+	"github.com/pmsapp/pmsapp/appliance/base/events"
+	"github.com/pmsapp/pmsapp/appliance/base/views"
 	"github.com/pmsapp/pmsapp/appliance/config"
-	"github.com/pmsapp/pmsapp/appliance/events"
-	"github.com/pmsapp/pmsapp/appliance/fullpool"
-	"github.com/pmsapp/pmsapp/appliance/giveway"
-	"github.com/pmsapp/pmsapp/appliance/growth"
-	"github.com/pmsapp/pmsapp/appliance/homes"
-	"github.com/pmsapp/pmsapp/appliance/linger"
-	"github.com/pmsapp/pmsapp/appliance/links"
-	"github.com/pmsapp/pmsapp/appliance/metrics"
-	"github.com/pmsapp/pmsapp/appliance/notify"
-	"github.com/pmsapp/pmsapp/appliance/pools"
-	"github.com/pmsapp/pmsapp/appliance/shares"
-	"github.com/pmsapp/pmsapp/appliance/support"
-	"github.com/pmsapp/pmsapp/appliance/survivor"
-	"github.com/pmsapp/pmsapp/appliance/targets"
-	"github.com/pmsapp/pmsapp/appliance/views"
-	"github.com/pmsapp/pmsapp/appliance/vip"
-	"github.com/pmsapp/pmsapp/appliance/warning"
+	"github.com/pmsapp/pmsapp/appliance/health/fullpool"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/appliance/hosts/homes"
+	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
+	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
+	"github.com/pmsapp/pmsapp/appliance/monitor/metrics"
+	"github.com/pmsapp/pmsapp/appliance/monitor/notify"
+	"github.com/pmsapp/pmsapp/appliance/monitor/support"
+	"github.com/pmsapp/pmsapp/appliance/network/links"
+	"github.com/pmsapp/pmsapp/appliance/nodes/linger"
+	"github.com/pmsapp/pmsapp/appliance/nodes/survivor"
+	"github.com/pmsapp/pmsapp/appliance/storage/giveway"
+	"github.com/pmsapp/pmsapp/appliance/storage/growth"
+	"github.com/pmsapp/pmsapp/appliance/storage/pools"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -94,10 +94,10 @@ type Parts struct {
 	VirtualAddress *vip.Holder // nil: this node never has the virtual address
 	Homes          *homes.Keeper
 
-	Counts  *metrics.Volumes // counts the I/O of hosts on this node
-	Backups *backups.Keeper  // makes backups of the catalog; nil on a witness
-	Jobs    *backupjobs.Jobs // works with the repositories for backups of volumes
-	Recent  *support.Log     // the latest lines of the node's log
+	Counts  *metrics.Volumes      // counts the I/O of hosts on this node
+	Backups *catalogbackup.Keeper // makes backups of the catalog; nil on a witness
+	Jobs    *jobs.Jobs            // works with the repositories for backups of volumes
+	Recent  *support.Log          // the latest lines of the node's log
 	Started time.Time
 	Config  config.Config
 }

@@ -6,11 +6,11 @@ import (
 	"errors"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/backupcalls"
-	"github.com/pmsapp/pmsapp/appliance/backupjobs"
-	"github.com/pmsapp/pmsapp/appliance/backupjobs/child"
-	"github.com/pmsapp/pmsapp/appliance/repository"
-	"github.com/pmsapp/pmsapp/appliance/shares"
+	"github.com/pmsapp/pmsapp/appliance/backup"
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs/child"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/say"
@@ -19,7 +19,7 @@ import (
 )
 
 // shareBackup finds the backup of a share.
-func (b *Backend) shareBackup(ctx context.Context, n api.BackupName) (backupcalls.Found, error) {
+func (b *Backend) shareBackup(ctx context.Context, n api.BackupName) (backup.Found, error) {
 	f, err := b.Find(ctx, n)
 	if err == nil && !f.Shown.Share {
 		err = api.Errorf(api.ErrInvalid, "restore it as a new volume, and let a host mount that",
@@ -39,7 +39,7 @@ func (b *Backend) BackupFiles(ctx context.Context, n api.BackupName, q api.Direc
 		return api.Directory{}, err
 	}
 	var all []api.DirectoryEntry
-	err = b.Jobs.LookAtFiles(ctx, backupjobs.PlaceOf(f.Repository), f.Backup.ID, func(files restore.Past) (err error) {
+	err = b.Jobs.LookAtFiles(ctx, jobs.PlaceOf(f.Repository), f.Backup.ID, func(files restore.Past) (err error) {
 		all, err = shares.List(ctx, files, at.Path)
 		return err
 	})
@@ -83,7 +83,7 @@ func (b *Backend) RestoreBackupFiles(ctx context.Context, request, volume, backu
 	out := api.WentBack{Volume: v.Name, Snapshot: f.Shown.Name, Repository: f.Shown.Repository,
 		Files: &api.RestoredFiles{}}
 	if g.DryRun {
-		place := backupjobs.PlaceOf(f.Repository)
+		place := jobs.PlaceOf(f.Repository)
 		err := b.Jobs.LookAtFiles(ctx, place, f.Backup.ID, func(files restore.Past) (err error) {
 			cfg.Past = files
 			out, err = b.dryRestore(ctx, out, o, cfg)
@@ -105,7 +105,7 @@ func (b *Backend) RestoreBackupFiles(ctx context.Context, request, volume, backu
 }
 
 // shareFor returns the share that gets the files of a backup: the one that is named into, or else their own.
-func (b *Backend) shareFor(f backupcalls.Found, into string) (catalog.Volume, error) {
+func (b *Backend) shareFor(f backup.Found, into string) (catalog.Volume, error) {
 	if into == "" && f.Shown.Gone {
 		return catalog.Volume{}, api.Errorf(api.ErrNotFound.In("into"),
 			"name another share with --into, or restore the whole backup as a new share",
@@ -119,9 +119,9 @@ func (b *Backend) shareFor(f backupcalls.Found, into string) (catalog.Volume, er
 }
 
 // copyBackupFiles plans a restore of files from a backup, carries it out, and ends it.
-func (b *Backend) copyBackupFiles(ctx context.Context, r *restoring, f backupcalls.Found, o origin,
+func (b *Backend) copyBackupFiles(ctx context.Context, r *restoring, f backup.Found, o origin,
 	cfg restore.Config) {
-	err := b.Jobs.ReadFiles(ctx, backupjobs.PlaceOf(f.Repository), f.Backup.ID, func(files restore.Past) error {
+	err := b.Jobs.ReadFiles(ctx, jobs.PlaceOf(f.Repository), f.Backup.ID, func(files restore.Past) error {
 		cfg.Past = files
 		plan, err := b.planRestore(ctx, o, cfg)
 		if err != nil {
@@ -146,7 +146,7 @@ func (b *Backend) copyBackupFiles(ctx context.Context, r *restoring, f backupcal
 	}
 }
 
-func backupOrigin(v catalog.Volume, f backupcalls.Found) origin {
+func backupOrigin(v catalog.Volume, f backup.Found) origin {
 	x := catalog.Snapshot{Name: f.Shown.Name}
 	return origin{v, x, func(err error) error {
 		switch {

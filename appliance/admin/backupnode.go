@@ -5,13 +5,13 @@ import (
 	"net/netip"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/backupcalls"
+	"github.com/pmsapp/pmsapp/appliance/backup"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// backupNode implements backupcalls.Node.
+// backupNode implements backup.Node.
 type backupNode struct{ *Backend }
 
 func (n backupNode) SnapshotFor(ctx context.Context, request string, w api.NewSnapshot, to ids.ID) (ids.ID, error) {
@@ -23,7 +23,7 @@ func (n backupNode) VirtualPortals() []netip.AddrPort { return n.Config.Virtual.
 
 // CreateRestoring lets pools promise more than their limit, since the old cluster may have done so. An export or a rule
 // that is not valid is left out, so that the data come back all the same.
-func (n backupNode) CreateRestoring(ctx context.Context, request string, w backupcalls.NewVolume) error {
+func (n backupNode) CreateRestoring(ctx context.Context, request string, w backup.NewVolume) error {
 	g := w.Restoring
 	if w.Export != nil {
 		if e, err := changedExport(n.Cluster.State(), w.ID, w.Export.LUN(w.Name)); err == nil {

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/pmsapp/pmsapp/appliance/admin/reexport"
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/reexport"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/say"

@@ -2,8 +2,8 @@ package admin
 
 import (
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/disks"
 	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/storage/disks"
 )
 
 // newDisks connects package disks.

@@ -1,8 +1,8 @@
 package admin
 
 import (
+	"github.com/pmsapp/pmsapp/appliance/admin/doubt"
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/doubt"
 )
 
 // Doubts implements api.Backend.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/config"
-	"github.com/pmsapp/pmsapp/appliance/drill"
-	"github.com/pmsapp/pmsapp/appliance/tune"
+	"github.com/pmsapp/pmsapp/appliance/nodes/drill"
+	"github.com/pmsapp/pmsapp/appliance/nodes/tune"
 )
 
 // TestPlanDrill: a drill is refused if a timer of the present hosts could expire during the failure. A hand-over is

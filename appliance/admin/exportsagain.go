@@ -3,9 +3,9 @@ package admin
 import (
 	"slices"
 
+	"github.com/pmsapp/pmsapp/appliance/admin/reexport"
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/events"
-	"github.com/pmsapp/pmsapp/appliance/reexport"
+	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"

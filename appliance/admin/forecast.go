@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/tune"
+	"github.com/pmsapp/pmsapp/appliance/nodes/tune"
 )
 
 // usualProfile is the profile of hosts that counts as long as nobody has set another one.

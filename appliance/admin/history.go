@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/history"
+	"github.com/pmsapp/pmsapp/appliance/monitor/history"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 

@@ -7,14 +7,14 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/health"
-	"github.com/pmsapp/pmsapp/appliance/linger"
+	"github.com/pmsapp/pmsapp/appliance/nodes/linger"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
-// Linger implements api.LingerBackend. appliance/linger/DESIGN.md says why the note comes before the questions.
+// Linger implements api.LingerBackend. appliance/nodes/linger/DESIGN.md says why the note comes before the questions.
 func (b *Backend) Linger(ctx context.Context) (api.Lingering, error) {
 	b.leaving.Set(time.Now())
 	st := b.Cluster.State()

@@ -3,7 +3,7 @@ package admin
 import (
 	"testing"
 
-	"github.com/pmsapp/pmsapp/appliance/blockdev"
+	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )

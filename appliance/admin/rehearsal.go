@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
 )
 
 // Rehearse implements api.Backend. It runs the methods that would change the settings, up to their commands. So only

@@ -3,7 +3,7 @@ package admin
 import (
 	"context"
 
-	"github.com/pmsapp/pmsapp/appliance/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 

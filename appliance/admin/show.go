@@ -2,7 +2,7 @@ package admin
 
 import (
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/backupcalls"
+	"github.com/pmsapp/pmsapp/appliance/backup"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/foresight"
@@ -87,7 +87,7 @@ func (b *Backend) showVolume(st *catalog.State, v catalog.Volume, r controller.V
 	if all := st.SnapshotsOf(v.ID); len(all) > 0 {
 		out.SnapshotCount, out.LastSnapshot = len(all), all[len(all)-1].Time
 	}
-	out.Backups, out.Restoring = backupcalls.LastBackups(st, v.ID), b.Filling(st, v)
+	out.Backups, out.Restoring = backup.LastBackups(st, v.ID), b.Filling(st, v)
 	b.showServer(st, v, r, &out)
 	for _, x := range now.Replicas {
 		shown := showReplica(st, x)

@@ -5,20 +5,20 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/accounts"
+	"github.com/pmsapp/pmsapp/appliance/access/accounts"
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/backupcalls"
-	"github.com/pmsapp/pmsapp/appliance/beside"
-	"github.com/pmsapp/pmsapp/appliance/disks"
-	"github.com/pmsapp/pmsapp/appliance/encryption"
+	"github.com/pmsapp/pmsapp/appliance/backup"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/health"
-	"github.com/pmsapp/pmsapp/appliance/history"
-	"github.com/pmsapp/pmsapp/appliance/homes"
-	"github.com/pmsapp/pmsapp/appliance/maintenance"
-	"github.com/pmsapp/pmsapp/appliance/replace"
-	"github.com/pmsapp/pmsapp/appliance/requests"
+	"github.com/pmsapp/pmsapp/appliance/hosts/beside"
+	"github.com/pmsapp/pmsapp/appliance/hosts/homes"
+	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/appliance/monitor/history"
+	"github.com/pmsapp/pmsapp/appliance/network/encryption"
+	"github.com/pmsapp/pmsapp/appliance/nodes/maintenance"
 	"github.com/pmsapp/pmsapp/appliance/schedules"
-	"github.com/pmsapp/pmsapp/appliance/targets"
+	"github.com/pmsapp/pmsapp/appliance/storage/disks"
+	"github.com/pmsapp/pmsapp/appliance/storage/replace"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/target"
@@ -28,7 +28,7 @@ import (
 // only what newSubjects gives it.
 type subjects struct {
 	api.SchedulesBackend
-	*backupcalls.Calls
+	*backup.Calls
 	api.UserBackend
 	api.BesideBackend
 	api.HistoryBackend
@@ -73,7 +73,7 @@ func newSubjects(b *Backend) (s subjects) {
 			return b.gather(ctx)
 		}})
 	s.MaintenanceBackend = s.maintenance
-	s.Calls = backupcalls.New(backupcalls.Config{Cluster: b.Cluster, Requests: s.requests, Jobs: b.Jobs,
+	s.Calls = backup.New(backup.Config{Cluster: b.Cluster, Requests: s.requests, Jobs: b.Jobs,
 		Node: backupNode{b}, State: b.Config.State})
 	s.HomesBackend = homes.Calls{Keeper: b.Homes, Requests: s.requests, Named: b.named, Sessions: b.Sessions}
 	s.disks = newDisks(b)

@@ -7,8 +7,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// This file applies the limits of a plugin to snapshots and to the capacity (appliance/users/DESIGN.md, "What a plugin
-// cannot do").
+// This file applies the limits of a plugin to snapshots and to the capacity (appliance/access/users/DESIGN.md, "What a
+// plugin cannot do").
 
 // mayEndSnapshot returns an error if a plugin wants to delete a snapshot of an admin's schedule, or to let it expire.
 // Such snapshots are the way back after a token was stolen.

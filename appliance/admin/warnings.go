@@ -3,10 +3,10 @@ package admin
 import (
 	"slices"
 
-	"github.com/pmsapp/pmsapp/appliance/backups"
+	"github.com/pmsapp/pmsapp/appliance/backup/catalogbackup"
 	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/schedules"
-	"github.com/pmsapp/pmsapp/appliance/warning"
 )
 
 // warnings adds the facts that only warnings need, and returns the present warnings. Similar ones are not merged yet.
@@ -19,8 +19,8 @@ func (b *Backend) warnings(f health.Facts) []warning.Warning {
 		f.DownLinks = append(f.DownLinks, warning.Ends(l))
 	}
 	f.Unbound, f.Twins, f.KeysWaitFor, f.CatalogFilled = b.isUnbound(), twins(st), keysWaitFor(st), st.Filled()
-	if to, err := backups.ParseURL(b.Config.Backup.URL); err == nil { // otherwise no address is configured
-		f.BackupsOpenTo = backups.OpenTo(to)
+	if to, err := catalogbackup.ParseURL(b.Config.Backup.URL); err == nil { // otherwise no address is configured
+		f.BackupsOpenTo = catalogbackup.OpenTo(to)
 	}
 	f.Reported = slices.Concat(b.schedules.Troubles(st), schedules.OverLimit(st), schedules.Paused(st, b.NFS.Now()),
 		b.notifier.Warnings())

@@ -118,7 +118,7 @@ func TestNamedFieldsExist(t *testing.T) {
 		types = append(types, c.query, c.body)
 	}
 	blames, found := regexp.MustCompile(`\b(?:In|invalidIn|wrong)\("([a-z_]+)"[,)]`), 0
-	for _, pattern := range []string{"../*/*.go", "../../internal/*/*.go"} {
+	for _, pattern := range []string{"../*/*.go", "../*/*/*.go", "../../internal/*/*.go"} {
 		files, _ := filepath.Glob(pattern) // the pattern is valid
 		for _, file := range files {
 			if strings.HasSuffix(file, "_test.go") || strings.HasPrefix(file, "../setup/") { // it has its own calls

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"github.com/pmsapp/pmsapp/appliance/hints"
+	"github.com/pmsapp/pmsapp/appliance/api/hints"
 )
 
 type pageKey struct{}

@@ -7,9 +7,9 @@ import (
 	"io"
 	"sync"
 
-	"github.com/pmsapp/pmsapp/appliance/browse"
-	"github.com/pmsapp/pmsapp/appliance/repository"
-	"github.com/pmsapp/pmsapp/appliance/repository/address"
+	"github.com/pmsapp/pmsapp/appliance/backup/browse"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
 	"github.com/pmsapp/pmsapp/internal/say"
 	"github.com/pmsapp/pmsapp/nfs/restore"
 )

@@ -1,6 +1,6 @@
 package cli
 
-import "github.com/pmsapp/pmsapp/appliance/demo"
+import "github.com/pmsapp/pmsapp/appliance/cli/demo"
 
 type demoCmd struct {
 	Data  string `help:"The directory for the nodes' data." default:"demo-data" env:"DATA" type:"path"`

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/disks"
-	"github.com/pmsapp/pmsapp/appliance/smart"
+	"github.com/pmsapp/pmsapp/appliance/storage/disks"
+	"github.com/pmsapp/pmsapp/appliance/storage/smart"
 	"github.com/pmsapp/pmsapp/internal/say"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/drill"
+	"github.com/pmsapp/pmsapp/appliance/nodes/drill"
 )
 
 type drillCmd struct {

@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/beside"
+	"github.com/pmsapp/pmsapp/appliance/hosts/beside"
 )
 
 type leaderBesideCmd struct {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/linger"
+	"github.com/pmsapp/pmsapp/appliance/nodes/linger"
 )
 
 type nodeLingerCmd struct {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/tracing"
+	"github.com/pmsapp/pmsapp/appliance/monitor/tracing"
 )
 
 type traceCmd struct {

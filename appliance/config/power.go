@@ -4,8 +4,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/backups"
-	"github.com/pmsapp/pmsapp/appliance/ups"
+	"github.com/pmsapp/pmsapp/appliance/backup/catalogbackup"
+	"github.com/pmsapp/pmsapp/appliance/nodes/ups"
 )
 
 // These are the values of UPS.Feeds: what the UPS supplies with power.
@@ -37,7 +37,7 @@ func (b Backup) validate() error {
 		return bad("backup.directory", "%q is not an absolute path, as in /mnt/backup", b.Directory)
 	}
 	if b.URL != "" {
-		if _, err := backups.ParseURL(b.URL); err != nil {
+		if _, err := catalogbackup.ParseURL(b.URL); err != nil {
 			return bad("backup.url", "%v", err)
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/warning"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
 )
 
 // This file has what changes in the judgement of a cluster while a node is in maintenance.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/warning"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/warning"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 

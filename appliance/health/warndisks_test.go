@@ -3,7 +3,7 @@ package health
 import (
 	"testing"
 
-	"github.com/pmsapp/pmsapp/appliance/warning"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
 )
 
 // wear gives the pools of a and b disks that have used so much of their lives.

@@ -3,8 +3,8 @@ package health
 import (
 	"slices"
 
-	"github.com/pmsapp/pmsapp/appliance/backupstatus"
-	"github.com/pmsapp/pmsapp/appliance/warning"
+	"github.com/pmsapp/pmsapp/appliance/health/backupstatus"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
 )
 
 // A rule returns the warnings of one kind.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/warning"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
 )
 
 // This file has the rules for warnings about nodes and their machines.

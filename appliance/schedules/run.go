@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/agreed"
+	"github.com/pmsapp/pmsapp/appliance/base/agreed"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/access/users"
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/users"
 )
 
 // letters are the characters of a claim code. No two of them look alike on a bad screen, or sound alike.

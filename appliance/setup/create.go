@@ -6,23 +6,23 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/pmsapp/pmsapp/appliance/check"
-	"github.com/pmsapp/pmsapp/appliance/spaces"
+	"github.com/pmsapp/pmsapp/appliance/setup/check"
+	"github.com/pmsapp/pmsapp/appliance/setup/lvm"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
 // newDevice is a logical volume, or a volume of ZFS, that the set-up is to make for a pool.
 type newDevice struct {
-	spaces.Space
+	lvm.Space
 	size int64 // bytes
 }
 
 // newDevices checks Plan.Create against the spaces that the machine offers. pools are those of the plan's
 // configuration.
-func newDevices(create map[string]int64, pools []string, offered []spaces.Space) (all []newDevice,
+func newDevices(create map[string]int64, pools []string, offered []lvm.Space) (all []newDevice,
 	wrong []check.Finding) {
 	for _, path := range slices.Sorted(maps.Keys(create)) {
-		i := slices.IndexFunc(offered, func(s spaces.Space) bool { return s.Path == path })
+		i := slices.IndexFunc(offered, func(s lvm.Space) bool { return s.Path == path })
 		if i < 0 {
 			wrong = append(wrong, fault("pools", "reload the page, and choose from what it offers now",
 				"%s cannot be made: it exists already, or there is no room for it on this machine's own disks", path))
@@ -42,7 +42,7 @@ func newDevices(create map[string]int64, pools []string, offered []spaces.Space)
 
 // makeDevices makes the devices that are still missing, and then erases them and the disks that the plan gives up. It
 // can be called again after an error.
-func (r *prepared) makeDevices(ctx context.Context, host spaces.Machine) error {
+func (r *prepared) makeDevices(ctx context.Context, host lvm.Machine) error {
 	for len(r.create) > 0 {
 		d := r.create[0]
 		if err := host.Make(ctx, d.Space, d.size); err != nil {

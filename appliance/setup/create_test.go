@@ -13,11 +13,11 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/config"
-	"github.com/pmsapp/pmsapp/appliance/spaces"
+	"github.com/pmsapp/pmsapp/appliance/setup/lvm"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
-// noPrograms is spaces.Machine.Run for a machine without LVM and ZFS.
+// noPrograms is lvm.Machine.Run for a machine without LVM and ZFS.
 func noPrograms(context.Context, string, ...string) ([]byte, error) { return nil, exec.ErrNotFound }
 
 // oneDisk is a Proxmox host with one disk, whose volume group has 16 GiB free. Its new volumes have old data.
@@ -53,7 +53,7 @@ func TestOnProxmox(t *testing.T) {
 	b := newBench(t)
 	d := &oneDisk{root: machine(t, map[string]string{"sys/block/sda/size": "0", "dev/sda": "", proxmoxProgram: "",
 		"proc/meminfo": "MemTotal:       67108864 kB\n"})}
-	b.host = spaces.Machine{Root: d.root, Run: d.run}
+	b.host = lvm.Machine{Root: d.root, Run: d.run}
 	call := func(method, path string, body, answer any) {
 		t.Helper()
 		status, said := b.ask(method, path, b.claim.code, body)

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pmsapp/pmsapp/appliance/blockdev"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 

@@ -7,7 +7,7 @@
 //	console.go     shows the code
 //	machine.go     what users can choose from: addresses, and the disks that disks.go finds
 //	plan.go        checks what users chose (package check), and makes a configuration, which file.go writes
-//	create.go      makes a logical volume for a pool (package spaces)
+//	create.go      makes a logical volume for a pool (package lvm)
 //	hypervisor.go  what is different on a hypervisor: the read cache, and the command for Proxmox
 //	server.go      the calls
 //	make.go        the steps from a plan to a node

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/config"
-	"github.com/pmsapp/pmsapp/appliance/spaces"
+	"github.com/pmsapp/pmsapp/appliance/setup/lvm"
 )
 
 // Machine has the addresses and disks that users can choose from, and what the configuration file says now.
@@ -23,10 +23,10 @@ type Machine struct {
 	Addresses []Address `json:"addresses"`
 	Places    []Place   `json:"places"`
 	// Spaces is the room in which the set-up can make a device for a pool. SpacesError says why some may be missing.
-	Spaces      []spaces.Space `json:"spaces"`
-	SpacesError string         `json:"spaces_error,omitempty"`
-	ReadCache   int            `json:"read_cache"` // the suggested read cache, in percent of the memory
-	Proxmox     bool           `json:"proxmox"`    // whether the machine is a Proxmox host
+	Spaces      []lvm.Space `json:"spaces"`
+	SpacesError string      `json:"spaces_error,omitempty"`
+	ReadCache   int         `json:"read_cache"` // the suggested read cache, in percent of the memory
+	Proxmox     bool        `json:"proxmox"`    // whether the machine is a Proxmox host
 }
 
 // Address is an address of this machine that others can reach.
@@ -39,7 +39,7 @@ type Address struct {
 }
 
 // lookAt collects what users can choose from.
-func lookAt(ctx context.Context, cfg config.Config, host spaces.Machine) (Machine, error) {
+func lookAt(ctx context.Context, cfg config.Config, host lvm.Machine) (Machine, error) {
 	own, err := ownAddresses()
 	if err != nil {
 		return Machine{}, err
@@ -63,10 +63,10 @@ func lookAt(ctx context.Context, cfg config.Config, host spaces.Machine) (Machin
 	if err != nil {
 		m.SpacesError = err.Error()
 	}
-	m.Spaces = append([]spaces.Space{}, found.Spaces...)
+	m.Spaces = append([]lvm.Space{}, found.Spaces...)
 	// The file names a device that does not exist if an earlier attempt ended before it was made.
 	cfg.Pools = slices.DeleteFunc(slices.Clone(cfg.Pools), func(path string) bool {
-		return slices.ContainsFunc(m.Spaces, func(s spaces.Space) bool { return s.Path == path })
+		return slices.ContainsFunc(m.Spaces, func(s lvm.Space) bool { return s.Path == path })
 	})
 	m.Places, err = places(cfg, host.Root, found.Made...)
 	return m, err

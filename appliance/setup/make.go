@@ -15,8 +15,8 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance"
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/check"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/setup/check"
 	"github.com/pmsapp/pmsapp/cluster"
 )
 

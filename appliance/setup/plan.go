@@ -13,11 +13,11 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/blockdev"
-	"github.com/pmsapp/pmsapp/appliance/check"
 	"github.com/pmsapp/pmsapp/appliance/config"
-	"github.com/pmsapp/pmsapp/appliance/pools"
-	"github.com/pmsapp/pmsapp/appliance/spaces"
+	"github.com/pmsapp/pmsapp/appliance/setup/check"
+	"github.com/pmsapp/pmsapp/appliance/setup/lvm"
+	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
+	"github.com/pmsapp/pmsapp/appliance/storage/pools"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -159,7 +159,7 @@ func withHost(place, host string) string {
 }
 
 // judge checks a plan as `pmsapp check` checks a configuration file. It changes nothing on the machine.
-func judge(ctx context.Context, p Plan, file config.Config, host spaces.Machine) (config.Config, []check.Finding,
+func judge(ctx context.Context, p Plan, file config.Config, host lvm.Machine) (config.Config, []check.Finding,
 	error) {
 	m, err := lookAt(ctx, file, host)
 	if err != nil {

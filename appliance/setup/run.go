@@ -19,11 +19,11 @@ import (
 	"os"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/check"
 	"github.com/pmsapp/pmsapp/appliance/config"
-	"github.com/pmsapp/pmsapp/appliance/ports"
-	"github.com/pmsapp/pmsapp/appliance/spaces"
-	"github.com/pmsapp/pmsapp/appliance/vip"
+	"github.com/pmsapp/pmsapp/appliance/hosts/ports"
+	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
+	"github.com/pmsapp/pmsapp/appliance/setup/check"
+	"github.com/pmsapp/pmsapp/appliance/setup/lvm"
 	"github.com/pmsapp/pmsapp/appliance/web"
 	"github.com/pmsapp/pmsapp/cluster"
 )
@@ -78,7 +78,7 @@ func Run(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	s := &server{file: o.File, host: spaces.This(), claim: newClaim(), service: o.Service, enable: o.Enable,
+	s := &server{file: o.File, host: lvm.This(), claim: newClaim(), service: o.Service, enable: o.Enable,
 		taken: askNetwork, done: make(chan struct{})}
 	page, err := web.NewSetup(s.handler())
 	if err != nil {

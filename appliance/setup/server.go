@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/check"
 	"github.com/pmsapp/pmsapp/appliance/config"
-	"github.com/pmsapp/pmsapp/appliance/spaces"
+	"github.com/pmsapp/pmsapp/appliance/setup/check"
+	"github.com/pmsapp/pmsapp/appliance/setup/lvm"
 	"github.com/pmsapp/pmsapp/appliance/web"
 	"github.com/pmsapp/pmsapp/cluster"
 )
@@ -44,7 +44,7 @@ type Start struct {
 // server answers the calls. Each call needs the claim code as its token.
 type server struct {
 	file    string // the node's configuration
-	host    spaces.Machine
+	host    lvm.Machine
 	claim   *claim
 	service string // the systemd service that will run the node; empty: this process will
 	enable  func(context.Context) error

@@ -19,10 +19,10 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance"
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/check"
 	"github.com/pmsapp/pmsapp/appliance/config"
-	"github.com/pmsapp/pmsapp/appliance/spaces"
-	"github.com/pmsapp/pmsapp/appliance/vip"
+	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
+	"github.com/pmsapp/pmsapp/appliance/setup/check"
+	"github.com/pmsapp/pmsapp/appliance/setup/lvm"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/replica"
@@ -56,7 +56,7 @@ func newBench(t *testing.T) *bench {
 		t.Fatal(err)
 	}
 	b.server = &server{file: file, claim: newClaim(), done: make(chan struct{}),
-		host: spaces.Machine{Root: dir, Run: noPrograms}}
+		host: lvm.Machine{Root: dir, Run: noPrograms}}
 	return b
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// The way of backups through the catalog, with failovers and faults, is simulated in package appliance/backupplan.
+// The way of backups through the catalog, with failovers and faults, is simulated in package appliance/backup/plan.
 
 func offsite() AddRepository {
 	return AddRepository{ID: ids.ID{1}, Unique: "u", Settings: RepositorySettings{Name: "offsite", Address: "s3://h/b",

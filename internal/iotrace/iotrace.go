@@ -1,5 +1,5 @@
 // Package iotrace follows a sample of the requests to one volume, from a host's socket to the answer, and notes when
-// each of their steps begins and ends. Package appliance/tracing makes a report of that.
+// each of their steps begins and ends. Package appliance/monitor/tracing makes a report of that.
 //
 // The packages on the way of a request have a pointer to a Trace or a Request. While nobody traces the volume, the
 // pointer is nil, and checking it is all that a request costs.

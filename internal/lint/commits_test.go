@@ -13,7 +13,7 @@ import (
 // inSteps has all calls of the back end that change the cluster by several steps, by the reason why one that is refused
 // has changed nothing.
 var inSteps = map[string]string{
-	"it checks its whole plan, and commits it by requests.Proposer.Commit (appliance/replace/DESIGN.md)": `
+	"it checks its whole plan, and commits it by requests.Proposer.Commit (appliance/storage/replace/DESIGN.md)": `
 		replace.RemovePool replace.ReplaceNode replace.ReplacePool`,
 	"it checks all steps before the first one": `admin.CreateClone admin.CreateShare admin.CreateVolume
 		admin.DeleteShare admin.DeleteVolume admin.EndVolume admin.ExportSnapshot`,
@@ -34,8 +34,8 @@ func TestRefusedCalls(t *testing.T) {
 	for _, names := range inSteps {
 		known = append(known, strings.Fields(names)...)
 	}
-	for _, name := range []string{"accounts", "admin", "beside", "replace", "schedules"} {
-		all := methodsOf(t, "../../appliance/"+name)
+	for _, dir := range []string{"access/accounts", "admin", "hosts/beside", "storage/replace", "schedules"} {
+		name, all := filepath.Base(dir), methodsOf(t, "../../appliance/"+dir)
 		for method, f := range all {
 			if isCall(f) && steps(all, []string{method}) > 1 {
 				found = append(found, name+"."+method)

@@ -10,16 +10,16 @@ import (
 
 // dialers has all files that make connections themselves, by the reason why they need not go through package routes.
 var dialers = map[string]string{
-	"package routes or the probes of links use it": "appliance/links/dialer.go appliance/links/wire.go",
+	"package routes or the probes of links use it": "appliance/network/links/dialer.go appliance/network/links/wire.go",
 	"it is the default for tests and for a machine that joins; a node passes its router in": `cluster/mux.go
 		replication/initiator/config.go replication/remote/secure.go`,
 	"it is a client of the API": `appliance/api/dial.go appliance/cli/initrunning.go
 		appliance/setup/fingerprint.go`,
-	"it tries every address of a node that is said to be dead": "appliance/survivor/survivor.go",
-	"it takes the way of a host": `appliance/drill/source.go appliance/targets/asksource.go internal/nfsclient/client.go
+	"it tries every address of a node that is said to be dead": "appliance/nodes/survivor/survivor.go",
+	"it takes the way of a host": `appliance/nodes/drill/source.go appliance/hosts/targets/asksource.go internal/nfsclient/client.go
 		plugin/csi/system.go`,
-	"the other end is no node": `appliance/notify/mail.go appliance/ups/session.go nfs/callback.go
-		appliance/repository/sftp.go`,
+	"the other end is no node": `appliance/monitor/notify/mail.go appliance/nodes/ups/session.go nfs/callback.go
+		appliance/backup/repository/sftp.go`,
 }
 
 // TestDialers: a connection between nodes has to take the link that works now, which package routes knows. So each

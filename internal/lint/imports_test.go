@@ -28,9 +28,12 @@ var layers = map[string][]string{
 // subjects are the packages that carry out one subject of the API each. They get what they need of the node from
 // package admin, by interfaces of their own. So they import neither each other nor nodeParts.
 var (
-	subjects  = []string{"appliance/schedules", "appliance/accounts", "appliance/beside", "appliance/history"}
-	nodeParts = []string{"appliance", "appliance/admin", "appliance/pools", "appliance/shares", "appliance/views",
-		"appliance/vip", "appliance/notify", "appliance/metrics", "cluster"}
+	subjects = []string{"appliance/schedules", "appliance/access/accounts", "appliance/hosts/beside",
+		"appliance/monitor/history"}
+	nodeParts = []string{"appliance", "appliance/admin", "appliance/storage/pools", "appliance/hosts/shares",
+		"appliance/base/views",
+		"appliance/hosts/vip", "appliance/monitor/notify",
+		"appliance/monitor/metrics", "cluster"}
 )
 
 // isWalledOff tells whether a package would reach past its interfaces by an import.
@@ -38,7 +41,7 @@ func isWalledOff(from, to string) bool {
 	const module = "github.com/pmsapp/pmsapp/"
 	from, to = strings.TrimPrefix(from, module), strings.TrimPrefix(to, module)
 	if strings.HasPrefix(to, "github.com/kopia/") { // its API may change with each release
-		return from != "appliance/repository"
+		return from != "appliance/backup/repository"
 	}
 	return from != to && contains(subjects, from) && (contains(subjects, to) || contains(nodeParts, to))
 }

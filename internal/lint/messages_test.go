@@ -21,7 +21,7 @@ func excuses() []excused {
 	return []excused{
 		{"appliance/api/server.go", `"json: `, "encoding/json has no type for an unknown field"},
 		{"appliance/config/load.go", "", "it shortens the messages of the TOML library, and decides nothing"},
-		{"appliance/hints/hints.go", "", "hints have a grammar, by which their words are fitted to the reader"},
+		{"appliance/api/hints/hints.go", "", "hints have a grammar, by which their words are fitted to the reader"},
 		{"appliance/web/page/events.js", "const names", "it avoids showing a name twice, whatever the words are"},
 		{"appliance/web/page/events.js", "e.text.split", "it joins lines that read alike, whatever the words are"},
 		{"internal/catalog/events.go", `"token "`, "old logs must be applied with the same result as before"},

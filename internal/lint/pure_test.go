@@ -13,13 +13,13 @@ import (
 // mayImport has the packages that only decide, and all that each of them may import from this module. They import
 // neither cluster nor api, so they cannot ask a node or read back what the API shows.
 var mayImport = map[string][]string{
-	"appliance/health": {"appliance/backupstatus", "appliance/fullpool", "appliance/warning", "internal/catalog",
-		"internal/foresight", "internal/ids", "internal/say", "replication/controller", "replication/mirror",
-		"replication/place"},
-	"appliance/backupstatus": {"appliance/warning", "internal/catalog", "internal/schedule"},
-	"appliance/fullpool":     {"internal/catalog", "internal/ids", "internal/say", "replication/replica"},
-	"replication/place":      {"internal/catalog", "internal/ids"},
-	"internal/twonodes":      {"internal/catalog", "internal/fault", "internal/ids"},
+	"appliance/health": {"appliance/health/backupstatus", "appliance/health/fullpool", "appliance/health/warning",
+		"internal/catalog", "internal/foresight", "internal/ids", "internal/say", "replication/controller",
+		"replication/mirror", "replication/place"},
+	"appliance/health/backupstatus": {"appliance/health/warning", "internal/catalog", "internal/schedule"},
+	"appliance/health/fullpool":     {"internal/catalog", "internal/ids", "internal/say", "replication/replica"},
+	"replication/place":             {"internal/catalog", "internal/ids"},
+	"internal/twonodes":             {"internal/catalog", "internal/fault", "internal/ids"},
 }
 
 // pureLibrary is what these packages may import of the standard library. clocks is what they must not use of it.

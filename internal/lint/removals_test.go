@@ -18,7 +18,7 @@ var removers = map[string]string{
 		setup.look smart.publish`,
 	"the user or Kubernetes has named this very file": `ownfile.Replace setup.end csi.listen csi.registerAgain
 		csi.remove`,
-	"the name says that this node has made the backup": "backups.store",
+	"the name says that this node has made the backup": "catalogbackup.store",
 	"the name is one of kopia's or of the cache, or the repository has made the directory": `repository.Close
 		repository.remove repository.rename repository.replaceFile repository.sweep`,
 	"a demo has marked the directory, and uses these names": "demo.freshDir",

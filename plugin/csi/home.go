@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/targets"
+	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 )
 
 // A node logs in at the home address of the pmsApp node beside it, and the volume follows it there. A wrong choice

@@ -14,7 +14,7 @@ import (
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
 
-	"github.com/pmsapp/pmsapp/appliance/targets"
+	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 )
 
 // Node gives volumes to the containers of one node. It keeps no state of its own: the kernel knows what this node is

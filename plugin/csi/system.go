@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/targets"
+	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 )
 
 // System is the operating system of a node, as far as the node service uses it. Its commands are those of Linux:

@@ -2,7 +2,7 @@
 // and on nodes that serve volumes in its place: they implement peer.Dialer, peer.ServerDialer and peer.Session with an
 // initiator.Session. Server and Handler run on the node that holds the replicas: they decode commands, pass them to a
 // peer.Session for the node's own replicas, and encode the answers. A Handler does not depend on the iSCSI target that
-// carries it; appliance/targets connects the two.
+// carries it; appliance/hosts/targets connects the two.
 //
 // # Login
 //

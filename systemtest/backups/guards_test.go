@@ -1,4 +1,4 @@
-package backups
+package catalogbackup
 
 import (
 	"archive/zip"
@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/systemtest/rig/places"
 )
 

@@ -1,4 +1,4 @@
-package backups
+package catalogbackup
 
 import (
 	"io/fs"
@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/systemtest/rig/places"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )

@@ -9,7 +9,7 @@ import (
 	spec "github.com/container-storage-interface/spec/lib/go/csi"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
 )
 
 // manyVolumes lets ten callers create a hundred volumes at once. Each call is made twice, as the orchestrator does it

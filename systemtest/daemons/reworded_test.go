@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
@@ -21,7 +21,7 @@ func TestReworded(t *testing.T) {
 	server := httptest.NewServer(hook)
 	defer server.Close()
 	c := program.Cluster(t, local.Config{Nodes: 5, Binary: program.BuildReworded(t, program.Change{
-		File: "../../appliance/notify/pace.go", Text: "const minute = time.Minute",
+		File: "../../appliance/monitor/notify/pace.go", Text: "const minute = time.Minute",
 		With: "const minute = time.Second"})})
 	ctx := t.Context()
 	s, err := c.WaitStatus(ctx, "a leader", local.Patience, func(s api.Status) bool { return s.Leader != "" })

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
 )
 
 // machine is a virtual machine that QEMU emulates. Its network has only a loopback interface, to which its ports are

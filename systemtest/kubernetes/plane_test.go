@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
 )
 
 // patience is how long the test waits for anything. Kubernetes waits longer after each call that has failed.

@@ -35,7 +35,7 @@ func filled(expr string) string {
 
 // TestDashboard: the dashboard uses only metrics that exist, and Prometheus can parse its expressions.
 func TestDashboard(t *testing.T) {
-	source, err := os.ReadFile("../../appliance/metrics/collect.go")
+	source, err := os.ReadFile("../../appliance/monitor/metrics/collect.go")
 	if err != nil {
 		t.Fatal(err)
 	}

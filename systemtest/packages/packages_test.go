@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/systemtest/release"
 	"github.com/pmsapp/pmsapp/systemtest/rig/container"
 	"github.com/pmsapp/pmsapp/systemtest/rig/loop"

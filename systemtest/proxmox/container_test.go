@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/local"
-	"github.com/pmsapp/pmsapp/appliance/targets"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 )
 
 // container does with a container's disk what Proxmox does: the disk becomes a device of the host while the container

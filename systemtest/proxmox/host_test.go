@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
 )
 
 // real makes the tests call the plugin through Proxmox's own modules of Perl, on a Proxmox host: make test-proxmox.

@@ -6,7 +6,7 @@ import (
 	"os"
 	"regexp"
 
-	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
 )
 
 var prescribed = regexp.MustCompile(`pmsapp token add (\S+) --role plugin --prefix (\S+)`)

@@ -1,4 +1,4 @@
-// Package repository tests appliance/repository against real servers, and against the kopia program.
+// Package repository tests appliance/backup/repository against real servers, and against the kopia program.
 package repository
 
 import (
@@ -18,7 +18,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"github.com/pmsapp/pmsapp/appliance/repository"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/systemtest/rig/places"

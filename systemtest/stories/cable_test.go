@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/appliance/config"
-	"github.com/pmsapp/pmsapp/appliance/local"
 	"github.com/pmsapp/pmsapp/systemtest/rig/lan"
 	"github.com/pmsapp/pmsapp/systemtest/rig/qemuguest"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
 )
 
 // deadNode has a storage node die for good. A new machine joins, and one command must lead to two copies again.

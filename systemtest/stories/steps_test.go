@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
 )
 
 // command runs a command of an admin, who knows the addresses of all nodes.

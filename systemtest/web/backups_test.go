@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/systemtest/rig/places"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )

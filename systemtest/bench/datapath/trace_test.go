@@ -3,7 +3,7 @@ package datapath
 import (
 	"testing"
 
-	"github.com/pmsapp/pmsapp/appliance/tracing"
+	"github.com/pmsapp/pmsapp/appliance/monitor/tracing"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"

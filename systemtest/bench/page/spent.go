@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
 )
 
 // usage is what a process has used since it began.

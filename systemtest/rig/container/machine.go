@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
 )
 
 // bootTime is how long a machine may take to start. It takes ten seconds if the processors are idle.

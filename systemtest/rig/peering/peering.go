@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/targets"
+	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/remote"
 	"github.com/pmsapp/pmsapp/target"

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
 )
 
 // CreateVolume creates a volume with Granted.

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/pmsapp/pmsapp/appliance/local"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
 )
 
 // qemu is a process that has a LUN open with QEMU's iSCSI driver, as the process of a virtual machine has. It takes the

@@ -1,0 +1,94 @@
+package accounts
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// This file has what limits a plugin beyond its prefix (appliance/access/users/DESIGN.md, "What a plugin cannot do").
+
+// mayLimit checks the quota and the hosts that a token with this prefix is to get. had are the hosts that it has.
+func mayLimit(st *catalog.State, prefix string, quota int64, hosts, had []string) error {
+	switch {
+	case prefix == "":
+		return api.Errorf(api.ErrInvalid, "", "only a token with the role plugin can have a quota or hosts")
+	case quota < 0:
+		return api.Errorf(api.ErrInvalid.In("quota"), "0 means that there is no quota", "quota: %d is negative", quota)
+	case len(hosts) > catalog.MaxHosts:
+		return api.Errorf(api.ErrInvalid.In("hosts"), "", "hosts: a token has at most %d", catalog.MaxHosts)
+	}
+	for _, h := range hosts {
+		if _, known := st.Hosts[h]; !known && !slices.Contains(had, h) {
+			return api.Errorf(api.ErrNotFound.In("hosts"), "pmsapp host list shows them",
+				"hosts: there is no host %.80q", h)
+		}
+	}
+	return requests.MayWrite(st, catalog.SpaceSince, "a quota or a host of a token")
+}
+
+// SetToken implements api.UserBackend.
+func (m *Manager) SetToken(ctx context.Context, request, name string, s api.SetAccess) (api.Access, error) {
+	st := m.Cluster.State()
+	a, err := tokenNamed(st, name)
+	if err != nil {
+		return api.Access{}, err
+	}
+	if s.Quota != nil {
+		a.Quota = *s.Quota
+	}
+	hosts := a.Hosts
+	if s.Hosts != nil {
+		hosts = *s.Hosts
+	}
+	if err := mayLimit(st, a.Prefix, a.Quota, hosts, a.Hosts); err != nil {
+		return api.Access{}, err
+	}
+	if err := m.Requests.Propose(ctx, catalog.Command{Request: request,
+		Body: catalog.LimitAccess{Name: name, Quota: s.Quota, Hosts: s.Hosts}}); err != nil {
+		return api.Access{}, err
+	}
+	st = m.Cluster.State()
+	a, err = tokenNamed(st, name)
+	return accessOf(st, a), err
+}
+
+func tokenNamed(st *catalog.State, name string) (catalog.Access, error) {
+	for _, a := range st.Access {
+		if a.Name == name && a.User == "" {
+			return a, nil
+		}
+	}
+	return catalog.Access{}, catalog.ErrNoAccess
+}
+
+// MayReach implements api.UserBackend.
+func (m *Manager) MayReach(ctx context.Context, r api.Reach) error {
+	return mayReach(m.Cluster.State(), api.CallerOf(ctx), r)
+}
+
+func mayReach(st *catalog.State, who api.Caller, r api.Reach) error {
+	token, hint := catalog.Access{Prefix: who.Prefix}, "name a host whose name begins with "+who.Prefix
+	for _, a := range st.Access {
+		if a.User == "" && bytes.Equal(a.Digest, who.Digest) {
+			token, hint = a, "give the host to the token: pmsapp token set "+a.Name+" --add-host HOST"
+		}
+	}
+	hosts := slices.Clone(r.Hosts)
+	for _, name := range r.HostsOf {
+		v, _ := st.VolumeNamed(name) // the call itself reports a volume that is not there
+		for _, m := range st.Maps[v.ID] {
+			hosts = append(hosts, m.Host)
+		}
+	}
+	for _, h := range hosts {
+		if !st.Reaches(token, h) {
+			return api.Errorf(api.ErrRole, hint, "%s may not do this: host %.80q is not one of its hosts", who.Name, h)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,49 @@
+// Package accounts carries out the calls about users, tokens, sessions and the rules for operators, and finds out whose
+// a token is. Package users has the decisions that need no I/O, and its DESIGN.md explains both packages.
+package accounts
+
+import (
+	"context"
+	"crypto/x509"
+	"log/slog"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/agreed"
+	"github.com/pmsapp/pmsapp/appliance/base/events"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// Cluster is the part of *cluster.Cluster that this package needs.
+type Cluster interface {
+	State() *catalog.State
+	IsLeader() bool
+	Confirmed(ctx context.Context) bool
+	CallLeader(ctx context.Context, method string, in, out any) error
+	Propose(ctx context.Context, c catalog.Command) (catalog.Result, error)
+	CA() (*x509.Certificate, error)
+	Secret(purpose string) []byte
+}
+
+// Config has what a Manager needs of its node.
+type Config struct {
+	Name     string // the name of the node
+	Cluster  Cluster
+	Requests requests.Proposer
+	Time     *agreed.Time // the time by which tokens expire
+	EventLog *events.Log
+	Log      *slog.Logger
+	// Await waits for a moment until this node has the state of the catalog with this index (package views).
+	Await func(ctx context.Context, index uint64)
+}
+
+// Manager manages users and tokens on one node. Its methods are safe for concurrent use.
+type Manager struct {
+	Config
+	door door
+}
+
+var _ api.UserBackend = (*Manager)(nil)
+
+// New makes a Manager. The node has to pass the question "access" of other nodes on to AccessHere.
+func New(c Config) *Manager { return &Manager{Config: c, door: newDoor()} }

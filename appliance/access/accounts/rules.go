@@ -1,0 +1,65 @@
+package accounts
+
+import (
+	"context"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// rulesSince is the first version of the catalog's commands that knows rules, and who made a token.
+const rulesSince = 6
+
+// Rules implements api.UserBackend.
+func (m *Manager) Rules(context.Context) (api.Rules, error) {
+	return shownRules(m.Cluster.State().Rules), nil
+}
+
+func shownRules(r catalog.Rules) api.Rules {
+	out := api.Rules{DeleteForGood: api.ByOperators, LockDays: r.LongestLock()}
+	if r.AdminsPurge {
+		out.DeleteForGood = api.ByAdmins
+	}
+	return out
+}
+
+// SetRules implements api.UserBackend.
+func (m *Manager) SetRules(ctx context.Context, request string, s api.SetRules) (api.Rules, error) {
+	change := catalog.SetRules{LockDays: s.LockDays}
+	switch s.DeleteForGood {
+	case "":
+	case api.ByAdmins, api.ByOperators:
+		change.AdminsPurge = new(s.DeleteForGood == api.ByAdmins)
+	default:
+		return api.Rules{}, api.Errorf(api.ErrInvalid.In("delete_for_good"), "",
+			"delete_for_good: %.40q is neither %q nor %q",
+			s.DeleteForGood, api.ByAdmins, api.ByOperators)
+	}
+	if s.LockDays != nil && (*s.LockDays < 1 || *s.LockDays > catalog.MaxLockDays) {
+		return api.Rules{}, api.Errorf(api.ErrInvalid.In("lock_days"), "", "lock_days: %d is not from 1 to %d",
+			*s.LockDays,
+			catalog.MaxLockDays)
+	}
+	if err := requests.MayWrite(m.Cluster.State(), rulesSince, "a rule for operators"); err != nil {
+		return api.Rules{}, err
+	}
+	if err := m.Requests.Propose(ctx, catalog.Command{Request: request, Body: change}); err != nil {
+		return api.Rules{}, err
+	}
+	return m.Rules(ctx)
+}
+
+// MayLock returns why somebody may not lock a snapshot until a date. Nobody can end a lock, and as long as it lasts
+// the snapshot takes space. So there is a limit for everybody who is not an admin. The cluster itself has none.
+func MayLock(rules catalog.Rules, who api.Caller, until, now time.Time) error {
+	days := rules.LongestLock()
+	last := now.AddDate(0, 0, days)
+	if who.Name == "" || who.Role == "admin" || !until.After(last) {
+		return nil
+	}
+	return api.Errorf(api.ErrRole, "choose an earlier date; an admin may lock it for longer, or allow it: pmsapp user "+
+		"rules --lock-days DAYS", "%s may lock a snapshot for %d days at most, until %s, and not until %s: nobody can "+
+		"delete it before, an admin neither", who.Name, days, last.Format(time.DateOnly), until.Format(time.DateOnly))
+}

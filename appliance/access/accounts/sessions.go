@@ -1,0 +1,136 @@
+package accounts
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/access/users"
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
+)
+
+// userPrefix is the beginning of a caller's name if the caller is a user, as in package users.
+const userPrefix = "user "
+
+// ChangePassword implements api.UserBackend. The old password proves who asks, so the call needs no session. It can be
+// repeated even after the change has ended the user's sessions.
+func (m *Manager) ChangePassword(ctx context.Context, request string, p api.OwnPassword) (api.LoggedIn, error) {
+	change := requests.Step(request, "password")
+	again, err := m.Requests.Applied(ctx, change)
+	if err != nil {
+		return api.LoggedIn{}, err
+	}
+	if again { // the answer was lost; now the new password proves who asks
+		return m.Login(ctx, request, api.Login{User: p.User, Password: p.New})
+	}
+	u, err := m.known(ctx, p.Login)
+	if err != nil {
+		return api.LoggedIn{}, err
+	}
+	if p.New == p.Password {
+		return api.LoggedIn{}, api.Errorf(api.ErrInvalid.In("new"), "choose another one",
+			"the new password is the former one")
+	}
+	if err := users.CheckPassword(u.Name, p.New); err != nil {
+		return api.LoggedIn{}, fault.In("new", err)
+	}
+	u.Password = users.Hash(p.New)
+	body := catalog.PutUser{User: u, Change: true}
+	if err := m.Requests.Propose(ctx, catalog.Command{Request: change, Body: body}); err != nil {
+		return api.LoggedIn{}, err
+	}
+	return m.letStay(ctx, request, m.Cluster.State().Users[u.Name])
+}
+
+// sessionOf finds the session with which a call is made.
+func (m *Manager) sessionOf(ctx context.Context) (catalog.Access, error) {
+	all, digest := m.Cluster.State().Access, api.CallerOf(ctx).Digest
+	i := slices.IndexFunc(all, func(a catalog.Access) bool { return a.User != "" && bytes.Equal(a.Digest, digest) })
+	if i < 0 {
+		return catalog.Access{}, api.Errorf(api.ErrConflict, "pmsapp token remove NAME ends a token",
+			"this token is no session")
+	}
+	return all[i], nil
+}
+
+// Logout implements api.UserBackend.
+func (m *Manager) Logout(ctx context.Context, request string) error {
+	a, err := m.sessionOf(ctx)
+	if err != nil {
+		return err
+	}
+	return m.RemoveToken(ctx, request, a.Name)
+}
+
+// loginsOf returns the sessions of a user, or of the caller if user is empty. own is the session with which the call
+// is made. It comes last.
+func (m *Manager) loginsOf(ctx context.Context, user string) (all []catalog.Access, own catalog.Access, err error) {
+	own, err = m.sessionOf(ctx)
+	switch _, known := m.Cluster.State().Users[user]; {
+	case user == "" && err != nil:
+		return nil, own, err
+	case user == "":
+		user = own.User
+	case !known:
+		return nil, own, catalog.ErrNoUser
+	}
+	for _, a := range m.Cluster.State().Access {
+		if a.User == user && a.Name != own.Name {
+			all = append(all, a)
+		}
+	}
+	if own.User == user {
+		all = append(all, own)
+	}
+	return all, own, nil
+}
+
+// UserSessions implements api.UserBackend.
+func (m *Manager) UserSessions(ctx context.Context, user string) ([]api.UserSession, error) {
+	all, own, err := m.loginsOf(ctx, user)
+	out := []api.UserSession{}
+	for _, a := range all {
+		out = append(out, api.UserSession{Name: a.Name, Made: a.Made, Expires: a.Expires, From: a.From,
+			This: a.Name == own.Name})
+	}
+	slices.SortStableFunc(out, func(a, b api.UserSession) int { return a.Made.Compare(b.Made) })
+	return out, err
+}
+
+// EndSession implements api.UserBackend.
+func (m *Manager) EndSession(ctx context.Context, request, name string) error {
+	if again, err := m.Requests.Applied(ctx, request); again || err != nil {
+		return err
+	}
+	all, _, err := m.loginsOf(ctx, "")
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(all, func(a catalog.Access) bool { return a.Name == name }) {
+		return api.Errorf(api.ErrNotFound, "GET /v1/login/sessions lists them", "you have no session %.80q", name)
+	}
+	return m.RemoveToken(ctx, request, name)
+}
+
+// EndSessions implements api.UserBackend. The session with which the call is made ends last, because the call cannot be
+// repeated after that.
+func (m *Manager) EndSessions(ctx context.Context, request, user string, others bool) error {
+	all, own, err := m.loginsOf(ctx, user)
+	if err != nil {
+		return err
+	}
+	for _, a := range all {
+		if others && a.Name == own.Name {
+			continue
+		}
+		err := m.RemoveToken(ctx, requests.Step(request, a.Name), a.Name)
+		if err != nil && !errors.Is(err, catalog.ErrNoAccess) {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,177 @@
+package accounts
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/access/users"
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/events"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+)
+
+// usersSince is the first version of the catalog's commands that knows users.
+const usersSince = 5
+
+// sessionValid is how long a session lasts after the login.
+const sessionValid = 12 * time.Hour
+
+// Here implements api.UserBackend.
+func (m *Manager) Here() string { return m.Name }
+
+// Record implements api.UserBackend.
+func (m *Manager) Record(who api.Caller, did api.Deed) {
+	m.EventLog.Add(commandEvent(who, did))
+}
+
+// commandEvent returns the event which says that somebody has made a call.
+func commandEvent(who api.Caller, did api.Deed) event.Event {
+	return event.Event{Kind: event.Command, Args: event.Args{By: who.Name, IsProgram: who.IsProgram(), Did: did.Did,
+		Call: did.Call}.With(did.Err)}
+}
+
+// recordLimit is how long a command waits until the event log has its event.
+const recordLimit = 2 * time.Second
+
+// RecordNow implements api.UserBackend.
+func (m *Manager) RecordNow(ctx context.Context, who api.Caller, did api.Deed) {
+	now := time.Now()
+	e := events.Entry(m.Cluster.State(), commandEvent(who, did), now)
+	ctx, cancel := context.WithTimeout(ctx, recordLimit)
+	defer cancel()
+	_, err := m.Cluster.Propose(ctx, catalog.Command{Time: now, Body: catalog.AddEvents{Events: []catalog.Event{e}}})
+	if err != nil {
+		m.Record(who, did) // the event waits on this node for a leader
+		return
+	}
+	m.Log.Info(e.Text, "event", e.Kind)
+}
+
+// Users implements api.UserBackend.
+func (m *Manager) Users(context.Context) ([]api.User, error) {
+	st, out := m.Cluster.State(), []api.User{}
+	for _, name := range slices.Sorted(maps.Keys(st.Users)) {
+		out = append(out, userOf(st.Users[name]))
+	}
+	return out, nil
+}
+
+func userOf(u catalog.User) api.User { return api.User{Name: u.Name, Role: u.Role, Prefix: u.Prefix} }
+
+// mayGive checks the name, the role and the prefix of a new user or token.
+func (m *Manager) mayGive(name, role, prefix string) error {
+	if err := requests.MayWrite(m.Cluster.State(), usersSince, "having users and tokens"); err != nil {
+		return err
+	}
+	if err := config.CheckName(name); err != nil {
+		return api.Errorf(api.ErrInvalid.In("name"), "", "name: %v", err)
+	}
+	return users.CheckRole(role, prefix)
+}
+
+// AddUser implements api.UserBackend.
+func (m *Manager) AddUser(ctx context.Context, request string, w api.NewUser) (api.User, error) {
+	if err := m.mayGive(w.Name, w.Role, w.Prefix); err != nil {
+		return api.User{}, err
+	}
+	for name := range m.Cluster.State().Users {
+		if name != w.Name && catalog.SameName(name, w.Name) {
+			return api.User{}, api.Errorf(api.ErrConflict.For(api.ReasonNameTaken).In("name"), "choose another name",
+				"there is a user %s: people would take the two for one", name)
+		}
+	}
+	if err := users.CheckPassword(w.Name, w.Password); err != nil {
+		return api.User{}, err
+	}
+	u := catalog.User{Name: w.Name, Role: w.Role, Prefix: w.Prefix, Password: users.Hash(w.Password)}
+	err := m.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.PutUser{User: u}})
+	m.letIn(api.CallerOf(ctx), u.Name, u.Role, err)
+	return userOf(u), err
+}
+
+// letIn adds an event when a node's own token was used to give somebody the rights of an admin. Everybody at the
+// console of a node has that token, so other admins have to know.
+func (m *Manager) letIn(by api.Caller, name, role string, err error) {
+	if err == nil && role == "admin" && by.IsNode() {
+		m.EventLog.Add(event.Event{Kind: event.AdminTokenChanged, Args: event.Args{Case: event.LetIn, By: by.Name,
+			Name: name}})
+	}
+}
+
+// SetPassword implements api.UserBackend.
+func (m *Manager) SetPassword(ctx context.Context, request, name string, p api.NewPassword) (api.User, error) {
+	u, ok := m.Cluster.State().Users[name]
+	if !ok {
+		return api.User{}, catalog.ErrNoUser
+	}
+	if err := users.CheckPassword(name, p.Password); err != nil {
+		return api.User{}, err
+	}
+	u.Password = users.Hash(p.Password)
+	err := m.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.PutUser{User: u, Change: true}})
+	m.letIn(api.CallerOf(ctx), u.Name, u.Role, err)
+	return userOf(u), err
+}
+
+// RemoveUser implements api.UserBackend.
+func (m *Manager) RemoveUser(ctx context.Context, request, name string, tokens bool) (api.RemovedUser, error) {
+	before := m.Cluster.State()
+	again, err := m.Requests.Applied(ctx, request)
+	if err != nil {
+		return api.RemovedUser{}, err
+	}
+	if _, there := before.Users[name]; again && there { // the call is repeated, and somebody has the name since
+		return api.RemovedUser{Done: true}, nil
+	}
+	err = m.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.RemoveUser{Name: name}})
+	if err != nil {
+		return api.RemovedUser{}, err
+	}
+	st := m.Cluster.State()
+	out := api.RemovedUser{Done: true, WasAdmin: before.Users[name].Role == "admin"}
+	out.NoAdmin = out.WasAdmin && !hasAdmin(st.Users)
+	made := madeBy(st.Access, userPrefix+name)
+	if !tokens {
+		out.Tokens = made
+		return out, nil
+	}
+	for _, token := range made {
+		err := m.RemoveToken(ctx, requests.Step(request, token), token)
+		if err != nil && !errors.Is(err, catalog.ErrNoAccess) {
+			return api.RemovedUser{}, err
+		}
+	}
+	return out, nil
+}
+
+func hasAdmin(all map[string]catalog.User) bool {
+	for _, u := range all {
+		if u.Role == "admin" {
+			return true
+		}
+	}
+	return false
+}
+
+// madeBy names the tokens that somebody has made, those that were made with them, and so on.
+func madeBy(all []catalog.Access, who string) (names []string) {
+	makers := []string{who}
+	for len(makers) > 0 {
+		maker := makers[0]
+		makers = makers[1:]
+		for _, a := range all {
+			if a.User == "" && a.By == maker && !slices.Contains(names, a.Name) {
+				names = append(names, a.Name)
+				makers = append(makers, "token "+a.Name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return names
+}

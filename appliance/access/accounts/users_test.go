@@ -1,0 +1,36 @@
+package accounts
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/events"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// TestLetIn: there is an event when a node's own token makes somebody an admin, and in no other case.
+func TestLetIn(t *testing.T) {
+	const own = "the token of node n1"
+	for _, c := range []struct {
+		by, role string
+		err      error
+		told     bool
+	}{
+		{own, "admin", nil, true},
+		{own, "operator", nil, false},
+		{own, "admin", api.ErrNoLeader, false},
+		{"user anna", "admin", nil, false},
+		{"the admin token", "admin", nil, false},
+	} {
+		var said strings.Builder
+		m := New(Config{EventLog: events.New(nil, catalog.Empty, slog.New(slog.NewTextHandler(&said, nil)))})
+		m.letIn(api.Caller{Name: c.by, Role: "admin"}, "console", c.role, c.err)
+		told := strings.Contains(said.String(), " has let console in as an admin") &&
+			strings.Contains(said.String(), "event=admin-token-changed")
+		if told != c.told || !told && said.Len() > 0 {
+			t.Errorf("%+v: %s", c, &said)
+		}
+	}
+}

@@ -1,0 +1,141 @@
+// Package rename tells what a new name changes for a volume.
+//
+// Most of the catalog refers to volumes and nodes by their ids, and so survives a rename. Schedules, plugins and alarms
+// choose volumes by their names. They do not follow a volume: an admin who renames vm1 to vm1-old, and then makes
+// another vm1, wants the new one to have the snapshots and to belong to the guest. So a rename says what it changes.
+//
+// Hosts cannot be renamed. TestEveryText has each text of the catalog, and what a rename means for it.
+package rename
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/schedule"
+)
+
+// Effects returns what changes if the volume v, which may be in the trash, gets the name to.
+func Effects(st *catalog.State, v catalog.Volume, to string) []api.RenameEffect {
+	if v.Name == to {
+		return nil
+	}
+	return slices.Concat(schedules(st, v.Name, to), plugins(st, v.Name, to), hosts(st, v, to), owners(v),
+		alarms(st, v.Name, to))
+}
+
+// WithoutTokens returns effects for somebody who may not list tokens and users. They name none.
+func WithoutTokens(effects []api.RenameEffect) (out []api.RenameEffect) {
+	texts := map[string]string{
+		api.LeavesPrefix: "A plugin will lose the volume, because the new name does not begin with its prefix.",
+		api.EntersPrefix: "A plugin may use and delete the volume, because the new name begins with its prefix.",
+		api.LosesHost:    "A plugin will lose a host that has the volume as a LUN. An admin can give it the host.",
+	}
+	for _, e := range effects {
+		if text, ok := texts[e.Kind]; ok {
+			e.Name, e.Text = "", text
+		}
+		if !slices.Contains(out, e) {
+			out = append(out, e)
+		}
+	}
+	return out
+}
+
+func effect(kind, name, format string, a ...any) api.RenameEffect {
+	return api.RenameEffect{Kind: kind, Name: name, Text: fmt.Sprintf(format, a...)}
+}
+
+func schedules(st *catalog.State, from, to string) (out []api.RenameEffect) {
+	for _, x := range st.SchedulesByName() {
+		switch had, has := schedule.Matches(x.Volumes, from), schedule.Matches(x.Volumes, to); {
+		case had && !has:
+			patterns := append(slices.DeleteFunc(slices.Clone(x.Volumes), func(p string) bool { return p == from }), to)
+			out = append(out, effect(api.LeavesSchedule, x.Name, "Schedule %s will make no snapshots of %s. To keep "+
+				"the volume in the schedule, run: pmsapp schedule set %s --volumes '%s'", x.Name, to, x.Name,
+				strings.Join(patterns, ",")))
+		case has && !had:
+			out = append(out, effect(api.EntersSchedule, x.Name, "Schedule %s will make snapshots of %s, too.",
+				x.Name, to))
+		}
+	}
+	return out
+}
+
+// plugins returns the tokens and the users that lose or get the volume, because they have a prefix.
+func plugins(st *catalog.State, from, to string) (out []api.RenameEffect) {
+	check := func(what, name, prefix string) {
+		switch had, has := strings.HasPrefix(from, prefix), strings.HasPrefix(to, prefix); {
+		case had && !has:
+			out = append(out, effect(api.LeavesPrefix, name, "%s %s cannot use %s, because the name does not begin "+
+				"with %s.", what, name, to, prefix))
+		case has && !had:
+			out = append(out, effect(api.EntersPrefix, name, "%s %s may use and delete %s, because the name begins "+
+				"with %s.", what, name, to, prefix))
+		}
+	}
+	for _, a := range st.Access {
+		if a.User == "" {
+			check("Token", a.Name, a.Prefix)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(st.Users)) {
+		check("User", name, st.Users[name].Prefix)
+	}
+	return out
+}
+
+// hosts returns the tokens that lose a host, because the volume becomes a LUN of somebody else there.
+func hosts(st *catalog.State, v catalog.Volume, to string) (out []api.RenameEffect) {
+	if len(st.Maps[v.ID]) == 0 {
+		return nil
+	}
+	after := *st
+	after.Volumes, v.Name = maps.Clone(st.Volumes), to
+	after.Volumes[v.ID] = v
+	for _, a := range st.Access {
+		for _, m := range st.Maps[v.ID] {
+			if a.User == "" && a.Prefix != "" && st.Reaches(a, m.Host) && !after.Reaches(a, m.Host) {
+				out = append(out, effect(api.LosesHost, a.Name, "Token %s cannot map volumes to host %s, where %s "+
+					"is a LUN of somebody else. To allow it, run: pmsapp token set %s --add-host %s", a.Name, m.Host,
+					to, a.Name, m.Host))
+			}
+		}
+	}
+	return out
+}
+
+// proxmoxDisk matches the names that the Proxmox plugin gives to disks, behind any prefix.
+var proxmoxDisk = regexp.MustCompile(`(?:vm|base)-(\d+)-(?:disk-\d+|cloudinit|fleece-\d+|state-.+)$`)
+
+// claimLabel is the label that the CSI driver gives to its volumes.
+const claimLabel = "csi-name"
+
+// owners returns the programs that have made the volume, and have stored its name.
+func owners(v catalog.Volume) (out []api.RenameEffect) {
+	if guest := proxmoxDisk.FindStringSubmatch(v.Name); guest != nil {
+		out = append(out, effect(api.LostByProxmox, guest[1], "If Proxmox has %s as a disk of guest %s, it does not "+
+			"find the disk under another name, and the guest does not start.", v.Name, guest[1]))
+	}
+	if name := v.Labels[claimLabel]; name != "" {
+		out = append(out, effect(api.LostByKubernetes, name, "Kubernetes has %s as its volume %s, and does not find "+
+			"it under another name.", v.Name, name))
+	}
+	return out
+}
+
+func alarms(st *catalog.State, from, to string) (out []api.RenameEffect) {
+	for _, key := range slices.Sorted(maps.Keys(st.Alarms)) {
+		a := st.Alarms[key]
+		if of := warning.OfAlarm(a).Subject; of.Type == warning.OfVolume && of.Name == from {
+			out = append(out, effect(api.RestartsAlarm, a.Kind, "Receivers are told that the alarm %s of %s is over, "+
+				"and then that it has begun for %s.", a.Kind, from, to))
+		}
+	}
+	return out
+}

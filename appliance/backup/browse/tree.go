@@ -1,0 +1,195 @@
+package browse
+
+import (
+	"context"
+	"errors"
+	"hash/fnv"
+	"io/fs"
+	"strconv"
+	"strings"
+	"sync"
+	"unicode"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/nfs3"
+	"github.com/pmsapp/pmsapp/nfs"
+	"github.com/pmsapp/pmsapp/nfs/restore"
+)
+
+// latest is the name of the link to the newest backup of a volume.
+const latest = "latest"
+
+// tree has all backups under their paths. It never follows a symbolic link, and knows no name "..".
+type tree struct {
+	ctx context.Context
+	cfg Config
+	top *folder
+}
+
+// folder is what stands above the files of backups: the top, a volume, a backup, or the link to the newest backup.
+type folder struct {
+	attr   nfs3.Attr
+	below  map[string]*folder // of the top and of a volume
+	target string             // of a link
+	backup string             // the ID of a backup
+
+	mu    sync.Mutex   // guards files
+	files restore.Past // nil until the backup is opened
+}
+
+// node is what a path leads to.
+type node struct {
+	name   string
+	folder *folder
+	files  restore.Past // not nil if it is a file or a directory of the backup that folder is
+	nfs.File
+}
+
+func newTree(ctx context.Context, cfg Config) *tree {
+	t := &tree{ctx: ctx, cfg: cfg, top: newFolder("", nfs3.Time{})}
+	volumes := map[ids.Volume]*folder{}
+	// The newest come first. So a volume has its last name, and of two with one name the newer one keeps it.
+	for i := len(cfg.Backups) - 1; i >= 0; i-- {
+		b := cfg.Backups[i]
+		at := nfs3.TimeOf(b.Time)
+		v, known := volumes[b.Volume]
+		if !known {
+			v = newFolder(b.Volume.String(), at)
+			volumes[b.Volume] = v
+			t.top.add(b.VolumeName, b.Volume.String(), v)
+			v.below[latest] = newFolder(b.Volume.String()+latest, at)
+		}
+		name := v.add(b.Name, b.ID, backupFolder(b))
+		if link := v.below[latest]; !known {
+			link.target, link.attr.Type, link.attr.Filesize = name, nfs3.Symlink, uint64(len(name))
+		}
+	}
+	return t
+}
+
+// newFolder returns an empty directory, whose inode number is made from id.
+func newFolder(id string, at nfs3.Time) *folder {
+	sum := fnv.New64a()
+	sum.Write([]byte(id))
+	return &folder{below: map[string]*folder{},
+		attr: nfs3.Attr{Type: nfs3.Directory, FileMode: 0o555, Nlink: 1, Fileid: sum.Sum64(), Mtime: at}}
+}
+
+func backupFolder(b repository.Backup) *folder {
+	f := newFolder(b.ID, nfs3.TimeOf(b.Time))
+	f.backup = b.ID
+	return f
+}
+
+// add adds an entry, and returns the name that it has got. name is untrusted input. If it is taken, the entry gets id
+// after it.
+func (f *folder) add(name, id string, entry *folder) string {
+	name = harmless(name)
+	for n, first := 1, name; f.below[name] != nil; n++ {
+		if name = first + "-" + harmless(id); n > 1 {
+			name += "-" + strconv.Itoa(n)
+		}
+	}
+	f.below[name] = entry
+	return name
+}
+
+// harmless makes a name for a directory out of any text.
+func harmless(text string) string {
+	name := strings.Map(func(r rune) rune {
+		if r == '/' || !unicode.IsPrint(r) {
+			return '_'
+		}
+		return r
+	}, text)
+	if name = strings.ToValidUTF8(name[:min(len(name), 150)], ""); strings.Trim(name, ".") == "" {
+		return "_" + name
+	}
+	return name
+}
+
+// find returns what a path leads to. The empty path is the top.
+func (t *tree) find(path string) (n node, err error) {
+	n = t.top.node("")
+	for _, name := range names(path) {
+		if n, err = t.enter(n); err != nil {
+			break
+		}
+		if n.files != nil {
+			n.name = name
+			n.File, err = n.files.PeekName(n.Ref, name)
+		} else if f := n.folder.below[name]; f != nil {
+			n = f.node(name)
+		} else {
+			err = nfs3.ErrNoEnt
+		}
+		if err != nil {
+			break
+		}
+	}
+	return n, t.told(path, err)
+}
+
+func (f *folder) node(name string) node {
+	return node{name: name, folder: f, File: nfs.File{Attr: f.attr}}
+}
+
+// enter returns the top directory of a backup in place of its folder, and any other node as it is.
+func (t *tree) enter(n node) (_ node, err error) {
+	f := n.folder
+	if n.files != nil || f.backup == "" {
+		return n, nil
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.files == nil {
+		files, err := t.cfg.Open(t.ctx, f.backup)
+		if err != nil {
+			return n, err
+		}
+		f.files = files
+	}
+	n.files, n.Ref = f.files, f.files.Root()
+	return n, nil
+}
+
+// list returns the entries of a directory.
+func (t *tree) list(path string) (all []fs.FileInfo, _ error) {
+	n, err := t.find(path)
+	if err != nil {
+		return nil, err
+	}
+	if n, err = t.enter(n); err != nil {
+		return nil, t.told(path, err)
+	}
+	if n.files == nil {
+		for name, f := range n.folder.below {
+			all = append(all, info{f.node(name)})
+		}
+		return all, nil
+	}
+	for cookie := uint64(0); ; {
+		page, err := n.files.Readdir(t.ctx, n.Ref, cookie, nfs3.Verifier{}, 4096)
+		if err != nil {
+			return nil, t.told(path, err)
+		}
+		for _, e := range page.Entries {
+			all, cookie = append(all, info{node{e.Name, n.folder, n.files, e.Node}}), e.Cookie
+		}
+		if page.EOF {
+			return all, nil
+		}
+	}
+}
+
+// told reports an error of the repository, and returns the error for go-nfs.
+func (t *tree) told(path string, err error) error {
+	switch {
+	case errors.Is(err, nfs3.ErrNoEnt), errors.Is(err, nfs3.ErrNotDir):
+		return fs.ErrNotExist
+	case err != nil && !errors.Is(err, nfs3.ErrInval) && t.ctx.Err() == nil:
+		t.cfg.Trouble(path, err)
+	}
+	return err
+}

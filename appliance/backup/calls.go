@@ -1,0 +1,72 @@
+// Package backup carries out the calls of admins about repositories and backups. It checks a call, and commits
+// what is wanted to the catalog; package jobs does the work, under whichever leader. Lists of backups come from
+// the repositories, and everything else from the catalog.
+//
+// repositories.go adds and changes repositories, settings.go checks what admins say about them, and sheet.go writes the
+// recovery sheet. find.go lists backups, and finds one by its name. jobs.go begins and cancels jobs, and sight.go
+// describes them. restore.go restores a volume or a site. status.go has what the status shows.
+package backup
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"net/netip"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
+	"github.com/pmsapp/pmsapp/appliance/backup/site"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Node is what the calls need of the other calls of admins.
+type Node interface {
+	site.Settings
+	// SnapshotFor makes snapshots that are sent to a repository, and returns the id of their run.
+	SnapshotFor(ctx context.Context, request string, n api.NewSnapshot, repository ids.ID) (ids.ID, error)
+	// CreateRestoring creates a volume that is being restored, with those of its exports that are valid. A repeated
+	// call creates nothing twice.
+	CreateRestoring(ctx context.Context, request string, v NewVolume) error
+	DeleteVolume(ctx context.Context, request, name string, purge bool) error
+	// VirtualPortals returns the addresses that follow the leader.
+	VirtualPortals() []netip.AddrPort
+}
+
+// NewVolume is a volume that is to be filled from a backup.
+type NewVolume struct {
+	site.Volume
+	Size      int64
+	Logical   int
+	Share     bool
+	Restoring catalog.Restoring // without the exports
+}
+
+// Config has what the calls work with.
+type Config struct {
+	Cluster  requests.Cluster
+	Requests requests.Proposer
+	Jobs     *jobs.Jobs
+	Node     Node
+	State    string // this node's state directory
+}
+
+// Calls implements most of api.BackupsBackend. Its methods are safe for concurrent use.
+type Calls struct{ cfg Config }
+
+// New makes the calls of a node.
+func New(cfg Config) *Calls { return &Calls{cfg} }
+
+func (c *Calls) state() *catalog.State { return c.cfg.Cluster.State() }
+
+func (c *Calls) propose(ctx context.Context, request string, body catalog.Body) error {
+	return c.cfg.Requests.Propose(ctx, catalog.Command{Request: request, Body: body})
+}
+
+// seed returns 32 secret bytes that are the same on all nodes, and for a repeated call.
+func (c *Calls) seed(purpose, request string) []byte {
+	mac := hmac.New(sha256.New, c.cfg.Cluster.Secret("repositories"))
+	mac.Write([]byte(purpose + "\n" + request))
+	return mac.Sum(nil)
+}

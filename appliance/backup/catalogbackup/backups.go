@@ -1,0 +1,245 @@
+// Package catalogbackup keeps the newest backups of the catalog on each storage node, and copies each new one to the
+// places that the admin has configured. A backup contains no data of volumes. It says which replicas belong to which
+// volume, and without any catalog nobody would know that.
+package catalogbackup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// every is the time between two backups.
+	every = 24 * time.Hour
+	// keep is how many backups are kept in a directory.
+	keep = 7
+	// look is how often the Keeper checks whether a backup is due. After a failure it tries again at the next check.
+	look = 10 * time.Minute
+	// patience is how long the Keeper waits for the catalog while no node leads, and again is the pause between two
+	// attempts.
+	patience = time.Minute
+	again    = 2 * time.Second
+)
+
+// Config is what a Keeper needs.
+type Config struct {
+	// Dir is the directory for this node's own backups. It is created when the first one is made.
+	Dir string
+	// Also is a second directory for the same backups, for example on another disk. Empty: none.
+	Also string
+	// Owner names this cluster and this node, by letters, digits and hyphens. Other nodes and clusters may use the same
+	// Also and URL. So the names of the files there end with Owner, and only such files are deleted.
+	Owner string
+	// URL is a server to which the leader sends each backup by HTTP PUT. nil: none.
+	URL *url.URL
+	// Catalog returns a backup that contains everything that was committed before the call.
+	Catalog func(context.Context) ([]byte, error)
+	// Disk returns the size and the free space of the disk that has Dir, in bytes. If it is nil, there is no limit for
+	// the backups' size.
+	Disk func() (size, free int64)
+	// Save writes a file completely or not at all.
+	Save func(file string, b []byte) error
+	// Leads reports whether this node leads.
+	Leads func() bool
+	Log   *slog.Logger
+}
+
+// Keeper makes backups of the catalog.
+type Keeper struct {
+	cfg    Config
+	places []*place // the first one is Dir
+
+	mu     sync.Mutex // guards the fields below
+	newest time.Time
+	fault  error
+}
+
+// place is one destination for backups. Each has its own schedule: while one fails, the others go on as usual.
+type place struct {
+	last time.Time // when the newest backup was stored there
+	// mine reports whether this node has to store backups there.
+	mine func() bool
+	save func(ctx context.Context, at time.Time, b []byte) error
+}
+
+// New returns a Keeper. It makes backups while Run runs.
+func New(c Config) *Keeper {
+	k := &Keeper{cfg: c, newest: newest(c.Dir)}
+	add := func(mine func() bool, save func(context.Context, time.Time, []byte) error) {
+		k.places = append(k.places, &place{k.newest, mine, save})
+	}
+	always := func() bool { return true }
+	add(always, func(_ context.Context, at time.Time, b []byte) error { return k.store(c.Dir, "", at, b) })
+	if c.Also != "" {
+		add(always, k.elsewhere(c.Also))
+	}
+	if c.URL != nil {
+		add(c.Leads, func(ctx context.Context, at time.Time, b []byte) error {
+			return put(ctx, c.URL, nameOf(at, c.Owner), b)
+		})
+	}
+	return k
+}
+
+// Newest returns when this node's newest backup was made, or the zero time if there is none. The error is that of the
+// last attempt.
+func (k *Keeper) Newest() (time.Time, error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.newest, k.fault
+}
+
+// Run makes a backup whenever one is due, until ctx ends.
+func (k *Keeper) Run(ctx context.Context) {
+	tick := time.NewTicker(look)
+	defer tick.Stop()
+	for {
+		k.once(ctx, time.Now())
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// once makes a backup for all places where one is due, and remembers the result.
+func (k *Keeper) once(ctx context.Context, now time.Time) {
+	err := k.make(ctx, now)
+	if err != nil && ctx.Err() == nil {
+		k.cfg.Log.Warn("the backup of the catalog has failed, at least in one of its places", "err", err)
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.newest, k.fault = k.places[0].last, err
+}
+
+// make makes a backup. It tries all places even if one fails, because each may be the one that is needed later.
+func (k *Keeper) make(ctx context.Context, now time.Time) error {
+	var to []*place
+	for _, p := range k.places {
+		if due(now, p.last) && p.mine() {
+			to = append(to, p)
+		}
+	}
+	if len(to) == 0 {
+		return nil
+	}
+	b, err := k.catalog(ctx)
+	if err != nil {
+		return err
+	}
+	var failed []error
+	for _, p := range to {
+		if err := p.save(ctx, now, b); err != nil {
+			failed = append(failed, err)
+		} else {
+			p.last = now
+		}
+	}
+	return errors.Join(failed...)
+}
+
+// catalog gets the content of a backup. It waits for a while if no node leads, because nodes start before a leader is
+// elected.
+func (k *Keeper) catalog(ctx context.Context) ([]byte, error) {
+	for began := time.Now(); ; {
+		b, err := k.cfg.Catalog(ctx)
+		if err == nil || time.Since(began) >= patience {
+			return b, err
+		}
+		select {
+		case <-time.After(again):
+		case <-ctx.Done():
+			return nil, err
+		}
+	}
+}
+
+// due reports whether a new backup has to be made. If the last one seems to be from the future, a wrong clock has
+// dated it, and it does not count.
+func due(now, last time.Time) bool { return now.Sub(last) >= every || last.After(now.Add(every)) }
+
+// elsewhere returns a function that stores backups in a directory that may be on another machine. If that directory
+// hangs, neither the node's own backups nor its end are delayed.
+func (k *Keeper) elsewhere(dir string) func(ctx context.Context, at time.Time, b []byte) error {
+	var under chan error // receives the result of the attempt that is under way; nil: there is none
+	return func(ctx context.Context, at time.Time, b []byte) error {
+		if under == nil {
+			end := make(chan error, 1)
+			under = end
+			// This ends when the directory answers, or with the process.
+			go func() { end <- k.store(dir, k.cfg.Owner, at, b) }()
+		}
+		select {
+		case err := <-under:
+			under = nil
+			return err
+		case <-time.After(putLimit):
+			return fmt.Errorf("%s does not answer", dir)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// reserve is how many bytes stay free on the disk of the catalog, or a tenth of a small disk. Without free space there
+// the node could not take part in the cluster.
+const reserve = 256 << 20
+
+// store writes a backup to a directory, and then removes the oldest ones of the same owner. It creates only the node's
+// own directory: if another disk is not mounted, a backup must not be written to its mount point.
+func (k *Keeper) store(dir, owner string, at time.Time, b []byte) error {
+	name, most := nameOf(at, owner), int64(math.MaxInt64)
+	if dir == k.cfg.Dir {
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			return fmt.Errorf("making the directory for backups: %w", err)
+		}
+		if k.cfg.Disk != nil {
+			size, free := k.cfg.Disk()
+			if free < int64(len(b))+min(reserve, size/10) {
+				return fmt.Errorf("%s: a backup takes %d MiB, and %d MiB are free: make room there", dir, len(b)>>20,
+					free>>20)
+			}
+			most = size / 10
+		}
+	}
+	if err := k.cfg.Save(filepath.Join(dir, name), b); err != nil {
+		return err
+	}
+	for _, old := range surplus(dir, owner, name, most) {
+		if err := os.Remove(filepath.Join(dir, old)); err != nil {
+			return fmt.Errorf("removing an old backup: %w", err)
+		}
+	}
+	return nil
+}
+
+// surplus returns the names of backups that have to be removed because there are too many, or because they are too
+// large together. It never returns name, the backup that was just made. Backups that seem to be younger than that one
+// were dated by a wrong clock, and are removed first.
+func surplus(dir, owner, name string, most int64) []string {
+	all := list(dir, owner)
+	if i := slices.Index(all, name); i >= 0 {
+		all = slices.Concat(all[i+1:], all[:i+1])
+	}
+	size := int64(0)
+	for i, one := range slices.Backward(all) {
+		if info, err := os.Stat(filepath.Join(dir, one)); err == nil {
+			size += info.Size()
+		}
+		if one != name && (len(all)-i > keep || size > most) {
+			return all[:i+1]
+		}
+	}
+	return nil
+}

@@ -1,0 +1,287 @@
+package catalogbackup
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/vtime"
+)
+
+func keeper(dir string, change func(*Config)) *Keeper {
+	c := Config{Dir: dir, Owner: "c1-node1", Log: slog.New(slog.DiscardHandler), Leads: func() bool { return true },
+		Catalog: func(context.Context) ([]byte, error) { return []byte("catalog"), nil },
+		Save:    func(file string, b []byte) error { return os.WriteFile(file, b, 0o600) }}
+	if change != nil {
+		change(&c)
+	}
+	return New(c)
+}
+
+// TestDaily: there is one backup a day, the newest seven are kept, and a restarted node counts the existing ones.
+func TestDaily(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "backups")
+	vtime.Test(t, func(t *testing.T) {
+		for range 2 { // starts the node's process twice
+			ctx, cancel := context.WithCancel(t.Context())
+			k := keeper(dir, nil)
+			done := make(chan struct{})
+			go func() { k.Run(ctx); close(done) }()
+			time.Sleep(10*24*time.Hour + time.Hour)
+			at, err := k.Newest()
+			if all := list(dir, ""); len(all) != keep || err != nil || time.Since(at) > every {
+				t.Error(all, at, err)
+			}
+			cancel()
+			<-done
+		}
+		if at := newest(dir); time.Since(at) > every+look {
+			t.Error("the newest is of", at)
+		}
+	})
+}
+
+// TestWrongClock: a backup whose time is years ahead does not prevent the next one.
+func TestWrongClock(t *testing.T) {
+	now := time.Unix(1.8e9, 0)
+	for last, want := range map[time.Time]bool{{}: true, now.Add(-time.Hour): false, now.Add(-every): true,
+		now.Add(time.Minute): false, now.AddDate(5, 0, 0): true} {
+		if due(now, last) != want {
+			t.Errorf("%v at %v", last, now)
+		}
+	}
+}
+
+// TestOneFails: while one place accepts no backups, the other places keep those of a week, and get no additional ones.
+func TestOneFails(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "backups")
+	vtime.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		k := keeper(dir, func(c *Config) { c.Also = filepath.Join(dir, "not-mounted") })
+		done := make(chan struct{})
+		go func() { k.Run(ctx); close(done) }()
+		time.Sleep(6*24*time.Hour + time.Hour)
+		if all := list(dir, ""); len(all) != keep {
+			t.Error("after 6 days there are", all)
+		}
+		if at, err := k.Newest(); err == nil || time.Since(at) > every {
+			t.Error(at, err)
+		}
+		cancel()
+		<-done
+	})
+}
+
+// TestNoLeader: a node starts some seconds before a leader is elected, which is no fault. If none is ever elected,
+// that is reported.
+func TestNoLeader(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "backups")
+	vtime.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		var leads atomic.Bool
+		time.AfterFunc(10*time.Second, func() { leads.Store(true) })
+		k := keeper(dir, func(c *Config) {
+			c.Catalog = func(context.Context) ([]byte, error) {
+				if !leads.Load() {
+					return nil, errors.New("no node leads")
+				}
+				return []byte("catalog"), nil
+			}
+		})
+		done := make(chan struct{})
+		go func() { k.Run(ctx); close(done) }()
+		time.Sleep(5 * time.Second)
+		if at, err := k.Newest(); err != nil || !at.IsZero() {
+			t.Error("before there is one:", at, err)
+		}
+		time.Sleep(10 * time.Second)
+		if at, err := k.Newest(); err != nil || time.Since(at) > time.Minute {
+			t.Error("when there is one:", at, err)
+		}
+		leads.Store(false)
+		time.Sleep(25 * time.Hour)
+		if _, err := k.Newest(); err == nil {
+			t.Error("there is none for an hour, and nothing is told")
+		}
+		cancel()
+		<-done
+	})
+}
+
+// TestHangs: if a directory on another machine hangs, the node's own backups and its end are not delayed. The
+// directory is used again when it answers.
+func TestHangs(t *testing.T) {
+	dir, also := filepath.Join(t.TempDir(), "backups"), t.TempDir()
+	vtime.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		var answers atomic.Value // a chan struct{} that is closed when the directory answers
+		answers.Store(make(chan struct{}))
+		k := keeper(dir, func(c *Config) {
+			c.Also = also
+			c.Save = func(file string, b []byte) error {
+				if filepath.Dir(file) == also {
+					<-answers.Load().(chan struct{})
+				}
+				return os.WriteFile(file, b, 0o600)
+			}
+		})
+		done := make(chan struct{})
+		go func() { k.Run(ctx); close(done) }()
+		time.Sleep(3*24*time.Hour + time.Hour)
+		if _, err := k.Newest(); err == nil || len(list(dir, "")) != 4 {
+			t.Error("while it hangs:", err, list(dir, ""))
+		}
+		close(answers.Load().(chan struct{}))
+		time.Sleep(time.Hour)
+		if _, err := k.Newest(); err != nil || len(list(also, "c1-node1")) == 0 {
+			t.Error("it answers again:", err, list(also, "c1-node1"))
+		}
+		answers.Store(make(chan struct{}))
+		time.Sleep(24*time.Hour + time.Minute)
+		cancel()
+		<-done
+		close(answers.Load().(chan struct{}))
+	})
+}
+
+// TestFuture: backups whose time is years ahead because of a wrong clock are deleted first, and the new one never is.
+func TestFuture(t *testing.T) {
+	dir := t.TempDir()
+	k := keeper(dir, nil)
+	now := time.Unix(1.8e9, 0)
+	for i := range 2 * keep {
+		at := now.AddDate(0, 0, i)
+		if i < keep {
+			at = at.AddDate(20, 0, 0)
+		}
+		k.places[0].last = time.Time{}
+		k.once(t.Context(), at)
+		if got := newest(dir); i < keep && !got.Equal(at) || len(list(dir, "")) != min(i+1, keep) {
+			t.Fatal(i, got, list(dir, ""))
+		}
+	}
+	if got := newest(dir); !got.Equal(now.AddDate(0, 0, 2*keep-1)) {
+		t.Error("the newest is of", got, "of", list(dir, ""))
+	}
+}
+
+// TestLarge: large backups must leave enough space for the catalog.
+func TestLarge(t *testing.T) {
+	dir, free := t.TempDir(), int64(1<<40)
+	k := keeper(dir, func(c *Config) { c.Disk = func() (int64, int64) { return 30 * int64(len("catalog")), free } })
+	for i := range 5 {
+		k.once(t.Context(), time.Unix(1.8e9, 0).AddDate(0, 0, i))
+	}
+	if all := list(dir, ""); len(all) != 3 {
+		t.Error("more than a tenth of the disk is taken by", all)
+	}
+	free = int64(len("catalog"))
+	k.once(t.Context(), time.Unix(1.9e9, 0))
+	if at, err := k.Newest(); err == nil || at.After(time.Unix(1.89e9, 0)) || len(list(dir, "")) != 3 {
+		t.Error("the disk is nearly full:", at, err, list(dir, ""))
+	}
+}
+
+// TestCopies: if one place fails, the others still get the backup, and the failure is reported.
+func TestCopies(t *testing.T) {
+	var got []string
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		b, _ := io.ReadAll(r.Body)
+		user, _, _ := r.BasicAuth()
+		got = append(got, r.Method+" "+r.URL.Path[:13]+" "+user+" "+string(b))
+		if strings.Contains(r.URL.Path, "/full/") {
+			http.Error(w, "no room", http.StatusInsufficientStorage)
+		}
+	}))
+	defer s.Close()
+	dir := t.TempDir()
+	to := func(path string) func(*Config) {
+		return func(c *Config) {
+			u, err := ParseURL(strings.Replace(s.URL, "://", "://admin:hunter22@", 1) + path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			c.URL, c.Also = u, filepath.Join(dir, "not-mounted")
+		}
+	}
+	err := keeper(dir, to("/dir/")).make(t.Context(), time.Unix(1e9, 0))
+	if err == nil || !strings.Contains(err.Error(), "not-mounted") || len(list(dir, "")) != 1 ||
+		len(got) != 1 || got[0] != "PUT /dir/catalog- admin catalog" {
+		t.Error(err, list(dir, ""), got)
+	}
+	if err = keeper(dir, to("/full/")).make(t.Context(), time.Unix(2e9, 0)); err == nil ||
+		!strings.Contains(err.Error(), "no room") || strings.Contains(err.Error(), "hunter22") ||
+		strings.Contains(err.Error(), "admin") {
+		t.Error(err)
+	}
+	follower := func(c *Config) { to("/dir/")(c); c.Leads, c.Also = func() bool { return false }, "" }
+	if err = keeper(dir, follower).make(t.Context(), time.Unix(3e9, 0)); err != nil || len(got) != 2 {
+		t.Error("a node that does not lead sent one too:", err, got)
+	}
+}
+
+// TestRedirected: a server that redirects the request has not stored the backup, whatever the other address answers.
+func TestRedirected(t *testing.T) {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/login" {
+			http.Redirect(w, r, "/login", http.StatusFound)
+		}
+	}))
+	defer s.Close()
+	u, err := ParseURL(s.URL + "/dir/")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := put(t.Context(), u, "x", []byte("catalog")); err == nil || !strings.Contains(err.Error(), "302") {
+		t.Error(err)
+	}
+}
+
+func TestParseURL(t *testing.T) {
+	for s, ok := range map[string]bool{"https://b/pmsapp/": true, "http://b:8080": true, "ftp://b/": false,
+		"b/pmsapp": false,
+		"https://": false, "https://u:secret@b/?x=1": false, "https://b/%zz": false} {
+		if _, err := ParseURL(s); ok != (err == nil) || err != nil &&
+			(!errors.Is(err, ErrURL) || strings.Contains(err.Error(), "secret")) {
+			t.Error(s, err)
+		}
+	}
+}
+
+// TestSharedDirectory: several nodes and clusters use one directory. Each keeps its newest backups there, and deletes
+// no other file.
+func TestSharedDirectory(t *testing.T) {
+	also := t.TempDir()
+	others := []string{"catalog-20010101-000000.backup", "catalog-before-the-move.backup", "notes.txt",
+		"catalog-20010101-000000-c1-node1-kept.backup", "catalog-20010101-000000-old-c1-node1.backup"}
+	for _, name := range others {
+		if err := os.WriteFile(filepath.Join(also, name), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	owners := []string{"c1-node1", "c1-node11", "c2-node1"}
+	for _, owner := range owners {
+		k := keeper(t.TempDir(), func(c *Config) { c.Also, c.Owner = also, owner })
+		for day := range 2 * keep {
+			k.once(t.Context(), time.Unix(1.8e9, 0).AddDate(0, 0, day))
+		}
+	}
+	for _, owner := range owners {
+		if all := list(also, owner); len(all) != keep {
+			t.Errorf("%s has %v", owner, all)
+		}
+	}
+	if all, err := os.ReadDir(also); err != nil || len(all) != len(others)+keep*len(owners) {
+		t.Errorf("the directory has %v: %v", all, err)
+	}
+}

@@ -1,0 +1,64 @@
+package catalogbackup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+// putLimit is how long it may take to send one backup.
+const putLimit = 5 * time.Minute
+
+// ErrURL is returned for an address to which backups cannot be sent.
+var ErrURL = errors.New("backups are put to an address that begins with https:// or http://, as in " +
+	"https://backup.lan/pmsapp/")
+
+// ParseURL reads the address of a directory on a server that accepts files by HTTP PUT. The error is ErrURL.
+func ParseURL(s string) (*url.URL, error) {
+	u, err := url.Parse(s)
+	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
+		return nil, ErrURL // the error does not contain s, which may have a password
+	}
+	return u, nil
+}
+
+// sender does not follow redirects: most of them turn a PUT into a GET, which succeeds but stores nothing.
+var sender = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+
+// put sends a backup. The user name and the password in the address are sent by basic authentication, and never appear
+// in an error.
+func put(ctx context.Context, dir *url.URL, name string, b []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, putLimit)
+	defer cancel()
+	to := dir.JoinPath(name)
+	place := *to
+	place.User = nil
+	r, err := http.NewRequestWithContext(ctx, http.MethodPut, to.String(), bytes.NewReader(b))
+	if err != nil {
+		return fmt.Errorf("the backup was not sent to %s", place.String())
+	}
+	r.Header.Set("Content-Type", "application/octet-stream")
+	answer, err := sender.Do(r)
+	if err != nil {
+		var where *url.Error
+		if errors.As(err, &where) {
+			err = where.Err
+		}
+		return fmt.Errorf("the backup was not sent to %s: %w", place.String(), err)
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode/100 == 3 {
+		return fmt.Errorf("%s did not accept the backup: %s: name the address to which it redirects", place.String(),
+			answer.Status)
+	}
+	text, _ := io.ReadAll(io.LimitReader(answer.Body, 200))
+	if answer.StatusCode/100 != 2 {
+		return fmt.Errorf("%s did not accept the backup: %s %q", place.String(), answer.Status, text)
+	}
+	return nil
+}

@@ -1,0 +1,29 @@
+package catalogbackup
+
+import "testing"
+
+// TestRisks: backups that are sent without encryption, and passwords that every user can read, are reported. An
+// address without these problems is not.
+func TestRisks(t *testing.T) {
+	for address, c := range map[string]struct{ open, readable bool }{
+		"https://backup.lan/pmsapp/":                 {},
+		"https://user:password@backup.lan/pmsapp/":   {readable: true},
+		"https://user@backup.lan/pmsapp/":            {},
+		"http://backup.lan/pmsapp/":                  {open: true},
+		"http://user:password@backup.lan:80/pmsapp/": {open: true, readable: true},
+	} {
+		u, err := ParseURL(address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := OpenTo(u); (got != "") != c.open {
+			t.Errorf("%s: %q", address, got)
+		}
+		if Readable(u, 0o644) != c.readable || Readable(u, 0o640) {
+			t.Errorf("%s: who can read its password?", address)
+		}
+	}
+	if OpenTo(nil) != "" || Readable(nil, 0o644) {
+		t.Error("there is no address")
+	}
+}

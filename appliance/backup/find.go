@@ -1,0 +1,186 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// listWait is how long a repository may take to list its backups. A call has two minutes in all.
+const listWait = 90 * time.Second
+
+// Found is a backup in a repository.
+type Found struct {
+	Repository catalog.Repository
+	Backup     repository.Backup
+	Shown      api.Backup
+}
+
+func (f Found) id() catalog.BackupID {
+	return catalog.BackupID{Volume: f.Backup.Volume, Snapshot: f.Backup.Snapshot}
+}
+
+// errLacks is returned together with the backups that are left.
+var errLacks = errors.New("a part of the list of backups is damaged, so some may be missing, also the newest")
+
+// list returns the backups in a repository, the oldest first.
+func (c *Calls) list(ctx context.Context, r catalog.Repository) ([]Found, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, listWait, repository.ErrHangs)
+	defer cancel()
+	all, err := c.cfg.Jobs.List(ctx, jobs.PlaceOf(r))
+	if err != nil {
+		return nil, redacted(r, cmp.Or(context.Cause(ctx), err))
+	}
+	if all.Lacks {
+		err = fmt.Errorf("%s: %w", r.Name, errLacks)
+	}
+	return described(c.state(), r, all.Backups), err
+}
+
+// described describes the backups of a listing. A volume has one name in all of them: the one that it has in the
+// cluster, or else that of its newest backup. Of a backup that is being replaced only the later one counts.
+func described(st *catalog.State, r catalog.Repository, all []repository.Backup) (out []Found) {
+	names, seen := map[ids.Volume]string{}, map[catalog.BackupID]bool{}
+	for _, b := range slices.Backward(all) {
+		f := Found{Repository: r, Backup: b}
+		if seen[f.id()] {
+			continue
+		}
+		seen[f.id()] = true
+		v, here := st.Volumes[b.Volume]
+		if here = here && v.Hidden == nil; here {
+			names[b.Volume] = v.Name
+		}
+		names[b.Volume] = cmp.Or(names[b.Volume], fmt.Sprintf("%.200s", b.VolumeName))
+		f.Shown = api.Backup{Repository: r.Name, Volume: names[b.Volume], VolumeID: b.Volume.String(),
+			Name: fmt.Sprintf("%.200s", b.Name), ID: b.Snapshot.String(), Time: b.Time, Size: b.Size,
+			Share: b.Kind == repository.KindShare, Schedule: fmt.Sprintf("%.200s", b.Schedule), Gone: !here,
+			Read: b.Read, Sent: b.Sent}
+		for _, e := range b.Unreadable {
+			f.Shown.Unreadable += e.Len
+		}
+		out = append(out, f)
+	}
+	slices.Reverse(out)
+	return out
+}
+
+// search returns the backups that a query asks for. It asks the repositories at the same time, and names those that
+// fail, or with exact also those that lack backups. If only one is asked, its failure is the error.
+func (c *Calls) search(ctx context.Context, q api.BackupsQuery, exact bool) (all []Found,
+	silent []api.SilentRepository, err error) {
+	st := c.state()
+	asked := st.RepositoriesByName()
+	if q.Repository != "" {
+		r, err := st.RepositoryNamed(q.Repository)
+		if err != nil {
+			return nil, nil, fault.In("repository", err)
+		}
+		asked = []catalog.Repository{r}
+	}
+	lists, errs := make([][]Found, len(asked)), make([]error, len(asked))
+	var work sync.WaitGroup
+	for i, r := range asked {
+		work.Go(func() { lists[i], errs[i] = c.list(ctx, r) })
+	}
+	work.Wait()
+	for i, err := range errs {
+		if lacks := errors.Is(err, errLacks); err != nil && !lacks && len(asked) == 1 {
+			return nil, nil, err
+		} else if err != nil && (exact || !lacks) {
+			silent = append(silent, api.SilentRepository{Name: asked[i].Name, Error: err.Error()})
+		}
+	}
+	return slices.DeleteFunc(slices.Concat(lists...), func(f Found) bool {
+		return q.Volume != "" && f.Shown.Volume != q.Volume && f.Shown.VolumeID != q.Volume
+	}), silent, nil
+}
+
+// ListBackups implements api.BackupsBackend.
+func (c *Calls) ListBackups(ctx context.Context, q api.BackupsQuery) (api.BackupList, error) {
+	all, silent, err := c.search(ctx, q, true)
+	out := api.BackupList{Backups: make([]api.Backup, len(all)), Silent: silent}
+	for i, f := range all {
+		out.Backups[i] = f.Shown
+	}
+	slices.SortStableFunc(out.Backups, func(a, b api.Backup) int {
+		return cmp.Or(cmp.Compare(a.Volume, b.Volume), a.Time.Compare(b.Time))
+	})
+	return out, err
+}
+
+// Backup implements api.BackupsBackend.
+func (c *Calls) Backup(ctx context.Context, n api.BackupName) (api.Backup, error) {
+	f, err := c.Find(ctx, n)
+	return f.Shown, err
+}
+
+// Find finds the one backup that people mean.
+func (c *Calls) Find(ctx context.Context, n api.BackupName) (Found, error) {
+	if n.Volume == "" {
+		return Found{}, api.Errorf(api.ErrInvalid, "", "no volume is named")
+	}
+	all, silent, err := c.search(ctx, api.BackupsQuery{Repository: n.Repository, Volume: n.Volume},
+		n.Backup == api.LatestBackup)
+	if err != nil {
+		return Found{}, err
+	}
+	if len(silent) > 0 { // It may have a newer backup, or another one of that name.
+		return Found{}, api.Errorf(api.ErrConflict.In("repository"), "name another repository with --from; "+
+			"if pmsapp backup list shows the backup, you can also give its name", "%s", silent[0].Error)
+	}
+	return choose(all, n)
+}
+
+// choose picks a backup among those of the volumes with the right name, which are in the order of their listings.
+func choose(all []Found, n api.BackupName) (Found, error) {
+	if len(all) == 0 {
+		return Found{}, api.Errorf(api.ErrNotFound, "pmsapp backup list shows all backups",
+			"there is no backup of %.200q", n.Volume)
+	}
+	if n.Backup != api.LatestBackup {
+		all = slices.DeleteFunc(all, func(f Found) bool { return f.Shown.Name != n.Backup && f.Shown.ID != n.Backup })
+	}
+	switch {
+	case len(all) == 0:
+		return Found{}, api.Errorf(api.ErrNotFound, "pmsapp backup list shows all backups",
+			"%.200s has no backup %.200q", n.Volume, n.Backup)
+	case all[0].Repository.ID != all[len(all)-1].Repository.ID:
+		return Found{}, api.Errorf(api.ErrConflict.In("repository"), "name one with --from",
+			"both %s and %s have such a backup", all[0].Repository.Name, all[len(all)-1].Repository.Name)
+	case len(all) > 1 && n.Backup != api.LatestBackup:
+		return Found{}, api.Errorf(api.ErrConflict, "name one by its id, which pmsapp backup list --json shows",
+			"%d backups of %.200s have the name %.200s", len(all), n.Volume, n.Backup)
+	}
+	f := all[len(all)-1]
+	if n.Backup == api.LatestBackup && f.isSuspect() {
+		return Found{}, api.Errorf(api.ErrConflict, "name the backup that you want; pmsapp backup list shows all",
+			"the newest backup of %.200s, %s, has not passed its check and may be damaged", n.Volume, f.Shown.Name)
+	}
+	return f, nil
+}
+
+// isSuspect reports whether f, which is the newest backup of its volume, has failed a check. Such a backup
+// stays in the repository, because it may be better than none.
+func (f Found) isSuspect() bool {
+	w, isWanted := f.Repository.WantedOf(f.Backup.Snapshot)
+	last := f.Repository.Last[f.Backup.Volume]
+	switch {
+	case last.BackupID == f.id():
+		return last.Bad
+	case isWanted:
+		return w.Redo == catalog.RedoMend
+	}
+	return last.Failure.Cause == catalog.CauseDamaged // The backup was given up because it was damaged.
+}

@@ -1,0 +1,168 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// CreateBackup implements api.BackupsBackend.
+func (c *Calls) CreateBackup(ctx context.Context, request string, n api.NewBackup) (api.BackupJob, error) {
+	if len(n.Volumes) == 0 {
+		return api.BackupJob{}, api.Errorf(api.ErrInvalid.In("volumes"), "name one at least", "volumes: there is none")
+	}
+	if n.Name == api.LatestBackup {
+		return api.BackupJob{}, api.Errorf(api.ErrInvalid.In("name"), "choose another name",
+			"%q stands for the newest backup", n.Name)
+	}
+	r, err := writable(c.state(), n.Repository)
+	if err != nil {
+		return api.BackupJob{}, fault.In("repository", err)
+	}
+	run, err := c.cfg.Node.SnapshotFor(ctx, request, api.NewSnapshot{Volumes: n.Volumes, Name: n.Name}, r.ID)
+	if err != nil {
+		return api.BackupJob{}, err
+	}
+	j, err := c.BackupJob(ctx, run.String())
+	j.Volumes = n.Volumes
+	return j, err
+}
+
+// writable returns the repository with this name or, without a name, the only one that the cluster writes to.
+func writable(st *catalog.State, name string) (catalog.Repository, error) {
+	all := st.RepositoriesByName()
+	own := slices.DeleteFunc(slices.Clone(all), func(r catalog.Repository) bool { return r.MayWrite() != nil })
+	switch {
+	case name != "":
+		r, err := st.RepositoryNamed(name)
+		return r, cmp.Or(err, r.MayWrite())
+	case len(all) == 0:
+		return catalog.Repository{}, api.Errorf(api.ErrNotFound, "pmsapp repository add creates one",
+			"the cluster has no repository")
+	case len(own) == 0:
+		return catalog.Repository{}, all[0].MayWrite()
+	case len(own) > 1:
+		return catalog.Repository{}, api.Errorf(api.ErrInvalid, "name one with --to",
+			"the cluster writes to %d repositories", len(own))
+	}
+	return own[0], nil
+}
+
+// deleteWait is how long a call waits for the deletion of a backup, which may have to wait for another job.
+const deleteWait = 20 * time.Second
+
+// DeleteBackup implements api.BackupsBackend. The deletion is in the catalog when it returns. Usually it is done, too.
+func (c *Calls) DeleteBackup(ctx context.Context, request string, n api.BackupName) error {
+	if again, err := c.cfg.Requests.Applied(ctx, request); again || err != nil {
+		return err
+	}
+	f, err := c.Find(ctx, n)
+	if err != nil {
+		return err
+	}
+	id := f.Repository.ID
+	if err := c.propose(ctx, request, catalog.DeleteBackups{Repository: id,
+		Backups: []catalog.BackupID{f.id()}}); err != nil {
+		return err
+	}
+	await.Within(ctx, deleteWait, func() bool { return !slices.Contains(c.state().Repositories[id].Deletions, f.id()) })
+	return new(c.state().Repositories[id]).MayWrite() // Deletions are given up if another cluster has written there.
+}
+
+// VerifyBackups implements api.BackupJobsBackend.
+func (c *Calls) VerifyBackups(ctx context.Context, request, name string, v api.VerifyBackups) (api.BackupJob, error) {
+	r, err := c.state().RepositoryNamed(name)
+	if err == nil {
+		err = c.propose(ctx, request, catalog.WantCheck{Repository: r.ID, AllData: v.AllData})
+	}
+	if err != nil {
+		return api.BackupJob{}, err
+	}
+	r = c.state().Repositories[r.ID]
+	index := r.Upkeep.Answered // The check may have ended already.
+	if r.Check != nil {
+		index = r.Check.Index
+	}
+	return c.BackupJob(ctx, checkID(r, index))
+}
+
+// checkID returns the id of the job for a check that a person has asked for. That of a backup is the id of its run, and
+// that of a restore the id of its volume.
+func checkID(r catalog.Repository, index uint64) string { return fmt.Sprintf("%s-%d", r.ID, index) }
+
+// parseJob is the reverse. index is 0 unless the job is a check. id is zero if the text is no id.
+func parseJob(job string) (id ids.ID, index uint64) {
+	text, number, _ := strings.Cut(job, "-")
+	id, _ = ids.Parse(text)
+	index, _ = strconv.ParseUint(number, 10, 64)
+	return id, index
+}
+
+// BackupJobs implements api.BackupJobsBackend.
+func (c *Calls) BackupJobs(context.Context) ([]api.BackupJob, error) {
+	return c.look(c.state()).all(), nil
+}
+
+// BackupStatus returns the part of the status about backups, or nil if the cluster has no repository.
+func (c *Calls) BackupStatus(st *catalog.State) *api.BackupStatus {
+	s := statusOf(st)
+	if s != nil {
+		s.Jobs = c.look(st).all()
+	}
+	return s
+}
+
+// Filling returns the job that restores a volume, or nil if the volume is whole.
+func (c *Calls) Filling(st *catalog.State, v catalog.Volume) *api.BackupJob {
+	if v.Restoring == nil {
+		return nil
+	}
+	return new(c.look(st).restore(v))
+}
+
+func (c *Calls) look(st *catalog.State) sight { return sight{st, c.cfg.Jobs.Present()} }
+
+// BackupJob implements api.BackupJobsBackend.
+func (c *Calls) BackupJob(_ context.Context, job string) (api.BackupJob, error) {
+	if j, ok := c.look(c.state()).one(job); ok {
+		return j, nil
+	}
+	return api.BackupJob{}, api.Errorf(api.ErrNotFound, "pmsapp status shows the jobs",
+		"there is no job %.100q: it was cancelled, or has ended long ago", job)
+}
+
+// CancelBackupJob implements api.BackupJobsBackend. Cancelling a restore deletes its volume, which no host has used.
+func (c *Calls) CancelBackupJob(ctx context.Context, request, job string) error {
+	if again, err := c.cfg.Requests.Applied(ctx, request); again || err != nil {
+		return err
+	}
+	st := c.state()
+	id, index := parseJob(job)
+	if _, cleans := st.Repositories[id]; cleans && index == 0 {
+		return api.Errorf(api.ErrConflict, "it ends by itself", "the cleaning of a repository cannot be cancelled")
+	}
+	j, err := c.BackupJob(ctx, job)
+	if err != nil {
+		return err
+	}
+	r, _ := st.RepositoryNamed(j.Repository) // A job that has not ended has one.
+	switch {
+	case st.Volumes[ids.Volume(id)].Restoring != nil:
+		return c.cfg.Node.DeleteVolume(ctx, request, id.String(), false)
+	case j.Ended():
+		return api.Errorf(api.ErrConflict, "", "the %s has ended already", j.Kind)
+	case j.Kind == api.JobBackup:
+		return c.propose(ctx, request, catalog.CancelBackups{Repository: r.ID, Run: id})
+	}
+	return c.propose(ctx, request, catalog.CancelBackups{Repository: r.ID, Check: true})
+}

@@ -1,0 +1,106 @@
+package jobs
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/plan"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// backUp gives a backup its turn. It ends with the backup, or with a checkpoint.
+func (w *worker) backUp(ctx context.Context, want catalog.WantedBackup) error {
+	l, err := w.list()
+	if err != nil {
+		return err
+	}
+	saved := catalog.BackupSaved{Job: w.task.about(), Snapshot: want.Snapshot}
+	if made, ok := plan.Made(want, l.Listing); ok {
+		saved.Figures = figuresOf(l.manifests[made.ID], 0)
+		return w.propose(ctx, saved)
+	}
+	progress := catalog.BackupProgress{Job: w.task.about(), Snapshot: want.Snapshot}
+	if err := w.propose(ctx, progress); err != nil {
+		return err
+	}
+	began := time.Now()
+	b, err := w.write(ctx, want, l)
+	if err != nil {
+		return err
+	}
+	if b.Checkpoint {
+		progress.Offset = max(b.Offset, 1)
+		return w.propose(ctx, progress)
+	}
+	if want.Redo == "" {
+		l.add(b)
+	} else if b, saved.Differs, err = w.replace(want, l, b); err != nil {
+		return err
+	}
+	saved.Figures = figuresOf(b, time.Since(began))
+	return w.propose(ctx, saved)
+}
+
+// write has the child store a snapshot.
+func (w *worker) write(ctx context.Context, want catalog.WantedBackup, l *listing) (repository.Backup, error) {
+	src, err := w.openSource(ctx, want.BackupID)
+	if err != nil {
+		return repository.Backup{}, err
+	}
+	defer src.Close()
+	st, r := w.now()
+	v, d := st.Volumes[want.Volume], plan.Describe(st, r, want, l.Listing)
+	job := repository.ImageJob{Turn: w.cfg.Turn, Backup: repository.Backup{Cluster: w.clusterName(), Volume: v.ID,
+		VolumeName: v.Name, Lineage: d.Lineage, Snapshot: d.Snapshot, Name: want.Name, Time: src.Time, Run: d.Run,
+		Schedule: st.Schedules[d.Schedule].Name, ScheduleID: d.Schedule, Due: d.Time, Order: d.Order,
+		Size: src.Visible(), BlockSize: v.Logical}}
+	base, ok := plan.BaseOf(st, r, want, l.Listing)
+	if ok {
+		job.Base = base.ID
+	}
+	if v.Share {
+		return w.writeShare(ctx, job, src, base.BackupID)
+	}
+	return w.child.WriteImage(job, src)
+}
+
+// replace leaves one manifest of a backup that was made again, and returns it.
+func (w *worker) replace(want catalog.WantedBackup, l *listing, again repository.Backup) (kept repository.Backup,
+	differs bool, err error) {
+	w.listing = nil
+	all := manifestsOf(l.Backups, want.BackupID)
+	if len(all) == 0 {
+		return again, false, nil
+	}
+	kept, differs = better(want.Redo, l.manifests[all[0]], again)
+	others := slices.DeleteFunc(append(all, again.ID), func(id string) bool { return id == kept.ID })
+	return kept, differs, w.child.Delete(others...)
+}
+
+// better chooses between the first backup of a snapshot and one that was made again. differs says that the first one
+// was wrong although it had passed its check. A backup with unreadable ranges proves nothing about another one, and
+// never replaces a good one.
+func better(why catalog.Redo, first, again repository.Backup) (kept repository.Backup, differs bool) {
+	switch {
+	case why == catalog.RedoMend:
+		return again, false
+	case first.Content == again.Content || len(again.Unreadable) > 0:
+		return first, false
+	}
+	return again, len(first.Unreadable) == 0
+}
+
+func figuresOf(b repository.Backup, took time.Duration) catalog.BackupFigures {
+	return catalog.BackupFigures{Size: b.Size, Changed: b.Read, Read: b.Read, Sent: b.Sent, Full: b.Base == "",
+		Damaged: lengthOf(b.Unreadable), Seconds: int64(took.Round(time.Second).Seconds())}
+}
+
+func lengthOf(ranges []block.Extent) (n int64) {
+	for _, x := range ranges {
+		n += x.Len
+	}
+	return n
+}

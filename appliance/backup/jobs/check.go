@@ -1,0 +1,125 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs/child"
+	"github.com/pmsapp/pmsapp/appliance/backup/plan"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// check checks backups, and records which of them have passed (invariant 37).
+func (w *worker) check(ctx context.Context, c plan.Check) error {
+	l, err := w.list()
+	if err != nil {
+		return err
+	}
+	subjects, failed := subjectsOf(c, l)
+	checked, err := w.child.Check(repository.CheckJob{Backups: slices.Sorted(maps.Keys(subjects)), From: c.From,
+		To: c.To})
+	if err != nil {
+		return err
+	}
+	_, r := w.now()
+	var pieces []string
+	var run repository.Run // the newest one, if it is damaged
+	for _, d := range checked.Damage {
+		failed, pieces = append(failed, subjects[d.Backup]), append(pieces, d.Pieces...)
+		if damaged, isRun := l.runs[d.Backup]; isRun {
+			run = damaged
+		}
+		b := l.manifests[d.Backup]
+		w.cfg.Log.Error("a backup is damaged", "repository", r.Name, "manifest", d.Backup, "volume", b.VolumeName,
+			"backup", b.Name, "ranges", len(d.Ranges), "files", d.Files)
+	}
+	// A volume that is not served must not hold up the others. Its backup stays unchecked, and is tried again.
+	var postponed error
+	var judged []catalog.BackupID
+	for _, id := range c.New {
+		if b, _ := l.Of(id); !slices.Contains(failed, id) {
+			samples, err := w.compare(ctx, id, b.ID)
+			switch {
+			case errors.Is(err, errSnapshot):
+				postponed = err
+				continue
+			case err != nil:
+				return err
+			case !samples.Equal:
+				w.cfg.Log.Error("a backup differs from its snapshot", "repository", r.Name, "manifest", b.ID)
+				failed, pieces = append(failed, id), append(pieces, samples.Pieces...)
+			}
+		}
+		judged = append(judged, id)
+	}
+	if c.New = judged; postponed != nil && len(judged) == 0 {
+		return postponed
+	}
+	// Damaged pieces are forgotten first. Otherwise the backup that is made again would use them, and count as mended.
+	if err := w.mend(ctx, pieces, run, l); err != nil {
+		return fmt.Errorf("the check has found damaged pieces, and cannot have them replaced: %w", err)
+	}
+	return w.propose(ctx, c.Outcome(w.task.about(), failed))
+}
+
+// subjectsOf returns what a check looks at, by the ids of the manifests. A run counts as a backup of no volume. missing
+// has the backups that the repository should have, and does not list.
+func subjectsOf(c plan.Check, l *listing) (subjects map[string]catalog.BackupID, missing []catalog.BackupID) {
+	listed := map[catalog.BackupID]string{}
+	for _, b := range l.Backups {
+		listed[b.BackupID] = b.ID
+	}
+	subjects = map[string]catalog.BackupID{}
+	for _, id := range slices.Concat(c.New, c.Last) {
+		if manifest, ok := listed[id]; ok {
+			subjects[manifest] = id
+		} else {
+			missing = append(missing, id)
+		}
+	}
+	if run, ok := l.NewestRun(); ok && c.All {
+		subjects[run.ID] = catalog.BackupID{Snapshot: run.Run}
+		for _, id := range run.Backups {
+			if manifest, ok := listed[id]; ok { // a person may have deleted it
+				subjects[manifest] = id
+			}
+		}
+	}
+	return subjects, missing
+}
+
+// compare compares samples of a backup with its snapshot. If that was deleted, nothing speaks against the backup.
+func (w *worker) compare(ctx context.Context, id catalog.BackupID, manifest string) (child.Compared, error) {
+	if !w.cfg.Cluster.State().HasSnapshot(id) {
+		return child.Compared{Equal: true}, nil
+	}
+	src, err := w.openSource(ctx, id)
+	if err != nil {
+		return child.Compared{}, err
+	}
+	defer src.Close()
+	if src.Files != nil {
+		return w.child.CompareShare(manifest, repository.TreeAt(*src.Files), src)
+	}
+	return w.child.Compare(manifest, src)
+}
+
+// mend makes the repository forget damaged pieces, so that the next backup stores them again. A damaged run is
+// saved anew, since the whole site cannot be restored without it. Only the writer does this.
+func (w *worker) mend(ctx context.Context, pieces []string, run repository.Run, l *listing) error {
+	if _, r := w.now(); len(pieces) == 0 || r.MayWrite() != nil {
+		return nil
+	}
+	if isWriter, err := w.claim(ctx); err != nil || !isWriter {
+		return err
+	}
+	if err := w.child.Mend(pieces); err != nil || run.ID == "" {
+		return err
+	}
+	_, err := w.writeRun(run, l)
+	return err
+}

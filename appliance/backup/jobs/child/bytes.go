@@ -1,0 +1,180 @@
+package child
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs/wire"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// This file lets one process read what the other one has open: a snapshot of the leader, or an image of the child.
+
+const (
+	maxRead = 4 << 20 // how many bytes one call reads at most
+	perPage = 8192    // how many ranges one call returns at most
+)
+
+// Bytes is a snapshot or an image, as repository.Source describes it. A snapshot also has the method Diff.
+type Bytes interface {
+	ReadAt(ctx context.Context, b []byte, off int64) error
+	Data(ctx context.Context, off, end int64, fn func(block.Extent) error) error
+}
+
+// handle names Bytes that one process offers to the other.
+type handle int
+
+// offers has what the other process may read.
+type offers struct {
+	mu   sync.Mutex // guards the fields below
+	last handle
+	all  map[handle]Bytes
+}
+
+// offer lets the other process read b, until withdraw is called.
+func (o *offers) offer(b Bytes) (h handle, withdraw func()) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.all == nil {
+		o.all = map[handle]Bytes{}
+	}
+	o.last++
+	h = o.last
+	o.all[h] = b
+	return h, func() {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		delete(o.all, h)
+	}
+}
+
+func (o *offers) find(s span) (Bytes, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	b := o.all[s.Of]
+	if b == nil || s.Off < 0 || s.End < s.Off {
+		return nil, block.ErrRange
+	}
+	return b, nil
+}
+
+func (o *offers) handle(h wire.Handlers) {
+	callRead.HandleFetch(h, o.read)
+	callRanges.Handle(h, o.ranges)
+}
+
+func (o *offers) read(ctx context.Context, s span) (r readResult, b []byte, err error) {
+	from, err := o.find(s)
+	if err != nil || s.End-s.Off > maxRead {
+		return r, nil, block.ErrRange
+	}
+	b = block.Get(int(s.End - s.Off))
+	err = from.ReadAt(ctx, b, s.Off)
+	if f, ok := errors.AsType[*repository.Failure](err); ok && len(f.Ranges) > 0 {
+		return readResult{Damaged: f.Ranges}, b, nil
+	}
+	if errors.Is(err, block.ErrMedium) {
+		return readResult{Medium: true}, nil, nil
+	}
+	return r, b, err
+}
+
+var errPageFull = errors.New("the page is full")
+
+func (o *offers) ranges(ctx context.Context, q rangesOf) (page, error) {
+	from, err := o.find(q.Span)
+	if err != nil {
+		return page{}, err
+	}
+	p := page{Next: q.Span.End}
+	add := func(x block.Extent) error {
+		if len(p.Ranges) == perPage {
+			p.Next = x.Off
+			return errPageFull
+		}
+		p.Ranges = append(p.Ranges, x)
+		return nil
+	}
+	snapshot, isSnapshot := from.(repository.Source)
+	switch {
+	case q.Than.IsZero():
+		err = from.Data(ctx, q.Span.Off, q.Span.End, add)
+	case isSnapshot:
+		err = snapshot.Diff(ctx, q.Than, q.Span.Off, q.Span.End, add)
+	default:
+		err = block.ErrRange
+	}
+	if p.Next < q.Span.End {
+		return p, nil
+	}
+	return p, err
+}
+
+// offered reads what the other process offers. It implements repository.Source. A call that is under way does not end
+// with its context, but with the connection.
+type offered struct {
+	end *wire.End
+	of  handle
+}
+
+// ReadAt implements repository.Source. For an image it does what repository.Image.ReadAt does.
+func (o offered) ReadAt(ctx context.Context, b []byte, off int64) error {
+	var damaged []block.Extent
+	for len(b) > 0 {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		want := min(len(b), maxRead)
+		r, n, err := callRead.Fetch(o.end, span{o.of, off, off + int64(want)}, b[:want])
+		switch {
+		case err != nil:
+			return err
+		case r.Medium:
+			return block.ErrMedium
+		case n != want:
+			return fmt.Errorf("a read of %d bytes has returned %d", want, n)
+		}
+		damaged = append(damaged, r.Damaged...)
+		b, off = b[n:], off+int64(n)
+	}
+	if len(damaged) > 0 {
+		return &repository.Failure{Problem: repository.ErrDamaged, Text: repository.ErrDamaged.Error(), Ranges: damaged}
+	}
+	return nil
+}
+
+// Data implements repository.Source.
+func (o offered) Data(ctx context.Context, off, end int64, fn func(block.Extent) error) error {
+	return o.walk(ctx, rangesOf{Span: span{o.of, off, end}}, fn)
+}
+
+// Diff implements repository.Source.
+func (o offered) Diff(ctx context.Context, than ids.ID, off, end int64, fn func(block.Extent) error) error {
+	if than.IsZero() {
+		return errors.New("a snapshot can only be compared with another one")
+	}
+	return o.walk(ctx, rangesOf{span{o.of, off, end}, than}, fn)
+}
+
+func (o offered) walk(ctx context.Context, q rangesOf, fn func(block.Extent) error) error {
+	for q.Span.Off < q.Span.End {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		p, err := callRanges.Call(o.end, q)
+		if err != nil {
+			return err
+		}
+		for _, x := range p.Ranges {
+			if err := fn(x); err != nil {
+				return err
+			}
+		}
+		q.Span.Off = p.Next
+	}
+	return nil
+}

@@ -1,0 +1,131 @@
+package child
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs/wire"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/internal/fault"
+)
+
+// ErrDied is returned if the process, or the connection to its node, has ended in the middle of a call.
+var ErrDied = fault.New(fault.Conflict, "the process for backups has ended unexpectedly",
+	"the log of its node says why; the kernel ends it first when memory is short")
+
+// Hooks are the functions that a Child calls.
+type Hooks struct {
+	// Confirm is as in repository.Hooks. If it is nil, the child can delete nothing and write no index.
+	Confirm func(context.Context) error
+	// Progress is told every second how far a backup or a check is. It may be nil.
+	Progress func(repository.Progress)
+	// Log is told if the leader panics while it answers the child. Jobs sets it.
+	Log *slog.Logger
+}
+
+// Child is the leader's handle of a child. It is safe for concurrent use. Its methods are those of
+// repository.Repository. They take no context, because they all end with that of Attach.
+type Child struct {
+	end       *wire.End
+	life      context.Context // ends with the child; its cause is the error of all calls that are cut short
+	kill      context.CancelCauseFunc
+	snapshots offers
+	work      sync.WaitGroup
+
+	asking    atomic.Int64 // how many calls to the child are under way
+	answering atomic.Int64 // how many calls of the child are under way
+}
+
+// Attach talks to a child by conn. Closing conn must kill the child. That happens when ctx ends, when the child hangs,
+// and at the latest in Close, which must be called.
+func Attach(ctx context.Context, conn io.ReadWriteCloser, hooks Hooks) *Child {
+	c := &Child{}
+	c.life, c.kill = context.WithCancelCause(ctx)
+	h := wire.Handlers{}
+	c.snapshots.handle(h)
+	callConfirm.Handle(h, func(ctx context.Context, _ none) (none, error) {
+		if hooks.Confirm == nil {
+			return none{}, repository.ErrReadOnly
+		}
+		return none{}, hooks.Confirm(ctx)
+	})
+	c.end = wire.Open(conn, h.Contained(cmp.Or(hooks.Log, slog.New(slog.DiscardHandler))).Counted(&c.answering))
+	c.work.Go(func() {
+		select {
+		case <-c.life.Done():
+		case <-c.end.Done():
+			c.kill(ErrDied)
+		}
+		c.end.Close()
+	})
+	c.work.Go(func() { c.watch(hooks.Progress) })
+	return c
+}
+
+// Close kills the child. It does not wait for the process, only until nothing reads a snapshot any more.
+func (c *Child) Close() {
+	c.kill(context.Canceled)
+	c.work.Wait()
+	c.end.Wait()
+}
+
+// watch asks for the pulse until the child ends, and kills a child that does not answer or stands still.
+func (c *Child) watch(progress func(repository.Progress)) {
+	w := watch{at: time.Now()}
+	for {
+		silent := time.AfterFunc(silence, func() { c.kill(repository.ErrHangs) })
+		p, err := callPulse.Call(c.end, none{})
+		silent.Stop()
+		if err != nil {
+			c.kill(c.explain(err))
+			return
+		}
+		if progress != nil {
+			progress(p.Progress)
+		}
+		if w.stands(time.Now(), p, c.asking.Load() == 0 || c.answering.Load() > 0) {
+			c.kill(repository.ErrHangs)
+		}
+		select {
+		case <-time.After(beat):
+		case <-c.life.Done():
+			return
+		}
+	}
+}
+
+// explain replaces the error of a call that was cut short by the reason for that.
+func (c *Child) explain(err error) error {
+	if errors.Is(err, wire.ErrClosed) {
+		c.kill(ErrDied) // the first cause counts
+		return context.Cause(c.life)
+	}
+	return err
+}
+
+// asks counts a call to the child. The function that it returns ends the call, and explains its error.
+func (c *Child) asks() func(*error) {
+	c.asking.Add(1)
+	return func(err *error) {
+		c.asking.Add(-1)
+		*err = c.explain(*err)
+	}
+}
+
+// ask calls a method of the child.
+func ask[In, Out any](c *Child, m wire.Method[In, Out], in In) (_ Out, err error) {
+	defer c.asks()(&err)
+	return m.Call(c.end, in)
+}
+
+// tell is ask for a method without a result.
+func tell[In any](c *Child, m wire.Method[In, none], in In) error {
+	_, err := ask(c, m, in)
+	return err
+}

@@ -1,0 +1,218 @@
+package child
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs/wire"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/nfs3"
+	"github.com/pmsapp/pmsapp/nfs"
+)
+
+// These calls read the files of one backup. They are methods of repository.Files.
+const (
+	callOpenFiles wire.Method[filesOf, openFiles]       = "open-files"
+	callPeek      wire.Method[fileQuestion, fileAnswer] = "peek"
+	callPeekName  wire.Method[fileQuestion, fileAnswer] = "peek-name"
+	callReaddir   wire.Method[fileQuestion, fileAnswer] = "readdir"
+	callReadlink  wire.Method[fileQuestion, fileAnswer] = "readlink"
+	callNextData  wire.Method[fileQuestion, fileAnswer] = "next-data"
+	callReadFile  wire.Method[fileQuestion, fileAnswer] = "read-file"
+)
+
+// Names and the texts of links are bytes here, because JSON would change a string that is not UTF-8.
+type (
+	filesOf struct {
+		Backup     string
+		Incomplete bool
+	}
+	openFiles struct {
+		Root  nfs.Ref
+		Bytes int64
+	}
+	fileQuestion struct {
+		File nfs.Ref
+		Name []byte `json:",omitempty"`
+		Off  uint64 `json:",omitempty"` // or the cookie
+		N    int    `json:",omitempty"` // how many bytes or entries
+	}
+	fileAnswer struct {
+		Status  nfs3.Status `json:",omitempty"` // such as nfs3.ErrNoEnt; other errors are those of the call
+		File    nfs.File    `json:",omitzero"`
+		Entries []fileEntry `json:",omitempty"`
+		Text    []byte      `json:",omitempty"`
+		Off     uint64      `json:",omitempty"`
+		N       int         `json:",omitempty"`
+		Lost    int64       `json:",omitempty"` // of this read
+		EOF     bool        `json:",omitempty"`
+	}
+	fileEntry struct {
+		Name   []byte
+		Cookie uint64
+		File   nfs.File
+	}
+)
+
+// maxEntries is how many entries of a directory an answer has at most.
+const maxEntries = 1024
+
+// handleFiles adds the child's side of the calls for files.
+func (s *server) handleFiles(h wire.Handlers) {
+	var open atomic.Pointer[repository.Files]
+	callOpenFiles.Handle(h, with(s, func(r opened, ctx context.Context, q filesOf) (openFiles, error) {
+		f, err := r.NewReader(ctx).Files(ctx, q.Backup) // the reader ends with the connection
+		if err != nil {
+			return openFiles{}, err
+		}
+		f.Incomplete = q.Incomplete
+		open.Store(f)
+		return openFiles{f.Root(), f.Bytes()}, nil
+	}))
+	for m, fn := range map[wire.Method[fileQuestion, fileAnswer]]fileHandler{callPeek: peek, callPeekName: peekName,
+		callReaddir: readdir, callReadlink: readlink, callNextData: nextData, callReadFile: readFile} {
+		m.HandleFetch(h, func(ctx context.Context, q fileQuestion) (a fileAnswer, bulk []byte, err error) {
+			f := open.Load()
+			if f == nil {
+				return a, nil, errNotOpen
+			}
+			if bulk, err = fn(ctx, f, q, &a); !errors.Is(err, repository.ErrDamaged) && errors.As(err, &a.Status) {
+				err = nil
+			}
+			return a, bulk, err
+		})
+	}
+}
+
+// fileHandler answers a question about a file. It returns the bytes that follow the answer.
+type fileHandler func(context.Context, *repository.Files, fileQuestion, *fileAnswer) ([]byte, error)
+
+func peek(_ context.Context, f *repository.Files, q fileQuestion, a *fileAnswer) (_ []byte, err error) {
+	a.File, err = f.Peek(q.File)
+	return nil, err
+}
+
+func peekName(_ context.Context, f *repository.Files, q fileQuestion, a *fileAnswer) (_ []byte, err error) {
+	a.File, err = f.PeekName(q.File, string(q.Name))
+	return nil, err
+}
+
+func readdir(ctx context.Context, f *repository.Files, q fileQuestion, a *fileAnswer) ([]byte, error) {
+	page, err := f.Readdir(ctx, q.File, q.Off, nfs3.Verifier{}, min(q.N, maxEntries))
+	for _, e := range page.Entries {
+		a.Entries = append(a.Entries, fileEntry{[]byte(e.Name), e.Cookie, e.Node})
+	}
+	a.EOF = page.EOF
+	return nil, err
+}
+
+func readlink(ctx context.Context, f *repository.Files, q fileQuestion, a *fileAnswer) ([]byte, error) {
+	text, _, err := f.Readlink(ctx, q.File)
+	a.Text = []byte(text)
+	return nil, err
+}
+
+func nextData(ctx context.Context, f *repository.Files, q fileQuestion, a *fileAnswer) (_ []byte, err error) {
+	a.Off, a.N, err = f.NextData(ctx, q.File, q.Off)
+	return nil, err
+}
+
+func readFile(ctx context.Context, f *repository.Files, q fileQuestion, a *fileAnswer) ([]byte, error) {
+	if q.N <= 0 || q.N > nfs3.MaxIO {
+		return nil, nfs3.ErrInval
+	}
+	b := block.Get(q.N)
+	got, lost, err := f.ReadOrZeros(ctx, q.File, q.Off, b)
+	if a.EOF, a.Lost = got.EOF, lost; got.N == 0 {
+		block.Put(b)
+		return nil, err
+	}
+	return b[:got.N], err
+}
+
+// Files has the files of a backup, as repository.Files does. It implements restore.Past.
+type Files struct {
+	c    *Child
+	open openFiles
+	lost atomic.Int64
+}
+
+// OpenFiles opens the files of a backup. They can be read until the child ends, or opens other ones. With incomplete,
+// what is damaged reads as zeros.
+func (c *Child) OpenFiles(backup string, incomplete bool) (*Files, error) {
+	open, err := ask(c, callOpenFiles, filesOf{backup, incomplete})
+	if err != nil {
+		return nil, err
+	}
+	return &Files{c: c, open: open}, nil
+}
+
+// ask makes a call. b gets the bytes that follow the answer.
+func (f *Files) ask(m wire.Method[fileQuestion, fileAnswer], q fileQuestion, b []byte) (a fileAnswer, n int,
+	err error) {
+	defer f.c.asks()(&err)
+	switch a, n, err = m.Fetch(f.c.end, q, b); {
+	case errors.Is(err, repository.ErrDamaged):
+		err = fmt.Errorf("%w (%w)", err, nfs3.ErrIO)
+	case err == nil && a.Status != 0:
+		err = a.Status
+	}
+	return a, n, err
+}
+
+// Bytes returns about how much data the files have.
+func (f *Files) Bytes() int64 { return f.open.Bytes }
+
+// Lost returns how many bytes were read as zeros because they are damaged.
+func (f *Files) Lost() int64 { return f.lost.Load() }
+
+// Root implements restore.Past.
+func (f *Files) Root() nfs.Ref { return f.open.Root }
+
+// Confirm implements restore.Past. A backup never changes.
+func (f *Files) Confirm(ctx context.Context) error { return ctx.Err() }
+
+// Peek implements restore.Past.
+func (f *Files) Peek(ref nfs.Ref) (nfs.File, error) {
+	a, _, err := f.ask(callPeek, fileQuestion{File: ref}, nil)
+	return a.File, err
+}
+
+// PeekName implements restore.Past.
+func (f *Files) PeekName(dir nfs.Ref, name string) (nfs.File, error) {
+	a, _, err := f.ask(callPeekName, fileQuestion{File: dir, Name: []byte(name)}, nil)
+	return a.File, err
+}
+
+// Readdir implements restore.Past.
+func (f *Files) Readdir(_ context.Context, dir nfs.Ref, cookie uint64, _ nfs3.Verifier, most int) (nfs.ReaddirResult,
+	error) {
+	a, _, err := f.ask(callReaddir, fileQuestion{File: dir, Off: cookie, N: most}, nil)
+	out := nfs.ReaddirResult{EOF: a.EOF}
+	for _, e := range a.Entries {
+		out.Entries = append(out.Entries, nfs.Entry{Name: string(e.Name), Cookie: e.Cookie, Node: e.File})
+	}
+	return out, err
+}
+
+// Readlink implements restore.Past.
+func (f *Files) Readlink(_ context.Context, ref nfs.Ref) (string, *nfs3.Attr, error) {
+	a, _, err := f.ask(callReadlink, fileQuestion{File: ref}, nil)
+	return string(a.Text), nil, err
+}
+
+// NextData implements restore.Past.
+func (f *Files) NextData(_ context.Context, ref nfs.Ref, off uint64) (uint64, int, error) {
+	a, _, err := f.ask(callNextData, fileQuestion{File: ref, Off: off}, nil)
+	return a.Off, a.N, err
+}
+
+// Read implements restore.Past.
+func (f *Files) Read(_ context.Context, ref nfs.Ref, off uint64, p []byte) (nfs.ReadResult, error) {
+	a, n, err := f.ask(callReadFile, fileQuestion{File: ref, Off: off, N: len(p)}, p)
+	f.lost.Add(a.Lost)
+	return nfs.ReadResult{N: n, EOF: a.EOF}, err
+}

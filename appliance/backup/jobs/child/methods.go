@@ -1,0 +1,92 @@
+// Package child has both sides of the process that works with a repository: Main is the process, and Child is the
+// leader's handle of it. A child opens one repository, for one job, one restore or one question, and is then killed.
+// It decides nothing, and knows nothing of the cluster: it reads snapshots by asking the leader.
+package child
+
+import (
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs/wire"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+type none = wire.None
+
+// These are the calls of the leader to the child. Most are methods of repository.Repository. A child on another node
+// may be of another release, so the calls and their fields are only added to.
+const (
+	callPulse       wire.Method[none, pulse]                             = "pulse"
+	callGiveWay     wire.Method[none, none]                              = "give-way"
+	callHostKey     wire.Method[string, string]                          = "host-key"
+	callCreate      wire.Method[repository.Config, string]               = "create"
+	callOpen        wire.Method[repository.Config, string]               = "open"
+	callRefresh     wire.Method[none, none]                              = "refresh"
+	callList        wire.Method[none, []repository.Backup]               = "list"
+	callLacks       wire.Method[none, bool]                              = "lacks"
+	callMountOf     wire.Method[string, address.Mount]                   = "mount-of"
+	callCheckpoints wire.Method[none, []repository.Backup]               = "checkpoints"
+	callDelete      wire.Method[[]string, none]                          = "delete"
+	callWriteImage  wire.Method[imageJob, repository.Backup]             = "write-image"
+	callCompare     wire.Method[comparison, Compared]                    = "compare"
+	callOpenImage   wire.Method[string, openImage]                       = "open-image"
+	callSaveRun     wire.Method[newRun, repository.Run]                  = "save-run"
+	callRuns        wire.Method[none, []repository.Run]                  = "runs"
+	callReadRun     wire.Method[string, repository.RunFiles]             = "read-run"
+	callTokens      wire.Method[none, []repository.Token]                = "tokens"
+	callSaveToken   wire.Method[repository.Token, none]                  = "save-token"
+	callCheck       wire.Method[repository.CheckJob, repository.Checked] = "check"
+	callMend        wire.Method[[]string, none]                          = "mend"
+	callClean       wire.Method[bool, none]                              = "clean"
+	callExtendLocks wire.Method[none, time.Time]                         = "extend-locks"
+)
+
+// callConfirm is the child's call to the leader: see repository.Hooks.
+const callConfirm wire.Method[none, none] = "confirm"
+
+// These calls go both ways. The child reads snapshots by them, and the leader images.
+const (
+	callRead   wire.Method[span, readResult] = "read"
+	callRanges wire.Method[rangesOf, page]   = "ranges"
+)
+
+type (
+	imageJob struct {
+		Job    repository.ImageJob
+		Source handle
+	}
+	comparison struct {
+		Backup string
+		Source handle
+	}
+	openImage struct {
+		Image handle
+		Size  int64
+	}
+	newRun struct {
+		Run   repository.Run
+		Files repository.RunFiles
+	}
+
+	// span is the bytes from Off up to End of a snapshot or an image.
+	span struct {
+		Of       handle
+		Off, End int64
+	}
+	readResult struct {
+		Medium  bool           `json:",omitempty"` // no replica can read some of the bytes, and none are sent
+		Damaged []block.Extent `json:",omitempty"` // these ranges of an image cannot be read, and are sent as zeros
+	}
+	// rangesOf asks for the ranges that differ from the snapshot Than, or for those with data if Than is zero.
+	rangesOf struct {
+		Span span
+		Than ids.ID `json:",omitzero"`
+	}
+	// page has all ranges that begin before Next.
+	page struct {
+		Ranges []block.Extent
+		Next   int64
+	}
+)

@@ -1,0 +1,61 @@
+package child
+
+import (
+	"context"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs/process"
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs/wire"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+)
+
+// These calls make and check the backup of a share. The child reads the file trees out of the snapshots' bytes.
+const (
+	callWriteShare   wire.Method[shareJob, repository.Backup] = "write-share"
+	callCompareShare wire.Method[shareComparison, Compared]   = "compare-share"
+)
+
+type (
+	shareJob struct {
+		Job          repository.ShareJob
+		Source, Than handle // Than is 0 without a base
+	}
+	shareComparison struct {
+		Backup string
+		Tree   repository.TreeAt
+		Source handle
+	}
+)
+
+// WriteShare makes the backup of a share, or a checkpoint of it. than is the snapshot of the base, or nil.
+func (c *Child) WriteShare(j repository.ShareJob, src repository.Source, than Bytes) (repository.Backup, error) {
+	h, withdraw := c.snapshots.offer(src)
+	defer withdraw()
+	q := shareJob{Job: j, Source: h}
+	if than != nil {
+		q.Than, withdraw = c.snapshots.offer(than)
+		defer withdraw()
+	}
+	return ask(c, callWriteShare, q)
+}
+
+// CompareShare compares the names in the backup of a share, and some random parts of its files, with its snapshot.
+func (c *Child) CompareShare(backup string, tree repository.TreeAt, src Bytes) (Compared, error) {
+	h, withdraw := c.snapshots.offer(src)
+	defer withdraw()
+	return ask(c, callCompareShare, shareComparison{backup, tree, h})
+}
+
+func (s *server) writeShare(r opened, ctx context.Context, j shareJob) (repository.Backup, error) {
+	process.LeaveProcessors()
+	defer s.report(repository.Progress{})
+	var than repository.Bytes
+	if j.Than != 0 {
+		than = offered{s.end, j.Than}
+	}
+	return r.WriteShare(ctx, j.Job, offered{s.end, j.Source}, than, s.report)
+}
+
+func (s *server) compareShare(r opened, ctx context.Context, c shareComparison) (Compared, error) {
+	differing, err := r.CompareShare(ctx, c.Backup, c.Tree, offered{s.end, c.Source})
+	return compared(len(differing), err)
+}

@@ -1,0 +1,163 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs/child"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/nfs3"
+	"github.com/pmsapp/pmsapp/nfs"
+	"github.com/pmsapp/pmsapp/nfs/restore"
+)
+
+// writeShare has the child store the files of a snapshot. base counts only if the job has one.
+func (w *worker) writeShare(ctx context.Context, j repository.ImageJob, src *source, base catalog.BackupID) (
+	repository.Backup, error) {
+	if src.Files == nil {
+		return repository.Backup{}, fault.Because(errSnapshot, "nobody knows the files of snapshot %s", src.Name)
+	}
+	job := repository.ShareJob{ImageJob: j, Tree: repository.TreeAt(*src.Files)}
+	if j.Base == "" {
+		return w.child.WriteShare(job, src, nil)
+	}
+	than, err := w.openSource(ctx, base)
+	if err != nil {
+		return repository.Backup{}, err
+	}
+	defer than.Close()
+	if than.Files == nil {
+		return w.child.WriteShare(job, src, nil)
+	}
+	job.BaseTree = repository.TreeAt(*than.Files)
+	return w.child.WriteShare(job, src, than)
+}
+
+// ReadFiles runs fn with the files of a backup. fn may take long. Its reads give way to guests.
+func (j *Jobs) ReadFiles(ctx context.Context, p Place, backup string, fn func(restore.Past) error) error {
+	return j.Read(ctx, p, func(c *child.Child) error { return j.withFiles(c, backup, fn) })
+}
+
+// LookAtFiles is ReadFiles for a question, of which only a few are answered at a time.
+func (j *Jobs) LookAtFiles(ctx context.Context, p Place, backup string, fn func(restore.Past) error) error {
+	_, err := lookUp(ctx, j, p, func(c *child.Child) (struct{}, error) {
+		return struct{}{}, j.withFiles(c, backup, fn)
+	})
+	return err
+}
+
+func (j *Jobs) withFiles(c *child.Child, backup string, fn func(restore.Past) error) error {
+	files, err := c.OpenFiles(backup, false)
+	if err != nil {
+		return err
+	}
+	return fn(pacedFiles{files, j.cfg.Pace})
+}
+
+// pacedFiles are files whose bytes come only as fast as they may be written.
+type pacedFiles struct {
+	restore.Past
+	pace func(ctx context.Context, bytes int64) error
+}
+
+func (p pacedFiles) Read(ctx context.Context, f nfs.Ref, off uint64, b []byte) (nfs.ReadResult, error) {
+	if err := p.pace(ctx, int64(len(b))); err != nil {
+		return nfs.ReadResult{}, err
+	}
+	return p.Past.Read(ctx, f, off, b)
+}
+
+// countedFiles records how many bytes have become zeros, before these are written. The next attempt does not read a
+// file again that is complete. Of one that is not, it may count some bytes twice.
+type countedFiles struct {
+	*child.Files
+	record   func(lost int64) error
+	recorded atomic.Int64
+}
+
+func (c *countedFiles) Read(ctx context.Context, f nfs.Ref, off uint64, b []byte) (nfs.ReadResult, error) {
+	got, err := c.Files.Read(ctx, f, off, b)
+	if lost := c.Lost(); err == nil && lost > c.recorded.Load() {
+		if err = c.record(lost); err == nil {
+			c.recorded.Store(lost)
+		}
+	}
+	return got, err
+}
+
+// fillShare is fill for a share. Each write of nfs/restore is durable, and the files themselves tell how far an earlier
+// attempt has come. They are trusted only if Restoring.Offset says that this history of the share began empty.
+// Otherwise every file in the share is compared with the backup. That happens after `volume force`, and after the
+// restore was switched to another backup.
+func (j *Jobs) fillShare(ctx context.Context, t *task, about catalog.Restore, c *child.Child, backup string) (
+	zeros int64, _ error) {
+	v := t.restores
+	var live restore.Files
+	if !await.Within(ctx, servedLimit, func() bool { live = j.cfg.Share(v.ID); return live != nil }) {
+		return 0, fault.Because(errVolume, "the leader has not opened %s", v.Name)
+	}
+	files, err := c.OpenFiles(backup, v.Restoring.Incomplete)
+	if err != nil {
+		return 0, err
+	}
+	top, err := live.Readdir(ctx, live.Root(), 0, nfs3.Verifier{}, 1)
+	if err != nil {
+		return 0, explainFiles(err)
+	}
+	space, err := live.Statfs(ctx)
+	if err != nil {
+		return 0, explainFiles(err)
+	}
+	var done atomic.Int64
+	done.Store(int64(space.Total - space.Free))
+	alone := v.Restoring.Offset > 0 || len(top.Entries) == 0
+	if alone {
+		if err := j.propose(ctx, catalog.RestoreProgress{Restore: about, Offset: max(1, done.Load())}); err != nil {
+			return 0, err
+		}
+	}
+	past := pacedFiles{&countedFiles{Files: files, record: func(lost int64) error {
+		return j.propose(ctx, catalog.RestoreProgress{Restore: about, Zeros: v.Restoring.Zeros + lost})
+	}}, j.paceRestore(v.ID)}
+	report, err := restore.Run(ctx, restore.Config{Past: past, Live: live, Alone: alone,
+		Delete: !alone, Became: func(nfs.Ref) nfs.Ref { return nfs.Ref{} },
+		Copied: func(n int64) { j.report(t, min(done.Add(n), files.Bytes()), files.Bytes()) }})
+	switch failed := report.Failed; {
+	case err != nil:
+		return 0, explainFiles(err)
+	case failed.Count > 0 && v.Restoring.Incomplete: // only directories and symbolic links cannot be replaced by zeros
+		j.cfg.Log.Warn("a restored share lacks what cannot be read of its backup", "share", v.Name,
+			"count", failed.Count, "first", failed.First)
+		return max(v.Restoring.Zeros+files.Lost(), 1), nil
+	case failed.Count > 0:
+		return 0, fault.Because(errHoles, "the backup cannot be read in %s", pathsOf(failed))
+	}
+	return v.Restoring.Zeros + files.Lost(), nil
+}
+
+// pathsOf lists the first paths of a report, and counts the others.
+func pathsOf(n restore.Names) string {
+	text := fmt.Sprintf("%.100q", n.First)
+	if text = strings.Trim(text, "[]"); n.Count > int64(len(n.First)) {
+		text += fmt.Sprintf(" and %d more", n.Count-int64(len(n.First)))
+	}
+	return text
+}
+
+// explainFiles says what an error of the share means. Those of the repository stay as they are.
+func explainFiles(err error) error {
+	switch {
+	case errors.Is(err, nfs3.ErrNoSpace), errors.Is(err, block.ErrNoSpace):
+		return fault.Because(errPoolFull, "the share, or one of its pools, is full")
+	case errors.Is(err, block.ErrEnded), errors.Is(err, block.ErrHeld), errors.Is(err, nfs3.ErrJukebox):
+		return fault.Because(errVolume, "%v", err)
+	}
+	return err
+}

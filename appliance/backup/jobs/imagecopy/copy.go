@@ -1,0 +1,235 @@
+// Package imagecopy writes the image of a backup into a new volume. The volume reads as zeros where it was not written,
+// so only what is not zeros is written, and a copy that was cut short can be repeated from any committed offset.
+package imagecopy
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/internal/block"
+)
+
+// Image is the backup of a volume, as repository.Image is.
+type Image interface {
+	Size() int64
+	ReadAt(ctx context.Context, b []byte, off int64) error
+	Data(ctx context.Context, off, end int64, fn func(block.Extent) error) error
+}
+
+// Config describes a copy.
+type Config struct {
+	From       Image
+	To         block.Device
+	Offset     int64 // all bytes before it were copied earlier
+	Incomplete bool  // what cannot be read becomes zeros, and does not end the copy
+	Zeros      int64 // how many bytes before Offset have become zeros for that reason
+	Clear      bool  // the volume may have the bytes of another image, so a copy from 0 first makes it zeros
+	// Pace returns when so many bytes may be written.
+	Pace func(ctx context.Context, bytes int64) error
+	// Progress is told up to which offset the copy has begun.
+	Progress func(offset int64)
+	// Commit records Offset and Zeros for the next copy. It is called about once in the time Every.
+	Commit func(offset, zeros int64) error
+	Every  time.Duration
+}
+
+const (
+	// chunk is the unit of reads. It is a multiple of each size of pieces, so no piece is fetched twice.
+	chunk = 4 << 20
+	// underWay is how many chunks are read or written at a time. The pieces of a chunk are fetched in parallel.
+	underWay = 8
+	// window is the range for which the image is asked at once where it has data.
+	window = 1 << 30
+	// grain is the unit in which zeros are left out.
+	grain = 64 << 10
+)
+
+// ErrWrite is wrapped by the errors of the volume, as opposed to those of the image.
+var ErrWrite = errors.New("the volume cannot be written")
+
+// Own is the Owner of the requests of a copy. They do not come from a guest.
+type Own struct{}
+
+type copier struct {
+	Config
+	geometry block.Geometry // as it was at the beginning
+
+	mu   sync.Mutex // guards lost
+	lost Lost
+}
+
+// Lost says what a copy could not read.
+type Lost struct {
+	Ranges []block.Extent // the first ones that this call has found, in ascending order
+	Bytes  int64          // of all ranges, with Config.Zeros
+}
+
+// Copy copies the image, and flushes the volume. If something is lost and the copy is not Incomplete, the error is
+// repository.ErrDamaged. Copy returns only when the volume has answered all requests.
+func Copy(ctx context.Context, cfg Config) (_ Lost, err error) {
+	c := &copier{Config: cfg, geometry: cfg.To.Geometry(), lost: Lost{Bytes: cfg.Zeros}}
+	size := c.From.Size()
+	if size > c.geometry.Visible() || size%int64(c.geometry.Logical) != 0 {
+		return Lost{}, fmt.Errorf("%w: an image of %d bytes does not fit", ErrWrite, size)
+	}
+	for off := int64(0); c.Clear && c.Offset == 0 && off < size && err == nil; off += window {
+		err = cmp.Or(c.submit(&block.Request{Op: block.Zero, Off: off, Len: min(window, size-off)}), ctx.Err())
+	}
+	for off := c.Offset; err == nil; {
+		if off, err = c.copyForAWhile(ctx, off); err == nil {
+			err = c.flush()
+		}
+		if err != nil || off >= size {
+			break
+		}
+		err = c.Commit(off, c.lost.Bytes)
+	}
+	slices.SortFunc(c.lost.Ranges, func(a, b block.Extent) int { return cmp.Compare(a.Off, b.Off) })
+	return c.lost, err
+}
+
+// copyForAWhile copies from off until the image ends, or a commit is due. It returns the offset before which all bytes
+// are written.
+func (c *copier) copyForAWhile(ctx context.Context, off int64) (int64, error) {
+	work, ctx := errgroup.WithContext(ctx)
+	work.SetLimit(underWay)
+	began := time.Now()
+	for size := c.From.Size(); off < size; {
+		end := min(off/window*window+window, size)
+		chunks, err := c.chunks(ctx, off, end)
+		if err != nil {
+			return 0, cmp.Or(work.Wait(), err)
+		}
+		for _, x := range chunks {
+			if ctx.Err() != nil {
+				return 0, cmp.Or(work.Wait(), context.Cause(ctx))
+			}
+			work.Go(func() error { return c.copyChunk(ctx, x) })
+			c.Progress(x.Off)
+			if time.Since(began) >= c.Every {
+				return x.Off + x.Len, work.Wait()
+			}
+		}
+		off = end
+	}
+	return off, work.Wait()
+}
+
+// chunks returns the ranges of [off, end) that have data, joined and cut so that each lies within one chunk.
+func (c *copier) chunks(ctx context.Context, off, end int64) (all []block.Extent, err error) {
+	err = c.From.Data(ctx, off, end, func(x block.Extent) error {
+		for at, stop := max(x.Off, off), min(x.Off+x.Len, end); at < stop; {
+			n := min(at/chunk*chunk+chunk, stop) - at
+			if last := len(all) - 1; last >= 0 && all[last].Off/chunk == at/chunk {
+				all[last].Len = at + n - all[last].Off
+			} else {
+				all = append(all, block.Extent{Off: at, Len: n})
+			}
+			at += n
+		}
+		return nil
+	})
+	return all, err
+}
+
+func (c *copier) copyChunk(ctx context.Context, x block.Extent) error {
+	b := block.Get(int(x.Len))
+	defer block.Put(b)
+	err := c.From.ReadAt(ctx, b, x.Off)
+	if f, ok := errors.AsType[*repository.Failure](err); ok && len(f.Ranges) > 0 {
+		c.mu.Lock()
+		for _, r := range f.Ranges {
+			if c.lost.Bytes += r.Len; len(c.lost.Ranges) < repository.MaxRanges {
+				c.lost.Ranges = append(c.lost.Ranges, r)
+			}
+		}
+		c.mu.Unlock()
+		if c.Incomplete {
+			err = nil
+		}
+	}
+	if err != nil {
+		return err
+	}
+	var writes []*block.Request
+	var size int64
+	for _, r := range notZeros(b, int(c.geometry.MaxLen)) {
+		data := b[r.Off:][:r.Len]
+		writes = append(writes, &block.Request{Op: block.Write, Off: x.Off + r.Off, Len: r.Len, Data: data})
+		size += r.Len
+	}
+	if err := c.Pace(ctx, size); err != nil {
+		return err
+	}
+	return c.submit(writes...)
+}
+
+// notZeros returns the ranges of b that are not zeros, in units of grain. None is longer than most, which is at least
+// one grain.
+func notZeros(b []byte, most int) (all []block.Extent) {
+	for off := 0; off < len(b); off += grain {
+		part := b[off:min(off+grain, len(b))]
+		if part[0] == 0 && bytes.Equal(part[1:], part[:len(part)-1]) {
+			continue
+		}
+		if last := len(all) - 1; last >= 0 && int(all[last].Off+all[last].Len) == off &&
+			int(all[last].Len)+len(part) <= most {
+			all[last].Len += int64(len(part))
+		} else {
+			all = append(all, block.Extent{Off: int64(off), Len: int64(len(part))})
+		}
+	}
+	return all
+}
+
+// flush makes all writes durable. A memory volume may have lost some before that, and they must be repeated then.
+func (c *copier) flush() error {
+	err := c.submit(&block.Request{Op: block.Flush})
+	if err == nil && c.To.Geometry().Losses != c.geometry.Losses {
+		return fmt.Errorf("%w: its nodes have lost writes that were in memory", ErrWrite)
+	}
+	return err
+}
+
+// submit carries requests out side by side, and waits for all of them.
+func (c *copier) submit(all ...*block.Request) (err error) {
+	done := make(chan error, len(all))
+	for _, r := range all {
+		r.Owner, r.Done = Own{}, func(r *block.Request) { done <- r.Err }
+		c.To.Submit(r)
+	}
+	for range all {
+		err = cmp.Or(err, <-done)
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrWrite, err)
+	}
+	return nil
+}
+
+// Words names ranges for people, as in "bytes 0 to 262143". It joins those that touch, and names only the first few.
+func Words(ranges []block.Extent) string {
+	const most = 5
+	var words []string
+	for i := 0; i < len(ranges); i++ {
+		if len(words) == most {
+			return "bytes " + strings.Join(words, ", ") + " and others"
+		}
+		off := ranges[i].Off
+		for i+1 < len(ranges) && ranges[i+1].Off == ranges[i].Off+ranges[i].Len {
+			i++
+		}
+		words = append(words, fmt.Sprintf("%d to %d", off, ranges[i].Off+ranges[i].Len-1))
+	}
+	return "bytes " + strings.Join(words, ", ")
+}

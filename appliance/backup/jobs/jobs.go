@@ -1,0 +1,197 @@
+// Package jobs carries out what package plan decides: on the leader it makes, checks, deletes and restores
+// backups. A child process does all work in a repository (package child), so that nothing there can harm the node.
+// DESIGN.md argues why every step may be cut short.
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"log/slog"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/plan"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/appliance/base/agreed"
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/nfs/restore"
+)
+
+// Cluster is the part of *cluster.Cluster that this package needs.
+type Cluster interface {
+	Self() ids.Node
+	State() *catalog.State
+	Propose(ctx context.Context, c catalog.Command) (catalog.Result, error)
+	ID() ids.Cluster
+	Leader() ids.Node
+	Confirmed(ctx context.Context) bool
+	DialBackup(ctx context.Context, to ids.Node) (net.Conn, error)
+}
+
+// Snapshot is an open snapshot, as *snapshot.Device is.
+type Snapshot interface {
+	repository.Source
+	Close()
+}
+
+// Config has what Jobs need of their node.
+type Config struct {
+	Cluster Cluster
+	// Leads tells whether this node leads, and is not about to stop.
+	Leads func() bool
+	// OpenSnapshot opens a snapshot. It fails while the volume is not served.
+	OpenSnapshot func(catalog.Snapshot) (Snapshot, error)
+	// Mirror returns the mirror of a volume that this node serves itself, or nil.
+	Mirror func(ids.Volume) block.Device
+	// Share returns a share that is open on this node, or nil.
+	Share func(ids.Volume) restore.Files
+	// Pace returns when so many bytes may be read or written without harm to guests.
+	Pace func(ctx context.Context, bytes int64) error
+	// Room returns how many more bytes copies may put into the pools of a volume.
+	Room func(context.Context, ids.Volume) int64
+	// Start starts a child on this node. Closing the connection kills it.
+	Start func() (io.ReadWriteCloser, error)
+	// Now returns the time on which the nodes agree.
+	Now func() time.Time
+	// Site returns site.json of a run.
+	Site func(*catalog.State) []byte
+	// Turn is how long a backup works before it saves a checkpoint, and Commit how long a restore works before it
+	// records its offset. 0 stands for the usual times.
+	Turn, Commit time.Duration
+	Log          *slog.Logger
+}
+
+const (
+	// tick is how often the leader looks for work that has become due, and rest how long it waits after each look. A
+	// busy share changes the catalog thousands of times in a second.
+	tick, rest = time.Second, 20 * time.Millisecond
+	// maxRestores and maxQuestions bound the number of children, and so their memory.
+	maxRestores, maxQuestions = 2, 4
+)
+
+// Jobs does a node's work with repositories. Its methods are safe for concurrent use.
+type Jobs struct {
+	cfg       Config
+	wake      chan struct{} // has room for one
+	questions chan struct{} // has an element for each child that answers a question
+	began     time.Time
+
+	mu    sync.Mutex // guards the fields below, and those of the tasks
+	dates agreed.Dates
+	tasks map[taskKey]*task
+}
+
+// New makes the Jobs of a node. Run must be called.
+func New(cfg Config) *Jobs {
+	cfg.Turn, cfg.Commit = cmp.Or(cfg.Turn, plan.Turn), cmp.Or(cfg.Commit, time.Minute)
+	return &Jobs{cfg: cfg, wake: make(chan struct{}, 1), questions: make(chan struct{}, maxQuestions),
+		began: time.Now(), tasks: map[taskKey]*task{}}
+}
+
+// Wake says that the catalog or the leader may have changed. It does not block.
+func (j *Jobs) Wake() {
+	select {
+	case j.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Run begins the work that is due while this node leads, and ends the work that is not wanted any more. It returns
+// after ctx has ended, and does not wait for any repository.
+func (j *Jobs) Run(ctx context.Context) {
+	var work sync.WaitGroup
+	defer work.Wait()
+	ticks := time.NewTicker(tick)
+	defer ticks.Stop()
+	for {
+		j.look(ctx, &work)
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(rest):
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-j.wake:
+		case <-ticks.C:
+		}
+	}
+}
+
+// clock returns the time for decisions. All nodes follow it, so that a new leader knows whether it has jumped.
+func (j *Jobs) clock() plan.Clock {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	now := j.cfg.Now()
+	j.dates.Hear(now, time.Since(j.began))
+	return plan.Clock{Now: now, Even: j.dates.Even()}
+}
+
+// look compares the tasks that run with those that should.
+func (j *Jobs) look(ctx context.Context, work *sync.WaitGroup) {
+	clock, leads := j.clock(), j.cfg.Leads()
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	// The state is read under the lock. So it is no older than the one by which a task has chosen its job, and it has
+	// the last report of each task that has ended.
+	st := j.cfg.Cluster.State()
+	restores := 0
+	for key, t := range j.tasks {
+		if !leads {
+			t.cancel(errNotLeader)
+		} else if !t.isWanted(st) {
+			t.cancel(catalog.ErrNotWanted)
+		}
+		if key.kind == restoreTask {
+			restores++
+		}
+	}
+	if !leads || st.Leader != j.cfg.Cluster.Self() || len(st.Repositories) == 0 {
+		return
+	}
+	begin := func(key taskKey, t *task, run func(context.Context, *task)) {
+		life, cancel := context.WithCancelCause(ctx)
+		t.cancel, j.tasks[key] = cancel, t
+		work.Go(func() {
+			defer j.forget(key)
+			run(life, t)
+		})
+	}
+	for _, r := range st.Repositories {
+		if key := (taskKey{jobsTask, r.ID}); j.tasks[key] == nil && hasWork(st, r, clock) {
+			begin(key, newTask(st, r), j.work)
+		}
+		if key := (taskKey{locksTask, r.ID}); j.tasks[key] == nil && plan.LocksDue(r, clock) {
+			begin(key, newTask(st, r), j.extendLocks)
+		}
+	}
+	for _, v := range plan.Restores(st, clock.Now) {
+		key := taskKey{restoreTask, ids.ID(v.ID)}
+		if j.tasks[key] == nil && restores < maxRestores && v.LastServed == st.Epoch {
+			restores++
+			t := newTask(st, st.Repositories[v.Restoring.Repository])
+			t.restores = &v
+			begin(key, t, j.restore)
+		}
+	}
+}
+
+func hasWork(st *catalog.State, r catalog.Repository, c plan.Clock) bool {
+	_, hasJob := plan.Next(r, c)
+	_, repeats := plan.Repetition(st, r, c)
+	return hasJob || repeats
+}
+
+// forget removes a task that has ended.
+func (j *Jobs) forget(key taskKey) {
+	j.mu.Lock()
+	j.tasks[key].cancel(nil)
+	delete(j.tasks, key)
+	j.mu.Unlock()
+	j.Wake()
+}

@@ -1,0 +1,148 @@
+package jobs
+
+import (
+	"context"
+	"io"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs/child"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Place says where a repository is, and how it is opened.
+type Place struct {
+	Node   string // the name of the node on which the child runs; empty: it runs on this one
+	Config repository.Config
+
+	secrets catalog.Secrets // those that Config has
+}
+
+// PlaceOf returns the place of a repository. It need not be in the catalog yet.
+func PlaceOf(r catalog.Repository) Place {
+	c := repository.Config{Address: r.Address, Passphrase: string(r.Secrets.Passphrase), ID: r.Unique, CA: r.CA,
+		Fingerprint: r.Fingerprint, ReadOnly: r.ReadOnly, AsOf: r.AsOf, LockDays: r.LockDays, Limit: r.Limit}
+	if a, _ := address.Parse(r.Address); a.Kind == address.SFTP { // the child reports an address that is wrong
+		c.SSHKey = string(r.Secrets.Key)
+	} else {
+		c.AccessKey, c.SecretKey = string(r.Secrets.KeyID), string(r.Secrets.Key)
+	}
+	return Place{r.Node, c, r.Secrets}
+}
+
+// reading returns the same place, to be opened only for reading.
+func (p Place) reading() Place {
+	p.Config.ReadOnly = true
+	return p
+}
+
+var errNoNode = fault.New(fault.Conflict, "the node of the repository cannot be used",
+	"start that node, or name another one with pmsapp repository set --node")
+
+// start starts a child on the node of a place. It lives until ctx ends, and must be closed.
+func (j *Jobs) start(ctx context.Context, node string, h child.Hooks) (*child.Child, error) {
+	var conn io.ReadWriteCloser
+	var err error
+	switch n, ok := j.cfg.Cluster.State().RepositoryNode(catalog.RepositorySettings{Node: node}); {
+	case node == "" || n.ID == j.cfg.Cluster.Self():
+		conn, err = j.cfg.Start()
+	case !ok || n.Witness:
+		err = fault.In("node", fault.Because(errNoNode, "the cluster has no storage node %.100q", node))
+	default:
+		if conn, err = j.cfg.Cluster.DialBackup(ctx, n.ID); err != nil {
+			err = fault.Because(errNoNode, "node %s, which reaches the repository, does not answer: %v", node, err)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	h.Log = j.cfg.Log
+	return child.Attach(ctx, conn, h), nil
+}
+
+// reach returns errNoNode unless a node can run a child now.
+func (j *Jobs) reach(ctx context.Context, node string) error {
+	c, err := j.start(ctx, node, child.Hooks{})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if c.GiveWay() != nil {
+		return fault.Because(errNoNode, "node %s, which reaches the repository, does not answer", node)
+	}
+	return nil
+}
+
+// redact takes the secrets out of the text of an error, because a server may repeat what it was sent.
+func (p Place) redact(err error) error {
+	if err == nil {
+		return nil
+	}
+	if text := p.secrets.Hide(err.Error()); text != err.Error() {
+		return fault.Because(err, "%s", text)
+	}
+	return err
+}
+
+// open starts a child for long work, and has it open a repository.
+func (j *Jobs) open(ctx context.Context, p Place, h child.Hooks) (*child.Child, error) {
+	c, err := j.start(ctx, p.Node, h)
+	if err != nil {
+		return nil, err
+	}
+	if err := prepare(c, p); err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+// prepare has a child open a repository, and then give way to guests (invariant 39). Short questions keep the usual
+// priority, so that a busy node still answers people.
+func prepare(c *child.Child, p Place) error {
+	if _, err := c.Open(p.Config); err != nil {
+		return err
+	}
+	return c.GiveWay()
+}
+
+// confirmLimit is how long a child waits until a majority has confirmed that this node leads.
+const confirmLimit = 10 * time.Second
+
+// confirm returns an error unless a majority of the nodes says now that this node leads under the epoch.
+func (j *Jobs) confirm(ctx context.Context, epoch uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, confirmLimit)
+	defer cancel()
+	if !j.cfg.Cluster.Confirmed(ctx) || j.cfg.Cluster.State().Epoch != epoch {
+		return errNotLeader
+	}
+	return nil
+}
+
+// Relay starts a child for the leader, which is another node, and passes bytes between the two until one of them ends.
+// It closes conn.
+func (j *Jobs) Relay(conn net.Conn, from ids.Node) {
+	defer conn.Close()
+	if c := j.cfg.Cluster; from != c.Leader() || c.State().Nodes[c.Self()].Witness {
+		return
+	}
+	process, err := j.cfg.Start()
+	if err != nil {
+		j.cfg.Log.Warn("the leader cannot use a repository of this node", "err", err)
+		return
+	}
+	var work sync.WaitGroup
+	pass := func(to io.Writer, from io.Reader) {
+		_, _ = io.Copy(to, from) // both ends notice the end of the connection, whatever its reason is
+		process.Close()
+		conn.Close()
+	}
+	work.Go(func() { pass(process, conn) })
+	pass(conn, process)
+	work.Wait()
+}

@@ -1,0 +1,125 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs/child"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
+	"github.com/pmsapp/pmsapp/internal/contain"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// This file has the work that a person waits for. It runs beside the jobs, and ends with its context or with the
+// leadership of this node.
+
+// ask runs fn with a new child on the node of a place.
+func (j *Jobs) ask(ctx context.Context, p Place, h child.Hooks, fn func(*child.Child) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	key := taskKey{questionTask, ids.New()}
+	j.mu.Lock()
+	j.tasks[key] = &task{cancel: cancel}
+	j.mu.Unlock()
+	defer j.forget(key)
+	c, err := j.start(ctx, p.Node, h)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return p.redact(contain.Call(j.cfg.Log, func() error { return fn(c) }))
+}
+
+// answer is ask for a short question. Only a few of them are answered at a time.
+func answer[T any](ctx context.Context, j *Jobs, p Place, h child.Hooks, fn func(*child.Child) (T, error)) (out T,
+	err error) {
+	select {
+	case j.questions <- struct{}{}:
+		defer func() { <-j.questions }()
+	case <-ctx.Done():
+		return out, context.Cause(ctx)
+	}
+	err = j.ask(ctx, p, h, func(c *child.Child) (err error) {
+		out, err = fn(c)
+		return err
+	})
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = repository.ErrHangs
+	}
+	return out, err
+}
+
+// lookUp answers a question about what a repository has.
+func lookUp[T any](ctx context.Context, j *Jobs, p Place, fn func(*child.Child) (T, error)) (T, error) {
+	return answer(ctx, j, p, child.Hooks{}, func(c *child.Child) (out T, err error) {
+		if _, err := c.Open(p.reading().Config); err != nil {
+			return out, err
+		}
+		return fn(c)
+	})
+}
+
+// Read runs fn with a child that has opened a repository for reading. fn may take long.
+func (j *Jobs) Read(ctx context.Context, p Place, fn func(*child.Child) error) error {
+	return j.ask(ctx, p, child.Hooks{}, func(c *child.Child) error {
+		if err := prepare(c, p.reading()); err != nil {
+			return err
+		}
+		return fn(c)
+	})
+}
+
+// Create makes a repository in an empty place, and returns the id that kopia has given it.
+func (j *Jobs) Create(ctx context.Context, p Place) (string, error) {
+	epoch := j.cfg.Cluster.State().Epoch
+	h := child.Hooks{Confirm: func(ctx context.Context) error { return j.confirm(ctx, epoch) }}
+	return answer(ctx, j, p, h, func(c *child.Child) (string, error) { return c.Create(p.Config) })
+}
+
+// Probe opens a repository for reading, and returns the id that kopia has given it.
+func (j *Jobs) Probe(ctx context.Context, p Place) (string, error) {
+	return answer(ctx, j, p, child.Hooks{}, func(c *child.Child) (string, error) { return c.Open(p.reading().Config) })
+}
+
+// HostKey returns the fingerprint of an SFTP server, as a node sees it. An empty name stands for this node.
+func (j *Jobs) HostKey(ctx context.Context, node, address string) (string, error) {
+	return answer(ctx, j, Place{Node: node}, child.Hooks{}, func(c *child.Child) (string, error) {
+		return c.HostKey(address)
+	})
+}
+
+// MountOf tells which NFS server has a directory of a node.
+func (j *Jobs) MountOf(ctx context.Context, node, dir string) (address.Mount, error) {
+	return answer(ctx, j, Place{Node: node}, child.Hooks{}, func(c *child.Child) (address.Mount, error) {
+		return c.MountOf(dir)
+	})
+}
+
+// Listed is the answer of List.
+type Listed struct {
+	Backups []repository.Backup // the complete ones, the oldest first
+	Lacks   bool                // manifests are damaged, so some may be missing
+}
+
+// List returns the backups in a repository.
+func (j *Jobs) List(ctx context.Context, p Place) (Listed, error) { return lookUp(ctx, j, p, ListOf) }
+
+// ListOf is List for a repository that is open.
+func ListOf(c *child.Child) (l Listed, err error) {
+	if l.Backups, err = c.List(); err == nil {
+		l.Lacks, err = c.Lacks()
+	}
+	return l, err
+}
+
+// Runs returns the complete runs in a repository, the oldest first.
+func (j *Jobs) Runs(ctx context.Context, p Place) ([]repository.Run, error) {
+	return lookUp(ctx, j, p, (*child.Child).Runs)
+}
+
+// LookUp runs fn with a child that has opened a repository for reading, for several short questions. Each opening takes
+// about half a second.
+func (j *Jobs) LookUp(ctx context.Context, p Place, fn func(*child.Child) error) error {
+	_, err := lookUp(ctx, j, p, func(c *child.Child) (struct{}, error) { return struct{}{}, fn(c) })
+	return err
+}

@@ -1,0 +1,97 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs/child"
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs/imagecopy"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
+	"github.com/pmsapp/pmsapp/internal/fault"
+)
+
+var (
+	errVolume = fault.New(fault.Conflict, "the volume cannot be written",
+		"pmsapp status tells which nodes or disks are missing")
+	errPoolFull = fault.New(fault.Conflict, "a pool of the volume is full",
+		"make room there, and the restore goes on by itself; or delete the volume")
+	errHoles = fault.Named(string(repository.ErrDamaged), fault.Conflict, "the backup is damaged",
+		"repeat the restore with another backup, or with --incomplete to accept zeros there")
+)
+
+// restore fills a new volume from its backup, and then lets hosts use it (invariant 40).
+func (j *Jobs) restore(ctx context.Context, t *task) {
+	about := catalog.Restore{Epoch: t.epoch, Volume: t.restores.ID, Lineage: t.restores.Lineage}
+	var zeros int64
+	err := contain.Call(j.cfg.Log, func() (err error) {
+		zeros, err = j.fill(ctx, t, about)
+		return err
+	})
+	if err == nil {
+		err = j.propose(ctx, catalog.RestoreDone{Restore: about, Zeros: zeros})
+	}
+	if err != nil {
+		j.failed(ctx, t, err, func(cause catalog.Cause, text string) catalog.Body {
+			return catalog.RestoreFailed{Restore: about, Cause: cause, Text: text}
+		})
+	}
+}
+
+// fill writes all data of the backup that are missing, and flushes them. It returns how many bytes could not be
+// read.
+func (j *Jobs) fill(ctx context.Context, t *task, about catalog.Restore) (zeros int64, err error) {
+	v := t.restores
+	var to block.Device
+	if !await.Within(ctx, servedLimit, func() bool { to = j.cfg.Mirror(v.ID); return to != nil }) {
+		return 0, fault.Because(errVolume, "the leader does not serve %s", v.Name)
+	}
+	c, err := j.open(ctx, t.place.reading(), child.Hooks{})
+	if err != nil {
+		return 0, err
+	}
+	defer c.Close()
+	l, err := list(c)
+	if err != nil {
+		return 0, err
+	}
+	b, ok := l.Of(v.Restoring.Backup)
+	if !ok {
+		return 0, repository.ErrNoBackup
+	}
+	if v.Share {
+		return j.fillShare(ctx, t, about, c, b.ID)
+	}
+	image, err := c.OpenImage(b.ID)
+	if err != nil {
+		return 0, err
+	}
+	g := v.Restoring
+	lost, err := imagecopy.Copy(ctx, imagecopy.Config{From: image, To: to, Offset: g.Offset, Incomplete: g.Incomplete,
+		Zeros: g.Zeros, Clear: g.Switched, Pace: j.paceRestore(v.ID), Every: j.cfg.Commit,
+		Progress: func(done int64) { j.report(t, done, image.Size()) },
+		Commit: func(offset, zeros int64) error {
+			return j.propose(ctx, catalog.RestoreProgress{Restore: about, Offset: offset, Zeros: zeros})
+		}})
+	if len(lost.Ranges) > 0 && g.Incomplete {
+		j.cfg.Log.Warn("a restored volume has zeros where its backup cannot be read", "volume", v.Name,
+			"ranges", imagecopy.Words(lost.Ranges))
+	}
+	return lost.Bytes, explainCopy(err, lost.Ranges)
+}
+
+// explainCopy says what an error of a restore means, and what to do.
+func explainCopy(err error, damaged []block.Extent) error {
+	switch {
+	case errors.Is(err, block.ErrNoSpace):
+		return errPoolFull
+	case errors.Is(err, imagecopy.ErrWrite):
+		return fault.Because(errVolume, "%v", err)
+	case errors.Is(err, repository.ErrDamaged) && len(damaged) > 0:
+		return fault.Because(errHoles, "the backup cannot be read at %s", imagecopy.Words(damaged))
+	}
+	return err
+}

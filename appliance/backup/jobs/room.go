@@ -1,0 +1,40 @@
+package jobs
+
+import (
+	"context"
+	"sync"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// mostUnasked is how many bytes a restore writes at most before it asks again how much room there is.
+const mostUnasked = 1 << 30
+
+// paceRestore returns Config.Pace for the restore of a volume. Like other copies, a restore leaves the last part of
+// each pool to the writes of hosts (invariant 39): the function returns errPoolFull instead of taking from it.
+func (j *Jobs) paceRestore(v ids.Volume) func(context.Context, int64) error {
+	var mu sync.Mutex // guards left, and is held while the nodes are asked
+	var left int64
+	take := func(ctx context.Context, bytes int64) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if bytes > left {
+			room := j.cfg.Room(ctx, v)
+			if bytes > room {
+				return errPoolFull
+			}
+			left = min(room/(2*maxRestores), mostUnasked) // others use the same room
+		}
+		left -= bytes
+		return nil
+	}
+	return func(ctx context.Context, bytes int64) error {
+		if bytes == 0 {
+			return nil
+		}
+		if err := take(ctx, bytes); err != nil {
+			return err
+		}
+		return j.cfg.Pace(ctx, bytes)
+	}
+}

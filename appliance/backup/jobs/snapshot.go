@@ -1,0 +1,80 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/snapshot"
+)
+
+// errSnapshot is returned if a snapshot cannot be read at all. Its reason lets it pass through the child.
+var errSnapshot = fault.Named(fault.NotServed, fault.Conflict, "the snapshot cannot be read",
+	"pmsapp status tells which nodes or disks are missing")
+
+// servedLimit is how long a job waits for a volume that is not served. A new leader may not have opened it yet, or it
+// may be on its way to another server.
+const servedLimit = 30 * time.Second
+
+// source is a snapshot that a child reads. It implements repository.Source.
+type source struct {
+	catalog.Snapshot
+	dev  Snapshot
+	pace func(context.Context, int64) error
+}
+
+// openSource opens the snapshot of a backup. The caller closes it.
+func (j *Jobs) openSource(ctx context.Context, id catalog.BackupID) (*source, error) {
+	x, err := j.cfg.Cluster.State().SnapshotOf(id.Volume, id.Snapshot.String())
+	s := &source{Snapshot: x, pace: j.cfg.Pace}
+	if err == nil {
+		await.Within(ctx, servedLimit, func() bool {
+			s.dev, err = j.cfg.OpenSnapshot(x)
+			return err == nil
+		})
+	}
+	if err != nil {
+		return nil, s.explain(err)
+	}
+	return s, nil
+}
+
+func (s *source) Close() { s.dev.Close() }
+
+// explain keeps block.ErrMedium only for bytes that the disks cannot read, which are stored as zeros. If the whole
+// snapshot is gone, the job must fail: otherwise it would save a backup of nothing but zeros.
+func (s *source) explain(err error) error {
+	if err == nil || errors.Is(err, block.ErrMedium) && !errors.Is(err, snapshot.ErrNowhere) {
+		return err
+	}
+	if errors.Is(err, block.ErrHeld) {
+		return fault.Because(errSnapshot, "no node that has snapshot %s can be reached", s.Name)
+	}
+	return fault.Because(errSnapshot, "snapshot %s cannot be read: %v", s.Name, err)
+}
+
+// ReadAt implements repository.Source. Guests go first (invariant 39).
+func (s *source) ReadAt(ctx context.Context, b []byte, off int64) error {
+	if off < 0 || off > s.Size-int64(len(b)) {
+		return block.ErrRange
+	}
+	if err := s.pace(ctx, int64(len(b))); err != nil {
+		return err
+	}
+	return s.explain(s.dev.ReadAt(ctx, b, off))
+}
+
+// Data implements repository.Source.
+func (s *source) Data(ctx context.Context, off, end int64, fn func(block.Extent) error) error {
+	return s.explain(s.dev.Data(ctx, off, end, fn))
+}
+
+// Diff implements repository.Source.
+func (s *source) Diff(ctx context.Context, than ids.ID, off, end int64, fn func(block.Extent) error) error {
+	return s.explain(s.dev.Diff(ctx, than, off, end, fn))
+}

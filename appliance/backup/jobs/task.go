@@ -1,0 +1,150 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs/child"
+	"github.com/pmsapp/pmsapp/appliance/backup/plan"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// taskKind is a kind of work that has a child of its own.
+type taskKind uint8
+
+const (
+	jobsTask     taskKind = iota // the jobs of a repository, one after the other
+	locksTask                    // the extension of a repository's locks
+	restoreTask                  // the restore of a volume
+	questionTask                 // something that a person waits for
+)
+
+// taskKey identifies a task. The id is that of its repository or its volume, and random for a question.
+type taskKey struct {
+	kind taskKind
+	id   ids.ID
+}
+
+// task is work that is under way. It is ended by its context, which kills its child.
+type task struct {
+	cancel     context.CancelCauseFunc
+	epoch      uint64 // the reign to which it belongs
+	repository ids.ID // zero for a question
+	place      Place
+	restores   *catalog.Volume // the volume as it was when its restore began; nil for other tasks
+
+	// Jobs.mu guards the fields below.
+	job      plan.Job // the present one of a jobsTask; zero between jobs
+	progress progress
+}
+
+func newTask(st *catalog.State, r catalog.Repository) *task {
+	return &task{epoch: st.Epoch, repository: r.ID, place: PlaceOf(r)}
+}
+
+// about names the task's repository in commands.
+func (t *task) about() catalog.Job { return catalog.Job{Epoch: t.epoch, Repository: t.repository} }
+
+// isWanted tells whether the task is to go on. The caller holds Jobs.mu.
+func (t *task) isWanted(st *catalog.State) bool {
+	if t.repository.IsZero() {
+		return true
+	}
+	r, isThere := st.Repositories[t.repository]
+	switch {
+	case !isThere || st.Epoch != t.epoch || PlaceOf(r) != t.place:
+		return false
+	case t.restores != nil:
+		v := st.Volumes[t.restores.ID]
+		return v.Restoring != nil && v.Lineage == t.restores.Lineage &&
+			v.Restoring.Incomplete == t.restores.Restoring.Incomplete
+	case t.job.Kind == catalog.JobBackup:
+		_, isWanted := r.WantedOf(t.job.Backup.Snapshot)
+		return isWanted
+	}
+	return t.job.Check.Answers == 0 || r.Check != nil || r.Upkeep.Answered == t.job.Check.Answers
+}
+
+var errNotLeader = fault.New(fault.NoLeader, "this node does not lead any more", "repeat the command in a few seconds")
+
+// propose commits a task's report. If the outcome is unknown, the task ends, and the catalog tells the next one.
+// The report has the time by which the next job is chosen, whatever this node's clock says.
+func (j *Jobs) propose(ctx context.Context, b catalog.Body) error {
+	_, err := j.cfg.Cluster.Propose(ctx, catalog.Command{Body: b, Time: j.cfg.Now()})
+	return err
+}
+
+// isWanted tells whether a task is to go on, as of now.
+func (j *Jobs) isWanted(t *task) bool {
+	leads := j.cfg.Leads()
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return leads && t.isWanted(j.cfg.Cluster.State())
+}
+
+// pause waits after a failure that could not be recorded. Otherwise the same work would begin again at once.
+func pause(ctx context.Context) {
+	select {
+	case <-time.After(5 * time.Second):
+	case <-ctx.Done():
+	}
+}
+
+// failed records the failure of a task by the command that report makes. Work that was cancelled, or cut short by the
+// end of the reign, has not failed.
+func (j *Jobs) failed(ctx context.Context, t *task, err error, report func(catalog.Cause, string) catalog.Body) {
+	if errors.Is(err, child.ErrDied) && t.place.Node != "" {
+		err = cmp.Or(j.reach(ctx, t.place.Node), err) // a backup must not be given up because that node has died
+	}
+	if ctx.Err() != nil || !j.isWanted(t) {
+		return
+	}
+	r := j.cfg.Cluster.State().Repositories[t.repository]
+	cause, text := causeOf(err), r.Secrets.Redact(textOf(err))
+	j.cfg.Log.Warn("work with a repository has failed", "repository", r.Name, "cause", string(cause), "err", text)
+	if errors.Is(err, repository.ErrNotConfirmed) || j.propose(ctx, report(cause, text)) != nil {
+		pause(ctx)
+	}
+}
+
+// textOf returns the text of an error with its hint.
+func textOf(err error) string {
+	if _, hint := fault.Of(err); hint != "" {
+		return err.Error() + "; " + hint
+	}
+	return err.Error()
+}
+
+// causeOf tells the catalog's cause of an error.
+func causeOf(err error) catalog.Cause {
+	is := func(all ...error) bool {
+		return slices.ContainsFunc(all, func(e error) bool { return errors.Is(err, e) })
+	}
+	switch {
+	case is(errSnapshot, errVolume, errPoolFull):
+		return catalog.CauseVolume
+	case is(repository.ErrUnreachable, repository.ErrHangs, errNoNode):
+		return catalog.CauseUnreachable
+	case is(child.ErrDied):
+		return catalog.CauseCrashed
+	case is(repository.ErrNotThere, repository.ErrNoBucket):
+		return catalog.CauseNotThere
+	case is(repository.ErrKey, repository.ErrDenied, repository.ErrHostKey, repository.ErrCertificate):
+		return catalog.CauseDenied
+	case is(repository.ErrPassphrase):
+		return catalog.CausePassphrase
+	case is(repository.ErrClock):
+		return catalog.CauseClock
+	case is(repository.ErrFull):
+		return catalog.CauseFull
+	case is(repository.ErrDamaged, repository.ErrBadIndex, errHoles):
+		return catalog.CauseDamaged
+	}
+	return catalog.CauseOther
+}

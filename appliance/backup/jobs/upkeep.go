@@ -1,0 +1,112 @@
+package jobs
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs/child"
+	"github.com/pmsapp/pmsapp/appliance/backup/plan"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// saveRun makes a run complete.
+func (w *worker) saveRun(ctx context.Context, run catalog.Run) error {
+	l, err := w.list()
+	if err != nil {
+		return err
+	}
+	saved := catalog.RunSaved{Job: w.task.about(), Run: run.ID}
+	if i := slices.IndexFunc(l.Runs, func(o plan.Run) bool { return o.Run == run.ID }); i >= 0 {
+		saved.Volumes = len(l.Runs[i].Backups) // an earlier attempt has saved it, and could not record that
+		return w.propose(ctx, saved)
+	}
+	st, _ := w.now()
+	saved.Volumes, err = w.writeRun(repository.Run{Run: run.ID, Name: run.Name, Time: run.Time,
+		Schedule: st.Schedules[run.Schedule].Name}, l)
+	if err != nil {
+		return err
+	}
+	return w.propose(ctx, saved)
+}
+
+// writeRun saves a run with the catalog as it is now, and with the last good backup of each volume. It returns how many
+// backups that are. If there is none, it saves nothing.
+func (w *worker) writeRun(run repository.Run, l *listing) (int, error) {
+	st, r := w.now()
+	run.Cluster, run.Order, run.Backups, run.Of = w.clusterName(), r.Writer.Saved.Number, nil, nil
+	for _, b := range plan.Named(st, r, l.Listing) {
+		run.Backups, run.Of = append(run.Backups, b.ID), append(run.Of, repository.BackupOf(b.BackupID))
+	}
+	if len(run.Of) == 0 {
+		return 0, nil
+	}
+	var file bytes.Buffer
+	if err := catalog.WriteBackup(&file, st); err != nil {
+		return 0, err
+	}
+	_, err := w.child.SaveRun(run, repository.RunFiles{Catalog: file.Bytes(), Site: w.cfg.Site(st)})
+	return len(run.Of), err
+}
+
+// prune deletes the runs and checkpoints that nothing needs, and proposes the backups that schedules do not keep. The
+// catalog has the last word about these, because only it knows of a restore that has just begun (invariant 35).
+func (w *worker) prune(ctx context.Context) error {
+	l, err := w.list()
+	if err != nil {
+		return err
+	}
+	st, r := w.now()
+	if err := w.deleteManifests(plan.Leftovers(st, r, l.Listing)); err != nil {
+		return err
+	}
+	return w.propose(ctx, catalog.PruneBackups{Job: w.task.about(), Backups: plan.Outdated(st, r, l.Listing)})
+}
+
+// delete deletes backups, and their checkpoints.
+func (w *worker) delete(ctx context.Context, backups []catalog.BackupID) error {
+	l, err := w.list()
+	if err != nil {
+		return err
+	}
+	if err := w.deleteManifests(manifestsOf(slices.Concat(l.Backups, l.Checkpoints), backups...)); err != nil {
+		return err
+	}
+	return w.propose(ctx, catalog.BackupsDeleted{Job: w.task.about(), Backups: backups})
+}
+
+func (w *worker) deleteManifests(all []string) error {
+	if len(all) == 0 {
+		return nil
+	}
+	w.listing = nil
+	return w.child.Delete(all...)
+}
+
+// clean has kopia remove what no backup needs.
+func (w *worker) clean(ctx context.Context, full bool) error {
+	if err := w.child.Clean(full); err != nil {
+		return err
+	}
+	return w.propose(ctx, catalog.RepositoryCleaned{Job: w.task.about(), Full: full})
+}
+
+// extendLocks is a locksTask. Its child gets no confirmations, so it can delete nothing, and needs no token.
+func (j *Jobs) extendLocks(ctx context.Context, t *task) {
+	var until time.Time
+	c, err := j.open(ctx, t.place, child.Hooks{})
+	if err == nil {
+		until, err = c.ExtendLocks()
+		c.Close()
+	}
+	if err == nil {
+		err = j.propose(ctx, catalog.LocksExtended{Job: t.about(), Until: until})
+	}
+	if err != nil {
+		j.failed(ctx, t, err, func(cause catalog.Cause, text string) catalog.Body {
+			return catalog.JobFailed{Job: t.about(), Kind: catalog.JobLocks, Cause: cause, Text: text}
+		})
+	}
+}

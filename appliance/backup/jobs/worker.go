@@ -1,0 +1,162 @@
+package jobs
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs/child"
+	"github.com/pmsapp/pmsapp/appliance/backup/plan"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// worker does the jobs of one repository, one after the other, for as long as there are any.
+type worker struct {
+	*Jobs
+	task *task
+	// child serves one job after the other, because opening a repository takes long. nil: there is none yet.
+	child *child.Child
+	// listing is what the repository had when it was last asked. nil: it has to be asked.
+	listing *listing
+}
+
+// work is a jobsTask. It ends after the first failure, so that no job gets a child in which something has gone wrong.
+func (j *Jobs) work(ctx context.Context, t *task) {
+	w := &worker{Jobs: j, task: t}
+	defer w.closeChild()
+	for ctx.Err() == nil {
+		job, ok := w.next(ctx)
+		if !ok {
+			return
+		}
+		if err := contain.Call(j.cfg.Log, func() error { return w.do(ctx, job) }); err != nil {
+			w.closeChild()
+			j.failed(ctx, t, err, func(cause catalog.Cause, text string) catalog.Body {
+				return catalog.JobFailed{Job: t.about(), Kind: job.Kind, Snapshot: job.Backup.Snapshot, Cause: cause,
+					Text: text}
+			})
+			return
+		}
+	}
+}
+
+// now returns the newest state of the catalog, and the repository in it.
+func (w *worker) now() (*catalog.State, catalog.Repository) {
+	st := w.cfg.Cluster.State()
+	return st, st.Repositories[w.task.repository]
+}
+
+// next chooses the next job, and makes it the task's present one.
+func (w *worker) next(ctx context.Context) (plan.Job, bool) {
+	w.begin(plan.Job{})
+	st, r := w.now()
+	if again, isDue := plan.Repetition(st, r, w.clock()); isDue {
+		again.Job = w.task.about()
+		if err := w.propose(ctx, again); err != nil {
+			w.cfg.Log.Warn("a backup cannot be repeated", "repository", r.Name, "err", err)
+			pause(ctx)
+		}
+		_, r = w.now()
+	}
+	job, ok := plan.Next(r, w.clock())
+	w.begin(job)
+	return job, ok && w.isWanted(w.task)
+}
+
+func (w *worker) begin(job plan.Job) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.task.job, w.task.progress = job, progress{}
+}
+
+// do carries out a job, and records its outcome.
+func (w *worker) do(ctx context.Context, job plan.Job) error {
+	if job.Kind != catalog.JobBackup {
+		w.listing = nil // what deletes or names backups goes by a new listing (invariant 35)
+	}
+	if err := w.openChild(ctx); err != nil {
+		return err
+	}
+	if job.Writes() {
+		if isWriter, err := w.claim(ctx); err != nil || !isWriter {
+			return err
+		}
+	}
+	switch job.Kind {
+	case catalog.JobBackup:
+		return w.backUp(ctx, job.Backup)
+	case catalog.JobCheck:
+		return w.check(ctx, job.Check)
+	case catalog.JobRun:
+		return w.saveRun(ctx, job.Run)
+	case catalog.JobPrune:
+		return w.prune(ctx)
+	case catalog.JobDelete:
+		return w.delete(ctx, job.Deletions)
+	case catalog.JobClean:
+		return w.clean(ctx, job.Full)
+	}
+	return fmt.Errorf("the job %q is not known", job.Kind)
+}
+
+// openChild sees to it that there is a child, and that it knows what others have written meanwhile.
+func (w *worker) openChild(ctx context.Context) (err error) {
+	if w.child != nil {
+		return w.child.Refresh()
+	}
+	w.child, err = w.open(ctx, w.task.place, child.Hooks{Confirm: w.mayWrite,
+		Progress: func(p repository.Progress) { w.report(w.task, p.Done, p.Total) }})
+	return err
+}
+
+func (w *worker) closeChild() {
+	if w.child != nil {
+		w.child.Close()
+	}
+	w.child, w.listing = nil, nil
+}
+
+// mayWrite is asked by the child before each deletion and each write of an index (invariant 36).
+func (w *worker) mayWrite(ctx context.Context) error {
+	if err := w.confirm(ctx, w.task.epoch); err != nil {
+		return err
+	}
+	st := w.cfg.Cluster.State()
+	r, isThere := st.Repositories[w.task.repository]
+	if !isThere {
+		return catalog.ErrNoRepository
+	}
+	return r.MayWrite()
+}
+
+// claim saves the token for a job (invariant 36). If somebody else has written to the repository, it records that, and
+// returns false.
+func (w *worker) claim(ctx context.Context) (isWriter bool, err error) {
+	tokens, err := w.child.Tokens()
+	if err != nil {
+		return false, err
+	}
+	found := make([]catalog.OtherWriter, len(tokens))
+	for i, t := range tokens {
+		found[i] = catalog.OtherWriter{Token: catalog.WriterToken{Number: t.Number, ID: t.ID}, Cluster: t.Cluster,
+			Lineage: t.Lineage, Time: t.Time}
+	}
+	st, r := w.now()
+	claim, about := plan.ClaimOf(st, r, found, ids.New()), w.task.about()
+	if claim.Other != nil {
+		return false, w.propose(ctx, catalog.WriterFound{Job: about, Other: *claim.Other})
+	}
+	if err := w.propose(ctx, catalog.NextToken{Job: about, Token: claim.Token}); err != nil {
+		return false, err
+	}
+	if err := w.child.SaveToken(repository.Token{Number: claim.Token.Number, ID: claim.Token.ID, Lineage: st.Lineage,
+		Cluster: w.clusterName()}); err != nil {
+		return false, err
+	}
+	return true, w.propose(ctx, catalog.TokenSaved{Job: about, Token: claim.Token})
+}
+
+// clusterName returns what this cluster is called in repositories.
+func (j *Jobs) clusterName() string { return j.cfg.Cluster.ID().String()[:8] }

@@ -1,0 +1,246 @@
+package plan
+
+import (
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/schedule"
+)
+
+// afterNights returns a calm cluster that has made its backups for some nights.
+func afterNights(n int, keep schedule.Keep) *site {
+	s := newWorld(1, keep).sites[0]
+	s.isCalm = true
+	for range n {
+		s.night()
+		s.settle()
+	}
+	return s
+}
+
+// TestBase takes away each of the things that a base needs.
+func TestBase(t *testing.T) {
+	type facts struct {
+		st     catalog.State
+		last   catalog.LastBackup
+		wanted catalog.WantedBackup
+		listed Backup
+	}
+	for name, spoil := range map[string]func(*facts){
+		"":                  func(*facts) {},
+		"another volume":    func(f *facts) { f.listed.Volume[9]++ },
+		"another lineage":   func(f *facts) { f.listed.Lineage[9]++ },
+		"another snapshot":  func(f *facts) { f.listed.Snapshot[9]++ },
+		"no check":          func(f *facts) { f.last = catalog.LastBackup{} },
+		"a failed check":    func(f *facts) { f.last.Bad = true },
+		"a repetition":      func(f *facts) { f.wanted.Redo = catalog.RedoCompare },
+		"no snapshot":       func(f *facts) { f.st.Snapshots = nil },
+		"no replica has it": func(f *facts) { f.st.Snapshots[f.last.Volume][0].Whole = nil },
+		"people deleted it": func(f *facts) { f.st.Snapshots[f.last.Volume][0].Hidden = true },
+	} {
+		s := afterNights(1, schedule.Keep{Last: 1})
+		s.night()
+		r := s.repository()
+		f := facts{st: *s.st, wanted: r.Wanted[0], last: r.Last[r.Wanted[0].Volume]}
+		f.listed = s.find(f.last.BackupID).Backup
+		spoil(&f)
+		r.Last = map[ids.Volume]catalog.LastBackup{f.wanted.Volume: f.last}
+		if _, ok := BaseOf(&f.st, r, f.wanted, Listing{Backups: []Backup{f.listed}}); ok != (name == "") {
+			t.Errorf("%q: it is a base: %v", name, ok)
+		}
+	}
+}
+
+// TestOutdated: the rules would delete two of three backups of each volume. Each of these things keeps them.
+func TestOutdated(t *testing.T) {
+	type facts struct {
+		st catalog.State
+		r  catalog.Repository
+		x  catalog.Schedule
+		l  Listing
+	}
+	each := func(change func(*Backup)) func(*facts) {
+		return func(f *facts) {
+			for i := range f.l.Backups {
+				change(&f.l.Backups[i])
+			}
+		}
+	}
+	for name, c := range map[string]struct {
+		change func(*facts)
+		want   int
+	}{
+		"nothing":              {func(*facts) {}, 6},
+		"an empty listing":     {func(f *facts) { f.l = Listing{} }, 0},
+		"no run":               {func(f *facts) { f.l.Runs = nil }, 0},
+		"the last are gone":    {func(f *facts) { f.l.Backups = f.l.Backups[:6] }, 0},
+		"an older run is last": {func(f *facts) { f.l.Runs = f.l.Runs[:2] }, 3},
+		"a pause":              {func(f *facts) { f.x.Paused = true }, 0},
+		"another repository":   {func(f *facts) { f.x.BackupTo[9]++ }, 0},
+		"another schedule":     {each(func(b *Backup) { b.Schedule[9]++ }), 0},
+		"a person made them":   {each(func(b *Backup) { b.Schedule = ids.ID{} }), 0},
+		"deleted volumes":      {func(f *facts) { f.st.Volumes = nil }, 0},
+		"a damaged one":        {func(f *facts) { f.l.Backups[8].Damaged = true }, 5},
+		"all are damaged":      {each(func(b *Backup) { b.Damaged = true }), 6},
+		"a failed check": {func(f *facts) {
+			for v, last := range f.r.Last {
+				last.Bad = true
+				f.r.Last[v] = last
+			}
+		}, 0},
+	} {
+		s := afterNights(3, schedule.Keep{Last: 9})
+		f := facts{*s.st, s.repository(), s.st.Schedules[ids.ID{nightlyID}], s.listing()}
+		f.x.Keep.Last, f.r.Last = 1, maps.Clone(f.r.Last)
+		c.change(&f)
+		f.st.Schedules = map[ids.ID]catalog.Schedule{f.x.ID: f.x}
+		if got := Outdated(&f.st, f.r, f.l); len(got) != c.want {
+			t.Errorf("%s: %d backups are deleted, and not %d", name, len(got), c.want)
+		}
+	}
+}
+
+func TestClaim(t *testing.T) {
+	st := &catalog.State{Lineage: ids.Lineage{1}}
+	token := func(n uint64, id byte) catalog.WriterToken { return catalog.WriterToken{Number: n, ID: ids.ID{id}} }
+	ours := func(all ...catalog.WriterToken) (out []catalog.OtherWriter) {
+		for _, t := range all {
+			out = append(out, catalog.OtherWriter{Token: t, Lineage: st.Lineage})
+		}
+		return out
+	}
+	saved, next, none := token(5, 1), token(6, 2), catalog.WriterToken{}
+	for name, c := range map[string]struct {
+		writer catalog.Writer
+		found  []catalog.OtherWriter
+		want   catalog.WriterToken
+	}{
+		"a new repository":    {catalog.Writer{}, nil, token(1, 9)},
+		"the usual":           {catalog.Writer{Saved: saved}, ours(token(4, 7), saved), token(6, 9)},
+		"not saved yet":       {catalog.Writer{Saved: saved, Next: next}, ours(saved), next},
+		"not recorded yet":    {catalog.Writer{Saved: saved, Next: next}, ours(next), next},
+		"a copy has written":  {catalog.Writer{Saved: saved, Next: next}, ours(token(6, 3)), none},
+		"a race":              {catalog.Writer{Saved: saved}, ours(saved, token(5, 3)), none},
+		"a restored catalog":  {catalog.Writer{Saved: saved}, []catalog.OtherWriter{{Token: saved}}, none},
+		"the place went back": {catalog.Writer{Saved: saved}, ours(token(4, 7)), none},
+		"no token is left":    {catalog.Writer{Saved: saved}, nil, none},
+		"a take-over": {catalog.Writer{Saved: saved, Next: next, TakingOver: true},
+			ours(token(8, 3)), token(9, 9)},
+	} {
+		got := ClaimOf(st, catalog.Repository{Writer: c.writer}, c.found, ids.ID{9})
+		if got.Token != c.want || (got.Other != nil) != (c.want == none) {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
+// TestUpkeep counts the work of two months. The checks of a month download all data.
+func TestUpkeep(t *testing.T) {
+	s := afterNights(0, schedule.Keep{Last: 1})
+	var quick, full, repeated int
+	var downloaded float64
+	for range 60 {
+		s.night()
+		for {
+			if b, ok := Repetition(s.st, s.repository(), Clock{s.now, s.even}); ok {
+				s.must(b)
+				repeated++
+			}
+			j, ok := Next(s.repository(), Clock{s.now, s.even})
+			if !ok {
+				break
+			}
+			if downloaded += j.Check.To - j.Check.From; j.Full {
+				full++
+			} else if j.Kind == catalog.JobClean {
+				quick++
+			}
+			if s.claim() {
+				s.must(s.do(j))
+			}
+		}
+	}
+	if quick != 52 || full != 8 || repeated != 3 || downloaded < 199 || downloaded > 201 || s.breach != "" {
+		t.Errorf("%d quick and %d full cleanings, %d repetitions, %.0f %% downloaded; %s", quick, full, repeated,
+			downloaded, s.breach)
+	}
+}
+
+// TestAfterJump: nothing is cleaned or locked by a clock that has just jumped, and no time in the future blocks work.
+func TestAfterJump(t *testing.T) {
+	s := afterNights(2, schedule.Keep{Last: 1})
+	r := s.repository()
+	r.LockDays, r.Upkeep.Locked = 30, s.now
+	r.Failures = []catalog.Failure{{Job: catalog.JobClean, Cause: catalog.CauseUnreachable, Count: 9, Last: s.now}}
+	for _, years := range []int{1, -1} {
+		for _, even := range []time.Duration{time.Minute, evenFor} {
+			c := Clock{s.now.AddDate(years, 0, 0), even}
+			if j, _ := Next(r, c); (j.Kind == catalog.JobClean) != (even == evenFor) ||
+				LocksDue(r, c) != (even == evenFor) {
+				t.Errorf("%d years, even for %v: %s, locks %v", years, even, j.Kind, LocksDue(r, c))
+			}
+		}
+	}
+}
+
+// TestPauses: a place that is away pauses all jobs. One that is full lets deletions go on, and a cleaning that fails
+// holds up no backup. A backup that keeps failing is given up, and its run ends without it.
+func TestPauses(t *testing.T) {
+	for _, c := range []struct {
+		job   catalog.JobKind
+		cause catalog.Cause
+		want  []catalog.JobKind
+	}{
+		{catalog.JobClean, catalog.CauseUnreachable, nil},
+		{catalog.JobBackup, catalog.CauseFull, []catalog.JobKind{catalog.JobDelete, catalog.JobClean}},
+		{catalog.JobClean, catalog.CauseDamaged, []catalog.JobKind{catalog.JobBackup, catalog.JobDelete}},
+		{catalog.JobDelete, catalog.CauseDenied, []catalog.JobKind{catalog.JobBackup, catalog.JobClean}},
+	} {
+		now := time.Unix(1e9, 0)
+		r := catalog.Repository{Failures: []catalog.Failure{{Job: c.job, Cause: c.cause, Count: 99, Last: now}}}
+		for _, job := range []catalog.JobKind{catalog.JobBackup, catalog.JobDelete, catalog.JobClean} {
+			isLong := job == c.job && c.cause == catalog.CauseDamaged // it would walk all backups again, in vain
+			if isPaused(r, job, now) == slices.Contains(c.want, job) || isPaused(r, job, now.Add(day)) ||
+				isPaused(r, job, now.Add(longestPause)) != isLong {
+				t.Errorf("after %s, %s: %s", c.job, c.cause, job)
+			}
+		}
+	}
+	s := afterNights(0, schedule.Keep{Last: 1})
+	s.night()
+	w := s.repository().Wanted[0]
+	for range catalog.MaxAttempts {
+		s.must(catalog.JobFailed{Job: s.job(), Kind: catalog.JobBackup, Snapshot: w.Snapshot,
+			Cause: catalog.CauseVolume})
+	}
+	s.settle()
+	if r := s.repository(); r.LastRun.Good != 2 || r.LastRun.Lost != 1 || r.Last[w.Volume].Failure.Count == 0 ||
+		s.st.HasSnapshot(w.BackupID) {
+		t.Errorf("%+v", r)
+	}
+}
+
+// TestCleaningAlwaysFails: backups go on, whatever the cause is, although a late cleaning goes before them.
+func TestCleaningAlwaysFails(t *testing.T) {
+	for _, cause := range []catalog.Cause{catalog.CauseClock, catalog.CauseUnreachable, catalog.CauseCrashed} {
+		s := afterNights(0, schedule.Keep{Last: 9})
+		for range 6 {
+			s.night()
+			for range 100 {
+				s.now = s.now.Add(10 * time.Second)
+				if j, _ := Next(s.repository(), Clock{s.now, s.even}); j.Kind == catalog.JobClean {
+					s.must(catalog.JobFailed{Job: s.job(), Kind: j.Kind, Cause: cause})
+				} else {
+					s.work()
+				}
+			}
+		}
+		if len(s.runs) != 6 {
+			t.Errorf("%s: %d runs in 6 nights", cause, len(s.runs))
+		}
+	}
+}

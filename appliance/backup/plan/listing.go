@@ -1,0 +1,127 @@
+package plan
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Listing is what the leader has just found in a repository, in any order.
+type Listing struct {
+	Backups     []Backup // the whole ones
+	Checkpoints []Backup
+	Runs        []Run
+}
+
+// Backup is what the manifest of a backup or a checkpoint says.
+type Backup struct {
+	ID string // of the manifest
+	catalog.BackupID
+	Lineage  ids.Lineage // of the volume
+	Run      ids.ID
+	Schedule ids.ID    // zero: a person has made it
+	Time     time.Time // the time in the schedule, or else that of the snapshot
+	// Order is the number of the token under which it was first saved. It says which of two backups is newer, whatever
+	// the clocks did.
+	Order   uint64
+	Damaged bool // it has ranges that no replica could read
+}
+
+// Run is what the manifest of a complete run says.
+type Run struct {
+	ID      string // of the manifest
+	Run     ids.ID
+	Order   uint64 // the number of the token under which it was saved
+	Backups []catalog.BackupID
+}
+
+// Of returns the backup of a snapshot. If the repository has two, as it does for a moment while one is replaced, it
+// returns the later one in the listing.
+func (l Listing) Of(id catalog.BackupID) (Backup, bool) {
+	for _, b := range slices.Backward(l.Backups) {
+		if b.BackupID == id {
+			return b, true
+		}
+	}
+	return Backup{}, false
+}
+
+// NewestRun returns the run that was saved last.
+func (l Listing) NewestRun() (Run, bool) {
+	if len(l.Runs) == 0 {
+		return Run{}, false
+	}
+	return slices.MaxFunc(l.Runs, func(a, b Run) int { return cmp.Compare(a.Order, b.Order) }), true
+}
+
+// Describe returns what the manifest of a wanted backup has to say, but for ID and Damaged. The job's token must be
+// saved. A backup that is made again keeps its place among the others.
+func Describe(st *catalog.State, r catalog.Repository, w catalog.WantedBackup, l Listing) Backup {
+	b := Backup{BackupID: w.BackupID, Lineage: st.Volumes[w.Volume].Lineage, Run: w.Run, Schedule: w.Schedule,
+		Time: w.Time, Order: r.Writer.Saved.Number}
+	if first, ok := l.Of(w.BackupID); ok {
+		b.Order = first.Order
+	}
+	return b
+}
+
+// Made returns the wanted backup, if the repository has it already: a former leader has saved it, and could not record
+// that. The leader then only proposes BackupSaved.
+func Made(w catalog.WantedBackup, l Listing) (Backup, bool) {
+	b, ok := l.Of(w.BackupID)
+	return b, ok && w.Redo == ""
+}
+
+// BaseOf returns the backup that a wanted one may begin with (invariant 34). If there is none, all data are read.
+func BaseOf(st *catalog.State, r catalog.Repository, w catalog.WantedBackup, l Listing) (Backup, bool) {
+	last := r.Last[w.Volume]
+	base, isListed := l.Of(last.BackupID)
+	v := st.Volumes[w.Volume]
+	isWhole := slices.ContainsFunc(st.SnapshotsOf(v.ID), func(x catalog.Snapshot) bool {
+		return x.ID == base.Snapshot && len(x.Whole) > 0
+	})
+	if w.Redo != "" || last.Bad || !isListed || base.Volume != v.ID || base.Lineage != v.Lineage || !isWhole {
+		return Backup{}, false
+	}
+	return base, true
+}
+
+// Named returns the backups that a run names when it is saved, by the names of their volumes: for each volume the last
+// one that has passed its check. So the newest run has the whole site, whichever schedules and people have made the
+// backups. Volumes in the trash are left out.
+func Named(st *catalog.State, r catalog.Repository, l Listing) (out []Backup) {
+	of := map[ids.Volume][]Backup{}
+	for _, b := range l.Backups {
+		of[b.Volume] = append(of[b.Volume], b)
+	}
+	for _, v := range st.VolumesByName() {
+		last := r.Last[v.ID]
+		b, ok := Listing{Backups: of[v.ID]}.Of(last.BackupID)
+		if (!ok || last.Bad) && len(of[v.ID]) > 0 {
+			b, ok = fallback(r, last, of[v.ID])
+		}
+		if ok {
+			out = append(out, b)
+		}
+	}
+	return out
+}
+
+// fallback returns the newest of a volume's backups that is not known to be bad, and does not wait for its check. It is
+// for a volume whose last backup is bad, or that was restored and has no new backup yet. A bad backup is still better
+// than none.
+func fallback(r catalog.Repository, last catalog.LastBackup, all []Backup) (Backup, bool) {
+	others := slices.DeleteFunc(slices.Clone(all), func(b Backup) bool {
+		_, isWanted := r.WantedOf(b.Snapshot)
+		return isWanted || b.BackupID == last.BackupID || slices.Contains(r.Deletions, b.BackupID)
+	})
+	if len(others) == 0 {
+		return Listing{Backups: all}.Of(last.BackupID)
+	}
+	return slices.MaxFunc(others, byOrder), true
+}
+
+func byOrder(a, b Backup) int { return cmp.Compare(a.Order, b.Order) }

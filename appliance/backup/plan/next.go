@@ -1,0 +1,176 @@
+package plan
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Turn is how long a backup works before it saves a checkpoint, and lets other jobs go first.
+const Turn = 10 * time.Minute
+
+// Clock is the time on which the nodes agree.
+type Clock struct {
+	Now  time.Time
+	Even time.Duration // for how long it has run without a jump (agreed.Dates)
+}
+
+// Job is one piece of work in a repository. Before a job that Writes, the leader saves a token (ClaimOf).
+//
+//	Kind       what the leader does                                       and then proposes
+//	JobBackup  proposes BackupProgress; BaseOf; writes Backup              BackupProgress or BackupSaved
+//	JobCheck   checks as Check says                                       BackupsChecked
+//	JobRun     saves Run, which names the backups of Named                RunSaved
+//	JobPrune   deletes Leftovers                                          PruneBackups with Outdated
+//	JobDelete  deletes all manifests of Deletions, checkpoints included   BackupsDeleted
+//	JobClean   has kopia clean the repository                             RepositoryCleaned
+//
+// If a job fails, the leader proposes JobFailed.
+type Job struct {
+	Kind      catalog.JobKind
+	Backup    catalog.WantedBackup
+	Check     Check
+	Run       catalog.Run
+	Deletions []catalog.BackupID
+	Full      bool // of JobClean: the cleaning is the full one
+}
+
+// Writes tells whether the job changes the repository.
+func (j Job) Writes() bool { return j.Kind != catalog.JobCheck }
+
+// Check says what a check looks at (invariant 37).
+type Check struct {
+	// New are the backups that have had no check yet. Their lists must resolve, and samples of them must equal the
+	// snapshot, if that still exists.
+	New []catalog.BackupID
+	// Last are backups that have passed a check before. Their lists must resolve. One that is not listed has failed.
+	Last []catalog.BackupID
+	// All says that Last has the last backups of all volumes, and that the newest run is checked, too, with the backups
+	// that it names.
+	All bool
+	// From and To choose the pieces of all these backups that are downloaded: 0 and 100 all, 0 and 0 none.
+	From, To float64
+	Verifies bool   // From and To are the day's share of the data
+	Answers  uint64 // the catalog.WantedCheck that this is, or 0
+}
+
+// Outcome returns the command that records the check. failed has the backups that have not passed it.
+func (c Check) Outcome(j catalog.Job, failed []catalog.BackupID) catalog.BackupsChecked {
+	passed := slices.DeleteFunc(slices.Concat(c.New, c.Last), func(id catalog.BackupID) bool {
+		return slices.Contains(failed, id)
+	})
+	return catalog.BackupsChecked{Job: j, Passed: passed, Failed: failed, All: c.All, Verified: c.Verifies,
+		Answers: c.Answers}
+}
+
+// Next returns the job that is to be done in a repository now, if there is one. A repository has one job at a time.
+func Next(r catalog.Repository, c Clock) (Job, bool) {
+	for _, j := range candidates(r, c) {
+		if !(j.Writes() && r.MayWrite() != nil) && !isPaused(r, j.Kind, c.Now) {
+			return j, true
+		}
+	}
+	return Job{}, false
+}
+
+// candidates returns the jobs that have something to do, the most urgent first. Short jobs that complete earlier work
+// go before backups. Upkeep goes after them, except after those that have had a turn already: a first backup may take
+// weeks.
+func candidates(r catalog.Repository, c Clock) (out []Job) {
+	backup, hasBackup := nextBackup(r, c.Now)
+	isLong := backup.Offset > 0 || backup.Redo == catalog.RedoCompare
+	saved, oldest := savedBackups(r)
+	check := Job{Kind: catalog.JobCheck, Check: Check{New: saved}}
+	if len(saved) > 0 && (!hasBackup || isLong || backup.Run != oldest) {
+		out = append(out, check)
+	}
+	if i := slices.IndexFunc(r.Runs, func(run catalog.Run) bool { return !r.Awaits(run) }); i >= 0 {
+		out = append(out, Job{Kind: catalog.JobRun, Run: r.Runs[i]})
+	}
+	if r.Check != nil {
+		out = append(out, askedCheck(r))
+	}
+	if r.Upkeep.CheckDue && r.MayWrite() == nil {
+		out = append(out, Job{Kind: catalog.JobCheck, Check: Check{Last: lastBackups(r), All: true}})
+	}
+	if len(r.Deletions) > 0 {
+		out = append(out, Job{Kind: catalog.JobDelete, Deletions: r.Deletions})
+	}
+	if r.Upkeep.PruneDue && !r.Upkeep.CheckDue {
+		out = append(out, Job{Kind: catalog.JobPrune})
+	}
+	upkeep := dueUpkeep(r, c)
+	switch job := (Job{Kind: catalog.JobBackup, Backup: backup}); {
+	case !hasBackup:
+		out = append(out, upkeep...)
+	case isLong || isUpkeepLate(r, c):
+		out = append(append(out, upkeep...), job)
+	default:
+		out = append(append(out, job), upkeep...)
+	}
+	if len(saved) > 0 { // the other backups of the run may be unable to go on
+		out = append(out, check)
+	}
+	return out
+}
+
+// nextBackup returns the backup whose turn it is. The backups of one volume are made in the order of their snapshots,
+// each after the check of the one before, so that this can be its base. A repetition holds up no other backup.
+func nextBackup(r catalog.Repository, now time.Time) (next catalog.WantedBackup, ok bool) {
+	busy := map[ids.Volume]bool{}
+	for _, w := range r.Wanted {
+		isRepetition := w.Redo == catalog.RedoCompare
+		isFree := isRepetition || !busy[w.Volume]
+		busy[w.Volume] = busy[w.Volume] || !isRepetition
+		if isFree && w.Stage != catalog.StageSaved && !pauses(w.Failure, now) && (!ok || goesBefore(w, next)) {
+			next, ok = w, true
+		}
+	}
+	return next, ok
+}
+
+func goesBefore(a, b catalog.WantedBackup) bool {
+	if x, y := a.Redo == catalog.RedoCompare, b.Redo == catalog.RedoCompare; x != y {
+		return y
+	}
+	return a.Turn < b.Turn
+}
+
+// savedBackups returns the backups that wait for their first check, and the run of the oldest one.
+func savedBackups(r catalog.Repository) (all []catalog.BackupID, oldest ids.ID) {
+	for _, w := range r.Wanted {
+		if w.Stage == catalog.StageSaved {
+			all, oldest = append(all, w.BackupID), cmp.Or(oldest, w.Run)
+		}
+	}
+	return all, oldest
+}
+
+// lastBackups returns the last backups of all volumes, in the order of the volumes' ids. Those that are being made
+// again are left out.
+func lastBackups(r catalog.Repository) (all []catalog.BackupID) {
+	isSaved := map[ids.ID]bool{}
+	for _, w := range r.Wanted {
+		if w.Stage == catalog.StageSaved {
+			isSaved[w.Snapshot] = true
+		}
+	}
+	for _, last := range r.Last {
+		if !last.Snapshot.IsZero() && !isSaved[last.Snapshot] {
+			all = append(all, last.BackupID)
+		}
+	}
+	slices.SortFunc(all, func(a, b catalog.BackupID) int { return slices.Compare(a.Volume[:], b.Volume[:]) })
+	return all
+}
+
+func askedCheck(r catalog.Repository) Job {
+	c := Check{Last: lastBackups(r), All: true, Answers: r.Check.Index}
+	if r.Check.AllData {
+		c.To = 100
+	}
+	return Job{Kind: catalog.JobCheck, Check: c}
+}

@@ -1,0 +1,104 @@
+package plan
+
+import (
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/schedule"
+)
+
+// longestGap is the longest time between two backups of a schedule that is taken for real. No interval is half as long.
+const longestGap = 3 * month
+
+// Outdated returns the backups that their schedules do not keep any more (invariant 35), for PruneBackups.
+func Outdated(st *catalog.State, r catalog.Repository, l Listing) (out []catalog.BackupID) {
+	newest, hasRun := l.NewestRun()
+	if !hasRun {
+		return nil
+	}
+	of := map[ids.Volume][]Backup{}
+	for _, b := range l.Backups {
+		of[b.Volume] = append(of[b.Volume], b)
+	}
+	for _, v := range st.VolumesByName() {
+		last := r.Last[v.ID]
+		proved, isListed := Listing{Backups: of[v.ID]}.Of(last.BackupID)
+		if !isListed || last.Bad {
+			continue
+		}
+		slices.SortStableFunc(of[v.ID], byOrder)
+		for _, x := range st.SchedulesByName() {
+			if x.BackupTo != r.ID || x.Paused {
+				continue
+			}
+			own := slices.DeleteFunc(slices.Clone(of[v.ID]), func(b Backup) bool {
+				_, isWanted := r.WantedOf(b.Snapshot)
+				return b.Schedule != x.ID || b.Order > proved.Order || isWanted && b.BackupID != proved.BackupID
+			})
+			own = slices.CompactFunc(own, func(a, b Backup) bool { return a.BackupID == b.BackupID })
+			for _, b := range notKept(x, own) {
+				if b.BackupID != proved.BackupID && !slices.Contains(newest.Backups, b.BackupID) {
+					out = append(out, b.BackupID)
+				}
+			}
+		}
+	}
+	return out
+}
+
+// notKept applies the rules of a schedule to its backups of a volume, the oldest first. It applies them to all backups
+// and to the undamaged ones, and keeps what either keeps, so a damaged backup never takes the place of a good one.
+//
+// A wrong clock must delete nothing. So backups with a later time than the newest do not count and stay. And if the
+// newest one is far ahead of the one before it, nothing is deleted this time.
+func notKept(x catalog.Schedule, all []Backup) []Backup {
+	calendar, err := x.Times.Calendar()
+	if err != nil || len(all) < 2 {
+		return nil
+	}
+	newest := all[len(all)-1].Time
+	if newest.Sub(all[len(all)-2].Time).Abs() > longestGap {
+		return nil
+	}
+	all = slices.DeleteFunc(slices.Clone(all), func(b Backup) bool { return b.Time.After(newest) })
+	whole := slices.DeleteFunc(slices.Clone(all), func(b Backup) bool { return b.Damaged })
+	kept := map[catalog.BackupID]bool{}
+	for _, list := range [][]Backup{all, whole} {
+		times := make([]time.Time, len(list))
+		for i, b := range list {
+			times[i] = b.Time
+		}
+		for i, rule := range calendar.Keep(x.Keep, times) {
+			kept[list[i].BackupID] = kept[list[i].BackupID] || rule != schedule.None
+		}
+	}
+	return slices.DeleteFunc(all, func(b Backup) bool { return kept[b.BackupID] })
+}
+
+// Leftovers returns the manifests that are no backups and that nothing needs: runs of whose own backups none is left,
+// except for the newest run, and checkpoints of backups that are not wanted, once their volume has a newer backup or
+// is gone for good. An empty listing has none.
+func Leftovers(st *catalog.State, r catalog.Repository, l Listing) (out []string) {
+	if len(l.Backups) == 0 {
+		return nil
+	}
+	hasBackup, latest := map[ids.ID]bool{}, map[ids.Volume]uint64{}
+	for _, b := range l.Backups {
+		hasBackup[b.Run], latest[b.Volume] = true, max(latest[b.Volume], b.Order)
+	}
+	newest, _ := l.NewestRun()
+	for _, run := range l.Runs {
+		if run.ID != newest.ID && !hasBackup[run.Run] {
+			out = append(out, run.ID)
+		}
+	}
+	for _, c := range l.Checkpoints {
+		_, isWanted := r.WantedOf(c.Snapshot)
+		if !isWanted && (latest[c.Volume] >= c.Order || slices.Contains(st.Deleted, c.Volume)) {
+			out = append(out, c.ID)
+		}
+	}
+	return out
+}

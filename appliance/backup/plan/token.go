@@ -1,0 +1,48 @@
+package plan
+
+import (
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Claim says whether this cluster may write to a repository (invariant 36). Exactly one of its fields is set.
+type Claim struct {
+	// Token is what the leader saves before the job: it proposes NextToken, saves the token with the catalog's lineage,
+	// and proposes TokenSaved.
+	Token catalog.WriterToken
+	// Other is the writer in place of this cluster. The leader proposes WriterFound, and the job does not begin.
+	Other *catalog.OtherWriter
+}
+
+// ClaimOf decides by the tokens that the leader has just found in the repository. Only those with the highest number
+// count. random is the id for a new token.
+func ClaimOf(st *catalog.State, r catalog.Repository, found []catalog.OtherWriter, random ids.ID) Claim {
+	w := r.Writer
+	var highest uint64
+	for _, t := range found {
+		highest = max(highest, t.Token.Number)
+	}
+	other := otherWriter(st, w, found, highest)
+	switch {
+	case other != nil && !w.TakingOver:
+		return Claim{Other: other}
+	case other == nil && !w.Next.ID.IsZero():
+		return Claim{Token: w.Next} // a former leader may still be saving it
+	}
+	return Claim{Token: catalog.WriterToken{Number: max(highest, w.Saved.Number, w.Next.Number) + 1, ID: random}}
+}
+
+// otherWriter returns a token with the highest number that this catalog has not saved last, or nil.
+func otherWriter(st *catalog.State, w catalog.Writer, found []catalog.OtherWriter,
+	highest uint64) *catalog.OtherWriter {
+	if len(found) == 0 && !w.Saved.ID.IsZero() {
+		return &catalog.OtherWriter{} // somebody has deleted the tokens, or brought back an old state of the place
+	}
+	for _, t := range found {
+		isOurs := t.Lineage == st.Lineage && !t.Token.ID.IsZero() && (t.Token == w.Saved || t.Token == w.Next)
+		if t.Token.Number == highest && !isOurs {
+			return &t
+		}
+	}
+	return nil
+}

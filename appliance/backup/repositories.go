@@ -1,0 +1,280 @@
+package backup
+
+import (
+	"context"
+	"crypto/subtle"
+	"errors"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Defaults of a new repository.
+const (
+	defaultLockDays = 30
+	verifyAll       = 100
+	verifyOfS3      = 5 // Providers charge for downloads.
+)
+
+// Repositories implements api.RepositoriesBackend.
+func (c *Calls) Repositories(context.Context) ([]api.Repository, error) {
+	st, out := c.state(), []api.Repository{}
+	for _, r := range st.RepositoriesByName() {
+		out = append(out, show(st, r))
+	}
+	return out, nil
+}
+
+// Repository implements api.RepositoriesBackend.
+func (c *Calls) Repository(_ context.Context, name string) (api.Repository, error) {
+	st := c.state()
+	r, err := st.RepositoryNamed(name)
+	if err != nil {
+		return api.Repository{}, err
+	}
+	return show(st, r), nil
+}
+
+func show(st *catalog.State, r catalog.Repository) api.Repository {
+	out := summary(st, r)
+	if out.Kind == api.RepositorySFTP {
+		out.PublicKey, _ = repository.PublicKey(string(r.Secrets.Key)) // The key was checked before it was stored.
+	}
+	return out
+}
+
+// ownKey returns the cluster's key for SFTP. It is derived, so that people can allow it before a repository exists.
+func (c *Calls) ownKey() string { return repository.NewSSHKey(c.seed("key for SFTP", "")) }
+
+// SFTPServer implements api.RepositoriesBackend.
+func (c *Calls) SFTPServer(ctx context.Context, addr, node string) (s api.SFTPServer, err error) {
+	if a, err := address.Parse(addr); err != nil {
+		return s, fault.In("address", err)
+	} else if a.Kind != address.SFTP {
+		return s, api.Errorf(api.ErrInvalid.In("address"), "write sftp://USER@HOST/PATH", "the address is not of SFTP")
+	}
+	if err := withNode(c.state(), &catalog.RepositorySettings{Node: node}, ""); err != nil {
+		return s, err
+	}
+	if s.Fingerprint, err = c.cfg.Jobs.HostKey(ctx, node, addr); err != nil {
+		return s, fault.In("address", err)
+	}
+	s.PublicKey, err = repository.PublicKey(c.ownKey())
+	return s, err
+}
+
+// AddRepository implements api.RepositoriesBackend. It checks all that it can before it writes to the place. The id and
+// the passphrase are derived from the request, so a repeated call finds and opens what the first one has created.
+func (c *Calls) AddRepository(ctx context.Context, request string, n api.NewRepository) (api.AddedRepository, error) {
+	if err := requests.MayWrite(c.state(), catalog.BackupsSince, "a repository"); err != nil {
+		return api.AddedRepository{}, err
+	}
+	r := catalog.Repository{ID: ids.ID(c.seed("id", request)), ReadOnly: n.Passphrase != "", AsOf: n.AsOf}
+	again, err := c.cfg.Requests.Applied(ctx, request)
+	if err == nil && !again {
+		err = c.add(ctx, request, r, n)
+	}
+	if err != nil {
+		return api.AddedRepository{}, err
+	}
+	st := c.state()
+	r, ok := st.Repositories[r.ID]
+	if !ok {
+		return api.AddedRepository{}, api.Errorf(api.ErrConflict, "", "the repository was added, and removed since")
+	}
+	out := api.AddedRepository{Repository: show(st, r), Advice: advice(r, n.Passphrase == "")}
+	if n.Passphrase == "" {
+		out.Sheet = new(sheetOf(r))
+	}
+	return out, nil
+}
+
+func (c *Calls) add(ctx context.Context, request string, r catalog.Repository, n api.NewRepository) (err error) {
+	if r.RepositorySettings, err = c.settingsOf(request, n); err != nil {
+		return err
+	}
+	command := func() catalog.AddRepository {
+		return catalog.AddRepository{ID: r.ID, Settings: r.RepositorySettings, Unique: r.Unique, ReadOnly: r.ReadOnly,
+			AsOf: r.AsOf}
+	}
+	trial := command()
+	trial.Unique = "not known yet"
+	if err := c.state().Rehearse(time.Now(), trial); err != nil {
+		return err
+	}
+	if err := c.notOnShare(ctx, r.RepositorySettings); err != nil {
+		return err
+	}
+	if r.ReadOnly {
+		r.Unique, err = c.cfg.Jobs.Probe(ctx, jobs.PlaceOf(r))
+	} else if r.Unique, err = c.create(ctx, r); errors.Is(err, repository.ErrNoLock) && n.LockDays == nil {
+		r.LockDays = 0
+		r.Unique, err = c.create(ctx, r)
+	}
+	if err != nil {
+		return refusal(r, err)
+	}
+	return c.propose(ctx, request, command())
+}
+
+// settingsOf returns the settings of a new repository.
+func (c *Calls) settingsOf(request string, n api.NewRepository) (catalog.RepositorySettings, error) {
+	x := catalog.RepositorySettings{Name: n.Name, VerifyData: verifyAll, Confirmed: n.Passphrase != ""}
+	s := api.SetRepository{Address: n.Address, Node: n.Node, RepositoryKeys: n.RepositoryKeys, Removable: &n.Removable,
+		LockDays: n.LockDays, Limit: &n.Limit, VerifyData: n.VerifyData}
+	if x.Secrets.Passphrase = typed(n.Passphrase); n.Passphrase == "" {
+		x.Secrets.Passphrase = catalog.Secret(repository.NewPassphrase(c.seed("passphrase", request)))
+	}
+	a, _ := address.Parse(n.Address) // changed reports the error.
+	if a.Kind == address.S3 {
+		if x.VerifyData = verifyOfS3; n.LockDays == nil && n.Passphrase == "" {
+			s.LockDays = new(defaultLockDays)
+		}
+	}
+	x, err := changed(x, s, c.ownKey)
+	switch {
+	case err != nil:
+		return x, err
+	case n.Name == api.NoRepository:
+		return x, api.Errorf(api.ErrInvalid.In("name"), "choose another name", "%q stands for no repository", n.Name)
+	case n.AsOf.IsZero():
+	case a.Kind != address.S3:
+		return x, fault.In("as_of", repository.ErrNoVersions)
+	case n.AsOf.After(time.Now()):
+		return x, api.Errorf(api.ErrInvalid.In("as_of"), "name a time before the damage", "that time has not come yet")
+	case n.Passphrase == "":
+		return x, api.Errorf(api.ErrInvalid.In("passphrase"), "it is on the recovery sheet",
+			"the past of a repository needs its passphrase")
+	}
+	return x, withNode(c.state(), &x, c.cfg.State)
+}
+
+// create creates a repository, or opens the one that an earlier attempt of the call has created. It returns kopia's id.
+func (c *Calls) create(ctx context.Context, r catalog.Repository) (string, error) {
+	unique, err := c.cfg.Jobs.Create(ctx, jobs.PlaceOf(r))
+	if errors.Is(err, repository.ErrExists) {
+		if unique, other := c.cfg.Jobs.Probe(ctx, jobs.PlaceOf(r)); other == nil {
+			return unique, nil
+		}
+	}
+	return unique, err
+}
+
+// refusal turns the error of a place into that of a call: it has no secret, and names the field that is to blame.
+func refusal(r catalog.Repository, err error) error {
+	field, isSFTP := "address", r.Fingerprint != ""
+	switch {
+	case errors.Is(err, repository.ErrExists), errors.Is(err, repository.ErrPassphrase):
+		field = "passphrase"
+	case errors.Is(err, repository.ErrKey) && isSFTP:
+		public, _ := repository.PublicKey(string(r.Secrets.Key)) // The key was checked.
+		return api.Errorf(api.ErrInvalid.For(string(repository.ErrKey)).In("private_key"), "add this line to the "+
+			"user's ~/.ssh/authorized_keys there: "+public, "the server does not accept the cluster's key")
+	case errors.Is(err, repository.ErrKey):
+		field = "secret_key"
+	case errors.Is(err, repository.ErrHostKey):
+		field = "fingerprint"
+	case errors.Is(err, repository.ErrCertificate):
+		field = "ca"
+	case errors.Is(err, repository.ErrNoLock):
+		field = "lock_days"
+	case errors.Is(err, repository.ErrNoVersions):
+		field = "as_of"
+	}
+	return fault.In(field, redacted(r, err))
+}
+
+// redacted takes the secrets of a repository out of an error: a server may repeat what it was sent.
+func redacted(r catalog.Repository, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fault.Because(err, "%s: %s", r.Name, r.Secrets.Redact(err.Error()))
+}
+
+// SetRepository implements api.RepositoriesBackend. A new way to the place is tried before it replaces the old one.
+func (c *Calls) SetRepository(ctx context.Context, request, name string, s api.SetRepository) (api.Repository, error) {
+	st := c.state()
+	r, err := st.RepositoryNamed(name)
+	if err != nil {
+		return api.Repository{}, err
+	}
+	if r.RepositorySettings, err = changed(r.RepositorySettings, s, c.ownKey); err != nil {
+		return api.Repository{}, err
+	}
+	if s.Address != "" || s.Node != "" || s.RepositoryKeys != (api.RepositoryKeys{}) {
+		if err := withNode(st, &r.RepositorySettings, c.cfg.State); err != nil {
+			return api.Repository{}, err
+		}
+		if err := c.notOnShare(ctx, r.RepositorySettings); err != nil {
+			return api.Repository{}, err
+		}
+		if _, err := c.cfg.Jobs.Probe(ctx, jobs.PlaceOf(r)); err != nil {
+			return api.Repository{}, refusal(r, err)
+		}
+	}
+	return c.store(ctx, request, r)
+}
+
+func (c *Calls) store(ctx context.Context, request string, r catalog.Repository) (api.Repository, error) {
+	if err := c.propose(ctx, request, catalog.SetRepository{Repository: r.ID, Settings: r.RepositorySettings,
+		Seen: r.Changed}); err != nil {
+		return api.Repository{}, err
+	}
+	return c.Repository(ctx, r.Name)
+}
+
+// ConfirmSheet implements api.RepositoriesBackend.
+func (c *Calls) ConfirmSheet(ctx context.Context, request, name string, s api.ConfirmSheet) (api.Repository, error) {
+	r, err := c.state().RepositoryNamed(name)
+	if err != nil {
+		return api.Repository{}, err
+	}
+	if subtle.ConstantTimeCompare([]byte(typed(s.Passphrase)), []byte(r.Secrets.Passphrase)) != 1 {
+		return api.Repository{}, api.Errorf(api.ErrInvalid.For(string(repository.ErrPassphrase)).In("passphrase"),
+			"pmsapp repository show "+r.Name+" --sheet prints the sheet again",
+			"this is not the passphrase of %s", r.Name)
+	}
+	r.Confirmed = true
+	return c.store(ctx, request, r)
+}
+
+// RecoverySheet implements api.RepositoriesBackend.
+func (c *Calls) RecoverySheet(_ context.Context, name string) (api.RecoverySheet, error) {
+	r, err := c.state().RepositoryNamed(name)
+	if err != nil {
+		return api.RecoverySheet{}, err
+	}
+	return sheetOf(r), nil
+}
+
+// RemoveRepository implements api.RepositoriesBackend.
+func (c *Calls) RemoveRepository(ctx context.Context, request, name string) error {
+	if again, err := c.cfg.Requests.Applied(ctx, request); again || err != nil {
+		return err
+	}
+	r, err := c.state().RepositoryNamed(name)
+	if err != nil {
+		return err
+	}
+	return c.propose(ctx, request, catalog.RemoveRepository{Repository: r.ID})
+}
+
+// TakeOverRepository implements api.RepositoriesBackend.
+func (c *Calls) TakeOverRepository(ctx context.Context, request, name string) (api.Repository, error) {
+	r, err := c.state().RepositoryNamed(name)
+	if err == nil {
+		err = c.propose(ctx, request, catalog.TakeOverRepository{Repository: r.ID})
+	}
+	if err != nil {
+		return api.Repository{}, err
+	}
+	return c.Repository(ctx, name)
+}

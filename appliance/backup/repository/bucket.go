@@ -1,0 +1,204 @@
+package repository
+
+import (
+	"context"
+	"crypto/md5"
+	"crypto/x509"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/kopia/kopia/repo/blob"
+	"github.com/kopia/kopia/repo/format"
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
+)
+
+// bucket is a place in a bucket of S3.
+type bucket struct {
+	s3           minio.Core
+	transport    *http.Transport
+	name, prefix string
+	lock         time.Duration // for how long objects are locked; 0 if they are not
+	past         *pastView     // nil if the bucket is shown as it is
+}
+
+func newBucket(a address.Address, c Config) (*bucket, error) {
+	if c.AccessKey == "" || c.SecretKey == "" {
+		return nil, &Failure{Problem: ErrKey, Text: "a bucket needs an access key and a secret key"}
+	}
+	b := &bucket{name: a.Bucket, prefix: a.Prefix()}
+	if c.LockDays > 0 {
+		b.lock = time.Duration(c.LockDays)*24*time.Hour + LockMargin
+	}
+	if !c.AsOf.IsZero() {
+		b.past = &pastView{at: c.AsOf}
+	}
+	var err error
+	if b.transport, err = minio.DefaultTransport(!a.Plain); err != nil {
+		return nil, err
+	}
+	// The store decides when a call hangs. Each of the parallel reads keeps its connection.
+	b.transport.ResponseHeaderTimeout, b.transport.MaxIdleConnsPerHost = 0, 2*readsAtOnce
+	if c.CA != "" && !a.Plain {
+		b.transport.TLSClientConfig.RootCAs = x509.NewCertPool()
+		if !b.transport.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(c.CA)) {
+			return nil, ErrCertificate.because("what was given as its CA is no certificate in PEM")
+		}
+	}
+	// Static credentials never ask the environment, or the metadata address of a cloud.
+	b.s3.Client, err = minio.New(a.Endpoint(), &minio.Options{Secure: !a.Plain, Region: a.Region, MaxRetries: 4,
+		Creds: credentials.NewStaticV4(c.AccessKey, c.SecretKey, ""), Transport: b.transport})
+	if err != nil {
+		return nil, fmt.Errorf("%w: %v", address.ErrInvalid, err)
+	}
+	return b, nil
+}
+
+func (b *bucket) key(id blob.ID) string                 { return b.prefix + string(id) }
+func (b *bucket) tidy(context.Context, time.Time) error { return nil }
+func (b *bucket) close()                                { b.transport.CloseIdleConnections() }
+
+func (b *bucket) get(ctx context.Context, id blob.ID, off, n int64, w io.Writer) error {
+	var opts minio.GetObjectOptions
+	if b.past != nil {
+		v, err := b.past.find(ctx, b, id)
+		if err != nil {
+			return err
+		}
+		opts.VersionID = v.id
+	}
+	if n >= 0 {
+		if err := opts.SetRange(off, off+max(n, 1)-1); err != nil {
+			return blob.ErrInvalidRange
+		}
+	}
+	body, _, _, err := b.s3.GetObject(ctx, b.name, b.key(id), opts)
+	if err != nil {
+		return s3Problem(err)
+	}
+	defer body.Close()
+	if n >= 0 {
+		_, err = io.Copy(w, io.LimitReader(body, n))
+	} else {
+		_, err = io.Copy(w, body)
+	}
+	return s3Problem(err)
+}
+
+func (b *bucket) stat(ctx context.Context, id blob.ID) (blob.Metadata, error) {
+	if b.past != nil {
+		v, err := b.past.find(ctx, b, id)
+		return v.Metadata, err
+	}
+	o, err := b.s3.StatObject(ctx, b.name, b.key(id), minio.StatObjectOptions{})
+	return blob.Metadata{BlobID: id, Length: o.Size, Timestamp: o.LastModified}, s3Problem(err)
+}
+
+func (b *bucket) put(ctx context.Context, id blob.ID, data blob.Bytes) error {
+	// Object lock demands the MD5. It is signed, so the body needs no second hash.
+	sum := md5.New()
+	if _, err := data.WriteTo(sum); err != nil {
+		return err
+	}
+	opts := minio.PutObjectOptions{ContentType: "application/x-kopia", DisableContentSha256: true}
+	locked := b.lock > 0 && needsLock(id)
+	if locked {
+		opts.Mode, opts.RetainUntilDate = minio.Compliance, b.lockEnd()
+	}
+	in := data.Reader()
+	defer in.Close()
+	made, err := b.s3.PutObject(ctx, b.name, b.key(id), in, int64(data.Length()),
+		base64.StdEncoding.EncodeToString(sum.Sum(nil)), "", opts)
+	switch {
+	case locked && err != nil:
+		return lockProblem(err)
+	case locked && id == format.KopiaBlobCfgBlobID: // the first object of a new repository
+		return b.tryLock(ctx, id, made.VersionID, opts.RetainUntilDate)
+	}
+	return s3Problem(err)
+}
+
+func (b *bucket) remove(ctx context.Context, id blob.ID) error {
+	err := s3Problem(b.s3.RemoveObject(ctx, b.name, b.key(id), minio.RemoveObjectOptions{}))
+	if errors.Is(err, blob.ErrBlobNotFound) {
+		return nil
+	}
+	return err
+}
+
+// list leaves out what is under longer prefixes, since that may be another repository.
+func (b *bucket) list(ctx context.Context, prefix blob.ID, fn func(blob.Metadata) error) error {
+	if b.past != nil {
+		return b.past.list(ctx, b, prefix, fn)
+	}
+	return b.objects(ctx, minio.ListObjectsOptions{Prefix: b.key(prefix)}, func(id blob.ID, o minio.ObjectInfo) error {
+		if id == "" || strings.Contains(string(id), "/") {
+			return nil
+		}
+		return fn(blob.Metadata{BlobID: id, Length: o.Size, Timestamp: o.LastModified})
+	})
+}
+
+func (b *bucket) objects(ctx context.Context, opts minio.ListObjectsOptions,
+	fn func(blob.ID, minio.ObjectInfo) error) error {
+	for o := range b.s3.ListObjectsIter(ctx, b.name, opts) {
+		if o.Err != nil {
+			return s3Problem(o.Err)
+		}
+		if err := fn(blob.ID(strings.TrimPrefix(o.Key, b.prefix)), o); err != nil {
+			return err
+		}
+	}
+	return ctx.Err() // the listing ends without an error when its context does
+}
+
+func (b *bucket) prepare(ctx context.Context) error {
+	return b.objects(ctx, minio.ListObjectsOptions{Prefix: b.prefix}, func(id blob.ID, _ minio.ObjectInfo) error {
+		if id != "" && id != format.KopiaBlobCfgBlobID { // the folder itself, or from an interrupted creation
+			return ErrNotEmpty
+		}
+		return nil
+	})
+}
+
+// s3Problem gives an error of the S3 client its Problem, if one fits.
+func s3Problem(err error) error {
+	answer, ok := errors.AsType[minio.ErrorResponse](err)
+	switch {
+	case errors.Is(err, http.ErrSchemeMismatch):
+		return ErrCertificate.because("the server has no TLS")
+	case !ok:
+		return systemProblem(err)
+	}
+	said := answer.Code + ": " + answer.Error()
+	switch answer.Code {
+	case "NoSuchBucket", "InvalidBucketName", "PermanentRedirect", "AuthorizationHeaderMalformed":
+		return ErrNoBucket.because(said)
+	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "ExpiredToken":
+		return ErrKey.because(said)
+	case "RequestTimeTooSkewed":
+		return ErrClock.because(said)
+	case "QuotaExceeded", "StorageQuotaExceeded", "XMinioAdminBucketQuotaExceeded", "XMinioStorageFull":
+		return ErrFull.because(said)
+	}
+	switch status := answer.StatusCode; {
+	case status == http.StatusNotFound:
+		return blob.ErrBlobNotFound
+	case status == http.StatusRequestedRangeNotSatisfiable:
+		return blob.ErrInvalidRange
+	case status == http.StatusInsufficientStorage:
+		return ErrFull.because(said)
+	case status == http.StatusForbidden:
+		return ErrDenied.because(said)
+	case status == http.StatusTooManyRequests, status >= 500 && status != http.StatusNotImplemented:
+		return ErrUnreachable.because(said)
+	}
+	return fmt.Errorf("the server has answered %s", said)
+}

@@ -1,0 +1,253 @@
+package repository
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"path"
+	"strconv"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/kopia/kopia/repo/blob"
+	"github.com/pkg/sftp"
+	"golang.org/x/crypto/ssh"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
+)
+
+// loginTimeout is how long it may take to connect and to log in.
+const loginTimeout = 30 * time.Second
+
+// HostKey asks an SFTP server for the fingerprint of its key ("SHA256:..."). It does not log in.
+func HostKey(ctx context.Context, addr string) (string, error) {
+	a, err := address.Parse(addr)
+	if err != nil {
+		return "", err
+	}
+	if a.Kind != address.SFTP {
+		return "", fmt.Errorf("only a server for SFTP has a fingerprint: %w", address.ErrInvalid)
+	}
+	_, seen, err := login(ctx, a, nil, "")
+	if seen != "" {
+		return seen, nil
+	}
+	return "", err
+}
+
+// connection is a session with a server.
+type connection struct {
+	*sftp.Client
+	socket net.Conn
+}
+
+// login logs in if the server's key has the given fingerprint. It also returns the fingerprint that it has seen.
+func login(ctx context.Context, a address.Address, key ssh.Signer, want string) (*connection, string, error) {
+	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
+	defer cancel()
+	to := net.JoinHostPort(a.Host, strconv.Itoa(cmp.Or(a.Port, 22)))
+	socket, err := new(net.Dialer).DialContext(ctx, "tcp", to)
+	if err != nil {
+		return nil, "", ErrUnreachable.because(err.Error())
+	}
+	stop := context.AfterFunc(ctx, func() { socket.Close() })
+	seen := make(chan string, 1) // the first key; the callback runs again whenever the keys are renewed
+	conn, channels, requests, err := ssh.NewClientConn(socket, to, &ssh.ClientConfig{
+		User: a.User, Auth: []ssh.AuthMethod{ssh.PublicKeys(key)},
+		// The order is fixed, so that no later release of the library asks for another of the server's keys.
+		HostKeyAlgorithms: []string{ssh.KeyAlgoED25519, ssh.KeyAlgoECDSA256, ssh.KeyAlgoECDSA384, ssh.KeyAlgoECDSA521,
+			ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256},
+		HostKeyCallback: func(_ string, _ net.Addr, k ssh.PublicKey) error {
+			has := ssh.FingerprintSHA256(k)
+			select {
+			case seen <- has:
+			default:
+			}
+			if has != want {
+				return ErrHostKey.because("it has " + has)
+			}
+			return nil
+		}})
+	var has string
+	select {
+	case has = <-seen:
+	default:
+	}
+	c := &connection{socket: socket}
+	switch {
+	case err == nil:
+		c.Client, err = sftp.NewClient(ssh.NewClient(conn, channels, requests), sftp.UseConcurrentWrites(true))
+		if err != nil {
+			err = ErrDenied.because("the server does not offer SFTP to this user: " + err.Error())
+		}
+	case has == "":
+		err = ErrUnreachable.because(err.Error())
+	case has != want:
+		err = ErrHostKey.because("it has " + has)
+	default:
+		if err = systemProblem(err); !errors.Is(err, ErrUnreachable) {
+			err = ErrKey.because("the user " + a.User + " cannot log in with it")
+		}
+	}
+	if !stop() {
+		err = ErrHangs.because("the login did not end")
+	}
+	if err != nil {
+		socket.Close()
+		return nil, has, err
+	}
+	return c, has, nil
+}
+
+// sftpDisk is a file system behind SFTP. It logs in when it is first used, and again after a connection is lost.
+type sftpDisk struct {
+	address     address.Address
+	key         ssh.Signer
+	fingerprint string
+
+	mu     sync.Mutex // guards what follows, and is held during a login
+	conn   *connection
+	closed bool
+}
+
+func newSFTP(a address.Address, c Config) (*sftpDisk, error) {
+	key, err := signerOf(c.SSHKey)
+	return &sftpDisk{address: a, key: key, fingerprint: c.Fingerprint}, err
+}
+
+func (d *sftpDisk) connect(ctx context.Context) (_ *connection, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.closed {
+		return nil, fs.ErrClosed
+	}
+	if d.conn == nil {
+		d.conn, _, err = login(ctx, d.address, d.key, d.fingerprint)
+	}
+	return d.conn, err
+}
+
+func (d *sftpDisk) drop(c *connection) {
+	c.socket.Close()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.conn == c {
+		d.conn = nil
+	}
+}
+
+func (d *sftpDisk) close() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.closed = true; d.conn != nil {
+		d.conn.socket.Close()
+	}
+}
+
+// use runs fn with a connection. A connection that hangs or has broken is dropped.
+func (d *sftpDisk) use(ctx context.Context, fn func(*connection) error) error {
+	c, err := d.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, func() {
+		if errors.Is(context.Cause(ctx), ErrHangs) {
+			d.drop(c)
+		}
+	})()
+	err = fn(c)
+	if errors.Is(err, sftp.ErrSSHFxConnectionLost) || errors.Is(systemProblem(err), ErrUnreachable) {
+		d.drop(c)
+		return ErrUnreachable.because(err.Error())
+	}
+	return err
+}
+
+func (d *sftpDisk) read(ctx context.Context, name string, off, n int64, w io.Writer) error {
+	return d.use(ctx, func(c *connection) error {
+		f, err := c.Open(name)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		if n < 0 {
+			_, err = f.WriteTo(w)
+			return err
+		}
+		b := make([]byte, n) // one large read has many requests under way
+		got, err := f.ReadAt(b, off)
+		if err == nil || err == io.EOF {
+			_, err = w.Write(b[:got])
+		}
+		return err
+	})
+}
+
+func (d *sftpDisk) write(ctx context.Context, name string, data blob.Bytes) error {
+	return d.use(ctx, func(c *connection) error {
+		f, err := c.Create(name)
+		if err != nil {
+			return c.orFull(err, name, data.Length())
+		}
+		in := data.Reader()
+		defer in.Close()
+		_, err = f.ReadFromWithConcurrency(in, 0)
+		if _, can := c.HasExtension("fsync@openssh.com"); can && err == nil {
+			err = f.Sync()
+		}
+		return c.orFull(errors.Join(err, f.Close()), name, data.Length())
+	})
+}
+
+// orFull finds out whether a file of n bytes could not be written for lack of space. SFTP only says "failure".
+func (c *connection) orFull(err error, name string, n int) error {
+	if status, ok := errors.AsType[*sftp.StatusError](err); !ok || status.FxCode() != sftp.ErrSSHFxFailure {
+		return err
+	}
+	if space, err := c.StatVFS(path.Dir(name)); err == nil && space.Bavail*space.Frsize <= uint64(n) {
+		return syscall.ENOSPC
+	}
+	return fmt.Errorf("the server could not write a file, perhaps because of a quota: %w", err)
+}
+
+func (d *sftpDisk) rename(ctx context.Context, from, to string) error {
+	return d.use(ctx, func(c *connection) error {
+		if _, can := c.HasExtension("posix-rename@openssh.com"); can {
+			return c.PosixRename(from, to)
+		}
+		// The plain call replaces no file. Only the times of kopia's cleanings are ever replaced, and may be lost.
+		if path.Base(to) == scheduleObject+".f" {
+			_ = c.Remove(to)
+		}
+		return c.Rename(from, to)
+	})
+}
+
+func (d *sftpDisk) mkdir(ctx context.Context, name string) error {
+	return d.use(ctx, func(c *connection) error { return c.Mkdir(name) })
+}
+
+func (d *sftpDisk) remove(ctx context.Context, name string) error {
+	return d.use(ctx, func(c *connection) error { return c.Remove(name) })
+}
+
+func (d *sftpDisk) stat(ctx context.Context, name string) (info fs.FileInfo, err error) {
+	err = d.use(ctx, func(c *connection) error {
+		info, err = c.Stat(name)
+		return err
+	})
+	return info, err
+}
+
+func (d *sftpDisk) readDir(ctx context.Context, name string) (found []fs.FileInfo, err error) {
+	err = d.use(ctx, func(c *connection) error {
+		found, err = c.ReadDirContext(ctx, name)
+		return err
+	})
+	return found, err
+}

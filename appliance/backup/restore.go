@@ -1,0 +1,263 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs/child"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/appliance/backup/site"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// RestoreBackup implements api.BackupRestoreBackend. If the volume is being restored from this backup already, it has
+// that tried again. If its restore from another backup is stuck, the restore switches to this backup.
+func (c *Calls) RestoreBackup(ctx context.Context, request, volume, backup string, w api.RestoreBackup) (
+	api.BackupRestore, error) {
+	f, err := c.Find(ctx, api.BackupName{Repository: w.Repository, Volume: volume, Backup: backup})
+	if err != nil {
+		return api.BackupRestore{}, err
+	}
+	st := c.state()
+	v := site.Volume{ID: ids.Volume(c.seed("volume", request)), Name: cmp.Or(w.As, f.Shown.Volume)}
+	there, exists := st.VolumeNamed(v.Name)
+	switch g := there.Restoring; {
+	case exists && (there.ID == v.ID || g != nil && g.Backup == f.id() && g.Repository == f.Repository.ID):
+		v.ID = there.ID
+	case g.IsStuck() && g.Backup.Volume == f.Backup.Volume:
+		if v.ID = there.ID; there.Visible() != f.Backup.Size {
+			return api.BackupRestore{}, api.Errorf(api.ErrConflict.For(api.ReasonNameTaken).In("as"),
+				"give the new one another name with --as, or cancel that restore first",
+				"%s is being restored from a backup of another size", v.Name)
+		}
+	case exists:
+		return api.BackupRestore{}, api.Errorf(api.ErrConflict.For(api.ReasonNameTaken).In("as"),
+			"no volume is overwritten: give the new one another name with --as, or rename this one first",
+			"there is a volume %s", v.Name)
+	default:
+		if v, err = c.settingsFor(ctx, f, v, w); err != nil {
+			return api.BackupRestore{}, err
+		}
+	}
+	out := api.BackupRestore{Backup: f.Shown, Volume: v.Name, SameID: v.ID == f.Backup.Volume}
+	if w.DryRun {
+		return out, nil
+	}
+	if err := c.fill(ctx, request, f, v, w.Incomplete); err != nil {
+		return api.BackupRestore{}, err
+	}
+	j, err := c.BackupJob(ctx, v.ID.String())
+	j.Repository, j.Name, out.Job = f.Repository.Name, f.Shown.Name, &j
+	return out, err
+}
+
+// settingsFor completes a new volume by the settings that the old one had. Only under its old name does it get the old
+// labels, by which plugins would take it for theirs, and the old id, if that is free. It gets no exports.
+func (c *Calls) settingsFor(ctx context.Context, f Found, v site.Volume, w api.RestoreBackup) (site.Volume, error) {
+	if w.Replicas < 0 || w.Replicas > catalog.MaxReplicas {
+		return v, api.Errorf(api.ErrInvalid.In("replicas"), "", "replicas: %d is not 1 to %d", w.Replicas,
+			catalog.MaxReplicas)
+	}
+	old, known := site.VolumeOf(c.state(), f.Backup.Volume)
+	if !known {
+		if err := c.cfg.Jobs.LookUp(ctx, jobs.PlaceOf(f.Repository), func(r *child.Child) error {
+			runs, _ := r.Runs() // The data matter more than the settings.
+			for _, run := range slices.Backward(runs) {
+				if slices.Contains(run.Of, repository.BackupOf(f.id())) {
+					s, _ := siteOf(r, run)
+					old, _ = s.Volume(f.Backup.Volume)
+					break
+				}
+			}
+			return nil
+		}); err != nil {
+			return v, redacted(f.Repository, err)
+		}
+	}
+	old = c.fitted(old)
+	v.Replicas, v.Class, v.Durability = cmp.Or(w.Replicas, old.Replicas), cmp.Or(w.Class, old.Class), old.Durability
+	if w.As == "" {
+		v.Note, v.Labels = old.Note, old.Labels
+		if c.state().IsFreeID(f.Backup.Volume) {
+			v.ID = f.Backup.Volume
+		}
+	}
+	return v, nil
+}
+
+// usualReplicas is how many replicas a volume gets whose settings are lost.
+const usualReplicas = 2
+
+// fitted returns the settings of a volume as this cluster can have them: it may be smaller than the old one, and have
+// other classes of pools.
+func (c *Calls) fitted(v site.Volume) site.Volume {
+	st, storage, ofClass := c.state(), 0, 0
+	for _, n := range st.Nodes {
+		storage += min(len(n.Pools), 1)
+		if slices.ContainsFunc(n.Pools, func(p catalog.Pool) bool { return st.ClassOf(p.ID) == v.Class }) {
+			ofClass++
+		}
+	}
+	if v.Replicas = max(min(cmp.Or(v.Replicas, usualReplicas), storage, catalog.MaxReplicas), 1); ofClass < v.Replicas {
+		v.Class = ""
+	}
+	return v
+}
+
+// fill creates a volume that is restored from a backup. If the volume exists, its restore is tried again.
+func (c *Calls) fill(ctx context.Context, request string, f Found, v site.Volume, incomplete bool) error {
+	there, exists := c.state().Volumes[v.ID]
+	switch g := there.Restoring; {
+	case g.IsStuck() && (g.Backup != f.id() || g.Repository != f.Repository.ID) && there.Visible() == f.Backup.Size:
+		return c.propose(ctx, request, catalog.SwitchRestore{Volume: v.ID, Repository: f.Repository.ID, Backup: f.id(),
+			Name: f.Shown.Name, Incomplete: incomplete})
+	case exists:
+		return c.propose(ctx, request, catalog.ResumeRestore{Volume: v.ID, Incomplete: incomplete})
+	}
+	return c.cfg.Node.CreateRestoring(ctx, request, NewVolume{Volume: v, Size: f.Backup.Size,
+		Logical: f.Backup.BlockSize, Share: f.Shown.Share, Restoring: catalog.Restoring{Repository: f.Repository.ID,
+			Backup: f.id(), Name: f.Shown.Name, Incomplete: incomplete}})
+}
+
+func siteOf(r *child.Child, run repository.Run) (site.Site, error) {
+	files, err := r.ReadRun(run.ID)
+	if err != nil {
+		return site.Site{}, err
+	}
+	return site.Parse(files.Site)
+}
+
+func showRun(r repository.Run) api.BackupRun {
+	return api.BackupRun{Name: fmt.Sprintf("%.200s", r.Name), Time: r.Time,
+		Schedule: fmt.Sprintf("%.200s", r.Schedule), Volumes: len(r.Of)}
+}
+
+// BackupRuns implements api.BackupRestoreBackend.
+func (c *Calls) BackupRuns(ctx context.Context, name string) ([]api.BackupRun, error) {
+	r, err := c.state().RepositoryNamed(name)
+	if err != nil {
+		return nil, err
+	}
+	all, err := c.cfg.Jobs.Runs(ctx, jobs.PlaceOf(r))
+	out := make([]api.BackupRun, len(all))
+	for i, run := range all {
+		out[i] = showRun(run)
+	}
+	return out, redacted(r, err)
+}
+
+// runNamed returns the newest run with this name. Without a name it returns the newest of all.
+func runNamed(all []repository.Run, r catalog.Repository, name string) (repository.Run, error) {
+	for _, run := range slices.Backward(all) {
+		if name == "" || run.Name == name {
+			return run, nil
+		}
+	}
+	if name == "" {
+		return repository.Run{}, api.Errorf(api.ErrNotFound, "pmsapp backup list shows the backups of single volumes",
+			"%s has no complete run", r.Name)
+	}
+	return repository.Run{}, api.Errorf(api.ErrNotFound.In("run"), "pmsapp backup list --runs shows them",
+		"%s has no complete run %.200q", r.Name, name)
+}
+
+// wholeRun is what a repository has for the restore of a site.
+type wholeRun struct {
+	run     repository.Run
+	backups []Found
+	lacks   bool // newer runs may be missing
+	site    site.Site
+	lost    error // why there is no site
+}
+
+func (c *Calls) readRun(ctx context.Context, r catalog.Repository, name string) (w wholeRun, err error) {
+	var unknown error
+	err = c.cfg.Jobs.LookUp(ctx, jobs.PlaceOf(r), func(open *child.Child) error {
+		runs, err := open.Runs()
+		if err != nil {
+			return err
+		}
+		if w.run, unknown = runNamed(runs, r, name); unknown != nil {
+			return nil
+		}
+		w.site, w.lost = siteOf(open, w.run)
+		all, err := jobs.ListOf(open)
+		w.backups, w.lacks = described(c.state(), r, all.Backups), all.Lacks
+		return err
+	})
+	return w, cmp.Or(redacted(r, err), unknown)
+}
+
+// RestoreSite implements api.BackupRestoreBackend.
+func (c *Calls) RestoreSite(ctx context.Context, request, name string, w api.RestoreSite) (api.SiteRestore, error) {
+	r, err := c.state().RepositoryNamed(name)
+	if err != nil {
+		return api.SiteRestore{}, err
+	}
+	found, err := c.readRun(ctx, r, w.Run)
+	if err != nil {
+		return api.SiteRestore{}, err
+	}
+	if found.lacks && w.Run == "" {
+		return api.SiteRestore{}, api.Errorf(api.ErrConflict.In("run"), "name a run with --run; pmsapp backup list "+
+			"--runs shows those that are left", "%s: %v", r.Name, errLacks)
+	}
+	if found.lost != nil && !w.Incomplete {
+		return api.SiteRestore{}, api.Errorf(api.ErrConflict, "repeat the command, or name another run with --run; "+
+			"--incomplete restores the volumes without hosts, exports and labels", "the settings of the site: %v",
+			redacted(r, found.lost))
+	}
+	out, source := api.SiteRestore{Run: showRun(found.run)}, site.Run{Site: found.site, Time: found.run.Time}
+	byID := map[string]Found{}
+	for _, f := range found.backups {
+		byID[f.Shown.ID], source.Backups = f, append(source.Backups, f.Shown)
+	}
+	for _, b := range found.run.Of {
+		source.Named = append(source.Named, b.Snapshot.String())
+	}
+	cluster, o := c.siteCluster(byID), site.Options{Incomplete: w.Incomplete, Retry: w.Retry}
+	if w.DryRun {
+		out.Steps = cluster.Plan(source, o)
+	} else if out.Steps, err = cluster.Restore(ctx, request, source, o); err != nil {
+		return api.SiteRestore{}, err
+	}
+	out.Notes = slices.Concat(c.misfits(source.Site), site.Notes(out.Steps, show(c.state(), r)))
+	return out, nil
+}
+
+func (c *Calls) siteCluster(backups map[string]Found) site.Cluster {
+	return site.Cluster{Settings: c.cfg.Node, State: c.state, Propose: c.cfg.Requests.Propose,
+		Fill: func(ctx context.Context, request string, f site.Fill) error {
+			return c.fill(ctx, request, backups[f.Backup.ID], c.fitted(f.Volume), f.Incomplete)
+		},
+		Filling: c.Filling}
+}
+
+// misfits says which volumes of a site cannot have their old settings in this cluster.
+func (c *Calls) misfits(s site.Site) (notes []string) {
+	var fewer, classless []string
+	for _, v := range s.Volumes {
+		now, name := c.fitted(v), fmt.Sprintf("%.200s", v.Name)
+		if now.Replicas < v.Replicas {
+			fewer = append(fewer, name)
+		}
+		if now.Class != v.Class {
+			classless = append(classless, name)
+		}
+	}
+	if len(fewer) > 0 {
+		notes = append(notes, "This cluster has too few storage nodes for all replicas of "+say.Names(fewer)+
+			". When it has more, use pmsapp volume replica add.")
+	}
+	if len(classless) > 0 {
+		notes = append(notes, "This cluster has too few pools of the class of "+say.Names(classless)+
+			", so any pool is used.")
+	}
+	return notes
+}

@@ -1,0 +1,174 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/textfile"
+)
+
+// changed returns the settings x with the changes that a call asks for, or an error if they cannot work. ownKey returns
+// the cluster's key for SFTP.
+func changed(x catalog.RepositorySettings, s api.SetRepository, ownKey func() string) (catalog.RepositorySettings,
+	error) {
+	was, _ := address.Parse(x.Address) // It is zero for a new repository.
+	a, err := address.Parse(cmp.Or(s.Address, x.Address))
+	if err != nil {
+		return x, fault.In("address", err)
+	}
+	if a.Kind != was.Kind {
+		x.Secrets, x.CA, x.Fingerprint, x.LockDays = catalog.Secrets{Passphrase: x.Secrets.Passphrase}, "", "", 0
+	}
+	x.Address, x.Node = a.String(), cmp.Or(s.Node, x.Node)
+	set(&x.Removable, s.Removable)
+	set(&x.LockDays, s.LockDays)
+	set(&x.Limit, s.Limit)
+	set(&x.VerifyData, s.VerifyData)
+	if err := fitsKind(a.Kind, s.RepositoryKeys, x.LockDays); err != nil {
+		return x, err
+	}
+	switch a.Kind {
+	case address.S3:
+		err = withAccessKey(&x, s.RepositoryKeys)
+	case address.SFTP:
+		err = withSSHKey(&x, s.RepositoryKeys, ownKey)
+	}
+	return x, cmp.Or(err, x.Validate())
+}
+
+func set[T any](setting, wanted *T) {
+	if wanted != nil {
+		*setting = *wanted
+	}
+}
+
+// fitsKind refuses what belongs to another kind of place. Somebody who gives it expects an effect.
+func fitsKind(kind address.Kind, k api.RepositoryKeys, lockDays int) error {
+	if lockDays != 0 && kind != address.S3 {
+		return api.Errorf(api.ErrInvalid.In("lock_days"), "protect this place by the snapshots of its server, or by "+
+			"unplugging it", "only a bucket of S3 can lock backups")
+	}
+	for _, key := range []struct {
+		field, value, what string
+		of                 address.Kind
+	}{
+		{"key_id", k.KeyID + k.SecretKey, "an access key is only for S3", address.S3},
+		{"ca", k.CA, "a CA is only for S3", address.S3},
+		{"private_key", k.PrivateKey, "a private key is only for SFTP", address.SFTP},
+		{"fingerprint", k.Fingerprint, "a fingerprint is only for SFTP", address.SFTP},
+	} {
+		if key.value != "" && key.of != kind {
+			return api.Errorf(api.ErrInvalid.In(key.field), "leave it out", "%s", key.what)
+		}
+	}
+	return nil
+}
+
+func withAccessKey(x *catalog.RepositorySettings, k api.RepositoryKeys) error {
+	if k.KeyID != "" || k.SecretKey != "" {
+		x.Secrets.KeyID = catalog.Secret(strings.TrimSpace(k.KeyID))
+		x.Secrets.Key = catalog.Secret(strings.TrimSpace(k.SecretKey))
+	}
+	const hint = "the provider shows both when you create the key"
+	switch {
+	case x.Secrets.KeyID == "":
+		return api.Errorf(api.ErrInvalid.In("key_id"), hint, "S3 needs the id of an access key, and its secret")
+	case x.Secrets.Key == "":
+		return api.Errorf(api.ErrInvalid.In("secret_key"), hint, "S3 needs the secret of the access key")
+	case k.CA == "":
+		return nil
+	}
+	ca, err := textfile.CAs([]byte(k.CA))
+	if err != nil {
+		return api.Errorf(api.ErrInvalid.In("ca"), "", "the CA %v", err)
+	}
+	x.CA = string(ca)
+	return nil
+}
+
+func withSSHKey(x *catalog.RepositorySettings, k api.RepositoryKeys, ownKey func() string) error {
+	if x.Fingerprint = cmp.Or(strings.TrimSpace(k.Fingerprint), x.Fingerprint); !strings.HasPrefix(x.Fingerprint,
+		"SHA256:") {
+		return api.Errorf(api.ErrInvalid.In("fingerprint"), "ssh-keygen -l -f /etc/ssh/ssh_host_ed25519_key.pub "+
+			"prints "+
+			"it there", "SFTP needs the fingerprint of the server's key, which begins with SHA256:")
+	}
+	if k.PrivateKey != "" {
+		if _, err := repository.PublicKey(k.PrivateKey); err != nil {
+			return api.Errorf(api.ErrInvalid.In("private_key"), "give the private key, not the public one, and one "+
+				"without a passphrase", "the private key cannot be read")
+		}
+		x.Secrets.Key = catalog.Secret(k.PrivateKey)
+	}
+	if x.Secrets.Key == "" {
+		x.Secrets.Key = catalog.Secret(ownKey())
+	}
+	return nil
+}
+
+// withNode checks the node of a repository. If only one node can have a directory, nobody has to name it. state is the
+// state directory, which is usually the same on all nodes.
+func withNode(st *catalog.State, x *catalog.RepositorySettings, state string) error {
+	isDirectory := strings.HasPrefix(x.Address, "/")
+	storage := slices.DeleteFunc(st.NodesByName(), func(n catalog.Node) bool { return n.Witness })
+	if x.Node == "" && isDirectory && len(storage) == 1 {
+		x.Node = storage[0].Name
+	}
+	n, known := st.RepositoryNode(*x)
+	switch {
+	case x.Node == "" && isDirectory:
+		return api.Errorf(api.ErrInvalid.In("node"), "name it with --node", "a directory is on one of the nodes")
+	case x.Node == "":
+		return nil
+	case !known:
+		return api.Errorf(api.ErrNotFound.In("node"), "pmsapp node list shows them", "there is no node %.100q", x.Node)
+	case n.Witness:
+		return api.Errorf(api.ErrInvalid.In("node"), "name a storage node", "%s is a witness", n.Name)
+	}
+	own := []string{state}
+	for _, p := range n.Pools {
+		own = append(own, p.Path)
+	}
+	for _, dir := range own {
+		if isDirectory && dir != "" && strings.HasPrefix(x.Address+"/", strings.TrimSuffix(dir, "/")+"/") {
+			return api.Errorf(api.ErrInvalid.In("address"), "use another disk, or better another machine",
+				"%s is in %s, which belongs to the cluster: backups there would be lost with it", x.Address, dir)
+		}
+	}
+	return nil
+}
+
+// notOnShare refuses a repository whose directory is on a mounted share of this cluster.
+func (c *Calls) notOnShare(ctx context.Context, x catalog.RepositorySettings) error {
+	if !strings.HasPrefix(x.Address, "/") {
+		return nil
+	}
+	m, err := c.cfg.Jobs.MountOf(ctx, x.Node, x.Address)
+	if share, ok := ownShare(c.state(), c.cfg.Node.VirtualPortals(), m); ok {
+		return api.Errorf(api.ErrInvalid.In("address"), "use another disk, or better another machine",
+			"%s is on the share %s of this cluster: backups there would be lost with it", x.Address, share)
+	}
+	return err
+}
+
+// ownShare returns the name of the cluster's share that a mount shows, if it shows one.
+func ownShare(st *catalog.State, virtual []netip.AddrPort, m address.Mount) (string, bool) {
+	own := slices.Clone(virtual)
+	for _, n := range st.Nodes {
+		if at, err := netip.ParseAddrPort(n.NFS); err == nil {
+			own = append(own, at)
+		}
+	}
+	name, _, _ := strings.Cut(strings.TrimLeft(m.Export, "/"), "/")
+	v, _ := st.VolumeNamed(name)
+	return v.Name, v.Share && (m.Server.IsLoopback() ||
+		slices.ContainsFunc(own, func(at netip.AddrPort) bool { return at.Addr() == m.Server }))
+}

@@ -1,0 +1,161 @@
+package backup
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// sight describes jobs. The catalog says which there are, and how they have ended, so every leader knows that. Only the
+// progress is this leader's own.
+type sight struct {
+	st      *catalog.State
+	present []jobs.Activity
+}
+
+// all returns the jobs that run or wait, and the restores that wait for a person.
+func (s sight) all() []api.BackupJob {
+	out := []api.BackupJob{}
+	for _, r := range s.st.RepositoriesByName() {
+		for _, run := range r.Runs {
+			out = append(out, s.backup(r, run))
+		}
+		if r.Check != nil {
+			out = append(out, s.check(r, r.Check.Index))
+		}
+		if slices.ContainsFunc(s.present, func(a jobs.Activity) bool {
+			return a.Repository == r.ID && a.Kind == catalog.JobClean
+		}) {
+			out = append(out, api.BackupJob{ID: r.ID.String(), Kind: api.JobClean, Repository: r.Name,
+				State: api.JobRunning, Seconds: -1})
+		}
+	}
+	for _, v := range s.st.VolumesByName() {
+		if v.Restoring != nil {
+			out = append(out, s.restore(v))
+		}
+	}
+	return out
+}
+
+// one returns a job by its id, also after it has ended.
+func (s sight) one(job string) (api.BackupJob, bool) {
+	id, index := parseJob(job)
+	if r, ok := s.st.Repositories[id]; ok && index > 0 {
+		return s.check(r, index), true
+	}
+	if v, ok := s.st.Volumes[ids.Volume(id)]; ok {
+		return s.restore(v), true
+	}
+	is := func(run catalog.Run) bool { return run.ID == id }
+	for _, r := range s.st.Repositories {
+		if i := slices.IndexFunc(r.Runs, is); i >= 0 {
+			return s.backup(r, r.Runs[i]), true
+		}
+		if i := slices.IndexFunc(r.Ended, is); i >= 0 {
+			return ended(r, r.Ended[i]), true
+		}
+	}
+	return api.BackupJob{}, false
+}
+
+// underWay completes a job that has not ended. isIts tells which work belongs to it. failures may hold it up.
+func (s sight) underWay(j api.BackupJob, isIts func(jobs.Activity) bool,
+	failures ...catalog.Failure) api.BackupJob {
+	j.State, j.Seconds = api.JobWaiting, -1
+	if i := slices.IndexFunc(s.present, isIts); i >= 0 {
+		a := s.present[i]
+		if j.State, j.Volume = api.JobRunning, s.st.Volumes[a.Volume].Name; a.Total > 0 {
+			j.Done, j.Total, j.Seconds = a.Done, a.Total, a.Seconds
+		}
+		return j
+	}
+	for _, f := range failures {
+		if f.Count > 0 && !f.Last.IsZero() { // Last is zero if a person has asked for another attempt since.
+			j.Why, j.Retrying = f.Text, true
+		}
+	}
+	return j
+}
+
+// holdingUp returns the failures in a repository that keep jobs of these kinds from their end.
+func holdingUp(r catalog.Repository, kinds ...catalog.JobKind) []catalog.Failure {
+	return slices.DeleteFunc(slices.Clone(r.Failures), func(f catalog.Failure) bool {
+		isOfAll := f.Cause.IsOfPlace() && f.Cause != catalog.CauseFull && f.Cause != catalog.CauseDenied &&
+			f.Job != catalog.JobLocks
+		return !isOfAll && !slices.Contains(kinds, f.Job)
+	})
+}
+
+func (s sight) backup(r catalog.Repository, run catalog.Run) api.BackupJob {
+	j := api.BackupJob{ID: run.ID.String(), Kind: api.JobBackup, Repository: r.Name, Name: run.Name}
+	failures := holdingUp(r, catalog.JobBackup, catalog.JobCheck, catalog.JobRun)
+	for _, w := range r.Wanted {
+		if w.Run == run.ID {
+			j.Volumes, failures = append(j.Volumes, s.st.Volumes[w.Volume].Name), append(failures, w.Failure)
+		}
+	}
+	isChecked := slices.ContainsFunc(r.Wanted, func(w catalog.WantedBackup) bool {
+		return w.Run == run.ID && w.Stage == catalog.StageSaved
+	})
+	j = s.underWay(j, func(a jobs.Activity) bool {
+		return a.Repository == r.ID && (a.Run == run.ID || a.Kind == catalog.JobCheck && isChecked)
+	}, failures...)
+	if r.MayWrite() != nil {
+		j.State, j.Retrying = api.JobWaiting, true
+		j.Why = "another cluster has written to the repository, so this one only reads until pmsapp repository " +
+			"take-over " + r.Name
+	}
+	return j
+}
+
+func ended(r catalog.Repository, run catalog.Run) api.BackupJob {
+	j := api.BackupJob{ID: run.ID.String(), Kind: api.JobBackup, Repository: r.Name, Name: run.Name, State: api.JobDone}
+	if run.Lost > 0 || run.Good == 0 {
+		j.State = api.JobFailed
+		j.Why = cmp.Or(run.Failure.Text, "it was cancelled, or its snapshot was deleted, as it is in a full pool")
+	}
+	if run.Lost > 0 && run.Good > 0 {
+		j.Why = fmt.Sprintf("%d of %d volumes have no backup: %s", run.Lost, run.Lost+run.Good, j.Why)
+	}
+	return j
+}
+
+func (s sight) check(r catalog.Repository, index uint64) api.BackupJob {
+	j := api.BackupJob{ID: checkID(r, index), Kind: api.JobCheck, Repository: r.Name, State: api.JobFailed}
+	switch u := r.Upkeep; {
+	case u.Answered >= index && u.AnsweredBad == 0:
+		j.State = api.JobDone
+	case u.Answered >= index:
+		j.Why = fmt.Sprintf("%d of the newest backups cannot be restored completely; pmsapp status names them. They "+
+			"are made again, but check the disks of the repository", u.AnsweredBad)
+	case r.Check == nil:
+		j.Why = "it was cancelled"
+	default:
+		return s.underWay(j, func(a jobs.Activity) bool {
+			return a.Repository == r.ID && a.Kind == catalog.JobCheck
+		}, holdingUp(r, catalog.JobCheck)...)
+	}
+	return j
+}
+
+func (s sight) restore(v catalog.Volume) api.BackupJob {
+	j := api.BackupJob{ID: v.ID.String(), Kind: api.JobRestore, Volumes: []string{v.Name}, State: api.JobDone}
+	g := v.Restoring
+	if g == nil {
+		return j
+	}
+	j.Repository, j.Name, j.Done, j.Total = s.st.Repositories[g.Repository].Name, g.Name, g.Offset, v.Visible()
+	if !g.IsStuck() {
+		return s.underWay(j, func(a jobs.Activity) bool {
+			return a.Kind == catalog.JobRestore && a.Volume == v.ID
+		}, g.Failure)
+	}
+	j.State, j.Why = api.JobFailed, g.Failure.Text
+	return j
+}

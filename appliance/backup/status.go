@@ -1,0 +1,67 @@
+package backup
+
+import (
+	"fmt"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
+	"github.com/pmsapp/pmsapp/appliance/health/backupstatus"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// statusOf returns the part of the status about backups, without the jobs. It is nil if the cluster has no repository.
+func statusOf(st *catalog.State) *api.BackupStatus {
+	if len(st.Repositories) == 0 {
+		return nil
+	}
+	out := &api.BackupStatus{Unprotected: backupstatus.Unprotected(st), Jobs: []api.BackupJob{}}
+	for _, r := range st.RepositoriesByName() {
+		out.Repositories = append(out.Repositories, summary(st, r))
+	}
+	return out
+}
+
+// summary describes a repository, without its secrets and without the public key that belongs to one of them.
+func summary(st *catalog.State, r catalog.Repository) api.Repository {
+	out := api.Repository{Name: r.Name, Address: r.Address, Node: r.Node, Removable: r.Removable, LockDays: r.LockDays,
+		LockedUntil: r.Upkeep.LockedUntil, Limit: r.Limit, VerifyData: r.VerifyData, ReadOnly: r.MayWrite() != nil,
+		AsOf: r.AsOf, Confirmed: r.Confirmed, Fingerprint: r.Fingerprint, Schedules: []string{},
+		LastRun: r.LastRun.Time, LastRunName: r.LastRun.Name, LastCleaned: r.Upkeep.Cleaned}
+	if a, err := address.Parse(r.Address); err == nil {
+		out.Kind = string(a.Kind)
+	}
+	for _, x := range st.SchedulesByName() {
+		if x.BackupTo == r.ID {
+			out.Schedules = append(out.Schedules, x.Name)
+		}
+	}
+	if r.Writer.Other != nil {
+		out.Writer = backupstatus.Writer(st, r)
+	}
+	bad := 0
+	for _, last := range r.Last {
+		if last.Bad {
+			bad++
+		} else if last.Checked.After(out.LastCheck) {
+			out.LastCheck = last.Checked
+		}
+	}
+	if t, ok := backupstatus.Trouble(st, r); ok {
+		out.Trouble = t.Trouble()
+	} else if bad > 0 {
+		out.Trouble = fmt.Sprintf("%d of the last backups have failed a check: check the disks of the repository", bad)
+	}
+	return out
+}
+
+// LastBackups returns the newest backup of a volume in each repository that has one.
+func LastBackups(st *catalog.State, v ids.Volume) (out []api.LastBackup) {
+	for _, r := range st.RepositoriesByName() {
+		if last := r.Last[v]; !last.Snapshot.IsZero() {
+			out = append(out, api.LastBackup{Repository: r.Name, Name: last.Name, Time: last.Time, Checked: !last.Bad,
+				Damaged: last.Figures.Damaged > 0})
+		}
+	}
+	return out
+}

@@ -1,0 +1,40 @@
+package agreed
+
+import (
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/access/users"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/vtime"
+)
+
+// TestAgreedTime: tokens expire by the time on which the nodes agree, whatever this node's clock says. Asking for that
+// time never waits.
+func TestAgreedTime(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		var (
+			a Time
+			d Dates
+		)
+		if now, certain := a.Now(); !now.Equal(time.Now()) || certain {
+			t.Error("before the nodes have agreed:", now, certain)
+		}
+		others := time.Now().AddDate(0, -2, 0) // this node's clock is two months ahead
+		token := catalog.Access{Name: "ci", Role: "operator", Digest: []byte("digest"),
+			Expires: others.AddDate(0, 0, 1)}
+		st := &catalog.State{Access: []catalog.Access{token}}
+		for at := time.Duration(0); at <= dateBelieved; at += time.Minute {
+			d.Hear(others.Add(at), at)
+			a.Set(&d)
+			now, certain := a.Now()
+			if _, good := users.Find(st, token.Digest, now); !good || certain != (at == dateBelieved) {
+				t.Fatalf("after %v the token is good: %v; the time is certain: %v", at, good, certain)
+			}
+			time.Sleep(time.Minute) // passes only on the test's virtual clock
+		}
+		if now, _ := a.Now(); now.Sub(others) != dateBelieved+time.Minute {
+			t.Error("it stands still between two looks:", now)
+		}
+	})
+}

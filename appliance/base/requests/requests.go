@@ -1,0 +1,120 @@
+// Package requests turns the calls of admins into commands of the catalog. A command takes effect once, however often
+// its call is repeated, and it is proposed only if all nodes can read it.
+package requests
+
+import (
+	"cmp"
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// The command of a call goes to the catalog under the call's Idempotency-Key. So it takes effect once, however often
+// the call is repeated. But the catalog would take any other call with that key for a repetition, and answer "done"
+// although nothing was done. So the request id of the command is the key, followed by a mark of what the call asks
+// for. A call is refused if its key is already there with another mark. The mark is a keyed digest, because calls may
+// contain passwords, and the catalog is copied to backups.
+//
+// Until an upgrade is finished, a node of the previous release may become leader. It recognizes a repeated call by the
+// key alone. So there are no marks until then, and a key without a mark stands for any call.
+
+// markedSince is the version of the catalog's commands from which all nodes understand the marks in request ids.
+const markedSince = 5
+
+// markBytes is how many bytes of the digest a mark has. A mark is shorter than an id. So a request id with a mark
+// never looks like a record of what a call means (package admin), which ends with an id.
+const markBytes = 12
+
+// Cluster is the part of *cluster.Cluster that this package needs.
+type Cluster interface {
+	calls.Cluster
+	Secret(purpose string) []byte
+}
+
+// Proposer commits the commands of calls. Its methods are safe for concurrent use.
+type Proposer struct {
+	Cluster Cluster
+	// Settle waits until the views of this node show the newest state of the catalog (package views).
+	Settle func(ctx context.Context)
+}
+
+// mark returns the mark for the call to which ctx belongs, or "" if there is no call.
+func (p Proposer) mark(ctx context.Context) string {
+	asked := api.Asked(ctx)
+	if asked == nil {
+		return ""
+	}
+	mac := hmac.New(sha256.New, p.Cluster.Secret("what calls ask for"))
+	mac.Write(asked)
+	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil)[:markBytes])
+}
+
+// ID returns the request id for the command of a call, and whether that command has already taken effect. It returns
+// an error if another call has used the same key.
+func (p Proposer) ID(ctx context.Context, request string) (id string, again bool, err error) {
+	return requestID(p.Cluster.State(), request, p.mark(ctx))
+}
+
+func requestID(st *catalog.State, request, mark string) (id string, again bool, err error) {
+	if request == "" {
+		return "", false, nil
+	}
+	for _, r := range st.Requests {
+		// a header cannot contain a line feed, so no key has one
+		key, its, marked := strings.Cut(r.ID, "\n")
+		switch {
+		case key != request:
+		case marked && mark != "" && its != mark:
+			return "", false, KeyUsed()
+		default:
+			return r.ID, true, nil
+		}
+	}
+	if mark == "" || st.MayWrite(markedSince) != nil {
+		return request, false, nil
+	}
+	return request + "\n" + mark, false, nil
+}
+
+// KeyUsed returns the error for a call whose Idempotency-Key was that of another call.
+func KeyUsed() error {
+	return api.Errorf(api.ErrConflict, "send another Idempotency-Key for each call, and the same one only to repeat it",
+		"the call's Idempotency-Key was another call's")
+}
+
+// Propose commits the command of an admin, and tries until the outcome is known. The request id makes it harmless to
+// try again. After a success the next step of the call finds the change in the views of this node, too.
+func (p Proposer) Propose(ctx context.Context, c catalog.Command) (err error) {
+	if isRehearsal(ctx) {
+		return cmp.Or(p.Cluster.State().Rehearse(time.Now(), c.Body), ErrRehearsed)
+	}
+	if c.Request, _, err = p.ID(ctx, c.Request); err != nil {
+		return err
+	}
+	if _, _, err = calls.Propose(ctx, p.Cluster, c, nil); err == nil {
+		p.Settle(ctx)
+	}
+	return err
+}
+
+// Applied tells whether the command of a call has already taken effect, and only the answer was lost. It refuses a
+// call as Propose does. Methods that take something from hosts before they propose the command have to call Applied
+// before that.
+func (p Proposer) Applied(ctx context.Context, request string) (bool, error) {
+	_, again, err := p.ID(ctx, request)
+	return again, err
+}
+
+// Step returns the request id for one part of a call.
+func Step(request, part string) string {
+	sum := sha256.Sum256([]byte(request + " " + part))
+	return hex.EncodeToString(sum[:])
+}

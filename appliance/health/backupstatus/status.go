@@ -1,0 +1,72 @@
+// Package backupstatus tells how well the volumes are protected by backups, and finds the warnings about them. It is
+// pure, and reads only the catalog. So every node can answer, and no repository is asked.
+package backupstatus
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/schedule"
+)
+
+// Writer says who has written to a repository in place of this cluster.
+func Writer(st *catalog.State, r catalog.Repository) string {
+	o := r.Writer.Other
+	at := o.Time.UTC().Format(", at 2006-01-02 15:04 UTC")
+	switch {
+	case o.Token.ID.IsZero():
+		return "somebody who has deleted the tokens of this cluster"
+	case o.Lineage == st.Lineage && o.Token.Number < r.Writer.Saved.Number:
+		return "this cluster in an earlier state of the place, which somebody has brought back" + at
+	case o.Lineage == st.Lineage:
+		return "a copy of this cluster" + at
+	case o.Cluster != "" && strings.HasPrefix(st.Cluster.String(), o.Cluster) || o.Token == r.Writer.Saved:
+		return "this cluster in another history of its catalog, which was restored" + at
+	}
+	return fmt.Sprintf("the cluster %.64q%s", o.Cluster, at)
+}
+
+// Trouble returns why jobs in a repository fail, if they do.
+func Trouble(st *catalog.State, r catalog.Repository) (warning.JobTrouble, bool) {
+	if n, ok := st.RepositoryNode(r.RepositorySettings); r.Node != "" && (!ok || n.Witness) {
+		return warning.JobTrouble{Repository: r.Name, NodeGone: r.Node}, true
+	}
+	if len(r.Failures) == 0 {
+		return warning.JobTrouble{}, false
+	}
+	return troubleOf(r, r.Failures[len(r.Failures)-1]), true
+}
+
+func troubleOf(r catalog.Repository, f catalog.Failure) warning.JobTrouble {
+	return warning.JobTrouble{Repository: r.Name, Job: f.Job, Cause: f.Cause, Error: f.Text}
+}
+
+// Unprotected returns the names of the volumes that no running schedule backs up. It leaves out those that need no
+// backup: scratch volumes, those with the label backup=none, and those that are being restored.
+func Unprotected(st *catalog.State) []string {
+	running := slices.DeleteFunc(st.SchedulesByName(), func(x catalog.Schedule) bool {
+		return x.Paused || x.BackupTo.IsZero()
+	})
+	names := []string{}
+	for _, v := range st.VolumesByName() {
+		if !v.Scratch && v.Labels["backup"] != "none" && v.Restoring == nil && shortestInterval(running, v) == 0 {
+			names = append(names, v.Name)
+		}
+	}
+	return names
+}
+
+// shortestInterval returns how often the most frequent of the schedules takes a volume, or 0 if none takes it.
+func shortestInterval(all []catalog.Schedule, v catalog.Volume) (shortest time.Duration) {
+	for _, x := range all {
+		every := time.Duration(x.Times.Every) * time.Second
+		if (shortest == 0 || every < shortest) && schedule.Matches(x.Volumes, v.Name) {
+			shortest = every
+		}
+	}
+	return shortest
+}

@@ -1,0 +1,157 @@
+package warning
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// Releases before 0.3.0 know a warning only by its kind and its text. This file reads the texts that they have stored
+// and sent, and gives alarms the keys that they expect until the upgrade is finished. It can go when no supported
+// upgrade begins at a release before 0.3.0. The argument is in appliance/monitor/notify/DESIGN.md.
+
+// firstThing is the expression by which those releases find the key of an alarm in its text. It has two faults, which
+// have to stay: it ends the name of a schedule at "_", and takes a pool with a blank in its path for its node.
+var firstThing = regexp.MustCompile(`\bvolume [A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9_])?|` +
+	`\b(?:receiver|node|schedule) [A-Za-z0-9][A-Za-z0-9-]*|\bpool \S+ of node [A-Za-z0-9][A-Za-z0-9-]*`)
+
+// olderAlarm returns the alarm under whose key those releases store a warning. It does not read the warning's text,
+// which may have other words than theirs.
+func olderAlarm(w Warning) catalog.Alarm {
+	words := w.Subject.String()
+	switch a := w.Args.(type) {
+	case Packets:
+		words = "node " + a.Ways[0].From
+	case Leftover:
+		words = "node " + w.Subject.Node
+	case MissedSnapshot:
+		words = "schedule " + a.Schedule
+	// In these texts the expression finds words that name nothing.
+	case Election:
+		words = "node leads"
+	case AddressFault:
+		words = wordsIf(a.Cause == AddressUnbound, "node has", words)
+	case TooManySnapshots:
+		words = wordsIf(w.Subject.Type == OfCluster, "schedule set", words)
+	case KeyState:
+		words = wordsIf(len(a.WaitsFor) > 0, "node remove", wordsIf(len(a.Reused) > 0, "node of", ""))
+	case NFSGap:
+		words = wordsIf(a.Cause == NFSNowhere, "node listens", "")
+	}
+	return catalog.Alarm{Kind: string(w.Kind), Subject: firstThing.FindString(words)}
+}
+
+func wordsIf(so bool, words, otherwise string) string {
+	if so {
+		return words
+	}
+	return otherwise
+}
+
+// pairWithOlder finds the alarms that have an older key, and the severities of alarms that were stored without one.
+// Until the upgrade is finished, new alarms get the older key, too. If two problems have the same older key, the second
+// keeps its own.
+func pairWithOlder(pairs []Pair, alarms map[string]catalog.Alarm, finished bool) {
+	taken := map[string]bool{}
+	for i := range pairs {
+		p := &pairs[i]
+		if p.Has == nil {
+			older := olderAlarm(p.Warning)
+			a, exists := alarms[older.Key()]
+			if !taken[older.Key()] && (!exists || isAbout(a.Text, p.Warning)) {
+				taken[older.Key()] = true
+				if exists {
+					p.Has = &a
+				}
+				if !finished {
+					p.Next = older
+				}
+			}
+		}
+		if p.Has != nil && p.Has.Severity == 0 {
+			p.Told = severityOfOlder(*p.Has, p.Severity)
+		}
+	}
+}
+
+// isAbout tells whether the text of an alarm with the older key of a warning is about that warning, and not about
+// another one with the same key.
+func isAbout(text string, w Warning) bool {
+	names := func(thing string) bool { return strings.Contains(text, thing+" ") || strings.Contains(text, thing+":") }
+	switch a := w.Args.(type) {
+	case MissedSnapshot:
+		return names("schedule "+a.Schedule) && names(w.Subject.String()) &&
+			strings.Contains(text, " left out ") == (w.Subject.Type == OfVolume)
+	case Leftover:
+		return strings.Contains(text, w.Subject.String()+",")
+	case UPSFault:
+		return a.Cause == "" || upsLogin.MatchString(text) == (a.Cause == UPSLogin)
+	case Packets:
+		to := "node " + a.Ways[0].To
+		return (names(to) || strings.Contains(text, to+",")) &&
+			strings.Contains(text, "network for replicas") == (a.Network == "replicas") &&
+			strings.Contains(text, "network for hosts") == (a.Network == "hosts")
+	case Hold:
+		return strings.Contains(text, "paused") == a.Paused
+	}
+	if w.Subject.Type == OfPool || w.Subject.Type == OfSchedule {
+		return names(w.Subject.String())
+	}
+	return true
+}
+
+var (
+	firstPool = regexp.MustCompile(`^pool (.+?) of node ([^ :]+)[ :]`)
+	upsLogin  = regexp.MustCompile(`^node \S+: the UPS \S+: `)
+	inSync    = regexp.MustCompile(`\bhas (\d+) of \d+ replicas in sync`)
+)
+
+// subjectOfOlder returns the subject of a warning of which only the text and the older key are known.
+func subjectOfOlder(key, text string) Subject {
+	if m := firstPool.FindStringSubmatch(text); m != nil {
+		return Pool(m[1], m[2])
+	}
+	if kind, name, ok := strings.Cut(key, " "); ok {
+		return Subject{Type: Type(kind), Name: name}
+	}
+	return Cluster()
+}
+
+// severityOfOlder returns the severity of an alarm that was stored without one. The texts of three kinds tell it, and
+// those releases read it there, too. For the other kinds the result is present, so people are not told again.
+func severityOfOlder(a catalog.Alarm, present int) int {
+	switch Kind(a.Kind) {
+	case StateDisk.Kind:
+		if strings.Contains(a.Text, "almost full") {
+			return 1
+		}
+		return max(present, 2)
+	case VolumeWaits.Kind:
+		return worseIf(!strings.Contains(a.Text, "will wait"))
+	case ReplicaMissing.Kind:
+		if m := inSync.FindStringSubmatch(a.Text); m != nil {
+			n, _ := strconv.Atoi(m[1])
+			return ReplicaMissing.severity(Copies{InSync: n})
+		}
+	}
+	return present
+}
+
+// completeOlder adds to an alert of an older leader what the command line needs: its subject, and whether a virtual
+// address is only outside the networks of its interface.
+func completeOlder(a api.Alert) api.Alert {
+	s := subjectOfOlder(firstThing.FindString(a.Text), a.Text)
+	if Kind(a.Kind) == VirtualAddress.Kind {
+		if !strings.HasPrefix(a.Text, "node ") {
+			s = Cluster()
+		}
+		if strings.Contains(a.Text, "it is outside the networks of its interface") {
+			a.Arguments = toJSON(AddressFault{Cause: AddressOutside})
+		}
+	}
+	a.Subject = api.Subject{Type: string(s.Type), Name: s.Name, Node: s.Node}
+	return a
+}

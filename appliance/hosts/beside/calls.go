@@ -1,0 +1,104 @@
+package beside
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Beside implements api.BesideBackend.
+func (m *Mover) Beside(ctx context.Context) (api.Beside, error) {
+	st := m.Cluster.State()
+	out := api.Beside{On: st.Beside.On, Leader: m.Name, Hosts: []api.BesideHost{}}
+	if err := requests.MayWrite(st, catalog.BesideSince, "this"); err != nil {
+		out.Why = fmt.Sprintf("The leadership stays with %s: %v.", m.Name, err)
+		return out, nil
+	}
+	v := m.whereToLead(ctx, st)
+	out.To, out.Why = v.To, v.Why
+	for _, h := range Shares(Situation{Minutes: m.hosts.last(), Nodes: storageNames(st),
+		Said: placesSaid(st)}) {
+		out.Hosts = append(out.Hosts, api.BesideHost{Name: h.Host, Percent: h.Percent, Beside: h.Place.Node,
+			Said: h.Place.Said})
+	}
+	return out, nil
+}
+
+// SetBeside implements api.BesideBackend.
+func (m *Mover) SetBeside(ctx context.Context, request string, s api.SetBeside) (api.Beside, error) {
+	if s.On == nil {
+		return api.Beside{}, api.Errorf(api.ErrInvalid.In("on"), "", "on: true or false is missing")
+	}
+	if err := requests.MayWrite(m.Cluster.State(), catalog.BesideSince, "this setting"); err != nil {
+		return api.Beside{}, err
+	}
+	err := m.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.SetBeside{On: *s.On}})
+	if err != nil {
+		return api.Beside{}, err
+	}
+	return m.Beside(ctx)
+}
+
+// PlaceHost implements api.BesideBackend.
+func (m *Mover) PlaceHost(ctx context.Context, request, host string, p api.PlaceHost) (api.Beside, error) {
+	st := m.Cluster.State()
+	if _, ok := st.Hosts[host]; !ok {
+		return api.Beside{}, api.Errorf(api.ErrNotFound, "pmsapp host list shows them, and pmsapp host add adds one",
+			"there is no host %q", host)
+	}
+	change := catalog.PlaceHost{Host: host}
+	switch p.Beside {
+	case "":
+		return api.Beside{}, api.Errorf(api.ErrInvalid.In("beside"), "",
+			"beside: the name of a node, none or auto is missing")
+	case "auto":
+	case Nowhere:
+		change.Node = &ids.Node{}
+	default:
+		n, err := m.Node.Named(p.Beside)
+		if err != nil {
+			return api.Beside{}, err
+		}
+		if n.Witness {
+			return api.Beside{}, api.Errorf(api.ErrConflict.In("server"),
+				"say none if no storage node runs on the host's machine",
+				"%s is a witness, which never serves volumes", n.Name)
+		}
+		change.Node = &n.ID
+	}
+	if err := requests.MayWrite(st, catalog.BesideSince, "the place of a host"); err != nil {
+		return api.Beside{}, err
+	}
+	if err := m.Requests.Propose(ctx, catalog.Command{Request: request, Body: change}); err != nil {
+		return api.Beside{}, err
+	}
+	return m.Beside(ctx)
+}
+
+// storageNames returns the names of all storage nodes.
+func storageNames(st *catalog.State) (names []string) {
+	for _, n := range st.NodesByName() {
+		if !n.Witness {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// placesSaid returns the nodes beside which people have said that hosts are. Nodes that were removed since are left
+// out, and so these hosts are measured again.
+func placesSaid(st *catalog.State) map[string]string {
+	said := map[string]string{}
+	for host, id := range st.Beside.Hosts {
+		if n, ok := st.Nodes[id]; ok {
+			said[host] = n.Name
+		} else if id.IsZero() {
+			said[host] = Nowhere
+		}
+	}
+	return said
+}

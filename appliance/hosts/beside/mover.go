@@ -1,0 +1,59 @@
+package beside
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/events"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/target"
+)
+
+// Node is what a Mover asks of its node. Its methods are safe for concurrent use.
+type Node interface {
+	// Traffic returns the traffic of the sessions that hosts have with this node.
+	Traffic() []target.Traffic
+	// FilesDone returns how much was read and written in shares since this node has started, in commands.
+	FilesDone(st *catalog.State) uint64
+	// HostsUsing returns the hosts that can use each volume by a session with this node, by the name of the volume.
+	HostsUsing(st *catalog.State, volumes []api.Volume) map[string][]string
+
+	// Status returns the nodes and the volumes as they are now, and Tasks the long operations under way.
+	Status(ctx context.Context) api.Status
+	Tasks(ctx context.Context) ([]api.Task, error)
+	// IsSnapshotDue tells whether a schedule is having a snapshot made, or waits for one.
+	IsSnapshotDue() bool
+	// Named finds a node by its name or id.
+	Named(name string) (catalog.Node, error)
+
+	// MayLead returns an error if hosts would lose their storage while that node led.
+	MayLead(ctx context.Context, n catalog.Node) error
+	// HandOver hands the leadership over.
+	HandOver(ctx context.Context, to ids.Node) error
+}
+
+// Config has what a Mover works with.
+type Config struct {
+	Name     string // the name of this node
+	Node     Node
+	Cluster  calls.Cluster
+	Requests requests.Proposer
+	EventLog *events.Log
+	Log      *slog.Logger
+}
+
+// Mover observes the hosts while its node leads, and hands the leadership over when Decide says so. Its methods are
+// safe for concurrent use.
+type Mover struct {
+	Config
+	hosts hostWatch
+}
+
+var _ api.BesideBackend = (*Mover)(nil)
+
+// NewMover makes a Mover. It observes nothing until Run is called.
+func NewMover(c Config) *Mover { return &Mover{Config: c} }

@@ -1,0 +1,131 @@
+package beside
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/target"
+)
+
+// Trip is the shortest round trip between a node and a host, on one of the host's sessions.
+type Trip struct {
+	Initiator string
+	Shortest  time.Duration // 0: not measured
+}
+
+// hostWatch has what a leader has observed of its hosts. Its methods are safe for concurrent use.
+type hostWatch struct {
+	mu      sync.Mutex        // guards what follows
+	minutes []Minute          // the last ones, at most Window, the oldest first
+	next    map[uint16]uint32 // target.Traffic.Next of each session at the last look, by TSIH; nil: there was none
+	files   uint64            // how much was read and written in shares by the last look, in commands
+}
+
+// begin forgets everything, because this node has become leader.
+func (w *hostWatch) begin() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.minutes, w.next, w.files = nil, nil, 0
+}
+
+// last returns the last minutes.
+func (w *hostWatch) last() []Minute {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Clone(w.minutes)
+}
+
+// look adds a minute. now has the sessions of hosts with this node, files counts the I/O in shares since this node has
+// started, and trips has the round trips of all nodes, by the nodes' names. nameOf returns the name of the host that
+// has an initiator. The first look only remembers the counters.
+func (w *hostWatch) look(now []target.Traffic, files uint64, trips map[string][]Trip, nameOf func(string) string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	before, filesBefore := w.next, w.files
+	w.next, w.files = make(map[uint16]uint32, len(now)), files
+	m := Minute{Commands: map[string]int64{}, Files: int64(files - filesBefore),
+		Trips: map[string]map[string]time.Duration{}}
+	for _, t := range now {
+		w.next[t.TSIH] = t.Next
+		host := nameOf(t.Login.Initiator)
+		m.Commands[host] += 0 // the host is listed, even if it has sent nothing
+		if last, known := before[t.TSIH]; known {
+			m.Commands[host] += int64(t.Next - last)
+		}
+	}
+	for node, all := range trips {
+		for _, t := range all {
+			host := nameOf(t.Initiator)
+			if m.Trips[host] == nil {
+				m.Trips[host] = map[string]time.Duration{}
+			}
+			if old := m.Trips[host][node]; old == 0 || t.Shortest > 0 && t.Shortest < old {
+				m.Trips[host][node] = t.Shortest
+			}
+		}
+	}
+	if before == nil {
+		return
+	}
+	w.minutes = append(w.minutes, m)
+	w.minutes = slices.Clone(w.minutes[max(0, len(w.minutes)-Window):])
+}
+
+// hostNames returns a function that returns the name of the host that has an initiator. If no such host was added, that
+// is the name of the initiator.
+func hostNames(st *catalog.State) func(initiator string) string {
+	names := map[string]string{}
+	for _, h := range st.Hosts {
+		for _, iqn := range h.IQNs {
+			names[iqn] = h.Name
+		}
+	}
+	return func(initiator string) string {
+		name, _ := targets.CheckInitiator(initiator)
+		return cmp.Or(names[name], name, initiator)
+	}
+}
+
+// OwnTrips returns the round trips between this node and its hosts. It answers the question "trips" of the leader.
+func (m *Mover) OwnTrips() []Trip {
+	all := []Trip{}
+	for _, t := range m.Node.Traffic() {
+		all = append(all, Trip{Initiator: t.Login.Initiator, Shortest: t.RoundTrip})
+	}
+	return all
+}
+
+// Run observes the hosts while this node leads. It hands the leadership over when another node is beside the
+// host that sends most. It returns when ctx ends.
+func (m *Mover) Run(ctx context.Context) {
+	calls.WhileLeading(ctx, m.Cluster, Period, func() *hostWatch {
+		m.hosts.begin()
+		return &m.hosts
+	}, m.lookAtHosts)
+}
+
+func (m *Mover) lookAtHosts(ctx context.Context, w *hostWatch) {
+	st := m.Cluster.State()
+	if st.MayWrite(catalog.BesideSince) != nil {
+		return
+	}
+	said, _ := calls.AskStorage[[]Trip](ctx, m.Cluster, time.Second, "trips")
+	said[m.Cluster.Self()] = m.OwnTrips()
+	trips := make(map[string][]Trip, len(said))
+	for id, all := range said {
+		trips[st.Nodes[id].Name] = all
+	}
+	w.look(m.Node.Traffic(), m.Node.FilesDone(st), trips, hostNames(st))
+	if !st.Beside.On || len(w.last()) < Window {
+		return
+	}
+	if v := m.whereToLead(ctx, st); v.To != "" {
+		m.moveBeside(ctx, st, v)
+	}
+}

@@ -1,0 +1,96 @@
+// Package exports converts what the catalog exports to hosts into the types of package targets. It is pure.
+package exports
+
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/iscsi"
+)
+
+// PhysicalBlock is the physical block size that all LUs report, in bytes. Writes that overlap are ordered in these
+// units.
+const PhysicalBlock = 4096
+
+// Geometry returns the geometry that a volume's mirror will have. Hosts are told of it while no mirror is open, and
+// remember that there is a volatile write cache, or none, for as long as they have the path.
+func Geometry(v catalog.Volume) block.Geometry {
+	return block.Geometry{Size: v.Size, Logical: v.Logical, Physical: PhysicalBlock, MaxLen: 8 << 20,
+		Volatile: v.Memory || len(v.Volatile) > 0, Losses: v.Losses, Padding: v.Padding}
+}
+
+// Active returns the port group to which hosts are to send the I/O of a volume, according to the catalog. It is that of
+// the node that serves the volume, or is presumed to go on serving it. Active returns 0 if there is no such node.
+func Active(s *catalog.State, v catalog.Volume) uint16 {
+	if isPresumed(s, v) {
+		return s.Nodes[v.ServedBy].Group
+	}
+	return s.Nodes[s.ServerOf(v)].Group
+}
+
+// isPresumed reports whether a node has served a volume for a former leader, and the present one has not yet decided
+// who serves it. Usually it is the same node again. So hosts are not told to look for another path meanwhile.
+// A node whose replica is not in sync does not get the volume.
+func isPresumed(s *catalog.State, v catalog.Volume) bool {
+	return s.ServerOf(v).IsZero() && !v.ServedBy.IsZero() && v.ServedBy == v.Wished() && !v.Foreign &&
+		catalog.HasNode(v.InSync, v.ServedBy)
+}
+
+// unit returns a volume as hosts see it.
+func unit(s *catalog.State, v catalog.Volume) targets.Unit {
+	return targets.Unit{Volume: v.ID, Name: v.Name, Geometry: Geometry(v), Access: Active(s, v),
+		Presumed: isPresumed(s, v), Exclusive: v.Use == catalog.UseExclusive,
+		Reserved: s.Reservations[v.ID], Index: s.Index}
+}
+
+// Mapped returns the hosts in the catalog, and the volumes that are mapped to them.
+func Mapped(s *catalog.State) (hosts []targets.Host, volumes []targets.Unit) {
+	luns := map[string][]targets.HostLUN{}
+	for id, all := range s.Maps {
+		v, ok := s.Volumes[id]
+		if !ok {
+			continue
+		}
+		volumes = append(volumes, unit(s, v))
+		for _, m := range all {
+			luns[m.Host] = append(luns[m.Host], targets.HostLUN{Volume: id, LUN: m.LUN, ReadOnly: m.ReadOnly})
+		}
+	}
+	for _, h := range s.Hosts {
+		hosts = append(hosts, targets.Host{Name: h.Name, IQNs: h.IQNs, From: s.Allowed(h.From), LUNs: luns[h.Name],
+			Paths: targets.Paths(h.Paths), CHAP: iscsi.Credentials{Name: h.CHAPUser, Secret: h.CHAPSecret},
+			Own: iscsi.Credentials{Name: h.MutualUser, Secret: h.MutualSecret}})
+	}
+	return hosts, volumes
+}
+
+// Own returns the volumes that are exported with a target of their own.
+func Own(s *catalog.State) (out []targets.Export) {
+	for id, e := range s.Exports {
+		v, ok := s.Volumes[id]
+		if !ok {
+			continue
+		}
+		out = append(out, targets.Export{Unit: unit(s, v), LUN: e.LUN, Initiators: e.Initiators,
+			From: s.Allowed(e.From), ReadOnly: e.ReadOnly,
+			Paths: targets.Paths(e.Paths), CHAP: iscsi.Credentials{Name: e.CHAPUser, Secret: e.CHAPSecret}})
+	}
+	return out
+}
+
+// Ports returns the relative target ports of every LU, in ascending order: one for each storage node, and one for the
+// virtual address.
+func Ports(s *catalog.State, virtual bool) (ports []uint16) {
+	for _, n := range s.Nodes {
+		if !n.Witness {
+			ports = append(ports, n.Group)
+		}
+	}
+	if virtual {
+		ports = append(ports, targets.VirtualGroup)
+	}
+	slices.Sort(ports)
+	return ports
+}

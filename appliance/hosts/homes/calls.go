@@ -1,0 +1,199 @@
+package homes
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// takeLimit is how long a call waits until the nodes have their new addresses.
+const takeLimit = 3 * time.Second
+
+// Calls implements api.HomesBackend. Its methods are safe for concurrent use.
+type Calls struct {
+	Keeper   *Keeper
+	Requests requests.Proposer
+	Named    func(name string) (catalog.Node, error)
+	Sessions func(context.Context) (api.Sessions, error)
+}
+
+// HomeAddresses implements api.HomesBackend.
+func (c Calls) HomeAddresses(context.Context) (api.HomeAddresses, error) {
+	k := c.Keeper
+	st := k.cfg.Cluster.State()
+	out := api.HomeAddresses{Addresses: []api.HomeAddress{}}
+	for _, h := range st.Homes {
+		holder, x := k.holderOf(st, h)
+		a := api.HomeAddress{Address: h.Address.String(), Node: st.Nodes[h.Node].Name, Away: h.Away,
+			Portal:   netip.AddrPortFrom(h.Address, k.cfg.Virtual.Port()).String(),
+			Hardware: k.seen(h.Node).report.Hardware, Fault: cmp.Or(x.Fault, k.seen(h.Node).fault)}
+		if x.IsBound {
+			a.At = holder.Name
+		}
+		out.Addresses = append(out.Addresses, a)
+	}
+	if c.mayHave(st) == nil {
+		for _, n := range lacking(st) {
+			out.Lacking = append(out.Lacking, n.Name)
+		}
+	}
+	return out, nil
+}
+
+// holderOf returns the node that is to have an address, and that node's last report about the address.
+func (k *Keeper) holderOf(st *catalog.State, h catalog.Home) (catalog.Node, Holding) {
+	id := h.Node
+	if h.Away {
+		id = st.Leader
+	}
+	return st.Nodes[id], k.seen(id).report.Holdings[h.Address]
+}
+
+// Faults returns what is wrong with the home addresses. Only the leader knows that.
+func (k *Keeper) Faults() (all []warning.HomeFault) {
+	st := k.cfg.Cluster.State()
+	for _, h := range st.Homes {
+		if n, x := k.holderOf(st, h); x.Fault != "" {
+			all = append(all, warning.HomeFault{Node: n.Name, Address: h.Address.String(), Error: x.Fault})
+		} else if fault := k.seen(h.Node).fault; h.Away && fault != "" {
+			all = append(all, warning.HomeFault{Node: st.Nodes[h.Node].Name, Address: h.Address.String(), Error: fault})
+		}
+	}
+	return all
+}
+
+// lacking returns the storage nodes without a home address, by their names.
+func lacking(st *catalog.State) []catalog.Node {
+	return slices.DeleteFunc(st.NodesByName(), func(n catalog.Node) bool {
+		_, has := st.HomeOf(n.ID)
+		return has || n.Witness || st.IsFormer(n.ID)
+	})
+}
+
+// mayHave returns an error if the cluster cannot have home addresses.
+func (c Calls) mayHave(st *catalog.State) error {
+	if !c.Keeper.cfg.Virtual.IsValid() {
+		return api.Errorf(api.ErrConflict, "set virtual.portal in pmsapp.toml on every storage node first",
+			"home addresses lie in the network of the virtual address, and this cluster has none")
+	}
+	return requests.MayWrite(st, catalog.FollowingSince, "a home address")
+}
+
+// ProposeHomeAddresses implements api.HomesBackend.
+func (c Calls) ProposeHomeAddresses(ctx context.Context) (api.NewHomeAddresses, error) {
+	st, out := c.Keeper.cfg.Cluster.State(), api.NewHomeAddresses{Addresses: []api.NewHomeAddress{}}
+	if err := c.mayHave(st); err != nil {
+		return out, err
+	}
+	nodes := lacking(st)
+	free := c.Keeper.free(ctx, st, len(nodes))
+	if len(free) < len(nodes) {
+		return out, api.Errorf(api.ErrConflict, "choose them yourself: pmsapp home-address add NODE ADDRESS",
+			"there are not enough free addresses near the virtual address in %s", c.Keeper.network())
+	}
+	for i, n := range nodes {
+		out.Addresses = append(out.Addresses, api.NewHomeAddress{Node: n.Name, Address: free[i].String()})
+	}
+	return out, nil
+}
+
+// AddHomeAddresses implements api.HomesBackend.
+func (c Calls) AddHomeAddresses(ctx context.Context, request string, n api.NewHomeAddresses) (api.HomeAddresses,
+	error) {
+	st := c.Keeper.cfg.Cluster.State()
+	if err := c.mayHave(st); err != nil {
+		return api.HomeAddresses{}, err
+	}
+	if len(n.Addresses) == 0 || len(n.Addresses) > catalog.MaxNodes {
+		return api.HomeAddresses{}, api.Errorf(api.ErrInvalid.In("addresses"), "",
+			"addresses: name 1 to %d nodes, each with its address", catalog.MaxNodes)
+	}
+	var add catalog.AddHomes
+	for _, x := range n.Addresses {
+		h, err := c.check(ctx, st, x)
+		if err != nil {
+			return api.HomeAddresses{}, err
+		}
+		add.Homes = append(add.Homes, h)
+	}
+	if err := c.Requests.Propose(ctx, catalog.Command{Request: request, Body: add}); err != nil {
+		return api.HomeAddresses{}, err
+	}
+	await.Within(ctx, takeLimit, func() bool {
+		st := c.Keeper.cfg.Cluster.State()
+		return !slices.ContainsFunc(st.Homes, func(h catalog.Home) bool {
+			_, x := c.Keeper.holderOf(st, h)
+			return !x.IsBound && x.Fault == ""
+		})
+	})
+	return c.HomeAddresses(ctx)
+}
+
+// check returns the record of a new home address, or says what is wrong with it.
+func (c Calls) check(ctx context.Context, st *catalog.State, x api.NewHomeAddress) (h catalog.Home, err error) {
+	node, err := c.Named(x.Node)
+	if err != nil {
+		return h, err
+	}
+	h.Node = node.ID
+	if h.Address, err = parse(x.Address); err != nil {
+		return h, err
+	}
+	if _, isHome := st.HomeAt(h.Address); isHome { // the cluster itself answers for it, so the catalog decides
+		return h, nil
+	}
+	if err := c.Keeper.checkFree(ctx, st, h.Address); err != nil {
+		return h, api.Errorf(api.ErrConflict.In("addresses"), "choose another one, or let pmsapp home-address add "+
+			"--proposed find one", "%s cannot be a home address: %v", h.Address, err)
+	}
+	return h, nil
+}
+
+func parse(address string) (netip.Addr, error) {
+	a, err := netip.ParseAddr(address)
+	if err != nil || !a.Is4() {
+		return a, api.Errorf(api.ErrInvalid.In("addresses"), "write it as 192.0.2.51, without a port or a prefix",
+			"%q is no IPv4 address", address)
+	}
+	return a, nil
+}
+
+// RemoveHomeAddress implements api.HomesBackend.
+func (c Calls) RemoveHomeAddress(ctx context.Context, request, address string) error {
+	if done, err := c.Requests.Applied(ctx, request); done || err != nil {
+		return err
+	}
+	a, _ := netip.ParseAddr(address)
+	if _, isHome := c.Keeper.cfg.Cluster.State().HomeAt(a); !isHome {
+		return api.Errorf(api.ErrNotFound, "pmsapp home-address list shows them", "there is no home address %q",
+			address)
+	}
+	now, err := c.Sessions(ctx)
+	if err != nil {
+		return err
+	}
+	if len(now.Silent) > 0 {
+		return api.Errorf(api.ErrConflict, "repeat the command when pmsapp status shows all nodes as alive or dead",
+			"hosts may be connected to %s by way of %s, which did not answer", a, say.Names(now.Silent))
+	}
+	var hosts []string
+	for _, s := range now.Sessions {
+		if at, _ := netip.ParseAddrPort(s.Portal); at.Addr() == a {
+			hosts = append(hosts, cmp.Or(s.Host, s.Initiator))
+		}
+	}
+	if slices.Sort(hosts); len(hosts) > 0 {
+		return api.Errorf(api.ErrConflict, "stop or migrate their guests first",
+			"%s is used by %s", a, say.Names(slices.Compact(hosts)))
+	}
+	return c.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.RemoveHome{Address: a}})
+}

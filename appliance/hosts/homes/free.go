@@ -1,0 +1,77 @@
+package homes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+
+	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// mostTries is how many addresses near the virtual one are tried for a proposal.
+const mostTries = 64
+
+// network returns the network of the virtual address.
+func (k *Keeper) network() netip.Prefix {
+	if p, has := vip.Network(k.cfg.Network.Interface, k.cfg.Virtual.Addr()); has {
+		return p
+	}
+	return netip.PrefixFrom(k.cfg.Virtual.Addr(), k.cfg.Network.Prefix).Masked()
+}
+
+// checkFree returns an error that says why an address cannot become a home address. It asks the network, which takes a
+// third of a second if the address is free.
+func (k *Keeper) checkFree(ctx context.Context, st *catalog.State, a netip.Addr) error {
+	if network := k.network(); !network.Contains(a) {
+		return fmt.Errorf("it is not in %s, the network of the virtual address", network)
+	}
+	if a == k.cfg.Virtual.Addr() {
+		return errors.New("it is the virtual address")
+	}
+	for _, n := range st.NodesByName() {
+		for _, own := range []string{n.Address, n.API, n.Portal, n.PeerPortal} {
+			if at, err := netip.ParseAddrPort(own); err == nil && at.Addr() == a {
+				return fmt.Errorf("it is the own address of %s", n.Name)
+			}
+		}
+	}
+	if k.cfg.Network.Interface == "" {
+		return nil
+	}
+	c := k.cfg.Network
+	c.Addr, c.Guardian, c.Log = a, nil, k.cfg.Log
+	h := vip.New(c)
+	if err := h.Check(); err != nil && !errors.Is(err, vip.ErrOutside) {
+		return err
+	}
+	return h.Claimed(ctx)
+}
+
+// candidates returns the addresses that a proposal tries: those after the virtual address, and then those before it.
+func candidates(virtual netip.Addr, network netip.Prefix) (all []netip.Addr) {
+	for _, step := range []func(netip.Addr) netip.Addr{netip.Addr.Next, netip.Addr.Prev} {
+		// The first and the last address of a network are for no host.
+		for a := step(virtual); network.Contains(step(a)) && len(all) < mostTries; a = step(a) {
+			all = append(all, a)
+		}
+	}
+	return all
+}
+
+// free returns up to n addresses that can become home addresses. Those of removed nodes come first, because hosts may
+// still use them.
+func (k *Keeper) free(ctx context.Context, st *catalog.State, n int) (all []netip.Addr) {
+	for _, h := range st.Homes {
+		if h.Node.IsZero() && len(all) < n {
+			all = append(all, h.Address)
+		}
+	}
+	for _, a := range candidates(k.cfg.Virtual.Addr(), k.network()) {
+		if _, isHome := st.HomeAt(a); len(all) < n && !isHome && ctx.Err() == nil && k.checkFree(ctx, st, a) == nil {
+			all = append(all, a)
+		}
+	}
+	return all
+}

@@ -1,0 +1,227 @@
+package homes
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/hosts/follow"
+	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+const (
+	// lookEvery is how often a node looks at its connections and sessions.
+	lookEvery = 250 * time.Millisecond
+	// faultAfter is how long a node may fail to take an address before that is reported. The former holder needs a
+	// moment to let go.
+	faultAfter = 2 * time.Second
+	// leaveLimit is how long a node that is about to end waits for the leader to take its address.
+	leaveLimit = time.Second
+)
+
+// Cluster is the part of *cluster.Cluster that this package uses.
+type Cluster interface {
+	calls.Cluster
+	Leader() ids.Node
+}
+
+// Targets is the part of *targets.Registry that this package uses.
+type Targets interface {
+	Entrances() map[ids.Volume]netip.Addr
+	IsDeadEnd(netip.Addr) bool
+	Leave(netip.Addr)
+}
+
+// Config is what a Keeper needs of its node.
+type Config struct {
+	Cluster Cluster
+	// Call calls another node, by way of a third one if the last call has failed.
+	Call    func(ctx context.Context, to ids.Node, method string, in, out any) error
+	Spread  func() // makes the other nodes learn at once what is committed
+	Targets Targets
+	Events  interface{ Add(event.Event) }
+	IsUnfit func() bool // reports whether the node is about to end, or its network has a fault
+	// Virtual is the virtual address with its port, which the home addresses have, too. If it is not valid, this node
+	// can hold no address.
+	Virtual  netip.AddrPort
+	Network  vip.Config // how addresses are added; its Guardian is for the node's own home address
+	Services func(portal netip.AddrPort) []vip.Service
+	Log      *slog.Logger
+}
+
+// Keeper holds home addresses on its node and, while that leads, decides where all of them are. Its methods are safe
+// for concurrent use.
+type Keeper struct {
+	cfg     Config
+	wake    chan struct{} // wakes Run; has room for one
+	leaving chan struct{} // closed by Leave
+	leave   sync.Once
+	clients clients
+	hasOwn  atomic.Bool // the node has its own address, or tries to take it
+
+	// These belong to Run.
+	held    map[netip.Addr]*holding
+	tracker follow.Tracker
+
+	mu sync.Mutex // guards the fields below
+	// needs is the index that this node's copy of the catalog must have before the node takes its own address; 0: no
+	// leader has told it since the node started, or since it has let go of the address.
+	needs  uint64
+	wishes []catalog.Wish         // what the sessions of this node speak for
+	states map[netip.Addr]Holding // of the addresses that this node is to have
+	// heard is when the last beat has come, and resumed when the first one came after a silence.
+	heard, resumed time.Time
+	watch          *watch // nil: this node does not lead
+}
+
+// holding is an address that this node has, or tries to take.
+type holding struct {
+	*vip.Holder
+	isOwn bool      // it is this node's own home address, whether it is away or not
+	had   time.Time // when the node last had it, or began to take it
+}
+
+// New returns the Keeper of a node. Run has to be called as well.
+func New(cfg Config) *Keeper {
+	return &Keeper{cfg: cfg, wake: make(chan struct{}, 1), leaving: make(chan struct{}),
+		held: map[netip.Addr]*holding{}}
+}
+
+// Wake is called when the catalog or the leadership has changed.
+func (k *Keeper) Wake() {
+	select {
+	case k.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Leave is called when the node is about to end, and Config.IsUnfit says so. It waits for a moment until the node has
+// given its address to the leader.
+func (k *Keeper) Leave(ctx context.Context) {
+	k.leave.Do(func() { close(k.leaving) })
+	await.Within(ctx, leaveLimit, func() bool {
+		h, has := k.cfg.Cluster.State().HomeOf(k.cfg.Cluster.Self())
+		return !has || h.Away && (!k.hasOwn.Load() || k.cfg.Cluster.IsLeader()) || k.cfg.Cluster.Leader().IsZero()
+	})
+}
+
+// Run holds the addresses that this node is to have, until ctx ends.
+func (k *Keeper) Run(ctx context.Context) {
+	tick := time.NewTicker(lookEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			k.lead(ctx, false)
+			k.hold(nil)
+			return
+		case <-k.wake:
+		case <-tick.C:
+			k.look()
+		}
+		st := k.cfg.Cluster.State()
+		k.hold(k.wanted(st))
+		k.lead(ctx, k.leads(st) && len(st.Homes) > 0)
+	}
+}
+
+// leads reports whether this node leads, and has taken over.
+func (k *Keeper) leads(st *catalog.State) bool {
+	return k.cfg.Cluster.IsLeader() && st.Leader == k.cfg.Cluster.Self()
+}
+
+// wanted returns the addresses that this node is to have, each with whether it is the node's own.
+func (k *Keeper) wanted(st *catalog.State) map[netip.Addr]bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	all := map[netip.Addr]bool{}
+	for _, h := range st.Homes {
+		isOwn, old := h.Node == k.cfg.Cluster.Self(), k.held[h.Address]
+		if isOwn && old != nil && old.IsContested() && k.cfg.Cluster.Leader().IsZero() {
+			k.needs = 0 // a leader that this node does not hear has taken the address
+		}
+		isCurrent := k.needs != 0 && st.Index >= k.needs
+		if k.cfg.Virtual.IsValid() && (h.Away && k.leads(st) || !h.Away && isOwn && isCurrent) {
+			all[h.Address] = isOwn
+		}
+	}
+	return all
+}
+
+// hold takes the addresses that are wanted, after it has given up all others.
+func (k *Keeper) hold(wanted map[netip.Addr]bool) {
+	for a, h := range k.held {
+		if isOwn, is := wanted[a]; !is || isOwn != h.isOwn {
+			h.Release()
+			k.cfg.Targets.Leave(a)
+			delete(k.held, a)
+		}
+	}
+	for a, isOwn := range wanted {
+		if k.held[a] == nil {
+			h := &holding{Holder: k.holder(a, isOwn), isOwn: isOwn, had: time.Now()}
+			k.held[a] = h
+			h.Hold()
+		}
+	}
+	k.hasOwn.Store(slices.Contains(slices.Collect(maps.Values(wanted)), true))
+}
+
+// holder returns a Holder for a home address. Any machine that answers for the address at first is taken for the former
+// holder: the address was free when it was added, and some node has had it since.
+func (k *Keeper) holder(a netip.Addr, isOwn bool) *vip.Holder {
+	c := k.cfg.Network
+	c.Addr, c.Services = a, k.cfg.Services(netip.AddrPortFrom(a, k.cfg.Virtual.Port()))
+	c.Kind, c.Log = "home address", k.cfg.Log.With("home", true)
+	c.Former = func() []vip.Connection { return k.clients.former(a) }
+	c.Lately = func() bool { return true }
+	c.Manner = func() vip.Manner {
+		switch {
+		case !isOwn:
+			return vip.Insists
+		case k.mayHaveLost():
+			return vip.Yields
+		}
+		return vip.Defends
+	}
+	if !isOwn {
+		c.Guardian = nil
+	}
+	return vip.New(c)
+}
+
+// look gathers what the leader and the other nodes are told.
+func (k *Keeper) look() {
+	st, now := k.cfg.Cluster.State(), time.Now()
+	var entrances map[ids.Volume]netip.Addr
+	if len(st.Homes) > 0 {
+		entrances = k.cfg.Targets.Entrances()
+	}
+	wishes := k.tracker.Observe(now, st, entrances)
+	states, connections := map[netip.Addr]Holding{}, Connections{}
+	for a, h := range k.held {
+		x := Holding{IsBound: h.Bound()}
+		if x.IsBound {
+			h.had = now
+			connections[a], _ = h.Connections() // without them hosts only notice a failure later
+		}
+		if x.IsBound || now.Sub(h.had) >= faultAfter {
+			x.Fault = h.Trouble()
+		}
+		states[a] = x
+	}
+	k.clients.have(connections)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.wishes, k.states = wishes, states
+}

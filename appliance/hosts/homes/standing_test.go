@@ -1,0 +1,121 @@
+package homes
+
+import (
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+var (
+	home  = catalog.Home{Address: netip.MustParseAddr("10.0.0.51"), Node: ids.Node{1}}
+	start = time.Unix(1e9, 0)
+)
+
+// TestObjections enumerates why an address leaves its node, and what is no reason.
+func TestObjections(t *testing.T) {
+	holds := func(x Holding) Report { return Report{Holdings: map[netip.Addr]Holding{home.Address: x}} }
+	for name, x := range map[string]struct {
+		s           standing
+		maintenance ids.Node
+		want        event.Case
+	}{
+		"one beat is missed":         {s: standing{misses: 1}},
+		"two beats are missed":       {s: standing{misses: 2}, want: event.Silent},
+		"it is about to end":         {s: standing{report: Report{IsUnfit: true}}, want: event.Unfit},
+		"it is in maintenance":       {maintenance: home.Node, want: event.InMaintenance},
+		"it is taking the address":   {s: standing{report: holds(Holding{})}},
+		"it cannot take the address": {s: standing{report: holds(Holding{Fault: "no"})}, want: event.Failed},
+		"a stranger has it, too":     {s: standing{report: holds(Holding{IsBound: true, Fault: "two"})}},
+	} {
+		st := &catalog.State{Maintenance: x.maintenance}
+		if moves, why := x.s.judge(start, st, home, false); moves != (x.want != "") || why != x.want {
+			t.Errorf("%s: %v, %q", name, moves, why)
+		}
+	}
+}
+
+// TestReturn: an address goes home when its node has been well for a pause, and the resyncs are over. The pause doubles
+// if the node fails again soon, and is forgotten otherwise.
+func TestReturn(t *testing.T) {
+	s, st, now := newStanding(), &catalog.State{}, start
+	away := home
+	away.Away = true
+	for _, x := range []struct{ after, want time.Duration }{{0, 10 * time.Second}, {time.Minute, 20 * time.Second},
+		{time.Minute, 40 * time.Second}, {mostPause, 10 * time.Second}} {
+		now = now.Add(x.after)
+		s.misses = mostMisses
+		if moves, _ := s.judge(now, st, home, false); !moves {
+			t.Fatal("a silent node keeps its address")
+		}
+		s.moved(now, true)
+		s.misses = 0
+		back := now
+		for moves := false; !moves; moves, _ = s.judge(now, st, away, false) {
+			if early, _ := s.judge(now, st, away, true); early {
+				t.Fatal("the address goes home during a resync")
+			}
+			now = now.Add(time.Second)
+		}
+		if s.moved(now, false); now.Sub(back) != x.want {
+			t.Errorf("the address went home after %v, want %v", now.Sub(back), x.want)
+		}
+	}
+}
+
+func TestCandidates(t *testing.T) {
+	network := netip.MustParsePrefix("10.0.0.0/29")
+	var got []byte
+	for _, a := range candidates(netip.MustParseAddr("10.0.0.4"), network) {
+		got = append(got, a.As4()[3])
+	}
+	if want := []byte{5, 6, 3, 2, 1}; !slices.Equal(got, want) {
+		t.Errorf("%v, want %v", got, want)
+	}
+}
+
+// TestClients: connections are sent only when they have changed, and again to a node that has restarted. They stay
+// known after their node has given the address up.
+func TestClients(t *testing.T) {
+	var leader, node clients
+	a, b := ids.Node{1}, ids.Node{2}
+	beat := func() (wasSent bool) {
+		node.hear(a, leader.tell(b))
+		x := node.tell(a)
+		leader.hear(b, x)
+		return x.Version != 0
+	}
+	host := []vip.Connection{{Port: 3260, Client: netip.MustParseAddrPort("10.0.0.1:40000")}}
+	node.have(Connections{home.Address: host})
+	if first, second := beat(), beat(); !first || second {
+		t.Errorf("the connections were sent with the first beat: %v; with the second: %v", first, second)
+	}
+	leader = clients{}
+	beat()
+	node.have(Connections{})
+	if beat(); !slices.Equal(leader.former(home.Address), host) {
+		t.Errorf("the leader knows of %v", leader.former(home.Address))
+	}
+}
+
+// TestCatalogStandsStill: a node that answers only by way of a third one learns nothing from the catalog. Its address
+// does not go home, and leaves again if it has gone there.
+func TestCatalogStandsStill(t *testing.T) {
+	s, st, away := &standing{pause: leastPause}, &catalog.State{}, home
+	away.Away = true
+	s.judge(start, st, home, false)
+	if moves, why := s.judge(start.Add(learnLimit), st, home, false); !moves || why != event.Unfit {
+		t.Errorf("the address stays at a node that does not know of it: %v, %q", moves, why)
+	}
+	s.judge(start.Add(time.Minute), st, away, false)
+	for _, s.isBehind = range []bool{true, false} {
+		if moves, _ := s.judge(start.Add(time.Hour), st, away, false); moves == s.isBehind {
+			t.Errorf("the node is behind: %v; the address goes home: %v", s.isBehind, moves)
+		}
+	}
+}

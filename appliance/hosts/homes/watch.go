@@ -1,0 +1,220 @@
+package homes
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/hosts/follow"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+const (
+	// beatLimit is how long the leader waits for the answer to a beat. So a silent node loses its address after a
+	// second at most.
+	beatLimit = 500 * time.Millisecond
+	// commitLimit is how long it waits for the catalog. If a command fails, the next beat causes it again.
+	commitLimit = 3 * time.Second
+)
+
+// watch is the leader's part, for as long as its node leads and there are home addresses. It has a goroutine for each
+// storage node, the leader's own included.
+type watch struct {
+	k    *Keeper
+	ctx  context.Context
+	end  context.CancelFunc
+	work sync.WaitGroup
+
+	mu     sync.Mutex // guards the fields below, and the standings
+	nodes  map[ids.Node]*standing
+	damper follow.Damper
+}
+
+// lead starts or stops the beats that this node sends as the leader. If they run already, it starts them for nodes that
+// have joined since. Only Run calls it.
+func (k *Keeper) lead(ctx context.Context, is bool) {
+	k.mu.Lock()
+	old := k.watch
+	switch {
+	case !is:
+		k.watch = nil
+	case old == nil:
+		k.watch = &watch{k: k, nodes: map[ids.Node]*standing{}}
+		k.watch.ctx, k.watch.end = context.WithCancel(ctx)
+	}
+	now := k.watch
+	k.mu.Unlock()
+	if now != nil {
+		now.extend()
+	} else if old != nil {
+		old.end()
+		old.work.Wait()
+	}
+}
+
+// extend begins to watch the storage nodes that are not watched yet.
+func (w *watch) extend() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for id, n := range w.k.cfg.Cluster.State().Nodes {
+		if !n.Witness && w.nodes[id] == nil {
+			s := newStanding()
+			w.nodes[id] = s
+			w.work.Go(func() { w.run(id, s) })
+		}
+	}
+}
+
+// run sends beats to a node and acts on the answers, until the watch ends or the node is removed.
+func (w *watch) run(id ids.Node, s *standing) {
+	for keep := false; w.ctx.Err() == nil; {
+		if _, there := w.k.cfg.Cluster.State().Nodes[id]; !there {
+			return
+		}
+		next, index := time.Now().Add(beatEvery), w.k.cfg.Cluster.State().Index
+		r, err := w.beat(id, keep)
+		if w.ctx.Err() != nil {
+			return
+		}
+		w.mu.Lock()
+		if s.misses++; err == nil {
+			s.misses, s.report, s.isBehind = 0, r, r.Index < index
+		}
+		misses := s.misses
+		w.mu.Unlock()
+		w.place(id, s)
+		w.follow(id, r.Wishes)
+		// After the first miss the node is asked again at once. Its first answer causes no pause either.
+		if misses >= mostMisses || misses == 0 && keep {
+			select {
+			case <-time.After(time.Until(next)):
+			case <-w.ctx.Done():
+			}
+		}
+		keep = misses == 0
+	}
+}
+
+// beat asks a node once.
+func (w *watch) beat(to ids.Node, keep bool) (r Report, err error) {
+	ctx, cancel := context.WithTimeout(w.ctx, beatLimit)
+	defer cancel()
+	k, b := w.k, Beat{Index: w.k.cfg.Cluster.State().Index, Keep: keep}
+	if to == k.cfg.Cluster.Self() {
+		return k.Answer(ctx, to, b), nil
+	}
+	b.Clients = k.clients.tell(to)
+	if err := k.cfg.Call(ctx, to, Question, b, &r); err != nil {
+		return Report{}, err
+	}
+	k.clients.hear(to, r.Clients)
+	return r, nil
+}
+
+// place moves the home address of a node if its standing asks for that.
+func (w *watch) place(id ids.Node, s *standing) {
+	st := w.k.cfg.Cluster.State()
+	h, has := st.HomeOf(id)
+	if !has {
+		return
+	}
+	awaitsResync := h.Away && w.awaitsResync(st, h)
+	w.mu.Lock()
+	moves, why := s.judge(time.Now(), st, h, awaitsResync)
+	fault := s.fault
+	w.mu.Unlock()
+	if !moves || !w.commit(catalog.MoveHome{Node: id, Away: !h.Away}) {
+		return
+	}
+	w.k.Wake()
+	w.k.cfg.Spread()
+	w.mu.Lock()
+	s.moved(time.Now(), !h.Away)
+	w.mu.Unlock()
+	e := event.Event{Kind: event.HomeBack, Node: id, Args: event.Args{Address: h.Address.String()}}
+	if !h.Away {
+		e.Kind, e.Args.Case = event.HomeAway, why
+	}
+	if why == event.Failed {
+		e.Args.Error = fault
+	}
+	w.k.cfg.Events.Add(e)
+}
+
+// awaitsResync reports whether hosts use a volume by an address that is away, and its replica on the address's node is
+// not in sync. Their I/O would only be relayed from there.
+func (w *watch) awaitsResync(st *catalog.State, h catalog.Home) bool {
+	for id, by := range w.k.cfg.Targets.Entrances() {
+		if v := st.Volumes[id]; by == h.Address && catalog.HasNode(v.Replicas, h.Node) &&
+			!catalog.HasNode(v.InSync, h.Node) {
+			return true
+		}
+	}
+	return false
+}
+
+// follow commits the wishes of a node. The controller then moves the volumes.
+func (w *watch) follow(from ids.Node, wishes []catalog.Wish) {
+	w.mu.Lock()
+	wishes = w.damper.Admit(time.Now(), w.k.cfg.Cluster.State(), from, wishes)
+	w.mu.Unlock()
+	if len(wishes) == 0 || !w.commit(catalog.Follow{Wishes: wishes}) {
+		return
+	}
+	st := w.k.cfg.Cluster.State()
+	var made []catalog.Wish // the catalog leaves out those that have become impossible
+	for _, x := range wishes {
+		if st.Volumes[x.Volume].Follows == x.Node {
+			made = append(made, x)
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.damper.Count(time.Now(), made)
+}
+
+// commit reports whether a command was committed.
+func (w *watch) commit(b catalog.Body) bool {
+	ctx, cancel := context.WithTimeout(w.ctx, commitLimit)
+	defer cancel()
+	_, err := w.k.cfg.Cluster.Propose(ctx, catalog.Command{Body: b})
+	if err != nil {
+		w.k.cfg.Log.Debug("a command about home addresses is tried again later", "err", err)
+	}
+	return err == nil
+}
+
+// FollowWait returns for how long a volume does not follow its hosts, because it has moved too often. Only the leader
+// knows that.
+func (k *Keeper) FollowWait(id ids.Volume) time.Duration {
+	w := k.watching()
+	if w == nil {
+		return 0
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.damper.Wait(time.Now(), id)
+}
+
+// watching returns the leader's part, or nil if this node does not lead.
+func (k *Keeper) watching() *watch {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.watch
+}
+
+// seen returns a copy of what the leader knows of a node. It knows nothing if this node does not lead.
+func (k *Keeper) seen(id ids.Node) standing {
+	w := k.watching()
+	if w == nil {
+		return standing{}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if s := w.nodes[id]; s != nil {
+		return *s
+	}
+	return standing{}
+}

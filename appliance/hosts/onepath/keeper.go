@@ -1,0 +1,146 @@
+package onepath
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/iscsi"
+	"github.com/pmsapp/pmsapp/target"
+)
+
+const (
+	pause     = 100 * time.Millisecond // the time between two looks at the sessions, while commands wait
+	refuseFor = 5 * time.Second        // how long the verdict refuse holds for the further commands of a session
+)
+
+// Config is what a Keeper needs from its node.
+type Config struct {
+	Self   ids.Node
+	State  func() *catalog.State       // must not block
+	Leads  func() bool                 // must not block
+	Survey func(context.Context) Paths // asks the nodes for their sessions, for a limited time
+	Recall func(ids.Volume)            // has the leader serve a volume; may be repeated
+}
+
+// Keeper keeps the commands of hosts waiting at the leader that would get NOT READY there. Its methods are safe for
+// concurrent use.
+type Keeper struct {
+	cfg  Config
+	wake chan struct{} // wakes Run; has room for one
+
+	mu      sync.Mutex // guards the fields below
+	waiting map[path]waiter
+	refused map[path]time.Time // until when commands get NOT READY without a new look
+}
+
+// path is the way of one session to a volume while a certain node serves that.
+type path struct {
+	volume    ids.Volume
+	server    ids.Node
+	initiator string
+	isid      iscsi.ISID
+	group     uint16
+}
+
+// waiter is a session with postponed commands.
+type waiter struct {
+	since time.Time
+	ping  func() uint32 // has the commands shown to their unit again
+}
+
+// New returns a Keeper. Run has to be called as well.
+func New(cfg Config) *Keeper {
+	return &Keeper{cfg: cfg, wake: make(chan struct{}, 1), waiting: map[path]waiter{}, refused: map[path]time.Time{}}
+}
+
+// Postpones is scsi.Around.Postpones.
+func (k *Keeper) Postpones(v ids.Volume, l target.Login) bool {
+	st, isVirtual := k.cfg.State(), l.Group == targets.VirtualGroup
+	p := path{v, serverOf(st, v), l.Initiator, l.ISID, l.Group}
+	switch leads := k.cfg.Leads(); {
+	// The address goes to the next leader, or relays the next login to the server. The host repeats the command there.
+	case isVirtual && (!leads || st.IsRelayed(v)):
+		l.Drop(targets.ErrNotServed)
+		return true
+	case !leads, !isVirtual && st.Volumes[v].Wished().IsZero() && (p.server.IsZero() || p.server == k.cfg.Self):
+		return false
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	now := time.Now()
+	if now.Before(k.refused[p]) {
+		return false
+	}
+	w, isKnown := k.waiting[p]
+	if !isKnown {
+		w.since = now
+	}
+	w.ping = l.Ping // the session may have replaced another one
+	k.waiting[p] = w
+	select {
+	case k.wake <- struct{}{}:
+	default:
+	}
+	return true
+}
+
+// Run decides about the commands that wait, until ctx ends. It does nothing while there are none.
+func (k *Keeper) Run(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-k.wake:
+		}
+		for k.look(ctx) {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(pause):
+			}
+		}
+	}
+}
+
+// look decides about all sessions that wait, by one survey that begins after their commands have arrived. It returns
+// false if there are none.
+func (k *Keeper) look(ctx context.Context) bool {
+	k.mu.Lock()
+	all := maps.Clone(k.waiting)
+	maps.DeleteFunc(k.refused, func(_ path, until time.Time) bool { return time.Now().After(until) })
+	k.mu.Unlock()
+	if len(all) == 0 {
+		return false
+	}
+	paths := k.cfg.Survey(ctx)
+	for p, w := range all {
+		s := unconcerned
+		if k.cfg.Leads() && serverOf(paths.st, p.volume) == p.server {
+			s = paths.situation(k.cfg.Self, p.volume, p.initiator)
+		}
+		switch v := decide(s, p.group == targets.VirtualGroup, time.Since(w.since)); v {
+		case recall:
+			k.cfg.Recall(p.volume)
+		case retry, refuse:
+			k.release(p, v)
+		}
+	}
+	return true
+}
+
+// release has the commands of a session shown to their unit again.
+func (k *Keeper) release(p path, v verdict) {
+	k.mu.Lock()
+	w := k.waiting[p]
+	delete(k.waiting, p)
+	if v == refuse {
+		k.refused[p] = time.Now().Add(refuseFor)
+	}
+	k.mu.Unlock()
+	w.ping()
+}

@@ -1,0 +1,102 @@
+package onepath
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Paths says at which nodes the hosts of each volume have sessions.
+type Paths struct {
+	st    *catalog.State
+	nodes map[ids.Volume]map[string][]ids.Node // by the name of the host
+	hosts map[string]string                    // the names of added hosts, by those of their initiators
+	told  map[ids.Node]bool                    // the nodes that have told their sessions
+}
+
+// Of returns the paths that the sessions of nodes give. said has an entry for each node that has answered.
+func Of(st *catalog.State, said map[ids.Node][]api.Session) Paths {
+	p := Paths{st: st, nodes: map[ids.Volume]map[string][]ids.Node{}, hosts: map[string]string{},
+		told: map[ids.Node]bool{}}
+	for _, h := range st.Hosts {
+		for _, iqn := range h.IQNs {
+			p.hosts[iqn] = h.Name
+		}
+	}
+	exported, mapped := map[string][]ids.Volume{}, map[string][]ids.Volume{} // by target, and by host
+	for v := range st.Exports {
+		exported[targets.TargetName(st.Volumes[v].Name)] = []ids.Volume{v}
+	}
+	for v, all := range st.Maps {
+		for _, m := range all {
+			mapped[m.Host] = append(mapped[m.Host], v)
+		}
+	}
+	common := targets.CommonName(st.Cluster)
+	for node, sessions := range said {
+		p.told[node] = true
+		for _, s := range sessions {
+			if targets.IsVerifier(s.Initiator) {
+				continue
+			}
+			host, volumes := p.hostOf(s.Initiator), exported[strings.ToLower(s.Target)]
+			if strings.EqualFold(s.Target, common) {
+				volumes = mapped[host]
+			}
+			for _, v := range volumes {
+				if p.nodes[v] == nil {
+					p.nodes[v] = map[string][]ids.Node{}
+				}
+				p.nodes[v][host] = append(p.nodes[v][host], node)
+			}
+		}
+	}
+	return p
+}
+
+// hostOf returns the name of the host that has an initiator. If no such host was added, it is the initiator's name.
+func (p Paths) hostOf(initiator string) string {
+	name := strings.ToLower(initiator)
+	return cmp.Or(p.hosts[name], name)
+}
+
+// Without returns the names of the hosts that are connected to a volume, and have no session with a node. It returns
+// none if the node has not told its sessions.
+func (p Paths) Without(v ids.Volume, n ids.Node) []string {
+	if !p.told[n] {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.nodes[v])), func(host string) bool { return p.has(v, host, n) })
+}
+
+func (p Paths) has(v ids.Volume, host string, n ids.Node) bool {
+	return slices.Contains(p.nodes[v][host], n)
+}
+
+// serverOf returns the node that serves a volume or, during a take-over, the one that has served it in the former
+// leader's place. It returns zero if there is neither.
+func serverOf(st *catalog.State, v ids.Volume) ids.Node {
+	return cmp.Or(st.ServerOf(st.Volumes[v]), st.Volumes[v].ServedBy)
+}
+
+// situation returns how an initiator that has a session with the leader self stands with a volume.
+func (p Paths) situation(self ids.Node, v ids.Volume, initiator string) situation {
+	host, server := p.hostOf(initiator), serverOf(p.st, v)
+	switch {
+	case server.IsZero() || server == self || !p.has(v, host, self):
+		return unconcerned
+	case !p.told[server]:
+		return unknown
+	case p.has(v, host, server):
+		return connected
+	case slices.ContainsFunc(p.Without(v, self), func(other string) bool { return p.has(v, other, server) }):
+		return contested
+	}
+	return stranded
+}

@@ -1,0 +1,152 @@
+package shares
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// timekeeper returns the time for the time stamps of files. Time stamps that clients have seen never go backwards. If
+// a leader's clock is years ahead, its time stamps stay wrong for ever; if the clock is behind, the error ends when
+// the clock is corrected. So timekeeper uses this node's clock unless it is far from the median of all nodes' clocks.
+// For an even number of clocks, the earlier one of the two in the middle counts as the median. The other clocks are
+// compared with a monotonic clock, so that the result stays valid when a node is away.
+type timekeeper struct {
+	wall   func() time.Time     // returns this node's clock
+	passed func() time.Duration // returns the time since a fixed moment, by a clock that nobody sets
+	nodes  func() []ids.Node    // returns the other nodes
+	// others asks the other nodes for their clocks. The second result has the errors of nodes that did not answer.
+	others func(context.Context) (map[ids.Node]time.Time, map[ids.Node]error)
+	log    *slog.Logger
+	heard  chan struct{} // closed when one of the other nodes has answered, or after clockFirst
+
+	mu sync.Mutex // guards the fields below
+	// For each other node, the time that its clock would have shown when passed was 0.
+	begun  map[ids.Node]time.Time
+	warned bool // a warning was logged that this node's clock is wrong
+}
+
+const (
+	// How often the other nodes are asked:
+	clockEvery  = 30 * time.Second
+	clockSoon   = time.Second // instead, until all have answered once, but for a minute at most
+	clockWithin = time.Second // how long a node may take to answer
+	clockApart  = time.Minute // a smaller difference is ignored: NTP corrects it, and a jump would be worse
+	// clockFirst is how long time stamps may have to wait for another node's answer after this node's start. A leader
+	// reaches most nodes by then. Nodes of older releases do not know the question, and are not worth a longer wait.
+	clockFirst = 2 * time.Second
+	clockRetry = 100 * time.Millisecond // how often the other nodes are asked during that time
+)
+
+// neverSet reports whether a clock was not set since the machine was switched on. Machines without a battery for the
+// clock begin in 1970, or at the time when their operating system was built.
+func neverSet(t time.Time) bool { return t.Year() < 2026 }
+
+// newTimekeeper returns the timekeeper of a node.
+func newTimekeeper(c *cluster.Cluster, log *slog.Logger) *timekeeper {
+	start := time.Now()
+	return &timekeeper{wall: time.Now, passed: func() time.Duration { return time.Since(start) }, log: log,
+		heard: make(chan struct{}), begun: map[ids.Node]time.Time{},
+		nodes: func() []ids.Node { return calls.Others(c) },
+		others: func(ctx context.Context) (map[ids.Node]time.Time, map[ids.Node]error) {
+			return calls.Ask[time.Time](ctx, c, clockWithin, calls.Others(c), "clock", struct{}{})
+		}}
+}
+
+// HandleClock answers another node that asks for this node's clock.
+func HandleClock(context.Context, ids.Node, struct{}) (time.Time, error) { return time.Now(), nil }
+
+// run asks the other nodes for their clocks until ctx ends.
+func (k *timekeeper) run(ctx context.Context) {
+	first := true
+	hear := func() {
+		if first {
+			first = false
+			close(k.heard)
+		}
+	}
+	defer hear()
+	begun := k.passed()
+	for round := 0; ctx.Err() == nil; round++ {
+		all, errs := k.others(ctx)
+		k.compare(all)
+		if len(all) > 0 || k.passed()-begun >= clockFirst {
+			hear()
+		}
+		pause := clockEvery
+		switch {
+		case first:
+			pause, round = clockRetry, 0
+		case round < int(time.Minute/clockSoon) && (len(errs) > 0 || len(all) == 0):
+			pause = clockSoon
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(pause):
+		}
+	}
+}
+
+// compare takes the answers of other nodes. It logs a warning if this node's clock is far from the median.
+func (k *timekeeper) compare(all map[ids.Node]time.Time) {
+	passed, nodes := k.passed(), k.nodes()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for id, t := range all {
+		k.begun[id] = t.Add(-passed)
+	}
+	maps.DeleteFunc(k.begun, func(id ids.Node, _ time.Time) bool { return !slices.Contains(nodes, id) })
+	wall := k.wall()
+	most := k.most(wall, passed)
+	apart := wall.Sub(most).Abs() > clockApart
+	if apart && !k.warned {
+		k.log.Warn("this node's clock is wrong, so files get time stamps by the other nodes' clocks: set it, best "+
+			"by NTP",
+			"clock", wall, "others", most)
+	}
+	k.warned = apart
+}
+
+// most returns the median of all nodes' clocks. wall is this node's. The caller holds mu.
+func (k *timekeeper) most(wall time.Time, passed time.Duration) time.Time {
+	all := make([]time.Time, 0, 8)
+	if !neverSet(wall) {
+		all = append(all, wall)
+	}
+	for _, t := range k.begun {
+		if t = t.Add(passed); !neverSet(t) {
+			all = append(all, t)
+		}
+	}
+	if len(all) == 0 {
+		return wall
+	}
+	slices.SortFunc(all, func(a, b time.Time) int { return a.Compare(b) })
+	return all[(len(all)-1)/2]
+}
+
+// Now returns the time for time stamps. Right after the start of a node that is not alone, it waits for another node's
+// answer. Otherwise the first files could get time stamps from a clock that is years ahead.
+func (k *timekeeper) Now() time.Time {
+	select {
+	case <-k.heard:
+	default:
+		if len(k.nodes()) > 0 {
+			<-k.heard
+		}
+	}
+	wall, passed := k.wall(), k.passed()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if most := k.most(wall, passed); wall.Sub(most).Abs() > clockApart {
+		return most
+	}
+	return wall
+}

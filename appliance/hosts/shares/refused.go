@@ -1,0 +1,36 @@
+package shares
+
+import (
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/internal/event"
+	"github.com/pmsapp/pmsapp/nfs/rpc"
+)
+
+// tellRefused returns a function that reports NFS connections that were refused because of a limit. It reports each
+// client once a minute, and limits the number of reports.
+func tellRefused(tell func(event.Event), now func() time.Time) func(rpc.Refusal) {
+	var mu sync.Mutex
+	// Known clients and strangers are counted separately, so that many strangers cannot hide the refusal of a known
+	// client.
+	telling := map[bool]*targets.Telling{true: {}, false: {}}
+	return func(r rpc.Refusal) {
+		mu.Lock()
+		worth := telling[r.Known].Tell(r.Client.String(), now())
+		mu.Unlock()
+		if !worth {
+			return
+		}
+		a := event.Args{Address: r.Client.String(), Count: int64(r.Open)}
+		switch {
+		case r.Own:
+		case r.Known:
+			a.Case = event.AllClients
+		default:
+			a.Case = event.Strangers
+		}
+		tell(event.Event{Kind: event.ConnectionRefused, Args: a})
+	}
+}

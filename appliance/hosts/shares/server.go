@@ -1,0 +1,214 @@
+package shares
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/base/events"
+	"github.com/pmsapp/pmsapp/appliance/hosts/ports"
+	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
+	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/nfs"
+	"github.com/pmsapp/pmsapp/nfs/groups"
+	"github.com/pmsapp/pmsapp/nfs/rpc"
+	"github.com/pmsapp/pmsapp/nfs/share"
+)
+
+// Sockets are the sockets of a node's NFS server: one pair, TCP and UDP, for NFS, and a second one if there is a
+// portmapper.
+type Sockets struct {
+	streams []net.Listener
+	packets []net.PacketConn
+}
+
+// Listen opens the sockets for the configured addresses. If the one for NFS is empty, there are none. If the port of
+// the portmapper cannot be opened, Listen logs a warning and goes on without it: then clients need the options port
+// and mountport.
+func Listen(nfs, portmap string, log *slog.Logger) (*Sockets, error) {
+	s := &Sockets{}
+	if nfs == "" {
+		return s, nil
+	}
+	if err := s.listen("address.nfs", nfs); err != nil {
+		return nil, err
+	}
+	if portmap != "" {
+		if err := s.listen("address.portmap", portmap); err != nil {
+			log.Warn("there is no portmapper, so clients need the options port and mountport, and showmount does "+
+				"not work",
+				"err", err)
+		}
+	}
+	return s, nil
+}
+
+func (s *Sockets) listen(key, addr string) error {
+	l, err := ports.Listen(key, addr)
+	if err != nil {
+		return err
+	}
+	p, err := ports.ListenPacket(key, l.Addr().String())
+	if err != nil {
+		l.Close()
+		return err
+	}
+	s.streams, s.packets = append(s.streams, l), append(s.packets, p)
+	return nil
+}
+
+// Streams returns the TCP sockets.
+func (s *Sockets) Streams() []net.Listener { return s.streams }
+
+// Portmap reports whether there are sockets for a portmapper.
+func (s *Sockets) Portmap() bool { return len(s.streams) > 1 }
+
+// Close closes the sockets, so that no new client can connect. It may be called several times.
+func (s *Sockets) Close() {
+	for _, l := range s.streams {
+		l.Close()
+	}
+	for _, p := range s.packets {
+		p.Close()
+	}
+}
+
+// ServerConfig is what a Server needs.
+type ServerConfig struct {
+	Sockets *Sockets
+	Cluster *cluster.Cluster
+	Events  *events.Log
+	Hold    func() time.Duration // returns hold_timeout
+	// OpenSnapshot returns a device that reads a snapshot, as long as this node serves its volume.
+	OpenSnapshot func(catalog.Snapshot) (SnapshotBytes, error)
+	Log          *slog.Logger
+}
+
+// Server is a node's NFS server with its Shares. Even if it has no sockets, the shares are open, for admins.
+type Server struct {
+	*Shares
+	sockets *Sockets
+	nfs     *nfs.Server // nil if there are no sockets
+	machine *machine
+
+	end  context.CancelFunc // ends the comparison of clocks
+	work sync.WaitGroup
+}
+
+// NewServer returns a Server that already compares clocks. Clients can connect after Run was called.
+func NewServer(cfg ServerConfig) (*Server, error) {
+	c, clock, exports := cfg.Cluster, newTimekeeper(cfg.Cluster, cfg.Log), newExportCache(cfg.Cluster.State)
+	s := &Server{sockets: cfg.Sockets, machine: newMachine(cfg.Log), Shares: New(Config{
+		Catalog:   func(v ids.Volume, epoch uint64) share.Catalog { return shareCatalog{c, v, epoch} },
+		LongLinks: func() bool { return c.State().MayWrite(catalog.LongLinksSince) == nil },
+		Exports:   exports.every, Export: exports.one,
+		Certain: func(ctx context.Context) bool {
+			ctx, cancel := context.WithTimeout(ctx, time.Second)
+			defer cancel()
+			return c.Confirmed(ctx)
+		},
+		Hold: cfg.Hold, Now: clock.Now, Log: cfg.Log,
+		Snapshots:    func(v ids.Volume) ([]catalog.Snapshot, bool) { return snapshotsOf(c.State(), v) },
+		Doubted:      func(x catalog.Snapshot) bool { return c.State().IsDoubted(x) },
+		OpenSnapshot: cfg.OpenSnapshot,
+	})}
+	if all := cfg.Sockets.streams; len(all) > 0 {
+		port := func(l net.Listener) uint16 { return netip.MustParseAddrPort(l.Addr().String()).Port() }
+		at := nfs.Ports{NFS: port(all[0]), Mount: port(all[0]), Portmap: 111}
+		if cfg.Sockets.Portmap() {
+			at.Portmap = port(all[1])
+		}
+		var err error
+		if s.nfs, err = nfs.New(nfs.Config{Exports: s.Shares, Key: c.Secret("file handles of shares"), Ports: at,
+			Own: s.machine.own, Log: cfg.Log, Groups: groups.New(cfg.Log).Of, Refused: tellRefused(func(e event.Event) {
+				e.Node = c.Self()
+				cfg.Events.Add(e)
+			}, time.Now)}); err != nil {
+			return nil, err
+		}
+	}
+	var ctx context.Context
+	ctx, s.end = context.WithCancel(context.Background())
+	s.work.Go(func() { clock.run(ctx) })
+	return s, nil
+}
+
+// Run serves the sockets until they are closed. It calls failed if a server ends with another error.
+func (s *Server) Run(failed func(error)) {
+	var work sync.WaitGroup
+	serve := func(at net.Addr, f func() error) {
+		work.Go(func() {
+			if err := f(); err != nil && !errors.Is(err, rpc.ErrShutdown) && !errors.Is(err, net.ErrClosed) {
+				failed(fmt.Errorf("the NFS server at %s: %w", at, err))
+			}
+		})
+	}
+	for _, l := range s.sockets.streams {
+		serve(l.Addr(), func() error { return s.nfs.Serve(l) })
+	}
+	for _, p := range s.sockets.packets {
+		serve(p.LocalAddr(), func() error { return s.nfs.ServePacket(p) })
+	}
+	work.Wait()
+}
+
+// VirtualServices returns the services that need sockets of their own at the virtual address, because the usual ones
+// do not accept connections to it. They use the same ports as elsewhere, because the portmapper reports only one port.
+// From then on, clients on this machine that call from the virtual address count as this machine. So VirtualServices
+// must be called before the node takes the address.
+func (s *Server) VirtualServices(virtual netip.Addr) (all []vip.Service) {
+	s.machine.setVirtual(virtual)
+	for _, l := range s.sockets.streams {
+		own, err := netip.ParseAddrPort(l.Addr().String())
+		if err == nil && !own.Addr().IsUnspecified() && own.Addr() != virtual {
+			all = append(all, vip.Service{Port: own.Port(), Stream: s.nfs.Serve, Packet: s.nfs.ServePacket})
+		}
+	}
+	return all
+}
+
+// Drop ends the clients' connections. The next leader answers the calls that were not answered (invariant 8, fence).
+func (s *Server) Drop(cause error) {
+	if s.nfs != nil {
+		s.nfs.Drop(cause)
+	}
+}
+
+// Drain waits for calls that were accepted before the rules of a share were restricted.
+func (s *Server) Drain(ctx context.Context, v ids.Volume) error {
+	if s.nfs == nil {
+		return nil
+	}
+	return s.nfs.Drain(ctx, v)
+}
+
+// Unlocked says that locks on a share were released by somebody other than their client. Clients that wait for these
+// locks now get them.
+func (s *Server) Unlocked(v ids.Volume) {
+	if s.nfs != nil {
+		s.nfs.Unlocked(v)
+	}
+}
+
+// Shutdown ends the clients' connections after the calls in flight have been answered, or when ctx ends.
+func (s *Server) Shutdown(ctx context.Context) error {
+	if s.nfs == nil {
+		return nil
+	}
+	return s.nfs.Shutdown(ctx)
+}
+
+// Close closes all shares, and waits for that. Their devices must still answer.
+func (s *Server) Close() {
+	s.Shares.Close()
+	s.end()
+	s.work.Wait()
+}

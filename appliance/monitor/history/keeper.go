@@ -1,0 +1,175 @@
+package history
+
+import (
+	"context"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Cluster is the part of *cluster.Cluster that this package needs.
+type Cluster interface {
+	calls.Cluster
+	ID() ids.Cluster
+	Witness() bool
+	Led() ids.Node // the leader; zero if this node knows none
+}
+
+// Config has what a Keeper works with.
+type Config struct {
+	State   string // the state directory
+	Cluster Cluster
+	Read    func() Readings  // must not wait for a disk
+	Now     func() time.Time // the time on which the nodes agree
+	Show    func(*catalog.State, catalog.Event) api.Event
+	Log     *slog.Logger
+}
+
+// Keeper measures its node, records the samples of all nodes, and answers for the history. One goroutine measures and
+// never touches a disk, so other nodes get this node's samples even if its state directory hangs. Another one records.
+// The methods are safe for concurrent use.
+type Keeper struct {
+	Config
+	free func(dir string) (uint64, error)
+
+	// turn has a token while somebody uses the store. It is a channel so that nobody has to wait for a disk that hangs.
+	turn    chan struct{}
+	store   *store      // nil until it is first used
+	failing atomic.Bool // the last attempt to write has failed
+
+	mu     sync.Mutex // guards latest and serial
+	latest [2]records // the two newest samples of this node, the newer one last; never changed in place
+	serial uint64     // the number of the newest sample; it begins at random, so a restart is noticed
+
+	seen map[ids.Node]uint64 // the number of the last sample of each other node; only the recorder uses it
+}
+
+var _ api.HistoryBackend = (*Keeper)(nil)
+
+// New makes a Keeper. Nothing is measured until Run is called.
+func New(c Config) *Keeper {
+	return &Keeper{Config: c, free: freeSpace, turn: make(chan struct{}, 1), serial: 1 + rand.Uint64N(1<<52)}
+}
+
+const (
+	// settle is how long a node waits after its own sample before it asks the others for theirs.
+	settle = 2 * time.Second
+	// patience is how long a node waits for another node, and at its end for its own disk.
+	patience = 2 * time.Second
+)
+
+// sample is what this node has measured in one step of the finest ring.
+type sample struct {
+	step    int64
+	figures table
+}
+
+// Run keeps the history until ctx ends. A witness keeps none, and so writes nothing.
+func (k *Keeper) Run(ctx context.Context) {
+	if k.Cluster.Witness() {
+		return
+	}
+	samples, ended := make(chan sample, 1), make(chan struct{})
+	go func() { defer close(ended); k.record(ctx, samples) }()
+	k.measure(ctx, samples)
+	select {
+	case <-ended:
+	case <-time.After(patience):
+	}
+}
+
+// measure takes a sample at the end of each step.
+func (k *Keeper) measure(ctx context.Context, samples chan<- sample) {
+	before, at := Readings{}, time.Now()
+	for {
+		// A timer that has fired a moment before the end of the step does not make a second sample for it.
+		now := k.Now()
+		if !pause(ctx, hour.begin(hour.stepAt(now.Add(time.Second))+1).Sub(now)) {
+			return
+		}
+		readings, took := k.Read(), time.Since(at)
+		s := sample{step: hour.stepAt(k.Now().Add(time.Second)) - 1,
+			figures: sampleOf(k.Cluster.State(), before, readings, took)}
+		before, at = readings, at.Add(took)
+		k.offer(s.figures.records())
+		select {
+		case samples <- s:
+		default: // The disk hangs. The other nodes record this step.
+		}
+	}
+}
+
+// pause waits for at most a little more than a step, whatever the clock says. It returns false if ctx has ended.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(min(d, interval+time.Second)):
+		return true
+	}
+}
+
+// record writes a frame for each sample. Then it gets what it lacks from one other node, and makes the coarser frames.
+func (k *Keeper) record(ctx context.Context, samples <-chan sample) {
+	for round := 0; ; round++ {
+		k.write(ctx, k.fetch(ctx, round))
+		select {
+		case <-ctx.Done():
+			return
+		case s := <-samples:
+			if !pause(ctx, settle) {
+				return
+			}
+			if f, ok := k.gather(ctx, s); ok {
+				k.write(ctx, []frame{f})
+			}
+		}
+	}
+}
+
+// write keeps frames, and says in the log when that begins to fail, and when it works again.
+func (k *Keeper) write(ctx context.Context, frames []frame) {
+	var err error
+	if k.use(ctx, func(s *store) {
+		now := k.Now()
+		for _, f := range frames {
+			if err = s.keep(f, now); err != nil {
+				return
+			}
+		}
+		err = s.roll(now)
+	}) != nil || err == nil && len(frames) == 0 {
+		return
+	}
+	switch failed := k.failing.Swap(err != nil); {
+	case err != nil && !failed:
+		k.Log.Warn("this node cannot write the history of I/O and space; other storage nodes keep it", "err", err)
+	case err == nil && failed:
+		k.Log.Info("this node writes the history of I/O and space again")
+	}
+}
+
+// use calls f with the store when nobody else uses it. It fails if ctx ends before.
+func (k *Keeper) use(ctx context.Context, f func(*store)) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	select {
+	case k.turn <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	defer func() { <-k.turn }()
+	if k.store == nil {
+		k.store = openStore(k.State, k.Cluster.ID(), k.free)
+	}
+	f(k.store)
+	return nil
+}

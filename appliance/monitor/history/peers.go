@@ -1,0 +1,151 @@
+package history
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// The names of the questions that nodes ask each other. A node of an older release does not know them, and counts as
+// one that did not answer.
+const (
+	AskSample = "history-sample" // Keeper.Sample answers it
+	AskFrames = "history-frames" // Keeper.Frames answers it
+	AskPoints = "history-points" // Keeper.Points answers it
+)
+
+// others returns the other storage nodes, always in the same order.
+func (k *Keeper) others() (all []ids.Node) {
+	for _, n := range k.Cluster.State().NodesByName() {
+		if !n.Witness && n.ID != k.Cluster.Self() {
+			all = append(all, n.ID)
+		}
+	}
+	return all
+}
+
+// Sample is what a node has measured since it was last asked.
+type Sample struct {
+	Serial  uint64 `json:"serial"` // the number of its newest sample
+	Records []byte `json:"records"`
+}
+
+// offer makes a sample the newest one that other nodes get.
+func (k *Keeper) offer(r records) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.latest = [2]records{k.latest[1], r}
+	k.serial++
+}
+
+// Sample answers another node. seen has the number of the last sample that it got of each node. If the clocks differ,
+// it may ask twice in one step of this node, and not at all in the next: so it gets no sample twice, and may get two.
+func (k *Keeper) Sample(_ context.Context, seen map[ids.Node]uint64) (Sample, error) {
+	k.mu.Lock()
+	latest, out := k.latest, Sample{Serial: k.serial}
+	k.mu.Unlock()
+	switch out.Serial - seen[k.Cluster.Self()] {
+	case 0:
+	case 2:
+		both := table{}
+		for subject, f := range slices.Concat(latest[0], latest[1]).all() {
+			both.add(subject, f)
+		}
+		out.Records = both.records()
+	default:
+		out.Records = latest[1]
+	}
+	return out, nil
+}
+
+// gather joins a sample of this node with those of the others. There is no frame if the leader does not answer: it
+// would say that hosts did nothing.
+func (k *Keeper) gather(ctx context.Context, s sample) (f frame, ok bool) {
+	said, _ := calls.Ask[Sample](ctx, k.Cluster, patience, k.others(), AskSample, k.seen)
+	f = frame{cluster: k.Cluster.ID(), ring: hour, entry: entry{Step: s.step, Weight: followerWeight}, samples: 1}
+	k.seen = make(map[ids.Node]uint64, len(said))
+	for node, theirs := range said {
+		k.seen[node] = theirs.Serial
+		s.figures.addNode(theirs.Records)
+		f.Weight += followerWeight
+	}
+	if leader := k.Cluster.Led(); !leader.IsZero() {
+		if _, answered := said[leader]; !answered && leader != k.Cluster.Self() {
+			return frame{}, false
+		}
+		f.Weight += leaderWeight - followerWeight
+	}
+	f.records = s.figures.records()
+	return f, true
+}
+
+// mostFetched is how many bytes of frames a node gets in one step. So a new node does not keep the disk of its catalog
+// busy: it has the history of 1,000 volumes after about six minutes.
+const mostFetched = 2 << 20
+
+// fetch asks one other node for the frames that this one lacks. round says whose turn it is.
+func (k *Keeper) fetch(ctx context.Context, round int) (frames []frame) {
+	others := k.others()
+	var have []byte
+	if len(others) == 0 || k.failing.Load() || k.use(ctx, func(s *store) { have = s.index.bytes() }) != nil {
+		return nil
+	}
+	node := others[round%len(others)]
+	said, _ := calls.Ask[[][]byte](ctx, k.Cluster, 2*patience, []ids.Node{node}, AskFrames, have)
+	for _, b := range said[node] {
+		if f, err := parseFrame(b); err == nil {
+			frames = append(frames, f)
+		}
+	}
+	return frames
+}
+
+// Frames returns frames that another node lacks, or has less complete. have is the index of that node.
+func (k *Keeper) Frames(ctx context.Context, have []byte) (frames [][]byte, err error) {
+	other, err := parseIndex(have)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	err = k.use(ctx, func(s *store) {
+		length, began := 0, time.Now()
+		for _, w := range s.index.betterThan(other, k.Now()) {
+			if length >= mostFetched || time.Since(began) > patience/2 {
+				return
+			}
+			if f, found := s.read(w.ring, w.step); found {
+				frames, length = append(frames, f.bytes()), length+len(f.records)
+			}
+		}
+	})
+	return frames, err
+}
+
+// bytes returns the index as another node gets it: the step and the weight of each place, as varints.
+func (x index) bytes() (b []byte) {
+	for _, e := range slices.Concat(x[:]...) {
+		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(e.Step)), uint64(e.Weight))
+	}
+	return b
+}
+
+func parseIndex(b []byte) (index, error) {
+	x := newIndex()
+	for _, places := range x {
+		for i := range places {
+			step, n := binary.Uvarint(b)
+			weight, m := binary.Uvarint(b[max(n, 0):])
+			if n <= 0 || m <= 0 {
+				return index{}, errors.New("the index of the history is cut off")
+			}
+			places[i], b = entry{Step: int64(step), Weight: uint32(weight)}, b[n+m:]
+		}
+	}
+	return x, nil
+}

@@ -1,0 +1,216 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Question says which history is wanted. Without a volume and a pool it is that of the cluster.
+type Question struct {
+	Range  string     `json:"range"`
+	Volume ids.Volume `json:"volume,omitzero"`
+	Pool   ids.Pool   `json:"pool,omitzero"`
+}
+
+// History implements api.HistoryBackend.
+func (k *Keeper) History(ctx context.Context, over string) (api.History, error) {
+	return k.answer(ctx, Question{Range: over})
+}
+
+// VolumeHistory implements api.HistoryBackend.
+func (k *Keeper) VolumeHistory(ctx context.Context, name, over string) (api.History, error) {
+	st := k.Cluster.State()
+	v, found := st.VolumeNamed(name)
+	if id, err := ids.Parse(name); !found && err == nil {
+		v, found = st.Volumes[ids.Volume(id)]
+	}
+	if !found {
+		return api.History{}, api.Errorf(api.ErrNotFound, "pmsapp volume list shows them",
+			"there is no volume %q", name)
+	}
+	return k.answer(ctx, Question{Range: over, Volume: v.ID})
+}
+
+// PoolHistory implements api.HistoryBackend.
+func (k *Keeper) PoolHistory(ctx context.Context, id, over string) (api.History, error) {
+	parsed, err := ids.Parse(id)
+	if err != nil || !hasPool(k.Cluster.State(), ids.Pool(parsed)) {
+		return api.History{}, api.Errorf(api.ErrNotFound, "pmsapp status --json shows the ids of all pools",
+			"there is no pool with the id %.100q", id)
+	}
+	return k.answer(ctx, Question{Range: over, Pool: ids.Pool(parsed)})
+}
+
+func hasPool(st *catalog.State, id ids.Pool) bool {
+	for _, n := range st.Nodes {
+		for _, p := range n.Pools {
+			if p.ID == id {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func ringNamed(name string) (ring, error) {
+	for r := range ringCount {
+		if rings[r].name == cmp.Or(name, api.LastHour) {
+			return r, nil
+		}
+	}
+	return 0, api.Errorf(api.ErrInvalid.In("range"), "", "range: %.40q is not hour, day, week or year", name)
+}
+
+// answer returns a history with its events. A node that does not record the history asks the others for the points.
+func (k *Keeper) answer(ctx context.Context, q Question) (api.History, error) {
+	r, err := ringNamed(q.Range)
+	if err != nil {
+		return api.History{}, err
+	}
+	h, err := k.Points(ctx, q)
+	if err != nil || k.failing.Load() {
+		said, _ := calls.Ask[api.History](ctx, k.Cluster, 2*patience, k.others(), AskPoints, q)
+		for _, theirs := range said {
+			if err != nil || len(theirs.Points) >= len(h.Points) {
+				h, err = theirs, nil
+			}
+		}
+	}
+	if err != nil {
+		return api.History{}, err
+	}
+	h.Events = k.marks(q, r, h.From)
+	return h, nil
+}
+
+// Points returns a history from the files of this node, without events.
+func (k *Keeper) Points(ctx context.Context, q Question) (api.History, error) {
+	r, err := ringNamed(q.Range)
+	if err != nil {
+		return api.History{}, err
+	}
+	now, subject, names := k.Now(), wholeCluster, q.rivals(k.Cluster.State())
+	if !q.Volume.IsZero() {
+		subject = keyOf(q.Volume)
+	} else if !q.Pool.IsZero() {
+		subject = keyOf(q.Pool)
+	}
+	last := r.stepAt(now)
+	first := last - rings[r].places + 1
+	h := api.History{Range: rings[r].name, From: r.begin(first), To: now.UTC(), Step: rings[r].seconds,
+		Points: []api.HistoryPoint{}}
+	if err := k.look(ctx, func(s *store) {
+		for step := max(first, 0); step <= last; step++ {
+			f, _ := s.soFar(r, step, now)
+			if x, found := f.records.find(subject); found {
+				h.Points = append(h.Points, pointOf(f, x, names))
+			}
+		}
+	}); err != nil {
+		return api.History{}, err
+	}
+	return h, nil
+}
+
+// look lets read use the files of this node for the answer to a call.
+func (k *Keeper) look(ctx context.Context, read func(*store)) error {
+	if k.Cluster.Witness() {
+		return api.Errorf(api.ErrNoLeader, "pmsapp status tells which nodes are away",
+			"no storage node answers, and a witness has no history")
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if k.use(ctx, read) != nil {
+		return api.Errorf(api.ErrNoLeader, "pmsapp status tells whether the disk works",
+			"the history cannot be read now, because the disk of the state directory is busy or hangs")
+	}
+	return nil
+}
+
+// rivals returns the names of the volumes among which the busiest ones are sought.
+func (q Question) rivals(st *catalog.State) map[key]string {
+	names := map[key]string{}
+	if !q.Volume.IsZero() {
+		return names
+	}
+	add := func(v catalog.Volume) {
+		if q.Pool.IsZero() || isIn(v, q.Pool) {
+			names[keyOf(v.ID)] = v.Name
+		}
+	}
+	for _, v := range st.VolumesByName() {
+		add(v)
+	}
+	for _, t := range st.Trash {
+		add(t.Volume)
+	}
+	return names
+}
+
+// isIn tells whether a volume has a replica in a pool.
+func isIn(v catalog.Volume, pool ids.Pool) bool {
+	return slices.ContainsFunc(v.Replicas, func(p catalog.Place) bool { return p.Pool == pool })
+}
+
+// pointOf returns the point for the figures x, which are in the frame f.
+func pointOf(f frame, x figures, names map[key]string) api.HistoryPoint {
+	seconds := int64(f.samples) * int64(interval/time.Second)
+	rate := func(n uint64) float64 { return rounded(float64(n) / float64(seconds)) }
+	io := func(n, bytes, micros uint64) api.HistoryIO {
+		return api.HistoryIO{IOPS: rate(n), Throughput: rate(bytes),
+			Latency: rounded(float64(micros) / 1e6 / float64(max(n, 1)))}
+	}
+	p := api.HistoryPoint{Time: f.ring.begin(f.Step), Seconds: seconds, P99: rounded(float64(x[p99]) / 1e6),
+		Read: io(x[reads], x[readBytes], x[readTime]), Write: io(x[writes], x[writeBytes], x[writeTime])}
+	if x[size] > 0 {
+		p.Space = &api.HistorySpace{Size: int64(x[size]), Used: int64(x[used]), Snapshots: int64(x[snapshots])}
+	}
+	for _, v := range busiest(f.records, names) {
+		p.Busiest = append(p.Busiest, api.HistoryLoad{Volume: v.name, IOPS: rate(v.figures[reads] + v.figures[writes]),
+			Throughput: rate(v.figures[readBytes] + v.figures[writeBytes])})
+	}
+	return p
+}
+
+// rounded keeps four digits of a number, which makes the answers half as long.
+func rounded(x float64) float64 {
+	if x == 0 {
+		return 0
+	}
+	scale := math.Pow10(max(0, 3-int(math.Floor(math.Log10(x)))))
+	return math.Round(x*scale) / scale
+}
+
+// rival is a volume with its figures.
+type rival struct {
+	name    string
+	figures figures
+}
+
+const mostBusy = 3
+
+// busiest returns those of the named volumes that have the highest load, the highest first.
+func busiest(r records, names map[key]string) (top []rival) {
+	if len(names) == 0 {
+		return nil
+	}
+	for k, f := range r.all() {
+		at := len(top)
+		for at > 0 && top[at-1].figures.load() < f.load() {
+			at--
+		}
+		if at < mostBusy && f.load() > 0 && names[k] != "" {
+			top = slices.Insert(top, at, rival{names[k], f})
+			top = top[:min(len(top), mostBusy)]
+		}
+	}
+	return top
+}

@@ -1,0 +1,197 @@
+package notify
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// calm is how long a warning must have been absent before its alarm ends. A warning that returns sooner counts as the
+// same one.
+const calm = minute
+
+// watch measures how long each warning has been present, or how long it has been absent since its alarm began. It has
+// no clock of its own and does no I/O. The measurements are lost when the leader changes. The next leader starts from
+// zero, which can only delay a notification.
+type watch struct {
+	// there has the warnings that are no alarm yet, and those that are more or less serious than their alarm says. They
+	// also are here while their alarm is stored in the form of an older release.
+	there map[warning.ID]*seen
+	// away says for how long the warning of an alarm has been absent, by the alarm's key.
+	away map[string]time.Duration
+	last time.Time // the time of the previous call of look; zero: there was none
+	// begins and ends space out the changes. When many alarms begin or end one after the other, as during the resyncs
+	// of many volumes, people are told of many of them at once.
+	begins, ends gaps
+}
+
+// seen is an entry of watch.there.
+type seen struct {
+	since time.Time     // when the warning was first seen
+	lasts time.Duration // how long it has been present
+}
+
+func newWatch() *watch {
+	return &watch{there: map[warning.ID]*seen{}, away: map[string]time.Duration{}}
+}
+
+// look compares the present warnings with the alarms that have begun. It returns the warnings whose alarms are to be
+// stored, sorted by key, and the keys of the alarms to end. every is the usual time between two calls. A longer time
+// counts as twice that at most, because the machine may have been suspended.
+func (w *watch) look(now time.Time, every time.Duration, present []warning.Warning, st *catalog.State) (
+	begin []warning.Pair, end []string) {
+	passed := time.Duration(0)
+	if !w.last.IsZero() {
+		passed = min(max(now.Sub(w.last), 0), 2*every)
+	}
+	w.last = now
+	pairs := warning.Pairs(present, st)
+	begin, end = w.beginning(now, passed, pairs), w.ending(passed, pairs, st.Alarms)
+	if len(begin) > 0 && !w.begins.take(now, slices.ContainsFunc(begin, func(p warning.Pair) bool {
+		return p.Kind.Row().Level == Critical
+	})) {
+		begin = nil
+	}
+	if len(end) > 0 && !w.ends.take(now, false) {
+		end = nil
+	}
+	return begin, end
+}
+
+// beginning adds passed to the time for which each warning has been present, and returns the warnings that have been
+// present for long enough. Their next alarms are complete.
+func (w *watch) beginning(now time.Time, passed time.Duration, pairs []warning.Pair) (begin []warning.Pair) {
+	before := w.there
+	w.there = map[warning.ID]*seen{}
+	for _, p := range pairs {
+		if p.Recorded() {
+			continue
+		}
+		s := &seen{since: now.UTC()}
+		if old, ok := before[p.ID]; ok {
+			s.since, s.lasts = old.since, old.lasts+passed
+		}
+		w.there[p.ID] = s
+		wait := calm
+		if isNews(p) {
+			wait = time.Duration(p.Kind.Row().Delay) * minute
+		}
+		if s.lasts < wait {
+			continue
+		}
+		p.Next.Text, p.Next.Since = cut(p.Text, catalog.MaxText), s.since
+		if p.Has != nil {
+			p.Next.Since = p.Has.Since
+		}
+		begin = append(begin, p)
+	}
+	slices.SortFunc(begin, func(a, b warning.Pair) int { return cmp.Compare(a.Next.Key(), b.Next.Key()) })
+	return begin
+}
+
+// isNews tells whether people have to be told of a warning, because it has no alarm yet or has become worse.
+func isNews(p warning.Pair) bool { return p.Has == nil || p.Worse() }
+
+// ending adds passed to the time for which the warning of each alarm has been absent, and returns the keys of the
+// alarms whose warnings have been absent for long enough.
+func (w *watch) ending(passed time.Duration, pairs []warning.Pair, lasting map[string]catalog.Alarm) (end []string) {
+	present := map[string]bool{}
+	for _, p := range pairs {
+		if p.Has != nil {
+			present[p.Has.Key()] = true
+		}
+	}
+	for key := range lasting {
+		if present[key] {
+			delete(w.away, key)
+			continue
+		}
+		if _, ok := w.away[key]; ok {
+			w.away[key] += passed
+		} else {
+			w.away[key] = 0
+		}
+		if w.away[key] >= calm {
+			end = append(end, key)
+		}
+	}
+	for key := range w.away {
+		if _, still := lasting[key]; !still {
+			delete(w.away, key)
+		}
+	}
+	slices.Sort(end)
+	return end
+}
+
+// maxBegun is how many alarms one command may begin. Even with texts of the greatest length the command is not too
+// long.
+const maxBegun = catalog.MaxCommand / (3 * catalog.MaxText)
+
+// maxAlarmEvents is how many events one command of change may add. If there are more, one further event says how many
+// were left out.
+const maxAlarmEvents = 64
+
+// Kinds of the events that report the beginning and the end of an alarm.
+const (
+	began = "warning"
+	over  = "warning-over"
+)
+
+// change returns the command that begins and ends alarms, and adds the events about them. If a warning in begin has an
+// alarm already, that is replaced. People are told of it again only if it has become worse.
+func change(st *catalog.State, begin []warning.Pair, end []string, now time.Time) catalog.SetAlarms {
+	// Alarms for which there is no room begin after a later look.
+	begin = begin[:min(len(begin), maxBegun, max(catalog.MaxAlarms-len(st.Alarms), 0))]
+	c := catalog.SetAlarms{End: slices.Clone(end)}
+	var news, ended []warning.Warning
+	for _, p := range begin {
+		c.Begin = append(c.Begin, p.Next)
+		if p.Has != nil {
+			c.End = append(c.End, p.Has.Key())
+		}
+		if isNews(p) {
+			news = append(news, p.Warning)
+		}
+	}
+	for _, key := range end {
+		ended = append(ended, warning.OfAlarm(st.Alarms[key]))
+	}
+	c.Events = slices.Concat(eventsOf(st, began, news, now), eventsOf(st, over, ended, now))
+	if more := len(c.Events) - maxAlarmEvents; more > 0 {
+		c.Events = append(c.Events[:maxAlarmEvents], catalog.Event{Time: now, Kind: began, Warning: "many",
+			Text: fmt.Sprintf("%d more warnings have begun or ended: pmsapp status has all", more)})
+	}
+	return c
+}
+
+// eventsOf returns the events of one kind about some warnings. Many similar warnings share an event, as they share a
+// line in pmsapp status.
+func eventsOf(st *catalog.State, kind string, all []warning.Warning, now time.Time) (out []catalog.Event) {
+	for _, w := range warning.Merge(all) {
+		e := catalog.Event{Time: now, Kind: kind, Warning: string(w.Kind), Text: cut(w.Text, catalog.MaxText)}
+		if w.Likewise == nil {
+			e.Node, e.Volume = about(st, w.Subject)
+		}
+		out = append(out, e)
+	}
+	return out
+}
+
+// about returns the node and the volume of a subject. An id is zero if the subject has no such thing.
+func about(st *catalog.State, s warning.Subject) (ids.Node, ids.Volume) {
+	var volume catalog.Volume
+	switch s.Type {
+	case warning.OfNode:
+		s.Node = s.Name
+	case warning.OfVolume:
+		volume, _ = st.VolumeNamed(s.Name)
+	}
+	node, _ := st.NodeNamed(s.Node)
+	return node.ID, volume.ID
+}

@@ -1,0 +1,201 @@
+package notify
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/base/events"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// Message is what is sent to a receiver at one time: a single event, or all events since the previous message.
+type Message struct {
+	// ID is the same each time when this message is sent again, even if another leader sends it.
+	ID      string    `json:"id"`
+	Cluster string    `json:"cluster"` // the id of the cluster
+	Sender  string    `json:"sender"`  // the name of the node that leads
+	Time    time.Time `json:"time"`    // of the newest item
+	Level   Level     `json:"level"`   // the highest level among the items
+	Title   string    `json:"title"`   // the worst news and its cause, in one line
+	Items   []Item    `json:"items"`   // in the order of their times
+	// Lasting has the texts of the alarms that have not ended. It is set only if the receiver was away for so long
+	// that events left the event log before they were sent. In a weekly report it has the present warnings.
+	Lasting []string `json:"lasting,omitempty"`
+}
+
+// Item is one event, or several similar events.
+type Item struct {
+	ID      string    `json:"id"` // the event's id, the same in every message and for every receiver
+	Time    time.Time `json:"time"`
+	Level   Level     `json:"level"`
+	Kind    string    `json:"kind"`              // of the event; "warning": one began, "warning-over": it ended
+	Warning string    `json:"warning,omitempty"` // the kind of the warning that began or ended
+	Node    string    `json:"node,omitempty"`    // the name of the node that the event is about
+	Volume  string    `json:"volume,omitempty"`  // the name of the volume that the event is about
+	Text    string    `json:"text"`
+	// Count is how many events the item stands for. They are of the same kind, and Time is the time of the first one.
+	// Last, Text, Node and Volume are those of the last one.
+	Count int       `json:"count"`
+	Last  time.Time `json:"last"`
+}
+
+// fewAlike is how many events of the same kind have an item each. Further ones are counted in the last of these items.
+const fewAlike = 4
+
+// mostLasting is how many warnings Message.Lasting names. One more line says how many others there are.
+const mostLasting = 20
+
+// compose returns the message with the events after r.Told and up to r.Until. A message without items need not be
+// sent.
+func compose(st *catalog.State, r catalog.Receiver, sender string) Message {
+	m := Message{ID: fmt.Sprintf("%.16s-%d-%d", st.Lineage.String(), r.Added, r.Until),
+		Cluster: st.Cluster.String(), Sender: sender}
+	least, _ := ParseLevel(r.Least)
+	for _, k := range r.Missed {
+		i := item(st, catalog.Event{Time: k.First, Kind: k.Kind, Warning: k.Warning, Text: k.Text})
+		if i.Level >= least {
+			i.Count, i.Last = k.Count, k.Last
+			m.Items = append(m.Items, i)
+		}
+	}
+	lost := len(m.Items) > 0
+	alike := map[string]int{} // how many events there are of each kind
+	for _, e := range after(st.Events, r.Told) {
+		if e.Index > r.Until {
+			break
+		}
+		i := item(st, e)
+		if i.Level < least {
+			continue
+		}
+		kind := e.Kind + " " + e.Warning
+		if alike[kind]++; alike[kind] > fewAlike {
+			m.join(i)
+			continue
+		}
+		m.Items = append(m.Items, i)
+	}
+	if len(m.Items) == 0 {
+		return m
+	}
+	slices.SortStableFunc(m.Items, func(a, b Item) int { return a.Time.Compare(b.Time) })
+	for _, i := range m.Items {
+		m.Level = max(m.Level, i.Level)
+		if i.Last.After(m.Time) {
+			m.Time = i.Last
+		}
+	}
+	if lost {
+		m.Lasting = lasting(st)
+	}
+	m.Title = title(m.Items)
+	return m
+}
+
+// after returns the events whose index is higher than the given one.
+func after(events []catalog.Event, index uint64) []catalog.Event {
+	i, _ := slices.BinarySearchFunc(events, index+1, func(e catalog.Event, i uint64) int {
+		return cmp.Compare(e.Index, i)
+	})
+	return events[i:]
+}
+
+// join counts an event in the last item of the same kind, instead of adding an item for it.
+func (m *Message) join(i Item) {
+	for at := range slices.Backward(m.Items) {
+		o := &m.Items[at]
+		if o.Kind == i.Kind && o.Warning == i.Warning {
+			o.Count++
+			o.Last, o.Text, o.Node, o.Volume = i.Last, i.Text, i.Node, i.Volume
+			return
+		}
+	}
+}
+
+// item returns an item that stands for one event.
+func item(st *catalog.State, e catalog.Event) Item {
+	i := Item{ID: digest(st, e.Kind, e.Time, e.Text), Time: e.Time, Level: LevelOf(e), Kind: e.Kind,
+		Warning: e.Warning, Text: events.Text(e), Count: 1, Last: e.Time}
+	if !e.Volume.IsZero() {
+		i.Volume = events.VolumeName(st, e.Volume)
+	}
+	if n, ok := st.Nodes[e.Node]; ok {
+		i.Node = n.Name
+	}
+	return i
+}
+
+// digest returns the id of an event, which is made from its content. Its log index would not do: all events of one
+// command have the same, and the log may have dropped some of them.
+func digest(st *catalog.State, kind string, at time.Time, text string) string {
+	h := sha256.Sum256(fmt.Appendf(nil, "%s %s %d %s", st.Lineage, kind, at.UnixNano(), text))
+	return hex.EncodeToString(h[:8])
+}
+
+func lasting(st *catalog.State) (all []string) {
+	for _, a := range st.Alarms {
+		all = append(all, a.Text)
+	}
+	slices.Sort(all)
+	return few(all)
+}
+
+// few returns the first mostLasting texts of warnings, and a line about the others.
+func few(all []string) []string {
+	if more := len(all) - mostLasting; more > 0 {
+		all = append(all[:mostLasting], fmt.Sprintf("and %d more: pmsapp status has all", more))
+	}
+	return all
+}
+
+// said returns an item as one line, without its time.
+func (i Item) said() string {
+	text := line(i.Text)
+	if i.Kind == over {
+		text = "over: " + text
+	}
+	if i.Volume != "" && !strings.Contains(text, i.Volume) {
+		text = "volume " + line(i.Volume) + ": " + text
+	}
+	if i.Node != "" && !strings.Contains(text, i.Node) {
+		text = "node " + line(i.Node) + ", " + text
+	}
+	return text
+}
+
+// Text returns the message as plain text for people.
+func (m *Message) Text() string {
+	var b strings.Builder
+	const clock = "2006-01-02 15:04:05 UTC"
+	for _, i := range m.Items {
+		fmt.Fprintf(&b, "%s, %s: %s\n", i.Time.UTC().Format(clock), i.Level, i.said())
+		if i.Count > 1 {
+			fmt.Fprintf(&b, "    (%d alike ones up to %s, of which this is the last)\n", i.Count,
+				i.Last.UTC().Format(clock))
+		}
+	}
+	if len(m.Lasting) > 0 {
+		b.WriteString("\nWarnings that last:\n")
+		for _, l := range m.Lasting {
+			fmt.Fprintf(&b, "    %s\n", line(l))
+		}
+	}
+	fmt.Fprintf(&b, "\npmsApp, cluster %s, by node %s. pmsapp status tells what is wrong now, pmsapp event list what "+
+		"has happened.\n", m.Cluster, m.Sender)
+	return b.String()
+}
+
+// Waiting returns how many events are still to be sent to a receiver. It leaves out those below the receiver's level.
+func Waiting(st *catalog.State, r catalog.Receiver) (n int) {
+	r.Until, r.Missed = math.MaxUint64, slices.Concat(r.Missed, r.Later)
+	for _, i := range compose(st, r, "").Items {
+		n += i.Count
+	}
+	return n
+}

@@ -1,0 +1,125 @@
+package notify
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// This file sends the weekly report. DESIGN.md says why none is lost, and why a wrong clock floods nobody.
+
+const (
+	week = 7 * 24 * time.Hour
+	// reportHour is the hour of each Monday, in UTC, at which a report is due.
+	reportHour = 6 * time.Hour
+	// reportGap is how long a leader waits at least after a report before it sends the next, whatever the clocks say.
+	reportGap = 24 * time.Hour
+	// reportSettles is how long a new leader waits before a report, because warnings come and go in a failover.
+	reportSettles = minute
+)
+
+// weekly is the kind of the item in a weekly report, which stands for no event.
+const weekly = "weekly"
+
+// lastDue returns the latest time at which a report was due. Truncate counts from the zero time, which is a Monday.
+func lastDue(now time.Time) time.Time {
+	return now.UTC().Add(-reportHour).Truncate(week).Add(reportHour)
+}
+
+// nextReport returns what the catalog has to say about the weekly report now, if it says last. certain tells whether
+// the time can be trusted. The report is to be sent if the result is not done.
+func nextReport(last catalog.WeeklyReport, now time.Time, certain bool) catalog.WeeklyReport {
+	due := lastDue(now)
+	switch {
+	case last.Due.IsZero(), certain && due.After(last.Due):
+		return catalog.WeeklyReport{Due: due}
+	case certain && last.Done && last.Due.Sub(now) > week/2: // The clocks were ahead, and are right again.
+		return catalog.WeeklyReport{Due: due, Done: true}
+	}
+	return last
+}
+
+// reporter sends one receiver its weekly reports while this node leads. Its times only measure how much time has
+// passed, and setting a clock does not change that.
+type reporter struct {
+	*Notifier
+	notBefore time.Time // when the next report may be sent
+	retries   pace      // says when a report is tried again
+	// unanswered is how often the report was sent without an answer. After maxSame times it counts as arrived.
+	unanswered int
+	arrived    time.Time // the WeeklyReport.Due of the latest report that has arrived from this leader
+}
+
+func newReporter(n *Notifier) reporter {
+	return reporter{Notifier: n, notBefore: time.Now().Add(reportSettles)}
+}
+
+// step takes the next step for the receiver's weekly report, if there is one to take.
+func (p *reporter) step(ctx context.Context, r catalog.Receiver) {
+	if !r.Weekly {
+		return
+	}
+	now, certain := p.Now()
+	next := nextReport(r.Report, now, certain)
+	switch {
+	case !r.Report.Done && !p.arrived.IsZero() && r.Report.Due.Equal(p.arrived):
+		p.record(ctx, r, catalog.WeeklyReport{Due: p.arrived, Done: true})
+	case time.Now().Before(p.notBefore):
+	case !next.Due.Equal(r.Report.Due):
+		p.record(ctx, r, next)
+	case !next.Done && !time.Now().Before(p.retries.next):
+		if !p.send(ctx, r, now) {
+			p.retries.failed(time.Now())
+			return
+		}
+		*p = reporter{Notifier: p.Notifier, notBefore: time.Now().Add(reportGap), arrived: next.Due}
+		p.record(ctx, r, catalog.WeeklyReport{Due: next.Due, Done: true})
+	}
+}
+
+// record commits the state of the report. If that fails, the next step does it again.
+func (p *reporter) record(ctx context.Context, r catalog.Receiver, report catalog.WeeklyReport) {
+	if err := p.Cluster.Propose(ctx, catalog.SetReport{Name: r.Name, Added: r.Added, Report: report}); err != nil {
+		p.Log.Debug("the weekly report was not recorded", "receiver", r.Name, "err", err)
+	}
+}
+
+// send sends a report with the present warnings, and tells whether it has arrived. It sends none while it is not clear
+// whether all is well: if the warnings are not known, or if there is none but an alarm has not ended yet.
+func (p *reporter) send(ctx context.Context, r catalog.Receiver, now time.Time) bool {
+	present, err := p.Cluster.Warnings(ctx)
+	st := p.Cluster.State()
+	if err != nil || len(present) == 0 && len(st.Alarms) > 0 {
+		return false
+	}
+	err = p.Try(ctx, r, report(st, r, p.Sender, now, present))
+	if isUnsure(err) && p.unanswered+1 < maxSame {
+		p.unanswered++
+		return false
+	}
+	return err == nil || isUnsure(err)
+}
+
+// report returns the weekly report that is in progress for a receiver.
+func report(st *catalog.State, r catalog.Receiver, sender string, now time.Time, present []warning.Warning) Message {
+	id := fmt.Sprintf("%.16s-%d-%s-%d", st.Lineage.String(), r.Added, weekly, r.Report.Due.Unix())
+	m := Message{ID: id, Cluster: st.Cluster.String(), Sender: sender, Time: now}
+	text := "Weekly report: all is well"
+	if len(present) > 0 {
+		var texts []string
+		var items []Item
+		for _, w := range warning.Merge(present) {
+			texts = append(texts, w.Text)
+			items = append(items, Item{Kind: began, Warning: string(w.Kind), Level: w.Kind.Row().Level, Text: w.Text,
+				Count: 1})
+		}
+		m.Level, m.Lasting = Warning, few(texts)
+		text = "Weekly report with warnings: " + title(items)
+	}
+	m.Title = text
+	m.Items = []Item{{ID: id, Time: now, Level: m.Level, Kind: weekly, Text: text, Count: 1, Last: now}}
+	return m
+}

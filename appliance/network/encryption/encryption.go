@@ -1,0 +1,165 @@
+// Package encryption shows and switches the encryption of the traffic between replicas. On the leader it also has the
+// sessions between nodes replaced when the catalog says that they are outdated: after a switch, after the end of an
+// upgrade, and after a change of the nodes' keys. See docs/adr/encrypted-replicas.md.
+package encryption
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/target"
+)
+
+// Question is the name of the question between nodes that Switch.Own answers.
+const Question = "encryption"
+
+const (
+	// lookEvery is the pause between two looks at the catalog.
+	lookEvery = 100 * time.Millisecond
+	// askLimit is how long the leader waits for the answers of the nodes.
+	askLimit = time.Second
+	// followLimit is how long the leader waits for a node that answers, but whose catalog is behind.
+	followLimit = 3 * time.Second
+	// awaitLimit is how long a call waits for the new sessions.
+	awaitLimit = 5 * time.Second
+)
+
+// Config has what a Switch needs of its node.
+type Config struct {
+	Cluster  calls.Cluster
+	Requests requests.Proposer
+	Sessions func() []target.SessionInfo     // the sessions of this node's target
+	TakeOver func(ctx context.Context) error // ends the reign in order, so that this node takes over anew
+	Log      *slog.Logger
+}
+
+// Switch implements api.EncryptionBackend. Its methods are safe for concurrent use.
+type Switch struct{ cfg Config }
+
+// New returns the Switch of a node. Run has to be called as well.
+func New(cfg Config) *Switch { return &Switch{cfg} }
+
+// Report is what a node says of itself. Nodes send it to each other as JSON, so its fields keep their names.
+type Report struct {
+	Index            uint64 // of its copy of the catalog
+	Encrypted, Plain int    // the sessions that other nodes have with its replicas
+}
+
+// Own returns the report of this node.
+func (s *Switch) Own() Report {
+	r := Report{Index: s.cfg.Cluster.State().Index}
+	for _, x := range s.cfg.Sessions() {
+		switch {
+		case !targets.IsNodeTarget(x.Login.Target):
+		case x.Login.Certified != "":
+			r.Encrypted++
+		default:
+			r.Plain++
+		}
+	}
+	return r
+}
+
+// reports returns the reports of the storage nodes that answer.
+func (s *Switch) reports(ctx context.Context) map[ids.Node]Report {
+	all, _ := calls.AskStorage[Report](ctx, s.cfg.Cluster, askLimit, Question)
+	all[s.cfg.Cluster.Self()] = s.Own()
+	return all
+}
+
+// Encryption implements api.EncryptionBackend.
+func (s *Switch) Encryption(ctx context.Context) (api.Encryption, error) {
+	st, reports := s.cfg.Cluster.State(), s.reports(ctx)
+	out := api.Encryption{Traffic: api.TrafficUnfinished, Switching: st.Traffic.Outdated != 0,
+		Nodes: []api.NodeEncryption{}}
+	if st.Encrypts() {
+		out.Traffic = api.TrafficOn
+	} else if st.Traffic.Plain {
+		out.Traffic = api.TrafficOff
+	}
+	for _, n := range st.NodesByName() {
+		if r, answered := reports[n.ID]; !n.Witness {
+			out.Nodes = append(out.Nodes, api.NodeEncryption{Name: n.Name, Answered: answered, Encrypted: r.Encrypted,
+				Plain: r.Plain})
+		}
+	}
+	return out, nil
+}
+
+// SetEncryption implements api.EncryptionBackend.
+func (s *Switch) SetEncryption(ctx context.Context, request string, set api.SetEncryption) (api.Encryption, error) {
+	if set.Traffic == nil {
+		return api.Encryption{}, api.Errorf(api.ErrInvalid.In("traffic"), "", "traffic: say true or false")
+	}
+	if err := requests.MayWrite(s.cfg.Cluster.State(), catalog.TrafficSince, "a setting for encryption"); err != nil {
+		return api.Encryption{}, err
+	}
+	if err := s.cfg.Requests.Propose(ctx, catalog.Command{Request: request,
+		Body: catalog.SetTraffic{Encrypt: *set.Traffic}}); err != nil {
+		return api.Encryption{}, err
+	}
+	s.Await(ctx)
+	return s.Encryption(ctx)
+}
+
+// Await waits for some seconds until the leader has replaced outdated sessions, and serves again the volumes that it
+// served before. So the next command of a script does not meet the take-over.
+func (s *Switch) Await(ctx context.Context) {
+	before := s.cfg.Cluster.State()
+	until(ctx, awaitLimit, func() bool {
+		st := s.cfg.Cluster.State()
+		for id, v := range st.Volumes {
+			if before.Volumes[id].LastServed == before.Epoch && v.LastServed != st.Epoch {
+				return false
+			}
+		}
+		return st.Traffic.Outdated == 0
+	})
+}
+
+// Run replaces outdated sessions while this node leads, until ctx ends.
+func (s *Switch) Run(ctx context.Context) {
+	calls.WhileLeading(ctx, s.cfg.Cluster, lookEvery, func() *uint64 { return new(uint64) }, s.replace)
+}
+
+// replace takes over anew if the sessions are outdated. ended is the epoch that it has ended last.
+func (s *Switch) replace(ctx context.Context, ended *uint64) {
+	st := s.cfg.Cluster.State()
+	if st.Traffic.Outdated == 0 || st.Leader != s.cfg.Cluster.Self() || st.Epoch == *ended {
+		return
+	}
+	// A node that does not know of the change yet may refuse the new session, and hosts would wait meanwhile.
+	until(ctx, followLimit, func() bool {
+		for _, r := range s.reports(ctx) {
+			if r.Index < st.Index {
+				return false
+			}
+		}
+		return true
+	})
+	if err := s.cfg.TakeOver(ctx); err != nil {
+		s.cfg.Log.Debug("the sessions between nodes are not replaced yet", "err", err)
+		return
+	}
+	*ended = st.Epoch
+}
+
+// until waits until done returns true, but no longer than limit.
+func until(ctx context.Context, limit time.Duration, done func() bool) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for !done() {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(lookEvery / 5):
+		}
+	}
+}

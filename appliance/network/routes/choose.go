@@ -1,0 +1,60 @@
+package routes
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/network/links"
+)
+
+// ways has the ways to a node for one service, in the order of preference.
+type ways []links.Way
+
+func (w ways) index(a netip.AddrPort) int {
+	return slices.IndexFunc(w, func(way links.Way) bool { return way.To == a })
+}
+
+// toTry returns the addresses in the order in which a new connection tries them. None is left out, because the probes
+// may be behind.
+func (w ways) toTry() (all []netip.AddrPort) {
+	rank := func(way links.Way) links.Health { return max(way.Health, links.Up) }
+	for _, way := range slices.SortedStableFunc(slices.Values(w), func(a, b links.Way) int {
+		return cmp.Compare(rank(a), rank(b))
+	}) {
+		all = append(all, way.To)
+	}
+	return all
+}
+
+// best returns the first way that is up, or else the first one that is returning. It returns -1 if there is none.
+func (w ways) best() int {
+	for _, h := range []links.Health{links.Up, links.Returning} {
+		if i := slices.IndexFunc(w, func(way links.Way) bool { return way.Health == h }); i >= 0 {
+			return i
+		}
+	}
+	return -1
+}
+
+// better returns the address to which a stream is to move from its present one, if there is any. A stream does not
+// leave a preferred way on which probes have never passed: it is the proof that TCP passes there.
+func (w ways) better(present netip.AddrPort) (netip.AddrPort, bool) {
+	best, now := w.best(), w.index(present)
+	if best < 0 || best == now || 0 <= now && now < best && isUnproved(w[now]) {
+		return present, false
+	}
+	return w[best].To, true
+}
+
+// mayBeFiltered tells whether a connection has taken the way used only because a firewall closes the port of
+// address.cluster at the preferred address of a portal. The portal itself may be open there.
+func (w ways) mayBeFiltered(portal netip.Addr, used netip.AddrPort) bool {
+	return slices.ContainsFunc(w[:max(0, w.index(used))], func(way links.Way) bool {
+		return way.To.Addr() == portal && isUnproved(way)
+	})
+}
+
+func isUnproved(way links.Way) bool {
+	return way.Health == links.Untried || way.Health == links.Unheard
+}

@@ -1,0 +1,198 @@
+package routes
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/pmsapp/pmsapp/appliance/network/resume"
+	"github.com/pmsapp/pmsapp/internal/accept"
+)
+
+const (
+	helloLimit  = 5 * time.Second // for the first bytes of a connection, and for its user to accept it
+	maxUnsorted = 512             // connections that have not said what they are for, or whose move is under way
+)
+
+// Replicas returns the listener for the streams by which other nodes reach this node's iSCSI target.
+func (r *Router) Replicas() net.Listener { return r.replicas }
+
+// Listen listens at address.cluster, and at the other addresses of this node. The listener returns the connections for
+// Raft, gossip and calls: streams, and ordinary connections of older nodes and of machines that join.
+func (r *Router) Listen(address string) (net.Listener, error) {
+	first, err := listenConfig(false).Listen(r.ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	l := &listener{queue: newQueue(first.Addr()), router: r, sockets: []net.Listener{first},
+		slots: make(chan struct{}, maxUnsorted)}
+	for _, a := range r.uncovered(address) {
+		s, err := listenConfig(true).Listen(r.ctx, "tcp", a.String())
+		if err != nil {
+			r.cfg.Log.Warn("other nodes cannot use this address of the node", "address", a.String(), "err", err)
+			continue
+		}
+		l.sockets = append(l.sockets, s)
+	}
+	l.ctx, l.cancel = context.WithCancel(r.ctx)
+	for _, s := range l.sockets {
+		r.spawn(func() { _ = accept.Loop(s, r.cfg.Log, l.ctx.Done(), l.start) }) // it ends when s is closed
+	}
+	context.AfterFunc(l.ctx, func() { l.Close() })
+	return l, nil
+}
+
+// uncovered returns the other addresses of this node that a socket at address.cluster does not listen at.
+func (r *Router) uncovered(address string) []netip.AddrPort {
+	if a, err := netip.ParseAddrPort(address); err == nil && a.Addr().IsUnspecified() {
+		return nil // Go opens such a socket for IPv4 and IPv6
+	}
+	return r.cfg.Others
+}
+
+// ListenPacket opens a UDP socket at an address that this machine need not have at present.
+func ListenPacket(a netip.AddrPort) (net.PacketConn, error) {
+	return listenConfig(true).ListenPacket(context.Background(), "udp", a.String())
+}
+
+// listenConfig makes sockets. mayBeAbsent allows an address that the machine does not have: some interfaces, such as
+// those of Thunderbolt, exist only while their cable is plugged in.
+func listenConfig(mayBeAbsent bool) *net.ListenConfig {
+	var c net.ListenConfig
+	c.SetMultipathTCP(false) // package resume relies on the acknowledgements of TCP
+	if mayBeAbsent {
+		c.Control = func(_, _ string, raw syscall.RawConn) (failed error) {
+			err := raw.Control(func(fd uintptr) {
+				failed = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_FREEBIND, 1) // also for IPv6
+			})
+			return errors.Join(err, failed)
+		}
+	}
+	return &c
+}
+
+// listener sorts the connections of several sockets by their first bytes.
+type listener struct {
+	*queue
+	router  *Router
+	sockets []net.Listener
+	streams resume.Acceptor
+	slots   chan struct{}   // has an element for each connection that is being sorted
+	ctx     context.Context // ends with Close
+	cancel  context.CancelFunc
+}
+
+func (l *listener) Close() error {
+	l.cancel()
+	for _, s := range l.sockets {
+		s.Close()
+	}
+	return l.queue.Close()
+}
+
+func (l *listener) start(c net.Conn) {
+	select {
+	case l.slots <- struct{}{}:
+	default:
+		l.router.cfg.Log.Warn("a node's connection refused: there are too many", "remote", c.RemoteAddr().String())
+		c.Close()
+		return
+	}
+	if !l.router.spawn(func() { l.sort(c.(*net.TCPConn)); <-l.slots }) {
+		c.Close()
+	}
+}
+
+// sort passes a connection to its user, or to the stream that moves to it.
+func (l *listener) sort(tcp *net.TCPConn) {
+	defer context.AfterFunc(l.ctx, func() { tcp.Close() })()
+	if err := tcp.SetDeadline(time.Now().Add(helloLimit)); err != nil {
+		tcp.Close()
+		return
+	}
+	first, ok := peek(tcp)
+	switch {
+	case ok && first == resume.FirstByte:
+		c, service, isNew := l.streams.Accept(tcp, l.router.presentKeys(), l.admits)
+		if isNew && service == forReplicas {
+			l.router.replicas.put(l.ctx, c)
+		} else if isNew {
+			l.put(l.ctx, c)
+		}
+	case ok && tcp.SetDeadline(time.Time{}) == nil:
+		l.put(l.ctx, tcp)
+	default:
+		tcp.Close()
+	}
+}
+
+// admits implements resume.Admit. Package cluster checks its callers itself, by TLS.
+func (l *listener) admits(s resume.Service, isSigned bool) bool {
+	return s == forCluster || s == forReplicas && !l.router.replicas.isClosed() && isSigned
+}
+
+// peek waits for the first byte of a connection, and leaves it there.
+func peek(tcp *net.TCPConn) (first byte, ok bool) {
+	raw, err := tcp.SyscallConn()
+	if err != nil {
+		return 0, false
+	}
+	var b [1]byte
+	n := 0
+	err = raw.Read(func(fd uintptr) bool {
+		var failed error
+		n, _, failed = unix.Recvfrom(int(fd), b[:], unix.MSG_PEEK)
+		return !errors.Is(failed, unix.EAGAIN)
+	})
+	return b[0], err == nil && n == 1
+}
+
+// queue is a net.Listener whose Accept returns the connections that are passed to put.
+type queue struct {
+	addr  net.Addr
+	conns chan net.Conn
+	once  sync.Once
+	over  chan struct{}
+}
+
+func newQueue(addr net.Addr) *queue {
+	return &queue{addr: addr, conns: make(chan net.Conn), over: make(chan struct{})}
+}
+
+func (q *queue) put(ctx context.Context, c net.Conn) {
+	select {
+	case q.conns <- c:
+		return
+	case <-q.over:
+	case <-ctx.Done():
+	case <-time.After(helloLimit):
+	}
+	c.Close()
+}
+
+func (q *queue) Accept() (net.Conn, error) {
+	select {
+	case c := <-q.conns:
+		return c, nil
+	case <-q.over:
+		return nil, net.ErrClosed
+	}
+}
+
+func (q *queue) isClosed() bool {
+	select {
+	case <-q.over:
+		return true
+	default:
+		return false
+	}
+}
+
+func (q *queue) Close() error   { q.once.Do(func() { close(q.over) }); return nil }
+func (q *queue) Addr() net.Addr { return q.addr }

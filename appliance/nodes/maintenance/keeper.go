@@ -1,0 +1,87 @@
+// Package maintenance begins and ends the maintenance of a node, and tells when the node may be shut down and when it
+// is whole again. See DESIGN.md.
+package maintenance
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// Config has what a Keeper needs of its node.
+type Config struct {
+	Cluster  calls.Cluster
+	Requests requests.Proposer
+	Named    func(name string) (catalog.Node, error)
+	Facts    func(context.Context) health.Facts // asks the nodes anew
+	Log      *slog.Logger
+}
+
+// Keeper implements api.MaintenanceBackend. Its methods are safe for concurrent use.
+type Keeper struct{ cfg Config }
+
+// New returns the Keeper of a node. Run has to be called as well.
+func New(cfg Config) *Keeper { return &Keeper{cfg} }
+
+// BeginMaintenance implements api.MaintenanceBackend.
+func (k *Keeper) BeginMaintenance(ctx context.Context, request, name string, m api.NewMaintenance) error {
+	node, err := k.cfg.Named(name)
+	if err != nil {
+		return err
+	}
+	begin := catalog.SetMaintenance{Node: node.ID, On: true}
+	if s := m.ExpectSeconds; s != nil {
+		if most := int64(catalog.MaxMaintenance / time.Second); *s < 1 || *s > most {
+			return api.Errorf(api.ErrInvalid.In("expect_seconds"), "",
+				"expect_seconds: a maintenance can be expected to last from a second to a week (%d seconds)", most)
+		}
+		begin.For = time.Duration(*s) * time.Second
+	}
+	if err := requests.MayWrite(k.cfg.Cluster.State(), catalog.MaintenanceSince, "maintenance"); err != nil {
+		return err
+	}
+	if again, err := k.cfg.Requests.Applied(ctx, request); again || err != nil {
+		return err
+	}
+	f := k.cfg.Facts(ctx)
+	if err := Refusal(f, node.ID); err != nil {
+		return err
+	}
+	if n, _ := f.Node(node.ID); n.Machine != nil {
+		begin.Started = n.Machine.Started
+	}
+	return k.cfg.Requests.Propose(ctx, catalog.Command{Request: request, Body: begin})
+}
+
+// EndMaintenance implements api.MaintenanceBackend. It succeeds for a node that is not in maintenance.
+func (k *Keeper) EndMaintenance(ctx context.Context, request, name string) error {
+	node, err := k.cfg.Named(name)
+	if err != nil {
+		return err
+	}
+	if err := requests.MayWrite(k.cfg.Cluster.State(), catalog.MaintenanceSince, "maintenance"); err != nil {
+		return err
+	}
+	return k.cfg.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.SetMaintenance{Node: node.ID}})
+}
+
+// Run marks a maintenance as overdue when its time has passed, while this node leads and until ctx ends.
+func (k *Keeper) Run(ctx context.Context) {
+	calls.WhileLeading(ctx, k.cfg.Cluster, time.Second, func() *Keeper { return k }, markOverdue)
+}
+
+func markOverdue(ctx context.Context, k *Keeper) {
+	st := k.cfg.Cluster.State()
+	if !st.IsExcused(st.Maintenance) || time.Now().Before(st.Window.Until) {
+		return
+	}
+	if _, err := k.cfg.Cluster.Propose(ctx, catalog.Command{Body: catalog.MarkOverdue{}}); err != nil {
+		k.cfg.Log.Debug("the maintenance is not marked as overdue yet", "err", err)
+	}
+}

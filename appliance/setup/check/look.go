@@ -1,0 +1,179 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
+	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
+	"github.com/pmsapp/pmsapp/appliance/storage/pools"
+	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/exclusive"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/replica"
+)
+
+// askWithin is how long the cluster may take to answer.
+const askWithin = 5 * time.Second
+
+// Look checks a configuration file and this machine. ask asks the cluster for its status. It returns an error if no
+// cluster can be asked.
+func Look(ctx context.Context, file string, ask func(context.Context) (api.Status, error)) Report {
+	r := Report{File: file}
+	c, err := config.Load(file)
+	if err == nil {
+		c, _, err = c.Resolve(ctx, net.DefaultResolver)
+	}
+	if err != nil {
+		r.Findings = []Finding{found(Error, "file", "docs/pmsapp.example.toml has every key", "%v", err)}
+		return r
+	}
+	f := Facts{Config: c, Own: ownAddresses(c.Virtual), Virtual: virtualFault(c), State: stateOf(c.State),
+		Machine: machineNow(), Runs: runs(c.State), Host: slices.Concat(Neighbours(os.DirFS("/"), c), backup(file, c),
+			Firewall(os.DirFS("/"), c), certificate(c, time.Now()))}
+	f.Node.Cluster, f.Node.Witness, f.Node.Err = cluster.Peek(c.State)
+	f.Sockets = try(wanted(c), c.State)
+	f.Pools = poolsOf(c, f.Runs)
+	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	defer cancel()
+	if s, err := ask(ctx); err == nil {
+		f.Status = &s
+	}
+	r.Node, r.Runs, r.Findings = c.Name, f.Runs, Judge(f)
+	return r
+}
+
+// runs reports whether a running node has the state directory open. A node has the file of the catalog locked as long
+// as it runs.
+func runs(state string) bool { return exclusive.Locked(filepath.Join(state, "catalog.db")) }
+
+// try opens each socket for a moment. If one is in use, it finds out by which program.
+func try(all []Socket, state string) []Socket {
+	for i := range all {
+		s := &all[i]
+		s.Err = exclusive.TryPort(s.Network, s.Addr)
+		if ap, err := netip.ParseAddrPort(s.Addr); err == nil && errors.Is(s.Err, syscall.EADDRINUSE) {
+			s.Holder, s.Ours = holder(s.Network, ap, state)
+		}
+	}
+	return all
+}
+
+// ownAddresses returns the addresses of this machine that others can reach, without the virtual one.
+func ownAddresses(virtual config.Virtual) (out []string) {
+	all, _ := net.InterfaceAddrs()
+	for _, a := range all {
+		if p, err := netip.ParsePrefix(a.String()); err == nil && p.Addr().IsGlobalUnicast() &&
+			!virtual.Moves(p.Addr()) {
+			out = append(out, p.Addr().String())
+		}
+	}
+	return out
+}
+
+func virtualFault(c config.Config) error {
+	v := c.Virtual
+	portal, err := netip.ParseAddrPort(v.Portal)
+	if err != nil || v.Interface == "" {
+		return nil
+	}
+	return vip.New(vip.Config{Addr: portal.Addr(), Prefix: v.Prefix, Interface: v.Interface, Lifetime: v.Lifetime,
+		Log: slog.New(slog.DiscardHandler)}).Check()
+}
+
+func stateOf(path string) (d Dir) {
+	var fs unix.Statfs_t
+	var st unix.Stat_t
+	if d.Err = errors.Join(unix.Statfs(path, &fs), unix.Stat(path, &st)); d.Err != nil {
+		return d
+	}
+	if st.Mode&unix.S_IFMT != unix.S_IFDIR {
+		d.Err = syscall.ENOTDIR
+		return d
+	}
+	d.Err = unix.Access(path, unix.W_OK|unix.X_OK)
+	d.Size, d.Free = int64(fs.Blocks)*int64(fs.Bsize), int64(fs.Bavail)*int64(fs.Bsize)
+	d.LUN = lunUnder(path)
+	d.InMemory = fs.Type == unix.TMPFS_MAGIC || uint32(fs.Type) == unix.RAMFS_MAGIC
+	d.FileSystem = uint64(st.Dev)
+	return d
+}
+
+// poolsOf examines the pools in the file, and those that the node was given while it ran. If the node does not run now
+// (runs is false), a pool that is open belongs to another node on this machine.
+func poolsOf(c config.Config, runs bool) (out []Pool) {
+	known, spent := pools.Remembered(c.State)
+	paths := slices.Clone(c.Pools)
+	byName := map[string]ids.Pool{}
+	for id, path := range known {
+		byName[path] = id
+	}
+	for _, path := range slices.Sorted(maps.Keys(byName)) {
+		if !slices.Contains(paths, path) {
+			paths = append(paths, path)
+		}
+	}
+	for _, path := range paths {
+		p := Pool{Path: path, Known: byName[path], Former: slices.Contains(spent, path), LUN: lunUnder(path),
+			Guest: blockdev.Under("/", path).Guest()}
+		if p.Found, p.Err = replica.Inspect(path); p.Err == nil && !p.Device {
+			p.Err = unix.Access(path, unix.W_OK|unix.X_OK)
+		}
+		if p.Err == nil && !runs {
+			p.Err = pools.InUse(path)
+		}
+		isOurs := !p.Pool.IsZero() && known[p.Pool] != ""
+		isNew := p.Pool.IsZero() && p.Known.IsZero() && !p.Former
+		if p.Err == nil && !p.Device && (isOurs || isNew) {
+			p.Flush = measureFlush(path)
+		}
+		var st unix.Stat_t
+		if unix.Stat(path, &st) == nil {
+			p.FileSystem, p.File = uint64(st.Dev), st.Ino
+		}
+		if known[p.Pool] != "" {
+			p.Known = p.Pool
+		}
+		// The node forgets a path of a pool when it finds the pool under another one.
+		moved := func(q Pool) bool {
+			return q.Pool == byName[path] && p.Pool != q.Pool || q.File == p.File && q.FileSystem == p.FileSystem
+		}
+		if slices.Contains(c.Pools, path) || !slices.ContainsFunc(out, moved) {
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// lunUnder returns the device of a LUN of pmsApp that a path lies on, or "" if there is none.
+func lunUnder(path string) string {
+	if all := blockdev.Under("/", path).LUNs(); len(all) > 0 {
+		return all[0].Device
+	}
+	return ""
+}
+
+func machineNow() Machine {
+	m := Machine{Now: time.Now(), Memory: memory()}
+	var t unix.Timex
+	if state, err := unix.Adjtimex(&t); err == nil {
+		m.Apart = time.Duration(t.Maxerror) * time.Microsecond
+		if state == unix.TIME_ERROR || t.Status&unix.STA_UNSYNC != 0 {
+			m.Apart = -1
+		}
+	}
+	return m
+}

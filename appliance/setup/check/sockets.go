@@ -1,0 +1,135 @@
+package check
+
+import (
+	"errors"
+	"net/netip"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
+)
+
+// Socket is a socket that a node needs, and whether it can be opened.
+type Socket struct {
+	Key     string // the key in the configuration file
+	Network string // "tcp" or "udp"
+	Addr    string
+	Err     error  // nil: the socket can be opened
+	Holder  string // the program that uses it, if this user may know
+	Ours    bool   // Holder is the node whose state directory is checked, or the set-up page of this machine
+}
+
+// wanted returns the sockets that a configuration needs.
+func wanted(c config.Config) (all []Socket) {
+	add := func(key, addr string, networks ...string) {
+		if addr == "" || slices.ContainsFunc(all, func(s Socket) bool { return s.Addr == addr }) {
+			return
+		}
+		for _, n := range networks {
+			all = append(all, Socket{Key: key, Network: n, Addr: addr})
+		}
+	}
+	add("address.cluster", c.Address.Cluster, "tcp", "udp")
+	add("address.api", c.Address.API, "tcp")
+	add("address.portal", c.Address.Portal, "tcp")
+	add("address.peer_portal", c.Address.PeerPortal, "tcp")
+	add("address.nfs", c.Address.NFS, "tcp", "udp")
+	add("address.portmap", c.Address.Portmap, "tcp", "udp")
+	if c.Virtual.Interface == "" && !covers(c.Address.Portal, c.Virtual.Portal) {
+		add("virtual.portal", c.Virtual.Portal, "tcp")
+	}
+	return all
+}
+
+// covers reports whether a socket that listens on one address also accepts connections to addr.
+func covers(listen, addr string) bool {
+	l, err1 := netip.ParseAddrPort(listen)
+	a, err2 := netip.ParseAddrPort(addr)
+	return err1 == nil && err2 == nil && l.Port() == a.Port() && l.Addr().IsUnspecified()
+}
+
+func (f Facts) sockets() (out []Finding) {
+	for _, s := range f.Sockets {
+		name := s.Addr
+		if s.Network == "udp" {
+			name = "UDP " + name
+		}
+		switch {
+		case s.Err == nil:
+		case errors.Is(s.Err, syscall.EADDRINUSE):
+			if s.Ours || f.Runs && s.Holder == "" || f.leaderHas(s) {
+				continue
+			}
+			by, stop := "another program", "stop the program that has it (ss -lntup shows it)"
+			if s.Holder != "" {
+				by, stop = s.Holder, "stop "+s.Holder
+			}
+			if strings.HasPrefix(s.Holder, "pmsapp") {
+				stop = "stop pmsapp if this file is for the same node"
+			}
+			out = append(out, found(Error, s.Key, stop+", or choose another port", "%s is in use by %s", name, by))
+		case errors.Is(s.Err, syscall.EADDRNOTAVAIL):
+			out = append(out, found(Error, s.Key, "name one of those, or give it to an interface first",
+				"%s is not an address of this machine, which has %s", name, orNone(strings.Join(f.Own, ", "))))
+		case errors.Is(s.Err, syscall.EACCES):
+			out = append(out, found(Error, s.Key, "run as root, or choose a port above 1023",
+				"this user may not use %s",
+				name))
+		default:
+			out = append(out, found(Error, s.Key, "", "listening on %s: %v", name, s.Err))
+		}
+	}
+	return append(out, f.reachable()...)
+}
+
+// leaderHas reports whether a socket is the one at the virtual address, and rightly in use by another node on this
+// machine, which leads. A witness never needs that socket.
+func (f Facts) leaderHas(s Socket) bool {
+	return s.Key == "virtual.portal" && (f.Node.Witness ||
+		f.Status != nil && f.Status.Bound && f.Status.Virtual == s.Addr && strings.HasPrefix(s.Holder, "pmsapp"))
+}
+
+// reachable checks the address that the other nodes are told if the file has 0.0.0.0.
+func (f Facts) reachable() (out []Finding) {
+	ap, err := netip.ParseAddrPort(f.Config.Address.Cluster)
+	own := f.besidesLinks()
+	switch {
+	case err != nil:
+	case ap.Addr().IsLoopback():
+		out = append(out, found(Warning, "address.cluster", "name an address that the other nodes reach",
+			"%s is reached by this machine alone", ap.Addr()))
+	case !ap.Addr().IsUnspecified():
+	case len(own) == 0:
+		out = append(out, found(Error, "address.cluster", "connect the machine, or name an address",
+			"this machine has no address that other nodes could reach"))
+	case len(own) > 1:
+		out = append(out, found(Warning, "address.cluster", "name the one that the other nodes reach",
+			"%s tells the other nodes the first address of this machine, %s, and it has others: %s", ap, own[0],
+			strings.Join(own[1:], ", ")))
+	}
+	return out
+}
+
+func (f Facts) virtual() []Finding {
+	c := f.Config.Virtual
+	switch {
+	case f.Node.Witness:
+		return nil
+	case c.Portal == "":
+		return []Finding{found(Warning, "virtual.portal",
+			"name a free address of the hosts' network, the same on every "+
+				"node; hosts with multipath need none", "there is no address that follows the leader")}
+	case f.Virtual == nil:
+		return nil
+	case errors.Is(f.Virtual, vip.ErrOutside):
+		return []Finding{found(Warning, "virtual.portal", "choose an address of a network of virtual.interface",
+			"%s: %v",
+			c.Portal, f.Virtual)}
+	case errors.Is(f.Virtual, vip.ErrOwn) || errors.Is(f.Virtual, vip.ErrNoHost):
+		return []Finding{found(Error, "virtual.portal", "choose one that no host has, in the same network", "%s: %v",
+			c.Portal, f.Virtual)}
+	}
+	return []Finding{found(Error, "virtual.interface", "ip link shows the interfaces", "%v", f.Virtual)}
+}

@@ -1,0 +1,105 @@
+package lvm
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
+)
+
+// row is a line of a report of LVM, by the names of its columns.
+type row map[string]string
+
+// number returns a column as a number, or 0.
+func (r row) number(column string) float64 {
+	n, _ := strconv.ParseFloat(r[column], 64)
+	return n
+}
+
+var (
+	// usableGroup matches the attributes of a volume group that can be written, is not exported, has all its disks,
+	// and is not shared with other machines (vgs(8)).
+	usableGroup = regexp.MustCompile(`^w.--.-`)
+	// usablePool matches the attributes of a thin pool that can be written, is active, and is healthy (lvs(8)).
+	usablePool = regexp.MustCompile(`^tw..a...-`)
+)
+
+// report runs pvs or lvs. kind is "pv" or "lv".
+func (m Machine) report(ctx context.Context, kind, columns string) ([]row, error) {
+	out, err := m.Run(ctx, kind+"s", "--reportformat", "json", "--units", "b", "--nosuffix", "--options", columns)
+	if err != nil {
+		return nil, err
+	}
+	var said struct{ Report []map[string][]row }
+	if err := json.Unmarshal(out, &said); err != nil {
+		return nil, fmt.Errorf("reading what %ss has printed: %w", kind, err)
+	}
+	var all []row
+	for _, r := range said.Report {
+		all = append(all, r[kind]...)
+	}
+	return all, nil
+}
+
+// ownGroups returns the free bytes of each volume group that lies on the machine's own disks, by its name. If two
+// groups have the same name, as those of a host and of its guest may, LVM cannot tell which one a command means.
+func (m Machine) ownGroups(disks []row) map[string]int64 {
+	free, ids, unusable := map[string]int64{}, map[string]string{}, map[string]bool{"": true}
+	for _, d := range disks {
+		group := d["vg_name"]
+		if id, seen := ids[group]; seen && id != d["vg_uuid"] || !usableGroup.MatchString(d["vg_attr"]) ||
+			!blockdev.Under(m.Root, d["pv_name"]).Local() {
+			unusable[group] = true
+		}
+		free[group], ids[group] = int64(d.number("vg_free")), d["vg_uuid"]
+	}
+	maps.DeleteFunc(free, func(group string, _ int64) bool { return unusable[group] })
+	return free
+}
+
+func (m Machine) findLVM(ctx context.Context, f *Found) error {
+	disks, err := m.report(ctx, "pv", "pv_name,vg_name,vg_uuid,vg_attr,vg_free")
+	if err != nil {
+		return err
+	}
+	volumes, err := m.report(ctx, "lv", "vg_name,lv_name,lv_attr,lv_size,data_percent")
+	if err != nil {
+		return err
+	}
+	groups := m.ownGroups(disks)
+	for _, group := range slices.Sorted(maps.Keys(groups)) {
+		offer := func(s Space, volume string, free, percent int64) {
+			s.Path = path.Join("/dev", group, volume)
+			isIt := func(v row) bool { return v["vg_name"] == group && v["lv_name"] == volume }
+			if slices.ContainsFunc(volumes, isIt) {
+				f.Made = append(f.Made, s.Path)
+				return
+			}
+			f.offer(s, free, percent)
+		}
+		// A thin pool needs free extents of its group if its metadata have to grow.
+		offer(Space{Name: group, Kind: VolumeGroup}, name, groups[group], 90)
+		for _, v := range volumes {
+			if v["vg_name"] == group && usablePool.MatchString(v["lv_attr"]) {
+				free := v.number("lv_size") * (1 - v.number("data_percent")/100)
+				offer(Space{Name: group + "/" + v["lv_name"], Kind: ThinPool}, name+"-"+v["lv_name"], int64(free), 50)
+			}
+		}
+	}
+	return nil
+}
+
+// lvcreate returns the command that makes a logical volume. LVM activates it whenever the machine starts.
+func lvcreate(s Space, size int64) []string {
+	command := []string{"lvcreate", "--yes", "--name", path.Base(s.Path)}
+	if s.Kind == ThinPool {
+		return append(command, "--virtualsize", fmt.Sprint(size, "b"), "--thin", s.Name)
+	}
+	return append(command, "--size", fmt.Sprint(size, "b"), s.Name)
+}

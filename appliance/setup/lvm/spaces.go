@@ -1,0 +1,143 @@
+// Package lvm finds room for a pool on a machine without an empty disk, and makes a block device there: a logical
+// volume of LVM, or a volume of ZFS. It offers only room on the machine's own disks (blockdev.Device.Local). A pool on
+// pmsApp's own storage could never be opened after a power cut, and a guest's volume group is not ours to change.
+package lvm
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+// Kind says what a device is made in.
+type Kind string
+
+const (
+	VolumeGroup Kind = "volume-group" // the free extents of a volume group
+	ThinPool    Kind = "thin-pool"    // a thin pool, whose other volumes take from the same space
+	ZFS         Kind = "zfs"          // a pool of ZFS, in which the whole size is reserved
+)
+
+const (
+	// Least is the size of the smallest device, in bytes. Sizes are multiples of it.
+	Least = 1 << 30
+	// name is the name of the devices that are made. Proxmox takes only vm-* and base-* for disks of guests.
+	name = "pmsapp"
+)
+
+// Space is room in which a device can be made.
+type Space struct {
+	Path      string `json:"path"` // the path that the device will have
+	Name      string `json:"name"` // of the volume group or pool, as in "pve/data"
+	Kind      Kind   `json:"kind"`
+	Free      int64  `json:"free"`      // the size of the largest device, in bytes
+	Suggested int64  `json:"suggested"` // a size that leaves room for others, in bytes
+}
+
+// Found is what a machine has.
+type Found struct {
+	Spaces []Space
+	Made   []string // the paths of devices that were made earlier; their spaces are not offered again
+}
+
+// offer adds a space if it is large enough. percent is how much of the free bytes is suggested.
+func (f *Found) offer(s Space, free, percent int64) {
+	if free >= Least {
+		s.Free, s.Suggested = free/Least*Least, max(1, free/Least*percent/100)*Least
+		f.Spaces = append(f.Spaces, s)
+	}
+}
+
+// Machine is a machine with its programs.
+type Machine struct {
+	Root string // "/", except in tests
+	// Run runs a program, and returns its standard output. The error is exec.ErrNotFound if it is not installed.
+	Run func(ctx context.Context, program string, args ...string) ([]byte, error)
+}
+
+// This returns the machine on which this process runs.
+func This() Machine { return Machine{Root: "/", Run: run} }
+
+const (
+	// findWithin limits Find. LVM reads every disk, so a LUN that does not answer holds it up.
+	findWithin = 15 * time.Second
+	makeWithin = time.Minute
+)
+
+// Find lists the spaces, and changes nothing. If LVM or ZFS fails, it returns the error with what the other one has.
+func (m Machine) Find(ctx context.Context) (Found, error) {
+	ctx, cancel := context.WithTimeout(ctx, findWithin)
+	defer cancel()
+	var f Found
+	var failed error
+	for _, find := range []func(context.Context, *Found) error{m.findLVM, m.findZFS} {
+		if err := find(ctx, &f); !errors.Is(err, exec.ErrNotFound) {
+			failed = errors.Join(failed, err)
+		}
+	}
+	return f, failed
+}
+
+// Fits returns an error unless a device of this size, in bytes, can be made in the space.
+func (s Space) Fits(size int64) error {
+	if size < Least || size > s.Free || size%Least != 0 {
+		return fmt.Errorf("the size of %s has to be a whole number of GiB, from 1 to %d", s.Path, s.Free/Least)
+	}
+	return nil
+}
+
+// Make makes the device of a space that Find has returned, and waits until it is there. The device may still have the
+// data of volumes that were deleted. Make fails if the device exists already.
+func (m Machine) Make(ctx context.Context, s Space, size int64) error {
+	if err := s.Fits(size); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, makeWithin)
+	defer cancel()
+	command := lvcreate(s, size)
+	if s.Kind == ZFS {
+		command = zfsCreate(s, size)
+	}
+	if _, err := m.Run(ctx, command[0], command[1:]...); err != nil {
+		return fmt.Errorf("making %s: %w", s.Path, err)
+	}
+	for { // udev makes the path
+		if _, err := os.Stat(filepath.Join(m.Root, s.Path)); err == nil {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%s was made, but has not appeared: %w", s.Path, ctx.Err())
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
+}
+
+// run is Machine.Run for real programs. It returns when ctx ends, even if the program waits for a disk and cannot be
+// killed.
+func run(ctx context.Context, program string, args ...string) ([]byte, error) {
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Env = append(os.Environ(), "LC_ALL=C") // numbers have a decimal point
+	var out, said bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &said
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- cmd.Wait() }() // ends with the program
+	select {
+	case <-ctx.Done():
+		return nil, fmt.Errorf("%s does not answer: %w", program, ctx.Err())
+	case err := <-ended:
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w: %s", program, err, strings.TrimSpace(said.String()))
+		}
+		return out.Bytes(), nil
+	}
+}

@@ -1,0 +1,140 @@
+package lvm
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+// pvs and lvs are in the form in which LVM 2.03 prints them. sda is a disk of the machine, and sdb a LUN.
+const (
+	pvs = `{"report": [{"pv": [
+{"pv_name":"/dev/sda", "vg_name":"pve", "vg_uuid":"a", "vg_attr":"wz--n-", "vg_free":"17175674880"},
+{"pv_name":"/dev/sda", "vg_name":"full", "vg_uuid":"b", "vg_attr":"wz--n-", "vg_free":"4194304"},
+{"pv_name":"/dev/sda", "vg_name":"used", "vg_uuid":"c", "vg_attr":"wz--n-", "vg_free":"17175674880"},
+{"pv_name":"/dev/sda", "vg_name":"", "vg_uuid":"", "vg_attr":"", "vg_free":"17175674880"},
+{"pv_name":"/dev/sdb", "vg_name":"half", "vg_uuid":"d", "vg_attr":"wz--n-", "vg_free":"17175674880"},
+{"pv_name":"/dev/sda", "vg_name":"half", "vg_uuid":"d", "vg_attr":"wz--n-", "vg_free":"17175674880"},
+{"pv_name":"/dev/sda", "vg_name":"twin", "vg_uuid":"e", "vg_attr":"wz--n-", "vg_free":"17175674880"},
+{"pv_name":"/dev/sda", "vg_name":"twin", "vg_uuid":"f", "vg_attr":"wz--n-", "vg_free":"17175674880"},
+{"pv_name":"/dev/sda", "vg_name":"partial", "vg_uuid":"g", "vg_attr":"wz-pn-", "vg_free":"17175674880"},
+{"pv_name":"/dev/sda", "vg_name":"shared", "vg_uuid":"h", "vg_attr":"wz--ns", "vg_free":"17175674880"},
+{"pv_name":"[unknown]", "vg_name":"lost", "vg_uuid":"i", "vg_attr":"wz--n-", "vg_free":"17175674880"}]}]}`
+	lvs = `{"report": [{"lv": [
+{"vg_name":"pve", "lv_name":"data", "lv_attr":"twi-aotz--", "lv_size":"107374182400", "data_percent":"59.50"},
+{"vg_name":"pve", "lv_name":"off", "lv_attr":"twi---tz--", "lv_size":"107374182400", "data_percent":""},
+{"vg_name":"pve", "lv_name":"sick", "lv_attr":"twi-aotzM-", "lv_size":"107374182400", "data_percent":"1.00"},
+{"vg_name":"pve", "lv_name":"vm-100-disk-0", "lv_attr":"Vwi-a-tz--", "lv_size":"4294967296", "data_percent":"0.20"},
+{"vg_name":"used", "lv_name":"pmsapp", "lv_attr":"-wi-a-----", "lv_size":"4294967296", "data_percent":""},
+{"vg_name":"half", "lv_name":"thin", "lv_attr":"twi-aotz--", "lv_size":"107374182400", "data_percent":"0.00"}]}]}`
+	zfs = "rpool\t42949672960\nrpool/data\t42949672960\nlun\t42949672960\nold\t42949672960\nold/pmsapp\t1\n"
+)
+
+// withFiles returns a machine that has sda, sdb and ZFS, and whose programs are run.
+func withFiles(t testing.TB, run func(program string, args []string) (string, error)) Machine {
+	root := t.TempDir()
+	for file, text := range map[string]string{"dev/sda": "", "dev/sdb": "", "sys/block/sda/size": "1",
+		"sys/block/sdb/device/vendor": "PMSAPP  \n", "sys/module/zfs/version": "2", "dev/x": ""} {
+		file = filepath.Join(root, file)
+		err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(text), 0o600))
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return Machine{Root: root, Run: func(_ context.Context, program string, args ...string) ([]byte, error) {
+		out, err := run(program, args)
+		return []byte(out), err
+	}}
+}
+
+func programs(program string, args []string) (string, error) {
+	disks := "pool\n\tmirror-0\t100G\n\t/dev/sda\t100G\t-\n"
+	if args[len(args)-1] == "lun" {
+		disks += "logs\t-\n\t/dev/sdb\t8G\t-\n"
+	}
+	return map[string]string{"pvs": pvs, "lvs": lvs, "zfs": zfs, "zpool": disks}[program], nil
+}
+
+func TestFind(t *testing.T) {
+	const gib = 1 << 30
+	want := Found{Spaces: []Space{
+		{"/dev/pve/pmsapp", "pve", VolumeGroup, 15 * gib, 13 * gib},
+		{"/dev/pve/pmsapp-data", "pve/data", ThinPool, 40 * gib, 20 * gib},
+		{"/dev/zvol/rpool/pmsapp", "rpool", ZFS, 30 * gib, 19 * gib},
+	}, Made: []string{"/dev/used/pmsapp", "/dev/zvol/old/pmsapp"}}
+	got, err := withFiles(t, programs).Find(t.Context())
+	if d := cmp.Diff(want, got); d != "" || err != nil {
+		t.Error(d, err)
+	}
+	for _, fault := range []error{exec.ErrNotFound, context.DeadlineExceeded} {
+		got, err := withFiles(t, func(program string, args []string) (string, error) {
+			if program == "pvs" {
+				return "", fault
+			}
+			return programs(program, args)
+		}).Find(t.Context())
+		if len(got.Spaces) != 1 || (err == nil) != (fault == exec.ErrNotFound) {
+			t.Errorf("if LVM fails with %v: %+v, %v", fault, got, err)
+		}
+	}
+}
+
+func TestMake(t *testing.T) {
+	for kind, want := range map[Kind]string{
+		VolumeGroup: "lvcreate [--yes --name x --size 2147483648b a]",
+		ThinPool:    "lvcreate [--yes --name x --virtualsize 2147483648b --thin a]",
+		ZFS:         "zfs [create -V 2147483648 -o volblocksize=16k -o sync=standard a/pmsapp]",
+	} {
+		got := ""
+		m := withFiles(t, func(program string, args []string) (string, error) {
+			got += fmt.Sprint(program, " ", args)
+			return "", nil
+		})
+		for _, size := range []int64{-Least, 0, Least + 1, 3 * Least, 2 * Least} {
+			err := m.Make(t.Context(), Space{Path: "/dev/x", Name: "a", Kind: kind, Free: 2 * Least}, size)
+			if (err == nil) != (size == 2*Least) {
+				t.Errorf("%d bytes: %v", size, err)
+			}
+		}
+		if got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
+// TestRun: a program's complaint is in the error, and one that hangs does not hold the set-up up.
+func TestRun(t *testing.T) {
+	_, err := run(t.Context(), "sh", "-c", "echo no room >&2; exit 5")
+	if !strings.Contains(fmt.Sprint(err), "no room") {
+		t.Error(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+	defer cancel()
+	if _, err := run(ctx, "sleep", "600"); err == nil {
+		t.Error("a program that hangs has succeeded")
+	}
+}
+
+// FuzzReports: whatever the programs print, only sizes that can be made are offered.
+func FuzzReports(f *testing.F) {
+	f.Add(pvs, lvs, zfs)
+	var said map[string]string
+	m := withFiles(f, func(program string, _ []string) (string, error) { return said[program], nil })
+	f.Fuzz(func(t *testing.T, pvs, lvs, zfs string) {
+		said = map[string]string{"pvs": pvs, "lvs": lvs, "zfs": zfs, "zpool": "\t/dev/sda\n"}
+		found, _ := m.Find(t.Context())
+		for _, s := range found.Spaces {
+			if err := s.Fits(s.Suggested); err != nil {
+				t.Error(s, err)
+			}
+		}
+	})
+}

@@ -1,0 +1,122 @@
+// Package disks lists the disks of the nodes: what they are, what uses them, and how healthy they are. Each node
+// surveys its own, by what the kernel and package smart know. Package health warns of them.
+package disks
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Config is what a Lister needs.
+type Config struct {
+	Name    string // the node's name
+	Root    string // "/", except in tests
+	Cluster calls.Cluster
+	Pools   func() []string // returns the paths of the node's open pools
+	State   func() string   // returns the path of its state directory
+	Log     *slog.Logger
+}
+
+// Question is the name under which nodes ask each other for the result of Here.
+const Question = "disks"
+
+const (
+	// knownAge is how old a survey may be before Known begins another one.
+	knownAge = 30 * time.Second
+	// surveyWait is how long Here waits for a survey, and askWait how long Disks waits for other nodes.
+	surveyWait = time.Second
+	askWait    = 3 * time.Second
+)
+
+// Lister implements api.DisksBackend. A survey may hang with a file system, so there is one at a time, in a goroutine
+// of its own, and callers get the last result meanwhile. The methods are safe for concurrent use.
+type Lister struct {
+	cfg  Config
+	made time.Time
+
+	mu      sync.Mutex     // guards the fields below; never held during I/O
+	last    []api.NodeDisk // the result of the last survey; nil: there was none. It is replaced, but never changed.
+	at      time.Time      // when that survey ended
+	running chan struct{}  // closed when the survey under way has ended; nil: there is none
+}
+
+// New returns a Lister.
+func New(cfg Config) *Lister { return &Lister{cfg: cfg, made: time.Now()} }
+
+// IsNew tells whether the node has started so lately that its disks may not have been examined and surveyed yet.
+func (l *Lister) IsNew() bool { return time.Since(l.made) < 4*knownAge }
+
+// Known returns this node's disks at once, as they were a moment ago. It returns nil until a survey has ended.
+func (l *Lister) Known() []api.NodeDisk {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if time.Since(l.at) > knownAge {
+		l.begin()
+	}
+	return l.last
+}
+
+// Here returns this node's disks as they are now or, if that takes too long to find out, as they were last.
+func (l *Lister) Here(ctx context.Context) []api.NodeDisk {
+	l.mu.Lock()
+	ended := l.begin()
+	l.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, surveyWait)
+	defer cancel()
+	select {
+	case <-ended:
+	case <-ctx.Done():
+	}
+	return l.Known()
+}
+
+// begin begins a survey, unless one is under way. The channel is closed at its end. The caller holds mu.
+func (l *Lister) begin() <-chan struct{} {
+	if l.running != nil {
+		return l.running
+	}
+	l.running = make(chan struct{})
+	go func() { // the goroutine ends when the file systems answer
+		all, err := l.cfg.survey()
+		if err != nil {
+			l.cfg.Log.Debug("the disks of this machine cannot be listed", "err", err)
+		}
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		close(l.running)
+		l.last, l.at, l.running = all, time.Now(), nil
+	}()
+	return l.running
+}
+
+// Disks implements api.DisksBackend.
+func (l *Lister) Disks(ctx context.Context) (api.Disks, error) {
+	c := l.cfg.Cluster
+	opinions, others := c.Opinions(), calls.Others(c)
+	var own []api.NodeDisk
+	var work sync.WaitGroup
+	work.Go(func() { own = l.Here(ctx) })
+	alive := slices.DeleteFunc(slices.Clone(others), func(id ids.Node) bool { return calls.Dead(opinions, id) })
+	said, _ := calls.Ask[[]api.NodeDisk](ctx, c, askWait, alive, Question, struct{}{})
+	work.Wait()
+	out := api.Disks{Disks: append([]api.NodeDisk{}, own...), Silent: []string{}}
+	if own == nil {
+		out.Silent = append(out.Silent, l.cfg.Name)
+	}
+	for _, id := range others {
+		if out.Disks = append(out.Disks, said[id]...); said[id] == nil {
+			out.Silent = append(out.Silent, c.State().Nodes[id].Name)
+		}
+	}
+	slices.SortStableFunc(out.Disks, func(a, b api.NodeDisk) int { return cmp.Compare(a.Node, b.Node) })
+	slices.Sort(out.Silent)
+	return out, nil
+}

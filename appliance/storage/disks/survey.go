@@ -1,0 +1,101 @@
+package disks
+
+import (
+	"cmp"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
+	"github.com/pmsapp/pmsapp/appliance/storage/smart"
+)
+
+const (
+	// maxDisks is how many disks of a node are listed.
+	maxDisks = 256
+	// oldAfter is the age at which the figures of a disk that is awake should have been renewed several times.
+	oldAfter = 2 * time.Hour
+)
+
+// Own returns the disks that are in this machine. LUNs and other disks that come by a network are left out. root is
+// "/", except in tests.
+func Own(root string) ([]blockdev.Device, error) {
+	all, err := blockdev.Disks(root)
+	all = slices.DeleteFunc(all, func(d blockdev.Device) bool { return d.Remote() || len(d.LUNs()) > 0 })
+	return all[:min(len(all), maxDisks)], err
+}
+
+// survey describes the disks of this machine. It opens none of them.
+func (c Config) survey() ([]api.NodeDisk, error) {
+	own, err := Own(c.Root)
+	if err != nil {
+		return nil, err
+	}
+	pools := map[blockdev.Device][]string{}
+	for _, path := range c.Pools() {
+		for _, d := range blockdev.Under(c.Root, path).Layers() {
+			pools[d] = append(pools[d], path)
+		}
+	}
+	home := blockdev.Under(c.Root, c.State()).Layers()
+	all := make([]api.NodeDisk, 0, len(own))
+	for _, d := range own {
+		out := api.NodeDisk{Node: c.Name, Name: d.Name(), Path: d.Path(), Model: smart.Printable(d.Model()),
+			Serial: smart.Printable(d.Serial()), Size: d.Size(), Pools: pools[d], State: slices.Contains(home, d)}
+		out.Use, out.Holds = use(d, out.Pools)
+		report, _ := smart.Load(filepath.Join(c.Root, smart.Dir), d)
+		judge(&out, report, time.Now())
+		all = append(all, out)
+	}
+	return all, nil
+}
+
+func use(d blockdev.Device, pools []string) (use, holds string) {
+	if len(pools) > 0 {
+		return api.DiskPool, ""
+	}
+	if uses := d.Uses(); uses != "" {
+		return api.DiskUsed, uses
+	}
+	if holds := d.Holds(); holds != "" {
+		return api.DiskData, holds
+	}
+	return api.DiskFree, ""
+}
+
+// notes says what each outcome means for the figures of a disk.
+var notes = map[smart.Outcome]string{
+	"":           "it was not examined: install smartmontools, and run systemctl start pmsapp-disks",
+	smart.Asleep: "it sleeps, and is not woken",
+	smart.Silent: "it does not answer smartctl",
+	smart.Unable: "it tells nothing of its health: it may be virtual, or behind a RAID controller or USB",
+}
+
+// judge adds to a disk what a report says of its health.
+func judge(d *api.NodeDisk, report smart.Report, now time.Time) {
+	d.Health, d.Note = api.DiskUnknown, notes[report.Outcome]
+	if report.Output == nil {
+		return
+	}
+	r, err := smart.Parse(report.Output)
+	if err != nil {
+		d.Note = err.Error()
+		return
+	}
+	d.Model, d.Serial = cmp.Or(r.Model, d.Model), cmp.Or(r.Serial, d.Serial) // the kernel cuts long names off
+	d.Examined, d.Wear, d.Celsius, d.Hours, d.Errors = report.Time, r.Wear, r.Celsius, r.Hours, r.Errors()
+	switch d.Faults = r.Faults(); {
+	case len(d.Faults) > 0:
+		d.Health = api.DiskFailing
+	case r.Wear != nil && *r.Wear >= smart.Worn:
+		d.Health = api.DiskWorn
+	case r.Passed != nil:
+		d.Health = api.DiskOK
+	default:
+		d.Note = cmp.Or(d.Note, notes[smart.Unable])
+	}
+	if now.Sub(report.Time) > oldAfter {
+		d.Note = cmp.Or(d.Note, "its figures are old: see systemctl status pmsapp-disks.timer")
+	}
+}

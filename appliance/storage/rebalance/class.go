@@ -1,0 +1,75 @@
+package rebalance
+
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/health/fullpool"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// forClass chooses a replica on a node that goes to a pool of its volume's class there.
+func forClass(c fullpool.Cluster, view *catalog.View, n ids.Node) (catalog.MoveToPool, bool) {
+	for i := range view.Volumes {
+		v := &view.Volumes[i]
+		from, isMisplaced := misplacedOn(c, v, n)
+		if !isMisplaced {
+			continue
+		}
+		for _, to := range ofClass(c, n, v.Class) {
+			moving := view.MovingWith(catalog.PoolMove{Volume: v.ID, From: from, To: to.ID, Why: catalog.WhyClass})
+			bytes, isKnown := takes(c, from, moving)
+			if isKnown && bytes <= to.Free-to.ForHosts() && !hasFailed(view, from, to.ID, moving) {
+				return catalog.MoveToPool{Volume: v.ID, From: from, To: to.ID, Why: catalog.WhyClass}, true
+			}
+		}
+	}
+	return catalog.MoveToPool{}, false
+}
+
+// misplacedOn returns the pool of a volume's replica on a node, if that pool works, is not of the class
+// that the volume names, and the replica is not about to leave anyway.
+func misplacedOn(c fullpool.Cluster, v *catalog.Volume, n ids.Node) (ids.Pool, bool) {
+	if _, leaves := v.LeaveOf(n); v.Class == "" || v.Foreign || v.Hidden != nil || leaves {
+		return ids.Pool{}, false
+	}
+	for _, p := range usable(c, n) {
+		if v.IsIn(p.ID) && !v.Admits(c.State.ClassOf(p.ID)) {
+			return p.ID, true
+		}
+	}
+	return ids.Pool{}, false
+}
+
+// ofClass returns the pools of a class on a node that may get replicas, the emptiest first.
+func ofClass(c fullpool.Cluster, n ids.Node, class string) []fullpool.Pool {
+	return slices.DeleteFunc(usable(c, n), func(p fullpool.Pool) bool { return c.State.ClassOf(p.ID) != class })
+}
+
+// toOtherNode chooses a replica whose node has no pool of its volume's class, while a node without a replica has one
+// with room for the whole volume. One replica at a time moves between nodes.
+func toOtherNode(c fullpool.Cluster) *Leaving {
+	st := c.State
+	volumes := st.VolumesByName()
+	if slices.ContainsFunc(volumes, func(v catalog.Volume) bool { return len(v.Leaving) > 0 }) {
+		return nil
+	}
+	for _, v := range volumes {
+		hasRoom := func(n catalog.Node) bool {
+			return !n.Draining && !st.InMaintenance(n.ID) && !catalog.HasNode(v.Replicas, n.ID) &&
+				slices.ContainsFunc(ofClass(c, n.ID, v.Class), func(p fullpool.Pool) bool {
+					return v.Size <= p.Free-p.ForHosts()
+				})
+		}
+		for _, p := range v.Replicas {
+			_, isMisplaced := misplacedOn(c, &v, p.Node)
+			hasClass := func(x catalog.Pool) bool { return st.ClassOf(x.ID) == v.Class }
+			if isMisplaced && len(v.InSync) == len(v.Replicas) &&
+				!slices.ContainsFunc(st.Nodes[p.Node].Pools, hasClass) &&
+				slices.ContainsFunc(st.NodesByName(), hasRoom) {
+				return &Leaving{Volume: v.ID, Node: p.Node}
+			}
+		}
+	}
+	return nil
+}

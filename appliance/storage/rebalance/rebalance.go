@@ -1,0 +1,210 @@
+package rebalance
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/health/fullpool"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+const (
+	// retryAfter is how long a move that has failed is left in the catalog before it is decided anew.
+	retryAfter = 10 * time.Minute
+	// freeing is how long the numbers of a node's pools are not trusted after a move: the old pool frees the space in
+	// the background.
+	freeing = 15 * time.Second
+)
+
+// Planner remembers when it has seen moves. Its zero value is ready.
+type Planner struct {
+	failed map[uint64]time.Time   // since when each move is known to have failed, by PoolMove.Since
+	busy   map[ids.Node]time.Time // when each node last had a move
+}
+
+// Plan is what the leader is to do now.
+type Plan struct {
+	Commands []catalog.Body // to be proposed, each by itself
+	// Leaves is a replica that has to go to another node, because its own has no pool of the volume's class; nil: none.
+	Leaves *Leaving
+}
+
+// Leaving names a replica.
+type Leaving struct {
+	Volume ids.Volume
+	Node   ids.Node
+}
+
+// Concerned returns the volumes of which Decide has to know how much space they take now. In most clusters there are
+// none.
+func Concerned(c fullpool.Cluster) (out []catalog.Volume) {
+	var view *catalog.View
+	for _, p := range c.Pools {
+		if hasMove(c.State, p.Node) || !hasReason(c, p) {
+			continue
+		}
+		if view == nil {
+			view = c.State.View()
+		}
+		for _, v := range slices.Concat(view.Families(p.ID)...) {
+			out = append(out, *v)
+		}
+	}
+	return out
+}
+
+// hasReason tells whether a replica may have to leave a pool for another one of its node, as far as the catalog and the
+// free space tell.
+func hasReason(c fullpool.Cluster, from fullpool.Pool) bool {
+	return slices.ContainsFunc(besides(c, from), func(to fullpool.Pool) bool {
+		class := c.State.ClassOf(to.ID)
+		if class == c.State.ClassOf(from.ID) {
+			return isFilling(from) && percent(to, 0) < mostFilled
+		}
+		for _, v := range c.State.Volumes {
+			if class != "" && v.Class == class && v.IsIn(from.ID) {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+// Decide returns what is to be done. Each node gets one move at a time, and none while an admin's move is wanted there.
+func (p *Planner) Decide(c fullpool.Cluster) (plan Plan) {
+	st := c.State
+	if st.MayWrite(catalog.PoolMovesSince) != nil {
+		return plan
+	}
+	plan.Commands = p.callOff(c)
+	view := st.View()
+	for _, n := range st.NodesByName() {
+		if hasMove(st, n.ID) {
+			p.busy[n.ID] = c.Now
+			continue
+		}
+		if n.Draining || st.InMaintenance(n.ID) {
+			continue
+		}
+		m, found := catalog.MoveToPool{}, false
+		if c.Now.Sub(p.busy[n.ID]) >= freeing {
+			m, found = forRoom(c, view, n.ID)
+		}
+		if !found {
+			m, found = forClass(c, view, n.ID)
+		}
+		if found {
+			plan.Commands = append(plan.Commands, m)
+		}
+	}
+	plan.Leaves = toOtherNode(c)
+	return plan
+}
+
+// callOff cancels the planner's own moves that have failed some time ago, or whose reason is gone.
+func (p *Planner) callOff(c fullpool.Cluster) (out []catalog.Body) {
+	st := c.State
+	if p.failed == nil {
+		p.failed, p.busy = map[uint64]time.Time{}, map[ids.Node]time.Time{}
+	}
+	maps.DeleteFunc(p.failed, func(since uint64, _ time.Time) bool {
+		return !slices.ContainsFunc(st.PoolMoves, func(m catalog.PoolMove) bool { return m.Since == since })
+	})
+	for _, m := range st.PoolMoves {
+		if m.Cancelled || m.Why != catalog.WhyClass && m.Why != catalog.WhyFull {
+			continue
+		}
+		if _, isKnown := p.failed[m.Since]; m.Failed != "" && !isKnown {
+			p.failed[m.Since] = c.Now
+		}
+		v, isUsed := st.Volumes[m.Volume]
+		isVain := !v.Admits(st.ClassOf(m.To)) || m.Why == catalog.WhyClass && (!isUsed || v.Class == "")
+		if isVain || m.Failed != "" && c.Now.Sub(p.failed[m.Since]) >= retryAfter {
+			out = append(out, catalog.CancelPoolMove{Volume: m.Volume, From: m.From})
+		}
+	}
+	return out
+}
+
+// hasMove tells whether a move is wanted on a node.
+func hasMove(st *catalog.State, n ids.Node) bool {
+	return slices.ContainsFunc(st.PoolMoves, func(m catalog.PoolMove) bool {
+		isFrom := func(p catalog.Pool) bool { return p.ID == m.From }
+		return m.IsWanted() && slices.ContainsFunc(st.Nodes[n].Pools, isFrom)
+	})
+}
+
+// hasFailed tells whether the catalog has a move between two pools that has failed, and would take one of these
+// volumes along.
+func hasFailed(view *catalog.View, from, to ids.Pool, volumes []*catalog.Volume) bool {
+	return slices.ContainsFunc(view.PoolMoves, func(m catalog.PoolMove) bool {
+		return m.Failed != "" && m.From == from && m.To == to &&
+			slices.ContainsFunc(volumes, func(v *catalog.Volume) bool { return v.ID == m.Volume })
+	})
+}
+
+// besides returns the other pools of a node that may get replicas, the emptiest first.
+func besides(c fullpool.Cluster, from fullpool.Pool) (out []fullpool.Pool) {
+	for _, p := range usable(c, from.Node) {
+		if p.ID != from.ID {
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// usable returns the pools of a node that work and are not being emptied, the emptiest first.
+func usable(c fullpool.Cluster, n ids.Node) (out []fullpool.Pool) {
+	for _, x := range c.State.Nodes[n].Pools {
+		i := slices.IndexFunc(c.Pools, func(p fullpool.Pool) bool { return p.ID == x.ID })
+		if i >= 0 && !x.Draining && c.Pools[i].Size > 0 && c.Pools[i].Free >= 0 {
+			out = append(out, c.Pools[i])
+		}
+	}
+	slices.SortStableFunc(out, func(a, b fullpool.Pool) int { return int(percent(a, 0) - percent(b, 0)) })
+	return out
+}
+
+// percent returns how full a pool would be with so many more bytes.
+func percent(p fullpool.Pool, more int64) int64 {
+	return int64(100 * float64(p.Size-p.Free+more) / float64(p.Size))
+}
+
+// takes returns how many bytes the replicas of some volumes take in a pool, with what is kept there of their parents.
+func takes(c fullpool.Cluster, pool ids.Pool, volumes []*catalog.Volume) (bytes int64, isKnown bool) {
+	counted := map[ids.Volume]bool{}
+	for _, v := range volumes {
+		if _, isKnown := c.Used.At(v.ID, pool); !isKnown {
+			return 0, false
+		}
+		for id := v.ID; !counted[id]; {
+			t, _ := c.Used.At(id, pool)
+			bytes, counted[id] = bytes+t.Data+t.Kept, true
+			if source := c.State.Volumes[id].Source; source != nil {
+				id = source.Volume
+			}
+		}
+	}
+	return bytes, true
+}
+
+// MayApply tells whether the catalog alone leaves it possible that something has to move. Otherwise nobody needs to ask
+// the nodes for their pools.
+func MayApply(st *catalog.State) bool {
+	if st.MayWrite(catalog.PoolMovesSince) != nil {
+		return false
+	}
+	for _, n := range st.Nodes {
+		if len(n.Pools) > 1 {
+			return true
+		}
+	}
+	for _, v := range st.Volumes {
+		if len(st.Misplaced(v)) > 0 {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,80 @@
+package replace
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// Drain implements api.Backend.
+func (m *Manager) Drain(ctx context.Context, request, name string, w api.Drain) (api.Drained, error) {
+	find := m.c.Node.StorageNode
+	if w.Cancel {
+		find = m.c.Node.Named
+	}
+	n, err := find(name)
+	if err != nil {
+		return api.Drained{}, err
+	}
+	pool, err := PoolOf(n, w.Pool)
+	if err != nil {
+		return api.Drained{}, err
+	}
+	again, err := m.c.Requests.Applied(ctx, request)
+	if err != nil {
+		return api.Drained{}, err
+	}
+	out := api.Drained{Done: true}
+	if !w.Cancel && !again {
+		g := giveUp{site: site{n, pool}, space: m.c.Node.Space(ctx), known: m.c.Controller.Status()}
+		if out.Waits, err = mayLeave(m.c.Cluster.State(), g); err != nil {
+			return api.Drained{}, err
+		}
+	}
+	all := []catalog.Body{catalog.SetDrain{Node: n.ID, Pool: pool, On: !w.Cancel}}
+	if w.Cancel {
+		all = append(all, cancelMoves(m.c.Cluster.State(), site{n, pool})...)
+	}
+	return out, m.c.Requests.Commit(ctx, request, all...)
+}
+
+// trashEvery is how often the leader looks for deleted volumes in drained pools.
+const trashEvery = 3 * time.Second
+
+// Run has the volumes in the trash move away from drained nodes and pools while this node leads, until ctx ends. No
+// call can do that, because volumes are also deleted while a drain is under way. Run never purges a volume.
+func (m *Manager) Run(ctx context.Context) {
+	calls.WhileLeading(ctx, m.c.Cluster, trashEvery, func() *struct{} { return &struct{}{} },
+		func(ctx context.Context, _ *struct{}) {
+			for _, s := range drainedWithTrash(m.c.Cluster.State()) {
+				st, _, g := m.look(ctx, s, false)
+				if !s.isDrained(st) {
+					continue
+				}
+				if _, err := m.commit(ctx, "", planTrash(st, g).commands(st, s)); err != nil {
+					m.c.Log.Debug("the trash was not moved; it is tried again", "node", s.node.Name, "err", err)
+				}
+			}
+		})
+}
+
+// drainedWithTrash returns the drained nodes and pools that have replicas of deleted volumes.
+func drainedWithTrash(st *catalog.State) (all []site) {
+	for _, n := range st.NodesByName() {
+		if n.Draining {
+			all = append(all, site{node: n})
+		}
+		for _, p := range n.Pools {
+			if p.Draining && !n.Draining {
+				all = append(all, site{n, p.ID})
+			}
+		}
+	}
+	return slices.DeleteFunc(all, func(s site) bool {
+		return !slices.ContainsFunc(st.AllTrash(), func(t catalog.Trashed) bool { return s.holds(t.Volume) })
+	})
+}

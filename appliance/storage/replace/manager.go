@@ -1,0 +1,236 @@
+package replace
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/events"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/health/fullpool"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
+	"github.com/pmsapp/pmsapp/replication/replica"
+)
+
+// Node is what a Manager needs from the leader on which it runs.
+type Node interface {
+	// Named finds a node by its name or id. StorageNode also checks that it has a pool.
+	Named(name string) (catalog.Node, error)
+	StorageNode(name string) (catalog.Node, error)
+	// Gather returns what is known of the cluster now, and Space the free space of the pools that answer and work.
+	Gather(ctx context.Context) health.Facts
+	Space(ctx context.Context) []controller.Space
+	// Measure asks the nodes what the replicas of some volumes take, and returns all such figures that are known.
+	Measure(ctx context.Context, volumes []catalog.Volume) fullpool.Used
+	// MakesReplicas tells whether the controller makes missing replicas by itself.
+	MakesReplicas() bool
+	// MayGiveUp refuses to give up a node, or a pool of it, with a replica that a restored catalog does not know.
+	// isKnown is false if the leader has not looked into the pool yet.
+	MayGiveUp(m catalog.Node, pool ids.Pool) (isKnown bool, err error)
+	// PoolsOf asks a node about its pools.
+	PoolsOf(ctx context.Context, n ids.Node) (pools []api.Pool, answers bool)
+	// Inspect tells what is at a path on a node, or why the node would refuse it as a pool. It changes nothing.
+	Inspect(ctx context.Context, m catalog.Node, path string) (replica.Found, error)
+	// AddPool makes a path a pool of a node. When it returns, the catalog has the pool.
+	AddPool(ctx context.Context, m catalog.Node, path string) error
+	// ClosePool makes a node stop using a pool. configured says that its configuration file still names the pool.
+	ClosePool(ctx context.Context, n ids.Node, pool ids.Pool) (configured bool, err error)
+	// RemoveNode removes a node from the cluster.
+	RemoveNode(ctx context.Context, request, name string) error
+}
+
+// Controller is the part of *controller.Controller that a Manager needs.
+type Controller interface {
+	Status() controller.Status
+	MayRetire(v ids.Volume, n ids.Node) error
+	AddReplica(ctx context.Context, req controller.AddReplica) error
+}
+
+// Config has what a Manager works with.
+type Config struct {
+	Node       Node
+	Cluster    calls.Cluster
+	Controller Controller
+	Requests   requests.Proposer
+	EventLog   *events.Log
+	Log        *slog.Logger
+}
+
+// Backend is the part of api.Backend that a Manager implements.
+type Backend interface {
+	api.ReplacingBackend
+	Drain(ctx context.Context, request, node string, d api.Drain) (api.Drained, error)
+	RemovePool(ctx context.Context, request, node string, p api.RemovePool) (api.Emptying, error)
+	ReplaceNode(ctx context.Context, request, node string, r api.ReplaceNode) (api.Emptying, error)
+}
+
+// Manager gives up pools and nodes. It remembers nothing, and its methods are safe for concurrent use.
+type Manager struct{ c Config }
+
+// New returns a Manager. Run has to be called as well.
+func New(c Config) *Manager { return &Manager{c} }
+
+// look finds out what the plans for a site need. The state is taken before the controller is asked about replicas, so
+// the catalog refuses the commands of a plan for a volume that has changed since.
+func (m *Manager) look(ctx context.Context, s site, yes bool) (*catalog.State, health.Facts, giveUp) {
+	space := m.c.Node.Space(ctx)
+	now := m.c.Node.Gather(ctx)
+	n, _ := now.Node(s.node.ID)
+	g := giveUp{site: s, space: space, used: now.Used, known: now.Controller,
+		broken: now.BrokenPools(), off: n.State == health.Dead, now: yes,
+		makes:     m.c.Node.MakesReplicas(),
+		mayRetire: func(v ids.Volume) error { return m.c.Controller.MayRetire(v, s.node.ID) }}
+	g.purge = yes && !g.off // a node that is off may come back with the copy
+	g.followMoves(now.State)
+	return now.State, now, g
+}
+
+// measure returns what the volumes take that are at a site, or lack a copy. Until the site is drained they are all
+// measured, because room is checked then. Afterwards only those are of which this leader knows nothing.
+func (m *Manager) measure(ctx context.Context, st *catalog.State, g giveUp) fullpool.Used {
+	all := append(inTrash(st, g.site), those(st, func(v catalog.Volume) bool {
+		return g.holds(v) || len(v.InSync) < max(v.Wanted, len(v.Replicas))
+	})...)
+	if g.isDrained(st) {
+		all = slices.DeleteFunc(all, func(v catalog.Volume) bool { _, known := g.takes(v); return known })
+	}
+	if len(all) == 0 {
+		return g.used
+	}
+	return m.c.Node.Measure(ctx, all)
+}
+
+// commit commits the commands of a plan, all or none. committed is false if a volume has changed since the plan was
+// made. That is no refusal: the next call makes a new plan.
+func (m *Manager) commit(ctx context.Context, request string, all []catalog.Body) (committed bool, err error) {
+	if len(all) == 0 {
+		return true, nil
+	}
+	before := m.c.Cluster.State()
+	err = m.c.Requests.Commit(ctx, request, all...)
+	if isOutdated(err) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	for _, c := range all {
+		switch c := c.(type) {
+		case catalog.RetireReplica:
+			m.c.EventLog.Add(event.Event{Kind: event.ReplicaLeaves, Volume: c.Volume, Node: c.Node})
+		case catalog.PurgeVolume:
+			t, _ := before.InTrash(c.Volume)
+			m.c.EventLog.Add(event.Event{Kind: event.VolumePurged, Volume: c.Volume,
+				Args: event.Args{Volume: t.Volume.Name}})
+		}
+	}
+	return true, nil
+}
+
+// isOutdated tells whether the catalog has refused a command because it was made for an earlier state.
+func isOutdated(err error) bool {
+	return errors.Is(err, catalog.ErrVersion) || errors.Is(err, catalog.ErrEpoch) ||
+		errors.Is(err, catalog.ErrNotServed) || errors.Is(err, catalog.ErrNoVolume)
+}
+
+// refusal returns the error with which the catalog would refuse the commands of a plan. A call asks for it if it has
+// to do something else before it commits them.
+func refusal(st *catalog.State, all []catalog.Body) error {
+	if err := st.Rehearse(time.Now(), all...); !isOutdated(err) {
+		return err
+	}
+	return nil
+}
+
+// carryOut commits a plan, and returns it as the API describes it. more is committed together with it.
+func (m *Manager) carryOut(ctx context.Context, request string, now health.Facts, g giveUp, plan emptying,
+	more ...catalog.Body) (api.Emptying, error) {
+	committed, err := m.commit(ctx, request, append(plan.commands(now.State, g.site), more...))
+	if !committed {
+		plan.drops, plan.trash.purges = nil, nil
+	}
+	return plan.said(now, g), err
+}
+
+// addCopies has the controller add replicas at a site, in place of those on the node instead, if that is not zero. It
+// returns how many are not added yet. The limits for promises do not apply, because no volume gets more replicas than
+// it is to have. What keeps a copy from beginning is no refusal, but an obstacle in out.
+func (m *Manager) addCopies(ctx context.Context, out *api.Emptying, g giveUp, to site, c copies,
+	instead ids.Node) (later int) {
+	for _, x := range c.now {
+		err := m.c.Controller.AddReplica(ctx, controller.AddReplica{Volume: x.volume.ID, Node: to.node.ID, Pool: x.pool,
+			Instead: instead, Why: catalog.WhyAsked, Space: g.space})
+		if err != nil {
+			later++
+		}
+		if err != nil && !errors.Is(err, controller.ErrBusy) && !isOpening(g.known, x.volume.ID) {
+			out.Obstacles = append(out.Obstacles, fmt.Sprintf("%s: %v", x.volume.Name, err))
+		}
+	}
+	return later + c.later
+}
+
+// What was replaced is not in the catalog any more. So that a repeated command can tell it from a wrong name, the
+// replacement is recorded among the requests, by a command that changes nothing else.
+
+// record returns the id of the record about a node, or about a pool of it if pool is not empty. No call has an id with
+// a line feed.
+func record(node, pool string) string { return requests.Step("replaced\n", node+"\n"+pool) }
+
+// WasReplaced tells whether an admin has had a node replaced lately.
+func WasReplaced(st *catalog.State, node string) bool { return isRecorded(st, record(node, "")) }
+
+func isRecorded(st *catalog.State, id string) bool {
+	return slices.ContainsFunc(st.Requests, func(r catalog.Request) bool { return r.ID == id })
+}
+
+// keepRecord makes a record, unless it is there. Old records are forgotten, so each call does that.
+func (m *Manager) keepRecord(ctx context.Context, id string) error {
+	if isRecorded(m.c.Cluster.State(), id) {
+		return nil
+	}
+	_, _, err := calls.Propose(ctx, m.c.Cluster, catalog.Command{Request: id, Body: catalog.AddEvents{}}, nil)
+	return err
+}
+
+// those returns the volumes for which is returns true, with the hidden ones, in the order of their names.
+func those(st *catalog.State, is func(catalog.Volume) bool) []catalog.Volume {
+	return slices.DeleteFunc(st.AllVolumes(), func(v catalog.Volume) bool { return !is(v) })
+}
+
+// inTrash returns the volumes of State.Trash that have a replica at a site.
+func inTrash(st *catalog.State, s site) (all []catalog.Volume) {
+	for _, t := range st.Trash {
+		if s.holds(t.Volume) {
+			all = append(all, t.Volume)
+		}
+	}
+	return all
+}
+
+// PoolOf finds a pool of a node by its path or id. Without a name it returns the zero id. It refuses a path
+// that two pools have: when a disk is gone, another one may get its name.
+func PoolOf(m catalog.Node, name string) (ids.Pool, error) {
+	if name == "" {
+		return ids.Pool{}, nil
+	}
+	i := slices.IndexFunc(m.Pools, func(p catalog.Pool) bool { return p.Path == name || p.ID.String() == name })
+	if i < 0 {
+		return ids.Pool{}, api.Errorf(api.ErrNotFound, "pmsapp pool list shows them", "%s has no pool %q", m.Name, name)
+	}
+	if k := slices.IndexFunc(m.Pools[i+1:], func(p catalog.Pool) bool { return p.Path == name }); k >= 0 {
+		return ids.Pool{}, api.Errorf(api.ErrConflict,
+			"name the one that you mean by its id; pmsapp pool list shows it",
+			"two pools of %s have had the path %s: %s and %s", m.Name, name, m.Pools[i].ID, m.Pools[i+1+k].ID)
+	}
+	return m.Pools[i].ID, nil
+}

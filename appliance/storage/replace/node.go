@@ -1,0 +1,136 @@
+package replace
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// ReplaceNode implements api.Backend.
+func (m *Manager) ReplaceNode(ctx context.Context, request, name string, w api.ReplaceNode) (api.Emptying, error) {
+	old, err := m.c.Node.Named(name)
+	if errors.Is(err, api.ErrNotFound) && w.Remove && WasReplaced(m.c.Cluster.State(), name) {
+		return api.Emptying{Done: true, Removed: true}, nil
+	}
+	if err != nil {
+		return api.Emptying{}, err
+	}
+	by, err := m.successor(old, w)
+	if err != nil {
+		return api.Emptying{}, err
+	}
+	if _, err := m.c.Node.MayGiveUp(old, ids.Pool{}); err != nil && w.Remove {
+		return api.Emptying{}, err
+	}
+	_, now, g := m.look(ctx, site{node: old}, w.Yes)
+	g.purge = g.purge || w.Yes && w.Remove
+	out := api.Emptying{Done: true}
+	if !old.Witness {
+		if out, err = m.moveNode(ctx, request, now, g, site{node: by}); err != nil {
+			return out, err
+		}
+	}
+	if !out.Done || !w.Remove {
+		return out, nil
+	}
+	if n, _ := now.Node(by.ID); n.State != health.Alive || !n.Votes {
+		out.Done, out.Obstacles = false, []string{by.Name + " does not run, or does not vote yet"}
+		return out, nil
+	}
+	if err := m.keepRecord(ctx, record(name, "")); err != nil {
+		return out, err
+	}
+	err = m.c.Node.RemoveNode(ctx, requests.Step(request, "remove"), old.ID.String())
+	if errors.Is(err, api.ErrConflict) && !old.Witness { // for example, it has yet to hand the leadership over
+		out.Done, out.Obstacles = false, []string{err.Error()}
+		return out, nil
+	}
+	out.Removed = err == nil
+	return out, err
+}
+
+// successor finds the node that is to replace another one.
+func (m *Manager) successor(old catalog.Node, w api.ReplaceNode) (by catalog.Node, err error) {
+	find := m.c.Node.StorageNode
+	if old.Witness && w.Remove {
+		find = m.c.Node.Named
+	}
+	switch by, err = find(w.By); {
+	case err != nil:
+	case by.ID == old.ID:
+		err = api.Errorf(api.ErrInvalid, "name another node", "%s cannot replace itself", old.Name)
+	case old.Witness && !w.Remove:
+		err = api.Errorf(api.ErrConflict, "join the new one as a witness, then pmsapp node remove "+old.Name,
+			"%s is a witness: it holds nothing", old.Name)
+	case m.c.Cluster.State().InMaintenance(by.ID):
+		err = api.Errorf(api.ErrConflict, "pmsapp node maintenance "+by.Name+" --end", "%s is in maintenance", by.Name)
+	case by.Draining:
+		err = api.Errorf(api.ErrConflict, "pmsapp node drain "+by.Name+" --cancel", "%s is being drained", by.Name)
+	}
+	return by, err
+}
+
+// moveNode takes the next step to move the replicas of a node to the node to.
+func (m *Manager) moveNode(ctx context.Context, request string, now health.Facts, g giveUp,
+	to site) (api.Emptying, error) {
+	st := now.State
+	g.by = to.node.ID
+	wanted := those(st, func(v catalog.Volume) bool {
+		return g.holds(v) && g.isTaken(v) && !leavesAlready(v, g.node.ID)
+	})
+	live := slices.DeleteFunc(slices.Clone(wanted), func(v catalog.Volume) bool { return isMereTrash(st, v) })
+	all := slices.Concat(wanted, slices.DeleteFunc(inTrash(st, g.site), func(v catalog.Volume) bool {
+		return !g.isTaken(v)
+	}))
+	g.used = m.measure(ctx, st, g)
+	if g.takesTrash = g.mayTake(to, all, "") == nil; !g.takesTrash {
+		wanted = live
+	}
+	plan, err := planEmptying(st, g)
+	if err == nil && !hasBegun(st, g) {
+		err = g.mayTake(to, live, fmt.Sprintf("add a pool there; or have the other nodes take what is on %s, too: "+
+			"pmsapp node drain %s", g.node.Name, g.node.Name))
+	}
+	if err == nil {
+		err = refusal(st, plan.commands(st, g.site))
+	}
+	if err != nil {
+		return api.Emptying{}, err
+	}
+
+	c, begun := planCopies(st, g, to, wanted), api.Emptying{}
+	later := m.addCopies(ctx, &begun, g, to, c, g.node.ID) + len(c.noRoom) + len(plan.trash.wakes)
+	var out api.Emptying
+	if later == 0 {
+		out, err = m.carryOut(ctx, request, now, g, plan)
+	} else { // a drain would let the rest go to any node
+		_, err = m.commit(ctx, "", trashPlan{wakes: plan.trash.wakes}.commands(st, g.site))
+		plan.drops, plan.trash.purges = nil, nil
+		out = plan.said(now, g)
+	}
+	if err != nil {
+		return out, err
+	}
+	out.Copying = len(c.now)
+	out.Obstacles = slices.Concat(out.Obstacles, begun.Obstacles, c.obstacles(to), heldUp(st, g))
+	addProgress(&out, st, g, func(v catalog.Volume, p catalog.Place) bool {
+		return to.has(p) || g.holds(v) && isNew(v, p)
+	})
+	out.Done = out.Left+out.Copying+len(out.Purged) == 0 && g.known.Epoch != 0 && g.isDrained(m.c.Cluster.State())
+	return out, nil
+}
+
+// hasBegun tells whether replicas are moving from the node to the one that replaces it.
+func hasBegun(st *catalog.State, g giveUp) bool {
+	return slices.ContainsFunc(st.AllVolumes(), func(v catalog.Volume) bool {
+		l, _ := v.LeaveOf(g.node.ID)
+		return l.For == g.by
+	})
+}

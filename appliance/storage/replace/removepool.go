@@ -1,0 +1,135 @@
+package replace
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// RemovePool implements api.Backend.
+func (m *Manager) RemovePool(ctx context.Context, request, name string, w api.RemovePool) (api.Emptying, error) {
+	removed := requests.Step(request, "removed "+name+" "+w.Pool)
+	again, err := m.c.Requests.Applied(ctx, removed)
+	if again || err != nil { // the call is repeated; the pool may have been added again since
+		return api.Emptying{Done: again}, err
+	}
+	s, err := m.poolNamed(name, w.Pool)
+	if err != nil {
+		return api.Emptying{}, err
+	}
+	if _, err := m.c.Node.MayGiveUp(s.node, s.pool); err != nil {
+		return api.Emptying{}, err
+	}
+	st, now, g := m.look(ctx, s, w.Yes)
+	plan, err := planEmptying(st, g)
+	if err != nil {
+		return api.Emptying{}, err
+	}
+	if g.off && (plan.left == 0 || len(plan.stays) == 0 && !s.isDrained(st)) { // the last step would be refused
+		return api.Emptying{}, cannotClose(s.node, errors.New("it does not answer"))
+	}
+	out, err := m.carryOut(ctx, request, now, g, plan)
+	if err != nil || plan.left > 0 {
+		return out, err
+	}
+	if out.Done, out.Configured, err = m.close(ctx, g); err != nil || !out.Done {
+		return out, err
+	}
+	out.Left = 0
+	if err := m.c.Requests.Propose(ctx, catalog.Command{Request: removed, Body: catalog.AddEvents{}}); err != nil {
+		m.c.Log.Debug("a pool is removed, and a repeated call will not know that", "pool", w.Pool, "err", err)
+	}
+	return out, nil
+}
+
+// poolNamed finds a pool by the name of its node, and its path or id.
+func (m *Manager) poolNamed(node, pool string) (s site, err error) {
+	if s.node, err = m.c.Node.Named(node); err != nil {
+		return s, err
+	}
+	if pool == "" {
+		return s, api.Errorf(api.ErrInvalid.In("pool"), "pmsapp pool list shows them", "pool: name its path")
+	}
+	s.pool, err = PoolOf(s.node, pool)
+	return s, err
+}
+
+// close removes a drained pool from its node and from the catalog, if nothing in it is needed any more. configured says
+// that the node's configuration file still names the pool.
+func (m *Manager) close(ctx context.Context, g giveUp) (closed, configured bool, err error) {
+	// Until the drain was committed, new replicas could still be placed here. So the plan is made again.
+	st := m.c.Cluster.State()
+	plan, refusal := planEmptying(st, g)
+	if refusal != nil || !g.isDrained(st) || plan.left > 0 || len(plan.trash.purges) > 0 {
+		return false, false, nil // the next call goes on, or is refused
+	}
+	isKnown, err := m.c.Node.MayGiveUp(g.node, g.pool)
+	if err != nil {
+		return false, false, err
+	}
+	if len(plan.gone) > 0 || !isKnown { // a pool that the leader has not looked into may contain anything
+		if pools, answers := m.c.Node.PoolsOf(ctx, g.node.ID); deletes(g.pool, pools, answers) {
+			return false, false, nil
+		}
+	}
+	if committed, err := m.commit(ctx, "", forget(st, g.site, plan.gone)); !committed {
+		return false, false, err
+	}
+	if configured, err = m.c.Node.ClosePool(ctx, g.node.ID, g.pool); err != nil {
+		return false, false, cannotClose(g.node, err)
+	}
+	err = m.unlist(ctx, g.site)
+	return err == nil, configured, err
+}
+
+// deletes tells whether a node will delete the data of former replicas in a pool, and report what else is in it. If
+// the pool's disk does not work, it will not. said has the node's pools, if the node answers.
+func deletes(pool ids.Pool, said []api.Pool, answers bool) bool {
+	works := func(p api.Pool) bool { return p.ID == pool.String() && p.State == api.PoolOK }
+	return !answers || slices.ContainsFunc(said, works)
+}
+
+// forget returns the commands that remove from the catalog what is left in a pool. The data stays on the disk.
+func forget(st *catalog.State, s site, gone []catalog.Volume) (all []catalog.Body) {
+	if st.MayWrite(catalog.TogetherSince) == nil {
+		return []catalog.Body{catalog.ForgetPool{Pool: s.pool}}
+	}
+	for _, v := range gone {
+		all = append(all, catalog.ForgetReplica{Epoch: st.Epoch, Volume: v.ID,
+			Place: catalog.Place{Node: s.node.ID, Pool: s.pool}})
+	}
+	return all
+}
+
+// cannotClose returns the error for a node that has to stop using a pool, but cannot be told.
+func cannotClose(m catalog.Node, why error) error {
+	return api.Errorf(api.ErrConflict, "start it, with the release that the others have, and repeat the command; one "+
+		"that never comes back: pmsapp node remove "+m.Name,
+		"%s could not be told to do without the pool: %v", m.Name, why)
+}
+
+// unlist removes a pool that its node has closed from the catalog.
+func (m *Manager) unlist(ctx context.Context, s site) error {
+	path := ""
+	for range 3 { // the node may have reported its old list of pools in between
+		n := m.c.Cluster.State().Nodes[s.node.ID]
+		i := slices.IndexFunc(n.Pools, func(p catalog.Pool) bool { return p.ID == s.pool })
+		if i < 0 {
+			return nil
+		}
+		path, n.Pools = n.Pools[i].Path, slices.Delete(slices.Clone(n.Pools), i, i+1)
+		if err := m.c.Requests.Propose(ctx, catalog.Command{Body: catalog.PutNode{Node: n}}); err != nil {
+			return err
+		}
+	}
+	// The catalog refuses to remove a pool that has a replica. So a replica must have been placed there meanwhile.
+	return api.Errorf(api.ErrConflict, fmt.Sprintf("pmsapp pool add %s --node %s, then repeat the command",
+		say.Word(path), s.node.Name), "a replica came to %s while it was being closed", path)
+}

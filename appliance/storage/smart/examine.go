@@ -1,0 +1,154 @@
+package smart
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
+	"github.com/pmsapp/pmsapp/internal/exclusive"
+	"github.com/pmsapp/pmsapp/internal/ownfile"
+)
+
+// Dir has a report for each disk, under the kernel's name of the disk. It is empty after the machine has started.
+const Dir = "/run/pmsapp-disks"
+
+// Outcome says how an attempt to ask a disk has ended.
+type Outcome string
+
+// These are the outcomes.
+const (
+	Answered Outcome = "answered"
+	Asleep   Outcome = "asleep"   // the disk was not woken
+	Silent   Outcome = "silent"   // smartctl has not ended in time
+	Unable   Outcome = "no-smart" // smartctl cannot ask it: it is virtual, or behind a RAID controller or USB
+)
+
+// Report is the content of a file in Dir.
+type Report struct {
+	Disk    blockdev.Identity `json:"disk"`    // another disk may have the name by now
+	Outcome Outcome           `json:"outcome"` // of the last attempt
+	// Output is the last answer of smartctl, and Time is when that was. They stay while the disk sleeps or is silent.
+	Output json.RawMessage `json:"output,omitempty"`
+	Time   time.Time       `json:"time,omitzero"`
+}
+
+// Load returns the report about a disk. ok is false if there is none.
+func Load(dir string, d blockdev.Device) (r Report, ok bool) {
+	b, err := os.ReadFile(filepath.Join(dir, d.Name()+".json"))
+	if err != nil || json.Unmarshal(b, &r) != nil || r.Disk != d.Identity() {
+		return Report{}, false
+	}
+	return r, true
+}
+
+// Examiner asks disks by smartctl, and writes the reports.
+type Examiner struct {
+	Program string        // the path of smartctl
+	Dir     string        // where the reports go
+	Limit   time.Duration // how long smartctl may take
+}
+
+// Examine asks all disks at the same time, and returns the outcome for each. It ends after Limit, whatever they do.
+func (e Examiner) Examine(ctx context.Context, disks []blockdev.Device) ([]Outcome, error) {
+	if err := os.MkdirAll(e.Dir, 0o755); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, e.Limit)
+	defer cancel()
+	outcomes, errs := make([]Outcome, len(disks)), make([]error, len(disks))
+	var work sync.WaitGroup
+	for i, d := range disks {
+		work.Go(func() {
+			r, _ := Load(e.Dir, d)
+			var output []byte
+			if r.Outcome, output, errs[i] = e.ask(ctx, d.Name()); errs[i] != nil {
+				return
+			}
+			if r.Disk = d.Identity(); r.Outcome == Answered {
+				r.Output, r.Time = output, time.Now().UTC().Truncate(time.Second)
+			}
+			outcomes[i], errs[i] = r.Outcome, publish(filepath.Join(e.Dir, d.Name()+".json"), r)
+		})
+	}
+	work.Wait()
+	return outcomes, errors.Join(errs...)
+}
+
+// These are in the exit status of smartctl. Its other bits tell of the disk's health, and come with an answer.
+const (
+	exitFailed = 1 | 2 // either bit says that the disk could not be asked
+	exitAsleep = 3     // we choose it for a disk that sleeps; smartctl never sets both bits by itself
+)
+
+// ask runs smartctl for one disk. A process that waits for a dying disk cannot be killed, so ask leaves it behind. The
+// process has inherited a lock, and as long as it lives, no other one is started for that disk.
+func (e Examiner) ask(ctx context.Context, name string) (Outcome, []byte, error) {
+	file, err := os.OpenFile(filepath.Join(e.Dir, name+".lock"), os.O_CREATE|os.O_RDONLY, 0o600)
+	if err != nil {
+		return "", nil, err
+	}
+	lock, err := exclusive.Lock(file)
+	if err != nil {
+		file.Close()
+		return Silent, nil, nil
+	}
+	defer lock.Close()
+	var output capped
+	cmd := exec.Command(e.Program, "--json", fmt.Sprint("--nocheck=standby,", exitAsleep), "--info", "--health",
+		"--attributes", "--log=error", "--log=devstat", "/dev/"+name)
+	cmd.Stdout, cmd.ExtraFiles = &output, []*os.File{file}
+	if err := cmd.Start(); err != nil {
+		return "", nil, err
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- cmd.Wait() }() // the goroutine ends when the disk answers
+	select {
+	case <-ended:
+	case <-ctx.Done():
+		_ = cmd.Process.Kill() // it may have ended meanwhile
+		return Silent, nil, nil
+	}
+	switch status := cmd.ProcessState.ExitCode(); {
+	case status == exitAsleep:
+		return Asleep, nil, nil
+	case status&exitFailed != 0 || !json.Valid(output):
+		return Unable, nil, nil
+	}
+	return Answered, output, nil
+}
+
+// capped keeps the first maxOutput bytes that are written to it.
+type capped []byte
+
+const maxOutput = 1 << 20
+
+func (c *capped) Write(b []byte) (int, error) {
+	*c = append(*c, b[:min(len(b), maxOutput-len(*c))]...)
+	return len(b), nil
+}
+
+// publish replaces a report by one that everybody may read.
+func publish(file string, r Report) error {
+	b, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	next, err := ownfile.Prepare(file, b)
+	if err != nil {
+		return err
+	}
+	if err = os.Chmod(next, 0o644); err == nil {
+		err = os.Rename(next, file)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(next))
+	}
+	return nil
+}

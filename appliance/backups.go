@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 
 	"github.com/pmsapp/pmsapp/appliance/backup/catalogbackup"
+	"github.com/pmsapp/pmsapp/appliance/config"
 )
 
 // backups makes the object that saves backups of the catalog on this node. It returns nil on a witness, which keeps no
@@ -27,7 +28,7 @@ func (n *node) backups() (*catalogbackup.Keeper, error) {
 		}}
 	if s := n.cfg.Backup.URL; s != "" {
 		var err error
-		if c.URL, err = catalogbackup.ParseURL(s); err != nil {
+		if c.URL, err = config.ParseBackupURL(s); err != nil {
 			return nil, err
 		}
 	}

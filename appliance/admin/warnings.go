@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/backup/catalogbackup"
+	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/schedules"
@@ -19,7 +20,7 @@ func (b *Backend) warnings(f health.Facts) []warning.Warning {
 		f.DownLinks = append(f.DownLinks, warning.Ends(l))
 	}
 	f.Unbound, f.Twins, f.KeysWaitFor, f.CatalogFilled = b.isUnbound(), twins(st), keysWaitFor(st), st.Filled()
-	if to, err := catalogbackup.ParseURL(b.Config.Backup.URL); err == nil { // otherwise no address is configured
+	if to, err := config.ParseBackupURL(b.Config.Backup.URL); err == nil { // otherwise no address is configured
 		f.BackupsOpenTo = catalogbackup.OpenTo(to)
 	}
 	f.Reported = slices.Concat(b.schedules.Troubles(st), schedules.OverLimit(st), schedules.Paused(st, b.NFS.Now()),

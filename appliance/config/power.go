@@ -4,7 +4,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/backup/catalogbackup"
 	"github.com/pmsapp/pmsapp/appliance/nodes/ups"
 )
 
@@ -37,7 +36,7 @@ func (b Backup) validate() error {
 		return bad("backup.directory", "%q is not an absolute path, as in /mnt/backup", b.Directory)
 	}
 	if b.URL != "" {
-		if _, err := catalogbackup.ParseURL(b.URL); err != nil {
+		if _, err := ParseBackupURL(b.URL); err != nil {
 			return bad("backup.url", "%v", err)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -207,7 +208,7 @@ func TestCopies(t *testing.T) {
 	dir := t.TempDir()
 	to := func(path string) func(*Config) {
 		return func(c *Config) {
-			u, err := ParseURL(strings.Replace(s.URL, "://", "://admin:hunter22@", 1) + path)
+			u, err := url.Parse(strings.Replace(s.URL, "://", "://admin:hunter22@", 1) + path)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -238,23 +239,12 @@ func TestRedirected(t *testing.T) {
 		}
 	}))
 	defer s.Close()
-	u, err := ParseURL(s.URL + "/dir/")
+	u, err := url.Parse(s.URL + "/dir/")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := put(t.Context(), u, "x", []byte("catalog")); err == nil || !strings.Contains(err.Error(), "302") {
 		t.Error(err)
-	}
-}
-
-func TestParseURL(t *testing.T) {
-	for s, ok := range map[string]bool{"https://b/pmsapp/": true, "http://b:8080": true, "ftp://b/": false,
-		"b/pmsapp": false,
-		"https://": false, "https://u:secret@b/?x=1": false, "https://b/%zz": false} {
-		if _, err := ParseURL(s); ok != (err == nil) || err != nil &&
-			(!errors.Is(err, ErrURL) || strings.Contains(err.Error(), "secret")) {
-			t.Error(s, err)
-		}
 	}
 }
 

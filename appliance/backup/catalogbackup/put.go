@@ -14,19 +14,6 @@ import (
 // putLimit is how long it may take to send one backup.
 const putLimit = 5 * time.Minute
 
-// ErrURL is returned for an address to which backups cannot be sent.
-var ErrURL = errors.New("backups are put to an address that begins with https:// or http://, as in " +
-	"https://backup.lan/pmsapp/")
-
-// ParseURL reads the address of a directory on a server that accepts files by HTTP PUT. The error is ErrURL.
-func ParseURL(s string) (*url.URL, error) {
-	u, err := url.Parse(s)
-	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
-		return nil, ErrURL // the error does not contain s, which may have a password
-	}
-	return u, nil
-}
-
 // sender does not follow redirects: most of them turn a PUT into a GET, which succeeds but stores nothing.
 var sender = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 

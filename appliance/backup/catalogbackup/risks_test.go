@@ -1,6 +1,9 @@
 package catalogbackup
 
-import "testing"
+import (
+	"net/url"
+	"testing"
+)
 
 // TestRisks: backups that are sent without encryption, and passwords that every user can read, are reported. An
 // address without these problems is not.
@@ -12,7 +15,7 @@ func TestRisks(t *testing.T) {
 		"http://backup.lan/pmsapp/":                  {open: true},
 		"http://user:password@backup.lan:80/pmsapp/": {open: true, readable: true},
 	} {
-		u, err := ParseURL(address)
+		u, err := url.Parse(address)
 		if err != nil {
 			t.Fatal(err)
 		}

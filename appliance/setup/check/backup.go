@@ -11,7 +11,7 @@ import (
 // backup checks whether other people can read the backups of the catalog, or the password of the server that gets
 // them.
 func backup(file string, c config.Config) (out []Finding) {
-	to, err := catalogbackup.ParseURL(c.Backup.URL)
+	to, err := config.ParseBackupURL(c.Backup.URL)
 	if err != nil { // there is no URL: Load has already checked that it is valid
 		return nil
 	}

@@ -37,7 +37,7 @@ func (n *node) openPower(context.Context) error {
 	if u.Name == "" {
 		return nil
 	}
-	name, err := ups.Parse(u.Name)
+	name, err := config.ParseUPSName(u.Name)
 	if err != nil {
 		return err
 	}
@@ -279,7 +279,7 @@ func restarts() bool {
 func (n *node) awaitMains(ctx context.Context) error {
 	n.log.Warn("the power has failed, and everything is closed; this node serves again when there is mains power",
 		"ups", n.cfg.UPS.Name)
-	name, err := ups.Parse(n.cfg.UPS.Name)
+	name, err := config.ParseUPSName(n.cfg.UPS.Name)
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/monitor/notify"
 	"github.com/pmsapp/pmsapp/appliance/monitor/support"
 	"github.com/pmsapp/pmsapp/appliance/network/links"
-	"github.com/pmsapp/pmsapp/appliance/nodes/linger"
 	"github.com/pmsapp/pmsapp/appliance/nodes/survivor"
 	"github.com/pmsapp/pmsapp/appliance/storage/giveway"
 	"github.com/pmsapp/pmsapp/appliance/storage/growth"
@@ -122,8 +121,6 @@ type Backend struct {
 	space    atomic.Pointer[fullpool.Used] // what the replicas of all nodes use; only a leader asks; nil: not asked yet
 	agreed   agreed.Time                   // the time by which tokens expire
 
-	leaving linger.Note // whether this node is about to stop
-
 	givingWay giveway.Trash // purges deleted volumes when a pool needs their space
 
 	restores *restores // the files of shares that are being restored
@@ -184,7 +181,7 @@ func (b *Backend) IsSelf(name string) bool {
 func (b *Backend) Forward(ctx context.Context, to string, c api.Call) (reply api.Reply, err error) {
 	if to == "" {
 		if err = b.Cluster.CallLeader(ctx, "api", c, &reply); err != nil {
-			return reply, api.Errorf(api.ErrNoLeader, b.noLeaderHint(), "the leader did not answer: %v", err)
+			return reply, api.Errorf(api.ErrNoLeader, b.NoLeaderHint(), "the leader did not answer: %v", err)
 		}
 		return reply, nil
 	}

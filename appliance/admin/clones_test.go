@@ -8,7 +8,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -75,37 +74,16 @@ func TestFailedFlatten(t *testing.T) {
 	}
 }
 
-// TestKeptIsNamedByID: another volume may have the name of one that is kept for its clones. So advice names the latter
-// by its id, and it is not in the way of the other in the trash.
+// TestKeptIsNamedByID: another volume may have the name of one that is kept for its clones. The latter is not in the
+// way of the other in the trash.
 func TestKeptIsNamedByID(t *testing.T) {
 	st, gold, _ := template()
-	m, o := catalog.Node{ID: ids.Node{1}, Name: "n1"}, ids.Node{2}
 	gold.Hidden = &catalog.Hidden{Since: 7, Purged: true}
-	gold.Replicas = []catalog.Place{{Node: m.ID}, {Node: o}}
-	gold.InSync = gold.Replicas
-	st.Volumes[gold.ID] = gold
-	two := health.Facts{Nodes: []health.Node{{ID: m.ID, Name: "n1", State: health.Alive, Votes: true},
-		{ID: o, Name: "n2", State: health.Alive, Votes: true}}}
-	want(t, "both replicas", []string{neededHint(st, two, m)},
-		"type pmsapp volume replica remove "+gold.ID.String()+" --node n1, then pmsapp node remove n1")
-	for i := range byte(3) {
-		v := catalog.Volume{ID: ids.Volume{40 + i}, Name: "vm" + string('1'+rune(i)), Replicas: gold.Replicas,
-			InSync: gold.InSync}
-		st.Volumes[v.ID] = v
-	}
-	want(t, "what the id means", []string{neededHint(st, two, m)}, gold.ID.String()+" is the id of volume gold, "+
-		"which is deleted and kept for its clones")
-	want(t, "many volumes", []string{neededHint(st, two, m)}, "type pmsapp volume replica remove V --node n1 for each "+
-		"volume V of "+gold.ID.String()+" vm1 vm2 vm3, then pmsapp node remove n1")
-	for i := range byte(3) {
-		delete(st.Volumes, ids.Volume{40 + i})
-	}
-	gold.InSync = []catalog.Place{{Node: m.ID, Pool: ids.Pool{1}}}
+	gold.InSync = []catalog.Place{{Node: ids.Node{1}, Pool: ids.Pool{1}}}
 	st.Volumes[gold.ID] = gold
 	if mustBeLost(gold, nil) == nil || mustBeLost(gold, map[ids.Pool]bool{{1}: true}) != nil {
 		t.Error("the advice is refused when the disk is dead, or followed when it works")
 	}
-	want(t, "the only one", []string{neededHint(st, two, m)}, "pmsapp volume purge "+gold.ID.String()+" --flatten")
 
 	other := catalog.Trashed{Volume: catalog.Volume{ID: ids.Volume{3}, Name: gold.Name}, Since: 9}
 	if x, err := trashed(st, gold.Name, false); err != nil || x.Volume.ID != gold.ID {

@@ -1,8 +1,6 @@
 package admin
 
 import (
-	"fmt"
-
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -11,24 +9,6 @@ import (
 )
 
 // People can delete a snapshot, or its volume, although clones share its data. This file says what is kept for them.
-
-// inCommands returns what a command has to call a volume. A deleted volume that is kept for its clones is found only by
-// its id, because another volume may have its name.
-func inCommands(v catalog.Volume) string {
-	if v.Hidden != nil {
-		return v.ID.String()
-	}
-	return v.Name
-}
-
-// givesUp returns the commands that give up the data of a volume that is not served.
-func givesUp(v catalog.Volume) string {
-	if v.Hidden != nil {
-		return fmt.Sprintf("pmsapp volume purge %s --flatten", v.ID)
-	}
-	return fmt.Sprintf("pmsapp volume withdraw %s, if it is exported, and pmsapp volume delete %s --purge", v.Name,
-		v.Name)
-}
 
 // clonesOf returns the clones that share data of any snapshot of a volume.
 func clonesOf(st *catalog.State, v ids.Volume) (out []catalog.Volume) {

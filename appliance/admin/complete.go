@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/admin/reexport"
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/say"
@@ -133,10 +134,10 @@ func (b *Backend) equip(ctx context.Context, request string, v api.Volume, w api
 // it keeps its exports.
 func (b *Backend) EndVolume(ctx context.Context, request, name string, purge bool) error {
 	st := b.Cluster.State()
-	if isDone(st, request, name) { // the call is repeated, and has deleted the volume before
+	if requests.IsDeleted(st, request, name) { // the call is repeated, and has deleted the volume before
 		return nil
 	}
-	id, again := meant(st, request, name)
+	id, again := requests.Meant(st, request, name)
 	if !again {
 		v, err := b.volumeNamed(name)
 		if err != nil {
@@ -149,7 +150,7 @@ func (b *Backend) EndVolume(ctx context.Context, request, name string, purge boo
 			return err
 		}
 	}
-	if err := b.mean(ctx, request, name, id); err != nil { // recording it again changes nothing
+	if err := b.requests.Mean(ctx, request, name, id); err != nil { // recording it again changes nothing
 		return err
 	}
 	volume := id.String()

@@ -56,6 +56,12 @@ func (b *Backend) gather(ctx context.Context) health.Facts {
 	return f
 }
 
+// gatherAnew is like gather, but it does not use the answers that the nodes have given a moment ago.
+func (b *Backend) gatherAnew(ctx context.Context) health.Facts {
+	b.said.forget()
+	return b.gather(ctx)
+}
+
 // statesOf returns the controller's status of each volume, by the id of the volume.
 func statesOf(r controller.Status) map[ids.Volume]controller.VolumeStatus {
 	states := make(map[ids.Volume]controller.VolumeStatus, len(r.Volumes))

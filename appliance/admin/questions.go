@@ -63,7 +63,7 @@ func Questions(ready func(context.Context) (*Backend, error)) map[string]cluster
 		"pools": answer(ready, func(b *Backend, _ context.Context) ([]api.Pool, error) {
 			return b.ownPools(), nil
 		}),
-		"presence": answer(ready, (*Backend).presenceHere),
+		"presence": answer(ready, (*Backend).PresenceHere),
 		"sessions": answer(ready, func(b *Backend, _ context.Context) ([]api.Session, error) {
 			return b.ownSessions(), nil
 		}),
@@ -172,13 +172,4 @@ func (r *recent) forget() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.last = answers{}
-}
-
-// byName returns the answers of nodes by the names of the nodes.
-func byName[A any](st *catalog.State, said map[ids.Node]A) map[string]A {
-	out := make(map[string]A, len(said))
-	for id, a := range said {
-		out[nodeName(st, id)] = a
-	}
-	return out
 }

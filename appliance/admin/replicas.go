@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/storage/replace"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -136,8 +137,8 @@ func (b *Backend) RemoveReplica(ctx context.Context, request, name, from string)
 	if again, err := b.applied(ctx, removed); again || err != nil {
 		return err
 	}
-	volume, again := meant(st, request, "volume "+name)
-	node, _ := meant(st, request, "node "+from)
+	volume, again := requests.Meant(st, request, "volume "+name)
+	node, _ := requests.Meant(st, request, "node "+from)
 	if !again {
 		v, err := b.volumeNamed(name)
 		if err != nil {
@@ -155,10 +156,10 @@ func (b *Backend) RemoveReplica(ctx context.Context, request, name, from string)
 		}
 		volume, node = ids.ID(v.ID), ids.ID(m.ID)
 		// The volume is recorded last, because its record shows that the call was here before.
-		if err := b.mean(ctx, request, "node "+from, node); err != nil {
+		if err := b.requests.Mean(ctx, request, "node "+from, node); err != nil {
 			return err
 		}
-		if err := b.mean(ctx, request, "volume "+name, volume); err != nil {
+		if err := b.requests.Mean(ctx, request, "volume "+name, volume); err != nil {
 			return err
 		}
 	}

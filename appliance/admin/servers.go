@@ -192,19 +192,6 @@ func (b *Backend) obstacle(st *catalog.State, v catalog.Volume) string {
 	return ""
 }
 
-// forgetServer makes the leader serve the volumes that a node was to serve which is not in the cluster any more. If
-// that fails, a warning says what to do.
-func (b *Backend) forgetServer(ctx context.Context, n ids.Node) {
-	for id, v := range b.Cluster.State().Volumes {
-		if v.Server != n {
-			continue
-		}
-		if err := b.propose(ctx, catalog.Command{Body: catalog.SetServer{Volume: id}}); err != nil {
-			b.Log.Warn("it could not be recorded that the leader serves a volume now", "volume", v.Name, "err", err)
-		}
-	}
-}
-
 // SetPaths implements api.Backend.
 func (b *Backend) SetPaths(ctx context.Context, request, host string, w api.SetPaths) (api.Host, error) {
 	st := b.Cluster.State()

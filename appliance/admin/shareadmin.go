@@ -10,6 +10,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/admin/doubt"
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -75,7 +76,7 @@ func (b *Backend) waitOpen(ctx context.Context, name string) {
 
 // DeleteShare implements api.Backend.
 func (b *Backend) DeleteShare(ctx context.Context, request, name string, purge bool) error {
-	if _, again := meant(b.Cluster.State(), request, name); again {
+	if _, again := requests.Meant(b.Cluster.State(), request, name); again {
 		return b.DeleteVolume(ctx, request, name, purge)
 	}
 	v, err := b.shareNamed(name)

@@ -24,57 +24,6 @@ func TestPausedHasNoEnd(t *testing.T) {
 	}
 }
 
-// TestNeeded: if a node has the only in-sync replica of a volume, or the cluster needs its vote, the hint does not say
-// that the node has to be stopped, but what helps.
-func TestNeeded(t *testing.T) {
-	n, o := ids.Node{1}, ids.Node{2}
-	m := catalog.Node{ID: n, Name: "n1"}
-	vol := func(nodes ...ids.Node) catalog.Volume {
-		v := catalog.Volume{ID: ids.Volume{1}, Name: "v"}
-		for _, x := range nodes {
-			v.InSync = append(v.InSync, catalog.Place{Node: x})
-		}
-		v.Replicas = v.InSync
-		return v
-	}
-	voters := func(names ...string) (s health.Facts) {
-		for i, name := range names {
-			s.Nodes = append(s.Nodes, health.Node{ID: ids.Node{byte(i + 1)}, Name: name, State: health.Alive,
-				Votes: true})
-		}
-		return s
-	}
-	three := voters("n1", "n2", "n3")
-	served := func(v catalog.Volume) *catalog.State {
-		return &catalog.State{Volumes: map[ids.Volume]catalog.Volume{v.ID: v}}
-	}
-	for _, c := range []struct {
-		st   *catalog.State
-		s    health.Facts
-		want string
-	}{
-		{served(vol(n, o)), three, "stop pmsapp there first"},
-		{served(vol(n, o)), voters("n1", "n2"), "do not stop n1: without its vote no node could lead, and all hosts " +
-			"would wait. While it runs, type pmsapp volume replica remove v --node n1, then pmsapp node remove n1."},
-		{served(vol(n)), three, "pmsapp volume delete v --purge"},
-		{&catalog.State{Trash: map[ids.Volume]catalog.Trashed{{1}: {Volume: vol(n)}}}, three, "pmsapp volume purge v"},
-	} {
-		if got := neededHint(c.st, c.s, m); !strings.Contains(got, c.want) {
-			t.Errorf("%q, not %q", got, c.want)
-		}
-	}
-	// While the node is being drained, its replicas may be the only copies.
-	m.Draining = true
-	for want, st := range map[string]*catalog.State{
-		"wait, and let n1 run: it is being drained, and 1 replica is left there": served(vol(n)),
-		"stop pmsapp there first": served(vol(o)),
-	} {
-		if got := neededHint(st, three, m); !strings.Contains(got, want) {
-			t.Errorf("draining: %q, not %q", got, want)
-		}
-	}
-}
-
 // TestMapRefused: if a volume cannot be mapped to a host, the error names the command that removes the obstacle.
 func TestMapRefused(t *testing.T) {
 	v, seven, many := catalog.Volume{ID: ids.Volume{1}, Name: "v"}, uint16(7), uint16(16384)

@@ -9,18 +9,20 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
-	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/hosts/beside"
 	"github.com/pmsapp/pmsapp/appliance/hosts/homes"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/appliance/monitor/history"
 	"github.com/pmsapp/pmsapp/appliance/network/encryption"
+	"github.com/pmsapp/pmsapp/appliance/nodes"
 	"github.com/pmsapp/pmsapp/appliance/nodes/maintenance"
 	"github.com/pmsapp/pmsapp/appliance/schedules"
 	"github.com/pmsapp/pmsapp/appliance/storage/disks"
 	"github.com/pmsapp/pmsapp/appliance/storage/replace"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -37,6 +39,7 @@ type subjects struct {
 	api.EncryptionBackend
 	api.MaintenanceBackend
 	api.HomesBackend
+	*nodeCalls
 
 	requests    requests.Proposer
 	disks       *disks.Lister
@@ -48,6 +51,9 @@ type subjects struct {
 	encryption  *encryption.Switch
 	maintenance *maintenance.Keeper
 }
+
+// nodeCalls gives the field in subjects a name of its own.
+type nodeCalls = nodes.Manager
 
 func newSubjects(b *Backend) (s subjects) {
 	s.requests = requests.Proposer{Cluster: b.Cluster, Settle: b.Views.Settle}
@@ -68,11 +74,9 @@ func newSubjects(b *Backend) (s subjects) {
 		Sessions: b.Target.Sessions, TakeOver: b.Controller.TakeOverAnew})
 	s.EncryptionBackend = s.encryption
 	s.maintenance = maintenance.New(maintenance.Config{Cluster: b.Cluster, Requests: s.requests, Log: b.Log,
-		Named: b.named, Facts: func(ctx context.Context) health.Facts {
-			b.said.forget()
-			return b.gather(ctx)
-		}})
+		Named: b.named, Facts: b.gatherAnew})
 	s.MaintenanceBackend = s.maintenance
+	s.nodeCalls = newNodes(b, s)
 	s.Calls = backup.New(backup.Config{Cluster: b.Cluster, Requests: s.requests, Jobs: b.Jobs,
 		Node: backupNode{b}, State: b.Config.State})
 	s.HomesBackend = homes.Calls{Keeper: b.Homes, Requests: s.requests, Named: b.named, Sessions: b.Sessions}
@@ -81,6 +85,25 @@ func newSubjects(b *Backend) (s subjects) {
 	s.history = newHistory(b)
 	s.HistoryBackend = s.history
 	return s
+}
+
+func newNodes(b *Backend, s subjects) *nodes.Manager {
+	return nodes.New(nodes.Config{Name: b.Name, Virtual: b.Virtual, VirtualIsBound: b.Config.Virtual.Interface != "",
+		Cluster: b.Cluster, Controller: b.Controller, Requests: s.requests, Disks: b.Node, EventLog: b.EventLog,
+		Log: b.Log, Named: b.named, Facts: b.gather, FreshFacts: b.gatherAnew, Status: b.Status,
+		Timeouts: func() config.Timeouts { return b.Node.Tunables().Timeouts },
+		InUse: func(ctx context.Context, st *catalog.State) func(catalog.Volume) bool {
+			sessions := b.sessionsOf(ctx, st, time.Second).Sessions
+			return func(v catalog.Volume) bool {
+				return len(b.volume(st, v, controller.VolumeStatus{}, nil).SessionsIn(sessions)) > 0
+			}
+		},
+		MayGiveUp: func(n catalog.Node) error {
+			return mayGiveUp(findStrays(b.Cluster.State(), b.Controller.Status(), b.Controller.Candidates), n,
+				ids.Pool{})
+		},
+		WasReplaced: replace.WasReplaced, KeepChosen: s.mover.KeepChosen, AwaitEncryption: s.encryption.Await,
+		CloseVolumes: func(ctx context.Context) { b.Node.CloseVolumes(ctx) }, Stop: func() { b.Node.Stop() }})
 }
 
 // besideNode implements beside.Node.
@@ -125,7 +148,7 @@ func (n besideNode) IsSnapshotDue() bool { return n.b.schedules.IsSnapshotDue() 
 
 func (n besideNode) Named(name string) (catalog.Node, error) { return n.b.named(name) }
 
-func (n besideNode) MayLead(ctx context.Context, m catalog.Node) error { return n.b.mayLead(ctx, m) }
+func (n besideNode) MayLead(ctx context.Context, m catalog.Node) error { return n.b.MayLead(ctx, m) }
 
 func (n besideNode) HandOver(ctx context.Context, to ids.Node) error {
 	return n.b.Controller.HandOver(ctx, to)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/agreed"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/fault"
@@ -25,10 +26,10 @@ import (
 // DeleteVolume implements api.Backend.
 func (b *Backend) DeleteVolume(ctx context.Context, request, name string, purge bool) error {
 	st := b.Cluster.State()
-	if isDone(st, request, name) { // the call is repeated, and has deleted the volume before
+	if requests.IsDeleted(st, request, name) { // the call is repeated, and has deleted the volume before
 		return nil
 	}
-	id, again := meant(st, request, name)
+	id, again := requests.Meant(st, request, name)
 	v, there := st.Volumes[ids.Volume(id)]
 	if again && !there {
 		return b.purgeAlso(ctx, request, ids.Volume(id), purge)
@@ -49,7 +50,8 @@ func (b *Backend) deleteVolume(ctx context.Context, request, name string, v cata
 	}
 	v = b.served(ctx, v)
 	st := b.Cluster.State()
-	if isDone(st, request, name) { // the first attempt has deleted it meanwhile, and somebody has restored it
+	// The first attempt may have deleted it meanwhile, and somebody may have restored it.
+	if requests.IsDeleted(st, request, name) {
 		return nil
 	}
 	if err := notInUse(st, v); err != nil {
@@ -60,7 +62,7 @@ func (b *Backend) deleteVolume(ctx context.Context, request, name string, v cata
 		return err
 	}
 	keep = timeInTrash(keep, purge)
-	if err := b.mean(ctx, request, name, ids.ID(v.ID)); err != nil {
+	if err := b.requests.Mean(ctx, request, name, ids.ID(v.ID)); err != nil {
 		return err
 	}
 	if err := b.Controller.DeleteVolume(ctx, controller.DeleteVolume{Volume: v.ID, Keep: keep}); err != nil {
@@ -194,7 +196,7 @@ func (b *Backend) RestoreVolume(ctx context.Context, request, name string, r api
 		}
 		limits = then.Limits()
 	}
-	if err := b.recordRestore(ctx, t); err != nil {
+	if err := b.requests.RecordRestore(ctx, t); err != nil {
 		return api.Volume{}, err
 	}
 	err = b.propose(ctx, catalog.Command{Request: request, Body: catalog.RestoreVolume{

@@ -7,6 +7,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/appliance/nodes"
 	"github.com/pmsapp/pmsapp/appliance/schedules"
 )
 
@@ -19,7 +20,7 @@ func (b *Backend) warnings(f health.Facts) []warning.Warning {
 	for _, l := range downLinks(NamesIn(st, b.Node.Remembered), b.Node.Links()) {
 		f.DownLinks = append(f.DownLinks, warning.Ends(l))
 	}
-	f.Unbound, f.Twins, f.KeysWaitFor, f.CatalogFilled = b.isUnbound(), twins(st), keysWaitFor(st), st.Filled()
+	f.Unbound, f.Twins, f.KeysWaitFor, f.CatalogFilled = b.isUnbound(), twins(st), nodes.KeysWaitFor(st), st.Filled()
 	if to, err := config.ParseBackupURL(b.Config.Backup.URL); err == nil { // otherwise no address is configured
 		f.BackupsOpenTo = catalogbackup.OpenTo(to)
 	}

@@ -3,8 +3,6 @@ package config
 import (
 	"path/filepath"
 	"time"
-
-	"github.com/pmsapp/pmsapp/appliance/nodes/ups"
 )
 
 // These are the values of UPS.Feeds: what the UPS supplies with power.
@@ -15,7 +13,7 @@ const (
 
 func (u UPS) validate() error {
 	if u.Name != "" {
-		if _, err := ups.Parse(u.Name); err != nil {
+		if _, err := ParseUPSName(u.Name); err != nil {
 			return bad("ups.name", "%v", err)
 		}
 	}

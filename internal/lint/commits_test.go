@@ -21,7 +21,7 @@ var inSteps = map[string]string{
 		admin.ExportShareTo admin.RemoveGroupMember admin.SetGroupMember admin.SetHostAddresses admin.UnexportShare
 		admin.UnexportShareTo admin.AddReplica`,
 	"only its first step can be refused; the others tidy up, or follow from it": `accounts.ChangePassword
-		accounts.EndSessions accounts.Login accounts.RemoveUser admin.FlattenVolume admin.RemoveNode
+		accounts.EndSessions accounts.Login accounts.RemoveUser admin.FlattenVolume nodes.RemoveNode
 		admin.RemoveReplica admin.SetPoolClass admin.SetVolumeClass schedules.RunSchedule`,
 	"what comes before the step that can be refused is only a record, or is undone": `admin.RestoreSnapshot
 		admin.RestoreBackupFiles admin.RestoreVolume`,
@@ -34,7 +34,7 @@ func TestRefusedCalls(t *testing.T) {
 	for _, names := range inSteps {
 		known = append(known, strings.Fields(names)...)
 	}
-	for _, dir := range []string{"access/accounts", "admin", "hosts/beside", "storage/replace", "schedules"} {
+	for _, dir := range []string{"access/accounts", "admin", "hosts/beside", "nodes", "storage/replace", "schedules"} {
 		name, all := filepath.Base(dir), methodsOf(t, "../../appliance/"+dir)
 		for method, f := range all {
 			if isCall(f) && steps(all, []string{method}) > 1 {
@@ -104,8 +104,7 @@ func steps(all map[string]*ast.FuncDecl, path []string) (n int) {
 		}
 		here, name, of := 0, method.Sel.Name, lastName(method.X)
 		switch {
-		case name == "mean": // a record of what a call means changes nothing that people see
-		case name == "Propose" || name == "Commit" || of == "Controller" && changes(name):
+		case name == "Propose" || name == "Commit" || name == "RecordRestore" || of == "Controller" && changes(name):
 			here = 1
 		case of == f.Recv.List[0].Names[0].Name && all[name] != nil && !slices.Contains(path, name):
 			here = steps(all, append(slices.Clone(path), name))

@@ -64,7 +64,7 @@ func hasOption(text string) bool {
 func TestAllErrors(t *testing.T) {
 	found := 0
 	for _, dir := range []string{"../../admin", "..", "../../access/users", "../../hosts/shares", "../../hosts/targets",
-		"../../../internal/*", "../../../replication/*", "../../../nfs/share"} {
+		"../../nodes", "../../../internal/*", "../../../replication/*", "../../../nfs/share"} {
 		eachError(t, dir, func(at token.Position, message, hint string) {
 			found++
 			if hasOption(message) {

@@ -30,7 +30,7 @@ import (
 const markedSince = 5
 
 // markBytes is how many bytes of the digest a mark has. A mark is shorter than an id. So a request id with a mark
-// never looks like a record of what a call means (package admin), which ends with an id.
+// never looks like a record of what a call means (meant.go), which ends with an id.
 const markBytes = 12
 
 // Cluster is the part of *cluster.Cluster that this package needs.

@@ -26,10 +26,17 @@ type Disks interface {
 	DescribeReplica(ids.Pool, ids.Volume) (peer.FencedReplica, []peer.EpochRange, bool)
 }
 
+// Cluster is the part of *cluster.Cluster that this package needs.
+type Cluster interface {
+	Self() ids.Node
+	IsLeader() bool
+	GoAlone(context.Context, cluster.Alone) (twonodes.Plan, error)
+}
+
 // Node has the parts of a node that the command needs.
 type Node struct {
 	Name    string
-	Cluster *cluster.Cluster
+	Cluster Cluster
 	// Virtual is the portal at the virtual address, if the leader puts that address on an interface; otherwise empty.
 	Virtual string
 	Disks   Disks

@@ -3,43 +3,11 @@ package ups
 import (
 	"errors"
 	"fmt"
-	"net"
 	"strings"
 )
 
-// ErrName is returned for a name that does not have the form UPS@HOST or UPS@HOST:PORT.
-var ErrName = errors.New("a UPS is named as NUT does it: its name, @, and the host of its server, as in ups@10.0.0.5")
-
-// usualPort is the default port of NUT's server (RFC 9271, 2).
-const usualPort = "3493"
-
 // maxLine is how long a line of an answer may be, in bytes.
 const maxLine = 1024
-
-// Name identifies a UPS, and the NUT server that monitors it.
-type Name struct {
-	UPS    string
-	Server string // host:port
-}
-
-// Parse reads a name in the form that NUT's own programs use: UPS@HOST or UPS@HOST:PORT. The error is ErrName.
-func Parse(s string) (Name, error) {
-	name, host, ok := strings.Cut(s, "@")
-	if !ok || name == "" || host == "" || strings.ContainsFunc(name, func(r rune) bool {
-		return r <= ' ' || r > '~' || r == '"'
-	}) {
-		return Name{}, fmt.Errorf("%q: %w", s, ErrName)
-	}
-	if _, _, err := net.SplitHostPort(host); err != nil {
-		host = net.JoinHostPort(strings.Trim(host, "[]"), usualPort)
-	}
-	if h, port, err := net.SplitHostPort(host); err != nil || h == "" || port == "" {
-		return Name{}, fmt.Errorf("%q: %w", s, ErrName)
-	}
-	return Name{UPS: name, Server: host}, nil
-}
-
-func (n Name) String() string { return n.UPS + "@" + n.Server }
 
 // status reads the answer to GET VAR. It returns the status flags of the UPS, such as OB and LB (RFC 9271, 5.1).
 func status(line, name string) ([]string, error) {

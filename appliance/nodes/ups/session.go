@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
@@ -29,7 +30,7 @@ type Login struct {
 // Session asks for the status of a UPS. With a Login it keeps its connection open, otherwise it makes a new one for
 // each question. Its methods must not be called concurrently.
 type Session struct {
-	name  Name
+	name  config.UPSName
 	login Login
 	conn  net.Conn // nil: there is no connection
 	lines *bufio.Reader
@@ -38,7 +39,7 @@ type Session struct {
 }
 
 // NewSession returns a Session that has not connected yet.
-func NewSession(n Name, l Login) *Session { return &Session{name: n, login: l} }
+func NewSession(n config.UPSName, l Login) *Session { return &Session{name: n, login: l} }
 
 // ask returns the flags of the UPS. refused is an errLogin if the server answers, but has refused the login, so that
 // it would not wait for this node.

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/internal/textfile/savedtest"
 )
 
@@ -98,8 +99,8 @@ func (s *server) serve(c net.Conn) {
 	}
 }
 
-func (s *server) name(t *testing.T) Name {
-	n, err := Parse("ups@" + s.l.Addr().String())
+func (s *server) name(t *testing.T) config.UPSName {
+	n, err := config.ParseUPSName("ups@" + s.l.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}

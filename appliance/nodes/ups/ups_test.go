@@ -1,36 +1,12 @@
 package ups
 
 import (
-	"errors"
 	"strings"
 	"testing"
 	"time"
-)
 
-func TestParse(t *testing.T) {
-	for in, want := range map[string]string{
-		"ups@10.0.0.5":         "ups@10.0.0.5:3493",
-		"rack1@ups.lan:4000":   "rack1@ups.lan:4000",
-		"ups@[fd00::5]":        "ups@[fd00::5]:3493",
-		"ups@fd00::5":          "ups@[fd00::5]:3493",
-		"ups@[fd00::5]:3493":   "ups@[fd00::5]:3493",
-		"ups":                  "",
-		"@10.0.0.5":            "",
-		"ups@":                 "",
-		"a b@10.0.0.5":         "",
-		"a\nLIST UPS@10.0.0.5": "",
-		"ups@:3493":            "",
-	} {
-		n, err := Parse(in)
-		if want == "" {
-			if !errors.Is(err, ErrName) {
-				t.Errorf("%q is %v, %v", in, n, err)
-			}
-		} else if err != nil || n.String() != want {
-			t.Errorf("%q is %v, %v; want %s", in, n, err, want)
-		}
-	}
-}
+	"github.com/pmsapp/pmsapp/appliance/config"
+)
 
 // TestJudge plays the answers of a UPS that is asked every 5 seconds.
 func TestJudge(t *testing.T) {
@@ -120,7 +96,7 @@ func TestAnswers(t *testing.T) {
 	} {
 		s := newServer(t)
 		s.answer.Store(line)
-		name, _ := Parse("ups@" + s.l.Addr().String())
+		name, _ := config.ParseUPSName("ups@" + s.l.Addr().String())
 		if flags, _, err := NewSession(name, Login{}).ask(t.Context()); err == nil || !strings.Contains(err.Error(),
 			want) {
 			t.Errorf("%.30q: %v, %v", line, flags, err)

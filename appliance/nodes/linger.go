@@ -1,4 +1,4 @@
-package admin
+package nodes
 
 import (
 	"context"
@@ -11,15 +11,14 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/nodes/linger"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
-// Linger implements api.LingerBackend. appliance/nodes/linger/DESIGN.md says why the note comes before the questions.
-func (b *Backend) Linger(ctx context.Context) (api.Lingering, error) {
-	b.leaving.Set(time.Now())
-	st := b.Cluster.State()
-	nodes := linger.Nodes{Voters: b.Cluster.Voters(), Presence: presences(ctx, b.Cluster)}
-	sessions := b.sessionsOf(ctx, st, time.Second).Sessions
+// Linger implements api.LingerBackend. linger/DESIGN.md says why the note comes before the questions.
+func (m *Manager) Linger(ctx context.Context) (api.Lingering, error) {
+	m.leaving.Set(time.Now())
+	st := m.cfg.Cluster.State()
+	nodes := linger.Nodes{Voters: m.cfg.Cluster.Voters(), Presence: presences(ctx, m.cfg.Cluster)}
+	isInUse := m.cfg.InUse(ctx, st)
 	var out api.Lingering
 	for _, v := range st.AllVolumes() {
 		var members []ids.Node
@@ -30,16 +29,16 @@ func (b *Backend) Linger(ctx context.Context) (api.Lingering, error) {
 			continue
 		}
 		out.WouldStop++
-		if nodes.Works(members) && len(b.volume(st, v, controller.VolumeStatus{}, nil).SessionsIn(sessions)) > 0 {
+		if nodes.Works(members) && isInUse(v) {
 			out.InUse++
 		}
 	}
 	return out, nil
 }
 
-// presenceHere tells another node whether this one stays.
-func (b *Backend) presenceHere(context.Context) (linger.Presence, error) {
-	return b.leaving.Presence(time.Now()), nil
+// PresenceHere tells another node whether this one stays.
+func (m *Manager) PresenceHere(context.Context) (linger.Presence, error) {
+	return m.leaving.Presence(time.Now()), nil
 }
 
 // presences asks all other nodes whether they stay. This node is leaving.

@@ -1,8 +1,6 @@
-package admin
+package nodes
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,104 +8,12 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/nodes/tune"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/event"
 )
 
-// tunablesSince is the first version of the catalog's commands that knows catalog.SetTunables.
-const tunablesSince = 5
-
-// files returns the timeouts in the configuration files of the storage nodes, by the nodes' names. Nodes that do not
-// answer, and nodes of an older release, are missing.
-func (b *Backend) files(ctx context.Context) map[string]config.Timeouts {
-	said, _ := calls.AskStorage[config.Timeouts](ctx, b.Cluster, time.Second, "timeouts")
-	all := byName(b.Cluster.State(), said)
-	all[b.Name] = b.Node.Tunables().Timeouts
-	return all
-}
-
-// Tunables implements api.Backend.
-func (b *Backend) Tunables(ctx context.Context) (api.Tunables, error) {
-	return shownTunables(b.Cluster.State().Tunables, b.files(ctx), b.Name), nil
-}
-
-// shownTunables describes the timeouts that are in effect on the node named self, and what is known of the other
-// nodes' configuration files.
-func shownTunables(set catalog.Tunables, files map[string]config.Timeouts, self string) api.Tunables {
-	out := api.Tunables{Version: set.Version, Profile: set.Profile}
-	effective, standard := tune.Of(files[self], set), config.Default().Timeouts
-	for _, t := range config.Tunable() {
-		v := tune.Value(effective, t)
-		x := api.Tunable{Name: t.Key, Value: config.Spell(v), Seconds: v.Seconds(), From: "default", Range: t.Range()}
-		for name, f := range files {
-			if at := tune.Value(f, t); at != tune.Value(files[self], t) {
-				x.Nodes = map[string]string{}
-				for name, f := range files {
-					x.Nodes[name] = config.Spell(tune.Value(f, t))
-				}
-				x.From = "file"
-			} else if name == self && at != tune.Value(standard, t) {
-				x.From = "file"
-			}
-		}
-		out.Timeouts = append(out.Timeouts, setBy(x, set.Of(""), t.Key))
-	}
-	for _, host := range tune.Hosts(set) {
-		for _, s := range set.Of(host) {
-			t, known := tune.Named(s.Key)
-			if !known {
-				continue
-			}
-			out.Timeouts = append(out.Timeouts, setBy(api.Tunable{Name: s.Key, Host: host, Value: config.Spell(s.Value),
-				Seconds: s.Value.Seconds(), Range: t.Range()}, set.Of(host), s.Key))
-		}
-	}
-	out.Contradictions = tune.Contradictions(effective)
-	return out
-}
-
-// setBy adds who has set a timeout for the whole cluster, and when, if somebody has.
-func setBy(x api.Tunable, set []catalog.Tunable, key string) api.Tunable {
-	for _, s := range set {
-		if s.Key == key {
-			x.From, x.By, x.Since = "cluster", s.By, s.Time
-		}
-	}
-	return x
-}
-
-// SetTunables implements api.Backend.
-func (b *Backend) SetTunables(ctx context.Context, request string, s api.SetTunables) (api.Tunables, error) {
-	files := b.files(ctx)
-	for {
-		st := b.Cluster.State()
-		if again, err := b.applied(ctx, request); err != nil {
-			return api.Tunables{}, err
-		} else if again {
-			return shownTunables(st.Tunables, files, b.Name), nil
-		}
-		if err := mayWrite(st, tunablesSince, "a timeout for the whole cluster"); err != nil {
-			return api.Tunables{}, err
-		}
-		change, err := changeTunables(st, files, b.Name, s)
-		if err != nil {
-			return api.Tunables{}, err
-		}
-		change.By = api.Who(ctx)
-		change.Told = event.Event{Kind: event.TimeoutsChanged, Args: event.Args{By: change.By, Did: change.Told}}.Text()
-		err = b.propose(ctx, catalog.Command{Request: request, Time: time.Now(), Body: change})
-		if errors.Is(err, catalog.ErrSeen) && ctx.Err() == nil {
-			continue // somebody else has set timeouts meanwhile, so it is judged again
-		}
-		if err != nil {
-			return api.Tunables{}, err
-		}
-		return shownTunables(b.Cluster.State().Tunables, files, b.Name), nil
-	}
-}
+// This file checks a change of the timeouts, and makes a command of it.
 
 // changeTunables makes a command of what an admin asks for, or returns an error that says why that is not possible.
 // files has the files of all nodes, and self is the node that leads.

@@ -1,4 +1,4 @@
-package admin
+package requests
 
 import (
 	"strings"
@@ -21,19 +21,19 @@ func TestMeant(t *testing.T) {
 	if st, _, err = catalog.Apply(st, 1, entry); err != nil || len(st.Events) != 0 {
 		t.Fatal(st.Events, err)
 	}
-	if got, ok := meant(st, request, "vm1"); !ok || got != id {
+	if got, ok := Meant(st, request, "vm1"); !ok || got != id {
 		t.Error(got, ok)
 	}
-	if got, ok := meant(st, request, "vm2"); ok {
+	if got, ok := Meant(st, request, "vm2"); ok {
 		t.Errorf("a deletion of vm2 means %v", got)
 	}
 	const own = "0123456789abcdef"
 	st.Requests = append(st.Requests, catalog.Request{ID: own + "/" + id.String()}) // as long as an id may be
-	if got, ok := meant(st, own, "vm1"); ok {
+	if got, ok := Meant(st, own, "vm1"); ok {
 		t.Errorf("the id of another call has a deletion mean %v", got)
 	}
 	for _, other := range []string{"", "k", request[1:], request + "k", request + "/" + id.String()} {
-		if got, ok := meant(st, other, "vm1"); ok {
+		if got, ok := Meant(st, other, "vm1"); ok {
 			t.Errorf("%.9s means %v", other, got)
 		}
 	}
@@ -75,7 +75,7 @@ func TestDeletedBefore(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := isDone(st, "k", "vm1"); got != c.want {
+		if got := IsDeleted(st, "k", "vm1"); got != c.want {
 			t.Errorf("%s: %t", name, got)
 		}
 	}

@@ -1,4 +1,4 @@
-package admin
+package nodes
 
 import (
 	"cmp"
@@ -12,11 +12,11 @@ import (
 const usualProfile = "esxi"
 
 // site describes this cluster as package tune needs it for a forecast.
-func (b *Backend) site() tune.Site {
-	st := b.Cluster.State()
-	s := tune.Site{Timeouts: tune.Of(b.Node.Tunables().Timeouts, st.Tunables), Virtual: b.Virtual != "",
+func (m *Manager) site() tune.Site {
+	st := m.cfg.Cluster.State()
+	s := tune.Site{Timeouts: tune.Of(m.cfg.Timeouts(), st.Tunables), Virtual: m.cfg.Virtual != "",
 		Volumes: len(st.Volumes)}
-	for id, votes := range b.Cluster.Voters() {
+	for id, votes := range m.cfg.Cluster.Voters() {
 		switch {
 		case !votes:
 		case st.Nodes[id].Witness:
@@ -29,12 +29,12 @@ func (b *Backend) site() tune.Site {
 }
 
 // Forecast implements api.Backend.
-func (b *Backend) Forecast(_ context.Context, profile string) (api.Forecast, error) {
-	p, ok := tune.ProfileNamed(cmp.Or(profile, b.Cluster.State().Tunables.Profile, usualProfile))
+func (m *Manager) Forecast(_ context.Context, profile string) (api.Forecast, error) {
+	p, ok := tune.ProfileNamed(cmp.Or(profile, m.cfg.Cluster.State().Tunables.Profile, usualProfile))
 	if !ok {
 		return api.Forecast{}, unknownProfile(profile)
 	}
-	return forecast(b.site(), p), nil
+	return forecast(m.site(), p), nil
 }
 
 func forecast(site tune.Site, p tune.Profile) api.Forecast {

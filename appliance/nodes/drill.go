@@ -1,4 +1,4 @@
-package admin
+package nodes
 
 import (
 	"context"
@@ -17,15 +17,15 @@ import (
 var failures = map[string]tune.Failure{drill.Process: tune.Process, drill.Hang: tune.Hang}
 
 // PlanDrill implements api.Backend.
-func (b *Backend) PlanDrill(ctx context.Context, kind string) (api.DrillPlan, error) {
+func (m *Manager) PlanDrill(ctx context.Context, kind string) (api.DrillPlan, error) {
 	if why, hint := drill.Known(kind); why != "" {
 		return api.DrillPlan{}, api.Errorf(api.ErrInvalid, hint, "%s", why)
 	}
-	s, err := b.Status(ctx)
+	s, err := m.cfg.Status(ctx)
 	if err != nil {
 		return api.DrillPlan{}, err
 	}
-	return planDrill(kind, s, b.site(), b.Cluster.State().Tunables.Profile, managed(os.Getenv, os.Getpid())), nil
+	return planDrill(kind, s, m.site(), m.cfg.Cluster.State().Tunables.Profile, managed(os.Getenv, os.Getpid())), nil
 }
 
 // managed tells whether a service manager has started this very process, not only a shell in which it was typed
@@ -62,12 +62,12 @@ func planDrill(kind string, s api.Status, site tune.Site, profile string, manage
 const soon = 300 * time.Millisecond
 
 // Drill implements api.Backend.
-func (b *Backend) Drill(ctx context.Context, _ string, d api.Drill) (api.DrillPlan, error) {
-	plan, err := b.PlanDrill(ctx, d.Kind)
+func (m *Manager) Drill(ctx context.Context, _ string, d api.Drill) (api.DrillPlan, error) {
+	plan, err := m.PlanDrill(ctx, d.Kind)
 	if err != nil {
 		return plan, err
 	}
-	if self := b.Name; d.Leader != self {
+	if self := m.cfg.Name; d.Leader != self {
 		return plan, api.Errorf(api.ErrConflict, "begin anew", "%s leads now, not %s", self, d.Leader)
 	}
 	if len(plan.Refused) > 0 {
@@ -78,18 +78,18 @@ func (b *Backend) Drill(ctx context.Context, _ string, d api.Drill) (api.DrillPl
 	if fail == nil {
 		return plan, api.Errorf(api.ErrInvalid, "pmsapp hand-over", "a drill cannot make that kind of failure")
 	}
-	b.Log.Warn("this node will fail in a moment, because an admin has started a drill", "kind", d.Kind)
+	m.cfg.Log.Warn("this node will fail in a moment, because an admin has started a drill", "kind", d.Kind)
 	time.AfterFunc(soon, func() {
 		if err := fail(); err != nil {
-			b.Log.Error("this node could not make itself fail for a drill", "err", err)
+			m.cfg.Log.Error("this node could not make itself fail for a drill", "err", err)
 		}
 	})
 	return plan, nil
 }
 
 // DrillDone implements api.Backend.
-func (b *Backend) DrillDone(ctx context.Context, _ string, r api.DrillResult) error {
-	b.EventLog.Add(drillEvent(r, api.Who(ctx)))
+func (m *Manager) DrillDone(ctx context.Context, _ string, r api.DrillResult) error {
+	m.cfg.EventLog.Add(drillEvent(r, api.Who(ctx)))
 	return nil
 }
 

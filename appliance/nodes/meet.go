@@ -1,4 +1,4 @@
-package admin
+package nodes
 
 import (
 	"context"
@@ -9,10 +9,10 @@ import (
 )
 
 // Meet implements api.Backend.
-func (b *Backend) Meet(ctx context.Context, m api.Meeting) error {
-	me := b.Cluster.State().Nodes[b.Cluster.Self()].Address
-	if me == "" && len(b.Cluster.LookedFor()) > 0 { // this node has just started, and no leader has told it the catalog
-		me = b.Cluster.LookedFor()[0]
+func (m *Manager) Meet(ctx context.Context, where api.Meeting) error {
+	me := m.cfg.Cluster.State().Nodes[m.cfg.Cluster.Self()].Address
+	if known := m.cfg.Cluster.LookedFor(); me == "" && len(known) > 0 {
+		me = known[0] // this node has just started, and no leader has told it the catalog
 	}
 	_, port, err := net.SplitHostPort(me)
 	if err != nil {
@@ -20,7 +20,7 @@ func (b *Backend) Meet(ctx context.Context, m api.Meeting) error {
 			"this node has never met another one")
 	}
 	var addrs []string
-	for _, a := range m.Addresses {
+	for _, a := range where.Addresses {
 		if ip, err := netip.ParseAddr(a); err == nil {
 			// All nodes have the same port, unless the configuration says otherwise.
 			a = net.JoinHostPort(ip.String(), port)
@@ -33,7 +33,7 @@ func (b *Backend) Meet(ctx context.Context, m api.Meeting) error {
 	if len(addrs) == 0 {
 		return api.Errorf(api.ErrInvalid, "name the new address of each node that is missing", "no address was given")
 	}
-	if err := b.Cluster.Meet(ctx, addrs); err != nil {
+	if err := m.cfg.Cluster.Meet(ctx, addrs); err != nil {
 		return api.Errorf(api.ErrConflict, "look up the node's address on its console, and whether pmsapp runs there",
 			"%v", err)
 	}

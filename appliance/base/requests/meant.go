@@ -1,4 +1,4 @@
-package admin
+package requests
 
 import (
 	"context"
@@ -23,18 +23,18 @@ import (
 // them is repeated, it must not delete the volume again. So before a volume is restored, that is recorded, too. In
 // State.Requests the newest record is the last one, so the order tells which calls came before the restore.
 
-// mean records that in the call with this request id, name stands for the thing with this id.
-func (b *Backend) mean(ctx context.Context, request, name string, id ids.ID) error {
-	_, _, err := calls.Propose(ctx, b.Cluster, catalog.Command{Request: meaning(request, name) + id.String(),
+// Mean records that in the call with this request id, name stands for the thing with this id.
+func (p Proposer) Mean(ctx context.Context, request, name string, id ids.ID) error {
+	_, _, err := calls.Propose(ctx, p.Cluster, catalog.Command{Request: meaning(request, name) + id.String(),
 		Body: catalog.AddEvents{}}, nil)
 	return err
 }
 
 // meaning returns the beginning of a record's id. The id of the thing follows.
-func meaning(request, name string) string { return step(request, "means "+name) + "/" }
+func meaning(request, name string) string { return Step(request, "means "+name) + "/" }
 
-// meant returns the thing for which name stood when the same call came before. It returns false if the call is new.
-func meant(st *catalog.State, request, name string) (ids.ID, bool) {
+// Meant returns the thing for which name stood when the same call came before. It returns false if the call is new.
+func Meant(st *catalog.State, request, name string) (ids.ID, bool) {
 	if request == "" {
 		return ids.ID{}, false
 	}
@@ -53,9 +53,9 @@ func meant(st *catalog.State, request, name string) (ids.ID, bool) {
 // with a line feed, so none of them has such a record.
 func restored(v ids.Volume) string { return meaning("a restore\n", v.String()) }
 
-// recordRestore records that a deleted volume is about to be restored.
-func (b *Backend) recordRestore(ctx context.Context, t catalog.Trashed) error {
-	_, _, err := calls.Propose(ctx, b.Cluster, catalog.Command{Request: restoreRecord(t), Body: catalog.AddEvents{}},
+// RecordRestore records that a deleted volume is about to be restored.
+func (p Proposer) RecordRestore(ctx context.Context, t catalog.Trashed) error {
+	_, _, err := calls.Propose(ctx, p.Cluster, catalog.Command{Request: restoreRecord(t), Body: catalog.AddEvents{}},
 		nil)
 	return err
 }
@@ -65,11 +65,11 @@ func restoreRecord(t catalog.Trashed) string {
 	return restored(t.Volume.ID) + fmt.Sprintf("%032x", t.Since)
 }
 
-// isDone tells whether a call that deletes a volume is repeated, and somebody has restored the volume since. Then there
-// is nothing left to do, even if the volume is in the trash again, because another call has deleted it. A restore that
-// was recorded but has failed does not count: the volume is still in the trash by the same deletion.
-func isDone(st *catalog.State, request, name string) bool {
-	id, again := meant(st, request, name)
+// IsDeleted tells whether a call that deletes a volume is repeated, and somebody has restored the volume since. Then
+// there is nothing left to do, even if the volume is in the trash again, because another call has deleted it. A restore
+// that was recorded but has failed does not count: the volume is still in the trash by the same deletion.
+func IsDeleted(st *catalog.State, request, name string) bool {
+	id, again := Meant(st, request, name)
 	if !again {
 		return false
 	}

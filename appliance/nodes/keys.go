@@ -1,4 +1,4 @@
-package admin
+package nodes
 
 import (
 	"bytes"
@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -16,13 +17,14 @@ import (
 const tokenValid = time.Hour
 
 // NewToken implements api.Backend. A call that is repeated, because its answer was lost, returns the same token.
-func (b *Backend) NewToken(ctx context.Context, request string, t api.NewToken) (api.Token, error) {
-	text, digest := b.Cluster.JoinToken(request)
+func (m *Manager) NewToken(ctx context.Context, request string, t api.NewToken) (api.Token, error) {
+	text, digest := m.cfg.Cluster.JoinToken(request)
 	token := catalog.Token{Digest: digest, Witness: t.Witness, Expires: time.Now().Add(tokenValid).Round(time.Second)}
-	if err := b.propose(ctx, catalog.Command{Request: request, Body: catalog.AddToken{Token: token}}); err != nil {
+	add := catalog.Command{Request: request, Body: catalog.AddToken{Token: token}}
+	if err := m.cfg.Requests.Propose(ctx, add); err != nil {
 		return api.Token{}, err
 	}
-	for _, had := range b.Cluster.State().Tokens { // the first call may have made it
+	for _, had := range m.cfg.Cluster.State().Tokens { // the first call may have made it
 		if bytes.Equal(had.Digest, digest) {
 			return api.Token{Token: text, ID: had.ID(), Expires: had.Expires}, nil
 		}
@@ -32,8 +34,8 @@ func (b *Backend) NewToken(ctx context.Context, request string, t api.NewToken) 
 }
 
 // JoinTokens implements api.Backend.
-func (b *Backend) JoinTokens(context.Context) ([]api.JoinToken, error) {
-	return joinTokens(b.Cluster.State()), nil
+func (m *Manager) JoinTokens(context.Context) ([]api.JoinToken, error) {
+	return joinTokens(m.cfg.Cluster.State()), nil
 }
 
 func joinTokens(st *catalog.State) []api.JoinToken {
@@ -52,9 +54,9 @@ func joinTokens(st *catalog.State) []api.JoinToken {
 }
 
 // EndJoinToken implements api.Backend. id is one that JoinTokens returns.
-func (b *Backend) EndJoinToken(ctx context.Context, request, id string) error {
-	st := b.Cluster.State()
-	if err := mayWrite(st, catalog.KeysSince, "the end of a join token"); err != nil {
+func (m *Manager) EndJoinToken(ctx context.Context, request, id string) error {
+	st := m.cfg.Cluster.State()
+	if err := requests.MayWrite(st, catalog.KeysSince, "the end of a join token"); err != nil {
 		return err
 	}
 	var digest []byte
@@ -64,25 +66,25 @@ func (b *Backend) EndJoinToken(ctx context.Context, request, id string) error {
 		}
 	}
 	if digest == nil {
-		if again, err := b.applied(ctx, request); again || err != nil {
+		if again, err := m.cfg.Requests.Applied(ctx, request); again || err != nil {
 			return err
 		}
 		return catalog.ErrNoToken
 	}
-	return b.propose(ctx, catalog.Command{Request: request, Body: catalog.EndToken{Digest: digest}})
+	return m.cfg.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.EndToken{Digest: digest}})
 }
 
 // Certificate implements api.Backend.
-func (b *Backend) Certificate(context.Context) (api.Certificate, error) {
-	return api.Certificate{Node: b.Name, SHA256: b.Cluster.WebFingerprint()}, nil
+func (m *Manager) Certificate(context.Context) (api.Certificate, error) {
+	return api.Certificate{Node: m.cfg.Name, SHA256: m.cfg.Cluster.WebFingerprint()}, nil
 }
 
 // Keys implements api.Backend.
-func (b *Backend) Keys(context.Context) (api.Keys, error) { return keysOf(b.Cluster.State()), nil }
+func (m *Manager) Keys(context.Context) (api.Keys, error) { return keysOf(m.cfg.Cluster.State()), nil }
 
 func keysOf(st *catalog.State) api.Keys {
 	out := api.Keys{Changing: st.Keys.Change != nil || st.Traffic.Outdated == catalog.ByKeys,
-		Waits: keysWaitFor(st), Exposed: st.Keys.Exposed}
+		Waits: KeysWaitFor(st), Exposed: st.Keys.Exposed}
 	if out.Waits == nil {
 		out.Waits = []string{}
 	}
@@ -92,10 +94,10 @@ func keysOf(st *catalog.State) api.Keys {
 	return out
 }
 
-// keysWaitFor names the nodes for which a change of keys waits. If a machine has joined a short time ago and has not
+// KeysWaitFor names the nodes for which a change of keys waits. If a machine has joined a short time ago and has not
 // started yet, only that machine is named. The other nodes get their new keys after it has started, or after
 // cluster.JoinWait.
-func keysWaitFor(st *catalog.State) []string {
+func KeysWaitFor(st *catalog.State) []string {
 	if joining := st.Joining(time.Now().Add(-cluster.JoinWait)); st.Keys.Change != nil && len(joining) > 0 {
 		return joining
 	}
@@ -103,19 +105,19 @@ func keysWaitFor(st *catalog.State) []string {
 }
 
 // ChangeKeys implements api.Backend. If a change is in progress already, it goes on.
-func (b *Backend) ChangeKeys(ctx context.Context, request string) (api.Keys, error) {
-	if err := mayWrite(b.Cluster.State(), catalog.KeysSince, "a change of the nodes' keys"); err != nil {
+func (m *Manager) ChangeKeys(ctx context.Context, request string) (api.Keys, error) {
+	if err := requests.MayWrite(m.cfg.Cluster.State(), catalog.KeysSince, "a change of the nodes' keys"); err != nil {
 		return api.Keys{}, err
 	}
-	if away := withoutNewKeys(b.Cluster.State(), b.Cluster.Opinions(), b.Cluster.Voters()); len(away) > 0 {
+	if away := withoutNewKeys(m.cfg.Cluster.State(), m.cfg.Cluster.Opinions(), m.cfg.Cluster.Voters()); len(away) > 0 {
 		return api.Keys{}, api.Errorf(api.ErrConflict, "pmsapp cluster wait ends when all nodes are there; only if "+
 			"one is dead and never comes back, remove it: pmsapp node remove NAME",
 			"the change of keys needs every node, and does not reach %s", strings.Join(away, ", "))
 	}
-	if err := b.propose(ctx, catalog.Command{Request: request, Body: catalog.ChangeKeys{}}); err != nil {
+	if err := m.cfg.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.ChangeKeys{}}); err != nil {
 		return api.Keys{}, err
 	}
-	return keysOf(b.Cluster.State()), nil
+	return keysOf(m.cfg.Cluster.State()), nil
 }
 
 // withoutNewKeys names the nodes that could not take part if a change of keys began now. A change that is in progress

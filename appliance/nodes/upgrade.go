@@ -1,4 +1,4 @@
-package admin
+package nodes
 
 import (
 	"context"
@@ -9,8 +9,8 @@ import (
 )
 
 // Upgrade implements api.Backend.
-func (b *Backend) Upgrade(context.Context) (api.Upgrade, error) {
-	st := b.Cluster.State()
+func (m *Manager) Upgrade(context.Context) (api.Upgrade, error) {
+	st := m.cfg.Cluster.State()
 	u := api.Upgrade{Finished: st.Upgraded >= catalog.Version, Waits: st.TooOld(catalog.Version),
 		Version: max(catalog.Base, st.Upgraded), Nodes: map[string]int{}}
 	for _, n := range st.Nodes {
@@ -21,19 +21,19 @@ func (b *Backend) Upgrade(context.Context) (api.Upgrade, error) {
 
 // FinishUpgrade implements api.Backend. From then on the catalog may contain what the previous release does not know,
 // and no node can go back to that release.
-func (b *Backend) FinishUpgrade(ctx context.Context, request string) (api.Upgrade, error) {
-	st := b.Cluster.State()
+func (m *Manager) FinishUpgrade(ctx context.Context, request string) (api.Upgrade, error) {
+	st := m.cfg.Cluster.State()
 	if st.Upgraded >= catalog.Version {
 		return api.Upgrade{Finished: true}, nil
 	}
 	if old := st.TooOld(catalog.Version); len(old) > 0 {
 		return api.Upgrade{Waits: old}, api.Upgrade{Waits: old}.MayFinish()
 	}
-	if err := b.propose(ctx, catalog.Command{Request: request,
+	if err := m.cfg.Requests.Propose(ctx, catalog.Command{Request: request,
 		Body: catalog.FinishUpgrade{To: catalog.Version}}); err != nil {
 		return api.Upgrade{}, err
 	}
-	b.EventLog.Add(event.Event{Kind: event.UpgradeFinished})
-	b.encryption.Await(ctx)
+	m.cfg.EventLog.Add(event.Event{Kind: event.UpgradeFinished})
+	m.cfg.AwaitEncryption(ctx)
 	return api.Upgrade{Finished: true}, nil
 }

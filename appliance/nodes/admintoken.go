@@ -1,0 +1,25 @@
+package nodes
+
+import (
+	"context"
+
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+)
+
+// adminSince is the first version of the catalog's commands that knows catalog.SetAdmin.
+const adminSince = 4
+
+// SetAdmin implements api.Backend.
+func (m *Manager) SetAdmin(ctx context.Context, request string, digest []byte) error {
+	if err := requests.MayWrite(m.cfg.Cluster.State(), adminSince, "another admin token"); err != nil {
+		return err
+	}
+	set := catalog.Command{Request: request, Body: catalog.SetAdmin{Digest: digest}}
+	if err := m.cfg.Requests.Propose(ctx, set); err != nil {
+		return err
+	}
+	m.cfg.EventLog.Add(event.Event{Kind: event.AdminTokenChanged})
+	return nil
+}

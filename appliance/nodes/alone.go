@@ -1,0 +1,28 @@
+package nodes
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/nodes/survivor"
+)
+
+// GoAlone implements api.Backend.
+func (m *Manager) GoAlone(ctx context.Context, g api.GoAlone) (api.Alone, error) {
+	n := survivor.Node{Name: m.cfg.Name, Cluster: m.cfg.Cluster, Disks: m.cfg.Disks, Status: m.cfg.Controller.Status,
+		Event: m.cfg.EventLog.Add}
+	if m.cfg.VirtualIsBound {
+		n.Virtual = m.cfg.Virtual
+	}
+	return n.GoAlone(ctx, g)
+}
+
+// NoLeaderHint says what to do when the leader cannot be asked.
+func (m *Manager) NoLeaderHint() string {
+	hint := ""
+	if m.cfg.Cluster.Leader().IsZero() {
+		hint = survivor.Hint(m.cfg.Cluster.Voters(), m.cfg.Cluster.Self(), m.cfg.Cluster.Witness())
+	}
+	return cmp.Or(hint, "repeat the command in a few seconds; pmsapp status tells more")
+}

@@ -1,0 +1,90 @@
+package nodes
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/nodes/linger"
+	"github.com/pmsapp/pmsapp/appliance/nodes/survivor"
+	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/twonodes"
+	"github.com/pmsapp/pmsapp/replication/controller"
+)
+
+// Cluster is the part of *cluster.Cluster that this package needs.
+type Cluster interface {
+	calls.Cluster
+	Leader() ids.Node
+	Voters() map[ids.Node]bool
+	Witness() bool
+
+	RemoveNode(ctx context.Context, request string, n ids.Node) error
+	GoAlone(context.Context, cluster.Alone) (twonodes.Plan, error)
+	Meet(ctx context.Context, addrs []string) error
+	LookedFor() []string
+
+	JoinToken(request string) (text string, digest []byte)
+	WebFingerprint() string
+}
+
+// Controller is the part of *controller.Controller that this package needs.
+type Controller interface {
+	Status() controller.Status
+	HandOver(ctx context.Context, to ids.Node) error
+	RemoveNode(n ids.Node, remove func() (decided bool, err error)) error
+}
+
+// Config has what a Manager needs of its node. The functions are safe for concurrent use.
+type Config struct {
+	Name           string // the name of this node
+	Virtual        string // virtual.portal of the configuration; empty: there is no virtual address
+	VirtualIsBound bool   // the leader puts the virtual address on an interface
+
+	Cluster    Cluster
+	Controller Controller
+	Requests   requests.Proposer
+	Disks      survivor.Disks
+	EventLog   interface{ Add(event.Event) }
+	Log        *slog.Logger
+
+	// Named finds a node by its name or id.
+	Named func(name string) (catalog.Node, error)
+	// Facts returns what this node knows of the cluster. The answers of the other nodes may be a moment old, whereas
+	// FreshFacts asks them anew.
+	Facts, FreshFacts func(context.Context) health.Facts
+	Status            func(context.Context) (api.Status, error)
+	// Timeouts returns the timeouts in this node's configuration file.
+	Timeouts func() config.Timeouts
+	// InUse asks the nodes for their sessions. Its result tells whether a host is logged in that can use a volume.
+	InUse func(context.Context, *catalog.State) func(catalog.Volume) bool
+
+	// MayGiveUp returns an error if a node may have all that is left of a volume, which the catalog does not know.
+	MayGiveUp func(catalog.Node) error
+	// WasReplaced tells whether the replacement of a node with this name has removed it.
+	WasReplaced func(st *catalog.State, name string) bool
+	// KeepChosen records that an admin has named the leader, so that the leadership does not move by itself.
+	KeepChosen func(context.Context)
+	// AwaitEncryption waits for a moment until the traffic between nodes is encrypted, if it is to be.
+	AwaitEncryption func(context.Context)
+
+	// CloseVolumes makes all volumes finish their I/O, and stops serving them. Stop ends this node a moment later.
+	CloseVolumes func(context.Context)
+	Stop         func()
+}
+
+// Manager carries out the calls of the API about nodes. Its methods are safe for concurrent use.
+type Manager struct {
+	cfg     Config
+	leaving linger.Note // whether this node is about to stop
+}
+
+// New returns the Manager of a node.
+func New(c Config) *Manager { return &Manager{cfg: c} }

@@ -1,0 +1,148 @@
+package nodes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// This file says why a node cannot be removed, and what the admin can do about it.
+
+// mayLoseVote refuses to remove a node if no node could lead without it, because too many of the remaining votes are
+// away, or no storage node is left.
+func mayLoseVote(f health.Facts, id ids.Node) error {
+	n, _ := f.Node(id)
+	node := n.Name
+	then := f.Outlook().Removed(node)
+	if n.State == health.Dead || !then.Look().Leaderless {
+		return nil // the vote of a dead node does not help anyway
+	}
+	isIt := func(name string) bool { return name == node }
+	away := slices.DeleteFunc(f.VotersAway(), isIt)
+	all, alive := then.Votes()
+	if bad := slices.DeleteFunc(f.FaultyNodes(), isIt); len(away) == 0 && len(bad) > 0 {
+		return api.Errorf(api.ErrConflict, "pmsapp status tells what to do about "+say.Listed(bad, "and"),
+			"%s is needed while the state %s of %s not work: without it no node could be elected, and all hosts would "+
+				"wait", node, say.Plural(bad, "directory", "directories"),
+			say.Listed(bad, "and")+say.Plural(bad, " does", " do"))
+	}
+	if len(away) == 0 {
+		return api.Errorf(api.ErrConflict, "join another storage node first: pmsapp node token",
+			"without %s no node could serve volumes", node)
+	}
+	return api.Errorf(api.ErrConflict, fmt.Sprintf("start %s first; one that never comes back can be removed instead: "+
+		"pmsapp node remove %s", say.Listed(away, "and"), away[0]),
+		"%s is needed while %s %s away: without it %d of %d votes would be there, no node could lead, and all hosts "+
+			"would wait", node, say.Listed(away, "and"), say.Plural(away, "is", "are"), alive, all)
+}
+
+// whyNeeded adds to the catalog's refusal to remove a node what the admin can do about it.
+func (m *Manager) whyNeeded(ctx context.Context, n catalog.Node, err error) error {
+	if !errors.Is(err, catalog.ErrInUse) {
+		return err
+	}
+	return api.Errorf(api.ErrConflict, neededHint(m.cfg.Cluster.State(), m.cfg.Facts(ctx), n),
+		"%s is needed: %v", n.Name, err)
+}
+
+// neededHint says how to remove a node whose replicas are in in-sync sets. If it has the only replica of a volume, it
+// does not help to stop the node. If no node could lead without the node's vote, the node must go on running until it
+// is removed.
+func neededHint(st *catalog.State, f health.Facts, m catalog.Node) string {
+	if wait := whileDrained(st, f, m); wait != "" {
+		return wait
+	}
+	only := func(v catalog.Volume) bool {
+		return len(v.InSync) > 0 && !slices.ContainsFunc(v.InSync, func(p catalog.Place) bool { return p.Node != m.ID })
+	}
+	for _, v := range st.AllVolumes() {
+		if v.Foreign && slices.ContainsFunc(v.InSync, func(p catalog.Place) bool { return p.Node == m.ID }) {
+			return fmt.Sprintf("since the catalog was restored %s waits: have it go on with a replica elsewhere "+
+				"(pmsapp volume force %s), or give it up (%s)", v.Name, inCommands(v), givesUp(v))
+		}
+		if only(v) {
+			return fmt.Sprintf("it has the only copy of %s: start it and drain it (pmsapp node drain %s), or, if it "+
+				"never comes back, go on with an older replica (pmsapp volume force %s) or give the data up (%s)",
+				v.Name, m.Name, inCommands(v), givesUp(v))
+		}
+	}
+	for _, t := range st.Trash {
+		if only(t.Volume) {
+			return fmt.Sprintf("pmsapp volume purge %s gives it up; pmsapp volume restore %s brings it back, and "+
+				"pmsapp node drain %s moves it", t.Volume.Name, t.Volume.Name, m.Name)
+		}
+	}
+	if f.Outlook().Dead(m.Name).Look().Leaderless {
+		return removeRunning(st, m)
+	}
+	return "stop pmsapp there first: its replicas leave the in-sync sets"
+}
+
+// whileDrained says how many replicas a node still has that is being drained. It is empty if the node is not drained,
+// if it has no replica left that can move, or if it does not run. While replicas move, the node must not be stopped:
+// their volumes may have no other copy yet.
+func whileDrained(st *catalog.State, f health.Facts, m catalog.Node) string {
+	if n, _ := f.Node(m.ID); !m.Draining || n.State != health.Alive {
+		return ""
+	}
+	var left []string
+	for _, v := range st.AllVolumes() {
+		if !v.Foreign && catalog.HasNode(v.Replicas, m.ID) {
+			left = append(left, v.Name)
+		}
+	}
+	if len(left) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("wait, and let %s run: it is being drained, and %d %s left there; pmsapp node drain %s waits "+
+		"until it is empty", m.Name, len(left), say.Plural(left, "replica is", "replicas are"), m.Name)
+}
+
+// removeRunning says how to remove a node that must not be stopped before, because the cluster needs its vote.
+func removeRunning(st *catalog.State, m catalog.Node) string {
+	var steps, volumes []string
+	deleted := "" // says what the ids among the volumes stand for
+	for _, v := range st.AllVolumes() {
+		if catalog.HasNode(v.Replicas, m.ID) {
+			if v.Hidden != nil {
+				deleted += fmt.Sprintf(". %s is the id of volume %s, which is deleted and kept for its clones", v.ID,
+					v.Name)
+			}
+			volumes = append(volumes, inCommands(v))
+			steps = append(steps, fmt.Sprintf("pmsapp volume replica remove %s --node %s", inCommands(v), m.Name))
+		}
+	}
+	if len(volumes) > say.MostNamed { // all are named, because no list has those that are only kept for their clones
+		steps = []string{fmt.Sprintf("pmsapp volume replica remove V --node %s for each volume V of %s", m.Name,
+			strings.Join(volumes, " "))}
+	}
+	steps = append(steps, "pmsapp node remove "+m.Name)
+	return fmt.Sprintf("do not stop %s: without its vote no node could lead, and all hosts would wait. While it runs, "+
+		"type %s. Or let another node join first: pmsapp node token%s", m.Name, strings.Join(steps, ", then "), deleted)
+}
+
+// inCommands returns what a command has to call a volume. A deleted volume that is kept for its clones is found only by
+// its id, because another volume may have its name.
+func inCommands(v catalog.Volume) string {
+	if v.Hidden != nil {
+		return v.ID.String()
+	}
+	return v.Name
+}
+
+// givesUp returns the commands that give up the data of a volume that is not served.
+func givesUp(v catalog.Volume) string {
+	if v.Hidden != nil {
+		return fmt.Sprintf("pmsapp volume purge %s --flatten", v.ID)
+	}
+	return fmt.Sprintf("pmsapp volume withdraw %s, if it is exported, and pmsapp volume delete %s --purge", v.Name,
+		v.Name)
+}

@@ -1,0 +1,113 @@
+package nodes
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// RemoveNode implements api.Backend.
+func (m *Manager) RemoveNode(ctx context.Context, request, name string) error {
+	st := m.cfg.Cluster.State()
+	id, again := requests.Meant(st, request, "node "+name)
+	n := st.Nodes[ids.Node(id)]
+	if !again {
+		var err error
+		if n, err = m.cfg.Named(name); err != nil {
+			return m.unlessReplaced(st, name, err)
+		}
+		id = ids.ID(n.ID)
+	}
+	if err := m.mayRemove(ctx, n, again); err != nil {
+		return err
+	}
+	if err := m.cfg.Requests.Mean(ctx, request, "node "+name, id); err != nil { // recording it again changes nothing
+		return err
+	}
+	command, _, err := m.cfg.Requests.ID(ctx, request)
+	if err != nil {
+		return err
+	}
+	if err := m.cfg.Controller.RemoveNode(ids.Node(id), func() (decided bool, err error) {
+		// Raft may still have the node, even if the catalog has not. If the caller gives up, the removal goes on,
+		// because its outcome has to be known.
+		err = m.cfg.Cluster.RemoveNode(context.WithoutCancel(ctx), command, ids.Node(id))
+		return !errors.Is(err, cluster.ErrUnknown), err
+	}); err != nil {
+		return m.whyNeeded(ctx, n, err)
+	}
+	m.forgetServer(ctx, ids.Node(id))
+	return nil
+}
+
+// MayRemoveNode implements api.Backend.
+func (m *Manager) MayRemoveNode(ctx context.Context, name string) error {
+	n, err := m.cfg.Named(name)
+	if err != nil {
+		return m.unlessReplaced(m.cfg.Cluster.State(), name, err)
+	}
+	if err := m.mayRemove(ctx, n, false); err != nil {
+		return err
+	}
+	return m.whyNeeded(ctx, n, m.cfg.Controller.RemoveNode(n.ID, func() (decided bool, err error) {
+		return true, m.cfg.Cluster.State().Rehearse(time.Now(), catalog.RemoveNode{Node: n.ID})
+	}))
+}
+
+// unlessReplaced returns the error for a node that is not found, unless its replacement has removed it. Scripts remove
+// a node after they have replaced it.
+func (m *Manager) unlessReplaced(st *catalog.State, name string, err error) error {
+	if m.cfg.WasReplaced(st, name) {
+		return nil
+	}
+	return err
+}
+
+// leaveWait is how long a removal waits until replicas that were removed a moment ago have left the in-sync sets.
+const leaveWait = 15 * time.Second
+
+// mayRemove returns an error if a node must not be removed. again says that the removal has begun already.
+func (m *Manager) mayRemove(ctx context.Context, n catalog.Node, again bool) error {
+	if n.ID == m.cfg.Cluster.Self() {
+		return api.Errorf(api.ErrConflict, "pmsapp leader transfer first", "%s leads", n.Name)
+	}
+	await.Within(ctx, leaveWait, func() bool { return !replicasLeave(m.cfg.Cluster.State(), n.ID) })
+	if !again {
+		if err := mayLoseVote(m.cfg.Facts(ctx), n.ID); err != nil {
+			return err
+		}
+	}
+	return m.cfg.MayGiveUp(n)
+}
+
+// replicasLeave tells whether replicas of a node are about to leave in-sync sets, because an admin has removed them a
+// moment ago. Until then the node cannot be removed. Replicas that move to another node do not count: that may take
+// hours.
+func replicasLeave(st *catalog.State, n ids.Node) bool {
+	return slices.ContainsFunc(st.AllVolumes(), func(v catalog.Volume) bool {
+		return catalog.HasNode(v.InSync, n) && slices.ContainsFunc(v.Leaving, func(l catalog.Leave) bool {
+			return l.Node == n && l.For.IsZero()
+		})
+	})
+}
+
+// forgetServer makes the leader serve the volumes that a node was to serve which is not in the cluster any more. If
+// that fails, a warning says what to do.
+func (m *Manager) forgetServer(ctx context.Context, node ids.Node) {
+	for id, v := range m.cfg.Cluster.State().Volumes {
+		if v.Server != node {
+			continue
+		}
+		if err := m.cfg.Requests.Propose(ctx, catalog.Command{Body: catalog.SetServer{Volume: id}}); err != nil {
+			m.cfg.Log.Warn("it could not be recorded that the leader serves a volume now", "volume", v.Name, "err", err)
+		}
+	}
+}

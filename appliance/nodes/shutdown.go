@@ -1,0 +1,30 @@
+package nodes
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+)
+
+// ShutdownCluster implements api.Backend. It closes all volumes first, so that the nodes can be started again in any
+// order.
+func (m *Manager) ShutdownCluster(ctx context.Context, _ string) error {
+	m.cfg.CloseVolumes(ctx)
+	_, failed := calls.Ask[struct{}](ctx, m.cfg.Cluster, 5*time.Second, calls.Others(m.cfg.Cluster), "stop", struct{}{})
+	m.cfg.Stop()
+	if len(failed) == 0 {
+		return nil
+	}
+	var who []string
+	for id, err := range failed {
+		who = append(who, fmt.Sprintf("node %s could not be told: %v", m.cfg.Cluster.State().Nodes[id].Name, err))
+	}
+	slices.Sort(who)
+	return api.Errorf(api.ErrInternal, "stop them there", "all volumes are closed, this node stops, but: %s",
+		strings.Join(who, "; "))
+}

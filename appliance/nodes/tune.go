@@ -1,0 +1,109 @@
+package nodes
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/nodes/tune"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+)
+
+// tunablesSince is the first version of the catalog's commands that knows catalog.SetTunables.
+const tunablesSince = 5
+
+// files returns the timeouts in the configuration files of the storage nodes, by the nodes' names. Nodes that do not
+// answer, and nodes of an older release, are missing.
+func (m *Manager) files(ctx context.Context) map[string]config.Timeouts {
+	said, _ := calls.AskStorage[config.Timeouts](ctx, m.cfg.Cluster, time.Second, "timeouts")
+	all := map[string]config.Timeouts{m.cfg.Name: m.cfg.Timeouts()}
+	for id, timeouts := range said {
+		all[m.cfg.Cluster.State().Nodes[id].Name] = timeouts
+	}
+	return all
+}
+
+// Tunables implements api.Backend.
+func (m *Manager) Tunables(ctx context.Context) (api.Tunables, error) {
+	return shownTunables(m.cfg.Cluster.State().Tunables, m.files(ctx), m.cfg.Name), nil
+}
+
+// shownTunables describes the timeouts that are in effect on the node named self, and what is known of the other
+// nodes' configuration files.
+func shownTunables(set catalog.Tunables, files map[string]config.Timeouts, self string) api.Tunables {
+	out := api.Tunables{Version: set.Version, Profile: set.Profile}
+	effective, standard := tune.Of(files[self], set), config.Default().Timeouts
+	for _, t := range config.Tunable() {
+		v := tune.Value(effective, t)
+		x := api.Tunable{Name: t.Key, Value: config.Spell(v), Seconds: v.Seconds(), From: "default", Range: t.Range()}
+		for name, f := range files {
+			if at := tune.Value(f, t); at != tune.Value(files[self], t) {
+				x.Nodes = map[string]string{}
+				for name, f := range files {
+					x.Nodes[name] = config.Spell(tune.Value(f, t))
+				}
+				x.From = "file"
+			} else if name == self && at != tune.Value(standard, t) {
+				x.From = "file"
+			}
+		}
+		out.Timeouts = append(out.Timeouts, setBy(x, set.Of(""), t.Key))
+	}
+	for _, host := range tune.Hosts(set) {
+		for _, s := range set.Of(host) {
+			t, known := tune.Named(s.Key)
+			if !known {
+				continue
+			}
+			out.Timeouts = append(out.Timeouts, setBy(api.Tunable{Name: s.Key, Host: host, Value: config.Spell(s.Value),
+				Seconds: s.Value.Seconds(), Range: t.Range()}, set.Of(host), s.Key))
+		}
+	}
+	out.Contradictions = tune.Contradictions(effective)
+	return out
+}
+
+// setBy adds who has set a timeout for the whole cluster, and when, if somebody has.
+func setBy(x api.Tunable, set []catalog.Tunable, key string) api.Tunable {
+	for _, s := range set {
+		if s.Key == key {
+			x.From, x.By, x.Since = "cluster", s.By, s.Time
+		}
+	}
+	return x
+}
+
+// SetTunables implements api.Backend.
+func (m *Manager) SetTunables(ctx context.Context, request string, s api.SetTunables) (api.Tunables, error) {
+	files := m.files(ctx)
+	for {
+		st := m.cfg.Cluster.State()
+		if again, err := m.cfg.Requests.Applied(ctx, request); err != nil {
+			return api.Tunables{}, err
+		} else if again {
+			return shownTunables(st.Tunables, files, m.cfg.Name), nil
+		}
+		if err := requests.MayWrite(st, tunablesSince, "a timeout for the whole cluster"); err != nil {
+			return api.Tunables{}, err
+		}
+		change, err := changeTunables(st, files, m.cfg.Name, s)
+		if err != nil {
+			return api.Tunables{}, err
+		}
+		change.By = api.Who(ctx)
+		change.Told = event.Event{Kind: event.TimeoutsChanged, Args: event.Args{By: change.By, Did: change.Told}}.Text()
+		err = m.cfg.Requests.Propose(ctx, catalog.Command{Request: request, Time: time.Now(), Body: change})
+		if errors.Is(err, catalog.ErrSeen) && ctx.Err() == nil {
+			continue // somebody else has set timeouts meanwhile, so it is judged again
+		}
+		if err != nil {
+			return api.Tunables{}, err
+		}
+		return shownTunables(m.cfg.Cluster.State().Tunables, files, m.cfg.Name), nil
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/monitor"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -68,7 +69,11 @@ func TestFlattensGoOn(t *testing.T) {
 func TestFailedFlatten(t *testing.T) {
 	st, _, web := template()
 	f := flattening(controller.VolumeStatus{Flatten: &mirror.FlattenStatus{Total: 8}, FlattenErr: "no space"})
-	if all := replicaTasks(st, web, nil, api.Volume{Flatten: f}); len(all) != 1 || all[0].State != "failed" ||
+	list := monitor.TaskList{State: func() *catalog.State { return st },
+		Volumes: func(*catalog.State) []monitor.Volume {
+			return []monitor.Volume{{Volume: web, Shown: api.Volume{Flatten: f}}}
+		}}
+	if all, _ := list.Tasks(t.Context()); len(all) != 1 || all[0].State != "failed" ||
 		all[0].Why != "no space" {
 		t.Errorf("%+v", all)
 	}

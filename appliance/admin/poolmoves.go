@@ -141,15 +141,3 @@ func showPoolMove(st *catalog.State, v ids.Volume, at catalog.Place, under []con
 	}
 	return out
 }
-
-// poolMoveTasks returns a task for each replica of a volume that moves to another pool of its node.
-func poolMoveTasks(st *catalog.State, v api.Volume) (out []api.Task) {
-	for _, r := range v.Replicas {
-		if m := r.Move; m != nil {
-			out = append(out, paused(st, api.Task{ID: "pool-move." + v.ID + "." + r.Node, Kind: api.TaskMove,
-				Volume: v.Name, Node: r.Node, Pool: m.To, State: m.State, Why: m.Why, Done: m.Done, Total: m.Total,
-				Seconds: -1}))
-		}
-	}
-	return out
-}

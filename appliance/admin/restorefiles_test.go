@@ -108,9 +108,9 @@ func TestRestores(t *testing.T) {
 		if out, err := first.answer(ctx); err != nil || out.Done || out.Bytes != 100 || out.Files.Copied != 50 {
 			t.Fatal("it does not tell how far it is:", out, err)
 		}
-		if task, ok := all.task(v.ID); !ok || task.Done != 50 || task.Total != 100 ||
-			task.Seconds != answerWithin.Seconds() {
-			t.Errorf("%+v", task)
+		if tasks := all.tasks(v.ID); len(tasks) != 1 || tasks[0].Done != 50 || tasks[0].Total != 100 ||
+			tasks[0].Seconds != answerWithin.Seconds() {
+			t.Errorf("%+v", tasks)
 		}
 		first.out.Done = true
 		all.end(first, nil)

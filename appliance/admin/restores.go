@@ -10,6 +10,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -145,25 +146,22 @@ func (x *restoring) progress() api.WentBack {
 	return out
 }
 
-// task returns the restore of a share's files that is under way. ok is false if there is none.
-func (r *restores) task(v ids.Volume) (t api.Task, ok bool) {
+// tasks returns the restore of a share's files that is under way, if there is one.
+func (r *restores) tasks(v ids.Volume) []task.Task {
 	r.mu.Lock()
 	x := r.all[v]
 	r.mu.Unlock()
 	if x == nil {
-		return t, false
+		return nil
 	}
 	select {
 	case <-x.done:
-		return t, false
+		return nil
 	default:
 	}
 	p := x.progress()
-	t = api.Task{ID: "restore." + v.String(), Kind: api.TaskRestore, Volume: p.Volume, State: "running",
-		Why: x.files(), Done: min(p.Files.Copied, p.Bytes), Total: p.Bytes, Seconds: -1,
-		Request: x.request}
-	if t.Done > 0 {
-		t.Seconds = time.Since(x.begun).Seconds() / float64(t.Done) * float64(t.Total-t.Done)
-	}
-	return t, true
+	done := min(p.Files.Copied, p.Bytes)
+	return []task.Task{{ID: "restore." + v.String(), Kind: task.Restore, Title: "restore of files in " + p.Volume,
+		Volume: p.Volume, State: task.Running, Why: x.files(), Request: x.request,
+		Progress: task.Estimate(done, p.Bytes, done, time.Since(x.begun))}}
 }

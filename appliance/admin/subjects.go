@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/hosts/beside"
 	"github.com/pmsapp/pmsapp/appliance/hosts/homes"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/appliance/monitor"
 	"github.com/pmsapp/pmsapp/appliance/monitor/history"
 	"github.com/pmsapp/pmsapp/appliance/network/encryption"
 	"github.com/pmsapp/pmsapp/appliance/nodes"
@@ -40,6 +41,7 @@ type subjects struct {
 	api.MaintenanceBackend
 	api.HomesBackend
 	*nodeCalls
+	api.TasksBackend
 
 	requests    requests.Proposer
 	disks       *disks.Lister
@@ -84,6 +86,7 @@ func newSubjects(b *Backend) (s subjects) {
 	s.DisksBackend = s.disks
 	s.history = newHistory(b)
 	s.HistoryBackend = s.history
+	s.TasksBackend = monitor.TaskList{State: b.Cluster.State, Volumes: monitorNode{b}.Volumes, Sources: taskSources(&s)}
 	return s
 }
 

@@ -45,7 +45,7 @@ var mayBeEmpty = map[string]string{
 		SetTunables.profile SetTunables.set SetTunables.reset
 		?class ?server ?use ?durability ?host ?paths ?beside
 		SetTunables.if_was ?purge ?unexport ?flatten ?tokens ?sessions ?local ?parts ?keep_last ?keep_hourly
-		?keep_daily ?keep_weekly ?keep_monthly ?keep_yearly`,
+		?keep_daily ?keep_weekly ?keep_monthly ?keep_yearly ?all`,
 	"it is a text for people, and selects nothing": `
 		DrillResult.from DrillResult.to DrillResult.profile DrillResult.why NewGroupMember.initiator NewClone.note
 		NewClone.labels NewSnapshot.note NewSnapshot.labels NewVolume.note NewVolume.labels SetLabels.note

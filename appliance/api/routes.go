@@ -40,7 +40,7 @@ func (s *Server) table() []call {
 			getSnapshotFiles, createClone, flattenVolume),
 		s.snapshotReadCalls(),
 		on(b, getSchedules, createSchedule, getSchedule, setSchedule, deleteSchedule, runSchedule, previewSchedule,
-			getTasks),
+			getTasks, getTaskKinds),
 		on(b, getRepositories, addRepository, getRepository, setRepository, removeRepository, getRecoverySheet,
 			confirmSheet, takeOverRepository, getSFTPServer),
 		on(b, getBackups, createBackup, getBackup, deleteBackup, restoreBackup, restoreBackupFiles, getBackupRuns,

@@ -19,6 +19,14 @@ type Task struct {
 	Seconds float64 `json:"eta_seconds"`
 	// Request is the Idempotency-Key of the call that began the task, if it was recorded.
 	Request string `json:"request,omitempty"`
+
+	// Title names the task for people, as in "backup of vm1 to offsite". This key and the following ones are only in
+	// the list of all tasks.
+	Title      string `json:"title,omitempty"`
+	Repository string `json:"repository,omitempty"`
+	Job        string `json:"job,omitempty"` // the id under /v1/backup-jobs, if the task is such a job
+	// Retrying says that the last attempt of a task in a repository has failed, and that it waits for the next one.
+	Retrying bool `json:"retrying,omitempty"`
 }
 
 // The kinds of tasks.
@@ -30,13 +38,71 @@ const (
 	TaskFlatten = "flatten" // copies into a clone what it shares with its source
 )
 
+// The further kinds in the list of all tasks.
+const (
+	TaskSnapshotCopy  = "snapshot-copy" // gives an in-sync replica the snapshots that it has missed
+	TaskBackup        = "backup"
+	TaskBackupRestore = "backup-restore" // fills a new volume from a backup
+	TaskBackupCheck   = "backup-check"
+	TaskBackupDelete  = "backup-delete" // deletes backups, for an admin or by the rules of a schedule
+	TaskBackupClean   = "backup-clean"  // removes the data that no backup needs
+	TaskBackupLocks   = "backup-locks"  // extends the locks of the objects in a bucket
+	TaskDrain         = "drain"         // empties a pool or a node
+	TaskReplace       = "replace"       // empties a pool or a node, and then removes it
+	TaskMaintenance   = "maintenance"
+	TaskRekey         = "rekey"      // gives all nodes new keys
+	TaskEncryption    = "encryption" // replaces the sessions between replicas after a switch, or after new keys
+)
+
+// The states of tasks.
+const (
+	TaskRunning = "running"
+	TaskWaiting = "waiting"
+	TaskFailed  = "failed"
+)
+
 // TasksBackend lists the tasks that are under way.
 type TasksBackend interface {
+	// Tasks lists the resyncs, moves, scrubs, restores and flattens, by volume.
 	Tasks(ctx context.Context) ([]Task, error)
+	// AllTasks lists all long work: that of volumes by their names, and then that of the other subjects. It waits for
+	// no other node.
+	AllTasks(ctx context.Context) ([]Task, error)
+	// TaskKinds lists the kinds that AllTasks knows.
+	TaskKinds(ctx context.Context) ([]string, error)
 }
 
-var getTasks = getList(row{"GET /v1/tasks", leader, reader, "?prefix", "lists long work that is under way, by volume"},
-	Backend.Tasks, func(t Task) string { return t.Volume }, func(t Task) string { return t.ID })
+// tasksQuery is the query of GET /v1/tasks.
+type tasksQuery struct {
+	Page
+	All bool `query:"all"` // list all long work, also backups, replacements and maintenance; not for plugins
+}
+
+var getTasks = describe(row{"GET /v1/tasks", leader, reader, "?prefix", "lists long work that is under way, by volume"},
+	func(ctx context.Context, in input[tasksQuery, none]) ([]Task, error) {
+		list := in.backend.Tasks
+		if who := CallerOf(ctx); in.query.All && who.Role == pluginRole {
+			return nil, Errorf(ErrRole, "without all=1 the call lists the tasks of the plugin's volumes",
+				"%s may not do this: plugins may not see the tasks of repositories and nodes", who.Name)
+		} else if in.query.All {
+			list = in.backend.AllTasks
+		}
+		all, err := list(ctx)
+		return PageOf(in.query.Page, all, func(t Task) string { return t.Volume },
+			func(t Task) string { return t.ID }), err
+	})
+var getTaskKinds = get(row{"GET /v1/task-kinds", leader, reader, "-",
+	"lists the kinds of tasks that the leader's release knows"}, Backend.TaskKinds)
 
 // Tasks lists long work that is under way, by volume.
 func (c *Client) Tasks(ctx context.Context) ([]Task, error) { return getTasks.ask(ctx, c) }
+
+// AllTasks lists all long work, also backups, replacements and maintenance. A leader that lacks TaskKinds answers as
+// it does to Tasks.
+func (c *Client) AllTasks(ctx context.Context) ([]Task, error) {
+	return getTasks.with(tasksQuery{All: true}).ask(ctx, c)
+}
+
+// TaskKinds lists the kinds of tasks that the leader knows. The error is ErrNotFound if its release lacks the list of
+// all tasks.
+func (c *Client) TaskKinds(ctx context.Context) ([]string, error) { return getTaskKinds.ask(ctx, c) }

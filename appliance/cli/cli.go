@@ -54,6 +54,7 @@ type grammar struct {
 	Top      topCmd     `cmd:"" help:"Show how fast hosts read and write each volume, again and again."`
 	Trace    traceCmd   `cmd:"" help:"Tell where the time of a slow volume goes: follow its requests for some seconds."`
 	Status   statusCmd  `cmd:"" help:"Show the state of the cluster."`
+	Task     taskCmds   `cmd:"" help:"Tasks: the long work of the cluster."`
 	Support  supportCmd `cmd:"" help:"Pack what somebody who helps needs to see: logs, states and goroutines of all nodes, without secrets."`
 	Node     nodeCmds   `cmd:"" help:"Nodes."`
 	Disk     diskCmds   `cmd:"" help:"Disks: what the nodes have, and how healthy it is."`

@@ -1,4 +1,5 @@
-// Package await waits for conditions that have no event to wait for.
+// Package await waits for conditions that have no event to wait for, and for time to pass. Each wait ends with its
+// context.
 package await
 
 import (
@@ -33,4 +34,24 @@ func Within(ctx context.Context, limit time.Duration, holds func() bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	return True(ctx, holds)
+}
+
+// Every is like True for a condition that is costly to check. It pauses so long after each check.
+func Every(ctx context.Context, pause time.Duration, holds func() bool) bool {
+	for !holds() {
+		if !Sleep(ctx, pause) {
+			return false
+		}
+	}
+	return true
+}
+
+// Sleep waits for d. It returns false if ctx ends before that.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }

@@ -28,3 +28,19 @@ func TestTrue(t *testing.T) {
 		}
 	})
 }
+
+// TestEvery: the pause begins when a check has ended, and the end of the context cuts it short.
+func TestEvery(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
+		defer cancel()
+		begun, looks := time.Now(), 0
+		if Every(ctx, 2*time.Second, func() bool { looks++; time.Sleep(time.Second); return false }) || looks != 3 ||
+			time.Since(begun) != 8*time.Second {
+			t.Errorf("%d looks in %v", looks, time.Since(begun))
+		}
+		if Sleep(ctx, time.Hour) || !Every(ctx, time.Hour, func() bool { return true }) {
+			t.Error("under a context that has ended, only what holds already succeeds")
+		}
+	})
+}

@@ -1,4 +1,4 @@
-package catalogbackup
+package backups
 
 import (
 	"bytes"

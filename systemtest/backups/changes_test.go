@@ -1,4 +1,4 @@
-package catalogbackup
+package backups
 
 import (
 	"path/filepath"
@@ -112,6 +112,7 @@ func TestFullPool(t *testing.T) {
 	vm := s.newDisk("vm1", size, size)
 	job := ask[api.BackupJob](s, "backup create vm1 --no-wait")
 	s.sending()
+	s.listsTask(job)
 	for off := 0; off < size; off += mib {
 		vm.write(off, mib)
 	}

@@ -1,4 +1,4 @@
-package catalogbackup
+package backups
 
 import (
 	"bytes"
@@ -163,6 +163,20 @@ func (s *site) sending() api.Status {
 			return j.Done > 0 && j.Volume != ""
 		})
 	})
+}
+
+// listsTask checks that the list of all tasks has a backup that runs, and that the list for older programs has not.
+func (s *site) listsTask(j api.BackupJob) {
+	s.t.Helper()
+	all, err := s.Client().AllTasks(s.t.Context())
+	s.must(err)
+	if len(all) != 1 || all[0].Kind != api.TaskBackup || all[0].Job != j.ID || all[0].State != api.TaskRunning ||
+		all[0].Done == 0 {
+		s.t.Fatalf("a backup runs, and the tasks are %+v", all)
+	}
+	if basic, err := s.Client().Tasks(s.t.Context()); err != nil || len(basic) > 0 {
+		s.t.Errorf("without all=1 the tasks are %+v, %v", basic, err)
+	}
 }
 
 // idle waits until no job is left.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	shown "github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -14,9 +15,7 @@ type Activity struct {
 	Kind       catalog.JobKind
 	Run        ids.ID     // of a backup, and of the job that saves a run
 	Volume     ids.Volume // the volume that is backed up or restored
-	// Done is how many bytes are done, of Total. Total is 0 while it is not known.
-	Done, Total int64
-	Seconds     float64 // about how long it still takes; negative: that is not known
+	shown.Progress
 }
 
 // progress is how far a task has come with its present job.
@@ -24,14 +23,6 @@ type progress struct {
 	done, total int64
 	first       int64     // done at the first report, which is not 0 if the job goes on from a checkpoint
 	since       time.Time // when that came
-}
-
-// seconds estimates how long the rest takes.
-func (p progress) seconds() float64 {
-	if p.done <= p.first {
-		return -1
-	}
-	return time.Since(p.since).Seconds() * float64(p.total-p.done) / float64(p.done-p.first)
 }
 
 // report notes how far a task has come.
@@ -48,11 +39,15 @@ func (j *Jobs) report(t *task, done, total int64) {
 func (j *Jobs) Present() (all []Activity) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	for _, t := range j.tasks {
+	for key, t := range j.tasks {
+		p := t.progress
 		a := Activity{Repository: t.repository, Kind: t.job.Kind, Run: cmp.Or(t.job.Backup.Run, t.job.Run.ID),
-			Volume: t.job.Backup.Volume, Done: t.progress.done, Total: t.progress.total, Seconds: t.progress.seconds()}
-		if t.restores != nil {
+			Volume: t.job.Backup.Volume, Progress: shown.Estimate(p.done, p.total, p.done-p.first, time.Since(p.since))}
+		switch key.kind {
+		case restoreTask:
 			a.Kind, a.Volume = catalog.JobRestore, t.restores.ID
+		case locksTask:
+			a.Kind = catalog.JobLocks
 		}
 		if a.Kind != "" {
 			all = append(all, a)

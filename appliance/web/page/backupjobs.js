@@ -36,10 +36,16 @@ const titleOf = j => `${kinds[j.kind] ?? j.kind} of ${j.volumes?.length ? some(j
 export const jobBar = j => advance(titleOf(j), j.done, j.total, [(j.volumes?.length ?? 0) > 1 && j.volume,
   j.total > 0 && `${bytes(j.done)} of ${bytes(j.total)}`, j.eta_seconds >= 1 && `${span(j.eta_seconds)} left`].filter(Boolean).join(', ') || 'Working in the repository …')
 
+/**
+ * cancels is the button that cancels a backup or a restore. `what` names the job.
+ * @type {(id: string, kind: string, what: string) => any}
+ */
+export const cancels = (id, kind, what) => asks({ text: `Cancel the ${kind}`, key: `cancel-${id}`, title: `Cancel the ${what}`,
+  says: kind === 'backup' ? 'Backups that are complete stay.' : 'The new volume is not filled any further. The backup stays as it is.',
+  change: { method: 'DELETE', path: path('backup-jobs', id) }, cli: `pmsapp backup cancel ${shell(id)}` })
+
 /** @param {Job} j */
-const cancel = j => j.kind !== 'backup' && j.kind !== 'restore' ? '' : asks({ text: `Cancel the ${j.kind}`, key: `cancel-${j.id}`, title: `Cancel the ${j.kind} of ${some(j.volumes ?? [])}`,
-  says: j.kind === 'backup' ? 'Backups that are complete stay.' : 'The new volume is not filled any further. The backup stays as it is.',
-  change: { method: 'DELETE', path: path('backup-jobs', j.id) }, cli: `pmsapp backup cancel ${shell(j.id)}` })
+const cancel = j => j.kind !== 'backup' && j.kind !== 'restore' ? '' : cancels(j.id, j.kind, `${j.kind} of ${some(j.volumes ?? [])}`)
 
 /**
  * jobs shows the jobs that run or wait.

@@ -4,10 +4,8 @@ import { want } from './store.js'
 import { ago, bytes, span, time } from './format.js'
 import { badge, bar, table, trouble } from './parts.js'
 import { asks } from './form.js'
-import { jobs } from './backupjobs.js'
+import { cancels } from './backupjobs.js'
 import { newest } from './events.js'
-
-const kinds = { resync: 'Resync', move: 'Move of a replica', scrub: 'Scrub', restore: 'Restore from a snapshot', flatten: 'Flatten' }
 
 /** pause offers to pause resyncs and scrubs, or to let them go on, and to remove a speed limit. */
 function pause(r) {
@@ -18,16 +16,26 @@ function pause(r) {
   r.limit > 0 ? [` The speed limit is ${bytes(r.limit)} per second. `, to({ limit: 0 }, 'Remove the limit', 'Resyncs still slow down when hosts need the disks.', 'limit 0')] : '')
 }
 
+/** jobKinds has the tasks that can be cancelled, each with the kind of its job. */
+const jobKinds = new Map([['backup', 'backup'], ['backup-restore', 'restore']])
+
+/** taskRow shows a task. A leader of an older release sends no title. */
+function taskRow(t) {
+  const title = t.title ?? `${t.kind} of ${t.volume}`, runs = t.state === 'running', kind = t.job && jobKinds.get(t.kind)
+  const named = title[0].toUpperCase() + title.slice(1)
+  return { key: t.id, cells: [named, t.volume ? h('a', { href: `#/volumes/${encodeURIComponent(t.volume)}` }, t.volume) : '',
+    [badge(t.state === 'failed' || t.retrying ? 'bad' : 'busy', t.retrying ? 'is tried again' : t.state), t.why ? h('div', { class: 'hint' }, t.why) : ''],
+    t.total > 0 ? bar(named, t.done, t.total, `${bytes(t.done)} of ${bytes(t.total)}`) : '',
+    runs && t.eta_seconds >= 1 ? span(t.eta_seconds) : '', kind ? cancels(t.job, kind, title) : ''] }
+}
+
 export function tasks() {
-  const now = want('/v1/tasks'), events = want('/v1/events?limit=500'), backups = want('/v1/status')?.backups?.jobs
+  const now = want('/v1/tasks?all=1'), events = want('/v1/events?limit=500'), isOlder = want('/v1/task-kinds')?.refused?.status === 404
   return h('div', {}, h('h1', {}, 'Tasks'),
-    h('section', {}, h('h2', {}, 'Running'), !now ? h('p', {}, 'Loading …') : now.refused ? trouble(now.refused) : table('Running tasks',
-      ['Task', 'Volume', 'State', 'Progress', 'Time left'], now.map(t => ({ key: t.id, cells: [kinds[t.kind] ?? t.kind,
-        h('a', { href: `#/volumes/${encodeURIComponent(t.volume)}` }, t.volume),
-        [badge(t.state === 'failed' ? 'bad' : 'busy', t.state), t.node ? ` ${t.from ? `from ${t.from} ` : ''}to ${t.pool ? `pool ${t.pool} of ` : ''}${t.node}` : '', t.why ? `: ${t.why}` : ''],
-        t.total > 0 ? bar(`${kinds[t.kind] ?? t.kind} of ${t.volume}`, t.done, t.total, `${bytes(t.done)} of ${bytes(t.total)}`) : '',
-        t.state === 'running' ? span(t.eta_seconds) : ''] })), 'No task is running.'), pause(want('/v1/resync'))),
-    backups?.length > 0 && h('section', { 'data-key': 'backups' }, h('h2', {}, 'Backups and restores'), jobs(backups)),
+    h('section', {}, h('h2', {}, 'Running'), !now ? h('p', {}, 'Loading …') : now.refused ? trouble(now.refused)
+      : table('Running tasks', ['Task', 'Volume', 'State', 'Progress', 'Time left', ''], now.map(taskRow), isOlder ? 'The leader lists no task.' : 'No task is running.'),
+    isOlder && h('p', { class: 'hint' }, 'The leader has an older release, which does not list ', h('a', { href: '#/backups' }, 'backups'), ', replacements and maintenance here.'),
+    pause(want('/v1/resync'))),
     h('section', {}, h('h2', {}, 'Changes by users and programs'), !events ? h('p', {}, 'Loading …') : events.refused ? trouble(events.refused)
       : table('Changes', ['Time', 'User', 'Change', 'Result'], newest(events.filter(e => e.kind === 'command')).map(e => {
         const { by: who = '', did: what = e.text, call, error: why } = e.arguments ?? {}

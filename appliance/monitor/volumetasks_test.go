@@ -1,4 +1,4 @@
-package admin
+package monitor
 
 import (
 	"testing"
@@ -37,27 +37,36 @@ func TestTasks(t *testing.T) {
 		Why: "the pool is full", Seconds: -1}
 	scrub := api.Task{ID: "scrub." + shown.ID, Kind: "scrub", Volume: "vm1", State: "running", Done: 5, Total: 10,
 		Seconds: -1, Request: "key"}
-	if d := cmp.Diff([]api.Task{moving, failed, scrub}, replicaTasks(st, v, replicas, shown)); d != "" {
+	work := Volume{Volume: v, Shown: shown, Now: replicas}
+	list := TaskList{State: func() *catalog.State { return st },
+		Volumes: func(*catalog.State) []Volume { return []Volume{work} }}
+	listed := func() []api.Task {
+		all, _ := list.Tasks(t.Context())
+		return all
+	}
+	if d := cmp.Diff([]api.Task{moving, failed, scrub}, listed()); d != "" {
 		t.Error(d)
 	}
 	st.Resync.Paused = true
 	for _, x := range []*api.Task{&moving, &scrub} {
 		x.State, x.Why, x.Seconds = "waiting", "resyncs and scrubs are paused: pmsapp resync resume", -1
 	}
-	if d := cmp.Diff([]api.Task{moving, failed, scrub}, replicaTasks(st, v, replicas, shown)); d != "" {
+	if d := cmp.Diff([]api.Task{moving, failed, scrub}, listed()); d != "" {
 		t.Error(d)
 	}
 
 	to := ids.New()
 	v.GoingBack = &catalog.GoingBack{To: to}
+	work = Volume{Volume: v}
 	st.Snapshots = map[ids.Volume][]catalog.Snapshot{v.ID: {{ID: to, Name: "monday"}}}
 	back := api.Task{ID: "restore." + shown.ID, Kind: "restore", Volume: "vm1", State: "waiting", Seconds: -1,
 		Why: "to snapshot monday"}
-	if d := cmp.Diff(back, returnTask(st, v, controller.Return{})); d != "" {
+	if d := cmp.Diff([]api.Task{back}, listed()); d != "" {
 		t.Error(d)
 	}
 	back.State, back.Done, back.Total, back.Seconds = "running", 4, 8, 2
-	if d := cmp.Diff(back, returnTask(st, v, controller.Return{Done: 4, Total: 8, Seconds: 2})); d != "" {
+	work.Return = controller.Return{Done: 4, Total: 8, Seconds: 2}
+	if d := cmp.Diff([]api.Task{back}, listed()); d != "" {
 		t.Error(d)
 	}
 }

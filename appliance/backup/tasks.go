@@ -1,0 +1,75 @@
+package backup
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
+	"github.com/pmsapp/pmsapp/appliance/base/task"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// BackupTasks is the task.Source for all work with repositories.
+func (c *Calls) BackupTasks(st *catalog.State) []task.Task { return c.look(st).tasks() }
+
+// tasks returns a task for each job, and for the work that the cluster does in repositories without a job.
+func (s sight) tasks() (out []task.Task) {
+	for _, j := range s.all() {
+		out = append(out, task.OfJob(j))
+	}
+	for _, r := range s.st.RepositoriesByName() {
+		out = append(append(out, s.repetitions(r)...), s.upkeep(r)...)
+	}
+	return out
+}
+
+// hasJob tells whether a backup belongs to a run that is not complete, and so to a job.
+func hasJob(r catalog.Repository, w catalog.WantedBackup) bool {
+	return slices.ContainsFunc(r.Runs, func(run catalog.Run) bool { return run.ID == w.Run })
+}
+
+// repetitions returns the backups that are made again, or compared with their snapshot, after their run has ended.
+func (s sight) repetitions(r catalog.Repository) (out []task.Task) {
+	for _, w := range r.Wanted {
+		if hasJob(r, w) {
+			continue
+		}
+		j := api.BackupJob{ID: r.ID.String() + "." + w.Snapshot.String(), Kind: api.JobBackup, Repository: r.Name,
+			Volumes: []string{s.st.Volumes[w.Volume].Name}}
+		t := task.OfJob(s.underWay(j, func(a jobs.Activity) bool {
+			return a.Repository == r.ID && a.Kind == catalog.JobBackup && a.Run == w.Run && a.Volume == w.Volume
+		}, append(holdingUp(r, catalog.JobBackup), w.Failure)...))
+		t.Title, t.Job = "repeated "+t.Title, ""
+		out = append(out, t)
+	}
+	return out
+}
+
+// upkeep returns the deletions, the regular checks and the extension of locks in a repository.
+func (s sight) upkeep(r catalog.Repository) (out []task.Task) {
+	add := func(kind task.Kind, title string, isWanted bool, of ...catalog.JobKind) {
+		j := s.underWay(api.BackupJob{}, func(a jobs.Activity) bool {
+			return a.Repository == r.ID && slices.Contains(of, a.Kind)
+		}, holdingUp(r, of...)...)
+		if isWanted || j.State == api.JobRunning {
+			t := task.OfJob(j)
+			t.ID, t.Kind, t.Title, t.Repository = upkeepID(kind, r.ID), kind, title+r.Name, r.Name
+			out = append(out, t)
+		}
+	}
+	isJobChecked := slices.ContainsFunc(r.Wanted, func(w catalog.WantedBackup) bool {
+		return w.Stage == catalog.StageSaved && hasJob(r, w)
+	})
+	if r.Check == nil && !isJobChecked { // Otherwise a job shows the check.
+		add(task.BackupCheck, "regular check of ", false, catalog.JobCheck)
+	}
+	add(task.BackupDelete, "deletion of backups in ", len(r.Deletions) > 0, catalog.JobDelete, catalog.JobPrune)
+	add(task.BackupLocks, "extension of the locks in ", false, catalog.JobLocks)
+	return out
+}
+
+func upkeepID(kind task.Kind, repository ids.ID) string {
+	return fmt.Sprintf("%s.%s", kind, repository)
+}

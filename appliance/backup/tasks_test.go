@@ -1,0 +1,73 @@
+package backup
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
+	"github.com/pmsapp/pmsapp/appliance/base/task"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// TestTasks: whatever runs in a repository is exactly one running task, with its progress. What only waits is a task
+// that waits, and says why.
+func TestTasks(t *testing.T) {
+	repo, vm, run := ids.ID{1}, ids.Volume{2}, catalog.Run{ID: ids.ID{3}}
+	var wanted catalog.WantedBackup
+	wanted.Run, wanted.Volume, wanted.Snapshot = run.ID, vm, ids.ID{4}
+	saved := wanted
+	saved.Stage = catalog.StageSaved
+	inRun := func(all ...catalog.WantedBackup) catalog.Repository {
+		return catalog.Repository{Runs: []catalog.Run{run}, Wanted: all}
+	}
+	for _, c := range []struct {
+		runs   catalog.JobKind
+		in     catalog.Repository
+		kind   task.Kind
+		title  string
+		queued bool // it is listed before it runs
+	}{
+		{catalog.JobBackup, inRun(wanted), task.Backup, "backup of vm1 to usb", true},
+		{catalog.JobCheck, inRun(saved), task.Backup, "backup of vm1 to usb", true},
+		{catalog.JobRun, inRun(), task.Backup, "backup to usb", true},
+		{catalog.JobBackup, catalog.Repository{Wanted: []catalog.WantedBackup{wanted}}, task.Backup,
+			"repeated backup of vm1 to usb", true},
+		{catalog.JobCheck, catalog.Repository{Check: &catalog.WantedCheck{Index: 7}}, task.BackupCheck, "check of usb",
+			true},
+		{catalog.JobCheck, catalog.Repository{}, task.BackupCheck, "regular check of usb", false},
+		{catalog.JobPrune, catalog.Repository{}, task.BackupDelete, "deletion of backups in usb", false},
+		{catalog.JobDelete, catalog.Repository{Deletions: []catalog.BackupID{wanted.BackupID}}, task.BackupDelete,
+			"deletion of backups in usb", true},
+		{catalog.JobClean, catalog.Repository{}, task.BackupClean, "cleaning of usb", false},
+		{catalog.JobLocks, catalog.Repository{}, task.BackupLocks, "extension of the locks in usb", false},
+		{catalog.JobRestore, catalog.Repository{}, task.BackupRestore, "restore of vm1 from usb", true},
+	} {
+		away := catalog.Failure{Job: c.runs, Cause: catalog.CauseNotThere, Text: "unplugged", Count: 1,
+			Last: time.Unix(1, 0)}
+		c.in.ID, c.in.Name, c.in.Failures = repo, "usb", []catalog.Failure{away}
+		v := catalog.Volume{ID: vm, Name: "vm1"}
+		a := jobs.Activity{Repository: repo, Kind: c.runs, Progress: task.Progress{Done: 1, Total: 4, Seconds: 3}}
+		switch c.runs {
+		case catalog.JobRestore:
+			a.Volume, v.Restoring = vm, &catalog.Restoring{Repository: repo, Failure: away}
+		case catalog.JobBackup, catalog.JobRun:
+			a.Volume, a.Run = vm, run.ID
+		}
+		st := &catalog.State{Repositories: map[ids.ID]catalog.Repository{repo: c.in},
+			Volumes: map[ids.Volume]catalog.Volume{vm: v}}
+
+		now := sight{st, []jobs.Activity{a}}.tasks()
+		if len(now) != 1 || now[0].Kind != c.kind || now[0].Title != c.title || now[0].State != task.Running ||
+			now[0].Repository != "usb" || now[0].Progress != a.Progress && c.runs != catalog.JobClean {
+			t.Fatalf("%s: %+v", c.title, now)
+		}
+		before := sight{st: st}.tasks()
+		if slices.ContainsFunc(before, func(x task.Task) bool {
+			return x.ID != now[0].ID || x.State != task.Waiting || !x.Retrying || x.Why != "unplugged"
+		}) || (len(before) == 1) != c.queued {
+			t.Errorf("%s, before it runs: %+v", c.title, before)
+		}
+	}
+}

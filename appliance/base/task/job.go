@@ -1,0 +1,32 @@
+package task
+
+import (
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// OfJob describes a job with a repository as a task. The command line needs that, too, if the leader has an older
+// release.
+func OfJob(j api.BackupJob) Task {
+	t := Task{Kind: Kind("backup-" + j.Kind), Title: j.Kind + " of " + j.Repository, State: State(j.State), Why: j.Why,
+		Progress: Progress{Done: j.Done, Total: j.Total, Seconds: j.Seconds}, Volume: j.Volume,
+		Repository: j.Repository, Job: j.ID, Retrying: j.Retrying}
+	if len(j.Volumes) == 1 {
+		t.Volume = j.Volumes[0]
+	}
+	switch j.Kind {
+	case api.JobBackup:
+		t.Kind, t.Title = Backup, "backup to "+j.Repository
+		if len(j.Volumes) > 0 { // At its end, a run only writes its record.
+			t.Title = "backup of " + say.Names(j.Volumes) + " to " + j.Repository
+		}
+	case api.JobRestore:
+		t.Kind, t.Title = BackupRestore, "restore of "+say.Names(j.Volumes)+" from "+j.Repository
+	case api.JobCheck:
+		t.Kind = BackupCheck
+	case api.JobClean:
+		t.Kind, t.Title = BackupClean, "cleaning of "+j.Repository
+	}
+	t.ID = string(t.Kind) + "." + j.ID
+	return t
+}

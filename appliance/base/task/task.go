@@ -1,0 +1,62 @@
+// Package task has the form in which each subject describes its long work, so that one list can show all of it
+// (docs/adr/one-list-of-tasks.md). Nothing is registered or stored: a Source derives its tasks anew for each question.
+package task
+
+import (
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// Source returns the tasks of one subject. It derives them from st and from what this node has in memory, and waits
+// for no other node and no disk. It is called on the leader, and must be safe for concurrent use.
+type Source func(st *catalog.State) []Task
+
+// Task is a piece of long work that has not ended. api.Task describes the fields.
+type Task struct {
+	ID    string // unique among the tasks of all sources, and the same under every leader
+	Kind  Kind
+	Title string // names the task for people, without an article: "scrub of vm1"
+	State State
+	Why   string
+	Progress
+
+	Volume, Node, From, Pool, Repository string // names of what it is about, as far as they apply
+	Job, Request                         string
+	Retrying                             bool
+}
+
+// State tells whether a task goes on at present.
+type State string
+
+// The states of tasks.
+const (
+	Running State = api.TaskRunning
+	Waiting State = api.TaskWaiting
+	Failed  State = api.TaskFailed
+)
+
+// Progress is how far a piece of work is. The zero value says that this is not known.
+type Progress struct {
+	Done, Total int64   // bytes; Total is 0 while it is not known
+	Seconds     float64 // about how long the rest takes; negative, or with a Total of 0: not known
+}
+
+// Estimate returns the progress of work that goes on at its average speed. It has done recent bytes during took.
+func Estimate(done, total, recent int64, took time.Duration) Progress {
+	if recent <= 0 {
+		return Progress{Done: done, Total: total, Seconds: -1}
+	}
+	return Progress{Done: done, Total: total, Seconds: took.Seconds() * float64(total-done) / float64(recent)}
+}
+
+// Shown returns the task as the API has it.
+func (t Task) Shown() api.Task {
+	if t.Total == 0 && t.Seconds == 0 {
+		t.Seconds = -1
+	}
+	return api.Task{ID: t.ID, Kind: string(t.Kind), Title: t.Title, State: string(t.State), Why: t.Why, Done: t.Done,
+		Total: t.Total, Seconds: t.Seconds, Volume: t.Volume, Node: t.Node, From: t.From, Pool: t.Pool,
+		Repository: t.Repository, Job: t.Job, Request: t.Request, Retrying: t.Retrying}
+}

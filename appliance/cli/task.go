@@ -1,0 +1,95 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/task"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// taskCmds are the commands about long work.
+type taskCmds struct {
+	List taskListCmd `cmd:"" help:"List all long work that runs or waits: resyncs, moves, scrubs, backups, replacements and more."`
+}
+
+type taskListCmd struct{}
+
+func (taskListCmd) Run(e *env) error {
+	return e.call(func(c *api.Client) error {
+		all, missing, err := listTasks(e, c)
+		if err != nil {
+			return err
+		}
+		if len(missing) > 0 {
+			fmt.Fprintf(e.Err, "Warning: a node has an older release, so tasks of these kinds may be missing: %s. "+
+				"pmsapp status tells more.\n", say.Listed(missing, "and"))
+		}
+		return e.show(all, func(w io.Writer) { showTasks(w, all, len(missing) == 0) })
+	})
+}
+
+// listTasks returns the tasks of the cluster, and the kinds that the list lacks because of an older release.
+func listTasks(e *env, c *api.Client) (all []api.Task, missing []string, err error) {
+	if all, err = c.AllTasks(e.ctx); err != nil {
+		return nil, nil, err
+	}
+	known, err := c.TaskKinds(e.ctx)
+	if errors.Is(err, api.ErrNotFound) {
+		all, known, err = withBackupJobs(e, c, all)
+	}
+	for _, k := range task.Kinds() {
+		if !slices.Contains(known, string(k)) {
+			missing = append(missing, string(k))
+		}
+	}
+	return all, missing, err
+}
+
+// withBackupJobs adds the jobs with repositories to the tasks of a leader that keeps them in a list of their own. known
+// has the kinds that the two lists have together.
+func withBackupJobs(e *env, c *api.Client, tasks []api.Task) (all []api.Task, known []string, err error) {
+	jobs, err := c.BackupJobs(e.ctx)
+	if err != nil && !errors.Is(err, api.ErrNotFound) { // A release that lacks the call makes no backups.
+		return nil, nil, err
+	}
+	for _, j := range jobs {
+		// The leader may have listed it: perhaps only the node that passes the calls on is older.
+		if !slices.ContainsFunc(tasks, func(t api.Task) bool { return t.Job == j.ID }) {
+			tasks = append(tasks, task.OfJob(j).Shown())
+		}
+	}
+	return tasks, []string{api.TaskResync, api.TaskMove, api.TaskScrub, api.TaskRestore, api.TaskFlatten,
+		api.TaskBackup, api.TaskBackupRestore, api.TaskBackupClean}, nil
+}
+
+// showTasks prints the table of tasks. isComplete says that the leader lists all kinds.
+func showTasks(w io.Writer, all []api.Task, isComplete bool) {
+	switch {
+	case len(all) == 0 && isComplete:
+		fmt.Fprintln(w, "No task runs or waits.")
+		return
+	case len(all) == 0:
+		fmt.Fprintln(w, "The leader lists no task.")
+		return
+	}
+	row(w, "TASK", "STATE", "DONE", "LEFT", "NOTE")
+	for _, t := range all {
+		state, done, left := t.State, "", ""
+		if t.Retrying {
+			state = "retrying"
+		}
+		if t.Total > 0 {
+			done = fmt.Sprintf("%s of %s (%d %%)", bytes(t.Done), bytes(t.Total),
+				int(100*float64(t.Done)/float64(t.Total)))
+		}
+		if t.State == api.TaskRunning && t.Seconds > 0 {
+			left = seconds(t.Seconds)
+		}
+		row(w, cmp.Or(t.Title, t.Kind+" of "+t.Volume), state, done, left, t.Why)
+	}
+}

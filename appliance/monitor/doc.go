@@ -1,0 +1,2 @@
+// Package monitor carries out the calls by which admins see what the cluster does.
+package monitor

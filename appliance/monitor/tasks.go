@@ -1,0 +1,59 @@
+package monitor
+
+import (
+	"context"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/task"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// TaskList is the one list of long work. It implements api.TasksBackend, and is safe for concurrent use.
+type TaskList struct {
+	State func() *catalog.State
+	// Volumes returns what the leader knows of each volume, by name, also of the hidden ones.
+	Volumes func(*catalog.State) []Volume
+	// Sources has the tasks of the other subjects.
+	Sources []task.Source
+}
+
+// AllTasks implements api.TasksBackend.
+func (l TaskList) AllTasks(context.Context) ([]api.Task, error) {
+	st, out := l.State(), []api.Task{}
+	add := func(all []task.Task) {
+		for _, t := range all {
+			out = append(out, t.Shown())
+		}
+	}
+	for _, v := range l.Volumes(st) {
+		add(v.allTasks(st))
+	}
+	for _, source := range l.Sources {
+		add(source(st))
+	}
+	return out, nil
+}
+
+// Tasks implements api.TasksBackend. Programs rely on the kinds and the keys of this answer, so it gains none.
+func (l TaskList) Tasks(context.Context) ([]api.Task, error) {
+	st, out := l.State(), []api.Task{}
+	for _, v := range l.Volumes(st) {
+		if v.Hidden != nil {
+			continue
+		}
+		for _, t := range v.basicTasks(st) {
+			shown := t.Shown()
+			shown.Title, shown.Seconds = "", t.Seconds
+			out = append(out, shown)
+		}
+	}
+	return out, nil
+}
+
+// TaskKinds implements api.TasksBackend.
+func (TaskList) TaskKinds(context.Context) (all []string, _ error) {
+	for _, k := range task.Kinds() {
+		all = append(all, string(k))
+	}
+	return all, nil
+}

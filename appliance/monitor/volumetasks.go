@@ -1,0 +1,177 @@
+package monitor
+
+import (
+	"fmt"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/task"
+	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/say"
+	"github.com/pmsapp/pmsapp/replication/controller"
+)
+
+// Volume is what the leader knows of the work on one volume.
+type Volume struct {
+	catalog.Volume
+	Shown  api.Volume
+	Now    []health.Replica
+	Missed []controller.MissedStatus
+	Return controller.Return // how far its restore to a snapshot is
+	Files  []task.Task       // the restore of files that is under way in a share
+}
+
+// allTasks returns all tasks of a volume. Those of a deleted volume, which is kept for its clones, name no volume:
+// another one may have its name.
+func (v Volume) allTasks(st *catalog.State) []task.Task {
+	if deleted, ok := st.InTrash(v.ID); ok {
+		v.Name = "the deleted volume " + deleted.Volume.Name
+	}
+	out := append(v.basicTasks(st), v.snapshotCopies(st)...)
+	if v.Flatten && v.Shown.Flatten == nil && !v.Foreign {
+		t := v.task(task.Flatten, "flatten."+v.ID.String())
+		t.State, t.Why = task.Waiting, "other work on the volume comes first"
+		out = append(out, paused(st, t))
+	}
+	if v.Hidden != nil {
+		for i := range out {
+			out[i].Volume = ""
+		}
+	}
+	return out
+}
+
+// basicTasks returns the resyncs, moves, scrubs, flattens and restores of a volume.
+func (v Volume) basicTasks(st *catalog.State) (out []task.Task) {
+	if !v.Foreign { // A foreign volume waits for an admin, and nothing is copied.
+		for _, t := range append(append(v.resyncs(st), v.poolMoves()...), v.passes()...) {
+			out = append(out, paused(st, t))
+		}
+	}
+	if v.GoingBack != nil {
+		out = append(out, v.restore(st))
+	}
+	return append(out, v.Files...)
+}
+
+// task returns a task of the volume that runs, and whose progress is not known.
+func (v Volume) task(kind task.Kind, id string) task.Task {
+	return task.Task{ID: id, Kind: kind, Title: string(kind) + " of " + v.Name, Volume: v.Name, State: task.Running,
+		Progress: task.Progress{Seconds: -1}}
+}
+
+// resyncs returns a task for each replica that is to become in sync: a new one, or one that was away.
+func (v Volume) resyncs(st *catalog.State) (out []task.Task) {
+	for _, r := range v.Now {
+		if catalog.HasNode(v.InSync, r.Node) || v.Leaves(r.Node) {
+			continue
+		}
+		t := v.task(task.Resync, "resync."+v.ID.String()+"."+r.Node.String())
+		t.Node, t.Progress = nodeName(st, r.Node), task.Progress{Done: r.Done, Total: r.Total, Seconds: r.Seconds}
+		for _, l := range v.Leaving {
+			if l.For == r.Node {
+				t.Kind, t.From = task.Move, nodeName(st, l.Node)
+				t.Title = "move of " + v.Name + " from " + t.From
+			}
+		}
+		t.Title += " to " + t.Node
+		switch r.State {
+		case health.Resyncing, health.Starting:
+		case health.ResyncFailed:
+			t.State, t.Why = task.Failed, r.Error
+		case health.Unreachable:
+			t.State, t.Why = task.Waiting, "its node, or its disk, does not answer"
+		default:
+			t.State, t.Why = task.Waiting, "others come first"
+		}
+		out = append(out, t)
+	}
+	return out
+}
+
+// poolMoves returns a task for each replica that moves to another pool of its node, for whatever reason.
+func (v Volume) poolMoves() (out []task.Task) {
+	for _, r := range v.Shown.Replicas {
+		if m := r.Move; m != nil {
+			t := v.task(task.Move, "pool-move."+v.ID.String()+"."+r.Node)
+			t.Title += " to pool " + m.To + " of " + r.Node
+			t.Node, t.Pool, t.State, t.Why, t.Done, t.Total = r.Node, m.To, task.State(m.State), m.Why, m.Done, m.Total
+			out = append(out, t)
+		}
+	}
+	return out
+}
+
+// passes returns the tasks that go through the whole volume on all replicas: its scrub and its flatten.
+func (v Volume) passes() (out []task.Task) {
+	if s := v.Shown.Scrub; s != nil && s.Running {
+		t := v.task(task.Scrub, "scrub."+v.ID.String())
+		t.Done, t.Total, t.Request = s.Done, s.Total, s.Request
+		out = append(out, t)
+	}
+	if f := v.Shown.Flatten; f != nil {
+		t := v.task(task.Flatten, "flatten."+v.ID.String())
+		if t.Done, t.Total = f.Done, f.Total; f.Error != "" {
+			t.State, t.Why = task.Failed, f.Error
+		}
+		out = append(out, t)
+	}
+	return out
+}
+
+// snapshotCopies returns a task for each in-sync replica that lacks snapshots.
+func (v Volume) snapshotCopies(st *catalog.State) (out []task.Task) {
+	for _, m := range v.Missed {
+		t := v.task(task.SnapshotCopy, "snapshot-copy."+v.ID.String()+"."+m.Node.String())
+		t.Node = nodeName(st, m.Node)
+		t.Title, t.Why = "copy of snapshots of "+v.Name+" to "+t.Node, fmt.Sprintf("it lacks %d of them", m.Snapshots)
+		switch {
+		case m.Left >= 0:
+			t.Why += ", and " + say.Bytes(m.Left) + " are left of the present one"
+		case m.WaitsForRoom:
+			t.State, t.Why = task.Waiting, "a pool has no room"
+		case m.Err != "":
+			t.State, t.Why = task.Failed, m.Err
+		default:
+			t.State = task.Waiting
+		}
+		out = append(out, paused(st, t))
+	}
+	return out
+}
+
+// restore returns the task that brings a volume back to a snapshot.
+func (v Volume) restore(st *catalog.State) task.Task {
+	t, r := v.task(task.Restore, "restore."+v.ID.String()), v.Return
+	t.Why = "to snapshot " + v.GoingBack.To.String()
+	t.Progress = task.Progress{Done: r.Done, Total: r.Total, Seconds: r.Seconds}
+	if x, err := st.SnapshotOf(v.ID, v.GoingBack.To.String()); err == nil {
+		t.Why = "to snapshot " + x.Name
+	}
+	switch {
+	case r.Waits != "":
+		t.State, t.Why = task.Waiting, t.Why+": "+r.Waits
+	case r.Total == 0: // it has not begun here
+		t.State, t.Seconds = task.Waiting, -1
+	}
+	return t
+}
+
+// paused returns a task that waits, if an admin has paused resyncs and scrubs.
+func paused(st *catalog.State, t task.Task) task.Task {
+	if st.Resync.Paused && t.State != task.Failed {
+		t.State, t.Why, t.Seconds = task.Waiting, "resyncs and scrubs are paused: pmsapp resync resume", -1
+	}
+	return t
+}
+
+func nodeName(st *catalog.State, id ids.Node) string {
+	if id.IsZero() {
+		return ""
+	}
+	if c, ok := st.Nodes[id]; ok {
+		return c.Name
+	}
+	return id.String()
+}

@@ -1,0 +1,20 @@
+package maintenance
+
+import (
+	"github.com/pmsapp/pmsapp/appliance/base/task"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// Tasks is the task.Source for the maintenance of a node.
+func Tasks(st *catalog.State) []task.Task {
+	n, ok := st.Nodes[st.Maintenance]
+	if !ok {
+		return nil
+	}
+	t := task.Task{ID: "maintenance." + n.ID.String(), Kind: task.Maintenance, Title: "maintenance of " + n.Name,
+		State: task.Running, Node: n.Name, Why: "pmsapp status tells whether " + n.Name + " may be shut down"}
+	if st.Window.Overdue {
+		t.State, t.Why = task.Waiting, "it lasts longer than expected; pmsapp node maintenance "+n.Name+" --end ends it"
+	}
+	return []task.Task{t}
+}

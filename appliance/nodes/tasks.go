@@ -1,0 +1,19 @@
+package nodes
+
+import (
+	"github.com/pmsapp/pmsapp/appliance/base/task"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// Tasks is the task.Source for a change of the nodes' keys.
+func Tasks(st *catalog.State) []task.Task {
+	if st.Keys.Change == nil {
+		return nil
+	}
+	t := task.Task{ID: "rekey", Kind: task.Rekey, Title: "change of the nodes' keys", State: task.Running}
+	if lack := KeysWaitFor(st); len(lack) > 0 {
+		t.Why = "it waits for " + say.Names(lack)
+	}
+	return []task.Task{t}
+}

@@ -1,0 +1,125 @@
+package lint
+
+import (
+	"go/ast"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// longWork names each type of the product that counts how much is done of a total, and each kind of job in a
+// repository. The value is the task.Kind by which the list of tasks shows that work, or else why it is no task.
+var longWork = map[string]string{
+	"task.Progress": "no task: it is the progress of every task",
+	"api.Task":      "no task: it is the form in which the API has every task",
+
+	"mirror.ResyncStatus":       "Resync",
+	"controller.ResyncStatus":   "Resync",
+	"health.Replica":            "Resync",
+	"api.Replica":               "Resync",
+	"peer.MoveState":            "Move",
+	"controller.PoolMoveStatus": "Move",
+	"api.PoolMove":              "Move",
+	"mirror.ScrubStatus":        "Scrub",
+	"api.Scrub":                 "Scrub",
+	"mirror.FlattenStatus":      "Flatten",
+	"api.Flattening":            "Flatten",
+	"controller.Return":         "Restore",
+	"repository.Progress":       "Backup",
+	"jobs.progress":             "Backup",
+	"api.BackupJob":             "Backup",
+
+	"catalog.JobBackup":  "Backup",
+	"catalog.JobRun":     "Backup",
+	"catalog.JobRestore": "BackupRestore",
+	"catalog.JobCheck":   "BackupCheck",
+	"catalog.JobPrune":   "BackupDelete",
+	"catalog.JobDelete":  "BackupDelete",
+	"catalog.JobClean":   "BackupClean",
+	"catalog.JobLocks":   "BackupLocks",
+}
+
+// TestLongWorkIsListed: work that has a progress of its own, or that is a job in a repository, is in the one list of
+// tasks. Each kind of task is in task.Kinds and in the manual.
+func TestLongWorkIsListed(t *testing.T) {
+	found, kinds, listed := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	words := map[string]string{} // the values of the constants of package api
+	eachProductFile(t, func(name string, file *ast.File) {
+		pkg := file.Name.Name
+		ast.Inspect(file, func(n ast.Node) bool {
+			switch n := n.(type) {
+			case *ast.TypeSpec:
+				if hasProgress(n) {
+					found[pkg+"."+n.Name.Name] = true
+				}
+			case *ast.ValueSpec:
+				first := n.Names[0].Name
+				if of, ok := n.Type.(*ast.Ident); ok && pkg+"."+of.Name == "catalog.JobKind" {
+					found[pkg+"."+first] = true
+				} else if ok && pkg+"."+of.Name == "task.Kind" {
+					kinds[first] = true
+				} else if path.Dir(name) == "appliance/api" && len(n.Values) > 0 {
+					if text, ok := n.Values[0].(*ast.BasicLit); ok {
+						words[first] = strings.Trim(text.Value, `"`)
+					}
+				}
+			case *ast.FuncDecl:
+				if pkg+"."+n.Name.Name == "task.Kinds" {
+					addNames(listed, n.Body)
+				}
+			}
+			return true
+		})
+	})
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		if shown := longWork[name]; !kinds[shown] && !strings.HasPrefix(shown, "no task: ") {
+			t.Errorf("%s is long work. Give it a task (\"A long job\" in appliance/admin/DESIGN.md), and name its "+
+				"kind in longWork, or say there why it is no task", name)
+		}
+	}
+	for name := range longWork {
+		if !found[name] {
+			t.Errorf("longWork names %s, which does not exist", name)
+		}
+	}
+	manual, err := os.ReadFile("../../docs/MONITORING.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for kind := range kinds {
+		if !listed[kind] {
+			t.Errorf("task.Kinds lacks %s", kind)
+		}
+		if !strings.Contains(string(manual), "\n| `"+words["Task"+kind]+"` |") {
+			t.Errorf("docs/MONITORING.md has no row for api.Task%s", kind)
+		}
+	}
+}
+
+// hasProgress tells whether a type is a struct with the fields Done and Total, exported or not.
+func hasProgress(t *ast.TypeSpec) bool {
+	s, ok := t.Type.(*ast.StructType)
+	if !ok {
+		return false
+	}
+	has := map[string]bool{}
+	for _, f := range s.Fields.List {
+		for _, name := range f.Names {
+			has[strings.ToLower(name.Name)] = true
+		}
+	}
+	return has["done"] && has["total"]
+}
+
+// addNames adds all identifiers below a node to a set.
+func addNames(to map[string]bool, below ast.Node) {
+	ast.Inspect(below, func(n ast.Node) bool {
+		if id, ok := n.(*ast.Ident); ok {
+			to[id.Name] = true
+		}
+		return true
+	})
+}

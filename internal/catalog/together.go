@@ -9,9 +9,24 @@ import (
 // TogetherSince is the first version of the commands that has Together, WakeTrashed and ForgetPool.
 const TogetherSince = 11
 
-// Together applies several commands in their order, as one. If one of them is refused, none has any effect. They must
-// not need a newer version than TogetherSince, and none of them can be a Together.
+// anyTogetherSince is the first version in which a Together may have commands that are newer than TogetherSince.
+const anyTogetherSince = 14
+
+// Together applies several commands in their order, as one. If one of them is refused, none has any effect. None of
+// them can be a Together.
 type Together []Body
+
+// Needs returns the first version of the commands that can read b.
+func (b Together) Needs() int {
+	since := TogetherSince
+	for _, c := range b {
+		since = max(since, needs(c, kinds()[c.kind()].since))
+	}
+	if since > TogetherSince {
+		return max(since, anyTogetherSince)
+	}
+	return since
+}
 
 // togetherCommands returns the commands of this file and of giveup.go, each with the first version of the catalog
 // that knows it.
@@ -67,9 +82,6 @@ func (b *Together) UnmarshalJSON(data []byte) error {
 		c, err := k.read(p.Body)
 		if err != nil {
 			return fmt.Errorf("%s: %w", p.Kind, err)
-		}
-		if since := needs(c, k.since); since > TogetherSince {
-			return fmt.Errorf("%s needs version %d", p.Kind, since)
 		}
 		*b = append(*b, c)
 	}

@@ -97,6 +97,8 @@ func needs(b Body, since int) int {
 	switch b := b.(type) {
 	case FinishUpgrade:
 		return b.To
+	case Together:
+		return b.Needs()
 	case PutReceiver:
 		since = max(since, b.Receiver.Needs())
 	case SetAlarms:

@@ -20,8 +20,8 @@ func (p Proposer) Commit(ctx context.Context, request string, commands ...catalo
 	if err := st.Rehearse(time.Now(), commands...); err != nil {
 		return err
 	}
-	if len(commands) > 1 && st.MayWrite(catalog.TogetherSince) == nil {
-		commands = []catalog.Body{catalog.Together(commands)}
+	if all := catalog.Together(commands); len(all) > 1 && st.MayWrite(all.Needs()) == nil {
+		commands = []catalog.Body{all}
 	}
 	for i, body := range commands {
 		c := catalog.Command{Body: body}

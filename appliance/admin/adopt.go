@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -24,7 +25,7 @@ func (b *Backend) AdoptVolume(ctx context.Context, request, id string, w api.Ado
 		return api.Volume{}, api.Errorf(api.ErrInvalid.In("logical_block"), "",
 			"logical_block: %d is neither 512 nor 4096", w.Logical)
 	}
-	memory, err := inMemory(w.Durability)
+	memory, err := settings.InMemory(w.Durability)
 	if err != nil {
 		return api.Volume{}, err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 
+	"github.com/pmsapp/pmsapp/appliance/admin/reexport"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -20,6 +21,20 @@ func (n backupNode) SnapshotFor(ctx context.Context, request string, w api.NewSn
 }
 
 func (n backupNode) VirtualPortals() []netip.AddrPort { return n.Config.Virtual.Portals() }
+
+func (backupNode) ExportCommands(v backup.NewVolume) []string {
+	shown := api.Volume{Name: v.Name}
+	if e := v.Export; e != nil {
+		shown.LUN = &api.LUN{Initiators: e.Initiators, CHAPUser: e.CHAPUser, Paths: e.Paths, Addresses: e.Addresses,
+			ReadOnly: e.ReadOnly != nil && *e.ReadOnly}
+	}
+	for _, m := range v.Maps {
+		if m.LUN != nil {
+			shown.Maps = append(shown.Maps, api.Map{Host: m.Host, LUN: *m.LUN, ReadOnly: m.ReadOnly})
+		}
+	}
+	return reexport.Commands(shown, v.Rules)
+}
 
 // CreateRestoring lets pools promise more than their limit, since the old cluster may have done so. An export or a rule
 // that is not valid is left out, so that the data come back all the same.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -39,7 +40,8 @@ func (b *Backend) CreateClone(ctx context.Context, request string, c api.NewClon
 	if err != nil {
 		return api.Volume{}, err
 	}
-	if err := b.mayEquip(w); err != nil {
+	values := settings.ForClone(settings.OwnerOf(b.Cluster.State(), source), c)
+	if err := b.mayEquip(ctx, catalog.Volume{Name: c.Name}, w, values); err != nil {
 		return api.Volume{}, err
 	}
 	if err := mayMapClone(b.Cluster.State(), b.idsOfClone(request).volume, c.Name, maps); err != nil {
@@ -55,7 +57,7 @@ func (b *Backend) CreateClone(ctx context.Context, request string, c api.NewClon
 	}
 	next := toGive(c.Name, w.Export, maps)
 	w.Hosts = nil // maps has them, with their LUNs
-	if err := b.equip(ctx, request, made, w); err != nil {
+	if err := b.equip(ctx, request, made, w, values); err != nil {
 		return api.Volume{}, butMade(c.Name, next, err)
 	}
 	for _, m := range maps {
@@ -105,7 +107,7 @@ func (b *Backend) idsOfClone(request string) (out cloneIDs) {
 
 // accessOfClone returns what the clone has in common with any new volume, and the hosts that get it as a LUN.
 func (b *Backend) accessOfClone(source catalog.Volume, c api.NewClone) (w api.NewVolume, maps []api.NewMap, err error) {
-	w = api.NewVolume{Name: c.Name, Note: c.Note, Labels: c.Labels, Export: c.Export, Hosts: c.Hosts}
+	w = api.NewVolume{Name: c.Name, Export: c.Export, Hosts: c.Hosts}
 	st := b.Cluster.State()
 	switch {
 	case c.SameHosts && (c.Export != nil || len(c.Hosts) > 0):
@@ -139,8 +141,8 @@ func (b *Backend) clone(ctx context.Context, request string, source catalog.Volu
 	err error) {
 	st := b.Cluster.State()
 	own := b.idsOfClone(request)
-	v := catalog.Volume{ID: own.volume, Lineage: own.lineage, Name: c.Name, Logical: source.Logical,
-		Memory: source.Memory, Flatten: c.Flatten, Class: source.Class}
+	v := settings.Inherited(source)
+	v.ID, v.Lineage, v.Name, v.Logical, v.Flatten = own.volume, own.lineage, c.Name, source.Logical, c.Flatten
 	if old, made := st.Volumes[v.ID]; made {
 		if old.Name != c.Name {
 			return v.ID, api.Errorf(api.ErrConflict, "send another Idempotency-Key for each clone",
@@ -156,11 +158,11 @@ func (b *Backend) clone(ctx context.Context, request string, source catalog.Volu
 		return v.ID, err
 	}
 	if c.Durability != "" {
-		if v.Memory, err = inMemory(c.Durability); err != nil {
+		if v.Memory, err = settings.InMemory(c.Durability); err != nil {
 			return v.ID, err
 		}
 	}
-	replicas := cmp.Or(c.Replicas, source.Wanted, source.Staying())
+	replicas := cmp.Or(c.Replicas, v.Wanted)
 	if replicas < 1 || replicas > catalog.MaxReplicas {
 		return v.ID, api.Errorf(api.ErrInvalid.In("replicas"), "", "replicas: %d is not 1 to %d", replicas,
 			catalog.MaxReplicas)

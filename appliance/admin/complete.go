@@ -9,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/admin/reexport"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/say"
@@ -18,20 +19,21 @@ import (
 // several commands of the catalog, with request ids that are derived from the id of the call. So a call that is
 // repeated after an interruption finds what it has done already, and goes on from there.
 
-// CreateVolume implements api.Backend. It checks the labels and the exports before it makes the volume, so that a
+// CreateVolume implements api.Backend. It checks the settings and the exports before it makes the volume, so that a
 // wrong call makes nothing.
 func (b *Backend) CreateVolume(ctx context.Context, request string, w api.NewVolume) (api.Volume, error) {
 	if w.ShareOwner != (api.ShareOwner{}) {
 		return api.Volume{}, api.Errorf(api.ErrInvalid, "", "only a share has an owner and a mode")
 	}
-	if err := b.mayEquip(w); err != nil {
+	values := settings.ForNew(w)
+	if err := b.mayEquip(ctx, catalog.Volume{Name: w.Name}, w, values); err != nil {
 		return api.Volume{}, err
 	}
 	v, err := b.createVolume(ctx, request, w, catalog.Volume{})
 	if err != nil {
 		return api.Volume{}, err
 	}
-	if err := b.equip(ctx, request, v, w); err != nil {
+	if err := b.equip(ctx, request, v, w, values); err != nil {
 		var maps []api.NewMap
 		for _, h := range w.Hosts {
 			maps = append(maps, api.NewMap{Host: h})
@@ -83,16 +85,11 @@ func toGive(volume string, e *api.NewExport, maps []api.NewMap) string {
 	return strings.Join(all, ", then ")
 }
 
-// mayEquip checks the labels, and the export or the hosts, that a new volume is to have.
-func (b *Backend) mayEquip(w api.NewVolume) error {
+// mayEquip checks the settings, and the export or the hosts, that the new volume v is to have.
+func (b *Backend) mayEquip(ctx context.Context, v catalog.Volume, w api.NewVolume, values settings.Values) error {
 	st := b.Cluster.State()
-	if w.Note != "" || len(w.Labels) > 0 {
-		if err := mayWrite(st, labelsSince, "a note or a label"); err != nil {
-			return err
-		}
-		if err := catalog.CheckLabels(w.Note, w.Labels); err != nil {
-			return err
-		}
+	if err := b.settings.May(ctx, settings.OwnerOf(st, v), values); err != nil {
+		return err
 	}
 	if w.Export != nil {
 		if len(w.Hosts) > 0 {
@@ -102,20 +99,24 @@ func (b *Backend) mayEquip(w api.NewVolume) error {
 		return err
 	}
 	for _, h := range w.Hosts {
-		if err := mayMap(st, catalog.Volume{Name: w.Name}, api.NewMap{Host: h}); err != nil {
+		if err := mayMap(st, v, api.NewMap{Host: h}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// equip gives a new volume its labels, and its export or its hosts.
-func (b *Backend) equip(ctx context.Context, request string, v api.Volume, w api.NewVolume) error {
-	if w.Note != "" || len(w.Labels) > 0 {
-		if _, err := b.SetLabels(ctx, step(request, "labels"), v.ID, api.SetLabels{Note: &w.Note,
-			Labels: w.Labels}); err != nil {
-			return err
-		}
+// equip gives a new volume its settings, and its export or its hosts.
+func (b *Backend) equip(ctx context.Context, request string, v api.Volume, w api.NewVolume,
+	values settings.Values) error {
+	made, err := b.volumeNamed(v.ID)
+	if err != nil {
+		return err
+	}
+	// A call that a leader of an older release has begun has this step under the name "labels".
+	if err := b.settings.Set(ctx, step(request, "labels"), settings.OwnerOf(b.Cluster.State(), made),
+		values); err != nil {
+		return err
 	}
 	if w.Export != nil {
 		if _, err := b.Export(ctx, step(request, "export"), w.Export.LUN(v.ID)); err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -24,12 +25,12 @@ func (b *Backend) AddHost(ctx context.Context, request string, w api.NewHost) (a
 	if err := config.CheckName(w.Name); err != nil {
 		return api.Host{}, api.Errorf(api.ErrInvalid.In("name"), "", "name: %v", err)
 	}
-	h := catalog.Host{Name: w.Name, CHAPUser: w.CHAPUser, CHAPSecret: []byte(w.CHAPSecret), MutualUser: w.MutualUser,
-		MutualSecret: []byte(w.MutualSecret),
-		Paths:        storedPaths(w.Paths)}
-	if !knownPaths(w.Paths) {
-		return api.Host{}, errPaths(w.Paths)
+	paths, err := settings.StoredPaths(w.Paths)
+	if err != nil {
+		return api.Host{}, err
 	}
+	h := catalog.Host{Name: w.Name, CHAPUser: w.CHAPUser, CHAPSecret: []byte(w.CHAPSecret), MutualUser: w.MutualUser,
+		MutualSecret: []byte(w.MutualSecret), Paths: paths}
 	for _, s := range w.IQNs {
 		name, err := targets.CheckInitiator(s)
 		if err != nil {
@@ -52,7 +53,6 @@ func (b *Backend) AddHost(ctx context.Context, request string, w api.NewHost) (a
 			"one secret for both directions would prove nothing",
 			"mutual CHAP needs CHAP, with another secret")
 	}
-	var err error
 	if h.From, err = sourcesOf(b.Cluster.State(), w.Addresses, catalog.Sources{}); err != nil {
 		return api.Host{}, err
 	}
@@ -65,31 +65,8 @@ func (b *Backend) AddHost(ctx context.Context, request string, w api.NewHost) (a
 	return b.host(b.Cluster.State(), h), b.Node.ApplyExports()
 }
 
-// pathsOf returns by which portals a host uses its LUNs, where an empty text stands for the default. storedPaths
-// leaves the default out, so that a call that names it is the same as a call without it.
+// pathsOf returns by which portals a host uses its LUNs, where an empty text stands for the default.
 func pathsOf(p string) string { return cmp.Or(p, string(targets.PathsVirtual)) }
-
-func storedPaths(p string) string {
-	if p == string(targets.PathsVirtual) {
-		return ""
-	}
-	return p
-}
-
-func knownPaths(p string) bool {
-	switch targets.Paths(pathsOf(p)) {
-	case targets.PathsVirtual, targets.PathsNodes, targets.PathsRedirect:
-		return true
-	}
-	return false
-}
-
-func errPaths(p string) error {
-	return api.Errorf(api.ErrInvalid.In("paths"),
-		"virtual: by the virtual address; nodes: by every node's own, with multipath; "+
-			"redirect: by any node's own, without",
-		"paths: %q is none of virtual, nodes and redirect", p)
-}
 
 // RemoveHost implements api.Backend.
 func (b *Backend) RemoveHost(ctx context.Context, request, name string) error {

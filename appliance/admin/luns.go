@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -91,10 +92,11 @@ func keepSecret(w api.NewLUN, old catalog.Export) api.NewLUN {
 
 // exportOf returns the export that an admin asks for, or an error if there can be no such export.
 func exportOf(v ids.Volume, w api.NewLUN) (catalog.Export, error) {
+	paths, err := settings.StoredPaths(w.Paths)
 	e := catalog.Export{Volume: v, LUN: targets.DefaultLUN, CHAPUser: w.CHAPUser, CHAPSecret: []byte(w.CHAPSecret),
-		Paths: storedPaths(w.Paths)}
-	if !knownPaths(w.Paths) {
-		return e, errPaths(w.Paths)
+		Paths: paths}
+	if err != nil {
+		return e, err
 	}
 	for _, s := range w.Initiators {
 		name, err := targets.CheckInitiator(s)

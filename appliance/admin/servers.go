@@ -19,60 +19,23 @@ import (
 )
 
 // This file is about which node serves a volume. The leader does, unless an admin wants another node to, or the
-// volume follows its hosts. The controller moves the volume; here people say what they want, and are told what is.
+// volume follows its hosts. The controller moves the volume; here people are told what has become of their wish.
 
-// SetServer implements api.Backend. It returns when the node serves the volume, or when something prevents that.
-func (b *Backend) SetServer(ctx context.Context, request, name string, w api.SetServer) (api.Volume, error) {
-	v, err := b.volumeNamed(name)
-	if err != nil {
-		return api.Volume{}, err
-	}
-	n, err := b.serverNamed(w.Server)
-	if err != nil {
-		return api.Volume{}, err
-	}
+// serverChosen is called when an admin has said which node is to serve a volume. It returns when that node does, or
+// when something prevents that.
+func (b *Backend) serverChosen(ctx context.Context, id ids.Volume) (api.Volume, error) {
 	st := b.Cluster.State()
-	if n.ID.IsZero() && st.MayWrite(catalog.ServersSince) != nil { // the leader serves all volumes anyway
-		return b.show(v.ID)
-	}
-	if err := mayWrite(st, catalog.ServersSince, "a volume that another node than the leader serves"); err != nil {
-		return api.Volume{}, err
-	}
-	if !n.ID.IsZero() {
-		if err := mayServe(st, v, n, b.Virtual != ""); err != nil {
-			return api.Volume{}, err
-		}
-	}
-	if err := b.propose(ctx, catalog.Command{Request: request, Body: catalog.SetServer{Volume: v.ID,
-		Server: n.ID, WithLeader: w.Server == "leader" && st.Relays()}}); err != nil {
-		return api.Volume{}, err
-	}
-	to := st.Nodes[cmp.Or(b.Cluster.State().Volumes[v.ID].Wished(), b.Cluster.Self())]
+	v := st.Volumes[id]
+	to := st.Nodes[cmp.Or(v.Wished(), b.Cluster.Self())]
 	if st.ServerOf(v) != to.ID {
-		if lost := b.Cuts(ctx, v.ID, to.ID); len(lost) > 0 {
-			out, err := b.show(v.ID)
+		if lost := b.Cuts(ctx, id, to.ID); len(lost) > 0 {
+			out, err := b.show(id)
 			out.Hint = fmt.Sprintf("%s serves %s as soon as %s %s a session there, too: log in at %s. That needs "+
 				"multipath.", to.Name, v.Name, names(lost), plural(lost, "has", "have"), to.Portal)
 			return out, err
 		}
 	}
-	return b.movedTo(ctx, v.ID, to)
-}
-
-// serverNamed finds the node that is to serve a volume. It returns the zero node if that is the leader, whichever node
-// leads.
-func (b *Backend) serverNamed(name string) (n catalog.Node, err error) {
-	switch name {
-	case "":
-		return n, api.Errorf(api.ErrInvalid.In("server"), "", "server: the name of a node, leader or auto is missing")
-	case "leader", "auto":
-		return n, nil
-	}
-	if n, err = b.named(name); err == nil && n.Witness {
-		err = api.Errorf(api.ErrConflict.In("server"), "name a storage node: pmsapp node list shows them",
-			"%s is a witness, which never serves volumes", n.Name)
-	}
-	return n, err
+	return b.movedTo(ctx, id, to)
 }
 
 // mayServe refuses a node that could never serve a volume as its hosts use it now.
@@ -123,7 +86,7 @@ func withoutPath(v api.Volume, now api.Sessions, node string) []string {
 	return slices.DeleteFunc(v.HostsUsing(now.Sessions), func(h string) bool { return slices.Contains(there, h) })
 }
 
-// moveLimit is how long SetServer waits for the move. After that it goes on in the background.
+// moveLimit is how long serverChosen waits for the move. After that it goes on in the background.
 const moveLimit = 5 * time.Second
 
 // movedTo waits until the node n serves a volume, or until a reason is known why it does not. It describes the volume
@@ -156,10 +119,7 @@ func (b *Backend) showServer(st *catalog.State, v catalog.Volume, r controller.V
 		out.ServedBy = nodeName(st, server)
 	}
 	wanted := cmp.Or(v.Wished(), st.Leader)
-	if !v.Server.IsZero() {
-		out.Server = nodeName(st, v.Server)
-	}
-	out.WithLeader, out.Follows, out.Use = v.WithLeader, st.Nodes[v.Follows].Name, useOf(st, v)
+	out.Follows = st.Nodes[v.Follows].Name
 	if len(st.Homes) > 0 && st.CanFollow(v) {
 		out.FollowWait = int64(math.Ceil(b.Homes.FollowWait(v.ID).Seconds()))
 	}
@@ -190,35 +150,4 @@ func (b *Backend) obstacle(st *catalog.State, v catalog.Volume) string {
 		return "the replica on " + name + " is not in sync"
 	}
 	return ""
-}
-
-// SetPaths implements api.Backend.
-func (b *Backend) SetPaths(ctx context.Context, request, host string, w api.SetPaths) (api.Host, error) {
-	st := b.Cluster.State()
-	if _, ok := st.Hosts[host]; !ok {
-		return api.Host{}, api.Errorf(api.ErrNotFound, "pmsapp host list shows them, and pmsapp host add adds one",
-			"there is no host %q", host)
-	}
-	if w.Paths == "" || !knownPaths(w.Paths) {
-		return api.Host{}, errPaths(w.Paths)
-	}
-	if err := mayWrite(st, catalog.ServersSince, "a change of a host's paths"); err != nil {
-		return api.Host{}, err
-	}
-	if err := b.propose(ctx, catalog.Command{Request: request, Body: catalog.SetPaths{Host: host,
-		Paths: storedPaths(w.Paths)}}); err != nil {
-		return api.Host{}, err
-	}
-	if err := b.Node.ApplyExports(); err != nil {
-		return api.Host{}, err
-	}
-	st = b.Cluster.State()
-	for v, all := range st.Maps {
-		for _, m := range all {
-			if m.Host == host {
-				b.awaitReachable(ctx, v)
-			}
-		}
-	}
-	return b.host(st, st.Hosts[host]), nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/admin/doubt"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -41,14 +42,15 @@ func (b *Backend) CreateShare(ctx context.Context, request string, w api.NewVolu
 	if _, _, _, err := w.ShareOwner.Parse(); err != nil {
 		return api.Share{}, err
 	}
-	if err := b.mayEquip(w); err != nil {
+	values := settings.ForNew(w)
+	if err := b.mayEquip(ctx, catalog.Volume{Name: w.Name, Share: true}, w, values); err != nil {
 		return api.Share{}, err
 	}
 	v, err := b.createVolume(ctx, request, w, catalog.Volume{Share: true})
 	if err != nil {
 		return api.Share{}, err
 	}
-	if err := b.equip(ctx, request, v, w); err != nil {
+	if err := b.equip(ctx, request, v, w, values); err != nil {
 		return api.Share{}, err
 	}
 	if w.ShareOwner == (api.ShareOwner{}) {

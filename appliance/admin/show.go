@@ -3,6 +3,7 @@ package admin
 import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup"
+	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/foresight"
@@ -78,10 +79,9 @@ func (b *Backend) showVolume(st *catalog.State, v catalog.Volume, r controller.V
 	now health.Volume) api.Volume {
 	out := api.Volume{ID: v.ID.String(), Name: v.Name, Size: now.Size, State: string(now.State), Reason: now.Reason,
 		Share: v.Share, Served: now.Served(), Epoch: v.LastServed, Replicas: []api.Replica{},
-		Durability: durabilityName(v), Cached: v.Memory || len(v.Volatile) > 0, Losses: v.TimesLost(),
-		Restored: v.Foreign, Wanted: v.Wanted, Note: v.Note, Labels: v.Labels, Scratch: v.Scratch,
-		Dirty: now.Mirror.Dirty, Holding: now.Holding, Scrub: scrubState(v, now.Mirror), Source: sourceOf(st, v),
-		Flatten: flattening(r), Class: v.Class}
+		Cached: v.Memory || len(v.Volatile) > 0, Losses: v.TimesLost(), Restored: v.Foreign, Dirty: now.Mirror.Dirty,
+		Holding: now.Holding, Scrub: scrubState(v, now.Mirror), Source: sourceOf(st, v), Flatten: flattening(r)}
+	settings.Show(st, v, &out)
 	out.Used, out.Snapshots = b.usedSpace().Of(v)
 	out.BelongsTo = api.OwnerOf(v.Name, v.Labels)
 	if all := st.SnapshotsOf(v.ID); len(all) > 0 {

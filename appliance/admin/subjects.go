@@ -9,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/hosts/beside"
 	"github.com/pmsapp/pmsapp/appliance/hosts/homes"
@@ -42,8 +43,10 @@ type subjects struct {
 	api.HomesBackend
 	*nodeCalls
 	api.TasksBackend
+	api.SettingsBackend
 
 	requests    requests.Proposer
+	settings    *settings.Calls
 	disks       *disks.Lister
 	schedules   *schedules.Manager
 	accounts    *accounts.Manager
@@ -59,6 +62,8 @@ type nodeCalls = nodes.Manager
 
 func newSubjects(b *Backend) (s subjects) {
 	s.requests = requests.Proposer{Cluster: b.Cluster, Settle: b.Views.Settle}
+	s.settings = &settings.Calls{Requests: s.requests, Node: settingsNode{b}}
+	s.SettingsBackend = s.settings
 	s.schedules = schedules.New(schedules.Config{Cluster: b.Cluster, Controller: b.Controller, Requests: s.requests,
 		EventLog: b.EventLog, Log: b.Log, Now: func() time.Time { return b.NFS.Now() },
 		Describe: func(st *catalog.State, x catalog.Snapshot) api.Snapshot {
@@ -67,7 +72,7 @@ func newSubjects(b *Backend) (s subjects) {
 	s.accounts = accounts.New(accounts.Config{Name: b.Name, Cluster: b.Cluster, Requests: s.requests, Time: &b.agreed,
 		EventLog: b.EventLog, Log: b.Log, Await: b.Views.Within})
 	s.mover = beside.NewMover(beside.Config{Name: b.Name, Node: besideNode{b}, Cluster: b.Cluster,
-		Requests: s.requests, EventLog: b.EventLog, Log: b.Log})
+		Settings: s.settings, Requests: s.requests, EventLog: b.EventLog, Log: b.Log})
 	s.replacer = replace.New(replace.Config{Node: replaceNode{b}, Cluster: b.Cluster, Controller: b.Controller,
 		Requests: s.requests, EventLog: b.EventLog, Log: b.Log})
 	s.Backend = s.replacer
@@ -80,7 +85,7 @@ func newSubjects(b *Backend) (s subjects) {
 	s.MaintenanceBackend = s.maintenance
 	s.nodeCalls = newNodes(b, s)
 	s.Calls = backup.New(backup.Config{Cluster: b.Cluster, Requests: s.requests, Jobs: b.Jobs,
-		Node: backupNode{b}, State: b.Config.State})
+		Node: backupNode{b}, Checks: settingsNode{b}, State: b.Config.State})
 	s.HomesBackend = homes.Calls{Keeper: b.Homes, Requests: s.requests, Named: b.named, Sessions: b.Sessions}
 	s.disks = newDisks(b)
 	s.DisksBackend = s.disks

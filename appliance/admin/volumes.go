@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/appliance/health/fullpool"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -58,7 +59,7 @@ func (b *Backend) createVolume(ctx context.Context, request string, w api.NewVol
 	if err := mayHaveSize(b.Cluster.State(), catalog.Volume{Logical: w.Logical, Share: share}, w.Size); err != nil {
 		return api.Volume{}, err
 	}
-	memory, err := inMemory(w.Durability)
+	memory, err := settings.InMemory(w.Durability)
 	if err != nil {
 		return api.Volume{}, err
 	}

@@ -30,6 +30,8 @@ type BackupRestore struct {
 	SameID bool   `json:"same_id"` // it has the id of the volume in the backup, and so its serial number
 	// Job tells how far the restore is. It is absent in a dry run.
 	Job *BackupJob `json:"job,omitempty"`
+	// Notes names the settings and the exports of the old volume that the new one does not get.
+	Notes []string `json:"notes,omitempty"`
 }
 
 // BackupRun is the backups of one instant, with what is needed to restore the whole site.
@@ -60,7 +62,7 @@ const (
 
 // SiteStep is one thing that the restore of a site brings back.
 type SiteStep struct {
-	// Kind is "volume", "share", "address-group", "host", "export", "map", "share-rule" or "schedule".
+	// Kind is "volume", "share", "address-group", "host", "export", "map", "share-rule", "schedule" or "setting".
 	Kind  string `json:"kind"`
 	Name  string `json:"name"`
 	State string `json:"state"`         // "planned", "restoring", "done", "skipped" or "failed"

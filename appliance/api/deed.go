@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -56,12 +57,30 @@ func (c call) deed(r *http.Request, body []byte, name func(id string) string) De
 		}
 		return v
 	}
-	for _, wording := range deedWords()[c.pattern] {
+	for _, wording := range slices.Concat(c.wordsOfKeys(fields), deedWords()[c.pattern]) {
 		if did, fits := fill(wording, value); fits {
 			return Deed{Did: did, Call: text}
 		}
 	}
 	return Deed{Did: "made a call that " + c.does, Call: text} // a value is missing, so the call is likely to fail
+}
+
+// wordsOfKeys joins the wordings of the keys that a body has to one. The result is empty if none of them has a wording.
+func (c call) wordsOfKeys(fields map[string]any) []string {
+	if c.body == nil {
+		return nil
+	}
+	var all []string
+	for f := range fieldsOf(c.body) {
+		key, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if wording := f.Tag.Get("did"); wording != "" && fields[key] != nil {
+			all = append(all, wording)
+		}
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	return []string{say.Listed(slices.Compact(all), "and")}
 }
 
 // fill puts values into a wording of deedWords.

@@ -104,3 +104,20 @@ func TestDeeds(t *testing.T) {
 		}
 	}
 }
+
+// TestWordsOfSettings: the event of the call that sets several settings tells each of them, and no text of a note.
+func TestWordsOfSettings(t *testing.T) {
+	c := setVolume.on(nil)
+	for f := range fieldsOf(c.body) {
+		key, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		d, wording := deedOf(c, "", `{"`+key+`":"x"}`), f.Tag.Get("did")
+		if !strings.Contains(wording, "{name}") || d.Did == deedOf(c, "", "{}").Did {
+			t.Errorf("%s needs the tag did, with {name} and no other key than its own: %q", f.Name, d.Did)
+		}
+	}
+	d := deedOf(c, "", `{"note":"private","labels":{},"use":"shared","durability":"disk"}`)
+	const want = "changed the note or the labels of NAME, marked NAME as shared and set the durability of NAME to disk"
+	if d.Did != want || strings.Contains(d.Call, "private") {
+		t.Errorf("%+v", d)
+	}
+}

@@ -3,6 +3,7 @@ package api
 // deedWords says, for each call that changes something, what the event log says that the caller did. The first wording
 // of a call that fits is used. "{name}" stands for a wildcard of the path, and "{.name}" for a key of the body or the
 // query; a wording fits only if all of these have values. One that begins with ".key=value: " needs that value, too.
+// If keys of a body have wordings of their own, in the tag `did`, those of the keys that are present come first.
 // No wording may name a key whose value can be a secret.
 func deedWords() map[string][]string {
 	return map[string][]string{
@@ -34,6 +35,7 @@ func deedWords() map[string][]string {
 		"POST /v1/volumes/{name}/use":    {"marked {name} as {.use}"},
 		"POST /v1/volumes/{name}/flatten": {".stop=true: stopped flattening {name}",
 			"began to flatten {name}"},
+		"POST /v1/volumes/{name}/settings":   {"changed settings of {name}"},
 		"POST /v1/volumes/{name}/durability": {"set the durability of {name} to {.durability}"},
 		"POST /v1/volumes/{name}/replicas": {"moved the replica of {name} on {.instead} to pool {.pool} of {.node}",
 			"moved the replica of {name} on {.instead} to pool {.pool}",

@@ -49,7 +49,7 @@ var mayBeEmpty = map[string]string{
 	"it is a text for people, and selects nothing": `
 		DrillResult.from DrillResult.to DrillResult.profile DrillResult.why NewGroupMember.initiator NewClone.note
 		NewClone.labels NewSnapshot.note NewSnapshot.labels NewVolume.note NewVolume.labels SetLabels.note
-		SetLabels.labels SetSnapshot.note SetSnapshot.labels`,
+		SetLabels.labels SetSnapshot.note SetSnapshot.labels VolumeSettings.note VolumeSettings.labels`,
 }
 
 // mayLackBody has the calls with a key that narrows them, which need no body all the same, each with the reason.
@@ -57,6 +57,7 @@ var mayLackBody = map[string]string{
 	"POST /v1/volumes/{name}/resync":   "it only tries again at once what the leader would try again later",
 	"POST " + snapshotPath + "/export": "only the hosts that may use the volume get the snapshot",
 	"POST /v1/tunables":                "it names no timeout, so the back end refuses it",
+	"POST /v1/volumes/{name}/settings": "it names no setting, so the back end refuses it",
 	"POST /v1/pools":                   "it has no path, so the back end refuses it",
 	"POST /v1/volumes":                 "it has no name, so the back end refuses it",
 	"POST /v1/shares":                  "it has no name, so the back end refuses it",

@@ -28,8 +28,7 @@ type fake struct {
 	LingerBackend
 	RemovalBackend
 	AdminBackend
-	LabelsBackend
-	ServersBackend
+	SettingsBackend
 	AddressesBackend
 	TuneBackend
 	IOBackend
@@ -49,7 +48,6 @@ type fake struct {
 	DisksBackend
 	EncryptionBackend
 	HomesBackend
-	UseBackend
 	MaintenanceBackend
 
 	name    string

@@ -20,8 +20,6 @@ type RemovalBackend interface {
 	MayDeleteVolume(ctx context.Context, name string, purge, unexport bool) error
 	// MayPurgeVolume tells whether a volume in the trash can be deleted for good.
 	MayPurgeVolume(ctx context.Context, name string) error
-	// Rehearse tells whether several settings can be changed, each of which has a call of its own.
-	Rehearse(ctx context.Context, r Rehearsal) error
 	// WhatIf tells what a command would take away.
 	WhatIf(ctx context.Context, command WhatIf) (Effect, error)
 }

@@ -15,7 +15,7 @@ func (s *Server) table() []call {
 			finishUpgrade, meet, goAlone, linger, setAdmin),
 		s.fileCalls(),
 		on(b, getVolumes, getVolume, createVolume, deleteVolume, resizeVolume, setDurability, scrub, resync,
-			renameVolume, getRenameEffects, setLabels, setServer, setUse),
+			renameVolume, getRenameEffects, setLabels, setServer, setUse, setVolume),
 		on(b, addReplica, removeReplica, drain, removePool, replacePool, replaceNode, forgoReplicas),
 		on(b, mayRemoveNode, mayDeleteVolume, mayPurgeVolume, rehearse, whatIf),
 		on(b, getTrash, restoreVolume, purgeVolume, forceVolume, withdrawVolume, adoptVolume),

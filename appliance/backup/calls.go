@@ -18,6 +18,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
 	"github.com/pmsapp/pmsapp/appliance/backup/site"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -31,6 +32,8 @@ type Node interface {
 	// call creates nothing twice.
 	CreateRestoring(ctx context.Context, request string, v NewVolume) error
 	DeleteVolume(ctx context.Context, request, name string, purge bool) error
+	// ExportCommands returns the command lines that export a volume as site.json describes it.
+	ExportCommands(v NewVolume) []string
 	// VirtualPortals returns the addresses that follow the leader.
 	VirtualPortals() []netip.AddrPort
 }
@@ -50,6 +53,7 @@ type Config struct {
 	Requests requests.Proposer
 	Jobs     *jobs.Jobs
 	Node     Node
+	Checks   settings.Checks
 	State    string // this node's state directory
 }
 

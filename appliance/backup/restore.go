@@ -13,7 +13,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup/site"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/say"
 )
 
 // RestoreBackup implements api.BackupRestoreBackend. If the volume is being restored from this backup already, it has
@@ -26,6 +25,7 @@ func (c *Calls) RestoreBackup(ctx context.Context, request, volume, backup strin
 	}
 	st := c.state()
 	v := site.Volume{ID: ids.Volume(c.seed("volume", request)), Name: cmp.Or(w.As, f.Shown.Volume)}
+	old, unread := c.oldSettings(ctx, f)
 	there, exists := st.VolumeNamed(v.Name)
 	switch g := there.Restoring; {
 	case exists && (there.ID == v.ID || g != nil && g.Backup == f.id() && g.Repository == f.Repository.ID):
@@ -40,45 +40,68 @@ func (c *Calls) RestoreBackup(ctx context.Context, request, volume, backup strin
 		return api.BackupRestore{}, api.Errorf(api.ErrConflict.For(api.ReasonNameTaken).In("as"),
 			"no volume is overwritten: give the new one another name with --as, or rename this one first",
 			"there is a volume %s", v.Name)
+	case unread != nil:
+		return api.BackupRestore{}, unread
 	default:
-		if v, err = c.settingsFor(ctx, f, v, w); err != nil {
+		if v, err = c.settingsFor(f, old, v, w); err != nil {
 			return api.BackupRestore{}, err
 		}
 	}
 	out := api.BackupRestore{Backup: f.Shown, Volume: v.Name, SameID: v.ID == f.Backup.Volume}
-	if w.DryRun {
-		return out, nil
+	if !w.DryRun {
+		if err := c.fill(ctx, request, f, v, w.Incomplete); err != nil {
+			return api.BackupRestore{}, err
+		}
 	}
-	if err := c.fill(ctx, request, f, v, w.Incomplete); err != nil {
-		return api.BackupRestore{}, err
+	if out.Notes, err = c.equip(ctx, request, old, v, w); err != nil || w.DryRun {
+		return out, err
 	}
 	j, err := c.BackupJob(ctx, v.ID.String())
 	j.Repository, j.Name, out.Job = f.Repository.Name, f.Shown.Name, &j
 	return out, err
 }
 
+// oldSettings returns the settings of the volume in a backup: those that it has, or else those that the run of the
+// backup has recorded. Their id is zero if neither is known.
+func (c *Calls) oldSettings(ctx context.Context, f Found) (old site.Volume, err error) {
+	st := c.state()
+	if old, known := site.VolumeOf(st, f.Backup.Volume); known && st.Volumes[old.ID].Restoring == nil {
+		return old, nil
+	}
+	err = c.cfg.Jobs.LookUp(ctx, jobs.PlaceOf(f.Repository), func(r *child.Child) error {
+		runs, _ := r.Runs() // The data matter more than the settings.
+		for _, run := range slices.Backward(runs) {
+			if slices.Contains(run.Of, repository.BackupOf(f.id())) {
+				s, _ := siteOf(r, run)
+				old, _ = s.Volume(f.Backup.Volume)
+				break
+			}
+		}
+		return nil
+	})
+	return old, redacted(f.Repository, err)
+}
+
+// equip gives the new volume v the settings that it is not created with, and returns notes about all that it lacks of
+// the old one. What the admin has chosen anew needs no note.
+func (c *Calls) equip(ctx context.Context, request string, old, v site.Volume, w api.RestoreBackup) ([]string, error) {
+	if w.Replicas != 0 {
+		old.Replicas = 0
+	}
+	if w.Class != "" {
+		old.Class = ""
+	}
+	old.Name = v.Name
+	return c.siteCluster(nil).Equip(ctx, request, site.Single{Old: old, New: v, IsCopy: w.As != "", DryRun: w.DryRun,
+		Exports: c.cfg.Node.ExportCommands(NewVolume{Volume: old})})
+}
+
 // settingsFor completes a new volume by the settings that the old one had. Only under its old name does it get the old
 // labels, by which plugins would take it for theirs, and the old id, if that is free. It gets no exports.
-func (c *Calls) settingsFor(ctx context.Context, f Found, v site.Volume, w api.RestoreBackup) (site.Volume, error) {
+func (c *Calls) settingsFor(f Found, old, v site.Volume, w api.RestoreBackup) (site.Volume, error) {
 	if w.Replicas < 0 || w.Replicas > catalog.MaxReplicas {
 		return v, api.Errorf(api.ErrInvalid.In("replicas"), "", "replicas: %d is not 1 to %d", w.Replicas,
 			catalog.MaxReplicas)
-	}
-	old, known := site.VolumeOf(c.state(), f.Backup.Volume)
-	if !known {
-		if err := c.cfg.Jobs.LookUp(ctx, jobs.PlaceOf(f.Repository), func(r *child.Child) error {
-			runs, _ := r.Runs() // The data matter more than the settings.
-			for _, run := range slices.Backward(runs) {
-				if slices.Contains(run.Of, repository.BackupOf(f.id())) {
-					s, _ := siteOf(r, run)
-					old, _ = s.Volume(f.Backup.Volume)
-					break
-				}
-			}
-			return nil
-		}); err != nil {
-			return v, redacted(f.Repository, err)
-		}
 	}
 	old = c.fitted(old)
 	v.Replicas, v.Class, v.Durability = cmp.Or(w.Replicas, old.Replicas), cmp.Or(w.Class, old.Class), old.Durability
@@ -222,42 +245,20 @@ func (c *Calls) RestoreSite(ctx context.Context, request, name string, w api.Res
 		source.Named = append(source.Named, b.Snapshot.String())
 	}
 	cluster, o := c.siteCluster(byID), site.Options{Incomplete: w.Incomplete, Retry: w.Retry}
+	var done site.Outcome
 	if w.DryRun {
-		out.Steps = cluster.Plan(source, o)
-	} else if out.Steps, err = cluster.Restore(ctx, request, source, o); err != nil {
+		done = cluster.Plan(ctx, source, o)
+	} else if done, err = cluster.Restore(ctx, request, source, o); err != nil {
 		return api.SiteRestore{}, err
 	}
-	out.Notes = slices.Concat(c.misfits(source.Site), site.Notes(out.Steps, show(c.state(), r)))
+	out.Steps, out.Notes = done.Steps, slices.Concat(done.Notes, site.Notes(done.Steps, show(c.state(), r)))
 	return out, nil
 }
 
 func (c *Calls) siteCluster(backups map[string]Found) site.Cluster {
-	return site.Cluster{Settings: c.cfg.Node, State: c.state, Propose: c.cfg.Requests.Propose,
+	return site.Cluster{Settings: c.cfg.Node, Requests: c.cfg.Requests, Checks: c.cfg.Checks, Fit: c.fitted,
 		Fill: func(ctx context.Context, request string, f site.Fill) error {
-			return c.fill(ctx, request, backups[f.Backup.ID], c.fitted(f.Volume), f.Incomplete)
+			return c.fill(ctx, request, backups[f.Backup.ID], f.Volume, f.Incomplete)
 		},
 		Filling: c.Filling}
-}
-
-// misfits says which volumes of a site cannot have their old settings in this cluster.
-func (c *Calls) misfits(s site.Site) (notes []string) {
-	var fewer, classless []string
-	for _, v := range s.Volumes {
-		now, name := c.fitted(v), fmt.Sprintf("%.200s", v.Name)
-		if now.Replicas < v.Replicas {
-			fewer = append(fewer, name)
-		}
-		if now.Class != v.Class {
-			classless = append(classless, name)
-		}
-	}
-	if len(fewer) > 0 {
-		notes = append(notes, "This cluster has too few storage nodes for all replicas of "+say.Names(fewer)+
-			". When it has more, use pmsapp volume replica add.")
-	}
-	if len(classless) > 0 {
-		notes = append(notes, "This cluster has too few pools of the class of "+say.Names(classless)+
-			", so any pool is used.")
-	}
-	return notes
 }

@@ -22,12 +22,11 @@ type waitFlag struct {
 	NoWait bool `help:"Return when the work has begun; pmsapp status tells how far it is."`
 }
 
-// follow waits for a job, unless the flag forbids it, and prints the result. success says what the job has done.
-func (f waitFlag) follow(e *env, c *api.Client, j api.BackupJob, success string) error {
+// follow waits for a job, unless the flag forbids it, and prints the result. success says what the job has done,
+// and notes what it leaves to people.
+func (f waitFlag) follow(e *env, c *api.Client, j api.BackupJob, success string, notes ...string) error {
 	if f.NoWait && !j.Ended() {
-		return e.show(j, func(w io.Writer) {
-			fmt.Fprintf(w, "%s has begun. pmsapp status tells how far it is.\n", say.Capital(jobTitle(j)))
-		})
+		return e.showJob(j, say.Capital(jobTitle(j))+" has begun. pmsapp status tells how far it is.", notes)
 	}
 	for w := e.waiter(c); !j.Ended(); {
 		if j.Retrying {
@@ -52,7 +51,18 @@ func (f waitFlag) follow(e *env, c *api.Client, j api.BackupJob, success string)
 	if j.State == api.JobFailed {
 		return fmt.Errorf("%s has failed: %s", jobTitle(j), j.Why)
 	}
-	return e.show(j, func(w io.Writer) { fmt.Fprintln(w, success) })
+	return e.showJob(j, success, notes)
+}
+
+func (e *env) showJob(j api.BackupJob, text string, notes []string) error {
+	return e.show(struct {
+		api.BackupJob
+		Notes []string `json:"notes,omitempty"`
+	}{j, notes}, func(w io.Writer) {
+		for _, line := range append([]string{text}, notes...) {
+			fmt.Fprintln(w, line)
+		}
+	})
 }
 
 // waiter paces the questions of a command that waits for jobs, and its lines about their progress.

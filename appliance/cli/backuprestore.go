@@ -112,13 +112,16 @@ func (cmd backupRestoreCmd) volume(e *env, c *api.Client, n api.BackupName) erro
 		return e.show(out, func(w io.Writer) {
 			fmt.Fprintf(w, "Backup %s of %s, made %s, would become %s, of %s.%s\n", b.Name, b.Volume, ago(b.Time),
 				out.Volume, bytes(b.Size), serial)
+			for _, text := range out.Notes {
+				fmt.Fprintln(w, text)
+			}
 		})
 	}
 	if cmd.Incomplete {
 		serial = " It has zeros where the backup cannot be read; pmsapp event list says how many." + serial
 	}
 	return cmd.follow(e, c, *out.Job, fmt.Sprintf("%s has the content of backup %s.%s %s", out.Volume, b.Name, serial,
-		next))
+		next), out.Notes...)
 }
 
 // files restores files of a backup into a share, as `snapshot restore` does with those of a snapshot.

@@ -24,17 +24,20 @@ func (e *env) setClass(c *api.Client, name, class string, more bool) error {
 	if err != nil || more && e.JSON {
 		return err
 	}
-	return e.show(v, func(w io.Writer) {
-		switch {
-		case v.Class == "":
-			fmt.Fprintf(w, "%s may lie in pools of any class.\n", v.Name)
-		case isInClass(v):
-			fmt.Fprintf(w, "%s has the class %s, and lies in pools of it.\n", v.Name, v.Class)
-		default:
-			fmt.Fprintf(w, "%s has the class %s. It moves there while hosts use it: pmsapp volume show %[1]s tells "+
-				"how far that is.\n", v.Name, v.Class)
-		}
-	})
+	return e.show(v, func(w io.Writer) { tellClass(w, v) })
+}
+
+// tellClass says where a volume lies after a change of its class.
+func tellClass(w io.Writer, v api.Volume) {
+	switch {
+	case v.Class == "":
+		fmt.Fprintf(w, "%s may lie in pools of any class.\n", v.Name)
+	case isInClass(v):
+		fmt.Fprintf(w, "%s has the class %s, and lies in pools of it.\n", v.Name, v.Class)
+	default:
+		fmt.Fprintf(w, "%s has the class %s. It moves there while hosts use it: pmsapp volume show %[1]s tells "+
+			"how far that is.\n", v.Name, v.Class)
+	}
 }
 
 // isInClass tells whether all replicas of a volume lie in the class that it names.

@@ -11,25 +11,20 @@ import (
 
 // This file shows which node serves a volume.
 
-// servedBy prints which node serves a volume after a change of that. If err is not nil, it only returns err.
-func (e *env) servedBy(v api.Volume, err error) error {
-	if err != nil {
-		return err
+// tellServer says which node serves a volume after a change of that.
+func tellServer(w io.Writer, v api.Volume) {
+	switch {
+	case v.ServerReason != "": // the hint says when the node will serve it
+	case v.Follows != "":
+		fmt.Fprintf(w, "%s serves %s, beside its hosts.\n", v.Follows, v.Name)
+	case v.Server == "":
+		fmt.Fprintf(w, "The leader serves %s.\n", v.Name)
+	default:
+		fmt.Fprintf(w, "%s serves %s.\n", v.Server, v.Name)
 	}
-	return e.show(v, func(w io.Writer) {
-		switch {
-		case v.ServerReason != "": // the hint says when the node will serve it
-		case v.Follows != "":
-			fmt.Fprintf(w, "%s serves %s, beside its hosts.\n", v.Follows, v.Name)
-		case v.Server == "":
-			fmt.Fprintf(w, "The leader serves %s.\n", v.Name)
-		default:
-			fmt.Fprintf(w, "%s serves %s.\n", v.Server, v.Name)
-		}
-		if v.Hint != "" {
-			fmt.Fprintln(w, v.Hint)
-		}
-	})
+	if v.Hint != "" {
+		fmt.Fprintln(w, v.Hint)
+	}
 }
 
 // server says which node serves a volume and, if an admin wants another one, why that does not.

@@ -154,15 +154,14 @@ func showVolume(w io.Writer, v api.Volume) {
 		line("served by", "%s", text)
 	}
 	showRelays(line, v)
-	if v.Use == api.UseExclusive {
+	switch v.Use {
+	case api.UseExclusive:
 		line("use", "exclusive: one host at a time")
+	case api.UseShared:
+		line("use", "shared: several hosts may use it at once")
 	}
 	line("served last", "in epoch %d", v.Epoch)
-	showClass(line, v)
-	showDurability(line, v)
-	if v.Scratch {
-		line("scratch", "it does not go to the trash when it is deleted")
-	}
+	showSettings(line, v)
 	if v.Dirty > 0 {
 		line("to reconcile", "%d regions", v.Dirty)
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -27,83 +28,69 @@ type volumeSetCmd struct {
 	Yes bool `help:"With --durability memory: do not ask about hosts that use the volume."`
 }
 
-func (cmd volumeSetCmd) Run(e *env) error {
-	l := api.SetLabels{Note: cmd.Note, Labels: cmd.Label}
+// settings returns what the flags ask for.
+func (cmd volumeSetCmd) settings() api.VolumeSettings {
+	s := api.VolumeSettings{Note: cmd.Note, Labels: cmd.Label, Use: cmd.Use, Class: cmd.Class, Server: cmd.Server,
+		Durability: cmd.Durability}
 	if cmd.NoNote {
-		l.Note = new("")
+		s.Note = new("")
 	}
 	if cmd.NoLabels {
-		l.Labels = map[string]string{}
+		s.Labels = map[string]string{}
 	}
-	said := l.Note != nil || l.Labels != nil
-	more := cmd.Durability != "" || cmd.Server != "" || cmd.Use != "" || said
-	if !more && cmd.Class == "" {
+	return s
+}
+
+func (cmd volumeSetCmd) Run(e *env) error {
+	s := cmd.settings()
+	if reflect.ValueOf(s).IsZero() {
 		return usageError{error: errors.New(
 			"say what is to change: --class, --durability, --server, --use, --note or --label")}
 	}
 	return e.call(func(c *api.Client) error {
-		// Each setting has a call of its own. None may be refused after another one was made, so all but the labels are
-		// rehearsed, and the labels come first. A program gets one answer, which is the one about the last change.
-		rest := api.Rehearsal{Volume: cmd.Volume, Class: cmd.Class, Server: cmd.Server, Durability: cmd.Durability,
-			Use: cmd.Use}
-		if several(said, cmd.Class != "", cmd.Server != "", cmd.Use != "", cmd.Durability != "") {
-			if err := c.Rehearse(e.ctx, rest); err != nil {
-				return err
+		if err := e.consent(cmd.Yes || s.Durability != api.Memory, "Change the durability?", func() (string, error) {
+			if err := c.Rehearse(e.ctx, s.Rehearsal(cmd.Volume)); err != nil { // nobody is asked in vain
+				return "", err
 			}
-		}
-		if err := e.consent(cmd.Yes || cmd.Durability != api.Memory, "Change the durability?", func() (string, error) {
 			return e.risksMemory(c, cmd.Volume)
 		}); err != nil {
 			return err
 		}
-		if said {
-			v, err := c.SetLabels(e.ctx, cmd.Volume, l)
-			if err != nil || !e.JSON || rest == (api.Rehearsal{Volume: cmd.Volume}) {
-				if err := e.labelled(v, err); err != nil {
-					return err
-				}
-			}
-		}
-		if cmd.Use != "" {
-			v, err := c.SetUse(e.ctx, cmd.Volume, cmd.Use)
-			if err != nil || !e.JSON || rest == (api.Rehearsal{Volume: cmd.Volume, Use: cmd.Use}) {
-				if err := e.used(v, err); err != nil {
-					return err
-				}
-			}
-		}
-		if cmd.Class != "" {
-			if err := e.setClass(c, cmd.Volume, cmd.Class, cmd.Server != "" || cmd.Durability != ""); err != nil {
-				return err
-			}
-		}
-		if cmd.Server != "" {
-			v, err := c.SetServer(e.ctx, cmd.Volume, cmd.Server)
-			if err != nil || !e.JSON || cmd.Durability == "" {
-				if err := e.servedBy(v, err); err != nil {
-					return err
-				}
-			}
-		}
-		if cmd.Durability == "" {
-			return nil
-		}
-		v, err := c.SetDurability(e.ctx, cmd.Volume, api.NewDurability{Durability: cmd.Durability})
+		v, err := e.setVolume(c, cmd.Volume, s)
 		if err != nil {
 			return err
 		}
-		return e.show(v, func(w io.Writer) {
-			fmt.Fprintf(w, "%s has the durability %s. %s\n", v.Name, v.Durability, whatItMeans(v))
-		})
+		return e.show(v, func(w io.Writer) { tellSettings(w, s, v) })
 	})
 }
 
-// used prints whether a volume is exclusive now. If err is not nil, it only returns err.
-func (e *env) used(v api.Volume, err error) error {
-	if err != nil {
-		return err
+// tellSettings says what has become of the settings that a command has changed.
+func tellSettings(w io.Writer, s api.VolumeSettings, v api.Volume) {
+	if s.Note != nil || s.Labels != nil {
+		fmt.Fprintf(w, "name\t%s\n", v.Name)
+		showLabels(func(k, format string, a ...any) { fmt.Fprintf(w, k+"\t"+format+"\n", a...) }, v.Note, v.Labels)
 	}
-	return e.show(v, func(w io.Writer) { fmt.Fprintf(w, "%s is %s.\n", v.Name, v.Use) })
+	if s.Use != "" {
+		fmt.Fprintf(w, "%s is %s.\n", v.Name, v.Use)
+	}
+	if s.Class != "" {
+		tellClass(w, v)
+	}
+	if s.Server != "" {
+		tellServer(w, v)
+	}
+	if s.Durability != "" {
+		fmt.Fprintf(w, "%s has the durability %s. %s\n", v.Name, v.Durability, whatItMeans(v))
+	}
+}
+
+// showSettings prints the settings that `volume show` has in one block. It leaves out those that have their defaults.
+func showSettings(line func(k, format string, a ...any), v api.Volume) {
+	showClass(line, v)
+	showDurability(line, v)
+	if v.Scratch {
+		line("scratch", "it does not go to the trash when it is deleted")
+	}
 }
 
 // several tells whether more than one of the settings of a command is given.
@@ -127,17 +114,6 @@ func (e *env) risksMemory(c *api.Client, volume string) (string, error) {
 		return "", nil
 	}
 	return using(hosts, v.Name) + ". " + whatItMeans(api.Volume{Durability: api.Memory}), nil
-}
-
-// labelled prints the note and the labels that a volume has now. If err is not nil, it only returns err.
-func (e *env) labelled(v api.Volume, err error) error {
-	if err != nil {
-		return err
-	}
-	return e.show(v, func(w io.Writer) {
-		fmt.Fprintf(w, "name\t%s\n", v.Name)
-		showLabels(func(k, format string, a ...any) { fmt.Fprintf(w, k+"\t"+format+"\n", a...) }, v.Note, v.Labels)
-	})
 }
 
 // durabilityFlag is the flag of the commands that create volumes and shares.

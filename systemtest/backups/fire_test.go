@@ -110,6 +110,7 @@ func (s *site) complete(made []api.Snapshot) string {
 // TestFire: hosts write, the leader dies during a run, and in the middle of a later run all nodes are lost with all
 // their disks. A new and smaller cluster gets the site back from the recovery sheet, although it dies in the middle of
 // that, too. Hosts log in with their old secrets, and find the bytes and the serial numbers of the last complete run.
+// The settings are the old ones, but for one that needs a second node.
 func TestFire(t *testing.T) {
 	t.Parallel()
 	server, dir := places.S3(t), t.TempDir()
@@ -136,6 +137,11 @@ func TestFire(t *testing.T) {
 	serials := [][]byte{old.serial(vm.Disk), old.serial(db.Disk)}
 	old.says(old.run("status"), "no schedule backs up db, files and vm1")
 	old.run(nightly("offsite"))
+	for _, setting := range []string{"volume set vm1 --use shared --server leader", "host set pve1 --beside node2",
+		"tune profile proxmox", "tune set hosts.noop_interval=7s --host pve1", "encryption traffic off",
+		"cluster space --trash gives-way --over-subscription 5"} {
+		old.run(setting)
+	}
 
 	stop := old.work(vm.Disk, 4*mib)
 	first := ask[[]api.Snapshot](old, "schedule run nightly")
@@ -179,10 +185,18 @@ func TestFire(t *testing.T) {
 	s.must(s.Start(0))
 	s.until("the node to be back", func(api.Status) bool { return true })
 	done := ask[api.SiteRestore](s, commands[1])
-	if len(done.Steps) != 9 || slices.ContainsFunc(done.Steps, func(x api.SiteStep) bool {
-		return x.State != api.StepDone
+	if len(done.Steps) != 18 || slices.ContainsFunc(done.Steps, func(x api.SiteStep) bool {
+		return (x.State == api.StepDone) == (x.Name == "node beside the host pve1") // there is no node2
 	}) {
 		t.Errorf("%+v", done.Steps)
+	}
+	s.says(strings.Join(done.Notes, "\n"), "pmsapp host set pve1 --beside node2", "pmsapp encryption traffic on")
+	if v := ask[api.Volume](s, "volume show vm1"); v.Use != api.UseShared || !v.WithLeader {
+		t.Errorf("%+v", v)
+	}
+	s.says(s.run("tune show"), "proxmox", "7s")
+	if x := ask[api.Space](s, "cluster space"); x.Trash != api.TrashGivesWay || x.OverSubscription != 5 {
+		t.Errorf("%+v", x)
 	}
 	asHost.Target = ask[api.Volume](s, "volume show db").Maps[0].Target // It is named after the cluster.
 	for i, d := range []*initiator.Disk{s.login("vm1", initiator.DiskConfig{}), s.login("db", asHost)} {

@@ -29,12 +29,12 @@ func Exports(v api.Volume, rules []api.ShareRule) (all []event.Export) {
 			options += " --chap-user " + say.Word(l.CHAPUser)
 		}
 		if l.Paths != "" && l.Paths != "virtual" {
-			options += " --paths " + l.Paths
+			options += " --paths " + say.Word(l.Paths)
 		}
 		add("lun export", options+AccessFlags(l.Addresses, l.ReadOnly))
 	}
 	for _, m := range v.Maps {
-		options := fmt.Sprintf("%s --lun %d", m.Host, m.LUN)
+		options := fmt.Sprintf("%s --lun %d", say.Word(m.Host), m.LUN)
 		if m.ReadOnly {
 			options += " --read-only"
 		}
@@ -51,12 +51,12 @@ const nobody = 65534
 
 // shareOptions returns the flags that give a share this rule. It leaves out flags whose values are the defaults.
 func shareOptions(r api.ShareRule) string {
-	options := "--client " + r.Client
+	options := "--client " + say.Word(r.Client)
 	if r.ReadOnly {
 		options += " --read-only"
 	}
 	if r.Squash != "" && r.Squash != "root" {
-		options += " --squash " + r.Squash
+		options += " --squash " + say.Word(r.Squash)
 	}
 	if r.AnonUID != nobody || r.AnonGID != nobody {
 		options += fmt.Sprintf(" --anon-uid %d --anon-gid %d", r.AnonUID, r.AnonGID)
@@ -73,7 +73,7 @@ func shareOptions(r api.ShareRule) string {
 // AccessFlags returns the flags of lun export that give an export these settings, each after a blank.
 func AccessFlags(addresses []string, readOnly bool) (flags string) {
 	for _, a := range addresses {
-		flags += " --address " + a
+		flags += " --address " + say.Word(a)
 	}
 	if readOnly {
 		flags += " --read-only"

@@ -2,6 +2,7 @@ package site
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"slices"
@@ -40,7 +41,7 @@ type Fill struct {
 type step struct {
 	api.SiteStep
 	// do is the call that carries a planned step out: a Fill, a member, an api.NewHost, an api.NewLUN, an api.NewMap, a
-	// rule or a catalog.Schedule. It is nil while the step waits for another one.
+	// rule, a catalog.Schedule or a setting. It is nil while the step waits for another one.
 	do any
 }
 
@@ -61,17 +62,19 @@ type rule struct {
 type planner struct {
 	Run
 	Options
-	st   *catalog.State
-	jobs func(*catalog.State, catalog.Volume) *api.BackupJob // as Cluster.Filling
+	Cluster
+	ctx context.Context
+	st  *catalog.State
 	// the results of the steps that this call has carried out, by their keys
 	tried map[string]error
 
 	steps   []step
+	notes   []string
 	foreign map[string]bool // the hosts that are refused, or whose names stand for other machines in this cluster
 }
 
-// plan returns the steps in the order in which they are to be carried out.
-func (p planner) plan() []step {
+// plan finds the steps, in the order in which they are to be carried out, and the notes.
+func (p *planner) plan() *planner {
 	p.foreign = map[string]bool{}
 	for _, g := range p.Site.Groups {
 		p.group(g)
@@ -86,7 +89,10 @@ func (p planner) plan() []step {
 	for _, x := range p.Site.Schedules {
 		p.schedule(x)
 	}
-	return p.steps
+	if p.siteSettings(); p.Site.Cluster.IsZero() {
+		p.note(notRecorded)
+	}
+	return p
 }
 
 // add appends a step. One that was carried out and is still to be done has failed.
@@ -192,7 +198,7 @@ func (p *planner) volume(v Volume, b *api.Backup) {
 	}
 	_, exists := p.st.Volumes[v.ID]
 	_, taken := p.st.VolumeNamed(v.Name)
-	job := p.jobs(p.st, p.st.Volumes[v.ID])
+	job := p.Filling(p.st, p.st.Volumes[v.ID])
 	filling := job != nil
 	_, wasTried := p.tried[step{SiteStep: api.SiteStep{Kind: kind, Name: short(v.Name)}}.key()]
 	var s *step
@@ -210,14 +216,16 @@ func (p *planner) volume(v Volume, b *api.Backup) {
 		s = p.add(kind, v.Name, api.StepSkipped, "this cluster has another volume of that name: rename that one, and "+
 			"repeat the restore", nil)
 	default:
-		f := Fill{v, *b, p.Incomplete}
+		f := Fill{p.Fit(v), *b, p.Incomplete}
 		f.Maps = slices.DeleteFunc(slices.Clone(v.Maps), func(m api.NewMap) bool { return p.foreign[m.Host] })
 		s = p.add(kind, v.Name, api.StepPlanned, "", f)
 	}
 	if b != nil && s.State != api.StepSkipped {
 		s.Size, s.Why = b.Size, cmp.Or(s.Why, p.differences(*b, v.ID != old))
 	}
-	p.access(v, s.State)
+	own := s.SiteStep
+	p.volumeSettings(v, old, own) // before hosts get the volume, where that is possible
+	p.access(v, own.State)
 }
 
 // differences says in what a volume that is restored from b is not what the site had at the time of the run.
@@ -290,15 +298,16 @@ func (p *planner) schedule(x Schedule) {
 		}
 	}
 	_, exists := p.st.Schedules[x.ID]
+	wasPaused := reasonIf(x.Paused, "it was paused at the old site, too")
 	switch _, err := p.st.ScheduleNamed(n.Name); {
 	case exists:
-		p.add("schedule", n.Name, api.StepDone, "", nil)
+		p.add("schedule", n.Name, api.StepDone, wasPaused, nil)
 	case err == nil:
 		p.add("schedule", n.Name, api.StepSkipped, "this cluster has another schedule of that name", nil)
 	case x.BackupTo != "" && n.BackupTo.IsZero():
 		p.add("schedule", n.Name, api.StepSkipped, fmt.Sprintf("it made backups to %.100s, which this cluster lacks, "+
 			"or has only as it was in the past", x.BackupTo), nil)
 	default:
-		p.add("schedule", n.Name, api.StepPlanned, "", n)
+		p.add("schedule", n.Name, api.StepPlanned, wasPaused, n)
 	}
 }

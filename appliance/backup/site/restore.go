@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
 )
@@ -25,8 +25,10 @@ type Settings interface {
 // Cluster is the cluster that a site is restored to.
 type Cluster struct {
 	Settings
-	State   func() *catalog.State
-	Propose func(context.Context, catalog.Command) error
+	Requests requests.Proposer
+	Checks   settings.Checks
+	// Fit returns a volume as this cluster can create it.
+	Fit func(Volume) Volume
 	// Fill creates a volume and has it filled, or tries its restore again. It does not wait for the data.
 	Fill func(ctx context.Context, request string, f Fill) error
 	// Filling returns the job that fills a volume, or nil if the volume is whole.
@@ -36,32 +38,42 @@ type Cluster struct {
 // turn is the time after which Restore begins no further step, so that its call is answered in time.
 const turn = 20 * time.Second
 
-// Plan says what Restore would do.
-func (c Cluster) Plan(r Run, o Options) []api.SiteStep { return shown(c.plan(r, o, nil)) }
+// Outcome is what a restore has done, or would do.
+type Outcome struct {
+	Steps []api.SiteStep
+	Notes []string // about the settings of the old site, above all those that are left out
+}
 
-func (c Cluster) plan(r Run, o Options, tried map[string]error) []step {
-	return planner{Run: r, Options: o, st: c.State(), jobs: c.Filling, tried: tried}.plan()
+func (c Cluster) state() *catalog.State { return c.Requests.Cluster.State() }
+
+func (c Cluster) planner(ctx context.Context, r Run, o Options, tried map[string]error) *planner {
+	return &planner{Run: r, Options: o, Cluster: c, ctx: ctx, st: c.state(), tried: tried}
+}
+
+// Plan says what Restore would do.
+func (c Cluster) Plan(ctx context.Context, r Run, o Options) Outcome {
+	return c.planner(ctx, r, o, nil).plan().outcome()
 }
 
 // Restore carries out the steps that are possible now, and returns all steps. A step that fails does not stop those
 // that do not depend on it. The error is for a failure of the whole cluster.
-func (c Cluster) Restore(ctx context.Context, request string, r Run, o Options) ([]api.SiteStep, error) {
+func (c Cluster) Restore(ctx context.Context, request string, r Run, o Options) (Outcome, error) {
 	end := time.Now().Add(turn)
 	tried := map[string]error{}
 	for {
-		steps, more := c.plan(r, o, tried), false
-		for _, s := range steps {
+		p, more := c.planner(ctx, r, o, tried).plan(), false
+		for _, s := range p.steps {
 			if s.do == nil || time.Now().After(end) {
 				continue
 			}
 			err := c.carryOut(ctx, requests.Step(request, s.key()), s.do)
 			if kind, _ := fault.Of(err); ctx.Err() != nil || kind == fault.NoLeader || errors.Is(err, api.ErrNoLeader) {
-				return nil, errors.Join(err, ctx.Err())
+				return Outcome{}, errors.Join(err, ctx.Err())
 			}
 			tried[s.key()], more = err, true
 		}
 		if !more {
-			return shown(steps), nil
+			return p.outcome(), nil
 		}
 	}
 }
@@ -70,6 +82,8 @@ func (c Cluster) carryOut(ctx context.Context, request string, do any) (err erro
 	switch do := do.(type) {
 	case Fill:
 		err = c.Fill(ctx, request, do)
+	case setting:
+		err = c.set(ctx, request, do)
 	case member:
 		_, err = c.SetGroupMember(ctx, request, do.group, do.Name, api.NewGroupMember{Addresses: do.Addresses,
 			Initiator: do.Initiator})
@@ -83,7 +97,7 @@ func (c Cluster) carryOut(ctx context.Context, request string, do any) (err erro
 		_, err = c.ExportShare(ctx, request, do.share, do.ShareRule)
 	case catalog.Schedule:
 		if do.Done, err = time.Now().UTC(), do.Check(); err == nil {
-			err = c.Propose(ctx, catalog.Command{Request: request, Body: catalog.PutSchedule{Schedule: do}})
+			err = c.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.PutSchedule{Schedule: do}})
 		}
 	default:
 		err = fmt.Errorf("a step of the type %T", do)
@@ -91,43 +105,10 @@ func (c Cluster) carryOut(ctx context.Context, request string, do any) (err erro
 	return err
 }
 
-func shown(steps []step) []api.SiteStep {
-	out := make([]api.SiteStep, len(steps))
-	for i, s := range steps {
-		out[i] = s.SiteStep
+func (p *planner) outcome() Outcome {
+	out := Outcome{Steps: make([]api.SiteStep, len(p.steps)), Notes: p.notes}
+	for i, s := range p.steps {
+		out.Steps[i] = s.SiteStep
 	}
 	return out
-}
-
-// Notes says what the restore of a site leaves to people.
-func Notes(steps []api.SiteStep, r api.Repository) []string {
-	has := func(kind string) bool {
-		return slices.ContainsFunc(steps, func(s api.SiteStep) bool {
-			return s.Kind == kind && s.State != api.StepSkipped
-		})
-	}
-	notes := []string{"Users, tokens and receivers of messages are not restored: make them anew, also the tokens of " +
-		"plugins, with their old prefixes.",
-		"The configuration of guests, such as /etc/pve, is not in a backup, unless you kept a copy of it in a share."}
-	if has("map") {
-		notes = append(notes, "In a new cluster the target of mapped LUNs has a new name. Let their hosts discover it "+
-			"and log in again.")
-	}
-	if has("map") {
-		notes = append(notes, "The target of mapped LUNs is named after the cluster: let those hosts discover the "+
-			"targets "+
-			"again. They find the old LUN numbers and serial numbers.")
-	}
-	if has("share") {
-		notes = append(notes, "Clients of shares have to mount them again.")
-	}
-	if has("schedule") {
-		first := ""
-		if r.ReadOnly && r.AsOf.IsZero() {
-			first = "pmsapp repository take-over " + r.Name + ", and then "
-		}
-		notes = append(notes, "Restored schedules are paused. When the site works: "+first+"pmsapp schedule resume "+
-			"NAME.")
-	}
-	return notes
 }

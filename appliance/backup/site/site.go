@@ -1,12 +1,14 @@
 // Package site describes a whole site in a file, site.json, which each run of backups keeps, and brings the site back
-// from it: volumes and shares with their old ids, hosts, exports, maps and schedules.
+// from it: volumes and shares with their old ids, hosts, exports, maps, schedules and settings.
 //
-// site.go has the file. plan.go compares it with a catalog, and says what is to be done; that is pure. restore.go
-// carries the plan out.
+// site.go has the file. plan.go compares it with a catalog, and says what is to be done; that changes nothing.
+// settings.go does so for the rows of package settings, and notes.go names what is left out. restore.go carries the
+// plan out. single.go gives its settings to a volume that is restored by itself.
 //
 // The restore keeps no state of its own. Each step is planned from what the catalog has, and takes effect by one
-// command, so a restore that was interrupted goes on when it is repeated. Nothing is ever changed or overwritten: where
-// the cluster has something else under a name, the step is skipped, and so are those that depend on it.
+// command, so a restore that was interrupted goes on when it is repeated. Nothing is overwritten: where the cluster has
+// something else under a name, the step is skipped, and so are those that depend on it. A setting is changed only
+// where it has its default.
 //
 // Whoever can write to a repository can write the file. So its settings take effect only through the code that checks
 // the calls of admins.
@@ -20,6 +22,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/schedule"
@@ -42,6 +45,16 @@ type Site struct {
 	Groups    []api.AddressGroup `json:"address_groups"`
 	Hosts     []api.NewHost      `json:"hosts"`
 	Schedules []Schedule         `json:"schedules"`
+	// Cluster is the id of the cluster that has made the run. A release that wrote no settings left it out, too.
+	Cluster  ids.Cluster `json:"cluster,omitzero"`
+	Settings []Setting   `json:"settings,omitempty"` // of the hosts and the cluster
+}
+
+// Setting is the value of a row of package settings, if that is not the default.
+type Setting struct {
+	Name  string `json:"name"`
+	Of    string `json:"of,omitempty"` // the name of the host, the user or the like; absent: the cluster itself
+	Value string `json:"value"`
 }
 
 // Volume has the settings of a volume or a share. Its size is that of its backup.
@@ -57,6 +70,22 @@ type Volume struct {
 	Export     *api.NewExport    `json:"export,omitempty"`
 	Maps       []api.NewMap      `json:"maps,omitempty"`
 	Rules      []api.ShareRule   `json:"share_rules,omitempty"`
+	// Settings has the values that have no key above, and are not the defaults.
+	Settings settings.Values `json:"settings,omitempty"`
+}
+
+// record returns the volume as the catalog has it when it is created.
+func (v Volume) record() catalog.Volume {
+	return catalog.Volume{ID: v.ID, Name: v.Name, Wanted: v.Replicas, Memory: v.Durability == api.Memory,
+		Class: v.Class, Scratch: v.Scratch, Note: v.Note, Labels: v.Labels}
+}
+
+// values returns all values of the volume that are not the defaults.
+func (v Volume) values(st *catalog.State) settings.Values {
+	values := settings.Values{}
+	maps.Copy(values, v.Settings)
+	maps.Copy(values, settings.Of(settings.Owner{State: st, Name: v.Name, Volume: v.record()}))
+	return values
 }
 
 // Schedule is a schedule. It keeps its id, by which it knows its backups.
@@ -66,6 +95,7 @@ type Schedule struct {
 	Volumes []string       `json:"volumes"`
 	Times   schedule.Times `json:"times"`
 	Keep    schedule.Keep  `json:"keep"`
+	Paused  bool           `json:"paused,omitempty"`
 	// BackupTo is the name of its repository. That may have another name in another cluster, so RepositoryID, which is
 	// kopia's, counts.
 	BackupTo     string `json:"backup_to,omitempty"`
@@ -74,7 +104,7 @@ type Schedule struct {
 
 // Of returns site.json for a state of the catalog.
 func Of(st *catalog.State) []byte {
-	s := Site{Format: format}
+	s := Site{Format: format, Cluster: st.Cluster, Settings: settingsOf(st)}
 	for _, v := range st.VolumesByName() {
 		s.Volumes = append(s.Volumes, volumeOf(st, v))
 	}
@@ -82,7 +112,7 @@ func Of(st *catalog.State) []byte {
 		g := api.AddressGroup{Name: name}
 		for _, m := range st.AddressGroups[name] {
 			g.Members = append(g.Members, api.GroupMember{Name: m.Name, Initiator: m.Initiator,
-				Addresses: addressesOf(catalog.Sources{Networks: m.Networks})})
+				Addresses: settings.Addresses(catalog.Sources{Networks: m.Networks})})
 		}
 		s.Groups = append(s.Groups, g)
 	}
@@ -90,13 +120,24 @@ func Of(st *catalog.State) []byte {
 		h := st.Hosts[name]
 		s.Hosts = append(s.Hosts, api.NewHost{Name: h.Name, IQNs: h.IQNs, CHAPUser: h.CHAPUser,
 			CHAPSecret: string(h.CHAPSecret), MutualUser: h.MutualUser, MutualSecret: string(h.MutualSecret),
-			Paths: h.Paths, Addresses: addressesOf(h.From)})
+			Paths: h.Paths, Addresses: settings.Addresses(h.From)})
 	}
 	for _, x := range st.SchedulesByName() {
 		s.Schedules = append(s.Schedules, scheduleOf(st, x))
 	}
 	b, _ := json.MarshalIndent(s, "", " ") // These types can always be encoded.
 	return b
+}
+
+func settingsOf(st *catalog.State) (all []Setting) {
+	for _, row := range slices.Concat(settings.Rows(settings.OfHost), settings.Rows(settings.OfCluster)) {
+		for _, o := range row.Owners(st) {
+			if row.IsSet(o) {
+				all = append(all, Setting{row.Name, o.Name, row.Read(o)})
+			}
+		}
+	}
+	return all
 }
 
 // VolumeOf returns the settings of a volume that the catalog has.
@@ -107,13 +148,17 @@ func VolumeOf(st *catalog.State, id ids.Volume) (Volume, bool) {
 
 func volumeOf(st *catalog.State, v catalog.Volume) Volume {
 	out := Volume{ID: v.ID, Name: v.Name, Replicas: v.Wanted, Class: v.Class, Scratch: v.Scratch, Note: v.Note,
-		Labels: v.Labels}
+		Labels: v.Labels, Settings: settings.Of(settings.Owner{State: st, Name: v.Name, Volume: v})}
+	maps.DeleteFunc(out.Settings, func(name, _ string) bool {
+		row, _ := settings.Named(name)
+		return row.Restore == settings.AtCreation
+	})
 	if v.Memory {
 		out.Durability = "memory"
 	}
 	if e, ok := st.Exports[v.ID]; ok {
 		out.Export = &api.NewExport{Initiators: e.Initiators, CHAPUser: e.CHAPUser, CHAPSecret: string(e.CHAPSecret),
-			Paths: e.Paths, Addresses: addressesOf(e.From), ReadOnly: &e.ReadOnly}
+			Paths: e.Paths, Addresses: settings.Addresses(e.From), ReadOnly: &e.ReadOnly}
 	}
 	for _, m := range st.Maps[v.ID] {
 		out.Maps = append(out.Maps, api.NewMap{Volume: v.Name, Host: m.Host, LUN: &m.LUN, ReadOnly: m.ReadOnly})
@@ -127,19 +172,9 @@ func volumeOf(st *catalog.State, v catalog.Volume) Volume {
 }
 
 func scheduleOf(st *catalog.State, x catalog.Schedule) Schedule {
-	out := Schedule{ID: x.ID, Name: x.Name, Volumes: x.Volumes, Times: x.Times, Keep: x.Keep}
+	out := Schedule{ID: x.ID, Name: x.Name, Volumes: x.Volumes, Times: x.Times, Keep: x.Keep, Paused: x.Paused}
 	if r, ok := st.Repositories[x.BackupTo]; ok {
 		out.BackupTo, out.RepositoryID = r.Name, r.Unique
-	}
-	return out
-}
-
-func addressesOf(f catalog.Sources) (out []string) {
-	for _, g := range f.Groups {
-		out = append(out, api.GroupMark+g)
-	}
-	for _, n := range f.Networks {
-		out = append(out, n.String())
 	}
 	return out
 }
@@ -156,7 +191,7 @@ func Parse(b []byte) (Site, error) {
 	if s.Format != format {
 		return Site{}, fmt.Errorf("site.json has the format %d, and this release knows %d", s.Format, format)
 	}
-	steps := len(s.Hosts) + len(s.Schedules)
+	steps := len(s.Hosts) + len(s.Schedules) + len(s.Settings)
 	for _, g := range s.Groups {
 		steps += len(g.Members)
 	}
@@ -166,7 +201,7 @@ func Parse(b []byte) (Site, error) {
 			return Site{}, fmt.Errorf("site.json has no id of its own for the volume %.100q", v.Name)
 		}
 		seen[v.ID] = true
-		steps += 2 + len(v.Maps) + len(v.Rules)
+		steps += 2 + len(v.Maps) + len(v.Rules) + len(v.Settings)
 	}
 	if steps > maxSteps || len(s.Volumes) > catalog.MaxVolumes {
 		return Site{}, errors.New("site.json describes more than a cluster can have")

@@ -13,6 +13,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/settings/settingstest"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/schedule"
@@ -26,6 +28,7 @@ var (
 // blank returns the catalog of a cluster that has nothing but the repository, under another name.
 func blank() *catalog.State {
 	return &catalog.State{Volumes: map[ids.Volume]catalog.Volume{}, Hosts: map[string]catalog.Host{},
+		Rules: catalog.Rules{AdminsPurge: true, LockDays: 30},
 		Repositories: map[ids.ID]catalog.Repository{{9}: {ID: ids.ID{9}, Unique: "kopia",
 			RepositorySettings: catalog.RepositorySettings{Name: "found"}}}}
 }
@@ -45,8 +48,9 @@ func office() *catalog.State {
 	return st
 }
 
-func officeRun(t testing.TB) Run {
-	s, err := Parse(Of(office()))
+// runOf returns the run that has a file, and a backup of each of its volumes.
+func runOf(t testing.TB, file []byte) Run {
+	s, err := Parse(file)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,9 +58,37 @@ func officeRun(t testing.TB) Run {
 	for _, v := range s.Volumes {
 		r.Named = append(r.Named, v.Name)
 		r.Backups = append(r.Backups, api.Backup{ID: v.Name, Volume: v.Name, VolumeID: v.ID.String(), Time: night,
-			Size: 1 << 20, Share: v.ID == files})
+			Size: 1 << 20, Share: v.Name == "files"})
 	}
 	return r
+}
+
+func officeRun(t testing.TB) Run { return runOf(t, Of(office())) }
+
+// given is a cluster whose catalog a test writes itself.
+type given struct {
+	requests.Cluster
+	st      *catalog.State
+	propose func(catalog.Command)
+}
+
+func (g given) State() *catalog.State { return g.st }
+
+func (g given) Propose(_ context.Context, c catalog.Command) (catalog.Result, error) {
+	g.propose(c)
+	return catalog.Result{}, nil
+}
+
+func (g given) site() Cluster {
+	return Cluster{Requests: requests.Proposer{Cluster: g, Settle: func(context.Context) {}}, Filling: failing,
+		Checks: settingstest.Checks{State: g.State}, Fit: func(v Volume) Volume { return v }}
+}
+
+func running(_ *catalog.State, v catalog.Volume) *api.BackupJob {
+	if v.Restoring == nil {
+		return nil
+	}
+	return &api.BackupJob{State: api.JobRunning}
 }
 
 func failing(_ *catalog.State, v catalog.Volume) *api.BackupJob {
@@ -111,17 +143,17 @@ func TestPlan(t *testing.T) {
 	} {
 		st, r := blank(), officeRun(t)
 		c.change(st, &r)
-		cluster := Cluster{State: func() *catalog.State { return st }, Filling: failing}
-		if diff := cmp.Diff(c.want, unusual(cluster.Plan(r, Options{}))); diff != "" {
+		cluster := given{st: st}.site()
+		if diff := cmp.Diff(c.want, unusual(cluster.Plan(t.Context(), r, Options{}).Steps)); diff != "" {
 			t.Errorf("%s: %s", name, diff)
 		}
-		for _, s := range cluster.plan(r, Options{}, nil) {
+		for _, s := range cluster.planner(t.Context(), r, Options{}, nil).plan().steps {
 			if f, ok := s.do.(Fill); ok && len(f.Maps) > 0 && name == "the name is another host's" {
 				t.Errorf("a stranger gets %s", f.Name)
 			}
 		}
 	}
-	for _, s := range (Cluster{State: office, Filling: failing}).Plan(officeRun(t), Options{}) {
+	for _, s := range (given{st: office()}).site().Plan(t.Context(), officeRun(t), Options{}).Steps {
 		if s.State != api.StepDone {
 			t.Errorf("the site itself lacks %+v", s)
 		}
@@ -153,30 +185,23 @@ func (refusing) AddHost(context.Context, string, api.NewHost) (api.Host, error) 
 func TestRestore(t *testing.T) {
 	st := blank()
 	var did []string
-	c := Cluster{Settings: refusing{}, State: func() *catalog.State { return st },
-		Filling: func(_ *catalog.State, v catalog.Volume) *api.BackupJob {
-			if v.Restoring == nil {
-				return nil
-			}
-			return &api.BackupJob{State: api.JobRunning}
-		},
-		Fill: func(_ context.Context, _ string, f Fill) error {
-			did = append(did, fmt.Sprint(f.Name, f.Labels))
-			st.Volumes[f.ID] = catalog.Volume{ID: f.ID, Name: f.Name, Restoring: &catalog.Restoring{}}
-			return nil
-		},
-		Propose: func(_ context.Context, c catalog.Command) error {
-			x := c.Body.(catalog.PutSchedule).Schedule
-			did, st.Schedules = append(did, fmt.Sprint(x.Name, " ", x.Paused, x.BackupTo == ids.ID{9})),
-				map[ids.ID]catalog.Schedule{x.ID: x}
-			return nil
-		}}
+	c := given{st: st, propose: func(c catalog.Command) {
+		x := c.Body.(catalog.PutSchedule).Schedule
+		did, st.Schedules = append(did, fmt.Sprint(x.Name, " ", x.Paused, x.BackupTo == ids.ID{9})),
+			map[ids.ID]catalog.Schedule{x.ID: x}
+	}}.site()
+	c.Settings, c.Filling = refusing{}, running
+	c.Fill = func(_ context.Context, _ string, f Fill) error {
+		did = append(did, fmt.Sprint(f.Name, f.Labels))
+		st.Volumes[f.ID] = catalog.Volume{ID: f.ID, Name: f.Name, Restoring: &catalog.Restoring{}}
+		return nil
+	}
 	for range 2 {
-		steps, err := c.Restore(t.Context(), "request", officeRun(t), Options{Retry: true})
+		out, err := c.Restore(t.Context(), "request", officeRun(t), Options{Retry: true})
 		want := []string{"host pve1: failed refused", "volume db: restoring",
 			"map db to pve1: skipped its host is not restored", "share files: restoring", "volume web: restoring",
 			"schedule nightly: done"}
-		if diff := cmp.Diff(want, unusual(steps)); err != nil || diff != "" {
+		if diff := cmp.Diff(want, unusual(out.Steps)); err != nil || diff != "" {
 			t.Error(err, diff)
 		}
 	}
@@ -189,6 +214,7 @@ func TestRestore(t *testing.T) {
 func FuzzParse(f *testing.F) {
 	f.Add(Of(office()))
 	f.Add([]byte(`{"format":2}`))
+	f.Add([]byte(`{"format":1,"settings":[{},{"name":"timeouts","value":"="},{"name":"beside","of":"a"}]}`))
 	f.Add([]byte(`{"format":1,"volumes":[{"id":"` + db.String() + `","maps":[{}],"share_rules":[{}],"export":{}}]}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r := officeRun(t)
@@ -196,7 +222,7 @@ func FuzzParse(f *testing.F) {
 		if r.Site, err = Parse(b); err != nil {
 			return
 		}
-		for _, s := range (Cluster{State: blank, Filling: failing}).Plan(r, Options{}) {
+		for _, s := range (given{st: blank()}).site().Plan(t.Context(), r, Options{}).Steps {
 			if s.State == "" || len(s.Name) > 1600 {
 				t.Errorf("%+v", s)
 			}

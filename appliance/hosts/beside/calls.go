@@ -6,8 +6,8 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // Beside implements api.BesideBackend.
@@ -45,35 +45,7 @@ func (m *Mover) SetBeside(ctx context.Context, request string, s api.SetBeside) 
 
 // PlaceHost implements api.BesideBackend.
 func (m *Mover) PlaceHost(ctx context.Context, request, host string, p api.PlaceHost) (api.Beside, error) {
-	st := m.Cluster.State()
-	if _, ok := st.Hosts[host]; !ok {
-		return api.Beside{}, api.Errorf(api.ErrNotFound, "pmsapp host list shows them, and pmsapp host add adds one",
-			"there is no host %q", host)
-	}
-	change := catalog.PlaceHost{Host: host}
-	switch p.Beside {
-	case "":
-		return api.Beside{}, api.Errorf(api.ErrInvalid.In("beside"), "",
-			"beside: the name of a node, none or auto is missing")
-	case "auto":
-	case Nowhere:
-		change.Node = &ids.Node{}
-	default:
-		n, err := m.Node.Named(p.Beside)
-		if err != nil {
-			return api.Beside{}, err
-		}
-		if n.Witness {
-			return api.Beside{}, api.Errorf(api.ErrConflict.In("server"),
-				"say none if no storage node runs on the host's machine",
-				"%s is a witness, which never serves volumes", n.Name)
-		}
-		change.Node = &n.ID
-	}
-	if err := requests.MayWrite(st, catalog.BesideSince, "the place of a host"); err != nil {
-		return api.Beside{}, err
-	}
-	if err := m.Requests.Propose(ctx, catalog.Command{Request: request, Body: change}); err != nil {
+	if err := m.Settings.SetHost(ctx, request, host, settings.Values{"beside": p.Beside}); err != nil {
 		return api.Beside{}, err
 	}
 	return m.Beside(ctx)

@@ -8,6 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/target"
@@ -42,6 +43,7 @@ type Config struct {
 	Node     Node
 	Cluster  calls.Cluster
 	Requests requests.Proposer
+	Settings *settings.Calls
 	EventLog *events.Log
 	Log      *slog.Logger
 }

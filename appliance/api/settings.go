@@ -1,0 +1,87 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"reflect"
+)
+
+// VolumeSettings is the body of POST /v1/volumes/NAME/settings. All of its settings change, or none. What it does not
+// contain stays as it is.
+type VolumeSettings struct {
+	// Note is any text.
+	Note *string `json:"note,omitempty" did:"changed the note or the labels of {name}"`
+	// Labels replaces all labels of the volume, as in SetLabels.
+	Labels map[string]string `json:"labels,omitzero" did:"changed the note or the labels of {name}"`
+	// Use is "shared" or "exclusive".
+	Use string `json:"use,omitempty" empty:"refused" did:"marked {name} as {.use}"`
+	// Class is the class of the pools in which the volume is to lie, or "any".
+	Class string `json:"class,omitempty" empty:"refused" did:"set the class of {name} to {.class}"`
+	// Server is the name of the node that is to serve the volume, "leader" or "auto", as in SetServer.
+	Server string `json:"server,omitempty" empty:"refused" did:"chose {.server} to serve {name}"`
+	// Durability is "disk" or "memory".
+	Durability string `json:"durability,omitempty" empty:"refused" did:"set the durability of {name} to {.durability}"`
+}
+
+// Rehearsal is the query of GET /v1/rehearsal. It has settings of a volume or of a host. Those that are empty are not
+// tried.
+type Rehearsal struct {
+	Volume     string `query:"volume"`
+	Class      string `query:"class"`
+	Server     string `query:"server"`
+	Durability string `query:"durability"`
+	Use        string `query:"use"`
+
+	Host   string `query:"host"`
+	Paths  string `query:"paths"`
+	Beside string `query:"beside"`
+}
+
+// Rehearsal returns the query that tries these settings for a volume. It has all but the note and the labels.
+func (s VolumeSettings) Rehearsal(volume string) Rehearsal {
+	r := Rehearsal{Volume: volume}
+	for f, value := range reflect.ValueOf(s).Fields() {
+		if to := reflect.ValueOf(&r).Elem().FieldByName(f.Name); to.IsValid() {
+			to.Set(value)
+		}
+	}
+	return r
+}
+
+// SettingsBackend changes the settings of volumes and hosts.
+type SettingsBackend interface {
+	SetVolume(ctx context.Context, request, volume string, s VolumeSettings) (Volume, error)
+	// SetDurability changes what the acknowledgement of a write means.
+	SetDurability(ctx context.Context, request, volume string, d NewDurability) (Volume, error)
+	// Rehearse tells whether several settings can be changed.
+	Rehearse(ctx context.Context, r Rehearsal) error
+	LabelsBackend
+	ServersBackend
+	UseBackend
+}
+
+var setVolume = postTo(row{"POST /v1/volumes/{name}/settings", leader, operator, "{name}",
+	"changes several settings of a volume or a share: all of them, or none"}, Backend.SetVolume)
+
+var rehearse = describe(row{"GET /v1/rehearsal", leader, operator, "-",
+	"tells whether several settings of a volume or a host can be changed now"},
+	func(ctx context.Context, in input[Rehearsal, none]) (Possible, error) {
+		return Possible{true}, in.backend.Rehearse(ctx, in.query)
+	})
+
+// SetVolume changes several settings of a volume or a share. If one of them is refused, none changes. A cluster whose
+// release does not have the call answers ErrNotFound without a field, as for a volume that does not exist.
+func (c *Client) SetVolume(ctx context.Context, volume string, s VolumeSettings) (Volume, error) {
+	return setVolume.send(ctx, c, s, volume)
+}
+
+// Rehearse returns the error with which a change of one of the settings would be refused now. It changes nothing, and
+// does not tell whether there is such a volume or host. The result is nil if the leader's release does not have the
+// call, or if the caller may not make it.
+func (c *Client) Rehearse(ctx context.Context, r Rehearsal) error {
+	_, err := rehearse.with(r).ask(ctx, c)
+	if errors.Is(err, ErrRole) {
+		return nil
+	}
+	return known(err)
+}

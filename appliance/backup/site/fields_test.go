@@ -1,0 +1,175 @@
+package site
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/settings"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/schedule"
+)
+
+// Each field of the catalog is in a row of package settings, or in one of the three lists below. A line of a list has a
+// type, a colon, and fields of that type.
+
+// restored has the fields that come back by the keys of site.json for volumes, exports, hosts and schedules.
+// TestRoundTrip proves that they do.
+const restored = `
+	Volume: ID Name Share
+	Export: Volume Initiators CHAPUser CHAPSecret Paths From ReadOnly
+	Sources: Networks Groups
+	Host: Name
+	Mapping: Host LUN ReadOnly
+	GroupMember: Name Initiator Networks
+	ShareExport: Volume Rules
+	ShareRule: Clients ReadOnly Squash AnonUID AnonGID Secure ManageGIDs
+	Schedule: ID Name Volumes Times Keep BackupTo
+	Times: Every At Zone
+	Keep: Last Hourly Daily Weekly Monthly Yearly`
+
+// named has the fields that do not come back, by a word of the closing notes that says so.
+var named = map[string]string{
+	"paused": `Schedule: Paused`,
+	"Snapshots": `State: Snapshots
+		Snapshot: Name LockedUntil Until Export Note Labels`,
+	"trash":               `State: Trash`,
+	"configuration files": `Node: Name Witness Address API Portal PeerPortal Links NFS Portmap`,
+}
+
+// state has the fields that no admin sets: what the cluster has found out, work under way, and the maps and structs
+// that only hold other fields. The size and the block size of a volume are those of its backup.
+const state = `
+	Access: By From Made User
+	Adoption: Lineage Pool Short
+	Alarm: Kind Severity Since Subject Text
+	Arrival: Epoch Pool
+	BackupFigures: Changed Damaged Full Read Seconds Sent Size
+	BackupID: Snapshot Volume
+	BackupOrigin: BackupID Index Name Run Schedule Time
+	Behind: Ahead Copying Epoch NextMark Pool Synced Time
+	Beside: Chosen For Kept
+	CompleteRun: Ended Run Volumes
+	Due: At Schedule
+	Event: Args ByProgram Index Kind Node Text Time Volume Warning
+	Export: LUN
+	Failure: Cause Count First Job Last Text
+	GoingBack: Before To
+	Hidden: Purged Since Time Until
+	Home: Away
+	ImageAt: Clock Parts Size
+	KeyChange: CA Nodes Since
+	Keys: CA Change Exposed Nodes
+	LastBackup: BackupOrigin Bad Checked Compared Failure Figures Owed
+	Leave: For Node Why
+	Missed: Count First Kind Last Text Warning
+	Node: Draining Group ID Pools Release Version
+	NodeKey: Admitted Digest
+	OtherWriter: Cluster Lineage Time Token
+	Place: Node Pool
+	Pool: Draining ID Path
+	PoolMove: Cancelled Failed From Since To Volume Why
+	Receiver: Added Later Missed Reached Report Told Until
+	Repository: Added AsOf Changed Check Deletions Ended Failures ID Last LastRun ReadOnly RepositorySettings
+		Runs Upkeep Wanted Writer
+	RepositorySettings: Confirmed
+	Request: ID Result
+	Restoring: Backup Began Export Failure Incomplete Maps Name Offset Repository Share Switched Zeros
+	Result: InSync Index Left Tree Version
+	Run: Closed Failure Good ID Lost Name Schedule Time
+	Schedule: Changed Done
+	ScrubReport: Began Bytes Differing Ended Mended Request Seconds Unreadable
+	Snapshot: BackupTo By Due Files Group Hidden ID Index Lineage Padding Size Time Unlocked Volume Whole
+	SnapshotExport: Asked From Host Target
+	Source: Size Snapshot Volume
+	State: Access AddressGroups Admin Alarms Base Beside Classes Cluster Counted Deleted Epoch Events Exports
+		Former Homes Hosts Index Keys LastGroup Leader Lineage Maintenance Maps Nodes Outcomes PoolMoves Receivers
+		Removed Repositories Requests Reservations Resync Rules Schedules Shares Space Tokens Traffic Trees
+		Tunables Upgraded Users Volumes Votes Window
+	Token: By Digest Expires Used Witness
+	TokenUse: From Key Name Time
+	Traffic: Outdated
+	Trashed: Since Time Until Volume
+	Tunable: By Time
+	Tunables: Version
+	Upkeep: Answered AnsweredBad Bad CheckDue Checked Cleaned CleanedFully Locked LockedUntil PruneDue
+		Verifications Verified
+	Volatile: Incarnation Pool
+	Volume: Adopted Arrivals Behind Flatten Follows Forced Foreign GoingBack Gone Hidden InSync LastServed
+		Leaving Lineage Logical Losses Padding Region Replicas Restoring Scrub ServedBy ServedOn Servings Size
+		Source Version Volatile
+	Votes: Apart Partings Since Sole
+	WantedBackup: BackupOrigin Failure Figures Offset Redo Stage Turn
+	WantedCheck: AllData Index
+	WeeklyReport: Done Due
+	Window: Overdue Since Started Until
+	Writer: Next Other Saved TakingOver
+	WriterToken: ID Number`
+
+// listed returns the fields of a list, as in "Volume.Name".
+func listed(list string) (fields []string) {
+	of := ""
+	for word := range strings.FieldsSeq(list) {
+		if name, isType := strings.CutSuffix(word, ":"); isType {
+			of = name
+		} else {
+			fields = append(fields, of+"."+word)
+		}
+	}
+	return fields
+}
+
+// isRecord tells whether a type is a struct of the catalog. The file trees of shares, reservations and outcomes have
+// packages of their own, and are what hosts have written.
+func isRecord(t reflect.Type) bool {
+	return t.Kind() == reflect.Struct && (t.PkgPath() == reflect.TypeFor[catalog.State]().PkgPath() ||
+		t.PkgPath() == reflect.TypeFor[schedule.Times]().PkgPath())
+}
+
+// addFields adds the fields of all records that a type has or leads to.
+func addFields(t reflect.Type, all map[string]bool) {
+	switch t.Kind() {
+	case reflect.Map:
+		addFields(t.Key(), all)
+		fallthrough
+	case reflect.Pointer, reflect.Slice, reflect.Array:
+		addFields(t.Elem(), all)
+	}
+	if !isRecord(t) {
+		return
+	}
+	for f := range t.Fields() {
+		if name := t.Name() + "." + f.Name; !all[name] {
+			all[name] = true
+			addFields(f.Type, all)
+		}
+	}
+}
+
+// TestEachFieldHasAFate: nobody adds a field to the catalog without saying what becomes of it in a restored site.
+func TestEachFieldHasAFate(t *testing.T) {
+	known := slices.Concat(listed(restored), listed(state))
+	for _, row := range settings.Table() {
+		known = append(known, strings.Fields(row.Fields)...)
+	}
+	notes := strings.Join(Notes([]api.SiteStep{{Kind: "schedule"}}, api.Repository{}), "\n")
+	for word, list := range named {
+		if known = append(known, listed(list)...); !strings.Contains(notes, word) {
+			t.Errorf("the closing notes do not have %q", word)
+		}
+	}
+	all := map[string]bool{}
+	addFields(reflect.TypeFor[catalog.State](), all)
+	for _, field := range known {
+		if !all[field] {
+			t.Errorf("%s is listed twice, or the catalog does not have it", field)
+		}
+		delete(all, field)
+	}
+	for field := range all {
+		t.Errorf("%s: if an admin sets it, it needs a row in appliance/base/settings. If not, add it to the list state",
+			field)
+	}
+}

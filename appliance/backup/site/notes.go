@@ -1,0 +1,102 @@
+package site
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/settings"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// maxValue is the length of the longest value for which a note has the command. Only a forged file has a longer one.
+const maxValue = 32 << 10
+
+// plain replaces the characters of a text from the file that a terminal would not just print.
+func plain(text string) string {
+	return strings.Map(func(r rune) rune {
+		if !unicode.IsPrint(r) {
+			return ' '
+		}
+		return r
+	}, text)
+}
+
+// title names the setting of an owner.
+func title(row settings.Row, owner string) string {
+	return plain(strings.TrimSpace(row.Title + " " + short(owner)))
+}
+
+func (p *planner) note(format string, a ...any) {
+	p.notes = append(p.notes, say.Capital(plain(fmt.Sprintf(format, a...))))
+}
+
+// leftOut names a value that the cluster does not get, with the reason and the command that sets it.
+func (p *planner) leftOut(t target, row settings.Row, value, why string) {
+	again := ""
+	if len(value)+len(t.Name) <= maxValue {
+		again = row.Line(t.Owner, value)
+	}
+	p.note("Not restored: %s, because %s.%s", title(row, t.Name), why, reasonIf(again != "", " To set it: "+again))
+}
+
+// unknown names a setting of a later release.
+func (p *planner) unknown(x Setting) {
+	p.note("Not restored: %.100q%s, because this release does not know that setting. It was %.200q.", x.Name,
+		reasonIf(x.Of != "", " of "+short(x.Of)), x.Value)
+}
+
+// caution says which protection a restored value takes away. Whoever could write to the repository may have chosen it.
+func (p *planner) caution(t target, row settings.Row) {
+	if row.Caution != "" && t.kept == "" && p.wasOwn(true) == "" {
+		p.note("As at the old site, %s. To end that: %s", row.Caution, row.Line(t.Owner, row.Default))
+	}
+}
+
+// notRecorded names the settings that a file without the key cluster cannot have.
+const notRecorded = "This run does not record the following, so set them again if the old site had them: the use and " +
+	"the server of volumes (pmsapp volume set), the nodes beside hosts (host set, leader beside), timeouts (tune), " +
+	"the settings for space (cluster space), the rules for operators (user rules), the limit of resyncs (resync), " +
+	"the encryption between replicas (encryption traffic), classes of pools (pool set), home addresses " +
+	"(home-address add), and repositories (repository add, repository set)."
+
+// reason returns the text of a refusal, without its hint: the note has the command that follows.
+func reason(err error) string {
+	if told := new(api.Error); errors.As(err, &told) {
+		return fmt.Sprintf("%.1000s", told.Message)
+	}
+	return fmt.Sprintf("%.1000s", err)
+}
+
+// Notes says what the restore of any site leaves to people.
+func Notes(steps []api.SiteStep, r api.Repository) []string {
+	has := func(kind string) bool {
+		return slices.ContainsFunc(steps, func(s api.SiteStep) bool {
+			return s.Kind == kind && s.State != api.StepSkipped
+		})
+	}
+	notes := []string{"Users, tokens and receivers of messages are not restored: make them anew, also the tokens of " +
+		"plugins, with their old prefixes.",
+		"The configuration of guests, such as /etc/pve, is not in a backup, unless you kept a copy of it in a share.",
+		"Snapshots, the trash and the configuration files of the nodes are not in a backup. Those files have the " +
+			"virtual address, direct cables, the UPS, and how often volumes are scrubbed."}
+	if has("map") {
+		notes = append(notes, "The target of mapped LUNs is named after the cluster: let those hosts discover the "+
+			"targets again. They find the old LUN numbers and serial numbers.")
+	}
+	if has("share") {
+		notes = append(notes, "Clients of shares have to mount them again.")
+	}
+	if has("schedule") {
+		first := ""
+		if r.ReadOnly && r.AsOf.IsZero() {
+			first = "pmsapp repository take-over " + r.Name + ", and then "
+		}
+		notes = append(notes, "Restored schedules are paused. When the site works: "+first+"pmsapp schedule resume "+
+			"NAME.")
+	}
+	return notes
+}

@@ -1,0 +1,74 @@
+package site
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/settings"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// Single is a volume that is restored by itself.
+type Single struct {
+	Old     Volume   // its id is zero if its settings are not known
+	New     Volume   // as it is created
+	Exports []string // the command lines that export the new volume as the old one was
+	IsCopy  bool     // the admin has given it a name. Other hosts may use it, so it gets only what it is created with
+	DryRun  bool     // the new volume need not exist, and nothing is changed
+}
+
+// Equip gives a new volume the settings of the old one, and returns notes about those that it does not get.
+func (c Cluster) Equip(ctx context.Context, request string, s Single) ([]string, error) {
+	p := c.planner(ctx, Run{}, Options{}, nil)
+	record, exists := p.st.Volumes[s.New.ID]
+	if !exists {
+		record = s.New.record()
+		record.Restoring = &catalog.Restoring{}
+	}
+	t := target{Owner: settings.OwnerOf(p.st, record), isComing: true}
+	values := s.Old.values(p.st)
+	for _, row := range settings.Rows(settings.OfVolume) {
+		value, had := values[row.Name]
+		if !had || row.Holds(t.Owner, value) {
+			continue
+		}
+		why := cmp.Or(row.Why, reasonIf(s.IsCopy, "the volume has another name"), "it is not valid")
+		if row.Restore == settings.ByCommand && !s.IsCopy {
+			var err error
+			if why, err = c.setNow(ctx, requests.Step(request, row.Name), t, row, value, s.DryRun); err != nil {
+				return nil, err
+			}
+		}
+		if why != "" {
+			p.leftOut(t, row, value, why)
+		}
+	}
+	if s.Old.ID.IsZero() {
+		p.note("The settings of the old volume are not known: no complete run with this backup could be read.")
+	}
+	if len(s.Exports) > 0 && !s.IsCopy {
+		p.note("Not restored: the exports of %s, because an admin decides who gets it. When it is whole: %.32000s",
+			t.Name, strings.Join(s.Exports, " && "))
+	}
+	return p.notes, nil
+}
+
+// setNow sets a value of a volume that is not whole, or says why it does not.
+func (c Cluster) setNow(ctx context.Context, request string, t target, row settings.Row, value string,
+	dryRun bool) (obstacle string, err error) {
+	if row.IsSet(t.Owner) {
+		return hasOther(row, t.Owner), nil
+	}
+	switch _, err := settings.Commands(ctx, c.Checks, t.Owner, settings.Values{row.Name: value}); {
+	case errors.Is(err, catalog.ErrRestoring):
+		return "it can be set only when the volume is whole", nil
+	case err != nil:
+		return reason(err), nil
+	case dryRun:
+		return "", nil
+	}
+	return "", c.set(ctx, request, setting{row, t.Name, t.Volume.ID, value})
+}

@@ -1,0 +1,138 @@
+package settings
+
+import (
+	"context"
+	"errors"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Node is what the calls need of their node.
+type Node interface {
+	Checks
+	// VolumeNamed finds a volume by its name or id.
+	VolumeNamed(name string) (catalog.Volume, error)
+	// VolumeChanged waits for a moment until these new values are in effect, and describes the volume.
+	VolumeChanged(ctx context.Context, id ids.Volume, changed Values) (api.Volume, error)
+	// PathsChanged waits for a moment until a host finds its LUNs at its new portals, and describes the host.
+	PathsChanged(ctx context.Context, host string) (api.Host, error)
+}
+
+// Calls implements api.SettingsBackend. Its methods are safe for concurrent use.
+type Calls struct {
+	Requests requests.Proposer
+	Node     Node
+}
+
+func (c *Calls) state() *catalog.State { return c.Requests.Cluster.State() }
+
+// Set gives an owner all of these values, or none. It does not wait until they are in effect.
+func (c *Calls) Set(ctx context.Context, request string, o Owner, values Values) error {
+	if again, err := c.Requests.Applied(ctx, request); again || err != nil {
+		return err
+	}
+	commands, err := Commands(ctx, c.Node, o, values)
+	if err != nil {
+		return err
+	}
+	return c.Requests.Commit(ctx, request, commands...)
+}
+
+// May returns the error with which Set would be refused now.
+func (c *Calls) May(ctx context.Context, o Owner, values Values) error {
+	_, err := Commands(requests.Rehearsing(ctx), c.Node, o, values)
+	return err
+}
+
+func (c *Calls) setVolume(ctx context.Context, request, name string, values Values) (api.Volume, error) {
+	v, err := c.Node.VolumeNamed(name)
+	if err != nil {
+		return api.Volume{}, err
+	}
+	if err := c.Set(ctx, request, OwnerOf(c.state(), v), values); err != nil {
+		return api.Volume{}, err
+	}
+	return c.Node.VolumeChanged(ctx, v.ID, values)
+}
+
+// SetVolume implements api.SettingsBackend.
+func (c *Calls) SetVolume(ctx context.Context, request, name string, s api.VolumeSettings) (api.Volume, error) {
+	values := Asked(s)
+	if len(values) == 0 {
+		return api.Volume{}, api.Errorf(api.ErrInvalid, "docs/REST.md has the settings", "no setting is named")
+	}
+	return c.setVolume(ctx, request, name, values)
+}
+
+// SetLabels implements api.SettingsBackend.
+func (c *Calls) SetLabels(ctx context.Context, request, name string, l api.SetLabels) (api.Volume, error) {
+	return c.setVolume(ctx, request, name, Asked(l))
+}
+
+// SetUse implements api.SettingsBackend.
+func (c *Calls) SetUse(ctx context.Context, request, name string, s api.SetUse) (api.Volume, error) {
+	return c.setVolume(ctx, request, name, Values{"use": s.Use})
+}
+
+// SetServer implements api.SettingsBackend.
+func (c *Calls) SetServer(ctx context.Context, request, name string, s api.SetServer) (api.Volume, error) {
+	return c.setVolume(ctx, request, name, Values{"server": s.Server})
+}
+
+// SetDurability implements api.SettingsBackend.
+func (c *Calls) SetDurability(ctx context.Context, request, name string, d api.NewDurability) (api.Volume, error) {
+	return c.setVolume(ctx, request, name, Values{"durability": d.Durability})
+}
+
+// SetHost is Set for a host that the cluster has to have.
+func (c *Calls) SetHost(ctx context.Context, request, host string, values Values) error {
+	st := c.state()
+	if _, ok := st.Hosts[host]; !ok {
+		return api.Errorf(api.ErrNotFound, "pmsapp host list shows them, and pmsapp host add adds one",
+			"there is no host %q", host)
+	}
+	return c.Set(ctx, request, Owner{State: st, Name: host}, values)
+}
+
+// SetPaths implements api.SettingsBackend.
+func (c *Calls) SetPaths(ctx context.Context, request, host string, p api.SetPaths) (api.Host, error) {
+	if err := c.SetHost(ctx, request, host, Values{"paths": p.Paths}); err != nil {
+		return api.Host{}, err
+	}
+	return c.Node.PathsChanged(ctx, host)
+}
+
+// Rehearse implements api.SettingsBackend.
+func (c *Calls) Rehearse(ctx context.Context, r api.Rehearsal) error {
+	st, owners := c.state(), map[Scope]Owner{}
+	if _, ok := st.Hosts[r.Host]; ok {
+		owners[OfHost] = Owner{State: st, Name: r.Host}
+	}
+	if v, err := c.Node.VolumeNamed(r.Volume); err == nil {
+		owners[OfVolume] = OwnerOf(st, v)
+	}
+	if len(owners) == 0 {
+		return api.Errorf(api.ErrNotFound, "", "there is no such volume or host")
+	}
+	values := Asked(r)
+	for _, row := range Table() {
+		value, given := values[row.Name]
+		if !given {
+			continue
+		}
+		o, found := owners[row.Scope]
+		if !found {
+			return api.Errorf(api.ErrConflict, "", "%s: there is no such volume or host", row.Name)
+		}
+		// A node may be missing. Clients leave it to the change itself to report ErrNotFound.
+		if err := c.May(ctx, o, Values{row.Name: value}); errors.Is(err, api.ErrNotFound) {
+			return api.Errorf(api.ErrConflict, "", "%v", err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}

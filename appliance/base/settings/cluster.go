@@ -1,0 +1,151 @@
+package settings
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// clusterRows returns the settings of the cluster. The subjects carry out the calls of admins that change them. The
+// catalog checks the range of each number when it applies the command.
+func clusterRows() []Row { return slices.Concat(limitRows(), listRows(), switchRows()) }
+
+// limitRows returns the timeouts and the limits.
+func limitRows() []Row {
+	return []Row{{
+		Name: "profile", Title: "the profile of the hosts", Scope: OfCluster, Fields: "Tunables.Profile",
+		Example: "proxmox",
+		Read:    func(o Owner) string { return o.State.Tunables.Profile },
+		Command: setProfile, Line: argument("tune profile"),
+		Restore: ByCommand,
+	}, {
+		Name: "timeouts", Title: "the timeouts", Scope: OfCluster, Fields: "Tunables.Set Tunable.Key Tunable.Value",
+		Example: "hosts.noop_interval=17s",
+		Read:    timeoutsOf, Command: setTimeouts, Line: timeoutsLine,
+		Restore: ByCommand,
+	}, {
+		Name: "over_subscription", Title: "the limit of over-subscription", Scope: OfCluster,
+		Fields: "Space.OverSubscription", Default: "file", Example: "5",
+		Read: overSubscriptionOf, Command: setOverSubscription, Line: option("cluster space", "over-subscription"),
+		Restore: ByCommand,
+	}, {
+		Name: "lock_days", Title: "the longest lock of operators", Scope: OfCluster, Fields: "Rules.LockDays",
+		Default: strconv.Itoa(*catalog.NewRules().LockDays), Example: "90",
+		Read: func(o Owner) string { return strconv.Itoa(o.State.Rules.LongestLock()) },
+		Command: number(func(_ Change, days int64) catalog.Body {
+			return catalog.SetRules{LockDays: new(int(days))}
+		}),
+		Line:    option("user rules", "lock-days"),
+		Restore: ByCommand,
+	}, {
+		Name: "resync_limit", Title: "the speed limit of resyncs and scrubs", Scope: OfCluster, Fields: "Resync.Limit",
+		Default: "0", Example: "52428800", // bytes in a second
+		Read: func(o Owner) string { return strconv.FormatInt(o.State.Resync.Limit, 10) },
+		Command: number(func(c Change, limit int64) catalog.Body {
+			return catalog.SetResync{Resync: catalog.Resync{Paused: c.State.Resync.Paused, Limit: limit}}
+		}),
+		Line: func(_ Owner, value string) string {
+			limit, _ := strconv.ParseInt(value, 10, 64)
+			return line("resync limit", strconv.FormatInt((limit+1<<20-1)>>20, 10))
+		},
+		Restore: ByCommand,
+	}}
+}
+
+// switchRows returns the settings that are on or off. The encryption is the last one, because the leader takes over
+// anew when it changes.
+func switchRows() []Row {
+	return []Row{{
+		Name: "resync_paused", Title: "the pause of resyncs and scrubs", Scope: OfCluster, Fields: "Resync.Paused",
+		Default: "false",
+		Read:    func(o Owner) string { return strconv.FormatBool(o.State.Resync.Paused) },
+		Line:    func(Owner, string) string { return line("resync pause") },
+		Restore: LeftOut, Why: "no replica of the restored volumes would be repaired",
+	}, {
+		Name: "leader_beside", Title: "the move of the leader beside the busiest host", Scope: OfCluster,
+		Fields: "Beside.On", Default: "off", Example: "on",
+		Read:    func(o Owner) string { return either(o.State.Beside.On, "on", "off") },
+		Command: choice("on", "off", func(on bool) catalog.Body { return catalog.SetBeside{On: on} }),
+		Line:    argument("leader beside"),
+		Restore: ByCommand,
+	}, {
+		Name: "trash", Title: "the rule for the trash", Scope: OfCluster, Fields: "Space.TrashGivesWay",
+		Default: api.TrashKeeps, Example: api.TrashGivesWay,
+		Read: func(o Owner) string { return either(o.State.Space.TrashGivesWay, api.TrashGivesWay, api.TrashKeeps) },
+		Command: choice(api.TrashGivesWay, api.TrashKeeps, func(on bool) catalog.Body {
+			return catalog.SetSpace{TrashGivesWay: &on}
+		}),
+		Line:    option("cluster space", "trash"),
+		Restore: ByCommand, Caution: "deleted volumes are purged early when a pool needs their space",
+	}, {
+		Name: "delete_for_good", Title: "the right to purge", Scope: OfCluster, Fields: "Rules.AdminsPurge",
+		Default: api.ByAdmins, Example: api.ByOperators,
+		Read: func(o Owner) string { return either(o.State.Rules.AdminsPurge, api.ByAdmins, api.ByOperators) },
+		Command: choice(api.ByAdmins, api.ByOperators, func(on bool) catalog.Body {
+			return catalog.SetRules{AdminsPurge: &on}
+		}),
+		Line:    option("user rules", "delete-for-good"),
+		Restore: ByCommand, Caution: "operators and plugins may purge volumes, and delete backups",
+	}, {
+		Name: "encryption", Title: "the encryption between replicas", Scope: OfCluster, Fields: "Traffic.Plain",
+		Default: "on", Example: "off",
+		Read:    func(o Owner) string { return either(o.State.Traffic.Plain, "off", "on") },
+		Command: choice("on", "off", func(on bool) catalog.Body { return catalog.SetTraffic{Encrypt: on} }),
+		Line:    argument("encryption traffic"),
+		Restore: ByCommand, Caution: "the traffic between replicas is not encrypted",
+	}}
+}
+
+// argument returns Row.Line for a command that takes the value as its argument.
+func argument(command string) func(Owner, string) string {
+	return func(_ Owner, value string) string { return line(command, value) }
+}
+
+// option returns Row.Line for a command that takes the value in a flag.
+func option(command, name string) func(Owner, string) string {
+	return func(_ Owner, value string) string { return line(command) + flag(name, value) }
+}
+
+// choice returns Row.Command for a setting with two values.
+func choice(on, off string, command func(on bool) catalog.Body) func(context.Context, Change) (catalog.Body, error) {
+	return func(_ context.Context, c Change) (catalog.Body, error) {
+		is, err := c.isOn("value", on, off)
+		return command(is), err
+	}
+}
+
+// number returns Row.Command for a setting that is a whole number.
+func number(command func(Change, int64) catalog.Body) func(context.Context, Change) (catalog.Body, error) {
+	return func(_ context.Context, c Change) (catalog.Body, error) {
+		n, err := strconv.ParseInt(c.Value, 10, 64)
+		if err != nil {
+			return nil, api.Errorf(api.ErrInvalid, "", "%.40q is no whole number", c.Value)
+		}
+		return command(c, n), nil
+	}
+}
+
+// unlimited is the limit of over-subscription with which pools may promise any amount.
+const unlimited = "none"
+
+func overSubscriptionOf(o Owner) string {
+	x := o.State.Space.OverSubscription
+	if x == nil {
+		return "file"
+	}
+	return either(*x == 0, unlimited, strconv.FormatFloat(*x, 'g', -1, 64))
+}
+
+func setOverSubscription(_ context.Context, c Change) (catalog.Body, error) {
+	if c.Value == "file" {
+		return catalog.SetSpace{FromFile: true}, nil
+	}
+	x, err := strconv.ParseFloat(either(c.Value == unlimited, "0", c.Value), 64)
+	if err != nil {
+		return nil, api.Errorf(api.ErrInvalid, "", "%.40q is no number", c.Value)
+	}
+	return catalog.SetSpace{OverSubscription: &x}, nil
+}

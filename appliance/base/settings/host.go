@@ -1,0 +1,126 @@
+package settings
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// hostRows returns the settings of hosts.
+func hostRows() []Row {
+	return []Row{{
+		Name: "login", Title: "the iSCSI names and CHAP of the host", Scope: OfHost, Names: hostNames,
+		Fields: "Host.IQNs Host.CHAPUser Host.CHAPSecret Host.MutualUser Host.MutualSecret",
+		Read: func(o Owner) string { // without the secrets, which no note may show
+			h := o.State.Hosts[o.Name]
+			return options{}.add("iqn", slices.Sorted(slices.Values(h.IQNs))...).add("chap-user", h.CHAPUser).
+				add("mutual-user", h.MutualUser).String()
+		},
+		Line: func(o Owner, value string) string {
+			return line("host remove", o.Name) + " && " + line("host add", o.Name) +
+				optionsOf(value).flags("iqn", "chap-user", "mutual-user")
+		},
+		Restore: AtCreation,
+	}, {
+		Name: "addresses", Title: "the addresses of the host", Scope: OfHost, Names: hostNames, Fields: "Host.From",
+		Read: func(o Owner) string { return strings.Join(Addresses(o.State.Hosts[o.Name].From), " ") },
+		Line: func(o Owner, value string) string {
+			return line("host set", o.Name) + options{"address": strings.Fields(value)}.flags("address")
+		},
+		Restore: AtCreation,
+	}, {
+		Name: "paths", Title: "the paths of the host", Scope: OfHost, Names: hostNames, Fields: "Host.Paths",
+		Default: catalog.PathsVirtual, Example: catalog.PathsNodes,
+		Read:    func(o Owner) string { return cmp.Or(o.State.Hosts[o.Name].Paths, catalog.PathsVirtual) },
+		Command: setPaths, Line: hostSet("paths"),
+		Restore: AtCreation,
+	}, {
+		Name: "beside", Title: "the node beside the host", Scope: OfHost, Names: hostNames, Fields: "Beside.Hosts",
+		Default: auto, Example: "node2",
+		Read: placeOf, Command: setPlace, Line: hostSet("beside"),
+		Restore: ByCommand,
+	}, {
+		Name: "host_timeouts", Title: "the timeouts towards", Scope: OfHost, Names: tunedHosts, Fields: "Tunable.Host",
+		Example: "hosts.noop_interval=7s",
+		Read:    timeoutsOf, Command: setTimeouts, Line: timeoutsLine,
+		Restore: ByCommand,
+	}}
+}
+
+// Nowhere is the place of a host on whose machine no storage node runs.
+const Nowhere = "none"
+
+func hostNames(st *catalog.State) []string { return slices.Sorted(maps.Keys(st.Hosts)) }
+
+// hostSet returns Row.Line for a flag of `host set`.
+func hostSet(name string) func(Owner, string) string {
+	return func(o Owner, value string) string { return line("host set", o.Name) + flag(name, value) }
+}
+
+// Addresses returns the sources of a host or an export as requests name them.
+func Addresses(f catalog.Sources) (out []string) {
+	for _, g := range f.Groups {
+		out = append(out, api.GroupMark+g)
+	}
+	for _, n := range f.Networks {
+		out = append(out, n.String())
+	}
+	return out
+}
+
+// StoredPaths reads the paths of a host or an export, and returns them as the catalog has them. That leaves the
+// default out, so that a call that names it is the same as a call without it.
+func StoredPaths(paths string) (string, error) {
+	switch paths {
+	case "", catalog.PathsVirtual:
+		return "", nil
+	case catalog.PathsNodes, catalog.PathsRedirect:
+		return paths, nil
+	}
+	return "", errPaths(paths)
+}
+
+func errPaths(paths string) error {
+	return api.Errorf(api.ErrInvalid.In("paths"), "virtual: by the virtual address; nodes: by every node's own, with "+
+		"multipath; redirect: by any node's own, without", "paths: %q is none of virtual, nodes and redirect", paths)
+}
+
+func setPaths(_ context.Context, c Change) (catalog.Body, error) {
+	paths, err := StoredPaths(c.Value)
+	if err != nil || c.Value == "" {
+		return nil, errPaths(c.Value)
+	}
+	return catalog.SetPaths{Host: c.Name, Paths: paths},
+		requests.MayWrite(c.State, catalog.ServersSince, "a change of a host's paths")
+}
+
+// placeOf takes a node that was removed for no choice, as the leader does.
+func placeOf(o Owner) string {
+	id, said := o.State.Beside.Hosts[o.Name]
+	return either(said && id.IsZero(), Nowhere, cmp.Or(o.State.Nodes[id].Name, auto))
+}
+
+func setPlace(_ context.Context, c Change) (catalog.Body, error) {
+	change := catalog.PlaceHost{Host: c.Name}
+	switch c.Value {
+	case "":
+		return nil, api.Errorf(api.ErrInvalid.In("beside"), "", "beside: the name of a node, none or auto is missing")
+	case auto:
+	case Nowhere:
+		change.Node = &ids.Node{}
+	default:
+		n, err := c.storageNode("beside", "say none if no storage node runs on the host's machine")
+		if err != nil {
+			return nil, err
+		}
+		change.Node = &n.ID
+	}
+	return change, requests.MayWrite(c.State, catalog.BesideSince, "the place of a host")
+}

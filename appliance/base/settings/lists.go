@@ -1,0 +1,179 @@
+package settings
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// listRows returns the things of which the cluster has lists, and which a restored site does not get. Their values
+// have no secrets.
+func listRows() []Row {
+	return []Row{{
+		Name: "pool_class", Title: "the class of the pool", Scope: OfCluster, Names: poolNames,
+		Fields: "PoolClass.Class PoolClass.Named", Default: catalog.AutoClass, Read: poolClassOf,
+		Line: func(o Owner, value string) string {
+			node, path, _ := strings.Cut(o.Name, ":")
+			return line("pool set", node, path) + flag("class", value)
+		},
+		Restore: LeftOut, Why: "this cluster has other disks",
+	}, {
+		Name: "home_address", Title: "the home address of", Scope: OfCluster, Names: nodeNames,
+		Fields: "Home.Address Home.Node", Read: homeOf,
+		Line:    func(o Owner, value string) string { return line("home-address add", o.Name, value) },
+		Restore: LeftOut, Why: "this cluster may be in another network, or the old one may still have the address",
+	}, {
+		Name: "user", Title: "the user", Scope: OfCluster, Fields: "User.Name User.Role User.Prefix User.Password",
+		Names: func(st *catalog.State) []string { return slices.Sorted(maps.Keys(st.Users)) },
+		Read: func(o Owner) string {
+			u := o.State.Users[o.Name]
+			return options{}.add("role", u.Role).add("prefix", u.Prefix).String()
+		},
+		Line: func(o Owner, value string) string {
+			return line("user add", o.Name) + optionsOf(value).flags("role", "prefix")
+		},
+		Restore: LeftOut, Why: noAccess,
+	}, {
+		Name: "token", Title: "the token", Scope: OfCluster, Names: tokenNames, Read: tokenOf,
+		Fields: "Access.Name Access.Role Access.Prefix Access.Digest Access.Expires Access.Quota Access.Hosts",
+		Line: func(o Owner, value string) string {
+			return line("token add", o.Name) + optionsOf(value).flags("role", "prefix", "quota", "host")
+		},
+		Restore: LeftOut, Why: noAccess,
+	}, {
+		Name: "receiver", Title: "the receiver", Scope: OfCluster, Read: receiverOf,
+		Names: func(st *catalog.State) []string { return slices.Sorted(maps.Keys(st.Receivers)) },
+		Fields: "Receiver.Name Receiver.Form Receiver.URL Receiver.From Receiver.To Receiver.User Receiver.Secret " +
+			"Receiver.CA Receiver.Least Receiver.TokenURL Receiver.ClientID Receiver.Refresh Receiver.Weekly",
+		Line: func(o Owner, value string) string {
+			x := optionsOf(value)
+			return line("notify add", o.Name, "URL") + x.switched("weekly") +
+				x.flags("form", "to", "from", "user", "token-url", "client-id", "least")
+		},
+		Restore: LeftOut, Why: "a repository must not decide where messages go",
+	}, {
+		Name: "repository", Title: "the settings of the repository", Scope: OfCluster, Names: repositoryNames,
+		Fields: "Repository.Unique RepositorySettings.Name RepositorySettings.Address RepositorySettings.Secrets " +
+			"RepositorySettings.CA RepositorySettings.Fingerprint RepositorySettings.Node " +
+			"RepositorySettings.Removable RepositorySettings.LockDays RepositorySettings.Limit " +
+			"RepositorySettings.VerifyData Secrets.Passphrase Secrets.KeyID Secrets.Key",
+		Read: repositoryOf, Has: hasRepository, Line: repositoryLine,
+		Restore: LeftOut, Why: "only an admin says where backups go, and how",
+	}}
+}
+
+const noAccess = "a repository must not decide who may use the cluster"
+
+func nodeNames(st *catalog.State) (names []string) {
+	for _, n := range st.NodesByName() {
+		names = append(names, n.Name)
+	}
+	return names
+}
+
+// poolNames names each pool as NODE:PATH.
+func poolNames(st *catalog.State) (names []string) {
+	for _, n := range st.NodesByName() {
+		for _, p := range n.Pools {
+			names = append(names, n.Name+":"+p.Path)
+		}
+	}
+	return names
+}
+
+func poolClassOf(o Owner) string {
+	node, path, _ := strings.Cut(o.Name, ":")
+	n, _ := o.State.NodeNamed(node)
+	for _, p := range n.Pools {
+		if c := o.State.Classes[p.ID]; p.Path == path && c.Named {
+			return c.Class
+		}
+	}
+	return catalog.AutoClass
+}
+
+func homeOf(o Owner) string {
+	n, _ := o.State.NodeNamed(o.Name)
+	h, has := o.State.HomeOf(n.ID)
+	return either(has, h.Address.String(), "")
+}
+
+// tokenNames leaves the sessions of users out.
+func tokenNames(st *catalog.State) (names []string) {
+	for _, a := range st.Access {
+		if a.User == "" {
+			names = append(names, a.Name)
+		}
+	}
+	return names
+}
+
+func tokenOf(o Owner) string {
+	for _, a := range o.State.Access {
+		if a.Name == o.Name {
+			return options{}.add("role", a.Role).add("prefix", a.Prefix).add("quota", strconv.FormatInt(a.Quota, 10)).
+				add("host", a.Hosts...).String()
+		}
+	}
+	return ""
+}
+
+// receiverOf leaves the receiver's address out, which may have secrets.
+func receiverOf(o Owner) string {
+	r := o.State.Receivers[o.Name]
+	return options{}.add("form", r.Form).add("to", r.To).add("from", r.From).add("user", r.User).
+		add("token-url", r.TokenURL).add("client-id", r.ClientID).add("least", r.Least).
+		add("weekly", either(r.Weekly, "true", "")).String()
+}
+
+// repositoryNames leaves out the repositories that are only read as they were in the past.
+func repositoryNames(st *catalog.State) (names []string) {
+	for _, r := range st.RepositoriesByName() {
+		if r.AsOf.IsZero() {
+			names = append(names, r.Name)
+		}
+	}
+	return names
+}
+
+// usesOf returns the settings of a repository that do not depend on how a cluster reaches it.
+func usesOf(r catalog.Repository) options {
+	return options{"verify-data": {strconv.Itoa(r.VerifyData)}}.add("removable", either(r.Removable, "true", "")).
+		add("lock-days", strconv.Itoa(r.LockDays)).add("limit", strconv.FormatInt(r.Limit, 10))
+}
+
+func repositoryOf(o Owner) string {
+	r, err := o.State.RepositoryNamed(o.Name)
+	return either(err == nil, usesOf(r).add("id", r.Unique).add("address", r.Address).add("node", r.Node).String(), "")
+}
+
+// sameRepository finds the repository that a value describes. It may have another name and another address here.
+func sameRepository(st *catalog.State, x options) (catalog.Repository, bool) {
+	for _, r := range st.RepositoriesByName() {
+		if r.Unique == x.get("id") && r.AsOf.IsZero() {
+			return r, true
+		}
+	}
+	return catalog.Repository{}, false
+}
+
+func (o options) repositoryFlags() string {
+	return o.switched("removable") + o.flags("lock-days", "limit", "verify-data")
+}
+
+func hasRepository(o Owner, value string) bool {
+	x := optionsOf(value)
+	r, found := sameRepository(o.State, x)
+	return found && usesOf(r).repositoryFlags() == x.repositoryFlags()
+}
+
+func repositoryLine(o Owner, value string) string {
+	x := optionsOf(value)
+	if r, found := sameRepository(o.State, x); found {
+		return line("repository set", r.Name) + x.repositoryFlags()
+	}
+	return line("repository add", o.Name, x.get("address")) + x.flags("node") + x.repositoryFlags()
+}

@@ -1,0 +1,46 @@
+// Package settingstest has what the tests of package settings share with those of its users.
+package settingstest
+
+import (
+	"context"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// Checks implements settings.Checks. Each node may serve each volume, and there are pools of each class.
+type Checks struct{ State func() *catalog.State }
+
+// Named finds a node by its name.
+func (c Checks) Named(name string) (catalog.Node, error) {
+	n, ok := c.State().NodeNamed(name)
+	if !ok {
+		return n, api.ErrNotFound
+	}
+	return n, nil
+}
+
+// MayServe refuses nothing.
+func (Checks) MayServe(*catalog.State, catalog.Volume, catalog.Node) error { return nil }
+
+// ClassFor leaves the check of the word to the catalog.
+func (Checks) ClassFor(_ context.Context, word string, _ int) (string, error) {
+	if word == api.AnyClass {
+		return "", nil
+	}
+	return word, nil
+}
+
+// MayTune knows only the profile proxmox, and the ranges of the timeouts.
+func (Checks) MayTune(_ context.Context, s api.SetTunables) error {
+	if s.Profile != "" && s.Profile != "proxmox" {
+		return api.ErrNotFound
+	}
+	for _, t := range config.Tunable() {
+		if v, err := config.ParseDuration(s.Set[t.Key]); err == nil && !t.Allows(v) {
+			return api.ErrInvalid
+		}
+	}
+	return nil
+}

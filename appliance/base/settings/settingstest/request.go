@@ -1,0 +1,27 @@
+package settingstest
+
+import (
+	"encoding/json"
+	"reflect"
+	"strings"
+)
+
+// Request returns a struct of package api in which the keys of these settings have their values. Other settings are
+// left out. It is the reverse of settings.Asked.
+func Request[T any](values map[string]string) (request T, err error) {
+	for f, field := range reflect.ValueOf(&request).Elem().Fields() {
+		key, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		value, given := values[key]
+		if !given {
+			continue
+		}
+		text := []byte(value)
+		if f.Type.Kind() == reflect.String || f.Type == reflect.TypeFor[*string]() {
+			text, _ = json.Marshal(value)
+		}
+		if err := json.Unmarshal(text, field.Addr().Interface()); err != nil {
+			return request, err
+		}
+	}
+	return request, nil
+}

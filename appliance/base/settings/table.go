@@ -1,0 +1,177 @@
+// Package settings has the one table of what admins can set for volumes, for hosts and for the cluster. A row names a
+// setting, reads it from the catalog, checks a new value and makes its command. It also says whether a clone and a
+// restored site get the setting, and which command line sets it (docs/adr/settings.md).
+//
+// table.go says what a row is. volume.go, host.go and cluster.go have the rows. values.go converts between requests
+// and values. calls.go carries out the calls of admins that change the settings of a volume or a host.
+package settings
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// Scope says what has a setting.
+type Scope int
+
+// These are the scopes.
+const (
+	OfVolume Scope = iota + 1 // or of a share
+	OfHost
+	OfCluster // of the cluster itself, or of things of which it has a list, such as its users
+)
+
+// Way says how a restored site gets a setting.
+type Way int
+
+// These are the ways. A new setting takes the first one or the last one.
+const (
+	// ByCommand: the restore commits the row's command, unless the cluster has a value of its own.
+	ByCommand Way = iota + 1
+	// AtCreation: the volume or the host is created with the setting, which has a key of its own in site.json.
+	AtCreation
+	// LeftOut: the restore only names the setting.
+	LeftOut
+)
+
+// Row is one setting. Its values are texts: the word that the command line takes, or else the JSON that REST takes.
+type Row struct {
+	// Name is the key in requests and in site.json, so it never changes. No two rows have the same one.
+	Name  string
+	Title string // names the setting for people. For a thing with a name, that name follows: "the use of"
+	Scope Scope
+	// Fields are the fields of the catalog that hold the setting, as in "Volume.Use", separated by blanks.
+	Fields  string
+	Default string // the value in a new volume, host or cluster
+	Example string // another value that Command accepts. Tests try it wherever the setting has to be known
+
+	// Names returns the things that can have the setting. It is nil for the scope OfVolume, and for a setting of the
+	// cluster itself.
+	Names func(*catalog.State) []string
+	Read  func(Owner) string
+	// Has tells whether the owner has a value. If it is nil, Read has to return that value.
+	Has func(o Owner, value string) bool
+	// Show adds the setting to the description of a volume.
+	Show func(Owner, *api.Volume)
+
+	// Command checks a value, and returns the command that sets it. That is nil if nothing has to be committed.
+	// Command is nil if the setting is not changed through this table.
+	Command func(context.Context, Change) (catalog.Body, error)
+	// Line returns the command line that sets a value, or "" if there is none. The value may come from a repository,
+	// so all of it has to be quoted.
+	Line func(o Owner, value string) string
+
+	Cloned bool // a clone gets the value of its source
+	// Inherit copies the setting into the record of a new clone. It is only for settings that decide how a volume is
+	// created. Such a setting is not set by Command in a new volume.
+	Inherit func(clone *catalog.Volume, source catalog.Volume)
+
+	Restore Way
+	// Why says why a restored site lacks the setting: always (LeftOut), or if it does not fit there (AtCreation).
+	Why string
+	// Caution says which protection a value other than the default takes away. A restore that sets one says so.
+	Caution string
+}
+
+// Owner is the thing that has a setting, in a state of the catalog.
+type Owner struct {
+	State  *catalog.State
+	Name   string         // empty for the cluster itself
+	Volume catalog.Volume // for the scope OfVolume
+}
+
+// OwnerOf returns a volume as the owner of settings. The catalog need not have it yet: the owner's state then does.
+func OwnerOf(st *catalog.State, v catalog.Volume) Owner {
+	if _, exists := st.Volumes[v.ID]; !exists {
+		st = with(st, v)
+	}
+	return Owner{State: st, Name: v.Name, Volume: v}
+}
+
+// Change is a value that an owner is to get.
+type Change struct {
+	Owner
+	Value  string
+	With   Values // all values that are set together with this one
+	Checks Checks
+}
+
+// Checks are the questions that rows cannot answer from the catalog. The subjects that own them do.
+type Checks interface {
+	// Named finds a node by its name or id.
+	Named(node string) (catalog.Node, error)
+	// MayServe refuses a node that could never serve a volume as its hosts use it.
+	MayServe(st *catalog.State, v catalog.Volume, n catalog.Node) error
+	// ClassFor returns the class that a word names, if a volume with so many replicas can have it.
+	ClassFor(ctx context.Context, word string, replicas int) (string, error)
+	// MayTune returns the error with which a change of timeouts would be refused.
+	MayTune(ctx context.Context, s api.SetTunables) error
+}
+
+// Table returns all rows, in the order in which their commands are committed. The caller must not change them.
+var Table = sync.OnceValue(func() []Row { return slices.Concat(volumeRows(), hostRows(), clusterRows()) })
+
+// Rows returns the rows of a scope.
+func Rows(s Scope) []Row {
+	return slices.DeleteFunc(slices.Clone(Table()), func(r Row) bool { return r.Scope != s })
+}
+
+// Named returns the row with a name.
+func Named(name string) (Row, bool) {
+	i := slices.IndexFunc(Table(), func(r Row) bool { return r.Name == name })
+	if i < 0 {
+		return Row{}, false
+	}
+	return Table()[i], true
+}
+
+// IsSet tells whether the owner has another value than the default.
+func (r Row) IsSet(o Owner) bool { return r.Read(o) != r.Default }
+
+// Holds tells whether the owner has a value.
+func (r Row) Holds(o Owner, value string) bool {
+	if r.Has != nil {
+		return r.Has(o, value)
+	}
+	return r.Read(o) == value
+}
+
+// Owners returns all that can have the setting of a row whose scope is not OfVolume.
+func (r Row) Owners(st *catalog.State) (all []Owner) {
+	if r.Names == nil {
+		return []Owner{{State: st}}
+	}
+	for _, name := range r.Names(st) {
+		all = append(all, Owner{State: st, Name: name})
+	}
+	return all
+}
+
+// Commands returns the commands that give an owner these values, or the error with which the table or the catalog
+// refuses one of them. It changes nothing.
+func Commands(ctx context.Context, checks Checks, o Owner, values Values) (all []catalog.Body, err error) {
+	known := 0
+	for _, r := range Table() {
+		value, given := values[r.Name]
+		if !given || r.Command == nil {
+			continue
+		}
+		known++
+		body, err := r.Command(ctx, Change{Owner: o, Value: value, With: values, Checks: checks})
+		if err != nil {
+			return nil, err
+		}
+		if body != nil {
+			all = append(all, body)
+		}
+	}
+	if known < len(values) {
+		return nil, api.Errorf(api.ErrInvalid, "", "one of the settings %q cannot be changed", values.names())
+	}
+	return all, o.State.Rehearse(time.Now(), all...)
+}

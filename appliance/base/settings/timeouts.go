@@ -1,0 +1,63 @@
+package settings
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+)
+
+// The timeouts of the cluster are one setting, and so are those towards each host. Some of them have to be longer than
+// others, so they are checked and set together. A value is a list such as "hold=20s hosts.noop_interval=17s".
+
+// tunedHosts returns the hosts and the initiators that have timeouts of their own.
+func tunedHosts(st *catalog.State) (names []string) {
+	for _, t := range st.Tunables.Set {
+		if t.Host != "" {
+			names = append(names, t.Host)
+		}
+	}
+	return slices.Compact(names)
+}
+
+func timeoutsOf(o Owner) string {
+	var all []string
+	for _, t := range o.State.Tunables.Of(o.Name) {
+		all = append(all, t.Key+"="+config.Spell(t.Value))
+	}
+	return strings.Join(all, " ")
+}
+
+func timeoutsLine(o Owner, value string) string {
+	return line("tune set", strings.Fields(value)...) + either(o.Name != "", flag("host", o.Name), "")
+}
+
+func setTimeouts(ctx context.Context, c Change) (catalog.Body, error) {
+	asked := api.SetTunables{Host: c.Name, Set: map[string]string{}}
+	if iqns := c.State.Hosts[c.Name].IQNs; len(iqns) > 0 { // the check takes it also if the host is not added yet
+		asked.Host = iqns[0]
+	}
+	change := catalog.SetTunables{By: api.Who(ctx)}
+	for word := range strings.FieldsSeq(c.Value) {
+		key, text, _ := strings.Cut(word, "=")
+		value, err := config.ParseDuration(text)
+		if err != nil || !slices.ContainsFunc(config.Tunable(), func(t config.Timeout) bool { return t.Key == key }) {
+			return nil, api.Errorf(api.ErrInvalid, "", "%.80q is no timeout that can be set here", word)
+		}
+		asked.Set[key] = text
+		change.Set = append(change.Set, catalog.Tunable{Host: c.Name, Key: key, Value: value})
+	}
+	did := c.Value + either(c.Name != "", ", all towards "+c.Name, "")
+	change.Told = event.Event{Kind: event.TimeoutsChanged, Args: event.Args{By: change.By, Did: did}}.Text()
+	return change, c.Checks.MayTune(ctx, asked)
+}
+
+// setProfile only records the kind of the hosts. The timeouts that the profile has set are a setting of their own.
+func setProfile(ctx context.Context, c Change) (catalog.Body, error) {
+	return catalog.SetTunables{Profile: c.Value, By: api.Who(ctx)},
+		c.Checks.MayTune(ctx, api.SetTunables{Profile: c.Value})
+}

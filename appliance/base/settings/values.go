@@ -1,0 +1,173 @@
+package settings
+
+import (
+	"encoding/json"
+	"maps"
+	"net/url"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// Values has values of settings, by the names of their rows.
+type Values map[string]string
+
+func (v Values) names() []string { return slices.Sorted(maps.Keys(v)) }
+
+// Asked returns the values in a request: those of its keys that name a row with a command, unless they are absent.
+func Asked(request any) Values {
+	values, v := Values{}, reflect.ValueOf(request)
+	for _, f := range reflect.VisibleFields(v.Type()) {
+		key, _, _ := strings.Cut(f.Tag.Get("json")+f.Tag.Get("query"), ",")
+		field := v.FieldByIndex(f.Index)
+		if r, known := Named(key); !known || r.Command == nil || field.IsZero() {
+			continue
+		}
+		if field = reflect.Indirect(field); field.Kind() == reflect.String {
+			values[key] = field.String()
+		} else {
+			values[key] = asJSON(field.Interface())
+		}
+	}
+	return values
+}
+
+func asJSON(v any) string {
+	b, _ := json.Marshal(v) // the types of requests can always be encoded
+	return string(b)
+}
+
+// Of returns the values of a volume that differ from the defaults.
+func Of(o Owner) Values {
+	values := Values{}
+	for _, r := range Table() {
+		if r.Scope == OfVolume && r.IsSet(o) {
+			values[r.Name] = r.Read(o)
+		}
+	}
+	return values
+}
+
+// Show adds the settings of a volume to its description.
+func Show(st *catalog.State, v catalog.Volume, out *api.Volume) {
+	for _, r := range Table() {
+		if r.Scope == OfVolume {
+			r.Show(Owner{State: st, Name: v.Name, Volume: v}, out)
+		}
+	}
+}
+
+// ForNew returns the values that a new volume gets by commands, once it exists. request is the one that creates it.
+func ForNew(request any) Values {
+	values := Asked(request)
+	maps.DeleteFunc(values, func(name, value string) bool {
+		r, _ := Named(name)
+		return r.Inherit != nil || value == r.Default
+	})
+	return values
+}
+
+// Inherited returns the record of a new clone, with those settings of its source that decide how it is created.
+func Inherited(source catalog.Volume) (clone catalog.Volume) {
+	for _, r := range Table() {
+		if r.Cloned && r.Inherit != nil {
+			r.Inherit(&clone, source)
+		}
+	}
+	return clone
+}
+
+// ForClone is ForNew for a clone. It adds the other settings that the clone gets from its source, unless the request
+// names them.
+func ForClone(source Owner, request api.NewClone) Values {
+	values, asked := ForNew(request), Asked(request)
+	for name, value := range Of(source) {
+		_, isAsked := asked[name]
+		if r, _ := Named(name); r.Cloned && r.Inherit == nil && !isAsked {
+			values[name] = value
+		}
+	}
+	return values
+}
+
+// with returns a copy of a state whose only volume is v.
+func with(st *catalog.State, v catalog.Volume) *catalog.State {
+	then := *st
+	then.Volumes = map[ids.Volume]catalog.Volume{v.ID: v}
+	return &then
+}
+
+// either returns the value of a setting that is on or off.
+func either(is bool, on, off string) string {
+	if is {
+		return on
+	}
+	return off
+}
+
+// isOn reads the value of a setting that is on or off.
+func (c Change) isOn(name, on, off string) (bool, error) {
+	if c.Value != on && c.Value != off {
+		return false, api.Errorf(api.ErrInvalid.In(name), "", "%s: %.40q is neither %s nor %s", name, c.Value, on, off)
+	}
+	return c.Value == on, nil
+}
+
+// line returns a command line. The arguments are quoted, and none of them can be taken for a flag.
+func line(command string, arguments ...string) string {
+	for _, a := range arguments {
+		if strings.HasPrefix(a, "-") {
+			a = "NAME"
+		}
+		command += " " + say.Word(a)
+	}
+	return "pmsapp " + command
+}
+
+// flag returns a flag with its quoted value, after a blank.
+func flag(name, value string) string {
+	if strings.HasPrefix(value, "-") {
+		return " --" + name + "=" + say.Word(value)
+	}
+	return " --" + name + " " + say.Word(value)
+}
+
+// options is the value of a setting with several parts. Its keys are mostly the flags that set them.
+type options url.Values
+
+func optionsOf(value string) options {
+	v, _ := url.ParseQuery(value) // what cannot be read is left out
+	return options(v)
+}
+
+// add adds values, unless they are empty or 0.
+func (o options) add(key string, values ...string) options {
+	for _, v := range values {
+		if v != "" && v != "0" {
+			o[key] = append(o[key], v)
+		}
+	}
+	return o
+}
+
+func (o options) get(key string) string { return url.Values(o).Get(key) }
+
+func (o options) String() string { return url.Values(o).Encode() }
+
+// flags returns the flags with these names, and no others.
+func (o options) flags(names ...string) (text string) {
+	for _, name := range names {
+		for _, v := range o[name] {
+			text += flag(name, v)
+		}
+	}
+	return text
+}
+
+// switched returns a flag that takes no value, if the options have it.
+func (o options) switched(name string) string { return either(o.get(name) != "", " --"+name, "") }

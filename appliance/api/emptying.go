@@ -8,6 +8,9 @@ type RemovePool struct {
 	// Yes removes replicas from the pool now even if no other node has room for them: their volumes go on with fewer
 	// replicas. Without it such replicas stay until a node has room.
 	Yes bool `json:"yes,omitempty"`
+	// Finish makes the leader take all further steps by itself, so that the call need not be repeated. Yes counts only
+	// for this call. Finish has no effect until the upgrade is finished; Emptying.Finishes tells.
+	Finish bool `json:"finish,omitempty"`
 }
 
 // ReplaceNode is the body of POST /v1/nodes/NAME/replace.
@@ -16,6 +19,7 @@ type ReplaceNode struct {
 	Yes bool   `json:"yes,omitempty"` // as in RemovePool
 	// Remove also removes the old node from the cluster, when it holds nothing any more.
 	Remove bool `json:"remove,omitempty"`
+	Finish bool `json:"finish,omitempty"` // as in RemovePool; it needs Remove
 }
 
 // ReplacePool is the body of POST /v1/nodes/NAME/replace-pool.
@@ -25,11 +29,12 @@ type ReplacePool struct {
 	// the replicas go to the pools that the cluster has.
 	By string `json:"by,omitempty" required:"false"`
 	// Yes purges the volumes in the trash whose last copy is in the old pool and cannot be saved.
-	Yes bool `json:"yes,omitempty"`
+	Yes    bool `json:"yes,omitempty"`
+	Finish bool `json:"finish,omitempty"` // as in RemovePool
 }
 
 // Emptying says how far the removal of a pool, or the replacement of a pool or a node, has come. The client repeats
-// the call until Done is true.
+// the call until Done is true, unless Finishes is true.
 type Emptying struct {
 	Done bool `json:"done"` // no data of any volume is left there, and a pool is removed from the cluster
 	Left int  `json:"left"` // how many replicas are still there, deleted ones included whose data is not removed yet
@@ -51,6 +56,9 @@ type Emptying struct {
 	Configured bool `json:"configured,omitempty"`
 	// Purged lists the volumes in the trash that this call has purged, because their last copy could not be saved.
 	Purged []string `json:"purged,omitempty"`
+
+	// Finishes says that the leader takes the remaining steps by itself.
+	Finishes bool `json:"finishes,omitempty"`
 
 	// The other fields are about replacements. Copying is how many new replicas are not in sync yet, or lack snapshots,
 	// and BytesLeft about how much they have yet to get.

@@ -83,6 +83,7 @@ var kinds = sync.OnceValue(func() map[Kind]commandType {
 		notifyCommands(),
 		outcomeCommands(),
 		poolMoveCommands(),
+		removalCommands(),
 		replicaCommands(),
 		repositoryCommands(),
 		reservationCommands(),

@@ -7,7 +7,7 @@ import (
 )
 
 // SetDrain starts or ends the draining of a node, or of one pool of it. While it is draining, its replicas are moved
-// to other nodes or pools.
+// to other nodes or pools. The end of the draining also ends a Removal, which a witness can have, too.
 type SetDrain struct {
 	Node ids.Node
 	Pool ids.Pool // zero: all pools of the node
@@ -28,9 +28,14 @@ func (b SetDrain) apply(s *State, _ Command) (Result, error) {
 
 func (s *State) setDrain(b SetDrain) error {
 	n, ok := s.Nodes[b.Node]
+	_, isRemoved := s.RemovalOf(b.Node, b.Pool)
 	switch {
 	case !ok:
 		return ErrNoNode
+	case isRemoved && !b.On:
+		if err := s.cancelRemoval(n, b.Pool); err != nil {
+			return err
+		}
 	case n.Witness:
 		return invalid("%s is a witness: it holds nothing", n.Name)
 	}
@@ -40,6 +45,9 @@ func (s *State) setDrain(b SetDrain) error {
 		return nil
 	}
 	i := slices.IndexFunc(n.Pools, func(p Pool) bool { return p.ID == b.Pool })
+	if i < 0 && isRemoved && !b.On { // the pool is gone, and its replacement was still making copies
+		return nil
+	}
 	if i < 0 {
 		return invalid("%s has no such pool", n.Name)
 	}

@@ -296,5 +296,6 @@ func (s *State) forget(id ids.Node) {
 	s.Removed = keep(s.Removed, MaxRequests, id)
 	s.dropNodeKey(id)
 	s.forgetVote(id)
+	s.dropRemovals(func(r Removal) bool { return r.Node == id || r.By == id })
 	s.moveHome(id, ids.Node{})
 }

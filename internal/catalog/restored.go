@@ -58,6 +58,7 @@ func Restored(old *State, lineage ids.Lineage, admin []byte, now time.Time) *Sta
 	s.Former = slices.SortedFunc(maps.Keys(s.Nodes), func(a, b ids.Node) int { return slices.Compare(a[:], b[:]) })
 	s.Tokens, s.Requests, s.Deleted = nil, nil, nil
 	s.PoolMoves = nil // they may have ended since the backup, so either copy of a replica may be the newer one
+	s.Removals = nil  // they may have been cancelled since
 	s.Maintenance, s.Votes = ids.Node{}, Votes{}
 	// The cluster that has made the backup may still have the home addresses.
 	s.Homes = nil

@@ -13,8 +13,8 @@ import (
 // Version is the newest version of the commands that this program knows, and the one that a new form gets (DESIGN.md).
 // It is raised for that form first if somebody may use a program that has this version without it. 2 has a shorter form
 // of changes of trees (binary.go), 3 knows catalogs that were restored, and Withdraw; 4 FinishUpgrade, RenameVolume,
-// SetAdmin and SetWanted; 5 to 13 what has a constant ...Since of that number.
-const Version = 13
+// SetAdmin and SetWanted; 5 to 14 what has a constant ...Since of that number.
+const Version = 14
 
 // Limits. If a list in the state exceeds its limit, the oldest entries are removed.
 const (
@@ -100,6 +100,8 @@ type State struct {
 	Repositories map[ids.ID]Repository `json:",omitempty"`
 	// Homes has the home addresses, in ascending order. It is never changed in place.
 	Homes []Home `json:",omitempty"`
+	// Removals has the pools and nodes that the leader is to remove, the oldest first. It is never changed in place.
+	Removals []Removal `json:",omitempty"`
 }
 
 // Node is a member of the cluster.

@@ -56,6 +56,7 @@ const (
 	GivingWay       Kind = "giving-way"
 	EpochRefused    Kind = "epoch-refused"
 	NodeDrained     Kind = "node-drained"
+	RemovalDone     Kind = "removal-done"
 	CopyRefused     Kind = "copy-refused"
 	WentAlone       Kind = "went-alone"
 	JoinTokenUsed   Kind = "join-token-used"

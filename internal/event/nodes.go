@@ -117,6 +117,17 @@ func nodeRows() []Row {
 		Advice: "You can remove it: `pmsapp node remove`",
 		Text:   func(a Args) string { return fmt.Sprintf("node %s holds no replica any more", a.Node) },
 	}, {
+		Kind: RemovalDone, Level: Info,
+		Means:  "The leader has removed a pool or a node.",
+		Advice: "Take it out of the configuration, or stop it.",
+		Text: func(a Args) string {
+			if a.Pool == "" {
+				return fmt.Sprintf("node %s is replaced%s, and is removed from the cluster", a.Name,
+					after(" by ", a.To))
+			}
+			return fmt.Sprintf("pool %s of node %s is removed%s", a.Pool, a.Name, after(", and is replaced by ", a.To))
+		},
+	}, {
 		Kind: CopyRefused, Level: Warning,
 		Means:  "A copy of a node's machine was started, and refused.",
 		Advice: "Turn the copy off for good; see below.",

@@ -1,0 +1,154 @@
+package catalog
+
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// RemovalsSince is the first version of the commands that knows removals which the leader finishes.
+const RemovalsSince = 14
+
+// Removal is an admin's order to remove a pool or a node when it is empty. The leader carries it out
+// (appliance/storage/replace/DESIGN.md). A pool or a node has at most one.
+//
+// It is not a field of the pool or the node, because it may last longer than their drain marks: a node is drained only
+// when all its replicas have successors, and a dead pool is removed before the new one has its copies.
+type Removal struct {
+	Node ids.Node
+	Pool ids.Pool `json:",omitzero"`  // zero: the node is removed
+	Path string   `json:",omitempty"` // the pool's path, for the time when the catalog does not have the pool any more
+
+	By ids.Node `json:",omitzero"` // the node that replaces the node
+	// Replace says that the pool is replaced: the removal lasts until its copies are complete elsewhere. NewPath is the
+	// pool that gets them, if the admin has named one, and NewPool its id as soon as the node has it.
+	Replace bool     `json:",omitempty"`
+	NewPath string   `json:",omitempty"`
+	NewPool ids.Pool `json:",omitzero"`
+
+	// Closing says that the pool is empty, and that its node may have been told to close it. From then on its drain
+	// cannot be cancelled.
+	Closing bool `json:",omitempty"`
+}
+
+type (
+	// PutRemoval records a removal, in place of a former one of the same pool or node. Closing stays as it was. A pool
+	// that is still there has to be drained.
+	PutRemoval struct{ Removal Removal }
+	// ClosePool sets Closing. It is refused if the pool has no removal, or is not drained.
+	ClosePool struct {
+		Node ids.Node
+		Pool ids.Pool
+	}
+	// EndRemoval drops a removal, if it is there. The drain mark stays.
+	EndRemoval struct {
+		Node ids.Node
+		Pool ids.Pool `json:",omitzero"`
+	}
+)
+
+// removalCommands returns the commands of this file, each with the first version of the catalog that knows it.
+func removalCommands() []commandType {
+	return []commandType{
+		commandOf[PutRemoval](RemovalsSince),
+		commandOf[ClosePool](RemovalsSince),
+		commandOf[EndRemoval](RemovalsSince),
+	}
+}
+
+// RemovalOf returns the removal of a pool of a node, or that of the node if pool is zero.
+func (s *State) RemovalOf(n ids.Node, pool ids.Pool) (Removal, bool) {
+	if i := s.removalIndex(n, pool); i >= 0 {
+		return s.Removals[i], true
+	}
+	return Removal{}, false
+}
+
+func (s *State) removalIndex(n ids.Node, pool ids.Pool) int {
+	return slices.IndexFunc(s.Removals, func(r Removal) bool { return r.Node == n && r.Pool == pool })
+}
+
+// PoolWithID returns one of the node's pools.
+func (n Node) PoolWithID(id ids.Pool) (Pool, bool) {
+	if i := slices.IndexFunc(n.Pools, func(p Pool) bool { return p.ID == id }); i >= 0 {
+		return n.Pools[i], true
+	}
+	return Pool{}, false
+}
+
+func (PutRemoval) kind() Kind { return "put-removal" }
+func (b PutRemoval) apply(s *State, _ Command) (Result, error) {
+	r := b.Removal
+	if err := s.checkRemoval(r); err != nil {
+		return Result{}, err
+	}
+	s.Removals = slices.Clone(s.Removals)
+	switch i := s.removalIndex(r.Node, r.Pool); {
+	case i >= 0:
+		r.Closing = s.Removals[i].Closing
+		s.Removals[i] = r
+	case len(s.Removals) >= MaxNodes*(MaxPools+1):
+		return Result{}, fault.Because(ErrLimit, "%d removals are under way", len(s.Removals))
+	default:
+		r.Closing = false
+		s.Removals = append(s.Removals, r)
+	}
+	return Result{}, nil
+}
+
+func (s *State) checkRemoval(r Removal) error {
+	n, isKnown := s.Nodes[r.Node]
+	if !isKnown {
+		return ErrNoNode
+	}
+	if r.Pool.IsZero() {
+		if _, isKnown := s.Nodes[r.By]; !isKnown {
+			return ErrNoNode
+		}
+		if r.By == r.Node || r != (Removal{Node: r.Node, By: r.By}) {
+			return invalid("the removal of %s names another node, and nothing else", n.Name)
+		}
+		return nil
+	}
+	if !r.By.IsZero() || len(r.Path) > 4096 || len(r.NewPath) > 4096 {
+		return invalid("the removal of a pool of %s", n.Name)
+	}
+	if p, isThere := n.PoolWithID(r.Pool); isThere && !p.Draining {
+		return invalid("%s of %s is not being evacuated", p.Path, n.Name)
+	}
+	return nil
+}
+
+func (ClosePool) kind() Kind { return "close-pool" }
+func (b ClosePool) apply(s *State, _ Command) (Result, error) {
+	i := s.removalIndex(b.Node, b.Pool)
+	if p, _ := s.Nodes[b.Node].PoolWithID(b.Pool); i < 0 || !p.Draining {
+		return Result{}, invalid("the removal of the pool was cancelled")
+	}
+	s.Removals = slices.Clone(s.Removals)
+	s.Removals[i].Closing = true
+	return Result{}, nil
+}
+
+func (EndRemoval) kind() Kind { return "end-removal" }
+func (b EndRemoval) apply(s *State, _ Command) (Result, error) {
+	s.dropRemovals(func(r Removal) bool { return r.Node == b.Node && r.Pool == b.Pool })
+	return Result{}, nil
+}
+
+// cancelRemoval drops the removal of a pool or a node whose drain ends.
+func (s *State) cancelRemoval(n Node, pool ids.Pool) error {
+	r, _ := s.RemovalOf(n.ID, pool)
+	if p, _ := n.PoolWithID(pool); r.Closing && p.Draining {
+		return fault.Because(ErrInUse, "%s of %s is empty, and is being closed", p.Path, n.Name)
+	}
+	s.dropRemovals(func(r Removal) bool { return r.Node == n.ID && r.Pool == pool })
+	return nil
+}
+
+func (s *State) dropRemovals(is func(Removal) bool) {
+	if s.Removals = slices.DeleteFunc(slices.Clone(s.Removals), is); len(s.Removals) == 0 {
+		s.Removals = nil
+	}
+}

@@ -48,37 +48,41 @@ func publicOf(t *testing.T, k *ecdsa.PrivateKey) []byte {
 // no machine with another key, whichever id that machine names. The refusal says which machine has used the token, and
 // from which address.
 func TestUsedToken(t *testing.T) {
-	all := form(t, 1)
-	text, _, err := all[0].c.NewToken(t.Context(), false, time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
-	token, err := parseJoinToken(text)
-	if err != nil {
-		t.Fatal(err)
-	}
-	node, public := ids.NewNode(), newPublic(t)
-	join := func(public []byte) error {
-		_, err := askJoin(t.Context(), token, joinRequest{Secret: token.secret[:], Name: "new", Public: public,
-			Node: node, From: "what the machine says"})
-		return err
-	}
-	if err := errors.Join(join(public), join(public)); err != nil {
-		t.Fatal(err)
-	}
-	if err := join(newPublic(t)); !errors.Is(err, ErrToken) ||
-		!strings.Contains(err.Error(), `used already, by a machine that calls itself "new", at 127.0.0.1, on `) {
-		t.Errorf("a used token gave the cluster's keys to another key: %v", err)
-	}
+	inSite(t, func(t *testing.T, s *site) {
+		all := s.form(t, 1)
+		text, _, err := all[0].c.NewToken(t.Context(), false, time.Hour)
+		if err != nil {
+			t.Fatal(err)
+		}
+		token, err := parseJoinToken(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		node, public := ids.NewNode(), newPublic(t)
+		join := func(public []byte) error {
+			_, err := joiner{s.dial}.ask(t.Context(), token, joinRequest{Secret: token.secret[:], Name: "new",
+				Public: public, Node: node, From: "what the machine says"})
+			return err
+		}
+		if err := errors.Join(join(public), join(public)); err != nil {
+			t.Fatal(err)
+		}
+		if err := join(newPublic(t)); !errors.Is(err, ErrToken) ||
+			!strings.Contains(err.Error(), `used already, by a machine that calls itself "new", at 127.0.0.1, on `) {
+			t.Errorf("a used token gave the cluster's keys to another key: %v", err)
+		}
+	})
 }
 
 // TestJoinTokenAgain: a repeated request gets the same token.
 func TestJoinTokenAgain(t *testing.T) {
-	c := form(t, 1)[0].c
-	one, _ := c.JoinToken("request")
-	again, _ := c.JoinToken("request")
-	other, _ := c.JoinToken("another request")
-	if one != again || one == other {
-		t.Fatal(one, again, other)
-	}
+	inSite(t, func(t *testing.T, s *site) {
+		c := s.form(t, 1)[0].c
+		one, _ := c.JoinToken("request")
+		again, _ := c.JoinToken("request")
+		other, _ := c.JoinToken("another request")
+		if one != again || one == other {
+			t.Fatal(one, again, other)
+		}
+	})
 }

@@ -14,7 +14,8 @@ import (
 // TestAside: a node that Join has prepared in a separate directory can call the cluster. After Adopt it is the
 // machine's identity, whatever an interrupted Init has left there.
 func TestAside(t *testing.T) {
-	first, second := form(t, 1)[0], newMachine(t, 1)
+	s := realSite(t)
+	first, second := s.form(t, 1)[0], s.newMachine(t, 1)
 	aside := filepath.Join(second.dir, "aside")
 	token, _, err := first.c.NewToken(t.Context(), false, time.Hour)
 	if err != nil {
@@ -54,23 +55,25 @@ func TestAside(t *testing.T) {
 
 // TestAdoptFirst: the first node of a cluster can also be prepared in a separate directory.
 func TestAdoptFirst(t *testing.T) {
-	m := newMachine(t, 0)
-	aside := filepath.Join(m.dir, "aside")
-	made, err := Init(aside, m.name, m.addr, nil, func(*x509.Certificate) (string, error) {
-		return "admin", os.WriteFile(filepath.Join(aside, "token"), []byte("admin"), 0o600)
+	inSite(t, func(t *testing.T, s *site) {
+		m := s.newMachine(t, 0)
+		aside := filepath.Join(m.dir, "aside")
+		made, err := Init(aside, m.name, m.addr, nil, func(*x509.Certificate) (string, error) {
+			return "admin", os.WriteFile(filepath.Join(aside, "token"), []byte("admin"), 0o600)
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, _, err := Peek(m.dir); !errors.Is(err, ErrNoCluster) {
+			t.Fatal(err)
+		}
+		if err := Adopt(aside, m.dir); err != nil {
+			t.Fatal(err)
+		}
+		if b, err := os.ReadFile(filepath.Join(m.dir, "token")); err != nil || !strings.Contains(string(b), "admin") {
+			t.Error(err)
+		}
+		m.start()
+		eventually(t, "it leads", func() bool { return m.c.IsLeader() && m.c.ID() == made.Cluster })
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, _, err := Peek(m.dir); !errors.Is(err, ErrNoCluster) {
-		t.Fatal(err)
-	}
-	if err := Adopt(aside, m.dir); err != nil {
-		t.Fatal(err)
-	}
-	if b, err := os.ReadFile(filepath.Join(m.dir, "token")); err != nil || !strings.Contains(string(b), "admin") {
-		t.Error(err)
-	}
-	m.start()
-	eventually(t, "it leads", func() bool { return m.c.IsLeader() && m.c.ID() == made.Cluster })
 }

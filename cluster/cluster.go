@@ -56,6 +56,8 @@ type Config struct {
 
 	// ledLong and joinWait are used by tests instead of the constants ledLong and JoinWait; 0 means the constant.
 	ledLong, joinWait time.Duration
+	// listenPacket is used by tests instead of a UDP socket at Listen.
+	listenPacket func(address string) (net.PacketConn, error)
 }
 
 // Observer is notified of events that the node has to act on. Copied may be called at any time, also while another
@@ -105,14 +107,14 @@ type Cluster struct {
 	web       atomic.Pointer[string]   // the fingerprint of the certificate that browsers get from this node
 	giving    atomic.Pointer[ids.Node] // the node that this leader transfers the leadership to, or last did
 
-	voting  sync.Mutex  // held while this leader decides whether a node votes, and changes Raft's configuration
+	voting  slowLock    // held while this leader decides whether a node votes, and changes Raft's configuration
 	split   atomic.Bool // both of two nodes have gone on alone, so this one has to end
 	marking sync.Once   // sets split
 
 	toldStrange atomic.Int64 // when the log last said that this machine's keys are old, in seconds since 1970
 	refusedOld  atomic.Int64 // when the log last said that another node's program is too old, in seconds since 1970
 
-	mu       sync.Mutex // guards the fields below, and the file that stores the identity
+	mu       slowLock // guards the fields below, and the file that stores the identity
 	handlers map[string]Handler
 	judged   map[peer]judgement
 }
@@ -127,7 +129,8 @@ func Open(ctx context.Context, cfg Config, handlers map[string]Handler) (_ *Clus
 	}
 	c := &Cluster{cfg: cfg, id: id, run: rand.Text(), log: cfg.Log, handlers: handlers,
 		notify: make(chan bool, 64), change: make(chan struct{}, 1), refresh: make(chan struct{}, 1),
-		revote: make(chan struct{}, 1), started: make(chan struct{}), judged: map[peer]judgement{}}
+		revote: make(chan struct{}, 1), started: make(chan struct{}), judged: map[peer]judgement{},
+		voting: newSlowLock(), mu: newSlowLock()}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.fsm = newFSM(func() {
 		select {

@@ -31,6 +31,7 @@ func TestMain(m *testing.M) {
 // machine is a host on which a node can run.
 type machine struct {
 	t    *testing.T
+	site *site
 	dir  string
 	addr string
 	name string
@@ -69,39 +70,11 @@ func (m *machine) Failed(err error) {
 	m.mu.Unlock()
 }
 
-func newMachine(t *testing.T, i int) *machine {
-	t.Helper()
-	addr := freeAddress(t, fmt.Sprintf("127.0.0.%d", i+1))
-	return &machine{t: t, dir: t.TempDir(), addr: addr, name: fmt.Sprint("node", i), pool: ids.NewPool()}
-}
-
-// given has the addresses that machines have got. The kernel would give that of a stopped machine out again.
-var given sync.Map
-
-// freeAddress returns an address whose port is free for TCP and for UDP, and that no other machine has.
-func freeAddress(t *testing.T, ip string) string {
-	t.Helper()
-	for {
-		l, err := net.Listen("tcp", ip+":0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		addr := l.Addr().String()
-		l.Close()
-		if _, isGiven := given.LoadOrStore(addr, true); isGiven {
-			continue
-		}
-		if udp, err := net.ListenPacket("udp", addr); err == nil {
-			udp.Close()
-			return addr
-		}
-	}
-}
-
 func (m *machine) open() error {
 	m.t.Helper()
 	log := slog.New(slog.NewTextHandler(testLog{m}, nil))
 	c, err := Open(m.t.Context(), Config{Dir: m.dir, Listen: m.addr, Advertise: m.addr, Observer: m, Log: log,
+		Dial: m.site.dial, Accept: m.site.listen, listenPacket: m.site.listenPacket,
 		Evidence:         m.written,
 		ledLong:          cmp.Or(m.ledLong, time.Millisecond),
 		joinWait:         2 * time.Second,
@@ -178,10 +151,10 @@ func leader(all []*machine) *machine {
 }
 
 // form makes a cluster of n machines.
-func form(t *testing.T, n int) (all []*machine) {
+func (s *site) form(t *testing.T, n int) (all []*machine) {
 	t.Helper()
 	for i := range n {
-		m := newMachine(t, i)
+		m := s.newMachine(t, i)
 		all = append(all, m)
 		if i == 0 {
 			if _, err := Init(m.dir, m.name, m.addr, nil, func(*x509.Certificate) (string, error) {
@@ -197,13 +170,13 @@ func form(t *testing.T, n int) (all []*machine) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Join(t.Context(), m.dir, m.name, token, false); err != nil {
+		if _, err := s.join(t.Context(), m.dir, m.name, token, false); err != nil {
 			t.Fatal(err)
 		}
 		m.start()
 		voters(t, all, i+1)
 		if i == 1 { // the token was used
-			if _, err := Join(t.Context(), t.TempDir(), "other", token, false); !errors.Is(err, ErrToken) ||
+			if _, err := s.join(t.Context(), t.TempDir(), "other", token, false); !errors.Is(err, ErrToken) ||
 				!strings.Contains(err.Error(), "used already") {
 				t.Fatal(err)
 			}
@@ -260,52 +233,53 @@ func propose(t *testing.T, all []*machine, text string) {
 }
 
 func TestThreeNodes(t *testing.T) {
-	all := form(t, 3)
-	propose(t, all, "one")
-	old := leads(t, all)
-	// One node calls another, and one calls the leader.
-	for _, m := range all {
-		var s string
-		if m != old {
-			if err := m.c.CallLeader(t.Context(), "echo", "x", &s); err != nil || s != m.c.Self().String()+" x" {
-				t.Fatal(s, err)
+	inSite(t, func(t *testing.T, s *site) {
+		all := s.form(t, 3)
+		propose(t, all, "one")
+		old := leads(t, all)
+		// One node calls another, and one calls the leader.
+		for _, m := range all {
+			var s string
+			if m != old {
+				if err := m.c.CallLeader(t.Context(), "echo", "x", &s); err != nil || s != m.c.Self().String()+" x" {
+					t.Fatal(s, err)
+				}
 			}
-		}
-		if err := old.c.Call(t.Context(), m.c.Self(), "none", "x", &s); !errors.Is(err, ErrCall) ||
-			!strings.Contains(err.Error(), "not known here") {
-			t.Fatal(err)
-		}
-	}
-	old.stop()
-	propose(t, all, "two")
-	old.start()
-	eventually(t, "the former leader has what it missed", func() bool { return old.newest() == "two" })
-	l := leads(t, all)
-	for _, m := range all {
-		if m != l {
-			if err := l.c.Transfer(t.Context(), m.c.Self()); err != nil {
+			if err := old.c.Call(t.Context(), m.c.Self(), "none", "x", &s); !errors.Is(err, ErrCall) ||
+				!strings.Contains(err.Error(), "not known here") {
 				t.Fatal(err)
 			}
-			eventually(t, "the leadership is transferred", func() bool { return leader(all) == m })
-			break
 		}
-	}
-	eventually(t, "gossip finds all alive", func() bool {
-		n := 0
-		for _, l := range all[0].c.Opinions() {
-			if l == Alive {
-				n++
+		old.stop()
+		propose(t, all, "two")
+		old.start()
+		eventually(t, "the former leader has what it missed", func() bool { return old.newest() == "two" })
+		l := leads(t, all)
+		for _, m := range all {
+			if m != l {
+				if err := l.c.Transfer(t.Context(), m.c.Self()); err != nil {
+					t.Fatal(err)
+				}
+				eventually(t, "the leadership is transferred", func() bool { return leader(all) == m })
+				break
 			}
 		}
-		return n == 3
+		eventually(t, "gossip finds all alive", func() bool {
+			n := 0
+			for _, l := range all[0].c.Opinions() {
+				if l == Alive {
+					n++
+				}
+			}
+			return n == 3
+		})
 	})
 }
 
 // TestLostCatalog: if a node's catalog was lost, damaged or put back to an earlier state, the node comes back under a
 // new identity (invariant 9).
 func TestLostCatalog(t *testing.T) {
-	all := form(t, 3)
-	propose(t, all, "one")
+	t.Parallel()
 	for name, harm := range map[string]func(m *machine, old []byte){
 		"lost":    func(m *machine, _ []byte) { os.Remove(catalogPath(m.dir)) },
 		"emptied": func(m *machine, _ []byte) { os.WriteFile(catalogPath(m.dir), nil, 0o600) },
@@ -318,100 +292,112 @@ func TestLostCatalog(t *testing.T) {
 			os.WriteFile(journalPath(m.dir), make([]byte, journalSize), 0o600)
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			m := all[0]
-			eventually(t, "another leads", func() bool {
-				l := leader(all)
-				if l == m { // the transfer may time out; then it is tried again
-					m.c.Transfer(t.Context(), all[1].c.Self())
+		t.Run(name, func(t *testing.T) { inSite(t, func(t *testing.T, s *site) { losesCatalog(t, s, harm) }) })
+	}
+}
+
+// losesCatalog harms the files of a node, twice, so that the second time hits an identity that was renewed before.
+// harm gets an earlier state of the catalog's file.
+func losesCatalog(t *testing.T, s *site, harm func(m *machine, old []byte)) {
+	all := s.form(t, 3)
+	for _, name := range []string{"one", "two"} {
+		m := all[0]
+		eventually(t, "another leads", func() bool {
+			l := leader(all)
+			if l == m { // the transfer may time out; then it is tried again
+				m.c.Transfer(t.Context(), all[1].c.Self())
+			}
+			return l != nil && l != m
+		})
+		was := m.c.Self()
+		m.stop()
+		old, err := os.ReadFile(catalogPath(m.dir))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := m.open(); err != nil {
+			t.Fatal(err)
+		}
+		if m.c.Self() != was {
+			t.Fatal("a new identity without evidence")
+		}
+		eventually(t, "it has a journal", m.c.store.journals)
+		propose(t, all, name)
+		last := func() bool {
+			for _, e := range m.c.State().Events {
+				if e.Text == name {
+					return true
 				}
-				return l != nil && l != m
-			})
-			was := m.c.Self()
-			m.stop()
-			old, err := os.ReadFile(catalogPath(m.dir))
-			if err != nil {
-				t.Fatal(err)
 			}
-			if err := m.open(); err != nil {
-				t.Fatal(err)
-			}
-			if m.c.Self() != was {
-				t.Fatal("a new identity without evidence")
-			}
-			eventually(t, "it has a journal", m.c.store.journals)
-			propose(t, all, name)
-			last := func() bool {
-				for _, e := range m.c.State().Events {
-					if e.Text == name {
-						return true
-					}
-				}
-				return false
-			}
-			eventually(t, "it has the newest", last)
-			m.stop()
-			harm(m, old)
-			if err := m.open(); err != nil {
-				t.Fatal(err)
-			}
-			if m.c.Self() == was {
-				t.Fatal("it came back under its old identity")
-			}
-			voters(t, all, 3)
-			eventually(t, "it has the newest again", last)
-			eventually(t, "the old identity is no member", func() bool {
-				_, still := m.c.State().Nodes[was]
-				return !still
-			})
+			return false
+		}
+		eventually(t, "it has the newest", last)
+		m.stop()
+		harm(m, old)
+		if err := m.open(); err != nil {
+			t.Fatal(err)
+		}
+		if m.c.Self() == was {
+			t.Fatal("it came back under its old identity")
+		}
+		voters(t, all, 3)
+		eventually(t, "it has the newest again", last)
+		eventually(t, "the old identity is no member", func() bool {
+			_, still := m.c.State().Nodes[was]
+			return !still
 		})
 	}
 }
 
 func TestRemoveNode(t *testing.T) {
-	all := form(t, 2)
-	l, other := all[0], all[1]
-	if !l.c.IsLeader() {
-		l, other = other, l
-	}
-	if err := l.c.RemoveNode(t.Context(), "r", other.c.Self()); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the removed node knows", func() bool {
-		other.mu.Lock()
-		defer other.mu.Unlock()
-		return errors.Is(other.failed, ErrRemoved)
+	inSite(t, func(t *testing.T, s *site) {
+		all := s.form(t, 2)
+		l, other := all[0], all[1]
+		if !l.c.IsLeader() {
+			l, other = other, l
+		}
+		if err := l.c.RemoveNode(t.Context(), "r", other.c.Self()); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the removed node knows", func() bool {
+			other.mu.Lock()
+			defer other.mu.Unlock()
+			return errors.Is(other.failed, ErrRemoved)
+		})
+		voters(t, []*machine{l}, 1)
 	})
-	voters(t, []*machine{l}, 1)
 }
 
 // TestRemovedWhileDown: a node that did not run when it was removed learns of it when it starts again, although the
 // others refuse it.
 func TestRemovedWhileDown(t *testing.T) {
-	all := form(t, 3)
-	l := leads(t, all)
-	i := slices.IndexFunc(all, func(m *machine) bool { return m != l })
-	other, gone := all[i], all[i].c.Self()
-	other.stop()
-	if err := l.c.RemoveNode(t.Context(), "r", gone); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "all know that it is removed", func() bool {
-		return !slices.ContainsFunc(all, func(m *machine) bool { return m != other && !m.c.wasRemoved(gone) })
-	})
-	l.stop() // it may still be sending the log to the removed node
-	l.start()
-	eventually(t, "somebody leads", func() bool { return leader(all) != nil })
-	other.start()
-	eventually(t, "the removed node knows", func() bool {
-		other.mu.Lock()
-		defer other.mu.Unlock()
-		return errors.Is(other.failed, ErrRemoved)
+	inSite(t, func(t *testing.T, s *site) {
+		all := s.form(t, 3)
+		l := leads(t, all)
+		i := slices.IndexFunc(all, func(m *machine) bool { return m != l })
+		other, gone := all[i], all[i].c.Self()
+		other.stop()
+		if err := l.c.RemoveNode(t.Context(), "r", gone); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "all know that it is removed", func() bool {
+			return !slices.ContainsFunc(all, func(m *machine) bool { return m != other && !m.c.wasRemoved(gone) })
+		})
+		l.stop() // it may still be sending the log to the removed node
+		l.start()
+		eventually(t, "somebody leads", func() bool { return leader(all) != nil })
+		other.start()
+		eventually(t, "the removed node knows", func() bool {
+			other.mu.Lock()
+			defer other.mu.Unlock()
+			return errors.Is(other.failed, ErrRemoved)
+		})
 	})
 }
 
 func TestBadInput(t *testing.T) {
-	m := newMachine(t, 0)
+	s := realSite(t)
+	m := s.newMachine(t, 0)
 	if err := m.open(); !errors.Is(err, ErrNoCluster) || !strings.Contains(err.Error(), "pmsapp init") {
 		t.Fatal(err)
 	}
@@ -426,7 +412,7 @@ func TestBadInput(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.start()
-	twice := &machine{t: t, dir: m.dir, addr: m.addr, name: m.name}
+	twice := &machine{t: t, site: s, dir: m.dir, addr: m.addr, name: m.name}
 	if err := twice.open(); !errors.Is(err, ErrInUse) {
 		t.Fatal(err)
 	}
@@ -460,36 +446,12 @@ func TestBadInput(t *testing.T) {
 	}
 	u.Write([]byte("garbage"))
 	u.Close()
-	token, _, err := m.c.NewToken(t.Context(), true, time.Hour)
+	token, _, err := m.c.NewToken(t.Context(), false, time.Hour)
+	if err == nil {
+		_, err = Join(t.Context(), t.TempDir(), "x", token, false)
+	}
 	if err != nil {
-		t.Fatal(err)
-	}
-	expired, _, err := m.c.NewToken(t.Context(), false, -time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
-	other := newJoinToken(m.c.id.CA, []string{m.addr})
-	foreign := newJoinToken([]byte("another CA"), []string{m.addr})
-	for name, c := range map[string]struct{ token, want string }{
-		"garbage": {"x", "not a join token"},
-		"short":   {"pmsapp-join.AAAA", "not complete"},
-		"damaged": {token[:20] + "!" + token[21:], "damaged"},
-		"wrong":   {other.String(), "not known here"},
-		"expired": {expired, "has expired"},
-		"witness": {token, "for a witness"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			if _, err := Join(t.Context(), t.TempDir(), "x", c.token, false); !errors.Is(err, ErrToken) ||
-				!strings.Contains(err.Error(), c.want) {
-				t.Fatal(err)
-			}
-		})
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-	defer cancel()
-	if _, err := Join(ctx, t.TempDir(), "x", foreign.String(), false); err == nil ||
-		!strings.Contains(err.Error(), "not a node of this cluster") {
-		t.Fatal(err)
+		t.Fatal("after the garbage:", err)
 	}
 	m.stop()
 	if err := os.WriteFile(filepath.Join(m.dir, "identity"), []byte("garbage"), 0o600); err != nil {
@@ -498,6 +460,41 @@ func TestBadInput(t *testing.T) {
 	if err := m.open(); !errors.Is(err, ErrCorrupt) {
 		t.Fatal(err)
 	}
+}
+
+func TestBadTokens(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		m := s.form(t, 1)[0]
+		token, _, err := m.c.NewToken(t.Context(), true, time.Hour)
+		if err != nil {
+			t.Fatal(err)
+		}
+		expired, _, err := m.c.NewToken(t.Context(), false, -time.Hour)
+		if err != nil {
+			t.Fatal(err)
+		}
+		other := newJoinToken(m.c.id.CA, []string{m.addr})
+		foreign := newJoinToken([]byte("another CA"), []string{m.addr})
+		for name, c := range map[string]struct{ token, want string }{
+			"garbage": {"x", "not a join token"},
+			"short":   {"pmsapp-join.AAAA", "not complete"},
+			"damaged": {token[:20] + "!" + token[21:], "damaged"},
+			"wrong":   {other.String(), "not known here"},
+			"expired": {expired, "has expired"},
+			"witness": {token, "for a witness"},
+		} {
+			if _, err := s.join(t.Context(), t.TempDir(), "x", c.token, false); !errors.Is(err, ErrToken) ||
+				!strings.Contains(err.Error(), c.want) {
+				t.Error(name, err)
+			}
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, err := s.join(ctx, t.TempDir(), "x", foreign.String(), false); err == nil ||
+			!strings.Contains(err.Error(), "not a node of this cluster") {
+			t.Fatal(err)
+		}
+	})
 }
 
 func FuzzJoinToken(f *testing.F) {

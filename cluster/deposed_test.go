@@ -33,20 +33,22 @@ func TestWhyDeposed(t *testing.T) {
 // TestDeposedSaysWhy: a leader that has lost its followers names them in its log. A leader that transferred the
 // leadership says so.
 func TestDeposedSaysWhy(t *testing.T) {
-	all := form(t, 2)
-	l, other := all[0], all[1]
-	if !l.c.IsLeader() {
-		l, other = other, l
-	}
-	if err := l.c.Transfer(t.Context(), other.c.Self()); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "it says that it gave the leadership away", func() bool {
-		return l.said("gave the leadership to " + other.name)
-	})
-	eventually(t, "the other leads", other.c.IsLeader)
-	l.stop()
-	eventually(t, "the last leader names who does not answer", func() bool {
-		return other.said("have not answered: " + l.name + " for ")
+	inSite(t, func(t *testing.T, s *site) {
+		all := s.form(t, 2)
+		l, other := all[0], all[1]
+		if !l.c.IsLeader() {
+			l, other = other, l
+		}
+		if err := l.c.Transfer(t.Context(), other.c.Self()); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "it says that it gave the leadership away", func() bool {
+			return l.said("gave the leadership to " + other.name)
+		})
+		eventually(t, "the other leads", other.c.IsLeader)
+		l.stop()
+		eventually(t, "the last leader names who does not answer", func() bool {
+			return other.said("have not answered: " + l.name + " for ")
+		})
 	})
 }

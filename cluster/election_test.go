@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -12,6 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
+
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestElection: the leader ends again and again. Each time another node leads in a higher term, with everything that
@@ -102,44 +103,43 @@ func TestTransfer(t *testing.T) {
 // TestHangIsSeenBehindAnother: one write transaction ends, and another one, which had waited for it, hangs. hanging
 // reports this, and does not count the time before the given moment.
 func TestHangIsSeenBehindAnother(t *testing.T) {
-	s, err := openStore(filepath.Join(t.TempDir(), "db"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.close()
-	began := time.Now()
-	if s.hanging(began) != 0 {
-		t.Fatal("nothing is under way")
-	}
-	var work sync.WaitGroup
-	first, second, in := make(chan struct{}), make(chan struct{}), make(chan struct{}, 2)
-	for _, end := range []chan struct{}{first, second} {
-		work.Go(func() {
-			if err := s.update(func(*bbolt.Tx) error { in <- struct{}{}; <-end; return nil }); err != nil {
-				t.Error(err)
-			}
-		})
-		if end == first {
-			<-in
+	vtime.Test(t, func(t *testing.T) {
+		s, err := openStore(filepath.Join(t.TempDir(), "db"))
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	close(first)
-	<-in
-	waitUntil := time.Now().Add(20 * time.Millisecond)
-	for time.Now().Before(waitUntil) {
-		runtime.Gosched()
-	}
-	if d := s.hanging(began); d < 20*time.Millisecond {
-		t.Errorf("the second hangs, and %v is seen", d)
-	}
-	if d := s.hanging(time.Now()); d > 15*time.Millisecond {
-		t.Errorf("what was before the moment counts: %v", d)
-	}
-	close(second)
-	work.Wait()
-	if s.hanging(began) != 0 {
-		t.Error("nothing is under way any more")
-	}
+		defer s.close()
+		began := time.Now()
+		if s.hanging(began) != 0 {
+			t.Fatal("nothing is under way")
+		}
+		var work sync.WaitGroup
+		first, second, in := make(chan struct{}), make(chan struct{}), make(chan struct{}, 2)
+		for _, end := range []chan struct{}{first, second} {
+			work.Go(func() {
+				if err := s.update(func(*bbolt.Tx) error { in <- struct{}{}; <-end; return nil }); err != nil {
+					t.Error(err)
+				}
+			})
+			if end == first {
+				<-in
+			}
+		}
+		close(first)
+		<-in
+		time.Sleep(20 * time.Millisecond)
+		if d := s.hanging(began); d != 20*time.Millisecond {
+			t.Errorf("the second hangs, and %v is seen", d)
+		}
+		if d := s.hanging(time.Now()); d != 0 {
+			t.Errorf("what was before the moment counts: %v", d)
+		}
+		close(second)
+		work.Wait()
+		if s.hanging(began) != 0 {
+			t.Error("nothing is under way any more")
+		}
+	})
 }
 
 // TestBackAtAnotherAddress: a voter comes back at another address. Soon after the leader has learned the address, the

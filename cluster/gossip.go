@@ -211,7 +211,11 @@ func newGossipWire(id *identity, cfg Config) (*gossipWire, error) {
 	if err != nil {
 		return nil, fmt.Errorf("resolving this node's address for the other nodes: %w", err)
 	}
-	udp, err := net.ListenPacket("udp", cfg.Listen)
+	open := cfg.listenPacket
+	if open == nil {
+		open = func(address string) (net.PacketConn, error) { return net.ListenPacket("udp", address) }
+	}
+	udp, err := open(cfg.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("listening for gossip: %w", err)
 	}

@@ -173,6 +173,13 @@ type joinAnswer struct {
 // Join makes this machine a member of the cluster that issued the token. It enters the catalog as a node when it runs
 // for the first time.
 func Join(ctx context.Context, dir, name, token string, witness bool) (Made, error) {
+	return joiner{}.join(ctx, dir, name, token, witness)
+}
+
+// joiner is a machine that joins. Tests give it their network.
+type joiner struct{ dial dialFunc }
+
+func (j joiner) join(ctx context.Context, dir, name, token string, witness bool) (Made, error) {
 	t, err := parseJoinToken(token)
 	if err != nil {
 		return Made{}, err
@@ -190,7 +197,7 @@ func Join(ctx context.Context, dir, name, token string, witness bool) (Made, err
 	}
 	id := &identity{Node: ids.NewNode(), Name: name, Witness: witness, Key: der, Fresh: true}
 	req := joinRequest{Secret: t.secret[:], Name: name, Witness: witness, Public: pub, Node: id.Node}
-	ans, err := askJoin(ctx, t, req)
+	ans, err := j.ask(ctx, t, req)
 	if err != nil {
 		return Made{}, err
 	}
@@ -212,8 +219,8 @@ func Join(ctx context.Context, dir, name, token string, witness bool) (Made, err
 
 const joinLimit = 15 * time.Second
 
-// askJoin tries the addresses in the token until joinLimit is over, because the cluster may be electing a leader.
-func askJoin(ctx context.Context, t joinToken, req joinRequest) (ans joinAnswer, err error) {
+// ask tries the addresses in the token until joinLimit is over, because the cluster may be electing a leader.
+func (j joiner) ask(ctx context.Context, t joinToken, req joinRequest) (ans joinAnswer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, joinLimit)
 	defer cancel()
 	for {
@@ -221,7 +228,7 @@ func askJoin(ctx context.Context, t joinToken, req joinRequest) (ans joinAnswer,
 		for _, addr := range t.addrs {
 			// Addresses that never answer must leave time for the others.
 			soon, cancel := context.WithTimeout(ctx, max(time.Second, joinLimit/time.Duration(len(t.addrs)+1)))
-			c, err := dialTLS(soon, route{addr: addr}, &tls.Config{}, [][sha256.Size]byte{t.ca}, streamJoin)
+			c, err := dialTLS(soon, route{addr, j.dial}, &tls.Config{}, [][sha256.Size]byte{t.ca}, streamJoin)
 			cancel()
 			if err == nil {
 				err = ask(ctx, c, "join", req, &ans)

@@ -71,6 +71,7 @@ func sameLog(a, b []raft.Log) bool {
 // TestJournalCrashes changes a log as Raft does, and simulates a crash during each write. The next start must find
 // everything that was acknowledged. Of the write that was interrupted it must find all or nothing.
 func TestJournalCrashes(t *testing.T) {
+	t.Parallel()
 	const seeds = 3
 	moved := 0
 	for seed := range uint64(seeds) {

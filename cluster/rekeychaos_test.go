@@ -20,6 +20,7 @@ import (
 // chaos is a cluster whose keys are changed while its nodes stop, start, join and are removed, in a random order.
 type chaos struct {
 	t      *testing.T
+	site   *site
 	r      *rand.Rand
 	all    []*machine  // the machines that may be in the catalog
 	made   int         // how many machines were made
@@ -29,36 +30,37 @@ type chaos struct {
 // TestRekeyChaos: the keys are changed while random things happen to the nodes. Afterwards all nodes in the catalog
 // find each other and have the same keys, and former keys give no access. REKEY_SEEDS=FIRST-LAST runs other seeds.
 func TestRekeyChaos(t *testing.T) {
+	t.Parallel()
 	first, last := uint64(2), uint64(2)
 	if s := os.Getenv("REKEY_SEEDS"); s != "" {
 		if _, err := fmt.Sscanf(s, "%d-%d", &first, &last); err != nil {
 			t.Fatal(err)
 		}
-	} else if testing.Short() {
-		t.Skip("it takes seconds")
 	}
 	for seed := first; seed <= last; seed++ {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
-			t.Parallel()
-			c := &chaos{t: t, r: rand.New(rand.NewPCG(seed, 0))}
-			c.all, c.made = form(t, 1), 1
-			for range 2 + c.r.IntN(2) {
-				c.join(c.r.IntN(4) == 0)
-			}
-			if c.r.IntN(4) == 0 {
-				c.restore()
-			}
-			c.begin()
-			for range 4 + c.r.IntN(10) {
-				c.step()
-				select { // so that the change makes some progress, or none, before the next step
-				case <-time.After(time.Duration(c.r.IntN(4)*c.r.IntN(200)) * time.Millisecond):
-				case <-t.Context().Done():
-				}
-			}
-			c.settle()
+			inSite(t, func(t *testing.T, s *site) {
+				(&chaos{t: t, site: s, r: rand.New(rand.NewPCG(seed, 0))}).run()
+			})
 		})
 	}
+}
+
+func (c *chaos) run() {
+	c.all, c.made = c.site.form(c.t, 1), 1
+	for range 2 + c.r.IntN(2) {
+		c.join(c.r.IntN(4) == 0)
+	}
+	if c.r.IntN(4) == 0 {
+		c.restore()
+	}
+	c.begin()
+	for range 4 + c.r.IntN(10) {
+		c.step()
+		// The change makes some progress, or none, before the next step.
+		time.Sleep(time.Duration(c.r.IntN(4)*c.r.IntN(200)) * time.Millisecond)
+	}
+	c.settle()
 }
 
 func (c *chaos) step() {
@@ -150,7 +152,7 @@ func (c *chaos) start(some ...*machine) {
 
 // join makes another machine join, if a machine leads.
 func (c *chaos) join(witness bool) {
-	m := newMachine(c.t, c.made)
+	m := c.site.newMachine(c.t, c.made)
 	c.made++
 	if witness {
 		m.pool = ids.Pool{}
@@ -171,7 +173,7 @@ func (c *chaos) enlist(m *machine) bool {
 	defer cancel()
 	token, _, err := l.c.NewToken(ctx, witness, tokenLife)
 	if err == nil {
-		_, err = Join(ctx, m.dir, m.name, token, witness)
+		_, err = c.site.join(ctx, m.dir, m.name, token, witness)
 	}
 	c.t.Log("join", m.name, "witness", witness, err)
 	if err != nil {

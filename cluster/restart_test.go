@@ -15,12 +15,16 @@ import (
 // TestRestarts: voters stop and start, and network paths are cut, while commands are proposed. Each committed command
 // must be in every log exactly once and in the same order. An error other than the known ones fails the test.
 func TestRestarts(t *testing.T) {
+	t.Parallel()
 	runs := 8
 	if testing.Short() { // The race detector needs a part of them only.
 		runs = 2
 	}
 	for range runs {
-		t.Run("", func(t *testing.T) { inBubble(t, restarts) })
+		t.Run("", func(t *testing.T) {
+			t.Parallel()
+			inBubble(t, restarts)
+		})
 	}
 }
 

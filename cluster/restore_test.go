@@ -34,8 +34,10 @@ func (m *machine) backup() *catalog.State {
 // TestRestore: two of three machines lose their catalogs. One of them restores the cluster from a backup. The other
 // one joins it and takes the place that it had. The third one still has its catalog, which belongs to the former
 // history, and the new cluster ignores it.
-func TestRestore(t *testing.T) {
-	all := form(t, 3)
+func TestRestore(t *testing.T) { inSite(t, restores) }
+
+func restores(t *testing.T, s *site) {
+	all := s.form(t, 3)
 	propose(t, all, "before")
 	l := leads(t, all)
 	if _, err := l.c.Propose(t.Context(), catalog.Command{Body: catalog.TakeOver{Node: l.c.Self(), Epoch: 7}}); err !=
@@ -139,7 +141,7 @@ func TestRestore(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = Join(t.Context(), m.dir, m.name, k, witness)
+		_, err = s.join(t.Context(), m.dir, m.name, k, witness)
 		return err
 	}
 	if err := join(second, true); !errors.Is(err, ErrToken) ||
@@ -159,7 +161,7 @@ func TestRestore(t *testing.T) {
 	if err := join(second, false); !errors.Is(err, ErrMember) {
 		t.Fatal(err)
 	}
-	taken := newMachine(t, 5)
+	taken := s.newMachine(t, 5)
 	taken.name = second.name
 	refused := join(taken, false)
 	// The set-up of release 0.2.0 looks for the words "choose another name".

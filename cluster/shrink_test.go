@@ -10,6 +10,7 @@ import (
 // TestShrinks: if a catalog was large and is small now, the next start makes its file smaller without losing anything.
 // No other process can open the file in the meantime.
 func TestShrinks(t *testing.T) {
+	t.Parallel()
 	path := catalogPath(t.TempDir())
 	s, err := openStore(path)
 	if err != nil {

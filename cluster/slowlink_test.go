@@ -53,6 +53,7 @@ func slowly(t *testing.T, l *slowLink, entries, size int, limit time.Duration) (
 // TestSlowLink: if a batch needs longer than the timeout, the follower gets it in parts. If a single entry needs
 // longer, it gets more time. The leader stays the same.
 func TestSlowLink(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		mbit, entries, size int
 		limit               time.Duration

@@ -21,7 +21,7 @@ type store struct {
 
 	// log is held while the file or the journal is written. So there is only one write at a time, and if the disk
 	// lacks a write, it also lacks all later ones. log guards the fields below.
-	log     sync.Mutex
+	log     slowLock
 	journal *journal // nil if entries go directly to bbolt
 	end     uint64   // the index of the last entry that Raft has written
 	trees   *trees   // the file of the newest snapshot, if that is a snapshot by difference; otherwise nil
@@ -49,7 +49,8 @@ func bucketStable() []byte   { return []byte("stable") }
 func bucketSnapshot() []byte { return []byte("snapshot") }
 
 func newStore(db *bbolt.DB, path string) *store {
-	return &store{db: db, path: path, under: map[uint64]time.Time{}, runs: map[uint64]struct{}{}}
+	return &store{db: db, path: path, log: newSlowLock(), under: map[uint64]time.Time{},
+		runs: map[uint64]struct{}{}}
 }
 
 // openStore opens the file, or makes it if it is missing. It returns ErrInUse, or ErrCorrupt if the file is damaged or

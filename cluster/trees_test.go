@@ -102,8 +102,13 @@ func treeFiles(t *testing.T, dir string) []string {
 // TestSnapshotCrashes simulates a crash at each step of a snapshot by difference. The next start finds either the
 // former snapshot or the new one, complete, and removes what interrupted attempts have left.
 func TestSnapshotCrashes(t *testing.T) {
+	t.Parallel()
 	fresh, appended := 0, 0
-	for seed := range uint64(3) {
+	seeds := 3
+	if testing.Short() {
+		seeds = 1
+	}
+	for seed := range uint64(seeds) {
 		w, dir, loaded := newShare(seed), t.TempDir(), new(atomic.Int64)
 		s, err := openStore(catalogPath(dir))
 		if err != nil {
@@ -174,7 +179,7 @@ func TestSnapshotCrashes(t *testing.T) {
 		}
 		s.close()
 	}
-	if fresh < 3 || appended < 12 {
+	if fresh < seeds || appended < 4*seeds {
 		t.Fatalf("%d new files, %d longer ones: the test is blind", fresh, appended)
 	}
 }
@@ -183,6 +188,7 @@ func TestSnapshotCrashes(t *testing.T) {
 // a size that depends on the state. A failed transaction does no harm. A newer snapshot from the leader replaces this
 // node's.
 func TestDifferences(t *testing.T) {
+	t.Parallel()
 	w, dir, loaded := newShare(1), t.TempDir(), new(atomic.Int64)
 	s, err := openStore(catalogPath(dir))
 	if err != nil {
@@ -276,6 +282,7 @@ func TestDifferences(t *testing.T) {
 
 // TestOutgrown: after everything was deleted, the file of the trees is too large, until the next snapshot replaces it.
 func TestOutgrown(t *testing.T) {
+	t.Parallel()
 	w, dir, loaded := newShare(1), t.TempDir(), new(atomic.Int64)
 	s, err := openStore(catalogPath(dir))
 	if err != nil {
@@ -337,6 +344,7 @@ func TestSnapshotDamage(t *testing.T) {
 
 // TestRelieve: leaves are evicted when they take too much memory, and commands still work after that.
 func TestRelieve(t *testing.T) {
+	t.Parallel()
 	w, dir := newShare(1), t.TempDir()
 	s, err := openStore(catalogPath(dir))
 	if err != nil {

@@ -114,41 +114,43 @@ func TestCareful(t *testing.T) {
 // TestOldProgram: a new cluster refuses every call of a program that does not say in the handshake that it knows the
 // cluster's commands.
 func TestOldProgram(t *testing.T) {
-	m := form(t, 1)[0]
-	if m.c.State().Upgraded != catalog.Version {
-		t.Fatalf("a new cluster is at %d", m.c.State().Upgraded)
-	}
-	cert, err := m.c.id.certificate()
-	if err != nil {
-		t.Fatal(err)
-	}
-	call := func(kind byte, method string, cfg *tls.Config) error {
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-		defer cancel()
-		cfg.MinVersion, cfg.InsecureSkipVerify = tls.VersionTLS13, true
-		raw, err := (&tls.Dialer{Config: cfg}).DialContext(ctx, "tcp", m.addr)
+	inSite(t, func(t *testing.T, s *site) {
+		m := s.form(t, 1)[0]
+		if m.c.State().Upgraded != catalog.Version {
+			t.Fatalf("a new cluster is at %d", m.c.State().Upgraded)
+		}
+		cert, err := m.c.id.certificate()
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := raw.Write([]byte{kind}); err != nil {
+		call := func(kind byte, method string, cfg *tls.Config) error {
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			cfg.MinVersion, cfg.InsecureSkipVerify = tls.VersionTLS13, true
+			raw, err := m.connect(ctx, cfg)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := raw.Write([]byte{kind}); err != nil {
+				t.Fatal(err)
+			}
+			return ask(ctx, raw, method, joinRequest{Name: "old", Node: ids.NewNode()}, nil)
+		}
+		if err := call(streamJoin, "join", &tls.Config{}); !errors.Is(err, ErrToken) ||
+			!strings.Contains(err.Error(), "too old") {
+			t.Error(err)
+		}
+		for _, method := range []string{"enter", "rejoin", "evidence", "echo"} {
+			if err := call(streamCall, method, &tls.Config{Certificates: []tls.Certificate{cert}}); err == nil ||
+				!strings.Contains(err.Error(), "too old") {
+				t.Errorf("%s: %v", method, err)
+			}
+		}
+		conn, err := dialTLS(t.Context(), route{m.addr, s.dial}, &tls.Config{},
+			[][sha256.Size]byte{m.c.id.present().digest()}, streamJoin)
+		if err != nil || knows(conn) != catalog.Version {
 			t.Fatal(err)
 		}
-		return ask(ctx, raw, method, joinRequest{Name: "old", Node: ids.NewNode()}, nil)
-	}
-	if err := call(streamJoin, "join", &tls.Config{}); !errors.Is(err, ErrToken) ||
-		!strings.Contains(err.Error(), "too old") {
-		t.Error(err)
-	}
-	for _, method := range []string{"enter", "rejoin", "evidence", "echo"} {
-		if err := call(streamCall, method, &tls.Config{Certificates: []tls.Certificate{cert}}); err == nil ||
-			!strings.Contains(err.Error(), "too old") {
-			t.Errorf("%s: %v", method, err)
-		}
-	}
-	conn, err := dialTLS(t.Context(), route{addr: m.addr}, &tls.Config{},
-		[][sha256.Size]byte{m.c.id.present().digest()}, streamJoin)
-	if err != nil || knows(conn) != catalog.Version {
-		t.Fatal(err)
-	}
-	conn.Close()
+		conn.Close()
+	})
 }

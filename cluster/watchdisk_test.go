@@ -30,57 +30,61 @@ func (m *machine) failure() error {
 // TestLeaderWithHungDisk: if the disk of a leader hangs and another node can lead, another node soon does, even before
 // the process of the former leader has ended. If no other node could lead, the leader does not count as replaceable.
 func TestLeaderWithHungDisk(t *testing.T) {
-	all := form(t, 3)
-	old := leads(t, all)
-	eventually(t, "it has told that it leads", old.c.leads.Load)
-	if !old.c.replaceable() {
-		t.Fatal("the others are well, and nobody sees it")
-	}
-	began := time.Now()
-	hangDisk(t, old)
-	var next *machine
-	eventually(t, "another leader", func() bool {
+	inSite(t, func(t *testing.T, s *site) {
+		all := s.form(t, 3)
+		old := leads(t, all)
+		eventually(t, "it has told that it leads", old.c.leads.Load)
+		if !old.c.replaceable() {
+			t.Fatal("the others are well, and nobody sees it")
+		}
+		began := time.Now()
+		hangDisk(t, old)
+		var next *machine
+		eventually(t, "another leader", func() bool {
+			for _, m := range all {
+				if m != old && m.c.IsLeader() {
+					next = m
+				}
+			}
+			return next != nil
+		})
+		if err := old.failure(); !errors.Is(err, ErrDiskHangs) {
+			t.Error("the former leader does not end itself:", err)
+		}
+		t.Log("another node leads after", time.Since(began))
 		for _, m := range all {
-			if m != old && m.c.IsLeader() {
-				next = m
+			if m != old && m != next {
+				hangDisk(t, m)
 			}
 		}
-		return next != nil
-	})
-	if err := old.failure(); !errors.Is(err, ErrDiskHangs) {
-		t.Error("the former leader does not end itself:", err)
-	}
-	t.Log("another node leads after", time.Since(began))
-	for _, m := range all {
-		if m != old && m != next {
-			hangDisk(t, m)
+		if next.c.replaceable() {
+			t.Error("nobody is left who could lead")
 		}
-	}
-	if next.c.replaceable() {
-		t.Error("nobody is left who could lead")
-	}
+	})
 }
 
 // TestBusyDisk: a leader that took over a moment ago does not end itself early. The load that was too much for the
 // former leader's disk may have moved to it with the leadership.
 func TestBusyDisk(t *testing.T) {
-	all := form(t, 3)
-	next := others(all, leads(t, all))[0]
-	next.stop()
-	next.ledLong = time.Hour
-	next.start()
-	eventually(t, "it leads", func() bool {
-		if l := leader(all); l != nil && l != next {
-			l.c.Transfer(t.Context(), next.c.Self())
+	inSite(t, func(t *testing.T, s *site) {
+		all := s.form(t, 3)
+		next := others(all, leads(t, all))[0]
+		next.stop()
+		next.ledLong = time.Hour
+		next.start()
+		eventually(t, "it leads", func() bool {
+			if l := leader(all); l != nil && l != next {
+				l.c.Transfer(t.Context(), next.c.Self())
+			}
+			return next.c.IsLeader()
+		})
+		began := time.Now()
+		hangDisk(t, next)
+		eventually(t, "it gives way", func() bool { return next.failure() != nil })
+		if took := time.Since(began); took < hang-diskEvery {
+			t.Errorf("it gave way after %v", took)
 		}
-		return next.c.IsLeader()
 	})
-	began := time.Now()
-	hangDisk(t, next)
-	eventually(t, "it gives way", func() bool { return next.failure() != nil })
-	if took := time.Since(began); took < hang-diskEvery {
-		t.Errorf("it gave way after %v", took)
-	}
 }
 
 // TestDiskWithQueue: a transaction that waits behind the writes of a pool does not make its disk hang, unless the disk
@@ -100,15 +104,12 @@ func TestDiskWithQueue(t *testing.T) {
 // TestDiskIsTested: if a write to another disk of the leader is late, the catalog's disk is written to. So a hang of
 // both is noticed although nobody changes the catalog.
 func TestDiskIsTested(t *testing.T) {
-	m := leads(t, form(t, 1))
-	tx, err := m.c.store.db.Begin(true) // the disk hangs, and nobody waits for it yet
-	if err != nil {
-		t.Fatal(err)
-	}
-	m.c.TestDisk()
-	eventually(t, "a write waits for the disk", func() bool { return m.c.store.hanging(time.Time{}) > 0 })
-	if err := tx.Rollback(); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the write has ended", func() bool { return m.c.store.hanging(time.Time{}) == 0 })
+	inSite(t, func(t *testing.T, s *site) {
+		m := leads(t, s.form(t, 1))
+		m.c.store.log.Lock() // the disk hangs, and nobody waits for it yet
+		m.c.TestDisk()
+		eventually(t, "a write waits for the disk", func() bool { return m.c.store.hanging(time.Time{}) > 0 })
+		m.c.store.log.Unlock()
+		eventually(t, "the write has ended", func() bool { return m.c.store.hanging(time.Time{}) == 0 })
+	})
 }

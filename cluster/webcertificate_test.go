@@ -40,38 +40,40 @@ func TestWebCertificate(t *testing.T) {
 
 // TestKeptWebCertificate: a node presents the same certificate as long as its names and its CA stay the same.
 func TestKeptWebCertificate(t *testing.T) {
-	m := newMachine(t, 0)
-	noToken := func(*x509.Certificate) (string, error) { return "", nil }
-	if _, err := Init(m.dir, m.name, m.addr, nil, noToken); err != nil {
-		t.Fatal(err)
-	}
-	shown := func(names ...string) string {
-		t.Helper()
-		m.start()
-		defer m.stop()
-		if _, err := m.c.WebCertificate(names); err != nil {
+	inSite(t, func(t *testing.T, s *site) {
+		m := s.newMachine(t, 0)
+		noToken := func(*x509.Certificate) (string, error) { return "", nil }
+		if _, err := Init(m.dir, m.name, m.addr, nil, noToken); err != nil {
 			t.Fatal(err)
 		}
-		return m.c.WebFingerprint()
-	}
-	told, err := PrepareWebCertificate(t.Context(), m.dir, []string{"node1", "192.0.2.1"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	first := shown("node1", "192.0.2.1")
-	if first != told {
-		t.Errorf("the node shows another certificate than the one that was prepared: %s, %s", first, told)
-	}
-	if len(first) != 95 || shown("node1", "192.0.2.1") != first {
-		t.Errorf("another certificate after a restart, or no fingerprint: %s", first)
-	}
-	if shown("node1", "192.0.2.2") == first {
-		t.Error("the certificate of an address that the node does not have any more")
-	}
-	if err := os.WriteFile(filepath.Join(m.dir, WebFile), []byte("half"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if again := shown("node1"); again == first || shown("node1") != again {
-		t.Error("no new certificate in the place of a damaged one")
-	}
+		shown := func(names ...string) string {
+			t.Helper()
+			m.start()
+			defer m.stop()
+			if _, err := m.c.WebCertificate(names); err != nil {
+				t.Fatal(err)
+			}
+			return m.c.WebFingerprint()
+		}
+		told, err := PrepareWebCertificate(t.Context(), m.dir, []string{"node1", "192.0.2.1"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		first := shown("node1", "192.0.2.1")
+		if first != told {
+			t.Errorf("the node shows another certificate than the one that was prepared: %s, %s", first, told)
+		}
+		if len(first) != 95 || shown("node1", "192.0.2.1") != first {
+			t.Errorf("another certificate after a restart, or no fingerprint: %s", first)
+		}
+		if shown("node1", "192.0.2.2") == first {
+			t.Error("the certificate of an address that the node does not have any more")
+		}
+		if err := os.WriteFile(filepath.Join(m.dir, WebFile), []byte("half"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if again := shown("node1"); again == first || shown("node1") != again {
+			t.Error("no new certificate in the place of a damaged one")
+		}
+	})
 }

@@ -59,63 +59,65 @@ func TestCount(t *testing.T) {
 // back, even if all peers have restarted and have forgotten. They are no evidence against a catalog that only lacks
 // the newest epoch, nor against the catalog of another identity (invariant 9).
 func TestPoolsKnowTheCatalog(t *testing.T) {
-	all := form(t, 3)
-	m := all[0]
-	reopen := func() {
-		t.Helper()
+	inSite(t, func(t *testing.T, s *site) {
+		all := s.form(t, 3)
+		m := all[0]
+		reopen := func() {
+			t.Helper()
+			m.stop()
+			if err := m.open(); err != nil {
+				t.Fatal(err)
+			}
+		}
 		m.stop()
+		old, err := os.ReadFile(catalogPath(m.dir))
+		if err != nil {
+			t.Fatal(err)
+		}
 		if err := m.open(); err != nil {
 			t.Fatal(err)
 		}
-	}
-	m.stop()
-	old, err := os.ReadFile(catalogPath(m.dir))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := m.open(); err != nil {
-		t.Fatal(err)
-	}
-	propose(t, all, "one")
-	eventually(t, "it has the newest", func() bool { return m.newest() == "one" })
-	was, now := m.c.Self(), m.c.Writes()
-	m.stop()
-	propose(t, all[1:], "an epoch that m's log lacks, and its pool has")
-	m.written = []catalog.Writes{{}, now, {Node: all[1].c.Self(), Count: now.Count + 1000}}
-	if err := m.open(); err != nil {
-		t.Fatal(err)
-	}
-	if m.c.Self() != was {
-		t.Fatal("a new identity without evidence")
-	}
-	reopen()
-	if m.c.Self() != was {
-		t.Fatal("a new identity without evidence")
-	}
-	m.written = []catalog.Writes{m.c.Writes(), {}}
-	m.stop()
-	if err := os.WriteFile(catalogPath(m.dir), old, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for _, o := range all[1:] {
-		o.stop()
-	}
-	for _, o := range all[1:] {
-		if err := o.open(); err != nil {
+		propose(t, all, "one")
+		eventually(t, "it has the newest", func() bool { return m.newest() == "one" })
+		was, now := m.c.Self(), m.c.Writes()
+		m.stop()
+		propose(t, all[1:], "an epoch that m's log lacks, and its pool has")
+		m.written = []catalog.Writes{{}, now, {Node: all[1].c.Self(), Count: now.Count + 1000}}
+		if err := m.open(); err != nil {
 			t.Fatal(err)
 		}
-	}
-	eventually(t, "the others have a leader", func() bool { return leader(all[1:]) != nil })
-	if err := m.open(); err != nil {
-		t.Fatal(err)
-	}
-	if m.c.Self() == was {
-		t.Fatal("it came back under its old identity")
-	}
-	voters(t, all, 3)
-	reopen() // the pools' records belong to the former identity now
-	voters(t, all, 3)
-	if m.c.Self() == was || m.c.id.Former != was {
-		t.Fatal("another identity, for what was of the former one")
-	}
+		if m.c.Self() != was {
+			t.Fatal("a new identity without evidence")
+		}
+		reopen()
+		if m.c.Self() != was {
+			t.Fatal("a new identity without evidence")
+		}
+		m.written = []catalog.Writes{m.c.Writes(), {}}
+		m.stop()
+		if err := os.WriteFile(catalogPath(m.dir), old, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for _, o := range all[1:] {
+			o.stop()
+		}
+		for _, o := range all[1:] {
+			if err := o.open(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		eventually(t, "the others have a leader", func() bool { return leader(all[1:]) != nil })
+		if err := m.open(); err != nil {
+			t.Fatal(err)
+		}
+		if m.c.Self() == was {
+			t.Fatal("it came back under its old identity")
+		}
+		voters(t, all, 3)
+		reopen() // the pools' records belong to the former identity now
+		voters(t, all, 3)
+		if m.c.Self() == was || m.c.id.Former != was {
+			t.Fatal("another identity, for what was of the former one")
+		}
+	})
 }

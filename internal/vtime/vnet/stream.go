@@ -1,0 +1,103 @@
+package vnet
+
+import (
+	"bytes"
+	"io"
+	"net"
+	"net/netip"
+	"os"
+	"sync"
+	"time"
+)
+
+// end is one end of a stream.
+type end struct {
+	addr netip.AddrPort
+	peer *end
+
+	changed         *sync.Cond   // is shared by both ends; its lock guards the fields below
+	unread          bytes.Buffer // what the peer has written
+	closed          bool
+	readBy, writeBy time.Time   // the deadlines
+	alarm           *time.Timer // wakes the reader at readBy; nil without a deadline
+}
+
+func pipe(from, to netip.AddrPort) (near, far *end) {
+	changed := sync.NewCond(new(sync.Mutex))
+	near, far = &end{addr: from, changed: changed}, &end{addr: to, changed: changed}
+	near.peer, far.peer = far, near
+	return near, far
+}
+
+// usable returns why this end cannot be used for something with this deadline.
+func (e *end) usable(op string, deadline time.Time) error {
+	switch {
+	case e.closed:
+		return &net.OpError{Op: op, Net: "tcp", Err: net.ErrClosed}
+	case !deadline.IsZero() && !time.Now().Before(deadline):
+		return &net.OpError{Op: op, Net: "tcp", Err: os.ErrDeadlineExceeded}
+	}
+	return nil
+}
+
+func (e *end) Read(b []byte) (int, error) {
+	e.changed.L.Lock()
+	defer e.changed.L.Unlock()
+	for {
+		switch err := e.usable("read", e.readBy); {
+		case err != nil:
+			return 0, err
+		case e.unread.Len() > 0:
+			return e.unread.Read(b)
+		case e.peer.closed:
+			return 0, io.EOF
+		}
+		e.changed.Wait()
+	}
+}
+
+// Write succeeds also if the peer has closed its end, as the first write to such a TCP connection does.
+func (e *end) Write(b []byte) (int, error) {
+	e.changed.L.Lock()
+	defer e.changed.L.Unlock()
+	if err := e.usable("write", e.writeBy); err != nil {
+		return 0, err
+	}
+	if !e.peer.closed {
+		e.peer.unread.Write(b)
+		e.changed.Broadcast()
+	}
+	return len(b), nil
+}
+
+// change calls f with the lock, and then wakes the readers.
+func (e *end) change(f func()) error {
+	e.changed.L.Lock()
+	defer e.changed.L.Unlock()
+	f()
+	e.changed.Broadcast()
+	return nil
+}
+
+func (e *end) Close() error { return e.change(func() { e.closed = true }) }
+
+func (e *end) SetReadDeadline(t time.Time) error {
+	return e.change(func() {
+		if e.alarm != nil {
+			e.alarm.Stop()
+		}
+		if e.readBy, e.alarm = t, nil; !t.IsZero() {
+			e.alarm = time.AfterFunc(time.Until(t), func() { e.change(func() {}) })
+		}
+	})
+}
+
+func (e *end) SetWriteDeadline(t time.Time) error { return e.change(func() { e.writeBy = t }) }
+
+func (e *end) SetDeadline(t time.Time) error {
+	e.SetWriteDeadline(t)
+	return e.SetReadDeadline(t)
+}
+
+func (e *end) LocalAddr() net.Addr  { return net.TCPAddrFromAddrPort(e.addr) }
+func (e *end) RemoteAddr() net.Addr { return e.peer.LocalAddr() }

@@ -28,25 +28,9 @@ func (f waitFlag) follow(e *env, c *api.Client, j api.BackupJob, success string,
 	if f.NoWait && !j.Ended() {
 		return e.showJob(j, say.Capital(jobTitle(j))+" has begun. pmsapp status tells how far it is.", notes)
 	}
-	for w := e.waiter(c); !j.Ended(); {
-		if j.Retrying {
-			return fmt.Errorf("%s has failed: %s. The cluster tries it again by itself, unless you run pmsapp backup "+
-				"cancel %s", jobTitle(j), j.Why, j.ID)
-		}
-		w.report(j)
-		if !w.pause() {
-			return fmt.Errorf("interrupted: %s goes on; pmsapp backup cancel %s ends it", jobTitle(j), j.ID)
-		}
-		now, err := c.BackupJob(e.ctx, j.ID)
-		switch {
-		case err == nil && len(now.Volumes) == 0: // The cluster forgets them when the job ends.
-			now.Volumes = j.Volumes
-			fallthrough
-		case err == nil:
-			j = now
-		case e.ctx.Err() == nil:
-			return fmt.Errorf("%s has begun, but its result is not known: %w", jobTitle(j), err)
-		}
+	j, err := e.awaitJob(c, j)
+	if err != nil {
+		return err
 	}
 	if j.State == api.JobFailed {
 		return fmt.Errorf("%s has failed: %s", jobTitle(j), j.Why)
@@ -65,40 +49,40 @@ func (e *env) showJob(j api.BackupJob, text string, notes []string) error {
 	})
 }
 
-// waiter paces the questions of a command that waits for jobs, and its lines about their progress.
-type waiter struct {
-	e        *env
-	gap      time.Duration // the last pause
-	reported time.Time
-	line     string // the last one
+// awaitJob returns a job when it has ended. An attempt that has failed is an error.
+func (e *env) awaitJob(c *api.Client, j api.BackupJob) (api.BackupJob, error) {
+	isNew := true // j is what the cluster has answered a moment ago
+	err := e.jobWaiter(c).until(e.ctx, func() (bool, string, error) {
+		if !isNew {
+			now, err := c.BackupJob(e.ctx, j.ID)
+			switch {
+			case err != nil && e.ctx.Err() != nil:
+				return false, "", errStopped
+			case err != nil:
+				return false, "", fmt.Errorf("%s has begun, but its result is not known: %w", jobTitle(j), err)
+			case len(now.Volumes) == 0: // The cluster forgets them when the job ends.
+				now.Volumes = j.Volumes
+			}
+			j = now
+		}
+		if isNew = false; j.Retrying && !j.Ended() {
+			return false, "", fmt.Errorf("%s has failed: %s. The cluster tries it again by itself, unless you run "+
+				"pmsapp backup cancel %s", jobTitle(j), j.Why, j.ID)
+		}
+		return j.Ended(), jobLine(j), nil
+	})
+	return j, ifStopped(err, fmt.Errorf("interrupted: %s goes on; pmsapp backup cancel %s ends it", jobTitle(j), j.ID))
 }
 
-// waiter makes c outlast a failover.
-func (e *env) waiter(c *api.Client) *waiter {
+// jobWaiter returns the waiter for jobs, and makes c outlast a failover.
+func (e *env) jobWaiter(c *api.Client) *waiter {
 	c.Retry, c.Refused = jobPatience, 0
-	return &waiter{e: e, gap: 25 * time.Millisecond, reported: time.Now().Add(time.Second - jobReportGap)}
+	return &waiter{first: 40 * time.Millisecond, pause: time.Second, quiet: time.Second, gap: jobReportGap,
+		tell: e.tellPeople}
 }
 
-// pause waits until the next question is due. It returns false if the command is interrupted.
-func (w *waiter) pause() bool {
-	w.gap = min(w.gap*3/2, time.Second)
-	select {
-	case <-time.After(w.gap):
-		return true
-	case <-w.e.ctx.Done():
-		return false
-	}
-}
-
-// report prints how far a job is on standard error, if that is news, and the last line is not too recent.
-func (w *waiter) report(j api.BackupJob) {
-	line := say.Capital(jobTitle(j)) + " " + jobProgress(j) + "."
-	if w.e.JSON || line == w.line || time.Since(w.reported) < jobReportGap {
-		return
-	}
-	w.line, w.reported = line, time.Now()
-	fmt.Fprintln(w.e.Err, line)
-}
+// jobLine says in a sentence how far a job is.
+func jobLine(j api.BackupJob) string { return say.Capital(jobTitle(j)) + " " + jobProgress(j) + "." }
 
 // jobTitle names a job, as in "the backup of vm1 to offsite".
 func jobTitle(j api.BackupJob) string {
@@ -158,7 +142,7 @@ func showBackupStatus(w io.Writer, s *api.BackupStatus) {
 	}
 	jobs := waitingLast(s.Jobs)
 	for _, j := range jobs[:min(len(jobs), fewJobs)] {
-		fmt.Fprintf(w, "%s %s.\n", say.Capital(jobTitle(j)), jobProgress(j))
+		fmt.Fprintln(w, jobLine(j))
 	}
 	if more := len(jobs) - fewJobs; more > 0 {
 		fmt.Fprintf(w, "--json lists %s more.\n", plural(more, "job"))

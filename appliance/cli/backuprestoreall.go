@@ -60,49 +60,45 @@ func leftAlone(plan api.SiteRestore) []string {
 }
 
 func (cmd backupRestoreCmd) repeat(e *env, c *api.Client, from string, r api.RestoreSite) (api.SiteRestore, error) {
-	for w := e.waiter(c); ; {
-		out, err := c.RestoreSite(e.ctx, from, r)
+	var out api.SiteRestore
+	var awaited []api.SiteStep // the steps whose jobs have to end before the call is repeated
+	err := e.jobWaiter(c).until(e.ctx, func() (bool, string, error) {
+		jobs, err := jobsOf(e, c, awaited)
+		if len(jobs) > 0 {
+			return false, jobLine(waitingLast(jobs)[0]), nil
+		}
+		if err == nil {
+			out, err = c.RestoreSite(e.ctx, from, r)
+		}
 		switch {
 		case e.ctx.Err() != nil:
-			return out, errSiteInterrupted
+			return false, "", errStopped
 		case err != nil || len(stepsIn(out, api.StepRestoring, api.StepPlanned)) == 0:
-			return out, err
+			return true, "", err
 		}
-		r.Retry = false
-		switch {
-		case slices.ContainsFunc(stepsIn(out, api.StepPlanned), isVolume): // The call had no time for all.
-			w.pause()
-		case cmd.NoWait:
-			return out, nil
-		default:
-			if err := awaitVolumes(w, c, stepsIn(out, api.StepRestoring)); err != nil {
-				return out, err
-			}
+		r.Retry, awaited = false, nil
+		if slices.ContainsFunc(stepsIn(out, api.StepPlanned), isVolume) { // The call had no time for all.
+			return false, "", nil
 		}
-	}
+		awaited = stepsIn(out, api.StepRestoring)
+		return cmd.NoWait, "", nil
+	})
+	return out, ifStopped(err, errSiteInterrupted)
 }
 
 func isVolume(s api.SiteStep) bool { return s.Kind == "volume" || s.Kind == "share" }
 
-// awaitVolumes returns when the jobs of all these steps have ended, or have failed.
-func awaitVolumes(w *waiter, c *api.Client, steps []api.SiteStep) error {
+// jobsOf returns the jobs of these steps that have neither ended nor failed.
+func jobsOf(e *env, c *api.Client, steps []api.SiteStep) ([]api.BackupJob, error) {
+	if len(steps) == 0 {
+		return nil, nil
+	}
 	awaited := map[string]bool{}
 	for _, s := range steps {
 		awaited[s.Job] = true
 	}
-	for w.pause() {
-		jobs, err := c.BackupJobs(w.e.ctx)
-		if err != nil && w.e.ctx.Err() == nil {
-			return err
-		}
-		if jobs = slices.DeleteFunc(jobs, func(j api.BackupJob) bool {
-			return !awaited[j.ID] || j.HasFailed()
-		}); len(jobs) == 0 {
-			return nil
-		}
-		w.report(waitingLast(jobs)[0])
-	}
-	return errSiteInterrupted
+	jobs, err := c.BackupJobs(e.ctx)
+	return slices.DeleteFunc(jobs, func(j api.BackupJob) bool { return !awaited[j.ID] || j.HasFailed() }), err
 }
 
 // stepsIn returns the steps that are in one of these states.

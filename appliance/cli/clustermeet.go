@@ -34,20 +34,15 @@ func (cmd clusterMeetCmd) Run(e *env) error {
 // awaitMajority waits a few seconds until enough nodes for the election of a leader have found each other. It returns
 // what is missing if that does not happen, and "" if the node does not answer any more.
 func (e *env) awaitMajority(c *api.Client) (lack string) {
-	for range 5 {
+	w, looks := waiter{pause: time.Second}, 0
+	w.until(e.ctx, func() (bool, string, error) { // However it ends, lack is the result.
 		s, err := c.Status(e.ctx, true)
-		if err != nil {
-			return ""
+		if lack = ""; err == nil {
+			lack = lacksMajority(s)
 		}
-		if lack = lacksMajority(s); lack == "" {
-			return ""
-		}
-		select {
-		case <-e.ctx.Done():
-			return lack
-		case <-time.After(time.Second):
-		}
-	}
+		looks++
+		return lack == "" || looks == 5, "", nil
+	})
 	return lack
 }
 

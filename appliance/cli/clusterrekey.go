@@ -65,21 +65,15 @@ const slow = 5 * time.Second
 func awaitKeys(ctx context.Context, c interface {
 	Keys(ctx context.Context) (api.Keys, error)
 }, k api.Keys, tell func(waits string)) (api.Keys, error) {
-	var told []string
-	for begun := time.Now(); k.Changing; {
-		if time.Since(begun) > slow && len(k.Waits) > 0 && !slices.Equal(told, k.Waits) {
-			told = k.Waits
-			tell(strings.Join(told, ", "))
+	w, isNew := waiter{pause: rekeyPause, quiet: slow, tell: tell}, true
+	err := w.until(ctx, func() (done bool, report string, err error) {
+		if !isNew {
+			if k, err = c.Keys(ctx); err != nil {
+				err = fmt.Errorf("the change of keys goes on, but its progress could not be read: %w", err)
+			}
 		}
-		select {
-		case <-ctx.Done():
-			return k, fmt.Errorf("the change of keys goes on without this command: %w", context.Cause(ctx))
-		case <-time.After(rekeyPause):
-		}
-		var err error
-		if k, err = c.Keys(ctx); err != nil {
-			return k, fmt.Errorf("the change of keys goes on, but its progress could not be read: %w", err)
-		}
-	}
-	return k, nil
+		isNew = false
+		return !k.Changing, strings.Join(k.Waits, ", "), err
+	})
+	return k, ifStopped(err, fmt.Errorf("the change of keys goes on without this command: %w", context.Cause(ctx)))
 }

@@ -67,22 +67,16 @@ func lostAddress(s api.Status) (why []string) {
 // new epoch usually begins within milliseconds. After 5 seconds nextLeader gives up, and returns a status without a
 // leader.
 func nextLeader(ctx context.Context, c *api.Client, before api.Status, to string) (api.Status, error) {
-	for range 50 {
+	var next api.Status
+	w, looks := waiter{pause: 100 * time.Millisecond}, 0
+	err := w.until(ctx, func() (bool, string, error) {
 		s, err := c.Status(ctx, false)
-		if err != nil {
-			return s, err
+		hasLed := s.Leader == before.Leader && s.Leader == to // the node led already, so no new epoch begins
+		isNew := s.Epoch > before.Epoch && s.Leader != "" && (s.Leader == to || to == "" && s.Leader != before.Leader)
+		if looks++; hasLed || isNew {
+			next = s
 		}
-		if s.Leader == before.Leader && s.Leader == to { // the node led already, so no new epoch begins
-			return s, nil
-		}
-		if s.Epoch > before.Epoch && s.Leader != "" && (s.Leader == to || to == "" && s.Leader != before.Leader) {
-			return s, nil
-		}
-		select {
-		case <-ctx.Done():
-			return s, ctx.Err()
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
-	return api.Status{}, nil
+		return hasLed || isNew || looks == 50, "", err
+	})
+	return next, ifStopped(err, ctx.Err())
 }

@@ -21,31 +21,29 @@ const lingerRound = 10 * time.Second
 func (cmd nodeLingerCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		c.Refused = time.Millisecond // nobody needs a node that has stopped already
-		patience, told := linger.Patience{Quiet: cmd.Quiet, Stall: cmd.Stall, Most: cmd.For}, 0
-		request := api.NewRequest()
-		for {
+		patience := linger.Patience{Quiet: cmd.Quiet, Stall: cmd.Stall, Most: cmd.For}
+		request, w := api.NewRequest(), waiter{pause: time.Second, tell: e.tell}
+		if err := w.until(e.ctx, func() (done bool, report string, err error) {
 			ctx, cancel := context.WithTimeout(e.ctx, lingerRound)
+			defer cancel()
 			l, err := c.Linger(ctx, request)
-			cancel()
 			if err != nil {
-				return err
+				return false, "", err
 			}
 			switch patience.Next(time.Now(), l.WouldStop, l.InUse) {
 			case linger.Free:
-				return e.done("No guest needs this node: it may stop.")
+				return true, "", nil
 			case linger.GiveUp:
-				return fmt.Errorf("guests do not shut down, and will wait for their disks when this node stops "+
-					"(disks in use: %d)", l.InUse)
+				return false, "", fmt.Errorf("guests do not shut down, and will wait for their disks when this node "+
+					"stops (disks in use: %d)", l.InUse)
 			}
-			if l.InUse > 0 && l.InUse != told {
-				told = l.InUse
-				fmt.Fprintf(e.Err, "Waiting for guests that need this node to shut down (disks in use: %d).\n", told)
+			if l.InUse > 0 {
+				report = fmt.Sprintf("Waiting for guests that need this node to shut down (disks in use: %d).", l.InUse)
 			}
-			select {
-			case <-e.ctx.Done():
-				return e.ctx.Err()
-			case <-time.After(time.Second):
-			}
+			return false, report, nil
+		}); err != nil {
+			return ifStopped(err, e.ctx.Err())
 		}
+		return e.done("No guest needs this node: it may stop.")
 	})
 }

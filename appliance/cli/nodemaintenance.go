@@ -98,33 +98,25 @@ func (cmd nodeMaintenanceCmd) in(s api.Status) *api.Maintenance {
 
 // awaitStatus asks the leader for the status until waitsFor returns "". If that takes long, it says what it waits for.
 func awaitStatus(ctx context.Context, e *env, waitsFor func(api.Status) string) (api.Status, error) {
-	waits, told, spoke := "no node has answered yet", "", time.Now()
-	for {
+	var s api.Status
+	waits := "no node has answered yet"
+	w := waiter{pause: maintenancePause, quiet: maintenanceQuiet, gap: maintenanceQuiet, tell: e.tell}
+	err := w.until(ctx, func() (bool, string, error) {
 		c, err := e.client() // a new client each time, because a node that restarts gets a new token
 		if err != nil {
-			return api.Status{}, err
+			return false, "", err
 		}
-		s, err := c.Status(ctx, false)
-		c.Close()
-		switch {
+		defer c.Close()
+		switch s, err = c.Status(ctx, false); {
 		case err != nil && ctx.Err() == nil:
 			waits = err.Error()
 		case err != nil:
 		case s.Answered != s.Leader:
 			waits = "no leader has answered"
 		default:
-			if waits = waitsFor(s); waits == "" {
-				return s, nil
-			}
+			waits = waitsFor(s)
 		}
-		if waits != told && time.Since(spoke) > maintenanceQuiet {
-			told, spoke = waits, time.Now()
-			fmt.Fprintf(e.Err, "Waiting: %s.\n", waits)
-		}
-		select {
-		case <-ctx.Done():
-			return s, fmt.Errorf("the command has stopped waiting while %s", waits)
-		case <-time.After(maintenancePause):
-		}
-	}
+		return waits == "", "Waiting: " + waits + ".", nil
+	})
+	return s, ifStopped(err, fmt.Errorf("the command has stopped waiting while %s", waits))
 }

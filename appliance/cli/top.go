@@ -23,7 +23,12 @@ func (cmd topCmd) Run(e *env) error {
 		return fmt.Errorf("--every has to be from 500ms to 1m, not %v", cmd.Every)
 	}
 	var before api.IO
-	for shown := 0; cmd.Count == 0 || shown < cmd.Count; {
+	w, shown := waiter{pause: cmd.Every}, 0
+	isDone := func() bool { return cmd.Count != 0 && shown >= cmd.Count }
+	if isDone() { // The count is negative.
+		return nil
+	}
+	err := w.until(e.ctx, func() (bool, string, error) {
 		err := e.call(func(c *api.Client) error {
 			now, err := c.IO(e.ctx)
 			if err != nil {
@@ -39,22 +44,15 @@ func (cmd topCmd) Run(e *env) error {
 			before = now
 			return nil
 		})
-		if err != nil && !errors.Is(err, api.ErrNoLeader) {
-			return err
+		if errors.Is(err, api.ErrNoLeader) {
+			err = nil
 		}
-		if cmd.Count > 0 && shown == cmd.Count {
-			return nil
-		}
-		select {
-		case <-time.After(cmd.Every):
-		case <-e.ctx.Done():
-			if errors.Is(e.ctx.Err(), context.Canceled) {
-				return nil
-			}
-			return e.ctx.Err()
-		}
+		return isDone(), "", err
+	})
+	if errors.Is(e.ctx.Err(), context.Canceled) {
+		return ifStopped(err, nil)
 	}
-	return nil
+	return ifStopped(err, e.ctx.Err())
 }
 
 // rate says how fast hosts read and write a volume. Calls and bytes are per second, latencies in seconds.

@@ -35,6 +35,20 @@ func TestTogether(t *testing.T) {
 	}
 }
 
+// TestTogetherWithNewerCommands: a program of version 13 cannot read such a Together, so it waits for version 14.
+func TestTogetherWithNewerCommands(t *testing.T) {
+	m := newMachine(t)
+	_, v := m.three()
+	both := Together{SetDurability{Volume: v.ID, Memory: true}, SetUse{Volume: v.ID, Use: UseShared}}
+	m.do(FinishUpgrade{To: FollowingSince})
+	m.fails(ErrUnfinished, both)
+	m.do(FinishUpgrade{To: anyTogetherSince})
+	m.do(both)
+	if v := m.s.Volumes[v.ID]; !v.Memory || v.Use != UseShared {
+		t.Errorf("%+v", v)
+	}
+}
+
 // TestTrashInTheWay: a pool forgets the replicas of deleted volumes, but never the last one. A deleted volume that is
 // woken stays in the trash.
 func TestTrashInTheWay(t *testing.T) {

@@ -137,11 +137,7 @@ func TestFire(t *testing.T) {
 	serials := [][]byte{old.serial(vm.Disk), old.serial(db.Disk)}
 	old.says(old.run("status"), "no schedule backs up db, files and vm1")
 	old.run(nightly("offsite"))
-	for _, setting := range []string{"volume set vm1 --use shared --server leader", "host set pve1 --beside node2",
-		"tune profile proxmox", "tune set hosts.noop_interval=7s --host pve1", "encryption traffic off",
-		"cluster space --trash gives-way --over-subscription 5"} {
-		old.run(setting)
-	}
+	old.run("encryption traffic off")
 
 	stop := old.work(vm.Disk, 4*mib)
 	first := ask[[]api.Snapshot](old, "schedule run nightly")
@@ -151,6 +147,11 @@ func TestFire(t *testing.T) {
 	old.run("repository set offsite --limit 0")
 	old.must(old.Start(dead))
 	old.complete(first)
+	for _, setting := range []string{"volume set vm1 --use shared --server leader", "host set pve1 --beside node2",
+		"tune profile proxmox", "tune set hosts.noop_interval=7s --host pve1",
+		"cluster space --trash gives-way --over-subscription 5"} {
+		old.run(setting)
+	}
 	db.write(7*mib, 4096)
 	run := old.complete(ask[[]api.Snapshot](old, "schedule run nightly"))
 	if b := ask[api.Backup](old, "backup show db latest"); b.Name != run || b.Read > mib {
@@ -194,7 +195,7 @@ func TestFire(t *testing.T) {
 	if v := ask[api.Volume](s, "volume show vm1"); v.Use != api.UseShared || !v.WithLeader {
 		t.Errorf("%+v", v)
 	}
-	s.says(s.run("tune show"), "proxmox", "7s")
+	s.says(s.run("tune show --json"), "proxmox", "7s")
 	if x := ask[api.Space](s, "cluster space"); x.Trash != api.TrashGivesWay || x.OverSubscription != 5 {
 		t.Errorf("%+v", x)
 	}

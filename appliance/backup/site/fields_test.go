@@ -72,6 +72,7 @@ const state = `
 	Pool: Draining ID Path
 	PoolMove: Cancelled Failed From Since To Volume Why
 	Receiver: Added Later Missed Reached Report Told Until
+	Removal: By Closing NewPath NewPool Node Path Pool Replace
 	Repository: Added AsOf Changed Check Deletions Ended Failures ID Last LastRun ReadOnly RepositorySettings
 		Runs Upkeep Wanted Writer
 	RepositorySettings: Confirmed
@@ -86,7 +87,7 @@ const state = `
 	Source: Size Snapshot Volume
 	State: Access AddressGroups Admin Alarms Base Beside Classes Cluster Counted Deleted Epoch Events Exports
 		Former Homes Hosts Index Keys LastGroup Leader Lineage Maintenance Maps Nodes Outcomes PoolMoves Receivers
-		Removed Repositories Requests Reservations Resync Rules Schedules Shares Space Tokens Traffic Trees
+		Removals Removed Repositories Requests Reservations Resync Rules Schedules Shares Space Tokens Traffic Trees
 		Tunables Upgraded Users Volumes Votes Window
 	Token: By Digest Expires Used Witness
 	TokenUse: From Key Name Time

@@ -126,7 +126,7 @@ func (p *planner) setting(t target, row settings.Row, value string) {
 	case row.Restore == settings.LeftOut:
 		obstacle = row.Why
 	case row.Restore == settings.AtCreation && (t.isComing || t.Volume.Restoring != nil):
-		obstacle = cmp.Or(t.kept, row.Why, "it is not valid")
+		obstacle = cmp.Or(t.kept, row.Why, "the volume was created without it")
 	case row.Restore == settings.AtCreation || row.IsSet(t.Owner):
 		obstacle = cmp.Or(t.kept, hasOther(row, t.Owner))
 	default:

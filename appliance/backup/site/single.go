@@ -35,7 +35,7 @@ func (c Cluster) Equip(ctx context.Context, request string, s Single) ([]string,
 		if !had || row.Holds(t.Owner, value) {
 			continue
 		}
-		why := cmp.Or(row.Why, reasonIf(s.IsCopy, "the volume has another name"), "it is not valid")
+		why := cmp.Or(row.Why, reasonIf(s.IsCopy, "the volume has another name"), "the volume was created without it")
 		if row.Restore == settings.ByCommand && !s.IsCopy {
 			var err error
 			if why, err = c.setNow(ctx, requests.Step(request, row.Name), t, row, value, s.DryRun); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
@@ -124,8 +125,7 @@ func (s site) mirror(image, volume, discard string) {
 	s.must(err)
 	out, err := q.StdoutPipe()
 	s.must(err)
-	s.must(q.Start())
-	defer func() { cancel(); _ = q.Wait() }()
+	defer child.Start(s.T, q).Kill()
 	_, err = io.WriteString(in, `{"execute": "qmp_capabilities"} {"execute": "blockdev-mirror", "arguments": `+
 		`{"job-id": "m", "device": "old", "target": "new", "sync": "full"}}`+"\n")
 	s.must(err)

@@ -25,6 +25,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/nfsclient"
 	"github.com/pmsapp/pmsapp/internal/seed"
 	"github.com/pmsapp/pmsapp/replication/initiator"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
@@ -315,8 +316,9 @@ func (s *site) browse(file string, args ...string) []byte {
 	cmd := exec.CommandContext(ctx, s.binary, append([]string{"backup", "browse", "--json"}, args...)...)
 	cmd.Env, cmd.Stderr = []string{"TMPDIR=" + s.t.TempDir()}, s.t.Output()
 	out, err := cmd.StdoutPipe()
-	s.must(cmp.Or(err, cmd.Start()))
-	defer func() { cancel(); _ = cmd.Wait() }() // It was killed.
+	s.must(err)
+	defer cancel()
+	defer child.Start(s.t, cmd).Kill()
 	var told struct{ URL string }
 	s.must(json.NewDecoder(out).Decode(&told))
 	b, err := exec.CommandContext(ctx, "nfs-cat", strings.Replace(told.URL, "?", file+"?", 1)).Output()

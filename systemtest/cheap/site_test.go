@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 	"github.com/pmsapp/pmsapp/systemtest/rig/lan"
 	"github.com/pmsapp/pmsapp/systemtest/rig/powerdisk"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
@@ -71,7 +72,8 @@ func newSite(t *testing.T, binary, dir string, seed uint64) *site {
 // makeDisks makes the pools. They are in memory, as the catalogs are, so that the machine's own disk plays no part.
 func (s *site) makeDisks() {
 	for _, name := range storageNodes() {
-		d, err := powerdisk.New(powerdisk.Config{Server: program.BuildDisks(s.t), Size: 16 << 30,
+		d, err := powerdisk.New(powerdisk.Config{Ended: child.Fails(s.t),
+			Server: program.BuildDisks(s.t), Size: 16 << 30,
 			Dir: filepath.Join("/run", name+"-disk")})
 		s.must(err)
 		s.t.Cleanup(func() {

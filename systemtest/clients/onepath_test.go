@@ -16,6 +16,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/replication/initiator"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
@@ -34,7 +35,7 @@ func startGuest(t *testing.T, url string) *guest {
 	must(t, err)
 	out, err := cmd.StdoutPipe()
 	must(t, err)
-	must(t, cmd.Start())
+	p := child.Start(t, cmd)
 	g, ended := &guest{t: t}, make(chan struct{})
 	g.stop = func() { cancel(); <-ended }
 	t.Cleanup(g.stop)
@@ -45,7 +46,7 @@ func startGuest(t *testing.T, url string) *guest {
 			t.Errorf("the guest at %s: %v", url, err)
 		}
 		cancel()
-		cmd.Wait()
+		<-p.Done()
 	}()
 	return g
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
@@ -25,10 +26,10 @@ var away = flag.Duration("away", 2*hold+time.Second, "how long the volumes wait 
 
 // qemu is a qemu-io that has a disk open, and takes commands.
 type qemu struct {
-	t     *testing.T
-	url   string
-	in    io.WriteCloser
-	ended chan struct{}
+	t   *testing.T
+	url string
+	in  io.WriteCloser
+	*child.Process
 
 	mu  sync.Mutex
 	out bytes.Buffer
@@ -50,18 +51,14 @@ func (q *qemu) said() string {
 // openDisk starts a qemu-io that ends with the test, and waits until it has read from its disk.
 func openDisk(t *testing.T, url string) *qemu {
 	t.Helper()
-	q := &qemu{t: t, url: url, ended: make(chan struct{})}
+	q := &qemu{t: t, url: url}
 	cmd := exec.CommandContext(t.Context(), "qemu-io", "-f", "raw", "-t", "none", url)
 	cmd.Stdout, cmd.Stderr = q, q
 	var err error
 	if q.in, err = cmd.StdinPipe(); err != nil {
 		t.Fatal(err)
 	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	go func() { defer close(q.ended); cmd.Wait() }()
-	t.Cleanup(func() { <-q.ended })
+	q.Process = child.Start(t, cmd)
 	fmt.Fprintln(q.in, "read 0 4k")
 	if err := local.Wait(t.Context(), "QEMU to read "+url, local.Patience, func(context.Context) (bool, error) {
 		return strings.Contains(q.said(), "read 4096/4096"), nil
@@ -80,6 +77,7 @@ func (q *qemu) work(n int) {
 	for i := range n {
 		fmt.Fprintf(q.in, "read -P %d %dk 512k\n", i+1, i*512)
 	}
+	q.MayEnd()
 	q.in.Close()
 }
 
@@ -88,7 +86,7 @@ func (q *qemu) work(n int) {
 func (q *qemu) succeeds(n int) {
 	q.t.Helper()
 	select {
-	case <-q.ended:
+	case <-q.Done():
 	case <-time.After(2 * local.Patience):
 		q.t.Fatalf("%s: QEMU still waits:\n%s", q.url, q.said())
 	}
@@ -137,7 +135,7 @@ func TestQEMUWaits(t *testing.T) {
 	other.succeeds(128)
 	for q := range writes {
 		select {
-		case <-q.ended:
+		case <-q.Done():
 			t.Fatalf("%s: QEMU has ended while its volume waits:\n%s", q.url, q.said())
 		default:
 		}

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -22,6 +23,7 @@ import (
 	"github.com/pmsapp/pmsapp/plugin/csi"
 	"github.com/pmsapp/pmsapp/plugin/csi/csitest"
 	"github.com/pmsapp/pmsapp/replication/initiator"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
@@ -152,18 +154,13 @@ func controller(t *testing.T, c *local.Cluster, dir string) string {
 	}
 	cmd := exec.Command(program.Build(t), "csi", "controller", "--socket", socket, "--token-file", file, "--api",
 		strings.Join(addresses, ","))
-	var log strings.Builder
-	cmd.Stdout, cmd.Stderr = &log, &log
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	p := child.Start(t, cmd)
 	t.Cleanup(func() {
-		_ = cmd.Process.Signal(os.Interrupt)
-		if err := cmd.Wait(); err != nil {
+		if err := p.Stop(syscall.SIGINT); err != nil {
 			t.Error("the controller:", err)
 		}
 		if t.Failed() {
-			t.Log("the controller's log:\n" + log.String())
+			t.Log("the controller's log:\n" + p.Output())
 		}
 	})
 	ready(t, socket)

@@ -17,6 +17,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 	"github.com/pmsapp/pmsapp/systemtest/rig/powerdisk"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
@@ -63,7 +64,8 @@ func sickDisk(t *testing.T) *powerdisk.Disk {
 	if err := powerdisk.Usable(); err != nil {
 		t.Skip(err)
 	}
-	d, err := powerdisk.New(powerdisk.Config{Server: program.BuildDisks(t), Dir: t.TempDir(), Size: 256 << 20})
+	d, err := powerdisk.New(powerdisk.Config{Ended: child.Fails(t),
+		Server: program.BuildDisks(t), Dir: t.TempDir(), Size: 256 << 20})
 	must(t, err)
 	t.Cleanup(func() { d.Close() })
 	return d

@@ -2,6 +2,7 @@ package daemons
 
 import (
 	"context"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -20,7 +21,8 @@ func TestDrill(t *testing.T) {
 	t.Parallel()
 	// These variables tell the nodes that a service manager restarts them; see systemd.exec(5).
 	managed := program.Script(t, "unset SYSTEMD_EXEC_PID; export INVOCATION_ID=test; exec "+program.Build(t)+` "$@"`)
-	c := program.Cluster(t, local.Config{Nodes: 3, NFS: true, Binary: managed})
+	c := program.Cluster(t, local.Config{Nodes: 3, NFS: true, Binary: managed,
+		Ended: func(n *local.Node, how *os.ProcessState) { t.Log(n.Name, "has ended, as in a drill:", how) }})
 	d := export(t, c, api.NewVolume{Size: 16 << 20, Replicas: 2})
 	settled(t, c)
 	run := func(ctx context.Context, kind string) (api.DrillResult, error) {

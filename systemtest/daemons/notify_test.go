@@ -30,6 +30,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/appliance/monitor/notify"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
@@ -121,11 +122,9 @@ func mailServer(t *testing.T) (starts, secure int, ca, box string) {
 	cert, key := certificate(t, dir)
 	box = filepath.Join(dir, "mail")
 	cmd := exec.Command(python, "testdata/smtpd.py", box, cert, key)
-	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
 	must(t, err)
-	must(t, cmd.Start())
-	t.Cleanup(func() { cmd.Process.Kill(); cmd.Wait() })
+	child.Start(t, cmd)
 	if _, err := fmt.Fscan(out, &starts, &secure); err != nil {
 		t.Fatal("the mail server did not start:", err)
 	}

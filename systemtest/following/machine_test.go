@@ -11,15 +11,16 @@ import (
 	"os/exec"
 	"path/filepath"
 	"sync"
-	"syscall"
 	"time"
+
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 )
 
 // machine is a QEMU process that runs the guest of testdata/guest.S, or waits for it to arrive.
 type machine struct {
 	s       *site
 	files   string // the beginning of the names of its files
-	ended   chan struct{}
+	ended   <-chan struct{}
 	stop    func()
 	monitor net.Conn
 	answers *json.Decoder
@@ -42,21 +43,18 @@ func (s *site) install(url string) {
 
 // startMachine starts QEMU with the disk at url. If it cannot log in, it ends, and the error says so.
 func (s *site) startMachine(dir string, number int, url string, isIncoming bool) (*machine, error) {
-	m := &machine{s: s, files: filepath.Join(dir, fmt.Sprint(number)), ended: make(chan struct{})}
+	m := &machine{s: s, files: filepath.Join(dir, fmt.Sprint(number))}
 	args := []string{"-accel", "tcg", "-m", "16", "-nodefaults", "-display", "none",
 		"-debugcon", "file:" + m.files + ".out", "-qmp", "unix:" + m.files + ".qmp,server=on,wait=off",
 		"-drive", "if=virtio,format=raw,cache=none,werror=report,rerror=report,file=" + url}
 	if isIncoming {
 		args = append(args, "-incoming", "unix:"+m.files+".in")
 	}
-	var said bytes.Buffer
-	cmd := exec.Command("qemu-system-x86_64", args...)
-	cmd.Stderr, cmd.SysProcAttr = &said, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	s.must(cmd.Start())
-	go func() { cmd.Wait(); close(m.ended) }()
+	p := child.Start(s.t, exec.Command("qemu-system-x86_64", args...))
+	p.MayEnd() // QEMU ends if it cannot open its disk, or if a migration to it fails. The callers expect that.
+	m.ended = p.Done()
 	m.stop = sync.OnceFunc(func() {
-		cmd.Process.Kill()
-		if <-m.ended; m.monitor != nil {
+		if p.Kill(); m.monitor != nil {
 			m.monitor.Close()
 		}
 	})
@@ -72,7 +70,7 @@ func (s *site) startMachine(dir string, number int, url string, isIncoming bool)
 	}
 	if err != nil {
 		m.stop()
-		return nil, fmt.Errorf("QEMU does not start: %w: %s", err, &said)
+		return nil, fmt.Errorf("QEMU does not start: %w: %s", err, p.Output())
 	}
 	return m, nil
 }

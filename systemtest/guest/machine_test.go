@@ -23,6 +23,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 )
 
 //go:embed init.sh
@@ -35,7 +36,7 @@ type machine struct {
 	address string
 	shared  string // the directory that the guest sees as /host
 	console string // the file with its console output
-	ended   chan struct{}
+	ended   <-chan struct{}
 }
 
 // newMachine boots a guest and waits until it accepts commands. n numbers the guests, from 1.
@@ -60,7 +61,7 @@ func startMachine(t *testing.T, img image, n int, disks ...string) *machine {
 	t.Helper()
 	dir := t.TempDir()
 	m := &machine{t: t, name: fmt.Sprintf("guest%d", n), address: fmt.Sprintf("10.77.0.%d", 100+n),
-		shared: filepath.Join(dir, "host"), console: filepath.Join(dir, "console"), ended: make(chan struct{})}
+		shared: filepath.Join(dir, "host"), console: filepath.Join(dir, "console")}
 	if err := os.Mkdir(m.shared, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -95,16 +96,11 @@ func startMachine(t *testing.T, img image, n int, disks ...string) *machine {
 	cmd.Stdout, cmd.Stderr = console, console
 	cmd.Env = append(os.Environ(), "TMPDIR=/dev/shm") // the guest's memory is a file there
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	go func() { defer close(m.ended); cmd.Wait() }()
+	m.ended = child.Start(t, cmd).Done()
 	t.Cleanup(func() {
 		if t.Failed() {
 			m.report()
 		}
-		syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
-		<-m.ended
 	})
 	return m
 }

@@ -11,11 +11,11 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 )
 
 // machine is a virtual machine that QEMU emulates. Its network has only a loopback interface, to which its ports are
@@ -84,24 +84,20 @@ func start(t *testing.T, image string, settings map[string]string, uefi bool) *m
 	}
 	cmd := exec.Command("unshare", append([]string{"--net", "sh", "-c", `ip link set lo up && exec "$0" "$@"`,
 		"qemu-system-x86_64"}, args...)...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	var said strings.Builder
-	cmd.Stdout, cmd.Stderr = &said, &said
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	m.pid = cmd.Process.Pid
+	p := child.Start(t, cmd)
+	p.MayEnd() // The machine may be told to power off. Whoever waits for it looks at m.ended.
+	m.pid = p.PID()
 	over := make(chan struct{})
 	go func() {
 		defer close(over)
-		if err := cmd.Wait(); err != nil {
-			m.ended <- fmt.Errorf("%w: %s", err, said.String())
+		if err := p.Wait(); err != nil {
+			m.ended <- fmt.Errorf("%w: %s", err, p.Output())
 			return
 		}
 		m.ended <- nil
 	}()
 	t.Cleanup(func() {
-		cmd.Process.Kill()
+		p.Kill()
 		<-over
 		if t.Failed() {
 			t.Logf("the console's end:\n%s", m.told(60))

@@ -1,15 +1,16 @@
 package initiator
 
 import (
-	"bytes"
 	"fmt"
-	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"syscall"
 	"testing"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/porttest"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 )
 
 const tgtdName = "iqn.2001-04.com.example:tgtd"
@@ -40,12 +41,7 @@ func startTgtd(t *testing.T) (portal string, admin func(args ...string)) {
 		f.Close()
 		os.Remove(f.Name())
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	portal = l.Addr().String()
-	l.Close()
+	portal = porttest.Reserve(t, "127.0.0.1")
 	image := filepath.Join(t.TempDir(), "disk")
 	if err := os.WriteFile(image, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -54,21 +50,14 @@ func startTgtd(t *testing.T) (portal string, admin func(args ...string)) {
 		t.Fatal(err)
 	}
 	// The port is unique, so the name of the control socket is, too.
-	control := fmt.Sprint(l.Addr().(*net.TCPAddr).Port % 32768)
-	var log bytes.Buffer
-	daemon := exec.Command("tgtd", "-f", "-C", control, "--iscsi", "portal="+portal)
-	daemon.Stdout, daemon.Stderr = &log, &log
-	daemon.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := daemon.Start(); err != nil {
-		t.Fatal(err)
-	}
+	control := fmt.Sprint(netip.MustParseAddrPort(portal).Port() % 32768)
+	daemon := child.Start(t, exec.Command("tgtd", "-f", "-C", control, "--iscsi", "portal="+portal))
 	t.Cleanup(func() {
-		daemon.Process.Kill() // on SIGTERM it would wait for its targets
-		daemon.Wait()
+		daemon.Kill() // on SIGTERM it would wait for its targets
 		os.Remove(sockets + "/socket." + control)
 		os.Remove(sockets + "/socket." + control + ".lock")
 		if t.Failed() {
-			t.Logf("tgtd: %s", log.Bytes())
+			t.Logf("tgtd: %s", daemon.Output())
 		}
 	})
 	try := func(args ...string) ([]byte, error) {
@@ -82,7 +71,7 @@ func startTgtd(t *testing.T) (portal string, admin func(args ...string)) {
 	}
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
-	for range 250 {
+	for range 3000 {
 		if _, err := try("--mode", "sys", "--op", "show"); err == nil {
 			break
 		}

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 )
 
 // patience is how long the test waits for anything. Kubernetes waits longer after each call that has failed.
@@ -98,15 +99,8 @@ func (p *plane) start(t *testing.T, name string, cmd *exec.Cmd) {
 	check(t, err)
 	defer log.Close()
 	cmd.Stdout, cmd.Stderr = log, log
-	if err := cmd.Start(); err != nil {
-		t.Fatalf("starting %s, which has to be linked statically if it runs in a pod: %v", name, err)
-	}
+	child.Start(t, cmd) // In a pod it has to be linked statically.
 	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // it may have ended by itself
-		_ = cmd.Wait()
-		if cmd.ProcessState.Exited() {
-			t.Errorf("%s has ended by itself: %v", name, cmd.ProcessState)
-		}
 		if t.Failed() {
 			text := read(t, log.Name())
 			t.Logf("the end of the log of %s:\n%s", name, text[max(0, len(text)-1500):])

@@ -2,7 +2,6 @@ package monitoring
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -20,6 +19,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
@@ -28,7 +28,7 @@ type server struct {
 	t       *testing.T
 	url     string
 	dir     string // the directory of its rules
-	process *os.Process
+	process *child.Process
 	small   []string // the pools on small file systems, which the test fills
 }
 
@@ -64,26 +64,16 @@ scrape_configs:
 	}
 	host, _, _ := strings.Cut(c.Nodes[0].Config.Address.API, ":")
 	address := host + ":9090" // the nodes' addresses belong to this test, so the port is free
-	log, err := os.Create(filepath.Join(dir, "log"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, stop := context.WithCancel(context.Background())
-	cmd := exec.CommandContext(ctx, "prometheus", "--config.file="+dir+"/prometheus.yml",
+	cmd := exec.Command("prometheus", "--config.file="+dir+"/prometheus.yml",
 		"--storage.tsdb.path="+dir+"/data",
 		"--web.listen-address="+address)
-	cmd.Stdout, cmd.Stderr = log, log
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	p := child.Start(t, cmd)
 	t.Cleanup(func() {
-		stop()
-		cmd.Wait()
-		if b, err := os.ReadFile(log.Name()); err == nil && t.Failed() {
-			t.Logf("prometheus: %s", b[max(0, len(b)-4000):])
+		if t.Failed() {
+			t.Log("prometheus:", p.Output())
 		}
 	})
-	return &server{t: t, url: "http://" + address, dir: dir, process: cmd.Process}
+	return &server{t: t, url: "http://" + address, dir: dir, process: p}
 }
 
 // hurry makes the alerts that wait for five minutes wait for only one second.
@@ -97,9 +87,7 @@ func (s *server) hurry() {
 	if err := os.WriteFile(file, bytes.ReplaceAll(rules, []byte("for: 5m"), []byte("for: 1s")), 0o600); err != nil {
 		s.t.Fatal(err)
 	}
-	if err := s.process.Signal(syscall.SIGHUP); err != nil {
-		s.t.Fatal(err)
-	}
+	s.process.Signal(syscall.SIGHUP)
 }
 
 // smallPools makes a file system of 64 MiB in memory for each node. It returns none if this machine does not allow

@@ -15,6 +15,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/systemtest/release"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 	"github.com/pmsapp/pmsapp/systemtest/rig/container"
 	"github.com/pmsapp/pmsapp/systemtest/rig/loop"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
@@ -197,26 +198,9 @@ func (m machine) served(commands ...string) {
 // an error.
 func (m machine) writes(volume string) func() {
 	m.Helper()
-	ctx, cancel := context.WithCancel(m.Context())
-	cmd := exec.CommandContext(ctx, "qemu-img", "bench", "-w", "-f", "raw", "-d", "4", "-c", "1000000000",
+	cmd := exec.Command("qemu-img", "bench", "-w", "-f", "raw", "-d", "4", "-c", "1000000000",
 		"iscsi://"+portal+"/iqn.2026-11.app.pmsapp:"+volume+"/1")
-	var out strings.Builder
-	cmd.Stdout, cmd.Stderr = &out, &out
-	if err := cmd.Start(); err != nil {
-		m.Fatal(err)
-	}
-	ended := make(chan struct{})
-	go func() { cmd.Wait(); close(ended) }()
-	m.Cleanup(func() { cancel(); <-ended })
-	return func() {
-		m.Helper()
-		select {
-		case <-ended:
-			m.Error("a host could not write on: ", out.String())
-		default:
-			cancel()
-		}
-	}
+	return child.Start(m.T, cmd).Kill
 }
 
 // disk runs a qemu-io command on the LUN at the virtual address. It tries again until the address answers.

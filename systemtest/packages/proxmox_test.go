@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 	"github.com/pmsapp/pmsapp/systemtest/rig/container"
 )
 
@@ -46,16 +47,18 @@ func onProxmox(t *testing.T, tree, packages, version string) {
 	var said strings.Builder
 	guest.Stdout, guest.Stderr = &said, &said
 	commands, err := guest.StdinPipe()
-	if err = errors.Join(err, guest.Start()); err != nil {
+	if err != nil {
 		t.Fatal(err)
 	}
+	running := child.Start(t, guest)
 	m.served("host list | grep linux-kvm")
 	m.Try("systemctl poweroff") // the command may end with the machine
 	m.awaitFile("var/log/linger", "Waiting for guests")
 	stopped := m.notes()
 	fmt.Fprintln(commands, "write -P 7 0 64k")
+	running.MayEnd()
 	commands.Close()
-	if err := guest.Wait(); err != nil || !strings.Contains(said.String(), "wrote 65536/65536") {
+	if err := running.Wait(); err != nil || !strings.Contains(said.String(), "wrote 65536/65536") {
 		t.Errorf("the guest on the other host has lost its disk: %v: %s", err, said.String())
 	}
 	m.Halted()

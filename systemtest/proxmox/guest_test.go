@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 )
 
 // writer is the boot sector of a guest that writes for ever, each sector of its disk once: it puts the number n into
@@ -39,7 +40,7 @@ var writer = []byte{
 type guest struct {
 	h      *host
 	disk   string
-	qemu   *exec.Cmd
+	qemu   *child.Process
 	acked  atomic.Int64 // how many writes were acknowledged
 	failed atomic.Bool  // a write was not
 	ended  chan struct{}
@@ -64,17 +65,14 @@ func (h *host) install(disk string) {
 func (h *host) boot(disk string) *guest {
 	h.t.Helper()
 	g := &guest{h: h, disk: disk, ended: make(chan struct{})}
-	g.qemu = exec.Command("qemu-system-x86_64", "-nodefaults", "-display", "none", "-m", "32", "-serial", "stdio",
+	cmd := exec.Command("qemu-system-x86_64", "-nodefaults", "-display", "none", "-m", "32", "-serial", "stdio",
 		"-blockdev", `{"driver":"raw","node-name":"drive-scsi0","file":`+h.options(disk)+`}`,
 		"-device", "virtio-scsi-pci", "-device", "scsi-hd,drive=drive-scsi0")
-	g.qemu.Stderr = os.Stderr
-	out, err := g.qemu.StdoutPipe()
+	out, err := cmd.StdoutPipe()
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	if err := g.qemu.Start(); err != nil {
-		h.t.Fatal(err)
-	}
+	g.qemu = child.Start(h.t, cmd)
 	go func() {
 		defer close(g.ended)
 		b := make([]byte, 4096)
@@ -95,9 +93,8 @@ func (h *host) boot(disk string) *guest {
 
 // off ends the guest as a power failure does.
 func (g *guest) off() {
-	_ = g.qemu.Process.Kill()
+	g.qemu.Kill()
 	<-g.ended
-	_ = g.qemu.Wait()
 }
 
 // writes waits until the disk has acknowledged more writes.

@@ -19,6 +19,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 )
 
 // real makes the tests call the plugin through Proxmox's own modules of Perl, on a Proxmox host: make test-proxmox.
@@ -116,12 +117,11 @@ func newHost(t testing.TB, c *local.Cluster, root, initiator string) *host {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	p := child.Start(t, cmd)
 	t.Cleanup(func() {
+		p.MayEnd()
 		_ = in.Close()
-		if err := cmd.Wait(); err != nil {
+		if err := p.Wait(); err != nil {
 			t.Error("the host's process:", err)
 		}
 	})

@@ -1,7 +1,6 @@
 package proxmox
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 )
 
 // put writes a file of the host.
@@ -74,8 +74,7 @@ func (h *host) devices() int {
 func (h *host) opens(disk string) (stop func()) {
 	h.t.Helper()
 	h.do("activate_volume", pms, h.storage, disk)
-	ctx, cancel := context.WithCancel(h.t.Context())
-	qemu := exec.CommandContext(ctx, "qemu-io", h.image(disk))
+	qemu := exec.Command("qemu-io", h.image(disk))
 	_, err := qemu.StdinPipe()
 	if err != nil {
 		h.t.Fatal(err)
@@ -84,16 +83,11 @@ func (h *host) opens(disk string) (stop func()) {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	if err := qemu.Start(); err != nil {
-		h.t.Fatal(err)
-	}
+	p := child.Start(h.t, qemu)
 	if _, err := out.Read(make([]byte, 1)); err != nil { // its prompt
 		h.t.Fatal(err)
 	}
-	return func() {
-		cancel()
-		_ = qemu.Wait()
-	}
+	return p.Kill
 }
 
 // change is a call that leftovers could hinder.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
@@ -235,8 +236,7 @@ func (o *office) servedElsewhere() {
 	if _, err := user.StdinPipe(); err != nil { // It waits for commands.
 		o.Fatal(err)
 	}
-	o.must(nil, user.Start())
-	defer func() { _, _ = user.Process.Kill(), user.Wait() }()
+	defer child.Start(o.T, user).Kill()
 	o.await("a session", func() bool { return len(o.volume("far").Sessions) == 1 })
 	o.must(client.SetHostAddresses(ctx, "h", []string{"127.0.2.2"}))
 	o.await("the end of the session", func() bool { return len(o.volume("far").Sessions) == 0 })

@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/internal/seed"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 	"github.com/pmsapp/pmsapp/systemtest/rig/lan"
 	"github.com/pmsapp/pmsapp/systemtest/rig/powerdisk"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
@@ -75,7 +76,8 @@ func newSite(t *testing.T, binary string, h hardware) *site {
 
 // newDisk returns a blank disk. It is in memory, as the catalogs are, so that the machine's own disk plays no part.
 func (s *site) newDisk(size int64) *powerdisk.Disk {
-	d, err := powerdisk.New(powerdisk.Config{Server: program.BuildDisks(s.t), Size: size,
+	d, err := powerdisk.New(powerdisk.Config{Ended: child.Fails(s.t),
+		Server: program.BuildDisks(s.t), Size: size,
 		Dir: fmt.Sprint("/run/disk", len(s.disks))})
 	s.must(err)
 	s.disks = append(s.disks, d)

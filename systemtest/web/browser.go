@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -15,6 +16,8 @@ import (
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
+
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 )
 
 // wait is how long the page may take to show the present state. A failover takes some seconds of that.
@@ -28,6 +31,9 @@ type browser struct {
 	patience time.Duration
 }
 
+// chromiumSaid has the end of the browser's output.
+var chromiumSaid child.Tail
+
 // chromium is the browser that all tests share. The first one starts it, and endChromium ends it.
 var chromium, endChromium = func() (func() (context.Context, error), func()) {
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox,
@@ -37,11 +43,17 @@ var chromium, endChromium = func() (func() (context.Context, error), func()) {
 		// Without this each window starts processes for parts of the browser that nobody sees.
 		chromedp.Flag("disable-features", "Translate,BlinkGenPropertyTrees,WebUIOmniboxPopup,WebUIOmniboxAimPopup,"+
 			"InitialWebUI,PreloadTopChromeWebUI,SpareRendererForSitePerProcess"),
-		chromedp.DisableGPU, chromedp.WindowSize(1280, 900))
+		chromedp.DisableGPU, chromedp.WindowSize(1280, 900), chromedp.CombinedOutput(&chromiumSaid))
 	ctx, end := chromedp.NewExecAllocator(context.Background(), options...)
 	return sync.OnceValues(func() (context.Context, error) {
 		ctx, _ := chromedp.NewContext(ctx) // it ends with its parent
-		return ctx, chromedp.Do(ctx, chromedp.Navigate("about:blank"))
+		started := make(chan error)
+		go func() {
+			runtime.LockOSThread() // The browser is killed when the thread ends that has started it: see child.Watch.
+			started <- chromedp.Do(ctx, chromedp.Navigate("about:blank"))
+			<-ctx.Done()
+		}()
+		return ctx, <-started
 	}), end
 }()
 
@@ -50,6 +62,10 @@ func openCalm(t *testing.T) *browser {
 	t.Helper()
 	ctx, err := chromium()
 	if err == nil {
+		stop := context.AfterFunc(ctx, func() {
+			t.Error(child.Ended("chromium", "its connection is lost", chromiumSaid.String()))
+		})
+		t.Cleanup(func() { stop() })
 		var end func()
 		ctx, end = chromedp.NewContext(ctx, chromedp.WithNewBrowserContext())
 		t.Cleanup(end)

@@ -16,6 +16,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/setup"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
@@ -54,11 +55,9 @@ func setUp(t *testing.T, program string, n *local.Node) string {
 	cmd := exec.CommandContext(t.Context(), program, "setup", "--config", n.File)
 	cmd.Stderr, cmd.WaitDelay = log, wait
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	p := child.Start(t, cmd)
 	t.Cleanup(func() {
-		cmd.Wait() // the program ends because the test's context has ended
+		<-p.Done() // the program ends because the test's context has ended
 		if t.Failed() {
 			t.Log(n.Tail(40))
 		}

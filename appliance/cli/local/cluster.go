@@ -31,7 +31,9 @@ type Config struct {
 	Thrifty bool
 	// Change modifies the configuration of a node before it is written. It may be nil.
 	Change func(node int, c *config.Config)
-	Log    *slog.Logger
+	// Ended is called, on another goroutine, when a node ends that the cluster has not told to. It may be nil.
+	Ended func(n *Node, how *os.ProcessState)
+	Log   *slog.Logger
 }
 
 // Node is one node of the cluster.
@@ -294,7 +296,12 @@ func (c *Cluster) start(n *Node) error {
 	if n.Running() {
 		return fmt.Errorf("%s runs already", n.Name)
 	}
-	p, err := c.starter.start(cmp.Or(n.Binary, c.cfg.Binary), []string{"serve", "--config", n.File}, n.Log)
+	p, err := c.starter.start(cmp.Or(n.Binary, c.cfg.Binary), []string{"serve", "--config", n.File}, n.Log,
+		func(how *os.ProcessState) {
+			if c.cfg.Ended != nil {
+				c.cfg.Ended(n, how)
+			}
+		})
 	if err != nil {
 		return err
 	}

@@ -7,14 +7,16 @@ import (
 	"os/exec"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"syscall"
 )
 
 // Process is a daemon that a starter has started.
 type Process struct {
-	cmd  *exec.Cmd
-	done chan struct{} // closed when the process has ended
-	err  error         // the result of cmd.Wait; set before done is closed
+	cmd   *exec.Cmd
+	done  chan struct{} // closed when the process has ended
+	err   error         // the result of cmd.Wait; set before done is closed
+	asked atomic.Bool   // it was sent a signal that ends it
 }
 
 // PID returns the process's id.
@@ -28,6 +30,9 @@ func (p *Process) Err() error { return p.err }
 
 // Signal sends a signal to the process. It is no error if the process has already ended.
 func (p *Process) Signal(s syscall.Signal) error {
+	if s != syscall.SIGSTOP && s != syscall.SIGCONT && s != syscall.SIGHUP {
+		p.asked.Store(true)
+	}
 	if err := p.cmd.Process.Signal(s); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("signalling process %d: %w", p.PID(), err)
 	}
@@ -58,8 +63,9 @@ func (s *starter) close() {
 	s.work.Wait()
 }
 
-// start starts a program, and appends its output to a file.
-func (s *starter) start(bin string, args []string, log string) (*Process, error) {
+// start starts a program, and appends its output to a file. It calls unasked if the program ends without a signal
+// from this package.
+func (s *starter) start(bin string, args []string, log string, unasked func(*os.ProcessState)) (*Process, error) {
 	out, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		return nil, fmt.Errorf("opening the log: %w", err)
@@ -77,7 +83,9 @@ func (s *starter) start(bin string, args []string, log string) (*Process, error)
 	}
 	p := &Process{cmd: cmd, done: make(chan struct{})}
 	go func() { // ends with the process, which Close ends
-		p.err = cmd.Wait()
+		if p.err = cmd.Wait(); !p.asked.Load() {
+			unasked(cmd.ProcessState)
+		}
 		close(p.done)
 	}()
 	return p, nil

@@ -3,15 +3,15 @@
 package places
 
 import (
-	"bytes"
-	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/porttest"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 )
 
 // find returns the path of a program: from PATH, from /usr/sbin, or from where .ci/deps puts those of conda-forge.
@@ -37,60 +37,26 @@ func must(t testing.TB, err error) {
 // server is a process that listens on loopback until the test ends.
 type server struct {
 	Endpoint string // HOST:PORT
-	cmd      *exec.Cmd
+	*child.Process
 }
 
-// Signal sends a signal to the server, such as SIGSTOP to make it hang.
-func (s *server) Signal(sig syscall.Signal) { _ = syscall.Kill(-s.cmd.Process.Pid, sig) }
-
-// serve starts what command returns for a free port, and waits until ready succeeds. It tries other ports if the
-// program ends, since somebody else may have taken the port meanwhile.
+// serve starts what command returns for a port of this test, and waits until ready succeeds.
 func serve(t testing.TB, command func(endpoint string) *exec.Cmd, ready func(endpoint string) error) server {
 	t.Helper()
-	for try := 1; ; try++ {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		must(t, err)
-		s := server{Endpoint: l.Addr().String()}
-		must(t, l.Close())
-		var log bytes.Buffer
-		s.cmd = command(s.Endpoint)
-		s.cmd.Stdout, s.cmd.Stderr, s.cmd.WaitDelay = &log, &log, 100*time.Millisecond
-		s.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-		must(t, s.cmd.Start())
-		ended := make(chan struct{})
-		go func() {
-			_ = s.cmd.Wait()
-			close(ended)
-		}()
-		stop := func() {
-			select {
-			case <-ended:
-			default:
-				s.Signal(syscall.SIGKILL)
-				<-ended
-			}
-		}
-		if err = await(ended, func() error { return ready(s.Endpoint) }); err == nil {
-			t.Cleanup(stop)
+	s := server{Endpoint: porttest.Reserve(t, "127.0.0.1")}
+	cmd := command(s.Endpoint)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	s.Process = child.Start(t, cmd)
+	for bound := time.After(2 * time.Minute); ; {
+		err := ready(s.Endpoint)
+		if err == nil {
 			return s
 		}
-		if stop(); try == 3 {
-			t.Fatalf("%s does not serve: %v\n%s", s.cmd.Path, err, &log)
-		}
-	}
-}
-
-func await(ended <-chan struct{}, ready func() error) error {
-	for bound := time.After(2 * time.Minute); ; {
-		err := ready()
-		if err == nil {
-			return nil
-		}
 		select {
-		case <-ended:
-			return fmt.Errorf("it has ended: %w", err)
+		case <-s.Done():
+			t.FailNow()
 		case <-bound:
-			return err
+			t.Fatalf("%s does not serve: %v\n%s", cmd.Path, err, s.Output())
 		case <-time.After(50 * time.Millisecond):
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 )
 
 // Config describes the disk to make.
@@ -20,6 +22,8 @@ type Config struct {
 	Seed   uint64 // the seed that determines which unflushed writes are lost
 	// Buffered makes the loop device use buffered I/O instead of direct I/O.
 	Buffered bool
+	// Ended is called if the server ends before Close. The default writes to the standard error.
+	Ended func(error)
 }
 
 // Disk is a disk that a process of its own serves. Only one goroutine at a time may use its methods.
@@ -28,7 +32,7 @@ type Disk struct {
 	Mount  string
 	cfg    Config
 	device string // the loop device, while it is attached
-	cmd    *exec.Cmd
+	server *child.Process
 	orders io.WriteCloser
 	enc    *json.Encoder
 	dec    *json.Decoder
@@ -53,17 +57,20 @@ func New(cfg Config) (*Disk, error) {
 	if err := os.MkdirAll(d.Mount, 0o700); err != nil {
 		return nil, err
 	}
-	d.cmd = exec.Command(cfg.Server, "-dir", cfg.Dir, "-mount", d.Mount, "-size", fmt.Sprint(cfg.Size), "-seed",
+	if cfg.Ended == nil {
+		cfg.Ended = func(err error) { fmt.Fprintln(os.Stderr, err) }
+	}
+	cmd := exec.Command(cfg.Server, "-dir", cfg.Dir, "-mount", d.Mount, "-size", fmt.Sprint(cfg.Size), "-seed",
 		fmt.Sprint(cfg.Seed))
-	d.cmd.Stderr = os.Stderr
+	cmd.Stderr = os.Stderr
 	// The server gets its own process group. Otherwise Ctrl-C would end it before the test has cleaned up.
-	d.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	out, err := d.cmd.StdoutPipe()
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	out, err := cmd.StdoutPipe()
 	if err == nil {
-		d.orders, err = d.cmd.StdinPipe()
+		d.orders, err = cmd.StdinPipe()
 	}
 	if err == nil {
-		err = d.cmd.Start()
+		d.server, err = child.Watch(cmd, cfg.Ended)
 	}
 	if err != nil {
 		return nil, err
@@ -195,12 +202,13 @@ func (d *Disk) order(o order, a *answer) error {
 
 // Close removes the disk. Its image stays.
 func (d *Disk) Close() error {
+	d.server.MayEnd()
 	var err error
 	if d.device != "" {
 		err = errors.Join(d.unmountFiles(), d.detach())
 	}
 	err = errors.Join(err, d.orders.Close())
-	return errors.Join(err, d.cmd.Wait())
+	return errors.Join(err, d.server.Wait())
 }
 
 func run(name string, args ...string) (string, error) {

@@ -1,6 +1,7 @@
 package program
 
 import (
+	"bytes"
 	"errors"
 	"io/fs"
 	"log/slog"
@@ -9,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 )
 
 // Cluster starts a cluster of daemons that ends with the test. If cfg has no Binary, it builds the program; if it has
@@ -23,6 +25,9 @@ func Cluster(t testing.TB, cfg local.Config) *local.Cluster {
 		cfg.Dir = t.TempDir()
 	}
 	cfg.Thrifty = true
+	if cfg.Ended == nil {
+		cfg.Ended = func(n *local.Node, how *os.ProcessState) { ended(t, n, how) }
+	}
 	c, err := local.New(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -46,4 +51,16 @@ func Cluster(t testing.TB, cfg local.Config) *local.Cluster {
 		t.Fatal(err)
 	}
 	return c
+}
+
+// ended reports at once that a node has ended unasked. The test fails if the node has crashed or was killed. A node
+// may also decide to end, for example because it was removed, and many tests wait for that.
+func ended(t testing.TB, n *local.Node, how *os.ProcessState) {
+	err := child.Ended(n.Name, how.String(), n.Tail(10))
+	log, _ := os.ReadFile(n.Log) // Cluster reports the error.
+	if !how.Exited() || how.ExitCode() == 2 && bytes.Contains(log, []byte("\ngoroutine ")) {
+		t.Error(err)
+	} else {
+		t.Log(err)
+	}
 }

@@ -8,11 +8,11 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"sync"
 	"syscall"
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 )
 
 // qemu is a process that has a LUN open with QEMU's iSCSI driver, as the process of a virtual machine has. It takes the
@@ -33,15 +33,8 @@ func startQEMU(t *testing.T, prefix, url string) qemu {
 	defer log.Close()
 	cmd := exec.Command("qemu-nbd", "--format=raw", "--cache=none", "--persistent", "--shared=0", "--socket="+q.socket,
 		url)
-	cmd.Stderr, cmd.SysProcAttr = log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	q.stop = sync.OnceFunc(func() {
-		cmd.Process.Kill()
-		cmd.Wait()
-	})
-	t.Cleanup(q.stop)
+	cmd.Stderr = log
+	q.stop = child.Start(t, cmd).Kill
 	return q
 }
 

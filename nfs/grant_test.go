@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/nfs3"
+	"github.com/pmsapp/pmsapp/internal/porttest"
 	"github.com/pmsapp/pmsapp/internal/rangelock"
 	"github.com/pmsapp/pmsapp/internal/sunrpc"
 	"github.com/pmsapp/pmsapp/internal/xdr"
@@ -70,7 +71,7 @@ func lockManager(t *testing.T) (uint16, chan granted) {
 	}
 	go srv.Serve(l)
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		if err := srv.Shutdown(ctx); err != nil {
 			t.Error(err)
@@ -120,7 +121,7 @@ func openAt(t *testing.T, port uint16, set ...func(*nfs.Server)) (*door, nfs3.Ha
 	}
 	go srv.Serve(l)
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		if err := srv.Shutdown(ctx); err != nil {
 			t.Error(err)
@@ -342,13 +343,7 @@ func TestUntold(t *testing.T) {
 
 // TestUnreachable: a client that was never told of its lock does not keep it.
 func TestUnreachable(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	dead := l.Addr().(*net.TCPAddr).AddrPort().Port()
-	l.Close()
-	d, f := openAt(t, dead)
+	d, f := openAt(t, netip.MustParseAddrPort(porttest.Reserve(t, "127.0.0.1")).Port())
 	d.is(f, "the first", owned("a"), 2, isGranted)
 	d.is(f, "the second", owned("b"), 2, isBlocked)
 	d.is(f, "UNLOCK", owned("a"), 4, isGranted)
@@ -372,14 +367,14 @@ func untilGranted(t *testing.T, what string, ask func() uint32) {
 	t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
-	for limit := time.After(5 * time.Second); ; {
+	for limit := time.After(time.Minute); ; {
 		if ask() == isGranted {
 			return
 		}
 		select {
 		case <-tick.C:
 		case <-limit:
-			t.Fatal("not granted within 5 s: ", what)
+			t.Fatal("not granted within a minute: ", what)
 		}
 	}
 }

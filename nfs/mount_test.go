@@ -148,7 +148,7 @@ func TestDatagrams(t *testing.T) {
 			args(&e)
 		}
 		b := make([]byte, 9000)
-		c.SetDeadline(time.Now().Add(5 * time.Second))
+		c.SetDeadline(time.Now().Add(time.Minute))
 		if _, err := c.Write(e.B); err != nil {
 			t.Fatal(err)
 		}

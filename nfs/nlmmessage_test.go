@@ -61,7 +61,7 @@ func openMac(t *testing.T) (*door, nfs3.Handle, *mac) {
 	go srv.Serve(l)
 	go srv.ServePacket(p)
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		if err := srv.Shutdown(ctx); err != nil {
 			t.Error(err)

@@ -35,7 +35,7 @@ func ask(t *testing.T, c net.Conn, xid, prog, vers, proc uint32, args func(*xdr.
 		args(&e)
 	}
 	b := make([]byte, 9000)
-	if err := c.SetDeadline(time.Now().Add(5 * time.Second)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := c.Write(e.B); err != nil {

@@ -14,11 +14,12 @@ import (
 const (
 	testTarget    = "iqn.2026-11.app.pmsapp:test"
 	testInitiator = "iqn.2026-11.app.pmsapp:initiator"
-	patience      = 10 * time.Second
+	patience      = time.Minute // only guards against a hang
 )
 
 // client is an initiator that sends the PDUs that a test gives it, whether they are valid or not.
 type client struct {
+	addr   net.Addr // of the server
 	t      testing.TB
 	conn   net.Conn
 	r      *iscsi.Reader
@@ -34,13 +35,17 @@ type client struct {
 
 func dial(t testing.TB, addr net.Addr) *client {
 	t.Helper()
-	c, err := net.Dial("tcp", addr.String())
+	connect := new(net.Dialer).DialContext
+	if a, ok := addr.(inMemory); ok {
+		connect = a.network.Dial
+	}
+	c, err := connect(t.Context(), "tcp", addr.String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
 	c.SetDeadline(time.Now().Add(patience))
-	return &client{t: t, conn: c, r: iscsi.NewReader(c), w: iscsi.NewWriter(c), cmdSN: 100}
+	return &client{t: t, addr: addr, conn: c, r: iscsi.NewReader(c), w: iscsi.NewWriter(c), cmdSN: 100}
 }
 
 func loginConfig(options ...func(*iscsi.InitiatorLoginConfig)) iscsi.InitiatorLoginConfig {

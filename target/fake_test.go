@@ -16,6 +16,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
+	"github.com/pmsapp/pmsapp/internal/vtime/vnet"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -229,15 +230,37 @@ func (p *fakeProvider) last() *fakeNexus {
 // serve starts a server with a provider until the test ends.
 func serve(t testing.TB, p *fakeProvider, options ...func(*target.Config)) (*target.Server, net.Addr) {
 	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return serveAt(t, l, p, options), l.Addr()
+}
+
+// inMemory is the address of a server in a bubble.
+type inMemory struct {
+	net.Addr
+	network *vnet.Network
+}
+
+// serveInMemory is like serve, for a test in virtual time.
+func serveInMemory(t *testing.T, p *fakeProvider, options ...func(*target.Config)) (*target.Server, inMemory) {
+	t.Helper()
+	network := new(vnet.Network)
+	l, err := network.Listen("127.0.0.1:3260")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return serveAt(t, l, p, options), inMemory{l.Addr(), network}
+}
+
+func serveAt(t testing.TB, l net.Listener, p *fakeProvider, options []func(*target.Config)) *target.Server {
+	t.Helper()
 	cfg := target.Config{Provider: p, Tunables: target.DefaultTunables()}
 	for _, o := range options {
 		o(&cfg)
 	}
 	s, err := target.New(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -249,7 +272,7 @@ func serve(t testing.TB, p *fakeProvider, options ...func(*target.Config)) (*tar
 		s.Shutdown(ctx)
 		<-served
 	})
-	return s, l.Addr()
+	return s
 }
 
 // eventually waits until something holds.

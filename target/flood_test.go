@@ -82,13 +82,17 @@ func TestFlood(t *testing.T) {
 	all := 1000
 	if n, err := strconv.Atoi(os.Getenv("FLOOD")); err == nil {
 		all = n
+	} else if testing.Short() {
+		all = 200
 	}
 	p := &fakeProvider{}
-	s, addr := serve(t, p, func(c *target.Config) {
-		c.Connections = bound
-		c.Tunables.LoginTimeout = 50 * time.Millisecond
-	})
+	s, addr := serve(t, p, func(c *target.Config) { c.Connections = bound })
 	victim := login(t, addr, isid(1))
+	short := target.DefaultTunables() // only now, so that the host has all the time for its own login
+	short.LoginTimeout = 50 * time.Millisecond
+	if err := s.Tune(short, nil); err != nil {
+		t.Fatal(err)
+	}
 	victim.read(9000)
 	goroutines, heap := runtime.NumGoroutine(), heapInUse()
 	slots, large := s.Free()
@@ -207,7 +211,7 @@ func TestPings(t *testing.T) {
 		}
 		// The target may still be working. What it frees meanwhile counts as used until the next garbage collection.
 		now := heapInUse()
-		for range 50 {
+		for range 1000 {
 			if now <= heap+c.bound {
 				break
 			}

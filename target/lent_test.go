@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
+	"github.com/pmsapp/pmsapp/internal/vtime"
+	"github.com/pmsapp/pmsapp/internal/vtime/vnet"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -69,9 +71,10 @@ func (p *lendProvider) Open(l target.Login) (target.Opened, error) {
 	return o, nil
 }
 
+// lendingServer is for tests in virtual time, because the reader is replaced when it is lent for long.
 func lendingServer(t *testing.T) (*target.Server, *lendNexus, *client) {
 	p := &lendProvider{fakeProvider: &fakeProvider{}}
-	s, addr := serve(t, p.fakeProvider, func(c *target.Config) { c.Provider = p })
+	s, addr := serveInMemory(t, p.fakeProvider, func(c *target.Config) { c.Provider = p })
 	c := login(t, addr)
 	return s, p.x, c
 }
@@ -103,66 +106,72 @@ func hang(c *client, x *lendNexus) (let func()) {
 // TestLentReader: if commands come one by one, the reader executes them itself. If the initiator has several commands
 // in flight, it does not.
 func TestLentReader(t *testing.T) {
-	_, x, c := lendingServer(t)
-	oneByOne(c, 100)
-	if n := x.lent.Load(); n < 80 {
-		t.Errorf("the reader was lent to %d of 100", n)
-	}
-	was := x.lent.Load()
-	for range 50 {
-		for range 4 {
-			c.send(writeCommand(512, true), make([]byte, 512))
+	vtime.Test(t, func(t *testing.T) {
+		_, x, c := lendingServer(t)
+		oneByOne(c, 100)
+		if n := x.lent.Load(); n < 80 {
+			t.Errorf("the reader was lent to %d of 100", n)
 		}
-		for range 4 {
-			if a := c.expect(iscsi.OpSCSIResponse); a.Status() != 0 {
-				t.Fatal(a.Status())
+		was := x.lent.Load()
+		for range 50 {
+			for range 4 {
+				c.send(writeCommand(512, true), make([]byte, 512))
+			}
+			for range 4 {
+				if a := c.expect(iscsi.OpSCSIResponse); a.Status() != 0 {
+					t.Fatal(a.Status())
+				}
 			}
 		}
-	}
-	if n := x.lent.Load() - was; n > 2 { // At most the first: then it is noticed that others follow.
-		t.Errorf("the reader was lent to %d of 200 that came together", n)
-	}
+		if n := x.lent.Load() - was; n > 2 { // At most the first: then it is noticed that others follow.
+			t.Errorf("the reader was lent to %d of 200 that came together", n)
+		}
+	})
 }
 
 // TestLentReaderHangs: while the lent reader waits for a disk, another goroutine becomes the reader, answers, and
 // executes commands.
 func TestLentReaderHangs(t *testing.T) {
-	_, x, c := lendingServer(t)
-	oneByOne(c, 40)
-	let := hang(c, x)
-	began := time.Now()
-	c.ping()
-	if d := time.Since(began); d > 2*time.Second {
-		t.Errorf("a ping took %v", d)
-	}
-	c.send(writeCommand(512, true), make([]byte, 512)) // The second reader executes it.
-	c.expect(iscsi.OpSCSIResponse)
-	let()
-	c.expect(iscsi.OpSCSIResponse) // the answer to the command that had to wait
-	oneByOne(c, 200)
-	let = hang(c, x) // The same again, with the second reader.
-	c.ping()
-	let()
-	c.expect(iscsi.OpSCSIResponse)
-	oneByOne(c, 40)
+	vtime.Test(t, func(t *testing.T) {
+		_, x, c := lendingServer(t)
+		oneByOne(c, 40)
+		let := hang(c, x)
+		began := time.Now()
+		c.ping()
+		if d := time.Since(began); d > 2*time.Second {
+			t.Errorf("a ping took %v", d)
+		}
+		c.send(writeCommand(512, true), make([]byte, 512)) // The second reader executes it.
+		c.expect(iscsi.OpSCSIResponse)
+		let()
+		c.expect(iscsi.OpSCSIResponse) // the answer to the command that had to wait
+		oneByOne(c, 200)
+		let = hang(c, x) // The same again, with the second reader.
+		c.ping()
+		let()
+		c.expect(iscsi.OpSCSIResponse)
+		oneByOne(c, 40)
+	})
 }
 
 // TestLentReaderEnds: a session can end, and its initiator port can log in again, although the lent reader waits for
 // a disk. What the disk answers later is not sent.
 func TestLentReaderEnds(t *testing.T) {
-	s, x, c := lendingServer(t)
-	oneByOne(c, 40)
-	let := hang(c, x)
-	defer let()
-	again := login(t, c.conn.RemoteAddr())
-	again.ping()
-	if !errors.Is(x.cause, target.ErrReinstated) {
-		t.Error(x.cause)
-	}
-	if n := len(s.Sessions()); n != 1 {
-		t.Errorf("%d sessions", n)
-	}
-	c.closed()
+	vtime.Test(t, func(t *testing.T) {
+		s, x, c := lendingServer(t)
+		oneByOne(c, 40)
+		let := hang(c, x)
+		defer let()
+		again := login(t, c.addr)
+		again.ping()
+		if !errors.Is(x.cause, target.ErrReinstated) {
+			t.Error(x.cause)
+		}
+		if n := len(s.Sessions()); n != 1 {
+			t.Errorf("%d sessions", n)
+		}
+		c.closed()
+	})
 }
 
 // TestLentReaderAnswers: the reader sends the same answers as the writer would.
@@ -223,61 +232,44 @@ func TestLentReaderLeaves(t *testing.T) {
 	}
 }
 
-// watched is a connection that counts how often the writer sends. The reader, and whoever ends a command, use the
-// descriptor, and are not counted.
-type watched struct {
-	*net.TCPConn
-	writes atomic.Int64
-}
-
-func (c *watched) Write(b []byte) (int, error) {
-	c.writes.Add(1)
-	return c.TCPConn.Write(b)
-}
-
-// elsewhereNexus ends each task on a goroutine of its own.
+// elsewhereNexus ends each task on a goroutine of its own, when all others are waiting again.
 type elsewhereNexus struct{ *fakeNexus }
 
 func (x elsewhereNexus) Execute(t *target.Task) {
 	t.Moved = int64(length(t.CDB))
-	go t.Done(t)
+	time.AfterFunc(time.Microsecond, func() { t.Done(t) })
 }
 
 // TestAnswerWithoutWriter: if commands come one by one, the goroutine that ends a command also sends its answer.
 func TestAnswerWithoutWriter(t *testing.T) {
-	p := &fakeProvider{}
-	elsewhere := func(x *fakeNexus) target.Nexus { return elsewhereNexus{x} }
-	s, err := target.New(target.Config{Provider: openWith{p, elsewhere}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	conn, served := new(watched), make(chan struct{})
-	go func() {
-		defer close(served)
-		if c, err := l.Accept(); err == nil {
-			conn.TCPConn = c.(*net.TCPConn)
-			s.ServeConn(conn)
+	vtime.Test(t, func(t *testing.T) {
+		p := &fakeProvider{}
+		elsewhere := func(x *fakeNexus) target.Nexus { return elsewhereNexus{x} }
+		var network vnet.Network
+		l, err := network.Listen("127.0.0.1:3260")
+		if err != nil {
+			t.Fatal(err)
 		}
-	}()
-	c := login(t, l.Addr())
-	oneByOne(c, 40)
-	before := conn.writes.Load()
-	const commands = 200
-	oneByOne(c, commands)
-	// A command may come while the answer before it is still being sent; then its own answer goes to the writer.
-	if n := conn.writes.Load() - before; n > commands/2 {
-		t.Errorf("the writer had to send %d times for %d commands", n, commands)
-	}
-	c.conn.Close()
-	<-served
-	if err := s.Shutdown(t.Context()); err != nil {
-		t.Error(err)
-	}
+		defer l.Close()
+		s, _ := serveInMemory(t, p, func(c *target.Config) { c.Provider = openWith{p, elsewhere} })
+		c := dial(t, inMemory{l.Addr(), &network})
+		accepted, err := l.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		conn := vnet.NewDirect(t, accepted)
+		go s.ServeConn(conn)
+		if err := c.tryLogin(loginConfig(), 0); err != nil {
+			t.Fatal(err)
+		}
+		oneByOne(c, 40)
+		before := conn.Writes.Load()
+		const commands = 200
+		oneByOne(c, commands)
+		if n := conn.Writes.Load() - before; n > 0 {
+			t.Errorf("the writer had to send %d times for %d commands", n, commands)
+		}
+	})
 }
 
 // openWith is a Provider whose nexuses are made by a function.

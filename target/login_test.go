@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -267,42 +268,47 @@ func TestReinstatementByAnySpelling(t *testing.T) {
 }
 
 func TestHalfOpenLogin(t *testing.T) {
-	_, addr := serve(t, &fakeProvider{}, func(c *target.Config) { c.Tunables.LoginTimeout = 50 * time.Millisecond })
-	c := dial(t, addr)
-	c.conn.Write([]byte{0x43})
-	if _, err := c.r.Next(); err == nil || strings.Contains(err.Error(), "timeout") {
-		t.Errorf("%v", err)
-	}
+	vtime.Test(t, func(t *testing.T) {
+		_, addr := serveInMemory(t, &fakeProvider{},
+			func(c *target.Config) { c.Tunables.LoginTimeout = 50 * time.Millisecond })
+		c := dial(t, addr)
+		c.conn.Write([]byte{0x43})
+		if _, err := c.r.Next(); err == nil || strings.Contains(err.Error(), "timeout") {
+			t.Errorf("%v", err)
+		}
+	})
 }
 
 func TestProbe(t *testing.T) {
-	p := &fakeProvider{}
-	s, addr := serve(t, p, func(c *target.Config) {
-		c.Tunables.NoopInterval, c.Tunables.NoopTimeout = 10*time.Millisecond, 10*time.Second
-	})
-	c := login(t, addr)
-	for range 2 {
-		a := c.expect(iscsi.OpNopIn)
-		if a.TTT() == iscsi.NoTag || a.ITT() != iscsi.NoTag {
-			t.Fatalf("tags %x %x", a.ITT(), a.TTT())
+	vtime.Test(t, func(t *testing.T) {
+		p := &fakeProvider{}
+		s, addr := serveInMemory(t, p, func(c *target.Config) {
+			c.Tunables.NoopInterval, c.Tunables.NoopTimeout = 10*time.Millisecond, 10*time.Second
+		})
+		c := login(t, addr)
+		for range 2 {
+			a := c.expect(iscsi.OpNopIn)
+			if a.TTT() == iscsi.NoTag || a.ITT() != iscsi.NoTag {
+				t.Fatalf("tags %x %x", a.ITT(), a.TTT())
+			}
+			var h iscsi.BHS
+			h.Init(iscsi.OpNopOut, iscsi.FlagFinal)
+			h.SetImmediate()
+			h.SetITT(iscsi.NoTag)
+			h.SetTTT(a.TTT())
+			c.send(&h, nil)
 		}
-		var h iscsi.BHS
-		h.Init(iscsi.OpNopOut, iscsi.FlagFinal)
-		h.SetImmediate()
-		h.SetITT(iscsi.NoTag)
-		h.SetTTT(a.TTT())
-		c.send(&h, nil)
-	}
-	tune := target.DefaultTunables()
-	tune.NoopInterval, tune.NoopTimeout = time.Millisecond, time.Millisecond
-	if err := s.Tune(tune, nil); err != nil {
-		t.Fatal(err)
-	}
-	c.closed()
-	<-sessionsGone(s)
-	if x := p.last(); !errors.Is(x.cause, target.ErrIdle) {
-		t.Error(x.cause)
-	}
+		tune := target.DefaultTunables()
+		tune.NoopInterval, tune.NoopTimeout = time.Millisecond, time.Millisecond
+		if err := s.Tune(tune, nil); err != nil {
+			t.Fatal(err)
+		}
+		c.closed()
+		<-sessionsGone(s)
+		if x := p.last(); !errors.Is(x.cause, target.ErrIdle) {
+			t.Error(x.cause)
+		}
+	})
 }
 
 // sessionsGone returns a channel that is closed when the server has no sessions any more.

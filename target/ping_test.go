@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -65,46 +66,49 @@ func TestPing(t *testing.T) {
 // TestPingUnanswered: a task that waits for a ping is never executed if it is aborted, or if the connection ends. An
 // initiator that does not answer loses its session, although it is otherwise active.
 func TestPingUnanswered(t *testing.T) {
-	p := &fakeProvider{}
-	tuned := target.DefaultTunables()
-	tuned.NoopInterval, tuned.NoopTimeout = 300*time.Millisecond, 200*time.Millisecond
-	_, addr := serve(t, p, func(c *target.Config) { c.Tunables = tuned })
-	c := login(t, addr)
-	itt, ttt := c.pinged()
-	var h iscsi.BHS
-	h.Init(iscsi.OpTaskReq, byte(target.AbortTask)|iscsi.FlagFinal)
-	h.SetImmediate()
-	h[9] = 1 // LUN 1
-	h.SetRefTag(itt)
-	c.send(&h, nil)
-	if a := c.expect(iscsi.OpTaskResp); a.Response() != 0 {
-		t.Errorf("the abort: response %d", a.Response())
-	}
-	c.pong(ttt)
-	c.pinged()
-	x := p.last()
-	begin := time.Now()
-	for { // The initiator is active until the target has ended the session.
-		var ping iscsi.BHS
-		ping.Init(iscsi.OpNopOut, iscsi.FlagFinal)
-		ping.SetImmediate()
-		ping.SetTTT(iscsi.NoTag)
-		c.itt++
-		ping.SetITT(c.itt)
-		ping.SetCmdSN(c.cmdSN)
-		if c.w.Write(&ping, nil, nil) != nil || c.w.Flush() != nil {
-			break
+	vtime.Test(t, func(t *testing.T) {
+		p := &fakeProvider{}
+		tuned := target.DefaultTunables()
+		tuned.NoopInterval, tuned.NoopTimeout = 300*time.Millisecond, 200*time.Millisecond
+		_, addr := serveInMemory(t, p, func(c *target.Config) { c.Tunables = tuned })
+		c := login(t, addr)
+		itt, ttt := c.pinged()
+		var h iscsi.BHS
+		h.Init(iscsi.OpTaskReq, byte(target.AbortTask)|iscsi.FlagFinal)
+		h.SetImmediate()
+		h[9] = 1 // LUN 1
+		h.SetRefTag(itt)
+		c.send(&h, nil)
+		if a := c.expect(iscsi.OpTaskResp); a.Response() != 0 {
+			t.Errorf("the abort: response %d", a.Response())
 		}
-		if _, err := c.recv(); err != nil {
-			break
+		c.pong(ttt)
+		c.pinged()
+		x := p.last()
+		begin := time.Now()
+		for { // The initiator is active until the target has ended the session.
+			time.Sleep(time.Millisecond)
+			var ping iscsi.BHS
+			ping.Init(iscsi.OpNopOut, iscsi.FlagFinal)
+			ping.SetImmediate()
+			ping.SetTTT(iscsi.NoTag)
+			c.itt++
+			ping.SetITT(c.itt)
+			ping.SetCmdSN(c.cmdSN)
+			if c.w.Write(&ping, nil, nil) != nil || c.w.Flush() != nil {
+				break
+			}
+			if _, err := c.recv(); err != nil {
+				break
+			}
 		}
-	}
-	if took := time.Since(begin); took > patience/2 || took < tuned.NoopTimeout {
-		t.Errorf("the session has ended after %v", took)
-	}
-	if executed, canceled, _ := x.count(); executed != 0 || canceled == 0 {
-		t.Errorf("%d tasks were executed, %d cancelled", executed, canceled)
-	}
+		if took := time.Since(begin); took > 5*time.Second || took < tuned.NoopTimeout {
+			t.Errorf("the session has ended after %v", took)
+		}
+		if executed, canceled, _ := x.count(); executed != 0 || canceled == 0 {
+			t.Errorf("%d tasks were executed, %d cancelled", executed, canceled)
+		}
+	})
 }
 
 // TestFewPings: many units begin to be served at once, and the first command to each of them needs a ping. An

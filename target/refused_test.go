@@ -11,25 +11,28 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
 // TestComeAgain: a login that may succeed later is not answered; the connection is closed. There is no status that
 // every host would take for a temporary failure. A login that can never succeed is answered.
 func TestComeAgain(t *testing.T) {
-	for _, c := range []struct {
-		refuse *target.Refusal
-		closed bool
-	}{{target.ErrUnavailable, true}, {target.ErrNoTarget, false}, {target.ErrForbidden, false}} {
-		_, addr := serve(t, &fakeProvider{refuse: c.refuse},
-			func(c *target.Config) { c.Tunables.LoginTimeout = time.Second })
-		err := dial(t, addr).tryLogin(loginConfig(), 0)
-		var answered *iscsi.LoginError
-		told := errors.As(err, &answered) && answered.Status == c.refuse.Status
-		if told == c.closed || c.closed && !errors.Is(err, io.EOF) {
-			t.Errorf("%v: the initiator has got %v", c.refuse, err)
+	vtime.Test(t, func(t *testing.T) {
+		for _, c := range []struct {
+			refuse *target.Refusal
+			closed bool
+		}{{target.ErrUnavailable, true}, {target.ErrNoTarget, false}, {target.ErrForbidden, false}} {
+			_, addr := serveInMemory(t, &fakeProvider{refuse: c.refuse},
+				func(c *target.Config) { c.Tunables.LoginTimeout = time.Second })
+			err := dial(t, addr).tryLogin(loginConfig(), 0)
+			var answered *iscsi.LoginError
+			told := errors.As(err, &answered) && answered.Status == c.refuse.Status
+			if told == c.closed || c.closed && !errors.Is(err, io.EOF) {
+				t.Errorf("%v: the initiator has got %v", c.refuse, err)
+			}
 		}
-	}
+	})
 }
 
 // TestLoginWaits: a login that may succeed later is retried on the same connection until it does. Linux notices a
@@ -50,34 +53,36 @@ func TestLoginWaits(t *testing.T) {
 // TestLoginsWaitOnce: after a login has waited without success, the next ones of the same address wait for a shorter
 // time, until one succeeds. Hosts that start try one disk after the other.
 func TestLoginsWaitOnce(t *testing.T) {
-	const many = 1 << 30
-	p := &fakeProvider{}
-	_, addr := serve(t, p, func(c *target.Config) { c.Tunables.LoginTimeout = 2 * time.Second })
-	asked := func() int64 {
-		t.Helper()
-		p.notYet.Store(many)
-		if err := dial(t, addr).tryLogin(loginConfig(), 0); !errors.Is(err, io.EOF) {
-			t.Fatal(err)
+	vtime.Test(t, func(t *testing.T) {
+		const many = 1 << 30
+		p := &fakeProvider{}
+		_, addr := serveInMemory(t, p, func(c *target.Config) { c.Tunables.LoginTimeout = 2 * time.Second })
+		asked := func() int64 {
+			t.Helper()
+			p.notYet.Store(many)
+			if err := dial(t, addr).tryLogin(loginConfig(), 0); !errors.Is(err, io.EOF) {
+				t.Fatal(err)
+			}
+			return many - p.notYet.Load()
 		}
-		return many - p.notYet.Load()
-	}
-	began := time.Now()
-	asked()
-	if d := time.Since(began); d < time.Second {
-		t.Errorf("the first has waited for %v", d)
-	}
-	for range 2 {
-		if n := asked(); n > 3 { // at once, after 50 ms, and after another 100 ms
-			t.Errorf("another one was tried %d times", n)
+		began := time.Now()
+		asked()
+		if d := time.Since(began); d < time.Second {
+			t.Errorf("the first has waited for %v", d)
 		}
-	}
-	p.notYet.Store(0)
-	login(t, addr)
-	began = time.Now()
-	asked()
-	if d := time.Since(began); d < time.Second {
-		t.Errorf("after a login that has succeeded one has waited for %v", d)
-	}
+		for range 2 {
+			if n := asked(); n > 3 { // at once, after 50 ms, and after another 100 ms
+				t.Errorf("another one was tried %d times", n)
+			}
+		}
+		p.notYet.Store(0)
+		login(t, addr)
+		began = time.Now()
+		asked()
+		if d := time.Since(began); d < time.Second {
+			t.Errorf("after a login that has succeeded one has waited for %v", d)
+		}
+	})
 }
 
 // TestLoginWaitsForNobody: a login that waits gives up when the same port logs in again, and when the server shuts
@@ -195,25 +200,28 @@ func TestLimitsAreTold(t *testing.T) {
 // TestRefusalCountsFirst: a failed login is reported before the initiator gets the answer. Otherwise its next attempt
 // could arrive before the failure has been counted, and so escape the delay for wrong secrets.
 func TestRefusalCountsFirst(t *testing.T) {
-	for _, early := range []bool{true, false} { // refused before the initiator has proved who it is, or afterwards
-		reported, release := make(chan struct{}), make(chan struct{})
-		_, addr := serve(t, &fakeProvider{refuse: target.ErrForbidden, early: early}, func(c *target.Config) {
-			c.Refused = func(target.Login, error) { close(reported); <-release }
-		})
-		c := dial(t, addr)
-		answered := make(chan error, 1)
-		go func() { answered <- c.tryLogin(loginConfig(), 0) }()
-		<-reported
-		select {
-		case err := <-answered:
-			t.Errorf("the initiator has its answer before the failure is counted: %v", err)
-			answered <- err
-		case <-time.After(20 * time.Millisecond):
+	vtime.Test(t, func(t *testing.T) {
+		for _, early := range []bool{true, false} { // refused before the initiator has proved who it is, or afterwards
+			reported, release := make(chan struct{}), make(chan struct{})
+			p := &fakeProvider{refuse: target.ErrForbidden, early: early}
+			_, addr := serveInMemory(t, p, func(c *target.Config) {
+				c.Refused = func(target.Login, error) { close(reported); <-release }
+			})
+			c := dial(t, addr)
+			answered := make(chan error, 1)
+			go func() { answered <- c.tryLogin(loginConfig(), 0) }()
+			<-reported
+			select {
+			case err := <-answered:
+				t.Errorf("the initiator has its answer before the failure is counted: %v", err)
+				answered <- err
+			case <-time.After(20 * time.Millisecond):
+			}
+			close(release)
+			var refused *iscsi.LoginError
+			if err := <-answered; !errors.As(err, &refused) || refused.Status != iscsi.LoginForbidden {
+				t.Errorf("the initiator has got %v", err)
+			}
 		}
-		close(release)
-		var refused *iscsi.LoginError
-		if err := <-answered; !errors.As(err, &refused) || refused.Status != iscsi.LoginForbidden {
-			t.Errorf("the initiator has got %v", err)
-		}
-	}
+	})
 }

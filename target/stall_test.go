@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -49,29 +50,29 @@ func TestStalled(t *testing.T) {
 		"ends no unasked data": func(c *client) { c.send(writeCommand(64<<10, false), make([]byte, 512)) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			p := &fakeProvider{}
-			s, addr := serve(t, p, func(c *target.Config) {
-				// With shorter times the initiator of a busy machine would count as silent.
-				c.Tunables.NoopInterval, c.Tunables.NoopTimeout = 100*time.Millisecond, time.Second
+			vtime.Test(t, func(t *testing.T) {
+				p := &fakeProvider{}
+				s, addr := serveInMemory(t, p, func(c *target.Config) {
+					c.Tunables.NoopInterval, c.Tunables.NoopTimeout = 100*time.Millisecond, time.Second
+				})
+				small, large := s.Free()
+				c := login(t, addr)
+				begin(c)
+				done, ended := make(chan struct{}), make(chan struct{})
+				go func() { defer close(ended); c.chatter(done) }()
+				defer func() { close(done); <-ended }()
+				select {
+				case <-sessionsGone(s):
+				case <-time.After(patience):
+					t.Fatal("it holds its memory for ever")
+				}
+				if x := p.last(); !errors.Is(x.cause, target.ErrStalled) {
+					t.Error(x.cause)
+				}
+				if a, b := s.Free(); a != small || b != large {
+					t.Errorf("%d and %d bytes are missing", small-a, large-b)
+				}
 			})
-			small, large := s.Free()
-			c := login(t, addr)
-			begin(c)
-			done, ended := make(chan struct{}), make(chan struct{})
-			go func() { defer close(ended); c.chatter(done) }()
-			defer func() { close(done); <-ended }()
-			select {
-			case <-sessionsGone(s):
-			case <-time.After(patience):
-				t.Fatal("it holds its memory for ever")
-			}
-			if x := p.last(); !errors.Is(x.cause, target.ErrStalled) {
-				t.Error(x.cause)
-			}
-			if a, b := s.Free(); a != small || b != large {
-				t.Errorf("%d and %d bytes are missing", small-a, large-b)
-			}
 		})
 	}
 }
@@ -139,16 +140,18 @@ func TestManyDiscoveries(t *testing.T) {
 // TestStallTuned: a write deadline that was set while probes were on does not end the session after probes were
 // turned off.
 func TestStallTuned(t *testing.T) {
-	s, addr := serve(t, &fakeProvider{}, func(c *target.Config) {
-		c.Tunables.NoopInterval, c.Tunables.NoopTimeout = 50*time.Millisecond, 50*time.Millisecond
+	vtime.Test(t, func(t *testing.T) {
+		s, addr := serveInMemory(t, &fakeProvider{}, func(c *target.Config) {
+			c.Tunables.NoopInterval, c.Tunables.NoopTimeout = 50*time.Millisecond, 50*time.Millisecond
+		})
+		c := login(t, addr)
+		c.ping()
+		tune := target.DefaultTunables()
+		tune.NoopInterval = 0
+		if err := s.Tune(tune, nil); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(300 * time.Millisecond) // longer than that deadline
+		c.ping()
 	})
-	c := login(t, addr)
-	c.ping()
-	tune := target.DefaultTunables()
-	tune.NoopInterval = 0
-	if err := s.Tune(tune, nil); err != nil {
-		t.Fatal(err)
-	}
-	<-time.After(300 * time.Millisecond) // longer than that deadline
-	c.ping()
 }

@@ -2,7 +2,6 @@ package target_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/pmsapp/pmsapp/target"
 )
@@ -29,7 +28,7 @@ func TestTraffic(t *testing.T) {
 	if got := after.Next - before.Next; got != commands || after.TSIH != before.TSIH {
 		t.Errorf("%d commands of session %d, want %d of %d", got, after.TSIH, commands, before.TSIH)
 	}
-	if after.RoundTrip <= 0 || after.RoundTrip > time.Second {
+	if after.RoundTrip <= 0 || after.RoundTrip > patience {
 		t.Errorf("a round trip of %v on this machine", after.RoundTrip)
 	}
 	if after.Login.Initiator == "" {

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/porttest"
 )
 
 func TestCallsThroughEitherNode(t *testing.T) {
@@ -98,12 +100,7 @@ func TestBackup(t *testing.T) {
 
 func TestTriesTheNextAddress(t *testing.T) {
 	w := newWorld(t)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	dead := l.Addr().String()
-	l.Close()
+	dead := porttest.Reserve(t, "127.0.0.1")
 	if _, err := w.client(t, dead, w.as.URL).NewToken(t.Context(), false); err != nil {
 		t.Fatal(err)
 	}
@@ -215,7 +212,7 @@ func TestGarbage(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.SetDeadline(time.Now().Add(5 * time.Second))
+		c.SetDeadline(time.Now().Add(time.Minute))
 		c.Write(g)
 		c.(*net.TCPConn).CloseWrite()
 		io.Copy(io.Discard, c)

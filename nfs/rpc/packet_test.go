@@ -40,7 +40,7 @@ func TestAnswersFromWhereItWasAsked(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		c.SetDeadline(time.Now().Add(5 * time.Second))
+		c.SetDeadline(time.Now().Add(time.Minute))
 		var e xdr.Encoder
 		sunrpc.WriteCall(&e, sunrpc.Header{XID: 5, Prog: program, Vers: 1}, "")
 		if _, err := c.Write(e.B); err != nil {

@@ -6,22 +6,28 @@ import (
 	"io"
 	"net"
 	"sync/atomic"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/iscsi/iscsitest"
+	"github.com/pmsapp/pmsapp/internal/vtime"
+	"github.com/pmsapp/pmsapp/internal/vtime/vnet"
 )
 
 // watched is a connection that counts how often the writer sends. What Submit sends itself is not counted, because it
 // uses the descriptor.
 type watched struct {
-	*net.TCPConn
-	writes atomic.Int64
+	net.Conn // not a *net.TCPConn, to which net.Buffers would write without Write
+	writes   atomic.Int64
 }
+
+func (c *watched) SyscallConn() (syscall.RawConn, error) { return c.Conn.(syscall.Conn).SyscallConn() }
 
 func (c *watched) Write(b []byte) (int, error) {
 	c.writes.Add(1)
-	return c.TCPConn.Write(b)
+	return c.Conn.Write(b)
 }
 
 // dialWatched opens a session over a watched connection with a send buffer of this size.
@@ -32,33 +38,48 @@ func dialWatched(t *testing.T, addr string, buffer int) (*Session, *watched) {
 		if err != nil {
 			return nil, err
 		}
-		w.TCPConn = c.(*net.TCPConn)
-		return w, w.SetWriteBuffer(buffer)
+		w.Conn = c
+		return w, c.(*net.TCPConn).SetWriteBuffer(buffer)
 	}
 	return mustDial(t, cfg), w
 }
 
 // TestSubmitSends: a command that comes alone is sent by Submit, and not by the writer.
 func TestSubmitSends(t *testing.T) {
-	m := &memory{data: make([]byte, 1<<20)}
-	addr := iscsitest.Listen(t, iscsitest.Config{}, func(c *iscsitest.Conn) { c.Serve(m.execute) })
-	s, conn := dialWatched(t, addr, 1<<20)
-	waitForWriter(t, s)
-	before, out, in := conn.writes.Load(), make([]byte, 4096), make([]byte, 4096)
-	const commands = 100
-	for i := range commands {
-		out[0] = byte(i)
-		if c := run(s, &Command{CDB: cdb(1, 0), DataOut: out}); c.Err != nil || c.Status != 0 {
-			t.Fatal(c.Err, c.Status)
+	vtime.Test(t, func(t *testing.T) {
+		m := &memory{data: make([]byte, 1<<20)}
+		network := &memoryNet{t: t}
+		cfg := config(network.listen(func(c *iscsitest.Conn) { c.Serve(m.execute) }))
+		var conn *vnet.Direct
+		cfg.Dial = func(ctx context.Context, kind, address string) (net.Conn, error) {
+			c, err := network.Dial(ctx, kind, address)
+			conn = vnet.NewDirect(t, c)
+			return conn, err
 		}
-		if c := run(s, &Command{CDB: cdb(2, 0), DataIn: in}); c.Err != nil || !bytes.Equal(in, out) {
-			t.Fatal(c.Err, "or other data than was written")
+		s := mustDial(t, cfg)
+		alone := func(c *Command) *Command {
+			synctest.Wait() // The reader and the writer have finished with the command before.
+			return run(s, c)
 		}
-	}
-	// The next command may come while the reader has not yet seen that no other answer follows.
-	if n := conn.writes.Load() - before; n > commands/2 {
-		t.Errorf("the writer had to send %d times for %d commands", n, 2*commands)
-	}
+		for range fewCalm {
+			alone(&Command{CDB: cdb(2, 0), DataIn: make([]byte, 512)})
+		}
+		synctest.Wait()
+		before, out, in := conn.Writes.Load(), make([]byte, 4096), make([]byte, 4096)
+		const commands = 100
+		for i := range commands {
+			out[0] = byte(i)
+			if c := alone(&Command{CDB: cdb(1, 0), DataOut: out}); c.Err != nil || c.Status != 0 {
+				t.Fatal(c.Err, c.Status)
+			}
+			if c := alone(&Command{CDB: cdb(2, 0), DataIn: in}); c.Err != nil || !bytes.Equal(in, out) {
+				t.Fatal(c.Err, "or other data than was written")
+			}
+		}
+		if n := conn.Writes.Load() - before; n > 0 {
+			t.Errorf("the writer had to send %d times for %d commands", n, 2*commands)
+		}
+	})
 }
 
 // TestSubmitNeverWaits: if the connection does not take a whole command, Submit leaves the rest to the writer, and the
@@ -73,15 +94,14 @@ func TestSubmitNeverWaits(t *testing.T) {
 	waitForWriter(t, s)
 	// Before the target reads anything, the connection takes what fits into its buffers. So the commands are held.
 	const commands = 60
+	before := conn.writes.Load()
 	ended := make(chan *Command, commands)
 	for i := range commands {
 		c := &Command{CDB: cdb(1, i*8192), DataOut: bytes.Repeat([]byte{byte(i + 1)}, 8192)}
 		c.Done = func(c *Command) { ended <- c }
 		s.Submit(c)
 	}
-	if conn.writes.Load() == 0 {
-		t.Error("the writer has sent nothing")
-	}
+	eventually(t, func() bool { return conn.writes.Load() > before })
 	close(reads)
 	for range commands {
 		if c := <-ended; c.Err != nil || c.Status != 0 {
@@ -101,7 +121,7 @@ func TestSubmitToClosed(t *testing.T) {
 	for range 50 {
 		s, conn := dialWatched(t, addr, 1<<20)
 		waitForWriter(t, s)
-		go conn.TCPConn.Close()
+		go conn.Close()
 		if c := run(s, &Command{CDB: cdb(1, 0), DataOut: make([]byte, 4096)}); c.Err == nil {
 			t.Fatal("the command has ended well")
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -15,6 +16,8 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/internal/iscsi/iscsitest"
+	"github.com/pmsapp/pmsapp/internal/vtime"
+	"github.com/pmsapp/pmsapp/internal/vtime/vnet"
 )
 
 // cluster is a set of portals with the same data, one of which serves.
@@ -36,10 +39,38 @@ func senseOf(key, asc, ascq byte) []byte {
 }
 
 func newCluster(t testing.TB, n int) (*cluster, DiskConfig) {
+	return clusterAt(n, func(serve func(*iscsitest.Conn)) string {
+		return iscsitest.Listen(t, iscsitest.Config{}, serve)
+	})
+}
+
+// memoryNet has the targets of a test in virtual time.
+type memoryNet struct {
+	vnet.Network
+	t    *testing.T
+	port int
+}
+
+func (m *memoryNet) listen(serve func(*iscsitest.Conn)) (portal string) {
+	m.port++
+	l, err := m.Listen(fmt.Sprint("192.0.2.1:", m.port))
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	return iscsitest.Accept(m.t, l, iscsitest.Config{}, serve)
+}
+
+func (m *memoryNet) newCluster(n int) (*cluster, DiskConfig) {
+	c, cfg := clusterAt(n, m.listen)
+	cfg.Dial = m.Dial
+	return c, cfg
+}
+
+func clusterAt(n int, listen func(serve func(*iscsitest.Conn)) (portal string)) (*cluster, DiskConfig) {
 	c := &cluster{data: make([]byte, 4<<20), conns: map[int][]io.Closer{}, deaf: map[int]bool{}, same: true}
 	cfg := DiskConfig{Initiator: "iqn.2026-11.app.pmsapp:test", Target: "iqn.2026-11.app.pmsapp:v", Log: quiet()}
 	for i := range n {
-		cfg.Portals = append(cfg.Portals, iscsitest.Listen(t, iscsitest.Config{}, func(conn *iscsitest.Conn) {
+		cfg.Portals = append(cfg.Portals, listen(func(conn *iscsitest.Conn) {
 			c.mu.Lock()
 			c.conns[i] = append(c.conns[i], conn)
 			c.mu.Unlock()
@@ -248,78 +279,84 @@ func TestDiskRetries(t *testing.T) {
 // TestDiskRetriesTaskSetFull: a command that gets TASK SET FULL is tried again and again. It is given up only when the
 // context ends.
 func TestDiskRetriesTaskSetFull(t *testing.T) {
-	c, cfg := newCluster(t, 1)
-	retried := 0
-	cfg.Hooks.Retried = func(_ string, why error) {
-		var status *StatusError
-		if !errors.As(why, &status) || status.Status != StatusTaskSetFull {
-			t.Error(why)
+	vtime.Test(t, func(t *testing.T) {
+		c, cfg := (&memoryNet{t: t}).newCluster(1)
+		retried := 0
+		cfg.Hooks.Retried = func(_ string, why error) {
+			var status *StatusError
+			if !errors.As(why, &status) || status.Status != StatusTaskSetFull {
+				t.Error(why)
+			}
+			retried++ // there is one command at a time
 		}
-		retried++ // there is one command at a time
-	}
-	d := mustOpen(t, cfg)
-	fill := func(n int) { c.mu.Lock(); c.full = n; c.mu.Unlock() }
-	out, in := bytes.Repeat([]byte{7}, 512), make([]byte, 512)
-	fill(5)
-	if err := d.WriteAt(t.Context(), out, 512); err != nil || retried != 5 {
-		t.Error(err, retried)
-	}
-	fill(3)
-	if err := d.ReadAt(t.Context(), in, 512); err != nil || retried != 8 || !bytes.Equal(in, out) {
-		t.Error(err, retried)
-	}
-	fill(1 << 30)
-	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-	defer cancel()
-	if err := d.WriteAt(ctx, out, 0); !errors.Is(err, context.DeadlineExceeded) {
-		t.Error(err)
-	}
+		d := mustOpen(t, cfg)
+		fill := func(n int) { c.mu.Lock(); c.full = n; c.mu.Unlock() }
+		out, in := bytes.Repeat([]byte{7}, 512), make([]byte, 512)
+		fill(5)
+		if err := d.WriteAt(t.Context(), out, 512); err != nil || retried != 5 {
+			t.Error(err, retried)
+		}
+		fill(3)
+		if err := d.ReadAt(t.Context(), in, 512); err != nil || retried != 8 || !bytes.Equal(in, out) {
+			t.Error(err, retried)
+		}
+		fill(1 << 30)
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		if err := d.WriteAt(ctx, out, 0); !errors.Is(err, context.DeadlineExceeded) {
+			t.Error(err)
+		}
+	})
 }
 
 // TestDiskContext ends the context while no portal can be reached, while none serves, and while a command is executed.
 func TestDiskContext(t *testing.T) {
-	short := func() (context.Context, func()) { return context.WithTimeout(t.Context(), time.Second) }
-	_, cfg := newCluster(t, 2)
-	dead := cfg
-	dead.Portals = []string{"127.0.0.1:1", "127.0.0.1:2"}
-	ctx, cancel := short()
-	defer cancel()
-	if _, err := OpenDisk(ctx, dead); !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, ErrConnect) {
-		t.Error(err)
-	}
-	c, cfg := newCluster(t, 2)
-	d := mustOpen(t, cfg)
-	c.serve(5, false)
-	ctx, cancel = short()
-	defer cancel()
-	var refused *StatusError
-	if err := d.Flush(ctx); !errors.Is(err, context.DeadlineExceeded) || !errors.As(err, &refused) {
-		t.Error(err)
-	}
-	hold := make(chan struct{})
-	addr := iscsitest.Listen(t, iscsitest.Config{}, func(conn *iscsitest.Conn) {
-		conn.Serve(func(task *iscsitest.Task) {
-			if task.CDB[0] == opRead16 {
-				go func() { <-hold; task.Reply(StatusTaskAborted, nil, nil) }()
-				return
-			}
-			c.mu.Lock()
-			c.serving = 0
-			c.mu.Unlock()
-			c.execute(0, task)
+	vtime.Test(t, func(t *testing.T) {
+		network := &memoryNet{t: t}
+		short := func() (context.Context, func()) { return context.WithTimeout(t.Context(), time.Second) }
+		_, cfg := network.newCluster(2)
+		dead := cfg
+		dead.Portals = []string{"127.0.0.1:1", "127.0.0.1:2"}
+		ctx, cancel := short()
+		defer cancel()
+		if _, err := OpenDisk(ctx, dead); !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, ErrConnect) {
+			t.Error(err)
+		}
+		c, cfg := network.newCluster(2)
+		d := mustOpen(t, cfg)
+		c.serve(5, false)
+		ctx, cancel = short()
+		defer cancel()
+		var refused *StatusError
+		if err := d.Flush(ctx); !errors.Is(err, context.DeadlineExceeded) || !errors.As(err, &refused) {
+			t.Error(err)
+		}
+		hold := make(chan struct{})
+		addr := network.listen(func(conn *iscsitest.Conn) {
+			conn.Serve(func(task *iscsitest.Task) {
+				if task.CDB[0] == opRead16 {
+					go func() { <-hold; task.Reply(StatusTaskAborted, nil, nil) }()
+					return
+				}
+				c.mu.Lock()
+				c.serving = 0
+				c.mu.Unlock()
+				c.execute(0, task)
+			})
 		})
+		cfg.Portals = []string{addr}
+		d = mustOpen(t, cfg)
+		ctx, cancel = short()
+		defer cancel()
+		if err := d.ReadAt(ctx, make([]byte, 512), 0); !errors.Is(err, context.DeadlineExceeded) {
+			t.Error(err)
+		}
+		// The target answers a task that was aborted, which ends the session. The next command opens a new one.
+		close(hold)
+		if err := d.Flush(t.Context()); err != nil {
+			t.Error(err)
+		}
 	})
-	cfg.Portals = []string{addr}
-	d = mustOpen(t, cfg)
-	ctx, cancel = short()
-	defer cancel()
-	if err := d.ReadAt(ctx, make([]byte, 512), 0); !errors.Is(err, context.DeadlineExceeded) {
-		t.Error(err)
-	}
-	close(hold) // the target answers a task that was aborted, which ends the session; the next command opens a new one
-	if err := d.Flush(t.Context()); err != nil {
-		t.Error(err)
-	}
 }
 
 func TestPolicy(t *testing.T) {
@@ -392,26 +429,30 @@ func FuzzDiscovery(f *testing.F) {
 // It must be used as soon as it answers, long before its silence is over, although the others say NOT READY all the
 // time.
 func TestSilentPortalIsBack(t *testing.T) {
-	c, cfg := newCluster(t, 3)
-	c.serving = 0
-	var frozen atomic.Bool
-	frozen.Store(true)
-	cfg.Timeouts = HostTimeouts()
-	cfg.Timeouts.Login = 50 * time.Millisecond
-	cfg.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
-		if address == cfg.Portals[0] && frozen.Load() {
-			near, far := net.Pipe()
-			go io.Copy(io.Discard, far) // ends when near is closed
-			return near, nil
+	vtime.Test(t, func(t *testing.T) {
+		c, cfg := (&memoryNet{t: t}).newCluster(3)
+		c.serving = 0
+		var frozen atomic.Bool
+		frozen.Store(true)
+		cfg.Timeouts = HostTimeouts()
+		cfg.Timeouts.Login = 50 * time.Millisecond
+		dial := cfg.Dial
+		cfg.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+			if address == cfg.Portals[0] && frozen.Load() {
+				near, far := net.Pipe()
+				go io.Copy(io.Discard, far) // ends when near is closed
+				return near, nil
+			}
+			return dial(ctx, network, address)
 		}
-		return (&net.Dialer{}).DialContext(ctx, network, address)
-	}
-	began := time.Now()
-	time.AfterFunc(400*time.Millisecond, func() { frozen.Store(false) })
-	d := mustOpen(t, cfg)
-	if took := time.Since(began); took < 400*time.Millisecond || took > 5*time.Second || d.Portal() != cfg.Portals[0] {
-		t.Errorf("after %v: %s", took, d.Portal())
-	}
+		began := time.Now()
+		time.AfterFunc(400*time.Millisecond, func() { frozen.Store(false) })
+		d := mustOpen(t, cfg)
+		if took := time.Since(began); took < 400*time.Millisecond || took > 5*time.Second ||
+			d.Portal() != cfg.Portals[0] {
+			t.Errorf("after %v: %s", took, d.Portal())
+		}
+	})
 }
 
 // TestDiskIsSentElsewhere: if a portal sends the login to another one, the Disk logs in there. The next time it begins

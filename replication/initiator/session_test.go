@@ -19,6 +19,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/internal/iscsi/iscsitest"
+	"github.com/pmsapp/pmsapp/internal/porttest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -217,7 +218,7 @@ func TestQueueIsBounded(t *testing.T) {
 
 // TestPathDeaths has a case for each way in which a path can die, with the error that must be returned.
 func TestPathDeaths(t *testing.T) {
-	fast := Timeouts{Login: 5 * time.Second, Logout: 200 * time.Millisecond, NoopInterval: 50 * time.Millisecond,
+	fast := Timeouts{Login: time.Minute, Logout: 200 * time.Millisecond, NoopInterval: 50 * time.Millisecond,
 		NoopTimeout: 100 * time.Millisecond, Recovery: 150 * time.Millisecond}
 	wait := func(c *iscsitest.Conn) { io.Copy(io.Discard, c) }
 	first := func(c *iscsitest.Conn) *iscsi.BHS {
@@ -366,13 +367,13 @@ func TestLoginFailures(t *testing.T) {
 	if _, err := Dial(t.Context(), cfg); !errors.Is(err, ErrLoginTimeout) {
 		t.Error("silent:", err)
 	}
-	cfg.Timeouts.Login = 5 * time.Second
+	cfg.Timeouts.Login = time.Minute
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if _, err := Dial(ctx, cfg); !errors.Is(err, context.DeadlineExceeded) {
 		t.Error("context:", err)
 	}
-	l.Close()
+	cfg.Portal = porttest.Reserve(t, "127.0.0.1")
 	if _, err := Dial(t.Context(), cfg); !errors.Is(err, ErrConnect) {
 		t.Error("nobody there:", err)
 	}

@@ -116,7 +116,7 @@ func TestFenceBesideHangingPool(t *testing.T) {
 		n.AddPool("/hangs", false)
 	}()
 	<-d.stalled
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second) // as long as a leader waits
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // The pool hangs until this call has returned.
 	defer cancel()
 	s, err := n.Open(ctx, 1)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/internal/porttest"
 	"github.com/pmsapp/pmsapp/internal/vtime"
 	"go.uber.org/goleak"
 )
@@ -63,12 +64,7 @@ func ask(t *testing.T, to netip.AddrPort) string {
 // freePortal returns a free port at an address that the tests of other packages do not use.
 func freePortal(t *testing.T) netip.AddrPort {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.3.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return netip.MustParseAddrPort(l.Addr().String())
+	return netip.MustParseAddrPort(porttest.Reserve(t, "127.3.0.1"))
 }
 
 func waitFor(t *testing.T, what string, f func() bool) {

@@ -3,6 +3,7 @@ package drill
 import (
 	"os"
 	"os/exec"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -18,11 +19,13 @@ func TestMain(m *testing.M) {
 	}
 	began := time.Now()
 	var longest atomic.Int64 // the longest time in which no goroutine ran
+	var rounds atomic.Int64
 	go func() {
 		for last := began; ; time.Sleep(time.Millisecond) {
 			now := time.Now()
 			longest.Store(max(longest.Load(), int64(now.Sub(last))))
 			last = now
+			rounds.Add(1)
 		}
 	}()
 	done := make(chan error)
@@ -30,6 +33,9 @@ func TestMain(m *testing.M) {
 	if err := <-done; err != nil {
 		os.Stdout.WriteString(err.Error())
 		os.Exit(1)
+	}
+	for seen := rounds.Load(); rounds.Load() < seen+2; { // until the other goroutine has noticed the pause
+		runtime.Gosched()
 	}
 	os.Stdout.WriteString(time.Duration(longest.Load()).String())
 	os.Exit(0)
@@ -43,7 +49,7 @@ func TestStop(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	if d, err := time.ParseDuration(string(out)); err != nil || d < 600*time.Millisecond || d > 10*time.Second {
+	if d, err := time.ParseDuration(string(out)); err != nil || d < 600*time.Millisecond || d > time.Minute {
 		t.Errorf("it hung for %s: %v", out, err)
 	}
 }

@@ -45,6 +45,11 @@ func Listen(t testing.TB, cfg Config, serve func(*Conn)) (address string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return Accept(t, l, cfg, serve)
+}
+
+// Accept is like Listen, with the caller's listener.
+func Accept(t testing.TB, l net.Listener, cfg Config, serve func(*Conn)) (address string) {
 	var mu sync.Mutex
 	var conns []net.Conn
 	closed := false

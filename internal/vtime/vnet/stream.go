@@ -18,8 +18,15 @@ type end struct {
 	changed         *sync.Cond   // is shared by both ends; its lock guards the fields below
 	unread          bytes.Buffer // what the peer has written
 	closed          bool
-	readBy, writeBy time.Time   // the deadlines
-	alarm           *time.Timer // wakes the reader at readBy; nil without a deadline
+	readBy, writeBy deadline
+}
+
+// buffer is how many unread bytes make a write wait.
+const buffer = 4 << 20
+
+type deadline struct {
+	at    time.Time
+	alarm *time.Timer // wakes who waits; nil if at is zero
 }
 
 func pipe(from, to netip.AddrPort) (near, far *end) {
@@ -30,11 +37,11 @@ func pipe(from, to netip.AddrPort) (near, far *end) {
 }
 
 // usable returns why this end cannot be used for something with this deadline.
-func (e *end) usable(op string, deadline time.Time) error {
+func (e *end) usable(op string, by time.Time) error {
 	switch {
 	case e.closed:
 		return &net.OpError{Op: op, Net: "tcp", Err: net.ErrClosed}
-	case !deadline.IsZero() && !time.Now().Before(deadline):
+	case !by.IsZero() && !time.Now().Before(by):
 		return &net.OpError{Op: op, Net: "tcp", Err: os.ErrDeadlineExceeded}
 	}
 	return nil
@@ -44,10 +51,11 @@ func (e *end) Read(b []byte) (int, error) {
 	e.changed.L.Lock()
 	defer e.changed.L.Unlock()
 	for {
-		switch err := e.usable("read", e.readBy); {
+		switch err := e.usable("read", e.readBy.at); {
 		case err != nil:
 			return 0, err
 		case e.unread.Len() > 0:
+			e.changed.Broadcast()
 			return e.unread.Read(b)
 		case e.peer.closed:
 			return 0, io.EOF
@@ -60,17 +68,21 @@ func (e *end) Read(b []byte) (int, error) {
 func (e *end) Write(b []byte) (int, error) {
 	e.changed.L.Lock()
 	defer e.changed.L.Unlock()
-	if err := e.usable("write", e.writeBy); err != nil {
-		return 0, err
+	for {
+		switch err := e.usable("write", e.writeBy.at); {
+		case err != nil:
+			return 0, err
+		case e.peer.closed:
+			return len(b), nil
+		case e.peer.unread.Len() < buffer:
+			e.changed.Broadcast()
+			return e.peer.unread.Write(b)
+		}
+		e.changed.Wait()
 	}
-	if !e.peer.closed {
-		e.peer.unread.Write(b)
-		e.changed.Broadcast()
-	}
-	return len(b), nil
 }
 
-// change calls f with the lock, and then wakes the readers.
+// change calls f with the lock, and then wakes all who wait.
 func (e *end) change(f func()) error {
 	e.changed.L.Lock()
 	defer e.changed.L.Unlock()
@@ -81,18 +93,19 @@ func (e *end) change(f func()) error {
 
 func (e *end) Close() error { return e.change(func() { e.closed = true }) }
 
-func (e *end) SetReadDeadline(t time.Time) error {
+func (e *end) set(d *deadline, t time.Time) error {
 	return e.change(func() {
-		if e.alarm != nil {
-			e.alarm.Stop()
+		if d.alarm != nil {
+			d.alarm.Stop()
 		}
-		if e.readBy, e.alarm = t, nil; !t.IsZero() {
-			e.alarm = time.AfterFunc(time.Until(t), func() { e.change(func() {}) })
+		if *d = (deadline{at: t}); !t.IsZero() {
+			d.alarm = time.AfterFunc(time.Until(t), func() { e.change(func() {}) })
 		}
 	})
 }
 
-func (e *end) SetWriteDeadline(t time.Time) error { return e.change(func() { e.writeBy = t }) }
+func (e *end) SetReadDeadline(t time.Time) error  { return e.set(&e.readBy, t) }
+func (e *end) SetWriteDeadline(t time.Time) error { return e.set(&e.writeBy, t) }
 
 func (e *end) SetDeadline(t time.Time) error {
 	e.SetWriteDeadline(t)

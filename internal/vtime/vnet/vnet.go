@@ -1,5 +1,5 @@
 // Package vnet is a network in memory for tests in virtual time, which stands still while a goroutine waits for a real
-// socket. It has streams and packets. Everything arrives at once, and a write never waits for the reader.
+// socket. It has streams and packets. Everything arrives at once.
 package vnet
 
 import (

@@ -4,7 +4,8 @@
 // The page uses the REST interface (package api) like any other program. This package only adds a login for browsers:
 // instead of a header, calls have a cookie, which no script can read.
 //
-//	begin.js      lets the browser show something, and then requests the files and the answers of the first view
+//	begin.js      lets the browser show something, and then requests the files of the first view
+//	early.js      requests the answers of the first view meanwhile
 //	main.js       the login, the menu, and the view that the address names
 //	store.js      what the page knows, which it requests again every few seconds
 //	dom.js        makes elements, and changes on the page only what differs
@@ -27,4 +28,6 @@
 //	widgets.js    headings, cards and meters; icons.js has the icons
 //	style.css     colours, spacing and all shared parts; the server appends the other style sheets to it
 //	overview.js … the views, which views.js lists; loader.js loads the first one, and the others afterwards
+//
+// No module imports itself by way of others, not even later (TestNoCircleOfImports).
 package web

@@ -137,7 +137,7 @@ func withPreloads(html []byte, plain map[string][]byte) []byte {
 	}
 	template("rest", first)
 	var later []string
-	for _, name := range first {
+	for _, name := range slices.Sorted(maps.Keys(plain)) {
 		for _, m := range deferred.FindAllSubmatch(plain[name], -1) {
 			later = append(later, string(m[1]))
 		}

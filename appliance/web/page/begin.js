@@ -1,6 +1,7 @@
 // A browser shows nothing while it loads scripts. So this script lets it show the frame of the page first, and then
 // loads all files of the first view at once. Templates in the HTML name them.
-const address = location.hash.replace(/^#\/?|\?.*/g, '')
+import { address, incomplete } from './early.js'
+
 requestAnimationFrame(() => setTimeout(() => {
   const view = document.getElementById(`view ${address}`) ?? document.getElementById('later')
   document.head.append(document.getElementById('rest').content, view.content)
@@ -9,24 +10,3 @@ requestAnimationFrame(() => setTimeout(() => {
     document.getElementById('main').replaceChildren(...incomplete())
   })
 }))
-
-/** incomplete says that some files did not come, and offers to try again. */
-export function incomplete() {
-  const again = document.createElement('button')
-  again.textContent = 'Reload'
-  again.onclick = () => location.reload()
-  return ['The page was not loaded completely. This node may be starting. ', again]
-}
-
-/** early makes a call, and returns null if it fails. */
-const early = path => fetch(path, { signal: AbortSignal.timeout(15_000) }).then(r => r.ok ? r.json() : null).catch(() => null)
-
-// The cookie of an earlier visit may still be valid. Then the user wants to see the state of the cluster, so it is
-// requested while the other files load.
-export const session = early('/session'), status = early('/v1/status')
-
-/** needs has the other calls that the long lists make, by the addresses of their views. */
-const needs = new Map([['volumes', ['/v1/hosts', '/v1/load', '/v1/trash']], ['snapshots', ['/v1/snapshots']]])
-
-/** ahead makes these calls for the first view, if a user is logged in. It has promises of the answers, by their paths. */
-export const ahead = new Map(needs.get(address)?.map(path => [path, session.then(who => who && early(path))]))

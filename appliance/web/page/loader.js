@@ -2,7 +2,7 @@
 // Loads the modules of the views: each when its view is opened, and all soon after the first view.
 import { h } from './dom.js'
 import { redraw } from './store.js'
-import { incomplete } from './begin.js'
+import { incomplete } from './early.js'
 
 /**
  * modules has these modules by their files. One that is not there yet is undefined, and false if it could not be loaded.
@@ -23,7 +23,10 @@ const load = async file => modules.set(file, await import(`./${file}`).catch(e =
 export async function loadAll() {
   const files = document.getElementById('later')
   if (files instanceof HTMLTemplateElement) files.replaceWith(files.content)
-  await Promise.all([...modules.keys()].map(load))
+  for (let named = 0; named < modules.size;) { // a module may name others when it is loaded
+    named = modules.size
+    await Promise.all([...modules.keys()].map(load))
+  }
   redraw()
 }
 

@@ -1,7 +1,7 @@
 // The frame of the page: the login, the menu, and the view that the address names.
 import { h, show } from './dom.js'
 import { expect, known, leave, start, stop, want } from './store.js'
-import { ahead, session, status } from './begin.js'
+import { ahead, session, status } from './early.js'
 import { capital, pages } from './parts.js'
 import { notice } from './form.js'
 import { login, logo } from './login.js'

@@ -6,8 +6,7 @@ import { badge, bar, table } from './parts.js'
 import { may } from './roles.js'
 import { icon } from './icons.js'
 import { card, nothing } from './widgets.js'
-import { isLoaded } from './loader.js'
-import { warnings } from './views.js'
+import { isLoaded, later } from './loader.js'
 import { eventList } from './events.js'
 import { stateOf } from './figures.js'
 import { history } from './history.js'
@@ -33,6 +32,9 @@ function verdict(s) {
   return h('section', { class: `verdict ${v.level}`, role: 'status' }, icon({ good: 'check', bad: 'cross' }[v.level] ?? 'warning'),
     h('div', {}, h('h1', {}, v.text), v.todo ? h('p', {}, v.todo) : ''))
 }
+
+/** warnings shows the warnings with their remedies. These need many modules, for which the overview does not wait. */
+const warnings = later('remedies.js', 'warnings')
 
 /** glance has the picture of the cluster, the warnings below it, and the cards beside it if the nodes leave room. */
 function glance(s) {

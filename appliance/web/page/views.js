@@ -20,6 +20,3 @@ export const views = [
   ['settings', 'Settings', later('settings.js', 'settings')],
   ['start', 'First steps', later('start.js', 'start')],
 ]
-
-/** warnings is a part of the overview. It is named here, so that it is loaded with the views whichever is the first. */
-export const warnings = later('remedies.js', 'warnings')

@@ -78,8 +78,9 @@ type (
 		// Empty says that the replica reads as zeros, has no active regions and was never written: holes need no
 		// copy.
 		Empty bool
-		// Accepted has the epochs that the replica's pool has provably accepted. Epochs that the pool is known to
-		// have lost are not in it.
+		// Accepted has the epochs that the replica's pool has recorded. The mirror decides by them whether it is
+		// enough to copy what the replica has missed. The list is empty if the pool's disk was found to be put back to
+		// an earlier state, because its record proves nothing then.
 		Accepted []peer.EpochRange
 		// Ahead says that the replica has writes that the members have lost, so everything has to be compared.
 		Ahead bool

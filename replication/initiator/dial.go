@@ -81,7 +81,8 @@ func dial(ctx context.Context, cfg Config, discovery bool) (*Session, error) {
 	return s, nil
 }
 
-// loginError returns the error of this package for what has ended a login. other is used for errors of the connection.
+// loginError translates err, which has ended a login, into an error of this package. If the connection itself has
+// failed, the result wraps the error other.
 func loginError(ctx context.Context, err error, deadline time.Time, other error) error {
 	var refused *iscsi.LoginError
 	switch {

@@ -84,8 +84,9 @@ func (k *Keeper) gather(ctx context.Context, s sample) (f frame, ok bool) {
 	return f, true
 }
 
-// mostFetched is how many bytes of frames a node gets in one step. So a new node does not keep the disk of its catalog
-// busy: it has the history of 1,000 volumes after about six minutes.
+// mostFetched is how many bytes of history one call of fetch gets from another node. The history is stored on the same
+// disk as the catalog, and this limit keeps a new node from loading that disk. At this rate a new node has the history
+// of 1,000 volumes after about six minutes.
 const mostFetched = 2 << 20
 
 // fetch asks one other node for the frames that this one lacks. round says whose turn it is.

@@ -35,7 +35,7 @@ export function space(s, i, field) {
   const tick = h('input', { type: 'checkbox', id })
   const size = h('input', { value: String(s.suggested / GiB), inputmode: 'numeric', autocomplete: 'off' })
   const under = h('div', { class: 'under', hidden: true },
-    field(`${id}-size`, 'Size in GiB', size, `At most ${s.free / GiB}. It becomes ${s.path}, and the pool cannot grow later.`))
+    field(`${id}-size`, 'Size in GiB', size, `At most ${s.free / GiB}. It becomes ${s.path}. If you make that larger later, the pool grows with it; it cannot shrink.`))
   tick.onchange = () => { under.hidden = !tick.checked }
   const shown = h('div', {}, h('div', { class: 'choice' }, tick,
     h('label', { for: id }, `${what} `, h('b', {}, s.name), ' ', badge('good', `${bytes(s.free)} free`), h('span', { class: 'hint' }, know))), under)

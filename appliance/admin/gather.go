@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/hosts/onepath"
+	"github.com/pmsapp/pmsapp/appliance/nodes/drill"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -56,10 +57,37 @@ func (b *Backend) gather(ctx context.Context) health.Facts {
 	return f
 }
 
-// gatherAnew is like gather, but it does not use the answers that the nodes have given a moment ago.
+// gatherAnew returns the facts for health.Readiness. It does not use the answers that the nodes have given a moment
+// ago, and it adds the long work.
 func (b *Backend) gatherAnew(ctx context.Context) health.Facts {
 	b.said.forget()
-	return b.gather(ctx)
+	f := b.gather(ctx)
+	tasks, err := b.AllTasks(ctx)
+	if err != nil {
+		return f
+	}
+	f.Work = workOf(tasks)
+	if slices.ContainsFunc(f.State.VolumesByName(), func(v catalog.Volume) bool {
+		return drill.IsCanary(b.volume(f.State, v, controller.VolumeStatus{}, nil))
+	}) {
+		f.Work.Titles = append(f.Work.Titles, "drill")
+	}
+	if b.schedules.IsSnapshotDue() {
+		f.Work.Titles = append(f.Work.Titles, "snapshot of a schedule")
+	}
+	return f
+}
+
+// workOf returns the tasks that a hand-over would interrupt. One that has failed in a repository and waits for the next
+// attempt is left out, because a repository may be out of reach for days.
+func workOf(tasks []api.Task) *health.Work {
+	w := &health.Work{}
+	for _, t := range tasks {
+		if !t.Retrying {
+			w.Titles = append(w.Titles, t.Title)
+		}
+	}
+	return w
 }
 
 // statesOf returns the controller's status of each volume, by the id of the volume.

@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/network/links"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -28,6 +29,7 @@ func (b *Backend) ownHealth() health.Machine {
 		out.Fault, out.Gone = err.Error(), true
 	}
 	b.tellDisks(&out)
+	out.GivesWay = b.Node.Links().Stance == links.GivesWay
 	out.UPS = b.Node.Power()
 	for _, f := range out.UPS {
 		out.Power = strings.TrimPrefix(out.Power+"; "+f.Says, "; ")

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"os"
 	"slices"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/hosts/beside"
 	"github.com/pmsapp/pmsapp/appliance/hosts/homes"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
@@ -18,6 +20,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/monitor/history"
 	"github.com/pmsapp/pmsapp/appliance/network/encryption"
 	"github.com/pmsapp/pmsapp/appliance/nodes"
+	"github.com/pmsapp/pmsapp/appliance/nodes/drill"
 	"github.com/pmsapp/pmsapp/appliance/nodes/maintenance"
 	"github.com/pmsapp/pmsapp/appliance/schedules"
 	"github.com/pmsapp/pmsapp/appliance/storage/disks"
@@ -98,7 +101,8 @@ func newSubjects(b *Backend) (s subjects) {
 func newNodes(b *Backend, s subjects) *nodes.Manager {
 	return nodes.New(nodes.Config{Name: b.Name, Virtual: b.Virtual, VirtualIsBound: b.Config.Virtual.Interface != "",
 		Cluster: b.Cluster, Controller: b.Controller, Requests: s.requests, Disks: b.Node, EventLog: b.EventLog,
-		Log: b.Log, Named: b.named, Facts: b.gather, FreshFacts: b.gatherAnew, Status: b.Status,
+		Log: b.Log, Named: b.named, Facts: b.gather, FreshFacts: b.gatherAnew,
+		Managed: drill.IsManaged(os.Getenv, os.Getpid()), Fail: drill.Fail,
 		Timeouts: func() config.Timeouts { return b.Node.Tunables().Timeouts },
 		InUse: func(ctx context.Context, st *catalog.State) func(catalog.Volume) bool {
 			sessions := b.sessionsOf(ctx, st, time.Second).Sessions
@@ -136,27 +140,18 @@ func (n besideNode) FilesDone(st *catalog.State) (done uint64) {
 	return done
 }
 
-func (n besideNode) HostsUsing(st *catalog.State, volumes []api.Volume) map[string][]string {
+func (n besideNode) HostsUsing(st *catalog.State) map[string][]string {
 	sessions := together(st, map[ids.Node][]api.Session{n.b.Cluster.Self(): n.b.ownSessions()}, nil).Sessions
-	hosts := make(map[string][]string, len(volumes))
-	for _, v := range volumes {
-		hosts[v.Name] = v.HostsUsing(sessions)
+	hosts := make(map[string][]string, len(st.Volumes))
+	for _, v := range st.VolumesByName() {
+		hosts[v.Name] = n.b.volume(st, v, controller.VolumeStatus{}, nil).HostsUsing(sessions)
 	}
 	return hosts
 }
 
-func (n besideNode) Status(ctx context.Context) api.Status {
-	s, _ := n.b.look(ctx)
-	return s
-}
-
-func (n besideNode) Tasks(ctx context.Context) ([]api.Task, error) { return n.b.Tasks(ctx) }
-
-func (n besideNode) IsSnapshotDue() bool { return n.b.schedules.IsSnapshotDue() }
+func (n besideNode) Facts(ctx context.Context) health.Facts { return n.b.gatherAnew(ctx) }
 
 func (n besideNode) Named(name string) (catalog.Node, error) { return n.b.named(name) }
-
-func (n besideNode) MayLead(ctx context.Context, m catalog.Node) error { return n.b.MayLead(ctx, m) }
 
 func (n besideNode) HandOver(ctx context.Context, to ids.Node) error {
 	return n.b.Controller.HandOver(ctx, to)

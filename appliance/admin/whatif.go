@@ -2,19 +2,26 @@ package admin
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/nodes"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/say"
 )
 
 // WhatIf implements api.Backend.
 func (b *Backend) WhatIf(ctx context.Context, w api.WhatIf) (api.Effect, error) {
 	if err := checkWhatIf(w); err != nil {
 		return api.Effect{}, err
+	}
+	if nodes.AsksReadiness(w) {
+		r, err := b.Readiness(ctx, w)
+		return api.Effect{Readiness: &r}, err
 	}
 	var volumes []catalog.Volume
 	for name := range strings.FieldsFuncSeq(w.Volume, func(r rune) bool { return r == ',' }) {
@@ -39,19 +46,23 @@ func (b *Backend) WhatIf(ctx context.Context, w api.WhatIf) (api.Effect, error) 
 	return showEffect(b.gather(ctx).WithoutReplica(volumes[0].ID, m.ID)), nil
 }
 
+// whatIfNeeds has the arguments that each command needs. Those with a question mark may be left out.
+var whatIfNeeds = map[string][]string{api.IfNodeRemoved: {"node"}, api.IfReplicaRemoved: {"node", "volume"},
+	api.IfSnapshotLocked: {"volume", "until"}, api.IfMaintenance: {"node"}, api.IfRestart: {"node?"}, api.IfDrill: {},
+	api.IfDrillHandOver: {}, api.IfTransfer: {"node?"}, api.IfBeside: {"node"}}
+
 // checkWhatIf returns an error unless a question has a known command, and exactly the arguments of that command.
 func checkWhatIf(w api.WhatIf) error {
-	needs, known := map[string][]string{api.IfNodeRemoved: {"node"}, api.IfReplicaRemoved: {"node", "volume"},
-		api.IfSnapshotLocked: {"volume", "until"}}[w.Command]
+	needs, known := whatIfNeeds[w.Command]
 	if !known {
-		return api.Errorf(api.ErrInvalid.In("command"), "", "command: %q is not %s, %s or %s", w.Command,
-			api.IfNodeRemoved, api.IfReplicaRemoved, api.IfSnapshotLocked)
+		return api.Errorf(api.ErrInvalid.In("command"), "", "command: %q is not %s", w.Command,
+			say.Listed(slices.Sorted(maps.Keys(whatIfNeeds)), "or"))
 	}
 	for _, arg := range [][2]string{{"node", w.Node}, {"volume", strings.Trim(w.Volume, ",")}, {"until", w.Until}} {
 		switch key, needed := arg[0], slices.Contains(needs, arg[0]); {
 		case needed && arg[1] == "":
 			return api.Errorf(api.ErrInvalid.In(key), "", "%s: it is needed for %s", key, w.Command)
-		case !needed && arg[1] != "":
+		case !needed && arg[1] != "" && !slices.Contains(needs, key+"?"):
 			return api.Errorf(api.ErrInvalid.In(key), "leave it out", "%s: it means nothing for %s", key, w.Command)
 		}
 	}

@@ -9,10 +9,20 @@ const (
 	IfSnapshotLocked = "snapshot-lock"
 )
 
+// For these values of WhatIf.Command the answer is Effect.Readiness.
+const (
+	IfMaintenance   = "node-maintenance"
+	IfRestart       = "node-restart" // without a node: any one node is restarted
+	IfDrill         = "drill"        // the leader fails
+	IfDrillHandOver = "drill-hand-over"
+	IfTransfer      = "leader-transfer" // to a node or, without one, to the best
+	IfBeside        = "leader-beside"   // the leadership moves to a node by itself
+)
+
 // WhatIf is the query of GET /v1/what-if. It names a command with its arguments.
 type WhatIf struct {
-	Command string `query:"command"` // "node-remove", "replica-remove" or "snapshot-lock"
-	Node    string `query:"node"`    // the node that is removed, or whose replica is
+	Command string `query:"command"` // one of the constants above
+	Node    string `query:"node"`    // the node that the command is about, or whose replica is removed
 	// Volume is the volume whose replica is removed, or whose snapshot is locked. For a lock it may be several names,
 	// with commas between them.
 	Volume string `query:"volume"`
@@ -32,7 +42,36 @@ type Effect struct {
 	IfDies     []IfDies `json:"if_dies,omitempty"`
 	// MayFill is a pool that locked snapshots may fill, so that hosts cannot write.
 	MayFill *Place `json:"may_fill,omitempty"`
+	// Readiness is the answer for the commands by which a node fails, restarts or hands over.
+	Readiness *Readiness `json:"readiness,omitempty"`
 }
+
+// Readiness says whether a node may fail, restart or hand over now.
+type Readiness struct {
+	Ready    bool       `json:"ready"`    // there are no refusals
+	Refusals []Obstacle `json:"refusals"` // why the command would be refused, or would wait
+	Cautions []Obstacle `json:"cautions"` // what is good to know, but does not forbid the command
+}
+
+// Obstacle is one thing that speaks against a command. Programs decide on Kind, because texts change.
+type Obstacle struct {
+	Kind    string   `json:"kind"` // docs/REST.md lists the kinds
+	Node    string   `json:"node,omitempty"`
+	Volumes []string `json:"volumes,omitempty"`
+	Text    string   `json:"text"`
+	Cause   string   `json:"cause,omitempty"` // for "address-lost": the part of Text that says what differs
+	Todo    string   `json:"todo,omitempty"`
+}
+
+// These are the kinds of obstacles that tell what a restart of Obstacle.Node, or a hand-over by it, takes from hosts.
+const (
+	ObstacleNoMajority  = "no-majority"
+	ObstacleOnlyCopy    = "only-copy"
+	ObstacleAddressLost = "address-lost"
+)
+
+// ObstacleMaintenance says that Obstacle.Node is in maintenance.
+const ObstacleMaintenance = "maintenance"
 
 var whatIf = describe(row{"GET /v1/what-if", leader, reader, "-", "tells what a command would take away"},
 	func(ctx context.Context, in input[WhatIf, none]) (Effect, error) {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -66,6 +67,12 @@ func (cmd upgradeCheckCmd) Run(e *env) error {
 		if err != nil {
 			return err
 		}
+		var stops []string
+		if next != "" {
+			if stops, err = mayRestart(e.ctx, c, s, next); err != nil {
+				return err
+			}
+		}
 		return e.show(nextUpgrade{Program: version.Short(), Next: next}, func(w io.Writer) {
 			if next == "" && u.Version >= catalog.Version {
 				fmt.Fprintf(w, "All nodes have %s, and the upgrade is finished.\n", version.Short())
@@ -77,7 +84,7 @@ func (cmd upgradeCheckCmd) Run(e *env) error {
 			}
 			fmt.Fprintf(w, "%s may get %s now: install it there, restart pmsapp, and wait with pmsapp cluster wait.\n",
 				next, version.Short())
-			for _, text := range restartStops(s, next) {
+			for _, text := range stops {
 				fmt.Fprintln(w, text)
 			}
 			if lack := copyToCome(s); lack != "" {
@@ -95,8 +102,18 @@ type program struct {
 	base, newest int
 }
 
-// upgradable returns the node that may be upgraded to the program p now: the given one or, if node is empty, the next
-// one. It returns "" if all nodes have the program. If no node may be upgraded now, the error says why.
+// mayRestart returns an error if a node must not be restarted now. Otherwise it says what stops meanwhile.
+func mayRestart(ctx context.Context, c *api.Client, s api.Status, node string) (stops []string, err error) {
+	r, err := readiness(ctx, c, s, api.WhatIf{Command: api.IfRestart, Node: node})
+	if err == nil && !r.Ready {
+		err = api.Errorf(api.ErrConflict, "pmsapp cluster wait ends when all is there",
+			"%s must not be restarted now: %s", node, refusal(r))
+	}
+	return restartStops(r), err
+}
+
+// upgradable returns the node that is to get the program p: the given one or, if node is empty, the next one. It
+// returns "" if all nodes have the program. If the releases do not allow the upgrade, the error says why.
 func upgradable(s api.Status, u api.Upgrade, node string, p program) (string, error) {
 	if p.newest < u.Version {
 		return "", api.Errorf(api.ErrConflict, "install the release that the others have",
@@ -129,20 +146,5 @@ func upgradable(s api.Status, u api.Upgrade, node string, p program) (string, er
 	if node != "" {
 		next = node
 	}
-	if lack := lacking(s); lack != "" && next != "" && firstAbsent(s) != next {
-		return "", api.Errorf(api.ErrConflict, "pmsapp cluster wait ends when all is there",
-			"%s must not be restarted now: %s",
-			next, lack)
-	}
 	return next, nil
-}
-
-// firstAbsent returns the name of a node if the first thing that the cluster lacks is that node. Its restart takes
-// nothing more away.
-func firstAbsent(s api.Status) string {
-	i := slices.IndexFunc(s.Nodes, func(n api.Node) bool { return lackOfNode(n) != "" })
-	if s.Leader == "" || i < 0 || s.Nodes[i].State == api.NodeAlive {
-		return ""
-	}
-	return s.Nodes[i].Name
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 
@@ -17,6 +18,7 @@ func TestUpgradable(t *testing.T) {
 		}
 		return s
 	}
+	older, _ := connect(t, func(*string) http.Handler { return &office{older: true} })
 	away := cluster("1", "1", "2")
 	away.Nodes[1].State = "dead"
 	for name, c := range map[string]struct {
@@ -48,6 +50,9 @@ func TestUpgradable(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			next, err := upgradable(c.s, c.u, c.node, program{"2", c.base, 7})
+			if err == nil && next != "" { // the leader is of an older release
+				_, err = mayRestart(t.Context(), older, c.s, next)
+			}
 			if err != nil {
 				next = err.Error()
 			}

@@ -18,27 +18,19 @@ type clusterWaitCmd struct {
 func (cmd clusterWaitCmd) Run(e *env) error {
 	ctx, cancel := context.WithTimeout(e.ctx, cmd.For)
 	defer cancel()
-	lack, copies, moves := "", comingCopies{}, comingMoves{}
+	lack, wait := "", clusterWait{}
 	for {
 		c, err := e.client() // a new client each time, because a node that restarts gets a new token
 		if err != nil {
 			return err
 		}
-		s, err := c.Status(ctx, false)
-		var joined []api.TokenUse
-		if err == nil && lacking(s) == "" {
-			joined = joinedMachines(ctx, c, s)
-		}
+		waitsFor, text, err := wait.look(ctx, c)
 		c.Close()
 		switch {
+		case err == nil && waitsFor == "":
+			return e.done("%s", strings.Join(text, "\n"))
 		case err == nil:
-			now := time.Now()
-			lack = cmp.Or(lacking(s), moves.awaited(s, now), starting(joined, now), copies.awaited(s, now))
-			if lack == "" {
-				text := []string{"All nodes are there, and every replica is in sync."}
-				text = slices.Concat(text, notStarted(joined), withoutCopies(s), restartStops(s, ""))
-				return e.done("%s", strings.Join(text, "\n"))
-			}
+			lack = waitsFor
 		case ctx.Err() == nil:
 			lack = err.Error()
 		}
@@ -51,6 +43,33 @@ func (cmd clusterWaitCmd) Run(e *env) error {
 		case <-time.After(time.Second):
 		}
 	}
+}
+
+// clusterWait remembers since when the command has waited for what the leader is going to begin.
+type clusterWait struct {
+	copies comingCopies
+	moves  comingMoves
+}
+
+// look says what the command waits for. If that is nothing, text has the lines with which it ends.
+func (w *clusterWait) look(ctx context.Context, c *api.Client) (waitsFor string, text []string, err error) {
+	// The status comes first. So a copy that begins between the two calls is awaited by one of them.
+	s, err := c.Status(ctx, false)
+	if err != nil {
+		return "", nil, err
+	}
+	r, err := readiness(ctx, c, s, api.WhatIf{Command: api.IfRestart})
+	if err != nil {
+		return "", nil, err
+	}
+	var joined []api.TokenUse
+	if r.Ready {
+		joined = joinedMachines(ctx, c, s)
+	}
+	now := time.Now()
+	waitsFor = cmp.Or(refusal(r), w.moves.awaited(s, now), starting(joined, now), w.copies.awaited(s, now))
+	text = []string{"All nodes are there, and every replica is in sync."}
+	return waitsFor, slices.Concat(text, notStarted(joined), withoutCopies(s), restartStops(r)), nil
 }
 
 // joinStarts is for how long after a machine has joined the command waits for it to start as a node. Somebody may have
@@ -106,68 +125,4 @@ func notStarted(joined []api.TokenUse) (text []string) {
 			"to be one.", u.Name))
 	}
 	return text
-}
-
-// restartStops says what stops while a node is restarted: everything, or the volumes whose only copy is there. A
-// volume may have one copy by choice, or because no other node has room. If node is empty, it says so for every node.
-func restartStops(s api.Status, node string) (text []string) {
-	for _, d := range s.Safety.IfDies {
-		switch {
-		case node != "" && node != d.Node:
-		case d.Everything:
-			text = append(text, fmt.Sprintf("While %s is restarted everything stops.", d.Node))
-		case len(d.Volumes) > 0:
-			text = append(text, fmt.Sprintf("While %s is restarted hosts that use %s wait: no other node has a copy.",
-				d.Node, and(d.Volumes)))
-		}
-	}
-	for _, why := range lostAddress(s) {
-		if node == "" || node == s.Leader {
-			text = append(text, fmt.Sprintf("While %s is restarted hosts may lose their storage: %s.", s.Leader, why))
-		}
-	}
-	return text
-}
-
-// lacking returns the first reason why no node should be restarted now, such as another node or a replica that is
-// missing already. It is empty if there is no such reason.
-func lacking(s api.Status) string {
-	if s.Leader == "" {
-		return "there is no leader"
-	}
-	for _, n := range s.Nodes {
-		if lack := lackOfNode(n); lack != "" {
-			return lack
-		}
-	}
-	for _, v := range s.Volumes {
-		for _, r := range v.Replicas {
-			if r.State != api.ReplicaInSync {
-				return fmt.Sprintf("the replica of %s on %s: %s", v.Name, r.Node, r.State)
-			}
-			if r.Missed > 0 {
-				return fmt.Sprintf("the replica of %s on %s has yet to get %d of its snapshots", v.Name, r.Node,
-					r.Missed)
-			}
-		}
-		if !v.Served {
-			return fmt.Sprintf("%s is not served", v.Name)
-		}
-	}
-	return ""
-}
-
-// lackOfNode returns why the cluster cannot count on a node. It is empty if the cluster can.
-func lackOfNode(n api.Node) string {
-	switch {
-	case n.State != api.NodeAlive:
-		return fmt.Sprintf("node %s is %s", n.Name, n.State)
-	case n.Fault != "":
-		return fmt.Sprintf("the cluster cannot count on node %s: %s", n.Name, n.Fault)
-	case !n.Voter && n.Maintenance:
-		return fmt.Sprintf("node %s has no vote until its maintenance is ended", n.Name)
-	case !n.Voter:
-		return fmt.Sprintf("node %s does not vote yet", n.Name)
-	}
-	return ""
 }

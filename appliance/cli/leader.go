@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/health/warning"
 )
 
 type transferCmd struct {
@@ -22,15 +21,8 @@ func (cmd transferCmd) Run(e *env) error {
 		if err != nil {
 			return err
 		}
-		// The leader itself refuses a node that was named, if hosts would lose their storage there.
-		if lost := lostAddress(before); cmd.To == "" && len(lost) > 0 {
-			why := "Hosts may lose their storage with " + before.Leader + ", because " + strings.Join(lost, "; ") + "."
-			if e.asker() == nil {
-				fmt.Fprintln(e.Err, "Warning: "+why)
-			}
-			if err := e.consent(cmd.Yes, "Hand the leadership over?", func() (string, error) {
-				return why, nil
-			}); err != nil {
+		if cmd.To == "" { // the leader itself refuses a node that was named, if hosts would lose their storage there
+			if err := cmd.consent(e, c, before); err != nil {
 				return err
 			}
 		}
@@ -51,16 +43,23 @@ func (cmd transferCmd) Run(e *env) error {
 	})
 }
 
-// lostAddress returns the warnings that the virtual address, which the leader has now, cannot follow the leadership to
-// every node. If the leader does not have the address itself, a transfer may help, and the result is empty.
-func lostAddress(s api.Status) (why []string) {
-	for _, a := range s.Alerts {
-		// A node takes an address outside its networks all the same.
-		if _, fault, ok := warning.VirtualAddress.In(a); ok && s.Bound && fault.Cause != warning.AddressOutside {
-			why = append(why, a.Text)
+// consent asks a person, or warns a script, if hosts may lose their storage at the node that the leader chooses.
+func (cmd transferCmd) consent(e *env, c *api.Client, s api.Status) error {
+	r, err := readiness(e.ctx, c, s, api.WhatIf{Command: api.IfTransfer})
+	var lost []string
+	for _, o := range r.Cautions {
+		if o.Kind == api.ObstacleAddressLost {
+			lost = append(lost, o.Cause)
 		}
 	}
-	return why
+	if len(lost) == 0 {
+		return err
+	}
+	why := "Hosts may lose their storage with " + s.Leader + ", because " + strings.Join(lost, "; ") + "."
+	if e.asker() == nil {
+		fmt.Fprintln(e.Err, "Warning: "+why)
+	}
+	return e.consent(cmd.Yes, "Hand the leadership over?", func() (string, error) { return why, nil })
 }
 
 // nextLeader waits for a new leader: the node that is named by to or, if that is empty, any other node than before. A

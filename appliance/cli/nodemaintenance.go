@@ -45,7 +45,7 @@ func (cmd nodeMaintenanceCmd) begin(ctx context.Context, e *env) error {
 	if err := e.call(func(c *api.Client) error { return c.BeginMaintenance(e.ctx, cmd.Node, expect) }); err != nil {
 		return err
 	}
-	s, err := awaitStatus(ctx, e, func(s api.Status) string {
+	s, err := awaitStatus(ctx, e, func(_ *api.Client, s api.Status) string {
 		if m := cmd.in(s); m != nil {
 			return m.StopWaits
 		}
@@ -64,7 +64,7 @@ func (cmd nodeMaintenanceCmd) begin(ctx context.Context, e *env) error {
 
 // end waits until the node is whole, ends the maintenance, and waits until another node may be restarted.
 func (cmd nodeMaintenanceCmd) end(ctx context.Context, e *env) error {
-	s, err := awaitStatus(ctx, e, func(s api.Status) string {
+	s, err := awaitStatus(ctx, e, func(_ *api.Client, s api.Status) string {
 		if m := cmd.in(s); m != nil {
 			return m.WholeWaits
 		}
@@ -80,7 +80,13 @@ func (cmd nodeMaintenanceCmd) end(ctx context.Context, e *env) error {
 	if err := e.call(func(c *api.Client) error { return c.EndMaintenance(e.ctx, cmd.Node) }); err != nil {
 		return err
 	}
-	if _, err := awaitStatus(ctx, e, lacking); err != nil {
+	if _, err := awaitStatus(ctx, e, func(c *api.Client, s api.Status) string {
+		r, err := readiness(ctx, c, s, api.WhatIf{Command: api.IfRestart})
+		if err != nil {
+			return err.Error()
+		}
+		return refusal(r)
+	}); err != nil {
 		return fmt.Errorf("the maintenance of %s has ended, but do not restart another node yet: %w", cmd.Node, err)
 	}
 	return e.done("%s is back, with all its replicas and snapshots. The next node may follow.", cmd.Node)
@@ -97,7 +103,7 @@ func (cmd nodeMaintenanceCmd) in(s api.Status) *api.Maintenance {
 }
 
 // awaitStatus asks the leader for the status until waitsFor returns "". If that takes long, it says what it waits for.
-func awaitStatus(ctx context.Context, e *env, waitsFor func(api.Status) string) (api.Status, error) {
+func awaitStatus(ctx context.Context, e *env, waitsFor func(*api.Client, api.Status) string) (api.Status, error) {
 	var s api.Status
 	waits := "no node has answered yet"
 	w := waiter{pause: maintenancePause, quiet: maintenanceQuiet, gap: maintenanceQuiet, tell: e.tell}
@@ -114,7 +120,7 @@ func awaitStatus(ctx context.Context, e *env, waitsFor func(api.Status) string) 
 		case s.Answered != s.Leader:
 			waits = "no leader has answered"
 		default:
-			waits = waitsFor(s)
+			waits = waitsFor(c, s)
 		}
 		return waits == "", "Waiting: " + waits + ".", nil
 	})

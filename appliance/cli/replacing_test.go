@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -36,14 +35,5 @@ func TestReplacementEnds(t *testing.T) {
 		if stuck != c.stuck {
 			t.Errorf("%s: stuck: %t", what, stuck)
 		}
-	}
-}
-
-// TestWaitForSnapshots: a replica that is in sync, but lacks snapshots, is a reason not to restart a node.
-func TestWaitForSnapshots(t *testing.T) {
-	s := api.Status{Leader: "a", Volumes: []api.Volume{{Name: "v", Served: true,
-		Replicas: []api.Replica{{Node: "b", State: api.ReplicaInSync, Missed: 2}}}}}
-	if lack := lacking(s); !strings.Contains(lack, "2 of its snapshots") {
-		t.Error(lack)
 	}
 }

@@ -52,10 +52,10 @@ func ifAnyDies(deaths []foresight.Death, when, lost string) string {
 	return text
 }
 
-// Misfit says why hosts lose their storage when the node next leads, although they have it while the node now leads.
+// misfit says why hosts lose their storage when the node next leads, although they have it while the node now leads.
 // It is empty if they do not. shares tells whether there are exported shares. Of the nodes it needs only Name, NFS and
 // Virtual.
-func Misfit(now, next Node, shares bool) string {
+func misfit(now, next Node, shares bool) string {
 	here, there := now.Virtual, next.Virtual
 	// Hosts have the virtual address now, and it should follow the leader.
 	follows := here != nil && here.Portal != "" && here.Fault == "" && there != nil
@@ -91,7 +91,7 @@ func (f Facts) lostWith(leader Node, candidates []Node) string {
 	var why []string
 	lose := "lose"
 	for _, n := range candidates {
-		if text := Misfit(leader, n, len(f.State.Shares) > 0); text != "" {
+		if text := misfit(leader, n, len(f.State.Shares) > 0); text != "" {
 			why = append(why, text)
 		} else if n.ID != leader.ID {
 			lose = "may lose"

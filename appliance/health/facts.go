@@ -37,6 +37,9 @@ type Facts struct {
 	// Stranded has the volumes that some connected hosts cannot use. Only the leader knows them.
 	Stranded []Stranding
 
+	// Work is needed only by Readiness. It is nil if it is not known.
+	Work *Work
+
 	// The following facts are needed only for warnings.
 	DownLinks     []warning.Ends
 	NarrowLinks   []NarrowLink // sorted

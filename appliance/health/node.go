@@ -46,6 +46,11 @@ type Node struct {
 	Virtual *VirtualView
 }
 
+// Answers tells whether the node has answered all that the leader has asked it.
+func (n Node) Answers() bool {
+	return n.State == Alive && n.Machine != nil && (n.Role == Witness || n.Virtual != nil)
+}
+
 // Fault says why the cluster cannot count on the node although it is alive. It is empty if it can.
 func (n Node) Fault() string {
 	switch m := n.Machine; {
@@ -86,6 +91,8 @@ type Machine struct {
 	Disks       []Disk       `json:",omitempty"`
 	Unused      []UnusedPath `json:",omitempty"`
 	DisksComing bool         `json:",omitempty"` // Disks may be empty only because the node has just started
+	// GivesWay says that the node leaves the leadership to others, because its network has a fault (package links).
+	GivesWay bool `json:",omitempty"`
 	// Backup is when the node made its newest backup of the catalog. NoBackup is why the latest attempt failed. A
 	// witness makes no backups.
 	Backup   time.Time     `json:",omitzero"`

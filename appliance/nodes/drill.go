@@ -3,11 +3,11 @@ package nodes
 import (
 	"context"
 	"fmt"
-	"os"
-	"strconv"
+	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/nodes/drill"
 	"github.com/pmsapp/pmsapp/appliance/nodes/tune"
 	"github.com/pmsapp/pmsapp/internal/event"
@@ -21,38 +21,42 @@ func (m *Manager) PlanDrill(ctx context.Context, kind string) (api.DrillPlan, er
 	if why, hint := drill.Known(kind); why != "" {
 		return api.DrillPlan{}, api.Errorf(api.ErrInvalid, hint, "%s", why)
 	}
-	s, err := m.cfg.Status(ctx)
-	if err != nil {
-		return api.DrillPlan{}, err
+	return planDrill(kind, m.cfg.FreshFacts(ctx), m.site(), m.cfg.Cluster.State().Tunables.Profile, m.cfg.Managed), nil
+}
+
+// drillRefusals returns the reasons why hosts would suffer from a drill now, each with what to do. managed says whether
+// a service manager would restart the leader's process.
+func drillRefusals(kind string, f health.Facts, managed bool) []string {
+	purpose, all := health.Fail, []string{}
+	if kind == drill.HandOver {
+		purpose = health.TryHandOver
 	}
-	return planDrill(kind, s, m.site(), m.cfg.Cluster.State().Tunables.Profile, managed(os.Getenv, os.Getpid())), nil
+	for _, o := range health.Readiness(f, f.Self, purpose).Refusals {
+		all = append(all, strings.TrimSuffix(o.Text+"; "+o.Todo, "; "))
+	}
+	if kind == drill.Process && !managed {
+		all = append(all, fmt.Sprintf("no service manager would start pmsapp on %s again: run it as a service "+
+			"(docs/pmsapp.service)", f.NodeName(f.Self)))
+	}
+	return all
 }
 
-// managed tells whether a service manager has started this very process, not only a shell in which it was typed
-// (systemd.exec(5)). Releases of systemd before 248 do not say which process they have started.
-func managed(env func(string) string, pid int) bool {
-	started := env("SYSTEMD_EXEC_PID")
-	return env("INVOCATION_ID") != "" && (started == "" || started == strconv.Itoa(pid))
-}
-
-func planDrill(kind string, s api.Status, site tune.Site, profile string, managed bool) api.DrillPlan {
+func planDrill(kind string, f health.Facts, site tune.Site, profile string, managed bool) api.DrillPlan {
 	p, ok := tune.ProfileNamed(profile)
 	if !ok {
 		p, _ = tune.ProfileNamed(usualProfile)
 	}
-	out := api.DrillPlan{Kind: kind, Leader: s.Leader, Profile: p.Name, Refused: drill.Refusals(kind, s, managed)}
+	out := api.DrillPlan{Kind: kind, Leader: f.NodeName(f.Leader), Profile: p.Name,
+		Refused: drillRefusals(kind, f, managed)}
 	worst := tune.Standstill{}
-	if f, fails := failures[kind]; fails {
-		worst = tune.Forecast(f, site, p)
+	if failure, fails := failures[kind]; fails {
+		worst = tune.Forecast(failure, site, p)
 	}
 	v := tune.Judge(worst, p)
 	out.Limit, out.Timer, out.Forecast = v.First.After.Seconds(), v.First.Name, worst.Time().Seconds()
-	if v.Expires && !worst.None { // if nobody can take over, Refusals has said so
+	if v.Expires && !worst.None { // if nobody can take over, that is a refusal already
 		out.Refused = append(out.Refused, fmt.Sprintf("hosts could stand still for %.1f s, and %s expires after "+
 			"%.0f s: %s (pmsapp tune forecast)", out.Forecast, out.Timer, out.Limit, v.Change))
-	}
-	if out.Refused == nil {
-		out.Refused = []string{}
 	}
 	return out
 }
@@ -73,14 +77,12 @@ func (m *Manager) Drill(ctx context.Context, _ string, d api.Drill) (api.DrillPl
 	if len(plan.Refused) > 0 {
 		return plan, api.Errorf(api.ErrConflict, "", "%s", plan.Refused[0])
 	}
-	fail := map[string]func() error{drill.Process: drill.Die,
-		drill.Hang: func() error { return drill.Stop(drill.HangFor) }}[d.Kind]
-	if fail == nil {
+	if _, fails := failures[d.Kind]; !fails {
 		return plan, api.Errorf(api.ErrInvalid, "pmsapp hand-over", "a drill cannot make that kind of failure")
 	}
 	m.cfg.Log.Warn("this node will fail in a moment, because an admin has started a drill", "kind", d.Kind)
 	time.AfterFunc(soon, func() {
-		if err := fail(); err != nil {
+		if err := m.cfg.Fail(d.Kind); err != nil {
 			m.cfg.Log.Error("this node could not make itself fail for a drill", "err", err)
 		}
 	})

@@ -7,21 +7,31 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/nodes/drill"
 	"github.com/pmsapp/pmsapp/appliance/nodes/tune"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // TestPlanDrill: a drill is refused if a timer of the present hosts could expire during the failure. A hand-over is
 // not refused, because hosts do not notice it.
 func TestPlanDrill(t *testing.T) {
-	node := func(name string) api.Node { return api.Node{Name: name, Role: "storage", State: "alive", Voter: true} }
-	s := api.Status{Leader: "a", Nodes: []api.Node{node("a"), node("b"), node("c")}}
+	s := health.Facts{State: catalog.Empty(), Self: ids.Node{'a'}, Leader: ids.Node{'a'}, Leading: true}
+	for _, name := range []byte("abc") {
+		s.Nodes = append(s.Nodes, health.Node{ID: ids.Node{name}, Name: string(name), State: health.Alive, Votes: true,
+			Machine: &health.Machine{}, Virtual: &health.VirtualView{}})
+	}
 	site := tune.Site{Timeouts: config.Default().Timeouts, Storage: 3, Virtual: true}
 	if p := planDrill(drill.Hang, s, site, "", true); len(p.Refused) > 0 || p.Profile != "esxi" || p.Limit != 16 ||
 		p.Timer != "VMFS, the heartbeat" || p.Forecast < 3 {
 		t.Errorf("%+v", p)
 	}
 	if p := planDrill(drill.Hang, s, site, "proxmox", true); p.Limit != 60 {
+		t.Errorf("%+v", p)
+	}
+	if p := planDrill(drill.Process, s, site, "", false); len(p.Refused) != 1 ||
+		!strings.Contains(p.Refused[0], "no service manager would start pmsapp on a") {
 		t.Errorf("%+v", p)
 	}
 	site.Timeouts.Cluster.Heartbeat = 5 * time.Second
@@ -38,19 +48,5 @@ func TestPlanDrill(t *testing.T) {
 		"ms, NFS for 1400 ms; "+
 		"7 answered writes compared; hosts: esxi; x; by user anna" {
 		t.Error(got)
-	}
-}
-
-// TestManaged: if somebody has typed pmsapp serve into a shell, no service manager starts it again, even if the shell
-// itself runs in a service.
-func TestManaged(t *testing.T) {
-	for _, c := range []struct {
-		invocation, started string
-		want                bool
-	}{{"", "", false}, {"a", "", true}, {"a", "7", true}, {"a", "8", false}} {
-		env := map[string]string{"INVOCATION_ID": c.invocation, "SYSTEMD_EXEC_PID": c.started}
-		if managed(func(k string) string { return env[k] }, 7) != c.want {
-			t.Errorf("%+v", c)
-		}
 	}
 }

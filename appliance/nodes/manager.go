@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/config"
@@ -47,6 +46,7 @@ type Config struct {
 	Name           string // the name of this node
 	Virtual        string // virtual.portal of the configuration; empty: there is no virtual address
 	VirtualIsBound bool   // the leader puts the virtual address on an interface
+	Managed        bool   // a service manager starts this process again when it has died
 
 	Cluster    Cluster
 	Controller Controller
@@ -58,9 +58,8 @@ type Config struct {
 	// Named finds a node by its name or id.
 	Named func(name string) (catalog.Node, error)
 	// Facts returns what this node knows of the cluster. The answers of the other nodes may be a moment old, whereas
-	// FreshFacts asks them anew.
+	// FreshFacts asks them anew, and has all that health.Readiness needs.
 	Facts, FreshFacts func(context.Context) health.Facts
-	Status            func(context.Context) (api.Status, error)
 	// Timeouts returns the timeouts in this node's configuration file.
 	Timeouts func() config.Timeouts
 	// InUse asks the nodes for their sessions. Its result tells whether a host is logged in that can use a volume.
@@ -78,6 +77,8 @@ type Config struct {
 	// CloseVolumes makes all volumes finish their I/O, and stops serving them. Stop ends this node a moment later.
 	CloseVolumes func(context.Context)
 	Stop         func()
+	// Fail makes this process fail for a drill of some kind.
+	Fail func(kind string) error
 }
 
 // Manager carries out the calls of the API about nodes. Its methods are safe for concurrent use.

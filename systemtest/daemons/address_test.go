@@ -12,6 +12,7 @@ import (
 )
 
 // TestVirtualDiffers: status warns of a node that would lead without the virtual address, while another node leads.
+// No drill is begun then.
 func TestVirtualDiffers(t *testing.T) {
 	t.Parallel()
 	c := program.Cluster(t, local.Config{Nodes: 2, Change: func(node int, c *config.Config) {
@@ -24,5 +25,15 @@ func TestVirtualDiffers(t *testing.T) {
 		return slices.ContainsFunc(s.Warnings, func(w string) bool { return strings.HasPrefix(w, want) })
 	}); err != nil {
 		t.Fatalf("%v: %q", err, s.Warnings)
+	}
+	plan, err := c.Client().PlanDrill(t.Context(), "hand-over")
+	must(t, err)
+	if plan.Leader == "node1" && !strings.Contains(strings.Join(plan.Refused, "\n"), "virtual.portal is "+c.Virtual) {
+		t.Errorf("the drill would take the virtual address from hosts: %q", plan.Refused)
+	}
+	effect, err := c.Client().WhatIf(t.Context(), api.WhatIf{Command: api.IfDrillHandOver})
+	must(t, err)
+	if effect.Readiness.Ready != (len(plan.Refused) == 0) {
+		t.Errorf("what-if says %+v, and the plan %q", effect.Readiness, plan.Refused)
 	}
 }

@@ -2,10 +2,9 @@ package beside
 
 import (
 	"context"
-	"errors"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 )
@@ -17,44 +16,27 @@ func (m *Mover) whereToLead(ctx context.Context, st *catalog.State) Verdict {
 	if len(s.Minutes) < Window {
 		return Decide(s)
 	}
-	status := m.Node.Status(ctx)
-	tasks, err := m.Node.Tasks(ctx)
-	if err != nil {
-		s.Obstacle = "the tasks under way are not known: " + err.Error()
+	f, hosts := m.Node.Facts(ctx), m.Node.HostsUsing(st)
+	for _, v := range f.Volumes {
+		s.Volumes = append(s.Volumes, Volume{Name: v.Name, Hosts: hosts[v.Name], Copies: inSync(f, v)})
 	}
-	hosts := m.Node.HostsUsing(st, status.Volumes)
-	for _, v := range status.Volumes {
-		s.Volumes = append(s.Volumes, Volume{Name: v.Name, Hosts: hosts[v.Name], Copies: inSync(v)})
-	}
-	obstacles := []string{stayText(st.Beside, time.Now()), unsettled(status, tasks)}
-	if m.Node.IsSnapshotDue() {
-		obstacles = append(obstacles, "a snapshot of a schedule is due")
-	}
-	for _, why := range obstacles {
-		if s.Obstacle == "" {
-			s.Obstacle = why
+	s.Obstacle = stayText(st.Beside, time.Now())
+	// The obstacles are also told while the moves are switched off, so they are sought as if they were on.
+	asIfOn := s
+	asIfOn.On = true
+	if next, moves := st.NodeNamed(Decide(asIfOn).To); moves {
+		if refusals := health.Readiness(f, next.ID, health.LeadUnasked).Refusals; len(refusals) > 0 {
+			s.Obstacle = refusals[0].Text
 		}
 	}
-	v := Decide(s)
-	if v.To == "" {
-		return v
-	}
-	next, _ := st.NodeNamed(v.To)
-	if err := m.Node.MayLead(ctx, next); err != nil {
-		s.Obstacle = err.Error()
-		if told := (*api.Error)(nil); errors.As(err, &told) {
-			s.Obstacle = told.Message
-		}
-		return Decide(s)
-	}
-	return v
+	return Decide(s)
 }
 
 // inSync returns the nodes that have an in-sync replica of a volume.
-func inSync(v api.Volume) (nodes []string) {
+func inSync(f health.Facts, v health.Volume) (nodes []string) {
 	for _, r := range v.Replicas {
-		if r.State == api.ReplicaInSync {
-			nodes = append(nodes, r.Node)
+		if r.State == health.InSync {
+			nodes = append(nodes, f.NodeName(r.Node))
 		}
 	}
 	return nodes

@@ -9,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/target"
@@ -21,18 +22,13 @@ type Node interface {
 	// FilesDone returns how much was read and written in shares since this node has started, in commands.
 	FilesDone(st *catalog.State) uint64
 	// HostsUsing returns the hosts that can use each volume by a session with this node, by the name of the volume.
-	HostsUsing(st *catalog.State, volumes []api.Volume) map[string][]string
+	HostsUsing(st *catalog.State) map[string][]string
 
-	// Status returns the nodes and the volumes as they are now, and Tasks the long operations under way.
-	Status(ctx context.Context) api.Status
-	Tasks(ctx context.Context) ([]api.Task, error)
-	// IsSnapshotDue tells whether a schedule is having a snapshot made, or waits for one.
-	IsSnapshotDue() bool
+	// Facts asks the nodes anew, and returns the facts for health.Readiness.
+	Facts(ctx context.Context) health.Facts
 	// Named finds a node by its name or id.
 	Named(name string) (catalog.Node, error)
 
-	// MayLead returns an error if hosts would lose their storage while that node led.
-	MayLead(ctx context.Context, n catalog.Node) error
 	// HandOver hands the leadership over.
 	HandOver(ctx context.Context, to ids.Node) error
 }

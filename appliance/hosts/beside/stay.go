@@ -1,6 +1,11 @@
 package beside
 
-import "time"
+import (
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
 
 // These are the times for which the leadership stays where it is.
 const (
@@ -18,4 +23,22 @@ func Pause(ago, last time.Duration) time.Duration {
 		return shortest
 	}
 	return min(max(2*last, shortest), longest)
+}
+
+// skew is by how much the clocks of nodes may differ.
+const skew = 10 * time.Minute
+
+// stayText says why the leadership stays on the present node for some time. It returns "" if this time is over, or if
+// it seems to begin in the future, because a clock was wrong.
+func stayText(s catalog.Beside, now time.Time) string {
+	left := s.For - now.Sub(s.Kept)
+	if s.Kept.IsZero() || left <= 0 || left > s.For+skew {
+		return ""
+	}
+	spelt := config.Spell(max(left.Round(time.Minute), time.Minute))
+	if s.Chosen {
+		return "an admin has named the leader, which holds for another " + spelt + " (pmsapp leader beside on ends " +
+			"that)"
+	}
+	return "the leadership has moved by itself lately, or has tried to, and stays for another " + spelt
 }

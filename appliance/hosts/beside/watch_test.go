@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/target"
@@ -68,42 +67,6 @@ func TestStayText(t *testing.T) {
 	} {
 		if got := stayText(c.stay, now); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
-		}
-	}
-}
-
-func TestUnsettled(t *testing.T) {
-	for want, change := range map[string]func(*api.Status, *[]api.Task){
-		"":                                func(*api.Status, *[]api.Task) {},
-		"witness is away":                 func(s *api.Status, _ *[]api.Task) { s.Nodes[2].State = "suspect" },
-		"node2 has not joined completely": func(s *api.Status, _ *[]api.Task) { s.Nodes[1].Voter = false },
-		"node2 is being emptied":          func(s *api.Status, _ *[]api.Task) { s.Nodes[1].Drained = true },
-		"node1 is being emptied":          func(s *api.Status, _ *[]api.Task) { s.Nodes[0].Pools[0].Drained = true },
-		"node2 has a fault: full":         func(s *api.Status, _ *[]api.Task) { s.Nodes[1].Fault = "full" },
-		"different releases":              func(s *api.Status, _ *[]api.Task) { s.Nodes[2].Version = "0.9" },
-		"hosts cannot use vm1":            func(s *api.Status, _ *[]api.Task) { s.Volumes[0].Served = false },
-		"vm1 on node2 is not complete": func(s *api.Status, _ *[]api.Task) {
-			s.Volumes[0].Replicas[1].State = "resync"
-		},
-		"vm1 on node1 is not complete": func(s *api.Status, _ *[]api.Task) { s.Volumes[0].Replicas[0].Missed = 1 },
-		"a scrub of vm1 is under way": func(_ *api.Status, all *[]api.Task) {
-			*all = []api.Task{{Kind: api.TaskScrub, Volume: "vm1"}}
-		},
-		"a drill is under way": func(s *api.Status, _ *[]api.Task) {
-			s.Volumes = append(s.Volumes, api.Volume{Name: "pmsapp-drill-1800000000-share", Share: true, Size: 64 << 20,
-				Served: true})
-		},
-	} {
-		s := api.Status{Volumes: []api.Volume{{Name: "vm1", Served: true, Replicas: []api.Replica{
-			{Node: "node1", State: "in sync"}, {Node: "node2", State: "in sync"}}}}}
-		for _, name := range []string{"node1", "node2", "witness"} {
-			s.Nodes = append(s.Nodes, api.Node{Name: name, State: "alive", Voter: true, Version: "1.0",
-				Pools: []api.Pool{{}}})
-		}
-		var tasks []api.Task
-		change(&s, &tasks)
-		if got := unsettled(s, tasks); !strings.Contains(got, want) || (got == "") != (want == "") {
-			t.Errorf("%q, want %q", got, want)
 		}
 	}
 }

@@ -38,6 +38,7 @@ var ErrBusy = errors.New("another drill is under way")
 type canaries struct {
 	client     *api.Client
 	lun, share string // the volumes' names; empty: not made
+	login      initiator.DiskConfig
 	disk       *initiator.Disk
 	nfs        *nfsclient.Client
 	file       *file // the file in the share; nil: no node serves shares
@@ -64,6 +65,13 @@ func madeAt(v api.Volume) (time.Time, bool) {
 		return time.Time{}, false
 	}
 	return time.Unix(seconds, 0), true
+}
+
+// IsCanary tells whether a drill has made a volume. Then a drill is under way, or one was killed, whose canaries stay
+// until the next one begins.
+func IsCanary(v api.Volume) bool {
+	_, is := madeAt(v)
+	return is
 }
 
 // firstDrill is a time before the first drill, in seconds since 1970. A smaller number in a volume's name was chosen
@@ -120,9 +128,9 @@ func makeCanaries(ctx context.Context, c *api.Client, now time.Time, timeouts in
 	if err != nil {
 		return k, fmt.Errorf("exporting the canary: %w", err)
 	}
-	k.disk, err = initiator.OpenDisk(ctx, initiator.DiskConfig{Portals: lun.Portals, Initiator: k.isInitiator,
-		Target: lun.Target, LUN: int(lun.Number), Timeouts: timeouts, Log: slog.New(slog.DiscardHandler)})
-	if err != nil {
+	k.login = initiator.DiskConfig{Portals: lun.Portals, Initiator: k.isInitiator,
+		Target: lun.Target, LUN: int(lun.Number), Timeouts: timeouts, Log: slog.New(slog.DiscardHandler)}
+	if k.disk, err = initiator.OpenDisk(ctx, k.login); err != nil {
 		return k, fmt.Errorf("this machine cannot log in to a LUN of the cluster, at any of %s: %w",
 			strings.Join(lun.Portals, ", "), err)
 	}

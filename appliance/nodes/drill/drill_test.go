@@ -54,51 +54,6 @@ func TestStop(t *testing.T) {
 	}
 }
 
-// healthy returns the status of a cluster in which any node may fail.
-func healthy() api.Status {
-	node := func(name, role string) api.Node { return api.Node{Name: name, Role: role, State: "alive", Voter: true} }
-	return api.Status{Leader: "a", Nodes: []api.Node{node("a", "storage"), node("b", "storage"), node("w", "witness")},
-		Volumes: []api.Volume{{Name: "v", Served: true, Wanted: 2, Replicas: []api.Replica{
-			{Node: "a", State: "in sync"}, {Node: "b", State: "in sync"}}}}}
-}
-
-func TestRefusals(t *testing.T) {
-	for _, kind := range []string{Process, Hang, HandOver} {
-		if r := Refusals(kind, healthy(), true); len(r) > 0 {
-			t.Errorf("%s: %q", kind, r)
-		}
-	}
-	for name, c := range map[string]struct {
-		kind   string
-		change func(*api.Status)
-		alone  bool
-		want   string
-	}{
-		"a node is away": {Hang, func(s *api.Status) { s.Nodes[2].State = "dead" }, false, "w does not answer"},
-		"two voters":     {Hang, func(s *api.Status) { s.Nodes = s.Nodes[:2] }, false, "would be no quorum"},
-		"no heir": {HandOver, func(s *api.Status) { s.Nodes[1].Role = "witness" }, false,
-			"no other storage node"},
-		"no leader": {Hang, func(s *api.Status) { s.Leader = "" }, false, "no node leads"},
-		"a resync": {Hang, func(s *api.Status) { s.Volumes[0].Replicas[1].State = "resync" }, false,
-			"has 1 of 2"},
-		"a replica is missing": {Hang, func(s *api.Status) { s.Volumes[0].Wanted = 3 }, false, "has 2 of 3"},
-		"not served":           {HandOver, func(s *api.Status) { s.Volumes[0].Served = false }, false, "is not served"},
-		"the only replica": {Hang, func(s *api.Status) {
-			s.Volumes[0].Wanted, s.Volumes[0].Replicas = 1, s.Volumes[0].Replicas[:1]
-		}, false, "its only replica on a"},
-		"nobody starts it again": {Process, func(*api.Status) {}, true, "no service manager"},
-	} {
-		s := healthy()
-		c.change(&s)
-		if r := Refusals(c.kind, s, !c.alone); len(r) == 0 || !strings.Contains(strings.Join(r, "\n"), c.want) {
-			t.Errorf("%s: %q", name, r)
-		}
-	}
-	if why, hint := Known(Link); why == "" || !strings.Contains(hint, "--by-hand") {
-		t.Error(why, hint)
-	}
-}
-
 // TestMadeAt: a drill deletes for good what an earlier drill has left behind, and nothing else.
 func TestMadeAt(t *testing.T) {
 	lun := &api.LUN{Initiators: []string{initiatorName + "abc"}}
@@ -123,6 +78,27 @@ func TestMadeAt(t *testing.T) {
 	} {
 		if _, ok := madeAt(v); ok {
 			t.Errorf("%+v would be deleted", v)
+		}
+	}
+}
+
+// TestKnown: a drill that cuts a link has to be done by hand.
+func TestKnown(t *testing.T) {
+	if why, hint := Known(Link); why == "" || !strings.Contains(hint, "--by-hand") {
+		t.Error(why, hint)
+	}
+}
+
+// TestManaged: if somebody has typed pmsapp serve into a shell, no service manager starts it again, even if the shell
+// itself runs in a service.
+func TestManaged(t *testing.T) {
+	for _, c := range []struct {
+		invocation, started string
+		want                bool
+	}{{"", "", false}, {"a", "", true}, {"a", "7", true}, {"a", "8", false}} {
+		env := map[string]string{"INVOCATION_ID": c.invocation, "SYSTEMD_EXEC_PID": c.started}
+		if IsManaged(func(k string) string { return env[k] }, 7) != c.want {
+			t.Errorf("%+v", c)
 		}
 	}
 }

@@ -74,9 +74,22 @@ func Run(ctx context.Context, cfg Config) (r api.DrillResult, err error) {
 		return r, err
 	}
 	r = api.DrillResult{Kind: cfg.Kind, From: plan.Leader, Profile: plan.Profile}
+	var was ways
+	if was.status, err = c.Status(ctx, false); err != nil {
+		return r, err
+	}
+	was.loginWorks = k.canLogIn(ctx, was.status.Virtual)
 	if err := k.exercise(ctx, cfg, &r); err != nil {
 		return r, err
 	}
+	lost, err := awaitWays(ctx, was, time.Duration(plan.Limit*float64(time.Second)), func() (ways, error) {
+		s, err := c.Status(ctx, false)
+		return ways{status: s, loginWorks: was.loginWorks && k.canLogIn(ctx, was.status.Virtual)}, err
+	})
+	if err != nil {
+		return r, err
+	}
+	r.Why = cmp.Or(r.Why, lost)
 	judge(&r, plan)
 	return r, c.DrillDone(ctx, r)
 }

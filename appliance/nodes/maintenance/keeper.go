@@ -50,8 +50,8 @@ func (k *Keeper) BeginMaintenance(ctx context.Context, request, name string, m a
 		return err
 	}
 	f := k.cfg.Facts(ctx)
-	if err := Refusal(f, node.ID); err != nil {
-		return err
+	if why := health.Readiness(f, node.ID, health.Maintain).Refusals; len(why) > 0 {
+		return api.Errorf(api.ErrConflict, why[0].Todo, "%s", why[0].Text)
 	}
 	if n, _ := f.Node(node.ID); n.Machine != nil {
 		begin.Started = n.Machine.Started

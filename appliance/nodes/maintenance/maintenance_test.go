@@ -76,7 +76,8 @@ func TestRefusal(t *testing.T) {
 		"the witness is dead":  {func(s *site) { s.Nodes[2].State = health.Dead }, "cannot count on w"},
 		"gossip is late":       {func(s *site) { s.Nodes[2].Machine = nil }, "cannot count on w"},
 		"a state disk is full": {func(s *site) { s.Nodes[2].Machine.Full = true }, "cannot count on w"},
-		"only a witness stays": {func(s *site) { s.Nodes, s.Votes = s.Nodes[1:], 2 }, "no node could lead"},
+		"only a witness stays": {func(s *site) { s.Nodes, s.Votes, s.Leader = s.Nodes[1:], 2, nodeID('b') },
+			"no node could lead"},
 		"the other is behind":  {func(s *site) { s.behind(0) }, "only good copy of vm1"},
 		"the other pool fails": {func(s *site) { s.Nodes[0].Pools[0].State = health.PoolFailed }, "only good copy"},
 		"the next leader has no virtual address": {func(s *site) {
@@ -85,8 +86,8 @@ func TestRefusal(t *testing.T) {
 	} {
 		s, got := newSite(), ""
 		c.change(s)
-		if err := Refusal(s.facts(), nodeID('b')); err != nil {
-			got = err.Error()
+		if why := health.Readiness(s.facts(), nodeID('b'), health.Maintain).Refusals; len(why) > 0 {
+			got = why[0].Text
 		}
 		if !says(got, c.want) {
 			t.Errorf("%s: %q instead of %q", name, got, c.want)

@@ -28,7 +28,7 @@ func Show(f health.Facts, canSpareVote func(ids.Node) bool) *api.Maintenance {
 	m.StopWaits, m.WholeWaits = stopWaits(f, n, canSpareVote(n.ID)), wholeWaits(f, n)
 	m.MayStop, m.Whole = m.StopWaits == "", m.WholeWaits == ""
 	switch {
-	case !answers(n):
+	case !n.Answers():
 		m.Text = n.Name + " is in maintenance, and is away."
 	case m.Whole:
 		m.Text = fmt.Sprintf("%s is back from its maintenance, and has all its data: type pmsapp node maintenance %s "+
@@ -45,8 +45,8 @@ func Show(f health.Facts, canSpareVote func(ids.Node) bool) *api.Maintenance {
 
 // stopWaits returns the first reason why a node may not be shut down, or "".
 func stopWaits(f health.Facts, n health.Node, isVoteSpare bool) string {
-	if why, _ := needed(f, n); why != "" {
-		return why
+	if why := health.Readiness(f, n.ID, health.Maintain).Refusals; len(why) > 0 {
+		return why[0].Text
 	}
 	st := f.State
 	var served, moving, copied []string
@@ -56,7 +56,7 @@ func stopWaits(f health.Facts, n health.Node, isVoteSpare bool) string {
 			served = append(served, v.Name)
 		case v.IsChangingServer():
 			moving = append(moving, v.Name)
-		case answers(n) && hasLastSnapshot(st, c, n.ID):
+		case n.Answers() && hasLastSnapshot(st, c, n.ID):
 			copied = append(copied, v.Name)
 		}
 	}
@@ -97,13 +97,13 @@ func isWholeElsewhere(x catalog.Snapshot, v catalog.Volume, n ids.Node) bool {
 
 // hasRestarted tells whether a node runs as another process than when its maintenance began.
 func hasRestarted(f health.Facts, n health.Node) bool {
-	return answers(n) && !n.Machine.Started.Equal(f.State.Window.Started)
+	return n.Answers() && !n.Machine.Started.Equal(f.State.Window.Started)
 }
 
 // wholeWaits returns the first thing that a node lacks after its restart, or "".
 func wholeWaits(f health.Facts, n health.Node) string {
 	switch {
-	case !answers(n):
+	case !n.Answers():
 		return n.Name + " does not answer"
 	case !hasRestarted(f, n):
 		return n.Name + " has not been restarted"

@@ -1,0 +1,52 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+)
+
+// readiness asks the leader whether a command may be carried out now. s is the status of a moment ago. It is judged
+// here only if there is no leader, or if the leader's release does not know the question.
+func readiness(ctx context.Context, c *api.Client, s api.Status, w api.WhatIf) (api.Readiness, error) {
+	if s.Leader == "" {
+		return olderReadiness(s, w), nil
+	}
+	effect, err := c.WhatIf(ctx, w)
+	switch {
+	case err == nil && effect.Readiness != nil:
+		return *effect.Readiness, nil
+	case err == nil || errors.Is(err, api.ErrInvalid) || errors.Is(err, api.ErrNotFound):
+		return olderReadiness(s, w), nil
+	}
+	return api.Readiness{}, err
+}
+
+// refusal returns the first reason against a command, or "" if there is none.
+func refusal(r api.Readiness) string {
+	if len(r.Refusals) == 0 {
+		return ""
+	}
+	return r.Refusals[0].Text
+}
+
+// restartStops says what stops while a node is restarted: everything, or the volumes whose only copy is there. A
+// volume may have one copy by choice, or because no other node has room.
+func restartStops(r api.Readiness) (text []string) {
+	for _, o := range r.Cautions {
+		switch o.Kind {
+		case api.ObstacleNoMajority:
+			text = append(text, fmt.Sprintf("While %s is restarted everything stops.", o.Node))
+		case api.ObstacleOnlyCopy:
+			text = append(text, fmt.Sprintf("While %s is restarted hosts that use %s wait: no other node has a copy.",
+				o.Node, and(o.Volumes)))
+		case api.ObstacleAddressLost:
+			text = append(text, fmt.Sprintf("While %s is restarted hosts may lose their storage: %s.", o.Node, o.Cause))
+		case api.ObstacleMaintenance:
+			text = append(text, o.Node+" is in maintenance: restart no other node until that has ended.")
+		}
+	}
+	return text
+}

@@ -1,0 +1,109 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// This file finds the obstacles of Readiness that would arise: what stops without a node, and what hosts lose when
+// another node leads.
+
+// stopsWithout finds what stops while a node is away. It does not count on other nodes that have not just answered,
+// because gossip takes seconds to notice a death. spareVote says that the node hands its vote over if there are two.
+func (f Facts) stopsWithout(n Node, spareVote bool) []Obstacle {
+	var silent []string
+	f.Nodes = slices.Clone(f.Nodes)
+	for i, o := range f.Nodes {
+		switch {
+		case o.ID == n.ID:
+			f.Nodes[i].Votes = o.Votes && !(spareVote && f.Votes == 2)
+		case !o.Answers():
+			f.Nodes[i].State, silent = Dead, append(silent, o.Name)
+		case o.Faulty():
+			silent = append(silent, o.Name)
+		}
+	}
+	now := f.Outlook()
+	then := now.Dead(n.Name)
+	if then.Look().Leaderless {
+		return []Obstacle{f.noMajority(n, silent)}
+	}
+	stops := now.Stops(then)
+	if len(stops) == 0 {
+		return nil
+	}
+	return []Obstacle{{Kind: OnlyCopy, Node: n.Name, Volumes: stops,
+		Text: fmt.Sprintf("%s has the only good copy of %s, whose hosts would wait", n.Name, say.Names(stops)),
+		Todo: "pmsapp cluster wait ends when the other copies are in sync; a volume with one replica needs another: " +
+			"pmsapp volume replica add " + say.Word(stops[0])}}
+}
+
+// noMajority says that nobody could lead without n. silent names the other nodes whose votes do not help.
+func (f Facts) noMajority(n Node, silent []string) Obstacle {
+	o := Obstacle{Kind: NoMajority, Node: n.Name,
+		Text: fmt.Sprintf("without %s no node could lead, and all hosts would wait", n.Name)}
+	switch {
+	case len(silent) > 0:
+		o.Text += ": the cluster cannot count on " + say.Names(silent)
+		o.Todo = "pmsapp status tells what is wrong; pmsapp cluster wait ends when all nodes are there"
+	case f.StorageNodes() > 1:
+		o.Todo = "add a witness: pmsapp join --witness"
+	default:
+		o.Todo = "join another storage node (pmsapp node token), or stop the guests and type pmsapp cluster shutdown"
+	}
+	return o
+}
+
+// successors returns the storage nodes that may follow the leader. Any of them can be elected. But if the leader
+// chooses, it passes over those that are being drained or are in maintenance.
+func (f Facts) successors(chosen bool) []Node {
+	return slices.DeleteFunc(slices.Clone(f.Nodes), func(n Node) bool {
+		return n.ID == f.Leader || n.Role != Storage || chosen && (n.Draining || f.State.InMaintenance(n.ID))
+	})
+}
+
+// succession finds what goes wrong when one of some nodes is to follow the leader.
+func (f Facts) succession(leader Node, successors []Node) (all []Obstacle) {
+	canLead := func(n Node) bool { return n.Answers() && n.Votes && !n.Faulty() && !n.Machine.GivesWay }
+	if !slices.ContainsFunc(successors, canLead) {
+		o := Obstacle{Kind: NoSuccessor, Node: leader.Name, Text: "no other storage node could take over",
+			Todo: "pmsapp status tells how the nodes are"}
+		for _, n := range successors {
+			if n.Answers() && n.Machine.GivesWay {
+				o.Text += fmt.Sprintf(", and %s gives way because of a fault in its network", n.Name)
+			}
+		}
+		all = append(all, o)
+	}
+	for _, next := range successors {
+		if why := misfit(leader, next, len(f.State.Shares) > 0); why != "" && next.State == Alive {
+			all = append(all, Obstacle{Kind: AddressLost, Node: leader.Name, Cause: why,
+				Text: fmt.Sprintf("hosts would lose their storage if %s led: %s", next.Name, why),
+				Todo: "mend that in pmsapp.toml, and restart the node that was changed"})
+		}
+	}
+	return all
+}
+
+// wrongSuccessor finds why a node should not be named as the next leader. A node that is being drained keeps the
+// leadership only if every other storage node that runs is being drained, too.
+func (f Facts) wrongSuccessor(next Node) []Obstacle {
+	takesIt := func(n Node) bool { return n.ID != next.ID && n.Role == Storage && !n.Draining && n.State == Alive }
+	o := Obstacle{Kind: WrongSuccessor, Node: next.Name}
+	switch {
+	case next.Role == Witness:
+		o.Text = next.Name + " is a witness: it never serves"
+		o.Todo = "name a storage node: pmsapp node list shows them"
+	case next.Draining && slices.ContainsFunc(f.Nodes, takesIt):
+		o.Text = next.Name + " is being drained, so it would hand the leadership on at once, and hosts would wait twice"
+		o.Todo = fmt.Sprintf("pmsapp node drain %s --cancel ends that", next.Name)
+	case f.State.InMaintenance(next.ID):
+		o.Text = next.Name + " is in maintenance, so it would hand the leadership on at once"
+		o.Todo = fmt.Sprintf("pmsapp node maintenance %s --end ends that", next.Name)
+	default:
+		return nil
+	}
+	return []Obstacle{o}
+}

@@ -1,0 +1,41 @@
+package drill
+
+import (
+	"fmt"
+	"strconv"
+)
+
+// These are the kinds of failures.
+const (
+	Process  = "process"   // the leader's process is killed, and restarted by its service manager
+	Hang     = "hang"      // the leader's process is stopped for a while, and then goes on
+	HandOver = "hand-over" // the leader hands over in order
+	Link     = "link"      // the leader's network is cut off; this can only be done by hand
+)
+
+// Known returns why a drill of this kind cannot be carried out, with what to do instead. why is "" if it can.
+func Known(kind string) (why, hint string) {
+	switch kind {
+	case Process, Hang, HandOver:
+		return "", ""
+	case Link:
+		return "a node that cuts its own link could not be told to mend it",
+			"pull the cable of the leader, or switch its port off, while pmsapp drill --by-hand measures"
+	}
+	return fmt.Sprintf("there is no drill %.40q", kind), "there are process, hang, link and hand-over"
+}
+
+// Fail makes this process fail. kind is Process or Hang.
+func Fail(kind string) error {
+	if kind == Process {
+		return Die()
+	}
+	return Stop(HangFor)
+}
+
+// IsManaged tells whether a service manager has started this very process, not only a shell in which it was typed
+// (systemd.exec(5)). Releases of systemd before 248 do not say which process they have started.
+func IsManaged(env func(string) string, pid int) bool {
+	started := env("SYSTEMD_EXEC_PID")
+	return env("INVOCATION_ID") != "" && (started == "" || started == strconv.Itoa(pid))
+}

@@ -1,0 +1,79 @@
+package drill
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/replication/initiator"
+)
+
+// The canary logs in at any portal that works, whereas many hosts know only one. So its writes do not prove that hosts
+// have their storage. This file compares the ways of hosts before and after the failover.
+
+// ways is what is known at one moment of how hosts reach their storage.
+type ways struct {
+	loginWorks bool // this machine can log in at the virtual portal that hosts had when the drill began
+	status     api.Status
+}
+
+// loginLimit is how long one attempt to log in at the virtual portal may take.
+const loginLimit = 3 * time.Second
+
+// canLogIn tells whether a host that knows only one portal can read the canary.
+func (k *canaries) canLogIn(ctx context.Context, portal string) bool {
+	if portal == "" {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, loginLimit)
+	defer cancel()
+	cfg := k.login
+	cfg.Portals = []string{portal}
+	d, err := initiator.OpenDisk(ctx, cfg)
+	if err != nil {
+		return false
+	}
+	defer d.Close()
+	return d.ReadAt(ctx, make([]byte, BlockSize), 0) == nil
+}
+
+// lostWay says which way to their storage hosts had before the drill, and do not have now. It is empty if there is
+// none.
+func lostWay(was, is ways) string {
+	isStranded := func(a api.Alert) bool {
+		_, _, ok := warning.HostPath.In(a)
+		return ok
+	}
+	switch {
+	case was.loginWorks && !is.loginWorks:
+		return fmt.Sprintf("hosts cannot log in at the virtual address %s since %s leads", was.status.Virtual,
+			is.status.Leader)
+	case was.status.Bound && !is.status.Bound:
+		return fmt.Sprintf("%s does not have the virtual address %s", is.status.Leader, was.status.Virtual)
+	}
+	if i := slices.IndexFunc(is.status.Alerts, isStranded); i >= 0 &&
+		!slices.ContainsFunc(was.status.Alerts, isStranded) {
+		return is.status.Alerts[i].Text
+	}
+	return ""
+}
+
+// awaitWays waits until hosts reach their storage as they did before the drill. If they do not within the limit, it
+// says why.
+func awaitWays(ctx context.Context, was ways, limit time.Duration, look func() (ways, error)) (string, error) {
+	for until := time.Now().Add(limit); ; {
+		is, err := look()
+		if err != nil {
+			return "", err
+		}
+		if why := lostWay(was, is); why == "" || !time.Now().Before(until) {
+			return why, nil
+		}
+		if err := pause(ctx, 200*time.Millisecond); err != nil {
+			return "", err
+		}
+	}
+}

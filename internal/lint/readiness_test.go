@@ -1,0 +1,72 @@
+package lint
+
+import (
+	"go/ast"
+	"path"
+	"slices"
+	"testing"
+)
+
+// askers has the ways by which the commands reach health.Readiness: each function has to use the next name. The command
+// line asks by GET /v1/what-if, which nodes.Readiness answers.
+var askers = map[string][][]string{
+	"node maintenance": {{"nodes/maintenance", "BeginMaintenance", "health.Readiness"},
+		{"nodes/maintenance", "Show", "stopWaits", "health.Readiness"}, {"cli", "end", "readiness"}},
+	"leader transfer": {{"nodes", "Transfer", "health.Readiness"}, {"cli", "consent", "readiness"}},
+	"drill":           {{"nodes", "Drill", "PlanDrill", "planDrill", "drillRefusals", "health.Readiness"}},
+	"leader beside": {{"hosts/beside", "Beside", "whereToLead", "health.Readiness"},
+		{"hosts/beside", "lookAtHosts", "whereToLead"}},
+	"cluster wait":  {{"cli", "look", "readiness", "WhatIf"}},
+	"upgrade check": {{"cli", "mayRestart", "readiness", "WhatIf"}},
+	"what-if":       {{"admin", "WhatIf", "Readiness"}, {"nodes", "Readiness", "health.Readiness"}},
+}
+
+// TestCommandsAskReadiness: one rule says whether a node may fail, restart or hand over now, and all commands ask it.
+func TestCommandsAskReadiness(t *testing.T) {
+	for command, ways := range askers {
+		for _, way := range ways {
+			uses := namesUsed(t, "appliance/"+way[0])
+			for i := 1; i+1 < len(way); i++ {
+				if !slices.Contains(uses[way[i]], way[i+1]) {
+					t.Errorf("%s: %s.%s does not use %s", command, path.Base(way[0]), way[i], way[i+1])
+				}
+			}
+		}
+	}
+}
+
+// TestOlderRulesStayApart: the command line judges a status by itself only if the leader cannot answer.
+func TestOlderRulesStayApart(t *testing.T) {
+	only := map[string]string{"olderReadiness": "readiness", "lacking": "olderReadiness",
+		"firstAbsent": "olderReadiness", "lostAddress": "olderReadiness"}
+	for user, names := range namesUsed(t, "appliance/cli") {
+		for _, name := range names {
+			if allowed, isRule := only[name]; isRule && user != allowed {
+				t.Errorf("cli.%s uses %s: ask the leader by the function readiness", user, name)
+			}
+		}
+	}
+}
+
+// namesUsed returns what the functions and methods of a package call, by their names. A call of x.F counts as "F" and
+// as "x.F".
+func namesUsed(t *testing.T, dir string) map[string][]string {
+	uses := map[string][]string{}
+	eachFileIn(t, dir, func(_ string, file *ast.File) {
+		for _, d := range file.Decls {
+			f, ok := d.(*ast.FuncDecl)
+			if !ok {
+				continue
+			}
+			for n := range ast.Preorder(f) {
+				if call, ok := n.(*ast.CallExpr); ok {
+					uses[f.Name.Name] = append(uses[f.Name.Name], lastName(call.Fun))
+					if s, ok := call.Fun.(*ast.SelectorExpr); ok {
+						uses[f.Name.Name] = append(uses[f.Name.Name], lastName(s.X)+"."+s.Sel.Name)
+					}
+				}
+			}
+		}
+	})
+	return uses
+}

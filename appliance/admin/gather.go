@@ -43,6 +43,7 @@ func (b *Backend) gather(ctx context.Context) health.Facts {
 		work.Go(func() { paths = b.Survey(ctx) })
 		said = b.said.get(st, func() answers { return b.askAll(ctx) })
 		work.Wait()
+		f.HeldUp = b.replacer.HeldUp(st)
 		f.Stranded, f.HomeFaults = strandings(st, paths), b.Homes.Faults()
 	} else {
 		said = answers{pools: map[ids.Node][]api.Pool{self: b.ownPools()},

@@ -18,6 +18,7 @@ func taskSources(s *subjects) []task.Source {
 		maintenance.Tasks,
 		nodes.Tasks,
 		encryption.Tasks,
+		s.replacer.Tasks,
 	}
 }
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -17,14 +18,37 @@ const emptyPause = time.Second
 // emptied says what a command empties: one pool of a node or, if pool is empty, all pools of that node.
 type emptied struct{ node, pool string }
 
-// goesOn says what happens after the command was interrupted, and how to cancel it.
-func (w emptied) goesOn() string {
+// goesOn says what happens after the command was interrupted, and how to cancel it. finishes is Emptying.Finishes.
+func (w emptied) goesOn(finishes bool) string {
 	from, cancel := w.node, "node drain "+w.node
 	if w.pool != "" {
 		from, cancel = w.pool+" on "+w.node, "pool evacuate "+w.node+" "+say.Word(w.pool)
 	}
+	if finishes {
+		return fmt.Sprintf("replicas go on moving away from %s, and the leader removes it when it is empty. pmsapp "+
+			"task list tells how far that is, and pmsapp %s --cancel ends it", from, cancel)
+	}
 	return fmt.Sprintf("replicas go on moving away from %s. Repeat the command to wait for them again. "+
 		"pmsapp %s --cancel lets those stay that are still there", from, cancel)
+}
+
+// finishing makes a call that asks the leader to finish, if finish is set. An older leader is asked again without that.
+func finishing(finish bool, call func(finish bool) (api.Emptying, error)) (api.Emptying, error) {
+	out, err := call(finish)
+	if finish && isUnknownField(err) {
+		return call(false)
+	}
+	return out, err
+}
+
+func isUnknownField(err error) bool {
+	var told *api.Error
+	return errors.As(err, &told) && told.Reason == string(api.ReasonUnknownField)
+}
+
+// tellLeaderGoesOn prints that the leader takes the remaining steps.
+func (w emptied) tellLeaderGoesOn(to io.Writer) {
+	fmt.Fprintf(to, "The command has begun: %s.\n", w.goesOn(true))
 }
 
 // empty repeats a call until no replica is left in the pool or node, or only replicas that stay because no other node
@@ -32,18 +56,21 @@ func (w emptied) goesOn() string {
 // replicas are left, and what they wait for. A person at a terminal also learns that an interrupt ends the command
 // alone.
 func (e *env) empty(c *api.Client, what emptied, once bool, call func() (api.Emptying, error)) (api.Emptying, error) {
-	left, told, begun := -1, "", false
+	left, told, begun, finishes := -1, "", false, false
 	var fewer, again, purged []string // of all calls
 	for {
 		out, err := call()
+		if err == nil {
+			finishes = out.Finishes
+		}
 		fewer, again = union(fewer, out.Fewer), union(again, out.OtherPool)
 		purged = union(purged, out.Purged)
 		out.Fewer, out.OtherPool, out.Purged = fewer, again, purged
 		if err != nil && begun && e.ctx.Err() != nil {
-			return out, fmt.Errorf("interrupted: %s", what.goesOn())
+			return out, fmt.Errorf("interrupted: %s", what.goesOn(finishes))
 		}
 		if err != nil && begun {
-			fmt.Fprintf(e.Err, "The command has begun, and cannot go on: %s.\n", what.goesOn())
+			fmt.Fprintf(e.Err, "The command has begun, and cannot go on: %s.\n", what.goesOn(finishes))
 		}
 		if err != nil || out.Done {
 			return out, err
@@ -59,7 +86,7 @@ func (e *env) empty(c *api.Client, what emptied, once bool, call func() (api.Emp
 		}
 		if !begun && !e.JSON && e.asker() != nil {
 			fmt.Fprintf(e.Err, "This command waits until all replicas have moved. If you end it with Ctrl-C, %s.\n",
-				what.goesOn())
+				what.goesOn(finishes))
 		}
 		begun = true
 		if out.Left != left && !e.JSON {
@@ -69,7 +96,7 @@ func (e *env) empty(c *api.Client, what emptied, once bool, call func() (api.Emp
 		select {
 		case <-time.After(emptyPause):
 		case <-e.ctx.Done():
-			return out, fmt.Errorf("interrupted: %s", what.goesOn())
+			return out, fmt.Errorf("interrupted: %s", what.goesOn(finishes))
 		}
 	}
 }

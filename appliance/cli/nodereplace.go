@@ -13,16 +13,23 @@ type nodeReplaceCmd struct {
 	New    string `arg:"" help:"The node that gets its replicas."`
 	Keep   bool   `help:"Only move the replicas: the old node stays in the cluster, drained."`
 	NoWait bool   `help:"Begin, and do not wait until all replicas have moved. The same command ends it later."`
+	Detach bool   `help:"Begin, and let the leader finish it."`
 	Yes    bool   `help:"Delete replicas for which no other node has room: their volumes have a copy less. Purge volumes in the trash whose last copy cannot be saved."`
 }
 
 func (cmd nodeReplaceCmd) Run(e *env) error {
-	w := api.ReplaceNode{By: cmd.New, Yes: cmd.Yes, Remove: !cmd.Keep}
+	if cmd.Keep && cmd.Detach {
+		return usageError{error: errors.New("--detach has the leader remove the node; use --no-wait with --keep")}
+	}
+	what, finish := emptied{node: cmd.Old}, cmd.Detach || !cmd.NoWait && !cmd.Keep
 	return e.call(func(c *api.Client) error {
-		out, err := e.replace(c, emptied{node: cmd.Old}, cmd.NoWait, func() (api.Emptying, error) {
-			out, err := c.ReplaceNode(e.ctx, cmd.Old, w)
-			if told := (*api.Error)(nil); errors.As(err, &told) && told.Reason == string(api.ReasonUnknownField) {
-				return c.ReplaceNode(e.ctx, cmd.Old, api.ReplaceNode{By: w.By, Yes: w.Yes}) // the leader is older
+		out, err := e.replace(c, what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
+			out, err := finishing(finish, func(finish bool) (api.Emptying, error) {
+				return c.ReplaceNode(e.ctx, cmd.Old, api.ReplaceNode{By: cmd.New, Yes: cmd.Yes, Remove: !cmd.Keep,
+					Finish: finish})
+			})
+			if isUnknownField(err) { // the leader is too old to remove the node
+				return c.ReplaceNode(e.ctx, cmd.Old, api.ReplaceNode{By: cmd.New, Yes: cmd.Yes})
 			}
 			return out, err
 		})
@@ -41,8 +48,11 @@ func (cmd nodeReplaceCmd) Run(e *env) error {
 			case len(out.Stays) > 0:
 				fmt.Fprintf(w, "To do without %s all the same: pmsapp node remove %s. It says what to do first.\n",
 					cmd.Old, cmd.Old)
-			default:
+			case !out.Finishes:
 				fmt.Fprintf(w, "The same command tells how far it is, and ends the replacement.\n")
+			}
+			if out.Finishes {
+				what.tellLeaderGoesOn(w)
 			}
 		})
 	})

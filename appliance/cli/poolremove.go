@@ -13,14 +13,17 @@ type poolRemoveCmd struct {
 	Node   string `arg:"" help:"The node's name."`
 	Path   string `arg:"" help:"The pool's path."`
 	NoWait bool   `help:"Begin, and do not wait until it is empty. The same command ends it later."`
+	Detach bool   `help:"Begin, and let the leader finish it."`
 	Yes    bool   `help:"Delete replicas for which no other node has room: their volumes have a copy less."`
 }
 
 func (cmd poolRemoveCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
-		begun := false
-		out, err := e.empty(c, emptied{cmd.Node, cmd.Path}, cmd.NoWait, func() (api.Emptying, error) {
-			out, err := c.RemovePool(e.ctx, cmd.Node, api.RemovePool{Pool: cmd.Path, Yes: cmd.Yes})
+		what, begun := emptied{cmd.Node, cmd.Path}, false
+		out, err := e.empty(c, what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
+			out, err := finishing(cmd.Detach || !cmd.NoWait, func(finish bool) (api.Emptying, error) {
+				return c.RemovePool(e.ctx, cmd.Node, api.RemovePool{Pool: cmd.Path, Yes: cmd.Yes, Finish: finish})
+			})
 			if begun && errors.Is(err, api.ErrNotFound) { // an earlier call removed it; its answer was lost
 				return api.Emptying{Done: true}, nil
 			}
@@ -33,6 +36,9 @@ func (cmd poolRemoveCmd) Run(e *env) error {
 		return e.show(out, func(w io.Writer) {
 			tellEmptying(w, cmd.Path+" on "+cmd.Node, out)
 			switch {
+			case out.Finishes:
+				fmt.Fprintf(w, "%s is still a pool. ", cmd.Path)
+				what.tellLeaderGoesOn(w)
 			case !out.Done && len(out.Fewer) > 0:
 				fmt.Fprintf(w, "%s is still a pool, and is being emptied. The same command removes it when it is "+
 					"empty. If you did not mean it: pmsapp pool evacuate %s %s --cancel keeps the pool, and the "+

@@ -13,6 +13,7 @@ type poolReplaceCmd struct {
 	Old    string  `arg:"" help:"The path of the pool that is to go; its disk may be dead."`
 	New    *string `arg:"" optional:"" help:"An empty directory, a blank block device or another pool on that node. Without it, the pools that the cluster has get the replicas."`
 	NoWait bool    `help:"Begin, and do not wait until all copies are made. The same command ends it later."`
+	Detach bool    `help:"Begin, and let the leader finish it."`
 	Yes    bool    `help:"Purge volumes in the trash whose last copy cannot be saved."`
 }
 
@@ -24,8 +25,12 @@ func (cmd poolReplaceCmd) Run(e *env) error {
 		}
 	}
 	return e.call(func(c *api.Client) error {
-		out, err := e.replace(c, emptied{cmd.Node, cmd.Old}, cmd.NoWait, func() (api.Emptying, error) {
-			return c.ReplacePool(e.ctx, cmd.Node, w)
+		what := emptied{cmd.Node, cmd.Old}
+		out, err := e.replace(c, what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
+			return finishing(cmd.Detach || !cmd.NoWait, func(finish bool) (api.Emptying, error) {
+				w.Finish = finish
+				return c.ReplacePool(e.ctx, cmd.Node, w)
+			})
 		})
 		if err != nil {
 			return err
@@ -33,6 +38,8 @@ func (cmd poolReplaceCmd) Run(e *env) error {
 		return e.show(out, func(text io.Writer) {
 			tellEmptying(text, cmd.Old+" on "+cmd.Node, out)
 			switch {
+			case out.Finishes:
+				what.tellLeaderGoesOn(text)
 			case !out.Done:
 				fmt.Fprintf(text, "The replacement has begun. The same command goes on with it, and ends it.\n")
 			case len(out.Fewer) > 0:

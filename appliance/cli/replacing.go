@@ -96,9 +96,9 @@ func (e *env) replace(c *api.Client, what emptied, once bool, call func() (api.E
 		case err != nil && !begun:
 			return out, err
 		case e.ctx.Err() != nil && (err != nil || !out.Done):
-			return out, fmt.Errorf("interrupted: %s", what.goesOn())
+			return out, fmt.Errorf("interrupted: %s", what.goesOn(r.out.Finishes))
 		case err != nil && !errors.Is(err, api.ErrInternal):
-			fmt.Fprintf(e.Err, "The command has begun, and cannot go on: %s.\n", what.goesOn())
+			fmt.Fprintf(e.Err, "The command has begun, and cannot go on: %s.\n", what.goesOn(r.out.Finishes))
 			return out, err
 		case err != nil:
 			out = r.out
@@ -108,7 +108,7 @@ func (e *env) replace(c *api.Client, what emptied, once bool, call func() (api.E
 		lines := r.take(out, time.Now())
 		if !begun && !once && !r.isOver() && e.asker() != nil {
 			lines = slices.Insert(lines, 0, "This command waits until all is done. If you end it with Ctrl-C, "+
-				what.goesOn()+".")
+				what.goesOn(r.out.Finishes)+".")
 		}
 		for _, line := range lines {
 			if !e.JSON {
@@ -119,13 +119,17 @@ func (e *env) replace(c *api.Client, what emptied, once bool, call func() (api.E
 			return r.out, nil
 		}
 		if r.isStuck(time.Now()) {
-			return r.out, fmt.Errorf("the replacement has stood still for %v, and is not finished. %s\nMend that, and "+
-				"repeat the command", replacePatience, r.obstacle)
+			then := "and repeat the command"
+			if r.out.Finishes {
+				then = "and the leader goes on by itself"
+			}
+			return r.out, fmt.Errorf("the replacement has stood still for %v, and is not finished. %s\nMend that, %s",
+				replacePatience, r.obstacle, then)
 		}
 		select {
 		case <-time.After(emptyPause / 2):
 		case <-e.ctx.Done():
-			return r.out, fmt.Errorf("interrupted: %s", what.goesOn())
+			return r.out, fmt.Errorf("interrupted: %s", what.goesOn(r.out.Finishes))
 		}
 	}
 }

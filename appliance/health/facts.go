@@ -50,6 +50,8 @@ type Facts struct {
 	CatalogFilled float64  // how much of what a catalog can have the files of all shares take, from 0 to 1
 	// Reported has the warnings that the parts of the node find by themselves: those about schedules and receivers.
 	Reported []warning.Warning
+	// HeldUp says what keeps the removals in State from going on, by node and pool. Only the leader knows that.
+	HeldUp map[catalog.Place][]string
 	// Used has what the replicas take of their pools. Only the leader knows that.
 	Used fullpool.Used
 }

@@ -114,10 +114,12 @@ func poolsMisplaced(f Facts) (out []warning.Warning) {
 	return out
 }
 
-// draining says how many replicas are left on the nodes and pools that are being drained, and what they wait for.
+// draining says how many replicas are left on the nodes and pools that are being drained or removed, and what they
+// wait for.
 func draining(f Facts) (out []warning.Warning) {
 	for _, n := range f.Nodes {
-		if n.Draining {
+		if _, isRemoved := f.State.RemovalOf(n.ID, ids.Pool{}); n.Draining || isRemoved {
+			n.Draining = true // a node that is replaced is drained only when all its replicas have successors
 			out = append(out, warning.Draining.About(warning.Node(n.Name), f.drain(n, ids.Pool{})))
 			continue
 		}
@@ -125,6 +127,12 @@ func draining(f Facts) (out []warning.Warning) {
 			if p.Draining {
 				out = append(out, warning.Draining.About(f.subjectOf(p), f.drain(n, p.ID)))
 			}
+		}
+	}
+	for _, r := range f.State.Removals {
+		if _, isThere := f.State.Nodes[r.Node].PoolWithID(r.Pool); !r.Pool.IsZero() && !isThere {
+			out = append(out, warning.Draining.About(warning.Pool(r.Path, f.NodeName(r.Node)), warning.Drain{
+				Finishes: true, IsGone: true, HeldUp: f.HeldUp[catalog.Place{Node: r.Node, Pool: r.Pool}]}))
 		}
 	}
 	return out
@@ -153,6 +161,9 @@ func (f Facts) drain(n Node, pool ids.Pool) (d warning.Drain) {
 		}
 	}
 	slices.Sort(d.Trash)
+	if _, d.Finishes = f.State.RemovalOf(n.ID, pool); d.Finishes {
+		d.HeldUp = f.HeldUp[catalog.Place{Node: n.ID, Pool: pool}]
+	}
 	return d
 }
 

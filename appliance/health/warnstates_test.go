@@ -247,6 +247,13 @@ func poolStates() []troubled {
 			s.volume("vm2", InSync, InSync)
 		}},
 		{"a drained node and an empty pool", func(s *site) { s.node(0).Draining, s.pool(1).Draining = true, true }},
+		{"removals that the leader finishes", func(s *site) {
+			s.volume("vm1", InSync)
+			gone := catalog.Place{Node: s.node(1).ID, Pool: ids.Pool{99}}
+			s.State.Removals = []catalog.Removal{{Node: s.node(0).ID, By: s.node(1).ID},
+				{Node: gone.Node, Pool: gone.Pool, Path: "/old", Replace: true}}
+			s.HeldUp = map[catalog.Place][]string{gone: {"/new does not work"}}
+		}},
 		{"an evacuation with volumes in the trash", func(s *site) {
 			s.pool(0).Draining = true
 			places := s.State.Volumes[s.volume("vm1", InSync, InSync).ID].Replicas

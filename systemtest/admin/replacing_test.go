@@ -97,7 +97,19 @@ func TestReplacing(t *testing.T) {
 	ok("pool", "replace", "node2", dead, second)
 	isWhole("node1", "node2")
 	ok("pool", "replace", "node2", dead, second) // a repetition finds that all is done
-	ok("pool", "replace", "node1", c.Nodes[0].Config.Pools[0], third)
+
+	// The client goes away after its first call, and then another node leads.
+	ok("resync", "pause")
+	ok("pool", "replace", "node1", c.Nodes[0].Config.Pools[0], third, "--detach")
+	if out := ok("task", "list"); !strings.Contains(out, "replacement of pool") {
+		t.Errorf("%s", out)
+	}
+	ok("leader", "transfer", "--yes")
+	ok("resync", "resume")
+	wait(t, c, "the leader to remove the old pool", func(s api.Status) bool {
+		return s.Leader != "" && len(s.Nodes[0].Pools) == 1 && s.Nodes[0].Pools[0].Path == third
+	})
+	ok("pool", "replace", "node1", c.Nodes[0].Config.Pools[0], third) // the leader was first
 	isWhole("node1", "node2")
 
 	// The volume in the trash has its only copy on node1 now. It moves, too.
@@ -109,6 +121,8 @@ func TestReplacing(t *testing.T) {
 	wait(t, c, "node2 to be missed", func(s api.Status) bool {
 		return s.Leader != "" && slices.ContainsFunc(s.Nodes, func(n api.Node) bool { return n.State == "dead" })
 	})
+	ok("node", "replace", "node2", "node1", "--detach")
+	wait(t, c, "the leader to remove node2", func(s api.Status) bool { return s.Leader != "" && len(s.Nodes) == 2 })
 	if out := ok("node", "replace", "node2", "node1"); !strings.Contains(out, "is no longer a node") {
 		t.Errorf("%s", out)
 	}

@@ -107,6 +107,10 @@ type Drain struct {
 	NoRoom  []string `json:"no_room,omitempty"` // the volumes for which no other node has room
 	Largest int64    `json:"largest,omitempty"` // the size of the largest of them, in bytes
 	Trash   []string `json:"trash,omitempty"`   // the deleted volumes that have replicas there
+
+	Finishes bool     `json:"finishes,omitempty"` // the leader removes the pool or the node when it is empty
+	IsGone   bool     `json:"gone,omitempty"`     // the pool is removed, and its replacement still makes copies
+	HeldUp   []string `json:"held_up,omitempty"`  // why the leader cannot go on, for people
 }
 
 // Draining is about a node or a pool.
@@ -114,7 +118,7 @@ var Draining = Of[Drain]{
 	Row: Row{Kind: "draining", Level: Info, Delay: 15, View: "nodes", Topic: begun, Cases: []Case{
 		{"Replicas are being moved off a node or a pool.", "Wait, or end the move with `--cancel`."}},
 		Worse: "No other node has room for a replica."},
-	severity: func(a Drain) int { return worseIf(len(a.NoRoom) > 0) },
+	severity: func(a Drain) int { return worseIf(len(a.NoRoom)+len(a.HeldUp) > 0) },
 	text: func(s Subject, a Drain) string {
 		left := fmt.Sprintf("%d replicas are left", a.Left)
 		if a.Left == 1 {
@@ -128,8 +132,16 @@ var Draining = Of[Drain]{
 			remove, drain = "pool remove "+pool, "pool evacuate "+pool
 		}
 		text += a.obstacles()
-		if a.Left == 0 {
+		switch {
+		case a.IsGone:
+			text = fmt.Sprintf("%s is removed, and its copies are being made anew", s)
+		case a.Finishes:
+			text += "; the leader removes it when it is empty"
+		case a.Left == 0:
 			text += fmt.Sprintf("; now run pmsapp %s or, if it is to stay in use, pmsapp %s --cancel", remove, drain)
+		}
+		if len(a.HeldUp) > 0 && (len(a.NoRoom) == 0 || len(a.HeldUp) > 1) { // the lack of room is told already
+			text += fmt.Sprintf(". It waits: %s; pmsapp %s --cancel ends that", strings.Join(a.HeldUp, "; "), drain)
 		}
 		return text
 	},

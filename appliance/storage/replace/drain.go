@@ -2,6 +2,7 @@ package replace
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -12,6 +13,11 @@ import (
 
 // Drain implements api.Backend.
 func (m *Manager) Drain(ctx context.Context, request, name string, w api.Drain) (api.Drained, error) {
+	end, err := m.turn(ctx, name)
+	if err != nil {
+		return api.Drained{}, err
+	}
+	defer end()
 	find := m.c.Node.StorageNode
 	if w.Cancel {
 		find = m.c.Node.Named
@@ -21,6 +27,10 @@ func (m *Manager) Drain(ctx context.Context, request, name string, w api.Drain) 
 		return api.Drained{}, err
 	}
 	pool, err := PoolOf(n, w.Pool)
+	if r, has := removalOfGone(m.c.Cluster.State(), n.ID, w.Pool); has && w.Cancel &&
+		!(site{n, pool}.isDrained(m.c.Cluster.State()) && !pool.IsZero()) { // a new pool may have its path
+		pool, err = r.Pool, nil
+	}
 	if err != nil {
 		return api.Drained{}, err
 	}
@@ -39,7 +49,10 @@ func (m *Manager) Drain(ctx context.Context, request, name string, w api.Drain) 
 	if w.Cancel {
 		all = append(all, cancelMoves(m.c.Cluster.State(), site{n, pool})...)
 	}
-	return out, m.c.Requests.Commit(ctx, request, all...)
+	if err = m.c.Requests.Commit(ctx, request, all...); errors.Is(err, catalog.ErrInUse) {
+		err = api.Errorf(api.ErrConflict, "when it is removed, pmsapp pool add takes it back", "it is too late: %v", err)
+	}
+	return out, err
 }
 
 // trashEvery is how often the leader looks for deleted volumes in drained pools.
@@ -50,6 +63,7 @@ const trashEvery = 3 * time.Second
 func (m *Manager) Run(ctx context.Context) {
 	calls.WhileLeading(ctx, m.c.Cluster, trashEvery, func() *struct{} { return &struct{}{} },
 		func(ctx context.Context, _ *struct{}) {
+			defer m.finishAll(ctx)
 			for _, s := range drainedWithTrash(m.c.Cluster.State()) {
 				st, _, g := m.look(ctx, s, false)
 				if !s.isDrained(st) {
@@ -62,8 +76,8 @@ func (m *Manager) Run(ctx context.Context) {
 		})
 }
 
-// drainedWithTrash returns the drained nodes and pools that have replicas of deleted volumes.
-func drainedWithTrash(st *catalog.State) (all []site) {
+// drained returns the nodes that are drained, and the drained pools of the other nodes.
+func drained(st *catalog.State) (all []site) {
 	for _, n := range st.NodesByName() {
 		if n.Draining {
 			all = append(all, site{node: n})
@@ -74,7 +88,12 @@ func drainedWithTrash(st *catalog.State) (all []site) {
 			}
 		}
 	}
-	return slices.DeleteFunc(all, func(s site) bool {
+	return all
+}
+
+// drainedWithTrash returns those of them that have replicas of deleted volumes.
+func drainedWithTrash(st *catalog.State) []site {
+	return slices.DeleteFunc(drained(st), func(s site) bool {
 		return !slices.ContainsFunc(st.AllTrash(), func(t catalog.Trashed) bool { return s.holds(t.Volume) })
 	})
 }

@@ -54,6 +54,8 @@ type giveUp struct {
 	now    bool               // an admin has allowed good replicas to go before there are others
 	purge  bool               // an admin has allowed to purge deleted volumes whose last copy cannot be saved
 	makes  bool               // the controller makes missing replicas by itself (timeouts.replace_after)
+	// isLastCall says that the client may not call again. What needs its consent is then not put off.
+	isLastCall bool
 	// mayRetire is Controller.MayRetire for the replica of a volume on the node.
 	mayRetire func(ids.Volume) error
 }

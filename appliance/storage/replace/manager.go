@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -73,11 +74,15 @@ type Backend interface {
 	ReplaceNode(ctx context.Context, request, node string, r api.ReplaceNode) (api.Emptying, error)
 }
 
-// Manager gives up pools and nodes. It remembers nothing, and its methods are safe for concurrent use.
-type Manager struct{ c Config }
+// Manager gives up pools and nodes. Its methods are safe for concurrent use.
+type Manager struct {
+	c     Config
+	turns sync.Map // for each ids.Node a channel that is full during a step
+	seen  seen
+}
 
 // New returns a Manager. Run has to be called as well.
-func New(c Config) *Manager { return &Manager{c} }
+func New(c Config) *Manager { return &Manager{c: c} }
 
 // look finds out what the plans for a site need. The state is taken before the controller is asked about replicas, so
 // the catalog refuses the commands of a plan for a volume that has changed since.

@@ -15,6 +15,15 @@ import (
 
 // ReplaceNode implements api.Backend.
 func (m *Manager) ReplaceNode(ctx context.Context, request, name string, w api.ReplaceNode) (api.Emptying, error) {
+	if w.Finish && !w.Remove {
+		return api.Emptying{}, api.Errorf(api.ErrInvalid.In("finish"), "set remove, too, or repeat the call",
+			"finish: the leader finishes only a replacement that removes the old node")
+	}
+	end, err := m.turn(ctx, name)
+	if err != nil {
+		return api.Emptying{}, err
+	}
+	defer end()
 	old, err := m.c.Node.Named(name)
 	if errors.Is(err, api.ErrNotFound) && w.Remove && WasReplaced(m.c.Cluster.State(), name) {
 		return api.Emptying{Done: true, Removed: true}, nil
@@ -22,6 +31,21 @@ func (m *Manager) ReplaceNode(ctx context.Context, request, name string, w api.R
 	if err != nil {
 		return api.Emptying{}, err
 	}
+	out, err := m.replaceNode(ctx, request, old, name, w)
+	if err != nil {
+		return out, err
+	}
+	r := catalog.Removal{Node: old.ID} // without By it ends a removal: the node is to stay
+	if by, _ := m.c.Node.Named(w.By); w.Remove {
+		r.By = by.ID
+	}
+	return m.order(ctx, request, r, w.Finish, out)
+}
+
+// replaceNode takes the next step to replace a node, and the last one if nothing else is left. name is what the call
+// has called the node.
+func (m *Manager) replaceNode(ctx context.Context, request string, old catalog.Node, name string,
+	w api.ReplaceNode) (api.Emptying, error) {
 	by, err := m.successor(old, w)
 	if err != nil {
 		return api.Emptying{}, err
@@ -30,7 +54,7 @@ func (m *Manager) ReplaceNode(ctx context.Context, request, name string, w api.R
 		return api.Emptying{}, err
 	}
 	_, now, g := m.look(ctx, site{node: old}, w.Yes)
-	g.purge = g.purge || w.Yes && w.Remove
+	g.purge, g.isLastCall = g.purge || w.Yes && w.Remove, w.Finish
 	out := api.Emptying{Done: true}
 	if !old.Witness {
 		if out, err = m.moveNode(ctx, request, now, g, site{node: by}); err != nil {
@@ -111,8 +135,15 @@ func (m *Manager) moveNode(ctx context.Context, request string, now health.Facts
 	if later == 0 {
 		out, err = m.carryOut(ctx, request, now, g, plan)
 	} else { // a drain would let the rest go to any node
-		_, err = m.commit(ctx, "", trashPlan{wakes: plan.trash.wakes}.commands(st, g.site))
-		plan.drops, plan.trash.purges = nil, nil
+		if plan.drops = nil; !g.isLastCall {
+			plan.trash.purges = nil
+		}
+		var committed bool
+		committed, err = m.commit(ctx, "", trashPlan{wakes: plan.trash.wakes, purges: plan.trash.purges}.commands(st,
+			g.site))
+		if !committed {
+			plan.trash.purges = nil
+		}
 		out = plan.said(now, g)
 	}
 	if err != nil {

@@ -16,58 +16,95 @@ import (
 
 // ReplacePool implements api.Backend.
 func (m *Manager) ReplacePool(ctx context.Context, request, name string, w api.ReplacePool) (api.Emptying, error) {
-	s, now, err := m.lookAtSwap(ctx, name, w)
+	end, err := m.turn(ctx, name)
+	if err != nil {
+		return api.Emptying{}, err
+	}
+	defer end()
+	st := m.c.Cluster.State()
+	if err := requests.MayWrite(st, catalog.TogetherSince, "replacing a pool"); err != nil {
+		return api.Emptying{}, err
+	}
+	ask := swapping{by: w.By, yes: w.Yes, record: record(name, w.Pool)}
+	ask.recorded = isRecorded(st, ask.record)
+	ask.old, err = m.poolNamed(name, w.Pool)
+	if err != nil && (!ask.recorded || ask.old.node.ID.IsZero() || !errors.Is(err, api.ErrNotFound)) {
+		return api.Emptying{}, err
+	}
+	out, s, err := m.replacePool(ctx, request, ask)
+	if err != nil {
+		return out, err
+	}
+	r := catalog.Removal{Node: s.to.node.ID, Pool: s.pool, Path: pathOf(s.site), Replace: true, NewPath: s.path,
+		NewPool: s.to.pool}
+	if s.isGone() {
+		was, has := removalOfGone(st, r.Node, w.Pool)
+		if r.Pool, r.Path = was.Pool, was.Path; !has {
+			return out, nil
+		}
+	}
+	return m.order(ctx, request, r, w.Finish, out)
+}
+
+// swapping is what a call, or a recorded removal, asks of the replacement of a pool.
+type swapping struct {
+	old      site // it has no pool if the catalog has lost the old one
+	by       string
+	yes      bool
+	record   string // the record that is made when the call is accepted; empty: none
+	recorded bool   // an earlier call has been accepted
+}
+
+// replacePool takes the next step to replace a pool. The swap is the one that it has worked on.
+func (m *Manager) replacePool(ctx context.Context, request string, ask swapping) (out api.Emptying, _ swap, _ error) {
+	s, now, err := m.lookAtSwap(ctx, ask)
 	switch {
 	case err != nil:
-		return api.Emptying{}, err
+		return out, s, err
 	case s.off && s.hasBegun:
-		return api.Emptying{Obstacles: []string{s.to.node.Name + " does not answer"}}, nil
+		return api.Emptying{Obstacles: []string{s.to.node.Name + " does not answer"}}, s, nil
 	case s.off:
-		return api.Emptying{}, api.Errorf(api.ErrConflict, "start it first; if it never comes back: pmsapp node "+
+		return out, s, api.Errorf(api.ErrConflict, "start it first; if it never comes back: pmsapp node "+
 			"replace "+s.to.node.Name+" NEW", "%s does not answer", s.to.node.Name)
 	}
 	if err := m.maySwap(ctx, now.State, s); err != nil {
-		return api.Emptying{}, err
+		return out, s, err
 	}
 
 	// Nothing has changed so far, and nothing is refused from here on.
 	if s.needsPool() && !s.isInPlace() {
 		if err := m.c.Node.AddPool(ctx, s.to.node, s.path); err != nil {
-			return api.Emptying{}, err
+			return out, s, err
 		}
-		if s, now, err = m.lookAtSwap(ctx, name, w); err != nil || s.needsPool() {
-			return api.Emptying{}, err
+		if s, now, err = m.lookAtSwap(ctx, ask); err != nil || s.needsPool() {
+			return out, s, err
 		}
 	}
-	if err := m.keepRecord(ctx, record(name, w.Pool)); err != nil {
-		return api.Emptying{}, err
+	if ask.record != "" {
+		if err := m.keepRecord(ctx, ask.record); err != nil {
+			return out, s, err
+		}
 	}
-	out, err := m.emptyOld(ctx, request, now, s)
+	out, err = m.emptyOld(ctx, request, now, s)
 	if errors.Is(err, api.ErrConflict) {
 		out.Obstacles, err = append(out.Obstacles, err.Error()), nil
 	}
-	if err != nil || s.needsPool() {
-		return out, err
+	if err == nil && !s.needsPool() {
+		m.fillNew(ctx, &out, now.State, s)
 	}
-	m.fillNew(ctx, &out, now.State, s)
-	return out, nil
+	return out, s, err
 }
 
 // lookAtSwap finds out how far the replacement of a pool has come.
-func (m *Manager) lookAtSwap(ctx context.Context, name string, w api.ReplacePool) (s swap, now health.Facts, _ error) {
-	st := m.c.Cluster.State()
-	if err := requests.MayWrite(st, catalog.TogetherSince, "replacing a pool"); err != nil {
-		return s, now, err
-	}
-	old, err := m.poolNamed(name, w.Pool)
-	recorded := isRecorded(st, record(name, w.Pool))
-	if err != nil && (!recorded || old.node.ID.IsZero() || !errors.Is(err, api.ErrNotFound)) {
-		return s, now, err
+func (m *Manager) lookAtSwap(ctx context.Context, ask swapping) (swap, health.Facts, error) {
+	old := site{node: m.c.Cluster.State().Nodes[ask.old.node.ID]}
+	if _, isThere := old.node.PoolWithID(ask.old.pool); isThere { // a node that adds a pool may drop an absent one
+		old.pool = ask.old.pool
 	}
 	_, now, g := m.look(ctx, old, false)
-	g.purge = w.Yes
+	g.purge = ask.yes
 	g.used = m.measure(ctx, now.State, g)
-	s, err = newSwap(now.State, g, w.By, recorded)
+	s, err := newSwap(now.State, g, ask.by, ask.recorded)
 	return s, now, err
 }
 

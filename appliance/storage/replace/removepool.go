@@ -15,19 +15,41 @@ import (
 
 // RemovePool implements api.Backend.
 func (m *Manager) RemovePool(ctx context.Context, request, name string, w api.RemovePool) (api.Emptying, error) {
+	end, err := m.turn(ctx, name)
+	if err != nil {
+		return api.Emptying{}, err
+	}
+	defer end()
 	removed := requests.Step(request, "removed "+name+" "+w.Pool)
 	again, err := m.c.Requests.Applied(ctx, removed)
 	if again || err != nil { // the call is repeated; the pool may have been added again since
 		return api.Emptying{Done: again}, err
 	}
 	s, err := m.poolNamed(name, w.Pool)
+	if errors.Is(err, api.ErrNotFound) && isRecorded(m.c.Cluster.State(), byLeader(s.node.Name, w.Pool)) {
+		return api.Emptying{Done: true}, nil
+	}
 	if err != nil {
 		return api.Emptying{}, err
 	}
+	out, err := m.removePool(ctx, request, s, w.Yes)
+	if err != nil {
+		return out, err
+	}
+	if out.Done {
+		if err := m.c.Requests.Propose(ctx, catalog.Command{Request: removed, Body: catalog.AddEvents{}}); err != nil {
+			m.c.Log.Debug("a pool is removed, and a repeated call will not know that", "pool", w.Pool, "err", err)
+		}
+	}
+	return m.order(ctx, request, catalog.Removal{Node: s.node.ID, Pool: s.pool, Path: pathOf(s)}, w.Finish, out)
+}
+
+// removePool takes the next step to empty a pool, and removes it when it is empty.
+func (m *Manager) removePool(ctx context.Context, request string, s site, yes bool) (api.Emptying, error) {
 	if _, err := m.c.Node.MayGiveUp(s.node, s.pool); err != nil {
 		return api.Emptying{}, err
 	}
-	st, now, g := m.look(ctx, s, w.Yes)
+	st, now, g := m.look(ctx, s, yes)
 	plan, err := planEmptying(st, g)
 	if err != nil {
 		return api.Emptying{}, err
@@ -43,9 +65,6 @@ func (m *Manager) RemovePool(ctx context.Context, request, name string, w api.Re
 		return out, err
 	}
 	out.Left = 0
-	if err := m.c.Requests.Propose(ctx, catalog.Command{Request: removed, Body: catalog.AddEvents{}}); err != nil {
-		m.c.Log.Debug("a pool is removed, and a repeated call will not know that", "pool", w.Pool, "err", err)
-	}
 	return out, nil
 }
 
@@ -81,6 +100,12 @@ func (m *Manager) close(ctx context.Context, g giveUp) (closed, configured bool,
 	}
 	if committed, err := m.commit(ctx, "", forget(st, g.site, plan.gone)); !committed {
 		return false, false, err
+	}
+	if r, isOrdered := st.RemovalOf(g.node.ID, g.pool); isOrdered && !r.Closing { // it may be cancelled until here
+		closing := catalog.Command{Body: catalog.ClosePool{Node: g.node.ID, Pool: g.pool}}
+		if err := m.c.Requests.Propose(ctx, closing); err != nil {
+			return false, false, err
+		}
 	}
 	if configured, err = m.c.Node.ClosePool(ctx, g.node.ID, g.pool); err != nil {
 		return false, false, cannotClose(g.node, err)

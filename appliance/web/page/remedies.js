@@ -76,7 +76,7 @@ const buttons = {
   'catalog-full': () => shows('Show the shares', '#/shares'),
   'draining': ({ type, name, node, args }, s) => [type === 'node' ? [opens(args.left ? 'Show the progress' : `Remove ${name}…`, 'remove-node', { node: name }),
     s.nodes.filter(n => n.name === name).map(keepNode)] : isRunning(poolKey(node, name)) ? opens('Show the progress', 'replace-disk', { node, pool: name })
-    : shows('Show the pools', '#/nodes'), args.no_room && opens('Add a disk…', 'add-disk')],
+    : args.finishes ? shows('Show the tasks', '#/tasks') : shows('Show the pools', '#/nodes'), args.no_room && opens('Add a disk…', 'add-disk')],
   'maintenance': ({ name }) => opens('End the maintenance…', 'maintenance', { node: name }),
   'resync-held': (w, s, call) => call || shows('Show the tasks', '#/tasks'),
   'releases': () => opens('Upgrade the other nodes…', 'upgrade'),

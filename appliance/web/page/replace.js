@@ -1,14 +1,14 @@
 // @ts-check
 // The guides that replace a disk or a node.
 import { h } from './dom.js'
-import { path } from './api.js'
+import { id, once, path } from './api.js'
 import { want } from './store.js'
 import { bytes, count, shell, span } from './format.js'
 import { badge, capital, press, table } from './parts.js'
 import { form, typed } from './form.js'
 import { advance, note, picking, some, waits } from './guide.js'
 import { address, chooses, opens } from './links.js'
-import { begin, forget, hasStopped, runOf } from './runs.js'
+import { begin, forget, halt, hasStopped, runOf } from './runs.js'
 import { diskName, disksOf, newDisk } from './adddisk.js'
 import { pickNode, token } from './members.js'
 
@@ -70,9 +70,25 @@ function progress(s, key, r) {
     [why, a.stays && `No other node has room for ${some(a.stays)}. Add a disk or a node.`,
       a.unreadable && `The last copy of ${some(a.unreadable)} is there, and cannot be read.`,
       ...(a.obstacles ?? []).map((/** @type {string} */ text) => `It waits: ${text}.`)].filter(Boolean).map(text => note('busy', text)),
-    h('p', { class: 'hint' }, 'You can look at other pages, or reload this one. If you close the tab, the copies go on, but the last step waits ' +
+    h('p', { class: 'hint' }, a.finishes ? 'You can close this tab. The cluster finishes the replacement by itself, and shows it under Tasks.'
+      : 'You can look at other pages, or reload this one. If you close the tab, the copies go on, but the last step waits ' +
       'until somebody begins the same replacement again.'),
-    h('p', { 'data-key': 'stop' }, press('Stop here', () => forget(key)))]
+    h('p', { 'data-key': 'stop' }, press('Stop here', () => a.finishes ? cancel(key, r) : forget(key)))]
+}
+
+/**
+ * cancel ends a replacement that the cluster would finish by itself. If that is refused, the guide stays and says why.
+ * @type {(key: string, r: Run) => Promise<void>}
+ */
+async function cancel(key, r) {
+  const failed = await halt(r, () => once('POST', r.call.path.replace(/[^/]*$/, 'drain'), { pool: r.call.body.pool, cancel: true }, id()))
+  if (!failed) forget(key)
+}
+
+/** finish returns the part of a call that has the cluster finish a replacement. An older leader would refuse it. */
+function finish() {
+  const u = want('/v1/cluster/upgrade')
+  return u?.finished && u.version >= 14 ? { finish: true } : {}
 }
 
 /** @type {Guide} */
@@ -102,7 +118,8 @@ export const replaceDisk = {
 /** @type {(key: string, n: Member, old: Pool) => any} */
 function swapping(key, n, old) {
   const disk = newDisk(n.name, 'by', n.pools.filter(p => p.id !== old.id && p.state === 'ok' && !p.draining))
-  const call = (/** @type {Values} */ f) => ({ path: path('nodes', n.name, 'replace-pool'), body: { pool: old.path, by: disk.path(f) } })
+  const more = finish()
+  const call = (/** @type {Values} */ f) => ({ path: path('nodes', n.name, 'replace-pool'), body: { pool: old.path, by: disk.path(f), ...more } })
   const what = { title: `Replace ${old.path} on ${n.name}`, address: address('replace-disk', { node: n.name, pool: old.path }) }
   return form({
     key: `replace-pool-${old.id}`, button: 'Replace', fields: disk.fields, send: call,
@@ -144,7 +161,8 @@ export const replaceNode = {
 
 /** @type {(key: string, old: Member, others: Member[]) => any} */
 function handing(key, old, others) {
-  const call = (/** @type {Values} */ f) => ({ path: path('nodes', old.name, 'replace'), body: { by: f.by, remove: true } })
+  const more = finish()
+  const call = (/** @type {Values} */ f) => ({ path: path('nodes', old.name, 'replace'), body: { by: f.by, remove: true, ...more } })
   const what = { title: `Replace ${old.name}`, address: address('replace-node', { node: old.name }) }
   return form({
     key: `replace-node-${old.id}`, button: `Replace ${old.name}`, danger: true, send: call,

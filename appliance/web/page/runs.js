@@ -2,6 +2,7 @@
 // Changes that take many calls, such as the replacement of a disk. The cluster does what can be done at each call, and
 // the client repeats the call until the answer says that all is done. The page does that in every view. It keeps the
 // call in the storage of the tab, so it goes on after a reload, and no link can make it begin. Such a call has no secret.
+// If the answer has `finishes`, the leader goes on when the tab is closed.
 import { Refused, id, once } from './api.js'
 import { known, redraw } from './store.js'
 import { chosen, further, remember } from './links.js'
@@ -29,6 +30,10 @@ const patience = 10
 /** @type {Record<string, Run>} */
 const runs = load()
 let timer = 0
+/** @type {Promise<unknown>} the calls that are under way */
+let round = Promise.resolve()
+/** @type {WeakSet<Run>} */
+const halted = new WeakSet()
 
 function load() {
   try {
@@ -90,6 +95,25 @@ export function forget(key) {
 }
 
 /**
+ * halt makes a call that undoes a run, between two calls of the run: a later one would begin the run again. It returns
+ * whether the call has failed. Then the run goes on.
+ * @type {(r: Run, undo: () => Promise<unknown>) => Promise<boolean>}
+ */
+export async function halt(r, undo) {
+  halted.add(r)
+  await round
+  try {
+    await undo()
+    return false
+  } catch (e) {
+    r.refusal = e instanceof Refused ? { message: e.message, hint: e.hint } : { message: 'The cluster did not answer.' }
+    halted.delete(r)
+    redraw()
+    return true
+  }
+}
+
+/**
  * judged makes sure that an answer says whether all is done. That of a site's restore says it by its steps.
  * @param {{done?: boolean, steps?: SiteStep[]}} answer
  */
@@ -109,7 +133,8 @@ function waitsForJobs(r) {
 function later() {
   if (timer || !Object.values(runs).some(r => !r.progress.done && !hasStopped(r))) return
   timer = setTimeout(async () => {
-    await Promise.all(unfinished().filter(r => !hasStopped(r) && !waitsForJobs(r)).map(repeat))
+    round = Promise.all(unfinished().filter(r => !hasStopped(r) && !halted.has(r) && !waitsForJobs(r)).map(repeat))
+    await round
     save()
     timer = 0
     later()

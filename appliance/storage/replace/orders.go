@@ -1,0 +1,81 @@
+package replace
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// This file keeps State.Removals as the calls of admins want them. finish.go carries them out.
+
+// turn waits until no other step or cancellation about a node is under way on this leader. The caller has to call end.
+func (m *Manager) turn(ctx context.Context, node string) (end func(), err error) {
+	n, _ := m.c.Node.Named(node) // all unknown names share one turn
+	stored, _ := m.turns.LoadOrStore(n.ID, make(chan struct{}, 1))
+	taken := stored.(chan struct{})
+	select {
+	case taken <- struct{}{}:
+		return func() { <-taken }, nil
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
+// orderLimit is how long a call tries to record its removal after its client has gone.
+const orderLimit = 10 * time.Second
+
+// order is called after a call was accepted. r is what the call asks for, and out its answer. The newest call counts:
+// one that asks for something else than the recorded removal ends it, or takes its place if finish is set.
+func (m *Manager) order(ctx context.Context, request string, r catalog.Removal, finish bool,
+	out api.Emptying) (api.Emptying, error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), orderLimit)
+	defer cancel()
+	if request != "" { // a call that arrives again after a cancellation must not record the removal anew
+		request = requests.Step(request, "finish")
+	}
+	err := m.amend(ctx, request, r, finish, out.Done)
+	if _, out.Finishes = m.c.Cluster.State().RemovalOf(r.Node, r.Pool); out.Finishes {
+		m.seen.note(r, out, nil, time.Now())
+	}
+	return out, err
+}
+
+// amend commits the change of the catalog that order describes, if there is one.
+func (m *Manager) amend(ctx context.Context, request string, r catalog.Removal, finish, done bool) error {
+	st := m.c.Cluster.State()
+	was, has := st.RemovalOf(r.Node, r.Pool)
+	r.Closing = was.Closing
+	isWanted := !done && (finish || has && asksSame(was, r))
+	switch put := (catalog.PutRemoval{Removal: r}); {
+	case isWanted && has && was == r:
+		return nil
+	case isWanted && st.Rehearse(time.Now(), put) == nil: // not before the upgrade, nor before the pool is drained
+		return m.c.Requests.Propose(ctx, catalog.Command{Request: request, Body: put})
+	case has:
+		return m.c.Requests.Propose(ctx, catalog.Command{Body: catalog.EndRemoval{Node: r.Node, Pool: r.Pool}})
+	}
+	return nil
+}
+
+// asksSame tells whether two removals of one pool or node send its replicas to the same place.
+func asksSame(a, b catalog.Removal) bool {
+	return a.By == b.By && a.Replace == b.Replace &&
+		(a.NewPath == b.NewPath || !a.NewPool.IsZero() && a.NewPool == b.NewPool)
+}
+
+// removalOfGone finds the removal of a pool that its node does not have any more, by the pool's former path or its id.
+func removalOfGone(st *catalog.State, n ids.Node, name string) (catalog.Removal, bool) {
+	i := slices.IndexFunc(st.Removals, func(r catalog.Removal) bool {
+		_, isThere := st.Nodes[n].PoolWithID(r.Pool)
+		return r.Node == n && !r.Pool.IsZero() && !isThere && (r.Path == name || r.Pool.String() == name)
+	})
+	if i < 0 {
+		return catalog.Removal{}, false
+	}
+	return st.Removals[i], true
+}

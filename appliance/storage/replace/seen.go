@@ -1,0 +1,86 @@
+package replace
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// seen has what this leader has learnt of drains and removals. It is shown to people, and tells whether a client
+// waits. No step depends on it.
+type seen struct {
+	mu  sync.Mutex // guards all
+	all map[catalog.Place]lastStep
+}
+
+// lastStep is what is known of the work on one pool, or on a node.
+type lastStep struct {
+	called    time.Time // when a client last took a step
+	why       []string  // what holds the work up
+	isRefused bool      // the step was refused
+	left      int64     // bytes that the new copies have yet to get
+	most      int64     // the most bytes that were left at any time
+}
+
+func placeOf(r catalog.Removal) catalog.Place { return catalog.Place{Node: r.Node, Pool: r.Pool} }
+
+func (s *seen) of(r catalog.Removal) lastStep {
+	return s.change(placeOf(r), func(*lastStep) {})
+}
+
+func (s *seen) change(at catalog.Place, f func(*lastStep)) lastStep {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	last := s.all[at]
+	f(&last)
+	if s.all == nil {
+		s.all = map[catalog.Place]lastStep{}
+	}
+	s.all[at] = last
+	return last
+}
+
+// note keeps the outcome of a step. called is zero if the leader has taken it by itself.
+func (s *seen) note(r catalog.Removal, out api.Emptying, err error, called time.Time) {
+	s.change(placeOf(r), func(last *lastStep) {
+		last.called, last.why, last.isRefused = called, heldUpBy(out, err), err != nil
+		if err == nil {
+			last.left, last.most = out.BytesLeft, max(last.most, out.BytesLeft)
+		}
+	})
+}
+
+// keepOnly forgets the work that has ended.
+func (s *seen) keepOnly(st *catalog.State) {
+	going := underWay(st)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.all, func(at catalog.Place, _ lastStep) bool {
+		return !slices.ContainsFunc(going, func(r catalog.Removal) bool { return placeOf(r) == at })
+	})
+}
+
+// heldUpBy says for people why a step could not do all that is to be done.
+func heldUpBy(out api.Emptying, err error) (why []string) {
+	if told := (*api.Error)(nil); errors.As(err, &told) && told.Hint != "" {
+		return []string{told.Message + " (" + told.Hint + ")"}
+	} else if err != nil {
+		return []string{err.Error()}
+	}
+	if len(out.Stays) > 0 {
+		why = append(why, "no other node has room for "+say.Names(out.Stays))
+	}
+	if len(out.Waits) > 0 {
+		why = append(why, "only "+say.Listed(out.Waits, "or")+" might have room, and is away")
+	}
+	if len(out.Unreadable) > 0 {
+		why = append(why, "the last copy of "+say.Names(out.Unreadable)+" is there, and nobody can read it now")
+	}
+	return append(why, out.Obstacles...)
+}

@@ -1,0 +1,89 @@
+package replace
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/base/task"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// underWay returns the removals, and for each other drain a Removal that only says what is drained.
+func underWay(st *catalog.State) []catalog.Removal {
+	all := slices.Clone(st.Removals)
+	for _, s := range drained(st) {
+		if _, has := st.RemovalOf(s.node.ID, s.pool); !has {
+			all = append(all, catalog.Removal{Node: s.node.ID, Pool: s.pool, Path: pathOf(s)})
+		}
+	}
+	return all
+}
+
+// Tasks is the task.Source for removals, and for drains that have replicas left to move. Progress counts from the most
+// that this leader has seen left.
+func (m *Manager) Tasks(st *catalog.State) (all []task.Task) {
+	for _, r := range underWay(st) {
+		s := site{st.Nodes[r.Node], r.Pool}
+		_, isOrdered := st.RemovalOf(r.Node, r.Pool)
+		there := those(st, s.holds)
+		if !isOrdered && len(there) == 0 {
+			continue
+		}
+		last := m.seen.change(placeOf(r), func(last *lastStep) {
+			if !isOrdered {
+				last.why, last.isRefused = nil, false
+			}
+			if !r.Replace && r.By.IsZero() { // its steps do not know where the replicas go
+				last.left = sizeOf(there)
+				last.most = max(last.most, last.left)
+			}
+		})
+		t := task.Task{ID: "empty." + r.Node.String() + "." + r.Pool.String(), Kind: task.Drain, State: task.Running,
+			Title: title(st, r, isOrdered), Node: s.node.Name, Pool: r.Path, Why: strings.Join(last.why, "; "),
+			Progress: task.Progress{Done: last.most - last.left, Total: last.most, Seconds: -1}}
+		if isOrdered {
+			t.Kind = task.Replace
+		}
+		if last.isRefused {
+			t.State = task.Failed
+		} else if t.Why != "" {
+			t.State = task.Waiting
+		}
+		all = append(all, t)
+	}
+	return all
+}
+
+func sizeOf(all []catalog.Volume) (sum int64) {
+	for _, v := range all {
+		sum += v.Size
+	}
+	return sum
+}
+
+func title(st *catalog.State, r catalog.Removal, isOrdered bool) string {
+	node := st.Nodes[r.Node].Name
+	pool := "pool " + r.Path + " of " + node
+	switch {
+	case !isOrdered && r.Pool.IsZero():
+		return "drain of " + node
+	case !isOrdered:
+		return "evacuation of " + pool
+	case r.Pool.IsZero():
+		return "replacement of " + node + " by " + st.Nodes[r.By].Name
+	case !r.Replace:
+		return "removal of " + pool
+	case r.NewPath == "":
+		return "replacement of " + pool
+	}
+	return "replacement of " + pool + " by " + r.NewPath
+}
+
+// HeldUp says for each removal what kept its last step from going on. It is health.Facts.HeldUp.
+func (m *Manager) HeldUp(st *catalog.State) map[catalog.Place][]string {
+	all := map[catalog.Place][]string{}
+	for _, r := range st.Removals {
+		all[placeOf(r)] = m.seen.of(r).why
+	}
+	return all
+}

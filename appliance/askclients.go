@@ -3,13 +3,13 @@ package appliance
 import (
 	"context"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
 	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -33,7 +33,7 @@ func (n *node) handleAddress(ctx context.Context, _ ids.Node, _ struct{}) (lastH
 	if n.virtual == nil || !n.virtual.Bound() {
 		return n.clients.last(), nil
 	}
-	all, _ := n.virtual.Connections() // the answer helps without them, too; tellClients logs the error
+	all, _ := n.virtual.Connections() // the answer helps without them, too; clientsLoop logs the error
 	return lastHeld{Known: true, Clients: all}, nil
 }
 
@@ -79,7 +79,7 @@ func (c *clients) ask(ctx context.Context, cl calls.Cluster, log *slog.Logger) {
 func (c *clients) askOnce(ctx context.Context, cl calls.Cluster) bool {
 	ctx, cancel := context.WithTimeout(ctx, clientsWithin)
 	defer cancel()
-	var work sync.WaitGroup
+	var work contain.Group
 	var isKnown atomic.Bool
 	for _, id := range calls.Others(cl) {
 		if cl.State().Nodes[id].Witness {

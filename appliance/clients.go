@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -63,35 +64,23 @@ type toldClients struct {
 	next  time.Time // when to tell it again in any case
 }
 
-// tellClients runs until ctx ends. While this node has the virtual address, it tells the other nodes which clients are
-// connected to it.
-func (n *node) tellClients(ctx context.Context) {
-	tick := time.NewTicker(clientsEvery)
-	defer tick.Stop()
+// clientsLoop tells the other nodes which clients are connected to the virtual address, while this node has it.
+func (n *node) clientsLoop() base.Loop {
 	known := map[ids.Node]toldClients{}
 	failed := false
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		if !n.virtual.Bound() {
-			clear(known)
-			continue
-		}
+	step := func(ctx context.Context) error {
 		all, err := n.virtual.Connections()
-		if err != nil {
-			if !failed {
-				n.log.Warn("the connections to the virtual address cannot be listed; if this host loses power, "+
-					"clients may take a minute to find the next leader", "err", err)
-			}
-			failed = true
-			continue
+		if err == nil {
+			n.tellAll(ctx, known, all)
+		} else if !failed {
+			n.log.Warn("the connections to the virtual address cannot be listed; if this host loses power, "+
+				"clients may take a minute to find the next leader", "err", err)
 		}
-		failed = false
-		n.tellAll(ctx, known, all)
+		failed = err != nil
+		return err
 	}
+	return base.Loop{Name: "telling-clients", Every: clientsEvery, While: n.virtual.Bound,
+		Begin: func() { clear(known) }, Step: step}
 }
 
 // tellAll tells the connections to those storage nodes that do not know them yet.

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/config"
 )
 
@@ -19,18 +20,15 @@ func (e errMoved) Error() string {
 		"to tell the others", e.from, e.to)
 }
 
-// watchAddress ends the node if the address that it has told the other nodes is gone, and the same network card has
+// addressLoop ends the node if the address that it has told the other nodes is gone, and the same network card has
 // another one in its place. An address that is missing only for a moment changes nothing.
-func (n *node) watchAddress(ctx context.Context) {
+func (n *node) addressLoop() base.Loop {
 	advertised, err := netip.ParseAddrPort(n.addrs.cluster)
-	if listen, _ := netip.ParseAddrPort(n.cfg.Address.Cluster); err != nil || !listen.Addr().IsUnspecified() {
-		return // the configuration names the address, so the node has not chosen it
-	}
+	listen, _ := netip.ParseAddrPort(n.cfg.Address.Cluster)
+	isChosen := err == nil && listen.Addr().IsUnspecified() // otherwise the configuration names the address
 	const every, certain = 5 * time.Second, 2
-	tick := time.NewTicker(every)
-	defer tick.Stop()
 	card, last, seen := "", netip.Addr{}, 0
-	for {
+	step := func(context.Context) error {
 		cards, err := cardAddresses(isHome(n.cfg))
 		if on := cardWith(cards, advertised.Addr()); on != "" {
 			card, seen = on, 0
@@ -40,15 +38,11 @@ func (n *node) watchAddress(ctx context.Context) {
 			}
 			if seen++; seen == certain {
 				n.fail(errMoved{advertised.Addr(), to})
-				return
 			}
 		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+		return err
 	}
+	return base.Loop{Name: "own-address", Every: every, AtOnce: true, While: func() bool { return isChosen }, Step: step}
 }
 
 // instead returns the address that has taken the place of a former one on a network card. It is of the same family

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/nodes/ups"
@@ -87,9 +88,7 @@ func (p *power) faults() (all []warning.UPSFault) {
 
 // watchPower follows the UPS until ctx ends. When the battery is low, hosts get the configured time to shut down, and
 // then the cluster shuts down. If the mains return within that time, nothing happens.
-func (n *node) watchPower(ctx context.Context) {
-	var work sync.WaitGroup
-	defer work.Wait()
+func (n *node) watchPower(ctx context.Context) error {
 	var c countdown
 	defer func() { c.stop() }()
 	ups.Watch(ctx, ups.Config{Session: n.power.session, Refused: n.powerRefused, Tell: func(news ups.News, why error) {
@@ -103,13 +102,14 @@ func (n *node) watchPower(ctx context.Context) {
 		case ups.Ending, ups.Forced:
 			if c.back == nil {
 				c = newCountdown()
-				work.Go(func() { n.outage().end(ctx, c) })
+				base.Go(ctx, func() { n.outage().end(ctx, c) })
 			}
 			if news == ups.Forced {
 				close(c.forced)
 			}
 		}
 	}})
+	return nil
 }
 
 func (n *node) tellPower(e event.Event) {

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -123,14 +124,11 @@ func (m *memory) keep(s *catalog.State) error {
 	return nil
 }
 
-// run updates the file from the newest state until ctx ends. It also deletes this node's copy of an admin token that
-// has ended.
-func (m *memory) run(ctx context.Context, state func() *catalog.State) {
-	tick := time.NewTicker(250 * time.Millisecond)
-	defer tick.Stop()
+// loop updates the file from the newest state. It also deletes this node's copy of an admin token that has ended.
+func (m *memory) loop(state func() *catalog.State) base.Loop {
 	token := tokenFile{path: filepath.Join(filepath.Dir(m.path), TokenName)}
 	failed := false
-	for {
+	step := func(context.Context) error {
 		if err := token.follow(state()); err != nil {
 			m.log.Warn("this node's admin token has ended, and its file could not be deleted", "err", err)
 		}
@@ -141,10 +139,7 @@ func (m *memory) run(ctx context.Context, state func() *catalog.State) {
 				"err", err)
 		}
 		failed = err != nil
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+		return err
 	}
+	return base.Loop{Name: "remembered-nodes", Every: 250 * time.Millisecond, AtOnce: true, Step: step}
 }

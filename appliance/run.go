@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/hosts/homes"
@@ -78,11 +79,12 @@ type node struct {
 	clients       clients         // connections to the virtual address while another node has it
 
 	// What admins and monitoring use:
-	io    metrics.Volumes
-	power power
-	admin *admin.Backend
-	api   *api.Server
-	web   *http.Server
+	io     metrics.Volumes
+	power  power
+	admin  *admin.Backend
+	runner *base.Runner // runs the background loops
+	api    *api.Server
+	web    *http.Server
 
 	tuner    tuner
 	refusals refusals
@@ -207,26 +209,12 @@ func (n *node) run(ctx context.Context, reloads <-chan config.Reloadable) (err e
 }
 
 // serve starts everything that runs in the background. The loops end with ctx, the servers when their sockets are
-// closed.
+// closed. A panic in what holds the moving addresses or serves hosts ends the node, so that another one takes over. All
+// other work belongs into loops.go.
 func (n *node) serve(ctx context.Context, work *sync.WaitGroup) {
 	work.Go(func() { n.lead.run(ctx) })
-	work.Go(func() { n.events.Run(ctx) })
-	work.Go(func() { n.outages.Run(ctx) })
-	work.Go(func() { n.memory.run(ctx, n.cluster.State) })
-	work.Go(func() { n.pools.Retry(ctx, n.cluster.Refresh) })
-	work.Go(func() { n.admin.Run(ctx) })
-	work.Go(func() { n.jobs.Run(ctx) })
-	work.Go(func() { n.onePath.Run(ctx) })
 	work.Go(func() { n.homes.Run(ctx) })
-	if n.power.session != nil {
-		work.Go(func() { n.watchPower(ctx) })
-	}
-	work.Go(func() { n.leaveForHome(ctx) })
-	work.Go(func() { n.watchAddress(ctx) })
-	if n.virtual != nil && n.cfg.Virtual.Interface != "" {
-		work.Go(func() { n.tellClients(ctx) })
-		work.Go(func() { n.clients.ask(ctx, n.cluster, n.log) })
-	}
+	work.Go(func() { n.runner.Run(ctx, n.loops()...); n.admin.Close() })
 	for _, l := range n.sockets.portals {
 		work.Go(func() { n.serveErr("the portal "+l.Addr().String(), n.target.Serve(l)) })
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
@@ -15,31 +16,26 @@ const (
 	homeAgain = time.Minute // after no other node could take over
 )
 
-// leaveForHome hands the leadership over if the disk of this node's catalog is full or fails. Otherwise the next
+// spareLoop hands the leadership over if the disk of this node's catalog is full or fails. Otherwise the next
 // change would end the leadership, and hosts would wait for an election instead of some milliseconds. If no other node
 // can lead, this one goes on, and status shows a warning; hosts notice nothing until something has to be recorded. A
 // disk that hangs is left to package cluster, which knows how long an election takes: otherwise slow disks would make
 // the leadership move back and forth.
-func (n *node) leaveForHome(ctx context.Context) {
-	tick := time.NewTicker(homeEvery)
-	defer tick.Stop()
+func (n *node) spareLoop() base.Loop {
 	var next time.Time
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	step := func(ctx context.Context) error {
 		h := n.replicas.Home()
-		if h.Err == nil || errors.Is(h.Err, replica.ErrHangs) || !n.cluster.IsLeader() || time.Now().Before(next) {
-			continue
+		if h.Err == nil || errors.Is(h.Err, replica.ErrHangs) || time.Now().Before(next) {
+			return nil
 		}
 		next = time.Now().Add(homeAgain)
-		if err := n.controller.HandOver(ctx, ids.Node{}); err != nil {
+		err := n.controller.HandOver(ctx, ids.Node{})
+		if err != nil {
 			n.log.Warn("the disk of this node's catalog is full or fails, and no other node can take over the "+
-				"leadership", "state",
-				h.Path,
-				"disk", h.Err, "err", err)
+				"leadership", "state", h.Path, "disk", h.Err, "err", err)
 		}
+		return err
 	}
+	// It does not wait for the take-over (base.Leads), which needs that disk.
+	return base.Loop{Name: "catalog-disk", Every: homeEvery, While: n.cluster.IsLeader, Step: step}
 }

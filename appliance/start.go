@@ -14,6 +14,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/base/views"
 	"github.com/pmsapp/pmsapp/appliance/hosts/exports"
@@ -268,13 +269,14 @@ func (n *node) openAdmin(context.Context) error {
 	if err != nil {
 		return err
 	}
+	n.runner = &base.Runner{Log: n.log, Tell: n.tellPanic}
 	following := views.New(views.Config{Cluster: n.cluster, Log: n.log,
 		Local: []func(context.Context) error{n.controller.AwaitTold, n.targets.AwaitSizes}})
 	n.admin = admin.New(admin.Parts{Name: n.cfg.Name, Virtual: n.cfg.Virtual.Portal, Node: n, Log: n.log,
 		Cluster: n.cluster, Controller: n.controller, EventLog: n.events, Pools: n.pools, Budget: n.throttle,
 		Targets: n.targets, Target: n.target, NFS: n.shares, VirtualAddress: n.virtual, Recent: n.recent,
 		Started: time.Now(), Config: n.cfg, Backups: keeper, Counts: &n.io, Views: following, Jobs: n.jobs,
-		Homes: n.homes})
+		Homes: n.homes, Runner: n.runner})
 	n.api = api.NewServer(n.admin, n.adminDigest, n.log)
 	n.api.Own(n.ownToken())
 	n.api.Metrics(metrics.Handler(n.cfg.Name, n.admin, &n.io, version.Short(), n.log))

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup/catalogbackup"
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/agreed"
 	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/base/views"
@@ -84,6 +86,7 @@ type Parts struct {
 	Controller *controller.Controller
 	EventLog   *events.Log
 	Views      *views.Views
+	Runner     *base.Runner // runs the loops of the node
 
 	Pools          *pools.Pools
 	Budget         *throttle.Throttle // limits what resyncs and scrubs use
@@ -129,7 +132,7 @@ type Backend struct {
 
 var _ api.Backend = (*Backend)(nil)
 
-// New makes the Backend of a node. Run has to be called as well, for the work that no admin asks for.
+// New makes the Backend of a node. Its Loops have to be run as well.
 func New(p Parts) *Backend {
 	b := &Backend{Parts: p, restores: newRestores(), out: newKeptOut()}
 	b.subjects = newSubjects(b)
@@ -140,34 +143,23 @@ func New(p Parts) *Backend {
 	return b
 }
 
-// Run does the work that no admin asks for, until ctx ends. Each storage node records how fast its pools fill, and
-// makes backups of the catalog. The leader also watches how full all pools are, starts scrubs that are due, empties
-// the trash, makes the snapshots of schedules, and tells people about events and warnings.
-func (b *Backend) Run(ctx context.Context) {
-	var work sync.WaitGroup
-	work.Go(func() { b.watchFill(ctx) })
-	work.Go(func() { b.watchGrowth(ctx) })
-	work.Go(func() { b.watchSpace(ctx) })
-	work.Go(func() { b.history.Run(ctx) })
-	work.Go(func() { b.watchClasses(ctx) })
-	work.Go(func() { b.rebalance(ctx) })
-	work.Go(func() { b.watchScrubs(ctx) })
-	work.Go(func() { b.watchFlattens(ctx) })
-	work.Go(func() { b.emptyTrash(ctx) })
-	work.Go(func() { b.replacer.Run(ctx) })
-	work.Go(func() { b.schedules.Run(ctx) })
-	work.Go(func() { b.watchVirtual(ctx) })
-	work.Go(func() { b.mover.Run(ctx) })
-	work.Go(func() { b.encryption.Run(ctx) })
-	work.Go(func() { b.maintenance.Run(ctx) })
-	work.Go(func() { b.watchKeptOut(ctx) })
-	work.Go(func() { b.notifier.Run(ctx) })
-	if b.Backups != nil {
-		work.Go(func() { b.Backups.Run(ctx) })
-	}
-	work.Wait()
-	b.restores.close()
+// Loops returns the work that no admin asks for.
+func (b *Backend) Loops() []base.Loop {
+	return slices.Concat(
+		[]base.Loop{b.agreed.Loop(b.NFS.Now), b.trashLoop(), b.flattenLoop(), b.keptOutLoop()},
+		[]base.Loop{b.fillLoop(), b.growthLoop(), b.spaceLoop(), b.classesLoop(), b.rebalanceLoop(), b.scrubLoop()},
+		b.replacer.Loops(),
+		b.schedules.Loops(),
+		[]base.Loop{b.virtualLoop()},
+		b.maintenance.Loops(),
+		b.mover.Loops(),
+		b.encryption.Loops(),
+		b.history.Loops(),
+		b.notifier.Loops())
 }
+
+// Close ends the work that calls have left in the background.
+func (b *Backend) Close() { b.restores.close() }
 
 // Leading implements api.Backend.
 func (b *Backend) Leading() bool { return b.Cluster.IsLeader() }

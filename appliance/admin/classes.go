@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/storage/classes"
 	"github.com/pmsapp/pmsapp/appliance/storage/replace"
 	"github.com/pmsapp/pmsapp/cluster"
@@ -122,21 +122,23 @@ func (b *Backend) recordClasses(ctx context.Context) map[ids.Node][]api.Pool {
 // classesEvery is how often the leader asks for the classes of the pools while no pool is added.
 const classesEvery = 15 * time.Second
 
-// watchClasses keeps the classes in the catalog as the nodes report them, while this node leads.
-func (b *Backend) watchClasses(ctx context.Context) {
-	type asked struct {
-		at    time.Time
-		pools string
-	}
-	calls.WhileLeading(ctx, b.Cluster, time.Second, func() *asked { return &asked{} }, func(ctx context.Context,
-		last *asked) {
+// classesLoop keeps the classes in the catalog as the nodes report them.
+func (b *Backend) classesLoop() base.Loop {
+	var (
+		asked time.Time
+		known string // the pools at that time
+	)
+	step := func(ctx context.Context) error {
 		st, pools := b.Cluster.State(), ""
 		for _, n := range st.NodesByName() {
 			pools += fmt.Sprint(n.Pools)
 		}
-		if st.MayWrite(catalog.ClassesSince) == nil && (pools != last.pools || time.Since(last.at) >= classesEvery) {
-			*last = asked{time.Now(), pools}
+		if st.MayWrite(catalog.ClassesSince) == nil && (pools != known || time.Since(asked) >= classesEvery) {
+			asked, known = time.Now(), pools
 			b.recordClasses(ctx)
 		}
-	})
+		return nil
+	}
+	return base.Loop{Name: "pool-classes", Every: time.Second, While: base.Leading(b.Cluster),
+		Begin: func() { asked = time.Time{} }, Step: step}
 }

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -310,15 +310,15 @@ func isToFlatten(st *catalog.State, v catalog.Volume) bool {
 	return v.Flatten && v.Source != nil && (v.Hidden == nil || st.IsRead(v.ID))
 }
 
-// watchFlattens has clones flattened that a former leader had begun with, while this node leads.
-func (b *Backend) watchFlattens(ctx context.Context) {
-	calls.WhileLeading(ctx, b.Cluster, scrubEvery, func() *struct{} { return &struct{}{} }, func(ctx context.Context,
-		_ *struct{}) {
-		for _, v := range toFlatten(b.Cluster.State(), b.Controller.Status().Volumes) {
-			// If it fails, the next look finds the clone again.
-			_ = b.Controller.FlattenVolume(ctx, controller.FlattenVolume{Volume: v})
-		}
-	})
+// flattenLoop has clones flattened that a former leader had begun with.
+func (b *Backend) flattenLoop() base.Loop {
+	return base.Loop{Name: "flattening", Every: 5 * time.Second, While: base.Leading(b.Cluster),
+		Step: func(ctx context.Context) (err error) {
+			for _, v := range toFlatten(b.Cluster.State(), b.Controller.Status().Volumes) {
+				err = errors.Join(err, b.Controller.FlattenVolume(ctx, controller.FlattenVolume{Volume: v}))
+			}
+			return err
+		}}
 }
 
 // sourceOf describes the snapshot whose data a clone shares. It returns nil for any other volume.

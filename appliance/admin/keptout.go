@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -55,12 +56,15 @@ func (b *Backend) letInHere(ctx context.Context, o letInOrder) (none struct{}, e
 	return none, nil
 }
 
-// watchKeptOut lets hosts in that another node's leader wanted to be kept out, when that does not matter any more:
-// another leader has taken over, or another node serves the volume.
-func (b *Backend) watchKeptOut(ctx context.Context) {
-	b.out.watch(ctx, func(o keepOutOrder) bool {
-		return serviceOf(b.Cluster.State(), o.Party.Volume) != o.Service
-	})
+// keptOutLoop lets hosts in that another node's leader wanted to be kept out, when that does not matter any more:
+// another leader has taken over, or another node serves the volume. It does nothing while nobody is kept out.
+func (b *Backend) keptOutLoop() base.Loop {
+	return base.Loop{Name: "kept-out-hosts", Wake: b.out.more, Step: func(ctx context.Context) error {
+		b.out.watch(ctx, func(o keepOutOrder) bool {
+			return serviceOf(b.Cluster.State(), o.Party.Volume) != o.Service
+		})
+		return nil
+	}}
 }
 
 // keptOut has the hosts that this node keeps out because a leader has asked for it. Its methods are safe for
@@ -70,7 +74,7 @@ type keptOut struct {
 	all  []keptParty
 	over []ids.ID // the newest orders that have ended: the message that begins one may come late
 
-	more chan struct{} // wakes watch; has room for one
+	more chan struct{} // wakes keptOutLoop; has room for one
 }
 
 type keptParty struct {
@@ -130,14 +134,7 @@ func (k *keptOut) release(isOver func(keepOutOrder) bool) (left int) {
 	return left
 }
 
-// watch releases orders that are over, until ctx ends. It does nothing while there are none.
+// watch releases orders that are over, until none is left or ctx ends.
 func (k *keptOut) watch(ctx context.Context, isOver func(keepOutOrder) bool) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-k.more:
-			await.True(ctx, func() bool { return k.release(isOver) == 0 })
-		}
-	}
+	await.True(ctx, func() bool { return k.release(isOver) == 0 })
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/health/fullpool"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
@@ -16,11 +16,13 @@ import (
 // fillEvery is how often the leader checks how full the pools are.
 const fillEvery = 5 * time.Second
 
-// watchFill tells hosts and the event log when a pool behind a LUN fills up. It also gives the LUNs the sizes that
-// their log pages report. It works only while this node leads.
-func (b *Backend) watchFill(ctx context.Context) {
-	calls.WhileLeading(ctx, b.Cluster, fillEvery, func() *fullpool.Thresholds { return &fullpool.Thresholds{} },
-		b.lookAtFill)
+// fillLoop tells hosts and the event log when a pool behind a LUN fills up. It also gives the LUNs the sizes that
+// their log pages report.
+func (b *Backend) fillLoop() base.Loop {
+	var seen fullpool.Thresholds
+	return base.Loop{Name: "pool-thresholds", Every: fillEvery, While: base.Leading(b.Cluster),
+		Begin: func() { seen = fullpool.Thresholds{} },
+		Step:  func(ctx context.Context) error { b.lookAtFill(ctx, &seen); return nil }}
 }
 
 func (b *Backend) lookAtFill(ctx context.Context, f *fullpool.Thresholds) {

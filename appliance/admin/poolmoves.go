@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/health/fullpool"
 	"github.com/pmsapp/pmsapp/appliance/storage/rebalance"
 	"github.com/pmsapp/pmsapp/appliance/storage/replace"
@@ -92,30 +92,31 @@ func (b *Backend) mayMove(ctx context.Context, v catalog.Volume, n catalog.Node,
 // rebalanceEvery is how often the leader looks whether replicas have to move by themselves.
 const rebalanceEvery = 2 * time.Second
 
-// rebalance moves replicas into the classes of their volumes, and out of pools that are filling up.
-func (b *Backend) rebalance(ctx context.Context) {
-	begin := func() *rebalance.Planner { return &rebalance.Planner{} }
-	calls.WhileLeading(ctx, b.Cluster, rebalanceEvery, begin, func(ctx context.Context, p *rebalance.Planner) {
+// rebalanceLoop moves replicas into the classes of their volumes, and out of pools that are filling up.
+func (b *Backend) rebalanceLoop() base.Loop {
+	var planner rebalance.Planner
+	step := func(ctx context.Context) error {
 		if !rebalance.MayApply(b.Cluster.State()) {
-			return
+			return nil
 		}
 		c := b.spaceNow(ctx)
 		if concerned := rebalance.Concerned(c); len(concerned) > 0 {
 			c.Used = b.measure(ctx, concerned)
 		}
-		plan := p.Decide(c)
+		plan := planner.Decide(c)
 		for _, body := range plan.Commands {
 			if err := b.propose(ctx, catalog.Command{Body: body}); err != nil {
 				b.Log.Info("a move between two pools was not recorded; it is decided again", "err", err)
 			}
 		}
-		if l := plan.Leaves; l != nil {
+		if l := plan.Leaves; l != nil { // it moves to a node with a pool of its class
 			req := controller.AddReplica{Volume: l.Volume, Instead: l.Node, Why: catalog.WhyAsked}
-			if err := b.addReplica(ctx, req, false); err != nil {
-				b.Log.Debug("a replica cannot move to a node with a pool of its class", "err", err)
-			}
+			return b.addReplica(ctx, req, false)
 		}
-	})
+		return nil
+	}
+	return base.Loop{Name: "rebalancing", Every: rebalanceEvery, While: base.Leading(b.Cluster),
+		Begin: func() { planner = rebalance.Planner{} }, Step: step}
 }
 
 // showPoolMove describes the move of a volume's replica out of its pool. It returns nil if there is none.

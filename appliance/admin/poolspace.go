@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/health/fullpool"
 	"github.com/pmsapp/pmsapp/appliance/storage/classes"
@@ -110,19 +111,21 @@ func (b *Backend) ownSpace() []replica.Taken {
 // spaceEvery is how often the leader asks all nodes what their replicas take.
 const spaceEvery = 10 * time.Second
 
-// watchSpace asks all nodes what their replicas take, while this node leads. It asks for the first time when the node
-// becomes leader.
-func (b *Backend) watchSpace(ctx context.Context) {
-	calls.WhileLeading(ctx, b.Cluster, time.Second, func() *time.Time { return new(time.Time) }, func(
-		ctx context.Context, asked *time.Time) {
-		if !asked.IsZero() && time.Since(*asked) < spaceEvery {
-			return
+// spaceLoop asks all nodes what their replicas take. It asks for the first time when this node becomes leader.
+func (b *Backend) spaceLoop() base.Loop {
+	var asked time.Time
+	step := func(ctx context.Context) error {
+		if time.Since(asked) < spaceEvery {
+			return nil
 		}
-		*asked = time.Now()
+		asked = time.Now()
 		said, _ := calls.AskStorage[[]replica.Taken](ctx, b.Cluster, 5*time.Second, "space")
 		said[b.Cluster.Self()] = b.ownSpace()
 		b.space.Store(new(fullpool.UsedFrom(said)))
-	})
+		return nil
+	}
+	return base.Loop{Name: "used-space", Every: time.Second, While: base.Leading(b.Cluster),
+		Begin: func() { asked = time.Time{} }, Step: step}
 }
 
 // usedSpace returns what is known of the replicas of all nodes. It returns nil while this node does not lead.
@@ -133,34 +136,12 @@ func (b *Backend) usedSpace() fullpool.Used {
 	return nil
 }
 
-// watchGrowth records once a minute how full the pools of this node are, and what replicas and snapshots take of them.
+// growthLoop records once a minute how full the pools of this node are, and what replicas and snapshots take of them.
 // Every storage node does this, not only the leader.
-func (b *Backend) watchGrowth(ctx context.Context) {
-	if b.growth == nil || b.Cluster.Witness() {
-		return
-	}
-	tick := time.NewTicker(time.Minute)
-	defer tick.Stop()
-	for {
-		// The pools are looked at in a goroutine, because a disk may hang. The end of the node waits only a moment for
-		// that.
-		looked := make(chan struct{})
-		go func() { defer close(looked); b.lookAtPools() }()
-		select {
-		case <-looked:
-		case <-ctx.Done():
-			select {
-			case <-looked:
-			case <-time.After(2 * time.Second):
-			}
-			return
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-	}
+func (b *Backend) growthLoop() base.Loop {
+	return base.Loop{Name: "pool-growth", Every: time.Minute, AtOnce: true, Patience: 2 * time.Second,
+		While: func() bool { return b.growth != nil && !b.Cluster.Witness() },
+		Step:  func(context.Context) error { b.lookAtPools(); return nil }}
 }
 
 func (b *Backend) lookAtPools() {

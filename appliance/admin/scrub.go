@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -49,11 +49,12 @@ func (s *scrubs) due(now time.Time, every time.Duration, open map[ids.Volume]mir
 	return next, ok
 }
 
-// watchScrubs starts scrubs that are due, and records the reports of those that have ended, while this node leads.
-func (b *Backend) watchScrubs(ctx context.Context) {
-	calls.WhileLeading(ctx, b.Cluster, scrubEvery, func() *scrubs {
-		return &scrubs{recorded: map[ids.Volume]*mirror.ScrubReport{}, since: time.Now()}
-	}, b.lookAtScrubs)
+// scrubLoop starts scrubs that are due, and records the reports of those that have ended.
+func (b *Backend) scrubLoop() base.Loop {
+	var seen scrubs
+	return base.Loop{Name: "scrubs", Every: scrubEvery, While: base.Leading(b.Cluster),
+		Begin: func() { seen = scrubs{recorded: map[ids.Volume]*mirror.ScrubReport{}, since: time.Now()} },
+		Step:  func(ctx context.Context) error { b.lookAtScrubs(ctx, &seen); return nil }}
 }
 
 func (b *Backend) lookAtScrubs(ctx context.Context, s *scrubs) {

@@ -80,7 +80,7 @@ func newSubjects(b *Backend) (s subjects) {
 		Requests: s.requests, EventLog: b.EventLog, Log: b.Log})
 	s.Backend = s.replacer
 	s.SchedulesBackend, s.UserBackend, s.BesideBackend = s.schedules, s.accounts, s.mover
-	s.encryption = encryption.New(encryption.Config{Cluster: b.Cluster, Requests: s.requests, Log: b.Log,
+	s.encryption = encryption.New(encryption.Config{Cluster: b.Cluster, Requests: s.requests,
 		Sessions: b.Target.Sessions, TakeOver: b.Controller.TakeOverAnew})
 	s.EncryptionBackend = s.encryption
 	s.maintenance = maintenance.New(maintenance.Config{Cluster: b.Cluster, Requests: s.requests, Log: b.Log,

@@ -54,6 +54,7 @@ func (b *Backend) ownSupport(ctx context.Context) []support.Part {
 	e, err := b.Events(ctx, 0, supportEvents)
 	put("events.json", e, err)
 	put("health.json", b.ownHealth(), nil)
+	put("loops.json", b.Runner.Status(), nil)
 	c := b.Config
 	c.Backup.URL = hidden(c.Backup.URL)
 	put("config.json", c, nil)

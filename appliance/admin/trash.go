@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/agreed"
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
@@ -296,38 +296,26 @@ func secondsLeft(t catalog.Trashed, st *catalog.State) int64 {
 	return max(t.Until-st.Counted, 0)
 }
 
-// emptyTrash counts the time that volumes have been in the trash, and deletes those whose time is over, while this
-// node leads. It also ends the locks of snapshots whose date is over.
-func (b *Backend) emptyTrash(ctx context.Context) {
+// trashLoop counts the time that volumes have been in the trash, and deletes those whose time is over. It also ends the
+// locks of snapshots whose date is over.
+func (b *Backend) trashLoop() base.Loop {
 	begun := time.Now()
-	var (
-		count trashCount
-		dates agreed.Dates
-	)
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		// All nodes follow the clocks, so that a new leader knows whether the time has jumped.
-		dates.Hear(b.NFS.Now(), time.Since(begun))
-		b.agreed.Set(&dates)
-		st := b.Cluster.State()
-		leads := b.Cluster.IsLeader() && st.Leader == b.Cluster.Self()
-		do := count.step(time.Since(begun), st.LocksAt(dates.Certain(time.Now())), leads, st)
-		if over := dates.Over(); leads && over.Needed(st) {
+	var count trashCount
+	step := func(ctx context.Context) error {
+		st, dates := b.Cluster.State(), b.agreed.Dates()
+		do := count.step(time.Since(begun), st.LocksAt(dates.Certain(time.Now())), st)
+		if over := dates.Over(); over.Needed(st) {
 			do = append(do, over)
 		}
-		b.doForTrash(ctx, st, do)
+		return b.doForTrash(ctx, st, do)
 	}
+	return base.Loop{Name: "trash", Every: time.Second, While: base.Leading(b.Cluster),
+		Begin: func() { count = trashCount{} }, Step: step}
 }
 
 // doForTrash carries out the decisions in their order. If one fails, the rest are skipped: they will be made again
 // from a newer state.
-func (b *Backend) doForTrash(ctx context.Context, st *catalog.State, do []catalog.Body) {
+func (b *Backend) doForTrash(ctx context.Context, st *catalog.State, do []catalog.Body) error {
 	for _, body := range do {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		var err error
@@ -343,8 +331,8 @@ func (b *Backend) doForTrash(ctx context.Context, st *catalog.State, do []catalo
 		}
 		cancel()
 		if err != nil {
-			b.Log.Debug("the trash was not counted or emptied; it is tried again", "err", err)
-			return
+			return err
 		}
 	}
+	return nil
 }

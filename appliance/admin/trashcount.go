@@ -12,7 +12,7 @@ import (
 // without a leader do not count. The monotonic clock of a virtual machine may jump, too, when the machine is resumed
 // or moved. So one count adds at most twice the usual pause, and a jump of a day counts as two minutes.
 type trashCount struct {
-	counting bool          // this node leads, and there is something that expires
+	counting bool          // there is something that expires
 	since    time.Duration // the monotonic time of the last count
 }
 
@@ -26,11 +26,7 @@ const (
 
 // step returns what a leader has to do now. now is the monotonic time, counted from any fixed moment. clock is the
 // time by which the locks of snapshots are judged (catalog.State.LocksAt). st is the newest state.
-func (k *trashCount) step(now time.Duration, clock time.Time, leads bool, st *catalog.State) (do []catalog.Body) {
-	if !leads {
-		k.counting = false
-		return nil
-	}
+func (k *trashCount) step(now time.Duration, clock time.Time, st *catalog.State) (do []catalog.Body) {
 	over, next := st.Expired(clock)
 	for _, x := range over[:min(len(over), trashBatch)] {
 		do = append(do, catalog.DropSnapshot{Epoch: st.Epoch, Volume: x.Volume, Snapshot: x.ID, Expired: true})

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
@@ -56,23 +57,16 @@ func (b *Backend) virtualOf(ctx context.Context, limit time.Duration) map[ids.No
 // bindWithin is how long a new leader may take to get the virtual address.
 const bindWithin = 5 * time.Second
 
-// watchVirtual records when this node last had the virtual address, or did not need it because it did not lead.
-func (b *Backend) watchVirtual(ctx context.Context) {
-	if b.VirtualAddress == nil {
-		return
-	}
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	for {
-		if now := time.Now(); !b.Leading() || b.VirtualAddress.Bound() {
-			b.had.Store(&now)
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-	}
+// virtualLoop records when this node last had the virtual address, or did not need it because it did not lead.
+func (b *Backend) virtualLoop() base.Loop {
+	return base.Loop{Name: "virtual-address-check", Every: time.Second, AtOnce: true,
+		While: func() bool { return b.VirtualAddress != nil },
+		Step: func(context.Context) error {
+			if now := time.Now(); !b.Leading() || b.VirtualAddress.Bound() {
+				b.had.Store(&now)
+			}
+			return nil
+		}}
 }
 
 // isUnbound tells whether this node has led for a while without the virtual address, and knows no reason for that.

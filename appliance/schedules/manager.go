@@ -56,7 +56,7 @@ type Manager struct {
 
 var _ api.SchedulesBackend = (*Manager)(nil)
 
-// New makes a Manager. No snapshots are made until Run is called.
+// New makes a Manager. No snapshots are made until its Loops run.
 func New(c Config) *Manager { return &Manager{Config: c} }
 
 // IsSnapshotDue tells whether a schedule is having a snapshot made, or waits for one.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/agreed"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -22,29 +23,22 @@ const (
 	pruneWithin = 10 * time.Second
 )
 
-// Run makes the snapshots that are due, and deletes those that need not be kept, while this node leads. It returns
-// when ctx ends. The other nodes follow the clocks, too, so a new leader knows whether the time has jumped.
-func (m *Manager) Run(ctx context.Context) {
+// Loops returns the loop that makes the snapshots that are due, and deletes those that need not be kept. It also runs
+// on nodes that do not lead. They only follow the clocks, so that a new leader knows whether the time has jumped.
+func (m *Manager) Loops() []base.Loop {
 	begun := time.Now()
 	var clock agreed.Dates
-	tick := time.NewTicker(scheduleEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	return []base.Loop{{Name: "schedules", Every: scheduleEvery, Step: func(ctx context.Context) error {
 		now := m.Now()
 		clock.Hear(now, time.Since(begun))
-		st := m.Cluster.State()
-		switch {
-		case !m.Cluster.IsLeader() || st.Leader != m.Cluster.Self():
+		switch st := m.Cluster.State(); {
+		case !base.Leads(m.Cluster):
 			m.scheduler.forget()
 		case clock.Even() >= scheduleEven && len(st.Schedules) > 0:
 			m.followSchedules(ctx, st, now)
 		}
-	}
+		return nil
+	}}}
 }
 
 func (m *Manager) followSchedules(ctx context.Context, st *catalog.State, now time.Time) {

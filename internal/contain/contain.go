@@ -1,5 +1,5 @@
-// Package contain keeps a panic within the call in which it happens. It is for work that a person or another node has
-// asked for. Such a call is repeated at the next leader, or is put to all nodes at once, so one bug would end them all.
+// Package contain keeps a panic within the call or the background loop in which it happens. A call is repeated at the
+// next leader, or is put to all nodes at once, and the next leader runs the same loops. So one bug would end them all.
 // The mirror, the replicas and the catalog must not use this package, because the node has to stop if their state is
 // wrong.
 package contain
@@ -14,13 +14,35 @@ import (
 // ErrPanic is returned for a function that has panicked. The panic's value is only in the log, since it may have data.
 var ErrPanic = errors.New("the call has met a bug in pmsApp; the log of the node has the details, please report them")
 
-// Call returns the result of fn. If fn panics, it logs where, and returns ErrPanic.
-func Call(log *slog.Logger, fn func() error) (err error) {
+// Panic describes a panic that was caught.
+type Panic struct {
+	Value string
+	Stack string // of the goroutine in which the panic began
+}
+
+// String returns the value and the stack. The runtime prints that if nobody catches a panic that a Group has passed on.
+func (p *Panic) String() string { return p.Value + "\n\n" + p.Stack }
+
+// Catch calls fn. It returns nil unless fn has panicked.
+func Catch(fn func()) (caught *Panic) {
 	defer func() {
-		if p := recover(); p != nil {
-			log.Error("a call has panicked", "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
-			err = ErrPanic
+		switch p := recover().(type) {
+		case nil:
+		case *Panic:
+			caught = p
+		default:
+			caught = &Panic{Value: fmt.Sprint(p), Stack: string(debug.Stack())}
 		}
 	}()
-	return fn()
+	fn()
+	return nil
+}
+
+// Call returns the result of fn. If fn panics, it logs where, and returns ErrPanic.
+func Call(log *slog.Logger, fn func() error) (err error) {
+	if p := Catch(func() { err = fn() }); p != nil {
+		log.Error("a call has panicked", "panic", p.Value, "stack", p.Stack)
+		return ErrPanic
+	}
+	return err
 }

@@ -55,6 +55,7 @@ const (
 	LinkMended      Kind = "link-mended"
 	GivingWay       Kind = "giving-way"
 	EpochRefused    Kind = "epoch-refused"
+	LoopPanicked    Kind = "loop-panicked"
 	NodeDrained     Kind = "node-drained"
 	RemovalDone     Kind = "removal-done"
 	CopyRefused     Kind = "copy-refused"

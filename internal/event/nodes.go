@@ -166,6 +166,14 @@ func nodeRows() []Row {
 			return "the upgrade is finished: no node can go back to the former release"
 		},
 	}, {
+		Kind: LoopPanicked, Level: Warning,
+		Means:  "Background work has met a bug, and begins anew. Guests are served as before.",
+		Advice: "Report it, with the file of `pmsapp support`.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("the background work %q on node %s has met a bug in pmsApp, and begins anew; please "+
+				"report it, with the file of pmsapp support", a.Name, a.Node)
+		},
+	}, {
 		Kind: LeftOut, Level: Warning,
 		Means:  "While no node led, a node had more events than it can keep.",
 		Advice: "The log of that node has the rest.",

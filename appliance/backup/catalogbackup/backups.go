@@ -15,6 +15,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/base"
 )
 
 const (
@@ -71,7 +73,7 @@ type place struct {
 	save func(ctx context.Context, at time.Time, b []byte) error
 }
 
-// New returns a Keeper. It makes backups while Run runs.
+// New returns a Keeper. It makes backups while its Loops run.
 func New(c Config) *Keeper {
 	k := &Keeper{cfg: c, newest: newest(c.Dir)}
 	add := func(mine func() bool, save func(context.Context, time.Time, []byte) error) {
@@ -98,22 +100,14 @@ func (k *Keeper) Newest() (time.Time, error) {
 	return k.newest, k.fault
 }
 
-// Run makes a backup whenever one is due, until ctx ends.
-func (k *Keeper) Run(ctx context.Context) {
-	tick := time.NewTicker(look)
-	defer tick.Stop()
-	for {
-		k.once(ctx, time.Now())
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
-	}
+// Loops returns the loop that makes a backup whenever one is due.
+func (k *Keeper) Loops() []base.Loop {
+	return []base.Loop{{Name: "catalog-backups", Every: look, AtOnce: true,
+		Step: func(ctx context.Context) error { return k.once(ctx, time.Now()) }}}
 }
 
 // once makes a backup for all places where one is due, and remembers the result.
-func (k *Keeper) once(ctx context.Context, now time.Time) {
+func (k *Keeper) once(ctx context.Context, now time.Time) error {
 	err := k.make(ctx, now)
 	if err != nil && ctx.Err() == nil {
 		k.cfg.Log.Warn("the backup of the catalog has failed, at least in one of its places", "err", err)
@@ -121,6 +115,7 @@ func (k *Keeper) once(ctx context.Context, now time.Time) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.newest, k.fault = k.places[0].last, err
+	return err
 }
 
 // make makes a backup. It tries all places even if one fails, because each may be the one that is needed later.

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/base/looptest"
 	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
@@ -36,7 +37,7 @@ func TestDaily(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			k := keeper(dir, nil)
 			done := make(chan struct{})
-			go func() { k.Run(ctx); close(done) }()
+			go func() { looptest.Run(ctx, k.Loops()); close(done) }()
 			time.Sleep(10*24*time.Hour + time.Hour)
 			at, err := k.Newest()
 			if all := list(dir, ""); len(all) != keep || err != nil || time.Since(at) > every {
@@ -69,7 +70,7 @@ func TestOneFails(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		k := keeper(dir, func(c *Config) { c.Also = filepath.Join(dir, "not-mounted") })
 		done := make(chan struct{})
-		go func() { k.Run(ctx); close(done) }()
+		go func() { looptest.Run(ctx, k.Loops()); close(done) }()
 		time.Sleep(6*24*time.Hour + time.Hour)
 		if all := list(dir, ""); len(all) != keep {
 			t.Error("after 6 days there are", all)
@@ -100,7 +101,7 @@ func TestNoLeader(t *testing.T) {
 			}
 		})
 		done := make(chan struct{})
-		go func() { k.Run(ctx); close(done) }()
+		go func() { looptest.Run(ctx, k.Loops()); close(done) }()
 		time.Sleep(5 * time.Second)
 		if at, err := k.Newest(); err != nil || !at.IsZero() {
 			t.Error("before there is one:", at, err)
@@ -137,7 +138,7 @@ func TestHangs(t *testing.T) {
 			}
 		})
 		done := make(chan struct{})
-		go func() { k.Run(ctx); close(done) }()
+		go func() { looptest.Run(ctx, k.Loops()); close(done) }()
 		time.Sleep(3*24*time.Hour + time.Hour)
 		if _, err := k.Newest(); err == nil || len(list(dir, "")) != 4 {
 			t.Error("while it hangs:", err, list(dir, ""))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/backup/plan"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/agreed"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -85,7 +86,7 @@ type Jobs struct {
 	tasks map[taskKey]*task
 }
 
-// New makes the Jobs of a node. Run must be called.
+// New makes the Jobs of a node. Their Loops must be run.
 func New(cfg Config) *Jobs {
 	cfg.Turn, cfg.Commit = cmp.Or(cfg.Turn, plan.Turn), cmp.Or(cfg.Commit, time.Minute)
 	return &Jobs{cfg: cfg, wake: make(chan struct{}, 1), questions: make(chan struct{}, maxQuestions),
@@ -100,27 +101,18 @@ func (j *Jobs) Wake() {
 	}
 }
 
-// Run begins the work that is due while this node leads, and ends the work that is not wanted any more. It returns
-// after ctx has ended, and does not wait for any repository.
-func (j *Jobs) Run(ctx context.Context) {
-	var work sync.WaitGroup
-	defer work.Wait()
-	ticks := time.NewTicker(tick)
-	defer ticks.Stop()
-	for {
-		j.look(ctx, &work)
+// Loops returns the loop that begins the work that is due while this node leads, and ends the work that is not wanted
+// any more. Its end does not wait for any repository.
+func (j *Jobs) Loops() []base.Loop {
+	step := func(ctx context.Context) error {
+		j.look(ctx)
 		select {
 		case <-ctx.Done():
-			return
 		case <-time.After(rest):
 		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-j.wake:
-		case <-ticks.C:
-		}
+		return nil
 	}
+	return []base.Loop{{Name: "backup-jobs", Every: tick, Wake: j.wake, AtOnce: true, Step: step, End: j.forgetAll}}
 }
 
 // clock returns the time for decisions. All nodes follow it, so that a new leader knows whether it has jumped.
@@ -133,7 +125,7 @@ func (j *Jobs) clock() plan.Clock {
 }
 
 // look compares the tasks that run with those that should.
-func (j *Jobs) look(ctx context.Context, work *sync.WaitGroup) {
+func (j *Jobs) look(ctx context.Context) {
 	clock, leads := j.clock(), j.cfg.Leads()
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -157,9 +149,9 @@ func (j *Jobs) look(ctx context.Context, work *sync.WaitGroup) {
 	begin := func(key taskKey, t *task, run func(context.Context, *task)) {
 		life, cancel := context.WithCancelCause(ctx)
 		t.cancel, j.tasks[key] = cancel, t
-		work.Go(func() {
-			defer j.forget(key)
+		base.Go(ctx, func() {
 			run(life, t)
+			j.forget(key)
 		})
 	}
 	for _, r := range st.Repositories {
@@ -194,4 +186,11 @@ func (j *Jobs) forget(key taskKey) {
 	delete(j.tasks, key)
 	j.mu.Unlock()
 	j.Wake()
+}
+
+// forgetAll removes the tasks that have panicked, and were not begun again before the loop's run ended.
+func (j *Jobs) forgetAll() {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	clear(j.tasks)
 }

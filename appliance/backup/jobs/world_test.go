@@ -18,6 +18,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs/child"
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs/process"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/appliance/base/looptest"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/block/blocktest"
@@ -106,7 +107,7 @@ func (w *world) run(change []func(*Config)) {
 	w.jobs = New(cfg)
 	ctx, cancel := context.WithCancel(context.Background())
 	var work sync.WaitGroup
-	work.Go(func() { w.jobs.Run(ctx) })
+	work.Go(func() { looptest.Run(ctx, w.jobs.Loops()) })
 	w.stop = func() { cancel(); work.Wait() }
 	w.t.Cleanup(func() {
 		w.stop()

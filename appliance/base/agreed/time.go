@@ -3,25 +3,44 @@
 package agreed
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/base"
 )
 
 // Time is the time on which the clocks of the nodes agree, for callers that cannot wait for it, such as the
-// check of an access token. It is set once a second. Right after the start of a node, before the others have told
-// their clocks, it is the time of this node's clock.
+// check of an access token. Its Loop sets it once a second. Right after the start of a node, before the others have
+// told their clocks, it is the time of this node's clock.
 type Time struct{ last atomic.Pointer[agreement] }
 
 // agreement is the time on which the nodes agreed at one moment.
 type agreement struct {
-	now     time.Time // the agreed time
-	heard   time.Time // this node's clock at that moment, with its monotonic reading
-	certain bool      // the time has run evenly for so long that it is trusted (Dates)
+	dates Dates
+	heard time.Time // this node's clock at that moment, with its monotonic reading
+}
+
+// Loop follows the time that now returns. It runs on all nodes, so that a new leader knows whether the time has jumped.
+func (a *Time) Loop(now func() time.Time) base.Loop {
+	begun := time.Now()
+	var d Dates
+	return base.Loop{Name: "agreed-time", Every: time.Second, Step: func(context.Context) error {
+		d.Hear(now(), time.Since(begun))
+		a.Set(&d)
+		return nil
+	}}
 }
 
 // Set records the latest time that d has heard.
-func (a *Time) Set(d *Dates) {
-	a.last.Store(&agreement{now: d.now.Round(0), heard: time.Now(), certain: d.Over().From.IsZero()})
+func (a *Time) Set(d *Dates) { a.last.Store(&agreement{dates: *d, heard: time.Now()}) }
+
+// Dates returns what decides whether a date is over. Before the first Set, no date is.
+func (a *Time) Dates() Dates {
+	if last := a.last.Load(); last != nil {
+		return last.dates
+	}
+	return Dates{}
 }
 
 // Now returns the time on which the nodes agree, and whether it is certain. It is not certain until the clocks have
@@ -31,5 +50,5 @@ func (a *Time) Now() (now time.Time, certain bool) {
 	if last == nil {
 		return time.Now(), false
 	}
-	return last.now.Add(time.Since(last.heard)), last.certain
+	return last.dates.now.Round(0).Add(time.Since(last.heard)), last.dates.Over().From.IsZero()
 }

@@ -1,6 +1,5 @@
 // Package calls has the two ways in which the parts of a node talk to the whole cluster: a question to several nodes
-// at once, and a command to the catalog that is repeated until its outcome is known. It also has the loop
-// for work that only the leader does.
+// at once, and a command to the catalog that is repeated until its outcome is known.
 package calls
 
 import (
@@ -13,6 +12,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -46,7 +46,7 @@ func Ask[A any](ctx context.Context, c Cluster, limit time.Duration, to []ids.No
 	answers, failed = map[ids.Node]A{}, map[ids.Node]error{}
 	var (
 		mu   sync.Mutex // guards answers and failed
-		work sync.WaitGroup
+		work contain.Group
 	)
 	for _, id := range to {
 		work.Go(func() {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 )
@@ -79,9 +80,14 @@ func (l *Log) queue(e catalog.Event) {
 	l.pending = append(l.pending, e)
 }
 
-// Run records events until ctx ends, and then tries for a moment to record the remaining ones. While no node leads,
+// Loops returns the loop that writes the events.
+func (l *Log) Loops() []base.Loop {
+	return []base.Loop{{Name: "event-log", Step: func(ctx context.Context) error { l.run(ctx); return nil }}}
+}
+
+// run records events until ctx ends, and then tries for a moment to record the remaining ones. While no node leads,
 // events wait.
-func (l *Log) Run(ctx context.Context) {
+func (l *Log) run(ctx context.Context) {
 	counted := time.NewTimer(0) // fires when an entry for counted events is due
 	defer counted.Stop()
 	for {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/base/looptest"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -38,7 +39,7 @@ func TestEventsAreRecordedInOrder(t *testing.T) {
 		}, catalog.Empty, slog.New(slog.DiscardHandler))
 		ctx, cancel := context.WithCancel(context.Background())
 		done := make(chan struct{})
-		go func() { l.Run(ctx); close(done) }()
+		go func() { looptest.Run(ctx, l.Loops()); close(done) }()
 		for i := range 100 {
 			l.Add(numbered(i))
 		}
@@ -75,7 +76,7 @@ func TestWithoutALeader(t *testing.T) {
 		}, catalog.Empty, slog.New(slog.DiscardHandler))
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
-		go func() { l.Run(ctx); close(done) }()
+		go func() { looptest.Run(ctx, l.Loops()); close(done) }()
 		for i := range maxPending + 100 {
 			l.Add(numbered(i))
 			time.Sleep(time.Second)

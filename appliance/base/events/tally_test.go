@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/base/looptest"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -25,7 +26,7 @@ func recorded(t *testing.T, tell func(*Log)) (got []catalog.Event) {
 		}, upgraded, slog.New(slog.DiscardHandler))
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
-		go func() { l.Run(ctx); close(done) }()
+		go func() { looptest.Run(ctx, l.Loops()); close(done) }()
 		tell(l)
 		cancel()
 		<-done

@@ -53,5 +53,5 @@ type Mover struct {
 
 var _ api.BesideBackend = (*Mover)(nil)
 
-// NewMover makes a Mover. It observes nothing until Run is called.
+// NewMover makes a Mover. It observes nothing until its Loops run.
 func NewMover(c Config) *Mover { return &Mover{Config: c} }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -101,13 +102,11 @@ func (m *Mover) OwnTrips() []Trip {
 	return all
 }
 
-// Run observes the hosts while this node leads. It hands the leadership over when another node is beside the
-// host that sends most. It returns when ctx ends.
-func (m *Mover) Run(ctx context.Context) {
-	calls.WhileLeading(ctx, m.Cluster, Period, func() *hostWatch {
-		m.hosts.begin()
-		return &m.hosts
-	}, m.lookAtHosts)
+// Loops returns the loop in which the leader observes the hosts. It hands the leadership over when another node is
+// beside the host that sends most.
+func (m *Mover) Loops() []base.Loop {
+	return []base.Loop{{Name: "leader-beside", Every: Period, While: base.Leading(m.Cluster), Begin: m.hosts.begin,
+		Step: func(ctx context.Context) error { m.lookAtHosts(ctx, &m.hosts); return nil }}}
 }
 
 func (m *Mover) lookAtHosts(ctx context.Context, w *hostWatch) {

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -89,22 +90,18 @@ func (k *Keeper) Postpones(v ids.Volume, l target.Login) bool {
 	return true
 }
 
-// Run decides about the commands that wait, until ctx ends. It does nothing while there are none.
-func (k *Keeper) Run(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-k.wake:
-		}
+// Loops returns the loop that decides about the commands that wait. It does nothing while there are none.
+func (k *Keeper) Loops() []base.Loop {
+	return []base.Loop{{Name: "hosts-without-path", Wake: k.wake, Step: func(ctx context.Context) error {
 		for k.look(ctx) {
 			select {
 			case <-ctx.Done():
-				return
+				return nil
 			case <-time.After(pause):
 			}
 		}
-	}
+		return nil
+	}}}
 }
 
 // look decides about all sessions that wait, by one survey that begins after their commands have arrived. It returns

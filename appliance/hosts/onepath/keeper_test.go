@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/looptest"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -93,7 +94,7 @@ func TestKeeper(t *testing.T) {
 						st = servedBy(leader)
 					}
 				}})
-			go k.Run(t.Context())
+			go looptest.Run(t.Context(), k.Loops())
 			outcome := make(chan string, 1)
 			l := target.Login{Initiator: "A", Group: c.group, Drop: func(error) { outcome <- dropped }}
 			l.Ping = func() uint32 { // as the unit does it

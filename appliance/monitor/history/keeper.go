@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -53,7 +54,7 @@ type Keeper struct {
 
 var _ api.HistoryBackend = (*Keeper)(nil)
 
-// New makes a Keeper. Nothing is measured until Run is called.
+// New makes a Keeper. Nothing is measured until its Loops run.
 func New(c Config) *Keeper {
 	return &Keeper{Config: c, free: freeSpace, turn: make(chan struct{}, 1), serial: 1 + rand.Uint64N(1<<52)}
 }
@@ -71,18 +72,16 @@ type sample struct {
 	figures table
 }
 
-// Run keeps the history until ctx ends. A witness keeps none, and so writes nothing.
-func (k *Keeper) Run(ctx context.Context) {
+// Loops returns the loop that measures, and the loop that records. A witness keeps no history, and so writes nothing.
+func (k *Keeper) Loops() []base.Loop {
 	if k.Cluster.Witness() {
-		return
+		return nil
 	}
-	samples, ended := make(chan sample, 1), make(chan struct{})
-	go func() { defer close(ended); k.record(ctx, samples) }()
-	k.measure(ctx, samples)
-	select {
-	case <-ended:
-	case <-time.After(patience):
-	}
+	samples := make(chan sample, 1)
+	return []base.Loop{
+		{Name: "history-samples", Step: func(ctx context.Context) error { k.measure(ctx, samples); return nil }},
+		{Name: "history", Patience: patience,
+			Step: func(ctx context.Context) error { k.record(ctx, samples); return nil }}}
 }
 
 // measure takes a sample at the end of each step.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/looptest"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/iocount"
@@ -112,7 +113,7 @@ func (n *node) start() {
 	l.free = func(string) (uint64, error) { return n.free.Load(), nil }
 	ctx, cancel := context.WithCancel(context.Background())
 	var run sync.WaitGroup
-	run.Go(func() { l.Run(ctx) })
+	run.Go(func() { looptest.Run(ctx, l.Loops()) })
 	l.end = func() { cancel(); run.Wait() }
 	n.life.Store(l)
 }

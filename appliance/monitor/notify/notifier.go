@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
@@ -57,80 +58,54 @@ const (
 	away = 5 * minute
 )
 
-// Run sends messages whenever this node leads, until ctx ends.
-func (n *Notifier) Run(ctx context.Context) {
-	tick := time.NewTicker(checkEvery)
-	defer tick.Stop()
-
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		if n.works() {
-			n.lead(ctx)
-		}
-	}
+// Loops returns the loop that records when an alarm begins or ends, and the loop that sends messages.
+func (n *Notifier) Loops() []base.Loop {
+	var (
+		alarms *watch
+		served map[uint64]bool // receivers for which serve was started, by Receiver.Added
+	)
+	return []base.Loop{{
+		Name: "alarms", Every: lookEvery, While: n.works,
+		Begin: func() { alarms = newWatch() },
+		Step:  func(ctx context.Context) error { return n.look(ctx, alarms) },
+	}, {
+		Name: "notifications", Every: checkEvery, While: n.works,
+		Begin: func() { served = map[uint64]bool{} },
+		Step: func(ctx context.Context) error {
+			for _, r := range n.Cluster.State().Receivers {
+				if !served[r.Added] {
+					served[r.Added] = true
+					base.Go(ctx, func() { n.serve(ctx, r.Name, r.Added) })
+				}
+			}
+			return nil
+		},
+		End: func() {
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			n.contacts = map[string]known{}
+		},
+	}}
 }
 
-// works tells whether this node has to send messages now: it leads, and all nodes know receivers and alarms.
+// works tells whether this node has to send messages now: Raft has elected it, and all nodes know receivers and
+// alarms. It does not wait for the take-over (base.Leads), because people most need a message when no node can take
+// over.
 func (n *Notifier) works() bool { return n.Cluster.Leads() && n.Cluster.State().MayTell() }
 
-// lead sends messages until this node stops leading or ctx ends. All work that it has begun is over when it returns.
-func (n *Notifier) lead(ctx context.Context) {
-	ctx, cancel := context.WithCancel(ctx)
-	var work sync.WaitGroup
-	defer func() {
-		cancel()
-		work.Wait()
-		n.mu.Lock()
-		n.contacts = map[string]known{}
-		n.mu.Unlock()
-	}()
-	work.Go(func() { n.watch(ctx) })
-	tick := time.NewTicker(checkEvery)
-	defer tick.Stop()
-	served := map[uint64]bool{} // receivers for which serve was started, by Receiver.Added
-	for n.works() {
-		for _, r := range n.Cluster.State().Receivers {
-			if !served[r.Added] {
-				served[r.Added] = true
-				work.Go(func() { n.serve(ctx, r.Name, r.Added) })
-			}
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+// look reads the warnings, and records in the catalog which alarms begin or end. If that fails, a later look finds the
+// same changes again.
+func (n *Notifier) look(ctx context.Context, w *watch) error {
+	present, err := n.Cluster.Warnings(ctx)
+	if err != nil {
+		return err // as long as the warnings are unknown, none begins or ends
 	}
-}
-
-// watch reads the warnings regularly until ctx ends. It records in the catalog when an alarm begins or ends.
-func (n *Notifier) watch(ctx context.Context) {
-	tick := time.NewTicker(lookEvery)
-	defer tick.Stop()
-	for w := newWatch(); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		present, err := n.Cluster.Warnings(ctx)
-		if err != nil {
-			continue // as long as the warnings are unknown, none begins or ends
-		}
-		now, st := time.Now(), n.Cluster.State()
-		begin, end := w.look(now, lookEvery, present, st)
-		if len(begin)+len(end) == 0 {
-			continue
-		}
-		// If this fails, a later look finds the same changes again.
-		if err := n.Cluster.Propose(ctx, change(st, begin, end, now)); err != nil {
-			n.Log.Debug("warnings were not recorded", "err", err)
-		}
+	now, st := time.Now(), n.Cluster.State()
+	begin, end := w.look(now, lookEvery, present, st)
+	if len(begin)+len(end) == 0 {
+		return nil
 	}
+	return n.Cluster.Propose(ctx, change(st, begin, end, now))
 }
 
 // serve sends a receiver all its messages, until ctx ends or the receiver is removed.

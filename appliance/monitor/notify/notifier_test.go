@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/base/looptest"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -133,7 +134,7 @@ func begin(t *testing.T, least string) *world {
 	var work sync.WaitGroup
 	for _, name := range []string{"a", "b"} {
 		n := New(Config{Cluster: node{w, name}, Sender: name, Log: slog.New(slog.DiscardHandler), Send: w.send})
-		work.Go(func() { n.Run(ctx) })
+		work.Go(func() { looptest.Run(ctx, n.Loops()) })
 	}
 	t.Cleanup(func() { cancel(); work.Wait() })
 	return w
@@ -215,7 +216,7 @@ func TestAway(t *testing.T) {
 		n := New(Config{Cluster: node{w, "c"}, Sender: "c", Log: slog.New(slog.DiscardHandler), Send: w.send})
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		go n.Run(ctx)
+		go looptest.Run(ctx, n.Loops())
 		ops := func() Contact { return n.ContactOf(w.State().Receivers["ops"]) }
 		if c := ops(); c != (Contact{}) {
 			t.Errorf("nobody has tried it: %+v", c)

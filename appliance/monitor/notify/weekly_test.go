@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base/agreed"
+	"github.com/pmsapp/pmsapp/appliance/base/looptest"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -202,7 +203,7 @@ func TestWeeklyRuns(t *testing.T) {
 		for _, name := range []string{"c", "d"} {
 			n := New(Config{Cluster: node{w, name}, Log: slog.New(slog.DiscardHandler), Send: w.send,
 				Now: func() (time.Time, bool) { return time.Now(), true }})
-			work.Go(func() { n.Run(t.Context()) })
+			work.Go(func() { looptest.Run(t.Context(), n.Loops()) })
 		}
 		for _, leader := range []string{"c", "d", "c"} {
 			w.set(func() { w.leads = leader })

@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -39,31 +40,33 @@ func decode(b []byte) contact {
 // keepEvery is how often the file is written.
 const keepEvery = time.Second
 
-// keep writes the last contact to the file until ctx ends. It writes in place and never flushes, so it costs the
-// catalog's disk next to nothing. It has a goroutine of its own, because the disk may hang.
-func (w *Watch) keep(ctx context.Context) {
-	f, err := os.OpenFile(w.File, os.O_WRONLY|os.O_CREATE, 0o600)
-	if err != nil {
-		w.Log.Warn("after a restart this node will not know since when hosts wait", "err", err)
-		return
-	}
-	defer f.Close()
-	tick := time.NewTicker(keepEvery)
-	defer tick.Stop()
-	for kept := (contact{}); ctx.Err() == nil; {
-		select {
-		case <-ctx.Done():
-		case <-tick.C:
-		}
+// keepLoop writes the last contact to the file, also when the node ends. It writes in place and never flushes, so it
+// costs the catalog's disk next to nothing. It is a loop of its own, because the disk may hang.
+func (w *Watch) keepLoop() base.Loop {
+	var (
+		file *os.File // nil: it could not be opened
+		kept contact
+	)
+	keep := func(context.Context) error {
 		w.mu.Lock()
 		c := w.contacts.last
 		w.mu.Unlock()
-		if c == kept {
-			continue
-		}
-		if _, err := f.WriteAt(c.encode(), 0); err != nil {
-			w.Log.Debug("the time of the last contact with a leader was not stored", "err", err)
+		if file == nil || c == kept {
+			return nil
 		}
 		kept = c
+		_, err := file.WriteAt(c.encode(), 0)
+		return err
 	}
+	return base.Loop{Name: "last-contact", Every: keepEvery, AtOnce: true, Step: keep,
+		Begin: func() {
+			var err error
+			if file, err = os.OpenFile(w.File, os.O_WRONLY|os.O_CREATE, 0o600); err != nil {
+				w.Log.Warn("after a restart this node will not know since when hosts wait", "err", err)
+			}
+		},
+		End: func() {
+			_ = keep(context.Background()) // without it the other nodes are asked, as after a crash
+			file.Close()
+		}}
 }

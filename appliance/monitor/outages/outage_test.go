@@ -10,13 +10,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pmsapp/pmsapp/internal/vtime"
-	"github.com/pmsapp/pmsapp/replication/controller"
-	"github.com/pmsapp/pmsapp/replication/peer"
-
+	"github.com/pmsapp/pmsapp/appliance/base/looptest"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
+	"github.com/pmsapp/pmsapp/replication/controller"
+	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
 // site stands for a cluster of the nodes a, b and c with two volumes. The test says who leads and what is served.
@@ -72,7 +72,7 @@ func (s *site) start(names ...string) {
 		s.locked(func() { s.watches[w.Self] = w })
 		ctx, cancel := context.WithCancel(s.t.Context())
 		done := make(chan struct{})
-		go func() { w.Run(ctx); close(done) }()
+		go func() { looptest.Run(ctx, w.Loops()); close(done) }()
 		s.stop[name] = func() { cancel(); <-done }
 	}
 }

@@ -10,11 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pmsapp/pmsapp/replication/controller"
-
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
 // Config has what a Watch needs from its node.
@@ -60,45 +60,43 @@ func (w *Watch) Answer(term uint64) Answer {
 // lookEvery is how often a Watch looks at the leader, and at volumes that wait.
 const lookEvery = 200 * time.Millisecond
 
-// Run watches until ctx ends.
-func (w *Watch) Run(ctx context.Context) {
-	var work sync.WaitGroup
-	defer work.Wait()
-	work.Go(func() { w.keep(ctx) })
-	tick := time.NewTicker(lookEvery)
-	defer tick.Stop()
-	var (
-		led     uint64 // the term that volumes is about
-		volumes waits
-	)
-	for looked := time.Now(); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		term, leader, at := w.Contact()
-		st, now := w.State(), time.Now()
-		// A process that was suspended believes for a moment that it still leads.
-		if serves(st, leader) && (leader != w.Self || now.Sub(looked) < noticeable) {
-			w.mu.Lock()
-			w.contacts.note(contact{term, leader, at})
-			w.mu.Unlock()
-		}
-		looked = now
-		if leader != w.Self || st.Leader != w.Self {
-			continue
-		}
-		if led != term { // a new epoch within a term begins no new outage: the nodes had contact all the time
-			led, volumes = term, waits{}
-		}
-		if !w.changed.Swap(false) && volumes.isQuiet() {
-			continue
-		}
-		if s := w.Status(); s.Leading && s.Epoch != 0 {
-			if x, isDue := volumes.look(now, forHosts(st, s.Volumes)); isDue {
-				work.Go(func() { w.tell(ctx, term, x) })
-			}
+// Loops returns the loop that watches, and the loop that keeps the last contact in its file.
+func (w *Watch) Loops() []base.Loop {
+	var seen sight
+	return []base.Loop{{Name: "outages", Every: lookEvery,
+		Begin: func() { seen = sight{at: time.Now()} },
+		Step:  func(ctx context.Context) error { w.look(ctx, &seen); return nil }}, w.keepLoop()}
+}
+
+// sight is what a Watch remembers from one look to the next.
+type sight struct {
+	at      time.Time
+	led     uint64 // the term that volumes is about
+	volumes waits
+}
+
+func (w *Watch) look(ctx context.Context, seen *sight) {
+	term, leader, at := w.Contact()
+	st, now := w.State(), time.Now()
+	// A process that was suspended believes for a moment that it still leads.
+	if serves(st, leader) && (leader != w.Self || now.Sub(seen.at) < noticeable) {
+		w.mu.Lock()
+		w.contacts.note(contact{term, leader, at})
+		w.mu.Unlock()
+	}
+	seen.at = now
+	if leader != w.Self || st.Leader != w.Self {
+		return
+	}
+	if seen.led != term { // a new epoch within a term begins no new outage: the nodes had contact all the time
+		seen.led, seen.volumes = term, waits{}
+	}
+	if !w.changed.Swap(false) && seen.volumes.isQuiet() {
+		return
+	}
+	if s := w.Status(); s.Leading && s.Epoch != 0 {
+		if x, isDue := seen.volumes.look(now, forHosts(st, s.Volumes)); isDue {
+			base.Go(ctx, func() { w.tell(ctx, term, x) })
 		}
 	}
 }

@@ -5,15 +5,16 @@ package encryption
 
 import (
 	"context"
-	"log/slog"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
-	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/remote"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -37,13 +38,12 @@ type Config struct {
 	Requests requests.Proposer
 	Sessions func() []target.SessionInfo     // the sessions of this node's target
 	TakeOver func(ctx context.Context) error // ends the reign in order, so that this node takes over anew
-	Log      *slog.Logger
 }
 
 // Switch implements api.EncryptionBackend. Its methods are safe for concurrent use.
 type Switch struct{ cfg Config }
 
-// New returns the Switch of a node. Run has to be called as well.
+// New returns the Switch of a node. Its Loops have to be run as well.
 func New(cfg Config) *Switch { return &Switch{cfg} }
 
 // Report is what a node says of itself. Nodes send it to each other as JSON, so its fields keep their names.
@@ -56,8 +56,8 @@ type Report struct {
 func (s *Switch) Own() Report {
 	r := Report{Index: s.cfg.Cluster.State().Index}
 	for _, x := range s.cfg.Sessions() {
-		switch {
-		case !targets.IsNodeTarget(x.Login.Target):
+		switch _, err := remote.ParseTargetName(x.Login.Target); {
+		case err != nil: // a host has this session
 		case x.Login.Certified != "":
 			r.Encrypted++
 		default:
@@ -113,7 +113,7 @@ func (s *Switch) SetEncryption(ctx context.Context, request string, set api.SetE
 // served before. So the next command of a script does not meet the take-over.
 func (s *Switch) Await(ctx context.Context) {
 	before := s.cfg.Cluster.State()
-	until(ctx, awaitLimit, func() bool {
+	await.Within(ctx, awaitLimit, func() bool {
 		st := s.cfg.Cluster.State()
 		for id, v := range st.Volumes {
 			if before.Volumes[id].LastServed == before.Epoch && v.LastServed != st.Epoch {
@@ -124,19 +124,21 @@ func (s *Switch) Await(ctx context.Context) {
 	})
 }
 
-// Run replaces outdated sessions while this node leads, until ctx ends.
-func (s *Switch) Run(ctx context.Context) {
-	calls.WhileLeading(ctx, s.cfg.Cluster, lookEvery, func() *uint64 { return new(uint64) }, s.replace)
+// Loops returns the loop in which the leader replaces outdated sessions.
+func (s *Switch) Loops() []base.Loop {
+	var ended uint64
+	return []base.Loop{{Name: "sessions-between-nodes", Every: lookEvery, While: base.Leading(s.cfg.Cluster),
+		Step: func(ctx context.Context) error { return s.replace(ctx, &ended) }}}
 }
 
 // replace takes over anew if the sessions are outdated. ended is the epoch that it has ended last.
-func (s *Switch) replace(ctx context.Context, ended *uint64) {
+func (s *Switch) replace(ctx context.Context, ended *uint64) error {
 	st := s.cfg.Cluster.State()
-	if st.Traffic.Outdated == 0 || st.Leader != s.cfg.Cluster.Self() || st.Epoch == *ended {
-		return
+	if st.Traffic.Outdated == 0 || st.Epoch == *ended {
+		return nil
 	}
 	// A node that does not know of the change yet may refuse the new session, and hosts would wait meanwhile.
-	until(ctx, followLimit, func() bool {
+	await.Within(ctx, followLimit, func() bool {
 		for _, r := range s.reports(ctx) {
 			if r.Index < st.Index {
 				return false
@@ -145,21 +147,8 @@ func (s *Switch) replace(ctx context.Context, ended *uint64) {
 		return true
 	})
 	if err := s.cfg.TakeOver(ctx); err != nil {
-		s.cfg.Log.Debug("the sessions between nodes are not replaced yet", "err", err)
-		return
+		return err
 	}
 	*ended = st.Epoch
-}
-
-// until waits until done returns true, but no longer than limit.
-func until(ctx context.Context, limit time.Duration, done func() bool) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	for !done() {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(lookEvery / 5):
-		}
-	}
+	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/health"
@@ -26,7 +27,7 @@ type Config struct {
 // Keeper implements api.MaintenanceBackend. Its methods are safe for concurrent use.
 type Keeper struct{ cfg Config }
 
-// New returns the Keeper of a node. Run has to be called as well.
+// New returns the Keeper of a node. Its Loops have to be run as well.
 func New(cfg Config) *Keeper { return &Keeper{cfg} }
 
 // BeginMaintenance implements api.MaintenanceBackend.
@@ -71,17 +72,17 @@ func (k *Keeper) EndMaintenance(ctx context.Context, request, name string) error
 	return k.cfg.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.SetMaintenance{Node: node.ID}})
 }
 
-// Run marks a maintenance as overdue when its time has passed, while this node leads and until ctx ends.
-func (k *Keeper) Run(ctx context.Context) {
-	calls.WhileLeading(ctx, k.cfg.Cluster, time.Second, func() *Keeper { return k }, markOverdue)
+// Loops returns the loop in which the leader marks a maintenance as overdue when its time has passed.
+func (k *Keeper) Loops() []base.Loop {
+	return []base.Loop{{Name: "maintenance", Every: time.Second, While: base.Leading(k.cfg.Cluster),
+		Step: k.markOverdue}}
 }
 
-func markOverdue(ctx context.Context, k *Keeper) {
+func (k *Keeper) markOverdue(ctx context.Context) error {
 	st := k.cfg.Cluster.State()
 	if !st.IsExcused(st.Maintenance) || time.Now().Before(st.Window.Until) {
-		return
+		return nil
 	}
-	if _, err := k.cfg.Cluster.Propose(ctx, catalog.Command{Body: catalog.MarkOverdue{}}); err != nil {
-		k.cfg.Log.Debug("the maintenance is not marked as overdue yet", "err", err)
-	}
+	_, err := k.cfg.Cluster.Propose(ctx, catalog.Command{Body: catalog.MarkOverdue{}})
+	return err
 }

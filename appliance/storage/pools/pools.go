@@ -18,6 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/replica"
@@ -200,22 +201,17 @@ func (p *Pools) Add(path string) (ids.Pool, error) {
 	return id, p.opened(id, sight{name: path, place: at}, true)
 }
 
-// Retry looks every few seconds for the absent pools. It calls changed after pools were opened or closed.
-func (p *Pools) Retry(ctx context.Context, changed func()) {
-	tick := time.NewTicker(2 * time.Second)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+// Loops returns the loop that looks every few seconds for the absent pools. It calls changed after pools were opened or
+// closed.
+func (p *Pools) Loops(changed func()) []base.Loop {
+	return []base.Loop{{Name: "absent-pools", Every: 2 * time.Second, Step: func(ctx context.Context) error {
 		p.closeUnplugged(ctx)
 		if p.takeChanged() {
 			changed()
 		}
 		p.search()
-	}
+		return nil
+	}}}
 }
 
 // takeChanged tells whether pools were opened or closed since its last call.

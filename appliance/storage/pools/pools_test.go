@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/base/looptest"
 	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -118,7 +119,7 @@ func TestPoolHangsAtStart(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		came := 0
 		var work sync.WaitGroup
-		work.Go(func() { p.Retry(ctx, func() { came++ }) })
+		work.Go(func() { looptest.Run(ctx, p.Loops(func() { came++ })) })
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		if d.tries["/hangs"] != 1 || came != 0 {

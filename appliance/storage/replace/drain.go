@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
@@ -58,22 +58,22 @@ func (m *Manager) Drain(ctx context.Context, request, name string, w api.Drain) 
 // trashEvery is how often the leader looks for deleted volumes in drained pools.
 const trashEvery = 3 * time.Second
 
-// Run has the volumes in the trash move away from drained nodes and pools while this node leads, until ctx ends. No
-// call can do that, because volumes are also deleted while a drain is under way. Run never purges a volume.
-func (m *Manager) Run(ctx context.Context) {
-	calls.WhileLeading(ctx, m.c.Cluster, trashEvery, func() *struct{} { return &struct{}{} },
-		func(ctx context.Context, _ *struct{}) {
-			defer m.finishAll(ctx)
-			for _, s := range drainedWithTrash(m.c.Cluster.State()) {
-				st, _, g := m.look(ctx, s, false)
-				if !s.isDrained(st) {
-					continue
-				}
-				if _, err := m.commit(ctx, "", planTrash(st, g).commands(st, s)); err != nil {
-					m.c.Log.Debug("the trash was not moved; it is tried again", "node", s.node.Name, "err", err)
-				}
-			}
-		})
+// Loops returns the loop in which the leader goes on with drains and removals. It never purges a volume.
+func (m *Manager) Loops() []base.Loop {
+	return []base.Loop{{Name: "drains", Every: trashEvery, While: base.Leading(m.c.Cluster),
+		Step: func(ctx context.Context) error { return errors.Join(m.moveTrash(ctx), m.finishAll(ctx)) }}}
+}
+
+// moveTrash moves the volumes in the trash away from drained nodes and pools. No call can do that, because volumes are
+// also deleted while a drain is under way.
+func (m *Manager) moveTrash(ctx context.Context) (failed error) {
+	for _, s := range drainedWithTrash(m.c.Cluster.State()) {
+		if st, _, g := m.look(ctx, s, false); s.isDrained(st) {
+			_, err := m.commit(ctx, "", planTrash(st, g).commands(st, s))
+			failed = errors.Join(failed, err)
+		}
+	}
+	return failed
 }
 
 // drained returns the nodes that are drained, and the drained pools of the other nodes.

@@ -81,7 +81,7 @@ type Manager struct {
 	seen  seen
 }
 
-// New returns a Manager. Run has to be called as well.
+// New returns a Manager. Its Loops have to be run as well.
 func New(c Config) *Manager { return &Manager{c: c} }
 
 // look finds out what the plans for a site need. The state is taken before the controller is asked about replicas, so

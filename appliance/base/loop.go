@@ -1,0 +1,51 @@
+package base
+
+import (
+	"context"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Loop describes work that a node does in the background. A Runner carries it out.
+//
+// A loop works in runs. A run begins when the node has started and While holds. It ends when While stops holding, when
+// the node ends, or when a step panics. Begin, Step and End are called by one goroutine, so they can share variables
+// without a lock.
+type Loop struct {
+	// Name is what events and pmsapp support call the loop. It is unique on a node.
+	Name string
+	// Every is the period of the steps, and Wake causes an additional one. A loop with neither has a single step, which
+	// may last until its context ends. It is repeated only after a panic.
+	Every time.Duration
+	Wake  <-chan struct{}
+	// AtOnce says that the first step does not wait for Every or Wake.
+	AtOnce bool
+	// While is asked before each step; nil means always. Work for the leader has Leading here.
+	While func() bool
+	// Patience is for steps that use a disk, which may hang. It is how long the end of the node waits for such a step.
+	// With 0 it waits until the step has returned.
+	Patience time.Duration
+
+	// Begin is called before the first step of each run. It forgets what former runs have seen. It may be nil.
+	Begin func()
+	// Step does the work once. Its context ends with the run. Its error is kept for pmsapp support, and ends nothing.
+	Step func(ctx context.Context) error
+	// End is called after each run, when the goroutines that Go has started for it have ended. It may be nil.
+	End func()
+}
+
+// Leadership is the part of *cluster.Cluster that tells who leads.
+type Leadership interface {
+	Self() ids.Node
+	State() *catalog.State
+	IsLeader() bool
+}
+
+// Leads tells whether this node leads: Raft has elected it, and it has committed its take-over. So it is false on a
+// witness, which is sometimes elected, but only hands over.
+func Leads(c Leadership) bool { return c.IsLeader() && c.State().Leader == c.Self() }
+
+// Leading returns the Loop.While of work that only the leader does.
+func Leading(c Leadership) func() bool { return func() bool { return Leads(c) } }

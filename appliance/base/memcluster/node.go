@@ -1,0 +1,201 @@
+package memcluster
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"sync"
+
+	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/base/looptest"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Node is the cluster as one node sees it. Its methods do what those of *cluster.Cluster with the same names do.
+type Node struct {
+	Name string
+
+	c         *Cluster
+	id        ids.Node
+	isWitness bool
+	handlers  map[string]cluster.Handler
+	last      *catalog.State // the state when the node died; nil: it is alive
+}
+
+// Handle makes the node answer questions of other nodes. It fails those that it does not know, as an older release does.
+func (n *Node) Handle(questions map[string]cluster.Handler) {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	maps.Copy(n.handlers, questions)
+}
+
+// Requests returns what commits the commands of admins' calls on this node.
+func (n *Node) Requests() requests.Proposer {
+	return requests.Proposer{Cluster: n, Settle: func(context.Context) {}}
+}
+
+// Run runs loops until the test ends.
+func (n *Node) Run(loops []base.Loop) {
+	var work sync.WaitGroup
+	work.Go(func() { looptest.Run(n.c.t.Context(), loops) })
+	n.c.t.Cleanup(work.Wait)
+}
+
+// Kill cuts the node off. It does not answer, and learns nothing. If it led, nobody leads until Cluster.Elect.
+func (n *Node) Kill() {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	if n.last = n.c.state; n.c.leader == n {
+		n.c.leader = nil
+	}
+}
+
+// Revive undoes Kill.
+func (n *Node) Revive() {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	n.last = nil
+}
+
+// Self returns the id of the node.
+func (n *Node) Self() ids.Node { return n.id }
+
+// ID returns the id of the cluster.
+func (n *Node) ID() ids.Cluster { return n.State().Cluster }
+
+// Witness tells whether the node is a witness.
+func (n *Node) Witness() bool { return n.isWitness }
+
+// Secret derives a key that all nodes have.
+func (n *Node) Secret(purpose string) []byte {
+	sum := sha256.Sum256([]byte(n.ID().String() + purpose))
+	return sum[:]
+}
+
+// State returns the newest state that the node has applied.
+func (n *Node) State() *catalog.State {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	if n.last != nil {
+		return n.last
+	}
+	return n.c.state
+}
+
+// Leader returns the leader that the node knows, or the zero value.
+func (n *Node) Leader() ids.Node {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	if n.c.leader == nil || n.last != nil {
+		return ids.Node{}
+	}
+	return n.c.leader.id
+}
+
+// Led is Leader, because no node here is kept from serving.
+func (n *Node) Led() ids.Node { return n.Leader() }
+
+// IsLeader tells whether the node was elected.
+func (n *Node) IsLeader() bool { return n.Leader() == n.id }
+
+// Confirmed is IsLeader, because no node here believes wrongly that it leads.
+func (n *Node) Confirmed(context.Context) bool { return n.IsLeader() }
+
+// Voters returns all nodes of the catalog. Each of them votes.
+func (n *Node) Voters() map[ids.Node]bool {
+	all := map[ids.Node]bool{}
+	for id := range n.State().Nodes {
+		all[id] = true
+	}
+	return all
+}
+
+// Opinions says which nodes are alive. A node that was killed takes all others for dead.
+func (n *Node) Opinions() map[ids.Node]cluster.Liveness {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	all := map[ids.Node]cluster.Liveness{}
+	for _, m := range n.c.Nodes {
+		if all[m.id] = cluster.Dead; n.reaches(m) {
+			all[m.id] = cluster.Alive
+		}
+	}
+	return all
+}
+
+// reaches needs Cluster.mu.
+func (n *Node) reaches(m *Node) bool { return n == m || n.last == nil && m.last == nil }
+
+// Propose commits a command if the node leads.
+func (n *Node) Propose(_ context.Context, cmd catalog.Command) (catalog.Result, error) {
+	c := n.c
+	c.mu.Lock()
+	before := c.before
+	c.before = nil
+	c.mu.Unlock()
+	if before != nil {
+		before(cmd)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.leader != n {
+		return catalog.Result{}, cluster.ErrNotLeader
+	}
+	r, err := c.apply(cmd)
+	if c.lose > 0 {
+		c.lose--
+		return catalog.Result{}, cluster.ErrUnknown
+	}
+	return r, err
+}
+
+// CallLeader asks the leader a question.
+func (n *Node) CallLeader(ctx context.Context, method string, in, out any) error {
+	leader := n.Leader()
+	if leader.IsZero() {
+		return cluster.ErrNoLeader
+	}
+	return n.Call(ctx, leader, method, in, out)
+}
+
+// Call asks another node a question. The question and the answer travel as JSON.
+func (n *Node) Call(ctx context.Context, to ids.Node, method string, in, out any) error {
+	handler, err := n.handler(to, method)
+	if err != nil {
+		return err
+	}
+	text, err := json.Marshal(in)
+	if err != nil {
+		return err
+	}
+	answer, err := handler(ctx, n.id, text)
+	if err != nil || out == nil {
+		return err
+	}
+	if text, err = json.Marshal(answer); err != nil {
+		return err
+	}
+	return json.Unmarshal(text, out)
+}
+
+func (n *Node) handler(to ids.Node, method string) (cluster.Handler, error) {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	for _, m := range n.c.Nodes {
+		switch {
+		case m.id != to:
+		case !n.reaches(m):
+			return nil, fmt.Errorf("node %s cannot be reached", m.Name)
+		case m.handlers[method] == nil:
+			return nil, fmt.Errorf("node %s does not know the question %q", m.Name, method)
+		default:
+			return m.handlers[method], nil
+		}
+	}
+	return nil, fmt.Errorf("node %s: %w", to, catalog.ErrNoNode)
+}

@@ -1,0 +1,217 @@
+package base
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/contain"
+)
+
+const (
+	// After a panic a loop rests for firstRest. Each further panic doubles that time, up to longestRest.
+	firstRest, longestRest = time.Second, time.Minute
+	// Failing is for how long a loop counts as failing after a panic. Further panics in that time are not told again.
+	Failing = time.Hour
+)
+
+// Runner runs the loops of a node. Its methods are safe for concurrent use.
+type Runner struct {
+	Log *slog.Logger
+	// Tell is called with the name of a loop that has panicked, unless the loop was failing already.
+	Tell func(loop string)
+
+	mu  sync.Mutex // guards all, and the Status of each
+	all []*running
+}
+
+// Status is what a Runner knows of a loop.
+type Status struct {
+	Name string `json:"name"`
+	// Began and Ended are the times of the last step. A step is under way if Began is the later one.
+	Began    time.Time `json:"began,omitzero"`
+	Ended    time.Time `json:"ended,omitzero"`
+	Error    string    `json:"error,omitempty"` // of the last step that has failed
+	Failed   time.Time `json:"failed,omitzero"` // when that step ended
+	Panics   int       `json:"panics,omitempty"`
+	Panicked time.Time `json:"panicked,omitzero"` // when the last panic happened
+}
+
+// IsFailing tells whether the loop has panicked lately.
+func (s Status) IsFailing() bool { return s.Panics > 0 && time.Since(s.Panicked) < Failing }
+
+// running is a loop that a Runner has started.
+type running struct {
+	Loop
+	runner *Runner
+	status Status
+	rest   time.Duration // how long the loop rested after its last panic; Runner.mu guards it
+}
+
+// Run runs loops until ctx ends, and returns when they have ended.
+func (r *Runner) Run(ctx context.Context, loops ...Loop) {
+	var work sync.WaitGroup
+	for _, loop := range loops {
+		l := &running{Loop: loop, runner: r, status: Status{Name: loop.Name}}
+		r.mu.Lock()
+		r.all = append(r.all, l)
+		r.mu.Unlock()
+		ended := make(chan struct{})
+		go func() { defer close(ended); l.live(ctx) }() // ends with ctx, or when a disk that hangs has answered
+		work.Go(func() { l.await(ctx, ended) })
+	}
+	work.Wait()
+}
+
+// Status returns the status of each loop, in the order in which they were given to Run.
+func (r *Runner) Status() (all []Status) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, l := range r.all {
+		all = append(all, l.status)
+	}
+	return all
+}
+
+// Failing returns the sorted names of the loops that have panicked lately.
+func (r *Runner) Failing() (names []string) {
+	for _, s := range r.Status() {
+		if s.IsFailing() {
+			names = append(names, s.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// await returns when the loop has ended, or when the node has had enough patience with it.
+func (l *running) await(ctx context.Context, ended <-chan struct{}) {
+	var enough <-chan time.Time
+	for stops := ctx.Done(); ; stops = nil {
+		select {
+		case <-ended:
+			return
+		case <-enough:
+			return
+		case <-stops:
+			if l.Patience > 0 {
+				enough = time.After(l.Patience)
+			}
+		}
+	}
+}
+
+// live makes one run after the other, until ctx ends or a single step has returned.
+func (l *running) live(ctx context.Context) {
+	var ticks <-chan time.Time
+	if l.Every > 0 {
+		t := time.NewTicker(l.Every)
+		defer t.Stop()
+		ticks = t.C
+	}
+	isSingle := l.Every == 0 && l.Wake == nil
+	due := func() bool { // waits until the next step is due; false means that there is none
+		if isSingle {
+			return false
+		}
+		select {
+		case <-ctx.Done():
+		case <-ticks:
+		case <-l.Wake:
+		}
+		return ctx.Err() == nil
+	}
+	// The step after a panic waits for no Wake, because the step that has panicked may have used up the last one.
+	for atOnce := l.AtOnce || isSingle; atOnce || due(); {
+		atOnce = l.contained(ctx, func() { l.run(ctx, due) })
+	}
+}
+
+// run makes one run if While holds.
+func (l *running) run(ctx context.Context, due func() bool) {
+	holds := func() bool { return l.While == nil || l.While() }
+	if !holds() {
+		return
+	}
+	if l.End != nil {
+		defer l.End()
+	}
+	this := &run{loop: l}
+	defer this.work.Wait()
+	ctx, cancel := context.WithCancel(context.WithValue(ctx, runKey{}, this))
+	defer cancel()
+	if l.Begin != nil {
+		l.Begin()
+	}
+	for more := true; more; more = due() && holds() {
+		l.step(ctx)
+	}
+}
+
+func (l *running) step(ctx context.Context) {
+	l.note(func(s *Status) { s.Began = time.Now() })
+	defer l.note(func(s *Status) { s.Ended = time.Now() })
+	if err := l.Step(ctx); err != nil && ctx.Err() == nil {
+		l.runner.Log.Debug("a step of a background loop has failed; it is tried again", "loop", l.Name, "err", err)
+		l.note(func(s *Status) { s.Error, s.Failed = err.Error(), time.Now() })
+	}
+}
+
+func (l *running) note(change func(*Status)) {
+	l.runner.mu.Lock()
+	defer l.runner.mu.Unlock()
+	change(&l.status)
+}
+
+// contained calls f. If f panics, it tells of that, rests, and returns whether ctx still allows another attempt.
+func (l *running) contained(ctx context.Context, f func()) (again bool) {
+	p := contain.Catch(f)
+	if p == nil {
+		return false
+	}
+	var (
+		isNew bool
+		rest  time.Duration
+	)
+	l.note(func(s *Status) {
+		if isNew = !s.IsFailing(); isNew {
+			l.rest = 0
+		}
+		l.rest = min(max(2*l.rest, firstRest), longestRest)
+		rest, s.Panics, s.Panicked = l.rest, s.Panics+1, time.Now()
+	})
+	if isNew {
+		l.runner.Log.Error("a background loop has panicked, and begins anew", "loop", l.Name, "panic", p.Value,
+			"stack", p.Stack)
+		l.runner.Tell(l.Name)
+	} else { // one stack each minute would soon push everything else out of the log
+		l.runner.Log.Error("a background loop has panicked again", "loop", l.Name, "panic", p.Value)
+	}
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(max(rest, min(l.Every, Failing/2))):
+		return true
+	}
+}
+
+// run is one run of a loop.
+type run struct {
+	loop *running
+	work sync.WaitGroup // the goroutines that Go has started
+}
+
+type runKey struct{}
+
+// Go calls f in a goroutine that outlasts the step, and belongs to the step's run. ctx must come from the context of
+// that step, and f must return when ctx ends. If f panics, that counts as a panic of the loop, and f is called again
+// after a rest. The steps and the other goroutines of the run go on.
+func Go(ctx context.Context, f func()) {
+	r := ctx.Value(runKey{}).(*run)
+	r.work.Go(func() {
+		for r.loop.contained(ctx, f) {
+		}
+	})
+}

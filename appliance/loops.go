@@ -1,0 +1,37 @@
+package appliance
+
+import (
+	"context"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/internal/event"
+)
+
+// loops returns all background loops of the node.
+func (n *node) loops() []base.Loop {
+	all := slices.Concat(
+		[]base.Loop{n.memory.loop(n.cluster.State), n.spareLoop(), n.addressLoop()},
+		n.events.Loops(),
+		n.outages.Loops(),
+		n.pools.Loops(n.cluster.Refresh),
+		n.onePath.Loops(),
+		n.jobs.Loops(),
+		n.admin.Loops())
+	if n.admin.Backups != nil {
+		all = append(all, n.admin.Backups.Loops()...)
+	}
+	if n.power.session != nil {
+		all = append(all, base.Loop{Name: "ups", Step: n.watchPower})
+	}
+	if n.virtual != nil && n.cfg.Virtual.Interface != "" {
+		all = append(all, n.clientsLoop(), base.Loop{Name: "asking-for-clients",
+			Step: func(ctx context.Context) error { n.clients.ask(ctx, n.cluster, n.log); return nil }})
+	}
+	return all
+}
+
+// tellPanic tells people that a loop has panicked.
+func (n *node) tellPanic(loop string) {
+	n.events.Add(event.Event{Kind: event.LoopPanicked, Node: n.cluster.Self(), Args: event.Args{Name: loop}})
+}

@@ -204,6 +204,20 @@ func TestOlderLeader(t *testing.T) {
 		b.sees("POST /v1/clones")
 	})
 
+	part("tasks", func(b *browser) {
+		l.says("/v1/tasks", `[{"id":"a","kind":"scrub","volume":"vm1","state":"running","done":1,"total":4}]`)
+		b.do("opening the tasks", chromedp.Navigate(s.URL+"/#/tasks"))
+		b.sees("Scrub of vm1", "The leader has an older release")
+		l.says("/v1/task-kinds", "[]")
+		l.says("/v1/tasks", `[{"id":"b","kind":"backup","title":"backup of vm1 to usb","volume":"vm1","job":"7",
+			"state":"running","done":1073741824,"total":4294967296,"eta_seconds":90},
+			{"id":"c","kind":"backup-check","title":"check of nas","state":"waiting","retrying":true,"why":"<b>off"},
+			{"id":"d","kind":"of-a-later-release","title":"work on node1","state":"running"}]`)
+		b.sees("Backup of vm1 to usb", "Cancel the backup", "is tried again", "<b>off", "Work on node1")
+		b.until("no note", `!document.body.innerText.includes('older release')`)
+		b.look("all tasks")
+	})
+
 	part("joined events", func(b *browser) {
 		var all []string
 		for i := range 15 {

@@ -23,7 +23,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
 	"github.com/pmsapp/pmsapp/appliance/monitor/metrics"
-	"github.com/pmsapp/pmsapp/appliance/monitor/notify"
 	"github.com/pmsapp/pmsapp/appliance/monitor/support"
 	"github.com/pmsapp/pmsapp/appliance/network/links"
 	"github.com/pmsapp/pmsapp/appliance/nodes/survivor"
@@ -118,16 +117,14 @@ type Backend struct {
 	// had is when this node last had the virtual address, or did not need it. It is nil before the first look.
 	had atomic.Pointer[time.Time]
 
-	notifier *notify.Notifier              // tells people about events and warnings
-	growth   *growth.Memory                // how fast this node's pools fill
-	own      atomic.Pointer[ownSpace]      // what this node's replicas use, at most a minute old; nil: not known yet
-	space    atomic.Pointer[fullpool.Used] // what the replicas of all nodes use; only a leader asks; nil: not asked yet
-	agreed   agreed.Time                   // the time by which tokens expire
+	growth *growth.Memory                // how fast this node's pools fill
+	own    atomic.Pointer[ownSpace]      // what this node's replicas use, at most a minute old; nil: not known yet
+	space  atomic.Pointer[fullpool.Used] // what the replicas of all nodes use; only a leader asks; nil: not asked yet
+	agreed agreed.Time                   // the time by which tokens expire
 
 	givingWay giveway.Trash // purges deleted volumes when a pool needs their space
 
 	restores *restores // the files of shares that are being restored
-	counted  counted   // what other nodes have counted that serve volumes
 }
 
 var _ api.Backend = (*Backend)(nil)
@@ -136,7 +133,6 @@ var _ api.Backend = (*Backend)(nil)
 func New(p Parts) *Backend {
 	b := &Backend{Parts: p, restores: newRestores(), out: newKeptOut()}
 	b.subjects = newSubjects(b)
-	b.notifier = newNotifier(b)
 	if b.Config.State != "" {
 		b.growth = growth.Open(b.Config.State, b.Log)
 	}

@@ -1,12 +1,21 @@
 package admin
 
 import (
+	"context"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/monitor"
+	"github.com/pmsapp/pmsapp/appliance/monitor/history"
 	"github.com/pmsapp/pmsapp/appliance/network/encryption"
 	"github.com/pmsapp/pmsapp/appliance/nodes"
 	"github.com/pmsapp/pmsapp/appliance/nodes/maintenance"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/iotrace"
+	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
 // This file gives package monitor what it needs of the node and of the other subjects.
@@ -22,7 +31,16 @@ func taskSources(s *subjects) []task.Source {
 	}
 }
 
-// monitorNode tells package monitor what this node knows.
+// monitorCalls gives the field in subjects a name of its own.
+type monitorCalls = monitor.Manager
+
+func newMonitor(b *Backend, s subjects) *monitor.Manager {
+	return monitor.New(monitor.Config{Name: b.Name, File: b.Config, Started: b.Started, Node: monitorNode{b},
+		Cluster: b.Cluster, Requests: s.requests, Counts: b.Counts, Recent: b.Recent, Log: b.Log,
+		Now: func() time.Time { return b.NFS.Now() }, Steady: b.agreed.Now})
+}
+
+// monitorNode implements monitor.Node, and tells the list of tasks about the volumes.
 type monitorNode struct{ b *Backend }
 
 func (n monitorNode) Volumes(st *catalog.State) (out []monitor.Volume) {
@@ -36,3 +54,32 @@ func (n monitorNode) Volumes(st *catalog.State) (out []monitor.Volume) {
 	}
 	return out
 }
+
+func (n monitorNode) Look(ctx context.Context) (api.Status, []warning.Warning) { return n.b.look(ctx) }
+
+func (n monitorNode) Reports() map[string]any {
+	return map[string]any{"health.json": n.b.ownHealth(), "loops.json": n.b.Runner.Status()}
+}
+
+// Meters returns what this node has counted, and what it found when it last looked at its pools.
+func (n monitorNode) Meters() history.Readings {
+	b := n.b
+	r := history.Readings{VolumeIO: b.Counts.Counted(), PoolIO: b.Node.PoolIO()}
+	own := b.own.Load()
+	if own == nil {
+		return r
+	}
+	r.Replicas, r.PoolSpace = own.replicas, map[ids.Pool]history.Space{}
+	for id, size := range own.sizes {
+		r.PoolSpace[id] = history.Space{Size: size, Used: own.used[id], Snapshots: own.snapshots[id]}
+	}
+	return r
+}
+
+func (n monitorNode) Served(ctx context.Context, name string) (catalog.Volume, error) {
+	return n.b.volumeServed(ctx, name)
+}
+
+func (n monitorNode) Mirror(v ids.Volume) controller.Mirror { return n.b.Node.Mirrors()[v] }
+
+func (n monitorNode) TraceTarget(v ids.Volume, t *iotrace.Trace) { n.b.Targets.Trace(v, t) }

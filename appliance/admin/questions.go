@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
@@ -12,8 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/hosts/beside"
-	"github.com/pmsapp/pmsapp/appliance/monitor/history"
-	"github.com/pmsapp/pmsapp/appliance/monitor/support"
+	"github.com/pmsapp/pmsapp/appliance/monitor"
 	"github.com/pmsapp/pmsapp/appliance/network/encryption"
 	"github.com/pmsapp/pmsapp/appliance/storage/disks"
 	"github.com/pmsapp/pmsapp/cluster"
@@ -29,7 +29,7 @@ import (
 // Questions returns the functions that answer the questions. ready waits until the node is complete, and returns its
 // Backend.
 func Questions(ready func(context.Context) (*Backend, error)) map[string]cluster.Handler {
-	return map[string]cluster.Handler{
+	all := map[string]cluster.Handler{
 		"access": cluster.Handle(func(ctx context.Context, _ ids.Node, digest []byte) (accounts.Found, error) {
 			b, err := ready(ctx)
 			if err != nil {
@@ -51,9 +51,6 @@ func Questions(ready func(context.Context) (*Backend, error)) map[string]cluster
 		"identity": answer(ready, (*Backend).identities),
 		"health": answer(ready, func(b *Backend, _ context.Context) (health.Machine, error) {
 			return b.ownHealth(), nil
-		}),
-		"io": answer(ready, func(b *Backend, _ context.Context) (api.IO, error) {
-			return b.ownIO(), nil
 		}),
 		"keep-out":   about(ready, (*Backend).keepOutHere),
 		"let-in":     about(ready, (*Backend).letInHere),
@@ -78,13 +75,9 @@ func Questions(ready func(context.Context) (*Backend, error)) map[string]cluster
 			return b.ownSpace(), nil
 		}),
 		"space-of": about(ready, (*Backend).measureHere),
-		"support": answer(ready, func(b *Backend, ctx context.Context) ([]support.Part, error) {
-			return b.ownSupport(ctx), nil
-		}),
 		"timeouts": answer(ready, func(b *Backend, _ context.Context) (config.Timeouts, error) {
 			return b.Node.Tunables().Timeouts, nil
 		}),
-		"trace": about(ready, (*Backend).traceHere),
 		"trips": answer(ready, func(b *Backend, _ context.Context) ([]beside.Trip, error) {
 			return b.mover.OwnTrips(), nil
 		}),
@@ -94,12 +87,17 @@ func Questions(ready func(context.Context) (*Backend, error)) map[string]cluster
 		encryption.Question: answer(ready, func(b *Backend, _ context.Context) (encryption.Report, error) {
 			return b.encryption.Own(), nil
 		}),
-		history.AskSample: about(ready, (*Backend).historySample),
-		history.AskFrames: about(ready, (*Backend).historyFrames),
-		history.AskPoints: about(ready, (*Backend).historyPoints),
-		views.Newest:      answer(ready, (*Backend).newestIndex),
-		views.Reached:     about(ready, (*Backend).reachHere),
+		views.Newest:  answer(ready, (*Backend).newestIndex),
+		views.Reached: about(ready, (*Backend).reachHere),
 	}
+	maps.Copy(all, monitor.Questions(func(ctx context.Context) (*monitor.Manager, error) {
+		b, err := ready(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return b.monitorCalls, nil
+	}))
+	return all
 }
 
 // answer makes the function that answers a question without arguments.

@@ -17,7 +17,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/hosts/homes"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/appliance/monitor"
-	"github.com/pmsapp/pmsapp/appliance/monitor/history"
 	"github.com/pmsapp/pmsapp/appliance/network/encryption"
 	"github.com/pmsapp/pmsapp/appliance/nodes"
 	"github.com/pmsapp/pmsapp/appliance/nodes/drill"
@@ -38,13 +37,13 @@ type subjects struct {
 	*backup.Calls
 	api.UserBackend
 	api.BesideBackend
-	api.HistoryBackend
 	api.DisksBackend
 	replace.Backend
 	api.EncryptionBackend
 	api.MaintenanceBackend
 	api.HomesBackend
 	*nodeCalls
+	*monitorCalls
 	api.TasksBackend
 	api.SettingsBackend
 
@@ -55,7 +54,6 @@ type subjects struct {
 	accounts    *accounts.Manager
 	replacer    *replace.Manager
 	mover       *beside.Mover
-	history     *history.Keeper
 	encryption  *encryption.Switch
 	maintenance *maintenance.Keeper
 }
@@ -92,8 +90,7 @@ func newSubjects(b *Backend) (s subjects) {
 	s.HomesBackend = homes.Calls{Keeper: b.Homes, Requests: s.requests, Named: b.named, Sessions: b.Sessions}
 	s.disks = newDisks(b)
 	s.DisksBackend = s.disks
-	s.history = newHistory(b)
-	s.HistoryBackend = s.history
+	s.monitorCalls = newMonitor(b, s)
 	s.TasksBackend = monitor.TaskList{State: b.Cluster.State, Volumes: monitorNode{b}.Volumes, Sources: taskSources(&s)}
 	return s
 }

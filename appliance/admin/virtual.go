@@ -45,7 +45,7 @@ func sharesPort(nodes []catalog.Node) uint16 {
 func (b *Backend) virtualOf(ctx context.Context, limit time.Duration) map[ids.Node]health.VirtualView {
 	all, _ := calls.AskStorage[health.VirtualView](ctx, b.Cluster, limit, "virtual")
 	for id, v := range all {
-		v.Outside = v.Outside || olderOutside(v)
+		v.Outside = v.Outside || vip.IsOlderOutside(v.Fault)
 		all[id] = v
 	}
 	if !b.Cluster.Witness() {

@@ -25,6 +25,6 @@ func (b *Backend) warnings(f health.Facts) []warning.Warning {
 		f.BackupsOpenTo = catalogbackup.OpenTo(to)
 	}
 	f.Reported = slices.Concat(b.schedules.Troubles(st), schedules.OverLimit(st), schedules.Paused(st, b.NFS.Now()),
-		b.notifier.Warnings())
+		b.ReceiverWarnings())
 	return health.Warnings(f)
 }

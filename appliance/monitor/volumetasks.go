@@ -7,7 +7,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/say"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
@@ -25,8 +24,8 @@ type Volume struct {
 // allTasks returns all tasks of a volume. Those of a deleted volume, which is kept for its clones, name no volume:
 // another one may have its name.
 func (v Volume) allTasks(st *catalog.State) []task.Task {
-	if deleted, ok := st.InTrash(v.ID); ok {
-		v.Name = "the deleted volume " + deleted.Volume.Name
+	if v.Hidden != nil {
+		v.Name = "the deleted volume " + v.Name
 	}
 	out := append(v.basicTasks(st), v.snapshotCopies(st)...)
 	if v.Flatten && v.Shown.Flatten == nil && !v.Foreign {
@@ -164,14 +163,4 @@ func paused(st *catalog.State, t task.Task) task.Task {
 		t.State, t.Why, t.Seconds = task.Waiting, "resyncs and scrubs are paused: pmsapp resync resume", -1
 	}
 	return t
-}
-
-func nodeName(st *catalog.State, id ids.Node) string {
-	if id.IsZero() {
-		return ""
-	}
-	if c, ok := st.Nodes[id]; ok {
-		return c.Name
-	}
-	return id.String()
 }

@@ -34,7 +34,8 @@ func TestRefusedCalls(t *testing.T) {
 	for _, names := range inSteps {
 		known = append(known, strings.Fields(names)...)
 	}
-	for _, dir := range []string{"access/accounts", "admin", "hosts/beside", "nodes", "storage/replace", "schedules"} {
+	for _, dir := range []string{"access/accounts", "admin", "hosts/beside", "monitor", "nodes",
+		"storage/replace", "schedules"} {
 		name, all := filepath.Base(dir), methodsOf(t, "../../appliance/"+dir)
 		for method, f := range all {
 			if isCall(f) && steps(all, []string{method}) > 1 {

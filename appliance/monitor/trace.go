@@ -1,4 +1,4 @@
-package admin
+package monitor
 
 import (
 	"context"
@@ -30,7 +30,7 @@ type traceable interface {
 }
 
 // Trace implements api.Backend.
-func (b *Backend) Trace(ctx context.Context, name string, seconds uint64) (api.Trace, error) {
+func (m *Manager) Trace(ctx context.Context, name string, seconds uint64) (api.Trace, error) {
 	if seconds == 0 {
 		seconds = usualTrace
 	}
@@ -38,17 +38,17 @@ func (b *Backend) Trace(ctx context.Context, name string, seconds uint64) (api.T
 		return api.Trace{}, api.Errorf(api.ErrInvalid.In("seconds"), "", "seconds: %d is not 1 to %d", seconds,
 			longestTrace)
 	}
-	v, err := b.volumeServed(ctx, name)
+	v, err := m.cfg.Node.Served(ctx, name)
 	if err != nil {
 		return api.Trace{}, err
 	}
 	q := traceQuestion{v.ID, seconds}
-	if server, ok := b.elsewhere(v.ID); ok {
+	if server := m.cfg.Cluster.State().ServerOf(v); !server.IsZero() && server != m.cfg.Cluster.Self() {
 		var out api.Trace
-		err := b.Cluster.Call(ctx, server, "trace", q, &out)
+		err := m.cfg.Cluster.Call(ctx, server, askTrace, q, &out)
 		return out, err
 	}
-	return b.traceHere(ctx, q)
+	return m.traceHere(ctx, q)
 }
 
 // traceQuestion asks the node that serves a volume to trace it.
@@ -58,31 +58,31 @@ type traceQuestion struct {
 }
 
 // traceHere traces a volume that this node serves.
-func (b *Backend) traceHere(ctx context.Context, q traceQuestion) (api.Trace, error) {
-	v := b.Cluster.State().Volumes[q.Volume]
-	m, ok := b.Node.Mirrors()[v.ID].(traceable)
+func (m *Manager) traceHere(ctx context.Context, q traceQuestion) (api.Trace, error) {
+	v := m.cfg.Cluster.State().Volumes[q.Volume]
+	open, ok := m.cfg.Node.Mirror(v.ID).(traceable)
 	if !ok {
 		return api.Trace{}, controller.ErrNotServed
 	}
 	t := iotrace.New()
-	if !m.StartTrace(t, v.Share) {
+	if !open.StartTrace(t, v.Share) {
 		return api.Trace{}, api.Errorf(api.ErrConflict, "repeat the command in a minute",
 			"somebody else is tracing %s now, and only one trace of a volume can run at a time", v.Name)
 	}
-	defer m.StopTrace()
-	b.Targets.Trace(v.ID, t)
-	defer b.Targets.Trace(v.ID, nil)
-	if err := watch(ctx, m, time.Duration(q.Seconds)*time.Second); err != nil {
+	defer open.StopTrace()
+	m.cfg.Node.TraceTarget(v.ID, t)
+	defer m.cfg.Node.TraceTarget(v.ID, nil)
+	if err := watch(ctx, open, time.Duration(q.Seconds)*time.Second); err != nil {
 		return api.Trace{}, err
 	}
 	r := t.End()
-	nodes := b.Cluster.State().Nodes
-	out := tracing.Report(r, tracing.Names{Self: b.Cluster.Self(), Of: func(n ids.Node) string {
+	nodes := m.cfg.Cluster.State().Nodes
+	out := tracing.Report(r, tracing.Names{Self: m.cfg.Cluster.Self(), Of: func(n ids.Node) string {
 		return nodes[n].Name
 	}})
 	out.Volume = v.Name
 	if r.Seen == 0 {
-		out.Summary = append(out.Summary, silence(v, m.Status(), out.Seconds))
+		out.Summary = append(out.Summary, silence(v, open.Status(), out.Seconds))
 	}
 	return out, nil
 }

@@ -1,4 +1,4 @@
-package admin
+package monitor
 
 import (
 	"cmp"
@@ -8,17 +8,19 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/monitor/notify"
-
 	"github.com/pmsapp/pmsapp/appliance/base/events"
+	"github.com/pmsapp/pmsapp/appliance/monitor/notify"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 )
 
 // Events implements api.Backend.
-func (b *Backend) Events(_ context.Context, after uint64, limit int) ([]api.Event, error) {
-	st := b.Cluster.State()
-	var out []api.Event
+func (m *Manager) Events(_ context.Context, after uint64, limit int) ([]api.Event, error) {
+	return newestEvents(m.cfg.Cluster.State(), after, limit), nil
+}
+
+// newestEvents returns at most limit events that come after an index, the oldest first.
+func newestEvents(st *catalog.State, after uint64, limit int) (out []api.Event) {
 	for _, e := range slices.Backward(st.Events) {
 		if e.Index <= after || len(out) >= limit {
 			break
@@ -26,7 +28,7 @@ func (b *Backend) Events(_ context.Context, after uint64, limit int) ([]api.Even
 		out = append(out, shownEvent(st, e))
 	}
 	slices.Reverse(out)
-	return out, nil
+	return out
 }
 
 // shownEvent converts an entry of the event log for the API.

@@ -1,4 +1,4 @@
-package admin
+package monitor
 
 import (
 	"slices"

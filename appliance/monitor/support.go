@@ -1,4 +1,4 @@
-package admin
+package monitor
 
 import (
 	"bytes"
@@ -7,7 +7,6 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/monitor/support"
 	"github.com/pmsapp/pmsapp/internal/version"
@@ -17,11 +16,11 @@ import (
 const supportLimit = 20 * time.Second
 
 // Support implements api.Backend. Any node can collect the parts of all nodes.
-func (b *Backend) Support(ctx context.Context) ([]byte, error) {
-	answers, failed := calls.Ask[[]support.Part](ctx, b.Cluster, supportLimit, calls.Others(b.Cluster), "support",
-		struct{}{})
-	st := b.Cluster.State()
-	nodes, missing := map[string][]support.Part{b.Name: b.ownSupport(ctx)}, map[string]error{}
+func (m *Manager) Support(ctx context.Context) ([]byte, error) {
+	answers, failed := calls.Ask[[]support.Part](ctx, m.cfg.Cluster, supportLimit, calls.Others(m.cfg.Cluster),
+		askSupport, struct{}{})
+	st := m.cfg.Cluster.State()
+	nodes, missing := map[string][]support.Part{m.cfg.Name: m.ownSupport(ctx)}, map[string]error{}
 	for id, parts := range answers {
 		nodes[nodeName(st, id)] = parts
 	}
@@ -39,27 +38,16 @@ func (b *Backend) Support(ctx context.Context) ([]byte, error) {
 const supportEvents = 2000
 
 // ownSupport returns this node's part of a support file. It removes secrets.
-func (b *Backend) ownSupport(ctx context.Context) []support.Part {
+func (m *Manager) ownSupport(ctx context.Context) []support.Part {
 	ctx, cancel := context.WithTimeout(ctx, supportLimit/2)
 	defer cancel()
-	state := map[string]any{}
-	put := func(name string, v any, err error) {
-		if err != nil {
-			v = api.Errorf(api.ErrInternal, "", "%v", err)
-		}
-		state[name] = v
-	}
-	s, err := b.Status(ctx)
-	put("status.json", s, err)
-	e, err := b.Events(ctx, 0, supportEvents)
-	put("events.json", e, err)
-	put("health.json", b.ownHealth(), nil)
-	put("loops.json", b.Runner.Status(), nil)
-	c := b.Config
-	c.Backup.URL = hidden(c.Backup.URL)
-	put("config.json", c, nil)
-	st := b.Cluster.State()
-	secrets := append(inURL(b.Config.Backup.URL), receiverSecrets(st)...)
+	state, file := m.cfg.Node.Reports(), m.cfg.File
+	file.Backup.URL = hidden(file.Backup.URL)
+	state["config.json"] = file
+	state["status.json"], _ = m.cfg.Node.Look(ctx)
+	state["events.json"] = newestEvents(m.cfg.Cluster.State(), 0, supportEvents)
+	st := m.cfg.Cluster.State()
+	secrets := append(inURL(m.cfg.File.Backup.URL), receiverSecrets(st)...)
 	for _, h := range st.Hosts {
 		secrets = append(secrets, string(h.CHAPSecret), string(h.MutualSecret))
 	}
@@ -69,8 +57,8 @@ func (b *Backend) ownSupport(ctx context.Context) []support.Part {
 	for _, r := range st.Repositories {
 		secrets = append(secrets, string(r.Secrets.Passphrase), string(r.Secrets.KeyID), string(r.Secrets.Key))
 	}
-	return support.Node(support.Source{Started: b.Started, Version: version.Full(), Log: b.Recent, State: state,
-		Secrets: secrets})
+	return support.Node(support.Source{Started: m.cfg.Started, Version: version.Full(), Log: m.cfg.Recent,
+		State: state, Secrets: secrets})
 }
 
 // inURL returns the parts of an address that may give access to the service behind it. With some services the path or

@@ -1,4 +1,4 @@
-package admin
+package monitor
 
 import (
 	"context"
@@ -16,18 +16,18 @@ import (
 
 // IO implements api.Backend. Each node counts the I/O of the volumes that it serves. The answer has the sums, so that
 // the counters go on when a volume moves to another node.
-func (b *Backend) IO(ctx context.Context) (api.IO, error) {
-	out, opinions := b.ownIO(), b.Cluster.Opinions()
-	nodes := slices.DeleteFunc(b.counted.servers(b.Cluster.State(), b.Cluster.Self()), func(n ids.Node) bool {
+func (m *Manager) IO(ctx context.Context) (api.IO, error) {
+	out, opinions := m.ownIO(), m.cfg.Cluster.Opinions()
+	nodes := slices.DeleteFunc(m.counted.servers(m.cfg.Cluster.State(), m.cfg.Cluster.Self()), func(n ids.Node) bool {
 		return calls.Dead(opinions, n)
 	})
 	if len(nodes) > 0 {
-		said, _ := calls.Ask[api.IO](ctx, b.Cluster, time.Second, nodes, "io", struct{}{})
-		b.counted.add(said)
+		said, _ := calls.Ask[api.IO](ctx, m.cfg.Cluster, time.Second, nodes, askIO, struct{}{})
+		m.counted.add(said)
 	}
-	out.Volumes = b.counted.with(out)
+	out.Volumes = m.counted.with(out)
 	guests := map[string]string{}
-	for _, v := range b.Cluster.State().Volumes {
+	for _, v := range m.cfg.Cluster.State().Volumes {
 		guests[v.Name] = v.Labels[api.GuestLabel]
 	}
 	for i, v := range out.Volumes {
@@ -37,14 +37,14 @@ func (b *Backend) IO(ctx context.Context) (api.IO, error) {
 }
 
 // ownIO returns what this node has counted.
-func (b *Backend) ownIO() api.IO {
-	st := b.Cluster.State()
+func (m *Manager) ownIO() api.IO {
+	st := m.cfg.Cluster.State()
 	names := make(map[ids.Volume]string, len(st.Volumes))
 	for id, v := range st.Volumes {
 		names[id] = v.Name
 	}
-	out := b.Counts.Table(names)
-	out.Node, out.Time = b.Name, time.Now()
+	out := m.cfg.Counts.Table(names)
+	out.Node, out.Time = m.cfg.Name, time.Now()
 	return out
 }
 

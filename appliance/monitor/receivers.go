@@ -1,4 +1,4 @@
-package admin
+package monitor
 
 import (
 	"bytes"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/monitor/notify"
@@ -23,17 +24,13 @@ import (
 const notifySince = 5
 
 // people is the cluster in the form that package notify needs.
-type people struct{ *Backend }
-
-func newNotifier(b *Backend) *notify.Notifier {
-	return notify.New(notify.Config{Cluster: people{b}, Sender: b.Name, Log: b.Log, Now: b.agreed.Now})
+type people struct {
+	calls.Cluster
+	node Node
 }
 
 // Leads implements notify.Cluster.
-func (p people) Leads() bool { return p.Cluster.IsLeader() }
-
-// State implements notify.Cluster.
-func (p people) State() *catalog.State { return p.Cluster.State() }
+func (p people) Leads() bool { return p.IsLeader() }
 
 // Propose implements notify.Cluster. The commands need no request id, because it does no harm to repeat them.
 func (p people) Propose(ctx context.Context, c catalog.Body) error {
@@ -43,24 +40,27 @@ func (p people) Propose(ctx context.Context, c catalog.Body) error {
 
 // Warnings implements notify.Cluster.
 func (p people) Warnings(ctx context.Context) ([]warning.Warning, error) {
-	_, all := p.look(ctx)
+	_, all := p.node.Look(ctx)
 	return all, ctx.Err()
 }
 
+// ReceiverWarnings returns the warnings about receivers that cannot be reached.
+func (m *Manager) ReceiverWarnings() []warning.Warning { return m.notifier.Warnings() }
+
 // Receivers implements api.Backend.
-func (b *Backend) Receivers(context.Context) ([]api.Receiver, error) {
-	st, out := b.Cluster.State(), []api.Receiver{}
+func (m *Manager) Receivers(context.Context) ([]api.Receiver, error) {
+	st, out := m.cfg.Cluster.State(), []api.Receiver{}
 	for _, name := range slices.Sorted(maps.Keys(st.Receivers)) {
-		out = append(out, b.receiver(st, st.Receivers[name]))
+		out = append(out, m.receiver(st, st.Receivers[name]))
 	}
 	return out, nil
 }
 
 // receiver describes a receiver, without anything that may be a secret.
-func (b *Backend) receiver(st *catalog.State, r catalog.Receiver) api.Receiver {
+func (m *Manager) receiver(st *catalog.State, r catalog.Receiver) api.Receiver {
 	out := api.Receiver{Name: r.Name, Form: r.Form, URL: shownURL(r), To: r.To, From: r.From, User: r.User,
 		TokenURL: r.TokenURL, ClientID: r.ClientID, Least: r.Least, Weekly: r.Weekly, Waiting: notify.Waiting(st, r)}
-	c := b.notifier.ContactOf(r)
+	c := m.notifier.ContactOf(r)
 	out.State, out.Reached, out.Failing = api.Untried, c.Reached, c.Failing
 	switch {
 	case c.Err != nil:
@@ -96,8 +96,8 @@ func receiverSecrets(st *catalog.State) (all []string) {
 }
 
 // AddReceiver implements api.Backend.
-func (b *Backend) AddReceiver(ctx context.Context, request string, w api.NewReceiver) (api.Receiver, error) {
-	st := b.Cluster.State()
+func (m *Manager) AddReceiver(ctx context.Context, request string, w api.NewReceiver) (api.Receiver, error) {
+	st := m.cfg.Cluster.State()
 	if err := config.CheckName(w.Name); err != nil {
 		return api.Receiver{}, api.Errorf(api.ErrInvalid.In("name"), "", "name: %v", err)
 	}
@@ -111,7 +111,7 @@ func (b *Backend) AddReceiver(ctx context.Context, request string, w api.NewRece
 	case r.Needs() > notifySince:
 		what = "a login with an access token"
 	}
-	if err := mayWrite(st, r.Needs(), what); err != nil {
+	if err := requests.MayWrite(st, r.Needs(), what); err != nil {
 		return api.Receiver{}, err
 	}
 	if w.Change {
@@ -122,12 +122,12 @@ func (b *Backend) AddReceiver(ctx context.Context, request string, w api.NewRece
 	if err := notify.Check(r); err != nil {
 		return api.Receiver{}, err
 	}
-	if err := b.propose(ctx, catalog.Command{Request: request,
+	if err := m.cfg.Requests.Propose(ctx, catalog.Command{Request: request,
 		Body: catalog.PutReceiver{Receiver: r, Change: w.Change}}); err != nil {
 		return api.Receiver{}, err
 	}
-	st = b.Cluster.State()
-	return b.receiver(st, st.Receivers[r.Name]), nil
+	st = m.cfg.Cluster.State()
+	return m.receiver(st, st.Receivers[r.Name]), nil
 }
 
 // strictCAs returns pasted certificates in the form that TLS reads. If the text has none, it is returned as it is, and
@@ -165,20 +165,20 @@ func sameServer(a, b catalog.Receiver) bool {
 }
 
 // RemoveReceiver implements api.Backend.
-func (b *Backend) RemoveReceiver(ctx context.Context, request, name string) error {
-	return b.propose(ctx, catalog.Command{Request: request, Body: catalog.RemoveReceiver{Name: name}})
+func (m *Manager) RemoveReceiver(ctx context.Context, request, name string) error {
+	return m.cfg.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.RemoveReceiver{Name: name}})
 }
 
 // TestReceiver implements api.Backend.
-func (b *Backend) TestReceiver(ctx context.Context, request, name string) error {
-	st := b.Cluster.State()
+func (m *Manager) TestReceiver(ctx context.Context, request, name string) error {
+	st := m.cfg.Cluster.State()
 	r, ok := st.Receivers[name]
 	if !ok {
 		return catalog.ErrNoReceiver
 	}
-	if err := b.notifier.Try(ctx, r, notify.Trial(st, b.Name, request, time.Now())); err != nil {
+	if err := m.notifier.Try(ctx, r, notify.Trial(st, m.cfg.Name, request, time.Now())); err != nil {
 		return api.Errorf(api.ErrConflict, "pmsapp notify add "+name+" --change gives it other settings",
-			"%s cannot be reached from node %s: %v", name, b.Name, err)
+			"%s cannot be reached from node %s: %v", name, m.cfg.Name, err)
 	}
 	return nil
 }

@@ -1,0 +1,90 @@
+package monitor
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/appliance/monitor/history"
+	"github.com/pmsapp/pmsapp/appliance/monitor/metrics"
+	"github.com/pmsapp/pmsapp/appliance/monitor/notify"
+	"github.com/pmsapp/pmsapp/appliance/monitor/support"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/iotrace"
+	"github.com/pmsapp/pmsapp/replication/controller"
+)
+
+// Node is what a Manager asks of its node. The methods are safe for concurrent use.
+type Node interface {
+	// Look returns the status, and the warnings in it before similar ones are merged.
+	Look(context.Context) (api.Status, []warning.Warning)
+	// Reports returns what the node's parts say of themselves, by the names that it has in a support file.
+	Reports() map[string]any
+	// Meters returns what the node has counted. It waits for no disk, so the history goes on while one hangs.
+	Meters() history.Readings
+	// Served finds a volume by its name or id, and waits a moment until it is served.
+	Served(ctx context.Context, name string) (catalog.Volume, error)
+	// Mirror returns the mirror of a volume, or nil if the node has none.
+	Mirror(ids.Volume) controller.Mirror
+	// TraceTarget makes the iSCSI target add the requests for a volume to a trace. nil ends that.
+	TraceTarget(ids.Volume, *iotrace.Trace)
+}
+
+// Config has what a Manager works with.
+type Config struct {
+	Name    string        // the name of this node
+	File    config.Config // its configuration
+	Started time.Time
+
+	Node     Node
+	Cluster  history.Cluster
+	Requests requests.Proposer
+	Counts   *metrics.Volumes // counts the I/O of hosts on this node
+	Recent   *support.Log     // the latest lines of the node's log
+	Log      *slog.Logger
+
+	// Now returns the time on which the nodes agree. Steady also tells whether that has run evenly for so long that it
+	// can be trusted.
+	Now    func() time.Time
+	Steady func() (now time.Time, certain bool)
+}
+
+// Manager carries out the calls of this package, except those of TaskList. Its methods are safe for concurrent use.
+type Manager struct {
+	api.HistoryBackend
+
+	cfg      Config
+	history  *history.Keeper
+	notifier *notify.Notifier
+	counted  counted // what other nodes have counted that serve volumes
+}
+
+// New returns the Manager of a node. Its Loops have to be run as well.
+func New(c Config) *Manager {
+	m := &Manager{cfg: c}
+	m.history = history.New(history.Config{State: c.File.State, Cluster: c.Cluster, Read: c.Node.Meters,
+		Show: shownEvent, Now: c.Now, Log: c.Log})
+	m.HistoryBackend = m.history
+	m.notifier = notify.New(notify.Config{Cluster: people{c.Cluster, c.Node}, Sender: c.Name, Log: c.Log,
+		Now: c.Steady})
+	return m
+}
+
+// Loops returns the work that keeps the history, and that tells people of events and warnings.
+func (m *Manager) Loops() []base.Loop { return append(m.history.Loops(), m.notifier.Loops()...) }
+
+func nodeName(st *catalog.State, id ids.Node) string {
+	if id.IsZero() {
+		return ""
+	}
+	if c, ok := st.Nodes[id]; ok {
+		return c.Name
+	}
+	return id.String()
+}

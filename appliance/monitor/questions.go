@@ -1,0 +1,52 @@
+package monitor
+
+import (
+	"context"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/monitor/history"
+	"github.com/pmsapp/pmsapp/appliance/monitor/support"
+	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// These are the names of questions between nodes. Nodes of other releases use them, too.
+const (
+	askIO      = "io"
+	askSupport = "support"
+	askTrace   = "trace"
+)
+
+// Questions returns the functions that answer the questions of other nodes' Managers. ready waits until the node is
+// complete, and returns its Manager.
+func Questions(ready func(context.Context) (*Manager, error)) map[string]cluster.Handler {
+	return map[string]cluster.Handler{
+		askIO: answer(ready, func(m *Manager, _ context.Context, _ struct{}) (api.IO, error) { return m.ownIO(), nil }),
+		askSupport: answer(ready, func(m *Manager, ctx context.Context, _ struct{}) ([]support.Part, error) {
+			return m.ownSupport(ctx), nil
+		}),
+		askTrace: answer(ready, (*Manager).traceHere),
+		history.AskSample: answer(ready,
+			func(m *Manager, ctx context.Context, seen map[ids.Node]uint64) (history.Sample, error) {
+				return m.history.Sample(ctx, seen)
+			}),
+		history.AskFrames: answer(ready, func(m *Manager, ctx context.Context, have []byte) ([][]byte, error) {
+			return m.history.Frames(ctx, have)
+		}),
+		history.AskPoints: answer(ready,
+			func(m *Manager, ctx context.Context, q history.Question) (api.History, error) {
+				return m.history.Points(ctx, q)
+			}),
+	}
+}
+
+func answer[Q, A any](ready func(context.Context) (*Manager, error),
+	f func(*Manager, context.Context, Q) (A, error)) cluster.Handler {
+	return cluster.Handle(func(ctx context.Context, _ ids.Node, q Q) (a A, err error) {
+		m, err := ready(ctx)
+		if err != nil {
+			return a, err
+		}
+		return f(m, ctx, q)
+	})
+}

@@ -1,0 +1,24 @@
+package encryption
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/base/memcluster"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// TestTasks: a switch is a task until the leader has taken over anew.
+func TestTasks(t *testing.T) {
+	c := memcluster.New(t, memcluster.Shape{})
+	for _, to := range []string{"plain", "encrypted"} {
+		c.Do(catalog.SetTraffic{Encrypt: to == "encrypted"})
+		if all := Tasks(c.State()); len(all) != 1 || !strings.Contains(all[0].Title, to) {
+			t.Errorf("to %s: %+v", to, all)
+		}
+		c.Elect(c.Nodes[0])
+		if all := Tasks(c.State()); len(all) > 0 {
+			t.Errorf("after the take-over: %+v", all)
+		}
+	}
+}

@@ -22,6 +22,7 @@ func TestFire(t *testing.T) {
 	o.patience = forJobs
 	passphrase := o.addRepository(usb)
 
+	o.call("POST", "/v1/volumes/vm1/settings", `{"use":"shared","server":"node1"}`)
 	o.press("Back up now…")
 	o.types("Name of the backup", "first")
 	o.submit()
@@ -41,7 +42,8 @@ func TestFire(t *testing.T) {
 	o.until("picking the backup", `(e => (e?.click(), !!e))(document.querySelector('.picks a'))`)
 	o.isAt("Name the new volume")
 	o.press("Restore")
-	o.sees("vm1-restored is restored.")
+	o.sees("vm1-restored is restored.", "pmsapp volume set vm1-restored --use shared")
+	o.look("restored beside the old one")
 	o.call("POST", "/v1/luns", `{"volume":"vm1-restored"}`)
 	restored := host(t, o.c, "vm1-restored")
 	o.reads(restored)
@@ -62,7 +64,7 @@ func TestFire(t *testing.T) {
 	o.types("Passphrase", passphrase)
 	o.keepsSecret(passphrase)
 	o.submit()
-	o.sees("All comes back as it was on", "will be restored", "nightly")
+	o.sees("All comes back as it was on", "will be restored", "nightly", "use of vm1")
 	o.look("preview of a restore")
 	o.press("Restore everything")
 	o.until("the restore to begin", `location.hash.includes('run=')`)

@@ -22,6 +22,24 @@ import * as rules from './rules.js'
 
 export const incomplete = { name: 'incomplete', type: 'check', label: 'Accept zeros in place of pieces that are damaged in the repository' }
 
+/** @type {Map<string, string[]>} The notes of the restores that this tab has begun, by the ids of their jobs. */
+const notesOfJobs = new Map()
+
+/**
+ * jobOf returns the id of a restore's job, and keeps the notes about the settings that the new volume does not get.
+ * @param {{job: Job, notes?: string[]}} answer
+ */
+export function jobOf(answer) {
+  notesOfJobs.set(answer.job.id, answer.notes ?? [])
+  return answer.job.id
+}
+
+/**
+ * leftOut shows the notes of these restores.
+ * @param {(string | undefined)[]} jobs
+ */
+export const leftOut = jobs => notes({ notes: jobs.flatMap(id => notesOfJobs.get(id ?? '') ?? []) })
+
 /** @type {Guide} */
 export const restore = {
   title: 'Restore from a backup', icon: 'restore', says: 'Bring a backup back as a new volume or share. Nothing is overwritten.',
@@ -41,7 +59,7 @@ export const restore = {
         { title: 'Name the new volume', done: job && as, body: () => b && [wholeGuest(b), h('div', { 'data-key': 'name' }, restoring(s, b))],
           says: b && `It has ${bytes(b.size)}. Hosts can use it when all its data is there.` },
         following('Copy the data', 'The cluster goes on if you close this page, and after a failover.', job)],
-      end: [`${as} is restored. Say on its page who may use it.`, made && h('p', {}, h('a', { href: volumeHref(made) }, `Show ${as}`))],
+      end: [`${as} is restored. Say on its page who may use it.`, leftOut([job]), made && h('p', {}, h('a', { href: volumeHref(made) }, `Show ${as}`))],
     }
   },
 }
@@ -61,7 +79,7 @@ const restoring = (s, b) => form({
     body: { repository: b.repository, as: f.as === b.volume ? undefined : f.as, incomplete: f.incomplete } }),
   cli: (/** @type {Values} */ f) => `pmsapp backup restore ${shell(b.volume)} ${shell(b.name)} --from ${shell(b.repository)}` +
     `${f.as === b.volume ? '' : ` --as ${shell(f.as || 'NAME')}`}${f.incomplete ? ' --incomplete' : ''}`,
-  done: chooses(answer => ({ job: answer.job.id, as: answer.volume })),
+  done: chooses(answer => ({ job: jobOf(answer), as: answer.volume })),
 })
 
 /** @type {Guide} */
@@ -92,8 +110,8 @@ export const restoreAll = {
 /** @param {SiteStep} x */
 const hasData = x => x.kind === 'volume' || x.kind === 'share'
 
-/** @param {SiteRestore} site */
-const notes = site => h('ul', { class: 'byhand' }, (site.notes ?? []).map(text => h('li', {}, capital(text))))
+/** @param {{notes?: string[]}} answer */
+const notes = answer => !!answer.notes?.length && h('ul', { class: 'byhand' }, answer.notes.map(text => h('li', {}, capital(text))))
 
 /** @type {Record<string, [string, string]>} */
 const states = { planned: ['quiet', 'will be restored'], restoring: ['busy', 'restoring'], done: ['good', 'is there'], skipped: ['quiet', 'left out'], failed: ['bad', 'failed'] }

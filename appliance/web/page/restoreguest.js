@@ -12,7 +12,7 @@ import { damage, fromList, listed } from './backuplist.js'
 import { sum } from './figures.js'
 import { called, isGuest, ownerHref } from './owners.js'
 import { diskFor, guestsIn } from './instants.js'
-import { incomplete } from './restore.js'
+import { incomplete, jobOf, leftOut } from './restore.js'
 
 /** @import { Guide, Status, Step, Values } from './guide.js' */
 /** @import { Backup } from './backupjobs.js' */
@@ -50,6 +50,7 @@ export const restoreGuest = {
       end: [`The disks of guest ${as} are restored. A backup does not have the settings of a guest, so the rest is done in Proxmox:`,
         byHand([`Create the guest ${as} without a disk.`, ['Let Proxmox find the disks. For a container the command is "pct rescan".', `qm rescan --vmid ${shell(as)}`],
           'Attach the unused disks, and choose the one to start from. If the old guest runs, keep the new one off its network.']),
+        leftOut(jobs),
         made && h('p', {}, h('a', { href: ownerHref(made) }, `Show guest ${as}`))],
     }
   },
@@ -71,7 +72,7 @@ function numbering(s, g, backups, before) {
   const run = async (/** @type {Values} */ f) => {
     const rest = left(f.id).filter(b => !jobs.has(b.id + f.id))
     for (const b of rest) await call(b, f, { dry_run: true })
-    for (const b of rest) jobs.set(b.id + f.id, (await call(b, f)).job.id)
+    for (const b of rest) jobs.set(b.id + f.id, jobOf(await call(b, f)))
     return left(f.id).map(b => jobs.get(b.id + f.id))
   }
   const check = (/** @type {string} */ id) => !/^[1-9]\d{2,8}$/.test(id) ? 'Type a number from 100 on.'

@@ -150,8 +150,7 @@ func (b *Backend) Loops() []base.Loop {
 		b.maintenance.Loops(),
 		b.mover.Loops(),
 		b.encryption.Loops(),
-		b.history.Loops(),
-		b.notifier.Loops())
+		b.monitorCalls.Loops())
 }
 
 // Close ends the work that calls have left in the background.

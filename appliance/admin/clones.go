@@ -312,7 +312,7 @@ func isToFlatten(st *catalog.State, v catalog.Volume) bool {
 
 // flattenLoop has clones flattened that a former leader had begun with.
 func (b *Backend) flattenLoop() base.Loop {
-	return base.Loop{Name: "flattening", Every: 5 * time.Second, While: base.Leading(b.Cluster),
+	return base.Loop{Name: "flattening", Every: scrubEvery, While: base.Leading(b.Cluster),
 		Step: func(ctx context.Context) (err error) {
 			for _, v := range toFlatten(b.Cluster.State(), b.Controller.Status().Volumes) {
 				err = errors.Join(err, b.Controller.FlattenVolume(ctx, controller.FlattenVolume{Volume: v}))

@@ -40,7 +40,11 @@ func TestTrashCount(t *testing.T) {
 				v: {Volume: catalog.Volume{ID: v}, Since: 7, Until: keep}}}
 			for now := time.Duration(0); now < test.over; now += time.Second {
 				clock, leads := test.at(now)
-				for _, b := range k.step(clock, time.Time{}, leads, st) {
+				if !leads {
+					k = trashCount{} // each run of the loop begins anew
+					continue
+				}
+				for _, b := range k.step(clock, time.Time{}, st) {
 					switch b := b.(type) {
 					case catalog.CountTrash:
 						if b.From != st.Counted || b.To <= b.From || b.To-b.From > catalog.MaxCount {
@@ -78,7 +82,7 @@ func TestSnapshotsExpire(t *testing.T) {
 	gone := map[ids.ID]time.Duration{}
 	commands := 0
 	for now := time.Duration(0); now < 4*time.Hour; now += time.Second {
-		for _, b := range k.step(now, clock.Add(now), true, st) {
+		for _, b := range k.step(now, clock.Add(now), st) {
 			next := *st
 			commands++
 			switch b := b.(type) {

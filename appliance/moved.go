@@ -42,7 +42,8 @@ func (n *node) addressLoop() base.Loop {
 		}
 		return err
 	}
-	return base.Loop{Name: "own-address", Every: every, AtOnce: true, While: func() bool { return isChosen }, Step: step}
+	return base.Loop{Name: "own-address", Every: every, AtOnce: true, Step: step,
+		While: func() bool { return isChosen }}
 }
 
 // instead returns the address that has taken the place of a former one on a network card. It is of the same family

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/looptest"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/hosts/beside"
@@ -150,7 +151,7 @@ func (a attempt) beside() (said string, ok bool) {
 		m := a.z.mover()
 		ctx, cancel := context.WithTimeout(t.Context(), (beside.Window+1)*beside.Period+time.Second)
 		defer cancel()
-		m.Run(ctx)
+		looptest.Run(ctx, m.Loops())
 		told, err := m.Beside(t.Context())
 		if said, ok = told.Why, a.z.handOvers.Load() == 1; err != nil || (told.To == "node2") != ok {
 			t.Errorf("the leadership has moved: %t, but the command says %+v, %v", ok, told, err)

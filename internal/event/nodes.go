@@ -167,7 +167,7 @@ func nodeRows() []Row {
 		},
 	}, {
 		Kind: LoopPanicked, Level: Warning,
-		Means:  "Background work has met a bug, and begins anew. Guests are served as before.",
+		Means:  "Background work has met a bug, and begins anew.",
 		Advice: "Report it, with the file of `pmsapp support`.",
 		Text: func(a Args) string {
 			return fmt.Sprintf("the background work %q on node %s has met a bug in pmsApp, and begins anew; please "+

@@ -27,7 +27,7 @@ type Node struct {
 	last      *catalog.State // the state when the node died; nil: it is alive
 }
 
-// Handle makes the node answer questions of other nodes. It fails those that it does not know, as an older release does.
+// Handle makes the node answer questions of other nodes. It fails unknown ones, as an older release does.
 func (n *Node) Handle(questions map[string]cluster.Handler) {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()

@@ -1,4 +1,4 @@
-# `make test` says which tests it leaves out for want of a tool; with STRICT=1 (CI) a left-out test is a failure.
+# The targets for tests say which tests they leave out for want of a tool; with STRICT=1 (CI) a left-out test is a failure.
 GO        ?= go
 FUZZTIME  ?= 30s
 # Everything is compiled as it is shipped, so that the program, its checks and its tests share what is compiled. Only the race detector
@@ -13,11 +13,10 @@ export SEED ?= 0x$(shell git rev-parse --short=12 HEAD 2>/dev/null || echo 1)
 PACKAGES := libiscsi-bin tgt qemu-utils qemu-block-extra iproute2 e2fsprogs mount util-linux gcc libc6-dev rpcbind nfs-common libnfs-utils mmdebstrap btrfs-progs xfsprogs systemd systemd-container apt-utils gpg gpg-agent man-db zsh fish qemu-user prometheus python3-aiosmtpd chromium npm qemu-system-x86 ovmf fdisk mtools grub-common curl openssh-client openssh-server libjson-perl libio-socket-ssl-perl fuse3 shellcheck libperl-critic-perl
 TOOLS := iscsi-test-cu tgtd qemu-img qemu-io qemu-nbd ip tc mkfs.ext4 mount fsfreeze gcc rpcinfo showmount nfs-cp mmdebstrap mkfs.btrfs mkfs.xfs systemd-analyze systemd-nspawn apt-ftparchive gpg gpg-agent man zsh fish qemu-arm promtool aiosmtpd chromium npm qemu-system-x86_64 sfdisk mcopy grub-mkimage curl ssh-keygen sshd perl:JSON perl:IO::Socket::SSL fusermount3 shellcheck perlcritic chrt
 
-# The compiler, the linters, the simulation and the race detector take less time if they may use more memory. Other tests keep the
-# setting that the program has.
+# The compiler and the linters take less time if they may use more memory.
 ROOMY := GOGC=400
 
-.PHONY: build install package appliance demo test test-packages test-long test-proxmox test-kubernetes image-test check vet lint simulation race race-early race-rest race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers migrations soak sim reservations bench bench-ceph bench-nfs bench-backup bench-net bench-guest scale deps
+.PHONY: build install package appliance demo test test-all stage test-packages test-long test-proxmox test-kubernetes image-test check format vet lint simulation race race-early race-rest race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers migrations soak sim reservations bench bench-ceph bench-nfs bench-backup bench-net bench-guest scale deps
 
 build:
 	$(ROOMY) CGO_ENABLED=0 $(GO) build ./...
@@ -55,8 +54,10 @@ deps:
 
 check: vet lint
 
-vet:
-	@test -z "$$(gofmt -l .)" || { echo "gofmt these files:"; gofmt -l .; exit 1; }
+format:
+	@files=$$("$$($(GO) env GOROOT)/bin/gofmt" -l .) && test -z "$$files" || { echo "gofmt these files:" $$files; exit 1; }
+
+vet: format
 	$(ROOMY) $(GO) vet ./...
 	$(GO) vet -tags figures ./systemtest/guest
 
@@ -67,108 +68,41 @@ lint:
 	.ci/lint-scripts
 	GO="$(GO)" .ci/api-diff
 
-# What `vet` has vetted is not vetted again.
-GOTEST = $(GO) test -vet=off -v
-# The system tests wait most of their time: for elections, for timeouts, for copies. So three of a package run side by side, if they say
-# that they may (t.Parallel): each cluster has addresses of its own. More of them starve each other, and leaders lose their quorum.
-SIDE   = -p 1 -parallel 3
-# These packages have one cluster or browser at a time, which leaves the processors idle. So two of them run side by side.
-CALM   = web foresight monitoring packages release witness rig/container
-PAIR   = -p 2 -parallel 2
-NOT    = -skip '^(TestAppliance.*|TestBites|TestReworded|TestReplay|TestForever|TestRecord|TestSoak.*|TestStories|TestGuest.*)$$'
-# The cluster's tests wait for three minutes, and all others need a processor. So those begin first, and run beside the others.
-UNITS  = ./cluster/... ./replication/... ./internal/... ./target/... ./nfs/... ./appliance/... ./plugin/... ./packaging/...
-UNIT   = $(GOTEST) -timeout 10m $(UNITS) ./cmd/...
-SYSTEM = $(GOTEST) $(SIDE) -timeout 25m $(NOT) $$($(GO) list ./systemtest/... | grep -vxF $(patsubst %,-e github.com/pmsapp/pmsapp/systemtest/%,$(CALM) sim sim/treesim))
-CALMLY = $(GOTEST) $(PAIR) -timeout 25m $(NOT) $(CALM:%=./systemtest/%)
+# systemtest/runner/plan.go says which tests each of the following targets runs, and docs/TESTING.md what they do.
+RUN = GO="$(GO)" $(GO) run ./systemtest/runner
 
-# The linters and the simulation only need processors. They get the time in which the other tests wait.
-test: deps build vet
-	@echo "Every test, a line for each package: about 35 minutes on two processors."
-	@.ci/beside "$(MAKE) -sk lint simulation" "$(MAKE) -s test-packages"
+# This needs nothing but Go: no root, and no other program.
+test:
+	@$(RUN) $@
 
-test-packages:
-	@{ $(UNIT); $(SYSTEM); $(CALMLY); } | .ci/left-out
+# Every test (root). With AFTER=test it continues the last `make test`: it does not repeat what has run there, and reports on both.
+test-all: deps
+	@$(RUN) $(if $(AFTER),-after $(AFTER)) $@
 
-simulation:
-	@$(ROOMY) $(GOTEST) -timeout 60m $(NOT) ./systemtest/sim/... | .ci/left-out
+# One stage. PACKAGE=dir takes only the tests of that directory.
+stage:
+	@$(RUN) $(if $(PACKAGE),-package $(PACKAGE)) "$(STAGE)"
 
-# The simulation, and daemons whose power fails, against invariants broken on purpose: each break must be found.
-bites: bites-simulated bites-real
+test-packages simulation bites bites-simulated bites-real reworded race race-early race-rest race-soak:
+	@$(RUN) $@
 
-bites-simulated:
-	@$(ROOMY) $(GOTEST) -timeout 60m -run '^TestBites$$' ./systemtest/sim | .ci/left-out
-
-bites-real:
-	@$(GOTEST) -p 1 -timeout 30m -run '^TestBites$$' ./systemtest/sim/treesim ./systemtest/soak | .ci/left-out
-
-# A program whose errors, warnings and events have other words must do the same.
-reworded:
-	@$(GOTEST) -timeout 20m -run '^TestReworded$$' ./systemtest/daemons | .ci/left-out
-
-# The race detector makes a test ten to thirty times slower, and can only find something where goroutines run side by side. So it takes
-# only packages whose code or tests start goroutines (SHARED), but not those that only check texts (ALONE). It leaves out tests that have
-# no goroutines, only check texts or repeat the calls of other tests, and those that plant bugs (SINGLE). With -short, tests that repeat
-# the same code take a few of their cases. `make test` has run all of this.
-SHARED = ^\s*go |\.Go\(|\bchan\b|AfterFunc\(|httptest\.New\w*Server\(|\.Parallel\(|vtime\.Test\(
-ALONE  = internal/lint
-SINGLE = ^Test(Inspect|RefusedDevices|ForeignDevice|Self|SelfClone|CrashPoints|CrashPointsFree|GrowCrashPoints|Damage|DamagedLog|JournalCrashes|SnapshotCrashes|AgainstModel|ListingWhileItChanges|Difference|ImagePasses|StrangersText|NamedFieldsExist|OpenAPI|Chaos|ChaosServers|Requests|Foretold|PoolMoves|RoomOfMany|UnchangedYear|Packed|EveryEmptyValue|GivenFiles|SixtyDays|FullTrees)$$|Bites?$$
-# With the tag testing, kopia derives the keys of new repositories at once; otherwise each opening would take seconds here. Reports of
-# races need no DWARF. program.BuildRace has the same flags, so that nothing is compiled twice.
-RACE   = -race -tags testing -gcflags=all=-dwarf=false
-# Without these settings each package would sleep for a second at its end, and the detector would get new pages from the kernel for
-# each buffer of some dozen KiB.
-QUICK  = atexit_sleep_ms=100 clear_shadow_mmap_threshold=16777216
-KNOWN  = suppressions='$(CURDIR)/.ci/known-races'
-race: race-early race-rest race-soak
-
-race-early race-rest:
-	@$(GO) list -f '{{.ImportPath}} {{.Dir}}' $(UNITS) | while read -r p dir; do ! grep -qE '$(SHARED)' "$$dir"/*.go || echo $$p; done | \
-	  grep -vE '/($(ALONE))$$' | $(ROOMY) CGO_ENABLED=1 GORACE="$(QUICK) $(KNOWN)" \
-	  .ci/race $(@:race-%=%) bin/race.log $(GOTEST) $(RACE) -short -timeout 60m -skip '$(SINGLE)'
-
-race-soak:
-	@GORACE="$(KNOWN)" $(GOTEST) -timeout 20m -run '^TestSoak$$' ./systemtest/soak -races | .ci/left-out
-
-# An upgrade, copied disks and wrong settings of appliances; and disks that lose their power or fail under load (root).
-sites: deps
-	@$(GOTEST) -p 1 -timeout 25m -run '^Test(Appliances|Soak(Disks|Memory|Raw))$$' ./systemtest/appliances ./systemtest/soak | .ci/left-out
-
-# The soak on cheap hardware: slow disks, bad links, 200 volumes, and QEMU as the host (root).
-cheap: deps
-	@$(GOTEST) -timeout 25m -run '^TestSoakCheap$$' ./systemtest/cheap | .ci/left-out
-
-# A pool fills, a disk or a node dies, a cable is pulled, hosts are restarted: under QEMU guests, while leaders are killed (root).
-stories: deps
-	@$(GOTEST) -parallel 2 -timeout 25m -run '^TestStories$$' ./systemtest/stories | .ci/left-out
-
-test-long: deps
-	@.ci/beside "$(MAKE) -sk race-early bites-simulated" "$(MAKE) -s sites bites-real guest reworded cheap stories race-soak"
-	@$(MAKE) -s race-rest
+# These need root. GUESTS=2 runs two tests with Linux guests at a time.
+test-long sites cheap stories guest image-test: deps
+	@$(RUN) $@
 
 # On a Proxmox host with the package pmsapp-proxmox (root): the tests of the storage plugin through the host's own PVE::Storage, with
 # three nodes of pmsApp on 127.0.0.0/8. Their storage is never written to the host's configuration, and no other one is touched.
 test-proxmox:
 	@perl -MPVE::Storage -e 1 2>/dev/null || { echo "Perl has no PVE::Storage here. Run this on a Proxmox host: docs/TESTING.md"; exit 1; }
 	@perl -MPVE::Storage::Custom::PmsAppPlugin -e 1 2>/dev/null || { echo "First install the plugin: apt install ./pmsapp-proxmox_*_all.deb"; exit 1; }
-	@$(GOTEST) -parallel 1 -timeout 20m -run '^Test(Life|Storage)$$' ./systemtest/proxmox -pve | STRICT=1 .ci/left-out
+	@STRICT=1 $(RUN) $@
 
 # The CSI driver with the control plane of Kubernetes and its sidecars from PATH, in a network of its own (root): docs/TESTING.md.
-# SNAPSHOTTER=dir has the source of external-snapshotter, and LOGS=dir keeps the logs. Not a part of test-long.
+# SNAPSHOTTER=dir has the source of external-snapshotter, and LOGS=dir keeps the logs. Not a part of test-all.
 test-kubernetes: build
-	@$(GOTEST) -count 1 -timeout 30m ./systemtest/kubernetes -kubernetes -snapshotter "$(abspath $(SNAPSHOTTER))" -logs "$(abspath $(LOGS))"
+	@$(GO) test -vet=off -v -count 1 -timeout 30m ./systemtest/kubernetes -kubernetes -snapshotter "$(abspath $(SNAPSHOTTER))" -logs "$(abspath $(LOGS))"
 
-# The image is made, and boots under QEMU, which emulates it: ten minutes (root). Not a part of test-long.
-image-test: deps
-	@$(GO) test -timeout 20m -v ./systemtest/image | .ci/left-out
-
-# Linux guests as hosts of a cluster (root). Their image is made once, in the user's cache directory. The package's tests without a guest
-# are a part of `make test`. GUESTS=2 runs two tests at a time, each in a network of its own.
-GUESTS ?= 1
-guest: deps
-	@$(GOTEST) -parallel $(GUESTS) -timeout 30m -run '^TestGuest' ./systemtest/guest | .ci/left-out
-
-# The same two kinds of host, over N leaders' deaths each.
+# Linux guests with multipath and with NFS, over N leaders' deaths each.
 guest-failovers: deps
 	$(GO) test ./systemtest/guest -run '^TestGuest(Multipath|Share)$$' -timeout 0 -v -failovers $(N)
 

@@ -37,7 +37,7 @@ func (w testWriter) Write(b []byte) (int, error) {
 }
 
 // TestSoak is `make soak`: rounds of random kinds. With its default flags it runs one round of each kind that does not
-// need disks. `make test-long` does so with the race detector, and `make test` leaves this test out.
+// need disks. `make test-all` does so with the race detector.
 func TestSoak(t *testing.T) {
 	c := Config{Rounds: *rounds, Kinds: Kinds()}
 	if c.Rounds == 0 {

@@ -1,0 +1,40 @@
+// Package failover has the one test of real daemons that `make test` runs. It needs no root and no other program.
+package failover
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/cli/demo"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
+)
+
+// TestDemo runs what `make demo` shows. The leader of three daemons is killed while a LUN is written and files are
+// copied into a share. All that was acknowledged must read back from the next leader, and from the killed node when it
+// is back. The demo fails if a byte differs or if a writer gets an error.
+func TestDemo(t *testing.T) {
+	dir := t.TempDir()
+	var said strings.Builder
+	err := demo.Run(t.Context(), demo.Config{Binary: program.Build(t), Dir: dir, Once: true, Out: &said})
+	t.Log(said.String())
+	if err != nil {
+		t.Error(err)
+	}
+	logs, err := filepath.Glob(filepath.Join(dir, "node*", "log"))
+	if err != nil || len(logs) != 3 {
+		t.Fatalf("the logs of the nodes are %q: %v", logs, err)
+	}
+	for _, path := range logs {
+		log, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if i := strings.Index(string(log), "panic"); i >= 0 {
+			t.Errorf("%s: %.6000s", path, log[i:])
+		} else if t.Failed() {
+			t.Logf("%s ends with:\n%s", path, log[max(0, len(log)-6000):])
+		}
+	}
+}

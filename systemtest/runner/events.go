@@ -1,0 +1,180 @@
+package main
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// event is a line of `go test -json`.
+type event struct {
+	Action, Package, Test, Output string
+	Elapsed                       float64
+	ImportPath                    string // what the compiler's output is about
+	FailedBuild                   string // the ImportPath for which a package has failed
+}
+
+// A reader turns the output of a stage into results.
+type reader struct {
+	stage   stage
+	strict  bool
+	say     func(lines string)
+	dirs    map[string]string   // of packages, by their import paths
+	open    map[string]*running // the packages that have not ended, by their import paths
+	builds  map[string][]string // what the compiler has said
+	other   []string            // the lines that are no events
+	results []result
+}
+
+// running is a package whose tests are running.
+type running struct {
+	results map[string]result   // by the names of tests and subtests
+	output  map[string][]string // by the names of tests, with that of their subtests; "" has the package's own
+	alarms  []string            // the first lines of each race and each crash
+	excerpt int                 // how many further lines belong to the last alarm
+	raced   bool
+}
+
+func newReader(s stage, packages []pkg, strict bool, say func(string)) *reader {
+	r := &reader{stage: s, strict: strict && !s.optional, say: say, dirs: map[string]string{},
+		open: map[string]*running{}, builds: map[string][]string{}}
+	for _, p := range packages {
+		r.dirs[p.path] = p.dir
+	}
+	return r
+}
+
+// read reads the output to its end, and writes it to log as plain text.
+func (r *reader) read(from io.Reader, log io.Writer) error {
+	for lines := bufio.NewReader(from); ; {
+		line, err := lines.ReadString('\n')
+		var e event
+		if json.Unmarshal([]byte(line), &e) == nil && e.Action != "" {
+			io.WriteString(log, e.Output)
+			r.take(e)
+		} else if line != "" {
+			io.WriteString(log, line)
+			r.other = append(r.other, strings.TrimSuffix(line, "\n"))
+			r.say(r.other[len(r.other)-1])
+		}
+		if errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+}
+
+func (r *reader) take(e event) {
+	line := strings.TrimSuffix(e.Output, "\n")
+	if e.Package == "" {
+		if line != "" {
+			r.builds[e.ImportPath] = append(r.builds[e.ImportPath], line)
+		}
+		return
+	}
+	p := r.open[e.Package]
+	if p == nil {
+		p = &running{results: map[string]result{}, output: map[string][]string{}}
+		r.open[e.Package] = p
+	}
+	switch v := verdict(e.Action); {
+	case e.Action == "output":
+		p.hear(topOf(e.Test), line)
+	case e.Action == "run":
+		if _, ok := p.results[e.Test]; !ok {
+			p.results[e.Test] = result{Verdict: unfinished}
+		}
+	case v != passed && v != failed && v != leftOut:
+	case e.Test == "":
+		r.endPackage(e)
+	default:
+		// A test that repeats itself in another process ends twice. The worse end counts.
+		if was := p.results[e.Test].Verdict; was == failed || was == leftOut && v == passed {
+			v = was
+		}
+		p.results[e.Test] = result{Verdict: v, Seconds: e.Elapsed}
+	}
+}
+
+func (p *running) hear(test, line string) {
+	if framing.MatchString(line) {
+		return
+	}
+	p.output[test] = append(p.output[test], line)
+	p.raced = p.raced || strings.HasPrefix(line, raceReport)
+	if alarm.MatchString(line) {
+		p.excerpt = alarmLines
+	}
+	if p.excerpt > 0 && len(p.alarms) < 2*alarmLines {
+		p.alarms, p.excerpt = append(p.alarms, line), p.excerpt-1
+	}
+}
+
+// endPackage judges the tests of a package. The package has a failure of its own if it could not be built, has crashed,
+// or has failed although no test has.
+func (r *reader) endPackage(e event) {
+	p, dir := r.open[e.Package], r.dirs[e.Package]
+	delete(r.open, e.Package)
+	bad := failed
+	if r.stage.race == early && !p.raced {
+		bad = putOff
+	}
+	explained := false
+	for _, name := range slices.Sorted(maps.Keys(p.results)) {
+		res, output := p.results[name], p.output[topOf(name)]
+		res.Stage, res.Package, res.Test = r.stage.name, dir, name
+		switch {
+		case res.Verdict == failed:
+			res.Verdict, res.Said, explained = bad, messages(output), true
+			if name == topOf(name) && bad == failed {
+				r.say("--- FAIL: " + dir + " " + name + "\n" + strings.Join(ends(output, 100, 100), "\n"))
+			}
+		case res.Verdict == leftOut && r.strict:
+			res.Verdict = failed
+			res.Said = append([]string{name + " was left out, which is a failure here."}, messages(output)...)
+		}
+		r.results = append(r.results, res)
+	}
+	own, word := result{Stage: r.stage.name, Package: dir, Verdict: passed, Seconds: e.Elapsed}, "ok"
+	if verdict(e.Action) == failed {
+		own.Verdict, word = followed, strings.ToUpper(string(bad))
+		if !explained || len(p.alarms) > 0 {
+			own.Verdict, own.Said = bad, slices.Concat(ends(r.builds[e.FailedBuild], 10, 0), p.alarms)
+			if len(own.Said) == 0 {
+				own.Said = ends(p.output[""], 10, 10)
+			}
+		}
+	}
+	r.results = append(r.results, own)
+	r.say(fmt.Sprintf("%-4s %-15s %s %.1fs", word, r.stage.name, dir, e.Elapsed))
+}
+
+// end returns the results of the stage, whose command has ended with err. An error always leaves a trace in them.
+func (r *reader) end(err error) []result {
+	for _, path := range slices.Sorted(maps.Keys(r.open)) {
+		r.endPackage(event{Action: string(failed), Package: path})
+	}
+	explained := slices.ContainsFunc(r.results, func(r result) bool {
+		return r.Verdict == failed || r.Verdict == putOff
+	})
+	switch {
+	case err != nil && !explained:
+		said := append(ends(r.other, 10, 10), err.Error())
+		return append(r.results, result{Stage: r.stage.name, Verdict: failed, Said: said})
+	case r.stage.target != "":
+		return []result{{Stage: r.stage.name, Verdict: passed}}
+	}
+	return r.results
+}
+
+// topOf returns the name of the test that a subtest belongs to.
+func topOf(test string) string {
+	top, _, _ := strings.Cut(test, "/")
+	return top
+}

@@ -1,0 +1,153 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+)
+
+// A stage is one `go test`, or one target of the Makefile.
+type stage struct {
+	name   string
+	target string // the target of the Makefile; such a stage has no other fields
+
+	packages  []string // directories; "dir/..." includes those below
+	except    []string
+	run, skip string // the patterns of `go test` for the names of tests
+	flags     string // further flags of `go test` and of the tests
+	env       []string
+
+	short    bool // runs with -short
+	sample   bool // takes fewer cases by its flags, so that another stage has to run the same tests in full
+	optional bool // may leave out a test, because another stage runs it
+	race     racePass
+}
+
+// A plan says which stages run, and in which order.
+type plan struct {
+	stages []string
+	// beside run at the same time as stages, and get a processor only while those wait. So they do not disturb tests
+	// that depend on timeouts.
+	beside []string
+	last   []string // run when both are through
+	whole  bool     // it is a failure if a test has run in no stage, unless it is manual
+}
+
+var plans = map[string]plan{
+	"test": {stages: []string{"format", "short", "seeds", "failover"}},
+	"test-all": {
+		stages: []string{"units", "system", "calm", "sites", "bites-real", "guest", "reworded", "cheap", "stories",
+			"race-soak"},
+		beside: []string{"vet", "lint", "simulation", "race-early", "bites-simulated"},
+		last:   []string{"race-rest"},
+		whole:  true,
+	},
+	"test-packages": {stages: []string{"units", "system", "calm"}},
+	"test-long": {
+		stages: []string{"sites", "bites-real", "guest", "reworded", "cheap", "stories", "race-soak"},
+		beside: []string{"race-early", "bites-simulated"},
+		last:   []string{"race-rest"},
+	},
+	"bites": {stages: []string{"bites-simulated", "bites-real"}},
+	"race":  {stages: []string{"race-rest", "race-soak"}},
+}
+
+// manual has the tests that test-all does not run, with the reason.
+var manual = map[string]string{
+	"systemtest/guest TestPeers":           "it only measures (make bench-guest)",
+	"systemtest/guest TestReconnect":       "it only measures",
+	"systemtest/image TestAppliance":       "it boots an emulated machine for ten minutes (make image-test)",
+	"systemtest/kubernetes TestKubernetes": "it needs the programs of Kubernetes (make test-kubernetes)",
+	"systemtest/rig/libiscsi TestRecord":   "it records sessions for the fuzzer",
+	"systemtest/sim TestForever":           "it does not end (make sim)",
+	"systemtest/sim TestReplay":            "it repeats a seed that has failed",
+	"systemtest/sim/treesim TestReplay":    "it repeats a seed that has failed",
+}
+
+// units begins with the tests that wait most, so that they run beside the others.
+var units = []string{"cluster/...", "replication/...", "internal/...", "target/...", "nfs/...", "appliance/...",
+	"plugin/...", "packaging/...", "systemtest/runner"}
+
+// calm are the system tests that have at most one cluster or browser at a time, which leaves the processors idle.
+var calm = system("web", "packages", "release", "foresight", "monitoring", "witness", "rig/container", "csi",
+	"initiator", "nfsdoor", "failover")
+
+// apart matches the system tests that are manual, or have a stage of their own.
+const apart = `^Test(Appliance.*|Bites|Reworded|Replay|Forever|Record|Soak.*|Stories|Guest.*)$`
+
+// roomy makes tests that only compute faster, by more memory. Other tests keep the setting that the program has.
+var roomy = []string{"GOGC=400"}
+
+// busy keeps all processors busy, also while the tests of one package wait.
+var busy = fmt.Sprint("-p ", runtime.GOMAXPROCS(0)+1)
+
+var stages = []stage{
+	{name: "format", target: "format"},
+	{name: "short", packages: units, flags: busy + " -timeout 15m", short: true, optional: true},
+	{name: "seeds", packages: system("sim/..."), run: "^TestFixedSeeds$", flags: "-seeds 10", env: roomy, sample: true},
+	{name: "failover", packages: system("failover")},
+
+	{name: "units", packages: units, flags: "-timeout 15m"},
+	// System tests wait most of their time. So three of a package run side by side, if they say that they may. More
+	// of them starve each other, and leaders lose their quorum.
+	{name: "system", packages: system("..."), except: slices.Concat(calm, system("sim/...", "runner")), skip: apart,
+		flags: "-p 1 -parallel 3 -timeout 25m"},
+	{name: "calm", packages: calm, skip: apart, flags: "-p 2 -parallel 2 -timeout 25m"},
+	{name: "cheap", packages: system("cheap"), run: "^TestSoakCheap$", flags: "-timeout 25m"},
+	{name: "stories", packages: system("stories"), run: "^TestStories$", flags: "-parallel 2 -timeout 25m"},
+	{name: "guest", packages: system("guest"), run: "^TestGuest",
+		flags: "-timeout 30m -parallel " + cmp.Or(os.Getenv("GUESTS"), "1")},
+	{name: "sites", packages: system("appliances", "soak"), run: "^Test(Appliances|Soak(Disks|Memory|Raw))$",
+		flags: "-p 1 -timeout 25m"},
+	{name: "bites-real", packages: system("sim/treesim", "soak"), run: "^TestBites$", flags: "-p 1 -timeout 30m"},
+	{name: "reworded", packages: system("daemons"), run: "^TestReworded$", flags: "-timeout 20m"},
+	{name: "race-soak", packages: system("soak"), run: "^TestSoak$", flags: "-timeout 20m -races",
+		env: []string{"GORACE=" + knownRaces()}},
+
+	{name: "vet", target: "vet"},
+	{name: "lint", target: "lint"},
+	{name: "simulation", packages: system("sim/..."), skip: apart, flags: "-timeout 60m", env: roomy},
+	{name: "bites-simulated", packages: system("sim"), run: "^TestBites$", flags: "-timeout 60m", env: roomy},
+	raceStage("race-early", early),
+	raceStage("race-rest", rest),
+
+	{name: "image-test", packages: system("image"), flags: "-timeout 20m"},
+	{name: "test-proxmox", packages: system("proxmox"), run: "^Test(Life|Storage)$",
+		flags: "-parallel 1 -timeout 20m -pve"},
+}
+
+// system returns the directories of packages of system tests.
+func system(names ...string) (dirs []string) {
+	for _, name := range names {
+		dirs = append(dirs, "systemtest/"+name)
+	}
+	return dirs
+}
+
+// stageOf returns the stage with a name.
+func stageOf(name string) (stage, bool) {
+	i := slices.IndexFunc(stages, func(s stage) bool { return s.name == name })
+	if i < 0 {
+		return stage{}, false
+	}
+	return stages[i], true
+}
+
+// planOf returns the plan with a name, or one that has only the stage with that name.
+func planOf(name string) (plan, error) {
+	if p, ok := plans[name]; ok {
+		return p, nil
+	}
+	if _, ok := stageOf(name); ok {
+		return plan{stages: []string{name}}, nil
+	}
+	names := slices.Sorted(maps.Keys(plans))
+	for _, s := range stages {
+		names = append(names, s.name)
+	}
+	return plan{}, fmt.Errorf("there is no stage %q; choose one of %s", name, strings.Join(names, ", "))
+}

@@ -1,0 +1,49 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+)
+
+// racePass says in which of its two passes the race detector runs.
+//
+// The early pass gets a processor only while the system tests wait, so a test with a time limit cannot be judged
+// there. Only a race fails it. The other pass has the machine to itself. It takes the packages that have not passed,
+// and there every failure counts.
+type racePass int
+
+const (
+	early racePass = iota + 1
+	rest
+)
+
+// startsGoroutines matches code that runs goroutines side by side. The detector makes a test ten to thirty times
+// slower, and can find nothing in other packages.
+var startsGoroutines = regexp.MustCompile(
+	`(?m)^\s*go |\.Go\(|\bchan\b|AfterFunc\(|httptest\.New\w*Server\(|\.Parallel\(|vtime\.Test\(`)
+
+// raceless matches the tests that have no goroutines, only check texts, repeat the calls of other tests, or plant bugs.
+const raceless = `^Test(Inspect|RefusedDevices|ForeignDevice|Self|SelfClone|CrashPoints|CrashPointsFree|` +
+	`GrowCrashPoints|Damage|DamagedLog|JournalCrashes|SnapshotCrashes|AgainstModel|ListingWhileItChanges|Difference|` +
+	`ImagePasses|StrangersText|NamedFieldsExist|OpenAPI|Chaos|ChaosServers|Requests|Foretold|PoolMoves|RoomOfMany|` +
+	`UnchangedYear|Packed|EveryEmptyValue|GivenFiles|SixtyDays|FullTrees)$|Bites?$`
+
+func raceStage(name string, pass racePass) stage {
+	// Without these settings each package would sleep for a second at its end, and the detector would get new pages
+	// from the kernel for each buffer of some dozen KiB.
+	const quick = "atexit_sleep_ms=100 clear_shadow_mmap_threshold=16777216 "
+	return stage{name: name, race: pass, packages: units, except: []string{"internal/lint", "systemtest/runner"},
+		// With the tag testing, kopia derives the keys of new repositories at once. Reports of races need no DWARF.
+		// program.BuildRace has the same flags, so that nothing is compiled twice.
+		flags: "-race -tags testing -gcflags=all=-dwarf=false -timeout 60m",
+		env:   slices.Concat(roomy, []string{"CGO_ENABLED=1", "GORACE=" + quick + knownRaces()}),
+		skip:  raceless, short: true, sample: true, optional: true}
+}
+
+// knownRaces returns the detector's setting for the races in libraries that do no harm.
+func knownRaces() string {
+	top, _ := os.Getwd() // Without it the detector does not find the file, and says so.
+	return "suppressions='" + filepath.Join(top, ".ci/known-races") + "'"
+}

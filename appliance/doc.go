@@ -1,8 +1,50 @@
 // Package appliance runs a node: its start, its time as the leader, the hand-over, and its end. Read run.go first,
-// from top to bottom, then the phases in start.go, and what the leader does in lead.go.
+// from top to bottom, then the phases in start.go, and what the leader does in lead.go. loops.go lists the work in the
+// background.
 //
-// The packages below it: admin carries out what admins ask for; api and cli take their requests. targets and exports
-// have what hosts log in to, shares the NFS server. pools, growth, events, ports, vip and config are parts of a node.
-// All of them use package calls to ask other nodes and to change the catalog. Only the command line imports this
-// package.
+// # The map
+//
+// A folder imports only folders of the layers below its own, so no subject imports another one. TestImports checks
+// that. The package comment of each folder names the packages in it.
+//
+// The ways in are above this package:
+//
+//	cli        the command line, and the demo
+//	setup      makes a machine a node, by a page in a browser
+//
+// One package answers the calls of admins, and connects the subjects with the node and with each other:
+//
+//	admin      volumes, exports, snapshots and the trash; it also gathers the facts for the status
+//
+// Each subject has its own calls, loops and tasks:
+//
+//	access     users, roles, tokens and sessions
+//	backup     repositories, backups of volumes and of the catalog, and the restore of a site
+//	hosts      what hosts connect to: targets, shares, and the addresses that move
+//	monitor    the list of tasks, I/O figures, events, mails, the history, and the file for support
+//	network    the links between nodes
+//	nodes      joining, maintenance, drills, timeouts, upgrades, shutdowns and removal
+//	schedules  the schedules for snapshots
+//	storage    disks, pools, their space and classes, and replacements
+//
+// All subjects can use these:
+//
+//	health     judges facts: the headline, the warnings, and whether a node may fail, restart or hand over now
+//	base       the background loop, the table of settings, the type of a task, and a cluster in memory for tests
+//	web        the page in the browser, which is a client of the API
+//
+// The lowest layer only describes things:
+//
+//	api        the REST interface: its types, its server and its client
+//	config     the configuration file of a node
+//
+// # Who answers which question
+//
+//   - May this node fail, restart or hand over now? health.Readiness.
+//   - Which settings are there, and does a clone or a restored site get them? The table in base/settings.
+//   - Which long work is going on? monitor.TaskList, to which each subject gives a task.Source.
+//   - How does something run in the background, and does this node lead? base.Loop and base.Leads.
+//   - What is wrong with the cluster? The rules in health, and their rows in health/warning.
+//
+// "Where a change goes" in admin/DESIGN.md lists the files for a new command, setting, task, warning or loop.
 package appliance

@@ -1,3 +1,10 @@
+// Package admin does what admins ask of a node. It has the calls about volumes, exports, snapshots and the trash, and
+// gathers the facts for the status. All other calls belong to the subjects, which subjects.go connects with the node.
+// DESIGN.md lists the files, and says where a change goes.
+//
+//	doubt     finds settings that were accepted, but cannot work
+//	reexport  tells by which commands a deleted volume gets its exports again
+//	rename    tells what a new name changes for a volume
 package admin
 
 import (

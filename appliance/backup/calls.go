@@ -6,6 +6,13 @@
 // recovery sheet. find.go lists backups, and finds one by its name. jobs.go begins and cancels jobs, and sight.go
 // describes them. restore.go restores a volume or a site. status.go has what the status shows, and tasks.go what the
 // list of tasks shows.
+//
+//	jobs           makes, checks and restores backups on the leader, by a child process
+//	plan           decides which job is next in a repository, who may write there, and which backups are deleted
+//	repository     keeps backups in a bucket, behind SFTP or in a directory; it alone imports kopia
+//	site           describes the whole site in each run of backups, and restores it from there
+//	browse         shows the backups of a repository as files, by NFS, without a cluster
+//	catalogbackup  makes backups of the catalog alone, as the section [backup] of the configuration asks
 package backup
 
 import (

@@ -4,6 +4,9 @@
 // The code of the command `pmsapp X Y` is in the file xy.go if there is one, and otherwise in x.go. cli.go has the
 // grammar, usage.go detects wrong calls, env.go has what all commands share (the client of the API, and how a result
 // is printed), table.go and sizes.go lay out tables and numbers.
+//
+// Package local runs a cluster on one machine, for the demo and for tests. Package demo shows a failover of such a
+// cluster while programs write.
 package cli
 
 import (

@@ -3,13 +3,14 @@
 //
 //   - A machine joins with a token, and the nodes know each other by keys (keys.go). admintoken.go replaces the token
 //     of the admin.
-//   - The timeouts of the cluster say how soon a failure is noticed (tune.go, tunechange.go). A forecast tells what
-//     hosts would see of a failure (forecast.go), and a drill tries it out (drill.go).
+//   - The timeouts of the cluster say how soon a failure is noticed (tune.go, tunechange.go, package tune). A
+//     forecast tells what hosts would see of a failure (forecast.go). A drill tries it out (drill.go, package drill).
 //   - The leadership is handed over (leader.go), a node is restarted (package maintenance), and an upgrade is finished
 //     (upgrade.go).
 //   - The whole cluster is shut down (shutdown.go). A node whose machine shuts down waits for the guests that need it
-//     (linger.go), and package ups tells when the power is about to end.
-//   - Nodes find each other at new addresses (meet.go), and the survivor of two goes on alone (alone.go).
+//     (linger.go, package linger), and package ups tells when the power is about to end.
+//   - Nodes find each other at new addresses (meet.go), and the survivor of two goes on alone (alone.go,
+//     package survivor).
 //   - A node is removed (remove.go), unless the cluster needs it (needed.go).
 //
 // A Manager has the calls, and gets all that it needs of its node in a Config. The packages below this one have the

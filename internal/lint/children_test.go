@@ -10,6 +10,7 @@ import (
 var starters = map[string]string{
 	"it is package child":  "systemtest/rig/child:Watch",
 	"it starts no program": "systemtest/csi:node plugin/csi:newHost",
+	"it runs a stage of the tests, and reports how that has ended": "systemtest/runner:follow",
 	"the product starts it, and what happens at its end is tested": `appliance/backup/jobs:run
 		appliance/backup/jobs/process:TestChild`,
 	"it runs the test itself in namespaces, and waits for it": `systemtest/rig/lan:Apart systemtest/rig/container:Inside

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -25,29 +26,58 @@ var layers = map[string][]string{
 	"systemtest":  {"packaging", "plugin", "appliance", "cluster", "target", "replication", "nfs", "internal"},
 }
 
-// subjects are the packages that carry out one subject of the API each. They get what they need of the node from
-// package admin, by interfaces of their own. So they import neither each other nor nodeParts.
+// applianceLayers has the folders of appliance, from the top layer to the lowest one, as the map in appliance/doc.go
+// shows them. The empty name is the package appliance itself.
+var applianceLayers = [][]string{
+	{"cli"},
+	{"setup"},
+	{""},
+	{"admin"},
+	{"access", "backup", "hosts", "monitor", "network", "nodes", "schedules", "storage"},
+	{"health", "base", "web"},
+	{"api", "config"},
+}
+
+// layerOf returns the folder of appliance in which a package lies, and its layer, which is -1 for an unknown folder.
+func layerOf(path string) (folder string, layer int) {
+	folder, _, _ = strings.Cut(strings.TrimPrefix(strings.TrimPrefix(path, module+"appliance"), "/"), "/")
+	return folder, slices.IndexFunc(applianceLayers, func(l []string) bool { return slices.Contains(l, folder) })
+}
+
+// breaksLayers tells whether a package of appliance imports another folder of its own layer, or of a higher one.
+func breaksLayers(from, to string) bool {
+	if top(from) != "appliance" || top(to) != "appliance" {
+		return false
+	}
+	own, ownLayer := layerOf(from)
+	other, otherLayer := layerOf(to)
+	return ownLayer < 0 || own != other && otherLayer <= ownLayer
+}
+
+// walled are packages that get all that they need of the node by interfaces of their own. So they do not import
+// nodeParts, even those of their own subject.
 var (
-	subjects = []string{"appliance/schedules", "appliance/access/accounts", "appliance/hosts/beside",
+	walled = []string{"appliance/schedules", "appliance/access/accounts", "appliance/hosts/beside",
 		"appliance/monitor/history"}
 	nodeParts = []string{"appliance", "appliance/admin", "appliance/storage/pools", "appliance/hosts/shares",
-		"appliance/base/views",
-		"appliance/hosts/vip", "appliance/monitor/notify",
-		"appliance/monitor/metrics", "cluster"}
+		"appliance/base/views", "appliance/hosts/vip", "appliance/monitor/notify", "appliance/monitor/metrics",
+		"cluster"}
 )
+
+const module = "github.com/pmsapp/pmsapp/"
 
 // isWalledOff tells whether a package would reach past its interfaces by an import.
 func isWalledOff(from, to string) bool {
-	const module = "github.com/pmsapp/pmsapp/"
 	from, to = strings.TrimPrefix(from, module), strings.TrimPrefix(to, module)
 	if strings.HasPrefix(to, "github.com/kopia/") { // its API may change with each release
 		return from != "appliance/backup/repository"
 	}
-	return from != to && contains(subjects, from) && (contains(subjects, to) || contains(nodeParts, to))
+	return from != to && contains(walled, from) && (contains(walled, to) || contains(nodeParts, to))
 }
 
 // TestImports checks the direction of imports: cmd imports plugin and appliance, plugin imports appliance, appliance
-// imports its siblings, and those import internal. It also keeps the subjects apart, and kopia in one package.
+// imports its siblings, and those import internal. It also checks the layers of appliance, and keeps kopia in one
+// package. A test may import any folder of appliance.
 func TestImports(t *testing.T) {
 	out, err := exec.Command("go", "list", "-json=ImportPath,Imports,TestImports,XTestImports",
 		"github.com/pmsapp/pmsapp/...").Output()
@@ -75,14 +105,35 @@ func TestImports(t *testing.T) {
 				t.Errorf("%s imports %s", p.ImportPath, imp)
 			}
 		}
+		for _, imp := range p.Imports {
+			if breaksLayers(p.ImportPath, imp) {
+				t.Errorf("%s imports %s, which is in no lower layer of appliance/doc.go", p.ImportPath, imp)
+			}
+		}
 	}
 	if n < 10 {
 		t.Fatalf("only %d packages seen", n)
 	}
 }
 
+func TestLayersBite(t *testing.T) {
+	for imports, breaks := range map[[2]string]bool{
+		{"appliance/hosts/beside", "appliance/nodes/drill"}: true,
+		{"appliance/config", "appliance/nodes/ups"}:         true,
+		{"appliance/storage", "appliance/admin"}:            true,
+		{"appliance/admin", "appliance"}:                    true,
+		{"appliance/unknown", "appliance/api"}:              true,
+		{"appliance/hosts/beside", "appliance/hosts/homes"}: false,
+		{"appliance", "appliance/nodes/drill"}:              false,
+	} {
+		if breaksLayers(module+imports[0], module+imports[1]) != breaks {
+			t.Errorf("%s imports %s: that should break the layers: %v", imports[0], imports[1], breaks)
+		}
+	}
+}
+
 func top(path string) string {
-	rest, ours := strings.CutPrefix(path, "github.com/pmsapp/pmsapp/")
+	rest, ours := strings.CutPrefix(path, module)
 	if !ours {
 		return ""
 	}

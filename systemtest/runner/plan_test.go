@@ -71,7 +71,7 @@ var (
 	packageDir = regexp.MustCompile(` \./([\w/.]+)`)
 )
 
-// TestCommandsOfTheManual: each `go test` in the manual names a folder that has tests, and its -run matches one of them.
+// TestCommandsOfTheManual: each `go test` in the manual names a folder with tests, and its -run matches one of them.
 func TestCommandsOfTheManual(t *testing.T) {
 	packages, err := repository()
 	if err != nil {

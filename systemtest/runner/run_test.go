@@ -18,7 +18,8 @@ func sample(t *testing.T, bodies map[string]string, only ...stage) (*run, *strin
 	}
 	for name, text := range files {
 		path := filepath.Join(top, name)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644)); err != nil {
+		err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644))
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -57,8 +58,9 @@ func TestFailures(t *testing.T) {
 		"bad/wrong":  `func TestWrong(t *testing.T) { t.Run("part", func(t *testing.T) { t.Error("2 is not 3") }) }`,
 		"bad/syntax": `func TestSyntax(t *testing.T) { nowhere() }`,
 		"bad/crash":  `func TestCrash(t *testing.T) { go func() { panic("out of order") }(); select {} }`,
-		"bad/main":   "func TestFine(*testing.T) {}\nfunc TestMain(m *testing.M) { m.Run(); println(\"a leak\"); os.Exit(1) }",
-		"good":       "func TestOne(*testing.T) {}\nfunc TestTool(t *testing.T) { t.Skip(\"no tool\") }",
+		"bad/main": `func TestFine(*testing.T) {}
+			func TestMain(m *testing.M) { m.Run(); println("a leak"); os.Exit(1) }`,
+		"good": "func TestOne(*testing.T) {}\nfunc TestTool(t *testing.T) { t.Skip(\"no tool\") }",
 	}, stage{name: "first", packages: []string{"bad/..."}}, stage{name: "target", target: "no-such-target"},
 		stage{name: "second", packages: []string{"good"}})
 	if err := r.carryOut("all", plan{stages: []string{"first", "second"}, beside: []string{"target"}}); !errors.Is(err,

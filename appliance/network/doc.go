@@ -1,0 +1,8 @@
+// Package network has no code of its own. The packages below it connect the nodes with each other:
+//
+//	routes      makes all connections between nodes, by the link that works now
+//	resume      lets a stream of bytes move from one TCP connection to another
+//	links       finds links that are down or drop large packets, and decides which node gives way
+//	detour      lets the leader and other servers talk by way of a third node while their own link is cut
+//	encryption  switches TLS between replicas, and has the leader replace outdated sessions
+package network

@@ -23,7 +23,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/base/views"
 	"github.com/pmsapp/pmsapp/appliance/config"
-	"github.com/pmsapp/pmsapp/appliance/health/fullpool"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/hosts/homes"
 	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
@@ -33,8 +32,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/monitor/support"
 	"github.com/pmsapp/pmsapp/appliance/network/links"
 	"github.com/pmsapp/pmsapp/appliance/nodes/survivor"
-	"github.com/pmsapp/pmsapp/appliance/storage/giveway"
-	"github.com/pmsapp/pmsapp/appliance/storage/growth"
 	"github.com/pmsapp/pmsapp/appliance/storage/pools"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -124,12 +121,7 @@ type Backend struct {
 	// had is when this node last had the virtual address, or did not need it. It is nil before the first look.
 	had atomic.Pointer[time.Time]
 
-	growth *growth.Memory                // how fast this node's pools fill
-	own    atomic.Pointer[ownSpace]      // what this node's replicas use, at most a minute old; nil: not known yet
-	space  atomic.Pointer[fullpool.Used] // what the replicas of all nodes use; only a leader asks; nil: not asked yet
-	agreed agreed.Time                   // the time by which tokens expire
-
-	givingWay giveway.Trash // purges deleted volumes when a pool needs their space
+	agreed agreed.Time // the time by which tokens expire
 
 	restores *restores // the files of shares that are being restored
 }
@@ -140,9 +132,6 @@ var _ api.Backend = (*Backend)(nil)
 func New(p Parts) *Backend {
 	b := &Backend{Parts: p, restores: newRestores(), out: newKeptOut()}
 	b.subjects = newSubjects(b)
-	if b.Config.State != "" {
-		b.growth = growth.Open(b.Config.State, b.Log)
-	}
 	return b
 }
 
@@ -150,8 +139,7 @@ func New(p Parts) *Backend {
 func (b *Backend) Loops() []base.Loop {
 	return slices.Concat(
 		[]base.Loop{b.agreed.Loop(b.NFS.Now), b.trashLoop(), b.flattenLoop(), b.keptOutLoop()},
-		[]base.Loop{b.fillLoop(), b.growthLoop(), b.spaceLoop(), b.classesLoop(), b.rebalanceLoop(), b.scrubLoop()},
-		b.replacer.Loops(),
+		b.storage.Loops(),
 		b.schedules.Loops(),
 		[]base.Loop{b.virtualLoop()},
 		b.maintenance.Loops(),

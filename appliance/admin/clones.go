@@ -168,7 +168,7 @@ func (b *Backend) clone(ctx context.Context, request string, source catalog.Volu
 			catalog.MaxReplicas)
 	}
 	if c.Class != "" {
-		if v.Class, err = b.classFor(ctx, c.Class, replicas, nil); err != nil {
+		if v.Class, err = b.storage.ClassFor(ctx, c.Class, replicas, nil); err != nil {
 			return v.ID, err
 		}
 	}
@@ -193,7 +193,7 @@ func (b *Backend) clone(ctx context.Context, request string, source catalog.Volu
 	}
 	v.Size, v.Padding, v.Region = x.Size, x.Padding, regionOf(x.Size)
 	v.Source = &catalog.Source{Volume: source.ID, Snapshot: x.ID, Size: x.Size}
-	req := controller.CloneVolume{Volume: v, Replicas: replicas, Limits: b.limitsNow(ctx, c.OverSubscribe)}
+	req := controller.CloneVolume{Volume: v, Replicas: replicas, Limits: b.storage.LimitsNow(ctx, c.OverSubscribe)}
 	err = b.placed(ctx, v.Size, c.OverSubscribe, func(space []controller.Space) error {
 		req.Space = preferring(near, space)
 		_, err := b.Controller.CloneVolume(ctx, req)
@@ -310,9 +310,12 @@ func isToFlatten(st *catalog.State, v catalog.Volume) bool {
 	return v.Flatten && v.Source != nil && (v.Hidden == nil || st.IsRead(v.ID))
 }
 
+// flattenEvery is how often the leader looks for clones that are to be flattened.
+const flattenEvery = 2 * time.Second
+
 // flattenLoop has clones flattened that a former leader had begun with.
 func (b *Backend) flattenLoop() base.Loop {
-	return base.Loop{Name: "flattening", Every: scrubEvery, While: base.Leading(b.Cluster),
+	return base.Loop{Name: "flattening", Every: flattenEvery, While: base.Leading(b.Cluster),
 		Step: func(ctx context.Context) (err error) {
 			for _, v := range toFlatten(b.Cluster.State(), b.Controller.Status().Volumes) {
 				err = errors.Join(err, b.Controller.FlattenVolume(ctx, controller.FlattenVolume{Volume: v}))

@@ -26,7 +26,7 @@ import (
 func (b *Backend) gather(ctx context.Context) health.Facts {
 	st, self, voters := b.Cluster.State(), b.Cluster.Self(), b.Cluster.Voters()
 	f := health.Facts{Now: time.Now(), State: st, Controller: b.Controller.Status(), Self: self, Leading: b.Leading(),
-		LookedFor: b.Cluster.LookedFor(), Virtual: b.Virtual, Used: b.usedSpace()}
+		LookedFor: b.Cluster.LookedFor(), Virtual: b.Virtual, Used: b.storage.UsedSpace()}
 	if leader, known := st.Nodes[b.Cluster.Led()]; known {
 		f.Leader = leader.ID
 	}
@@ -43,10 +43,10 @@ func (b *Backend) gather(ctx context.Context) health.Facts {
 		work.Go(func() { paths = b.Survey(ctx) })
 		said = b.said.get(st, func() answers { return b.askAll(ctx) })
 		work.Wait()
-		f.HeldUp = b.replacer.HeldUp(st)
+		f.HeldUp = b.storage.HeldUp(st)
 		f.Stranded, f.HomeFaults = strandings(st, paths), b.Homes.Faults()
 	} else {
-		said = answers{pools: map[ids.Node][]api.Pool{self: b.ownPools()},
+		said = answers{pools: map[ids.Node][]api.Pool{self: b.storage.OwnPools()},
 			virtual: map[ids.Node]health.VirtualView{self: b.ownVirtual()},
 			health:  map[ids.Node]health.Machine{self: b.ownHealth()}}
 	}
@@ -130,7 +130,7 @@ func (b *Backend) gatherNodes(st *catalog.State, r controller.Status, voters map
 	if drainsPool(st) {
 		strays = findStrays(st, r, b.Controller.Candidates)
 	}
-	promised := b.usedSpace().Promised(st, ids.Volume{})
+	promised := b.storage.UsedSpace().Promised(st, ids.Volume{})
 	for _, c := range st.NodesByName() {
 		n := node(c)
 		n.Draining, n.NFS, n.Release, n.Pools = c.Draining, c.NFS, c.Release, gatherPools(c, said.pools)

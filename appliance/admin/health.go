@@ -28,7 +28,7 @@ func (b *Backend) ownHealth() health.Machine {
 	if err := b.Cluster.NoState(); err != nil {
 		out.Fault, out.Gone = err.Error(), true
 	}
-	b.tellDisks(&out)
+	b.storage.TellDisks(&out)
 	out.GivesWay = b.Node.Links().Stance == links.GivesWay
 	out.UPS = b.Node.Power()
 	for _, f := range out.UPS {

@@ -27,7 +27,7 @@ func taskSources(s *subjects) []task.Source {
 		maintenance.Tasks,
 		nodes.Tasks,
 		encryption.Tasks,
-		s.replacer.Tasks,
+		s.storage.DrainTasks,
 	}
 }
 
@@ -65,13 +65,13 @@ func (n monitorNode) Reports() map[string]any {
 func (n monitorNode) Meters() history.Readings {
 	b := n.b
 	r := history.Readings{VolumeIO: b.Counts.Counted(), PoolIO: b.Node.PoolIO()}
-	own := b.own.Load()
+	own := b.storage.OwnFigures()
 	if own == nil {
 		return r
 	}
-	r.Replicas, r.PoolSpace = own.replicas, map[ids.Pool]history.Space{}
-	for id, size := range own.sizes {
-		r.PoolSpace[id] = history.Space{Size: size, Used: own.used[id], Snapshots: own.snapshots[id]}
+	r.Replicas, r.PoolSpace = own.Replicas, map[ids.Pool]history.Space{}
+	for id, size := range own.Size {
+		r.PoolSpace[id] = history.Space{Size: size, Used: own.Used[id], Snapshots: own.Snapshots[id]}
 	}
 	return r
 }

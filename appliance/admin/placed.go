@@ -29,7 +29,7 @@ func (b *Backend) placed(ctx context.Context, size int64, over bool,
 	began := time.Now()
 	await.Within(ctx, reachWait, func() bool {
 		early := reaching(b.Controller.Status(), b.Cluster.Opinions(), time.Since(began))
-		err = create(b.spaceFor(ctx, size, over))
+		err = create(b.storage.SpaceFor(ctx, size, over))
 		return !early || !errors.Is(err, controller.ErrNoPlace)
 	})
 	return err

@@ -39,7 +39,7 @@ func overSubscribed(what string, ratio float64) *api.Error {
 // or if an admin has some of them emptied.
 func (b *Backend) toldPlaces(err error) error {
 	if errors.Is(err, controller.ErrPromised) || errors.Is(err, catalog.ErrPromised) {
-		return overSubscribed("the pools cannot promise so much space", b.overSubscription())
+		return overSubscribed("the pools cannot promise so much space", b.storage.OverSubscription())
 	}
 	var e *controller.PlaceError
 	if !errors.As(err, &e) {
@@ -88,7 +88,7 @@ func (b *Backend) toldSize(ctx context.Context, req controller.CreateVolume, err
 	if !errors.Is(err, controller.ErrPromised) && !errors.Is(err, catalog.ErrPromised) || !errors.As(told, &e) {
 		return told
 	}
-	now := b.promisesNow(ctx, ids.Volume{})
+	now := b.storage.PromisesNow(ctx, ids.Volume{})
 	now.Pools = slices.DeleteFunc(now.Pools, func(p fullpool.Pool) bool {
 		return !req.Volume.Admits(p.ClassIn(now.State))
 	})
@@ -106,7 +106,7 @@ func (b *Backend) toldGrowth(ctx context.Context, v catalog.Volume, told error) 
 	if !errors.As(told, &e) {
 		return told
 	}
-	n := b.promisesNow(ctx, ids.Volume{}).LargestGrown(v, maxVolume)
+	n := b.storage.PromisesNow(ctx, ids.Volume{}).LargestGrown(v, maxVolume)
 	if n <= v.Size {
 		return api.Errorf(e, e.Hint, "%s; %s cannot become larger than it is", e.Message, v.Name)
 	}

@@ -9,17 +9,17 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/access/accounts"
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/views"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/hosts/beside"
 	"github.com/pmsapp/pmsapp/appliance/monitor"
 	"github.com/pmsapp/pmsapp/appliance/network/encryption"
-	"github.com/pmsapp/pmsapp/appliance/storage/disks"
+	"github.com/pmsapp/pmsapp/appliance/storage"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
 // This file has the questions that the nodes' Backends ask each other. Each question has a name, and here a function
@@ -37,29 +37,13 @@ func Questions(ready func(context.Context) (*Backend, error)) map[string]cluster
 			}
 			return b.accounts.AccessHere(ctx, digest)
 		}),
-		"close-pool": cluster.Handle(func(ctx context.Context, _ ids.Node, pool ids.Pool) (closed, error) {
-			b, err := ready(ctx)
-			if err != nil {
-				return closed{}, err
-			}
-			return b.closeOwnPool(ctx, pool)
-		}),
-		disks.Question: answer(ready, func(b *Backend, ctx context.Context) ([]api.NodeDisk, error) {
-			return b.disks.Here(ctx), nil
-		}),
-		"extents":  about(ready, (*Backend).extentsHere),
+		"extents":  calls.Answer(ready, (*Backend).extentsHere),
 		"identity": answer(ready, (*Backend).identities),
 		"health": answer(ready, func(b *Backend, _ context.Context) (health.Machine, error) {
 			return b.ownHealth(), nil
 		}),
-		"keep-out":   about(ready, (*Backend).keepOutHere),
-		"let-in":     about(ready, (*Backend).letInHere),
-		"lun-space":  about(ready, (*Backend).tellSpaceHere),
-		"pool-class": about(ready, (*Backend).nameHere),
-		"new-pool":   about(ready, (*Backend).newPoolHere),
-		"pools": answer(ready, func(b *Backend, _ context.Context) ([]api.Pool, error) {
-			return b.ownPools(), nil
-		}),
+		"keep-out": calls.Answer(ready, (*Backend).keepOutHere),
+		"let-in":   calls.Answer(ready, (*Backend).letInHere),
 		"presence": answer(ready, (*Backend).PresenceHere),
 		"sessions": answer(ready, func(b *Backend, _ context.Context) ([]api.Session, error) {
 			return b.ownSessions(), nil
@@ -71,10 +55,6 @@ func Questions(ready func(context.Context) (*Backend, error)) map[string]cluster
 			}
 			return b.Node.FreedBy(of.Volume, of.Snapshot)
 		}),
-		"space": answer(ready, func(b *Backend, _ context.Context) ([]replica.Taken, error) {
-			return b.ownSpace(), nil
-		}),
-		"space-of": about(ready, (*Backend).measureHere),
 		"timeouts": answer(ready, func(b *Backend, _ context.Context) (config.Timeouts, error) {
 			return b.Node.Tunables().Timeouts, nil
 		}),
@@ -88,7 +68,7 @@ func Questions(ready func(context.Context) (*Backend, error)) map[string]cluster
 			return b.encryption.Own(), nil
 		}),
 		views.Newest:  answer(ready, (*Backend).newestIndex),
-		views.Reached: about(ready, (*Backend).reachHere),
+		views.Reached: calls.Answer(ready, (*Backend).reachHere),
 	}
 	maps.Copy(all, monitor.Questions(func(ctx context.Context) (*monitor.Manager, error) {
 		b, err := ready(ctx)
@@ -96,6 +76,13 @@ func Questions(ready func(context.Context) (*Backend, error)) map[string]cluster
 			return nil, err
 		}
 		return b.monitorCalls, nil
+	}))
+	maps.Copy(all, storage.Questions(func(ctx context.Context) (*storage.Manager, error) {
+		b, err := ready(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return b.storage, nil
 	}))
 	return all
 }
@@ -112,18 +99,6 @@ func answer[A any](ready func(context.Context) (*Backend, error),
 	})
 }
 
-// about makes the function that answers a question with an argument.
-func about[Q, A any](ready func(context.Context) (*Backend, error),
-	f func(*Backend, context.Context, Q) (A, error)) cluster.Handler {
-	return cluster.Handle(func(ctx context.Context, _ ids.Node, q Q) (a A, err error) {
-		b, err := ready(ctx)
-		if err != nil {
-			return a, err
-		}
-		return f(b, ctx, q)
-	})
-}
-
 // answers has what the nodes say of themselves. Nodes that did not answer are missing.
 type answers struct {
 	pools   map[ids.Node][]api.Pool         // the pools of each node
@@ -136,7 +111,7 @@ func (b *Backend) askAll(ctx context.Context) (t answers) {
 	var work sync.WaitGroup
 	work.Go(func() { t.virtual = b.virtualOf(ctx, time.Second) })
 	work.Go(func() { t.health = b.healthOf(ctx, time.Second) })
-	t.pools = b.poolsOf(ctx, time.Second)
+	t.pools = b.storage.PoolsOf(ctx, time.Second)
 	work.Wait()
 	return t
 }

@@ -25,8 +25,8 @@ func (b *Backend) AddReplica(ctx context.Context, request, name string, w api.Ne
 		return api.Volume{}, err
 	}
 	if w.IsWithinNode() {
-		if err := b.moveToPool(ctx, request, v, w); err != nil {
-			return api.Volume{}, err
+		if err := b.storage.MoveToPool(ctx, request, v, w); err != nil {
+			return api.Volume{}, b.toldPlaces(err)
 		}
 		return b.show(v.ID)
 	}
@@ -41,7 +41,7 @@ func (b *Backend) AddReplica(ctx context.Context, request, name string, w api.Ne
 		return api.Volume{}, api.Errorf(api.ErrInvalid.In("pool"), "", "pool: name its node too")
 	}
 	if w.Node != "" {
-		m, err := b.storageNode(w.Node)
+		m, err := b.storage.StorageNode(w.Node)
 		if err != nil {
 			return api.Volume{}, err
 		}
@@ -96,7 +96,7 @@ func (b *Backend) addReplica(ctx context.Context, req controller.AddReplica, ove
 			return false
 		}
 		err = b.placed(ctx, v.Size, over, func(space []controller.Space) error {
-			req.Space, req.Limits = space, b.limitsNow(ctx, over)
+			req.Space, req.Limits = space, b.storage.LimitsNow(ctx, over)
 			return b.Controller.AddReplica(ctx, req)
 		})
 		occupied := errors.Is(err, controller.ErrBusy) || errors.Is(err, controller.ErrNoPlace)
@@ -115,19 +115,6 @@ func makesRoom(v catalog.Volume, n ids.Node, space []controller.Space) bool {
 	return slices.ContainsFunc(v.Gone, answers) || slices.ContainsFunc(v.Replicas, func(p catalog.Place) bool {
 		return answers(p) && v.Leaves(p.Node)
 	})
-}
-
-// storageNode finds a node that has pools, by its name or id.
-func (b *Backend) storageNode(name string) (catalog.Node, error) {
-	m, err := b.named(name)
-	switch {
-	case err != nil:
-	case m.Witness:
-		err = api.Errorf(api.ErrConflict, "name storage nodes", "%s is a witness: it has no pools", m.Name)
-	case len(m.Pools) == 0:
-		err = api.Errorf(api.ErrConflict, "pmsapp pool add PATH --node "+m.Name, "%s has no pool", m.Name)
-	}
-	return m, err
 }
 
 // RemoveReplica implements api.Backend. A repeated call means the same volume and the same node as the first one. It
@@ -236,13 +223,13 @@ func (b *Backend) ResizeVolume(ctx context.Context, _, name string, w api.NewSiz
 	if err := b.Cluster.State().WithinQuotas(v, v.Name, w.Size); err != nil {
 		return api.Volume{}, err
 	}
-	if !b.unlimited(ctx, w.OverSubscribe) {
-		if err := mayPromise(b.promisesNow(ctx, ids.Volume{}), v.Replicas, w.Size-v.Visible()); err != nil {
+	if !b.storage.Unlimited(ctx, w.OverSubscribe) {
+		if err := mayPromise(b.storage.PromisesNow(ctx, ids.Volume{}), v.Replicas, w.Size-v.Visible()); err != nil {
 			return api.Volume{}, b.toldGrowth(ctx, v, err)
 		}
 	}
 	if err := b.Controller.ResizeVolume(ctx, controller.ResizeVolume{Volume: v.ID, Size: w.Size,
-		Limits: b.limitsNow(ctx, w.OverSubscribe)}); err != nil {
+		Limits: b.storage.LimitsNow(ctx, w.OverSubscribe)}); err != nil {
 		told := b.toldPlaces(err)
 		if errors.Is(err, catalog.ErrPromised) {
 			told = b.toldGrowth(ctx, v, told)

@@ -18,7 +18,7 @@ func (b *Backend) hasRoomToGoBack(ctx context.Context, v catalog.Volume, x catal
 	if v.GoingBack != nil || differs == 0 { // a volume that is on its way already may need another snapshot to arrive
 		return nil
 	}
-	if short, fills := b.spaceNow(ctx).RestoreFills(v, x, differs); fills {
+	if short, fills := b.storage.SpaceNow(ctx).RestoreFills(v, x, differs); fills {
 		return api.Errorf(api.ErrConflict, short.Todo, "%s", short.Text)
 	}
 	return nil
@@ -30,7 +30,7 @@ func (b *Backend) shortOfRoom(before *catalog.State, x catalog.Snapshot) string 
 	if x.By != catalog.ByPerson {
 		return ""
 	}
-	return b.recentSpace(context.Background(), before).SnapshotFills(before.Volumes[x.Volume])
+	return b.storage.RecentSpace(context.Background(), before).SnapshotFills(before.Volumes[x.Volume])
 }
 
 // hasRoomToFlatten returns an error if a clone, which copies everything that it shares with its source, might fill a
@@ -70,7 +70,7 @@ func (b *Backend) hasRoomForCopy(ctx context.Context, source, clone catalog.Volu
 // how many bytes are to be copied, only if the copy of a volume full of data would not fit.
 func (b *Backend) hasRoomToCopy(ctx context.Context, c fullpool.Copy, v catalog.Volume,
 	measure func() (int64, error)) error {
-	space := b.spaceNow(ctx)
+	space := b.storage.SpaceNow(ctx)
 	st := space.State
 	c.Others = underWay(st, v.ID, func(o catalog.Volume) int64 { return o.Size })
 	c.Needs = v.Size
@@ -131,7 +131,7 @@ func poolsWith(replicas []catalog.Place) (out []ids.Pool) {
 // themselves. The latter number may be a minute old.
 func (b *Backend) shares(ctx context.Context, v catalog.Volume) (int64, error) {
 	all, err := b.dataIn(ctx, v.ID)
-	if own, _ := b.usedSpace().Of(v); own != nil {
+	if own, _ := b.storage.UsedSpace().Of(v); own != nil {
 		all = max(all-*own, 0)
 	}
 	return all, err

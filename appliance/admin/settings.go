@@ -25,7 +25,7 @@ func (n settingsNode) MayServe(st *catalog.State, v catalog.Volume, m catalog.No
 }
 
 func (n settingsNode) ClassFor(ctx context.Context, word string, replicas int) (string, error) {
-	return n.b.classFor(ctx, word, replicas, nil)
+	return n.b.storage.ClassFor(ctx, word, replicas, nil)
 }
 
 func (n settingsNode) MayTune(ctx context.Context, s api.SetTunables) error {

@@ -5,6 +5,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/storage"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/foresight"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -80,9 +81,9 @@ func (b *Backend) showVolume(st *catalog.State, v catalog.Volume, r controller.V
 	out := api.Volume{ID: v.ID.String(), Name: v.Name, Size: now.Size, State: string(now.State), Reason: now.Reason,
 		Share: v.Share, Served: now.Served(), Epoch: v.LastServed, Replicas: []api.Replica{},
 		Cached: v.Memory || len(v.Volatile) > 0, Losses: v.TimesLost(), Restored: v.Foreign, Dirty: now.Mirror.Dirty,
-		Holding: now.Holding, Scrub: scrubState(v, now.Mirror), Source: sourceOf(st, v), Flatten: flattening(r)}
+		Holding: now.Holding, Scrub: storage.ShowScrub(v, now.Mirror), Source: sourceOf(st, v), Flatten: flattening(r)}
 	settings.Show(st, v, &out)
-	out.Used, out.Snapshots = b.usedSpace().Of(v)
+	out.Used, out.Snapshots = b.storage.UsedSpace().Of(v)
 	out.BelongsTo = api.OwnerOf(v.Name, v.Labels)
 	if all := st.SnapshotsOf(v.ID); len(all) > 0 {
 		out.SnapshotCount, out.LastSnapshot = len(all), all[len(all)-1].Time
@@ -91,7 +92,7 @@ func (b *Backend) showVolume(st *catalog.State, v catalog.Volume, r controller.V
 	b.showServer(st, v, r, &out)
 	for _, x := range now.Replicas {
 		shown := showReplica(st, x)
-		shown.Move = showPoolMove(st, v.ID, x.Place, r.PoolMoves)
+		shown.Move = storage.ShowPoolMove(st, v.ID, x.Place, r.PoolMoves)
 		out.Replicas = append(out.Replicas, shown)
 	}
 	for _, p := range v.Gone {

@@ -155,7 +155,7 @@ func (b *Backend) snapshot(st *catalog.State, x catalog.Snapshot, where []contro
 	out := api.Snapshot{Volume: st.Volumes[x.Volume].Name, Name: x.Name, ID: x.ID.String(), Group: x.Group.String(),
 		Size: x.Visible(), Time: x.Time, By: string(x.By), Places: []api.SnapshotPlace{}, Left: -1,
 		LockedUntil: x.LockedUntil, Note: x.Note, Labels: x.Labels, Export: b.snapshotLUN(st, x)}
-	out.Used = b.usedSpace().BySnapshot(x)
+	out.Used = b.storage.UsedSpace().BySnapshot(x)
 	out.Unreadable = b.Controller.LostBytes(x.Volume)[x.ID]
 	if x.Files != nil {
 		out.Files = filesIn(x)

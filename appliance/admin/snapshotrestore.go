@@ -217,7 +217,7 @@ func (b *Backend) goingBack(st *catalog.State, v catalog.Volume) string {
 	}
 	r, space := b.Controller.Returns()[v.ID], fullpool.Cluster{State: st}
 	if r.Full {
-		space = b.recentSpace(context.Background(), st)
+		space = b.storage.RecentSpace(context.Background(), st)
 	}
 	return returnText(space, v, r)
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/nodes/drill"
 	"github.com/pmsapp/pmsapp/appliance/nodes/maintenance"
 	"github.com/pmsapp/pmsapp/appliance/schedules"
-	"github.com/pmsapp/pmsapp/appliance/storage/disks"
+	"github.com/pmsapp/pmsapp/appliance/storage"
 	"github.com/pmsapp/pmsapp/appliance/storage/replace"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -37,8 +37,7 @@ type subjects struct {
 	*backup.Calls
 	api.UserBackend
 	api.BesideBackend
-	api.DisksBackend
-	replace.Backend
+	*storageCalls
 	api.EncryptionBackend
 	api.MaintenanceBackend
 	api.HomesBackend
@@ -49,10 +48,9 @@ type subjects struct {
 
 	requests    requests.Proposer
 	settings    *settings.Calls
-	disks       *disks.Lister
 	schedules   *schedules.Manager
 	accounts    *accounts.Manager
-	replacer    *replace.Manager
+	storage     *storage.Manager
 	mover       *beside.Mover
 	encryption  *encryption.Switch
 	maintenance *maintenance.Keeper
@@ -74,9 +72,8 @@ func newSubjects(b *Backend) (s subjects) {
 		EventLog: b.EventLog, Log: b.Log, Await: b.Views.Within})
 	s.mover = beside.NewMover(beside.Config{Name: b.Name, Node: besideNode{b}, Cluster: b.Cluster,
 		Settings: s.settings, Requests: s.requests, EventLog: b.EventLog, Log: b.Log})
-	s.replacer = replace.New(replace.Config{Node: replaceNode{b}, Cluster: b.Cluster, Controller: b.Controller,
-		Requests: s.requests, EventLog: b.EventLog, Log: b.Log})
-	s.Backend = s.replacer
+	s.storage = newStorage(b, s)
+	s.storageCalls = s.storage
 	s.SchedulesBackend, s.UserBackend, s.BesideBackend = s.schedules, s.accounts, s.mover
 	s.encryption = encryption.New(encryption.Config{Cluster: b.Cluster, Requests: s.requests,
 		Sessions: b.Target.Sessions, TakeOver: b.Controller.TakeOverAnew})
@@ -88,8 +85,6 @@ func newSubjects(b *Backend) (s subjects) {
 	s.Calls = backup.New(backup.Config{Cluster: b.Cluster, Requests: s.requests, Jobs: b.Jobs,
 		Node: backupNode{b}, Checks: settingsNode{b}, State: b.Config.State})
 	s.HomesBackend = homes.Calls{Keeper: b.Homes, Requests: s.requests, Named: b.named, Sessions: b.Sessions}
-	s.disks = newDisks(b)
-	s.DisksBackend = s.disks
 	s.monitorCalls = newMonitor(b, s)
 	s.TasksBackend = monitor.TaskList{State: b.Cluster.State, Volumes: monitorNode{b}.Volumes, Sources: taskSources(&s)}
 	return s

@@ -69,7 +69,7 @@ func (b *Backend) deleteVolume(ctx context.Context, request, name string, v cata
 		return err
 	}
 	if t, kept := b.Cluster.State().InTrash(v.ID); kept && !purge {
-		b.measure(ctx, []catalog.Volume{t.Volume})
+		b.storage.Measure(ctx, []catalog.Volume{t.Volume})
 	}
 	return b.purgeAlso(ctx, request, v.ID, purge)
 }
@@ -189,8 +189,8 @@ func (b *Backend) RestoreVolume(ctx context.Context, request, name string, r api
 			"give it another name: pmsapp volume restore "+name+" --as NAME", "%v", err)
 	}
 	var limits []catalog.Limit
-	if !b.unlimited(ctx, r.OverSubscribe) {
-		then := b.promisesNow(ctx, t.Volume.ID)
+	if !b.storage.Unlimited(ctx, r.OverSubscribe) {
+		then := b.storage.PromisesNow(ctx, t.Volume.ID)
 		if err := mayPromise(then, t.Volume.Replicas, 0); err != nil {
 			return api.Volume{}, err
 		}
@@ -264,7 +264,7 @@ func (b *Backend) purge(ctx context.Context, c catalog.Command, t catalog.Trashe
 // Trash implements api.Backend.
 func (b *Backend) Trash(context.Context) ([]api.Trashed, error) {
 	st := b.Cluster.State()
-	out, used := []api.Trashed{}, b.usedSpace()
+	out, used := []api.Trashed{}, b.storage.UsedSpace()
 	states := b.Controller.Status().Volumes
 	for _, t := range st.AllTrash() {
 		a := api.Trashed{ID: t.Volume.ID.String(), Name: t.Volume.Name, Size: t.Volume.Visible(), Deleted: t.Time,

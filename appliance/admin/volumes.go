@@ -10,7 +10,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
-	"github.com/pmsapp/pmsapp/appliance/health/fullpool"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -87,14 +86,15 @@ func (b *Backend) createVolume(ctx context.Context, request string, w api.NewVol
 		if req.On, err = b.places(w); err != nil {
 			return api.Volume{}, err
 		}
-		if req.Volume.Class, err = b.classFor(ctx, cmp.Or(w.Class, api.AnyClass), w.Replicas, req.On); err != nil {
+		req.Volume.Class, err = b.storage.ClassFor(ctx, cmp.Or(w.Class, api.AnyClass), w.Replicas, req.On)
+		if err != nil {
 			return api.Volume{}, err
 		}
 		near, err := b.preferred(w)
 		if err != nil {
 			return api.Volume{}, err
 		}
-		req.Limits = b.limitsNow(ctx, w.OverSubscribe)
+		req.Limits = b.storage.LimitsNow(ctx, w.OverSubscribe)
 		if err := b.makeVolume(ctx, req, near, w.OverSubscribe); err != nil {
 			return api.Volume{}, b.toldSize(ctx, req, err)
 		}
@@ -175,27 +175,6 @@ func (b *Backend) show(id ids.Volume) (api.Volume, error) {
 	return b.volume(st, v, r, b.Node.Mirrors()[id]), nil
 }
 
-// Space returns the free space of all pools that answer and work.
-func (b *Backend) Space(ctx context.Context) []controller.Space { return b.spaceFor(ctx, 0, true) }
-
-// spaceFor returns the free space of pools for one more replica of size bytes. Pools that may not promise so much are
-// marked as tight, unless over says that the admin accepts it.
-func (b *Backend) spaceFor(ctx context.Context, size int64, over bool) (out []controller.Space) {
-	var now fullpool.Promises
-	if b.unlimited(ctx, over) {
-		now.Pools = answered(b.poolsOf(ctx, 2*time.Second))
-	} else {
-		now = b.promisesNow(ctx, ids.Volume{})
-	}
-	for _, p := range now.Pools {
-		if !p.Failed {
-			out = append(out, controller.Space{Node: p.Node, Pool: p.ID, Free: p.Free, Spared: p.ForHosts(),
-				Doubtful: p.Doubtful, Tight: now.TooMuch(p, size), Class: p.Class, Rotates: p.Rotates})
-		}
-	}
-	return out
-}
-
 // Resync implements api.Backend.
 func (b *Backend) Resync(ctx context.Context, _, name string, r api.Resync) error {
 	v, err := b.volumeNamed(name)
@@ -261,4 +240,13 @@ func (b *Backend) served(ctx context.Context, v catalog.Volume) catalog.Volume {
 		return now
 	}
 	return v
+}
+
+// KeepVolume implements api.Backend.
+func (b *Backend) KeepVolume(ctx context.Context, request, name string) (api.Volume, error) {
+	v, err := b.volumeNamed(name)
+	if err == nil && v.Scratch {
+		err = b.propose(ctx, catalog.Command{Request: request, Body: catalog.KeepVolume{Volume: v.ID}})
+	}
+	return b.shown(v.ID, err)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/monitor/history"
 	"github.com/pmsapp/pmsapp/appliance/monitor/support"
 	"github.com/pmsapp/pmsapp/cluster"
@@ -21,32 +22,23 @@ const (
 // complete, and returns its Manager.
 func Questions(ready func(context.Context) (*Manager, error)) map[string]cluster.Handler {
 	return map[string]cluster.Handler{
-		askIO: answer(ready, func(m *Manager, _ context.Context, _ struct{}) (api.IO, error) { return m.ownIO(), nil }),
-		askSupport: answer(ready, func(m *Manager, ctx context.Context, _ struct{}) ([]support.Part, error) {
+		askIO: calls.Answer(ready, func(m *Manager, _ context.Context, _ struct{}) (api.IO, error) {
+			return m.ownIO(), nil
+		}),
+		askSupport: calls.Answer(ready, func(m *Manager, ctx context.Context, _ struct{}) ([]support.Part, error) {
 			return m.ownSupport(ctx), nil
 		}),
-		askTrace: answer(ready, (*Manager).traceHere),
-		history.AskSample: answer(ready,
+		askTrace: calls.Answer(ready, (*Manager).traceHere),
+		history.AskSample: calls.Answer(ready,
 			func(m *Manager, ctx context.Context, seen map[ids.Node]uint64) (history.Sample, error) {
 				return m.history.Sample(ctx, seen)
 			}),
-		history.AskFrames: answer(ready, func(m *Manager, ctx context.Context, have []byte) ([][]byte, error) {
+		history.AskFrames: calls.Answer(ready, func(m *Manager, ctx context.Context, have []byte) ([][]byte, error) {
 			return m.history.Frames(ctx, have)
 		}),
-		history.AskPoints: answer(ready,
+		history.AskPoints: calls.Answer(ready,
 			func(m *Manager, ctx context.Context, q history.Question) (api.History, error) {
 				return m.history.Points(ctx, q)
 			}),
 	}
-}
-
-func answer[Q, A any](ready func(context.Context) (*Manager, error),
-	f func(*Manager, context.Context, Q) (A, error)) cluster.Handler {
-	return cluster.Handle(func(ctx context.Context, _ ids.Node, q Q) (a A, err error) {
-		m, err := ready(ctx)
-		if err != nil {
-			return a, err
-		}
-		return f(m, ctx, q)
-	})
 }

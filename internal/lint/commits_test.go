@@ -19,10 +19,10 @@ var inSteps = map[string]string{
 		admin.DeleteShare admin.DeleteVolume admin.EndVolume admin.ExportSnapshot`,
 	"it takes only one of its steps, or repeats one that was refused": `admin.Export admin.ExportShare
 		admin.ExportShareTo admin.RemoveGroupMember admin.SetGroupMember admin.SetHostAddresses admin.UnexportShare
-		admin.UnexportShareTo admin.AddReplica`,
+		admin.UnexportShareTo storage.MoveToPool`,
 	"only its first step can be refused; the others tidy up, or follow from it": `accounts.ChangePassword
 		accounts.EndSessions accounts.Login accounts.RemoveUser admin.FlattenVolume nodes.RemoveNode
-		admin.RemoveReplica admin.SetPoolClass admin.SetVolumeClass schedules.RunSchedule`,
+		admin.RemoveReplica storage.SetPoolClass storage.SetVolumeClass schedules.RunSchedule`,
 	"what comes before the step that can be refused is only a record, or is undone": `admin.RestoreSnapshot
 		admin.RestoreBackupFiles admin.RestoreVolume`,
 }
@@ -35,7 +35,7 @@ func TestRefusedCalls(t *testing.T) {
 		known = append(known, strings.Fields(names)...)
 	}
 	for _, dir := range []string{"access/accounts", "admin", "hosts/beside", "monitor", "nodes",
-		"storage/replace", "schedules"} {
+		"storage", "storage/replace", "schedules"} {
 		name, all := filepath.Base(dir), methodsOf(t, "../../appliance/"+dir)
 		for method, f := range all {
 			if isCall(f) && steps(all, []string{method}) > 1 {

@@ -12,7 +12,7 @@ import (
 func TestPlaced(t *testing.T) {
 	var found []string
 	eachProductFile(t, func(name string, file *ast.File) {
-		if path.Dir(name) != "appliance/admin" {
+		if dir := path.Dir(name); dir != "appliance/admin" && dir != "appliance/storage" {
 			return
 		}
 		for _, d := range file.Decls {
@@ -21,7 +21,7 @@ func TestPlaced(t *testing.T) {
 				continue
 			}
 			for n := range ast.Preorder(f) {
-				if s, ok := n.(*ast.SelectorExpr); ok && s.Sel.Name == "spaceFor" {
+				if s, ok := n.(*ast.SelectorExpr); ok && s.Sel.Name == "SpaceFor" {
 					found = append(found, f.Name.Name)
 				}
 			}
@@ -29,6 +29,6 @@ func TestPlaced(t *testing.T) {
 	})
 	// Space is for the work in the background, which tries again by itself.
 	if want := []string{"placed", "Space"}; !slices.Equal(found, want) {
-		t.Errorf("%v call spaceFor, and only %v may: a new replica gets its place by placed", found, want)
+		t.Errorf("%v call SpaceFor, and only %v may: a new replica gets its place by placed", found, want)
 	}
 }

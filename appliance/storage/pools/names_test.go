@@ -132,7 +132,7 @@ func (s *site) start() {
 	s.settle()
 }
 
-// settle does what Retry does, until a slow machine has opened all that it can.
+// settle does what the loop of Loops does, until a slow machine has opened all that it can.
 func (s *site) settle() {
 	s.pools.closeUnplugged(s.Context())
 	for range 3 {

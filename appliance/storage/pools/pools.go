@@ -48,7 +48,7 @@ type Pools struct {
 	looks   map[string]*look           // by name: the looks whose results nobody has taken yet
 	turns   map[placeKey]chan struct{} // see lock
 	adding  map[string]bool            // the names for which Add is running
-	changed bool                       // pools were opened or closed since Retry last looked
+	changed bool                       // pools were opened or closed since takeChanged was last called
 }
 
 // Holder is the part of replica.Store that opens and closes pools.

@@ -28,7 +28,7 @@ type look struct {
 func (l *look) hangs() bool { return errors.Is(l.err, errOpening) && time.Since(l.began) >= lookWait }
 
 // search looks for the pools that are not open, and begins to open those that it finds. It returns a channel for each
-// attempt, which is closed at its end. The node's start and Retry call it, never at the same time.
+// attempt, which is closed at its end. The node's start and the loop of Loops call it, never at the same time.
 func (p *Pools) search() (attempts []<-chan struct{}) {
 	wanted := p.wanted()
 	if len(wanted) == 0 {

@@ -50,7 +50,8 @@ func (m *Manager) Drain(ctx context.Context, request, name string, w api.Drain) 
 		all = append(all, cancelMoves(m.c.Cluster.State(), site{n, pool})...)
 	}
 	if err = m.c.Requests.Commit(ctx, request, all...); errors.Is(err, catalog.ErrInUse) {
-		err = api.Errorf(api.ErrConflict, "when it is removed, pmsapp pool add takes it back", "it is too late: %v", err)
+		err = api.Errorf(api.ErrConflict, "when it is removed, pmsapp pool add takes it back",
+			"it is too late: %v", err)
 	}
 	return out, err
 }

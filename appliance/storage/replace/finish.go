@@ -53,7 +53,8 @@ func (m *Manager) finish(ctx context.Context, r catalog.Removal) error {
 	return m.amend(ctx, "", next, true, out.Done)
 }
 
-// isOvertaken tells whether an admin has added the old pool again, or has removed the new one. To go on would undo that.
+// isOvertaken tells whether an admin has added the old pool again, or has removed the new one. To go on would undo
+// that.
 func isOvertaken(st *catalog.State, r catalog.Removal) bool {
 	old, hasOld := st.Nodes[r.Node].PoolWithID(r.Pool)
 	_, hasNew := st.Nodes[r.Node].PoolWithID(r.NewPool)

@@ -1,24 +1,25 @@
-package admin
+package storage
 
 import (
 	"context"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// overSubscription returns how many times its size a pool may promise. 0 means that there is no limit.
-func (b *Backend) overSubscription() float64 {
-	if x := b.Cluster.State().Space.OverSubscription; x != nil {
+// OverSubscription returns how many times its size a pool may promise. 0 means that there is no limit.
+func (m *Manager) OverSubscription() float64 {
+	if x := m.cfg.Cluster.State().Space.OverSubscription; x != nil {
 		return *x
 	}
-	return b.Node.Tunables().Volumes.OverSubscription
+	return m.cfg.Node.Tunables().Volumes.OverSubscription
 }
 
 // SpaceSettings implements api.Backend.
-func (b *Backend) SpaceSettings(context.Context) (api.Space, error) {
-	set := b.Cluster.State().Space
-	out := api.Space{OverSubscription: b.overSubscription(), From: "file", Trash: api.TrashKeeps}
+func (m *Manager) SpaceSettings(context.Context) (api.Space, error) {
+	set := m.cfg.Cluster.State().Space
+	out := api.Space{OverSubscription: m.OverSubscription(), From: "file", Trash: api.TrashKeeps}
 	if set.OverSubscription != nil {
 		out.From = "cluster"
 	}
@@ -29,18 +30,18 @@ func (b *Backend) SpaceSettings(context.Context) (api.Space, error) {
 }
 
 // SetSpace implements api.Backend.
-func (b *Backend) SetSpace(ctx context.Context, request string, s api.SetSpace) (api.Space, error) {
+func (m *Manager) SetSpace(ctx context.Context, request string, s api.SetSpace) (api.Space, error) {
 	change, err := changeOfSpace(s)
 	if err != nil {
 		return api.Space{}, err
 	}
-	if err := mayWrite(b.Cluster.State(), catalog.SpaceSince, "a setting for space"); err != nil {
+	if err := requests.MayWrite(m.cfg.Cluster.State(), catalog.SpaceSince, "a setting for space"); err != nil {
 		return api.Space{}, err
 	}
-	if err := b.propose(ctx, catalog.Command{Request: request, Body: change}); err != nil {
+	if err := m.cfg.Requests.Propose(ctx, catalog.Command{Request: request, Body: change}); err != nil {
 		return api.Space{}, err
 	}
-	return b.SpaceSettings(ctx)
+	return m.SpaceSettings(ctx)
 }
 
 // changeOfSpace makes a command of what an admin asks for.
@@ -63,13 +64,4 @@ func changeOfSpace(s api.SetSpace) (catalog.SetSpace, error) {
 			"over_subscription: %g is not from %g to %d", *x, catalog.MinOverSubscription, catalog.MaxOverSubscription)
 	}
 	return change, nil
-}
-
-// KeepVolume implements api.Backend.
-func (b *Backend) KeepVolume(ctx context.Context, request, name string) (api.Volume, error) {
-	v, err := b.volumeNamed(name)
-	if err == nil && v.Scratch {
-		err = b.propose(ctx, catalog.Command{Request: request, Body: catalog.KeepVolume{Volume: v.ID}})
-	}
-	return b.shown(v.ID, err)
 }

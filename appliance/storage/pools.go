@@ -1,4 +1,4 @@
-package admin
+package storage
 
 import (
 	"cmp"
@@ -22,9 +22,9 @@ import (
 )
 
 // AddPool implements api.Backend. When it returns, the cluster knows the pool.
-func (b *Backend) AddPool(ctx context.Context, _ string, p api.NewPool) (api.Pool, error) {
-	if b.Cluster.Witness() {
-		return api.Pool{}, api.Errorf(api.ErrConflict, "", "%s is a witness: it has no pools", b.Name)
+func (m *Manager) AddPool(ctx context.Context, _ string, p api.NewPool) (api.Pool, error) {
+	if m.cfg.Cluster.Witness() {
+		return api.Pool{}, api.Errorf(api.ErrConflict, "", "%s is a witness: it has no pools", m.cfg.Name)
 	}
 	if err := checkPath(p.Path); err != nil {
 		return api.Pool{}, err
@@ -32,17 +32,17 @@ func (b *Backend) AddPool(ctx context.Context, _ string, p api.NewPool) (api.Poo
 	class := ""
 	if p.Class != "" && p.Class != api.AutoClass {
 		var err error
-		if class, err = b.poolClass(p.Class); err != nil {
+		if class, err = m.poolClass(p.Class); err != nil {
 			return api.Pool{}, err
 		}
 	}
-	if err := notOnItself(b.Cluster.State(), p.Path, blockdev.Under("/", p.Path).LUNs()); err != nil {
+	if err := notOnItself(m.cfg.Cluster.State(), p.Path, blockdev.Under("/", p.Path).LUNs()); err != nil {
 		return api.Pool{}, err
 	}
-	if err := b.mayOpen(ctx, p.Path); err != nil {
+	if err := m.mayOpen(ctx, p.Path); err != nil {
 		return api.Pool{}, err
 	}
-	id, err := b.Pools.Add(p.Path)
+	id, err := m.cfg.Pools.Add(p.Path)
 	if err != nil {
 		hint := ""
 		if errors.Is(err, replica.ErrInUse) {
@@ -51,18 +51,18 @@ func (b *Backend) AddPool(ctx context.Context, _ string, p api.NewPool) (api.Poo
 		return api.Pool{}, api.Errorf(api.ErrConflict.In("path"), hint, "%v", err)
 	}
 	if class != "" { // before the cluster hears of the pool, so that nothing is put into it by its detected class
-		if err := b.nameOwnPool(ctx, catalog.SetPoolClass{Pool: id, Class: class}); err != nil {
+		if err := m.nameOwnPool(ctx, catalog.SetPoolClass{Pool: id, Class: class}); err != nil {
 			return api.Pool{}, err
 		}
 	}
-	b.Cluster.Refresh()
-	if !await.Within(ctx, 15*time.Second, func() bool { return b.knownPool(id) }) {
+	m.cfg.Cluster.Refresh()
+	if !await.Within(ctx, 15*time.Second, func() bool { return m.knownPool(id) }) {
 		return api.Pool{}, api.Errorf(api.ErrNoLeader, "", "%s is a pool, and the cluster will know of it as soon as "+
 			"a node leads", p.Path)
 	}
-	for _, q := range b.ownPools() {
+	for _, q := range m.OwnPools() {
 		if q.ID == id.String() {
-			if c := b.Cluster.State().Classes[id]; c.Named {
+			if c := m.cfg.Cluster.State().Classes[id]; c.Named {
 				q.Class, q.ClassNamed = c.Class, true
 			}
 			return q, nil
@@ -87,12 +87,12 @@ func notOnItself(st *catalog.State, path string, luns []blockdev.LUN) error {
 
 // mayOpen refuses the copy of a pool that another node has open, for example a copied disk. If this node opened it, the
 // cluster would take it for the original, and this node would have to end.
-func (b *Backend) mayOpen(ctx context.Context, path string) error {
+func (m *Manager) mayOpen(ctx context.Context, path string) error {
 	there, err := replica.Inspect(path)
 	if err != nil || there.Pool.IsZero() || pools.InUse(path) != nil {
 		return nil // it is no pool yet, or Add says what is wrong
 	}
-	if err := b.Cluster.CheckPool(ctx, there.Pool, path); err != nil {
+	if err := m.cfg.Cluster.CheckPool(ctx, there.Pool, path); err != nil {
 		return api.Errorf(api.ErrConflict.In("path"),
 			"take that disk out of this machine; if it is the original, and moves here, "+
 				"remove the pool from the other node first", "%v", err)
@@ -100,8 +100,8 @@ func (b *Backend) mayOpen(ctx context.Context, path string) error {
 	return nil
 }
 
-func (b *Backend) knownPool(id ids.Pool) bool {
-	return slices.ContainsFunc(b.Cluster.State().Nodes[b.Cluster.Self()].Pools, func(p catalog.Pool) bool {
+func (m *Manager) knownPool(id ids.Pool) bool {
+	return slices.ContainsFunc(m.cfg.Cluster.State().Nodes[m.cfg.Cluster.Self()].Pools, func(p catalog.Pool) bool {
 		return p.ID == id
 	})
 }
@@ -115,22 +115,23 @@ func checkPath(path string) error {
 	return nil
 }
 
-func (b *Backend) ownPools() []api.Pool {
-	all, own := []api.Pool{}, b.own.Load()
-	for _, p := range append(b.Pools.Open(), b.Pools.Missing()...) {
-		q := api.Pool{ID: p.ID.String(), Node: b.Name, Path: p.Path, Size: p.Size, Free: p.Free, State: api.PoolOK,
+// OwnPools describes the pools of this node, also those that are missing.
+func (m *Manager) OwnPools() []api.Pool {
+	all, own := []api.Pool{}, m.own.Load()
+	for _, p := range append(m.cfg.Pools.Open(), m.cfg.Pools.Missing()...) {
+		q := api.Pool{ID: p.ID.String(), Node: m.cfg.Name, Path: p.Path, Size: p.Size, Free: p.Free, State: api.PoolOK,
 			Since: p.Since, Warning: p.Warning, Flush: p.Flush.Seconds()}
 		if p.Err != nil {
 			q.State = p.Err.Error()
 		} else {
 			q.Detected = classes.Detect(p.Path)
 		}
-		q.Class = cmp.Or(b.Config.ClassOf(p.Path), q.Detected)
-		if perDay, known := b.growth.PerDay(p.ID); known && p.Size > 0 {
+		q.Class = cmp.Or(m.cfg.File.ClassOf(p.Path), q.Detected)
+		if perDay, known := m.growth.PerDay(p.ID); known && p.Size > 0 {
 			q.Growth, q.DaysLeft = &perDay, new(fullpool.DaysLeft(q.Free, perDay))
 		}
 		if own != nil {
-			if n, known := own.snapshots[p.ID]; known {
+			if n, known := own.Snapshots[p.ID]; known {
 				q.Snapshots = &n
 			}
 		}
@@ -139,12 +140,33 @@ func (b *Backend) ownPools() []api.Pool {
 	return all
 }
 
-// poolsOf asks all storage nodes about their pools. Nodes that do not answer within the limit are not in the result.
-func (b *Backend) poolsOf(ctx context.Context, limit time.Duration) map[ids.Node][]api.Pool {
-	all, failed := calls.AskStorage[[]api.Pool](ctx, b.Cluster, limit, "pools")
+// PoolsOf asks all storage nodes about their pools. Nodes that do not answer within the limit are not in the result.
+func (m *Manager) PoolsOf(ctx context.Context, limit time.Duration) map[ids.Node][]api.Pool {
+	all, failed := calls.AskStorage[[]api.Pool](ctx, m.cfg.Cluster, limit, askPools)
 	for id, err := range failed {
-		b.Log.Debug("a node did not tell its pools", "node", id.String(), "err", err)
+		m.cfg.Log.Debug("a node did not tell its pools", "node", id.String(), "err", err)
 	}
-	all[b.Cluster.Self()] = b.ownPools()
+	all[m.cfg.Cluster.Self()] = m.OwnPools()
 	return all
+}
+
+// StorageNode finds a node that has pools, by its name or id.
+func (m *Manager) StorageNode(name string) (catalog.Node, error) {
+	n, err := m.cfg.Admin.Named(name)
+	switch {
+	case err != nil:
+	case n.Witness:
+		err = api.Errorf(api.ErrConflict, "name storage nodes", "%s is a witness: it has no pools", n.Name)
+	case len(n.Pools) == 0:
+		err = api.Errorf(api.ErrConflict, "pmsapp pool add PATH --node "+n.Name, "%s has no pool", n.Name)
+	}
+	return n, err
+}
+
+// poolPath returns the path of a pool, or its id if the node does not have it.
+func poolPath(st *catalog.State, n ids.Node, pool ids.Pool) string {
+	if p, has := st.Nodes[n].PoolWithID(pool); has {
+		return p.Path
+	}
+	return pool.String()
 }

@@ -1,4 +1,4 @@
-package admin
+package storage
 
 import (
 	"context"
@@ -17,13 +17,13 @@ import (
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
-// moveToPool makes the replica of a volume on a node move to another pool there. If the call names the pool that has
+// MoveToPool makes the replica of a volume on a node move to another pool there. If the call names the pool that has
 // the replica, it stays there.
-func (b *Backend) moveToPool(ctx context.Context, request string, v catalog.Volume, w api.NewReplica) error {
-	if again, err := b.applied(ctx, request); again || err != nil {
+func (m *Manager) MoveToPool(ctx context.Context, request string, v catalog.Volume, w api.NewReplica) error {
+	if again, err := m.cfg.Requests.Applied(ctx, request); again || err != nil {
 		return err
 	}
-	n, err := b.storageNode(w.Instead)
+	n, err := m.StorageNode(w.Instead)
 	if err != nil {
 		return err
 	}
@@ -31,7 +31,7 @@ func (b *Backend) moveToPool(ctx context.Context, request string, v catalog.Volu
 	if err != nil {
 		return err
 	}
-	st := b.Cluster.State()
+	st := m.cfg.Cluster.State()
 	i := slices.IndexFunc(v.Replicas, func(p catalog.Place) bool { return p.Node == n.ID })
 	if i < 0 {
 		return api.Errorf(api.ErrNotFound.In("instead"), "pmsapp volume show "+v.Name+" lists its replicas",
@@ -40,28 +40,29 @@ func (b *Backend) moveToPool(ctx context.Context, request string, v catalog.Volu
 	if err := st.MayWrite(catalog.PoolMovesSince); err != nil {
 		return fmt.Errorf("moving a replica to another pool of its node: %w", err)
 	}
-	m := catalog.PoolMove{Volume: v.ID, From: v.Replicas[i].Pool, To: to, Why: catalog.WhyAsked}
-	if m.From == to {
-		return b.propose(ctx, catalog.Command{Request: request, Body: catalog.CancelPoolMove{Volume: v.ID, From: to}})
+	move := catalog.PoolMove{Volume: v.ID, From: v.Replicas[i].Pool, To: to, Why: catalog.WhyAsked}
+	if move.From == to {
+		return m.cfg.Requests.Propose(ctx, catalog.Command{Request: request,
+			Body: catalog.CancelPoolMove{Volume: v.ID, From: to}})
 	}
-	if err := b.mayMove(ctx, v, n, m); err != nil {
+	if err := m.mayMove(ctx, v, n, move); err != nil {
 		return err
 	}
-	return b.toldPlaces(b.propose(ctx, catalog.Command{Request: request, Body: catalog.MoveToPool{Volume: v.ID,
-		From: m.From, To: to, Why: m.Why, Limits: b.limitsNow(ctx, w.OverSubscribe)}}))
+	return m.cfg.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.MoveToPool{Volume: v.ID,
+		From: move.From, To: to, Why: move.Why, Limits: m.LimitsNow(ctx, w.OverSubscribe)}})
 }
 
 // mayMove returns an error if a move between two pools of the node n could not end, or would be undone.
-func (b *Backend) mayMove(ctx context.Context, v catalog.Volume, n catalog.Node, m catalog.PoolMove) error {
-	c := b.spaceNow(ctx)
+func (m *Manager) mayMove(ctx context.Context, v catalog.Volume, n catalog.Node, move catalog.PoolMove) error {
+	c := m.SpaceNow(ctx)
 	view := c.State.View()
-	if !v.Admits(view.ClassOf(m.To)) {
+	if !v.Admits(view.ClassOf(move.To)) {
 		return api.Errorf(api.ErrConflict.In("pool"), "name another class, and the volume moves by itself: pmsapp "+
 			"volume set "+v.Name+" --class CLASS", "%s is to lie in pools of class %s, and %s of %s is none", v.Name,
-			v.Class, view.PoolPath(m.To), n.Name)
+			v.Class, view.PoolPath(move.To), n.Name)
 	}
 	var to fullpool.Pool
-	for _, id := range []ids.Pool{m.From, m.To} {
+	for _, id := range []ids.Pool{move.From, move.To} {
 		i := slices.IndexFunc(c.Pools, func(p fullpool.Pool) bool { return p.ID == id })
 		if i < 0 {
 			return api.Errorf(api.ErrConflict, "pmsapp pool list shows why; for a dead disk: pmsapp pool replace",
@@ -70,16 +71,16 @@ func (b *Backend) mayMove(ctx context.Context, v catalog.Volume, n catalog.Node,
 		to = c.Pools[i]
 	}
 	var moving []catalog.Volume
-	for _, x := range view.MovingWith(m) {
+	for _, x := range view.MovingWith(move) {
 		moving = append(moving, *x)
 	}
-	used, needs := b.measure(ctx, moving), int64(0)
+	used, needs := m.Measure(ctx, moving), int64(0)
 	for _, x := range moving {
-		t, _ := used.At(x.ID, m.From)
+		t, _ := used.At(x.ID, move.From)
 		needs += t.Data + t.Kept
 	}
 	isBegun := slices.ContainsFunc(view.PoolMoves, func(o catalog.PoolMove) bool {
-		return o.IsWanted() && o.Volume == m.Volume && o.To == m.To
+		return o.IsWanted() && o.Volume == move.Volume && o.To == move.To
 	})
 	if room := max(to.Free-to.ForHosts(), 0); needs > room && !isBegun {
 		return api.Errorf(api.ErrConflict.In("pool"), "name another pool; pmsapp pool list shows the free space",
@@ -93,41 +94,41 @@ func (b *Backend) mayMove(ctx context.Context, v catalog.Volume, n catalog.Node,
 const rebalanceEvery = 2 * time.Second
 
 // rebalanceLoop moves replicas into the classes of their volumes, and out of pools that are filling up.
-func (b *Backend) rebalanceLoop() base.Loop {
+func (m *Manager) rebalanceLoop() base.Loop {
 	var planner rebalance.Planner
 	step := func(ctx context.Context) error {
-		if !rebalance.MayApply(b.Cluster.State()) {
+		if !rebalance.MayApply(m.cfg.Cluster.State()) {
 			return nil
 		}
-		c := b.spaceNow(ctx)
+		c := m.SpaceNow(ctx)
 		if concerned := rebalance.Concerned(c); len(concerned) > 0 {
-			c.Used = b.measure(ctx, concerned)
+			c.Used = m.Measure(ctx, concerned)
 		}
 		plan := planner.Decide(c)
 		for _, body := range plan.Commands {
-			if err := b.propose(ctx, catalog.Command{Body: body}); err != nil {
-				b.Log.Info("a move between two pools was not recorded; it is decided again", "err", err)
+			if err := m.cfg.Requests.Propose(ctx, catalog.Command{Body: body}); err != nil {
+				m.cfg.Log.Info("a move between two pools was not recorded; it is decided again", "err", err)
 			}
 		}
 		if l := plan.Leaves; l != nil { // it moves to a node with a pool of its class
 			req := controller.AddReplica{Volume: l.Volume, Instead: l.Node, Why: catalog.WhyAsked}
-			return b.addReplica(ctx, req, false)
+			return m.cfg.Admin.AddReplica(ctx, req)
 		}
 		return nil
 	}
-	return base.Loop{Name: "rebalancing", Every: rebalanceEvery, While: base.Leading(b.Cluster),
+	return base.Loop{Name: "rebalancing", Every: rebalanceEvery, While: base.Leading(m.cfg.Cluster),
 		Begin: func() { planner = rebalance.Planner{} }, Step: step}
 }
 
-// showPoolMove describes the move of a volume's replica out of its pool. It returns nil if there is none.
-func showPoolMove(st *catalog.State, v ids.Volume, at catalog.Place, under []controller.PoolMoveStatus) *api.PoolMove {
+// ShowPoolMove describes the move of a volume's replica out of its pool. It returns nil if there is none.
+func ShowPoolMove(st *catalog.State, v ids.Volume, at catalog.Place, under []controller.PoolMoveStatus) *api.PoolMove {
 	var out *api.PoolMove
 	for _, m := range st.PoolMoves {
 		i := slices.IndexFunc(under, func(s controller.PoolMoveStatus) bool { return s.Since == m.Since })
 		if m.From != at.Pool || m.Cancelled || i < 0 && m.Volume != v && !m.Volume.IsZero() {
 			continue
 		}
-		out = &api.PoolMove{To: poolPath(st, catalog.Place{Node: at.Node, Pool: m.To}), Reason: m.Why,
+		out = &api.PoolMove{To: poolPath(st, at.Node, m.To), Reason: m.Why,
 			State: "waiting", Why: "others come first, or one of the two pools does not answer"}
 		switch {
 		case m.Failed != "":

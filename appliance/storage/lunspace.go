@@ -1,4 +1,4 @@
-package admin
+package storage
 
 import (
 	"context"
@@ -18,25 +18,25 @@ const fillEvery = 5 * time.Second
 
 // fillLoop tells hosts and the event log when a pool behind a LUN fills up. It also gives the LUNs the sizes that
 // their log pages report.
-func (b *Backend) fillLoop() base.Loop {
+func (m *Manager) fillLoop() base.Loop {
 	var seen fullpool.Thresholds
-	return base.Loop{Name: "pool-thresholds", Every: fillEvery, While: base.Leading(b.Cluster),
+	return base.Loop{Name: "pool-thresholds", Every: fillEvery, While: base.Leading(m.cfg.Cluster),
 		Begin: func() { seen = fullpool.Thresholds{} },
-		Step:  func(ctx context.Context) error { b.lookAtFill(ctx, &seen); return nil }}
+		Step:  func(ctx context.Context) error { m.lookAtFill(ctx, &seen); return nil }}
 }
 
-func (b *Backend) lookAtFill(ctx context.Context, f *fullpool.Thresholds) {
-	pools := answered(b.poolsOf(ctx, 2*time.Second))
-	st, fills := b.Cluster.State(), map[ids.Volume]bool{}
+func (m *Manager) lookAtFill(ctx context.Context, f *fullpool.Thresholds) {
+	pools := answered(m.PoolsOf(ctx, 2*time.Second))
+	st, fills := m.cfg.Cluster.State(), map[ids.Volume]bool{}
 	for _, p := range pools {
 		if p.IsAlmostFull() {
-			b.Controller.Filling(catalog.Place{Node: p.Node, Pool: p.ID})
+			m.cfg.Controller.Filling(catalog.Place{Node: p.Node, Pool: p.ID})
 		}
 		reached := f.Seen(p.ID, p.Size, p.Free)
 		if reached == 0 {
 			continue
 		}
-		b.EventLog.Add(event.Event{Kind: event.PoolFilling, Node: p.Node, Args: event.Args{Pool: p.Path,
+		m.cfg.EventLog.Add(event.Event{Kind: event.PoolFilling, Node: p.Node, Args: event.Args{Pool: p.Path,
 			Percent: reached, Bytes: p.Free}})
 		for _, v := range st.Volumes {
 			if slices.ContainsFunc(v.Replicas, func(r catalog.Place) bool { return r.Pool == p.ID }) {
@@ -53,15 +53,16 @@ func (b *Backend) lookAtFill(ctx context.Context, f *fullpool.Thresholds) {
 		}
 		told := lunSpace{Volume: v.ID, Space: scsi.Space{Used: p.Size - p.Free, Available: p.Free}, Fills: fills[v.ID]}
 		own = append(own, told)
-		if server, is := b.elsewhere(v.ID); is {
+		if server, is := m.cfg.Admin.Elsewhere(v.ID); is {
 			others[server] = append(others[server], told)
 		}
 	}
-	b.tellSpace(own)
+	m.tellSpace(own)
 	for server, list := range others {
 		cctx, cancel := context.WithTimeout(ctx, time.Second)
-		if err := b.Cluster.Call(cctx, server, "lun-space", list, nil); err != nil {
-			b.Log.Debug("a node could not be told how full the pools are", "node", nodeName(st, server), "err", err)
+		if err := m.cfg.Cluster.Call(cctx, server, askLUNSpace, list, nil); err != nil {
+			m.cfg.Log.Debug("a node could not be told how full the pools are", "node", st.Nodes[server].Name,
+				"err", err)
 		}
 		cancel()
 	}
@@ -75,17 +76,17 @@ type lunSpace struct {
 }
 
 // tellSpace tells hosts about the space of the volumes that they use through this node.
-func (b *Backend) tellSpace(all []lunSpace) {
+func (m *Manager) tellSpace(all []lunSpace) {
 	for _, x := range all {
-		b.Targets.SetSpace(x.Volume, x.Space)
+		m.cfg.Targets.SetSpace(x.Volume, x.Space)
 		if x.Fills {
-			b.Targets.SoftThreshold(x.Volume)
+			m.cfg.Targets.SoftThreshold(x.Volume)
 		}
 	}
 }
 
 // tellSpaceHere does the same when the leader asks for it.
-func (b *Backend) tellSpaceHere(_ context.Context, all []lunSpace) (none struct{}, err error) {
-	b.tellSpace(all)
+func (m *Manager) tellSpaceHere(_ context.Context, all []lunSpace) (none struct{}, err error) {
+	m.tellSpace(all)
 	return none, nil
 }

@@ -1,7 +1,6 @@
-package admin
+package storage
 
 import (
-	"errors"
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -18,16 +17,5 @@ func TestCapacityWithinQuotas(t *testing.T) {
 		if got := withinQuotas(st, api.Caller{Prefix: prefix}, api.Capacity{Size: 1000, Free: 80}); got != want {
 			t.Errorf("%q: %+v", prefix, got)
 		}
-	}
-}
-
-func TestMayEndSnapshot(t *testing.T) {
-	scheduled, plugin := catalog.Snapshot{Due: &catalog.Due{}}, api.Caller{Role: "plugin"}
-	if err := mayEndSnapshot(plugin, scheduled); !errors.Is(err, api.ErrRole) {
-		t.Error(err)
-	}
-	if err := errors.Join(mayEndSnapshot(api.Caller{Role: "operator"}, scheduled),
-		mayEndSnapshot(plugin, catalog.Snapshot{By: catalog.BySchedule})); err != nil {
-		t.Error(err)
 	}
 }

@@ -1,4 +1,4 @@
-package admin
+package storage
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/storage/classes"
 	"github.com/pmsapp/pmsapp/appliance/storage/replace"
 	"github.com/pmsapp/pmsapp/cluster"
@@ -19,69 +20,70 @@ import (
 
 // This file carries out what package classes decides.
 
-// classFor returns the class that a request names for a volume with so many replicas, if the volume can have it. on
+// ClassFor returns the class that a request names for a volume with so many replicas, if the volume can have it. on
 // has the nodes that the request names.
-func (b *Backend) classFor(ctx context.Context, word string, replicas int, on []ids.Node) (string, error) {
+func (m *Manager) ClassFor(ctx context.Context, word string, replicas int, on []ids.Node) (string, error) {
 	class, err := classes.Read(word, api.AnyClass)
 	if err != nil || class == "" {
 		return "", err
 	}
-	if err := mayWrite(b.Cluster.State(), catalog.ClassesSince, "a class"); err != nil {
+	if err := requests.MayWrite(m.cfg.Cluster.State(), catalog.ClassesSince, "a class"); err != nil {
 		return "", err
 	}
-	said := b.recordClasses(ctx)
-	st := b.Cluster.State()
+	said := m.recordClasses(ctx)
+	st := m.cfg.Cluster.State()
 	return class, classes.NodesOf(st, poolsSaid(said)).Enough(st, class, replicas, on)
 }
 
 // SetVolumeClass implements api.Backend.
-func (b *Backend) SetVolumeClass(ctx context.Context, request, name string, c api.VolumeClass) (api.Volume, error) {
-	v, err := b.volumeNamed(name)
+func (m *Manager) SetVolumeClass(ctx context.Context, request, name string, c api.VolumeClass) (api.Volume, error) {
+	v, err := m.cfg.Admin.VolumeNamed(name)
 	if err != nil {
 		return api.Volume{}, err
 	}
-	class, err := b.classFor(ctx, c.Class, cmp.Or(v.Wanted, v.Staying()), nil)
-	if err != nil || class == "" && v.Class == "" {
-		return b.shown(v.ID, err)
+	class, err := m.ClassFor(ctx, c.Class, cmp.Or(v.Wanted, v.Staying()), nil)
+	if err == nil && (class != "" || v.Class != "") {
+		err = m.cfg.Requests.Propose(ctx, catalog.Command{Request: request,
+			Body: catalog.SetVolumeClass{Volume: v.ID, Class: class}})
 	}
-	return b.shown(v.ID, b.propose(ctx, catalog.Command{Request: request,
-		Body: catalog.SetVolumeClass{Volume: v.ID, Class: class}}))
+	if err != nil {
+		return api.Volume{}, err
+	}
+	return m.cfg.Admin.ShowVolume(v.ID)
 }
 
 // poolClass returns the class that a request names for a pool, or "" if the pool's node is to say it.
-func (b *Backend) poolClass(word string) (string, error) {
+func (m *Manager) poolClass(word string) (string, error) {
 	class, err := classes.Read(word, api.AutoClass)
 	if err != nil {
 		return "", err
 	}
-	return class, mayWrite(b.Cluster.State(), catalog.ClassesSince, "a class")
+	return class, requests.MayWrite(m.cfg.Cluster.State(), catalog.ClassesSince, "a class")
 }
 
 // SetPoolClass implements api.Backend.
-func (b *Backend) SetPoolClass(ctx context.Context, request, node string, c api.PoolClass) (api.Pool, error) {
-	m, err := b.named(node)
+func (m *Manager) SetPoolClass(ctx context.Context, request, node string, c api.PoolClass) (api.Pool, error) {
+	n, err := m.cfg.Admin.Named(node)
 	if err != nil {
 		return api.Pool{}, err
 	}
 	if c.Pool == "" {
 		return api.Pool{}, api.Errorf(api.ErrInvalid.In("pool"), "pmsapp pool list shows them", "pool: name a pool")
 	}
-	pool, err := replace.PoolOf(m, c.Pool)
+	pool, err := replace.PoolOf(n, c.Pool)
 	if err != nil {
 		return api.Pool{}, err
 	}
-	class, err := b.poolClass(c.Class)
+	class, err := m.poolClass(c.Class)
 	if err != nil {
 		return api.Pool{}, err
 	}
-	if err := b.propose(ctx, catalog.Command{Request: request,
+	if err := m.cfg.Requests.Propose(ctx, catalog.Command{Request: request,
 		Body: catalog.SetPoolClass{Pool: pool, Class: class}}); err != nil {
 		return api.Pool{}, err
 	}
-	b.recordClasses(ctx)
-	f := b.gather(ctx)
-	n, _ := f.Node(m.ID)
-	all := showNode(f, n).Pools
+	m.recordClasses(ctx)
+	all := m.cfg.Admin.ShowPools(ctx, n.ID)
 	if i := slices.IndexFunc(all, func(p api.Pool) bool { return p.ID == pool.String() }); i >= 0 {
 		return all[i], nil
 	}
@@ -89,10 +91,10 @@ func (b *Backend) SetPoolClass(ctx context.Context, request, node string, c api.
 }
 
 // nameOwnPool has the leader record the class that an admin has named for a new pool of this node.
-func (b *Backend) nameOwnPool(ctx context.Context, c catalog.SetPoolClass) error {
-	_, err := b.nameHere(ctx, c)
+func (m *Manager) nameOwnPool(ctx context.Context, c catalog.SetPoolClass) error {
+	_, err := m.nameHere(ctx, c)
 	if errors.Is(err, cluster.ErrNotLeader) {
-		err = b.Cluster.CallLeader(ctx, "pool-class", c, nil)
+		err = m.cfg.Cluster.CallLeader(ctx, askPoolClass, c, nil)
 	}
 	if err != nil {
 		return api.Errorf(api.ErrNoLeader, "repeat the call in a few seconds",
@@ -102,17 +104,17 @@ func (b *Backend) nameOwnPool(ctx context.Context, c catalog.SetPoolClass) error
 }
 
 // nameHere is the leader's part of nameOwnPool.
-func (b *Backend) nameHere(ctx context.Context, c catalog.SetPoolClass) (struct{}, error) {
-	_, err := b.Cluster.Propose(ctx, catalog.Command{Body: c})
+func (m *Manager) nameHere(ctx context.Context, c catalog.SetPoolClass) (struct{}, error) {
+	_, err := m.cfg.Cluster.Propose(ctx, catalog.Command{Body: c})
 	return struct{}{}, err
 }
 
 // recordClasses asks the nodes for their pools, records the classes that they report, and returns their answers.
-func (b *Backend) recordClasses(ctx context.Context) map[ids.Node][]api.Pool {
-	said := b.poolsOf(ctx, 2*time.Second)
-	for _, c := range classes.Changes(b.Cluster.State(), poolsSaid(said)) {
-		if err := b.propose(ctx, catalog.Command{Body: c}); err != nil {
-			b.Log.Debug("the class of a pool is not recorded yet", "pool", c.Pool.String(), "err", err)
+func (m *Manager) recordClasses(ctx context.Context) map[ids.Node][]api.Pool {
+	said := m.PoolsOf(ctx, 2*time.Second)
+	for _, c := range classes.Changes(m.cfg.Cluster.State(), poolsSaid(said)) {
+		if err := m.cfg.Requests.Propose(ctx, catalog.Command{Body: c}); err != nil {
+			m.cfg.Log.Debug("the class of a pool is not recorded yet", "pool", c.Pool.String(), "err", err)
 			break
 		}
 	}
@@ -123,22 +125,22 @@ func (b *Backend) recordClasses(ctx context.Context) map[ids.Node][]api.Pool {
 const classesEvery = 15 * time.Second
 
 // classesLoop keeps the classes in the catalog as the nodes report them.
-func (b *Backend) classesLoop() base.Loop {
+func (m *Manager) classesLoop() base.Loop {
 	var (
 		asked time.Time
 		known string // the pools at that time
 	)
 	step := func(ctx context.Context) error {
-		st, pools := b.Cluster.State(), ""
+		st, pools := m.cfg.Cluster.State(), ""
 		for _, n := range st.NodesByName() {
 			pools += fmt.Sprint(n.Pools)
 		}
 		if st.MayWrite(catalog.ClassesSince) == nil && (pools != known || time.Since(asked) >= classesEvery) {
 			asked, known = time.Now(), pools
-			b.recordClasses(ctx)
+			m.recordClasses(ctx)
 		}
 		return nil
 	}
-	return base.Loop{Name: "pool-classes", Every: time.Second, While: base.Leading(b.Cluster),
+	return base.Loop{Name: "pool-classes", Every: time.Second, While: base.Leading(m.cfg.Cluster),
 		Begin: func() { asked = time.Time{} }, Step: step}
 }

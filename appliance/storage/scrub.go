@@ -1,4 +1,4 @@
-package admin
+package storage
 
 import (
 	"context"
@@ -50,40 +50,40 @@ func (s *scrubs) due(now time.Time, every time.Duration, open map[ids.Volume]mir
 }
 
 // scrubLoop starts scrubs that are due, and records the reports of those that have ended.
-func (b *Backend) scrubLoop() base.Loop {
+func (m *Manager) scrubLoop() base.Loop {
 	var seen scrubs
-	return base.Loop{Name: "scrubs", Every: scrubEvery, While: base.Leading(b.Cluster),
+	return base.Loop{Name: "scrubs", Every: scrubEvery, While: base.Leading(m.cfg.Cluster),
 		Begin: func() { seen = scrubs{recorded: map[ids.Volume]*mirror.ScrubReport{}, since: time.Now()} },
-		Step:  func(ctx context.Context) error { b.lookAtScrubs(ctx, &seen); return nil }}
+		Step:  func(ctx context.Context) error { m.lookAtScrubs(ctx, &seen); return nil }}
 }
 
-func (b *Backend) lookAtScrubs(ctx context.Context, s *scrubs) {
-	open, mirrors := map[ids.Volume]mirror.Status{}, b.Node.Mirrors()
-	for v, m := range mirrors {
-		open[v] = m.Status()
+func (m *Manager) lookAtScrubs(ctx context.Context, s *scrubs) {
+	open, mirrors := map[ids.Volume]mirror.Status{}, m.cfg.Node.Mirrors()
+	for v, mir := range mirrors {
+		open[v] = mir.Status()
 	}
-	for v, m := range open {
-		if r := m.Scrubbed; r != nil && s.recorded[v] != r && b.recordScrub(ctx, v, *r) {
+	for v, mir := range open {
+		if r := mir.Scrubbed; r != nil && s.recorded[v] != r && m.recordScrub(ctx, v, *r) {
 			s.recorded[v] = r
 		}
 	}
-	cfg := b.Node.Tunables().Scrub
-	if v, ok := s.due(time.Now(), cfg.Interval, open, b.Cluster.State()); ok {
+	cfg := m.cfg.Node.Tunables().Scrub
+	if v, ok := s.due(time.Now(), cfg.Interval, open, m.cfg.Cluster.State()); ok {
 		if err := mirrors[v].StartScrub(mirror.ScrubOrder{Rate: cfg.Rate << 20, Now: time.Now()}); err != nil {
-			b.Log.Debug("a scrub could not begin", "volume", v.String(), "err", err)
+			m.cfg.Log.Debug("a scrub could not begin", "volume", v.String(), "err", err)
 		}
 	}
 }
 
 // recordScrub writes the report of a scrub to the catalog. false means that it has to be tried again.
-func (b *Backend) recordScrub(ctx context.Context, v ids.Volume, r mirror.ScrubReport) bool {
-	st := b.Cluster.State()
+func (m *Manager) recordScrub(ctx context.Context, v ids.Volume, r mirror.ScrubReport) bool {
+	st := m.cfg.Cluster.State()
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	_, err := b.Cluster.Propose(ctx,
+	_, err := m.cfg.Cluster.Propose(ctx,
 		catalog.Command{Body: catalog.Scrubbed{Epoch: st.Epoch, Volume: v, Report: scrubReport(r)}})
 	if err != nil {
-		b.Log.Debug("the report of a scrub was not recorded", "volume", v.String(), "err", err)
+		m.cfg.Log.Debug("the report of a scrub was not recorded", "volume", v.String(), "err", err)
 	}
 	return err == nil
 }
@@ -96,26 +96,26 @@ func scrubReport(r mirror.ScrubReport) catalog.ScrubReport {
 }
 
 // Scrub implements api.Backend.
-func (b *Backend) Scrub(ctx context.Context, request, name string, w api.NewScrub) (api.Scrubbing, error) {
-	v, err := b.volumeServed(ctx, name)
+func (m *Manager) Scrub(ctx context.Context, request, name string, w api.NewScrub) (api.Scrubbing, error) {
+	v, err := m.cfg.Admin.Served(ctx, name)
 	if err != nil {
 		return api.Scrubbing{}, err
 	}
-	m := b.Node.Mirrors()[v.ID]
-	if m == nil {
+	mir := m.cfg.Node.Mirrors()[v.ID]
+	if mir == nil {
 		return api.Scrubbing{}, controller.ErrNotServed
 	}
-	rate := b.Node.Tunables().Scrub.Rate
+	rate := m.cfg.Node.Tunables().Scrub.Rate
 	switch {
 	case w.Stop:
-		m.StopScrub()
+		mir.StopScrub()
 		return api.Scrubbing{}, nil
 	case w.Rate < 0 || w.Rate > 10000:
 		return api.Scrubbing{}, api.Errorf(api.ErrInvalid.In("rate"), "", "rate: %d is not 1 to 10000", w.Rate)
 	case w.Rate > 0:
 		rate = w.Rate
 	}
-	now := m.Status()
+	now := mir.Status()
 	if s := now.Scrub; s != nil {
 		return api.Scrubbing{Request: s.Report.Request, Began: s.Report.Began.UTC()}, nil
 	}
@@ -123,14 +123,14 @@ func (b *Backend) Scrub(ctx context.Context, request, name string, w api.NewScru
 		return api.Scrubbing{Request: request, Began: r.Began.UTC()}, nil
 	}
 	o := mirror.ScrubOrder{Rate: rate << 20, Now: time.Now(), Request: request}
-	if err := m.StartScrub(o); err != nil {
+	if err := mir.StartScrub(o); err != nil {
 		return api.Scrubbing{}, controller.ErrBusy
 	}
 	return api.Scrubbing{Request: request, Began: o.Now.UTC()}, nil
 }
 
-// scrubState returns what the status says of a volume's scrubs, or nil if there was none.
-func scrubState(v catalog.Volume, m mirror.Status) *api.Scrub {
+// ShowScrub returns what the status says of a volume's scrubs, or nil if there was none.
+func ShowScrub(v catalog.Volume, m mirror.Status) *api.Scrub {
 	var out api.Scrub
 	last := v.Scrub
 	if m.Scrubbed != nil { // the catalog may not have it yet

@@ -1,4 +1,4 @@
-package admin
+package storage
 
 import (
 	"context"
@@ -8,15 +8,15 @@ import (
 )
 
 // Throttle implements api.Backend.
-func (b *Backend) Throttle(context.Context) (api.Throttle, error) {
-	s := b.Budget.State()
+func (m *Manager) Throttle(context.Context) (api.Throttle, error) {
+	s := m.cfg.Budget.State()
 	return api.Throttle{Paused: s.Settings.Paused, Limit: s.Settings.Limit, Floor: s.Settings.Floor, Rate: s.Rate,
 		GuestP99: s.GuestP99.Seconds(), MostP99: s.Settings.GuestP99.Seconds()}, nil
 }
 
 // SetThrottle implements api.Backend.
-func (b *Backend) SetThrottle(ctx context.Context, request string, w api.SetThrottle) (api.Throttle, error) {
-	to := b.Cluster.State().Resync
+func (m *Manager) SetThrottle(ctx context.Context, request string, w api.SetThrottle) (api.Throttle, error) {
+	to := m.cfg.Cluster.State().Resync
 	if w.Paused != nil {
 		to.Paused = *w.Paused
 	}
@@ -28,8 +28,9 @@ func (b *Backend) SetThrottle(ctx context.Context, request string, w api.SetThro
 			to.Limit,
 			int64(catalog.MaxResync))
 	}
-	if err := b.propose(ctx, catalog.Command{Request: request, Body: catalog.SetResync{Resync: to}}); err != nil {
+	if err := m.cfg.Requests.Propose(ctx, catalog.Command{Request: request,
+		Body: catalog.SetResync{Resync: to}}); err != nil {
 		return api.Throttle{}, err
 	}
-	return b.Throttle(ctx)
+	return m.Throttle(ctx)
 }

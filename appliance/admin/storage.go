@@ -1,0 +1,59 @@
+package admin
+
+import (
+	"context"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/storage"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
+)
+
+// This file gives package storage what it needs of the node and of the other subjects.
+
+// storageCalls gives the embedded field in subjects a name of its own.
+type storageCalls = storage.Manager
+
+func newStorage(b *Backend, s subjects) *storage.Manager {
+	return storage.New(storage.Config{Name: b.Name, File: b.Config, Node: b.Node, Admin: storageAdmin{b},
+		Cluster: b.Cluster, Controller: b.Controller, Pools: b.Pools, Targets: b.Targets, Budget: b.Budget,
+		Requests: s.requests, EventLog: b.EventLog, Log: b.Log})
+}
+
+// storageAdmin implements storage.Admin.
+type storageAdmin struct{ b *Backend }
+
+func (a storageAdmin) Named(name string) (catalog.Node, error)         { return a.b.named(name) }
+func (a storageAdmin) VolumeNamed(name string) (catalog.Volume, error) { return a.b.volumeNamed(name) }
+func (a storageAdmin) Elsewhere(v ids.Volume) (ids.Node, bool)         { return a.b.elsewhere(v) }
+func (a storageAdmin) Gather(ctx context.Context) health.Facts         { return a.b.gather(ctx) }
+func (a storageAdmin) ShowVolume(v ids.Volume) (api.Volume, error)     { return a.b.show(v) }
+
+func (a storageAdmin) Served(ctx context.Context, name string) (catalog.Volume, error) {
+	return a.b.volumeServed(ctx, name)
+}
+
+func (a storageAdmin) ShowPools(ctx context.Context, id ids.Node) []api.Pool {
+	f := a.b.gather(ctx)
+	n, _ := f.Node(id)
+	return showNode(f, n).Pools
+}
+
+func (a storageAdmin) RecentPools(ctx context.Context, st *catalog.State) map[ids.Node][]api.Pool {
+	return a.b.said.get(st, func() answers { return a.b.askAll(ctx) }).pools
+}
+
+func (a storageAdmin) AddReplica(ctx context.Context, req controller.AddReplica) error {
+	return a.b.addReplica(ctx, req, false)
+}
+
+func (a storageAdmin) MayGiveUp(n catalog.Node, pool ids.Pool) (isKnown bool, err error) {
+	st, r := a.b.Cluster.State(), a.b.Controller.Status() // both checks use the same status
+	return lookedInto(st, r, n.ID, pool), mayGiveUp(findStrays(st, r, a.b.Controller.Candidates), n, pool)
+}
+
+func (a storageAdmin) RemoveNode(ctx context.Context, request, name string) error {
+	return a.b.RemoveNode(ctx, request, name)
+}

@@ -1,0 +1,20 @@
+package admin
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+func TestMayEndSnapshot(t *testing.T) {
+	scheduled, plugin := catalog.Snapshot{Due: &catalog.Due{}}, api.Caller{Role: "plugin"}
+	if err := mayEndSnapshot(plugin, scheduled); !errors.Is(err, api.ErrRole) {
+		t.Error(err)
+	}
+	if err := errors.Join(mayEndSnapshot(api.Caller{Role: "operator"}, scheduled),
+		mayEndSnapshot(plugin, catalog.Snapshot{By: catalog.BySchedule})); err != nil {
+		t.Error(err)
+	}
+}

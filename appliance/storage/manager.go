@@ -1,0 +1,146 @@
+package storage
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/events"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/health/fullpool"
+	"github.com/pmsapp/pmsapp/appliance/storage/disks"
+	"github.com/pmsapp/pmsapp/appliance/storage/giveway"
+	"github.com/pmsapp/pmsapp/appliance/storage/growth"
+	"github.com/pmsapp/pmsapp/appliance/storage/pools"
+	"github.com/pmsapp/pmsapp/appliance/storage/replace"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
+	"github.com/pmsapp/pmsapp/replication/replica"
+	"github.com/pmsapp/pmsapp/replication/throttle"
+	"github.com/pmsapp/pmsapp/target/scsi"
+)
+
+// Node is what a Manager asks of its own node. The methods are safe for concurrent use.
+type Node interface {
+	// Tunables returns the settings that may change while the node runs.
+	Tunables() config.Reloadable
+	// Home describes the disk with the state directory.
+	Home() replica.PoolInfo
+	// Taken returns how much of its pool each replica takes, and TakenOf does that for the replicas of some volumes.
+	// If a disk hangs, they wait for it.
+	Taken() []replica.Taken
+	TakenOf(volumes []ids.Volume) []replica.Taken
+	// Mirrors returns the mirrors of the volumes that the node serves. The leader also has those on other nodes.
+	Mirrors() map[ids.Volume]controller.Mirror
+}
+
+// Admin is what a Manager needs of the other subjects. The methods are safe for concurrent use.
+type Admin interface {
+	// Named finds a node by its name or id, and VolumeNamed a volume. Served also waits a moment until it is served.
+	Named(name string) (catalog.Node, error)
+	VolumeNamed(name string) (catalog.Volume, error)
+	Served(ctx context.Context, name string) (catalog.Volume, error)
+	// Elsewhere returns the node that serves a volume, if that is another one than this.
+	Elsewhere(ids.Volume) (server ids.Node, ok bool)
+	// Gather returns what is known of the cluster now.
+	Gather(context.Context) health.Facts
+	// RecentPools returns what the nodes said of their pools for the latest status. It asks them if that is too old.
+	RecentPools(context.Context, *catalog.State) map[ids.Node][]api.Pool
+	// ShowVolume describes a volume as admins see it, and ShowPools the pools of a node.
+	ShowVolume(ids.Volume) (api.Volume, error)
+	ShowPools(context.Context, ids.Node) []api.Pool
+	// AddReplica finds a place for a new replica within what the pools may promise, and has it made.
+	AddReplica(context.Context, controller.AddReplica) error
+	// MayGiveUp and RemoveNode are described in replace.Node.
+	MayGiveUp(n catalog.Node, pool ids.Pool) (isKnown bool, err error)
+	RemoveNode(ctx context.Context, request, name string) error
+}
+
+// Cluster is the part of *cluster.Cluster that a Manager needs.
+type Cluster interface {
+	calls.Cluster
+	Witness() bool
+	CallLeader(ctx context.Context, method string, in, out any) error
+	CheckPool(ctx context.Context, pool ids.Pool, path string) error
+	Refresh()
+}
+
+// Controller is the part of *controller.Controller that a Manager needs.
+type Controller interface {
+	replace.Controller
+	Filling(catalog.Place)
+}
+
+// Pools is the part of *pools.Pools that a Manager needs.
+type Pools interface {
+	Open() []replica.PoolInfo
+	Missing() []replica.PoolInfo
+	Paths() []string
+	Unused() []pools.Unused
+	Add(path string) (ids.Pool, error)
+	Remove(ctx context.Context, id ids.Pool) (configured bool, err error)
+}
+
+// Targets tells the hosts that use a LUN through this node about the space in its pools.
+type Targets interface {
+	SetSpace(ids.Volume, scsi.Space)
+	SoftThreshold(ids.Volume)
+}
+
+// Config has what a Manager works with.
+type Config struct {
+	Name string        // the name of this node
+	File config.Config // its configuration
+
+	Node       Node
+	Admin      Admin
+	Cluster    Cluster
+	Controller Controller
+	Pools      Pools
+	Targets    Targets
+	Budget     *throttle.Throttle // limits what resyncs and scrubs use
+	Requests   requests.Proposer
+	EventLog   *events.Log
+	Log        *slog.Logger
+}
+
+// Manager carries out the calls of this package. Its methods are safe for concurrent use.
+type Manager struct {
+	api.DisksBackend
+	replace.Backend
+
+	cfg       Config
+	disks     *disks.Lister
+	replacer  *replace.Manager
+	givingWay giveway.Trash // purges deleted volumes when a pool needs their space
+
+	growth *growth.Memory                // how fast this node's pools fill; nil: the node has no state directory
+	own    atomic.Pointer[Figures]       // what this node's replicas use, at most a minute old; nil: not known yet
+	space  atomic.Pointer[fullpool.Used] // what the replicas of all nodes use; only a leader asks; nil: not asked yet
+}
+
+// New returns the Manager of a node. Its Loops have to be run as well.
+func New(c Config) *Manager {
+	m := &Manager{cfg: c}
+	m.disks = disks.New(disks.Config{Name: c.Name, Root: "/", Cluster: c.Cluster, Log: c.Log,
+		State: func() string { return c.Node.Home().Path }, Pools: c.Pools.Paths})
+	m.replacer = replace.New(replace.Config{Node: replaceNode{c.Admin, m}, Cluster: c.Cluster, Controller: c.Controller,
+		Requests: c.Requests, EventLog: c.EventLog, Log: c.Log})
+	m.DisksBackend, m.Backend = m.disks, m.replacer
+	if c.File.State != "" {
+		m.growth = growth.Open(c.File.State, c.Log)
+	}
+	return m
+}
+
+// Loops returns the work that watches the pools, moves replicas between them, and scrubs the volumes.
+func (m *Manager) Loops() []base.Loop {
+	return append([]base.Loop{m.fillLoop(), m.growthLoop(), m.spaceLoop(), m.classesLoop(), m.rebalanceLoop(),
+		m.scrubLoop()}, m.replacer.Loops()...)
+}

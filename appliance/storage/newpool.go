@@ -1,0 +1,121 @@
+package storage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
+	"github.com/pmsapp/pmsapp/appliance/storage/pools"
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/say"
+	"github.com/pmsapp/pmsapp/replication/controller"
+	"github.com/pmsapp/pmsapp/replication/replica"
+)
+
+// This file looks at the path that is to replace a pool, and makes it a pool, on whichever node has the path.
+
+// newPool is the question new-pool: could a path become a pool? With Add, it is to become one.
+type newPool struct {
+	Path string
+	Add  bool
+}
+
+// newPoolAnswer has what is at the path, or why the node refuses it.
+type newPoolAnswer struct {
+	Found     replica.Found
+	Why, Hint string
+}
+
+// newPoolLimit is how long a node may take to look at a path, or to make a pool there.
+const newPoolLimit = 20 * time.Second
+
+func (n replaceNode) Inspect(ctx context.Context, node catalog.Node, path string) (replica.Found, error) {
+	if checkPath(path) != nil {
+		return replica.Found{}, api.Errorf(api.ErrInvalid.In("by"), "", "by: %.200q is neither a pool of %s nor a "+
+			"clean absolute path, as in /srv/pool2", path, node.Name)
+	}
+	return n.ask(ctx, node, newPool{Path: path})
+}
+
+func (n replaceNode) AddPool(ctx context.Context, node catalog.Node, path string) error {
+	found, err := n.ask(ctx, node, newPool{Path: path, Add: true})
+	if err == nil { // the plan that follows needs the pool's free space
+		await.Within(ctx, 2*time.Second, func() bool {
+			return slices.ContainsFunc(n.m.Space(ctx), func(s controller.Space) bool { return s.Pool == found.Pool })
+		})
+	}
+	return err
+}
+
+func (n replaceNode) ask(ctx context.Context, node catalog.Node, q newPool) (replica.Found, error) {
+	var a newPoolAnswer
+	var err error
+	if node.ID == n.m.cfg.Cluster.Self() {
+		a, err = n.m.newPoolHere(ctx, q)
+	} else {
+		said, failed := calls.Ask[newPoolAnswer](ctx, n.m.cfg.Cluster, newPoolLimit, []ids.Node{node.ID}, askNewPool, q)
+		a, err = said[node.ID], failed[node.ID]
+	}
+	switch {
+	case err != nil:
+		return a.Found, api.Errorf(api.ErrNoLeader, "repeat the command", "%s has not told about %s: %v", node.Name,
+			q.Path, err)
+	case a.Why != "":
+		return a.Found, api.Errorf(api.ErrConflict.In("by"), a.Hint, "%s cannot be a pool of %s: %s", q.Path, node.Name,
+			a.Why)
+	}
+	return a.Found, nil
+}
+
+// newPoolHere answers the question new-pool. It does not wait for a disk that hangs.
+func (m *Manager) newPoolHere(ctx context.Context, q newPool) (newPoolAnswer, error) {
+	ctx, cancel := context.WithTimeout(ctx, newPoolLimit)
+	defer cancel()
+	type result struct {
+		found replica.Found
+		err   error
+	}
+	r, err := contain.Apart(ctx, func() (r result) {
+		r.found, r.err = m.tryPool(ctx, q)
+		return r
+	})
+	var told *api.Error
+	switch {
+	case err != nil:
+		return newPoolAnswer{}, err
+	case r.err == nil || errors.Is(r.err, api.ErrNoLeader):
+		return newPoolAnswer{Found: r.found}, r.err
+	case errors.As(r.err, &told):
+		return newPoolAnswer{Why: told.Message, Hint: told.Hint}, nil
+	}
+	return newPoolAnswer{Why: r.err.Error(), Hint: "name an empty directory or a blank device; " +
+		"pmsapp pool format " + say.Word(q.Path) + " --wipe on that machine erases a device"}, nil
+}
+
+func (m *Manager) tryPool(ctx context.Context, q newPool) (replica.Found, error) {
+	if q.Add {
+		p, err := m.AddPool(ctx, "", api.NewPool{Path: q.Path})
+		id, _ := ids.Parse(p.ID)
+		return replica.Found{Pool: ids.Pool(id)}, err
+	}
+	var found replica.Found
+	var err error
+	await.Within(ctx, time.Second, func() bool { // the search for a missing pool opens devices for a moment
+		if found, err = replica.Inspect(q.Path); err == nil && !m.knownPool(found.Pool) {
+			err = pools.InUse(q.Path)
+		}
+		return !errors.Is(err, replica.ErrInUse)
+	})
+	if err == nil && !m.knownPool(found.Pool) {
+		err = m.mayOpen(ctx, q.Path)
+	}
+	return found, cmp.Or(err, notOnItself(m.cfg.Cluster.State(), q.Path, blockdev.Under("/", q.Path).LUNs()))
+}

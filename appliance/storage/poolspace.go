@@ -1,0 +1,121 @@
+package storage
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/health/fullpool"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/replica"
+)
+
+// This file gathers the numbers from which package fullpool judges the space in the pools. Each node looks at its own
+// disks once a minute (lookAtPools), and the leader asks all nodes for the results. So the numbers may be a little old.
+
+// poolsSaid returns the pools of all nodes that answered.
+func poolsSaid(said map[ids.Node][]api.Pool) (out []fullpool.Pool) {
+	for node, pools := range said {
+		for _, p := range pools {
+			if id, err := ids.Parse(p.ID); err == nil {
+				out = append(out, fullpool.Pool{Node: node, ID: ids.Pool(id), Path: p.Path, Size: p.Size, Free: p.Free,
+					Failed: p.State != api.PoolOK, Doubtful: p.Warning != "", Class: p.Class,
+					Rotates: p.Detected == catalog.HDD})
+			}
+		}
+	}
+	return out
+}
+
+// answered returns the pools that work, of all nodes that answered.
+func answered(said map[ids.Node][]api.Pool) []fullpool.Pool {
+	return slices.DeleteFunc(poolsSaid(said), func(p fullpool.Pool) bool { return p.Failed })
+}
+
+// SpaceNow asks the nodes for their pools.
+func (m *Manager) SpaceNow(ctx context.Context) fullpool.Cluster {
+	pools := answered(m.PoolsOf(ctx, 2*time.Second))
+	return fullpool.Cluster{State: m.cfg.Cluster.State(), Pools: pools, Used: m.UsedSpace(), Now: time.Now()}
+}
+
+// RecentSpace is like SpaceNow, but uses what the nodes said for the latest status, if that is recent. Each question
+// has a time limit.
+func (m *Manager) RecentSpace(ctx context.Context, st *catalog.State) fullpool.Cluster {
+	said := m.cfg.Admin.RecentPools(ctx, st)
+	return fullpool.Cluster{State: st, Pools: answered(said), Used: m.UsedSpace(), Now: time.Now()}
+}
+
+// ownSpace returns what the replicas of this node take, or nil if that is not known yet.
+func (m *Manager) ownSpace() []replica.Taken {
+	if own := m.own.Load(); own != nil {
+		return own.Replicas
+	}
+	return nil
+}
+
+// spaceEvery is how often the leader asks all nodes what their replicas take.
+const spaceEvery = 10 * time.Second
+
+// spaceLoop asks all nodes what their replicas take. It asks for the first time when this node becomes leader.
+func (m *Manager) spaceLoop() base.Loop {
+	var asked time.Time
+	step := func(ctx context.Context) error {
+		if time.Since(asked) < spaceEvery {
+			return nil
+		}
+		asked = time.Now()
+		said, _ := calls.AskStorage[[]replica.Taken](ctx, m.cfg.Cluster, 5*time.Second, askSpace)
+		said[m.cfg.Cluster.Self()] = m.ownSpace()
+		m.space.Store(new(fullpool.UsedFrom(said)))
+		return nil
+	}
+	return base.Loop{Name: "used-space", Every: time.Second, While: base.Leading(m.cfg.Cluster),
+		Begin: func() { asked = time.Time{} }, Step: step}
+}
+
+// UsedSpace returns what is known of the replicas of all nodes. It returns nil while this node does not lead.
+func (m *Manager) UsedSpace() fullpool.Used {
+	if s := m.space.Load(); s != nil && m.cfg.Cluster.IsLeader() {
+		return *s
+	}
+	return nil
+}
+
+// growthLoop records once a minute how full the pools of this node are, and what replicas and snapshots take of them.
+// Every storage node does this, not only the leader.
+func (m *Manager) growthLoop() base.Loop {
+	return base.Loop{Name: "pool-growth", Every: time.Minute, AtOnce: true, Patience: 2 * time.Second,
+		While: func() bool { return m.growth != nil && !m.cfg.Cluster.Witness() },
+		Step:  func(context.Context) error { m.lookAtPools(); return nil }}
+}
+
+func (m *Manager) lookAtPools() {
+	used, sizes, snapshots := map[ids.Pool]int64{}, map[ids.Pool]int64{}, map[ids.Pool]int64{}
+	for _, p := range m.cfg.Pools.Open() {
+		if p.Err == nil && p.Size > 0 {
+			used[p.ID], sizes[p.ID], snapshots[p.ID] = p.Size-p.Free, p.Size, 0
+		}
+	}
+	m.growth.Look(time.Now(), used)
+	replicas := m.cfg.Node.Taken()
+	for _, r := range replicas {
+		snapshots[r.Pool] += r.Kept
+	}
+	m.own.Store(&Figures{Replicas: replicas, Size: sizes, Used: used, Snapshots: snapshots})
+}
+
+// Figures is what this node found when it last looked at its pools. The maps have bytes of each pool that works.
+type Figures struct {
+	Replicas  []replica.Taken
+	Size      map[ids.Pool]int64
+	Used      map[ids.Pool]int64
+	Snapshots map[ids.Pool]int64 // what is kept for snapshots
+}
+
+// OwnFigures returns figures that are at most a minute old, or nil if there are none yet. It waits for no disk. The
+// caller must not change them.
+func (m *Manager) OwnFigures() *Figures { return m.own.Load() }

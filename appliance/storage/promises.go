@@ -1,0 +1,95 @@
+package storage
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health/fullpool"
+	"github.com/pmsapp/pmsapp/appliance/storage/classes"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
+)
+
+// This file says how much space the pools may promise to volumes, and how much is left of that.
+
+// PromisesNow asks the nodes for their pools. The deleted volume back counts as restored; it may be zero.
+func (m *Manager) PromisesNow(ctx context.Context, back ids.Volume) fullpool.Promises {
+	said := m.PoolsOf(ctx, 2*time.Second)
+	used := m.usedWithTrash(ctx, answered(said))
+	st := m.cfg.Cluster.State()
+	return fullpool.Promises{State: st, Ratio: m.OverSubscription(), Pools: poolsSaid(said),
+		Have: used.Promised(st, back)}
+}
+
+// Unlimited tells whether a call may promise any amount. over says that it asks for that, which a plugin does in vain:
+// it would take from all others what the pools may promise.
+func (m *Manager) Unlimited(ctx context.Context, over bool) bool {
+	return over && !api.CallerOf(ctx).IsPlugin() || m.OverSubscription() <= 0
+}
+
+// LimitsNow returns the limits for a command that promises more. over is as in Unlimited.
+func (m *Manager) LimitsNow(ctx context.Context, over bool) []catalog.Limit {
+	if m.Unlimited(ctx, over) {
+		return nil
+	}
+	return m.PromisesNow(ctx, ids.Volume{}).Limits()
+}
+
+// Space returns the free space of all pools that answer and work.
+func (m *Manager) Space(ctx context.Context) []controller.Space { return m.SpaceFor(ctx, 0, true) }
+
+// SpaceFor returns the free space of pools for one more replica of size bytes. Pools that may not promise so much are
+// marked as tight, unless over says that the admin accepts it.
+func (m *Manager) SpaceFor(ctx context.Context, size int64, over bool) (out []controller.Space) {
+	var now fullpool.Promises
+	if m.Unlimited(ctx, over) {
+		now.Pools = answered(m.PoolsOf(ctx, 2*time.Second))
+	} else {
+		now = m.PromisesNow(ctx, ids.Volume{})
+	}
+	for _, p := range now.Pools {
+		if !p.Failed {
+			out = append(out, controller.Space{Node: p.Node, Pool: p.ID, Free: p.Free, Spared: p.ForHosts(),
+				Doubtful: p.Doubtful, Tight: now.TooMuch(p, size), Class: p.Class, Rotates: p.Rotates})
+		}
+	}
+	return out
+}
+
+// Capacity implements api.Backend. Every host of a hypervisor's cluster calls it every few seconds. So it uses what
+// the nodes said for the latest status, if that is recent.
+func (m *Manager) Capacity(ctx context.Context, replicas int, word string) (api.Capacity, error) {
+	replicas = cmp.Or(replicas, classes.UsualReplicas)
+	if replicas > catalog.MaxReplicas {
+		return api.Capacity{}, api.Errorf(api.ErrInvalid.In("replicas"), "", "replicas: %d is not 1 to %d", replicas,
+			catalog.MaxReplicas)
+	}
+	class, err := classes.Read(cmp.Or(word, api.AnyClass), api.AnyClass)
+	if err != nil {
+		return api.Capacity{}, err
+	}
+	st, who := m.cfg.Cluster.State(), api.CallerOf(ctx)
+	of := fullpool.Volumes{Replicas: replicas, Class: class, Prefix: who.Prefix}
+	c := classes.Capacity(m.RecentSpace(ctx, st), of)
+	c.Class = word
+	return withinQuotas(st, who, c), nil
+}
+
+// withinQuotas limits a capacity to the quotas that bind all names with a plugin's prefix.
+func withinQuotas(st *catalog.State, who api.Caller, c api.Capacity) api.Capacity {
+	for _, a := range st.Access {
+		if a.Quota == 0 || !strings.HasPrefix(who.Prefix, a.Prefix) {
+			continue
+		}
+		c.Size, c.Free = min(c.Size, a.Quota), min(c.Free, max(a.Quota-st.SizeUnder(a.Prefix), 0))
+		c.Largest = min(c.Largest, max(a.Quota-st.SizeUnder(a.Prefix), 0))
+		if c.Quota == 0 || a.Quota < c.Quota {
+			c.Quota = a.Quota
+		}
+	}
+	return c
+}

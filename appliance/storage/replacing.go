@@ -1,0 +1,57 @@
+package storage
+
+import (
+	"context"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/task"
+	"github.com/pmsapp/pmsapp/appliance/health/fullpool"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
+)
+
+// replaceNode implements replace.Node.
+type replaceNode struct {
+	Admin
+	m *Manager
+}
+
+func (n replaceNode) StorageNode(name string) (catalog.Node, error) { return n.m.StorageNode(name) }
+func (n replaceNode) Space(ctx context.Context) []controller.Space  { return n.m.Space(ctx) }
+
+func (n replaceNode) Measure(ctx context.Context, volumes []catalog.Volume) fullpool.Used {
+	return n.m.Measure(ctx, volumes)
+}
+
+func (n replaceNode) MakesReplicas() bool { return n.m.cfg.Node.Tunables().Timeouts.ReplaceAfter > 0 }
+
+func (n replaceNode) PoolsOf(ctx context.Context, id ids.Node) (all []api.Pool, answers bool) {
+	all, answers = n.m.PoolsOf(ctx, 2*time.Second)[id]
+	return all, answers
+}
+
+// closed is a node's answer to the question close-pool.
+type closed struct{ Configured bool }
+
+func (n replaceNode) ClosePool(ctx context.Context, id ids.Node, pool ids.Pool) (configured bool, err error) {
+	var did closed
+	if id == n.m.cfg.Cluster.Self() {
+		did, err = n.m.closeOwnPool(ctx, pool)
+	} else {
+		err = n.m.cfg.Cluster.Call(ctx, id, askClosePool, pool, &did)
+	}
+	return did.Configured, err
+}
+
+func (m *Manager) closeOwnPool(ctx context.Context, pool ids.Pool) (closed, error) {
+	configured, err := m.cfg.Pools.Remove(ctx, pool)
+	return closed{configured}, err
+}
+
+// DrainTasks is the task.Source for drains, and for the replacements that the leader finishes.
+func (m *Manager) DrainTasks(st *catalog.State) []task.Task { return m.replacer.Tasks(st) }
+
+// HeldUp says for each removal what kept its last step from going on. It is health.Facts.HeldUp.
+func (m *Manager) HeldUp(st *catalog.State) map[catalog.Place][]string { return m.replacer.HeldUp(st) }

@@ -30,8 +30,9 @@ type BackupRestore struct {
 	SameID bool   `json:"same_id"` // it has the id of the volume in the backup, and so its serial number
 	// Job tells how far the restore is. It is absent in a dry run.
 	Job *BackupJob `json:"job,omitempty"`
-	// Notes names the settings and the exports of the old volume that the new one does not get.
-	Notes []string `json:"notes,omitempty"`
+	// Notes names the settings and the exports of the old volume that the new one does not get. It is a pointer,
+	// so that programs can compare two values of this type.
+	Notes *[]string `json:"notes,omitempty"`
 }
 
 // BackupRun is the backups of one instant, with what is needed to restore the whole site.

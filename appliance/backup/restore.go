@@ -53,7 +53,11 @@ func (c *Calls) RestoreBackup(ctx context.Context, request, volume, backup strin
 			return api.BackupRestore{}, err
 		}
 	}
-	if out.Notes, err = c.equip(ctx, request, old, v, w); err != nil || w.DryRun {
+	notes, err := c.equip(ctx, request, old, v, w)
+	if len(notes) > 0 {
+		out.Notes = &notes
+	}
+	if err != nil || w.DryRun {
 		return out, err
 	}
 	j, err := c.BackupJob(ctx, v.ID.String())

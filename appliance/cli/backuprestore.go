@@ -108,11 +108,15 @@ func (cmd backupRestoreCmd) volume(e *env, c *api.Client, n api.BackupName) erro
 	if b.Share {
 		serial, next = "", "pmsapp share export "+say.Word(out.Volume)+" gives it to clients."
 	}
+	var notes []string
+	if out.Notes != nil {
+		notes = *out.Notes
+	}
 	if out.Job == nil {
 		return e.show(out, func(w io.Writer) {
 			fmt.Fprintf(w, "Backup %s of %s, made %s, would become %s, of %s.%s\n", b.Name, b.Volume, ago(b.Time),
 				out.Volume, bytes(b.Size), serial)
-			for _, text := range out.Notes {
+			for _, text := range notes {
 				fmt.Fprintln(w, text)
 			}
 		})
@@ -121,7 +125,7 @@ func (cmd backupRestoreCmd) volume(e *env, c *api.Client, n api.BackupName) erro
 		serial = " It has zeros where the backup cannot be read; pmsapp event list says how many." + serial
 	}
 	return cmd.follow(e, c, *out.Job, fmt.Sprintf("%s has the content of backup %s.%s %s", out.Volume, b.Name, serial,
-		next), out.Notes...)
+		next), notes...)
 }
 
 // files restores files of a backup into a share, as `snapshot restore` does with those of a snapshot.

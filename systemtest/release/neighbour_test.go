@@ -48,28 +48,16 @@ func TestNeighbour(t *testing.T) {
 		})
 		l.goesOn(t)
 	}
-	run := func(i int, bin string) {
-		t.Helper()
-		whole(t, c)
-		if err := c.Terminate(i, local.Patience); err != nil {
-			t.Fatal(err)
-		}
-		c.Nodes[i].Binary = bin
-		if err := c.Start(i); err != nil {
-			t.Fatal(err)
-		}
-		whole(t, c)
-	}
 	work()
-	run(1, now)
+	restart(t, c, 1, now)
 	work()
 	to := b.follower(t).Name
 	granted("a hand-over", func(ctx context.Context) error { return c.Client().Transfer(ctx, to) })
 	work()
-	run(1, old) // what the new program has stored meanwhile is still of version 8
-	run(0, now)
-	run(1, now)
-	run(2, now)
+	restart(t, c, 1, old) // what the new program has stored meanwhile is still of version 8
+	restart(t, c, 0, now)
+	restart(t, c, 1, now)
+	restart(t, c, 2, now)
 	work()
 	if _, err := c.Client().FinishUpgrade(t.Context()); err != nil {
 		t.Fatal(err)

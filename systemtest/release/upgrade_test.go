@@ -57,6 +57,20 @@ func whole(t *testing.T, c *local.Cluster) api.Status {
 	return st
 }
 
+// restart gives a node another program. The cluster is whole before and afterwards.
+func restart(t *testing.T, c *local.Cluster, i int, bin string) {
+	t.Helper()
+	whole(t, c)
+	if err := c.Terminate(i, local.Patience); err != nil {
+		t.Fatal(err)
+	}
+	c.Nodes[i].Binary = bin
+	if err := c.Start(i); err != nil {
+		t.Fatal(err)
+	}
+	whole(t, c)
+}
+
 // command runs the command line like a script does.
 func command(t *testing.T, bin string, c *local.Cluster, stdin string, args ...string) (string, error) {
 	t.Helper()
@@ -189,15 +203,7 @@ func TestUpgrade(t *testing.T) {
 	b := newBeside(t, c)
 	run := func(i int, bin string) {
 		t.Helper()
-		whole(t, c)
-		if err := c.Terminate(i, local.Patience); err != nil {
-			t.Fatal(err)
-		}
-		c.Nodes[i].Binary = bin
-		if err := c.Start(i); err != nil {
-			t.Fatal(err)
-		}
-		whole(t, c)
+		restart(t, c, i, bin)
 		l.goesOn(t)
 		b.goesOn(t)
 	}

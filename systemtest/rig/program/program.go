@@ -90,11 +90,15 @@ func (r recipe) keep(t testing.TB, name string) string {
 var made sync.Map
 
 // once calls build with a path in the repository's directory bin, at most once in a process, and returns that path.
-// Tests of several packages may need the same program at the same time. The first one builds it while the others wait,
-// so that none starts an incomplete file.
 func once(t testing.TB, name string, build func(bin string)) string {
 	t.Helper()
-	bin := filepath.Join(top(t), "bin/test", name)
+	return onceAt(t, filepath.Join(top(t), "bin/test", name), build)
+}
+
+// onceAt is once for any path. Tests of several packages may need the same program at the same time. The first one
+// builds it while the others wait, so that none starts an incomplete file.
+func onceAt(t testing.TB, bin string, build func(bin string)) string {
+	t.Helper()
 	if _, ok := made.Load(bin); ok {
 		return bin
 	}

@@ -9,7 +9,8 @@ import (
 )
 
 // Release builds the program at a commit of this repository's history. If the clone does not have that commit, the
-// test is skipped. A commit never changes, so its program stays in the directory bin for all later tests.
+// test is skipped. A commit never changes, so its program stays in the user's cache directory, for all later tests
+// of all checkouts.
 func Release(t testing.TB, commit string) string {
 	t.Helper()
 	root, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
@@ -21,10 +22,15 @@ func Release(t testing.TB, commit string) string {
 	if err != nil {
 		t.Skipf("this clone does not have commit %s: git fetch --unshallow", commit)
 	}
-	return once(t, "releases/pmsapp-"+strings.TrimSpace(string(id)), func(bin string) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return onceAt(t, filepath.Join(cache, "pmsapp/releases/pmsapp-"+strings.TrimSpace(string(id))), func(bin string) {
 		if _, err := os.Stat(bin); err == nil {
 			return
 		}
+		Build(t) // Then the build cache has the libraries, and only the release's own packages are compiled.
 		dir := t.TempDir()
 		for _, c := range []*exec.Cmd{
 			exec.Command("git", "-C", top, "archive", "--output", filepath.Join(dir, "source.tar"), commit),

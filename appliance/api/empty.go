@@ -14,16 +14,14 @@ import (
 
 // An empty value comes from a variable of a script that is not set, and must never mean "everything". Some keys narrow
 // a call: if one is left out, the call is about all pools, all files or all hosts. Such a key has the tag `empty`, and
-// a request in which it is present but empty is refused. TestEmpty makes sure that no key is forgotten.
+// a request in which it is present but empty is refused. TestEmpty makes sure that no key is forgotten. A key that
+// release 0.2.0 took empty has no tag if that does no harm (docs/adr/empty-values.md).
 const (
 	// narrows is the value of the tag for most of these keys.
 	narrows = "refused"
 	// narrowsOlder is its value if programs of earlier releases send the key empty on purpose. Only they may do so.
 	narrowsOlder = "older"
 )
-
-// pluginAgent is the User-Agent of the plugin for Proxmox, in all releases.
-const pluginAgent = "pmsapp-proxmox"
 
 // checkPath refuses a path with an empty name, or with "." or ".." as a name. http.ServeMux would redirect it to the
 // path without that name, and a client that follows would delete a volume in place of its snapshot.
@@ -47,7 +45,7 @@ func (c call) checkEmpty(r *http.Request, body []byte, forwarded bool) error {
 	if forwarded && r.Method != http.MethodDelete {
 		return nil
 	}
-	isOwn := isOwnRequest(r.Header.Get("Idempotency-Key")) || r.UserAgent() == pluginAgent
+	isOwn := isOwnRequest(r.Header.Get("Idempotency-Key"))
 	if c.query != nil {
 		q := r.URL.Query()
 		for f := range fieldsOf(c.query) {

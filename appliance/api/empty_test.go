@@ -35,6 +35,8 @@ var mayBeEmpty = map[string]string{
 		NewVolume.preferred_node NewVolume.durability Restore.as Transfer.to NewAccess.hosts SetAccess.hosts ?after
 		ReplacePool.by NewClone.preferred_node
 		?from ?offset ?length ?limit ?replicas ?kind ?profile ?seconds ?schedule ?every_seconds ?at ?zone`,
+	"release 0.2.0 took it, and the call only looks, or is easily taken back": `
+		?prefix ?level ?others ?with Resync.node SetTunables.host`,
 	"it stands for none, for no, or for no change": `
 		Force.replica Force.confirm Withdraw.confirm NewClone.hosts NewVolume.hosts NewReplica.instead
 		NewExport.chap_user NewExport.chap_secret NewLUN.chap_user NewLUN.chap_secret NewHost.chap_user
@@ -54,25 +56,25 @@ var mayBeEmpty = map[string]string{
 
 // mayLackBody has the calls with a key that narrows them, which need no body all the same, each with the reason.
 var mayLackBody = map[string]string{
-	"POST /v1/volumes/{name}/resync":   "it only tries again at once what the leader would try again later",
-	"POST " + snapshotPath + "/export": "only the hosts that may use the volume get the snapshot",
-	"POST /v1/tunables":                "it names no timeout, so the back end refuses it",
-	"POST /v1/volumes/{name}/settings": "it names no setting, so the back end refuses it",
-	"POST /v1/pools":                   "it has no path, so the back end refuses it",
-	"POST /v1/volumes":                 "it has no name, so the back end refuses it",
-	"POST /v1/shares":                  "it has no name, so the back end refuses it",
-	"POST /v1/clones":                  "it has no source, so the back end refuses it",
-	"POST /v1/schedules":               "it has no name, so the back end refuses it",
-	"POST /v1/schedules/{name}":        "it changes nothing",
-	"POST /v1/repositories":            "it has no name, so the back end refuses it",
-	"POST /v1/repositories/{name}":     "it changes nothing",
-	"POST /v1/backups":                 "it has no volumes, so the back end refuses it",
+	"POST /v1/nodes/{name}/drain":       "release 0.2.0 took that for {}",
+	"POST " + snapshotPath + "/restore": "release 0.2.0 took that for {}",
+	"POST " + snapshotPath + "/export":  "only the hosts that may use the volume get the snapshot",
+	"POST /v1/volumes/{name}/settings":  "it names no setting, so the back end refuses it",
+	"POST /v1/pools":                    "it has no path, so the back end refuses it",
+	"POST /v1/volumes":                  "it has no name, so the back end refuses it",
+	"POST /v1/shares":                   "it has no name, so the back end refuses it",
+	"POST /v1/clones":                   "it has no source, so the back end refuses it",
+	"POST /v1/schedules":                "it has no name, so the back end refuses it",
+	"POST /v1/schedules/{name}":         "it changes nothing",
+	"POST /v1/repositories":             "it has no name, so the back end refuses it",
+	"POST /v1/repositories/{name}":      "it changes nothing",
+	"POST /v1/backups":                  "it has no volumes, so the back end refuses it",
 }
 
 // sent is a request of a client.
 type sent struct {
 	method, path, body string
-	key, agent         string
+	key                string
 }
 
 // lacking returns a server whose back end lacks most methods.
@@ -87,7 +89,6 @@ func (x sent) refusal(s *Server) (message string) {
 	r, w := httptest.NewRequest(x.method, x.path, strings.NewReader(x.body)), httptest.NewRecorder()
 	r.Header.Set("Authorization", "Bearer admin")
 	r.Header.Set("Idempotency-Key", x.key)
-	r.Header.Set("User-Agent", x.agent)
 	defer func() { _ = recover() }() // The request has reached a method that the back end lacks.
 	if s.ServeHTTP(w, r); w.Code == http.StatusBadRequest {
 		return w.Body.String()
@@ -224,13 +225,11 @@ func TestOlderClients(t *testing.T) {
 	s := lacking()
 	for _, x := range []sent{
 		{method: "DELETE", path: "/v1/shares/s/rules?client=", key: NewRequest()},
-		{method: "POST", path: "/v1/volumes/v/resync", body: `{"node":""}`, key: NewRequest()},
-		{method: "GET", path: "/v1/volumes?prefix=", agent: pluginAgent},
 	} {
 		if got := x.refusal(s); got != "" {
 			t.Errorf("%s: %s", x.path, got)
 		}
-		if x.key, x.agent = "0b8c9d2e-6f1a-4c3b-9e7d-5a4f3b2c1d0e", "curl"; x.refusal(s) == "" {
+		if x.key = "0b8c9d2e-6f1a-4c3b-9e7d-5a4f3b2c1d0e"; x.refusal(s) == "" {
 			t.Errorf("%s is taken from a script", x.path)
 		}
 	}
@@ -240,6 +239,29 @@ func TestOlderClients(t *testing.T) {
 	} {
 		if x.refusal(s) == "" {
 			t.Errorf("%s %s is taken", x.path, x.body)
+		}
+	}
+}
+
+// TestOlderScripts: a request that release 0.2.0 took is still taken, and so is the form that later releases asked for.
+func TestOlderScripts(t *testing.T) {
+	s := lacking()
+	const snapshot = "/v1/volumes/v/snapshots/s"
+	for _, line := range []string{
+		"POST /v1/nodes/a/drain", "POST /v1/nodes/a/drain null", "POST /v1/nodes/a/drain {}",
+		"POST " + snapshot + "/restore", "POST " + snapshot + "/restore null", "POST " + snapshot + "/restore {}",
+		`POST /v1/volumes/v/resync {"node":""}`, "POST /v1/volumes/v/resync {}",
+		`POST /v1/tunables {"host":"","profile":"linux"}`, `POST /v1/tunables {"profile":"linux"}`,
+		"GET /v1/volumes?prefix=&after=&limit=", "GET /v1/volumes",
+		"GET /v1/events?level=&limit=", "GET /v1/events",
+		"GET " + snapshot + "/diff?with=", "GET " + snapshot + "/diff",
+		"GET " + snapshot + "/data?length=", "GET " + snapshot + "/data",
+		"DELETE /v1/login/sessions?others=", "DELETE /v1/login/sessions",
+	} {
+		words := append(strings.Fields(line), "")
+		x := sent{method: words[0], path: words[1], body: words[2], key: strings.Repeat("x", 16)}
+		if got := x.refusal(s); got != "" {
+			t.Errorf("%s: %s", line, got)
 		}
 	}
 }

@@ -8,9 +8,9 @@ import (
 
 // eventsQuery is the query of GET /v1/events.
 type eventsQuery struct {
-	After uint64  `query:"after"`                 // only events with a higher index
-	Limit *uint64 `query:"limit"`                 // how many at most: 100 if absent, 10000 is the most
-	Level string  `query:"level" empty:"refused"` // the lowest level that is wanted: "info", "warning" or "critical"
+	After uint64  `query:"after"` // only events with a higher index
+	Limit *uint64 `query:"limit"` // how many at most: 100 if absent, 10000 is the most
+	Level string  `query:"level"` // the lowest level that is wanted: "info", "warning" or "critical"
 }
 
 const (

@@ -11,9 +11,9 @@ import (
 // page it sets After to the key of the last entry that it has; this works even if that entry was deleted meanwhile.
 // The last page is shorter than Limit.
 type Page struct {
-	Prefix string `query:"prefix" empty:"older"`  // only entries whose names begin with this
-	After  string `query:"after"`                 // only entries whose keys come after this one
-	Limit  uint64 `query:"limit" empty:"refused"` // how many entries at most; 0: all
+	Prefix string `query:"prefix"` // only entries whose names begin with this
+	After  string `query:"after"`  // only entries whose keys come after this one
+	Limit  uint64 `query:"limit"`  // how many entries at most; 0: all
 }
 
 // PageOf returns the page of a list that p asks for. name and key return the name and the key of an entry; they may be

@@ -22,7 +22,7 @@ type UserSession struct {
 
 // othersQuery is the query of DELETE /v1/login/sessions.
 type othersQuery struct {
-	Others bool `query:"others" empty:"refused"` // ends all sessions but the one by which the call is made
+	Others bool `query:"others"` // ends all sessions but the one by which the call is made
 }
 
 // LoginBackend logs users in and out.

@@ -86,11 +86,5 @@ var removeReplica = describe(row{"DELETE /v1/volumes/{name}/replicas/{node}", le
 	func(ctx context.Context, in input[none, none]) (done, error) {
 		return done{true}, in.backend.RemoveReplica(ctx, in.request, in.path("name"), in.path("node"))
 	})
-var drain = describe(row{"POST /v1/nodes/{name}/drain", leader, admin, "-",
-	"moves all replicas of a node or a pool to other nodes"},
-	func(ctx context.Context, in input[none, Drain]) (Drained, error) {
-		if in.noBody {
-			return Drained{}, errNoBody("all pools of the node")
-		}
-		return in.backend.Drain(ctx, in.request, in.name, in.body)
-	})
+var drain = postTo(row{"POST /v1/nodes/{name}/drain", leader, admin, "-",
+	"moves all replicas of a node or a pool to other nodes"}, Backend.Drain)

@@ -28,7 +28,7 @@ type SnapshotData interface {
 // dataQuery is the query of GET .../data. Offset and length are in bytes, and must be multiples of 512.
 type dataQuery struct {
 	Offset uint64  `query:"offset"`
-	Length *uint64 `query:"length" empty:"refused"` // absent: up to the end of the snapshot
+	Length *uint64 `query:"length"` // absent: up to the end of the snapshot
 	// Parts asks for an answer without the zeros between data. The answer is a sequence of parts. Each part begins
 	// with an offset and a length (8 bytes each, big endian), and that many bytes follow. The last part has the offset
 	// at which the answer ends, and the length 0.

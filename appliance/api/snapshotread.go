@@ -94,8 +94,8 @@ func (s *Server) snapshotReadCalls() []call {
 }
 
 type diffQuery struct {
-	With string `query:"with" empty:"refused"` // another snapshot; absent: the present content of the volume
-	From uint64 `query:"from"`                 // an offset in bytes: Difference.Next
+	With string `query:"with"` // another snapshot; absent: the present content of the volume
+	From uint64 `query:"from"` // an offset in bytes: Difference.Next
 }
 
 // ExportSnapshot exports a snapshot to hosts as a read-only LUN.

@@ -77,13 +77,6 @@ type SnapshotRestoreBackend interface {
 var restoreSnapshot = describe(row{"POST " + snapshotPath + "/restore", leader, operator, "{name}",
 	"restores a volume, or files of a share, to a snapshot"},
 	func(ctx context.Context, in input[none, GoBack]) (WentBack, error) {
-		if in.noBody { // A volume is always restored as a whole, so it needs none.
-			if v, err := in.backend.Volume(ctx, in.name); err != nil {
-				return WentBack{}, err
-			} else if v.Share {
-				return WentBack{}, errNoBody("all files of the share")
-			}
-		}
 		return in.backend.RestoreSnapshot(ctx, in.request, in.name, in.path("snapshot"), in.body)
 	})
 

@@ -36,7 +36,7 @@ type Tunable struct {
 
 // SetTunables is the body of POST /v1/tunables. Either the whole change is made, or nothing.
 type SetTunables struct {
-	Host string `json:"host,omitempty" empty:"refused"` // changes the timeouts towards this host or initiator only
+	Host string `json:"host,omitempty"` // changes the timeouts towards this host or initiator only
 	// Sets all timeouts of this host profile, before Set is applied.
 	Profile string            `json:"profile,omitempty"`
 	Set     map[string]string `json:"set,omitempty"` // values by name, as in {"hosts.noop_interval": "10s"}

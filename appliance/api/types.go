@@ -366,7 +366,7 @@ type NewPool struct {
 
 // Resync is the body of POST /v1/volumes/{name}/resync.
 type Resync struct {
-	Node string `json:"node" required:"false" empty:"older"` // absent: all replicas that are not in sync
+	Node string `json:"node" required:"false"` // absent: all replicas that are not in sync
 }
 
 // Transfer is the body of POST /v1/leader/transfer.

@@ -50,7 +50,10 @@ func checkEmptyBodies(r *rest, volume string) {
 		r.t.Errorf("only %d calls were tried", tried)
 	}
 	r.refuses(400, "pool is empty", "POST", "/v1/nodes/node2/drain", `{"pool":""}`)
-	r.refuses(400, "the body is empty", "POST", "/v1/volumes/files/snapshots/s/restore", "")
+	r.refuses(400, "path is empty", "POST", "/v1/volumes/files/snapshots/s/restore", `{"path":""}`)
+	for _, body := range []string{"", "{}"} { // as scripts for release 0.2.0 do, and later ones
+		r.must("POST", "/v1/volumes/files/snapshots/s/restore", api.NewRequest(), body, nil)
+	}
 	r.refuses(400, "nothing has the name", "DELETE", "/v1/volumes/files/snapshots/..", "")
 	r.must("DELETE", "/v1/shares/files?purge=1", api.NewRequest(), "", nil)
 }

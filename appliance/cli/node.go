@@ -58,6 +58,14 @@ type nodeRemoveCmd struct {
 }
 
 func (cmd nodeRemoveCmd) Run(e *env) error {
+	err := cmd.remove(e)
+	if err != nil && e.isRemovedHere(cmd.Node) { // A script on that machine has replaced the node a moment ago.
+		return e.done("%s is no longer a node of the cluster.", cmd.Node)
+	}
+	return err
+}
+
+func (cmd nodeRemoveCmd) remove(e *env) error {
 	return e.call(func(c *api.Client) error {
 		left, untold, err := e.whatIf(c, api.WhatIf{Command: api.IfNodeRemoved, Node: cmd.Node})
 		if err != nil {

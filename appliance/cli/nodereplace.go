@@ -21,13 +21,16 @@ func (cmd nodeReplaceCmd) Run(e *env) error {
 	if cmd.Keep && cmd.Detach {
 		return usageError{error: errors.New("--detach has the leader remove the node; use --no-wait with --keep")}
 	}
-	what, finish := emptied{node: cmd.Old}, cmd.Detach || !cmd.NoWait && !cmd.Keep
+	what, finish := emptied{node: cmd.Old}, e.leaderFinishes(cmd.Detach, cmd.NoWait || cmd.Keep)
 	return e.call(func(c *api.Client) error {
 		out, err := e.replace(c, what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
 			out, err := finishing(finish, func(finish bool) (api.Emptying, error) {
 				return c.ReplaceNode(e.ctx, cmd.Old, api.ReplaceNode{By: cmd.New, Yes: cmd.Yes, Remove: !cmd.Keep,
 					Finish: finish})
 			})
+			if err != nil && !cmd.Keep && e.isRemovedHere(cmd.Old) { // the old node has ended before it could answer
+				return api.Emptying{Done: true, Removed: true}, nil
+			}
 			if isUnknownField(err) { // the leader is too old to remove the node
 				return c.ReplaceNode(e.ctx, cmd.Old, api.ReplaceNode{By: cmd.New, Yes: cmd.Yes})
 			}

@@ -14,14 +14,14 @@ type poolRemoveCmd struct {
 	Path   string `arg:"" help:"The pool's path."`
 	NoWait bool   `help:"Begin, and do not wait until it is empty. The same command ends it later."`
 	Detach bool   `help:"Begin, and let the leader finish it."`
-	Yes    bool   `help:"Delete replicas for which no other node has room: their volumes have a copy less."`
+	Yes    bool   `help:"Delete replicas for which no other node has room: their volumes have a copy less. Purge volumes in the trash whose last copy cannot be saved."`
 }
 
 func (cmd poolRemoveCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		what, begun := emptied{cmd.Node, cmd.Path}, false
 		out, err := e.empty(c, what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
-			out, err := finishing(cmd.Detach || !cmd.NoWait, func(finish bool) (api.Emptying, error) {
+			out, err := finishing(e.leaderFinishes(cmd.Detach, cmd.NoWait), func(finish bool) (api.Emptying, error) {
 				return c.RemovePool(e.ctx, cmd.Node, api.RemovePool{Pool: cmd.Path, Yes: cmd.Yes, Finish: finish})
 			})
 			if begun && errors.Is(err, api.ErrNotFound) { // an earlier call removed it; its answer was lost

@@ -70,6 +70,16 @@ func removalOf(state string) (r removal, removed bool) {
 	return r, r.Identity != "" && r.Identity == identityDigest(state)
 }
 
+// isRemovedHere tells whether the command asks this machine's node, which has this name and was removed by an admin.
+func (e *env) isRemovedHere(node string) bool {
+	c, err := config.Load(e.Config)
+	if err != nil || len(e.API) > 0 || c.Name != node {
+		return false
+	}
+	r, removed := removalOf(c.State)
+	return removed && r.Replaced == ""
+}
+
 // identityDigest returns the digest of the file that says who a node is, or "" if the file cannot be read.
 func identityDigest(state string) string {
 	b, err := os.ReadFile(filepath.Join(state, "identity"))

@@ -60,21 +60,38 @@ func asFlag(args []string) []string {
 // and must not count as if they had been left out: `lun export V --initiator "$IQN"` would open the LUN to every
 // host.
 //
-// switches are the flags that take no value, so what follows one of them is an argument.
-func checkEmpty(args, switches []string) error {
+// The exceptions have the tag `empty`: release 0.1.0 took "" for their default, which does no harm. k is what kong has
+// understood of the call; nil: nothing.
+func checkEmpty(args []string, k *kong.Context) error {
+	switches := switchesOf(k) // what follows one of them is an argument
 	for i, a := range args {
-		name, value, assigned := strings.Cut(a, "=")
+		flag, value := "", a // flag is empty for an argument
+		if name, rest, assigned := strings.Cut(a, "="); assigned && strings.HasPrefix(name, "-") {
+			flag, value = name, rest
+		} else if i > 0 && strings.HasPrefix(args[i-1], "-") && !strings.Contains(args[i-1], "=") &&
+			!slices.Contains(switches, args[i-1]) {
+			flag = args[i-1]
+		}
 		switch {
-		case assigned && strings.HasPrefix(name, "-") && textfile.IsBlank(value):
-			return emptyError(name)
-		case textfile.IsBlank(a) && i > 0 && strings.HasPrefix(args[i-1], "-") && !strings.Contains(args[i-1], "=") &&
-			!slices.Contains(switches, args[i-1]):
-			return emptyError(args[i-1])
-		case textfile.IsBlank(a):
+		case !textfile.IsBlank(value) || value == "" && mayBeEmpty(k, flag):
+		case flag != "":
+			return emptyError(flag)
+		default:
 			return fmt.Errorf("argument %d is empty: is a shell variable not set?", i+1)
 		}
 	}
 	return nil
+}
+
+// mayBeEmpty tells whether a flag of the command has the tag `empty` or, if flag is "", its only argument.
+func mayBeEmpty(k *kong.Context, flag string) bool {
+	if k == nil || k.Selected() == nil {
+		return false
+	}
+	if args := k.Selected().Positional; flag == "" {
+		return len(args) == 1 && args[0].Tag.Has("empty")
+	}
+	return slices.ContainsFunc(k.Flags(), func(f *kong.Flag) bool { return "--"+f.Name == flag && f.Tag.Has("empty") })
 }
 
 // switchesOf returns the flags without a value of the command that k has understood so far.
@@ -131,7 +148,7 @@ func parse(p *kong.Kong, args []string) (*kong.Context, error) {
 	if errors.As(err, &wrong) {
 		k = wrong.Context
 	}
-	if empty := checkEmpty(args, switchesOf(k)); empty != nil {
+	if empty := checkEmpty(args, k); empty != nil {
 		err = empty
 	}
 	if err == nil {

@@ -34,7 +34,7 @@ func TestEmptyValues(t *testing.T) {
 		{"lun", "export", "v", "--initiator", ","},
 		{"lun", "export", "v", "--chap-user", " "},
 		{"share", "unexport", "s", "--client", ""},
-		{"volume", "resync", "v", "--node="},
+		{"pool", "add", "/dev/sdb", "--node="},
 		{"volume", "delete", ""},
 		{"--token-file", "", "status"},
 	} {

@@ -11,7 +11,7 @@ type volumeCreateCmd struct {
 	Name     string   `arg:"" help:"The volume's name: letters, digits, and - _ . between them."`
 	Size     size     `required:"" help:"Its size, as in 10G." placeholder:"SIZE"`
 	Replicas int      `help:"How many copies, each on a node of its own: 1 to 3. By default 2, or as many as there are --nodes." placeholder:"N"`
-	Nodes    []string `help:"The nodes that get them; by default those with the most free space." placeholder:"NODE"`
+	Nodes    []string `empty:"" help:"The nodes that get them; by default those with the most free space." placeholder:"NODE"`
 	Block    int      `help:"The logical block in bytes: 512 or 4096." enum:"512,4096" default:"512"`
 
 	OverSubscribe bool `help:"Promise more than volumes.over_subscription allows."`

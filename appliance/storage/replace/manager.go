@@ -194,6 +194,12 @@ func record(node, pool string) string { return requests.Step("replaced\n", node+
 // WasReplaced tells whether an admin has had a node replaced lately.
 func WasReplaced(st *catalog.State, node string) bool { return isRecorded(st, record(node, "")) }
 
+// isReplaced tells whether err, the result of the search for a node, only says that its replacement has removed it.
+// Scripts for release 0.2.0 expect that the node is still there, and may empty it once more.
+func (m *Manager) isReplaced(node string, err error) bool {
+	return errors.Is(err, api.ErrNotFound) && WasReplaced(m.c.Cluster.State(), node)
+}
+
 func isRecorded(st *catalog.State, id string) bool {
 	return slices.ContainsFunc(st.Requests, func(r catalog.Request) bool { return r.ID == id })
 }

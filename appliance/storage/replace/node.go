@@ -25,7 +25,7 @@ func (m *Manager) ReplaceNode(ctx context.Context, request, name string, w api.R
 	}
 	defer end()
 	old, err := m.c.Node.Named(name)
-	if errors.Is(err, api.ErrNotFound) && w.Remove && WasReplaced(m.c.Cluster.State(), name) {
+	if w.Remove && m.isReplaced(name, err) {
 		return api.Emptying{Done: true, Removed: true}, nil
 	}
 	if err != nil {

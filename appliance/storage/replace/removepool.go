@@ -26,7 +26,8 @@ func (m *Manager) RemovePool(ctx context.Context, request, name string, w api.Re
 		return api.Emptying{Done: again}, err
 	}
 	s, err := m.poolNamed(name, w.Pool)
-	if errors.Is(err, api.ErrNotFound) && isRecorded(m.c.Cluster.State(), byLeader(s.node.Name, w.Pool)) {
+	if errors.Is(err, api.ErrNotFound) && isRecorded(m.c.Cluster.State(), byLeader(s.node.Name, w.Pool)) ||
+		s.node.ID.IsZero() && m.isReplaced(name, err) {
 		return api.Emptying{Done: true}, nil
 	}
 	if err != nil {

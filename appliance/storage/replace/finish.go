@@ -50,7 +50,7 @@ func (m *Manager) finish(ctx context.Context, r catalog.Removal) error {
 		m.c.EventLog.Add(event.Event{Kind: event.RemovalDone,
 			Args: event.Args{Name: st.Nodes[r.Node].Name, Pool: r.Path, To: to}})
 	}
-	return m.amend(ctx, "", next, true, out.Done)
+	return m.amend(ctx, "", next, false, out.Done) // only a call may record a removal that is not there
 }
 
 // isOvertaken tells whether an admin has added the old pool again, or has removed the new one. To go on would undo

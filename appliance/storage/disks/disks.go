@@ -12,6 +12,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -85,7 +86,11 @@ func (l *Lister) begin() <-chan struct{} {
 	}
 	l.running = make(chan struct{})
 	go func() { // the goroutine ends when the file systems answer
-		all, err := l.cfg.survey()
+		var all []api.NodeDisk
+		err := contain.Call(l.cfg.Log, func() (err error) {
+			all, err = l.cfg.survey()
+			return err
+		})
 		if err != nil {
 			l.cfg.Log.Debug("the disks of this machine cannot be listed", "err", err)
 		}
@@ -102,7 +107,7 @@ func (l *Lister) Disks(ctx context.Context) (api.Disks, error) {
 	c := l.cfg.Cluster
 	opinions, others := c.Opinions(), calls.Others(c)
 	var own []api.NodeDisk
-	var work sync.WaitGroup
+	var work contain.Group
 	work.Go(func() { own = l.Here(ctx) })
 	alive := slices.DeleteFunc(slices.Clone(others), func(id ids.Node) bool { return calls.Dead(opinions, id) })
 	said, _ := calls.Ask[[]api.NodeDisk](ctx, c, askWait, alive, Question, struct{}{})

@@ -98,12 +98,15 @@ func TestReplacing(t *testing.T) {
 	isWhole("node1", "node2")
 	ok("pool", "replace", "node2", dead, second) // a repetition finds that all is done
 
-	// The client goes away after its first call, and then another node leads.
+	// The client is killed after its first call, and then another node leads.
 	ok("resync", "pause")
-	ok("pool", "replace", "node1", c.Nodes[0].Config.Pools[0], third, "--detach")
-	if out := ok("task", "list"); !strings.Contains(out, "replacement of pool") {
-		t.Errorf("%s", out)
-	}
+	client := atTerminal(t, bin, "pool", "replace", "node1", c.Nodes[0].Config.Pools[0], third, "--config", file,
+		"--token-file", c.TokenFile())
+	wait(t, c, "the replacement to be a task", func(api.Status) bool {
+		return strings.Contains(ok("task", "list"), "replacement of pool")
+	})
+	client.Kill()
+	ok("pool", "replace", "node1", c.Nodes[0].Config.Pools[0], third, "--no-wait") // it only asks, and ends nothing
 	ok("leader", "transfer", "--yes")
 	ok("resync", "resume")
 	wait(t, c, "the leader to remove the old pool", func(s api.Status) bool {

@@ -30,6 +30,7 @@ func (b *Backend) ownHealth() health.Machine {
 	}
 	b.storage.TellDisks(&out)
 	out.GivesWay = b.Node.Links().Stance == links.GivesWay
+	out.Loops = b.Runner.Failing()
 	out.UPS = b.Node.Power()
 	for _, f := range out.UPS {
 		out.Power = strings.TrimPrefix(out.Power+"; "+f.Says, "; ")

@@ -97,7 +97,8 @@ type Machine struct {
 	// witness makes no backups.
 	Backup   time.Time     `json:",omitzero"`
 	NoBackup string        `json:",omitempty"`
-	Started  time.Time     `json:",omitzero"` // when the node's process started
+	Started  time.Time     `json:",omitzero"`  // when the node's process started
+	Loops    []string      `json:",omitempty"` // the background loops that have panicked lately
 	Clock    time.Time     // the node's time when it answered
 	Ahead    time.Duration `json:"-"` // how far Clock is ahead of the clock of the node that asked
 }

@@ -111,3 +111,13 @@ func powerFaults(f Facts) (out []warning.Warning) {
 	}
 	return out
 }
+
+// loopsFailing finds nodes on which a background loop has panicked lately.
+func loopsFailing(f Facts) (out []warning.Warning) {
+	for _, n := range f.answered() {
+		if names := n.Machine.Loops; len(names) > 0 {
+			out = append(out, warning.LoopFails.About(warning.Node(n.Name), warning.Loops{Names: names}))
+		}
+	}
+	return out
+}

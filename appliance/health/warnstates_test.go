@@ -364,6 +364,7 @@ func clusterStates() []troubled {
 			s.node(0).Machine.NoBackup, s.node(1).Machine.Backup = "the disk is full", s.Now.Add(-100*time.Hour)
 			s.BackupsOpenTo = "backup.example.com"
 		}},
+		{"loops that fail", func(s *site) { s.node(1).Machine.Loops = []string{"history", "schedules"} }},
 		{"a catalog that fills", func(s *site) { s.CatalogFilled = 0.806 }},
 		{"resyncs that are held", func(s *site) { s.State.Resync = catalog.Resync{Paused: true, Limit: 50 << 20} }},
 		{"two releases", func(s *site) { s.node(1).Release, s.node(2).Release = "1.1.0", "1.2.0+ab" }},

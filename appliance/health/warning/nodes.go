@@ -197,3 +197,18 @@ var Power = Of[UPSFault]{
 	severity: func(a UPSFault) int { return max(1, map[UPSCause]int{UPSBattery: 2, UPSEnding: 3}[a.Cause]) },
 	text:     func(s Subject, a UPSFault) string { return s.String() + ": " + a.Says },
 }
+
+// Loops has the arguments of LoopFails.
+type Loops struct {
+	Names []string `json:"loops"` // as in loops.json of pmsapp support
+}
+
+// LoopFails is about a node.
+var LoopFails = Of[Loops]{
+	Row: Row{Kind: "loop-fails", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
+		{"Background work has met a bug within the last hour.", "Report it, with the file of `pmsapp support`."}}},
+	text: func(s Subject, a Loops) string {
+		return fmt.Sprintf("background work on %s has met a bug in pmsApp within the last hour, and may be left "+
+			"undone (%s); please report it, with the file of pmsapp support", s, strings.Join(a.Names, ", "))
+	},
+}

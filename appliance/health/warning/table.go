@@ -67,7 +67,7 @@ func Table() []Row {
 		ScheduleFails.Row, ScheduleLimit.Row, SchedulePaused.Row,
 		BackupOverdue.Row, RepositoryFails.Row, OtherWriter.Row, BackupFails.Row, BackupBad.Row, BackupDamaged.Row,
 		RestoreFails.Row, LockShort.Row, SheetUnconfirmed.Row, NotCleaned.Row, Unprotected.Row,
-		Keys.Row, SharesAddress.Row, ReceiverFails.Row,
+		Keys.Row, SharesAddress.Row, ReceiverFails.Row, LoopFails.Row,
 	}
 }
 

@@ -60,6 +60,7 @@ export const handwork = {
     ending: ['Shut the guests down now, unless the power comes back.'],
     login: [`Make the user and the password for the UPS in pmsapp.toml of ${name} the same as in upsd.users of its server.`, restart(name)],
   })[String(args.cause)] ?? [`Check the cable of the UPS, and that ${name} reaches its server.`, readLog(name)],
+  'loop-fails': ({ name }) => [['Make the file for support, and send it with a report of the bug:', 'pmsapp support'], readLog(name)],
   'catalog-backup': ({ name, args }) => args.open_to ? ['Use an address that begins with https:// in [backup] of pmsapp.toml.', restart('each node')]
     : [readLog(name), `Correct [backup] in pmsapp.toml of ${name}, or make room in its state directory.`],
   'catalog-full': () => ['Find the shares that have the most files.', 'Pack small files into archives, or move them to another cluster.', 'Delete old snapshots of these shares.'],

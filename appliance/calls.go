@@ -147,7 +147,7 @@ func (n *node) report() controller.Report {
 	}
 	var (
 		mu   sync.Mutex
-		work sync.WaitGroup
+		work contain.Group
 	)
 	for id, o := range n.cluster.State().Nodes {
 		if id == self || o.Witness || o.PeerPortal == "" {

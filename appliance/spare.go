@@ -10,7 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
-// These are the intervals at which leaveForHome looks at the catalog's disk.
+// These are the intervals at which spareLoop looks at the catalog's disk.
 const (
 	homeEvery = 2 * time.Second
 	homeAgain = time.Minute // after no other node could take over

@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
 	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/say"
 	"github.com/pmsapp/pmsapp/nfs"
@@ -99,7 +100,10 @@ func (b *Backend) RestoreBackupFiles(ctx context.Context, request, volume, backu
 		r.out.Done = true
 		b.restores.end(r, nil)
 	case mine: // the work goes on if the caller gives up
-		b.restores.run(context.WithoutCancel(ctx), func(ctx context.Context) { b.copyBackupFiles(ctx, r, f, o, cfg) })
+		b.restores.run(context.WithoutCancel(ctx), b.Log, func(ctx context.Context) {
+			defer b.restores.end(r, contain.ErrPanic) // unless copyBackupFiles has returned
+			b.copyBackupFiles(ctx, r, f, o, cfg)
+		})
 	}
 	return r.answer(ctx)
 }

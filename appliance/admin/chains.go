@@ -85,7 +85,7 @@ func (b *Backend) flattenParent(ctx context.Context, v catalog.Volume) error {
 		return err
 	}
 	b.Log.Info("a clone is flattened, because it is the last of a long chain and is cloned again", "volume", v.Name)
-	// If this fails, watchFlattens finds the wish in the catalog.
+	// If this fails, flattenLoop finds the wish in the catalog.
 	_ = b.Controller.FlattenVolume(ctx, controller.FlattenVolume{Volume: v.ID})
 	return nil
 }

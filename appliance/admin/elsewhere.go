@@ -2,10 +2,12 @@ package admin
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
@@ -31,7 +33,7 @@ func (b *Backend) mapped(ctx context.Context, v ids.Volume) (block.Device, error
 	if !ok {
 		return m, nil
 	}
-	return distantMap{m, func(q mapQuestion) (out []block.Extent, err error) {
+	return distantMap{m, b.Log, func(q mapQuestion) (out []block.Extent, err error) {
 		q.Volume = v
 		err = b.Cluster.Call(ctx, server, "extents", q, &out)
 		return out, err
@@ -41,6 +43,7 @@ func (b *Backend) mapped(ctx context.Context, v ids.Volume) (block.Device, error
 // distantMap is a volume that another node serves, as a device that carries out only block.Map.
 type distantMap struct {
 	controller.Mirror
+	log *slog.Logger
 	ask func(mapQuestion) ([]block.Extent, error)
 }
 
@@ -56,10 +59,12 @@ func (d distantMap) Submit(r *block.Request) {
 		d.Mirror.Submit(r) // which refuses it
 		return
 	}
-	go func() { // ends with the call, which has a limit
+	contain.Go(d.log, func() error { // ends with the call, which has a limit
+		defer r.Done(r)
+		r.Err = contain.ErrPanic // unless ask returns
 		r.Extents, r.Err = d.ask(mapQuestion{Off: r.Off, Len: r.Len, Grain: r.Grain, Most: r.Most})
-		r.Done(r)
-	}()
+		return nil
+	})
 }
 
 // extentsHere answers a mapQuestion.

@@ -117,8 +117,17 @@ func (k *keptOut) end(id ids.ID) {
 
 // release lets the hosts in whose orders are over, and returns how many orders are left.
 func (k *keptOut) release(isOver func(keepOutOrder) bool) (left int) {
+	ended, left := k.take(isOver)
+	for _, p := range ended {
+		p.letIn()
+	}
+	return left
+}
+
+// take removes the orders that are over.
+func (k *keptOut) take(isOver func(keepOutOrder) bool) (ended []keptParty, left int) {
 	k.mu.Lock()
-	var ended []keptParty
+	defer k.mu.Unlock()
 	k.all = slices.DeleteFunc(k.all, func(p keptParty) bool {
 		if !isOver(p.keepOutOrder) {
 			return false
@@ -126,12 +135,7 @@ func (k *keptOut) release(isOver func(keepOutOrder) bool) (left int) {
 		ended = append(ended, p)
 		return true
 	})
-	left = len(k.all)
-	k.mu.Unlock()
-	for _, p := range ended {
-		p.letIn()
-	}
-	return left
+	return ended, len(k.all)
 }
 
 // watch releases orders that are over, until none is left or ctx ends.

@@ -19,6 +19,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/storage"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -108,7 +109,7 @@ type answers struct {
 
 // askAll asks the nodes for all of this at the same time.
 func (b *Backend) askAll(ctx context.Context) (t answers) {
-	var work sync.WaitGroup
+	var work contain.Group
 	work.Go(func() { t.virtual = b.virtualOf(ctx, time.Second) })
 	work.Go(func() { t.health = b.healthOf(ctx, time.Second) })
 	t.pools = b.storage.PoolsOf(ctx, time.Second)

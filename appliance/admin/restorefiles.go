@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/rangelock"
@@ -48,7 +49,7 @@ func (b *Backend) restoreFiles(ctx context.Context, request string, v catalog.Vo
 		r.out.Done = true
 		b.restores.end(r, nil)
 	case mine:
-		if err := b.beginRestore(ctx, r, v, x, cfg); err != nil {
+		if err := contain.Call(b.Log, func() error { return b.beginRestore(ctx, r, v, x, cfg) }); err != nil {
 			b.restores.end(r, err)
 		}
 	}
@@ -237,10 +238,11 @@ func (b *Backend) beginRestore(ctx context.Context, r *restoring, v catalog.Volu
 		return err
 	}
 	ctx = context.WithoutCancel(ctx) // the work goes on if the caller gives up
-	b.restores.run(ctx, func(ctx context.Context) {
+	b.restores.run(ctx, b.Log, func(ctx context.Context) {
+		defer b.restores.end(r, contain.ErrPanic) // unless endRestore has been reached
 		holding, stop := context.WithCancel(ctx)
 		defer stop()
-		b.restores.run(holding, func(ctx context.Context) { b.keepHolding(ctx, x) })
+		b.restores.run(holding, b.Log, func(ctx context.Context) { b.keepHolding(ctx, x) })
 		var report restore.Report
 		var err error
 		cfg.Past, err = restore.Patient(ctx, func(ctx context.Context) (restore.Files, error) {

@@ -3,12 +3,14 @@ package admin
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/vtime"
@@ -124,8 +126,14 @@ func TestRestores(t *testing.T) {
 		}
 		join("second", true)
 
+		quiet := slog.New(slog.DiscardHandler)
+		all.run(ctx, quiet, func(context.Context) { panic("a bug, which must not end the node") })
+		if all.end(second, contain.ErrPanic); !errors.Is(second.err, api.ErrNoLeader) {
+			t.Error("a restore has ended twice:", second.err)
+		}
+
 		ended := false
-		all.run(ctx, func(ctx context.Context) {
+		all.run(ctx, quiet, func(ctx context.Context) {
 			<-ctx.Done()
 			ended = true
 		})

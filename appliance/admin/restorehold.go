@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
@@ -50,14 +51,7 @@ func (b *Backend) hold(ctx context.Context, x catalog.Snapshot) error {
 
 // keepHolding prolongs the lock of a snapshot until ctx ends.
 func (b *Backend) keepHolding(ctx context.Context, x catalog.Snapshot) {
-	tick := time.NewTicker(heldAgain)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for await.Sleep(ctx, heldAgain) {
 		if err := b.hold(ctx, x); err != nil && ctx.Err() == nil {
 			b.Log.Warn("a snapshot may be deleted while its files are restored", "snapshot", x.Name, "err", err)
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -53,12 +55,15 @@ func newRestores() *restores {
 }
 
 // run does work in the background, until ctx or this node ends.
-func (r *restores) run(ctx context.Context, work func(context.Context)) {
+func (r *restores) run(ctx context.Context, log *slog.Logger, work func(context.Context)) {
 	ctx, cancel := context.WithCancel(ctx)
-	r.work.Go(func() {
+	r.work.Add(1)
+	contain.Go(log, func() error {
+		defer r.work.Done()
 		defer cancel()
 		defer context.AfterFunc(r.ctx, cancel)()
 		work(ctx)
+		return nil
 	})
 }
 
@@ -100,11 +105,16 @@ func (r *restores) join(ctx context.Context, v catalog.Volume, request string, o
 	return x, true, nil
 }
 
-// end records the end of a restore. If another leader may be able to go on, the restore is forgotten, so that a
-// repeated call begins again.
+// end records the end of a restore, unless it has ended. If another leader may be able to go on, the restore is
+// forgotten, so that a repeated call begins again.
 func (r *restores) end(x *restoring, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	select {
+	case <-x.done:
+		return
+	default:
+	}
 	if x.err = err; errors.Is(err, api.ErrNoLeader) {
 		delete(r.all, x.volume)
 	}

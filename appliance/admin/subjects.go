@@ -78,8 +78,8 @@ func newSubjects(b *Backend) (s subjects) {
 	s.encryption = encryption.New(encryption.Config{Cluster: b.Cluster, Requests: s.requests,
 		Sessions: b.Target.Sessions, TakeOver: b.Controller.TakeOverAnew})
 	s.EncryptionBackend = s.encryption
-	s.maintenance = maintenance.New(maintenance.Config{Cluster: b.Cluster, Requests: s.requests, Log: b.Log,
-		Named: b.named, Facts: b.gatherAnew})
+	s.maintenance = maintenance.New(maintenance.Config{Cluster: b.Cluster, Requests: s.requests, Named: b.named,
+		Facts: b.gatherAnew})
 	s.MaintenanceBackend = s.maintenance
 	s.nodeCalls = newNodes(b, s)
 	s.Calls = backup.New(backup.Config{Cluster: b.Cluster, Requests: s.requests, Jobs: b.Jobs,

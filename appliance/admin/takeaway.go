@@ -2,12 +2,14 @@ package admin
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -112,10 +114,11 @@ func (b *Backend) keepOut(ctx context.Context, name string, p party, s service) 
 		return letIn, nil
 	}
 	// If the node is lost, the leader has another one serve the volume, and nobody has to wait for this one any more.
-	go func() {
+	contain.Go(b.Log, func() error {
+		defer cancel()
 		await.True(ctx, func() bool { return serviceOf(b.Cluster.State(), p.Volume) != s })
-		cancel()
-	}()
+		return nil
+	})
 	o := keepOutOrder{ID: ids.New(), Party: p, Service: s}
 	if err := b.Cluster.Call(ctx, s.Node, "keep-out", o, nil); err != nil {
 		b.letBack(ctx, o) // the node may have done it all the same
@@ -151,7 +154,7 @@ const (
 func (b *Backend) letBack(ctx context.Context, o keepOutOrder) {
 	over := letInOrder{ID: o.ID, Index: b.Cluster.State().Index}
 	serves := func() bool { return b.Cluster.IsLeader() && serviceOf(b.Cluster.State(), o.Party.Volume) == o.Service }
-	keepTelling(ctx, serves, func(ctx context.Context) error {
+	keepTelling(ctx, b.Log, serves, func(ctx context.Context) error {
 		err := b.Cluster.Call(ctx, o.Service.Node, "let-in", over, nil)
 		if err != nil {
 			b.Log.Debug("a node could not be told to let hosts in again", "node", o.Service.Node.String(), "err", err)
@@ -162,21 +165,20 @@ func (b *Backend) letBack(ctx context.Context, o keepOutOrder) {
 
 // keepTelling calls tell until it succeeds, or serves returns false, even if ctx ends. After letInWait it returns, and
 // goes on in the background: a node keeps its volumes for as long as only its link to the leader is cut.
-func keepTelling(ctx context.Context, serves func() bool, tell func(context.Context) error) {
+func keepTelling(ctx context.Context, log *slog.Logger, serves func() bool, tell func(context.Context) error) {
 	ctx = context.WithoutCancel(ctx)
-	done := make(chan struct{})
-	go func() { // ends at the latest when this node stops leading
-		defer close(done)
+	done := contain.Go(log, func() error { // ends at the latest when this node stops leading
 		for serves() {
 			one, cancel := context.WithTimeout(ctx, letInLimit)
 			err := tell(one)
 			cancel()
 			if err == nil {
-				return
+				break
 			}
 			time.Sleep(letInPause)
 		}
-	}()
+		return nil
+	})
 	select {
 	case <-done:
 	case <-time.After(letInWait):

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -165,7 +166,7 @@ func TestKeepTelling(t *testing.T) {
 		began := time.Now()
 		var told atomic.Int32
 		ctx, cancel := context.WithCancel(t.Context())
-		keepTelling(ctx, func() bool { return true }, func(ctx context.Context) error {
+		keepTelling(ctx, slog.Default(), func() bool { return true }, func(ctx context.Context) error {
 			if time.Since(began) < time.Hour {
 				<-ctx.Done()
 			}

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"strconv"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/contain"
 )
 
 // SnapshotData reads the content of a snapshot.
@@ -66,7 +68,8 @@ func (s *Server) sendSnapshot(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, r, err)
 		return
 	}
-	out := &sender{w: w, at: int64(n), end: int64(n + length), parts: r.URL.Query().Get("parts") != ""}
+	out := &sender{w: w, log: s.log, at: int64(n), end: int64(n + length),
+		parts: r.URL.Query().Get("parts") != ""}
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	if !out.parts {
@@ -101,31 +104,31 @@ func number(r *http.Request, key string, otherwise uint64) (uint64, error) {
 // sender writes the bytes of a snapshot to an answer, in ascending order.
 type sender struct {
 	w       http.ResponseWriter
+	log     *slog.Logger
 	at, end int64
 	parts   bool
 	begun   bool
 }
 
-// piece is a part of a snapshot that is being read. err and b are valid after done was closed.
+// piece is a part of a snapshot that is being read. b is valid after done has given the result.
 type piece struct {
 	off  int64
 	b    []byte
-	err  error
-	done chan struct{}
+	done <-chan error
 }
 
 // send reads up to readAhead pieces ahead of the one that it writes.
 func (s *sender) send(ctx context.Context, d SnapshotData) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	queue, walked := make(chan *piece, readAhead-1), make(chan error, 1)
-	go func() { // ends when d.Data has returned, at the latest after ctx was cancelled
+	queue := make(chan *piece, readAhead-1)
+	walked := contain.Go(s.log, func() error { // ends when d.Data has returned, at the latest after ctx was cancelled
 		defer close(queue)
-		walked <- d.Data(ctx, s.at, s.end, func(off, length int64) error {
+		return d.Data(ctx, s.at, s.end, func(off, length int64) error {
 			for end := off + length; off < end; {
-				p := &piece{off: off, b: block.Get(int(min(readSize, end-off))), done: make(chan struct{})}
+				p := &piece{off: off, b: block.Get(int(min(readSize, end-off)))}
 				off += int64(len(p.b))
-				go func() { p.err = d.ReadAt(ctx, p.b, p.off); close(p.done) }()
+				p.done = contain.Go(s.log, func() error { return d.ReadAt(ctx, p.b, p.off) })
 				select {
 				case queue <- p:
 				case <-ctx.Done():
@@ -135,12 +138,11 @@ func (s *sender) send(ctx context.Context, d SnapshotData) error {
 			}
 			return nil
 		})
-	}()
+	})
 	var err error
 	for p := range queue {
-		<-p.done
-		if err == nil {
-			err = p.err
+		if read := <-p.done; err == nil {
+			err = read
 		}
 		if err == nil {
 			err = s.put(p.off, p.b)

@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -90,7 +90,7 @@ func (c *Calls) search(ctx context.Context, q api.BackupsQuery, exact bool) (all
 		asked = []catalog.Repository{r}
 	}
 	lists, errs := make([][]Found, len(asked)), make([]error, len(asked))
-	var work sync.WaitGroup
+	var work contain.Group
 	for i, r := range asked {
 		work.Go(func() { lists[i], errs[i] = c.list(ctx, r) })
 	}

@@ -6,6 +6,8 @@
 //	views       makes a command see what the commands before it have done
 //	agreed      follows the time on which the nodes agree, and notices when it jumps
 //	events      records what happens in the event log
+//	settings    has the table of the settings of volumes, hosts and the cluster
+//	task        is the form in which a subject describes its long work
 //	memcluster  is a cluster in memory, for the tests of a subject's calls
 //	looptest    runs loops in tests
 package base

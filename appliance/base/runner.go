@@ -7,14 +7,15 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/contain"
 )
 
 const (
 	// After a panic a loop rests for firstRest. Each further panic doubles that time, up to longestRest.
 	firstRest, longestRest = time.Second, time.Minute
-	// Failing is for how long a loop counts as failing after a panic. Further panics in that time are not told again.
-	Failing = time.Hour
+	// failingFor is how long a loop counts as failing after a panic. Further panics in that time are not told again.
+	failingFor = time.Hour
 )
 
 // Runner runs the loops of a node. Its methods are safe for concurrent use.
@@ -39,8 +40,8 @@ type Status struct {
 	Panicked time.Time `json:"panicked,omitzero"` // when the last panic happened
 }
 
-// IsFailing tells whether the loop has panicked lately.
-func (s Status) IsFailing() bool { return s.Panics > 0 && time.Since(s.Panicked) < Failing }
+// isFailing tells whether the loop has panicked lately.
+func (s Status) isFailing() bool { return s.Panics > 0 && time.Since(s.Panicked) < failingFor }
 
 // running is a loop that a Runner has started.
 type running struct {
@@ -60,7 +61,7 @@ func (r *Runner) Run(ctx context.Context, loops ...Loop) {
 		r.mu.Unlock()
 		ended := make(chan struct{})
 		go func() { defer close(ended); l.live(ctx) }() // ends with ctx, or when a disk that hangs has answered
-		work.Go(func() { l.await(ctx, ended) })
+		work.Go(func() { l.awaitEnd(ctx, ended) })
 	}
 	work.Wait()
 }
@@ -78,7 +79,7 @@ func (r *Runner) Status() (all []Status) {
 // Failing returns the sorted names of the loops that have panicked lately.
 func (r *Runner) Failing() (names []string) {
 	for _, s := range r.Status() {
-		if s.IsFailing() {
+		if s.isFailing() {
 			names = append(names, s.Name)
 		}
 	}
@@ -86,8 +87,8 @@ func (r *Runner) Failing() (names []string) {
 	return names
 }
 
-// await returns when the loop has ended, or when the node has had enough patience with it.
-func (l *running) await(ctx context.Context, ended <-chan struct{}) {
+// awaitEnd returns when the loop has ended, or when the node has had enough patience with it.
+func (l *running) awaitEnd(ctx context.Context, ended <-chan struct{}) {
 	var enough <-chan time.Time
 	for stops := ctx.Done(); ; stops = nil {
 		select {
@@ -176,7 +177,7 @@ func (l *running) contained(ctx context.Context, f func()) (again bool) {
 		rest  time.Duration
 	)
 	l.note(func(s *Status) {
-		if isNew = !s.IsFailing(); isNew {
+		if isNew = !s.isFailing(); isNew {
 			l.rest = 0
 		}
 		l.rest = min(max(2*l.rest, firstRest), longestRest)
@@ -189,12 +190,7 @@ func (l *running) contained(ctx context.Context, f func()) (again bool) {
 	} else { // one stack each minute would soon push everything else out of the log
 		l.runner.Log.Error("a background loop has panicked again", "loop", l.Name, "panic", p.Value)
 	}
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(max(rest, min(l.Every, Failing/2))):
-		return true
-	}
+	return await.Sleep(ctx, max(rest, min(l.Every, failingFor/2)))
 }
 
 // run is one run of a loop.

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -122,7 +122,7 @@ func (m *Manager) changed(ctx context.Context, x catalog.Schedule, volumes []ids
 	st := m.Cluster.State()
 	same := make([]bool, len(volumes))
 	turns := make(chan struct{}, comparedAtOnce)
-	var work sync.WaitGroup
+	var work contain.Group
 	for i, v := range volumes {
 		last, found := lastOf(st, x, v)
 		if !found {

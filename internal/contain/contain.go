@@ -1,7 +1,7 @@
 // Package contain keeps a panic within the call or the background loop in which it happens. A call is repeated at the
 // next leader, or is put to all nodes at once, and the next leader runs the same loops. So one bug would end them all.
 // The mirror, the replicas and the catalog must not use this package, because the node has to stop if their state is
-// wrong.
+// wrong (datapath.go).
 package contain
 
 import (
@@ -23,11 +23,17 @@ type Panic struct {
 // String returns the value and the stack. The runtime prints that if nobody catches a panic that a Group has passed on.
 func (p *Panic) String() string { return p.Value + "\n\n" + p.Stack }
 
-// Catch calls fn. It returns nil unless fn has panicked.
-func Catch(fn func()) (caught *Panic) {
+// Catch calls fn. It returns nil unless fn has panicked. A panic that has interrupted the data path is not caught.
+func Catch(fn func()) *Panic { return catch(fn, interruptsDataPath) }
+
+func catch(fn func(), passes func() bool) (caught *Panic) {
+	hasReturned := false
 	defer func() {
+		if hasReturned || passes() {
+			return
+		}
 		switch p := recover().(type) {
-		case nil:
+		case nil: // runtime.Goexit
 		case *Panic:
 			caught = p
 		default:
@@ -35,14 +41,34 @@ func Catch(fn func()) (caught *Panic) {
 		}
 	}()
 	fn()
+	hasReturned = true
 	return nil
 }
 
-// Call returns the result of fn. If fn panics, it logs where, and returns ErrPanic.
+// Call returns the result of fn. If fn panics, it logs where, and returns ErrPanic. It catches every panic, because
+// otherwise whoever may make a call could end one node after the other.
 func Call(log *slog.Logger, fn func() error) (err error) {
-	if p := Catch(func() { err = fn() }); p != nil {
-		log.Error("a call has panicked", "panic", p.Value, "stack", p.Stack)
-		return ErrPanic
+	if p := catch(func() { err = fn() }, func() bool { return false }); p != nil {
+		return p.logged(log)
 	}
 	return err
+}
+
+// Go calls fn in a goroutine that may outlast its call. If Catch catches a panic there, Go logs it. The channel gets
+// the result of fn, or ErrPanic. Nobody has to read it.
+func Go(log *slog.Logger, fn func() error) <-chan error {
+	ended := make(chan error, 1)
+	go func() {
+		var err error
+		if p := Catch(func() { err = fn() }); p != nil {
+			err = p.logged(log)
+		}
+		ended <- err
+	}()
+	return ended
+}
+
+func (p *Panic) logged(log *slog.Logger) error {
+	log.Error("a call has panicked", "panic", p.Value, "stack", p.Stack)
+	return ErrPanic
 }

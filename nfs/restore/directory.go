@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/nfs"
 )
@@ -55,7 +56,7 @@ func (r *run) entries(ctx context.Context, in Past, dir nfs.Ref,
 	do func(context.Context, nfs.Entry) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	var work sync.WaitGroup
+	var work contain.Group
 	turns := make(chan struct{}, atOnce)
 	var cookie uint64
 	var v nfs3.Verifier

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/contain"
 )
 
 const (
@@ -152,9 +154,7 @@ func (k *Keeper) catalog(ctx context.Context) ([]byte, error) {
 		if err == nil || time.Since(began) >= patience {
 			return b, err
 		}
-		select {
-		case <-time.After(again):
-		case <-ctx.Done():
+		if !await.Sleep(ctx, again) {
 			return nil, err
 		}
 	}
@@ -167,13 +167,11 @@ func due(now, last time.Time) bool { return now.Sub(last) >= every || last.After
 // elsewhere returns a function that stores backups in a directory that may be on another machine. If that directory
 // hangs, neither the node's own backups nor its end are delayed.
 func (k *Keeper) elsewhere(dir string) func(ctx context.Context, at time.Time, b []byte) error {
-	var under chan error // receives the result of the attempt that is under way; nil: there is none
+	var under <-chan error // receives the result of the attempt that is under way; nil: there is none
 	return func(ctx context.Context, at time.Time, b []byte) error {
 		if under == nil {
-			end := make(chan error, 1)
-			under = end
 			// This ends when the directory answers, or with the process.
-			go func() { end <- k.store(dir, k.cfg.Owner, at, b) }()
+			under = contain.Go(k.cfg.Log, func() error { return k.store(dir, k.cfg.Owner, at, b) })
 		}
 		select {
 		case err := <-under:

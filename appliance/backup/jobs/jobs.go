@@ -8,6 +8,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"sync"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/agreed"
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -106,10 +108,7 @@ func (j *Jobs) Wake() {
 func (j *Jobs) Loops() []base.Loop {
 	step := func(ctx context.Context) error {
 		j.look(ctx)
-		select {
-		case <-ctx.Done():
-		case <-time.After(rest):
-		}
+		await.Sleep(ctx, rest)
 		return nil
 	}
 	return []base.Loop{{Name: "backup-jobs", Every: tick, Wake: j.wake, AtOnce: true, Step: step, End: j.forgetAll}}
@@ -181,16 +180,17 @@ func hasWork(st *catalog.State, r catalog.Repository, c plan.Clock) bool {
 
 // forget removes a task that has ended.
 func (j *Jobs) forget(key taskKey) {
+	defer j.Wake()
 	j.mu.Lock()
+	defer j.mu.Unlock()
 	j.tasks[key].cancel(nil)
 	delete(j.tasks, key)
-	j.mu.Unlock()
-	j.Wake()
 }
 
-// forgetAll removes the tasks that have panicked, and were not begun again before the loop's run ended.
+// forgetAll removes the tasks that have panicked, and were not begun again before the loop's run ended. Questions
+// stay, because they belong to calls.
 func (j *Jobs) forgetAll() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	clear(j.tasks)
+	maps.DeleteFunc(j.tasks, func(key taskKey, _ *task) bool { return key.kind != questionTask })
 }

@@ -351,3 +351,13 @@ func TestRoom(t *testing.T) {
 		t.Errorf("%d bytes are left after %d questions: %v", room, asked, err)
 	}
 }
+
+// TestQuestionOutlastsLoop: the loop may end or panic while a call asks a repository. The call still ends its own task.
+func TestQuestionOutlastsLoop(t *testing.T) {
+	j, question := New(Config{}), taskKey{questionTask, ids.New()}
+	j.tasks[question], j.tasks[taskKey{jobsTask, ids.New()}] = &task{cancel: func(error) {}}, &task{}
+	j.Loops()[0].End()
+	if j.forget(question); len(j.tasks) > 0 {
+		t.Error(j.tasks)
+	}
+}

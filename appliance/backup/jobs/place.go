@@ -4,13 +4,13 @@ import (
 	"context"
 	"io"
 	"net"
-	"sync"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs/child"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -136,7 +136,7 @@ func (j *Jobs) Relay(conn net.Conn, from ids.Node) {
 		j.cfg.Log.Warn("the leader cannot use a repository of this node", "err", err)
 		return
 	}
-	var work sync.WaitGroup
+	var work contain.Group
 	pass := func(to io.Writer, from io.Reader) {
 		_, _ = io.Copy(to, from) // both ends notice the end of the connection, whatever its reason is
 		process.Close()

@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs/child"
 	"github.com/pmsapp/pmsapp/appliance/backup/plan"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -88,13 +89,9 @@ func (j *Jobs) isWanted(t *task) bool {
 	return leads && t.isWanted(j.cfg.Cluster.State())
 }
 
-// pause waits after a failure that could not be recorded. Otherwise the same work would begin again at once.
-func pause(ctx context.Context) {
-	select {
-	case <-time.After(5 * time.Second):
-	case <-ctx.Done():
-	}
-}
+// afterFailure is the pause after a failure that could not be recorded. Otherwise the same work would begin again at
+// once.
+const afterFailure = 5 * time.Second
 
 // failed records the failure of a task by the command that report makes. Work that was cancelled, or cut short by the
 // end of the reign, has not failed.
@@ -109,7 +106,7 @@ func (j *Jobs) failed(ctx context.Context, t *task, err error, report func(catal
 	cause, text := causeOf(err), r.Secrets.Redact(textOf(err))
 	j.cfg.Log.Warn("work with a repository has failed", "repository", r.Name, "cause", string(cause), "err", text)
 	if errors.Is(err, repository.ErrNotConfirmed) || j.propose(ctx, report(cause, text)) != nil {
-		pause(ctx)
+		await.Sleep(ctx, afterFailure)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs/child"
 	"github.com/pmsapp/pmsapp/appliance/backup/plan"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -56,7 +57,7 @@ func (w *worker) next(ctx context.Context) (plan.Job, bool) {
 		again.Job = w.task.about()
 		if err := w.propose(ctx, again); err != nil {
 			w.cfg.Log.Warn("a backup cannot be repeated", "repository", r.Name, "err", err)
-			pause(ctx)
+			await.Sleep(ctx, afterFailure)
 		}
 		_, r = w.now()
 	}

@@ -40,7 +40,7 @@ const volumeSize = 2 << 20
 type world struct {
 	t      *testing.T
 	jobs   *Jobs
-	stop   func() // returns when Run has
+	stop   func() // returns when the loops have ended
 	node   catalog.Node
 	volume ids.Volume
 	id     ids.ID // of the repository

@@ -25,7 +25,7 @@ type Log struct {
 	record func(context.Context, []catalog.Event) error
 	state  func() *catalog.State
 	log    *slog.Logger
-	wake   chan struct{} // wakes Run; has room for one
+	wake   chan struct{} // wakes the loop; has room for one
 
 	mu      sync.Mutex // guards the fields below
 	tally   tally
@@ -60,10 +60,10 @@ func (l *Log) Add(e event.Event) {
 	}
 	l.log.Info(e.Text(), args...)
 	l.mu.Lock()
+	defer l.mu.Unlock()
 	if !l.tally.takes(timed{e, now}) {
 		l.queue(Entry(st, e, now))
 	}
-	l.mu.Unlock()
 	select {
 	case l.wake <- struct{}{}:
 	default:

@@ -2,10 +2,10 @@ package views
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -24,7 +24,7 @@ const (
 func (v *Views) Spread(ctx context.Context) {
 	c := v.cfg.Cluster
 	st, opinions := c.State(), c.Opinions()
-	var work sync.WaitGroup
+	var work contain.Group
 	for id, n := range st.Nodes {
 		if id != c.Self() && !n.Witness && opinions[id] == cluster.Alive && c.IsLeader() {
 			if v.announced.Swap(st.Index) != st.Index { // it costs a flush, and a refused call has changed nothing
@@ -53,13 +53,14 @@ func (v *Views) await(ctx context.Context, n ids.Node, index uint64) {
 			v.set(n, late)
 		}
 	case late:
-		go func() { // ends after the limit at the latest
+		contain.Go(v.cfg.Log, func() error { // ends after the limit at the latest
+			is := late
+			defer func() { v.set(n, is) }()
 			if v.ask(context.WithoutCancel(ctx), n, index) {
-				v.set(n, prompt)
-			} else {
-				v.set(n, late)
+				is = prompt
 			}
-		}()
+			return nil
+		})
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/hosts/follow"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
@@ -131,13 +132,8 @@ func (k *Keeper) Run(ctx context.Context) {
 		}
 		st := k.cfg.Cluster.State()
 		k.hold(k.wanted(st))
-		k.lead(ctx, k.leads(st) && len(st.Homes) > 0)
+		k.lead(ctx, base.Leads(k.cfg.Cluster) && len(st.Homes) > 0)
 	}
-}
-
-// leads reports whether this node leads, and has taken over.
-func (k *Keeper) leads(st *catalog.State) bool {
-	return k.cfg.Cluster.IsLeader() && st.Leader == k.cfg.Cluster.Self()
 }
 
 // wanted returns the addresses that this node is to have, each with whether it is the node's own.
@@ -151,7 +147,7 @@ func (k *Keeper) wanted(st *catalog.State) map[netip.Addr]bool {
 			k.needs = 0 // a leader that this node does not hear has taken the address
 		}
 		isCurrent := k.needs != 0 && st.Index >= k.needs
-		if k.cfg.Virtual.IsValid() && (h.Away && k.leads(st) || !h.Away && isOwn && isCurrent) {
+		if k.cfg.Virtual.IsValid() && (h.Away && base.Leads(k.cfg.Cluster) || !h.Away && isOwn && isCurrent) {
 			all[h.Address] = isOwn
 		}
 	}

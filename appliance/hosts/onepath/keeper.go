@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
@@ -32,7 +33,7 @@ type Config struct {
 // concurrent use.
 type Keeper struct {
 	cfg  Config
-	wake chan struct{} // wakes Run; has room for one
+	wake chan struct{} // wakes the loop; has room for one
 
 	mu      sync.Mutex // guards the fields below
 	waiting map[path]waiter
@@ -54,7 +55,7 @@ type waiter struct {
 	ping  func() uint32 // has the commands shown to their unit again
 }
 
-// New returns a Keeper. Run has to be called as well.
+// New returns a Keeper. Its Loops have to be run as well.
 func New(cfg Config) *Keeper {
 	return &Keeper{cfg: cfg, wake: make(chan struct{}, 1), waiting: map[path]waiter{}, refused: map[path]time.Time{}}
 }
@@ -93,13 +94,7 @@ func (k *Keeper) Postpones(v ids.Volume, l target.Login) bool {
 // Loops returns the loop that decides about the commands that wait. It does nothing while there are none.
 func (k *Keeper) Loops() []base.Loop {
 	return []base.Loop{{Name: "hosts-without-path", Wake: k.wake, Step: func(ctx context.Context) error {
-		for k.look(ctx) {
-			select {
-			case <-ctx.Done():
-				return nil
-			case <-time.After(pause):
-			}
-		}
+		await.Every(ctx, pause, func() bool { return !k.look(ctx) })
 		return nil
 	}}}
 }

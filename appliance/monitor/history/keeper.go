@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -107,12 +108,7 @@ func (k *Keeper) measure(ctx context.Context, samples chan<- sample) {
 
 // pause waits for at most a little more than a step, whatever the clock says. It returns false if ctx has ended.
 func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(min(d, interval+time.Second)):
-		return true
-	}
+	return await.Sleep(ctx, min(d, interval+time.Second))
 }
 
 // record writes a frame for each sample. Then it gets what it lacks from one other node, and makes the coarser frames.

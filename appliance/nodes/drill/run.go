@@ -11,6 +11,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/nodes/tune"
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/replication/initiator"
 )
 
@@ -114,13 +115,12 @@ func mayBegin(ctx context.Context, cfg Config, patience time.Duration) (plan api
 	}
 }
 
+// pause is await.Sleep with an error.
 func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
+	if await.Sleep(ctx, d) {
 		return nil
 	}
+	return ctx.Err()
 }
 
 // exercise writes while the leader fails, and then compares what was acknowledged.

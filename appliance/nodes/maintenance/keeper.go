@@ -4,7 +4,6 @@ package maintenance
 
 import (
 	"context"
-	"log/slog"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -21,7 +20,6 @@ type Config struct {
 	Requests requests.Proposer
 	Named    func(name string) (catalog.Node, error)
 	Facts    func(context.Context) health.Facts // asks the nodes anew
-	Log      *slog.Logger
 }
 
 // Keeper implements api.MaintenanceBackend. Its methods are safe for concurrent use.

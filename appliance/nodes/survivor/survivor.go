@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/twonodes"
@@ -95,7 +96,7 @@ func firstOpen(ctx context.Context, addrs []string) (open string) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var first sync.Once
-	var all sync.WaitGroup
+	var all contain.Group
 	for _, addr := range slices.DeleteFunc(addrs, func(a string) bool { return a == "" }) {
 		all.Go(func() {
 			if conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr); err == nil {

@@ -115,8 +115,8 @@ func secret(t *testing.T, is string) string {
 	return file
 }
 
-// await waits for a condition.
-func await(t *testing.T, what string, is func() bool) {
+// eventually waits for a condition.
+func eventually(t *testing.T, what string, is func() bool) {
 	t.Helper()
 	for end := time.Now().Add(10 * time.Second); !is(); {
 		if time.Now().After(end) {
@@ -142,12 +142,12 @@ func TestWatch(t *testing.T) {
 			Refused: func(err error) { t.Error("refused:", err) }})
 		close(ended)
 	}()
-	await(t, "the login", func() bool { return s.logins.Load() == 1 && s.asked.Load() > 2 })
+	eventually(t, "the login", func() bool { return s.logins.Load() == 1 && s.asked.Load() > 2 })
 	if n := s.conns.Load(); n != 1 {
 		t.Error(n, "connections")
 	}
 	s.restart()
-	await(t, "another login", func() bool { return s.logins.Load() == 1 && s.conns.Load() == 2 })
+	eventually(t, "another login", func() bool { return s.logins.Load() == 1 && s.conns.Load() == 2 })
 	s.answer.Store("VAR ups ups.status \"OB DISCHRG\"\n")
 	if n := <-news; n != OnBattery {
 		t.Error(n)
@@ -162,7 +162,7 @@ func TestWatch(t *testing.T) {
 		t.Error("NUT does not wait for a node whose volumes are not closed yet")
 	}
 	session.Close()
-	await(t, "the logout", func() bool { return s.logins.Load() == 0 })
+	eventually(t, "the logout", func() bool { return s.logins.Load() == 0 })
 }
 
 // TestSavedPassword: the password is taken in all forms in which people save a file.
@@ -177,7 +177,7 @@ func TestSavedPassword(t *testing.T) {
 			Watch(ctx, Config{Session: session, Every: time.Millisecond, Tell: func(News, error) {},
 				Refused: func(err error) { t.Error(form, err) }})
 		})
-		await(t, "the login with "+form, func() bool { return s.logins.Load() == 1 })
+		eventually(t, "the login with "+form, func() bool { return s.logins.Load() == 1 })
 		cancel()
 		watching.Wait()
 		session.Close()
@@ -199,7 +199,7 @@ func TestRefused(t *testing.T) {
 				Refused: func(err error) { told = append(told, err) }})
 			close(ended)
 		}()
-		await(t, "questions", func() bool { return s.asked.Load()-before > 2 })
+		eventually(t, "questions", func() bool { return s.asked.Load()-before > 2 })
 		cancel()
 		<-ended
 		if len(told) != 1 || !errors.Is(told[0], errLogin) || heard != OnBattery {
@@ -217,7 +217,7 @@ func TestAwaitMains(t *testing.T) {
 		AwaitMains(t.Context(), Config{Session: NewSession(s.name(t), Login{}), Every: time.Millisecond})
 		close(done)
 	}()
-	await(t, "questions", func() bool { return s.asked.Load() > 3 })
+	eventually(t, "questions", func() bool { return s.asked.Load() > 3 })
 	select {
 	case <-done:
 		t.Fatal("a node would serve on a low battery")

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/await"
 )
 
 // Config is what a watch needs.
@@ -51,7 +53,7 @@ func Watch(ctx context.Context, c Config) {
 		if j.phase >= ending {
 			pause = min(pause, endingPause)
 		}
-		if !rest(ctx, pause) {
+		if !await.Sleep(ctx, pause) {
 			return
 		}
 	}
@@ -63,23 +65,13 @@ func AwaitMains(ctx context.Context, c Config) {
 	var r recovery
 	for {
 		flags, _, _ := c.ask(ctx)
-		if ctx.Err() != nil || r.hear(time.Now(), flags) || !rest(ctx, c.every()) {
+		if ctx.Err() != nil || r.hear(time.Now(), flags) || !await.Sleep(ctx, c.every()) {
 			return
 		}
 	}
 }
 
 func (c Config) every() time.Duration { return cmp.Or(c.Every, usualPause) }
-
-// rest waits for d. It returns false if ctx has ended.
-func rest(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
 
 // ask asks once. err says why there are no flags that tell how the UPS is supplied. refused is as for Session.ask.
 func (c Config) ask(ctx context.Context) (flags []string, refused, err error) {

@@ -85,21 +85,23 @@ func (l *Lister) begin() <-chan struct{} {
 		return l.running
 	}
 	l.running = make(chan struct{})
-	go func() { // the goroutine ends when the file systems answer
-		var all []api.NodeDisk
-		err := contain.Call(l.cfg.Log, func() (err error) {
-			all, err = l.cfg.survey()
-			return err
-		})
-		if err != nil {
-			l.cfg.Log.Debug("the disks of this machine cannot be listed", "err", err)
-		}
+	contain.Go(l.cfg.Log, l.survey) // the goroutine ends when the file systems answer
+	return l.running
+}
+
+// survey makes the survey that begin has announced.
+func (l *Lister) survey() (err error) {
+	var all []api.NodeDisk
+	defer func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		close(l.running)
 		l.last, l.at, l.running = all, time.Now(), nil
 	}()
-	return l.running
+	if all, err = l.cfg.survey(); err != nil {
+		l.cfg.Log.Debug("the disks of this machine cannot be listed", "err", err)
+	}
+	return err
 }
 
 // Disks implements api.DisksBackend.

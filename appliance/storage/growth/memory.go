@@ -80,8 +80,9 @@ func sum(body []byte) string {
 func (m *Memory) Look(now time.Time, used map[ids.Pool]int64) {
 	m.mu.Lock()
 	next, changed := maps.Clone(m.pools), false
+	m.mu.Unlock()
 	for id, n := range used {
-		was := m.pools[id]
+		was := next[id]
 		next[id] = add(was, now, n)
 		changed = changed || len(was) == 0 || next[id][len(next[id])-1] != was[len(was)-1]
 	}
@@ -91,6 +92,7 @@ func (m *Memory) Look(now time.Time, used map[ids.Pool]int64) {
 			changed = true
 		}
 	}
+	m.mu.Lock()
 	m.pools = next
 	m.mu.Unlock()
 	if !changed {

@@ -8,10 +8,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
+	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/exclusive"
 	"github.com/pmsapp/pmsapp/internal/ownfile"
 )
@@ -63,7 +63,7 @@ func (e Examiner) Examine(ctx context.Context, disks []blockdev.Device) ([]Outco
 	ctx, cancel := context.WithTimeout(ctx, e.Limit)
 	defer cancel()
 	outcomes, errs := make([]Outcome, len(disks)), make([]error, len(disks))
-	var work sync.WaitGroup
+	var work contain.Group
 	for i, d := range disks {
 		work.Go(func() {
 			r, _ := Load(e.Dir, d)

@@ -6,12 +6,13 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs/wire"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/fault"
 )
 
@@ -36,7 +37,7 @@ type Child struct {
 	life      context.Context // ends with the child; its cause is the error of all calls that are cut short
 	kill      context.CancelCauseFunc
 	snapshots offers
-	work      sync.WaitGroup
+	work      contain.Group
 
 	asking    atomic.Int64 // how many calls to the child are under way
 	answering atomic.Int64 // how many calls of the child are under way
@@ -71,12 +72,13 @@ func Attach(ctx context.Context, conn io.ReadWriteCloser, hooks Hooks) *Child {
 // Close kills the child. It does not wait for the process, only until nothing reads a snapshot any more.
 func (c *Child) Close() {
 	c.kill(context.Canceled)
+	defer c.end.Wait()
 	c.work.Wait()
-	c.end.Wait()
 }
 
 // watch asks for the pulse until the child ends, and kills a child that does not answer or stands still.
 func (c *Child) watch(progress func(repository.Progress)) {
+	defer c.kill(contain.ErrPanic) // the first cause counts, and each return has given one
 	w := watch{at: time.Now()}
 	for {
 		silent := time.AfterFunc(silence, func() { c.kill(repository.ErrHangs) })
@@ -92,9 +94,7 @@ func (c *Child) watch(progress func(repository.Progress)) {
 		if w.stands(time.Now(), p, c.asking.Load() == 0 || c.answering.Load() > 0) {
 			c.kill(repository.ErrHangs)
 		}
-		select {
-		case <-time.After(beat):
-		case <-c.life.Done():
+		if !await.Sleep(c.life, beat) {
 			return
 		}
 	}

@@ -11,12 +11,14 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/contain"
 )
 
 // Image is the backup of a volume, as repository.Image is.
@@ -103,6 +105,12 @@ func Copy(ctx context.Context, cfg Config) (_ Lost, err error) {
 func (c *copier) copyForAWhile(ctx context.Context, off int64) (int64, error) {
 	work, ctx := errgroup.WithContext(ctx)
 	work.SetLimit(underWay)
+	var bug atomic.Pointer[contain.Panic] // is passed on to the caller, as by a contain.Group
+	defer func() {
+		if p := bug.Load(); p != nil {
+			panic(p)
+		}
+	}()
 	began := time.Now()
 	for size := c.From.Size(); off < size; {
 		end := min(off/window*window+window, size)
@@ -114,7 +122,11 @@ func (c *copier) copyForAWhile(ctx context.Context, off int64) (int64, error) {
 			if ctx.Err() != nil {
 				return 0, cmp.Or(work.Wait(), context.Cause(ctx))
 			}
-			work.Go(func() error { return c.copyChunk(ctx, x) })
+			work.Go(func() error {
+				err := contain.ErrPanic // unless copyChunk returns
+				bug.CompareAndSwap(nil, contain.Catch(func() { err = c.copyChunk(ctx, x) }))
+				return err
+			})
 			c.Progress(x.Off)
 			if time.Since(began) >= c.Every {
 				return x.Off + x.Len, work.Wait()

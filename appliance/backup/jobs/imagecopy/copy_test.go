@@ -12,6 +12,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/contain"
 )
 
 // image has data in some ranges. Those in damaged cannot be read.
@@ -95,6 +96,20 @@ func config(from Image, to block.Device) *Config {
 	c := &Config{From: from, To: to, Pace: func(context.Context, int64) error { return nil }, Progress: func(int64) {}}
 	c.Commit = func(offset, zeros int64) error { c.Offset, c.Zeros = offset, zeros; return nil }
 	return c
+}
+
+// buggy is an image that panics when it is read.
+type buggy struct{ *image }
+
+func (buggy) ReadAt(context.Context, []byte, int64) error { panic("a bug") }
+
+// TestPanic: a panic while a chunk is copied goes on in the caller of Copy, and nothing is committed.
+func TestPanic(t *testing.T) {
+	from := buggy{newImage()}
+	c := config(from, newVolume(from.Size()))
+	if p := contain.Catch(func() { Copy(t.Context(), *c) }); p == nil || p.Value != "a bug" || c.Offset != 0 {
+		t.Error(p, c.Offset)
+	}
 }
 
 // TestCutShort: whichever request fails, a copy that goes on from the committed offset gives the whole image.

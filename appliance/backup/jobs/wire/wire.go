@@ -14,7 +14,6 @@ import (
 	"io"
 	"log/slog"
 	"net/rpc"
-	"sync"
 	"sync/atomic"
 
 	"github.com/pmsapp/pmsapp/internal/contain"
@@ -59,7 +58,7 @@ func (h Handlers) Contained(log *slog.Logger) Handlers {
 type End struct {
 	frames *frames
 	client *rpc.Client
-	work   sync.WaitGroup
+	work   contain.Group
 }
 
 // Open begins to answer the calls that arrive on conn. Closing conn must end its reads and writes that are under way.
@@ -70,7 +69,10 @@ func Open(conn io.ReadWriteCloser, h Handlers) *End {
 	if err := server.RegisterName("End", &service{e.frames.open, h}); err != nil {
 		panic(err) // service has no method that net/rpc accepts
 	}
-	e.work.Go(func() { server.ServeCodec(&serverCodec{frames: e.frames}) })
+	e.work.Go(func() {
+		defer e.Close()
+		server.ServeCodec(&serverCodec{frames: e.frames})
+	})
 	e.work.Go(e.frames.receive)
 	return e
 }

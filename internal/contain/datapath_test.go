@@ -1,0 +1,36 @@
+package contain
+
+import (
+	"log/slog"
+	"path/filepath"
+	"testing"
+)
+
+type device struct{}
+
+func (*device) submit(done func()) { done() }
+
+// TestDataPath: Catch lets a panic pass that has interrupted a method of the data path, and no other one. Here this
+// package plays the data path.
+func TestDataPath(t *testing.T) {
+	for _, pkg := range dataPath {
+		if files, _ := filepath.Glob("../../" + pkg + "/*.go"); len(files) == 0 {
+			t.Errorf("there is no package %s", pkg)
+		}
+	}
+	var d device
+	if p := Catch(func() { d.submit(buggy) }); !isOfBuggy(p) {
+		t.Error("a method of another package:", p)
+	}
+	defer func(was []string) { dataPath = was }(dataPath)
+	dataPath = []string{"internal/contain"}
+	if p := Catch(func() { d.submit(func() {}); buggy() }); !isOfBuggy(p) {
+		t.Error("after the method has returned:", p)
+	}
+	if err := Call(slog.New(slog.DiscardHandler), func() error {
+		t.Error("Catch has returned", Catch(func() { d.submit(buggy) }))
+		return nil
+	}); err != ErrPanic {
+		t.Error(err)
+	}
+}

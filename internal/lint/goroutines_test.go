@@ -1,0 +1,104 @@
+package lint
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// uncontained has all places in appliance that start a goroutine or a ticker by themselves, by the reason for that. A
+// place is a folder with all below it, a file, or one declaration in a file.
+var uncontained = map[string]string{
+	"it is the loop itself": `base/runner.go base/memcluster/node.go:Run`,
+	"it serves hosts, so a node in which it panics has to end": `hosts/shares/ hosts/targets/ mirrors.go
+		reservations.go lead.go`,
+	"it holds addresses that must move to another node if it stops": `hosts/vip/ hosts/homes/`,
+	"it carries or watches the traffic between nodes":               `network/detour/ network/resume/ network/routes/ links.go`,
+	"it opens and closes the pools, which hold the replicas":        `storage/pools/`,
+	"it starts the node and its servers, or ends them": `run.go serve.go ending.go group.go adminnode.go
+		nodes/drill.go:Drill`,
+	"it runs in a command, or before the machine is a node": `cli/ setup/ nodes/drill/ api/hung.go
+		storage/smart/examine.go:ask`,
+	"it runs in the child process for backups": `backup/repository/`,
+	"it only waits for a process, or ends it": `backup/jobs/process/process.go:Start
+		backup/jobs/child/child.go:watch`,
+	"its goroutines use package contain":              `admin/restores.go:restores backup/jobs/imagecopy/copy.go:copyForAWhile`,
+	"it is a ticker within a call, or within base.Go": `monitor/trace.go:watch monitor/notify/notifier.go:serve`,
+}
+
+// TestGoroutines: a panic in a goroutine ends the node, unless something contains it (appliance/base/DESIGN.md). So
+// each place that starts one by other means than package contain or base has to be in uncontained.
+func TestGoroutines(t *testing.T) {
+	isUsed := map[string]bool{}
+	for _, places := range uncontained {
+		for _, place := range strings.Fields(places) {
+			isUsed[place] = false
+		}
+	}
+	eachProductFile(t, func(name string, file *ast.File) {
+		name, isOfAppliance := strings.CutPrefix(name, "appliance/")
+		if !isOfAppliance {
+			return
+		}
+		for _, declaration := range starting(file) {
+			places := []string{name + ":" + declaration, name}
+			for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) {
+				places = append(places, dir+"/")
+			}
+			if i := slices.IndexFunc(places, func(p string) bool { _, is := isUsed[p]; return is }); i >= 0 {
+				isUsed[places[i]] = true
+			} else {
+				t.Errorf("appliance/%s starts a goroutine or a ticker: use base.Loop, base.Go, contain.Group, "+
+					"contain.Go or contain.Apart, or say in uncontained why not", places[0])
+			}
+		}
+	})
+	for place, is := range isUsed {
+		if !is {
+			t.Errorf("appliance/%s starts no goroutine: take it out of uncontained", place)
+		}
+	}
+}
+
+// starting returns the declarations of a file that have a go statement, a group of goroutines, a function on a timer,
+// or a ticker.
+func starting(file *ast.File) (names []string) {
+	starts := []string{"sync.WaitGroup", "errgroup.Group", "errgroup.WithContext", "time.AfterFunc", "time.NewTicker",
+		"time.Tick"}
+	for _, d := range file.Decls {
+		name := ""
+		for n := range ast.Preorder(d) {
+			switch n := n.(type) {
+			case *ast.FuncDecl:
+				name = n.Name.Name
+			case *ast.TypeSpec:
+				if _, inFunction := d.(*ast.FuncDecl); !inFunction {
+					name = n.Name.Name
+				}
+			case *ast.GoStmt:
+				names = append(names, name)
+			case *ast.SelectorExpr:
+				if from, ok := n.X.(*ast.Ident); ok && slices.Contains(starts, from.Name+"."+n.Sel.Name) {
+					names = append(names, name)
+				}
+			}
+		}
+	}
+	return slices.Compact(names)
+}
+
+func TestGoroutinesBite(t *testing.T) {
+	file, err := parser.ParseFile(token.NewFileSet(), "", `package p
+		type a struct{ work sync.WaitGroup }
+		func b() { go c(); go c() }
+		func c() { time.AfterFunc(1, b) }
+		func d() { for range time.Tick(1) {} }
+		func contained() { var work contain.Group; work.Go(b) }`, 0)
+	if got := starting(file); err != nil || !slices.Equal(got, []string{"a", "b", "c", "d"}) {
+		t.Error(got, err)
+	}
+}

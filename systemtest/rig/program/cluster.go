@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -17,6 +18,13 @@ import (
 // no Dir, it uses a temporary one. The test fails if a node has logged a panic. If the test fails, the end of each
 // node's log is printed.
 func Cluster(t testing.TB, cfg local.Config) *local.Cluster {
+	t.Helper()
+	return ClusterThatPanics(t, cfg, nil)
+}
+
+// ClusterThatPanics is Cluster for a program in which a test has planted a panic. What expected matches in a log does
+// not count as a panic. A node that crashes still fails the test.
+func ClusterThatPanics(t testing.TB, cfg local.Config, expected *regexp.Regexp) *local.Cluster {
 	t.Helper()
 	if cfg.Log = slog.New(slog.DiscardHandler); cfg.Binary == "" {
 		cfg.Binary = Build(t)
@@ -38,6 +46,9 @@ func Cluster(t testing.TB, cfg local.Config) *local.Cluster {
 			b, err := os.ReadFile(n.Log)
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				t.Error(err)
+			}
+			if expected != nil {
+				b = expected.ReplaceAll(b, nil)
 			}
 			if i := strings.Index(string(b), "panic"); i >= 0 {
 				t.Errorf("the log of %s: %s", n.Name, b[i:min(i+6000, len(b))])

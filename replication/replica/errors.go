@@ -40,6 +40,22 @@ func scarce(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM)
 }
 
+// isFull tells whether an error says that the pool had no space. A flush that fails for that reason has lost nothing of
+// other files.
+func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
+
+// errNoRoomBelow is what ENOSPC means if it comes from the device of a pool.
+var errNoRoomBelow = errors.New("the device takes no more data: it has died, or the thin storage below it is full")
+
+// ofDevice returns the error of a pool's device in a form that nobody takes for a full pool. The pool knows its own
+// free space, and writes only within the device's size (DESIGN.md, "What an error of a disk means").
+func ofDevice(err error) error {
+	if isFull(err) || errors.Is(err, syscall.EFBIG) {
+		return errNoRoomBelow
+	}
+	return err
+}
+
 // diskError translates an error of a disk into one of package peer.
 func diskError(what string, err error) error {
 	switch {
@@ -47,7 +63,7 @@ func diskError(what string, err error) error {
 		return nil
 	case errors.Is(err, peer.ErrNoReplica): // what a clone reads of its source is out of reach
 		return fmt.Errorf("%s: %w", what, err)
-	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+	case isFull(err):
 		return fmt.Errorf("%s: %w: %w", what, peer.ErrNoSpace, err)
 	case errors.Is(err, syscall.EFBIG): // the file system does not allow such a large file
 		return fmt.Errorf("%s: %w: %w", what, peer.ErrNoSpace, err)

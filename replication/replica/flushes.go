@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 
 	"github.com/pmsapp/pmsapp/replication/diskqueue"
 	"github.com/pmsapp/pmsapp/replication/poolfs"
@@ -77,10 +76,6 @@ func (f *flushes) end(number uint64, err error) <-chan struct{} {
 
 // besides tells whether a flush with the number last, or a lower one, is still under way. The caller holds mu.
 func (f *flushes) besides(last uint64) bool { return len(f.running) > 0 && f.running[0] <= last }
-
-// isFull tells whether an error says that there was no space. A flush that fails for that reason has lost nothing of
-// other files.
-func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
 // diskSet has the disks on which a file system or a device lies, in the order of their names. If the set is empty,
 // nothing is known about flushes of other files.

@@ -113,7 +113,7 @@ func (d *osDevice) ReadAt(b []byte, off int64, cached bool) error { return d.of(
 
 // WriteAt implements poolfs.Device.
 func (d *osDevice) WriteAt(b []byte, off int64, cached bool) error {
-	return d.of(cached).writeAt(b, off)
+	return ofDevice(d.of(cached).writeAt(b, off))
 }
 
 // Zero implements poolfs.Device. If the device can unmap, and promises that unmapped blocks read as zeros, they are
@@ -132,7 +132,7 @@ func (d *osDevice) Zero(off, n int64) error {
 			err = d.Drop(off, n)
 		}
 	}
-	return err
+	return ofDevice(err)
 }
 
 // Discard implements poolfs.Device.
@@ -144,7 +144,7 @@ func (d *osDevice) Discard(off, n int64) error {
 	return again(func() error {
 		if _, _, e := unix.Syscall(unix.SYS_IOCTL, d.cached.f.Fd(), unix.BLKDISCARD, uintptr(unsafe.Pointer(&r))); e !=
 			0 {
-			return e
+			return ofDevice(e)
 		}
 		return nil
 	})
@@ -159,10 +159,12 @@ func (d *osDevice) Drop(off, n int64) error {
 // first writes all changed pages of the cache, which takes as long as the write that waits for it. msync(2) writes only
 // those of a mapped range, and then has a block device flush all of its own cache as well.
 func (d *osDevice) Flush(cached bool) error {
-	if cached || d.page == nil {
-		return d.on.run(d.cached.flush)
-	}
-	return d.on.run(func() error { return again(func() error { return unix.Msync(d.page, unix.MS_SYNC) }) })
+	return d.on.run(func() error {
+		if cached || d.page == nil {
+			return ofDevice(d.cached.flush())
+		}
+		return ofDevice(again(func() error { return unix.Msync(d.page, unix.MS_SYNC) }))
+	})
 }
 
 // Size implements poolfs.Device.

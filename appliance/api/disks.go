@@ -10,6 +10,14 @@ type Disks struct {
 	Disks []NodeDisk `json:"disks"` // sorted by node and name; at most 256 of each node
 	// Silent has the nodes that did not answer. They are away, or have a release that does not know the question.
 	Silent []string `json:"silent"`
+	// Unwatched has the places below which their node finds no disk, so it cannot warn when that disk fails.
+	Unwatched []UnwatchedPlace `json:"unwatched,omitempty"`
+}
+
+// UnwatchedPlace is a pool, or the state directory of a node.
+type UnwatchedPlace struct {
+	Node string `json:"node"`
+	Pool string `json:"pool,omitempty"` // the path of the pool; empty: the state directory
 }
 
 // NodeDisk is a disk of a node. The figures of its health are absent if the disk does not tell them.
@@ -28,7 +36,7 @@ type NodeDisk struct {
 
 	Health   string    `json:"health"`           // DiskOK, DiskWorn, DiskFailing or DiskUnknown
 	Faults   []string  `json:"faults,omitempty"` // why it counts as failing
-	Note     string    `json:"note,omitempty"`   // why its health is not known, or not up to date
+	Note     string    `json:"note,omitempty"`   // why its health is not known or not up to date, or a lesser sign
 	Examined time.Time `json:"examined,omitzero"`
 	Wear     *int64    `json:"wear_percent,omitempty"` // how much of its rated life an SSD has used; may exceed 100
 	Celsius  *int64    `json:"celsius,omitempty"`

@@ -57,6 +57,13 @@ func listDisks(w io.Writer, all api.Disks) {
 	for _, note := range notes {
 		fmt.Fprintf(w, "%s: %s\n", strings.Join(noted[note], ", "), note)
 	}
+	for _, p := range all.Unwatched {
+		place := "the state directory"
+		if p.Pool != "" {
+			place = "pool " + say.Word(p.Pool)
+		}
+		fmt.Fprintf(w, "%s finds no disk below %s, so it cannot warn when that disk fails.\n", p.Node, place)
+	}
 	if len(all.Silent) > 0 {
 		fmt.Fprintf(w, "%s did not answer.\n", say.Names(all.Silent))
 	}

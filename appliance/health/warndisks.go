@@ -10,8 +10,8 @@ import (
 
 // This file has the rules for warnings about disks.
 
-// Disk is a disk below a node's pools or its state directory, whose health is known. Nodes send it to each other as
-// JSON, so its fields keep their names.
+// Disk is a disk below a node's pools or its state directory. Nodes send it to each other as JSON, so its fields keep
+// their names.
 type Disk struct {
 	Name          string   // the kernel's name
 	Model, Serial string   `json:",omitempty"`
@@ -19,6 +19,7 @@ type Disk struct {
 	Faults        []string `json:",omitempty"` // why it counts as failing; none: it does not
 	Wear          *int64   `json:",omitempty"` // in percent; nil: not known
 	Worn          bool     `json:",omitempty"` // it does not fail, but Wear is so high that it should be replaced
+	Unknown       bool     `json:",omitempty"` // it tells nothing of its health now
 }
 
 func (d Disk) label(n Node) warning.Disk {
@@ -62,6 +63,16 @@ func (f Facts) knowsNoDisks(name string) bool {
 	})
 }
 
+// isMute tells whether the disk that a warning is about is still there, but tells nothing. A disk that gets worse may do
+// so, and its node forgets its former answers at a boot. So the warning stays.
+func (f Facts) isMute(w warning.Warning) bool {
+	return slices.ContainsFunc(f.Nodes, func(n Node) bool {
+		return n.Name == w.Subject.Name && slices.ContainsFunc(cmp.Or(n.Machine, &Machine{}).Disks, func(d Disk) bool {
+			return d.Unknown && d.label(n).Key() == w.Part
+		})
+	})
+}
+
 func disksAiling(f Facts) (out []warning.Warning) {
 	for _, n := range f.Nodes {
 		for _, d := range cmp.Or(n.Machine, &Machine{}).Disks {
@@ -75,7 +86,7 @@ func disksAiling(f Facts) (out []warning.Warning) {
 		}
 	}
 	for _, w := range append(f.toldOf(warning.DiskFailing.Kind), f.toldOf(warning.DiskWorn.Kind)...) {
-		if f.knowsNoDisks(w.Subject.Name) {
+		if f.knowsNoDisks(w.Subject.Name) || f.isMute(w) {
 			out = append(out, w)
 		}
 	}

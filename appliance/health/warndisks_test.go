@@ -44,3 +44,23 @@ func TestWearTogether(t *testing.T) {
 		}
 	}
 }
+
+// TestOnlyGoodNewsEndsAWarning: the warning of a failing disk stays until that disk says that it is well, or is gone.
+func TestOnlyGoodNewsEndsAWarning(t *testing.T) {
+	for name, c := range map[string]struct {
+		now  []Disk
+		want int
+	}{
+		"it tells nothing":              {[]Disk{{Name: "sdb", Serial: "S1", Unknown: true}}, 1},
+		"the same, under another name":  {[]Disk{{Name: "sda"}, {Name: "sdc", Serial: "S1", Unknown: true}}, 1},
+		"it is well":                    {[]Disk{{Name: "sdb", Serial: "S1"}}, 0},
+		"a new disk has taken its name": {[]Disk{{Name: "sdb", Serial: "S2", Unknown: true}}, 0},
+	} {
+		s := newSite()
+		s.node(0).Machine = &Machine{Disks: []Disk{{Name: "sdb", Serial: "S1", Faults: []string{"it fails"}}}}
+		s.look()
+		if s.node(0).Machine.Disks = c.now; s.look()[warning.DiskFailing.Kind] != c.want {
+			t.Errorf("%s: there should be %d warnings", name, c.want)
+		}
+	}
+}

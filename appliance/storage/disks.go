@@ -1,6 +1,8 @@
 package storage
 
 import (
+	"slices"
+
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health"
 )
@@ -11,12 +13,13 @@ func (m *Manager) OwnDisks() []api.NodeDisk { return m.disks.Known() }
 // TellDisks adds to what this node says of its machine the disks that it needs, and the paths that it cannot use.
 func (m *Manager) TellDisks(out *health.Machine) {
 	for _, d := range m.OwnDisks() {
-		if d.Health != api.DiskUnknown && (d.State || len(d.Pools) > 0) {
+		if d.State || len(d.Pools) > 0 {
 			out.Disks = append(out.Disks, health.Disk{Name: d.Name, Model: d.Model, Serial: d.Serial, Pools: d.Pools,
-				Faults: d.Faults, Wear: d.Wear, Worn: d.Health == api.DiskWorn})
+				Faults: d.Faults, Wear: d.Wear, Worn: d.Health == api.DiskWorn, Unknown: d.Health == api.DiskUnknown})
 		}
 	}
-	out.DisksComing = len(out.Disks) == 0 && m.disks.IsNew()
+	isKnown := func(d health.Disk) bool { return !d.Unknown }
+	out.DisksComing = !slices.ContainsFunc(out.Disks, isKnown) && m.disks.IsNew()
 	for _, u := range m.cfg.Pools.Unused() {
 		out.Unused = append(out.Unused, health.UnusedPath(u))
 	}

@@ -28,8 +28,8 @@ type Disk struct {
 	Pools  []string `json:"pools,omitempty"` // the paths of the pools on it; none: it has only the state directory
 }
 
-// key stays the same when the disk gets another name.
-func (d Disk) key() string { return cmp.Or(d.Serial, d.Name) }
+// Key stays the same when the disk gets another name.
+func (d Disk) Key() string { return cmp.Or(d.Serial, d.Name) }
 
 // title names the disk so that people find it in the machine.
 func (d Disk) title() string {
@@ -62,7 +62,7 @@ type Failing struct {
 var DiskFailing = Of[Failing]{
 	Row: Row{Kind: "disk-failing", Level: Warn, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
 		{"A disk says that it fails, or has many errors.", "`pmsapp pool replace NODE OLD NEW`"}}},
-	part: Failing.key,
+	part: Failing.Key,
 	text: func(_ Subject, a Failing) string {
 		return fmt.Sprintf("%s is failing: %s; %s", a.title(), say.Listed(a.Faults, "and"), a.todo())
 	},
@@ -79,7 +79,7 @@ var DiskWorn = Of[Wear]{
 	Row: Row{Kind: "disk-worn", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
 		{"An SSD has used 90 % of its rated life.", "`pmsapp pool replace NODE OLD NEW`"}},
 		Worse: "The SSD has used all of its rated life."},
-	part:     Wear.key,
+	part:     Wear.Key,
 	severity: func(a Wear) int { return worseIf(a.Percent >= 100) },
 	text: func(_ Subject, a Wear) string {
 		return fmt.Sprintf("%s has used %d %% of its rated life; %s", a.title(), a.Percent, a.todo())
@@ -96,7 +96,7 @@ type WornPair struct {
 var DisksWear = Of[WornPair]{
 	Row: Row{Kind: "disks-wear-together", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
 		{"Two mirrored SSDs are equally worn, by 70 % or more.", "Replace one of them early."}}},
-	part: func(a WornPair) string { return a.First.key() + " " + a.Second.key() },
+	part: func(a WornPair) string { return a.First.Key() + " " + a.Second.Key() },
 	text: func(_ Subject, a WornPair) string {
 		return fmt.Sprintf("%s and %s mirror each other, and have used %d %% and %d %% of their rated lives, so they "+
 			"may fail together; replace one early: %s", a.First.title(), a.Second.title(), a.First.Percent,

@@ -1,5 +1,6 @@
 // Package blockdev finds out what a block device of this machine is made of, through partitions, LVM, multipath, RAID,
-// encryption and loop devices. It reads /sys, and never opens a device, so a LUN that hangs does not hold it up.
+// encryption, loop devices, btrfs and ZFS. It reads /sys, and never opens a device, so a LUN that hangs does not hold it
+// up.
 package blockdev
 
 import (
@@ -28,6 +29,14 @@ func Named(root, name string) Device {
 
 // Under returns the device that a path is or, for a directory or a file, the device of its file system.
 func Under(root, path string) Device {
+	if d := numbered(root, path); d.dir != "" || strings.HasPrefix(path, "/dev/") {
+		return d
+	}
+	return mountedFrom(root, resolved(root, path))
+}
+
+// numbered finds a device by the number that a path has.
+func numbered(root, path string) Device {
 	path = filepath.Join(root, path)
 	real, err := filepath.EvalSymlinks(path)
 	if err != nil {
@@ -87,9 +96,11 @@ func (d Device) lower() (all []Device) {
 	if file := d.say("loop/backing_file"); file != "" {
 		return []Device{Under(d.root, file)}
 	}
-	parts, _ := os.ReadDir(filepath.Join(d.dir, "slaves"))
-	for _, p := range parts {
-		all = append(all, at(d.root, filepath.Join(d.dir, "slaves", p.Name())))
+	for _, dir := range []string{"slaves", "devices"} { // a btrfs has the second one
+		parts, _ := os.ReadDir(filepath.Join(d.dir, dir))
+		for _, p := range parts {
+			all = append(all, at(d.root, filepath.Join(d.dir, dir, p.Name())))
+		}
 	}
 	return all
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -125,5 +126,28 @@ func (l *Lister) Disks(ctx context.Context) (api.Disks, error) {
 	}
 	slices.SortStableFunc(out.Disks, func(a, b api.NodeDisk) int { return cmp.Compare(a.Node, b.Node) })
 	slices.Sort(out.Silent)
+	out.Unwatched = unwatched(c.State(), out)
 	return out, nil
+}
+
+// unwatched returns the places of the nodes that have answered, below which none of their disks lies.
+func unwatched(st *catalog.State, known api.Disks) (all []api.UnwatchedPlace) {
+	watched := map[api.UnwatchedPlace]bool{}
+	for _, d := range known.Disks {
+		if d.State {
+			watched[api.UnwatchedPlace{Node: d.Node}] = true
+		}
+		for _, path := range d.Pools {
+			watched[api.UnwatchedPlace{Node: d.Node, Pool: path}] = true
+		}
+	}
+	for _, n := range st.NodesByName() {
+		for _, p := range append([]catalog.Pool{{}}, n.Pools...) {
+			place := api.UnwatchedPlace{Node: n.Name, Pool: p.Path}
+			if !watched[place] && !slices.Contains(known.Silent, n.Name) {
+				all = append(all, place)
+			}
+		}
+	}
+	return all
 }

@@ -124,3 +124,17 @@ func TestNothingWaits(t *testing.T) {
 		}
 	})
 }
+
+// TestUnwatched: a place below which no disk is known is named, unless its node has not answered at all.
+func TestUnwatched(t *testing.T) {
+	st := nodes{}.State()
+	for id, n := range st.Nodes {
+		n.Pools = []catalog.Pool{{Path: "/a"}, {Path: "/b"}}
+		st.Nodes[id] = n
+	}
+	got := unwatched(st, api.Disks{Silent: []string{"n3", "n4"}, Disks: []api.NodeDisk{
+		{Node: "n1", State: true, Pools: []string{"/a"}}, {Node: "n2", Pools: []string{"/a", "/b"}}}})
+	if want := []api.UnwatchedPlace{{Node: "n1", Pool: "/b"}, {Node: "n2"}}; !slices.Equal(got, want) {
+		t.Errorf("%v, want %v", got, want)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -34,11 +35,11 @@ func (c Config) survey() ([]api.NodeDisk, error) {
 	}
 	pools := map[blockdev.Device][]string{}
 	for _, path := range c.Pools() {
-		for _, d := range blockdev.Under(c.Root, path).Layers() {
+		for _, d := range blockdev.Needed(c.Root, path) {
 			pools[d] = append(pools[d], path)
 		}
 	}
-	home := blockdev.Under(c.Root, c.State()).Layers()
+	home := blockdev.Needed(c.Root, c.State())
 	all := make([]api.NodeDisk, 0, len(own))
 	for _, d := range own {
 		out := api.NodeDisk{Node: c.Name, Name: d.Name(), Path: d.Path(), Model: smart.Printable(d.Model()),
@@ -66,10 +67,11 @@ func use(d blockdev.Device, pools []string) (use, holds string) {
 
 // notes says what each outcome means for the figures of a disk.
 var notes = map[smart.Outcome]string{
-	"":           "it was not examined: install smartmontools, and run systemctl start pmsapp-disks",
-	smart.Asleep: "it sleeps, and is not woken",
-	smart.Silent: "it does not answer smartctl",
-	smart.Unable: "it tells nothing of its health: it may be virtual, or behind a RAID controller or USB",
+	"":            "it was not examined: install smartmontools, and run systemctl start pmsapp-disks",
+	smart.Asleep:  "it sleeps, and is not woken",
+	smart.Silent:  "it does not answer smartctl",
+	smart.Partial: "it has stopped telling a part of its health",
+	smart.Unable:  "it tells nothing of its health: it may be virtual, or behind a RAID controller or USB",
 }
 
 // judge adds to a disk what a report says of its health.
@@ -90,12 +92,13 @@ func judge(d *api.NodeDisk, report smart.Report, now time.Time) {
 		d.Health = api.DiskFailing
 	case r.Wear != nil && *r.Wear >= smart.Worn:
 		d.Health = api.DiskWorn
-	case r.Passed != nil:
-		d.Health = api.DiskOK
-	default:
+	case r.Passed == nil:
 		d.Note = cmp.Or(d.Note, notes[smart.Unable])
+	case report.Outcome == smart.Answered || report.Outcome == smart.Asleep: // otherwise the good news is old
+		d.Health = api.DiskOK
 	}
 	if now.Sub(report.Time) > oldAfter {
 		d.Note = cmp.Or(d.Note, "its figures are old: see systemctl status pmsapp-disks.timer")
 	}
+	d.Note = cmp.Or(d.Note, strings.Join(r.Remarks, "; "))
 }

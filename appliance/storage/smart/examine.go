@@ -27,6 +27,7 @@ const (
 	Answered Outcome = "answered"
 	Asleep   Outcome = "asleep"   // the disk was not woken
 	Silent   Outcome = "silent"   // smartctl has not ended in time
+	Partial  Outcome = "partial"  // its answer lacks its verdict, or something that was bad in the former answer
 	Unable   Outcome = "no-smart" // smartctl cannot ask it: it is virtual, or behind a RAID controller or USB
 )
 
@@ -34,7 +35,7 @@ const (
 type Report struct {
 	Disk    blockdev.Identity `json:"disk"`    // another disk may have the name by now
 	Outcome Outcome           `json:"outcome"` // of the last attempt
-	// Output is the last answer of smartctl, and Time is when that was. They stay while the disk sleeps or is silent.
+	// Output is the last answer of smartctl, and Time is when that was. Only the outcome Answered replaces them.
 	Output json.RawMessage `json:"output,omitempty"`
 	Time   time.Time       `json:"time,omitzero"`
 }
@@ -71,6 +72,10 @@ func (e Examiner) Examine(ctx context.Context, disks []blockdev.Device) ([]Outco
 			if r.Outcome, output, errs[i] = e.ask(ctx, d.Name()); errs[i] != nil {
 				return
 			}
+			now, _ := Parse(output) // What cannot be read tells nothing.
+			if former, _ := Parse(r.Output); r.Outcome == Answered && now.hides(former) {
+				r.Outcome = Partial
+			}
 			if r.Disk = d.Identity(); r.Outcome == Answered {
 				r.Output, r.Time = output, time.Now().UTC().Truncate(time.Second)
 			}
@@ -102,7 +107,7 @@ func (e Examiner) ask(ctx context.Context, name string) (Outcome, []byte, error)
 	defer lock.Close()
 	var output capped
 	cmd := exec.Command(e.Program, "--json", fmt.Sprint("--nocheck=standby,", exitAsleep), "--info", "--health",
-		"--attributes", "--log=error", "--log=devstat", "/dev/"+name)
+		"--attributes", "--log=error", "--log=selftest", "--log=devstat", "/dev/"+name)
 	cmd.Stdout, cmd.ExtraFiles = &output, []*os.File{file}
 	if err := cmd.Start(); err != nil {
 		return "", nil, err

@@ -12,6 +12,7 @@ import (
 
 // output has the parts of smartctl's JSON that are used. ATA, NVMe and SCSI disks each fill some of them.
 type output struct {
+	logs
 	Format      []int  `json:"json_format_version"`
 	Model       string `json:"model_name"`
 	SCSIModel   string `json:"scsi_model_name"`
@@ -46,9 +47,10 @@ type output struct {
 // attribute is a row of an ATA disk's table. Makers give the ids their own meanings, and smartctl knows these by the
 // disk's model. So an attribute counts only if its name is right, too.
 type attribute struct {
-	ID, Value number
-	Name      string
-	Raw       struct {
+	ID, Value  number
+	Name       string
+	WhenFailed string `json:"when_failed"` // "now" or "past" if it is or was below its threshold
+	Raw        struct {
 		Figures string `json:"string"`
 	}
 }
@@ -98,6 +100,9 @@ func Parse(b []byte) (Reading, error) {
 	r.Pending = cmp.Or(o.SCSIPending.Count.count(), o.raw(197, "Current_Pending_Sector"))
 	r.Uncorrected = cmp.Or(o.NVMe.Errors.count(), o.scsiUncorrected(),
 		o.raw(187, "Reported_Uncorrect", "Uncorrectable_Error_Cnt"))
+	r.Unreadable = o.raw(198, "Offline_Uncorrectable")
+	r.Below, _ = o.belowThreshold()
+	r.HasAttributes, r.SelfTested, r.Remarks = len(o.Attributes.Table) > 0, o.selfTested(), o.remarks()
 	return r, nil
 }
 
@@ -132,11 +137,14 @@ func (o output) raw(id int64, names ...string) *int64 {
 	return nil
 }
 
-// lifeLeft has the attributes whose value goes down from 100 as an SSD wears, the most trustworthy first.
-var lifeLeft = []struct {
+// named is an attribute with its name.
+type named struct {
 	id   int64
 	name string
-}{{202, "Percent_Lifetime_Remain"}, {231, "SSD_Life_Left"}, {245, "Percent_Life_Remaining"},
+}
+
+// lifeLeft has the attributes whose value goes down from 100 as an SSD wears, the most trustworthy first.
+var lifeLeft = []named{{202, "Percent_Lifetime_Remain"}, {231, "SSD_Life_Left"}, {245, "Percent_Life_Remaining"},
 	{177, "Wear_Leveling_Count"}, {233, "Media_Wearout_Indicator"}}
 
 // ataWear prefers the standard's "Percentage Used Endurance Indicator" (ACS-3, page 7 of the device statistics).

@@ -1,9 +1,12 @@
 // Package smart knows what disks say of their own health. Asking them needs root, which the daemon does not have. So
 // a service of its own runs smartctl now and then, and leaves its answers in files (examine.go). The daemon reads these
-// files, and judges them (parse.go, and this file). docs/adr/disk-health.md says why.
+// files, and judges them (parse.go, signs.go, and this file). docs/adr/disk-health.md says why.
 package smart
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // Reading is what a disk has said of itself. A nil field is one that the disk does not tell.
 type Reading struct {
@@ -15,6 +18,12 @@ type Reading struct {
 	Replaced      *int64 // how many bad sectors it has replaced by spare ones
 	Pending       *int64 // how many sectors it cannot read at present
 	Uncorrected   *int64 // how many reads and writes it could not correct in its whole life
+	Unreadable    *int64 // how many sectors its own scan could not read; those that are pending may be among them
+	SelfTested    *bool  // whether its last self-test has passed
+
+	HasAttributes bool
+	Below         []string // the names of the attributes that are below their thresholds
+	Remarks       []string // sentences about lesser signs
 }
 
 // A disk counts as failing from these numbers on. The counters never go down, and many disks work for years with a few
@@ -32,12 +41,19 @@ func (r Reading) Faults() (all []string) {
 	if r.Passed != nil && !*r.Passed {
 		all = append(all, "its own test says that it fails")
 	}
+	if r.SelfTested != nil && !*r.SelfTested {
+		all = append(all, "a self-test has failed, and no later one has shown it to be well")
+	}
+	if len(r.Below) > 0 {
+		all = append(all, fmt.Sprintf("its attribute %s is below its threshold", r.Below[0]))
+	}
 	for _, c := range []struct {
 		count *int64
 		from  int64
 		text  string
 	}{
 		{r.Pending, 1, "it cannot read %d of its sectors"},
+		{r.scanned(), manyUncorrected, "its own scan could not read %d sectors"},
 		{r.Replaced, manyReplaced, "it has replaced %d bad sectors"},
 		{r.Uncorrected, manyUncorrected, "it could not correct %d errors"},
 	} {
@@ -50,7 +66,7 @@ func (r Reading) Faults() (all []string) {
 
 // Errors returns how many bad sectors and uncorrected errors the disk has counted, or nil if it counts none of them.
 func (r Reading) Errors() (sum *int64) {
-	for _, n := range []*int64{r.Replaced, r.Pending, r.Uncorrected} {
+	for _, n := range []*int64{r.Replaced, r.Pending, r.scanned(), r.Uncorrected} {
 		if n != nil {
 			if sum == nil {
 				sum = new(int64)
@@ -59,4 +75,31 @@ func (r Reading) Errors() (sum *int64) {
 		}
 	}
 	return sum
+}
+
+// scanned returns how many sectors the disk's own scan could not read, beyond those that are pending.
+func (r Reading) scanned() *int64 {
+	if r.Unreadable == nil || r.Pending == nil {
+		return r.Unreadable
+	}
+	return new(max(*r.Unreadable-*r.Pending, 0))
+}
+
+// hides tells whether the disk only seems better than before, because it has stopped telling something. That is no good
+// news, so the former reading stays.
+func (r Reading) hides(former Reading) bool {
+	if len(r.Faults()) > 0 {
+		return false
+	}
+	// The former figures stand in for those that are missing now.
+	whole := r
+	whole.Passed, whole.SelfTested = cmp.Or(r.Passed, former.Passed), cmp.Or(r.SelfTested, former.SelfTested)
+	whole.Replaced, whole.Pending = cmp.Or(r.Replaced, former.Replaced), cmp.Or(r.Pending, former.Pending)
+	whole.Uncorrected, whole.Unreadable = cmp.Or(r.Uncorrected, former.Uncorrected),
+		cmp.Or(r.Unreadable, former.Unreadable)
+	if !r.HasAttributes {
+		whole.Below = former.Below
+	}
+	wasWorn := former.Wear != nil && *former.Wear >= Worn
+	return len(whole.Faults()) > 0 || r.Wear == nil && wasWorn || r.Passed == nil && former.Passed != nil
 }

@@ -128,7 +128,8 @@ func TestExamine(t *testing.T) {
 	write("sdb", "echo {}; exit 3")
 	write("sdc", "echo {}; exit 2")
 	write("sdd", "echo no JSON")
-	examine(disks, "[answered asleep no-smart no-smart]")
+	write("sda", `echo '{"json_format_version":[1,0],"model_name":"only its name"}'; exit 4`)
+	examine(disks, "[partial asleep no-smart no-smart]")
 	for _, d := range disks {
 		r, ok := Load(e.Dir, d)
 		if reading, err := Parse(r.Output); !ok || err != nil || reading.Serial != "Z1" || r.Time.IsZero() {

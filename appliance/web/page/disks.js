@@ -40,11 +40,15 @@ const use = d => [d.use === 'data' ? 'has data' : d.use, hint(d.use === 'free' ?
  */
 const figure = (n, unit) => n === undefined ? '' : `${n}${unit}`
 
+/** @typedef {{disks: Disk[], silent: string[], unwatched?: {node: string, pool?: string}[]}} Disks */
+
 /** disks is the section with the disks of all nodes. */
-export const disks = () => part('Disks', want('/v1/disks'), (/** @type {{disks: Disk[], silent: string[]}} */ all) => [
+export const disks = () => part('Disks', want('/v1/disks'), (/** @type {Disks} */ all) => [
   table('Disks', ['Disk', 'Model', 'Size', 'Use', 'Health', 'Wear', 'Temperature', 'Errors'], all.disks.map(d => ({
     key: `${d.node} ${d.name}`,
     cells: [[d.node, hint(d.name)], d.model || d.serial ? [d.model ?? '', hint(d.serial)] : '', bytes(d.size), use(d), health(d),
       figure(d.wear_percent, '\u00a0%'), figure(d.celsius, '\u00a0°C'), figure(d.errors, '')],
   })), 'No node sees a disk.'),
+  ...(all.unwatched ?? []).map(p => h('p', { class: 'hint' },
+    `${p.node} finds no disk below ${p.pool ? `pool ${p.pool}` : 'the state directory'}, so it cannot warn when that disk fails.`)),
   all.silent.length ? h('p', { class: 'hint' }, `The disks of ${and(all.silent)} are not known at present.`) : ''])

@@ -1,0 +1,97 @@
+package blockdev
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// This file finds the devices of btrfs and ZFS, whose files have the number of no device.
+
+// mountOf returns the source and the type of the file system that has a path.
+func mountOf(root, path string) (source, kind string) {
+	mounts, _ := os.ReadFile(filepath.Join(root, "proc/self/mounts"))
+	at := ""
+	for line := range strings.Lines(string(mounts)) {
+		f := strings.Fields(strings.TrimSpace(line))
+		if len(f) < 3 {
+			continue
+		}
+		dir := strings.TrimSuffix(strings.ReplaceAll(f[1], `\040`, " "), "/") + "/"
+		if strings.HasPrefix(path+"/", dir) && len(dir) >= len(at) {
+			source, kind, at = strings.ReplaceAll(f[0], `\040`, " "), f[2], dir
+		}
+	}
+	return source, kind
+}
+
+// mountedFrom returns what the file system of a path was mounted from. A btrfs is one device that is made of all its
+// members, as a RAID is.
+func mountedFrom(root, path string) Device {
+	source, kind := mountOf(root, path)
+	if !strings.HasPrefix(source, "/dev/") {
+		return Device{}
+	}
+	d := numbered(root, source)
+	if kind == "btrfs" && d.dir != "" {
+		if member, _ := filepath.Glob(filepath.Join(root, "sys/fs/btrfs/*/devices", d.Name())); len(member) == 1 {
+			return at(root, filepath.Dir(filepath.Dir(member[0])))
+		}
+	}
+	return d
+}
+
+// Needed returns all devices that a path needs: the Layers below it, and those of the ZFS pools among them.
+//
+// The kernel does not tell what a ZFS pool is made of. So these are the partitions and disks on which udev has found
+// the pool's name. That includes caches and spares, and it is why Layers leaves them out.
+func Needed(root, path string) []Device {
+	all := Under(root, path).Layers()
+	var pools []string
+	if source, kind := mountOf(root, resolved(root, path)); kind == "zfs" && all == nil {
+		pool, _, _ := strings.Cut(source, "/")
+		pools = append(pools, pool)
+	}
+	for _, d := range all {
+		if d.isCalled("zd") {
+			pools = append(pools, d.zfsPool())
+		}
+	}
+	if pools == nil {
+		return all
+	}
+	names, _ := os.ReadDir(filepath.Join(root, "sys/class/block"))
+	for _, n := range names {
+		d := Named(root, n.Name())
+		if u := d.udev(); u["ID_FS_TYPE"] == "zfs_member" && slices.Contains(pools, u["ID_FS_LABEL"]) {
+			for _, l := range d.Layers() {
+				if !slices.Contains(all, l) {
+					all = append(all, l)
+				}
+			}
+		}
+	}
+	return all
+}
+
+// zfsPool returns the pool of a zvol, which udev links as /dev/zvol/POOL/NAME.
+func (d Device) zfsPool() string {
+	b, _ := os.ReadFile(filepath.Join(d.root, "run/udev/data/b"+d.say("dev")))
+	for line := range strings.Lines(string(b)) {
+		if link, ok := strings.CutPrefix(line, "S:zvol/"); ok {
+			pool, _, _ := strings.Cut(link, "/")
+			return pool
+		}
+	}
+	return ""
+}
+
+// resolved returns a path without symbolic links, or as it is if it does not exist.
+func resolved(root, path string) string {
+	real, err := filepath.EvalSymlinks(filepath.Join(root, path))
+	if err != nil {
+		return path
+	}
+	return filepath.Join("/", strings.TrimPrefix(real, root))
+}

@@ -100,6 +100,9 @@ func statesOf(r controller.Status) map[ids.Volume]controller.VolumeStatus {
 	return states
 }
 
+// versionOfFirstRelease is the newest version of the catalog that release 0.1.0 knows.
+const versionOfFirstRelease = 3
+
 // gatherNodes returns the nodes of the catalog with their answers. After a start, until a leader has told this node the
 // catalog, it returns the nodes as this node last knew them.
 func (b *Backend) gatherNodes(st *catalog.State, r controller.Status, voters map[ids.Node]bool,
@@ -134,6 +137,7 @@ func (b *Backend) gatherNodes(st *catalog.State, r controller.Status, voters map
 	for _, c := range st.NodesByName() {
 		n := node(c)
 		n.Draining, n.NFS, n.Release, n.Pools = c.Draining, c.NFS, c.Release, gatherPools(c, said.pools)
+		n.Mute = c.Version <= versionOfFirstRelease
 		for i := range n.Pools {
 			p := &n.Pools[i]
 			p.Promised, p.Trash, p.Strays = promised[p.ID].All, promised[p.ID].Trash, notListed(strays, c.ID, p.ID)

@@ -30,11 +30,15 @@ var readinessStates = []struct {
 }{
 	// The columns are: maintenance; transfer to node2, and to any node; drill, and its hand-over; beside; wait; check.
 	{"all is well", ". .. .. . . .", "", func(*facts) {}},
-	{"node2 is dead", "R .. RR R R R", "node2", func(f *facts) { dies(&f.Nodes[1]) }},
+	{"node2 is dead", "R R. RR R R R", "node2", func(f *facts) { dies(&f.Nodes[1]) }},
 	{"the witness is dead", "R .. RR R R R", "witness", func(f *facts) { dies(&f.Nodes[2]) }},
 	{"the witness is suspect", "R .. RR R R R", "witness", func(f *facts) { f.Nodes[2].State = health.Suspect }},
 	{"the witness is silent", "R .. RR R R R", "witness", func(f *facts) { f.Nodes[2].Machine = nil }},
-	{"node2's address is not known", "R .. RR R R R", "node2", func(f *facts) { f.Nodes[1].Virtual = nil }},
+	{"node2's address is not known", "R R. RR R R R", "node2", func(f *facts) { f.Nodes[1].Virtual = nil }},
+	{"the others have the first release", ". .. .. . . .", "", func(f *facts) {
+		f.Nodes[1].Mute, f.Nodes[1].Machine, f.Nodes[1].Virtual = true, nil, nil
+		f.Nodes[2].Mute, f.Nodes[2].Machine = true, nil
+	}},
 	{"node2 has a fault", "R .. RR R R R", "node2", func(f *facts) { f.Nodes[1].Machine.Full = true }},
 	{"node1 has a fault", ". .. RR R R R", "cannot count on node node1: its state directory",
 		func(f *facts) { f.Nodes[0].Machine.Gone = true }},

@@ -44,12 +44,16 @@ type Node struct {
 	// Machine and Virtual are the node's answers. They are nil if it has not answered, or was not asked.
 	Machine *Machine
 	Virtual *VirtualView
+	// Mute says that the node's release, 0.1.0, does not know these two questions. Only its State tells how it is.
+	Mute bool
 }
 
-// Answers tells whether the node has answered all that the leader has asked it.
+// Answers tells whether the node has answered all that the leader has asked it, as far as its release can.
 func (n Node) Answers() bool {
-	return n.State == Alive && n.Machine != nil && (n.Role == Witness || n.Virtual != nil)
+	return n.State == Alive && (n.Mute || n.Machine != nil && (n.Role == Witness || n.Virtual != nil))
 }
+
+func (n Node) givesWay() bool { return n.Machine != nil && n.Machine.GivesWay }
 
 // Fault says why the cluster cannot count on the node although it is alive. It is empty if it can.
 func (n Node) Fault() string {

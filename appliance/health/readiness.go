@@ -55,6 +55,7 @@ const (
 	VolumeHolds     ObstacleKind = "volume-holds"     // a volume is served, but its I/O waits
 	OnlyCopy        ObstacleKind = "only-copy"        // the node has the only good replica of some volumes
 	AddressLost     ObstacleKind = "address-lost"     // hosts would not find their storage at a successor
+	AddressUnknown  ObstacleKind = "address-unknown"  // a successor has not said whether hosts would find it
 	LongWork        ObstacleKind = "long-work"        // a task is under way, or the tasks are not known
 )
 
@@ -87,6 +88,7 @@ var weights = map[ObstacleKind][purposes]weight{
 	VolumeHolds:     {ignore, ignore, ignore, ignore, ignore, ignore, refuse},
 	OnlyCopy:        {refuse, warn, refuse, ignore, ignore, ignore, ignore},
 	AddressLost:     {refuse, warn, refuse, refuse, warn, refuse, refuse},
+	AddressUnknown:  {ignore, ignore, ignore, ignore, ignore, refuse, ignore},
 	LongWork:        {ignore, ignore, ignore, ignore, ignore, ignore, refuse},
 }
 

@@ -66,22 +66,29 @@ func (f Facts) successors(chosen bool) []Node {
 
 // succession finds what goes wrong when one of some nodes is to follow the leader.
 func (f Facts) succession(leader Node, successors []Node) (all []Obstacle) {
-	canLead := func(n Node) bool { return n.Answers() && n.Votes && !n.Faulty() && !n.Machine.GivesWay }
+	canLead := func(n Node) bool { return n.Answers() && n.Votes && !n.Faulty() && !n.givesWay() }
 	if !slices.ContainsFunc(successors, canLead) {
 		o := Obstacle{Kind: NoSuccessor, Node: leader.Name, Text: "no other storage node could take over",
 			Todo: "pmsapp status tells how the nodes are"}
 		for _, n := range successors {
-			if n.Answers() && n.Machine.GivesWay {
+			if n.Answers() && n.givesWay() {
 				o.Text += fmt.Sprintf(", and %s gives way because of a fault in its network", n.Name)
 			}
 		}
 		all = append(all, o)
 	}
 	for _, next := range successors {
-		if why := misfit(leader, next, len(f.State.Shares) > 0); why != "" && next.State == Alive {
+		if why := misfit(leader, next, len(f.State.Shares) > 0); why != "" &&
+			(next.State == Alive || next.Virtual != nil) {
 			all = append(all, Obstacle{Kind: AddressLost, Node: leader.Name, Cause: why,
 				Text: fmt.Sprintf("hosts would lose their storage if %s led: %s", next.Name, why),
 				Todo: "mend that in pmsapp.toml, and restart the node that was changed"})
+		}
+		if leader.Virtual != nil && leader.Virtual.Portal != "" && next.Role == Storage && next.Virtual == nil &&
+			!next.Mute {
+			all = append(all, Obstacle{Kind: AddressUnknown, Node: next.Name,
+				Text: next.Name + " does not answer, so it is not known whether hosts would find their storage there",
+				Todo: "pmsapp status tells how it is"})
 		}
 	}
 	return all

@@ -63,8 +63,8 @@ func (f Facts) knowsNoDisks(name string) bool {
 	})
 }
 
-// isMute tells whether the disk that a warning is about is still there, but tells nothing. A disk that gets worse may do
-// so, and its node forgets its former answers at a boot. So the warning stays.
+// isMute tells whether the disk that a warning is about is still there, but tells nothing. A disk that gets worse may
+// do so, and its node forgets its former answers at a boot. So the warning stays.
 func (f Facts) isMute(w warning.Warning) bool {
 	return slices.ContainsFunc(f.Nodes, func(n Node) bool {
 		return n.Name == w.Subject.Name && slices.ContainsFunc(cmp.Or(n.Machine, &Machine{}).Disks, func(d Disk) bool {

@@ -3,9 +3,11 @@ package nodes
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
@@ -22,7 +24,10 @@ func (m *Manager) Transfer(ctx context.Context, _ string, t api.Transfer) error 
 			m.cfg.KeepChosen(ctx)
 			return nil
 		}
-		if why := health.Readiness(m.cfg.FreshFacts(ctx), n.ID, health.Lead).Refusals; len(why) > 0 {
+		switch why := m.whyNotLead(ctx, n.ID); {
+		case len(why) > 0 && why[0].Kind == health.AddressUnknown:
+			return m.cannotLead(t.To)
+		case len(why) > 0:
 			return refusedTransfer(why[0])
 		}
 		to = n.ID
@@ -33,12 +38,31 @@ func (m *Manager) Transfer(ctx context.Context, _ string, t api.Transfer) error 
 		return err
 	}
 	if t.To != "" {
-		return api.Errorf(api.ErrConflict, "pmsapp status tells how it is; without a name the leadership goes to the "+
-			"node that serves most", "%s cannot lead now, so %s goes on: it does not answer, or has just started",
-			t.To, m.cfg.Name)
+		return m.cannotLead(t.To)
 	}
 	return api.Errorf(api.ErrConflict, "start another storage node; pmsapp status shows them",
 		"no other storage node could lead now, so %s goes on", m.cfg.Name)
+}
+
+// answerWait is how long a transfer waits until the named node says which virtual address it has.
+const answerWait = 3 * time.Second
+
+// whyNotLead returns the refusals of a transfer to a node. A node that is busy, or has just started, gets some time.
+func (m *Manager) whyNotLead(ctx context.Context, to ids.Node) []health.Obstacle {
+	for began := time.Now(); ; {
+		f := m.cfg.FreshFacts(ctx)
+		why := health.Readiness(f, to, health.Lead).Refusals
+		if n, _ := f.Node(to); len(why) == 0 || why[0].Kind != health.AddressUnknown || n.State == health.Dead ||
+			time.Since(began) >= answerWait || !await.Sleep(ctx, answerWait/20) {
+			return why
+		}
+	}
+}
+
+func (m *Manager) cannotLead(name string) error {
+	return api.Errorf(api.ErrConflict, "pmsapp status tells how it is; without a name the leadership goes to the "+
+		"node that serves most", "%s cannot lead now, so %s goes on: it does not answer, or has just started",
+		name, m.cfg.Name)
 }
 
 // refusedTransfer returns the error for a hand-over to a node that an admin has named.

@@ -12,7 +12,7 @@ import (
 var askers = map[string][][]string{
 	"node maintenance": {{"nodes/maintenance", "BeginMaintenance", "health.Readiness"},
 		{"nodes/maintenance", "Show", "stopWaits", "health.Readiness"}, {"cli", "end", "readiness"}},
-	"leader transfer": {{"nodes", "Transfer", "health.Readiness"}, {"cli", "consent", "readiness"}},
+	"leader transfer": {{"nodes", "Transfer", "whyNotLead", "health.Readiness"}, {"cli", "consent", "readiness"}},
 	"drill":           {{"nodes", "Drill", "PlanDrill", "planDrill", "drillRefusals", "health.Readiness"}},
 	"leader beside": {{"hosts/beside", "Beside", "whereToLead", "health.Readiness"},
 		{"hosts/beside", "lookAtHosts", "whereToLead"}},

@@ -215,6 +215,9 @@ func TestUpgrade(t *testing.T) {
 	script(t, now, c, "")
 	run(0, now)
 	files.kept(t, c)
+	if out, err := command(t, now, c, "", "cluster", "wait"); err != nil { // the package waits so before a restart
+		t.Errorf("under a new leader the witness of the old release is not counted: %v: %s", err, out)
+	}
 	b.isRefused(t, now)
 	run(0, old) // go back to the old program
 	files.kept(t, c)

@@ -97,7 +97,7 @@ func isWholeElsewhere(x catalog.Snapshot, v catalog.Volume, n ids.Node) bool {
 
 // hasRestarted tells whether a node runs as another process than when its maintenance began.
 func hasRestarted(f health.Facts, n health.Node) bool {
-	return n.Answers() && !n.Machine.Started.Equal(f.State.Window.Started)
+	return n.Answers() && n.Machine != nil && !n.Machine.Started.Equal(f.State.Window.Started)
 }
 
 // wholeWaits returns the first thing that a node lacks after its restart, or "".

@@ -32,10 +32,6 @@ func (w emptied) goesOn(finishes bool) string {
 		"pmsapp %s --cancel lets those stay that are still there", from, cancel)
 }
 
-// leaderFinishes tells whether the leader is to take the remaining steps if the command ends early. A script gets that
-// only by --detach: those for earlier releases rely on it that nothing is removed after their command has ended.
-func (e *env) leaderFinishes(detach, noWait bool) bool { return detach || !noWait && e.asker() != nil }
-
 // finishing makes a call that asks the leader to finish, if finish is set. An older leader is asked again without that.
 func finishing(finish bool, call func(finish bool) (api.Emptying, error)) (api.Emptying, error) {
 	out, err := call(finish)

@@ -10,7 +10,8 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
-// TestWhoFinishes: the leader is asked to finish a removal for a person, and for a script only if that says --detach.
+// TestWhoFinishes: the leader is asked to finish a removal that the command would have finished itself, with or
+// without a terminal. With --no-wait it is not, because that has never removed anything later.
 func TestWhoFinishes(t *testing.T) {
 	asked := make(chan bool, 1)
 	flags, _ := serveAPI(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -28,7 +29,7 @@ func TestWhoFinishes(t *testing.T) {
 			flag string
 			want bool
 		}{
-			{script, "", false}, {script, "--no-wait", false}, {script, "--detach", true},
+			{script, "", true}, {script, "--no-wait", false}, {script, "--detach", true},
 			{person, "", true}, {person, "--no-wait", false}, {person, "--detach", true},
 		} {
 			if status := Run(t.Context(), append(strings.Fields(command+" "+c.flag), flags...), c.by); status != done {

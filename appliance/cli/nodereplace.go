@@ -21,7 +21,7 @@ func (cmd nodeReplaceCmd) Run(e *env) error {
 	if cmd.Keep && cmd.Detach {
 		return usageError{error: errors.New("--detach has the leader remove the node; use --no-wait with --keep")}
 	}
-	what, finish := emptied{node: cmd.Old}, e.leaderFinishes(cmd.Detach, cmd.NoWait || cmd.Keep)
+	what, finish := emptied{node: cmd.Old}, cmd.Detach || !cmd.NoWait && !cmd.Keep
 	return e.call(func(c *api.Client) error {
 		out, err := e.replace(c, what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
 			out, err := finishing(finish, func(finish bool) (api.Emptying, error) {

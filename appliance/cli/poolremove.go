@@ -21,7 +21,7 @@ func (cmd poolRemoveCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		what, begun := emptied{cmd.Node, cmd.Path}, false
 		out, err := e.empty(c, what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
-			out, err := finishing(e.leaderFinishes(cmd.Detach, cmd.NoWait), func(finish bool) (api.Emptying, error) {
+			out, err := finishing(cmd.Detach || !cmd.NoWait, func(finish bool) (api.Emptying, error) {
 				return c.RemovePool(e.ctx, cmd.Node, api.RemovePool{Pool: cmd.Path, Yes: cmd.Yes, Finish: finish})
 			})
 			if begun && errors.Is(err, api.ErrNotFound) { // an earlier call removed it; its answer was lost

@@ -27,7 +27,7 @@ func (cmd poolReplaceCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		what := emptied{cmd.Node, cmd.Old}
 		out, err := e.replace(c, what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
-			return finishing(e.leaderFinishes(cmd.Detach, cmd.NoWait), func(finish bool) (api.Emptying, error) {
+			return finishing(cmd.Detach || !cmd.NoWait, func(finish bool) (api.Emptying, error) {
 				w.Finish = finish
 				return c.ReplacePool(e.ctx, cmd.Node, w)
 			})

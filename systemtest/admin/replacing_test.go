@@ -4,12 +4,14 @@ import (
 	"encoding/json"
 	"errors"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
@@ -100,8 +102,8 @@ func TestReplacing(t *testing.T) {
 
 	// The client is killed after its first call, and then another node leads.
 	ok("resync", "pause")
-	client := atTerminal(t, bin, "pool", "replace", "node1", c.Nodes[0].Config.Pools[0], third, "--config", file,
-		"--token-file", c.TokenFile())
+	client := child.Start(t, exec.Command(bin, "pool", "replace", "node1", c.Nodes[0].Config.Pools[0], third,
+		"--config", file, "--token-file", c.TokenFile()))
 	wait(t, c, "the replacement to be a task", func(api.Status) bool {
 		return strings.Contains(ok("task", "list"), "replacement of pool")
 	})

@@ -186,12 +186,12 @@ func TestFire(t *testing.T) {
 	s.must(s.Start(0))
 	s.until("the node to be back", func(api.Status) bool { return true })
 	done := ask[api.SiteRestore](s, commands[1])
-	if len(done.Steps) != 18 || slices.ContainsFunc(done.Steps, func(x api.SiteStep) bool {
+	if len(done.Steps) != 17 || slices.ContainsFunc(done.Steps, func(x api.SiteStep) bool {
 		return (x.State == api.StepDone) == (x.Name == "node beside the host pve1") // there is no node2
 	}) {
 		t.Errorf("%+v", done.Steps)
 	}
-	s.says(strings.Join(done.Notes, "\n"), "pmsapp host set pve1 --beside node2", "pmsapp encryption traffic on")
+	s.says(strings.Join(done.Notes, "\n"), "pmsapp host set pve1 --beside node2", "pmsapp encryption traffic off")
 	if v := ask[api.Volume](s, "volume show vm1"); v.Use != api.UseShared || !v.WithLeader {
 		t.Errorf("%+v", v)
 	}

@@ -49,6 +49,7 @@ func fullSite(t *testing.T) place {
 	}
 	p.set("web", "server", "leader")
 	p.Do(catalog.SetResync{Resync: catalog.Resync{Paused: true, Limit: p.State().Resync.Limit}},
+		catalog.SetTraffic{Encrypt: false}, catalog.SetRules{AdminsPurge: new(false)},
 		catalog.SetPoolClass{Pool: node.Pools[0].ID, Class: "fast"},
 		catalog.AddHomes{Homes: []catalog.Home{{Address: netip.MustParseAddr("192.0.2.51"), Node: node.ID}}},
 		catalog.PutUser{User: catalog.User{Name: "anna", Role: "operator", Password: "SECRET"}},
@@ -141,7 +142,7 @@ func TestRoundTrip(t *testing.T) {
 	if strings.Count(all, "Not restored") != leftOut || strings.Contains(all, "SECRET") {
 		t.Errorf("%d settings are left out:\n%s", leftOut, all)
 	}
-	says(t, out.Notes, "not encrypted", "pmsapp encryption traffic on")
+	says(t, out.Notes, "are purged early", "pmsapp cluster space --trash keeps")
 	for _, s := range out.Steps {
 		if s.State != api.StepDone {
 			t.Errorf("%+v", s)
@@ -225,7 +226,7 @@ func TestAdminsSettingsStay(t *testing.T) {
 func TestOwnRun(t *testing.T) {
 	p := fullSite(t)
 	r := runOf(t, Of(p.State()))
-	p.set("", "encryption", "on")
+	p.set("", "trash", api.TrashKeeps)
 	p.set("pve1", "beside", "auto")
 	p.set("vm1", "server", "auto")
 	before := p.State()
@@ -233,7 +234,7 @@ func TestOwnRun(t *testing.T) {
 	if err != nil || p.State() != before || len(out.Notes) != 3 {
 		t.Errorf("%v: %q", err, out.Notes)
 	}
-	says(t, out.Notes, changedSince, "pmsapp encryption traffic off")
+	says(t, out.Notes, changedSince, "pmsapp cluster space --trash gives-way")
 }
 
 // TestSmallerCluster: what needs a node that the cluster lacks is named, also in a dry run, and nothing fails.

@@ -55,8 +55,7 @@ func limitRows() []Row {
 	}}
 }
 
-// switchRows returns the settings that are on or off. The encryption is the last one, because the leader takes over
-// anew when it changes.
+// switchRows returns the settings that are on or off.
 func switchRows() []Row {
 	return []Row{{
 		Name: "resync_paused", Title: "the pause of resyncs and scrubs", Scope: OfCluster, Fields: "Resync.Paused",
@@ -82,20 +81,16 @@ func switchRows() []Row {
 		Restore: ByCommand, Caution: "deleted volumes are purged early when a pool needs their space",
 	}, {
 		Name: "delete_for_good", Title: "the right to purge", Scope: OfCluster, Fields: "Rules.AdminsPurge",
-		Default: api.ByAdmins, Example: api.ByOperators,
-		Read: func(o Owner) string { return either(o.State.Rules.AdminsPurge, api.ByAdmins, api.ByOperators) },
-		Command: choice(api.ByAdmins, api.ByOperators, func(on bool) catalog.Body {
-			return catalog.SetRules{AdminsPurge: &on}
-		}),
+		Default: api.ByAdmins,
+		Read:    func(o Owner) string { return either(o.State.Rules.AdminsPurge, api.ByAdmins, api.ByOperators) },
 		Line:    option("user rules", "delete-for-good"),
-		Restore: ByCommand, Caution: "operators and plugins may purge volumes, and delete backups",
+		Restore: LeftOut, Why: "a repository must not decide who may purge volumes and delete backups",
 	}, {
 		Name: "encryption", Title: "the encryption between replicas", Scope: OfCluster, Fields: "Traffic.Plain",
-		Default: "on", Example: "off",
+		Default: "on",
 		Read:    func(o Owner) string { return either(o.State.Traffic.Plain, "off", "on") },
-		Command: choice("on", "off", func(on bool) catalog.Body { return catalog.SetTraffic{Encrypt: on} }),
 		Line:    argument("encryption traffic"),
-		Restore: ByCommand, Caution: "the traffic between replicas is not encrypted",
+		Restore: LeftOut, Why: "a repository must not switch the encryption off",
 	}}
 }
 

@@ -40,7 +40,7 @@ func listRows() []Row {
 		Name: "token", Title: "the token", Scope: OfCluster, Names: tokenNames, Read: tokenOf,
 		Fields: "Access.Name Access.Role Access.Prefix Access.Digest Access.Expires Access.Quota Access.Hosts",
 		Line: func(o Owner, value string) string {
-			return line("token add", o.Name) + optionsOf(value).flags("role", "prefix", "quota", "host")
+			return line("token add", o.Name) + optionsOf(value).flags("role", "prefix", "quota", "host", "days")
 		},
 		Restore: LeftOut, Why: noAccess,
 	}, {
@@ -111,11 +111,12 @@ func tokenNames(st *catalog.State) (names []string) {
 	return names
 }
 
+// tokenOf says only that a token expires. The admin has to choose the time of the new one.
 func tokenOf(o Owner) string {
 	for _, a := range o.State.Access {
 		if a.Name == o.Name {
 			return options{}.add("role", a.Role).add("prefix", a.Prefix).add("quota", strconv.FormatInt(a.Quota, 10)).
-				add("host", a.Hosts...).String()
+				add("host", a.Hosts...).add("days", either(a.Expires.IsZero(), "", "DAYS")).String()
 		}
 	}
 	return ""

@@ -169,7 +169,7 @@ func (c call) admits(who Caller, r *http.Request, body []byte) error {
 	if err != nil {
 		return err
 	}
-	if len(names) == 0 {
+	if len(names) == 0 || slices.Contains(names, "") {
 		return no("it has to name something that begins with %s", who.Prefix)
 	}
 	for _, name := range names {

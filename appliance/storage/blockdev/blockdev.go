@@ -1,6 +1,6 @@
 // Package blockdev finds out what a block device of this machine is made of, through partitions, LVM, multipath, RAID,
-// encryption, loop devices, btrfs and ZFS. It reads /sys, and never opens a device, so a LUN that hangs does not hold it
-// up.
+// encryption, loop devices, btrfs and ZFS. It reads /sys, and never opens a device, so a LUN that hangs does not hold
+// it up.
 package blockdev
 
 import (

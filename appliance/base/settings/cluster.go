@@ -81,13 +81,13 @@ func switchRows() []Row {
 		Restore: ByCommand, Caution: "deleted volumes are purged early when a pool needs their space",
 	}, {
 		Name: "delete_for_good", Title: "the right to purge", Scope: OfCluster, Fields: "Rules.AdminsPurge",
-		Default: api.ByAdmins,
+		Default: api.ByAdmins, Example: api.ByOperators,
 		Read:    func(o Owner) string { return either(o.State.Rules.AdminsPurge, api.ByAdmins, api.ByOperators) },
 		Line:    option("user rules", "delete-for-good"),
 		Restore: LeftOut, Why: "a repository must not decide who may purge volumes and delete backups",
 	}, {
 		Name: "encryption", Title: "the encryption between replicas", Scope: OfCluster, Fields: "Traffic.Plain",
-		Default: "on",
+		Default: "on", Example: "off",
 		Read:    func(o Owner) string { return either(o.State.Traffic.Plain, "off", "on") },
 		Line:    argument("encryption traffic"),
 		Restore: LeftOut, Why: "a repository must not switch the encryption off",

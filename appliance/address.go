@@ -189,7 +189,7 @@ func (n *node) holdVirtual(hold bool) {
 			h.Hold()
 		default:
 			h.Release()
-			n.targets.Leave(h.Address())
+			hostsSide{n.targets, n}.Leave(h.Address())
 		}
 	}
 }

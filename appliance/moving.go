@@ -7,6 +7,7 @@ import (
 	"net/netip"
 
 	"github.com/pmsapp/pmsapp/appliance/hosts/homes"
+	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
 	"github.com/pmsapp/pmsapp/internal/secure"
 )
@@ -54,10 +55,23 @@ func (m moving) Dial(ctx context.Context, group uint16) (net.Conn, error) {
 	return nil, fmt.Errorf("no node of the catalog has the portal group %d", group)
 }
 
+// hostsSide implements homes.Targets.
+type hostsSide struct {
+	*targets.Registry
+	n *node
+}
+
+// Leave ends all connections to an address that this node has given up. The logins come first, so that none of them
+// becomes a session or a relay afterwards.
+func (p hostsSide) Leave(a netip.Addr) {
+	p.n.target.EndLogins(a)
+	p.Registry.Leave(a)
+}
+
 // newHomes returns the keeper of the home addresses.
 func (n *node) newHomes() *homes.Keeper {
 	v := n.cfg.Virtual
-	cfg := homes.Config{Cluster: n.cluster, Call: n.detours.Call, Spread: n.spread, Targets: n.targets,
+	cfg := homes.Config{Cluster: n.cluster, Call: n.detours.Call, Spread: n.spread, Targets: hostsSide{n.targets, n},
 		Events: n.events, IsUnfit: func() bool { return n.isLeaving() || n.givesWay() }, Log: n.log}
 	if portals := v.Portals(); len(portals) > 0 {
 		cfg.Virtual = portals[0]

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
@@ -48,6 +49,28 @@ func TestLoginWaits(t *testing.T) {
 			t.Errorf("it was let in %d times too early", n)
 		}
 	}
+}
+
+// TestEndLogins: a login that waits ends with its address. Sessions, and logins at other addresses, go on.
+func TestEndLogins(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		p := &fakeProvider{}
+		s, addr := serveInMemory(t, p)
+		session := login(t, addr, isid(99))
+		p.notYet.Store(1 << 30)
+		waits, ended := dial(t, addr), make(chan error, 1)
+		go func() { ended <- waits.tryLogin(loginConfig(), 0) }()
+		time.Sleep(time.Second)
+		s.EndLogins(netip.MustParseAddr("192.0.2.99"))
+		if synctest.Wait(); len(ended) > 0 {
+			t.Fatal("the loss of another address has ended the login: ", <-ended)
+		}
+		s.EndLogins(netip.MustParseAddrPort(addr.String()).Addr())
+		if synctest.Wait(); len(ended) == 0 || <-ended == nil {
+			t.Error("the login goes on")
+		}
+		session.ping()
+	})
 }
 
 // TestLoginsWaitOnce: after a login has waited without success, the next ones of the same address wait for a shorter

@@ -187,6 +187,18 @@ func (s *Server) makeRoom() bool {
 	return true
 }
 
+// EndLogins closes the connections to an address that have not logged in, after this machine has lost that address.
+// Their initiators get no answer any more, and a login that went on could replace the session that they open next.
+func (s *Server) EndLogins(at netip.Addr) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c, g := range s.conns {
+		if !g.loggedIn && addrPort(c.LocalAddr()).Addr() == at {
+			c.Close()
+		}
+	}
+}
+
 // serve carries out the login of a connection, and then reads from it until the session ends or another goroutine
 // becomes the reader.
 func (s *Server) serve(c net.Conn) {

@@ -102,6 +102,7 @@ type addresses interface {
 	// wake makes clients notice that their connections are gone.
 	wake(c Config, all []Connection) error
 	connections(c Config) ([]Connection, error)
+	leftBehind(c Config) ([]Connection, error)
 }
 
 // New returns a Holder that does not hold the address yet.
@@ -169,7 +170,7 @@ func (h *Holder) Hold() {
 }
 
 // Release gives up the address. When it returns, nothing listens on the address here, and the interface does not have
-// it. Connections that were accepted stay open: the servers have to close them.
+// it. Connections that were accepted stay open: the servers have to close them. Their clients are woken meanwhile.
 func (h *Holder) Release() {
 	if h.cancel == nil {
 		return
@@ -199,6 +200,7 @@ func (h *Holder) hold(ctx context.Context) {
 				log.Warn("the "+h.cfg.Kind+" could not be removed; it expires by itself", "err", err, "lifetime",
 					h.cfg.Lifetime)
 			}
+			h.wakeLeftBehind()
 		}
 		log.Info(h.cfg.Kind + " released")
 	}()

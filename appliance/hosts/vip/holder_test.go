@@ -242,6 +242,9 @@ func (r *recorded) connections(Config) ([]Connection, error) {
 	return connectionsFrom(1, len(r.adds)), nil
 }
 
+// leftBehind returns a connection that nobody has reported.
+func (r *recorded) leftBehind(Config) ([]Connection, error) { return connectionsFrom(100, 101), nil }
+
 // connectionsFrom returns connections from the ports first to end-1.
 func connectionsFrom(first, end int) (all []Connection) {
 	for i := first; i < end; i++ {
@@ -280,6 +283,11 @@ func TestRenews(t *testing.T) {
 		h.Release()
 		if r.there || h.Bound() {
 			t.Fatal("not removed")
+		}
+		r.woken = nil
+		time.Sleep(time.Minute)
+		if synctest.Wait(); !slices.Equal(r.woken, slices.Repeat(connectionsFrom(100, 101), lateWakes)) {
+			t.Fatal("after the release these clients are woken: ", r.woken)
 		}
 	})
 }

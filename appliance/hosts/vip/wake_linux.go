@@ -13,7 +13,16 @@ import (
 )
 
 // connections returns the established connections to the address, sorted.
-func (kernel) connections(c Config) (all []Connection, err error) {
+func (kernel) connections(c Config) ([]Connection, error) {
+	return connectionsIn(c, netlink.TCP_ESTABLISHED)
+}
+
+// leftBehind returns the connections to the address whose clients may still take them for open, sorted.
+func (kernel) leftBehind(c Config) ([]Connection, error) {
+	return connectionsIn(c, netlink.TCP_SYN_RECV, netlink.TCP_ESTABLISHED, netlink.TCP_FIN_WAIT1)
+}
+
+func connectionsIn(c Config, states ...uint8) (all []Connection, err error) {
 	// IPv6 sockets that listen on every address also accept IPv4.
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
 		list, err := netlink.SocketDiagTCP(family)
@@ -22,7 +31,7 @@ func (kernel) connections(c Config) (all []Connection, err error) {
 			return nil, fmt.Errorf("asking the kernel for the connections of clients: %w", err)
 		}
 		for _, s := range list {
-			if to, ok := netip.AddrFromSlice(s.ID.Source); !ok || s.State != netlink.TCP_ESTABLISHED ||
+			if to, ok := netip.AddrFromSlice(s.ID.Source); !ok || !slices.Contains(states, s.State) ||
 				to.Unmap() != c.Addr {
 				continue
 			}

@@ -10,7 +10,9 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
+	"os/signal"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -36,12 +38,17 @@ func TestPowerCut(t *testing.T) {
 		return
 	}
 	for _, told := range []bool{true, false} {
-		t.Run(fmt.Sprint("told ", told), func(t *testing.T) { powerCut(t, told) })
+		t.Run(fmt.Sprint("told ", told), func(t *testing.T) { powerCut(t, told, false) })
 	}
+	// A holder that gives the address up wakes its clients itself, also one that it has not reported yet.
+	t.Run("released", func(t *testing.T) { powerCut(t, false, true) })
 }
 
 // host is a process that has the address, in a network namespace of its own.
 func host(t *testing.T, list string) {
+	release := make(chan os.Signal, 1)
+	signal.Notify(release, syscall.SIGUSR1)
+	fmt.Println("process", os.Getpid())
 	var former []Connection
 	if err := json.Unmarshal([]byte(list), &former); err != nil {
 		t.Fatal(err)
@@ -71,6 +78,9 @@ func host(t *testing.T, list string) {
 		fmt.Printf("has %s\n", b)
 		return true
 	})
+	<-release
+	h.Release()
+	fmt.Println("released")
 	select {}
 }
 
@@ -133,7 +143,7 @@ func startHost(t *testing.T, bridge netlink.Link, name string, former []Connecti
 	}, cut
 }
 
-func powerCut(t *testing.T, told bool) {
+func powerCut(t *testing.T, told, isReleased bool) {
 	bridge := netlink.Link(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "br0"}})
 	if err := netlink.LinkAdd(bridge); err != nil {
 		t.Fatal(err)
@@ -165,11 +175,25 @@ func powerCut(t *testing.T, told bool) {
 	// The acknowledgment of the call may be delayed. Without it the client would send the call again, and get a reset
 	// for that.
 	waitFor(t, "all to be acknowledged", func() bool { return unsent(t, c) == 0 })
-	cut()
 	if !told {
 		former = nil
 	}
+	if !isReleased {
+		cut()
+	}
 	next, _ := startHost(t, bridge, "second", former)
+	if isReleased { // The second host runs by now, and waits until the address is free.
+		next("process ")
+		pid, err := strconv.Atoi(says("process "))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := syscall.Kill(pid, syscall.SIGUSR1); err != nil {
+			t.Fatal(err)
+		}
+		says("released")
+		told = true
+	}
 	next("held")
 	wait := time.Second
 	if told {

@@ -1,0 +1,32 @@
+package vip
+
+import (
+	"slices"
+	"time"
+)
+
+// The clients that a holder leaves behind are woken lateWakes times, once every lateWakeEvery. Linux answers such a
+// segment at most every 500 ms (tcp_invalid_ratelimit). So an earlier one would hold up that of the next holder.
+const lateWakes, lateWakeEvery = 8, 600 * time.Millisecond
+
+// wakeLeftBehind is called when the address has been removed. No client can connect any more, so the kernel's list of
+// connections is complete, whoever has accepted them. The next holder knows only those that were reported to it.
+func (h *Holder) wakeLeftBehind() {
+	all, err := h.addrs.leftBehind(h.cfg)
+	if err != nil {
+		h.cfg.Log.Warn("the clients of the "+h.cfg.Kind+" are not known; some may need their own timeouts to find the "+
+			"next node", "err", err)
+	}
+	// Removing the address has ended the connections of this machine's own programs.
+	all = slices.DeleteFunc(all, func(c Connection) bool { return c.Client.Addr() == h.cfg.Addr })
+	if len(all) == 0 {
+		return
+	}
+	for i := range time.Duration(lateWakes) {
+		time.AfterFunc((i+1)*lateWakeEvery, func() {
+			if err := h.addrs.wake(h.cfg, all); err != nil {
+				h.cfg.Log.Debug("the former clients of the "+h.cfg.Kind+" were not woken", "err", err)
+			}
+		})
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
@@ -48,6 +49,8 @@ type Device struct {
 	cfg    Config
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
+	// lacksBase says that Changed has waited in vain for a node with the other snapshot, and does not wait again.
+	lacksBase atomic.Bool
 
 	mu     sync.Mutex             // guards what follows
 	ended  bool                   // whether Close was called

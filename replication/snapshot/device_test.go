@@ -240,6 +240,35 @@ func TestDiffOfStale(t *testing.T) {
 	}
 }
 
+// TestChanged: a backup reads everything if only a node that is away has its base. It waits for that node once.
+func TestChanged(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		c, d, _ := open(t)
+		changed := func(what string, want int64, wantErr error, least, most time.Duration) {
+			t.Helper()
+			named, begun := int64(0), time.Now()
+			err := d.Changed(t.Context(), ids.New(), 0, size, func(x block.Extent) error { named += x.Len; return nil })
+			if took := time.Since(begun); named != want || !errors.Is(err, wantErr) || took < least || took > most {
+				t.Errorf("%s: %d bytes after %v: %v", what, named, took, err)
+			}
+		}
+		c.order = c.order[:2]
+		c.node(1).foreign = true
+		changed("the base is there", size/2, nil, 0, 0)
+
+		c.node(0).away.Store(true)
+		c.node(1).away.Store(true)
+		changed("nobody is there", 0, block.ErrHeld, 30*time.Second, time.Minute)
+		time.AfterFunc(20*time.Second, func() { c.node(0).away.Store(false) })
+		changed("the node with both comes back", size/2, nil, 20*time.Second, 21*time.Second)
+
+		c.node(0).away.Store(true)
+		c.node(1).away.Store(false)
+		changed("only the base is away", size, nil, lately, lately+time.Second)
+		changed("the next question", size, nil, 0, 0)
+	})
+}
+
 // TestDiff: ranges are returned in ascending order. They are exact, even if there are very many.
 func TestDiff(t *testing.T) {
 	c, d, _ := open(t)

@@ -3,6 +3,7 @@ package snapshot
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -25,6 +26,39 @@ func (d *Device) Diff(ctx context.Context, than ids.ID, off, end int64, fn func(
 	return d.walk(ctx, peer.Command{Kind: peer.CutDiff, Than: than}, false, off, end, fn)
 }
 
+// Changed is like Diff, for a caller who only wants to read less, such as a backup. If no node in reach has both
+// snapshots, it waits only briefly for the others, and then names everything.
+func (d *Device) Changed(ctx context.Context, than ids.ID, off, end int64, fn func(block.Extent) error) error {
+	at := off // what lies before it has been told
+	isHeld := func(hold time.Duration) (held bool, err error) {
+		var stop error
+		err = d.walkWithin(ctx, hold, peer.Command{Kind: peer.CutDiff, Than: than}, false, at, end,
+			func(x block.Extent) error {
+				at, stop = x.Off+x.Len, fn(x)
+				return stop
+			})
+		return stop == nil && errors.Is(err, block.ErrHeld), err
+	}
+	if !d.lacksBase.Load() {
+		if held, err := isHeld(min(d.cfg.Hold, lately)); !held {
+			return err
+		}
+	}
+	// The snapshot itself has to be waited for in any case, and its node may then know what has changed.
+	_, err := d.ask(ctx, peer.Command{Kind: peer.CutExtents, Off: off, Len: min(end-off, firstWindow), Most: perAnswer})
+	if err != nil && !errors.Is(err, block.ErrMedium) {
+		return err
+	}
+	if held, err := isHeld(0); !held {
+		return err
+	}
+	d.lacksBase.Store(true)
+	if at == end {
+		return nil
+	}
+	return fn(block.Extent{Off: at, Len: end - at})
+}
+
 // Data calls fn, in ascending order, for the ranges in which the snapshot has data. Everything between them reads as
 // zeros. Otherwise it is like Diff.
 func (d *Device) Data(ctx context.Context, off, end int64, fn func(block.Extent) error) error {
@@ -36,10 +70,16 @@ func (d *Device) Data(ctx context.Context, off, end int64, fn func(block.Extent)
 // unless no node has both cuts.
 func (d *Device) walk(ctx context.Context, c peer.Command, exact bool, off, end int64,
 	fn func(block.Extent) error) error {
+	return d.walkWithin(ctx, d.cfg.Hold, c, exact, off, end, fn)
+}
+
+// walkWithin is like walk. It waits at most hold for a node that is out of reach.
+func (d *Device) walkWithin(ctx context.Context, hold time.Duration, c peer.Command, exact bool, off, end int64,
+	fn func(block.Extent) error) error {
 	window := int64(firstWindow)
 	for off < end {
 		c.Off, c.Len, c.Most = off, min(window, end-off), perAnswer
-		a, err := d.ask(ctx, c)
+		a, err := d.askWithin(ctx, hold, c)
 		if err == nil && c.Kind == peer.CutDiff && c.Than.IsZero() {
 			// The answer depends on the present volume, so it counts only if this node still leads (invariant 11).
 			_, err = await(d.cfg.Live, &block.Request{Op: block.Read})

@@ -25,13 +25,18 @@ const (
 // Config.Hold, and then returns block.ErrHeld. It returns block.ErrMedium if all nodes have answered, and none has
 // the bytes.
 func (d *Device) ask(ctx context.Context, c peer.Command) (peer.Answer, error) {
+	return d.askWithin(ctx, d.cfg.Hold, c)
+}
+
+// askWithin is like ask, with another limit than Config.Hold.
+func (d *Device) askWithin(ctx context.Context, hold time.Duration, c peer.Command) (peer.Answer, error) {
 	c.Volume, c.Cut.ID = d.cfg.Volume, d.cfg.Cut
 	among := d.cfg.Nodes
 	if c.Kind == peer.CutDiff && c.Than.IsZero() {
 		// The node compares with its live bytes, so it must be a member of the in-sync set.
 		among = d.cfg.Members
 	}
-	until := time.Now().Add(d.cfg.Hold)
+	until := time.Now().Add(hold)
 	for {
 		medium, missing := false, false
 		for _, n := range d.order(among()) {
@@ -57,7 +62,7 @@ func (d *Device) ask(ctx context.Context, c peer.Command) (peer.Answer, error) {
 			return peer.Answer{}, block.ErrMedium
 		case !missing:
 			return peer.Answer{}, ErrNowhere
-		case time.Now().After(until):
+		case !time.Now().Before(until):
 			return peer.Answer{}, block.ErrHeld
 		}
 		select {

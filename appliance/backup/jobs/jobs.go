@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/backup/plan"
-	"github.com/pmsapp/pmsapp/appliance/backup/repository"
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/agreed"
 	"github.com/pmsapp/pmsapp/internal/await"
@@ -37,7 +36,10 @@ type Cluster interface {
 
 // Snapshot is an open snapshot, as *snapshot.Device is.
 type Snapshot interface {
-	repository.Source
+	// The first three methods are those of repository.Source. Changed is its Diff.
+	ReadAt(ctx context.Context, b []byte, off int64) error
+	Data(ctx context.Context, off, end int64, fn func(block.Extent) error) error
+	Changed(ctx context.Context, than ids.ID, off, end int64, fn func(block.Extent) error) error
 	Close()
 }
 

@@ -76,5 +76,5 @@ func (s *source) Data(ctx context.Context, off, end int64, fn func(block.Extent)
 
 // Diff implements repository.Source.
 func (s *source) Diff(ctx context.Context, than ids.ID, off, end int64, fn func(block.Extent) error) error {
-	return s.explain(s.dev.Diff(ctx, than, off, end, fn))
+	return s.explain(s.dev.Changed(ctx, than, off, end, fn))
 }

@@ -302,7 +302,7 @@ func (s memorySnapshot) Data(_ context.Context, off, end int64, fn func(block.Ex
 	return s.differing(make([]byte, volumeSize), off, end, fn)
 }
 
-func (s memorySnapshot) Diff(_ context.Context, than ids.ID, off, end int64, fn func(block.Extent) error) error {
+func (s memorySnapshot) Changed(_ context.Context, than ids.ID, off, end int64, fn func(block.Extent) error) error {
 	return s.differing(s.w.bytesOf(than), off, end, fn)
 }
 

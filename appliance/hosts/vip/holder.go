@@ -103,6 +103,7 @@ type addresses interface {
 	wake(c Config, all []Connection) error
 	connections(c Config) ([]Connection, error)
 	leftBehind(c Config) ([]Connection, error)
+	ownClients(c Config) ([]Connection, error)
 }
 
 // New returns a Holder that does not hold the address yet.
@@ -318,20 +319,21 @@ func (h *Holder) take(ctx context.Context) (fresh bool, err error) {
 	return first || !there, nil
 }
 
-// wake notifies the clients of the former leader that have not connected to this node yet.
+// wake notifies the clients of the former holder that have not connected to this node yet. Those on this machine are
+// known from its kernel, also if nobody has reported them.
 func (h *Holder) wake() error {
-	if h.cfg.Former == nil {
-		return nil
+	former, ownErr := h.addrs.ownClients(h.cfg)
+	if h.cfg.Former != nil {
+		former = slices.Concat(former, h.cfg.Former())
 	}
-	former := h.cfg.Former()
 	if len(former) == 0 {
-		return nil
+		return ownErr
 	}
 	here, err := h.addrs.connections(h.cfg)
 	if err != nil {
 		return err
 	}
-	return h.addrs.wake(h.cfg, slices.DeleteFunc(slices.Clone(former), func(c Connection) bool {
+	return errors.Join(ownErr, h.addrs.wake(h.cfg, slices.DeleteFunc(former, func(c Connection) bool {
 		return slices.Contains(here, c)
-	}))
+	})))
 }

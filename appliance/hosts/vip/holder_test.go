@@ -242,6 +242,8 @@ func (r *recorded) connections(Config) ([]Connection, error) {
 	return connectionsFrom(1, len(r.adds)), nil
 }
 
+func (r *recorded) ownClients(Config) ([]Connection, error) { return nil, nil }
+
 // leftBehind returns a connection that nobody has reported.
 func (r *recorded) leftBehind(Config) ([]Connection, error) { return connectionsFrom(100, 101), nil }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 
@@ -14,15 +15,25 @@ import (
 
 // connections returns the established connections to the address, sorted.
 func (kernel) connections(c Config) ([]Connection, error) {
-	return connectionsIn(c, netlink.TCP_ESTABLISHED)
+	return connectionsIn(c, false, netlink.TCP_ESTABLISHED)
 }
 
 // leftBehind returns the connections to the address whose clients may still take them for open, sorted.
 func (kernel) leftBehind(c Config) ([]Connection, error) {
-	return connectionsIn(c, netlink.TCP_SYN_RECV, netlink.TCP_ESTABLISHED, netlink.TCP_FIN_WAIT1)
+	return connectionsIn(c, false, netlink.TCP_SYN_RECV, netlink.TCP_ESTABLISHED, netlink.TCP_FIN_WAIT1)
 }
 
-func connectionsIn(c Config, states ...uint8) (all []Connection, err error) {
+// ownClients returns the connections that programs on this machine have to the address, whoever has accepted them.
+func (kernel) ownClients(c Config) ([]Connection, error) {
+	return connectionsIn(c, true, netlink.TCP_ESTABLISHED)
+}
+
+// connectionsIn lists the sockets of servers at the address or, with ofClients, those of its clients.
+func connectionsIn(c Config, ofClients bool, states ...uint8) (all []Connection, err error) {
+	end := func(ip net.IP, port uint16) netip.AddrPort {
+		a, _ := netip.AddrFromSlice(ip)
+		return netip.AddrPortFrom(a.Unmap(), port)
+	}
 	// IPv6 sockets that listen on every address also accept IPv4.
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
 		list, err := netlink.SocketDiagTCP(family)
@@ -31,12 +42,13 @@ func connectionsIn(c Config, states ...uint8) (all []Connection, err error) {
 			return nil, fmt.Errorf("asking the kernel for the connections of clients: %w", err)
 		}
 		for _, s := range list {
-			if to, ok := netip.AddrFromSlice(s.ID.Source); !ok || !slices.Contains(states, s.State) ||
-				to.Unmap() != c.Addr {
-				continue
+			server, client := end(s.ID.Source, s.ID.SourcePort), end(s.ID.Destination, s.ID.DestinationPort)
+			if ofClients {
+				server, client = client, server
 			}
-			if from, ok := netip.AddrFromSlice(s.ID.Destination); ok && len(all) < MaxConnections {
-				all = append(all, Connection{s.ID.SourcePort, netip.AddrPortFrom(from.Unmap(), s.ID.DestinationPort)})
+			if server.Addr() == c.Addr && client.IsValid() && slices.Contains(states, s.State) &&
+				len(all) < MaxConnections {
+				all = append(all, Connection{server.Port(), client})
 			}
 		}
 	}

@@ -59,7 +59,7 @@ func host(t *testing.T, list string) {
 	})
 	h := New(Config{Addr: netip.MustParseAddr(guarded), Prefix: 24, Interface: "near", Lifetime: 3 * time.Second,
 		Services: []Service{{Port: 2049, Stream: silent}}, Former: func() []Connection { return former },
-		Log: slog.Default()})
+		Lately: func() bool { return true }, Manner: func() Manner { return Yields }, Log: slog.Default()})
 	h.Hold()
 	waitFor(t, "the address", h.Bound)
 	fmt.Println("held")
@@ -79,6 +79,10 @@ func host(t *testing.T, list string) {
 		return true
 	})
 	<-release
+	own := &netlink.Addr{IPNet: network(netip.MustParsePrefix("192.0.2.11/24"))} // it keeps the route to the client
+	if err := netlink.AddrAdd(link(t, "near"), own); err != nil {
+		t.Fatal(err)
+	}
 	h.Release()
 	fmt.Println("released")
 	select {}
@@ -143,28 +147,42 @@ func startHost(t *testing.T, bridge netlink.Link, name string, former []Connecti
 	}, cut
 }
 
-func powerCut(t *testing.T, told, isReleased bool) {
+// connectToHost makes the bridge br0 with a host that has the address. It returns a connection to that host with a call
+// that the host has acknowledged, and what startHost returns.
+func connectToHost(t *testing.T) (c net.Conn, says func(string) string, cut func()) {
 	bridge := netlink.Link(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "br0"}})
 	if err := netlink.LinkAdd(bridge); err != nil {
 		t.Fatal(err)
 	}
 	bridge = link(t, "br0")
-	defer netlink.LinkDel(bridge)
+	t.Cleanup(func() { netlink.LinkDel(bridge) })
 	if err := netlink.AddrAdd(bridge,
 		&netlink.Addr{IPNet: &net.IPNet{IP: net.IPv4(192, 0, 2, 1), Mask: net.CIDRMask(24, 32)}}); err != nil {
 		t.Fatal(err)
 	}
-	says, cut := startHost(t, bridge, "first", nil)
+	says, cut = startHost(t, bridge, "first", nil)
 	says("held")
 	c, err := net.DialTimeout("tcp", guarded+":2049", local.Patience)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer c.Close()
+	t.Cleanup(func() { c.Close() })
 	if _, err := c.Write([]byte("call")); err != nil {
 		t.Fatal(err)
 	}
 	says("read")
+	// The acknowledgment of the call may be delayed. Without it the client would send the call again, and get a reset
+	// for that.
+	waitFor(t, "all to be acknowledged", func() bool { return unsent(t, c) == 0 })
+	// Keep-alive probes would find out by themselves, too.
+	if err := c.(*net.TCPConn).SetKeepAlive(false); err != nil {
+		t.Fatal(err)
+	}
+	return c, says, cut
+}
+
+func powerCut(t *testing.T, told, isReleased bool) {
+	c, says, cut := connectToHost(t)
 	var former []Connection
 	if err := json.Unmarshal([]byte(says("has ")), &former); err != nil {
 		t.Fatal(err)
@@ -172,18 +190,15 @@ func powerCut(t *testing.T, told, isReleased bool) {
 	if len(former) != 1 || former[0].Port != 2049 || former[0].Client.String() != c.LocalAddr().String() {
 		t.Fatal(former, c.LocalAddr())
 	}
-	// The acknowledgment of the call may be delayed. Without it the client would send the call again, and get a reset
-	// for that.
-	waitFor(t, "all to be acknowledged", func() bool { return unsent(t, c) == 0 })
 	if !told {
 		former = nil
 	}
 	if !isReleased {
 		cut()
 	}
-	next, _ := startHost(t, bridge, "second", former)
-	if isReleased { // The second host runs by now, and waits until the address is free.
-		next("process ")
+	next, _ := startHost(t, link(t, "br0"), "second", former)
+	next("held")
+	if isReleased { // The second host has the address already, so the verdict does not depend on how soon it starts.
 		pid, err := strconv.Atoi(says("process "))
 		if err != nil {
 			t.Fatal(err)
@@ -194,13 +209,12 @@ func powerCut(t *testing.T, told, isReleased bool) {
 		says("released")
 		told = true
 	}
-	next("held")
 	wait := time.Second
 	if told {
 		wait = local.Patience
 	}
 	c.SetReadDeadline(time.Now().Add(wait))
-	_, err = c.Read(make([]byte, 1))
+	_, err := c.Read(make([]byte, 1))
 	switch {
 	case told && !errors.Is(err, syscall.ECONNRESET):
 		t.Fatal("not woken: ", err)
@@ -232,5 +246,27 @@ func TestBareACK(t *testing.T) {
 	}
 	if len(b) != 40 || checksum(b[:20]) != 0 {
 		t.Errorf("%x", b)
+	}
+}
+
+// TestOwnClient: a program is connected to another machine's address, which then comes to the program's own machine.
+// Nobody has reported the connection, and the former holder says nothing.
+func TestOwnClient(t *testing.T) {
+	if os.Getenv(inside) == "" {
+		inNewNamespace(t)
+		return
+	}
+	c, _, cut := connectToHost(t)
+	cut()
+	if err := netlink.LinkSetUp(link(t, "lo")); err != nil {
+		t.Fatal(err)
+	}
+	h := New(Config{Addr: netip.MustParseAddr(guarded), Prefix: 24, Interface: "br0", Lifetime: 3 * time.Second,
+		Log: slog.Default()})
+	h.Hold()
+	defer h.Release()
+	c.SetReadDeadline(time.Now().Add(local.Patience))
+	if _, err := c.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
+		t.Fatal("not woken: ", err)
 	}
 }

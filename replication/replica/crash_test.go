@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/sim"
@@ -134,7 +135,7 @@ func (m *machine) call(c peer.Command) peer.Answer {
 func (m *machine) start() error {
 	var err error
 	if m.node, err = OpenStore(Config{Dir: "/state", Cluster: m.cluster, Log: slog.New(slog.DiscardHandler), disk: m.d,
-		free: true}); err != nil {
+		free: true, recordWait: time.Hour}); err != nil {
 		return err
 	}
 	id, err := m.node.AddPool("/pool", true)

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -112,7 +113,7 @@ func (n *Store) reopen(ctx context.Context, pools []*pool, busy map[ids.Pool]boo
 	if len(under) == 0 {
 		return left
 	}
-	ctx, cancel := context.WithTimeout(ctx, recordWait)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(n.cfg.recordWait, recordWait))
 	defer cancel()
 	for p, over := range under {
 		select {
@@ -160,7 +161,7 @@ func (n *Store) recordEpoch(ctx context.Context, s *Session, pools []*pool, w ca
 		}
 		s.pools[p.id] = st
 	}
-	ctx, cancel := context.WithTimeout(ctx, recordWait)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(n.cfg.recordWait, recordWait))
 	defer cancel()
 	// A leader waits for this answer about as long as recordWait. If a pool records the epoch behind a long queue, the
 	// leader has to hear in time that it works.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/sim"
@@ -61,7 +62,7 @@ func newMovers(seed uint64) (*movers, error) {
 
 func (k *movers) start() (err error) {
 	if k.node, err = OpenStore(Config{Dir: "/state", Cluster: k.cluster, Log: slog.New(slog.DiscardHandler), disk: k.d,
-		free: true}); err != nil {
+		free: true, recordWait: time.Hour}); err != nil {
 		return err
 	}
 	for i, path := range movePaths {

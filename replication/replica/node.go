@@ -35,6 +35,8 @@ type Config struct {
 
 	disk disk // nil: the operating system's files
 	free bool // for tests that repeat every step exactly: space is freed at once, and only commands write
+	// recordWait replaces the constant in tests whose disk never hangs, so that a busy machine changes nothing.
+	recordWait time.Duration
 }
 
 const (

@@ -184,6 +184,7 @@ func (w *worker) powerOff() {
 	}
 	pid, err := strconv.Atoi(strings.TrimSpace(string(b)))
 	if err == nil {
+		w.mayEnd()
 		err = syscall.Kill(-pid, syscall.SIGKILL)
 	}
 	if err != nil {

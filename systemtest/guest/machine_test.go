@@ -37,6 +37,7 @@ type machine struct {
 	shared  string // the directory that the guest sees as /host
 	console string // the file with its console output
 	ended   <-chan struct{}
+	mayEnd  func() // says that the test is about to end the guest
 }
 
 // newMachine boots a guest and waits until it accepts commands. n numbers the guests, from 1.
@@ -96,7 +97,8 @@ func startMachine(t *testing.T, img image, n int, disks ...string) *machine {
 	cmd.Stdout, cmd.Stderr = console, console
 	cmd.Env = append(os.Environ(), "TMPDIR=/dev/shm") // the guest's memory is a file there
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	m.ended = child.Start(t, cmd).Done()
+	process := child.Start(t, cmd)
+	m.ended, m.mayEnd = process.Done(), process.MayEnd
 	t.Cleanup(func() {
 		if t.Failed() {
 			m.report()

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/replication/initiator"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
@@ -29,7 +31,13 @@ func TestPage(t *testing.T) {
 	// This makes the nodes believe that a service manager restarts them, so that they accept a drill in which a node
 	// fails.
 	managed := program.Script(t, "unset SYSTEMD_EXEC_PID; export INVOCATION_ID=test; exec "+program.Build(t)+` "$@"`)
-	c := program.Cluster(t, local.Config{Binary: managed, Nodes: 3, Witness: true})
+	var isDrilling atomic.Bool // the drill kills one node
+	c := program.Cluster(t, local.Config{Binary: managed, Nodes: 3, Witness: true,
+		Ended: func(n *local.Node, how *os.ProcessState) {
+			if !isDrilling.Swap(false) {
+				t.Error(child.Ended(n.Name, how.String(), n.Tail(10)))
+			}
+		}})
 	token, err := os.ReadFile(c.TokenFile())
 	if err != nil {
 		t.Fatal(err)
@@ -181,6 +189,7 @@ func TestPage(t *testing.T) {
 
 	// A button starts a drill that makes the leader fail.
 	b.press("Settings")
+	isDrilling.Store(true)
 	b.failLeader(c)
 	b.look("drill")
 	b.press("Start the test")

@@ -286,7 +286,9 @@ func TestRenews(t *testing.T) {
 		if r.there || h.Bound() {
 			t.Fatal("not removed")
 		}
+		r.mu.Lock()
 		r.woken = nil
+		r.mu.Unlock()
 		time.Sleep(time.Minute)
 		if synctest.Wait(); !slices.Equal(r.woken, slices.Repeat(connectionsFrom(100, 101), lateWakes)) {
 			t.Fatal("after the release these clients are woken: ", r.woken)

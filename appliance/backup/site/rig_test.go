@@ -86,7 +86,7 @@ func (p place) fill(_ context.Context, _ string, f Fill) error {
 	return nil
 }
 
-// finish makes all volumes whole, under a new leader.
+// finish ends the restores of all volumes, under a new leader.
 func (p place) finish() {
 	p.Elect(p.Nodes[0])
 	st := p.State()

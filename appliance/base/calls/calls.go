@@ -112,8 +112,8 @@ func Propose(ctx context.Context, c Cluster, cmd catalog.Command, still func() b
 	}
 }
 
-// Answer makes the function that answers a question by a method of one part of the node. ready waits until the node is
-// complete, and returns that part.
+// Answer returns the handler for a question of another node. The handler calls ready, which waits until this node has
+// started and returns one of its parts. Then it calls method on that part.
 func Answer[P, Q, A any](ready func(context.Context) (P, error),
 	method func(P, context.Context, Q) (A, error)) cluster.Handler {
 	return cluster.Handle(func(ctx context.Context, _ ids.Node, q Q) (a A, err error) {

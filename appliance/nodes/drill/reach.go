@@ -14,7 +14,7 @@ import (
 // The canary logs in at any portal that works, whereas many hosts know only one. So its writes do not prove that hosts
 // have their storage. This file compares the ways of hosts before and after the failover.
 
-// ways is what is known at one moment of how hosts reach their storage.
+// ways describes how hosts reach their storage at one moment.
 type ways struct {
 	loginWorks bool // this machine can log in at the virtual portal that hosts had when the drill began
 	status     api.Status

@@ -252,6 +252,9 @@ func TestDeviceFull(t *testing.T) {
 // TestForeignDevice: a device with the signature of another system is refused. It is only wiped if an admin asks for
 // that.
 func TestForeignDevice(t *testing.T) {
+	if _, err := exec.LookPath("mkfs.ext4"); err != nil {
+		t.Skip("mkfs.ext4 is missing (Debian package e2fsprogs)")
+	}
 	images(t, 16<<20, func(t *testing.T, path string) {
 		if out, err := exec.Command("mkfs.ext4", "-qF", path).CombinedOutput(); err != nil {
 			t.Fatalf("mkfs.ext4: %v: %s", err, out)

@@ -44,6 +44,9 @@ func (d disk) Diff(ctx context.Context, _ ids.ID, off, end int64, fn func(block.
 
 // run runs a program of Debian's libnfs-utils or qemu-utils, and returns what it prints.
 func run(t *testing.T, program string, args ...string) (string, error) {
+	if _, err := exec.LookPath(program); err != nil {
+		t.Skip(program, "is missing (Debian packages libnfs-utils and qemu-utils)")
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, args...)

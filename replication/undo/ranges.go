@@ -20,6 +20,9 @@ func (s *Snapshot) Extents(off, end int64, most int, live func() ([]Range, error
 	if err := s.holds(off, end); err != nil {
 		return nil, err
 	}
+	if end = min(end, s.size); off > end {
+		return nil, nil
+	}
 	s.l.reads.RLock()
 	defer s.l.reads.RUnlock()
 	// The live replica is asked first, as in ReadAt. If its bytes change after that, the old bytes are in a log by
@@ -84,8 +87,8 @@ func (s *Snapshot) Diff(than ids.ID, off, end int64, most int) ([]Range, error) 
 	case other != nil:
 		size = other[0].cut.size
 	}
-	if off < 0 || off > end || end > max(size, s.size) {
-		return nil, fmt.Errorf("bytes %d to %d of %d: %w", off, end, max(size, s.size), ErrRange)
+	if err := s.holds(off, end); err != nil {
+		return nil, err
 	}
 	// Where the logs of the two cuts are the same ones, they have the same bytes, so these logs are left out.
 	for len(one) > 0 && len(other) > 0 && one[len(one)-1].cut.from == other[len(other)-1].cut.from {
@@ -109,10 +112,10 @@ func (s *Snapshot) Diff(than ids.ID, off, end int64, most int) ([]Range, error) 
 	return out.list, nil
 }
 
-// holds returns an error if a range does not lie within the snapshot.
+// holds returns an error if a range does not lie within the replica, or within the cut if that is larger.
 func (s *Snapshot) holds(off, end int64) error {
-	if off < 0 || off > end || end > s.size {
-		return fmt.Errorf("bytes %d to %d of %d: %w", off, end, s.size, ErrRange)
+	if size := max(s.size, s.l.opt.Live.Size()); off < 0 || off > end || end > size {
+		return fmt.Errorf("bytes %d to %d of %d: %w", off, end, size, ErrRange)
 	}
 	return nil
 }

@@ -150,7 +150,42 @@ func TestRanges(t *testing.T) {
 		!slices.Equal(got, pieces(20, 21, end, end+1)) {
 		t.Errorf("of one that has grown: %v, %v", got, err)
 	}
-	if _, err := s.Extents(0, liveSize+Piece, 1, nil); !errors.Is(err, ErrRange) {
+	if _, err := s.Extents(0, liveSize+2*Piece, 1, nil); !errors.Is(err, ErrRange) {
 		t.Error(err)
+	}
+}
+
+// TestBeyondTheCut: a snapshot may be larger than its cut on this replica. The rest is zeros, whatever was written
+// there later.
+func TestBeyondTheCut(t *testing.T) {
+	b := newBench(t)
+	older, id := b.snap(), b.snap()
+	const grown = (liveSize/Piece + 3) * Piece
+	b.d.live.Grow(grown)
+	b.put(5, grown/Piece-2, grown/Piece-1)
+	s, err := b.l.Snapshot(id)
+	b.must(err)
+	defer s.Close()
+	want := make([]byte, grown)
+	fill(want[:liveSize], 77)
+	for _, off := range []int64{0, liveSize - blockSize, liveSize, grown - Piece} {
+		got := slices.Repeat([]byte{1}, int(grown-off))
+		if err := s.ReadAt(got, off); err != nil || !slices.Equal(got, want[off:]) {
+			t.Errorf("the bytes from %d on are wrong: %v", off, err)
+		}
+		list, err := s.Extents(off, grown, 100, func() ([]Range, error) { return b.live.data(off, grown) })
+		var data []Range
+		if off < liveSize {
+			data = []Range{{off, liveSize - off}}
+		}
+		if err != nil || !slices.Equal(list, data) {
+			t.Errorf("from %d on there are data at %v: %v", off, list, err)
+		}
+		if _, err := s.Diff(older, off, grown, 100); err != nil {
+			t.Errorf("the difference from %d on: %v", off, err)
+		}
+	}
+	if err := s.ReadAt(make([]byte, blockSize), grown); !errors.Is(err, ErrRange) {
+		t.Errorf("a read beyond the replica: %v", err)
 	}
 }

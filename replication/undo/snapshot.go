@@ -88,12 +88,16 @@ func (s *Snapshot) closeFiles() error {
 	return err
 }
 
-// ReadAt fills b with the bytes at off, which must all lie within the snapshot. The error is ErrMedium if some of
-// them cannot be read here, although another replica may have them. It is ErrNoCut if the cut was dropped.
+// ReadAt fills b with the bytes at off, which must all lie within the replica. Beyond the size of the cut they are
+// zeros. The error is ErrMedium if some of them cannot be read here, although another replica may have them. It is
+// ErrNoCut if the cut was dropped.
 func (s *Snapshot) ReadAt(b []byte, off int64) error {
-	if off < 0 || off > s.size || int64(len(b)) > s.size-off {
-		return fmt.Errorf("%d bytes at %d of %d: %w", len(b), off, s.size, ErrRange)
+	if err := s.holds(off, off+int64(len(b))); err != nil {
+		return err
 	}
+	inside := min(int64(len(b)), max(0, s.size-off))
+	clear(b[inside:])
+	b = b[:inside]
 	for len(b) > 0 {
 		from := off / Piece * Piece
 		n := min(int64(len(b)), from+maxRead*Piece-off)

@@ -75,6 +75,9 @@ func (c *Cluster) cutBytes(r *simReplica, cmd *peer.Command) (a peer.Answer, dat
 		default:
 			a.Extents = c.differing(r, x, than)
 		}
+		if cmd.Len > x.Size { // The snapshot is larger than its cut here.
+			a.Extents = append(a.Extents, peer.Extent{Off: x.Size, Len: cmd.Len - x.Size})
+		}
 	case peer.BringCut:
 		switch {
 		case x != nil && !x.dropped:

@@ -143,6 +143,7 @@ func (c *Cluster) oldBytes(r *simReplica, x *simCut, cmd *peer.Command) (a peer.
 		return c.mendOld(r, x, cmd), nil
 	}
 	data = slices.Clone(r.unflipped(r.data.Read(cmd.Off, cmd.Len), cmd.Off, cmd.Len))
+	clear(data[min(cmd.Len, max(0, x.Size-cmd.Off)):]) // Beyond its end a cut is zeros.
 	for at := int64(0); at < cmd.Len; at += blockSize {
 		old := x.kept[(cmd.Off+at)/blockSize]
 		copy(data[at:], old)

@@ -155,7 +155,9 @@ func (c *Cluster) snapshotAt(x *catalog.Snapshot, p ids.Pool) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.was(cut)[:x.Size], nil
+	data := make([]byte, x.Size) // Beyond its end a cut is zeros.
+	copy(data, r.was(cut))
+	return data, nil
 }
 
 // sameSnapshot tells whether two contents are equal. One may be longer, if the rest is zeros, because a replica may be

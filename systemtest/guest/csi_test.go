@@ -292,7 +292,9 @@ iscsiadm -m node -T %[1]s -p %[2]s -o update -n node.session.auth.authmethod -v 
   -n node.session.auth.username -v %[3]s -n node.session.auth.password -v %[3]s
 iscsiadm -m node -T %[1]s -p %[2]s --login
 END`, at.PublishContext["target"], at.PublishContext["portal"], at.PublishContext["ticket"])
-	w.wait("multipathd to take the disk", time.Minute, "ls -d /sys/block/sd*/holders/dm-*")
+	// It may have taken the disks of other volumes, too.
+	w.wait("multipathd to take the disk", time.Minute, `cd /sys/class/iscsi_session &&
+ls -d $(dirname $(grep -lxF `+at.PublishContext["target"]+` */targetname))/device/target*/*/block/*/holders/dm-*`)
 	w.run(time.Minute, "grep '^/dev/mapper/.* %s ' /proc/mounts", w.use(id, how))
 	w.isPatient()
 	w.grow(id, 128)

@@ -103,6 +103,7 @@ func TestLast(t *testing.T) {
 	ok(old, "backup restore load second --as second") // the old program reads what the new one has sent
 	restart(t, c, 1, now)
 
+	allUpgraded(t, c)
 	ok(now, "cluster upgrade finish --yes")
 	work(catalog.Version)
 	if !finishes() {

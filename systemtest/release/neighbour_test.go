@@ -59,6 +59,7 @@ func TestNeighbour(t *testing.T) {
 	restart(t, c, 1, now)
 	restart(t, c, 2, now)
 	work()
+	allUpgraded(t, c)
 	if _, err := c.Client().FinishUpgrade(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -71,6 +71,19 @@ func restart(t *testing.T, c *local.Cluster, i int, bin string) {
 	whole(t, c)
 }
 
+// allUpgraded waits until the catalog says that each node has this release. A node reports its release a moment after
+// it has started, and its replicas may be in sync before.
+func allUpgraded(t *testing.T, c *local.Cluster) {
+	t.Helper()
+	if err := local.Wait(t.Context(), "all nodes to report this release", time.Minute,
+		func(ctx context.Context) (bool, error) {
+			u, err := c.Client().Upgrade(ctx)
+			return err == nil && len(u.Waits) == 0, nil
+		}); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // command runs the command line like a script does.
 func command(t *testing.T, bin string, c *local.Cluster, stdin string, args ...string) (string, error) {
 	t.Helper()
@@ -227,6 +240,7 @@ func TestUpgrade(t *testing.T) {
 	files.kept(t, c)
 	b.isRefused(t, now)
 
+	allUpgraded(t, c)
 	if _, err := c.Client().FinishUpgrade(t.Context()); err != nil {
 		t.Fatal(err)
 	}

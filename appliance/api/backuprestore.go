@@ -41,6 +41,9 @@ type BackupRun struct {
 	Time     time.Time `json:"time"`
 	Schedule string    `json:"schedule,omitempty"` // absent: a person has made it
 	Volumes  int       `json:"volumes"`            // how many backups it names
+	// FailedCheck says that a check by this cluster has found damage in the settings of the run, or in one of its
+	// backups.
+	FailedCheck bool `json:"failed_check,omitempty"`
 }
 
 // RestoreSite is the body of POST /v1/repositories/{name}/restore.

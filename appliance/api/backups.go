@@ -30,6 +30,8 @@ type Backup struct {
 	Sent int64 `json:"sent_bytes"`
 	// Unreadable is how many bytes no replica could read. They are zeros in the backup, which counts as damaged.
 	Unreadable int64 `json:"unreadable,omitempty"`
+	// FailedCheck says that a check by this cluster has found the backup damaged in the repository.
+	FailedCheck bool `json:"failed_check,omitempty"`
 }
 
 // LastBackup is the newest backup of a volume in one repository, as the catalog knows it.

@@ -52,6 +52,7 @@ func (c *Calls) list(ctx context.Context, r catalog.Repository) ([]Found, error)
 // cluster, or else that of its newest backup. Of a backup that is being replaced only the later one counts.
 func described(st *catalog.State, r catalog.Repository, all []repository.Backup) (out []Found) {
 	names, seen := map[ids.Volume]string{}, map[catalog.BackupID]bool{}
+	isDamaged := r.Damaged()
 	for _, b := range slices.Backward(all) {
 		f := Found{Repository: r, Backup: b}
 		if seen[f.id()] {
@@ -66,7 +67,7 @@ func described(st *catalog.State, r catalog.Repository, all []repository.Backup)
 		f.Shown = api.Backup{Repository: r.Name, Volume: names[b.Volume], VolumeID: b.Volume.String(),
 			Name: fmt.Sprintf("%.200s", b.Name), ID: b.Snapshot.String(), Time: b.Time, Size: b.Size,
 			Share: b.Kind == repository.KindShare, Schedule: fmt.Sprintf("%.200s", b.Schedule), Gone: !here,
-			Read: b.Read, Sent: b.Sent}
+			Read: b.Read, Sent: b.Sent, FailedCheck: isDamaged(f.id())}
 		for _, e := range b.Unreadable {
 			f.Shown.Unreadable += e.Len
 		}
@@ -177,6 +178,8 @@ func (f Found) isSuspect() bool {
 	w, isWanted := f.Repository.WantedOf(f.Backup.Snapshot)
 	last := f.Repository.Last[f.Backup.Volume]
 	switch {
+	case f.Shown.FailedCheck:
+		return true
 	case last.BackupID == f.id():
 		return last.Bad
 	case isWanted:

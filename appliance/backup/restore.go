@@ -172,9 +172,11 @@ func (c *Calls) BackupRuns(ctx context.Context, name string) ([]api.BackupRun, e
 		return nil, err
 	}
 	all, err := c.cfg.Jobs.Runs(ctx, jobs.PlaceOf(r))
-	out := make([]api.BackupRun, len(all))
+	out, isDamaged := make([]api.BackupRun, len(all)), r.Damaged()
 	for i, run := range all {
 		out[i] = showRun(run)
+		out[i].FailedCheck = isDamaged(catalog.BackupID{Snapshot: run.Run}) ||
+			slices.ContainsFunc(run.Of, func(b repository.BackupOf) bool { return isDamaged(catalog.BackupID(b)) })
 	}
 	return out, redacted(r, err)
 }

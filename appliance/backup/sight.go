@@ -132,8 +132,8 @@ func (s sight) check(r catalog.Repository, index uint64) api.BackupJob {
 	case u.Answered >= index && u.AnsweredBad == 0:
 		j.State = api.JobDone
 	case u.Answered >= index:
-		j.Why = fmt.Sprintf("%d of the newest backups cannot be restored completely; pmsapp status names them. They "+
-			"are made again, but check the disks of the repository", u.AnsweredBad)
+		j.Why = fmt.Sprintf("%d of the backups and runs cannot be restored completely; pmsapp backup list marks them. "+
+			"The last backup of each volume is made again, but check the disks of the repository", u.AnsweredBad)
 	case r.Check == nil:
 		j.Why = "it was cancelled"
 	default:

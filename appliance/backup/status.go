@@ -51,6 +51,9 @@ func summary(st *catalog.State, r catalog.Repository) api.Repository {
 		out.Trouble = t.Trouble()
 	} else if bad > 0 {
 		out.Trouble = fmt.Sprintf("%d of the last backups have failed a check: check the disks of the repository", bad)
+	} else if n := backupstatus.OlderDamaged(r); n > 0 {
+		out.Trouble = fmt.Sprintf("%d of the older backups and runs have failed a check: pmsapp backup list marks them",
+			n)
 	}
 	return out
 }

@@ -69,11 +69,16 @@ func (cmd backupListCmd) Run(e *env) error {
 	})
 }
 
+const failedCheck = "it has failed a check"
+
 // backupNote says in a few words what is unusual about a backup.
 func backupNote(b api.Backup) string {
 	var all []string
 	if b.Unreadable > 0 {
 		all = append(all, "damaged")
+	}
+	if b.FailedCheck {
+		all = append(all, failedCheck)
 	}
 	if b.Gone {
 		all = append(all, "the volume is not in this cluster")
@@ -91,9 +96,13 @@ func (e *env) listRuns(c *api.Client, from string) error {
 		return err
 	}
 	return e.show(runs, func(w io.Writer) {
-		row(w, "RUN", "TIME", "VOLUMES", "SCHEDULE")
+		row(w, "RUN", "TIME", "VOLUMES", "SCHEDULE", "NOTE")
 		for _, r := range runs {
-			row(w, r.Name, minute(r.Time), fmt.Sprint(r.Volumes), r.Schedule)
+			note := ""
+			if r.FailedCheck {
+				note = failedCheck
+			}
+			row(w, r.Name, minute(r.Time), fmt.Sprint(r.Volumes), r.Schedule, note)
 		}
 	})
 }
@@ -154,6 +163,9 @@ func (cmd backupShowCmd) Run(e *env) error {
 			} else {
 				row(w, "kept", "by the rules of the schedule "+b.Schedule)
 			}
+			if b.FailedCheck {
+				row(w, "check", "it has failed, so this backup cannot be restored completely")
+			}
 			if b.Unreadable > 0 {
 				row(w, "damaged", "no replica could read "+bytes(b.Unreadable)+", which are zeros in this backup")
 			}
@@ -186,7 +198,7 @@ func (cmd backupDeleteCmd) Run(e *env) error {
 
 type backupVerifyCmd struct {
 	From    string `help:"The repository, if there are several." placeholder:"REPOSITORY"`
-	AllData bool   `help:"Download all data of the newest backups, and not only their lists. A provider may charge for that."`
+	AllData bool   `help:"Download all data of all backups, and not only their lists. A provider may charge for that."`
 	waitFlag
 }
 

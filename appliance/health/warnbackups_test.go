@@ -65,6 +65,9 @@ func backupStates() []troubled {
 			l.Bad, l.Failure = true, failure(catalog.JobBackup, catalog.CauseCrashed)
 		}),
 		backedUp("unreadable bytes", func(_ *site, _ *repository, l *last) { l.Figures.Damaged = 4096 }),
+		backedUp("an older backup is damaged", func(_ *site, r *repository, _ *last) {
+			r.Marks = []catalog.Mark{{BackupID: catalog.BackupID{Snapshot: ids.ID{3}}}}
+		}),
 		backedUp("a restore has stopped", func(s *site, r *repository, _ *last) {
 			s.record(s.volume("old", InSync, InSync), func(v *catalog.Volume) {
 				v.Restoring = &catalog.Restoring{Repository: r.ID,

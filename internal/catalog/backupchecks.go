@@ -18,7 +18,7 @@ const MaxDeletions = 10_000
 type Upkeep struct {
 	Checked  time.Time `json:",omitzero"`  // the last check of any kind
 	Bad      int       `json:",omitempty"` // how many backups have failed that check
-	CheckDue bool      `json:",omitempty"` // it was cleaned or taken over since the last backups were checked
+	CheckDue bool      `json:",omitempty"` // it was cleaned or taken over since all backups were checked
 	PruneDue bool      `json:",omitempty"` // a run is complete, or backups were deleted, since the rules were applied
 	// Verified is when a check has last downloaded its share of the data, and Verifications how often that was done.
 	Verified      time.Time `json:",omitzero"`
@@ -40,7 +40,7 @@ type WantedCheck struct {
 }
 
 type (
-	// WantCheck has the last backups in a repository checked. Result.Index becomes Upkeep.Answered when that is done.
+	// WantCheck has the backups in a repository checked. Result.Index becomes Upkeep.Answered when that is done.
 	WantCheck struct {
 		Repository ids.ID
 		AllData    bool `json:",omitempty"`
@@ -51,7 +51,7 @@ type (
 		Job
 		Passed   []BackupID `json:",omitempty"`
 		Failed   []BackupID `json:",omitempty"`
-		All      bool       `json:",omitempty"` // the last backups of all volumes were checked
+		All      bool       `json:",omitempty"` // all backups and runs were checked
 		Verified bool       `json:",omitempty"` // the day's share of the data was downloaded
 		Answers  uint64     `json:",omitempty"` // the Index of the WantedCheck that was carried out
 	}
@@ -96,6 +96,9 @@ func (BackupsChecked) kind() Kind { return "backups-checked" }
 func (b BackupsChecked) apply(s *State, c Command) (Result, error) {
 	_, err := s.report(b.Job, func(r *Repository) error {
 		s.tellFailedChecks(r, b.Failed, c.Time)
+		if r.Upkeep.CheckDue = r.Upkeep.CheckDue && !b.All; s.Upgraded >= KeptSince {
+			r.mark(b)
+		}
 		for _, id := range b.Passed {
 			r.passed(id, c.Time)
 		}
@@ -103,7 +106,7 @@ func (b BackupsChecked) apply(s *State, c Command) (Result, error) {
 			r.failedCheck(id, s.HasSnapshot(id), c.Time)
 		}
 		u := &r.Upkeep
-		u.Checked, u.Bad, u.CheckDue = c.Time, len(b.Failed), u.CheckDue && !b.All
+		u.Checked, u.Bad = c.Time, len(b.Failed)
 		if b.Verified {
 			u.Verified, u.Verifications = c.Time, u.Verifications+1
 		}
@@ -236,6 +239,7 @@ func (BackupsDeleted) kind() Kind { return "backups-deleted" }
 func (b BackupsDeleted) apply(s *State, _ Command) (Result, error) {
 	return s.report(b.Job, func(r *Repository) error {
 		r.Deletions = without(r.Deletions, func(id BackupID) bool { return slices.Contains(b.Backups, id) })
+		r.Marks = without(r.Marks, func(m Mark) bool { return slices.Contains(b.Backups, m.BackupID) })
 		r.Upkeep.PruneDue = true // runs go with their last backups
 		r.succeeded(JobDelete)
 		return nil

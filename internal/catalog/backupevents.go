@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -55,14 +56,22 @@ func (s *State) tellGivenUp(r *Repository, w WantedBackup, now time.Time) {
 // tellFailedChecks tells of the backups that fail a check, unless they are known to be bad. It is called before the
 // failures are recorded.
 func (s *State) tellFailedChecks(r *Repository, failed []BackupID, now time.Time) {
+	isMarked := r.Damaged()
 	news := without(failed, func(id BackupID) bool {
 		last := r.Last[id.Volume]
 		w, _ := r.WantedOf(id.Snapshot)
-		return last.BackupID == id && last.Bad || w.Redo == RedoMend
+		return last.BackupID == id && last.Bad || w.Redo == RedoMend || !r.isCurrent(id) && isMarked(id)
 	})
-	if len(news) > 0 {
-		s.tellOf(event.BackupBad, r, news[0].Volume, now, map[string]any{"others": len(news) - 1})
+	if len(news) == 0 {
+		return
 	}
+	first, args := news[0], map[string]any{"others": len(news) - 1}
+	if i := slices.IndexFunc(news, r.isCurrent); s.Upgraded >= KeptSince && i >= 0 {
+		first = news[i]
+	} else if s.Upgraded >= KeptSince {
+		first, args["case"] = BackupID{}, event.Older
+	}
+	s.tellOf(event.BackupBad, r, first.Volume, now, args)
 }
 
 // tellRun tells that a run is complete. Runs that come more often than daily would drive other events out of the log.

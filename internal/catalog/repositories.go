@@ -91,6 +91,7 @@ type Repository struct {
 	Ended   []Run                     `json:",omitempty"` // the newest runs that have ended in any way
 	LastRun CompleteRun               `json:",omitzero"`
 	Last    map[ids.Volume]LastBackup `json:",omitempty"` // also of volumes in the trash
+	Marks   []Mark                    `json:",omitempty"` // the backups and runs that have failed a check
 }
 
 type (

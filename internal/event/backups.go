@@ -21,9 +21,13 @@ func backupRows() []Row {
 		},
 	}, {
 		Kind: BackupBad, Level: Critical, IsFromCatalog: true,
-		Means:  "A backup has failed its check. It is made again.",
+		Means:  "A backup has failed its check. The newest is made again.",
 		Advice: "Check the disks of the repository.",
 		Text: func(a Args) string {
+			if a.Case == Older {
+				return fmt.Sprintf("a check has found damage in %s in repository %s: pmsapp backup list marks them",
+					count(a.Others+1, "older backup"), a.Name)
+			}
 			if a.Volume == "" {
 				return fmt.Sprintf("the newest run in repository %s has failed its check%s: the next run replaces it",
 					a.Name, when(a.Others > 0, ", like "+count(a.Others, "backup")))

@@ -44,5 +44,6 @@ const (
 	Silent        Case = "silent"         // a node does not answer
 	Unfit         Case = "unfit"          // a node is about to end, or its network has a fault
 	InMaintenance Case = "in-maintenance" // a node is in maintenance
+	Older         Case = "older"          // it is about backups that are not the last ones of their volumes
 	Forced        Case = "forced"         // NUT has set the flag FSD
 )

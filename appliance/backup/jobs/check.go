@@ -19,19 +19,20 @@ func (w *worker) check(ctx context.Context, c plan.Check) error {
 	if err != nil {
 		return err
 	}
-	subjects, failed := subjectsOf(c, l)
+	_, r := w.now()
+	subjects, failed := subjectsOf(c, r, l)
 	checked, err := w.child.Check(repository.CheckJob{Backups: slices.Sorted(maps.Keys(subjects)), From: c.From,
 		To: c.To})
 	if err != nil {
 		return err
 	}
-	_, r := w.now()
+	newest, _ := l.NewestRun()
 	var pieces []string
 	var run repository.Run // the newest one, if it is damaged
 	for _, d := range checked.Damage {
 		failed, pieces = append(failed, subjects[d.Backup]), append(pieces, d.Pieces...)
-		if damaged, isRun := l.runs[d.Backup]; isRun {
-			run = damaged
+		if d.Backup == newest.ID {
+			run = l.runs[d.Backup]
 		}
 		b := l.manifests[d.Backup]
 		w.cfg.Log.Error("a backup is damaged", "repository", r.Name, "manifest", d.Backup, "volume", b.VolumeName,
@@ -66,30 +67,27 @@ func (w *worker) check(ctx context.Context, c plan.Check) error {
 	return w.propose(ctx, c.Outcome(w.task.about(), failed))
 }
 
-// subjectsOf returns what a check looks at, by the ids of the manifests. A run counts as a backup of no volume. missing
-// has the backups that the repository should have, and does not list.
-func subjectsOf(c plan.Check, l *listing) (subjects map[string]catalog.BackupID, missing []catalog.BackupID) {
+// subjectsOf returns what a check looks at, by the ids of the manifests. failed has the backups that the repository
+// should have and does not list, and those that the check cannot clear.
+func subjectsOf(c plan.Check, r catalog.Repository, l *listing) (subjects map[string]catalog.BackupID,
+	failed []catalog.BackupID) {
 	listed := map[catalog.BackupID]string{}
 	for _, b := range l.Backups {
 		listed[b.BackupID] = b.ID
 	}
+	for _, run := range l.Runs {
+		listed[run.Subject()] = run.ID
+	}
+	older, failed := c.Older(r, l.Listing)
 	subjects = map[string]catalog.BackupID{}
-	for _, id := range slices.Concat(c.New, c.Last) {
+	for _, id := range slices.Concat(c.New, c.Last, older) {
 		if manifest, ok := listed[id]; ok {
 			subjects[manifest] = id
 		} else {
-			missing = append(missing, id)
+			failed = append(failed, id)
 		}
 	}
-	if run, ok := l.NewestRun(); ok && c.All {
-		subjects[run.ID] = catalog.BackupID{Snapshot: run.Run}
-		for _, id := range run.Backups {
-			if manifest, ok := listed[id]; ok { // a person may have deleted it
-				subjects[manifest] = id
-			}
-		}
-	}
-	return subjects, missing
+	return subjects, failed
 }
 
 // compare compares samples of a backup with its snapshot. If that was deleted, nothing speaks against the backup.
@@ -108,8 +106,8 @@ func (w *worker) compare(ctx context.Context, id catalog.BackupID, manifest stri
 	return w.child.Compare(manifest, src)
 }
 
-// mend makes the repository forget damaged pieces, so that the next backup stores them again. A damaged run is
-// saved anew, since the whole site cannot be restored without it. Only the writer does this.
+// mend makes the repository forget damaged pieces, so that the next backup stores them again. The newest run is
+// saved anew if it is damaged, since the whole site cannot be restored without it. Only the writer does this.
 func (w *worker) mend(ctx context.Context, pieces []string, run repository.Run, l *listing) error {
 	if _, r := w.now(); len(pieces) == 0 || r.MayWrite() != nil {
 		return nil

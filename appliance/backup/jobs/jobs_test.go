@@ -233,11 +233,14 @@ func TestNotThere(t *testing.T) {
 	}
 }
 
-// TestUpkeep: a check finds a damaged pack, and the backup and its run are made again. The monthly repetition replaces
-// a backup that differs. One manifest is left each time, and cleaning keeps what it needs.
+// TestUpkeep: a check finds a damaged pack, and the backup and its run are made again. An older one is marked. The
+// monthly repetition replaces a backup that differs. One manifest is left each time, and cleaning keeps what it needs.
 func TestUpkeep(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, nil)
+	older := w.want()
+	w.settle()
+	w.live = make([]byte, volumeSize) // so that the next backup does not mend this one
 	id := w.want()
 	w.settle()
 	if err := filepath.WalkDir(w.repository().Address, func(path string, e fs.DirEntry, err error) error {
@@ -252,9 +255,11 @@ func TestUpkeep(t *testing.T) {
 	}
 	w.do(catalog.WantCheck{Repository: w.id, AllData: true})
 	w.settle()
-	if r := w.repository(); r.Upkeep.AnsweredBad == 0 || r.Last[w.volume].Bad {
+	if r := w.repository(); r.Upkeep.AnsweredBad == 0 || r.Last[w.volume].Bad || !r.Damaged()(older) {
 		t.Fatalf("%+v", r)
 	}
+	w.do(catalog.DeleteBackups{Repository: w.id, Backups: []catalog.BackupID{older}})
+	w.settle()
 	w.mu.Lock()
 	w.snapshots[id.Snapshot][0]++ // as if the first backup had missed a change
 	w.mu.Unlock()

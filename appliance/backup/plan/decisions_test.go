@@ -244,3 +244,42 @@ func TestCleaningAlwaysFails(t *testing.T) {
 		}
 	}
 }
+
+// TestOlderBackups: an older backup that rots is marked and told of once. It takes the place of no good one, and its
+// mark ends when it is mended or deleted.
+func TestOlderBackups(t *testing.T) {
+	s := afterNights(3, schedule.Keep{Last: 3})
+	id := s.backups[3].BackupID
+	isMarked := func() bool { return new(s.repository()).Damaged()(id) }
+	verify := func(allData bool) {
+		s.must(catalog.WantCheck{Repository: s.job().Repository, AllData: allData})
+		s.settle()
+	}
+	s.find(id).isRotten = true
+	before := len(s.st.Events)
+	verify(false)
+	if verify(false); !isMarked() || s.repository().Upkeep.AnsweredBad != 1 || len(s.st.Events) != before+1 {
+		t.Fatalf("%+v\n%+v", s.repository(), s.st.Events[before:])
+	}
+	oldest := s.backups[0].BackupID
+	s.night()
+	if s.settle(); s.find(oldest) == nil || len(s.backups) != 10 {
+		t.Errorf("the damaged backup counts as one of three: %d are left", len(s.backups))
+	}
+	s.find(id).isRotten = false
+	if verify(false); isMarked() {
+		t.Error("a mended backup is marked")
+	}
+
+	// A cluster that only reads cannot forget pieces, so a check that does not download them proves nothing.
+	s.must(catalog.WriterFound{Job: s.job()})
+	s.find(id).isRotten = true
+	verify(true)
+	s.find(id).isRotten = false
+	if verify(false); !isMarked() {
+		t.Error("a check without data has ended the mark")
+	}
+	if verify(true); isMarked() || s.breach != "" {
+		t.Error("a check of all data has not ended the mark", s.breach)
+	}
+}

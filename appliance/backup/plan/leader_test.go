@@ -155,7 +155,13 @@ func (s *site) check(c Check) catalog.Body {
 			b.isProved = true
 		}
 	}
-	return c.Outcome(s.job(), failed)
+	older, uncleared := c.Older(s.repository(), s.listing())
+	for _, id := range older {
+		if b := s.find(id); b != nil && b.isRotten {
+			failed = append(failed, id)
+		}
+	}
+	return c.Outcome(s.job(), append(failed, uncleared...))
 }
 
 // restore goes on with each restore for one block.

@@ -38,6 +38,9 @@ type Run struct {
 	Backups []catalog.BackupID
 }
 
+// Subject returns the id under which checks report on the run.
+func (r Run) Subject() catalog.BackupID { return catalog.BackupID{Snapshot: r.Run} }
+
 // Of returns the backup of a snapshot. If the repository has two, as it does for a moment while one is replaced, it
 // returns the later one in the listing.
 func (l Listing) Of(id catalog.BackupID) (Backup, bool) {
@@ -114,9 +117,11 @@ func Named(st *catalog.State, r catalog.Repository, l Listing) (out []Backup) {
 // for a volume whose last backup is bad, or that was restored and has no new backup yet. A bad backup is still better
 // than none.
 func fallback(r catalog.Repository, last catalog.LastBackup, all []Backup) (Backup, bool) {
+	isDamaged := r.Damaged()
 	others := slices.DeleteFunc(slices.Clone(all), func(b Backup) bool {
 		_, isWanted := r.WantedOf(b.Snapshot)
-		return isWanted || b.BackupID == last.BackupID || slices.Contains(r.Deletions, b.BackupID)
+		return isWanted || isDamaged(b.BackupID) || b.BackupID == last.BackupID ||
+			slices.Contains(r.Deletions, b.BackupID)
 	})
 	if len(others) == 0 {
 		return Listing{Backups: all}.Of(last.BackupID)

@@ -48,8 +48,7 @@ type Check struct {
 	New []catalog.BackupID
 	// Last are backups that have passed a check before. Their lists must resolve. One that is not listed has failed.
 	Last []catalog.BackupID
-	// All says that Last has the last backups of all volumes, and that the newest run is checked, too, with the backups
-	// that it names.
+	// All says that Last has the last backups of all volumes, and that all other backups and runs are checked, too.
 	All bool
 	// From and To choose the pieces of all these backups that are downloaded: 0 and 100 all, 0 and 0 none.
 	From, To float64
@@ -57,11 +56,59 @@ type Check struct {
 	Answers  uint64 // the catalog.WantedCheck that this is, or 0
 }
 
+// Older returns the backups that a check looks at beside New and Last, and those of them that it cannot clear: they
+// fail it, whatever it finds. A run counts as a backup of no volume. Backups that wait for their first check or for
+// their deletion are left out.
+func (c Check) Older(r catalog.Repository, l Listing) (all, uncleared []catalog.BackupID) {
+	if !c.All {
+		return nil, nil
+	}
+	isTaken, until := map[catalog.BackupID]bool{}, map[catalog.BackupID]catalog.Proof{}
+	saved, _ := savedBackups(r)
+	for _, id := range slices.Concat(c.Last, saved, r.Deletions) {
+		isTaken[id] = true
+	}
+	for _, m := range r.Marks {
+		until[m.BackupID] = m.Until
+	}
+	add := func(id catalog.BackupID) {
+		if isTaken[id] {
+			return
+		}
+		all, isTaken[id] = append(all, id), true
+		if until[id] == catalog.ProofAgain || until[id] == catalog.ProofData && c.To-c.From < 100 {
+			uncleared = append(uncleared, id)
+		}
+	}
+	for _, b := range l.Backups {
+		add(b.BackupID)
+	}
+	for _, run := range l.Runs {
+		add(run.Subject())
+	}
+	return all, uncleared
+}
+
 // Outcome returns the command that records the check. failed has the backups that have not passed it.
 func (c Check) Outcome(j catalog.Job, failed []catalog.BackupID) catalog.BackupsChecked {
-	passed := slices.DeleteFunc(slices.Concat(c.New, c.Last), func(id catalog.BackupID) bool {
-		return slices.Contains(failed, id)
-	})
+	isBad := map[catalog.BackupID]bool{}
+	for _, id := range failed {
+		isBad[id] = true
+	}
+	var passed, first []catalog.BackupID
+	for _, id := range slices.Concat(c.New, c.Last) {
+		if isBad[id] {
+			first, isBad[id] = append(first, id), false
+		} else {
+			passed = append(passed, id)
+		}
+	}
+	for _, id := range failed { // the older ones come last, and must not make the command too large
+		if isBad[id] && len(first) < catalog.MaxMarks {
+			first, isBad[id] = append(first, id), false
+		}
+	}
+	failed = first
 	return catalog.BackupsChecked{Job: j, Passed: passed, Failed: failed, All: c.All, Verified: c.Verifies,
 		Answers: c.Answers}
 }

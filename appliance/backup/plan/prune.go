@@ -18,8 +18,9 @@ func Outdated(st *catalog.State, r catalog.Repository, l Listing) (out []catalog
 	if !hasRun {
 		return nil
 	}
-	of := map[ids.Volume][]Backup{}
+	of, isDamaged := map[ids.Volume][]Backup{}, r.Damaged()
 	for _, b := range l.Backups {
+		b.Damaged = b.Damaged || isDamaged(b.BackupID)
 		of[b.Volume] = append(of[b.Volume], b)
 	}
 	for _, v := range st.VolumesByName() {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/kopia/kopia/repo/content"
@@ -19,14 +20,34 @@ func (r *Repository) Check(ctx context.Context, j CheckJob, progress func(Progre
 		r.store.cache.forget()
 		r.packs.Store(nil) // the backups that mend what the check finds must see the same
 		fresh := &Repository{store: r.store, passphrase: r.passphrase, cacheDir: r.cacheDir}
+		defer fresh.closeKopia()
 		err := fresh.connect(ctx)
+		if err == nil && r.store.readOnly { // a reader is told what it can restore, whatever the index has lost
+			fresh.hasAllPacks = true
+			out, err = fresh.check(ctx, j, progress)
+			if err == nil && !slices.ContainsFunc(out.Damage, fresh.isOfIndex(ctx)) {
+				return nil
+			}
+			if err == nil {
+				err = fresh.salvage(ctx, true)
+			}
+		}
 		if err == nil {
-			defer fresh.kopia.Close(ctx)
 			out, err = fresh.check(ctx, j, progress)
 		}
 		return err
 	})
 	return out, err
+}
+
+// isOfIndex returns a function that tells whether damage has a piece that the index does not know.
+func (r *Repository) isOfIndex(ctx context.Context) func(Damage) bool {
+	return func(d Damage) bool {
+		return slices.ContainsFunc(d.Pieces, func(piece string) bool {
+			id, err := content.ParseID(piece)
+			return err == nil && !r.isIndexed(ctx, id)
+		})
+	}
 }
 
 // checker finds the contents that are lost or damaged.
@@ -47,13 +68,15 @@ type checker struct {
 
 func (r *Repository) check(ctx context.Context, j CheckJob, progress func(Progress)) (Checked, error) {
 	c := &checker{CheckJob: j, r: r, progress: progress, seen: map[[16]byte]struct{}{}, bad: map[content.ID]bool{}}
-	all := make([]stored, len(j.Backups))
-	var err error
-	for i, id := range j.Backups {
-		if all[i], err = r.load(ctx, id); err != nil {
+	var all []stored
+	for _, id := range j.Backups {
+		switch b, err := r.load(ctx, id); {
+		case err == nil:
+			all, c.at.Total = append(all, b), c.at.Total+b.Size
+		case errors.Is(err, ErrNewer): // only the release that has made it can judge it
+		default:
 			return Checked{}, err
 		}
-		c.at.Total += all[i].Size
 	}
 	packs, err := r.listPacks(ctx)
 	if err != nil {

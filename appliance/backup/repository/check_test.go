@@ -223,6 +223,11 @@ func TestSixtyDays(t *testing.T) {
 			isSound(t, r, kept...)
 		}
 	}
+	reader, err := p.openAs(t, Config{ReadOnly: true})
+	noError(t, err)
+	if all, err := reader.List(ctx); err != nil || len(all) != len(kept)+2 || reader.hasAllPacks {
+		t.Errorf("packs that wait for their deletion were taken for a lost index: %d backups, %v", len(all), err)
+	}
 	other := p.open(t)
 	image, err := other.OpenImage(ctx, forgotten.ID)
 	noError(t, err)

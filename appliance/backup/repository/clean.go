@@ -41,7 +41,16 @@ func (r *Repository) Clean(ctx context.Context, full bool) error {
 				safety := maintenance.SafetyFull
 				safety.RewriteMinAge = movedAfter
 				if full {
-					damage = r.mark(ctx, s, safety, p.MaintenanceStartTime)
+					if err := r.reindex(ctx, s, false); err != nil {
+						return err
+					}
+					if snapshotgc.Run(ctx, s.kopia, true, safety, p.MaintenanceStartTime) != nil {
+						// kopia would delete the packs whose object of the index is missing
+						if err := r.reindex(ctx, s, true); err != nil {
+							return err
+						}
+						damage = r.mark(ctx, s, safety, p.MaintenanceStartTime)
+					}
 				}
 				err := maintenance.Run(ctx, p, safety)
 				if err != nil && ctx.Err() == nil {
@@ -71,13 +80,10 @@ func (r *Repository) Clean(ctx context.Context, full bool) error {
 	return nil
 }
 
-// mark marks the pieces as deleted that no backup names. kopia gives up if a backup names a piece that is lost,
-// although it knows all others then. So it tries again, and is not told of such pieces.
+// mark marks the pieces as deleted that no backup names, after kopia has given that up because a backup names a piece
+// that is lost. kopia knows all others then, so it is not told of such pieces.
 func (r *Repository) mark(ctx context.Context, s *session, safety maintenance.SafetyParameters, at time.Time) error {
-	err := snapshotgc.Run(ctx, s.kopia, true, safety, at)
-	if err != nil && ctx.Err() == nil {
-		err = snapshotgc.Run(ctx, withoutLost{s.kopia, r}, true, safety, at)
-	}
+	err := snapshotgc.Run(ctx, withoutLost{s.kopia, r}, true, safety, at)
 	if err = r.damaged(ctx, err); errors.Is(err, ErrDamaged) {
 		return &Failure{Problem: ErrDamaged, Text: "cleanings free no more space until these damaged backups are " +
 			"deleted: " + cmp.Or(r.unlisted(ctx), err.Error())}

@@ -77,6 +77,9 @@ func (r *Repository) readObject(ctx context.Context, id object.ID, limit int64) 
 		} else {
 			b, err = r.readLarge(ctx, id, limit)
 		}
+		if r.missesIndex(err) {
+			b, err = r.readStray(ctx, id, limit)
+		}
 		if err == nil && int64(len(b)) > limit {
 			err = fmt.Errorf("%v is longer than it can be", id)
 		}

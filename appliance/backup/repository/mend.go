@@ -5,22 +5,27 @@ import (
 	"errors"
 
 	"github.com/kopia/kopia/repo/content"
-	"github.com/kopia/kopia/repo/manifest"
 )
 
 // Mend forgets damaged pieces. No backup that has one is a base any more, so the next backup reads all data, and
-// stores the piece again. That mends the older backups, too. A piece that was sound stays readable.
+// stores the piece again. That mends the older backups, too. A piece that was sound stays readable. Pieces that
+// only the index has lost are entered there again.
 func (r *Repository) Mend(ctx context.Context, pieces []string) error {
 	return r.write(ctx, func(ctx context.Context, s *session) error {
+		isUnknown := false
 		for _, p := range pieces {
 			id, err := content.ParseID(p)
-			if err != nil || id.Prefix() == manifest.ContentPrefix {
+			if err != nil || isManifest(id) {
 				continue
 			}
-			if err := s.kopia.ContentManager().DeleteContent(ctx, id); err != nil &&
-				!errors.Is(err, content.ErrContentNotFound) {
+			if err := s.kopia.ContentManager().DeleteContent(ctx, id); errors.Is(err, content.ErrContentNotFound) {
+				isUnknown = true
+			} else if err != nil {
 				return err
 			}
+		}
+		if isUnknown {
+			return r.reindex(ctx, s, true)
 		}
 		return nil
 	})

@@ -32,6 +32,9 @@ type Repository struct {
 
 	packs atomic.Pointer[packListing] // the last listing, or nil
 	lacks atomic.Bool
+
+	hasAllPacks bool // salvage has added the packs that the index does not name
+	spare       spare
 }
 
 // register tells kopia about the store. kopia opens a repository only by a file of configuration, which would have the
@@ -135,13 +138,18 @@ func (r *Repository) begin(ctx context.Context) error {
 	if err == nil {
 		_, err = r.find(ctx, map[string]string{manifest.TypeLabelKey: tokenType})
 	}
+	var found strays
+	if err == nil && r.store.readOnly {
+		found, err = r.strayManifests(ctx)
+	}
 	switch {
+	case len(found) > 0:
 	case !errors.Is(err, ErrDamaged):
 		return err
 	case !r.store.readOnly:
 		return ErrBadIndex.because(err.Error())
 	}
-	return r.damaged(ctx, r.salvage(ctx))
+	return r.damaged(ctx, r.salvage(ctx, len(found) > 0))
 }
 
 // connect has kopia open the store, without a cache of its own.
@@ -190,13 +198,21 @@ func (r *Repository) Refresh(ctx context.Context) error {
 }
 
 // Close closes the repository. No other call may be under way.
-func (r *Repository) Close() (err error) {
-	if r.kopia != nil {
-		err = r.kopia.Close(context.Background())
+func (r *Repository) Close() error {
+	err := r.closeKopia()
+	if r.spare.view != nil {
+		err = errors.Join(err, r.spare.view.closeKopia())
 	}
 	r.store.place.close()
 	if r.temporary {
 		err = errors.Join(err, os.RemoveAll(r.cacheDir))
+	}
+	return err
+}
+
+func (r *Repository) closeKopia() (err error) {
+	if r.kopia != nil {
+		err, r.kopia = r.kopia.Close(context.Background()), nil
 	}
 	return err
 }

@@ -21,7 +21,8 @@ import (
 
 // salvage opens a repository for reading although objects of its index or its manifests are damaged. kopia would list
 // no backup at all then. So it gets a view of the place in which that is repaired. The place itself is not changed.
-func (r *Repository) salvage(ctx context.Context) error {
+// With anyway the view gets the packs that the index does not name even if all objects of the index can be read.
+func (r *Repository) salvage(ctx context.Context, anyway bool) error {
 	indexes, err := blob.ListAllBlobs(ctx, r.store, "x")
 	if err != nil {
 		return err
@@ -33,15 +34,12 @@ func (r *Repository) salvage(ctx context.Context) error {
 	r.store = newStore(view, Config{Timeout: was.timeout}, Hooks{Alive: was.hooks.Alive})
 	r.store.id, r.store.cache, r.store.now = was.id, was.cache, was.now
 	defer func() { r.store.readOnly = true }()
-	if r.kopia != nil {
-		_ = r.kopia.Close(ctx) // it has written nothing
-		r.kopia = nil
-	}
+	_ = r.closeKopia() // it has written nothing
 	if err := r.connect(ctx); err != nil {
 		return err
 	}
 	isWhole, err := r.reveal(ctx, view, all)
-	if err == nil && !isWhole {
+	if r.hasAllPacks = anyway || !isWhole; err == nil && r.hasAllPacks {
 		if err = r.Refresh(ctx); err == nil {
 			err = r.write(ctx, r.recoverIndex)
 		}

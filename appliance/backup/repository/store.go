@@ -114,14 +114,14 @@ func (r *received) Write(p []byte) (int, error) {
 
 func (s *store) download(ctx context.Context, id blob.ID, off, n int64) ([]byte, error) {
 	return call(ctx, s, 0, func(ctx context.Context) ([]byte, error) {
-		got := &received{ctx, make([]byte, 0, min(max(n, 0), 2*maxPiece))}
-		if err := s.place.get(ctx, id, off, n, got); err != nil {
+		b, err := s.fetch(ctx, id, off, n)
+		if err != nil {
 			return nil, err
 		}
-		if n >= 0 && int64(len(got.b)) != n {
+		if n >= 0 && int64(len(b)) != n {
 			return nil, blob.ErrInvalidRange
 		}
-		return got.b, nil
+		return b, nil
 	})
 }
 

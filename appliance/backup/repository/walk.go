@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/kopia/kopia/repo/content"
+	"github.com/kopia/kopia/repo/manifest"
 	"github.com/kopia/kopia/repo/object"
 	"github.com/kopia/kopia/snapshot"
 
@@ -48,6 +49,21 @@ func (w *walker) backup(ctx context.Context, b stored) (*Damage, error) {
 	}
 	d.Files = nil
 	return &d, nil
+}
+
+// walkAll visits the contents of all backups, checkpoints and runs, as far as their lists can be read.
+func (r *Repository) walkAll(ctx context.Context, visit func(context.Context, content.ID, int64) (bool, error)) error {
+	all, err := r.find(ctx, map[string]string{manifest.TypeLabelKey: snapshot.ManifestType, tagVersion: version})
+	w := walker{r: r, visit: visit}
+	for i := 0; err == nil && i < len(all); i++ {
+		var b stored
+		if b, err = r.load(ctx, string(all[i].ID)); err == nil {
+			_, err = w.backup(ctx, b)
+		} else if errors.Is(err, ErrDamaged) {
+			err = nil
+		}
+	}
+	return err
 }
 
 // fault records that a range cannot be restored because of some pieces.

@@ -64,6 +64,7 @@ const state = `
 	Keys: CA Change Exposed Nodes
 	LastBackup: BackupOrigin Bad Checked Compared Failure Figures Owed
 	Leave: For Node Why
+	Mark: BackupID Until
 	Missed: Count First Kind Last Text Warning
 	Node: Draining Group ID Pools Release Version
 	NodeKey: Admitted Digest
@@ -73,8 +74,8 @@ const state = `
 	PoolMove: Cancelled Failed From Since To Volume Why
 	Receiver: Added Later Missed Reached Report Told Until
 	Removal: By Closing NewPath NewPool Node Path Pool Replace
-	Repository: Added AsOf Changed Check Deletions Ended Failures ID Last LastRun ReadOnly RepositorySettings
-		Runs Upkeep Wanted Writer
+	Repository: Added AsOf Changed Check Deletions Ended Failures ID Last LastRun Marks ReadOnly
+		RepositorySettings Runs Upkeep Wanted Writer
 	RepositorySettings: Confirmed
 	Request: ID Result
 	Restoring: Backup Began Export Failure Incomplete Maps Name Offset Repository Share Switched Zeros

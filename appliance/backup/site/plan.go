@@ -234,6 +234,9 @@ func (p *planner) differences(b api.Backup, newID bool) string {
 	if b.Time.Before(p.Time.Add(-time.Minute)) {
 		all = append(all, "its backup is older than the run: "+b.Time.UTC().Format("2006-01-02 15:04 MST"))
 	}
+	if b.FailedCheck {
+		all = append(all, "its backup has failed a check")
+	}
 	if b.Unreadable > 0 {
 		all = append(all, "its backup is damaged, and has zeros where no replica could be read")
 	}

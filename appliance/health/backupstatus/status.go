@@ -41,6 +41,16 @@ func Trouble(st *catalog.State, r catalog.Repository) (warning.JobTrouble, bool)
 	return troubleOf(r, r.Failures[len(r.Failures)-1]), true
 }
 
+// OlderDamaged counts the backups and runs that have failed a check, and that nothing will make again.
+func OlderDamaged(r catalog.Repository) (n int) {
+	for _, m := range r.Marks {
+		if _, isWanted := r.WantedOf(m.Snapshot); !isWanted && r.Last[m.Volume].BackupID != m.BackupID {
+			n++
+		}
+	}
+	return n
+}
+
 func troubleOf(r catalog.Repository, f catalog.Failure) warning.JobTrouble {
 	return warning.JobTrouble{Repository: r.Name, Job: f.Job, Cause: f.Cause, Error: f.Text}
 }

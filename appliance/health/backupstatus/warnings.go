@@ -41,6 +41,9 @@ func ofRepository(st *catalog.State, r catalog.Repository, now time.Time) (out [
 	if fails && !isUnplugged {
 		out = append(out, warning.RepositoryFails.About(it, t))
 	}
+	if n := OlderDamaged(r); n > 0 {
+		out = append(out, warning.OlderBackupsBad.About(it, warning.OlderDamage{Count: n}))
+	}
 	if r.ReadOnly {
 		return out
 	}

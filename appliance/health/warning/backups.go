@@ -135,6 +135,21 @@ var BackupDamaged = Of[Damage]{
 	},
 }
 
+// OlderDamage has the arguments of OlderBackupsBad.
+type OlderDamage struct {
+	Count int `json:"count"` // of backups and runs
+}
+
+// OlderBackupsBad is about a repository.
+var OlderBackupsBad = Of[OlderDamage]{
+	Row: Row{Kind: "backup-older", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
+		{"Older backups have failed a check.", "Check the disks; delete what `pmsapp backup list` marks."}}},
+	text: func(s Subject, a OlderDamage) string {
+		return fmt.Sprintf("%d of the older backups and runs in %s cannot be restored completely: check the disks of "+
+			"the repository; pmsapp backup list marks them, and the warning ends when they are deleted", a.Count, s)
+	},
+}
+
 // Unprotected is about the cluster, if it writes to a repository.
 var Unprotected = Of[Volumes]{
 	Row: Row{Kind: "backup-missing", Level: Info, Delay: 15, View: "backups", Topic: backups, Cases: []Case{

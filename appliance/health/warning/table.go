@@ -66,6 +66,7 @@ func Table() []Row {
 		Draining.Row, Maintenance.Row, ResyncHeld.Row, TargetName.Row, Releases.Row, Upgrade.Row,
 		ScheduleFails.Row, ScheduleLimit.Row, SchedulePaused.Row,
 		BackupOverdue.Row, RepositoryFails.Row, OtherWriter.Row, BackupFails.Row, BackupBad.Row, BackupDamaged.Row,
+		OlderBackupsBad.Row,
 		RestoreFails.Row, LockShort.Row, SheetUnconfirmed.Row, NotCleaned.Row, Unprotected.Row,
 		Keys.Row, SharesAddress.Row, ReceiverFails.Row, LoopFails.Row,
 	}

@@ -16,7 +16,7 @@ import { chooses, further, opens } from './links.js'
  *   limit?: number, verify_data: number, read_only?: boolean, writer?: string, as_of?: string, confirmed: boolean, fingerprint?: string,
  *   public_key?: string, schedules: string[], last_run?: string, last_check?: string, last_cleaned?: string, trouble?: string}} Repository
  * @typedef {{repository: string, volume: string, volume_id: string, name: string, id: string, time: string, size: number, share?: boolean,
- *   schedule?: string, volume_gone?: boolean, read_bytes: number, sent_bytes: number, unreadable?: number}} Backup
+ *   schedule?: string, volume_gone?: boolean, read_bytes: number, sent_bytes: number, unreadable?: number, failed_check?: boolean}} Backup
  * @typedef {{id: string, kind: string, repository: string, name?: string, volumes?: string[], volume?: string, state: string, why?: string,
  *   retrying?: boolean, done: number, total: number, eta_seconds: number}} Job
  * @typedef {{kind: string, name: string, state: string, why?: string, size?: number, job?: string}} SiteStep
@@ -115,12 +115,12 @@ function backing(r, volume) {
 
 /** @type {Guide} */
 export const verify = {
-  title: 'Check the backups', icon: 'check', says: 'Prove now that the newest backups can be read. The cluster also does that by itself.',
+  title: 'Check the backups', icon: 'check', says: 'Prove now that all backups can be read. The cluster also does that by itself.',
   plan(s, { repository, job }) {
     const [r, pick] = pickRepository(repositoriesOf(s), repository)
     return {
       steps: [pick,
-        { title: 'Begin the check', done: !!job, says: 'It proves that all pieces of the newest backups are there.', body: () => r && form({
+        { title: 'Begin the check', done: !!job, says: 'It proves that the pieces of all backups are there.', body: () => r && form({
           key: `verify-${r.name}`, button: 'Check', done: chooses(j => ({ job: j.id })),
           fields: [{ name: 'all_data', type: 'check', label: 'Also download all data', hint: 'That takes as long as a restore, and a provider may charge for it.' }],
           send: (/** @type {Values} */ f) => ({ path: path('repositories', r.name, 'verify'), body: f }),

@@ -59,7 +59,7 @@ export const moment = t => h('time', { datetime: t, title: time(t) }, ago(t))
 const filesOf = b => `#/shares/${[b.volume, 'backup', b.repository, b.name].map(encodeURIComponent).join('/')}`
 
 /** @param {Backup} b */
-export const damage = b => b.unreadable ? badge('bad', `${bytes(b.unreadable)} damaged`) : ''
+export const damage = b => b.failed_check ? badge('bad', 'has failed a check') : b.unreadable ? badge('bad', `${bytes(b.unreadable)} damaged`) : ''
 
 /**
  * backupTable shows the backups of one volume, the newest first.

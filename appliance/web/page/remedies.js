@@ -95,6 +95,7 @@ const buttons = {
   'backup-missing': () => opens('Add a schedule…', 'schedule-backups'),
   'backup-fails': w => [backUp(w), repository(w.args.repository)],
   'backup-check': w => [backUp(w), repository(w.args.repository)],
+  'backup-older': ({ name }) => repository(name),
   'backup-damaged': volume,
   'backup-restore': (w, s) => [volume(w, s), repository(w.args.repository)],
 }

@@ -1,0 +1,184 @@
+package repository
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/kopia/kopia/repo/blob"
+	"github.com/kopia/kopia/repo/format"
+)
+
+// threeNights is a repository with three backups of one volume, and the objects that the second one has written.
+type threeNights struct {
+	p         *memoryPlace
+	ids       []string
+	snapshots map[string]*model
+	classes   map[string]blob.ID
+}
+
+func newThreeNights(t *testing.T) threeNights {
+	r, p := inMemory(t)
+	x := threeNights{p: p, snapshots: map[string]*model{},
+		classes: map[string]blob.ID{"settings": format.KopiaBlobCfgBlobID}}
+	m := newModel(2 * minPiece)
+	var written []blob.ID
+	for i, base := 0, ""; i < 3; i++ {
+		noError(t, r.SaveToken(t.Context(), Token{Number: uint64(i + 1)}))
+		p.intercept(func(op string, id blob.ID, effect func() error) error {
+			if i == 1 && op == "put" && (isPack(id) || isIndex(id)) {
+				p.locked(func() { written = append(written, id) })
+			}
+			return effect()
+		})
+		m.fill(0, int64(2-min(i, 1))*minPiece, uint64(100*(i+1)))
+		s, b := backUp(t, r, m, base)
+		x.snapshots[b.ID], x.ids, base = s, append(x.ids, b.ID), b.ID
+		p.intercept(nil)
+	}
+	names := []string{"pieces", "lists", "index of pieces", "manifests", "index of manifests"}
+	if len(written) != len(names) {
+		t.Fatalf("a backup has written %s", written)
+	}
+	slices.Sort(written[:2]) // the two packs are sent at the same time
+	for i, name := range names {
+		x.classes[name] = written[i]
+	}
+	return x
+}
+
+// harmed returns a copy of the place in which an object is wrong, missing, or refused in one of two ways.
+func (x threeNights) harmed(id blob.ID, way string) *memoryPlace {
+	p := &memoryPlace{clock: x.p.now()}
+	x.p.locked(func() { p.objects = maps.Clone(x.p.objects) })
+	switch o := p.objects[id]; way {
+	case "wrong":
+		p.objects[id] = memoryObject{make([]byte, len(o.b)), o.at}
+	case "missing":
+		delete(p.objects, id)
+	default:
+		p.around = func(op string, asked blob.ID, effect func() error) error {
+			if op != "get" || asked != id {
+				return effect()
+			}
+			return map[string]error{"refused": errors.New("Failure"), "broken off": ErrUnreachable.because("EOF")}[way]
+		}
+	}
+	return p
+}
+
+func (p *memoryPlace) openAs(t *testing.T, c Config) (*Repository, error) {
+	c.Passphrase, c.Cache = testPassphrase, t.TempDir()
+	s := newStore(p, c, Hooks{})
+	s.now = p.now
+	r, err := openIn(t.Context(), s, c, false)
+	if err == nil {
+		t.Cleanup(func() { noError(t, r.Close()) })
+	}
+	return r, err
+}
+
+// isRestored tells whether a backup gives the bytes of its snapshot. Anything but that or ErrDamaged fails the test.
+func isRestored(t *testing.T, r *Repository, id string, want *model) bool {
+	t.Helper()
+	got, all := make([]byte, want.size), make([]byte, want.size)
+	m, err := r.OpenImage(t.Context(), id)
+	if err == nil {
+		err = m.ReadAt(t.Context(), got, 0)
+	}
+	if errors.Is(err, ErrDamaged) {
+		return false
+	}
+	if noError(t, errors.Join(err, want.ReadAt(t.Context(), all, 0))); !bytes.Equal(got, all) {
+		t.Fatal("a backup has wrong bytes")
+	}
+	return true
+}
+
+// TestEveryDamage harms each class of object in each way. Only the backup that has the object may be lost, and the
+// index and the settings cost nothing. A check names each listed backup that cannot be restored.
+func TestEveryDamage(t *testing.T) {
+	x := newThreeNights(t)
+	for class, id := range x.classes {
+		for _, way := range []string{"wrong", "missing", "refused", "broken off"} {
+			t.Run(fmt.Sprint(class, ", ", way), func(t *testing.T) {
+				r, err := x.harmed(id, way).openAs(t, Config{ReadOnly: true})
+				noError(t, err)
+				all, err := r.List(t.Context())
+				noError(t, err)
+				var listed, lost []string
+				for _, b := range all {
+					if listed = append(listed, b.ID); !isRestored(t, r, b.ID, x.snapshots[b.ID]) {
+						lost = append(lost, b.ID)
+					}
+				}
+				wantListed, wantLost := x.ids, []string(nil)
+				if class == "manifests" {
+					wantListed = []string{x.ids[0], x.ids[2]}
+				} else if isPack(id) {
+					wantLost = x.ids[1:2]
+				}
+				if !slices.Equal(listed, wantListed) || !slices.Equal(lost, wantLost) ||
+					r.Lacks() != (class == "manifests") {
+					t.Fatalf("of %s it lists %s, and has lost %s; Lacks is %v", x.ids, listed, lost, r.Lacks())
+				}
+				found, err := r.Check(t.Context(), CheckJob{Backups: listed, To: 100}, nil)
+				noError(t, err)
+				var named []string
+				for _, d := range found.Damage {
+					named = append(named, d.Backup)
+				}
+				if !slices.Equal(named, lost) {
+					t.Errorf("the check names %s, and %s are lost", named, lost)
+				}
+			})
+		}
+	}
+}
+
+// TestWriterRestoresIndex: a cleaning takes no pack whose index is missing. It and the mending after a check write the
+// index again, so that the kopia program finds the pieces, too.
+func TestWriterRestoresIndex(t *testing.T) {
+	x := newThreeNights(t)
+	for _, class := range []string{"index of pieces", "index of manifests"} {
+		p := x.harmed(x.classes[class], "missing")
+		r := p.open(t)
+		for range 4 {
+			p.locked(func() { p.clock = p.clock.Add(7 * 24 * time.Hour) })
+			noError(t, r.Clean(t.Context(), true))
+		}
+		restores(t, p.open(t), x.ids[1], x.snapshots[x.ids[1]])
+	}
+	r := x.harmed(x.classes["index of pieces"], "missing").open(t)
+	found, err := r.Check(t.Context(), CheckJob{Backups: x.ids}, nil)
+	if noError(t, err); len(found.Damage) != 1 {
+		t.Fatalf("%+v", found)
+	}
+	noError(t, r.Mend(t.Context(), found.Damage[0].Pieces))
+	isSound(t, r, x.ids...)
+}
+
+// TestRefusalIsNoBreak: a line that breaks at changing places, or a server that delivers nothing, is no damage.
+func TestRefusalIsNoBreak(t *testing.T) {
+	x := newThreeNights(t)
+	id := x.classes["pieces"]
+	for name, fails := range map[string]func(asked blob.ID, n int) bool{
+		"the server is away": func(blob.ID, int) bool { return true },
+		"it fails twice":     func(asked blob.ID, n int) bool { return asked == id && n < 2*(refusals-1) },
+	} {
+		p, n := x.harmed("", "missing"), -1
+		p.around = func(_ string, asked blob.ID, effect func() error) error {
+			if n++; fails(asked, n) {
+				return ErrUnreachable
+			}
+			return effect()
+		}
+		if _, err := newStore(p, Config{}, Hooks{}).fetch(t.Context(), id, 0, -1); isAboutObject(err) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

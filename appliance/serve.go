@@ -18,6 +18,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/hosts/ports"
 	"github.com/pmsapp/pmsapp/appliance/monitor/support"
+	"github.com/pmsapp/pmsapp/appliance/storage/pools"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/replication/replica"
@@ -119,6 +120,29 @@ type Made struct {
 	// it, which have to join again.
 	Backup *Backup  `json:"backup,omitempty"`
 	Absent []string `json:"absent,omitempty"`
+	// Former is the node whose place the machine takes; zero: none. Kept has those of its pools that the machine has,
+	// and Lost the others.
+	Former     catalog.Node   `json:"-"`
+	Kept, Lost []catalog.Pool `json:"-"`
+
+	reinstalled bool
+}
+
+// InheritPools makes a machine that has not run yet look for the pools of the node whose place it takes, also for those
+// that its configuration does not name. It can be called again with another configuration.
+func (m *Made) InheritPools(cfg config.Config) error {
+	m.Kept, m.Lost = pools.Surviving(m.Former.Pools, cfg.Pools)
+	wanted := m.Kept // after a restore, the paths of the others are free for new pools
+	if m.reinstalled {
+		wanted = m.Former.Pools
+	}
+	if len(wanted) == 0 {
+		return nil
+	}
+	if err := pools.Inherit(cfg.State, wanted, cfg.Pools); err != nil {
+		return fmt.Errorf("this machine is a node now, but you have to name its pools with pmsapp pool add: %w", err)
+	}
+	return nil
 }
 
 // Init makes this machine the first node of a new cluster. If backup is not empty, the cluster begins with the catalog
@@ -146,7 +170,7 @@ func Init(_ context.Context, cfg config.Config, backup string) (Made, error) {
 	if err != nil {
 		return Made{}, err
 	}
-	made := Made{Cluster: m.Cluster.String(), Node: m.Node.String(), TokenFile: token}
+	made := Made{Cluster: m.Cluster.String(), Node: m.Node.String(), TokenFile: token, Former: m.Former}
 	if old != nil {
 		b := about(old)
 		made.Backup = &b
@@ -156,23 +180,26 @@ func Init(_ context.Context, cfg config.Config, backup string) (Made, error) {
 			}
 		}
 	}
-	return made, nil
+	err = made.InheritPools(cfg)
+	return made, err
 }
 
 // Join makes this machine a node of the cluster that has issued the token. The cluster knows the node only after its
 // first start. The error is cluster.ErrMember if this machine is a node already, and cluster.ErrToken if the token is
 // not valid.
-func Join(ctx context.Context, cfg config.Config, token string, witness bool) (Made, error) {
-	if witness && len(cfg.Pools) > 0 {
+func Join(ctx context.Context, cfg config.Config, how cluster.Joining) (Made, error) {
+	if how.Witness && len(cfg.Pools) > 0 {
 		return Made{}, errors.New("pools: a witness has none: take them out of the configuration, or join without " +
 			"--witness")
 	}
 	if _, err := advertise(cfg); err != nil {
 		return Made{}, err
 	}
-	m, err := cluster.Join(ctx, cfg.State, cfg.Name, token, witness)
+	m, err := cluster.Join(ctx, cfg.State, cfg.Name, how)
 	if err != nil {
 		return Made{}, err
 	}
-	return Made{Cluster: m.Cluster.String(), Node: m.Node.String()}, nil
+	made := Made{Cluster: m.Cluster.String(), Node: m.Node.String(), Former: m.Former, reinstalled: how.Reinstalled}
+	err = made.InheritPools(cfg)
+	return made, err
 }

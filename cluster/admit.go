@@ -58,21 +58,26 @@ func (c *Cluster) handleJoin(ctx context.Context, _ ids.Node, body json.RawMessa
 	if err := json.Unmarshal(body, &req); err != nil || req.Node.IsZero() {
 		return nil, fmt.Errorf("%w: the request cannot be read", ErrToken)
 	}
-	former, err := c.mayJoin(req)
+	former, err := c.mayJoin(ctx, req)
 	if err != nil {
 		return nil, err
 	}
 	if _, err := c.Propose(ctx, catalog.Command{Body: c.redemption(req)}); err != nil {
-		if errors.Is(err, catalog.ErrToken) {
-			return nil, fmt.Errorf("%w: %w; make another with pmsapp node token (one made with --witness is for join "+
-				"--witness). If a machine that is none of yours has used a token, it has the keys of the "+
-				"cluster: pmsapp node token --list", ErrToken, err)
-		}
-		return nil, err
+		return nil, refusedToken(err)
 	}
 	ans, err := c.admit(req.Node, req.Public, req.Witness)
-	ans.Former = former
+	ans.Former, ans.Was = former.ID, former
 	return ans, err
+}
+
+// refusedToken says what to do if err is the catalog's refusal of a join token. Other errors stay as they are.
+func refusedToken(err error) error {
+	if !errors.Is(err, catalog.ErrToken) {
+		return err
+	}
+	return fmt.Errorf("%w: %w; make another with pmsapp node token (one made with --witness is for join --witness). "+
+		"If a machine that is none of yours has used a token, it has the keys of the cluster: pmsapp node token --list",
+		ErrToken, err)
 }
 
 // joinFrom answers a join request that came to this node directly. It adds the machine's address, remote, to the
@@ -96,22 +101,25 @@ func (c *Cluster) joinFrom(remote net.Addr) Handler {
 	}
 }
 
-// mayJoin tells whether a machine can join under the name that it asks for. If it takes the place of a node that is
-// known only from a backup, former is that node (joinAnswer.Former).
-func (c *Cluster) mayJoin(req joinRequest) (former ids.Node, err error) {
+// mayJoin tells whether a machine can join under the name that it asks for. If it takes the place of a node,
+// former is that node (joinAnswer.Former).
+func (c *Cluster) mayJoin(ctx context.Context, req joinRequest) (former catalog.Node, err error) {
+	if req.Reinstalled {
+		return c.reinstalledAs(ctx, req)
+	}
 	st := c.State()
 	switch n, taken := st.NodeLike(req.Name); {
 	case !taken || n.ID == req.Node:
 	case !st.IsFormer(n.ID):
-		return former, fmt.Errorf("%w: a node named %s exists; choose another name in the configuration", errNameTaken,
-			n.Name)
+		return former, fmt.Errorf("%w: a node named %s exists; choose another name in the configuration or, if "+
+			"this machine is that node and was installed anew, join with --reinstalled", errNameTaken, n.Name)
 	case req.Witness && len(n.Pools) > 0:
 		return former, fmt.Errorf("%w: %s was a storage node when the catalog was backed up: let it join as one, or "+
 			"choose another name", errNameTaken, req.Name)
 	default:
-		former = n.ID
+		former = n
 	}
-	if former.IsZero() && len(st.Nodes) >= catalog.MaxNodes {
+	if former.ID.IsZero() && len(st.Nodes) >= catalog.MaxNodes {
 		return former, fmt.Errorf("%w: the cluster has %d nodes already, and no more are allowed", ErrToken,
 			catalog.MaxNodes)
 	}

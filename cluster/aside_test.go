@@ -21,7 +21,7 @@ func TestAside(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	made, err := Join(t.Context(), aside, second.name, token, false)
+	made, err := Join(t.Context(), aside, second.name, Joining{Token: token})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -448,7 +448,7 @@ func TestBadInput(t *testing.T) {
 	u.Close()
 	token, _, err := m.c.NewToken(t.Context(), false, time.Hour)
 	if err == nil {
-		_, err = Join(t.Context(), t.TempDir(), "x", token, false)
+		_, err = Join(t.Context(), t.TempDir(), "x", Joining{Token: token})
 	}
 	if err != nil {
 		t.Fatal("after the garbage:", err)

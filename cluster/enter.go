@@ -91,7 +91,8 @@ func (c *Cluster) tellStrange(err error) {
 	if now, last := time.Now().Unix(), c.toldStrange.Load(); now-last >= 60 && c.toldStrange.CompareAndSwap(last, now) {
 		c.log.Error("the other nodes have newer keys than this machine: it joined and did not run before the keys "+
 			"were changed, or its state directory was put back to an earlier time. Put that directory aside, delete "+
-			"nothing, and join with a new token under another name: the pools keep their replicas", "err", err)
+			"nothing, and join with a new token, and with --reinstalled if the cluster lists this node: the pools "+
+			"keep their replicas", "err", err)
 	}
 }
 
@@ -198,7 +199,7 @@ func (c *Cluster) admitNode(ctx context.Context, _ ids.Node, e entering) (entran
 		if err := c.admissible(ctx, e); err != nil {
 			return entrance{}, err
 		}
-		if _, err := c.Propose(ctx, catalog.Command{Body: catalog.PutNode{Node: n, Former: e.Former}}); err != nil {
+		if err := c.putNode(ctx, n, e.Former); err != nil {
 			return entrance{}, fmt.Errorf("entering %s into the catalog: %w", n.Name, err)
 		}
 	}
@@ -221,7 +222,9 @@ func (c *Cluster) admitNode(ctx context.Context, _ ids.Node, e entering) (entran
 	var err error
 	switch {
 	case have == nil:
-		err = c.raft.AddNonvoter(id, addr, 0, 5*time.Second).Error()
+		if err = c.freeAddress(ctx, f.Configuration().Servers, addr); err == nil {
+			err = c.raft.AddNonvoter(id, addr, 0, 5*time.Second).Error()
+		}
 	case have.Suffrage == raft.Voter && have.Address == addr:
 		return entrance{Voter: true}, nil
 	case have.Suffrage == raft.Voter,

@@ -80,7 +80,7 @@ func loadIdentity(dir string) (*identity, error) {
 	if !ok {
 		return nil, fmt.Errorf("%s: %w: restore it from a backup; without one put the directory aside, delete "+
 			"nothing, and join "+
-			"with a new token under another name: the pools keep their replicas. %s", identityPath(dir), ErrCorrupt,
+			"with a new token and --reinstalled: the pools keep their replicas. %s", identityPath(dir), ErrCorrupt,
 			onlyNode)
 	}
 	return id, nil

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -23,6 +24,7 @@ type Made struct {
 	Cluster ids.Cluster
 	Node    ids.Node
 	CA      *x509.Certificate
+	Former  catalog.Node // the node whose place the machine takes; zero: none, or the leader has an older release
 }
 
 // Init makes a cluster of one node in a state directory. admin makes the admin token for the new CA; the catalog
@@ -34,14 +36,15 @@ func Init(dir, name, address string, backup *catalog.State, admin func(ca *x509.
 		return Made{}, err
 	}
 	id := &identity{Cluster: ids.NewCluster(), Node: ids.NewNode(), Name: name, Secret: make([]byte, 32), Fresh: true}
+	var former catalog.Node
 	if backup != nil {
 		id.Cluster = backup.Cluster
-		n, had := backup.NodeLike(name)
-		if !had && len(backup.Nodes) >= catalog.MaxNodes {
+		var had bool
+		if former, had = backup.NodeLike(name); !had && len(backup.Nodes) >= catalog.MaxNodes {
 			return Made{}, fmt.Errorf("%w: it has %d nodes, and none is %s: use the name that one of them had",
 				ErrBackup, len(backup.Nodes), name)
 		}
-		id.Former = n.ID
+		id.Former = former.ID
 	}
 	rand.Read(id.Secret)
 	if err := id.makeCA(); err != nil {
@@ -75,7 +78,7 @@ func Init(dir, name, address string, backup *catalog.State, admin func(ca *x509.
 	if err := id.save(dir); err != nil {
 		return Made{}, err
 	}
-	return Made{id.Cluster, id.Node, ca}, nil
+	return Made{id.Cluster, id.Node, ca, former}, nil
 }
 
 // unused makes the directory if necessary. It returns ErrMember if the directory belongs to a cluster.
@@ -154,6 +157,8 @@ type joinRequest struct {
 	// From is the address from which the machine has called. The node that was called sets it; a value from the
 	// machine itself is ignored.
 	From string `json:",omitempty"`
+	// Reinstalled is as in Joining. An older leader ignores it, and refuses the name.
+	Reinstalled bool `json:",omitempty"`
 }
 
 // joinAnswer is what a machine gets when it joins, or when it gets a new identity.
@@ -165,22 +170,31 @@ type joinAnswer struct {
 	Secret  []byte
 	First   *firstKeys `json:",omitempty"` // the cluster's first keys; nil if CA, CAKey and Secret are those
 	Peers   []string
-	// Former is the node whose place the machine takes because it has that node's name in a restored catalog. It is
-	// zero if there is no such node.
+	// Former is the node whose place the machine takes because it has that node's name in a restored catalog, or
+	// was installed anew. It is zero if there is no such node. Was describes it; older programs do not send that.
 	Former ids.Node
+	Was    catalog.Node `json:",omitzero"`
+}
+
+// Joining says how a machine joins.
+type Joining struct {
+	Token   string
+	Witness bool
+	// Reinstalled says that the machine is the node of its name, and was installed anew. It takes that node's place.
+	Reinstalled bool
 }
 
 // Join makes this machine a member of the cluster that issued the token. It enters the catalog as a node when it runs
 // for the first time.
-func Join(ctx context.Context, dir, name, token string, witness bool) (Made, error) {
-	return joiner{}.join(ctx, dir, name, token, witness)
+func Join(ctx context.Context, dir, name string, how Joining) (Made, error) {
+	return joiner{}.join(ctx, dir, name, how)
 }
 
 // joiner is a machine that joins. Tests give it their network.
 type joiner struct{ dial dialFunc }
 
-func (j joiner) join(ctx context.Context, dir, name, token string, witness bool) (Made, error) {
-	t, err := parseJoinToken(token)
+func (j joiner) join(ctx context.Context, dir, name string, how Joining) (Made, error) {
+	t, err := parseJoinToken(how.Token)
 	if err != nil {
 		return Made{}, err
 	}
@@ -195,9 +209,14 @@ func (j joiner) join(ctx context.Context, dir, name, token string, witness bool)
 	if err != nil {
 		return Made{}, fmt.Errorf("encoding a key: %w", err)
 	}
-	id := &identity{Node: ids.NewNode(), Name: name, Witness: witness, Key: der, Fresh: true}
-	req := joinRequest{Secret: t.secret[:], Name: name, Witness: witness, Public: pub, Node: id.Node}
+	id := &identity{Node: ids.NewNode(), Name: name, Witness: how.Witness, Key: der, Fresh: true}
+	req := joinRequest{Secret: t.secret[:], Name: name, Witness: how.Witness, Public: pub, Node: id.Node,
+		Reinstalled: how.Reinstalled}
 	ans, err := j.ask(ctx, t, req)
+	if reason, _ := fault.Facts(err); how.Reinstalled && reason == fault.NameTaken {
+		return Made{}, fault.In("reinstalled", fmt.Errorf("%w, and is still valid: the leader's release cannot give "+
+			"a machine the place of a node: upgrade the other nodes first", ErrToken))
+	}
 	if err != nil {
 		return Made{}, err
 	}
@@ -214,7 +233,7 @@ func (j joiner) join(ctx context.Context, dir, name, token string, witness bool)
 	if err := id.save(dir); err != nil {
 		return Made{}, err
 	}
-	return Made{id.Cluster, id.Node, ca}, nil
+	return Made{id.Cluster, id.Node, ca, ans.Was}, nil
 }
 
 const joinLimit = 15 * time.Second

@@ -52,7 +52,7 @@ func (s *site) newMachine(t *testing.T, i int) *machine {
 
 // join is Join in this site.
 func (s *site) join(ctx context.Context, dir, name, token string, witness bool) (Made, error) {
-	return joiner{s.dial}.join(ctx, dir, name, token, witness)
+	return joiner{s.dial}.join(ctx, dir, name, Joining{Token: token, Witness: witness})
 }
 
 // identity reads the identity from a machine's disk, for calls in its name.

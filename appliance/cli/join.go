@@ -8,6 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/setup"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
@@ -16,6 +17,8 @@ type joinCmd struct {
 	File    string   `help:"The file that has the token." type:"existingfile" placeholder:"FILE"`
 	Witness bool     `help:"Be a witness: vote, and have no pools."`
 	Link    []string `help:"An address of this machine on a direct cable to another node; repeat it for each cable. It is written to address.links in the configuration file." placeholder:"ADDRESS"`
+
+	Reinstalled bool `help:"This machine is the node of its name, and was installed anew. It takes over that node's place, home address, cables, repositories and surviving pools."`
 }
 
 // token returns the join token from the argument, from the file, or from standard input.
@@ -35,19 +38,42 @@ func (cmd joinCmd) Run(e *env) error {
 	if err != nil {
 		return err
 	}
-	return setup.WithLinks(e.Config, cmd.Link, func(c config.Config) error { return cmd.join(e, c, token) })
-}
-
-func (cmd joinCmd) join(e *env, c config.Config, token string) error {
-	made, err := appliance.Join(e.ctx, c, token, cmd.Witness)
-	if err != nil {
+	var made appliance.Made
+	var c config.Config
+	if err := setup.WithLinks(e.Config, cmd.Link, func(with config.Config) (err error) {
+		c = with
+		made, err = appliance.Join(e.ctx, c, cluster.Joining{Token: token, Witness: cmd.Witness,
+			Reinstalled: cmd.Reinstalled})
 		return err
+	}); err != nil {
+		return err
+	}
+	if cmd.Reinstalled {
+		if err := setup.Complete(e.ctx, e.Config, made); err != nil {
+			fmt.Fprintf(e.Err, "Warning: this machine has joined, so do not repeat the command. But compare [address] "+
+				"and [virtual] in %s with those of another node: %s\n", e.Config, shown(err.Error()))
+		}
 	}
 	return e.show(made, func(w io.Writer) {
 		fmt.Fprintf(w, "%s is a node of cluster %s.\n", c.Name, made.Cluster)
-		if !cmd.Witness {
+		if cmd.Reinstalled {
+			tellReinstalled(w, c.Name, made)
+		}
+		if !cmd.Witness && len(made.Kept) == 0 {
 			tellPools(w, c.Pools, e.Config)
 		}
 		tellStart(w, e.Config)
 	})
+}
+
+// tellReinstalled says what a machine takes over from the node that it was.
+func tellReinstalled(w io.Writer, name string, made appliance.Made) {
+	fmt.Fprintf(w, "When it starts, it takes the place of the former %s, which can never come back.\n", name)
+	for _, p := range made.Kept {
+		fmt.Fprintf(w, "The pool %s keeps its replicas.\n", p.Path)
+	}
+	for _, p := range made.Lost {
+		fmt.Fprintf(w, "The former pool %s was not found. Connect or mount its disk. If it is lost, type this when "+
+			"the node runs: pmsapp pool replace %s %s\n", p.Path, name, p.ID)
+	}
 }

@@ -9,6 +9,7 @@
 //	plan.go        checks what users chose (package check), and makes a configuration, which file.go writes
 //	create.go      makes a logical volume for a pool (package lvm)
 //	hypervisor.go  what is different on a hypervisor: the read cache, and the command for Proxmox
+//	reinstalled.go what a machine that was installed anew takes over into its configuration
 //	server.go      the calls
 //	make.go        the steps from a plan to a node
 //

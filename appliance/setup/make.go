@@ -18,6 +18,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/setup/check"
 	"github.com/pmsapp/pmsapp/cluster"
+	faults "github.com/pmsapp/pmsapp/internal/fault"
 )
 
 // aside is the directory, in the state directory, in which the node's identity is made. After the identity has moved
@@ -31,9 +32,9 @@ const identityName = "identity"
 // future is an identity that was made aside, and what it was made for. One from a join is kept for the next attempt,
 // because a join token works only once.
 type future struct {
-	token, name string
-	witness     bool
-	made        appliance.Made
+	cluster.Joining
+	name string
+	made appliance.Made
 }
 
 // prepared is what finish needs to make the machine a node.
@@ -68,13 +69,26 @@ func (s *server) prepare(ctx context.Context, p Plan, c config.Config) (Made, er
 				"pools: %s is a pool of cluster %s, and this token of %s", path, its, s.future.made.Cluster)
 		}
 	}
+	inside := c
+	inside.State = filepath.Join(c.State, aside)
+	if err := s.future.made.InheritPools(inside); err != nil { // the pools may differ from those of the first attempt
+		return Made{}, err
+	}
+	if p.Reinstalled {
+		takeLinks(&c, s.future.made)
+	}
 	if p.Join != "" && !p.Witness && (p.Virtual == nil || p.Shares == nil) {
-		if err := asOthers(ctx, p, &c); err != nil {
+		if err := asOthers(ctx, inside.State, p, &c); err != nil {
 			return Made{}, err
 		}
 	}
 	made := Made{Name: c.Name, Cluster: s.future.made.Cluster, Node: s.future.made.Node,
 		Proxmox: ProxmoxCommand(c, s.host.Root)}
+	for _, pool := range s.future.made.Former.Pools {
+		if p.Reinstalled && (slices.Contains(s.future.made.Lost, pool) || slices.Contains(p.Wipe, pool.Path)) {
+			made.Lost = append(made.Lost, pool.Path)
+		}
+	}
 	if file := s.future.made.TokenFile; file != "" {
 		token, err := os.ReadFile(file)
 		if err != nil {
@@ -104,9 +118,9 @@ func (s *server) prepare(ctx context.Context, p Plan, c config.Config) (Made, er
 // token, that of a node of the cluster that gave the token. It keeps the one of an earlier attempt that used the same
 // token.
 func (s *server) identity(ctx context.Context, p Plan, c config.Config) error {
-	want := future{token: strings.TrimSpace(p.Join), name: c.Name, witness: p.Witness}
-	if had := s.future; want.token != "" && had.token == want.token && had.name == want.name &&
-		had.witness == want.witness {
+	want := future{name: c.Name,
+		Joining: cluster.Joining{Token: strings.TrimSpace(p.Join), Witness: p.Witness, Reinstalled: p.Reinstalled}}
+	if had := s.future; want.Token != "" && had.Joining == want.Joining && had.name == want.name {
 		return nil
 	}
 	s.future = future{}
@@ -115,9 +129,9 @@ func (s *server) identity(ctx context.Context, p Plan, c config.Config) error {
 	if err != nil {
 		return fmt.Errorf("removing what an interrupted attempt has left: %w", err)
 	}
-	if want.token == "" {
+	if want.Token == "" {
 		want.made, err = appliance.Init(ctx, c, "")
-	} else if want.made, err = appliance.Join(ctx, c, want.token, p.Witness); err != nil {
+	} else if want.made, err = appliance.Join(ctx, c, want.Joining); err != nil {
 		err = notJoined(err, c.Name)
 	}
 	if err == nil {
@@ -128,21 +142,25 @@ func (s *server) identity(ctx context.Context, p Plan, c config.Config) error {
 
 // notJoined says what to do about a join that failed. If the node's name is taken, the token stays valid.
 func notJoined(err error, name string) error {
+	if _, field := faults.Facts(err); field == "reinstalled" {
+		return api.Errorf(api.ErrConflict.In(field), "", "%v", err)
+	}
 	refused := api.Errorf(api.ErrConflict.In("join"),
 		"create a new token on the page of a node of that cluster: Nodes and pools, Add a node", "the token: %v", err)
 	if refused.Reason == api.ReasonNameTaken || olderNameTaken(err) {
 		return api.Errorf(api.ErrConflict.For(api.ReasonNameTaken).In("name"),
-			"choose another name for this node; the token is still valid",
+			"choose another name for this node, or say that this machine is that node and was installed anew; the "+
+				"token is still valid",
 			"a node named %s exists in that cluster", name)
 	}
 	return refused
 }
 
 // asOthers gives a machine that joins the virtual address of the cluster, and has it serve shares if the cluster
-// does. It leaves alone what the plan sets itself.
-func asOthers(ctx context.Context, p Plan, c *config.Config) error {
+// does. It leaves alone what the plan sets itself. dir has the machine's identity.
+func asOthers(ctx context.Context, dir string, p Plan, c *config.Config) error {
 	told, known, err := clusters(func(method string) iter.Seq[said] {
-		return cluster.Answers[said](ctx, filepath.Join(c.State, aside), method, struct{}{})
+		return cluster.Answers[said](ctx, dir, method, struct{}{})
 	})
 	if err != nil && p.Virtual == nil {
 		return err

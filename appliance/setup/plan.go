@@ -26,6 +26,8 @@ type Plan struct {
 	Name    string `json:"name"`
 	Join    string `json:"join"`    // a token of the cluster that the machine joins; empty: it begins a new one
 	Witness bool   `json:"witness"` // the machine votes, and keeps no data; only with Join
+	// Reinstalled says that the machine is the node of its name, and was installed anew; only with Join.
+	Reinstalled bool `json:"reinstalled,omitempty"`
 	// Cluster and Portal are addresses of this machine: Cluster is for the other nodes, and Portal for hosts.
 	Cluster string `json:"cluster"`
 	Portal  string `json:"portal"`
@@ -97,6 +99,10 @@ func (p Plan) config(file config.Config, own []Address) (c config.Config, wrong 
 		if p.Join == "" {
 			wrong = append(wrong, fault("witness", "begin with a storage node", "a witness cannot be the first node"))
 		}
+	}
+	if p.Reinstalled && p.Join == "" {
+		wrong = append(wrong, fault("reinstalled", "give it a join token of its cluster",
+			"a machine that was installed anew cannot begin a cluster"))
 	}
 	if p.Virtual != nil && *p.Virtual != hostOf(file.Virtual.Portal) {
 		wrong = append(wrong, virtual(&c, strings.TrimSpace(*p.Virtual), own)...)

@@ -272,7 +272,7 @@ func TestNodeMeanwhile(t *testing.T) {
 		t.Error(got, said)
 	}
 	// As if the node had been made while the set-up was joining a cluster.
-	b.future = future{token: "T", name: cfg.Name}
+	b.future = future{Joining: cluster.Joining{Token: "T"}, name: cfg.Name}
 	plan.Join = "T"
 	if _, err := b.prepare(t.Context(), plan, cfg); !errors.Is(err, api.ErrConflict) {
 		t.Error(err)
@@ -421,7 +421,8 @@ func TestKeepsPool(t *testing.T) {
 	store.Close()
 	refused("have this machine join that cluster")
 	plan.Join, plan.Virtual = "T", new(string) // no node is there to answer which virtual address the cluster has
-	b.future = future{token: "T", name: "node1", made: appliance.Made{Cluster: ids.NewCluster().String()}}
+	b.future = future{Joining: cluster.Joining{Token: "T"}, name: "node1",
+		made: appliance.Made{Cluster: ids.NewCluster().String()}}
 	refused("is a pool of cluster " + its.String())
 
 	b.future.made.Cluster = its.String()

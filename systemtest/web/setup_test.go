@@ -192,6 +192,13 @@ func TestSetUp(t *testing.T) {
 	b.types("Join token", "another")
 	b.until("it goes with the command", `!document.getElementById('witness').checked`)
 	b.types("Join token", "> "+join[:72]+"\n> "+join[72:]) // as a mail program wraps and quotes it
+	b.types("Node name", "first")
+	b.press("Set up this node")
+	b.goesOn("Is this first, installed anew?")
+	b.ticks("Is this first, installed anew?")
+	b.press("Set up this node")
+	b.goesOn("first is a storage node")
+	b.look("setup reinstalled")
 	b.types("Node name", "third")
 	b.look("setup witness")
 	b.press("Set up this node")

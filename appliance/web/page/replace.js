@@ -96,7 +96,8 @@ export const replaceDisk = {
   title: 'Replace a disk', icon: 'disk', says: 'Put a new disk in the place of one that is dead, failing or too small.',
   plan(s, { node, pool }) {
     const key = poolKey(node, pool), run = runOf(key), n = s.nodes.find(x => x.name === node)
-    const old = n?.pools.find(p => p.path === pool), disk = disksOf(node).find(d => d.pools?.includes(pool ?? ''))
+    const named = n?.pools.filter(p => p.path === pool) ?? [], old = named.find(p => p.state !== 'ok') ?? named.at(0)
+    const disk = disksOf(node).find(d => d.pools?.includes(pool ?? ''))
     const name = (run || old) && `${pool} on ${node}`
     return {
       title: name && `Replace ${name}`,
@@ -119,11 +120,14 @@ export const replaceDisk = {
 function swapping(key, n, old) {
   const disk = newDisk(n.name, 'by', n.pools.filter(p => p.id !== old.id && p.state === 'ok' && !p.draining))
   const more = finish()
-  const call = (/** @type {Values} */ f) => ({ path: path('nodes', n.name, 'replace-pool'), body: { pool: old.path, by: disk.path(f), ...more } })
+  // A host that was installed anew may have a new pool at the path of the lost one. Then only their ids tell them apart.
+  const twin = n.pools.find(p => p.id !== old.id && p.path === old.path), pool = twin ? old.id : old.path
+  const by = (/** @type {Values} */ f) => twin && disk.path(f) === twin.path ? twin.id : disk.path(f)
+  const call = (/** @type {Values} */ f) => ({ path: path('nodes', n.name, 'replace-pool'), body: { pool, by: by(f), ...more } })
   const what = { title: `Replace ${old.path} on ${n.name}`, address: address('replace-disk', { node: n.name, pool: old.path }) }
   return form({
     key: `replace-pool-${old.id}`, button: 'Replace', fields: disk.fields, send: call,
-    cli: (/** @type {Values} */ f) => `pmsapp pool replace ${shell(n.name)} ${shell(old.path)} ${shell(disk.path(f) || 'NEW')}`,
+    cli: (/** @type {Values} */ f) => `pmsapp pool replace ${shell(n.name)} ${shell(pool)} ${shell(by(f) || 'NEW')}`,
     done: chooses((answer, f) => begin(key, { ...what, call: call(f) }, answer)),
   })
 }
@@ -149,7 +153,8 @@ export const replaceNode = {
       steps: [
         pickNode(s, 'Choose the old node', name),
         { title: 'Let the new machine join', done: !!run || some(others.map(n => n.name)),
-          says: `Install pmsApp there, and give it another name${witness ? '' : ' and a disk'}.`,
+          says: [`Install pmsApp there, and give it another name${witness ? '' : ' and a disk'}.`,
+            name && `If you have installed ${name} anew, keep its name and address instead. Its set-up asks whether it is ${name}, and then it takes its old place, without the steps below.`],
           body: () => [token(witness), waits('Waiting for the machine to join …')] },
         { title: 'Begin the replacement', done: run && `${run.call.body.by} takes its place.`, body: () => old && handing(key, old, others),
           says: [old && copies(s, node), `In the end ${name ?? 'the old node'} is removed from the cluster, for good.`] },

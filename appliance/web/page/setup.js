@@ -73,6 +73,8 @@ function ready(made, machine) {
   say(h('section', {}, h('h1', {}, made.token ? `${made.name} is ready` : `${made.name} has joined the cluster`),
     made.token ? [h('p', {}, 'This is the admin token of the new cluster. Whoever has it can do everything. Save it now where you keep passwords: it is not shown again.'),
       line(made.token)] : h('p', {}, 'The node is starting.'),
+    made.lost_pools ? h('p', { class: 'error' }, `These former pools are not on this machine: ${made.lost_pools.join(', ')}. ` +
+      'Connect or mount their disks. If they are lost, follow the guide "Replace a disk" on the page of the node.') : '',
     lasting(machine), forProxmox(made, machine),
     certificate(made.fingerprint), said, go))
 }

@@ -56,6 +56,12 @@ export function plan(m, ready) {
   const votes = witness.firstChild
   const joining = h('div', { class: 'under' }, field('token', 'Join token', token,
     'To get one, open the page of a node of that cluster: Nodes and pools, Add a node. The token is valid for one hour. This machine takes over the virtual address of the cluster, and serves NFS shares if the other nodes do.'), witness)
+  const again = choice('checkbox', 'reinstalled', 'reinstalled', false, h('b', {}), h('span', { class: 'hint' },
+    'Tick this if so. The machine then takes over the place of that node, with its home address, cables, repositories and the pools that are still here. The old installation can never come back.'),
+  h('span', { class: 'wrong', id: 'reinstalled-wrong' }))
+  const reinstalled = again.firstChild
+  let taken = null // the name that the cluster has refused, because one of its nodes has it
+  const isAsked = () => joins.checked && name.value.trim() === taken
   const disks = m.places.map((p, i) => place(p, i, () => joins.checked))
   const spaces = m.spaces.map((s, i) => space(s, i, field))
   const shares = choice('checkbox', 'shares', 'shares', m.shares, 'Serve NFS shares',
@@ -77,6 +83,7 @@ export function plan(m, ready) {
 
   const read = () => ({
     name: name.value.trim(), join: joins.checked ? token.value.trim() : '', witness: joins.checked && votes.checked,
+    ...(isAsked() && reinstalled.checked ? { reinstalled: true } : {}),
     // A machine that joins gets the virtual address of the cluster.
     cluster: cluster.value, ...links.read(), ...(joins.checked ? {} : { virtual: virtual.value.trim() }),
     ...(joins.checked ? {} : { shares: shares.firstChild.checked }),
@@ -90,6 +97,8 @@ export function plan(m, ready) {
   }
   const retell = () => {
     joining.hidden = !joins.checked
+    again.hidden = !isAsked()
+    again.querySelector('b').textContent = `Is this ${taken}, installed anew?`
     third.hidden = joins.checked
     links.retell()
     storage.lastChild.hidden = joins.checked && votes.checked
@@ -103,7 +112,7 @@ export function plan(m, ready) {
 
   const f = h('form', { novalidate: true, autocomplete: 'off' }, h('h1', {}, 'Set up this machine'),
     h('section', {}, h('h2', {}, 'Cluster'), h('fieldset', {}, h('legend', { class: 'unseen' }, 'Cluster'), first, further), joining,
-      field('name', 'Node name', name, 'Letters, digits and hyphens. Each node of a cluster has another name.')),
+      field('name', 'Node name', name, 'Letters, digits and hyphens. Each node of a cluster has another name. A machine that was installed anew keeps its old one.'), again),
     storage, third, said, h('div', { class: 'end' }, submit, h('details', { class: 'cli' }, h('summary', {}, 'As a REST call'), call)))
   let told = false // whether a pasted command with --witness has set the tick, and not the user
   token.addEventListener('input', () => {
@@ -116,7 +125,7 @@ export function plan(m, ready) {
   }
   f.onsubmit = async e => {
     e.preventDefault()
-    for (const c of [name, token, cluster, portal, virtual, directory, votes, shares.firstChild]) tell(c, '')
+    for (const c of [name, token, cluster, portal, virtual, directory, votes, reinstalled, shares.firstChild]) tell(c, '')
     document.getElementById('pools-wrong').textContent = ''
     said.replaceChildren()
     const wrong = missing(joins, token, disks)
@@ -130,7 +139,12 @@ export function plan(m, ready) {
       said.replaceChildren(h('p', {}, 'Setting up the node …'))
       ready(await post('/v1/setup', { ...wants, accept, hold: !joins.checked }))
     } catch (err) {
-      const field = { join: token, name }[err.field]
+      const field = { join: token, name, reinstalled }[err.field]
+      if (err.reason === 'name-taken') {
+        taken = name.value.trim()
+        reinstalled.checked = false
+        retell()
+      }
       if (field) {
         said.replaceChildren()
         tell(field, [err.message, err.hint].filter(Boolean).map(capital).join(' '))

@@ -1,0 +1,47 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/pmsapp/pmsapp/appliance"
+	"github.com/pmsapp/pmsapp/appliance/config"
+)
+
+// takeLinks gives a machine that was installed anew the direct cables of the node that it was, unless it names some
+// itself. A node starts even if it lacks their addresses, and status then names the link that is down.
+func takeLinks(c *config.Config, made appliance.Made) {
+	with := *c
+	with.Address.Links = made.Former.Links
+	if len(c.Address.Links) == 0 && len(with.Address.Links) > 0 && with.Validate() == nil {
+		*c = with
+	}
+}
+
+// Complete adds to the configuration file of a machine that has taken the place of a node what the file lacks: the
+// direct cables of that node, the virtual address of the cluster, and the address for shares.
+func Complete(ctx context.Context, file string, made appliance.Made) error {
+	c, err := config.Load(file)
+	if err != nil {
+		return err
+	}
+	takeLinks(&c, made)
+	var lacks error
+	if !made.Former.Witness {
+		var p Plan
+		if c.Virtual.Portal != "" {
+			p.Virtual = &c.Virtual.Portal
+		}
+		if made.Former.NFS == "" {
+			p.Shares = new(bool)
+		}
+		with := c
+		if lacks = asOthers(ctx, c.State, p, &with); lacks == nil {
+			c = with
+		}
+	}
+	if err := save(file, c); err != nil {
+		return fmt.Errorf("writing %s: %w", file, err)
+	}
+	return lacks
+}

@@ -16,6 +16,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 //go:embed page
@@ -36,8 +37,10 @@ type file struct {
 
 // Server serves the page, and gives all other calls to the REST interface.
 type Server struct {
-	files  map[string]file // by path
-	fixed  string          // the first part of paths whose files never change, because each release has its own
+	// files has the files by their paths. Each one is prepared when it is first requested, because preparing all
+	// would delay the start of the node.
+	files  map[string]func() file
+	fixed  string // the first part of paths whose files never change, because each release has its own
 	policy string
 	api    http.Handler
 }
@@ -48,7 +51,7 @@ type Server struct {
 // all other files by paths that belong to this release alone. A browser keeps these files, and does not request them
 // again.
 func New(api http.Handler) (*Server, error) {
-	s := &Server{files: map[string]file{}, api: api}
+	s := &Server{files: map[string]func() file{}, api: api}
 	page, err := fs.Sub(files, "page")
 	if err != nil {
 		return nil, err
@@ -71,15 +74,15 @@ func New(api http.Handler) (*Server, error) {
 	digest := sha256.Sum256(style)
 	s.policy = fmt.Sprintf(policy, base64.StdEncoding.EncodeToString(digest[:]))
 	for name, b := range plain {
-		switch path.Ext(name) {
-		case ".html":
-			b = s.whole(withPreloads(b, plain), style)
-		case ".js":
-			b = remarks.ReplaceAll(b, nil)
-		}
-		if s.files["/"+name], err = newFile(name, b); err != nil {
-			return nil, err
-		}
+		s.files["/"+name] = sync.OnceValue(func() file {
+			switch path.Ext(name) {
+			case ".html":
+				b = s.whole(withPreloads(b, plain), style)
+			case ".js":
+				b = remarks.ReplaceAll(b, nil)
+			}
+			return newFile(name, b)
+		})
 	}
 	s.files["/"] = s.files["/index.html"]
 	return s, nil
@@ -170,7 +173,7 @@ func (s *Server) whole(b, style []byte) []byte {
 }
 
 // newFile prepares a file for sending.
-func newFile(name string, b []byte) (file, error) {
+func newFile(name string, b []byte) file {
 	f := file{kind: mime.TypeByExtension(path.Ext(name)), plain: b}
 	if path.Ext(name) == ".js" { // the machine's own list of types may have another one
 		f.kind = "text/javascript; charset=utf-8"
@@ -178,15 +181,11 @@ func newFile(name string, b []byte) (file, error) {
 	sum := sha256.Sum256(b)
 	f.tag = `"` + hex.EncodeToString(sum[:8]) + `"`
 	var packed bytes.Buffer
-	z, err := gzip.NewWriterLevel(&packed, gzip.BestCompression)
-	if err == nil {
-		_, err = z.Write(b)
-	}
-	if err == nil {
-		err = z.Close()
-	}
+	z, _ := gzip.NewWriterLevel(&packed, gzip.BestCompression) // The level is valid, and writes to memory cannot fail.
+	z.Write(b)
+	z.Close()
 	f.packed = packed.Bytes()
-	return f, err
+	return f
 }
 
 // NewSetup makes a Server for the page that makes a machine a node. It gives calls to api, which is from package
@@ -212,11 +211,12 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !fixed { // the page may be from a node that has another release
 		name = fixedPath.ReplaceAllString(name, "/")
 	}
-	f, ok := s.files[name]
+	prepared, ok := s.files[name]
 	if !ok || r.Method != http.MethodGet && r.Method != http.MethodHead {
 		s.pass(w, r)
 		return
 	}
+	f := prepared()
 	h.Set("Content-Security-Policy", s.policy)
 	h.Set("Content-Type", f.kind)
 	h.Set("Cache-Control", "no-cache")

@@ -69,10 +69,11 @@ func TestFiles(t *testing.T) {
 		}
 	}
 	imports := regexp.MustCompile(`(?m)^(?:import|export) .*from '\.(/[^']+)'`)
-	for path, f := range s.files {
+	for path, prepared := range s.files {
 		if path == "/" {
 			continue
 		}
+		f := prepared()
 		sent += len(f.packed)
 		onlyTypes := strings.TrimSpace(string(f.plain)) == "export {}" // no browser loads such a module
 		if strings.HasSuffix(path, ".js") && !onlyTypes && !strings.Contains(page, `"`+s.fixed+path+`"`) {

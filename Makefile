@@ -86,7 +86,7 @@ stage:
 test-packages simulation bites bites-simulated bites-real reworded race race-early race-rest race-soak:
 	@$(RUN) $@
 
-# These need root. GUESTS=2 runs two tests with Linux guests at a time.
+# These need root. GUESTS=n runs so many tests with Linux guests at a time; the default is 2.
 test-long sites cheap stories guest image-test: deps
 	@$(RUN) $@
 

@@ -63,6 +63,9 @@ func TestSlowLink(t *testing.T) {
 		"one large entry":            {2, 1, 400 << 10, 20 * time.Second},
 		"a fast link":                {1000, 300, 32 << 10, 2 * time.Second},
 	} {
+		if testing.Short() && c.entries > 64 { // They run the same code, and take minutes under the race detector.
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, _ *rand.Rand) {
 				l := &slowLink{perSecond: c.mbit * 1e6 / 8, latency: 5 * time.Millisecond}

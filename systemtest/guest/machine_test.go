@@ -6,7 +6,6 @@ import (
 	_ "embed"
 	"encoding/json"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"net/http"
 	"os"
@@ -109,7 +108,7 @@ func startMachine(t *testing.T, img image, n int, disks ...string) *machine {
 
 // processor returns the processor to which a guest is bound. The guest's kernel and its programs are processes that
 // take turns, at each system call and page fault. If each has to wake the other on another processor, the guest is
-// three to five times slower. The guests of a test get different processors, and so do most tests of a large machine.
+// three to five times slower. The guests of a test get different processors, and so do tests that run side by side.
 func processor(t *testing.T, n int) string {
 	t.Helper()
 	var set unix.CPUSet
@@ -122,8 +121,24 @@ func processor(t *testing.T, n int) string {
 			allowed = append(allowed, strconv.Itoa(i))
 		}
 	}
-	first := int(crc32.ChecksumIEEE([]byte(t.Name())) >> 16)
+	first, _ := strconv.Atoi(os.Getenv(laneVar)) // A test without a lane begins with the first processor.
 	return allowed[(first+n)%len(allowed)]
+}
+
+// laneVar is the environment variable that tells a test its lane.
+const laneVar = "GUEST_LANE"
+
+// lanes has, as keys, the lanes of the tests that are running.
+var lanes sync.Map
+
+// takeLane returns the lowest number that no other running test has.
+func takeLane(t *testing.T) int {
+	for lane := 0; ; lane++ {
+		if _, isTaken := lanes.LoadOrStore(lane, nil); !isTaken {
+			t.Cleanup(func() { lanes.Delete(lane) })
+			return lane
+		}
+	}
 }
 
 // answers waits until the guest accepts commands.

@@ -41,7 +41,7 @@ func apart(t *testing.T, find func(*testing.T) image) (img image, yes bool) {
 		}
 	}
 	cmd := exec.Command(os.Args[0], args...)
-	cmd.Env = append(os.Environ(), imageVar+"="+img.kernel+"\n"+img.root)
+	cmd.Env = append(os.Environ(), imageVar+"="+img.kernel+"\n"+img.root, fmt.Sprint(laneVar, "=", takeLane(t)))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS |
 		syscall.CLONE_NEWPID, Pdeathsig: syscall.SIGKILL}
 	out, err := cmd.StdoutPipe()

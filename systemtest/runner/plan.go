@@ -100,7 +100,7 @@ var stages = []stage{
 	{name: "cheap", packages: system("cheap"), run: "^TestSoakCheap$", flags: "-timeout 25m"},
 	{name: "stories", packages: system("stories"), run: "^TestStories$", flags: "-parallel 2 -timeout 25m"},
 	{name: "guest", packages: system("guest"), run: "^TestGuest",
-		flags: "-timeout 30m -parallel " + cmp.Or(os.Getenv("GUESTS"), "1")},
+		flags: "-timeout 30m -parallel " + cmp.Or(os.Getenv("GUESTS"), "2")},
 	{name: "sites", packages: system("appliances", "soak"), run: "^Test(Appliances|Soak(Disks|Memory|Raw))$",
 		flags: "-p 1 -timeout 25m"},
 	{name: "bites-real", packages: system("sim/treesim", "soak"), run: "^TestBites$", flags: "-p 1 -timeout 30m"},

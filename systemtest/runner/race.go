@@ -28,7 +28,8 @@ var startsGoroutines = regexp.MustCompile(
 const raceless = `^Test(Inspect|RefusedDevices|ForeignDevice|Self|SelfClone|CrashPoints|CrashPointsFree|` +
 	`GrowCrashPoints|Damage|DamagedLog|JournalCrashes|SnapshotCrashes|AgainstModel|ListingWhileItChanges|Difference|` +
 	`ImagePasses|StrangersText|NamedFieldsExist|OpenAPI|Chaos|ChaosServers|Requests|Foretold|PoolMoves|RoomOfMany|` +
-	`UnchangedYear|Packed|EveryEmptyValue|GivenFiles|SixtyDays|FullTrees)$|Bites?$`
+	`UnchangedYear|Packed|EveryEmptyValue|GivenFiles|SixtyDays|FullTrees|Outgrown|Relieve|` +
+	`Differences)$|Bites?$`
 
 func raceStage(name string, pass racePass) stage {
 	// Without these settings each package would sleep for a second at its end, and the detector would get new pages

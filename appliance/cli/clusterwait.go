@@ -18,31 +18,28 @@ type clusterWaitCmd struct {
 func (cmd clusterWaitCmd) Run(e *env) error {
 	ctx, cancel := context.WithTimeout(e.ctx, cmd.For)
 	defer cancel()
-	lack, wait := "", clusterWait{}
-	for {
+	lack, wait, pace := "", clusterWait{}, waiter{pause: time.Second}
+	err := pace.until(ctx, func() (bool, string, error) {
 		c, err := e.client() // a new client each time, because a node that restarts gets a new token
 		if err != nil {
-			return err
+			return false, "", err
 		}
+		defer c.Close()
 		waitsFor, text, err := wait.look(ctx, c)
-		c.Close()
 		switch {
 		case err == nil && waitsFor == "":
-			return e.done("%s", strings.Join(text, "\n"))
+			return true, "", e.done("%s", strings.Join(text, "\n"))
 		case err == nil:
 			lack = waitsFor
 		case ctx.Err() == nil:
 			lack = err.Error()
 		}
-		select {
-		case <-ctx.Done():
-			if e.ctx.Err() != nil { // a person, or timeout(1), has ended the command before
-				return fmt.Errorf("interrupted: %s", cmp.Or(lack, "no node has answered yet"))
-			}
-			return fmt.Errorf("after %v: %s", cmd.For, lack)
-		case <-time.After(time.Second):
-		}
+		return false, "", nil
+	})
+	if e.ctx.Err() != nil { // a person, or timeout(1), has ended the command before
+		return ifStopped(err, fmt.Errorf("interrupted: %s", cmp.Or(lack, "no node has answered yet")))
 	}
+	return ifStopped(err, fmt.Errorf("after %v: %s", cmd.For, lack))
 }
 
 // clusterWait remembers since when the command has waited for what the leader is going to begin.

@@ -58,8 +58,10 @@ func (w emptied) tellLeaderGoesOn(to io.Writer) {
 func (e *env) empty(c *api.Client, what emptied, once bool, call func() (api.Emptying, error)) (api.Emptying, error) {
 	left, told, begun, finishes := -1, "", false, false
 	var fewer, again, purged []string // of all calls
-	for {
-		out, err := call()
+	var out api.Emptying
+	pace := waiter{pause: emptyPause}
+	err := pace.until(e.ctx, func() (_ bool, _ string, err error) {
+		out, err = call()
 		if err == nil {
 			finishes = out.Finishes
 		}
@@ -67,13 +69,13 @@ func (e *env) empty(c *api.Client, what emptied, once bool, call func() (api.Emp
 		purged = union(purged, out.Purged)
 		out.Fewer, out.OtherPool, out.Purged = fewer, again, purged
 		if err != nil && begun && e.ctx.Err() != nil {
-			return out, fmt.Errorf("interrupted: %s", what.goesOn(finishes))
+			return false, "", errStopped
 		}
 		if err != nil && begun {
 			fmt.Fprintf(e.Err, "The command has begun, and cannot go on: %s.\n", what.goesOn(finishes))
 		}
 		if err != nil || out.Done {
-			return out, err
+			return true, "", err
 		}
 		if !e.JSON {
 			if text := what.waitsFor(out); text != "" && text != told {
@@ -82,7 +84,7 @@ func (e *env) empty(c *api.Client, what emptied, once bool, call func() (api.Emp
 			}
 		}
 		if once || len(out.Stays) > 0 && out.Left <= len(out.Stays) {
-			return out, nil
+			return true, "", nil
 		}
 		if !begun && !e.JSON && e.asker() != nil {
 			fmt.Fprintf(e.Err, "This command waits until all replicas have moved. If you end it with Ctrl-C, %s.\n",
@@ -93,12 +95,9 @@ func (e *env) empty(c *api.Client, what emptied, once bool, call func() (api.Emp
 			left = out.Left
 			fmt.Fprintln(e.Err, replicasLeft(left))
 		}
-		select {
-		case <-time.After(emptyPause):
-		case <-e.ctx.Done():
-			return out, fmt.Errorf("interrupted: %s", what.goesOn(finishes))
-		}
-	}
+		return false, "", nil
+	})
+	return out, ifStopped(err, fmt.Errorf("interrupted: %s", what.goesOn(finishes)))
 }
 
 // union returns the names of both lists, each once.

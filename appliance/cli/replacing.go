@@ -89,17 +89,17 @@ func progressOf(out api.Emptying) string {
 // replace repeats a call until a pool or a node is replaced, and shows the progress on standard error. If once is set,
 // it makes a single call. It outlasts the death of the leader.
 func (e *env) replace(c *api.Client, what emptied, once bool, call func() (api.Emptying, error)) (api.Emptying, error) {
-	r := replacement{what: what}
-	for begun := false; ; begun = true {
+	r, begun, pace := replacement{what: what}, false, waiter{pause: emptyPause / 2}
+	err := pace.until(e.ctx, func() (bool, string, error) {
 		out, err := call()
 		switch {
 		case err != nil && !begun:
-			return out, err
+			return false, "", err
 		case e.ctx.Err() != nil && (err != nil || !out.Done):
-			return out, fmt.Errorf("interrupted: %s", what.goesOn(r.out.Finishes))
+			return false, "", errStopped
 		case err != nil && !errors.Is(err, api.ErrInternal):
 			fmt.Fprintf(e.Err, "The command has begun, and cannot go on: %s.\n", what.goesOn(r.out.Finishes))
-			return out, err
+			return false, "", err
 		case err != nil:
 			out = r.out
 			out.Obstacles = []string{err.Error()}
@@ -116,20 +116,18 @@ func (e *env) replace(c *api.Client, what emptied, once bool, call func() (api.E
 			}
 		}
 		if once || r.isOver() {
-			return r.out, nil
+			return true, "", nil
 		}
 		if r.isStuck(time.Now()) {
 			then := "and repeat the command"
 			if r.out.Finishes {
 				then = "and the leader goes on by itself"
 			}
-			return r.out, fmt.Errorf("the replacement has stood still for %v, and is not finished. %s\nMend that, %s",
-				replacePatience, r.obstacle, then)
+			return false, "", fmt.Errorf("the replacement has stood still for %v, and is not finished. %s\n"+
+				"Mend that, %s", replacePatience, r.obstacle, then)
 		}
-		select {
-		case <-time.After(emptyPause / 2):
-		case <-e.ctx.Done():
-			return r.out, fmt.Errorf("interrupted: %s", what.goesOn(r.out.Finishes))
-		}
-	}
+		begun = true
+		return false, "", nil
+	})
+	return r.out, ifStopped(err, fmt.Errorf("interrupted: %s", what.goesOn(r.out.Finishes)))
 }

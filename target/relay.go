@@ -20,6 +20,8 @@ type Route struct {
 	Dial func(ctx context.Context) (net.Conn, error)
 	// Valid ends when the other node is not the right one any more. Then the relay ends, too.
 	Valid context.Context
+	// Answered is called when the other node has begun to answer the login. It may be nil.
+	Answered func()
 	// Release is called exactly once, when the route is no longer used.
 	Release func()
 }
@@ -80,6 +82,9 @@ func (l *loggingIn) connect(to *Route) error {
 		l.srv.log.Debug("a login is not relayed yet", "target", l.login.Target, "err", err)
 		return &Refusal{Status: iscsi.LoginUnavailable, Again: true, Soon: true,
 			Why: "the node that serves its volume does not answer"}
+	}
+	if to.Answered != nil {
+		to.Answered()
 	}
 	l.relay = r
 	return errRelayed

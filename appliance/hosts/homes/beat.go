@@ -67,8 +67,11 @@ func (k *Keeper) Answer(ctx context.Context, leader ids.Node, b Beat) Report {
 	}
 	st := k.cfg.Cluster.State()
 	own, _ := st.HomeOf(k.cfg.Cluster.Self())
+	k.mu.Lock()
+	isBehind := k.lag.note(time.Now(), st.Index, b.Index)
+	k.mu.Unlock()
 	r := Report{Index: st.Index, Clients: k.clients.tell(leader),
-		IsUnfit: k.cfg.IsUnfit() || !k.cfg.Virtual.IsValid() || k.cfg.Targets.IsDeadEnd(own.Address)}
+		IsUnfit: k.cfg.IsUnfit() || !k.cfg.Virtual.IsValid() || k.cfg.Targets.IsDeadEnd(own.Address, isBehind)}
 	if card, err := net.InterfaceByName(k.cfg.Network.Interface); err == nil && len(card.HardwareAddr) > 0 {
 		r.Hardware = []string{card.HardwareAddr.String()}
 	}
@@ -76,6 +79,23 @@ func (k *Keeper) Answer(ctx context.Context, leader ids.Node, b Beat) Report {
 	defer k.mu.Unlock()
 	r.Holdings, r.Wishes = k.states, slices.Clone(k.wishes)
 	return r
+}
+
+// lagLimit is how long a node's copy of the catalog may lack a command, if Raft reaches the node.
+const lagLimit = time.Second
+
+// lag finds out from the beats whether this node's copy of the catalog stands still.
+type lag struct {
+	awaited uint64    // the leader's index in the oldest beat that the copy has not caught up with
+	since   time.Time // when that beat was answered
+}
+
+// note takes the indexes of the copy and of a beat, and reports whether the copy has been behind for lagLimit.
+func (l *lag) note(now time.Time, own, leaders uint64) bool {
+	if own >= l.awaited {
+		*l = lag{leaders, now}
+	}
+	return own < l.awaited && now.Sub(l.since) >= lagLimit
 }
 
 // mayHaveLost reports whether the leader may have taken this node's address without its knowing, because beats were

@@ -39,7 +39,7 @@ type Cluster interface {
 // Targets is the part of *targets.Registry that this package uses.
 type Targets interface {
 	Entrances() map[ids.Volume]netip.Addr
-	IsDeadEnd(netip.Addr) bool
+	IsDeadEnd(a netip.Addr, isBehind bool) bool
 	Leave(netip.Addr)
 }
 
@@ -82,6 +82,7 @@ type Keeper struct {
 	states map[netip.Addr]Holding // of the addresses that this node is to have
 	// heard is when the last beat has come, and resumed when the first one came after a silence.
 	heard, resumed time.Time
+	lag            lag
 	watch          *watch // nil: this node does not lead
 }
 

@@ -119,3 +119,16 @@ func TestCatalogStandsStill(t *testing.T) {
 		}
 	}
 }
+
+// TestLag: a copy of the catalog that follows a busy leader is not behind, although each beat is ahead of it.
+func TestLag(t *testing.T) {
+	var l lag
+	for i := range uint64(10) {
+		if l.note(start.Add(time.Duration(i)*beatEvery), i, i+1) {
+			t.Fatalf("a copy that follows is behind at beat %d", i)
+		}
+	}
+	if later := start.Add(time.Minute); !l.note(later, 9, 10) || l.note(later, 10, 11) {
+		t.Error("a copy is behind while it stands still, and no longer")
+	}
+}

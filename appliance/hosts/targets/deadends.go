@@ -4,52 +4,87 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"sync"
 	"time"
+
+	"github.com/pmsapp/pmsapp/target"
 )
 
-// A node may answer the leader by way of a third one, and yet reach no server of its hosts' volumes. Then its home
-// address is of no use to them.
+// A node may answer the leader by way of a third one, and yet reach no server of its hosts' volumes. Or its copy of the
+// catalog stands still, and names the wrong servers. Then its home address is of no use to its hosts.
 
-// deadEndAfter is how long the relays at an address must have failed before it is a dead end. A server that dies is
+// deadEndAfter is how long the attempts at an address must have failed before it is a dead end. A server that dies is
 // replaced sooner.
 const deadEndAfter = 3 * time.Second
 
-// dialing is what has happened since a relay at an address has last reached its server.
-type dialing struct {
+// streak is what has happened since an attempt at an address has last succeeded.
+type streak struct {
 	began   time.Time // of the first attempt
 	failed  time.Time // the end of the last one
 	pending int       // attempts that are under way
 }
 
-func (d *dialing) goesOn(now time.Time) bool {
-	return d.pending > 0 || now.Sub(d.failed) < deadEndAfter
+func (s *streak) goesOn(now time.Time) bool {
+	return s != nil && (s.pending > 0 || now.Sub(s.failed) < deadEndAfter)
+}
+
+func (s *streak) isLong(now time.Time) bool { return s.goesOn(now) && now.Sub(s.began) >= deadEndAfter }
+
+// streaks has the streaks of one kind of attempt, by moving address. Registry.mu guards it.
+type streaks map[netip.Addr]*streak
+
+// begin notes an attempt, and returns the function that notes its end.
+func (all streaks) begin(a netip.Addr, now time.Time) (end func(now time.Time, hasSucceeded bool)) {
+	s := all[a]
+	if !s.goesOn(now) {
+		s = &streak{began: now}
+		all[a] = s
+	}
+	s.pending++
+	return func(now time.Time, hasSucceeded bool) {
+		if s.pending, s.failed = s.pending-1, now; hasSucceeded {
+			delete(all, a)
+		}
+	}
+}
+
+// try is like streaks.begin, but its result takes mu itself, and only its first call counts. The caller holds mu.
+func (r *Registry) try(of streaks, a netip.Addr) (end func(hasSucceeded bool)) {
+	var once sync.Once
+	note := of.begin(a, r.now())
+	return func(hasSucceeded bool) {
+		once.Do(func() {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			note(r.now(), hasSucceeded)
+		})
+	}
 }
 
 // dial connects a relay at the address a with the node of a portal group.
 func (r *Registry) dial(ctx context.Context, a netip.Addr, group uint16) (net.Conn, error) {
 	r.mu.Lock()
-	d := r.dialing[a]
-	if d == nil || !d.goesOn(r.now()) {
-		d = &dialing{began: r.now()}
-		r.dialing[a] = d
-	}
-	d.pending++
+	end := r.try(r.dials, a)
 	r.mu.Unlock()
 	c, err := r.cfg.Moving.Dial(ctx, group)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	d.pending, d.failed = d.pending-1, r.now()
-	if err == nil {
-		delete(r.dialing, a)
-	}
+	end(err == nil)
 	return c, err
 }
 
-// IsDeadEnd reports whether hosts wait in vain to be relayed at an address of this node, while no host is served there.
-func (r *Registry) IsDeadEnd(a netip.Addr) bool {
+// noteUnserved notes that a login has found no server on this node. The caller holds mu.
+func (r *Registry) noteUnserved(l target.Login) {
+	if now := r.now(); l.Relay == "" {
+		r.unserved.begin(l.Portal.Addr(), now)(now, false)
+	}
+}
+
+// IsDeadEnd reports whether hosts wait in vain at an address of this node, while no host is served there. isBehind says
+// that the node's copy of the catalog stands still. Only then a login counts that finds no server, because otherwise it
+// would find none at the leader either.
+func (r *Registry) IsDeadEnd(a netip.Addr, isBehind bool) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if d, now := r.dialing[a], r.now(); d == nil || !d.goesOn(now) || now.Sub(d.began) < deadEndAfter {
+	if now := r.now(); !r.dials[a].isLong(now) && !(isBehind && r.unserved[a].isLong(now)) {
 		return false
 	}
 	for _, w := range r.views {

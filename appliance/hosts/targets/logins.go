@@ -37,6 +37,7 @@ func (r *Registry) Credentials(l target.Login) (iscsi.Auth, error) {
 		return iscsi.Auth{}, err
 	}
 	if r.awaitsServer(l, w) { // before the host has had an answer, so that its login may still take another route
+		r.noteUnserved(l)
 		return iscsi.Auth{}, errNoServer
 	}
 	return iscsi.Auth{Initiator: w.chap, Own: w.own}, nil

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -47,11 +46,12 @@ type Registry struct {
 
 	mu        sync.Mutex // guards the fields below
 	views     map[viewKey]*view
-	closing   map[owner]struct{}      // owners of views that are about to end or change: logins are refused for now
-	narrowing []*narrowed             // logins from addresses that are about to lose a view are refused for now, too
-	slow      backoff                 // delays logins after failures
-	routes    map[*route]struct{}     // the logins that this node relays
-	dialing   map[netip.Addr]*dialing // by moving address, while its relays reach no server
+	closing   map[owner]struct{}  // owners of views that are about to end or change: logins are refused for now
+	narrowing []*narrowed         // logins from addresses that are about to lose a view are refused for now, too
+	slow      backoff             // delays logins after failures
+	routes    map[*route]struct{} // the logins that this node relays
+	dials     streaks             // of relays that reach no node
+	unserved  streaks             // of logins that find no server, here or at the end of a relay
 
 	units   map[ids.Volume]*unit
 	devices map[ids.Volume]served   // the devices of the volumes that this node serves
@@ -61,7 +61,7 @@ type Registry struct {
 // New returns a Registry without targets.
 func New(cfg Config) *Registry {
 	return &Registry{cfg: cfg, views: map[viewKey]*view{}, closing: map[owner]struct{}{},
-		routes: map[*route]struct{}{}, dialing: map[netip.Addr]*dialing{},
+		routes: map[*route]struct{}{}, dials: streaks{}, unserved: streaks{},
 		units: map[ids.Volume]*unit{}, devices: map[ids.Volume]served{}, waits: map[ids.Volume]*waiting{}}
 }
 

@@ -72,9 +72,11 @@ func (r *Registry) Route(l target.Login) *target.Route {
 	valid, end := context.WithCancelCause(context.Background())
 	x := &route{login: l, to: to, end: end}
 	r.routes[x] = struct{}{}
-	return &target.Route{Valid: valid,
+	answered := r.try(r.unserved, l.Portal.Addr())
+	return &target.Route{Valid: valid, Answered: func() { answered(true) },
 		Dial: func(ctx context.Context) (net.Conn, error) { return r.dial(ctx, l.Portal.Addr(), to) },
 		Release: func() {
+			answered(false)
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			delete(r.routes, x)

@@ -144,7 +144,7 @@ func TestDeadEnd(t *testing.T) {
 	r.cfg.Now = func() time.Time { return now }
 	fail := func() {
 		for end := now.Add(deadEndAfter); now.Before(end); now = now.Add(time.Second) {
-			if r.IsDeadEnd(homePortal.Addr()) {
+			if r.IsDeadEnd(homePortal.Addr(), false) {
 				t.Fatal("the address is a dead end too early")
 			}
 			x := r.Route(movingLogin("other", homePortal, nil))
@@ -152,15 +152,44 @@ func TestDeadEnd(t *testing.T) {
 			x.Release()
 		}
 	}
-	if fail(); !r.IsDeadEnd(homePortal.Addr()) || r.IsDeadEnd(virtualPortal.Addr()) {
+	if fail(); !r.IsDeadEnd(homePortal.Addr(), false) || r.IsDeadEnd(virtualPortal.Addr(), false) {
 		t.Error("only the home address is a dead end")
 	}
 	now = now.Add(deadEndAfter)
 	fail()
 	serveBy(3)
 	r.Serve(v, disk{}, nil)
-	if _, err := r.Open(movingLogin("vol", homePortal, new(error))); err != nil || r.IsDeadEnd(homePortal.Addr()) {
+	if _, err := r.Open(movingLogin("vol", homePortal, new(error))); err != nil ||
+		r.IsDeadEnd(homePortal.Addr(), true) {
 		t.Errorf("the address is a dead end although a host is served there: %v", err)
+	}
+}
+
+// TestOldCatalogIsDeadEnd: logins that find no server count while the catalog stands still, whichever node it names.
+func TestOldCatalogIsDeadEnd(t *testing.T) {
+	l := movingLogin("vol", homePortal, nil)
+	for name, x := range map[string]struct {
+		server uint16
+		login  func(*Registry)
+		want   bool
+	}{
+		"this node":                   {3, func(r *Registry) { r.Credentials(l) }, true},
+		"a node that holds the login": {5, func(r *Registry) { r.Route(l) }, true},
+		"a node that ends the login":  {5, func(r *Registry) { r.Route(l).Release() }, true},
+		"the server":                  {5, func(r *Registry) { r.Route(l).Answered() }, false},
+	} {
+		r, _, _, serveBy := relayingRegistry(t)
+		now := time.Unix(1e9, 0)
+		r.cfg.Now = func() time.Time { return now }
+		serveBy(x.server)
+		for end := now.Add(deadEndAfter); now.Before(end); now = now.Add(time.Second) {
+			x.login(r)
+		}
+		if behind, current := r.IsDeadEnd(l.Portal.Addr(), true), r.IsDeadEnd(l.Portal.Addr(), false); current ||
+			behind != x.want {
+			t.Errorf("the catalog names %s: a dead end with an old catalog: %v; with a current one: %v", name, behind,
+				current)
+		}
 	}
 }
 

@@ -29,7 +29,8 @@ type linkWatch struct {
 func newLinkWatch(n *node) *linkWatch {
 	w := &linkWatch{watcher: links.NewWatcher(), gaveWay: make(chan struct{}, 1)}
 	own := n.ownProbed()
-	w.router = routes.New(routes.Config{Others: n.besidesCluster(own[links.Replicas]), Dial: w.dialer.Dial, Log: n.log})
+	w.router = routes.New(routes.Config{Others: n.besidesCluster(own[links.Replicas]), Dial: w.dialer.Dial,
+		End: w.dialer.End, Log: n.log})
 	return w
 }
 
@@ -64,6 +65,12 @@ func (n *node) Links() links.View { return n.lead.links.watcher.View() }
 // givesWay reports whether this node must neither lead nor serve, because its port drops large packets, or is
 // down.
 func (n *node) givesWay() bool { return n.Links().Stance == links.GivesWay }
+
+// isBypassed reports whether this node reaches another one only through a third node.
+func (n *node) isBypassed(other ids.Node) bool {
+	s, _ := n.Links().Separation(n.cluster.Self(), other)
+	return s.IsBypassed
+}
 
 // watchLinks probes the links to the other nodes until ctx ends.
 func (n *node) watchLinks(ctx context.Context) {
@@ -152,6 +159,13 @@ func (n *node) situation() links.Situation {
 		}
 	}
 	s.Nodes[self], s.Cables[self] = n.ownProbed(), n.cfg.Address.Cables()
+	if st := n.cluster.State(); st.Bypasses() && !n.id.witness {
+		for _, o := range st.NodesByName() {
+			if !o.Witness && o.ID != self {
+				s.Separable = append(s.Separable, o.ID)
+			}
+		}
+	}
 	for id, votes := range n.cluster.Voters() {
 		if votes {
 			s.Voters = append(s.Voters, id)

@@ -26,7 +26,8 @@ import (
 func (b *Backend) gather(ctx context.Context) health.Facts {
 	st, self, voters := b.Cluster.State(), b.Cluster.Self(), b.Cluster.Voters()
 	f := health.Facts{Now: time.Now(), State: st, Controller: b.Controller.Status(), Self: self, Leading: b.Leading(),
-		LookedFor: b.Cluster.LookedFor(), Virtual: b.Virtual, Used: b.storage.UsedSpace()}
+		LookedFor: b.Cluster.LookedFor(), Virtual: b.Virtual, Used: b.storage.UsedSpace(),
+		Separated: separated(NamesIn(st, b.Node.Remembered), b.Node.Links())}
 	if leader, known := st.Nodes[b.Cluster.Led()]; known {
 		f.Leader = leader.ID
 	}

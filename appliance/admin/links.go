@@ -57,27 +57,41 @@ func narrowLink(names Names, f links.Fact) api.NarrowLink {
 // downLinks returns the links that are down as the API has them.
 func downLinks(names Names, v links.View) (all []api.DownLink) {
 	for _, b := range v.Down {
-		all = append(all, downLink(names, b))
+		all = append(all, downLink(names, v, b))
 	}
 	return all
 }
 
-func downLink(names Names, b links.Break) api.DownLink {
+func downLink(names Names, v links.View, b links.Break) api.DownLink {
 	from, to := 0, 1
 	if names.of(b.Nodes[0]) > names.of(b.Nodes[1]) {
 		from, to = 1, 0
 	}
+	s, isSeparated := v.Separation(b.Nodes[0], b.Nodes[1])
 	return api.DownLink{From: names.of(b.Nodes[from]), To: names.of(b.Nodes[to]), FromAddress: b.At[from].String(),
-		ToAddress: b.At[to].String()}
+		ToAddress: b.At[to].String(), Separated: isSeparated, Bypassed: s.IsBypassed}
+}
+
+// separated returns the names of each two nodes between which no link works.
+func separated(names Names, v links.View) (all [][2]string) {
+	for _, s := range v.Separated {
+		all = append(all, [2]string{names.of(s.Nodes[0]), names.of(s.Nodes[1])})
+		slices.Sort(all[len(all)-1][:])
+	}
+	return all
 }
 
 // breakEvents returns the events for links that have gone down, or work again. Both ends find that out, and the first
 // one records it. A link that ends with a node's removal or with its address does not work again.
 func breakEvents(names Names, self ids.Node, was, is links.View) (out []event.Event) {
 	add := func(kind event.Kind, b links.Break) {
-		if l := downLink(names, b); b.Nodes[0] == self {
-			out = append(out, event.Event{Kind: kind, Node: self,
-				Args: event.Args{From: l.From, To: l.To, Ends: []string{l.FromAddress, l.ToAddress}}})
+		l := downLink(names, is, b)
+		a := event.Args{From: l.From, To: l.To, Ends: []string{l.FromAddress, l.ToAddress}}
+		if kind == event.LinkDown && l.Separated {
+			a.Case = event.Separated
+		}
+		if b.Nodes[0] == self {
+			out = append(out, event.Event{Kind: kind, Node: self, Args: a})
 		}
 	}
 	for _, b := range is.Lost {

@@ -1,12 +1,15 @@
 package api
 
-// DownLink is a link that passes no packets, between two nodes that still reach each other by another one. From is the
+// DownLink is a link that passes no packets, between two nodes that still hear each other in another way. From is the
 // name that sorts first.
 type DownLink struct {
 	From        string `json:"from"`
 	To          string `json:"to"`
 	FromAddress string `json:"from_address"`
 	ToAddress   string `json:"to_address"`
+	// Separated says that no link between the two nodes works, and Bypassed that a third node carries their traffic.
+	Separated bool `json:"separated,omitempty"`
+	Bypassed  bool `json:"bypassed,omitempty"`
 }
 
 // NarrowLink is one direction of a link between two nodes in which small packets arrive, and large ones do not.

@@ -71,6 +71,9 @@ var readinessStates = []struct {
 	{"one of several links is down", ". .. .. . . .", "", func(f *facts) {
 		f.DownLinks = []warning.Ends{{From: "node1", To: "node2"}}
 	}},
+	{"the storage nodes are separated", ". .. .. . w .", "", func(f *facts) {
+		f.Separated = [][2]string{{"node1", "node2"}}
+	}},
 	{"node2 gives way", ". .. RR R . .", "node2 gives way", func(f *facts) { f.Nodes[1].Machine.GivesWay = true }},
 
 	{"node2's replica is stale", "R .. RR R R R", "vm1",

@@ -34,6 +34,8 @@ type Facts struct {
 	Volumes []Volume
 	// HomeFaults says what is wrong with home addresses. Only the leader knows that.
 	HomeFaults []warning.HomeFault
+	// Separated has the names of each two nodes between which no link works.
+	Separated [][2]string
 	// Stranded has the volumes that some connected hosts cannot use. Only the leader knows them.
 	Stranded []Stranding
 

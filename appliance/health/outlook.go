@@ -4,12 +4,14 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/foresight"
+	"github.com/pmsapp/pmsapp/internal/say"
 )
 
 // Outlook converts the facts for package foresight. So the headline, and the commands that take something away, judge
 // by the same rules what happens next.
 func (f Facts) Outlook() foresight.Cluster {
 	c := f.atPresent()
+	c.Separated = f.Separated
 	for i, n := range f.Nodes {
 		if n.Faulty() {
 			// Its replicas can be used, but it cannot lead, and its vote does not help. So its vote counts like that of
@@ -73,4 +75,16 @@ func (f Facts) poolsWith(which func(Volume, Replica, Pool) bool) (pools []Pool) 
 		}
 	}
 	return pools
+}
+
+// separation says which nodes have no link to each other. It is empty if all have one.
+func (f Facts) separation() string {
+	var all []string
+	for _, pair := range f.Separated {
+		all = append(all, "between "+pair[0]+" and "+pair[1])
+	}
+	if len(all) == 0 {
+		return ""
+	}
+	return "no link works " + say.Listed(all, "or")
 }

@@ -48,6 +48,9 @@ func (f Facts) noMajority(n Node, silent []string) Obstacle {
 	case len(silent) > 0:
 		o.Text += ": the cluster cannot count on " + say.Names(silent)
 		o.Todo = "pmsapp status tells what is wrong; pmsapp cluster wait ends when all nodes are there"
+	case len(f.Separated) > 0:
+		o.Text += ": " + f.separation()
+		o.Todo = "repair the network first; pmsapp status names the links that are down"
 	case f.StorageNodes() > 1:
 		o.Todo = "add a witness: pmsapp join --witness"
 	default:

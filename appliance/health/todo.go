@@ -55,6 +55,8 @@ func (f Facts) deathsTodo(deaths []foresight.Death) string {
 		return startThem(away)
 	case len(faulty) > 0:
 		return notCounted(faulty) + " " + statesTodo
+	case len(f.Separated) > 0:
+		return "Repair the network: " + f.separation() + "."
 	case f.Votes == 1 && len(f.Nodes) > 1:
 		return "Only one node votes. Another one gets its vote when it runs and has caught up."
 	case f.Votes == 1:

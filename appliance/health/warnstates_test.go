@@ -171,6 +171,11 @@ func networkStates() []troubled {
 		{"a link that is down", func(s *site) {
 			s.DownLinks = []warning.Ends{{From: "a", To: "b", FromAddress: "10.10.12.1", ToAddress: "10.10.12.2"}}
 		}},
+		{"two nodes are separated", func(s *site) {
+			s.DownLinks = []warning.Ends{
+				{From: "a", To: "b", FromAddress: "192.0.2.1", ToAddress: "192.0.2.2", Separated: true, Bypassed: true},
+				{From: "a", To: "c", FromAddress: "192.0.2.1", ToAddress: "192.0.2.3", Separated: true}}
+		}},
 		{"a narrow port", func(s *site) {
 			s.NarrowLinks = []NarrowLink{link("a", "b", "cluster", "b"), link("b", "a", "cluster", "b"),
 				link("w", "b", "cluster", "b")}

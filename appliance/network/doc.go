@@ -3,6 +3,7 @@
 //	routes      makes all connections between nodes, by the link that works now
 //	resume      lets a stream of bytes move from one TCP connection to another
 //	links       finds links that are down or drop large packets, and decides which node gives way
-//	detour      lets the leader and other servers talk by way of a third node while their own link is cut
+//	bypass      passes the connections of two nodes through a third one while no link between them works
+//	detour      lets the leader and other servers talk by way of a third node while there is no bypass
 //	encryption  switches TLS between replicas, and has the leader replace outdated sessions
 package network

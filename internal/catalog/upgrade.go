@@ -164,3 +164,9 @@ func WriteBackup(w io.Writer, s *State) error {
 	}
 	return WriteSnapshot(w, s)
 }
+
+// bypassSince is the first version whose nodes pass probes and connections on for each other.
+const bypassSince = 14
+
+// Bypasses tells whether storage nodes connect through a third node while no link between them works.
+func (s *State) Bypasses() bool { return s.Upgraded >= bypassSince }

@@ -45,5 +45,6 @@ const (
 	Unfit         Case = "unfit"          // a node is about to end, or its network has a fault
 	InMaintenance Case = "in-maintenance" // a node is in maintenance
 	Older         Case = "older"          // it is about backups that are not the last ones of their volumes
+	Separated     Case = "separated"      // no link between two nodes works
 	Forced        Case = "forced"         // NUT has set the flag FSD
 )

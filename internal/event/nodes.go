@@ -84,7 +84,12 @@ func nodeRows() []Row {
 		Kind: LinkDown, Level: Warning,
 		Means:  "One of the links between two nodes is down.",
 		Advice: "[Check the cable](RECOVERY.md#a-link-is-down).",
-		Text:   func(a Args) string { return a.link() + " is down, and the nodes reach each other by another network" },
+		Text: func(a Args) string {
+			if a.Case == Separated {
+				return a.link() + " is down, and the nodes hear each other only through a third node"
+			}
+			return a.link() + " is down, and the nodes reach each other by another network"
+		},
 	}, {
 		Kind: LinkUp, Level: Info,
 		Means: "A link that was down is used again.",

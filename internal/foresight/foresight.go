@@ -13,6 +13,8 @@ import "slices"
 type Cluster struct {
 	Nodes   []Node
 	Volumes []Volume
+	// Separated has each two nodes between which no link works. They need a third node that lives to reach each other.
+	Separated [][2]string
 }
 
 // Node is a member of the cluster.
@@ -88,10 +90,19 @@ func (c Cluster) Votes() (all, alive int) {
 	return all, alive
 }
 
-// elects reports whether the living nodes have a majority of the votes, and one of them can serve volumes.
+// elects reports whether a living node that can serve volumes has links to a majority of the votes.
 func (c Cluster) elects() bool {
-	all, alive := c.Votes()
-	return alive > all/2 && slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.Alive && n.Votes && n.Serves })
+	all, _ := c.Votes()
+	return slices.ContainsFunc(c.Nodes, func(n Node) bool {
+		votes := 0
+		for _, o := range c.Nodes {
+			if o.Alive && o.Votes && !slices.Contains(c.Separated, [2]string{n.Name, o.Name}) &&
+				!slices.Contains(c.Separated, [2]string{o.Name, n.Name}) {
+				votes++
+			}
+		}
+		return n.Alive && n.Votes && n.Serves && votes > all/2
+	})
 }
 
 func (c Cluster) isAlive(node string) bool {

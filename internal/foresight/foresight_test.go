@@ -16,6 +16,7 @@ func TestOutcomes(t *testing.T) {
 		v.Name = "v"
 		return v
 	}
+	with := func(nodes []Node, v Volume) Cluster { return Cluster{Nodes: nodes, Volumes: []Volume{v}} }
 	stale := on("a", "b")
 	stale.Replicas[1].Good = false
 	full := on("a", "b")
@@ -26,21 +27,21 @@ func TestOutcomes(t *testing.T) {
 		c    Cluster
 		want Outcome
 	}{
-		{"all is well", Cluster{two, []Volume{on("a", "b")}}, Outcome{Copies: map[string]int{"v": 2}}},
-		{"one node is dead", Cluster{two, []Volume{on("a", "b")}}.Dead("a"), Outcome{Copies: map[string]int{"v": 1}}},
-		{"so is the witness", Cluster{two, []Volume{on("a", "b")}}.Dead("a").Dead("w"),
+		{"all is well", with(two, on("a", "b")), Outcome{Copies: map[string]int{"v": 2}}},
+		{"one node is dead", with(two, on("a", "b")).Dead("a"), Outcome{Copies: map[string]int{"v": 1}}},
+		{"so is the witness", with(two, on("a", "b")).Dead("a").Dead("w"),
 			Outcome{Leaderless: true, Stopped: []string{"v"}, Copies: map[string]int{"v": 1}}},
-		{"the witness was removed first", Cluster{two, []Volume{on("a", "b")}}.Removed("w").Dead("a"),
+		{"the witness was removed first", with(two, on("a", "b")).Removed("w").Dead("a"),
 			Outcome{Leaderless: true, Stopped: []string{"v"}, Copies: map[string]int{"v": 1}}},
-		{"the dead node was removed", Cluster{two, []Volume{on("a", "b")}}.Dead("a").Removed("a"),
+		{"the dead node was removed", with(two, on("a", "b")).Dead("a").Removed("a"),
 			Outcome{Copies: map[string]int{"v": 1}}},
-		{"witnesses alone", Cluster{[]Node{storage("a"), witness, {Name: "x", Alive: true, Votes: true}},
-			[]Volume{on("a")}}.Dead("a"), Outcome{Leaderless: true, Stopped: []string{"v"}, Copies: map[string]int{}}},
-		{"the good copy is dead", Cluster{two, []Volume{stale}}.Dead("a"),
+		{"witnesses alone", with([]Node{storage("a"), witness, {Name: "x", Alive: true, Votes: true}},
+			on("a")).Dead("a"), Outcome{Leaderless: true, Stopped: []string{"v"}, Copies: map[string]int{}}},
+		{"the good copy is dead", with(two, stale).Dead("a"),
 			Outcome{Stopped: []string{"v"}, Copies: map[string]int{}}},
-		{"a pool is full", Cluster{two, []Volume{full}},
+		{"a pool is full", with(two, full),
 			Outcome{Failing: []string{"v"}, Copies: map[string]int{"v": 2}}},
-		{"its node is dead", Cluster{two, []Volume{full}}.Dead("b"), Outcome{Copies: map[string]int{"v": 1}}},
+		{"its node is dead", with(two, full).Dead("b"), Outcome{Copies: map[string]int{"v": 1}}},
 	} {
 		if got := c.c.Look(); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: %+v, not %+v", c.what, got, c.want)
@@ -51,13 +52,22 @@ func TestOutcomes(t *testing.T) {
 		c    Cluster
 		want []Death
 	}{
-		{"any one may die", Cluster{two, []Volume{on("a", "b")}}, nil},
-		{"each vote counts", Cluster{two, []Volume{on("a", "b")}}.Dead("w"),
+		{"any one may die", with(two, on("a", "b")), nil},
+		{"each vote counts", with(two, on("a", "b")).Dead("w"),
 			[]Death{{Node: "a", Everything: true}, {Node: "b", Everything: true}}},
-		{"one has all", Cluster{two, []Volume{stale}}, []Death{{Node: "a", Volumes: []string{"v"}}}},
+		{"one has all", with(two, stale), []Death{{Node: "a", Volumes: []string{"v"}}}},
 	} {
 		if got := c.c.Deaths(); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: %+v, not %+v", c.what, got, c.want)
 		}
+	}
+}
+
+// TestSeparated: while two nodes have no link, everything depends on the third one.
+func TestSeparated(t *testing.T) {
+	c := Cluster{Separated: [][2]string{{"a", "b"}}, Nodes: []Node{{"a", true, true, true}, {"b", true, true, true},
+		{"w", true, true, false}}}
+	if d := c.Deaths(); c.Look().Leaderless || len(d) != 1 || d[0].Node != "w" || !d[0].Everything {
+		t.Errorf("the deaths are %+v", d)
 	}
 }

@@ -26,10 +26,13 @@ type guest struct {
 }
 
 // startGuest starts a guest that writes often, so that some request meets each standstill at its beginning.
-func (s *site) startGuest(name, url string) guest {
+func (s *site) startGuest(name, url string) guest { return s.startGuestOn("", name, url) }
+
+// startGuestOn starts such a guest on the machine of the node with this name.
+func (s *site) startGuestOn(host, name, url string) guest {
 	s.t.Helper()
 	g, err := qemuguest.Start(s.ctx, s.t, qemuguest.Config{Name: name, URL: url, Dir: s.t.TempDir(), Fail: s.fail,
-		Large: 2})
+		Large: 2, Host: host})
 	s.must(err)
 	ctx, stop := context.WithCancel(s.ctx)
 	var working sync.WaitGroup
@@ -129,8 +132,9 @@ func (s *site) tellsWhy(own int) {
 	}
 }
 
-// TestRelayIsCut: a guest is relayed to the leader, and then the two storage nodes stop hearing each other. The host
-// still reaches both. So the address has to go to the leader, and comes back with the link.
+// TestRelayIsCut: a guest is relayed to the leader, and then no TCP passes between the two storage nodes. Their
+// probes still do, so there is no bypass. The host reaches both. So the address has to go to the leader, and comes back
+// with the link.
 func TestRelayIsCut(t *testing.T) {
 	apart(t, func(s *site) {
 		leader := s.inSync()
@@ -141,10 +145,12 @@ func TestRelayIsCut(t *testing.T) {
 		g.goesOn("the start")
 		between := func(do string) {
 			for i := range 2 {
-				lan.Sh(s.t, "ip -n node%d neigh %s %s lladdr 02:00:00:00:00:99 dev eth0", i+1, do, lan.Address(1-i))
+				lan.Sh(s.t, `ip -n node%[1]d neigh %[2]s 10.79.0.99 lladdr 02:00:00:00:00:99 dev eth0
+ip -n node%[1]d route %[2]s default via 10.79.0.99 dev eth0 table 9
+ip -n node%[1]d rule %[2]s to %[3]s ipproto tcp table 9`, i+1, do, lan.Address(1-i))
 			}
 		}
-		between("replace")
+		between("add")
 		s.until("the leader to have the address", func(ctx context.Context) (bool, error) {
 			st, err := s.Client().Status(ctx, false)
 			x, err2 := s.Client().HomeAddresses(ctx)

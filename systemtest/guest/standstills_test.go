@@ -115,8 +115,13 @@ func (s spread) split() trouble {
 	}
 	return trouble{"the link between leader and server is cut", -1, func() func() {
 		isolate("on")
-		s.until("one of the two replicas to leave", func(v api.Volume) bool {
-			return v.Served && !(s.isInSync(v, leader) && s.isInSync(v, server))
+		_, err := s.WaitStatus(s.t.Context(), "the bypass", 2*time.Minute, func(st api.Status) bool {
+			return slices.ContainsFunc(st.DownLinks, func(l api.DownLink) bool { return l.Bypassed })
+		})
+		s.must(err)
+		s.until("all replicas to be in sync through the third node", func(v api.Volume) bool {
+			isBehind := func(r api.Replica) bool { return r.State != "in sync" }
+			return v.Served && !slices.ContainsFunc(v.Replicas, isBehind)
 		})
 		return func() { isolate("off") }
 	}}

@@ -56,18 +56,30 @@ type Ends struct {
 	To          string `json:"to"`
 	FromAddress string `json:"from_address"`
 	ToAddress   string `json:"to_address"`
+	Separated   bool   `json:"separated,omitempty"`
+	Bypassed    bool   `json:"bypassed,omitempty"`
 }
 
 // DownLink is about a link.
 var DownLink = Of[Ends]{
 	Row: Row{Kind: "link-down", Level: Warn, Delay: 1, Topic: network, Cases: []Case{
 		{"One of the links between two nodes is down.",
-			"[Check the cable](RECOVERY.md#a-link-is-down)."}}},
+			"[Check the cable](RECOVERY.md#a-link-is-down)."},
+		{"No link between two nodes works.", "[Repair the network](RECOVERY.md#two-nodes-are-separated)."}}},
 	part: func(a Ends) string { return a.FromAddress + " " + a.ToAddress },
 	text: func(_ Subject, a Ends) string {
-		return fmt.Sprintf("the link between node %s (%s) and node %s (%s) is down, and the nodes reach each other "+
-			"by another network: check the cable, both interfaces, and that no firewall closes the port of "+
-			"address.cluster there", a.From, a.FromAddress, a.To, a.ToAddress)
+		then, check := "the nodes reach each other by another network", "the cable, both interfaces"
+		switch {
+		case a.Bypassed:
+			then = "their traffic goes through a third node, which must keep running"
+		case a.Separated:
+			then = "no third node is near enough to carry their data, so guests may wait"
+		}
+		if a.Separated {
+			check = "the cables and switches between them"
+		}
+		return fmt.Sprintf("the link between node %s (%s) and node %s (%s) is down, and %s: check %s, and that no "+
+			"firewall closes the port of address.cluster there", a.From, a.FromAddress, a.To, a.ToAddress, then, check)
 	},
 }
 

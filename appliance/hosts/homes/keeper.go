@@ -52,6 +52,8 @@ type Config struct {
 	Targets Targets
 	Events  interface{ Add(event.Event) }
 	IsUnfit func() bool // reports whether the node is about to end, or its network has a fault
+	// IsBypassed reports whether this node reaches another one only through a third node.
+	IsBypassed func(ids.Node) bool
 	// Virtual is the virtual address with its port, which the home addresses have, too. If it is not valid, this node
 	// can hold no address.
 	Virtual  netip.AddrPort

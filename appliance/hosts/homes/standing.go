@@ -19,14 +19,15 @@ const (
 
 // standing is what the leader knows of one storage node. It has no clock, and does nothing by itself.
 type standing struct {
-	misses   int       // how many beats in a row the node has not answered
-	report   Report    // its last answer
-	isBehind bool      // at that answer its copy of the catalog was older than the leader's at the question
-	unaware  time.Time // since when it is to have its address, and does not try to take it; zero: that is not so
-	fault    string    // why it could not take its address when it last tried; empty: it could
-	well     time.Time // since when nothing speaks against the node; zero: something does
-	pause    time.Duration
-	returned time.Time // when its address last went home
+	misses     int       // how many beats in a row the node has not answered
+	report     Report    // its last answer
+	isBehind   bool      // at that answer its copy of the catalog was older than the leader's at the question
+	isBypassed bool      // the leader reaches it only through a third node, so its hosts may not reach the leader
+	unaware    time.Time // since when it is to have its address, and does not try to take it; zero: that is not so
+	fault      string    // why it could not take its address when it last tried; empty: it could
+	well       time.Time // since when nothing speaks against the node; zero: something does
+	pause      time.Duration
+	returned   time.Time // when its address last went home
 }
 
 // newStanding returns the standing of a node under a new leader. Hosts have waited for the election already, so the
@@ -72,7 +73,8 @@ func (s *standing) judge(now time.Time, st *catalog.State, h catalog.Home, await
 	case s.well.IsZero():
 		s.well = now
 	}
-	return h.Away && s.misses == 0 && !s.isBehind && now.Sub(s.well) >= s.pause && !awaitsResync, ""
+	isDue := s.isBypassed || now.Sub(s.well) >= s.pause && !awaitsResync
+	return h.Away && s.misses == 0 && !s.isBehind && isDue, ""
 }
 
 // moved is called when a change of the address's place was committed.

@@ -132,3 +132,17 @@ func TestLag(t *testing.T) {
 		t.Error("a copy is behind while it stands still, and no longer")
 	}
 }
+
+// TestSeparatedNode: an address goes home at once to a node that the leader reaches only by the bypass, if that node
+// answers and has the catalog.
+func TestSeparatedNode(t *testing.T) {
+	away := home
+	away.Away = true
+	for name, s := range map[string]standing{"well": {}, "behind": {isBehind: true}, "silent": {misses: 1},
+		"unfit": {report: Report{IsUnfit: true}}} {
+		s.isBypassed, s.pause = true, mostPause
+		if moves, _ := s.judge(start, &catalog.State{}, away, true); moves != (name == "well") {
+			t.Errorf("the node is %s; the address goes home: %v", name, moves)
+		}
+	}
+}

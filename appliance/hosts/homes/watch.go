@@ -122,6 +122,7 @@ func (w *watch) place(id ids.Node, s *standing) {
 	}
 	awaitsResync := h.Away && w.awaitsResync(st, h)
 	w.mu.Lock()
+	s.isBypassed = w.k.cfg.IsBypassed(id)
 	moves, why := s.judge(time.Now(), st, h, awaitsResync)
 	fault := s.fault
 	w.mu.Unlock()

@@ -44,8 +44,20 @@ func (d *Dialer) Limit(limits map[netip.Addr]int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.limits = limits
+	d.end(func(c dialed) bool { return !d.fits(c) })
+}
+
+// End ends the connections to an address.
+func (d *Dialer) End(to netip.Addr) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.end(func(c dialed) bool { return c.to == to })
+}
+
+// end ends some connections. The lock is held.
+func (d *Dialer) end(isMeant func(dialed) bool) {
 	for conn, c := range d.conns {
-		if !d.fits(c) {
+		if isMeant(c) {
 			_ = conn.SetLinger(0) // the other end learns of it at once; this fails if the connection is closed already
 			conn.Close()
 			delete(d.conns, conn)

@@ -9,6 +9,7 @@
 //   - path.go decides which probes a node sends to one address, and what the answers mean.
 //   - reach.go decides whether a link is up or down.
 //   - ways.go orders the ways to a node, and finds out whether this node has lost the network for hosts.
+//   - separation.go decides whether two nodes reach each other only through a third one.
 //   - prober.go has all paths of a node, answers the probes of other nodes, and collects their facts.
 //   - facts.go has the facts, and finds the node whose port is at fault.
 //   - stance.go decides whether this node gives way.

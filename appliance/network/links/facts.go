@@ -30,12 +30,14 @@ type State uint8
 
 // The states. Their numbers are sent to other nodes.
 const (
-	Silent  State = iota // no probe is answered: the node is away, its release knows no probes, or UDP does not pass
-	Wide                 // the largest packets that both nodes would send arrive
-	Doubted              // the last large probe has not been answered
-	Narrow               // small packets arrive, and large ones do not
-	Mended               // the link was narrow a moment ago, and large packets arrive again
-	Cut                  // the link is down, and the node answers on another one; a link that returns has a second fact
+	Silent    State = iota // no probe is answered: the node is away, it knows no probes, or UDP does not pass
+	Wide                   // the largest packets that both nodes would send arrive
+	Doubted                // the last large probe has not been answered
+	Narrow                 // small packets arrive, and large ones do not
+	Mended                 // the link was narrow a moment ago, and large packets arrive again
+	Cut                    // the link is down, and the node answers otherwise; a link that returns has a second fact
+	Separated              // no link works, and the two nodes hear each other through a third one that is far away
+	Bypassed               // the same with a third node that is near, and carries their connections
 	states
 )
 

@@ -34,10 +34,12 @@ func everywhere(transit) bool       { return true }
 
 // machine describes a node.
 type machine struct {
-	mtu       int // 0: 9000
+	mtu       int           // 0: 9000
+	distance  time.Duration // by how much its packets are late
 	isWitness bool
 	isOld     bool      // its release knows no probes
 	isUnfit   bool      // it cannot lead
+	separates bool      // it looks for other storage nodes through third nodes
 	hasTwo    bool      // it has a second network card, for replicas
 	cables    []Network // the networks in which it has an address of address.links
 }
@@ -119,6 +121,9 @@ func (n *testNet) situation(i int) Situation {
 			s.Cables[nodeID(k)] = append(s.Cables[nodeID(k)], netip.PrefixFrom(address(k, cable).Addr(), 24))
 		}
 		s.Nodes[nodeID(k)], s.Voters = a, append(s.Voters, nodeID(k))
+		if n.machines[i].separates && !m.isWitness && k != i {
+			s.Separable = append(s.Separable, nodeID(k))
+		}
 	}
 	return s
 }
@@ -170,6 +175,6 @@ func (c card) Send(to netip.AddrPort, b []byte) {
 		return
 	}
 	// Packets that are sent at the same moment keep their order.
-	late += time.Millisecond + time.Duration(c.packets%1000)
+	late += time.Millisecond + c.machines[p.from].distance + time.Duration(c.packets%1000)
 	time.AfterFunc(late, func() { c.watchers[p.to].Take(b) })
 }

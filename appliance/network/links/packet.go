@@ -32,6 +32,8 @@ const (
 	flagHurry
 	flagElectable
 	flagInTouch
+	flagPassed
+	flagNear
 )
 
 // packet is a probe or an answer. An answer repeats network, run, sent and size of its probe.
@@ -42,6 +44,10 @@ type packet struct {
 	run      uint64        // a random name of the process that has sent the probe
 	sent     time.Duration // when that was, by its clock
 	size     int           // of the probe, with the IP header
+
+	// A packet that is passed goes through the third node whose address.cluster is in back, and so does its answer.
+	// That node sets isNear if it is near both ends.
+	isPassed, isNear bool
 
 	// Only in a probe:
 	back  netip.AddrPort // where the answer is to go
@@ -101,7 +107,7 @@ func (p packet) encode(key []byte) []byte {
 	// Append fails only for types without a fixed size.
 	b, _ := binary.Append(nil, binary.BigEndian, wireHeader{Magic: [len(magic)]byte([]byte(magic)),
 		Flags: flag(p.isAnswer, flagAnswer) | flag(p.hurry, flagHurry) | flag(p.electable, flagElectable) |
-			flag(p.inTouch, flagInTouch),
+			flag(p.inTouch, flagInTouch) | flag(p.isPassed, flagPassed) | flag(p.isNear, flagNear),
 		Network: uint8(p.network), Facts: uint8(len(facts)), From: p.from, To: p.to, Run: p.run, Sent: int64(p.sent),
 		Size: uint16(p.size), MTU: uint16(min(p.mtu, largest)), Address: p.back.Addr().As16(), Port: p.back.Port()})
 	for _, f := range facts {
@@ -130,9 +136,12 @@ func decode(b []byte, keys [][]byte) (packet, bool) {
 	}
 	p := packet{isAnswer: h.Flags&flagAnswer != 0, hurry: h.Flags&flagHurry != 0, electable: h.Flags&flagElectable != 0,
 		from: h.From, to: h.To, network: Network(h.Network), run: h.Run, sent: time.Duration(h.Sent), size: int(h.Size),
-		mtu: int(h.MTU), inTouch: h.Flags&flagInTouch != 0}
-	if !p.isAnswer {
+		mtu: int(h.MTU), inTouch: h.Flags&flagInTouch != 0, isPassed: h.Flags&flagPassed != 0,
+		isNear: h.Flags&flagNear != 0}
+	if !p.isAnswer || p.isPassed {
 		p.back = netip.AddrPortFrom(netip.AddrFrom16(h.Address).Unmap(), h.Port)
+	}
+	if !p.isAnswer {
 		return p, len(b)+overhead(p.back.Addr()) == p.size
 	}
 	for _, f := range facts {

@@ -1,6 +1,9 @@
 package links
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Sizes of probes in bytes, with the IP header.
 const (
@@ -43,6 +46,8 @@ type path struct {
 	hurried  time.Duration // until then the rounds are quick, because the other node doubts its direction
 	heard    time.Duration // when the last answer arrived
 	lastMiss time.Duration // when the newest small probe was sent that has counted as a miss
+
+	quickest time.Duration // the shortest round trip of a large probe; 0 until one was answered
 
 	misses int // how many small probes were answered since the last large one
 	best   int // the largest probe that was answered meanwhile
@@ -105,6 +110,7 @@ func (p *path) answered(now, sent time.Duration, size, farMTU int) {
 	case p.state == Silent:
 		p.state = Doubted
 	case size >= p.size && p.size > 0:
+		p.quickest = min(max(now-sent, 1), cmp.Or(p.quickest, forgotten))
 		p.passed(now)
 	case size > smallest:
 		p.best = max(p.best, size)
@@ -135,6 +141,9 @@ func (p *path) missed() {
 	p.state, p.lost, p.passes = Narrow, p.size, max(p.best, smallest)
 	p.misses, p.best, p.hits = 0, 0, 0
 }
+
+// isNear tells whether the other node is near enough for data to go through it.
+func (p *path) isNear() bool { return 0 < p.quickest && p.quickest < nearby }
 
 // fact returns what is known of the path now, without the names of its ends.
 func (p *path) fact(now time.Duration) Fact {

@@ -34,6 +34,7 @@ type prober struct {
 	links     []link
 	paths     map[link]*path
 	reports   map[ids.Node]report
+	arounds   map[ids.Node]*around
 	chosen    choice // zero if it has to be worked out anew
 }
 
@@ -56,12 +57,18 @@ func (p *prober) adopt(s Situation) {
 		}
 	}
 	p.paths, p.reports = paths, reports
+	p.adoptSeparable()
 }
 
 // due returns when probes has to be called next, and limit at the latest.
 func (p *prober) due(limit time.Duration) time.Duration {
 	for _, path := range p.paths {
 		limit = min(limit, path.due())
+	}
+	for _, a := range p.arounds {
+		if a.pace != 0 {
+			limit = min(limit, a.sent+a.pace)
+		}
 	}
 	return limit
 }
@@ -73,10 +80,17 @@ func (p *prober) probes(now time.Duration) (out []addressed) {
 		if due := path.due(); now < due-(due-path.sent)/8 {
 			continue
 		}
-		for _, size := range path.round(now, cmp.Or(p.mtu(l.far), path.size)) {
-			out = append(out, addressed{packet{from: p.self, to: l.node, network: l.network, run: p.run, sent: now,
-				size: size, back: l.near, hurry: path.state == Doubted && path.misses >= missesSearch}, l.far})
-		}
+		out = append(out, p.round(now, l)...)
+	}
+	return append(out, p.passedProbes(now)...)
+}
+
+// round returns the next probes of a link.
+func (p *prober) round(now time.Duration, l link) (out []addressed) {
+	path := p.paths[l]
+	for _, size := range path.round(now, cmp.Or(p.mtu(l.far), path.size)) {
+		out = append(out, addressed{packet{from: p.self, to: l.node, network: l.network, run: p.run, sent: now,
+			size: size, back: l.near, hurry: path.state == Doubted && path.misses >= missesSearch}, l.far})
 	}
 	return out
 }
@@ -84,6 +98,9 @@ func (p *prober) probes(now time.Duration) (out []addressed) {
 // receive learns from a packet, and returns the answer if it is a probe. A node also answers nodes that it does not
 // know: its catalog may be behind, because of the very link that is probed.
 func (p *prober) receive(now time.Duration, in packet) []addressed {
+	if in.isPassed {
+		return p.receivePassed(now, in)
+	}
 	if in.to != p.self {
 		return nil
 	}
@@ -111,6 +128,7 @@ func (p *prober) receive(now time.Duration, in packet) []addressed {
 		was := other.reach.health
 		if other == path {
 			path.answered(now, in.sent, in.size, in.mtu)
+			p.heardDirectly(now, l)
 		} else {
 			other.reach.passedOver(now, in.sent)
 		}
@@ -128,10 +146,12 @@ func (p *prober) receive(now time.Duration, in packet) []addressed {
 // have no room for all.
 func (p *prober) own(now time.Duration) (all Facts) {
 	var wide Facts
+	all = p.ownSeparations(now)
 	for _, l := range p.links {
 		f := p.paths[l].fact(now)
 		f.From, f.To, f.Network = p.self, l.node, l.network
-		if r, ok := p.reports[l.node]; ok && now-r.asked <= forgotten && p.isBroken(l) {
+		r, ok := p.reports[l.node]
+		if (ok && now-r.asked <= forgotten || p.arounds[l.node].isHeard(now)) && p.isBroken(l) {
 			all = append(all, Fact{From: p.self, To: l.node, Network: l.network, State: Cut})
 		}
 		switch f.State {

@@ -3,7 +3,7 @@ package links
 import "time"
 
 // Health says whether a link passes any packets. A link is only found to be down while the same node answers on
-// another link. So nothing changes while a node is dead, or stands still.
+// another link, or through a third node. So nothing changes while a node is dead, or stands still.
 type Health uint8
 
 // The states of health.

@@ -10,9 +10,11 @@ import (
 
 // Situation is what a node knows of its cluster, apart from the links.
 type Situation struct {
-	Nodes     map[ids.Node]Addresses      // also this node
-	Cables    map[ids.Node][]netip.Prefix // address.links of each node
-	Voters    []ids.Node
+	Nodes  map[ids.Node]Addresses      // also this node
+	Cables map[ids.Node][]netip.Prefix // address.links of each node
+	Voters []ids.Node
+	// Separable has the nodes that this one looks for through third nodes if no link to them works, in a fixed order.
+	Separable []ids.Node
 	Witness   bool // this node is one
 	Electable bool // this node could lead, as far as its role and its disks are concerned
 	Led       bool // it knows of a leader

@@ -43,8 +43,9 @@ type View struct {
 	ForHosts int
 	Stance   Stance
 
-	Ways map[netip.AddrPort]Ways // to each other node, by its address.cluster
-	Down []Break                 // all that this node knows of
+	Ways      map[netip.AddrPort]Ways // to each other node, by its address.cluster
+	Down      []Break                 // all that this node knows of
+	Separated []Separation            // all that this node knows of
 	// Lost has the links that this node has found to be down. As with Found, they stay while the other node is silent.
 	Lost     []Break
 	Working  []Break // the links of this node that are up
@@ -55,9 +56,10 @@ func (v View) equal(o View) bool {
 	return slices.Equal(v.Narrow, o.Narrow) && slices.Equal(v.AtFault, o.AtFault) && slices.Equal(v.Found, o.Found) &&
 		maps.Equal(v.Limits, o.Limits) && v.ForHosts == o.ForHosts && v.Stance == o.Stance &&
 		slices.Equal(v.Down, o.Down) && slices.Equal(v.Lost, o.Lost) && slices.Equal(v.Working, o.Working) &&
-		v.IsCutOff == o.IsCutOff &&
+		v.IsCutOff == o.IsCutOff && slices.Equal(v.Separated, o.Separated) &&
 		maps.EqualFunc(v.Ways, o.Ways, func(a, b Ways) bool {
-			return slices.Equal(a.Cluster, b.Cluster) && slices.Equal(a.Replicas, b.Replicas)
+			return slices.Equal(a.Cluster, b.Cluster) && slices.Equal(a.Replicas, b.Replicas) &&
+				slices.Equal(a.Bypass, b.Bypass)
 		})
 }
 
@@ -136,7 +138,8 @@ func look(now time.Duration, p *prober, s *standing, in Situation) View {
 	isCutOff, chosen := p.isCutOff(now), p.choose()
 	s.step(now, !in.Witness && (isCutOff || all.replaceable(p.self, electable, in.Voters)), in.Led)
 	v := View{Narrow: all.Narrow(), Limits: p.limits(all), ForHosts: all.portPasses(p.self), Stance: s.stance,
-		Ways: chosen.ways, Lost: chosen.lost, Working: chosen.working, Down: in.breaks(all), IsCutOff: isCutOff}
+		Ways: chosen.ways, Lost: chosen.lost, Working: chosen.working, Down: in.breaks(all), IsCutOff: isCutOff,
+		Separated: separations(all)}
 	for _, f := range v.Narrow {
 		for _, n := range []ids.Node{f.From, f.To} {
 			if !slices.Contains(v.AtFault, n) && all.AtFault(n) {

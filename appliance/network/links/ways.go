@@ -21,6 +21,9 @@ type Ways struct {
 	Cluster []Way
 	// Replicas is for sessions with replicas. They prefer address.links, then address.peer_portal.
 	Replicas []Way
+	// Bypass has the address.cluster of the third nodes that are to carry all connections, while the two nodes are
+	// separated.
+	Bypass []netip.AddrPort
 }
 
 // Break names a link by its two ends. The node with the lower id is first.
@@ -68,7 +71,8 @@ func (p *prober) ways() map[netip.AddrPort]Ways {
 	for _, n := range slices.SortedStableFunc(slices.Values(s.others(p.self)), heardLast) {
 		cluster := s.in(Cluster, p.self, n)
 		fast := append(s.cables(p.self, n), s.in(Replicas, p.self, n))
-		out[cluster.far] = Ways{along(append([]link{cluster}, fast...)...), along(append(fast, cluster)...)}
+		out[cluster.far] = Ways{along(append([]link{cluster}, fast...)...), along(append(fast, cluster)...),
+			p.arounds[n].bypass()}
 	}
 	return out
 }
@@ -125,6 +129,8 @@ func (p *prober) isInTouch(now time.Duration) bool {
 func (p *prober) isCutOff(now time.Duration) bool {
 	return !p.isInTouch(now) && slices.ContainsFunc(p.links, func(l link) bool {
 		r := p.reports[l.node]
-		return p.isAtHosts(l) && p.isBroken(l) && r.electable && r.inTouch && now-r.asked <= prompt
+		isOther := func(o link) bool { return o.node == l.node && o != l && p.paths[o].reach.health.Answers() }
+		return p.isAtHosts(l) && p.isBroken(l) && r.electable && r.inTouch && now-r.asked <= prompt &&
+			slices.ContainsFunc(p.links, isOther)
 	})
 }

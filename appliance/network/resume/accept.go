@@ -115,6 +115,9 @@ func (a *Acceptor) move(tcp *net.TCPConn, r request) {
 		return
 	}
 	s.pause()
+	if r.Service == fromProxy {
+		s.emptyAsListener()
+	}
 	_ = send(tcp, answer{Magic: wireMagic(), Accepted: true, Received: s.drain()}) // without it no count comes
 	received, ok := readCount(tcp)
 	a.finish(s, tcp)

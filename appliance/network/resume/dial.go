@@ -42,12 +42,23 @@ func Open(ctx context.Context, tcp *net.TCPConn, s Service, keys [][]byte) (*Con
 // stream is over. After any other error it stands still, until another Move succeeds. There must be only one call of
 // Move at a time.
 func (c *Conn) Move(ctx context.Context, tcp *net.TCPConn, keys [][]byte) error {
+	return c.move(ctx, tcp, keys, 0)
+}
+
+// move does the work of Move and LeaveProxy. kind is 0 or fromProxy.
+func (c *Conn) move(ctx context.Context, tcp *net.TCPConn, keys [][]byte, kind Service) error {
 	c.pause()
 	c.attempts++
 	var a answer
 	err := within(ctx, tcp, func() (err error) {
-		a, err = ask(tcp, request{Magic: wireMagic(), Stream: c.id, Attempt: c.attempts}.signed(keys))
-		if err == nil && !a.Accepted {
+		r := request{Magic: wireMagic(), Service: kind, Stream: c.id, Attempt: c.attempts}
+		if err := send(tcp, r.signed(keys)); err != nil {
+			return err
+		}
+		if kind == fromProxy {
+			c.emptyAsDialer(ctx)
+		}
+		if a, err = readAnswer(tcp); err == nil && !a.Accepted {
 			c.runOut()
 			return fmt.Errorf("%w: the other end has closed it, or has other keys", ErrBroken)
 		}

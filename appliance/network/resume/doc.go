@@ -6,5 +6,6 @@
 //   - kept.go keeps the bytes that may have to be sent again.
 //   - move.go has the steps of a move, which are the same at both ends.
 //   - dial.go and accept.go take these steps, at the end that connects and at the end that listens.
+//   - proxied.go has one more step, for a stream that leaves a proxy.
 //   - wire.go has the messages with which a connection begins. After them it carries only the bytes of the stream.
 package resume

@@ -30,18 +30,22 @@ const maxUnread = 128 << 20
 // drain takes all bytes that have arrived at the socket, and returns how many this end has received in all. Both ends
 // must be paused: then the number includes all bytes that the other end has forgotten.
 func (c *Conn) drain() uint64 {
-	control(c.tcp, func(fd int) {
-		for len(c.unread) < maxUnread {
-			c.unread = slices.Grow(c.unread, chunkSize)
-			n, err := unix.Read(fd, c.unread[len(c.unread):cap(c.unread)])
-			if n <= 0 && !errors.Is(err, unix.EINTR) {
-				return
-			}
-			n = max(n, 0)
-			c.unread, c.received = c.unread[:len(c.unread)+n], c.received+uint64(n)
-		}
-	})
+	control(c.tcp, func(fd int) { c.take(fd) })
 	return c.received
+}
+
+// take takes all bytes that have arrived at a socket. It reports whether no more can follow.
+func (c *Conn) take(fd int) (isOver bool) {
+	for len(c.unread) < maxUnread {
+		c.unread = slices.Grow(c.unread, chunkSize)
+		n, err := unix.Read(fd, c.unread[len(c.unread):cap(c.unread)])
+		if n <= 0 && !errors.Is(err, unix.EINTR) {
+			return !errors.Is(err, unix.EAGAIN)
+		}
+		n = max(n, 0)
+		c.unread, c.received = c.unread[:len(c.unread)+n], c.received+uint64(n)
+	}
+	return true
 }
 
 // goOn ends the pause with a new connection, which belongs to the stream from now on. The other end has received so

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pmsapp/pmsapp/appliance/network/bypass"
 	"github.com/pmsapp/pmsapp/appliance/network/resume"
 	"github.com/pmsapp/pmsapp/internal/accept"
 )
@@ -83,6 +84,7 @@ type listener struct {
 	router  *Router
 	sockets []net.Listener
 	streams resume.Acceptor
+	passer  bypass.Passer
 	slots   chan struct{}   // has an element for each connection that is being sorted
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
@@ -109,7 +111,7 @@ func (l *listener) start(c net.Conn) {
 	}
 }
 
-// sort passes a connection to its user, or to the stream that moves to it.
+// sort passes a connection to its user, to the stream that moves to it, or on to another node.
 func (l *listener) sort(tcp *net.TCPConn) {
 	defer context.AfterFunc(l.ctx, func() { tcp.Close() })()
 	if err := tcp.SetDeadline(time.Now().Add(helloLimit)); err != nil {
@@ -124,6 +126,11 @@ func (l *listener) sort(tcp *net.TCPConn) {
 			l.router.replicas.put(l.ctx, c)
 		} else if isNew {
 			l.put(l.ctx, c)
+		}
+	case ok && first == bypass.FirstByte:
+		x, isPassed := l.passer.Accept(l.ctx, tcp, l.router.presentKeys(), l.router.connectKnown)
+		if isPassed && !l.router.spawn(func() { x.Run(l.ctx) }) {
+			x.Run(l.ctx) // the Router is closed, so this only closes both connections
 		}
 	case ok && tcp.SetDeadline(time.Time{}) == nil:
 		l.put(l.ctx, tcp)

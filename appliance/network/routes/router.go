@@ -32,7 +32,9 @@ type Config struct {
 	// stand in for another one, and this node makes ordinary TCP connections.
 	Others []netip.AddrPort
 	Dial   func(ctx context.Context, network, address string) (net.Conn, error) // returns a *net.TCPConn
-	Log    *slog.Logger
+	// End ends the connections that Dial has made to an address, and does not wait.
+	End func(to netip.Addr)
+	Log *slog.Logger
 }
 
 // Router connects a node with the others. Its methods are safe for concurrent use.
@@ -45,7 +47,8 @@ type Router struct {
 
 	mu      sync.Mutex // guards the fields below, and the start of work
 	ways    map[netip.AddrPort]links.Ways
-	changed chan struct{} // is closed and replaced when ways changes
+	direct  map[netip.AddrPort]directTime // of the nodes that this one has connected to, and is not separated from
+	changed chan struct{}                 // is closed and replaced when ways changes
 	keys    func() [][]byte
 	udp     *net.UDPConn // see Divert
 }
@@ -53,7 +56,7 @@ type Router struct {
 // New returns a Router that knows no ways yet.
 func New(cfg Config) *Router {
 	r := &Router{cfg: cfg, replicas: newQueue(&net.TCPAddr{}), changed: make(chan struct{}),
-		keys: func() [][]byte { return nil }}
+		direct: map[netip.AddrPort]directTime{}, keys: func() [][]byte { return nil }}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r
 }
@@ -99,6 +102,9 @@ func (r *Router) presentKeys() [][]byte {
 func (r *Router) Follow(all map[netip.AddrPort]links.Ways) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	for node, is := range all {
+		r.separate(node, r.ways[node], is)
+	}
 	close(r.changed)
 	r.ways, r.changed = all, make(chan struct{})
 }
@@ -122,13 +128,21 @@ func (r *Router) waysTo(p peer) (ways, <-chan struct{}) {
 // DialCluster connects to the node that has this address.cluster, for Raft, gossip or a call.
 func (r *Router) DialCluster(ctx context.Context, network, address string) (net.Conn, error) {
 	node, err := netip.ParseAddrPort(address)
-	if err != nil || len(r.cfg.Others) == 0 {
+	if err != nil {
 		return r.cfg.Dial(ctx, network, address)
 	}
 	p := peer{node, forCluster}
+	return r.dial(ctx, p, func(ctx context.Context) (net.Conn, error) { return r.linkToCluster(ctx, p) })
+}
+
+// linkToCluster does the work of DialCluster by the links.
+func (r *Router) linkToCluster(ctx context.Context, p peer) (net.Conn, error) {
+	if len(r.cfg.Others) == 0 {
+		return r.cfg.Dial(ctx, "tcp", p.node.String())
+	}
 	known, _ := r.waysTo(p)
 	if len(known) == 0 {
-		known = ways{{To: node}}
+		known = ways{{To: p.node}}
 	}
 	tcp, at, err := r.connect(ctx, p, known)
 	if err != nil {
@@ -141,10 +155,19 @@ func (r *Router) DialCluster(ctx context.Context, network, address string) (net.
 func (r *Router) DialReplicas(ctx context.Context, cluster, portal string) (net.Conn, error) {
 	node, err := netip.ParseAddrPort(cluster)
 	own, err2 := netip.ParseAddrPort(portal)
-	if err != nil || err2 != nil || len(r.cfg.Others) == 0 {
+	if err != nil || err2 != nil {
 		return r.cfg.Dial(ctx, "tcp", portal)
 	}
 	p := peer{node, forReplicas}
+	return r.dial(ctx, p, func(ctx context.Context) (net.Conn, error) { return r.linkToReplicas(ctx, p, own) })
+}
+
+// linkToReplicas does the work of DialReplicas by the links. own is the node's address.peer_portal.
+func (r *Router) linkToReplicas(ctx context.Context, p peer, own netip.AddrPort) (net.Conn, error) {
+	node, portal := p.node, own.String()
+	if len(r.cfg.Others) == 0 {
+		return r.cfg.Dial(ctx, "tcp", portal)
+	}
 	known, _ := r.waysTo(p)
 	if len(known) == 0 {
 		known = ways{{To: netip.AddrPortFrom(own.Addr(), node.Port())}, {To: node}}

@@ -32,7 +32,7 @@ export const handwork = {
     `Set the MTU of the switch ports, bridges and network cards ${type === 'node' ? `of ${name}` : `between ${node} and ${name}`} to ${args.lost_bytes}.`,
     `Or set the MTU of all nodes and hosts to ${args.passing_bytes}.`,
     [`Try the size on ${args.ways?.[0].from}, with the address of ${args.ways?.[0].to}:`, `ping -M do -s ${args.lost_bytes - 28} ADDRESS`]],
-  'link-down': ({ args }) => [`Check the cable between ${args.from} and ${args.to}.`, ['Look at the interfaces of both nodes:', 'ip link'],
+  'link-down': ({ args }) => [`Check the ${args.separated ? 'cables and switches' : 'cable'} between ${args.from} and ${args.to}.`, ['Look at the interfaces of both nodes:', 'ip link'],
     [`Try the link on ${args.from}. If that passes, a firewall closes the port of address.cluster.`, `ping ${shell(String(args.to_address).replace(/:\d+$|[[\]]/g, ''))}`]],
   'state-disk': ({ name, args }) => args.cause === 'gone' ? [`Do not stop ${name}. Move its files back to ${args.path}: a copy does not help.`]
     : args.cause === 'fails' ? [askDisk(name), 'If the disk is dead, replace the node.']

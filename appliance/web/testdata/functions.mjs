@@ -87,6 +87,8 @@ const cluster = { leader: 'a', nodes: [{ name: 'b', state: 'dead', pools }, { na
     replicas: [{ node: 'a', state: 'resync', resync_done: 1, resync_total: 4, resync_eta_seconds: -1 }, { node: 'b', state: 'in sync' }] }] }
 assert.deepEqual(machinesOf(cluster, [{ node: 'a', pools: ['/p3'], health: 'failing' }], []).map(n => [n.kind, n.copied, n.disks.map(d => d.kind).join()]),
   [['good', 0.25, 'good,bad,bad,busy'], ['bad', undefined, 'idle,idle,idle,idle']])
+assert.deepEqual(linksOf({ volumes: [], down_links: [{ from: 'a', to: 'b', separated: true, bypassed: true }, { from: 'a', to: 'c', separated: true }] }).map(l => l.text),
+  ['cut, bypassed', 'cut'])
 assert.deepEqual(linksOf(cluster).map(l => [l.kind, l.from, l.to]), [['bad', 'a', 'b'], ['resync', 'b', 'a']])
 assert.deepEqual(hostsOf(cluster, undefined, []), [])
 assert.deepEqual(hostsOf(cluster, [{ initiator: 'iqn.1993-08.org.debian:01:3fa85f6417b2', remote: '192.0.2.7:4000', node: 'a' }], [])

@@ -33,6 +33,7 @@ type Config struct {
 	Dir   string                  // for QEMU's socket and log
 	Fail  context.CancelCauseFunc // is called if the guest gets an error, or reads wrong bytes
 	Large int                     // how many large files the disk has
+	Host  string                  // the network namespace in which QEMU runs; empty: that of the test
 	From  *Image                  // what the disk has at the beginning; nil: zeros
 }
 
@@ -69,7 +70,7 @@ func Start(ctx context.Context, t *testing.T, cfg Config) (*Guest, error) {
 	t.Helper()
 	from := cmp.Or(cfg.From, &Image{owner: cfg.Name, versions: make([]versions, smallFiles+cfg.Large)})
 	g := &Guest{Name: cfg.Name, owner: from.owner, fail: cfg.Fail,
-		qemu: startQEMU(t, filepath.Join(cfg.Dir, cfg.Name), cfg.URL)}
+		qemu: startQEMU(t, filepath.Join(cfg.Dir, cfg.Name), cfg.URL, cfg.Host)}
 	for i, v := range from.versions {
 		q, err := g.qemu.open(ctx)
 		if err != nil {

@@ -22,8 +22,9 @@ type qemu struct {
 	stop        func() // ends the process; it may be called twice
 }
 
-// startQEMU starts a process that ends with the test. The names of its files begin with prefix.
-func startQEMU(t *testing.T, prefix, url string) qemu {
+// startQEMU starts a process that ends with the test. The names of its files begin with prefix. host is
+// Config.Host.
+func startQEMU(t *testing.T, prefix, url, host string) qemu {
 	t.Helper()
 	q := qemu{socket: prefix + ".socket", log: prefix + ".log"}
 	log, err := os.Create(q.log)
@@ -33,6 +34,9 @@ func startQEMU(t *testing.T, prefix, url string) qemu {
 	defer log.Close()
 	cmd := exec.Command("qemu-nbd", "--format=raw", "--cache=none", "--persistent", "--shared=0", "--socket="+q.socket,
 		url)
+	if host != "" {
+		cmd = exec.Command("ip", append([]string{"netns", "exec", host}, cmd.Args...)...)
+	}
 	cmd.Stderr = log
 	q.stop = child.Start(t, cmd).Kill
 	return q

@@ -1,0 +1,107 @@
+package bypass
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"net"
+	"net/netip"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/contain"
+)
+
+const (
+	// maxPassages is how many connections a node passes on at the same time. Each has two buffers of bufferSize.
+	maxPassages, bufferSize = 512, 16 << 10
+	// connectLimit is how long the third node tries to reach the other one.
+	connectLimit = 2 * time.Second
+)
+
+// Connect connects directly to the node with this address.cluster. It fails if the cluster has no such node.
+type Connect func(ctx context.Context, node netip.AddrPort) (*net.TCPConn, error)
+
+// Passer passes the connections of other nodes on. The zero value is ready for use, and its methods are safe for
+// concurrent use.
+type Passer struct{ open atomic.Int32 }
+
+// Passage is a connection that is passed on.
+type Passage struct {
+	passer    *Passer
+	near, far *net.TCPConn
+}
+
+// Accept reads the request of a new connection, and connects to the node that it names. The caller sets a deadline for
+// the request, and has to run the Passage. If Accept returns false, it has closed the connection.
+func (p *Passer) Accept(ctx context.Context, near *net.TCPConn, keys [][]byte, connect Connect) (Passage, bool) {
+	var r request
+	if binary.Read(near, binary.BigEndian, &r) != nil || !r.isValid(keys) {
+		turnAway(near, declined)
+		return Passage{}, false
+	}
+	ctx, cancel := context.WithTimeout(ctx, connectLimit)
+	defer cancel()
+	x, err := Passage{passer: p, near: near}, ErrDeclined
+	if p.open.Add(1) <= maxPassages {
+		x.far, err = connect(ctx, netip.AddrPortFrom(netip.AddrFrom16(r.To.Address).Unmap(), r.To.Port))
+	}
+	if err == nil {
+		// If one of these fails, the connection has failed, and Run ends at once.
+		_ = binary.Write(near, binary.BigEndian, connected)
+		_ = near.SetDeadline(time.Time{})
+		return x, true
+	}
+	p.open.Add(-1)
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		turnAway(near, refused)
+	} else {
+		turnAway(near, declined)
+	}
+	return Passage{}, false
+}
+
+func turnAway(c *net.TCPConn, why outcome) {
+	_ = binary.Write(c, binary.BigEndian, why) // otherwise the other end sees the end of the connection
+	c.Close()
+}
+
+// Run copies bytes in both directions until both ends have closed, one has failed, or ctx ends.
+func (x Passage) Run(ctx context.Context) {
+	defer x.passer.open.Add(-1)
+	defer context.AfterFunc(ctx, x.reset)()
+	var work contain.Group
+	work.Go(func() { x.copy(x.far, x.near) })
+	x.copy(x.near, x.far)
+	work.Wait()
+	x.near.Close()
+	x.far.Close()
+}
+
+// copy copies one direction. If a write fails, the other direction still delivers what that end has sent before.
+func (x Passage) copy(to, from *net.TCPConn) {
+	buf := make([]byte, bufferSize)
+	for {
+		n, err := from.Read(buf)
+		if errors.Is(err, io.EOF) {
+			_ = to.CloseWrite() // if that end has failed, the other direction learns of it
+			return
+		} else if err != nil {
+			x.reset()
+			return
+		}
+		if _, err := to.Write(buf[:n]); err != nil {
+			return
+		}
+	}
+}
+
+// reset tells both ends at once that the connection has failed.
+func (x Passage) reset() {
+	for _, c := range []*net.TCPConn{x.near, x.far} {
+		_ = c.SetLinger(0) // this fails if the connection is closed already
+		c.Close()
+	}
+}

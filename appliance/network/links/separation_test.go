@@ -1,0 +1,130 @@
+package links
+
+import (
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+)
+
+// separable lets the storage nodes among some machines look for each other through third nodes.
+func separable(machines []machine) []machine {
+	for i := range machines {
+		machines[i].separates = !machines[i].isWitness
+	}
+	return machines
+}
+
+func firstPair(p transit) bool { return p.from+p.to == 1 }
+
+// wantBypass checks which third nodes the nodes 0 and 1 use for each other.
+func (n *testNet) wantBypass(t *testing.T, thirds ...netip.AddrPort) {
+	t.Helper()
+	for i := range 2 {
+		if got := n.watchers[i].View().Ways[address(1-i, Cluster)].Bypass; !slices.Equal(got, thirds) {
+			t.Errorf("node %d goes through %v; want %v", i, got, thirds)
+		}
+	}
+}
+
+func (n *testNet) wantSeparated(t *testing.T, want ...Separation) {
+	t.Helper()
+	for i, w := range n.watchers {
+		if got := w.View().Separated; !slices.Equal(got, want) {
+			t.Errorf("node %d knows of the separations %v; want %v", i, got, want)
+		}
+	}
+}
+
+// TestSeparation: in each shape of cluster and for each direction of a cut, two nodes have a bypass within 3 s, and all
+// nodes name the links. It ends when a link has proved itself, and no node ever gives way.
+func TestSeparation(t *testing.T) {
+	for shape, machines := range map[string][]machine{"a witness": twoAndWitness(), "three": {{}, {}, {}},
+		"a cable": cabledAndWitness(), "a mesh": meshed()} {
+		for direction, on := range map[string]func(transit) bool{"both": firstPair,
+			"there": func(p transit) bool { return p.from == 0 && p.to == 1 },
+			"back":  func(p transit) bool { return p.from == 1 && p.to == 0 }} {
+			t.Run(shape+"/"+direction, func(t *testing.T) {
+				inNetwork(t, separable(machines), func(t *testing.T, n *testNet) {
+					n.suffer(cuts(on), 3*time.Second)
+					n.wantBypass(t, address(2, Cluster))
+					n.suffer(cuts(on), 5*time.Second)
+					n.wantSeparated(t, Separation{pairOf(nodeID(0), nodeID(1)), true})
+					if down := n.watchers[2].View().Down; len(down) != 1+min(1, len(machines[0].cables)) {
+						t.Errorf("the links %v are down", down)
+					}
+					n.suffer(nil, firstSettle-time.Second)
+					n.wantBypass(t, address(2, Cluster))
+					n.suffer(nil, firstSettle)
+					n.wantBypass(t)
+					n.wantSeparated(t)
+					n.wantDown(t)
+					n.wantStances(t, nil)
+				})
+			})
+		}
+	}
+}
+
+// TestThirdNodeFails: the bypass stays while one of the two nodes is silent. It ends soon if only a link answers.
+func TestThirdNodeFails(t *testing.T) {
+	inNetwork(t, separable(twoAndWitness()), func(t *testing.T, n *testNet) {
+		n.suffer(cuts(firstPair), 5*time.Second)
+		n.suffer(cuts(port(1)), 10*time.Second)
+		n.wantBypass(t, address(2, Cluster))
+		n.wantSeparated(t)
+		n.suffer(cuts(port(2)), firstSettle-time.Second)
+		n.wantBypass(t)
+	})
+}
+
+// TestFarThirdNode: a witness that is far away carries no data, but the cut is named.
+func TestFarThirdNode(t *testing.T) {
+	machines := separable(twoAndWitness())
+	machines[2].distance = nearby
+	inNetwork(t, machines, func(t *testing.T, n *testNet) {
+		n.suffer(cuts(firstPair), 5*time.Second)
+		n.wantBypass(t)
+		n.wantSeparated(t, Separation{Nodes: pairOf(nodeID(0), nodeID(1))})
+		n.wantDown(t, ends(0, 1, Cluster))
+	})
+}
+
+// TestNoSeparation: nodes are not separated because one is dead, starts, is slow or stands still, because their link
+// fails for a moment, loses some packets or drops large ones, or before the upgrade is finished.
+func TestNoSeparation(t *testing.T) {
+	within := func(period time.Duration) time.Duration { return time.Duration(time.Now().UnixNano()) % period }
+	during := func(some, period time.Duration, on func(transit) bool) fault {
+		return cuts(func(p transit) bool { return on(p) && within(period) < some })
+	}
+	for name, f := range map[string]fault{
+		"dead":     cuts(port(1)),
+		"starts":   during(4*time.Second, 6130*time.Millisecond, port(1)),
+		"a moment": during(1200*time.Millisecond, 3130*time.Millisecond, firstPair),
+		"narrow":   drops(1500, firstPair),
+		"slow":     func(transit, *rand.Rand) (time.Duration, bool) { return 400 * time.Millisecond, false },
+		"lossy":    func(p transit, r *rand.Rand) (time.Duration, bool) { return 0, firstPair(p) && r.Float64() < 0.2 },
+		"stands still": func(p transit, _ *rand.Rand) (late time.Duration, _ bool) {
+			if port(1)(p) {
+				late = max(0, 2*time.Second-within(5*time.Second))
+			}
+			return late, false
+		},
+		"not upgraded": cuts(firstPair),
+	} {
+		t.Run(name, func(t *testing.T) {
+			machines := twoAndWitness()
+			if name != "not upgraded" {
+				machines = separable(machines)
+			}
+			inNetwork(t, machines, func(t *testing.T, n *testNet) {
+				for i := 0; i < 40 && !t.Failed(); i++ {
+					n.suffer(f, time.Second)
+					n.wantBypass(t)
+					n.wantDown(t)
+				}
+			})
+		})
+	}
+}

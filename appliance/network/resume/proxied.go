@@ -1,0 +1,49 @@
+package resume
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// If a stream runs through a proxy, the kernel's acknowledgements do not show what the other end has. So both ends read
+// the old connection to its end before they count. "The return" in package bypass's DESIGN.md has the argument.
+
+// fromProxy is in the place of the service in the hello of such a move.
+const fromProxy Service = 1
+
+// LeaveProxy is like Move, for a stream whose present connection runs through a proxy that passes the end of each
+// direction on. After an error the stream must not move again, and unless the error is ErrBroken it has to be closed.
+func (c *Conn) LeaveProxy(ctx context.Context, tcp *net.TCPConn, keys [][]byte) error {
+	return c.move(ctx, tcp, keys, fromProxy)
+}
+
+// takeRest takes bytes from the socket until the other end has closed its half, the connection has failed, or ctx ends.
+// The stream is paused, so the deadlines of the socket have passed, and it has to be polled.
+func (c *Conn) takeRest(ctx context.Context) {
+	const patience = 10 * time.Millisecond // Close waits for this long
+	for isOver := false; !isOver && ctx.Err() == nil; {
+		isOver = true // if the socket is closed
+		control(c.tcp, func(fd int) {
+			if isOver = c.take(fd); !isOver {
+				_, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, int(patience.Milliseconds()))
+			}
+		})
+	}
+}
+
+// emptyAsDialer empties the proxy at the end that has sent the hello. The other end has paused when its half ends.
+func (c *Conn) emptyAsDialer(ctx context.Context) {
+	c.takeRest(ctx)
+	_ = c.tcp.CloseWrite() // if the connection has failed, the counts show what is lost
+}
+
+// emptyAsListener empties the proxy at the end that has received the hello.
+func (c *Conn) emptyAsListener() {
+	ctx, cancel := context.WithTimeout(context.Background(), moveLimit)
+	defer cancel()
+	_ = c.tcp.CloseWrite() // if the connection has failed, the counts show what is lost
+	c.takeRest(ctx)
+}

@@ -81,6 +81,9 @@ type SiteRestore struct {
 	Run   BackupRun  `json:"run"`
 	Steps []SiteStep `json:"steps"`
 	Notes []string   `json:"notes"` // what is not restored, and what people have to do
+	// Instants names the volumes whose data are not of the run's instant, and the run that has them together with the
+	// others. Notes begins with the same sentences.
+	Instants []string `json:"other_instants,omitempty"`
 }
 
 // backupFilesQuery is the query of GET /v1/backups/{volume}/{backup}/files.

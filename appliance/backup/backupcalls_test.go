@@ -2,6 +2,7 @@ package backup
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -125,5 +126,23 @@ func TestOwnShare(t *testing.T) {
 		if _, got := ownShare(st, virtual, m); got != want {
 			t.Errorf("%s: %v", source, got)
 		}
+	}
+}
+
+// TestSourceOfRun: a run of an earlier release names a later backup than its own. The restore takes its own.
+func TestSourceOfRun(t *testing.T) {
+	night, db, log := ids.ID{1}, ids.Volume{1}, ids.Volume{2}
+	at := time.Unix(1e9, 0)
+	w := wholeRun{run: repository.Run{Run: night, Name: "night", Time: at.Add(-time.Hour),
+		Of: []repository.BackupOf{{Volume: db, Snapshot: ids.ID{13}}, {Volume: log, Snapshot: ids.ID{12}}}}}
+	w.runs = []repository.Run{w.run}
+	w.backups = described(catalog.Empty(), catalog.Repository{}, []repository.Backup{
+		{Volume: db, Snapshot: ids.ID{11}, Run: night, Time: at, Order: 1},
+		{Volume: log, Snapshot: ids.ID{12}, Run: night, Time: at, Order: 1},
+		{Volume: db, Snapshot: ids.ID{13}, Run: ids.ID{2}, Time: at.Add(time.Second), Order: 2}})
+	got := w.source()
+	if !slices.Equal(got.Named, []string{ids.ID{11}.String(), ids.ID{12}.String()}) || !got.Time.Equal(at) ||
+		len(got.Runs) != 1 {
+		t.Errorf("%+v", got)
 	}
 }

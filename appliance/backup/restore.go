@@ -199,6 +199,7 @@ func runNamed(all []repository.Run, r catalog.Repository, name string) (reposito
 // wholeRun is what a repository has for the restore of a site.
 type wholeRun struct {
 	run     repository.Run
+	runs    []repository.Run // all of them
 	backups []Found
 	lacks   bool // newer runs may be missing
 	site    site.Site
@@ -212,6 +213,7 @@ func (c *Calls) readRun(ctx context.Context, r catalog.Repository, name string) 
 		if err != nil {
 			return err
 		}
+		w.runs = runs
 		if w.run, unknown = runNamed(runs, r, name); unknown != nil {
 			return nil
 		}
@@ -242,13 +244,10 @@ func (c *Calls) RestoreSite(ctx context.Context, request, name string, w api.Res
 			"--incomplete restores the volumes without hosts, exports and labels", "the settings of the site: %v",
 			redacted(r, found.lost))
 	}
-	out, source := api.SiteRestore{Run: showRun(found.run)}, site.Run{Site: found.site, Time: found.run.Time}
+	out, source := api.SiteRestore{Run: showRun(found.run)}, found.source()
 	byID := map[string]Found{}
 	for _, f := range found.backups {
-		byID[f.Shown.ID], source.Backups = f, append(source.Backups, f.Shown)
-	}
-	for _, b := range found.run.Of {
-		source.Named = append(source.Named, b.Snapshot.String())
+		byID[f.Shown.ID] = f
 	}
 	cluster, o := c.siteCluster(byID), site.Options{Incomplete: w.Incomplete, Retry: w.Retry}
 	var done site.Outcome
@@ -257,7 +256,8 @@ func (c *Calls) RestoreSite(ctx context.Context, request, name string, w api.Res
 	} else if done, err = cluster.Restore(ctx, request, source, o); err != nil {
 		return api.SiteRestore{}, err
 	}
-	out.Steps, out.Notes = done.Steps, slices.Concat(done.Notes, site.Notes(done.Steps, show(c.state(), r)))
+	out.Steps, out.Instants = done.Steps, done.Instants
+	out.Notes = slices.Concat(done.Instants, done.Notes, site.Notes(done.Steps, show(c.state(), r)))
 	return out, nil
 }
 

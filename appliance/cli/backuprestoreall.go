@@ -25,6 +25,9 @@ func (cmd backupRestoreCmd) site(e *env, c *api.Client) error {
 	}
 	untouched := leftAlone(out)
 	if !cmd.DryRun {
+		for i := 0; i < len(out.Instants) && !e.JSON && sitePlan(out) != ""; i++ {
+			fmt.Fprintln(e.Err, "Warning:", shown(out.Instants[i]))
+		}
 		if err := e.consent(cmd.Yes, "Restore it?", func() (string, error) { return sitePlan(out), nil }); err != nil {
 			return err
 		}

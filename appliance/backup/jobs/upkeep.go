@@ -32,12 +32,12 @@ func (w *worker) saveRun(ctx context.Context, run catalog.Run) error {
 	return w.propose(ctx, saved)
 }
 
-// writeRun saves a run with the catalog as it is now, and with the last good backup of each volume. It returns how many
+// writeRun saves a run with the catalog as it is now, and with a good backup of each volume. It returns how many
 // backups that are. If there is none, it saves nothing.
 func (w *worker) writeRun(run repository.Run, l *listing) (int, error) {
 	st, r := w.now()
 	run.Cluster, run.Order, run.Backups, run.Of = w.clusterName(), r.Writer.Saved.Number, nil, nil
-	for _, b := range plan.Named(st, r, l.Listing) {
+	for _, b := range plan.Named(st, r, l.Listing, run.Run) {
 		run.Backups, run.Of = append(run.Backups, b.ID), append(run.Of, repository.BackupOf(b.BackupID))
 	}
 	if len(run.Of) == 0 {

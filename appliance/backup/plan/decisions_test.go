@@ -283,3 +283,31 @@ func TestOlderBackups(t *testing.T) {
 		t.Error("a check of all data has not ended the mark", s.breach)
 	}
 }
+
+// TestRunNamesItsOwn: a person backs up one volume while the night's run waits for another one. The night's run names
+// its own backups, and the run before it stays whole until then.
+func TestRunNamesItsOwn(t *testing.T) {
+	s := afterNights(1, schedule.Keep{Last: 1})
+	before := s.runs[0]
+	s.night()
+	night, slow := s.repository().Runs[0].ID, s.repository().Wanted[2]
+	s.must(catalog.JobFailed{Job: s.job(), Kind: catalog.JobBackup, Snapshot: slow.Snapshot, Cause: catalog.CauseOther})
+	s.take(s.st.VolumesByName()[:1], nil)
+	for s.work() {
+	}
+	isGone := func(id catalog.BackupID) bool { return s.find(id) == nil }
+	if len(s.runs) != 2 || slices.ContainsFunc(before.Backups, isGone) {
+		t.Fatalf("the last complete run of the schedule is not whole: %+v", s.backups)
+	}
+	s.now = s.now.Add(time.Minute)
+	s.settle()
+	newest, _ := s.listing().NewestRun()
+	if newest.Run != night || len(newest.Backups) != 3 || len(s.backups) != 4 || s.breach != "" {
+		t.Fatalf("%+v, %d backups; %s", newest, len(s.backups), s.breach)
+	}
+	for _, id := range newest.Backups {
+		if b := s.find(id); b.Run != night {
+			t.Errorf("the run names a backup of another one: %+v", b)
+		}
+	}
+}

@@ -77,7 +77,7 @@ func (s *site) do(j Job) catalog.Body {
 		return s.check(j.Check)
 	case catalog.JobRun:
 		run := Run{ID: s.id().String(), Run: j.Run.ID, Order: r.Writer.Saved.Number}
-		for _, b := range Named(s.st, r, l) {
+		for _, b := range Named(s.st, r, l, run.Run) {
 			run.Backups = append(run.Backups, b.BackupID)
 		}
 		if len(run.Backups) > 0 {

@@ -92,15 +92,22 @@ func BaseOf(st *catalog.State, r catalog.Repository, w catalog.WantedBackup, l L
 	return base, true
 }
 
-// Named returns the backups that a run names when it is saved, by the names of their volumes: for each volume the last
-// one that has passed its check. So the newest run has the whole site, whichever schedules and people have made the
-// backups. Volumes in the trash are left out.
-func Named(st *catalog.State, r catalog.Repository, l Listing) (out []Backup) {
-	of := map[ids.Volume][]Backup{}
+// Named returns the backups that a run names when it is saved, by the names of their volumes: its own ones that have
+// passed their check, and for each other volume the last one that has. So the newest run has the whole site, whichever
+// schedules and people have made the backups. Volumes in the trash are left out.
+func Named(st *catalog.State, r catalog.Repository, l Listing, run ids.ID) (out []Backup) {
+	of, own, isDamaged := map[ids.Volume][]Backup{}, map[ids.Volume]Backup{}, r.Damaged()
 	for _, b := range l.Backups {
 		of[b.Volume] = append(of[b.Volume], b)
+		if b.Run == run && !isDamaged(b.BackupID) {
+			own[b.Volume] = b
+		}
 	}
 	for _, v := range st.VolumesByName() {
+		if b, ok := own[v.ID]; ok && hasPassed(r, b, of[v.ID]) {
+			out = append(out, b)
+			continue
+		}
 		last := r.Last[v.ID]
 		b, ok := Listing{Backups: of[v.ID]}.Of(last.BackupID)
 		if (!ok || last.Bad) && len(of[v.ID]) > 0 {
@@ -111,6 +118,15 @@ func Named(st *catalog.State, r catalog.Repository, l Listing) (out []Backup) {
 		}
 	}
 	return out
+}
+
+// hasPassed tells whether a backup has had its first check, and is to stay. all are the backups of its volume. They are
+// checked in their order, so one that is later than the last one has not passed.
+func hasPassed(r catalog.Repository, b Backup, all []Backup) bool {
+	w, isWanted := r.WantedOf(b.Snapshot)
+	last, isListed := Listing{Backups: all}.Of(r.Last[b.Volume].BackupID)
+	return (!isWanted || w.Redo == catalog.RedoCompare) && !slices.Contains(r.Deletions, b.BackupID) && isListed &&
+		b.Order <= last.Order
 }
 
 // fallback returns the newest of a volume's backups that is not known to be bad, and does not wait for its check. It is

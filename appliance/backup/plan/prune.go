@@ -23,6 +23,7 @@ func Outdated(st *catalog.State, r catalog.Repository, l Listing) (out []catalog
 		b.Damaged = b.Damaged || isDamaged(b.BackupID)
 		of[b.Volume] = append(of[b.Volume], b)
 	}
+	whole := l.newestRuns()
 	for _, v := range st.VolumesByName() {
 		last := r.Last[v.ID]
 		proved, isListed := Listing{Backups: of[v.ID]}.Of(last.BackupID)
@@ -40,10 +41,25 @@ func Outdated(st *catalog.State, r catalog.Repository, l Listing) (out []catalog
 			})
 			own = slices.CompactFunc(own, func(a, b Backup) bool { return a.BackupID == b.BackupID })
 			for _, b := range notKept(x, own) {
-				if b.BackupID != proved.BackupID && !slices.Contains(newest.Backups, b.BackupID) {
+				if b.BackupID != proved.BackupID && b.Run != whole[x.ID] && !slices.Contains(newest.Backups, b.BackupID) {
 					out = append(out, b.BackupID)
 				}
 			}
+		}
+	}
+	return out
+}
+
+// newestRuns returns the newest complete run of each schedule, by their ids. Its backups stay together until the next
+// one is complete, although another schedule's run may name later ones.
+func (l Listing) newestRuns() map[ids.ID]ids.ID {
+	scheduleOf, order, out := map[ids.ID]ids.ID{}, map[ids.ID]uint64{}, map[ids.ID]ids.ID{}
+	for _, b := range l.Backups {
+		scheduleOf[b.Run] = b.Schedule
+	}
+	for _, run := range l.Runs {
+		if x := scheduleOf[run.Run]; run.Order >= order[x] {
+			order[x], out[x] = run.Order, run.Run
 		}
 	}
 	return out

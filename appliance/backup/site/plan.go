@@ -18,7 +18,8 @@ import (
 // Run is what a repository has for the restore of a site.
 type Run struct {
 	Site    Site
-	Time    time.Time
+	Time    time.Time    // the instant of the run's own backups
+	Runs    []Instant    // all complete runs of the repository
 	Named   []string     // the ids of the backups that the run names
 	Backups []api.Backup // all backups of the repository
 }
@@ -70,12 +71,13 @@ type planner struct {
 
 	steps   []step
 	notes   []string
-	foreign map[string]bool // the hosts that are refused, or whose names stand for other machines in this cluster
+	taken   map[string]*api.Backup // the backups of the volumes that are not skipped, by the ids of the old volumes
+	foreign map[string]bool        // the hosts that are refused, or whose names stand for other machines in this cluster
 }
 
 // plan finds the steps, in the order in which they are to be carried out, and the notes.
 func (p *planner) plan() *planner {
-	p.foreign = map[string]bool{}
+	p.foreign, p.taken = map[string]bool{}, map[string]*api.Backup{}
 	for _, g := range p.Site.Groups {
 		p.group(g)
 	}
@@ -221,6 +223,7 @@ func (p *planner) volume(v Volume, b *api.Backup) {
 		s = p.add(kind, v.Name, api.StepPlanned, "", f)
 	}
 	if b != nil && s.State != api.StepSkipped {
+		p.taken[b.VolumeID] = b
 		s.Size, s.Why = b.Size, cmp.Or(s.Why, p.differences(*b, v.ID != old))
 	}
 	own := s.SiteStep
@@ -231,8 +234,8 @@ func (p *planner) volume(v Volume, b *api.Backup) {
 // differences says in what a volume that is restored from b is not what the site had at the time of the run.
 func (p *planner) differences(b api.Backup, newID bool) string {
 	var all []string
-	if b.Time.Before(p.Time.Add(-time.Minute)) {
-		all = append(all, "its backup is older than the run: "+b.Time.UTC().Format("2006-01-02 15:04 MST"))
+	if other := p.otherInstant(b); other != "" {
+		all = append(all, other)
 	}
 	if b.FailedCheck {
 		all = append(all, "its backup has failed a check")

@@ -42,6 +42,8 @@ const turn = 20 * time.Second
 type Outcome struct {
 	Steps []api.SiteStep
 	Notes []string // about the settings of the old site, above all those that are left out
+	// Instants names the volumes whose data are of another time than the run.
+	Instants []string
 }
 
 func (c Cluster) state() *catalog.State { return c.Requests.Cluster.State() }
@@ -106,7 +108,7 @@ func (c Cluster) carryOut(ctx context.Context, request string, do any) (err erro
 }
 
 func (p *planner) outcome() Outcome {
-	out := Outcome{Steps: make([]api.SiteStep, len(p.steps)), Notes: p.notes}
+	out := Outcome{Steps: make([]api.SiteStep, len(p.steps)), Notes: p.notes, Instants: p.instants(p.taken)}
 	for i, s := range p.steps {
 		out.Steps[i] = s.SiteStep
 	}

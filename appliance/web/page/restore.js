@@ -133,7 +133,7 @@ function preview(s, key, repository, { point, other }) {
   return answered(previewed(at, { run: point, dry_run: true }, whatWorks(s)), (/** @type {SiteRestore} */ site) => {
     const call = (/** @type {Values} */ f) => ({ path: at, body: { run: site.run.name, ...f } })
     const what = { title: `Restore everything from ${repository}`, address: address('restore-all', { repository }) }
-    return [h('p', {}, h('b', {}, `All comes back as it was on ${time(site.run.time)}`), `, ${ago(site.run.time)}. `, h('a', { href: further({ other: '1' }) }, 'Choose another run')),
+    return [h('p', {}, h('b', {}, `${site.other_instants ? 'The run is of' : 'All comes back as it was on'} ${time(site.run.time)}`), `, ${ago(site.run.time)}. `, h('a', { href: further({ other: '1' }) }, 'Choose another run')),
       storage < 2 && h('div', { class: 'note busy row' }, 'Only one node has a pool, so each volume gets one replica.', opens('Add a node…', 'add-node')),
       h('div', { 'data-key': 'site' }, siteTable(s, site.steps)), notes(site),
       h('div', { 'data-key': 'begin' }, form({ key: `restore-all-${site.run.name}`, button: 'Restore everything', fields: [incomplete],

@@ -1,0 +1,72 @@
+package site
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// This file tells which volumes do not come back as they were at the instant of the run. The backups of one instant
+// have the same time, because one command has made their snapshots.
+
+// Instant is a complete run, and the time of its own backups.
+type Instant struct {
+	Run  string
+	Time time.Time
+}
+
+func minute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 MST") }
+
+// otherInstant says how a backup differs in time from the run. It is empty if it does not.
+func (p *planner) otherInstant(b api.Backup) string {
+	switch {
+	case b.Time.Before(p.Time):
+		return "its backup is older than the run: " + minute(b.Time)
+	case b.Time.After(p.Time):
+		return "its backup is newer than the run: " + minute(b.Time)
+	}
+	return ""
+}
+
+// instants returns a sentence for each other instant from which volumes come back. If they were backed up together with
+// volumes that come back from a different one, it names the run that has them all. chosen is by the volumes' ids.
+func (p *planner) instants(chosen map[string]*api.Backup) (out []string) {
+	volumes, parted := map[int64][]string{}, map[int64][]string{}
+	for _, b := range p.Backups {
+		switch at, taken := b.Time.UnixNano(), chosen[b.VolumeID]; {
+		case taken == nil:
+		case taken.ID == b.ID:
+			volumes[at] = append(volumes[at], short(b.Volume))
+		case !taken.Time.Equal(b.Time):
+			parted[at] = append(parted[at], short(b.Volume))
+		}
+	}
+	for _, at := range slices.Sorted(maps.Keys(volumes)) {
+		then := time.Unix(0, at)
+		if then.Equal(p.Time) {
+			continue
+		}
+		text := fmt.Sprintf("The data of %s are of %s, and not of the instant of the run.", someOf(volumes[at]),
+			minute(then))
+		i := slices.IndexFunc(p.Runs, func(r Instant) bool { return r.Time.Equal(then) })
+		if others := parted[at]; len(others) > 0 && i >= 0 {
+			text += fmt.Sprintf(" They were backed up together with %s. If they belong together, as a database and its "+
+				"log do, restore with --run %s.", someOf(others), say.Word(short(p.Runs[i].Run)))
+		}
+		out = append(out, plain(text))
+	}
+	return out
+}
+
+// someOf names the first few of some volumes.
+func someOf(names []string) string {
+	const most = 5
+	if slices.Sort(names); len(names) > most+1 {
+		names = append(names[:most:most], fmt.Sprintf("%d more", len(names)-most))
+	}
+	return say.Names(names)
+}

@@ -83,7 +83,7 @@ func newSubjects(b *Backend) (s subjects) {
 	s.MaintenanceBackend = s.maintenance
 	s.nodeCalls = newNodes(b, s)
 	s.Calls = backup.New(backup.Config{Cluster: b.Cluster, Requests: s.requests, Jobs: b.Jobs,
-		Node: backupNode{b}, Checks: settingsNode{b}, State: b.Config.State})
+		Node: backupNode{b}, Checks: settingsNode{b}, Events: b.EventLog, State: b.Config.State})
 	s.HomesBackend = homes.Calls{Keeper: b.Homes, Requests: s.requests, Named: b.named, Sessions: b.Sessions}
 	s.monitorCalls = newMonitor(b, s)
 	s.TasksBackend = monitor.TaskList{State: b.Cluster.State, Volumes: monitorNode{b}.Volumes, Sources: taskSources(&s)}

@@ -14,7 +14,8 @@ const (
 // Rules are the limits that an admin has set for operators and plugins.
 type Rules struct {
 	// DeleteForGood says who may delete a volume or a share at once and for good, without the trash, and who may
-	// delete what is in the trash, and backups: "admins" only, or "operators", which includes plugins.
+	// delete what is in the trash, and backups: "admins" only, or "operators", which includes plugins. Changes that
+	// lead to fewer backups need the same right.
 	DeleteForGood string `json:"delete_for_good"`
 	// LockDays is for how many days from now operators and plugins may lock a snapshot. Admins may lock one for up to
 	// 100 years.

@@ -27,6 +27,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -61,6 +62,7 @@ type Config struct {
 	Jobs     *jobs.Jobs
 	Node     Node
 	Checks   settings.Checks
+	Events   interface{ Add(event.Event) }
 	State    string // this node's state directory
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -247,11 +248,12 @@ func (c *Calls) ConfirmSheet(ctx context.Context, request, name string, s api.Co
 }
 
 // RecoverySheet implements api.RepositoriesBackend.
-func (c *Calls) RecoverySheet(_ context.Context, name string) (api.RecoverySheet, error) {
+func (c *Calls) RecoverySheet(ctx context.Context, name string) (api.RecoverySheet, error) {
 	r, err := c.state().RepositoryNamed(name)
 	if err != nil {
 		return api.RecoverySheet{}, err
 	}
+	c.cfg.Events.Add(event.Event{Kind: event.SheetRead, Args: event.Args{By: api.Who(ctx), Name: r.Name}})
 	return sheetOf(r), nil
 }
 

@@ -52,6 +52,30 @@ func TestBackupTo(t *testing.T) {
 	}
 }
 
+// TestNeedsNoBackup: a pattern leaves out a volume with the label backup=none, and says nothing about it. Only a
+// schedule that has backups and counts the last ones loses any by a run by hand.
+func TestNeedsNoBackup(t *testing.T) {
+	now := time.Date(2026, 1, 1, 0, 7, 0, 0, time.UTC)
+	f := newFollower(t, now, 3600, schedule.Keep{Last: 5}, "vm-1", "vm-camera")
+	x, camera := f.st.Schedules[f.id], f.st.Volumes[f.named("vm-camera")]
+	x.BackupTo, camera.Labels = ids.ID{1}, map[string]string{"backup": "none"}
+	f.st.Repositories = map[ids.ID]catalog.Repository{x.BackupTo: {ID: x.BackupTo}}
+	f.st.Schedules[f.id], f.st.Volumes[camera.ID] = x, camera
+	if got := displaced(f.st, x); len(got) > 0 {
+		t.Errorf("the first run: %+v", got)
+	}
+	now = now.Add(time.Hour)
+	f.look(now, now)
+	if wanted := f.st.Repositories[x.BackupTo].Wanted; len(wanted) != 1 || wanted[0].Volume == camera.ID ||
+		len(f.scheduler.warnings(f.st, now)) > 0 {
+		t.Errorf("%+v", wanted)
+	}
+	daily := x
+	if daily.Keep = (schedule.Keep{Daily: 7}); len(displaced(f.st, x)) != 1 || len(displaced(f.st, daily)) != 0 {
+		t.Error("a run by hand is judged wrongly")
+	}
+}
+
 // TestNamesOfRuns: two runs in one minute have different names, although the snapshots of the first are gone.
 func TestNamesOfRuns(t *testing.T) {
 	st, now := catalog.Empty(), time.Date(2026, 1, 1, 0, 7, 30, 0, time.UTC)

@@ -50,7 +50,7 @@ func (m *Manager) schedule(st *catalog.State, x catalog.Schedule, tooMany []exce
 		Matching: []string{}, Trouble: strings.Join(troubles, "; "), CompleteUntil: x.Done,
 		BackupTo: st.Repositories[x.BackupTo].Name}
 	for _, v := range st.VolumesByName() {
-		switch matches := schedule.Matches(x.Volumes, v.Name); {
+		switch matches := x.Takes(v); {
 		case matches && requests.MaySnapshot(st, v) != nil:
 			out.Shares = append(out.Shares, v.Name)
 		case matches:
@@ -205,6 +205,10 @@ func (m *Manager) RunSchedule(ctx context.Context, request, name string) ([]api.
 	group := groupOf("schedule", x.ID.String(), m.Cluster.ID().String(), request)
 	made := st.SnapshotGroup(group)
 	if len(made) == 0 {
+		losses := displaced(st, x)
+		if err := requests.MayLose(ctx, st, losses...); err != nil {
+			return nil, err
+		}
 		d := dueSnapshot{schedule: x, at: m.Now().UTC().Truncate(time.Second)}
 		d.volumes, d.lacks, _ = snapshotable(st, x, m.volumeStates())
 		if len(d.volumes) == 0 {
@@ -213,6 +217,7 @@ func (m *Manager) RunSchedule(ctx context.Context, request, name string) ([]api.
 		if made, err = m.take(ctx, d, group); err != nil {
 			return nil, err
 		}
+		m.tellDisplaced(st, losses)
 		m.scheduler.ended(d, nil, time.Now())
 		m.prune(ctx, x.ID)
 	}

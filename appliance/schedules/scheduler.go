@@ -200,7 +200,7 @@ func Paused(st *catalog.State, now time.Time) (out []warning.Warning) {
 func snapshotable(st *catalog.State, x catalog.Schedule, serving map[ids.Volume]controller.State) (can []ids.Volume,
 	lacks []lack, soon bool) {
 	for _, v := range st.VolumesByName() {
-		if requests.MaySnapshot(st, v) != nil || !schedule.Matches(x.Volumes, v.Name) {
+		if requests.MaySnapshot(st, v) != nil || !x.Takes(v) {
 			continue
 		}
 		why := ""
@@ -228,8 +228,12 @@ func snapshotable(st *catalog.State, x catalog.Schedule, serving map[ids.Volume]
 // whyNone says why none of a schedule's volumes can have a snapshot.
 func whyNone(x catalog.Schedule, lacks []lack) string {
 	if len(lacks) == 0 {
-		return fmt.Sprintf("no volume is named %s; pmsapp schedule set %s --volumes changes that, and schedule pause "+
-			"stops it", strings.Join(x.Volumes, " or "), x.Name)
+		which := "no volume"
+		if !x.BackupTo.IsZero() {
+			which = "no volume that needs a backup"
+		}
+		return fmt.Sprintf("%s is named %s; pmsapp schedule set %s --volumes changes that, and schedule pause stops it",
+			which, strings.Join(x.Volumes, " or "), x.Name)
 	}
 	return fmt.Sprintf("none of its volumes can have one now; %s: %s", lacks[0].volume, lacks[0].why)
 }

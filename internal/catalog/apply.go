@@ -43,6 +43,7 @@ func Apply(s *State, index uint64, entry []byte) (*State, Result, error) {
 	if err != nil {
 		return next, Result{}, err
 	}
+	changed.tellLosses(s, c.Body, c.Time)
 	result.Index = index
 	if c.Request != "" {
 		changed.Requests = keep(changed.Requests, MaxRequests, Request{c.Request, result})

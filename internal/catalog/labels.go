@@ -10,8 +10,8 @@ import (
 // labelsSince is the first version of the commands that knows the labels of volumes.
 const labelsSince = 5
 
-// SetLabels changes the note and the labels of a volume. What is nil stays as it is. The cluster itself does not use
-// either.
+// SetLabels changes the note and the labels of a volume. What is nil stays as it is. The cluster itself uses only
+// the label backup=none.
 type SetLabels struct {
 	Volume ids.Volume
 	Note   *string           `json:",omitempty"`

@@ -1,6 +1,9 @@
 package event
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // backupRows has the section "Backups". Args.Name is the repository.
 func backupRows() []Row {
@@ -53,6 +56,17 @@ func backupRows() []Row {
 				when(a.Case == Failed, ", but some of its former exports are not possible any more: export it anew")
 		},
 	}, {
+		Kind: BackupsReduced, Level: Warning, IsFromCatalog: true,
+		Means:  "Somebody has deleted backups, or weakened a schedule.",
+		Advice: "If nobody meant to, suspect an intruder.",
+		Text:   reducedText,
+	}, {
+		Kind: SheetRead, Level: Info,
+		Means: "Somebody has read a recovery sheet, which has the passphrase.",
+		Text: func(a Args) string {
+			return fmt.Sprintf("%s has read the recovery sheet of repository %s", a.By, a.Name)
+		},
+	}, {
 		Kind: RepositoryChanged, Level: Warning, IsFromCatalog: true,
 		Means:  "A repository was changed, removed or taken over.",
 		Advice: "If no admin did, suspect an intruder.",
@@ -66,4 +80,29 @@ func backupRows() []Row {
 			return fmt.Sprintf("repository %s was changed", a.Name) + after(": ", a.Why)
 		},
 	}}
+}
+
+// reducedText is the text of BackupsReduced. Args.From is the schedule.
+func reducedText(a Args) string {
+	it := "schedule " + a.From
+	switch a.Case {
+	case KeepsLess:
+		return fmt.Sprintf("%s keeps fewer backups in repository %s from now on, and deletes the others", it, a.Name)
+	case OtherTimes:
+		return fmt.Sprintf("%s makes its backups in repository %s at other times, which changes what it keeps", it,
+			a.Name)
+	case Paused:
+		return fmt.Sprintf("%s was paused, and makes no backups in repository %s", it, a.Name)
+	case Ended:
+		return fmt.Sprintf("%s makes no more backups in repository %s", it, a.Name)
+	case NotTaken:
+		return fmt.Sprintf("%s makes no more backups of %s in repository %s", it, cmp.Or(a.Volume, "some volumes"),
+			a.Name)
+	case GivenUp:
+		return fmt.Sprintf("backups of %s to repository %s were cancelled", it, a.Name)
+	case Displaced:
+		return fmt.Sprintf("%s was run by hand, which may displace its oldest backups in repository %s", it, a.Name)
+	}
+	return fmt.Sprintf("somebody has asked to delete %s%s in repository %s for good", count(a.Count, "backup"),
+		after(" of ", a.Volume), a.Name)
 }

@@ -18,7 +18,7 @@ const (
 	Full          Case = "full"           // a replica is copied from its beginning
 	FromSource    Case = "from-source"    // a replica begins as the source of its clone
 	OtherHistory  Case = "other-history"  // a second replica on a node is of another history
-	GivenUp       Case = "given-up"       // a second replica on a node had been given up
+	GivenUp       Case = "given-up"       // a second replica on a node had been given up, or a backup is
 	NotMoved      Case = "not-moved"      // there is no place to which a replica could move
 	NotMade       Case = "not-made"       // there is no place for a missing replica
 	Pools         Case = "pools"          // whole pools are out of reach
@@ -46,5 +46,11 @@ const (
 	InMaintenance Case = "in-maintenance" // a node is in maintenance
 	Older         Case = "older"          // it is about backups that are not the last ones of their volumes
 	Separated     Case = "separated"      // no link between two nodes works
+	Deleted       Case = "deleted"        // a person has deleted backups
+	KeepsLess     Case = "keeps-less"     // a rule of a schedule keeps fewer backups
+	OtherTimes    Case = "other-times"    // a schedule makes its backups at other times
+	Paused        Case = "paused"         // a schedule is paused
+	NotTaken      Case = "not-taken"      // a schedule does not take some volumes any more
+	Displaced     Case = "displaced"      // a run by hand displaces older backups
 	Forced        Case = "forced"         // NUT has set the flag FSD
 )

@@ -90,6 +90,8 @@ const (
 	BackupBad         Kind = "backup-bad"
 	BackupDiffered    Kind = "backup-differed"
 	BackupRestored    Kind = "backup-restored"
+	BackupsReduced    Kind = "backups-reduced"
+	SheetRead         Kind = "sheet-read"
 	RepositoryChanged Kind = "repository-changed"
 
 	Command           Kind = "command"

@@ -48,6 +48,8 @@ func TestGuards(t *testing.T) {
 		t.Errorf("%+v, %q", got, st.Warnings)
 	}
 
+	s.operatorLosesNothing()
+
 	usb := sheet(s.run("repository add usb", dir))
 	db := s.newDisk("db", 16*mib, 4096)
 	older := slices.Clone(db.want)
@@ -79,16 +81,32 @@ func TestGuards(t *testing.T) {
 	s.run("backup cancel cancelled")
 	s.refuses("cancelled", "volume restore cancelled") // Half a volume does not go to the trash.
 	s.idle()
+	s.run("schedule set nightly --keep-last 1 --yes")
 	s.run("repository set offsite --limit 9M")
 	s.run("repository remove usb --yes")
 
 	shown := s.everythingShown()
-	s.says(shown, "repository offsite was changed: limit", "repository usb was removed", runs[3].Name+" is complete")
+	s.says(shown, "repository offsite was changed: limit", "repository usb was removed", runs[3].Name+" is complete",
+		"schedule nightly was run by hand", "schedule nightly keeps fewer backups", "has read the recovery sheet")
 	for i, secret := range []string{server.SecretKey, offsite.passphrase(), usb.passphrase()} {
 		if at := strings.Index(shown, secret); at >= 0 {
 			t.Errorf("secret %d is shown after %q", i, shown[max(at-200, 0):at])
 		}
 	}
+}
+
+// operatorLosesNothing tries the ways to fewer backups with the token of an operator.
+func (s *site) operatorLosesNothing() {
+	s.t.Helper()
+	s.run("repository show offsite --sheet")
+	s.run("user rules --delete-for-good admins")
+	as := []string{"--token-file", s.file(strings.Fields(s.run("token add op --role operator"))[0])}
+	for _, command := range []string{"schedule set nightly --keep-last 1 --yes", "schedule set nightly --every 1h",
+		"schedule set nightly --backup-to none --yes", "schedule pause nightly", "schedule delete nightly",
+		"schedule run nightly", "volume set vm1 --label backup=none", "backup delete vm1 latest --yes"} {
+		s.refuses("only admins may", command, as...)
+	}
+	s.run("volume set vm1 --label owner=anna", as...)
 }
 
 // everythingShown returns what people who are no admins may get to see: answers, the log, and the support file.

@@ -44,7 +44,7 @@ func (w *worker) writeRun(run repository.Run, l *listing) (int, error) {
 		return 0, nil
 	}
 	var file bytes.Buffer
-	if err := catalog.WriteBackup(&file, st); err != nil {
+	if err := catalog.WriteBackup(&file, st.ForRun()); err != nil {
 		return 0, err
 	}
 	_, err := w.child.SaveRun(run, repository.RunFiles{Catalog: file.Bytes(), Site: w.cfg.Site(st)})

@@ -41,7 +41,8 @@ func Outdated(st *catalog.State, r catalog.Repository, l Listing) (out []catalog
 			})
 			own = slices.CompactFunc(own, func(a, b Backup) bool { return a.BackupID == b.BackupID })
 			for _, b := range notKept(x, own) {
-				if b.BackupID != proved.BackupID && b.Run != whole[x.ID] && !slices.Contains(newest.Backups, b.BackupID) {
+				if b.BackupID != proved.BackupID && b.Run != whole[x.ID] &&
+					!slices.Contains(newest.Backups, b.BackupID) {
 					out = append(out, b.BackupID)
 				}
 			}

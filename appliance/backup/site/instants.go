@@ -54,8 +54,8 @@ func (p *planner) instants(chosen map[string]*api.Backup) (out []string) {
 			minute(then))
 		i := slices.IndexFunc(p.Runs, func(r Instant) bool { return r.Time.Equal(then) })
 		if others := parted[at]; len(others) > 0 && i >= 0 {
-			text += fmt.Sprintf(" They were backed up together with %s. If they belong together, as a database and its "+
-				"log do, restore with --run %s.", someOf(others), say.Word(short(p.Runs[i].Run)))
+			text += fmt.Sprintf(" They were backed up together with %s. If they belong together, as a database and "+
+				"its log do, restore with --run %s.", someOf(others), say.Word(short(p.Runs[i].Run)))
 		}
 		out = append(out, plain(text))
 	}

@@ -71,7 +71,7 @@ type planner struct {
 
 	steps   []step
 	notes   []string
-	taken   map[string]*api.Backup // the backups of the volumes that are not skipped, by the ids of the old volumes
+	taken   map[string]*api.Backup // the backups of the volumes that are not skipped, by the old ids
 	foreign map[string]bool        // the hosts that are refused, or whose names stand for other machines in this cluster
 }
 

@@ -17,6 +17,9 @@ func (p Proposer) Commit(ctx context.Context, request string, commands ...catalo
 		return err
 	}
 	st := p.Cluster.State()
+	if err := MayLose(ctx, st, st.BackupLosses(catalog.Together(commands))...); err != nil {
+		return err
+	}
 	if err := st.Rehearse(time.Now(), commands...); err != nil {
 		return err
 	}

@@ -91,10 +91,15 @@ func KeyUsed() error {
 }
 
 // Propose commits the command of an admin, and tries until the outcome is known. The request id makes it harmless to
-// try again. After a success the next step of the call finds the change in the views of this node, too.
+// try again. After a success the next step of the call finds the change in the views of this node, too. A
+// command that leads to fewer backups needs the right to delete for good.
 func (p Proposer) Propose(ctx context.Context, c catalog.Command) (err error) {
+	st := p.Cluster.State()
+	if err := MayLose(ctx, st, st.BackupLosses(c.Body)...); err != nil {
+		return err
+	}
 	if isRehearsal(ctx) {
-		return cmp.Or(p.Cluster.State().Rehearse(time.Now(), c.Body), ErrRehearsed)
+		return cmp.Or(st.Rehearse(time.Now(), c.Body), ErrRehearsed)
 	}
 	if c.Request, _, err = p.ID(ctx, c.Request); err != nil {
 		return err

@@ -10,7 +10,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/schedule"
 )
 
 // Writer says who has written to a repository in place of this cluster.
@@ -63,7 +62,7 @@ func Unprotected(st *catalog.State) []string {
 	})
 	names := []string{}
 	for _, v := range st.VolumesByName() {
-		if !v.Scratch && v.Labels["backup"] != "none" && v.Restoring == nil && shortestInterval(running, v) == 0 {
+		if !v.NeedsNoBackup() && v.Restoring == nil && shortestInterval(running, v) == 0 {
 			names = append(names, v.Name)
 		}
 	}
@@ -74,7 +73,7 @@ func Unprotected(st *catalog.State) []string {
 func shortestInterval(all []catalog.Schedule, v catalog.Volume) (shortest time.Duration) {
 	for _, x := range all {
 		every := time.Duration(x.Times.Every) * time.Second
-		if (shortest == 0 || every < shortest) && schedule.Matches(x.Volumes, v.Name) {
+		if (shortest == 0 || every < shortest) && x.Takes(v) {
 			shortest = every
 		}
 	}

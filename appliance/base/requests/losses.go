@@ -1,0 +1,42 @@
+package requests
+
+import (
+	"context"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+)
+
+// MayLose returns an error if the caller lacks the right to delete for good, and one of the losses needs it. The
+// cluster itself has that right.
+func MayLose(ctx context.Context, st *catalog.State, losses ...catalog.BackupLoss) error {
+	return mayLose(api.CallerOf(ctx), st.Rules, losses)
+}
+
+func mayLose(who api.Caller, rules catalog.Rules, losses []catalog.BackupLoss) error {
+	if who.Name == "" || who.Role == "admin" || !rules.AdminsPurge {
+		return nil
+	}
+	for _, l := range losses {
+		if l.Incidental {
+			continue
+		}
+		hint := "an admin can do it, or give operators that right: pmsapp user rules --delete-for-good operators"
+		if l.Case == event.Displaced {
+			hint = "pmsapp backup create makes a backup that displaces none; " + hint
+		}
+		what := map[event.Case]string{
+			event.Deleted:    "delete backups",
+			event.KeepsLess:  "let the schedule " + l.Schedule + " keep fewer backups",
+			event.OtherTimes: "change the times of the schedule " + l.Schedule + ", which makes backups",
+			event.Paused:     "pause the schedule " + l.Schedule + ", which makes backups",
+			event.Ended:      "end the backups of the schedule " + l.Schedule,
+			event.NotTaken:   "take volumes out of the backups of the schedule " + l.Schedule,
+			event.GivenUp:    "cancel the backups of the schedule " + l.Schedule,
+			event.Displaced:  "run the schedule " + l.Schedule + " by hand, which displaces its older backups",
+		}[l.Case]
+		return api.Errorf(api.ErrRole, hint, "%s may not %s: only admins may in this cluster", who.Name, what)
+	}
+	return nil
+}

@@ -1,0 +1,25 @@
+package requests
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+)
+
+// TestMayLose: a way to fewer backups is open to whoever may delete for good.
+func TestMayLose(t *testing.T) {
+	for role, isRefused := range map[string]bool{"admin": false, "operator": true, "plugin": true} {
+		who, strict := api.Caller{Name: "token x", Role: role}, catalog.Rules{AdminsPurge: true}
+		err := mayLose(who, strict, []catalog.BackupLoss{{Case: event.Paused}})
+		if errors.Is(err, api.ErrRole) != isRefused {
+			t.Errorf("%s: %v", role, err)
+		}
+		if err := errors.Join(mayLose(who, catalog.Rules{}, []catalog.BackupLoss{{Case: event.Paused}}),
+			mayLose(who, strict, []catalog.BackupLoss{{Case: event.NotTaken, Incidental: true}})); err != nil {
+			t.Errorf("%s: %v", role, err)
+		}
+	}
+}

@@ -1,0 +1,29 @@
+package schedules
+
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+)
+
+// displaced returns the loss that a run by hand causes, if there is one. The rule keep-last counts each backup, so a
+// few such runs push out all that it keeps. The other rules count periods, and lose only the backup of the present one.
+func displaced(st *catalog.State, x catalog.Schedule) []catalog.BackupLoss {
+	last := st.Repositories[x.BackupTo].Last
+	if x.Keep.Last == 0 || !slices.ContainsFunc(st.VolumesByName(), func(v catalog.Volume) bool {
+		_, hasBackups := last[v.ID]
+		return hasBackups && x.Takes(v)
+	}) {
+		return nil
+	}
+	return []catalog.BackupLoss{{Case: event.Displaced, Repository: x.BackupTo, Schedule: x.Name}}
+}
+
+// tellDisplaced warns the receivers of a run by hand. The catalog cannot tell such a run from one that is due.
+func (m *Manager) tellDisplaced(st *catalog.State, losses []catalog.BackupLoss) {
+	for _, l := range losses {
+		m.EventLog.Add(event.Event{Kind: event.BackupsReduced, Args: event.Args{Case: l.Case, From: l.Schedule,
+			Name: st.Repositories[l.Repository].Name}})
+	}
+}

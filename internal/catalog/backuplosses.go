@@ -1,0 +1,170 @@
+package catalog
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/event"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/schedule"
+)
+
+// This file knows the commands that lead to fewer backups (invariant 35). The leader asks it whether a caller needs the
+// right to delete for good, and Apply whether the receivers are to be warned. Changes of a repository are only for
+// admins, and have an event of their own.
+
+// BackupLoss says in which way a command leads to fewer backups in a repository.
+type BackupLoss struct {
+	Case       event.Case // Deleted, KeepsLess, OtherTimes, Paused, Ended, NotTaken or GivenUp
+	Repository ids.ID
+	Schedule   string     // empty if backups are deleted
+	Volume     ids.Volume // zero unless it is about one volume
+	Count      int        // of the backups that are deleted
+	// Incidental says that the command has another purpose, for which plugins and operators need it. It deletes no
+	// backup, and needs no further right.
+	Incidental bool
+}
+
+// NeedsNoBackup tells whether a volume is a scratch volume, or has the label backup=none.
+func (v *Volume) NeedsNoBackup() bool { return v.Scratch || v.Labels["backup"] == "none" }
+
+// Takes tells whether a schedule is for a volume. One that makes backups takes a volume that needs none only if it has
+// its very name.
+func (x *Schedule) Takes(v Volume) bool {
+	if !x.BackupTo.IsZero() && v.NeedsNoBackup() {
+		return slices.ContainsFunc(x.Volumes, func(p string) bool { return strings.EqualFold(p, v.Name) })
+	}
+	return schedule.Matches(x.Volumes, v.Name)
+}
+
+// BackupLosses returns the ways in which a command would lead to fewer backups.
+func (s *State) BackupLosses(b Body) (out []BackupLoss) {
+	if len(s.Repositories) == 0 {
+		return nil
+	}
+	switch b := b.(type) {
+	case Together:
+		for _, part := range b {
+			out = append(out, s.BackupLosses(part)...)
+		}
+	case DeleteBackups:
+		out = append(out, BackupLoss{Case: event.Deleted, Repository: b.Repository, Volume: onlyVolume(b.Backups),
+			Count: len(b.Backups)})
+	case PutSchedule:
+		if was := s.Schedules[b.Schedule.ID]; !was.BackupTo.IsZero() {
+			for _, c := range s.weakenings(was, b.Schedule) {
+				out = append(out, was.loss(c, ids.Volume{}))
+			}
+		}
+	case DropSchedule:
+		if was := s.Schedules[b.Schedule]; !was.BackupTo.IsZero() {
+			out = append(out, was.loss(event.Ended, ids.Volume{}))
+		}
+	case SetLabels:
+		if v := s.Volumes[b.Volume]; b.Labels != nil {
+			v.Labels = b.Labels
+			out = s.leftOut(v, false)
+		}
+	case RenameVolume:
+		v := s.Volumes[b.Volume]
+		v.Name = b.Name
+		out = s.leftOut(v, true)
+	case CancelBackups:
+		out = s.cancelled(func(w WantedBackup) bool { return w.Run == b.Run }, false)
+	case DropSnapshot:
+		out = s.cancelled(func(w WantedBackup) bool { return w.Snapshot == b.Snapshot }, true)
+	}
+	return out
+}
+
+func (x *Schedule) loss(c event.Case, v ids.Volume) BackupLoss {
+	return BackupLoss{Case: c, Repository: x.BackupTo, Schedule: x.Name, Volume: v}
+}
+
+// onlyVolume returns the volume of some backups, or zero if they are of several.
+func onlyVolume(all []BackupID) ids.Volume {
+	if len(all) == 0 || slices.ContainsFunc(all, func(b BackupID) bool { return b.Volume != all[0].Volume }) {
+		return ids.Volume{}
+	}
+	return all[0].Volume
+}
+
+// weakenings compares two settings of a schedule that makes backups. Any change of its times counts: a longer interval
+// gives fewer backups, a shorter one displaces the older ones sooner, and a time that is moved again and again never
+// comes.
+func (s *State) weakenings(was, x Schedule) (out []event.Case) {
+	if x.BackupTo != was.BackupTo {
+		return []event.Case{event.Ended}
+	}
+	a, b := was.Keep, x.Keep
+	if b.Last < a.Last || b.Hourly < a.Hourly || b.Daily < a.Daily || b.Weekly < a.Weekly || b.Monthly < a.Monthly ||
+		b.Yearly < a.Yearly {
+		out = append(out, event.KeepsLess)
+	}
+	if x.Times != was.Times {
+		out = append(out, event.OtherTimes)
+	}
+	if x.Paused && !was.Paused {
+		out = append(out, event.Paused)
+	}
+	isLeftOut := func(v Volume) bool { return was.Takes(v) && !x.Takes(v) }
+	isForLater := func(p string) bool { return strings.ContainsAny(p, "*?[") && !slices.Contains(x.Volumes, p) }
+	if slices.ContainsFunc(s.VolumesByName(), isLeftOut) ||
+		!slices.Contains(x.Volumes, "*") && slices.ContainsFunc(was.Volumes, isForLater) {
+		out = append(out, event.NotTaken)
+	}
+	return out
+}
+
+// leftOut returns a loss for each schedule that would not back a volume up any more after a change of the volume.
+func (s *State) leftOut(changed Volume, incidental bool) (out []BackupLoss) {
+	was, isThere := s.Volumes[changed.ID]
+	for _, x := range s.SchedulesByName() {
+		if isThere && !x.BackupTo.IsZero() && x.Takes(was) && !x.Takes(changed) {
+			l := x.loss(event.NotTaken, was.ID)
+			l.Incidental = incidental
+			out = append(out, l)
+		}
+	}
+	return out
+}
+
+// cancelled returns a loss for each schedule that waits for a backup which is cancelled.
+func (s *State) cancelled(isCancelled func(WantedBackup) bool, incidental bool) (out []BackupLoss) {
+	for _, x := range s.SchedulesByName() {
+		if slices.ContainsFunc(s.Repositories[x.BackupTo].Wanted, func(w WantedBackup) bool {
+			return w.Schedule == x.ID && w.Stage != StageSaved && w.Redo != RedoCompare && isCancelled(w)
+		}) {
+			l := x.loss(event.GivenUp, ids.Volume{})
+			l.Incidental = incidental
+			out = append(out, l)
+		}
+	}
+	return out
+}
+
+// tellLosses warns of the losses of a command that has changed the state before into s.
+func (s *State) tellLosses(before *State, b Body, now time.Time) {
+	if before.Upgraded < KeptSince {
+		return
+	}
+	for _, l := range before.BackupLosses(b) {
+		args := map[string]any{"case": l.Case, "from": l.Schedule, "count": l.Count}
+		s.tellOf(event.BackupsReduced, new(before.Repositories[l.Repository]), l.Volume, now, args)
+	}
+}
+
+// ForRun returns the state as a run of backups keeps it. It has no repositories, because whoever can read one of them
+// must get neither the secrets of the others nor the key that writes to this one. Their schedules are paused.
+func (s *State) ForRun() *State {
+	s = s.clone()
+	s.Repositories = nil
+	for _, x := range s.SchedulesByName() {
+		if !x.BackupTo.IsZero() {
+			x.BackupTo, x.Paused = ids.ID{}, true
+			s.setSchedule(x)
+		}
+	}
+	return s
+}

@@ -45,6 +45,10 @@ type Repository struct {
 	LastCleaned time.Time `json:"last_cleaned,omitzero"` // when unused data were removed last
 	// Trouble says why the last job or check has failed, and what to do. It is absent if all is well.
 	Trouble string `json:"trouble,omitempty"`
+	// Deleting says how many backups wait for their deletion.
+	Deleting int `json:"deleting,omitempty"`
+	// Warning says that a directory is a bad place for backups. Only the call that changes its address or node has it.
+	Warning string `json:"warning,omitempty"`
 }
 
 // RepositoryKeys are what a server wants to see before it lets the cluster in. No call returns them.

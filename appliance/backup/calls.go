@@ -2,10 +2,11 @@
 // what is wanted to the catalog; package jobs does the work, under whichever leader. Lists of backups come from
 // the repositories, and everything else from the catalog.
 //
-// repositories.go adds and changes repositories, settings.go checks what admins say about them, and sheet.go writes the
-// recovery sheet. find.go lists backups, and finds one by its name. jobs.go begins and cancels jobs, and sight.go
-// describes them. restore.go restores a volume or a site, and instant.go chooses the backups of a run. status.go has
-// what the status shows, and tasks.go what the list of tasks shows.
+// repositories.go adds and changes repositories, settings.go checks what admins say about them, directory.go judges a
+// directory by what it lies on, and sheet.go writes the recovery sheet. find.go lists backups, and finds one by its
+// name. jobs.go begins and cancels jobs, and sight.go describes them. restore.go restores a volume or a site, and
+// instant.go chooses the backups of a run. status.go has what the status shows, and tasks.go what the list of tasks
+// shows.
 //
 //	jobs           makes, checks and restores backups on the leader, by a child process
 //	plan           decides which job is next in a repository, who may write there, and which backups are deleted

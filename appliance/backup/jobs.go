@@ -76,7 +76,15 @@ func (c *Calls) DeleteBackup(ctx context.Context, request string, n api.BackupNa
 		return err
 	}
 	await.Within(ctx, deleteWait, func() bool { return !slices.Contains(c.state().Repositories[id].Deletions, f.id()) })
-	return new(c.state().Repositories[id]).MayWrite() // Deletions are given up if another cluster has written there.
+	return deletionFailure(c.state().Repositories[id], f.id())
+}
+
+// deletionFailure returns an error if a backup is still there because deletions fail in its repository.
+func deletionFailure(r catalog.Repository, id catalog.BackupID) error {
+	if f := r.FailureOf(catalog.JobDelete); f.Count > 0 && slices.Contains(r.Deletions, id) {
+		return api.Errorf(api.ErrConflict, "the cluster goes on trying", "the backup is not deleted yet: %s", f.Text)
+	}
+	return r.MayWrite() // Deletions are given up if another cluster has written there.
 }
 
 // VerifyBackups implements api.BackupJobsBackend.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/subtle"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -17,12 +18,16 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// Defaults of a new repository.
-const (
-	defaultLockDays = 30
-	verifyAll       = 100
-	verifyOfS3      = 5 // Providers charge for downloads.
-)
+// defaultLockDays is the lock of a new repository in a bucket that has object lock.
+const defaultLockDays = 30
+
+// usualVerifyData returns how many percent of the data are read back in a month, unless an admin says otherwise.
+func usualVerifyData(kind address.Kind) int {
+	if kind == address.S3 {
+		return 5 // Providers charge for downloads.
+	}
+	return 100
+}
 
 // Repositories implements api.RepositoriesBackend.
 func (c *Calls) Repositories(context.Context) ([]api.Repository, error) {
@@ -79,8 +84,9 @@ func (c *Calls) AddRepository(ctx context.Context, request string, n api.NewRepo
 	}
 	r := catalog.Repository{ID: ids.ID(c.seed("id", request)), ReadOnly: n.Passphrase != "", AsOf: n.AsOf}
 	again, err := c.cfg.Requests.Applied(ctx, request)
+	learnt := findings{mayKeepVersions: true} // A repeated call does not know what the first one has found.
 	if err == nil && !again {
-		err = c.add(ctx, request, r, n)
+		learnt, err = c.add(ctx, request, r, n)
 	}
 	if err != nil {
 		return api.AddedRepository{}, err
@@ -90,16 +96,35 @@ func (c *Calls) AddRepository(ctx context.Context, request string, n api.NewRepo
 	if !ok {
 		return api.AddedRepository{}, api.Errorf(api.ErrConflict, "", "the repository was added, and removed since")
 	}
-	out := api.AddedRepository{Repository: show(st, r), Advice: advice(r, n.Passphrase == "")}
+	if again {
+		learnt.warning, _ = c.judgeDirectory(ctx, r) // The repository is added, whatever its node says now.
+	}
+	out := api.AddedRepository{Repository: show(st, r), Advice: advice(r, n.Passphrase == "", learnt)}
 	if n.Passphrase == "" {
 		out.Sheet = new(sheetOf(r))
 	}
 	return out, nil
 }
 
-func (c *Calls) add(ctx context.Context, request string, r catalog.Repository, n api.NewRepository) (err error) {
+// findings has what the place of a new repository has turned out to be.
+type findings struct {
+	warning         string // about its directory; may be empty
+	mayKeepVersions bool
+}
+
+func (c *Calls) add(ctx context.Context, request string, r catalog.Repository, n api.NewRepository) (f findings,
+	err error) {
 	if r.RepositorySettings, err = c.settingsOf(request, n); err != nil {
-		return err
+		return f, err
+	}
+	if _, known := c.state().RepositoryNode(r.RepositorySettings); !known && r.ReadOnly &&
+		isDirectory(r.RepositorySettings) {
+		if r.Node, err = c.findNode(ctx, r); err != nil {
+			return f, err
+		}
+	}
+	if err := withNode(c.state(), &r.RepositorySettings, c.cfg.State); err != nil {
+		return f, err
 	}
 	command := func() catalog.AddRepository {
 		return catalog.AddRepository{ID: r.ID, Settings: r.RepositorySettings, Unique: r.Unique, ReadOnly: r.ReadOnly,
@@ -108,36 +133,36 @@ func (c *Calls) add(ctx context.Context, request string, r catalog.Repository, n
 	trial := command()
 	trial.Unique = "not known yet"
 	if err := c.state().Rehearse(time.Now(), trial); err != nil {
-		return err
+		return f, err
 	}
-	if err := c.notOnShare(ctx, r.RepositorySettings); err != nil {
-		return err
+	if f.warning, err = c.judgeDirectory(ctx, r); err != nil {
+		return f, err
 	}
+	var made jobs.Created
 	if r.ReadOnly {
-		r.Unique, err = c.cfg.Jobs.Probe(ctx, jobs.PlaceOf(r))
-	} else if r.Unique, err = c.create(ctx, r); errors.Is(err, repository.ErrNoLock) && n.LockDays == nil {
+		made.Unique, err = c.cfg.Jobs.Probe(ctx, jobs.PlaceOf(r))
+	} else if made, err = c.create(ctx, r); errors.Is(err, repository.ErrNoLock) && n.LockDays == nil {
 		r.LockDays = 0
-		r.Unique, err = c.create(ctx, r)
+		made, err = c.create(ctx, r)
 	}
 	if err != nil {
-		return refusal(r, err)
+		return f, refusal(r, err)
 	}
-	return c.propose(ctx, request, command())
+	r.Unique, f.mayKeepVersions = made.Unique, made.MayKeepVersions
+	return f, c.propose(ctx, request, command())
 }
 
 // settingsOf returns the settings of a new repository.
 func (c *Calls) settingsOf(request string, n api.NewRepository) (catalog.RepositorySettings, error) {
-	x := catalog.RepositorySettings{Name: n.Name, VerifyData: verifyAll, Confirmed: n.Passphrase != ""}
+	x := catalog.RepositorySettings{Name: n.Name, Confirmed: n.Passphrase != ""}
 	s := api.SetRepository{Address: n.Address, Node: n.Node, RepositoryKeys: n.RepositoryKeys, Removable: &n.Removable,
 		LockDays: n.LockDays, Limit: &n.Limit, VerifyData: n.VerifyData}
 	if x.Secrets.Passphrase = typed(n.Passphrase); n.Passphrase == "" {
 		x.Secrets.Passphrase = catalog.Secret(repository.NewPassphrase(c.seed("passphrase", request)))
 	}
 	a, _ := address.Parse(n.Address) // changed reports the error.
-	if a.Kind == address.S3 {
-		if x.VerifyData = verifyOfS3; n.LockDays == nil && n.Passphrase == "" {
-			s.LockDays = new(defaultLockDays)
-		}
+	if x.VerifyData = usualVerifyData(a.Kind); a.Kind == address.S3 && n.LockDays == nil && n.Passphrase == "" {
+		s.LockDays = new(defaultLockDays)
 	}
 	x, err := changed(x, s, c.ownKey)
 	switch {
@@ -154,18 +179,18 @@ func (c *Calls) settingsOf(request string, n api.NewRepository) (catalog.Reposit
 		return x, api.Errorf(api.ErrInvalid.In("passphrase"), "it is on the recovery sheet",
 			"the past of a repository needs its passphrase")
 	}
-	return x, withNode(c.state(), &x, c.cfg.State)
+	return x, nil
 }
 
-// create creates a repository, or opens the one that an earlier attempt of the call has created. It returns kopia's id.
-func (c *Calls) create(ctx context.Context, r catalog.Repository) (string, error) {
-	unique, err := c.cfg.Jobs.Create(ctx, jobs.PlaceOf(r))
+// create creates a repository, or opens the one that an earlier attempt of the call has created.
+func (c *Calls) create(ctx context.Context, r catalog.Repository) (jobs.Created, error) {
+	made, err := c.cfg.Jobs.Create(ctx, jobs.PlaceOf(r))
 	if errors.Is(err, repository.ErrExists) {
 		if unique, other := c.cfg.Jobs.Probe(ctx, jobs.PlaceOf(r)); other == nil {
-			return unique, nil
+			return jobs.Created{Unique: unique, MayKeepVersions: true}, nil
 		}
 	}
-	return unique, err
+	return made, err
 }
 
 // refusal turns the error of a place into that of a call: it has no secret, and names the field that is to blame.
@@ -210,18 +235,23 @@ func (c *Calls) SetRepository(ctx context.Context, request, name string, s api.S
 	if r.RepositorySettings, err = changed(r.RepositorySettings, s, c.ownKey); err != nil {
 		return api.Repository{}, err
 	}
+	var warning string
 	if s.Address != "" || s.Node != "" || s.RepositoryKeys != (api.RepositoryKeys{}) {
 		if err := withNode(st, &r.RepositorySettings, c.cfg.State); err != nil {
 			return api.Repository{}, err
 		}
-		if err := c.notOnShare(ctx, r.RepositorySettings); err != nil {
+		if warning, err = c.judgeDirectory(ctx, r); err != nil {
 			return api.Repository{}, err
 		}
-		if _, err := c.cfg.Jobs.Probe(ctx, jobs.PlaceOf(r)); err != nil {
+		p := jobs.PlaceOf(r)
+		p.Config.Try = r.MayWrite() == nil && s.KeyID+s.PrivateKey != ""
+		if _, err := c.cfg.Jobs.Probe(ctx, p); err != nil {
 			return api.Repository{}, refusal(r, err)
 		}
 	}
-	return c.store(ctx, request, r)
+	out, err := c.store(ctx, request, r)
+	out.Warning = warning
+	return out, err
 }
 
 func (c *Calls) store(ctx context.Context, request string, r catalog.Repository) (api.Repository, error) {
@@ -239,9 +269,9 @@ func (c *Calls) ConfirmSheet(ctx context.Context, request, name string, s api.Co
 		return api.Repository{}, err
 	}
 	if subtle.ConstantTimeCompare([]byte(typed(s.Passphrase)), []byte(r.Secrets.Passphrase)) != 1 {
+		text := strings.TrimSuffix("this is not the passphrase of "+r.Name+": "+repository.Misspelt(s.Passphrase), ": ")
 		return api.Repository{}, api.Errorf(api.ErrInvalid.For(string(repository.ErrPassphrase)).In("passphrase"),
-			"pmsapp repository show "+r.Name+" --sheet prints the sheet again",
-			"this is not the passphrase of %s", r.Name)
+			"pmsapp repository show "+r.Name+" --sheet prints the sheet again", "%s", text)
 	}
 	r.Confirmed = true
 	return c.store(ctx, request, r)

@@ -2,8 +2,6 @@ package backup
 
 import (
 	"cmp"
-	"context"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -95,11 +93,10 @@ func withAccessKey(x *catalog.RepositorySettings, k api.RepositoryKeys) error {
 }
 
 func withSSHKey(x *catalog.RepositorySettings, k api.RepositoryKeys, ownKey func() string) error {
-	if x.Fingerprint = cmp.Or(strings.TrimSpace(k.Fingerprint), x.Fingerprint); !strings.HasPrefix(x.Fingerprint,
-		"SHA256:") {
+	x.Fingerprint = cmp.Or(repository.TypedFingerprint(k.Fingerprint), x.Fingerprint)
+	if !strings.HasPrefix(x.Fingerprint, "SHA256:") {
 		return api.Errorf(api.ErrInvalid.In("fingerprint"), "ssh-keygen -l -f /etc/ssh/ssh_host_ed25519_key.pub "+
-			"prints "+
-			"it there", "SFTP needs the fingerprint of the server's key, which begins with SHA256:")
+			"prints it there", "SFTP needs the fingerprint of the server's key, which begins with SHA256:")
 	}
 	if k.PrivateKey != "" {
 		if _, err := repository.PublicKey(k.PrivateKey); err != nil {
@@ -117,7 +114,7 @@ func withSSHKey(x *catalog.RepositorySettings, k api.RepositoryKeys, ownKey func
 // withNode checks the node of a repository. If only one node can have a directory, nobody has to name it. state is the
 // state directory, which is usually the same on all nodes.
 func withNode(st *catalog.State, x *catalog.RepositorySettings, state string) error {
-	isDirectory := strings.HasPrefix(x.Address, "/")
+	isDirectory := isDirectory(*x)
 	storage := slices.DeleteFunc(st.NodesByName(), func(n catalog.Node) bool { return n.Witness })
 	if x.Node == "" && isDirectory && len(storage) == 1 {
 		x.Node = storage[0].Name
@@ -144,31 +141,4 @@ func withNode(st *catalog.State, x *catalog.RepositorySettings, state string) er
 		}
 	}
 	return nil
-}
-
-// notOnShare refuses a repository whose directory is on a mounted share of this cluster.
-func (c *Calls) notOnShare(ctx context.Context, x catalog.RepositorySettings) error {
-	if !strings.HasPrefix(x.Address, "/") {
-		return nil
-	}
-	m, err := c.cfg.Jobs.MountOf(ctx, x.Node, x.Address)
-	if share, ok := ownShare(c.state(), c.cfg.Node.VirtualPortals(), m); ok {
-		return api.Errorf(api.ErrInvalid.In("address"), "use another disk, or better another machine",
-			"%s is on the share %s of this cluster: backups there would be lost with it", x.Address, share)
-	}
-	return err
-}
-
-// ownShare returns the name of the cluster's share that a mount shows, if it shows one.
-func ownShare(st *catalog.State, virtual []netip.AddrPort, m address.Mount) (string, bool) {
-	own := slices.Clone(virtual)
-	for _, n := range st.Nodes {
-		if at, err := netip.ParseAddrPort(n.NFS); err == nil {
-			own = append(own, at)
-		}
-	}
-	name, _, _ := strings.Cut(strings.TrimLeft(m.Export, "/"), "/")
-	v, _ := st.VolumeNamed(name)
-	return v.Name, v.Share && (m.Server.IsLoopback() ||
-		slices.ContainsFunc(own, func(at netip.AddrPort) bool { return at.Addr() == m.Server }))
 }

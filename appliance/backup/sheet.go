@@ -26,24 +26,51 @@ func sheetOf(r catalog.Repository) api.RecoverySheet {
 		write("    Server key:  %s", r.Fingerprint)
 	}
 	write("\n%s\n", whatElse(a, r))
+	writeRestore(write, a, r)
+	writeKopia(write, a, r)
+	return api.RecoverySheet{Address: r.Address, Passphrase: string(r.Secrets.Passphrase),
+		Lines: strings.Split(strings.TrimSpace(text.String()), "\n")}
+}
+
+// writeRestore writes the commands that lead from a new cluster to a site that is protected as before.
+func writeRestore(write func(string, ...any), a address.Address, r catalog.Repository) {
 	write("To restore the whole site, set up a new cluster with its pools, and run:\n")
 	write("    %s", addCommand(a, r))
 	write("    pmsapp backup restore --all --from %s\n", r.Name)
 	if r.LockDays > 0 {
 		write("If somebody has damaged the bucket in the last %d days, give the first command", r.LockDays)
-		write("a time before that: --as-of \"YYYY-MM-DD HH:MM\" (kopia: --point-in-time).\n")
+		write("a time before that: --as-of \"YYYY-MM-DD HH:MM\". Then add a new repository for")
+		write("new backups. kopia takes it in UTC: --point-in-time YYYY-MM-DDTHH:MM:SSZ.\n")
 	}
+	write("When the site works, let it make backups again. SCHEDULE is each name that")
+	write("pmsapp schedule list shows:\n")
+	write("    pmsapp repository take-over %s", r.Name)
+	write("    pmsapp schedule resume SCHEDULE\n")
+}
+
+// writeKopia writes the commands that restore without pmsApp.
+func writeKopia(write func(string, ...any), a address.Address, r catalog.Repository) {
 	write("To restore without pmsApp, use the program kopia, 0.23 or later (kopia.io):\n")
-	write("    kopia repository connect %s --readonly", kopiaPlace(a))
+	if a.Kind == address.SFTP {
+		write("    ssh-keyscan -p %d %s > known_hosts", cmp.Or(a.Port, 22), say.Word(a.Host))
+		write("    ssh-keygen -l -f known_hosts | grep -F %s", say.Word(r.Fingerprint))
+	}
+	write("    kopia repository connect %s --readonly", kopiaPlace(a, r))
 	write("    kopia snapshot list --all")
 	write("    kopia restore ID DIRECTORY --write-sparse-files\n")
+	if a.Kind == address.SFTP {
+		write("Go on only if the second command prints a line. KEY is the file of a private")
+		write("key that the server accepts.")
+	}
 	write("ID is from the list, and kopia ls ID shows what it has: the raw image of a")
 	write("volume, as NAME.img, or the files of a share.")
 	if a.Kind != address.Directory {
-		write("kopia reads images slowly from a server, so copy the repository to a disk first.")
+		write("kopia reads images slowly from a server. To restore much, first make a copy")
+		write("on a disk, in a new directory with the whole path COPY:\n")
+		write("    mkdir COPY")
+		write("    kopia repository sync-to filesystem --path COPY")
+		write("    kopia repository connect filesystem --path COPY --readonly")
 	}
-	return api.RecoverySheet{Address: r.Address, Passphrase: string(r.Secrets.Passphrase),
-		Lines: strings.Split(strings.TrimSpace(text.String()), "\n")}
 }
 
 // typed returns the passphrase that somebody means who has typed it from paper.
@@ -55,12 +82,15 @@ func whatElse(a address.Address, r catalog.Repository) string {
 	case a.Kind == address.SFTP:
 		return "You also need the right to log in as " + a.User + ". A new cluster prints its public key."
 	case a.Kind == address.Directory:
-		return "The directory may be mounted at another path, and on any storage node."
+		return "Mount the directory on any storage node. If its path is another one there,\n" +
+			"change the commands. Give the files to the user pmsapp of that machine:\n\n" +
+			"    chown -R pmsapp: " + say.Word(a.Path) + "\n\n" +
+			"exFAT, NTFS and CIFS have no owners. Mount them with -o uid=pmsapp instead."
 	}
 	text := "You also need an access key for the bucket. The provider can make a new one.\n" +
 		"kopia takes it from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY."
 	if r.CA != "" {
-		text += "\nThe server has a CA of its own: give --ca FILE (kopia: --root-ca-pem-path)."
+		text += "\nThe server has a CA of its own. CA stands for the file of its certificate."
 	}
 	return text
 }
@@ -71,23 +101,46 @@ func addCommand(a address.Address, r catalog.Repository) string {
 	if a.Kind == address.Directory {
 		text += " --node " + say.Word(r.Node)
 	}
+	if r.Fingerprint != "" {
+		text += " --fingerprint " + say.Word(r.Fingerprint)
+	}
+	if r.CA != "" {
+		text += " --ca CA"
+	}
 	if r.Removable {
 		text += " --removable"
 	}
 	if r.LockDays > 0 {
 		text += fmt.Sprintf(" --lock-days %d", r.LockDays)
 	}
+	if r.Limit > 0 {
+		text += " --limit " + exactSize(r.Limit)
+	}
+	if r.VerifyData != usualVerifyData(a.Kind) {
+		text += fmt.Sprintf(" --verify-data %d", r.VerifyData)
+	}
 	return text
 }
 
+// exactSize writes a number of bytes as short as the command line takes it.
+func exactSize(n int64) string {
+	unit := ""
+	for _, next := range []string{"K", "M", "G"} {
+		if n%1024 == 0 {
+			n, unit = n/1024, next
+		}
+	}
+	return fmt.Sprint(n, unit)
+}
+
 // kopiaPlace returns the arguments by which the kopia program finds a repository.
-func kopiaPlace(a address.Address) string {
+func kopiaPlace(a address.Address, r catalog.Repository) string {
 	switch a.Kind {
 	case address.Directory:
 		return "filesystem --path " + say.Word(a.Path)
 	case address.SFTP:
 		return fmt.Sprintf("sftp --host %s --port %d --username %s --path %s --keyfile KEY --known-hosts "+
-			"~/.ssh/known_hosts", say.Word(a.Host), cmp.Or(a.Port, 22), say.Word(a.User), say.Word(a.Path))
+			"known_hosts", say.Word(a.Host), cmp.Or(a.Port, 22), say.Word(a.User), say.Word(a.Path))
 	}
 	text := "s3 --endpoint " + say.Word(a.Endpoint()) + " --bucket " + a.Bucket
 	if a.Prefix() != "" {
@@ -99,11 +152,17 @@ func kopiaPlace(a address.Address) string {
 	if a.Plain {
 		text += " --disable-tls"
 	}
+	if r.CA != "" {
+		text += " --root-ca-pem-path CA"
+	}
 	return text
 }
 
 // advice says what to do after a repository was created, or was found and added.
-func advice(r catalog.Repository, created bool) []string {
+func advice(r catalog.Repository, created bool, f findings) []string {
+	if f.warning != "" {
+		return append([]string{f.warning}, advice(r, created, findings{})...)
+	}
 	if !created {
 		all := []string{fmt.Sprintf("pmsapp backup list --from %s shows its backups, and pmsapp backup restore --all "+
 			"--from %[1]s restores the whole site.", r.Name)}
@@ -113,6 +172,10 @@ func advice(r catalog.Repository, created bool) []string {
 		return all
 	}
 	protection := "Nothing is locked there, so whoever takes over the cluster can destroy these backups."
+	if f.mayKeepVersions && strings.HasPrefix(r.Address, "s3") {
+		protection += " Deletions free no space in a bucket with versions until you give it a lifecycle rule: expire " +
+			"noncurrent versions after 1 day, and remove expired delete markers."
+	}
 	if r.LockDays > 0 {
 		protection = fmt.Sprintf("Every state of the last %d days can be restored. Deletions free no space in this "+
 			"bucket until you give it a lifecycle rule: expire noncurrent versions after %d days, and remove expired "+

@@ -28,6 +28,7 @@ func summary(st *catalog.State, r catalog.Repository) api.Repository {
 		LockedUntil: r.Upkeep.LockedUntil, Limit: r.Limit, VerifyData: r.VerifyData, ReadOnly: r.MayWrite() != nil,
 		AsOf: r.AsOf, Confirmed: r.Confirmed, Fingerprint: r.Fingerprint, Schedules: []string{},
 		LastRun: r.LastRun.Time, LastRunName: r.LastRun.Name, LastCleaned: r.Upkeep.Cleaned}
+	out.Deleting = len(r.Deletions)
 	if a, err := address.Parse(r.Address); err == nil {
 		out.Kind = string(a.Kind)
 	}

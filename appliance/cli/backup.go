@@ -191,8 +191,12 @@ func (cmd backupDeleteCmd) Run(e *env) error {
 		if err := c.DeleteBackup(e.ctx, exactly(b)); err != nil {
 			return err
 		}
-		return e.done("Backup %s of %s is deleted. Its space in %s becomes free in about three weeks.", b.Name,
-			b.Volume, b.Repository)
+		state := "is deleted"
+		if r, err := c.Repository(e.ctx, b.Repository); err != nil || r.Deleting > 0 {
+			state = "is deleted as soon as the present job in its repository has ended"
+		}
+		return e.done("Backup %s of %s %s. Its space in %s becomes free in three to six weeks.", b.Name, b.Volume,
+			state, b.Repository)
 	})
 }
 

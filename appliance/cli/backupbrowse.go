@@ -88,13 +88,13 @@ func (cmd backupBrowseCmd) config(e *env) (c repository.Config, err error) {
 	if err != nil {
 		return c, err
 	}
-	lines, err := secretLines(e, "the passphrase", cmd.passphraseFile(), 1)
+	passphrase, err := readPassphrase(e, "the passphrase", cmd.passphraseFile())
 	if err != nil {
 		return c, err
 	}
-	c = repository.Config{Address: a.String(), Passphrase: repository.TypedPassphrase(lines[0]), ReadOnly: true,
+	c = repository.Config{Address: a.String(), Passphrase: repository.TypedPassphrase(passphrase), ReadOnly: true,
 		AccessKey: keys.KeyID, SecretKey: keys.SecretKey, CA: keys.CA, SSHKey: keys.PrivateKey,
-		Fingerprint: cmd.Fingerprint}
+		Fingerprint: repository.TypedFingerprint(cmd.Fingerprint)}
 	if cmd.AsOf != nil {
 		c.AsOf = cmd.AsOf.Time
 	}

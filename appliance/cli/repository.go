@@ -98,6 +98,9 @@ func (e *env) repository(r api.Repository, err error) error {
 		if r.Trouble != "" {
 			line("trouble", "%s", r.Trouble)
 		}
+		if r.Warning != "" {
+			fmt.Fprintln(w, r.Warning)
+		}
 	})
 }
 
@@ -141,12 +144,12 @@ type repositoryConfirmCmd struct {
 }
 
 func (cmd repositoryConfirmCmd) Run(e *env) error {
-	passphrase, err := secretLines(e, "the passphrase of the recovery sheet", cmd.PassphraseFile, 1)
+	passphrase, err := readPassphrase(e, "the passphrase of the recovery sheet", cmd.PassphraseFile)
 	if err != nil {
 		return err
 	}
 	return e.call(func(c *api.Client) error {
-		r, err := c.ConfirmSheet(e.ctx, cmd.Name, passphrase[0])
+		r, err := c.ConfirmSheet(e.ctx, cmd.Name, passphrase)
 		if err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/say"
@@ -43,7 +44,7 @@ func (s *speed) UnmarshalText(b []byte) error {
 func (f repositoryFlags) keys(e *env, needsKey bool) (k api.RepositoryKeys, err error) {
 	k.Fingerprint = f.Fingerprint
 	if needsKey || f.KeyFile != "" {
-		both, err := secretLines(e, "the access key (first its id, then its secret)", f.KeyFile, 2)
+		both, err := readAccessKey(e, f.KeyFile)
 		if err != nil {
 			return k, err
 		}
@@ -62,6 +63,44 @@ func (f repositoryFlags) keys(e *env, needsKey bool) (k api.RepositoryKeys, err 
 		k.CA, err = readCA(f.CA)
 	}
 	return k, err
+}
+
+// readAccessKey returns the id and the secret of an access key. A file may also be one that a provider hands out.
+func readAccessKey(e *env, file string) ([]string, error) {
+	const what = "the access key (first its id, then its secret)"
+	if e.terminal() != nil && file == "" {
+		return secretLines(e, what, file, 2)
+	}
+	text, from, err := savedText(e, what, file, 2)
+	if err != nil {
+		return nil, err
+	}
+	switch id, secret, err := textfile.AccessKey(text); {
+	case err != nil:
+		return nil, fmt.Errorf("%s %w", from, err)
+	case id != "":
+		return []string{id, secret}, nil
+	}
+	return firstLines(e, what, text, from, 2)
+}
+
+// readPassphrase returns the passphrase of a repository. A file may also be the whole recovery sheet.
+func readPassphrase(e *env, what, file string) (string, error) {
+	var lines []string
+	var err error
+	if e.terminal() != nil && file == "" {
+		lines, err = secretLines(e, what, file, 1)
+	} else if text, from, failed := savedText(e, what, file, 1); failed != nil {
+		err = failed
+	} else if passphrase, found := repository.PassphraseOnSheet(text); found {
+		lines = []string{passphrase}
+	} else {
+		lines, err = firstLines(e, what, text, from, 1)
+	}
+	if err != nil {
+		return "", err
+	}
+	return lines[0], nil
 }
 
 // readPrivateKey reads a key in PEM, without what an editor may have left at the ends of its lines.
@@ -154,11 +193,10 @@ func (cmd repositoryAddCmd) request(e *env) (n api.NewRepository, _ address.Kind
 	if file == "-" {
 		file = ""
 	}
-	lines, err := secretLines(e, "the passphrase", file, 1)
-	if err != nil {
+	if n.Passphrase, err = readPassphrase(e, "the passphrase", file); err != nil {
 		return n, "", err
 	}
-	if n.Passphrase = lines[0]; n.Passphrase == "" { // Without it the call would create a repository.
+	if n.Passphrase == "" { // Without it the call would create a repository.
 		return n, "", errors.New("the passphrase is needed, and its line is empty")
 	}
 	return n, a.Kind, nil

@@ -37,6 +37,11 @@ func savedLines(e *env, what, file string, n int) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	return firstLines(e, what, text, from, n)
+}
+
+// firstLines returns the first n lines of a text that savedText has read.
+func firstLines(e *env, what, text, from string, n int) ([]string, error) {
 	var lines []string
 	for line := range strings.Lines(text) {
 		if len(lines) == n {

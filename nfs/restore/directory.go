@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// atOnce is how many files of a directory are restored at the same time. Their commands to the catalog are then
-	// committed together.
+	// atOnce is how many files are restored at the same time, in whichever directories they are. Their commands to the
+	// catalog are then committed together, and their data come from a far server together.
 	atOnce = 16
 	// page is how many entries of a directory are read at once.
 	page = 1024
@@ -50,14 +50,16 @@ func (r *run) directory(ctx context.Context, p place, old nfs.File, now *nfs.Ref
 	return err
 }
 
-// entries calls do for the entries of a directory. Directories come one after the other, and other files in parallel.
-// It returns the first error, after all calls have ended.
+// entries calls do for the entries of a directory, in parallel. It returns the first error, after all calls have ended.
+//
+// Each directory has one turn of its own, so it never waits for the others, and takes further turns from those of the
+// run. A dry run goes through directories one after the other, because Report.Needs depends on the order.
 func (r *run) entries(ctx context.Context, in Past, dir nfs.Ref,
 	do func(context.Context, nfs.Entry) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var work contain.Group
-	turns := make(chan struct{}, atOnce)
+	own := make(chan struct{}, 1)
 	var cookie uint64
 	var v nfs3.Verifier
 	for {
@@ -70,13 +72,18 @@ func (r *run) entries(ctx context.Context, in Past, dir nfs.Ref,
 			if ctx.Err() != nil {
 				break
 			}
-			if e.Node.Attr.Type == nfs3.Directory {
+			if e.Node.Attr.Type == nfs3.Directory && r.DryRun {
 				if err := do(ctx, e); err != nil {
 					cancel(err)
 				}
 				continue
 			}
-			turns <- struct{}{}
+			turns := own
+			select {
+			case own <- struct{}{}:
+			case r.turns <- struct{}{}:
+				turns = r.turns
+			}
 			work.Go(func() {
 				defer func() { <-turns }()
 				if err := do(ctx, e); err != nil {

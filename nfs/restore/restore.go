@@ -115,7 +115,8 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	if cfg.Became == nil {
 		cfg.Became = func(f nfs.Ref) nfs.Ref { return f }
 	}
-	r := run{Config: cfg, sum: rand.Uint64(), links: map[uint64]nfs.Ref{}, touched: map[nfs.Ref]bool{}}
+	r := run{Config: cfg, sum: rand.Uint64(), links: map[uint64]nfs.Ref{}, touched: map[nfs.Ref]bool{},
+		turns: make(chan struct{}, atOnce-1)}
 	err := r.begin(ctx)
 	return r.report, err
 }
@@ -125,6 +126,7 @@ type run struct {
 	Config
 	sum   uint64        // makes the calls of this run different from those of all others
 	calls atomic.Uint32 // the number of calls that have changed something
+	turns chan struct{} // has an element for each entry that is worked on beside the first of its directory
 
 	// linking is held while a file with several names is restored. links has the restored files by their old inode
 	// numbers, for their further names.

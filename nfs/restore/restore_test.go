@@ -1,7 +1,9 @@
 package restore
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"path"
 	"strings"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -265,4 +268,28 @@ func TestClean(t *testing.T) {
 			t.Errorf("%q is taken as %q", bad, got)
 		}
 	}
+}
+
+// farPast needs time for each read.
+type farPast struct{ Past }
+
+func (p farPast) Read(ctx context.Context, f nfs.Ref, off uint64, b []byte) (nfs.ReadResult, error) {
+	time.Sleep(100 * time.Millisecond)
+	return p.Past.Read(ctx, f, off, b)
+}
+
+// TestManyDirectories: the files of different directories come from a far server at the same time.
+func TestManyDirectories(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		for i := range 48 {
+			w.mkdir(fmt.Sprint("d", i))
+			w.write(fmt.Sprint("d", i, "/letter"), "text")
+		}
+		cfg, began := w.from(w.past()), time.Now()
+		cfg.Past, cfg.To = farPast{cfg.Past}, "copy"
+		if done, err := Run(t.Context(), cfg); err != nil || done.Files != 97 || time.Since(began) > time.Second {
+			t.Errorf("%+v after %v: %v", done, time.Since(began), err)
+		}
+	})
 }

@@ -22,6 +22,8 @@ depends:
   # package by one for another architecture, which does not run there.
   - libc6
 recommends:
+  # Without it no provider of S3 is trusted.
+  - ca-certificates
   - bash-completion
 # It tells the health of disks. It is not recommended, because it would bring a mail server along.
 suggests:

@@ -107,7 +107,7 @@ func aYearOff(t *testing.T, endpoint string) string {
 // says what to do, and no backup is lost.
 func TestBadPlaces(t *testing.T) {
 	t.Parallel()
-	stick, port := tempMount(t, "24M"), t.TempDir()
+	stick, port := tempMount(t, "32M"), t.TempDir()
 	s := newSite(t, local.Config{Nodes: 1})
 	system := func(command ...string) {
 		t.Helper()

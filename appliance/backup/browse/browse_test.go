@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -98,6 +99,9 @@ func TestBrowse(t *testing.T) {
 		if got := strings.Count(list, want); got != n || err != nil {
 			t.Errorf("%q is listed %d times: %v", want, got, err)
 		}
+	}
+	if !regexp.MustCompile(`drwx.* files/tuesday\n`).MatchString(list) {
+		t.Errorf("the top of the share has lost its mode: %.500s", list)
 	}
 	if got, err := run(t, "nfs-cat", s.URL("files/latest/caf\xe9")); got != "the menu" {
 		t.Errorf("the file has %q: %v", got, err)

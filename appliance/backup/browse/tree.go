@@ -29,10 +29,11 @@ type tree struct {
 
 // folder is what stands above the files of backups: the top, a volume, a backup, or the link to the newest backup.
 type folder struct {
-	attr   nfs3.Attr
-	below  map[string]*folder // of the top and of a volume
-	target string             // of a link
-	backup string             // the ID of a backup
+	attr    nfs3.Attr
+	below   map[string]*folder // of the top and of a volume
+	target  string             // of a link
+	backup  string             // the ID of a backup
+	isShare bool               // that backup has the files of a share
 
 	mu    sync.Mutex   // guards files
 	files restore.Past // nil until the backup is opened
@@ -78,7 +79,7 @@ func newFolder(id string, at nfs3.Time) *folder {
 
 func backupFolder(b repository.Backup) *folder {
 	f := newFolder(b.ID, nfs3.TimeOf(b.Time))
-	f.backup = b.ID
+	f.backup, f.isShare = b.ID, b.Kind != repository.KindImage
 	return f
 }
 
@@ -128,7 +129,21 @@ func (t *tree) find(path string) (n node, err error) {
 			break
 		}
 	}
-	return n, t.told(path, err)
+	return t.withRights(n), t.told(path, err)
+}
+
+// withRights gives the folder of a share's backup the owner and the mode that the top of the share had. If the backup
+// cannot be opened, that shows when somebody enters it.
+func (t *tree) withRights(n node) node {
+	if n.files != nil || !n.folder.isShare {
+		return n
+	}
+	if in, err := t.enter(n); err == nil {
+		if top, err := in.files.Peek(in.Ref); err == nil {
+			n.Attr.FileMode, n.Attr.UID, n.Attr.GID = top.Attr.FileMode, top.Attr.UID, top.Attr.GID
+		}
+	}
+	return n
 }
 
 func (f *folder) node(name string) node {
@@ -165,7 +180,7 @@ func (t *tree) list(path string) (all []fs.FileInfo, _ error) {
 	}
 	if n.files == nil {
 		for name, f := range n.folder.below {
-			all = append(all, info{f.node(name)})
+			all = append(all, info{t.withRights(f.node(name))})
 		}
 		return all, nil
 	}

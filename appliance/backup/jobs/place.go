@@ -102,9 +102,14 @@ func (j *Jobs) open(ctx context.Context, p Place, h child.Hooks) (*child.Child, 
 	return c, nil
 }
 
+// patience is how long a job waits for a line that is broken. If it failed instead, it would lose all that it has sent
+// since its last checkpoint.
+const patience = 5 * time.Minute
+
 // prepare has a child open a repository, and then give way to guests (invariant 39). Short questions keep the usual
 // priority, so that a busy node still answers people.
 func prepare(c *child.Child, p Place) error {
+	p.Config.Patience = patience
 	if _, err := c.Open(p.Config); err != nil {
 		return err
 	}

@@ -69,11 +69,23 @@ func (j *Jobs) Read(ctx context.Context, p Place, fn func(*child.Child) error) e
 	})
 }
 
-// Create makes a repository in an empty place, and returns the id that kopia has given it.
-func (j *Jobs) Create(ctx context.Context, p Place) (string, error) {
+// Created is the answer of Create.
+type Created struct {
+	Unique          string // the id that kopia has given the repository
+	MayKeepVersions bool   // the place keeps what is deleted there, or a node of an earlier release cannot tell
+}
+
+// Create makes a repository in an empty place.
+func (j *Jobs) Create(ctx context.Context, p Place) (Created, error) {
 	epoch := j.cfg.Cluster.State().Epoch
 	h := child.Hooks{Confirm: func(ctx context.Context) error { return j.confirm(ctx, epoch) }}
-	return answer(ctx, j, p, h, func(c *child.Child) (string, error) { return c.Create(p.Config) })
+	return answer(ctx, j, p, h, func(c *child.Child) (made Created, err error) {
+		if made.Unique, err = c.Create(p.Config); err == nil {
+			keeps, unknown := c.KeepsVersions()
+			made.MayKeepVersions = keeps || unknown != nil
+		}
+		return made, err
+	})
 }
 
 // Probe opens a repository for reading, and returns the id that kopia has given it.
@@ -88,10 +100,17 @@ func (j *Jobs) HostKey(ctx context.Context, node, address string) (string, error
 	})
 }
 
-// MountOf tells which NFS server has a directory of a node.
-func (j *Jobs) MountOf(ctx context.Context, node, dir string) (address.Mount, error) {
-	return answer(ctx, j, Place{Node: node}, child.Hooks{}, func(c *child.Child) (address.Mount, error) {
-		return c.MountOf(dir)
+// OwnState stands for the state directory of the node that MountsOf asks.
+const OwnState = ""
+
+// MountsOf tells what directories of a node lie on.
+func (j *Jobs) MountsOf(ctx context.Context, node string, dirs []string) ([]address.Mount, error) {
+	return answer(ctx, j, Place{Node: node}, child.Hooks{}, func(c *child.Child) (_ []address.Mount, err error) {
+		all := make([]address.Mount, len(dirs))
+		for i := 0; i < len(dirs) && err == nil; i++ {
+			all[i], err = c.MountOf(dirs[i])
+		}
+		return all, err
 	})
 }
 

@@ -75,11 +75,12 @@ func newWorld(t *testing.T, shared *world, change ...func(*Config)) *world {
 	w.run(change)
 	r := catalog.Repository{RepositorySettings: catalog.RepositorySettings{Name: "usb", Address: place,
 		Secrets: catalog.Secrets{Passphrase: "a passphrase"}}}
-	var err error
 	if shared != nil {
 		r = shared.repository()
-	} else if r.Unique, err = w.jobs.Create(t.Context(), PlaceOf(r)); err != nil {
+	} else if made, err := w.jobs.Create(t.Context(), PlaceOf(r)); err != nil {
 		t.Fatal(err)
+	} else {
+		r.Unique = made.Unique
 	}
 	w.do(catalog.AddRepository{ID: w.id, Settings: r.RepositorySettings, Unique: r.Unique})
 	return w

@@ -10,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/kopia/kopia/repo/blob"
@@ -27,6 +28,8 @@ type bucket struct {
 	name, prefix string
 	lock         time.Duration // for how long objects are locked; 0 if they are not
 	past         *pastView     // nil if the bucket is shown as it is
+	line         *line
+	versioned    atomic.Bool // the server has given an object a version
 }
 
 func newBucket(a address.Address, c Config) (*bucket, error) {
@@ -45,7 +48,9 @@ func newBucket(a address.Address, c Config) (*bucket, error) {
 		return nil, err
 	}
 	// The store decides when a call hangs. Each of the parallel reads keeps its connection.
-	b.transport.ResponseHeaderTimeout, b.transport.MaxIdleConnsPerHost = 0, 2*readsAtOnce
+	b.transport.ResponseHeaderTimeout, b.transport.MaxIdleConnsPerHost = 0, mostConnections
+	b.transport.MaxConnsPerHost, b.transport.Proxy = mostConnections, proxyUnlessNear(b.transport.Proxy)
+	b.line = newLine(b.transport, a.Endpoint(), c)
 	if c.CA != "" && !a.Plain {
 		b.transport.TLSClientConfig.RootCAs = x509.NewCertPool()
 		if !b.transport.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(c.CA)) {
@@ -54,7 +59,7 @@ func newBucket(a address.Address, c Config) (*bucket, error) {
 	}
 	// Static credentials never ask the environment, or the metadata address of a cloud.
 	b.s3.Client, err = minio.New(a.Endpoint(), &minio.Options{Secure: !a.Plain, Region: a.Region, MaxRetries: 4,
-		Creds: credentials.NewStaticV4(c.AccessKey, c.SecretKey, ""), Transport: b.transport})
+		Creds: credentials.NewStaticV4(c.AccessKey, c.SecretKey, ""), Transport: b.line})
 	if err != nil {
 		return nil, fmt.Errorf("%w: %v", address.ErrInvalid, err)
 	}
@@ -89,6 +94,9 @@ func (b *bucket) get(ctx context.Context, id blob.ID, off, n int64, w io.Writer)
 	} else {
 		_, err = io.Copy(w, body)
 	}
+	if err != nil && ctx.Err() == nil { // After its first byte a server can only break off.
+		return ErrUnreachable.because(err.Error())
+	}
 	return s3Problem(err)
 }
 
@@ -104,7 +112,7 @@ func (b *bucket) stat(ctx context.Context, id blob.ID) (blob.Metadata, error) {
 func (b *bucket) put(ctx context.Context, id blob.ID, data blob.Bytes) error {
 	// Object lock demands the MD5. It is signed, so the body needs no second hash.
 	sum := md5.New()
-	if _, err := data.WriteTo(sum); err != nil {
+	if _, err := unpaced(data).WriteTo(sum); err != nil {
 		return err
 	}
 	opts := minio.PutObjectOptions{ContentType: "application/x-kopia", DisableContentSha256: true}
@@ -116,11 +124,16 @@ func (b *bucket) put(ctx context.Context, id blob.ID, data blob.Bytes) error {
 	defer in.Close()
 	made, err := b.s3.PutObject(ctx, b.name, b.key(id), in, int64(data.Length()),
 		base64.StdEncoding.EncodeToString(sum.Sum(nil)), "", opts)
-	switch {
+	if made.VersionID != "" && made.VersionID != "null" {
+		b.versioned.Store(true)
+	}
+	switch isFirst := id == format.KopiaBlobCfgBlobID; { // of a new repository
+	case locked && isFirst && err != nil:
+		return orRetention(lockProblem(err))
+	case locked && isFirst:
+		return orRetention(b.tryLock(ctx, id, made.VersionID, opts.RetainUntilDate))
 	case locked && err != nil:
 		return lockProblem(err)
-	case locked && id == format.KopiaBlobCfgBlobID: // the first object of a new repository
-		return b.tryLock(ctx, id, made.VersionID, opts.RetainUntilDate)
 	}
 	return s3Problem(err)
 }
@@ -161,44 +174,19 @@ func (b *bucket) objects(ctx context.Context, opts minio.ListObjectsOptions,
 
 func (b *bucket) prepare(ctx context.Context) error {
 	return b.objects(ctx, minio.ListObjectsOptions{Prefix: b.prefix}, func(id blob.ID, _ minio.ObjectInfo) error {
-		if id != "" && id != format.KopiaBlobCfgBlobID { // the folder itself, or from an interrupted creation
+		// These are the folder itself, and what an interrupted creation leaves.
+		if id != "" && id != format.KopiaBlobCfgBlobID && id != trialObject {
 			return ErrNotEmpty
 		}
 		return nil
 	})
 }
 
-// s3Problem gives an error of the S3 client its Problem, if one fits.
-func s3Problem(err error) error {
-	answer, ok := errors.AsType[minio.ErrorResponse](err)
-	switch {
-	case errors.Is(err, http.ErrSchemeMismatch):
-		return ErrCertificate.because("the server has no TLS")
-	case !ok:
-		return systemProblem(err)
+// orRetention gives the right hint to a refusal of the first locked object. The trial has shown that the key may write.
+func orRetention(err error) error {
+	if f := FailureOf(err); errors.Is(err, ErrDenied) {
+		f.Text = "the attempt to lock an object has failed: " + f.Text
+		return f.hinted(lockHint)
 	}
-	said := answer.Code + ": " + answer.Error()
-	switch answer.Code {
-	case "NoSuchBucket", "InvalidBucketName", "PermanentRedirect", "AuthorizationHeaderMalformed":
-		return ErrNoBucket.because(said)
-	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "ExpiredToken":
-		return ErrKey.because(said)
-	case "RequestTimeTooSkewed":
-		return ErrClock.because(said)
-	case "QuotaExceeded", "StorageQuotaExceeded", "XMinioAdminBucketQuotaExceeded", "XMinioStorageFull":
-		return ErrFull.because(said)
-	}
-	switch status := answer.StatusCode; {
-	case status == http.StatusNotFound:
-		return blob.ErrBlobNotFound
-	case status == http.StatusRequestedRangeNotSatisfiable:
-		return blob.ErrInvalidRange
-	case status == http.StatusInsufficientStorage:
-		return ErrFull.because(said)
-	case status == http.StatusForbidden:
-		return ErrDenied.because(said)
-	case status == http.StatusTooManyRequests, status >= 500 && status != http.StatusNotImplemented:
-		return ErrUnreachable.because(said)
-	}
-	return fmt.Errorf("the server has answered %s", said)
+	return err
 }

@@ -58,35 +58,65 @@ func (s *store) do(ctx context.Context, fn func(context.Context) error) error {
 	return err
 }
 
+// linger waits within a call for a time that we have chosen, so the call does not count as hanging.
+func linger(ctx context.Context, d time.Duration) error {
+	for ; d > 0; d -= time.Second {
+		advance(ctx)
+		select {
+		case <-time.After(min(d, time.Second)):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return nil
+}
+
+// longestPause is the longest time between two tries of a call.
+const longestPause = 10 * time.Second
+
 // call makes a call to the place that sends so many bytes. In an open repository it tries three times to reach the
-// server. fn may go on after call has returned, so it must use nothing that the caller changes afterwards.
+// server, and goes on for as long as Config.Patience says. fn may go on after call has returned, so it must use nothing
+// that the caller changes afterwards.
 func call[T any](ctx context.Context, s *store, sends int, fn func(context.Context) (T, error)) (T, error) {
-	// An upload shows no progress. It gets the timeout once more for each 4 MiB, which is enough for 1 Mbit/s.
-	bound := s.timeout * time.Duration(1+sends>>22)
+	bound := s.timeout
+	if sends >= largeUpload { // The end of an upload waits in buffers, and shows no progress.
+		bound *= 2
+	}
+	var broke time.Time
+	var answers uint64
 	for try := 1; ; try++ {
-		v, err := attempt(ctx, s, bound, fn)
+		v, over, err := attempt(ctx, s, bound, fn)
 		if f, ok := errors.AsType[*Failure](err); ok {
 			err = f // without the words that package sharded has put in front
 		}
-		if try == 3 || !errors.Is(err, ErrUnreachable) || !s.opened.Load() {
+		if err == nil {
+			s.answers.Add(1)
+		}
+		if now := s.answers.Load(); try == 1 || now != answers { // The line has worked meanwhile.
+			broke, answers = time.Now(), now
+		}
+		isBreak := over && (errors.Is(err, ErrUnreachable) || errors.Is(err, ErrHangs) && s.patience > 0)
+		if !isBreak || !s.opened.Load() || try >= 3 && time.Since(broke) >= s.patience {
 			return v, fail(ctx, err)
 		}
-		if err := s.wait(ctx, time.After(time.Duration(try*try)*time.Second)); err != nil {
+		s.uplink.noteBreak()
+		if err := s.wait(ctx, time.After(min(time.Duration(try*try)*time.Second, longestPause))); err != nil {
 			return v, err
 		}
 	}
 }
 
 // attempt runs fn, and gives up on it when it has made no progress for the time bound. A call to a dead NAS cannot be
-// interrupted, so it is left behind.
-func attempt[T any](ctx context.Context, s *store, bound time.Duration, fn func(context.Context) (T, error)) (
-	none T, _ error) {
-	if ctx.Err() != nil {
-		return none, context.Cause(ctx)
+// interrupted, so it is left behind. over tells that fn has returned. Only then may it run again: an upload that was
+// left behind would go on to read a buffer that kopia has filled anew.
+func attempt[T any](outer context.Context, s *store, bound time.Duration, fn func(context.Context) (T, error)) (
+	none T, over bool, _ error) {
+	if outer.Err() != nil {
+		return none, false, context.Cause(outer)
 	}
 	defer s.alive()
 	var moved atomic.Bool
-	ctx, cancel := context.WithCancelCause(context.WithValue(ctx, advanceKey{}, &moved))
+	ctx, cancel := context.WithCancelCause(context.WithValue(outer, advanceKey{}, &moved))
 	defer cancel(nil)
 	type result struct {
 		v   T
@@ -102,15 +132,24 @@ func attempt[T any](ctx context.Context, s *store, bound time.Duration, fn func(
 	for since := time.Now(); ; {
 		select {
 		case r := <-done:
-			return r.v, r.err
-		case <-ctx.Done():
-			return none, context.Cause(ctx)
+			return r.v, true, r.err
+		case <-outer.Done():
+			return none, false, context.Cause(outer)
 		case <-tick.C:
 			s.alive()
 			if moved.Swap(false) {
 				since = time.Now()
-			} else if time.Since(since) >= bound {
-				cancel(ErrHangs.because("it has done nothing for " + bound.String()))
+			}
+			if time.Since(since) < bound {
+				continue
+			}
+			hangs := ErrHangs.because("it has done nothing for " + bound.String())
+			cancel(hangs)
+			select {
+			case <-done:
+				return none, true, hangs
+			case <-time.After(min(s.patience, longestPause)):
+				return none, false, hangs
 			}
 		}
 	}

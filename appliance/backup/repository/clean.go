@@ -28,6 +28,15 @@ const movedAfter = 20 * 24 * time.Hour
 // pieces that no backup names, and frees the space of those that earlier full cleanings have found. If a list or a
 // directory of a backup cannot be read, it finds none, does the rest, and returns ErrDamaged.
 func (r *Repository) Clean(ctx context.Context, full bool) error {
+	err := r.clean(ctx, full, movedAfter)
+	if errors.Is(err, ErrFull) { // Moving pieces needs room, and the steps that free space come after it.
+		err = r.clean(ctx, full, math.MaxInt64)
+	}
+	return err
+}
+
+// clean is Clean, and moves the pieces that have this age.
+func (r *Repository) clean(ctx context.Context, full bool, age time.Duration) error {
 	mode := maintenance.ModeQuick
 	if full {
 		mode = maintenance.ModeFull
@@ -39,7 +48,7 @@ func (r *Repository) Clean(ctx context.Context, full bool) error {
 			func(ctx context.Context, p maintenance.RunParameters) error {
 				ran = true
 				safety := maintenance.SafetyFull
-				safety.RewriteMinAge = movedAfter
+				safety.RewriteMinAge = age
 				if full {
 					if err := r.reindex(ctx, s, false); err != nil {
 						return err

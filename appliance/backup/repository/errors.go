@@ -56,7 +56,7 @@ var sentences = map[Problem]struct {
 	ErrNoBucket: {fault.Invalid, "the server has no such bucket",
 		"check the name and the region, or create the bucket at the provider"},
 	ErrFull: {fault.Conflict, "the place of the repository is full",
-		"give it more space or a higher quota; deleted backups free their space only after about three weeks"},
+		"give it more space or a higher quota; deleted backups free their space only after three to six weeks"},
 	ErrNotThere: {fault.Conflict, "the repository is not there",
 		"check the address, and that the disk is plugged in and mounted"},
 	ErrNotEmpty: {fault.Conflict, "the place is not empty, and has no repository",
@@ -96,22 +96,27 @@ var sentences = map[Problem]struct {
 type Failure struct {
 	Problem Problem        // empty if the error is of no known kind
 	Text    string         // the whole message
+	Hint    string         // what to do, if the hint of the problem does not fit
 	Ranges  []block.Extent // for ErrDamaged: what cannot be read of an image
 	Pieces  []string       // for ErrDamaged: the ids of the pieces and lists, for Mend
+
+	busy bool // the server has asked for fewer requests, which says nothing about an object
 }
 
 // Error implements error.
 func (f *Failure) Error() string { return f.Text }
 
-// Unwrap returns the problem, if there is one.
-func (f *Failure) Unwrap() error {
-	switch f.Problem {
-	case "":
+// Unwrap returns the problem, if there is one. A hint of its own comes first, so that package fault finds it.
+func (f *Failure) Unwrap() []error {
+	switch {
+	case f.Problem == "":
 		return nil
-	case canceled:
-		return context.Canceled
+	case f.Problem == canceled:
+		return []error{context.Canceled}
+	case f.Hint != "":
+		return []error{fault.New(sentences[f.Problem].kind, f.Text, f.Hint), f.Problem}
 	}
-	return f.Problem
+	return []error{f.Problem}
 }
 
 // Err returns f as an error, and nil for a nil f.
@@ -132,7 +137,7 @@ func FailureOf(err error) *Failure {
 	}
 	f := &Failure{Text: err.Error()}
 	if inner, ok := errors.AsType[*Failure](err); ok {
-		f.Ranges, f.Pieces = inner.Ranges, inner.Pieces
+		f.Hint, f.Ranges, f.Pieces = inner.Hint, inner.Ranges, inner.Pieces
 	}
 	if !errors.As(err, &f.Problem) && errors.Is(err, context.Canceled) {
 		f.Problem = canceled
@@ -143,4 +148,16 @@ func FailureOf(err error) *Failure {
 // because returns the problem with a detail after its sentence.
 func (p Problem) because(detail string) *Failure {
 	return &Failure{Problem: p, Text: p.Error() + ": " + detail}
+}
+
+// hinted gives f a hint of its own, unless that is empty, and returns f.
+func (f *Failure) hinted(hint string) *Failure {
+	f.Hint = hint
+	return f
+}
+
+// otherAnswer returns the error for an answer of a place that nobody has foreseen. It counts as a failure of the place,
+// so that backups wait for it and are not given up.
+func otherAnswer(detail string) *Failure {
+	return ErrDenied.because(detail).hinted("look this answer up in the manual of the server or the file system")
 }

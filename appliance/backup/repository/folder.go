@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -30,6 +31,8 @@ type disk interface {
 	remove(ctx context.Context, name string) error
 	stat(ctx context.Context, name string) (fs.FileInfo, error)
 	readDir(ctx context.Context, name string) ([]fs.FileInfo, error)
+	// problem gives an error with which a call ends its Problem. root is the top directory of the repository.
+	problem(root string, err error) error
 	close()
 }
 
@@ -42,6 +45,7 @@ type folder struct {
 	root     string
 	paths    sharded.Storage
 	prepared atomic.Bool // a repository is being created
+	flat     atomic.Bool // the directory is a copy of a bucket (copies.go)
 }
 
 func newFolder(d disk, root string) *folder {
@@ -51,37 +55,68 @@ func newFolder(d disk, root string) *folder {
 	return f
 }
 
-func (f *folder) get(ctx context.Context, id blob.ID, off, n int64, w io.Writer) error {
+// pathOf returns the name of the file that has an object.
+func (f *folder) pathOf(ctx context.Context, id blob.ID) (string, error) {
+	if f.flat.Load() {
+		return path.Join(f.root, string(id)), nil
+	}
 	_, name, err := f.paths.GetShardedPathAndFilePath(ctx, id)
+	return name, err
+}
+
+func (f *folder) get(ctx context.Context, id blob.ID, off, n int64, w io.Writer) error {
+	name, err := f.pathOf(ctx, id)
 	if err == nil {
 		err = f.disk.read(ctx, name, off, n, w)
 	}
-	if errors.Is(err, syscall.EIO) {
+	switch {
+	case errors.Is(err, syscall.EIO), errors.Is(err, syscall.EBADMSG), errors.Is(err, syscall.EUCLEAN):
 		return blob.ErrInvalidRange
+	case errors.Is(err, fs.ErrNotExist) && id == format.KopiaRepositoryBlobID && !f.flat.Load() && f.isFlatCopy(ctx):
+		f.flat.Store(true)
+		return f.get(ctx, id, off, n, w)
 	}
-	return fileError(err)
+	return f.fileError(err)
 }
 
-func (f *folder) stat(ctx context.Context, id blob.ID) (blob.Metadata, error) {
-	return f.paths.GetMetadata(ctx, id)
+func (f *folder) stat(ctx context.Context, id blob.ID) (m blob.Metadata, _ error) {
+	name, err := f.pathOf(ctx, id)
+	if err == nil {
+		m, err = f.GetMetadataFromPath(ctx, "", name)
+	}
+	m.BlobID = id
+	return m, err
 }
 
 func (f *folder) put(ctx context.Context, id blob.ID, data blob.Bytes) error {
+	if f.flat.Load() {
+		return errFlatCopy
+	}
 	return f.paths.PutBlob(ctx, id, data, blob.PutOptions{})
 }
 
-func (f *folder) remove(ctx context.Context, id blob.ID) error { return f.paths.DeleteBlob(ctx, id) }
-func (f *folder) close()                                       { f.disk.close() }
+func (f *folder) remove(ctx context.Context, id blob.ID) error {
+	if f.flat.Load() {
+		return errFlatCopy
+	}
+	return f.paths.DeleteBlob(ctx, id)
+}
+
+func (f *folder) close() { f.disk.close() }
 
 func (f *folder) list(ctx context.Context, prefix blob.ID, fn func(blob.Metadata) error) error {
+	if f.flat.Load() {
+		return f.listFlat(ctx, prefix, fn)
+	}
 	return f.paths.ListBlobs(ctx, prefix, fn)
 }
 
 // leftovers are the names that an empty directory may have: those of file systems and NAS, and ours from a creation
 // that was interrupted.
 var leftovers = []string{"lost+found", "@eaDir", "#recycle", "@Recycle", "#snapshot", ".snapshot", ".zfs", ".DS_Store",
+	"@Recently-Snapshot", ".@__thumb", ".streams", ".Trashes", ".Spotlight-V100", ".fseventsd", "Thumbs.db",
 	"System Volume Information", "$RECYCLE.BIN", sharded.ParametersFile,
-	format.KopiaBlobCfgBlobID + sharded.CompleteBlobSuffix}
+	format.KopiaBlobCfgBlobID + sharded.CompleteBlobSuffix, string(trialObject) + sharded.CompleteBlobSuffix}
 
 // prepare makes the directory, but none above it: a missing one is most likely on a disk that is not mounted.
 func (f *folder) prepare(ctx context.Context) error {
@@ -90,7 +125,8 @@ func (f *folder) prepare(ctx context.Context) error {
 		err = f.disk.mkdir(ctx, f.root)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return &Failure{Problem: ErrNotThere, Text: "the directory " + path.Dir(f.root) + " does not exist"}
+		return &Failure{Problem: ErrNotThere, Text: "the directory " + path.Dir(f.root) + " does not exist",
+			Hint: f.hintAbove(ctx)}
 	}
 	for _, e := range found {
 		if !slices.Contains(leftovers, e.Name()) && !strings.HasPrefix(e.Name(), partPrefix) {
@@ -100,7 +136,30 @@ func (f *folder) prepare(ctx context.Context) error {
 	// The paths are made anew, so that they write their parameters now.
 	f.prepared.Store(err == nil)
 	f.paths = sharded.New(f, f.root, f.paths.Options, false)
-	return systemProblem(err)
+	return f.disk.problem(f.root, err)
+}
+
+// hintAbove says what a server has above a directory that is missing. A NAS may show SFTP a tree of its own.
+func (f *folder) hintAbove(ctx context.Context) string {
+	const most = 8
+	_, isRemote := f.disk.(*sftpDisk)
+	for dir := f.root; isRemote && dir != path.Dir(dir); {
+		dir = path.Dir(dir)
+		found, err := f.disk.readDir(ctx, dir)
+		if err != nil {
+			continue
+		}
+		var names []string
+		for _, e := range found {
+			if e.IsDir() && !strings.HasPrefix(e.Name(), ".") {
+				names = append(names, e.Name())
+			}
+		}
+		slices.Sort(names)
+		return fmt.Sprintf("check the path, and that the server's disk is mounted: by SFTP, %q has the directories "+
+			"%.64q", dir, names[:min(len(names), most)])
+	}
+	return ""
 }
 
 func (f *folder) tidy(ctx context.Context, before time.Time) error {
@@ -110,27 +169,27 @@ func (f *folder) tidy(ctx context.Context, before time.Time) error {
 			err = f.disk.remove(ctx, path.Join(f.root, e.Name()))
 		}
 	}
-	return systemProblem(err)
+	return f.disk.problem(f.root, err)
 }
 
-func fileError(err error) error {
+func (f *folder) fileError(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return blob.ErrBlobNotFound
 	}
-	return systemProblem(err)
+	return f.disk.problem(f.root, err)
 }
 
 // GetBlobFromPath implements sharded.Impl.
 func (f *folder) GetBlobFromPath(ctx context.Context, _, name string, off, n int64, out blob.OutputBuffer) error {
 	out.Reset()
-	return fileError(f.disk.read(ctx, name, off, n, out))
+	return f.fileError(f.disk.read(ctx, name, off, n, out))
 }
 
 // GetMetadataFromPath implements sharded.Impl.
 func (f *folder) GetMetadataFromPath(ctx context.Context, _, name string) (blob.Metadata, error) {
 	info, err := f.disk.stat(ctx, name)
 	if err != nil {
-		return blob.Metadata{}, fileError(err)
+		return blob.Metadata{}, f.fileError(err)
 	}
 	return blob.Metadata{Length: info.Size(), Timestamp: info.ModTime()}, nil
 }
@@ -146,8 +205,11 @@ func (f *folder) PutBlobInPath(ctx context.Context, dir, name string, data blob.
 		err = f.disk.rename(ctx, part, name)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		f.mkdirs(ctx, dir)
-		err = f.disk.rename(ctx, part, name)
+		// If the file is gone, the disk was pulled during the write, and its mount point must stay empty.
+		if _, err = f.disk.stat(ctx, part); err == nil {
+			f.mkdirs(ctx, dir)
+			err = f.disk.rename(ctx, part, name)
+		}
 	}
 	if err != nil {
 		_ = f.disk.remove(ctx, part) // if this fails, too, tidy removes it
@@ -155,7 +217,7 @@ func (f *folder) PutBlobInPath(ctx context.Context, dir, name string, data blob.
 	if errors.Is(err, fs.ErrNotExist) {
 		return ErrNotThere.because(err.Error())
 	}
-	return systemProblem(err)
+	return f.disk.problem(f.root, err)
 }
 
 // mkdirs makes the directories between the top one and dir. SFTP does not say why it could not make one, and that it
@@ -170,7 +232,7 @@ func (f *folder) mkdirs(ctx context.Context, dir string) {
 // DeleteBlobInPath implements sharded.Impl.
 func (f *folder) DeleteBlobInPath(ctx context.Context, _, name string) error {
 	if err := f.disk.remove(ctx, name); !errors.Is(err, fs.ErrNotExist) {
-		return systemProblem(err)
+		return f.disk.problem(f.root, err)
 	}
 	return nil
 }
@@ -183,5 +245,5 @@ func (f *folder) ReadDir(ctx context.Context, name string) ([]os.FileInfo, error
 	}
 	return slices.DeleteFunc(found, func(e fs.FileInfo) bool {
 		return e.IsDir() && slices.Contains(leftovers, e.Name())
-	}), systemProblem(err)
+	}), f.disk.problem(f.root, err)
 }

@@ -6,15 +6,40 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"os/user"
 	"path/filepath"
+	"strconv"
 	"syscall"
 
 	"github.com/kopia/kopia/repo/blob"
 	"golang.org/x/sys/unix"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
+	"github.com/pmsapp/pmsapp/internal/say"
 )
 
 // localDisk is the file system of this machine.
-type localDisk struct{}
+type localDisk struct {
+	own string // a directory of this machine's own, whose file system is never filled; may be empty
+}
+
+// mostSpared is how many bytes backups leave free at most on the file system of the node's state.
+const mostSpared = 1 << 30
+
+// spare returns ErrFull if n more bytes in dir would leave the node less than a tenth of its own file system.
+func (d localDisk) spare(dir string, n int) error {
+	var ours, theirs unix.Stat_t
+	var space unix.Statfs_t
+	if n < largeUpload || unix.Stat(d.own, &ours) != nil || unix.Stat(dir, &theirs) != nil || ours.Dev != theirs.Dev ||
+		unix.Statfs(dir, &space) != nil {
+		return nil
+	}
+	if unit := uint64(space.Frsize); space.Bavail*unit >= uint64(n)+min(space.Blocks*unit/10, mostSpared) {
+		return nil
+	}
+	return ErrFull.because("it shares its file system with the state of the node, which needs the rest").
+		hinted("give it more space, or move the repository to another disk")
+}
 
 func (localDisk) read(_ context.Context, name string, off, n int64, w io.Writer) error {
 	f, err := os.Open(name)
@@ -30,7 +55,10 @@ func (localDisk) read(_ context.Context, name string, off, n int64, w io.Writer)
 	return err
 }
 
-func (localDisk) write(_ context.Context, name string, data blob.Bytes) error {
+func (d localDisk) write(_ context.Context, name string, data blob.Bytes) error {
+	if err := d.spare(filepath.Dir(name), data.Length()); err != nil {
+		return err
+	}
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
@@ -82,4 +110,28 @@ func (localDisk) readDir(_ context.Context, name string) ([]fs.FileInfo, error) 
 	}
 	defer dir.Close()
 	return dir.Readdir(0)
+}
+
+func (localDisk) problem(root string, err error) error {
+	switch {
+	case errors.Is(err, syscall.EROFS):
+		return ErrDenied.because(err.Error()).hinted("mount the disk for writing; if it was, check it for errors")
+	case errors.Is(err, fs.ErrPermission):
+		return ErrDenied.because(err.Error()).hinted(ownerHint(root, address.MountOf(root).Type))
+	}
+	return placeProblem(err)
+}
+
+// ownerHint says how this process gets the files of a repository. Its user has another number on each machine.
+func ownerHint(root, fileSystem string) string {
+	name := strconv.Itoa(os.Getuid())
+	if u, err := user.LookupId(name); err == nil {
+		name = u.Username
+	}
+	switch fileSystem {
+	case "exfat", "vfat", "ntfs", "ntfs3", "fuseblk", "cifs", "smb3":
+		return "the user " + name + " needs the files, and " + fileSystem + " has no owners: mount it with -o uid=" +
+			name
+	}
+	return "the user " + name + " needs the files: run chown -R " + name + " " + say.Word(root)
 }

@@ -55,7 +55,13 @@ func Create(ctx context.Context, c Config, h Hooks) (*Repository, error) {
 	if err != nil {
 		return nil, err
 	}
-	return openIn(ctx, newStore(p, c, h), c, true)
+	s := newStore(p, c, h)
+	s.reserves = true
+	r, err := openIn(ctx, s, c, true)
+	if _, isFolder := p.(*folder); isFolder && err == nil {
+		_ = s.keepReserve(ctx, p.put) // Otherwise the first backup stores it, or reports why it cannot.
+	}
+	return r, err
 }
 
 // Open opens a repository. An empty place is ErrNotThere.
@@ -65,12 +71,21 @@ func Open(ctx context.Context, c Config, h Hooks) (*Repository, error) {
 		return nil, err
 	}
 	c.ReadOnly = c.ReadOnly || c.ID == ""
-	return openIn(ctx, newStore(p, c, h), c, false)
+	s := newStore(p, c, h)
+	s.reserves = true
+	r, err := openIn(ctx, s, c, false)
+	if err == nil && c.Try {
+		if err = s.tryAgain(ctx); err != nil {
+			_ = r.Close()
+			return nil, err
+		}
+	}
+	return r, err
 }
 
 func newStore(p place, c Config, h Hooks) *store {
-	return &store{place: p, hooks: h, readOnly: c.ReadOnly || !c.AsOf.IsZero(), limit: c.Limit, now: time.Now,
-		timeout: cmp.Or(max(c.Timeout, 0), 2*time.Minute), uploads: make(chan struct{}, uploadsAtOnce)}
+	return &store{place: p, hooks: h, readOnly: c.ReadOnly || !c.AsOf.IsZero(), patience: c.Patience, now: time.Now,
+		timeout: cmp.Or(max(c.Timeout, 0), 2*time.Minute), uplink: newUplink(c.Limit)}
 }
 
 func openIn(ctx context.Context, s *store, c Config, create bool) (*Repository, error) {
@@ -120,6 +135,9 @@ func (s *store) create(ctx context.Context, passphrase string) error {
 	if err := s.do(ctx, s.place.prepare); err != nil {
 		return err
 	}
+	if err := s.try(ctx); err != nil {
+		return err
+	}
 	if _, err := s.GetMetadata(ctx, format.KopiaBlobCfgBlobID); err == nil { // from an interrupted creation
 		if err := s.DeleteBlob(ctx, format.KopiaBlobCfgBlobID); err != nil {
 			return err
@@ -164,7 +182,7 @@ func (r *Repository) connect(ctx context.Context) error {
 	k, err := repo.Open(context.WithValue(ctx, storeKey{}, r.store), config, r.passphrase, &repo.Options{
 		TimeNowFunc: r.kopiaTime, DisableRepositoryLog: true, DoNotWaitForUpgrade: true, OnFatalError: func(error) {}})
 	if errors.Is(err, repo.ErrInvalidPassword) {
-		return ErrPassphrase
+		return wrongPassphrase(r.passphrase)
 	}
 	if err != nil {
 		return r.damaged(ctx, err)

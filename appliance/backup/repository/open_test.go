@@ -22,7 +22,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 func filesIn(t *testing.T, dir string) (names []string) {
@@ -130,19 +129,6 @@ func TestEmptyKeys(t *testing.T) {
 		_, err := newPlace(c)
 		wantError(t, err, ErrKey)
 	}
-}
-
-func TestLimit(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
-		s := newStore(&memoryPlace{objects: map[blob.ID]memoryObject{}}, Config{Limit: 1000}, Hooks{})
-		start := time.Now()
-		for range 6 {
-			noError(t, s.PutBlob(t.Context(), "p1", make(ownBytes, 100_000), blob.PutOptions{}))
-		}
-		if took := time.Since(start); took != 500*time.Second {
-			t.Errorf("the sixth upload began after %v", took)
-		}
-	})
 }
 
 // TestProblemsPassThePipe checks that each problem keeps its identity, its hint and its ranges in gob.

@@ -17,7 +17,7 @@ import (
 
 // place holds the objects of a repository, under the names that kopia's own back ends use. Its errors are
 // blob.ErrBlobNotFound for an object that is not there, blob.ErrInvalidRange for one that is too short or that the
-// disk cannot read, and a Problem wherever one fits. It is safe for concurrent use. A call may ignore its context.
+// disk cannot read, and a Problem otherwise. It is safe for concurrent use. A call may ignore its context.
 type place interface {
 	// get writes n bytes at off to w, or the whole object if n is negative. It may write fewer if the object ends.
 	get(ctx context.Context, id blob.ID, off, n int64, w io.Writer) error
@@ -52,7 +52,7 @@ func newPlace(c Config) (place, error) {
 		}
 		return newFolder(server, a.Path), nil
 	}
-	return newFolder(localDisk{}, a.Path), nil
+	return newFolder(localDisk{c.Cache}, a.Path), nil
 }
 
 // systemProblem gives an error of the network or of a disk its Problem, if one fits.
@@ -88,4 +88,18 @@ func systemProblem(err error) error {
 		return ErrUnreachable.because(err.Error())
 	}
 	return err
+}
+
+// placeProblem is systemProblem for the error with which a call to a place ends. That always has a Problem.
+func placeProblem(err error) error {
+	if err = systemProblem(err); isUnknown(err) {
+		return otherAnswer(err.Error())
+	}
+	return err
+}
+
+// isUnknown tells whether err is an error of none of the kinds that a place may return.
+func isUnknown(err error) bool {
+	_, known := errors.AsType[Problem](err)
+	return err != nil && !known && !isAboutObject(err) && !errors.Is(err, context.Canceled)
 }

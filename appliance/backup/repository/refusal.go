@@ -36,6 +36,9 @@ func (s *store) fetch(ctx context.Context, id blob.ID, off, n int64) ([]byte, er
 // mayBeRefusal tells whether an error of a download may be about the object. Errors with a known cause, such as a
 // missing right, are not.
 func mayBeRefusal(err error) bool {
+	if f, ok := errors.AsType[*Failure](err); ok && f.busy {
+		return false
+	}
 	problem, isKnown := errors.AsType[Problem](err)
 	return err != nil && !isAboutObject(err) && (!isKnown || problem == ErrUnreachable)
 }

@@ -31,7 +31,7 @@ func (r *Repository) salvage(ctx context.Context, anyway bool) error {
 	was := r.store
 	view := &patched{place: was.place, now: was.now, hidden: map[blob.ID]bool{}, added: map[blob.ID]addedObject{}}
 	view.hide(append(slices.Clone(all), format.KopiaBlobCfgBlobID), true) // that one has only settings for writers
-	r.store = newStore(view, Config{Timeout: was.timeout}, Hooks{Alive: was.hooks.Alive})
+	r.store = newStore(view, Config{Timeout: was.timeout, Patience: was.patience}, Hooks{Alive: was.hooks.Alive})
 	r.store.id, r.store.cache, r.store.now = was.id, was.cache, was.now
 	defer func() { r.store.readOnly = true }()
 	_ = r.closeKopia() // it has written nothing

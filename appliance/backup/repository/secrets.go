@@ -1,13 +1,17 @@
 package repository
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/pem"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"golang.org/x/crypto/ssh"
 )
@@ -28,19 +32,82 @@ func NewPassphrase(seed []byte) string {
 	return strings.Join(groups, "-")
 }
 
-// generated matches the passphrases of NewPassphrase, however people write their hyphens and letters.
-var generated = regexp.MustCompile(`^[A-Za-z2-9]{5}([- ]*[A-Za-z2-9]{5}){5}$`)
+// passphraseLetters is how many letters and digits a passphrase of NewPassphrase has.
+const passphraseLetters = 30
 
-// TypedPassphrase returns the passphrase that somebody means who has typed it from paper.
-func TypedPassphrase(text string) string {
-	if text = strings.TrimSpace(text); !generated.MatchString(text) {
-		return text
+var (
+	// generated matches the passphrases of NewPassphrase after bare.
+	generated = regexp.MustCompile(`^[A-Z2-9]{30}$`)
+	// onSheet finds the passphrase on a recovery sheet, or in the JSON that has one.
+	onSheet = regexp.MustCompile(`(?i)passphrase"?:[\s\pZ"]*([A-Z2-9]{5}(?:[\s\pZ]*\p{Pd}[\s\pZ]*[A-Z2-9]{5}){5})`)
+)
+
+// bare returns a text in capitals, without the dashes, blanks and quotes that people and word processors add.
+func bare(text string) string {
+	return strings.ToUpper(strings.Map(func(r rune) rune {
+		if unicode.In(r, unicode.Pd, unicode.White_Space, unicode.Cf, unicode.Quotation_Mark) || r == '\u2212' {
+			return -1
+		}
+		return r
+	}, text))
+}
+
+// PassphraseOnSheet returns the passphrase in a text that is a recovery sheet, or a part of one.
+func PassphraseOnSheet(text string) (_ string, found bool) {
+	m := onSheet.FindStringSubmatch(text)
+	if m == nil {
+		return "", false
 	}
+	return grouped(bare(m[1])), true
+}
+
+// TypedPassphrase returns the passphrase that somebody means who has typed it from paper, or has pasted the sheet.
+func TypedPassphrase(text string) string {
+	if passphrase, found := PassphraseOnSheet(text); found {
+		return passphrase
+	}
+	if letters := bare(text); generated.MatchString(letters) {
+		return grouped(letters)
+	}
+	return strings.TrimSpace(text)
+}
+
+func grouped(letters string) string {
 	var groups []string
-	for group := range slices.Chunk([]byte(strings.NewReplacer("-", "", " ", "").Replace(strings.ToUpper(text))), 5) {
+	for group := range slices.Chunk([]byte(letters), 5) {
 		groups = append(groups, string(group))
 	}
 	return strings.Join(groups, "-")
+}
+
+// Misspelt says why a text that resembles a passphrase of a sheet cannot be one. Otherwise it returns "".
+func Misspelt(text string) string {
+	letters := bare(text)
+	switch n := utf8.RuneCountInString(letters); {
+	case n < passphraseLetters-5 || n > passphraseLetters+5:
+		return ""
+	case n != passphraseLetters:
+		return fmt.Sprintf("it has %d letters and digits, but the one on the recovery sheet has %d", n,
+			passphraseLetters)
+	case strings.ContainsAny(letters, "IO01"):
+		return "it has an I, O, 0 or 1, but the one on the recovery sheet has none of these"
+	}
+	return ""
+}
+
+// wrongPassphrase returns the error for a passphrase that does not open a repository.
+func wrongPassphrase(text string) error {
+	if why := Misspelt(text); why != "" {
+		return ErrPassphrase.because(why)
+	}
+	return ErrPassphrase
+}
+
+var fingerprint = regexp.MustCompile(`SHA256:[A-Za-z0-9+/]{43}`)
+
+// TypedFingerprint returns the fingerprint in a text, which may be the whole line that ssh-keygen -l prints.
+func TypedFingerprint(text string) string {
+	return cmp.Or(fingerprint.FindString(text), strings.TrimSpace(text))
 }
 
 // NewSSHKey makes a private key in PEM from a secret seed of 32 bytes. Equal seeds give equal texts.

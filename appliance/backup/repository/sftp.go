@@ -1,18 +1,14 @@
 package repository
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"net"
 	"path"
-	"strconv"
 	"sync"
 	"syscall"
-	"time"
 
 	"github.com/kopia/kopia/repo/blob"
 	"github.com/pkg/sftp"
@@ -20,89 +16,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
 )
-
-// loginTimeout is how long it may take to connect and to log in.
-const loginTimeout = 30 * time.Second
-
-// HostKey asks an SFTP server for the fingerprint of its key ("SHA256:..."). It does not log in.
-func HostKey(ctx context.Context, addr string) (string, error) {
-	a, err := address.Parse(addr)
-	if err != nil {
-		return "", err
-	}
-	if a.Kind != address.SFTP {
-		return "", fmt.Errorf("only a server for SFTP has a fingerprint: %w", address.ErrInvalid)
-	}
-	_, seen, err := login(ctx, a, nil, "")
-	if seen != "" {
-		return seen, nil
-	}
-	return "", err
-}
-
-// connection is a session with a server.
-type connection struct {
-	*sftp.Client
-	socket net.Conn
-}
-
-// login logs in if the server's key has the given fingerprint. It also returns the fingerprint that it has seen.
-func login(ctx context.Context, a address.Address, key ssh.Signer, want string) (*connection, string, error) {
-	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
-	defer cancel()
-	to := net.JoinHostPort(a.Host, strconv.Itoa(cmp.Or(a.Port, 22)))
-	socket, err := new(net.Dialer).DialContext(ctx, "tcp", to)
-	if err != nil {
-		return nil, "", ErrUnreachable.because(err.Error())
-	}
-	stop := context.AfterFunc(ctx, func() { socket.Close() })
-	seen := make(chan string, 1) // the first key; the callback runs again whenever the keys are renewed
-	conn, channels, requests, err := ssh.NewClientConn(socket, to, &ssh.ClientConfig{
-		User: a.User, Auth: []ssh.AuthMethod{ssh.PublicKeys(key)},
-		// The order is fixed, so that no later release of the library asks for another of the server's keys.
-		HostKeyAlgorithms: []string{ssh.KeyAlgoED25519, ssh.KeyAlgoECDSA256, ssh.KeyAlgoECDSA384, ssh.KeyAlgoECDSA521,
-			ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256},
-		HostKeyCallback: func(_ string, _ net.Addr, k ssh.PublicKey) error {
-			has := ssh.FingerprintSHA256(k)
-			select {
-			case seen <- has:
-			default:
-			}
-			if has != want {
-				return ErrHostKey.because("it has " + has)
-			}
-			return nil
-		}})
-	var has string
-	select {
-	case has = <-seen:
-	default:
-	}
-	c := &connection{socket: socket}
-	switch {
-	case err == nil:
-		c.Client, err = sftp.NewClient(ssh.NewClient(conn, channels, requests), sftp.UseConcurrentWrites(true))
-		if err != nil {
-			err = ErrDenied.because("the server does not offer SFTP to this user: " + err.Error())
-		}
-	case has == "":
-		err = ErrUnreachable.because(err.Error())
-	case has != want:
-		err = ErrHostKey.because("it has " + has)
-	default:
-		if err = systemProblem(err); !errors.Is(err, ErrUnreachable) {
-			err = ErrKey.because("the user " + a.User + " cannot log in with it")
-		}
-	}
-	if !stop() {
-		err = ErrHangs.because("the login did not end")
-	}
-	if err != nil {
-		socket.Close()
-		return nil, has, err
-	}
-	return c, has, nil
-}
 
 // sftpDisk is a file system behind SFTP. It logs in when it is first used, and again after a connection is lost.
 type sftpDisk struct {
@@ -127,7 +40,7 @@ func (d *sftpDisk) connect(ctx context.Context) (_ *connection, err error) {
 		return nil, fs.ErrClosed
 	}
 	if d.conn == nil {
-		d.conn, _, err = login(ctx, d.address, d.key, d.fingerprint)
+		d.conn, err = login(ctx, d.address, d.key, d.fingerprint)
 	}
 	return d.conn, err
 }
@@ -169,7 +82,7 @@ func (d *sftpDisk) use(ctx context.Context, fn func(*connection) error) error {
 }
 
 func (d *sftpDisk) read(ctx context.Context, name string, off, n int64, w io.Writer) error {
-	return d.use(ctx, func(c *connection) error {
+	err := d.use(ctx, func(c *connection) error {
 		f, err := c.Open(name)
 		if err != nil {
 			return err
@@ -186,7 +99,19 @@ func (d *sftpDisk) read(ctx context.Context, name string, off, n int64, w io.Wri
 		}
 		return err
 	})
+	if isFailure(err) {
+		return ErrUnreachable.because("it could not read " + name)
+	}
+	return err
 }
+
+// isFailure tells whether a server has answered "failure", which stands for most errors of its file system.
+func isFailure(err error) bool {
+	status, ok := errors.AsType[*sftp.StatusError](err)
+	return ok && status.FxCode() == sftp.ErrSSHFxFailure
+}
+
+func (*sftpDisk) problem(_ string, err error) error { return placeProblem(err) }
 
 func (d *sftpDisk) write(ctx context.Context, name string, data blob.Bytes) error {
 	return d.use(ctx, func(c *connection) error {
@@ -206,7 +131,7 @@ func (d *sftpDisk) write(ctx context.Context, name string, data blob.Bytes) erro
 
 // orFull finds out whether a file of n bytes could not be written for lack of space. SFTP only says "failure".
 func (c *connection) orFull(err error, name string, n int) error {
-	if status, ok := errors.AsType[*sftp.StatusError](err); !ok || status.FxCode() != sftp.ErrSSHFxFailure {
+	if !isFailure(err) {
 		return err
 	}
 	if space, err := c.StatVFS(path.Dir(name)); err == nil && space.Bavail*space.Frsize <= uint64(n) {

@@ -23,7 +23,7 @@ type ShareJob struct {
 func (r *Repository) WriteShare(ctx context.Context, j ShareJob, src Source, than Bytes, progress func(Progress)) (
 	Backup, error) {
 	b := j.Backup
-	err := r.write(ctx, func(ctx context.Context, s *session) error {
+	err := r.writeBackup(ctx, func(ctx context.Context, s *session) error {
 		w := &shareWriter{r: r, s: s, progress: progress, linked: map[uint64]*entry{}}
 		top, err := w.begin(ctx, j, src, than)
 		if err != nil {

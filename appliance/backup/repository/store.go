@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"context"
 	"encoding/hex"
+	"errors"
 	"io"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,7 +17,6 @@ import (
 const (
 	storeType      = "pmsapp"            // under this name kopia knows the store
 	scheduleObject = "kopia.maintenance" // kopia writes it first in each cleaning
-	uploadsAtOnce  = 4
 	// How far the clocks may be apart for a write, and for a cleaning. The second is kopia's own limit.
 	writeSkew, cleanSkew = 24 * time.Hour, 5 * time.Minute
 )
@@ -30,19 +29,21 @@ type store struct {
 	hooks    Hooks
 	readOnly bool
 	timeout  time.Duration
-	limit    int64
+	patience time.Duration
 	now      func() time.Time
-	uploads  chan struct{} // has an element for each upload under way
+	uplink   *uplink
 
-	id     string // the repository's unique id; empty only while it is created
-	cache  *cache // nil until the id is known
-	opened atomic.Bool
+	id      string // the repository's unique id; empty only while it is created
+	cache   *cache // nil until the id is known
+	opened  atomic.Bool
+	answers atomic.Uint64 // counts the calls that have succeeded
 	// sessions counts the write sessions. Outside of them kopia is told that the store is read-only, since it would
 	// otherwise compact manifests while it lists them.
 	sessions atomic.Int32
 
-	mu       sync.Mutex // guards nextSend
-	nextSend time.Time  // when the limit allows the next upload
+	reserves   bool        // the store keeps a reserve in the place
+	hasReserve atomic.Bool // it has seen the reserve, and has not given it up since
+	backsUp    atomic.Bool // the present session writes a backup
 }
 
 func (s *store) alive() {
@@ -62,7 +63,7 @@ func isIndex(id blob.ID) bool { return id != "" && strings.IndexByte("xnml", id[
 func (s *store) uniqueID(ctx context.Context) (string, error) {
 	b, err := s.download(ctx, format.KopiaRepositoryBlobID, 0, -1)
 	if isAboutObject(err) {
-		return "", ErrNotThere
+		return "", s.notThere(ctx)
 	}
 	if err != nil {
 		return "", err
@@ -129,9 +130,11 @@ func (s *store) download(ctx context.Context, id blob.ID, off, n int64) ([]byte,
 func (s *store) GetBlob(ctx context.Context, id blob.ID, off, n int64, out blob.OutputBuffer) (err error) {
 	out.Reset()
 	var b []byte
-	if s.cache != nil && isCached(id) {
+	cached := s.cache != nil && isCached(id)
+	if cached {
 		b, err = s.cache.get(id, off, n, func() ([]byte, error) { return s.download(ctx, id, 0, -1) })
-	} else {
+	}
+	if !cached || n >= 0 && errors.Is(err, blob.ErrInvalidRange) { // Perhaps only another part of it is unreadable.
 		b, err = s.download(ctx, id, off, n)
 	}
 	if isAboutObject(err) {
@@ -183,13 +186,10 @@ func (s *store) DeleteBlob(ctx context.Context, id blob.ID) error {
 // PutBlob implements blob.Storage. The place locks objects by itself, whatever opts say.
 func (s *store) PutBlob(ctx context.Context, id blob.ID, data blob.Bytes, opts blob.PutOptions) error {
 	select {
-	case s.uploads <- struct{}{}:
-		defer func() { <-s.uploads }()
+	case s.uplink.all <- struct{}{}:
+		defer func() { <-s.uplink.all }()
 	case <-ctx.Done():
 		return context.Cause(ctx)
-	}
-	if err := s.pace(ctx, data.Length()); err != nil {
-		return err
 	}
 	if err := s.mayChange(ctx, isIndex(id)); err != nil {
 		return err
@@ -202,7 +202,7 @@ func (s *store) PutBlob(ctx context.Context, id blob.ID, data blob.Bytes, opts b
 		data = ownBytes(own.Bytes())
 	}
 	_, err := call(ctx, s, data.Length(), func(ctx context.Context) (struct{}, error) {
-		return struct{}{}, s.place.put(ctx, id, data)
+		return struct{}{}, s.sendOrMakeRoom(ctx, id, data)
 	})
 	if isAboutObject(err) {
 		err = fail(ctx, ErrNotThere.because("it takes no new objects"))
@@ -229,18 +229,6 @@ func (s *store) compareClocks(ctx context.Context, id blob.ID, written *time.Tim
 			m.Timestamp.UTC().Format(time.DateTime)+" there (UTC)"))
 	}
 	return nil
-}
-
-// pace waits until the limit allows an upload of n bytes. The object itself is sent as fast as the line allows.
-func (s *store) pace(ctx context.Context, n int) error {
-	if s.limit <= 0 {
-		return nil
-	}
-	s.mu.Lock()
-	delay := max(time.Until(s.nextSend), 0)
-	s.nextSend = time.Now().Add(delay + time.Duration(float64(n)/float64(s.limit)*float64(time.Second)))
-	s.mu.Unlock()
-	return s.wait(ctx, time.After(delay))
 }
 
 // ownBytes implements blob.Bytes.

@@ -20,7 +20,7 @@ import (
 func (r *Repository) WriteImage(ctx context.Context, j ImageJob, src Source, progress func(Progress)) (Backup, error) {
 	b := j.Backup
 	b.Kind, b.Base, b.Read, b.Sent, b.Unreadable = KindImage, "", 0, 0, nil
-	err := r.write(ctx, func(ctx context.Context, s *session) error {
+	err := r.writeBackup(ctx, func(ctx context.Context, s *session) error {
 		in := imageInput{size: b.Size, src: src}
 		if err := r.beginImage(ctx, j, src, &in, &b); err != nil {
 			return err

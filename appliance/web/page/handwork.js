@@ -70,7 +70,7 @@ export const handwork = {
     'denied': ['Check what the server allows this user or key. New keys go into the settings of the repository.'],
     'passphrase': [`Remove ${name}, and add it again with its present passphrase.`],
     'clock': [['Let the nodes and the server set their clocks by NTP:', 'timedatectl set-ntp true']],
-    'full': ['Give the place more space. Deleted backups free theirs only after about three weeks.'],
+    'full': ['Give the place more space. Deleted backups free theirs only after three to six weeks.'],
   })[String(args.cause)] ?? [readLog('the node that runs its jobs')],
   'repository-lock': () => ['Allow the access key to read and set the retention of objects (s3:GetObjectRetention and s3:PutObjectRetention).'],
   'backup-damaged': ({ name }) => [`Scrub ${name} on its page, which shows what no replica can read.`,

@@ -15,7 +15,7 @@ func (c *Child) GiveWay() error { return tell(c, callGiveWay, none{}) }
 // HostKey returns the fingerprint of an SFTP server. It needs no open repository.
 func (c *Child) HostKey(address string) (string, error) { return ask(c, callHostKey, address) }
 
-// MountOf tells which NFS server has a directory. It needs no open repository.
+// MountOf tells what a directory lies on. "" stands for the child's cache. It needs no open repository.
 func (c *Child) MountOf(dir string) (address.Mount, error) { return ask(c, callMountOf, dir) }
 
 // Create makes a repository in an empty place, opens it, and returns its id. The child chooses the caches.
@@ -23,6 +23,9 @@ func (c *Child) Create(cfg repository.Config) (string, error) { return ask(c, ca
 
 // Open opens a repository, and returns its id. The child chooses the caches.
 func (c *Child) Open(cfg repository.Config) (string, error) { return ask(c, callOpen, cfg) }
+
+// KeepsVersions tells whether the place of a repository that was just created keeps what is deleted there.
+func (c *Child) KeepsVersions() (bool, error) { return ask(c, callVersions, none{}) }
 
 // Refresh makes the child see what others have written since Open.
 func (c *Child) Refresh() error { return tell(c, callRefresh, none{}) }

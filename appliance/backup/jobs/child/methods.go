@@ -27,6 +27,7 @@ const (
 	callList        wire.Method[none, []repository.Backup]               = "list"
 	callLacks       wire.Method[none, bool]                              = "lacks"
 	callMountOf     wire.Method[string, address.Mount]                   = "mount-of"
+	callVersions    wire.Method[none, bool]                              = "keeps-versions"
 	callCheckpoints wire.Method[none, []repository.Backup]               = "checkpoints"
 	callDelete      wire.Method[[]string, none]                          = "delete"
 	callWriteImage  wire.Method[imageJob, repository.Backup]             = "write-image"

@@ -1,6 +1,7 @@
 package child
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -79,8 +80,9 @@ func (s *server) handlers() wire.Handlers {
 	callList.Handle(h, get(s, opened.List))
 	callLacks.Handle(h, get(s, func(r opened, _ context.Context) (bool, error) { return r.Lacks(), nil }))
 	callMountOf.Handle(h, func(_ context.Context, dir string) (address.Mount, error) {
-		return address.MountOf(dir), nil
+		return address.MountOf(cmp.Or(dir, s.cache)), nil
 	})
+	callVersions.Handle(h, get(s, func(r opened, _ context.Context) (bool, error) { return r.KeepsVersions(), nil }))
 	callCheckpoints.Handle(h, get(s, opened.Checkpoints))
 	callDelete.Handle(h, do(s, func(r opened, ctx context.Context, ids []string) error {
 		return r.Delete(ctx, ids...)

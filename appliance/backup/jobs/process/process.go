@@ -1,6 +1,6 @@
 // Package process starts the child process that works with repositories, and ends it. The child is this program with a
-// hidden command. Its only input is a connection to its parent, so no secret appears in its arguments, in its
-// environment or in a file.
+// hidden command. Its only input is a connection to its parent, so no secret of a repository appears in its
+// arguments, in its environment or in a file.
 package process
 
 import (
@@ -54,6 +54,17 @@ func (s Starter) remove(dir string) {
 	}
 }
 
+// environment returns the only variables that a child inherits: those that say how the node reaches the internet.
+func environment() []string {
+	all := []string{}
+	for _, name := range []string{"HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "http_proxy", "https_proxy", "no_proxy"} {
+		if value := os.Getenv(name); value != "" {
+			all = append(all, name+"="+value)
+		}
+	}
+	return all
+}
+
 // Start starts a child. If it ends by itself with an error, the beginning of what it has printed is logged.
 func (s Starter) Start() (*Process, error) {
 	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
@@ -75,7 +86,7 @@ func (s Starter) Start() (*Process, error) {
 	var printed beginning
 	// The guardian of the virtual address shares this process' descriptors, and outlives it by some seconds. So the end
 	// of the connection alone would not end the child at once: Pdeathsig does.
-	cmd := &exec.Cmd{Path: program, Args: []string{"pmsapp", Command, s.Cache, folder}, Env: []string{},
+	cmd := &exec.Cmd{Path: program, Args: []string{"pmsapp", Command, s.Cache, folder}, Env: environment(),
 		Stderr: &printed, ExtraFiles: []*os.File{theirs},
 		SysProcAttr: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}}
 	started := make(chan error)

@@ -32,9 +32,13 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestChild: a child has no environment and gives way, and one that is suspended is ended without a trace.
+// TestChild: a child inherits only the proxy and gives way, and one that is suspended is ended without a trace.
 func TestChild(t *testing.T) {
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "of the node")
+	for _, name := range []string{"HTTP_PROXY", "NO_PROXY", "http_proxy", "https_proxy", "no_proxy"} {
+		t.Setenv(name, "")
+	}
+	t.Setenv("HTTPS_PROXY", "proxy.example")
 	s := Starter{Cache: t.TempDir(), Log: slog.New(slog.DiscardHandler)}
 	p, err := s.Start()
 	if err != nil {
@@ -49,7 +53,8 @@ func TestChild(t *testing.T) {
 		t.Errorf("the child uses %d of %d processors", after, before)
 	}
 	proc := fmt.Sprint("/proc/", p.process.Pid)
-	for file, want := range map[string]string{"environ": "", "oom_score_adj": "1000\n"} {
+	for file, want := range map[string]string{"environ": "HTTPS_PROXY=proxy.example\x00",
+		"oom_score_adj": "1000\n"} {
 		if got, err := os.ReadFile(proc + "/" + file); err != nil || string(got) != want {
 			t.Errorf("%s: %q, %v", file, got, err)
 		}

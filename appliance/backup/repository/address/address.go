@@ -8,6 +8,7 @@
 package address
 
 import (
+	"errors"
 	"net"
 	"net/netip"
 	"net/url"
@@ -87,7 +88,7 @@ func parse(s string) (Address, error) {
 	}
 	u, err := url.Parse(s)
 	if err != nil || !slices.Contains([]string{"s3", "s3+http", "sftp"}, u.Scheme) || u.Opaque != "" {
-		return Address{}, ErrInvalid
+		return Address{}, foreign(s)
 	}
 	if _, has := u.User.Password(); has {
 		return invalid("the address must not contain a password or a key")
@@ -112,6 +113,29 @@ func parse(s string) (Address, error) {
 		return a.sftp(u, parts)
 	}
 	return a.s3(u, parts)
+}
+
+// foreignForms has the forms in which other programs write addresses, and what to write instead.
+var foreignForms = []struct {
+	form *regexp.Regexp
+	hint string
+}{
+	{regexp.MustCompile(`(?i)^(s3:)?https://`), "write s3://HOST/BUCKET/PREFIX for https://HOST/BUCKET/PREFIX"},
+	{regexp.MustCompile(`(?i)^(s3:)?http://`), "write s3+http://HOST/BUCKET/PREFIX for http://HOST/BUCKET/PREFIX"},
+	{regexp.MustCompile(`(?i)^(ssh|scp)://|^[^/@]+@[^/]+:`), "write sftp://USER@HOST/PATH, or sftp://USER@HOST/~/PATH " +
+		"for a path in the user's home"},
+	{regexp.MustCompile(`(?i)^(smb|cifs|nfs)://|^\\\\|^[a-z0-9.-]+:/[^/]`), "mount that share on a storage node, and " +
+		"name the whole path of the directory there"},
+}
+
+// foreign returns the error for an address that is in none of our forms.
+func foreign(s string) error {
+	for _, f := range foreignForms {
+		if f.form.MatchString(s) {
+			return fault.Because(errors.Join(fault.New(fault.Invalid, "", f.hint), ErrInvalid), "%v", ErrInvalid)
+		}
+	}
+	return ErrInvalid
 }
 
 func isText(s string) bool {

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/pmsapp/pmsapp/internal/fault"
 )
 
 var good = map[string]Address{
@@ -55,4 +57,17 @@ func FuzzParse(f *testing.F) {
 			t.Fatalf("%q is %+v, but %q is %+v: %v", s, a, a.String(), again, err)
 		}
 	})
+}
+
+// TestForeignForms: an address as other programs write it gets a hint that says how to write it here.
+func TestForeignForms(t *testing.T) {
+	for s, says := range map[string]string{"https://s3.example/bucket": "s3://", "s3:http://minio/b": "s3+http://",
+		"me@nas:backups": "sftp://USER@HOST/~/", "sftp:me@nas:/backups": "sftp://USER@HOST/~/", "nas:/export": "mount",
+		`\\nas\backups`: "mount", "smb://nas/backups": "mount"} {
+		_, err := Parse(s)
+		if _, hint := fault.Of(err); !errors.Is(err, ErrInvalid) || !strings.Contains(hint, says) ||
+			strings.Contains(hint, "or the whole path") {
+			t.Errorf("%s: %v; %s", s, err, hint)
+		}
+	}
 }

@@ -8,18 +8,25 @@ import (
 	"strings"
 )
 
-// Mount says what this machine has mounted by NFS.
+// Mount says what a directory of this machine lies on.
 type Mount struct {
-	Server netip.Addr `json:",omitzero"`
-	Export string     `json:",omitempty"` // the path on the server
+	// FileSystem is the same for all directories that share their space, whichever path leads to them. It is empty if
+	// that is not known.
+	FileSystem string     `json:",omitempty"`
+	Type       string     `json:",omitempty"` // as mount(8) names it
+	Server     netip.Addr `json:",omitzero"`  // only for NFS
+	Export     string     `json:",omitempty"` // only for NFS: the path on the server
 }
 
-// MountOf returns the mount that has a directory, of which the last part need not exist. It is zero unless that is a
-// mount of NFS. It may hang as long as a NAS does.
+// MountOf returns the mount that has a directory, of which the last part need not exist. It may hang as long as a NAS
+// does.
 func MountOf(dir string) Mount {
 	resolved, err := filepath.EvalSymlinks(dir + "/.")
 	if err != nil {
-		resolved, _ = filepath.EvalSymlinks(filepath.Dir(dir) + "/.") // if that fails, no repository can be there
+		resolved, err = filepath.EvalSymlinks(filepath.Dir(dir) + "/.")
+	}
+	if err != nil { // No repository can be there.
+		return Mount{}
 	}
 	table, _ := os.ReadFile("/proc/self/mountinfo") // without the table nothing is known to be mounted
 	return mountIn(string(table), resolved)
@@ -40,7 +47,11 @@ func mountIn(table, dir string) (found Mount) {
 		if len(at) < longest || !strings.HasPrefix(dir+"/", at) {
 			continue
 		}
-		found, longest = Mount{}, len(at)
+		found, longest = Mount{FileSystem: f[2], Type: f[dash+1]}, len(at)
+		if found.Type == "zfs" { // Each dataset of a pool has a device of its own.
+			pool, _, _ := strings.Cut(f[dash+2], "/")
+			found.FileSystem = "zfs:" + pool
+		}
 		for option := range strings.SplitSeq(f[dash+3], ",") {
 			if text, ok := strings.CutPrefix(option, "addr="); ok && strings.HasPrefix(f[dash+1], "nfs") {
 				_, export, _ := strings.Cut(plain.Replace(f[dash+2]), ":/")

@@ -12,11 +12,17 @@ func TestMountIn(t *testing.T) {
 31 30 8:17 / /mnt/my\040files/usb rw - ext4 /dev/sdb1 rw
 32 22 0:51 / /mnt/nas rw - autofs systemd-1 rw
 33 32 0:52 / /mnt/nas rw shared:7 master:2 - nfs4 [2001:db8::1]:/backups rw,addr=2001:db8::1
+34 22 0:60 / /tank/a rw - zfs tank/a rw
+35 22 0:61 / /tank/b rw - zfs tank/b rw
+36 22 8:1 /srv /bound rw - ext4 /dev/sda1 rw
 broken - line
 `
-	files := Mount{netip.MustParseAddr("192.0.2.1"), "/files/sub"}
-	for dir, want := range map[string]Mount{"": {}, "/mnt": {}, "/mnt/my files": files, "/mnt/my files/usb2": files,
-		"/mnt/my files/usb/b": {}, "/mnt/nasty": {}, "/mnt/nas/b": {netip.MustParseAddr("2001:db8::1"), "/backups"}} {
+	files, root := Mount{"0:50", "nfs", netip.MustParseAddr("192.0.2.1"), "/files/sub"}, Mount{FileSystem: "8:1",
+		Type: "ext4"}
+	tank := Mount{FileSystem: "zfs:tank", Type: "zfs"}
+	for dir, want := range map[string]Mount{"/mnt": root, "/mnt/my files": files, "/mnt/my files/usb2": files,
+		"/mnt/my files/usb/b": {FileSystem: "8:17", Type: "ext4"}, "/mnt/nasty": root, "/bound": root, "/tank/a": tank,
+		"/tank/b/c": tank, "/mnt/nas/b": {"0:52", "nfs4", netip.MustParseAddr("2001:db8::1"), "/backups"}} {
 		if got := mountIn(table, dir); got != want {
 			t.Errorf("%q: %+v", dir, got)
 		}

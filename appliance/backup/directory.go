@@ -1,0 +1,113 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+func isDirectory(x catalog.RepositorySettings) bool { return strings.HasPrefix(x.Address, "/") }
+
+// ground has what a directory lies on, and what the things lie on that its node cannot do without.
+type ground struct {
+	dir, state, system address.Mount
+	pools              []address.Mount
+}
+
+// judgeDirectory asks the node of a repository what its directory lies on. It returns an error if no backups may go
+// there, and otherwise a warning, which may be empty.
+func (c *Calls) judgeDirectory(ctx context.Context, r catalog.Repository) (warning string, _ error) {
+	if !isDirectory(r.RepositorySettings) {
+		return "", nil
+	}
+	st := c.state()
+	n, _ := st.RepositoryNode(r.RepositorySettings) // withNode has checked it.
+	paths := []string{r.Address, jobs.OwnState, "/"}
+	for _, p := range n.Pools {
+		paths = append(paths, p.Path)
+	}
+	all, err := c.cfg.Jobs.MountsOf(ctx, r.Node, paths)
+	if err != nil {
+		return "", err
+	}
+	if share, ok := ownShare(st, c.cfg.Node.VirtualPortals(), all[0]); ok {
+		return "", api.Errorf(api.ErrInvalid.In("address"), "use another disk, or better another machine",
+			"%s is on the share %s of this cluster: backups there would be lost with it", r.Address, share)
+	}
+	return ground{all[0], all[1], all[2], all[3:]}.judge(r)
+}
+
+// judge refuses a removable disk that is a part of the node, since the real one cannot be mounted then. Any other
+// directory there gets a warning: people try backups out in such places, and restore from copies in them.
+func (g ground) judge(r catalog.Repository) (warning string, _ error) {
+	shares := func(m address.Mount) bool { return m.FileSystem == g.dir.FileSystem }
+	var with string
+	switch {
+	case r.ReadOnly && !r.Removable:
+		return "", nil
+	case g.dir.FileSystem == "":
+		return fmt.Sprintf("Warning: %s cannot tell on which disk %s is. See to it that this is none of its own.",
+			r.Node, r.Address), nil
+	case shares(g.state):
+		with = "the state"
+	case slices.ContainsFunc(g.pools, shares):
+		with = "a pool"
+	case shares(g.system):
+		with = "the system"
+	case g.dir.Type == "tmpfs" || g.dir.Type == "ramfs":
+		return fmt.Sprintf("Warning: %s is in the memory of %s, so backups there end with its next restart.", r.Address,
+			r.Node), nil
+	default:
+		return "", nil
+	}
+	fact := fmt.Sprintf("%s is on the same file system as %s of %s", r.Address, with, r.Node)
+	if r.Removable && !r.ReadOnly {
+		return "", api.Errorf(api.ErrInvalid.In("address"), "mount the disk there, and repeat the command",
+			"%s, so the removable disk is not mounted", fact)
+	}
+	return "Warning: " + fact + ". Backups there fill it, and would be lost with it. If you meant a USB disk or a " +
+		"NAS, that is not mounted.", nil
+}
+
+// ownShare returns the name of the cluster's share that a mount shows, if it shows one.
+func ownShare(st *catalog.State, virtual []netip.AddrPort, m address.Mount) (string, bool) {
+	own := slices.Clone(virtual)
+	for _, n := range st.Nodes {
+		if at, err := netip.ParseAddrPort(n.NFS); err == nil {
+			own = append(own, at)
+		}
+	}
+	name, _, _ := strings.Cut(strings.TrimLeft(m.Export, "/"), "/")
+	v, _ := st.VolumeNamed(name)
+	return v.Name, v.Share && (m.Server.IsLoopback() ||
+		slices.ContainsFunc(own, func(at netip.AddrPort) bool { return at.Addr() == m.Server }))
+}
+
+// findNode returns the storage node whose directory has a repository. After a fire, the node that the recovery sheet
+// names is gone.
+func (c *Calls) findNode(ctx context.Context, r catalog.Repository) (string, error) {
+	var failed error
+	for _, n := range c.state().NodesByName() {
+		if r.Node = n.Name; n.Witness {
+			continue
+		}
+		_, err := c.cfg.Jobs.Probe(ctx, jobs.PlaceOf(r))
+		if err == nil {
+			return n.Name, nil
+		}
+		if failed == nil || errors.Is(failed, repository.ErrNotThere) && !errors.Is(err, repository.ErrNotThere) {
+			failed = fmt.Errorf("on %s: %w", n.Name, err)
+		}
+	}
+	return "", refusal(r, cmp.Or[error](failed, repository.ErrNotThere))
+}

@@ -41,7 +41,10 @@ type site struct {
 }
 
 // apart runs a test with a site, in a network of its own.
-func apart(t *testing.T, test func(*site)) {
+func apart(t *testing.T, test func(*site)) { apartWith(t, false, test) }
+
+// apartWith is like apart. The storage nodes may have a direct cable.
+func apartWith(t *testing.T, hasCable bool, test func(*site)) {
 	for _, tool := range []string{"qemu-nbd", "qemu-system-x86_64", "gcc", "ip"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skip(err)
@@ -64,9 +67,15 @@ func apart(t *testing.T, test func(*site)) {
 		s.must(os.MkdirAll(dir, 0o755))
 	}
 	lan.Make(t, 3)
+	if hasCable {
+		lan.Sh(t, `ip -n node1 link add eth1 type veth peer name eth1 netns node2
+for n in 1 2; do ip -n node$n addr add 10.80.0.$n/30 dev eth1; ip -n node$n link set eth1 up; done`)
+	}
 	s.Cluster = program.Cluster(t, local.Config{Binary: lan.Starter(t, binary), Dir: dir, Nodes: 3, Witness: true,
 		Change: func(i int, c *config.Config) {
-			lan.Connect(i, c)
+			if lan.Connect(i, c); hasCable && i < 2 {
+				c.Address.Links = []string{fmt.Sprintf("10.80.0.%d/30", i+1)}
+			}
 			c.State = filepath.Join("/run", c.Name) // so that the machine's disk delays no election
 		}})
 	token, err := api.ReadToken(s.TokenFile())

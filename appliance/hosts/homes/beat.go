@@ -70,8 +70,7 @@ func (k *Keeper) Answer(ctx context.Context, leader ids.Node, b Beat) Report {
 	k.mu.Lock()
 	isBehind := k.lag.note(time.Now(), st.Index, b.Index)
 	k.mu.Unlock()
-	r := Report{Index: st.Index, Clients: k.clients.tell(leader),
-		IsUnfit: k.cfg.IsUnfit() || !k.cfg.Virtual.IsValid() || k.cfg.Targets.IsDeadEnd(own.Address, isBehind)}
+	r := Report{Index: st.Index, Clients: k.clients.tell(leader), IsUnfit: k.isUnfit(own.Address, isBehind)}
 	if card, err := net.InterfaceByName(k.cfg.Network.Interface); err == nil && len(card.HardwareAddr) > 0 {
 		r.Hardware = []string{card.HardwareAddr.String()}
 	}
@@ -79,6 +78,22 @@ func (k *Keeper) Answer(ctx context.Context, leader ids.Node, b Beat) Report {
 	defer k.mu.Unlock()
 	r.Holdings, r.Wishes = k.states, slices.Clone(k.wishes)
 	return r
+}
+
+// isUnfit reports whether this node cannot have its home address at present. A fault of its port is no reason if the
+// address is used from this machine: such guests do not need the port, and would not reach the leader without it.
+func (k *Keeper) isUnfit(own netip.Addr, isBehind bool) bool {
+	return k.cfg.IsLeaving() || !k.cfg.Virtual.IsValid() || k.cfg.Targets.IsDeadEnd(own, isBehind) ||
+		k.cfg.GivesWay() && !isLocal(k.cfg.Targets.LastHost(own), own)
+}
+
+// isLocal reports whether a host at the address a runs on the machine that has this home address.
+func isLocal(a, home netip.Addr) bool {
+	all, _ := net.InterfaceAddrs() // without them a host counts as one of another machine
+	return a.IsValid() && a == home || slices.ContainsFunc(all, func(o net.Addr) bool {
+		p, err := netip.ParsePrefix(o.String())
+		return err == nil && p.Addr() == a
+	})
 }
 
 // lagLimit is how long a node's copy of the catalog may lack a command, if Raft reaches the node.

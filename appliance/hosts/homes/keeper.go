@@ -40,6 +40,7 @@ type Cluster interface {
 type Targets interface {
 	Entrances() map[ids.Volume]netip.Addr
 	IsDeadEnd(a netip.Addr, isBehind bool) bool
+	LastHost(netip.Addr) netip.Addr
 	Leave(netip.Addr)
 }
 
@@ -47,11 +48,12 @@ type Targets interface {
 type Config struct {
 	Cluster Cluster
 	// Call calls another node, by way of a third one if the last call has failed.
-	Call    func(ctx context.Context, to ids.Node, method string, in, out any) error
-	Spread  func() // makes the other nodes learn at once what is committed
-	Targets Targets
-	Events  interface{ Add(event.Event) }
-	IsUnfit func() bool // reports whether the node is about to end, or its network has a fault
+	Call      func(ctx context.Context, to ids.Node, method string, in, out any) error
+	Spread    func() // makes the other nodes learn at once what is committed
+	Targets   Targets
+	Events    interface{ Add(event.Event) }
+	IsLeaving func() bool // reports whether the node is about to end
+	GivesWay  func() bool // reports whether its port in the network has a fault
 	// IsBypassed reports whether this node reaches another one only through a third node.
 	IsBypassed func(ids.Node) bool
 	// Virtual is the virtual address with its port, which the home addresses have, too. If it is not valid, this node
@@ -109,7 +111,7 @@ func (k *Keeper) Wake() {
 	}
 }
 
-// Leave is called when the node is about to end, and Config.IsUnfit says so. It waits for a moment until the node has
+// Leave is called when the node is about to end, and Config.IsLeaving says so. It waits for a moment until the node has
 // given its address to the leader.
 func (k *Keeper) Leave(ctx context.Context) {
 	k.leave.Do(func() { close(k.leaving) })

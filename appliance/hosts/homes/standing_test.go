@@ -146,3 +146,24 @@ func TestSeparatedNode(t *testing.T) {
 		}
 	}
 }
+
+// usedFrom implements the part of Targets that isUnfit needs.
+type usedFrom struct {
+	Targets
+	host netip.Addr
+}
+
+func (usedFrom) IsDeadEnd(netip.Addr, bool) bool  { return false }
+func (u usedFrom) LastHost(netip.Addr) netip.Addr { return u.host }
+
+// TestLocalGuests: a node that gives way keeps its address only if that is used from its own machine.
+func TestLocalGuests(t *testing.T) {
+	for host, keeps := range map[netip.Addr]bool{home.Address: true, netip.MustParseAddr("127.0.0.1"): true,
+		netip.MustParseAddr("203.0.113.77"): false, {}: false} {
+		k := New(Config{Targets: usedFrom{host: host}, Virtual: netip.MustParseAddrPort("10.0.0.50:3260"),
+			IsLeaving: func() bool { return false }, GivesWay: func() bool { return true }})
+		if k.isUnfit(home.Address, false) == keeps {
+			t.Errorf("the last login came from %v; the node keeps its address: %v", host, !keeps)
+		}
+	}
+}

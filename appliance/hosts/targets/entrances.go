@@ -30,3 +30,11 @@ func (w *view) entrance() (a netip.Addr, ok bool) {
 	}
 	return a, ok
 }
+
+// LastHost returns the address from which the last login to a volume at a moving address of this node has come. It is
+// not valid if there was none.
+func (r *Registry) LastHost(a netip.Addr) netip.Addr {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.lastHosts[a]
+}

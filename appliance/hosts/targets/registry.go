@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -46,12 +47,13 @@ type Registry struct {
 
 	mu        sync.Mutex // guards the fields below
 	views     map[viewKey]*view
-	closing   map[owner]struct{}  // owners of views that are about to end or change: logins are refused for now
-	narrowing []*narrowed         // logins from addresses that are about to lose a view are refused for now, too
-	slow      backoff             // delays logins after failures
-	routes    map[*route]struct{} // the logins that this node relays
-	dials     streaks             // of relays that reach no node
-	unserved  streaks             // of logins that find no server, here or at the end of a relay
+	closing   map[owner]struct{}        // owners of views that are about to end or change: logins are refused for now
+	narrowing []*narrowed               // logins from addresses that are about to lose a view are refused for now, too
+	slow      backoff                   // delays logins after failures
+	routes    map[*route]struct{}       // the logins that this node relays
+	dials     streaks                   // of relays that reach no node
+	lastHosts map[netip.Addr]netip.Addr // by moving address: where its last login came from
+	unserved  streaks                   // of logins that find no server, here or at the end of a relay
 
 	units   map[ids.Volume]*unit
 	devices map[ids.Volume]served   // the devices of the volumes that this node serves
@@ -62,7 +64,8 @@ type Registry struct {
 func New(cfg Config) *Registry {
 	return &Registry{cfg: cfg, views: map[viewKey]*view{}, closing: map[owner]struct{}{},
 		routes: map[*route]struct{}{}, dials: streaks{}, unserved: streaks{},
-		units: map[ids.Volume]*unit{}, devices: map[ids.Volume]served{}, waits: map[ids.Volume]*waiting{}}
+		lastHosts: map[netip.Addr]netip.Addr{},
+		units:     map[ids.Volume]*unit{}, devices: map[ids.Volume]served{}, waits: map[ids.Volume]*waiting{}}
 }
 
 // Apply updates the targets, and who may see what in them, to the catalog. mapped has each volume once that is mapped

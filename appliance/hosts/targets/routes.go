@@ -65,6 +65,7 @@ func (r *Registry) Route(l target.Login) *target.Route {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.lastHosts[l.Portal.Addr()] = l.Remote.Addr()
 	to := r.destination(l)
 	if to == 0 || to == r.cfg.Group {
 		return nil

@@ -17,6 +17,7 @@ func (n *node) loops() []base.Loop {
 		n.pools.Loops(n.cluster.Refresh),
 		n.onePath.Loops(),
 		n.jobs.Loops(),
+		n.adoptingLoops(),
 		n.admin.Loops())
 	if n.admin.Backups != nil {
 		all = append(all, n.admin.Backups.Loops()...)

@@ -127,7 +127,7 @@ func run(ctx context.Context, cfg config.Config, log *slog.Logger, recent *suppo
 		return nil
 	default:
 	}
-	if err != nil && managed() {
+	if err != nil && managed() && !errors.Is(err, errRestart) {
 		waitLeastLife(ctx, began)
 	}
 	return err
@@ -140,6 +140,7 @@ func (n *node) run(ctx context.Context, reloads <-chan config.Reloadable) (err e
 	for _, phase := range []func(context.Context) error{
 		n.openPower, // first, so that the UPS's server waits until everything else is closed
 		n.identify,  // before anything is changed: it must be clear which node of which cluster this machine is
+		n.beginAnew, // before the catalog is opened, because it may replace that
 		// Early: the guardian process keeps a copy of the memory that this process has now, which is little.
 		n.guard,
 		// Before the cluster: replicas record how far the catalog was, and the cluster checks that (invariant 9,

@@ -78,7 +78,14 @@ func Serve(ctx context.Context, file string, out io.Writer) error {
 			}
 		}
 	}()
-	return explain(run(ctx, cfg, log, recent, reloads), file)
+	for {
+		if err := run(ctx, cfg, log, recent, reloads); !errors.Is(err, errRestart) {
+			return explain(err, file)
+		}
+		if next, err := config.Load(file); err == nil { // it may have been read again since the first start
+			cfg.Reloadable = next.Reloadable
+		}
+	}
 }
 
 func newLogger(out io.Writer, format string, level slog.Leveler) *slog.Logger {

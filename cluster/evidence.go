@@ -311,14 +311,20 @@ func (id *identity) renewed(node ids.Node, key []byte, ans joinAnswer) {
 	id.First, id.Next = ans.First, nil
 }
 
-// putAside renames the catalog's files in a state directory. It begins with the catalog's main file: without that one
-// the directory has no catalog.
-func putAside(dir string, now time.Time) error {
+// catalogFiles returns the paths that the catalog's files have in a state directory, if they exist. It begins with the
+// catalog's main file: without that one the directory has no catalog.
+func catalogFiles(dir string) ([]string, error) {
 	trees, err := filepath.Glob(filepath.Join(dir, treesPrefix+strings.Repeat("[0-9a-f]", 16)))
+	return append([]string{catalogPath(dir), journalPath(dir)}, trees...), err
+}
+
+// putAside renames the catalog's files in a state directory.
+func putAside(dir string, now time.Time) error {
+	files, err := catalogFiles(dir)
 	if err != nil {
 		return err
 	}
-	for _, path := range append([]string{catalogPath(dir), journalPath(dir)}, trees...) {
+	for _, path := range files {
 		err := os.Rename(path, fmt.Sprintf("%s.lost-%d", path, now.Unix()))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("renaming the files of the damaged catalog: %w", err)

@@ -110,15 +110,14 @@ func bootstrap(dir string, id *identity, address string, backup *catalog.State, 
 		return err
 	}
 	defer s.close()
-	conf := raft.Configuration{
-		Servers: []raft.Server{{ID: raft.ServerID(id.Node.String()), Address: raft.ServerAddress(address)}}}
+	conf := onlyVoter(id.Node, address)
 	if backup != nil {
 		st := catalog.Restored(backup, ids.NewLineage(), admin[:], time.Now())
 		st.Keys = catalog.Keys{} // the keys in the backup belong to the former CA
-		if err := s.begin(conf, st); err != nil {
+		if err := s.beginHistory(conf, st); err != nil {
 			return fmt.Errorf("writing the catalog of the backup: %w", err)
 		}
-		return s.SetUint64([]byte("CurrentTerm"), 1)
+		return nil
 	}
 	first, err := catalog.Encode(catalog.Command{Time: time.Now(), Body: catalog.Bootstrap{Cluster: id.Cluster,
 		Lineage: ids.NewLineage(), Admin: admin[:]}})
@@ -144,6 +143,20 @@ func bootstrap(dir string, id *identity, address string, backup *catalog.State, 
 		return fmt.Errorf("writing the first catalog: %w", err)
 	}
 	// hashicorp/raft stores its current term under this key. It must match the term of the entries.
+	return s.SetUint64([]byte("CurrentTerm"), 1)
+}
+
+// onlyVoter returns the configuration of a cluster of one node.
+func onlyVoter(node ids.Node, address string) raft.Configuration {
+	return raft.Configuration{
+		Servers: []raft.Server{{ID: raft.ServerID(node.String()), Address: raft.ServerAddress(address)}}}
+}
+
+// beginHistory makes st the first state of an empty store, in the term 1.
+func (s *store) beginHistory(conf raft.Configuration, st *catalog.State) error {
+	if err := s.begin(conf, st); err != nil {
+		return err
+	}
 	return s.SetUint64([]byte("CurrentTerm"), 1)
 }
 

@@ -1,6 +1,9 @@
 package api
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // GoAlone is the body of POST /v1/cluster/alone.
 type GoAlone struct {
@@ -9,6 +12,9 @@ type GoAlone struct {
 	OtherIsOff bool `json:"other_is_off,omitempty"`
 	// Partly lets the node go on although it lacks acknowledged writes of some volumes. These wait for the other node.
 	Partly bool `json:"partly,omitempty"`
+	// Anew lets the last survivor of three or more nodes begin the cluster anew, which may lose writes. OtherIsOff is
+	// then about all others. The call returns before the node restarts.
+	Anew bool `json:"anew,omitempty"`
 }
 
 // Alone is the answer to POST /v1/cluster/alone.
@@ -17,12 +23,22 @@ type Alone struct {
 	Node    string          `json:"node"`    // the node that has answered
 	Without string          `json:"without"` // the other node
 	Waiting []WaitingVolume `json:"waiting,omitempty"`
+	// With GoAlone.Anew, Others takes the place of Without. LastLeader is when the node last had a leader that served
+	// volumes; zero: it does not know.
+	Others     []LostNode `json:"others,omitempty"`
+	LastLeader time.Time  `json:"last_leader,omitzero"`
+}
+
+// LostNode is a node without which the last survivor begins anew.
+type LostNode struct {
+	Name      string    `json:"name"`
+	AwaySince time.Time `json:"away_since,omitzero"` // since when the last leader has missed it; zero: it has not
 }
 
 // WaitingVolume is a volume that a node cannot serve alone.
 type WaitingVolume struct {
 	Volume string `json:"volume"`
-	Reason string `json:"reason"` // "no-replica", "out-of-sync", "unsound" or "restarted"
+	Reason string `json:"reason"` // "no-replica", "out-of-sync", "unsound", "restarted", "unfinished" or "restored"
 }
 
 // AloneBackend lets the survivor of two nodes go on alone.

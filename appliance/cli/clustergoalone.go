@@ -9,6 +9,7 @@ import (
 
 type goAloneCmd struct {
 	Partly bool `help:"Go on even if this node lacks writes of some volumes. These wait for the other node."`
+	Anew   bool `help:"As the last of three or more nodes, begin the cluster anew. What the others have written without this node is lost."`
 	Yes    bool `help:"Do not ask: the other node is switched off, and nobody has run this command there."`
 }
 
@@ -16,10 +17,14 @@ type goAloneCmd struct {
 func (goAloneCmd) Help() string {
 	return "Two nodes without a witness stop when either dies. Run this on the survivor's own machine. It is refused " +
 		"if the other node answers, or may have acknowledged writes that this one lacks. When the other node is " +
-		"started again, it gets what it has missed, and votes again."
+		"started again, it gets what it has missed, and votes again. With --anew, the last of three or more " +
+		"nodes goes on. The others then have to join again."
 }
 
 func (cmd goAloneCmd) Run(e *env) error {
+	if cmd.Anew {
+		return cmd.beginAnew(e)
+	}
 	return e.call(func(c *api.Client) error {
 		if !cmd.Yes {
 			plan, err := c.GoAlone(e.ctx, api.GoAlone{Partly: cmd.Partly})
@@ -48,12 +53,16 @@ func makeSure(a api.Alone) string {
 
 // leftWaiting returns a sentence about the volumes that are not served, with a blank before it, or "".
 func leftWaiting(a api.Alone) string {
+	if len(a.Waiting) == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" These volumes wait for %s: %s.", a.Without, waitingNames(a))
+}
+
+func waitingNames(a api.Alone) string {
 	var names []string
 	for _, w := range a.Waiting {
 		names = append(names, w.Volume)
 	}
-	if len(names) == 0 {
-		return ""
-	}
-	return fmt.Sprintf(" These volumes wait for %s: %s.", a.Without, strings.Join(names, ", "))
+	return strings.Join(names, ", ")
 }

@@ -33,6 +33,9 @@ func noLeader(f Facts) []warning.Warning {
 			e.Unfit = append(e.Unfit, warning.Unfit{Node: n.Name, Error: n.Fault()})
 		}
 	}
+	me, _ := f.Node(f.Self)
+	e.Last = me.Role == Storage && len(e.LookedFor) > 0 && len(f.Nodes) > 2 && len(e.Away) == len(f.Nodes)-1 &&
+		len(e.Away) >= e.Voters-1
 	return only(warning.NoLeader.About(warning.Cluster(), e))
 }
 
@@ -40,10 +43,23 @@ func nodesAway(f Facts) (out []warning.Warning) {
 	for _, n := range f.Nodes {
 		if n.State == Dead || n.State == NotJoined {
 			out = append(out, warning.NodeAway.About(warning.Node(n.Name),
-				warning.Absence{NotJoined: n.State == NotJoined}))
+				warning.Absence{NotJoined: n.State == NotJoined, WitnessSince: witnessSince(f, n)}))
 		}
 	}
 	return out
+}
+
+// witnessPatience is after how long an absent witness is to be replaced or removed.
+const witnessPatience = 24 * time.Hour
+
+// witnessSince returns warning.Absence.WitnessSince of a node that is away. Without a leader nobody could follow the
+// advice.
+func witnessSince(f Facts, n Node) time.Time {
+	since := warning.NodeAway.Since(warning.Node(n.Name), f.State)
+	if n.Role != Witness || !n.Votes || f.Votes != 3 || f.Leader.IsZero() || f.Now.Sub(since) < witnessPatience {
+		return time.Time{}
+	}
+	return since
 }
 
 // answered returns the nodes that have said how their machines are.

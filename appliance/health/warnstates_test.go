@@ -52,6 +52,14 @@ func (s *site) volume(name string, states ...ReplicaState) *Volume {
 	return &s.Volumes[len(s.Volumes)-1]
 }
 
+// witnessIsAway makes the witness dead, with an alarm of some age.
+func (s *site) witnessIsAway(d time.Duration) {
+	s.node(2).State, s.node(2).Machine = Dead, nil
+	a := warning.Pairs(nodesAway(s.Facts), s.State)[0].Next
+	a.Since = s.Now.Add(-d)
+	s.State.Alarms = map[string]catalog.Alarm{a.Key(): a}
+}
+
 // record changes the catalog's record of a volume.
 func (s *site) record(v *Volume, change func(*catalog.Volume)) {
 	c := s.State.Volumes[v.ID]
@@ -117,6 +125,11 @@ func nodeStates() []troubled {
 			s.Leader, s.State.Cluster, s.Votes, s.LookedFor = ids.Node{}, ids.Cluster{}, 5, []string{"b:1", "w:1"}
 			s.node(1).State, s.node(2).State, s.node(0).Pools = Dead, Dead, nil
 		}},
+		{"the last survivor", func(s *site) {
+			s.Leader, s.node(1).State, s.node(2).State, s.LookedFor = ids.Node{}, Dead, Dead, []string{"b:1", "w:1"}
+		}},
+		{"a witness that is away for an hour", func(s *site) { s.witnessIsAway(time.Hour) }},
+		{"a witness that is away for a day", func(s *site) { s.witnessIsAway(24 * time.Hour) }},
 		{"no node can lead", func(s *site) {
 			s.Leader, s.node(0).Machine.Full, s.node(1).Machine.Gone = ids.Node{}, true, true
 		}},

@@ -27,6 +27,7 @@ type Cluster interface {
 
 	RemoveNode(ctx context.Context, request string, n ids.Node) error
 	GoAlone(context.Context, cluster.Alone) (twonodes.Plan, error)
+	JudgeLast(context.Context, cluster.Alone) (twonodes.Last, *catalog.State, error)
 	Meet(ctx context.Context, addrs []string) error
 	LookedFor() []string
 
@@ -44,6 +45,7 @@ type Controller interface {
 // Config has what a Manager needs of its node. The functions are safe for concurrent use.
 type Config struct {
 	Name           string // the name of this node
+	Dir            string // its state directory
 	Virtual        string // virtual.portal of the configuration; empty: there is no virtual address
 	VirtualIsBound bool   // the leader puts the virtual address on an interface
 	Managed        bool   // a service manager starts this process again when it has died
@@ -52,6 +54,7 @@ type Config struct {
 	Controller Controller
 	Requests   requests.Proposer
 	Disks      survivor.Disks
+	Life       survivor.Life
 	EventLog   interface{ Add(event.Event) }
 	Log        *slog.Logger
 

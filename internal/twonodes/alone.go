@@ -80,10 +80,12 @@ const (
 // String returns the volume's name and the reason, for people.
 func (l Lack) String() string {
 	return l.Volume + map[Reason]string{
-		NoReplica: " (it has no replica here)",
-		OutOfSync: " (its replica here is not in sync)",
-		Unsound:   " (its replica here is missing or damaged, or its disk went back in time)",
-		Restarted: " (it had writes in memory only, and this node has lost them since)",
+		NoReplica:  " (it has no replica here)",
+		OutOfSync:  " (its replica here is not in sync)",
+		Unsound:    " (its replica here is missing or damaged, or its disk went back in time)",
+		Restarted:  " (it had writes in memory only, and this node has lost them since)",
+		Unfinished: " (it was being restored from a backup, or put back to a snapshot)",
+		Restored:   " (it waits for volume force)",
 	}[l.Why]
 }
 
@@ -104,6 +106,9 @@ func Judge(s Survivor) (Plan, error) {
 	st := s.State
 	other, isTwo := Other(st, s.Self)
 	switch {
+	case len(st.Nodes) > 2 && !st.Nodes[s.Self].Witness:
+		return Plan{}, fault.Because(ErrMoreThanTwo, "only one of two nodes can go on alone without a loss, and this "+
+			"node knows of %d", len(st.Nodes))
 	case !isTwo:
 		return Plan{}, fault.Because(ErrNotTwo, "only one of two nodes can go on alone, and this node knows of %d",
 			len(st.Nodes))

@@ -27,7 +27,7 @@ func TestJudge(t *testing.T) {
 		"all is here": {change: func(*Survivor) {}},
 		"the other answers": {change: func(s *Survivor) { s.AnswersAt = "10.0.0.2:3260" },
 			err: ErrAnswers, says: "B is not dead: something answers at 10.0.0.2:3260"},
-		"three nodes": {change: func(s *Survivor) { s.State.Nodes[c.id()] = catalog.Node{} }, err: ErrNotTwo},
+		"three nodes": {change: func(s *Survivor) { s.State.Nodes[c.id()] = catalog.Node{} }, err: ErrMoreThanTwo},
 		"one node":    {change: func(s *Survivor) { delete(s.State.Nodes, b.id()) }, err: ErrNotTwo},
 		"a witness": {change: func(s *Survivor) { s.State.Nodes[a.id()] = catalog.Node{Witness: true} },
 			err: ErrNotTwo, says: "witness"},

@@ -299,6 +299,25 @@ func TestLostNode(t *testing.T) {
 	o.allGuides()
 }
 
+// TestLastSurvivor has the witness and a node die for good. The other node begins anew while the guide is open.
+func TestLastSurvivor(t *testing.T) {
+	t.Parallel()
+	o := newOffice(t, local.Config{Nodes: 3, Witness: true}, 2)
+	o.hasReplicas(o.c.Nodes[0].Config.Pools[0], o.c.Nodes[1].Config.Pools[0])
+	o.must(o.c.Kill(2))
+	o.must(o.c.Kill(0))
+	o.press("Go on alone…")
+	o.sees("If node1 and node3 have run together without node2")
+	o.ticks("node1 and node3 are switched off")
+	o.ticks("All guests are stopped")
+	o.ticks("I accept that writes may be lost")
+	o.look("beginning anew")
+	o.press("Begin anew")
+	o.sees("node2 leads alone")
+	o.look("begun anew")
+	o.reads(o.disk)
+}
+
 // TestLostData has the node with the newest data die for good. One volume goes on with an older replica, and another
 // one, which has no other replica, is given up. Then the node is removed.
 func TestLostData(t *testing.T) {

@@ -3,6 +3,7 @@ package warning
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
@@ -14,6 +15,12 @@ const stored = "%q %q %q %q"
 func (id ID) alarm() catalog.Alarm {
 	s := fmt.Sprintf(stored, id.Subject.Type, id.Subject.Name, id.Subject.Node, id.Part)
 	return catalog.Alarm{Kind: string(id.Kind), Subject: strings.ToValidUTF8(s[:min(len(s), catalog.MaxSubject)], "")}
+}
+
+// Since returns since when leaders have had the warning of this row about a subject, or zero if they have no alarm of
+// it. It is for rows whose warnings have no parts.
+func (r Row) Since(s Subject, st *catalog.State) time.Time {
+	return st.Alarms[ID{Kind: r.Kind, Subject: s}.alarm().Key()].Since
 }
 
 // OfAlarm returns the warning that people were told of by an alarm. It has no arguments and no remedy.

@@ -34,6 +34,8 @@ type Election struct {
 	LookedFor []string `json:"looked_for,omitempty"` // the addresses at which the node looks for the others
 	Unfit     []Unfit  `json:"unfit,omitempty"`
 	NoCatalog bool     `json:"no_catalog,omitempty"` // no leader has told the node the catalog yet
+	// Last says that this is a storage node, and that it looks in vain for all of two or more others.
+	Last bool `json:"last,omitempty"`
 }
 
 // Unfit is a storage node that cannot lead.
@@ -61,6 +63,9 @@ var NoLeader = Of[Election]{
 		if a.Voters == 2 && len(a.Away) == 1 {
 			text += fmt.Sprintf("; if %s is dead and cannot be started, run pmsapp cluster go-alone here", a.Away[0])
 		}
+		if a.Last {
+			text += "; if all of them are dead and cannot be started, run pmsapp cluster go-alone --anew here"
+		}
 		for _, u := range a.Unfit {
 			text += fmt.Sprintf("; %s cannot lead: %s", u.Node, u.Error)
 		}
@@ -74,6 +79,8 @@ var NoLeader = Of[Election]{
 // Absence has the arguments of NodeAway.
 type Absence struct {
 	NotJoined bool `json:"not_joined,omitempty"` // the node is known only from a backup of the catalog
+	// WitnessSince is since when the node is away, if it is the witness among three voters and that is a day ago.
+	WitnessSince time.Time `json:"witness_since,omitzero"`
 }
 
 // NodeAway is about a node.
@@ -83,6 +90,11 @@ var NodeAway = Of[Absence]{
 	text: func(s Subject, a Absence) string {
 		if a.NotJoined {
 			return s.String() + " has not joined since the catalog was restored"
+		}
+		if !a.WitnessSince.IsZero() {
+			return fmt.Sprintf("%s, the witness, has not answered since %s, so all volumes stop if another node "+
+				"fails; install it anew (pmsapp join --witness --reinstalled), or run pmsapp node remove %s, so that "+
+				"either of the other two can go on alone without a loss", s, minute(a.WitnessSince), s.Name)
 		}
 		return fmt.Sprintf("%s does not answer; if it never comes back, let a new machine join, and run pmsapp node "+
 			"replace %s NEW", s, s.Name)

@@ -1,5 +1,6 @@
-// Package survivor carries out an admin's command that one of two nodes goes on alone. It finds out whether the other
-// node answers, and what this node's disks have. Package internal/twonodes decides.
+// Package survivor carries out an admin's command that one of two nodes goes on alone, or that the last of three or
+// more begins the cluster anew (anew.go). It finds out whether the others answer, and what this node's disks have.
+// Package internal/twonodes decides.
 package survivor
 
 import (
@@ -32,6 +33,7 @@ type Cluster interface {
 	Self() ids.Node
 	IsLeader() bool
 	GoAlone(context.Context, cluster.Alone) (twonodes.Plan, error)
+	JudgeLast(context.Context, cluster.Alone) (twonodes.Last, *catalog.State, error)
 }
 
 // Node has the parts of a node that the command needs.
@@ -43,6 +45,17 @@ type Node struct {
 	Disks   Disks
 	Status  func() controller.Status
 	Event   func(event.Event)
+
+	Dir string // the state directory
+	Life
+}
+
+// Life is what beginning anew needs of the node's process.
+type Life interface {
+	// LastLeader returns when this node last had a leader that served volumes, or zero if it does not know.
+	LastLeader() time.Time
+	// Restart ends the node a moment later, so that answers under way can still be sent, and starts it again.
+	Restart()
 }
 
 // takeOverLimit is how long GoAlone waits until the node leads, and has taken the volumes over.
@@ -50,15 +63,15 @@ const takeOverLimit = 20 * time.Second
 
 // GoAlone implements api.AloneBackend.
 func (n Node) GoAlone(ctx context.Context, g api.GoAlone) (api.Alone, error) {
+	if g.Anew {
+		return n.beginAnew(ctx, g)
+	}
 	plan, err := n.Cluster.GoAlone(ctx, cluster.Alone{AnswersAt: n.answersAt, Replica: n.replica, Partly: g.Partly,
 		Check: !g.OtherIsOff})
 	if err != nil {
 		return api.Alone{}, err
 	}
-	out := api.Alone{Done: g.OtherIsOff, Node: n.Name, Without: plan.Without.Name}
-	for _, l := range plan.Waiting {
-		out.Waiting = append(out.Waiting, api.WaitingVolume{Volume: l.Volume, Reason: string(l.Why)})
-	}
+	out := api.Alone{Done: g.OtherIsOff, Node: n.Name, Without: plan.Without.Name, Waiting: waiting(plan.Waiting)}
 	if !g.OtherIsOff {
 		return out, nil
 	}
@@ -76,6 +89,13 @@ func (n Node) GoAlone(ctx context.Context, g api.GoAlone) (api.Alone, error) {
 	return out, nil
 }
 
+func waiting(all []twonodes.Lack) (out []api.WaitingVolume) {
+	for _, l := range all {
+		out = append(out, api.WaitingVolume{Volume: l.Volume, Reason: string(l.Why)})
+	}
+	return out
+}
+
 // hasTakenOver tells whether this node leads, and serves each volume or knows that it cannot.
 func (n Node) hasTakenOver() bool {
 	s := n.Status()
@@ -88,8 +108,10 @@ func (n Node) hasTakenOver() bool {
 // answersAt returns an address of the other node that takes connections, or "". A node whose link to this one is cut
 // may still be reached in the networks of hosts or admins, and has the virtual address if it leads.
 func (n Node) answersAt(ctx context.Context, other catalog.Node) string {
-	return firstOpen(ctx, []string{other.Address, other.API, other.Portal, other.PeerPortal, n.Virtual})
+	return firstOpen(ctx, append(addressesOf(other), n.Virtual))
 }
+
+func addressesOf(n catalog.Node) []string { return []string{n.Address, n.API, n.Portal, n.PeerPortal} }
 
 // firstOpen connects to all addresses at once, and returns the first that takes the connection, or "".
 func firstOpen(ctx context.Context, addrs []string) (open string) {

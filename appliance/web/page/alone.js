@@ -1,6 +1,7 @@
 // @ts-check
 // The guides for a cluster that has no leader: going on alone, and finding nodes at new addresses.
 import { h } from './dom.js'
+import { beginAnew } from './anew.js'
 import { shell } from './format.js'
 import { form } from './form.js'
 import { answered, note, previewed, some, waits, whatWorks } from './guide.js'
@@ -11,8 +12,9 @@ import * as rules from './rules.js'
 
 /** @type {Guide} */
 export const goAlone = {
-  title: 'Go on alone', icon: 'warning', says: 'Let the survivor of two nodes serve the volumes without the other one.',
-  plan(s, { without }) {
+  title: 'Go on alone', icon: 'warning', says: 'Let the last survivor serve the volumes without the other nodes.',
+  plan(s, { without, left }) {
+    if (s.nodes.length > 2 && !without) return beginAnew(s, { left })
     const other = s.nodes.find(n => n.voter && n.name !== s.answered_by)?.name ?? without ?? 'the other node'
     if (s.leader && !without) return { steps: [], end: `${s.leader} leads, so no node has to go on alone.` }
     return {

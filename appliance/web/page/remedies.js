@@ -51,7 +51,7 @@ const makeRoom = ({ name, node }) => [opens('Make room…', 'make-room', { node,
  */
 const buttons = {
   'two-voters': ({ args }) => args.storage_nodes < 2 ? opens('Add a storage node…', 'add-node') : opens('Add a witness…', 'add-node', { witness: '1' }),
-  'no-leader': ({ args }) => [args.voters === 2 && args.away?.length === 1 && opens('Go on alone…', 'go-alone'), args.looked_for && opens('Name new addresses…', 'meet')],
+  'no-leader': ({ args }) => [(args.last || args.voters === 2 && args.away?.length === 1) && opens('Go on alone…', 'go-alone'), args.looked_for && opens('Name new addresses…', 'meet')],
   'node-away': ({ name }) => [opens(`Replace ${name}…`, 'replace-node', { node: name }), opens(`Remove ${name}…`, 'remove-node', { node: name })],
   'state-disk': ({ name, args }) => args.cause === 'fails' && replacing({ node: name }),
   'no-pool': ({ name }) => opens('Add a disk…', 'add-disk', { node: name }),

@@ -1,0 +1,43 @@
+package appliance
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/nodes/survivor"
+)
+
+// This file connects package survivor with the node, for the last survivor that begins its cluster anew.
+
+// errRestart ends a node that Serve is to start again in the same process.
+var errRestart = errors.New("the node restarts to begin its cluster anew")
+
+// Restart implements admin.Life.
+func (n *node) Restart() {
+	n.leaves()
+	time.AfterFunc(300*time.Millisecond, func() { n.fail(errRestart) })
+}
+
+// LastLeader implements admin.Life.
+func (n *node) LastLeader() time.Time {
+	last := n.outages.Answer(0) // no leader has this term
+	if last.Leader.IsZero() {
+		return time.Time{}
+	}
+	return time.Now().Add(-last.Ago).Truncate(time.Second)
+}
+
+// beginAnew is the phase of the start that replaces the catalog, if an admin has ordered that.
+func (n *node) beginAnew(ctx context.Context) error {
+	err := survivor.BeginAnew(ctx, n.cfg.State, n.addrs.cluster, n.log)
+	if ctx.Err() != nil && errors.Is(err, context.Cause(ctx)) {
+		return errStopped
+	}
+	return err
+}
+
+func (n *node) adoptingLoops() []base.Loop {
+	return survivor.Adopter{Dir: n.cfg.State, Cluster: n.cluster, Force: n.controller.ForceVolume, Log: n.log}.Loops()
+}

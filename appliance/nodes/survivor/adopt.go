@@ -1,0 +1,85 @@
+package survivor
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/twonodes"
+	"github.com/pmsapp/pmsapp/replication/controller"
+)
+
+// Adopter lets the volumes go on with the replicas of a node that has begun its cluster anew.
+type Adopter struct {
+	Dir     string // the state directory
+	Cluster base.Leadership
+	Force   func(context.Context, controller.ForceVolume) error
+	Log     *slog.Logger
+}
+
+// adoptPatience is how long an Adopter goes on without a success. The volumes that are left then wait for an admin.
+const adoptPatience = time.Minute
+
+// Loops returns the loop that carries out the last step of the admin's order, or none if there is no order.
+func (a Adopter) Loops() []base.Loop {
+	o, err := readOrder(a.Dir)
+	if err != nil { // the start has refused a damaged one
+		return nil
+	}
+	var ended bool
+	var left int        // how many volumes were left at the last step
+	var since time.Time // since when that is so
+	return []base.Loop{{Name: "adopting-anew", Every: 250 * time.Millisecond,
+		While: func() bool { return !ended && base.Leads(a.Cluster) },
+		Step: func(ctx context.Context) error {
+			todo := adoptable(o.Adopt, a.Cluster.State(), a.Cluster.Self())
+			if len(todo) != left {
+				left, since = len(todo), time.Now()
+			}
+			if left > 0 && time.Since(since) < adoptPatience {
+				return a.force(ctx, todo)
+			}
+			if left > 0 {
+				a.Log.Error("some volumes could not go on with this node's replicas; pmsapp volume force says why",
+					"volumes", left)
+			}
+			ended = true
+			return os.Remove(filepath.Join(a.Dir, orderFile))
+		}}}
+}
+
+// adoptable returns the adoptions that are still to be made. The log may have grown after the admin's call, so it must
+// still have the replica in sync. If another storage node has joined, it may have newer replicas, so an admin decides.
+func adoptable(all []twonodes.Adoption, st *catalog.State, self ids.Node) []twonodes.Adoption {
+	for id, n := range st.Nodes {
+		if id != self && !n.Witness && !st.IsFormer(id) {
+			return nil
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(a twonodes.Adoption) bool {
+		v := st.Volumes[a.Volume]
+		return !v.Foreign || !slices.ContainsFunc(v.InSync, func(p catalog.Place) bool { return p.Pool == a.Pool })
+	})
+}
+
+// force asks for all adoptions at once, because the leader takes over anew after each one that comes alone.
+func (a Adopter) force(ctx context.Context, todo []twonodes.Adoption) error {
+	errs := make([]error, len(todo))
+	var all contain.Group
+	for i, x := range todo {
+		all.Go(func() {
+			errs[i] = a.Force(ctx, controller.ForceVolume{Volume: x.Volume, Node: a.Cluster.Self(), Pool: x.Pool,
+				Lineage: ids.NewLineage()})
+		})
+	}
+	all.Wait()
+	return errors.Join(errs...)
+}

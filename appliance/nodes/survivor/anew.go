@@ -1,0 +1,108 @@
+package survivor
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/twonodes"
+)
+
+// The last survivor of three or more nodes begins the cluster anew in three steps. The admin's call writes an order
+// into the state directory, and restarts the node. The start replaces the catalog (BeginAnew). Then the node leads, and
+// adopts its replicas (adopt.go). The order stays until the end, so each step continues after a crash.
+
+// orderFile is the name of the order in the state directory (docs/FORMATS.md).
+const orderFile = "anew"
+
+// order is what an admin has confirmed.
+type order struct {
+	Node   ids.Node // the identity that begins anew
+	Keep   string   // the name of the directory that gets the former catalog
+	Others []string // the addresses at which nothing has answered
+	Adopt  []twonodes.Adoption
+}
+
+// readOrder returns fs.ErrNotExist if there is no order.
+func readOrder(dir string) (o order, err error) {
+	path := filepath.Join(dir, orderFile)
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return o, err
+	}
+	if json.Unmarshal(b, &o) != nil || o.Node.IsZero() || !filepath.IsLocal(o.Keep) {
+		return o, fmt.Errorf("%s is damaged: remove it, and see \"Most catalogs are lost\" in the manual", path)
+	}
+	return o, nil
+}
+
+func (o order) write(dir string) error {
+	b, err := json.Marshal(o)
+	if err != nil {
+		return err
+	}
+	return cluster.WriteFile(filepath.Join(dir, orderFile), b)
+}
+
+// beginAnew answers the call of an admin. It returns before the node restarts.
+func (n Node) beginAnew(ctx context.Context, g api.GoAlone) (api.Alone, error) {
+	plan, st, err := n.Cluster.JudgeLast(ctx, cluster.Alone{AnswersAt: n.answersAt, Replica: n.replica,
+		Partly: g.Partly})
+	if err != nil {
+		return api.Alone{}, err
+	}
+	out := api.Alone{Done: plan.Already, Node: n.Name, Waiting: waiting(plan.Waiting), LastLeader: n.LastLeader()}
+	o := order{Node: n.Cluster.Self(), Keep: fmt.Sprintf("before-%d", time.Now().Unix()), Adopt: plan.Adopt}
+	for _, other := range plan.Without {
+		out.Others = append(out.Others, api.LostNode{Name: other.Name,
+			AwaySince: warning.NodeAway.Since(warning.Node(other.Name), st)})
+		o.Others = append(o.Others, addressesOf(other)...)
+	}
+	if plan.Already || !g.OtherIsOff {
+		return out, nil
+	}
+	if err := o.write(n.Dir); err != nil {
+		return api.Alone{}, err
+	}
+	n.Restart()
+	return out, nil
+}
+
+// askAgainFor is how long BeginAnew waits for the other nodes. They were silent for longer a moment ago, unless this
+// machine was off in between.
+const askAgainFor = 2 * time.Second
+
+// BeginAnew replaces the catalog in the state directory dir, if an admin has ordered that. The node must not run yet.
+// address is its address for other nodes.
+func BeginAnew(ctx context.Context, dir, address string, log *slog.Logger) error {
+	o, err := readOrder(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	keep := filepath.Join(dir, o.Keep)
+	if _, err := os.Stat(keep); errors.Is(err, fs.ErrNotExist) { // nothing has changed yet
+		soon, cancel := context.WithTimeout(ctx, askAgainFor)
+		defer cancel()
+		if at := firstOpen(soon, o.Others); at != "" {
+			log.Warn("this node does not begin the cluster anew, because another node answers again", "address", at)
+			return os.Remove(filepath.Join(dir, orderFile))
+		}
+		if err := context.Cause(ctx); err != nil { // then silence proves nothing
+			return err
+		}
+		log.Warn("this node begins the cluster anew, because an admin says that all others are dead", "former", keep)
+	}
+	return cluster.BeginAnew(cluster.Anew{Dir: dir, Keep: keep, Node: o.Node, Address: address})
+}

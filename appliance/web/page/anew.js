@@ -1,0 +1,62 @@
+// @ts-check
+// The guide for the last survivor of three or more nodes, which begins the cluster anew.
+import { h } from './dom.js'
+import { form } from './form.js'
+import { answered, byHand, note, previewed, some, waits, whatWorks } from './guide.js'
+import { chooses, opens } from './links.js'
+
+/** @import { Choices, Plan, Status } from './guide.js' */
+
+/**
+ * @typedef {object} Anew is the answer to POST /v1/cluster/alone with "anew".
+ * @property {string} node
+ * @property {{name: string, away_since?: string}[]} others
+ * @property {string} [last_leader]
+ * @property {{volume: string}[]} [waiting]
+ */
+
+/**
+ * beginAnew is the plan of the guide "Go on alone" in a cluster of three or more. After the admin's word, the address
+ * has in `left` how many volumes will go on waiting.
+ * @type {(s: Status, chosen: Choices) => Plan}
+ */
+export function beginAnew(s, { left }) {
+  const others = s.nodes.filter(n => n.name !== s.answered_by), names = some(others.map(n => n.name))
+  const idle = s.volumes.filter(v => !v.served), isBack = others.some(n => n.voter && n.state === 'alive')
+  if (s.leader && (!left || isBack)) return { steps: [], end: `${s.leader} leads, so no node has to go on alone.` }
+  return {
+    title: `Go on without ${names}`,
+    steps: [
+      { title: 'Make sure that the others are off, and begin anew', done: !!left,
+        says: [`Start ${others.map(n => n.name).join(' or ')} if you can: no data is lost, and this step ends by itself.`,
+          `Otherwise ${s.answered_by} begins the cluster anew, with the replicas that it has. This needs the admin token, because users cannot log in now.`],
+        body: () => answered(previewed('/v1/cluster/alone', { anew: true, partly: true }, whatWorks(s)), confirming) },
+      { title: 'Restart the node, and serve the volumes', done: !!s.leader && idle.length <= Number(left),
+        says: 'You can close this tab. Passwords, tokens, home addresses and pools stay as they are.',
+        body: () => s.leader ? [waits(`${some(idle.map(v => v.name))} ${idle.length === 1 ? 'is' : 'are'} not served yet …`),
+          h('p', { class: 'hint' }, 'If that lasts for more than a minute, the warnings under Repairs say why.')] : waits('Waiting for the node …') }],
+    end: [`${s.leader} leads alone, and what hosts write now has one copy.`, byHand([
+      'Start the guests, and have them check their file systems.',
+      `Do not start pmsApp on ${names} as they are: together they would serve their own copies.`,
+      'On each of them, put the state directory aside, and let it join under its old name. Its replicas are then overwritten.',
+      'Take over the repositories under Backups. Until then they are only read.']),
+    h('p', {}, opens('Make a join token…', 'add-node'), idle.length > 0 && opens('Choose replicas for the other volumes…', 'force'))],
+  }
+}
+
+/** @param {Anew} plan */
+function confirming({ node, others, last_leader: last, waiting = [] }) {
+  const names = some(others.map(n => n.name)), when = (/** @type {string} */ time) => new Date(time).toLocaleString()
+  const ticked = (/** @type {boolean} */ is) => is ? '' : 'Make sure of this first.', partly = waiting.length > 0
+  return [
+    h('p', {}, last ? `${node} last had a leader at ${when(last)}.` : `${node} does not know when it last had a leader.`,
+      others.map(n => n.away_since ? ` ${n.name} had been away since ${when(n.away_since)}.` : '')),
+    note('bad', `If ${names} have run together without ${node}, what was written and changed then is lost. ${node} cannot know whether they have.`),
+    partly && note('busy', `This node cannot go on with ${some(waiting.map(w => w.volume))}. These wait until you choose a replica.`),
+    form({ key: `anew-${partly}`, button: 'Begin anew', danger: true, fields: [
+      { name: 'off', type: 'check', label: `${names} are switched off, and nobody has let one of them go on alone`, check: ticked },
+      { name: 'stopped', type: 'check', label: 'All guests are stopped', check: ticked },
+      { name: 'loss', type: 'check', label: 'I accept that writes may be lost', check: ticked }],
+    send: () => ({ path: '/v1/cluster/alone', body: { anew: true, other_is_off: true, partly } }),
+    cli: () => `pmsapp cluster go-alone --anew${partly ? ' --partly' : ''}`, done: chooses(() => ({ left: String(waiting.length) })) })]
+}

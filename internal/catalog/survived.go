@@ -1,0 +1,20 @@
+package catalog
+
+import (
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Survived returns the first state of the new history that the last survivor of a cluster begins from its own log. It
+// is Restored, except for what that drops only because a backup may be old, or its cluster may still run: the admin
+// token, the tokens of programs, the passwords and the home addresses stay. keys are the new keys of the nodes.
+func Survived(old *State, lineage ids.Lineage, keys Keys, now time.Time) *State {
+	s := Restored(old, lineage, old.Admin, now)
+	s.Keys, s.Access, s.Users, s.Homes = keys, old.Access, old.Users, slices.Clone(old.Homes)
+	for i := range s.Homes {
+		s.Homes[i].Away = true // the leader has each address until its node is back and well
+	}
+	return s
+}

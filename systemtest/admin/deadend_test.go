@@ -1,0 +1,94 @@
+package admin
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
+)
+
+// TestNoDeadEnd: node1 is installed anew, and keeps its place. Then the witness and node2 die, and node1 goes on with a
+// pool that its configuration never named. At last the others join again.
+func TestNoDeadEnd(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("starts daemons")
+	}
+	bin := program.Build(t)
+	c := program.Cluster(t, local.Config{Binary: bin, Nodes: 3, Witness: true})
+	s := site{t, bin, c}
+	says := func(command string, words ...string) {
+		t.Helper()
+		out := s.admin("%s", command)
+		for _, w := range words {
+			if !strings.Contains(out, w) {
+				t.Fatalf("pmsapp %s does not say %q: %s", command, w, out)
+			}
+		}
+	}
+	no := func(command string, words ...string) {
+		t.Helper()
+		refused(t, bin, c.Nodes[0].File, strings.Fields(command), words...)
+	}
+	added := filepath.Join(t.TempDir(), "added")
+	s.must(os.Mkdir(added, 0o700))
+	s.admin("pool add %s", added)
+	home := c.Virtual[:strings.LastIndex(c.Virtual, ".")] + ".101"
+	s.admin("home-address add node1 %s", home)
+	s.newLUN("v", 8<<20)
+	s.admin("volume replica move v --from node1 --pool %s", added)
+	s.until("v", "to be in the added pool", func(v api.Volume) bool {
+		return slices.ContainsFunc(v.Replicas, func(r api.Replica) bool { return r.Pool == added })
+	})
+	create(t, bin, c, "single", "--size", "8M", "--replicas", "1", "--nodes", "node2")
+	want := content(1 << 20)
+	write := func() { slices.Reverse(want); s.write("v", 0, want) }
+	write()
+
+	s.must(c.Terminate(0, local.Patience))
+	s.must(c.LoseState(0))
+	write()
+	var token api.Token
+	s.must(local.Wait(t.Context(), "a join token", local.Patience, func(ctx context.Context) (_ bool, err error) {
+		token, err = c.Client().NewToken(ctx, false)
+		return err == nil, err
+	}))
+	no("join "+token.Token, "--reinstalled")
+	says("join --reinstalled "+token.Token, "The pool "+added+" keeps its replicas.")
+	s.must(c.Start(0))
+	_, err := c.WaitStatus(t.Context(), "node1 to vote again", local.Patience, func(s api.Status) bool {
+		return synced(s) && !slices.ContainsFunc(s.Nodes, func(n api.Node) bool {
+			return !n.Voter || n.State != api.NodeAlive
+		})
+	})
+	s.must(err)
+	s.admin("cluster wait")
+	says("home-address list", home, "node1")
+	no("cluster go-alone --anew --yes", "are not all dead")
+
+	s.must(c.Kill(2))
+	write()
+	s.must(c.Kill(1))
+	no("cluster go-alone --yes", "go-alone --anew")
+	no("cluster go-alone --anew --yes", "single (it has no replica here)", "--partly")
+	no("cluster go-alone --anew --partly", "If node2 and node3 have run together without node1", "--yes")
+	says("cluster go-alone --anew --partly --yes", "node1 leads alone", "wait for pmsapp volume force: single.")
+	says("cluster go-alone --anew --yes", "node1 leads alone already")
+	compare(t, c, "v", want)
+	says("home-address list", home, "node1")
+	write()
+
+	for _, i := range []int{1, 2} { // the client still has the admin token of the first cluster
+		s.must(c.LoseState(i))
+		s.must(c.Join(t.Context(), i))
+	}
+	s.settled("v")
+	s.admin("leader transfer node2") // the leader reads from its own replica
+	compare(t, c, "v", want)
+}

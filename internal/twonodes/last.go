@@ -1,7 +1,9 @@
 package twonodes
 
 import (
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
@@ -61,7 +63,7 @@ func JudgeLast(s Survivor) (Last, error) {
 			"knows of %d", len(st.Nodes))
 	case p.Already:
 		for _, v := range st.VolumesByName() {
-			if v.Foreign && v.Hidden == nil {
+			if v.Foreign {
 				p.Waiting = append(p.Waiting, Lack{v.Name, Restored})
 			}
 		}
@@ -72,7 +74,9 @@ func JudgeLast(s Survivor) (Last, error) {
 		return Last{}, fault.Because(ErrUnfinished, "a node can begin anew only if the upgrade of the cluster was "+
 			"finished before")
 	}
-	for _, v := range st.VolumesByName() {
+	// Hidden volumes go on, too, because their clones need them for new replicas.
+	byName := func(a, b catalog.Volume) int { return strings.Compare(a.Name, b.Name) }
+	for _, v := range slices.SortedFunc(maps.Values(st.Volumes), byName) {
 		switch why := s.waitsAnew(&v); {
 		case why == "":
 			i := slices.IndexFunc(v.InSync, func(p catalog.Place) bool { return p.Node == s.Self })

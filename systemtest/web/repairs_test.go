@@ -32,11 +32,17 @@ func guestData() []byte { return bytes.Repeat([]byte("the guest's data"), 1<<19)
 // newOffice makes the volume, and opens the page of the last node.
 func newOffice(t *testing.T, cfg local.Config, replicas int) office {
 	t.Helper()
+	return newOfficeAt(t, cfg, replicas, cfg.Nodes-1)
+}
+
+// newOfficeAt is newOffice with the page of the node that has this index.
+func newOfficeAt(t *testing.T, cfg local.Config, replicas, node int) office {
+	t.Helper()
 	if testing.Short() {
 		t.Skip("starts daemons and a browser")
 	}
 	o := office{browser: open(t), c: program.Cluster(t, cfg)}
-	o.logIn(o.c, cfg.Nodes-1)
+	o.logIn(o.c, node)
 	o.disk = o.filled("vm1", replicas)
 	return o
 }
@@ -302,7 +308,7 @@ func TestLostNode(t *testing.T) {
 // TestLastSurvivor has the witness and a node die for good. The other node begins anew while the guide is open.
 func TestLastSurvivor(t *testing.T) {
 	t.Parallel()
-	o := newOffice(t, local.Config{Nodes: 3, Witness: true}, 2)
+	o := newOfficeAt(t, local.Config{Nodes: 3, Witness: true}, 2, 1)
 	o.hasReplicas(o.c.Nodes[0].Config.Pools[0], o.c.Nodes[1].Config.Pools[0])
 	o.must(o.c.Kill(2))
 	o.must(o.c.Kill(0))

@@ -9,8 +9,8 @@
 //     (upgrade.go).
 //   - The whole cluster is shut down (shutdown.go). A node whose machine shuts down waits for the guests that need it
 //     (linger.go, package linger), and package ups tells when the power is about to end.
-//   - Nodes find each other at new addresses (meet.go), and the last survivor goes on alone (alone.go, package
-//     survivor).
+//   - Nodes find each other at new addresses (meet.go), and the last survivor goes on alone (alone.go,
+//     package survivor).
 //   - A node is removed (remove.go), unless the cluster needs it (needed.go).
 //
 // A Manager has the calls, and gets all that it needs of its node in a Config. The packages below this one have the

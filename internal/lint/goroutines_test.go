@@ -20,7 +20,7 @@ var uncontained = map[string]string{
 	"it carries or watches the traffic between nodes":               `network/detour/ network/resume/ network/routes/ links.go`,
 	"it opens and closes the pools, which hold the replicas":        `storage/pools/`,
 	"it starts the node and its servers, or ends them": `run.go serve.go ending.go group.go adminnode.go
-		nodes/drill.go:Drill`,
+		anew.go:Restart nodes/drill.go:Drill`,
 	"it runs in a command, or before the machine is a node": `cli/ setup/ nodes/drill/ api/hung.go
 		storage/smart/examine.go:ask`,
 	"it runs in the child process for backups": `backup/repository/`,

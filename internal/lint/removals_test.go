@@ -12,6 +12,7 @@ var removers = map[string]string{
 	"it is in the node's state directory, under a name that only the node uses": `appliance.follow cluster.Adopt
 		cluster.WriteFile cluster.cancel cluster.commit cluster.dropTrees cluster.makeJournal cluster.putAside
 		cluster.shrink cluster.sweepTrees cluster.unused local.LoseState
+		cluster.keepFormer cluster.writeCatalog survivor.BeginAnew survivor.Loops
 		process.remove setup.identity setup.launch setup.movable`,
 	"a pool begins empty, and leaves names that are not ours": "replica.removeAll replica.rename",
 	"it has just made the file, under a name that was free": `cli.Run cli.newAdmin ownfile.Prepare

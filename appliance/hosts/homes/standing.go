@@ -23,6 +23,7 @@ type standing struct {
 	report     Report    // its last answer
 	isBehind   bool      // at that answer its copy of the catalog was older than the leader's at the question
 	isBypassed bool      // the leader reaches it only through a third node, so its hosts may not reach the leader
+	hasFailed  bool      // its address has last left it because it could not take it
 	unaware    time.Time // since when it is to have its address, and does not try to take it; zero: that is not so
 	fault      string    // why it could not take its address when it last tried; empty: it could
 	well       time.Time // since when nothing speaks against the node; zero: something does
@@ -65,7 +66,9 @@ func (s *standing) judge(now time.Time, st *catalog.State, h catalog.Home, await
 	} else if s.unaware.IsZero() {
 		s.unaware = now
 	}
-	why = s.objection(now, st, h)
+	if why = s.objection(now, st, h); !h.Away {
+		s.hasFailed = why == event.Failed
+	}
 	switch {
 	case why != "":
 		s.well = time.Time{}
@@ -73,7 +76,7 @@ func (s *standing) judge(now time.Time, st *catalog.State, h catalog.Home, await
 	case s.well.IsZero():
 		s.well = now
 	}
-	isDue := s.isBypassed || now.Sub(s.well) >= s.pause && !awaitsResync
+	isDue := s.isBypassed && !s.hasFailed || now.Sub(s.well) >= s.pause && !awaitsResync
 	return h.Away && s.misses == 0 && !s.isBehind && isDue, ""
 }
 

@@ -147,6 +147,28 @@ func TestSeparatedNode(t *testing.T) {
 	}
 }
 
+// TestSeparatedNodeFails: a node that could not take its address has to wait for the pause, also behind the bypass.
+func TestSeparatedNodeFails(t *testing.T) {
+	s, st, away := &standing{pause: leastPause, isBypassed: true}, &catalog.State{}, home
+	away.Away = true
+	s.report.Holdings = map[netip.Addr]Holding{home.Address: {Fault: "no"}}
+	if _, why := s.judge(start, st, home, false); why != event.Failed {
+		t.Fatalf("the address leaves for the reason %q", why)
+	}
+	s.report.Holdings = nil
+	for _, after := range []time.Duration{0, leastPause / 2, leastPause} {
+		if moves, _ := s.judge(start.Add(after), st, away, false); moves != (after == leastPause) {
+			t.Errorf("after %v the address goes home: %v", after, moves)
+		}
+	}
+	s.misses = mostMisses
+	s.judge(start.Add(time.Minute), st, home, false)
+	s.misses = 0
+	if moves, _ := s.judge(start.Add(time.Minute), st, away, false); !moves {
+		t.Error("the failure still counts after the address has left for another reason")
+	}
+}
+
 // usedFrom implements the part of Targets that isUnfit needs.
 type usedFrom struct {
 	Targets

@@ -77,6 +77,14 @@ type SilentRepository struct {
 	Error string `json:"error"`
 }
 
+// DeleteGoneBackups is the body of POST /v1/repositories/{name}/delete-gone. A volume is gone if it is neither in the
+// cluster nor in its trash.
+type DeleteGoneBackups struct {
+	// VolumeIDs are the volumes whose backups are deleted. A dry run without them finds all that are gone.
+	VolumeIDs []string `json:"volume_ids,omitempty" empty:"refused"`
+	DryRun    bool     `json:"dry_run,omitempty"` // changes nothing, and says what would be deleted
+}
+
 // BackupName names one backup.
 type BackupName struct {
 	Repository string // empty: the only one that has such a backup
@@ -99,6 +107,8 @@ type BackupsBackend interface {
 	// CreateBackup returns when the snapshots exist, and the catalog has the job.
 	CreateBackup(ctx context.Context, request string, n NewBackup) (BackupJob, error)
 	DeleteBackup(ctx context.Context, request string, n BackupName) error
+	// DeleteGoneBackups returns the backups when the catalog has their deletion.
+	DeleteGoneBackups(ctx context.Context, request, repository string, d DeleteGoneBackups) (BackupList, error)
 }
 
 const backupPath = "/v1/backups/{volume}/{backup}"
@@ -119,6 +129,19 @@ var deleteBackup = describe(row{"DELETE " + backupPath, leader, operator, "-", "
 		return done{true}, in.backend.DeleteBackup(ctx, in.request,
 			BackupName{in.query.Repository, in.name, in.path("backup")})
 	})
+var deleteGoneBackups = describe(row{"POST /v1/repositories/{name}/delete-gone", leader, operator, "-",
+	"deletes all backups of volumes that are gone"},
+	func(ctx context.Context, in input[none, DeleteGoneBackups]) (BackupList, error) {
+		if in.noBody {
+			return BackupList{}, Errorf(ErrInvalid, "send volume_ids, or dry_run", "the body is empty")
+		}
+		return in.backend.DeleteGoneBackups(ctx, in.request, in.name, in.body)
+	})
+
+// DeleteGoneBackups has all backups of volumes deleted that the cluster does not have any more, and returns them.
+func (c *Client) DeleteGoneBackups(ctx context.Context, repository string, d DeleteGoneBackups) (BackupList, error) {
+	return deleteGoneBackups.send(ctx, c, d, repository)
+}
 
 // Backups lists backups.
 func (c *Client) Backups(ctx context.Context, q BackupsQuery) (BackupList, error) {

@@ -141,6 +141,8 @@ func deedWords() map[string][]string {
 		"POST /v1/repositories/{name}/verify":    {"started a check of the repository {name}"},
 		"POST /v1/repositories/{name}/restore": {".dry_run=true: asked what a restore of all " +
 			"in {name} would do", "began to restore all in the repository {name}"},
+		"POST /v1/repositories/{name}/delete-gone": {".dry_run=true: asked which backups in {name} are of volumes " +
+			"that are gone", "deleted the backups in {name} of volumes that are gone"},
 		"POST /v1/backups": {"started backup {.name} of {.volumes}",
 			"started a backup of {.volumes}"},
 		"DELETE /v1/backups/{volume}/{backup}": {"deleted backup {backup} of {volume}"},

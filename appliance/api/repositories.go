@@ -49,6 +49,17 @@ type Repository struct {
 	Deleting int `json:"deleting,omitempty"`
 	// Warning says that a directory is a bad place for backups. Only the call that changes its address or node has it.
 	Warning string `json:"warning,omitempty"`
+	// Usage is absent until the cluster has worked with the repository.
+	Usage *RepositoryUsage `json:"usage,omitempty"`
+}
+
+// RepositoryUsage says what a repository costs.
+type RepositoryUsage struct {
+	// Stored is the size of the data there at the last check, without old versions of objects; absent: it is not known.
+	Stored int64 `json:"stored_bytes,omitempty"`
+	// Sent and Received are the bytes of the objects that this cluster has moved in the present month, by UTC.
+	Sent     int64 `json:"month_sent_bytes"`
+	Received int64 `json:"month_received_bytes"`
 }
 
 // RepositoryKeys are what a server wants to see before it lets the cluster in. No call returns them.

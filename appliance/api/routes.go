@@ -44,7 +44,7 @@ func (s *Server) table() []call {
 		on(b, getRepositories, addRepository, getRepository, setRepository, removeRepository, getRecoverySheet,
 			confirmSheet, takeOverRepository, getSFTPServer),
 		on(b, getBackups, createBackup, getBackup, deleteBackup, restoreBackup, restoreBackupFiles, getBackupRuns,
-			getBackupFiles,
+			getBackupFiles, deleteGoneBackups,
 			restoreSite),
 		on(b, getBackupJobs, getBackupJob, cancelBackupJob, verifyBackups),
 	)

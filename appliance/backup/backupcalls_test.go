@@ -146,3 +146,26 @@ func TestSourceOfRun(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+// TestGone: the backups of a volume in the cluster or in its trash are never among those that are deleted together.
+func TestGone(t *testing.T) {
+	st := catalog.Empty()
+	st.Volumes = map[ids.Volume]catalog.Volume{{1}: {}, {2}: {Hidden: &catalog.Hidden{}},
+		{3}: {Hidden: &catalog.Hidden{Purged: true}}}
+	st.Trash = map[ids.Volume]catalog.Trashed{{4}: {}}
+	all := func() (out []Found) {
+		for i := range byte(5) {
+			out = append(out, Found{Backup: repository.Backup{Volume: ids.Volume{i + 1}}})
+		}
+		return out
+	}
+	if gone, err := goneOf(st, all(), nil); err != nil || len(gone) != 2 {
+		t.Errorf("%+v, %v", gone, err)
+	}
+	for i, isGone := range []bool{false, false, true, false, true} {
+		gone, err := goneOf(st, all(), []string{ids.Volume{byte(i + 1)}.String()})
+		if (err == nil) != isGone || isGone && len(gone) != 1 {
+			t.Errorf("volume %d: %+v, %v", i+1, gone, err)
+		}
+	}
+}

@@ -6,7 +6,7 @@
 // directory by what it lies on, and sheet.go writes the recovery sheet. find.go lists backups, and finds one by its
 // name. jobs.go begins and cancels jobs, and sight.go describes them. restore.go restores a volume or a site, and
 // instant.go chooses the backups of a run. status.go has what the status shows, and tasks.go what the list of tasks
-// shows.
+// shows. gone.go deletes the backups of deleted volumes.
 //
 //	jobs           makes, checks and restores backups on the leader, by a child process
 //	plan           decides which job is next in a repository, who may write there, and which backups are deleted

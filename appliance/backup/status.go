@@ -2,6 +2,7 @@ package backup
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
@@ -29,6 +30,9 @@ func summary(st *catalog.State, r catalog.Repository) api.Repository {
 		AsOf: r.AsOf, Confirmed: r.Confirmed, Fingerprint: r.Fingerprint, Schedules: []string{},
 		LastRun: r.LastRun.Time, LastRunName: r.LastRun.Name, LastCleaned: r.Upkeep.Cleaned}
 	out.Deleting = len(r.Deletions)
+	if u := r.Usage.At(time.Now()); r.Usage != (catalog.RepositoryUsage{}) {
+		out.Usage = &api.RepositoryUsage{Stored: u.Stored, Sent: u.Sent, Received: u.Received}
+	}
 	if a, err := address.Parse(r.Address); err == nil {
 		out.Kind = string(a.Kind)
 	}

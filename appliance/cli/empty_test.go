@@ -93,6 +93,7 @@ func TestEmptyDefaults(t *testing.T) {
 // without an argument only if it then changes nothing, or only one thing. A new one has to be added here.
 func TestOptionalArguments(t *testing.T) {
 	without := map[string]string{
+		"backup delete-gone volume":  "it needs --all then",
 		"backup list volume":         "it only looks",
 		"backup restore volume":      "it needs --all then",
 		"backup restore backup":      "it needs --all then",

@@ -95,6 +95,7 @@ func (e *env) repository(r api.Repository, err error) error {
 		} else {
 			showWriting(line, r)
 		}
+		showUsage(line, r.Usage)
 		if r.Trouble != "" {
 			line("trouble", "%s", r.Trouble)
 		}
@@ -102,6 +103,18 @@ func (e *env) repository(r api.Repository, err error) error {
 			fmt.Fprintln(w, r.Warning)
 		}
 	})
+}
+
+// showUsage prints what a repository costs.
+func showUsage(line func(k, format string, a ...any), u *api.RepositoryUsage) {
+	if u == nil || u.Stored == 0 {
+		line("size", "not measured yet; the next check does that")
+	} else {
+		line("size", "%s at the last check", bytes(u.Stored))
+	}
+	if u != nil {
+		line("this month", "%s sent, %s downloaded", bytes(u.Sent), bytes(u.Received))
+	}
 }
 
 // showWriting prints what matters of a repository that this cluster writes to.

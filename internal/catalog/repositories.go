@@ -79,9 +79,10 @@ type Repository struct {
 	Added    time.Time
 	Changed  uint64 // the index of the last command that changed the settings
 
-	Writer   Writer    `json:",omitzero"`
-	Upkeep   Upkeep    `json:",omitzero"`
-	Failures []Failure `json:",omitempty"` // at most one for each kind of job, the newest last
+	Writer   Writer          `json:",omitzero"`
+	Upkeep   Upkeep          `json:",omitzero"`
+	Usage    RepositoryUsage `json:",omitzero"`
+	Failures []Failure       `json:",omitempty"` // at most one for each kind of job, the newest last
 
 	Runs      []Run          `json:",omitempty"` // the runs that are not complete, the oldest first
 	Wanted    []WantedBackup `json:",omitempty"` // the backups that have not passed their check, the oldest first
@@ -136,6 +137,7 @@ func repositoryCommands() []commandType {
 		commandOf[BackupsDeleted](BackupsSince),
 		commandOf[RepositoryCleaned](BackupsSince),
 		commandOf[LocksExtended](BackupsSince),
+		commandOf[RepositoryUsed](KeptSince),
 		commandOf[JobFailed](BackupsSince),
 		commandOf[RestoreProgress](BackupsSince),
 		commandOf[RestoreFailed](BackupsSince),

@@ -81,6 +81,7 @@ func TestGuards(t *testing.T) {
 	s.run("backup cancel cancelled")
 	s.refuses("cancelled", "volume restore cancelled") // Half a volume does not go to the trash.
 	s.idle()
+	s.costsAreShown(vm)
 	s.run("schedule set nightly --keep-last 1 --yes")
 	s.run("repository set offsite --limit 9M")
 	s.run("repository remove usb --yes")
@@ -107,6 +108,31 @@ func (s *site) operatorLosesNothing() {
 		s.refuses("only admins may", command, as...)
 	}
 	s.run("volume set vm1 --label owner=anna", as...)
+}
+
+// costsAreShown: in a run of unchanged volumes nothing is read, and the backups of a deleted volume go together.
+func (s *site) costsAreShown(vm *disk) {
+	s.t.Helper()
+	s.run("volume delete half --unexport --purge --yes")
+	run := s.complete(ask[[]api.Snapshot](s, "schedule run nightly"))
+	if b := ask[api.Backup](s, "backup show vm1 latest --from offsite"); b.Name != run || b.Read+b.Sent > 0 {
+		s.t.Errorf("%+v", b)
+	}
+	s.restores("vm1", run, vm.want, "--from", "offsite")
+	s.until("the size and the traffic", func(st api.Status) bool {
+		u := st.Backups.Repositories[0].Usage
+		return u != nil && u.Stored > 4*mib && u.Sent >= u.Stored && u.Received > 4*mib
+	})
+	s.says(s.run("repository show offsite"), "at the last check", "downloaded")
+	s.refuses("in the cluster or its trash", "backup delete-gone db --from offsite --yes")
+	s.run("volume delete db --unexport --purge --yes")
+	s.says(s.run("backup delete-gone --all --from offsite --older-than 1d"), "no such backups")
+	s.refuses("--yes", "backup delete-gone --all --from offsite")
+	s.says(s.run("backup delete-gone --all --from offsite --yes"), run)
+	s.until("only the backups of vm1 to be left", func(api.Status) bool {
+		left := ask[api.BackupList](s, "backup list --from offsite").Backups
+		return len(left) > 0 && !slices.ContainsFunc(left, func(b api.Backup) bool { return b.Volume != "vm1" })
+	})
 }
 
 // everythingShown returns what people who are no admins may get to see: answers, the log, and the support file.

@@ -194,10 +194,40 @@ func TestS3(t *testing.T) {
 		if err := past.Delete(ctx, b.ID); !errors.Is(err, repository.ErrReadOnly) {
 			t.Errorf("a deletion in the past: %v", err)
 		}
+		backdate(t, s3, "locked", before)
+		past = open(t, repository.Open, c)
+		if restores(t, past, b, v); past.Lacks() {
+			t.Error("backups are missing in the past")
+		}
 	})
 
 	s3.Signal(syscall.SIGSTOP)
 	refused(t, repository.Open, c, repository.ErrHangs, func(c *config) { c.Timeout = 100 * time.Millisecond })
+}
+
+// backdate gives each object of a bucket wrong versions and a mark of deletion, with times before an instant. It also
+// adds objects that would tell kopia to pass over the index. MinIO takes these times from the client.
+func backdate(t *testing.T, s3 *places.S3Server, bucket string, before time.Time) {
+	t.Helper()
+	ctx, first := t.Context(), map[string]time.Time{}
+	all := minio.ListObjectsOptions{Prefix: "office/", WithVersions: true}
+	for o := range s3.Client.ListObjectsIter(ctx, bucket, all) {
+		if must(t, o.Err); !o.LastModified.After(before) {
+			first[o.Key] = o.LastModified
+		}
+	}
+	for _, name := range []string{"xe1", "xe2", "xe3", "xs0_" + strings.Repeat("0", 32) + "-s0-c1"} {
+		first["office/"+name] = before.Add(-time.Second)
+	}
+	for key, at := range first {
+		for _, at := range []time.Time{at.Add(-time.Hour), before.Add(-time.Millisecond)} {
+			_, err := s3.Client.PutObject(ctx, bucket, key, strings.NewReader("?"), 1, minio.PutObjectOptions{
+				SendContentMd5: true, Internal: minio.AdvancedPutOptions{SourceMTime: at}})
+			must(t, err)
+		}
+		must(t, s3.Client.RemoveObject(ctx, bucket, key, minio.RemoveObjectOptions{
+			Internal: minio.AdvancedRemoveOptions{ReplicationMTime: before}}))
+	}
 }
 
 func TestSFTP(t *testing.T) {

@@ -22,6 +22,9 @@ func (w *worker) backUp(ctx context.Context, want catalog.WantedBackup) error {
 		saved.Figures = figuresOf(l.manifests[made.ID], 0)
 		return w.propose(ctx, saved)
 	}
+	if isDone, err := w.backUpUnchanged(ctx, want, l); isDone || err != nil {
+		return err
+	}
 	progress := catalog.BackupProgress{Job: w.task.about(), Snapshot: want.Snapshot}
 	if err := w.propose(ctx, progress); err != nil {
 		return err
@@ -52,19 +55,24 @@ func (w *worker) write(ctx context.Context, want catalog.WantedBackup, l *listin
 	}
 	defer src.Close()
 	st, r := w.now()
-	v, d := st.Volumes[want.Volume], plan.Describe(st, r, want, l.Listing)
-	job := repository.ImageJob{Turn: w.cfg.Turn, Backup: repository.Backup{Cluster: w.clusterName(), Volume: v.ID,
-		VolumeName: v.Name, Lineage: d.Lineage, Snapshot: d.Snapshot, Name: want.Name, Time: src.Time, Run: d.Run,
-		Schedule: st.Schedules[d.Schedule].Name, ScheduleID: d.Schedule, Due: d.Time, Order: d.Order,
-		Size: src.Visible(), BlockSize: v.Logical}}
+	job := repository.ImageJob{Turn: w.cfg.Turn, Backup: w.describe(want, src.Snapshot, l)}
 	base, ok := plan.BaseOf(st, r, want, l.Listing)
 	if ok {
 		job.Base = base.ID
 	}
-	if v.Share {
+	if st.Volumes[want.Volume].Share {
 		return w.writeShare(ctx, job, src, base.BackupID)
 	}
 	return w.child.WriteImage(job, src)
+}
+
+// describe returns what the manifest of a wanted backup is to say. x is its snapshot.
+func (w *worker) describe(want catalog.WantedBackup, x catalog.Snapshot, l *listing) repository.Backup {
+	st, r := w.now()
+	v, d := st.Volumes[want.Volume], plan.Describe(st, r, want, l.Listing)
+	return repository.Backup{Cluster: w.clusterName(), Volume: v.ID, VolumeName: v.Name, Lineage: d.Lineage,
+		Snapshot: d.Snapshot, Name: want.Name, Time: x.Time, Run: d.Run, Schedule: st.Schedules[d.Schedule].Name,
+		ScheduleID: d.Schedule, Due: d.Time, Order: d.Order, Size: x.Visible(), BlockSize: v.Logical}
 }
 
 // replace leaves one manifest of a backup that was made again, and returns it.

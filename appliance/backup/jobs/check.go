@@ -26,6 +26,7 @@ func (w *worker) check(ctx context.Context, c plan.Check) error {
 	if err != nil {
 		return err
 	}
+	w.count(r.ID, repository.Traffic{}, checked.Stored)
 	newest, _ := l.NewestRun()
 	var pieces []string
 	var run repository.Run // the newest one, if it is damaged

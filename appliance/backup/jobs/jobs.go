@@ -88,13 +88,14 @@ type Jobs struct {
 	mu    sync.Mutex // guards the fields below, and those of the tasks
 	dates agreed.Dates
 	tasks map[taskKey]*task
+	used  map[ids.ID]catalog.RepositoryUsed // what is not recorded yet, by the ids of the repositories
 }
 
 // New makes the Jobs of a node. Their Loops must be run.
 func New(cfg Config) *Jobs {
 	cfg.Turn, cfg.Commit = cmp.Or(cfg.Turn, plan.Turn), cmp.Or(cfg.Commit, time.Minute)
 	return &Jobs{cfg: cfg, wake: make(chan struct{}, 1), questions: make(chan struct{}, maxQuestions),
-		began: time.Now(), tasks: map[taskKey]*task{}}
+		began: time.Now(), tasks: map[taskKey]*task{}, used: map[ids.ID]catalog.RepositoryUsed{}}
 }
 
 // Wake says that the catalog or the leader may have changed. It does not block.

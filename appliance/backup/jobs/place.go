@@ -91,7 +91,7 @@ func (p Place) redact(err error) error {
 
 // open starts a child for long work, and has it open a repository.
 func (j *Jobs) open(ctx context.Context, p Place, h child.Hooks) (*child.Child, error) {
-	c, err := j.start(ctx, p.Node, h)
+	c, err := j.start(ctx, p.Node, j.counting(p, h))
 	if err != nil {
 		return nil, err
 	}

@@ -22,11 +22,12 @@ func (j *Jobs) ask(ctx context.Context, p Place, h child.Hooks, fn func(*child.C
 	j.tasks[key] = &task{cancel: cancel}
 	j.mu.Unlock()
 	defer j.forget(key)
-	c, err := j.start(ctx, p.Node, h)
+	c, err := j.start(ctx, p.Node, j.counting(p, h))
 	if err != nil {
 		return err
 	}
 	defer c.Close()
+	defer c.Tally()
 	return p.redact(contain.Call(j.cfg.Log, func() error { return fn(c) }))
 }
 

@@ -31,7 +31,7 @@ func (j *Jobs) restore(ctx context.Context, t *task) {
 		zeros, err = j.fill(ctx, t, about)
 		return err
 	})
-	if err == nil {
+	if j.recordUsage(ctx, t, 1); err == nil {
 		err = j.propose(ctx, catalog.RestoreDone{Restore: about, Zeros: zeros})
 	}
 	if err != nil {
@@ -54,6 +54,7 @@ func (j *Jobs) fill(ctx context.Context, t *task, about catalog.Restore) (zeros 
 		return 0, err
 	}
 	defer c.Close()
+	defer c.Tally()
 	l, err := list(c)
 	if err != nil {
 		return 0, err

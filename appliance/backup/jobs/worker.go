@@ -21,6 +21,8 @@ type worker struct {
 	child *child.Child
 	// listing is what the repository had when it was last asked. nil: it has to be asked.
 	listing *listing
+	// sorted is the run whose unchanged volumes were last looked for.
+	sorted ids.ID
 }
 
 // work is a jobsTask. It ends after the first failure, so that no job gets a child in which something has gone wrong.
@@ -30,6 +32,7 @@ func (j *Jobs) work(ctx context.Context, t *task) {
 	for ctx.Err() == nil {
 		job, ok := w.next(ctx)
 		if !ok {
+			j.recordUsage(ctx, t, 1)
 			return
 		}
 		if err := contain.Call(j.cfg.Log, func() error { return w.do(ctx, job) }); err != nil {
@@ -38,8 +41,11 @@ func (j *Jobs) work(ctx context.Context, t *task) {
 				return catalog.JobFailed{Job: t.about(), Kind: job.Kind, Snapshot: job.Backup.Snapshot, Cause: cause,
 					Text: text}
 			})
+			j.recordUsage(ctx, t, recordAfter)
 			return
 		}
+		w.child.Tally()
+		j.recordUsage(ctx, t, recordAfter)
 	}
 }
 

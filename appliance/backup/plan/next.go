@@ -179,6 +179,20 @@ func nextBackup(r catalog.Repository, now time.Time) (next catalog.WantedBackup,
 	return next, ok
 }
 
+// Alike returns the backups of a job's run that could be made now as well as its own, and that have not begun. Those
+// whose volumes have not changed may be saved under the job's token: no volume is twice among them.
+func Alike(r catalog.Repository, to catalog.WantedBackup, now time.Time) (all []catalog.WantedBackup) {
+	busy := map[ids.Volume]bool{}
+	for _, w := range r.Wanted {
+		if !busy[w.Volume] && w.Run == to.Run && w.Stage == catalog.StageWaiting && w.Redo == "" &&
+			!pauses(w.Failure, now) {
+			all = append(all, w)
+		}
+		busy[w.Volume] = busy[w.Volume] || w.Redo != catalog.RedoCompare
+	}
+	return all
+}
+
 func goesBefore(a, b catalog.WantedBackup) bool {
 	if x, y := a.Redo == catalog.RedoCompare, b.Redo == catalog.RedoCompare; x != y {
 		return y

@@ -77,7 +77,7 @@ func (b *bucket) get(ctx context.Context, id blob.ID, off, n int64, w io.Writer)
 		if err != nil {
 			return err
 		}
-		opts.VersionID = v.id
+		id, opts.VersionID = v.BlobID, v.id
 	}
 	if n >= 0 {
 		if err := opts.SetRange(off, off+max(n, 1)-1); err != nil {

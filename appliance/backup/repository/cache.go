@@ -110,6 +110,9 @@ func (c *cache) grow(n int) {
 	}
 }
 
+// drop removes the copy of an object.
+func (c *cache) drop(id blob.ID) { _ = os.Remove(filepath.Join(c.dir, c.prefix+string(id))) }
+
 // forget removes all copies of this repository's objects.
 func (c *cache) forget() { c.sweep(true) }
 

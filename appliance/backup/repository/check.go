@@ -19,10 +19,12 @@ func (r *Repository) Check(ctx context.Context, j CheckJob, progress func(Progre
 	err := operate(ctx, func(ctx context.Context) error {
 		r.store.cache.forget()
 		r.packs.Store(nil) // the backups that mend what the check finds must see the same
-		fresh := &Repository{store: r.store, passphrase: r.passphrase, cacheDir: r.cacheDir}
+		fresh := &Repository{store: r.store, passphrase: r.passphrase, cacheDir: r.cacheDir, past: r.past}
 		defer fresh.closeKopia()
 		err := fresh.connect(ctx)
-		if err == nil && r.store.readOnly { // a reader is told what it can restore, whatever the index has lost
+		if errors.Is(err, ErrDamaged) && r.store.readOnly {
+			err = fresh.salvage(ctx, false)
+		} else if err == nil && r.store.readOnly { // a reader is told what it can restore, whatever the index has lost
 			fresh.hasAllPacks = true
 			out, err = fresh.check(ctx, j, progress)
 			if err == nil && !slices.ContainsFunc(out.Damage, fresh.isOfIndex(ctx)) {
@@ -83,6 +85,9 @@ func (r *Repository) check(ctx context.Context, j CheckJob, progress func(Progre
 		return Checked{}, err
 	}
 	c.packs = packs.lengths
+	for _, n := range c.packs {
+		c.out.Stored += n
+	}
 	// The first walk finds what is bad, while downloads go on. Only if there is any, a second one finds where.
 	work, each := errgroup.WithContext(ctx)
 	c.work = work

@@ -228,6 +228,13 @@ func TestSixtyDays(t *testing.T) {
 	if all, err := reader.List(ctx); err != nil || len(all) != len(kept)+2 || reader.hasAllPacks {
 		t.Errorf("packs that wait for their deletion were taken for a lost index: %d backups, %v", len(all), err)
 	}
+	merged := &memoryPlace{objects: map[blob.ID]memoryObject{}, clock: p.now()}
+	for id, o := range p.objects {
+		merged.objects[pastName(id, len(merged.objects))] = o
+	}
+	if all, err := merged.open(t).List(ctx); err != nil || len(all) != len(kept)+2 {
+		t.Errorf("with all indexes merged, as in the past, there are %d backups: %v", len(all), err)
+	}
 	other := p.open(t)
 	image, err := other.OpenImage(ctx, forgotten.ID)
 	noError(t, err)

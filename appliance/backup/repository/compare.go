@@ -8,16 +8,19 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/kopia/kopia/repo/content"
+	"github.com/kopia/kopia/repo/object"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 )
 
-// samples is how many pieces Compare reads.
-const samples = 64
+// samples is how many pieces Compare reads, and fewSamples how many of a backup that equals its base.
+const samples, fewSamples = 64, 4
 
 // Compare restores random pieces of an image, and returns those that differ from its snapshot (invariant 37). Half of
-// them have data in the backup, and the others are anywhere. A damaged piece is a *Failure with Pieces, for Mend.
+// them have data in the backup, and the others are anywhere. A piece that the base has at the same place is not
+// downloaded: its id, which is a hash, is compared instead. A damaged piece is a *Failure with Pieces, for Mend.
 func (r *Repository) Compare(ctx context.Context, id string, src Source) (differ []block.Extent, _ error) {
 	b, err := r.loadBackup(ctx, id)
 	if err != nil {
@@ -31,28 +34,30 @@ func (r *Repository) Compare(ctx context.Context, id string, src Source) (differ
 	if err != nil {
 		return nil, err
 	}
+	base, _ := r.OpenImage(ctx, b.Base) // without it, all samples are downloaded
+	if r.equalsBase(ctx, b) {
+		rand.Shuffle(len(offsets), func(i, j int) { offsets[i], offsets[j] = offsets[j], offsets[i] })
+		offsets = offsets[:min(len(offsets), fewSamples)]
+	}
 	var mu sync.Mutex // guards differ
 	work, ctx := errgroup.WithContext(ctx)
 	work.SetLimit(writersAtOnce)
 	for _, off := range offsets {
-		x := block.Extent{Off: off, Len: min(minPiece, m.size-off)}
-		overlaps := func(u block.Extent) bool { return u.Off < off+x.Len && off < u.Off+u.Len }
+		x, piece := block.Extent{Off: off, Len: min(minPiece, m.size-off)}, content.EmptyID
+		if p := m.pieceAt(ctx, off); base != nil && p.Length > 0 && !m.zeros[p.Object] && p == base.pieceAt(ctx, off) {
+			x = block.Extent{Off: p.Start, Len: p.Length}
+			piece, _, _ = p.Object.ContentID()
+		}
+		overlaps := func(u block.Extent) bool { return u.Off < x.Off+x.Len && x.Off < u.Off+u.Len }
 		if slices.ContainsFunc(b.Unreadable, overlaps) {
 			continue
 		}
 		work.Go(func() error {
-			want, got := make([]byte, x.Len), make([]byte, x.Len)
-			if err := m.ReadAt(ctx, got, off); err != nil {
-				return err
-			}
-			err := src.ReadAt(ctx, want, off)
-			if err == nil && !bytes.Equal(got, want) {
+			isEqual, err := m.equals(ctx, src, x, piece)
+			if err == nil && !isEqual {
 				mu.Lock()
 				defer mu.Unlock()
 				differ = append(differ, x)
-			}
-			if errors.Is(err, block.ErrMedium) {
-				return nil
 			}
 			return err
 		})
@@ -60,6 +65,51 @@ func (r *Repository) Compare(ctx context.Context, id string, src Source) (differ
 	err = work.Wait()
 	return joinRanges(differ), err
 }
+
+// equalsBase tells whether a backup has the same content as its base, which has passed its check.
+func (r *Repository) equalsBase(ctx context.Context, b stored) bool {
+	base, err := r.loadBackup(ctx, b.Base)
+	return err == nil && base.Content == b.Content
+}
+
+// pieceAt returns the piece that has the byte at off. It is zero if there is none, or if its list is damaged.
+func (m *Image) pieceAt(ctx context.Context, off int64) (found object.IndirectObjectEntry) {
+	_ = m.each(ctx, off, off+1, func(p object.IndirectObjectEntry, damage error) error {
+		if damage == nil {
+			found = p
+		}
+		return nil
+	})
+	return found
+}
+
+// equals compares a range with the snapshot. If the range is the whole of a piece, that piece may be given, and is not
+// downloaded then. What no replica can read counts as equal.
+func (m *Image) equals(ctx context.Context, src Source, x block.Extent, piece content.ID) (bool, error) {
+	want := make([]byte, x.Len)
+	var got []byte
+	if piece == content.EmptyID {
+		got = make([]byte, x.Len)
+		if err := m.ReadAt(ctx, got, x.Off); err != nil {
+			return false, err
+		}
+	}
+	switch err := src.ReadAt(ctx, want, x.Off); {
+	case errors.Is(err, block.ErrMedium):
+		return true, nil
+	case err != nil:
+		return false, err
+	case got != nil:
+		return bytes.Equal(got, want), nil
+	}
+	hash := m.r.kopia.ContentReader().ContentFormat().HashFunc()
+	data := inputOf(hash)
+	data.Slices = [][]byte{want}
+	return bytes.Equal(hash(nil, data), piece.Hash()), nil
+}
+
+// inputOf returns an empty input for kopia's hash function. No other module can name its type.
+func inputOf[T any](func([]byte, T) []byte) (empty T) { return empty }
 
 // sample returns the offsets that Compare reads at. A small image is read whole.
 func (m *Image) sample(ctx context.Context) (offsets []int64, _ error) {

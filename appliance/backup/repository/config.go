@@ -46,4 +46,6 @@ type Hooks struct {
 	// Alive is called after each call to the storage, and every second while one is within its time or waits for the
 	// limit. It must not block.
 	Alive func()
+	// Moved is told of the bytes of objects that were sent or received. It must not block.
+	Moved func(Traffic)
 }

@@ -73,7 +73,7 @@ func (r *Repository) readObject(ctx context.Context, id object.ID, limit int64) 
 	err := operate(ctx, func(ctx context.Context) (err error) {
 		content, compressed, direct := id.ContentID()
 		if direct && !compressed {
-			b, err = r.kopia.ContentReader().GetContent(ctx, content)
+			b, err = r.readContent(ctx, content)
 		} else {
 			b, err = r.readLarge(ctx, id, limit)
 		}

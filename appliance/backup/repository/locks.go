@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/kopia/kopia/repo"
@@ -107,70 +106,4 @@ func (b *bucket) extend(ctx context.Context, id blob.ID, until time.Time) error 
 		return nil
 	}
 	return lockProblem(err)
-}
-
-// pastView shows a bucket as it was at an instant: of each object the newest version that is not newer, unless that
-// is a mark of deletion. It lists the versions once. Nothing that was written later has any effect on it.
-type pastView struct {
-	at time.Time
-
-	mu      sync.Mutex                // held while objects is filled
-	objects map[blob.ID]objectVersion // nil until then; not changed afterwards
-}
-
-type objectVersion struct {
-	blob.Metadata
-	id      string
-	deleted bool
-}
-
-func (p *pastView) load(ctx context.Context, b *bucket) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.objects != nil {
-		return nil
-	}
-	found, versioned := map[blob.ID]objectVersion{}, false
-	opts := minio.ListObjectsOptions{Prefix: b.prefix, WithVersions: true}
-	err := b.objects(ctx, opts, func(id blob.ID, o minio.ObjectInfo) error {
-		advance(ctx)
-		versioned = versioned || o.VersionID != "" && o.VersionID != "null"
-		newest, seen := found[id] // of equal times, the first is the newest
-		if !o.LastModified.After(p.at) && (!seen || o.LastModified.After(newest.Timestamp)) {
-			found[id] = objectVersion{blob.Metadata{BlobID: id, Length: o.Size, Timestamp: o.LastModified},
-				o.VersionID, o.IsDeleteMarker || strings.Contains(string(id), "/")}
-		}
-		return nil
-	})
-	if err == nil && len(found) > 0 && !versioned {
-		err = ErrNoVersions
-	}
-	if err == nil {
-		p.objects = found
-	}
-	return err
-}
-
-func (p *pastView) find(ctx context.Context, b *bucket, id blob.ID) (objectVersion, error) {
-	if err := p.load(ctx, b); err != nil {
-		return objectVersion{}, err
-	}
-	if v, ok := p.objects[id]; ok && !v.deleted {
-		return v, nil
-	}
-	return objectVersion{}, blob.ErrBlobNotFound
-}
-
-func (p *pastView) list(ctx context.Context, b *bucket, prefix blob.ID, fn func(blob.Metadata) error) error {
-	if err := p.load(ctx, b); err != nil {
-		return err
-	}
-	for id, v := range p.objects {
-		if !v.deleted && strings.HasPrefix(string(id), string(prefix)) {
-			if err := fn(v.Metadata); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }

@@ -190,7 +190,7 @@ func (r *Repository) spareView(ctx context.Context) (*Repository, error) {
 	r.spare.mu.Lock()
 	defer r.spare.mu.Unlock()
 	if r.spare.view == nil {
-		view := &Repository{store: r.store, passphrase: r.passphrase, cacheDir: r.cacheDir}
+		view := &Repository{store: r.store, passphrase: r.passphrase, cacheDir: r.cacheDir, past: r.past}
 		if err := view.salvage(ctx, true); err != nil {
 			return nil, errors.Join(err, view.closeKopia())
 		}

@@ -89,19 +89,30 @@ func (s *session) save(ctx context.Context, b Backup, root *snapshot.DirEntry) (
 	if err := s.kopia.Flush(ctx); err != nil { // pieces and index come before the manifest (invariant 33)
 		return b, err
 	}
-	b.Finished, b.Sent = s.r.store.now().UTC(), b.Sent+s.sent()
+	b.Sent += s.sent()
+	older, err := s.r.Checkpoints(ctx)
+	if err != nil {
+		return b, err
+	}
+	if b, err = s.putBackup(ctx, stored{Backup: b, root: root, zeros: zeros}, older); err != nil {
+		return b, err
+	}
+	return b, s.kopia.Flush(ctx)
+}
+
+// putBackup adds the manifest of a backup to the session, and deletes those of the checkpoints older that it makes
+// needless. The objects of the backup must be flushed.
+func (s *session) putBackup(ctx context.Context, x stored, older []Backup) (b Backup, err error) {
+	b = x.Backup
+	b.Finished = s.r.store.now().UTC()
 	c := record{Kind: b.Kind, Cluster: b.Cluster, Volume: b.Volume, VolumeName: b.VolumeName, Lineage: b.Lineage,
 		Snapshot: b.Snapshot, Name: b.Name, Time: b.Time.UTC(), Run: b.Run, Schedule: b.Schedule, Size: b.Size,
 		BlockSize: b.BlockSize, Content: b.Content, Base: b.Base, Finished: b.Finished, Read: b.Read, Sent: b.Sent,
-		Unreadable: b.Unreadable, Offset: b.Offset, Zeros: zeros, ScheduleID: b.ScheduleID, Due: b.Due.UTC(),
+		Unreadable: b.Unreadable, Offset: b.Offset, Zeros: x.zeros, ScheduleID: b.ScheduleID, Due: b.Due.UTC(),
 		Order: b.Order}
 	is := isBackup
 	if b.Checkpoint {
 		is = isCheckpoint
-	}
-	older, err := s.r.Checkpoints(ctx)
-	if err != nil {
-		return b, err
 	}
 	for _, o := range older {
 		// A checkpoint of another snapshot keeps its pieces for this one, until the volume has a newer backup.
@@ -111,10 +122,8 @@ func (s *session) save(ctx context.Context, b Backup, root *snapshot.DirEntry) (
 			}
 		}
 	}
-	if b.ID, err = s.putManifest(ctx, is, "/"+b.Volume.String(), c, root); err != nil {
-		return b, err
-	}
-	return b, s.kopia.Flush(ctx)
+	b.ID, err = s.putManifest(ctx, is, "/"+b.Volume.String(), c, x.root)
+	return b, err
 }
 
 // putManifest adds a kopia snapshot to the session. Its pin keeps kopia's own rules from deleting it.

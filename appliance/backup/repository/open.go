@@ -35,6 +35,7 @@ type Repository struct {
 
 	hasAllPacks bool // salvage has added the packs that the index does not name
 	spare       spare
+	past        *pastView // nil unless a bucket is shown as it was
 }
 
 // register tells kopia about the store. kopia opens a repository only by a file of configuration, which would have the
@@ -96,6 +97,9 @@ func openIn(ctx context.Context, s *store, c Config, create bool) (*Repository, 
 				return err
 			}
 		}
+		if err := r.chooseKeys(ctx); err != nil {
+			return err
+		}
 		if s.id, err = s.uniqueID(ctx); err != nil {
 			return err
 		}
@@ -154,10 +158,13 @@ func (s *store) create(ctx context.Context, passphrase string) error {
 func (r *Repository) begin(ctx context.Context) error {
 	err := r.connect(ctx)
 	if err == nil {
+		err = r.chooseLists(ctx)
+	}
+	if err == nil {
 		_, err = r.find(ctx, map[string]string{manifest.TypeLabelKey: tokenType})
 	}
 	var found strays
-	if err == nil && r.store.readOnly {
+	if err == nil && r.store.readOnly && r.past == nil { // the past has all indexes that were ever written
 		found, err = r.strayManifests(ctx)
 	}
 	switch {

@@ -19,6 +19,7 @@ func (s *store) fetch(ctx context.Context, id blob.ID, off, n int64) ([]byte, er
 	for try := 1; ; try++ {
 		got := &received{ctx, make([]byte, 0, min(max(n, 0), 2*maxPiece))}
 		err := s.place.get(ctx, id, off, n, got)
+		s.hooks.moved(Traffic{Received: int64(len(got.b))})
 		switch {
 		case !mayBeRefusal(err) || ctx.Err() != nil || id == format.KopiaRepositoryBlobID:
 			return got.b, err

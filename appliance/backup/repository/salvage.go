@@ -2,6 +2,7 @@ package repository
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -31,7 +32,8 @@ func (r *Repository) salvage(ctx context.Context, anyway bool) error {
 	was := r.store
 	view := &patched{place: was.place, now: was.now, hidden: map[blob.ID]bool{}, added: map[blob.ID]addedObject{}}
 	view.hide(append(slices.Clone(all), format.KopiaBlobCfgBlobID), true) // that one has only settings for writers
-	r.store = newStore(view, Config{Timeout: was.timeout, Patience: was.patience}, Hooks{Alive: was.hooks.Alive})
+	r.store = newStore(view, Config{Timeout: was.timeout, Patience: was.patience},
+		Hooks{Alive: was.hooks.Alive, Moved: was.hooks.Moved})
 	r.store.id, r.store.cache, r.store.now = was.id, was.cache, was.now
 	defer func() { r.store.readOnly = true }()
 	_ = r.closeKopia() // it has written nothing
@@ -39,6 +41,9 @@ func (r *Repository) salvage(ctx context.Context, anyway bool) error {
 		return err
 	}
 	isWhole, err := r.reveal(ctx, view, all)
+	if err == nil && r.past != nil {
+		err = cmp.Or(r.Refresh(ctx), r.chooseLists(ctx))
+	}
 	if r.hasAllPacks = anyway || !isWhole; err == nil && r.hasAllPacks {
 		if err = r.Refresh(ctx); err == nil {
 			err = r.write(ctx, r.recoverIndex)

@@ -32,7 +32,11 @@ func (r *Repository) CompareShare(ctx context.Context, id string, tree TreeAt, s
 	if err := c.directory(ctx, "/", c.now.Root(), &entry{object: c.backup.root.ObjectID}); err != nil {
 		return nil, err
 	}
-	for _, s := range c.samples {
+	some := c.samples[:]
+	if r.equalsBase(ctx, c.backup) {
+		some = some[:fewSamples]
+	}
+	for _, s := range some {
 		if s.stored != nil {
 			if err := c.sample(ctx, s); err != nil {
 				return nil, err

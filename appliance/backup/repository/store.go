@@ -207,6 +207,9 @@ func (s *store) PutBlob(ctx context.Context, id blob.ID, data blob.Bytes, opts b
 	if isAboutObject(err) {
 		err = fail(ctx, ErrNotThere.because("it takes no new objects"))
 	}
+	if err == nil {
+		s.hooks.moved(Traffic{Sent: int64(data.Length())})
+	}
 	if err != nil || opts.GetModTime == nil && id != scheduleObject {
 		return err
 	}

@@ -127,6 +127,7 @@ type CheckJob struct {
 type Checked struct {
 	Pieces     int64 // how many were found
 	Downloaded int64 // bytes
+	Stored     int64 // the bytes of all packs in the place
 	Damage     []Damage
 }
 
@@ -140,3 +141,12 @@ type Damage struct {
 
 // Usage is what a repository takes in its place, without old versions of objects.
 type Usage struct{ Objects, Bytes int64 }
+
+// Traffic counts the bytes of objects that went to and came from a place. Listings and headers are not in it.
+type Traffic struct{ Sent, Received int64 }
+
+func (h Hooks) moved(t Traffic) {
+	if h.Moved != nil {
+		h.Moved(t)
+	}
+}

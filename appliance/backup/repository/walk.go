@@ -158,14 +158,19 @@ func (r *Repository) lookUp(ctx context.Context, packs packLengths, id content.I
 	return info, err == nil && packs.hold(info), cmp.Or(r.damaged(ctx, err), ctx.Err())
 }
 
+// prover returns a walker that finds the contents which a new backup cannot rely on.
+func (r *Repository) prover(packs packListing) walker {
+	return walker{r: r, visit: func(ctx context.Context, id content.ID, _ int64) (bool, error) {
+		info, there, err := r.lookUp(ctx, packs.lengths, id)
+		return there && !info.Deleted, err
+	}}
+}
+
 // whole tells whether all lists of a backup resolve and all its packs are there (invariant 34). It forgets the pieces
 // that are lost, since kopia would not upload them again while its index has them.
 func (r *Repository) whole(ctx context.Context, b stored) (ok bool, _ error) {
 	walk := func(ctx context.Context, packs packListing) (*Damage, error) {
-		w := walker{r: r, visit: func(ctx context.Context, id content.ID, _ int64) (bool, error) {
-			info, there, err := r.lookUp(ctx, packs.lengths, id)
-			return there && !info.Deleted, err
-		}}
+		w := r.prover(packs)
 		damage, err := w.backup(ctx, b)
 		ok = err == nil && damage == nil
 		return damage, err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kopia/kopia/fs"
+	"github.com/kopia/kopia/repo/object"
 	"github.com/kopia/kopia/snapshot"
 	"github.com/kopia/kopia/snapshot/snapshotfs"
 
@@ -42,8 +43,7 @@ func (r *Repository) WriteImage(ctx context.Context, j ImageJob, src Source, pro
 		if b.Checkpoint, b.Offset = out.offset < b.Size, 0; b.Checkpoint {
 			b.Offset = out.offset
 		}
-		name := strings.ReplaceAll(cmp.Or(b.VolumeName, "volume"), "/", "_") + ".img"
-		root, err := s.putFolder(ctx, b.Time, &snapshot.DirEntry{Name: name, FileSize: b.Size, ObjectID: out.object})
+		root, err := s.putImageFolder(ctx, b, out.object)
 		if err == nil {
 			b, err = s.save(ctx, b, root)
 		}
@@ -122,6 +122,12 @@ func (r *Repository) checkpointOf(ctx context.Context, j ImageJob, kind Kind) (c
 // isOf tells whether b has the same history of the same volume as other. Names and times never count.
 func (b Backup) isOf(other Backup, kind Kind) bool {
 	return b.Kind == kind && b.Volume == other.Volume && b.Lineage == other.Lineage
+}
+
+// putImageFolder stores the top directory of the backup of a volume.
+func (s *session) putImageFolder(ctx context.Context, b Backup, image object.ID) (*snapshot.DirEntry, error) {
+	name := strings.ReplaceAll(cmp.Or(b.VolumeName, "volume"), "/", "_") + ".img"
+	return s.putFolder(ctx, b.Time, &snapshot.DirEntry{Name: name, FileSize: b.Size, ObjectID: image})
 }
 
 // putFolder stores the top directory of a kopia snapshot that has only the given files.

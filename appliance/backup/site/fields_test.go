@@ -75,8 +75,9 @@ const state = `
 	Receiver: Added Later Missed Reached Report Told Until
 	Removal: By Closing NewPath NewPool Node Path Pool Replace
 	Repository: Added AsOf Changed Check Deletions Ended Failures ID Last LastRun Marks ReadOnly
-		RepositorySettings Runs Upkeep Wanted Writer
+		RepositorySettings Runs Upkeep Usage Wanted Writer
 	RepositorySettings: Confirmed
+	RepositoryUsage: Month Received Sent Stored
 	Request: ID Result
 	Restoring: Backup Began Export Failure Incomplete Maps Name Offset Repository Share Switched Zeros
 	Result: InSync Index Left Tree Version

@@ -72,7 +72,7 @@ type planner struct {
 	steps   []step
 	notes   []string
 	taken   map[string]*api.Backup // the backups of the volumes that are not skipped, by the old ids
-	foreign map[string]bool        // the hosts that are refused, or whose names stand for other machines in this cluster
+	foreign map[string]bool        // the hosts that are refused, or whose names stand for other machines here
 }
 
 // plan finds the steps, in the order in which they are to be carried out, and the notes.

@@ -49,6 +49,11 @@ func (c *Child) WriteImage(j repository.ImageJob, src repository.Source) (reposi
 	return ask(c, callWriteImage, imageJob{j, h})
 }
 
+// SaveUnchanged makes the backups of volumes that equal their bases.
+func (c *Child) SaveUnchanged(jobs []repository.ImageJob) ([]repository.Backup, error) {
+	return ask(c, callUnchanged, jobs)
+}
+
 // Compared is the result of comparing samples of a backup with its snapshot.
 type Compared struct {
 	Equal  bool

@@ -26,6 +26,8 @@ type Hooks struct {
 	Confirm func(context.Context) error
 	// Progress is told every second how far a backup or a check is. It may be nil.
 	Progress func(repository.Progress)
+	// Moved is told every second what the child has sent and received since. It may be nil.
+	Moved func(repository.Traffic)
 	// Log is told if the leader panics while it answers the child. Jobs sets it.
 	Log *slog.Logger
 }
@@ -37,6 +39,7 @@ type Child struct {
 	life      context.Context // ends with the child; its cause is the error of all calls that are cut short
 	kill      context.CancelCauseFunc
 	snapshots offers
+	moved     func(repository.Traffic)
 	work      contain.Group
 
 	asking    atomic.Int64 // how many calls to the child are under way
@@ -46,7 +49,7 @@ type Child struct {
 // Attach talks to a child by conn. Closing conn must kill the child. That happens when ctx ends, when the child hangs,
 // and at the latest in Close, which must be called.
 func Attach(ctx context.Context, conn io.ReadWriteCloser, hooks Hooks) *Child {
-	c := &Child{}
+	c := &Child{moved: hooks.Moved}
 	c.life, c.kill = context.WithCancelCause(ctx)
 	h := wire.Handlers{}
 	c.snapshots.handle(h)
@@ -82,7 +85,7 @@ func (c *Child) watch(progress func(repository.Progress)) {
 	w := watch{at: time.Now()}
 	for {
 		silent := time.AfterFunc(silence, func() { c.kill(repository.ErrHangs) })
-		p, err := callPulse.Call(c.end, none{})
+		p, err := c.pulse()
 		silent.Stop()
 		if err != nil {
 			c.kill(c.explain(err))
@@ -99,6 +102,17 @@ func (c *Child) watch(progress func(repository.Progress)) {
 		}
 	}
 }
+
+func (c *Child) pulse() (pulse, error) {
+	p, err := callPulse.Call(c.end, none{})
+	if err == nil && c.moved != nil {
+		c.moved(p.Traffic)
+	}
+	return p, err
+}
+
+// Tally tells Hooks.Moved of the traffic now. A child that has ended has none to tell of.
+func (c *Child) Tally() { _, _ = c.pulse() }
 
 // explain replaces the error of a call that was cut short by the reason for that.
 func (c *Child) explain(err error) error {

@@ -31,6 +31,7 @@ const (
 	callCheckpoints wire.Method[none, []repository.Backup]               = "checkpoints"
 	callDelete      wire.Method[[]string, none]                          = "delete"
 	callWriteImage  wire.Method[imageJob, repository.Backup]             = "write-image"
+	callUnchanged   wire.Method[imageJobs, []repository.Backup]          = "save-unchanged"
 	callCompare     wire.Method[comparison, Compared]                    = "compare"
 	callOpenImage   wire.Method[string, openImage]                       = "open-image"
 	callSaveRun     wire.Method[newRun, repository.Run]                  = "save-run"
@@ -58,6 +59,7 @@ type (
 		Job    repository.ImageJob
 		Source handle
 	}
+	imageJobs  = []repository.ImageJob
 	comparison struct {
 		Backup string
 		Source handle

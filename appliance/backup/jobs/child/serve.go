@@ -41,8 +41,9 @@ type server struct {
 	signs   atomic.Uint64 // counts the calls of repository.Hooks.Alive
 	open    atomic.Pointer[repository.Repository]
 
-	mu       sync.Mutex // guards progress
+	mu       sync.Mutex // guards what follows
 	progress repository.Progress
+	traffic  repository.Traffic // since the last pulse
 }
 
 // Serve answers the leader until the connection ends, or the leader has been silent for too long.
@@ -88,6 +89,7 @@ func (s *server) handlers() wire.Handlers {
 		return r.Delete(ctx, ids...)
 	}))
 	callWriteImage.Handle(h, with(s, s.writeImage))
+	callUnchanged.Handle(h, with(s, opened.SaveUnchanged))
 	callCompare.Handle(h, with(s, s.compare))
 	callOpenImage.Handle(h, with(s, s.openImage))
 	callSaveRun.Handle(h, with(s, func(r opened, ctx context.Context, n newRun) (repository.Run, error) {
@@ -133,7 +135,7 @@ func (s *server) opener(open func(context.Context, repository.Config, repository
 	return func(ctx context.Context, c repository.Config) (string, error) {
 		<-s.started
 		c.Cache = s.cache
-		r, err := open(ctx, c, repository.Hooks{Confirm: s.confirm, Alive: func() { s.signs.Add(1) }})
+		r, err := open(ctx, c, repository.Hooks{Confirm: s.confirm, Alive: func() { s.signs.Add(1) }, Moved: s.moved})
 		if err != nil {
 			return "", err
 		}
@@ -154,7 +156,15 @@ func (s *server) pulse(context.Context, none) (pulse, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return pulse{Progress: s.progress, Signs: s.signs.Load(), Used: process.Used()}, nil
+	p := pulse{Progress: s.progress, Signs: s.signs.Load(), Used: process.Used(), Traffic: s.traffic}
+	s.traffic = repository.Traffic{}
+	return p, nil
+}
+
+func (s *server) moved(t repository.Traffic) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.traffic.Sent, s.traffic.Received = s.traffic.Sent+t.Sent, s.traffic.Received+t.Received
 }
 
 func (s *server) report(p repository.Progress) {

@@ -22,8 +22,9 @@ const (
 // pulse is what a child says about itself.
 type pulse struct {
 	Progress repository.Progress
-	Signs    uint64        // grows while the child works with the repository's place
-	Used     time.Duration // processor time
+	Signs    uint64             // grows while the child works with the repository's place
+	Used     time.Duration      // processor time
+	Traffic  repository.Traffic // since the last pulse
 }
 
 // watch decides whether a child stands still. It is pure.

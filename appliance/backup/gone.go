@@ -1,0 +1,63 @@
+package backup
+
+import (
+	"context"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// DeleteGoneBackups implements api.BackupsBackend.
+func (c *Calls) DeleteGoneBackups(ctx context.Context, request, name string, d api.DeleteGoneBackups) (
+	api.BackupList, error) {
+	if len(d.VolumeIDs) == 0 && !d.DryRun {
+		return api.BackupList{}, api.Errorf(api.ErrInvalid.In("volume_ids"), "dry_run shows the volumes that are gone",
+			"volume_ids: there is none")
+	}
+	r, err := writable(c.state(), name)
+	if err != nil {
+		return api.BackupList{}, err
+	}
+	all, err := c.list(ctx, r)
+	if err != nil {
+		return api.BackupList{}, err
+	}
+	if all, err = goneOf(c.state(), all, d.VolumeIDs); err != nil {
+		return api.BackupList{}, err
+	}
+	out, command := api.BackupList{Backups: []api.Backup{}}, catalog.DeleteBackups{Repository: r.ID}
+	for _, f := range all {
+		out.Backups, command.Backups = append(out.Backups, f.Shown), append(command.Backups, f.id())
+	}
+	if d.DryRun || len(all) == 0 {
+		return out, nil
+	}
+	return out, c.propose(ctx, request, command)
+}
+
+// goneOf returns the backups of volumes that are neither in the cluster nor in its trash: of those with these ids, or
+// else of all. It refuses the id of a volume that is not gone.
+func goneOf(st *catalog.State, all []Found, volumes []string) ([]Found, error) {
+	isHere := func(v ids.Volume) bool {
+		there, isServed := st.Volumes[v]
+		_, isTrashed := st.Trash[v]
+		return isTrashed || isServed && (there.Hidden == nil || !there.Hidden.Purged)
+	}
+	isMeant := map[ids.Volume]bool{}
+	for _, text := range volumes {
+		id, err := ids.Parse(text)
+		if err != nil {
+			return nil, api.Errorf(api.ErrInvalid.In("volume_ids"), "pmsapp backup list --json shows the ids",
+				"%.100q is not the id of a volume", text)
+		}
+		if isMeant[ids.Volume(id)] = true; isHere(ids.Volume(id)) {
+			return nil, api.Errorf(api.ErrConflict.In("volume_ids"), "pmsapp backup delete deletes single backups",
+				"the cluster or its trash has the volume %s", text)
+		}
+	}
+	return slices.DeleteFunc(all, func(f Found) bool {
+		return isHere(f.Backup.Volume) || len(volumes) > 0 && !isMeant[f.Backup.Volume]
+	}), nil
+}

@@ -1,0 +1,65 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/plan"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// askWithin is how long a snapshot may take to say that it is unchanged. A slower one gets a job of its own.
+const askWithin = 10 * time.Second
+
+// backUpUnchanged saves together those backups of a run whose volumes have not changed, and tells whether want is one
+// of them. It looks at each run once. The others, and all that it cannot judge, get their own jobs.
+func (w *worker) backUpUnchanged(ctx context.Context, want catalog.WantedBackup, l *listing) (isDone bool, _ error) {
+	st, r := w.now()
+	alike := plan.Alike(r, want, w.clock().Now)
+	// A backup that has failed is tried alone. The child on another node may be of a release that lacks the call.
+	if len(alike) < 2 || w.sorted == want.Run || want.Failure.Count > 0 || st.MayWrite(catalog.KeptSince) != nil {
+		return false, nil
+	}
+	w.sorted = want.Run
+	var jobs []repository.ImageJob
+	for _, o := range alike {
+		base, hasBase := plan.BaseOf(st, r, o, l.Listing)
+		x, err := st.SnapshotOf(o.Volume, o.Snapshot.String())
+		if _, isMade := plan.Made(o, l.Listing); hasBase && !isMade && err == nil && !st.Volumes[o.Volume].Share &&
+			w.isUnchanged(ctx, x, base.Snapshot) {
+			jobs = append(jobs, repository.ImageJob{Backup: w.describe(o, x, l), Base: base.ID})
+		}
+	}
+	if len(jobs) == 0 {
+		return false, nil
+	}
+	made, err := w.child.SaveUnchanged(jobs)
+	for i := 0; err == nil && i < len(made); i++ {
+		b := made[i]
+		l.add(b)
+		isDone = isDone || b.Snapshot == want.Snapshot
+		saved := catalog.BackupSaved{Job: w.task.about(), Snapshot: b.Snapshot, Figures: figuresOf(b, 0)}
+		if err = w.propose(ctx, saved); errors.Is(err, catalog.ErrNotWanted) {
+			err = nil
+		}
+	}
+	return isDone, err
+}
+
+var errChanged = errors.New("the snapshot differs")
+
+// isUnchanged tells whether a snapshot is known to equal an earlier one.
+func (w *worker) isUnchanged(ctx context.Context, x catalog.Snapshot, than ids.ID) bool {
+	dev, err := w.cfg.OpenSnapshot(x)
+	if err != nil {
+		return false
+	}
+	defer dev.Close()
+	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	defer cancel()
+	return dev.Changed(ctx, than, 0, x.Visible(), func(block.Extent) error { return errChanged }) == nil
+}

@@ -1,15 +1,20 @@
 package survivor
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/twonodes"
@@ -35,6 +40,27 @@ func TestOldOrder(t *testing.T) {
 	}
 	if err := BeginAnew(t.Context(), dir, "", log); err == nil || !strings.Contains(err.Error(), "is damaged") {
 		t.Errorf("a damaged order: %v", err)
+	}
+}
+
+// last is a node whose cluster lets it begin anew.
+type last struct{ Cluster }
+
+func (last) Self() ids.Node        { return ids.Node{1} }
+func (last) LastLeader() time.Time { return time.Time{} }
+func (last) Restart()              {}
+func (last) JudgeLast(context.Context, cluster.Alone) (twonodes.Last, *catalog.State, error) {
+	return twonodes.Last{}, catalog.Empty(), nil
+}
+
+// TestOrderHasVirtual: the start calls the virtual address again, too, because the others may answer only there.
+func TestOrderHasVirtual(t *testing.T) {
+	n := Node{Cluster: last{}, Life: last{}, Dir: t.TempDir(), Virtual: "127.0.0.1:3260"}
+	if _, err := n.GoAlone(t.Context(), api.GoAlone{Anew: true, OtherIsOff: true}); err != nil {
+		t.Fatal(err)
+	}
+	if o, err := readOrder(n.Dir); err != nil || !slices.Contains(o.Others, n.Virtual) {
+		t.Errorf("the order has the addresses %q: %v", o.Others, err)
 	}
 }
 

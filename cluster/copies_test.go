@@ -90,6 +90,11 @@ func copyIsRefused(t *testing.T, s *site, leading, old bool) {
 		}
 	}
 	refused("while the original runs")
+	eventually(t, "the original learns of the copy", func() bool { // It answers the copy first.
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return len(m.copies) > 0
+	})
 	m.mu.Lock()
 	told := slices.Equal(m.copies, []string{twin.addr}) // exactly once
 	m.copies = nil

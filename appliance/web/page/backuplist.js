@@ -72,7 +72,7 @@ export const backupTable = all => table('Backups', ['Backup', 'Of', 'Repository'
 })), 'There is no backup yet.')
 
 /** @type {(b: Backup, all: number) => void} */
-const remove = (b, all) => sure(`Delete the backup ${b.name} of ${b.volume}`, [`It has the data of ${time(b.time)}, and cannot be restored afterwards. Its space becomes free after about three weeks.`,
+const remove = (b, all) => sure(`Delete the backup ${b.name} of ${b.volume}`, [`It has the data of ${time(b.time)}, and cannot be restored afterwards. Its space becomes free after three to six weeks.`,
   ...all === 1 ? [`This is the only backup of ${b.volume} in this list.`] : []], {
   key: `delete-backup-${b.id}`, button: 'Delete backup', fields: [typed(b.volume)], done: () => {
     deleted.add(b.repository + b.id)

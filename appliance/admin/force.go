@@ -72,7 +72,7 @@ func (b *Backend) ForceVolume(ctx context.Context, request, name string, f api.F
 // nodeNames returns the names of the nodes of places. A node that the catalog does not know is named by its id.
 func nodeNames(st *catalog.State, ps []catalog.Place) (out []string) {
 	for _, p := range ps {
-		if name := nodeName(st, p.Node); !slices.Contains(out, name) {
+		if name := st.NodeName(p.Node); !slices.Contains(out, name) {
 			out = append(out, name)
 		}
 	}
@@ -88,7 +88,7 @@ func (b *Backend) wouldForce(v catalog.Volume, to catalog.Node, pool ids.Pool, a
 	if !to.ID.IsZero() {
 		out.Why = "there is none"
 	}
-	best, advice := recommend(all, func(p catalog.Place) string { return nodeName(st, p.Node) })
+	best, advice := recommend(all, func(p catalog.Place) string { return st.NodeName(p.Node) })
 	if v.Foreign {
 		if out.Unseen, _ = b.unseen(st); len(out.Unseen) > 0 {
 			best, advice = -1, "None is surely the best: a newer one may be where nobody has looked. "+
@@ -98,7 +98,7 @@ func (b *Backend) wouldForce(v catalog.Volume, to catalog.Node, pool ids.Pool, a
 	out.Advice = advice
 	found := 0
 	for i, k := range all {
-		r := api.ForceReplica{Node: nodeName(st, k.Place.Node), Pool: poolPath(st, catalog.Place(k.Place)),
+		r := api.ForceReplica{Node: st.NodeName(k.Place.Node), Pool: poolPath(st, catalog.Place(k.Place)),
 			PoolID: k.Place.Pool.String(), InSync: k.InSync, Reached: k.Fenced, Epoch: uint64(k.Epoch),
 			Left: k.Behind.Time, LeftEpoch: uint64(k.Behind.Epoch), Incomplete: !k.Complete(), Reverted: k.Reverted,
 			Size: k.Size, Marked: int64(k.Active) * v.Region, Why: k.Why, Recommended: i == best}
@@ -115,7 +115,7 @@ func (b *Backend) wouldForce(v catalog.Volume, to catalog.Node, pool ids.Pool, a
 			}
 		}
 		if !k.Fenced && !slices.Contains(out.MayServe, r.Node) {
-			out.MayServe = append(out.MayServe, nodeName(st, k.Place.Node))
+			out.MayServe = append(out.MayServe, st.NodeName(k.Place.Node))
 		}
 	}
 	if v.Foreign {

@@ -215,7 +215,7 @@ func (b *Backend) gatherVolume(st *catalog.State, v catalog.Volume, r controller
 		out.Replicas = append(out.Replicas, gatherReplica(st, v, p, r, out.Mirror))
 	}
 	slices.SortStableFunc(out.Replicas, func(a, b health.Replica) int {
-		return strings.Compare(nodeName(st, a.Node), nodeName(st, b.Node))
+		return strings.Compare(st.NodeName(a.Node), st.NodeName(b.Node))
 	})
 	return out
 }

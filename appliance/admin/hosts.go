@@ -286,7 +286,7 @@ func (b *Backend) relayOf(l target.Login) string {
 	if err != nil {
 		return ""
 	}
-	return nodeName(b.Cluster.State(), ids.Node(id))
+	return b.Cluster.State().NodeName(ids.Node(id))
 }
 
 // sessionsOf returns the sessions of hosts on all nodes that answer within the limit.
@@ -306,9 +306,9 @@ func together(st *catalog.State, said map[ids.Node][]api.Session, failed map[ids
 	}
 	for id, err := range failed {
 		if errors.Is(err, calls.ErrAway) {
-			away = append(away, nodeName(st, id))
+			away = append(away, st.NodeName(id))
 		} else {
-			silent = append(silent, nodeName(st, id))
+			silent = append(silent, st.NodeName(id))
 		}
 	}
 	slices.Sort(silent)

@@ -24,7 +24,7 @@ func mayPromise(p fullpool.Promises, places []catalog.Place, more int64) error {
 		return nil
 	}
 	return overSubscribed(fmt.Sprintf("pool %s of node %s has %s, and its volumes would add up to %s", q.Path,
-		nodeName(p.State, q.Node), say.Bytes(q.Size), say.Bytes(p.Have[q.ID].All+more)), p.Ratio)
+		p.State.NodeName(q.Node), say.Bytes(q.Size), say.Bytes(p.Have[q.ID].All+more)), p.Ratio)
 }
 
 func overSubscribed(what string, ratio float64) *api.Error {

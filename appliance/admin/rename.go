@@ -169,7 +169,7 @@ func (b *Backend) loggedInNow(ctx context.Context, target string) (who []string,
 	for id, err := range failed {
 		if !errors.Is(err, calls.ErrAway) {
 			return nil, api.Errorf(api.ErrConflict, "repeat the command in a few seconds",
-				"which hosts are logged in at %s is not known: %v", nodeName(b.Cluster.State(), id), err)
+				"which hosts are logged in at %s is not known: %v", b.Cluster.State().NodeName(id), err)
 		}
 	}
 	said[b.Cluster.Self()] = b.ownSessions()

@@ -74,7 +74,7 @@ func inOtherPool(st *catalog.State, v catalog.Volume, n ids.Node, p ids.Pool) er
 	if p.IsZero() || i < 0 || v.Replicas[i].Pool == p || v.Leaves(n) {
 		return nil
 	}
-	name, other := nodeName(st, n), poolPath(st, catalog.Place{Node: n, Pool: p})
+	name, other := st.NodeName(n), poolPath(st, catalog.Place{Node: n, Pool: p})
 	return api.Errorf(api.ErrConflict, fmt.Sprintf("to use the other pool: pmsapp volume replica move %s --from %s "+
 		"--pool %s", v.Name, name, say.Word(other)),
 		"%s has a replica of %s in its pool %s already, and a node has at most one", name, v.Name,
@@ -92,7 +92,7 @@ func (b *Backend) addReplica(ctx context.Context, req controller.AddReplica, ove
 		v := st.Volumes[req.Volume]
 		if v.Leaves(req.Node) { // the controller would take it for the new one
 			err = api.Errorf(api.ErrConflict, "repeat the command when pmsapp volume show "+v.Name+" does not list it",
-				"the former replica of %s on %s has not left yet", v.Name, nodeName(st, req.Node))
+				"the former replica of %s on %s has not left yet", v.Name, st.NodeName(req.Node))
 			return false
 		}
 		err = b.placed(ctx, v.Size, over, func(space []controller.Space) error {
@@ -166,7 +166,7 @@ func hasReplica(st *catalog.State, v catalog.Volume, m catalog.Node) error {
 	}
 	var on []string
 	for _, p := range v.Replicas {
-		on = append(on, nodeName(st, p.Node))
+		on = append(on, st.NodeName(p.Node))
 	}
 	slices.Sort(on)
 	return api.Errorf(api.ErrNotFound, fmt.Sprintf("the replicas of %s are on %s", v.Name, strings.Join(on, ", ")),

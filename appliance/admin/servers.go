@@ -71,7 +71,7 @@ func (b *Backend) Cuts(ctx context.Context, v ids.Volume, n ids.Node) (hosts []s
 	if st.IsRelayed(v) { // these hosts find the next server at the same address
 		now.Sessions = slices.DeleteFunc(now.Sessions, func(s api.Session) bool { return s.Moving })
 	}
-	return withoutPath(shown, now, nodeName(st, n))
+	return withoutPath(shown, now, st.NodeName(n))
 }
 
 // withoutPath returns the hosts that use a volume and have no session for it with a node. If the node did not report
@@ -116,7 +116,7 @@ func (b *Backend) awaitServer(ctx context.Context, v ids.Volume, n ids.Node, lim
 func (b *Backend) showServer(st *catalog.State, v catalog.Volume, r controller.VolumeStatus, out *api.Volume) {
 	server := st.ServerOf(v)
 	if out.Served || !b.Leading() && (server != st.Leader || server == b.Cluster.Led()) {
-		out.ServedBy = nodeName(st, server)
+		out.ServedBy = st.NodeName(server)
 	}
 	wanted := cmp.Or(v.Wished(), st.Leader)
 	out.Follows = st.Nodes[v.Follows].Name
@@ -126,7 +126,7 @@ func (b *Backend) showServer(st *catalog.State, v catalog.Volume, r controller.V
 	if server == wanted || v.Wished().IsZero() && server.IsZero() {
 		return
 	}
-	name := nodeName(st, wanted)
+	name := st.NodeName(wanted)
 	out.ServerReason = cmp.Or(b.obstacle(st, v), strings.Replace(r.NotWished, "that node", name, 1),
 		name+" is about to serve it")
 }
@@ -140,7 +140,7 @@ func (b *Backend) obstacle(st *catalog.State, v catalog.Volume) string {
 	if o, found := health.LastingObstacle(st, v, b.Virtual != ""); found {
 		return o.Why()
 	}
-	name := nodeName(st, v.Server)
+	name := st.NodeName(v.Server)
 	switch {
 	case v.GoingBack != nil:
 		return "it is being restored to a snapshot"

@@ -169,11 +169,11 @@ func (b *Backend) snapshot(st *catalog.State, x catalog.Snapshot, where []contro
 	for _, s := range where {
 		if s.Snapshot == x.ID {
 			for _, n := range s.Whole {
-				out.Places = append(out.Places, api.SnapshotPlace{Node: nodeName(st, n),
+				out.Places = append(out.Places, api.SnapshotPlace{Node: st.NodeName(n),
 					Reached: slices.Contains(s.Reached, n)})
 			}
 			for _, c := range s.Coming {
-				out.Coming = append(out.Coming, api.SnapshotComing{Node: nodeName(st, c.Node), Left: c.Left,
+				out.Coming = append(out.Coming, api.SnapshotComing{Node: st.NodeName(c.Node), Left: c.Left,
 					Err: c.Err})
 			}
 		}
@@ -222,7 +222,7 @@ func (b *Backend) Snapshot(ctx context.Context, volume, name string) (api.Snapsh
 	}
 	for i := range out.Places {
 		for id, n := range frees {
-			if nodeName(st, id) == out.Places[i].Node {
+			if st.NodeName(id) == out.Places[i].Node {
 				out.Places[i].Frees = &n
 			}
 		}

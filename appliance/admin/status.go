@@ -9,7 +9,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/nodes/maintenance"
 	"github.com/pmsapp/pmsapp/appliance/storage/classes"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // Status implements api.Backend. It returns what this node knows. The leader knows most.
@@ -61,16 +60,6 @@ func poolPath(st *catalog.State, p catalog.Place) string {
 		}
 	}
 	return p.Pool.String()
-}
-
-func nodeName(st *catalog.State, id ids.Node) string {
-	if id.IsZero() {
-		return ""
-	}
-	if c, ok := st.Nodes[id]; ok {
-		return c.Name
-	}
-	return id.String()
 }
 
 // lun describes the export of a volume.

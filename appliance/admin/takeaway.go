@@ -123,7 +123,7 @@ func (b *Backend) keepOut(ctx context.Context, name string, p party, s service) 
 	if err := b.Cluster.Call(ctx, s.Node, "keep-out", o, nil); err != nil {
 		b.letBack(ctx, o) // the node may have done it all the same
 		return nil, api.Errorf(api.ErrConflict, again, "%s serves %s, and could not end the I/O of its hosts: %v",
-			nodeName(b.Cluster.State(), s.Node), name, err)
+			b.Cluster.State().NodeName(s.Node), name, err)
 	}
 	return func() { b.letBack(ctx, o) }, nil
 }

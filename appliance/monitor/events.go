@@ -35,7 +35,7 @@ func newestEvents(st *catalog.State, after uint64, limit int) (out []api.Event) 
 func shownEvent(st *catalog.State, entry catalog.Event) api.Event {
 	e := events.Facts(entry)
 	out := api.Event{Index: entry.Index, Time: entry.Time, Kind: entry.Kind, Level: notify.LevelOf(entry).String(),
-		Node: nodeName(st, e.Node), Text: events.Text(entry), Technical: e.IsTechnical()}
+		Node: st.NodeName(e.Node), Text: events.Text(entry), Technical: e.IsTechnical()}
 	switch {
 	case !e.Volume.IsZero():
 		out.Volume = cmp.Or(events.VolumeName(st, e.Volume), e.Volume.String())

@@ -78,13 +78,3 @@ func New(c Config) *Manager {
 
 // Loops returns the work that keeps the history, and that tells people of events and warnings.
 func (m *Manager) Loops() []base.Loop { return append(m.history.Loops(), m.notifier.Loops()...) }
-
-func nodeName(st *catalog.State, id ids.Node) string {
-	if id.IsZero() {
-		return ""
-	}
-	if c, ok := st.Nodes[id]; ok {
-		return c.Name
-	}
-	return id.String()
-}

@@ -22,10 +22,10 @@ func (m *Manager) Support(ctx context.Context) ([]byte, error) {
 	st := m.cfg.Cluster.State()
 	nodes, missing := map[string][]support.Part{m.cfg.Name: m.ownSupport(ctx)}, map[string]error{}
 	for id, parts := range answers {
-		nodes[nodeName(st, id)] = parts
+		nodes[st.NodeName(id)] = parts
 	}
 	for id, err := range failed {
-		missing[nodeName(st, id)] = err
+		missing[st.NodeName(id)] = err
 	}
 	var out bytes.Buffer
 	if err := support.Pack(&out, time.Now(), nodes, missing); err != nil {

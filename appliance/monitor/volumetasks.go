@@ -67,10 +67,10 @@ func (v Volume) resyncs(st *catalog.State) (out []task.Task) {
 			continue
 		}
 		t := v.task(task.Resync, "resync."+v.ID.String()+"."+r.Node.String())
-		t.Node, t.Progress = nodeName(st, r.Node), task.Progress{Done: r.Done, Total: r.Total, Seconds: r.Seconds}
+		t.Node, t.Progress = st.NodeName(r.Node), task.Progress{Done: r.Done, Total: r.Total, Seconds: r.Seconds}
 		for _, l := range v.Leaving {
 			if l.For == r.Node {
-				t.Kind, t.From = task.Move, nodeName(st, l.Node)
+				t.Kind, t.From = task.Move, st.NodeName(l.Node)
 				t.Title = "move of " + v.Name + " from " + t.From
 			}
 		}
@@ -123,7 +123,7 @@ func (v Volume) passes() (out []task.Task) {
 func (v Volume) snapshotCopies(st *catalog.State) (out []task.Task) {
 	for _, m := range v.Missed {
 		t := v.task(task.SnapshotCopy, "snapshot-copy."+v.ID.String()+"."+m.Node.String())
-		t.Node = nodeName(st, m.Node)
+		t.Node = st.NodeName(m.Node)
 		t.Title, t.Why = "copy of snapshots of "+v.Name+" to "+t.Node, fmt.Sprintf("it lacks %d of them", m.Snapshots)
 		switch {
 		case m.Left >= 0:

@@ -26,6 +26,17 @@ func (s *State) VolumeNamed(name string) (Volume, bool) {
 	return Volume{}, false
 }
 
+// NodeName returns the name of a node, or its id if the catalog does not know it. It is empty for the zero id.
+func (s *State) NodeName(id ids.Node) string {
+	if id.IsZero() {
+		return ""
+	}
+	if n, ok := s.Nodes[id]; ok {
+		return n.Name
+	}
+	return id.String()
+}
+
 // NodeNamed finds a node by its name.
 func (s *State) NodeNamed(name string) (Node, bool) {
 	for _, n := range s.Nodes {

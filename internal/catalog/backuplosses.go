@@ -16,7 +16,7 @@ import (
 
 // BackupLoss says in which way a command leads to fewer backups in a repository.
 type BackupLoss struct {
-	Case       event.Case // Deleted, KeepsLess, OtherTimes, Paused, Ended, NotTaken or GivenUp
+	Case       event.Case // Deleted, KeepsLess, OtherTimes, Paused, Ended, Attached, NotTaken or GivenUp
 	Repository ids.ID
 	Schedule   string     // empty if backups are deleted
 	Volume     ids.Volume // zero unless it is about one volume
@@ -56,6 +56,8 @@ func (s *State) BackupLosses(b Body) (out []BackupLoss) {
 			for _, c := range s.weakenings(was, b.Schedule) {
 				out = append(out, was.loss(c, ids.Volume{}))
 			}
+		} else if was.Detached && !b.Schedule.BackupTo.IsZero() { // anybody may have lowered its rules meanwhile
+			out = append(out, b.Schedule.loss(event.Attached, ids.Volume{}))
 		}
 	case DropSchedule:
 		if was := s.Schedules[b.Schedule]; !was.BackupTo.IsZero() {
@@ -162,7 +164,7 @@ func (s *State) ForRun() *State {
 	s.Repositories = nil
 	for _, x := range s.SchedulesByName() {
 		if !x.BackupTo.IsZero() {
-			x.BackupTo, x.Paused = ids.ID{}, true
+			x.BackupTo, x.Paused, x.Detached = ids.ID{}, true, s.Upgraded >= KeptSince
 			s.setSchedule(x)
 		}
 	}

@@ -111,8 +111,33 @@ func TestWeakerSchedules(t *testing.T) {
 	try("other volumes", event.NotTaken, func(x *Schedule) { x.Volumes = []string{"0ther"} })
 	try("no later volumes", event.NotTaken, func(x *Schedule) { x.Volumes = []string{v.Name} })
 	try("all volumes", "", func(x *Schedule) { x.Volumes = []string{"*"} })
-	if n := reflect.TypeFor[Schedule]().NumField(); n != 9 {
+	if n := reflect.TypeFor[Schedule]().NumField(); n != 10 {
 		t.Errorf("a schedule has %d fields: can the new one lead to fewer backups?", n)
+	}
+}
+
+// TestAttachedAgain: the rules of a schedule can be lowered while it has no repository. So it is a loss when it gets
+// one again, but not when it gets its first one.
+func TestAttachedAgain(t *testing.T) {
+	m, _, nightly := withNightly(t)
+	hourly := m.hourly("hourly")
+	m.do(PutSchedule{Schedule: hourly})
+	for i, c := range []struct {
+		schedule, to ids.ID
+		keeps        int
+		want         []event.Case
+	}{
+		{nightly.ID, ids.ID{}, 2, []event.Case{event.Ended}},
+		{nightly.ID, ids.ID{}, 1, nil},
+		{nightly.ID, nightly.BackupTo, 1, []event.Case{event.Attached}},
+		{nightly.ID, nightly.BackupTo, 1, nil},
+		{hourly.ID, nightly.BackupTo, 1, nil},
+	} {
+		x := m.s.Schedules[c.schedule]
+		x.BackupTo, x.Keep.Last, x.Detached = c.to, c.keeps, false
+		if got := m.warned(PutSchedule{Schedule: x, Seen: x.Changed}); !slices.Equal(got, c.want) {
+			t.Errorf("step %d: %v", i, got)
+		}
 	}
 }
 

@@ -42,6 +42,8 @@ type Schedule struct {
 	Changed uint64 // the index of the last PutSchedule
 	// BackupTo is the repository to which its snapshots are sent; zero: they are not. Keep is about the backups then.
 	BackupTo ids.ID `json:",omitzero"`
+	// Detached says that it has lost its repository, which may still have its backups. Only the catalog sets it.
+	Detached bool `json:",omitempty"`
 }
 
 // Due is what a snapshot of a schedule was made for.
@@ -158,6 +160,7 @@ func (s *State) putSchedule(b PutSchedule) error {
 		x.Done = old.Done
 	}
 	x.Changed = s.Index
+	x.Detached = s.Upgraded >= KeptSince && x.BackupTo.IsZero() && (old.Detached || !old.BackupTo.IsZero())
 	s.setSchedule(x)
 	return nil
 }

@@ -100,6 +100,9 @@ func reducedText(a Args) string {
 			a.Name)
 	case GivenUp:
 		return fmt.Sprintf("backups of %s to repository %s were cancelled", it, a.Name)
+	case Attached:
+		return fmt.Sprintf("%s makes backups again, and its present rules may delete its older ones in repository %s",
+			it, a.Name)
 	case Displaced:
 		return fmt.Sprintf("%s was run by hand, which may displace its oldest backups in repository %s", it, a.Name)
 	}

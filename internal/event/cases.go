@@ -52,5 +52,6 @@ const (
 	Paused        Case = "paused"         // a schedule is paused
 	NotTaken      Case = "not-taken"      // a schedule does not take some volumes any more
 	Displaced     Case = "displaced"      // a run by hand displaces older backups
+	Attached      Case = "attached"       // a schedule that has made backups before gets a repository again
 	Forced        Case = "forced"         // NUT has set the flag FSD
 )

@@ -82,7 +82,7 @@ const state = `
 	Restoring: Backup Began Export Failure Incomplete Maps Name Offset Repository Share Switched Zeros
 	Result: InSync Index Left Tree Version
 	Run: Closed Failure Good ID Lost Name Schedule Time
-	Schedule: Changed Done
+	Schedule: Changed Detached Done
 	ScrubReport: Began Bytes Differing Ended Mended Request Seconds Unreadable
 	Snapshot: BackupTo By Due Files Group Hidden ID Index Lineage Padding Size Time Unlocked Volume Whole
 	SnapshotExport: Asked From Host Target

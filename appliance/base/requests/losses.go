@@ -32,6 +32,7 @@ func mayLose(who api.Caller, rules catalog.Rules, losses []catalog.BackupLoss) e
 			event.OtherTimes: "change the times of the schedule " + l.Schedule + ", which makes backups",
 			event.Paused:     "pause the schedule " + l.Schedule + ", which makes backups",
 			event.Ended:      "end the backups of the schedule " + l.Schedule,
+			event.Attached:   "give the schedule " + l.Schedule + " a repository again, which may delete older backups",
 			event.NotTaken:   "take volumes out of the backups of the schedule " + l.Schedule,
 			event.GivenUp:    "cancel the backups of the schedule " + l.Schedule,
 			event.Displaced:  "run the schedule " + l.Schedule + " by hand, which displaces its older backups",

@@ -76,7 +76,13 @@ func (r *Repository) mark(b BackupsChecked) {
 			r.Upkeep.CheckDue = r.Upkeep.CheckDue || len(r.Marks) > 0 && w.Figures.Full
 		}
 	}
-	marks := without(r.Marks, func(m Mark) bool { return isJudged[m.BackupID] || b.All && !r.isUnchecked(m.BackupID) })
+	isLeaving := map[BackupID]bool{} // no check looks at these, and their deletion may fail or be called off
+	for _, id := range r.Deletions {
+		isLeaving[id] = true
+	}
+	marks := without(r.Marks, func(m Mark) bool {
+		return isJudged[m.BackupID] || b.All && !r.isUnchecked(m.BackupID) && !isLeaving[m.BackupID]
+	})
 	for _, id := range b.Failed {
 		m := Mark{id, until[id]}
 		switch {

@@ -36,8 +36,8 @@ func NewPassphrase(seed []byte) string {
 const passphraseLetters = 30
 
 var (
-	// generated matches the passphrases of NewPassphrase after bare.
-	generated = regexp.MustCompile(`^[A-Z2-9]{30}$`)
+	// generated matches the passphrases of NewPassphrase after bare. They have no I and no O, unlike most sentences.
+	generated = regexp.MustCompile(`^[A-HJ-NP-Z2-9]{30}$`)
 	// onSheet finds the passphrase on a recovery sheet, or in the JSON that has one.
 	onSheet = regexp.MustCompile(`(?i)passphrase"?:[\s\pZ"]*([A-Z2-9]{5}(?:[\s\pZ]*\p{Pd}[\s\pZ]*[A-Z2-9]{5}){5})`)
 )

@@ -15,8 +15,10 @@ func TestTypedPassphrase(t *testing.T) {
 			t.Errorf("%q became %q, want %q", text, got, want)
 		}
 	}
-	if own := "a passphrase that kopia has set"; TypedPassphrase(own) != own {
-		t.Error("another kind of passphrase was changed")
+	for _, own := range []string{"a passphrase that kopia has set", "these words have thirty letters too"} {
+		if got := TypedPassphrase(own); got != own {
+			t.Errorf("%q became %q", own, got)
+		}
 	}
 }
 

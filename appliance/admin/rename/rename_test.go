@@ -69,8 +69,8 @@ var untouched = map[string]string{
 		Restoring.Name Run.Name Secrets.Key Secrets.KeyID Secrets.Passphrase WantedBackup.Redo WantedBackup.Stage`,
 	"it is for a login": `Export.CHAPUser Host.CHAPUser Host.MutualUser Receiver.ClientID Receiver.User User.Password`,
 	"it is an id, or a word of the program": `Access.Role Alarm.Kind Event.Kind Event.Warning Export.Paths Host.Paths
-		Leave.Why Missed.Kind Missed.Warning Node.Release Outcome.Digest Receiver.Form Receiver.Least Request.ID
-		ScrubReport.Request ShareRule.Squash Snapshot.By Times.Zone Tunable.Key Tunables.Profile User.Role`,
+		Leave.Why Mark.Until Missed.Kind Missed.Warning Node.Release Outcome.Digest Receiver.Form Receiver.Least
+		Request.ID ScrubReport.Request ShareRule.Squash Snapshot.By Times.Zone Tunable.Key Tunables.Profile User.Role`,
 }
 
 func TestEffects(t *testing.T) {

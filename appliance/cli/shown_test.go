@@ -162,7 +162,8 @@ func argsOf(command *kong.Node) []string {
 		return "x"
 	}
 	for _, p := range command.Positional {
-		if p.Required || slices.Contains([]string{"backup restore", "home-address add"}, command.Path()) {
+		if p.Required || slices.Contains([]string{"backup restore", "backup delete-gone", "home-address add"},
+			command.Path()) {
 			args = append(args, of(p))
 		}
 	}

@@ -2,6 +2,7 @@ package repository
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -160,6 +161,30 @@ func TestWriterRestoresIndex(t *testing.T) {
 	}
 	noError(t, r.Mend(t.Context(), found.Damage[0].Pieces))
 	isSound(t, r, x.ids...)
+}
+
+// TestLostMove: the object of the index is missing that has recorded the move of a piece, and its former pack is gone.
+// A cleaning must not take the new pack for garbage.
+func TestLostMove(t *testing.T) {
+	r, p := inMemory(t)
+	m := newModel(segmentSize + minPiece)
+	m.fill(segmentSize, minPiece, 1)
+	want, b := backUp(t, r, m, "")
+	piece, before := where(t, r, b.ID, false), maps.Clone(p.objects)
+	p.locked(func() { p.clock = p.clock.Add(time.Hour) })
+	noError(t, r.write(t.Context(), func(ctx context.Context, s *session) error {
+		return errors.Join(s.kopia.ContentManager().RewriteContent(ctx, piece.ContentID), s.kopia.Flush(ctx))
+	}))
+	maps.DeleteFunc(p.objects, func(id blob.ID, _ memoryObject) bool {
+		_, isOld := before[id]
+		return id == piece.PackBlobID || !isOld && !isPack(id)
+	})
+	r = p.open(t)
+	for range 4 {
+		p.locked(func() { p.clock = p.clock.Add(7 * 24 * time.Hour) })
+		noError(t, r.Clean(t.Context(), true))
+	}
+	restores(t, p.open(t), b.ID, want)
 }
 
 // TestRefusalIsNoBreak: a line that breaks at changing places, or a server that delivers nothing, is no damage.

@@ -116,14 +116,21 @@ func (r *Repository) neverDropped(ctx context.Context) bool {
 
 func isManifest(id content.ID) bool { return id.Prefix() == manifest.ContentPrefix }
 
-// reindex gives the index the packs back that have manifests. With pieces it walks all backups, and does the same for
-// each pack that has a piece which they need. Other packs are garbage, and stay so.
+// isOutdated tells whether the index has an older entry for a content than its pack.
+func (r *Repository) isOutdated(ctx context.Context, c content.Info) bool {
+	have, err := r.kopia.ContentInfo(ctx, c.ContentID)
+	return err == nil && have.TimestampSeconds < c.TimestampSeconds
+}
+
+// reindex gives the index the packs back that have manifests, or a newer copy of a piece that a backup needs. With
+// pieces it does the same for the needed pieces that the index does not know at all, which takes a walk through all
+// backups. Other packs are garbage, and stay so.
 func (r *Repository) reindex(ctx context.Context, s *session, pieces bool) error {
 	found, err := r.strayManifests(ctx)
 	for id, all := range found {
 		err = cmp.Or(err, s.adopt(ctx, id, all))
 	}
-	if err != nil || !pieces {
+	if err != nil {
 		return err
 	}
 	packs, err := r.listPacks(ctx)
@@ -133,15 +140,21 @@ func (r *Repository) reindex(ctx context.Context, s *session, pieces bool) error
 	if found, err = r.readStrays(ctx, packs.lengths, index.AllIDs); err != nil || len(found) == 0 {
 		return err
 	}
-	packOf := map[content.ID]blob.ID{}
+	isLacking := func(c content.Info) bool { return r.isOutdated(ctx, c) || pieces && !r.isIndexed(ctx, c.ContentID) }
+	lacking := map[content.ID]content.Info{}
 	for id, all := range found {
 		for _, c := range all {
-			packOf[c.ContentID] = id
+			if c.PackBlobID = id; isLacking(c) && c.TimestampSeconds >= lacking[c.ContentID].TimestampSeconds {
+				lacking[c.ContentID] = c
+			}
 		}
 	}
+	if len(lacking) == 0 {
+		return nil
+	}
 	return r.walkAll(ctx, func(ctx context.Context, id content.ID, _ int64) (bool, error) {
-		if pack, isStray := packOf[id]; isStray && !r.isIndexed(ctx, id) {
-			return true, s.adopt(ctx, pack, found[pack])
+		if c, isStray := lacking[id]; isStray && isLacking(c) { // Its pack may have been added for another piece.
+			return true, s.adopt(ctx, c.PackBlobID, found[c.PackBlobID])
 		}
 		return true, nil
 	})

@@ -58,7 +58,7 @@ func (cmd backupDeleteGoneCmd) Run(e *env) error {
 	})
 }
 
-// choose returns the newest backup of each volume that the command means, by the id of the volume.
+// choose returns the newest backup of each volume that the arguments select. The keys are the volumes' ids.
 func (cmd backupDeleteGoneCmd) choose(all []api.Backup, now time.Time) (map[string]api.Backup, error) {
 	for _, name := range cmd.Volumes {
 		if !slices.ContainsFunc(all, func(b api.Backup) bool { return b.Volume == name || b.VolumeID == name }) {

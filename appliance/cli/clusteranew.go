@@ -121,7 +121,7 @@ func (e *env) awaitAnew(a api.Alone, before api.Status) error {
 	}
 }
 
-// notServed returns the volumes that are to go on, and are not served yet.
+// notServed returns the names of the volumes that the survivor is going to serve, but does not serve yet.
 func notServed(s api.Status, a api.Alone) (names []string) {
 	for _, v := range s.Volumes {
 		if !v.Served && !slices.ContainsFunc(a.Waiting, func(w api.WaitingVolume) bool { return w.Volume == v.Name }) {

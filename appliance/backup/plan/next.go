@@ -56,9 +56,9 @@ type Check struct {
 	Answers  uint64 // the catalog.WantedCheck that this is, or 0
 }
 
-// Older returns the backups that a check looks at beside New and Last, and those of them that it cannot clear: they
-// fail it, whatever it finds. A run counts as a backup of no volume. Backups that wait for their first check or for
-// their deletion are left out.
+// Older returns the backups that a check covers in addition to New and Last. uncleared has those of them that stay
+// marked as damaged whatever this check finds, because they need a stronger proof. A run counts as a backup without a
+// volume. Backups that wait for their first check or for their deletion are left out.
 func (c Check) Older(r catalog.Repository, l Listing) (all, uncleared []catalog.BackupID) {
 	if !c.All {
 		return nil, nil

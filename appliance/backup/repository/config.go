@@ -28,7 +28,8 @@ type Config struct {
 	Cache string
 	// Timeout is how long the place may do nothing before a call ends with ErrHangs. 0 means two minutes.
 	Timeout time.Duration
-	// Patience is how long a call to an open repository waits for a line that is broken. With 0 it tries three times.
+	// Patience is how long a call to an open repository waits for a broken connection to come back. If it is 0, the
+	// call gives up after three attempts.
 	Patience time.Duration
 	// Try has Open do in the place all that backups need, with a small object and in spite of ReadOnly. Create always
 	// does so.

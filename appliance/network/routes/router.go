@@ -162,7 +162,7 @@ func (r *Router) DialReplicas(ctx context.Context, cluster, portal string) (net.
 	return r.dial(ctx, p, func(ctx context.Context) (net.Conn, error) { return r.linkToReplicas(ctx, p, own) })
 }
 
-// linkToReplicas does the work of DialReplicas by the links. own is the node's address.peer_portal.
+// linkToReplicas connects to a node's replicas without the bypass. own is that node's address.peer_portal.
 func (r *Router) linkToReplicas(ctx context.Context, p peer, own netip.AddrPort) (net.Conn, error) {
 	node, portal := p.node, own.String()
 	if len(r.cfg.Others) == 0 {

@@ -17,7 +17,8 @@ import (
 // This file connects to a node from which this one is separated. DESIGN.md of package bypass has the rules.
 
 const (
-	// shortStart is the head start of links that have never passed a probe. If TCP passes them, they need no more.
+	// shortStart is how long a link is tried before the bypass if no probe has ever passed it. A firewall may drop
+	// only UDP there, and a TCP connection on a local network is made within this time.
 	shortStart = 20 * time.Millisecond
 	// returnLimit is how long a stream may take to return from the bypass.
 	returnLimit = 5 * time.Second

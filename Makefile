@@ -68,7 +68,7 @@ lint:
 	.ci/lint-scripts
 	GO="$(GO)" .ci/api-diff
 
-# systemtest/runner/plan.go says which tests each of the following targets runs, and docs/TESTING.md what they do.
+# systemtest/runner/plan.go says which tests each of the following targets runs, and docs/dev/TESTING.md what they do.
 RUN = GO="$(GO)" $(GO) run ./systemtest/runner
 
 # This needs nothing but Go: no root, and no other program.
@@ -93,11 +93,11 @@ test-long sites cheap stories guest image-test: deps
 # On a Proxmox host with the package pmsapp-proxmox (root): the tests of the storage plugin through the host's own PVE::Storage, with
 # three nodes of pmsApp on 127.0.0.0/8. Their storage is never written to the host's configuration, and no other one is touched.
 test-proxmox:
-	@perl -MPVE::Storage -e 1 2>/dev/null || { echo "Perl has no PVE::Storage here. Run this on a Proxmox host: docs/TESTING.md"; exit 1; }
+	@perl -MPVE::Storage -e 1 2>/dev/null || { echo "Perl has no PVE::Storage here. Run this on a Proxmox host: docs/dev/TESTING.md"; exit 1; }
 	@perl -MPVE::Storage::Custom::PmsAppPlugin -e 1 2>/dev/null || { echo "First install the plugin: apt install ./pmsapp-proxmox_*_all.deb"; exit 1; }
 	@STRICT=1 $(RUN) $@
 
-# The CSI driver with the control plane of Kubernetes and its sidecars from PATH, in a network of its own (root): docs/TESTING.md.
+# The CSI driver with the control plane of Kubernetes and its sidecars from PATH, in a network of its own (root): docs/dev/TESTING.md.
 # SNAPSHOTTER=dir has the source of external-snapshotter, and LOGS=dir keeps the logs. Not a part of test-all.
 test-kubernetes: build
 	@$(GO) test -vet=off -v -count 1 -timeout 30m ./systemtest/kubernetes -kubernetes -snapshotter "$(abspath $(SNAPSHOTTER))" -logs "$(abspath $(LOGS))"

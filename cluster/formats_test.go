@@ -20,7 +20,7 @@ func withSum(i uint64, b []byte) []byte {
 	return append(b[:len(b):len(b)], byte(s>>24), byte(s>>16), byte(s>>8), byte(s))
 }
 
-// TestLogFormat checks the format of an entry in docs/FORMATS.md.
+// TestLogFormat checks the format of an entry in docs/dev/FORMATS.md.
 func TestLogFormat(t *testing.T) {
 	l := raft.Log{Index: 0x0102, Type: raft.LogConfiguration, Term: 7, Data: []byte("data"), Extensions: []byte("ext"),
 		AppendedAt: time.Unix(0, 9)}

@@ -17,7 +17,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 )
 
-// The journal makes new entries of the log durable before they are moved to bbolt (docs/FORMATS.md, DESIGN.md). The
+// The journal makes new entries of the log durable before they are moved to bbolt (docs/dev/FORMATS.md, DESIGN.md). The
 // file has a fixed size and was filled with zeros once. So writing a record changes only the record's own sectors, and
 // no metadata of the file system.
 const (
@@ -83,7 +83,7 @@ func (r record) size() int {
 }
 
 // put writes a record to the beginning of b, which must be large enough. Zeros fill it up to a multiple of grain. It
-// returns that length. The format is in docs/FORMATS.md.
+// returns that length. The format is in docs/dev/FORMATS.md.
 func (r record) put(b []byte, grain int) int {
 	size := (r.size() + grain - 1) / grain * grain
 	out := append(b[:0], journalMagic...)

@@ -262,7 +262,7 @@ func sealOf(t *testing.T, d disk) (b []byte) {
 	return bytes.Clone(v)
 }
 
-// TestJournalFormat checks the format of a record in docs/FORMATS.md.
+// TestJournalFormat checks the format of a record in docs/dev/FORMATS.md.
 func TestJournalFormat(t *testing.T) {
 	r := record{0x0102030405060708, 9, 10, []entry{{11, []byte("one")}, {12, []byte("two!")}}}
 	b := bytes.Repeat([]byte{0xff}, 1024)

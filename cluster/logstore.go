@@ -28,7 +28,7 @@ func (n newest) at(i uint64) []byte {
 }
 
 // keySeal is the key of a special entry in the bucket of the log, with the highest possible index. Raft never uses
-// that index. The entry names the journal's current run (docs/FORMATS.md). A program that does not know the journal
+// that index. The entry names the journal's current run (docs/dev/FORMATS.md). A program that does not know the journal
 // cannot read the entry and takes the log for damaged.
 func keySeal() []byte { return key(1<<64 - 1) }
 

@@ -12,7 +12,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 )
 
-// store has Raft's log, its stable store and its snapshots in one bbolt file, and the journal (docs/FORMATS.md).
+// store has Raft's log, its stable store and its snapshots in one bbolt file, and the journal (docs/dev/FORMATS.md).
 type store struct {
 	db         *bbolt.DB
 	path       string

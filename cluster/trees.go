@@ -18,7 +18,7 @@ import (
 )
 
 // This file stores snapshots by difference. Such a file has the nodes of the shares' file trees. After the nodes that
-// a snapshot has added, it has the snapshot's root: the rest of the state (DESIGN.md, docs/FORMATS.md).
+// a snapshot has added, it has the snapshot's root: the rest of the state (DESIGN.md, docs/dev/FORMATS.md).
 
 // treesAt describes the part of such a file that belongs to a snapshot. It is stored with the snapshot's description.
 type treesAt struct {

@@ -11,5 +11,5 @@
 //	throttle   limits how fast all resyncs and scrubs together may copy
 //	controller decides about all volumes on the leader: take-over, serving, hand-over
 //
-// See docs/ARCHITECTURE.md for the invariants; comments here cite them by number.
+// See docs/dev/ARCHITECTURE.md for the invariants; comments here cite them by number.
 package replication

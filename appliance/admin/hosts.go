@@ -129,7 +129,7 @@ func (b *Backend) Hosts(ctx context.Context) ([]api.Host, error) {
 }
 
 // MapLUN implements api.Backend. The catalog accepts the change only from the leader that serves the volume (invariant
-// 17 in docs/ARCHITECTURE.md).
+// 17 in docs/dev/ARCHITECTURE.md).
 func (b *Backend) MapLUN(ctx context.Context, request string, w api.NewMap) (api.Map, error) {
 	v, err := b.volumeNamed(w.Volume)
 	if err != nil {
@@ -213,7 +213,7 @@ func mayNumber(st *catalog.State, v catalog.Volume, w api.NewMap) error {
 }
 
 // UnmapLUN implements api.Backend. It ends the host's sessions, and the commands that came through them, before the
-// host loses the LUN (invariant 17 in docs/ARCHITECTURE.md).
+// host loses the LUN (invariant 17 in docs/dev/ARCHITECTURE.md).
 func (b *Backend) UnmapLUN(ctx context.Context, request, volume, host string) error {
 	again, err := b.applied(ctx, request)
 	if err != nil {

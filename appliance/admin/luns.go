@@ -15,7 +15,7 @@ import (
 )
 
 // Export implements api.Backend. The catalog accepts the change only from the leader that serves the volume (invariant
-// 17 in docs/ARCHITECTURE.md).
+// 17 in docs/dev/ARCHITECTURE.md).
 func (b *Backend) Export(ctx context.Context, request string, w api.NewLUN) (api.LUN, error) {
 	end, err := b.exportTurn(ctx, w.Volume)
 	if err != nil {
@@ -142,7 +142,7 @@ func onlyAdmitsMore(old, e catalog.Export) bool {
 }
 
 // Unexport implements api.Backend. It ends the hosts' sessions, and the commands that came through them, before the
-// export ends (invariant 17 in docs/ARCHITECTURE.md).
+// export ends (invariant 17 in docs/dev/ARCHITECTURE.md).
 func (b *Backend) Unexport(ctx context.Context, request, name string) error {
 	end, err := b.exportTurn(ctx, name)
 	if err != nil {

@@ -290,7 +290,7 @@ func withoutRule(rules []catalog.ShareRule, p netip.Prefix) []catalog.ShareRule 
 }
 
 // setRules replaces the rules of a share. What the new rules forbid is refused from now on, and calls under way have
-// ended before the rules are committed (invariant 17 in docs/ARCHITECTURE.md).
+// ended before the rules are committed (invariant 17 in docs/dev/ARCHITECTURE.md).
 func (b *Backend) setRules(ctx context.Context, request string, v catalog.Volume, rules []catalog.ShareRule) error {
 	st := b.Cluster.State()
 	if _, exported := st.Shares[v.ID]; exported {

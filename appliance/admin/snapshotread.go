@@ -35,7 +35,7 @@ func (b *Backend) diskNamed(volume, name string) (catalog.Volume, catalog.Snapsh
 }
 
 // ExportSnapshot implements api.Backend. The catalog accepts the change only from the leader that serves the volume
-// (invariant 17 in docs/ARCHITECTURE.md).
+// (invariant 17 in docs/dev/ARCHITECTURE.md).
 func (b *Backend) ExportSnapshot(ctx context.Context, request, volume, name string, w api.NewSnapshotLUN) (
 	api.SnapshotLUN, error) {
 	v, x, err := b.diskNamed(volume, name)

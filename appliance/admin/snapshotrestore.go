@@ -16,7 +16,7 @@ import (
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
-// RestoreSnapshot implements api.Backend (invariant 26 in docs/ARCHITECTURE.md). It makes sure that no host is logged
+// RestoreSnapshot implements api.Backend (invariant 26 in ARCHITECTURE.md). It makes sure that no host is logged
 // in to the volume, and makes a snapshot of it. Then the catalog records that the volume goes back to the older
 // snapshot. From then on the volume's I/O is held, here and at every later leader, until all its data is that of the
 // snapshot. Controller.GoBack does that work.

@@ -12,7 +12,7 @@ import (
 // export between this look and the commit. Then a host could get a volume while another host still writes to it.
 //
 // Turns on one node are enough. A call names the epoch of the catalog at which it has looked, and the catalog refuses
-// the change of a former leader (invariant 17 in docs/ARCHITECTURE.md).
+// the change of a former leader (invariant 17 in docs/dev/ARCHITECTURE.md).
 type turns struct {
 	mu   sync.Mutex
 	ends map[ids.Volume]chan struct{} // for each volume whose turn is taken; closed when the turn ends

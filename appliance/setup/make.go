@@ -26,7 +26,7 @@ import (
 // looks for it, to start a node that the set-up could not start.
 const aside = "setup"
 
-// identityName is the name of the file with a node's identity (docs/FORMATS.md).
+// identityName is the name of the file with a node's identity (docs/dev/FORMATS.md).
 const identityName = "identity"
 
 // future is an identity that was made aside, and what it was made for. One from a join is kept for the next attempt,

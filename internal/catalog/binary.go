@@ -9,7 +9,7 @@ import (
 )
 
 // Changes of file trees come hundreds of times a second, so the log has a compact binary form for them. All other
-// commands are JSON, which begins with '{' (docs/FORMATS.md). The binary form consists of: the number of the form (1
+// commands are JSON, which begins with '{' (FORMATS.md). The binary form consists of: the number of the form (1
 // byte, value 1), the time (8, nanoseconds since 1970), the epoch (8), the volume (16), the version of its in-sync
 // set (8), and the ops.
 const (

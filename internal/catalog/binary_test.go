@@ -14,7 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// TestBinaryForm: the binary form of ChangeTree is the one that docs/FORMATS.md describes, and means the same as the
+// TestBinaryForm: the binary form of ChangeTree is the one that FORMATS.md describes, and means the same as the
 // JSON form.
 func TestBinaryForm(t *testing.T) {
 	c := Command{Time: time.Unix(1, 2), Body: ChangeTree{Epoch: 3, Volume: ids.Volume{15: 4}, Version: 5,

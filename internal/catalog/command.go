@@ -113,7 +113,7 @@ var kinds = sync.OnceValue(func() map[Kind]commandType {
 	return all
 })
 
-// wire is the form of a command in the log (docs/FORMATS.md).
+// wire is the form of a command in the log (docs/dev/FORMATS.md).
 type wire struct {
 	Kind    Kind            `json:"kind"`
 	Request string          `json:"request,omitempty"`

@@ -18,7 +18,7 @@ const SeveritySince = 10
 // Alarm is a warning that has lasted for a while. People are notified when it begins and when it ends.
 type Alarm struct {
 	Kind string // a kind from the table of warnings in docs/EVENTS.md
-	// Subject says which problem of that kind the alarm is about (docs/FORMATS.md).
+	// Subject says which problem of that kind the alarm is about (docs/dev/FORMATS.md).
 	Subject string
 	Text    string    // as it was when the alarm began
 	Since   time.Time // when the warning first appeared, by the clock of the leader at that time

@@ -81,7 +81,7 @@ func TestFinishUpgrade(t *testing.T) {
 	}
 }
 
-// TestSealed holds the form of newer commands against its drawing in docs/FORMATS.md. Bytes of one version never pass
+// TestSealed holds the form of newer commands against its drawing in FORMATS.md. Bytes of one version never pass
 // for another's.
 func TestSealed(t *testing.T) {
 	b, err := Encode(Command{Time: time.Unix(1, 0).UTC(), Body: FinishUpgrade{To: 4}})

@@ -75,7 +75,7 @@ func (s *scanner) string(limit int) string {
 	return string(s.bytes(n))
 }
 
-// Encode encodes a batch (docs/FORMATS.md).
+// Encode encodes a batch (docs/dev/FORMATS.md).
 func (b Batch) Encode() []byte {
 	out := []byte{batchVersion}
 	out = putInt(out, b.Ceil)

@@ -6,7 +6,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/rangelock"
 )
 
-// form encodes and decodes the items of a map (docs/FORMATS.md). For invalid data the scanner fails.
+// form encodes and decodes the items of a map (docs/dev/FORMATS.md). For invalid data the scanner fails.
 type form[K, V any] struct {
 	putKey func(b []byte, k K) []byte
 	key    func(s *scanner) K

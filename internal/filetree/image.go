@@ -13,7 +13,7 @@ import (
 )
 
 // An image is a tree in one place, without the rest of the catalog: it is how a snapshot of a share keeps the tree of
-// that time. It has the same nodes as a File (docs/FORMATS.md). Its last block has the description that SaveTo
+// that time. It has the same nodes as a File (docs/dev/FORMATS.md). Its last block has the description that SaveTo
 // returns, the length and the CRC-32C of that description (4 bytes each, big endian), and imageMagic.
 const (
 	imageMagic = "PMSIMG\x00\x01" // the last byte is the version

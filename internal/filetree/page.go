@@ -13,7 +13,7 @@ import (
 	"unsafe"
 )
 
-// File is a file in which nodes are saved (docs/FORMATS.md). Each node has a place of its own, which never changes.
+// File is a file in which nodes are saved (docs/dev/FORMATS.md). Each node has a place of its own, which never changes.
 // The file must remain readable as long as a tree is used that has nodes in it.
 type File struct {
 	io.ReaderAt

@@ -11,7 +11,7 @@ import (
 )
 
 // A snapshot of a tree begins with "PMSTREE" and the version 3 (8 bytes), followed by numbers as in codec.go. It ends
-// with the CRC-32C of everything before (4 bytes, big endian): docs/FORMATS.md. Version 1 has no locks, and version 2
+// with the CRC-32C of everything before (4 bytes, big endian): FORMATS.md. Version 1 has no locks, and version 2
 // has locks without the states of their hosts.
 const (
 	snapshotMagic   = "PMSTREE"

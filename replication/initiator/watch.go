@@ -32,7 +32,7 @@ type verdict struct {
 // command that the target has lost, so that its progress says nothing about it.
 const mostTimeouts = 40
 
-// judge decides about a path (docs/ARCHITECTURE.md, "Timeouts"); it is a pure function. A path with commands under way
+// judge decides about a path (ARCHITECTURE.md, "Timeouts"); it is a pure function. A path with commands under way
 // is dead when nothing has arrived for the recovery timeout. Any path that is silent is probed, and is dead when the
 // probe has no answer. So a target that holds I/O for a long time is not given up: it answers probes. With a command
 // timeout, a path is also dead when a single command hangs while others are answered, unless the target is known to

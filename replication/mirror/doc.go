@@ -7,5 +7,5 @@
 // is the shell around it, with a mutex, the sessions, the proposals and a timer. Mirror implements block.Device.
 //
 // DESIGN.md beside this file argues why the code is right. The comments name invariants by their numbers in
-// docs/ARCHITECTURE.md.
+// docs/dev/ARCHITECTURE.md.
 package mirror

@@ -3,7 +3,7 @@
 //
 // Store has all of that. It answers the fence of a new leader with a Session, which executes the leader's commands. A
 // pool is a directory or a block device. It has a directory for each replica, with the data (a sparse file), the map
-// of marks, and the checksums of the blocks. docs/FORMATS.md draws the bytes, and DESIGN.md beside this file argues
+// of marks, and the checksums of the blocks. docs/dev/FORMATS.md draws the bytes, and DESIGN.md beside this file argues
 // why the code is right. Decisions are pure code: marks.go decides which regions are active, and mapblock.go and
-// sumleaf.go encode and decode blocks. The comments name invariants by their numbers in docs/ARCHITECTURE.md.
+// sumleaf.go encode and decode blocks. The comments name invariants by their numbers in docs/dev/ARCHITECTURE.md.
 package replica

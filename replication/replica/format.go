@@ -12,7 +12,7 @@ import (
 
 // All structures except the map (mapblock.go) are blocks of 4096 bytes. A block has a magic (8 bytes), a version (4),
 // zeros (4), the content, and zeros up to the last 4 bytes, which have the CRC-32C of everything before them. Numbers
-// are big endian. docs/FORMATS.md draws the blocks.
+// are big endian. docs/dev/FORMATS.md draws the blocks.
 const (
 	blockSize = 4096
 	headSize  = 16

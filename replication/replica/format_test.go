@@ -22,7 +22,7 @@ func testSpec() peer.Spec {
 
 func testWrites() catalog.Writes { return catalog.Writes{Node: ids.Node{9}, Count: 6} }
 
-// TestFormats compares docs/FORMATS.md with the code, byte by byte. The bytes are written out here by hand.
+// TestFormats compares docs/dev/FORMATS.md with the code, byte by byte. The bytes are written out here by hand.
 func TestFormats(t *testing.T) {
 	hexa := func(s string) []byte {
 		b, err := hex.DecodeString(s)

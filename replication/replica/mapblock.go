@@ -7,7 +7,7 @@ import (
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
-// The map says which regions have marks. It consists of blocks with two slots (slotblock.go). docs/FORMATS.md draws
+// The map says which regions have marks. It consists of blocks with two slots (slotblock.go). docs/dev/FORMATS.md draws
 // them.
 const (
 	mapVersion    = 2

@@ -14,7 +14,7 @@ import (
 // map in the same file, in two sectors that are written in turn. A sector is written whole or not at all (disk.go), so
 // one that cannot be decoded was damaged. It may have been the newer one, and then nobody knows what the other
 // replicas have missed. In that case the replica forgets the others, and gets a new birth, by which the others take it
-// for a new replica. That costs full copies, but no copy is ever wrong. docs/FORMATS.md draws the record.
+// for a new replica. That costs full copies, but no copy is ever wrong. docs/dev/FORMATS.md draws the record.
 type othersRecord struct {
 	count  uint64       // the number of its last write, from 1 on; odd and even numbers go to different sectors
 	birth  ids.ID       // a random id by which the other replicas recognize this one

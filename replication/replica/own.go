@@ -16,7 +16,7 @@ import (
 // bytes in the source. It is named until somebody writes or repairs it. DESIGN.md, "Clones", argues why that is right.
 //
 // The file consists of blocks with two slots (slotblock.go), whose content is a sequence of 64-bit words. The first
-// nameWords of them have names, and the others have the bits. docs/FORMATS.md draws the file.
+// nameWords of them have names, and the others have the bits. docs/dev/FORMATS.md draws the file.
 type own struct {
 	f      file
 	size   int64           // the size of the replica, in bytes

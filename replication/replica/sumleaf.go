@@ -9,7 +9,7 @@ import (
 )
 
 // The checksums are in a file beside the data (invariant 16). The file consists of leaves. A leaf is one sector of 512
-// bytes: it has the CRC-32C of each of 112 blocks of 4096 bytes, and a checksum of its own. docs/FORMATS.md draws it.
+// bytes: it has the CRC-32C of each of 112 blocks of 4096 bytes, and a checksum of its own. FORMATS.md draws it.
 const (
 	sumBlock   = 4096
 	sumChunk   = 64 << 10 // the size of the smallest region; a leaf covers whole regions of that size

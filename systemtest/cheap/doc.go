@@ -3,6 +3,6 @@
 // stalls, or a switch port loses packets.
 //
 // The test fails if a guest gets an error or stands still for good, if it reads anything but what it has written last,
-// or if a replica leaves its in-sync set without a fault of its own node. "Cheap hardware" in docs/TESTING.md says how
+// or if a replica leaves its in-sync set without a fault of its own node. "Cheap hardware" in TESTING.md says how
 // to run it.
 package cheap

@@ -90,7 +90,7 @@ func lacking() error {
 		all = append(all, errors.New("only root can make the namespaces"))
 	}
 	if len(all) > 0 {
-		all = append(all, errors.New("docs/TESTING.md says what make test-kubernetes needs"))
+		all = append(all, errors.New("docs/dev/TESTING.md says what make test-kubernetes needs"))
 	}
 	return errors.Join(all...)
 }

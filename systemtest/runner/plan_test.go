@@ -78,8 +78,9 @@ func TestCommandsOfTheManual(t *testing.T) {
 		t.Fatal(err)
 	}
 	pages, _ := filepath.Glob("../../docs/*.md")
+	forDevelopers, _ := filepath.Glob("../../docs/dev/*.md")
 	checked := 0
-	for _, page := range pages {
+	for _, page := range append(pages, forDevelopers...) {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

@@ -3,5 +3,5 @@
 // The site has snapshots, a clone, a schedule and a volume in the trash, and its leader is killed in each step.
 //
 // A story fails if a command fails, if a guest gets an error or reads anything but what it has written last, or if a
-// volume, a snapshot or a copy is missing at the end. "Stories" in docs/TESTING.md says how to run them.
+// volume, a snapshot or a copy is missing at the end. "Stories" in docs/dev/TESTING.md says how to run them.
 package stories

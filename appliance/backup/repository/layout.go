@@ -14,7 +14,7 @@ import (
 )
 
 // An image is a list of segments, and a segment is a list of pieces. Where they begin depends on the offset alone, so
-// equal bytes have equal ids. docs/FORMATS.md describes it; a change here would have all data uploaded again.
+// equal bytes have equal ids. docs/dev/FORMATS.md describes it; a change here would have all data uploaded again.
 const (
 	segmentSize = 64 << 20
 	minPiece    = 256 << 10

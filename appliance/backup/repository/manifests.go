@@ -17,7 +17,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// The tags of our kopia snapshots, and their values. docs/FORMATS.md describes them.
+// The tags of our kopia snapshots, and their values. docs/dev/FORMATS.md describes them.
 const (
 	tagVersion = "tag:pmsapp"
 	tagIs      = "tag:is"

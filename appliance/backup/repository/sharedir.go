@@ -66,7 +66,7 @@ func (d directory) get(name string, t nfs3.FileType) *entry {
 	return nil
 }
 
-// note is what kopia cannot store about an entry. docs/FORMATS.md describes the fields.
+// note is what kopia cannot store about an entry. docs/dev/FORMATS.md describes the fields.
 type note struct {
 	RealName   []byte         `json:"realName,omitempty"`
 	Inode      uint64         `json:"inode,omitempty"`

@@ -8,7 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// stored is the form of catalog.Alarm.Subject: the type, name and node of the subject, and the part (docs/FORMATS.md).
+// stored is the form of catalog.Alarm.Subject: the type, name and node of the subject, and the part (FORMATS.md).
 const stored = "%q %q %q %q"
 
 // alarm returns the alarm of an ID without a text. A subject of absurd length is cut, so that the catalog takes it.

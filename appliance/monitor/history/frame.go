@@ -9,7 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// records are the bytes of a table (docs/FORMATS.md, "The history").
+// records are the bytes of a table (docs/dev/FORMATS.md, "The history").
 type records []byte
 
 // recordHead is the length of a key and of the byte that says how many bytes follow.

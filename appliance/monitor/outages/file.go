@@ -11,7 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// FileName is the file in the state directory that has a node's last contact (docs/FORMATS.md).
+// FileName is the file in the state directory that has a node's last contact (docs/dev/FORMATS.md).
 const FileName = "served"
 
 // The file has a version, a term, a leader, a time and a checksum.

@@ -22,7 +22,7 @@ import (
 // into the state directory, and restarts the node. The start replaces the catalog (BeginAnew). Then the node leads, and
 // adopts its replicas (adopt.go). The order stays until the end, so each step continues after a crash.
 
-// orderFile is the name of the order in the state directory (docs/FORMATS.md).
+// orderFile is the name of the order in the state directory (docs/dev/FORMATS.md).
 const orderFile = "anew"
 
 // order is what an admin has confirmed.

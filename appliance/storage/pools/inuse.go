@@ -10,7 +10,7 @@ import (
 )
 
 // superblock is the file in a pool's directory that a node has locked as long as it has the pool open
-// (docs/FORMATS.md).
+// (docs/dev/FORMATS.md).
 const superblock = "pmsapp-pool"
 
 // InUse returns replica.ErrInUse if another process has a pool open, or if a device is mounted or belongs to something

@@ -15,7 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// These files in the state directory have the list (docs/FORMATS.md). Older programs do not read placesFile.
+// These files in the state directory have the list (docs/dev/FORMATS.md). Older programs do not read placesFile.
 const (
 	listFile    = "pools"
 	placesFile  = "pools.places"

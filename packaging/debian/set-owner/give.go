@@ -84,7 +84,7 @@ func (g giver) former(state string) []string {
 }
 
 // state gives the user the state directory with everything in it. Nobody but the owner may enter a state directory
-// (docs/FORMATS.md). A directory that others may enter, such as /var/lib, is shared, and does not belong to the node.
+// (FORMATS.md). A directory that others may enter, such as /var/lib, is shared, and does not belong to the node.
 func (g giver) state(dir string) error {
 	info, err := os.Stat(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -127,7 +127,7 @@ func (g giver) pool(path string) error {
 	ours, others := []string{}, false
 	for _, e := range entries {
 		switch e.Name() {
-		case superblock, superblock + ".new", "epochs", "replicas": // docs/FORMATS.md
+		case superblock, superblock + ".new", "epochs", "replicas": // docs/dev/FORMATS.md
 			ours = append(ours, e.Name())
 		case "lost+found":
 		default:

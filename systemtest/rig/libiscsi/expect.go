@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// exception describes tests that need not pass, and says why. docs/TESTING.md lists them.
+// exception describes tests that need not pass, and says why. docs/dev/TESTING.md lists them.
 type exception struct {
 	tests   *regexp.Regexp
 	verdict Verdict

@@ -23,7 +23,7 @@ const (
 )
 
 // playDay gives the cluster a day of history in time lapse. The guests really work for a moment of each step, and what
-// they measure is stored as the figures of that whole step, as docs/FORMATS.md, "The history", describes. The second
+// they measure is stored as the figures of that whole step, as FORMATS.md, "The history", describes. The second
 // node finds these files when it starts, and the first one fetches them from it.
 func playDay(ctx context.Context, c *local.Cluster, o office) error {
 	s, err := c.Client().Status(ctx, false)

@@ -44,12 +44,19 @@ func (c *Cluster) LookedFor() []string {
 // reach opens a stream to a node. It first tries the address that gossip has, which may be newer than addr from the
 // catalog. In both cases the other end must prove that it is the node.
 func (c *Cluster) reach(ctx context.Context, node ids.Node, addr string, kind byte) (net.Conn, error) {
+	dial := func(addr string) (net.Conn, error) {
+		to := route{addr, c.id.connect}
+		if kind == streamRaft { // Raft has to try again soon if no machine answers
+			to = to.within(c.requestTimeout())
+		}
+		return c.id.dialRoute(ctx, to, node, kind)
+	}
 	if newer := c.gossip.address(node); newer != "" && newer != addr {
-		if conn, err := c.id.dial(ctx, newer, node, kind); err == nil {
+		if conn, err := dial(newer); err == nil {
 			return conn, nil
 		}
 	}
-	return c.id.dial(ctx, addr, node, kind)
+	return dial(addr)
 }
 
 // address returns the address at which gossip sees a node, or "" if gossip does not see it now.

@@ -240,16 +240,21 @@ func serverTLS(all []keys) (*tls.Config, error) {
 
 // dial opens a stream of this kind to an address. If node is not zero, the other end must be that node.
 func (id *identity) dial(ctx context.Context, addr string, node ids.Node, kind byte) (*tls.Conn, error) {
+	return id.dialRoute(ctx, route{addr, id.connect}, node, kind)
+}
+
+// dialRoute is dial for a caller that chooses how the TCP connection is made.
+func (id *identity) dialRoute(ctx context.Context, to route, node ids.Node, kind byte) (*tls.Conn, error) {
 	all := id.counting()
 	cfg, known, err := clientTLS(all)
 	if err != nil {
 		return nil, err
 	}
-	c, err := dialTLS(ctx, route{addr, id.connect}, cfg, known, kind)
+	c, err := dialTLS(ctx, to, cfg, known, kind)
 	if err != nil {
 		return nil, err
 	}
-	if err := id.checkAnswerer(c.ConnectionState(), all, node, addr); err != nil {
+	if err := id.checkAnswerer(c.ConnectionState(), all, node, to.addr); err != nil {
 		c.Close()
 		return nil, err
 	}

@@ -23,13 +23,14 @@ func (s streamLayer) Dial(server raft.ServerAddress, timeout time.Duration) (net
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(s.c.ctx, timeout)
+	ctx, cancel := context.WithTimeout(s.c.ctx, signTimeouts*timeout)
 	defer cancel()
+	began := time.Now()
 	conn, err := s.c.reach(ctx, node, addr, streamRaft)
 	if err != nil {
 		return nil, err
 	}
-	return newBoundConn(s.c.ctx, s.c.guard(conn)), nil
+	return afterHandshake(newBoundConn(s.c.ctx, s.c.guard(conn)), time.Since(began)), nil
 }
 
 // Addr returns the address at which other nodes reach this one.
@@ -42,8 +43,7 @@ func (a advertised) String() string { return string(a) }
 
 func (c *Cluster) startRaft() error {
 	log := hclog.New(&hclog.LoggerOptions{Name: "raft", Output: raftLog{c.log}, Level: hclog.Warn, DisableTime: true})
-	timeout := max(c.cfg.HeartbeatTimeout, 500*time.Millisecond)
-	c.transport = newTransport(streamLayer{c.stable, c}, timeout, log, c.hopes)
+	c.transport = newTransport(streamLayer{c.stable, c}, c.requestTimeout(), log, c.hopes)
 	rc := raft.DefaultConfig()
 	rc.LocalID = raft.ServerID(c.id.Node.String())
 	rc.HeartbeatTimeout, rc.ElectionTimeout, rc.LeaderLeaseTimeout = c.cfg.HeartbeatTimeout, c.cfg.ElectionTimeout,

@@ -2,8 +2,8 @@
 // API of a node. Those that work on this machine itself, such as serve, init and join, call packages below appliance.
 //
 // The code of the command `pmsapp X Y` is in the file xy.go if there is one, and otherwise in x.go. cli.go has the
-// grammar, usage.go detects wrong calls, env.go has what all commands share (the client of the API, and how a result
-// is printed), table.go and sizes.go lay out tables and numbers.
+// grammar, help.go and examples.txt the help, usage.go detects wrong calls, env.go has what all commands share (the
+// client of the API, and how a result is printed), table.go and sizes.go lay out tables and numbers.
 //
 // Package local runs a cluster on one machine, for the demo and for tests. Package demo shows a failover of such a
 // cluster while programs write.
@@ -30,6 +30,7 @@ type globals struct {
 	JSON      bool     `help:"Print JSON."`
 
 	Version versionFlag `help:"Print the release, its commit and date."`
+	HelpAll helpAllFlag `help:"List all commands." hidden:""`
 }
 
 // versionFlag is the flag --version: it prints the release, commit and date of this program, and ends the program.
@@ -162,7 +163,7 @@ func run(ctx context.Context, args []string, s Streams) (err error) {
 	}()
 	p, err := kong.New(&g, kong.Name("pmsapp"), kong.Description("Shared storage from the local disks of your hosts."),
 		kong.Writers(s.Out, s.Err), kong.Exit(func(code int) { panic(exited(code)) }),
-		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoExpandSubcommands: true}))
+		kong.ConfigureHelp(helpLayout()), kong.Help(printHelp))
 	if err != nil {
 		return fmt.Errorf("building the command line: %w", err)
 	}

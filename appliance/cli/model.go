@@ -13,5 +13,6 @@ func Model() (*kong.Application, error) {
 	if err != nil {
 		return nil, fmt.Errorf("building the command line: %w", err)
 	}
+	addExamples(p.Model)
 	return p.Model, nil
 }

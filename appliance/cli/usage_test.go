@@ -58,7 +58,7 @@ func TestWrongCalls(t *testing.T) {
 		{[]string{"volume", "copy", "v", "c", "--lun", "3"}, []string{"name that with --host"}},
 		{[]string{"volume", "create", "v", "--sise", "1G"}, []string{"Usage: pmsapp volume create",
 			"unknown flag --sise, did you mean", "(pmsapp volume create --help tells more)"}},
-		{[]string{"nothing"}, []string{"Commands:", "unexpected argument nothing"}},
+		{[]string{"nothing"}, []string{"pmsapp --help-all", "unexpected argument nothing"}},
 		{[]string{"join"}, []string{"join takes one token"}},
 		{[]string{"join", "--witness", ""}, []string{"argument 3 is empty"}},
 		{[]string{"volume", "delete", "--purge", "--yes", ""}, []string{"argument 5 is empty"}},

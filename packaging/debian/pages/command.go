@@ -9,12 +9,14 @@ import (
 
 // command is a command, or a group of commands, as a shell sees it.
 type command struct {
-	path  string // its words with a space before each, as in " volume create"; "" stands for the program itself
-	help  string
-	usage string // its words and its arguments
-	args  []argument
-	flags []flag
-	subs  []sub
+	path string // its words with a space before each, as in " volume create"; "" stands for the program itself
+	help string
+	// detail is the longer help, in paragraphs. One that begins with a tab is a command line.
+	detail string
+	usage  string // its words and its arguments
+	args   []argument
+	flags  []flag
+	subs   []sub
 }
 
 type argument struct{ name, help string }
@@ -34,7 +36,7 @@ func commands(app *kong.Application) []command {
 	var all []command
 	var walk func(n *kong.Node, path string)
 	walk = func(n *kong.Node, path string) {
-		c := command{path: path, help: n.Help, usage: app.Name + path}
+		c := command{path: path, help: n.Help, detail: n.Detail, usage: app.Name + path}
 		for _, p := range n.Positional {
 			c.args = append(c.args, argument{p.Name, p.Help})
 			c.usage += " " + p.Summary()

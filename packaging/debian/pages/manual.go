@@ -31,6 +31,7 @@ func Program(app *kong.Application, release string, date time.Time) string {
 			fmt.Fprintf(&b, ".TP\n.I %s\n%s\n", roff(a.name), line(a.help))
 		}
 		options(&b, c.flags)
+		paragraphs(&b, c.detail)
 	}
 	b.WriteString(".SH EXIT STATUS\n0: done. 1: the command was not carried out, or not to its end. 2: the call " +
 		"makes no sense as it is, and nothing was tried.\n")
@@ -66,6 +67,17 @@ func options(b *strings.Builder, flags []flag) {
 			fmt.Fprintf(b, "=\\fI%s\\fR", roff(f.value))
 		}
 		fmt.Fprintf(b, "\n%s\n", line(f.help))
+	}
+}
+
+// paragraphs writes the detail of a command.
+func paragraphs(b *strings.Builder, detail string) {
+	for p := range strings.SplitSeq(detail, "\n\n") {
+		if example, ok := strings.CutPrefix(p, "\t"); ok {
+			fmt.Fprintf(b, ".RS\n\\fB%s\\fR\n.RE\n", roff(example))
+		} else if p != "" {
+			fmt.Fprintf(b, ".PP\n%s\n", line(strings.Join(strings.Fields(p), " ")))
+		}
 	}
 }
 

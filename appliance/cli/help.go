@@ -1,0 +1,103 @@
+package cli
+
+import (
+	_ "embed"
+	"fmt"
+	"io"
+	"iter"
+	"strings"
+
+	"github.com/alecthomas/kong"
+)
+
+// everydayHelp is what `pmsapp --help` prints. TestEverydayHelp limits it to 15 commands, and parses its examples.
+const everydayHelp = `Usage: pmsapp <command> [flags]
+
+Shared storage from the local disks of your hosts.
+
+Health:
+  status       Show whether all is well, and what to do next.
+  check        Find mistakes in the configuration and on this machine.
+  event        Show what has happened.
+  top          Show how fast hosts read and write.
+
+Storage:
+  volume       Create, resize and delete replicated disks.
+  lun          Give volumes to hosts by iSCSI.
+  share        Create NFS shares, and give them to clients.
+
+Protection:
+  snapshot     Keep the present state of a volume, or go back to one.
+  schedule     Make snapshots and backups regularly.
+  backup       Back up volumes, and restore them.
+  repository   Add a bucket, a NAS or a USB disk for backups.
+
+Machines:
+  setup        Make this machine a node, in a browser.
+  node         Add, restart and replace nodes.
+  pool         Add and replace disks.
+  cluster      Shut down or upgrade the whole cluster.
+
+Examples:
+  pmsapp volume create vm1 --size 100G
+  pmsapp snapshot create vm1 --name before-upgrade
+  pmsapp backup restore vm1 latest --as vm1-old
+  pmsapp node maintenance node1
+
+Run "pmsapp <command> --help" for the flags and examples of a command.
+Run "pmsapp --help-all" for all commands, and the flags that they share.
+`
+
+// exampleText has the examples of all commands. Each is a paragraph of two lines: its purpose, and the command.
+//
+//go:embed examples.txt
+var exampleText string
+
+// examples returns the purpose and the command line of each example.
+func examples() iter.Seq2[string, string] {
+	return func(yield func(string, string) bool) {
+		for paragraph := range strings.SplitSeq(strings.TrimSpace(exampleText), "\n\n") {
+			if purpose, line, _ := strings.Cut(paragraph, "\n"); !yield(purpose, line) {
+				return
+			}
+		}
+	}
+}
+
+// addExamples appends its examples to the detailed help of each command.
+func addExamples(app *kong.Application) {
+	for _, command := range app.Leaves(false) {
+		for purpose, line := range examples() {
+			if strings.HasPrefix(line+" ", command.FullPath()+" ") {
+				command.Detail += fmt.Sprintf("\n\n%s\n\n\t%s", purpose, line)
+			}
+		}
+	}
+}
+
+func helpLayout() kong.HelpOptions {
+	return kong.HelpOptions{Compact: true, NoExpandSubcommands: true, ValueFormatter: kong.DefaultHelpValueFormatter}
+}
+
+// printHelp is the kong.HelpPrinter of the program.
+func printHelp(layout kong.HelpOptions, k *kong.Context) error {
+	if k.Selected() == nil {
+		_, err := io.WriteString(k.Stdout, everydayHelp)
+		return err
+	}
+	addExamples(k.Model)
+	return kong.DefaultHelpPrinter(layout, k)
+}
+
+// helpAllFlag is the flag --help-all. It differs from --help only if no command is named.
+type helpAllFlag bool
+
+// BeforeReset is called by kong before it checks the rest of the command line, so --help-all needs no command.
+func (helpAllFlag) BeforeReset(k *kong.Context) error {
+	addExamples(k.Model)
+	if err := kong.DefaultHelpPrinter(helpLayout(), k); err != nil {
+		return err
+	}
+	k.Exit(0)
+	return nil
+}

@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/alecthomas/kong"
+)
+
+// helpOf returns what a call that asks for help prints.
+func helpOf(t *testing.T, args ...string) string {
+	t.Helper()
+	var out strings.Builder
+	if status := Run(t.Context(), args, Streams{Out: &out, Err: &out}); status != done {
+		t.Fatalf("%q: status %d: %s", args, status, &out)
+	}
+	return out.String()
+}
+
+var shellWord = regexp.MustCompile(`"[^"]*"|'[^']*'|\S+`)
+
+// commandOf parses a line as a shell and the program would, and returns the command that it names.
+func commandOf(t *testing.T, line string) string {
+	t.Helper()
+	line, _, _ = strings.Cut(line, " > ")
+	args := shellWord.FindAllString(line, -1)[1:]
+	for i := range args {
+		args[i] = strings.Trim(args[i], `"'`)
+	}
+	k, err := parse(kong.Must(&grammar{}, kong.Name("pmsapp")), args) // a parser remembers the flags that it has seen
+	if err != nil {
+		t.Errorf("%s: %v", line, err)
+		return ""
+	}
+	return k.Selected().FullPath()
+}
+
+// TestExamples: each command has an example in its help, and the program accepts each example.
+func TestExamples(t *testing.T) {
+	t.Parallel()
+	shown := map[string]string{}
+	for _, line := range examples() {
+		shown[commandOf(t, line)] = line
+	}
+	app, err := Model()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, command := range app.Leaves(true) {
+		if line := shown[command.FullPath()]; line == "" || !strings.Contains(command.Detail, line) {
+			t.Errorf("examples.txt has no example of %s", command.FullPath())
+		}
+	}
+	if help := helpOf(t, "volume", "resize", "--help"); !strings.Contains(help, shown["pmsapp volume resize"]) {
+		t.Errorf("the help lacks the example:\n%s", help)
+	}
+}
+
+// TestEverydayHelp: --help has at most 15 commands, which exist, and --help-all has all commands.
+func TestEverydayHelp(t *testing.T) {
+	short, all := helpOf(t, "--help"), helpOf(t, "--help-all")
+	everyday := regexp.MustCompile(`\n  [a-z-]+  `).FindAllString(short, -1)
+	if len(everyday) == 0 || len(everyday) > 15 {
+		t.Errorf("--help has %d commands", len(everyday))
+	}
+	for _, name := range everyday {
+		if !strings.Contains(all, name) {
+			t.Errorf("there is no command %s", strings.TrimSpace(name))
+		}
+	}
+	for _, line := range regexp.MustCompile(`(?m)^  pmsapp .*`).FindAllString(short, -1) {
+		commandOf(t, line)
+	}
+	for _, command := range kong.Must(&grammar{}).Model.Children {
+		if !command.Hidden && !strings.Contains(all, "\n  "+command.Name+"  ") {
+			t.Errorf("--help-all lacks %s", command.Name)
+		}
+	}
+}

@@ -135,6 +135,6 @@ type endQuery struct {
 
 // unknown answers requests that match no call.
 func (s *Server) unknown(w http.ResponseWriter, r *http.Request) {
-	s.writeJSON(w, http.StatusNotFound, envelope{Errorf(ErrNotFound, "docs/REST.md lists the calls",
+	s.writeJSON(w, http.StatusNotFound, envelope{Errorf(ErrNotFound, "/v1/openapi.json lists the calls",
 		"there is no call %s %s", r.Method, r.URL.Path)})
 }

@@ -386,7 +386,7 @@ func decode(body []byte, v any) error {
 		var typ *json.UnmarshalTypeError
 		if errors.As(err, &typ) {
 			if typ.Field == "" {
-				return Errorf(ErrInvalid, "docs/REST.md has the bodies", "the body must be a JSON object, not %s",
+				return Errorf(ErrInvalid, "/v1/openapi.json has the bodies", "the body must be a JSON object, not %s",
 					typ.Value)
 			}
 			field := typ.Field[strings.LastIndex(typ.Field, ".")+1:]

@@ -67,7 +67,7 @@ type SnapshotComing struct {
 // NewSnapshot is the body of POST /v1/snapshots.
 type NewSnapshot struct {
 	Volumes []string `json:"volumes"` // the volumes of which snapshots are made, all at the same instant
-	// Name has 1 to 63 characters: ASCII letters, digits, and _ - . : are allowed. If it is empty, the snapshot is
+	// Name has 1 to 128 characters: ASCII letters, digits, and _ - . : are allowed. If it is empty, the snapshot is
 	// named by the time.
 	Name string `json:"name,omitempty"`
 	// After how many seconds the snapshot is deleted; 0: it is kept until somebody deletes it.

@@ -132,7 +132,7 @@ func readQuery(r *http.Request, v reflect.Value) error {
 		}
 	}
 	if deletes && len(unknown) > 0 {
-		return Errorf(ErrInvalid, "docs/REST.md has the parameters", "there is no parameter %.100q",
+		return Errorf(ErrInvalid, "/v1/openapi.json has the parameters", "there is no parameter %.100q",
 			slices.Min(slices.Collect(maps.Keys(unknown))))
 	}
 	return nil

@@ -107,12 +107,12 @@ func TestEachProblemIsAnAlarm(t *testing.T) {
 	}
 }
 
-// TestRemedies: each remedy is a call of the REST API. Another test compares docs/REST.md with the server.
+// TestRemedies: each remedy is a call of the REST API. Another test compares roles.txt with the server.
 func TestRemedies(t *testing.T) {
 	var calls []*regexp.Regexp
-	manual := readFile(t, "../../docs/REST.md")
-	for _, m := range regexp.MustCompile("`POST (/v1/[^`]+)`").FindAllStringSubmatch(manual, -1) {
-		calls = append(calls, regexp.MustCompile("^"+regexp.MustCompile("[A-Z]+").ReplaceAllString(m[1], "[^/]+")+"$"))
+	table := readFile(t, "../api/testdata/roles.txt")
+	for _, m := range regexp.MustCompile(`POST (/v1/\S+)`).FindAllStringSubmatch(table, -1) {
+		calls = append(calls, regexp.MustCompile("^"+regexp.MustCompile(`{\w+}`).ReplaceAllString(m[1], "[^/]+")+"$"))
 	}
 	for _, c := range allStates() {
 		for _, w := range Warnings(c.facts()) {

@@ -62,7 +62,7 @@ func (c *Calls) setVolume(ctx context.Context, request, name string, values Valu
 func (c *Calls) SetVolume(ctx context.Context, request, name string, s api.VolumeSettings) (api.Volume, error) {
 	values := Asked(s)
 	if len(values) == 0 {
-		return api.Volume{}, api.Errorf(api.ErrInvalid, "docs/REST.md has the settings", "no setting is named")
+		return api.Volume{}, api.Errorf(api.ErrInvalid, "/v1/openapi.json has the settings", "no setting is named")
 	}
 	return c.setVolume(ctx, request, name, values)
 }

@@ -11,7 +11,7 @@ import (
 // loops returns all background loops of the node.
 func (n *node) loops() []base.Loop {
 	all := slices.Concat(
-		[]base.Loop{n.memory.loop(n.cluster.State), n.spareLoop(), n.addressLoop()},
+		[]base.Loop{n.memory.loop(n.cluster.State), n.spareLoop(), n.addressLoop(), n.shares.RpcbindLoop(n.log)},
 		n.events.Loops(),
 		n.outages.Loops(),
 		n.pools.Loops(n.cluster.Refresh),

@@ -193,7 +193,7 @@ func asOthers(ctx context.Context, dir string, p Plan, c *config.Config) error {
 			return cannot(f.Do, f.Text)
 		}
 		if f.About == "address.portmap" && f.Severity == check.Error {
-			c.Address.Portmap = "" // the machine's own rpcbind has the port, as on every Proxmox host
+			c.Address.Portmap = "" // this user may not use the port
 		}
 	}
 	return err

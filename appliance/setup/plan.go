@@ -225,7 +225,7 @@ func judge(ctx context.Context, p Plan, file config.Config, host lvm.Machine) (c
 			f.Do = "choose a disk, or give it a pool later"
 		}
 		if f.About == "address.portmap" && file.Address.Portmap == "" && f.Severity == check.Error {
-			// The portmapper only makes mounting easier, and the machine's own rpcbind often has its port.
+			// The portmapper only makes mounting easier, and its port needs rights that this user may lack.
 			c.Address.Portmap = ""
 			f.Severity, f.Do = check.Warning, "clients of shares then name the port, as the page shows them"
 		}

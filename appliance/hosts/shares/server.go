@@ -28,11 +28,12 @@ import (
 type Sockets struct {
 	streams []net.Listener
 	packets []net.PacketConn
+	rpcbind *nfs.Registration // nil unless the machine's rpcbind is to stand in for the portmapper
 }
 
 // Listen opens the sockets for the configured addresses. If the one for NFS is empty, there are none. If the port of
-// the portmapper cannot be opened, Listen logs a warning and goes on without it: then clients need the options port
-// and mountport.
+// the portmapper cannot be opened, Listen goes on without it. Then clients ask the machine's rpcbind (RpcbindLoop), or
+// need the options port and mountport.
 func Listen(nfs, portmap string, log *slog.Logger) (*Sockets, error) {
 	s := &Sockets{}
 	if nfs == "" {
@@ -41,11 +42,13 @@ func Listen(nfs, portmap string, log *slog.Logger) (*Sockets, error) {
 	if err := s.listen("address.nfs", nfs); err != nil {
 		return nil, err
 	}
-	if portmap != "" {
-		if err := s.listen("address.portmap", portmap); err != nil {
+	if portmap == "" {
+		return s, nil
+	}
+	if err := s.listen("address.portmap", portmap); err != nil {
+		if s.rpcbind = RpcbindFor(nfs, portmap); s.rpcbind == nil || s.rpcbind.Check(context.Background()) != nil {
 			log.Warn("there is no portmapper, so clients need the options port and mountport, and showmount does "+
-				"not work",
-				"err", err)
+				"not work", "err", err)
 		}
 	}
 	return s, nil

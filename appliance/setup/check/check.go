@@ -60,6 +60,7 @@ type Facts struct {
 	State   Dir
 	Pools   []Pool
 	Sockets []Socket
+	Rpcbind error // why the machine's rpcbind cannot stand in, if another program has the portmapper's port
 	Virtual error // why this machine could not take the virtual address; nil: it could
 	// The addresses of this machine, without the virtual one.
 	Own     []string

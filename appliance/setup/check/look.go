@@ -46,6 +46,9 @@ func Look(ctx context.Context, file string, ask func(context.Context) (api.Statu
 			Firewall(os.DirFS("/"), c), certificate(c, time.Now()))}
 	f.Node.Cluster, f.Node.Witness, f.Node.Err = cluster.Peek(c.State)
 	f.Sockets = try(wanted(c), c.State)
+	if f.lacksPortmap() {
+		f.Rpcbind = rpcbindFault(ctx, c)
+	}
 	f.Pools = poolsOf(c, f.Runs)
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()

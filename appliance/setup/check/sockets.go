@@ -36,7 +36,7 @@ func wanted(c config.Config) (all []Socket) {
 	add("address.portal", c.Address.Portal, "tcp")
 	add("address.peer_portal", c.Address.PeerPortal, "tcp")
 	add("address.nfs", c.Address.NFS, "tcp", "udp")
-	add("address.portmap", c.Address.Portmap, "tcp", "udp")
+	add(portmapKey, c.Address.Portmap, "tcp", "udp")
 	if c.Virtual.Interface == "" && !covers(c.Address.Portal, c.Virtual.Portal) {
 		add("virtual.portal", c.Virtual.Portal, "tcp")
 	}
@@ -59,7 +59,7 @@ func (f Facts) sockets() (out []Finding) {
 		switch {
 		case s.Err == nil:
 		case errors.Is(s.Err, syscall.EADDRINUSE):
-			if s.Ours || f.Runs && s.Holder == "" || f.leaderHas(s) {
+			if f.isOurs(s) || f.leaderHas(s) || s.Key == portmapKey {
 				continue
 			}
 			by, stop := "another program", "stop the program that has it (ss -lntup shows it)"
@@ -81,8 +81,11 @@ func (f Facts) sockets() (out []Finding) {
 			out = append(out, found(Error, s.Key, "", "listening on %s: %v", name, s.Err))
 		}
 	}
-	return append(out, f.reachable()...)
+	return slices.Concat(out, f.portmap(), f.reachable())
 }
+
+// isOurs reports whether the node itself has a socket that is in use.
+func (f Facts) isOurs(s Socket) bool { return s.Ours || f.Runs && s.Holder == "" }
 
 // leaderHas reports whether a socket is the one at the virtual address, and rightly in use by another node on this
 // machine, which leads. A witness never needs that socket.

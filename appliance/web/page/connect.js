@@ -43,10 +43,10 @@ export function connectShare(share) {
   const name = share.path.slice(1)
   const options = server.portmap ? 'vers=3'
     : `vers=3,proto=tcp,port=${server.port},mountproto=tcp,mountport=${server.port},nolock`
-  const byPort = 'This needs address.portmap in the configuration of the nodes.'
+  const byPort = 'This needs address.portmap in the configuration of the nodes, also beside rpcbind.'
   return kinds([
     ['Proxmox', [`pvesm add nfs ${shell(name)} --server ${server.host} --export ${shell(share.path)} --content images,iso ` +
-      '--options vers=3'], server.portmap ? '' : byPort],
+      `--options ${server.portmap ? 'vers=3' : 'vers=3,nolock'}`], server.portmap ? '' : byPort],
     ['ESXi', [`esxcli storage nfs add -H ${server.host} -s ${shell(share.path)} -v ${shell(name)}`], server.portmap ? '' : byPort],
     ['Linux', [`mount -t nfs -o ${options} ${shell(`${at}:${share.path}`)} DIRECTORY`], ''],
   ])

@@ -1,0 +1,46 @@
+package shares
+
+import (
+	"context"
+	"log/slog"
+	"net/netip"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/nfs"
+)
+
+// RpcbindFor returns the registration that stands in for the node's own portmapper while another program has its port.
+// It takes address.nfs and address.portmap, and returns nil if that port is not the one of rpcbind.
+func RpcbindFor(server, portmap string) *nfs.Registration {
+	at, err := netip.ParseAddrPort(server)
+	if p, _ := netip.ParseAddrPort(portmap); err != nil || p.Port() != 111 {
+		return nil
+	}
+	return &nfs.Registration{At: at}
+}
+
+// RpcbindLoop keeps the server registered with the machine's rpcbind, if that has the port of the portmapper.
+func (s *Server) RpcbindLoop(log *slog.Logger) base.Loop {
+	var kept *nfs.Registration // nil until a renewal has succeeded
+	return base.Loop{Name: "rpcbind", Every: 2 * time.Second, AtOnce: true,
+		While: func() bool { return s.sockets.rpcbind != nil },
+		Step: func(ctx context.Context) error {
+			r := s.sockets.rpcbind
+			err := r.Renew(ctx)
+			if err == nil && kept == nil {
+				kept = r
+				log.Info("this machine's rpcbind tells clients the port of NFS; they have to mount with nolock")
+			}
+			return err
+		},
+		End: func() {
+			if kept == nil {
+				return
+			}
+			if err := kept.Withdraw(context.Background()); err != nil {
+				log.Warn("this machine's rpcbind may still send clients to the node", "err", err)
+			}
+			kept = nil
+		}}
+}

@@ -1,0 +1,43 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"syscall"
+
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
+	"github.com/pmsapp/pmsapp/nfs"
+)
+
+const portmapKey = "address.portmap"
+
+// lacksPortmap reports whether the node serves shares, and another program has the port of its portmapper.
+func (f Facts) lacksPortmap() bool {
+	return f.Config.Address.NFS != "" && slices.ContainsFunc(f.Sockets, func(s Socket) bool {
+		return s.Key == portmapKey && errors.Is(s.Err, syscall.EADDRINUSE) && !f.isOurs(s)
+	})
+}
+
+// rpcbindFault returns Facts.Rpcbind.
+func rpcbindFault(ctx context.Context, c config.Config) error {
+	if r := shares.RpcbindFor(c.Address.NFS, c.Address.Portmap); r != nil {
+		return r.Check(ctx)
+	}
+	return syscall.EADDRINUSE
+}
+
+// portmap warns if nothing tells clients the port of NFS. The node starts all the same.
+func (f Facts) portmap() []Finding {
+	const then = "so clients of shares have to name the port of NFS"
+	switch {
+	case f.Rpcbind == nil:
+		return nil
+	case errors.Is(f.Rpcbind, nfs.ErrOtherServer):
+		return []Finding{found(Warning, portmapKey, "stop that server (rpcinfo shows it), or empty "+portmapKey,
+			"%v, "+then, f.Rpcbind)}
+	}
+	return []Finding{found(Warning, portmapKey, "find the program with ss -lntup, or empty "+portmapKey,
+		"%s is in use by a program that does not answer as rpcbind, "+then, f.Config.Address.Portmap)}
+}

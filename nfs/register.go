@@ -1,0 +1,155 @@
+package nfs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/nfs3"
+	"github.com/pmsapp/pmsapp/internal/sunrpc"
+	"github.com/pmsapp/pmsapp/internal/xdr"
+)
+
+// rpcbindSocket is where rpcbind takes the registrations of programs on its machine.
+const rpcbindSocket = "/run/rpcbind.sock"
+
+// rpcbindPatience limits a whole conversation with rpcbind, which systemd may have to start first.
+const rpcbindPatience = 3 * time.Second
+
+// ErrOtherServer is returned if rpcbind sends clients to another NFS server. Its entries are left alone.
+var ErrOtherServer = errors.New("this machine's rpcbind sends clients to another NFS server")
+
+// Registration makes the machine's own rpcbind tell clients the port of NFS and MOUNT. NLM and NSM are not registered,
+// because their entries belong to the machine's NFS client. So clients have to mount with nolock.
+type Registration struct {
+	At netip.AddrPort // where the server listens
+}
+
+// entry is a line in rpcbind's table (RFC 1833 2.1, struct rpcb). The table has one for each service.
+type entry struct {
+	service
+	addr  string // a universal address
+	owner string // the number of the user who has made the entry; "superuser" for root
+}
+
+type service struct {
+	prog, vers uint32
+	netid      string
+}
+
+func (e entry) put(to *xdr.Encoder) {
+	to.Uint32(e.prog)
+	to.Uint32(e.vers)
+	to.String(e.netid)
+	to.String(e.addr)
+	to.String(e.owner)
+}
+
+// readEntries reads the result of DUMP.
+func readEntries(d *xdr.Decoder) (all []entry, _ error) {
+	for d.Bool() && d.Err() == nil {
+		s := service{d.Uint32(), d.Uint32(), d.String(maxBind)}
+		all = append(all, entry{s, d.String(maxBind), d.String(maxBind)})
+	}
+	return all, d.Err()
+}
+
+// entries returns what the table should have.
+func (r Registration) entries() (all []entry) {
+	hosts := []netip.Addr{r.At.Addr()}
+	if r.At.Addr().IsUnspecified() {
+		hosts = []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}
+	}
+	for _, host := range hosts {
+		for _, m := range (Ports{NFS: r.At.Port(), Mount: r.At.Port()}).mappings() {
+			if m.prog == nfs3.Program || m.prog == nfs3.MountProgram {
+				all = append(all, entry{service{m.prog, m.vers, netid(m.prot, host)}, universal(host, m.port), ""})
+			}
+		}
+	}
+	return all
+}
+
+// lacking returns the entries that a table lacks. An entry with another address is from an earlier process of the node
+// if it belongs to the same user. That is never assumed of root, who also runs other servers.
+func (r Registration) lacking(table []entry, user int) (all []entry, _ error) {
+	for _, want := range r.entries() {
+		i := slices.IndexFunc(table, func(e entry) bool { return e.service == want.service })
+		switch {
+		case i >= 0 && table[i].addr == want.addr:
+		case i < 0 || table[i].owner == strconv.Itoa(user):
+			all = append(all, want)
+		default:
+			return nil, fmt.Errorf("%w, at port %d", ErrOtherServer, universalPort(table[i].addr))
+		}
+	}
+	return all, nil
+}
+
+// Check returns an error if no rpcbind answers, or ErrOtherServer. It changes nothing.
+func (r Registration) Check(ctx context.Context) error {
+	return askRpcbind(ctx, func(table []entry, _ changeEntry) error {
+		_, err := r.lacking(table, os.Geteuid())
+		return err
+	})
+}
+
+// Renew adds the entries that rpcbind lacks. It has to be called regularly, because rpcbind may restart.
+func (r Registration) Renew(ctx context.Context) error {
+	return askRpcbind(ctx, func(table []entry, change changeEntry) error {
+		all, err := r.lacking(table, os.Geteuid())
+		for _, e := range all {
+			err = errors.Join(err, change(portUnset, e), change(portSet, e))
+		}
+		return err
+	})
+}
+
+// Withdraw removes the entries that lead to this server.
+func (r Registration) Withdraw(ctx context.Context) error {
+	return askRpcbind(ctx, func(table []entry, change changeEntry) (err error) {
+		for _, e := range table {
+			if e.owner = ""; slices.Contains(r.entries(), e) {
+				err = errors.Join(err, change(portUnset, e))
+			}
+		}
+		return err
+	})
+}
+
+// changeEntry calls SET or UNSET.
+type changeEntry func(proc uint32, e entry) error
+
+// askRpcbind connects to rpcbind, reads its table, and calls work.
+func askRpcbind(ctx context.Context, work func([]entry, changeEntry) error) error {
+	if _, err := os.Stat(rpcbindSocket); err != nil {
+		return fmt.Errorf("no rpcbind runs on this machine: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, rpcbindPatience)
+	defer cancel()
+	c := sunrpc.NewClient(sunrpc.ClientConfig{Dial: func(ctx context.Context) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", rpcbindSocket)
+	}})
+	defer c.Close()
+	d, err := c.Call(ctx, nfs3.PortProgram, bindVersion, portDump, nil, nil)
+	if err != nil {
+		return fmt.Errorf("asking rpcbind at %s: %w", rpcbindSocket, err)
+	}
+	table, err := readEntries(d)
+	if err != nil {
+		return fmt.Errorf("reading the table of rpcbind: %w", err)
+	}
+	return work(table, func(proc uint32, e entry) error {
+		d, err := c.Call(ctx, nfs3.PortProgram, bindVersion, proc, e.put, nil)
+		if err == nil && !d.Bool() {
+			err = fmt.Errorf("rpcbind refuses to change the entry of program %d for %s", e.prog, e.netid)
+		}
+		return err
+	})
+}

@@ -1,0 +1,89 @@
+// Package neighbour tests a node beside the programs with which it shares a hypervisor host: ifupdown2, rpcbind and
+// the firewall of Proxmox. Each test has a network and mounts of its own.
+package neighbour
+
+import (
+	"context"
+	"flag"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/systemtest/rig/lan"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
+)
+
+var daemon = flag.String("program", "", "the absolute path of the pmsapp to test; by default it is built")
+
+// virtual is the address of lan.Portal, and onHost runs a command on the host of the first node.
+const virtual, onHost = "10.79.0.50", "ip netns exec node1 "
+
+// site has hosts at a switch. The test's own process is a client at that switch.
+type site struct {
+	*local.Cluster
+	t      *testing.T
+	binary string
+}
+
+// apart runs a test with two hosts, whose nodes do not run yet. What it writes to /etc or /run stays in memory.
+func apart(t *testing.T, tools []string, test func(*site)) {
+	for _, tool := range append(tools, "ip") {
+		if _, err := exec.LookPath(tool); err != nil {
+			t.Skip(err)
+		}
+	}
+	s := &site{t: t, binary: *daemon}
+	if s.binary == "" {
+		s.binary = program.Build(t)
+	}
+	if !lan.Inside() {
+		t.Parallel()
+		lan.Apart(t, nil)
+		return
+	}
+	lan.Make(t, 2)
+	lan.Sh(t, `mkdir /run/etc /run/work
+mount -t overlay overlay -o lowerdir=/etc,upperdir=/run/etc,workdir=/run/work /etc`)
+	test(s)
+}
+
+// start makes a cluster on the first hosts.
+func (s *site) start(nodes int, change func(*config.Config)) {
+	s.Cluster = program.Cluster(s.t, local.Config{Binary: lan.Starter(s.t, s.binary), Dir: s.t.TempDir(), Nodes: nodes,
+		Change: func(i int, c *config.Config) { lan.Connect(i, c); change(c) }})
+}
+
+// pmsapp returns the command line for the program on the first host.
+func (s *site) pmsapp(args string) string {
+	return onHost + s.binary + " --config " + s.Nodes[0].File + " " + args
+}
+
+// output returns what a command line prints, also if it fails.
+func (s *site) output(command string) string {
+	cmd := exec.CommandContext(s.t.Context(), "sh", "-c", command)
+	cmd.Env = append(os.Environ(), "LC_ALL=C")
+	out, _ := cmd.CombinedOutput()
+	return string(out)
+}
+
+// await waits until a command prints a text or, if wanted is false, does not print it any more.
+func (s *site) await(command, text string, wanted bool) {
+	s.t.Helper()
+	var last string
+	if err := local.Wait(s.t.Context(), command, 2*local.Patience, func(context.Context) (bool, error) {
+		last = s.output(command)
+		return strings.Contains(last, text) == wanted, nil
+	}); err != nil {
+		s.t.Fatalf("%v; %q is wanted: %v\n%s", err, text, wanted, last)
+	}
+}
+
+func (s *site) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}

@@ -64,39 +64,25 @@ func advertise(c config.Config) (a addresses, err error) {
 
 var errNoAddress = errors.New("this host has no address besides its loopback")
 
-// ownAddress returns the first address of this machine that is neither a loopback nor a link-local address. The
-// virtual address may still be on this machine after a process has died. It is returned only if there is no other one:
-// then it is also this node's own address, and does not move. Addresses on direct cables come after the others.
+// ownAddress returns the first of this machine's own addresses. If an admin has given the machine the virtual address,
+// that is returned only if there is no other one. Addresses on direct cables come after the others.
 func ownAddress(four bool, c config.Config) (netip.Addr, error) {
-	all, err := net.InterfaceAddrs()
+	all, err := vip.Own()
 	if err != nil {
-		return netip.Addr{}, fmt.Errorf("listing this host's addresses: %w", err)
+		return netip.Addr{}, err
 	}
-	all = slices.DeleteFunc(all, isHome(c))
-	onCable := func(a net.Addr) bool {
-		own, _ := netip.ParsePrefix(a.String())
+	onCable := func(own vip.Address) bool {
 		return slices.ContainsFunc(c.Address.Cables(), func(p netip.Prefix) bool { return p.Addr() == own.Addr() })
 	}
 	return firstOwn(append(slices.DeleteFunc(slices.Clone(all), onCable), all...), four, c.Virtual)
 }
 
-// isHome returns a function that reports whether an address of this machine is a home address. A process that has died
-// may have left one behind, and the catalog is not open yet.
-func isHome(c config.Config) func(net.Addr) bool {
-	added := vip.Added(c.Virtual.Interface, c.Virtual.Lifetime)
-	return func(a net.Addr) bool {
-		p, err := netip.ParsePrefix(a.String())
-		return err == nil && !c.Virtual.Moves(p.Addr()) && slices.Contains(added, p.Addr())
-	}
-}
-
 // firstOwn does the work of ownAddress for a given list of addresses.
-func firstOwn(all []net.Addr, four bool, virtual config.Virtual) (netip.Addr, error) {
+func firstOwn(all []vip.Address, four bool, virtual config.Virtual) (netip.Addr, error) {
 	last := netip.Addr{}
-	for _, a := range all {
-		p, err := netip.ParsePrefix(a.String())
+	for _, p := range all {
 		switch {
-		case err != nil || p.Addr().Is4() != four || !p.Addr().IsGlobalUnicast():
+		case p.Addr().Is4() != four || !p.Addr().IsGlobalUnicast():
 		case virtual.Moves(p.Addr()):
 			last = p.Addr()
 		default:

@@ -2,25 +2,24 @@ package appliance
 
 import (
 	"errors"
-	"net"
 	"net/netip"
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
 )
 
 // TestOwnAddress: a node tells the other nodes an address of its own, not the virtual one. Only if the machine has no
 // other address, as a single node may, it tells them the virtual one.
 func TestOwnAddress(t *testing.T) {
-	at := func(all ...string) (out []net.Addr) {
+	at := func(all ...string) (out []vip.Address) {
 		for _, s := range all {
-			p := netip.MustParsePrefix(s)
-			out = append(out, &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())})
+			out = append(out, vip.Address{Prefix: netip.MustParsePrefix(s)})
 		}
 		return out
 	}
 	for _, c := range []struct {
-		have []net.Addr
+		have []vip.Address
 		want string
 	}{
 		{at("127.0.0.1/8", "192.0.2.10/32", "192.0.2.1/24"), "192.0.2.1"},

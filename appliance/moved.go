@@ -3,12 +3,12 @@ package appliance
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/netip"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
 )
 
 // errMoved ends a node whose machine has a new address. The service manager starts the node again, and it uses the new
@@ -29,7 +29,7 @@ func (n *node) addressLoop() base.Loop {
 	const every, certain = 5 * time.Second, 2
 	card, last, seen := "", netip.Addr{}, 0
 	step := func(context.Context) error {
-		cards, err := cardAddresses(isHome(n.cfg))
+		cards, err := cardAddresses()
 		if on := cardWith(cards, advertised.Addr()); on != "" {
 			card, seen = on, 0
 		} else if to := instead(cards[card], advertised.Addr(), n.cfg); err == nil && to.IsValid() {
@@ -69,24 +69,12 @@ func cardWith(cards map[string][]netip.Addr, addr netip.Addr) string {
 	return ""
 }
 
-// cardAddresses returns the addresses of each network card at which other machines can reach it, apart from those for
-// which skip returns true.
-func cardAddresses(skip func(net.Addr) bool) (map[string][]netip.Addr, error) {
-	cards, err := net.Interfaces()
-	if err != nil {
-		return nil, err
-	}
+// cardAddresses returns the machine's own addresses by their network cards.
+func cardAddresses() (map[string][]netip.Addr, error) {
+	all, err := vip.Own()
 	out := map[string][]netip.Addr{}
-	for _, card := range cards {
-		all, err := card.Addrs()
-		if err != nil {
-			return nil, err
-		}
-		for _, a := range all {
-			if p, err := netip.ParsePrefix(a.String()); err == nil && p.Addr().IsGlobalUnicast() && !skip(a) {
-				out[card.Name] = append(out[card.Name], p.Addr())
-			}
-		}
+	for _, a := range all {
+		out[a.Interface] = append(out[a.Interface], a.Addr())
 	}
-	return out, nil
+	return out, err
 }

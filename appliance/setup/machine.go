@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
 	"github.com/pmsapp/pmsapp/appliance/setup/lvm"
 )
 
@@ -83,20 +84,13 @@ func hostOf(place string) string {
 
 // ownAddresses returns the addresses of this machine that others can reach, IPv4 first.
 func ownAddresses() (all []Address, err error) {
-	interfaces, err := net.Interfaces()
+	own, err := vip.Own()
 	if err != nil {
 		return nil, err
 	}
-	for _, i := range interfaces {
-		addrs, err := i.Addrs()
-		if err != nil || i.Flags&net.FlagUp == 0 {
-			continue // the interface has just disappeared, or is down
-		}
-		for _, a := range addrs {
-			p, err := netip.ParsePrefix(a.String())
-			if err == nil && p.Addr().IsGlobalUnicast() {
-				all = append(all, Address{p.Addr().String(), i.Name, p.Masked().String(), p})
-			}
+	for _, a := range own {
+		if a.Up {
+			all = append(all, Address{a.Addr().String(), a.Interface, a.Masked().String(), a.Prefix})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Address) int { return a.prefix.Addr().BitLen() - b.prefix.Addr().BitLen() })

@@ -202,7 +202,7 @@ var (
 	cut       = fault{"loses its link", link("down"), link("up")}
 	powerless = fault{"loses its power", func(s *site, node int) { cut.strike(s, node); killed.strike(s, node) },
 		func(s *site, node int) { // A machine that boots has none of its former addresses.
-			lan.Sh(s.t, "ip -n node%d addr flush dev eth0 dynamic", node+1)
+			lan.Sh(s.t, "ip -4 -n node%d addr flush dynamic", node+1)
 			cut.undo(s, node)
 			restart(s, node)
 		}}

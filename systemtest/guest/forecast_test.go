@@ -56,7 +56,7 @@ func TestForecastOfSilence(t *testing.T) {
 				t.Fatal(err)
 			}
 		}, func(i int) {
-			sh(t, "ip -n node%[1]d addr flush dev eth0 to %[2]s\nip link set p%[1]d up", i+1, virtualAddress)
+			sh(t, "ip -4 -n node%[1]d addr flush to %[2]s\nip link set p%[1]d up", i+1, virtualAddress)
 			if err := c.Start(i); err != nil {
 				t.Fatal(err)
 			}

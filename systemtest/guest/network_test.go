@@ -120,7 +120,7 @@ func (c *cluster) killNode(node int, f fault) (began time.Time, back func()) {
 	return began, func() {
 		c.t.Helper()
 		if f == cut { // after a real reboot the interface has only its configured addresses
-			sh(c.t, "ip -n node%[1]d addr flush dev eth0 dynamic\nip link set p%[1]d up", node+1)
+			sh(c.t, "ip -4 -n node%[1]d addr flush dynamic\nip link set p%[1]d up", node+1)
 		}
 		if err := c.Start(node); err != nil {
 			c.t.Fatal(err)

@@ -28,13 +28,18 @@ type site struct {
 	binary string
 }
 
-// apart runs a test with two hosts, whose nodes do not run yet. What it writes to /etc or /run stays in memory.
-func apart(t *testing.T, tools []string, test func(*site)) {
-	for _, tool := range append(tools, "ip") {
+// needs skips the test if a program is missing.
+func needs(t *testing.T, tools ...string) {
+	for _, tool := range tools {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skip(err)
 		}
 	}
+}
+
+// apart runs a test with two hosts, whose nodes do not run yet. What it writes to /etc or /run stays in memory.
+func apart(t *testing.T, test func(*site)) {
+	needs(t, "ip")
 	s := &site{t: t, binary: *daemon}
 	if s.binary == "" {
 		s.binary = program.Build(t)

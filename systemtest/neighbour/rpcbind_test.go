@@ -26,7 +26,8 @@ func (s *site) rpcbind() (stop func()) {
 
 // TestBesideRpcbind: clients find a share without knowing its port, as Proxmox does, while rpcbind has port 111.
 func TestBesideRpcbind(t *testing.T) {
-	apart(t, []string{"rpcbind", "rpcinfo", "showmount", "nfs-cp"}, func(s *site) {
+	needs(t, "rpcbind", "rpcinfo", "showmount", "nfs-cp")
+	apart(t, func(s *site) {
 		stop := s.rpcbind()
 		s.start(1, func(c *config.Config) { c.Address.NFS, c.Address.Portmap = "0.0.0.0:2049", "0.0.0.0:111" })
 		lan.Sh(t, "%s\n%s", s.pmsapp("share create iso --size 64M --replicas 1"),

@@ -2,16 +2,17 @@ package shares
 
 import (
 	"log/slog"
-	"net"
 	"net/netip"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
 )
 
 // machine knows the addresses by which this machine is known as a host. Its methods are safe for concurrent use.
 type machine struct {
-	list func() ([]net.Addr, error) // returns all addresses that this machine has now
+	list func() ([]vip.Address, error) // returns the machine's own addresses
 	now  func() time.Time
 	log  *slog.Logger
 
@@ -29,7 +30,7 @@ type machine struct {
 const machineFresh = time.Second
 
 func newMachine(log *slog.Logger) *machine {
-	return &machine{list: net.InterfaceAddrs, now: time.Now, log: log}
+	return &machine{list: vip.Own, now: time.Now, log: log}
 }
 
 func (m *machine) setVirtual(a netip.Addr) {
@@ -84,11 +85,10 @@ func (m *machine) update() {
 // callers returns those of a machine's addresses from which it calls the virtual address while another machine has it.
 // The system takes an address in the smallest network that contains the called one. If there is no such network, it
 // may be any address, and near is false.
-func callers(all []net.Addr, virtual netip.Addr) (out []netip.Addr, near bool) {
+func callers(all []vip.Address, virtual netip.Addr) (out []netip.Addr, near bool) {
 	smallest := 0 // the length of that network's prefix
-	for _, a := range all {
-		p, err := netip.ParsePrefix(a.String())
-		if err != nil || p.Addr() == virtual || p.Addr().Is4() != virtual.Is4() || !p.Addr().IsGlobalUnicast() {
+	for _, p := range all {
+		if p.Addr() == virtual || p.Addr().Is4() != virtual.Is4() || !p.Addr().IsGlobalUnicast() {
 			continue
 		}
 		bits := 0

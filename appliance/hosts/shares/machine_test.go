@@ -3,22 +3,18 @@ package shares
 import (
 	"errors"
 	"log/slog"
-	"net"
 	"net/netip"
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
 )
 
-// addrs returns addresses with their networks in the form of net.InterfaceAddrs.
-func addrs(t *testing.T, all ...string) (out []net.Addr) {
-	t.Helper()
-	for _, a := range all {
-		ip, n, err := net.ParseCIDR(a)
-		if err != nil {
-			t.Fatal(err)
-		}
-		out = append(out, &net.IPNet{IP: ip, Mask: n.Mask})
+// addrs returns addresses with their networks.
+func addrs(all ...string) (out []vip.Address) {
+	for _, s := range all {
+		out = append(out, vip.Address{Prefix: netip.MustParsePrefix(s)})
 	}
 	return out
 }
@@ -41,7 +37,7 @@ func TestCallers(t *testing.T) {
 		{"no other address", []string{"127.0.0.1/8", "10.0.0.100/24"}, nil},
 	} {
 		var got []string
-		found, _ := callers(addrs(t, c.has...), virtual)
+		found, _ := callers(addrs(c.has...), virtual)
 		for _, a := range found {
 			got = append(got, a.String())
 		}
@@ -54,8 +50,8 @@ func TestCallers(t *testing.T) {
 // TestMachine: only the virtual address stands for this machine's own ones. These are listed again when they may have
 // changed, and kept when that fails.
 func TestMachine(t *testing.T) {
-	now, has, failure := time.Unix(1000, 0), addrs(t, "10.0.0.1/24"), error(nil)
-	m := &machine{list: func() ([]net.Addr, error) { return has, failure }, now: func() time.Time { return now },
+	now, has, failure := time.Unix(1000, 0), addrs("10.0.0.1/24"), error(nil)
+	m := &machine{list: func() ([]vip.Address, error) { return has, failure }, now: func() time.Time { return now },
 		log: slog.New(slog.DiscardHandler)}
 	virtual, first, second := netip.MustParseAddr("10.0.0.100"), netip.MustParseAddr("10.0.0.1"),
 		netip.MustParseAddr("10.0.0.2")
@@ -70,17 +66,17 @@ func TestMachine(t *testing.T) {
 	is("the virtual address", virtual, first)
 	is("this machine's own address", first)
 	is("another machine", second)
-	has = addrs(t, "10.0.0.2/24")
+	has = addrs("10.0.0.2/24")
 	now = now.Add(machineFresh)
 	is("after a change", virtual, first, second) // locks are stored with the first one
-	has = addrs(t, "172.17.0.1/16")
+	has = addrs("172.17.0.1/16")
 	now = now.Add(machineFresh)
 	is("while the network card is configured anew", virtual, first, second)
 	failure = errors.New("too many open files")
 	now = now.Add(machineFresh)
 	is("when listing fails", virtual, first, second)
 
-	far := &machine{list: func() ([]net.Addr, error) { return addrs(t, "172.17.0.1/16"), nil }, now: m.now, log: m.log}
+	far := &machine{list: func() ([]vip.Address, error) { return addrs("172.17.0.1/16"), nil }, now: m.now, log: m.log}
 	far.setVirtual(virtual)
 	if got, want := far.own(virtual), []netip.Addr{virtual, netip.MustParseAddr("172.17.0.1")}; !slices.Equal(got,
 		want) {

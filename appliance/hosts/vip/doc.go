@@ -1,9 +1,10 @@
 // Package vip holds the virtual address, which follows the leader. Hosts use it for iSCSI and NFS.
 //
-// If an interface is configured, the address is added to it with a short lifetime, which is renewed while this node
+// If an interface is configured, the host gets the address with a short lifetime, which is renewed while this node
 // leads and runs. So if the node hangs, or its process was stopped, its kernel removes the address by itself. Taking
-// the address changes no other address of this host, and takes none from another host (DESIGN.md, "Taking the address
-// without harm to another"). After it was added, the address is announced by gratuitous ARP several times, so that
+// the address changes no other address of this host, and takes none from another host (DESIGN.md).
+//
+// After it was added, the address is announced by gratuitous ARP several times, so that
 // hosts and switches send to the new leader. Without an interface the address is already local, as 127.0.0.1 is in the
 // demo. Then the node only listens on it.
 //

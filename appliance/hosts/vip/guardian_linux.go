@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/netip"
 	"os"
 	"runtime"
@@ -14,6 +13,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 )
 
@@ -155,24 +155,28 @@ func (g *Guardian) wait(log *slog.Logger) {
 	}
 }
 
-// arm tells the guardian that the address is on the interface now. Announcements that other nodes made before do not
+// arm tells the guardian that the address is on this host now. Announcements that other nodes made before do not
 // count, unless the guardian was armed already.
 func (g *Guardian) arm(c Config) error {
-	if g == nil || g.ward.posts[g.post].armed == 1 {
+	if g == nil {
 		return nil
 	}
-	link, err := net.InterfaceByName(c.Interface)
+	link, err := netlink.LinkByName(c.Interface)
 	if err != nil {
 		return fmt.Errorf("interface %s: %w", c.Interface, err)
 	}
-	arpSocket, err := listenForOthers(c.Addr, link.Index, false)
+	p, four := &g.ward.posts[g.post], c.Addr.As4()
+	// The address may have gone to another interface. The guardian reads this only after this process has died.
+	p.length = uintptr(copy(p.request[:], deleteAddress(c.Addr, c.Addr.BitLen(), carrier(link).Attrs().Index)))
+	if p.armed == 1 {
+		return nil
+	}
+	arpSocket, err := listenForOthers(c.Addr, link.Attrs().Index, false)
 	if err != nil {
 		return err
 	}
-	p, four := &g.ward.posts[g.post], c.Addr.As4()
 	g.ward.heard[g.post] = unix.PollFd{Fd: int32(arpSocket), Events: unix.POLLIN}
 	p.address = binary.NativeEndian.Uint32(four[:])
-	p.length = uintptr(copy(p.request[:], deleteAddress(c.Addr, c.Addr.BitLen(), link.Index)))
 	atomic.StoreUint32(&p.armed, 1)
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -247,16 +248,11 @@ func hasAddress(t *testing.T, space *os.File) bool {
 			t.Error(err)
 			return
 		}
-		l, err := netlink.LinkByName("near")
-		if err != nil {
-			t.Error(err)
-			return
-		}
-		all, err := netlink.AddrList(l, netlink.FAMILY_V4)
+		all, err := listAddresses()
 		if err != nil {
 			t.Error(err)
 		}
-		has <- len(all) > 0
+		has <- slices.ContainsFunc(all, Address.moves)
 	}()
 	return <-has
 }

@@ -86,6 +86,7 @@ type Holder struct {
 	// The fields below belong to the goroutine of hold.
 	announceLeft int  // how many announcements are still to be made
 	added        bool // whether this holder has added the address since Hold
+	card         card // the interface when the address was last added or renewed
 	conflict     conflict
 }
 
@@ -290,15 +291,15 @@ func (h *Holder) step(ctx context.Context, all *sockets) (time.Duration, error) 
 	return pause, nil
 }
 
-// take adds the address, or renews its lifetime. fresh is true if the address has to be announced: it was not on the
-// interface, or this node has just begun to hold it.
+// take adds the address, or renews its lifetime. fresh is true if the address has to be announced: it was not on this
+// host, the interface has changed, or this node has just begun to hold it.
 func (h *Holder) take(ctx context.Context) (fresh bool, err error) {
 	p, err := h.addrs.find(h.cfg)
 	if err != nil {
 		return false, err
 	}
-	first, there := !h.added, p.there || len(p.former) > 0
-	if first || !there { // the interface may have been created anew
+	first, there := !h.added, len(p.added) > 0
+	if fresh = first || !there || p.card != h.card; fresh {
 		h.conflict.open(h.addrs)
 	}
 	switch {
@@ -315,8 +316,8 @@ func (h *Holder) take(ctx context.Context) (fresh bool, err error) {
 	if err := h.addrs.add(h.cfg, p); err != nil {
 		return false, err
 	}
-	h.conflict.lastHeld = time.Now()
-	return first || !there, nil
+	h.conflict.lastHeld, h.card = time.Now(), p.card
+	return fresh, nil
 }
 
 // wake notifies the clients of the former holder that have not connected to this node yet. Those on this machine are

@@ -175,7 +175,11 @@ type recorded struct {
 func (r *recorded) find(Config) (place, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return place{there: r.there, near: true}, r.fail
+	p := place{near: true}
+	if r.there {
+		p.added = []Address{{}}
+	}
+	return p, r.fail
 }
 
 func (r *recorded) add(Config, place) error {

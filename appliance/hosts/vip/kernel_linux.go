@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"os"
 	"syscall"
-	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -32,60 +31,47 @@ func network(p netip.Prefix) *net.IPNet {
 
 // find compares the address with all addresses of this host.
 func (kernel) find(c Config) (place, error) {
-	if _, err := netlink.LinkByName(c.Interface); err != nil {
+	link, err := netlink.LinkByName(c.Interface)
+	if err != nil {
 		return place{}, fmt.Errorf("interface %s: %w", c.Interface, err)
 	}
-	links, err := netlink.LinkList()
+	have, err := listAddresses()
 	if err != nil {
-		return place{}, fmt.Errorf("listing this host's interfaces: %w", err)
+		return place{}, err
 	}
-	names := map[int]string{}
-	for _, l := range links {
-		names[l.Attrs().Index] = l.Attrs().Name
-	}
-	list, err := netlink.AddrList(nil, netlink.FAMILY_V4)
-	if err != nil {
-		return place{}, fmt.Errorf("listing this host's addresses: %w", err)
-	}
-	var have []hostAddr
-	for _, a := range list {
-		ip, ok := netip.AddrFromSlice(a.IP.To4())
-		if !ok {
-			continue
-		}
-		bits, _ := a.Mask.Size()
-		h := hostAddr{Prefix: netip.PrefixFrom(ip, bits), iface: names[a.LinkIndex],
-			secondary: a.Flags&unix.IFA_F_SECONDARY != 0}
-		if a.ValidLft < 1<<30 { // otherwise it has no limit
-			h.left = max(1, time.Duration(a.ValidLft)) * time.Second // 0 is the last second
-		}
-		have = append(have, h)
-	}
-	return find(c, have)
+	p, err := find(c, have)
+	p.card = card{link.Attrs().Index, link.Attrs().HardwareAddr.String()}
+	return p, err
 }
 
-// add adds the address, or renews its lifetime. It also removes the address in the form in which older versions have
-// added it.
+// add adds the address, or renews its lifetime. Then it removes the address from where it was before, so the host
+// never lacks it.
 func (kernel) add(c Config, p place) error {
 	link, err := netlink.LinkByName(c.Interface)
 	if err != nil {
 		return fmt.Errorf("interface %s: %w", c.Interface, err)
 	}
-	if err := netlink.AddrReplace(link, address(c)); err != nil {
+	on, addr := prepareCarrier(link), address(c)
+	if on == link {
+		addr.Scope = unix.RT_SCOPE_LINK // ifupdown2 deletes all other addresses that its file does not name
+	}
+	if err := netlink.AddrReplace(on, addr); err != nil {
 		if errors.Is(err, syscall.EPERM) {
 			return fmt.Errorf("adding an address to %s needs CAP_NET_ADMIN: %w", c.Interface, err)
 		}
-		return fmt.Errorf("adding the address to %s: %w", c.Interface, err)
+		return fmt.Errorf("adding the address to %s: %w", on.Attrs().Name, err)
 	}
 	if !p.near && c.Prefix < c.Addr.BitLen() {
 		if err := netlink.RouteReplace(route(c, link)); err != nil {
 			return fmt.Errorf("adding a route from the address to its network: %w", err)
 		}
 	}
-	for _, a := range p.former {
-		if err := dismiss(link, a); err != nil {
-			return fmt.Errorf("removing %s from %s, where an earlier process has left it: %w", a.Prefix, c.Interface,
-				err)
+	for _, a := range p.added {
+		if a.IsSingleIP() && a.Interface == on.Attrs().Name {
+			continue
+		}
+		if err := dismiss(a); err != nil {
+			return fmt.Errorf("removing %s from %s, where it was before: %w", a.Prefix, a.Interface, err)
 		}
 	}
 	return nil
@@ -105,8 +91,14 @@ func route(c Config, link netlink.Link) *netlink.Route {
 // dismiss removes an address without removing others of the host. When the first address of a network is removed, the
 // kernel also removes those that came later, unless it is told to promote them (promote_secondaries, see the kernel's
 // ip-sysctl). If that cannot be set, the address stays until its lifetime ends.
-func dismiss(link netlink.Link, a hostAddr) error {
-	if !a.secondary {
+func dismiss(a Address) error {
+	link, err := netlink.LinkByName(a.Interface)
+	if errors.As(err, new(netlink.LinkNotFoundError)) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if !a.secondary && !a.IsSingleIP() {
 		file := "/proc/sys/net/ipv4/conf/" + link.Attrs().Name + "/promote_secondaries"
 		before, err := os.ReadFile(file)
 		if err != nil || os.WriteFile(file, []byte("1"), 0) != nil {
@@ -114,7 +106,7 @@ func dismiss(link netlink.Link, a hostAddr) error {
 		}
 		defer os.WriteFile(file, before, 0)
 	}
-	err := netlink.AddrDel(link, &netlink.Addr{IPNet: network(a.Prefix)})
+	err = netlink.AddrDel(link, &netlink.Addr{IPNet: network(a.Prefix)})
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
 		return nil
 	}
@@ -122,12 +114,10 @@ func dismiss(link netlink.Link, a hostAddr) error {
 }
 
 func (kernel) remove(c Config) error {
-	link, err := netlink.LinkByName(c.Interface)
-	if err != nil {
-		return fmt.Errorf("interface %s: %w", c.Interface, err)
-	}
-	if err := netlink.AddrDel(link, address(c)); err != nil && !errors.Is(err, syscall.EADDRNOTAVAIL) {
-		return fmt.Errorf("removing the address from %s: %w", c.Interface, err)
+	for _, name := range []string{hiddenName, c.Interface} {
+		if err := dismiss(Address{Prefix: netip.PrefixFrom(c.Addr, c.Addr.BitLen()), Interface: name}); err != nil {
+			return fmt.Errorf("removing the address from %s: %w", name, err)
+		}
 	}
 	if err := endOwnConnections(c.Addr); err != nil {
 		c.Log.Warn("programs on this machine were not told that the "+c.Kind+" has moved; they find out by "+

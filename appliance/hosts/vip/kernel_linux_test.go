@@ -61,7 +61,7 @@ func inNamespace(t *testing.T) {
 	h.Hold()
 	waitFor(t, "the address", h.Bound)
 	left := 12
-	if a := addressOf(t, near); a == nil || a.ValidLft < 1 || a.ValidLft > left {
+	if a := addressOf(t); a == nil || a.ValidLft < 1 || a.ValidLft > left {
 		t.Fatalf("%+v", a)
 	}
 	wants := map[string]bool{
@@ -78,7 +78,7 @@ func inNamespace(t *testing.T) {
 		}
 	}
 	waitFor(t, "it to be renewed", func() bool {
-		a := addressOf(t, near)
+		a := addressOf(t)
 		if a == nil {
 			t.Fatal("not renewed")
 		}
@@ -87,7 +87,7 @@ func inNamespace(t *testing.T) {
 		return left > was
 	})
 	h.Release()
-	if addressOf(t, near) != nil {
+	if addressOf(t) != nil {
 		t.Fatal("not removed")
 	}
 	// The same as a node that hangs: nobody renews the address.
@@ -95,7 +95,7 @@ func inNamespace(t *testing.T) {
 	if err := (kernel{}).add(c, place{near: true}); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "the kernel takes the address away", func() bool { return addressOf(t, near) == nil })
+	waitFor(t, "the kernel takes the address away", func() bool { return addressOf(t) == nil })
 }
 
 func link(t *testing.T, name string) netlink.Link {
@@ -110,9 +110,9 @@ func link(t *testing.T, name string) netlink.Link {
 	return l
 }
 
-func addressOf(t *testing.T, l netlink.Link) *netlink.Addr {
+func addressOf(t *testing.T) *netlink.Addr {
 	t.Helper()
-	all, err := netlink.AddrList(l, netlink.FAMILY_V4)
+	all, err := netlink.AddrList(nil, netlink.FAMILY_V4)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"time"
 )
 
 // These are the reasons why the address cannot be taken. Trying again at once does not help.
@@ -20,33 +19,30 @@ var (
 	ErrOutside = errors.New("it is outside the networks of its interface")
 )
 
-// hostAddr is an address of this host, with its network.
-type hostAddr struct {
-	netip.Prefix
-	iface string
-	left  time.Duration // the rest of its lifetime; 0: it has no limit
-	// secondary says that another address of the same network was added first. If the kernel removes that one, it may
-	// remove this one, too.
-	secondary bool
-}
-
 // place says whether the address is on this host, and which other addresses are near it.
 type place struct {
-	there  bool       // the interface has the address, and a Holder has added it, perhaps one that has hung or died
-	former []hostAddr // the same, but with the length of its network, as older versions have added it
+	// added has the address in each form in which a Holder has added it, perhaps one that has hung or died. Older
+	// versions have added it with the length of its network.
+	added []Address
+	card  card
 	// The interface has an address of its own in the same network, so this host can answer hosts there.
 	near   bool
 	others bool // the interface has any address of its own
 }
 
+// card identifies the interface by which hosts reach the address. If it changes, they have to be told again.
+type card struct {
+	index int
+	mac   string
+}
+
 // find compares the address with those that the host has. An address that a Holder has added has at most c.Lifetime
 // left; one that the host got from DHCP has hours. The error is ErrOwn or ErrNoHost.
-func find(c Config, have []hostAddr) (p place, err error) {
-	all := c.Addr.BitLen()
+func find(c Config, have []Address) (p place, err error) {
 	for _, a := range have {
 		switch {
 		case a.Addr() != c.Addr:
-			if a.iface != c.Interface {
+			if a.Interface != c.Interface || !a.Addr().Is4() || a.moves() {
 				continue
 			}
 			p.others = true
@@ -56,12 +52,10 @@ func find(c Config, have []hostAddr) (p place, err error) {
 					return p, err
 				}
 			}
-		case a.iface != c.Interface || a.left == 0 || a.left > c.Lifetime:
-			return p, fmt.Errorf("%w (%s has %s)", ErrOwn, a.iface, a.Prefix)
-		case a.Bits() == all:
-			p.there = true
+		case a.Interface != c.Interface && a.Interface != hiddenName || a.left == 0 || a.left > c.Lifetime:
+			return p, fmt.Errorf("%w (%s has %s)", ErrOwn, a.Interface, a.Prefix)
 		default:
-			p.former = append(p.former, a)
+			p.added = append(p.added, a)
 		}
 	}
 	if p.near {

@@ -55,10 +55,10 @@ func give(t *testing.T, l netlink.Link, prefix string, seconds int) {
 	}
 }
 
-// has checks that an interface has exactly these addresses.
-func has(t *testing.T, l netlink.Link, want ...string) {
+// has checks that the host has exactly these addresses.
+func has(t *testing.T, want ...string) {
 	t.Helper()
-	all, err := netlink.AddrList(l, netlink.FAMILY_V4)
+	all, err := netlink.AddrList(nil, netlink.FAMILY_V4)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +84,7 @@ func ownAddress(t *testing.T, near netlink.Link) {
 	h := holdNear()
 	waitFor(t, "the reason", func() bool { return strings.Contains(h.Trouble(), "own address") })
 	h.Release()
-	has(t, near, guarded+"/24")
+	has(t, guarded+"/24")
 }
 
 func configuredAnew(t *testing.T, near netlink.Link) {
@@ -94,14 +94,14 @@ func configuredAnew(t *testing.T, near netlink.Link) {
 	if err := netlink.AddrDel(near, &netlink.Addr{IPNet: network(netip.MustParsePrefix("192.0.2.1/24"))}); err != nil {
 		t.Fatal(err)
 	}
-	has(t, near, guarded+"/32")
+	has(t, guarded+"/32")
 	waitFor(t, "a way to its network", func() bool { return source(t) == guarded })
 	give(t, near, "192.0.2.1/24", 0)
 	if s := source(t); s != "192.0.2.1" {
 		t.Error("new connections come from ", s)
 	}
 	h.Release()
-	has(t, near, "192.0.2.1/24")
+	has(t, "192.0.2.1/24")
 	if s := source(t); s != "192.0.2.1" {
 		t.Error("new connections come from ", s)
 	}
@@ -123,9 +123,9 @@ func leftBefore(t *testing.T, near netlink.Link) {
 	give(t, near, "192.0.2.1/24", 0)
 	h := holdNear()
 	waitFor(t, "the address", h.Bound)
-	has(t, near, "192.0.2.1/24", guarded+"/32")
+	has(t, "192.0.2.1/24", guarded+"/32")
 	h.Release()
-	has(t, near, "192.0.2.1/24")
+	has(t, "192.0.2.1/24")
 }
 
 // anotherHosts: the other end of the wire is a host that has the address, and whose kernel answers for it.
@@ -162,7 +162,7 @@ func anotherHosts(t *testing.T, near netlink.Link) {
 	waitFor(t, "the other's hardware address", func() bool {
 		return strings.Contains(h.Trouble(), far.Attrs().HardwareAddr.String())
 	})
-	has(t, near, "192.0.2.1/24")
+	has(t, "192.0.2.1/24")
 	h.Release()
-	has(t, near, "192.0.2.1/24")
+	has(t, "192.0.2.1/24")
 }

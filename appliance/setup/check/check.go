@@ -62,7 +62,7 @@ type Facts struct {
 	Sockets []Socket
 	Rpcbind error // why the machine's rpcbind cannot stand in, if another program has the portmapper's port
 	Virtual error // why this machine could not take the virtual address; nil: it could
-	// The addresses of this machine, without the virtual one.
+	// The addresses of this machine, without the moving ones.
 	Own     []string
 	Machine Machine
 	Status  *api.Status // the status of the cluster; nil: it did not answer

@@ -75,13 +75,12 @@ func try(all []Socket, state string) []Socket {
 	return all
 }
 
-// ownAddresses returns the addresses of this machine that others can reach, without the virtual one.
+// ownAddresses returns the addresses of this machine that others can reach, without the moving ones.
 func ownAddresses(virtual config.Virtual) (out []string) {
-	all, _ := net.InterfaceAddrs()
+	all, _ := vip.Own()
 	for _, a := range all {
-		if p, err := netip.ParsePrefix(a.String()); err == nil && p.Addr().IsGlobalUnicast() &&
-			!virtual.Moves(p.Addr()) {
-			out = append(out, p.Addr().String())
+		if !virtual.Moves(a.Addr()) {
+			out = append(out, a.Addr().String())
 		}
 	}
 	return out

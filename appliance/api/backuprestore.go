@@ -48,9 +48,11 @@ type BackupRun struct {
 
 // RestoreSite is the body of POST /v1/repositories/{name}/restore.
 type RestoreSite struct {
-	Run        string `json:"run,omitempty" empty:"refused"` // the name of a run; absent: the newest complete one
-	DryRun     bool   `json:"dry_run,omitempty"`             // changes nothing, and says what would be done
-	Incomplete bool   `json:"incomplete,omitempty"`          // as in RestoreBackup
+	// Run is the name of a run. If it is absent, the newest complete one is taken, or one that is up to a day older if
+	// that keeps the volumes together that were backed up together.
+	Run        string `json:"run,omitempty" empty:"refused"`
+	DryRun     bool   `json:"dry_run,omitempty"`    // changes nothing, and says what would be done
+	Incomplete bool   `json:"incomplete,omitempty"` // as in RestoreBackup
 	// Retry has the restores of volumes that have failed tried again. Set it in the first call only.
 	Retry bool `json:"retry,omitempty"`
 }

@@ -32,6 +32,10 @@ type Backup struct {
 	Unreadable int64 `json:"unreadable,omitempty"`
 	// FailedCheck says that a check by this cluster has found the backup damaged in the repository.
 	FailedCheck bool `json:"failed_check,omitempty"`
+	// Newer says that a newer release has made the backup, so this one can neither check nor restore it.
+	Newer bool `json:"newer_release,omitempty"`
+	// Copies says how many repositories have this backup, if the call has named none and the cluster has chosen one.
+	Copies int `json:"copies,omitempty"`
 }
 
 // LastBackup is the newest backup of a volume in one repository, as the catalog knows it.
@@ -75,6 +79,7 @@ type BackupList struct {
 type SilentRepository struct {
 	Name  string `json:"name"`
 	Error string `json:"error"`
+	Away  bool   `json:"away,omitempty"` // it is removable, and is not plugged in
 }
 
 // DeleteGoneBackups is the body of POST /v1/repositories/{name}/delete-gone. A volume is gone if it is neither in the

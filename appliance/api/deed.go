@@ -16,7 +16,7 @@ import (
 func loggedKeys() []string {
 	return []string{"name", "user", "volume", "host", "node", "path", "pool", "replica", "by", "instead", "to", "size",
 		"role", "client", "clients", "delete", "delete_for_good", "lock_days", "addresses", "read_only",
-		"quota", "hosts", "over_subscription", "from_file", "trash", "repository", "backup_to"}
+		"quota", "hosts", "over_subscription", "from_file", "trash", "repository", "backup_to", "destinations"}
 }
 
 // Deed is what the event log keeps of a call. It has no secrets.

@@ -24,6 +24,7 @@ var mayBeEmpty = map[string]string{
 		SetPaths.paths SetSchedule.volumes SetServer.server SetSnapshot.name UnlockShare.clients ?command ?node
 		ReplacePool.pool ?volume ?until PoolClass.pool PoolClass.class VolumeClass.class
 		NewRepository.name NewRepository.address ConfirmSheet.passphrase NewBackup.volumes
+		NewSchedule.destinations SetSchedule.destinations
 		SetUse.use NewHomeAddresses.addresses`,
 	"its type tells an empty list from none, and the back end refuses it": `
 		NewLUN.initiators NewLUN.add_initiators NewLUN.addresses NewExport.initiators NewExport.addresses

@@ -20,6 +20,10 @@ type Repository struct {
 	Node    string `json:"node,omitempty"` // the node that reaches the place; absent: the leader does
 	// Removable says that the place is often away, as a USB disk is. A run is then overdue only after 8 days.
 	Removable bool `json:"removable,omitempty"`
+	// Away says that a removable place was not there at the last attempt. That is no Trouble until it is overdue.
+	Away bool `json:"away,omitempty"`
+	// DownloadLimit is how many bytes a second checks and cleanings download at most; absent: no limit.
+	DownloadLimit int64 `json:"download_limit,omitempty"`
 	// LockDays says for how many days every state of the bucket can be restored, whatever was done with its keys;
 	// absent: nothing is locked. LockedUntil is how long the lock lasts that was read back last.
 	LockDays    int       `json:"lock_days,omitempty"`
@@ -90,6 +94,8 @@ type NewRepository struct {
 	Limit      int64     `json:"limit,omitempty"`       // as in Repository
 	VerifyData *int      `json:"verify_data,omitempty"` // as in Repository; absent: 100, but 5 for S3
 	AsOf       time.Time `json:"as_of,omitzero"`        // as in Repository; it needs Passphrase
+
+	DownloadLimit int64 `json:"download_limit,omitempty"` // as in Repository
 }
 
 // AddedRepository is the answer to POST /v1/repositories.
@@ -118,6 +124,8 @@ type SetRepository struct {
 	LockDays   *int   `json:"lock_days,omitempty"`
 	Limit      *int64 `json:"limit,omitempty"` // 0: no limit
 	VerifyData *int   `json:"verify_data,omitempty"`
+
+	DownloadLimit *int64 `json:"download_limit,omitempty"` // 0: no limit
 }
 
 // ConfirmSheet is the body of POST /v1/repositories/{name}/confirm.

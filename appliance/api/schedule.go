@@ -45,6 +45,24 @@ type Schedule struct {
 	Trouble string `json:"trouble,omitempty"`
 	// BackupTo is the repository that the snapshots are sent to. Then the rules say which backups are kept there.
 	BackupTo string `json:"backup_to,omitempty"`
+	// Destinations has all places that get its backups. If there are several repositories, BackupTo is the first one.
+	Destinations []Destination `json:"destinations,omitempty"`
+}
+
+// These are the states of a Destination.
+const (
+	DestinationOK      = "ok"
+	DestinationNew     = "new" // it has no complete run yet
+	DestinationOverdue = "overdue"
+	DestinationFailing = "failing"
+)
+
+// Destination is a repository of a schedule, or all of its removable ones, which take turns.
+type Destination struct {
+	Repositories []string  `json:"repositories"`
+	Removable    bool      `json:"removable,omitempty"`
+	State        string    `json:"state"`             // "ok", "new", "overdue" or "failing"
+	LastRun      time.Time `json:"last_run,omitzero"` // the instant of the newest complete run in any of them
 }
 
 // NewSchedule is the body of POST /v1/schedules.
@@ -54,6 +72,8 @@ type NewSchedule struct {
 	Volumes []string `json:"volumes"` // the names of volumes, or patterns such as vm-*
 	ScheduleRules
 	BackupTo string `json:"backup_to,omitempty" empty:"refused"` // as in Schedule
+	// Destinations names the repositories that get the backups, in place of BackupTo. The removable ones take turns.
+	Destinations []string `json:"destinations,omitempty"`
 }
 
 // SetSchedule is the body of POST /v1/schedules/{name}. What is left out stays as it is.
@@ -62,6 +82,8 @@ type SetSchedule struct {
 	Paused  *bool    `json:"paused,omitempty"`
 	ScheduleRules
 	BackupTo string `json:"backup_to,omitempty" empty:"refused"` // as in Schedule; "none": no more backups
+	// Destinations is as in NewSchedule. These are all that the schedule has then.
+	Destinations []string `json:"destinations,omitempty"`
 }
 
 // SchedulePreview says what a schedule will do.

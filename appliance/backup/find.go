@@ -67,7 +67,7 @@ func described(st *catalog.State, r catalog.Repository, all []repository.Backup)
 		f.Shown = api.Backup{Repository: r.Name, Volume: names[b.Volume], VolumeID: b.Volume.String(),
 			Name: fmt.Sprintf("%.200s", b.Name), ID: b.Snapshot.String(), Time: b.Time, Size: b.Size,
 			Share: b.Kind == repository.KindShare, Schedule: fmt.Sprintf("%.200s", b.Schedule), Gone: !here,
-			Read: b.Read, Sent: b.Sent, FailedCheck: isDamaged(f.id())}
+			Read: b.Read, Sent: b.Sent, FailedCheck: isDamaged(f.id()), Newer: b.Newer}
 		for _, e := range b.Unreadable {
 			f.Shown.Unreadable += e.Len
 		}
@@ -100,7 +100,8 @@ func (c *Calls) search(ctx context.Context, q api.BackupsQuery, exact bool) (all
 		if lacks := errors.Is(err, errLacks); err != nil && !lacks && len(asked) == 1 {
 			return nil, nil, err
 		} else if err != nil && (exact || !lacks) {
-			silent = append(silent, api.SilentRepository{Name: asked[i].Name, Error: err.Error()})
+			silent = append(silent, api.SilentRepository{Name: asked[i].Name, Error: err.Error(),
+				Away: asked[i].Removable && errors.Is(err, repository.ErrNotThere)})
 		}
 	}
 	return slices.DeleteFunc(slices.Concat(lists...), func(f Found) bool {
@@ -136,6 +137,9 @@ func (c *Calls) Find(ctx context.Context, n api.BackupName) (Found, error) {
 		n.Backup == api.LatestBackup)
 	if err != nil {
 		return Found{}, err
+	}
+	if f, ok := chooseCopy(c.state(), all, silent, n); ok {
+		return f, nil
 	}
 	if len(silent) > 0 { // It may have a newer backup, or another one of that name.
 		return Found{}, api.Errorf(api.ErrConflict.In("repository"), "name another repository with --from; "+

@@ -1,17 +1,19 @@
 package backup
 
 import (
+	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
 	"github.com/pmsapp/pmsapp/appliance/backup/site"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // source returns what the restore of a site takes from a run.
 func (w wholeRun) source() site.Run {
 	instants := instantsOf(w.backups)
-	out := site.Run{Site: w.site, Time: w.run.Time}
+	out := site.Run{Site: w.site, Time: w.run.Time, PassedOver: w.passedOver}
 	if at, ok := instants[w.run.Run]; ok {
 		out.Time = at
 	}
@@ -52,4 +54,49 @@ func instantsOf(all []Found) map[ids.ID]time.Time {
 		}
 	}
 	return out
+}
+
+// furthestBack is how much older than the newest run the usual one may be. It reaches the last nightly run, but not
+// the one before it.
+const furthestBack = 24*time.Hour - time.Minute
+
+// usualRun returns the run that is restored unless people name one: the newest that does not part volumes which were
+// backed up together. It must be recent, be sound, and have all volumes of the newest run. Otherwise the newest one is
+// taken (docs/adr/backups.md). runs is not empty, and has the oldest first.
+func usualRun(runs []repository.Run, all []Found, isDamaged func(catalog.BackupID) bool) repository.Run {
+	listed := map[catalog.BackupID]Found{}
+	for _, f := range all {
+		listed[f.id()] = f
+	}
+	newest := runs[len(runs)-1]
+	for _, run := range slices.Backward(runs) {
+		if newest.Time.Sub(run.Time).Abs() > furthestBack {
+			break
+		}
+		taken := map[ids.Volume]time.Time{}
+		for _, b := range run.Of {
+			if f, ok := listed[catalog.BackupID(b)]; ok && !f.Shown.FailedCheck {
+				taken[b.Volume] = f.Backup.Time
+			}
+		}
+		isWhole := !isDamaged(catalog.BackupID{Snapshot: run.Run}) &&
+			!slices.ContainsFunc(newest.Of, func(b repository.BackupOf) bool { return taken[b.Volume].IsZero() })
+		if (isWhole || run.ID == newest.ID) && !parts(taken, all) {
+			return run
+		}
+	}
+	return newest
+}
+
+// parts tells whether a volume comes back from an instant at which another one was backed up, too, while that one
+// comes back from a different instant. taken has the instant of each volume.
+func parts(taken map[ids.Volume]time.Time, all []Found) bool {
+	isUsed := map[int64]bool{}
+	for _, at := range taken {
+		isUsed[at.UnixNano()] = true
+	}
+	return slices.ContainsFunc(all, func(f Found) bool {
+		at, comesBack := taken[f.Backup.Volume]
+		return comesBack && isUsed[f.Backup.Time.UnixNano()] && !at.Equal(f.Backup.Time)
+	})
 }

@@ -67,6 +67,10 @@ func (c *Calls) DeleteBackup(ctx context.Context, request string, n api.BackupNa
 		return err
 	}
 	f, err := c.Find(ctx, n)
+	if err == nil && f.Shown.Copies > 1 {
+		err = api.Errorf(api.ErrConflict.In("repository"), "name one with --from", "%d repositories have this backup",
+			f.Shown.Copies)
+	}
 	if err != nil {
 		return err
 	}
@@ -125,7 +129,7 @@ func (c *Calls) BackupJobs(context.Context) ([]api.BackupJob, error) {
 func (c *Calls) BackupStatus(st *catalog.State) *api.BackupStatus {
 	s := statusOf(st)
 	if s != nil {
-		s.Jobs = c.look(st).all()
+		s.Jobs = c.look(st).current()
 	}
 	return s
 }

@@ -79,7 +79,11 @@ func (c *Calls) SFTPServer(ctx context.Context, addr, node string) (s api.SFTPSe
 // AddRepository implements api.RepositoriesBackend. It checks all that it can before it writes to the place. The id and
 // the passphrase are derived from the request, so a repeated call finds and opens what the first one has created.
 func (c *Calls) AddRepository(ctx context.Context, request string, n api.NewRepository) (api.AddedRepository, error) {
-	if err := requests.MayWrite(c.state(), catalog.BackupsSince, "a repository"); err != nil {
+	since, what := catalog.BackupsSince, "a repository"
+	if n.DownloadLimit != 0 { // The catalog would refuse it only after the repository was created in its place.
+		since, what = catalog.DestinationsSince, "a limit for downloads"
+	}
+	if err := requests.MayWrite(c.state(), since, what); err != nil {
 		return api.AddedRepository{}, err
 	}
 	r := catalog.Repository{ID: ids.ID(c.seed("id", request)), ReadOnly: n.Passphrase != "", AsOf: n.AsOf}
@@ -156,7 +160,7 @@ func (c *Calls) add(ctx context.Context, request string, r catalog.Repository, n
 func (c *Calls) settingsOf(request string, n api.NewRepository) (catalog.RepositorySettings, error) {
 	x := catalog.RepositorySettings{Name: n.Name, Confirmed: n.Passphrase != ""}
 	s := api.SetRepository{Address: n.Address, Node: n.Node, RepositoryKeys: n.RepositoryKeys, Removable: &n.Removable,
-		LockDays: n.LockDays, Limit: &n.Limit, VerifyData: n.VerifyData}
+		LockDays: n.LockDays, Limit: &n.Limit, DownloadLimit: &n.DownloadLimit, VerifyData: n.VerifyData}
 	if x.Secrets.Passphrase = typed(n.Passphrase); n.Passphrase == "" {
 		x.Secrets.Passphrase = catalog.Secret(repository.NewPassphrase(c.seed("passphrase", request)))
 	}

@@ -204,6 +204,8 @@ type wholeRun struct {
 	lacks   bool // newer runs may be missing
 	site    site.Site
 	lost    error // why there is no site
+	// passedOver names the newest run, if run is the usual one in its place.
+	passedOver string
 }
 
 func (c *Calls) readRun(ctx context.Context, r catalog.Repository, name string) (w wholeRun, err error) {
@@ -217,9 +219,16 @@ func (c *Calls) readRun(ctx context.Context, r catalog.Repository, name string) 
 		if w.run, unknown = runNamed(runs, r, name); unknown != nil {
 			return nil
 		}
-		w.site, w.lost = siteOf(open, w.run)
 		all, err := jobs.ListOf(open)
 		w.backups, w.lacks = described(c.state(), r, all.Backups), all.Lacks
+		usual := usualRun(runs, w.backups, r.Damaged())
+		if name == "" {
+			w.run = usual
+		}
+		if newest := runs[len(runs)-1]; w.run.ID == usual.ID && usual.ID != newest.ID {
+			w.passedOver = newest.Name
+		}
+		w.site, w.lost = siteOf(open, w.run)
 		return err
 	})
 	return w, cmp.Or(redacted(r, err), unknown)

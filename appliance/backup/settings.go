@@ -29,6 +29,7 @@ func changed(x catalog.RepositorySettings, s api.SetRepository, ownKey func() st
 	set(&x.Removable, s.Removable)
 	set(&x.LockDays, s.LockDays)
 	set(&x.Limit, s.Limit)
+	set(&x.DownloadLimit, s.DownloadLimit)
 	set(&x.VerifyData, s.VerifyData)
 	if err := fitsKind(a.Kind, s.RepositoryKeys, x.LockDays); err != nil {
 		return x, err

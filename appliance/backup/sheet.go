@@ -116,6 +116,9 @@ func addCommand(a address.Address, r catalog.Repository) string {
 	if r.Limit > 0 {
 		text += " --limit " + exactSize(r.Limit)
 	}
+	if r.DownloadLimit > 0 {
+		text += " --download-limit " + exactSize(r.DownloadLimit)
+	}
 	if r.VerifyData != usualVerifyData(a.Kind) {
 		text += fmt.Sprintf(" --verify-data %d", r.VerifyData)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
+	"github.com/pmsapp/pmsapp/appliance/health/backupstatus"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -41,6 +42,22 @@ func (s sight) all() []api.BackupJob {
 		}
 	}
 	return out
+}
+
+// rests tells whether a repository is an unplugged disk with which nothing is being tried.
+func (s sight) rests(r catalog.Repository) bool {
+	return backupstatus.IsAway(r) &&
+		!slices.ContainsFunc(s.present, func(a jobs.Activity) bool { return a.Repository == r.ID })
+}
+
+// current is all without the runs of schedules that wait for an unplugged disk. Those are neither work nor a failure.
+func (s sight) current() []api.BackupJob {
+	return slices.DeleteFunc(s.all(), func(j api.BackupJob) bool {
+		r, _ := s.st.RepositoryNamed(j.Repository)
+		return j.Retrying && backupstatus.IsAway(r) && slices.ContainsFunc(r.Runs, func(run catalog.Run) bool {
+			return run.ID.String() == j.ID && !run.Schedule.IsZero()
+		})
+	})
 }
 
 // one returns a job by its id, also after it has ended.

@@ -29,7 +29,7 @@ func summary(st *catalog.State, r catalog.Repository) api.Repository {
 		LockedUntil: r.Upkeep.LockedUntil, Limit: r.Limit, VerifyData: r.VerifyData, ReadOnly: r.MayWrite() != nil,
 		AsOf: r.AsOf, Confirmed: r.Confirmed, Fingerprint: r.Fingerprint, Schedules: []string{},
 		LastRun: r.LastRun.Time, LastRunName: r.LastRun.Name, LastCleaned: r.Upkeep.Cleaned}
-	out.Deleting = len(r.Deletions)
+	out.Deleting, out.Away, out.DownloadLimit = len(r.Deletions), backupstatus.IsAway(r), r.DownloadLimit
 	if u := r.Usage.At(time.Now()); r.Usage != (catalog.RepositoryUsage{}) {
 		out.Usage = &api.RepositoryUsage{Stored: u.Stored, Sent: u.Sent, Received: u.Received}
 	}
@@ -37,7 +37,7 @@ func summary(st *catalog.State, r catalog.Repository) api.Repository {
 		out.Kind = string(a.Kind)
 	}
 	for _, x := range st.SchedulesByName() {
-		if x.BackupTo == r.ID {
+		if x.SendsTo(r.ID) {
 			out.Schedules = append(out.Schedules, x.Name)
 		}
 	}
@@ -54,6 +54,8 @@ func summary(st *catalog.State, r catalog.Repository) api.Repository {
 	}
 	if t, ok := backupstatus.Trouble(st, r); ok {
 		out.Trouble = t.Trouble()
+	} else if out.Away && backupstatus.Overdue(st, r, st.VolumesByName(), time.Now()).Count > 0 {
+		out.Trouble = "its backups are overdue: " + r.Failures[len(r.Failures)-1].Text
 	} else if bad > 0 {
 		out.Trouble = fmt.Sprintf("%d of the last backups have failed a check: check the disks of the repository", bad)
 	} else if n := backupstatus.OlderDamaged(r); n > 0 {

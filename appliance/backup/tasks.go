@@ -16,11 +16,13 @@ func (c *Calls) BackupTasks(st *catalog.State) []task.Task { return c.look(st).t
 
 // tasks returns a task for each job, and for the work that the cluster does in repositories without a job.
 func (s sight) tasks() (out []task.Task) {
-	for _, j := range s.all() {
+	for _, j := range s.current() {
 		out = append(out, task.OfJob(j))
 	}
 	for _, r := range s.st.RepositoriesByName() {
-		out = append(append(out, s.repetitions(r)...), s.upkeep(r)...)
+		if !s.rests(r) {
+			out = append(append(out, s.repetitions(r)...), s.upkeep(r)...)
+		}
 	}
 	return out
 }

@@ -60,6 +60,10 @@ func (cmd backupListCmd) Run(e *env) error {
 			return err
 		}
 		for _, s := range list.Silent {
+			if s.Away {
+				fmt.Fprintf(e.Err, "%s is unplugged, so its backups are not listed.\n", shown(s.Name))
+				continue
+			}
 			fmt.Fprintf(e.Err, "Warning: backups in %s are missing here: %s\n", shown(s.Name), shown(s.Error))
 		}
 		return e.show(list, func(w io.Writer) {
@@ -71,7 +75,10 @@ func (cmd backupListCmd) Run(e *env) error {
 	})
 }
 
-const failedCheck = "it has failed a check"
+const (
+	failedCheck  = "it has failed a check"
+	newerRelease = "only a newer release of pmsApp can check and restore it"
+)
 
 // backupNote says in a few words what is unusual about a backup.
 func backupNote(b api.Backup) string {
@@ -81,6 +88,9 @@ func backupNote(b api.Backup) string {
 	}
 	if b.FailedCheck {
 		all = append(all, failedCheck)
+	}
+	if b.Newer {
+		all = append(all, newerRelease)
 	}
 	if b.Gone {
 		all = append(all, "the volume is not in this cluster")
@@ -165,7 +175,9 @@ func (cmd backupShowCmd) Run(e *env) error {
 			} else {
 				row(w, "kept", "by the rules of the schedule "+b.Schedule)
 			}
-			if b.FailedCheck {
+			if b.Newer {
+				row(w, "check", newerRelease)
+			} else if b.FailedCheck {
 				row(w, "check", "it has failed, so this backup cannot be restored completely")
 			}
 			if b.Unreadable > 0 {
@@ -185,6 +197,9 @@ func (cmd backupDeleteCmd) Run(e *env) error {
 		b, err := c.Backup(e.ctx, cmd.name())
 		if err != nil {
 			return err
+		}
+		if b.Copies > 1 {
+			return api.Errorf(api.ErrConflict, "name one with --from", "%d repositories have this backup", b.Copies)
 		}
 		effect := fmt.Sprintf("nobody can bring backup %s of %s back, which was made %s", b.Name, b.Volume, ago(b.Time))
 		if err := e.certain(cmd.Yes, effect, "Delete it?", nil); err != nil {
@@ -218,7 +233,15 @@ func (cmd backupVerifyCmd) Run(e *env) error {
 		if err != nil {
 			return err
 		}
-		return cmd.follow(e, c, j, "The check of "+j.Repository+" has found no damage.")
+		if err := cmd.follow(e, c, j, "The check of "+j.Repository+" has found no damage."); err != nil || cmd.NoWait {
+			return err
+		}
+		list, err := c.Backups(e.ctx, api.BackupsQuery{Repository: from})
+		if slices.ContainsFunc(list.Backups, func(b api.Backup) bool { return b.Newer }) {
+			return api.Errorf(api.ErrConflict, "pmsapp backup list marks them; upgrade pmsApp",
+				"some backups were not checked, because a newer release has made them")
+		}
+		return err
 	})
 }
 

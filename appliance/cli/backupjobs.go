@@ -131,13 +131,17 @@ func showBackupStatus(w io.Writer, s *api.BackupStatus) {
 		return
 	}
 	for _, r := range s.Repositories {
+		to := r.Name
+		if r.Away {
+			to += " (unplugged)"
+		}
 		switch {
 		case r.ReadOnly:
 			fmt.Fprintf(w, "Repository %s is only read: %s.\n", r.Name, whyReadOnly(r))
 		case r.LastRun.IsZero():
-			fmt.Fprintf(w, "Backups to %s: no run is complete yet.\n", r.Name)
+			fmt.Fprintf(w, "Backups to %s: no run is complete yet.\n", to)
 		default:
-			fmt.Fprintf(w, "Backups to %s: the last good run is %s old.\n", r.Name, age(time.Since(r.LastRun)))
+			fmt.Fprintf(w, "Backups to %s: the last good run is %s old.\n", to, age(time.Since(r.LastRun)))
 		}
 	}
 	jobs := waitingLast(s.Jobs)

@@ -22,7 +22,7 @@ type backupRestoreCmd struct {
 	Into       string `help:"Of a share: restore the files into this share, and not into their own." placeholder:"SHARE"`
 	Delete     bool   `help:"Of a share: also delete the files that did not exist then. Without this flag they stay."`
 	All        bool   `help:"Restore the whole site: all volumes and shares that this cluster lacks, with hosts, exports and schedules."`
-	RunName    string `name:"run" help:"With --all: this run, and not the newest one." placeholder:"NAME"`
+	RunName    string `name:"run" help:"With --all: this run, and not the newest one that keeps volumes together." placeholder:"NAME"`
 	DryRun     bool   `help:"Tell what would be done, and change nothing."`
 	Yes        bool   `help:"Do not ask, and replace files of the share that clients have just written to."`
 	waitFlag

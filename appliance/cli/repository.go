@@ -86,6 +86,12 @@ func (e *env) repository(r api.Repository, err error) error {
 		if r.Removable {
 			line("removable", "a run is overdue only after 8 days")
 		}
+		if r.Away {
+			line("unplugged", "it gets the newest backups when it is back")
+		}
+		if r.DownloadLimit > 0 {
+			line("download limit", "%s/s, except for restores", bytes(r.DownloadLimit))
+		}
 		if r.Kind == api.RepositorySFTP {
 			line("server's key", "%s", r.Fingerprint)
 			line("our key", "%s", r.PublicKey)

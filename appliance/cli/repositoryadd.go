@@ -17,15 +17,16 @@ import (
 
 // repositoryFlags are the flags that a repository is added and changed with.
 type repositoryFlags struct {
-	KeyFile     string `help:"For S3: the file with the id of the access key in its first line, and the secret in its second; add asks for them by default, or reads standard input." type:"existingfile" placeholder:"FILE"`
-	CA          string `name:"ca" help:"For S3: certificates (PEM or DER) that the server's must be signed by; by default those that the nodes trust." type:"existingfile" placeholder:"FILE"`
-	SSHKeyFile  string `name:"ssh-key-file" help:"For SFTP: a private key without a passphrase; by default the cluster uses a key of its own." type:"existingfile" placeholder:"FILE"`
-	Fingerprint string `help:"For SFTP: the fingerprint of the server's key, as ssh-keygen -l prints it; add asks about it by default." placeholder:"SHA256:..."`
-	Node        string `help:"The node that reaches the place; a directory needs it." placeholder:"NAME"`
-	Removable   *bool  `help:"The place is often away, as a USB disk is: a run is overdue only after 8 days." negatable:""`
-	LockDays    *int   `help:"For S3 with object lock: every state of the last N days can be restored, whatever an intruder does; by default 30, if the bucket can do that." placeholder:"N"`
-	Limit       *speed `help:"Send at most so many bytes a second, as in 5M; 0: no limit." placeholder:"SIZE"`
-	VerifyData  *int   `help:"Read back so many percent of the data in a month; by default 100, but 5 for S3." placeholder:"PERCENT"`
+	KeyFile       string `help:"For S3: the file with the id of the access key in its first line, and the secret in its second; add asks for them by default, or reads standard input." type:"existingfile" placeholder:"FILE"`
+	CA            string `name:"ca" help:"For S3: certificates (PEM or DER) that the server's must be signed by; by default those that the nodes trust." type:"existingfile" placeholder:"FILE"`
+	SSHKeyFile    string `name:"ssh-key-file" help:"For SFTP: a private key without a passphrase; by default the cluster uses a key of its own." type:"existingfile" placeholder:"FILE"`
+	Fingerprint   string `help:"For SFTP: the fingerprint of the server's key, as ssh-keygen -l prints it; add asks about it by default." placeholder:"SHA256:..."`
+	Node          string `help:"The node that reaches the place; a directory needs it." placeholder:"NAME"`
+	Removable     *bool  `help:"The place is often away, as a USB disk is: a run is overdue only after 8 days." negatable:""`
+	LockDays      *int   `help:"For S3 with object lock: every state of the last N days can be restored, whatever an intruder does; by default 30, if the bucket can do that." placeholder:"N"`
+	Limit         *speed `help:"Send at most so many bytes a second, as in 5M; 0: no limit." placeholder:"SIZE"`
+	DownloadLimit *speed `help:"Checks and cleanings download at most so many bytes a second; 0: no limit." placeholder:"SIZE"`
+	VerifyData    *int   `help:"Read back so many percent of the data in a month; by default 100, but 5 for S3." placeholder:"PERCENT"`
 }
 
 // speed is a number of bytes a second, written as a size. 0 stands for no limit.
@@ -175,6 +176,9 @@ func (cmd repositoryAddCmd) request(e *env) (n api.NewRepository, _ address.Kind
 	}
 	n = api.NewRepository{Name: cmd.Name, Address: cmd.Address, Node: cmd.Node, LockDays: cmd.LockDays,
 		VerifyData: cmd.VerifyData, Removable: cmd.Removable != nil && *cmd.Removable}
+	if cmd.DownloadLimit != nil {
+		n.DownloadLimit = int64(*cmd.DownloadLimit)
+	}
 	if cmd.Limit != nil {
 		n.Limit = int64(*cmd.Limit)
 	}

@@ -23,6 +23,6 @@ func (cmd repositorySetCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		return e.repository(c.SetRepository(e.ctx, cmd.Name, api.SetRepository{Address: cmd.Address, Node: cmd.Node,
 			RepositoryKeys: keys, Removable: cmd.Removable, LockDays: cmd.LockDays, Limit: (*int64)(cmd.Limit),
-			VerifyData: cmd.VerifyData}))
+			DownloadLimit: (*int64)(cmd.DownloadLimit), VerifyData: cmd.VerifyData}))
 	})
 }

@@ -74,14 +74,15 @@ func zoneHere(etc string) string {
 type scheduleCreateCmd struct {
 	Name     string   `arg:"" help:"A name for the schedule, with which the names of its snapshots begin."`
 	Volumes  []string `required:"" help:"The volumes' names, or patterns such as 'vm-*'; '*' stands for all." placeholder:"PATTERN"`
-	BackupTo string   `help:"Send the snapshots to this repository. Then the rules say which backups are kept there." placeholder:"REPOSITORY"`
+	BackupTo string   `help:"Send the snapshots to these repositories, as in nas,usb1,usb2; removable ones take turns. Then the rules say which backups are kept in each." placeholder:"REPOSITORY"`
 	scheduleRules
 }
 
 func (cmd scheduleCreateCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
+		only, several := backupTo(cmd.BackupTo)
 		s, err := c.CreateSchedule(e.ctx, api.NewSchedule{Name: cmd.Name, Volumes: cmd.Volumes,
-			ScheduleRules: cmd.here(), BackupTo: cmd.BackupTo})
+			ScheduleRules: cmd.here(), BackupTo: only, Destinations: several})
 		return e.schedule(s, err)
 	})
 }
@@ -89,7 +90,7 @@ func (cmd scheduleCreateCmd) Run(e *env) error {
 type scheduleSetCmd struct {
 	Name     string   `arg:"" help:"The schedule's name."`
 	Volumes  []string `help:"The volumes' names, or patterns such as 'vm-*': those are all that it has then." placeholder:"PATTERN"`
-	BackupTo string   `help:"Send the snapshots to this repository; none: make no more backups." placeholder:"REPOSITORY"`
+	BackupTo string   `help:"Send the snapshots to these repositories, as in nas,usb1,usb2; none: make no more backups." placeholder:"REPOSITORY"`
 	Yes      bool     `help:"Do not ask about snapshots that the new rules delete."`
 	scheduleRules
 }
@@ -108,13 +109,14 @@ func (cmd scheduleSetCmd) Run(e *env) error {
 			if err != nil || now.BackupTo == "" || !keepsLess(cmd.api(), now.ScheduleRules) {
 				return "", err
 			}
-			return "With these rules, backups in " + now.BackupTo + " may be deleted after the next run. Nobody can " +
-				"bring them back.", nil
+			return "With these rules, backups in " + destinationsOf(now) + " may be deleted after the next run. " +
+				"Nobody can bring them back.", nil
 		}); err != nil {
 			return err
 		}
+		only, several := backupTo(cmd.BackupTo)
 		out, err := c.SetSchedule(e.ctx, cmd.Name, api.SetSchedule{Volumes: cmd.Volumes, ScheduleRules: cmd.api(),
-			BackupTo: cmd.BackupTo})
+			BackupTo: only, Destinations: several})
 		return e.schedule(out, err)
 	})
 }
@@ -178,7 +180,7 @@ func (scheduleListCmd) Run(e *env) error {
 			for _, s := range list {
 				keeps := keepsOf(s.ScheduleRules)
 				if s.BackupTo != "" {
-					keeps += " in " + s.BackupTo
+					keeps += " in " + destinationsOf(s)
 				}
 				row(w, s.Name, strings.Join(s.Volumes, ","), everyOf(s), keeps, fmt.Sprint(s.Snapshots), nextOf(s),
 					s.Trouble)
@@ -260,7 +262,7 @@ func (e *env) schedule(s api.Schedule, err error) error {
 			line("time zone", "%s", *s.Zone)
 		}
 		if s.BackupTo != "" {
-			line("backups to", "%s", s.BackupTo)
+			line("backups to", "%s", destinationsOf(s))
 		}
 		line("keeps", "%s", keepsOf(s.ScheduleRules))
 		line("snapshots", "%d", s.Snapshots)

@@ -98,6 +98,11 @@ func TestWithBackupTo(t *testing.T) {
 		}
 	}
 	x := catalog.Schedule{BackupTo: ids.ID{1}}
+	for only, names := range map[string][]string{"": {}, "found": {"found"}} {
+		if withBackupTo(st, &x, only, names...) == nil {
+			t.Errorf("backup_to %q is accepted with the destinations %q", only, names)
+		}
+	}
 	for _, name := range []string{"", "found", api.NoRepository} {
 		if err := withBackupTo(st, &x, name); err != nil || x.BackupTo.IsZero() != (name == api.NoRepository) {
 			t.Errorf("%q: %v, %v", name, x.BackupTo, err)

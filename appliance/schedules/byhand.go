@@ -9,15 +9,16 @@ import (
 
 // displaced returns the loss that a run by hand causes, if there is one. The rule keep-last counts each backup, so a
 // few such runs push out all that it keeps. The other rules count periods, and lose only the backup of the present one.
-func displaced(st *catalog.State, x catalog.Schedule) []catalog.BackupLoss {
-	last := st.Repositories[x.BackupTo].Last
-	if x.Keep.Last == 0 || !slices.ContainsFunc(st.VolumesByName(), func(v catalog.Volume) bool {
-		_, hasBackups := last[v.ID]
-		return hasBackups && x.Takes(v)
-	}) {
-		return nil
+func displaced(st *catalog.State, x catalog.Schedule) (out []catalog.BackupLoss) {
+	for _, r := range x.Repositories() {
+		if x.Keep.Last > 0 && slices.ContainsFunc(st.VolumesByName(), func(v catalog.Volume) bool {
+			_, hasBackups := st.Repositories[r].Last[v.ID]
+			return hasBackups && x.Takes(v)
+		}) {
+			out = append(out, catalog.BackupLoss{Case: event.Displaced, Repository: r, Schedule: x.Name})
+		}
 	}
-	return []catalog.BackupLoss{{Case: event.Displaced, Repository: x.BackupTo, Schedule: x.Name}}
+	return out
 }
 
 // tellDisplaced warns the receivers of a run by hand. The catalog cannot tell such a run from one that is due.

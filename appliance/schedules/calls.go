@@ -11,7 +11,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/schedule"
 )
@@ -48,7 +47,7 @@ func (m *Manager) schedule(st *catalog.State, x catalog.Schedule, tooMany []exce
 	troubles = append(troubles, warning.Texts(excessesOf(tooMany, x.Name))...)
 	out := api.Schedule{Name: x.Name, Volumes: x.Volumes, ScheduleRules: rulesOf(x), Paused: x.Paused,
 		Matching: []string{}, Trouble: strings.Join(troubles, "; "), CompleteUntil: x.Done,
-		BackupTo: st.Repositories[x.BackupTo].Name}
+		BackupTo: st.Repositories[x.BackupTo].Name, Destinations: destinationsOf(st, x, m.Now())}
 	for _, v := range st.VolumesByName() {
 		switch matches := x.Takes(v); {
 		case matches && requests.MaySnapshot(st, v) != nil:
@@ -78,7 +77,7 @@ func (m *Manager) schedule(st *catalog.State, x catalog.Schedule, tooMany []exce
 func (m *Manager) CreateSchedule(ctx context.Context, request string, n api.NewSchedule) (api.Schedule, error) {
 	x := catalog.Schedule{ID: ids.New(), Name: n.Name, Done: m.Now().UTC()}
 	return m.putSchedule(ctx, request, x, api.SetSchedule{Volumes: n.Volumes, ScheduleRules: n.ScheduleRules,
-		BackupTo: n.BackupTo})
+		BackupTo: n.BackupTo, Destinations: n.Destinations})
 }
 
 // SetSchedule implements api.SchedulesBackend.
@@ -106,7 +105,7 @@ func (m *Manager) putSchedule(ctx context.Context, request string, x catalog.Sch
 		}
 		x.Volumes = s.Volumes
 	}
-	if err := withBackupTo(st, &x, s.BackupTo); err != nil {
+	if err := withBackupTo(st, &x, s.BackupTo, s.Destinations...); err != nil {
 		return api.Schedule{}, err
 	}
 	if s.Paused != nil {
@@ -127,28 +126,6 @@ func (m *Manager) putSchedule(ctx context.Context, request string, x catalog.Sch
 		return api.Schedule{}, err
 	}
 	return m.Schedule(ctx, x.Name)
-}
-
-// withBackupTo has a schedule send its snapshots to the repository with this name. The empty name changes nothing.
-func withBackupTo(st *catalog.State, x *catalog.Schedule, name string) error {
-	switch name {
-	case "":
-		return nil
-	case api.NoRepository:
-		x.BackupTo = ids.ID{}
-		return nil
-	}
-	if err := requests.MayWrite(st, catalog.BackupsSince, "a schedule that makes backups"); err != nil {
-		return err
-	}
-	r, err := st.RepositoryNamed(name)
-	if err == nil && r.ID != x.BackupTo {
-		x.BackupTo, err = r.ID, r.MayWrite()
-	}
-	if err != nil {
-		return fault.In("backup_to", err)
-	}
-	return nil
 }
 
 // patternsMatch refuses patterns that match no volume. They may be typing errors, which nobody would notice. Patterns

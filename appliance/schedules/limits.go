@@ -61,7 +61,7 @@ func futureSnapshots(volume string, has []catalog.Snapshot, running []catalog.Sc
 			if x.BackupTo.IsZero() {
 				e.snapshots += x.Keep.Total() + 1
 			} else {
-				e.snapshots += 3 // the base, the one under way, and one that waits
+				e.snapshots += 3 * len(x.Repositories()) // the base, the one under way, and one that waits
 			}
 			e.schedules, pruned = append(e.schedules, x.Name), append(pruned, x.ID)
 		}

@@ -290,8 +290,8 @@ func snapshotName(st *catalog.State, x catalog.Schedule, at, now time.Time, volu
 	}
 	name := x.Name + "-" + at.In(zone).Format("2006-01-02T15:04")
 	for _, form := range []string{"2006-01-02T15:04:05", "2006-01-02T15:04:05.00"} {
-		wasRun := slices.ContainsFunc(st.Repositories[x.BackupTo].Ended, func(r catalog.Run) bool {
-			return r.Name == name
+		wasRun := slices.ContainsFunc(x.Repositories(), func(id ids.ID) bool {
+			return slices.ContainsFunc(st.Repositories[id].Ended, func(r catalog.Run) bool { return r.Name == name })
 		})
 		if !wasRun && !slices.ContainsFunc(volumes, func(v ids.Volume) bool {
 			_, err := st.SnapshotOf(v, name)

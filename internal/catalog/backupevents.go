@@ -38,6 +38,7 @@ func (s *State) tellChanges(r *Repository, to RepositorySettings, now time.Time)
 		{"trusted server", r.CA != to.CA || r.Fingerprint != to.Fingerprint}, {"node", r.Node != to.Node},
 		{"removable", r.Removable != to.Removable}, {"lock days", r.LockDays != to.LockDays},
 		{"limit", r.Limit != to.Limit}, {"verified data", r.VerifyData != to.VerifyData},
+		{"download limit", r.DownloadLimit != to.DownloadLimit},
 	} {
 		if x.differs {
 			changed = append(changed, x.name)

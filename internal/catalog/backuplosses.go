@@ -52,17 +52,9 @@ func (s *State) BackupLosses(b Body) (out []BackupLoss) {
 		out = append(out, BackupLoss{Case: event.Deleted, Repository: b.Repository, Volume: onlyVolume(b.Backups),
 			Count: len(b.Backups)})
 	case PutSchedule:
-		if was := s.Schedules[b.Schedule.ID]; !was.BackupTo.IsZero() {
-			for _, c := range s.weakenings(was, b.Schedule) {
-				out = append(out, was.loss(c, ids.Volume{}))
-			}
-		} else if was.Detached && !b.Schedule.BackupTo.IsZero() { // anybody may have lowered its rules meanwhile
-			out = append(out, b.Schedule.loss(event.Attached, ids.Volume{}))
-		}
+		out = s.scheduleLosses(s.Schedules[b.Schedule.ID], b.Schedule)
 	case DropSchedule:
-		if was := s.Schedules[b.Schedule]; !was.BackupTo.IsZero() {
-			out = append(out, was.loss(event.Ended, ids.Volume{}))
-		}
+		out = s.scheduleLosses(s.Schedules[b.Schedule], Schedule{})
 	case SetLabels:
 		if v := s.Volumes[b.Volume]; b.Labels != nil {
 			v.Labels = b.Labels
@@ -80,8 +72,23 @@ func (s *State) BackupLosses(b Body) (out []BackupLoss) {
 	return out
 }
 
-func (x *Schedule) loss(c event.Case, v ids.Volume) BackupLoss {
-	return BackupLoss{Case: c, Repository: x.BackupTo, Schedule: x.Name, Volume: v}
+// scheduleLosses returns the losses in each repository if the settings of a schedule change from was to x.
+func (s *State) scheduleLosses(was, x Schedule) (out []BackupLoss) {
+	for _, r := range was.Repositories() {
+		cases := []event.Case{event.Ended}
+		if x.SendsTo(r) {
+			cases = s.weakenings(was, x)
+		}
+		for _, c := range cases {
+			out = append(out, BackupLoss{Case: c, Repository: r, Schedule: was.Name})
+		}
+	}
+	if was.Detached { // Its rules may have been lowered since it has lost a repository.
+		for _, r := range without(x.Repositories(), was.SendsTo) {
+			out = append(out, BackupLoss{Case: event.Attached, Repository: r, Schedule: x.Name})
+		}
+	}
+	return out
 }
 
 // onlyVolume returns the volume of some backups, or zero if they are of several.
@@ -96,9 +103,6 @@ func onlyVolume(all []BackupID) ids.Volume {
 // gives fewer backups, a shorter one displaces the older ones sooner, and a time that is moved again and again never
 // comes.
 func (s *State) weakenings(was, x Schedule) (out []event.Case) {
-	if x.BackupTo != was.BackupTo {
-		return []event.Case{event.Ended}
-	}
 	a, b := was.Keep, x.Keep
 	if b.Last < a.Last || b.Hourly < a.Hourly || b.Daily < a.Daily || b.Weekly < a.Weekly || b.Monthly < a.Monthly ||
 		b.Yearly < a.Yearly {
@@ -123,10 +127,11 @@ func (s *State) weakenings(was, x Schedule) (out []event.Case) {
 func (s *State) leftOut(changed Volume, incidental bool) (out []BackupLoss) {
 	was, isThere := s.Volumes[changed.ID]
 	for _, x := range s.SchedulesByName() {
-		if isThere && !x.BackupTo.IsZero() && x.Takes(was) && !x.Takes(changed) {
-			l := x.loss(event.NotTaken, was.ID)
-			l.Incidental = incidental
-			out = append(out, l)
+		for _, r := range x.Repositories() {
+			if isThere && x.Takes(was) && !x.Takes(changed) {
+				out = append(out, BackupLoss{Case: event.NotTaken, Repository: r, Schedule: x.Name, Volume: was.ID,
+					Incidental: incidental})
+			}
 		}
 	}
 	return out
@@ -135,12 +140,13 @@ func (s *State) leftOut(changed Volume, incidental bool) (out []BackupLoss) {
 // cancelled returns a loss for each schedule that waits for a backup which is cancelled.
 func (s *State) cancelled(isCancelled func(WantedBackup) bool, incidental bool) (out []BackupLoss) {
 	for _, x := range s.SchedulesByName() {
-		if slices.ContainsFunc(s.Repositories[x.BackupTo].Wanted, func(w WantedBackup) bool {
-			return w.Schedule == x.ID && w.Stage != StageSaved && w.Redo != RedoCompare && isCancelled(w)
-		}) {
-			l := x.loss(event.GivenUp, ids.Volume{})
-			l.Incidental = incidental
-			out = append(out, l)
+		for _, r := range x.Repositories() {
+			if slices.ContainsFunc(s.Repositories[r].Wanted, func(w WantedBackup) bool {
+				return w.Schedule == x.ID && w.Stage != StageSaved && w.Redo != RedoCompare && isCancelled(w)
+			}) {
+				out = append(out, BackupLoss{Case: event.GivenUp, Repository: r, Schedule: x.Name,
+					Incidental: incidental})
+			}
 		}
 	}
 	return out
@@ -164,7 +170,8 @@ func (s *State) ForRun() *State {
 	s.Repositories = nil
 	for _, x := range s.SchedulesByName() {
 		if !x.BackupTo.IsZero() {
-			x.BackupTo, x.Paused, x.Detached = ids.ID{}, true, s.Upgraded >= KeptSince
+			x.SetRepositories()
+			x.Paused, x.Detached = true, s.Upgraded >= KeptSince
 			s.setSchedule(x)
 		}
 	}

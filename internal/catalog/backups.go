@@ -41,7 +41,7 @@ type BackupOrigin struct {
 
 // Run is the backups of one instant, while they are being made.
 type Run struct {
-	ID       ids.ID // the Group of its first snapshots
+	ID       ids.ID // the Group of its first snapshots; in a schedule's further repositories it is derived from that
 	Name     string // that of its first snapshots
 	Schedule ids.ID `json:",omitzero"` // zero: a person has asked for it
 	Time     time.Time
@@ -156,15 +156,7 @@ func (r *Repository) WantedOf(snapshot ids.ID) (WantedBackup, bool) {
 	return WantedBackup{}, false
 }
 
-// IsUnderWay tells whether a schedule's last backup of a volume has begun and is not saved. The schedule leaves such a
-// volume out.
-func (s *State) IsUnderWay(x Schedule, v ids.Volume) bool {
-	return slices.ContainsFunc(s.Repositories[x.BackupTo].Wanted, func(w WantedBackup) bool {
-		return w.Volume == v && w.Schedule == x.ID && w.Stage == StageBegun && w.Redo == ""
-	})
-}
-
-// backupTarget returns the repository to which the snapshots of a command go, or zero.
+// backupTarget returns the first repository to which the snapshots of a command go, or zero.
 func (s *State) backupTarget(b TakeSnapshot) ids.ID {
 	if b.Due != nil {
 		return s.Schedules[b.Due.Schedule].BackupTo
@@ -172,13 +164,9 @@ func (s *State) backupTarget(b TakeSnapshot) ids.ID {
 	return b.BackupTo
 }
 
-// wantBackups makes a run of the snapshots that a command has just added, or adds them to the run of the same time.
-func (s *State) wantBackups(c Command, b TakeSnapshot) error {
-	to := s.backupTarget(b)
-	if to.IsZero() {
-		return nil
-	}
-	run := Run{ID: b.Group, Name: b.Name, Time: b.Time}
+// wantRun makes a run of the snapshots that a command has just added, or adds them to the run of the same time.
+func (s *State) wantRun(c Command, b TakeSnapshot, to, id ids.ID) error {
+	run := Run{ID: id, Name: b.Name, Time: b.Time}
 	_, err := s.changeRepository(to, func(r *Repository) error {
 		if b.Due != nil {
 			run.Schedule, run.Time = b.Due.Schedule, b.Due.At
@@ -301,16 +289,14 @@ func (r *Repository) changeLast(v ids.Volume, change func(*LastBackup)) {
 	}
 }
 
-// dropSpent deletes the snapshots of a volume that were made for a repository, and are neither the base of the next
-// backup nor wanted for one. Those that are locked or in use stay until the next time.
+// dropSpent deletes the snapshots of a volume that were made for backups and that none needs, after a change in a
+// repository. Those that are locked or in use stay until the next time. Earlier versions look only at the snapshots
+// that were made for this repository.
 func (s *State) dropSpent(repository ids.ID, v ids.Volume, now time.Time) {
-	r := s.Repositories[repository]
 	s.deleteSnapshots(v, func(x *Snapshot) bool {
-		if x.BackupTo != repository || x.ID == r.Last[v].Snapshot {
-			return false
-		}
-		_, isWanted := r.WantedOf(x.ID)
-		return !isWanted && s.mayDrop(x, now) == nil && s.snapshotInUse(x) == nil
+		counts := x.BackupTo == repository || !x.BackupTo.IsZero() && s.Upgraded >= DestinationsSince
+		return counts && !s.isNeededForBackup(BackupID{v, x.ID}) && s.mayDrop(x, now) == nil &&
+			s.snapshotInUse(x) == nil
 	})
 }
 

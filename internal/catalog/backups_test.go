@@ -321,6 +321,7 @@ func TestRepositoryNode(t *testing.T) {
 // take-over and the removal.
 func TestChangesAreAnnounced(t *testing.T) {
 	m, n, _, j := withRepository(t)
+	m.do(FinishUpgrade{To: Version})
 	announces := func(b Body) bool {
 		m.do(b)
 		return slices.ContainsFunc(m.s.Events, func(e Event) bool {

@@ -66,6 +66,8 @@ type RepositorySettings struct {
 	Limit      int64  `json:",omitempty"` // bytes per second that are uploaded at most; 0: no limit
 	VerifyData int    `json:",omitempty"` // the percentage of the data that checks download in a month
 	Confirmed  bool   `json:",omitempty"` // an admin has typed the passphrase from the recovery sheet
+	// DownloadLimit is how many bytes a second checks and cleanings download at most; 0: no limit.
+	DownloadLimit int64 `json:",omitempty"`
 }
 
 // Repository is a place outside the cluster in which backups are kept. The catalog has no list of these backups: the
@@ -199,6 +201,8 @@ func (x *RepositorySettings) Validate() error {
 		return invalidIn("lock_days", "backups can be locked for 0 to %d days, not %d", maxBackupLock, x.LockDays)
 	case x.Limit < 0:
 		return invalidIn("limit", "the limit cannot be negative")
+	case x.DownloadLimit < 0:
+		return invalidIn("download_limit", "the limit cannot be negative")
 	case x.VerifyData < 0 || x.VerifyData > 100:
 		return invalidIn("verify_data", "0 to 100 %% of the data can be verified in a month, not %d", x.VerifyData)
 	}
@@ -300,7 +304,7 @@ func (b RemoveRepository) apply(s *State, c Command) (Result, error) {
 		return Result{}, nil
 	}
 	for _, x := range s.SchedulesByName() {
-		if x.BackupTo == r.ID {
+		if x.SendsTo(r.ID) {
 			return Result{}, fault.Because(ErrInUse, "schedule %s sends its backups to %s: delete or change it first",
 				x.Name, r.Name)
 		}

@@ -42,7 +42,9 @@ type Schedule struct {
 	Changed uint64 // the index of the last PutSchedule
 	// BackupTo is the repository to which its snapshots are sent; zero: they are not. Keep is about the backups then.
 	BackupTo ids.ID `json:",omitzero"`
-	// Detached says that it has lost its repository, which may still have its backups. Only the catalog sets it.
+	// AlsoTo has further repositories that get the same snapshots. It is never changed in place.
+	AlsoTo []ids.ID `json:",omitempty"`
+	// Detached says that it has lost a repository, which may still have its backups. Only the catalog sets it.
 	Detached bool `json:",omitempty"`
 }
 
@@ -153,14 +155,14 @@ func (s *State) putSchedule(b PutSchedule) error {
 	case x.ID.IsZero() || !had && x.Done.IsZero():
 		return invalid("schedule %s has no id, or no beginning", x.Name)
 	}
-	if _, ok := s.Repositories[x.BackupTo]; !ok && !x.BackupTo.IsZero() {
-		return fault.In("backup_to", ErrNoRepository)
+	if err := s.checkRepositories(x); err != nil {
+		return err
 	}
 	if x.Done.IsZero() {
 		x.Done = old.Done
 	}
 	x.Changed = s.Index
-	x.Detached = s.Upgraded >= KeptSince && x.BackupTo.IsZero() && (old.Detached || !old.BackupTo.IsZero())
+	x.Detached = s.isDetached(old, x)
 	s.setSchedule(x)
 	return nil
 }

@@ -93,7 +93,7 @@ const sealedForm = 2
 // commands of this kind.
 func needs(b Body, since int) int {
 	since = max(since, nameNeeds(b), spaceNeeds(b), sourcesNeed(b), paddingNeeds(b), eventsNeed(b))
-	since = max(since, classNeeds(b), linksNeed(b), backupsNeed(b))
+	since = max(since, classNeeds(b), linksNeed(b), backupsNeed(b), destinationsNeed(b))
 	switch b := b.(type) {
 	case FinishUpgrade:
 		return b.To

@@ -27,6 +27,14 @@ func (w *worker) check(ctx context.Context, c plan.Check) error {
 		return err
 	}
 	w.count(r.ID, repository.Traffic{}, checked.Stored)
+	// The last backup of a volume must be one that this release can restore, so it is made again. Listings tell of the
+	// older ones that cannot be checked, and a mark that they have stays.
+	isMarked := r.Damaged()
+	for _, manifest := range checked.Unchecked {
+		if id := subjects[manifest]; slices.Contains(c.New, id) || slices.Contains(c.Last, id) || isMarked(id) {
+			failed = append(failed, id)
+		}
+	}
 	newest, _ := l.NewestRun()
 	var pieces []string
 	var run repository.Run // the newest one, if it is damaged

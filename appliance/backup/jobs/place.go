@@ -26,7 +26,8 @@ type Place struct {
 // PlaceOf returns the place of a repository. It need not be in the catalog yet.
 func PlaceOf(r catalog.Repository) Place {
 	c := repository.Config{Address: r.Address, Passphrase: string(r.Secrets.Passphrase), ID: r.Unique, CA: r.CA,
-		Fingerprint: r.Fingerprint, ReadOnly: r.ReadOnly, AsOf: r.AsOf, LockDays: r.LockDays, Limit: r.Limit}
+		Fingerprint: r.Fingerprint, ReadOnly: r.ReadOnly, AsOf: r.AsOf, LockDays: r.LockDays, Limit: r.Limit,
+		DownloadLimit: r.DownloadLimit}
 	if a, _ := address.Parse(r.Address); a.Kind == address.SFTP { // the child reports an address that is wrong
 		c.SSHKey = string(r.Secrets.Key)
 	} else {
@@ -35,9 +36,9 @@ func PlaceOf(r catalog.Repository) Place {
 	return Place{r.Node, c, r.Secrets}
 }
 
-// reading returns the same place, to be opened only for reading.
+// reading returns the same place, to be opened only for reading. Somebody waits for that, so it has no limit.
 func (p Place) reading() Place {
-	p.Config.ReadOnly = true
+	p.Config.ReadOnly, p.Config.DownloadLimit = true, 0
 	return p
 }
 

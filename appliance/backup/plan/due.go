@@ -70,10 +70,10 @@ func dueUpkeep(r catalog.Repository, c Clock) (out []Job) {
 	if c.Even < evenFor || r.MayWrite() != nil {
 		return nil
 	}
-	if isOver(cmp.Or(u.Cleaned, r.Added), day, c.Now) {
+	if isDailyDue(r, u.Cleaned, c.Now) {
 		out = append(out, Job{Kind: catalog.JobClean, Full: isOver(cmp.Or(u.CleanedFully, r.Added), 7*day, c.Now)})
 	}
-	if last := lastBackups(r); r.VerifyData > 0 && len(last) > 0 && isOver(cmp.Or(u.Verified, r.Added), day, c.Now) {
+	if last := lastBackups(r); r.VerifyData > 0 && len(last) > 0 && isDailyDue(r, u.Verified, c.Now) {
 		// the pieces are cut into as many parts as there are days in which all of them are to be downloaded
 		parts := uint64(100 * int(month/day) / r.VerifyData)
 		part := u.Verifications % parts
@@ -81,6 +81,20 @@ func dueUpkeep(r catalog.Repository, c Clock) (out []Job) {
 			From: 100 * float64(part) / float64(parts), To: 100 * float64(part+1) / float64(parts)}})
 	}
 	return out
+}
+
+// isDailyDue tells whether daily work is due that was last done at the given time. It follows a nightly run, because
+// the admin has chosen that time for heavy traffic. If there are runs at other times of the day, too, it follows none.
+func isDailyDue(r catalog.Repository, last, now time.Time) bool {
+	const night = 6 * time.Hour
+	last, run := cmp.Or(last, r.Added), r.LastRun
+	isByDay := func(o catalog.Run) bool {
+		before := run.Time.Sub(o.Time)
+		return !o.Schedule.IsZero() && o.ID != run.ID && before < day-night &&
+			(before > night || o.Schedule == run.Schedule)
+	}
+	return isOver(last, day, now) || !run.Schedule.IsZero() && run.Time.Sub(last) > night && !run.Time.After(now) &&
+		!slices.ContainsFunc(r.Ended, isByDay)
 }
 
 func isUpkeepLate(r catalog.Repository, c Clock) bool {

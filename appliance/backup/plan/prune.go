@@ -32,7 +32,7 @@ func Outdated(st *catalog.State, r catalog.Repository, l Listing) (out []catalog
 		}
 		slices.SortStableFunc(of[v.ID], byOrder)
 		for _, x := range st.SchedulesByName() {
-			if x.BackupTo != r.ID || x.Paused {
+			if !x.SendsTo(r.ID) || x.Paused {
 				continue
 			}
 			own := slices.DeleteFunc(slices.Clone(of[v.ID]), func(b Backup) bool {

@@ -76,6 +76,7 @@ func (r *Repository) check(ctx context.Context, j CheckJob, progress func(Progre
 		case err == nil:
 			all, c.at.Total = append(all, b), c.at.Total+b.Size
 		case errors.Is(err, ErrNewer): // only the release that has made it can judge it
+			c.out.Unchecked = append(c.out.Unchecked, id)
 		default:
 			return Checked{}, err
 		}

@@ -22,6 +22,8 @@ type Config struct {
 	AsOf     time.Time // if set, a bucket with versions is shown as it was then, and is only read
 	LockDays int       // if not 0, objects are locked for so many days and LockMargin
 	Limit    int64     // bytes a second that are uploaded, at most; 0 means no limit
+	// DownloadLimit is the same for downloads.
+	DownloadLimit int64
 
 	// Cache is a directory for copies of indexes and lists, which stay encrypted. All repositories and processes may
 	// share it, and it grows to 512 MiB at most. If it is empty, a temporary one is used until Close.

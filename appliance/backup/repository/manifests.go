@@ -68,7 +68,7 @@ func (c record) backup(m *manifest.EntryMetadata) Backup {
 		Snapshot: c.Snapshot, Name: c.Name, Time: c.Time, Run: c.Run, Schedule: c.Schedule, Size: c.Size,
 		BlockSize: c.BlockSize, ID: string(m.ID), Kind: c.Kind, Content: c.Content, Base: c.Base, Finished: c.Finished,
 		Read: c.Read, Sent: c.Sent, Unreadable: c.Unreadable, Checkpoint: m.Labels[tagIs] == isCheckpoint,
-		Offset: c.Offset, ScheduleID: c.ScheduleID, Due: c.Due, Order: c.Order}
+		Offset: c.Offset, ScheduleID: c.ScheduleID, Due: c.Due, Order: c.Order, Newer: m.Labels[tagVersion] != version}
 }
 
 // stored is a backup, a checkpoint or a run, with what only this package needs.

@@ -86,7 +86,8 @@ func Open(ctx context.Context, c Config, h Hooks) (*Repository, error) {
 
 func newStore(p place, c Config, h Hooks) *store {
 	return &store{place: p, hooks: h, readOnly: c.ReadOnly || !c.AsOf.IsZero(), patience: c.Patience, now: time.Now,
-		timeout: cmp.Or(max(c.Timeout, 0), 2*time.Minute), uplink: newUplink(c.Limit)}
+		timeout: cmp.Or(max(c.Timeout, 0), 2*time.Minute), uplink: newUplink(c.Limit),
+		downlink: &pacer{limit: c.DownloadLimit}}
 }
 
 func openIn(ctx context.Context, s *store, c Config, create bool) (*Repository, error) {

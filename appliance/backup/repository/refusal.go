@@ -17,7 +17,13 @@ const refusals = 3
 func (s *store) fetch(ctx context.Context, id blob.ID, off, n int64) ([]byte, error) {
 	brokeAt := -1
 	for try := 1; ; try++ {
-		got := &received{ctx, make([]byte, 0, min(max(n, 0), 2*maxPiece))}
+		got := &received{ctx: ctx, b: make([]byte, 0, min(max(n, 0), 2*maxPiece))}
+		// A range waits for the limit before it is asked for, or the buffers of many connections would fill at once.
+		if n < 0 {
+			got.pace = s.downlink
+		} else if err := linger(ctx, s.downlink.delay(int(n))); err != nil {
+			return nil, err
+		}
 		err := s.place.get(ctx, id, off, n, got)
 		s.hooks.moved(Traffic{Received: int64(len(got.b))})
 		switch {

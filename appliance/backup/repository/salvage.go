@@ -34,7 +34,7 @@ func (r *Repository) salvage(ctx context.Context, anyway bool) error {
 	view.hide(append(slices.Clone(all), format.KopiaBlobCfgBlobID), true) // that one has only settings for writers
 	r.store = newStore(view, Config{Timeout: was.timeout, Patience: was.patience},
 		Hooks{Alive: was.hooks.Alive, Moved: was.hooks.Moved})
-	r.store.id, r.store.cache, r.store.now = was.id, was.cache, was.now
+	r.store.id, r.store.cache, r.store.now, r.store.downlink = was.id, was.cache, was.now, was.downlink
 	defer func() { r.store.readOnly = true }()
 	_ = r.closeKopia() // it has written nothing
 	if err := r.connect(ctx); err != nil {

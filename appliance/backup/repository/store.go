@@ -22,7 +22,7 @@ const (
 )
 
 // store is the only way from kopia to the place. It sees to it that nothing is written to a place without the
-// repository (invariant 35) or by a former leader (36), that no call hangs, and that uploads keep the limit.
+// repository (invariant 35) or by a former leader (36), that no call hangs, and that transfers keep their limits.
 type store struct {
 	blob.DefaultProviderImplementation
 	place    place
@@ -32,6 +32,7 @@ type store struct {
 	patience time.Duration
 	now      func() time.Time
 	uplink   *uplink
+	downlink *pacer
 
 	id      string // the repository's unique id; empty only while it is created
 	cache   *cache // nil until the id is known
@@ -103,14 +104,18 @@ func (s *store) mayChange(ctx context.Context, confirm bool) error {
 
 // received collects a download, and tells its call about the progress.
 type received struct {
-	ctx context.Context
-	b   []byte
+	ctx  context.Context
+	b    []byte
+	pace *pacer // nil if the bytes need not wait
 }
 
 func (r *received) Write(p []byte) (int, error) {
 	advance(r.ctx)
 	r.b = append(r.b, p...)
-	return len(p), nil
+	if r.pace == nil {
+		return len(p), nil
+	}
+	return len(p), linger(r.ctx, r.pace.delay(len(p)))
 }
 
 func (s *store) download(ctx context.Context, id blob.ID, off, n int64) ([]byte, error) {

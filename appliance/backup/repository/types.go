@@ -49,6 +49,8 @@ type Backup struct {
 	// Checkpoint means that this is no backup yet, and has only the bytes before Offset. List leaves it out.
 	Checkpoint bool
 	Offset     int64
+	// Newer says that a newer release has made the backup. It is listed, but all else returns ErrNewer.
+	Newer bool
 }
 
 // MaxRanges is the length of the longest list of unreadable or damaged ranges.
@@ -129,6 +131,7 @@ type Checked struct {
 	Downloaded int64 // bytes
 	Stored     int64 // the bytes of all packs in the place
 	Damage     []Damage
+	Unchecked  []string // the IDs of what a newer release has made
 }
 
 // Damage says what is wrong with one backup or run.

@@ -16,23 +16,20 @@ const (
 	largeUpload = 1 << 20
 	// shakyFor is how long a line counts as one with breaks after it has had one.
 	shakyFor = time.Hour
-	// burst is how much of the time that has passed unused the limit lets an upload make up for.
-	burst = 100 * time.Millisecond
 )
 
 // uplink decides how fast the uploads of a store go, and how many of them at a time.
 type uplink struct {
-	limit  int64         // bytes a second; 0 means no limit
+	pacer
 	all    chan struct{} // has an element for each upload under way
 	single chan struct{} // has an element for the large upload that has the line to itself
 
-	mu       sync.Mutex // guards what follows
-	nextSend time.Time  // when the limit has allowed all bytes that were asked for
-	broke    time.Time  // when the last break was
+	mu    sync.Mutex // guards what follows
+	broke time.Time  // when the last break was
 }
 
 func newUplink(limit int64) *uplink {
-	return &uplink{limit: limit, all: make(chan struct{}, uploadsAtOnce), single: make(chan struct{}, 1)}
+	return &uplink{pacer: pacer{limit: limit}, all: make(chan struct{}, uploadsAtOnce), single: make(chan struct{}, 1)}
 }
 
 func (l *uplink) noteBreak() {
@@ -46,17 +43,6 @@ func (l *uplink) isNarrow() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.limit > 0 || time.Since(l.broke) < shakyFor
-}
-
-// delay returns how long n more bytes have to wait for the limit.
-func (l *uplink) delay(n int) time.Duration {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if earliest := time.Now().Add(-burst); l.nextSend.Before(earliest) {
-		l.nextSend = earliest
-	}
-	l.nextSend = l.nextSend.Add(time.Duration(float64(n) / float64(l.limit) * float64(time.Second)))
-	return time.Until(l.nextSend)
 }
 
 // upload is an object on its way to the place, in one attempt. Its bytes can be read only as fast as the limit allows,

@@ -26,7 +26,7 @@ const restored = `
 	GroupMember: Name Initiator Networks
 	ShareExport: Volume Rules
 	ShareRule: Clients ReadOnly Squash AnonUID AnonGID Secure ManageGIDs
-	Schedule: ID Name Volumes Times Keep BackupTo
+	Schedule: ID Name Volumes Times Keep BackupTo AlsoTo
 	Times: Every At Zone
 	Keep: Last Hourly Daily Weekly Monthly Yearly`
 

@@ -35,6 +35,10 @@ func (p *planner) otherInstant(b api.Backup) string {
 // instants returns a sentence for each other instant from which volumes come back. If they were backed up together with
 // volumes that come back from a different one, it names the run that has them all. chosen is by the volumes' ids.
 func (p *planner) instants(chosen map[string]*api.Backup) (out []string) {
+	if name := say.Word(short(p.PassedOver)); p.PassedOver != "" {
+		out = append(out, plain(fmt.Sprintf("Run %s is newer, but has newer data of only some of the volumes that "+
+			"were backed up together. If these do not depend on the others, restore with --run %s.", name, name)))
+	}
 	volumes, parted := map[int64][]string{}, map[int64][]string{}
 	for _, b := range p.Backups {
 		switch at, taken := b.Time.UnixNano(), chosen[b.VolumeID]; {

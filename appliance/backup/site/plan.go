@@ -22,6 +22,8 @@ type Run struct {
 	Runs    []Instant    // all complete runs of the repository
 	Named   []string     // the ids of the backups that the run names
 	Backups []api.Backup // all backups of the repository
+	// PassedOver names a newer run that was not taken, because it parts volumes that were backed up together.
+	PassedOver string
 }
 
 // Options are the choices of the admin.
@@ -298,11 +300,7 @@ func reasonIf(is bool, reason string) string {
 // the site.
 func (p *planner) schedule(x Schedule) {
 	n := catalog.Schedule{ID: x.ID, Name: x.Name, Volumes: x.Volumes, Times: x.Times, Keep: x.Keep, Paused: true}
-	for _, r := range p.st.RepositoriesByName() {
-		if r.Unique == x.RepositoryID && r.AsOf.IsZero() {
-			n.BackupTo = r.ID
-		}
-	}
+	n.SetRepositories(p.repositoriesOf(x)...)
 	_, exists := p.st.Schedules[x.ID]
 	wasPaused := reasonIf(x.Paused, "it was paused at the old site, too")
 	switch _, err := p.st.ScheduleNamed(n.Name); {

@@ -113,6 +113,12 @@ func says(t *testing.T, notes []string, parts ...string) {
 // named with its reason and its command.
 func TestRoundTrip(t *testing.T) {
 	old, p := fullSite(t), newPlace(t, 2)
+	second := catalog.AddRepository{ID: ids.ID{11}, Unique: "second", Settings: catalog.RepositorySettings{
+		Name: "second", Address: "s3://h/b", Secrets: catalog.Secrets{Passphrase: "SECRET"}}}
+	x := old.State().Schedules[ids.ID{7}]
+	x.AlsoTo = []ids.ID{second.ID}
+	old.Do(second, catalog.PutSchedule{Schedule: x, Seen: x.Changed})
+	p.Do(second)
 	fresh := fieldsIn(p.State())
 	out := p.restore(runOf(t, Of(old.State())))
 	back, leftOut := listed(restored), 0
@@ -122,7 +128,7 @@ func TestRoundTrip(t *testing.T) {
 			continue
 		}
 		owners := slices.DeleteFunc(row.Owners(old.State()), func(o settings.Owner) bool {
-			return !row.IsSet(o) || o.Name == "nas"
+			return !row.IsSet(o) || o.Name == "nas" || o.Name == "second"
 		})
 		if len(owners) == 0 {
 			t.Errorf("fullSite has to set %s", row.Name)

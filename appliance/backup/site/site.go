@@ -100,6 +100,14 @@ type Schedule struct {
 	// kopia's, counts.
 	BackupTo     string `json:"backup_to,omitempty"`
 	RepositoryID string `json:"repository_id,omitempty"`
+	// AlsoTo has its further repositories.
+	AlsoTo []Destination `json:"also_to,omitempty"`
+}
+
+// Destination is a repository of a schedule, with kopia's id.
+type Destination struct {
+	Name string `json:"name"`
+	ID   string `json:"repository_id"`
 }
 
 // Of returns site.json for a state of the catalog.
@@ -175,6 +183,9 @@ func scheduleOf(st *catalog.State, x catalog.Schedule) Schedule {
 	out := Schedule{ID: x.ID, Name: x.Name, Volumes: x.Volumes, Times: x.Times, Keep: x.Keep, Paused: x.Paused}
 	if r, ok := st.Repositories[x.BackupTo]; ok {
 		out.BackupTo, out.RepositoryID = r.Name, r.Unique
+	}
+	for _, id := range x.AlsoTo {
+		out.AlsoTo = append(out.AlsoTo, Destination{st.Repositories[id].Name, st.Repositories[id].Unique})
 	}
 	return out
 }

@@ -59,6 +59,7 @@ func listRows() []Row {
 		Fields: "Repository.Unique RepositorySettings.Name RepositorySettings.Address RepositorySettings.Secrets " +
 			"RepositorySettings.CA RepositorySettings.Fingerprint RepositorySettings.Node " +
 			"RepositorySettings.Removable RepositorySettings.LockDays RepositorySettings.Limit " +
+			"RepositorySettings.DownloadLimit " +
 			"RepositorySettings.VerifyData Secrets.Passphrase Secrets.KeyID Secrets.Key",
 		Read: repositoryOf, Has: hasRepository, Line: repositoryLine,
 		Restore: LeftOut, Why: "only an admin says where backups go, and how",
@@ -143,7 +144,8 @@ func repositoryNames(st *catalog.State) (names []string) {
 // usesOf returns the settings of a repository that do not depend on how a cluster reaches it.
 func usesOf(r catalog.Repository) options {
 	return options{"verify-data": {strconv.Itoa(r.VerifyData)}}.add("removable", either(r.Removable, "true", "")).
-		add("lock-days", strconv.Itoa(r.LockDays)).add("limit", strconv.FormatInt(r.Limit, 10))
+		add("lock-days", strconv.Itoa(r.LockDays)).add("limit", strconv.FormatInt(r.Limit, 10)).
+		add("download-limit", strconv.FormatInt(r.DownloadLimit, 10))
 }
 
 func repositoryOf(o Owner) string {

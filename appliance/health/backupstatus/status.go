@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -29,12 +28,12 @@ func Writer(st *catalog.State, r catalog.Repository) string {
 	return fmt.Sprintf("the cluster %.64q%s", o.Cluster, at)
 }
 
-// Trouble returns why jobs in a repository fail, if they do.
+// Trouble returns why jobs in a repository fail, if they do. It is no trouble that a removable disk is away.
 func Trouble(st *catalog.State, r catalog.Repository) (warning.JobTrouble, bool) {
 	if n, ok := st.RepositoryNode(r.RepositorySettings); r.Node != "" && (!ok || n.Witness) {
 		return warning.JobTrouble{Repository: r.Name, NodeGone: r.Node}, true
 	}
-	if len(r.Failures) == 0 {
+	if len(r.Failures) == 0 || IsAway(r) {
 		return warning.JobTrouble{}, false
 	}
 	return troubleOf(r, r.Failures[len(r.Failures)-1]), true
@@ -62,20 +61,14 @@ func Unprotected(st *catalog.State) []string {
 	})
 	names := []string{}
 	for _, v := range st.VolumesByName() {
-		if !v.NeedsNoBackup() && v.Restoring == nil && shortestInterval(running, v) == 0 {
+		if !v.NeedsNoBackup() && v.Restoring == nil && !isTaken(running, v) {
 			names = append(names, v.Name)
 		}
 	}
 	return names
 }
 
-// shortestInterval returns how often the most frequent of the schedules takes a volume, or 0 if none takes it.
-func shortestInterval(all []catalog.Schedule, v catalog.Volume) (shortest time.Duration) {
-	for _, x := range all {
-		every := time.Duration(x.Times.Every) * time.Second
-		if (shortest == 0 || every < shortest) && x.Takes(v) {
-			shortest = every
-		}
-	}
-	return shortest
+// isTaken tells whether one of the schedules takes a volume.
+func isTaken(all []catalog.Schedule, v catalog.Volume) bool {
+	return slices.ContainsFunc(all, func(x catalog.Schedule) bool { return x.Takes(v) })
 }

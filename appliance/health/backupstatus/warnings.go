@@ -12,8 +12,6 @@ import (
 const (
 	day  = 24 * time.Hour
 	week = 7 * day
-	// removableGrace is how late the backups to a removable disk may be: people change such disks once a week.
-	removableGrace = 8 * day
 	// uncleanedFor is how long a repository may go without a full cleaning, which is due weekly.
 	uncleanedFor = 2 * week
 )
@@ -36,9 +34,7 @@ func Warnings(st *catalog.State, now time.Time) (out []warning.Warning) {
 
 func ofRepository(st *catalog.State, r catalog.Repository, now time.Time) (out []warning.Warning) {
 	it := warning.Repository(r.Name)
-	t, fails := Trouble(st, r)
-	isUnplugged := r.Removable && t.Cause == catalog.CauseNotThere
-	if fails && !isUnplugged {
+	if t, fails := Trouble(st, r); fails {
 		out = append(out, warning.RepositoryFails.About(it, t))
 	}
 	if n := OlderDamaged(r); n > 0 {
@@ -58,7 +54,7 @@ func ofRepository(st *catalog.State, r catalog.Repository, now time.Time) (out [
 	switch cleaned := cmp.Or(r.Upkeep.CleanedFully, r.Added); {
 	case r.Writer.Other != nil:
 		out = append(out, warning.OtherWriter.About(it, warning.Writer{Who: Writer(st, r)}))
-	case now.Sub(cleaned) > uncleanedFor && !isUnplugged:
+	case now.Sub(cleaned) > uncleanedFor+longestAbsence(st, r) && !IsAway(r):
 		out = append(out, warning.NotCleaned.About(it, warning.Cleaning{Last: cleaned}))
 	}
 	return out
@@ -67,13 +63,9 @@ func ofRepository(st *catalog.State, r catalog.Repository, now time.Time) (out [
 // ofVolumes returns the warnings about the backups and restores of the volumes in one repository.
 func ofVolumes(st *catalog.State, r catalog.Repository, volumes []catalog.Volume, now time.Time) (
 	out []warning.Warning) {
-	running := slices.DeleteFunc(st.SchedulesByName(), func(x catalog.Schedule) bool {
-		return x.Paused || x.BackupTo != r.ID
-	})
-	var late []string
-	var overdue warning.LateBackups
+	running := sending(st, r)
 	for _, v := range volumes {
-		it, last, grace := warning.Volume(v.Name), r.Last[v.ID], shortestInterval(running, v)
+		it, last := warning.Volume(v.Name), r.Last[v.ID]
 		if g := v.Restoring; g != nil && g.Repository == r.ID && g.Failure.Count > 0 {
 			out = append(out, warning.RestoreFails.About(it, troubleOf(r, g.Failure)))
 		}
@@ -85,24 +77,11 @@ func ofVolumes(st *catalog.State, r catalog.Repository, volumes []catalog.Volume
 			out = append(out, warning.BackupDamaged.About(it,
 				warning.Damage{Repository: r.Name, Bytes: last.Figures.Damaged}))
 		}
-		if grace == 0 {
-			continue
-		}
-		if last.Failure.Count > 0 {
+		if last.Failure.Count > 0 && isTaken(running, v) {
 			out = append(out, warning.BackupFails.About(it, troubleOf(r, last.Failure)))
 		}
-		if r.Removable {
-			grace = max(grace, removableGrace)
-		}
-		if !last.Owed.IsZero() && now.Sub(last.Owed) > grace {
-			if late = append(late, v.Name); overdue.Due.IsZero() || last.Owed.Before(overdue.Due) {
-				overdue.Due = last.Owed
-			}
-			overdue.ForAWeek = overdue.ForAWeek || now.Sub(last.Owed) > grace+week
-		}
 	}
-	if len(late) > 0 {
-		overdue.Volumes = warning.VolumesOf(late)
+	if overdue := Overdue(st, r, volumes, now); overdue.Count > 0 {
 		out = append(out, warning.BackupOverdue.About(warning.Repository(r.Name), overdue))
 	}
 	return out

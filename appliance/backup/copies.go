@@ -1,0 +1,61 @@
+package backup
+
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// chooseCopy is choose for a volume whose backups are all in the repositories of one schedule. These have copies of the
+// same backups, and some may be unplugged, so people need not name one. It returns false if the choice is in doubt.
+func chooseCopy(st *catalog.State, all []Found, silent []api.SilentRepository, n api.BackupName) (Found, bool) {
+	var away []catalog.Repository
+	for _, s := range silent {
+		r, _ := st.RepositoryNamed(s.Name)
+		away = append(away, r)
+	}
+	for _, x := range st.SchedulesByName() {
+		if n.Repository != "" || len(x.AlsoTo) == 0 ||
+			slices.ContainsFunc(all, func(f Found) bool { return !x.SendsTo(f.Repository.ID) }) ||
+			slices.ContainsFunc(away, func(r catalog.Repository) bool { return !x.SendsTo(r.ID) }) {
+			continue
+		}
+		copies := copiesOf(all, away, n)
+		for _, id := range x.Repositories() {
+			for _, f := range copies {
+				if f.Repository.ID == id && !f.isSuspect() {
+					f.Shown.Copies = len(copies)
+					return f, true
+				}
+			}
+		}
+	}
+	return Found{}, false
+}
+
+// copiesOf returns the copies of the backup that a name stands for. It returns none if the name fits different backups,
+// or if it asks for the latest one, and that may be in a repository that is away.
+func copiesOf(all []Found, away []catalog.Repository, n api.BackupName) []Found {
+	isLatest := n.Backup == api.LatestBackup
+	var fit []Found
+	for i, f := range all {
+		isLast := i == len(all)-1 || all[i+1].Repository.ID != f.Repository.ID
+		if isLatest && isLast || !isLatest && (f.Shown.Name == n.Backup || f.Shown.ID == n.Backup) {
+			fit = append(fit, f)
+		}
+	}
+	if len(fit) == 0 {
+		return nil
+	}
+	newest := slices.MaxFunc(fit, func(a, b Found) int { return a.Backup.Time.Compare(b.Backup.Time) })
+	isOther := func(f Found) bool { return f.id() != newest.id() }
+	mayHaveNewer := func(r catalog.Repository) bool {
+		last, isKnown := r.Last[newest.Backup.Volume]
+		return r.MayWrite() != nil || !isKnown || last.Time.After(newest.Backup.Time) && last.BackupID != newest.id()
+	}
+	if isLatest && slices.ContainsFunc(away, mayHaveNewer) || !isLatest && slices.ContainsFunc(fit, isOther) {
+		return nil
+	}
+	return slices.DeleteFunc(fit, isOther)
+}

@@ -1,0 +1,124 @@
+package backupstatus
+
+import (
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// This file decides when backups are overdue. The removable repositories of a schedule take turns, so they are judged
+// together (docs/adr/destinations.md).
+
+const (
+	// removableGrace is how late the backups to removable disks may be: people plug one in once a week.
+	removableGrace = 8 * day
+	// longestTurn is how long each disk of a rotation may stay plugged in: people change them at least once a month.
+	longestTurn = 5 * week
+)
+
+// Destination is a repository of a schedule, or all of its removable ones.
+type Destination struct {
+	Repositories []string
+	Removable    bool
+	LastRun      time.Time // the instant of the newest complete run; zero: there is none
+	Fails        bool      // jobs fail, or backups are damaged
+	IsOverdue    bool
+}
+
+// Destinations returns the destinations of a schedule.
+func Destinations(st *catalog.State, x catalog.Schedule, now time.Time) (out []Destination) {
+	volumes := slices.DeleteFunc(st.VolumesByName(), func(v catalog.Volume) bool { return !x.Takes(v) })
+	for _, id := range x.Repositories() {
+		r := st.Repositories[id]
+		i := slices.IndexFunc(out, func(d Destination) bool { return d.Removable && r.Removable })
+		if i < 0 {
+			i, out = len(out), append(out, Destination{Removable: r.Removable})
+		}
+		d := &out[i]
+		if d.Repositories = append(d.Repositories, r.Name); r.LastRun.Time.After(d.LastRun) {
+			d.LastRun = r.LastRun.Time
+		}
+		_, fails := Trouble(st, r)
+		d.Fails = d.Fails || fails || r.MayWrite() != nil && !x.Paused || OlderDamaged(r) > 0 ||
+			slices.ContainsFunc(volumes, func(v catalog.Volume) bool {
+				return r.Last[v.ID].Bad || r.Last[v.ID].Failure.Count > 0
+			})
+		d.IsOverdue = d.IsOverdue || Overdue(st, r, volumes, now).Count > 0
+	}
+	return out
+}
+
+// IsAway tells whether a repository is removable, and was not there at the last attempt.
+func IsAway(r catalog.Repository) bool {
+	return r.Removable && len(r.Failures) > 0 && r.Failures[len(r.Failures)-1].Cause == catalog.CauseNotThere
+}
+
+// sending returns the schedules that make backups in a repository now.
+func sending(st *catalog.State, r catalog.Repository) []catalog.Schedule {
+	return slices.DeleteFunc(st.SchedulesByName(), func(x catalog.Schedule) bool {
+		return x.Paused || !x.SendsTo(r.ID)
+	})
+}
+
+// partners returns the disks that take turns with r in a schedule.
+func partners(st *catalog.State, x catalog.Schedule, r catalog.Repository) (out []catalog.Repository) {
+	for _, id := range x.Repositories() {
+		if o := st.Repositories[id]; r.Removable && o.Removable && id != r.ID {
+			out = append(out, o)
+		}
+	}
+	return out
+}
+
+// longestAbsence returns how long a repository may be away.
+func longestAbsence(st *catalog.State, r catalog.Repository) (longest time.Duration) {
+	for _, x := range sending(st, r) {
+		if r.Removable {
+			longest = max(longest, removableGrace, time.Duration(len(partners(st, x, r)))*longestTurn)
+		}
+	}
+	return longest
+}
+
+// grace returns how late a schedule's backup of a volume may be in a repository. Of the disks in a rotation only the
+// one with the newest backup is judged like a single disk. The others wait for their turns.
+func grace(st *catalog.State, x catalog.Schedule, r catalog.Repository, v catalog.Volume) time.Duration {
+	every, others := time.Duration(x.Times.Every)*time.Second, partners(st, x, r)
+	isNewer := func(o catalog.Repository) bool {
+		theirs, ours := o.Last[v.ID].Index, r.Last[v.ID].Index
+		return theirs > ours || theirs == ours && o.Name < r.Name
+	}
+	switch {
+	case slices.ContainsFunc(others, isNewer):
+		return time.Duration(len(others)) * max(every, longestTurn)
+	case r.Removable:
+		return max(every, removableGrace)
+	}
+	return every
+}
+
+// Overdue returns those of some volumes whose backups are overdue in a repository.
+func Overdue(st *catalog.State, r catalog.Repository, volumes []catalog.Volume, now time.Time) (
+	out warning.LateBackups) {
+	var names []string
+	running := sending(st, r)
+	for _, v := range volumes {
+		owed, late := r.Last[v.ID].Owed, time.Duration(0)
+		for _, x := range running {
+			if !owed.IsZero() && x.Takes(v) {
+				late = max(late, now.Sub(owed)-grace(st, x, r, v))
+			}
+		}
+		if late == 0 {
+			continue
+		}
+		if names = append(names, v.Name); out.Due.IsZero() || owed.Before(out.Due) {
+			out.Due = owed
+		}
+		out.ForAWeek = out.ForAWeek || late > week
+	}
+	out.Volumes = warning.VolumesOf(names)
+	return out
+}

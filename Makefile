@@ -146,10 +146,10 @@ bench-nfs: build
 	@.ci/deps "ganesha.nfsd rpcbind" "nfs-ganesha nfs-ganesha-vfs rpcbind"
 	$(GO) run ./systemtest/bench/nfs
 
-# Backups beside Debian's restic, in turn.
+# Backups beside Debian's restic, and to a far bucket. ROWS=guest,limit measures only these rows.
 bench-backup: build
-	@.ci/deps "restic" "restic"
-	$(GO) run ./systemtest/bench/backup
+	@.ci/deps "restic" "restic" minio=minio-server
+	$(GO) run ./systemtest/bench/backup $(if $(ROWS),-rows $(ROWS))
 
 # A LUN whose nodes and hosts are on machines of their own, with the round trips and rates of real networks (root).
 bench-net: build

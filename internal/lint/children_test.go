@@ -19,6 +19,8 @@ var starters = map[string]string{
 	"chromedp starts the browser, and openCalm reports its end":               "systemtest/web:chromium",
 	"the test reads each line of the program until it kills it": `appliance/hosts/vip:guardedDeath
 		appliance/hosts/vip:startHost`,
+
+	"it is a benchmark, which runs alone": "systemtest/bench/backup:startMinIO",
 }
 
 // TestChildren: a test has to notice at once that one of its servers has ended, and the server must not die with a

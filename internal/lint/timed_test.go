@@ -21,4 +21,6 @@ var timed = map[string]string{
 	"how long a host waits is the promise that is tested, with real daemons": `systemtest/daemons:newKeys
 		systemtest/daemons:whileWriting systemtest/guest:TestForecastOfSilence`,
 	"it ends commands that wait for ever; only many late answers would fail it": "appliance/cli:TestStrangersText",
+
+	"it is a benchmark, which runs alone": "systemtest/bench/backup:startMinIO",
 }

@@ -1,6 +1,7 @@
-// Command backup compares the backups of a cluster of real daemons with those that Debian's restic makes of an image
-// file with the same bytes. Both write to a directory on the same file system. `make bench-backup` runs it, and nothing
-// else may run on the machine. Each figure is measured once.
+// Command backup measures the backups of a cluster of real daemons. It compares them with those that Debian's restic
+// makes of an image file with the same bytes; both write to a directory on the same file system. The other rows have a
+// bucket of MinIO behind a line that delays and breaks. `make bench-backup` runs it, and nothing else may run on the
+// machine. Each figure is measured once.
 //
 // Our times are those that a person waits for: they include the snapshot and the check, and a restore writes two
 // replicas. restic's image never grows beyond the data, because it would read the zeros of 1 TiB for half an hour.
@@ -16,6 +17,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -23,6 +25,7 @@ import (
 const mib = 1 << 20
 
 var (
+	rows    = flag.String("rows", allRows, "what is measured")
 	program = flag.String("binary", "bin/pmsapp", "the program")
 	data    = flag.Int64("data", 1024, "how much data the volume has, in MiB; they compress to a half")
 	size    = flag.Int64("size", 1024, "the size to which the volume grows after its first backup, in GiB")
@@ -44,11 +47,42 @@ func run(ctx context.Context) error {
 	if *data < 1 || *size<<10 <= *data {
 		return errors.New("-data must be at least 1, and less than -size")
 	}
-	dir, err := os.MkdirTemp(*parent, "pmsapp-bench-backup-")
-	if err != nil {
-		return err
+	chosen := strings.Split(*rows, ",")
+	for _, name := range chosen {
+		if measurements[name] == nil {
+			return fmt.Errorf("there is no row %q; the rows are %s", name, allRows)
+		}
 	}
-	defer os.RemoveAll(dir)
+	row("", "pmsapp", "restic", "target")
+	for _, name := range chosen {
+		dir, err := os.MkdirTemp(*parent, "pmsapp-bench-backup-")
+		if err == nil {
+			err = errors.Join(measurements[name](ctx, dir), os.RemoveAll(dir))
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// measurement prints rows. It starts a cluster of its own in an empty directory.
+type measurement func(ctx context.Context, dir string) error
+
+const allRows = "restic,guest,unchanged,breaks,limit,directories,unchanged10,directories10"
+
+var measurements = map[string]measurement{
+	"restic":        besideRestic,
+	"guest":         besideGuest,
+	"unchanged":     withBucket(unchangedVolumes(100, "20 s; 5 MiB")),
+	"unchanged10":   withBucket(unchangedVolumes(1000, "")),
+	"breaks":        withBucket(breakingLine),
+	"limit":         withBucket(limitedLine),
+	"directories":   withBucket(directories(150, "4 s")),
+	"directories10": withBucket(directories(1500, "")),
+}
+
+func besideRestic(ctx context.Context, dir string) (err error) {
 	var b bench
 	if b.restic, err = startRestic(ctx, filepath.Join(dir, "restic")); err != nil {
 		return err
@@ -58,9 +92,7 @@ func run(ctx context.Context) error {
 		return err
 	}
 	defer b.ours.close()
-	fmt.Printf("%d MiB of data, in a volume that grows to %d GiB\n\n", *data, *size)
-	row("", "pmsapp", "restic", "target")
-	for _, step := range []func(context.Context) error{b.first, b.restore, b.guest, b.unchanged, b.changed} {
+	for _, step := range []func(context.Context) error{b.first, b.restore, b.unchanged, b.changed} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -71,7 +103,7 @@ func run(ctx context.Context) error {
 }
 
 func row(what, ours, restic, target string) {
-	fmt.Printf("%-28s %-34s %-20s %s\n", what, ours, restic, target)
+	fmt.Printf("%-42s %-42s %-20s %s\n", what, ours, restic, target)
 }
 
 func seconds(d time.Duration) string { return fmt.Sprintf("%.2f s", d.Seconds()) }
@@ -89,18 +121,32 @@ type bench struct {
 
 // write gives the same new bytes to both sides, in the MiBs with the given numbers.
 func (b bench) write(ctx context.Context, seed byte, where []int) error {
+	return errors.Join(write(ctx, seed, where, b.ours.disk, b.restic.image), b.restic.image.Sync())
+}
+
+// firstMiBs returns the numbers of the first n MiBs.
+func firstMiBs(n int64) []int {
+	all := make([]int, n)
+	for i := range all {
+		all[i] = i
+	}
+	return all
+}
+
+// write writes bytes that compress to a half.
+func write(ctx context.Context, seed byte, where []int, disks ...io.WriterAt) error {
 	random, buf := rand.NewChaCha8([32]byte{seed}), make([]byte, mib)
 	for _, i := range where {
 		for off := 0; off < mib; off += 4096 {
 			random.Read(buf[off : off+2048])
 		}
-		for _, to := range []io.WriterAt{b.ours.disk, b.restic.image} {
+		for _, to := range disks {
 			if _, err := to.WriteAt(buf, int64(i)*mib); err != nil || ctx.Err() != nil {
 				return errors.Join(err, ctx.Err())
 			}
 		}
 	}
-	return b.restic.image.Sync()
+	return nil
 }
 
 // both makes a backup on each side.
@@ -112,16 +158,13 @@ func (b bench) both(ctx context.Context) (ours backup, restic time.Duration, err
 }
 
 func (b bench) first(ctx context.Context) error {
-	all := make([]int, *data)
-	for i := range all {
-		all[i] = i
-	}
-	if err := b.write(ctx, 1, all); err != nil {
+	if err := b.write(ctx, 1, firstMiBs(*data)); err != nil {
 		return err
 	}
 	ours, restic, err := b.both(ctx)
 	if err == nil {
-		row("first backup", rate(ours.took), rate(restic), "as fast as restic, and 100 MB/s")
+		row(fmt.Sprintf("first backup of %d MiB", *data), rate(ours.took), rate(restic),
+			"as fast as restic, and 100 MB/s")
 	}
 	return err
 }
@@ -138,22 +181,14 @@ func (b bench) restore(ctx context.Context) error {
 	return err
 }
 
-func (b bench) guest(ctx context.Context) error {
-	without, with, err := b.ours.guest(ctx)
-	if err == nil {
-		row("p99 of a guest's writes", fmt.Sprintf("%.2f x (%v, else %v)", float64(with)/float64(without),
-			with.Round(time.Microsecond), without.Round(time.Microsecond)), "", "1.5 x")
-	}
-	return err
-}
-
 func (b bench) unchanged(ctx context.Context) error {
 	if err := b.ours.grow(ctx); err != nil {
 		return err
 	}
 	ours, restic, err := b.both(ctx)
 	if err == nil {
-		row("nothing changed", fmt.Sprintf("%s, %d bytes read", seconds(ours.took), ours.Read), seconds(restic), "2 s")
+		row(fmt.Sprintf("nothing changed in %d GiB", *size),
+			fmt.Sprintf("%s, %d bytes read", seconds(ours.took), ours.Read), seconds(restic), "2 s")
 	}
 	return err
 }

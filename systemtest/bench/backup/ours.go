@@ -41,7 +41,7 @@ func startOurs(ctx context.Context, dir string) (*ours, error) {
 		return nil, err
 	}
 	c, err := local.New(local.Config{Binary: bin, Dir: filepath.Join(dir, "nodes"), Nodes: 3, Witness: true,
-		Log: slog.New(slog.DiscardHandler)})
+		NFS: true, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return nil, err
 	}
@@ -165,43 +165,4 @@ func (o *ours) grow(ctx context.Context) error {
 		return err
 	}
 	return o.disk.Connect(ctx)
-}
-
-// guest returns the p99 of small writes to another volume on the same disks: before and after a first backup into
-// another repository, and during it.
-func (o *ours) guest(ctx context.Context) (without, with time.Duration, _ error) {
-	d, err := load.New(ctx, o.Cluster, "guest", 64*mib, o.on)
-	if err != nil {
-		return 0, 0, err
-	}
-	defer d.Close()
-	var calm, busy []time.Duration
-	measure := func(times *[]time.Duration, length time.Duration) error {
-		r, err := d.Run(ctx, load.Case{Write: true, Bytes: 4096, Depth: 1, Random: true}, length)
-		*times = append(*times, r.Times...)
-		return err
-	}
-	for _, step := range []func() error{
-		func() error { _, err := d.Run(ctx, load.Case{Write: true, Bytes: mib, Depth: 4}, 0); return err },
-		func() error { return o.addRepository(ctx, "second") },
-		func() error { return measure(&calm, *idle) },
-		func() error {
-			_, err := o.backUp(ctx, "second", func() error { return measure(&busy, 10*poll) })
-			return err
-		},
-		func() error { return measure(&calm, *idle) },
-	} {
-		if err := step(); err != nil {
-			return 0, 0, err
-		}
-	}
-	return p99(calm), p99(busy), nil
-}
-
-func p99(times []time.Duration) time.Duration {
-	if len(times) == 0 {
-		return 0
-	}
-	slices.Sort(times)
-	return times[len(times)*99/100]
 }

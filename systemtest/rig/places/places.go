@@ -14,17 +14,25 @@ import (
 	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 )
 
-// find returns the path of a program: from PATH, from /usr/sbin, or from where .ci/deps puts those of conda-forge.
-func find(t testing.TB, name, from string) string {
-	t.Helper()
+// Find returns the path of a program: from PATH, from /usr/sbin, or from where .ci/deps puts those of conda-forge. It
+// is empty if the program is missing.
+func Find(name string) string {
 	cache, _ := os.UserCacheDir()
 	for _, path := range []string{name, "/usr/sbin/" + name, filepath.Join(cache, "pmsapp/conda/bin", name)} {
 		if found, err := exec.LookPath(path); err == nil {
 			return found
 		}
 	}
-	t.Skipf("%s is missing (%s)", name, from)
 	return ""
+}
+
+func find(t testing.TB, name, from string) string {
+	t.Helper()
+	path := Find(name)
+	if path == "" {
+		t.Skipf("%s is missing (%s)", name, from)
+	}
+	return path
 }
 
 func must(t testing.TB, err error) {

@@ -1,7 +1,7 @@
 package places
 
 import (
-	"os"
+	"context"
 	"os/exec"
 	"strings"
 	"testing"
@@ -21,23 +21,35 @@ type S3Server struct {
 func S3(t testing.TB) *S3Server {
 	t.Helper()
 	program, dir := find(t, "minio", "conda-forge's package minio-server"), t.TempDir()
-	must(t, os.Mkdir(dir+"/data", 0o700))
-	s := &S3Server{AccessKey: "test-access-key", SecretKey: "test-secret-key"}
-	s.server = serve(t, func(endpoint string) *exec.Cmd {
-		cmd := exec.Command(program, "server", "--quiet", "--address", endpoint, dir+"/data")
-		// It asks nobody for updates, has no web page, and accepts a directory on the system's disk.
-		cmd.Env = []string{"HOME=" + dir, "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CI_CD=1",
-			"MINIO_ROOT_USER=" + s.AccessKey, "MINIO_ROOT_PASSWORD=" + s.SecretKey}
-		return cmd
-	}, func(endpoint string) (err error) {
-		s.Client, err = minio.New(endpoint, &minio.Options{Region: "us-east-1", MaxRetries: 1,
-			Creds: credentials.NewStaticV4(s.AccessKey, s.SecretKey, "")})
-		if err == nil {
-			_, err = s.Client.ListBuckets(t.Context())
-		}
+	s := &S3Server{AccessKey: AccessKey, SecretKey: SecretKey}
+	command := func(endpoint string) *exec.Cmd { return MinIO(program, dir, endpoint) }
+	s.server = serve(t, command, func(endpoint string) (err error) {
+		s.Client, err = ConnectS3(t.Context(), endpoint)
 		return err
 	})
 	return s
+}
+
+// These are the keys of each MinIO.
+const AccessKey, SecretKey = "test-access-key", "test-secret-key"
+
+// MinIO returns the command for a server that keeps all its files in dir.
+func MinIO(program, dir, endpoint string) *exec.Cmd {
+	cmd := exec.Command(program, "server", "--quiet", "--address", endpoint, dir+"/data")
+	// It asks nobody for updates, has no web page, and accepts a directory on the system's disk.
+	cmd.Env = []string{"HOME=" + dir, "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CI_CD=1",
+		"MINIO_ROOT_USER=" + AccessKey, "MINIO_ROOT_PASSWORD=" + SecretKey}
+	return cmd
+}
+
+// ConnectS3 returns a client of a MinIO, or an error if that does not serve yet.
+func ConnectS3(ctx context.Context, endpoint string) (*minio.Client, error) {
+	c, err := minio.New(endpoint, &minio.Options{Region: "us-east-1", MaxRetries: 1,
+		Creds: credentials.NewStaticV4(AccessKey, SecretKey, "")})
+	if err == nil {
+		_, err = c.ListBuckets(ctx)
+	}
+	return c, err
 }
 
 // Bucket makes a bucket, and returns its address. A locked one has object lock and versions.

@@ -131,14 +131,15 @@ migrations: deps
 reservations:
 	$(GO) test ./systemtest/daemons -run '^TestReservations$$' -timeout 0 -v -failovers $(if $(filter command line environment,$(origin N)),$(N),50)
 
-# Against Debian's tgtd, and against a plain file, in turn; see docs/BENCHMARKS.md. Nothing else should run on the machine.
+# Against Debian's tgtd, a plain file and a minimal server, in turn; see systemtest/bench/DESIGN.md. Nothing else should run on the machine.
 bench: deps build
 	$(GO) run ./systemtest/bench
 	$(GO) run ./systemtest/bench -uncached
+	$(GO) run ./systemtest/bench/floor
 
 # A LUN beside an image of Debian's Ceph, in turn, by QEMU's own drivers.
 bench-ceph: build
-	@.ci/deps "ceph ceph-mon ceph-osd monmaptool rbd qemu-img" "ceph-mon ceph-osd ceph-common qemu-utils qemu-block-extra"
+	@.ci/deps "ceph ceph-mon ceph-osd monmaptool rbd qemu-img gcc" "ceph-mon ceph-osd ceph-common qemu-utils qemu-block-extra gcc libc6-dev"
 	$(GO) run ./systemtest/bench/ceph
 
 # A share beside Debian's nfs-ganesha, in turn.

@@ -27,6 +27,7 @@ type Request struct {
 const (
 	opRead  = 0 // IOCB_CMD_PREAD
 	opWrite = 1 // IOCB_CMD_PWRITE
+	opPoll  = 5 // IOCB_CMD_POLL
 )
 
 // Read returns a request that fills b with the bytes at off.
@@ -40,6 +41,11 @@ func Write(tag int, fd uintptr, b []byte, off int64) Request {
 	r := Read(tag, fd, b, off)
 	r.op = opWrite
 	return r
+}
+
+// Readable returns a request that ends when a socket has something to read.
+func Readable(tag int, fd uintptr) Request {
+	return Request{Tag: uint64(tag), op: opPoll, fd: uint32(fd), buf: unix.POLLIN}
 }
 
 // Event says that a request has ended: the kernel's struct io_event.

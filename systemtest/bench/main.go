@@ -62,7 +62,7 @@ func jobs() []job {
 	}
 	if *uncached {
 		return []job{
-			{"4k-random-read-from-disk-qd1", random(false, 1, 1), map[int]float64{2: 0.55}},
+			{"4k-random-read-from-disk-qd1", random(false, 1, 1), nil},
 			{"4k-random-read-from-disk-qd32", random(false, 32, 1), map[int]float64{2: 0.5}},
 			{"256k-sequential-read-from-disk-qd8", load.Case{Bytes: 256 * k, Depth: 8}, nil},
 			{"office", load.Case{Office: true, Bytes: 4 * k, Depth: 4, Random: true, Sessions: 8}, nil},
@@ -71,7 +71,7 @@ func jobs() []job {
 	return []job{
 		{"4k-random-write-qd1", random(true, 1, 1), map[int]float64{2: 0.9, 1: 1}},
 		{"4k-random-write-8-sessions-qd1", random(true, 1, 8), nil},
-		{"4k-random-write-qd32", random(true, 32, 1), map[int]float64{2: 2, 1: 1.5}},
+		{"4k-random-write-qd32", random(true, 32, 1), map[int]float64{1: 1.5}},
 		{"4k-random-read-qd1", random(false, 1, 1), map[int]float64{2: 1, 1: 1}},
 		{"4k-random-read-qd32", random(false, 32, 1), map[int]float64{2: 3, 1: 1.3}},
 		{"256k-sequential-write-qd8", load.Case{Write: true, Bytes: 256 * k, Depth: 8},

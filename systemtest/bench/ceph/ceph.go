@@ -11,11 +11,13 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/pmsapp/pmsapp/systemtest/bench/load"
 )
 
-// settings is Ceph's configuration. Its arguments are the id of the cluster, the monitor's address, the directory, and
-// the size of an OSD in bytes. All daemons listen on the loopback address only. BlueStore reads past the page cache by
-// itself; here it does not keep data in its own cache either. It takes virtual disks for hard disks unless it is told.
+// settings is Ceph's configuration. Its arguments are the id of the cluster, the monitor's address, the directory, the
+// size of an OSD in bytes, and whether BlueStore keeps data in its own cache; it always reads past the page cache. It
+// takes virtual disks for hard disks unless it is told. All daemons listen on the loopback address only.
 const settings = `[global]
 fsid = %[1]s
 mon_host = %[2]s
@@ -38,7 +40,7 @@ osd_pool_default_size = 2
 osd_pool_default_min_size = 2
 osd_pool_default_pg_autoscale_mode = off
 bluestore_block_size = %[4]d
-bluestore_default_buffered_read = false
+bluestore_default_buffered_read = %[5]t
 bluestore_debug_enforce_settings = ssd
 rbd_cache = false
 `
@@ -74,7 +76,7 @@ func (c *ceph) start(ctx context.Context) (side, error) {
 	// The image has no exclusive lock, because each of the short runs would have to get it first.
 	err = c.do(ctx, []string{"ceph", "osd", "pool", "create", "bench", "32"},
 		[]string{"rbd", "create", "--size", fmt.Sprint(*size >> 20), "--image-feature", "layering", "bench/disk"})
-	return side{"Ceph " + version[2], "rbd:bench/disk:conf=" + c.config()}, err
+	return side{"Ceph " + version[2], &load.QEMU{Image: "rbd:bench/disk:conf=" + c.config(), Size: *size}}, err
 }
 
 func (c *ceph) startMonitor(ctx context.Context) error {
@@ -88,7 +90,7 @@ func (c *ceph) startMonitor(ctx context.Context) error {
 		return err
 	}
 	const room = 4 << 30 // for BlueStore's own database, and for what it has not freed yet
-	text := fmt.Appendf(nil, settings, id, address, c.dir, *size*2+room)
+	text := fmt.Appendf(nil, settings, id, address, c.dir, *size*2+room, *cached)
 	if err := os.WriteFile(c.config(), text, 0o600); err != nil {
 		return err
 	}

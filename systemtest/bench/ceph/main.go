@@ -7,7 +7,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"log/slog"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -15,8 +14,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/cli/local"
-	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/systemtest/bench/load"
 	"github.com/pmsapp/pmsapp/systemtest/bench/measure"
 )
@@ -28,6 +25,7 @@ var (
 	size   = flag.Int64("size", 512<<20, "of the LUN and the image, in bytes; a power of two, at least 16 MiB")
 	parent = flag.String("dir", "", "where the data go; a new directory in the system's temporary one by default")
 	only   = flag.String("case", "", "only the cases whose names have this in them")
+	cached = flag.Bool("ceph-cache", false, "let Ceph keep data in its own cache, as it does by default")
 )
 
 // target is how many times as fast as Ceph pmsApp should be in each case.
@@ -63,8 +61,8 @@ func jobs() []job {
 
 // side is one of the two products.
 type side struct {
-	name  string
-	image string // the name by which QEMU opens it
+	name string
+	disk *load.QEMU
 }
 
 func run(ctx context.Context) error {
@@ -85,18 +83,29 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("starting Ceph: %w", err)
 	}
-	ours, stop, err := startOurs(ctx, filepath.Join(dir, "cluster"))
+	cluster, err := load.StartUncached(ctx, *binary, filepath.Join(dir, "cluster"))
 	if err != nil {
 		return fmt.Errorf("starting pmsApp: %w", err)
 	}
-	defer stop()
-	sides := []side{theirs, ours}
-	if err := fill(ctx, sides); err != nil {
+	defer cluster.Close()
+	ours, err := load.NewForGuest(ctx, cluster, "bench", *size)
+	if err != nil {
+		return err
+	}
+	preload, err := load.BuildWriteFirst(ctx, dir)
+	if err != nil {
+		return err
+	}
+	if err := load.Fill(ctx, *size, theirs.disk.Image, ours.URL()); err != nil {
 		return err
 	}
 	for _, j := range jobs() {
 		if !strings.Contains(j.name, *only) {
 			continue
+		}
+		sides := []side{theirs, {"pmsapp", &load.QEMU{Image: ours.URL(), Size: *size}}}
+		if !j.Write {
+			sides = append(sides, side{"pmsapp, lease", &load.QEMU{Image: ours.URL(), Size: *size, Preload: preload}})
 		}
 		if err := compare(ctx, j, sides); err != nil {
 			return fmt.Errorf("%s: %w", j.name, err)
@@ -105,50 +114,24 @@ func run(ctx context.Context) error {
 	return nil
 }
 
-// startOurs starts three nodes without a cache of reads, and makes a LUN with two replicas, one of them at the leader.
-func startOurs(ctx context.Context, dir string) (s side, stop func(), err error) {
-	bin, err := filepath.Abs(*binary)
-	if err != nil {
-		return s, nil, err
-	}
-	c, err := local.New(local.Config{Binary: bin, Dir: dir, Nodes: 3, Log: slog.New(slog.DiscardHandler),
-		Change: func(_ int, c *config.Config) { c.ReadCache = 0 }})
-	if err != nil {
-		return s, nil, err
-	}
-	var on []string
-	var d *load.Disk
-	if err = c.Form(ctx); err == nil {
-		on, err = load.Places(ctx, c)
-	}
-	if err == nil {
-		d, err = load.New(ctx, c, "bench", *size, on[:2])
-	}
-	if err != nil {
-		c.Close()
-		return s, nil, err
-	}
-	return side{"pmsapp", fmt.Sprintf("iscsi://%s/%s/%d", d.Portal, d.Target, d.LUN)}, c.Close, nil
-}
-
-// compare measures a case on both sides in turn, and prints a line for each. QEMU runs for a number of requests, not
-// for a time. So each run takes that number from the rate of the run before, and the first round is not counted.
+// compare measures a case on all sides in turn, and prints a line for each. The first round is not counted.
 func compare(ctx context.Context, j job, sides []side) error {
-	rates, counts := make([][]float64, len(sides)), make([]int, len(sides))
+	rates := make([][]float64, len(sides))
 	for round := range *rounds + 1 {
 		for _, i := range measure.Order(round, len(sides)) {
-			rate, err := sides[i].run(ctx, j.Case, max(counts[i], 50+10*j.Depth))
+			r, err := sides[i].disk.Run(ctx, j.Case, *length)
 			if err != nil {
 				return err
 			}
-			counts[i] = int(rate * length.Seconds())
 			if round > 0 {
-				rates[i] = append(rates[i], rate)
+				rates[i] = append(rates[i], r.Rate())
 			}
 		}
 	}
 	fmt.Printf("%s\n  %-14s %9.0f/s\n", j.name, sides[0].name, measure.Median(rates[0]))
-	fmt.Printf("  %-14s %9.0f/s  %v  target %d\n", sides[1].name, measure.Median(rates[1]),
-		measure.Compare(rates[1], rates[0]), target)
+	for i := 1; i < len(sides); i++ {
+		fmt.Printf("  %-14s %9.0f/s  %v  target %d\n", sides[i].name, measure.Median(rates[i]),
+			measure.Compare(rates[i], rates[0]), target)
+	}
 	return nil
 }

@@ -117,6 +117,16 @@ func (r *Runs) Add(rate float64, done int, before, after map[string]Used) {
 	}
 }
 
+// Each returns what the processes together have used for one operation: seconds of processor time, and sleeps.
+func (r *Runs) Each(procs []Proc) (cpu, sleeps float64) {
+	done := float64(max(r.done, 1))
+	for _, p := range procs {
+		cpu += r.used[p.Name].CPU / done
+		sleeps += float64(r.used[p.Name].Sleeps) / done
+	}
+	return cpu, sleeps
+}
+
 // Line formats the result of a side. base is the side to compare with, which may be this one. want is the ratio to
 // reach, 0 if there is none.
 func (r *Runs) Line(name string, base *Runs, want float64, procs []Proc) string {

@@ -74,7 +74,7 @@ func jobs() []job {
 		{"4k-random-read-qd32", read, 4 * k, 32, true, false, 1},
 		{"1m-sequential-write-qd4", write, k * k, 4, false, false, 0.5},
 		{"1m-sequential-read-qd4", read, k * k, 4, false, false, 1},
-		{"create-write-commit-16", files, 4 * k, 16, false, false, 0.9},
+		{"create-write-commit-16", files, 4 * k, 16, false, false, 0},
 	}
 }
 

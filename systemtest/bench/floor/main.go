@@ -1,0 +1,158 @@
+// Command floor measures what a Proxmox guest does, with QEMU as the client: reads with and without a lease, writes
+// that are followed by a flush, and first overwrites after a snapshot. Reads are compared with a minimal server, which
+// shows how fast any iSCSI server can be on this machine. `make bench` runs it. Nothing else may run on the machine.
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/systemtest/bench/load"
+	"github.com/pmsapp/pmsapp/systemtest/bench/measure"
+)
+
+var (
+	program = flag.String("binary", "bin/pmsapp", "the program")
+	beside  = flag.String("beside", "", "another version of the program, in turn with -binary")
+	rounds  = flag.Int("rounds", 30, "how often each case is run on each side")
+	length  = flag.Duration("time", 150*time.Millisecond, "of one run, roughly")
+	size    = flag.Int64("size", 512<<20, "of the LUNs, in bytes; a power of two, at least 128 MiB")
+	parent  = flag.String("dir", "", "where the data go; a new directory in the system's temporary one by default")
+	only    = flag.String("case", "", "only the cases whose names have this in them")
+	serve   = flag.String("serve", "", "be the minimal server of this image, at the socket with the descriptor 3")
+)
+
+func main() {
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := run(ctx); err != nil {
+		fmt.Fprintln(os.Stderr, "bench:", err)
+		os.Exit(1)
+	}
+}
+
+// bench has the sides for reads and for writes. The others are compared with the first one of their list.
+type bench struct {
+	reads, writes []side
+	images        []string // they have to be filled
+	preload       string
+}
+
+func run(ctx context.Context) error {
+	if *serve != "" {
+		return serveMinimal(3, *serve)
+	}
+	if *rounds < 1 || *size < 128<<20 || *size&(*size-1) != 0 {
+		return fmt.Errorf("-rounds is at least 1, and -size is a power of two of at least %d", 128<<20)
+	}
+	dir, err := os.MkdirTemp(*parent, "pmsapp-bench-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	b := bench{images: []string{filepath.Join(dir, "image")}}
+	if b.preload, err = load.BuildWriteFirst(ctx, dir); err != nil {
+		return err
+	}
+	minimal, err := startMinimal(ctx, b.images[0])
+	if err != nil {
+		return fmt.Errorf("the minimal server: %w", err)
+	}
+	b.reads = []side{minimal.byQEMU("minimal server", load.QEMU{}), minimal.byOwnClient("minimal server, own client")}
+	for i, path := range []string{*program, *beside} {
+		if path == "" {
+			continue
+		}
+		c, err := load.StartUncached(ctx, path, filepath.Join(dir, fmt.Sprint("cluster", i)))
+		if err != nil {
+			return fmt.Errorf("the cluster of %s: %w", path, err)
+		}
+		defer c.Close()
+		if err := b.add(ctx, filepath.Base(path), c); err != nil {
+			return err
+		}
+	}
+	if err := load.Fill(ctx, *size, b.images...); err != nil {
+		return err
+	}
+	return b.measure(ctx)
+}
+
+// add adds the sides of a cluster.
+func (b *bench) add(ctx context.Context, name string, c *local.Cluster) error {
+	plain, err := guestLUN(ctx, c, "plain")
+	if err != nil {
+		return err
+	}
+	kept, err := guestLUN(ctx, c, "kept")
+	if err != nil {
+		return err
+	}
+	b.images = append(b.images, plain.URL(), kept.URL())
+	b.reads = append(b.reads, plain.byQEMU(name+", lease", load.QEMU{Preload: b.preload}),
+		plain.byQEMU(name+", no lease", load.QEMU{}), plain.byOwnClient(name+", no lease, own client"))
+	b.writes = append(b.writes, plain.byQEMU(name, load.QEMU{}),
+		plain.byQEMU(name+", each with a flush", load.QEMU{Flush: true}),
+		kept.byQEMU(name+", first overwrites", load.QEMU{}).afterSnapshot(c, "kept"))
+	return nil
+}
+
+func (b *bench) measure(ctx context.Context) error {
+	for _, j := range []struct {
+		name  string
+		c     load.Case
+		sides []side
+	}{
+		{"4k-read-qd1", load.Case{Bytes: 4096, Depth: 1, Random: true}, b.reads},
+		{"4k-read-qd32", load.Case{Bytes: 4096, Depth: 32, Random: true}, b.reads},
+		{"256k-sequential-read-qd8", load.Case{Bytes: maxRead, Depth: 8}, b.reads},
+		{"4k-write-qd1", load.Case{Write: true, Bytes: 4096, Depth: 1, Random: true}, b.writes},
+	} {
+		if !strings.Contains(j.name, *only) {
+			continue
+		}
+		fmt.Println(j.name)
+		if err := compare(ctx, j.c, j.sides); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// compare measures a case on all sides in turn, and prints a line for each.
+func compare(ctx context.Context, c load.Case, sides []side) error {
+	all := make([]measure.Runs, len(sides))
+	for round := range *rounds + 1 {
+		for _, i := range measure.Order(round, len(sides)) {
+			s := sides[i]
+			if s.before != nil {
+				if err := s.before(ctx); err != nil {
+					return fmt.Errorf("%s: %w", s.name, err)
+				}
+			}
+			before := measure.Use(s.procs)
+			r, err := s.run(ctx, c)
+			if err != nil {
+				return fmt.Errorf("%s: %w", s.name, err)
+			}
+			if round > 0 { // the first round only warms up
+				all[i].Add(r.Rate(), r.Count, before, measure.Use(s.procs))
+			}
+		}
+	}
+	for i, s := range sides {
+		cpu, sleeps := all[i].Each(s.procs)
+		fmt.Printf("  %-32s %7.0f/s  %-21v  servers: %4.0f µs and %4.1f sleeps for each\n", s.name,
+			measure.Median(all[i].Rates), measure.Compare(all[i].Rates, all[0].Rates), cpu*1e6, sleeps)
+	}
+	return nil
+}

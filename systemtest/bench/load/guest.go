@@ -1,0 +1,45 @@
+package load
+
+import (
+	"context"
+	"log/slog"
+	"path/filepath"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/appliance/config"
+)
+
+// StartUncached starts three nodes without a cache of reads. The caller closes the cluster.
+func StartUncached(ctx context.Context, program, dir string) (*local.Cluster, error) {
+	bin, err := filepath.Abs(program)
+	if err != nil {
+		return nil, err
+	}
+	c, err := local.New(local.Config{Binary: bin, Dir: dir, Nodes: 3, Log: slog.New(slog.DiscardHandler),
+		Change: func(_ int, c *config.Config) { c.ReadCache = 0 }})
+	if err != nil {
+		return nil, err
+	}
+	if err := c.Form(ctx); err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+// NewForGuest makes a LUN like that of a Proxmox guest: it is exclusive, and is reached at a moving address. So the
+// session that has written last reads from a lease. Its replicas are on the first two nodes of Places.
+func NewForGuest(ctx context.Context, c *local.Cluster, volume string, size int64) (*Disk, error) {
+	on, err := Places(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	d, err := New(ctx, c, volume, size, on[:2])
+	if err != nil {
+		return nil, err
+	}
+	d.Portal = c.Virtual
+	_, err = c.Client().SetUse(ctx, volume, api.UseExclusive)
+	return d, err
+}

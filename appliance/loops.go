@@ -12,6 +12,7 @@ import (
 func (n *node) loops() []base.Loop {
 	all := slices.Concat(
 		[]base.Loop{n.memory.loop(n.cluster.State), n.spareLoop(), n.addressLoop(), n.shares.RpcbindLoop(n.log)},
+		[]base.Loop{n.findings.loop()},
 		n.events.Loops(),
 		n.outages.Loops(),
 		n.pools.Loops(n.cluster.Refresh),

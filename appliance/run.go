@@ -88,6 +88,7 @@ type node struct {
 
 	tuner    tuner
 	refusals refusals
+	findings findings
 	failed   chan error    // receives the error that ends the node; has room for one
 	stop     chan struct{} // closed when the cluster is shut down
 	once     sync.Once
@@ -103,14 +104,14 @@ type node struct {
 // to. After a shutdown of the cluster it returns nil even if there was an error, so that the service manager does not
 // start the node again. But if the power was the reason, and there is a service manager, it waits for the mains, and
 // returns errMainsBack.
-func run(ctx context.Context, cfg config.Config, log *slog.Logger, recent *support.Log,
+func run(ctx context.Context, cfg config.Config, log *slog.Logger, recent *support.Log, check Check,
 	reloads <-chan config.Reloadable) (err error) {
 	if cfg, err = resolve(ctx, cfg, log); err != nil {
 		return err
 	}
 	n := &node{cfg: cfg, log: log, recent: recent, failed: make(chan error, 1), stop: make(chan struct{}),
-		tunables: cfg.Reloadable,
-		ending:   newEnding(log)}
+		tunables: cfg.Reloadable, findings: findings{check: check},
+		ending: newEnding(log)}
 	done := make(chan error, 1)
 	began := time.Now()
 	go func() { done <- n.run(ctx, reloads) }() // ends with the process at the latest

@@ -37,8 +37,8 @@ const minProcs = 8
 const recentLog = 2 << 20
 
 // Serve runs the node that a configuration file describes until ctx ends, and logs to out. On SIGHUP it reads the file
-// again.
-func Serve(ctx context.Context, file string, out io.Writer) error {
+// again. It calls check regularly, for the status.
+func Serve(ctx context.Context, file string, out io.Writer, check Check) error {
 	cfg, err := config.Load(file)
 	if err != nil {
 		return err
@@ -79,7 +79,7 @@ func Serve(ctx context.Context, file string, out io.Writer) error {
 		}
 	}()
 	for {
-		if err := run(ctx, cfg, log, recent, reloads); !errors.Is(err, errRestart) {
+		if err := run(ctx, cfg, log, recent, check, reloads); !errors.Is(err, errRestart) {
 			return explain(err, file)
 		}
 		if next, err := config.Load(file); err == nil { // it may have been read again since the first start

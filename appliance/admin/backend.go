@@ -106,6 +106,8 @@ type Parts struct {
 	Recent  *support.Log          // the latest lines of the node's log
 	Started time.Time
 	Config  config.Config
+
+	Findings func() warning.Findings // returns what is wrong with this machine; nil: it is not checked
 }
 
 // Backend does what admins ask for: it is the api.Backend of a node. Its methods are safe for concurrent use.

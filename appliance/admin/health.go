@@ -31,6 +31,9 @@ func (b *Backend) ownHealth() health.Machine {
 	b.storage.TellDisks(&out)
 	out.GivesWay = b.Node.Links().Stance == links.GivesWay
 	out.Loops = b.Runner.Failing()
+	if b.Findings != nil {
+		out.Findings = b.Findings()
+	}
 	out.UPS = b.Node.Power()
 	for _, f := range out.UPS {
 		out.Power = strings.TrimPrefix(out.Power+"; "+f.Says, "; ")

@@ -11,10 +11,15 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/setup/check"
 )
 
-type checkCmd struct{}
+type checkCmd struct {
+	ForStatus bool `help:"Leave the findings for the running node, and print nothing. A timer does this as root."`
+}
 
 // Run returns an error if the check has found something that stops the node or loses data.
-func (checkCmd) Run(e *env) error {
+func (cmd checkCmd) Run(e *env) error {
+	if cmd.ForStatus {
+		return check.Leave(e.ctx, e.Config)
+	}
 	r := check.Look(e.ctx, e.Config, func(ctx context.Context) (s api.Status, err error) {
 		c, err := e.client()
 		if err != nil {

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/setup"
+	"github.com/pmsapp/pmsapp/appliance/setup/check"
 )
 
 type setupCmd struct {
@@ -72,11 +74,15 @@ func (cmd setupCmd) Run(e *env) error {
 	return e.done("This machine is a node. The service %s runs it, also after the machine has restarted.", unit)
 }
 
-// tellProxmox prints the command that adds the cluster as a storage, if this machine is a Proxmox host.
+// tellProxmox prints the commands for the storage and the firewall, if this machine is a Proxmox host.
 func tellProxmox(e *env) {
 	c, err := config.Load(e.Config)
 	if command := setup.ProxmoxCommand(c, "/"); err == nil && command != "" {
 		fmt.Fprintf(e.Err, "When all nodes have joined, type this on one Proxmox host that is a node:\n  %s\n", command)
+	}
+	if command := check.FirewallCommand(os.DirFS("/"), c); err == nil && command != "" {
+		fmt.Fprintf(e.Err, "Type this once, so that the firewall of Proxmox lets the nodes talk whenever it is on:\n"+
+			"  %s\n", command)
 	}
 }
 

@@ -95,6 +95,8 @@ type Machine struct {
 	Disks       []Disk       `json:",omitempty"`
 	Unused      []UnusedPath `json:",omitempty"`
 	DisksComing bool         `json:",omitempty"` // Disks may be empty only because the node has just started
+	// Findings is what the node's latest check of its machine has found.
+	Findings warning.Findings `json:",omitzero"`
 	// GivesWay says that the node leaves the leadership to others, because its network has a fault (package links).
 	GivesWay bool `json:",omitempty"`
 	// Backup is when the node made its newest backup of the catalog. NoBackup is why the latest attempt failed. A

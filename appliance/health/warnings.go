@@ -15,7 +15,7 @@ type rule func(Facts) []warning.Warning
 func Warnings(f Facts) []warning.Warning {
 	all := slices.Clone(f.Reported)
 	for _, find := range []rule{
-		twoVoters, noLeader, nodesAway, stateDisks, clocksApart, powerFaults, loopsFailing,
+		twoVoters, noLeader, nodesAway, stateDisks, clocksApart, powerFaults, loopsFailing, machineFindings,
 		narrowLinks, downLinks, virtualFaults, homeFaults, sharesAddress,
 		pathsUnused, disksAiling, disksWearingTogether,
 		withoutPool, poolsFailed, poolsFull, poolsFilling, poolsMisplaced, draining,

@@ -382,6 +382,12 @@ func clusterStates() []troubled {
 			s.node(0).Machine.NoBackup, s.node(1).Machine.Backup = "the disk is full", s.Now.Add(-100*time.Hour)
 			s.BackupsOpenTo = "backup.example.com"
 		}},
+		{"findings on a machine", func(s *site) {
+			s.node(1).Machine.Findings = warning.Findings{
+				Firewall: []warning.Finding{{About: "host", Todo: "type this on that host", Command: "pvesh create",
+					Says: "the firewall of Proxmox is on, and closes inbound UDP to 7460"}},
+				Machine: []warning.Finding{{About: "pools", Says: "/dev/sdb: guest 100 has this disk"}}}
+		}},
 		{"loops that fail", func(s *site) { s.node(1).Machine.Loops = []string{"history", "schedules"} }},
 		{"a catalog that fills", func(s *site) { s.CatalogFilled = 0.806 }},
 		{"resyncs that are held", func(s *site) { s.State.Resync = catalog.Resync{Paused: true, Limit: 50 << 20} }},

@@ -34,6 +34,8 @@ type Made struct {
 	Fingerprint string `json:"fingerprint,omitempty"`
 	// Proxmox is the command that adds the cluster as a storage, if the machine is a Proxmox host (ProxmoxCommand).
 	Proxmox string `json:"proxmox,omitempty"`
+	// Firewall is the command that adds the rules which the firewall of Proxmox lacks, whether that is on or off.
+	Firewall string `json:"firewall,omitempty"`
 	// Lost has the paths of the pools that a machine had before it was installed anew, and does not have now.
 	Lost []string `json:"lost_pools,omitempty"`
 }

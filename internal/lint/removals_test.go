@@ -22,6 +22,7 @@ var removers = map[string]string{
 	"the name says that this node has made the backup": "catalogbackup.store",
 	"the name is one of kopia's or of the cache, or the repository has made the directory": `repository.Close
 		repository.remove repository.rename repository.replaceFile repository.drop repository.sweep`,
+	"the directory in /run is only for this file":           "check.Leave",
 	"a demo has marked the directory, and uses these names": "demo.freshDir",
 	"it is a stand-in for tests, in a directory of its own": "csitest.iscsiadm csitest.multipath",
 }

@@ -41,6 +41,8 @@ contents:
   - {src: "${WORK}/pmsapp-linger.service", dst: /usr/lib/systemd/system/pmsapp-linger.service, expand: true, file_info: {mode: 0o644}}
   - {src: "${WORK}/pmsapp-disks.service", dst: /usr/lib/systemd/system/pmsapp-disks.service, expand: true, file_info: {mode: 0o644}}
   - {src: "${WORK}/pmsapp-disks.timer", dst: /usr/lib/systemd/system/pmsapp-disks.timer, expand: true, file_info: {mode: 0o644}}
+  - {src: "${WORK}/pmsapp-check.service", dst: /usr/lib/systemd/system/pmsapp-check.service, expand: true, file_info: {mode: 0o644}}
+  - {src: "${WORK}/pmsapp-check.timer", dst: /usr/lib/systemd/system/pmsapp-check.timer, expand: true, file_info: {mode: 0o644}}
   - {src: "${WORK}/sysusers.conf", dst: /usr/lib/sysusers.d/pmsapp.conf, expand: true, file_info: {mode: 0o644}}
   # The example configuration is not a conffile, because every node changes it, and dpkg would ask about it or stop at
   # each upgrade. postinst copies it to /etc/pmsapp if there is none. It is not in /usr/share/doc, because some systems

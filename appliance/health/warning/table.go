@@ -56,7 +56,7 @@ type None struct{}
 // Table returns all rows, in the order in which pmsapp status shows their warnings.
 func Table() []Row {
 	return []Row{
-		TwoVoters.Row, NoLeader.Row, NodeAway.Row, NarrowLink.Row, DownLink.Row,
+		TwoVoters.Row, NoLeader.Row, Firewall.Row, NodeAway.Row, NarrowLink.Row, DownLink.Row,
 		StateDisk.Row,
 		NoPool.Row, PoolFailed.Row, PoolFull.Row, PoolFills.Row, PoolPlace.Row,
 		PoolUnused.Row, DiskFailing.Row, DiskWorn.Row, DisksWear.Row,
@@ -68,7 +68,7 @@ func Table() []Row {
 		BackupOverdue.Row, RepositoryFails.Row, OtherWriter.Row, BackupFails.Row, BackupBad.Row, BackupDamaged.Row,
 		OlderBackupsBad.Row,
 		RestoreFails.Row, LockShort.Row, SheetUnconfirmed.Row, NotCleaned.Row, Unprotected.Row,
-		Keys.Row, SharesAddress.Row, ReceiverFails.Row, LoopFails.Row,
+		Keys.Row, SharesAddress.Row, ReceiverFails.Row, LoopFails.Row, Machine.Row,
 	}
 }
 

@@ -8,20 +8,25 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 )
 
-// backup checks whether other people can read the backups of the catalog, or the password of the server that gets
-// them.
+// openBackups checks whether other people can read the backups of the catalog on their way.
+func (f Facts) openBackups() []Finding {
+	to, err := config.ParseBackupURL(f.Config.Backup.URL)
+	if err != nil || catalogbackup.OpenTo(to) == "" {
+		return nil
+	}
+	risk := warning.CatalogBackup.About(warning.Cluster(), warning.Backup{OpenTo: catalogbackup.OpenTo(to)})
+	return []Finding{found(Warning, "backup.url", "", "%s", risk.Text)}
+}
+
+// backup checks whether other people can read the password of the server that gets the backups of the catalog.
 func backup(file string, c config.Config) (out []Finding) {
 	to, err := config.ParseBackupURL(c.Backup.URL)
 	if err != nil { // there is no URL: Load has already checked that it is valid
 		return nil
 	}
-	if server := catalogbackup.OpenTo(to); server != "" {
-		risk := warning.CatalogBackup.About(warning.Cluster(), warning.Backup{OpenTo: server})
-		out = append(out, found(Warning, "backup.url", "", "%s", risk.Text))
-	}
 	if info, err := os.Stat(file); err == nil && catalogbackup.Readable(to, info.Mode()) {
 		out = append(out, found(Warning, "backup.url", "chown root:pmsapp "+file+" && chmod 640 "+file,
-			"every user of this machine can read the password in this file, and with it the backups"))
+			"every user of this machine can read the password in pmsapp.toml, and with it the backups"))
 	}
 	return out
 }

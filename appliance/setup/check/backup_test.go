@@ -28,7 +28,8 @@ func TestBackup(t *testing.T) {
 		if err := os.Chmod(file, c.mode); err != nil {
 			t.Fatal(err)
 		}
-		got := backup(file, config.Config{Backup: config.Backup{URL: c.url}})
+		f := Facts{Config: config.Config{Backup: config.Backup{URL: c.url}}}
+		got := append(f.openBackups(), backup(file, f.Config)...)
 		if len(got) != len(c.want) {
 			t.Errorf("%+v: %+v", c, got)
 			continue

@@ -1,7 +1,7 @@
 // Package check finds faults that would stop a node or lose data, before that happens: in its configuration file, on
 // its machine, and in its cluster. Look (look.go) collects the facts, and changes nothing. Judge, which is pure,
 // decides what they mean. Each subject has a file: sockets.go, disks.go, machine.go, host.go (hypervisors on the same
-// machine).
+// machine). rules.go lists the rules, and again.go repeats some of them for the status of a running node.
 package check
 
 import (
@@ -32,6 +32,14 @@ type Finding struct {
 	About string `json:"about"`
 	Text  string `json:"text"`
 	Do    string `json:"do,omitempty"` // what to do about it
+
+	command string // the end of Do, if that is a command
+}
+
+// by adds the command that corrects the fault.
+func (f Finding) by(command string) Finding {
+	f.Do, f.command = f.Do+": "+command, command
+	return f
 }
 
 // Report has all findings, errors first.
@@ -63,17 +71,18 @@ type Facts struct {
 	Rpcbind error // why the machine's rpcbind cannot stand in, if another program has the portmapper's port
 	Virtual error // why this machine could not take the virtual address; nil: it could
 	// The addresses of this machine, without the moving ones.
-	Own     []string
-	Machine Machine
-	Status  *api.Status // the status of the cluster; nil: it did not answer
-	Host    []Finding   // the findings of Neighbours
+	Own      []string
+	Machine  Machine
+	Status   *api.Status // the status of the cluster; nil: it did not answer
+	Host     []Finding   // the findings in the files of the machine
+	Firewall []Finding
 }
 
 // Judge returns the faults that the facts show, errors first.
-func Judge(f Facts) []Finding {
-	all := slices.Concat(f.node(), f.sockets(), f.links(), f.virtual(),
-		f.state(), f.pools(), f.flushes(),
-		f.Machine.judge(f.Node.Witness), f.cluster(), f.Host)
+func Judge(f Facts) (all []Finding) {
+	for _, r := range rules() {
+		all = append(all, r.judge(f)...)
+	}
 	slices.SortStableFunc(all, func(a, b Finding) int { return cmp.Compare(rank(a), rank(b)) })
 	return all
 }
@@ -126,8 +135,13 @@ func (f Facts) cluster() (out []Finding) {
 	return append(out, duplicateAddresses(s.Nodes)...)
 }
 
-// tells reports whether an alert is about a pool of this machine, for which Judge already has a finding.
+// tells reports whether an alert is about a fault of this machine for which Judge has a finding of its own.
 func (f Facts) tells(a api.Alert) bool {
+	for _, row := range []warning.Of[warning.Finding]{warning.Firewall, warning.Machine} {
+		if node, _, ok := row.In(a); ok {
+			return node.Name == f.Config.Name
+		}
+	}
 	if pool, _, ok := warning.PoolPlace.In(a); ok {
 		return pool.Node == f.Config.Name
 	}

@@ -134,21 +134,32 @@ func (f Facts) pools() (out []Finding) {
 	return out
 }
 
+// foreignDisks finds the pools that lie on a LUN, or on the disk of a guest.
+func (f Facts) foreignDisks() (out []Finding) {
+	for _, p := range f.Pools {
+		severity := Error
+		if !p.Known.IsZero() || p.Former { // the node has replicas there, and goes on using them
+			severity = Warning
+		}
+		if p.LUN != "" {
+			out = append(out, found(severity, "pools", ownDisk, "%s: it "+onLUN, p.Path, p.LUN))
+		} else if p.Guest != "" {
+			out = append(out, found(severity, "pools", "name another, or take the disk from the guest",
+				"%s: guest %s has this disk", p.Path, p.Guest))
+		}
+	}
+	return out
+}
+
 // pool checks a single pool.
 func (f Facts) pool(p Pool) (out []Finding) {
 	say := func(s Severity, do, text string, a ...any) []Finding {
 		return append(out, found(s, "pools", do, "%s", p.Path+": "+fmt.Sprintf(text, a...)))
 	}
 	known := !p.Known.IsZero() || p.Former
-	misplaced := Error
-	if known { // the node has replicas there, and goes on using them
-		misplaced = Warning
-	}
 	switch {
-	case p.LUN != "":
-		return say(misplaced, ownDisk, "it "+onLUN, p.LUN)
-	case p.Guest != "":
-		return say(misplaced, "name another, or take the disk from the guest", "guest %s has this disk", p.Guest)
+	case p.LUN != "" || p.Guest != "":
+		return nil // foreignDisks tells
 	case errors.Is(p.Err, replica.ErrInUse) && f.Runs:
 		return nil // the running node uses it, and reports its state itself
 	case known && (errors.Is(p.Err, replica.ErrNotEmpty) || !p.Cluster.IsZero() && p.Cluster != f.Node.Cluster &&

@@ -1,62 +1,182 @@
 package check
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
 	"io/fs"
-	"net"
-	"regexp"
+	"maps"
+	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 
+	"github.com/pmsapp/pmsapp/appliance"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-var (
-	firewallOn   = regexp.MustCompile(`(?m)^\s*enable:\s*[1-9]`)
-	firewallOff  = regexp.MustCompile(`(?m)^\s*enable:\s*0`)
-	firewallOpen = regexp.MustCompile(`(?m)^\s*policy_in:\s*ACCEPT`)
-	// firewallRule matches a rule that lets ports in. A rule that is switched off begins with "|".
-	firewallRule = regexp.MustCompile(`(?m)^\s*IN ACCEPT [^#\n]*-dport ([\d,:]+)[^#\n]*`)
-)
-
-// Firewall warns if Proxmox' firewall is on, and has no rule for a port of the node. It reads the firewall's files
-// below root. Rules without ports may let the other machines in all the same.
-func Firewall(root fs.FS, c config.Config) (out []Finding) {
-	cluster, _ := fs.ReadFile(root, "etc/pve/firewall/cluster.fw")
-	host, _ := fs.ReadFile(root, "etc/pve/local/host.fw")
-	if !firewallOn.Match(cluster) || firewallOpen.Match(cluster) || firewallOff.Match(host) {
+// Firewall warns if Proxmox' firewall is on, and closes a port of the node. It reads the firewall's files below root.
+func Firewall(root fs.FS, c config.Config) []Finding {
+	f, err := readFirewall(root)
+	if err != nil || !f.isOn() {
 		return nil
 	}
-	rules := firewallRule.FindAllStringSubmatch(string(cluster)+"\n"+string(host), -1)
-	for _, network := range []string{"tcp", "udp"} {
-		var closed []string
-		for _, s := range wanted(c) {
-			_, port, _ := net.SplitHostPort(s.Addr)
-			opens := func(rule []string) bool {
-				return slices.Contains(strings.Fields(rule[0]), network) && hasPort(rule[1], port)
-			}
-			if s.Network == network && !slices.ContainsFunc(rules, opens) && !slices.Contains(closed, port) {
-				closed = append(closed, port)
-			}
-		}
-		if list := strings.Join(closed, ","); list != "" {
-			out = append(out, found(Warning, "host", "type this on one host, with the network of the hosts and nodes "+
-				"as NETWORK: pvesh create /cluster/firewall/rules --type in --action ACCEPT --enable 1 --source "+
-				"NETWORK --proto "+network+" --dport "+list,
-				"the firewall of Proxmox is on, and has no rule for %s to %s", strings.ToUpper(network), list))
-		}
+	closed, command := siteOf(c).missingRules(f)
+	if command == "" {
+		return nil
 	}
-	return out
+	return []Finding{found(Warning, "host", "type this on that host", "the firewall of Proxmox is on, and closes %s",
+		closed).by(command)}
 }
 
-// hasPort reports whether a list such as "22,7443:7460" has a port.
-func hasPort(list, port string) bool {
-	number := func(s string) int {
-		n, _ := strconv.Atoi(s)
-		return n
+// FirewallCommand returns the command that adds the rules which Proxmox' firewall lacks, also while that is off. It is
+// empty if none is lacking, or if the machine is no Proxmox host.
+func FirewallCommand(root fs.FS, c config.Config) (command string) {
+	if f, err := readFirewall(root); err == nil {
+		_, command = siteOf(c).missingRules(f)
 	}
-	return slices.ContainsFunc(strings.Split(list, ","), func(part string) bool {
-		from, to, _ := strings.Cut(part, ":")
-		return number(from) <= number(port) && number(port) <= max(number(from), number(to))
-	})
+	return command
+}
+
+// readFirewall returns fs.ErrNotExist if the machine is no Proxmox host.
+func readFirewall(root fs.FS) (f firewall, failed error) {
+	_, failed = fs.Stat(root, "etc/pve")
+	read := func(name string) firewallFile {
+		text, err := fs.ReadFile(root, name)
+		if !errors.Is(err, fs.ErrNotExist) {
+			failed = cmp.Or(failed, err)
+		}
+		return parseFirewall(text)
+	}
+	f = firewall{read("etc/pve/firewall/cluster.fw"), read("etc/pve/local/host.fw")}
+	return f, failed
+}
+
+// site says who talks to a node.
+type site struct {
+	config config.Config
+	own    []vip.Address
+	others []catalog.Node
+}
+
+func siteOf(c config.Config) site {
+	own, _ := vip.Own() // without them the command has a placeholder
+	return site{c, own, slices.DeleteFunc(appliance.KnownNodes(c.State), func(n catalog.Node) bool {
+		return n.Name == c.Name
+	})}
+}
+
+// missingRules says which ports the firewall closes, and returns the command that opens them.
+func (s site) missingRules(f firewall) (closed, command string) {
+	var texts, commands []string
+	for _, direction := range []string{"in", "out"} {
+		for _, network := range []string{"tcp", "udp"} {
+			x := flow{direction: direction, network: network}
+			ports := s.closedPorts(f, x)
+			if ports == "" {
+				continue
+			}
+			texts = append(texts, fmt.Sprintf("%sbound %s to %s", direction, strings.ToUpper(network), ports))
+			for _, peers := range s.networks() {
+				commands = append(commands, fmt.Sprintf("pvesh create %s/firewall/rules --type %s --action "+
+					"ACCEPT --enable 1 --comment pmsApp --%s %s --proto %s --dport %s", s.placeOfRules(f, x),
+					direction, x.peerOption(), peers, network, ports))
+			}
+		}
+	}
+	return strings.Join(texts, " and "), strings.Join(commands, " && ")
+}
+
+// placeOfRules returns where a new rule has to go. The host's own rules come first, so if one of them closes a port, no
+// rule of the cluster helps.
+func (s site) placeOfRules(f firewall, x flow) string {
+	f.cluster = maps.Clone(f.cluster)
+	if f.cluster["rules"] = [][]string{{x.direction, "accept"}}; s.closedPorts(f, x) != "" {
+		return "/nodes/$(hostname -s)"
+	}
+	return "/cluster"
+}
+
+// closedPorts lists the ports that are closed for the direction and network of x, for any node that needs them.
+func (s site) closedPorts(f firewall, x flow) string {
+	var closed []string
+	for _, socket := range wanted(s.config) {
+		at, _ := netip.ParseAddrPort(socket.Addr)
+		isForShares := socket.Key == "address.nfs" || socket.Key == portmapKey
+		if socket.Network != x.network || at.Port() == 0 || at.Addr().IsLoopback() ||
+			isForShares && x.direction == "out" {
+			continue
+		}
+		peers := s.peersAt(at.Addr(), socket.Key == "address.cluster")
+		if len(peers) == 0 || isForShares { // only the admin knows who may use shares
+			peers = []netip.Addr{{}}
+		}
+		for _, x.peer = range peers {
+			if x.port = at.Port(); !f.passes(x) && !slices.Contains(closed, fmt.Sprint(x.port)) {
+				closed = append(closed, fmt.Sprint(x.port))
+			}
+		}
+	}
+	return strings.Join(closed, ",")
+}
+
+// peersAt returns the addresses from which other nodes come to an address of this one: those in the same network, and
+// those behind a router.
+func (s site) peersAt(own netip.Addr, withWitnesses bool) (all []netip.Addr) {
+	for _, n := range s.others {
+		for _, place := range []string{n.Portal, n.PeerPortal} {
+			at, _ := netip.ParseAddrPort(place)
+			in := s.networkOf(at.Addr())
+			if at.Addr().IsGlobalUnicast() && (withWitnesses || !n.Witness) &&
+				(in == s.networkOf(own) || in.IsSingleIP()) {
+				all = append(all, at.Addr())
+			}
+		}
+	}
+	return all
+}
+
+// networkOf returns this machine's network in which an address lies, or else the address alone. 0.0.0.0 stands for
+// the first network that is no direct cable.
+func (s site) networkOf(a netip.Addr) netip.Prefix {
+	for _, own := range s.own {
+		if own.Contains(a) || a.IsUnspecified() && a.Is4() == own.Addr().Is4() &&
+			!slices.Contains(s.config.Address.Cables(), own.Prefix) {
+			return own.Masked()
+		}
+	}
+	return netip.PrefixFrom(a, a.BitLen())
+}
+
+// networks lists the networks of the cluster's machines: in one text for IPv4, and in one for IPv6, because a rule
+// cannot have both.
+func (s site) networks() (lists []string) {
+	a := s.config.Address
+	places := []string{a.Cluster, a.Portal, a.PeerPortal, s.config.Virtual.Portal}
+	for _, n := range s.others {
+		places = append(places, n.Portal, n.PeerPortal)
+	}
+	all := a.Cables()
+	for _, place := range places {
+		at, _ := netip.ParseAddrPort(place)
+		if p := s.networkOf(at.Addr()); p.Addr().IsGlobalUnicast() {
+			all = append(all, p)
+		}
+	}
+	for _, four := range []bool{true, false} {
+		var list []string
+		for _, p := range all {
+			if text := p.Masked().String(); p.Addr().Is4() == four && !slices.Contains(list, text) {
+				list = append(list, text)
+			}
+		}
+		if list != nil {
+			lists = append(lists, strings.Join(list, ","))
+		}
+	}
+	if lists == nil {
+		return []string{"NETWORK"}
+	}
+	return lists
 }

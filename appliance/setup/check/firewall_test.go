@@ -2,39 +2,86 @@ package check
 
 import (
 	"errors"
+	"net/netip"
 	"strings"
 	"testing"
 	"testing/fstest"
 
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-func TestFirewall(t *testing.T) {
-	const on, all = "[OPTIONS]\nenable: 1\n\n[RULES]\n", "tcp --dport 7460,7443,3260;udp --dport 7460;"
-	for what, c := range map[string][3]string{ // cluster.fw, host.fw, the rules that are advised
-		"no firewall":        {"", "", ""},
-		"switched off":       {"[OPTIONS]\nenable: 0\n", "[OPTIONS]\nenable: 1\n", ""},
-		"off on this host":   {on, "[OPTIONS]\nenable: 0\n", ""},
-		"lets everything in": {"[OPTIONS]\nenable: 1\npolicy_in: ACCEPT\n", "", ""},
-		"no rules":           {on, "", all},
-		"a rule that is off": {on + "|IN ACCEPT -p tcp -dport 3260,7443,7460\n", "", all},
-		"a rule that drops":  {on + "IN DROP -p tcp -dport 3260,7443,7460\n", "", all},
-		"only some ports": {on + "IN ACCEPT -p tcp -dport 32600,7000:7999 # udp\n", "",
-			"tcp --dport 3260;udp --dport 7460;"},
-		"the rules as advised": {on + "IN ACCEPT -source 10.0.0.0/24 -p tcp -dport 7460,7443,3260 -log nolog\n",
-			"[RULES]\nIN ACCEPT -p udp -dport 7460\n", ""},
+// twoHosts is the site of a host with a second one beside it, and a witness behind a router.
+func twoHosts() site {
+	return site{config.Default(), []vip.Address{{Prefix: netip.MustParsePrefix("10.0.0.1/24")}},
+		[]catalog.Node{{Portal: "10.0.0.2:3260"}, {Portal: "10.0.9.3:3260", Witness: true}}}
+}
+
+func TestFirewallRules(t *testing.T) {
+	const all = "inbound TCP to 7460,7443,3260 and inbound UDP to 7460"
+	const witness = "inbound TCP to 7460 and inbound UDP to 7460"
+	for rules, want := range map[string]string{
+		"":                                       all,
+		"[OPTIONS]\npolicy_in: ACCEPT":           "",
+		"IN DROP\n[OPTIONS]\npolicy_in: ACCEPT":  all,
+		"IN ACCEPT\n[OPTIONS]\npolicy_out: DROP": strings.ReplaceAll(all, "inbound", "outbound"),
+		"|IN ACCEPT":                             all,
+		"IN SSH(ACCEPT)":                         all,
+		"IN REJECT -p tcp -dport 3260\nIN ACCEPT":     "inbound TCP to 3260",
+		"IN DROP -i vmbr9\nIN ACCEPT -i vmbr0":        "",
+		"IN ACCEPT -p 6 -dport 32600,7000:7999 # udp": "inbound TCP to 3260 and inbound UDP to 7460",
+		"IN ACCEPT -source 10.0.0.77":                 all,
+		"IN ACCEPT -source 10.0.0.0/24 -log nolog":    witness,
+		"IN ACCEPT -source 10.0.0.1-10.0.0.5":         witness,
+		"IN ACCEPT -source 10.0.0.2,10.0.9.3":         "",
+		"IN ACCEPT -source +sdn/unknown":              "",
+		"[group pms]\nIN ACCEPT":                      all,
+		"GROUP pms\n[group pms] # ours\nIN ACCEPT":    "",
+
+		"IN ACCEPT -source +dc/s\n[IPSET s]\ndc/Lan\n!10.0.9.3\n[ALIASES]\nLan 10.0.0.0/8": witness,
 	} {
-		got := ""
-		for _, f := range Firewall(fstest.MapFS{"etc/pve/firewall/cluster.fw": {Data: []byte(c[0])},
-			"etc/pve/local/host.fw": {Data: []byte(c[1])}}, config.Default()) {
-			_, rule, _ := strings.Cut(f.Do, "--proto ")
-			got += rule + ";"
-		}
-		if got != c[2] {
-			t.Errorf("%s: %q, want %q", what, got, c[2])
+		if got, _ := twoHosts().missingRules(firewall{parseFirewall([]byte("[RULES]\n" + rules)), nil}); got != want {
+			t.Errorf("%q closes %q, want %q", rules, got, want)
 		}
 	}
+	for host, at := range map[string]string{"": "/cluster", "[RULES]\nIN DROP -p udp": "/nodes/$(hostname -s)"} {
+		_, got := twoHosts().missingRules(firewall{parseFirewall([]byte("[RULES]\nIN ACCEPT -p tcp")),
+			parseFirewall([]byte(host))})
+		if got != "pvesh create "+at+"/firewall/rules --type in --action ACCEPT --enable 1 --comment pmsApp "+
+			"--source 10.0.0.0/24,10.0.9.3/32 --proto udp --dport 7460" {
+			t.Error(got)
+		}
+	}
+}
+
+// TestFirewallSwitch: rules are offered on each Proxmox host, but only a firewall that is on causes a warning.
+func TestFirewallSwitch(t *testing.T) {
+	const on, off = "[OPTIONS]\nenable: 1\n", "[OPTIONS]\nenable: 0\n"
+	c := sound().Config
+	for files, want := range map[[2]string]int{{"", ""}: 0, {off, on}: 0, {on, off}: 0, {on, ""}: 1} {
+		root := fstest.MapFS{"etc/pve/firewall/cluster.fw": {Data: []byte(files[0])},
+			"etc/pve/local/host.fw": {Data: []byte(files[1])}}
+		if got, offer := Firewall(root, c), FirewallCommand(root, c); len(got) != want || offer == "" {
+			t.Errorf("%q: %v, %q", files, got, offer)
+		}
+	}
+	if offer := FirewallCommand(fstest.MapFS{}, c); offer != "" {
+		t.Error("without Proxmox:", offer)
+	}
+}
+
+// FuzzFirewall: whatever the cluster's file has, rules at the top of the host's file open the ports.
+func FuzzFirewall(f *testing.F) {
+	f.Add([]byte("[RULES]\nGROUP g\nIN\n[group g]\nGROUP g\nIN DROP -source +s -dport 1:\n[IPSET s]\n+s\n!"))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		twoHosts().missingRules(firewall{parseFirewall(text), parseFirewall(text)})
+		open := parseFirewall([]byte("[RULES]\nIN ACCEPT\nOUT ACCEPT"))
+		if closed, _ := twoHosts().missingRules(firewall{parseFirewall(text), open}); closed != "" {
+			t.Fatal(closed)
+		}
+	})
 }
 
 // TestMisplacedPool: a new pool on a LUN or on a guest's disk is an error, whatever else is wrong with it. One that the
@@ -49,7 +96,8 @@ func TestMisplacedPool(t *testing.T) {
 		{Pool{LUN: "sdc", Known: ids.Pool{1}}, Warning, "lies on sdc"},
 		{Pool{Guest: "100"}, Error, "guest 100"},
 	} {
-		if got := (Facts{}).pool(c.pool); len(got) != 1 || got[0].Severity != c.want ||
+		f := Facts{Pools: []Pool{c.pool}}
+		if got := append(f.foreignDisks(), f.pools()...); len(got) != 1 || got[0].Severity != c.want ||
 			!strings.Contains(got[0].Text, c.text) {
 			t.Errorf("%+v: %v", c.pool, got)
 		}

@@ -23,6 +23,7 @@ import (
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/exclusive"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/nfs"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -41,9 +42,8 @@ func Look(ctx context.Context, file string, ask func(context.Context) (api.Statu
 		r.Findings = []Finding{found(Error, "file", "docs/pmsapp.example.toml has every key", "%v", err)}
 		return r
 	}
-	f := Facts{Config: c, Own: ownAddresses(c.Virtual), Virtual: virtualFault(c), State: stateOf(c.State),
-		Machine: machineNow(), Runs: runs(c.State), Host: slices.Concat(Neighbours(os.DirFS("/"), c), backup(file, c),
-			Firewall(os.DirFS("/"), c), certificate(c, time.Now()))}
+	f := hostFacts(ctx, file, c)
+	f.Virtual, f.State, f.Machine, f.Runs = virtualFault(c), stateOf(c.State), machineNow(), runs(c.State)
 	f.Node.Cluster, f.Node.Witness, f.Node.Err = cluster.Peek(c.State)
 	f.Sockets = try(wanted(c), c.State)
 	if f.lacksPortmap() {
@@ -57,6 +57,26 @@ func Look(ctx context.Context, file string, ask func(context.Context) (api.Statu
 	}
 	r.Node, r.Runs, r.Findings = c.Name, f.Runs, Judge(f)
 	return r
+}
+
+// hostFacts returns the facts about the machine's other programs and its files.
+func hostFacts(ctx context.Context, file string, c config.Config) Facts {
+	root := os.DirFS("/")
+	exposed, _ := vip.Exposed() // the node itself warns if it cannot list the addresses
+	f := Facts{Config: c, Own: ownAddresses(c.Virtual), Firewall: Firewall(root, c),
+		Host: slices.Concat(Neighbours(root, c), backup(file, c), certificate(c, time.Now()),
+			migrations(root, exposed))}
+	if err := rpcbindFault(ctx, c); err == nil {
+		f.Host = append(f.Host, lockingMounts(root, c)...)
+	} else if errors.Is(err, nfs.ErrOtherServer) {
+		f.Rpcbind = err
+	}
+	return f
+}
+
+// poolAt returns what is known of a pool without opening it.
+func poolAt(path string) Pool {
+	return Pool{Path: path, LUN: lunUnder(path), Guest: blockdev.Under("/", path).Guest()}
 }
 
 // runs reports whether a running node has the state directory open. A node has the file of the catalog locked as long
@@ -129,8 +149,8 @@ func poolsOf(c config.Config, runs bool) (out []Pool) {
 		}
 	}
 	for _, path := range paths {
-		p := Pool{Path: path, Known: byName[path], Former: slices.Contains(spent, path), LUN: lunUnder(path),
-			Guest: blockdev.Under("/", path).Guest()}
+		p := poolAt(path)
+		p.Known, p.Former = byName[path], slices.Contains(spent, path)
 		if p.Found, p.Err = replica.Inspect(path); p.Err == nil && !p.Device {
 			p.Err = unix.Access(path, unix.W_OK|unix.X_OK)
 		}

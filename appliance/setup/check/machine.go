@@ -21,15 +21,20 @@ const (
 // built is earlier than any build of this program, so a clock that shows an earlier time is wrong.
 var built = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-func (m Machine) judge(witness bool) (out []Finding) {
-	least := int64(leastMemory)
-	if witness {
+func (f Facts) memory() (out []Finding) {
+	m, least := f.Machine, int64(leastMemory)
+	if f.Node.Witness {
 		least = leastWitness
 	}
 	if m.Memory > 0 && m.Memory < least {
 		out = append(out, found(Warning, "memory", "give the machine, or the service's control group, more",
 			"%d MiB may be used, and %d are recommended", m.Memory>>20, least>>20))
 	}
+	return out
+}
+
+func (f Facts) clock() (out []Finding) {
+	m := f.Machine
 	const set = "systemctl enable --now systemd-timesyncd, or chrony"
 	switch {
 	case m.Now.Before(built):

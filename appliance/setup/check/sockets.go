@@ -81,7 +81,7 @@ func (f Facts) sockets() (out []Finding) {
 			out = append(out, found(Error, s.Key, "", "listening on %s: %v", name, s.Err))
 		}
 	}
-	return slices.Concat(out, f.portmap(), f.reachable())
+	return out
 }
 
 // isOurs reports whether the node itself has a socket that is in use.

@@ -17,6 +17,9 @@ const restart = node => [`Restart pmsApp on ${node}. Without a witness, begin it
 const readLog = node => [`Read the log of ${node}:`, 'journalctl -u pmsapp -e']
 /** @type {(node: string) => string[]} */
 const askDisk = node => [`Ask the kernel of ${node} about the disk:`, 'dmesg -T | tail -50']
+/** @type {(w: Facts) => (string | string[])[]} */
+const mendFinding = ({ name, args }) => args.command ? [[`Type this on ${name}:`, args.command]]
+  : [`On ${name}, ${args.todo ?? 'correct what the warning names'}.`, ['Then check the machine:', 'pmsapp check']]
 
 /**
  * handwork has the steps by the kinds of warnings. A step is a text, or a text and its commands.
@@ -60,6 +63,8 @@ export const handwork = {
     ending: ['Shut the guests down now, unless the power comes back.'],
     login: [`Make the user and the password for the UPS in pmsapp.toml of ${name} the same as in upsd.users of its server.`, restart(name)],
   })[String(args.cause)] ?? [`Check the cable of the UPS, and that ${name} reaches its server.`, readLog(name)],
+  'firewall': mendFinding,
+  'machine': mendFinding,
   'loop-fails': ({ name }) => [['Make the file for support, and send it with a report of the bug:', 'pmsapp support'], readLog(name)],
   'catalog-backup': ({ name, args }) => args.open_to ? ['Use an address that begins with https:// in [backup] of pmsapp.toml.', restart('each node')]
     : [readLog(name), `Correct [backup] in pmsapp.toml of ${name}, or make room in its state directory.`],

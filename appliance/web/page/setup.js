@@ -75,7 +75,7 @@ function ready(made, machine) {
       line(made.token)] : h('p', {}, 'The node is starting.'),
     made.lost_pools ? h('p', { class: 'error' }, `These former pools are not on this machine: ${made.lost_pools.join(', ')}. ` +
       'Connect or mount their disks. If they are lost, follow the guide "Replace a disk" on the page of the node.') : '',
-    lasting(machine), forProxmox(made, machine),
+    lasting(machine), forFirewall(made), forProxmox(made, machine),
     certificate(made.fingerprint), said, go))
 }
 
@@ -87,6 +87,12 @@ const certificate = fingerprint => fingerprint ? h('div', {},
   line(fingerprint)) : h('p', {},
   'The page of the node has another certificate than this page, so your browser warns you once more. To check that certificate, compare its SHA-256 fingerprint with the one that ',
   h('code', { class: 'whole' }, 'pmsapp setup'), ' prints when the node has started: in its terminal, or by ', h('code', { class: 'whole' }, 'journalctl -u pmsapp-setup'), '.')
+
+/** forFirewall gives the command that adds the rules which the firewall of Proxmox lacks. */
+const forFirewall = made => made.firewall
+  ? h('div', {}, h('p', {}, 'Paste this line on this host, even if the firewall of Proxmox is off. Without these rules, guests stand still when somebody switches it on.'),
+    line(made.firewall))
+  : ''
 
 /** forProxmox gives the command that adds the cluster as a storage, if this machine is a Proxmox host. */
 const forProxmox = (made, machine) => made.proxmox

@@ -1,0 +1,45 @@
+package warning
+
+import "fmt"
+
+// This file has the rows for what `pmsapp check` finds on the machine of a running node.
+
+// Finding has the arguments of Firewall and Machine.
+type Finding struct {
+	About   string `json:"about"` // as in the result of pmsapp check
+	Says    string `json:"says"`
+	Todo    string `json:"todo,omitempty"`
+	Command string `json:"command,omitempty"` // what to type on that machine; Todo introduces it
+}
+
+// Findings are the findings of one machine, by their rows.
+type Findings struct {
+	Firewall []Finding `json:"firewall,omitempty"`
+	Machine  []Finding `json:"machine,omitempty"`
+}
+
+func findingText(s Subject, a Finding) string {
+	text := fmt.Sprintf("on %s, %s", s, a.Says)
+	if a.Todo != "" {
+		text += "; " + a.Todo
+	}
+	if a.Command != "" {
+		text += ": " + a.Command
+	}
+	return text
+}
+
+// Firewall is about a node.
+var Firewall = Of[Finding]{
+	Row: Row{Kind: "firewall", Level: Warn, Delay: 1, View: "nodes", Topic: network, Cases: []Case{
+		{"The firewall of Proxmox closes a port of a node.", "The warning has the command."}}},
+	text: findingText,
+}
+
+// Machine is about a node.
+var Machine = Of[Finding]{
+	Row: Row{Kind: "machine", Level: Warn, Delay: 15, View: "nodes", Topic: service, Cases: []Case{
+		{"A setting of a node's machine endangers the node or guests.", "Run `pmsapp check` there."}}},
+	text: findingText,
+	part: func(a Finding) string { return a.About },
+}

@@ -1,0 +1,124 @@
+package check
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"maps"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance"
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/appliance/storage/pools"
+	"github.com/pmsapp/pmsapp/internal/exclusive"
+	"github.com/pmsapp/pmsapp/internal/ownfile"
+)
+
+// This file repeats the check while the node runs, for the status (docs/adr/good-neighbour.md).
+
+// leftFile is where Leave puts its findings, and leftFresh is how long they count. pmsapp-check.timer renews them.
+const leftFile, leftFresh = "/run/pmsapp-check/findings.json", 2 * time.Minute
+
+// left is the content of leftFile.
+type left struct {
+	File string `json:"file"` // the configuration file that was checked
+	warning.Findings
+}
+
+// Leave checks the machine for a node that does not run as root, and so may not read the hypervisor's files.
+func Leave(ctx context.Context, file string) error {
+	b, err := json.Marshal(left{file, again(ctx, file)})
+	if err == nil {
+		err = os.MkdirAll(filepath.Dir(leftFile), 0o755)
+	}
+	if err != nil {
+		return err
+	}
+	next, err := ownfile.Prepare(leftFile, b)
+	if err != nil {
+		return err
+	}
+	return errors.Join(os.Chmod(next, 0o644), os.Rename(next, leftFile))
+}
+
+// ForNode returns the check that the node of a configuration file repeats. It takes the findings that Leave has left.
+// Without fresh ones it looks itself, and says so if it is blind to the firewall.
+func ForNode(file string) appliance.Check { return forNode(os.DirFS("/"), file) }
+
+func forNode(root fs.FS, file string) appliance.Check {
+	began := time.Now()
+	return func(ctx context.Context) warning.Findings {
+		if info, err := fs.Stat(root, leftFile[1:]); err == nil && time.Since(info.ModTime()).Abs() < leftFresh {
+			var l left
+			if b, _ := fs.ReadFile(root, leftFile[1:]); json.Unmarshal(b, &l) == nil && l.File == file {
+				return l.Findings
+			}
+		}
+		all := again(ctx, file)
+		if _, err := readFirewall(root); errors.Is(err, fs.ErrPermission) && time.Since(began) >= leftFresh {
+			all.Machine = append(all.Machine, warning.Finding{About: "host",
+				Says: "the firewall of Proxmox is not checked, because the node may not read its files",
+				Todo: "start the timer that reads them", Command: "systemctl restart pmsapp-check.timer"})
+		}
+		return all
+	}
+}
+
+// again is like Look, for the rules that are repeated. It takes no port or lock that a starting node may need, opens
+// no pool, and asks no other node.
+func again(ctx context.Context, file string) warning.Findings {
+	c, err := config.Load(file)
+	if err != nil { // The error may quote a password, and readers see the status.
+		return warning.Findings{Machine: []warning.Finding{{About: "file",
+			Says: file + " is missing or wrong, so the node would not start again", Todo: "see why",
+			Command: "pmsapp check"}}}
+	}
+	lookUp, cancel := context.WithTimeout(ctx, askWithin)
+	defer cancel()
+	if resolved, _, err := c.Resolve(lookUp, net.DefaultResolver); err == nil { // otherwise the node remembers names
+		c = resolved
+	}
+	f := hostFacts(ctx, file, c)
+	for _, s := range wanted(c) {
+		at, err := netip.ParseAddrPort(s.Addr)
+		if err != nil || s.Network != "tcp" || s.Key == "virtual.portal" {
+			continue
+		}
+		// One finding is enough for an address that is gone.
+		s.Err = exclusive.TryPort("udp", netip.AddrPortFrom(at.Addr(), 0).String())
+		if errors.Is(s.Err, syscall.EADDRNOTAVAIL) {
+			f.Sockets = []Socket{s}
+			break
+		}
+	}
+	known, _ := pools.Remembered(c.State)
+	for _, path := range slices.Sorted(maps.Values(known)) {
+		f.Pools = append(f.Pools, poolAt(path))
+	}
+	return judgeAgain(f)
+}
+
+// judgeAgain applies the rules that are repeated.
+func judgeAgain(f Facts) (out warning.Findings) {
+	for _, r := range rules() {
+		to := map[warning.Kind]*[]warning.Finding{warning.Firewall.Kind: &out.Firewall,
+			warning.Machine.Kind: &out.Machine}[r.status]
+		if to == nil {
+			continue
+		}
+		for _, x := range r.judge(f) {
+			*to = append(*to, warning.Finding{About: x.About, Says: x.Text, Command: x.command,
+				Todo: strings.TrimSuffix(x.Do, ": "+x.command)})
+		}
+	}
+	return out
+}

@@ -1,0 +1,91 @@
+package check
+
+import (
+	"io/fs"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
+	"github.com/pmsapp/pmsapp/internal/vtime"
+	"github.com/pmsapp/pmsapp/nfs"
+)
+
+// TestRulesReachTheStatus: each rule names its warning, or says why it has none. The repeated ones report in the
+// status what the check reports.
+func TestRulesReachTheStatus(t *testing.T) {
+	for i, r := range rules() {
+		if (r.status == "") == (r.silent == "") {
+			t.Errorf("rule %d needs either a warning of the status, or the reason why it has none", i)
+		}
+	}
+	f := sound()
+	f.Sockets = []Socket{{Key: "address.cluster", Err: syscall.EADDRNOTAVAIL}}
+	f.Rpcbind, f.Pools[0].Guest, f.Host = nfs.ErrOtherServer, "100", []Finding{{Text: "LVM"}}
+	f.Firewall = []Finding{found(Warning, "host", "type", "closed").by("pvesh")}
+	want, got := Judge(f), judgeAgain(f)
+	if len(want) != 5 || len(got.Machine) != 4 || len(got.Firewall) != 1 || got.Firewall[0].Todo != "type" {
+		t.Fatalf("the check has %v, and the status %v", want, got)
+	}
+	for i, x := range append(got.Machine, got.Firewall...) {
+		if x.Says != want[i].Text {
+			t.Errorf("%q, want %q", x.Says, want[i].Text)
+		}
+	}
+}
+
+// withoutRoot is a Proxmox host as the user pmsapp sees it.
+type withoutRoot struct{ files fstest.MapFS }
+
+func (w withoutRoot) Open(name string) (fs.File, error) {
+	if strings.HasPrefix(name, "etc/pve") {
+		return nil, fs.ErrPermission
+	}
+	return w.files.Open(name)
+}
+
+// TestLeftFindings: a node takes the timer's findings while they are fresh. Then it says that it is blind.
+func TestLeftFindings(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "pmsapp.toml")
+		if err := os.WriteFile(file, []byte("[backup]\nurl = secret"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		root := withoutRoot{fstest.MapFS{leftFile[1:]: {ModTime: time.Now(),
+			Data: []byte(`{"file":"` + file + `","firewall":[{"says":"closed"}]}`)}}}
+		check := forNode(root, file)
+		if got := check(t.Context()); len(got.Firewall) != 1 || len(got.Machine) != 0 {
+			t.Error("fresh:", got)
+		}
+		if got := forNode(root, file+"2")(t.Context()); len(got.Firewall) != 0 || len(got.Machine) != 1 {
+			t.Error("another node:", got)
+		}
+		time.Sleep(leftFresh)
+		if got := check(t.Context()); len(got.Firewall) != 0 || len(got.Machine) != 2 ||
+			strings.Contains(got.Machine[0].Says, "secret") || !strings.Contains(got.Machine[1].Command, "timer") {
+			t.Error("old:", got)
+		}
+	})
+}
+
+func TestProxmoxSettings(t *testing.T) {
+	root := fstest.MapFS{
+		"etc/pve/datacenter.cfg": {Data: []byte("migration: network=192.0.2.11/24,type=secure\n" +
+			"replication: secure,network=10.0.0.0/8\n")},
+		"proc/self/mounts": {Data: []byte("pms:/iso /mnt/pve/iso nfs rw,local_lock=none,addr=192.0.2.10 0 0\n" +
+			"pms:/b /mnt/pve/b nfs rw,nolock,local_lock=all,addr=192.0.2.10 0 0\n" +
+			"nas:/c /mnt/pve/c nfs rw,local_lock=none,addr=192.0.2.100 0 0\n")}}
+	exposed := []vip.Address{{Prefix: netip.MustParsePrefix("192.0.2.10/32"), Interface: "vmbr0"}}
+	if got := migrations(root, exposed); len(got) != 1 || migrations(root, nil) != nil ||
+		!strings.HasSuffix(got[0].Text, "vmbr0 has a moving address in the migration network 192.0.2.11/24") {
+		t.Error(got)
+	}
+	if got := lockingMounts(root, sound().Config); len(got) != 1 || !strings.Contains(got[0].Do, "pvesm set iso ") {
+		t.Error(got)
+	}
+}

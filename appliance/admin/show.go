@@ -89,6 +89,7 @@ func (b *Backend) showVolume(st *catalog.State, v catalog.Volume, r controller.V
 		out.SnapshotCount, out.LastSnapshot = len(all), all[len(all)-1].Time
 	}
 	out.Backups, out.Restoring = backup.LastBackups(st, v.ID), b.Filling(st, v)
+	out.Guest, out.RestoredFrom = backup.GuestOf(v), backup.RestoredFrom(v)
 	b.showServer(st, v, r, &out)
 	for _, x := range now.Replicas {
 		shown := showReplica(st, x)

@@ -16,6 +16,10 @@ func deedWords() map[string][]string {
 			"switched the encryption of the traffic between replicas on"},
 		"POST /v1/leader/beside": {".on=false: forbade the leadership to move by " +
 			"itself", "allowed the leadership to move beside the busiest host"},
+		"POST /v1/guests": {"saved the configuration of guest {.id} ({.name})",
+			"saved the configuration of guest {.id}"},
+		"POST /v1/guests/{id}/proof":      {"tried to start guest {id} from a backup: {.result}"},
+		"POST /v1/guest-backups/restore":  {"began to restore {.volume} as {.as}"},
 		"POST /v1/cluster/shutdown":       {"shut the cluster down"},
 		"POST /v1/cluster/meet":           {"told a node that the others are at {.addresses}"},
 		"POST /v1/cluster/alone":          {"let a node go on alone"},

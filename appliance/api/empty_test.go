@@ -25,6 +25,7 @@ var mayBeEmpty = map[string]string{
 		ReplacePool.pool ?volume ?until PoolClass.pool PoolClass.class VolumeClass.class
 		NewRepository.name NewRepository.address ConfirmSheet.passphrase NewBackup.volumes
 		NewSchedule.destinations SetSchedule.destinations
+		Guest.id Guest.type Guest.disks GuestProof.result RestoreGuestDisk.volume RestoreGuestDisk.as ?backup
 		SetUse.use NewHomeAddresses.addresses`,
 	"its type tells an empty list from none, and the back end refuses it": `
 		NewLUN.initiators NewLUN.add_initiators NewLUN.addresses NewExport.initiators NewExport.addresses
@@ -44,6 +45,7 @@ var mayBeEmpty = map[string]string{
 		NewHost.chap_secret NewHost.mutual_user NewHost.mutual_secret NewReceiver.to NewReceiver.user
 		NewReceiver.secret NewReceiver.token_url NewReceiver.client_id NewReceiver.refresh_token
 		SetRules.delete_for_good SetSpace.trash
+		Guest.prefix Guest.name Guest.config Guest.firewall GuestProof.prefix GuestProof.why RestoreGuestDisk.prefix
 		NewVolume.owner NewVolume.mode ShareOwner.owner ShareOwner.mode
 		SetTunables.profile SetTunables.set SetTunables.reset
 		?class ?server ?use ?durability ?host ?paths ?beside
@@ -61,6 +63,7 @@ var mayLackBody = map[string]string{
 	"POST " + snapshotPath + "/restore": "release 0.2.0 took that for {}",
 	"POST " + snapshotPath + "/export":  "only the hosts that may use the volume get the snapshot",
 	"POST /v1/volumes/{name}/settings":  "it names no setting, so the back end refuses it",
+	"POST /v1/guest-backups/restore":    "it has no volume, so the back end refuses it",
 	"POST /v1/pools":                    "it has no path, so the back end refuses it",
 	"POST /v1/volumes":                  "it has no name, so the back end refuses it",
 	"POST /v1/shares":                   "it has no name, so the back end refuses it",

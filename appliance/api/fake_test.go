@@ -20,6 +20,7 @@ import (
 // fake is one server of a cluster of two. The one that follows passes calls on to its peer, the leader.
 type fake struct {
 	RenameBackend
+	GuestsBackend
 	ShareOwnerBackend
 	CapacityBackend
 	UpgradeBackend

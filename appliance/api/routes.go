@@ -47,6 +47,7 @@ func (s *Server) table() []call {
 			getBackupFiles, deleteGoneBackups,
 			restoreSite),
 		on(b, getBackupJobs, getBackupJob, cancelBackupJob, verifyBackups),
+		on(b, getGuests, setGuest, proveGuest, getGuestRun, restoreGuestDisk, getGuestPart),
 	)
 }
 

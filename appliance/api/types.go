@@ -174,6 +174,10 @@ type Volume struct {
 	Labels map[string]string `json:"labels,omitempty"`
 	// BelongsTo is the guest or the claim that has the volume; absent: neither Proxmox nor Kubernetes manages it.
 	BelongsTo Owner `json:"belongs_to,omitzero"`
+	// Guest is present at one disk of each guest whose configuration the cluster has.
+	Guest GuestState `json:"guest_state,omitzero"`
+	// RestoredFrom is the id of the backup that the volume was made of; absent: none, or it is not known.
+	RestoredFrom string `json:"restored_from,omitempty"`
 	// SnapshotCount is how many snapshots the volume has, and LastSnapshot when the newest one was made.
 	SnapshotCount int       `json:"snapshot_count,omitempty"`
 	LastSnapshot  time.Time `json:"last_snapshot,omitzero"`

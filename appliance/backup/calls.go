@@ -6,7 +6,8 @@
 // directory by what it lies on, and sheet.go writes the recovery sheet. find.go lists backups, and finds one by its
 // name. jobs.go begins and cancels jobs, and sight.go describes them. restore.go restores a volume or a site, and
 // instant.go chooses the backups of a run. status.go has what the status shows, and tasks.go what the list of tasks
-// shows. gone.go deletes the backups of deleted volumes.
+// shows. gone.go deletes the backups of deleted volumes. guests.go keeps the configurations of guests, and
+// guestrestore.go gives a hypervisor what it needs to bring them back.
 //
 //	jobs           makes, checks and restores backups on the leader, by a child process
 //	plan           decides which job is next in a repository, who may write there, and which backups are deleted
@@ -68,10 +69,13 @@ type Config struct {
 }
 
 // Calls implements most of api.BackupsBackend. Its methods are safe for concurrent use.
-type Calls struct{ cfg Config }
+type Calls struct {
+	cfg    Config
+	images *jobs.Images
+}
 
 // New makes the calls of a node.
-func New(cfg Config) *Calls { return &Calls{cfg} }
+func New(cfg Config) *Calls { return &Calls{cfg, jobs.NewImages(cfg.Jobs)} }
 
 func (c *Calls) state() *catalog.State { return c.cfg.Cluster.State() }
 

@@ -40,6 +40,14 @@ func backupStates() []troubled {
 	}
 	return []troubled{
 		backedUp("a backup is under way", func(s *site, _ *repository, l *last) { l.Owed = s.Now.Add(-time.Hour) }),
+		backedUp("a guest would not come back", func(s *site, _ *repository, _ *last) {
+			s.volume("db", InSync, InSync)
+			v, _ := s.State.VolumeNamed("vm1")
+			v.Guest = &catalog.Guest{ID: "100", Name: "web", Disks: []catalog.GuestDisk{{Key: "scsi0", Volume: "vm1"},
+				{Key: "scsi1"}, {Key: "scsi2", Volume: "db"}, {Key: "scsi3", Optional: true}},
+				Proof: catalog.StartProof{Result: catalog.ProofFailed, Why: "its guest agent did not answer"}}
+			s.State.Volumes[v.ID] = v
+		}),
 		backedUp("the NAS is away", away(2, false)),
 		backedUp("the disk is unplugged for a week", away(7, true)),
 		backedUp("the disk is unplugged for a month", away(30, true)),

@@ -197,7 +197,9 @@ func (b RestoreDone) apply(s *State, c Command) (Result, error) {
 		return Result{}, err
 	}
 	g := v.Restoring
-	v.Restoring = nil
+	if v.Restoring = nil; s.Upgraded >= GuestsSince {
+		v.RestoredFrom = g.Backup.Snapshot
+	}
 	s.setVolume(v)
 	var result Result
 	args := map[string]any{"snapshot": g.Name, "unreadable": b.Zeros}

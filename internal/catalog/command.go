@@ -78,6 +78,7 @@ var kinds = sync.OnceValue(func() map[Kind]commandType {
 		homeCommands(),
 		hostCommands(),
 		labelCommands(),
+		guestCommands(),
 		maintenanceCommands(),
 		nameCommands(),
 		notifyCommands(),

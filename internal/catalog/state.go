@@ -208,6 +208,10 @@ type Volume struct {
 	Class string `json:",omitempty"`
 	// Restoring is set until the volume has all bytes of the backup that it is made of. It is never changed in place.
 	Restoring *Restoring `json:",omitempty"`
+	// RestoredFrom is the snapshot whose backup the volume was made of, once it is whole.
+	RestoredFrom ids.ID `json:",omitzero"`
+	// Guest is the configuration of a guest that has this volume as a disk. It is never changed in place.
+	Guest *Guest `json:",omitempty"`
 }
 
 // Export makes a volume a LUN of a target of its own, for the initiators that are listed.

@@ -29,10 +29,12 @@ contents:
   - {src: plugin/proxmox/lib/PmsApp/Activation.pm, dst: /usr/share/perl5/PmsApp/Activation.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Class.pm, dst: /usr/share/perl5/PmsApp/Class.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Client.pm, dst: /usr/share/perl5/PmsApp/Client.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Configs.pm, dst: /usr/share/perl5/PmsApp/Configs.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Deadline.pm, dst: /usr/share/perl5/PmsApp/Deadline.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Device.pm, dst: /usr/share/perl5/PmsApp/Device.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Disk.pm, dst: /usr/share/perl5/PmsApp/Disk.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/DiskFile.pm, dst: /usr/share/perl5/PmsApp/DiskFile.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/GuestFile.pm, dst: /usr/share/perl5/PmsApp/GuestFile.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Guests.pm, dst: /usr/share/perl5/PmsApp/Guests.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Home.pm, dst: /usr/share/perl5/PmsApp/Home.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Images.pm, dst: /usr/share/perl5/PmsApp/Images.pm, file_info: {mode: 0o644}}

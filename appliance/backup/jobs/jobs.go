@@ -76,6 +76,8 @@ const (
 	tick, rest = time.Second, 20 * time.Millisecond
 	// maxRestores and maxQuestions bound the number of children, and so their memory.
 	maxRestores, maxQuestions = 2, 4
+	// One more child restores volumes up to this size, such as EFI disks: a guest needs them to start from its backup.
+	tinyVolume = 4 << 20
 )
 
 // Jobs does a node's work with repositories. Its methods are safe for concurrent use.
@@ -166,7 +168,8 @@ func (j *Jobs) look(ctx context.Context) {
 	}
 	for _, v := range plan.Restores(st, clock.Now) {
 		key := taskKey{restoreTask, ids.ID(v.ID)}
-		if j.tasks[key] == nil && restores < maxRestores && v.LastServed == st.Epoch {
+		hasRoom := restores < maxRestores || restores == maxRestores && v.Size <= tinyVolume
+		if j.tasks[key] == nil && hasRoom && v.LastServed == st.Epoch {
 			restores++
 			t := newTask(st, st.Repositories[v.Restoring.Repository])
 			t.restores = &v

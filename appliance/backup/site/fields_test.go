@@ -40,7 +40,8 @@ var named = map[string]string{
 }
 
 // state has the fields that no admin sets: what the cluster has found out, work under way, and the maps and structs
-// that only hold other fields. The size and the block size of a volume are those of its backup.
+// that only hold other fields. The size and the block size of a volume are those of its backup. A hypervisor tells
+// of its guests again when it has restored them.
 const state = `
 	Access: By From Made User
 	Adoption: Lineage Pool Short
@@ -57,6 +58,8 @@ const state = `
 	Export: LUN
 	Failure: Cause Count First Job Last Text
 	GoingBack: Before To
+	Guest: Config Disks Firewall ID Name Prefix Proof Told Type
+	GuestDisk: Key Optional Volume
 	Hidden: Purged Since Time Until
 	Home: Away
 	ImageAt: Clock Parts Size
@@ -87,6 +90,7 @@ const state = `
 	Snapshot: BackupTo By Due Files Group Hidden ID Index Lineage Padding Size Time Unlocked Volume Whole
 	SnapshotExport: Asked From Host Target
 	Source: Size Snapshot Volume
+	StartProof: Result Succeeded Time Why
 	State: Access AddressGroups Admin Alarms Base Beside Classes Cluster Counted Deleted Epoch Events Exports
 		Former Homes Hosts Index Keys LastGroup Leader Lineage Maintenance Maps Nodes Outcomes PoolMoves Receivers
 		Removals Removed Repositories Requests Reservations Resync Rules Schedules Shares Space Tokens Traffic Trees
@@ -102,7 +106,7 @@ const state = `
 	Volatile: Incarnation Pool
 	Volume: Adopted Arrivals Behind Flatten Follows Forced Foreign GoingBack Gone Hidden InSync LastServed
 		Leaving Lineage Logical Losses Padding Region Replicas Restoring Scrub ServedBy ServedOn Servings Size
-		Source Version Volatile
+		Source Version Volatile Guest RestoredFrom
 	Votes: Apart Partings Since Sole
 	WantedBackup: BackupOrigin Failure Figures Offset Redo Stage Turn
 	WantedCheck: AllData Index

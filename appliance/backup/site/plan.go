@@ -96,6 +96,7 @@ func (p *planner) plan() *planner {
 	if p.siteSettings(); p.Site.Cluster.IsZero() {
 		p.note(notRecorded)
 	}
+	p.guests()
 	return p
 }
 

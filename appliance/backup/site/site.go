@@ -3,7 +3,7 @@
 //
 // site.go has the file. plan.go compares it with a catalog, and says what is to be done; that changes nothing.
 // settings.go does so for the rows of package settings, and notes.go names what is left out. restore.go carries the
-// plan out. single.go gives its settings to a volume that is restored by itself.
+// plan out. single.go gives its settings to a volume that is restored by itself. guests.go has the guests.
 //
 // The restore keeps no state of its own. Each step is planned from what the catalog has, and takes effect by one
 // command, so a restore that was interrupted goes on when it is repeated. Nothing is overwritten: where the cluster has
@@ -38,7 +38,7 @@ const (
 	maxSteps = 1 << 18
 )
 
-// Site is the content of site.json. It has the CHAP secrets of hosts.
+// Site is the content of site.json. It has the CHAP secrets of hosts, and the configurations of guests.
 type Site struct {
 	Format    int                `json:"format"`
 	Volumes   []Volume           `json:"volumes"`
@@ -48,6 +48,7 @@ type Site struct {
 	// Cluster is the id of the cluster that has made the run. A release that wrote no settings left it out, too.
 	Cluster  ids.Cluster `json:"cluster,omitzero"`
 	Settings []Setting   `json:"settings,omitempty"` // of the hosts and the cluster
+	Guests   []api.Guest `json:"guests,omitempty"`
 }
 
 // Setting is the value of a row of package settings, if that is not the default.
@@ -112,7 +113,7 @@ type Destination struct {
 
 // Of returns site.json for a state of the catalog.
 func Of(st *catalog.State) []byte {
-	s := Site{Format: format, Cluster: st.Cluster, Settings: settingsOf(st)}
+	s := Site{Format: format, Cluster: st.Cluster, Settings: settingsOf(st), Guests: GuestsOf(st)}
 	for _, v := range st.VolumesByName() {
 		s.Volumes = append(s.Volumes, volumeOf(st, v))
 	}

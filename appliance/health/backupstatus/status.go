@@ -56,9 +56,7 @@ func troubleOf(r catalog.Repository, f catalog.Failure) warning.JobTrouble {
 // Unprotected returns the names of the volumes that no running schedule backs up. It leaves out those that need no
 // backup: scratch volumes, those with the label backup=none, and those that are being restored.
 func Unprotected(st *catalog.State) []string {
-	running := slices.DeleteFunc(st.SchedulesByName(), func(x catalog.Schedule) bool {
-		return x.Paused || x.BackupTo.IsZero()
-	})
+	running := backingUp(st)
 	names := []string{}
 	for _, v := range st.VolumesByName() {
 		if !v.NeedsNoBackup() && v.Restoring == nil && !isTaken(running, v) {
@@ -71,4 +69,11 @@ func Unprotected(st *catalog.State) []string {
 // isTaken tells whether one of the schedules takes a volume.
 func isTaken(all []catalog.Schedule, v catalog.Volume) bool {
 	return slices.ContainsFunc(all, func(x catalog.Schedule) bool { return x.Takes(v) })
+}
+
+// backingUp returns the schedules that make backups now.
+func backingUp(st *catalog.State) []catalog.Schedule {
+	return slices.DeleteFunc(st.SchedulesByName(), func(x catalog.Schedule) bool {
+		return x.Paused || x.BackupTo.IsZero()
+	})
 }

@@ -29,7 +29,7 @@ func Warnings(st *catalog.State, now time.Time) (out []warning.Warning) {
 	if names := Unprotected(st); writes && len(names) > 0 {
 		out = append(out, warning.Unprotected.About(warning.Cluster(), warning.VolumesOf(names)))
 	}
-	return out
+	return append(out, ofGuests(st)...)
 }
 
 func ofRepository(st *catalog.State, r catalog.Repository, now time.Time) (out []warning.Warning) {

@@ -68,6 +68,7 @@ func Table() []Row {
 		BackupOverdue.Row, RepositoryFails.Row, OtherWriter.Row, BackupFails.Row, BackupBad.Row, BackupDamaged.Row,
 		OlderBackupsBad.Row,
 		RestoreFails.Row, LockShort.Row, SheetUnconfirmed.Row, NotCleaned.Row, Unprotected.Row,
+		GuestPartly.Row, GuestNotStarting.Row,
 		Keys.Row, SharesAddress.Row, ReceiverFails.Row, LoopFails.Row, Machine.Row,
 	}
 }

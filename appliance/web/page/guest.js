@@ -8,6 +8,7 @@ import { badge, press, trouble } from './parts.js'
 import { may } from './roles.js'
 import { typed } from './form.js'
 import { card, heading, nothing } from './widgets.js'
+import { comesBack } from './guestproof.js'
 import { history } from './history.js'
 import { list } from './list.js'
 import { many } from './many.js'
@@ -45,7 +46,7 @@ export function guest(id, scope = '') {
       acts && !o.template && disks.some(v => v.backups) && h('a', { class: 'button', href: address('restore-guest', { guest: id, scope }) }, 'Restore from a backup…'),
       acts && s.backups && button('Back up all disks…', () => backUp(disks, s, called(o))),
       acts && button('Snapshot all disks…', () => snapshot(disks, called(o)), 'main')),
-    elsewhere(numbered.filter(v => !all.includes(v) && v.belongs_to?.name === o.name)), keyFigures(all, s),
+    elsewhere(numbered.filter(v => !all.includes(v) && v.belongs_to?.name === o.name)), s.backups ? comesBack(id, all) : '', keyFigures(all, s),
     card('Disks', { icon: 'volumes', key: 'disks' }, list(all, { caption: 'Disks', id: ownerKey(first), prefix: 'disks-', key: v => v.id, name: v => v.name, text: textOf,
       columns: [{ head: 'Name', by: v => v.name, cell: v => named('volumes', linkTo(v), v.scratch ? 'Scratch volume, which snapshots and backups leave out' : v.note) }, ...columns(s, () => '').slice(1)] })),
     history(...all.map(v => path('volumes', v.name, 'history'))),

@@ -37,6 +37,9 @@ export const handwork = {
     [`Try the size on ${args.ways?.[0].from}, with the address of ${args.ways?.[0].to}:`, `ping -M do -s ${args.lost_bytes - 28} ADDRESS`]],
   'link-down': ({ args }) => [`Check the ${args.separated ? 'cables and switches' : 'cable'} between ${args.from} and ${args.to}.`, ['Look at the interfaces of both nodes:', 'ip link'],
     [`Try the link on ${args.from}. If that passes, a firewall closes the port of address.cluster.`, `ping ${shell(String(args.to_address).replace(/:\d+$|[[\]]/g, ''))}`]],
+  'guest-partly-backed-up': ({ args }) => [`In Proxmox, move ${args.disks?.join(', ')} of guest ${args.guest} to pmsApp. Then let a schedule back up these volumes.`,
+    'If a disk needs no backup, give it the option backup=0 in Proxmox.'],
+  'guest-proof-failed': ({ args }) => [['Try it again on the host of the guest, and watch the console of the copy in Proxmox:', `pmsapp-guests prove ${shell(args.guest)}`]],
   'state-disk': ({ name, args }) => args.cause === 'gone' ? [`Do not stop ${name}. Move its files back to ${args.path}: a copy does not help.`]
     : args.cause === 'fails' ? [askDisk(name), 'If the disk is dead, replace the node.']
       : [[`See what fills the file system on ${name}, and delete something. Leave the files of pmsApp alone.`, `df -h ${shell(args.path)}`]],

@@ -79,6 +79,9 @@ func (c *Child) Close() {
 	c.work.Wait()
 }
 
+// Life ends with the child, and its cause says why.
+func (c *Child) Life() context.Context { return c.life }
+
 // watch asks for the pulse until the child ends, and kills a child that does not answer or stands still.
 func (c *Child) watch(progress func(repository.Progress)) {
 	defer c.kill(contain.ErrPanic) // the first cause counts, and each return has given one

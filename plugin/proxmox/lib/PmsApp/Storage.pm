@@ -10,6 +10,7 @@ use JSON ();
 use PmsApp::Access;
 use PmsApp::Class;
 use PmsApp::Client;
+use PmsApp::Configs;
 use PmsApp::Deadline;
 use PmsApp::Disk;
 use PmsApp::Guests;
@@ -63,6 +64,7 @@ sub status {
     PmsApp::Access::refresh_quietly($storeid, $scfg);
     PmsApp::Home::refresh(PmsApp::Disk::client_of($storeid, $scfg), $scfg, PmsApp::Disk::common_portal($scfg));
     PmsApp::Guests::refresh($storeid, $scfg);
+    PmsApp::Configs::refresh($storeid, $scfg);
     # An older cluster has counted all pools, and makes no disk for this storage. Its guests go on.
     if (defined($scfg->{'pmsapp-class'}) && !defined($space->{class})) {
         warn PmsApp::Class::too_old($storeid);

@@ -1,0 +1,161 @@
+package api
+
+import (
+	"context"
+	"time"
+)
+
+// Guest is the configuration of a virtual machine or a container, as the plugin of one storage has told it. It may have
+// secrets.
+type Guest struct {
+	Prefix   string      `json:"prefix"` // of the storage's volumes
+	ID       string      `json:"id"`     // the number of the guest
+	Type     string      `json:"type"`   // "qemu" or "lxc"
+	Name     string      `json:"name,omitempty"`
+	Config   string      `json:"config"`             // the hypervisor's file, with one character for each byte
+	Firewall string      `json:"firewall,omitempty"` // its file with the rules of the guest's firewall
+	Disks    []GuestDisk `json:"disks"`              // also those of other storages
+}
+
+// GuestDisk is a disk in the configuration of a guest.
+type GuestDisk struct {
+	Key      string `json:"key"`                // such as scsi0
+	Volume   string `json:"volume,omitempty"`   // absent: the disk is not in this cluster
+	Optional bool   `json:"optional,omitempty"` // the guest is whole without a backup of it
+}
+
+// GuestState is what readers see of a guest whose configuration the cluster has.
+type GuestState struct {
+	ID string `json:"id"`
+	// Proof is the result of the last attempt to start a copy from a backup, as in GuestProof; absent: there was none.
+	Proof     string    `json:"proof,omitempty"`
+	Why       string    `json:"why,omitempty"`
+	Tried     time.Time `json:"tried,omitzero"`
+	Succeeded time.Time `json:"succeeded,omitzero"` // when a copy last started
+}
+
+// GuestProof is the body of POST /v1/guests/{id}/proof.
+type GuestProof struct {
+	Prefix string `json:"prefix"`
+	Result string `json:"result"` // "started", "failed" or "unknown"
+	Why    string `json:"why,omitempty"`
+}
+
+// GuestRunQuery is the query of GET /v1/guest-backups.
+type GuestRunQuery struct {
+	Prefix string `query:"prefix"`
+	// absent: the only repository, or the one with the newest run of this cluster
+	Repository string `query:"repository" empty:"refused"`
+	Run        string `query:"run" empty:"refused"` // absent: the newest complete one
+}
+
+// GuestRun is what a run has for the guests of one storage. Whoever can write to the repository can forge it.
+type GuestRun struct {
+	Repository string      `json:"repository"`
+	Run        BackupRun   `json:"run"`
+	Runs       []BackupRun `json:"runs"` // all complete ones, the oldest first
+	Guests     []Guest     `json:"guests"`
+	// Backups has the backups of the disks, by the names that their volumes had at the time of the run.
+	Backups map[string]Backup `json:"backups"`
+	// Notes says, by the same names, in what a backup differs from what the disk was at the instant of the run.
+	Notes map[string]string `json:"notes"`
+}
+
+// RestoreGuestDisk is the body of POST /v1/guest-backups/restore. The new volume gets no export.
+type RestoreGuestDisk struct {
+	Prefix     string `json:"prefix"`
+	Repository string `json:"repository" empty:"refused"`
+	Run        string `json:"run" empty:"refused"`
+	Volume     string `json:"volume"`                          // a key of GuestRun.Backups
+	As         string `json:"as"`                              // the name of the new volume
+	Replicas   int    `json:"replicas,omitempty"`              // absent: as many as the old volume had
+	Class      string `json:"class,omitempty" empty:"refused"` // absent: that of the old volume
+	Scratch    bool   `json:"scratch,omitempty"`               // as in NewVolume
+	Incomplete bool   `json:"incomplete,omitempty"`            // as in RestoreBackup
+}
+
+// GuestPartQuery is the query of GET /v1/guest-backups/part.
+type GuestPartQuery struct {
+	Prefix     string `query:"prefix"`
+	Repository string `query:"repository" empty:"refused"`
+	Backup     string `query:"backup"` // its id
+	Offset     uint64 `query:"offset"` // in bytes
+	Length     uint64 `query:"length"` // at most 1 MiB
+}
+
+type guestsQuery struct {
+	Prefix string `query:"prefix"`
+}
+
+// GuestsBackend keeps the configurations of guests, and brings guests back from backups. A Backend may implement it.
+// The server has checked that the caller may use the prefix, and the methods reach no volume without it.
+type GuestsBackend interface {
+	Guests(ctx context.Context, prefix string) ([]Guest, error)
+	SetGuest(ctx context.Context, request string, g Guest) error
+	ProveGuest(ctx context.Context, request, id string, p GuestProof) error
+	GuestRun(ctx context.Context, q GuestRunQuery) (GuestRun, error)
+	RestoreGuestDisk(ctx context.Context, request string, r RestoreGuestDisk) error
+	GuestPart(ctx context.Context, q GuestPartQuery) (SnapshotPart, error)
+}
+
+// ofGuests describes a call of GuestsBackend.
+func ofGuests[Q, B, A any](r row, do func(context.Context, GuestsBackend, input[Q, B]) (A, error)) endpoint[Q, B, A] {
+	return describe(r, func(ctx context.Context, in input[Q, B]) (nothing A, _ error) {
+		b, ok := in.backend.(GuestsBackend)
+		if !ok {
+			return nothing, Errorf(ErrNotFound, "", "this server keeps no guests")
+		}
+		return do(ctx, b, in)
+	})
+}
+
+var getGuests = ofGuests(row{"GET /v1/guests", leader, operator, "?prefix",
+	"lists the configurations of the guests of a storage"},
+	func(ctx context.Context, b GuestsBackend, in input[guestsQuery, none]) ([]Guest, error) {
+		return b.Guests(ctx, in.query.Prefix)
+	})
+var setGuest = ofGuests(row{"POST /v1/guests", leader, operator, "prefix",
+	"keeps the configuration of a guest for the next runs of backups"},
+	func(ctx context.Context, b GuestsBackend, in input[none, Guest]) (done, error) {
+		return done{true}, b.SetGuest(ctx, in.request, in.body)
+	})
+var proveGuest = ofGuests(row{"POST /v1/guests/{id}/proof", leader, operator, "prefix",
+	"records whether a copy of a guest has started from a backup"},
+	func(ctx context.Context, b GuestsBackend, in input[none, GuestProof]) (done, error) {
+		return done{true}, b.ProveGuest(ctx, in.request, in.name, in.body)
+	})
+var getGuestRun = ofGuests(row{"GET /v1/guest-backups", leader, operator, "?prefix",
+	"lists the guests in a run, with their configurations and the backups of their disks"},
+	func(ctx context.Context, b GuestsBackend, in input[GuestRunQuery, none]) (GuestRun, error) {
+		return b.GuestRun(ctx, in.query)
+	})
+var restoreGuestDisk = ofGuests(row{"POST /v1/guest-backups/restore", leader, operator, "prefix volume as",
+	"begins to restore the disk of a guest as a new volume, or tries that again"},
+	func(ctx context.Context, b GuestsBackend, in input[none, RestoreGuestDisk]) (done, error) {
+		return done{true}, b.RestoreGuestDisk(ctx, in.request, in.body)
+	})
+var getGuestPart = ofGuests(row{"GET /v1/guest-backups/part", leader, operator, "?prefix",
+	"reads at most 1 MiB of the backup of a disk"},
+	func(ctx context.Context, b GuestsBackend, in input[GuestPartQuery, none]) (SnapshotPart, error) {
+		return b.GuestPart(ctx, in.query)
+	})
+
+// Guests lists the configurations of the guests of the storage with this prefix.
+func (c *Client) Guests(ctx context.Context, prefix string) ([]Guest, error) {
+	return getGuests.with(guestsQuery{prefix}).ask(ctx, c)
+}
+
+// SetGuest keeps the configuration of a guest for the next runs of backups.
+func (c *Client) SetGuest(ctx context.Context, g Guest) error {
+	return errorOf(setGuest.send(ctx, c, g))
+}
+
+// GuestRun lists the guests in a run.
+func (c *Client) GuestRun(ctx context.Context, q GuestRunQuery) (GuestRun, error) {
+	return getGuestRun.with(q).ask(ctx, c)
+}
+
+// GuestPart reads some bytes of the backup of a disk.
+func (c *Client) GuestPart(ctx context.Context, q GuestPartQuery) (SnapshotPart, error) {
+	return getGuestPart.with(q).ask(ctx, c)
+}

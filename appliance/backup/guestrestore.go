@@ -1,0 +1,124 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/backup/site"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// maxPart is how many bytes GuestPart reads at most.
+const maxPart = 1 << 20
+
+// repositoryFor returns the repository with a name. Without one it returns the only repository, or that with the
+// newest run of this cluster.
+func repositoryFor(st *catalog.State, name string) (catalog.Repository, error) {
+	if name != "" {
+		return st.RepositoryNamed(name)
+	}
+	all := st.RepositoriesByName()
+	if len(all) == 0 {
+		return catalog.Repository{}, api.Errorf(api.ErrNotFound, "add it as the recovery sheet says",
+			"the cluster has no repository")
+	}
+	r := slices.MaxFunc(all, func(a, b catalog.Repository) int { return a.LastRun.Time.Compare(b.LastRun.Time) })
+	if len(all) > 1 && r.LastRun.Time.IsZero() {
+		return r, api.Errorf(api.ErrConflict.In("repository"), "name one with --from",
+			"the cluster has several repositories, such as %s and %s", all[0].Name, all[1].Name)
+	}
+	return r, nil
+}
+
+// readGuests reads a run, and finds the guests of a storage in it.
+func (c *Calls) readGuests(ctx context.Context, q api.GuestRunQuery) (out api.GuestRun, w wholeRun, err error) {
+	r, err := repositoryFor(c.state(), q.Repository)
+	if err != nil {
+		return out, w, err
+	}
+	switch w, err = c.readRun(ctx, r, q.Run); {
+	case err != nil:
+		return out, w, err
+	case w.lacks && q.Run == "":
+		return out, w, api.Errorf(api.ErrConflict.In("run"), "name a run with --run", "%s: %v", r.Name, errLacks)
+	case w.lost != nil:
+		return out, w, api.Errorf(api.ErrConflict, "name another run with --run",
+			"the configurations of the guests: %v", redacted(r, w.lost))
+	}
+	out = w.source().GuestsWith(q.Prefix)
+	out.Repository, out.Run = r.Name, showRun(w.run)
+	for _, run := range w.runs {
+		out.Runs = append(out.Runs, showRun(run))
+	}
+	return out, w, nil
+}
+
+// GuestRun implements api.GuestsBackend.
+func (c *Calls) GuestRun(ctx context.Context, q api.GuestRunQuery) (api.GuestRun, error) {
+	out, _, err := c.readGuests(ctx, q)
+	return out, err
+}
+
+// RestoreGuestDisk implements api.GuestsBackend. Under its old name a volume gets the id that the restore of the site
+// would give it, so that the two can run in either order.
+func (c *Calls) RestoreGuestDisk(ctx context.Context, request string, w api.RestoreGuestDisk) error {
+	if err := keepsGuests(c.state()); err != nil {
+		return err
+	}
+	run, whole, err := c.readGuests(ctx, api.GuestRunQuery{Prefix: w.Prefix, Repository: w.Repository, Run: w.Run})
+	if err != nil {
+		return err
+	}
+	b := run.Backups[w.Volume]
+	i := slices.IndexFunc(whole.backups, func(f Found) bool { return f.Shown.ID == b.ID })
+	if i < 0 {
+		return api.Errorf(api.ErrNotFound.In("volume"), "", "the run has no backup of %.200q", w.Volume)
+	}
+	f, st := whole.backups[i], c.state()
+	old, _ := whole.site.Volume(f.Backup.Volume)
+	v := c.fitted(site.Volume{ID: ids.Volume(c.seed("volume", request)), Name: w.As, Scratch: w.Scratch,
+		Replicas: cmp.Or(w.Replicas, old.Replicas), Class: cmp.Or(w.Class, old.Class), Durability: old.Durability})
+	switch there, exists := st.VolumeNamed(w.As); {
+	case exists && RestoredFrom(there) != b.ID:
+		return api.Errorf(api.ErrConflict.For(api.ReasonNameTaken).In("as"), "no volume is overwritten",
+			"there is a volume %s", there.Name)
+	case exists:
+		v.ID = there.ID
+	case w.As == w.Volume:
+		v.Note, v.Labels = old.Note, old.Labels
+		if id := site.IDFor(st, old.ID); st.IsFreeID(id) {
+			v.ID = id
+		}
+	}
+	return c.fill(ctx, request, f, v, w.Incomplete)
+}
+
+// GuestPart implements api.GuestsBackend.
+func (c *Calls) GuestPart(ctx context.Context, q api.GuestPartQuery) (out api.SnapshotPart, err error) {
+	st := c.state()
+	r, err := st.RepositoryNamed(q.Repository)
+	if err != nil {
+		return out, err
+	}
+	id, err := ids.Parse(q.Backup)
+	if err != nil {
+		return out, api.Errorf(api.ErrInvalid.In("backup"), "", "backup: %.40q is not the id of a backup", q.Backup)
+	}
+	image, err := c.images.Open(ctx, r, id)
+	if err != nil {
+		return out, redacted(r, err)
+	}
+	if !strings.HasPrefix(cmp.Or(st.Volumes[image.Volume].Name, image.Name), q.Prefix) {
+		return out, api.Errorf(api.ErrNotFound.In("backup"), "", "the storage has no backup %s", id)
+	}
+	if size := uint64(image.Size); q.Offset > size || q.Length > min(size-q.Offset, maxPart) {
+		return out, api.Errorf(api.ErrInvalid, "1 MiB is the most",
+			"%d bytes at offset %d cannot be read from a backup of %d bytes", q.Length, q.Offset, size)
+	}
+	out.Data = make([]byte, q.Length)
+	return out, redacted(r, image.ReadAt(ctx, out.Data, int64(q.Offset)))
+}

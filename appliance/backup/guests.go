@@ -1,0 +1,111 @@
+package backup
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/backup/site"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+var _ api.GuestsBackend = (*Calls)(nil)
+
+// Guests implements api.GuestsBackend.
+func (c *Calls) Guests(_ context.Context, prefix string) ([]api.Guest, error) {
+	st := c.state()
+	return slices.DeleteFunc(site.GuestsOf(st), func(g api.Guest) bool { return g.Prefix != prefix }), keepsGuests(st)
+}
+
+func keepsGuests(st *catalog.State) error {
+	return requests.MayWrite(st, catalog.GuestsSince, "the backup of a guest's configuration")
+}
+
+// SetGuest implements api.GuestsBackend.
+func (c *Calls) SetGuest(ctx context.Context, request string, w api.Guest) error {
+	st := c.state()
+	if err := keepsGuests(st); err != nil {
+		return err
+	}
+	if err := checkGuest(w); err != nil {
+		return err
+	}
+	v, ok := keeperOf(st, w)
+	if !ok {
+		return api.Errorf(api.ErrConflict.In("disks"), "give it a disk of its own there",
+			"the storage has no volume that can keep the configuration of guest %s", w.ID)
+	}
+	g := catalog.Guest{Prefix: w.Prefix, ID: w.ID, Type: w.Type, Name: w.Name, Config: catalog.Secret(w.Config),
+		Firewall: catalog.Secret(w.Firewall)}
+	for _, d := range w.Disks {
+		g.Disks = append(g.Disks, catalog.GuestDisk(d))
+	}
+	return c.propose(ctx, request, catalog.SetGuest{Volume: v.ID, Guest: g})
+}
+
+// checkGuest checks the parts of a guest that warnings show.
+func checkGuest(g api.Guest) error {
+	isOdd := func(s string) bool { return len(s) > 255 || strings.ContainsFunc(s, unicode.IsControl) }
+	switch _, err := strconv.ParseUint(g.ID, 10, 32); {
+	case err != nil || isOdd(g.ID):
+		return api.Errorf(api.ErrInvalid.In("id"), "", "id: %.40q is not the number of a guest", g.ID)
+	case g.Type != "qemu" && g.Type != "lxc":
+		return api.Errorf(api.ErrInvalid.In("type"), "", "type: %.40q is neither qemu nor lxc", g.Type)
+	case isOdd(g.Name) || slices.ContainsFunc(g.Disks, func(d api.GuestDisk) bool { return isOdd(d.Key) }):
+		return api.Errorf(api.ErrInvalid, "", "a name or a key has control characters, or more than 255 bytes")
+	}
+	return nil
+}
+
+// keeperOf chooses the volume that keeps the record of a guest: the first that is named after the guest, or else one
+// that no other guest needs for that.
+func keeperOf(st *catalog.State, g api.Guest) (keeper catalog.Volume, found bool) {
+	for _, d := range g.Disks {
+		switch v, ok := st.VolumeNamed(d.Volume); {
+		case !ok || !strings.HasPrefix(v.Name, g.Prefix):
+		case api.OwnerOf(v.Name, v.Labels).ID == g.ID:
+			return v, true
+		case !found && (!v.HasGuest() || v.Guest.Is(g.Prefix, g.ID)):
+			keeper, found = v, true
+		}
+	}
+	return keeper, found
+}
+
+// ProveGuest implements api.GuestsBackend.
+func (c *Calls) ProveGuest(ctx context.Context, request, id string, p api.GuestProof) error {
+	if strings.ContainsFunc(p.Why, unicode.IsControl) {
+		return api.Errorf(api.ErrInvalid.In("why"), "", "why: the text has control characters")
+	}
+	for _, v := range c.state().VolumesWithGuests() {
+		if v.Guest.Is(p.Prefix, id) {
+			return c.propose(ctx, request, catalog.ProveGuest{Volume: v.ID, Result: catalog.ProofResult(p.Result),
+				Why: p.Why})
+		}
+	}
+	return api.Errorf(api.ErrNotFound, "", "the cluster has no configuration of guest %.40q", id)
+}
+
+// GuestOf returns what readers see of the guest whose record a volume has.
+func GuestOf(v catalog.Volume) api.GuestState {
+	if !v.HasGuest() {
+		return api.GuestState{}
+	}
+	p := v.Guest.Proof
+	return api.GuestState{ID: v.Guest.ID, Proof: string(p.Result), Why: p.Why, Tried: p.Time, Succeeded: p.Succeeded}
+}
+
+// RestoredFrom returns the id of the backup from which a volume is being restored, or was. It may be empty.
+func RestoredFrom(v catalog.Volume) string {
+	switch {
+	case v.Restoring != nil:
+		return v.Restoring.Backup.Snapshot.String()
+	case !v.RestoredFrom.IsZero():
+		return v.RestoredFrom.String()
+	}
+	return ""
+}

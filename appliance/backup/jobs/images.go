@@ -1,0 +1,139 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs/child"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// imagesIdle is how long a child stays at least after the last read.
+const imagesIdle = 5 * time.Minute
+
+// Images reads backups for guests that run from them. Opening a repository takes far longer than a read, so one child
+// for each repository stays while it is used. It ends after a failure, and the next read starts another one.
+type Images struct {
+	jobs *Jobs
+
+	mu      sync.Mutex // guards readers
+	readers map[ids.ID]*reader
+}
+
+// NewImages starts nothing.
+func NewImages(j *Jobs) *Images { return &Images{jobs: j, readers: map[ids.ID]*reader{}} }
+
+// reader is the child for one repository.
+type reader struct {
+	life context.Context // its cause says why the child has ended
+	end  context.CancelCauseFunc
+	used atomic.Bool // since the last look
+	// turn has the child once the repository is open. Whoever takes it out may use images, and puts it back.
+	turn   chan *child.Child
+	images map[ids.ID]Image
+}
+
+// Image is the backup of a volume.
+type Image struct {
+	Volume ids.Volume
+	Name   string // of the volume, in its newest backup
+	Size   int64
+	bytes  *child.Image
+	reader *reader
+}
+
+// Open returns the backup of a snapshot. It is cheap after the first call, and is called before each read.
+func (m *Images) Open(ctx context.Context, in catalog.Repository, snapshot ids.ID) (Image, error) {
+	r := m.readerOf(ctx, in)
+	select {
+	case c := <-r.turn:
+		defer func() { r.turn <- c }()
+		image, err := r.open(c, snapshot)
+		if err != nil && !errors.Is(err, repository.ErrNoBackup) {
+			r.end(err)
+		}
+		return image, err
+	case <-r.life.Done():
+		return Image{}, context.Cause(r.life)
+	case <-ctx.Done():
+		return Image{}, context.Cause(ctx)
+	}
+}
+
+func (m *Images) readerOf(ctx context.Context, in catalog.Repository) *reader {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if r := m.readers[in.ID]; r != nil && r.life.Err() == nil {
+		r.used.Store(true)
+		return r
+	}
+	r, p := &reader{turn: make(chan *child.Child, 1), images: map[ids.ID]Image{}}, PlaceOf(in)
+	r.life, r.end = context.WithCancelCause(context.WithoutCancel(ctx))
+	m.readers[in.ID] = r
+	contain.Go(m.jobs.cfg.Log, func() error { // ends with the child, at the latest with the leadership
+		r.end(m.jobs.ask(r.life, p, child.Hooks{}, func(c *child.Child) error {
+			if _, err := c.Open(p.reading().Config); err != nil {
+				return err
+			}
+			r.turn <- c
+			return r.whileUsed(c.Life())
+		}))
+		return nil
+	})
+	return r
+}
+
+// whileUsed returns when nobody reads any more, or the child has ended.
+func (r *reader) whileUsed(life context.Context) error {
+	for {
+		select {
+		case <-life.Done():
+			return context.Cause(life)
+		case <-time.After(imagesIdle):
+			if !r.used.Swap(false) {
+				return nil
+			}
+		}
+	}
+}
+
+func (r *reader) open(c *child.Child, snapshot ids.ID) (Image, error) {
+	if image, ok := r.images[snapshot]; ok {
+		return image, nil
+	}
+	if err := c.Refresh(); err != nil {
+		return Image{}, err
+	}
+	all, err := c.List()
+	if err != nil {
+		return Image{}, err
+	}
+	slices.Reverse(all) // Of a backup that is being replaced only the later one counts.
+	i := slices.IndexFunc(all, func(b repository.Backup) bool { return b.Snapshot == snapshot })
+	if i < 0 || all[i].Kind == repository.KindShare {
+		return Image{}, repository.ErrNoBackup
+	}
+	bytes, err := c.OpenImage(all[i].ID)
+	if err != nil {
+		return Image{}, err
+	}
+	newest := all[slices.IndexFunc(all, func(b repository.Backup) bool { return b.Volume == all[i].Volume })]
+	r.images[snapshot] = Image{newest.Volume, newest.VolumeName, bytes.Size(), bytes, r}
+	return r.images[snapshot], nil
+}
+
+// ReadAt fills b from off on. Several calls may run at once.
+func (m Image) ReadAt(ctx context.Context, b []byte, off int64) error {
+	err := m.bytes.ReadAt(ctx, b, off)
+	if err != nil && ctx.Err() == nil && !errors.Is(err, repository.ErrDamaged) {
+		m.reader.end(err)
+	}
+	return err
+}

@@ -1,0 +1,40 @@
+package backupstatus
+
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// ofGuests returns the warnings about guests that would not come back whole.
+func ofGuests(st *catalog.State) (out []warning.Warning) {
+	// A guest with disks in two storages has two records with the same disks.
+	keepers := slices.CompactFunc(st.VolumesWithGuests(), func(v, w catalog.Volume) bool {
+		return v.Guest.ID == w.Guest.ID && slices.Equal(v.Guest.Disks, w.Guest.Disks)
+	})
+	if len(keepers) == 0 {
+		return nil
+	}
+	running, backedUp := backingUp(st), map[string]bool{}
+	for _, v := range st.VolumesByName() {
+		backedUp[v.Name] = isTaken(running, v)
+	}
+	for _, v := range keepers {
+		g, it, hasSome := v.Guest, warning.Volume(v.Name), false
+		var lacks []string
+		for _, d := range g.Disks {
+			if hasSome = hasSome || backedUp[d.Volume] && !d.Optional; !backedUp[d.Volume] && !d.Optional {
+				lacks = append(lacks, d.Key)
+			}
+		}
+		if hasSome && len(lacks) > 0 {
+			out = append(out, warning.GuestPartly.About(it, warning.Guest{ID: g.ID, Name: g.Name, Disks: lacks}))
+		}
+		if g.Proof.Result == catalog.ProofFailed {
+			out = append(out,
+				warning.GuestNotStarting.About(it, warning.Guest{ID: g.ID, Name: g.Name, Why: g.Proof.Why}))
+		}
+	}
+	return out
+}

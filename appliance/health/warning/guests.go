@@ -1,0 +1,44 @@
+package warning
+
+import (
+	"fmt"
+
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// This file has the rows about guests that would not come back from a backup.
+
+// Guest has the arguments of the warnings about a guest. Their subject is the volume that keeps its configuration.
+type Guest struct {
+	ID    string   `json:"guest"`
+	Name  string   `json:"name,omitempty"`
+	Disks []string `json:"disks,omitempty"` // those that get no backup, such as scsi1
+	Why   string   `json:"why,omitempty"`   // why its copy has not started
+}
+
+func (g Guest) words() string {
+	if g.Name == "" {
+		return "guest " + g.ID
+	}
+	return fmt.Sprintf("guest %s (%s)", g.ID, g.Name)
+}
+
+// GuestPartly is about a volume.
+var GuestPartly = Of[Guest]{
+	Row: Row{Kind: "guest-partly-backed-up", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
+		{"Only some disks of a guest are backed up.", "Back up the others, or give them `backup=0`."}}},
+	text: func(_ Subject, a Guest) string {
+		return fmt.Sprintf("the backups of %s lack %s: move each disk to pmsApp and add it to a schedule, or give it "+
+			"backup=0 in Proxmox if it needs none", a.words(), say.Names(a.Disks))
+	},
+}
+
+// GuestNotStarting is about a volume.
+var GuestNotStarting = Of[Guest]{
+	Row: Row{Kind: "guest-proof-failed", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
+		{"The copy of a guest has not started from its backup.", "`pmsapp-guests prove NUMBER`"}}},
+	text: func(_ Subject, a Guest) string {
+		return fmt.Sprintf("a copy of %s has not started from its backup (%s): run pmsapp-guests prove %s on its "+
+			"host, and watch the console of the copy", a.words(), a.Why, a.ID)
+	},
+}

@@ -1,0 +1,166 @@
+package catalog
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// GuestsSince is the first version of the commands that knows Volume.Guest and Volume.RestoredFrom.
+const GuestsSince = 15
+
+// Limits of the records of guests.
+const (
+	MaxGuestDisks     = 600       // Proxmox allows 256 mount points and as many unused disks
+	MaxGuestBytes     = 256 << 10 // of the texts of one guest
+	MaxAllGuestsBytes = 8 << 20   // of the texts of all guests, including those in the trash
+)
+
+// Guest is what a hypervisor has told about a virtual machine or a container. One of the guest's volumes has the
+// record, so it goes to the trash and comes back with that volume. A guest has one record for each storage.
+type Guest struct {
+	Prefix   string // of the storage's volumes
+	ID       string // the hypervisor's number
+	Type     string
+	Name     string      `json:",omitempty"`
+	Config   Secret      // the hypervisor's file
+	Firewall Secret      `json:",omitempty"` // its file with the rules of the guest's firewall
+	Disks    []GuestDisk // also those of other storages
+	Told     uint64      // the index of the command that has made the record
+	Proof    StartProof  `json:",omitzero"`
+}
+
+// GuestDisk is a disk in the configuration of a guest.
+type GuestDisk struct {
+	Key      string // such as scsi0
+	Volume   string `json:",omitempty"` // its name; empty: the disk is not in this cluster
+	Optional bool   `json:",omitempty"` // the guest is whole without a backup of it
+}
+
+// StartProof is the last attempt to start a copy of a guest from a backup.
+type StartProof struct {
+	Result    ProofResult
+	Why       string `json:",omitempty"`
+	Time      time.Time
+	Succeeded time.Time `json:",omitzero"` // when a copy last started
+}
+
+// ProofResult says whether the copy of a guest has started.
+type ProofResult string
+
+// The results of a proof.
+const (
+	ProofStarted ProofResult = "started"
+	ProofFailed  ProofResult = "failed"
+	ProofUnknown ProofResult = "unknown"
+)
+
+type (
+	// SetGuest gives a volume the record of a guest, and takes it from the volume that had it. The proof stays.
+	SetGuest struct {
+		Volume ids.Volume
+		Guest  Guest
+	}
+	// ProveGuest records the result of a proof for the guest whose record a volume has.
+	ProveGuest struct {
+		Volume ids.Volume
+		Result ProofResult
+		Why    string `json:",omitempty"`
+	}
+)
+
+// guestCommands returns the commands of this file, each with the first version of the catalog that knows it.
+func guestCommands() []commandType {
+	return []commandType{commandOf[SetGuest](GuestsSince), commandOf[ProveGuest](GuestsSince)}
+}
+
+// Is tells whether g is the record of this guest. g may be nil.
+func (g *Guest) Is(prefix, id string) bool { return g != nil && g.Prefix == prefix && g.ID == id }
+
+func (g *Guest) bytes() int {
+	if g == nil {
+		return 0
+	}
+	n := len(g.Prefix) + len(g.ID) + len(g.Type) + len(g.Name) + len(g.Config) + len(g.Firewall)
+	for _, d := range g.Disks {
+		n += len(d.Key) + len(d.Volume)
+	}
+	return n
+}
+
+// HasGuest tells whether the volume has the record of a guest, and is one of its disks. It is none after a rename, by
+// which a hypervisor gives a disk to another guest.
+func (v *Volume) HasGuest() bool {
+	return v.Guest != nil && v.Hidden == nil &&
+		slices.ContainsFunc(v.Guest.Disks, func(d GuestDisk) bool { return d.Volume == v.Name })
+}
+
+// VolumesWithGuests returns the volumes that have the records of guests, by the guests' numbers. If an old record has
+// come back from the trash, only the newest one counts.
+func (s *State) VolumesWithGuests() []Volume {
+	all := slices.DeleteFunc(s.VolumesByName(), func(v Volume) bool { return !v.HasGuest() })
+	slices.SortFunc(all, func(v, w Volume) int {
+		a, b := v.Guest, w.Guest
+		return cmp.Or(len(a.ID)-len(b.ID), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Prefix, b.Prefix),
+			cmp.Compare(b.Told, a.Told))
+	})
+	return slices.CompactFunc(all, func(v, w Volume) bool { return v.Guest.Is(w.Guest.Prefix, w.Guest.ID) })
+}
+
+func (SetGuest) kind() Kind { return "set-guest" }
+func (b SetGuest) apply(s *State, _ Command) (Result, error) {
+	v, ok := s.Volumes[b.Volume]
+	if !ok {
+		return Result{}, ErrNoVolume
+	}
+	g := b.Guest
+	if g.bytes() > MaxGuestBytes || len(g.Disks) > MaxGuestDisks {
+		return Result{}, invalid("the configuration of a guest may have at most %d bytes and %d disks", MaxGuestBytes,
+			MaxGuestDisks)
+	}
+	g.Told, g.Proof = s.Index, StartProof{}
+	sum := g.bytes()
+	var former []Volume
+	for _, o := range s.VolumesByName() {
+		if !o.Guest.Is(g.Prefix, g.ID) {
+			sum += o.Guest.bytes()
+		} else if former = append(former, o); o.Guest.Proof.Time.After(g.Proof.Time) {
+			g.Proof = o.Guest.Proof
+		}
+	}
+	for _, t := range s.Trash {
+		sum += t.Volume.Guest.bytes()
+	}
+	if sum > MaxAllGuestsBytes {
+		return Result{}, invalid("the configurations of all guests may have at most %d bytes", MaxAllGuestsBytes)
+	}
+	for _, o := range former {
+		o.Guest = nil
+		s.setVolume(o)
+	}
+	v.Guest = &g
+	s.setVolume(v)
+	return Result{}, nil
+}
+
+func (ProveGuest) kind() Kind { return "prove-guest" }
+func (b ProveGuest) apply(s *State, c Command) (Result, error) {
+	v := s.Volumes[b.Volume]
+	switch {
+	case v.Guest == nil:
+		return Result{}, ErrNoVolume
+	case b.Result != ProofStarted && b.Result != ProofFailed && b.Result != ProofUnknown:
+		return Result{}, invalid("the result %.40q is none of started, failed and unknown", b.Result)
+	case len(b.Why) > MaxText:
+		return Result{}, invalid("the reason may have at most %d bytes", MaxText)
+	}
+	g := *v.Guest
+	if g.Proof = (StartProof{b.Result, b.Why, c.Time, g.Proof.Succeeded}); b.Result == ProofStarted {
+		g.Proof.Succeeded = c.Time
+	}
+	v.Guest = &g
+	s.setVolume(v)
+	return Result{}, nil
+}

@@ -1,0 +1,95 @@
+package PmsApp::Configs;
+
+# Tells pmsApp the configurations of this host's guests, so that each run of backups has them.
+
+use strict;
+use warnings;
+
+use JSON ();
+use List::Util qw(any);
+
+use PVE::Cluster;
+
+use PmsApp::Client;
+use PmsApp::Deadline;
+use PmsApp::Disk;
+use PmsApp::GuestFile;
+use PmsApp::Token;
+
+# `refresh` takes at most PATIENCE seconds. Every AGAIN seconds it asks what pmsApp has.
+use constant { PATIENCE => 1, AGAIN => 60 };
+
+# For each storage: what pmsApp `has` of each guest, and `until` when that is believed.
+my %known;
+
+# refresh is called by `status` every few seconds. What it cannot do in its time, the next call does.
+sub refresh {
+    my ($storeid, $scfg) = @_;
+    PmsApp::Deadline::attempt(sub { PmsApp::Deadline::within(PATIENCE, sub { send_changed($storeid, $scfg) }) });
+    return;
+}
+
+sub send_changed {
+    my ($storeid, $scfg) = @_;
+    my @guests = of_storage($storeid, $scfg) or return;
+    my ($client, $json) = (PmsApp::Disk::client_of($storeid, $scfg), JSON->new->canonical);
+    if (PmsApp::Deadline::now() >= ($known{$storeid}->{until} // 0)) {
+        my ($all, $refusal) = $client->ask('GET', '/v1/guests?prefix=' . PmsApp::Client::segment($guests[0]->{prefix}));
+        die $refusal->{text} if $refusal && $refusal->{passes};
+        $known{$storeid} = {
+            has => $all && { map { $_->{id} => $json->encode($_) } @$all },
+            until => PmsApp::Deadline::now() + AGAIN,
+        };
+    }
+    my $has = $known{$storeid}->{has} or return; # The cluster has an older release, or an unfinished upgrade.
+    for my $guest (grep { $json->encode($_) ne ($has->{ $_->{id} } // '') } @guests) {
+        my (undef, $refusal) = $client->ask('POST', '/v1/guests', $guest);
+        die $refusal->{text} if $refusal && $refusal->{passes};
+        warn "the configuration of guest $guest->{id} is not backed up: $refusal->{text}" if $refusal;
+        $has->{ $guest->{id} } = $json->encode($guest);
+    }
+    return;
+}
+
+# of_storage returns the guests of this host that have a disk in a storage, as REST takes them.
+sub of_storage {
+    my ($storeid, $scfg) = @_;
+    my ($token, $prefix) = PmsApp::Token::of($storeid);
+    my %prefixes = (PmsApp::Token::others($storeid, $scfg, $token), $storeid => $prefix);
+    my @guests;
+    for my $file (PmsApp::GuestFile::own()) {
+        my $text = $file->text;
+        next if index($text, PmsApp::GuestFile::COPY) == 0;
+        my $settings = PmsApp::GuestFile::by_key($text);
+        next if !any { /\A\Q$storeid\E:/ } map { (PmsApp::GuestFile::drive($_, $settings->{$_}))[0] } keys %$settings;
+        my %optional = (name => $settings->{name} // $settings->{hostname}, firewall => $file->rules);
+        push @guests, {
+            prefix => $prefix,
+            id => "$file->{id}",
+            type => $file->{type},
+            config => PmsApp::GuestFile::present($text),
+            disks => [map { disk($_, $settings->{$_}, \%prefixes) } sort keys %$settings],
+            map { length($optional{$_}) ? ($_ => $optional{$_}) : () } keys %optional,
+        };
+    }
+    return @guests;
+}
+
+# disk describes a setting if it is a disk. $prefixes has the storages in the same cluster of pmsApp.
+sub disk {
+    my ($key, $value, $prefixes) = @_;
+    my ($volid, $options) = PmsApp::GuestFile::drive($key, $value) or return;
+    my ($storeid, $name) = $volid =~ m{\A([^:/]+):(?:.*/)?(.+)\z};
+    my ($prefix, $is_cd) = ($prefixes->{ $storeid // '' }, ($options->{media} // '') eq 'cdrom');
+    return if !defined($prefix) && ($is_cd || $key =~ /\Amp/ && !$storeid); # the latter is a directory of the host
+    my $type = (PVE::Cluster::cfs_read_file('storage.cfg')->{ids}->{ $storeid // '' } // {})->{type} // '';
+    my $is_optional = $is_cd || $key =~ /\Aunused/ || !PmsApp::GuestFile::is_on($options->{backup} // 1)
+        || !defined($prefix) && $type eq 'pmsapp'; # The other cluster of pmsApp judges that disk.
+    return {
+        key => $key,
+        defined($prefix) ? (volume => "$prefix$name") : (),
+        $is_optional ? (optional => JSON::true) : (),
+    };
+}
+
+1;

@@ -1,0 +1,131 @@
+package PmsApp::GuestFile;
+
+# The file in which Proxmox keeps the configuration of a guest of this host.
+
+use strict;
+use warnings;
+
+use Fcntl qw(LOCK_EX LOCK_NB O_CREAT O_EXCL O_WRONLY);
+use File::Basename ();
+use File::Path ();
+
+use PVE::Cluster;
+use PVE::INotify;
+use PVE::Tools;
+
+use PmsApp::Device;
+
+my %FOLDERS = (qemu => 'qemu-server', lxc => 'lxc');
+
+# The first line in the file of a copy that only proves that a guest starts.
+use constant COPY => '#pmsApp tries whether this copy starts from a backup, and then removes it.';
+
+# new reads nothing. $type is qemu or lxc.
+sub new {
+    my ($class, $type, $id) = @_;
+    my ($number) = $id =~ /\A([1-9][0-9]{2,8})\z/ or die "'$id' is not the number of a guest\n";
+    my $folder = $FOLDERS{$type} // die "guest $id is neither a virtual machine nor a container\n";
+    return bless({
+        type => $type,
+        id => $number,
+        path => "/etc/pve/$folder/$number.conf",
+        firewall => "/etc/pve/firewall/$number.fw",
+    }, $class);
+}
+
+# places returns the host and the type of each guest in the Proxmox cluster, by its number.
+sub places { return (PVE::Cluster::get_vmlist() // {})->{ids} // {} }
+
+# own returns the files of all guests of this host.
+sub own {
+    my $places = places();
+    return map { __PACKAGE__->new($places->{$_}->{type}, $_) }
+        grep { $places->{$_}->{node} eq PVE::INotify::nodename() } sort { $a <=> $b } keys %$places;
+}
+
+# at returns where this host has a path.
+sub at { return $PmsApp::Device::root . $_[0] }
+
+# content returns what a file has, and '' if there is no such file.
+sub content {
+    my ($path) = @_;
+    return !-e at($path) && $!{ENOENT} ? '' : PVE::Tools::file_get_contents($path);
+}
+
+sub text { return content($_[0]->{path}) }
+sub rules { return content($_[0]->{firewall}) }
+
+# create makes the file. Proxmox's file system refuses that if any host has a guest with this number.
+sub create {
+    my ($self, $text) = @_;
+    sysopen(my $file, at($self->{path}), O_WRONLY | O_CREAT | O_EXCL, oct(640))
+        or die "$self->{path} cannot be made: $!\n";
+    print {$file} $text and close($file) or die "$self->{path} cannot be written: $!\n";
+    return;
+}
+
+sub replace {
+    my ($self, $text) = @_;
+    PVE::Tools::file_set_contents($self->{path}, $text);
+    return;
+}
+
+sub replace_rules {
+    my ($self, $text) = @_;
+    File::Path::make_path(at('/etc/pve/firewall'));
+    PVE::Tools::file_set_contents($self->{firewall}, $text);
+    return;
+}
+
+# try_lock takes the lock under which Proxmox starts, stops and changes the guest. It returns a handle that holds the
+# lock, or nothing if somebody else has it.
+sub try_lock {
+    my ($self) = @_;
+    return hold($self->{type} eq 'qemu' ? "/var/lock/qemu-server/lock-$self->{id}.conf"
+        : "/run/lock/lxc/pve-config-$self->{id}.lock");
+}
+
+# hold is try_lock for any file.
+sub hold {
+    my ($path) = @_;
+    File::Path::make_path(File::Basename::dirname(at($path)));
+    open(my $lock, '>>', at($path)) or die "$path: $!\n";
+    return flock($lock, LOCK_EX | LOCK_NB) ? $lock : ();
+}
+
+# present returns the part of a text that describes the guest as it is now, without snapshots, pending changes, and
+# the state of work under way.
+sub present {
+    my ($text) = @_;
+    return $text =~ s/^\[.*//msr =~ s/^(?:lock|parent|vmstate|snaptime|snapstate|running[\w-]+):.*\n?//mgr
+        =~ s/\n*\z/\n/r;
+}
+
+# settings returns the lines of `present` as pairs of a key and a value. Lines of the description have the key '#'.
+sub settings {
+    my ($text) = @_;
+    return map { /\A(\#)(.*)\z/ || /\A([a-z][\w.-]*)(?::|\s*=)\s*(.*\S|)/a ? [$1, $2] : () } split(/\n/, present($text));
+}
+
+# by_key returns the settings as a hash. As in Proxmox, the last line with a key counts.
+sub by_key {
+    my ($text) = @_;
+    return { map { @$_ } settings($text) };
+}
+
+# drive returns the volume and the options of a disk or a CD-ROM, and nothing for another setting.
+sub drive {
+    my ($key, $value) = @_;
+    return if $key !~ /\A(?:rootfs|(?:ide|sata|scsi|virtio|efidisk|tpmstate|mp|unused)\d+)\z/a;
+    my ($volume, %options) = ('');
+    for my $part (grep { length } split(/,/, $value)) {
+        my ($name, $is) = $part =~ /\A([^=]*)=(.*)\z/ ? ($1, $2) : ('file', $part);
+        ($name eq 'file' || $name eq 'volume' ? $volume : $options{$name}) = $is;
+    }
+    return ($volume, \%options);
+}
+
+# is_on tells whether a value is true for Proxmox.
+sub is_on { return scalar(($_[0] // '') =~ /\A(?:1|on|yes|true)\z/i) }
+
+1;

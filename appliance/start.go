@@ -86,10 +86,11 @@ func (n *node) guard(context.Context) (err error) {
 // They are closed last.
 func (n *node) openReplicas(context.Context) (err error) {
 	n.replicas, err = replica.OpenStore(replica.Config{Dir: n.cfg.State, Cluster: n.id.cluster, Log: n.log,
-		Cache:   memoryShare(n.cfg.ReadCache),
-		Pace:    func(ctx context.Context, bytes int64) error { return n.throttle.Wait(ctx, bytes) },
-		MayGrow: func() bool { return n.pools.MayGrow() },
-		Writes:  func() catalog.Writes { return n.cluster.Writes() }})
+		Cache:        memoryShare(n.cfg.ReadCache),
+		Pace:         func(ctx context.Context, bytes int64) error { return n.throttle.Wait(ctx, bytes) },
+		MayGrow:      func() bool { return n.pools.MayGrow() },
+		MayPartition: func() bool { return n.pools.MayPartition() },
+		Writes:       func() catalog.Writes { return n.cluster.Writes() }})
 	if err != nil {
 		return err
 	}

@@ -183,6 +183,7 @@ func gatherPools(c catalog.Node, said map[ids.Node][]api.Pool) (all []health.Poo
 // poolFrom decodes what a node has said of one of its pools. Nodes of all releases answer with an api.Pool.
 func poolFrom(at catalog.Place, said api.Pool) health.Pool {
 	p := health.Pool{ID: at.Pool, Node: at.Node, Path: said.Path, Size: said.Size, Free: said.Free,
+		Repaired: said.Repaired, Overwritten: said.Overwritten,
 		State: health.PoolOK, Since: said.Since, Warning: said.Warning, Snapshots: said.Snapshots, Growth: said.Growth,
 		Flush: said.Flush, DaysLeft: said.DaysLeft, Class: said.Class, Detected: said.Detected}
 	if said.State != api.PoolOK {

@@ -52,6 +52,7 @@ func showNode(f health.Facts, n health.Node) api.Node {
 	out.Maintenance = f.State.InMaintenance(n.ID)
 	for _, p := range n.Pools {
 		out.Pools = append(out.Pools, api.Pool{ID: p.ID.String(), Node: n.Name, Path: p.Path, Size: p.Size,
+			Repaired: p.Repaired, Overwritten: p.Overwritten,
 			Free: p.Free, State: showPoolState(p), Since: p.Since, Warning: p.Warning, Drained: p.Draining,
 			Promised: p.Promised, Trash: p.Trash, Unknown: p.Strays, Snapshots: p.Snapshots, Growth: p.Growth,
 			Flush:    p.Flush,

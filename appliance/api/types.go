@@ -75,6 +75,11 @@ type Pool struct {
 	// Warning says why the pool's directory is a doubtful place although it works: it is in memory, on the root file
 	// system, or on a file system that copies on write.
 	Warning string `json:"warning,omitempty"`
+	// Repaired says that the node has repaired, within the last hour, what another program had overwritten on the
+	// pool's device.
+	Repaired bool `json:"repaired,omitempty"`
+	// Overwritten names what another program has on the pool's device now, such as "a partition".
+	Overwritten string `json:"overwritten,omitempty"`
 	// Drained says that the pool's replicas are being moved to other nodes.
 	Drained bool `json:"draining,omitempty"`
 	// Promised is the sum of the full sizes of all replicas in the pool, in bytes. Volumes in the trash count only with

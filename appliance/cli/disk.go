@@ -17,8 +17,9 @@ import (
 
 // diskCmds are the commands about disks.
 type diskCmds struct {
-	List    diskListCmd    `cmd:"" help:"List the disks of all nodes, used or free, with their health."`
-	Examine diskExamineCmd `cmd:"" help:"Ask the disks of this machine for their health now, as root."`
+	List     diskListCmd     `cmd:"" help:"List the disks of all nodes, used or free, with their health."`
+	Examine  diskExamineCmd  `cmd:"" help:"Ask the disks of this machine for their health now, as root."`
+	Announce diskAnnounceCmd `cmd:"" help:"Tell this machine's kernel of the partitions of new pools now, as root."`
 }
 
 type diskListCmd struct{}
@@ -110,4 +111,17 @@ func (diskExamineCmd) Run(e *env) error {
 			row(w, d.Name(), string(byName[d.Name()]))
 		}
 	})
+}
+
+type diskAnnounceCmd struct{}
+
+func (diskAnnounceCmd) Run(*env) error {
+	if os.Geteuid() != 0 {
+		return errors.New("only root may tell the kernel of partitions: use sudo")
+	}
+	own, err := disks.Own("/")
+	for _, d := range own {
+		err = errors.Join(err, disks.Announce(d))
+	}
+	return err
 }

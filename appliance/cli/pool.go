@@ -13,6 +13,7 @@ type poolCmds struct {
 	Add      poolAddCmd      `cmd:"" help:"Make an empty directory or a blank device a pool."`
 	Set      poolSetCmd      `cmd:"" help:"Change the class of a pool."`
 	Format   poolFormatCmd   `cmd:"" help:"Prepare a block device of this machine for a pool."`
+	Repair   poolRepairCmd   `cmd:"" help:"Erase what another program has written onto the disk of a pool of this machine."`
 	Evacuate poolEvacuateCmd `cmd:"" help:"Move all replicas in a pool to other nodes."`
 	Replace  poolReplaceCmd  `cmd:"" help:"Replace a pool by a new disk, whether the old one works or is dead."`
 	Remove   poolRemoveCmd   `cmd:"" help:"Empty a pool, and have its node do without it."`

@@ -36,7 +36,7 @@ func (cmd poolFormatCmd) Run(e *env) error {
 		}
 	}
 	if err := replica.FormatDevice(cmd.Path, cmd.Wipe); err != nil {
-		if errors.Is(err, poolfs.ErrOccupied) || errors.Is(err, replica.ErrNotEmpty) {
+		if errors.Is(err, poolfs.ErrOccupied) && !replica.MayBePool(err) {
 			return fmt.Errorf("%w; --wipe gives that up", err)
 		}
 		return err
@@ -60,7 +60,7 @@ func (e *env) heldBy(path string) (text string, isLast bool) {
 	switch {
 	case !found.Device || errors.Is(err, replica.ErrInUse) || tooSmall != nil: // FormatDevice refuses it
 		return "", false
-	case isUnreadablePool(err):
+	case replica.MayBePool(err):
 		return fmt.Sprintf("%s is a pool that this release cannot open: %v. It may have the only copy of a volume.",
 			path, err), true
 	case err != nil:
@@ -77,13 +77,6 @@ func (e *env) heldBy(path string) (text string, isLast bool) {
 	return fmt.Sprintf("%s is a pool of cluster %s, and may have the only copy of a volume: this machine cannot find "+
 		"out whose pool it is. If the machine is a node, check `state` in its configuration. Otherwise pmsapp pool "+
 		"list on a node of that cluster shows the pool's ID, %s.", path, found.Cluster, found.Pool), true
-}
-
-// isUnreadablePool tells whether Inspect has returned err for a pool that is damaged, was cut off, or was made by a
-// newer release. Other errors are about devices that are no pools.
-func isUnreadablePool(err error) bool {
-	return slices.ContainsFunc([]error{poolfs.ErrDamaged, poolfs.ErrVersion, poolfs.ErrTooSmall, replica.ErrDamaged,
-		replica.ErrVersion}, func(target error) bool { return errors.Is(err, target) })
 }
 
 // poolUse says which node a pool belongs to, and which volumes have replicas in it.

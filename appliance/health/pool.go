@@ -42,6 +42,9 @@ type Pool struct {
 	Snapshots, Growth, DaysLeft *int64
 	// Flush is how many seconds a small durable write takes; 0: not known.
 	Flush float64
+
+	Repaired    bool   // its node has lately repaired what another program had overwritten
+	Overwritten string // what another program has on its device now; empty: nothing
 }
 
 // Works tells whether a pool works. A pool of which the state is not known counts as working.

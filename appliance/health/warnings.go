@@ -18,7 +18,7 @@ func Warnings(f Facts) []warning.Warning {
 		twoVoters, noLeader, nodesAway, stateDisks, clocksApart, powerFaults, loopsFailing, machineFindings,
 		narrowLinks, downLinks, virtualFaults, homeFaults, sharesAddress,
 		pathsUnused, disksAiling, disksWearingTogether,
-		withoutPool, poolsFailed, poolsFull, poolsFilling, poolsMisplaced, draining,
+		withoutPool, poolsFailed, poolsFull, poolsFilling, poolsMisplaced, poolsOverwritten, draining,
 		replicasMissing, snapshotsLacking, leftovers, resyncsHeld, longChains, classesLacking,
 		volumesWaiting, hostsStranded, serversMissing, sourcesWaiting, targetsMissing,
 		backupsAtRisk, catalogFilling, keysExposed, releases, upgradeReady,

@@ -95,6 +95,8 @@ func (m *Manager) newPoolHere(ctx context.Context, q newPool) (newPoolAnswer, er
 		return newPoolAnswer{Found: r.found}, r.err
 	case errors.As(r.err, &told):
 		return newPoolAnswer{Why: told.Message, Hint: told.Hint}, nil
+	case !errors.Is(r.err, replica.ErrNotEmpty) || replica.MayBePool(r.err):
+		return newPoolAnswer{Why: r.err.Error(), Hint: "name an empty directory or a blank device"}, nil
 	}
 	return newPoolAnswer{Why: r.err.Error(), Hint: "name an empty directory or a blank device; " +
 		"pmsapp pool format " + say.Word(q.Path) + " --wipe on that machine erases a device"}, nil

@@ -115,6 +115,19 @@ func Locked(path string) bool {
 	return false
 }
 
+// HasLock reports whether anybody has a lock of any kind on the file at a path. It does not wait.
+func HasLock(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	return errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB), syscall.EWOULDBLOCK)
+}
+
+// Share turns a claim of Lock into one of LockShared.
+func (c *Claim) Share() error { return unix.Flock(int(c.Fd()), unix.LOCK_SH|unix.LOCK_NB) }
+
 // Close closes the file, and so gives the claim back.
 func (c *Claim) Close() error {
 	if c.of == (object{}) {

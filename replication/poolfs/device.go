@@ -41,6 +41,10 @@ var (
 	ErrBlank = errors.New("poolfs: the device is blank")
 	// ErrOccupied is returned if the device holds the data of another system.
 	ErrOccupied = errors.New("poolfs: the device has other data")
+	// ErrOverwritten is returned, as an Overwritten, if our files lie behind such data.
+	ErrOverwritten = errors.New("poolfs: another program has written onto the device")
+	// ErrPartition is returned for the partition that a pool has made on its disk.
+	ErrPartition = errors.New("this is the partition of a pool: name the whole disk")
 	// ErrTooSmall is returned if the device is too small, or smaller than when it was formatted.
 	ErrTooSmall = errors.New("poolfs: the device is too small")
 	// ErrLost is returned by a file if a failed flush may have lost some of its bytes. It goes on until the file is

@@ -96,6 +96,8 @@ func (f *File) check(off, n int64) error {
 	switch {
 	case f.fs.closed:
 		return ErrClosed
+	case f.fs.abandoned != nil:
+		return f.fs.abandoned
 	case f.fs.st.nodes[f.n.id] != f.n:
 		return fail(f.name, os.ErrNotExist)
 	case f.cached && f.lost:

@@ -47,15 +47,17 @@ type FS struct {
 	opt Options
 
 	failures atomic.Uint64 // see Failures
+	repairs  atomic.Uint64 // see Repairs
 
 	work sync.WaitGroup // the goroutine of maintain
 
-	growing sync.Mutex // held by Grow, also during I/O
+	growing sync.Mutex // held by Grow, Partition and Repair, also during I/O
 
 	mu             sync.Mutex // guards the fields below; not held during I/O
 	runEnded       *sync.Cond // signals that a run has ended
 	spaceChanged   *sync.Cond // signals that there may be space now
 	closed         bool
+	abandoned      error // see Abandon
 	st             *state
 	space          space
 	dirty          map[*File]struct{} // files with bytes that no run has begun to flush
@@ -71,7 +73,10 @@ func Format(dev Device, l Layout, opt Options) error {
 	if l.size() > dev.Size() {
 		return fmt.Errorf("%w: it has %d bytes, and %d are needed", ErrTooSmall, dev.Size(), l.size())
 	}
-	err := dev.Zero(0, start+2*l.Area)
+	err := dev.Zero(0, min(l.area(2)+blockSize, l.size()))
+	if err == nil && dev.Size() >= farSuper+blockSize { // the superblock of a former pool
+		err = dev.Zero(farSuper, blockSize)
+	}
 	if g := int64(dev.Grain()); err == nil { // the signatures of other systems at the end of the device
 		end := dev.Size() / g * g
 		from := max(l.Data, end-start)
@@ -82,6 +87,9 @@ func Format(dev Device, l Layout, opt Options) error {
 	}
 	if err == nil {
 		err = write(dev, putSectors(attempt{1, opt.nonce()}, 0, nil), l.area(0))
+	}
+	if _, hasRoom := l.partitioned(); err == nil && hasRoom { // findLayout could not derive this layout
+		err = write(dev, l.encode(), l.area(2))
 	}
 	if err == nil {
 		err = dev.Flush(true)
@@ -118,45 +126,17 @@ func write(dev Device, b []byte, off int64) error {
 	return nil
 }
 
-// Probe reads the superblock. If there is none, it returns ErrBlank or ErrOccupied: then nothing on the device is
-// ours.
-func Probe(dev Device) (Layout, error) {
-	if dev.Size() < 2*start {
-		return Layout{}, fmt.Errorf("%w: it has %d bytes", ErrTooSmall, dev.Size())
-	}
-	b := block.Get(start)
-	defer block.Put(b)
-	if err := dev.ReadAt(b, 0, false); err != nil {
-		return Layout{}, err
-	}
-	if string(b[:8]) == magic {
-		l, err := decodeLayout(b[:blockSize])
-		if err == nil && l.size() > dev.Size() {
-			err = fmt.Errorf("%w: it has %d bytes, and had %d when it was formatted", ErrTooSmall, dev.Size(),
-				l.size())
-		}
-		return l, err
-	}
-	what := signature(b)
-	if what == "" {
-		if err := dev.ReadAt(b, dev.Size()/int64(dev.Grain())*int64(dev.Grain())-start, false); err != nil {
-			return Layout{}, err
-		}
-		what = signature(b)
-	}
-	if what == "" {
-		return Layout{}, ErrBlank
-	}
-	return Layout{}, fmt.Errorf("%w: %s", ErrOccupied, what)
-}
-
 // Open reads the files on a device. Before it relies on what it has read, it makes sure that this is durable: a
-// process may have died between a write and its flush.
+// process may have died between a write and its flush. It also does what Repair does.
 func Open(dev Device, opt Options) (*FS, error) {
 	l, err := Probe(dev)
 	if err != nil {
 		return nil, err
 	}
+	return open(dev, l, opt)
+}
+
+func open(dev Device, l Layout, opt Options) (_ *FS, err error) {
 	// Without this flush the newest log might not be durable, while the older area, which is, would be overwritten
 	// next.
 	if err := dev.Flush(true); err != nil {
@@ -187,6 +167,11 @@ func Open(dev Device, opt Options) (*FS, error) {
 			return nil, err
 		}
 	}
+	// This comes before the checkpoint, because findLayout could not use a log whose checkpoint was interrupted. Data
+	// of others that Probe has let pass are outside of our partition.
+	if err := fs.repair(l, func() error { return dev.Flush(true) }); err != nil && !errors.Is(err, ErrOverwritten) {
+		return nil, err
+	}
 	if err := fs.sync(true); err != nil {
 		return nil, err
 	}
@@ -198,7 +183,16 @@ func loadArea(dev Device, l Layout, i int) (area, error) {
 	piece := block.Get(1 << 20)
 	defer block.Put(piece)
 	at := -int64(len(piece))
-	return readArea(l.sectors(), func(k int) ([]byte, error) {
+	n := l.sectors()
+	if safe := l.safeSectors(i); safe < n { // the rest counts only if an older program has written the log up to there
+		s := scanner{dev: dev}
+		first, _ := s.at(l.area(i))
+		last, _ := s.at(l.area(i) + int64(safe)*sectorSize - blockSize)
+		if s.err == nil && last.attempt != first.attempt {
+			n = safe
+		}
+	}
+	return readArea(n, func(k int) ([]byte, error) {
 		off := int64(k) * sectorSize
 		if off < at || off >= at+int64(len(piece)) {
 			at = off / int64(len(piece)) * int64(len(piece))
@@ -388,6 +382,9 @@ func (fs *FS) Failures() uint64 { return fs.failures.Load() + fs.opt.elsewhere()
 func (fs *FS) Err() error {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
+	if fs.abandoned != nil {
+		return fs.abandoned
+	}
 	if fs.log.ended > 0 && fs.log.failed == fs.log.ended {
 		return fs.log.err
 	}

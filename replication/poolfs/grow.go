@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/replication/poolfs/gpt"
 )
 
 // This file makes the files use the space by which their device has grown. DESIGN.md, "Growing", says why a crash does
@@ -14,7 +14,10 @@ import (
 // The log needs larger areas for them, so it moves to the end of the device. ok is false if the device has grown too
 // little for that: the new areas must not overlap anything that is in use.
 func (l Layout) grown(size int64) (next Layout, ok bool) {
-	if size <= l.size() {
+	if l.Super != 0 {
+		size = gpt.End(size)
+	}
+	if _, waits := l.partitioned(); waits || size <= l.size() {
 		return l, false
 	}
 	next = l
@@ -65,30 +68,41 @@ func (fs *FS) layout() Layout {
 
 // Grow gives the files the space by which the device has grown, while they are in use. If there is none, it does
 // nothing. Programs that know only version 1 of the superblock cannot open the device afterwards. After an error the
-// files may or may not get the space later.
+// files may or may not get the space later. On a disk with a partition, Repair has to enlarge that first.
 func (fs *FS) Grow() error {
-	fs.growing.Lock()
-	defer fs.growing.Unlock()
+	return fs.relocate(func(l Layout) (Layout, bool) { return l.grown(fs.dev.Size()) })
+}
+
+// settledLayout finishes a move of the log that has failed half-way, and returns the layout. The caller holds growing.
+func (fs *FS) settledLayout() (_ Layout, err error) {
 	fs.mu.Lock()
-	var err error
-	if fs.closed {
+	defer fs.mu.Unlock()
+	switch {
+	case fs.closed:
 		err = ErrClosed
-	} else if fs.log.super != nil { // an earlier call has failed half-way, and its areas are in use
+	case fs.abandoned != nil:
+		err = fs.abandoned
+	case fs.log.super != nil:
 		err = fs.syncLocked(true)
 	}
-	l := fs.st.l
-	fs.mu.Unlock()
-	next, ok := l.grown(fs.dev.Size())
+	return fs.st.l, err
+}
+
+// relocate moves the log to the layout that follows from the present one, if there is such a layout.
+func (fs *FS) relocate(following func(Layout) (Layout, bool)) error {
+	fs.growing.Lock()
+	defer fs.growing.Unlock()
+	l, err := fs.settledLayout()
+	next, ok := following(l)
 	if err != nil || !ok {
 		return err
 	}
 	m := &move{to: next, failures: fs.Failures()}
-	old := block.Get(blockSize)
-	defer block.Put(old)
-	if err := fs.dev.ReadAt(old, 0, false); err != nil {
+	old, err := read(fs.dev, l.Super, blockSize)
+	if err != nil {
 		return fmt.Errorf("reading the superblock: %w", err)
 	}
-	if there, err := decodeLayout(old); err != nil || there != l {
+	if !l.isIn(old) {
 		return damaged("the superblock has changed since the device was opened")
 	}
 	m.super = next.replacing(old)
@@ -135,7 +149,7 @@ func (fs *FS) finishMove() error {
 		return nil
 	}
 	failures := fs.Failures()
-	if err := write(fs.dev, g.super, 0); err != nil {
+	if err := write(fs.dev, g.super, fs.layout().Super); err != nil {
 		return fmt.Errorf("writing the superblock: %w", err)
 	}
 	if err := fs.dev.Flush(true); err != nil {

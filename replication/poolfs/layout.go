@@ -5,12 +5,15 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+
+	"github.com/pmsapp/pmsapp/replication/poolfs/gpt"
 )
 
 const (
 	blockSize = 4096
-	// version is the newest version of the superblock. Only a device that has grown has it; all others have 1.
-	version = 2
+	// version is the newest version of the superblock. Only a disk with a partition has it. Other devices have 2 if
+	// they have grown, and otherwise 1.
+	version = 3
 	magic   = "PMSDISK\n"
 	// offset of the first area; what is before it is left free for our superblock, and for the signatures of other
 	// systems
@@ -30,7 +33,8 @@ const (
 type Layout struct {
 	grid
 	Area  int64  // bytes in each of the two areas of the log
-	Log   int64  // offset of the first area if it is behind the units; otherwise 0
+	Log   int64  // offset of the first area if the log has moved; otherwise 0
+	Super int64  // offset of the superblock; 0 unless the disk has a partition
 	Units uint32 // how many units there are
 }
 
@@ -82,7 +86,9 @@ func (l Layout) check() error {
 		return damaged("the superblock says that an area has %d bytes, and that units begin at %d", l.Area, l.Data)
 	case l.Units == 0 || l.Units > maxUnits:
 		return damaged("the superblock says that there are %d units", l.Units)
-	case l.Log != 0 && l.Log != l.unit(l.Units):
+	case l.Super != 0 && (l.Super != nearSuper && l.Super != farSuper || min(l.Log, l.Data) <= l.Super):
+		return damaged("the superblock says that its place is at %d", l.Super)
+	case l.Log != 0 && l.Log != l.unit(l.Units) && (l.Super == 0 || l.area(2) != l.Data):
 		return damaged("the superblock says that the log begins at %d", l.Log)
 	case l.room() <= 0:
 		return damaged("areas of %d bytes are too small for %d units", l.Area, l.Units)
@@ -96,6 +102,15 @@ func (l Layout) size() int64      { return max(l.unit(l.Units), l.area(2)) }
 func (l Layout) area(i int) int64 { return cmp.Or(l.Log, start) + int64(i)*l.Area }
 func (l Layout) sectors() int     { return int(l.Area / sectorSize) }
 
+// safeSectors returns how many sectors of an area are out of the reach of a partition table, whose copy tools write at
+// the end of a device.
+func (l Layout) safeSectors(area int) int {
+	if l.area(area+1) == l.size() && l.Area >= mib {
+		return l.sectors() - gpt.Span/sectorSize
+	}
+	return l.sectors()
+}
+
 // room returns how many bytes the names of all files may take in the log. It is half of what is left in an area when
 // every unit is listed by itself; the other half is for changes.
 func (l Layout) room() int64 {
@@ -108,8 +123,12 @@ func (l Layout) encode() []byte {
 	copy(b, magic)
 	binary.BigEndian.PutUint32(b[8:], 1)
 	if l.Log != 0 {
-		binary.BigEndian.PutUint32(b[8:], version)
+		binary.BigEndian.PutUint32(b[8:], 2)
 		binary.BigEndian.PutUint64(b[48:], uint64(l.Log))
+	}
+	if l.Super != 0 {
+		binary.BigEndian.PutUint32(b[8:], version)
+		binary.BigEndian.PutUint64(b[56:], uint64(l.Super))
 	}
 	binary.BigEndian.PutUint64(b[16:], uint64(l.Unit))
 	binary.BigEndian.PutUint64(b[24:], uint64(l.Area))
@@ -126,12 +145,21 @@ func decodeLayout(b []byte) (l Layout, err error) {
 		return l, damaged("no superblock")
 	case crc(b[:blockSize-4]) != binary.BigEndian.Uint32(b[blockSize-4:]):
 		return l, damaged("the superblock does not match its checksum")
-	case binary.BigEndian.Uint32(b[8:]) == version:
+	}
+	return decodeFields(b)
+}
+
+// decodeFields reads the first sector of a superblock, without a look at its checksum.
+func decodeFields(b []byte) (l Layout, err error) {
+	switch v := binary.BigEndian.Uint32(b[8:]); v {
+	case version:
+		l.Super = int64(binary.BigEndian.Uint64(b[56:]))
+		fallthrough
+	case 2:
 		l.Log = int64(binary.BigEndian.Uint64(b[48:]))
-	case binary.BigEndian.Uint32(b[8:]) != 1:
-		return l, fmt.Errorf("%w: it has version %d, and this program knows %d", ErrVersion,
-			binary.BigEndian.Uint32(b[8:]),
-			version)
+	case 1:
+	default:
+		return l, fmt.Errorf("%w: it has version %d, and this program knows %d", ErrVersion, v, version)
 	}
 	l.Unit, l.Area = int64(binary.BigEndian.Uint64(b[16:])), int64(binary.BigEndian.Uint64(b[24:]))
 	l.Data, l.Units = int64(binary.BigEndian.Uint64(b[32:])), binary.BigEndian.Uint32(b[40:])

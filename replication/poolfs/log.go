@@ -32,7 +32,7 @@ type log struct {
 // fits tells whether the area has room for another batch of some bytes.
 func (g *log) fits(payload int) bool {
 	n := sectorsFor(payload)
-	return n <= maxBatch && g.at+n <= g.l.sectors() && g.batch < givenUp-1
+	return n <= maxBatch && g.at+n <= g.l.safeSectors(g.area) && g.batch < givenUp-1
 }
 
 // sync makes everything durable that was done before the call; without cached, it may leave out what was written
@@ -83,8 +83,11 @@ func (fs *FS) run() {
 	if g.renew = g.renew || len(ops) > 0 && !g.fits(len(ops)); g.renew {
 		all = fs.st.checkpoint() // it includes what ops has
 	}
+	err := fs.abandoned
 	fs.mu.Unlock()
-	err := fs.finishMove()
+	if err == nil {
+		err = fs.finishMove()
+	}
 	switch {
 	case err != nil:
 	case m != nil:

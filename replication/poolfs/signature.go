@@ -1,6 +1,10 @@
 package poolfs
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/pmsapp/pmsapp/replication/poolfs/gpt"
+)
 
 // signatures are the marks by which other systems' data is recognized. at is their offset, from the beginning of the
 // device or of its last MiB.
@@ -9,8 +13,6 @@ var signatures = [...]struct {
 	at   int
 	text string
 }{
-	{"a GUID partition table", 512, "EFI PART"},
-	{"a GUID partition table", 4096, "EFI PART"},
 	{"XFS", 0, "XFSB"},
 	{"ext2, ext3 or ext4", 1080, "\x53\xef"},
 	{"btrfs", 0x10040, "_BHRfS_M"},
@@ -24,18 +26,38 @@ var signatures = [...]struct {
 	{"bcache", 4120, "\xc6\x85\x73\xf6\x4e\x1a\x45\xca"},
 	{"ZFS", 128 << 10, "\x0c\xb1\xba\x00\x00\x00\x00\x00"},
 	{"ZFS", 128 << 10, "\x00\x00\x00\x00\x00\xba\xb1\x0c"},
-	{"a partition table", 510, "\x55\xaa"}, // the last one, because the file systems of boot disks have it, too
+	{"FAT", 54, "FAT1"},
+	{"FAT", 82, "FAT32"},
 }
+
+const unknownData = "data of an unknown kind"
 
 // signature returns the name of what the first or the last MiB of a device holds, or "" if it has only zeros.
 func signature(b []byte) string {
-	for _, s := range signatures {
-		if s.at+len(s.text) <= len(b) && string(b[s.at:s.at+len(s.text)]) == s.text {
-			return s.name
-		}
-	}
-	if bytes.Count(b, []byte{0}) < len(b) {
-		return "data of an unknown kind"
+	switch system := systemIn(b); {
+	case has(b, 512, "EFI PART") || has(b, 4096, "EFI PART"):
+		return "a GUID partition table"
+	case system != "":
+		return system
+	case gpt.IsMBR(b): // the file systems of boot disks have this mark, too
+		return "a partition table"
+	case !isZero(b):
+		return unknownData
 	}
 	return ""
 }
+
+// systemIn returns the name of the first of the signatures that b has, or "".
+func systemIn(b []byte) string {
+	for _, s := range signatures {
+		if has(b, s.at, s.text) {
+			return s.name
+		}
+	}
+	return ""
+}
+
+func has(b []byte, at int, text string) bool {
+	return at < len(b) && bytes.HasPrefix(b[at:], []byte(text))
+}
+func isZero(b []byte) bool { return bytes.Count(b, []byte{0}) == len(b) }

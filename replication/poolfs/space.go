@@ -125,6 +125,16 @@ func newSpace(st *state) space {
 	return s
 }
 
+// takeFree takes up to n free units. It takes the last unit of the device only if no other is free, because that is
+// where tools write the copy of a partition table.
+func (s *space) takeFree(n int, last uint32) []uint32 {
+	if s.free.count > 1 && s.free.has(last) {
+		s.free.clear(last)
+		defer s.free.set(last)
+	}
+	return s.free.takeNext(&s.cursor, n)
+}
+
 // begin notes that a read or write begins, and returns its number for FS.end.
 func (s *space) begin() uint64 {
 	s.io++
@@ -210,7 +220,7 @@ func (fs *FS) prepare(n int) (gained bool, err error) {
 	if len(s.stock) >= lowStock {
 		return len(back) > 0, nil
 	}
-	units := s.free.takeNext(&s.cursor, n)
+	units := s.takeFree(n, fs.st.l.Units-1)
 	if len(units) == 0 {
 		return len(back) > 0, nil
 	}

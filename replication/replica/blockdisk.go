@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
+	"github.com/pmsapp/pmsapp/internal/say"
 	"github.com/pmsapp/pmsapp/replication/diskqueue"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/poolfs"
@@ -27,7 +29,7 @@ func openPoolDisk(dev poolfs.Device, path string, may bool, accept func(disk) er
 	opt.Accept = func(fs *poolfs.FS) error { return accept(&poolDisk{fs: fs, root: path}) }
 	fs, err := poolfs.Open(dev, opt)
 	if errors.Is(err, poolfs.ErrBlank) && may {
-		if err = formatDevice(dev, opt); err == nil {
+		if err = formatDevice(dev, path, opt); err == nil {
 			fs, err = poolfs.Open(dev, opt)
 		}
 	}
@@ -35,11 +37,14 @@ func openPoolDisk(dev poolfs.Device, path string, may bool, accept func(disk) er
 	case errors.Is(err, poolfs.ErrBlank):
 		err = fmt.Errorf("%w (%w): is it the right device?", ErrNotPool, err)
 	case errors.Is(err, poolfs.ErrOccupied):
-		err = fmt.Errorf("%w (%w); `pmsapp pool format --wipe` gives up what it holds", ErrNotEmpty, err)
+		err = occupied(path, err)
+		if may && !errors.Is(err, poolfs.ErrOverwritten) { // otherwise a pool is there, or is expected there
+			err = fmt.Errorf("%w; `pmsapp pool format --wipe` gives up what it holds", err)
+		}
 	case errors.Is(err, poolfs.ErrVersion):
 		err = fmt.Errorf("%w (%w)", ErrVersion, err)
 	case errors.Is(err, poolfs.ErrDamaged):
-		err = fmt.Errorf("%w (%w): `pmsapp pool format --wipe` gives its replicas up", ErrDamaged, err)
+		err = fmt.Errorf("%w (%w): %s", ErrDamaged, err, keepDevice)
 	}
 	if err != nil {
 		return nil, err
@@ -48,8 +53,43 @@ func openPoolDisk(dev poolfs.Device, path string, may bool, accept func(disk) er
 	return &poolDisk{fs: fs, root: path, queue: queued.queue}, nil
 }
 
-func formatDevice(dev poolfs.Device, opt poolfs.Options) error {
-	l, err := poolfs.Standard(dev.Size())
+// keepDevice is the advice for a device with a pool that cannot be used.
+const keepDevice = "do not erase this device while it may have the last copy of a volume"
+
+// occupied returns the error for a device about which poolfs has returned an ErrOccupied.
+func occupied(path string, err error) error {
+	if errors.Is(err, poolfs.ErrOverwritten) {
+		return overwrittenError{path, err}
+	}
+	return fmt.Errorf("%w (%w)", ErrNotEmpty, err)
+}
+
+// overwrittenError is an ErrNotEmpty for a device that still has a pool behind the data of another program.
+type overwrittenError struct {
+	path string
+	err  error
+}
+
+func (e overwrittenError) Error() string {
+	return fmt.Sprintf("%v; if nobody needs that, run on this machine: pmsapp pool repair %s", e.err, say.Word(e.path))
+}
+
+func (e overwrittenError) Unwrap() []error { return []error{ErrNotEmpty, e.err} }
+
+// MayBePool tells whether an error of Inspect, FormatDevice or AddPool is about a device that has a pool, or parts of
+// one. Such a device may have the last copy of a volume, so no message advises to erase it.
+func MayBePool(err error) bool {
+	return slices.ContainsFunc([]error{poolfs.ErrDamaged, poolfs.ErrVersion, poolfs.ErrTooSmall, poolfs.ErrOverwritten,
+		poolfs.ErrPartition, ErrDamaged, ErrVersion, ErrForeign, errIsPool},
+		func(target error) bool { return errors.Is(err, target) })
+}
+
+func formatDevice(dev poolfs.Device, path string, opt poolfs.Options) error {
+	layout := poolfs.Standard
+	if isWholeDisk(path) {
+		layout = poolfs.ForDisk
+	}
+	l, err := layout(dev.Size())
 	if err == nil {
 		err = poolfs.Format(dev, l, opt)
 	}

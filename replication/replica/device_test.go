@@ -286,7 +286,7 @@ func TestForeignDevice(t *testing.T) {
 			Log: slog.New(slog.DiscardHandler)})
 		noErr(t, err)
 		if _, err := other.AddPool(path, true); !errors.Is(err, ErrForeign) ||
-			!strings.Contains(err.Error(), "--wipe") {
+			strings.Contains(err.Error(), "--wipe") {
 			t.Errorf("another cluster's: %v", err)
 		}
 		other.Close()

@@ -135,7 +135,7 @@ func inspectDevice(path string, file *osFile) (f Found, err error) {
 		f.Free = f.Size
 		return f, nil
 	case errors.Is(err, poolfs.ErrOccupied):
-		return f, fmt.Errorf("%w (%w)", ErrNotEmpty, err)
+		return f, occupied(path, err)
 	}
 	return f, err
 }

@@ -28,8 +28,10 @@ type Config struct {
 	// Cache is the largest number of bytes of memory that is used to keep blocks that were read.
 	Cache int64
 	// MayGrow tells whether a pool may grow with its block device, after which older programs cannot open it. It must
-	// not block. If it is nil, no pool does.
+	// not block. If it is nil, no pool looks after its device while it is open.
 	MayGrow func() bool
+	// MayPartition tells in the same way whether a pool on a whole disk may write its partition table.
+	MayPartition func() bool
 	// Pace waits until so many more bytes may be copied from one pool to another. If it is nil, there is no limit.
 	Pace func(ctx context.Context, bytes int64) error
 
@@ -203,7 +205,7 @@ func (n *Store) addPool(path string, may bool, accept func(ids.Pool) error) (ids
 		n.cfg.Log.Warn("a pool's place may not be what was meant", "pool", path, "warning", p.warn)
 	}
 	p.freer.start(n.cfg.Log)
-	p.startGrowing(n.cfg)
+	p.startWatching(n.cfg)
 	if !n.cfg.free {
 		p.prover.start()
 	}
@@ -249,6 +251,7 @@ type PoolInfo struct {
 	Warning string
 	// Flush is how long a small durable write takes while hosts write nothing; 0: it is not known yet.
 	Flush time.Duration
+	Overwrite
 }
 
 // Pools describes all pools of the node.
@@ -258,6 +261,7 @@ func (n *Store) Pools() (out []PoolInfo) {
 	n.mu.Unlock()
 	for _, p := range pools {
 		i := PoolInfo{ID: p.id, Path: p.path, Epoch: p.highest(), Warning: p.warn, Flush: p.prover.flushTime()}
+		i.Overwrite = p.watch.overwrite()
 		i.Since, i.Err = p.prover.state()
 		size, free, err := p.disk.usage(p.path)
 		_, failed, _ := p.history()

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
+	"strings"
 	"syscall"
 	"unsafe"
 
@@ -52,6 +54,11 @@ func openDevice(path string, on diskSet) (_ *osDevice, err error) {
 	}()
 	if err := d.cached.lock(); err != nil {
 		return nil, err
+	}
+	if d.block { // O_EXCL is enough here, and udev ignores a disk and its partitions while it cannot share the lock
+		if err := d.cached.claim.Share(); err != nil {
+			return nil, err
+		}
 	}
 	if d.size, err = f.Seek(0, io.SeekEnd); err != nil {
 		return nil, err
@@ -216,6 +223,23 @@ func (d osDisk) pool(path string, may bool, accept func(disk) error) (disk, func
 	return p, func() error { return errors.Join(p.fs.Close(), dev.close()) }, nil
 }
 
+// isWholeDisk tells whether a path leads to a block device that is no partition, logical volume or zvol.
+func isWholeDisk(path string) bool {
+	var st unix.Stat_t
+	if unix.Stat(path, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFBLK {
+		return false
+	}
+	number := uint64(st.Rdev)
+	dir, err := filepath.EvalSymlinks(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(number), unix.Minor(number)))
+	if name := filepath.Base(dir); err != nil || strings.HasPrefix(name, "dm-") || strings.HasPrefix(name, "zd") {
+		return false
+	}
+	_, err = os.Stat(filepath.Join(dir, "partition"))
+	return errors.Is(err, os.ErrNotExist)
+}
+
+var errIsPool = errors.New("it is a pool")
+
 // FormatDevice makes the files of an empty pool on a block device, or on a regular file that is used like one. Without
 // wipe, it refuses a device that is not blank. With wipe, everything on the device is lost. A device that is in use is
 // always refused.
@@ -236,16 +260,16 @@ func FormatDevice(path string, wipe bool) (err error) {
 	switch {
 	case errors.Is(err, poolfs.ErrBlank):
 	case errors.Is(err, poolfs.ErrTooSmall) || errors.Is(err, poolfs.ErrVersion) || errors.Is(err, poolfs.ErrDamaged) ||
-		errors.Is(err, poolfs.ErrOccupied):
+		errors.Is(err, poolfs.ErrOccupied) || errors.Is(err, poolfs.ErrPartition):
 		if !wipe {
 			return fmt.Errorf("%s: %w", path, err)
 		}
 	case err != nil:
 		return fmt.Errorf("%s: %w", path, err)
 	case !wipe:
-		return fmt.Errorf("%s: %w: it is a pool", path, ErrNotEmpty)
+		return fmt.Errorf("%s: %w: %w", path, ErrNotEmpty, errIsPool)
 	}
-	if err := formatDevice(dev, poolfs.Options{}); err != nil {
+	if err := formatDevice(dev, path, poolfs.Options{}); err != nil {
 		return fmt.Errorf("formatting %s: %w", path, err)
 	}
 	return nil

@@ -41,8 +41,9 @@ type pool struct {
 	// shapes executes the commands that make, enlarge and delete replicas, one at a time and in the order in which
 	// they come. They may take long, and have a worker of their own so that no I/O waits for them.
 	shapes *workers
-	freer  *freer  // frees the space of deleted replicas
-	prover *prover // finds out whether the disk takes writes
+	freer  *freer       // frees the space of deleted replicas
+	prover *prover      // finds out whether the disk takes writes
+	watch  *deviceWatch // looks after a block device; nil for a directory
 
 	moving atomic.Pointer[move] // the last move to or from this pool; nil: there is none
 
@@ -112,7 +113,7 @@ func acceptSuper(d disk, b []byte, cluster ids.Cluster, accept func(ids.Pool) er
 }
 
 func foreign(d disk, cluster ids.Cluster) error {
-	return fmt.Errorf("%w (%s): name another; or %s", ErrForeign, cluster, remedy(d, ""))
+	return fmt.Errorf("%w (%s): name another; %s", ErrForeign, cluster, remedy(d, ""))
 }
 
 func openPoolOn(cfg Config, path string, may bool, accept func(ids.Pool) error) (*pool, error) {
@@ -205,11 +206,11 @@ func remedy(d disk, file string) string {
 	_, device := d.(*poolDisk)
 	switch {
 	case device:
-		return "`pmsapp pool format --wipe` gives its replicas up"
+		return keepDevice
 	case file != "":
 		return "restore the file " + file + " from a backup, or empty the directory to give its replicas up"
 	}
-	return "empty the directory to give its replicas up"
+	return "or empty the directory to give its replicas up"
 }
 
 // scan opens the replicas of the pool, and removes what a crash has left.

@@ -162,6 +162,8 @@ func (f Facts) pool(p Pool) (out []Finding) {
 		return nil // foreignDisks tells
 	case errors.Is(p.Err, replica.ErrInUse) && f.Runs:
 		return nil // the running node uses it, and reports its state itself
+	case known && errors.Is(p.Err, replica.ErrNotEmpty) && replica.MayBePool(p.Err):
+		return say(Warning, "", "%v", p.Err)
 	case known && (errors.Is(p.Err, replica.ErrNotEmpty) || !p.Cluster.IsZero() && p.Cluster != f.Node.Cluster &&
 		!f.Node.Cluster.IsZero()):
 		return say(Warning, "connect or mount the pool's disk, and name it by a path that stays (/dev/disk/by-id)",
@@ -175,14 +177,13 @@ func (f Facts) pool(p Pool) (out []Finding) {
 		return say(Error, "make the directory, or mount its disk", "there is no such directory or device")
 	case errors.Is(p.Err, os.ErrPermission):
 		return say(Error, "run this as the user of the node", "it cannot be read by this user")
-	case errors.Is(p.Err, replica.ErrNotEmpty):
+	case errors.Is(p.Err, replica.ErrNotEmpty) && !replica.MayBePool(p.Err):
 		return say(Error, "name an empty directory; pmsapp pool format --wipe gives up what a device holds", "%v",
 			p.Err)
 	case p.Err != nil:
 		return say(Error, "", "%v", p.Err)
 	case !p.Cluster.IsZero() && p.Cluster != f.Node.Cluster:
-		do := "name another; or empty the directory, or wipe the device (pmsapp pool format --wipe), to give its " +
-			"replicas up"
+		do := "name another: this one may have the last copy of a volume"
 		if f.Node.Cluster.IsZero() {
 			do = "join that cluster with this machine, or restore it here (pmsapp init --restore); or n" + do[1:]
 		}

@@ -60,6 +60,9 @@ func (d Device) parts() (all []Device) {
 	return all
 }
 
+// HasPartitions tells whether the kernel knows of partitions on the disk.
+func (d Device) HasPartitions() bool { return len(d.parts()) > 0 }
+
 // Taken says why a device belongs to pmsApp's own storage, or to a guest. It is empty if it does not.
 func (d Device) Taken() string {
 	if len(d.LUNs()) > 0 {

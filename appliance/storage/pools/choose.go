@@ -92,7 +92,7 @@ func notFound(r record, seen []sight) (string, error) {
 	switch s := seen[i]; {
 	case errors.Is(s.err, os.ErrNotExist):
 		what = "there is no such file or device"
-	case errors.Is(s.err, replica.ErrNotEmpty):
+	case errors.Is(s.err, replica.ErrNotEmpty) && !replica.MayBePool(s.err):
 		what = "this name leads to other data, which are not touched"
 	case s.err != nil && r.Disk.Unique() && s.disk != "" && s.disk != r.Disk:
 		what = "this name leads to another disk: " + s.err.Error()

@@ -5,12 +5,20 @@ import "github.com/pmsapp/pmsapp/internal/catalog"
 // GrowthSince is the first version of the catalog whose programs can open a pool that has grown with its block device.
 const GrowthSince = 11
 
+// PartitionSince is the first one whose programs can open a pool that has written a partition table.
+const PartitionSince = 15
+
 // Follow tells the pools how to get the catalog, which is opened after them.
 func (p *Pools) Follow(state func() *catalog.State) { p.state.Store(&state) }
 
 // MayGrow tells whether pools on block devices may grow. That is so when the upgrade is finished, because then no node
 // can go back to a program that could not open them.
-func (p *Pools) MayGrow() bool {
+func (p *Pools) MayGrow() bool { return p.mayWrite(GrowthSince) }
+
+// MayPartition tells in the same way whether pools on whole disks may write their partition tables.
+func (p *Pools) MayPartition() bool { return p.mayWrite(PartitionSince) }
+
+func (p *Pools) mayWrite(version int) bool {
 	state := p.state.Load()
-	return state != nil && (*state)().MayWrite(GrowthSince) == nil
+	return state != nil && (*state)().MayWrite(version) == nil
 }

@@ -130,8 +130,8 @@ func (m *Manager) maySwap(ctx context.Context, st *catalog.State, s swap) error 
 		return api.Errorf(api.ErrConflict.In("by"), "name the new disk, or put it in first",
 			"%s has a pool that %s has already", s.path, s.to.node.Name)
 	case !found.Pool.IsZero() && found.Cluster != st.Cluster:
-		return api.Errorf(api.ErrConflict.In("by"), "if nobody needs it, run there: pmsapp pool format "+
-			say.Word(s.path)+" --wipe", "%s has a pool of another cluster", s.path)
+		return api.Errorf(api.ErrConflict.In("by"), "name another disk: this one may have the last copy of a volume",
+			"%s has a pool of another cluster", s.path)
 	case found.Free < 0:
 		found.Free = found.Size
 	}

@@ -1,0 +1,28 @@
+package warning
+
+import "github.com/pmsapp/pmsapp/internal/say"
+
+// PoolRepaired is about a pool.
+var PoolRepaired = Of[struct{}]{
+	Row: Row{Kind: "pool-repaired", Level: Warn, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
+		{"The node has repaired what a tool overwrote on a pool's disk.", "Scrub its volumes."}}},
+	text: func(s Subject, _ struct{}) string {
+		return s.String() + ": another program has overwritten the beginning or the end of its disk, and the node " +
+			"has repaired that; check its volumes with pmsapp volume scrub"
+	},
+}
+
+// Foreign has the arguments of PoolOverwritten.
+type Foreign struct {
+	Data string `json:"data"` // what another program has on the device: "a partition"
+}
+
+// PoolOverwritten is about a pool.
+var PoolOverwritten = Of[Foreign]{
+	Row: Row{Kind: "pool-overwritten", Level: Warn, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
+		{"Another program has data on a pool's disk.", "If nobody needs them, `pmsapp pool repair`."}}},
+	text: func(s Subject, a Foreign) string {
+		return s.String() + ": another program has written " + a.Data + " onto its disk, so the pool may not open " +
+			"after a restart; if nobody needs that, run there: pmsapp pool repair " + say.Word(s.Name)
+	},
+}

@@ -1,0 +1,45 @@
+package disks
+
+import (
+	"fmt"
+	"os"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/exclusive"
+	"github.com/pmsapp/pmsapp/replication/poolfs/gpt"
+)
+
+// Announce tells the kernel of the partition that a running node has made on a disk. The kernel reads no table while
+// the node has the disk, and the node lacks the right to tell it (CAP_SYS_ADMIN). Announce writes to no disk, and reads
+// only one that is locked, so it wakes none.
+func Announce(d blockdev.Device) error {
+	path := "/dev/" + d.Name()
+	if d.HasPartitions() || !exclusive.HasLock(path) {
+		return nil
+	}
+	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_DIRECT, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	head := block.Get(gpt.Span)
+	defer block.Put(head)
+	if _, err := f.ReadAt(head, 0); err != nil {
+		return err
+	}
+	end := gpt.End(d.Size())
+	if !gpt.HasOurs(head, end) {
+		return nil
+	}
+	part := unix.BlkpgPartition{Start: gpt.Start, Length: end - gpt.Start, Pno: 1}
+	arg := unix.BlkpgIoctlArg{Op: unix.BLKPG_ADD_PARTITION, Datalen: int32(unsafe.Sizeof(part)),
+		Data: (*byte)(unsafe.Pointer(&part))}
+	if _, _, e := unix.Syscall(unix.SYS_IOCTL, f.Fd(), unix.BLKPG, uintptr(unsafe.Pointer(&arg))); e != 0 {
+		return fmt.Errorf("telling the kernel of the partition on %s: %w", path, e)
+	}
+	return nil
+}

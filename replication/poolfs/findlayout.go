@@ -1,0 +1,154 @@
+package poolfs
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+
+	"github.com/pmsapp/pmsapp/replication/poolfs/gpt"
+)
+
+// This file finds the layout of a device that has no valid superblock at byte 0. It only reads. DESIGN.md, "Finding the
+// layout", says why it never takes a log that is out of date.
+
+var (
+	errNoFiles = errors.New("poolfs: no files were found")
+	errUnsure  = damaged("the superblock is lost, and the log does not show where the files are")
+)
+
+// areaSlack is by how much the areas of a device that has grown often may be larger than those of a new one.
+const areaSlack = 64 * mib
+
+// findLayout returns errNoFiles if the device has no trace of a layout. front is its first MiB. The search in the
+// log can take long, so it is left out for a device that has data of others, unless the caller reclaims it.
+func findLayout(dev Device, front []byte, reclaims bool) (Layout, error) {
+	if bytes.HasPrefix(front, []byte(magic)) && gpt.IsMBR(front) { // a tool has kept our fields as boot code
+		if l, err := decodeFields(front); err == nil && l.Super == 0 {
+			return l, nil
+		}
+	}
+	s := scanner{dev: dev}
+	if first, st := s.at(start); st == valid && first.number > 1 { // Format leaves 1, and no files
+		if what := foreignIn(front); what != "" && !reclaims {
+			return Layout{}, Overwritten{what}
+		}
+		l, err := s.fromLog(first)
+		return l, cmp.Or(s.err, err)
+	}
+	if s.err != nil {
+		return Layout{}, s.err
+	}
+	l, err := superAt(dev, nearSuper)
+	if errors.Is(err, errNoFiles) {
+		return superAt(dev, farSuper)
+	}
+	return l, err
+}
+
+// superAt reads the superblock of a disk with a partition, or returns errNoFiles.
+func superAt(dev Device, off int64) (Layout, error) {
+	if off+blockSize > dev.Size() {
+		return Layout{}, errNoFiles
+	}
+	b, err := read(dev, off, blockSize)
+	if err != nil {
+		return Layout{}, err
+	}
+	l, err := decodeLayout(b)
+	if errors.Is(err, ErrDamaged) || err == nil && l.Super != off {
+		return Layout{}, errNoFiles
+	}
+	return l, err
+}
+
+// scanner looks for the beginnings of areas. It keeps the first error, after which its results mean nothing.
+type scanner struct {
+	dev Device
+	err error
+}
+
+// block returns zeros behind the end of the device, and after an error.
+func (s *scanner) block(off int64) (b []byte) {
+	if s.err == nil && off+blockSize <= s.dev.Size() {
+		b, s.err = read(s.dev, off, blockSize)
+	}
+	if b == nil {
+		return make([]byte, blockSize)
+	}
+	return b
+}
+
+func (s *scanner) at(off int64) (sector, sectorState) { return readSector(s.block(off)[:sectorSize]) }
+
+// isPair tells whether two valid sectors are a checkpoint, and the note by which it has given up the other area.
+func isPair(a, b sector) bool {
+	return a.attempt == b.attempt && min(a.batch, b.batch) == 0 && max(a.batch, b.batch) == givenUp
+}
+
+// fromLog derives the layout from the log that the device was formatted with, which begins with the sector first.
+func (s *scanner) fromLog(first sector) (Layout, error) {
+	fresh, err := Standard(s.dev.Size())
+	if err != nil {
+		return fresh, err
+	}
+	l := Layout{grid: grid{Unit: mib}}
+	for area := int64(mib); area <= fresh.Area && l.Area == 0; area += mib {
+		if second, st := s.at(start + area); st == valid && isPair(first, second) {
+			l.Area, l.Data = area, start+2*area
+		}
+	}
+	if l.Area == 0 {
+		return l, errUnsure
+	}
+	// The device was at least so large when it was formatted. A later log lies behind that.
+	least := max(l.Data, (l.Area-mib-largeBase)/areaPerUnit*mib)
+	if noted, err := decodeLayout(s.block(l.area(2))); err == nil && noted.Area == l.Area && noted.Log == 0 {
+		l, least = noted, noted.size()
+	}
+	if grown, ok := s.grownFrom(l, first.number, least, fresh.Area); ok {
+		return grown, nil
+	}
+	if l.Area != fresh.Area || s.hasNewer(least, first.number) { // the files may have grown a part of the way
+		return l, errUnsure
+	}
+	l.Units = cmp.Or(l.Units, fresh.Units)
+	return l, l.check()
+}
+
+// grownFrom looks at the end of the device, from least on, for a log that is newer than some number. usual is the size
+// of an area on a new device.
+func (s *scanner) grownFrom(l Layout, number uint64, least, usual int64) (_ Layout, ok bool) {
+	for l.Area = max(l.Area, usual-mib); l.Area <= usual+areaSlack; l.Area += mib {
+		if l.Log = s.dev.Size()/mib*mib - 2*l.Area; l.Log < least {
+			break
+		}
+		a, ofA := s.at(l.area(0))
+		b, ofB := s.at(l.area(1))
+		hasJustMoved := ofB == never && a.batch == 0 // it has used only its first area
+		if ofA != valid || a.number <= number || !hasJustMoved && (ofB != valid || !isPair(a, b)) {
+			continue
+		}
+		isSecondArea := hasJustMoved &&
+			s.finds(max(least, l.Log-usual-areaSlack), l.Log, func(o sector) bool { return isPair(a, o) })
+		if !isSecondArea {
+			l.Units = uint32((l.Log - l.Data) / l.Unit)
+			return l, l.check() == nil && !s.hasNewer(l.Log, a.number)
+		}
+	}
+	return l, false
+}
+
+// hasNewer tells whether a log with a higher number lies behind an offset.
+func (s *scanner) hasNewer(from int64, number uint64) bool {
+	return s.finds(from, s.dev.Size(), func(o sector) bool { return o.number > number })
+}
+
+// finds tells whether a MiB in a range begins with a sector of a log that is wanted.
+func (s *scanner) finds(from, to int64, wanted func(sector) bool) bool {
+	for off := from; off < to && s.err == nil; off += mib {
+		if o, st := s.at(off); st == valid && wanted(o) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,61 @@
+package poolfs
+
+import "github.com/pmsapp/pmsapp/replication/poolfs/gpt"
+
+// This file puts the files on a whole disk into a partition. DESIGN.md, "The partition", has the steps.
+
+const (
+	mib = 1 << 20
+	// nearSuper and farSuper are the places of the superblock on a disk with a partition. The first is behind what
+	// tools write at the beginning of a partition. The second is also behind the 200 MiB that Proxmox' "Wipe Disk"
+	// zeroes.
+	nearSuper = 2 * mib
+	farSuper  = 202 * mib
+	// nearFrom and farFrom are the sizes of the smallest disks that can spare so much.
+	nearFrom = 128 * mib
+	farFrom  = 32 << 30
+
+	// sign is what the partition begins with, so that nobody takes it for blank.
+	sign = "PMSPART\nThis partition holds a pool of pmsApp.\n"
+)
+
+// ForDisk returns the layout of a pool on a whole disk. Every version can open it, but it leaves the room that
+// Partition needs.
+func ForDisk(size int64) (Layout, error) {
+	l, err := Standard(size)
+	if err != nil || size < nearFrom {
+		return l, err
+	}
+	log := l.area(2) + mib // Format puts a copy of the superblock in between
+	if size >= farFrom {
+		log = max(log, farSuper+mib)
+	}
+	l.Data = log + 2*l.Area
+	l.Units = uint32(min((gpt.End(size)-l.Data)/l.Unit, maxUnits))
+	return l, l.check()
+}
+
+// partitioned returns what a layout of ForDisk becomes. ok is false for all other layouts.
+func (l Layout) partitioned() (next Layout, ok bool) {
+	next = l
+	next.Log, next.Super = l.Data-2*l.Area, nearSuper
+	if next.Log > farSuper {
+		next.Super = farSuper
+	}
+	return next, l.Log == 0 && l.Unit == mib && next.Log > l.area(2)
+}
+
+// CanPartition tells whether Partition has something to do.
+func (fs *FS) CanPartition() bool {
+	_, ok := fs.layout().partitioned()
+	return ok
+}
+
+// Partition gives a disk that was formatted with ForDisk its partition table, while the files are in use. Programs that
+// do not know version 3 of the superblock cannot open the disk afterwards. Repair and Open finish what was interrupted.
+func (fs *FS) Partition() error {
+	if err := fs.relocate(Layout.partitioned); err != nil {
+		return err
+	}
+	return fs.Repair()
+}

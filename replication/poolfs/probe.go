@@ -1,0 +1,92 @@
+package poolfs
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/replication/poolfs/gpt"
+)
+
+// Probe finds the layout of the files on a device, also if another program has overwritten its beginning. If there are
+// no files, it returns ErrBlank or ErrOccupied. If there are, but the other program has left data of its own, the error
+// is an ErrOccupied and an ErrOverwritten.
+func Probe(dev Device) (Layout, error) {
+	l, intact, err := locate(dev, false)
+	if err != nil || intact {
+		return l, err
+	}
+	front, err := read(dev, 0, l.front())
+	if err != nil {
+		return l, err
+	}
+	if l.Super != 0 && gpt.HasOurs(front, l.size()) && bytes.HasPrefix(front[start:], []byte(sign)) &&
+		foreignIn(front[start:]) == "" {
+		return l, nil // other partitions may lie behind ours
+	}
+	return l, checkVacant(dev, l)
+}
+
+// locate finds the layout. intact says that a valid superblock is at byte 0. reclaims is as for findLayout.
+func locate(dev Device, reclaims bool) (l Layout, intact bool, err error) {
+	if dev.Size() < 2*start {
+		return l, false, fmt.Errorf("%w: it has %d bytes", ErrTooSmall, dev.Size())
+	}
+	front, err := read(dev, 0, start)
+	if err != nil {
+		return l, false, err
+	}
+	l, err = decodeLayout(front[:blockSize])
+	switch intact = err == nil; {
+	case intact && l.Super != 0: // Partition was interrupted
+		if moved, merr := superAt(dev, l.Super); !errors.Is(merr, errNoFiles) {
+			l, err = moved, merr
+		}
+	case errors.Is(err, ErrDamaged):
+		if l, err = findLayout(dev, front, reclaims); errors.Is(err, errNoFiles) {
+			err = describe(dev, front)
+		}
+	}
+	if err == nil && l.size() > dev.Size() {
+		err = fmt.Errorf("%w: it has %d bytes, and had %d when it was formatted", ErrTooSmall, dev.Size(), l.size())
+	}
+	return l, intact, err
+}
+
+// describe returns the error for a device on which no layout was found. front is its first MiB.
+func describe(dev Device, front []byte) error {
+	switch {
+	case bytes.HasPrefix(front, []byte(magic)):
+		return damaged("the superblock does not match its checksum")
+	case gpt.HasOurs(front, 0):
+		return damaged("the partition of the pool has no superblock")
+	case bytes.HasPrefix(front, []byte(sign)):
+		return ErrPartition
+	}
+	what := signature(front)
+	if what == "" {
+		back, err := read(dev, end(dev)-start, start)
+		if err != nil {
+			return err
+		}
+		what = signature(back)
+	}
+	if what == "" {
+		return ErrBlank
+	}
+	return fmt.Errorf("%w: %s", ErrOccupied, what)
+}
+
+// end returns the offset behind the last whole sector of a device.
+func end(dev Device) int64 { return dev.Size() / int64(dev.Grain()) * int64(dev.Grain()) }
+
+// read returns n bytes of a device, which it reads past the cache.
+func read(dev Device, off, n int64) ([]byte, error) {
+	b := block.Get(int(n))
+	defer block.Put(b)
+	if err := dev.ReadAt(b, off, false); err != nil {
+		return nil, err
+	}
+	return bytes.Clone(b), nil
+}

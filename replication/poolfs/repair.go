@@ -1,0 +1,157 @@
+package poolfs
+
+import (
+	"bytes"
+	"crypto/rand"
+	"fmt"
+
+	"github.com/pmsapp/pmsapp/replication/poolfs/gpt"
+)
+
+// This file writes the superblock and the partition table again. DESIGN.md, "Repairs", says why that is safe.
+
+// patch is one step of a repair. It is durable before the next one begins.
+type patch struct {
+	off   int64
+	data  []byte
+	zeros int64 // how many bytes are zeroed, if there are no data
+}
+
+// Repair looks whether the superblock and the partition table are as they should be, and writes them if not. It also
+// fits the table to a disk that has grown. If somebody else has data there, it writes nothing and returns an
+// Overwritten.
+func (fs *FS) Repair() error {
+	fs.growing.Lock()
+	defer fs.growing.Unlock()
+	l, err := fs.settledLayout()
+	if err != nil {
+		return err
+	}
+	return fs.repair(l, fs.Sync)
+}
+
+// Repairs returns how often Open and Repair have repaired what another program had overwritten.
+func (fs *FS) Repairs() uint64 { return fs.repairs.Load() }
+
+func (fs *FS) repair(l Layout, flush func() error) error {
+	plan := planPlain
+	if l.Super != 0 {
+		plan = planPartitioned
+	}
+	head, err := read(fs.dev, 0, gpt.Span)
+	if err != nil {
+		return err
+	}
+	patches, isDamage, err := plan(fs.dev, l, head)
+	if err != nil || len(patches) == 0 {
+		return err
+	}
+	if err := checkVacant(fs.dev, l); err != nil {
+		return err
+	}
+	for _, p := range patches {
+		failures := fs.Failures()
+		if p.data == nil {
+			err = fs.dev.Zero(p.off, p.zeros)
+		} else {
+			err = write(fs.dev, p.data, p.off)
+		}
+		if err == nil {
+			err = flush()
+		}
+		if err == nil && fs.Failures() != failures {
+			err = ErrLost
+		}
+		if err != nil {
+			return fmt.Errorf("writing at byte %d of the device: %w", p.off, err)
+		}
+	}
+	if isDamage {
+		fs.repairs.Add(1)
+	}
+	return nil
+}
+
+func (l Layout) isIn(super []byte) bool {
+	there, err := decodeLayout(super[:blockSize])
+	return err == nil && there == l
+}
+
+// planPlain plans the repair of a device without a partition. The first sector changes last, because findLayout may
+// need what is left in it.
+func planPlain(_ Device, l Layout, head []byte) (all []patch, isDamage bool, err error) {
+	if l.isIn(head) {
+		return nil, false, nil
+	}
+	if _, err := decodeLayout(head[:blockSize]); err == nil {
+		return nil, false, Overwritten{"the superblock of another pool"}
+	}
+	rest := make([]byte, gpt.Span)
+	copy(rest, l.encode())
+	copy(rest, head[:sectorSize])
+	return []patch{{data: rest}, {data: l.encode()}}, true, nil
+}
+
+// planPartitioned plans what a disk with a partition lacks. That is no damage if the disk is just getting its table,
+// or has grown.
+func planPartitioned(dev Device, l Layout, head []byte) (all []patch, isDamage bool, err error) {
+	size, isNew := end(dev), l.isIn(head)
+	if l.size() > gpt.End(size) {
+		return nil, false, fmt.Errorf("%w: it has no room for the partition table", ErrTooSmall)
+	}
+	s := scanner{dev: dev}
+	if isNew { // findLayout must not find the former log
+		all = append(all, patch{off: start, zeros: 2*l.Area + mib})
+	}
+	if isNew || !l.isIn(s.block(l.Super)) {
+		all = append(all, patch{off: l.Super, data: l.encode()})
+	}
+	signed := make([]byte, gpt.Span)
+	if copy(signed, sign); isNew || !bytes.Equal(s.block(start), signed[:blockSize]) {
+		all = append(all, patch{off: start, data: signed})
+	}
+	if s.err != nil {
+		return nil, false, s.err
+	}
+	tail, err := read(dev, size-gpt.Span, gpt.Span)
+	if err != nil {
+		return nil, false, err
+	}
+	t, ok := gpt.Decode(head, int64(dev.Grain()))
+	if !ok {
+		t.Disk, t.Partition = newGUID(), newGUID()
+	}
+	hasGrown := ok && t.Size != size
+	isDamage, t.Size = len(all) > 0, size
+	if wantHead, wantTail := t.Encode(); !ok || hasGrown || !bytes.Equal(tail, wantTail) {
+		all = append(all, patch{off: size - gpt.Span, data: wantTail}, patch{data: wantHead})
+		isDamage = isDamage || !hasGrown
+	}
+	return all, isDamage && !isNew, nil
+}
+
+// newGUID returns a random GUID of version 4, in the byte order of a partition table.
+func newGUID() (g [16]byte) {
+	rand.Read(g[:])
+	g[7], g[8] = g[7]&0x0f|0x40, g[8]&0x3f|0x80
+	return g
+}
+
+// Checkpoint writes the whole log anew from memory, in case another program has overwritten it.
+func (fs *FS) Checkpoint() error {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	for fs.log.running {
+		fs.runEnded.Wait()
+	}
+	fs.log.renew = true
+	return fs.syncLocked(true)
+}
+
+// Abandon makes all further reads, writes and flushes fail with an error. It is for a device on which another program
+// has overwritten the files themselves.
+func (fs *FS) Abandon(why error) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	fs.abandoned = why
+}

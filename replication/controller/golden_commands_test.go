@@ -322,10 +322,13 @@ func (s *script) request(cmd string, a []string) {
 	case "retire":
 		s.req++
 		s.step(RemoveReplica{Request: s.req, Volume: volumeID(a[0]), Node: nodeID(a[1]), Why: catalog.WhyAsked})
-	case "spaced": // spaced 2097152: every pool has that many bytes free
+	case "spaced": // spaced 2097152 [1000]: every pool has that many bytes free, and that reserve
 		var space []Space
 		for _, x := range s.space() {
 			space = append(space, Space{Node: x.Node, Pool: x.Pool, Free: int64(num(0))})
+			if len(a) > 1 {
+				space[len(space)-1].Spared = int64(num(1))
+			}
 		}
 		s.step(Spaced{Space: space})
 	case "wanted": // wanted v 2: volume v is to have 2 replicas

@@ -31,6 +31,7 @@ const (
 type poolMove struct {
 	catalog.PoolMove
 	node    ids.Node
+	began   time.Duration
 	stage   moveStage
 	volumes []ids.Volume   // the volumes that move together; from moveCloses on they do not change
 	next    task           // the next command or proposal
@@ -67,7 +68,7 @@ func (c *Core) drivePoolMoves() {
 	for _, w := range c.view.PoolMoves {
 		n := c.nodeWith(w.From)
 		isBusy := slices.ContainsFunc(p.under, func(m *poolMove) bool { return m.node == n })
-		if m := (&poolMove{PoolMove: w, node: n}); !isBusy && c.canCopy(m) {
+		if m := (&poolMove{PoolMove: w, node: n, began: c.now}); !isBusy && c.canCopy(m) {
 			p.under = append(p.under, m)
 			c.tell(event.PoolMove, w.Volume, n, c.moveArgs(m, ""))
 		}
@@ -201,17 +202,28 @@ func (c *Core) emptiesWithin(p catalog.Place) bool {
 
 // PoolMoveStatus is the progress of a catalog.PoolMove on which the leader works.
 type PoolMoveStatus struct {
-	Since       uint64 // as in catalog.PoolMove
-	Done, Total int64  // bytes of the volumes that move together at present
-	Waits       string // why the copies do not begin to count although they are ready
+	Since       uint64  // as in catalog.PoolMove
+	Done, Total int64   // bytes of the volumes that move together at present
+	Seconds     float64 // how long the copy will still take; 0: not known
+	Waits       string  // why the copies do not begin to count although they are ready
 }
 
 // poolMoveStatus returns the progress of the moves that take a volume along at present, or of all if v is zero.
 func (c *Core) poolMoveStatus(v ids.Volume) (out []PoolMoveStatus) {
 	for _, m := range c.r.poolMoves.under {
 		if v.IsZero() || slices.Contains(m.volumes, v) {
-			out = append(out, PoolMoveStatus{Since: m.Since, Done: m.state.Done, Total: m.state.Total, Waits: m.waits})
+			out = append(out, PoolMoveStatus{Since: m.Since, Done: m.state.Done, Total: m.state.Total, Waits: m.waits,
+				Seconds: m.secondsLeft(c.now)})
 		}
 	}
 	return out
+}
+
+// secondsLeft estimates the rest of a copy from its speed so far. A move of a whole pool is many copies, so it has no
+// estimate.
+func (m *poolMove) secondsLeft(now time.Duration) float64 {
+	if m.Volume.IsZero() || m.state.Done <= 0 {
+		return 0
+	}
+	return (now - m.began).Seconds() * float64(max(m.state.Total-m.state.Done, 0)) / float64(m.state.Done)
 }

@@ -158,7 +158,7 @@ func (s *snapshots) volumesIn(p catalog.Place) (out []*catalog.Volume) {
 // heldIn estimates how many bytes would become free in a pool if all snapshots were deleted that may be deleted for
 // space.
 func (s *snapshots) heldIn(p catalog.Place) (bytes int64) {
-	now := s.clockNow()
+	now, last := s.clockNow(), int64(0)
 	for _, tv := range s.volumesIn(p) {
 		i := s.inventories[replicaKey{tv.ID, p}]
 		if i == nil {
@@ -166,9 +166,14 @@ func (s *snapshots) heldIn(p catalog.Place) (bytes int64) {
 		}
 		for _, cut := range i.cuts {
 			if x, isListed := snapshotIn(s.view, tv.ID, cut.ID); isListed && s.mayGiveUp(tv, &x, now) {
-				bytes += cut.Held
+				if bytes += cut.Held; s.isLast(&x) {
+					last += cut.Held
+				}
 			}
 		}
+	}
+	if reserve, _ := s.leader.reserveOf(p.Pool); last < reserve {
+		return bytes - last
 	}
 	return bytes
 }

@@ -32,6 +32,7 @@ type search struct {
 	// candidates has the snapshots that may be deleted for space and were not looked at yet; nil: they are not listed
 	// yet.
 	candidates []*catalog.Snapshot
+	last       lastSnapshots // of those that were looked at
 }
 
 // searchState says what a search is doing.
@@ -43,6 +44,7 @@ const (
 	// searchTidy: the first of replicas deletes the cuts that nobody needs, as its inventory decides.
 	searchTidy
 	searchTrash // the same for a replica of a volume in the trash, which has no inventory
+	searchWeigh // only last snapshots would free space, and the size of the pool is needed to decide about them
 	searchBusy  // a command or a proposal is under way
 )
 
@@ -74,6 +76,9 @@ func (s *snapshots) driveReclaims() {
 			if m.search.state == searchTidy && !s.isTidy(m) {
 				break // driveReclaims is called again when the inventory's step has ended
 			}
+			if m.search.state == searchWeigh && !s.leader.knowsSpace() {
+				break // likewise when the nodes have answered
+			}
 			s.searchOn(m)
 		}
 	}
@@ -94,7 +99,9 @@ func (s *snapshots) searchOn(m *reclaim) {
 		x := q.deleted[0]
 		q.deleted = q.deleted[1:]
 		s.free(m, q.replicas[0], x, func() { q.state = searchTrash })
-	case q.state != searchNext:
+	case q.state == searchWeigh && !q.freed:
+		s.weighLast(m)
+	case q.state == searchTidy || q.state == searchTrash:
 		s.freeDropped(m)
 	case q.freed:
 		s.endSearch(m, true) // first the waiting writes are tried again
@@ -200,10 +207,14 @@ func sizeOf(a peer.Answer) int64 {
 }
 
 // searchSnapshot asks how much space the deletion of the next candidate would free in this pool. If that is more than
-// 0, the snapshot is deleted.
+// 0, the snapshot is deleted, unless it is the last one of its volume.
 func (s *snapshots) searchSnapshot(m *reclaim) {
 	q := m.search
 	x := s.nextCandidate(m)
+	if x == nil && q.last.largest != nil {
+		q.state = searchWeigh
+		return
+	}
 	if x == nil {
 		m.nothingUntil, m.nothingForWriters = s.now+nothingFor, len(m.writers) > 0
 		s.tellNoRoom(m)
@@ -214,6 +225,8 @@ func (s *snapshots) searchSnapshot(m *reclaim) {
 		q.state = searchNext
 		if sizeOf(ev.Answer) == 0 {
 			m.useless[x.ID] = ev.Err == nil
+		} else if s.isLast(x) {
+			q.last.add(x, sizeOf(ev.Answer))
 		} else if now, isListed := snapshotIn(s.view, x.Volume, x.ID); isListed {
 			s.giveUp(m, now)
 		}
@@ -240,20 +253,20 @@ func (s *snapshots) nextCandidate(m *reclaim) *catalog.Snapshot {
 }
 
 // candidates lists the snapshots that may be deleted to free space in a pool, the oldest first. Snapshots whose
-// deletion would have freed nothing a moment ago come last. The result is never nil.
+// deletion would have freed nothing a moment ago, and the last ones of volumes, come last. The result is never nil.
 func (s *snapshots) candidates(m *reclaim) []*catalog.Snapshot {
-	out, now := []*catalog.Snapshot{}, s.clockNow()
+	out, now, isLate := []*catalog.Snapshot{}, s.clockNow(), map[ids.ID]bool{}
 	for _, tv := range s.volumesIn(m.place) {
 		list := s.view.Snapshots[tv.ID] // never changed in place
 		for k := range list {
 			if x := &list[k]; s.mayGiveUp(tv, x, now) {
-				out = append(out, x)
+				out, isLate[x.ID] = append(out, x), m.useless[x.ID] || s.isLast(x)
 			}
 		}
 	}
 	slices.SortFunc(out, func(a, b *catalog.Snapshot) int {
-		if m.useless[a.ID] != m.useless[b.ID] {
-			if m.useless[a.ID] {
+		if isLate[a.ID] != isLate[b.ID] {
+			if isLate[a.ID] {
 				return 1
 			}
 			return -1

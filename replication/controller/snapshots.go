@@ -71,6 +71,9 @@ type leader interface {
 	resyncTo(ids.Volume, ids.Node) *resync
 	// isFilledByCopies tells whether a pool may be full because of data that is being copied there.
 	isFilledByCopies(catalog.Place) bool
+	// knowsSpace tells whether reserveOf is current. If not, the nodes are asked.
+	knowsSpace() bool
+	reserveOf(ids.Pool) (bytes int64, isKnown bool)
 	// hasRoomAgain tells whether a copy that has found a pool full may be tried now.
 	hasRoomAgain(w *shortage, wake func(time.Duration)) bool
 	// giveUpLastState makes a replica delete the state that it kept from before it was brought back.

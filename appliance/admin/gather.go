@@ -54,7 +54,9 @@ func (b *Backend) gather(ctx context.Context) health.Facts {
 	f.Nodes = b.gatherNodes(st, f.Controller, voters, said)
 	states, mirrors := statesOf(f.Controller), b.Node.Mirrors()
 	for _, v := range st.VolumesByName() {
-		f.Volumes = append(f.Volumes, b.gatherVolume(st, v, states[v.ID], mirrors[v.ID]))
+		x := b.gatherVolume(st, v, states[v.ID], mirrors[v.ID])
+		x.Owner = api.OwnerOf(v.Name, v.Labels).Called()
+		f.Volumes = append(f.Volumes, x)
 	}
 	return f
 }

@@ -31,7 +31,8 @@ var (
 func showHeadline(h health.Headline) api.Safety {
 	levels := map[health.Safety]string{health.Safe: api.SafetyGood, health.AtRisk: api.SafetyWarn,
 		health.Stopped: api.SafetyBad}
-	return api.Safety{Level: levels[h.Safety], Text: h.Text, Todo: h.Todo, IfDies: showDeaths(h.Deaths)}
+	return api.Safety{Level: levels[h.Safety], Text: h.Text, Todo: h.Todo, Effect: h.Effect,
+		IfDies: showDeaths(h.Deaths)}
 }
 
 func showDeaths(all []foresight.Death) (out []api.IfDies) {

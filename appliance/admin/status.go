@@ -36,14 +36,20 @@ func (b *Backend) look(ctx context.Context) (api.Status, []warning.Warning) {
 		out.Volumes = append(out.Volumes, b.showVolume(st, st.Volumes[v.ID], states[v.ID], v))
 	}
 	if f.Leading {
+		f.Used, f.Grown = b.storage.WhatFills(ctx, f.Space())
 		out.Classes = classes.Capacities(f.Space())
 	}
 	all := b.warnings(f)
+	headline := f.Judge(all)
+	merged := warning.Merge(all)
 	out.Alerts, out.Open = []api.Alert{}, openVolumes(st)
-	for _, w := range warning.Merge(all) {
+	for _, w := range merged {
 		out.Alerts, out.Warnings = append(out.Alerts, w.Alert()), append(out.Warnings, w.Text)
 	}
-	out.Safety = showHeadline(f.Headline())
+	for _, p := range headline.Problems {
+		out.Problems = append(out.Problems, p.Shown(merged))
+	}
+	out.Safety = showHeadline(headline)
 	out.Backups = b.BackupStatus(st)
 	out.Maintenance = maintenance.Show(f, b.Cluster.CanSpareVote)
 	for i, v := range f.Volumes {

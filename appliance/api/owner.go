@@ -24,6 +24,23 @@ type Owner struct {
 	Template bool   `json:"template,omitempty"` // the guest is a template of Proxmox
 }
 
+// Called names the owner in a sentence, as in "guest 104 (erp)". It returns "" for the zero Owner.
+func (o Owner) Called() string {
+	what := "guest "
+	switch {
+	case o.System == "":
+		return ""
+	case o.System == Kubernetes:
+		return "claim " + strings.TrimPrefix(o.Scope+"/"+o.ID, "/")
+	case o.Template:
+		what = "template "
+	}
+	if o.Name == "" {
+		return what + o.ID
+	}
+	return what + o.ID + " (" + o.Name + ")"
+}
+
 // claimLabel is the label in which the CSI driver has the name of a PersistentVolume.
 const claimLabel = "csi-name"
 

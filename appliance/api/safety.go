@@ -7,6 +7,9 @@ type Safety struct {
 	Level string `json:"level"`
 	Text  string `json:"text"`
 	Todo  string `json:"todo,omitempty"` // what to do about it
+	// Effect says only what has stopped, or would stop. It is there if the first problem of the status is so serious
+	// that people should read it first.
+	Effect string `json:"effect,omitempty"`
 	// IfDies lists the nodes whose death would stop something that works now. It is absent if any one node may die.
 	IfDies []IfDies `json:"if_dies,omitempty"`
 }
@@ -18,4 +21,20 @@ type IfDies struct {
 	// no other node can serve.
 	Everything bool     `json:"everything,omitempty"`
 	Volumes    []string `json:"volumes,omitempty"`
+}
+
+// Problem is one cause of trouble with all that follows from it, and the next step. Its words may change with each
+// release.
+type Problem struct {
+	Level   string `json:"level"`             // "info", "warning" or "critical"
+	Text    string `json:"text"`              // what has happened to whom, in at most 140 characters
+	Todo    string `json:"todo"`              // the next step
+	Command string `json:"command,omitempty"` // for that step; a person fills in the words in capitals
+	Mending bool   `json:"mending,omitempty"` // the cluster is doing what is needed, so people only have to wait
+	Guide   string `json:"guide,omitempty"`   // the page's guide or view for the step, if Cause does not tell it
+	Details string `json:"details,omitempty"` // what else a person may need, and no alert says
+	// Cause need not be among the alerts of the status: a volume that has one replica by choice has no alert.
+	Cause Alert `json:"cause"`
+	// Alerts has the positions of the cause and its consequences among the alerts of the status, counted from 0.
+	Alerts []int `json:"alerts"`
 }

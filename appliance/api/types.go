@@ -21,6 +21,8 @@ type Status struct {
 	Nodes    []Node   `json:"nodes"`
 	Volumes  []Volume `json:"volumes"`
 
+	// Problems has the causes of the alerts and of all risks, the most urgent first.
+	Problems []Problem `json:"problems,omitempty"`
 	// BoundUnknown is true if the node that answered does not lead. Then Bound is false, whoever has the address.
 	BoundUnknown bool         `json:"virtual_unknown,omitempty"`
 	NarrowLinks  []NarrowLink `json:"narrow_links,omitempty"` // the links between nodes that drop large packets

@@ -62,8 +62,8 @@ func showClass(line func(k, format string, a ...any), v api.Volume) {
 }
 
 // showCapacities prints how much guests can still write to each class.
-func showCapacities(w io.Writer, all []api.Capacity) {
-	for _, c := range all {
+func showCapacities(w io.Writer, s api.Status) {
+	for _, c := range s.Classes {
 		text := fmt.Sprintf("%s of %s available with %d replicas", bytes(c.Free), bytes(c.Size), c.Replicas)
 		if c.Replicas == 1 {
 			text = fmt.Sprintf("%s of %s available with 1 replica", bytes(c.Free), bytes(c.Size))
@@ -71,6 +71,8 @@ func showCapacities(w io.Writer, all []api.Capacity) {
 		switch {
 		case c.Class != api.AnyClass && c.Nodes < c.Replicas:
 			text = "only one node has it"
+		case c.Size == 0 && silentPools(s) > 0:
+			text = "the free space is not known while a pool is away"
 		case c.Full:
 			text += fmt.Sprintf(", because a volume lies in a full pool; a new volume has room for %s",
 				bytes(c.Largest))

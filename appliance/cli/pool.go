@@ -34,7 +34,7 @@ func (poolListCmd) Run(e *env) error {
 		return e.show(pools, func(w io.Writer) {
 			listPools(w, pools)
 			if widthOf(e.Out) > 0 || len(s.Classes) > 1 { // scripts may take each line for a pool
-				showCapacities(w, s.Classes)
+				showCapacities(w, s)
 			}
 		})
 	})

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
@@ -12,7 +11,7 @@ import (
 
 type statusCmd struct {
 	Local bool `help:"Only what the node that is asked knows itself."`
-	All   bool `help:"List every volume. Without it, a terminal gets one line for many healthy volumes."`
+	All   bool `help:"List every warning and every volume. Without it, a terminal gets a summary."`
 	alertFlags
 }
 
@@ -30,8 +29,13 @@ func (cmd statusCmd) Run(e *env) error {
 	})
 }
 
-// showStatus prints the status. Unless all is set, many healthy volumes are one line.
+// showStatus prints the status. Unless all is set, problems stand for their warnings, and many healthy volumes
+// are one line.
 func showStatus(w io.Writer, s api.Status, all bool) {
+	isBrief := !all && len(s.Problems) > 0
+	if isBrief {
+		showProblems(w, s)
+	}
 	leader := "no node leads: " + s.Answered + " tells what it knows"
 	if s.Leader != "" {
 		leader = fmt.Sprintf("%s leads in epoch %d", s.Leader, s.Epoch)
@@ -48,20 +52,14 @@ func showStatus(w io.Writer, s api.Status, all bool) {
 		}
 		fmt.Fprintf(w, "Virtual address %s: %s.\n", s.Virtual, bound)
 	}
-	if s.Safety.Text != "" {
-		fmt.Fprintln(w, strings.TrimSpace(s.Safety.Text+" "+s.Safety.Todo))
-	}
-	if s.Maintenance != nil {
-		fmt.Fprintln(w, s.Maintenance.Text)
-	}
-	for _, text := range s.Warnings {
-		fmt.Fprintf(w, "Warning: %s\n", text)
+	if !isBrief {
+		showWarnings(w, s)
 	}
 	if s.Open != nil {
 		fmt.Fprintf(w, "Note: %s\n", s.Open.Text)
 	}
 	showBackupStatus(w, s.Backups)
-	showCapacities(w, s.Classes)
+	showCapacities(w, s)
 	fmt.Fprintln(w)
 	nodeTable(w, s.Nodes)
 	listed := troubled(s)

@@ -56,6 +56,8 @@ type Facts struct {
 	HeldUp map[catalog.Place][]string
 	// Used has what the replicas take of their pools. Only the leader knows that.
 	Used fullpool.Used
+	// Grown says by how much volumes have grown lately. The leader knows that while a pool is almost full.
+	Grown map[ids.Volume]fullpool.Bytes
 }
 
 // Node returns the node with this id. If there is none, the result is the zero Node.

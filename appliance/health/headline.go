@@ -1,11 +1,10 @@
 package health
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/foresight"
 	"github.com/pmsapp/pmsapp/internal/say"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -21,94 +20,83 @@ const (
 	Safe                  // any one node may die
 )
 
-// Headline is what an admin reads first: what has stopped, and what would stop if any one node died now.
+// Headline is what an admin reads first: what has happened, what that means for hosts, and what to do.
 type Headline struct {
 	Safety Safety
-	Text   string
+	Text   string            // at most MaxHeadline characters
 	Todo   string            // what to do about it; empty: nothing
 	Deaths []foresight.Death // the nodes whose death would stop something that works now
+
+	Problems []*warning.Problem // the most urgent first
+	// Effect says what has stopped, or would stop. It is set only if people should read Problems[0] first.
+	Effect string
 }
 
-// Headline judges the whole cluster.
-func (f Facts) Headline() Headline {
-	if h, has := f.whatHasStopped(); has {
+// Judge judges the whole cluster. all has its present warnings, and Judge sets the Problem of each.
+func (f Facts) Judge(all []warning.Warning) Headline {
+	h := f.effect()
+	h.Text, h.Problems = fit(h.Text), f.problems(all)
+	if len(h.Problems) == 0 || h.Safety == Safe && h.Problems[0].Level == warning.Info {
 		return h
+	}
+	if h.Effect, h.Problems[0].Effect = h.Text, h.Text; h.Safety != Safe {
+		h.Text, h.Todo = fit(h.Problems[0].Text, h.Effect), h.Problems[0].Todo()
+	}
+	return h
+}
+
+// effect says what has stopped, and what would stop if any one node died now. It does not say why.
+func (f Facts) effect() Headline {
+	if text := f.whatHasStopped(); text != "" {
+		return Headline{Safety: Stopped, Text: text}
 	}
 	if len(f.Volumes) == 0 {
 		return Headline{Safety: Safe, Text: "There is no data yet.", Todo: "Create a volume for your hosts."}
 	}
 	now, deaths := f.atPresent().Look(), f.Outlook().Deaths()
 	if len(now.Failing) > 0 {
-		return f.cannotWrite(now.Failing, deaths)
+		return Headline{Safety: Stopped, Deaths: deaths,
+			Text: "Hosts can write nothing new to " + some(f.owners(now.Failing)) + "."}
 	}
-	h := f.whatMayStop(now, deaths)
-	// What has failed is more important than what may fail next.
-	if failed := f.poolNames(f.poolsWith(func(_ Volume, _ Replica, p Pool) bool { return !p.Works() })); failed != nil {
-		h.Text = fmt.Sprintf("%s %s not work. %s", say.Capital(say.Names(failed)), say.Plural(failed, "does", "do"),
-			h.Text)
-	}
-	return h
+	return f.whatMayStop(now, deaths)
 }
 
-// whatHasStopped returns the headline for a cluster whose hosts wait, if they do.
-func (f Facts) whatHasStopped() (h Headline, has bool) {
-	stopped, held, changing := f.notServed()
-	switch nfs := f.servesSharesInstead(); {
+// whatHasStopped says for what hosts wait. It returns "" if they do not.
+func (f Facts) whatHasStopped() string {
+	switch stopped, held, changing := f.notServed(); {
 	case f.Leader.IsZero():
-		h.Text = "No node leads: hosts wait."
-		h.Todo = "What was written is safe. Start the nodes that are away; a warning tells how many are needed."
-	case len(stopped)+len(held) > 0:
-		h.Text, h.Todo = hostsWait(stopped, held), f.stoppedTodo(slices.Concat(stopped, held))
+		return "No node leads: hosts wait."
+	case len(stopped) > 0 && len(held) == 0:
+		all := f.owners(stopped)
+		return "Hosts wait, because " + some(all) + say.Plural(all, " is", " are") + " not served."
+	case len(held) > 0:
+		return "The I/O of " + some(f.owners(slices.Concat(stopped, held))) + " waits."
 	case len(changing) > 0:
-		h.Text = fmt.Sprintf("%s %s about to be served: hosts that use %s wait for a moment.", say.Names(changing),
-			say.Plural(changing, "is", "are"), say.Plural(changing, "it", "them"))
-		h.Todo = "This takes seconds. If it lasts, pmsapp volume show tells why."
+		return "Hosts wait for a moment."
 	case len(f.Stranded) > 0:
-		h.Text, h.Todo = hostsAreStranded(f.Stranded), say.Capital(f.Stranded[0].Todo(f.Virtual))+"."
-	case nfs != "":
-		leader := f.NodeName(f.Leader)
-		h.Text = fmt.Sprintf("Clients cannot reach any share: %s leads, and does not serve shares, because "+
-			"address.nfs is not set there.", leader)
-		h.Todo = fmt.Sprintf("pmsapp leader transfer %s brings them back at once. Then set address.nfs on %s.", nfs,
-			leader)
-	default:
-		return h, false
+		return f.hostsAreStranded()
+	case f.servesSharesInstead() != "":
+		return "Clients cannot reach any share while " + f.NodeName(f.Leader) + " leads."
 	}
-	return h, true
-}
-
-// cannotWrite returns the headline for a cluster in which some volumes have a replica in a full pool.
-func (f Facts) cannotWrite(volumes []string, deaths []foresight.Death) Headline {
-	full := f.poolsWith(func(v Volume, r Replica, p Pool) bool {
-		return r.State == InSync && p.isFull() && slices.Contains(volumes, v.Name)
-	})
-	h := Headline{Safety: Stopped, Todo: f.roomTodo(full[0]), Deaths: deaths,
-		Text: fmt.Sprintf("Hosts can write nothing new to %s: %s full.", say.Names(volumes), f.poolsAre(full))}
-	if len(deaths) > 0 {
-		h.Text += " " + ifDies(deaths, " now")
-	}
-	return h
+	return ""
 }
 
 // whatMayStop returns the headline for a cluster in which all volumes work.
 func (f Facts) whatMayStop(now foresight.Outcome, deaths []foresight.Death) Headline {
 	h := Headline{Safety: AtRisk, Deaths: deaths}
-	lost, faulty, lacking := f.lostWithLeader(), f.FaultyNodes(), f.lackSnapshots()
-	low := f.poolsWith(func(_ Volume, r Replica, p Pool) bool { return r.State == InSync && p.isAlmostFull() })
-	switch {
+	switch lost, faulty := f.lostWithLeader(), f.FaultyNodes(); {
 	case len(deaths) > 0:
-		h.Text, h.Todo = ifAnyDies(deaths, " now", lost), cmp.Or(f.maintenanceTodo(), f.deathsTodo(deaths))
+		if h.Text = f.whoStops(deaths); !stopEverything(deaths) {
+			h.Text = fit(h.Text, lost)
+		}
 	case lost != "":
-		h.Text, h.Todo = lost, "Change that in pmsapp.toml there, and restart the node: a warning tells more."
+		h.Text = firstFitting(lost, "If "+f.NodeName(f.Leader)+" dies now, hosts may lose their storage.")
 	case len(faulty) > 0:
-		h.Text, h.Todo = notCounted(faulty), statesTodo
-	case len(low) > 0:
-		h.Text = say.Capital(f.poolsAre(low)) + " almost full. When no room is left, hosts can write nothing new."
-		h.Todo = f.roomTodo(low[0])
-	case len(lacking) > 0:
-		h.Text = fmt.Sprintf("If any one node dies now, nothing stops. But snapshots of %s have fewer copies than "+
-			"they should.", say.Names(lacking))
-		h.Todo = "The leader copies them by itself. A warning tells if that waits for something."
+		h.Text = "Do not count on " + some(faulty) + " if another node dies."
+	case len(f.lowPools()) > 0:
+		h.Text = "When no room is left, hosts can write nothing new."
+	case len(f.lackSnapshots()) > 0:
+		h.Text = "If any one node dies now, nothing stops. But some snapshots have fewer copies than they should."
 	default:
 		fewest := len(f.Nodes)
 		for _, n := range now.Copies {
@@ -117,6 +105,28 @@ func (f Facts) whatMayStop(now foresight.Outcome, deaths []foresight.Death) Head
 		h.Safety, h.Text = Safe, fmt.Sprintf("All data is on %d nodes. If any one dies now, nothing stops.", fewest)
 	}
 	return h
+}
+
+// whoStops is like ifDies, but names the guests, and only counts the volumes if the names are too long.
+func (f Facts) whoStops(deaths []foresight.Death) string {
+	var nodes []string
+	named, volumes := slices.Clone(deaths), 0
+	for i, d := range deaths {
+		named[i].Volumes, nodes, volumes = f.owners(d.Volumes), append(nodes, d.Node), max(volumes, len(d.Volumes))
+	}
+	what := fmt.Sprintf("up to %d of the volumes stop.", volumes)
+	if stopEverything(deaths) {
+		what = "everything may stop."
+	}
+	return firstFitting(ifDies(named, " now"), "If "+say.Listed(nodes, "or")+" dies now, "+what,
+		"If another node dies now, "+what)
+}
+
+// lowPools returns the pools that hosts write to, and that are full or almost full.
+func (f Facts) lowPools() []Pool {
+	return f.poolsWith(func(_ Volume, r Replica, p Pool) bool {
+		return r.State == InSync && (p.isAlmostFull() || p.isFull())
+	})
 }
 
 // notServed names the volumes whose hosts wait. Those in stopped are not served, because something is missing. Those
@@ -155,51 +165,13 @@ func (f Facts) lackSnapshots() (volumes []string) {
 	return volumes
 }
 
-// hostsWait says which volumes are not served, and which ones hold their I/O. It agrees with the list of volumes.
-func hostsWait(stopped, held []string) string {
-	var parts []string
-	if len(stopped) > 0 {
-		parts = append(parts, say.Names(stopped)+say.Plural(stopped, " is", " are")+" not served")
-	}
-	if len(held) > 0 {
-		parts = append(parts, "the I/O of "+say.Names(held)+" waits")
-	}
-	if len(stopped) == 0 {
-		parts[0] = say.Capital(parts[0])
-	}
-	return fmt.Sprintf("%s: hosts that use %s wait.", strings.Join(parts, ", and "),
-		say.Plural(slices.Concat(stopped, held), "it", "them"))
-}
-
 // hostsAreStranded says which hosts cannot use which volumes.
-func hostsAreStranded(all []Stranding) string {
+func (f Facts) hostsAreStranded() string {
 	var hosts, volumes []string
-	for _, s := range all {
+	for _, s := range f.Stranded {
 		hosts, volumes = append(hosts, s.Hosts...), append(volumes, s.Volume)
 	}
 	slices.Sort(hosts)
 	hosts = slices.Compact(hosts)
-	return fmt.Sprintf("%s cannot use %s: %s no session with the node that serves %s.",
-		say.Plural(hosts, "Host ", "Hosts ")+say.Names(hosts), say.Names(volumes),
-		say.Plural(hosts, "it has", "they have"), say.Plural(volumes, "this volume", "these volumes"))
-}
-
-// notCounted says that some nodes have faulty state directories.
-func notCounted(nodes []string) string {
-	return fmt.Sprintf("Do not count on %s: the state %s of %s not work.", say.Names(nodes),
-		say.Plural(nodes, "directory", "directories"), say.Plural(nodes, "that node does", "those nodes do"))
-}
-
-// poolsAre returns the beginning of a sentence about pools.
-func (f Facts) poolsAre(pools []Pool) string {
-	all := f.poolNames(pools)
-	return say.Names(all) + say.Plural(all, " is", " are")
-}
-
-// poolNames names pools with their nodes.
-func (f Facts) poolNames(pools []Pool) (all []string) {
-	for _, p := range pools {
-		all = append(all, fmt.Sprintf("pool %s of %s", p.Path, f.NodeName(p.Node)))
-	}
-	return all
+	return say.Plural(hosts, "Host ", "Hosts ") + some(hosts) + " cannot use " + some(f.owners(volumes)) + "."
 }

@@ -54,13 +54,3 @@ func maintenanceOverdue(f Facts) []warning.Warning {
 	return only(warning.Maintenance.About(warning.Node(n.Name),
 		warning.Overdue{Since: f.State.Window.Since.UTC().Truncate(time.Second), Away: n.State != Alive}))
 }
-
-// maintenanceTodo replaces the advice of a headline while the node in maintenance is all that the cluster lacks.
-func (f Facts) maintenanceTodo() string {
-	n, ok := f.excused()
-	isGone := func(o Node) bool { return o.ID != n.ID && (o.State != Alive || o.Faulty()) }
-	if !ok || n.State == Alive && n.Votes || slices.ContainsFunc(f.Nodes, isGone) {
-		return ""
-	}
-	return "Restart no other node until the maintenance of " + n.Name + " has ended."
-}

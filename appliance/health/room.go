@@ -1,9 +1,7 @@
 package health
 
 import (
-	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/health/fullpool"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -60,17 +58,8 @@ func (f Facts) NodesWithRoom(v Volume) (names []string) {
 	return names
 }
 
-// roomTodo says how to get room in a pool that is full, or almost.
-func (f Facts) roomTodo(full Pool) string {
-	return strings.TrimSpace(f.Space().Advice(full.space()) + " " +
-		cmp.Or(f.inNextPool(full), f.Space().ByAnotherDisk(full.space())))
-}
-
-// inNextPool says how a volume can get from a full pool to another pool of the same node. The result is empty if no
-// other pool has room for a volume.
-func (f Facts) inNextPool(full Pool) string {
-	var move catalog.Volume // the largest one that has room in another pool
-	var next Pool
+// inNextPool returns the largest volume in a full pool that has room in another pool of the same node, and that pool.
+func (f Facts) inNextPool(full Pool) (move catalog.Volume, next Pool) {
 	members, space := []catalog.Node{f.State.Nodes[full.Node]}, f.FreeSpace()
 	for _, v := range f.volumesOn(full.Node, full.ID) {
 		record := f.State.Volumes[v.ID]
@@ -80,8 +69,5 @@ func (f Facts) inNextPool(full Pool) string {
 			next, _ = f.On(to)
 		}
 	}
-	if move.Name == "" {
-		return ""
-	}
-	return f.Space().InNextPool(move, next.space())
+	return move, next
 }

@@ -29,7 +29,7 @@ func TestSentences(t *testing.T) {
 	for _, c := range situations() {
 		f, x, b := c.facts(), ids.Volume{1}, firstPool("b")
 		fmt.Fprintf(&got, "\n# %s\n", c.name)
-		h := f.Headline()
+		h := f.Judge(Warnings(f))
 		line(map[Safety]string{Safe: "good", AtRisk: "warn", Stopped: "bad"}[h.Safety], h.Text)
 		line("to do", h.Todo)
 		line("deaths", h.Deaths)
@@ -95,17 +95,8 @@ func TestInNextPool(t *testing.T) {
 		s.volume(name, "a b").that(func(v *Volume) { v.Size = gib << 30 })
 	}
 	f := s.volume("alone", "a").that(func(v *Volume) { v.Size = 3 << 30 }).facts()
-	if got := f.inNextPool(f.Nodes[0].Pools[0]); !strings.HasPrefix(got, "Pool /2 of a has 5120 MiB free. To use it "+
-		"for alone:") {
-		t.Errorf("%q", got)
-	}
-	f.State.Upgraded = catalog.Version
-	for id, n := range f.State.Nodes {
-		n.Version = catalog.Version
-		f.State.Nodes[id] = n
-	}
-	if got := f.roomTodo(f.Nodes[1].Pools[0]); !strings.HasSuffix(got, "themselves: pmsapp pool add PATH --node b.") {
-		t.Errorf("a node with one pool: %q", got)
+	if v, to := f.inNextPool(f.Nodes[0].Pools[0]); v.Name != "alone" || to.Path != "/2" {
+		t.Errorf("%s is to go to %s", v.Name, to.Path)
 	}
 }
 
@@ -114,7 +105,8 @@ func TestWaitsForRoom(t *testing.T) {
 	f := sceneOf("a b w").volume("v", "a b").free("b", 0).that(func(v *Volume) {
 		v.Holding, v.WaitsForRoom = "it goes back", true
 	}).facts()
-	if h := f.Headline(); !strings.HasPrefix(h.Todo, "v goes back to a snapshot, and goes on when pool /1 of node b") {
+	if h := f.Judge(Warnings(f)); !strings.HasPrefix(h.Problems[0].Details,
+		"v goes back to a snapshot, and goes on when pool /1 of node b") {
 		t.Errorf("%+v", h)
 	}
 }

@@ -89,7 +89,7 @@ func (s *scene) virtual() *scene {
 // share exports a share, which only some nodes serve.
 func (s *scene) share(servers string) *scene {
 	s.State.Shares = map[ids.Volume]catalog.ShareExport{{'s'}: {}}
-	return s.node(servers, func(n *Node) { n.NFS = n.Name + ":2049" })
+	return s.node(servers, func(n *Node) { n.NFS = "192.0.2.1:2049" })
 }
 
 // volume adds a served volume of 1 GiB with in-sync replicas in the first pools of some nodes.

@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pmsapp/pmsapp/internal/foresight"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -17,7 +16,8 @@ func TestOneOfTwoIsDead(t *testing.T) {
 		t.Errorf("without a leader: %+v", w)
 	}
 	s.Votes, s.Leader, s.node(1).Votes = 1, s.Self, false
-	if todo := s.deathsTodo([]foresight.Death{{Node: "a", Everything: true}}); !strings.Contains(todo, "caught up") {
+	s.volume("vm1", InSync, InSync)
+	if todo := s.facts().Judge(nil).Todo; !strings.Contains(todo, "caught up") {
 		t.Errorf("alone: %s", todo)
 	}
 }

@@ -10,8 +10,8 @@ import (
 func (s *site) wear(percent ...int64) {
 	for i, p := range percent {
 		n := s.node(i)
-		n.Machine = &Machine{Disks: []Disk{{Name: "sdb", Model: "SSD", Serial: "S" + n.Name, Pools: []string{"/p"},
-			Wear: &p, Worn: p >= 90}}}
+		n.Machine = &Machine{Disks: []Disk{{Name: "sdb", Model: "SSD", Serial: "S" + n.Name,
+			Pools: []string{s.pool(i).Path}, Wear: &p, Worn: p >= 90}}}
 	}
 }
 

@@ -120,9 +120,10 @@ type Manager struct {
 	replacer  *replace.Manager
 	givingWay giveway.Trash // purges deleted volumes when a pool needs their space
 
-	growth *growth.Memory                // how fast this node's pools fill; nil: the node has no state directory
-	own    atomic.Pointer[Figures]       // what this node's replicas use, at most a minute old; nil: not known yet
-	space  atomic.Pointer[fullpool.Used] // what the replicas of all nodes use; only a leader asks; nil: not asked yet
+	growth  *growth.Memory // how fast this node's pools fill; nil: the node has no state directory
+	filling filling
+	own     atomic.Pointer[Figures]       // what this node's replicas use, at most a minute old; nil: not known yet
+	space   atomic.Pointer[fullpool.Used] // what the replicas of all nodes use; only a leader asks; nil: not asked yet
 }
 
 // New returns the Manager of a node. Its Loops have to be run as well.

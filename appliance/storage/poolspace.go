@@ -71,10 +71,11 @@ func (m *Manager) spaceLoop() base.Loop {
 		said, _ := calls.AskStorage[[]replica.Taken](ctx, m.cfg.Cluster, 5*time.Second, askSpace)
 		said[m.cfg.Cluster.Self()] = m.ownSpace()
 		m.space.Store(new(fullpool.UsedFrom(said)))
+		m.filling.note(m.cfg.Cluster.State(), m.UsedSpace())
 		return nil
 	}
 	return base.Loop{Name: "used-space", Every: time.Second, While: base.Leading(m.cfg.Cluster),
-		Begin: func() { asked = time.Time{} }, Step: step}
+		Begin: func() { asked = time.Time{}; m.filling.forget() }, Step: step}
 }
 
 // UsedSpace returns what is known of the replicas of all nodes. It returns nil while this node does not lead.

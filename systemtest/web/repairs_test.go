@@ -3,11 +3,9 @@ package web
 import (
 	"bytes"
 	"context"
-	"errors"
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -120,17 +118,7 @@ func (o office) hasReplicas(pools ...string) {
 // TestRepairs has an admin mend a full pool and a dead disk, move a volume, and restart both hosts, without a shell.
 func TestRepairs(t *testing.T) {
 	t.Parallel()
-	small := t.TempDir()
-	if err := syscall.Mount("tmpfs", small, "tmpfs", 0, "size=256m"); errors.Is(err, os.ErrPermission) {
-		t.Skip("needs root, to mount a file system")
-	} else if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := syscall.Unmount(small, syscall.MNT_DETACH); err != nil {
-			t.Error(err)
-		}
-	})
+	small := smallDisk(t, 256)
 	fresh, larger := t.TempDir(), t.TempDir()
 	o := newOffice(t, local.Config{Nodes: 3, Witness: true, Change: func(i int, c *config.Config) {
 		if i == 0 {
@@ -154,14 +142,10 @@ func (o office) fullPool(mounted string) {
 	o.must(old.WriteAt(o.t.Context(), guestData(), 8<<20)) // the warning ends only well above its threshold
 	old.Close()
 	o.call("DELETE", "/v1/volumes/old?unexport=1", `undefined`)
-	var fs syscall.Statfs_t
-	o.must(syscall.Statfs(mounted, &fs))
-	f, err := os.Create(filepath.Join(mounted, "filler"))
-	o.must(err)
-	o.must(errors.Join(syscall.Fallocate(int(f.Fd()), 0, 0, int64(fs.Bavail)*int64(fs.Bsize)-2<<20), f.Close()))
+	filler := o.fill(mounted, 2<<20)
 
 	o.press("Overview")
-	o.sees("is almost full")
+	o.sees("is full.", "Purge the largest volume in the trash")
 	o.look("a warning with its remedies")
 	o.press("Make room…")
 	o.sees("Purge deleted volumes", "Move a volume away")
@@ -170,8 +154,8 @@ func (o office) fullPool(mounted string) {
 	o.types("Type old to confirm", "old")
 	o.submit()
 	o.sees("its warning is over")
-	o.must(os.Remove(f.Name()))
-	_, err = o.c.WaitStatus(o.t.Context(), "room", wait, func(s api.Status) bool { // or replicas move by themselves
+	o.must(os.Remove(filler))
+	_, err := o.c.WaitStatus(o.t.Context(), "room", wait, func(s api.Status) bool { // or replicas move by themselves
 		return !slices.ContainsFunc(s.Nodes, func(n api.Node) bool {
 			return len(n.Pools) > 0 && n.Pools[0].Free < 128<<20
 		})

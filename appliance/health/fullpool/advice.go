@@ -91,18 +91,3 @@ func sharing(st *catalog.State, pool ids.Pool) (out []string) {
 	slices.Sort(out)
 	return slices.Compact(out)
 }
-
-// InNextPool says how a volume can get from a full pool to the pool next of the same node.
-func (c Cluster) InNextPool(v catalog.Volume, next Pool) string {
-	return fmt.Sprintf("Pool %[1]s of %[2]s has %[3]s free. To use it for %[4]s: pmsapp volume replica move %[4]s "+
-		"--from %[2]s --pool %[5]s.", next.Path, c.nodeOf(next), say.Bytes(next.Free), v.Name, say.Word(next.Path))
-}
-
-// ByAnotherDisk says that one more pool on its node relieves a full pool. It is empty before the upgrade is finished.
-func (c Cluster) ByAnotherDisk(full Pool) string {
-	if c.State.MayWrite(catalog.PoolMovesSince) != nil {
-		return ""
-	}
-	return fmt.Sprintf("If you add a disk of the same class, replicas move there by themselves: pmsapp pool add PATH "+
-		"--node %s.", c.nodeOf(full))
-}

@@ -15,9 +15,10 @@ import (
 // deletable is something that can be deleted for good, to get room in a pool.
 type deletable struct {
 	command string // the command that deletes it
-	bytes   int64  // how many bytes become free; -1: not known
-	most    bool   // fewer bytes may become free
-	after   bool   // they become free when all older snapshots of the volume are deleted, too
+	volume  ids.Volume
+	bytes   int64 // how many bytes become free; -1: not known
+	most    bool  // fewer bytes may become free
+	after   bool  // they become free when all older snapshots of the volume are deleted, too
 }
 
 func (d deletable) room() string {
@@ -112,7 +113,7 @@ func oldSnapshots(st *catalog.State, pool ids.Pool, used Used, now time.Time) (f
 			continue
 		}
 		d := deletable{command: fmt.Sprintf("pmsapp snapshot delete %s %s", v.Name, x.Name), bytes: size,
-			most: older.stays, after: older.one}
+			volume: v.ID, most: older.stays, after: older.one}
 		if older.stays && !older.unknown {
 			d.bytes = min(size, older.size)
 		}

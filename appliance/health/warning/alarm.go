@@ -25,7 +25,7 @@ func (r Row) Since(s Subject, st *catalog.State) time.Time {
 
 // OfAlarm returns the warning that people were told of by an alarm. It has no arguments and no remedy.
 func OfAlarm(a catalog.Alarm) Warning {
-	w := Warning{ID: ID{Kind: Kind(a.Kind)}, Severity: a.Severity, Text: a.Text}
+	w := Warning{ID: ID{Kind: Kind(a.Kind)}, Severity: a.Severity, Text: a.Text, Brief: unexplained(Kind(a.Kind))}
 	if _, err := fmt.Sscanf(a.Subject, stored, &w.Subject.Type, &w.Subject.Name, &w.Subject.Node, &w.Part); err != nil {
 		w.Subject, w.Part = subjectOfOlder(a.Subject, a.Text), ""
 	}

@@ -43,6 +43,10 @@ var BackupOverdue = Of[LateBackups]{
 		{"Backups are late by one interval; on a removable disk, by 8 days.", "`pmsapp repository show NAME`"}},
 		Worse: "They are late by another week."},
 	severity: func(a LateBackups) int { return worseIf(a.ForAWeek) },
+	brief: func(s Subject, a LateBackups) Brief {
+		return Briefly("lacks the backups since "+minute(a.Due),
+			"Plug its disk in, or look up what its jobs wait for.", "pmsapp repository show", s.Name)
+	},
 	text: func(s Subject, a LateBackups) string {
 		return fmt.Sprintf("%s lacks the backups of %s that have been due since %s: pmsapp repository show %s says why",
 			s, a.words(), minute(a.Due), s.Name)
@@ -71,11 +75,34 @@ func (a JobTrouble) Trouble() string {
 	return job + " has failed: " + cmp.Or(a.Error, string(a.Cause))
 }
 
+// cause says in few words what is wrong with the repository, and what to do.
+func (a JobTrouble) cause() (says, do string) {
+	switch a.Cause {
+	case catalog.CauseNotThere:
+		return "is not there", "Plug its disk in, and mount it."
+	case catalog.CauseUnreachable:
+		return "cannot be reached", "Check that its server runs, and that the nodes reach it."
+	case catalog.CauseDenied:
+		return "refuses access", "Check its keys, and what its server allows them."
+	case catalog.CauseFull:
+		return "is full", "Give it more space."
+	}
+	return "does not work", "Mend what the warning names."
+}
+
 // RepositoryFails is about a repository.
 var RepositoryFails = Of[JobTrouble]{
 	Row: Row{Kind: "repository", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
 		{"Jobs in a repository fail. They are tried again.", "The text says why, and what to do."},
 		{"The node of a repository was removed.", "`pmsapp repository set NAME --node NODE`"}}},
+	brief: func(s Subject, a JobTrouble) Brief {
+		if a.NodeGone != "" {
+			return Briefly("has lost its node", "Choose another node for it.", "pmsapp repository set", s.Name,
+				"--node NODE")
+		}
+		says, do := a.cause()
+		return Briefly(says+", so backups fail", do+" Then see how its jobs go.", "pmsapp repository show", s.Name)
+	},
 	text: func(s Subject, a JobTrouble) string { return s.String() + ": " + a.Trouble() },
 }
 
@@ -84,6 +111,10 @@ var BackupFails = Of[JobTrouble]{
 	Row: Row{Kind: "backup-fails", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
 		{"The latest backup of a volume was given up.", "Mend what the text says, and `pmsapp backup create`."}}},
 	part: func(a JobTrouble) string { return a.Repository },
+	brief: func(s Subject, a JobTrouble) Brief {
+		return Briefly("has no new backup in "+a.Repository, "Back it up again.", "pmsapp backup create", s.Name,
+			"--to", a.Repository)
+	},
 	text: func(s Subject, a JobTrouble) string {
 		return fmt.Sprintf("%s has no new backup in repository %s: %s", s, a.Repository, a.Trouble())
 	},
@@ -94,6 +125,10 @@ var RestoreFails = Of[JobTrouble]{
 	Row: Row{Kind: "backup-restore", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
 		{"A restore from a backup fails. It is tried again.", "The text says why, and what to do."},
 		{"The backup is damaged, so the restore stops.", "Delete the volume; restore with `--incomplete`."}}},
+	brief: func(s Subject, a JobTrouble) Brief {
+		return Briefly("cannot be restored from "+a.Repository+" at present", "Look up why the restore fails.",
+			"pmsapp volume show", s.Name)
+	},
 	text: func(s Subject, a JobTrouble) string {
 		return fmt.Sprintf("%s is not restored from repository %s yet: %s", s, a.Repository, a.Trouble())
 	},
@@ -117,6 +152,9 @@ var BackupBad = Of[Damage]{
 		{"The last backup of a volume has failed a check.", "Check the disks; `pmsapp backup create`."}}},
 	part:   func(a Damage) string { return a.Repository },
 	remedy: func(s Subject, a Damage) *Remedy { return a.backUp(s) },
+	brief: func(s Subject, a Damage) Brief {
+		return Briefly("has a damaged last backup in "+a.Repository, "Back it up again.", a.backUp(s).Command)
+	},
 	text: func(s Subject, a Damage) string {
 		return fmt.Sprintf("the last backup of %s in repository %s has failed a check, and is not replaced yet: check "+
 			"the disks of the repository, and make a new one with %s", s, a.Repository, a.backUp(s).Command)
@@ -128,6 +166,10 @@ var BackupDamaged = Of[Damage]{
 	Row: Row{Kind: "backup-damaged", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
 		{"A backup has zeros where no replica could read.", "`pmsapp volume scrub`; rewrite what is lost."}}},
 	part: func(a Damage) string { return a.Repository },
+	brief: func(s Subject, _ Damage) Brief {
+		return Briefly("has data that no disk can read, so its last backup has gaps",
+			"Scrub the volume to see what is lost.", "pmsapp volume scrub", s.Name)
+	},
 	text: func(s Subject, a Damage) string {
 		return fmt.Sprintf("the last backup of %s in repository %s has zeros in place of %d bytes that no replica "+
 			"could read: pmsapp volume scrub %s shows what is lost; older backups may have it", s, a.Repository,
@@ -144,6 +186,10 @@ type OlderDamage struct {
 var OlderBackupsBad = Of[OlderDamage]{
 	Row: Row{Kind: "backup-older", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
 		{"Older backups have failed a check.", "Check the disks; delete what `pmsapp backup list` marks."}}},
+	brief: func(Subject, OlderDamage) Brief {
+		return Briefly("has damaged older backups", "Check its disks, and delete the backups that are marked.",
+			"pmsapp backup list")
+	},
 	text: func(s Subject, a OlderDamage) string {
 		return fmt.Sprintf("%d of the older backups and runs in %s cannot be restored completely: check the disks of "+
 			"the repository; pmsapp backup list marks them, and the warning ends when they are deleted", a.Count, s)
@@ -154,6 +200,10 @@ var OlderBackupsBad = Of[OlderDamage]{
 var Unprotected = Of[Volumes]{
 	Row: Row{Kind: "backup-missing", Level: Info, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
 		{"No schedule backs some volumes up.", "Add them to one, or give them the label `backup=none`."}}},
+	brief: func(_ Subject, a Volumes) Brief {
+		return Briefly(fmt.Sprintf("backs up %d of the volumes", a.Count), "Add a schedule for them.",
+			"pmsapp schedule create NAME --backup-to REPOSITORY").Of("no schedule")
+	},
 	text: func(_ Subject, a Volumes) string {
 		return fmt.Sprintf("no schedule backs up %s: make one with pmsapp schedule create NAME --backup-to "+
 			"REPOSITORY, or say that a volume needs no backup with pmsapp volume set VOLUME --label backup=none",
@@ -171,6 +221,10 @@ type Lock struct {
 var LockShort = Of[Lock]{
 	Row: Row{Kind: "repository-lock", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
 		{"The locks of backups end sooner than is promised.", "Let the key set retention."}}},
+	brief: func(s Subject, a Lock) Brief {
+		return Briefly("locks its backups only until "+minute(a.Until),
+			"Allow its access key to set the retention of objects.", "pmsapp repository show", s.Name)
+	},
 	text: func(s Subject, a Lock) string {
 		return fmt.Sprintf("the backups in %s are locked only until %s, and not for %d more days: the locks have not "+
 			"been extended; pmsapp repository show %s says why", s, minute(a.Until), a.Days, s.Name)
@@ -181,6 +235,10 @@ var LockShort = Of[Lock]{
 var SheetUnconfirmed = Of[None]{
 	Row: Row{Kind: "repository-sheet", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
 		{"Nobody has confirmed the recovery sheet.", "Print it, and `pmsapp repository confirm NAME`."}}},
+	brief: func(s Subject, _ None) Brief {
+		return Briefly("is useless after a fire without its recovery sheet",
+			"Print the sheet, keep it in another place, and confirm that.", "pmsapp repository confirm", s.Name)
+	},
 	text: func(s Subject, _ None) string {
 		return fmt.Sprintf("the recovery sheet of %s is not confirmed, and without it the backups are lost with the "+
 			"cluster: print it, keep it in another place, and run pmsapp repository confirm %s", s, s.Name)
@@ -196,6 +254,10 @@ type Writer struct {
 var OtherWriter = Of[Writer]{
 	Row: Row{Kind: "repository-writer", Level: Warn, Delay: 1, View: "backups", Topic: backups, Cases: []Case{
 		{"Somebody else has written there.", "Find out who; `pmsapp repository take-over`."}}},
+	brief: func(s Subject, _ Writer) Brief {
+		return Briefly("gets no backups, because another cluster has written there",
+			"If no other cluster is to write there, take it over.", "pmsapp repository take-over", s.Name)
+	},
 	text: func(s Subject, a Writer) string {
 		return fmt.Sprintf("this cluster makes no backups in %s, because the last writer there was %s: if no other "+
 			"cluster is to write there, run pmsapp repository take-over %s", s, a.Who, s.Name)
@@ -211,6 +273,10 @@ type Cleaning struct {
 var NotCleaned = Of[Cleaning]{
 	Row: Row{Kind: "repository-cleaning", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
 		{"A repository was not cleaned for 14 days, and only grows.", "`pmsapp repository show NAME`"}}},
+	brief: func(s Subject, _ Cleaning) Brief {
+		return Briefly("has not been cleaned for weeks, and only grows", "Look up what its jobs wait for.",
+			"pmsapp repository show", s.Name)
+	},
 	text: func(s Subject, a Cleaning) string {
 		return fmt.Sprintf("%s has not been cleaned since %s, so it grows and becomes slow: pmsapp repository show %s "+
 			"says why", s, minute(a.Last), s.Name)

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/say"
 )
 
 // This file has the rows about the catalog, the keys, upgrades and receivers.
@@ -23,6 +25,14 @@ var CatalogBackup = Of[Backup]{
 		{"Backups of the catalog fail, or use `http://`.", "Correct `[backup]`, or make room in `state`."}},
 		Worse: "The newest backup is more than three days old."},
 	severity: func(a Backup) int { return worseIf(a.DaysOld > 0) },
+	brief: func(_ Subject, a Backup) Brief {
+		if a.OpenTo != "" {
+			return Briefly("sends the backups of its catalog without encryption",
+				"Use an address with https:// in [backup] of pmsapp.toml.")
+		}
+		return Briefly("cannot back up the catalog", "Read the reason in the log of that node.",
+			"journalctl -u pmsapp -e")
+	},
 	text: func(s Subject, a Backup) string {
 		switch {
 		case a.OpenTo != "":
@@ -47,6 +57,10 @@ var CatalogFull = Of[Filled]{
 		{"The files of all shares fill the catalog.", "Move some files to another cluster, or into archives."}},
 		Worse: "The files take 90 % of the catalog, and again at 100 %."},
 	severity: func(a Filled) int { return max(1, a.Percent/10-7) },
+	brief: func(_ Subject, a Filled) Brief {
+		return Briefly(fmt.Sprintf("have %d %% of the files that a cluster can hold", a.Percent),
+			"Pack small files into archives, or move them elsewhere.").Of("the shares")
+	},
 	text: func(_ Subject, a Filled) string {
 		return fmt.Sprintf("the catalog is %d %% full of the files of shares; at 100 %% no file can be created: "+
 			"move some files to another cluster, or pack them into archives", a.Percent)
@@ -66,6 +80,16 @@ var Keys = Of[KeyState]{
 		{"The disk of a removed node still has valid keys.", "Erase the disk, and run `pmsapp cluster rekey`."}},
 		Worse: "Another node is removed that has valid keys."},
 	severity: func(a KeyState) int { return 1 + len(a.Exposed) },
+	brief: func(_ Subject, a KeyState) Brief {
+		switch {
+		case len(a.Exposed) > 0:
+			return Briefly("still has keys that open the cluster", "Change the keys.", "pmsapp cluster rekey").
+				Of("a removed machine")
+		case len(a.WaitsFor) > 0:
+			return Briefly("is changing its keys, and waits for "+say.Names(a.WaitsFor), "Keep all nodes running.")
+		}
+		return Mends("is changing its keys")
+	},
 	text: func(_ Subject, a KeyState) string {
 		const changing = "the nodes are getting new keys, and the old keys stay valid until every node has new ones"
 		switch {
@@ -116,6 +140,9 @@ type Installed struct {
 var Releases = Of[Installed]{
 	Row: Row{Kind: "releases", Level: Info, Delay: 15, View: "nodes", Topic: begun, Cases: []Case{
 		{"The nodes run different releases of pmsApp.", "Install the newest release on all nodes."}}},
+	brief: func(Subject, Installed) Brief {
+		return Briefly("runs several releases of pmsApp", "Install the newest one on all nodes, one at a time.")
+	},
 	text: func(_ Subject, a Installed) string {
 		return fmt.Sprintf("the nodes run several releases (%s): install the newest one on the other nodes, one "+
 			"node at a time", a.Releases)
@@ -131,6 +158,10 @@ type Upgraded struct {
 var Upgrade = Of[Upgraded]{
 	Row: Row{Kind: "upgrade", Level: Info, Delay: 15, View: "nodes", Topic: begun, Cases: []Case{
 		{"All nodes have the new release.", "When you are sure that it stays, run `pmsapp cluster upgrade finish`."}}},
+	brief: func(Subject, Upgraded) Brief {
+		return Briefly("has the new release on all nodes", "When you are sure that it stays, finish the upgrade.",
+			"pmsapp cluster upgrade finish")
+	},
 	text: func(Subject, Upgraded) string {
 		return "every node has this release: to use its new features, run pmsapp cluster upgrade finish; after " +
 			"that no node can return to the older release"
@@ -152,6 +183,10 @@ type Failure struct {
 var ReceiverFails = Of[Failure]{
 	Row: Row{Kind: "receiver", Level: Warn, Delay: 5, View: "settings", Topic: begun, Cases: []Case{
 		{"A receiver of mail or chat messages cannot be reached.", "`pmsapp notify test R`; the text says why."}}},
+	brief: func(s Subject, _ Failure) Brief {
+		return Briefly("cannot be reached, so it hears of no trouble", "Check its server, and send a test.",
+			"pmsapp notify test", s.Name)
+	},
 	text: func(s Subject, a Failure) string {
 		return fmt.Sprintf("%s has been out of reach since %s: %s; it gets its messages when it works again; to try "+
 			"it now, run pmsapp notify test %s", s, second(a.Since), a.Error, s.Name)

@@ -14,6 +14,10 @@ import (
 var PoolUnused = Of[Report]{
 	Row: Row{Kind: "pool-unused", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
 		{"A path in `pools` is missing, not empty, or a copy.", "Mend it or take it out; restart the node."}}},
+	brief: func(Subject, Report) Brief {
+		return Briefly("is configured, but cannot be used",
+			"Mount its disk, or take it out of pmsapp.toml. Then restart the node.")
+	},
 	text: func(s Subject, a Report) string {
 		return s.String() + " is in the configuration, but is not used: " + a.Says
 	},
@@ -52,6 +56,16 @@ func (d Disk) todo() string {
 	return "add a new disk, and run " + say.Listed(commands, "and")
 }
 
+// replace returns the Brief of a disk that has to be replaced.
+func (d Disk) replace(says string) Brief {
+	b := Briefly(says, "It is the system disk, so replace the node.", "pmsapp node replace", d.Node, "NEW")
+	if len(d.Pools) > 0 {
+		b = Briefly(says, "Replace the disk"+wordsIf(d.Serial != "", " with the serial number "+d.Serial, "")+".",
+			"pmsapp pool replace", d.Node, say.Word(d.Pools[0]), "NEW")
+	}
+	return b.Of("disk " + d.Name + " of " + d.Node)
+}
+
 // Failing has the arguments of DiskFailing.
 type Failing struct {
 	Disk
@@ -63,6 +77,9 @@ var DiskFailing = Of[Failing]{
 	Row: Row{Kind: "disk-failing", Level: Warn, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
 		{"A disk says that it fails, or has many errors.", "`pmsapp pool replace NODE OLD NEW`"}}},
 	part: Failing.Key,
+	brief: func(_ Subject, a Failing) Brief {
+		return a.replace("is failing")
+	},
 	text: func(_ Subject, a Failing) string {
 		return fmt.Sprintf("%s is failing: %s; %s", a.title(), say.Listed(a.Faults, "and"), a.todo())
 	},
@@ -81,6 +98,9 @@ var DiskWorn = Of[Wear]{
 		Worse: "The SSD has used all of its rated life."},
 	part:     Wear.Key,
 	severity: func(a Wear) int { return worseIf(a.Percent >= 100) },
+	brief: func(_ Subject, a Wear) Brief {
+		return a.replace(fmt.Sprintf("has used %d %% of its rated life", a.Percent))
+	},
 	text: func(_ Subject, a Wear) string {
 		return fmt.Sprintf("%s has used %d %% of its rated life; %s", a.title(), a.Percent, a.todo())
 	},
@@ -97,6 +117,9 @@ var DisksWear = Of[WornPair]{
 	Row: Row{Kind: "disks-wear-together", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
 		{"Two mirrored SSDs are equally worn, by 70 % or more.", "Replace one of them early."}}},
 	part: func(a WornPair) string { return a.First.Key() + " " + a.Second.Key() },
+	brief: func(_ Subject, a WornPair) Brief {
+		return a.First.replace("is as worn as its mirror on " + a.Second.Node + ", so both may fail together")
+	},
 	text: func(_ Subject, a WornPair) string {
 		return fmt.Sprintf("%s and %s mirror each other, and have used %d %% and %d %% of their rated lives, so they "+
 			"may fail together; replace one early: %s", a.First.title(), a.Second.title(), a.First.Percent,

@@ -1,8 +1,8 @@
 // Package warning has the warnings of pmsapp status as typed values, and is the only place that puts them into words.
 //
 // Each kind of warning is one row of a table (table.go). The row has its level, its delay, its view of the web page,
-// its description in the manual, and functions that make a text, a severity and a remedy from typed arguments. The
-// rules that find warnings are elsewhere, most of them in package health. A rule calls About of a row:
+// its description in the manual, and functions that make a text, a Brief, a severity and a remedy from typed
+// arguments. The rules that find warnings are elsewhere, most of them in package health. A rule calls About:
 //
 //	warning.PoolFull.About(warning.Pool("/srv/pool1", "node2"), warning.FreeSpace{Free: 1 << 20})
 //

@@ -27,6 +27,10 @@ func (g Guest) words() string {
 var GuestPartly = Of[Guest]{
 	Row: Row{Kind: "guest-partly-backed-up", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
 		{"Only some disks of a guest are backed up.", "Back up the others, or give them `backup=0`."}}},
+	brief: func(_ Subject, a Guest) Brief {
+		return Briefly("has no backup of "+say.Names(a.Disks),
+			"Move each such disk to pmsApp and into a schedule, or give it backup=0 in Proxmox.").Of(a.words())
+	},
 	text: func(_ Subject, a Guest) string {
 		return fmt.Sprintf("the backups of %s lack %s: move each disk to pmsApp and add it to a schedule, or give it "+
 			"backup=0 in Proxmox if it needs none", a.words(), say.Names(a.Disks))
@@ -37,6 +41,10 @@ var GuestPartly = Of[Guest]{
 var GuestNotStarting = Of[Guest]{
 	Row: Row{Kind: "guest-proof-failed", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
 		{"The copy of a guest has not started from its backup.", "`pmsapp-guests prove NUMBER`"}}},
+	brief: func(_ Subject, a Guest) Brief {
+		return Briefly("has not started from its backup in a test",
+			"Try it again on its host, and watch the console.", "pmsapp-guests prove", a.ID).Of(a.words())
+	},
 	text: func(_ Subject, a Guest) string {
 		return fmt.Sprintf("a copy of %s has not started from its backup (%s): run pmsapp-guests prove %s on its "+
 			"host, and watch the console of the copy", a.words(), a.Why, a.ID)

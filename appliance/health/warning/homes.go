@@ -14,6 +14,10 @@ var HomeAddress = Of[HomeFault]{
 	Row: Row{Kind: "home-address", Level: Warn, Delay: 1, View: "nodes", Topic: network, Cases: []Case{
 		{"A node cannot take a home address, or another host has it.", "Replace the home address."}}},
 	part: func(a HomeFault) string { return a.Address },
+	brief: func(_ Subject, a HomeFault) Brief {
+		return Briefly("cannot use its home address "+a.Address, "Remove that address, and add a free one.",
+			"pmsapp home-address remove", a.Address)
+	},
 	text: func(s Subject, a HomeFault) string {
 		return fmt.Sprintf("%s, home address %s: %s; mend that, or run pmsapp home-address remove %s, and add "+
 			"another one", s, a.Address, a.Error, a.Address)

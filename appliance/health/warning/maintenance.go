@@ -15,6 +15,10 @@ type Overdue struct {
 var Maintenance = Of[Overdue]{
 	Row: Row{Kind: "maintenance", Level: Warn, Delay: 1, View: "nodes", Topic: begun, Cases: []Case{
 		{"The maintenance of a node lasts longer than expected.", "[End it](RECOVERY.md#maintenance)."}}},
+	brief: func(s Subject, _ Overdue) Brief {
+		return Briefly("has been in maintenance for longer than expected", "If the work is done, end the maintenance.",
+			"pmsapp node maintenance", s.Name, "--end")
+	},
 	text: func(s Subject, a Overdue) string {
 		text := fmt.Sprintf("%s has been in maintenance since %s, which is longer than expected; ", s, second(a.Since))
 		if a.Away {

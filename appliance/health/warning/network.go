@@ -3,6 +3,8 @@ package warning
 import (
 	"fmt"
 	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/say"
 )
 
 // This file has the rows about links and addresses.
@@ -27,6 +29,10 @@ var NarrowLink = Of[Packets]{
 	Row: Row{Kind: "link", Level: Warn, Delay: 1, Topic: service, Cases: []Case{
 		{"A link between nodes drops large packets.", "[Correct the MTU](RECOVERY.md#large-packets-are-lost)."}}},
 	part: func(a Packets) string { return a.Network },
+	brief: func(_ Subject, a Packets) Brief {
+		return Briefly("loses large packets", fmt.Sprintf("Set the MTU of its switch ports and network cards to %d.",
+			a.Lost))
+	},
 	text: func(s Subject, a Packets) string {
 		var ways []string
 		for _, w := range a.Ways {
@@ -67,6 +73,9 @@ var DownLink = Of[Ends]{
 			"[Check the cable](RECOVERY.md#a-link-is-down)."},
 		{"No link between two nodes works.", "[Repair the network](RECOVERY.md#two-nodes-are-separated)."}}},
 	part: func(a Ends) string { return a.FromAddress + " " + a.ToAddress },
+	brief: func(Subject, Ends) Brief {
+		return Briefly("is down", "Check the cables, switches and firewalls between the two nodes.")
+	},
 	text: func(_ Subject, a Ends) string {
 		then, check := "the nodes reach each other by another network", "the cable, both interfaces"
 		switch {
@@ -119,6 +128,18 @@ var VirtualAddress = Of[AddressFault]{
 		return string(a.Cause)
 	},
 	severity: func(a AddressFault) int { return worseIf(a.Cause != AddressOutside) },
+	brief: func(_ Subject, a AddressFault) Brief {
+		switch a.Cause {
+		case AddressDiffers:
+			return Briefly("have different virtual addresses",
+				"Make virtual.portal the same in pmsapp.toml on all storage nodes.").Of("the nodes")
+		case AddressUnbound:
+			return Briefly("has the virtual address, so hosts are cut off", "Let another node lead.",
+				"pmsapp hand-over").Of("no node")
+		}
+		return Briefly("has trouble with the virtual address "+a.Address,
+			"Make sure that it is a free address in a network of that node.", "pmsapp check")
+	},
 	text: func(s Subject, a AddressFault) string {
 		switch a.Cause {
 		case AddressDiffers:
@@ -161,6 +182,13 @@ var SharesAddress = Of[NFSGap]{
 		{"Shares are out of reach on some nodes.", "Set `address.nfs` on every storage node."}},
 		Worse: "Another node does not listen for NFS."},
 	severity: func(a NFSGap) int { return 1 + len(a.Without) },
+	brief: func(_ Subject, a NFSGap) Brief {
+		if len(a.Without) == 0 {
+			return Briefly("serves shares on different ports", "Use the same port in address.nfs on all nodes.")
+		}
+		return Briefly("is off on "+say.Names(a.Without)+", so clients may not find their shares",
+			"Set address.nfs in pmsapp.toml there, and restart the node.").Of("NFS")
+	},
 	text: func(_ Subject, a NFSGap) string {
 		const how = `set address.nfs = "0.0.0.0:2049" and address.portmap = "0.0.0.0:111" in pmsapp.toml there, ` +
 			`and restart the node`

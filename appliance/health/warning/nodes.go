@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/say"
 )
 
 // This file has the rows about nodes and their machines.
@@ -17,6 +19,12 @@ type Voters struct {
 var TwoVoters = Of[Voters]{
 	Row: Row{Kind: "two-voters", Level: Warn, Delay: 15, View: "nodes", Topic: service, Cases: []Case{
 		{"Only two nodes vote, so service stops if either fails.", "Add a witness, or a second storage node."}}},
+	brief: func(_ Subject, a Voters) Brief {
+		if a.StorageNodes < 2 {
+			return Briefly("has only one storage node", "Add a second one.", "pmsapp node token")
+		}
+		return Briefly("has two nodes and no witness", "Add a witness.", "pmsapp node token --witness")
+	},
 	text: func(_ Subject, a Voters) string {
 		add := "a witness (pmsapp join --witness)"
 		if a.StorageNodes < 2 {
@@ -48,6 +56,15 @@ type Unfit struct {
 var NoLeader = Of[Election]{
 	Row: Row{Kind: "no-leader", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
 		{"No node leads.", "Bring nodes back; look at `address.cluster` between them."}}},
+	brief: func(_ Subject, a Election) Brief {
+		if a.Lacking == 0 || len(a.Away) == 0 {
+			return Briefly("have not elected a leader", "If this lasts, look for a firewall between them.",
+				"pmsapp check").Of("the nodes")
+		}
+		return Briefly(say.Plural(a.Away, "does", "do")+" not answer", say.Plural(a.Away,
+			"Switch it on, or check its network and firewall.", "Switch them on, or check the network and firewalls.")+
+			" What was written is safe.").Of(say.Plural(a.Away, "node ", "nodes ") + say.Names(a.Away))
+	},
 	text: func(_ Subject, a Election) string {
 		text := fmt.Sprintf("no node leads: %d of %d voting nodes are needed", a.Voters/2+1, a.Voters)
 		if a.Lacking > 0 && len(a.Away) > 0 {
@@ -87,6 +104,17 @@ type Absence struct {
 var NodeAway = Of[Absence]{
 	Row: Row{Kind: "node-away", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
 		{"A node does not answer.", "[A node is dead](RECOVERY.md#a-node-is-dead)"}}},
+	brief: func(s Subject, a Absence) Brief {
+		switch {
+		case a.NotJoined:
+			return Briefly("has not joined since the catalog was restored", "Let it join again.", "pmsapp node token")
+		case !a.WitnessSince.IsZero():
+			return Briefly("has not answered for more than a day", "Install this witness anew.",
+				"pmsapp join --witness --reinstalled")
+		}
+		return Briefly("does not answer", "Switch "+s.Name+" on, check its network, and start pmsApp there.",
+			"systemctl start pmsapp")
+	},
 	text: func(s Subject, a Absence) string {
 		if a.NotJoined {
 			return s.String() + " has not joined since the catalog was restored"
@@ -131,6 +159,18 @@ var StateDisk = Of[StateDirectory]{
 	severity: func(a StateDirectory) int {
 		return map[StateCause]int{StateLow: 1, StateFull: 2, StateFails: 3, StateGone: 4}[a.Cause]
 	},
+	brief: func(s Subject, a StateDirectory) Brief {
+		disk := "the system disk of " + s.Name
+		switch a.Cause {
+		case StateGone:
+			return Briefly("has lost the files of its state directory", "Put them back before the node is stopped.")
+		case StateFails:
+			return Briefly("fails", "Check it. If it is dead, replace the node.", "pmsapp node replace", s.Name,
+				"NEW").Of(disk)
+		}
+		return Briefly(wordsIf(a.Cause == StateFull, "is full", "is almost full"),
+			"Delete files there that are not pmsApp's, such as old logs.", "df -h", say.Word(a.Path)).Of(disk)
+	},
 	text: func(s Subject, a StateDirectory) string {
 		where := fmt.Sprintf("the state directory %s of %s", a.Path, s)
 		switch a.Cause {
@@ -161,6 +201,10 @@ var Clock = Of[Offset]{
 		{"The clock of a node is more than 10 s off.", "Use NTP."}},
 		Worse: "The clock is more than ten minutes off."},
 	severity: func(a Offset) int { return worseIf(max(a.Seconds, -a.Seconds) > 600) },
+	brief: func(s Subject, a Offset) Brief {
+		return Briefly(fmt.Sprintf("is off by %v", (time.Duration(a.Seconds)*time.Second).Abs()),
+			"Let all nodes set their clocks by NTP.", "timedatectl set-ntp true").Of("the clock of " + s.Name)
+	},
 	text: func(s Subject, a Offset) string {
 		how := "ahead of the others'"
 		if a.Of != "" {
@@ -207,7 +251,18 @@ var Power = Of[UPSFault]{
 		return ""
 	},
 	severity: func(a UPSFault) int { return max(1, map[UPSCause]int{UPSBattery: 2, UPSEnding: 3}[a.Cause]) },
-	text:     func(s Subject, a UPSFault) string { return s.String() + ": " + a.Says },
+	brief: func(_ Subject, a UPSFault) Brief {
+		switch a.Cause {
+		case UPSBattery:
+			return Briefly("runs on battery", "Bring the power back.")
+		case UPSEnding:
+			return Briefly("is about to lose its power", "Shut the guests down now.")
+		case UPSLogin:
+			return Briefly("cannot log in to its UPS", "Correct the user and the password in its pmsapp.toml.")
+		}
+		return Briefly("has trouble with its UPS", "Check the UPS, its cable and its server.")
+	},
+	text: func(s Subject, a UPSFault) string { return s.String() + ": " + a.Says },
 }
 
 // Loops has the arguments of LoopFails.
@@ -219,6 +274,9 @@ type Loops struct {
 var LoopFails = Of[Loops]{
 	Row: Row{Kind: "loop-fails", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
 		{"Background work has met a bug within the last hour.", "Report it, with the file of `pmsapp support`."}}},
+	brief: func(Subject, Loops) Brief {
+		return Briefly("has met a bug in pmsApp", "Report it, with the file for support.", "pmsapp support")
+	},
 	text: func(s Subject, a Loops) string {
 		return fmt.Sprintf("background work on %s has met a bug in pmsApp within the last hour, and may be left "+
 			"undone (%s); please report it, with the file of pmsapp support", s, strings.Join(a.Names, ", "))

@@ -44,13 +44,6 @@ func olderAlarm(w Warning) catalog.Alarm {
 	return catalog.Alarm{Kind: string(w.Kind), Subject: firstThing.FindString(words)}
 }
 
-func wordsIf(so bool, words, otherwise string) string {
-	if so {
-		return words
-	}
-	return otherwise
-}
-
 // pairWithOlder finds the alarms that have an older key, and the severities of alarms that were stored without one.
 // Until the upgrade is finished, new alarms get the older key, too. If two problems have the same older key, the second
 // keeps its own.

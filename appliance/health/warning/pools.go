@@ -14,6 +14,9 @@ import (
 var NoPool = Of[None]{
 	Row: Row{Kind: "no-pool", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
 		{"A storage node has no pool.", "`pmsapp pool add PATH --node N`"}}},
+	brief: func(s Subject, _ None) Brief {
+		return Briefly("has no disk for volumes", "Add one.", "pmsapp pool add PATH --node", s.Name)
+	},
 	text: func(s Subject, _ None) string {
 		return fmt.Sprintf("%s has no pool, so it can hold no volume: make an empty directory on a disk of its own, "+
 			"then run pmsapp pool add /srv/pool1 --node %s", s, s.Name)
@@ -35,6 +38,13 @@ var PoolFailed = Of[DiskFault]{
 	Row: Row{Kind: "pool-failed", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
 		{"The disk of a pool is not there.", "Mount it, or plug it in; the node finds it by itself."},
 		{"The disk of a pool fails, hangs or is damaged.", "See `dmesg`; if it is dead, `pmsapp pool replace`."}}},
+	brief: func(s Subject, a DiskFault) Brief {
+		replace := fmt.Sprintf("pmsapp pool replace %s %s NEW", s.Node, say.Word(s.Name))
+		if a.Error == "" {
+			return Briefly("is missing", "Plug the disk in, or mount it. If it is dead, replace it.", replace)
+		}
+		return Briefly("has failed", "Replace the disk.", replace)
+	},
 	text: func(s Subject, a DiskFault) string {
 		switch {
 		case a.Error == "":
@@ -53,6 +63,11 @@ func replacing(s Subject) string {
 	return fmt.Sprintf("pmsapp pool replace %s %s NEW to rebuild its replicas on a new disk", s.Node, say.Word(s.Name))
 }
 
+// addDisk returns the Brief of a pool that needs more room.
+func addDisk(says string, s Subject) Brief {
+	return Briefly(says, "Add a disk to "+s.Node+".", "pmsapp pool add PATH --node", s.Node).In("add-disk")
+}
+
 // FreeSpace has the arguments of PoolFull.
 type FreeSpace struct {
 	Free   int64 `json:"free"`             // bytes
@@ -65,7 +80,13 @@ var PoolFull = Of[FreeSpace]{
 		{"Less than 2 % of a pool is free.", "[A pool is full](RECOVERY.md#a-pool-is-full)"}},
 		Worse: "Less than 0.5 % of the pool is free."},
 	severity: func(a FreeSpace) int { return worseIf(a.Urgent) },
+	brief: func(s Subject, _ FreeSpace) Brief {
+		return addDisk("is almost full", s)
+	},
 	text: func(s Subject, a FreeSpace) string {
+		if a.Free < 1<<20 {
+			return s.String() + " is full"
+		}
 		return fmt.Sprintf("%s is almost full: %s are free", s, say.Bytes(a.Free))
 	},
 }
@@ -84,6 +105,9 @@ var PoolFills = Of[Forecast]{
 		{"A pool will be full within two weeks.", "Add a pool, and replicas move there; or delete volumes."}},
 		Worse: "The pool will be full within three days."},
 	severity: func(a Forecast) int { return worseIf(a.Urgent) },
+	brief: func(s Subject, a Forecast) Brief {
+		return addDisk("will be full in about "+wordsIf(a.Days > 1, fmt.Sprint(a.Days, " days"), "a day"), s)
+	},
 	text: func(s Subject, a Forecast) string {
 		days := "a day"
 		if a.Days > 1 {
@@ -98,6 +122,10 @@ var PoolFills = Of[Forecast]{
 var PoolPlace = Of[Report]{
 	Row: Row{Kind: "pool-place", Level: Info, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
 		{"A pool is in a bad place, such as memory or the system's disk.", "Move it to a disk of its own."}}},
+	brief: func(s Subject, _ Report) Brief {
+		return Briefly("is in a place that is not meant for data", "Move it to a disk of its own.",
+			"pmsapp pool replace", s.Node, say.Word(s.Name), "NEW")
+	},
 	text: func(s Subject, a Report) string { return s.String() + ": " + a.Says },
 }
 
@@ -119,6 +147,21 @@ var Draining = Of[Drain]{
 		{"Replicas are being moved off a node or a pool.", "Wait, or end the move with `--cancel`."}},
 		Worse: "No other node has room for a replica."},
 	severity: func(a Drain) int { return worseIf(len(a.NoRoom)+len(a.HeldUp) > 0) },
+	brief: func(s Subject, a Drain) Brief {
+		switch {
+		case len(a.NoRoom) > 0:
+			return Briefly("cannot be emptied, because no other place has room", "Add a disk or a node.",
+				"pmsapp pool add PATH --node NODE")
+		case len(a.HeldUp) > 0:
+			return Briefly("is being removed, but that is held up", "Look up what it waits for.", "pmsapp task list")
+		case a.Left > 0 || a.Finishes:
+			return Mends(wordsIf(a.IsGone, "is being replaced", "is being emptied"))
+		case s.Type == OfPool:
+			return Briefly("is empty", "Remove it.", "pmsapp pool remove", s.Node, say.Word(s.Name))
+		}
+		return Briefly("is drained, and gets no replicas", "Remove it, or cancel the drain.", "pmsapp node remove",
+			s.Name)
+	},
 	text: func(s Subject, a Drain) string {
 		left := fmt.Sprintf("%d replicas are left", a.Left)
 		if a.Left == 1 {

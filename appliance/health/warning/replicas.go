@@ -33,6 +33,19 @@ var ReplicaMissing = Of[Copies]{
 		{"A volume has fewer replicas in sync than it should.", "`pmsapp volume show V` says why."}},
 		Worse: "The volume loses another replica."},
 	severity: func(a Copies) int { return max(catalog.MaxReplicas-a.InSync, 1) },
+	brief: func(s Subject, a Copies) Brief {
+		switch {
+		case a.Cause == CopyAlone:
+			return Briefly("has only one replica", "If its data matters, add a second one.", a.add(s).Command)
+		case a.Cause == CopyBehind:
+			return Briefly("has a replica that is not in sync", "Look up what it waits for.", "pmsapp volume show",
+				s.Name)
+		case a.RoomOn != "":
+			return Briefly("lacks a replica", "Add one: "+a.RoomOn+" has room for it.", a.add(s).Command)
+		}
+		return Briefly("lacks a replica, and no node has room for one", "Add a disk or a node.",
+			"pmsapp pool add PATH --node NODE")
+	},
 	text: func(s Subject, a Copies) string {
 		text := fmt.Sprintf("%s has %d of %d replicas in sync", s, a.InSync, a.Of)
 		if a.Moving {
@@ -55,20 +68,19 @@ var ReplicaMissing = Of[Copies]{
 		if a.Cause != CopyAlone && a.RoomOn == "" {
 			return nil
 		}
-		return addReplica(s)
+		return a.add(s)
 	},
 }
 
-// addReplica is the call that gives a volume another replica, on the subject's node if it has one.
-func addReplica(s Subject) *Remedy {
-	r := &Remedy{Label: "Add a replica", Command: "pmsapp volume replica add " + s.Name, Body: Body{},
+// add is the call that gives a volume another replica.
+func (a Copies) add(s Subject) *Remedy {
+	body := Body{"replicas": 2}
+	if a.RoomOn != "" {
+		body = Body{"node": a.RoomOn}
+	}
+	return &Remedy{Label: "Add a replica", Command: "pmsapp volume replica add " + s.Name, Body: body,
 		Path:   pathOf("volumes", s) + "/replicas",
 		Effect: "The data of the volume is copied to another node. Hosts can use the volume meanwhile."}
-	if s.Node != "" {
-		r.Command += " --node " + s.Node
-		r.Body["node"] = s.Node
-	}
-	return r
 }
 
 // Transfer has the arguments of SnapshotCopies.
@@ -84,6 +96,17 @@ var SnapshotCopies = Of[Transfer]{
 		{"Snapshots have fewer copies than their volume.", "Free space, if the warning asks for it."}},
 		Worse: "A pool has no room for the missing copies."},
 	severity: func(a Transfer) int { return worseIf(a.WaitsForRoom) },
+	brief: func(s Subject, a Transfer) Brief {
+		switch {
+		case a.WaitsForRoom:
+			return Briefly("has snapshots for which "+a.To+" has no room", "Make room there, or add a disk.",
+				"pmsapp pool add PATH --node", a.To)
+		case a.Error != "" || a.To == "":
+			return Briefly("has snapshots with too few copies", "Look up where they are.", "pmsapp snapshot list",
+				s.Name)
+		}
+		return Mends("has snapshots that are being copied to " + a.To)
+	},
 	text: func(s Subject, a Transfer) string {
 		why := ""
 		switch {
@@ -109,10 +132,17 @@ type Leftover struct {
 var LeftoverReplica = Of[Leftover]{
 	Row: Row{Kind: "leftover-replica", Level: Info, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
 		{"A node has a replica that no volume uses.", "Delete it, or bring its volume back; see below."}}},
+	brief: func(s Subject, a Leftover) Brief {
+		if a.Adoptable {
+			return Briefly("has a volume that the catalog does not know", "If you need it, bring it back.",
+				"pmsapp volume adopt", s.Name, "--name NAME").Of("node " + s.Node)
+		}
+		return Briefly("has a former replica that only takes space",
+			"It does no harm while the pool has room.").Of("node " + s.Node)
+	},
 	text: func(s Subject, a Leftover) string {
 		if !a.Unknown {
-			return fmt.Sprintf("node %s has a former replica of %s, which only takes space: to use that space "+
-				"again, run pmsapp volume replica add %s --node %s", s.Node, s, s.Name, s.Node)
+			return fmt.Sprintf("node %s has a former replica of %s, which only takes space", s.Node, s)
 		}
 		text := fmt.Sprintf("node %s has a replica of %s, which the catalog does not know", s.Node, s)
 		if a.Adoptable {
@@ -121,15 +151,12 @@ var LeftoverReplica = Of[Leftover]{
 		return text
 	},
 	remedy: func(s Subject, a Leftover) *Remedy {
-		switch {
-		case a.Adoptable:
-			return &Remedy{Label: "Bring the volume back", Command: "pmsapp volume adopt " + s.Name + " --name NAME",
-				Path: pathOf("volumes", s) + "/adopt", Body: Body{}, Needs: "name",
-				Effect: "The catalog lists the volume again."}
-		case a.Unknown:
+		if !a.Adoptable {
 			return nil
 		}
-		return addReplica(s)
+		return &Remedy{Label: "Bring the volume back", Command: "pmsapp volume adopt " + s.Name + " --name NAME",
+			Path: pathOf("volumes", s) + "/adopt", Body: Body{}, Needs: "name",
+			Effect: "The catalog lists the volume again."}
 	},
 }
 
@@ -148,6 +175,14 @@ var ResyncHeld = Of[Hold]{
 			return "paused"
 		}
 		return "limited"
+	},
+	brief: func(_ Subject, a Hold) Brief {
+		if a.Paused {
+			return Briefly("are paused, so no replica can catch up", "Resume them.", "pmsapp resync resume").
+				Of("resyncs")
+		}
+		return Briefly(fmt.Sprintf("are limited to %d MiB per second", a.Limit>>20),
+			"Remove the limit when it is not needed any more.", "pmsapp resync limit 0").Of("resyncs and scrubs")
 	},
 	text: func(_ Subject, a Hold) string {
 		if a.Paused {
@@ -174,6 +209,10 @@ type Chain struct {
 var CloneChain = Of[Chain]{
 	Row: Row{Kind: "clone-chain", Level: Info, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
 		{"A volume is the last of five or more clones, and none is being flattened.", "`pmsapp clone flatten V`"}}},
+	brief: func(s Subject, _ Chain) Brief {
+		return Briefly("reads slowly, because it is a clone of many clones", "Give it data of its own.",
+			"pmsapp clone flatten", s.Name)
+	},
 	text: func(s Subject, a Chain) string {
 		return fmt.Sprintf("%s is the last of %d clones in a row, which makes its reads slower (the limit is %d): "+
 			"to give it data of its own, run pmsapp clone flatten %s", s, a.Clones, catalog.MaxChain, s.Name)

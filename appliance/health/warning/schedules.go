@@ -33,7 +33,11 @@ var ScheduleFails = Of[MissedSnapshot]{
 		Worse: "A snapshot has been overdue for a day."},
 	part:     func(a MissedSnapshot) string { return a.Schedule },
 	severity: func(a MissedSnapshot) int { return worseIf(a.ForADay) },
-	text:     func(s Subject, a MissedSnapshot) string { return "schedule " + a.Schedule + ": " + a.Trouble(s) },
+	brief: func(s Subject, a MissedSnapshot) Brief {
+		return Briefly(wordsIf(s.Type == OfVolume, "was left out of the last snapshot", "makes no snapshots"),
+			"Look up the reason.", "pmsapp schedule show", a.Schedule)
+	},
+	text: func(s Subject, a MissedSnapshot) string { return "schedule " + a.Schedule + ": " + a.Trouble(s) },
 }
 
 // TooManySnapshots has the arguments of ScheduleLimit.
@@ -46,6 +50,10 @@ type TooManySnapshots struct {
 var ScheduleLimit = Of[TooManySnapshots]{
 	Row: Row{Kind: "schedule-limit", Level: Warn, Delay: 5, View: "schedules", Topic: begun, Cases: []Case{
 		{"Schedules will keep more snapshots than are allowed.", "Keep fewer: `pmsapp schedule set`."}}},
+	brief: func(Subject, TooManySnapshots) Brief {
+		return Briefly("will have more snapshots than are allowed", "Let the schedules keep fewer.",
+			"pmsapp schedule list")
+	},
 	text: func(s Subject, a TooManySnapshots) string {
 		who, limit := "all volumes together", catalog.MaxAllSnapshots
 		if s.Type == OfVolume {
@@ -66,6 +74,9 @@ type Pause struct {
 var SchedulePaused = Of[Pause]{
 	Row: Row{Kind: "schedule-paused", Level: Info, Delay: 15, View: "schedules", Topic: begun, Cases: []Case{
 		{"A schedule is paused, and has missed a snapshot for a day.", "`pmsapp schedule resume NAME`"}}},
+	brief: func(s Subject, _ Pause) Brief {
+		return Briefly("is paused, and makes no snapshots", "Resume it.", "pmsapp schedule resume", s.Name)
+	},
 	text: func(s Subject, a Pause) string {
 		return fmt.Sprintf("%s is paused, and has made no snapshots since %s: pmsapp schedule resume %s", s,
 			minute(a.Last), s.Name)

@@ -30,6 +30,7 @@ type Case struct{ Means, Todo string }
 type Of[A any] struct {
 	Row
 	text     func(Subject, A) string
+	brief    func(Subject, A) Brief
 	part     func(A) string           // nil: a subject has only one problem of the kind
 	severity func(A) int              // nil: it is always 1
 	remedy   func(Subject, A) *Remedy // nil: there never is one
@@ -38,6 +39,9 @@ type Of[A any] struct {
 // About returns a warning of the row's kind.
 func (r Of[A]) About(s Subject, args A) Warning {
 	w := Warning{ID: ID{Kind: r.Kind, Subject: s}, Severity: 1, Args: args, Text: r.text(s, args)}
+	if w.Brief = unexplained(r.Kind); r.brief != nil {
+		w.Brief = r.brief(s, args)
+	}
 	if r.part != nil {
 		w.Part = r.part(args)
 	}
@@ -115,3 +119,10 @@ func minute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") 
 
 // pathOf returns the path of a subject in the REST API. list is the name of its list there.
 func pathOf(list string, s Subject) string { return "/v1/" + list + "/" + url.PathEscape(s.Name) }
+
+func wordsIf(so bool, words, otherwise string) string {
+	if so {
+		return words
+	}
+	return otherwise
+}

@@ -31,6 +31,10 @@ var VolumeWaits = Of[Wait]{
 		{"A volume is not served, or soon will not be.", "Bring back the node or pool that the warning names."}},
 		Worse: "Hosts begin to wait."},
 	severity: func(a Wait) int { return worseIf(a.Cause != WillWait) },
+	brief: func(s Subject, a Wait) Brief {
+		return Briefly(wordsIf(a.Cause == NotServed, "is not served", "cannot read or write"),
+			"Look up what it waits for.", "pmsapp volume show", s.Name)
+	},
 	text: func(s Subject, a Wait) string {
 		switch a.Cause {
 		case NotServed:
@@ -70,6 +74,13 @@ var HostPath = Of[Stranded]{
 		{"A connected host has no session with its volume's server.", "The warning says where it has to log in."}},
 		Worse: "Another host cannot use the volume."},
 	severity: func(a Stranded) int { return len(a.Hosts) },
+	brief: func(s Subject, a Stranded) Brief {
+		const says = "has a host that is connected to the wrong node"
+		if !a.Leads {
+			return Briefly(says, "Let the leader serve it.", "pmsapp volume set", s.Name, "--server leader")
+		}
+		return Briefly(says, "Let the host log in at "+cmp.Or(a.Virtual, a.Portal)+".")
+	},
 	text: func(s Subject, a Stranded) string {
 		return fmt.Sprintf("%s %s connected, but cannot use %s without a session with %s, which serves it: %s",
 			say.Names(a.Hosts), say.Plural(a.Hosts, "is", "are"), s, a.Server, a.Todo(s.Name))
@@ -136,6 +147,10 @@ func (a Obstacle) Todo(volume string) string {
 var VolumeServer = Of[Obstacle]{
 	Row: Row{Kind: "volume-server", Level: Info, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
 		{"The leader serves a volume, and not the node that you have chosen.", "The warning has the command."}}},
+	brief: func(s Subject, _ Obstacle) Brief {
+		return Briefly("cannot be served by the node that was chosen", "Leave it with the leader.",
+			"pmsapp volume set", s.Name, "--server leader")
+	},
 	text: func(s Subject, a Obstacle) string {
 		return fmt.Sprintf("%s is served by the leader: %s was chosen, but %s; to change that: %s", s, a.Chosen,
 			a.Why(), a.Todo(s.Name))
@@ -162,6 +177,9 @@ var CloneSource = Of[Source]{
 		Worse: "All disks of the deleted volume have failed."},
 	part:     func(a Source) string { return a.ID }, // several deleted volumes can have the same name
 	severity: func(a Source) int { return worseIf(a.Reason == "" && len(a.Away) == 0) },
+	brief: func(Subject, Source) Brief {
+		return Briefly("is deleted and out of reach, but clones need it", "Bring its disks back.")
+	},
 	text: func(s Subject, a Source) string {
 		why := "all its disks have failed"
 		if a.Reason != "" {
@@ -184,6 +202,10 @@ type Twin struct {
 var TargetName = Of[Twin]{
 	Row: Row{Kind: "target-name", Level: Warn, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
 		{"Two volumes' names differ only in case.", "Rename one: `pmsapp volume rename V NEW`"}}},
+	brief: func(s Subject, _ Twin) Brief {
+		return Briefly("is hidden from hosts by a volume with almost the same name", "Rename it.",
+			"pmsapp volume rename", s.Name, "NEW")
+	},
 	text: func(s Subject, a Twin) string {
 		return fmt.Sprintf("%s is exported and has no target: hosts cannot tell its name from that of %s; to give "+
 			"it one, run pmsapp volume rename %s NEW", s, a.Other, s.Name)

@@ -15,6 +15,9 @@ type Warning struct {
 	Args   any
 	Text   string  // says what is wrong, and what to do
 	Remedy *Remedy // nil: no single call mends it
+	Brief  Brief
+	// Problem is the problem of which the warning is the cause, or a consequence. Only health.Facts.Judge sets it.
+	Problem *Problem
 	// Likewise names the further volumes that the warning stands for. Only Merge sets it.
 	Likewise []string
 }

@@ -2,7 +2,7 @@
 // The cards beside the picture of the cluster: the capacity, the last good backup, and the busiest guests.
 import { drawn, h } from './dom.js'
 import { ago, bytes, count, time } from './format.js'
-import { badge, capital } from './parts.js'
+import { badge } from './parts.js'
 import { may } from './roles.js'
 import { perSecond } from './axes.js'
 import { card, meter } from './widgets.js'
@@ -21,16 +21,19 @@ export function capacity(s) {
   /** @type {any[]} */
   const all = s.nodes.flatMap((/** @type {any} */ n) => n.pools.map((/** @type {any} */ p) => n.state === 'alive' ? p : { state: 'unknown' }))
   const pools = all.filter(p => p.state === 'ok' && p.size > 0), about = { icon: 'disk', key: 'capacity', more: ['#/nodes', 'Pools'] }
-  if (!pools.length) return card('Capacity', about, h('p', { class: 'empty' }, 'No pool works now.'))
-  // While a pool is away, the room for two replicas may be 0 although hosts can go on writing. Then the pools count.
+  // While a pool is away, the room for two replicas may be 0 although hosts go on writing. Any other sum would seem to
+  // be more room than before.
+  if (pools.length < all.length || !s.classes) {
+    return card('Capacity', about, h('b', { class: 'large' }, all.length ? 'Not known' : 'None'),
+      h('p', { class: 'hint' }, !s.leader ? 'No node leads.' : all.length ? `${pools.length} of ${count(all.length, 'pool')} can be used now.` : 'There is no pool yet.'))
+  }
   /** @type {any[]} */
-  const classes = pools.length === all.length ? s.classes ?? [] : [], named = classes.filter(c => c.class !== 'any')
+  const classes = s.classes, named = classes.filter(c => c.class !== 'any')
   const whole = named.length < classes.length ? classes.slice(-1) : named, replicas = Math.max(1, ...whole.map(c => c.replicas))
   const filled = (/** @type {any[]} */ list) => list.length ? 1 - sum(list, p => p.free) / sum(list, p => p.size) : 0
   return card('Capacity', about,
-    h('div', { class: 'dial' }, ring(filled(pools)), h('div', {}, h('b', { class: 'large' }, bytes(sum(whole.length ? whole : pools, c => c.free)), ' free'),
-      h('div', { class: 'hint' }, whole.some(c => c.full) ? 'A volume lies in a full pool.'
-        : whole.length ? `for data with ${count(replicas, 'replica')}` : `in ${pools.length} of ${count(all.length, 'pool')}`))),
+    h('div', { class: 'dial' }, ring(filled(pools)), h('div', {}, h('b', { class: 'large' }, bytes(sum(whole, c => c.free)), ' free'),
+      h('div', { class: 'hint' }, whole.some(c => c.full) ? 'A volume lies in a full pool.' : `for data with ${count(replicas, 'replica')}`))),
     classes.length < 2 ? '' : h('ul', { class: 'ranked' }, named.map(c => {
       const share = filled(pools.filter(p => p.class === c.class))
       return h('li', {}, h('b', {}, c.class), h('span', { class: 'hint num' }, c.nodes < c.replicas ? 'on one node only' : `${bytes(c.free)} free`),
@@ -58,8 +61,9 @@ function forecast(pools) {
  * lastBackup shows when a run of backups was last complete, and what is not backed up.
  * @param {any} s  the status
  */
-export function lastBackup({ backups, volumes }) {
+export function lastBackup({ backups, volumes, nodes, leader }) {
   const about = { icon: 'backups', key: 'backup' }, title = 'Last good backup'
+  if (!backups && !leader) return card(title, about, h('b', { class: 'large' }, 'Not known'))
   if (!backups) {
     return card(title, { ...about, more: may('admin') ? ['#/backups', 'Set up'] : undefined }, h('b', { class: 'large' }, 'None'),
       h('p', { class: 'hint' }, 'Replicas do not help after a fire.'))
@@ -68,12 +72,13 @@ export function lastBackup({ backups, volumes }) {
   const all = backups.repositories ?? [], [newest] = all.filter(r => r.last_run).sort((a, b) => Date.parse(b.last_run) - Date.parse(a.last_run))
   const failing = all.find(r => r.trouble), unprotected = new Set(backups.unprotected)
   const left = volumes.filter((/** @type {any} */ v) => unprotected.has(v.name) || !v.scratch && !backedUp([v])).length
+  const isAway = nodes.some((/** @type {any} */ n) => n.name === newest?.node && n.state !== 'alive')
   const job = backups.jobs?.find((/** @type {any} */ j) => j.kind === 'backup' && j.state === 'running')
   return card(title, { ...about, more: ['#/backups', 'Details'] },
     h('div', { class: 'row' }, h('b', { class: 'large' }, newest ? h('time', { datetime: newest.last_run, title: time(newest.last_run) }, ago(newest.last_run)) : 'None yet'),
-      failing ? badge('bad', 'failing') : newest && left ? badge('busy', `${count(left, 'volume')} left out`) : newest && volumes.length ? badge('good', 'all volumes') : ''),
+      failing ? badge('bad', 'failing') : isAway ? badge('busy', `${newest.node} is away`) : newest && left ? badge('busy', `${count(left, 'volume')} left out`) : newest && volumes.length ? badge('good', 'all volumes') : ''),
     newest && h('p', { class: 'hint' }, `It is in ${newest.name}`, newest.last_check ? `, which was checked ${ago(newest.last_check)}.` : '.'),
-    failing && h('p', { class: 'hint' }, `${failing.name}: ${capital(failing.trouble)}`),
+    failing && h('p', { class: 'hint' }, `The backups to ${failing.name} fail.`),
     job && [h('p', { class: 'hint' }, `Backing up ${job.volume ?? ''} …`), meter('The running backup', job.total ? job.done / job.total : undefined)])
 }
 

@@ -9,6 +9,7 @@ import { views } from './views.js'
 import { loadAll } from './loader.js'
 import { count, span } from './format.js'
 import { may, whoIs } from './roles.js'
+import { firstProblem, toneOf } from './tone.js'
 import { icon } from './icons.js'
 
 const top = document.getElementById('top'), main = document.getElementById('main')
@@ -106,11 +107,12 @@ function head(view) {
 
 /** pulse repeats the level of the headline in every view. */
 function pulse() {
-  const s = known.answers.get('/v1/status'), warnings = s?.alerts?.length
+  const s = known.answers.get('/v1/status'), problems = (s?.problems ?? s?.alerts)?.length
   if (!s?.safety) return ''
-  const [level, sign, text] = known.trouble ? ['bad', 'cross', 'No answer'] : s.safety.level === 'bad' ? ['bad', 'cross', 'Act now']
-    : warnings ? ['warn', 'warning', count(warnings, 'warning')] : s.safety.level === 'good' ? ['good', 'check', 'All is well'] : ['warn', 'warning', 'At risk']
-  return h('a', { class: `pulse ${level}`, href: '#/', title: known.trouble ? undefined : s.safety.text, 'data-key': 'pulse' }, icon(sign), h('span', {}, text))
+  const [level, sign] = known.trouble ? ['bad', 'cross'] : toneOf(s), p = firstProblem(s)
+  const text = known.trouble ? 'No answer' : p?.mending || p?.level === 'info' ? 'Under way' : level === 'bad' ? 'Act now'
+    : problems ? count(problems, level === 'good' ? 'note' : 'problem') : level === 'good' ? 'All is well' : 'At risk'
+  return h('a', { class: `pulse ${level}`, href: '#/', title: known.trouble ? undefined : (p ?? s.safety).text, 'data-key': 'pulse' }, icon(sign), h('span', {}, text))
 }
 
 /**
@@ -138,7 +140,7 @@ function late() {
   const say = text => h('p', { class: 'late', role: 'status', 'data-key': 'late' }, text, ' ', pages())
   if (known.trouble) return say(`This node has not answered for ${span(Math.max(1, (Date.now() - known.since) / 1000))}. What you see is from before that.`)
   const lost = known.leaderless && Date.now() - known.leaderless
-  return lost > patient ? say(`No node has been the leader for ${span(lost / 1000)}, so hosts wait, and nothing can be changed. What you see may be old.`) : ''
+  return lost > patient ? say(`No node has been the leader for at least ${span(lost / 1000)}, so hosts wait, and nothing can be changed. What you see may be old.`) : ''
 }
 
 /** began shows the page to a user who has just logged in. */

@@ -10,6 +10,8 @@ import { isLoaded, later } from './loader.js'
 import { eventList } from './events.js'
 import { stateOf } from './figures.js'
 import { history } from './history.js'
+import { firstProblem, toneOf } from './tone.js'
+import { titleOf } from './owners.js'
 import { picture } from './picture.js'
 import { busiest, capacity, lastBackup } from './glance.js'
 
@@ -26,12 +28,15 @@ export function overview() {
  */
 const latest = list => Array.isArray(list) ? eventList(list.filter(e => e.kind !== 'command' && !e.technical), true) : eventList(list)
 
-/** verdict says in one sentence whether data is safe. */
+/** verdict says whether data is safe. If not, it has the cause, one next step, and what follows for hosts. */
 function verdict(s) {
-  const v = s.safety ?? { level: 'busy', text: 'This node does not know yet whether the data is safe.' }
-  return h('section', { class: `verdict ${v.level}`, role: 'status' }, icon({ good: 'check', bad: 'cross' }[v.level] ?? 'warning'),
-    h('div', {}, h('h1', {}, v.text), v.todo ? h('p', {}, v.todo) : ''))
+  const v = s.safety ?? { level: 'busy', text: 'This node does not know yet whether the data is safe.' }, p = firstProblem(s), [tone, sign] = toneOf(s)
+  return h('section', { class: `verdict ${tone}`, role: 'status' }, icon(sign),
+    h('div', {}, h('h1', {}, (p ?? v).text), !p ? v.todo && h('p', {}, v.todo)
+      : [h('div', { class: 'next' }, h('b', {}, p.todo), nextStep(p, s)), h('p', {}, v.effect)]))
 }
+
+const nextStep = later('remedies.js', 'nextStep')
 
 /** warnings shows the warnings with their remedies. These need many modules, for which the overview does not wait. */
 const warnings = later('remedies.js', 'warnings')
@@ -42,7 +47,7 @@ function glance(s) {
   return h('div', { class: s.nodes.length > 4 ? 'glance many' : 'glance', 'data-key': 'glance' },
     card('Cluster', { icon: 'nodes', key: 'cluster', more: s.volumes.length ? ['#/volumes', `${available} of ${count(s.volumes.length, 'volume')} available`] : undefined },
       picture(s, { sessions: want('/v1/sessions', 8000)?.sessions, disks: want('/v1/disks', 60_000)?.disks, load: load?.volumes })),
-    s.alerts?.length || isLoaded('remedies.js') ? warnings(s) : '',
+    s.alerts?.length || s.problems || isLoaded('remedies.js') ? warnings(s) : '',
     h('div', { 'data-key': 'cards' }, capacity(s), lastBackup(s), busiest(load)))
 }
 
@@ -78,6 +83,6 @@ function volumesNow(s) {
   }
   const troubled = ['bad', 'busy'].flatMap(kind => s.volumes.filter(v => stateOf(v)[0] === kind))
   return !troubled.length ? '' : card(`${count(troubled.length, 'volume')} with a problem`, { key: 'volumes', more: ['#/volumes', 'All volumes'] },
-    h('ul', { class: 'troubled' }, troubled.slice(0, most).map(v => h('li', {}, link(v), ' ', badge(...stateOf(v)))),
+    h('ul', { class: 'troubled' }, troubled.slice(0, most).map(v => h('li', {}, v.belongs_to && `${titleOf(v)}: `, link(v), ' ', badge(...stateOf(v)))),
       troubled.length > most ? h('li', {}, `and ${troubled.length - most} more`) : ''))
 }

@@ -62,7 +62,7 @@ export function listing(all) {
 export const poolName = (n, p) => `${n.name}:${n.pools.filter(q => q.path === p.path).length > 1 ? p.id : p.path}`
 
 /** poolLink links to the page of a pool. */
-export const poolLink = (n, p) => h('a', { class: 'pool', href: `#/nodes/${encodeURIComponent(poolName(n, p))}` }, p.path)
+export const poolLink = (n, p, text = p.path) => h('a', { class: 'pool', href: `#/nodes/${encodeURIComponent(poolName(n, p))}` }, text)
 
 /** line shows a command, with a button that copies it. */
 export function line(text) {

@@ -165,8 +165,8 @@ function node(n, box) {
     h('div', { class: 'head' }, icon(kind === 'bad' ? 'cross' : kind === 'busy' ? 'warning' : n.witness ? 'witness' : 'nodes'),
       h('a', { href: '#/nodes', title: n.words }, n.name), badge(n.kind, n.state), h('small', {}, n.detail)),
     n.copied === undefined ? '' : meter(`Resyncs to ${n.name}`, n.copied, 'busy'),
-    h('ul', {}, disks.map(({ pool, kind, text }) => h('li', { class: kind, title: `${pool.path}: ${kind === 'bad' && pool.state !== 'ok' ? pool.state : text}` },
-      icon(kind === 'bad' ? 'cross' : kind === 'busy' ? 'warning' : 'disk'), poolLink(n.node, pool), h('small', {}, text),
+    h('ul', {}, disks.map(({ pool, kind, text, name }) => h('li', { class: kind, title: `${pool.path}: ${kind === 'bad' && pool.state !== 'ok' ? pool.state : text}` },
+      icon(kind === 'bad' ? 'cross' : kind === 'busy' ? 'warning' : 'disk'), poolLink(n.node, pool, name), h('small', {}, text),
       n.up && pool.state === 'ok' && meter(`${n.name} ${pool.path}`, 1 - pool.free / pool.size, kind === 'good' ? '' : kind))),
     fit ? '' : h('li', {}, icon('disk'), h('a', { href: '#/nodes' }, count(n.disks.length - disks.length, 'more pool')))))
 }

@@ -2,7 +2,7 @@
 // The remedy of each warning. It is decided on the kind and the typed facts of a warning, and never on its text.
 import { h } from './dom.js'
 import { path } from './api.js'
-import { count, shell } from './format.js'
+import { shell } from './format.js'
 import { capital, press } from './parts.js'
 import { may, roleFor } from './roles.js'
 import { asks, sure, typed } from './form.js'
@@ -17,6 +17,7 @@ import { volumeHref } from './owners.js'
 import * as rules from './rules.js'
 
 /** @import { Alert, Call, Status, Values } from './guide.js' */
+/** @import { Problem } from './tone.js' */
 /** @import { Facts } from './handwork.js' */
 
 /** @type {(text: string, href: string) => any} */
@@ -150,17 +151,53 @@ export function changes(a, s) {
 export const remedy = (a, s) => [a.subject && Object.hasOwn(handwork, a.kind) && opens('What to do…', 'warning', whichOf(a)), changes(a, s)]
 
 /**
- * warnings is the section with the present warnings, their remedies, and the repairs that are under way.
- * @param {Status} s
+ * ways returns the buttons for a problem, the one for its next step first. The steps by hand wait for the end of a
+ * warning, so a cause without a warning has none.
+ * @type {(p: Problem, s: Status) => any[]}
+ */
+function ways({ cause, alerts, guide, level, mending }, s) {
+  const w = factsOf(cause), all = [(alerts.length ? remedy : changes)(cause, s)].flat(Infinity).filter(Boolean)
+  if (mending) return cause.kind === 'draining' ? all : [shows('Show the tasks', '#/tasks')]
+  if (guide === 'tasks') return [shows('Show the tasks', '#/tasks'), ...all]
+  if (guide === 'hand-over') return [opens('Transfer leadership…', 'hand-over'), ...all]
+  if (guide === 'add-disk') return makeRoom(w).reverse()
+  if (cause.kind === 'node-away' && !alerts.length) return [] // it has been silent for seconds only
+  return cause.kind === 'pool-failed' && level !== 'critical' ? all.reverse() : all
+}
+
+/**
+ * nextStep is the one button below the headline.
+ * @type {(p: Problem, s: Status) => any}
+ */
+export const nextStep = (p, s) => ways(p, s).find(Boolean) ?? ''
+
+/**
+ * folded has the warnings of a problem in full. Its consequences have their own buttons there.
+ * @type {(p: Problem, s: Status) => any}
+ */
+function folded(p, s) {
+  const all = p.alerts.flatMap(i => s.alerts?.[i] ?? [])
+  return all.length > 0 && h('details', {}, h('summary', {}, all.length > 1 ? `Details (${all.length} warnings)` : 'Details'), p.details && h('div', {}, p.details),
+    all.map(a => h('div', {}, h('p', {}, capital(a.text)), keyOf(a) !== keyOf(p.cause) && h('div', { class: 'row' }, remedy(a, s)))))
+}
+
+/** @param {Alert} a */
+const keyOf = a => JSON.stringify(a.subject ? whichOf(a) : a.text)
+
+/**
+ * warnings is the section with the present problems, their remedies, and the repairs that are under way. An older leader
+ * tells no problems, so each of its warnings has a line.
+ * @param {Status & {problems?: Problem[]}} s
  */
 export function warnings(s) {
-  const all = s.alerts ?? [], going = underWay(s)
+  const item = (/** @type {string} */ key, /** @type {string} */ level, /** @type {any} */ text, /** @type {any} */ offers, /** @type {any} */ more = '') => h('li', { class: level, 'data-key': key },
+    icon({ critical: 'cross', warning: 'warning', running: 'repairs' }[level] ?? 'info'), h('div', {}, h('p', {}, text), more), h('div', { class: 'row' }, offers))
+  const going = underWay(s).map(r => item(r.address, 'running', r.title, may('admin') && shows('Show the progress', r.address)))
+  const all = s.problems?.filter(p => p.cause.kind !== 'maintenance' || p.alerts.length) // a planned one is under way
+    .map(p => item(keyOf(p.cause), p.mending ? 'running' : p.level, [p.level === 'info' ? p.text : h('b', {}, p.text), ' ', p.todo], ways(p, s), folded(p, s))) ??
+    (s.alerts ?? []).map(a => item(keyOf(a), a.level ?? 'warning', capital(a.text), remedy(a, s)))
   if (!all.length && !going.length) return ''
-  const item = (/** @type {string} */ key, /** @type {string} */ level, /** @type {any} */ text, /** @type {any} */ offers) => h('li', { class: level, 'data-key': key },
-    icon({ critical: 'cross', warning: 'warning', running: 'repairs' }[level] ?? 'info'), h('p', {}, text), h('div', { class: 'row' }, offers))
-  return h('section', { class: 'warnings', 'data-key': 'warnings' }, h('h2', {}, all.length ? count(all.length, 'warning') : 'Under way'), h('ul', {},
-    going.map(r => item(r.address, 'running', r.title, may('admin') && shows('Show the progress', r.address))),
-    all.map(a => item(JSON.stringify(a.subject ? whichOf(a) : a.text), a.level ?? 'warning', capital(a.text), remedy(a, s)))))
+  return h('section', { class: 'warnings', 'data-key': 'warnings' }, h('h2', {}, all.length ? 'What needs attention' : 'Under way'), h('ul', {}, going, all))
 }
 
 /** @type {(s: Status) => {title: string, address: string}[]} */

@@ -15,7 +15,7 @@ import { and, bytes, count, span } from './format.js'
  * @property {boolean} flows  it reads or writes
  * @property {string} words
  *
- * @typedef {{pool: any, kind: Kind, text: string}} Disk  a pool, as the picture shows it
+ * @typedef {{pool: any, kind: Kind, text: string, name?: string}} Disk  a pool, as the picture shows it
  *
  * @typedef {object} Machine  a node
  * @property {any} node  its entry in the status
@@ -108,6 +108,15 @@ function diskOf(node, pool, failing) {
 }
 
 /**
+ * nameOfDisk names a pool by its disk if it has one to itself, as the headline does.
+ * @type {(disks: any[], pool: any) => string}
+ */
+function nameOfDisk(disks, pool) {
+  const own = disks.filter(d => d.pools?.includes(pool.path))
+  return own.length === 1 && own[0].pools.length === 1 && !pool.warning && pool.state !== 'absent' ? `disk ${own[0].name}` : pool.path
+}
+
+/**
  * stateOf returns the kind and the word for the state of a node.
  * @param {any} n
  * @returns {[Kind, string]}
@@ -145,8 +154,8 @@ export function machinesOf(status, disks, load) {
     const detail = witness ? 'witness' : !up ? `${count(held.length, 'replica')} out of reach` : behind ? `${count(behind, 'replica')} not in sync`
       : served.length ? `serves ${count(served.length, 'volume')}` : held.length ? `${count(held.length, 'replica')} in sync` : 'no replicas'
     /** @type {Disk[]} */
-    const pools = (node.pools ?? []).map((/** @type {any} */ p) =>
-      diskOf(node, p, disks.some(d => d.node === name && d.pools?.includes(p.path) && d.health !== 'ok' && d.health !== 'unknown')))
+    const pools = (node.pools ?? []).map((/** @type {any} */ p) => ({ name: nameOfDisk(disks.filter(d => d.node === name), p),
+      ...diskOf(node, p, disks.some(d => d.node === name && d.pools?.includes(p.path) && d.health !== 'ok' && d.health !== 'unknown')) }))
     return { node, name, witness, kind, state, detail, up, serves: served.length, copied, disks: pools, flows: served.some(v => busy.has(v.name)),
       behind, mirrored: held.some(({ v }) => v.replicas.length > 1), written: up && held.some(({ v, r }) => r.state === 'in sync' && busy.get(v.name)?.write.iops),
       words: [`Node ${name}: ${state}, ${detail}.`, ...pools.map(d => `Pool ${d.pool.path}: ${d.text}.`)].join(' ') }

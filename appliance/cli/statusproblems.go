@@ -1,0 +1,66 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+)
+
+// showWarnings prints the headline in one line, and each warning in another. Scripts read this form.
+func showWarnings(w io.Writer, s api.Status) {
+	text := s.Safety.Text
+	if s.Safety.Effect != "" && s.Safety.Level != api.SafetyGood && len(s.Problems) > 0 {
+		text = s.Problems[0].Text + " " + s.Safety.Effect
+	}
+	if text != "" {
+		fmt.Fprintln(w, strings.TrimSpace(text+" "+s.Safety.Todo))
+	}
+	if s.Maintenance != nil {
+		fmt.Fprintln(w, s.Maintenance.Text)
+	}
+	for _, p := range s.Problems {
+		if p.Details != "" {
+			fmt.Fprintln(w, p.Details)
+		}
+	}
+	for _, text := range s.Warnings {
+		fmt.Fprintf(w, "Warning: %s\n", text)
+	}
+}
+
+// showProblems prints for a person each cause with its next step, and only counts the warnings.
+func showProblems(w io.Writer, s api.Status) {
+	if s.Safety.Effect == "" {
+		fmt.Fprintf(w, "%s\n\n", strings.TrimSpace(s.Safety.Text+" "+s.Safety.Todo))
+	}
+	for i, p := range s.Problems {
+		form, effect := "Also: %s %s\n", ""
+		if i == 0 && s.Safety.Effect != "" {
+			form, effect = "%s\nNext step: %s\n", s.Safety.Effect+"\n"
+		}
+		if fmt.Fprintf(w, form, p.Text, p.Todo); p.Command != "" {
+			fmt.Fprintf(w, "    %s\n", p.Command)
+		}
+		fmt.Fprintln(w, effect)
+	}
+	if s.Maintenance != nil {
+		fmt.Fprintln(w, s.Maintenance.Text)
+	}
+	if n := len(s.Warnings); n > 0 {
+		fmt.Fprintf(w, "Warnings: %d. pmsapp status --all shows them, with the details and other ways out.\n", n)
+	}
+}
+
+// silentPools counts the pools that do not work, or of which nothing is known.
+func silentPools(s api.Status) (count int) {
+	for _, n := range s.Nodes {
+		for _, p := range n.Pools {
+			if p.State != api.PoolOK {
+				count++
+			}
+		}
+	}
+	return count
+}

@@ -1,0 +1,172 @@
+package health
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// This file says which warning follows from which. A cause has to be about the very node, pool or repository on which
+// the consequence depends. Otherwise one problem would hide another.
+
+func idOf(r warning.Row, s warning.Subject) warning.ID { return warning.ID{Kind: r.Kind, Subject: s} }
+
+func away(node string) warning.ID { return idOf(warning.NodeAway.Row, warning.Node(node)) }
+
+// possibleCauses returns the warnings that would explain w if they were present, the most likely first.
+func (f Facts) possibleCauses(w warning.Warning) (all []warning.ID) {
+	s, noLeader := w.Subject, idOf(warning.NoLeader.Row, warning.Cluster())
+	switch a := w.Args.(type) {
+	case nil: // It stays from an alarm, because its node says nothing.
+		return []warning.ID{away(cmp.Or(s.Node, s.Name))}
+	case warning.Election:
+		if a.Lacking == 0 && len(a.Unfit) > 0 {
+			return []warning.ID{idOf(warning.StateDisk.Row, warning.Node(a.Unfit[0].Node))}
+		}
+	case warning.Absence, warning.Voters:
+		if f.Votes-len(f.VotersAway()) <= f.Votes/2 {
+			return []warning.ID{noLeader}
+		}
+	case warning.Ends, warning.Overdue:
+		return []warning.ID{away(s.Name), away(s.Node)}
+	case warning.Backup:
+		return []warning.ID{idOf(warning.StateDisk.Row, s)}
+	case warning.KeyState:
+		for _, name := range a.WaitsFor {
+			all = append(all, away(name))
+		}
+	case warning.Failing:
+		for _, path := range a.Pools {
+			pool := warning.Pool(path, a.Node)
+			all = append(all, idOf(warning.PoolFailed.Row, pool), idOf(warning.Draining.Row, pool))
+		}
+	case warning.Forecast:
+		return []warning.ID{idOf(warning.PoolFull.Row, s)}
+	case warning.Drain:
+		return []warning.ID{idOf(warning.PoolFailed.Row, s), idOf(warning.NodeAway.Row, s)}
+	case warning.Wait:
+		return append(f.causesOfWait(f.volumeNamed(s.Name)), noLeader)
+	case warning.Copies:
+		if a.Cause != warning.CopyAlone {
+			all = f.causesOfLack(f.volumeNamed(s.Name), a)
+		}
+		return append(all, idOf(warning.VolumeWaits.Row, s), noLeader)
+	case warning.Transfer:
+		for _, r := range f.volumeNamed(s.Name).Replicas {
+			if p, n := f.On(r.Place); n.Name == a.To && a.WaitsForRoom {
+				all = append(all, idOf(warning.PoolFull.Row, f.subjectOf(p)))
+			}
+			all = append(all, f.faultsAt(r.Place)...)
+		}
+		return append(all, resyncsPaused(), noLeader)
+	case warning.Source:
+		for _, name := range a.Away {
+			all = append(all, away(name))
+		}
+	case warning.MissedSnapshot:
+		return []warning.ID{idOf(warning.VolumeWaits.Row, s), noLeader}
+	case warning.JobTrouble:
+		return f.faultsOfRepository(a.Repository)
+	case warning.LateBackups, warning.Cleaning, warning.Lock:
+		return f.faultsOfRepository(s.Name)
+	}
+	return all
+}
+
+func resyncsPaused() warning.ID {
+	return warning.ResyncHeld.About(warning.Cluster(), warning.Hold{Paused: true}).ID
+}
+
+// faultsAt returns the warnings that say that a replica is out of reach.
+func (f Facts) faultsAt(at catalog.Place) []warning.ID {
+	p, n := f.On(at)
+	return []warning.ID{away(n.Name), idOf(warning.PoolFailed.Row, f.subjectOf(p))}
+}
+
+func (f Facts) faultsOfRepository(name string) []warning.ID {
+	r, _ := f.State.RepositoryNamed(name)
+	n, _ := f.State.RepositoryNode(r.RepositorySettings)
+	it := warning.Repository(name)
+	return []warning.ID{away(n.Name), idOf(warning.OtherWriter.Row, it), idOf(warning.RepositoryFails.Row, it)}
+}
+
+// causesOfWait looks only at the replicas in sync, because no other one could end the wait.
+func (f Facts) causesOfWait(v Volume) (all []warning.ID) {
+	for _, r := range v.Replicas {
+		if p, _ := f.On(r.Place); r.State == InSync && v.WaitsForRoom {
+			all = append(all, idOf(warning.PoolFull.Row, f.subjectOf(p)))
+		} else if r.State == InSync {
+			all = append(all, f.faultsAt(r.Place)...)
+		}
+	}
+	return all
+}
+
+// causesOfLack returns what may keep a volume from having all its replicas in sync.
+func (f Facts) causesOfLack(v Volume, c warning.Copies) (all []warning.ID) {
+	var planned []warning.ID
+	for _, r := range v.Replicas {
+		p, n := f.On(r.Place)
+		all = append(all, f.faultsAt(r.Place)...)
+		switch {
+		case r.Future != Stays:
+			planned = append(planned, idOf(warning.Draining.Row, f.subjectOf(p)),
+				idOf(warning.Draining.Row, warning.Node(n.Name)))
+		case r.State == Unreachable:
+			all = append(all, f.separationsOf(n.Name)...)
+		case r.State != InSync:
+			all = append(all, idOf(warning.PoolFull.Row, f.subjectOf(p)), resyncsPaused())
+		}
+	}
+	if c.Cause == warning.CopyMissing && c.RoomOn == "" {
+		all = append(all, idOf(warning.VolumeClass.Row, warning.Volume(v.Name)))
+		for _, n := range f.Nodes {
+			if _, has := v.replicaOn(n.ID); !has && n.Role == Storage {
+				all = append(all, away(n.Name), idOf(warning.NoPool.Row, warning.Node(n.Name)))
+			}
+		}
+	}
+	return slices.Concat(all, planned)
+}
+
+// separationsOf returns the warnings that say that no link works between a node and another one.
+func (f Facts) separationsOf(node string) (all []warning.ID) {
+	for _, pair := range f.Separated {
+		if slices.Contains(pair[:], node) {
+			all = append(all, idOf(warning.DownLink.Row, warning.Link(pair[0], pair[1])))
+		}
+	}
+	return all
+}
+
+// rootCauses returns for each warning the index of the one from which it follows in the end, which may be itself.
+func (f Facts) rootCauses(all []warning.Warning) []int {
+	present := map[warning.ID]int{}
+	for i, w := range slices.Backward(all) {
+		present[w.ID], present[warning.ID{Kind: w.Kind, Subject: w.Subject}] = i, i
+	}
+	causes := make([]int, len(all))
+	for i := range causes {
+		causes[i] = i
+	}
+	root := func(i int) int {
+		for causes[i] != i {
+			i = causes[i]
+		}
+		return i
+	}
+	for i, w := range all {
+		for _, id := range f.possibleCauses(w) {
+			if c, is := present[id]; is && root(c) != i { // so there is never a circle
+				causes[i] = c
+				break
+			}
+		}
+	}
+	for i := range causes {
+		causes[i] = root(i)
+	}
+	return causes
+}

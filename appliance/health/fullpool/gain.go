@@ -1,0 +1,61 @@
+package fullpool
+
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// This file weighs what can be deleted by what it would gain.
+
+// Lacks returns how many bytes have to become free until a pool is not almost full.
+func (p Pool) Lacks() int64 { return max(p.ForHosts(), fullBelow) - p.Free }
+
+// InTrash returns how many bytes surely become free in a pool if the trash is purged.
+func (c Cluster) InTrash(p Pool) (bytes int64) {
+	for _, d := range inTrash(c.State, p.ID, c.Used, c.Now) {
+		if !d.most {
+			bytes += d.bytes
+		}
+	}
+	return bytes
+}
+
+// ByReplicas returns how many bytes all replicas take of a pool, and whether each of them was measured.
+func (c Cluster) ByReplicas(p Pool) (bytes int64, known bool) {
+	volumes := c.State.AllVolumes()
+	for _, t := range c.State.Trash {
+		volumes = append(volumes, t.Volume)
+	}
+	for _, v := range volumes {
+		if _, known := c.Used.At(v.ID, p.ID); !known && p.Has(v.Replicas) {
+			return 0, false
+		}
+	}
+	for at, t := range c.Used {
+		if at.pool == p.ID {
+			bytes += t.Data + t.Kept
+		}
+	}
+	return bytes, c.Used != nil
+}
+
+// BestDeletion returns a deletion that surely ends the shortage in a pool, and its command. Both are empty if there is
+// none. The snapshots of the spared volumes are left out.
+func (c Cluster) BestDeletion(p Pool, spared []ids.Volume) (do, command string) {
+	enough := max(p.Lacks(), p.ForHosts()/2) // after less, the shortage would be back at once
+	if frees := c.InTrash(p); frees >= enough {
+		if d := inTrash(c.State, p.ID, c.Used, c.Now)[0]; !d.most && d.bytes >= enough {
+			return "Purge the largest volume in the trash, which frees " + d.room() + ".", d.command
+		}
+		return "Purge the volumes in the trash, which frees " + say.Bytes(frees) + ".", "pmsapp volume list --trash"
+	}
+	free, _ := oldSnapshots(c.State, p.ID, c.Used, c.Now)
+	for _, d := range free {
+		if d.bytes >= enough && !d.after && !slices.Contains(spared, d.volume) {
+			return "If you do not need it, delete the snapshot that keeps " + d.room() + ".", d.command
+		}
+	}
+	return "", ""
+}

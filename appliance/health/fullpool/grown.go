@@ -1,0 +1,71 @@
+package fullpool
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Bytes is what a volume takes of a pool: its data, and what is kept for its snapshots.
+type Bytes struct{ Data, Kept int64 }
+
+// Sum returns both together.
+func (b Bytes) Sum() int64 { return b.Data + b.Kept }
+
+// Growth remembers how small each volume was in each hour of the last day. Its zero value is ready.
+type Growth struct {
+	hours []hour
+	seen  map[ids.Volume]bool // the volumes at the previous call of Note; nil: there was none
+}
+
+type hour struct {
+	began time.Time
+	least map[ids.Volume]Bytes
+}
+
+func (s Used) bytesOf(v catalog.Volume) (b Bytes, known bool) {
+	data, kept := s.Of(v)
+	if data == nil {
+		return b, false
+	}
+	return Bytes{*data, *cmp.Or(kept, new(int64))}, true
+}
+
+// Note records what the volumes take now. One that has appeared since the previous call has begun empty.
+func (g *Growth) Note(now time.Time, st *catalog.State, used Used) {
+	g.hours = slices.DeleteFunc(g.hours, func(h hour) bool { return now.Sub(h.began) > 24*time.Hour })
+	if n := len(g.hours); n == 0 || now.Sub(g.hours[n-1].began) >= time.Hour {
+		g.hours = append(g.hours, hour{now, map[ids.Volume]Bytes{}})
+	}
+	least, seen := g.hours[len(g.hours)-1].least, map[ids.Volume]bool{}
+	for id := range st.Trash { // a volume that comes back from there is not new
+		seen[id] = true
+	}
+	for id, v := range st.Volumes {
+		seen[id] = true
+		b, known := used.bytesOf(v)
+		if was, has := least[id]; g.seen != nil && !g.seen[id] {
+			least[id] = Bytes{}
+		} else if known && (!has || b.Sum() < was.Sum()) {
+			least[id] = b
+		}
+	}
+	g.seen = seen
+}
+
+// Grown returns by how much each volume has grown since it was smallest.
+func (g *Growth) Grown(st *catalog.State, used Used) map[ids.Volume]Bytes {
+	out := map[ids.Volume]Bytes{}
+	for id, v := range st.Volumes {
+		now, _ := used.bytesOf(v)
+		for _, h := range g.hours {
+			if was, has := h.least[id]; has && now.Sum()-was.Sum() > out[id].Sum() {
+				out[id] = Bytes{now.Data - was.Data, now.Kept - was.Kept}
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,84 @@
+package health
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
+)
+
+// This file finds out whether the cluster is mending a problem already, and how long that will take.
+
+const keepRunning = "Wait, and keep all nodes running. The cluster does this by itself."
+
+func (r Replica) isComing() bool {
+	return r.State == Resyncing || r.State == Starting || r.State == Queued
+}
+
+// isCatchingUp tells whether a replica of a volume is being copied, or waits only for its turn.
+func (f Facts) isCatchingUp(v Volume) bool {
+	return !f.State.Resync.Paused && v.Served() && slices.ContainsFunc(v.Replicas, Replica.isComing)
+}
+
+// whileReplaced returns the Brief of a dead disk or node. If an admin has begun to replace it, he is not told to do
+// that again. While hosts wait for its data, only its return helps.
+func (f Facts) whileReplaced(g *group, b warning.Brief) warning.Brief {
+	if g.urgency == stopping {
+		if g.causes[0].Kind == warning.PoolFailed.Kind {
+			b.Do, b.Command = "Bring this disk back: it has the only good copy. Check its cable, and the kernel's log.",
+				"dmesg -T"
+		}
+		return b
+	}
+	for _, w := range g.members {
+		if w.Kind != warning.Draining.Kind {
+			continue
+		}
+		if b.Do, b.Command, b.Guide = w.Brief.Do, w.Brief.Command, "tasks"; f.State.Resync.Paused {
+			b.Do, b.Command = "Resume the resyncs, so that its replacement can go on.", "pmsapp resync resume"
+		} else if w.Brief.Mending {
+			b.Says, b.Mending = b.Says+", and is being replaced", true
+		}
+	}
+	return b
+}
+
+// progress says how long the copies will take that are being made for a problem. It returns "" if that is not known.
+func (f Facts) progress(g *group) string {
+	var left, rate, longest float64
+	about := "about"
+	for _, w := range g.members {
+		if w.Kind != warning.ReplicaMissing.Kind {
+			continue
+		}
+		for _, r := range f.volumeNamed(w.Subject.Name).Replicas {
+			switch rest := float64(r.Total - r.Done); {
+			case !r.isComing():
+			case r.Total <= 0:
+				about = "at least"
+			case r.State != Queued && r.Seconds > 0:
+				left, rate, longest = left+rest, rate+rest/r.Seconds, max(longest, r.Seconds)
+			default:
+				left += rest
+			}
+		}
+	}
+	if rate <= 0 {
+		return ""
+	}
+	return fmt.Sprintf("The copies will take %s %s.", about, roughly(max(left/rate, longest)))
+}
+
+// roughly puts an estimated time into words.
+func roughly(seconds float64) string {
+	switch minutes := math.Round(seconds / 60); {
+	case seconds < 50:
+		return fmt.Sprintf("%.0f seconds", math.Ceil(seconds/10)*10)
+	case minutes < 2:
+		return "a minute"
+	case minutes < 120:
+		return fmt.Sprintf("%.0f minutes", minutes)
+	}
+	return fmt.Sprintf("%.0f hours", seconds/3600)
+}

@@ -1,0 +1,122 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// This file names things as their owners do, and keeps headlines short.
+
+// These lengths are in characters.
+const (
+	MaxHeadline = 140
+	maxName     = 40
+	maxList     = 60
+)
+
+// clip shortens a text in its middle, because the names of disks and volumes differ at their ends.
+func clip(text string, most int) string {
+	r := []rune(text)
+	if len(r) <= most {
+		return text
+	}
+	return string(r[:most/2-1]) + "…" + string(r[len(r)-most/2:])
+}
+
+// fit returns the first sentence, and those of the others that a headline has room for.
+func fit(first string, others ...string) string {
+	text := clip(first, MaxHeadline)
+	for _, s := range others {
+		text = firstFitting(strings.TrimSpace(text+" "+s), text)
+	}
+	return text
+}
+
+// firstFitting returns the first text that is short enough for a headline, or else the last one.
+func firstFitting(texts ...string) (text string) {
+	for _, text = range texts {
+		if len([]rune(text)) <= MaxHeadline {
+			break
+		}
+	}
+	return text
+}
+
+// some lists a few of the names, and counts the others. There has to be at least one.
+func some(names []string) string {
+	if text := say.Names(names); len(names) == 1 || len(text) <= maxList {
+		return clip(text, maxList)
+	}
+	return fmt.Sprintf("%s and %d more", clip(names[0], maxName), len(names)-1)
+}
+
+// volumeNamed returns a volume, or the zero Volume.
+func (f Facts) volumeNamed(name string) Volume {
+	for i := range f.Volumes {
+		if f.Volumes[i].Name == name {
+			return f.Volumes[i]
+		}
+	}
+	return Volume{}
+}
+
+// poolAt returns the pool that a warning is about, or the zero Pool.
+func (f Facts) poolAt(s warning.Subject) Pool {
+	for _, p := range f.Pools() {
+		if f.subjectOf(p) == s {
+			return p
+		}
+	}
+	return Pool{}
+}
+
+// owners names the guests of some volumes, each once. A volume without an owner stands for itself.
+func (f Facts) owners(volumes []string) (all []string) {
+	for _, name := range volumes {
+		if who := cmp.Or(f.volumeNamed(name).Owner, name); !slices.Contains(all, who) {
+			all = append(all, who)
+		}
+	}
+	return all
+}
+
+// called names the subject of a warning in a sentence.
+func (f Facts) called(s warning.Subject) string {
+	switch s.Type {
+	case warning.OfCluster:
+		return "the cluster"
+	case warning.OfLink:
+		return "the link between " + s.Node + " and " + s.Name
+	case warning.OfPool:
+		return clip(f.diskOf(s), maxName) + " of " + s.Node
+	case warning.OfVolume:
+		return clip(cmp.Or(f.volumeNamed(s.Name).Owner, s.String()), maxName)
+	}
+	return clip(s.String(), maxName)
+}
+
+// diskOf names a pool by its disk, if it has exactly one, and has it to itself. A disk that is gone has no name in the
+// kernel any more, but its path usually ends with its serial number.
+func (f Facts) diskOf(s warning.Subject) string {
+	p := f.poolAt(s)
+	n, _ := f.Node(p.Node)
+	disks := slices.DeleteFunc(slices.Clone(cmp.Or(n.Machine, &Machine{}).Disks), func(d Disk) bool {
+		return !slices.Contains(d.Pools, s.Name)
+	})
+	switch {
+	case len(disks) == 1 && len(disks[0].Pools) == 1 && p.Warning == "" && p.State != PoolAbsent:
+		return "disk " + disks[0].Name
+	case isDevice(s.Name):
+		return "disk " + s.Name[strings.LastIndex(s.Name, "/")+1:]
+	}
+	return "pool " + s.Name
+}
+
+func isDevice(pool string) bool {
+	return strings.HasPrefix(pool, "/dev/") && !strings.HasPrefix(pool, "/dev/shm/")
+}

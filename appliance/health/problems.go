@@ -1,0 +1,176 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// This file folds warnings into problems, and puts the most urgent one first (docs/adr/one-cause.md).
+
+// urgency orders problems. A higher one comes first.
+type urgency uint8
+
+const (
+	remark     urgency = iota // nothing is at risk
+	standing                  // the cluster was built with this risk, so it must not hide any news
+	planned                   // a maintenance
+	fault                     // something has broken
+	takingOver                // hosts wait for some seconds
+	critical                  // hosts will soon wait
+	stopping                  // hosts wait, or their writes fail
+)
+
+func (u urgency) level() warning.Level {
+	switch u {
+	case remark, planned, takingOver:
+		return warning.Info
+	case standing, fault:
+		return warning.Warn
+	}
+	return warning.Critical
+}
+
+func (f Facts) urgencyOf(w warning.Warning) urgency {
+	switch a := w.Args.(type) {
+	case nil:
+		return fault
+	case warning.Election, warning.Stranded:
+		return stopping
+	case warning.Wait:
+		if w.Brief.Mending {
+			return takingOver
+		}
+		return stopping
+	case warning.NFSGap:
+		if f.servesSharesInstead() != "" {
+			return stopping
+		}
+	case warning.FreeSpace:
+		if p := f.poolAt(w.Subject); p.isFull() && len(f.volumesOn(p.Node, p.ID)) > 0 {
+			return stopping
+		} else if !f.isAlmostFull(p) {
+			return fault
+		}
+	case warning.Voters:
+		return standing
+	case warning.Overdue:
+		if _, is := f.excused(); is {
+			return planned
+		}
+	case warning.Copies:
+		if a.Cause == warning.CopyAlone {
+			return standing
+		} else if a.Moving && a.InSync == a.Of && f.isCatchingUp(f.volumeNamed(w.Subject.Name)) {
+			return remark
+		}
+	}
+	return [...]urgency{warning.Info: remark, warning.Warn: fault, warning.Critical: critical}[w.Kind.Row().Level]
+}
+
+// A group has the warnings of one problem.
+type group struct {
+	problem warning.Problem
+	urgency urgency
+	first   int               // the index of its first cause among the sorted warnings
+	causes  []warning.Warning // several if they say the same of several volumes or pools
+	members []warning.Warning // the causes and their consequences
+}
+
+// problems returns the problems, the most urgent first, and sets Problem in each of the present warnings.
+func (f Facts) problems(present []warning.Warning) (out []*warning.Problem) {
+	isPresent := map[warning.ID]bool{}
+	for _, w := range present {
+		isPresent[w.ID] = true
+	}
+	all := slices.Concat(present, slices.DeleteFunc(f.risks(), func(w warning.Warning) bool { return isPresent[w.ID] }))
+	slices.SortStableFunc(all, func(a, b warning.Warning) int { return b.Severity - a.Severity })
+	warning.Sort(all)
+	for i, w := range all {
+		all[i].Brief = f.briefOf(w)
+	}
+	var groups []*group
+	byCause, problemOf := map[warning.ID]*group{}, map[warning.ID]*warning.Problem{}
+	for i, root := range f.rootCauses(all) {
+		w, key := all[i], sameCause(all[root])
+		g := byCause[key]
+		if g == nil {
+			g = &group{first: root}
+			byCause[key], groups = g, append(groups, g)
+		}
+		if i == root {
+			g.causes = append(g.causes, w)
+		}
+		g.members, g.urgency, problemOf[w.ID] = append(g.members, w), max(g.urgency, f.urgencyOf(w)), &g.problem
+	}
+	slices.SortFunc(groups, func(a, b *group) int { return cmp.Or(cmp.Compare(b.urgency, a.urgency), a.first-b.first) })
+	for _, g := range groups {
+		g.problem = f.describe(g)
+		out = append(out, &g.problem)
+	}
+	for i, w := range present {
+		present[i].Problem = problemOf[w.ID]
+	}
+	return out
+}
+
+// sameCause returns what causes have in common that are one problem. Mirrored pools fill together.
+func sameCause(w warning.Warning) warning.ID {
+	if _, isFull := w.Args.(warning.FreeSpace); isFull || w.Subject.Type == warning.OfVolume {
+		return warning.ID{Kind: w.Kind, Part: w.Brief.Who + w.Brief.Says}
+	}
+	return warning.ID{Kind: w.Kind, Subject: w.Subject, Part: w.Brief.Who + w.Brief.Says}
+}
+
+// briefOf returns the Brief of a warning, or a better one if the other facts tell more.
+func (f Facts) briefOf(w warning.Warning) warning.Brief {
+	switch a := w.Args.(type) {
+	case warning.NFSGap:
+		if other := f.servesSharesInstead(); other != "" {
+			return warning.Briefly("leads, and does not serve shares", "Let "+other+" lead.", "pmsapp leader transfer",
+				other).Of("node " + f.NodeName(f.Leader)).In("hand-over")
+		}
+	case warning.Copies:
+		v := f.volumeNamed(w.Subject.Name)
+		if a.Cause == warning.CopyBehind && f.isCatchingUp(v) {
+			to := f.NodeName(v.Replicas[slices.IndexFunc(v.Replicas, Replica.isComing)].Node)
+			return warning.Brief{Who: "node " + to, Says: "is getting the data that it lacks", Mending: true,
+				Do: keepRunning}
+		}
+		for _, n := range f.Nodes {
+			if _, has := v.replicaOn(n.ID); n.Draining && !has && a.Cause == warning.CopyMissing && a.RoomOn == "" {
+				return warning.Briefly("lacks a replica, because "+n.Name+" is drained",
+					"Add a node, or cancel the drain.", "pmsapp node drain", n.Name, "--cancel")
+			}
+		}
+	}
+	return w.Brief
+}
+
+// describe puts a problem into words.
+func (f Facts) describe(g *group) warning.Problem {
+	p := warning.Problem{Cause: g.causes[0], Level: g.urgency.level()}
+	b, more := p.Cause.Brief, f.progress(g)
+	switch p.Cause.Args.(type) {
+	case warning.FreeSpace:
+		b, more = f.describeFull(g, &p)
+	case warning.DiskFault, warning.Absence:
+		b = f.whileReplaced(g, b)
+	}
+	if n := len(g.causes) - 1; n > 0 && b.Who == "" && p.Cause.Subject.Type == warning.OfVolume {
+		more = fmt.Sprintf("The same goes for %d more of the volumes.", n)
+	}
+	for _, w := range g.members {
+		if w.Kind == warning.VolumeWaits.Kind && p.Details == "" {
+			if v := f.volumeNamed(w.Subject.Name); v.WaitsForRoom {
+				p.Details = f.Space().ForRestore(f.State.Volumes[v.ID])
+			}
+		}
+	}
+	p.Text = fit(say.Capital(cmp.Or(b.Who, f.called(p.Cause.Subject))+" "+b.Says+"."), more)
+	p.Do, p.Command, p.Guide, p.Mending = b.Do, b.Command, b.Guide, b.Mending
+	return p
+}

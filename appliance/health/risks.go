@@ -1,0 +1,58 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
+)
+
+// risks returns the reasons why a cluster is not safe that may have no warning, because they are planned, chosen or
+// very new. They have the form of warnings, so that they can be the causes of problems, but nobody is alarmed of them.
+func (f Facts) risks() (all []warning.Warning) {
+	add := func(w warning.Warning, b warning.Brief) {
+		w.Brief = b
+		all = append(all, w)
+	}
+	if f.Leader.IsZero() {
+		return nil
+	}
+	excused, isPlanned := f.excused()
+	if isPlanned {
+		add(warning.Maintenance.About(warning.Node(excused.Name), warning.Overdue{Since: f.State.Window.Since}),
+			warning.Briefly("is in maintenance", "Restart no other node. When the work is done, end the maintenance.",
+				"pmsapp node maintenance", excused.Name, "--end"))
+	}
+	for _, n := range f.Nodes {
+		if n.State == Suspect && !f.State.IsExcused(n.ID) {
+			all = append(all, warning.NodeAway.About(warning.Node(n.Name), warning.Absence{}))
+		}
+	}
+	for _, p := range f.lowPools() {
+		all = append(all, warning.PoolFull.About(f.subjectOf(p), warning.FreeSpace{Free: p.Free}))
+	}
+	stopped, _, changing := f.notServed()
+	for _, v := range f.Volumes {
+		it, wait := warning.Volume(v.Name), warning.Wait{Cause: warning.NotServed, Reason: v.Reason}
+		switch {
+		case slices.Contains(changing, v.Name):
+			add(warning.VolumeWaits.About(it, wait), warning.Mends("will be served in a few seconds"))
+		case slices.Contains(stopped, v.Name):
+			all = append(all, warning.VolumeWaits.About(it, wait))
+		case len(v.Replicas) == 1 && f.StorageNodes() > 1 && !v.Restored:
+			all = append(all, warning.ReplicaMissing.About(it, warning.Copies{Cause: warning.CopyAlone, InSync: 1,
+				Of: 1}))
+		}
+	}
+	switch few := warning.TwoVoters.About(warning.Cluster(), warning.Voters{StorageNodes: f.StorageNodes()}); {
+	case len(f.Volumes) == 0 || isPlanned:
+	case f.StorageNodes() < 2:
+		all = append(all, few)
+	case f.Votes == 1:
+		add(few, warning.Briefly("has only one node that votes",
+			"Keep the other nodes running: they get their votes when they have caught up."))
+	}
+	for i, w := range all {
+		all[i].Text = f.called(w.Subject) + " " + w.Brief.Says
+	}
+	return all
+}

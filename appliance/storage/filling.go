@@ -1,0 +1,52 @@
+package storage
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/health/fullpool"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// filling is what a leader remembers in order to say which guest has filled a pool.
+type filling struct {
+	mu       sync.Mutex // guards what follows
+	growth   fullpool.Growth
+	measured time.Time // when WhatFills last had volumes measured
+}
+
+func (f *filling) note(st *catalog.State, used fullpool.Used) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.growth.Note(time.Now(), st, used)
+}
+
+func (f *filling) forget() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.growth = fullpool.Growth{}
+}
+
+// WhatFills returns what replicas take and, while a pool is almost full, by how much volumes have grown. The usual
+// figures are up to a minute old, in which time a guest can fill a pool. So the volumes there are measured anew.
+func (m *Manager) WhatFills(ctx context.Context, c fullpool.Cluster) (fullpool.Used, map[ids.Volume]fullpool.Bytes) {
+	low := slices.DeleteFunc(slices.Clone(c.Pools), func(p fullpool.Pool) bool { return p.Size <= 0 || p.Lacks() <= 0 })
+	if len(low) == 0 {
+		return c.Used, nil
+	}
+	f := &m.filling
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if time.Since(f.measured) >= spaceEvery {
+		f.measured = time.Now()
+		m.Measure(ctx, slices.DeleteFunc(c.State.AllVolumes(), func(v catalog.Volume) bool {
+			return !slices.ContainsFunc(low, func(p fullpool.Pool) bool { return p.Has(v.Replicas) })
+		}))
+	}
+	used := m.UsedSpace()
+	f.growth.Note(time.Now(), m.cfg.Cluster.State(), used)
+	return used, f.growth.Grown(c.State, used)
+}

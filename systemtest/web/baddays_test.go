@@ -1,0 +1,235 @@
+package web
+
+import (
+	"context"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/monitor/notify"
+	"github.com/pmsapp/pmsapp/replication/initiator"
+)
+
+// smallDisk mounts a file system of so many MiB, and returns its directory.
+func smallDisk(t *testing.T, mib int) string {
+	t.Helper()
+	dir := t.TempDir()
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%dm,mode=0700", mib)); errors.Is(err,
+		os.ErrPermission) {
+		t.Skip("needs root, to mount a file system")
+	} else if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := syscall.Unmount(dir, syscall.MNT_DETACH); err != nil {
+			t.Error(err)
+		}
+	})
+	return dir
+}
+
+// fill leaves so many bytes free in a file system, and returns the file that takes the rest.
+func (o office) fill(dir string, free int64) string {
+	var fs syscall.Statfs_t
+	o.must(syscall.Statfs(dir, &fs))
+	f, err := os.Create(filepath.Join(dir, "filler"))
+	o.must(err)
+	o.must(errors.Join(syscall.Fallocate(int(f.Fd()), 0, 0, int64(fs.Bavail)*int64(fs.Bsize)-free), f.Close()))
+	return f.Name()
+}
+
+// headline waits until the overview has a headline of a tone with these words, and exactly this button.
+func (o office) headline(tone, words, button string) {
+	o.t.Helper()
+	o.press("Overview")
+	o.until("the headline "+words, `(v => v?.querySelector('h1').innerText.includes(%q) &&
+		[...v.querySelectorAll('a, button')].map(e => e.innerText).join() === %q)(document.querySelector(%q))`,
+		words, button, ".verdict."+tone)
+	if text := o.list(`[document.querySelector('h1').innerText]`)[0]; utf8.RuneCountInString(text) > health.MaxHeadline {
+		o.t.Error("the headline is too long: ", text)
+	}
+}
+
+// follows looks at a headline, and presses its button.
+func (o office) follows(picture, tone, words, button string) {
+	o.t.Helper()
+	o.headline(tone, words, button)
+	o.keeps(picture)
+	o.press(button)
+}
+
+// keeps saves the pictures of a state if they are wanted. Other tests check that such an overview is accessible.
+func (o office) keeps(picture string) {
+	o.t.Helper()
+	if os.Getenv("PICTURES") != "" {
+		o.look("bad day " + picture)
+	}
+}
+
+func (o office) isWell() {
+	o.t.Helper()
+	o.headline("good", "If any one dies now, nothing stops.", "")
+}
+
+// TestBadDays brings a cluster into one bad state after the other. The headline has to name the cause, and its step has
+// to end the trouble.
+func TestBadDays(t *testing.T) {
+	t.Parallel()
+	state, fresh := smallDisk(t, 128), t.TempDir()
+	o := newOffice(t, local.Config{Nodes: 3, Witness: true, Change: func(i int, c *config.Config) {
+		if i == 2 {
+			c.State = filepath.Join(state, "state")
+		}
+	}}, 2)
+	o.isWell()
+	o.nodeReturns()
+
+	o.must(errors.Join(o.c.Kill(0), o.c.Kill(1)))
+	o.follows("no leader", "bad", "Nodes node1 and node2 do not answer.", "What to do…")
+	o.must(errors.Join(o.c.Start(0), o.c.Start(1)))
+	o.isWell()
+
+	filler := o.fill(state, 16<<20)
+	o.follows("system disk", "bad", "The system disk of node3 is almost full.", "What to do…")
+	o.must(os.Remove(filler))
+	o.isWell()
+
+	o.call("POST", "/v1/volumes", `{name: "pms-vm-100-disk-0", size: 1 << 20, replicas: 1, labels: {guest: "100 (dc1)"}}`)
+	o.follows("one replica", "warn", "Guest 100 (dc1) has only one replica.", "Add a replica…")
+	o.press("Add a replica")
+	o.isWell()
+
+	o.call("POST", "/v1/nodes/node2/maintenance", `{}`)
+	o.must(o.c.Terminate(1, wait))
+	o.follows("maintenance", "warn", "Node node2 is in maintenance.", "End the maintenance…")
+	o.must(o.c.Start(1))
+	o.press("End maintenance")
+	o.sees("the cluster counts on it again")
+	o.isWell()
+
+	dead := o.c.Nodes[1].Config.Pools[0]
+	o.must(errors.Join(o.c.Terminate(1, wait), os.Rename(dead, dead+".dead"), o.c.Start(1)))
+	o.follows("dead disk", "warn", "of node2 is missing.", "Replace the disk of node2…")
+	o.types("Disk or directory", fresh)
+	o.submit()
+	o.sees("The disk is replaced.")
+	o.isWell()
+	o.reads(o.disk)
+}
+
+// nodeReturns has a node die, and come back while resyncs are paused.
+func (o office) nodeReturns() {
+	o.must(o.c.Kill(1))
+	o.must(errors.Join(o.disk.WriteAt(o.t.Context(), guestData(), 8<<20),
+		o.disk.WriteAt(o.t.Context(), guestData(), 16<<20), o.disk.WriteAt(o.t.Context(), guestData(), 24<<20)))
+	o.follows("dead node", "warn", "Node node2 does not answer.", "What to do…")
+	o.sees("systemctl start pmsapp")
+	o.call("POST", "/v1/resync", `{paused: true, limit: 1 << 20}`)
+	o.must(o.c.Start(1))
+	o.follows("paused", "warn", "Resyncs are paused", "Resume…")
+	o.press("Resume")
+	o.headline("warn", "Node node2 is getting the data that it lacks. The copies will take", "Show the tasks")
+	o.keeps("resync")
+	o.call("POST", "/v1/resync", `{limit: 0}`)
+	o.isWell()
+}
+
+// TestFullDays is the same for a receiver that fails, and for a guest that fills the pools. The other volume keeps its
+// last snapshot meanwhile (invariant 28).
+func TestFullDays(t *testing.T) {
+	t.Parallel()
+	pools, more := []string{smallDisk(t, 192), smallDisk(t, 192)}, []string{smallDisk(t, 1024), smallDisk(t, 1024)}
+	o := newOffice(t, local.Config{Nodes: 3, Witness: true, Change: func(i int, c *config.Config) {
+		if i < 2 {
+			c.Pools = pools[i : i+1]
+		}
+	}}, 2)
+	told := o.receiverFails()
+	_, err := o.c.Client().CreateSnapshots(t.Context(), api.NewSnapshot{Volumes: []string{"vm1"}, Name: "hourly",
+		Scheduled: true})
+	o.must(err)
+	o.must(o.disk.WriteAt(t.Context(), guestData()[:1<<20], 0))
+
+	o.guestFills("101", "web").Close()
+	o.must(local.Wait(t.Context(), "a message with the cause", 3*wait, func(context.Context) (bool, error) {
+		m := told.Load()
+		return m != nil && strings.Contains(m.Title, "full. Guest 101 (web) has grown by") && m.Command != "", nil
+	}))
+	t.Logf("the message: %s\n\n%s", told.Load().Title, told.Load().Text())
+	o.call("DELETE", "/v1/volumes/pms-vm-101-disk-0?unexport=1", `undefined`)
+	o.follows("trash", "bad", "The disks are full. Deleted volumes take", "Make room…")
+	o.press("Purge…")
+	o.types("Type pms-vm-101-disk-0 to confirm", "pms-vm-101-disk-0")
+	o.submit()
+	o.sees("its warning is over")
+	o.isWell()
+
+	mail := o.guestFills("102", "mail")
+	for i, words := range []string{"The disks are full.", "of node2 is full."} {
+		o.follows(fmt.Sprint("guest ", i), "bad", words+" Guest 102 (mail) has grown by", "Add a disk…")
+		o.types("Disk or directory", more[i])
+		o.submit()
+		o.sees(o.c.Nodes[i].Name + " has the new pool.")
+	}
+	o.isWell()
+	o.must(mail.WriteAt(t.Context(), guestData()[:1<<20], 200<<20))
+	if left, err := o.c.Client().Snapshots(t.Context(), "vm1", api.Page{}); err != nil || len(left) != 1 {
+		t.Errorf("vm1 has %d snapshots: %v", len(left), err)
+	}
+}
+
+// guestFills makes the disk of a guest, which then writes until it is refused.
+func (o office) guestFills(id, name string) *initiator.Disk {
+	volume := "pms-vm-" + id + "-disk-0"
+	o.call("POST", "/v1/volumes", fmt.Sprintf(`{name: %q, size: 256 << 20, replicas: 2, over_subscribe: true,
+		labels: {guest: "%s (%s)"}, export: {initiators: ["iqn.2026-11.test:host"]}}`, volume, id, name))
+	d, data := host(o.t, o.c, volume), guestData()[:1<<20]
+	var refused *initiator.StatusError
+	for off := int64(0); refused == nil; off += 1 << 20 {
+		if err := d.WriteAt(o.t.Context(), data, off); !errors.As(err, &refused) {
+			o.must(err)
+		}
+	}
+	return d
+}
+
+// receiverFails adds a receiver whose server fails at first. The result has the newest message that it has got.
+func (o office) receiverFails() *atomic.Pointer[notify.Message] {
+	var works atomic.Bool
+	var told atomic.Pointer[notify.Message]
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if m := new(notify.Message); works.Load() && json.NewDecoder(r.Body).Decode(m) == nil {
+			told.Store(m)
+			return
+		}
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
+	o.t.Cleanup(server.Close)
+	_, err := o.c.Client().AddReceiver(o.t.Context(), api.NewReceiver{Name: "ops", Form: "webhook", URL: server.URL,
+		Least: "critical", Secret: "the key that signs the messages",
+		CA: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE",
+			Bytes: server.Certificate().Raw}))})
+	o.must(err)
+	if o.c.Client().TestReceiver(o.t.Context(), "ops") == nil {
+		o.t.Fatal("the test message has arrived")
+	}
+	o.follows("receiver", "warn", "Receiver ops cannot be reached", "Send a test…")
+	works.Store(true)
+	o.press("Send a test")
+	o.isWell()
+	return &told
+}

@@ -52,15 +52,30 @@ func (w *watch) look(now time.Time, every time.Duration, present []warning.Warni
 	w.last = now
 	pairs := warning.Pairs(present, st)
 	begin, end = w.beginning(now, passed, pairs), w.ending(passed, pairs, st.Alarms)
-	if len(begin) > 0 && !w.begins.take(now, slices.ContainsFunc(begin, func(p warning.Pair) bool {
-		return p.Kind.Row().Level == Critical
-	})) {
+	if len(begin) > 0 && !w.mayBegin(now, begin, st) {
 		begin = nil
 	}
 	if len(end) > 0 && !w.ends.take(now, false) {
 		end = nil
 	}
 	return begin, end
+}
+
+// mayBegin tells whether the pause before these alarms is over. If so, it starts the next one.
+func (w *watch) mayBegin(now time.Time, begin []warning.Pair, st *catalog.State) bool {
+	var topics []topic
+	isCritical := false
+	for _, p := range begin {
+		if isCritical = isCritical || p.Kind.Row().Level == Critical; isNews(p) {
+			node, _ := about(st, p.Subject)
+			topics = append(topics, topic{string(p.Kind), node.String()})
+		}
+	}
+	may := w.begins.take(now, isCritical || w.begins.hasNew(now, topics))
+	if may {
+		w.begins.note(now, topics)
+	}
+	return may
 }
 
 // beginning adds passed to the time for which each warning has been present, and returns the warnings that have been

@@ -24,6 +24,11 @@ type Message struct {
 	Level   Level     `json:"level"`   // the highest level among the items
 	Title   string    `json:"title"`   // the worst news and its cause, in one line
 	Items   []Item    `json:"items"`   // in the order of their times
+	// Todo is the next step, and Command its command, if the worst news is about a problem that lasts. Effect says what
+	// has stopped, or would stop.
+	Effect  string `json:"effect,omitempty"`
+	Todo    string `json:"todo,omitempty"`
+	Command string `json:"command,omitempty"`
 	// Lasting has the texts of the alarms that have not ended. It is set only if the receiver was away for so long
 	// that events left the event log before they were sent. In a weekly report it has the present warnings.
 	Lasting []string `json:"lasting,omitempty"`
@@ -172,6 +177,7 @@ func (i Item) said() string {
 // Text returns the message as plain text for people.
 func (m *Message) Text() string {
 	var b strings.Builder
+	b.WriteString(m.opening())
 	const clock = "2006-01-02 15:04:05 UTC"
 	for _, i := range m.Items {
 		fmt.Fprintf(&b, "%s, %s: %s\n", i.Time.UTC().Format(clock), i.Level, i.said())

@@ -1,6 +1,10 @@
 package notify
 
-import "time"
+import (
+	"maps"
+	"slices"
+	"time"
+)
 
 // minute is the unit of all times in this package. Tests that run real daemons replace it by a shorter one.
 const minute = time.Minute
@@ -16,8 +20,42 @@ const (
 
 // gaps keeps pauses between notifications. The pauses become longer while one notification follows another.
 type gaps struct {
-	last time.Time     // when the pause began; zero: there was no notification yet
-	gap  time.Duration // the length of the pause
+	last time.Time           // when the pause began; zero: there was no notification yet
+	gap  time.Duration       // the length of the pause
+	told map[topic]time.Time // when each kind of problem was last told
+}
+
+// topic is a kind of problem at one node, or at none. The long pauses are against repetition, so they do not hold back
+// a topic that was not told lately.
+type topic struct{ kind, node string }
+
+// lately is for how long a topic counts as a repetition.
+const lately = 2 * maxGap
+
+// topicsOf returns the topics of the items that tell of problems.
+func topicsOf(items []Item) (all []topic) {
+	for at, i := range items {
+		if newsOf(items, at) == problem {
+			all = append(all, topic{i.Kind + " " + i.Warning, i.Node})
+		}
+	}
+	return all
+}
+
+// hasNew tells whether one of the topics was not told lately.
+func (g *gaps) hasNew(now time.Time, all []topic) bool {
+	return slices.ContainsFunc(all, func(t topic) bool { return now.Sub(g.told[t]) > lately })
+}
+
+// note records that some topics were told.
+func (g *gaps) note(now time.Time, all []topic) {
+	if g.told == nil {
+		g.told = map[topic]time.Time{}
+	}
+	maps.DeleteFunc(g.told, func(_ topic, at time.Time) bool { return now.Sub(at) > lately })
+	for _, t := range all {
+		g.told[t] = now
+	}
 }
 
 // over tells whether the pause is over. An urgent notification has to wait for minGap at most.
@@ -56,9 +94,9 @@ type pace struct {
 	next  time.Time // when the next attempt is due, if one has failed
 }
 
-// due tells whether a message is to be sent now. more says whether there are events to send, and level is their
-// highest level.
-func (p *pace) due(now time.Time, more bool, level Level) bool {
+// due tells whether a message is to be sent now. more says whether there are events to send, and urgent whether
+// they may wait for minGap only.
+func (p *pace) due(now time.Time, more, urgent bool) bool {
 	if !more {
 		p.waits = time.Time{}
 		return false
@@ -69,7 +107,7 @@ func (p *pace) due(now time.Time, more bool, level Level) bool {
 	if p.tries > 0 {
 		return !now.Before(p.next)
 	}
-	return now.Sub(p.waits) >= gather && p.over(now, level == Critical)
+	return now.Sub(p.waits) >= gather && p.over(now, urgent)
 }
 
 // arrived records that a message arrived.

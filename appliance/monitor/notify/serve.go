@@ -17,7 +17,7 @@ type server struct {
 	unsure bool             // the message up to Receiver.Until may have arrived, so it is sent again unchanged
 	seen   uint64           // the log index up to which the events were looked at; 0: look again
 	more   bool             // whether there are events up to there that the receiver is to get
-	level  Level            // the highest level of these events
+	urgent bool             // whether one of these events is critical, or tells of a new kind of problem
 	as     catalog.Receiver // the receiver's settings at the last step
 }
 
@@ -38,15 +38,16 @@ func (s *server) step(ctx context.Context, r catalog.Receiver) {
 		next := r
 		next.Until, next.Missed = newest, slices.Concat(r.Missed, r.Later)
 		m := compose(st, next, s.Sender)
-		s.seen, s.more, s.level = newest, len(m.Items) > 0, m.Level
+		s.seen, s.more = newest, len(m.Items) > 0
+		s.urgent = m.Level == Critical || s.pace.hasNew(time.Now(), topicsOf(m.Items))
 	}
 	now := time.Now()
 	switch {
 	case s.unsure: // a new leader repeats it at once; later attempts have ever longer pauses
-		if s.pace.tries > 0 && !s.pace.due(now, true, s.level) {
+		if s.pace.tries > 0 && !s.pace.due(now, true, s.urgent) {
 			return
 		}
-	case !s.pace.due(now, s.more, s.level):
+	case !s.pace.due(now, s.more, s.urgent):
 		if !s.more && (r.Until > r.Told || len(r.Missed)+len(r.Later) > 0 ||
 			len(after(st.Events, r.Told)) > maxSkipped) {
 			s.skip(ctx, r, newest)
@@ -106,6 +107,7 @@ const maxSame = 5
 func (s *server) deliver(ctx context.Context, r catalog.Receiver) {
 	m := compose(s.Cluster.State(), r, s.Sender)
 	if len(m.Items) > 0 {
+		s.explain(ctx, &m)
 		if err := s.Try(ctx, r, m); err != nil {
 			s.unsure = (s.unsure || isUnsure(err)) && s.pace.tries < maxSame
 			s.pace.failed(time.Now())
@@ -113,6 +115,7 @@ func (s *server) deliver(ctx context.Context, r catalog.Receiver) {
 		}
 		s.Log.Info("a receiver was told", "receiver", r.Name, "message", m.ID, "items", len(m.Items))
 		s.pace.arrived(time.Now())
+		s.pace.note(time.Now(), topicsOf(m.Items))
 	}
 	s.unsure, s.seen = false, 0
 	for s.tell(ctx, r, r.Until, r.Until) != nil && ctx.Err() == nil && s.Cluster.Leads() {

@@ -117,7 +117,9 @@ func report(st *catalog.State, r catalog.Receiver, sender string, now time.Time,
 				Count: 1})
 		}
 		m.Level, m.Lasting = Warning, few(texts)
-		text = "Weekly report with warnings: " + title(items)
+		m.Title = title(items)
+		m.lead(items, present)
+		text = "Weekly report with warnings: " + m.Title
 	}
 	m.Title = text
 	m.Items = []Item{{ID: id, Time: now, Level: m.Level, Kind: weekly, Text: text, Count: 1, Last: now}}

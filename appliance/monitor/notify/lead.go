@@ -1,0 +1,82 @@
+package notify
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
+)
+
+// This file lets a message begin with the same cause and next step as the page and pmsapp status.
+
+// leadLimit is how long a message waits for the present warnings. Without them it has only its events.
+const leadLimit = 5 * time.Second
+
+// explain makes the problem behind the worst news the title of a message, if that problem lasts.
+func (n *Notifier) explain(ctx context.Context, m *Message) {
+	if newsOf(m.Items, worst(m.Items)) != problem {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, leadLimit)
+	defer cancel()
+	if present, err := n.Cluster.Warnings(ctx); err == nil {
+		m.lead(m.Items, present)
+	}
+}
+
+// lead sets the title and the next step from the problem that the worst of some items belongs to, if there is one.
+func (m *Message) lead(items []Item, present []warning.Warning) {
+	p := problemOf(items[worst(items)], present)
+	if p == nil {
+		return
+	}
+	m.Title, m.Effect, m.Todo, m.Command = line(p.Text), line(p.Effect), line(p.Do), p.Command
+	others := 0
+	for at, i := range items {
+		if newsOf(items, at) == problem && problemOf(i, present) != p {
+			others++
+		}
+	}
+	if others > 0 {
+		m.Title += fmt.Sprintf(" (and %d more)", others)
+	}
+}
+
+// warningOfEvent has the kinds of events that say no more than a kind of warning with another name.
+var warningOfEvent = map[string]warning.Kind{"pool-filling": warning.PoolFull.Kind,
+	"snapshot-given-up": warning.PoolFull.Kind, "trash-gave-way": warning.PoolFull.Kind,
+	"disk-error": warning.PoolFailed.Kind, "link-narrow": warning.NarrowLink.Kind}
+
+// problemOf returns the present problem that an item tells of. It returns nil if there is none, or if it may be one of
+// several: an event does not record which repository or pool it is about.
+func problemOf(i Item, present []warning.Warning) (p *warning.Problem) {
+	for _, w := range present {
+		switch s := w.Subject; {
+		case w.Kind != cmp.Or(warningOfEvent[i.topic()], warning.Kind(i.topic())):
+		case i.Node != "" && !slices.Contains([]string{s.Name, s.Node}, i.Node):
+		case i.Volume != "" && s.Type == warning.OfVolume && s.Name != i.Volume:
+		case p != nil && p != w.Problem:
+			return nil
+		default:
+			p = w.Problem
+		}
+	}
+	return p
+}
+
+// opening returns the lines with which the text of a message begins, if it is about a present problem.
+func (m *Message) opening() (text string) {
+	if m.Todo == "" {
+		return ""
+	}
+	if text = "Next step: " + m.Todo + "\n"; m.Command != "" {
+		text += "    " + line(m.Command) + "\n"
+	}
+	if m.Effect != "" {
+		text += m.Effect + "\n"
+	}
+	return text + "\nWhat has happened:\n"
+}

@@ -28,15 +28,18 @@ func Writer(st *catalog.State, r catalog.Repository) string {
 	return fmt.Sprintf("the cluster %.64q%s", o.Cluster, at)
 }
 
-// Trouble returns why jobs in a repository fail, if they do. It is no trouble that a removable disk is away.
+// Trouble returns why jobs in a repository fail, if they do. It is no trouble that a removable disk is away, or that
+// the repository's node is away for maintenance.
 func Trouble(st *catalog.State, r catalog.Repository) (warning.JobTrouble, bool) {
-	if n, ok := st.RepositoryNode(r.RepositorySettings); r.Node != "" && (!ok || n.Witness) {
+	n, ok := st.RepositoryNode(r.RepositorySettings)
+	if r.Node != "" && (!ok || n.Witness) {
 		return warning.JobTrouble{Repository: r.Name, NodeGone: r.Node}, true
 	}
 	if len(r.Failures) == 0 || IsAway(r) {
 		return warning.JobTrouble{}, false
 	}
-	return troubleOf(r, r.Failures[len(r.Failures)-1]), true
+	f := r.Failures[len(r.Failures)-1]
+	return troubleOf(r, f), f.Cause != catalog.CauseUnreachable || !st.IsExcused(n.ID)
 }
 
 // OlderDamaged counts the backups and runs that have failed a check, and that nothing will make again.

@@ -102,10 +102,15 @@ func (m *Image) equals(ctx context.Context, src Source, x block.Extent, piece co
 	case got != nil:
 		return bytes.Equal(got, want), nil
 	}
-	hash := m.r.kopia.ContentReader().ContentFormat().HashFunc()
+	return m.r.hasHash(want, piece), nil
+}
+
+// hasHash tells whether b are the bytes of a content.
+func (r *Repository) hasHash(b []byte, id content.ID) bool {
+	hash := r.kopia.ContentReader().ContentFormat().HashFunc()
 	data := inputOf(hash)
-	data.Slices = [][]byte{want}
-	return bytes.Equal(hash(nil, data), piece.Hash()), nil
+	data.Slices = [][]byte{b}
+	return bytes.Equal(hash(nil, data), id.Hash())
 }
 
 // inputOf returns an empty input for kopia's hash function. No other module can name its type.

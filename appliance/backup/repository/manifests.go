@@ -155,7 +155,7 @@ func (s *session) putManifest(ctx context.Context, is, path string, c record, ro
 // find returns the manifests with the given labels.
 func (r *Repository) find(ctx context.Context, labels map[string]string) (all []*manifest.EntryMetadata, _ error) {
 	err := operate(ctx, func(ctx context.Context) (err error) {
-		all, err = r.kopia.FindManifests(ctx, labels)
+		all, err = r.manifests().FindManifests(ctx, labels)
 		return r.damaged(ctx, err)
 	})
 	return all, err
@@ -212,7 +212,7 @@ func (r *Repository) load(ctx context.Context, id string) (b stored, _ error) {
 			m snapshot.Manifest
 			c record
 		)
-		meta, err := r.kopia.GetManifest(ctx, manifest.ID(id), &m)
+		meta, err := r.manifests().GetManifest(ctx, manifest.ID(id), &m)
 		switch {
 		case errors.Is(err, manifest.ErrNotFound), err == nil && meta.Labels[tagVersion] == "":
 			return ErrNoBackup

@@ -117,7 +117,10 @@ func openIn(ctx context.Context, s *store, c Config, create bool) (*Repository, 
 			return fmt.Errorf("making the cache for backups: %w", err)
 		}
 		s.cache = newCache(r.cacheDir, s.id)
-		return r.begin(ctx)
+		if err := r.begin(ctx); err != nil || r.past == nil {
+			return err
+		}
+		return r.readPastManifests(ctx)
 	})
 	if err != nil {
 		_ = r.Close()

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -20,10 +22,12 @@ import (
 // take a locked version away, and cannot make one that decrypts. So the view believes no mark, and takes the version
 // that decrypts. It lists the versions once.
 type pastView struct {
-	at time.Time
+	at        time.Time
+	manifests pastManifests // set while the repository is opened
 
 	mu      sync.Mutex                  // guards what follows, and is held while objects is filled
-	objects map[blob.ID][]objectVersion // nil until then; not changed afterwards
+	objects map[blob.ID][]objectVersion // nil until then
+	later   map[blob.ID][]objectVersion // the versions of packs after the instant, until admit shows them
 	chosen  map[blob.ID]int             // which version is shown, if it is not the first
 }
 
@@ -58,14 +62,19 @@ func (p *pastView) load(ctx context.Context, b *bucket) error {
 	if p.objects != nil {
 		return nil
 	}
-	found, versioned, isFilled := map[blob.ID][]objectVersion{}, false, false
+	found, later := map[blob.ID][]objectVersion{}, map[blob.ID][]objectVersion{}
+	var versioned, isFilled bool
 	opts := minio.ListObjectsOptions{Prefix: b.prefix, WithVersions: true}
 	err := b.objects(ctx, opts, func(id blob.ID, o minio.ObjectInfo) error {
 		advance(ctx)
 		versioned, isFilled = versioned || o.VersionID != "" && o.VersionID != "null", true
-		if name := pastName(id, len(found)); name != "" && !o.IsDeleteMarker && !o.LastModified.After(p.at) {
-			found[name] = append(found[name],
-				objectVersion{blob.Metadata{BlobID: id, Length: o.Size, Timestamp: o.LastModified}, o.VersionID})
+		v := objectVersion{blob.Metadata{BlobID: id, Length: o.Size, Timestamp: o.LastModified}, o.VersionID}
+		switch name := pastName(id, len(found)); {
+		case name == "" || o.IsDeleteMarker:
+		case !o.LastModified.After(p.at):
+			found[name] = append(found[name], v)
+		case isPack(id):
+			later[name] = append(later[name], v)
 		}
 		return nil
 	})
@@ -73,7 +82,7 @@ func (p *pastView) load(ctx context.Context, b *bucket) error {
 		err = ErrNoVersions
 	}
 	if err == nil {
-		p.objects, p.chosen = found, map[blob.ID]int{}
+		p.objects, p.later, p.chosen = found, later, map[blob.ID]int{}
 	}
 	return err
 }
@@ -99,7 +108,10 @@ func (p *pastView) list(ctx context.Context, b *bucket, prefix blob.ID, fn func(
 	if err := p.load(ctx, b); err != nil {
 		return err
 	}
-	for id, all := range p.objects {
+	p.mu.Lock()
+	objects := maps.Clone(p.objects)
+	p.mu.Unlock()
+	for id, all := range objects {
 		if !strings.HasPrefix(string(id), string(prefix)) {
 			continue
 		}
@@ -112,6 +124,28 @@ func (p *pastView) list(ctx context.Context, b *bucket, prefix blob.ID, fn func(
 		}
 	}
 	return nil
+}
+
+// admit also shows the versions of a pack that are later than the instant. A later index that was given an earlier time
+// may say that a cleaning has moved a piece there.
+func (p *pastView) admit(pack blob.ID) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if later := p.later[pack]; len(later) > 0 {
+		p.objects[pack] = slices.Concat(p.objects[pack], later)
+		delete(p.later, pack)
+	}
+}
+
+// eachPastContent calls fn for the contents that were not deleted before the instant.
+func (r *Repository) eachPastContent(ctx context.Context, of index.IDRange, fn func(content.Info)) error {
+	return r.kopia.ContentReader().IterateContents(ctx, content.IterateOptions{Range: of, IncludeDeleted: true},
+		func(c content.Info) error {
+			if !c.Deleted || c.TimestampSeconds >= r.past.at.Unix() {
+				fn(c)
+			}
+			return nil
+		})
 }
 
 // versions returns how many versions an object has. It is 0 if p is nil, or has not listed them yet.
@@ -164,19 +198,20 @@ func (r *Repository) chooseKeys(ctx context.Context) error {
 	})
 }
 
-// chooseLists finds the right version of each pack of lists and manifests that has several. kopia reads manifests by
-// itself, so this cannot wait until one fails.
+// chooseLists finds the right version of each pack of lists and manifests that has several. They pass through the
+// cache, so this cannot wait until one fails. It also admits the packs that later entries of the index name.
 func (r *Repository) chooseLists(ctx context.Context) error {
 	if r.past == nil {
 		return nil
 	}
-	contents, disputed := r.kopia.ContentReader(), map[blob.ID][]content.ID{}
-	lists := content.IterateOptions{Range: index.AllPrefixedIDs}
-	err := contents.IterateContents(ctx, lists, func(c content.Info) error {
-		if r.past.versions(c.PackBlobID) > 1 {
+	disputed := map[blob.ID][]content.ID{}
+	err := r.eachPastContent(ctx, index.AllIDs, func(c content.Info) {
+		if c.Timestamp().After(r.past.at.Add(-cleanSkew)) {
+			r.past.admit(c.PackBlobID)
+		}
+		if c.ContentID.HasPrefix() && r.past.versions(c.PackBlobID) > 1 {
 			disputed[c.PackBlobID] = append(disputed[c.PackBlobID], c.ContentID)
 		}
-		return nil
 	})
 	for pack, all := range disputed {
 		if err != nil {
@@ -185,7 +220,7 @@ func (r *Repository) chooseLists(ctx context.Context) error {
 		err = r.past.choose(ctx, pack, func() (sound int) {
 			defer r.store.cache.drop(pack)
 			for _, id := range all {
-				if _, err := contents.GetContent(ctx, id); err == nil {
+				if _, err := r.provedContent(ctx, id); err == nil {
 					sound++
 				}
 			}
@@ -197,13 +232,23 @@ func (r *Repository) chooseLists(ctx context.Context) error {
 
 // readContent reads a content. In the past it tries each version of a pack of pieces.
 func (r *Repository) readContent(ctx context.Context, id content.ID) ([]byte, error) {
-	b, err := r.kopia.ContentReader().GetContent(ctx, id)
+	b, err := r.provedContent(ctx, id)
 	if err == nil || r.past == nil || id.HasPrefix() {
 		return b, err
 	}
 	info, _ := r.kopia.ContentInfo(ctx, id) // without it there is no version to try
 	for n := 1; err != nil && ctx.Err() == nil && n < r.past.versions(info.PackBlobID); n++ {
-		b, err = r.kopia.ContentReader().GetContent(context.WithValue(ctx, versionKey{}, n), id)
+		b, err = r.provedContent(context.WithValue(ctx, versionKey{}, n), id)
+	}
+	return b, err
+}
+
+// provedContent reads a content. In the past it also compares its hash, which kopia does not: whoever has the
+// passphrase can make other bytes that decrypt.
+func (r *Repository) provedContent(ctx context.Context, id content.ID) ([]byte, error) {
+	b, err := r.kopia.ContentReader().GetContent(ctx, id)
+	if err == nil && r.past != nil && !r.hasHash(b, id) {
+		return nil, ErrDamaged.because("the content " + id.String() + " has other bytes than its id says")
 	}
 	return b, err
 }

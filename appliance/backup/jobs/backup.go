@@ -29,6 +29,9 @@ func (w *worker) backUp(ctx context.Context, want catalog.WantedBackup) error {
 	if err := w.propose(ctx, progress); err != nil {
 		return err
 	}
+	if isDone, err := w.backUpSmall(ctx, want, l); isDone || err != nil {
+		return err
+	}
 	began := time.Now()
 	b, err := w.write(ctx, want, l)
 	if err != nil {

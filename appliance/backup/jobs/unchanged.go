@@ -38,6 +38,15 @@ func (w *worker) backUpUnchanged(ctx context.Context, want catalog.WantedBackup,
 		return false, nil
 	}
 	made, err := w.child.SaveUnchanged(jobs)
+	if err != nil {
+		return false, err
+	}
+	return w.recordAll(ctx, made, want, l)
+}
+
+// recordAll records backups that were saved together, and tells whether want is one of them.
+func (w *worker) recordAll(ctx context.Context, made []repository.Backup, want catalog.WantedBackup, l *listing) (
+	isDone bool, err error) {
 	for i := 0; err == nil && i < len(made); i++ {
 		b := made[i]
 		l.add(b)

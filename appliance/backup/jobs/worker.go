@@ -23,11 +23,13 @@ type worker struct {
 	listing *listing
 	// sorted is the run whose unchanged volumes were last looked for.
 	sorted ids.ID
+	// weighed has the snapshots that were considered for a session of small backups. Each is considered once.
+	weighed map[ids.ID]bool
 }
 
 // work is a jobsTask. It ends after the first failure, so that no job gets a child in which something has gone wrong.
 func (j *Jobs) work(ctx context.Context, t *task) {
-	w := &worker{Jobs: j, task: t}
+	w := &worker{Jobs: j, task: t, weighed: map[ids.ID]bool{}}
 	defer w.closeChild()
 	for ctx.Err() == nil {
 		job, ok := w.next(ctx)

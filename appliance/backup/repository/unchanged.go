@@ -10,34 +10,51 @@ import (
 // SaveUnchanged makes the backups of volumes that equal their bases, and returns them. The caller has found that
 // nothing has changed. All share one session, because a session costs some dozens of requests. A job whose base is not
 // proved (invariant 34) is left out, for WriteImage.
-func (r *Repository) SaveUnchanged(ctx context.Context, jobs []ImageJob) (made []Backup, _ error) {
-	err := r.writeBackup(ctx, func(ctx context.Context, s *session) error {
-		packs, err := r.listPacks(ctx)
-		if err != nil {
-			return err
-		}
-		w := r.prover(packs)
-		var all []stored
+func (r *Repository) SaveUnchanged(ctx context.Context, jobs []ImageJob) ([]Backup, error) {
+	return r.writeTogether(ctx, func(ctx context.Context, s *session, w *walker) (all []stored, _ error) {
 		for _, j := range jobs {
-			base, image, err := r.equalBase(ctx, &w, j)
+			base, image, err := r.equalBase(ctx, w, j)
 			if errors.Is(err, errNoBase) {
 				continue
 			} else if err != nil {
-				return err
+				return nil, err
 			}
 			b := j.Backup
 			b.Kind, b.Base, b.Content = KindImage, base.ID, base.Content
 			root, err := s.putImageFolder(ctx, b, image)
 			if err != nil {
-				return err
+				return nil, err
 			}
-			made, all = append(made, b), append(all, stored{Backup: b, root: root, zeros: base.zeros})
+			all = append(all, stored{Backup: b, root: root, zeros: base.zeros})
+		}
+		return all, nil
+	})
+}
+
+// writeTogether saves in one session the backups whose objects write stores. The walker proves their bases. The backups
+// share their packs, so each counts as having sent a part that fits what it has read.
+func (r *Repository) writeTogether(ctx context.Context,
+	write func(context.Context, *session, *walker) ([]stored, error)) (made []Backup, _ error) {
+	err := r.writeBackup(ctx, func(ctx context.Context, s *session) error {
+		packs, err := r.listPacks(ctx)
+		if err != nil {
+			return err
+		}
+		all, err := write(ctx, s, new(r.prover(packs)))
+		if err != nil {
+			return err
 		}
 		if err := s.kopia.Flush(ctx); err != nil { // pieces and index come before the manifests (invariant 33)
 			return err
 		}
+		var read int64
+		for _, x := range all {
+			read += x.Read
+		}
+		made = make([]Backup, len(all))
 		checkpoints, err := r.Checkpoints(ctx)
-		for i := 0; err == nil && i < len(made); i++ {
+		for i := 0; err == nil && i < len(all); i++ {
+			all[i].Sent = int64(float64(s.sent()) * float64(all[i].Read) / float64(max(read, 1)))
 			made[i], err = s.putBackup(ctx, all[i], checkpoints)
 		}
 		return err

@@ -54,6 +54,17 @@ func (c *Child) SaveUnchanged(jobs []repository.ImageJob) ([]repository.Backup, 
 	return ask(c, callUnchanged, jobs)
 }
 
+// WriteSmall makes the backups of volumes with few changes.
+func (c *Child) WriteSmall(jobs []repository.ImageJob, sources []repository.Source) ([]repository.Backup, error) {
+	var all []imageJob
+	for i, j := range jobs {
+		h, withdraw := c.snapshots.offer(sources[i])
+		defer withdraw()
+		all = append(all, imageJob{j, h})
+	}
+	return ask(c, callWriteSmall, all)
+}
+
 // Compared is the result of comparing samples of a backup with its snapshot.
 type Compared struct {
 	Equal  bool

@@ -32,6 +32,7 @@ const (
 	callDelete      wire.Method[[]string, none]                          = "delete"
 	callWriteImage  wire.Method[imageJob, repository.Backup]             = "write-image"
 	callUnchanged   wire.Method[imageJobs, []repository.Backup]          = "save-unchanged"
+	callWriteSmall  wire.Method[[]imageJob, []repository.Backup]         = "write-small"
 	callCompare     wire.Method[comparison, Compared]                    = "compare"
 	callOpenImage   wire.Method[string, openImage]                       = "open-image"
 	callSaveRun     wire.Method[newRun, repository.Run]                  = "save-run"

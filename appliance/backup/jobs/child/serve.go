@@ -90,6 +90,7 @@ func (s *server) handlers() wire.Handlers {
 	}))
 	callWriteImage.Handle(h, with(s, s.writeImage))
 	callUnchanged.Handle(h, with(s, opened.SaveUnchanged))
+	callWriteSmall.Handle(h, with(s, s.writeSmall))
 	callCompare.Handle(h, with(s, s.compare))
 	callOpenImage.Handle(h, with(s, s.openImage))
 	callSaveRun.Handle(h, with(s, func(r opened, ctx context.Context, n newRun) (repository.Run, error) {
@@ -177,6 +178,15 @@ func (s *server) writeImage(r opened, ctx context.Context, j imageJob) (reposito
 	process.LeaveProcessors()
 	defer s.report(repository.Progress{})
 	return r.WriteImage(ctx, j.Job, offered{s.end, j.Source}, s.report)
+}
+
+func (s *server) writeSmall(r opened, ctx context.Context, all []imageJob) ([]repository.Backup, error) {
+	process.LeaveProcessors()
+	jobs, sources := make([]repository.ImageJob, len(all)), make([]repository.Source, len(all))
+	for i, j := range all {
+		jobs[i], sources[i] = j.Job, offered{s.end, j.Source}
+	}
+	return r.WriteSmall(ctx, jobs, sources)
 }
 
 func (s *server) compare(r opened, ctx context.Context, c comparison) (Compared, error) {

@@ -1,0 +1,89 @@
+package jobs
+
+import (
+	"context"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/plan"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Each session adds objects to the index, and lists all that the day has added. So the cost of a run would grow with
+// the square of its volumes if each had its own.
+const (
+	// smallBackup is how many bytes a backup may read to share a session, and smallSession when that is full.
+	smallBackup, smallSession = 16 << 20, 64 << 20
+	// mostTogether is how many snapshots are open for one session.
+	mostTogether = 128
+)
+
+// backUpSmall saves want together with other backups of its run, if they have few changes, and tells whether want is
+// saved. A session has no checkpoints, so there is none on a limited line, nor after a backup of the run has failed.
+func (w *worker) backUpSmall(ctx context.Context, want catalog.WantedBackup, l *listing) (isDone bool, _ error) {
+	st, r := w.now()
+	others := plan.Alike(r, want, w.clock().Now)
+	hasFailed := func(o catalog.WantedBackup) bool { return o.Run == want.Run && o.Failure.Count > 0 }
+	if len(others) == 0 || want.Redo != "" || want.Offset > 0 || r.Limit > 0 ||
+		slices.ContainsFunc(r.Wanted, hasFailed) ||
+		st.MayWrite(catalog.DestinationsSince) != nil { // The child on another node may lack the call.
+		return false, nil
+	}
+	var jobs []repository.ImageJob
+	var sources []repository.Source
+	var total int64
+	asking, cancel := context.WithTimeout(ctx, askWithin)
+	defer cancel()
+	for _, o := range append([]catalog.WantedBackup{want}, others...) {
+		base, _ := plan.BaseOf(st, r, o, l.Listing)
+		if src, n := w.openSmall(asking, o, base.Snapshot, l); src != nil {
+			defer src.Close()
+			jobs = append(jobs, repository.ImageJob{Backup: w.describe(o, src.Snapshot, l), Base: base.ID})
+			sources, total = append(sources, src), total+n
+		}
+		if len(jobs) == 0 || len(jobs) == mostTogether || total >= smallSession || asking.Err() != nil {
+			break
+		}
+	}
+	if len(jobs) < 2 {
+		return false, nil
+	}
+	made, err := w.child.WriteSmall(jobs, sources)
+	if err != nil {
+		return false, err
+	}
+	return w.recordAll(ctx, made, want, l)
+}
+
+// openSmall opens the snapshot of a backup, and returns how many bytes the backup reads. It returns nil unless these
+// are known to be few. base is zero if there is none.
+func (w *worker) openSmall(ctx context.Context, o catalog.WantedBackup, base ids.ID, l *listing) (_ *source, n int64) {
+	st, _ := w.now()
+	x, err := st.SnapshotOf(o.Volume, o.Snapshot.String())
+	if _, isMade := plan.Made(o, l.Listing); isMade || err != nil || w.weighed[x.ID] || st.Volumes[o.Volume].Share {
+		return nil, 0
+	}
+	w.weighed[x.ID] = true
+	dev, err := w.cfg.OpenSnapshot(x)
+	if err != nil {
+		return nil, 0
+	}
+	count := func(changed block.Extent) error {
+		if n += repository.MostRead(changed); n > smallBackup {
+			return errChanged
+		}
+		return nil
+	}
+	if base.IsZero() {
+		err = dev.Data(ctx, 0, x.Visible(), count)
+	} else {
+		err = dev.Changed(ctx, base, 0, x.Visible(), count)
+	}
+	if err != nil {
+		dev.Close()
+		return nil, 0
+	}
+	return &source{Snapshot: x, dev: dev, pace: w.cfg.Pace}, n
+}

@@ -4,14 +4,19 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/kopia/kopia/repo/blob"
+	"github.com/kopia/kopia/repo/blob/sharded"
 	"github.com/kopia/kopia/repo/format"
+
+	"github.com/pmsapp/pmsapp/internal/seed"
 )
 
 // threeNights is a repository with three backups of one volume, and the objects that the second one has written.
@@ -52,7 +57,7 @@ func newThreeNights(t *testing.T) threeNights {
 	return x
 }
 
-// harmed returns a copy of the place in which an object is wrong, missing, or refused in one of two ways.
+// harmed returns a copy of the place in which an object is wrong or missing. Other ways change nothing.
 func (x threeNights) harmed(id blob.ID, way string) *memoryPlace {
 	p := &memoryPlace{clock: x.p.now()}
 	x.p.locked(func() { p.objects = maps.Clone(x.p.objects) })
@@ -61,13 +66,6 @@ func (x threeNights) harmed(id blob.ID, way string) *memoryPlace {
 		p.objects[id] = memoryObject{make([]byte, len(o.b)), o.at}
 	case "missing":
 		delete(p.objects, id)
-	default:
-		p.around = func(op string, asked blob.ID, effect func() error) error {
-			if op != "get" || asked != id {
-				return effect()
-			}
-			return map[string]error{"refused": errors.New("Failure"), "broken off": ErrUnreachable.because("EOF")}[way]
-		}
 	}
 	return p
 }
@@ -100,44 +98,81 @@ func isRestored(t *testing.T, r *Repository, id string, want *model) bool {
 	return true
 }
 
-// TestEveryDamage harms each class of object in each way. Only the backup that has the object may be lost, and the
-// index and the settings cost nothing. A check names each listed backup that cannot be restored.
+var everyPlace = flag.Bool("every-place", false, "TestEveryDamage tries each case in all kinds of places")
+
+// TestEveryDamage harms each class of object in each way. Deriving keys takes long, so the kinds of places take turns:
+// each gets each class and each way, and the seed says which pairs.
 func TestEveryDamage(t *testing.T) {
 	x := newThreeNights(t)
-	for class, id := range x.classes {
+	kinds := slices.Sorted(maps.Keys(kindsOfPlaces))
+	turn := seed.Rand(t).IntN(len(kinds))
+	for _, class := range slices.Sorted(maps.Keys(x.classes)) {
+		id := x.classes[class]
 		for _, way := range []string{"wrong", "missing", "refused", "broken off"} {
-			t.Run(fmt.Sprint(class, ", ", way), func(t *testing.T) {
-				r, err := x.harmed(id, way).openAs(t, Config{ReadOnly: true})
-				noError(t, err)
-				all, err := r.List(t.Context())
-				noError(t, err)
-				var listed, lost []string
-				for _, b := range all {
-					if listed = append(listed, b.ID); !isRestored(t, r, b.ID, x.snapshots[b.ID]) {
-						lost = append(lost, b.ID)
-					}
+			var bad badObject
+			if way == "refused" || way == "broken off" {
+				bad = badObject{id, way == "broken off"}
+			}
+			turn++
+			for i, kind := range kinds {
+				if i != turn%len(kinds) && !*everyPlace {
+					continue
 				}
-				wantListed, wantLost := x.ids, []string(nil)
-				if class == "manifests" {
-					wantListed = []string{x.ids[0], x.ids[2]}
-				} else if isPack(id) {
-					wantLost = x.ids[1:2]
-				}
-				if !slices.Equal(listed, wantListed) || !slices.Equal(lost, wantLost) ||
-					r.Lacks() != (class == "manifests") {
-					t.Fatalf("of %s it lists %s, and has lost %s; Lacks is %v", x.ids, listed, lost, r.Lacks())
-				}
-				found, err := r.Check(t.Context(), CheckJob{Backups: listed, To: 100}, nil)
-				noError(t, err)
-				var named []string
-				for _, d := range found.Damage {
-					named = append(named, d.Backup)
-				}
-				if !slices.Equal(named, lost) {
-					t.Errorf("the check names %s, and %s are lost", named, lost)
-				}
-			})
+				t.Run(fmt.Sprint(kind, ", ", class, ", ", way), func(t *testing.T) {
+					x.survives(t, class, kindsOfPlaces[kind](t, x.harmed(id, way).objects, bad))
+				})
+			}
 		}
+	}
+}
+
+// TestDamagedLayout: a directory also has a file that says how its objects are spread over directories.
+func TestDamagedLayout(t *testing.T) {
+	x := newThreeNights(t)
+	dir, _ := writeFiles(t, x.p.objects, "")
+	file := dir + "/" + sharded.ParametersFile
+	t.Run("refused", func(t *testing.T) { x.survives(t, "layout", newFolder(badDisk{file: file}, dir)) })
+	noError(t, os.WriteFile(file, make([]byte, 40), 0o600))
+	t.Run("wrong", func(t *testing.T) { x.survives(t, "layout", newFolder(localDisk{}, dir)) })
+	noError(t, os.Remove(file))
+	t.Run("missing", func(t *testing.T) { x.survives(t, "layout", newFolder(localDisk{}, dir)) })
+}
+
+// survives reads a place in which an object of a class is harmed. Only the backup that has the object may be lost, and
+// the index and the settings cost nothing. A check names each listed backup that cannot be restored.
+func (x threeNights) survives(t *testing.T, class string, p place) {
+	c := Config{ReadOnly: true, Passphrase: testPassphrase, Cache: t.TempDir()}
+	s := newStore(p, c, Hooks{})
+	s.now = x.p.now
+	r, err := openIn(t.Context(), s, c, false)
+	noError(t, err)
+	defer r.Close()
+	all, err := r.List(t.Context())
+	noError(t, err)
+	var listed, lost []string
+	for _, b := range all {
+		if listed = append(listed, b.ID); !isRestored(t, r, b.ID, x.snapshots[b.ID]) {
+			lost = append(lost, b.ID)
+		}
+	}
+	wantListed, wantLost := x.ids, []string(nil)
+	if class == "manifests" {
+		wantListed = []string{x.ids[0], x.ids[2]}
+	} else if isPack(x.classes[class]) {
+		wantLost = x.ids[1:2]
+	}
+	if !slices.Equal(listed, wantListed) || !slices.Equal(lost, wantLost) ||
+		r.Lacks() != (class == "manifests") {
+		t.Fatalf("of %s it lists %s, and has lost %s; Lacks is %v", x.ids, listed, lost, r.Lacks())
+	}
+	found, err := r.Check(t.Context(), CheckJob{Backups: listed, To: 100}, nil)
+	noError(t, err)
+	var named []string
+	for _, d := range found.Damage {
+		named = append(named, d.Backup)
+	}
+	if !slices.Equal(named, lost) {
+		t.Errorf("the check names %s, and %s are lost", named, lost)
 	}
 }
 

@@ -179,12 +179,6 @@ func (f *folder) fileError(err error) error {
 	return f.disk.problem(f.root, err)
 }
 
-// GetBlobFromPath implements sharded.Impl.
-func (f *folder) GetBlobFromPath(ctx context.Context, _, name string, off, n int64, out blob.OutputBuffer) error {
-	out.Reset()
-	return f.fileError(f.disk.read(ctx, name, off, n, out))
-}
-
 // GetMetadataFromPath implements sharded.Impl.
 func (f *folder) GetMetadataFromPath(ctx context.Context, _, name string) (blob.Metadata, error) {
 	info, err := f.disk.stat(ctx, name)

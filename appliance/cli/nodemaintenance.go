@@ -58,6 +58,11 @@ func (cmd nodeMaintenanceCmd) begin(ctx context.Context, e *env) error {
 	case cmd.in(s) == nil:
 		return fmt.Errorf("do not shut %s down: somebody has ended its maintenance", cmd.Node)
 	}
+	for i := 0; s.Backups != nil && i < len(s.Backups.Repositories); i++ {
+		if r := s.Backups.Repositories[i]; r.Node == s.Maintenance.Node {
+			e.tell(fmt.Sprintf("Backups and restores with %s wait while %s is away.", r.Name, r.Node))
+		}
+	}
 	return e.done("%s is in maintenance, and may be shut down now.\nAfterwards type: pmsapp node maintenance %s --end",
 		cmd.Node, cmd.Node)
 }

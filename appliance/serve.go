@@ -155,7 +155,8 @@ func (m *Made) InheritPools(cfg config.Config) error {
 // Init makes this machine the first node of a new cluster. If backup is not empty, the cluster begins with the catalog
 // from that file. The error is cluster.ErrMember if this machine is a node already, and cluster.ErrBackup if the file
 // is not a valid backup.
-func Init(_ context.Context, cfg config.Config, backup string) (Made, error) {
+// Without a backup, the catalog begins with the commands in more.
+func Init(_ context.Context, cfg config.Config, backup string, more ...catalog.Body) (Made, error) {
 	a, err := advertise(cfg)
 	if err != nil {
 		return Made{}, err
@@ -173,7 +174,7 @@ func Init(_ context.Context, cfg config.Config, backup string) (Made, error) {
 	m, err := cluster.Init(cfg.State, cfg.Name, a.cluster, old, func(ca *x509.Certificate) (string, error) {
 		t := api.MakeToken(ca)
 		return t, cluster.WriteFile(token, []byte(t+"\n"))
-	})
+	}, more...)
 	if err != nil {
 		return Made{}, err
 	}

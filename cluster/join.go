@@ -30,8 +30,9 @@ type Made struct {
 // Init makes a cluster of one node in a state directory. admin makes the admin token for the new CA; the catalog
 // stores only the token's digest. If backup (see ReadBackup) is not nil, the new cluster continues from it, with a new
 // history (catalog.Restored) and new keys. If the backup has a node named name, this machine takes that node's place.
+// Without a backup, the catalog begins with the commands in more.
 func Init(dir, name, address string, backup *catalog.State, admin func(ca *x509.Certificate) (token string,
-	err error)) (Made, error) {
+	err error), more ...catalog.Body) (Made, error) {
 	if err := unused(dir); err != nil {
 		return Made{}, err
 	}
@@ -70,7 +71,7 @@ func Init(dir, name, address string, backup *catalog.State, admin func(ca *x509.
 	if err != nil {
 		return Made{}, err
 	}
-	if err := bootstrap(dir, id, address, backup, sha256.Sum256([]byte(token))); err != nil {
+	if err := bootstrap(dir, id, address, backup, sha256.Sum256([]byte(token)), more...); err != nil {
 		return Made{}, err
 	}
 	// The identity is written last, because it makes the machine a member of the cluster.
@@ -104,7 +105,8 @@ func unused(dir string) error {
 
 // bootstrap writes the first entries of the log: the configuration with one voter, and the catalog's first commands.
 // If there is a backup, it writes a snapshot of that instead.
-func bootstrap(dir string, id *identity, address string, backup *catalog.State, admin [sha256.Size]byte) error {
+func bootstrap(dir string, id *identity, address string, backup *catalog.State, admin [sha256.Size]byte,
+	more ...catalog.Body) error {
 	s, err := openStore(catalogPath(dir))
 	if err != nil {
 		return err
@@ -119,27 +121,21 @@ func bootstrap(dir string, id *identity, address string, backup *catalog.State, 
 		}
 		return nil
 	}
-	first, err := catalog.Encode(catalog.Command{Time: time.Now(), Body: catalog.Bootstrap{Cluster: id.Cluster,
-		Lineage: ids.NewLineage(), Admin: admin[:]}})
-	if err != nil {
-		return err
+	logs := []*raft.Log{{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(conf)}}
+	for _, body := range append([]catalog.Body{
+		catalog.Bootstrap{Cluster: id.Cluster, Lineage: ids.NewLineage(), Admin: admin[:]},
+		// A new cluster has never had a node with an older program, so there is no upgrade to finish.
+		catalog.FinishUpgrade{To: catalog.Version},
+		// In a new cluster nobody relies on any rights yet, so its rules can be strict.
+		catalog.NewRules(),
+	}, more...) {
+		data, err := catalog.Encode(catalog.Command{Time: time.Now(), Body: body})
+		if err != nil {
+			return err
+		}
+		logs = append(logs, &raft.Log{Index: uint64(len(logs) + 1), Term: 1, Type: raft.LogCommand, Data: data})
 	}
-	// A new cluster has never had a node with an older program, so there is no upgrade to finish.
-	finished, err := catalog.Encode(catalog.Command{Time: time.Now(), Body: catalog.FinishUpgrade{To: catalog.Version}})
-	if err != nil {
-		return err
-	}
-	// In a new cluster nobody relies on any rights yet, so its rules can be strict.
-	rules, err := catalog.Encode(catalog.Command{Time: time.Now(), Body: catalog.NewRules()})
-	if err != nil {
-		return err
-	}
-	if err := s.StoreLogs([]*raft.Log{
-		{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(conf)},
-		{Index: 2, Term: 1, Type: raft.LogCommand, Data: first},
-		{Index: 3, Term: 1, Type: raft.LogCommand, Data: finished},
-		{Index: 4, Term: 1, Type: raft.LogCommand, Data: rules},
-	}); err != nil {
+	if err := s.StoreLogs(logs); err != nil {
 		return fmt.Errorf("writing the first catalog: %w", err)
 	}
 	// hashicorp/raft stores its current term under this key. It must match the term of the entries.

@@ -51,6 +51,9 @@ func (b *Backend) look(ctx context.Context) (api.Status, []warning.Warning) {
 	}
 	out.Safety = showHeadline(headline)
 	out.Backups = b.BackupStatus(st)
+	if f.Leading {
+		out.Protection = b.Protection(st, out.Backups)
+	}
 	out.Maintenance = maintenance.Show(f, b.Cluster.CanSpareVote)
 	for i, v := range f.Volumes {
 		showUnreachable(f, v, &out.Volumes[i])

@@ -161,5 +161,8 @@ func deedWords() map[string][]string {
 			"added the receiver {.name}"},
 		"DELETE /v1/notify/{name}":    {"removed the receiver {name}"},
 		"POST /v1/notify/{name}/test": {"sent a test to the receiver {name}"},
+
+		"POST /v1/protection/{item}/declined":   {"declined the item {item} of the checklist for protection"},
+		"DELETE /v1/protection/{item}/declined": {"let the item {item} of the checklist for protection count again"},
 	}
 }

@@ -16,6 +16,7 @@ type Receiver struct {
 	// TokenURL and ClientID are set if the mail server needs an access token (OAuth 2).
 	TokenURL string `json:"token_url,omitempty"`
 	ClientID string `json:"client_id,omitempty"`
+	CA       string `json:"ca,omitempty"` // as in NewReceiver
 
 	Least string `json:"least"` // the lowest level of events that it gets: "info", "warning" or "critical"
 	// Weekly says that it gets a report each week, also if all is well.
@@ -64,6 +65,9 @@ type NewReceiver struct {
 	Least  string `json:"least,omitempty"`  // as in Receiver; empty: "warning"
 	Weekly bool   `json:"weekly,omitempty"` // as in Receiver
 	Change bool   `json:"change,omitempty"` // change the receiver that has this name; secrets that are left out stay
+	// With Change, KeepURL keeps the address in place of URL, and DropSecrets lets no former secret stay.
+	KeepURL     bool `json:"keep_url,omitempty"`
+	DropSecrets bool `json:"drop_secrets,omitempty"`
 }
 
 // NotifyBackend sends messages about events and warnings.

@@ -36,6 +36,8 @@ type Status struct {
 	Classes []Capacity `json:"classes,omitempty"`
 	// Backups is there if the cluster has a repository for backups.
 	Backups *BackupStatus `json:"backups,omitempty"`
+	// Protection is the checklist of what protects the data. Only the leader tells it.
+	Protection *Protection `json:"protection,omitempty"`
 }
 
 // Node is a member of the cluster.

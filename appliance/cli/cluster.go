@@ -16,6 +16,7 @@ type clusterCmds struct {
 	Certificate certificateCmd  `cmd:"" help:"Tell the SHA-256 of the certificate that this node shows to browsers, to compare it with theirs."`
 	Rekey       rekeyCmd        `cmd:"" help:"Give all nodes new keys, so that those on disks that left the house open nothing any more."`
 	Space       clusterSpaceCmd `cmd:"" help:"Show or change how much pools may promise, and whether the trash gives way."`
+	Protection  protectionCmd   `cmd:"" help:"Show what protects the data and what is missing, or decline an item of that checklist."`
 	Upgrade     struct {
 		Check  upgradeCheckCmd  `cmd:"" help:"Tell whether a node may get this program now, and which is the next."`
 		Finish upgradeFinishCmd `cmd:"" help:"Allow what the release before cannot read: no node can go back to it then."`

@@ -58,6 +58,7 @@ func showStatus(w io.Writer, s api.Status, all bool) {
 	if s.Open != nil {
 		fmt.Fprintf(w, "Note: %s\n", s.Open.Text)
 	}
+	showProtection(w, s.Protection)
 	showBackupStatus(w, s.Backups)
 	showCapacities(w, s)
 	fmt.Fprintln(w)

@@ -167,3 +167,50 @@ func TestEvents(t *testing.T) {
 		t.Errorf("%+v", rest)
 	}
 }
+
+// TestChangeReceiver: a receiver can be changed by somebody who does not know its address, but that address is not
+// given to a server that another form would reach. A login can be taken away.
+func TestChangeReceiver(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		m := newSite(t).on[0]
+		put := func(r api.NewReceiver, want error) catalog.Receiver {
+			t.Helper()
+			if _, err := m.AddReceiver(t.Context(), api.NewRequest(), r); !errors.Is(err, want) {
+				t.Fatalf("%+v: %v", r, err)
+			}
+			return m.cfg.Cluster.State().Receivers[r.Name]
+		}
+		const url = "https://chat.invalid/secret"
+		change := api.NewReceiver{Name: "chat", Form: "slack", Weekly: true, Change: true, KeepURL: true}
+		put(change, catalog.ErrNoReceiver)
+		put(api.NewReceiver{Name: "chat", Form: "slack", URL: url}, nil)
+		if r := put(change, nil); r.URL != url || !r.Weekly {
+			t.Errorf("%+v", r)
+		}
+		change.Form = "ntfy"
+		put(change, api.ErrInvalid)
+
+		mail := mailbox("the password")
+		put(mail, nil)
+		mail.User, mail.Secret, mail.Change, mail.DropSecrets = "", "", true, true
+		if r := put(mail, nil); len(r.Secret) > 0 {
+			t.Error("the password has stayed")
+		}
+	})
+}
+
+// TestDecline: an item can be declined twice, and wanted again. An unknown one is refused.
+func TestDecline(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		m := newSite(t).on[0]
+		for _, declined := range []bool{true, true, false, false} {
+			err := m.DeclineProtection(t.Context(), api.NewRequest(), "backups", declined)
+			if got := m.Protection(m.cfg.Cluster.State(), nil); err != nil || (got.Of < len(got.Items)) != declined {
+				t.Errorf("declined %t: %+v, %v", declined, got, err)
+			}
+		}
+		if err := m.DeclineProtection(t.Context(), api.NewRequest(), "luck", true); !errors.Is(err, api.ErrNotFound) {
+			t.Error(err)
+		}
+	})
+}

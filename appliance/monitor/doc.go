@@ -1,5 +1,5 @@
-// Package monitor carries out the calls by which admins see what the cluster does. Apart from the list of receivers, it
-// changes nothing.
+// Package monitor carries out the calls by which admins see what the cluster does. Apart from the list of receivers and
+// the declined items of the checklist (protection.go), it changes nothing.
 //
 //   - What is going on: the one list of long work (tasks.go), to which each subject gives its tasks. Those of volumes
 //     are derived here (volumetasks.go).

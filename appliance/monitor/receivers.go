@@ -49,17 +49,24 @@ func (m *Manager) ReceiverWarnings() []warning.Warning { return m.notifier.Warni
 
 // Receivers implements api.Backend.
 func (m *Manager) Receivers(context.Context) ([]api.Receiver, error) {
-	st, out := m.cfg.Cluster.State(), []api.Receiver{}
+	return m.receivers(m.cfg.Cluster.State()), nil
+}
+
+func (m *Manager) receivers(st *catalog.State) []api.Receiver {
+	out := []api.Receiver{}
 	for _, name := range slices.Sorted(maps.Keys(st.Receivers)) {
 		out = append(out, m.receiver(st, st.Receivers[name]))
 	}
-	return out, nil
+	return out
 }
 
 // receiver describes a receiver, without anything that may be a secret.
 func (m *Manager) receiver(st *catalog.State, r catalog.Receiver) api.Receiver {
 	out := api.Receiver{Name: r.Name, Form: r.Form, URL: shownURL(r), To: r.To, From: r.From, User: r.User,
 		TokenURL: r.TokenURL, ClientID: r.ClientID, Least: r.Least, Weekly: r.Weekly, Waiting: notify.Waiting(st, r)}
+	if certificates, err := textfile.CAs(r.CA); err == nil { // an older release may have stored a key with them
+		out.CA = string(certificates)
+	}
 	c := m.notifier.ContactOf(r)
 	out.State, out.Reached, out.Failing = api.Untried, c.Reached, c.Failing
 	switch {
@@ -114,7 +121,16 @@ func (m *Manager) AddReceiver(ctx context.Context, request string, w api.NewRece
 	if err := requests.MayWrite(st, r.Needs(), what); err != nil {
 		return api.Receiver{}, err
 	}
-	if w.Change {
+	if old, had := st.Receivers[w.Name]; w.Change && w.KeepURL {
+		if !had {
+			return api.Receiver{}, catalog.ErrNoReceiver
+		}
+		if r.URL = old.URL; !sameServer(old, r) {
+			return api.Receiver{}, api.Errorf(api.ErrInvalid.In("url"), "give the whole address again",
+				"the address of receiver %s may be a secret, so it is not kept with another CA or form", old.Name)
+		}
+	}
+	if w.Change && !w.DropSecrets {
 		if err := keepSecrets(st.Receivers[w.Name], &r); err != nil {
 			return api.Receiver{}, err
 		}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance"
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -130,7 +131,7 @@ func (s *server) identity(ctx context.Context, p Plan, c config.Config) error {
 		return fmt.Errorf("removing what an interrupted attempt has left: %w", err)
 	}
 	if want.Token == "" {
-		want.made, err = appliance.Init(ctx, c, "")
+		want.made, err = appliance.Init(ctx, c, "", p.firstCommands(time.Now())...)
 	} else if want.made, err = appliance.Join(ctx, c, want.Joining); err != nil {
 		err = notJoined(err, c.Name)
 	}

@@ -47,6 +47,10 @@ type Plan struct {
 	Create map[string]int64 `json:"create,omitempty"`
 	// ReadCache is the read cache in percent of the memory. If it is left out, Machine.ReadCache counts.
 	ReadCache *int `json:"read_cache,omitempty"`
+	// Snapshots gives a new cluster the schedule "hourly" for all volumes, which keeps 24 hourly and 7 daily snapshots.
+	// Zone is its time zone; UTC takes the place of one that is not known. Neither counts with Join.
+	Snapshots bool   `json:"snapshots,omitempty"`
+	Zone      string `json:"zone,omitempty"`
 	// Accept names the warnings and errors that the user accepts, by what they are about. These can be accepted:
 	// "state", "memory", "clock", "host".
 	Accept []string `json:"accept"`

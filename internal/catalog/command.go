@@ -82,6 +82,7 @@ var kinds = sync.OnceValue(func() map[Kind]commandType {
 		maintenanceCommands(),
 		nameCommands(),
 		notifyCommands(),
+		declineCommands(),
 		outcomeCommands(),
 		poolMoveCommands(),
 		removalCommands(),

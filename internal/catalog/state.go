@@ -82,6 +82,9 @@ type State struct {
 
 	Receivers map[string]Receiver `json:",omitempty"` // receivers of notifications, by name
 	Alarms    map[string]Alarm    `json:",omitempty"` // the alarms that have begun and not ended, by their keys
+	// Declined has the items of the checklist for protection that an admin does not want, sorted. It is never changed
+	// in place.
+	Declined []string `json:",omitempty"`
 
 	Users  map[string]User `json:",omitempty"` // by name
 	Access []Access        `json:",omitempty"` // API tokens and sessions, the oldest first

@@ -70,7 +70,8 @@ var untouched = map[string]string{
 	"it is for a login": `Export.CHAPUser Host.CHAPUser Host.MutualUser Receiver.ClientID Receiver.User User.Password`,
 	"it is an id, or a word of the program": `Access.Role Alarm.Kind Event.Kind Event.Warning Export.Paths Host.Paths
 		Leave.Why Mark.Until Missed.Kind Missed.Warning Node.Release Outcome.Digest Receiver.Form Receiver.Least
-		Request.ID ScrubReport.Request ShareRule.Squash Snapshot.By Times.Zone Tunable.Key Tunables.Profile User.Role`,
+		Request.ID ScrubReport.Request ShareRule.Squash Snapshot.By Times.Zone Tunable.Key Tunables.Profile User.Role
+		State.Declined`,
 }
 
 func TestEffects(t *testing.T) {

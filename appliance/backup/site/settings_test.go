@@ -55,6 +55,7 @@ func fullSite(t *testing.T) place {
 		catalog.PutUser{User: catalog.User{Name: "anna", Role: "operator", Password: "SECRET"}},
 		catalog.PutAccess{Access: catalog.Access{Name: "pve", Role: "plugin", Prefix: "vm-", Digest: make([]byte, 32),
 			Quota: 1 << 40, Hosts: []string{"pve1"}}},
+		catalog.Decline{Item: "backups"},
 		catalog.PutReceiver{Receiver: catalog.Receiver{Name: "ops", Form: "webhook", URL: "https://SECRET.test",
 			Secret: []byte("SECRET"), Least: "info", Weekly: true}},
 		catalog.AddRepository{ID: ids.ID{10}, Unique: "other", Settings: catalog.RepositorySettings{Name: "usb",

@@ -55,6 +55,12 @@ func listRows() []Row {
 		},
 		Restore: LeftOut, Why: "a repository must not decide where messages go",
 	}, {
+		Name: "declined", Title: "the declined item of the checklist", Scope: OfCluster, Fields: "State.Declined",
+		Names:   func(st *catalog.State) []string { return st.Declined },
+		Read:    func(o Owner) string { return either(slices.Contains(o.State.Declined, o.Name), "true", "") },
+		Line:    func(o Owner, _ string) string { return line("cluster protection") + flag("decline", o.Name) },
+		Restore: LeftOut, Why: "a repository must not hide what this cluster lacks",
+	}, {
 		Name: "repository", Title: "the settings of the repository", Scope: OfCluster, Names: repositoryNames,
 		Fields: "Repository.Unique RepositorySettings.Name RepositorySettings.Address RepositorySettings.Secrets " +
 			"RepositorySettings.CA RepositorySettings.Fingerprint RepositorySettings.Node " +

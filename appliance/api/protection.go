@@ -1,0 +1,62 @@
+package api
+
+import "context"
+
+// Protection is the checklist of what protects the cluster's data. An open item is no warning.
+type Protection struct {
+	Done  int              `json:"done"`
+	Of    int              `json:"of"` // how many items count; declined ones do not
+	Items []ProtectionItem `json:"items"`
+}
+
+// ProtectionItem is an item of that checklist.
+type ProtectionItem struct {
+	// Name is "replicas", "third-node", "snapshots", "backups", "notifications" or "weekly-report".
+	Name  string `json:"name"`
+	Title string `json:"title"`
+	State string `json:"state"` // "done", "open" or "declined"
+	Text  string `json:"text"`  // what the item protects from or, unless it is done, what is missing
+	// Next names the next step unless the item is done, and Subject the node, volume, schedule, repository or receiver
+	// that it is about. The steps are "add-node", "add-witness", "add-disk", "add-replica", "create-schedule",
+	// "change-schedule", "add-repository", "confirm-sheet", "schedule-backups", "run-schedule", "mend-repository",
+	// "add-receiver", "test-receiver" and "change-receiver".
+	Next    string `json:"next,omitempty"`
+	Subject string `json:"subject,omitempty"`
+	Command string `json:"command,omitempty"` // begins that step; words in capitals have to be replaced
+}
+
+// The values of ProtectionItem.State.
+const (
+	ItemDone     = "done"
+	ItemOpen     = "open"
+	ItemDeclined = "declined"
+)
+
+// ProtectionBackend is a Backend that has the checklist for protection.
+type ProtectionBackend interface {
+	// DeclineProtection takes an item out of the count or, if declined is false, lets it count again.
+	DeclineProtection(ctx context.Context, request, item string, declined bool) error
+}
+
+var declineProtection = declining(row{"POST /v1/protection/{item}/declined", leader, admin, "-",
+	"declines an item of the checklist for protection"}, true)
+var wantProtection = declining(row{"DELETE /v1/protection/{item}/declined", leader, admin, "-",
+	"lets a declined item of the checklist count again"}, false)
+
+func declining(r row, declined bool) endpoint[none, none, done] {
+	return act(r, func(b Backend, ctx context.Context, request, item string) error {
+		p, ok := b.(ProtectionBackend)
+		if !ok {
+			return Errorf(ErrNotFound, "", "this server has no checklist")
+		}
+		return p.DeclineProtection(ctx, request, item, declined)
+	})
+}
+
+// DeclineProtection takes an item of Status.Protection out of the count or, if declined is false, lets it count again.
+func (c *Client) DeclineProtection(ctx context.Context, item string, declined bool) error {
+	if declined {
+		return errorOf(declineProtection.ask(ctx, c, item))
+	}
+	return errorOf(wantProtection.ask(ctx, c, item))
+}

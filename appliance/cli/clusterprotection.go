@@ -1,0 +1,62 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+)
+
+type protectionCmd struct {
+	Decline *string `help:"Take an item out of the count, for example because another program makes the backups." xor:"item" placeholder:"ITEM"`
+	Want    *string `help:"Let a declined item count again." xor:"item" placeholder:"ITEM"`
+}
+
+func (cmd protectionCmd) Run(e *env) error {
+	return e.call(func(c *api.Client) error {
+		if item := cmp.Or(cmd.Decline, cmd.Want); item != nil {
+			if err := c.DeclineProtection(e.ctx, *item, cmd.Decline != nil); err != nil {
+				return err
+			}
+		}
+		s, err := c.Status(e.ctx, false)
+		if err != nil {
+			return err
+		}
+		p := s.Protection
+		if p == nil {
+			return errors.New("the checklist is not known, because no node leads or the leader has an older release")
+		}
+		return e.show(p, func(w io.Writer) {
+			fmt.Fprintf(w, "Protection: %d of %d.\n\n", p.Done, p.Of)
+			for _, x := range p.Items {
+				fmt.Fprintf(w, "%-8s  %-13s  %s\n", x.State, x.Name, x.Text)
+				if x.State == api.ItemOpen {
+					fmt.Fprintf(w, "%25s%s\n", "", x.Command)
+				}
+			}
+		})
+	})
+}
+
+// showProtection prints the checklist's line of the status.
+func showProtection(w io.Writer, p *api.Protection) {
+	if p == nil {
+		return
+	}
+	by := map[string][]string{}
+	for _, x := range p.Items {
+		by[x.State] = append(by[x.State], x.Name)
+	}
+	fmt.Fprintf(w, "Protection: %d of %d.", p.Done, p.Of)
+	if names := by[api.ItemDeclined]; names != nil {
+		fmt.Fprintf(w, " Declined: %s.", strings.Join(names, ", "))
+	}
+	if names := by[api.ItemOpen]; names != nil {
+		fmt.Fprintf(w, " To do: %s (pmsapp cluster protection).", strings.Join(names, ", "))
+	}
+	fmt.Fprintln(w)
+}

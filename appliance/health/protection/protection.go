@@ -1,0 +1,222 @@
+// Package protection has the checklist of what protects a cluster's data (docs/adr/protection.md). It is pure.
+package protection
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// Facts is what the checklist is made from.
+type Facts struct {
+	State     *catalog.State
+	Backups   *api.BackupStatus // nil: there is no repository
+	Receivers []api.Receiver
+}
+
+// gap is what an item lacks. Its fields are those of api.ProtectionItem, and its zero value means that nothing lacks.
+type gap struct{ text, next, subject, command string }
+
+type item struct {
+	name, title, done string
+	lacks             func(Facts) gap
+}
+
+func items() []item {
+	return []item{
+		{"replicas", "Two replicas", "Each volume is mirrored to a second node.", Facts.replicas},
+		{"third-node", "A third node", "The cluster has enough nodes for a failover.", Facts.thirdNode},
+		{"snapshots", "Snapshots", "A schedule makes snapshots of all volumes.", Facts.snapshots},
+		{"backups", "Backups", "A schedule sends backups to a repository.", Facts.backups},
+		{"notifications", "Notifications", "A receiver has accepted a message.", Facts.notifications},
+		{"weekly-report", "Weekly report", "It is sent each Monday, also if all is well.", Facts.weeklyReport},
+	}
+}
+
+// Names returns the names of all items.
+func Names() (all []string) {
+	for _, x := range items() {
+		all = append(all, x.name)
+	}
+	return all
+}
+
+// Checklist judges all items. One that is done counts even if it was declined.
+func (f Facts) Checklist() *api.Protection {
+	out := &api.Protection{}
+	for _, x := range items() {
+		g := x.lacks(f)
+		shown := api.ProtectionItem{Name: x.name, Title: x.title, State: api.ItemOpen, Text: g.text, Next: g.next,
+			Subject: g.subject, Command: g.command}
+		switch {
+		case g == gap{}:
+			shown.State, shown.Text = api.ItemDone, x.done
+			out.Done++
+			out.Of++
+		case slices.Contains(f.State.Declined, x.name):
+			shown.State = api.ItemDeclined
+		default:
+			out.Of++
+		}
+		out.Items = append(out.Items, shown)
+	}
+	return out
+}
+
+func (f Facts) replicas() gap {
+	var with, without []string
+	for _, n := range f.State.NodesByName() {
+		if len(n.Pools) > 0 {
+			with = append(with, n.Name)
+		} else if !n.Witness {
+			without = append(without, n.Name)
+		}
+	}
+	single := f.volumes(func(v catalog.Volume) bool { return len(v.Replicas) < 2 })
+	switch {
+	case len(with) < 2 && len(without) > 0:
+		return gap{"Node " + without[0] + " has no disk for replicas.", "add-disk", without[0],
+			"pmsapp pool add DISK --node " + without[0]}
+	case len(with) < 2:
+		return gap{"With one storage node, a dead disk loses the data.", "add-node", "", "pmsapp node token"}
+	case len(single) > 0:
+		return gap{"There is only one replica of " + some(single) + ".", "add-replica", single[0],
+			"pmsapp volume replica add " + single[0]}
+	}
+	return gap{}
+}
+
+func (f Facts) thirdNode() gap {
+	if len(f.State.Nodes)-len(f.State.Former) >= 3 {
+		return gap{}
+	}
+	return gap{"Guests stop when a node fails. The third node can be a small witness.", "add-witness", "",
+		"pmsapp node token --witness"}
+}
+
+// snapshots does not count schedules that make backups, because these keep only their newest snapshot.
+func (f Facts) snapshots() gap {
+	all := slices.DeleteFunc(f.State.SchedulesByName(), func(x catalog.Schedule) bool { return !x.BackupTo.IsZero() })
+	if len(all) == 0 {
+		return gap{"No schedule keeps snapshots, so a mistake in a guest cannot be undone.", "create-schedule", "",
+			"pmsapp schedule create hourly --volumes '*' --every 1h --keep-hourly 24 --keep-daily 7"}
+	}
+	running := slices.DeleteFunc(slices.Clone(all), func(x catalog.Schedule) bool { return x.Paused })
+	left := f.volumes(func(v catalog.Volume) bool {
+		return !slices.ContainsFunc(running, func(x catalog.Schedule) bool { return x.Takes(v) })
+	})
+	switch {
+	case len(running) == 0:
+		return paused(all[0].Name)
+	case len(left) > 0:
+		return gap{"No schedule keeps snapshots of " + some(left) + ".", "change-schedule", running[0].Name,
+			"pmsapp schedule set " + running[0].Name + " --volumes '*'"}
+	}
+	return gap{}
+}
+
+func paused(schedule string) gap {
+	return gap{"The schedule " + schedule + " is paused.", "change-schedule", schedule,
+		"pmsapp schedule resume " + schedule}
+}
+
+// backups is done if schedules take all volumes, and one of their repositories could be restored from. Otherwise it
+// is about the repository that is nearest to that.
+func (f Facts) backups() gap {
+	best, fewest := gap{"A fire or ransomware takes all replicas and snapshots.", "add-repository", "",
+		"pmsapp repository add NAME ADDRESS"}, 0
+	if f.Backups == nil {
+		return best
+	}
+	for i, r := range f.Backups.Repositories {
+		if g, steps := f.repository(r); i == 0 || steps < fewest {
+			best, fewest = g, steps
+		}
+	}
+	return best
+}
+
+// repository returns what the backups in r lack, and how many steps may be left.
+func (f Facts) repository(r api.Repository) (gap, int) {
+	running := slices.IndexFunc(r.Schedules, func(name string) bool {
+		x, err := f.State.ScheduleNamed(name)
+		return err == nil && !x.Paused
+	})
+	switch {
+	case r.ReadOnly:
+		return gap{"This cluster only reads the repository " + r.Name + ".", "mend-repository", r.Name,
+			"pmsapp repository show " + r.Name}, 7
+	case !r.Confirmed:
+		return gap{"The recovery sheet of " + r.Name + " is not confirmed.", "confirm-sheet", r.Name,
+			"pmsapp repository confirm " + r.Name}, 6
+	case len(r.Schedules) == 0:
+		return gap{"No schedule sends backups to " + r.Name + ".", "schedule-backups", r.Name,
+			"pmsapp schedule create NAME --volumes '*' --every 1d --keep-daily 14 --backup-to " + r.Name}, 5
+	case running < 0:
+		return paused(r.Schedules[0]), 4
+	case len(f.Backups.Unprotected) > 0:
+		return gap{"No schedule backs up " + some(f.Backups.Unprotected) + ".", "change-schedule", r.Schedules[running],
+			"pmsapp schedule set " + r.Schedules[running] + " --volumes '*'"}, 3
+	case r.Trouble != "":
+		return gap{"The backups to " + r.Name + " fail.", "mend-repository", r.Name,
+			"pmsapp repository show " + r.Name}, 2
+	case r.LastRun.IsZero():
+		return gap{"The first backup is not complete yet.", "run-schedule", r.Schedules[running],
+			"pmsapp schedule run " + r.Schedules[running]}, 1
+	}
+	return gap{}, 0
+}
+
+const addReceiver = "pmsapp notify add NAME smtps://SERVER --to MAILBOX --weekly"
+
+func (f Facts) notifications() gap {
+	if len(f.Receivers) == 0 {
+		return gap{"Nobody is told when a disk or a node fails.", "add-receiver", "", addReceiver}
+	}
+	return unreached(f.Receivers)
+}
+
+func (f Facts) weeklyReport() gap {
+	const why = "Without it you cannot tell a quiet cluster from one whose mails get lost."
+	weekly := slices.DeleteFunc(slices.Clone(f.Receivers), func(r api.Receiver) bool { return !r.Weekly })
+	switch {
+	case len(f.Receivers) == 0:
+		return gap{why, "add-receiver", "", addReceiver}
+	case len(weekly) == 0:
+		name := f.Receivers[0].Name
+		return gap{why, "change-receiver", name, "pmsapp notify add " + name + " URL ITS-FLAGS --change --weekly"}
+	}
+	return unreached(weekly)
+}
+
+// unreached returns a gap unless the latest message to one of the receivers has arrived.
+func unreached(all []api.Receiver) gap {
+	if slices.ContainsFunc(all, func(r api.Receiver) bool { return r.State == api.Reached }) {
+		return gap{}
+	}
+	name := all[0].Name
+	if all[0].State == api.Failing {
+		return gap{"Messages do not reach " + name + ".", "change-receiver", name, "pmsapp notify test " + name}
+	}
+	return gap{"The receiver " + name + " is not tested.", "test-receiver", name, "pmsapp notify test " + name}
+}
+
+// volumes names the volumes that lack something. Scratch volumes need no protection.
+func (f Facts) volumes(lacks func(catalog.Volume) bool) (names []string) {
+	for _, v := range f.State.VolumesByName() {
+		if !v.Scratch && lacks(v) {
+			names = append(names, v.Name)
+		}
+	}
+	return names
+}
+
+// some names the first of some volumes, and counts the others.
+func some(names []string) string {
+	if len(names) == 1 {
+		return names[0]
+	}
+	return fmt.Sprintf("%s and %d more", names[0], len(names)-1)
+}

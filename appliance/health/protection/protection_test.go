@@ -1,0 +1,76 @@
+package protection
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// protected returns a cluster that lacks nothing.
+func protected() *Facts {
+	st, pools, all := catalog.Empty(), make([]catalog.Pool, 1), []string{"*"}
+	st.Nodes = map[ids.Node]catalog.Node{{1}: {Name: "a", Pools: pools}, {2}: {Name: "b", Pools: pools},
+		{3}: {Name: "c", Witness: true}}
+	st.Volumes = map[ids.Volume]catalog.Volume{{1}: {Name: "vm1", Replicas: make([]catalog.Place, 2)},
+		{2}: {Name: "swap", Scratch: true}}
+	st.Schedules = map[ids.ID]catalog.Schedule{{1}: {Name: "hourly", Volumes: []string{"vm*"}},
+		{2}: {Name: "nightly", Volumes: all, BackupTo: ids.ID{9}}}
+	return &Facts{st, &api.BackupStatus{Repositories: []api.Repository{{Name: "former", ReadOnly: true},
+		{Name: "nas", Confirmed: true, Schedules: []string{"nightly"}, LastRun: time.Unix(1, 0)}}},
+		[]api.Receiver{{Name: "ops", State: api.Reached, Weekly: true}}}
+}
+
+// TestChecklist takes each protection away, and reads the count and the next steps.
+func TestChecklist(t *testing.T) {
+	nas := func(f *Facts) *api.Repository { return &f.Backups.Repositories[1] }
+	pause := func(f *Facts, id ids.ID) {
+		x := f.State.Schedules[id]
+		x.Paused = true
+		f.State.Schedules[id] = x
+	}
+	for i, c := range []struct {
+		want   string
+		change func(*Facts)
+	}{
+		{"6/6", func(*Facts) {}},
+		{"4/6 add-node add-witness", func(f *Facts) { delete(f.State.Nodes, ids.Node{2}) }},
+		{"5/6 add-witness", func(f *Facts) { f.State.Former = []ids.Node{{3}} }},
+		{"5/6 add-disk b", func(f *Facts) { f.State.Nodes[ids.Node{2}] = catalog.Node{Name: "b"} }},
+		{"4/6 add-replica db change-schedule hourly", func(f *Facts) {
+			f.State.Volumes[ids.Volume{3}] = catalog.Volume{Name: "db", Replicas: make([]catalog.Place, 1)}
+		}},
+		{"5/6 create-schedule", func(f *Facts) { delete(f.State.Schedules, ids.ID{1}) }},
+		{"5/6 change-schedule hourly", func(f *Facts) { pause(f, ids.ID{1}) }},
+		{"5/6 change-schedule nightly", func(f *Facts) { pause(f, ids.ID{2}) }},
+		{"5/6 change-schedule nightly", func(f *Facts) { f.Backups.Unprotected = []string{"vm1"} }},
+		{"5/6 add-repository", func(f *Facts) { f.Backups = nil }},
+		{"5/6 mend-repository former", func(f *Facts) { nas(f).ReadOnly = true }},
+		{"5/6 confirm-sheet nas", func(f *Facts) { nas(f).Confirmed = false }},
+		{"5/6 schedule-backups nas", func(f *Facts) { nas(f).Schedules = nil }},
+		{"5/6 mend-repository nas", func(f *Facts) { nas(f).Trouble = "it is full" }},
+		{"5/6 run-schedule nightly", func(f *Facts) { nas(f).LastRun = time.Time{} }},
+		{"4/6 add-receiver add-receiver", func(f *Facts) { f.Receivers = nil }},
+		{"4/6 test-receiver ops test-receiver ops", func(f *Facts) { f.Receivers[0].State = api.Untried }},
+		{"4/6 change-receiver ops change-receiver ops", func(f *Facts) { f.Receivers[0].State = api.Failing }},
+		{"5/6 change-receiver ops", func(f *Facts) { f.Receivers[0].Weekly = false }},
+		{"5/5", func(f *Facts) { f.Backups, f.State.Declined = nil, []string{"backups", "snapshots", "unknown"} }},
+	} {
+		f := protected()
+		c.change(f)
+		list := f.Checklist()
+		got := fmt.Sprint(list.Done, "/", list.Of)
+		for _, x := range list.Items {
+			if x.State == api.ItemOpen {
+				got = strings.TrimSpace(got + " " + x.Next + " " + x.Subject)
+			}
+		}
+		if got != c.want {
+			t.Errorf("case %d: got %q, want %q", i, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,30 @@
+package monitor
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/health/protection"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// Protection returns the checklist for protection. Only the leader knows whether messages reach the receivers.
+func (m *Manager) Protection(st *catalog.State, backups *api.BackupStatus) *api.Protection {
+	return protection.Facts{State: st, Backups: backups, Receivers: m.receivers(st)}.Checklist()
+}
+
+// DeclineProtection implements api.ProtectionBackend.
+func (m *Manager) DeclineProtection(ctx context.Context, request, item string, declined bool) error {
+	if all := protection.Names(); !slices.Contains(all, item) {
+		return api.Errorf(api.ErrNotFound, "its items are "+strings.Join(all, ", "),
+			"the checklist has no item %.40q", item)
+	}
+	if err := requests.MayWrite(m.cfg.Cluster.State(), catalog.DeclinedSince, "declining an item"); err != nil {
+		return err
+	}
+	return m.cfg.Requests.Propose(ctx,
+		catalog.Command{Request: request, Body: catalog.Decline{Item: item, Undo: !declined}})
+}

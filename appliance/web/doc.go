@@ -20,6 +20,7 @@
 //	picture.js    the picture of the cluster; topology.js says what it shows, and layout.js where
 //	guide.js      shows the steps of a guide; links.js has its address, and runs.js repeats its long changes
 //	repairs.js    lists all guides; remedies.js has the buttons of each warning, and handwork.js the steps by hand
+//	protection.js the view with checklist.js, schedules.js and backups.js; receivers.js has who is notified
 //	backups.js    repositories and their backups; places.js, sheet.js, backupjobs.js and restore*.js have the guides
 //	list.js       lists of any length; arrange.js chooses their lines, and figures.js has the columns of volumes
 //	many.js       the question before a change of many things, with a result for each

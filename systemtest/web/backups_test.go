@@ -23,6 +23,7 @@ func TestFire(t *testing.T) {
 	passphrase := o.addRepository(usb)
 
 	o.call("POST", "/v1/volumes/vm1/settings", `{"use":"shared","server":"node1"}`)
+	o.press("Protection")
 	o.press("Back up now…")
 	o.types("Name of the backup", "first")
 	o.submit()
@@ -33,7 +34,7 @@ func TestFire(t *testing.T) {
 	o.press("Check…")
 	o.press("Check")
 	o.sees("The check has found no damage.")
-	o.press("Backups")
+	o.press("Protection")
 	o.look("backups")
 
 	o.press("Restore…")
@@ -85,7 +86,7 @@ func TestPlaces(t *testing.T) {
 	o := newOffice(t, local.Config{Binary: program.BuildForBackups(t), Nodes: 1}, 1)
 	o.patience = forJobs
 	s3, sftp := places.S3(t), places.SFTP(t)
-	o.press("Backups")
+	o.press("Protection")
 	o.press("Add a repository…")
 	o.picks("A bucket of S3")
 	o.types("Address", s3.Bucket(t, "office", true))
@@ -97,7 +98,7 @@ func TestPlaces(t *testing.T) {
 	o.isAt("Print the recovery sheet")
 	o.keepsSecret(s3.SecretKey)
 
-	o.press("Backups")
+	o.press("Protection")
 	o.sees("30 days")
 	o.press("Add a repository…")
 	o.picks("An SFTP server")
@@ -114,11 +115,27 @@ func TestPlaces(t *testing.T) {
 	o.press("Overview")
 	o.press("Print and confirm the sheet…")
 	o.isAt("Print the recovery sheet")
+
+	// The second repository joins the schedule of the first one, and the guide ends with a run of that schedule.
+	for _, x := range [][2]string{{"offsite", "Create schedule"}, {"nas", "Add to the schedule"}} {
+		sheet, err := o.c.Client().RecoverySheet(t.Context(), x[0])
+		o.must(err)
+		_, err = o.c.Client().ConfirmSheet(t.Context(), x[0], sheet.Passphrase)
+		o.must(err)
+		o.until("opening the guide", `!!(location.hash = %q)`, "#/repairs/add-repository?repository="+x[0])
+		o.press(x[1])
+		o.sees("By the schedule nightly")
+	}
+	o.press("Run now…")
+	o.closes("Back up")
+	o.until("two good destinations", `document.querySelectorAll('.destination .good').length === 2`)
+	o.sees("A schedule sends backups to a repository.")
+	o.look("two destinations")
 }
 
 // addRepository follows the guide for a new repository in a directory, and returns the passphrase of its sheet.
 func (o office) addRepository(dir string) string {
-	o.press("Backups")
+	o.press("Protection")
 	o.press("Add a repository…")
 	o.picks("A directory of a node")
 	o.types("Name", "usb")
@@ -154,7 +171,7 @@ func (b *browser) keepsSecret(secret string) {
 
 // deleteBackup makes a second backup and deletes it, changes a setting, and removes the repository.
 func (o office) deleteBackup() {
-	o.press("Backups")
+	o.press("Protection")
 	o.press("Back up now…")
 	o.types("Name of the backup", "second")
 	o.submit()
@@ -176,5 +193,5 @@ func (o office) deleteBackup() {
 	o.press("Remove…")
 	o.types("Type usb to confirm", "usb")
 	o.submit()
-	o.sees("Backups survive that in a repository")
+	o.sees("A repository keeps backups outside")
 }

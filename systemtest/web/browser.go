@@ -156,6 +156,12 @@ func (b *browser) press(text string) {
 	})()`, text)
 }
 
+// unfolds opens the advanced part of the view with this title.
+func (b *browser) unfolds(title string) {
+	b.t.Helper()
+	b.until("unfolding "+title, `document.title.startsWith(%q) && (document.querySelector('.rare').open = true)`, title)
+}
+
 // closes presses a button that closes the dialog, and waits until the page has none.
 func (b *browser) closes(button string) {
 	b.t.Helper()

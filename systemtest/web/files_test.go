@@ -60,6 +60,7 @@ func (w crowd) yesterdaysFile() {
 		return slices.ContainsFunc(s.Volumes, func(v api.Volume) bool { return len(v.Backups) > 0 })
 	})
 	w.must(err)
+	w.press("Volumes")
 	w.press("Shares")
 	w.press("office")
 	w.press("Browse")

@@ -106,12 +106,20 @@ func tries(server string) map[string][]try {
 		"proxmox":  {{said{"name": ""}, said{"name": "required"}}, {said{"name": markup}, said{"name": "img"}}},
 		"password": {{said{"password": "short"}, said{"password": password}}},
 		"timeout":  {{said{"value": "soon"}, said{"value": "soon"}}},
-		"receiver": {{said{"name": "mail", "url": "mail.example.com"}, said{"url": "begins with"}},
-			{said{"url": server, "to": "ops@example.com", "token_url": "login"}, said{"client_id": "required"}},
-			{said{"client_id": "app"}, said{"token_url": "https://HOST/PATH"}},
-			{said{"name": markup, "token_url": ""}, said{"name": "img"}},
-			{said{"name": "mail", "url": server, "to": markup}, said{"to": "img"}},
-			{said{}, said{"user": "free", "secret": "free", "refresh_token": "free"}}},
+		"receiver": {{said{"mail": ""}, said{"mail": "required", "to": "required", "password": "required"}},
+			{said{"mail": "ftp://mail", "to": "ops@example.com", "password": "x"}, said{"mail": "begins with"}},
+			{said{"mail": server, "to": markup}, said{"to": "img"}},
+			{said{"to": "ops@example.com", "login": "oauth", "token_url": "login"},
+				said{"client_id": "required", "client_secret": "required"}},
+			{said{"client_id": "app", "client_secret": "x"}, said{"token_url": "https://HOST/PATH"}},
+			{said{"login": "none", "more": "on", "from": markup}, said{"from": "img"}},
+			{said{"name": markup}, said{"name": "img"}},
+			{said{"name": "", "own_ca": "on", "ca": markup}, said{"ca": "no certificate"}},
+			{said{"form": "slack", "slack": "chat"}, said{"slack": "begins with"}},
+			{said{"form": "ntfy", "ntfy": "chat"}, said{"ntfy": "begins with"}},
+			{said{"form": "matrix"}, said{"matrix": "required", "room": "required", "token": "required"}},
+			{said{"form": "webhook", "key": ""}, said{"webhook": "required", "key": "required"}},
+			{said{}, said{"user": "free", "either": "free", "refresh_token": "free"}}},
 		"user": {{said{"name": "", "password": "short"}, said{"name": "required", "password": password}},
 			{said{"name": markup, "password": "correct horse battery"}, said{"name": "img"}}},
 	}
@@ -190,7 +198,7 @@ func (f *forms) view(address string) {
 	f.t.Helper()
 	f.until("opening "+address, `(document.title = '', location.hash = %q, true)`, address)
 	f.until("showing "+address, `document.title && !/Loading/.test(document.getElementById('main').innerText) && (() => {
-		for (const d of document.querySelectorAll('main details.fold')) d.open = true
+		for (const d of document.querySelectorAll('main details.fold, .rare')) d.open = true
 		return [...document.querySelectorAll('main details.fold')].every(d => d.children.length > 1)
 	})()`)
 	if address == "#/volumes/used" {
@@ -241,8 +249,9 @@ func (f *forms) form(address, key string) {
 		}
 		f.until("typing into "+key, "%s", `(() => {
 			const f = `+at+`
+			f.querySelector('[type=radio][value=typed]')?.click() // and not a blank disk of this machine
 			for (const [name, value] of Object.entries(`+string(types)+`)) {
-				f.elements[name].value = value
+				f.elements[name][f.elements[name].type === 'checkbox' ? 'checked' : 'value'] = value
 				f.elements[name].dispatchEvent(new Event('input', {bubbles: true}))
 			}
 			f.requestSubmit()

@@ -152,10 +152,12 @@ func TestOlderLeader(t *testing.T) {
 			b.until("each event, and alike ones once",
 				`document.body.innerText.includes(%q) && `+both, "Said "+times+".")
 		}
-		for _, view := range []string{"Volumes", "Shares", "Hosts", "Events", "Tasks", "Settings", "Nodes and pools"} {
+		for _, view := range []string{"Volumes", "Shares", "Hosts", "Events", "Protection", "Settings",
+			"Nodes and pools"} {
 			b.press(view)
 			b.until("opening "+view, `document.querySelector('main h1')?.innerText === %q`, view)
 		}
+		b.unfolds("Nodes")
 		b.sees("catalog backup. It has the settings of the cluster and the passwords of its hosts")
 		l.says("/v1/status", strings.Replace(oldStatus, `"version":"0.1"`, `"version":"0.2"`, 1))
 		b.sees("0.2") // the page has asked for the status again
@@ -200,7 +202,7 @@ func TestOlderLeader(t *testing.T) {
 		b.press("Problems")
 		b.until("only problems", `document.body.innerText.includes('n1 obeys') &&
 			!document.body.innerText.includes('anna cloned')`)
-		b.press("Tasks")
+		b.press("Changes")
 		b.sees("POST /v1/clones")
 	})
 
@@ -330,6 +332,7 @@ func TestOlderLeader(t *testing.T) {
 	part("a shutdown without an answer", func(b *browser) {
 		l.says("/v1/cluster/shutdown", silence)
 		b.do("opening the nodes", chromedp.Navigate(s.URL+"/#/nodes"))
+		b.unfolds("Nodes")
 		b.press("Shut down cluster…")
 		b.types("Type shut down to confirm", "shut down") // needed if the hosts are unknown
 		b.press("Shut down")
@@ -347,13 +350,14 @@ func TestOlderLeader(t *testing.T) {
 			{"node":"n1","name":"sdc","path":"/dev/sdc","size":4096,"use":"free","health":"ok","wear_percent":0}]}`)
 		b.do("opening the disks", chromedp.Navigate(s.URL+"/#/nodes"))
 		b.sees("<b>HD</b>", "It cannot read 8 of its sectors.", "/dev/sdc", "The disks of n2 are not known")
+		b.look("disks")
 	})
 
 	part("a new disk is picked", func(b *browser) {
 		b.do("opening the guide", chromedp.Navigate(s.URL+"/#/repairs/add-disk?node=n1"))
-		b.ticks("4 KiB: sdc")
 		b.press("As a command")
-		b.sees("pmsapp pool add /dev/sdc --node n1")
+		b.sees("pmsapp pool add /dev/sdc --node n1") // it is the only blank disk
+		b.types("Class", "hdd")
 		l.says("/v1/disks", `{"silent":[],"disks":[]}`) // the disk is pulled out
 		b.sees("n1 sees no blank disk.")
 		b.press("Add pool")

@@ -167,6 +167,7 @@ func (o office) fullPool(mounted string) {
 func (o office) move(to string) {
 	o.guide("Add a disk")
 	o.picks("node1")
+	o.ticks("A directory, or a path")
 	o.types("Disk or directory", to)
 	o.submit()
 	o.sees("node1 has the new pool.")
@@ -191,6 +192,7 @@ func (o office) deadDisk(fresh string) {
 	o.press("Overview")
 	o.press("Replace the disk of node2…")
 	o.sees("The old disk does not work", "1 volume gets a new replica, with all snapshots: vm1.")
+	o.ticks("A directory, or a path")
 	o.types("Disk or directory", fresh)
 	o.press("As a command")
 	o.sees("pmsapp pool replace node2 " + dead + " " + fresh)

@@ -21,7 +21,8 @@ func (b *browser) formsFollow() {
 			f.querySelector('.cli code').textContent.includes('--replicas ' + %[2]q)
 		)(document.querySelector('form[data-keep=create]'))`, choices, chosen)
 	}
-	b.until("typing a name", `(document.querySelector('form[data-keep=create]').elements.name.value = 'typed', true)`)
+	b.press("Create a volume")
+	b.types("Name", "typed")
 	offers(true, 1, "1")
 	offers(false, 2, "2")
 	b.press("Volumes")
@@ -59,11 +60,11 @@ func (b *browser) roles() {
 	}
 	as("rita", "read-only")
 	for view, title := range map[string]string{"": "Overview", "volumes": "Volumes", "shares": "Shares",
-		"volumes/datastore1": "datastore1", "schedules": "Schedules", "hosts": "Hosts", "nodes": "Nodes",
-		"backups": "Backups", "repairs": "Repairs", "tasks": "Tasks", "settings": "Settings"} {
+		"volumes/datastore1": "datastore1", "schedules": "Protection", "hosts": "Hosts", "nodes": "Nodes",
+		"repairs": "Repairs", "tasks": "Events", "settings": "Settings"} {
 		visit(view, title)
 		if got := b.list(`[...document.querySelectorAll('main :is(button, .fold > summary, form, a[download], .error)')]
-			.filter(e => !e.closest('.history, .trace, .line, .list thead')).map(e => e.textContent)
+			.filter(e => !e.closest('.history, .ranges, .trace, .line, .list thead')).map(e => e.textContent)
 			.filter(t => t !== 'Change password…')`,
 		); len(got) > 0 {
 			b.t.Errorf("a read-only user sees in %s: %q", title, got)

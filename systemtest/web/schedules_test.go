@@ -4,7 +4,7 @@ package web
 // kept.
 func (b *browser) schedules() {
 	b.t.Helper()
-	b.press("Schedules")
+	b.press("Protection")
 	b.press("Create a schedule")
 	b.sees("What will be kept", "each volume has 44 snapshots")
 	b.types("Name", "nightly")
@@ -20,7 +20,7 @@ func (b *browser) schedules() {
 	b.types("Volumes", "vm1")
 	b.press("Create schedule")
 	b.sees("Every day at 02:30, Europe/Berlin", "3 last, 7 daily, 4 weekly, 6 monthly", "none yet")
-	b.press("Make snapshots now…")
+	b.press("Run now…")
 	b.press("Make snapshots")
 	b.sees("1 (newest: ")
 	b.press("Change the schedule")
@@ -31,7 +31,7 @@ func (b *browser) schedules() {
 	b.press("Pause…")
 	b.press("Pause")
 	b.sees("paused")
-	b.press("Schedules")
+	b.press("Protection")
 	b.sees("nightly")
 	b.look("schedules")
 }

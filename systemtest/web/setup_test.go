@@ -149,7 +149,9 @@ func TestSetUp(t *testing.T) {
 	b.press("Set up this node")
 	b.goesOn("first is ready")
 	b.opens(n, "I have saved the token: start the node")
-	b.sees("First steps", "Add nodes")
+	b.sees("First steps", "Protection: 1 of 6", "A schedule makes snapshots of all volumes.")
+	b.look("first steps")
+	b.press("Create a volume")
 	b.until("typing what the first volume is", `(() => {
 		const f = document.querySelector('form[data-keep=create]')
 		for (const [name, value] of Object.entries({name: 'vm1', size: '64M', access: 'some', initiators: %q})) {
@@ -166,20 +168,21 @@ func TestSetUp(t *testing.T) {
 		"a name, a size and an initiator", time.Since(began).Seconds())
 	b.look("first volume")
 
-	b.press("First steps") // they stay in the menu until somebody is notified
-	b.sees("Add nodes", "Get notified")
-	b.look("first steps")
+	b.press("Settings")
+	b.press("First steps")
+	b.sees("Storage for your hosts")
+	b.press("Add a user")
 	b.types("Password", "correct horse battery")
 	b.types("Name", "anna")
 	b.press("Add user")
 	b.sees("1 user")
-	b.ticks("For a witness")
+	b.press("Add a witness…")
 	b.press("Create join token")
 	b.sees("pmsapp join --witness ")
 	// The page must keep showing the token, because it cannot be requested again.
 	b.redrawn()
 	lines := b.list(`[...document.querySelectorAll('main .line code')].map(e => e.textContent)`)
-	join := strings.TrimSuffix(lines[1], "-") + lines[0] // somebody may send the command with the token in it
+	join := strings.TrimSuffix(lines[1], "-") + strings.Fields(lines[0])[1] // somebody may send the whole command
 
 	w := machine(t)
 	code = setUp(t, bin, w)
@@ -187,7 +190,7 @@ func TestSetUp(t *testing.T) {
 	b.types("Claim code", code)
 	b.press("Continue")
 	b.ticks("Join an existing cluster")
-	b.types("Join token", join)
+	b.types("Join token", lines[0])
 	b.until("the witness' tick", `document.getElementById('witness').checked`)
 	b.types("Join token", "another")
 	b.until("it goes with the command", `!document.getElementById('witness').checked`)
@@ -199,6 +202,7 @@ func TestSetUp(t *testing.T) {
 	b.press("Set up this node")
 	b.goesOn("first is a storage node")
 	b.look("setup reinstalled")
+	b.types("Join token", lines[0])
 	b.types("Node name", "third")
 	b.look("setup witness")
 	b.press("Set up this node")

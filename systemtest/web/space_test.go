@@ -25,6 +25,7 @@ func TestSpacePage(t *testing.T) {
 	b.call("POST", "/v1/volumes", `{"name":"pms-a","size":67108864,"replicas":1,"scratch":true}`)
 
 	b.press("Settings")
+	b.unfolds("Settings")
 	b.sees("may add up to 2 times its size", "The trash keeps its volumes")
 	b.press("Change the settings for space")
 	b.types("Limit of over-subscription", "3.5")
@@ -63,6 +64,7 @@ func TestSpacePage(t *testing.T) {
 	b.closes("Close")
 
 	b.press("Nodes and pools")
+	b.unfolds("Nodes")
 	b.press("Change the class of a pool")
 	b.types("Class", "fast")
 	b.submit()
@@ -77,6 +79,7 @@ func TestSpacePage(t *testing.T) {
 	b.until("a volume with a class", `[...document.querySelectorAll('dd')].some(e => e.innerText === 'fast')`)
 	b.look("class of a volume")
 
+	b.press("Volumes")
 	b.press("Shares")
 	b.press("Create a share")
 	b.types("Name", "office")

@@ -161,6 +161,7 @@ func rewrite[T any](r *http.Response, change func(*T)) error {
 func (w crowd) longLists() {
 	w.t.Helper()
 	for view, sum := range map[string]string{"Snapshots": "10,000 snapshots", "Volumes": "1,002 volumes"} {
+		w.press("Protection") // it has the link to the snapshots
 		w.press(view)
 		w.sees(sum)
 		w.do("reloading", chromedp.Reload()) // a first view gets its answers in another way

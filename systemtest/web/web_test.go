@@ -123,7 +123,7 @@ func TestPage(t *testing.T) {
 	b.sees("All data is on 2 nodes. If any one dies now, nothing stops.")
 	b.look("overview")
 
-	for _, view := range []string{"Shares", "Hosts", "Nodes and pools", "Events", "Tasks", "Settings"} {
+	for _, view := range []string{"Volumes", "Shares", "Hosts", "Nodes and pools", "Events", "Settings"} {
 		b.press(view)
 		b.until("opening "+view, `document.title.startsWith(%q) && !document.body.innerText.includes('Loading')`, view)
 		b.look(view)
@@ -189,12 +189,14 @@ func TestPage(t *testing.T) {
 
 	// A button starts a drill that makes the leader fail.
 	b.press("Settings")
+	b.unfolds("Settings")
 	isDrilling.Store(true)
 	b.failLeader(c)
 	b.look("drill")
 	b.press("Start the test")
 	b.sees(" is the new leader. It served all volumes after ")
-	b.press("Tasks")
+	b.press("Events")
+	b.press("Changes")
 	b.sees("the admin token", "resized ")
 	b.look("tasks")
 	b.press("Pause resyncs…")

@@ -23,14 +23,14 @@ export const diskName = d => [d.name, d.model, d.serial && `serial number ${d.se
 
 /**
  * newDisk has the fields in which users pick a blank disk of a node or one of the pools `others`, or type a path into
- * the field `name`. No disk is picked beforehand.
+ * the field `name`. A blank disk is picked beforehand only if it is the only one.
  * @type {(node: string, name: string, others?: Pool[]) => {fields: object[], path: (f: Values) => string}}
  */
 export function newDisk(node, name, others = []) {
   const blank = disksOf(node).filter(d => d.use === 'free' && d.health !== 'failing')
   return {
     fields: [
-      { name: 'disk', label: 'New disk', type: 'radios', value: 'typed', options: [
+      { name: 'disk', label: 'New disk', type: 'radios', value: blank.length === 1 ? blank[0].path : 'typed', options: [
         ...blank.map(d => [d.path, `${bytes(d.size)}: ${diskName(d)}`, `${d.path}${d.health === 'worn' ? '; it is worn' : ''}`]),
         ...others.map(p => [p.path, `The pool ${p.path}`, `${bytes(p.free)} free of ${bytes(p.size)}`]),
         ['typed', 'A directory, or a path that I type', blank.length ? '' : `${node} sees no blank disk. One that you plug in appears in this list.`]] },

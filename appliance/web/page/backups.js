@@ -1,5 +1,5 @@
 // @ts-check
-// The view of all repositories, the page of one, and that of a volume's backups in it.
+// The list of all repositories, the page of one, and that of a volume's backups in it.
 import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
@@ -7,7 +7,7 @@ import { bytes, count, shell, time } from './format.js'
 import { badge, capital, fold, line, press, table } from './parts.js'
 import { may } from './roles.js'
 import { asks, sure, typed } from './form.js'
-import { card, heading, nothing, stats } from './widgets.js'
+import { card, heading, stats } from './widgets.js'
 import { note, some } from './guide.js'
 import { opens } from './links.js'
 import { jobs, repositoriesOf } from './backupjobs.js'
@@ -22,6 +22,7 @@ const href = (...names) => `#/backups/${names.map(encodeURIComponent).join('/')}
 
 /** @type {(s: Status, r: Repository) => any} */
 const state = (s, r) => r.trouble || s.alerts?.some(a => a.subject?.type === 'repository' && a.subject.name === r.name && a.level !== 'info') ? badge('bad', 'needs attention')
+  : s.nodes.some(n => n.name === r.node && n.state !== 'alive') ? badge('busy', 'its node is away') : r.away ? badge('quiet', 'unplugged')
   : r.read_only ? badge('quiet', 'read-only') : !r.confirmed ? badge('busy', 'sheet not confirmed') : r.last_run ? badge('good', 'good') : badge('quiet', 'no run yet')
 
 /** @param {Repository} r */
@@ -31,26 +32,22 @@ const figures = r => stats([['Last complete run', r.last_run ? moment(r.last_run
 /** @param {Repository} r */
 const where = r => `${r.address}${r.node ? ` on ${r.node}` : ''}`
 
-export function backups() {
-  const s = want('/v1/status')
-  if (!s || s.refused) return h('p', {}, 'Loading …')
+/** @param {Status} s */
+export function repositories(s) {
   const all = repositoriesOf(s), left = s.backups?.unprotected ?? [], written = all.find(r => !r.read_only)
-  if (!all.length) {
-    return h('div', {}, heading('Backups'), h('section', {}, nothing('backups', 'A fire, a theft or ransomware takes all replicas and all snapshots. Backups survive that in a ' +
-      'repository outside the house: a bucket of S3, an SFTP server, or a USB disk.', opens('Add a repository…', 'add-repository', {}, true), opens('Restore from a backup…', 'restore-all'))))
-  }
-  return h('div', {}, heading('Backups', {}, opens('Add a repository…', 'add-repository'), opens('Restore…', 'restore'), written && opens('Back up now…', 'back-up', {}, true)),
+  return card('Repositories', { key: 'repositories', icon: 'backups' },
     left.length > 0 && h('div', { class: 'note busy row' }, `No schedule backs up ${some(left)}.`, written && opens('Add a schedule…', 'schedule-backups', { repository: written.name })),
-    h('div', { class: 'cards' }, all.map(r => card([h('a', { href: href(r.name) }, r.name), ' ', state(s, r)], { key: r.name, icon: 'backups' },
-      h('p', { class: 'hint where' }, where(r)), figures(r), r.trouble && note('bad', capital(r.trouble))))),
-    card('Jobs', { key: 'jobs' }, jobs(s.backups.jobs ?? [])))
+    table('Repositories', ['Name', 'State', 'Last backup', 'Last check', 'Object lock'], all.map(r => ({ key: r.name, cells: [
+      [h('a', { href: href(r.name) }, r.name), h('div', { class: 'hint' }, where(r))], [state(s, r), r.trouble && h('div', { class: 'hint' }, capital(r.trouble))],
+      r.last_run && moment(r.last_run), r.last_check && moment(r.last_check), r.lock_days ? count(r.lock_days, 'day') : 'none'] })),
+    'A repository keeps backups outside the cluster: in a bucket of S3, on an SFTP server, or on a USB disk.'), h('p', {}, opens('Add a repository…', 'add-repository')))
 }
 
 /** @type {(name: string, volume?: string) => any} */
 export function repository(name, volume) {
   const s = want('/v1/status')
   if (!s || s.refused) return h('p', {}, 'Loading …')
-  const r = repositoriesOf(s).find(x => x.name === name), back = ['#/backups', 'Backups']
+  const r = repositoriesOf(s).find(x => x.name === name), back = ['#/protection', 'Protection']
   if (!r) return h('div', {}, heading(name, { back }), h('p', {}, 'There is no repository with this name.'))
   if (volume) {
     const list = listed({ repository: name, volume })
@@ -76,7 +73,7 @@ export function repository(name, volume) {
 /** @param {Repository} r */
 const facts = r => h('dl', {}, [
   ['Schedules', r.schedules?.length ? r.schedules.map((x, i) => [i ? ', ' : '', h('a', { href: `#/schedules/${encodeURIComponent(x)}` }, x)])
-    : ['none ', !r.read_only && opens('Add a schedule…', 'schedule-backups', { repository: r.name })]],
+    : ['none ', !r.read_only && opens('Schedule backups…', 'add-repository', { repository: r.name })]],
   ['Recovery sheet', r.confirmed ? 'confirmed' : ['not confirmed ', opens('Confirm…', 'sheet', { repository: r.name })]],
   ['Read back', `${r.verify_data} % of the data each month`], ['Speed limit', r.limit && `${bytes(r.limit)} per second`],
   ['Locked until', r.locked_until && time(r.locked_until)], ['Last cleaning', r.last_cleaned && moment(r.last_cleaned)],
@@ -90,6 +87,6 @@ export const takeOver = ({ name }) => asks({ text: 'Take over', key: `take-over-
 /** @param {Repository} r */
 const remove = r => sure(`Remove ${r.name}`, ['The cluster forgets the repository and its passphrase. Nothing is deleted there.',
   r.confirmed ? 'With the recovery sheet you can add it again.' : 'Its recovery sheet was never confirmed. Without the sheet nobody can ever read these backups again.'], {
-  key: `delete-repository-${r.name}`, button: 'Remove repository', fields: [typed(r.name)], done: () => { location.hash = '#/backups' },
+  key: `delete-repository-${r.name}`, button: 'Remove repository', fields: [typed(r.name)], done: () => { location.hash = '#/protection' },
   send: () => ({ method: 'DELETE', path: path('repositories', r.name) }), cli: () => `pmsapp repository remove ${shell(r.name)}`,
 })

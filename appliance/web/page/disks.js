@@ -1,9 +1,8 @@
 // @ts-check
-// The disks of all nodes, with what uses them and how healthy they are.
+// How a disk is shown: what it is, what uses it, and how healthy it is.
 import { h } from './dom.js'
-import { want } from './store.js'
-import { and, bytes } from './format.js'
-import { badge, capital, part, table } from './parts.js'
+import { and, count } from './format.js'
+import { badge, capital } from './parts.js'
 
 /**
  * @typedef {object} Disk is an entry of GET /v1/disks.
@@ -27,28 +26,26 @@ import { badge, capital, part, table } from './parts.js'
 /** @param {string} [text] */
 const hint = text => text ? h('div', { class: 'hint' }, text) : ''
 
-/** @param {Disk} d */
-const health = d => [d.health === 'unknown' ? 'unknown' : badge(d.health === 'ok' ? 'good' : 'bad', d.health),
-  ...[...d.faults ?? [], d.note].map(text => hint(text && capital(text)))]
+/**
+ * model says what a disk is, so that people find it in the machine.
+ * @param {Disk} d
+ */
+export const model = d => hint([d.model, d.serial].filter(Boolean).join(' · '))
 
 /** @param {Disk} d */
-const use = d => [d.use === 'data' ? 'has data' : d.use, hint(d.use === 'free' ? d.path : d.pools?.join(', ') ?? d.holds)]
+export const health = d => h('div', {}, badge({ ok: 'good', unknown: 'quiet' }[d.health] ?? 'bad', d.health),
+  hint([d.wear_percent !== undefined && `${d.wear_percent}\u00a0% worn`, d.celsius !== undefined && `${d.celsius}\u00a0°C`, d.errors && count(d.errors, 'error')].filter(Boolean).join(', ')),
+  d.faults?.map(text => hint(capital(text))))
+
+/** @param {Disk} d */
+export const use = d => [badge('quiet', { data: 'has data', free: 'blank' }[d.use] ?? d.use), hint(d.use === 'free' ? d.path : d.pools?.join(', ') ?? d.holds)]
 
 /**
- * @param {number | undefined} n
- * @param {string} unit
+ * unknowns says what the list of disks lacks. A note that several disks have is shown once.
+ * @param {{disks?: Disk[], silent?: string[], unwatched?: {node: string, pool?: string}[], refused?: Error}} all
  */
-const figure = (n, unit) => n === undefined ? '' : `${n}${unit}`
-
-/** @typedef {{disks: Disk[], silent: string[], unwatched?: {node: string, pool?: string}[]}} Disks */
-
-/** disks is the section with the disks of all nodes. */
-export const disks = () => part('Disks', want('/v1/disks'), (/** @type {Disks} */ all) => [
-  table('Disks', ['Disk', 'Model', 'Size', 'Use', 'Health', 'Wear', 'Temperature', 'Errors'], all.disks.map(d => ({
-    key: `${d.node} ${d.name}`,
-    cells: [[d.node, hint(d.name)], d.model || d.serial ? [d.model ?? '', hint(d.serial)] : '', bytes(d.size), use(d), health(d),
-      figure(d.wear_percent, '\u00a0%'), figure(d.celsius, '\u00a0°C'), figure(d.errors, '')],
-  })), 'No node sees a disk.'),
-  ...(all.unwatched ?? []).map(p => h('p', { class: 'hint' },
-    `${p.node} finds no disk below ${p.pool ? `pool ${p.pool}` : 'the state directory'}, so it cannot warn when that disk fails.`)),
-  all.silent.length ? h('p', { class: 'hint' }, `The disks of ${and(all.silent)} are not known at present.`) : ''])
+export const unknowns = ({ disks = [], silent = [], unwatched = [], refused }) => [
+  refused && 'The disks are not known at present.', silent.length > 0 && `The disks of ${and(silent)} are not known at present.`,
+  ...[...new Set(disks.map(d => d.note))].map(note => note && `${and(disks.filter(d => d.note === note).map(d => `${d.name} of ${d.node}`))}: ${capital(note)}`),
+  unwatched.length > 0 && `No disk was found below ${and(unwatched.map(p => `${p.pool ?? 'the state directory'} of ${p.node}`))}, so no warning comes before it fails.`,
+].map(text => text && h('p', { class: 'hint' }, text))

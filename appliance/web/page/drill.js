@@ -9,9 +9,10 @@ import { connected } from './sessions.js'
 
 const path = '/v1/drill?kind=process'
 
-export function drill() {
+/** drill is the section with the test. `fits` says that the hosts are those of the cluster's profile. */
+export function drill(fits) {
   const plan = want(path), events = want('/v1/events?limit=500'), s = want('/v1/status')
-  return h('section', {}, h('h2', {}, 'Failover test'), !plan || !s ? h('p', {}, 'Loading …') : plan.refused?.message ? trouble(plan.refused) : ready(plan, s),
+  return h('section', {}, h('h2', {}, 'Failover test'), !plan || !s ? h('p', {}, 'Loading …') : plan.refused?.message ? trouble(plan.refused) : ready(plan, s, fits),
     h('div', { id: 'drilled', role: 'status', 'data-key': 'drilled', 'data-keep': 'drilled' }),
     h('h3', {}, 'Earlier tests'), Array.isArray(events) ? table('Failover tests', ['Time', 'Result', 'What hosts saw'],
       events.filter(e => e.kind.startsWith('drill-')).reverse().map(e => ({ key: e.time, cells: [
@@ -20,10 +21,10 @@ export function drill() {
 }
 
 /** ready shows whether the test can be started, and how long hosts would wait. */
-function ready(plan, s) {
+function ready(plan, s, fits) {
   if (plan.refused.length) return [h('p', {}, 'The test cannot be started now:'), h('ul', { class: 'alerts' }, plan.refused.map(r => h('li', {}, r)))]
-  return [h('p', {}, `The leader is ${plan.leader}. If it fails, the I/O of hosts pauses for up to ${span(plan.forecast_seconds)}. ` +
-    `Hosts of the profile ${plan.profile} tolerate ${span(plan.limit_seconds)} (${plan.timer}).`),
+  return [h('p', {}, `The leader is ${plan.leader}. If it fails, the I/O of hosts pauses for up to ${span(plan.forecast_seconds)}. `,
+    fits && `Hosts of the profile ${plan.profile} tolerate ${span(plan.limit_seconds)} (${plan.timer}).`),
   h('p', {}, press(`Test failover of ${plan.leader}…`, () => fail(plan, s), true, 'admin'))]
 }
 

@@ -51,7 +51,8 @@ export function form(f) {
     inputs[x.name] = control(x, `${key}-${x.name}`)
     rows[x.name] = row(x, inputs[x.name], `${key}-${x.name}`)
     inputs[x.name].oninput = () => {
-      inputs[x.name].touched = true
+      // Radio buttons decide which fields count, so they do not change under a user who has begun to type.
+      for (const y of fields) inputs[y.name].touched ||= y === x || y.type === 'radios'
       tell(inputs[x.name], '')
       retell()
     }

@@ -7,12 +7,13 @@ import { and, shell } from './format.js'
 import { badge, fold, table } from './parts.js'
 import { may } from './roles.js'
 import { asks, form } from './form.js'
+import { chosen, further } from './links.js'
 
 /** @typedef {{address: string, node?: string, away?: boolean, at?: string, fault?: string}} Home */
 /** @typedef {{addresses?: Home[], lacking?: string[]}} Homes */
 /** @typedef {Record<string, string>} Values what is typed into the form */
 
-export const whatHomesDo = 'A host that uses the home address of the node on its own machine reads from its own disks, and not over the network. ' +
+const whatHomesDo = 'A host that uses the home address of the node on its own machine reads from its own disks, and not over the network. ' +
   'The Proxmox plugin and the CSI driver do that by themselves. If the node fails, the leader takes its address.'
 
 /**
@@ -31,7 +32,7 @@ export function homes() {
   if (!x) return ''
   const rows = (x.addresses ?? []).map(a => ({ key: a.address, cells: [a.address, a.node ?? 'a removed node', place(a), may('admin') ? remove(a) : ''] }))
   return h('section', { 'data-key': 'homes' }, h('h2', {}, 'Home addresses'), h('p', {}, whatHomesDo),
-    table('Home addresses', ['Address', 'Node', 'Now at', ''], rows, 'There are no home addresses.'), addHomes(x))
+    table('Home addresses', ['Address', 'Node', 'Now at', ''], rows, 'There are no home addresses.'))
 }
 
 /** @param {Home} a */
@@ -45,20 +46,34 @@ const isAddress = x => /^\d{1,3}(\.\d{1,3}){3}$/.test(x) ? '' : 'Type an IPv4 ad
  * not change while it is open.
  * @param {Homes} x
  */
-export function addHomes({ lacking }) {
+export function addHomes({ lacking }, isOpen = false) {
   if (!lacking || !may('admin')) return ''
-  const proposal = want('/v1/home-addresses/proposal', 60_000)
+  const proposal = want(`/v1/home-addresses/proposal?#${lacking.join()}`, 60_000) // an answer from before a node joined must not count
   if (!proposal) return h('p', {}, 'Loading free addresses …')
   /** @type {Home[]} */
   const found = proposal.addresses ?? []
   const typed = (/** @type {Values} */ f) => lacking.map((node, i) => ({ node, address: f[`home${i}`] }))
-  return fold('add-homes', `Add home addresses for ${and(lacking)}`, () => form({
+  const asking = () => form({
     key: `add-homes-${lacking.join()}`, button: 'Add addresses',
     fields: lacking.map((node, i) => ({ name: `home${i}`, label: `Home address of ${node}`, value: found.find(a => a.node === node)?.address, check: isAddress,
       hint: i ? undefined : 'A free address in the network of the virtual address. No DHCP server may give it out.' })),
     send: (/** @type {Values} */ f) => ({ path: '/v1/home-addresses', body: { addresses: typed(f) } }),
     cli: (/** @type {Values} */ f) => typed(f).map(a => `pmsapp home-address add ${shell(a.node)} ${shell(a.address || 'ADDRESS')}`).join(' && '),
-  }), 'admin')
+  })
+  return isOpen ? asking() : fold('add-homes', `Add home addresses for ${and(lacking)}`, () => h('div', {}, h('p', {}, whatHomesDo), asking()), 'admin')
+}
+
+/**
+ * homeStep is the step of a guide that offers a new node its home address. It can be left out.
+ * @param {string} [node]
+ * @returns {import('./guide.js').Step}
+ */
+export function homeStep(node = '') {
+  /** @type {Homes | null} */
+  const x = want('/v1/home-addresses')
+  return { title: 'Give it a home address', says: 'With that the host on its machine reads from its own disks, and not over the network.',
+    done: x?.addresses?.find(a => a.node === node)?.address ?? (x && (!x.lacking?.includes(node) || chosen().nohome) && 'It has none.'),
+    body: () => x && [addHomes(x, true), h('p', {}, h('a', { href: further({ nohome: '1' }) }, 'Go on without one'))] }
 }
 
 /** @param {Home} a */

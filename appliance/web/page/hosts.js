@@ -3,28 +3,29 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { ago, count, shell } from './format.js'
-import { first, fold, listing, press, table, trouble } from './parts.js'
-import { heading } from './widgets.js'
+import { fold, listing, press, table, trouble } from './parts.js'
+import { heading, rare } from './widgets.js'
 import { asks, form, sure } from './form.js'
 import * as rules from './rules.js'
 import { chapFields, has } from './access.js'
 import { addressField, addressFlags, addressesOf, groups, hostAddresses } from './addresses.js'
 import { others } from './sessions.js'
 import { hostPaths, paths } from './paths.js'
-import { proxmox } from './proxmox.js'
+import { proxmox, servesProxmox } from './proxmox.js'
 
 export function hosts() {
   const list = want('/v1/hosts'), s = want('/v1/status')
   if (!list || !s) return h('p', {}, 'Loading …')
   if (list.refused) return trouble(list.refused)
   const volumes = (s.volumes ?? []).filter(v => !v.share)
-  return h('div', {}, heading('Hosts', { says: 'A host is known by the names of its iSCSI initiators.' }),
-    first(list, fold('new-host', 'Add a host', () => form(adding)),
+  return h('div', {}, heading('Hosts'), proxmox(s), fold('new-host', 'Add a host', () => form(adding)),
+    h('section', { 'data-key': 'hosts' },
       table('Hosts', ['Name', 'Initiators', 'Addresses', 'Volumes', 'Connected', ''], list.map(x => ({ key: x.name, cells: [x.name, x.iqns.join(', '), x.addresses?.join(', ') ?? 'any', uses(x, volumes),
         x.sessions.length ? `${count(x.sessions.length, 'session')}, newest ${ago(x.sessions.map(y => y.since).sort().at(-1))}` : 'no',
         [volumes.some(v => !can(x, v)) ? [press('Add a volume…', () => give(x, volumes)), ' '] : '', press('Addresses…', () => hostAddresses(x)), ' ', hostPaths(x), ' ',
           x.luns.length ? '' : remove(x)]] })),
-      'There are no hosts yet. You can also export a volume to initiators that belong to no host of this list.')), proxmox(s), groups(), others(volumes), paths(list))
+      servesProxmox(s) ? 'Proxmox is connected. Its hosts need no entry here.' : 'Add a host to give it volumes by its name. Proxmox and Kubernetes need no entry here.')),
+    others(volumes), rare('address groups, hosts and the leader', groups(), paths(list)))
 }
 
 const adding = {

@@ -1,15 +1,15 @@
 // The frame of the page: the login, the menu, and the view that the address names.
 import { h, show } from './dom.js'
-import { expect, known, leave, start, stop, want } from './store.js'
+import { expect, known, leave, start, stop } from './store.js'
 import { ahead, session, status } from './early.js'
 import { capital, pages } from './parts.js'
 import { notice } from './form.js'
 import { login, logo } from './login.js'
-import { views } from './views.js'
+import { under, views } from './views.js'
 import { loadAll } from './loader.js'
 import { count, span } from './format.js'
-import { may, whoIs } from './roles.js'
 import { firstProblem, toneOf } from './tone.js'
+import { whoIs } from './roles.js'
 import { icon } from './icons.js'
 
 const top = document.getElementById('top'), main = document.getElementById('main')
@@ -94,14 +94,11 @@ function out() {
   draw()
 }
 
-/** begins tells whether the cluster has no volume yet, or tells nobody of its problems. */
-const begins = () => known.answers.get('/v1/status')?.volumes?.length === 0 || want('/v1/notify')?.length === 0
-
 /** head is the top of the page, with the menu. */
 function head(view) {
   return h('div', {}, h('a', { class: 'home', href: '#/' }, h('img', { src: logo, alt: '' }), 'pmsApp'),
-    h('nav', { 'aria-label': 'Views' }, views.filter(v => v[0] !== 'start' || v === view || may('admin') && begins()).map(([path, name]) =>
-      h('a', { href: `#/${path}`, 'aria-current': path === view[0] ? 'page' : undefined }, icon(path || 'overview'), name))), pulse(),
+    h('nav', { 'aria-label': 'Views' }, views.filter(v => !under.has(v[0])).map(([path, name]) =>
+      h('a', { href: `#/${path}`, 'aria-current': path === (under.get(view[0]) ?? view[0]) ? 'page' : undefined }, icon(path || 'overview'), name))), pulse(),
     h('span', { class: 'who' }, whoIs()), h('button', { class: 'small', onclick: logOut }, 'Log out'))
 }
 

@@ -9,6 +9,7 @@ import { asks, form, typed } from './form.js'
 import { answered, note, picking, some, waits } from './guide.js'
 import { chooses, opens, remember } from './links.js'
 import { nodeState } from './adddisk.js'
+import { homeStep } from './homes.js'
 
 /** @import { Guide, Member, Status, Step, Values } from './guide.js' */
 
@@ -29,8 +30,8 @@ export function token(witness = false) {
     key: 'token', button: 'Create join token', fields: [{ name: 'witness', label: 'For a witness, which votes and stores no data', type: 'check', value: witness }],
     send: (/** @type {Values} */ f) => ({ path: '/v1/tokens', body: f }), cli: (/** @type {Values} */ f) => `pmsapp node token${f.witness ? ' --witness' : ''}`,
     done: (/** @type {{token: string}} */ made, /** @type {Values} */ f) => place.replaceChildren(
-      h('p', {}, 'The token is valid for one machine, and for one hour. Paste it into the set-up page of that machine',
-        f.witness ? ', and tick "This machine is a witness":' : ':'), line(made.token),
+      h('p', {}, 'The token is valid for one machine, and for one hour. Paste it into the set-up page of that machine:'),
+      line(`${f.witness ? 'witness ' : ''}${made.token}`), // the set-up reads the word, and nodes ignore the text around a token
       h('p', {}, 'Or run this command there, paste the token, and then start the service pmsapp:'), line(`pmsapp join${f.witness ? ' --witness' : ''} -`)),
   }), place)
 }
@@ -55,8 +56,9 @@ export const addNode = {
           body: () => [token(!!witness), waits('Waiting for the machine to join …'), unused()] },
         { title: 'Wait until it runs', done: fresh?.state === 'alive', says: 'It gets the catalog from the leader.', body: () => waits(`Waiting for ${fresh?.name} …`) },
         { title: 'Give it a disk', done: fresh?.role === 'witness' ? 'A witness needs none.' : !!fresh?.pools.length, says: 'A storage node needs a pool for its replicas.',
-          body: () => opens('Add a disk…', 'add-disk', { node: fresh?.name }, true) }],
-      end: `${fresh?.name} is a member of the cluster, which has ${count(votes, 'vote')} now.`,
+          body: () => opens('Add a disk…', 'add-disk', { node: fresh?.name }, true) },
+        ...(fresh ? fresh.role === 'witness' : witness) ? [] : [homeStep(fresh?.name)]],
+      end: [`${fresh?.name} is a member of the cluster, which has ${count(votes, 'vote')} now.`, !s.volumes.length && h('a', { href: '#/start' }, 'Go on with the first steps')],
     }
   },
 }

@@ -5,43 +5,49 @@ import { want } from './store.js'
 import { and, bytes, count, shell } from './format.js'
 import { badge, bar, poolLink, press, table } from './parts.js'
 import { may } from './roles.js'
-import { disks } from './disks.js'
+import { health, model, unknowns, use } from './disks.js'
 import { asks } from './form.js'
-import { heading } from './widgets.js'
+import { card, heading, rare } from './widgets.js'
 import { note } from './guide.js'
 import { opens } from './links.js'
 import { isRunning } from './runs.js'
 import { poolKey } from './replace.js'
 import { cutsOff } from './sessions.js'
 import { traffic } from './maintenance.js'
-import { homes } from './homes.js'
+import { addHomes, homes, knownHomes } from './homes.js'
 import { changePoolClass, classSpace } from './classes.js'
 
 export function nodes() {
   const s = want('/v1/status')
   if (!s || s.refused) return h('p', {}, 'Loading …')
+  const own = knownHomes(), hasClasses = new Set(s.nodes.flatMap(n => n.pools.map(p => p.class))).size > 1
   return h('div', {}, heading('Nodes and pools', {}, s.nodes.length > 1 && opens('Restart all hosts in turn…', 'restart-all'),
-    opens('Add a node…', 'add-node'), opens('Add a disk…', 'add-disk', {}, true)), s.maintenance && note('busy', s.maintenance.text),
-    table('Nodes', ['Name', 'State', 'Role', 'Address', 'Version', 'Replicas', ''], s.nodes.map(n => ({ key: n.id, cells: [n.name,
+    opens('Add a node…', 'add-node'), opens('Add a disk…', 'add-disk', {}, true)), s.maintenance && note('busy', s.maintenance.text), upgrade(s),
+    card('Nodes', { key: 'nodes', icon: 'nodes' }, table('Nodes', ['Name', 'State', 'Role', 'Address', 'Home address', 'Version', 'Replicas', ''], s.nodes.map(n => ({ key: n.id, cells: [n.name,
       n.maintenance ? badge('busy', n.state === 'alive' ? 'maintenance' : 'maintenance, away') : badge(n.state === 'alive' ? 'good' : 'bad', n.leader ? 'leader' : { alive: 'up', dead: 'away' }[n.state] ?? n.state), n.voter ? n.role : `${n.role}, no vote`,
-      [n.address, ...n.links ?? []].join(', '), n.version, n.replicas, may('admin') ? nodeActions(s, n) : ''] })), 'There are no nodes.'),
-    h('section', {}, h('h2', {}, 'Pools'), table('Pools', ['Pool', 'Class', 'State', 'Used', 'Promised', 'Snapshots', 'Trash', 'Full in', ''], s.nodes.flatMap(n => n.pools.map(p => ({
-      key: p.id, cells: [[n.name, h('div', {}, poolLink(n, p))], p.class ?? '', poolState(s, n, p),
-        p.size > 0 ? filled(n, p) : 'unknown', promised(p), p.snapshots ? bytes(p.snapshots) : '', p.trash ? bytes(p.trash) : '', fullIn(p), may('admin') ? poolActions(s, n, p) : ''] }))),
-    'No node has a pool yet. A pool is a disk, or a directory on a disk of its own, that stores volumes.'),
-    changePoolClass(s)), classSpace(s),
-    disks(), homes(),
-    may('operator') && h('section', {}, h('h2', {}, 'Cluster'), upgrade(s), traffic(),
+      [n.address, ...n.links ?? []].join(', '), own?.addresses?.find(a => a.node === n.name)?.address, n.version, n.replicas, may('admin') ? nodeActions(s, n) : ''] })), 'There are no nodes.'),
+    own && addHomes(own)), pools(s, hasClasses),
+    rare('classes, home addresses, keys, shutdown, support file', classSpace(s), changePoolClass(s), homes(), may('operator') && h('section', {}, h('h2', {}, 'Cluster'), traffic(),
       h('p', { class: 'row' }, s.nodes.length > 1 && opens('Transfer leadership…', 'hand-over'), opens('Change the keys…', 'new-keys'), press('Shut down cluster…', shutDown, true, 'admin')),
       may('admin') && h('p', {}, 'Download: ', h('a', { href: '/v1/catalog', download: 'pmsapp-catalog.backup' }, 'catalog backup'),
         '. It has the settings of the cluster and the passwords of its hosts, but not the data of volumes. Keep it where nobody else can read it.'),
-      may('admin') && h('p', {}, 'Download: ', h('a', { href: '/v1/support', download: 'pmsapp-support.zip' }, 'support file'), ', with logs and states of all nodes, without passwords.')))
+      may('admin') && h('p', {}, 'Download: ', h('a', { href: '/v1/support', download: 'pmsapp-support.zip' }, 'support file'), ', with logs and states of all nodes, without passwords.'))))
 }
 
-/**
- * promised shows how much space the volumes of a pool take when they are full. That may be more than the pool has.
- */
-const promised = p => [bytes(p.promised), p.promised > p.size && p.size > 0 ? h('div', { class: 'hint' }, `${(p.promised / p.size).toFixed(1)} times its size`) : '']
+/** pools has a row for each pool with the disks below it, and then one for each other disk. */
+function pools(s, hasClasses) {
+  const answer = want('/v1/disks') ?? {}, all = answer.disks ?? [], below = (n, p) => all.filter(d => d.node === n.name && d.pools?.includes(p.path))
+  const pooled = s.nodes.flatMap(n => n.pools.map(p => ({ n, p, disks: below(n, p) })))
+  const others = all.filter(d => !pooled.some(x => x.disks.includes(d)))
+  return card('Disks and pools', { key: 'pools', icon: 'disk' }, table('Disks and pools', ['Disk', 'Class', 'State', 'Health', 'Space', 'Full in', ''], [
+    ...pooled.map(({ n, p, disks }) => ({ key: p.id, cells: [[disks.length ? `${and(disks.map(d => d.name))} of ${n.name}` : n.name, disks.map(model), h('div', {}, poolLink(n, p))],
+      hasClasses ? p.class : '', poolState(s, n, p), disks.map(health), p.size > 0 ? [filled(n, p), promised(p)] : 'unknown', fullIn(p), may('admin') ? poolActions(s, n, p) : ''] })),
+    ...others.map(d => ({ key: `${d.node} ${d.name}`, cells: [[`${d.name} of ${d.node}`, model(d)], '', use(d), health(d), bytes(d.size), '', ''] }))],
+  'No node has a pool yet. A pool is a disk, or a directory on a disk of its own, that stores volumes.'), unknowns(answer))
+}
+
+/** promised says how much the volumes of a pool take when they are full, if that is more than the pool has. */
+const promised = p => p.promised > p.size && h('div', { class: 'hint' }, `Its volumes may grow to ${bytes(p.promised)}.`)
 
 /** nodeActions has the guides for a node. */
 const nodeActions = (s, n) => h('div', { class: 'row actions' }, s.nodes.length > 1 && [

@@ -12,13 +12,16 @@ import { stateOf } from './figures.js'
 import { history } from './history.js'
 import { firstProblem, toneOf } from './tone.js'
 import { titleOf } from './owners.js'
+import { protectionSummary } from './summary.js'
 import { picture } from './picture.js'
 import { busiest, capacity, lastBackup } from './glance.js'
 
 export function overview() {
   const s = want('/v1/status')
   if (!s || s.refused) return h('p', {}, 'Loading …')
-  return h('div', {}, verdict(s), glance(s), resyncs(s), volumesNow(s), open(s), s.volumes.length ? history('/v1/history') : '',
+  const isCalm = !s.alerts?.length // in trouble nothing stands between the headline and its cause
+  return h('div', {}, verdict(s), isCalm && protectionSummary(s), glance(s), !isCalm && protectionSummary(s),
+    resyncs(s), volumesNow(s), open(s), s.volumes.length ? history('/v1/history') : '',
     card('Latest events', { key: 'events', more: ['#/events', 'All events'] }, latest(want('/v1/events?limit=150'))))
 }
 

@@ -4,11 +4,12 @@
 import { h } from './dom.js'
 import { path } from './api.js'
 import { redraw } from './store.js'
-import { flagSize, parseSize, shell } from './format.js'
+import { flagSize, freeName, parseSize, shell } from './format.js'
 import { line } from './parts.js'
 import { form } from './form.js'
 import { picking } from './guide.js'
 import { chooses } from './links.js'
+import { repositoriesOf } from './backupjobs.js'
 
 /** @import { Choices, Status, Step, Values } from './guide.js' */
 /** @import { Repository } from './backupjobs.js' */
@@ -23,6 +24,13 @@ export const places = {
 
 /** secret makes a field hide its text. Browsers neither fill the password of the login into it, nor offer to store it. */
 export const secret = { type: 'password', autocomplete: 'one-time-code' }
+
+/**
+ * caFields asks for the CA of a server that the nodes would not trust otherwise.
+ * @param {string} [value]
+ */
+export const caFields = value => [{ name: 'own_ca', label: 'The server has a certificate of our own CA', type: 'check', value: !!value },
+  { name: 'ca', label: 'Certificate of the CA', type: 'text-lines', value, when: (/** @type {Values} */ f) => f.own_ca, hint: 'It begins with -----BEGIN CERTIFICATE-----' }]
 
 /** @type {(kind: string, value?: string) => object} */
 const addressField = (kind, value) => ({ name: 'address', label: kind === 'directory' ? 'Directory' : 'Address', value, hint: `Such as ${places[kind].example}`,
@@ -42,11 +50,10 @@ const numberField = (name, label, most, hint, value) => ({ name, label, hint, op
 const accessFields = (s, kind, r) => kind === 's3' ? [
   { name: 'key_id', label: r ? 'Id of a new access key' : 'Id of the access key', optional: !!r },
   { name: 'secret_key', label: 'Secret of the key', ...secret, when: (/** @type {Values} */ f) => !r || !!f.key_id },
-  { name: 'own_ca', label: 'The server has a certificate of our own CA', type: 'check' },
-  { name: 'ca', label: 'Certificate of the CA', type: 'text-lines', when: (/** @type {Values} */ f) => f.own_ca, hint: 'It begins with -----BEGIN CERTIFICATE-----' }]
+  ...caFields()]
   : kind === 'directory' ? [
     { name: 'node', label: 'Node', type: 'select', value: r?.node, options: s.nodes.filter(n => n.role === 'storage').map(n => [n.name, n.name]) },
-    { name: 'removable', label: 'The disk is often unplugged', type: 'check', value: r?.removable, hint: 'A backup then counts as overdue only after 8 days.' }]
+    { name: 'removable', label: 'The disk is often unplugged', type: 'check', value: r?.removable, hint: 'Such disks of one schedule take turns. A backup is overdue when none has got it for 8 days.' }]
     : r ? [{ name: 'fingerprint', label: 'Fingerprint of the server', value: r.fingerprint }] : []
 
 /** @type {(kind: string, r?: Repository) => object[]} */
@@ -114,7 +121,7 @@ function adding(s, kind, exists) {
   form({
     key: `repository-${kind}`, button: exists ? 'Open repository' : 'Create repository',
     fields: [
-      { name: 'name', label: 'Name', value: kind === 's3' ? 'offsite' : '', hint: 'Schedules and commands know the repository by this name.',
+      { name: 'name', label: 'Name', value: kind === 's3' ? freeName('offsite', repositoriesOf(s).map(r => r.name)) : '', hint: 'Schedules and commands know the repository by this name.',
         check: (/** @type {string} */ x) => /^[a-z0-9][a-z0-9-]*$/i.test(x) ? '' : 'Only letters, digits and hyphens are allowed.' },
       known ? { name: 'same', label: 'The fingerprints are the same', type: 'check', check: (/** @type {boolean} */ is) => is ? '' : 'Compare them first.' } : addressField(kind),
       ...accessFields(s, kind),

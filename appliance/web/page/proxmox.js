@@ -8,6 +8,9 @@ import { form } from './form.js'
 import { want } from './store.js'
 import { storageName, tokenFor } from './proxmoxnames.js'
 
+/** servesProxmox tells from the status whether guests of Proxmox have disks here. */
+export const servesProxmox = s => !!s?.volumes?.some(v => v.belongs_to?.system === 'proxmox')
+
 /** proxmox is the form that makes the token. s is the status of the cluster. */
 export function proxmox(s) {
   if (!may('admin')) return ''

@@ -60,5 +60,5 @@ export function repairs() {
 export function repair(name) {
   const s = want('/v1/status'), guide = guides.get(name)
   if (!guide || !s || s.refused) return repairs()
-  return guided(name, guide, s, name in ofBackups || name in ofRepositories ? ['#/backups', 'Backups'] : ['#/repairs', 'Repairs'])
+  return guided(name, guide, s, name in ofBackups || name in ofRepositories ? ['#/protection', 'Protection'] : ['#/repairs', 'Repairs'])
 }

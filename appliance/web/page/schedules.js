@@ -2,9 +2,9 @@
 import { h } from './dom.js'
 import { get, path } from './api.js'
 import { known, want } from './store.js'
-import { ago, and, count, shell, span } from './format.js'
-import { badge, first, fold, listing, press, table, trouble } from './parts.js'
-import { heading } from './widgets.js'
+import { ago, and, count, freeName, shell, span } from './format.js'
+import { badge, fold, listing, press, table, trouble } from './parts.js'
+import { card, heading } from './widgets.js'
 import { may } from './roles.js'
 import { asks, form, sure } from './form.js'
 
@@ -33,27 +33,37 @@ function when(t, zone) {
 /** state shows whether a schedule makes its snapshots. */
 const state = x => x.paused ? badge('quiet', 'paused') : x.trouble ? badge('bad', 'needs attention') : badge('good', 'active')
 
-const repository = x => x.backup_to ? h('a', { href: `#/backups/${encodeURIComponent(x.backup_to)}` }, x.backup_to) : ''
+/** destinationsOf returns where a schedule sends backups. A leader of an older release names only one repository. */
+const destinationsOf = x => x?.destinations ?? (x?.backup_to ? [{ repositories: [x.backup_to] }] : [])
+const repositoriesIn = x => destinationsOf(x).flatMap(d => d.repositories)
 
+/** destinations shows each destination with the age of its last backup. Disks in rotation are one destination. */
+const destinations = x => x.backup_to && destinationsOf(x).map(d => h('div', { class: 'destination' },
+  d.repositories.map((name, i) => [i ? ' or ' : '', h('a', { href: `#/backups/${encodeURIComponent(name)}` }, name)]), ' ',
+  d.state && (d.state === 'ok' ? badge(x.paused ? 'quiet' : 'good', ago(d.last_run)) : d.state === 'new' ? badge('quiet', 'no backup yet') : badge('bad', d.state))))
+
+/** allSchedules returns the schedules, or none while they are not known. */
+export const allSchedules = () => [want('/v1/schedules') ?? []].flat().filter(x => x.name)
+const unused = name => freeName(name, allSchedules().map(x => x.name))
+
+/** schedules is the section with all schedules. */
 export function schedules() {
-  const list = want('/v1/schedules')
-  if (!list) return h('p', {}, 'Loading …')
-  if (list.refused) return h('div', {}, h('h1', {}, 'Schedules'), trouble(list.refused))
-  return h('div', {}, h('h1', {}, 'Schedules'), first(list, fold('new-schedule', 'Create a schedule', () => rules()),
-    table('Schedules', ['Name', 'Volumes', 'Schedule', 'Keeps', 'Backups to', 'Next snapshot', 'State'], list.map(x => ({ key: x.name, cells: [
-      h('a', { href: href(x) }, x.name), x.volumes.join(', '), at(x), kept(x), repository(x), x.next ? when(x.next, x.zone) : '', state(x)] })),
-    'There are no schedules yet. A schedule makes snapshots of volumes regularly, and deletes the old ones.')))
+  const list = want('/v1/schedules'), hint = text => h('div', { class: 'hint' }, text)
+  return card('Schedules', { key: 'schedules', icon: 'schedules' }, !list ? h('p', {}, 'Loading …') : list.refused ? trouble(list.refused) : [
+    table('Schedules', ['Name', 'State', 'When', 'Keeps', 'Where'], list.map(x => ({ key: x.name, cells: [
+      [h('a', { href: href(x) }, x.name), hint(x.volumes.includes('*') ? 'all volumes' : listing(x.volumes))], state(x), at(x), kept(x), destinations(x) || 'snapshots in the pools'] })),
+    'A schedule makes snapshots or backups regularly, and deletes the old ones.'), fold('new-schedule', 'Create a schedule', () => rules())])
 }
 
 export function schedule(name) {
   const x = want(path('schedules', name))
-  if (!x) return h('p', {}, 'Loading …')
+  if (!x || !want('/v1/status')) return h('p', {}, 'Loading …') // the form needs the repositories of the status
   if (x.refused) return h('div', {}, h('h1', {}, name), trouble(x.refused), h('a', { href: '#/schedules' }, 'All schedules'))
   const fact = (what, says) => says ? [h('dt', {}, what), h('dd', {}, says)] : ''
-  return h('div', { 'data-key': x.name }, heading(x.name, { back: ['#/schedules', 'Schedules'], badge: state(x) },
-    press('Make snapshots now…', () => run(x)), pause(x), press('Delete…', () => remove(x), true)),
+  return h('div', { 'data-key': x.name }, heading(x.name, { back: ['#/protection', 'Protection'], badge: state(x) },
+    runSchedule(x.name, !!x.backup_to), pause(x), press('Delete…', () => remove(x), true)),
     x.trouble ? h('p', { class: 'error' }, `${x.trouble}.`) : '',
-    h('dl', {}, fact('Schedule', `${at(x)}, ${x.zone}`), fact('Keeps', kept(x)), fact('Backups to', repository(x)),
+    h('dl', {}, fact('Schedule', `${at(x)}, ${x.zone}`), fact('Keeps', kept(x)), fact('Backups to', destinations(x)),
       fact('Volumes', x.matching_volumes.length ? listing(x.matching_volumes) : 'none: no volume has such a name'),
       fact('Left out', x.matching_shares ? `${and(x.matching_shares)}: snapshots of shares begin when the upgrade is finished` : ''),
       fact('Complete until', x.last && x.complete_until ? `${when(x.complete_until, x.zone)}; a volume that has not changed gets no new snapshot` : ''),
@@ -65,8 +75,12 @@ export function schedule(name) {
 const numbers = f => Object.fromEntries(keeps.map(([key]) => [key, Number(f[key]) || 0]))
 const body = f => ({ volumes: f.volumes, every_seconds: Number(f.every), at: f.at, zone: f.zone || 'UTC', ...numbers(f) })
 
-/** backupTo returns the repository for the request: nothing if it stays as it is in the schedule x. */
-const backupTo = (f, x) => f.backup_to && f.backup_to !== (x?.backup_to ?? 'none') ? f.backup_to : undefined
+/**
+ * sentTo returns the part of a request that names the repositories. It is empty if they stay as they are in the schedule
+ * x. A single one has the key that older leaders know, too.
+ */
+const sentTo = (names, x) => names.toSorted().join() === repositoriesIn(x).toSorted().join() ? {} : names.length > 1 ? { destinations: names } : { backup_to: names[0] ?? 'none' }
+const sentToFlag = (names, x) => Object.values(sentTo(names, x)).map(to => ` --backup-to ${shell(String(to))}`).join('')
 
 /** word writes an interval as the command line takes it. */
 const word = s => s % day === 0 ? `${s / day}d` : s % 3600 === 0 ? `${s / 3600}h` : `${s / 60}m`
@@ -81,7 +95,7 @@ const flags = f => `${f.volumes.map(v => ` --volumes ${shell(v)}`).join('') || '
 function rules(x, proposed, done = made => { location.hash = href(made) }) {
   const beside = h('div', { 'aria-live': 'polite' }), now = x ?? proposed ?? { every_seconds: 3600, keep_last: 3, keep_hourly: 24, keep_daily: 7, keep_weekly: 4, keep_monthly: 6 }
   const options = (often.some(([s]) => s === now.every_seconds) ? often : [...often, [now.every_seconds, every(now.every_seconds)]]).map(([s, text]) => [String(s), text])
-  const repositories = (known.answers.get('/v1/status')?.backups?.repositories ?? []).filter(r => !r.read_only || r.name === now.backup_to)
+  const repositories = (known.answers.get('/v1/status')?.backups?.repositories ?? []).filter(r => !r.read_only || repositoriesIn(now).includes(r.name))
   const number = s => /^\d*$/.test(s) ? '' : 'Type a number.'
   const e = form({
     key: x ? `schedule-${x.name}` : 'schedule', button: x ? 'Save' : 'Create schedule',
@@ -92,12 +106,12 @@ function rules(x, proposed, done = made => { location.hash = href(made) }) {
     { name: 'every', sentAs: 'every_seconds', label: 'Schedule', type: 'select', value: String(now.every_seconds), options },
     { name: 'at', label: 'Time of day', type: 'time', value: now.at ?? '00:00', when: f => Number(f.every) >= day },
     { name: 'zone', label: 'Time zone', value: now.zone ?? Intl.DateTimeFormat().resolvedOptions().timeZone, hint: 'Such as Europe/Berlin' },
-    { name: 'backup_to', label: 'Send backups to', type: 'select', value: now.backup_to ?? 'none', when: () => repositories.length > 0,
-      options: [['none', 'no repository: only snapshots are made'], ...repositories.map(r => [r.name, r.name])],
+    { name: 'to', label: 'Send backups to', type: 'ticks', value: repositoriesIn(now), when: () => repositories.length > 0,
+      options: repositories.map(r => [r.name, r.removable ? `${r.name} (takes turns with other removable disks)` : r.name]),
       hint: 'With a repository, the rules below say which backups are kept there. The pools then keep only the newest snapshot.' },
     ...keeps.map(([key, label]) => ({ name: key, label, type: 'number', value: now[key] ? String(now[key]) : '', optional: true, check: number }))],
-    send: f => ({ path: x ? path('schedules', x.name) : '/v1/schedules', body: { name: f.name, ...body(f), backup_to: backupTo(f, x) } }),
-    cli: f => `pmsapp schedule ${x ? `set ${shell(x.name)}` : `create ${shell(f.name || 'NAME')}`}${flags(f)}${backupTo(f, x) ? ` --backup-to ${shell(f.backup_to)}` : ''}`,
+    send: f => ({ path: x ? path('schedules', x.name) : '/v1/schedules', body: { name: f.name, ...body(f), ...sentTo(f.to, x) } }),
+    cli: f => `pmsapp schedule ${x ? `set ${shell(x.name)}` : `create ${shell(f.name || 'NAME')}`}${flags(f)}${sentToFlag(f.to, x)}`,
     done,
   })
   let newest = 0
@@ -106,7 +120,7 @@ function rules(x, proposed, done = made => { location.hash = href(made) }) {
     const { every_seconds: seconds, zone, at } = body({ ...f, volumes: [] })
     const query = new URLSearchParams({ every_seconds: seconds, zone, ...seconds >= day ? { at } : {}, ...numbers(f) })
     const p = await get(`/v1/schedule-preview?${query}`).catch(refused => ({ refused }))
-    if (mine === newest) beside.replaceChildren(h('h3', {}, 'What will be kept'), ...(p.refused ? [trouble(p.refused)] : preview(p, zone, f.backup_to === 'none' ? 'snapshot' : 'backup')).flat(Infinity))
+    if (mine === newest) beside.replaceChildren(h('h3', {}, 'What will be kept'), ...(p.refused ? [trouble(p.refused)] : preview(p, zone, e.values().to.length ? 'backup' : 'snapshot')).flat(Infinity))
   }
   e.addEventListener('input', look)
   // A view may make this form anew many times, and only the one that is shown needs a preview.
@@ -115,8 +129,27 @@ function rules(x, proposed, done = made => { location.hash = href(made) }) {
 }
 
 /** backupSchedule is the form for a schedule that backs up all volumes each night. `other` has other values to begin with. */
-export const backupSchedule = (to, done, other = {}) => rules(undefined,
-  { name: 'nightly', every_seconds: day, at: '02:30', keep_daily: 7, keep_weekly: 4, keep_monthly: 12, backup_to: to, ...other }, done)
+export const backupSchedule = (to, done, other = {}) => !want('/v1/schedules') ? h('p', {}, 'Loading …') : rules(undefined,
+  { name: unused('nightly'), every_seconds: day, at: '02:30', keep_daily: 7, keep_weekly: 4, keep_monthly: 12, backup_to: to, ...other }, done)
+
+/** addDestination is the form that lets one of some schedules send its backups to a further repository. */
+export function addDestination(to, some) {
+  const all = f => [...repositoriesIn(allSchedules().find(x => x.name === f.schedule)), to]
+  return form({
+    key: `destination-${to}`, button: 'Add to the schedule', fields: [{ name: 'schedule', label: 'Schedule', type: 'radios', value: some[0].name,
+      options: some.map(x => [x.name, x.name, `${at(x)}, to ${and(repositoriesIn(x))}${x.paused ? '; it is paused' : ''}`]) }],
+    send: f => ({ path: path('schedules', f.schedule), body: { destinations: all(f) } }), cli: f => `pmsapp schedule set ${shell(f.schedule)}${sentToFlag(all(f))}`,
+  })
+}
+
+/** proposeSnapshots offers the schedule that the set-up proposes, too. */
+export function proposeSnapshots() {
+  const f = { volumes: ['*'], every: 3600, zone: Intl.DateTimeFormat().resolvedOptions().timeZone, keep_hourly: 24, keep_daily: 7 }
+  sure('Make snapshots every hour', 'All volumes keep 24 hourly and 7 daily snapshots, which take as much space as guests overwrite. You can change the schedule later.', {
+    key: 'hourly', button: 'Create schedule', danger: false, fields: [],
+    send: () => ({ path: '/v1/schedules', body: { name: unused('hourly'), ...body(f) } }), cli: () => `pmsapp schedule create ${unused('hourly')}${flags(f)}`,
+  })
+}
 
 /** preview shows which snapshots each volume has after the schedule has run for a long time. */
 function preview(p, zone, what) {
@@ -128,10 +161,13 @@ function preview(p, zone, what) {
     h('p', { class: 'hint' }, `The next ${what} is made on ${when(p.next[0], zone)}.`)]
 }
 
-const run = x => sure(`Make the snapshots of ${x.name} now`, `${count(x.matching_volumes.length, 'volume')} get a snapshot of the same instant. The schedule goes on as before.`, {
-  key: `schedule-run-${x.name}`, button: 'Make snapshots', danger: false, fields: [],
-  send: () => ({ path: path('schedules', x.name, 'run') }), cli: () => `pmsapp schedule run ${shell(x.name)}`,
-})
+/** runSchedule is the button that runs a schedule now. */
+export const runSchedule = (name, backsUp) => press('Run now…', () => sure(`Run ${name} now`,
+  `Its volumes get a ${backsUp ? 'backup' : 'snapshot'} of the same instant, which is kept by the rules of the schedule.`, {
+    key: `schedule-run-${name}`, button: backsUp ? 'Back up' : 'Make snapshots', danger: false, fields: [],
+    send: () => ({ path: path('schedules', name, 'run') }), cli: () => `pmsapp schedule run ${shell(name)}`,
+    done: () => { if (backsUp) location.hash = '#/protection' }, // that view shows the job
+  }))
 
 const pause = x => asks({ text: x.paused ? 'Resume' : 'Pause', key: `schedule-pause-${x.name}`, title: `${x.paused ? 'Resume' : 'Pause'} ${x.name}`, danger: false,
   says: x.paused ? 'Snapshots are made and deleted again.' : 'No snapshots are made, and none are deleted, until you resume the schedule.',
@@ -140,5 +176,5 @@ const pause = x => asks({ text: x.paused ? 'Resume' : 'Pause', key: `schedule-pa
 const remove = x => sure(`Delete ${x.name}`, `No new snapshots are made. The ${count(x.snapshots, 'snapshot')} of the schedule stay until you delete them, or a pool becomes full.`, {
   key: `schedule-delete-${x.name}`, button: 'Delete schedule', fields: [],
   send: () => ({ method: 'DELETE', path: path('schedules', x.name) }), cli: () => `pmsapp schedule delete ${shell(x.name)}`,
-  done: () => { location.hash = '#/schedules' },
+  done: () => { location.hash = '#/protection' },
 })

@@ -1,11 +1,14 @@
-// Settings: the timeouts and what they mean for hosts, and who is notified. users.js has the users and their roles.
+// Settings: the timeouts and what they mean for hosts. users.js has the users, and receivers.js who is notified.
 import { h } from './dom.js'
-import { get, path } from './api.js'
+import { get } from './api.js'
 import { want } from './store.js'
 import { count, shell, span } from './format.js'
-import { badge, fold, part, press, table, trouble } from './parts.js'
+import { badge, fold, part, table, trouble } from './parts.js'
 import { may } from './roles.js'
-import { form, sure } from './form.js'
+import { form } from './form.js'
+import { heading, rare } from './widgets.js'
+import { receivers } from './receivers.js'
+import { servesProxmox } from './proxmox.js'
 import { drill } from './drill.js'
 import { rights } from './rights.js'
 import { space } from './space.js'
@@ -15,13 +18,17 @@ const profiles = [['esxi', 'ESXi'], ['proxmox', 'Proxmox'], ['xcp-ng', 'XCP-ng']
   ['linux-multipath', 'Linux with multipath'], ['lan', 'Others, in a quiet network of their own']]
 
 export function settings() {
-  return h('div', {}, h('h1', {}, 'Settings'), account(), may('admin') && [users(), rights()], receivers(), space(), forecast(), drill(), timeouts(), may('admin') && tokens())
+  return h('div', {}, heading('Settings', { tabs: may('admin') ? 'settings' : undefined }), receivers(), account(), may('admin') && [users(), tokens()],
+    rare('rights, space, failover test, timeouts', may('admin') && rights(), space(), forecast(), drill(!presumed()), timeouts()))
 }
 
 const failures = { process: 'The process crashes', power: 'The machine loses power', hang: 'The machine hangs', link: 'The network is cut' }
 
+/** presumed returns the profile that fits the hosts, if nobody has set one and the usual one does not fit. */
+const presumed = () => !want('/v1/tunables')?.profile && servesProxmox(want('/v1/status')) ? 'proxmox' : ''
+
 function forecast() {
-  return part('If the leader fails', want('/v1/tunables/forecast'), standstills)
+  return part('If the leader fails', want(`/v1/tunables/forecast${presumed() && `?profile=${presumed()}`}`), standstills)
 }
 
 const standstills = f => [h('p', {}, 'The longest pause of I/O that hosts can see, and which of their own timeouts would expire first:'),
@@ -61,7 +68,7 @@ function timeouts() {
     h('details', { 'data-key': 'timeouts' }, h('summary', {}, summary(t)), table('Timeouts', ['Timeout', 'Value', 'Set by', 'Range'], t.timeouts.map(x => ({ key: x.name + (x.host ?? ''), cells: [
       x.host ? `${x.name} for ${x.host}` : x.name, x.value,
       { cluster: `cluster${x.by ? `: ${x.by}` : ''}`, file: "the leader's configuration file", default: 'default' }[x.from] ?? x.from, x.range] })))),
-    fold('profile', 'Apply a profile for your hosts', () => profile(t.profile), 'admin'),
+    fold('profile', 'Apply a profile for your hosts', () => profile(t.profile || presumed()), 'admin'),
     fold('timeout', 'Change one timeout', () => form({
       key: 'timeout', button: 'Save',
       fields: [{ name: 'name', label: 'Timeout', type: 'select', options: t.timeouts.filter(x => !x.host).map(x => [x.name, `${x.name}: ${x.value}`]) },
@@ -70,49 +77,3 @@ function timeouts() {
       cli: f => f.value === 'reset' ? `pmsapp tune reset ${f.name}` : `pmsapp tune set ${f.name}=${shell(f.value || 'VALUE')}`,
     }), 'admin')])
 }
-
-const forms = [['mail', 'Mail'], ['webhook', 'Webhook (JSON, signed)'], ['slack', 'Slack'], ['ntfy', 'ntfy'], ['matrix', 'Matrix']]
-
-/**
- * reached shows whether messages arrive at a receiver. A leader of an older release does not say whether there were any
- * yet.
- */
-const reached = r => r.error ? [badge('bad', 'not reached'), ' ', r.error] : r.waiting ? badge('busy', `${count(r.waiting, 'message')} waiting`)
-  : r.state === 'reached' ? badge('good', 'reached') : badge('quiet', r.state === 'untried' ? 'not tested' : 'no error')
-
-function receivers() {
-  return part('Notifications', want('/v1/notify'), list => [
-    table('Receivers', ['Name', 'Sent to', 'Report', 'State', ''], list.map(r => ({ key: r.name, cells: [r.name, `${r.form} ${r.to || r.url}`,
-      r.weekly ? 'weekly' : '', reached(r), [press('Send test…', test(r)), ' ', press('Remove…', remove(r), false, 'admin')]] })), 'Nobody is notified. Problems are shown on this page only.'),
-    fold('receiver', 'Add a receiver', newReceiver, 'admin')])
-}
-
-/** newReceiver is the form for a receiver of messages. */
-export const newReceiver = () => form({
-  key: 'receiver', button: 'Add receiver',
-  fields: [{ name: 'name', label: 'Name', hint: 'Such as on-call' }, { name: 'form', label: 'Type', type: 'select', options: forms },
-    { name: 'url', label: 'Server', hint: 'For mail smtps://mail.example.com or smtp://mail.example.com:587. For all others the https:// address.' },
-    { name: 'to', label: 'To', optional: true, hint: 'A mail address, or a Matrix room' },
-    { name: 'user', label: 'User name on the server', optional: true },
-    { name: 'token_url', label: 'Address that gives access tokens', optional: true, when: f => f.form === 'mail',
-      hint: 'Needed for Microsoft 365 and Google, which take no passwords: https://login.microsoftonline.com/TENANT/oauth2/v2.0/token or https://oauth2.googleapis.com/token.' },
-    { name: 'client_id', label: 'Client ID of the registered application', when: f => f.token_url },
-    { name: 'secret', label: 'Password, token or client secret', type: 'password', optional: true },
-    { name: 'refresh_token', label: 'Refresh token', type: 'password', optional: true, when: f => f.token_url, hint: 'Google needs one for the mailbox.' },
-    { name: 'least', label: 'Events', type: 'select', value: 'warning', options: [['critical', 'Critical'], ['warning', 'Warnings and critical'], ['info', 'All']] },
-    { name: 'weekly', label: 'Send a report each Monday, even if all is well', type: 'check' }],
-  send: f => ({ path: '/v1/notify', body: Object.fromEntries(Object.entries(f).filter(([, value]) => value)) }),
-  cli: f => `pmsapp notify add ${shell(f.name || 'NAME')} ${shell(f.url || 'URL')} --form ${f.form}` +
-    `${f.to ? ` --to ${shell(f.to)}` : ''}${f.user ? ` --user ${shell(f.user)}` : ''}` +
-    `${f.token_url ? ` --token-url ${shell(f.token_url)} --client-id ${shell(f.client_id || 'ID')}` : ''}` +
-    `${f.refresh_token ? ' --refresh-token-file FILE' : ''} --least ${f.least}${f.weekly ? ' --weekly' : ''}`,
-})
-
-const test = r => () => sure(`Send a test to ${r.name}`, 'It gets a test message now.', {
-  key: `test-${r.name}`, button: 'Send', danger: false, fields: [],
-  send: () => ({ path: path('notify', r.name, 'test') }), cli: () => `pmsapp notify test ${shell(r.name)}`,
-})
-
-const remove = r => () => sure(`Remove ${r.name}`, 'It gets no more messages.', {
-  key: `remove-notify-${r.name}`, button: 'Remove', fields: [], send: () => ({ method: 'DELETE', path: path('notify', r.name) }), cli: () => `pmsapp notify remove ${shell(r.name)}`,
-})

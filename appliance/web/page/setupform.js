@@ -67,13 +67,15 @@ export function plan(m, ready) {
   const shares = choice('checkbox', 'shares', 'shares', m.shares, 'Serve NFS shares',
     h('span', { class: 'hint' }, 'A share is a directory that hosts mount. Nodes that join by this page then serve shares, too. To switch this on later, you have to edit the configuration file of every node.'),
     h('span', { class: 'wrong', id: 'shares-wrong' }))
+  const snapshots = choice('checkbox', 'snapshots', 'snapshots', true, 'Make a snapshot of each volume every hour', h('span', { class: 'hint' },
+    '24 hourly and 7 daily ones are kept. They take as much space as guests overwrite. Untick this if you will restore a lost cluster, which brings its own schedules.'))
   const links = cables(m, () => [cluster.value, portal.value])
   const storage = h('div', {}, where(m, { cluster, portal, virtual, links }), h('section', {}, h('h2', {}, 'Storage'),
     h('fieldset', { id: 'pools', tabindex: '-1' }, h('legend', { class: 'unseen' }, 'Disks for volumes'), disks.length ? disks.map(d => d.shown)
       : h('p', { class: 'empty' }, 'No disk was found on this machine.'), spaces.map(s => s.shown)),
     m.spaces_error ? h('p', { class: 'hint' }, `Room in LVM or ZFS may be missing from this list: ${m.spaces_error}`) : '',
     field('directory', 'Directory instead of a disk (optional)', directory, 'Such as /srv/pool1, on a disk of its own. It has to be empty, and is created if it does not exist.'),
-    h('span', { class: 'wrong', id: 'pools-wrong', role: 'alert' }), shares,
+    h('span', { class: 'wrong', id: 'pools-wrong', role: 'alert' }), snapshots, shares,
     h('p', { class: 'hint' }, `The cache for reads takes up to ${m.read_cache} % of the memory${m.proxmox ? ', so that the rest is left to the guests' : ''}.`)))
   const third = votesNote()
   const said = h('div', { 'aria-live': 'polite' })
@@ -84,6 +86,7 @@ export function plan(m, ready) {
   const read = () => ({
     name: name.value.trim(), join: joins.checked ? token.value.trim() : '', witness: joins.checked && votes.checked,
     ...(isAsked() && reinstalled.checked ? { reinstalled: true } : {}),
+    ...(!joins.checked && snapshots.firstChild.checked ? { snapshots: true, zone: Intl.DateTimeFormat().resolvedOptions().timeZone } : {}),
     // A machine that joins gets the virtual address of the cluster.
     cluster: cluster.value, ...links.read(), ...(joins.checked ? {} : { virtual: virtual.value.trim() }),
     ...(joins.checked ? {} : { shares: shares.firstChild.checked }),
@@ -99,7 +102,7 @@ export function plan(m, ready) {
     joining.hidden = !joins.checked
     again.hidden = !isAsked()
     again.querySelector('b').textContent = `Is this ${taken}, installed anew?`
-    third.hidden = joins.checked
+    third.hidden = snapshots.hidden = joins.checked
     links.retell()
     storage.lastChild.hidden = joins.checked && votes.checked
     portal.closest('.field').hidden = joins.checked && votes.checked
@@ -114,9 +117,9 @@ export function plan(m, ready) {
     h('section', {}, h('h2', {}, 'Cluster'), h('fieldset', {}, h('legend', { class: 'unseen' }, 'Cluster'), first, further), joining,
       field('name', 'Node name', name, 'Letters, digits and hyphens. Each node of a cluster has another name. A machine that was installed anew keeps its old one.'), again),
     storage, third, said, h('div', { class: 'end' }, submit, h('details', { class: 'cli' }, h('summary', {}, 'As a REST call'), call)))
-  let told = false // whether a pasted command with --witness has set the tick, and not the user
+  let told = false // whether the word "witness" before the token has set the tick, and not the user
   token.addEventListener('input', () => {
-    if (told !== / --witness /.test(token.value)) votes.checked = told = !told
+    if (told !== /(^|\s|--)witness\s/.test(token.value)) votes.checked = told = !told
   })
   f.oninput = () => {
     seen.clear()

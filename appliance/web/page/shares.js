@@ -28,7 +28,7 @@ export function shares() {
   if (!all || !s) return h('p', {}, 'Loading …')
   if (all.refused) return trouble(all.refused)
   const clients = x => `for ${x.rules.map(r => r.client).join(', ') || 'no client'}`
-  return h('div', { class: 'listed' }, heading('Shares'), s.nodes?.some(n => n.nfs) ? '' : off(), fold('new-share', 'Create a share', () => create(s)),
+  return h('div', { class: 'listed' }, heading('Shares', { tabs: 'volumes' }), s.nodes?.some(n => n.nfs) ? '' : off(), fold('new-share', 'Create a share', () => create(s)),
     h('section', { 'data-key': 'shares' }, !all.length ? nothing('shares', 'There are no shares yet. A share is a directory that hosts mount by NFS.')
       : list(all, { caption: 'Shares', key: x => x.id, name: x => x.name, group: ownerKey, text: x => `${textOf(x)} ${clients(x)}`,
         columns: columns(s, x => [clients(x), x.class].filter(Boolean).join(' · ')), filters: filters(s), tools: loadRange(), actions: together(s) })))

@@ -4,13 +4,13 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { and, shell } from './format.js'
-import { capital } from './parts.js'
+import { capital, fold } from './parts.js'
 import { form } from './form.js'
 import { answered, byHand, note } from './guide.js'
 import { chooses, further, opens } from './links.js'
 import { repositoriesOf } from './backupjobs.js'
 import { advice, placeSteps, secret } from './places.js'
-import { backupSchedule } from './schedules.js'
+import { addDestination, allSchedules, backupSchedule, runSchedule } from './schedules.js'
 
 /** @import { Guide, Step, Values } from './guide.js' */
 /** @import { Repository } from './backupjobs.js' */
@@ -33,6 +33,15 @@ const sheetSteps = (r, isPrinted) => [
     send: (/** @type {Values} */ f) => ({ path: path('repositories', r.name, 'confirm'), body: f }), cli: () => `pmsapp repository confirm ${shell(r.name)}`,
   }), h('p', {}, h('a', { href: further({ printed: '' }) }, 'Show the sheet again'))] }]
 
+/**
+ * scheduling proposes a schedule that makes backups already, so that one snapshot serves all repositories.
+ * @param {string} to
+ */
+function scheduling(to) {
+  const others = allSchedules().filter(x => x.backup_to), own = () => backupSchedule(to, () => {})
+  return others.length ? [addDestination(to, others), fold('own-schedule', 'Create another schedule instead', own)] : own()
+}
+
 /** @type {Guide} */
 export const addRepository = {
   title: 'Add a repository', icon: 'plus', says: 'Keep backups outside the house, so that they survive a fire, a theft or ransomware.',
@@ -44,9 +53,9 @@ export const addRepository = {
     }
     return {
       steps: [...place, ...sheetSteps(r, !!chosen.printed || !!r?.confirmed),
-        { title: 'Send backups there regularly', done: r?.schedules?.length && `By the schedule ${and(r.schedules)}`, body: () => r && backupSchedule(r.name, () => {}),
+        { title: 'Send backups there regularly', done: r?.schedules?.length && `By the schedule ${and(r.schedules)}`, body: () => r && scheduling(r.name),
           says: 'A schedule makes the backups, and deletes the old ones by its rules.' }],
-      end: ['The backups are set up. The overview says how old the last good one is.', h('p', {}, opens('Back up now…', 'back-up', { repository: r?.name }, true))],
+      end: ['The backups are set up. The first one is made when the schedule is due.', h('p', {}, s.volumes.length > 0 && runSchedule(r?.schedules?.[0], true))],
     }
   },
 }
@@ -66,7 +75,7 @@ export const scheduleBackups = {
   plan(s, { repository, made }) {
     const others = repositoriesOf(s).flatMap(r => r.schedules ?? []), to = repository ?? repositoriesOf(s).find(r => !r.read_only)?.name
     const link = (/** @type {string} */ name) => h('a', { href: `#/schedules/${encodeURIComponent(name)}` }, name)
-    const rest = others.length && s.backups.unprotected?.length ? { name: '', volumes: s.backups.unprotected } : {}
+    const rest = others.length && s.backups.unprotected?.length ? { volumes: s.backups.unprotected } : {}
     return {
       steps: [{ title: 'Create the schedule', done: made, body: () => backupSchedule(to, chooses(x => ({ made: x.name })), rest),
         says: others.length > 0 && h('p', {}, 'Or add the volumes to a schedule that makes backups already: ', others.map((name, i) => [i ? ', ' : '', link(name)]), '.') }],

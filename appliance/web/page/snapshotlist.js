@@ -70,11 +70,11 @@ export const snapshotList = (all, volumeOf, { second = [], last = [], ...its }) 
 export function allSnapshots() {
   const all = want('/v1/snapshots', 30_000), s = want('/v1/status')
   if (!all || !s) return h('p', {}, 'Loading …')
-  if (all.refused) return h('div', {}, heading('Snapshots'), trouble(all.refused))
+  if (all.refused) return h('div', {}, heading('Snapshots', { tabs: 'protection' }), trouble(all.refused))
   /** @type {Map<string, Owned>} */
   const volumes = new Map(s.volumes.map((/** @type {Owned} */ v) => [v.name, v]))
   const volumeOf = (/** @type {Snapshot} */ x) => volumes.get(x.volume) ?? { name: x.volume }, used = sum(all, (/** @type {Snapshot} */ x) => x.used)
-  return h('div', {}, heading('Snapshots', { says: all.length ? `${count(all.length, 'snapshot')}${used ? ` · ${bytes(used)} used` : ''}` : '' }),
+  return h('div', {}, heading('Snapshots', { tabs: 'protection', says: all.length ? `${count(all.length, 'snapshot')}${used ? ` · ${bytes(used)} used` : ''}` : '' }),
     h('section', {}, !all.length ? nothing('snapshot', 'There are no snapshots. Make one on the page of a volume, or let a schedule make them.')
       : snapshotList(all, volumeOf, { second: [{ head: 'Volume', by: x => x.volume, cell: x => {
         const v = volumeOf(x)

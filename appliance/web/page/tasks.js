@@ -1,17 +1,19 @@
-// What is running, and what people and programs have done.
+// The view of what is running, what has happened, and what people and programs have done.
 import { h } from './dom.js'
-import { want } from './store.js'
+import { redraw, want } from './store.js'
 import { ago, bytes, span, time } from './format.js'
 import { badge, bar, table, trouble } from './parts.js'
 import { asks } from './form.js'
 import { cancels } from './backupjobs.js'
-import { newest } from './events.js'
+import { choose, query } from './list.js'
+import { heading } from './widgets.js'
+import { eventList, newest } from './events.js'
 
 /** pause offers to pause resyncs and scrubs, or to let them go on, and to remove a speed limit. */
 function pause(r) {
   if (!r || r.refused) return ''
   const to = (body, text, says, cli) => asks({ text, key: 'resync', title: text, says, danger: !!body.paused, change: { path: '/v1/resync', body }, cli: `pmsapp resync ${cli}` })
-  return h('p', {}, r.paused ? ['Resyncs and scrubs are paused. ', to({ paused: false }, 'Resume', 'Replicas that lack data get it now, beside the I/O of hosts.', 'resume')]
+  return h('div', {}, r.paused ? ['Resyncs and scrubs are paused. ', to({ paused: false }, 'Resume', 'Replicas that lack data get it now, beside the I/O of hosts.', 'resume')]
     : to({ paused: true }, 'Pause resyncs', 'Scrubs pause, too. Until you resume them, replicas that lack data stay incomplete. You need not pause resyncs to protect hosts: they slow down by themselves when hosts need the disks.', 'pause'),
   r.limit > 0 ? [` The speed limit is ${bytes(r.limit)} per second. `, to({ limit: 0 }, 'Remove the limit', 'Resyncs still slow down when hosts need the disks.', 'limit 0')] : '')
 }
@@ -29,18 +31,34 @@ function taskRow(t) {
     runs && t.eta_seconds >= 1 ? span(t.eta_seconds) : '', kind ? cancels(t.job, kind, title) : ''] }
 }
 
-export function tasks() {
-  const now = want('/v1/tasks?all=1'), events = want('/v1/events?limit=500'), isOlder = want('/v1/task-kinds')?.refused?.status === 404
-  return h('div', {}, h('h1', {}, 'Tasks'),
-    h('section', {}, h('h2', {}, 'Running'), !now ? h('p', {}, 'Loading …') : now.refused ? trouble(now.refused)
-      : table('Running tasks', ['Task', 'Volume', 'State', 'Progress', 'Time left', ''], now.map(taskRow), isOlder ? 'The leader lists no task.' : 'No task is running.'),
-    isOlder && h('p', { class: 'hint' }, 'The leader has an older release, which does not list ', h('a', { href: '#/backups' }, 'backups'), ', replacements and maintenance here.'),
-    pause(want('/v1/resync'))),
-    h('section', {}, h('h2', {}, 'Changes by users and programs'), !events ? h('p', {}, 'Loading …') : events.refused ? trouble(events.refused)
-      : table('Changes', ['Time', 'User', 'Change', 'Result'], newest(events.filter(e => e.kind === 'command')).map(e => {
-        const { by: who = '', did: what = e.text, call, error: why } = e.arguments ?? {}
-        return { key: e.key, cells: [h('time', { datetime: e.time, title: time(e.time) }, ago(e.time)), who,
-          [what, call ? h('div', { class: 'hint' }, call) : ''], why ? [badge('bad', 'failed'), ` ${why}`] : badge('good', 'done')] }
-      }), 'There are no changes yet.'),
-    h('p', { class: 'hint' }, 'Changes that were refused are not listed.')))
+function running() {
+  const now = want('/v1/tasks?all=1'), isOlder = want('/v1/task-kinds')?.refused?.status === 404
+  return h('section', {}, h('header', {}, h('h2', {}, 'Running tasks'), pause(want('/v1/resync'))), !now ? h('p', {}, 'Loading …') : now.refused ? trouble(now.refused)
+    : table('Running tasks', ['Task', 'Volume', 'State', 'Progress', 'Time left', ''], now.map(taskRow), isOlder ? 'The leader lists no task.' : 'No task is running.'),
+  isOlder && h('p', { class: 'hint' }, 'The leader has an older release, which does not list ', h('a', { href: '#/protection' }, 'backups'), ', replacements and maintenance here.'))
 }
+
+const changes = list => [table('Changes', ['Time', 'User', 'Change', 'Result'], newest(list.filter(e => e.kind === 'command')).map(e => {
+  const { by: who = '', did: what = e.text, call, error: why } = e.arguments ?? {}
+  return { key: e.key, cells: [h('time', { datetime: e.time, title: time(e.time) }, ago(e.time)), who,
+    [what, call ? h('div', { class: 'hint' }, call) : ''], why ? [badge('bad', 'failed'), ` ${why}`] : badge('good', 'done')] }
+}), 'There are no changes yet.'), h('p', { class: 'hint' }, 'Changes that were refused are not listed.')]
+
+/** technical says whether the events are shown that only engineers need. */
+let technical = false
+
+/** filters has for each filter its name in the address, its text, and the levels that it leaves. */
+const filters = [['all', 'All'], ['problems', 'Problems', ['warning', 'critical']], ['critical', 'Critical', ['critical']], ['changes', 'Changes']]
+
+/** events shows the tasks and the events. `usual` is the filter if the address names none. */
+export function events(usual = 'all') {
+  const list = want('/v1/events?limit=500'), [only, , left] = filters.find(([name]) => name === (new URLSearchParams(query()).get('only') ?? usual)) ?? filters[0]
+  const filter = h('div', { class: 'ranges', role: 'group', 'aria-label': 'Which events' }, filters.map(([name, text]) =>
+    h('button', { type: 'button', class: 'small', 'aria-pressed': String(name === only), onclick: () => choose({ only: name === usual ? '' : name }) }, text)))
+  const toggle = h('input', { type: 'checkbox', id: 'technical', checked: technical, onchange: e => { technical = e.target.checked; redraw() } })
+  return h('div', {}, heading('Events'), running(),
+    h('section', {}, h('header', {}, filter, only !== 'changes' && h('label', { class: 'hint' }, toggle, ' Show technical events')),
+      !Array.isArray(list) ? eventList(list) : only === 'changes' ? changes(list) : eventList(list.filter(e => (technical || !e.technical) && (!left || left.includes(e.level))))))
+}
+
+export const tasks = () => events('changes')

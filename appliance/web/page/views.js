@@ -9,14 +9,19 @@ export const views = [
   ['', 'Overview', later('overview.js', 'overview')],
   ['volumes', 'Volumes', later('volumelist.js', 'volumes'), later('volumes.js', 'volume')],
   ['shares', 'Shares', later('shares.js', 'shares'), later('shares.js', 'share')],
+  ['protection', 'Protection', later('protection.js', 'protection')],
   ['snapshots', 'Snapshots', later('snapshotlist.js', 'allSnapshots')],
-  ['schedules', 'Schedules', later('schedules.js', 'schedules'), later('schedules.js', 'schedule')],
-  ['backups', 'Backups', later('backups.js', 'backups'), later('backups.js', 'repository')],
+  ['schedules', 'Protection', later('protection.js', 'protection'), later('schedules.js', 'schedule')],
+  ['backups', 'Protection', later('protection.js', 'protection'), later('backups.js', 'repository')],
   ['hosts', 'Hosts', later('hosts.js', 'hosts')],
   ['nodes', 'Nodes and pools', later('nodes.js', 'nodes'), later('pool.js', 'pool')],
   ['repairs', 'Repairs', later('repairs.js', 'repairs'), later('repairs.js', 'repair')],
-  ['events', 'Events', later('events.js', 'events')],
-  ['tasks', 'Tasks', later('tasks.js', 'tasks')],
+  ['events', 'Events', later('tasks.js', 'events')],
+  ['tasks', 'Events', later('tasks.js', 'tasks')],
   ['settings', 'Settings', later('settings.js', 'settings')],
   ['start', 'First steps', later('start.js', 'start')],
 ]
+
+/** under has the addresses that are not in the menu, each with that of the menu's item to which it belongs. */
+export const under = new Map([['shares', 'volumes'], ['snapshots', 'protection'], ['schedules', 'protection'], ['backups', 'protection'],
+  ['tasks', 'events'], ['start', 'settings']])

@@ -25,7 +25,7 @@ export function volumes() {
   /** @type {Volume[]} */
   const all = s.volumes.filter((/** @type {Volume} */ v) => !v.share)
   const access = (/** @type {Volume} */ v) => [`for ${allowed(v)}`, v.class].filter(Boolean).join(' · ')
-  return h('div', { class: 'listed' }, heading('Volumes', { says: summary(all) }), hosts && fold('new-volume', 'Create a volume', () => create(s)),
+  return h('div', { class: 'listed' }, heading('Volumes', { tabs: 'volumes', says: summary(all) }), hosts && fold('new-volume', 'Create a volume', () => create(s)),
     h('section', { 'data-key': 'volumes' }, !all.length ? nothing('volumes', 'There are no volumes yet. A volume is a disk that hosts use by iSCSI. Its data is copied to several nodes.')
       : list(all, { caption: 'Volumes', key: v => v.id, name: (v, line) => line.group ? titleOf(v) : v.name, group: ownerKey,
         text: v => `${textOf(v)} ${v.belongs_to ? '' : allowed(v)}`, columns: columns(s, access), filters: filters(s), tools: loadRange(),

@@ -4,14 +4,25 @@ import { h } from './dom.js'
 import { icon } from './icons.js'
 
 /**
- * heading is the top of a view. back is the address and the name of the view above it.
+ * siblings has the addresses and names of the views that share an item of the menu.
+ * @type {Record<string, string[][]>}
+ */
+const siblings = {
+  volumes: [['#/volumes', 'Volumes'], ['#/shares', 'Shares']],
+  protection: [['#/protection', 'Protection'], ['#/snapshots', 'Snapshots']],
+  settings: [['#/settings', 'Settings'], ['#/start', 'First steps']],
+}
+
+/**
+ * heading is the top of a view. back is the address and the name of the view above it, and tabs a key of siblings.
  * @param {any} title
- * @param {{back?: string[], badge?: any, says?: any}} [about]
+ * @param {{back?: string[], badge?: any, says?: any, tabs?: string}} [about]
  * @param {...any} actions
  */
-export const heading = (title, { back, badge, says } = {}, ...actions) => h('div', { class: 'heading' },
+export const heading = (title, { back, badge, says, tabs } = {}, ...actions) => h('div', { class: 'heading' },
   h('div', {}, back && h('a', { class: 'back', href: back[0] }, icon('left'), back[1]),
-    h('h1', {}, title, badge ? [' ', badge] : ''), says ? h('p', {}, says) : ''),
+    tabs ? h('div', { class: 'tabs' }, siblings[tabs].map(([href, name]) => name === title ? h('h1', {}, name) : h('a', { href }, name)))
+      : h('h1', {}, title, badge ? [' ', badge] : ''), says ? h('p', {}, says) : ''),
   actions.length ? h('div', { class: 'row' }, actions) : '')
 
 /**
@@ -47,3 +58,9 @@ export const meter = (label, share, kind = '') => h('progress', { class: `meter 
  */
 export const nothing = (name, text, ...actions) => h('div', { class: 'nothing' }, icon(name), h('p', {}, text),
   actions.length ? h('div', { class: 'row' }, actions) : '')
+
+/**
+ * rare folds away the sections that few admins need. `what` names them.
+ * @type {(what: string, ...sections: any[]) => any}
+ */
+export const rare = (what, ...sections) => h('details', { class: 'rare', 'data-key': 'rare' }, h('summary', {}, `Advanced: ${what}`), sections)

@@ -1,0 +1,125 @@
+// @ts-check
+// The receivers of mails and chat messages: their list, and the form that saves one and sends it a test.
+import { h } from './dom.js'
+import { Refused, change, get, path } from './api.js'
+import { want } from './store.js'
+import { count, freeName, shell } from './format.js'
+import { badge, part, press, table, trouble } from './parts.js'
+import { asks, notice, sure } from './form.js'
+import { caFields, secret } from './places.js'
+
+/** @import { Values } from './guide.js' */
+/** @typedef {Record<string, any>} Receiver is an entry of GET /v1/notify. */
+
+/**
+ * kinds has the name of each kind of receiver, and the label and the hint of its address.
+ * @type {Record<string, string[]>}
+ */
+const kinds = {
+  mail: ['Mail', 'Mail server', 'Such as mail.example.com, or mail.example.com:465. Without a port, 587 is used.'],
+  slack: ['Slack', 'Address of the incoming webhook', 'Such as https://hooks.slack.com/services/…'],
+  ntfy: ['ntfy', 'Address of the topic', 'Such as https://ntfy.sh/TOPIC'],
+  matrix: ['Matrix', 'Homeserver', 'Such as https://matrix.example.com'],
+  webhook: ['Webhook (JSON, signed)', 'Address', 'Such as https://alerts.example.com/pmsapp'],
+}
+
+/** @param {Receiver} r */
+const reached = r => r.error ? [badge('bad', 'not reached'), h('div', { class: 'hint' }, r.error)] : r.waiting ? badge('busy', `${count(r.waiting, 'message')} waiting`)
+  : r.state === 'reached' ? badge('good', 'reached') : badge('quiet', r.state === 'untried' ? 'not tested' : 'no error') // an older leader tells no state
+
+export const receivers = () => part('Notifications', want('/v1/notify'), (/** @type {Receiver[]} */ all) => [
+  table('Receivers', ['Name', 'Sent to', 'Report', 'State', ''], all.map(r => ({ key: r.name, cells: [r.name, r.to || r.url, r.weekly ? 'weekly' : '', reached(r),
+    h('div', { class: 'row actions' }, testReceiver(r.name), editReceiver(r.name), asks({ text: 'Remove', key: `remove-notify-${r.name}`, title: `Remove ${r.name}`,
+      says: 'It gets no more messages.', change: { method: 'DELETE', path: path('notify', r.name) }, cli: `pmsapp notify remove ${shell(r.name)}` }))] })),
+  'Nobody is notified. Problems are shown on this page only.'), h('p', {}, editReceiver())])
+
+/** @param {string} name */
+export const testReceiver = name => asks({ text: 'Send test', key: `test-${name}`, title: `Send a test to ${name}`, says: 'It gets a test message now.', danger: false,
+  change: { path: path('notify', name, 'test') }, cli: `pmsapp notify test ${shell(name)}` })
+
+/**
+ * editReceiver is the button that changes a receiver or, without a name, adds one. `proposed` has settings to begin with.
+ * @type {(name?: string, proposed?: Receiver) => any}
+ */
+export const editReceiver = (name, proposed) => press(name ? 'Change…' : 'Add a receiver…', () => get('/v1/notify').then((/** @type {Receiver[]} */ all) => {
+  const r = all.find(x => x.name === name)
+  edit(r && { ...r, ...proposed }, all.map(x => x.name))
+}, e => notice('The receivers are not known', h('div', {}, trouble(e)))), false, 'admin')
+
+const newKey = () => `whsec_${btoa(String.fromCharCode(...crypto.getRandomValues(new Uint8Array(32))))}`
+
+/**
+ * fieldsOf returns the fields of all kinds. Each is shown only for its kind.
+ * @param {Receiver} [r]
+ */
+function fieldsOf(r) {
+  const is = (/** @type {string} */ kind) => (/** @type {Values} */ f) => (r?.form ?? f.form) === kind
+  const by = (/** @type {string} */ login) => (/** @type {Values} */ f) => f.login === login
+  const kept = { ...secret, sentAs: 'secret', optional: !!r, hint: r && 'If this is empty, the present one stays.' }
+  return [
+    { name: 'form', label: 'Type', type: 'select', when: () => !r, options: Object.entries(kinds).map(([kind, [name]]) => [kind, name]) },
+    { name: 'to', label: 'Mail address', value: r?.to, when: is('mail') },
+    ...Object.entries(kinds).map(([kind, [, label, hint]]) => ({ name: kind, sentAs: 'url', label, hint, value: r?.url, when: is(kind) })),
+    { name: 'room', sentAs: 'to', label: 'Id of the room', value: r?.to, when: is('matrix'), hint: 'Such as !abc:example.com' },
+    { name: 'login', label: 'Login', type: 'select', when: is('mail'), value: r?.token_url ? 'oauth' : r && !r.user ? 'none' : 'password',
+      options: [['password', 'User name and password'], ['oauth', 'Microsoft 365 or Google (OAuth 2)'], ['none', 'None']] },
+    { name: 'user', label: 'User name', value: r?.user, optional: true, when: (/** @type {Values} */ f) => f.login ? f.login !== 'none' : is('ntfy')(f) },
+    { name: 'password', label: 'Password', ...kept, when: by('password') },
+    { name: 'token_url', label: 'Address that gives access tokens', value: r?.token_url, when: by('oauth'),
+      hint: 'https://login.microsoftonline.com/TENANT/oauth2/v2.0/token or https://oauth2.googleapis.com/token' },
+    { name: 'client_id', label: 'Client ID', value: r?.client_id, when: by('oauth') },
+    { name: 'client_secret', label: 'Client secret', ...kept, when: by('oauth') },
+    { name: 'refresh_token', label: 'Refresh token', ...secret, optional: true, when: by('oauth'), hint: 'Google needs one for the mailbox.' },
+    { name: 'token', label: 'Access token', ...kept, when: is('matrix') },
+    { name: 'either', label: 'Password or token', ...kept, optional: true, when: is('ntfy') },
+    { name: 'key', label: 'Key that signs', ...kept, when: is('webhook'), ...r ? {} : { type: 'text', value: newKey(), hint: 'Copy it now. It is not shown again.' } },
+    ...caFields(r?.ca),
+    { name: 'weekly', label: 'Send a report each Monday, even if all is well', type: 'check', value: r ? r.weekly : true },
+    { name: 'more', label: 'More settings', type: 'check', value: !!r?.from || !!r && r.least !== 'warning' },
+    { name: 'from', label: 'Sender', value: r?.from, optional: true, when: (/** @type {Values} */ f) => f.more && is('mail')(f) },
+    { name: 'least', label: 'Events', type: 'select', value: r?.least ?? 'warning', when: (/** @type {Values} */ f) => f.more,
+      options: [['critical', 'Critical'], ['warning', 'Warnings and critical'], ['info', 'All']] }]
+}
+
+/**
+ * mailServer makes an address from the name of a server. Port 465 has TLS from the start, and all others STARTTLS.
+ * @param {string} typed
+ */
+const mailServer = typed => !typed || typed.includes('://') ? typed : typed.endsWith(':465') ? `smtps://${typed}` : `smtp://${typed}${/:\d+$/.test(typed) ? '' : ':587'}`
+
+/**
+ * edit asks for the settings of r, or of a new receiver. If the test fails, the form stays open, and then changes what it
+ * has saved.
+ * @type {(r: Receiver | undefined, taken: string[]) => void}
+ */
+function edit(r, taken) {
+  let saved = r?.name
+  /** @type {(f: Values) => Values} */
+  const bodyOf = f => {
+    const form = r?.form ?? f.form, isHidden = f[form] === r?.url && f[form].endsWith('/...'), secret = f.password || f.client_secret || f.token || f.either || f.key
+    return Object.fromEntries(Object.entries({ name: saved || f.name || freeName(form, taken), form, change: !!saved,
+      keep_url: isHidden, url: form === 'mail' ? mailServer(f.mail) : !isHidden && f[form], to: f.to || f.room, from: f.from,
+      user: f.user || f.login === 'password' && (f.from || f.to), secret, drop_secrets: !!saved && !secret && (!r || f.login === 'none'),
+      token_url: f.token_url, client_id: f.client_id, refresh_token: f.refresh_token, ca: f.ca, least: f.least, weekly: f.weekly }).filter(([, value]) => value))
+  }
+  sure(r ? `Change ${r.name}` : 'Add a receiver', [], {
+    key: 'receiver', button: 'Save and send a test', danger: false,
+    fields: [...fieldsOf(r), { name: 'name', label: 'Name', optional: true, when: (/** @type {Values} */ f) => f.more && !saved }],
+    run: async (/** @type {Values} */ f) => {
+      const body = bodyOf(f)
+      if (body.url?.endsWith('/...')) throw new Refused(400, /** @type {any} */ ({ field: 'url', message: 'Type the whole address.' }))
+      saved = (await change('POST', '/v1/notify', body)).name
+      await change('POST', path('notify', saved, 'test')).catch(e => {
+        throw new Refused(e.status, /** @type {any} */ ({ message: 'The receiver is saved, but the test has failed. Correct the settings, and save again.', hint: `Receiver ${e.message}` }))
+      })
+    },
+    cli: (/** @type {Values} */ f) => commandOf(bodyOf(f)),
+    done: () => notice('A test is on its way', 'The server has accepted the test message. Check that it has arrived.'),
+  })
+}
+
+/** @param {Values} b  the body of the call */
+const commandOf = b => [`pmsapp notify add ${shell(b.name)} ${shell(b.url ?? 'URL')}`,
+  ...['form', 'to', 'from', 'user', 'token_url', 'client_id', 'least'].map(key => b[key] && `--${key.replace('_', '-')} ${shell(b[key])}`),
+  b.secret && '--secret-file FILE', b.refresh_token && '--refresh-token-file FILE', b.ca && '--ca FILE', b.weekly && '--weekly', b.change && '--change',
+  `&& pmsapp notify test ${shell(b.name)}`].filter(Boolean).join(' ')

@@ -26,8 +26,8 @@ type item struct {
 
 func items() []item {
 	return []item{
-		{"replicas", "Two replicas", "Each volume is mirrored to a second node.", Facts.replicas},
-		{"third-node", "A third node", "The cluster has enough nodes for a failover.", Facts.thirdNode},
+		{"replicas", "Two replicas", "Volumes are set up with replicas on two nodes.", Facts.replicas},
+		{"third-node", "A third node", "Three nodes or more belong to the cluster.", Facts.thirdNode},
 		{"snapshots", "Snapshots", "A schedule makes snapshots of all volumes.", Facts.snapshots},
 		{"backups", "Backups", "A schedule sends backups to a repository.", Facts.backups},
 		{"notifications", "Notifications", "A receiver has accepted a message.", Facts.notifications},

@@ -13,10 +13,10 @@ import { chooses, further, opens } from './links.js'
 
 /**
  * @typedef {{name: string, address: string, kind: string, node?: string, removable?: boolean, lock_days?: number, locked_until?: string,
- *   limit?: number, verify_data: number, read_only?: boolean, writer?: string, as_of?: string, confirmed: boolean, fingerprint?: string,
+ *   limit?: number, download_limit?: number, verify_data: number, read_only?: boolean, writer?: string, as_of?: string, confirmed: boolean, fingerprint?: string,
  *   public_key?: string, schedules: string[], last_run?: string, last_check?: string, last_cleaned?: string, trouble?: string, away?: boolean}} Repository
  * @typedef {{repository: string, volume: string, volume_id: string, name: string, id: string, time: string, size: number, share?: boolean,
- *   schedule?: string, volume_gone?: boolean, read_bytes: number, sent_bytes: number, unreadable?: number, failed_check?: boolean}} Backup
+ *   schedule?: string, volume_gone?: boolean, read_bytes: number, sent_bytes: number, unreadable?: number, failed_check?: boolean, newer_release?: boolean}} Backup
  * @typedef {{id: string, kind: string, repository: string, name?: string, volumes?: string[], volume?: string, state: string, why?: string,
  *   retrying?: boolean, done: number, total: number, eta_seconds: number}} Job
  * @typedef {{kind: string, name: string, state: string, why?: string, size?: number, job?: string}} SiteStep

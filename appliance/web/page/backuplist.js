@@ -38,7 +38,8 @@ export function listed(of) {
  * @type {(answer: any, show: (all: Backup[]) => any) => any}
  */
 export const fromList = (answer, show) => answered(answer, list => [
-  (list.silent ?? []).map((/** @type {{name: string, error: string}} */ r) => note('bad', `The backups in ${r.name} are not known. `, capital(r.error))),
+  (list.silent ?? []).map((/** @type {{name: string, error: string, away?: boolean}} */ r) => r.away ? h('p', { class: 'hint' }, `${r.name} is unplugged, so its backups are not listed.`)
+    : note('bad', `The backups in ${r.name} are not known. `, capital(r.error))),
   show((list.backups ?? []).filter((/** @type {Backup} */ b) => !deleted.has(b.repository + b.id)))])
 
 /**
@@ -59,7 +60,7 @@ export const moment = t => h('time', { datetime: t, title: time(t) }, ago(t))
 const filesOf = b => `#/shares/${[b.volume, 'backup', b.repository, b.name].map(encodeURIComponent).join('/')}`
 
 /** @param {Backup} b */
-export const damage = b => b.failed_check ? badge('bad', 'has failed a check') : b.unreadable ? badge('bad', `${bytes(b.unreadable)} damaged`) : ''
+export const damage = b => b.newer_release ? badge('busy', 'needs a newer pmsApp') : b.failed_check ? badge('bad', 'has failed a check') : b.unreadable ? badge('bad', `${bytes(b.unreadable)} damaged`) : ''
 
 /**
  * backupTable shows the backups of one volume, the newest first.

@@ -56,12 +56,15 @@ const accessFields = (s, kind, r) => kind === 's3' ? [
     { name: 'removable', label: 'The disk is often unplugged', type: 'check', value: r?.removable, hint: 'Such disks of one schedule take turns. A backup is overdue when none has got it for 8 days.' }]
     : r ? [{ name: 'fingerprint', label: 'Fingerprint of the server', value: r.fingerprint }] : []
 
+/** @type {(name: string, label: string, value?: number) => object} */
+const speedField = (name, label, value) => ({ name, label, optional: true, value: value ? flagSize(value) : '', hint: 'Bytes a second, such as 5M',
+  check: (/** @type {string} */ x) => x && !(parseSize(x) > 0) ? 'Type a number with a unit, such as 5M.' : '' })
+
 /** @type {(kind: string, r?: Repository) => object[]} */
 const writingFields = (kind, r) => [
   ...kind === 's3' ? [numberField('lock_days', 'Days of object lock', 36500, 'Nobody can destroy the backups of so many days. By default 30, if the bucket has object lock.', r?.lock_days)] : [],
-  { name: 'limit', label: 'Speed limit', optional: true, value: r?.limit ? flagSize(r.limit) : '', hint: 'Bytes a second, such as 5M',
-    check: (/** @type {string} */ x) => x && !(parseSize(x) > 0) ? 'Type a number with a unit, such as 5M.' : '' },
-  ...r ? [numberField('verify_data', 'Percent of the data to read back each month', 100, 'A provider may charge for that.', r.verify_data)] : []]
+  speedField('limit', 'Speed limit', r?.limit),
+  ...r ? [speedField('download_limit', 'Speed limit of downloads', r.download_limit), numberField('verify_data', 'Percent of the data to read back each month', 100, 'A provider may charge for that.', r.verify_data)] : []]
 
 /** @param {Values} f */
 function bodyOf(f) {
@@ -145,11 +148,14 @@ function adding(s, kind, exists) {
 export function changing(s, r) {
   const changed = (/** @type {Values} */ f) => ({ ...f, ...Object.fromEntries(Object.entries(r).filter(([key, now]) =>
     ['address', 'node', 'fingerprint', 'lock_days'].includes(key) && String(now) === f[key]).map(([key]) => [key, ''])) })
+  // An older leader does not know this limit, so it is left out while there is none.
+  const downloads = (/** @type {Values} */ f) => f.download_limit ? parseSize(f.download_limit) : r.download_limit && 0
   return form({
     key: `set-repository-${r.name}`, button: 'Save', fields: [addressField(r.kind, r.address), ...accessFields(s, r.kind, r), ...writingFields(r.kind, r)],
-    send: (/** @type {Values} */ f) => ({ path: path('repositories', r.name), body: bodyOf(changed(f)) }),
+    send: (/** @type {Values} */ f) => ({ path: path('repositories', r.name), body: { ...bodyOf(changed(f)), download_limit: downloads(f) } }),
     done: (/** @type {Repository} */ saved) => { r = saved }, // the form stays open, and the next change may undo this one
     cli: (/** @type {Values} */ f) => `pmsapp repository set ${shell(r.name)}${f.address === r.address ? '' : ` --address ${shown(r.kind, f.address)}`}${flagsOf(changed(f))}` +
+      (downloads(f) === undefined ? '' : ` --download-limit ${shell(f.download_limit.replace(/\s/g, '') || '0')}`) +
       `${r.limit && !f.limit ? ' --limit 0' : ''}${r.removable && f.removable === false ? ' --no-removable' : ''}`,
   })
 }

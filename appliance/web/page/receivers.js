@@ -63,7 +63,8 @@ function fieldsOf(r) {
     { name: 'room', sentAs: 'to', label: 'Id of the room', value: r?.to, when: is('matrix'), hint: 'Such as !abc:example.com' },
     { name: 'login', label: 'Login', type: 'select', when: is('mail'), value: r?.token_url ? 'oauth' : r && !r.user ? 'none' : 'password',
       options: [['password', 'User name and password'], ['oauth', 'Microsoft 365 or Google (OAuth 2)'], ['none', 'None']] },
-    { name: 'user', label: 'User name', value: r?.user, optional: true, when: (/** @type {Values} */ f) => f.login ? f.login !== 'none' : is('ntfy')(f) },
+    { name: 'user', label: 'User name', value: r?.user, optional: true, hint: 'For mail, it is the mail address by default.',
+      when: (/** @type {Values} */ f) => f.login ? f.login !== 'none' : is('ntfy')(f) },
     { name: 'password', label: 'Password', ...kept, when: by('password') },
     { name: 'token_url', label: 'Address that gives access tokens', value: r?.token_url, when: by('oauth'),
       hint: 'https://login.microsoftonline.com/TENANT/oauth2/v2.0/token or https://oauth2.googleapis.com/token' },
@@ -110,7 +111,7 @@ function edit(r, taken) {
       if (body.url?.endsWith('/...')) throw new Refused(400, /** @type {any} */ ({ field: 'url', message: 'Type the whole address.' }))
       saved = (await change('POST', '/v1/notify', body)).name
       await change('POST', path('notify', saved, 'test')).catch(e => {
-        throw new Refused(e.status, /** @type {any} */ ({ message: 'The receiver is saved, but the test has failed. Correct the settings, and save again.', hint: `Receiver ${e.message}` }))
+        throw e.status !== 409 ? e : new Refused(e.status, /** @type {any} */ ({ message: 'The receiver is saved, but the test has failed.', hint: `Receiver ${e.message}` }))
       })
     },
     cli: (/** @type {Values} */ f) => commandOf(bodyOf(f)),

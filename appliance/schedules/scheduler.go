@@ -66,7 +66,8 @@ func (k *scheduler) due(st *catalog.State, now, at time.Time, serving map[ids.Vo
 	var out []dueSnapshot
 	for _, x := range st.SchedulesByName() {
 		calendar, err := x.Times.Calendar()
-		if err != nil || x.Paused {
+		// A schedule for all volumes misses nothing while there are none, as after the set-up.
+		if err != nil || x.Paused || len(st.Volumes) == 0 && slices.Contains(x.Volumes, "*") {
 			delete(k.late, x.ID)
 			continue
 		}

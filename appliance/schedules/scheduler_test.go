@@ -325,3 +325,18 @@ func TestSnapshotName(t *testing.T) {
 		t.Error("the longest name:", err)
 	}
 }
+
+// TestNoVolumesYet: in an empty cluster a schedule for all volumes causes no warning, but one for some names does.
+func TestNoVolumesYet(t *testing.T) {
+	now := time.Date(2026, 12, 21, 8, 20, 0, 0, time.UTC)
+	for pattern, want := range map[string]int{"*": 0, "vm-*": 1} {
+		st, serving, x := scheduled(now.Add(-2 * time.Hour))
+		x.Volumes = []string{pattern}
+		st.Schedules[x.ID] = x
+		var k scheduler
+		k.due(st, now, now, serving)
+		if got := k.warnings(st, now.Add(scheduleLate)); len(got) != want {
+			t.Errorf("%s: %v", pattern, got)
+		}
+	}
+}

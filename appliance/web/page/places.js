@@ -64,7 +64,7 @@ const speedField = (name, label, value) => ({ name, label, optional: true, value
 const writingFields = (kind, r) => [
   ...kind === 's3' ? [numberField('lock_days', 'Days of object lock', 36500, 'Nobody can destroy the backups of so many days. By default 30, if the bucket has object lock.', r?.lock_days)] : [],
   speedField('limit', 'Speed limit', r?.limit),
-  ...r ? [speedField('download_limit', 'Speed limit of downloads', r.download_limit), numberField('verify_data', 'Percent of the data to read back each month', 100, 'A provider may charge for that.', r.verify_data)] : []]
+  ...r ? [speedField('download_limit', 'Speed limit of checks and cleanings', r.download_limit), numberField('verify_data', 'Percent of the data to read back each month', 100, 'A provider may charge for that.', r.verify_data)] : []]
 
 /** @param {Values} f */
 function bodyOf(f) {

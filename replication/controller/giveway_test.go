@@ -44,7 +44,7 @@ func TestTrashFirst(t *testing.T) {
 		t.Fatal("the trash frees space:\n", said)
 	}
 	run("full v a")
-	if said := answer(0, false) + run("frees 1000"); !strings.Contains(said, "DropSnapshot") {
+	if said := answer(0, false) + run("frees 1000", "spaced 0"); !strings.Contains(said, "DropSnapshot") {
 		t.Fatal("the trash has nothing:\n", said)
 	}
 }

@@ -3,10 +3,14 @@ package warning
 import "github.com/pmsapp/pmsapp/internal/say"
 
 // PoolRepaired is about a pool.
-var PoolRepaired = Of[struct{}]{
+var PoolRepaired = Of[None]{
 	Row: Row{Kind: "pool-repaired", Level: Warn, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
 		{"The node has repaired what a tool overwrote on a pool's disk.", "Scrub its volumes."}}},
-	text: func(s Subject, _ struct{}) string {
+	brief: func(Subject, None) Brief {
+		return Briefly("was overwritten in part, and is repaired", "Scrub its volumes, to check their data.",
+			"pmsapp volume scrub VOLUME")
+	},
+	text: func(s Subject, _ None) string {
 		return s.String() + ": another program has overwritten the beginning or the end of its disk, and the node " +
 			"has repaired that; check its volumes with pmsapp volume scrub"
 	},
@@ -21,6 +25,10 @@ type Foreign struct {
 var PoolOverwritten = Of[Foreign]{
 	Row: Row{Kind: "pool-overwritten", Level: Warn, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
 		{"Another program has data on a pool's disk.", "If nobody needs them, `pmsapp pool repair`."}}},
+	brief: func(s Subject, _ Foreign) Brief {
+		return Briefly("has data of another program", "If nobody needs that data, repair the pool on its node.",
+			"pmsapp pool repair", say.Word(s.Name))
+	},
 	text: func(s Subject, a Foreign) string {
 		return s.String() + ": another program has written " + a.Data + " onto its disk, so the pool may not open " +
 			"after a restart; if nobody needs that, run there: pmsapp pool repair " + say.Word(s.Name)

@@ -128,18 +128,21 @@ type changeEntry func(proc uint32, e entry) error
 
 // askRpcbind connects to rpcbind, reads its table, and calls work.
 func askRpcbind(ctx context.Context, work func([]entry, changeEntry) error) error {
-	if _, err := os.Stat(rpcbindSocket); err != nil {
-		return fmt.Errorf("no rpcbind runs on this machine: %w", err)
-	}
 	ctx, cancel := context.WithTimeout(ctx, rpcbindPatience)
 	defer cancel()
+	ctx, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
 	c := sunrpc.NewClient(sunrpc.ClientConfig{Dial: func(ctx context.Context) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", rpcbindSocket)
+		conn, err := new(net.Dialer).DialContext(ctx, "unix", rpcbindSocket)
+		if err != nil { // no rpcbind runs, so the client need not try again
+			giveUp(err)
+		}
+		return conn, err
 	}})
 	defer c.Close()
 	d, err := c.Call(ctx, nfs3.PortProgram, bindVersion, portDump, nil, nil)
 	if err != nil {
-		return fmt.Errorf("asking rpcbind at %s: %w", rpcbindSocket, err)
+		return fmt.Errorf("asking rpcbind: %w", err)
 	}
 	table, err := readEntries(d)
 	if err != nil {

@@ -122,14 +122,14 @@ func (s site) closedPorts(f firewall, x flow) string {
 }
 
 // peersAt returns the addresses from which other nodes come to an address of this one: those in the same network, and
-// those behind a router.
+// those of witnesses behind a router. The portal of a storage node in a foreign network may be only for its hosts.
 func (s site) peersAt(own netip.Addr, withWitnesses bool) (all []netip.Addr) {
 	for _, n := range s.others {
 		for _, place := range []string{n.Portal, n.PeerPortal} {
 			at, _ := netip.ParseAddrPort(place)
 			in := s.networkOf(at.Addr())
 			if at.Addr().IsGlobalUnicast() && (withWitnesses || !n.Witness) &&
-				(in == s.networkOf(own) || in.IsSingleIP()) {
+				(in == s.networkOf(own) || in.IsSingleIP() && n.Witness) {
 				all = append(all, at.Addr())
 			}
 		}

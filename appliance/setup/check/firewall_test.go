@@ -46,6 +46,12 @@ func TestFirewallRules(t *testing.T) {
 			t.Errorf("%q closes %q, want %q", rules, got, want)
 		}
 	}
+	apart := twoHosts()
+	apart.others = []catalog.Node{{Portal: "10.0.8.2:3260"}}
+	if got, _ := apart.missingRules(firewall{parseFirewall([]byte("[RULES]\nIN ACCEPT -source 10.0.0.0/24")),
+		nil}); got != "" {
+		t.Error("with a portal in a network that this machine lacks:", got)
+	}
 	for host, at := range map[string]string{"": "/cluster", "[RULES]\nIN DROP -p udp": "/nodes/$(hostname -s)"} {
 		_, got := twoHosts().missingRules(firewall{parseFirewall([]byte("[RULES]\nIN ACCEPT -p tcp")),
 			parseFirewall([]byte(host))})

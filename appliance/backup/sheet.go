@@ -37,6 +37,8 @@ func writeRestore(write func(string, ...any), a address.Address, r catalog.Repos
 	write("To restore the whole site, set up a new cluster with its pools, and run:\n")
 	write("    %s", addCommand(a, r))
 	write("    pmsapp backup restore --all --from %s\n", r.Name)
+	write("For Proxmox, add the storage with its old prefix. Then this command on a host")
+	write("brings the guests back: pmsapp-guests restore --all --start\n")
 	if r.LockDays > 0 {
 		write("If somebody has damaged the bucket in the last %d days, give the first command", r.LockDays)
 		write("a time before that: --as-of \"YYYY-MM-DD HH:MM\". Then add a new repository for")

@@ -53,6 +53,27 @@ contents:
   - src: plugin/proxmox/lib/PVE/Storage/Custom/PmsAppPlugin.pm
     dst: /usr/share/perl5/PVE/Storage/Custom/PmsAppPlugin.pm
     file_info: {mode: 0o644}
+  # Guests come back from backups (plugin/proxmox/guests/DESIGN.md).
+  - {src: plugin/proxmox/guests/pmsapp-guests, dst: /usr/sbin/pmsapp-guests, file_info: {mode: 0o755}}
+  - {src: plugin/proxmox/lib/PmsApp/Backup/Command.pm, dst: /usr/share/perl5/PmsApp/Backup/Command.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Backup/Host.pm, dst: /usr/share/perl5/PmsApp/Backup/Host.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Backup/Log.pm, dst: /usr/share/perl5/PmsApp/Backup/Log.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Backup/Merge.pm, dst: /usr/share/perl5/PmsApp/Backup/Merge.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Backup/Nbd.pm, dst: /usr/share/perl5/PmsApp/Backup/Nbd.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Backup/Overlay.pm, dst: /usr/share/perl5/PmsApp/Backup/Overlay.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Backup/Plan.pm, dst: /usr/share/perl5/PmsApp/Backup/Plan.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Backup/Proof.pm, dst: /usr/share/perl5/PmsApp/Backup/Proof.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Backup/Qmp.pm, dst: /usr/share/perl5/PmsApp/Backup/Qmp.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Backup/Restore.pm, dst: /usr/share/perl5/PmsApp/Backup/Restore.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Backup/Run.pm, dst: /usr/share/perl5/PmsApp/Backup/Run.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Backup/Trust.pm, dst: /usr/share/perl5/PmsApp/Backup/Trust.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/guests/pmsapp-proxmox-backups.socket, dst: /usr/lib/systemd/system/pmsapp-proxmox-backups.socket, file_info: {mode: 0o644}}
+  - {src: ../pmsapp-proxmox-backups.socket, dst: /usr/lib/systemd/system/sockets.target.wants/pmsapp-proxmox-backups.socket, type: symlink}
+  - {src: plugin/proxmox/guests/pmsapp-proxmox-backups@.service, dst: /usr/lib/systemd/system/pmsapp-proxmox-backups@.service, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/guests/pmsapp-proxmox-finish.service, dst: /usr/lib/systemd/system/pmsapp-proxmox-finish.service, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/guests/pmsapp-proxmox-prove.service, dst: /usr/lib/systemd/system/pmsapp-proxmox-prove.service, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/guests/pmsapp-proxmox-prove.timer, dst: /usr/lib/systemd/system/pmsapp-proxmox-prove.timer, file_info: {mode: 0o644}}
+  - {src: ../pmsapp-proxmox-prove.timer, dst: /usr/lib/systemd/system/timers.target.wants/pmsapp-proxmox-prove.timer, type: symlink}
   # The order of starts and stops (docs/adr/order-on-proxmox.md).
   - {src: plugin/proxmox/order/order, dst: /usr/lib/pmsapp-proxmox/order, file_info: {mode: 0o755}}
   - {src: plugin/proxmox/order/pmsapp-proxmox.service, dst: /usr/lib/systemd/system/pmsapp-proxmox.service, file_info: {mode: 0o644}}

@@ -64,10 +64,16 @@ func (h *host) install(disk string) {
 // boot starts a guest, with the very options that the plugin returns for its disk.
 func (h *host) boot(disk string) *guest {
 	h.t.Helper()
+	return h.bootWith(disk, "-blockdev", `{"driver":"raw","node-name":"drive-scsi0","file":`+h.options(disk)+`}`)
+}
+
+// bootWith starts a guest whose disk these arguments of QEMU open, as drive-scsi0. The guest never flushes, so its disk
+// has no write cache.
+func (h *host) bootWith(disk string, args ...string) *guest {
+	h.t.Helper()
 	g := &guest{h: h, disk: disk, ended: make(chan struct{})}
-	cmd := exec.Command("qemu-system-x86_64", "-nodefaults", "-display", "none", "-m", "32", "-serial", "stdio",
-		"-blockdev", `{"driver":"raw","node-name":"drive-scsi0","file":`+h.options(disk)+`}`,
-		"-device", "virtio-scsi-pci", "-device", "scsi-hd,drive=drive-scsi0")
+	cmd := exec.Command("qemu-system-x86_64", append(args, "-nodefaults", "-display", "none", "-m", "32",
+		"-serial", "stdio", "-device", "virtio-scsi-pci", "-device", "scsi-hd,drive=drive-scsi0,write-cache=off")...)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		h.t.Fatal(err)

@@ -99,6 +99,13 @@ func (w crowd) isGood(volume string) {
 func (w crowd) guestFromBackup() {
 	w.t.Helper()
 	w.patience = forJobs
+	w.sees("Backups lack the configuration of this guest.")
+	w.call("POST", "/v1/guests",
+		`{"prefix":"pms-","id":"104","type":"qemu","disks":[{"key":"scsi0","volume":"`+erpDisk(0)+`"}]}`)
+	w.sees("is not known: nobody has run")
+	w.call("POST", "/v1/guests/104/proof", `{"prefix":"pms-","result":"started"}`)
+	w.sees("A copy last started from a backup on")
+	w.look("a guest that has started from a backup")
 	w.press("Back up all disks…")
 	w.closes("Back up")
 	w.sees("No job is running.")
@@ -114,7 +121,7 @@ func (w crowd) guestFromBackup() {
 	w.types("Number", "204")
 	w.look("restoring a guest")
 	w.press("Restore")
-	w.sees("The disks of guest 204 are restored.", "qm rescan --vmid 204")
+	w.sees("The disks of guest 204 are restored.", "pmsapp-guests restore 104 --as 204", "qm rescan --vmid 204")
 	for i := range 2 {
 		name := fmt.Sprint("pms-vm-204-disk-", i)
 		w.call("POST", "/v1/luns", `{"volume":"`+name+`"}`)

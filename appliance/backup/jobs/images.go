@@ -132,8 +132,9 @@ func (r *reader) open(c *child.Child, snapshot ids.ID) (Image, error) {
 // ReadAt fills b from off on. Several calls may run at once.
 func (m Image) ReadAt(ctx context.Context, b []byte, off int64) error {
 	err := m.bytes.ReadAt(ctx, b, off)
-	if err != nil && ctx.Err() == nil && !errors.Is(err, repository.ErrDamaged) {
-		m.reader.end(err)
+	if err != nil && ctx.Err() == nil {
+		// A piece also seems damaged if its disk was unmounted, or a cleaning has moved it. The next child finds out.
+		m.reader.end(nil)
 	}
 	return err
 }

@@ -80,7 +80,7 @@ func Notes(steps []api.SiteStep, r api.Repository) []string {
 	}
 	notes := []string{"Users, tokens and receivers of messages are not restored: make them anew, also the tokens of " +
 		"plugins, with their old prefixes.",
-		"The configuration of guests, such as /etc/pve, is not in a backup, unless you kept a copy of it in a share.",
+		"Of the hypervisors' own settings, a run has only the configurations of Proxmox guests with disks in pmsApp.",
 		"Snapshots, the trash and the configuration files of the nodes are not in a backup. Those files have the " +
 			"virtual address, direct cables, the UPS, and how often volumes are scrubbed."}
 	if has("map") {

@@ -47,7 +47,10 @@ export const restoreGuest = {
         { title: 'Choose the number of the new guest', done: job && as, body: () => g && backups && numbering(s, g, backups, as),
           says: backups && `Its disks have ${bytes(sum(backups, b => b.size))}.` },
         ...jobs.map((id, i) => following(jobs.length > 1 ? `Copy disk ${i + 1} of ${jobs.length}` : 'Copy the data', 'The cluster goes on if you close this page, and after a failover.', id))],
-      end: [`The disks of guest ${as} are restored. A backup does not have the settings of a guest, so the rest is done in Proxmox:`,
+      end: [`The disks of guest ${as} are restored. The rest is done in Proxmox:`,
+        byHand([['Bring its configuration back, on the host that is to run it:', `pmsapp-guests restore ${shell(guest ?? as)} --as ${shell(as)} --keep-disks`
+          + (backups ? ` --from ${shell(backups[0].repository)} --run ${shell(backups[0].name)}` : '')]]),
+        h('p', {}, 'If the run has no configuration of the guest:'),
         byHand([`Create the guest ${as} without a disk.`, ['Let Proxmox find the disks. For a container the command is "pct rescan".', `qm rescan --vmid ${shell(as)}`],
           'Attach the unused disks, and choose the one to start from. If the old guest runs, keep the new one off its network.']),
         leftOut(jobs),

@@ -6,6 +6,7 @@ use strict;
 use warnings;
 
 use PmsApp::Access;
+use PmsApp::Backup::Overlay;
 use PmsApp::Deadline;
 use PmsApp::Device;
 use PmsApp::Disk;
@@ -31,6 +32,7 @@ sub activate_volume {
     my ($class, $storeid, $scfg, $volname, $snap, $cache, $hints) = @_;
     my $disk = PmsApp::Disk->new($storeid, $scfg, $volname);
     my ($v, $error) = reached($disk);
+    PmsApp::Backup::Overlay::check_current($disk, $v);
     if ($error) { # hosts that may use the disk already need nothing else
         die $error if defined($snap);
         warn "${error}The portal answers, so disk '$volname' is used all the same.\n";

@@ -10,6 +10,7 @@ use HTTP::Tiny;
 use IO::Socket::SSL;
 use Socket ();
 use JSON;
+use List::Util qw(max);
 use MIME::Base64 ();
 use Net::SSLeay;
 
@@ -61,6 +62,13 @@ sub http {
     );
 }
 
+# keep_connection lets the following calls share a connection. That is for a process that makes many, and does not fork.
+sub keep_connection {
+    my ($self) = @_;
+    $self->{kept} = {};
+    return;
+}
+
 # segment makes a text a part of a path.
 sub segment {
     my ($text) = @_;
@@ -76,7 +84,7 @@ sub new_key {
 
 # call makes a call, and returns the decoded answer. It is repeated while no leader answers, until the deadline of the
 # method. $option{patience} is a shorter limit in seconds; 0 is one attempt, which ends after two seconds of silence.
-# With $option{missing} it returns undef if there is no such volume or snapshot.
+# With $option{missing} it returns undef if there is no such volume or snapshot. $option{attempt} replaces ATTEMPT.
 sub call {
     my ($self, $method, $path, $body, %option) = @_;
     my ($data, $refusal) = $self->ask($method, $path, $body, %option);
@@ -86,7 +94,7 @@ sub call {
 
 # ask is `call` for callers that decide on the kind of an error. It returns the answer, or undef and a refusal, which
 # has the HTTP `status`, a `text` for people, and `passes` if it may be true only for a moment. `unknown` is the key of
-# the body that the cluster's release does not know, or empty.
+# the body that the cluster's release does not know, or empty. `reason` is that of REST, or empty.
 sub ask {
     my ($self, $method, $path, $body, %option) = @_;
     my $patience = $option{patience} // PATIENCE;
@@ -101,7 +109,7 @@ sub ask {
     return PmsApp::Deadline::within($patience || 4, sub {
         my $refusal;
         while (1) {
-            my $answer = $self->request($method, $path, $request, $patience ? ATTEMPT : 2);
+            my $answer = $self->request($method, $path, $request, $patience ? $option{attempt} // ATTEMPT : 2);
             return decode($answer) if $answer->{success};
             # An attempt that the deadline has cut short says less than the one before it.
             $refusal = $self->refusal($answer) if !$refusal || PmsApp::Deadline::remaining() > 0;
@@ -122,9 +130,9 @@ sub request {
         setsockopt($_[1], Socket::IPPROTO_TCP(), Socket::TCP_NODELAY(), 1);
         goto &$start_tls;
     };
-    my $http = $self->http($silence);
+    my $http = ($self->{kept} // {})->{$silence} //= $self->http($silence);
     my $answer;
-    my $error = PmsApp::Deadline::bounded(ATTEMPT,
+    my $error = PmsApp::Deadline::bounded(max(ATTEMPT, $silence),
         sub { $answer = $http->request($method, $self->{base} . $path, $request) });
     return $answer // { status => 599, content => $error };
 }
@@ -137,6 +145,7 @@ sub refusal {
     return {
         status => $answer->{status},
         passes => passes($answer->{status}, $error),
+        reason => ($error // {})->{reason} // '',
         unknown => $error ? unknown_key($error) : '',
         text => 'pmsApp: ' . $self->explain($answer, $error) . "\n",
     };

@@ -13,6 +13,19 @@ use PmsApp::Token;
 # The snapshot of a template's disk that linked clones begin as. Proxmox's own storage types use the same name.
 use constant BASE => '__base__';
 
+# The end of the name of an overlay, which keeps the writes of a guest that runs from a backup.
+use constant OVERLAY => '.writes.qcow2';
+
+sub is_overlay {
+    my ($name) = @_;
+    return scalar($name =~ /\Q${\OVERLAY}\E$/i);
+}
+
+sub format_of {
+    my ($name) = @_;
+    return is_overlay($name) ? 'qcow2' : 'raw';
+}
+
 # parse knows vm-100-disk-0, base-100-disk-0, vm-100-cloudinit, vm-100-state-SNAPSHOT, and for a linked clone
 # base-100-disk-0/vm-101-disk-0. It returns the list that Proxmox expects of parse_volname.
 sub parse {
@@ -21,7 +34,7 @@ sub parse {
         $volname =~ m{^(?:(base-(\d+)-[\w.-]+)/)?((vm|base)-(\d+)-[\w.-]+)$}a
         or die "unable to parse pmsapp volume name '$volname': disks have names such as vm-100-disk-0, with letters, "
         . "digits, and - _ . after the guest's number\n";
-    return ('images', $name, $vmid, $template, $template_vmid, $kind eq 'base' ? 1 : undef, 'raw');
+    return ('images', $name, $vmid, $template, $template_vmid, $kind eq 'base' ? 1 : undef, format_of($name));
 }
 
 # client_of returns a client for the cluster of a storage.
@@ -76,7 +89,7 @@ sub remove {
 sub label {
     my ($self, $v, $name, $value) = @_;
     my %labels = %{ $v->{labels} // {} };
-    return if ($labels{$name} // '') eq $value;
+    return if ($labels{$name} // '') eq $value || is_overlay($self->{name}); # Only its merge changes those of an overlay.
     my (undef, $refusal) =
         $self->{client}->ask('POST', $self->url('labels'), { labels => { %labels, $name => $value } }, patience => 5);
     warn $refusal->{text} if $refusal;

@@ -44,7 +44,10 @@ sub own {
 }
 
 # at returns where this host has a path.
-sub at { return $PmsApp::Device::root . $_[0] }
+sub at {
+    my ($path) = @_;
+    return $PmsApp::Device::root . $path;
+}
 
 # content returns what a file has, and '' if there is no such file.
 sub content {
@@ -52,8 +55,15 @@ sub content {
     return !-e at($path) && $!{ENOENT} ? '' : PVE::Tools::file_get_contents($path);
 }
 
-sub text { return content($_[0]->{path}) }
-sub rules { return content($_[0]->{firewall}) }
+sub text {
+    my ($self) = @_;
+    return content($self->{path});
+}
+
+sub rules {
+    my ($self) = @_;
+    return content($self->{firewall});
+}
 
 # create makes the file. Proxmox's file system refuses that if any host has a guest with this number.
 sub create {
@@ -89,7 +99,7 @@ sub try_lock {
 sub hold {
     my ($path) = @_;
     File::Path::make_path(File::Basename::dirname(at($path)));
-    open(my $lock, '>>', at($path)) or die "$path: $!\n";
+    sysopen(my $lock, at($path), O_WRONLY | O_CREAT) or die "$path: $!\n";
     return flock($lock, LOCK_EX | LOCK_NB) ? $lock : ();
 }
 
@@ -126,6 +136,9 @@ sub drive {
 }
 
 # is_on tells whether a value is true for Proxmox.
-sub is_on { return scalar(($_[0] // '') =~ /\A(?:1|on|yes|true)\z/i) }
+sub is_on {
+    my ($value) = @_;
+    return scalar(($value // '') =~ /\A(?:1|on|yes|true)\z/i);
+}
 
 1;

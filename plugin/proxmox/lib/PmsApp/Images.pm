@@ -10,6 +10,7 @@ use List::Util qw(max);
 use POSIX ();
 
 use PmsApp::Access;
+use PmsApp::Backup::Overlay;
 use PmsApp::Class;
 use PmsApp::Deadline;
 use PmsApp::Device;
@@ -31,6 +32,13 @@ sub alloc_image {
 
 # create makes the volume of a disk, and returns it. A scratch volume does not go to the trash when it is deleted.
 sub create {
+    my ($disk, $bytes, $scratch) = @_;
+    PmsApp::Backup::Overlay::refuse($disk->{name});
+    return create_volume($disk, $bytes, $scratch);
+}
+
+# create_volume is `create`, also for an overlay.
+sub create_volume {
     my ($disk, $bytes, $scratch) = @_;
     my %volume = (
         name => $disk->{volume},
@@ -123,6 +131,11 @@ sub free_image {
     my ($class, $storeid, $scfg, $volname, $is_base, $format) = @_;
     my $disk = PmsApp::Disk->new($storeid, $scfg, $volname);
     my $v = PmsApp::Leftovers::before_deletion($disk);
+    if (!PmsApp::Disk::is_overlay($volname)) {
+        PmsApp::Backup::Overlay::check_current($disk, $v);
+    } elsif (PmsApp::Backup::Overlay::has_writes($v)) { # The disk below it would never become whole.
+        PmsApp::Backup::Overlay::discard_below($disk, $v);
+    }
     if (!$v || !$disk->{client}->call('DELETE', $disk->url . '?unexport=1', undef, missing => 1)) {
         warn "disk '$volname' did not exist any more\n";
         return;
@@ -139,6 +152,7 @@ sub free_image {
 sub volume_resize {
     my ($class, $scfg, $storeid, $volname, $bytes, $running, $snap) = @_;
     die "a snapshot cannot be resized\n" if defined($snap);
+    PmsApp::Backup::Overlay::refuse($volname);
     my $disk = PmsApp::Disk->new($storeid, $scfg, $volname);
     first_accepted($disk, $disk->url('size'), map { +{ size => $_ } } sizes($bytes));
     PmsApp::Device::resized($disk->target);
@@ -169,6 +183,8 @@ sub create_base {
 sub renamed {
     my ($disk, $new) = @_;
     my $volume = PmsApp::Disk->new($disk->{storeid}, $disk->{scfg}, $new)->{volume};
+    PmsApp::Backup::Overlay::refuse($_) for $disk->{name}, $new;
+    PmsApp::Backup::Overlay::check_current($disk, scalar($disk->find));
     PmsApp::Leftovers::before_change($disk); # the name of the target changes, too
     $disk->post({ name => $volume }, 'rename');
     return defined($disk->{template}) ? "$disk->{template}/$new" : $new;
@@ -176,6 +192,7 @@ sub renamed {
 
 sub update_volume_attribute {
     my ($class, $scfg, $storeid, $volname, $attribute, $value) = @_;
+    PmsApp::Backup::Overlay::refuse($volname);
     my $disk = PmsApp::Disk->new($storeid, $scfg, $volname);
     if ($attribute eq 'notes') {
         $disk->post({ note => $value // '' }, 'labels');

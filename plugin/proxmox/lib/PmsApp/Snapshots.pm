@@ -7,6 +7,7 @@ use warnings;
 
 use Time::Local ();
 
+use PmsApp::Backup::Overlay;
 use PmsApp::Client;
 use PmsApp::Deadline;
 use PmsApp::Disk;
@@ -17,6 +18,7 @@ use constant KEEP_BEFORE => 86_400;
 
 sub volume_snapshot {
     my ($class, $scfg, $storeid, $volname, $snap) = @_;
+    PmsApp::Backup::Overlay::refuse($volname);
     my $disk = PmsApp::Disk->new($storeid, $scfg, $volname);
     $disk->{client}->call('POST', '/v1/snapshots', { volumes => [$disk->{volume}], name => $snap });
     return;

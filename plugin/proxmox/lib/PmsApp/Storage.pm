@@ -8,6 +8,7 @@ use warnings;
 use JSON ();
 
 use PmsApp::Access;
+use PmsApp::Backup::Overlay;
 use PmsApp::Class;
 use PmsApp::Client;
 use PmsApp::Configs;
@@ -65,6 +66,7 @@ sub status {
     PmsApp::Home::refresh(PmsApp::Disk::client_of($storeid, $scfg), $scfg, PmsApp::Disk::common_portal($scfg));
     PmsApp::Guests::refresh($storeid, $scfg);
     PmsApp::Configs::refresh($storeid, $scfg);
+    PmsApp::Backup::Overlay::keep_going();
     # An older cluster has counted all pools, and makes no disk for this storage. Its guests go on.
     if (defined($scfg->{'pmsapp-class'}) && !defined($space->{class})) {
         warn PmsApp::Class::too_old($storeid);
@@ -92,14 +94,20 @@ sub list_images {
         next if $vollist ? !grep({ $_ eq $volid } @$vollist) : defined($vmid) && $owner != $vmid;
         push @images, {
             volid => $volid,
-            format => 'raw',
+            format => PmsApp::Disk::format_of($name),
             vmid => int($owner),
-            size => $v->{size},
+            size => size_of($name, $v),
             used => $v->{used},
             defined($parent) ? (parent => $parent) : (),
         };
     }
     return \@images;
+}
+
+# size_of returns the size of a disk as its guest sees it.
+sub size_of {
+    my ($name, $v) = @_;
+    return int((PmsApp::Disk::is_overlay($name) && PmsApp::Backup::Overlay::source($v) || $v)->{size});
 }
 
 # parent is the snapshot whose data a disk shares, such as base-100-disk-0@__base__, or undef if it shares none.
@@ -129,8 +137,8 @@ sub volume_size_info {
         die $refusal->{text} if $error;
         return $volume;
     });
-    my ($size) = $v->{size} =~ /^(\d+)$/;
-    return wantarray ? ($size, 'raw', $v->{used} // 0, parent($disk->{prefix}, $v)) : $size;
+    my ($size) = size_of($volname, $v) =~ /^(\d+)$/;
+    return wantarray ? ($size, PmsApp::Disk::format_of($volname), $v->{used} // 0, parent($disk->{prefix}, $v)) : $size;
 }
 
 # measure logs in to a disk, and returns its size.

@@ -9,6 +9,7 @@ use warnings;
 use Fcntl qw(LOCK_EX);
 use JSON ();
 
+use PVE::INotify;
 use PVE::Tools;
 
 our $storages = {};
@@ -35,7 +36,17 @@ sub decoded {
 }
 
 sub get_members { return decoded('.members')->{nodelist} }
-sub get_vmlist { return decoded('.vmlist') }
+sub cfs_update { return }
+
+# get_vmlist also has the guests whose files exist, as guests of this host.
+sub get_vmlist {
+    my $list = decoded('.vmlist');
+    for my $file (glob(PVE::Tools::at('/etc/pve/*/*.conf'))) {
+        my ($type, $id) = $file =~ m{/(qemu|lxc)[^/]*/(\d+)\.conf$} or next;
+        $list->{ids}->{$id} //= { type => $type, node => PVE::INotify::nodename() };
+    }
+    return $list;
+}
 
 # locked calls $code under a lock of all hosts, which one process cannot take twice. An alarm ends it after 60 seconds.
 sub locked {

@@ -60,6 +60,11 @@ sub properties {
             maximum => 3,
             default => 2,
         },
+        'pmsapp-prove' => {
+            description => 'Try each month whether a copy of each virtual machine starts from its backup.',
+            type => 'boolean',
+            default => 0,
+        },
         'pmsapp-class' => {
             description => 'The class of the pools in which new disks are made, such as ssd or hdd.',
             type => 'string',
@@ -76,6 +81,7 @@ sub options {
         'pmsapp-token' => { optional => 1 },
         'pmsapp-replicas' => { optional => 1 },
         'pmsapp-class' => { optional => 1 },
+        'pmsapp-prove' => { optional => 1 },
         map { $_ => { optional => 1 } } qw(nodes disable content bwlimit shared),
     };
 }
@@ -154,6 +160,7 @@ sub volume_snapshot_needs_fsfreeze { return 1 }
 
 sub volume_has_feature {
     my ($class, $scfg, $feature, $storeid, $volname, $snap, $running, $opts) = @_;
+    return if PmsApp::Disk::is_overlay($volname);
     my $state = defined($snap) ? 'snap' : ($class->parse_volname($volname))[5] ? 'base' : 'current';
     my %has = (
         snapshot => { current => 1, snap => 1 },
@@ -168,6 +175,7 @@ sub volume_has_feature {
 
 sub volume_export_formats {
     my ($class, $scfg, $storeid, $volname, $snap, $base_snap, $with_snapshots) = @_;
+    return if PmsApp::Disk::is_overlay($volname);
     return defined($snap) || defined($base_snap) || $with_snapshots ? () : ('raw+size');
 }
 

@@ -1,0 +1,205 @@
+package PmsApp::Backup::Merge;
+
+# Copies what a guest has written from an overlay to the restored disk, and lets the guest use that disk. It can be
+# killed anywhere, and repeated: plugin/proxmox/guests/DESIGN.md has the steps and the argument.
+
+use strict;
+use warnings;
+
+use JSON ();
+use List::Util qw(first);
+
+use PVE::Cluster;
+
+use PmsApp::Access;
+use PmsApp::Backup::Log;
+use PmsApp::Backup::Overlay;
+use PmsApp::Backup::Qmp;
+use PmsApp::Backup::Run;
+use PmsApp::Client;
+use PmsApp::Deadline;
+use PmsApp::Disk;
+use PmsApp::GuestFile;
+use PmsApp::Guests;
+
+# finish merges all overlays of this host's guests, each as soon as its disk is whole. It returns true when none is
+# left, and false when all that are left fail.
+sub finish {
+    my ($options) = @_;
+    my ($waiting, $failed, $incomplete) = (1, 0, $options->{incomplete});
+    while ($waiting) {
+        ($waiting, $failed) = (0, 0);
+        PVE::Cluster::cfs_update();
+        my $storages = PmsApp::Backup::Run::storages();
+        for my $file (PmsApp::GuestFile::own()) {
+            for my $used (grep { $storages->{ $_->[0] } } PmsApp::Backup::Overlay::used_by($file)) {
+                my $overlay = PmsApp::Disk->new($used->[0], $storages->{ $used->[0] }, $used->[1]);
+                my $disk = PmsApp::Backup::Overlay::below($overlay);
+                my $self = bless({ file => $file, overlay => $overlay, disk => $disk }, __PACKAGE__);
+                my $state;
+                my $error = PmsApp::Deadline::attempt(sub { $state = $self->waits_for_disk($incomplete) // $self->merge });
+                $failed++ if $error;
+                $waiting++ if $state;
+                PmsApp::Backup::Log::progress($disk->{name}, $error || $state || 'the guest uses the restored disk');
+            }
+        }
+        $incomplete = 0;
+        PmsApp::Deadline::pause(1) if $waiting;
+    }
+    PmsApp::Backup::Log::line('No guest of this host runs from a backup any more.') if !$failed;
+    return !$failed;
+}
+
+# waits_for_disk says how far the restore is, unless the disk is whole. It begins again if somebody has cancelled it.
+sub waits_for_disk {
+    my ($self, $incomplete) = @_;
+    my ($disk, $source) = ($self->{disk}, PmsApp::Backup::Overlay::source($self->{overlay}->find));
+    return if !$source;
+    my $v = $disk->find;
+    if (!$v || $incomplete) {
+        my $lock = $self->{file}->try_lock; # Proxmox may be deleting the guest.
+        return 'another task works on the guest' if !$lock || !$self->{overlay}->find;
+        PmsApp::Backup::Run::begin($disk, $source, scratch => 1, incomplete => $incomplete);
+        $v = $disk->get;
+    }
+    die "$v->{name} is not from the backup that the guest runs from: rename or delete that volume\n"
+        if !PmsApp::Backup::Run::is_from($v, $source);
+    return PmsApp::Backup::Run::waits_for($v);
+}
+
+# merge returns nothing when it is done, or else what it waits for.
+sub merge {
+    my ($self) = @_;
+    my ($file, $overlay, $disk) = @$self{qw(file overlay disk)};
+    my $lock = $file->try_lock or return 'another task works on the guest';
+    my ($old, $new) = map { "$_->{storeid}:$_->{name}" } $overlay, $disk;
+    return 'the guest has changed' if index($file->text, $old) < 0;
+    if ($file->text =~ /^lock: (.*)/m) { return "the guest is locked ($1)" }
+    my $access = PmsApp::Access->new(@$disk{qw(storeid scfg)});
+    $access->admit($disk->get);
+    my $v = $overlay->{client}->call('GET', $overlay->url . '?sessions=1', undef, missing => 1);
+    if (my ($drive, $node) = $self->place_in_qemu) {
+        $self->{job} = "pmsapp-$drive";
+        $self->mirror($drive, $node);
+        $self->switch_over;
+    } elsif (PmsApp::Backup::Overlay::has_writes($v)) {
+        return "another program has opened $overlay->{name}" if @{ $v->{sessions} // [] };
+        $access->admit($v);
+        $self->copy_while_off;
+    }
+    $self->resume;
+    die "$overlay->{name} is gone, and with it what the guest has written: remove the guest, and restore it again\n"
+        if !$v && $disk->get->{scratch};
+    $disk->post(undef, 'keep') if $disk->get->{scratch};
+    PmsApp::Backup::Overlay::discard($overlay);
+    $file->replace($file->text =~ s/\Q$old\E(.*)/$new . ($1 =~ s{,format=qcow2}{}r)/ger);
+    PmsApp::Guests::name($disk, $disk->get);
+    $disk->claim($disk->get);
+    return;
+}
+
+sub qemu {
+    my ($self, @command) = @_;
+    return PmsApp::Backup::Qmp::ask($self->{file}->{id}, @command);
+}
+
+# place_in_qemu returns the name of the drive and the node of the overlay, if the guest's QEMU has it open.
+sub place_in_qemu {
+    my ($self) = @_;
+    my ($overlay, $target) = ($self->{overlay}, $self->{overlay}->target);
+    my $node = first { $_->{drv} eq 'qcow2' && $_->{file} =~ m{\Q$target\E["/]} }
+        @{ $self->qemu('query-named-block-nodes', flat => JSON::true) // [] } or return;
+    my $setting = first { ((PmsApp::GuestFile::drive(@$_))[0] // '') eq "$overlay->{storeid}:$overlay->{name}" }
+        PmsApp::GuestFile::settings($self->{file}->text);
+    return ("drive-$setting->[0]", $node);
+}
+
+# copy_while_off copies only what the overlay has itself: -B says that the target has the rest, and its value is not used.
+sub copy_while_off {
+    my ($self) = @_;
+    my @images = map { PmsApp::Backup::Overlay::image({ file => $_->blockdev }) } @$self{qw(overlay disk)};
+    PmsApp::Deadline::run(qw(qemu-img convert -n -t writethrough -f qcow2 -O raw -B backup -F raw), @images);
+    PmsApp::Backup::Overlay::set_merged($self->{overlay}, 1);
+    return;
+}
+
+# job returns what QEMU says of the mirror, or undef if there is none. QEMU forgets a mirror that has ended or failed.
+sub job {
+    my ($self, $qmp) = @_;
+    my $jobs = $qmp ? $qmp->call('query-block-jobs') : $self->qemu('query-block-jobs');
+    return first { $_->{device} eq $self->{job} } @{ $jobs // [] };
+}
+
+# mirror returns when QEMU has copied the overlay to the disk, and writes to both.
+sub mirror {
+    my ($self, $drive, $node) = @_;
+    if (!$self->job) {
+        return if !$self->place_in_qemu; # QEMU has just ended a switch that an earlier merge had begun.
+        $self->stay;
+        my %options = ($node->{detect_zeroes} eq 'off' ? () : ('detect-zeroes' => $node->{detect_zeroes}));
+        $options{discard} = 'unmap' if $node->{detect_zeroes} eq 'unmap';
+        $self->qemu('drive-mirror',
+            'job-id' => $self->{job},
+            device => $drive,
+            replaces => $node->{'node-name'},
+            'node-name' => 'f' . substr(PmsApp::Client::new_key(), 0, 30),
+            target => PmsApp::Backup::Overlay::image({ %options, driver => 'raw', file => $self->{disk}->blockdev }),
+            format => 'raw',
+            mode => 'existing',
+            sync => 'top',
+            'copy-mode' => 'write-blocking',
+        );
+    }
+    PmsApp::Deadline::pause(0.2) while !($self->job // { ready => 1 })->{ready};
+    return;
+}
+
+# switch_over keeps the monitor while the guest is paused, so that nobody else lets it go on.
+sub switch_over {
+    my ($self) = @_;
+    PmsApp::Backup::Qmp::with($self->{file}->{id}, sub {
+        my ($qmp) = @_;
+        return if !$self->job($qmp);
+        if ($qmp->call('query-status')->{running}) {
+            PmsApp::GuestFile::hold($self->pause_file);
+            $qmp->call('stop');
+        }
+        my $job;
+        PmsApp::Deadline::pause(0.01) while ($job = $self->job($qmp)) && $job->{offset} != $job->{len};
+        if ($job) {
+            PmsApp::Backup::Overlay::set_merged($self->{overlay}, 1);
+            $qmp->call('block-job-complete', device => $self->{job});
+            PmsApp::Deadline::pause(0.01) while $self->job($qmp);
+        }
+    });
+    if ($self->place_in_qemu) {
+        $self->stay;
+        die "QEMU could not copy the guest's writes to the disk: pmsapp status tells whether a pool is full\n";
+    }
+    die "the guest has stopped\n" if PmsApp::Backup::Overlay::has_writes($self->{overlay}->get);
+    return;
+}
+
+# stay lets the guest go on with its overlay.
+sub stay {
+    my ($self) = @_;
+    PmsApp::Backup::Overlay::set_merged($self->{overlay}, 0) if $self->{overlay}->get->{labels}->{merged};
+    return $self->resume;
+}
+
+# pause_file exists while the merge of this overlay has paused the guest.
+sub pause_file {
+    my ($self) = @_;
+    return "/run/pmsapp-proxmox/paused-$self->{overlay}->{volume}";
+}
+
+sub resume {
+    my ($self) = @_;
+    my $path = PmsApp::GuestFile::at($self->pause_file);
+    return if !-e $path;
+    $self->qemu('cont');
+    unlink($path);
+    return;
+}
+
+1;

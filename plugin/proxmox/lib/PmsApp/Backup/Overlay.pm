@@ -1,0 +1,144 @@
+package PmsApp::Backup::Overlay;
+
+# An overlay keeps what a guest writes while it runs from a backup. It is a qcow2 image in a volume, whose labels name
+# the backup. plugin/proxmox/guests/DESIGN.md says why the plugin refuses what it does here.
+
+use strict;
+use warnings;
+
+use File::Temp ();
+use JSON ();
+use List::Util qw(any);
+
+use PmsApp::Backup::Run;
+use PmsApp::Deadline;
+use PmsApp::Disk;
+use PmsApp::GuestFile;
+
+# systemd listens here, and starts `pmsapp-guests serve` for each connection.
+use constant SOCKET => '/run/pmsapp-proxmox/backups.sock';
+
+# The labels of an overlay, which are the fields of a source of PmsApp::Backup::Run, each after "from-".
+my @SOURCE = qw(repository run volume backup size);
+
+# of returns the overlay of a disk, and `below` the disk of an overlay. Neither need exist.
+sub of {
+    my ($disk) = @_;
+    return PmsApp::Disk->new(@$disk{qw(storeid scfg)}, $disk->{name} . PmsApp::Disk::OVERLAY);
+}
+
+sub below {
+    my ($overlay) = @_;
+    return PmsApp::Disk->new(@$overlay{qw(storeid scfg)}, substr($overlay->{name}, 0, -length(PmsApp::Disk::OVERLAY)));
+}
+
+# source returns the backup that the volume $v of an overlay covers. It returns nothing until `prepare` has ended.
+sub source {
+    my ($v) = @_;
+    return if !$v || !$v->{labels}->{'from-backup'};
+    return { map { $_ => $v->{labels}->{"from-$_"} } @SOURCE };
+}
+
+# has_writes tells whether $v is the volume of an overlay whose disk lacks what the guest has written.
+sub has_writes {
+    my ($v) = @_;
+    return source($v) && !$v->{labels}->{merged};
+}
+
+# set_merged makes the commit, or takes it back.
+sub set_merged {
+    my ($overlay, $is_merged) = @_;
+    my %labels = %{ $overlay->get->{labels} };
+    delete $labels{merged};
+    $overlay->post({ labels => { %labels, $is_merged ? (merged => 'yes') : () } }, 'labels');
+    return;
+}
+
+# bytes_for returns the size of the volume for an overlay. It has room for qcow2's tables, and for what crashes leak.
+sub bytes_for {
+    my ($source) = @_;
+    return int($source->{size} * 1.01) + (32 << 20);
+}
+
+sub image {
+    my ($options) = @_;
+    return 'json:' . JSON->new->canonical->encode($options);
+}
+
+# prepare makes the new volume of an overlay an empty image on top of a backup.
+sub prepare {
+    my ($overlay, $source) = @_;
+    my $backup = image({ driver => 'raw', file => {
+        driver => 'nbd',
+        server => { type => 'unix', path => PmsApp::GuestFile::at(SOCKET) },
+        export => "$overlay->{storeid}:$overlay->{name}",
+        'reconnect-delay' => 86_400,
+    } });
+    my $empty = File::Temp->new;
+    PmsApp::Deadline::run(qw(qemu-img create -q -f qcow2 -u -F raw -b), $backup, '--', "$empty", $source->{size});
+    PmsApp::Deadline::run(qw(qemu-img convert -n -t writethrough -f raw -O raw), "$empty",
+        image({ driver => 'raw', file => $overlay->blockdev }));
+    my %labels = map { ("from-$_" => "$source->{$_}") } @SOURCE;
+    $overlay->post({ labels => { %labels, guest => "$overlay->{vmid}" } }, 'labels');
+    return;
+}
+
+# discard deletes the volume of an overlay, or another one that no guest has open.
+sub discard {
+    my ($disk) = @_;
+    $disk->{client}->call('DELETE', $disk->url . '?unexport=1', undef, missing => 1);
+    return;
+}
+
+# discard_below deletes the disk that is restored for an overlay with the volume $v.
+sub discard_below {
+    my ($overlay, $v) = @_;
+    my $disk = below($overlay);
+    discard($disk) if PmsApp::Backup::Run::is_from($disk->find // {}, source($v));
+    return;
+}
+
+# refuse dies if a disk is an overlay, or is to get the name of one.
+sub refuse {
+    my ($volname) = @_;
+    die "'$volname' is the name of a disk that runs from a backup. This is possible only after its restore, which "
+        . "pmsapp-guests finish waits for.\n"
+        if PmsApp::Disk::is_overlay($volname);
+    return;
+}
+
+# check_current dies unless a disk has all that its guest has written. $v is its volume, or undef if that is not known.
+sub check_current {
+    my ($disk, $v) = @_;
+    if (PmsApp::Disk::is_overlay($disk->{name})) {
+        die "pmsApp does not confirm that '$disk->{name}' is current: run pmsapp-guests finish\n" if !has_writes($v);
+    } elsif ($v && $v->{restored_from} && has_writes(scalar(of($disk)->find))) {
+        die "disk '$disk->{name}' lacks what its guest has written since it started from a backup: "
+            . "pmsapp-guests finish on the guest's host waits until it has that\n";
+    }
+    return;
+}
+
+# used_by returns the storage and the name of each overlay in the file of a guest. Copies for proofs do not count.
+sub used_by {
+    my ($file) = @_;
+    my $text = $file->text;
+    return if index($text, PmsApp::Disk::OVERLAY) < 0 || index($text, PmsApp::GuestFile::COPY) == 0;
+    return map { [split(/:/, $_, 2)] } grep { /\A[\w.-]+:vm-$file->{id}-/ && PmsApp::Disk::is_overlay($_) }
+        map { (PmsApp::GuestFile::drive(@$_))[0] } PmsApp::GuestFile::settings($text);
+}
+
+my $next_look = 0;
+
+# keep_going is called by `status`. It starts the service that merges, if a guest of this host has an overlay.
+sub keep_going {
+    return if PmsApp::Deadline::now() < $next_look;
+    $next_look = PmsApp::Deadline::now() + 15;
+    PmsApp::Deadline::attempt(sub {
+        PmsApp::Deadline::run(qw(systemctl start --no-block pmsapp-proxmox-finish.service))
+            if any { scalar(used_by($_)) } PmsApp::GuestFile::own();
+    });
+    return;
+}
+
+1;

@@ -1,0 +1,188 @@
+package proxmox
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
+)
+
+const web = `#the shop
+agent: 1
+boot: order=scsi0;net0
+cipassword: swordfish
+ide2: local:iso/here.iso,media=cdrom
+memory: %d
+name: web
+net0: virtio=BC:24:11:00:00:01,bridge=vmbr0
+onboot: 1
+parent: monday
+scsi0: pmsapp-test:vm-100-disk-0,size=256M
+vmgenid: 11111111-1111-1111-1111-111111111111
+
+[monday]
+memory: 16
+`
+
+// forged has each kind of setting by which a virtual machine reaches its host, or another guest.
+const forged = `args: -REACH
+cicustom: user=local:snippets/REACH
+future0: REACH
+hookscript: local:snippets/REACH
+hostpci0: mapping=REACH
+ide0: /REACH,media=cdrom
+ide1: local:iso/../../REACH,media=cdrom
+net0: virtio=BC:24:11:00:00:02,bridge=vmbr7
+onboot: 1
+scsi0: pmsapp-test:base-900-disk-0/vm-101-disk-0,format=qcow2,import-from=/REACH, file=/REACH
+scsi1: /dev/REACH
+scsi2: local-lvm:vm-555-REACH
+scsi3: local:iso/here.iso,media=cdrom,volume=/REACH
+scsi4: pmsapp-test:vm-100-disk-0,serial=REACH
+serial0: socket
+serial0: /dev/REACH
+usb0: host=REACH
+vmstate: /REACH
+`
+
+// TestGuests: after a fire, a new host gets its guests back from the backups.
+func TestGuests(t *testing.T) {
+	t.Parallel()
+	needs(t)
+	place := burntSite(t)
+	for name, test := range map[string]func(site){"restore": restores, "live": startsLive, "proof": proves} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newSite(t, program.Cluster(t, local.Config{Nodes: 1}))
+			s.must(s.c.Client().AddRepository(t.Context(), place))
+			test(s)
+		})
+	}
+}
+
+// burntSite returns a repository with the runs "first" and "second" of a site that is gone.
+func burntSite(t *testing.T) api.NewRepository {
+	s := newSite(t, program.Cluster(t, local.Config{Nodes: 1}))
+	s.install(s.do("alloc_image", pms, s.storage, "100", "raw", nil, 256<<10))
+	s.must(nil, s.qemu("vm-100-disk-0", "write -P 7 254M 2M"))
+	for _, id := range []string{"200", "900"} {
+		s.write(s.do("alloc_image", pms, s.storage, id, "raw", nil, 1024), 2)
+	}
+	s.do("clone_image", s.storage, pms, s.do("create_base", pms, s.storage, "vm-900-disk-0"), "101")
+	s.put(configOf("101"), forged)
+	s.put(configOf("300"), "scsi0: local-lvm:vm-300-disk-0\n")
+	s.put(configOf("900"), "scsi0: pmsapp-test:base-900-disk-0\ntemplate: 1\n")
+	s.put("etc/pve/lxc/200.conf", "onboot: 1\nrootfs: pmsapp-test:vm-200-disk-0\nlxc.hook.pre-start: /REACH\n")
+	s.put("etc/pve/firewall/100.fw", "[RULES]\nGROUP shops # für alle\n")
+	place := api.NewRepository{Name: "nas", Address: filepath.Join(t.TempDir(), "backups"), Node: "node1"}
+	added, err := s.c.Client().AddRepository(t.Context(), place)
+	s.must(nil, err)
+	for i, run := range []string{"first", "second"} {
+		s.put(configOf("100"), fmt.Sprintf(web, 32<<i))
+		s.tells(4, fmt.Sprint("memory: ", 32<<i))
+		s.backUp("nas", run, 3*local.Patience)
+	}
+	s.keepsSecrets()
+	s.must(nil, s.c.Kill(0))
+	place.Passphrase = added.Sheet.Passphrase
+	return place
+}
+
+// keepsSecrets: the status has no configuration, and another prefix gets neither guests nor bytes.
+func (s site) keepsSecrets() {
+	ctx, c := s.t.Context(), s.c.Client()
+	status, err := c.Status(ctx, false)
+	s.must(nil, err)
+	b, _ := json.Marshal(status)
+	s.contains("the status", string(b), "guest_state", "!swordfish")
+	run, err := c.GuestRun(ctx, api.GuestRunQuery{Prefix: "x-"})
+	if err != nil || len(run.Guests)+len(run.Backups) > 0 {
+		s.t.Errorf("another storage sees %+v: %v", run, err)
+	}
+	run, err = c.GuestRun(ctx, api.GuestRunQuery{Prefix: "pms-"})
+	s.must(nil, err)
+	q := api.GuestPartQuery{Prefix: "pms-", Repository: "nas", Backup: run.Backups["pms-vm-100-disk-0"].ID, Length: 512}
+	s.must(c.GuestPart(ctx, q))
+	q.Prefix = "x-"
+	if _, err := c.GuestPart(ctx, q); !errors.Is(err, api.ErrNotFound) {
+		s.t.Errorf("another storage reads the backup: %v", err)
+	}
+}
+
+func restores(s site) {
+	s.guests(0, "list", "Run second", "web", "scsi1 scsi2", "!300")
+	s.guests(2, "restore --all --as 5", "not the number")
+	s.guests(0, "restore --all --dry-run", "lacks the bridge vmbr7", "lacks 'shops'", "backup: args: -REACH")
+	if files, _ := filepath.Glob(filepath.Join(s.root, configOf("*"))); len(files)+len(s.volumes()) > 0 {
+		s.t.Fatal("the dry run has changed something")
+	}
+
+	s.killed("restore 100", "replace")
+	s.fileHas(configOf("100"), "lock: create")
+	s.must(s.c.Client().RestoreSite(s.t.Context(), "nas", api.RestoreSite{}))
+	s.guests(1, "restore --all --start", "Guest 100 runs", "Guest 101: it is not started", "privileged container")
+	s.fileHas("calls", "qm start 100", "!start 101", "!start 900")
+	s.fileHas(configOf("100"), "#the shop\n", "memory: 64\n", "swordfish", "here.iso", "order=scsi0;net0\n",
+		"scsi0: pmsapp-test:vm-100-disk-0,size=256M\n", "vmgenid", "!1111-1111", "!monday", "!lock")
+	s.fileHas("etc/pve/firewall/100.fw", "für alle")
+	s.fileHas(configOf("101"), "scsi0: pmsapp-test:vm-101-disk-0\n", "!REACH")
+	s.contains("the storage", s.do("list_images", pms, s.storage), `"pmsapp-test:vm-101-disk-0"`)
+	s.guests(0, "restore --all --start --trust", "Guest 100 exists", "Guest 200 runs")
+	s.fileHas("etc/pve/lxc/200.conf", "lxc.hook.pre-start: /REACH")
+	for _, disk := range []string{"vm-101-disk-0", "vm-200-disk-0", "base-900-disk-0"} {
+		s.do("activate_volume", pms, s.storage, disk)
+		s.has(disk, 2)
+	}
+
+	s.guests(1, "restore 100 --as 200", "there is a guest 200")
+	s.guests(0, "restore 100 --run first --as 110")
+	s.fileHas(configOf("110"), "memory: 32\n", "vm-110-disk-0", "link_down=1", "!onboot")
+	s.drop(configOf("100"))
+	s.guests(1, "restore 100 --run first", "not from this run")
+	s.guests(0, "restore 100 --run first --keep-disks", "is there already")
+}
+
+func proves(s site) {
+	s.guests(0, "restore 100 900")
+	s.tells(2, "")
+	before := s.volumes()
+	result := func(want string, hasSucceeded bool) {
+		s.t.Helper()
+		v, err := s.c.Client().Volume(s.t.Context(), "pms-vm-100-disk-0")
+		if err != nil || v.Guest.Proof != want || v.Guest.Succeeded.IsZero() == hasSucceeded {
+			s.t.Errorf("the result is %+v, not %s: %v", v.Guest, want, err)
+		}
+		files, _ := filepath.Glob(filepath.Join(s.root, configOf("*")))
+		if now := s.volumes(); len(files) != 2 || !slices.Equal(now, before) {
+			s.t.Errorf("a copy is left: %q %q", files, now)
+		}
+	}
+	s.killed("prove 100", "replace")
+	s.guests(0, "prove --due", "!Guest")
+	result("", false)
+
+	s.guests(0, "prove --all --timeout 0", "may not be installed", "900: not known: it has no guest agent")
+	result("unknown", false)
+	s.fileHas("started", "name: proof-of-100", ".writes.qcow2", "!net0", "!onboot", "!vm-100-")
+	s.put("agent", "")
+	s.guests(0, "prove 100", "its copy has started")
+	result("started", true)
+	s.drop("agent")
+	s.guests(1, "prove 100 --timeout 0", "did not answer")
+	result("failed", true)
+
+	s.put("agent", "")
+	s.storage["pmsapp-prove"] = 1
+	s.must(s.c.Client().AddRepository(s.t.Context(),
+		api.NewRepository{Name: "disk", Address: filepath.Join(s.t.TempDir(), "backups"), Node: "node1"}))
+	s.backUp("disk", "third", 3*local.Patience)
+	s.guests(0, "prove --due", "100: its copy has started", "!Guest 900")
+	s.guests(0, "prove --due", "!Guest")
+	result("started", true)
+}

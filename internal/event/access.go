@@ -13,7 +13,7 @@ func accessRows() []Row {
 	}, {
 		Kind: LoginRefused, Level: Info,
 		Means:  "An iSCSI host was refused for its name, address or password, or has no LUN.",
-		Advice: "See below.",
+		Advice: "Look for a typing error, a foreign host, or the limit that the text names.",
 		Text: func(a Args) string {
 			switch {
 			case a.Case == AtLimit && a.Name == "":
@@ -27,7 +27,7 @@ func accessRows() []Row {
 	}, {
 		Kind: PasswordRefused, Level: Warning,
 		Means:  "Many wrong passwords came from an address, or for a user.",
-		Advice: "See below.",
+		Advice: "Find out whose address it is. Further attempts wait for up to 15 minutes.",
 		Text: func(a Args) string {
 			if a.Name == "" {
 				return fmt.Sprintf("many wrong passwords came from %s; the next ones have to wait", a.Address)
@@ -38,7 +38,7 @@ func accessRows() []Row {
 	}, {
 		Kind: ConnectionRefused, Level: Info,
 		Means:  "A client has too many NFS connections.",
-		Advice: "See below.",
+		Advice: "Each disk that QEMU opens by `nfs://` takes one. Mount the share on the host instead.",
 		Text: func(a Args) string {
 			switch a.Case {
 			case AllClients:

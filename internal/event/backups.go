@@ -17,7 +17,7 @@ func backupRows() []Row {
 	}, {
 		Kind: BackupFailed, Level: Warning, IsFromCatalog: true,
 		Means:  "A backup was given up after three attempts.",
-		Advice: "The text says why. The next run tries again.",
+		Advice: "The next run tries again.",
 		Text: func(a Args) string {
 			return fmt.Sprintf("backup %s of volume %s to repository %s was given up", a.Snapshot, a.Volume, a.Name) +
 				after(": ", a.Error)

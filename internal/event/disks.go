@@ -10,8 +10,9 @@ import (
 func diskRows() []Row {
 	return []Row{{
 		Kind: DiskError, Level: Warning,
-		Means:  "A disk failed to read, write or flush, or is far too slow.",
-		Advice: "Check the disk (`smartctl -a`).",
+		Means: "A disk failed to read, write or flush, or is far too slow.",
+		Advice: "Its replica leaves the in-sync set, unless it is the last. A slow one (`slow_write`) comes back " +
+			"within an hour. Check the disk (`smartctl -a`).",
 		Text: func(a Args) string {
 			switch a.Case {
 			case Slow:
@@ -27,7 +28,7 @@ func diskRows() []Row {
 	}, {
 		Kind: Mended, Level: Warning,
 		Means:  "Bad bytes of a replica or snapshot were repaired.",
-		Advice: "If it happens again, replace the disk.",
+		Advice: "If it happens again, replace the disk, or test the machine's memory.",
 		Remedy: func(a Args) Remedy {
 			return Remedy{Label: "Scrub the volume", Effect: "All replicas are read, and other bad bytes are " +
 				"repaired.", Command: "pmsapp volume scrub " + a.Volume, Path: "/v1/volumes/" + a.Volume + "/scrub",
@@ -43,20 +44,22 @@ func diskRows() []Row {
 	}, {
 		Kind: PoolFilling, Level: Warning,
 		Means:  "A pool is 75, 85 or 95 % full.",
-		Advice: "Make room: [A pool is full](RECOVERY.md#a-pool-is-full).",
+		Advice: "Hosts get UNIT ATTENTION 38h/07h. [Make room](RECOVERY.md#a-pool-is-full).",
 		Text: func(a Args) string {
 			return fmt.Sprintf("pool %s of node %s has reached %d %%: %s are free", a.Pool, a.Node, a.Percent,
 				say.Bytes(a.Bytes))
 		},
 	}, {
 		Kind: Scrubbed, Level: Info,
-		Means:  "A scrub has ended, or was stopped.",
-		Advice: "If `unreadable` is not 0, look for `data-unreadable`.",
-		Text:   scrubText,
+		Means: "A scrub has ended, or was stopped.",
+		Advice: "If `unreadable` is not 0, look for `data-unreadable`. Snapshots that only an absent node has " +
+			"were not checked.",
+		Text: scrubText,
 	}, {
 		Kind: Differ, Level: Critical,
-		Means:  "A scrub found replicas that differ.",
-		Advice: "Test the machines' memory, and tell us about it.",
+		Means: "A scrub found replicas that differ.",
+		Advice: "It made them equal to the majority, or else to the one that hosts were reading. Check the " +
+			"guest's file systems and the machines' memory, and tell us.",
 		Text: func(a Args) string {
 			if a.Case == InSnapshot {
 				return fmt.Sprintf("%s differ between the replicas though each fits its checksum; they stay as they "+

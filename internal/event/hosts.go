@@ -40,7 +40,7 @@ func hostRows() []Row {
 	}, {
 		Kind: Outage, Level: Warning,
 		Means:  "Hosts waited for more than 10 s.",
-		Advice: "Look for errors in the guests.",
+		Advice: "Look for errors in the guests. After a power cut its beginning may be half a minute too early.",
 		Text:   outageText,
 	}, {
 		Kind: NoLeader, Level: Critical,
@@ -49,8 +49,9 @@ func hostRows() []Row {
 		Text:   outageText,
 	}, {
 		Kind: UnflushedLost, Level: Critical,
-		Means:  "A volume with durability `memory` may have lost writes.",
-		Advice: "Look for errors in the guests.",
+		Means: "A volume with durability `memory` may have lost writes.",
+		Advice: "Hosts were told (UNIT ATTENTION 29h/01h, or a new NFS write verifier). Look for errors in the " +
+			"guests.",
 		Text: func(a Args) string {
 			return fmt.Sprintf("all replicas of volume %s have restarted or failed to flush: writes that were only "+
 				"in memory may be lost", a.Volume)
@@ -58,12 +59,13 @@ func hostRows() []Row {
 	}, {
 		Kind: VolumeStale, Level: Critical,
 		Means:  "A volume went on from an earlier state, and lacks writes.",
-		Advice: "Choose a history; see below.",
+		Advice: "A snapshot may have them: see [A disk went back in time](RECOVERY.md#a-disk-went-back-in-time).",
 		Text:   staleText,
 	}, {
 		Kind: Unreadable, Level: Critical,
-		Means:  "No in-sync replica can read some bytes.",
-		Advice: "Restore the file that has them from a backup.",
+		Means: "No in-sync replica can read some bytes.",
+		Advice: "Hosts get MEDIUM ERROR until they overwrite them. Restore the file that has them from a backup. " +
+			"If the event names a snapshot, only that is affected.",
 		Text: func(a Args) string {
 			switch a.Case {
 			case InSnapshot:
@@ -90,15 +92,15 @@ func hostRows() []Row {
 	}, {
 		Kind: PoolFull, Level: Critical,
 		Means:  "A write found no space; nothing is lost.",
-		Advice: "Make room: [A pool is full](RECOVERY.md#a-pool-is-full).",
+		Advice: "The host got DATA PROTECT 27h/07h. [Make room](RECOVERY.md#a-pool-is-full).",
 		Text: func(a Args) string {
 			if a.Case == BySnapshots {
 				how := "nobody can delete them yet"
 				if a.Snapshot != "" {
 					how = "pmsapp snapshot delete " + a.Volume + " " + a.Snapshot
 				}
-				return fmt.Sprintf("the pool of node %s is full, and these snapshots use space: %s (%s)", a.Node,
-					a.holders(), how)
+				return fmt.Sprintf("the pool of node %s is full; pmsapp status says what has filled it. These "+
+					"snapshots are not deleted for space: %s (%s)", a.Node, a.holders(), how)
 			}
 			return "a write found no space in the pool, and the host was told. Nothing is lost; add a pool, or " +
 				"purge volumes or delete snapshots"

@@ -135,7 +135,7 @@ func nodeRows() []Row {
 	}, {
 		Kind: CopyRefused, Level: Warning,
 		Means:  "A copy of a node's machine was started, and refused.",
-		Advice: "Turn the copy off for good; see below.",
+		Advice: "[Turn the copy off for good](RECOVERY.md#a-machine-was-copied-or-restored).",
 		Text: func(a Args) string {
 			return fmt.Sprintf("a copy of this machine was started at %s, and refused: turn it off for good; this "+
 				"one goes on", a.Address)
@@ -153,8 +153,9 @@ func nodeRows() []Row {
 		},
 	}, {
 		Kind: JoinTokenUsed, Level: Warning, IsFromCatalog: true,
-		Means:  "A machine has joined, and has the cluster's keys.",
-		Advice: "If the machine is not yours, see below.",
+		Means: "A machine has joined, and has the cluster's keys.",
+		Advice: "If it is not yours, end the token (`pmsapp node token --end ID`) or remove the node. Then run " +
+			"`pmsapp cluster rekey`.",
 		Text: func(a Args) string {
 			return a.Node + when(a.Address != "", " ("+a.Address+")") + " has joined, with the join token " + a.Name
 		},

@@ -21,8 +21,9 @@ func powerRows() []Row {
 		},
 	}, {
 		Kind: PowerEnding, Level: Critical,
-		Means:  "The battery is low, or the UPS will be switched off.",
-		Advice: "Shut the hosts down at once; see below.",
+		Means: "The battery is low, or the UPS will be switched off.",
+		Advice: "Shut the hosts down at once. The cluster shuts down after `ups.wait`, or after 10 s if NUT is " +
+			"about to switch the UPS off.",
 		Text: func(a Args) string {
 			if a.Case == Forced {
 				return fmt.Sprintf("NUT is about to switch the UPS %s off: %s shuts down in %v at the latest", a.Name,
@@ -32,8 +33,9 @@ func powerRows() []Row {
 		},
 	}, {
 		Kind: PowerUnknown, Level: Warning,
-		Means:  "A UPS does not answer, or NUT's server refuses the node.",
-		Advice: "Check `[ups]` and that server.",
+		Means: "A UPS does not answer, or NUT's server refuses the node.",
+		Advice: "Check `[ups]` and that server. If the flag FSD is left from an earlier outage, run `systemctl " +
+			"restart nut-server`.",
 		Text: func(a Args) string {
 			switch a.Case {
 			case Login:
@@ -53,7 +55,7 @@ func powerRows() []Row {
 	}, {
 		Kind: DrillFailed, Level: Warning,
 		Means:  "Hosts would have failed, or writes were lost.",
-		Advice: "The text says which; see `pmsapp tune forecast`.",
+		Advice: "See `pmsapp tune forecast`.",
 		Text:   drillText,
 	}}
 }

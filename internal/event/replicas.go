@@ -35,8 +35,9 @@ func replicaRows() []Row {
 		Text:  func(Args) string { return "the replica is in sync" },
 	}, {
 		Kind: ResyncFailed, Level: Warning,
-		Means:  "Copying to a replica failed, and is tried again.",
-		Advice: "The text says why; see below.",
+		Means: "Copying to a replica failed, and is tried again.",
+		Advice: "If the pool is full, make room. If no replica can read some bytes, the copy ends when a guest " +
+			"has overwritten them.",
 		Text: func(a Args) string {
 			return fmt.Sprintf("copying volume %s to node %s has failed: %s", a.Volume, a.Node, a.Error)
 		},
@@ -101,7 +102,7 @@ func replicaRows() []Row {
 	}, {
 		Kind: ReplicaLost, Level: Warning,
 		Means:  "A replica was out of reach for the time `replace_after`.",
-		Advice: "Look at the node, or remove it for good.",
+		Advice: "A new one is made elsewhere. Look at the node, or remove it.",
 		Text: func(a Args) string {
 			where := "in another pool there"
 			if a.To != "" {
@@ -112,8 +113,9 @@ func replicaRows() []Row {
 		},
 	}, {
 		Kind: ReplicaStuck, Level: Warning,
-		Means:  "A replica cannot be moved or made.",
-		Advice: "The text says why; see below.",
+		Means: "A replica cannot be moved or made.",
+		Advice: "Add a pool or a node, or run `pmsapp volume replica remove V --missing`. If only this replica " +
+			"has some snapshots, make room for them elsewhere, or delete them.",
 		Text: func(a Args) string {
 			nowhere := fmt.Sprintf("no other node without one is reachable, is not being drained, and has %d bytes "+
 				"free", a.Bytes)
@@ -133,8 +135,9 @@ func replicaRows() []Row {
 		Text:   removedText,
 	}, {
 		Kind: MemberStale, Level: Info,
-		Means:  "A replica lacks acknowledged writes, and is brought up to date.",
-		Advice: "See below.",
+		Means: "A replica lacks acknowledged writes, and is brought up to date.",
+		Advice: "Never put a disk back to an earlier state: see [A disk went back in " +
+			"time](RECOVERY.md#a-disk-went-back-in-time).",
 		Text: func(a Args) string {
 			if a.Case == Reverted {
 				return "a disk of node " + a.Node + " was reverted to an earlier state, so its replicas are checked"

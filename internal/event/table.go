@@ -24,7 +24,7 @@ type Row struct {
 	// the text that it stores never changes. People get Text instead.
 	IsFromCatalog bool
 	Means         string // for the manual: what happened
-	Advice        string // for the manual: what to do
+	Advice        string // for the manual: what to do, and what else an admin has to know
 	Text          func(Args) string
 	Remedy        func(Args) Remedy // nil: no single call helps
 }

@@ -14,7 +14,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 )
 
-var update = flag.Bool("update", false, "rewrite the golden file, and the tables of docs/EVENTS.md")
+var update = flag.Bool("update", false, "rewrite the golden file, and the lists of docs/EVENTS.md")
 
 func read(t *testing.T, file string) string {
 	t.Helper()
@@ -95,7 +95,7 @@ func TestTexts(t *testing.T) {
 	holds(t, "testdata/texts.txt", out.String())
 }
 
-// TestManual: the tables of events in the manual are made from the rows.
+// TestManual: the lists of events in the manual are made from the rows.
 func TestManual(t *testing.T) {
 	const file = "../../docs/EVENTS.md"
 	manual := read(t, file)
@@ -108,25 +108,21 @@ func TestManual(t *testing.T) {
 		_, rest, _ = strings.Cut(rest, "\n\n")
 		manual = before + title + block + "\n" + rest
 	}
-	kinds := map[string][]string{} // by their level, and the technical ones
 	for _, s := range Table() {
-		table := "| event | what happened | what to do |\n|---|---|---|\n"
+		list := ""
 		for _, r := range s.Rows {
-			table += fmt.Sprintf("| `%s` | %s |%s |\n", r.Kind, r.Means, after(" ", r.Advice))
-			group := cmp.Or(when(r.IsTechnical, "technical"), string(r.Level))
-			kinds[group] = append(kinds[group], "`"+string(r.Kind)+"`")
+			mark := cmp.Or(when(r.IsTechnical, " (technical)"), when(r.Level != Info, " ("+string(r.Level)+")"))
+			list += item(fmt.Sprintf("`%s`%s: %s %s", r.Kind, mark, r.Means, r.Advice))
 		}
-		put(s.Title, table)
+		put(s.Title, list)
 	}
-	put("Levels", item("Critical:", kinds["critical"])+item("Warning:", kinds["warning"])+
-		item("All others have the level info. Of these, the technical ones are:", kinds["technical"]))
 	holds(t, file, manual)
 }
 
 // item returns an item of a list in the manual, in lines of at most 120 columns.
-func item(begin string, names []string) string {
-	text, line := "", "- "+begin
-	for word := range strings.FieldsSeq(strings.Join(names, ", ") + ".") {
+func item(words string) string {
+	text, line := "", "-"
+	for word := range strings.FieldsSeq(words) {
 		if len(line)+1+len(word) > 120 {
 			text, line = text+line+"\n", " "
 		}

@@ -126,7 +126,7 @@ func volumeRows() []Row {
 	}, {
 		Kind: GoingBack, Level: Warning,
 		Means:  "A restore of a volume to a snapshot cannot go on.",
-		Advice: "The text says what it waits for; see below.",
+		Advice: "If a part of the snapshot cannot be read, the volume returns to its state before the restore.",
 		Text: func(a Args) string {
 			if a.Case == InSnapshot {
 				return fmt.Sprintf("some of snapshot %s cannot be read on any node: the volume returns to its state "+

@@ -41,8 +41,7 @@ func (c Cluster) Advice(p Pool) string {
 		text = append(text, "A deleted volume keeps its room until it is purged.")
 	}
 	if len(maybe) > 0 {
-		text = append(text, fmt.Sprintf("It is not known how much room these snapshots free, and they may hold most "+
-			"of it: %s.", commands(maybe)))
+		text = append(text, fmt.Sprintf("It is not known how much room these snapshots free: %s.", commands(maybe)))
 	}
 	if slices.ContainsFunc(maybe, func(d deletable) bool { return d.most }) {
 		text = append(text, "Some may free nothing, because an older snapshot that has to stay needs what they hold.")

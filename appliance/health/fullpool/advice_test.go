@@ -114,12 +114,12 @@ func TestAdviceOfSnapshots(t *testing.T) {
 		{"large ones of unknown size", []snapshot{{"a", 1}, {"b", 1}, {"c", 2}, {"d", -1}, {"e", -1}}, "",
 			"To get up to 4 MiB now, delete what you do not need of this: " + all + "c (2 MiB once the older ones " +
 				"are deleted), " + all + "a (1 MiB), " + all + "b (1 MiB once the older ones are deleted). It is not " +
-				"known how much room these snapshots free, and they may hold most of it: " + all + "d, " + all + "e."},
+				"known how much room these snapshots free: " + all + "d, " + all + "e."},
 		{"an old one that holds nothing needs what a newer one holds", []snapshot{{"a", 0}, {"b", 200}}, "",
 			"To get up to 200 MiB now, delete what you do not need of this: " + all + "b (200 MiB once the older " +
 				"ones are deleted)."},
 		{"the volume goes back to the oldest", []snapshot{{"a", 50}, {"b", 200}}, "a",
-			"It is not known how much room these snapshots free, and they may hold most of it: " + all +
+			"It is not known how much room these snapshots free: " + all +
 				"b (up to 50 MiB). Some may free nothing, because an older snapshot that has to stay needs what they " +
 				"hold."},
 		{"what stays has nothing in common with the others", []snapshot{{"a", 0}, {"b", 200}}, "a",

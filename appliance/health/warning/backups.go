@@ -93,7 +93,7 @@ func (a JobTrouble) cause() (says, do string) {
 // RepositoryFails is about a repository.
 var RepositoryFails = Of[JobTrouble]{
 	Row: Row{Kind: "repository", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
-		{"Jobs in a repository fail. They are tried again.", "The text says why, and what to do."},
+		{"Jobs in a repository fail. They are tried again.", ""},
 		{"The node of a repository was removed.", "`pmsapp repository set NAME --node NODE`"}}},
 	brief: func(s Subject, a JobTrouble) Brief {
 		if a.NodeGone != "" {
@@ -123,7 +123,7 @@ var BackupFails = Of[JobTrouble]{
 // RestoreFails is about a volume that is being restored from a backup.
 var RestoreFails = Of[JobTrouble]{
 	Row: Row{Kind: "backup-restore", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
-		{"A restore from a backup fails. It is tried again.", "The text says why, and what to do."},
+		{"A restore from a backup fails. It is tried again.", ""},
 		{"The backup is damaged, so the restore stops.", "Delete the volume; restore with `--incomplete`."}}},
 	brief: func(s Subject, a JobTrouble) Brief {
 		return Briefly("cannot be restored from "+a.Repository+" at present", "Look up why the restore fails.",

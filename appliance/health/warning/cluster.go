@@ -78,6 +78,7 @@ type KeyState struct {
 var Keys = Of[KeyState]{
 	Row: Row{Kind: "keys", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
 		{"The disk of a removed node still has valid keys.", "Erase the disk, and run `pmsapp cluster rekey`."}},
+		Note:  "If the change of keys waits for a node, start or remove that node.",
 		Worse: "Another node is removed that has valid keys."},
 	severity: func(a KeyState) int { return 1 + len(a.Exposed) },
 	brief: func(_ Subject, a KeyState) Brief {
@@ -182,7 +183,8 @@ type Failure struct {
 // ReceiverFails is about a receiver.
 var ReceiverFails = Of[Failure]{
 	Row: Row{Kind: "receiver", Level: Warn, Delay: 5, View: "settings", Topic: begun, Cases: []Case{
-		{"A receiver of mail or chat messages cannot be reached.", "`pmsapp notify test R`; the text says why."}}},
+		{"A receiver of mail or chat messages cannot be reached.", "`pmsapp notify test R`"}},
+		Note: "The warning stays until a message arrives."},
 	brief: func(s Subject, _ Failure) Brief {
 		return Briefly("cannot be reached, so it hears of no trouble", "Check its server, and send a test.",
 			"pmsapp notify test", s.Name)

@@ -11,32 +11,44 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-var update = flag.Bool("update", false, "write the tables of warnings in docs/EVENTS.md anew")
+var update = flag.Bool("update", false, "write the lists of warnings in docs/EVENTS.md anew")
 
-// tables returns the tables of docs/EVENTS.md by the headings above them.
-func tables() map[string]string {
-	const told, worse = "Levels and delays", "Warnings that become worse"
-	all := map[string]string{told: "| kind | level | a message is sent after |\n|---|---|---|\n",
-		worse: "| kind | you get another message when this happens |\n|---|---|\n"}
+// lists returns the lists of docs/EVENTS.md by the headings above them.
+func lists() map[string]string {
+	all := map[string]string{}
 	for _, r := range Table() {
-		if all[r.Topic] == "" {
-			all[r.Topic] = "| kind | warning | what to do |\n|---|---|---|\n"
+		var unusual []string
+		if r.Level != Warn {
+			unusual = append(unusual, r.Level.String())
 		}
-		for _, c := range r.Cases {
-			all[r.Topic] += fmt.Sprintf("| `%s` | %s | %s |\n", r.Kind, c.Means, c.Todo)
+		if r.Delay != map[Level]int{Critical: 1, Warn: 5, Info: 15}[r.Level] {
+			unusual = append(unusual, fmt.Sprint(r.Delay, " min"))
 		}
-		if r.Level != Warn || r.Delay != 5 {
-			all[told] += fmt.Sprintf("| `%s` | %s | %d min |\n", r.Kind, r.Level, r.Delay)
+		text := "`" + string(r.Kind) + "`" + wordsIf(unusual == nil, ":", " ("+strings.Join(unusual, ", ")+"):")
+		for i, c := range r.Cases {
+			if strings.HasPrefix(c.Todo, "`") && !strings.HasSuffix(c.Todo, " why.") {
+				c.Todo = "Run " + c.Todo
+			}
+			text += wordsIf(i > 0, " *Or:* ", " ") + strings.TrimRight(c.Means+" "+c.Todo, ". ") + "."
 		}
-		if r.Worse != "" {
-			all[worse] += fmt.Sprintf("| `%s` | %s |\n", r.Kind, r.Worse)
-		}
+		all[r.Topic] += item(text + " " + r.Note + wordsIf(r.Worse != "", " *Worse:* "+r.Worse, ""))
 	}
-	all[told] += "| all others | warning | 5 min |\n"
 	return all
 }
 
-// TestManual: the tables of warnings in docs/EVENTS.md are made from the rows.
+// item returns an item of a list, in lines of at most 120 columns.
+func item(text string) (lines string) {
+	line := "-"
+	for word := range strings.FieldsSeq(text) {
+		if len(line)+1+len(word) > 120 {
+			lines, line = lines+line+"\n", " "
+		}
+		line += " " + word
+	}
+	return lines + line + "\n"
+}
+
+// TestManual: the lists of warnings in docs/EVENTS.md are made from the rows.
 func TestManual(t *testing.T) {
 	const path, heading = "../../../docs/EVENTS.md", "## Warnings of status\n"
 	old, err := os.ReadFile(path)
@@ -44,12 +56,12 @@ func TestManual(t *testing.T) {
 		t.Fatal(err)
 	}
 	before, text, _ := strings.Cut(string(old), heading)
-	for title, table := range tables() {
-		at := regexp.MustCompile(`### ` + title + `\n((?:\|.*\n)*)`).FindStringSubmatchIndex(text)
+	for title, list := range lists() {
+		at := regexp.MustCompile(`### ` + title + `\n((?:.+\n)*)`).FindStringSubmatchIndex(text)
 		if at == nil {
 			t.Fatalf("%s has no heading %q", path, title)
 		}
-		text = text[:at[2]] + table + text[at[3]:]
+		text = text[:at[2]] + list + text[at[3]:]
 	}
 	text = before + heading + text
 	if *update {

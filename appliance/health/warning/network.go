@@ -115,11 +115,12 @@ type AddressFault struct {
 var VirtualAddress = Of[AddressFault]{
 	Row: Row{Kind: "virtual-address", Level: Warn, Delay: 1, Topic: network, Cases: []Case{
 		{"No node has the virtual address.", "`pmsapp hand-over`"},
-		{"The virtual address is this machine's own address.", "Choose a free one for `virtual.portal`."},
-		{"The virtual address is a network or broadcast address.", "Correct `virtual.portal`."},
-		{"The virtual address is in no network of its interface.", "Correct the address or the interface."},
-		{"Another host has the virtual address.", "Give that host another address."},
+		{"It is the machine's own, a network's or a broadcast address.", "Choose a free one for `virtual.portal`."},
+		{"It is in no network of its interface.", "Correct that, or give hosts a route to it."},
+		{"Another host has it.", "Give that host another address."},
 		{"`virtual.portal` differs between nodes.", "Make it the same in every pmsapp.toml."}},
+		Note: "The warning shows the hardware address of another host, which may be a router with proxy ARP. " +
+			"The cluster takes the address when that host has been silent for 3 s.",
 		Worse: "A node for which the address was only in the wrong network cannot take it at all."},
 	part: func(a AddressFault) string {
 		if a.Cause == AddressOutside {
@@ -180,6 +181,7 @@ type NFSGap struct {
 var SharesAddress = Of[NFSGap]{
 	Row: Row{Kind: "shares-address", Level: Warn, Delay: 5, View: "shares", Topic: service, Cases: []Case{
 		{"Shares are out of reach on some nodes.", "Set `address.nfs` on every storage node."}},
+		Note:  "All need the same port.",
 		Worse: "Another node does not listen for NFS."},
 	severity: func(a NFSGap) int { return 1 + len(a.Without) },
 	brief: func(_ Subject, a NFSGap) Brief {

@@ -103,7 +103,9 @@ type Absence struct {
 // NodeAway is about a node.
 var NodeAway = Of[Absence]{
 	Row: Row{Kind: "node-away", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
-		{"A node does not answer.", "[A node is dead](RECOVERY.md#a-node-is-dead)"}}},
+		{"A node does not answer.", "See [A node is dead](RECOVERY.md#a-node-is-dead)"}},
+		Note: "The warning also names nodes that have not joined since the catalog was " +
+			"[restored](RECOVERY.md#most-catalogs-are-lost)."},
 	brief: func(s Subject, a Absence) Brief {
 		switch {
 		case a.NotJoined:
@@ -155,6 +157,7 @@ var StateDisk = Of[StateDirectory]{
 		{"The state directory of a node is full, or almost.", "Make room in that file system."},
 		{"A running node has lost its state directory.", "Put the files back before the node is stopped."},
 		{"The disk of the state directory hangs or fails.", "[Replace it](RECOVERY.md#a-node-lost-its-catalog)."}},
+		Note:  "Such a node cannot record changes, or become the leader.",
 		Worse: "The directory becomes full, its disk fails, or its files are gone."},
 	severity: func(a StateDirectory) int {
 		return map[StateCause]int{StateLow: 1, StateFull: 2, StateFails: 3, StateGone: 4}[a.Cause]

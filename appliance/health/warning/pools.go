@@ -77,7 +77,8 @@ type FreeSpace struct {
 // PoolFull is about a pool.
 var PoolFull = Of[FreeSpace]{
 	Row: Row{Kind: "pool-full", Level: Critical, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
-		{"Less than 2 % of a pool is free.", "[A pool is full](RECOVERY.md#a-pool-is-full)"}},
+		{"Less than 2 % of a pool is free.", "[Make room](RECOVERY.md#a-pool-is-full)"}},
+		Note:  "The warning ends when 4 % are free.",
 		Worse: "Less than 0.5 % of the pool is free."},
 	severity: func(a FreeSpace) int { return worseIf(a.Urgent) },
 	brief: func(s Subject, _ FreeSpace) Brief {
@@ -103,6 +104,8 @@ type Forecast struct {
 var PoolFills = Of[Forecast]{
 	Row: Row{Kind: "pool-fills", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
 		{"A pool will be full within two weeks.", "Add a pool, and replicas move there; or delete volumes."}},
+		Note: "The warning begins when 25 % are free, and ends at 30 % or 18 days. A single big copy does not " +
+			"count.",
 		Worse: "The pool will be full within three days."},
 	severity: func(a Forecast) int { return worseIf(a.Urgent) },
 	brief: func(s Subject, a Forecast) Brief {
@@ -121,7 +124,8 @@ var PoolFills = Of[Forecast]{
 // PoolPlace is about a pool.
 var PoolPlace = Of[Report]{
 	Row: Row{Kind: "pool-place", Level: Info, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
-		{"A pool is in a bad place, such as memory or the system's disk.", "Move it to a disk of its own."}}},
+		{"A pool is in a bad place, such as memory or the system's disk.", "Move it to a disk of its own."}},
+		Note: "A container's layer and btrfs count, too. New replicas go there last."},
 	brief: func(s Subject, _ Report) Brief {
 		return Briefly("is in a place that is not meant for data", "Move it to a disk of its own.",
 			"pmsapp pool replace", s.Node, say.Word(s.Name), "NEW")
@@ -145,6 +149,7 @@ type Drain struct {
 var Draining = Of[Drain]{
 	Row: Row{Kind: "draining", Level: Info, Delay: 15, View: "nodes", Topic: begun, Cases: []Case{
 		{"Replicas are being moved off a node or a pool.", "Wait, or end the move with `--cancel`."}},
+		Note:  "If nothing moves, look for the event `replica-stuck`.",
 		Worse: "No other node has room for a replica."},
 	severity: func(a Drain) int { return worseIf(len(a.NoRoom)+len(a.HeldUp) > 0) },
 	brief: func(s Subject, a Drain) Brief {

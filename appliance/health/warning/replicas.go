@@ -131,7 +131,9 @@ type Leftover struct {
 // LeftoverReplica is about a replica.
 var LeftoverReplica = Of[Leftover]{
 	Row: Row{Kind: "leftover-replica", Level: Info, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
-		{"A node has a replica that no volume uses.", "Delete it, or bring its volume back; see below."}}},
+		{"A node has a replica that no volume uses.", "It only takes space."}},
+		Note: "If the volume is newer than a restored catalog, `pmsapp volume adopt` brings it back. Until then " +
+			"its pool and node cannot be removed."},
 	brief: func(s Subject, a Leftover) Brief {
 		if a.Adoptable {
 			return Briefly("has a volume that the catalog does not know", "If you need it, bring it back.",

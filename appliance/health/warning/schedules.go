@@ -29,7 +29,9 @@ func (a MissedSnapshot) Trouble(s Subject) string {
 // ScheduleFails is about a schedule that makes no snapshots, or about a volume that a schedule has left out.
 var ScheduleFails = Of[MissedSnapshot]{
 	Row: Row{Kind: "schedule", Level: Warn, Delay: 5, View: "schedules", Topic: service, Cases: []Case{
-		{"A schedule makes no snapshots, or not of all volumes.", "`pmsapp schedule show NAME`; see below."}},
+		{"A schedule makes no snapshots, or not of all volumes.", "`pmsapp schedule show NAME`."}},
+		Note: "A snapshot is 10 minutes overdue, or a volume was not served, was being restored, or has 1,000 " +
+			"snapshots. It gets its snapshot as soon as it can.",
 		Worse: "A snapshot has been overdue for a day."},
 	part:     func(a MissedSnapshot) string { return a.Schedule },
 	severity: func(a MissedSnapshot) int { return worseIf(a.ForADay) },

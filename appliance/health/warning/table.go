@@ -16,13 +16,14 @@ type Row struct {
 	Delay int
 	View  string // the view of the web page in which something can be done about it; empty: there is none
 
-	// These are for docs/EVENTS.md, whose tables are made from them.
+	// These are for docs/EVENTS.md, whose lists are made from them.
 	Topic string // the heading above the kind
 	Cases []Case
+	Note  string // what else an admin has to know
 	Worse string // when the severity rises; empty: all warnings of the kind are equally bad
 }
 
-// Case is a line in a table of the manual.
+// Case is one meaning of a kind in the manual.
 type Case struct{ Means, Todo string }
 
 // Of is a whole row of the table. A is the type of the arguments. The names of its fields in JSON are part of the REST

@@ -29,6 +29,7 @@ type Wait struct {
 var VolumeWaits = Of[Wait]{
 	Row: Row{Kind: "volume-waits", Level: Critical, Delay: 1, View: "volumes", Topic: service, Cases: []Case{
 		{"A volume is not served, or soon will not be.", "Bring back the node or pool that the warning names."}},
+		Note:  "If it never comes back, see [RECOVERY](RECOVERY.md#both-storage-nodes-were-down).",
 		Worse: "Hosts begin to wait."},
 	severity: func(a Wait) int { return worseIf(a.Cause != WillWait) },
 	brief: func(s Subject, a Wait) Brief {
@@ -173,7 +174,9 @@ type Source struct {
 // CloneSource is about a deleted volume.
 var CloneSource = Of[Source]{
 	Row: Row{Kind: "clone-source", Level: Warn, Delay: 5, View: "volumes", Topic: service, Cases: []Case{
-		{"A deleted volume that clones need is not served.", "Bring its disks back; see below."}},
+		{"A deleted volume that clones need is not served.", "Bring its disks back."}},
+		Note: "The clones work, but get no new replicas. If the disks are lost, run `pmsapp volume purge ID " +
+			"--flatten`.",
 		Worse: "All disks of the deleted volume have failed."},
 	part:     func(a Source) string { return a.ID }, // several deleted volumes can have the same name
 	severity: func(a Source) int { return worseIf(a.Reason == "" && len(a.Away) == 0) },
@@ -201,7 +204,8 @@ type Twin struct {
 // TargetName is about a volume.
 var TargetName = Of[Twin]{
 	Row: Row{Kind: "target-name", Level: Warn, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
-		{"Two volumes' names differ only in case.", "Rename one: `pmsapp volume rename V NEW`"}}},
+		{"Two volumes' names differ only in case.", "Rename one: `pmsapp volume rename V NEW`"}},
+		Note: "Until then hosts reach only one of them."},
 	brief: func(s Subject, _ Twin) Brief {
 		return Briefly("is hidden from hosts by a volume with almost the same name", "Rename it.",
 			"pmsapp volume rename", s.Name, "NEW")

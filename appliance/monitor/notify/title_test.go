@@ -84,7 +84,7 @@ func TestTitleKinds(t *testing.T) {
 	}
 	for _, kind := range grave {
 		for _, k := range append(causes(kind), kind) {
-			if !strings.Contains(string(manual), "| `"+k+"` |") {
+			if !strings.Contains(string(manual), "- `"+k+"`") {
 				t.Errorf("there is no warning and no event %s", k)
 			}
 		}

@@ -32,7 +32,7 @@ func (f Facts) whileReplaced(g *group, b warning.Brief) warning.Brief {
 		return b
 	}
 	for _, w := range g.members {
-		if w.Kind != warning.Draining.Kind {
+		if d, is := w.Args.(warning.Drain); !is || !d.Finishes {
 			continue
 		}
 		if b.Do, b.Command, b.Guide = w.Brief.Do, w.Brief.Command, "tasks"; f.State.Resync.Paused {

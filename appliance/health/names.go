@@ -100,8 +100,8 @@ func (f Facts) called(s warning.Subject) string {
 	return clip(s.String(), maxName)
 }
 
-// diskOf names a pool by its disk, if it has exactly one, and has it to itself. A disk that is gone has no name in the
-// kernel any more, but its path usually ends with its serial number.
+// diskOf names a pool by its disk, if it has exactly one, and has it to itself. A pool that is not open is named by its
+// path: its disk may be gone, and a directory that is not mounted lies on quite another disk.
 func (f Facts) diskOf(s warning.Subject) string {
 	p := f.poolAt(s)
 	n, _ := f.Node(p.Node)
@@ -109,7 +109,7 @@ func (f Facts) diskOf(s warning.Subject) string {
 		return !slices.Contains(d.Pools, s.Name)
 	})
 	switch {
-	case len(disks) == 1 && len(disks[0].Pools) == 1 && p.Warning == "" && p.State != PoolAbsent:
+	case len(disks) == 1 && len(disks[0].Pools) == 1 && p.Warning == "" && (p.State == PoolOK || p.Sick()):
 		return "disk " + disks[0].Name
 	case isDevice(s.Name):
 		return "disk " + s.Name[strings.LastIndex(s.Name, "/")+1:]

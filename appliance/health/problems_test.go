@@ -147,6 +147,7 @@ func mishaps() map[string]func(*site) {
 			s.pool(1).State, s.pool(1).Error, s.pool(1).Since = PoolFailed, "the disk fails", s.Now
 			second(s, Unreachable)
 		},
+		"unmounted":  func(s *site) { s.pool(1).State, s.pool(1).Error = PoolFailed, "it is not there" },
 		"other-disk": func(s *site) { s.pool(0).State = PoolAbsent },
 		"smart": func(s *site) {
 			s.node(1).Machine.Disks = []Disk{{Name: "sdb", Pools: []string{realDisk}, Faults: []string{"it is old"}}}
@@ -215,6 +216,7 @@ func TestFirstStep(t *testing.T) {
 		{"node other-disk", nodeA + " is missing", "dmesg -T", 2},
 		{"node other-full", nodeA + " is full", addA, 2},
 		{"disk smart", "Disk sdb of " + nodeB + " has failed", replaceB, 1},
+		{"unmounted smart", "S64HNE0T512345 of " + nodeB + " cannot be opened", replaceB, 1},
 		{"disk replacing", "is being replaced", wait, 1},
 		{"disk replacing paused", "has failed", "pmsapp resync resume", 2},
 		{"smart two-votes", "is failing", replaceB, 2},

@@ -76,7 +76,7 @@ func (o office) follows(picture, tone, words, button string) {
 func (o office) keeps(picture string) {
 	o.t.Helper()
 	if os.Getenv("PICTURES") != "" {
-		o.look("bad day " + picture)
+		o.turn("bad day "+picture, func(string) {})
 	}
 }
 
@@ -123,7 +123,7 @@ func TestBadDays(t *testing.T) {
 
 	dead := o.c.Nodes[1].Config.Pools[0]
 	o.must(errors.Join(o.c.Terminate(1, wait), os.Rename(dead, dead+".dead"), o.c.Start(1)))
-	o.follows("dead disk", "warn", "of node2 is missing.", "Replace the disk of node2…")
+	o.follows("dead disk", "warn", "of node2 cannot be opened.", "Replace the disk of node2…")
 	o.types("Disk or directory", fresh)
 	o.submit()
 	o.sees("The disk is replaced.")
@@ -148,7 +148,7 @@ func (o office) nodeReturns() {
 	o.isWell()
 }
 
-// TestFullDays is the same for a receiver that fails, and for a guest that fills the pools. The other volume keeps its
+// TestFullDays is the same for pools that guests, the trash or other files fill. The other volume keeps its
 // last snapshot meanwhile (invariant 28).
 func TestFullDays(t *testing.T) {
 	t.Parallel()
@@ -158,7 +158,7 @@ func TestFullDays(t *testing.T) {
 			c.Pools = pools[i : i+1]
 		}
 	}}, 2)
-	told := o.receiverFails()
+	told := o.receiver()
 	_, err := o.c.Client().CreateSnapshots(t.Context(), api.NewSnapshot{Volumes: []string{"vm1"}, Name: "hourly",
 		Scheduled: true})
 	o.must(err)
@@ -176,6 +176,11 @@ func TestFullDays(t *testing.T) {
 	o.types("Type pms-vm-101-disk-0 to confirm", "pms-vm-101-disk-0")
 	o.submit()
 	o.sees("its warning is over")
+	o.isWell()
+
+	filler := o.fill(pools[1], 3<<20)
+	o.follows("other files", "bad", "of node2 is full. Other files", "Make room…")
+	o.must(os.Remove(filler))
 	o.isWell()
 
 	mail := o.guestFills("102", "mail")
@@ -207,16 +212,13 @@ func (o office) guestFills(id, name string) *initiator.Disk {
 	return d
 }
 
-// receiverFails adds a receiver whose server fails at first. The result has the newest message that it has got.
-func (o office) receiverFails() *atomic.Pointer[notify.Message] {
-	var works atomic.Bool
+// receiver adds a receiver of critical messages. The result has the newest message that it has got.
+func (o office) receiver() *atomic.Pointer[notify.Message] {
 	var told atomic.Pointer[notify.Message]
-	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if m := new(notify.Message); works.Load() && json.NewDecoder(r.Body).Decode(m) == nil {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if m := new(notify.Message); json.NewDecoder(r.Body).Decode(m) == nil {
 			told.Store(m)
-			return
 		}
-		w.WriteHeader(http.StatusServiceUnavailable)
 	}))
 	o.t.Cleanup(server.Close)
 	_, err := o.c.Client().AddReceiver(o.t.Context(), api.NewReceiver{Name: "ops", Form: "webhook", URL: server.URL,
@@ -224,12 +226,5 @@ func (o office) receiverFails() *atomic.Pointer[notify.Message] {
 		CA: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE",
 			Bytes: server.Certificate().Raw}))})
 	o.must(err)
-	if o.c.Client().TestReceiver(o.t.Context(), "ops") == nil {
-		o.t.Fatal("the test message has arrived")
-	}
-	o.follows("receiver", "warn", "Receiver ops cannot be reached", "Send a test…")
-	works.Store(true)
-	o.press("Send a test")
-	o.isWell()
 	return &told
 }

@@ -213,6 +213,12 @@ func (b *browser) ticks(label string) {
 // colours. If PICTURES names a directory, look saves a screenshot of each variant there.
 func (b *browser) look(name string) {
 	b.t.Helper()
+	b.turn(name, b.accessible)
+}
+
+// turn is look with any check for the variants in light and dark colours.
+func (b *browser) turn(name string, check func(variant string)) {
+	b.t.Helper()
 	dir := os.Getenv("PICTURES")
 	for _, v := range []struct {
 		name          string
@@ -226,7 +232,7 @@ func (b *browser) look(name string) {
 				return err
 			}))
 		if v.name != "phone" {
-			b.accessible(name + ", " + v.scheme)
+			check(name + ", " + v.scheme)
 		} else if wide, err := chromedp.Run(b.ctx, chromedp.Evaluate[int](
 			`document.documentElement.scrollWidth`)); err != nil || int64(wide) > v.width {
 			b.t.Errorf("%s: %d pixels wide on a phone that has %d: %v", name, wide, v.width, err)

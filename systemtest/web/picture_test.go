@@ -21,7 +21,7 @@ func (b *browser) pictureAway(up, away string) {
 		document.querySelectorAll('.picture .flag.bad').length === 2`)
 	b.until("the host", `document.querySelector('.picture a.host.good b')?.innerText === 'host'`)
 	b.until("the way of its data", `!!document.querySelector('.wire[data-key="feed ' + %q + '"] .flow')`, up)
-	b.sees("in 1 of 2 pools") // hosts can go on writing, although no volume could get two replicas
+	b.sees("1 of 2 pools can be used now.") // and no sum that would look like more room than before
 	b.press("In words")
 	b.sees("Node "+away+": away, 1 replica out of reach.", "Node "+up+": leader, serves 1 volume.",
 		"The host iqn.2026-11.test:host uses 1 volume through "+up+".")

@@ -327,7 +327,7 @@ func TestLostData(t *testing.T) {
 	o.must(o.c.Start(0))
 	_, err := o.c.WaitStatus(t.Context(), "a leader", wait, func(s api.Status) bool { return s.Leader == "node1" })
 	o.must(err)
-	o.sees("vm1 is not served")
+	o.sees("Node node2 does not answer.", "not served.")
 
 	o.guide("Go on with an older replica")
 	o.picks("vm1")

@@ -40,8 +40,9 @@ var PoolFailed = Of[DiskFault]{
 		{"The disk of a pool fails, hangs or is damaged.", "See `dmesg`; if it is dead, `pmsapp pool replace`."}}},
 	brief: func(s Subject, a DiskFault) Brief {
 		replace := fmt.Sprintf("pmsapp pool replace %s %s NEW", s.Node, say.Word(s.Name))
-		if a.Error == "" {
-			return Briefly("is missing", "Plug the disk in, or mount it. If it is dead, replace it.", replace)
+		if a.Since.IsZero() {
+			return Briefly(wordsIf(a.Error == "", "is missing", "cannot be opened"),
+				"Plug the disk in, or mount it. If it is dead, replace it.", replace)
 		}
 		return Briefly("has failed", "Replace the disk.", replace)
 	},

@@ -50,6 +50,7 @@ function ways(s, p) {
     way('Move a volume away', held.length > 0 && table('The largest volumes', ['Volume', 'Used', 'Snapshots', ''], largest(held, v => v.used).map(v => ({ key: v.id,
       cells: [h('a', { href: volumeHref(v) }, v.name), bytesIf(v.used), v.snapshots ? bytes(v.snapshots) : '', opens('Move…', 'move-replica', { volume: v.name, from: p.node })] })), '')),
     way('Elsewhere', byHand([['Let Linux guests discard the blocks that they do not use:', 'fstrim -a'],
+      'If the pool is a directory, delete the other files in its file system.',
       'Make the device or the file system of the pool larger. The pool grows by itself.']))]
 }
 

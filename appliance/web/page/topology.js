@@ -113,7 +113,7 @@ function diskOf(node, pool, failing) {
  */
 function nameOfDisk(disks, pool) {
   const own = disks.filter(d => d.pools?.includes(pool.path))
-  return own.length === 1 && own[0].pools.length === 1 && !pool.warning && pool.state !== 'absent' ? `disk ${own[0].name}` : pool.path
+  return own.length === 1 && own[0].pools.length === 1 && !pool.warning && (pool.state === 'ok' || pool.since) ? `disk ${own[0].name}` : pool.path
 }
 
 /**

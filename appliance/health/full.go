@@ -92,7 +92,7 @@ func (f Facts) filler(p Pool) (text string, grown []ids.Volume) {
 	reserve, others, trash := p.space().ForHosts(), f.otherFiles(p), f.Space().InTrash(p.space())
 	switch g := fastest.grown; {
 	case others > 0:
-		return "Other files than pmsApp's take " + say.Bytes(others) + ".", fastest.volumes
+		return "Other files than volumes take " + say.Bytes(others) + ".", fastest.volumes
 	case trash >= max(reserve, g.Sum()):
 		return "Deleted volumes take " + say.Bytes(trash) + ".", nil
 	case g.Sum() >= reserve && g.Kept > g.Data:
@@ -108,7 +108,8 @@ func (f Facts) filler(p Pool) (text string, grown []ids.Volume) {
 // otherFiles returns how much of a pool's file system is taken by something else than replicas, if that is most of it.
 func (f Facts) otherFiles(p Pool) int64 {
 	ours, known := f.Space().ByReplicas(p.space())
-	if others := p.Size - p.Free - ours; known && others > p.Size/2 && !isDevice(p.Path) {
+	if others := p.Size - p.Free - ours; known && others > p.Size/2 && !isDevice(p.Path) &&
+		len(f.Controller.Leftovers) == 0 {
 		return others
 	}
 	return 0
@@ -128,7 +129,7 @@ func (f Facts) roomStep(p Pool, grown []ids.Volume) warning.Brief {
 		return warning.Brief{Do: do, Command: command}
 	}
 	if f.otherFiles(p) > 0 {
-		return warning.Brief{Do: "Delete the other files in that file system, or move them away.",
+		return warning.Brief{Do: "Delete files in that file system that are not pmsApp's, or move them away.",
 			Command: "df -h " + say.Word(p.Path)}
 	}
 	v, next := f.inNextPool(p)

@@ -22,21 +22,19 @@ func (c Cluster) InTrash(p Pool) (bytes int64) {
 	return bytes
 }
 
-// ByReplicas returns how many bytes all replicas take of a pool, and whether each of them was measured.
+// ByReplicas returns how many bytes the volumes of the catalog take of a pool, and whether each of them was measured.
+// Used may still have the figures of volumes that were purged.
 func (c Cluster) ByReplicas(p Pool) (bytes int64, known bool) {
 	volumes := c.State.AllVolumes()
 	for _, t := range c.State.Trash {
 		volumes = append(volumes, t.Volume)
 	}
 	for _, v := range volumes {
-		if _, known := c.Used.At(v.ID, p.ID); !known && p.Has(v.Replicas) {
+		t, known := c.Used.At(v.ID, p.ID)
+		if !known && p.Has(v.Replicas) {
 			return 0, false
 		}
-	}
-	for at, t := range c.Used {
-		if at.pool == p.ID {
-			bytes += t.Data + t.Kept
-		}
+		bytes += t.Data + t.Kept
 	}
 	return bytes, c.Used != nil
 }

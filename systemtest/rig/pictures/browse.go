@@ -16,13 +16,14 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 )
 
-// picture is a picture of the overview, which is taken as soon as the page has an element.
+// picture is a picture of the view at an address. It is taken as soon as the page has an element. Until then the first
+// choice is picked in each step of a guide.
 type picture struct {
-	name, scheme, has string
-	width, height     int64
+	name, address, scheme, has string
+	width, height              int64
 }
 
-// browse logs in and takes the pictures. Before the second one it kills a node.
+// browse logs in and takes the pictures. Before the last two it kills a node.
 func browse(ctx context.Context, c *local.Cluster, dir string) error {
 	ctx, end := chromedp.NewExecAllocator(ctx, append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox,
 		chromedp.IgnoreCertErrors, chromedp.Flag("font-render-hinting", "none"),
@@ -46,13 +47,15 @@ func browse(ctx context.Context, c *local.Cluster, dir string) error {
 	if err := chromedp.Do(ctx, chromedp.Navigate(url)); err != nil {
 		return err
 	}
-	if err := (picture{"overview", "light", ".plot", 1440, 1290}).take(ctx, dir); err != nil {
+	if err := errors.Join(picture{"overview", "", "light", ".plot", 1440, 1340}.take(ctx, dir),
+		picture{"restore", "repairs/restore-guest", "light", ".guide form", 1100, 640}.take(ctx, dir)); err != nil {
 		return err
 	}
 	if err := c.Kill(1); err != nil {
 		return err
 	}
-	return picture{"phone", "dark", ".node.bad", 390, 1000}.take(ctx, dir)
+	return errors.Join(picture{"phone", "", "dark", ".node.bad", 390, 1000}.take(ctx, dir),
+		picture{"repair", "repairs/replace-node?node=node2", "light", ".guide form", 1100, 680}.take(ctx, dir))
 }
 
 func (p picture) take(ctx context.Context, dir string) error {
@@ -61,8 +64,12 @@ func (p picture) take(ctx context.Context, dir string) error {
 	scheme := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{
 		{Name: "prefers-color-scheme", Value: p.scheme}}}
 	// After the element has come, the page gets two seconds for the other answers and for its new width.
-	shown := fmt.Sprintf(`new Promise(done => setInterval(() => document.querySelector(%q) && setTimeout(done, 2000), 100))`,
-		p.has)
+	shown := fmt.Sprintf(`location.hash = %q
+		new Promise(done => setTimeout(function look() {
+			if (document.querySelector(%q)) return setTimeout(done, 2000)
+			document.querySelector('.guide .picks a')?.click()
+			setTimeout(look, 100)
+		}, 100))`, "#/"+p.address, p.has)
 	if err := chromedp.Do(ctx, chromedp.EmulateViewport(p.width, p.height),
 		chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
 			_, err := cdp.Call(ctx, t, emulation.SetEmulatedMedia, scheme)

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"math"
 	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
 	"sync"
 	"time"
 
@@ -29,7 +31,7 @@ type guest struct {
 	mood   float64 // drifts around 0, and makes the guest busier or calmer
 }
 
-// office has the guests of a small company, on three Proxmox hosts.
+// office has the guests of a small company, on two Proxmox hosts.
 type office []*guest
 
 // openOffice creates the guests' disks and a share, and lets the hosts log in. The office has to be closed even after
@@ -41,7 +43,7 @@ func openOffice(ctx context.Context, c *local.Cluster) (office, error) {
 		{name: "gitlab", gib: 200, always: 10, working: 80}, {name: "monitoring", gib: 50, always: 36},
 		{name: "phones", gib: 16, always: 2, working: 5}, {name: "shop", gib: 80, always: 18, working: 25}}
 	for i, g := range o {
-		name, host := fmt.Sprintf("pms-vm-%d-disk-0", 100+i), fmt.Sprintf("iqn.1993-08.org.debian:01:pve%d", i%3+1)
+		name, host := fmt.Sprintf("pms-vm-%d-disk-0", 100+i), fmt.Sprintf("iqn.1993-08.org.debian:01:pve%d", i%2+1)
 		var err error
 		g.random = rand.New(rand.NewPCG(1, uint64(i)))
 		if g.volume, err = c.Client().CreateVolume(ctx, api.NewVolume{Name: name, Size: g.gib << 30, Replicas: 2,
@@ -65,6 +67,29 @@ func (o office) close() {
 			g.disk.Close()
 		}
 	}
+}
+
+// spread has each disk served by the node beside its host.
+func (o office) spread(ctx context.Context, c *local.Cluster) error {
+	for i, g := range o {
+		if _, err := c.Client().SetServer(ctx, g.volume.Name, c.Nodes[i%2].Name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// protect adds hourly snapshots, and a tested receiver that takes messages until ctx ends.
+func protect(ctx context.Context, c *local.Cluster) error {
+	chat := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	context.AfterFunc(ctx, chat.Close)
+	ops := api.NewReceiver{Name: "ops", Form: "ntfy", URL: chat.URL + "/storage", Weekly: true}
+	if _, err := c.Client().AddReceiver(ctx, ops); err != nil {
+		return err
+	}
+	_, err := c.Client().CreateSchedule(ctx, api.NewSchedule{Name: "hourly", Volumes: []string{"*"},
+		ScheduleRules: api.ScheduleRules{Seconds: new(uint64(3600)), KeepHourly: new(uint64(24))}})
+	return errors.Join(err, c.Client().TestReceiver(ctx, ops.Name))
 }
 
 // backUp adds a repository, and has a schedule back up everything to it.

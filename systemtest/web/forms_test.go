@@ -160,7 +160,7 @@ func TestForms(t *testing.T) {
 	b.sees("spare", "used", "gone") // the page updates itself every few seconds
 
 	f := forms{browser: b, tries: tries("smtps://" + mailer.Addr().String()), met: map[string]bool{}}
-	seen := []string{"#/"}
+	seen := []string{"#/", "#/repairs/add-repository"} // a restore has the same forms, with fewer fields
 	for i := 0; i < len(seen); i++ {
 		f.view(seen[i])
 		for _, link := range b.list(`[...document.querySelectorAll('nav a, main a')].map(a => a.getAttribute('href'))`) {

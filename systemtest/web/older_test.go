@@ -218,6 +218,7 @@ func TestOlderLeader(t *testing.T) {
 		b.sees("Backup of vm1 to usb", "Cancel the backup", "is tried again", "<b>off", "Work on node1")
 		b.until("no note", `!document.body.innerText.includes('older release')`)
 		b.look("all tasks")
+		l.says("/v1/tasks", "[]")
 	})
 
 	part("joined events", func(b *browser) {

@@ -11,6 +11,8 @@ import (
 
 // This file decides whether somebody else has data at the ends of a device. What is not known counts as data.
 
+const anotherPool = "the superblock of another pool"
+
 // Overwritten is the error for a device that has our files, and another program's data at its beginning or end.
 type Overwritten struct {
 	With string // what the data are: "LVM", "a partition"
@@ -44,6 +46,9 @@ func checkVacant(dev Device, l Layout) error {
 		return err
 	}
 	what := cmp.Or(foreignIn(front[:start]), foreignIn(front[start:]))
+	if has(front, start, magic) { // somebody has formatted our partition
+		what = anotherPool
+	}
 	if what == "" && l.endsWithTable(dev) {
 		tail, err := read(dev, end(dev)-gpt.Span, gpt.Span)
 		if err != nil {

@@ -84,7 +84,7 @@ func planPlain(_ Device, l Layout, head []byte) (all []patch, isDamage bool, err
 		return nil, false, nil
 	}
 	if _, err := decodeLayout(head[:blockSize]); err == nil {
-		return nil, false, Overwritten{"the superblock of another pool"}
+		return nil, false, Overwritten{anotherPool}
 	}
 	rest := make([]byte, gpt.Span)
 	copy(rest, l.encode())

@@ -171,6 +171,9 @@ func TestForeignData(t *testing.T) {
 		}
 		try(unknownData, 0, "x")
 		try(unknownData, start-1, "x")
+		if base != 0 {
+			try(anotherPool, 0, magic)
+		}
 	}
 }
 

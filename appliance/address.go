@@ -110,8 +110,8 @@ type sockets struct {
 	virtualAPI []net.Listener
 	// For iSCSI: the portal for hosts, and the one for other nodes if that has an address of its own.
 	portals []net.Listener
-	streams net.Listener // for the iSCSI sessions of other nodes that come by way of package routes
-	nfs     *shares.Sockets
+	streams net.Listener    // for the iSCSI sessions of other nodes that come by way of package routes
+	nfs     *shares.Sockets // those of the start; the NFS server may replace them
 }
 
 // listen opens all of these sockets.
@@ -135,12 +135,11 @@ func (n *node) listen(ctx context.Context) (err error) {
 		}
 		s.portals = append(s.portals, l)
 	}
-	if s.nfs, err = shares.Listen(a.NFS, a.Portmap, n.log); err != nil {
-		return err
+	at := n.listens.get()
+	if s.nfs = n.listenForShares(&at); at.fault != nil && a.NFS != "" { // listeningLoop retries a port of the catalog
+		return at.fault
 	}
-	if !s.nfs.Portmap() {
-		n.addrs.portmap = ""
-	}
+	n.listens.set(at)
 	return nil
 }
 

@@ -31,18 +31,23 @@ func (f *findings) get() warning.Findings {
 	return latest
 }
 
-// KnownNodes returns the names and portals of the nodes that a state directory remembers, if it can be read. It needs
-// neither a leader nor a running node.
-func KnownNodes(state string) (all []catalog.Node) {
+// knownIn returns what a state directory remembers, or nothing if it cannot be read.
+func knownIn(state string) known {
 	id, _, err := cluster.Peek(state)
 	if err != nil {
-		return nil
+		return known{}
 	}
 	m, err := openMemory(state, id, slog.New(slog.DiscardHandler))
 	if err != nil {
-		return nil
+		return known{}
 	}
-	for _, n := range m.get().Nodes {
+	return m.get()
+}
+
+// KnownNodes returns the names and portals of the nodes that a state directory remembers, if it can be read. It needs
+// neither a leader nor a running node.
+func KnownNodes(state string) (all []catalog.Node) {
+	for _, n := range knownIn(state).Nodes {
 		all = append(all, catalog.Node{Name: n.Name, Witness: n.Witness, Portal: n.Portal, PeerPortal: n.PeerPortal,
 			Links: n.Links})
 	}

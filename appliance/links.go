@@ -20,14 +20,15 @@ import (
 // (invariant 19).
 type linkWatch struct {
 	watcher *links.Watcher
-	router  *routes.Router  // makes all connections to other nodes
-	dialer  links.Dialer    // makes the router's TCP connections
-	hosts   links.Listeners // the sockets at which hosts connect
-	gaveWay chan struct{}   // signals that the node has begun to give way; has room for one signal
+	router  *routes.Router      // makes all connections to other nodes
+	dialer  links.Dialer        // makes the router's TCP connections
+	hosts   links.Listeners     // the sockets at which hosts connect
+	gaveWay chan struct{}       // signals that the node has begun to give way; has room for one signal
+	added   chan netip.AddrPort // the addresses of new cables, at which probes arrive, too
 }
 
 func newLinkWatch(n *node) *linkWatch {
-	w := &linkWatch{watcher: links.NewWatcher(), gaveWay: make(chan struct{}, 1)}
+	w := &linkWatch{watcher: links.NewWatcher(), gaveWay: make(chan struct{}, 1), added: make(chan netip.AddrPort)}
 	own := n.ownProbed()
 	w.router = routes.New(routes.Config{Others: n.besidesCluster(own[links.Replicas]), Dial: w.dialer.Dial,
 		End: w.dialer.End, Log: n.log})
@@ -38,7 +39,7 @@ func newLinkWatch(n *node) *linkWatch {
 // the port of that address.
 func (n *node) besidesCluster(some ...netip.AddrPort) (all []netip.AddrPort) {
 	cluster := n.ownProbed()[links.Cluster]
-	for _, cable := range n.cfg.Address.Cables() {
+	for _, cable := range n.listens.get().address.Cables() {
 		some = append(some, netip.AddrPortFrom(cable.Addr(), cluster.Port()))
 	}
 	for _, a := range some {
@@ -76,10 +77,20 @@ func (n *node) isBypassed(other ids.Node) bool {
 func (n *node) watchLinks(ctx context.Context) {
 	var work sync.WaitGroup
 	defer work.Wait()
-	for _, c := range n.listenForProbes() {
-		defer c.Close()
-		work.Go(func() { n.lead.links.watcher.Listen(c, n.cluster.TakeGossip) })
+	own := n.ownProbed()
+	for _, a := range n.besidesCluster(own[:]...) {
+		n.listenForProbes(ctx, &work, a)
 	}
+	work.Go(func() {
+		for {
+			select {
+			case a := <-n.lead.links.added:
+				n.listenForProbes(ctx, &work, a)
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
 	for _, l := range slices.Concat(n.sockets.portals, n.sockets.nfs.Streams(), []net.Listener{n.sockets.api}) {
 		n.fitPackets(l)
 	}
@@ -122,21 +133,41 @@ func (n *node) ownProbed() links.Addresses {
 	return probedAt(n.addrs.cluster, n.addrs.peers, n.addrs.portal)
 }
 
-// listenForProbes opens sockets for those addresses of this node at which package cluster does not listen.
-func (n *node) listenForProbes() (all []net.PacketConn) {
-	own := n.ownProbed()
-	for _, a := range n.besidesCluster(own[:]...) {
-		if covers(n.cfg.Address.Cluster, a.String()) {
-			continue
-		}
-		c, err := routes.ListenPacket(a)
-		if err != nil {
-			n.log.Warn("other nodes will take this address of the node for down", "address", a.String(), "err", err)
-			continue
-		}
-		all = append(all, c)
+// listenForProbes answers probes at an address of this node until ctx ends, unless package cluster listens there.
+func (n *node) listenForProbes(ctx context.Context, work *sync.WaitGroup, a netip.AddrPort) {
+	if covers(n.cfg.Address.Cluster, a.String()) {
+		return
 	}
-	return all
+	c, err := routes.ListenPacket(a)
+	if err != nil {
+		n.log.Warn("other nodes will take this address of the node for down", "address", a.String(), "err", err)
+		return
+	}
+	context.AfterFunc(ctx, func() { c.Close() })
+	work.Go(func() { n.lead.links.watcher.Listen(c, n.cluster.TakeGossip) })
+}
+
+// useCables opens the sockets that cables lack. Those of a former cable stay open, so its streams can leave it.
+func (n *node) useCables(ctx context.Context, all []netip.Prefix) {
+	w, cluster := n.lead.links, n.ownProbed()[links.Cluster]
+	for _, cable := range all {
+		a := netip.AddrPortFrom(cable.Addr(), cluster.Port())
+		if a == cluster {
+			continue
+		}
+		isNew, isFirst := w.router.Add(a)
+		if isFirst { // Raft and calls connect again at once, by streams that can move
+			for _, other := range n.cluster.Addresses() {
+				w.dialer.EndAt(probedAt(other, "", "")[links.Cluster])
+			}
+		}
+		if isNew {
+			select {
+			case w.added <- a:
+			case <-ctx.Done():
+			}
+		}
+	}
 }
 
 // situation says what package links has to know of the cluster.
@@ -158,7 +189,7 @@ func (n *node) situation() links.Situation {
 			s.Nodes[id] = probedAt(address, o.PeerPortal, o.Portal)
 		}
 	}
-	s.Nodes[self], s.Cables[self] = n.ownProbed(), n.cfg.Address.Cables()
+	s.Nodes[self], s.Cables[self] = n.ownProbed(), n.listens.get().address.Cables()
 	if st := n.cluster.State(); st.Bypasses() && !n.id.witness {
 		for _, o := range st.NodesByName() {
 			if !o.Witness && o.ID != self {

@@ -11,7 +11,8 @@ import (
 // loops returns all background loops of the node.
 func (n *node) loops() []base.Loop {
 	all := slices.Concat(
-		[]base.Loop{n.memory.loop(n.cluster.State), n.spareLoop(), n.addressLoop(), n.shares.RpcbindLoop(n.log)},
+		[]base.Loop{n.memory.loop(n.cluster.State), n.spareLoop(), n.addressLoop(), n.listeningLoop(),
+			n.shares.RpcbindLoop(n.log)},
 		[]base.Loop{n.findings.loop()},
 		n.events.Loops(),
 		n.outages.Loops(),

@@ -24,7 +24,7 @@ import (
 // until a leader tells it what is committed, and admins ask most when there is no leader. The file "known" in the
 // state directory has a line "pmsapp known 1 CRC", and then JSON. CRC is the CRC-32C of the JSON, in 8 hexadecimal
 // digits. The content only decides whose API calls are accepted, which names status shows, and at which addresses the
-// node looks for the others.
+// node listens and looks for the others.
 type memory struct {
 	path string
 	log  *slog.Logger
@@ -39,6 +39,8 @@ type known struct {
 	Cluster ids.Cluster
 	Admin   []byte // the digest of the admin token
 	Nodes   []knownNode
+
+	Listening catalog.Listening `json:",omitzero"`
 }
 
 type knownNode struct {
@@ -103,7 +105,7 @@ func (m *memory) keep(s *catalog.State) error {
 	if s.Cluster.IsZero() || len(s.Admin) != sha256.Size {
 		return nil
 	}
-	k := known{Cluster: s.Cluster, Admin: s.Admin}
+	k := known{Cluster: s.Cluster, Admin: s.Admin, Listening: s.Listening}
 	for _, n := range s.NodesByName() {
 		k.Nodes = append(k.Nodes, knownNode{n.ID, n.Name, n.Witness, n.Portal, n.PeerPortal, n.Links})
 	}

@@ -88,6 +88,7 @@ type node struct {
 
 	tuner    tuner
 	refusals refusals
+	listens  listens
 	findings findings
 	failed   chan error    // receives the error that ends the node; has room for one
 	stop     chan struct{} // closed when the cluster is shut down
@@ -186,6 +187,7 @@ func (n *node) run(ctx context.Context, reloads <-chan config.Reloadable) (err e
 	// 2. Hosts can no longer connect to this node. Otherwise they would come back while the rest ends.
 	n.lead.close()
 	n.sockets.closeHosts()
+	n.shares.CloseSockets()
 	// 3. No new API request is accepted, and those under way finish. They need everything that is closed below.
 	n.ending.now("an admin's requests")
 	if err := n.web.Shutdown(stop); err != nil {
@@ -221,7 +223,7 @@ func (n *node) serve(ctx context.Context, work *sync.WaitGroup) {
 		work.Go(func() { n.serveErr("the portal "+l.Addr().String(), n.target.Serve(l)) })
 	}
 	work.Go(func() { n.serveErr("the sessions of other nodes", n.target.Serve(n.sockets.streams)) })
-	work.Go(func() { n.shares.Run(n.fail) })
+	work.Go(func() { n.shares.Run(ctx, n.fail) })
 	work.Go(func() { n.serveErr("the API", n.web.ServeTLS(n.sockets.api, "", "")) })
 	for _, l := range n.sockets.virtualAPI {
 		work.Go(func() { n.serveErr("the API at the virtual address", n.web.ServeTLS(l, "", "")) })

@@ -54,16 +54,19 @@ const witnessGC = 50
 
 // identify finds out which node of which cluster this machine is.
 func (n *node) identify(context.Context) (err error) {
-	if n.addrs, err = advertise(n.cfg); err != nil {
-		return err
-	}
 	if n.id.cluster, n.id.witness, err = cluster.Peek(n.cfg.State); err != nil {
 		return err
 	}
 	if n.id.witness {
 		debug.SetGCPercent(witnessGC)
 	}
-	n.memory, err = openMemory(n.cfg.State, n.id.cluster, n.log)
+	if n.memory, err = openMemory(n.cfg.State, n.id.cluster, n.log); err != nil {
+		return err
+	}
+	at, withCables := listensAt{address: n.memory.get().addedTo(n.cfg)}, n.cfg
+	n.listens.set(at)
+	withCables.Address.Links = at.address.Links
+	n.addrs, err = advertise(withCables)
 	return err
 }
 
@@ -277,7 +280,7 @@ func (n *node) openAdmin(context.Context) error {
 		Cluster: n.cluster, Controller: n.controller, EventLog: n.events, Pools: n.pools, Budget: n.throttle,
 		Targets: n.targets, Target: n.target, NFS: n.shares, VirtualAddress: n.virtual, Recent: n.recent,
 		Started: time.Now(), Config: n.cfg, Backups: keeper, Counts: &n.io, Views: following, Jobs: n.jobs,
-		Homes: n.homes, Runner: n.runner, Findings: n.findings.get})
+		Homes: n.homes, Runner: n.runner, Listens: n.listeningReport, Findings: n.findings.get})
 	n.api = api.NewServer(n.admin, n.adminDigest, n.log)
 	n.api.Own(n.ownToken())
 	n.api.Metrics(metrics.Handler(n.cfg.Name, n.admin, &n.io, version.Short(), n.log))

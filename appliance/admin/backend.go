@@ -31,6 +31,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/monitor/metrics"
 	"github.com/pmsapp/pmsapp/appliance/monitor/support"
 	"github.com/pmsapp/pmsapp/appliance/network/links"
+	"github.com/pmsapp/pmsapp/appliance/network/listening"
 	"github.com/pmsapp/pmsapp/appliance/nodes/survivor"
 	"github.com/pmsapp/pmsapp/appliance/storage/pools"
 	"github.com/pmsapp/pmsapp/cluster"
@@ -100,10 +101,11 @@ type Parts struct {
 	VirtualAddress *vip.Holder // nil: this node never has the virtual address
 	Homes          *homes.Keeper
 
-	Counts  *metrics.Volumes      // counts the I/O of hosts on this node
-	Backups *catalogbackup.Keeper // makes backups of the catalog; nil on a witness
-	Jobs    *jobs.Jobs            // works with the repositories for backups of volumes
-	Recent  *support.Log          // the latest lines of the node's log
+	Counts  *metrics.Volumes        // counts the I/O of hosts on this node
+	Backups *catalogbackup.Keeper   // makes backups of the catalog; nil on a witness
+	Listens func() listening.Report // where this node listens for NFS and on cables
+	Jobs    *jobs.Jobs              // works with the repositories for backups of volumes
+	Recent  *support.Log            // the latest lines of the node's log
 	Started time.Time
 	Config  config.Config
 

@@ -16,6 +16,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/hosts/beside"
 	"github.com/pmsapp/pmsapp/appliance/monitor"
 	"github.com/pmsapp/pmsapp/appliance/network/encryption"
+	"github.com/pmsapp/pmsapp/appliance/network/listening"
 	"github.com/pmsapp/pmsapp/appliance/storage"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -67,6 +68,9 @@ func Questions(ready func(context.Context) (*Backend, error)) map[string]cluster
 		}),
 		encryption.Question: answer(ready, func(b *Backend, _ context.Context) (encryption.Report, error) {
 			return b.encryption.Own(), nil
+		}),
+		listening.Question: answer(ready, func(b *Backend, _ context.Context) (listening.Report, error) {
+			return b.Listens(), nil
 		}),
 		views.Newest:  answer(ready, (*Backend).newestIndex),
 		views.Reached: calls.Answer(ready, (*Backend).reachHere),

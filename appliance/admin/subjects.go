@@ -18,6 +18,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/appliance/monitor"
 	"github.com/pmsapp/pmsapp/appliance/network/encryption"
+	"github.com/pmsapp/pmsapp/appliance/network/listening"
 	"github.com/pmsapp/pmsapp/appliance/nodes"
 	"github.com/pmsapp/pmsapp/appliance/nodes/drill"
 	"github.com/pmsapp/pmsapp/appliance/nodes/maintenance"
@@ -39,6 +40,7 @@ type subjects struct {
 	api.BesideBackend
 	*storageCalls
 	api.EncryptionBackend
+	api.ListeningBackend
 	api.MaintenanceBackend
 	api.HomesBackend
 	*nodeCalls
@@ -78,6 +80,8 @@ func newSubjects(b *Backend) (s subjects) {
 	s.encryption = encryption.New(encryption.Config{Cluster: b.Cluster, Requests: s.requests,
 		Sessions: b.Target.Sessions, TakeOver: b.Controller.TakeOverAnew})
 	s.EncryptionBackend = s.encryption
+	s.ListeningBackend = listening.New(listening.Config{Cluster: b.Cluster, Requests: s.requests, Own: b.Listens,
+		TakeOver: b.Controller.TakeOverAnew})
 	s.maintenance = maintenance.New(maintenance.Config{Cluster: b.Cluster, Requests: s.requests, Named: b.named,
 		Facts: b.gatherAnew})
 	s.MaintenanceBackend = s.maintenance

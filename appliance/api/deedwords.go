@@ -14,6 +14,9 @@ func deedWords() map[string][]string {
 		"DELETE /v1/nodes/{name}/maintenance": {"ended the maintenance of {name}"},
 		"POST /v1/encryption": {".traffic=false: switched the encryption of the traffic between replicas off",
 			"switched the encryption of the traffic between replicas on"},
+		"POST /v1/nfs": {".on=false: switched NFS off", "switched NFS on"},
+		"POST /v1/cables": {".used=false: removed the cable {.subnet}", "added the cable {.subnet}",
+			"changed a cable"},
 		"POST /v1/leader/beside": {".on=false: forbade the leadership to move by " +
 			"itself", "allowed the leadership to move beside the busiest host"},
 		"POST /v1/guests": {"saved the configuration of guest {.id} ({.name})",

@@ -48,6 +48,7 @@ type fake struct {
 	BesideBackend
 	DisksBackend
 	EncryptionBackend
+	ListeningBackend
 	HomesBackend
 	MaintenanceBackend
 

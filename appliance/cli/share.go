@@ -13,6 +13,8 @@ import (
 type shareCmd struct {
 	List     shareListCmd     `cmd:"" help:"List the shares."`
 	Show     shareShowCmd     `cmd:"" help:"Show a share, and what its top-level directories take."`
+	Enable   shareEnableCmd   `cmd:"" help:"Switch NFS on at all storage nodes."`
+	Disable  shareDisableCmd  `cmd:"" help:"Switch NFS off again."`
 	Create   shareCreateCmd   `cmd:"" help:"Create a share."`
 	Set      shareSetCmd      `cmd:"" help:"Change the class of a share, or the owner or the mode of its top folder."`
 	Resize   shareResizeCmd   `cmd:"" help:"Make a share larger while it is in use."`
@@ -245,3 +247,7 @@ func (cmd shareUnexportCmd) Run(e *env) error {
 		return e.done("%s is not exported so any more.", cmd.Share)
 	})
 }
+
+type shareDisableCmd struct{}
+
+func (shareDisableCmd) Run(e *env) error { return e.setNFS(api.SetNFS{On: new(false)}) }

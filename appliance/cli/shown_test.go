@@ -136,7 +136,7 @@ func (s *strangers) start() []string {
 // localCommands are left out of this test: they work on this machine, run a node, or write files.
 var localCommands = []string{"serve", "init", "join", "setup", "check", "demo", "drill", "pool format", "admin token",
 	"support", "catalog backup", "snapshot read", "csi controller", "csi node", "disk examine", "backup browse",
-	"pool repair", "disk announce"}
+	"pool repair", "disk announce", "node restart"}
 
 // argsOf returns the arguments for a call of a command, with a value for everything that it requires.
 func argsOf(command *kong.Node) []string {

@@ -6,4 +6,5 @@
 //	bypass      passes the connections of two nodes through a third one while no link between them works
 //	detour      lets the leader and other servers talk by way of a third node while there is no bypass
 //	encryption  switches TLS between replicas, and has the leader replace outdated sessions
+//	listening   switches direct cables and NFS on and off while the nodes run
 package network

@@ -95,6 +95,8 @@ type State struct {
 
 	Traffic Traffic `json:",omitzero"` // whether the sessions between replicas are encrypted
 
+	Listening Listening `json:",omitzero"` // NFS and cables that the files of the nodes do not name
+
 	// PoolMoves has the moves between the pools of a node, the oldest first. It is never changed in place.
 	PoolMoves []PoolMove `json:",omitempty"`
 	// Classes has the classes of pools, also of some that were removed (classes.go).

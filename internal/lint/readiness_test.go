@@ -17,6 +17,7 @@ var askers = map[string][][]string{
 	"leader beside": {{"hosts/beside", "Beside", "whereToLead", "health.Readiness"},
 		{"hosts/beside", "lookAtHosts", "whereToLead"}},
 	"cluster wait":  {{"cli", "look", "readiness", "WhatIf"}},
+	"node restart":  {{"cli", "try", "lack", "look", "readiness", "WhatIf"}},
 	"upgrade check": {{"cli", "mayRestart", "readiness", "WhatIf"}},
 	"what-if":       {{"admin", "WhatIf", "Readiness"}, {"nodes", "Readiness", "health.Readiness"}},
 }

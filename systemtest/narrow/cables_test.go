@@ -128,3 +128,30 @@ func TestMesh(t *testing.T) {
 		t.Errorf("events: %q", texts)
 	}
 }
+
+// TestCableAdded: running nodes get their first cable by a call, under writes. They use it like one of their files, and
+// do not miss it after it was removed.
+func TestCableAdded(t *testing.T) {
+	s := newSite(t, 20, 9000)
+	s.startGuests()
+	s.layCable(0, 1)
+	found, err := s.Client().Cables(t.Context())
+	if err != nil || len(found) != 1 || found[0].Used {
+		t.Fatalf("%+v, %v", found, err)
+	}
+	set := func(used bool, links int) {
+		t.Helper()
+		if _, err := s.Client().SetCable(t.Context(), found[0].Subnet, used); err != nil {
+			t.Fatal(err)
+		}
+		s.until("the nodes to follow", func(st api.Status) bool {
+			return len(st.Nodes[0].Links) == links && len(st.Nodes[1].Links) == links && len(st.DownLinks) == 0
+		})
+	}
+	set(true, 1)
+	s.pullAndPlug(0, 1)
+	set(false, 0)
+	s.setCable(0, 1, "down")
+	s.awaitGuests()
+	s.wantAllStayed()
+}

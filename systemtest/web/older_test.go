@@ -22,7 +22,7 @@ type leader struct {
 	said map[string]string // the answer to each call, by path
 	lost string            // paths that end with this are not served; empty if all are
 
-	asked map[string]string // by path, the body of the last request
+	asked map[string]string // by path, and by method and path: the body of the last request
 }
 
 // silence as an answer means that the connection is closed without one.
@@ -60,7 +60,7 @@ func (l *leader) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	body, _ := io.ReadAll(r.Body)
-	l.asked[r.URL.Path] = string(body)
+	l.asked[r.URL.Path], l.asked[r.Method+" "+r.URL.Path] = string(body), string(body)
 	answer, ok := l.said[r.URL.Path]
 	if answer == silence {
 		panic(http.ErrAbortHandler) // this closes the connection

@@ -94,7 +94,7 @@ const state = `
 	State: Access AddressGroups Admin Alarms Base Beside Classes Cluster Counted Deleted Epoch Events Exports
 		Former Homes Hosts Index Keys LastGroup Leader Lineage Maintenance Maps Nodes Outcomes PoolMoves Receivers
 		Removals Removed Repositories Requests Reservations Resync Rules Schedules Shares Space Tokens Traffic Trees
-		Tunables Upgraded Users Volumes Votes Window
+		Listening Tunables Upgraded Users Volumes Votes Window
 	Token: By Digest Expires Used Witness
 	TokenUse: From Key Name Time
 	Traffic: Outdated

@@ -83,6 +83,9 @@ func (p *planner) siteSettings() {
 			seen[key], byRow[x.Name] = true, append(byRow[x.Name], x)
 		}
 	}
+	if byRow[settings.NFSPort] == nil && p.needsNFS() {
+		byRow[settings.NFSPort] = []Setting{{Name: settings.NFSPort, Value: "2049"}}
+	}
 	for _, row := range settings.Table() {
 		for _, x := range byRow[row.Name] {
 			t := target{Owner: settings.Owner{State: p.st, Name: x.Of}, kept: p.wasOwn(true)}
@@ -94,6 +97,15 @@ func (p *planner) siteSettings() {
 			}
 		}
 	}
+}
+
+// needsNFS tells whether shares get clients in a new cluster whose files do not switch NFS on, as the old ones did.
+func (p *planner) needsNFS() bool {
+	listens := slices.ContainsFunc(p.st.NodesByName(), func(n catalog.Node) bool { return n.NFS != "" })
+	port := p.st.Listening.NFS
+	return (port == 2049 || port == 0 && !listens) && p.wasOwn(true) == "" &&
+		p.st.MayWrite(catalog.ListeningSince) == nil &&
+		slices.ContainsFunc(p.steps, func(s step) bool { return s.Kind == "share-rule" && s.State != api.StepSkipped })
 }
 
 // hostTarget returns a host, or an initiator that has timeouts of its own.

@@ -50,6 +50,7 @@ func fullSite(t *testing.T) place {
 	p.set("web", "server", "leader")
 	p.Do(catalog.SetResync{Resync: catalog.Resync{Paused: true, Limit: p.State().Resync.Limit}},
 		catalog.SetTraffic{Encrypt: false}, catalog.SetRules{AdminsPurge: new(false)},
+		catalog.SetCable{Subnet: "10.10.12.0/24", Ends: []catalog.CableEnd{{Node: node.ID, Address: "10.10.12.1/24"}}},
 		catalog.SetPoolClass{Pool: node.Pools[0].ID, Class: "fast"},
 		catalog.AddHomes{Homes: []catalog.Home{{Address: netip.MustParseAddr("192.0.2.51"), Node: node.ID}}},
 		catalog.PutUser{User: catalog.User{Name: "anna", Role: "operator", Password: "SECRET"}},
@@ -323,6 +324,21 @@ func TestSingleVolume(t *testing.T) {
 		}
 		if !isCopy {
 			says(t, notes, s.Exports[0])
+		}
+	}
+}
+
+// TestSharesGetNFS: if the files of the old nodes had switched NFS on, the restore does, unless a new node listens.
+func TestSharesGetNFS(t *testing.T) {
+	old := fullSite(t)
+	old.Do(catalog.SetNFS{})
+	for address, want := range map[string]uint16{"": 2049, "192.0.2.1:2050": 0} {
+		p := newPlace(t, 2)
+		n := p.State().NodesByName()[0]
+		n.NFS = address
+		p.Do(catalog.PutNode{Node: n})
+		if p.restore(runOf(t, Of(old.State()))); p.State().Listening.NFS != want {
+			t.Errorf("with a node at %q the port is %d", address, p.State().Listening.NFS)
 		}
 	}
 }

@@ -180,8 +180,8 @@ type NFSGap struct {
 // SharesAddress is about the cluster.
 var SharesAddress = Of[NFSGap]{
 	Row: Row{Kind: "shares-address", Level: Warn, Delay: 5, View: "shares", Topic: service, Cases: []Case{
-		{"Shares are out of reach on some nodes.", "Set `address.nfs` on every storage node."}},
-		Note:  "All need the same port.",
+		{"Shares are out of reach on some nodes.", "Run `pmsapp share enable`."}},
+		Note:  "All nodes need the same port.",
 		Worse: "Another node does not listen for NFS."},
 	severity: func(a NFSGap) int { return 1 + len(a.Without) },
 	brief: func(_ Subject, a NFSGap) Brief {
@@ -189,14 +189,13 @@ var SharesAddress = Of[NFSGap]{
 			return Briefly("serves shares on different ports", "Use the same port in address.nfs on all nodes.")
 		}
 		return Briefly("is off on "+say.Names(a.Without)+", so clients may not find their shares",
-			"Set address.nfs in pmsapp.toml there, and restart the node.").Of("NFS")
+			"Switch it on.", "pmsapp share enable").Of("NFS")
 	},
 	text: func(_ Subject, a NFSGap) string {
-		const how = `set address.nfs = "0.0.0.0:2049" and address.portmap = "0.0.0.0:111" in pmsapp.toml there, ` +
-			`and restart the node`
+		const how = "run pmsapp share enable"
 		switch a.Cause {
 		case NFSNowhere:
-			return "no node listens for NFS, so no client finds a share: on every storage node, " + how
+			return "no node listens for NFS, so no client finds a share: " + how
 		case NFSPartly:
 			return fmt.Sprintf("shares are out of reach while %s leads, which does not listen for NFS: %s",
 				strings.Join(a.Without, " or "), how)

@@ -24,9 +24,15 @@ func RpcbindFor(server, portmap string) *nfs.Registration {
 func (s *Server) RpcbindLoop(log *slog.Logger) base.Loop {
 	var kept *nfs.Registration // nil until a renewal has succeeded
 	return base.Loop{Name: "rpcbind", Every: 2 * time.Second, AtOnce: true,
-		While: func() bool { return s.sockets.rpcbind != nil },
+		While: func() bool {
+			r := s.door.Load().sockets.rpcbind
+			return r != nil && (kept == nil || kept == r) // End withdraws a former port
+		},
 		Step: func(ctx context.Context) error {
-			r := s.sockets.rpcbind
+			r := s.door.Load().sockets.rpcbind
+			if r == nil {
+				return nil
+			}
 			err := r.Renew(ctx)
 			if err == nil && kept == nil {
 				kept = r

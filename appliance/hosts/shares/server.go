@@ -2,12 +2,11 @@ package shares
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base/events"
@@ -19,7 +18,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/nfs"
 	"github.com/pmsapp/pmsapp/nfs/groups"
-	"github.com/pmsapp/pmsapp/nfs/rpc"
 	"github.com/pmsapp/pmsapp/nfs/share"
 )
 
@@ -98,8 +96,8 @@ type ServerConfig struct {
 // Server is a node's NFS server with its Shares. Even if it has no sockets, the shares are open, for admins.
 type Server struct {
 	*Shares
-	sockets *Sockets
-	nfs     *nfs.Server // nil if there are no sockets
+	parts   ServerConfig
+	door    atomic.Pointer[door]
 	machine *machine
 
 	end  context.CancelFunc // ends the comparison of clocks
@@ -109,7 +107,7 @@ type Server struct {
 // NewServer returns a Server that already compares clocks. Clients can connect after Run was called.
 func NewServer(cfg ServerConfig) (*Server, error) {
 	c, clock, exports := cfg.Cluster, newTimekeeper(cfg.Cluster, cfg.Log), newExportCache(cfg.Cluster.State)
-	s := &Server{sockets: cfg.Sockets, machine: newMachine(cfg.Log), Shares: New(Config{
+	s := &Server{parts: cfg, machine: newMachine(cfg.Log), Shares: New(Config{
 		Catalog:   func(v ids.Volume, epoch uint64) share.Catalog { return shareCatalog{c, v, epoch} },
 		LongLinks: func() bool { return c.State().MayWrite(catalog.LongLinksSince) == nil },
 		Exports:   exports.every, Export: exports.one,
@@ -123,44 +121,34 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 		Doubted:      func(x catalog.Snapshot) bool { return c.State().IsDoubted(x) },
 		OpenSnapshot: cfg.OpenSnapshot,
 	})}
-	if all := cfg.Sockets.streams; len(all) > 0 {
-		port := func(l net.Listener) uint16 { return netip.MustParseAddrPort(l.Addr().String()).Port() }
-		at := nfs.Ports{NFS: port(all[0]), Mount: port(all[0]), Portmap: 111}
-		if cfg.Sockets.Portmap() {
-			at.Portmap = port(all[1])
-		}
-		var err error
-		if s.nfs, err = nfs.New(nfs.Config{Exports: s.Shares, Key: c.Secret("file handles of shares"), Ports: at,
-			Own: s.machine.own, Log: cfg.Log, Groups: groups.New(cfg.Log).Of, Refused: tellRefused(func(e event.Event) {
-				e.Node = c.Self()
-				cfg.Events.Add(e)
-			}, time.Now)}); err != nil {
-			return nil, err
-		}
+	first, err := s.newDoor(cfg.Sockets)
+	if err != nil {
+		return nil, err
 	}
+	s.door.Store(first)
 	var ctx context.Context
 	ctx, s.end = context.WithCancel(context.Background())
 	s.work.Go(func() { clock.run(ctx) })
 	return s, nil
 }
 
-// Run serves the sockets until they are closed. It calls failed if a server ends with another error.
-func (s *Server) Run(failed func(error)) {
-	var work sync.WaitGroup
-	serve := func(at net.Addr, f func() error) {
-		work.Go(func() {
-			if err := f(); err != nil && !errors.Is(err, rpc.ErrShutdown) && !errors.Is(err, net.ErrClosed) {
-				failed(fmt.Errorf("the NFS server at %s: %w", at, err))
-			}
-		})
+func (s *Server) newDoor(sockets *Sockets) (d *door, err error) {
+	d, c, log := &door{sockets: sockets, replaced: make(chan struct{})}, s.parts.Cluster, s.parts.Log
+	all := sockets.streams
+	if len(all) == 0 {
+		return d, nil
 	}
-	for _, l := range s.sockets.streams {
-		serve(l.Addr(), func() error { return s.nfs.Serve(l) })
+	port := func(l net.Listener) uint16 { return netip.MustParseAddrPort(l.Addr().String()).Port() }
+	at := nfs.Ports{NFS: port(all[0]), Mount: port(all[0]), Portmap: 111}
+	if sockets.Portmap() {
+		at.Portmap = port(all[1])
 	}
-	for _, p := range s.sockets.packets {
-		serve(p.LocalAddr(), func() error { return s.nfs.ServePacket(p) })
-	}
-	work.Wait()
+	d.nfs, err = nfs.New(nfs.Config{Exports: s.Shares, Key: c.Secret("file handles of shares"), Ports: at,
+		Own: s.machine.own, Log: log, Groups: groups.New(log).Of, Refused: tellRefused(func(e event.Event) {
+			e.Node = c.Self()
+			s.parts.Events.Add(e)
+		}, time.Now)})
+	return d, err
 }
 
 // VirtualServices returns the services that need sockets of their own at the virtual address, because the usual ones
@@ -169,10 +157,11 @@ func (s *Server) Run(failed func(error)) {
 // must be called before the node takes the address.
 func (s *Server) VirtualServices(virtual netip.Addr) (all []vip.Service) {
 	s.machine.setVirtual(virtual)
-	for _, l := range s.sockets.streams {
+	d := s.door.Load()
+	for _, l := range d.sockets.streams {
 		own, err := netip.ParseAddrPort(l.Addr().String())
 		if err == nil && !own.Addr().IsUnspecified() && own.Addr() != virtual {
-			all = append(all, vip.Service{Port: own.Port(), Stream: s.nfs.Serve, Packet: s.nfs.ServePacket})
+			all = append(all, vip.Service{Port: own.Port(), Stream: d.nfs.Serve, Packet: d.nfs.ServePacket})
 		}
 	}
 	return all
@@ -180,33 +169,35 @@ func (s *Server) VirtualServices(virtual netip.Addr) (all []vip.Service) {
 
 // Drop ends the clients' connections. The next leader answers the calls that were not answered (invariant 8, fence).
 func (s *Server) Drop(cause error) {
-	if s.nfs != nil {
-		s.nfs.Drop(cause)
+	if d := s.door.Load(); d.nfs != nil {
+		d.nfs.Drop(cause)
 	}
 }
 
 // Drain waits for calls that were accepted before the rules of a share were restricted.
 func (s *Server) Drain(ctx context.Context, v ids.Volume) error {
-	if s.nfs == nil {
+	d := s.door.Load()
+	if d.nfs == nil {
 		return nil
 	}
-	return s.nfs.Drain(ctx, v)
+	return d.nfs.Drain(ctx, v)
 }
 
 // Unlocked says that locks on a share were released by somebody other than their client. Clients that wait for these
 // locks now get them.
 func (s *Server) Unlocked(v ids.Volume) {
-	if s.nfs != nil {
-		s.nfs.Unlocked(v)
+	if d := s.door.Load(); d.nfs != nil {
+		d.nfs.Unlocked(v)
 	}
 }
 
 // Shutdown ends the clients' connections after the calls in flight have been answered, or when ctx ends.
 func (s *Server) Shutdown(ctx context.Context) error {
-	if s.nfs == nil {
+	d := s.door.Load()
+	if d.nfs == nil {
 		return nil
 	}
-	return s.nfs.Shutdown(ctx)
+	return d.nfs.Shutdown(ctx)
 }
 
 // Close closes all shares, and waits for that. Their devices must still answer.

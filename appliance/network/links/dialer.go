@@ -29,6 +29,7 @@ type Dialer struct {
 type dialed struct {
 	to    netip.Addr
 	limit int
+	port  uint16
 }
 
 // fits tells whether the packets of a connection are within the present limit. The lock is held.
@@ -54,6 +55,13 @@ func (d *Dialer) End(to netip.Addr) {
 	d.end(func(c dialed) bool { return c.to == to })
 }
 
+// EndAt ends the connections to one port of an address.
+func (d *Dialer) EndAt(to netip.AddrPort) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.end(func(c dialed) bool { return c.to == to.Addr() && c.port == to.Port() })
+}
+
 // end ends some connections. The lock is held.
 func (d *Dialer) end(isMeant func(dialed) bool) {
 	for conn, c := range d.conns {
@@ -72,7 +80,7 @@ func (d *Dialer) Dial(ctx context.Context, network, address string) (net.Conn, e
 		return (&net.Dialer{}).DialContext(ctx, network, address)
 	}
 	d.mu.Lock()
-	c := dialed{to.Addr(), d.limits[to.Addr()]}
+	c := dialed{to.Addr(), d.limits[to.Addr()], to.Port()}
 	d.mu.Unlock()
 	var dialer net.Dialer
 	if c.limit != 0 {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -31,30 +32,65 @@ func (r *Router) Listen(address string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &listener{queue: newQueue(first.Addr()), router: r, sockets: []net.Listener{first},
-		slots: make(chan struct{}, maxUnsorted)}
-	for _, a := range r.uncovered(address) {
-		s, err := listenConfig(true).Listen(r.ctx, "tcp", a.String())
-		if err != nil {
-			r.cfg.Log.Warn("other nodes cannot use this address of the node", "address", a.String(), "err", err)
-			continue
-		}
-		l.sockets = append(l.sockets, s)
-	}
+	l := &listener{queue: newQueue(first.Addr()), router: r, slots: make(chan struct{}, maxUnsorted)}
 	l.ctx, l.cancel = context.WithCancel(r.ctx)
-	for _, s := range l.sockets {
-		r.spawn(func() { _ = accept.Loop(s, r.cfg.Log, l.ctx.Done(), l.start) }) // it ends when s is closed
+	l.serve(first)
+	r.mu.Lock()
+	others := r.others
+	r.last = l
+	r.mu.Unlock()
+	for _, a := range others {
+		l.alsoAt(a)
 	}
 	context.AfterFunc(l.ctx, func() { l.Close() })
 	return l, nil
 }
 
-// uncovered returns the other addresses of this node that a socket at address.cluster does not listen at.
-func (r *Router) uncovered(address string) []netip.AddrPort {
-	if a, err := netip.ParseAddrPort(address); err == nil && a.Addr().IsUnspecified() {
-		return nil // Go opens such a socket for IPv4 and IPv6
+// Add gives this node another address, as in Config.Others, unless it has that already. If it is the first one, the
+// connections that were made up to now cannot move to it.
+func (r *Router) Add(a netip.AddrPort) (isNew, isFirst bool) {
+	r.mu.Lock()
+	isNew, isFirst = !slices.Contains(r.others, a), len(r.others) == 0
+	if isNew {
+		r.others = append(slices.Clip(r.others), a)
 	}
-	return r.cfg.Others
+	l := r.last
+	r.mu.Unlock()
+	if isNew && l != nil {
+		l.alsoAt(a)
+	}
+	return isNew, isFirst
+}
+
+func (r *Router) hasOthers() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.others) > 0
+}
+
+// alsoAt listens at another address, unless the socket at address.cluster does.
+func (l *listener) alsoAt(a netip.AddrPort) {
+	if l.addr.(*net.TCPAddr).IP.IsUnspecified() {
+		return // Go opens such a socket for IPv4 and IPv6
+	}
+	s, err := listenConfig(true).Listen(l.ctx, "tcp", a.String())
+	if err != nil {
+		l.router.cfg.Log.Warn("other nodes cannot use this address of the node", "address", a.String(), "err", err)
+		return
+	}
+	l.serve(s)
+}
+
+// serve accepts the connections of a socket until the listener is closed.
+func (l *listener) serve(s net.Listener) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.ctx.Err() != nil {
+		s.Close()
+		return
+	}
+	l.sockets = append(l.sockets, s)
+	l.router.spawn(func() { _ = accept.Loop(s, l.router.cfg.Log, l.ctx.Done(), l.start) })
 }
 
 // ListenPacket opens a UDP socket at an address that this machine need not have at present.
@@ -82,16 +118,20 @@ func listenConfig(mayBeAbsent bool) *net.ListenConfig {
 type listener struct {
 	*queue
 	router  *Router
-	sockets []net.Listener
 	streams resume.Acceptor
 	passer  bypass.Passer
 	slots   chan struct{}   // has an element for each connection that is being sorted
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
+
+	mu      sync.Mutex // guards sockets
+	sockets []net.Listener
 }
 
 func (l *listener) Close() error {
 	l.cancel()
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	for _, s := range l.sockets {
 		s.Close()
 	}

@@ -50,13 +50,16 @@ type Router struct {
 	direct  map[netip.AddrPort]directTime // of the nodes that this one has connected to, and is not separated from
 	changed chan struct{}                 // is closed and replaced when ways changes
 	keys    func() [][]byte
-	udp     *net.UDPConn // see Divert
+	udp     *net.UDPConn     // see Divert
+	others  []netip.AddrPort // Config.Others, and what Add has added
+	last    *listener        // the last one that Listen has returned
 }
 
 // New returns a Router that knows no ways yet.
 func New(cfg Config) *Router {
 	r := &Router{cfg: cfg, replicas: newQueue(&net.TCPAddr{}), changed: make(chan struct{}),
 		direct: map[netip.AddrPort]directTime{}, keys: func() [][]byte { return nil }}
+	r.others = cfg.Others
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r
 }
@@ -137,7 +140,7 @@ func (r *Router) DialCluster(ctx context.Context, network, address string) (net.
 
 // linkToCluster does the work of DialCluster by the links.
 func (r *Router) linkToCluster(ctx context.Context, p peer) (net.Conn, error) {
-	if len(r.cfg.Others) == 0 {
+	if !r.hasOthers() {
 		return r.cfg.Dial(ctx, "tcp", p.node.String())
 	}
 	known, _ := r.waysTo(p)
@@ -165,7 +168,7 @@ func (r *Router) DialReplicas(ctx context.Context, cluster, portal string) (net.
 // linkToReplicas connects to a node's replicas without the bypass. own is that node's address.peer_portal.
 func (r *Router) linkToReplicas(ctx context.Context, p peer, own netip.AddrPort) (net.Conn, error) {
 	node, portal := p.node, own.String()
-	if len(r.cfg.Others) == 0 {
+	if !r.hasOthers() {
 		return r.cfg.Dial(ctx, "tcp", portal)
 	}
 	known, _ := r.waysTo(p)

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pmsapp/pmsapp/appliance"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
@@ -61,7 +62,7 @@ func Look(ctx context.Context, file string, ask func(context.Context) (api.Statu
 
 // hostFacts returns the facts about the machine's other programs and its files.
 func hostFacts(ctx context.Context, file string, c config.Config) Facts {
-	root := os.DirFS("/")
+	root, c := os.DirFS("/"), appliance.WithListening(c)
 	exposed, _ := vip.Exposed() // the node itself warns if it cannot list the addresses
 	f := Facts{Config: c, Own: ownAddresses(c.Virtual), Firewall: Firewall(root, c),
 		Host: slices.Concat(Neighbours(root, c), backup(file, c), certificate(c, time.Now()),

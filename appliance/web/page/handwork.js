@@ -87,8 +87,8 @@ export const handwork = {
   'repository-lock': () => ['Allow the access key to read and set the retention of objects (s3:GetObjectRetention and s3:PutObjectRetention).'],
   'backup-damaged': ({ name }) => [`Scrub ${name} on its page, which shows what no replica can read.`,
     'Find out in the guest which files have these bytes, and restore them from an older backup. The next backup is whole again.'],
-  'shares-address': ({ args }) => [[`Set these keys under [address] in pmsapp.toml of ${args.without?.join(' and ') ?? 'every storage node'}:`,
-    'nfs = "0.0.0.0:2049"', 'portmap = "0.0.0.0:111"'], restart('each of them')],
+  'shares-address': ({ args }) => args.cause === 'ports' ? ['Give address.nfs the same port in pmsapp.toml of all storage nodes.', restart('each of them')]
+    : [['Switch NFS on, on the page Shares or by this command:', 'pmsapp share enable']],
 }
 
 /**

@@ -3,7 +3,8 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { and, count, parseSize, shell } from './format.js'
-import { badge, fold, line, press, table, trouble } from './parts.js'
+import { badge, fold, press, table, trouble } from './parts.js'
+import { nfsOn } from './nfson.js'
 import { may } from './roles.js'
 import { asks, form } from './form.js'
 import * as rules from './rules.js'
@@ -28,16 +29,11 @@ export function shares() {
   if (!all || !s) return h('p', {}, 'Loading …')
   if (all.refused) return trouble(all.refused)
   const clients = x => `for ${x.rules.map(r => r.client).join(', ') || 'no client'}`
-  return h('div', { class: 'listed' }, heading('Shares', { tabs: 'volumes' }), s.nodes?.some(n => n.nfs) ? '' : off(), fold('new-share', 'Create a share', () => create(s)),
+  return h('div', { class: 'listed' }, heading('Shares', { tabs: 'volumes' }), nfsOn(s), fold('new-share', 'Create a share', () => create(s)),
     h('section', { 'data-key': 'shares' }, !all.length ? nothing('shares', 'There are no shares yet. A share is a directory that hosts mount by NFS.')
       : list(all, { caption: 'Shares', key: x => x.id, name: x => x.name, group: ownerKey, text: x => `${textOf(x)} ${clients(x)}`,
         columns: columns(s, x => [clients(x), x.class].filter(Boolean).join(' · ')), filters: filters(s), tools: loadRange(), actions: together(s) })))
 }
-
-/** off says how to switch on NFS. Without it, a share can be created, and nobody can mount it. */
-export const off = () => h('section', { 'data-key': 'nfs-off' }, h('p', {}, h('b', {}, 'NFS is off: '), 'no node serves shares, so clients cannot mount them. To switch it on, add these lines to the section [address] of ',
-  h('code', {}, '/etc/pmsapp/pmsapp.toml'), ' on every storage node:'), line('nfs = "0.0.0.0:2049"'), line('portmap = "0.0.0.0:111"'),
-h('p', {}, 'Then restart the nodes one after the other. Wait each time until the page Overview is green again:'), line('systemctl restart pmsapp'))
 
 /** everybody is the mode of a folder in which everybody may make files, and delete only their own. */
 const everybody = '1777'
@@ -81,7 +77,7 @@ export function share(name, ...more) {
   if (found.refused) return h('div', {}, heading(name, { back }), trouble(found.refused))
   const s = { ...found, share: true }, free = !guarded(s)
   return h('div', { 'data-key': s.id }, heading(s.name, { back, badge: badge(...stateOf(s)), says: s.used || s.files > 1 ? count(s.files, 'file') : 'The share is empty.' }), ownerNote(s), waits(s),
-    s.servers.length ? (s.warnings ?? []).map(w => h('p', { class: 'note bad' }, w)) : off(), keyFigures([s], status),
+    s.servers.length ? (s.warnings ?? []).map(w => h('p', { class: 'note bad' }, w)) : nfsOn(status ?? {}), keyFigures([s], status),
     card('Access', { icon: 'hosts', key: 'access' }, table('Clients', ['Client', 'Permission', 'Root user', ''], s.rules.map(r => ({ key: r.client, cells: [
       r.client, r.read_only ? 'read' : 'read and write', r.squash === 'none' ? 'stays root' : 'becomes nobody', free ? revoke(s, r) : ''] })), 'No client can mount this share yet.'),
     free && fold(`rule-${s.id}`, 'Allow clients', () => allow(s)), s.rules.length && s.servers.length ? connectShare(s) : ''), locks(s), snapshots(s), backupsOf(s),

@@ -1,0 +1,212 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+)
+
+type nodeRestartCmd struct {
+	For time.Duration `help:"How long at most to wait until a restart is safe. The turns of other nodes do not count." default:"10m" placeholder:"10m"`
+}
+
+func (cmd nodeRestartCmd) Run(e *env) error {
+	switch {
+	case len(e.API) > 0:
+		return errors.New("this restarts the node of this machine: run it on that node, without --api")
+	case os.Geteuid() != 0:
+		return errors.New("only root may restart the node: use sudo")
+	}
+	if err := e.call(func(*api.Client) error { return nil }); err != nil { // this machine is no node
+		return err
+	}
+	node := &ownNode{e: e}
+	if err := (&turn{node: node, tell: e.tell}).restart(e.ctx, cmd.For); err != nil {
+		return err
+	}
+	return e.done("The node has restarted. All nodes are there, and every replica is in sync.")
+}
+
+// The turn to restart is a token with a fixed name, whose secret nobody keeps. Leaders of older releases can give it,
+// too (docs/adr/restart-turns.md).
+const (
+	turnName = "node-restart"
+	// turnLasts is when a turn ends that was not given back. The restart has to begin within turnBegins, and the node
+	// has backLimit to come back.
+	turnLasts  = 10 * time.Minute
+	turnBegins = time.Minute
+	backLimit  = 5 * time.Minute
+	// turnAskLimit is for one round of questions to the cluster.
+	turnAskLimit = 20 * time.Second
+)
+
+// restartable is the node of this machine, and its way to the cluster.
+type restartable interface {
+	// lack says what speaks against a restart now, as cluster wait does. It is empty if nothing does.
+	lack(context.Context) string
+	tokens(context.Context) ([]api.Access, error)
+	addToken(context.Context, api.NewAccess) error
+	removeToken(ctx context.Context, name string) error
+	restart(context.Context) error
+}
+
+// turn restarts a node when no other one is being restarted.
+type turn struct {
+	node  restartable
+	tell  func(string)
+	taken time.Time // zero: this command does not have the turn
+	// refused counts the refusals in a row for which the turn of another node was not the reason.
+	refused int
+}
+
+func (t *turn) restart(ctx context.Context, patience time.Duration) error {
+	if err := t.await(ctx, patience, t.try); err != nil {
+		return fmt.Errorf("the node was not restarted: %w", err)
+	}
+	// After an error the restart may still be under way, so the turn is left to expire.
+	if err := t.node.restart(ctx); err != nil {
+		return fmt.Errorf("restarting the node: %w", err)
+	}
+	defer t.giveBack(ctx)
+	err := t.await(ctx, backLimit, func(ctx context.Context) (string, bool) { return t.node.lack(ctx), false })
+	if err != nil {
+		return fmt.Errorf("the node was restarted, but restart no other one yet: %w", err)
+	}
+	return nil
+}
+
+// await asks each second until nothing lacks. The time begins anew while another node has the turn.
+func (t *turn) await(ctx context.Context, limit time.Duration,
+	ask func(context.Context) (lack string, isQueued bool)) error {
+	pace, since, lack := waiter{pause: time.Second, quiet: 3 * time.Second, gap: 10 * time.Second, tell: t.tell},
+		time.Now(), ""
+	err := pace.until(ctx, func() (bool, string, error) {
+		ctx, cancel := context.WithTimeout(ctx, turnAskLimit)
+		defer cancel()
+		var isQueued bool
+		if lack, isQueued = ask(ctx); isQueued {
+			since = time.Now()
+		} else if lack != "" && time.Since(since) >= limit {
+			return false, "", fmt.Errorf("after %v: %s", limit, lack)
+		}
+		return lack == "", "Waiting: " + lack, nil
+	})
+	return ifStopped(err, fmt.Errorf("interrupted: %s", lack))
+}
+
+// try takes the turn if a restart is safe.
+func (t *turn) try(ctx context.Context) (lack string, isQueued bool) {
+	if lack = t.node.lack(ctx); lack != "" {
+		other, _ := t.holder(ctx)
+		return lack, isTurn(other)
+	}
+	asked := time.Now()
+	err := t.node.addToken(ctx, api.NewAccess{Name: turnName, Role: "read-only",
+		Valid: int64(turnLasts.Seconds())})
+	if err != nil {
+		return t.whyRefused(ctx, err)
+	}
+	// Only this second look counts: another node may have had a whole turn since the first one.
+	t.taken, t.refused = asked, 0
+	if lack = t.node.lack(ctx); lack == "" && time.Since(asked) > turnBegins {
+		lack = "this machine is too slow"
+	}
+	if lack != "" {
+		t.giveBack(ctx)
+	}
+	return lack, false
+}
+
+// whyRefused is the rest of try if there is no token. A cluster that can make none must still be upgraded. Another node
+// may have given its turn back just now, so only several refusals show that.
+func (t *turn) whyRefused(ctx context.Context, refusal error) (lack string, isQueued bool) {
+	other, err := t.holder(ctx)
+	switch {
+	case other != nil:
+		t.refused = 0
+		return fmt.Sprintf("it is the turn of another restart, made by %s; if that was given up, run pmsapp token "+
+			"remove %s", cmp.Or(other.MadeBy, "another node"), turnName), isTurn(other)
+	case err != nil && !isRefusal(err), !isRefusal(refusal):
+		return refusal.Error(), false
+	}
+	if t.refused++; t.refused < 3 {
+		return refusal.Error(), true
+	}
+	t.tell(fmt.Sprintf("This cluster cannot give turns (%v), so restart no other node now.", refusal))
+	return t.node.lack(ctx), false
+}
+
+// isRefusal tells whether the leader has answered that it cannot do something.
+func isRefusal(err error) bool {
+	return errors.Is(err, api.ErrConflict) || errors.Is(err, api.ErrNotFound) || errors.Is(err, api.ErrInvalid)
+}
+
+// holder returns the token of the turn, or nil. It may have expired.
+func (t *turn) holder(ctx context.Context) (*api.Access, error) {
+	all, err := t.node.tokens(ctx)
+	if i := slices.IndexFunc(all, func(a api.Access) bool { return a.Name == turnName }); i >= 0 {
+		return &all[i], nil
+	}
+	return nil, err
+}
+
+// isTurn tells whether a token is a turn that is worth waiting for. The leader's clock decides when it is over.
+func isTurn(a *api.Access) bool {
+	return a != nil && time.Until(a.Expires) > 0 && a.Expires.Sub(a.Made) <= turnLasts
+}
+
+// giveBack ends the turn, unless it is so old that another node may have the next one.
+func (t *turn) giveBack(ctx context.Context) {
+	if !t.taken.IsZero() && time.Since(t.taken) < turnLasts-turnBegins {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), turnAskLimit)
+		defer cancel()
+		if err := t.node.removeToken(ctx, turnName); err != nil {
+			t.tell(fmt.Sprintf("Other nodes may wait for up to %v before they restart: %v", turnLasts, err))
+		}
+	}
+	t.taken = time.Time{}
+}
+
+// ownNode implements restartable. Each call has a new client, because a node that restarts gets a new token.
+type ownNode struct {
+	e    *env
+	wait clusterWait
+}
+
+func (n *ownNode) lack(ctx context.Context) (lack string) {
+	if err := n.e.call(func(c *api.Client) (err error) {
+		lack, _, err = n.wait.look(ctx, c)
+		return err
+	}); err != nil {
+		return err.Error()
+	}
+	return lack
+}
+
+func (n *ownNode) tokens(ctx context.Context) (all []api.Access, err error) {
+	err = n.e.call(func(c *api.Client) error { all, err = c.Tokens(ctx); return err })
+	return all, err
+}
+
+func (n *ownNode) addToken(ctx context.Context, a api.NewAccess) error {
+	return n.e.call(func(c *api.Client) error { _, err := c.AddToken(ctx, a); return err })
+}
+
+func (n *ownNode) removeToken(ctx context.Context, name string) error {
+	return n.e.call(func(c *api.Client) error { return c.RemoveToken(ctx, name) })
+}
+
+func (*ownNode) restart(ctx context.Context) error {
+	if out, err := exec.CommandContext(ctx, "systemctl", "restart", "pmsapp.service").CombinedOutput(); err != nil {
+		return fmt.Errorf("systemctl: %w: %s", err, strings.TrimSpace(string(out)))
+	}
+	return nil
+}

@@ -1,0 +1,145 @@
+package appliance
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
+	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
+	"github.com/pmsapp/pmsapp/appliance/network/listening"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// This file makes a running node follow the NFS and the cables that the catalog switches on (docs/adr/listening.md).
+
+// listensAt says where the node listens now.
+type listensAt struct {
+	index        uint64         // of the catalog that it has followed
+	address      config.Address // as in the file, with what the catalog adds
+	nfs, portmap string         // as clients reach them
+	fault        error          // why the sockets for NFS are not open
+}
+
+// listens guards a listensAt. Only the start and then listeningLoop change it.
+type listens struct {
+	mu sync.Mutex
+	at listensAt
+}
+
+func (l *listens) get() listensAt {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.at
+}
+
+func (l *listens) set(at listensAt) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.at = at
+}
+
+// withListening returns the addresses of a file with what the catalog adds for a node. NFS listens at all addresses, so
+// that it is found at those that move. A node that is confined to the loopback stays so.
+func withListening(a config.Address, l catalog.Listening, node ids.Node, isWitness bool) config.Address {
+	a.Links = l.LinksOf(node, a.Links)
+	if a.NFS != "" || l.NFS == 0 || isWitness {
+		return a
+	}
+	host := netip.IPv4Unspecified()
+	if portal, _ := netip.ParseAddrPort(a.Portal); portal.Addr().IsLoopback() {
+		host = portal.Addr()
+	} else {
+		a.Portmap = netip.AddrPortFrom(host, 111).String()
+	}
+	a.NFS = netip.AddrPortFrom(host, l.NFS).String()
+	return a
+}
+
+// addedTo returns the addresses of a configuration with what the node remembers of the catalog.
+func (k known) addedTo(c config.Config) config.Address {
+	for _, n := range k.Nodes {
+		if n.Name == c.Name {
+			return withListening(c.Address, k.Listening, n.ID, n.Witness)
+		}
+	}
+	return c.Address
+}
+
+// WithListening returns a configuration with the NFS and the cables that the catalog has switched on for its node, as
+// far as its state directory remembers them.
+func WithListening(c config.Config) config.Config {
+	c.Address = knownIn(c.State).addedTo(c)
+	return c
+}
+
+// listenForShares opens the sockets for NFS, and notes the outcome in at. After an error it returns empty Sockets.
+func (n *node) listenForShares(at *listensAt) *shares.Sockets {
+	s, err := shares.Listen(at.address.NFS, at.address.Portmap, n.log)
+	if at.nfs, at.portmap, at.fault = n.addrs.nfs, n.addrs.portmap, err; err != nil {
+		return &shares.Sockets{}
+	}
+	if own, err := netip.ParseAddrPort(at.address.NFS); err == nil && at.nfs == "" {
+		portal, _ := netip.ParseAddrPort(n.addrs.portal)
+		at.nfs = netip.AddrPortFrom(portal.Addr(), own.Port()).String()
+		at.portmap = netip.AddrPortFrom(portal.Addr(), 111).String()
+	}
+	if !s.Portmap() {
+		at.portmap = ""
+	}
+	return s
+}
+
+// listeningLoop follows the catalog. It tries a port that is in use again every few seconds.
+func (n *node) listeningLoop() base.Loop {
+	var tried time.Time
+	return base.Loop{Name: "listening", Every: 250 * time.Millisecond, Step: func(ctx context.Context) error {
+		st, was := n.cluster.State(), n.listens.get()
+		if len(st.Nodes) == 0 || n.isLeaving() {
+			return nil
+		}
+		at := was
+		at.index, at.address = st.Index, withListening(n.cfg.Address, st.Listening, n.cluster.Self(), n.id.witness)
+		if at.address.NFS != was.address.NFS || at.fault != nil && time.Since(tried) > 5*time.Second {
+			tried = time.Now()
+			if err := n.shares.Relisten(ctx, func() *shares.Sockets {
+				s := n.listenForShares(&at)
+				for _, l := range s.Streams() {
+					n.fitPackets(l)
+				}
+				return s
+			}); err != nil {
+				at.nfs, at.portmap, at.fault = "", "", err
+			}
+		}
+		hasOtherLinks := !slices.Equal(at.address.Links, was.address.Links)
+		if hasOtherLinks {
+			n.useCables(ctx, at.address.Cables())
+		}
+		if n.listens.set(at); hasOtherLinks || at.nfs != was.nfs {
+			n.cluster.Refresh()
+		}
+		return at.fault
+	}}
+}
+
+// listeningReport answers listening.Question.
+func (n *node) listeningReport() listening.Report {
+	at := n.listens.get()
+	r := listening.Report{Index: at.index, NFS: at.nfs, Links: at.address.Links}
+	if at.fault != nil {
+		r.Fault = at.fault.Error()
+	}
+	own, _ := vip.Own() // without them no cable is offered
+	for _, a := range own {
+		if !n.cfg.Virtual.Moves(a.Addr()) {
+			r.Own = append(r.Own, a.Prefix)
+		}
+	}
+	return r
+}

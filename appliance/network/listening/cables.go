@@ -1,0 +1,115 @@
+package listening
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Cables implements api.ListeningBackend.
+func (s *Switch) Cables(ctx context.Context) ([]api.Cable, error) {
+	st, out := s.cfg.Cluster.State(), []api.Cable{}
+	all := endsBySubnet(st, s.reports(ctx))
+	for _, subnet := range slices.Sorted(maps.Keys(all)) {
+		c, users := api.Cable{Subnet: subnet, Added: isAdded(st, subnet)}, 0
+		for _, e := range all[subnet] {
+			c.Ends = append(c.Ends, api.CableEnd{Node: st.Nodes[e.Node].Name, Address: e.Address})
+			if isUsed(st, e) {
+				users++
+			}
+		}
+		if c.Used = users > 1; c.Added || len(c.Ends) > 1 {
+			out = append(out, c)
+		}
+	}
+	return out, nil
+}
+
+func isUsed(st *catalog.State, e catalog.CableEnd) bool {
+	return slices.Contains(st.Nodes[e.Node].Links, e.Address)
+}
+
+func isAdded(st *catalog.State, subnet string) bool {
+	return slices.ContainsFunc(st.Listening.Cables, func(e catalog.CableEnd) bool { return e.Subnet() == subnet })
+}
+
+// endsBySubnet returns the ends that cables have or could have, one for each node. An address that several machines
+// have, as on the bridge of Docker, counts once.
+func endsBySubnet(st *catalog.State, reports map[ids.Node]Report) map[string][]catalog.CableEnd {
+	all := map[string][]catalog.CableEnd{}
+	for _, n := range st.NodesByName() {
+		spare := slices.DeleteFunc(slices.Clone(reports[n.ID].Own), func(p netip.Prefix) bool { return isTaken(n, p) })
+		for _, p := range append(spare, n.Cables()...) {
+			end := catalog.CableEnd{Node: n.ID, Address: p.String()}
+			isTwin := func(e catalog.CableEnd) bool { return e.Node == end.Node || e.Address == end.Address }
+			if ends := all[end.Subnet()]; !slices.ContainsFunc(ends, isTwin) {
+				all[end.Subnet()] = append(ends, end)
+			}
+		}
+	}
+	return all
+}
+
+// isTaken tells whether a node uses a subnet for the cluster, for replicas or for hosts.
+func isTaken(n catalog.Node, subnet netip.Prefix) bool {
+	return slices.ContainsFunc([]string{n.Address, n.PeerPortal, n.Portal}, func(text string) bool {
+		at, _ := netip.ParseAddrPort(text)
+		return subnet.Contains(at.Addr())
+	})
+}
+
+// SetCable implements api.ListeningBackend.
+func (s *Switch) SetCable(ctx context.Context, request string, set api.SetCable) ([]api.Cable, error) {
+	st := s.cfg.Cluster.State()
+	change, err := cableFor(st, s.reports(ctx), set)
+	if err != nil {
+		return nil, err
+	}
+	// The first cable of a node ends its connections, and with them a call that it has passed on.
+	whole, cancel := context.WithTimeout(context.WithoutCancel(ctx), 4*followLimit)
+	defer cancel()
+	if err := s.commit(whole, request, change); err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(change.Ends, func(e catalog.CableEnd) bool { return len(st.Nodes[e.Node].Links) == 0 }) {
+		if err := s.cfg.TakeOver(whole); err != nil {
+			return nil, err
+		}
+		await.Within(ctx, followLimit, func() bool { return s.cfg.Cluster.State().Epoch > st.Epoch })
+	}
+	return s.Cables(ctx)
+}
+
+// cableFor returns the command that a call asks for.
+func cableFor(st *catalog.State, reports map[ids.Node]Report, set api.SetCable) (c catalog.SetCable, _ error) {
+	p, err := netip.ParsePrefix(set.Subnet)
+	switch {
+	case err != nil:
+		return c, api.Errorf(api.ErrInvalid.In("subnet"), "", "subnet: %.50q is not like 10.10.12.0/24", set.Subnet)
+	case set.Used == nil:
+		return c, api.Errorf(api.ErrInvalid.In("used"), "", "used: say true or false")
+	}
+	if err := requests.MayWrite(st, catalog.ListeningSince, "adding or removing a cable"); err != nil {
+		return c, err
+	}
+	c.Subnet = p.Masked().String()
+	switch ends := endsBySubnet(st, reports)[c.Subnet]; {
+	case *set.Used && len(ends) < 2:
+		return c, api.Errorf(api.ErrConflict.In("subnet"), "give both ends of the cable addresses in a subnet of "+
+			"their own, in the network settings of the machines", "no two running storage nodes have spare addresses "+
+			"in %s", c.Subnet)
+	case *set.Used:
+		c.Ends = ends
+	case !isAdded(st, c.Subnet) && slices.ContainsFunc(ends, func(e catalog.CableEnd) bool { return isUsed(st, e) }):
+		return c, api.Errorf(api.ErrConflict.In("subnet"), "take it out of address.links there, and restart the nodes",
+			"the cable %s is named in the files of its nodes", c.Subnet)
+	}
+	return c, nil
+}

@@ -1,0 +1,74 @@
+// Package listening has the calls that switch NFS and direct cables on and off while the nodes run. They change the
+// catalog, and wait until the nodes have followed. See docs/adr/listening.md.
+package listening
+
+import (
+	"context"
+	"net/netip"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Question is the name of the question that a node answers with its Report.
+const Question = "listening"
+
+const (
+	askLimit    = time.Second     // for the answers of the nodes
+	followLimit = 5 * time.Second // for the nodes to follow a change
+)
+
+// Report is what a node says of itself. Nodes send it to each other as JSON, so its fields keep their names.
+type Report struct {
+	Index uint64         // of the catalog that it has followed
+	NFS   string         // where it listens for NFS
+	Fault string         // why it does not
+	Links []string       // the cables that it uses
+	Own   []netip.Prefix // the addresses of its machine
+}
+
+// Config has what a Switch needs of its node.
+type Config struct {
+	Cluster  calls.Cluster
+	Requests requests.Proposer
+	Own      func() Report
+	TakeOver func(ctx context.Context) error // ends the reign in order, so that this node takes over anew
+}
+
+// Switch implements api.ListeningBackend. Its methods are safe for concurrent use.
+type Switch struct{ cfg Config }
+
+// New returns the Switch of a node.
+func New(cfg Config) *Switch { return &Switch{cfg} }
+
+// reports returns the reports of the storage nodes that answer.
+func (s *Switch) reports(ctx context.Context) map[ids.Node]Report {
+	all, _ := calls.AskStorage[Report](ctx, s.cfg.Cluster, askLimit, Question)
+	all[s.cfg.Cluster.Self()] = s.cfg.Own()
+	return all
+}
+
+// commit proposes a change, and waits for some seconds until the living nodes have followed it and the catalog says so.
+func (s *Switch) commit(ctx context.Context, request string, change catalog.Body) error {
+	c := s.cfg.Cluster
+	if err := s.cfg.Requests.Propose(ctx, catalog.Command{Request: request, Body: change}); err != nil {
+		return err
+	}
+	index := c.State().Index
+	await.Within(ctx, followLimit, func() bool {
+		reports, opinions := s.reports(ctx), c.Opinions()
+		for id, n := range c.State().Nodes {
+			r := reports[id]
+			hasFollowed := r.Index >= index && r.NFS == n.NFS && len(r.Links) == len(n.Links)
+			if !hasFollowed && !n.Witness && !calls.Dead(opinions, id) {
+				return false
+			}
+		}
+		return true
+	})
+	return nil
+}

@@ -1,0 +1,73 @@
+package listening
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"net/netip"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// NFSService implements api.ListeningBackend.
+func (s *Switch) NFSService(ctx context.Context) (api.NFSService, error) {
+	st, reports := s.cfg.Cluster.State(), s.reports(ctx)
+	out := api.NFSService{Port: int(st.Listening.NFS), Nodes: []api.NodeNFS{}}
+	for _, n := range st.NodesByName() {
+		r, answered := reports[n.ID]
+		if !answered {
+			r.Fault = "it does not answer, and follows when it is back"
+		}
+		if !n.Witness {
+			out.Nodes = append(out.Nodes, api.NodeNFS{Name: n.Name, Address: r.NFS, Fault: r.Fault})
+		}
+	}
+	return out, nil
+}
+
+// SetNFS implements api.ListeningBackend.
+func (s *Switch) SetNFS(ctx context.Context, request string, set api.SetNFS) (api.NFSService, error) {
+	port, err := portFor(s.cfg.Cluster.State(), set)
+	if err == nil {
+		err = s.commit(ctx, request, catalog.SetNFS{Port: port})
+	}
+	if err != nil {
+		return api.NFSService{}, err
+	}
+	return s.NFSService(ctx)
+}
+
+// portFor returns the port that a call asks for, or 0 for none. It refuses to take a port from clients.
+func portFor(st *catalog.State, set api.SetNFS) (port uint16, _ error) {
+	switch {
+	case set.On == nil:
+		return 0, api.Errorf(api.ErrInvalid.In("on"), "", "on: say true or false")
+	case set.Port < 0 || set.Port > math.MaxUint16 || set.Port == 111:
+		return 0, api.Errorf(api.ErrInvalid.In("port"), "", "port: it is from 1 to 65535, and 111 is the portmapper's")
+	}
+	was, inUse := st.Listening.NFS, portInUse(st)
+	if *set.On {
+		port = cmp.Or(uint16(set.Port), was, inUse, 2049)
+	}
+	if was != 0 && inUse != 0 && port != was {
+		for _, v := range st.AllVolumes() {
+			if len(st.Shares[v.ID].Rules) > 0 {
+				return 0, api.Errorf(api.ErrConflict, "take the shares from their clients first: pmsapp share unexport",
+					"clients may have mounted share %s at port %d", v.Name, was)
+			}
+		}
+	}
+	return port, requests.MayWrite(st, catalog.ListeningSince, "switching NFS on or off")
+}
+
+// portInUse returns a port at which a node listens for NFS, or 0.
+func portInUse(st *catalog.State) uint16 {
+	for _, n := range st.NodesByName() {
+		if at, err := netip.ParseAddrPort(n.NFS); err == nil {
+			return at.Port()
+		}
+	}
+	return 0
+}

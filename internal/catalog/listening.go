@@ -1,0 +1,89 @@
+package catalog
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// ListeningSince is the first version of the commands in which the catalog switches on NFS and cables.
+const ListeningSince = 15
+
+// Listening says where nodes listen in addition to what their files name (docs/adr/listening.md).
+type Listening struct {
+	NFS    uint16     `json:",omitempty"` // the port for storage nodes without address.nfs; 0: they do not listen
+	Cables []CableEnd `json:",omitempty"`
+}
+
+// CableEnd is the address of a node on a direct cable, with the length of its prefix.
+type CableEnd struct {
+	Node    ids.Node
+	Address string
+}
+
+// Subnet returns the subnet of the cable, or "" if the address is not valid.
+func (e CableEnd) Subnet() string {
+	p, err := netip.ParsePrefix(e.Address)
+	if err != nil {
+		return ""
+	}
+	return p.Masked().String()
+}
+
+// LinksOf returns the links of a node's file, and behind them those of the catalog that fit beside these.
+func (l Listening) LinksOf(node ids.Node, file []string) []string {
+	all := slices.Clone(file)
+	for _, e := range l.Cables {
+		p, _ := netip.ParsePrefix(e.Address)
+		if e.Node == node && len(all) < MaxLinks && !slices.ContainsFunc(Node{Links: all}.Cables(), p.Overlaps) {
+			all = append(all, e.Address)
+		}
+	}
+	return all
+}
+
+// SetNFS sets Listening.NFS.
+type SetNFS struct{ Port uint16 }
+
+// SetCable replaces the ends of the cable in a subnet. Without ends it removes the cable.
+type SetCable struct {
+	Subnet string
+	Ends   []CableEnd `json:",omitempty"`
+}
+
+// listeningCommands returns the commands of this file, each with the first version of the catalog that knows it.
+func listeningCommands() []commandType {
+	return []commandType{
+		commandOf[SetNFS](ListeningSince),
+		commandOf[SetCable](ListeningSince),
+	}
+}
+
+func (SetNFS) kind() Kind { return "set-nfs" }
+func (b SetNFS) apply(s *State, _ Command) (Result, error) {
+	s.Listening.NFS = b.Port
+	return Result{}, nil
+}
+
+func (SetCable) kind() Kind { return "set-cable" }
+func (b SetCable) apply(s *State, _ Command) (Result, error) {
+	var next Listening
+	for _, e := range s.Listening.Cables {
+		if _, exists := s.Nodes[e.Node]; exists && e.Subnet() != b.Subnet {
+			next.Cables = append(next.Cables, e)
+		}
+	}
+	for _, e := range b.Ends {
+		n, exists := s.Nodes[e.Node]
+		if !exists || b.Subnet == "" || e.Subnet() != b.Subnet {
+			return Result{}, invalid("each end of a cable needs a node, and an address in the cable's subnet")
+		}
+		had := len(next.LinksOf(e.Node, nil))
+		if next.Cables = append(next.Cables, e); len(next.LinksOf(e.Node, nil)) == had {
+			return Result{}, invalid("node %s can have %d cables, each in a subnet of its own", n.Name, MaxLinks)
+		}
+	}
+	s.Listening.Cables = next.Cables
+	return Result{}, nil
+}

@@ -71,12 +71,13 @@ func burntSite(t *testing.T) api.NewRepository {
 	s := newSite(t, program.Cluster(t, local.Config{Nodes: 1}))
 	s.install(s.do("alloc_image", pms, s.storage, "100", "raw", nil, 256<<10))
 	s.must(nil, s.qemu("vm-100-disk-0", "write -P 7 254M 2M"))
-	for _, id := range []string{"200", "900"} {
+	for _, id := range []string{"200", "400", "400", "900"} {
 		s.write(s.do("alloc_image", pms, s.storage, id, "raw", nil, 1024), 2)
 	}
 	s.do("clone_image", s.storage, pms, s.do("create_base", pms, s.storage, "vm-900-disk-0"), "101")
 	s.put(configOf("101"), forged)
 	s.put(configOf("300"), "scsi0: local-lvm:vm-300-disk-0\n")
+	s.put(configOf("400"), "agent: 1\r\nefidisk0: pmsapp-test:vm-400-disk-0\nsata0: pmsapp-test:vm-400-disk-1\n")
 	s.put(configOf("900"), "scsi0: pmsapp-test:base-900-disk-0\ntemplate: 1\n")
 	s.put("etc/pve/lxc/200.conf", "onboot: 1\nrootfs: pmsapp-test:vm-200-disk-0\nlxc.hook.pre-start: /REACH\n")
 	s.put("etc/pve/firewall/100.fw", "[RULES]\nGROUP shops # für alle\n")
@@ -85,7 +86,7 @@ func burntSite(t *testing.T) api.NewRepository {
 	s.must(nil, err)
 	for i, run := range []string{"first", "second"} {
 		s.put(configOf("100"), fmt.Sprintf(web, 32<<i))
-		s.tells(4, fmt.Sprint("memory: ", 32<<i))
+		s.tells(5, fmt.Sprint("memory: ", 32<<i))
 		s.backUp("nas", run, 3*local.Patience)
 	}
 	s.keepsSecrets()
@@ -143,6 +144,8 @@ func restores(s site) {
 	s.guests(1, "restore 100 --as 200", "there is a guest 200")
 	s.guests(0, "restore 100 --run first --as 110")
 	s.fileHas(configOf("110"), "memory: 32\n", "vm-110-disk-0", "link_down=1", "!onboot")
+	s.guests(0, "restore 400 --as 410 --live", "disk-0 from its backup", "disk-1: the guest uses the restored disk")
+	s.has("vm-410-disk-1", 2)
 	s.drop(configOf("100"))
 	s.guests(1, "restore 100 --run first", "not from this run")
 	s.guests(0, "restore 100 --run first --keep-disks", "is there already")
@@ -169,9 +172,10 @@ func proves(s site) {
 
 	s.guests(0, "prove --all --timeout 0", "may not be installed", "900: not known: it has no guest agent")
 	result("unknown", false)
-	s.fileHas("started", "name: proof-of-100", ".writes.qcow2", "!net0", "!onboot", "!vm-100-")
+	s.fileHas("started", "name: proof-of-400", "efidisk0", "!vm-400-")
 	s.put("agent", "")
 	s.guests(0, "prove 100", "its copy has started")
+	s.fileHas("started", "name: proof-of-100", ".writes.qcow2", "!net0", "!onboot", "!vm-100-")
 	result("started", true)
 	s.drop("agent")
 	s.guests(1, "prove 100 --timeout 0", "did not answer")

@@ -67,6 +67,9 @@ var untouched = map[string]string{
 		Failure.Cause Failure.Job Failure.Text Repository.Unique RepositorySettings.Address RepositorySettings.CA
 		RepositorySettings.Fingerprint RepositorySettings.Name RepositorySettings.Node OtherWriter.Cluster
 		Restoring.Name Run.Name Secrets.Key Secrets.KeyID Secrets.Passphrase WantedBackup.Redo WantedBackup.Stage`,
+	"it is what Proxmox has told of a guest, and Volume.Name says that Proxmox loses the disk": `Guest.Config
+		Guest.Firewall Guest.ID Guest.Name Guest.Prefix Guest.Type GuestDisk.Key GuestDisk.Volume StartProof.Result
+		StartProof.Why`,
 	"it is for a login": `Export.CHAPUser Host.CHAPUser Host.MutualUser Receiver.ClientID Receiver.User User.Password`,
 	"it is an id, or a word of the program": `Access.Role Alarm.Kind Event.Kind Event.Warning Export.Paths Host.Paths
 		Leave.Why Mark.Until Missed.Kind Missed.Warning Node.Release Outcome.Digest Receiver.Form Receiver.Least

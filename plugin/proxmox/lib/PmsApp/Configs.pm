@@ -16,7 +16,7 @@ use PmsApp::Disk;
 use PmsApp::GuestFile;
 use PmsApp::Token;
 
-# `refresh` takes at most PATIENCE seconds. Every AGAIN seconds it asks what pmsApp has.
+# `refresh` talks to pmsApp for at most PATIENCE seconds. Every AGAIN seconds it asks what pmsApp has.
 use constant { PATIENCE => 1, AGAIN => 60 };
 
 # For each storage: what pmsApp `has` of each guest, and `until` when that is believed.
@@ -25,13 +25,15 @@ my %known;
 # refresh is called by `status` every few seconds. What it cannot do in its time, the next call does.
 sub refresh {
     my ($storeid, $scfg) = @_;
-    PmsApp::Deadline::attempt(sub { PmsApp::Deadline::within(PATIENCE, sub { send_changed($storeid, $scfg) }) });
+    PmsApp::Deadline::attempt(sub {
+        my @guests = of_storage($storeid, $scfg) or return;
+        PmsApp::Deadline::within(PATIENCE, sub { send_changed($storeid, $scfg, @guests) });
+    });
     return;
 }
 
 sub send_changed {
-    my ($storeid, $scfg) = @_;
-    my @guests = of_storage($storeid, $scfg) or return;
+    my ($storeid, $scfg, @guests) = @_;
     my ($client, $json) = (PmsApp::Disk::client_of($storeid, $scfg), JSON->new->canonical);
     if (PmsApp::Deadline::now() >= ($known{$storeid}->{until} // 0)) {
         my ($all, $refusal) = $client->ask('GET', '/v1/guests?prefix=' . PmsApp::Client::segment($guests[0]->{prefix}));

@@ -108,7 +108,7 @@ sub hold {
 sub present {
     my ($text) = @_;
     return $text =~ s/^\[.*//msr =~ s/^(?:lock|parent|vmstate|snaptime|snapstate|running[\w-]+):.*\n?//mgr
-        =~ s/\n*\z/\n/r;
+        =~ s/\r$//mgr =~ s/\n*\z/\n/r;
 }
 
 # settings returns the lines of `present` as pairs of a key and a value. Lines of the description have the key '#'.

@@ -10,8 +10,10 @@ import (
 // percentile is at most 12.5 % too high. Many goroutines may add at the same time, without a lock. Durations that are
 // added while drain runs count in this window or in the next.
 type histogram struct {
-	n [40 * 8]atomic.Int64
+	n [buckets]atomic.Int64
 }
+
+const buckets = 40 * 8
 
 func bucketOf(d time.Duration) int {
 	us := uint64(max(d.Microseconds(), 0))
@@ -19,7 +21,7 @@ func bucketOf(d time.Duration) int {
 		return int(us)
 	}
 	e := bits.Len64(us) - 4 // us>>e is 8 to 15
-	return min(e*8+int(us>>e), 40*8-1)
+	return min(e*8+int(us>>e), buckets-1)
 }
 
 // topOf returns the longest duration that bucket i counts.

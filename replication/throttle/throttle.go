@@ -14,7 +14,8 @@ type Throttle struct {
 	start    time.Time // times for pace are counted from here
 	guests   histogram // how long client I/O took in the present window
 	// has room for one caller of Wait at a time, so that they are served in the order of their arrival
-	turn chan struct{}
+	turn  chan struct{}
+	rests rests
 
 	mu   sync.Mutex // guards pace
 	pace *pace
@@ -22,11 +23,15 @@ type Throttle struct {
 
 // New returns a Throttle. It calls settings often, so that must not block.
 func New(settings func() Settings) *Throttle {
-	return &Throttle{settings: settings, start: time.Now(), turn: make(chan struct{}, 1), pace: newPace(0)}
+	return &Throttle{settings: settings, start: time.Now(), turn: make(chan struct{}, 1), pace: newPace(0),
+		rests: rests{turn: make(chan struct{}, 1)}}
 }
 
 // Guest notes how long one client I/O took.
-func (t *Throttle) Guest(_ *block.Request, took time.Duration) { t.guests.add(took) }
+func (t *Throttle) Guest(_ *block.Request, took time.Duration) {
+	t.guests.add(took)
+	t.rests.guests.add(took)
+}
 
 // poll is the longest time until a waiting copy notices a change of the settings.
 const poll = 100 * time.Millisecond

@@ -58,6 +58,11 @@ func (w *worker) write(ctx context.Context, want catalog.WantedBackup, l *listin
 	}
 	defer src.Close()
 	st, r := w.now()
+	// A first backup and the monthly repetition read all data, and so run into office hours.
+	isLong := r.Last[want.Volume].Snapshot.IsZero() || want.Redo == catalog.RedoCompare
+	if isLong && w.cfg.PaceGently != nil {
+		src.pace = w.cfg.PaceGently
+	}
 	job := repository.ImageJob{Turn: w.cfg.Turn, Backup: w.describe(want, src.Snapshot, l)}
 	base, ok := plan.BaseOf(st, r, want, l.Listing)
 	if ok {

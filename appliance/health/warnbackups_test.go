@@ -72,6 +72,7 @@ func backupStates() []troubled {
 		backedUp("a bad backup", func(_ *site, _ *repository, l *last) {
 			l.Bad, l.Failure = true, failure(catalog.JobBackup, catalog.CauseCrashed)
 		}),
+		backedUp("no lifecycle rule", func(_ *site, r *repository, _ *last) { r.Upkeep.Unexpired = 50 << 30 }),
 		backedUp("unreadable bytes", func(_ *site, _ *repository, l *last) { l.Figures.Damaged = 4096 }),
 		backedUp("an older backup is damaged", func(_ *site, r *repository, _ *last) {
 			r.Marks = []catalog.Mark{{BackupID: catalog.BackupID{Snapshot: ids.ID{3}}}}

@@ -27,6 +27,8 @@ type Upkeep struct {
 	CleanedFully  time.Time `json:",omitzero"`
 	Locked        time.Time `json:",omitzero"` // when all locks were last extended
 	LockedUntil   time.Time `json:",omitzero"` // when the lock ends that was read back then
+	// Unexpired is how many bytes of long deleted objects a bucket kept as old versions at the last full cleaning.
+	Unexpired int64 `json:",omitempty"`
 	// Answered is the WantedCheck.Index of the last check that a person has asked for and that has ended.
 	// AnsweredBad is how many backups have failed it.
 	Answered    uint64 `json:",omitempty"`
@@ -74,7 +76,8 @@ type (
 	// RepositoryCleaned records that kopia has cleaned the repository. A check is due afterwards.
 	RepositoryCleaned struct {
 		Job
-		Full bool `json:",omitempty"`
+		Full      bool  `json:",omitempty"`
+		Unexpired int64 `json:",omitempty"` // as in Upkeep
 	}
 	// LocksExtended records that the locks of all objects were extended. Until is the end of one that was read back.
 	LocksExtended struct {
@@ -250,7 +253,7 @@ func (RepositoryCleaned) kind() Kind { return "repository-cleaned" }
 func (b RepositoryCleaned) apply(s *State, c Command) (Result, error) {
 	return s.report(b.Job, func(r *Repository) error {
 		if r.Upkeep.Cleaned, r.Upkeep.CheckDue = c.Time, true; b.Full {
-			r.Upkeep.CleanedFully = c.Time
+			r.Upkeep.CleanedFully, r.Upkeep.Unexpired = c.Time, b.Unexpired
 		}
 		r.succeeded(JobClean)
 		return nil

@@ -10,7 +10,7 @@ import (
 // This file has the repositories to which a schedule sends its backups (docs/adr/destinations.md).
 
 // DestinationsSince is the first version in which a schedule can have several repositories, and a repository a limit
-// for downloads.
+// for downloads and a figure for its old versions.
 const DestinationsSince = 15
 
 // Repositories returns the repositories of a schedule, in the order in which an admin has named them.
@@ -63,6 +63,8 @@ func destinationsNeed(b Body) int {
 	switch b := b.(type) {
 	case PutSchedule:
 		hasOne = len(b.Schedule.AlsoTo) > 0
+	case RepositoryCleaned:
+		hasOne = b.Unexpired != 0
 	case AddRepository:
 		hasOne = b.Settings.DownloadLimit != 0
 	case SetRepository:

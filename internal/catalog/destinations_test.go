@@ -19,7 +19,8 @@ func withTwoRepositories(t *testing.T) (*machine, Volume, Schedule) {
 	x.SetRepositories(offsite().ID, usb.ID)
 	m.do(FinishUpgrade{To: DestinationsSince - 1})
 	usb.Settings.DownloadLimit = 1
-	for _, b := range []Body{PutSchedule{Schedule: x}, usb, SetRepository{Settings: usb.Settings}} {
+	for _, b := range []Body{PutSchedule{Schedule: x}, usb, SetRepository{Settings: usb.Settings},
+		RepositoryCleaned{Unexpired: 1}} {
 		m.fails(ErrUnfinished, b)
 	}
 	m.do(FinishUpgrade{To: DestinationsSince})

@@ -90,7 +90,15 @@ func (w *worker) clean(ctx context.Context, full bool) error {
 	if err := w.child.Clean(full); err != nil {
 		return err
 	}
-	return w.propose(ctx, catalog.RepositoryCleaned{Job: w.task.about(), Full: full})
+	done := catalog.RepositoryCleaned{Job: w.task.about(), Full: full}
+	if st, r := w.now(); full && st.MayWrite(catalog.DestinationsSince) == nil {
+		var err error
+		if done.Unexpired, err = w.child.Unexpired(); err != nil { // Not every key or server lists versions.
+			done.Unexpired = r.Upkeep.Unexpired
+			w.cfg.Log.Info("old versions cannot be listed", "repository", r.Name, "err", w.task.place.redact(err))
+		}
+	}
+	return w.propose(ctx, done)
 }
 
 // extendLocks is a locksTask. Its child gets no confirmations, so it can delete nothing, and needs no token.

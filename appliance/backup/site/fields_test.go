@@ -101,7 +101,7 @@ const state = `
 	Trashed: Since Time Until Volume
 	Tunable: By Time
 	Tunables: Version
-	Upkeep: Answered AnsweredBad Bad CheckDue Checked Cleaned CleanedFully Locked LockedUntil PruneDue
+	Upkeep: Answered AnsweredBad Bad CheckDue Checked Cleaned CleanedFully Locked LockedUntil PruneDue Unexpired
 		Verifications Verified
 	Volatile: Incarnation Pool
 	Volume: Adopted Arrivals Behind Flatten Follows Forced Foreign GoingBack Gone Hidden InSync LastServed

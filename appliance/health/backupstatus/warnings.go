@@ -51,6 +51,9 @@ func ofRepository(st *catalog.State, r catalog.Repository, now time.Time) (out [
 	if until := cmp.Or(r.Upkeep.LockedUntil, r.Added.Add(promised+week)); promised > 0 && until.Sub(now) < promised {
 		out = append(out, warning.LockShort.About(it, warning.Lock{Days: r.LockDays, Until: until}))
 	}
+	if kept := (warning.Versions{Bytes: r.Upkeep.Unexpired, Days: r.LockDays + 7}); kept.Bytes >= 1<<30 {
+		out = append(out, warning.VersionsKept.About(it, kept))
+	}
 	switch cleaned := cmp.Or(r.Upkeep.CleanedFully, r.Added); {
 	case r.Writer.Other != nil:
 		out = append(out, warning.OtherWriter.About(it, warning.Writer{Who: Writer(st, r)}))

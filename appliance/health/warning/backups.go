@@ -282,3 +282,22 @@ var NotCleaned = Of[Cleaning]{
 			"says why", s, minute(a.Last), s.Name)
 	},
 }
+
+// Versions has the arguments of VersionsKept.
+type Versions struct {
+	Bytes int64 `json:"bytes"`
+	Days  int   `json:"days"` // after which a lifecycle rule should expire them
+}
+
+// VersionsKept is about a repository.
+var VersionsKept = Of[Versions]{
+	Row: Row{Kind: "repository-versions", Level: Info, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
+		{"A bucket keeps deleted backups as old versions.", "Give it a lifecycle rule."}}},
+	brief: func(Subject, Versions) Brief {
+		return Briefly("keeps deleted backups, which may cost money", "Give its bucket a lifecycle rule.")
+	},
+	text: func(s Subject, a Versions) string {
+		return fmt.Sprintf("the bucket of %s keeps %d GiB of deleted backups as old versions: give it a lifecycle "+
+			"rule that expires noncurrent versions after %d days; this is checked weekly", s, a.Bytes>>30, a.Days)
+	},
+}

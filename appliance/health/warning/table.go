@@ -72,7 +72,7 @@ func Table() []Row {
 		ScheduleFails.Row, ScheduleLimit.Row, SchedulePaused.Row,
 		BackupOverdue.Row, RepositoryFails.Row, OtherWriter.Row, BackupFails.Row, BackupBad.Row, BackupDamaged.Row,
 		OlderBackupsBad.Row,
-		RestoreFails.Row, LockShort.Row, SheetUnconfirmed.Row, NotCleaned.Row, Unprotected.Row,
+		RestoreFails.Row, LockShort.Row, SheetUnconfirmed.Row, NotCleaned.Row, Unprotected.Row, VersionsKept.Row,
 		GuestPartly.Row, GuestNotStarting.Row,
 		Keys.Row, SharesAddress.Row, ReceiverFails.Row, LoopFails.Row, Machine.Row,
 	}

@@ -89,6 +89,7 @@ const buttons = {
   'receiver': (w, s, call) => [call, shows('Show the receivers', '#/settings')],
   'repository': ({ name }) => repository(name),
   'repository-lock': ({ name }) => repository(name),
+  'repository-versions': ({ name }) => repository(name),
   'repository-cleaning': ({ name }) => repository(name),
   'repository-sheet': ({ name }) => opens('Print and confirm the sheet…', 'sheet', { repository: name }),
   'repository-writer': ({ name }) => [repository(name), takeOver({ name })],

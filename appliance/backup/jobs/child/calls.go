@@ -104,6 +104,9 @@ func (c *Child) Mend(pieces []string) error { return tell(c, callMend, pieces) }
 // Clean removes what no backup needs.
 func (c *Child) Clean(full bool) error { return tell(c, callClean, full) }
 
+// Unexpired returns the bytes of the old versions that a lifecycle rule should have removed.
+func (c *Child) Unexpired() (int64, error) { return ask(c, callUnexpired, none{}) }
+
 // ExtendLocks extends all locks, and returns when the one ends that it has read back.
 func (c *Child) ExtendLocks() (time.Time, error) { return ask(c, callExtendLocks, none{}) }
 

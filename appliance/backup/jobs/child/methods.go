@@ -43,6 +43,7 @@ const (
 	callCheck       wire.Method[repository.CheckJob, repository.Checked] = "check"
 	callMend        wire.Method[[]string, none]                          = "mend"
 	callClean       wire.Method[bool, none]                              = "clean"
+	callUnexpired   wire.Method[none, int64]                             = "unexpired"
 	callExtendLocks wire.Method[none, time.Time]                         = "extend-locks"
 )
 

@@ -103,6 +103,7 @@ func (s *server) handlers() wire.Handlers {
 	callCheck.Handle(h, with(s, s.check))
 	callMend.Handle(h, do(s, opened.Mend))
 	callClean.Handle(h, do(s, opened.Clean))
+	callUnexpired.Handle(h, get(s, opened.Unexpired))
 	callExtendLocks.Handle(h, get(s, opened.ExtendLocks))
 	return h
 }

@@ -115,7 +115,7 @@ func (f *folder) list(ctx context.Context, prefix blob.ID, fn func(blob.Metadata
 // that was interrupted.
 var leftovers = []string{"lost+found", "@eaDir", "#recycle", "@Recycle", "#snapshot", ".snapshot", ".zfs", ".DS_Store",
 	"@Recently-Snapshot", ".@__thumb", ".streams", ".Trashes", ".Spotlight-V100", ".fseventsd", "Thumbs.db",
-	"System Volume Information", "$RECYCLE.BIN", sharded.ParametersFile,
+	"System Volume Information", "$RECYCLE.BIN", sharded.ParametersFile, trialDirectory,
 	format.KopiaBlobCfgBlobID + sharded.CompleteBlobSuffix, string(trialObject) + sharded.CompleteBlobSuffix}
 
 // prepare makes the directory, but none above it: a missing one is most likely on a disk that is not mounted.
@@ -201,8 +201,10 @@ func (f *folder) PutBlobInPath(ctx context.Context, dir, name string, data blob.
 	if errors.Is(err, fs.ErrNotExist) {
 		// If the file is gone, the disk was pulled during the write, and its mount point must stay empty.
 		if _, err = f.disk.stat(ctx, part); err == nil {
-			f.mkdirs(ctx, dir)
-			err = f.disk.rename(ctx, part, name)
+			refusal := f.mkdirs(ctx, dir)
+			if err = f.disk.rename(ctx, part, name); errors.Is(err, fs.ErrNotExist) && refusal != nil {
+				err = refusal
+			}
 		}
 	}
 	if err != nil {
@@ -214,13 +216,36 @@ func (f *folder) PutBlobInPath(ctx context.Context, dir, name string, data blob.
 	return f.disk.problem(f.root, err)
 }
 
-// mkdirs makes the directories between the top one and dir. SFTP does not say why it could not make one, and that it
-// exists is no error. So the next step has to tell whether it has worked.
-func (f *folder) mkdirs(ctx context.Context, dir string) {
-	if len(dir) > len(f.root) {
-		f.mkdirs(ctx, path.Dir(dir))
-		_ = f.disk.mkdir(ctx, dir)
+// mkdirs makes the directories between the top one and dir. SFTP does not say why it could not make one, and it may
+// just exist. So the error counts only if the next step does not find dir.
+func (f *folder) mkdirs(ctx context.Context, dir string) error {
+	if len(dir) <= len(f.root) {
+		return nil
 	}
+	above := f.mkdirs(ctx, path.Dir(dir))
+	err := f.disk.mkdir(ctx, dir)
+	if errors.Is(err, fs.ErrNotExist) && above != nil {
+		return above
+	}
+	return err
+}
+
+// trialDirectory exists only while a place is tried.
+const trialDirectory = ".pmsapp-trial"
+
+// tryDirectories writes a file two levels down, where packs are. A NAS may give new directories fewer rights than the
+// top one has.
+func (f *folder) tryDirectories(ctx context.Context) error {
+	dir := path.Join(f.root, trialDirectory, "below")
+	name := path.Join(dir, "file")
+	err := f.PutBlobInPath(ctx, dir, name, ownBytes("x"), blob.PutOptions{})
+	for _, made := range []string{name, dir, path.Dir(dir)} {
+		_ = f.disk.remove(ctx, made) // What is left does no harm.
+	}
+	if errors.Is(err, ErrDenied) {
+		return FailureOf(err).hinted("allow the user to make directories there, and let them inherit that right")
+	}
+	return err
 }
 
 // DeleteBlobInPath implements sharded.Impl.

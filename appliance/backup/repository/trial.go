@@ -31,6 +31,12 @@ func (s *store) try(ctx context.Context) error {
 			return s.place.list(ctx, trialObject, func(blob.Metadata) error { return nil })
 		}},
 		{"delete", func(ctx context.Context) error { return s.place.remove(ctx, trialObject) }},
+		{"make the directories for", func(ctx context.Context) error {
+			if f, isFolder := s.place.(*folder); isFolder {
+				return f.tryDirectories(ctx)
+			}
+			return nil
+		}},
 	} {
 		if err := s.do(ctx, func(ctx context.Context) error { return failedTo(step.verb, step.do(ctx)) }); err != nil {
 			return err

@@ -63,7 +63,7 @@ export function repository(name, volume) {
   running.length > 0 && card('Jobs', { key: 'jobs' }, jobs(running)),
   card('Volumes and shares', { key: 'volumes' }, fromList(listed({ repository: name }), all => table('Volumes with backups', ['Name', 'Size', 'Backups', 'Newest', 'Oldest', ''],
     byVolume(all).map(of => ({ of, b: of[of.length - 1] })).map(({ of, b }) => ({ key: b.volume_id, cells: [
-      [h('a', { href: href(name, b.volume_id) }, b.volume), ' ', b.volume_gone && badge('quiet', 'not in this cluster'), damage(b)], bytes(b.size), of.length,
+      [h('a', { href: href(name, b.volume_id) }, b.volume), ' ', b.volume_gone && badge('quiet', 'not in this cluster'), damage(of.find(x => x.failed_check) ?? b)], bytes(b.size), of.length,
       moment(b.time), moment(of[0].time), opens('Restore…', 'restore', { volume: b.volume_id })] })), 'There is no backup yet.'))),
   may('admin') && card('Settings', { key: 'settings' }, r.public_key && [h('p', {}, 'The user on the server needs this line in ~/.ssh/authorized_keys:'), line(r.public_key)],
     h('div', { class: 'row' }, fold(`repository-${name}`, 'Change the settings', () => changing(s, r), 'admin'),

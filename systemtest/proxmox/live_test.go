@@ -75,11 +75,11 @@ func (s site) fromBackup(id int) *guest {
 	// Zeros have no data in an overlay, and must replace those of the backup all the same.
 	s.inOverlay(disk, "write -z 254M 1M")
 	args := []string{"-object", "throttle-group,id=limits", "-blockdev", `{"driver":"throttle",
-		"node-name":"drive-scsi0",
-		"throttle-group":"limits","file":{"driver":"qcow2","file":` + s.options(disk+overlay) + `}}`}
+		"node-name":"drive-scsi0","throttle-group":"limits",
+		"file":{"driver":"qcow2","file":` + s.options(disk+overlay) + `}}`}
 	if id%2 == 1 {
-		args = []string{"-drive", "if=none,id=drive-scsi0,format=qcow2,cache=none,discard=on,detect-zeroes=unmap,file=" +
-			s.do("path", s.storage, disk+overlay, pms)}
+		args = []string{"-drive", "if=none,id=drive-scsi0,format=qcow2,cache=none,discard=on,detect-zeroes=unmap," +
+			"file=" + s.do("path", s.storage, disk+overlay, pms)}
 	}
 	monitor := filepath.Join(s.root, fmt.Sprintf("var/run/qemu-server/%d.qmp", id))
 	g := s.bootWith(disk, append(args, "-qmp", "unix:"+monitor+",server=on,wait=off")...)

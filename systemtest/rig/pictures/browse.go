@@ -47,8 +47,8 @@ func browse(ctx context.Context, c *local.Cluster, dir string) error {
 	if err := chromedp.Do(ctx, chromedp.Navigate(url)); err != nil {
 		return err
 	}
-	if err := errors.Join(picture{"overview", "", "light", ".plot", 1440, 1340}.take(ctx, dir),
-		picture{"restore", "repairs/restore-guest", "light", ".guide form", 1100, 640}.take(ctx, dir)); err != nil {
+	if err := errors.Join(picture{"overview", "", "light", "main:has(.ring) .plot", 1440, 1340}.take(ctx, dir),
+		picture{"restore", "repairs/restore-guest", "light", ".guide form", 1100, 720}.take(ctx, dir)); err != nil {
 		return err
 	}
 	if err := c.Kill(1); err != nil {

@@ -108,7 +108,11 @@ func (w crowd) guestFromBackup() {
 	w.look("a guest that has started from a backup")
 	w.press("Back up all disks…")
 	w.closes("Back up")
-	w.sees("No job is running.")
+	w.sees("Add a repository…")
+	_, err := w.c.WaitStatus(w.t.Context(), "the backup", forJobs, func(s api.Status) bool {
+		return s.Backups != nil && len(s.Backups.Jobs) == 0
+	})
+	w.must(err)
 	w.until("going back", `(history.back(), true)`)
 	w.press("Restore from a backup…")
 	w.until("picking the backup", `[...document.querySelectorAll('.picks b')]

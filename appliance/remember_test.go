@@ -38,7 +38,7 @@ func TestMemory(t *testing.T) {
 	if err := m.keep(s); err != nil {
 		t.Fatal(err)
 	}
-	want := known{s.Cluster, s.Admin, []knownNode{{ID: n.ID, Name: "node1", Links: n.Links}}}
+	want := known{Cluster: s.Cluster, Admin: s.Admin, Nodes: []knownNode{{ID: n.ID, Name: "node1", Links: n.Links}}}
 	if d := cmp.Diff(want, open(s.Cluster).get()); d != "" {
 		t.Error(d)
 	}

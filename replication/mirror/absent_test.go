@@ -17,6 +17,7 @@ import (
 type mounted struct {
 	*fakeCluster
 	absent map[ids.Node]bool // nodes whose pool is not mounted; guarded by fakeCluster.mu
+	hangs  bool              // such a pool is there, but busy
 	open   map[*fakeSession]*mountedSession
 }
 
@@ -51,7 +52,7 @@ func (s *mountedSession) Poll(context.Context) (peer.Fenced, error) {
 	absent := s.c.absent[s.n.id]
 	s.c.mu.Unlock()
 	if absent {
-		return peer.Fenced{}, nil
+		return peer.Fenced{Pools: []peer.FencedPool{{Busy: s.c.hangs}}}, nil
 	}
 	return s.fakeSession.Fenced(), nil
 }
@@ -77,6 +78,26 @@ func TestPoolComesLate(t *testing.T) {
 		begun := time.Now()
 		if err := do(m, block.Write, 4096, bytes.Repeat([]byte{2}, 4096)); err != nil {
 			t.Fatalf("%v after %v: the pool has been back for a long time", err, time.Since(begun))
+		}
+	})
+}
+
+// TestOwnPoolHangs: the mirror needs its own node for all I/O. So it must stop waiting for that node's pool as soon as
+// the replica there has left the set.
+func TestOwnPoolHangs(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		c := &mounted{fakeCluster: newCluster(8<<20, 2, 2), absent: map[ids.Node]bool{}, hangs: true,
+			open: map[*fakeSession]*mountedSession{}}
+		m := open(t, c.fakeCluster, func(cfg *Config) { cfg.Sessions = c })
+		defer m.Close(nil)
+		if err := do(m, block.Write, 0, make([]byte, 4096)); err != nil {
+			t.Fatal(err)
+		}
+		c.set(1, func(n *fakeNode) { c.absent[n.id] = true })
+		c.nodes[node(1)].session.die()
+		begun := time.Now()
+		if err := do(m, block.Write, 0, make([]byte, 4096)); err != nil || time.Since(begun) > time.Second {
+			t.Errorf("the write has ended after %v: %v", time.Since(begun), err)
 		}
 	})
 }

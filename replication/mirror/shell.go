@@ -226,17 +226,19 @@ func (m *Mirror) reconnect(node ids.Node) {
 
 // replica looks for the volume's replica on the node of a session. It returns the highest number of a mark that the
 // replica has recorded, and the replica's incarnation. While an earlier leader's commands may still reach its disk,
-// replica waits.
+// replica waits. It stops waiting when the replica has left the set, because all I/O needs a session with the own node.
 func (m *Mirror) replica(node ids.Node, s peer.Session) (peer.Seq, ids.ID, error) {
 	m.mu.Lock()
-	needed := m.core.NeedsReplica(node)
 	f := s.Fenced()
 	again := m.session(node) == s // the session is not new, so what its node said when it was opened is out of date
 	m.mu.Unlock()
-	if !needed {
-		return 0, ids.ID{}, nil
-	}
 	for range busyPolls {
+		m.mu.Lock()
+		needed := m.core.NeedsReplica(node)
+		m.mu.Unlock()
+		if !needed {
+			return 0, ids.ID{}, nil
+		}
 		if again {
 			var err error
 			if f, err = s.Poll(m.ctx); err != nil {

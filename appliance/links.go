@@ -190,10 +190,16 @@ func (n *node) situation() links.Situation {
 		}
 	}
 	s.Nodes[self], s.Cables[self] = n.ownProbed(), n.listens.get().address.Cables()
-	if st := n.cluster.State(); st.Bypasses() && !n.id.witness {
+	if st := n.cluster.State(); st.Bypasses() {
 		for _, o := range st.NodesByName() {
-			if !o.Witness && o.ID != self {
+			if o.ID != self {
 				s.Separable = append(s.Separable, o.ID)
+			}
+			if o.Witness {
+				s.Witnesses = append(s.Witnesses, o.ID)
+			}
+			if n.lead.links.router.WasDirect(s.Nodes[o.ID][links.Cluster]) {
+				s.Connected = append(s.Connected, o.ID)
 			}
 		}
 	}

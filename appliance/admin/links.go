@@ -69,7 +69,8 @@ func downLink(names Names, v links.View, b links.Break) api.DownLink {
 	}
 	s, isSeparated := v.Separation(b.Nodes[0], b.Nodes[1])
 	return api.DownLink{From: names.of(b.Nodes[from]), To: names.of(b.Nodes[to]), FromAddress: b.At[from].String(),
-		ToAddress: b.At[to].String(), Separated: isSeparated, Bypassed: s.IsBypassed}
+		ToAddress: b.At[to].String(), Separated: isSeparated, Bypassed: s.IsBypassed, ToWitness: s.HasWitness,
+		OnlyUDP: slices.Contains(v.Filtered, b.Nodes)}
 }
 
 // separated returns the names of each two nodes between which no link works.
@@ -87,7 +88,7 @@ func breakEvents(names Names, self ids.Node, was, is links.View) (out []event.Ev
 	add := func(kind event.Kind, b links.Break) {
 		l := downLink(names, is, b)
 		a := event.Args{From: l.From, To: l.To, Ends: []string{l.FromAddress, l.ToAddress}}
-		if kind == event.LinkDown && l.Separated {
+		if kind == event.LinkDown && (l.Separated || l.OnlyUDP) {
 			a.Case = event.Separated
 		}
 		if b.Nodes[0] == self {

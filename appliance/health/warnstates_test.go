@@ -189,6 +189,12 @@ func networkStates() []troubled {
 				{From: "a", To: "b", FromAddress: "192.0.2.1", ToAddress: "192.0.2.2", Separated: true, Bypassed: true},
 				{From: "a", To: "c", FromAddress: "192.0.2.1", ToAddress: "192.0.2.3", Separated: true}}
 		}},
+		{"a witness is cut off, and a link drops UDP", func(s *site) {
+			s.DownLinks = []warning.Ends{
+				{From: "a", To: "b", FromAddress: "192.0.2.1", ToAddress: "192.0.2.2", OnlyUDP: true},
+				{From: "a", To: "c", FromAddress: "192.0.2.1", ToAddress: "192.0.2.3", Separated: true,
+					ToWitness: true}}
+		}},
 		{"a narrow port", func(s *site) {
 			s.NarrowLinks = []NarrowLink{link("a", "b", "cluster", "b"), link("b", "a", "cluster", "b"),
 				link("w", "b", "cluster", "b")}

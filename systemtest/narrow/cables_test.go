@@ -108,7 +108,7 @@ func TestDirectCable(t *testing.T) {
 	s.awaitGuests()
 	s.awaitEvent("giving-way", "cut off in the network for hosts")
 	s.until("the other node to lead, and to hear its neighbour", func(st api.Status) bool {
-		return st.Leader == s.Nodes[1-leader].Name && len(st.DownLinks) == 1 &&
+		return st.Leader == s.Nodes[1-leader].Name && len(st.DownLinks) == 2 && // one is to the witness
 			!slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.State != api.NodeAlive })
 	})
 }

@@ -64,6 +64,8 @@ type Ends struct {
 	ToAddress   string `json:"to_address"`
 	Separated   bool   `json:"separated,omitempty"`
 	Bypassed    bool   `json:"bypassed,omitempty"`
+	ToWitness   bool   `json:"to_witness,omitempty"`
+	OnlyUDP     bool   `json:"only_udp,omitempty"`
 }
 
 // DownLink is about a link.
@@ -77,10 +79,17 @@ var DownLink = Of[Ends]{
 		return Briefly("is down", "Check the cables, switches and firewalls between the two nodes.")
 	},
 	text: func(_ Subject, a Ends) string {
+		if a.OnlyUDP {
+			return fmt.Sprintf("the link between node %s (%s) and node %s (%s) passes TCP but no UDP, so the nodes "+
+				"would notice its failure late: open the port of address.cluster for UDP in the firewall", a.From,
+				a.FromAddress, a.To, a.ToAddress)
+		}
 		then, check := "the nodes reach each other by another network", "the cable, both interfaces"
 		switch {
 		case a.Bypassed:
 			then = "their traffic goes through a third node, which must keep running"
+		case a.ToWitness:
+			then = "the two cannot elect a leader if another node fails"
 		case a.Separated:
 			then = "no third node is near enough to carry their data, so guests may wait"
 		}

@@ -36,8 +36,9 @@ const (
 	Narrow                 // small packets arrive, and large ones do not
 	Mended                 // the link was narrow a moment ago, and large packets arrive again
 	Cut                    // the link is down, and the node answers otherwise; a link that returns has a second fact
-	Separated              // no link works, and the two nodes hear each other through a third one that is far away
+	Separated              // no link works, and the two nodes hear each other through a third one that carries nothing
 	Bypassed               // the same with a third node that is near, and carries their connections
+	Filtered               // no probe has ever passed a link between the two nodes, but connections do
 	states
 )
 

@@ -39,7 +39,8 @@ type machine struct {
 	isWitness bool
 	isOld     bool      // its release knows no probes
 	isUnfit   bool      // it cannot lead
-	separates bool      // it looks for other storage nodes through third nodes
+	separates bool      // it looks for other nodes through third nodes
+	connects  bool      // its connections pass all links
 	hasTwo    bool      // it has a second network card, for replicas
 	cables    []Network // the networks in which it has an address of address.links
 }
@@ -68,9 +69,14 @@ func address(i int, n Network) netip.AddrPort {
 
 // inNetwork runs a test after the nodes have run for some seconds without a fault.
 func inNetwork(t *testing.T, machines []machine, test func(*testing.T, *testNet)) {
+	inFaultyNetwork(t, machines, nil, test)
+}
+
+// inFaultyNetwork is like inNetwork with a fault that is there from the start.
+func inFaultyNetwork(t *testing.T, machines []machine, f fault, test func(*testing.T, *testNet)) {
 	vtime.Test(t, func(t *testing.T) {
 		n := &testNet{machines: machines, rand: rand.New(rand.NewPCG(1, 2)), isLed: true, stances: map[int][]Stance{},
-			largeTo: map[int]int{}}
+			largeTo: map[int]int{}, fault: f}
 		ctx, cancel := context.WithCancel(t.Context())
 		var work sync.WaitGroup
 		defer work.Wait()
@@ -121,7 +127,13 @@ func (n *testNet) situation(i int) Situation {
 			s.Cables[nodeID(k)] = append(s.Cables[nodeID(k)], netip.PrefixFrom(address(k, cable).Addr(), 24))
 		}
 		s.Nodes[nodeID(k)], s.Voters = a, append(s.Voters, nodeID(k))
-		if n.machines[i].separates && !m.isWitness && k != i {
+		if m.isWitness {
+			s.Witnesses = append(s.Witnesses, nodeID(k))
+		}
+		if n.machines[i].connects {
+			s.Connected = append(s.Connected, nodeID(k))
+		}
+		if n.machines[i].separates && k != i {
 			s.Separable = append(s.Separable, nodeID(k))
 		}
 	}

@@ -23,6 +23,7 @@ const (
 type Separation struct {
 	Nodes      [2]ids.Node
 	IsBypassed bool // a third node is near enough to carry their connections
+	HasWitness bool // one of the two is a witness, so there is no bypass
 }
 
 // Separation returns the separation of two nodes, if this node knows of one.
@@ -42,12 +43,13 @@ func pairOf(a, b ids.Node) [2]ids.Node {
 }
 
 // separations returns the separations that some facts tell of, each once, and sorted.
-func separations(facts Facts) (all []Separation) {
+func separations(facts Facts, witnesses []ids.Node) (all []Separation) {
 	for _, f := range facts {
-		if f.State != Separated && f.State != Bypassed {
+		if f.State != Separated && f.State != Bypassed || slices.Contains(filtered(facts), pairOf(f.From, f.To)) {
 			continue
 		}
-		s := Separation{pairOf(f.From, f.To), f.State == Bypassed}
+		s := Separation{pairOf(f.From, f.To), f.State == Bypassed,
+			slices.Contains(witnesses, f.From) || slices.Contains(witnesses, f.To)}
 		if i := slices.IndexFunc(all, func(o Separation) bool { return o.Nodes == s.Nodes }); i >= 0 {
 			all[i].IsBypassed = all[i].IsBypassed || s.IsBypassed
 		} else {
@@ -58,6 +60,17 @@ func separations(facts Facts) (all []Separation) {
 		return cmp.Or(byID(a.Nodes[0], b.Nodes[0]), byID(a.Nodes[1], b.Nodes[1]))
 	})
 	return all
+}
+
+// filtered returns the pairs of nodes between which only UDP is dropped, each once, and sorted.
+func filtered(facts Facts) (all [][2]ids.Node) {
+	for _, f := range facts {
+		if f.State == Filtered {
+			all = append(all, pairOf(f.From, f.To))
+		}
+	}
+	slices.SortFunc(all, func(a, b [2]ids.Node) int { return cmp.Or(byID(a[0], b[0]), byID(a[1], b[1])) })
+	return slices.Compact(all)
 }
 
 // around is what a node has heard of another one through third nodes. Times count from the start of the process.
@@ -193,7 +206,7 @@ func (p *prober) receivePassed(now time.Duration, in packet) []addressed {
 // heardAround learns from an answer that has come through a third node.
 func (p *prober) heardAround(now time.Duration, a *around, in packet) {
 	a.heard, p.chosen = now, choice{}
-	if in.isNear {
+	if in.isNear && !p.situation.Witness && !slices.Contains(p.situation.Witnesses, in.from) {
 		a.near[in.back] = now
 	}
 	silence := p.silence(now, a)
@@ -224,9 +237,14 @@ func (p *prober) heardDirectly(now time.Duration, l link) {
 // ownSeparations returns the facts about the nodes from which this one is separated.
 func (p *prober) ownSeparations(now time.Duration) (all Facts) {
 	for _, n := range p.situation.Separable {
-		if a := p.arounds[n]; a.isHeard(now) && len(a.bypass()) > 0 {
+		wasHeard := func(l link) bool { return p.paths[l].reach.health != Unheard }
+		switch a := p.arounds[n]; {
+		case !a.isHeard(now):
+		case slices.Contains(p.situation.Connected, n) && !slices.ContainsFunc(a.carriers, wasHeard):
+			all = append(all, Fact{From: p.self, To: n, State: Filtered})
+		case len(a.bypass()) > 0:
 			all = append(all, Fact{From: p.self, To: n, State: Bypassed})
-		} else if a.isHeard(now) {
+		default:
 			all = append(all, Fact{From: p.self, To: n, State: Separated})
 		}
 	}

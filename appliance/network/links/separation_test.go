@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// separable lets the storage nodes among some machines look for each other through third nodes.
+// separable lets some machines look for each other through third nodes.
 func separable(machines []machine) []machine {
 	for i := range machines {
-		machines[i].separates = !machines[i].isWitness
+		machines[i].separates = true
 	}
 	return machines
 }
@@ -50,7 +50,7 @@ func TestSeparation(t *testing.T) {
 					n.suffer(cuts(on), 3*time.Second)
 					n.wantBypass(t, address(2, Cluster))
 					n.suffer(cuts(on), 5*time.Second)
-					n.wantSeparated(t, Separation{pairOf(nodeID(0), nodeID(1)), true})
+					n.wantSeparated(t, Separation{Nodes: pairOf(nodeID(0), nodeID(1)), IsBypassed: true})
 					if down := n.watchers[2].View().Down; len(down) != 1+min(1, len(machines[0].cables)) {
 						t.Errorf("the links %v are down", down)
 					}
@@ -89,6 +89,31 @@ func TestFarThirdNode(t *testing.T) {
 		n.wantSeparated(t, Separation{Nodes: pairOf(nodeID(0), nodeID(1))})
 		n.wantDown(t, ends(0, 1, Cluster))
 	})
+}
+
+// TestCutToWitness: all nodes name a cut between a storage node and the witness, and nothing takes a bypass.
+func TestCutToWitness(t *testing.T) {
+	inNetwork(t, separable(twoAndWitness()), func(t *testing.T, n *testNet) {
+		n.suffer(cuts(func(p transit) bool { return p.from+p.to == 2 }), 8*time.Second)
+		n.wantSeparated(t, Separation{Nodes: pairOf(nodeID(0), nodeID(2)), HasWitness: true})
+		n.wantDown(t, ends(0, 2, Cluster))
+		n.wantStances(t, nil)
+	})
+}
+
+// TestOnlyUDPIsDropped: nodes that have never heard each other's probes are not separated if their connections pass.
+func TestOnlyUDPIsDropped(t *testing.T) {
+	for _, connects := range []bool{true, false} {
+		machines := separable(twoAndWitness())
+		machines[0].connects = connects // the other node may never have had a reason to connect
+		inFaultyNetwork(t, machines, cuts(firstPair), func(t *testing.T, n *testNet) {
+			n.suffer(cuts(firstPair), 5*time.Second)
+			n.wantDown(t, ends(0, 1, Cluster))
+			if v := n.watchers[2].View(); len(v.Filtered) > 0 != connects || len(v.Separated) > 0 == connects {
+				t.Errorf("connections pass: %v; filtered: %v; separated: %v", connects, v.Filtered, v.Separated)
+			}
+		})
+	}
 }
 
 // TestNoSeparation: nodes are not separated because one is dead, starts, is slow or stands still, because their link

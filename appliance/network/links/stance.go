@@ -15,9 +15,11 @@ type Situation struct {
 	Voters []ids.Node
 	// Separable has the nodes that this one looks for through third nodes if no link to them works, in a fixed order.
 	Separable []ids.Node
-	Witness   bool // this node is one
-	Electable bool // this node could lead, as far as its role and its disks are concerned
-	Led       bool // it knows of a leader
+	Witnesses []ids.Node // also this node, if it is one
+	Connected []ids.Node // the nodes to which the last connection was made by a link
+	Witness   bool       // this node is one
+	Electable bool       // this node could lead, as far as its role and its disks are concerned
+	Led       bool       // it knows of a leader
 }
 
 // Stance says whether a node takes part in leading and serving.

@@ -45,6 +45,7 @@ type View struct {
 
 	Ways      map[netip.AddrPort]Ways // to each other node, by its address.cluster
 	Down      []Break                 // all that this node knows of
+	Filtered  [][2]ids.Node           // the pairs of nodes between which only UDP is dropped
 	Separated []Separation            // all that this node knows of
 	// Lost has the links that this node has found to be down. As with Found, they stay while the other node is silent.
 	Lost     []Break
@@ -56,7 +57,7 @@ func (v View) equal(o View) bool {
 	return slices.Equal(v.Narrow, o.Narrow) && slices.Equal(v.AtFault, o.AtFault) && slices.Equal(v.Found, o.Found) &&
 		maps.Equal(v.Limits, o.Limits) && v.ForHosts == o.ForHosts && v.Stance == o.Stance &&
 		slices.Equal(v.Down, o.Down) && slices.Equal(v.Lost, o.Lost) && slices.Equal(v.Working, o.Working) &&
-		v.IsCutOff == o.IsCutOff && slices.Equal(v.Separated, o.Separated) &&
+		v.IsCutOff == o.IsCutOff && slices.Equal(v.Separated, o.Separated) && slices.Equal(v.Filtered, o.Filtered) &&
 		maps.EqualFunc(v.Ways, o.Ways, func(a, b Ways) bool {
 			return slices.Equal(a.Cluster, b.Cluster) && slices.Equal(a.Replicas, b.Replicas) &&
 				slices.Equal(a.Bypass, b.Bypass)
@@ -139,7 +140,7 @@ func look(now time.Duration, p *prober, s *standing, in Situation) View {
 	s.step(now, !in.Witness && (isCutOff || all.replaceable(p.self, electable, in.Voters)), in.Led)
 	v := View{Narrow: all.Narrow(), Limits: p.limits(all), ForHosts: all.portPasses(p.self), Stance: s.stance,
 		Ways: chosen.ways, Lost: chosen.lost, Working: chosen.working, Down: in.breaks(all), IsCutOff: isCutOff,
-		Separated: separations(all)}
+		Separated: separations(all, in.Witnesses), Filtered: filtered(all)}
 	for _, f := range v.Narrow {
 		for _, n := range []ids.Node{f.From, f.To} {
 			if !slices.Contains(v.AtFault, n) && all.AtFault(n) {

@@ -45,6 +45,8 @@ type Router struct {
 	work     sync.WaitGroup
 	replicas *queue
 
+	wasDirect sync.Map // has the answers of WasDirect
+
 	mu      sync.Mutex // guards the fields below, and the start of work
 	ways    map[netip.AddrPort]links.Ways
 	direct  map[netip.AddrPort]directTime // of the nodes that this one has connected to, and is not separated from

@@ -61,8 +61,19 @@ func (r *Router) bypassTo(node netip.AddrPort) (links.Ways, context.Context) {
 	return r.ways[node], t.ctx
 }
 
-// dial connects to a peer by calling direct, unless the two nodes are separated, or become so meanwhile.
-func (r *Router) dial(ctx context.Context, p peer, direct dialFunc) (net.Conn, error) {
+// WasDirect reports whether the last attempt to connect to a node by a link has succeeded.
+func (r *Router) WasDirect(node netip.AddrPort) bool {
+	was, _ := r.wasDirect.Load(node)
+	return was == true
+}
+
+// dial connects to a peer by calling byLink, unless the two nodes are separated, or become so meanwhile.
+func (r *Router) dial(ctx context.Context, p peer, byLink dialFunc) (net.Conn, error) {
+	direct := func(ctx context.Context) (net.Conn, error) {
+		c, err := byLink(ctx)
+		r.wasDirect.Store(p.node, err == nil)
+		return c, err
+	}
 	for {
 		known, lasting := r.bypassTo(p.node)
 		if len(known.Bypass) > 0 {

@@ -102,14 +102,14 @@ func peerPort(c net.Conn) (port uint16) {
 func TestBypass(t *testing.T) {
 	x := newTriangle(t)
 	direct := must(x.dial(t))
-	if x.follow(links.Unheard, x.thirdAt); !echoes(direct) {
+	if x.follow(links.Unheard, x.thirdAt); !echoes(direct) || !x.near.WasDirect(x.farAt) {
 		t.Error("a connection has ended although its link may only drop UDP")
 	}
 	x.follow(links.Up)
 	x.isCut.Store(true)
 	go func() { <-x.waits; x.follow(links.Down, x.thirdAt) }()
 	c := must(x.dial(t))
-	if echoes(direct) || !echoes(c) || peerPort(c) != x.thirdAt.Port() {
+	if echoes(direct) || !echoes(c) || peerPort(c) != x.thirdAt.Port() || x.near.WasDirect(x.farAt) {
 		t.Fatal("the direct connection goes on, or the new one does not go through the third node")
 	}
 	x.isCut.Store(false)

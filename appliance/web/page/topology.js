@@ -170,10 +170,10 @@ export function machinesOf(status, disks, load) {
 export function linksOf(status) {
   /** @type {Link[]} */
   const all = [], resyncs = new Map()
-  for (const { from, to, from_address: a, to_address: b, separated, bypassed } of status.down_links ?? []) {
+  for (const { from, to, from_address: a, to_address: b, separated, bypassed, to_witness: toWitness, only_udp: onlyUDP } of status.down_links ?? []) {
     const [text, then] = bypassed ? ['cut, bypassed', ' Their traffic goes through a third node.']
-      : separated ? ['cut', ' No third node is near enough to carry their data.'] : ['a link is down', '']
-    all.push({ from, to, kind: 'bad', text, words: `The link between ${from} (${a}) and ${to} (${b}) passes nothing.${then}` })
+      : onlyUDP ? ['drops UDP', ''] : toWitness ? ['cut', ''] : separated ? ['cut', ' No third node is near enough to carry their data.'] : ['a link is down', '']
+    all.push({ from, to, kind: 'bad', text, words: `The link between ${from} (${a}) and ${to} (${b}) passes ${onlyUDP ? 'no UDP' : 'nothing'}.${then}` })
   }
   for (const { from, to } of status.narrow_links ?? []) {
     all.push({ from, to, kind: 'bad', text: 'drops packets', words: `The link from ${from} to ${to} drops large packets.` })

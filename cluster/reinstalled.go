@@ -68,7 +68,7 @@ func (c *Cluster) runs(ctx context.Context, node ids.Node) bool {
 }
 
 // putNode enters a node into the catalog. If it takes the place of an identity, it gets the home address of that one.
-// The state machine passes the address on only together with pools.
+// Before an upgrade to version 15 is finished, the state machine passes it on only together with pools.
 func (c *Cluster) putNode(ctx context.Context, n catalog.Node, former ids.Node) error {
 	home, had := c.State().HomeOf(former)
 	if _, err := c.Propose(ctx, catalog.Command{Body: catalog.PutNode{Node: n, Former: former}}); err != nil {

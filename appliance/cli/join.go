@@ -59,7 +59,7 @@ func (cmd joinCmd) Run(e *env) error {
 		if cmd.Reinstalled {
 			tellReinstalled(w, c.Name, made)
 		}
-		if !cmd.Witness && len(made.Kept) == 0 {
+		if !cmd.Witness && len(made.Kept) == 0 && (!cmd.Reinstalled || len(made.Lost) == 0) {
 			tellPools(w, c.Pools, e.Config)
 		}
 		tellStart(w, e.Config)
@@ -73,7 +73,8 @@ func tellReinstalled(w io.Writer, name string, made appliance.Made) {
 		fmt.Fprintf(w, "The pool %s keeps its replicas.\n", p.Path)
 	}
 	for _, p := range made.Lost {
-		fmt.Fprintf(w, "The former pool %s was not found. Connect or mount its disk. If it is lost, type this when "+
-			"the node runs: pmsapp pool replace %s %s\n", p.Path, name, p.ID)
+		fmt.Fprintf(w, "The former pool %s was not found. Connect or mount its disk. If it is lost, start the "+
+			"node, give it a pool if it has none (pmsapp pool add), and type: pmsapp pool replace %s %s\n",
+			p.Path, name, p.ID)
 	}
 }

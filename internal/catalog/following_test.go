@@ -104,6 +104,19 @@ func TestHomes(t *testing.T) {
 	}
 }
 
+// TestHomeWithoutPools: the command that enters the new identity of a node without pools also gives it the address.
+func TestHomeWithoutPools(t *testing.T) {
+	m, _, _ := followed(t)
+	old := Node{ID: ids.NewNode(), Name: "bare", Version: Version}
+	m.do(PutNode{Node: old})
+	m.do(AddHomes{[]Home{{Address: otherAddress, Node: old.ID}}})
+	anew := Node{ID: ids.NewNode(), Name: "bare", Version: Version}
+	m.do(PutNode{Node: anew, Former: old.ID})
+	if h, _ := m.s.HomeOf(anew.ID); h.Address != otherAddress {
+		t.Errorf("the home addresses are %+v", m.s.Homes)
+	}
+}
+
 // TestUse: a volume is shared or exclusive. The catalog knows its last server, also if that was a former leader. A
 // snapshot of the catalog has all of this.
 func TestUse(t *testing.T) {

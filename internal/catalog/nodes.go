@@ -76,6 +76,9 @@ func (s *State) bootstrap(b Bootstrap) error {
 	return nil
 }
 
+// homeWithoutPoolsSince is the version from which the new identity of a node without pools gets its home address.
+const homeWithoutPoolsSince = 15
+
 func (s *State) putNode(n Node, former ids.Node) error {
 	switch {
 	case n.ID.IsZero() || n.Name == "" || len(n.Name) > 63:
@@ -121,6 +124,9 @@ func (s *State) putNode(n Node, former ids.Node) error {
 			}
 		}
 		if len(f.Pools) == 0 {
+			if s.Upgraded >= homeWithoutPoolsSince && !n.Witness {
+				s.moveHome(former, n.ID)
+			}
 			s.forget(former)
 		}
 	}

@@ -51,6 +51,15 @@ func (v *Volume) TimesLost() uint64 { return v.Losses % lossStep }
 // and have to join again. admin is the SHA-256 digest of the new admin token. now is used for the event log and for
 // the number of the history.
 func Restored(old *State, lineage ids.Lineage, admin []byte, now time.Time) *State {
+	s := restored(old, lineage, admin, now)
+	s.appendEvents([]Event{{Index: s.Index, Time: now, Kind: "catalog-restored", Text: fmt.Sprintf(
+		"the catalog was restored from a backup of its index %d: %d volumes wait for volume force", s.Index,
+		len(s.Volumes)), Args: s.ownArgs(map[string]any{"index": s.Index, "count": len(s.Volumes)})}})
+	return s
+}
+
+// restored is Restored without the event.
+func restored(old *State, lineage ids.Lineage, admin []byte, now time.Time) *State {
 	s := old.clone()
 	s.Lineage, s.Admin = lineage, admin
 	s.Base = history(old.Epoch, now) * baseStep
@@ -69,9 +78,6 @@ func Restored(old *State, lineage ids.Lineage, admin []byte, now time.Time) *Sta
 		u.Password = ""
 		s.Users[name] = u
 	}
-	s.appendEvents([]Event{{Index: s.Index, Time: now, Kind: "catalog-restored", Text: fmt.Sprintf(
-		"the catalog was restored from a backup of its index %d: %d volumes wait for volume force", s.Index,
-		len(s.Volumes)), Args: s.ownArgs(map[string]any{"index": s.Index, "count": len(s.Volumes)})}})
 	s.Outcomes = map[ids.Volume][]outcome.Kept{}
 	s.Reservations = map[ids.Volume]reserve.State{}
 	for id, r := range old.Reservations {

@@ -11,7 +11,10 @@ import (
 // is Restored, except for what that drops only because a backup may be old, or its cluster may still run: the admin
 // token, the tokens of programs, the passwords and the home addresses stay. keys are the new keys of the nodes.
 func Survived(old *State, lineage ids.Lineage, keys Keys, now time.Time) *State {
-	s := Restored(old, lineage, old.Admin, now)
+	s := restored(old, lineage, old.Admin, now)
+	s.appendEvents([]Event{{Index: s.Index, Time: now, Kind: "catalog-restored",
+		Text: "the last survivor has begun the cluster anew: do not start the other nodes as they are",
+		Args: s.ownArgs(map[string]any{"case": "survived", "index": s.Index, "count": len(s.Volumes)})}})
 	s.Keys, s.Access, s.Users, s.Homes = keys, old.Access, old.Users, slices.Clone(old.Homes)
 	for i := range s.Homes {
 		s.Homes[i].Away = true // the leader has each address until its node is back and well

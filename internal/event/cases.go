@@ -27,6 +27,7 @@ const (
 	InTrash       Case = "in-trash"       // a deleted volume is in the trash
 	ForClones     Case = "for-clones"     // a deleted volume is or was kept for its clones
 	WithExports   Case = "with-exports"   // a volume was deleted with its exports
+	Survived      Case = "survived"       // the last survivor has begun the cluster anew
 	Adopted       Case = "adopted"        // a volume was found that a restored catalog did not know
 	Expired       Case = "expired"        // a volume's time in the trash is over
 	ForSpace      Case = "for-space"      // a pool needs the space

@@ -168,9 +168,12 @@ func volumeRows() []Row {
 		},
 	}, {
 		Kind: CatalogRestored, Level: Warning, IsFromCatalog: true,
-		Means:  "The cluster began anew from a backup.",
+		Means:  "The cluster began anew.",
 		Advice: "[Continue there](RECOVERY.md#most-catalogs-are-lost).",
 		Text: func(a Args) string {
+			if a.Case == Survived {
+				return "the last survivor has begun the cluster anew: do not start the other nodes as they are"
+			}
 			return fmt.Sprintf("the catalog was restored from a backup of its index %d: %d volumes wait for volume "+
 				"force", a.Index, a.Count)
 		},

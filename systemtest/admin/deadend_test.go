@@ -80,6 +80,7 @@ func TestNoDeadEnd(t *testing.T) {
 	no("cluster go-alone --anew --partly", "If node2 and node3 have run together without node1", "--yes")
 	says("cluster go-alone --anew --partly --yes", "node1 leads alone", "wait for pmsapp volume force: single.")
 	says("cluster go-alone --anew --yes", "node1 leads alone already")
+	says("event list", "the last survivor has begun the cluster anew")
 	compare(t, c, "v", want)
 	says("home-address list", home, "node1")
 	write()

@@ -1,6 +1,9 @@
 package pools
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -9,15 +12,34 @@ import (
 
 // Inherit writes the list of pools for a machine that takes the place of a node, and has not run yet. had are the pools
 // of that node. Those whose paths are configured are left out: the start opens the pool that is there, or makes a new
-// one if the old one was lost.
+// one if the old one was lost. That is not so for a path that would put the new pool on the system's disk. Most likely
+// a disk is not mounted there yet, so the node waits for the old pool.
 func Inherit(dir string, had []catalog.Pool, configured []string) error {
 	var l list
 	for _, p := range had {
-		if !slices.Contains(configured, p.Path) {
+		if !slices.Contains(configured, p.Path) || isBareMountPoint(p.Path, dir) {
 			l.opened(p.ID, sight{name: p.Path})
 		}
 	}
 	return l.write(dir, list{})
+}
+
+// isBareMountPoint reports whether nothing is at a path, and it lies on the file system of the root directory or of
+// the state directory.
+func isBareMountPoint(path, state string) bool {
+	if names, err := os.ReadDir(path); len(names) > 0 || err != nil && !errors.Is(err, os.ErrNotExist) {
+		return false
+	}
+	return fileSystemOf(path) == fileSystemOf("/") || fileSystemOf(path) == fileSystemOf(state)
+}
+
+// fileSystemOf returns the number of the file system on which a directory is, or would be made.
+func fileSystemOf(dir string) uint64 {
+	at, err := thisMachine{}.locate(dir)
+	if parent := filepath.Dir(dir); err != nil && parent != dir {
+		return fileSystemOf(parent)
+	}
+	return at.key.device
 }
 
 // Surviving divides the pools that a node had into those that this machine has, at their paths or at configured ones,

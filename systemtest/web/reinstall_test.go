@@ -1,0 +1,87 @@
+package web
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
+)
+
+// TestReinstall: node2 is installed anew, and takes its former place by the set-up page. Its configuration has lost the
+// cable, and the disk of its pool is mounted only after the start.
+func TestReinstall(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("starts daemons and a browser")
+	}
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	bin, ctx := program.Build(t), t.Context()
+	c := program.Cluster(t, local.Config{Binary: bin, Nodes: 3, Witness: true, Change: func(i int, c *config.Config) {
+		if i < 2 {
+			c.Address.Links = []string{fmt.Sprintf("127.80.0.%d/30", i+1)}
+		}
+	}})
+	n, client := c.Nodes[1], c.Client()
+	_, err := program.CreateVolume(ctx, c, api.NewVolume{Name: "vm1", Size: 4 << 20, Replicas: 2})
+	must(err)
+	admin := func(args ...string) {
+		t.Helper()
+		out, err := exec.CommandContext(ctx, bin, append(args, "--config", c.Nodes[0].File)...).CombinedOutput()
+		if err != nil {
+			t.Fatalf("pmsapp %q: %v: %s", args, err, out)
+		}
+	}
+	admin("repository", "add", "usb", t.TempDir(), "--node", n.Name)
+	token, err := client.NewToken(ctx, false)
+	must(err)
+
+	must(c.Terminate(1, local.Patience))
+	must(c.LoseState(1))
+	bare := n.Config
+	bare.Address.Links = nil
+	text, err := bare.Text()
+	must(err)
+	must(os.WriteFile(n.File, text, 0o600))
+	pool, unmounted := n.Config.Pools[0], filepath.Join(t.TempDir(), "disk")
+	must(os.Rename(pool, unmounted))
+	must(os.Mkdir(pool, 0o700))
+
+	code, b := setUp(t, bin, n), open(t)
+	b.do("opening the page", chromedp.Navigate("https://"+n.Config.Address.API))
+	b.types("Claim code", code)
+	b.press("Continue")
+	b.ticks("Join an existing cluster")
+	b.types("Join token", token.Token)
+	b.types("Node name", n.Name)
+	b.press("Set up this node")
+	b.goesOn("Is this node2, installed anew?")
+	b.ticks("Is this node2, installed anew?")
+	b.press("Set up this node")
+	b.goesOn("node2 has joined the cluster")
+	b.sees("These former pools are not on this machine: " + pool)
+	b.look("setup reinstalled done")
+	b.opens(n, "Open the page of the node")
+	_, err = c.WaitStatus(ctx, "node2 to vote, with its cable", local.Patience, func(s api.Status) bool {
+		return len(s.Nodes) == 3 && s.Nodes[1].Voter && s.Nodes[1].State == api.NodeAlive &&
+			slices.Equal(s.Nodes[1].Links, n.Config.Address.Links)
+	})
+	must(err)
+	must(os.Remove(pool)) // This fails if a new pool was made there.
+	must(os.Rename(unmounted, pool))
+	admin("cluster", "wait")
+	admin("backup", "create", "vm1", "--to", "usb")
+}

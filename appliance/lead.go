@@ -188,7 +188,9 @@ func (l *leadership) Serving(v catalog.Volume, dev block.Device) {
 // Standby implements controller.Observer.
 func (l *leadership) Standby(v ids.Volume, _ string) {
 	l.mu.Lock()
-	if l.mirrors[v] != nil {
+	if away, is := l.mirrors[v].(*awayMirror); is {
+		l.node.io.Of(v).ClosedBefore(away.Silence())
+	} else if l.mirrors[v] != nil {
 		l.node.io.Of(v).Closed()
 	}
 	delete(l.mirrors, v)

@@ -49,6 +49,7 @@ func (n *node) openAsServer(ctx context.Context, c mirror.Config) (*mirror.Mirro
 		return nil, err
 	}
 	c.Params.Tunables = n.mirrorTunables()
+	n.io.Of(c.Params.Volume.ID).Closed() // the former server has ended a moment ago
 	return n.openMirror(ctx, c)
 }
 

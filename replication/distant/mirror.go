@@ -2,6 +2,7 @@ package distant
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -179,6 +180,14 @@ func (m *Mirror) Err() error {
 	default:
 		return nil
 	}
+}
+
+// Silence returns for how long the server had been silent if the mirror has ended for that reason, and otherwise 0.
+func (m *Mirror) Silence() time.Duration {
+	if errors.Is(m.Err(), errSilent) {
+		return silence
+	}
+	return 0
 }
 
 // Close ends the mirror with a cause. It waits for the server at most CloseWait. If the server has not answered by

@@ -51,6 +51,16 @@ func (w crowd) slowNight() {
 	w.until("the view in the address", `location.hash === '#/volumes?load=day&sort=-load'`)
 	w.press("erp")
 	w.sees("Proxmox guest 104. ", erpDisk(0), erpDisk(1), "It was slowest on ")
+	w.until("answering as if one disk had stood still", `(real => window.fetch = async (path, options) => {
+		const r = await real(path, options)
+		if (!path.includes(%q) || !r.ok) return r
+		const h = await r.json()
+		return Response.json({...h, points: h.points.map(p => ({...p, standstill: 32}))})
+	})(fetch) && true`, erpDisk(1)+"/history?range=week")
+	w.press("Week")
+	w.press("Show the standstill")
+	w.sees("The longest standstill was 32", "I/O stood still for 32")
+	w.look("standstill")
 }
 
 // guestGoesBack makes a snapshot of both disks on the guest's page, and restores them. As long as the guest has one of

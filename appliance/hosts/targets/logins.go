@@ -69,7 +69,8 @@ func (r *Registry) Open(l target.Login) (target.Opened, error) {
 	if err := r.keepsOut(l, w); err != nil {
 		return target.Opened{}, err
 	}
-	s := &session{Nexus: w.target.Nexus(l), login: l, view: w, in: r, ended: make(chan struct{})}
+	s := &session{Nexus: w.target.Nexus(l), login: l, view: w, in: r, ended: make(chan struct{}), opened: r.now(),
+		beginning: w.nextBeginning(r.now())}
 	w.sessions[s] = struct{}{}
 	if r.isMoving(l) {
 		s.AllowLeases()

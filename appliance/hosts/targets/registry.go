@@ -35,6 +35,7 @@ type Config struct {
 	Verifier iscsi.Auth
 	Moving   Moving           // nil: no login is relayed
 	Now      func() time.Time // time.Now if nil
+	Began    func(Beginning)  // must not block; may be nil
 	Log      *slog.Logger
 }
 

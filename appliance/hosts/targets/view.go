@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
@@ -58,6 +60,7 @@ type view struct {
 	sessions map[*session]struct{}
 	// absent are the initiator ports that are kept out while all volumes of the view wait. Registry.mu guards them.
 	absent map[initiatorPort]struct{}
+	lost   time.Time // Beginning.Lost for the next session; Registry.mu guards it
 }
 
 // terms are what the catalog says about a view.
@@ -141,6 +144,10 @@ type session struct {
 	view  *view
 	in    *Registry
 	ended chan struct{} // closed when the session has ended
+
+	opened    time.Time
+	beginning Beginning
+	hasBegun  atomic.Bool // a command has shown how it begins
 }
 
 // End implements target.Nexus.
@@ -148,6 +155,7 @@ func (s *session) End(cause error) {
 	s.Nexus.End(cause)
 	s.in.mu.Lock()
 	delete(s.view.sessions, s)
+	s.view.noteLoss(s.in.now(), cause)
 	s.view.noteEnd(s.login, cause)
 	s.in.mu.Unlock()
 	close(s.ended)

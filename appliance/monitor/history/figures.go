@@ -18,7 +18,7 @@ func keyOf[ID ids.Volume | ids.Pool](id ID) key {
 	return key(binary.BigEndian.Uint64(b[:8]) ^ binary.BigEndian.Uint64(b[8:]))
 }
 
-// The figures, in the order in which they are stored. Those before reads are levels, and the others are counts.
+// The figures, in the order in which they are stored. Those of reads and writes are counts, and the others are levels.
 const (
 	size      = iota // bytes; 0: the space is not known
 	used             // bytes, with the snapshots
@@ -30,6 +30,7 @@ const (
 	writes
 	writeBytes
 	writeTime
+	standstill // milliseconds
 	figureCount
 )
 
@@ -39,7 +40,7 @@ type figures [figureCount]uint64
 // plus joins the figures of two times, or of two nodes. Counts add up, and of a level the higher one stays.
 func (f figures) plus(o figures) figures {
 	for i := range f {
-		if i < reads {
+		if i < reads || i == standstill {
 			f[i] = max(f[i], o[i])
 		} else {
 			f[i] += o[i]

@@ -15,6 +15,8 @@ type Readings struct {
 	PoolIO    map[ids.Pool]iocount.IO
 	Replicas  []replica.Taken
 	PoolSpace map[ids.Pool]Space // only of pools that work
+	// Standstills has the longest standstill of each volume that has ended since the last reading.
+	Standstills map[ids.Volume]time.Duration
 }
 
 // Space says how full a pool is, in bytes.
@@ -41,6 +43,11 @@ func sampleOf(st *catalog.State, before, now Readings, took time.Duration) table
 		if _, exists := st.Volumes[id]; exists || io != (iocount.IO{}) {
 			t.add(keyOf(id), figuresOf(io, share))
 		}
+	}
+	for id, longest := range now.Standstills {
+		f := figures{standstill: uint64(longest.Milliseconds())}
+		t.add(keyOf(id), f)
+		t.add(wholeCluster, f)
 	}
 	for _, r := range now.Replicas {
 		v, exists := st.Volumes[r.Volume]

@@ -170,6 +170,7 @@ func pointOf(f frame, x figures, names map[key]string) api.HistoryPoint {
 	}
 	p := api.HistoryPoint{Time: f.ring.begin(f.Step), Seconds: seconds, P99: rounded(float64(x[p99]) / 1e6),
 		Read: io(x[reads], x[readBytes], x[readTime]), Write: io(x[writes], x[writeBytes], x[writeTime])}
+	p.Standstill = float64(x[standstill]) / 1e3
 	if x[size] > 0 {
 		p.Space = &api.HistorySpace{Size: int64(x[size]), Used: int64(x[used]), Snapshots: int64(x[snapshots])}
 	}

@@ -57,7 +57,7 @@ func (v *Volume) Done(r *block.Request, took time.Duration) {
 	}
 	c.in[i].Add(1)
 	c.nanos.Add(ns)
-	v.node.stood.add(v.stands.stood(v.node.clock(), ns))
+	v.noteStandstill(v.stands.stood(v.node.clock(), ns))
 	if r.Err != nil {
 		c.failed.Add(1)
 		return

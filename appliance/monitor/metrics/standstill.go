@@ -3,6 +3,8 @@ package metrics
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // A standstill is a time in which a host waits for I/O on a volume, and no I/O of that volume ends. Each volume has
@@ -13,6 +15,9 @@ import (
 // standstill. So the next node that serves the volume counts it: from the last sign of the former leader to the end of
 // the first I/O. It does so only if that I/O comes soon enough to be from a host that has waited. A host that was idle
 // and begins just then is counted, too.
+//
+// For a volume with a target of its own there is no need to guess: the beginning of a host's new session shows whether
+// the host has waited (Began). That also counts the time between two sessions with the same node.
 
 const (
 	// shortest is the shortest time that counts as a standstill. A busy disk, or the making of a snapshot, takes less.
@@ -33,9 +38,6 @@ type standstills struct {
 }
 
 func (s *standstills) add(ns int64) {
-	if ns < int64(shortest) {
-		return
-	}
 	i := 0
 	for i < len(standBounds) && ns > standBounds[i] {
 		i++
@@ -63,10 +65,12 @@ func (v *Volumes) begin() {
 // standing has the times that are needed for a volume's standstills, by the node's clock.
 type standing struct {
 	ended  atomic.Int64 // when the last I/O ended
-	closed atomic.Int64 // when this node stopped serving the volume
+	closed atomic.Int64 // when the last service of the volume ended
 	// When this node began to serve the volume; 0 if no host can have waited, and after the first I/O has ended.
 	opened atomic.Int64
 	since  atomic.Int64 // since when hosts may have waited
+
+	longest atomic.Int64 // the longest standstill since the last call of TakeLongest
 }
 
 // stood returns how long hosts' I/O stood still before the end of an I/O that has taken ns.
@@ -98,5 +102,45 @@ func (v *Volume) Opened() {
 	}
 }
 
-// Closed says that this node does not serve the volume any more.
-func (v *Volume) Closed() { v.stands.closed.Store(v.node.clock()) }
+// Closed says that the service of the volume has just ended.
+func (v *Volume) Closed() { v.ClosedBefore(0) }
+
+// ClosedBefore says that it has ended some time ago.
+func (v *Volume) ClosedBefore(ago time.Duration) { v.stands.closed.Store(v.node.clock() - int64(ago)) }
+
+// Began is called before the first I/O of a session. hasWaited says that the host had commands waiting for the session.
+// lost is the earliest time at which it may have lost its former session with this node, or zero.
+func (v *Volume) Began(hasWaited bool, lost time.Time) {
+	s := &v.stands
+	since := max(s.ended.Load(), s.closed.Load(), s.since.Load(), int64(lost.Sub(v.node.began)))
+	if !hasWaited || since == 0 {
+		s.opened.Store(0)
+		return
+	}
+	s.since.Store(since)
+	s.opened.Store(v.node.clock())
+}
+
+// noteStandstill counts a time in which I/O stood still, if it is long enough.
+func (v *Volume) noteStandstill(ns int64) {
+	if ns < int64(shortest) {
+		return
+	}
+	v.node.stood.add(ns)
+	for most := v.stands.longest.Load(); ns > most; most = v.stands.longest.Load() {
+		if v.stands.longest.CompareAndSwap(most, ns) {
+			return
+		}
+	}
+}
+
+// TakeLongest returns the longest standstill of each volume that has had one since the last call.
+func (v *Volumes) TakeLongest() map[ids.Volume]time.Duration {
+	all := map[ids.Volume]time.Duration{}
+	for id, c := range v.all() {
+		if ns := c.stands.longest.Swap(0); ns > 0 {
+			all[id] = time.Duration(ns)
+		}
+	}
+	return all
+}

@@ -70,3 +70,31 @@ func TestStandstills(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// TestBetweenSessions: the time without a session is a standstill only if the host has waited, however late it returns.
+func TestBetweenSessions(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		var io Volumes
+		v := io.Of(vm1)
+		returns := func(what string, hasWaited bool, lost time.Time, after, want time.Duration) {
+			t.Helper()
+			time.Sleep(after)
+			v.Began(hasWaited, lost)
+			v.Done(&block.Request{Op: block.Read}, 0)
+			if got := io.TakeLongest()[vm1]; got != want {
+				t.Errorf("%s: the standstill is %v, not %v", what, got, want)
+			}
+		}
+		returns("nothing is known", true, time.Time{}, time.Second, 0)
+		returns("the connection fell silent", true, time.Now().Add(-time.Minute), 18*time.Second, 18*time.Second)
+		time.Sleep(time.Hour)
+		returns("the session was ended", true, time.Now(), 2*time.Second, 2*time.Second)
+		time.Sleep(time.Hour)
+		io.TookOver(time.Now())
+		v.Opened()
+		returns("long after a failover", true, time.Time{}, 32*time.Second, 32*time.Second)
+		v.Closed()
+		v.Opened()
+		returns("a guest starts after a move", false, time.Time{}, 5*time.Second, 0)
+	})
+}

@@ -105,7 +105,7 @@ function body(path, answer) {
     const plot = /** @type {HTMLElement | null} */ (document.querySelector('[data-key=Latency] .plot'))
     plot?.focus()
   }
-  return h('div', {}, slowest(steps, jump),
+  return h('div', {}, slowest(steps, jump), longestStandstill(steps, jump),
     h('div', { class: 'charts' }, charts.map(c => chart(c, steps, { step, chart: cursor.chart, move, about: i => about(steps, i) }))),
     h('p', { class: 'hint' }, `Each point stands for ${ranges.get(steps.range)?.step}, and dots mark events. `,
       h('span', { class: 'keys' }, 'The arrow keys move through time, and Page Up and Page Down to events.')),
@@ -136,6 +136,17 @@ function slowest({ range, from, length, points }, jump) {
     h('button', { type: 'button', class: 'small', onclick: () => jump(at) }, 'Show in the charts'))
 }
 
+/**
+ * longestStandstill says when hosts had to wait longest. It returns nothing if they never had to.
+ * @param {Steps} steps
+ * @param {(step: number) => void} jump
+ */
+function longestStandstill({ range, from, length, points }, jump) {
+  const longest = Math.max(...points.map(p => p?.standstill ?? 0)), at = points.findIndex(p => p?.standstill === longest)
+  return !longest ? '' : h('p', {}, 'The longest standstill was ', h('b', {}, duration(longest)), `, ${range === 'hour' ? 'at' : 'on'} `,
+    h('b', {}, stepTime(range, from + at * length)), '. ', h('button', { type: 'button', class: 'small', onclick: () => jump(at) }, 'Show the standstill'))
+}
+
 /** @param {any} e */
 const sentence = e => {
   const about = e.volume || e.node
@@ -152,11 +163,12 @@ const dot = e => h('span', { class: `key mark ${e.kind === 'warning-over' ? 'inf
  */
 function about({ range, from, length, points, events }, i) {
   /** @type {any[]} */
-  const busiest = points[i]?.busiest ?? [], happened = events.get(i) ?? [], gap = points[i] ? '' : 'Nothing was recorded.'
+  const busiest = points[i]?.busiest ?? [], happened = events.get(i) ?? []
+  const note = !points[i] ? 'Nothing was recorded.' : points[i].standstill ? `I/O stood still for ${duration(points[i].standstill)}.` : ''
   return {
     when: stepTime(range, from + i * length),
-    text: [gap, busiest.length ? `Busiest: ${busiest.map(v => v.volume).join(', ')}.` : '', ...happened.map(sentence)].filter(Boolean).join(' '),
-    more: [gap && h('p', {}, gap), busiest.length ? h('p', { class: 'empty' }, 'Busiest volumes') : '',
+    text: [note, busiest.length ? `Busiest: ${busiest.map(v => v.volume).join(', ')}.` : '', ...happened.map(sentence)].filter(Boolean).join(' '),
+    more: [note && h('p', {}, note), busiest.length ? h('p', { class: 'empty' }, 'Busiest volumes') : '',
       busiest.map(v => h('div', {}, h('span', {}, owner(v.volume) || v.volume), h('span', {}, `${perSecond(v.iops)} IOPS, ${flow(v.throughput)}`))),
       happened.map(e => h('p', {}, dot(e), sentence(e)))],
   }

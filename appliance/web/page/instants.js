@@ -9,7 +9,7 @@ import { ownerKnows } from './owners.js'
  * @typedef {import('./backupjobs.js').Backup} Backup
  * @typedef {{scope: string, id: string, instants: Backup[][]}} BackedUpGuest
  * @typedef {{iops: number, throughput: number, latency: number}} IO
- * @typedef {{time: string, read: IO, write: IO, p99: number, space?: {size: number, used: number, snapshots: number}}} Point
+ * @typedef {{time: string, read: IO, write: IO, p99: number, standstill?: number, space?: {size: number, used: number, snapshots: number}}} Point
  * @typedef {{from: string, to: string, points: Point[], events: {index: number, time: string}[]}} History
  */
 
@@ -79,7 +79,7 @@ const plus = (a, b) => ({ iops: a.iops + b.iops, throughput: a.throughput + b.th
   latency: (a.latency * a.iops + b.latency * b.iops) / (a.iops + b.iops || 1) })
 
 /**
- * sumOf adds up the histories of several volumes. Latencies are weighted by the requests, and the worst p99 counts.
+ * sumOf adds up the histories of several volumes. Latencies are weighted by the requests, and the worst p99 and standstill count.
  * @template {History} H
  * @param {H[]} all
  * @returns {H}
@@ -90,6 +90,7 @@ export function sumOf(all) {
   for (const p of all.flatMap(x => x.points)) {
     const q = points.get(p.time), [a, b] = [p.space, q?.space]
     points.set(p.time, !q ? p : { ...p, read: plus(p.read, q.read), write: plus(p.write, q.write), p99: Math.max(p.p99, q.p99),
+      standstill: Math.max(p.standstill ?? 0, q.standstill ?? 0),
       space: a && b ? { size: a.size + b.size, used: a.used + b.used, snapshots: a.snapshots + b.snapshots } : a ?? b })
   }
   // The answers may have been made in different steps. The oldest one says which times count.

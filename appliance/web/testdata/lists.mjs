@@ -65,10 +65,10 @@ assert.deepEqual([ownerKnows(disks[0], by('__base__')), ownerKnows(claim, { labe
   ownerKnows(disks[0], { ...by('x'), labels: { 'made-by': 'page' } }), ownerKnows(disks[0], by('2026-01-01T00:00:00Z')), ownerKnows({}, by('x'))], [true, true, false, false, false, false])
 
 // In the sum of histories a busy disk counts more for the latency, and a step that only the newer answer has is left out.
-const at = s => new Date(s * 1000).toISOString(), point = (s, iops, latency) => ({ time: at(s), read: io(0), write: { iops, throughput: iops, latency }, p99: latency })
+const at = s => new Date(s * 1000).toISOString(), point = (s, iops, latency) => ({ time: at(s), read: io(0), write: { iops, throughput: iops, latency }, p99: latency, standstill: iops })
 const event = { index: 7, time: at(11) }
 assert.deepEqual(sumOf([{ from: at(10), to: at(25), points: [point(10, 3, 1), point(20, 9, 9)], events: [event] }, { from: at(0), to: at(15), points: [point(10, 1, 5)], events: [event] }]),
-  { from: at(0), to: at(15), points: [{ ...point(10, 4, 2), p99: 5, space: undefined }], events: [event] })
+  { from: at(0), to: at(15), points: [{ ...point(10, 4, 2), p99: 5, standstill: 3, space: undefined }], events: [event] })
 
 // The backups of a guest are joined by instant and repository. Another storage's guest with the same number is not in them.
 const backup = (volume, day, repository = 'usb') => ({ volume, repository, time: `2027-01-0${day}T02:30:00Z` })

@@ -1,0 +1,82 @@
+package targets
+
+import (
+	"errors"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/target"
+)
+
+// No node sees the commands of a host that has no session. So the beginning of the next session has to tell whether a
+// guest has waited. A host that opens a disk first asks for its size. A host that has only lost its session repeats its
+// open commands at once.
+
+const (
+	// atOnce is how soon after its login a host repeats its open commands.
+	atOnce = time.Second
+	// longestSilence is how long a host may take to give up a connection that has fallen silent.
+	longestSilence = 35 * time.Second
+)
+
+// Beginning says how a session with an exported volume has begun.
+type Beginning struct {
+	Volume    ids.Volume
+	HasWaited bool // the host had commands waiting for this session
+	// Lost is the earliest time at which the host may have lost its former session with this node. It is zero if there
+	// was none.
+	Lost time.Time
+}
+
+// Accept implements target.Nexus.
+func (s *session) Accept(t *target.Task) target.Want {
+	if !s.hasBegun.Load() {
+		s.noteBeginning(t.CDB)
+	}
+	return s.Nexus.Accept(t)
+}
+
+// noteBeginning calls Config.Began if a command shows how the session begins.
+func (s *session) noteBeginning(cdb []byte) {
+	b := s.beginning
+	switch cdb[0] {
+	case 0x25, 0x9e: // READ CAPACITY (10) and (16)
+	case 0x28, 0x88, 0x2a, 0x8a, 0x35, 0x91: // READ, WRITE and SYNCHRONIZE CACHE, (10) and (16)
+		b.HasWaited = s.in.now().Sub(s.opened) < atOnce
+	default:
+		return
+	}
+	if !s.hasBegun.Swap(true) && !b.Volume.IsZero() && s.in.cfg.Began != nil {
+		s.in.cfg.Began(b)
+	}
+}
+
+// nextBeginning returns what is known of a session before its first command. The caller holds Registry.mu.
+func (w *view) nextBeginning(now time.Time) Beginning {
+	if len(w.sessions) > 0 { // this node may not have noticed that one of them is lost
+		return Beginning{Volume: w.owner.volume, Lost: now.Add(-longestSilence)}
+	}
+	return Beginning{Volume: w.owner.volume, Lost: w.lost}
+}
+
+// noteLoss is called when a session has ended. The caller holds Registry.mu.
+func (w *view) noteLoss(now time.Time, cause error) {
+	if w.lost = now; errors.Is(cause, target.ErrIdle) || errors.Is(cause, target.ErrStalled) {
+		w.lost = now.Add(-longestSilence)
+	}
+}
+
+// Newcomers returns the exported volumes that have a session by a moving address which is younger than age.
+func (r *Registry) Newcomers(age time.Duration) map[ids.Volume]bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	all, now := map[ids.Volume]bool{}, r.now()
+	for _, w := range r.views {
+		for s := range w.sessions {
+			if w.isExport() && s.login.Group == VirtualGroup && now.Sub(s.opened) < age {
+				all[w.owner.volume] = true
+			}
+		}
+	}
+	return all
+}

@@ -83,7 +83,7 @@ func newSubjects(b *Backend) (s subjects) {
 	s.ListeningBackend = listening.New(listening.Config{Cluster: b.Cluster, Requests: s.requests, Own: b.Listens,
 		TakeOver: b.Controller.TakeOverAnew})
 	s.maintenance = maintenance.New(maintenance.Config{Cluster: b.Cluster, Requests: s.requests, Named: b.named,
-		Facts: b.gatherAnew})
+		Facts: b.gatherAnew, AwaitCalm: b.Homes.AwaitCalm})
 	s.MaintenanceBackend = s.maintenance
 	s.nodeCalls = newNodes(b, s)
 	s.Calls = backup.New(backup.Config{Cluster: b.Cluster, Requests: s.requests, Jobs: b.Jobs,

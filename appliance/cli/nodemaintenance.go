@@ -11,7 +11,7 @@ import (
 type nodeMaintenanceCmd struct {
 	Node   string        `arg:"" help:"The node's name."`
 	End    bool          `xor:"step" help:"Wait until the node has restarted and has all its data, and end the maintenance."`
-	Cancel bool          `xor:"step" help:"End the maintenance at once, whether the node is back or not."`
+	Cancel bool          `xor:"step" help:"End the maintenance now, whether the node is back or not."`
 	Expect time.Duration `help:"After this time the node's absence counts as a failure, and status warns." default:"4h" placeholder:"4h"`
 	For    time.Duration `help:"How long the command waits at most." default:"1h" placeholder:"1h"`
 }

@@ -34,6 +34,8 @@ type Report struct {
 	Wishes   []catalog.Wish         `json:",omitempty"` // for the volumes that it serves
 	Hardware []string               `json:",omitempty"` // the address of its network card for hosts
 	Clients  Clients
+
+	HasNewcomers bool `json:",omitempty"` // a host has logged in within reconnectPause
 }
 
 // Holding says whether a node has an address that it is to have.
@@ -74,9 +76,11 @@ func (k *Keeper) Answer(ctx context.Context, leader ids.Node, b Beat) Report {
 	if card, err := net.InterfaceByName(k.cfg.Network.Interface); err == nil && len(card.HardwareAddr) > 0 {
 		r.Hardware = []string{card.HardwareAddr.String()}
 	}
+	newcomers := k.cfg.Targets.Newcomers(reconnectPause)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	r.Holdings, r.Wishes = k.states, slices.Clone(k.wishes)
+	r.Holdings, r.HasNewcomers = k.states, len(newcomers) > 0
+	r.Wishes = slices.DeleteFunc(slices.Clone(k.wishes), func(w catalog.Wish) bool { return newcomers[w.Volume] })
 	return r
 }
 

@@ -28,6 +28,8 @@ const (
 	faultAfter = 2 * time.Second
 	// leaveLimit is how long a node that is about to end waits for the leader to take its address.
 	leaveLimit = time.Second
+	// overlapLimit is how long the leader keeps an address that goes home, until its node says that it has it.
+	overlapLimit = time.Second
 )
 
 // Cluster is the part of *cluster.Cluster that this package uses.
@@ -42,6 +44,7 @@ type Targets interface {
 	IsDeadEnd(a netip.Addr, isBehind bool) bool
 	LastHost(netip.Addr) netip.Addr
 	Leave(netip.Addr)
+	Newcomers(age time.Duration) map[ids.Volume]bool
 }
 
 // Config is what a Keeper needs of its node.
@@ -95,6 +98,7 @@ type holding struct {
 	*vip.Holder
 	isOwn bool      // it is this node's own home address, whether it is away or not
 	had   time.Time // when the node last had it, or began to take it
+	sent  time.Time // when the leader found that it goes home; zero: it does not
 }
 
 // New returns the Keeper of a node. Run has to be called as well.
@@ -136,7 +140,9 @@ func (k *Keeper) Run(ctx context.Context) {
 			k.look()
 		}
 		st := k.cfg.Cluster.State()
-		k.hold(k.wanted(st))
+		wanted := k.wanted(st)
+		k.overlap(st, wanted)
+		k.hold(wanted)
 		k.lead(ctx, base.Leads(k.cfg.Cluster) && len(st.Homes) > 0)
 	}
 }
@@ -157,6 +163,24 @@ func (k *Keeper) wanted(st *catalog.State) map[netip.Addr]bool {
 		}
 	}
 	return all
+}
+
+// overlap adds the addresses to wanted that are on their way home. The leader learns of a move first. If it let go at
+// once, hosts would connect while no node has the address, and try again only after a second.
+func (k *Keeper) overlap(st *catalog.State, wanted map[netip.Addr]bool) {
+	for a, h := range k.held {
+		home, exists := st.HomeAt(a)
+		if !exists || home.Away || h.isOwn || !base.Leads(k.cfg.Cluster) {
+			h.sent = time.Time{}
+			continue
+		}
+		if h.sent.IsZero() {
+			h.sent = time.Now()
+		}
+		if time.Since(h.sent) < overlapLimit && !k.seen(home.Node).report.Holdings[a].IsBound {
+			wanted[a] = false
+		}
+	}
 }
 
 // hold takes the addresses that are wanted, after it has given up all others.
@@ -187,7 +211,9 @@ func (k *Keeper) holder(a netip.Addr, isOwn bool) *vip.Holder {
 	c.Former = func() []vip.Connection { return k.clients.former(a) }
 	c.Lately = func() bool { return true }
 	c.Manner = func() vip.Manner {
-		switch {
+		switch home, _ := k.cfg.Cluster.State().HomeAt(a); {
+		case !isOwn && !home.Away:
+			return vip.Leaves
 		case !isOwn:
 			return vip.Insists
 		case k.mayHaveLost():

@@ -29,6 +29,10 @@ type standing struct {
 	well       time.Time // since when nothing speaks against the node; zero: something does
 	pause      time.Duration
 	returned   time.Time // when its address last went home
+
+	isCalm     bool      // no host of the cluster has logged in lately
+	resting    time.Time // since when the node is known to be in maintenance; zero: it is not
+	wasPlanned bool      // it has been in maintenance since it last had its address
 }
 
 // newStanding returns the standing of a node under a new leader. Hosts have waited for the election already, so the
@@ -66,17 +70,26 @@ func (s *standing) judge(now time.Time, st *catalog.State, h catalog.Home, await
 	} else if s.unaware.IsZero() {
 		s.unaware = now
 	}
+	if !st.InMaintenance(h.Node) {
+		s.resting, s.wasPlanned = time.Time{}, s.wasPlanned && h.Away
+	} else if s.resting.IsZero() {
+		s.resting, s.wasPlanned = now, true
+	}
 	if why = s.objection(now, st, h); !h.Away {
 		s.hasFailed = why == event.Failed
 	}
 	switch {
 	case why != "":
 		s.well = time.Time{}
+		if why == event.InMaintenance && !s.report.IsUnfit && !s.hasWaited(now, s.resting) {
+			return false, ""
+		}
 		return !h.Away, why
 	case s.well.IsZero():
 		s.well = now
 	}
-	isDue := s.isBypassed && !s.hasFailed || now.Sub(s.well) >= s.pause && !awaitsResync
+	hasPaused := now.Sub(s.well) >= s.pause || s.wasPlanned && s.hasWaited(now, s.well)
+	isDue := s.isBypassed && !s.hasFailed || hasPaused && !awaitsResync
 	return h.Away && s.misses == 0 && !s.isBehind && isDue, ""
 }
 

@@ -28,7 +28,8 @@ func TestObjections(t *testing.T) {
 		"one beat is missed":         {s: standing{misses: 1}},
 		"two beats are missed":       {s: standing{misses: 2}, want: event.Silent},
 		"it is about to end":         {s: standing{report: Report{IsUnfit: true}}, want: event.Unfit},
-		"it is in maintenance":       {maintenance: home.Node, want: event.InMaintenance},
+		"it is in maintenance":       {standing{resting: start.Add(-calmLimit)}, home.Node, event.InMaintenance},
+		"it ends in maintenance":     {standing{report: Report{IsUnfit: true}}, home.Node, event.InMaintenance},
 		"it is taking the address":   {s: standing{report: holds(Holding{})}},
 		"it cannot take the address": {s: standing{report: holds(Holding{Fault: "no"})}, want: event.Failed},
 		"a stranger has it, too":     {s: standing{report: holds(Holding{IsBound: true, Fault: "two"})}},
@@ -64,6 +65,26 @@ func TestReturn(t *testing.T) {
 		}
 		if s.moved(now, false); now.Sub(back) != x.want {
 			t.Errorf("the address went home after %v, want %v", now.Sub(back), x.want)
+		}
+	}
+}
+
+// TestPlannedMoves: for a maintenance an address leaves and returns when the hosts are calm, but waits only so long.
+func TestPlannedMoves(t *testing.T) {
+	for calmAfter, want := range map[time.Duration]time.Duration{0: newsDelay, 3 * time.Second: 3 * time.Second,
+		time.Hour: calmLimit} {
+		s, h, now := &standing{pause: mostPause}, home, start
+		for _, st := range []*catalog.State{{Maintenance: home.Node}, {}} {
+			began := now
+			for ; ; now = now.Add(beatEvery) {
+				s.isCalm = now.Sub(began) >= calmAfter
+				if moves, _ := s.judge(now, st, h, false); moves {
+					break
+				}
+			}
+			if h.Away = !h.Away; now.Sub(began) != want {
+				t.Errorf("calm after %v: the address moved after %v (away: %v)", calmAfter, now.Sub(began), h.Away)
+			}
 		}
 	}
 }

@@ -27,9 +27,11 @@ type watch struct {
 	end  context.CancelFunc
 	work sync.WaitGroup
 
-	mu     sync.Mutex // guards the fields below, and the standings
-	nodes  map[ids.Node]*standing
-	damper follow.Damper
+	mu      sync.Mutex // guards the fields below, and the standings
+	nodes   map[ids.Node]*standing
+	damper  follow.Damper
+	moved   time.Time // when an address or a volume was last told to move
+	planned time.Time // when AwaitCalm has last looked
 }
 
 // lead starts or stops the beats that this node sends as the leader. If they run already, it starts them for nodes that
@@ -41,7 +43,7 @@ func (k *Keeper) lead(ctx context.Context, is bool) {
 	case !is:
 		k.watch = nil
 	case old == nil:
-		k.watch = &watch{k: k, nodes: map[ids.Node]*standing{}}
+		k.watch = &watch{k: k, nodes: map[ids.Node]*standing{}, moved: time.Now()}
 		k.watch.ctx, k.watch.end = context.WithCancel(ctx)
 	}
 	now := k.watch
@@ -122,7 +124,7 @@ func (w *watch) place(id ids.Node, s *standing) {
 	}
 	awaitsResync := h.Away && w.awaitsResync(st, h)
 	w.mu.Lock()
-	s.isBypassed = w.k.cfg.IsBypassed(id)
+	s.isBypassed, s.isCalm = w.k.cfg.IsBypassed(id), w.isCalm(time.Now())
 	moves, why := s.judge(time.Now(), st, h, awaitsResync)
 	fault := s.fault
 	w.mu.Unlock()
@@ -160,8 +162,9 @@ func (w *watch) awaitsResync(st *catalog.State, h catalog.Home) bool {
 func (w *watch) follow(from ids.Node, wishes []catalog.Wish) {
 	w.mu.Lock()
 	wishes = w.damper.Admit(time.Now(), w.k.cfg.Cluster.State(), from, wishes)
+	isHeld := time.Since(w.planned) < newsDelay
 	w.mu.Unlock()
-	if len(wishes) == 0 || !w.commit(catalog.Follow{Wishes: wishes}) {
+	if len(wishes) == 0 || isHeld || !w.commit(catalog.Follow{Wishes: wishes}) {
 		return
 	}
 	st := w.k.cfg.Cluster.State()
@@ -178,6 +181,9 @@ func (w *watch) follow(from ids.Node, wishes []catalog.Wish) {
 
 // commit reports whether a command was committed.
 func (w *watch) commit(b catalog.Body) bool {
+	w.mu.Lock()
+	w.moved = time.Now()
+	w.mu.Unlock()
 	ctx, cancel := context.WithTimeout(w.ctx, commitLimit)
 	defer cancel()
 	_, err := w.k.cfg.Cluster.Propose(ctx, catalog.Command{Body: b})

@@ -54,6 +54,7 @@ const (
 	Defends Manner = iota // it announces the address again whenever it hears of another holder
 	Insists               // it announces the address every second, because the former holder may come back with it
 	Yields                // it does nothing, and its owner asks IsContested
+	Leaves                // it expects the other host, which is the next holder
 )
 
 // Service is a port of the address. Either function may be nil. Each serves until the socket that it was given is
@@ -309,6 +310,7 @@ func (h *Holder) take(ctx context.Context) (fresh bool, err error) {
 		}
 	case first: // an earlier process has left the address here, and another node may have had it since
 		h.conflict.expect()
+	case h.cfg.manner() == Leaves:
 	case h.conflict.look() && h.cfg.manner() != Yields:
 		h.announceLeft = max(h.announceLeft, 1)
 	}

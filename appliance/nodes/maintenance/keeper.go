@@ -20,6 +20,9 @@ type Config struct {
 	Requests requests.Proposer
 	Named    func(name string) (catalog.Node, error)
 	Facts    func(context.Context) health.Facts // asks the nodes anew
+	// AwaitCalm waits for some seconds if hosts have just been moved, because they would feel another move. It is
+	// called only if there are home addresses.
+	AwaitCalm func(context.Context)
 }
 
 // Keeper implements api.MaintenanceBackend. Its methods are safe for concurrent use.
@@ -48,6 +51,9 @@ func (k *Keeper) BeginMaintenance(ctx context.Context, request, name string, m a
 	if again, err := k.cfg.Requests.Applied(ctx, request); again || err != nil {
 		return err
 	}
+	if st := k.cfg.Cluster.State(); len(st.Homes) > 0 && st.Maintenance.IsZero() {
+		k.cfg.AwaitCalm(ctx)
+	}
 	f := k.cfg.Facts(ctx)
 	if why := health.Readiness(f, node.ID, health.Maintain).Refusals; len(why) > 0 {
 		return api.Errorf(api.ErrConflict, why[0].Todo, "%s", why[0].Text)
@@ -66,6 +72,9 @@ func (k *Keeper) EndMaintenance(ctx context.Context, request, name string) error
 	}
 	if err := requests.MayWrite(k.cfg.Cluster.State(), catalog.MaintenanceSince, "maintenance"); err != nil {
 		return err
+	}
+	if st := k.cfg.Cluster.State(); len(st.Homes) > 0 && st.InMaintenance(node.ID) {
+		k.cfg.AwaitCalm(ctx)
 	}
 	return k.cfg.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.SetMaintenance{Node: node.ID}})
 }

@@ -60,7 +60,7 @@ func stopWaits(f health.Facts, n health.Node, isVoteSpare bool) string {
 			copied = append(copied, v.Name)
 		}
 	}
-	switch {
+	switch home, hasHome := st.HomeOf(n.ID); {
 	case n.ID == f.Leader:
 		return n.Name + " still leads"
 	case st.Leader != f.Leader:
@@ -71,6 +71,8 @@ func stopWaits(f health.Facts, n health.Node, isVoteSpare bool) string {
 		return fmt.Sprintf("%s %s not served yet", say.Names(moving), say.Plural(moving, "is", "are"))
 	case f.Virtual != "" && !f.Bound:
 		return f.NodeName(f.Leader) + " does not have the virtual address yet"
+	case hasHome && !home.Away:
+		return n.Name + " still has its home address"
 	case !isVoteSpare:
 		return n.Name + " has not handed its vote over yet"
 	case len(copied) > 0:

@@ -1,0 +1,56 @@
+package homes
+
+import (
+	"context"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/await"
+)
+
+// QEMU connects at most once in 3 s. So a planned move waits until the hosts are *calm*, which means that none has
+// logged in for that long. See "Planned work" in DESIGN.md.
+
+const (
+	// reconnectPause is how long QEMU refuses to connect again, with some time for the end of its login.
+	reconnectPause = 3100 * time.Millisecond
+	// newsDelay is the time from a move until the leader has heard of the logins that it has caused.
+	newsDelay = time.Second
+	// calmLimit is how long a planned move waits at most. Hosts that log in all the time must not prevent it.
+	calmLimit = 8 * time.Second
+)
+
+// AwaitCalm is called by the leader before it commits something that moves hosts. It waits until the hosts are calm,
+// and the address of a node whose maintenance has ended is home. No volume begins to follow its hosts meanwhile.
+func (k *Keeper) AwaitCalm(ctx context.Context) {
+	w := k.watching()
+	if w == nil {
+		return
+	}
+	await.Within(ctx, calmLimit, func() bool {
+		st, now := k.cfg.Cluster.State(), time.Now()
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.planned = now
+		for id, s := range w.nodes {
+			if h, _ := st.HomeOf(id); h.Away && s.wasPlanned && s.misses == 0 && !st.InMaintenance(id) {
+				return false
+			}
+		}
+		return w.isCalm(now)
+	})
+}
+
+// isCalm reports whether no host has logged in lately, or is about to. The caller holds mu.
+func (w *watch) isCalm(now time.Time) bool {
+	for _, s := range w.nodes {
+		if s.misses == 0 && s.report.HasNewcomers {
+			return false
+		}
+	}
+	return now.Sub(w.moved) >= newsDelay
+}
+
+// hasWaited reports whether a planned move is due that has been wanted since some time.
+func (s *standing) hasWaited(now, since time.Time) bool {
+	return now.Sub(since) >= newsDelay && s.isCalm || now.Sub(since) >= calmLimit
+}

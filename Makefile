@@ -16,7 +16,7 @@ TOOLS := iscsi-test-cu tgtd qemu-img qemu-io qemu-nbd ip tc mkfs.ext4 mount fsfr
 # The compiler and the linters take less time if they may use more memory.
 ROOMY := GOGC=400
 
-.PHONY: build install package appliance demo test test-all stage test-packages test-long test-proxmox test-kubernetes image-test check format vet lint simulation race race-early race-rest race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers migrations soak sim reservations bench bench-ceph bench-nfs bench-backup bench-net bench-guest scale deps
+.PHONY: build install package appliance demo test test-all stage test-packages test-long test-proxmox test-kubernetes image-test check format vet lint simulation race race-early race-rest race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers faults standstills migrations soak sim reservations bench bench-ceph bench-nfs bench-backup bench-net bench-guest scale deps
 
 build:
 	$(ROOMY) CGO_ENABLED=0 $(GO) build ./...
@@ -122,6 +122,15 @@ ifeq ($(PROFILE),cheap)
 else
 	$(FRESH) $(GO) test ./systemtest/soak -count 1 -run '^TestSoak$$' -timeout 0 -v -rounds $(N) $(if $(KINDS),-kinds $(KINDS)) $(if $(REPLICAS),-replicas $(REPLICAS)) $(if $(MEMORY),-memory) $(if $(RAW),-raw) $(if $(AWAY),-away $(AWAY)) $(if $(FOR),-for $(FOR)) $(if $(DIR),-dir $(DIR))
 endif
+
+# Each single fault in each shape of cluster (root). ONLY=pattern selects trials by their names.
+FAULTS = $(GO) test -vet=off ./systemtest/following -count 1 -timeout 0 -v -all
+faults: deps
+	$(FAULTS) -parallel 3 -run '^TestSingleFaults$$/$(ONLY)'
+
+# The standstills of the main faults, one at a time. RELEASE=commit measures that version instead.
+standstills: deps
+	$(FAULTS) -parallel 1 -pause 25ms -release '$(RELEASE)' -run '^TestSingleFaults$$/$(or $(ONLY),witness-(cut-1-2|reset|restarts|disk|killed|power|blackout))'
 
 # A guest under QEMU migrates N times between two home addresses, while nodes fail (root).
 migrations: deps

@@ -75,22 +75,3 @@ func TestLinkIsCut(t *testing.T) {
 		}
 	})
 }
-
-// TestPortDies: the leader has a guest on its own machine, and loses its port at the switch. The other node takes over
-// the volume, and the guest reaches it by the cable.
-func TestPortDies(t *testing.T) {
-	apartWith(t, true, func(s *site) {
-		own := s.inSync()
-		g := s.guestBeside(own, "local", s.export("local", qemuguest.Size(2)))
-		g.goesOn("the start")
-		cut.strike(s, own)
-		s.until("the other node to serve the volume", func(ctx context.Context) (bool, error) {
-			v, err := s.Client().Volume(ctx, "local")
-			return err == nil && v.Served && v.ServedBy == s.Nodes[1-own].Name, err
-		})
-		s.downLinksAre(1, false)
-		s.homeIs(own, own)
-		g.goesOn("the port is dead")
-		g.CheckAll()
-	})
-}

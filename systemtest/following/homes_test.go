@@ -22,7 +22,8 @@ var leads = flag.Bool("leads", false, "TestHomeFails: the guest's node leads, to
 // guest is a guest that works until the test ends.
 type guest struct {
 	*qemuguest.Guest
-	s *site
+	s    *site
+	rest func() // ends its work
 }
 
 // startGuest starts a guest that writes often, so that some request meets each standstill at its beginning.
@@ -31,14 +32,27 @@ func (s *site) startGuest(name, url string) guest { return s.startGuestOn("", na
 // startGuestOn starts such a guest on the machine of the node with this name.
 func (s *site) startGuestOn(host, name, url string) guest {
 	s.t.Helper()
-	g, err := qemuguest.Start(s.ctx, s.t, qemuguest.Config{Name: name, URL: url, Dir: s.t.TempDir(), Fail: s.fail,
-		Large: 2, Host: host})
+	return s.startWorking(qemuguest.Config{Name: name, URL: url, Large: 2, Host: host}, 25*time.Millisecond)
+}
+
+// startWorking starts a guest whose programs have this mean pause between their writes.
+func (s *site) startWorking(cfg qemuguest.Config, pause time.Duration) guest {
+	s.t.Helper()
+	cfg.Dir, cfg.Fail = s.t.TempDir(), s.fail
+	g, err := qemuguest.Start(s.ctx, s.t, cfg)
+	// QEMU gives up if its volume or address moves while it opens the disk. The manual says to start it again then.
+	for left := 2; err != nil && cfg.MayNotStart && left > 0; left-- {
+		s.t.Log(err)
+		<-time.After(reconnectPause)
+		g, err = qemuguest.Start(s.ctx, s.t, cfg)
+	}
 	s.must(err)
 	ctx, stop := context.WithCancel(s.ctx)
 	var working sync.WaitGroup
-	s.t.Cleanup(func() { stop(); working.Wait() })
-	g.Work(ctx, &working, s.rand.Uint64(), 25*time.Millisecond)
-	return guest{g, s}
+	rest := func() { stop(); working.Wait() }
+	s.t.Cleanup(rest)
+	g.Work(ctx, &working, s.rand.Uint64(), pause)
+	return guest{g, s, rest}
 }
 
 // goesOn waits until the guest has had more writes acknowledged, and logs its longest standstill since the last call.

@@ -21,16 +21,28 @@ import (
 )
 
 var (
-	daemon = flag.String("program", "", "the absolute path of the pmsapp to test; by default it is built")
-	logs   = flag.String("logs", "", "a directory for the nodes' files and logs, which is kept")
+	daemon  = flag.String("program", "", "the absolute path of the pmsapp to test; by default it is built")
+	release = flag.String("release", "", "a commit whose pmsapp is tested, to compare standstills")
+	logs    = flag.String("logs", "", "a directory for the nodes' files and logs, which is kept")
 )
 
 // patience bounds each wait. Even on the busiest machine only a hang takes longer.
 const patience = 3 * time.Minute
 
-// site is a cluster with the storage nodes node1 and node2, which have home addresses, and the witness node3.
+// shape says which machines a cluster has. The first ones are hosts with a storage node, and any other is a witness.
+type shape struct {
+	name         string
+	hosts, nodes int
+	hasCable     bool // between the first two machines
+}
+
+var witnessed = shape{name: "witness", hosts: 2, nodes: 3}
+
+// site is a cluster whose storage nodes have home addresses.
 type site struct {
 	*local.Cluster
+	shape
+	token  string
 	t      *testing.T
 	ctx    context.Context // ends when a guest fails, with that as its cause
 	fail   context.CancelCauseFunc
@@ -40,18 +52,20 @@ type site struct {
 	homes  []api.HomeAddress // by the index of the node
 }
 
-// apart runs a test with a site, in a network of its own.
-func apart(t *testing.T, test func(*site)) { apartWith(t, false, test) }
+// apart runs a test with two storage nodes and a witness, in a network of its own.
+func apart(t *testing.T, test func(*site)) { apartWith(t, witnessed, nil, test) }
 
-// apartWith is like apart. The storage nodes may have a direct cable.
-func apartWith(t *testing.T, hasCable bool, test func(*site)) {
+// apartWith is like apart. change may be nil, or changes the configuration of each node.
+func apartWith(t *testing.T, sh shape, change func(*site, int, *config.Config), test func(*site)) {
 	for _, tool := range []string{"qemu-nbd", "qemu-system-x86_64", "gcc", "ip"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skip(err)
 		}
 	}
 	binary := *daemon
-	if binary == "" {
+	if *release != "" {
+		binary = program.Release(t, *release)
+	} else if binary == "" {
 		binary = program.Build(t)
 	}
 	if !lan.Inside() {
@@ -59,35 +73,46 @@ func apartWith(t *testing.T, hasCable bool, test func(*site)) {
 		lan.Apart(t, nil)
 		return
 	}
-	s := &site{t: t, rand: seed.Rand(t), binary: binary}
+	s := &site{t: t, shape: sh, rand: seed.Rand(t), binary: binary}
 	s.ctx, s.fail = context.WithCancelCause(t.Context())
 	dir := t.TempDir()
 	if *logs != "" {
 		dir = filepath.Join(*logs, t.Name())
 		s.must(os.MkdirAll(dir, 0o755))
 	}
-	lan.Make(t, 3)
-	if hasCable {
+	lan.Make(t, s.nodes)
+	if s.hasCable {
 		lan.Sh(t, `ip -n node1 link add eth1 type veth peer name eth1 netns node2
 for n in 1 2; do ip -n node$n addr add 10.80.0.$n/30 dev eth1; ip -n node$n link set eth1 up; done`)
 	}
-	s.Cluster = program.Cluster(t, local.Config{Binary: lan.Starter(t, binary), Dir: dir, Nodes: 3, Witness: true,
-		Change: func(i int, c *config.Config) {
-			if lan.Connect(i, c); hasCable && i < 2 {
+	s.Cluster = program.Cluster(t, local.Config{Binary: lan.Starter(t, binary), Dir: dir, Nodes: s.nodes,
+		Witness: s.nodes > s.hosts, Change: func(i int, c *config.Config) {
+			if lan.Connect(i, c); s.hasCable && i < 2 {
 				c.Address.Links = []string{fmt.Sprintf("10.80.0.%d/30", i+1)}
 			}
 			c.State = filepath.Join("/run", c.Name) // so that the machine's disk delays no election
+			if change != nil {
+				change(s, i, c)
+			}
 		}})
-	token, err := api.ReadToken(s.TokenFile())
+	var err error
+	s.token, err = api.ReadToken(s.TokenFile())
 	s.must(err)
-	s.client, err = api.NewClient([]string{s.Nodes[2].Config.Address.API}, token)
-	s.must(err)
-	s.client.Retry = 15 * time.Second
+	s.client = s.clientOf(s.nodes - 1)
 	s.addHomes()
 	test(s)
 }
 
-// Client returns a client that asks the witness. A call to a node that stands still would wait for 10 s.
+// clientOf returns a client that asks one node.
+func (s *site) clientOf(node int) *api.Client {
+	c, err := api.NewClient([]string{s.Nodes[node].Config.Address.API}, s.token)
+	s.must(err)
+	c.Retry = 15 * time.Second
+	return c
+}
+
+// Client returns a client that asks the last node, which is the witness if there is one.
+// A call to a node that stands still would wait for 10 s.
 func (s *site) Client() *api.Client { return s.client }
 
 // addHomes lets the cluster propose the home addresses. Another machine has the first one that it would take.
@@ -96,7 +121,8 @@ func (s *site) addHomes() {
 	s.admin("home-address add --proposed --yes")
 	x, err := s.Client().HomeAddresses(s.ctx)
 	s.must(err)
-	if s.homes = x.Addresses; len(s.homes) != 2 || s.homes[0].Address != "10.79.0.52" || s.homes[1].Node != "node2" {
+	if s.homes = x.Addresses; len(s.homes) != s.hosts || s.homes[0].Address != "10.79.0.52" ||
+		s.homes[1].Node != "node2" {
 		s.t.Fatalf("the home addresses are %+v", x)
 	}
 }
@@ -125,10 +151,10 @@ func (s *site) must(err error) {
 }
 
 // export makes an exclusive volume, and returns a function that tells its URL at the home address of a node.
-func (s *site) export(name string, size int64) (urlAt func(node int) string) {
+func (s *site) export(name string, size int64, nodes ...string) (urlAt func(node int) string) {
 	s.t.Helper()
 	v, err := program.CreateVolume(s.ctx, s.Cluster, api.NewVolume{Name: name, Size: size, Replicas: 2,
-		Export: &api.NewExport{}})
+		Nodes: nodes, Export: &api.NewExport{}})
 	s.must(err)
 	_, err = s.Client().SetUse(s.ctx, name, api.UseExclusive)
 	s.must(err)
@@ -163,7 +189,7 @@ func (s *site) inSync() (leader int) {
 	s.until("all replicas to be in sync", func(ctx context.Context) (bool, error) {
 		st, err := s.Client().Status(ctx, false)
 		leader = s.Index(st.Leader)
-		return err == nil && (leader == 0 || leader == 1) && st.Bound &&
+		return err == nil && leader >= 0 && leader < s.hosts && st.Bound &&
 			!slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.State != "alive" }) &&
 			!slices.ContainsFunc(st.Volumes, func(v api.Volume) bool {
 				return !v.Served || slices.ContainsFunc(v.Replicas, isBehind)

@@ -73,11 +73,11 @@ ip link add switch type bridge
 ip addr add 10.79.0.1/24 dev switch`)
 	for i := range nodes {
 		Sh(t, `ip netns add node%[1]d
-ip link add port%[1]d mtu %[3]d type veth peer name eth0 mtu %[3]d netns node%[1]d
+ip link add port%[1]d mtu %[3]d type veth peer name eth0 address %[4]s mtu %[3]d netns node%[1]d
 ip link set port%[1]d master switch up
 ip -n node%[1]d link set lo up
 ip -n node%[1]d addr add %[2]s/24 dev eth0
-ip -n node%[1]d link set eth0 gso_max_segs 1 up`, i+1, Address(i), Jumbo)
+ip -n node%[1]d link set eth0 gso_max_segs 1 up`, i+1, Address(i), Jumbo, hardware(i))
 	}
 	Sh(t, "ip link set switch mtu %d up", Plain)
 }

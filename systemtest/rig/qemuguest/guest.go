@@ -35,6 +35,8 @@ type Config struct {
 	Large int                     // how many large files the disk has
 	Host  string                  // the network namespace in which QEMU runs; empty: that of the test
 	From  *Image                  // what the disk has at the beginning; nil: zeros
+
+	MayNotStart bool // if QEMU cannot open its disk, Start returns an error, and the test goes on
 }
 
 // Guest is a virtual machine. Its methods are safe for concurrent use.
@@ -71,6 +73,9 @@ func Start(ctx context.Context, t *testing.T, cfg Config) (*Guest, error) {
 	from := cmp.Or(cfg.From, &Image{owner: cfg.Name, versions: make([]versions, smallFiles+cfg.Large)})
 	g := &Guest{Name: cfg.Name, owner: from.owner, fail: cfg.Fail,
 		qemu: startQEMU(t, filepath.Join(cfg.Dir, cfg.Name), cfg.URL, cfg.Host)}
+	if cfg.MayNotStart {
+		g.qemu.process.MayEnd()
+	}
 	for i, v := range from.versions {
 		q, err := g.qemu.open(ctx)
 		if err != nil {
@@ -82,7 +87,7 @@ func Start(ctx context.Context, t *testing.T, cfg Config) (*Guest, error) {
 }
 
 // Stop switches the guest off. It must have no work.
-func (g *Guest) Stop() { g.qemu.stop() }
+func (g *Guest) Stop() { g.qemu.process.Kill() }
 
 // Frozen calls do while the guest has no request in flight, and returns what its disk has meanwhile.
 func (g *Guest) Frozen(do func()) *Image {

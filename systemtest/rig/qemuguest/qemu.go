@@ -3,6 +3,7 @@ package qemuguest
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -19,7 +20,7 @@ import (
 // guest's requests by NBD, so no processor has to be emulated.
 type qemu struct {
 	socket, log string
-	stop        func() // ends the process; it may be called twice
+	process     *child.Process
 }
 
 // startQEMU starts a process that ends with the test. The names of its files begin with prefix. host is
@@ -38,7 +39,7 @@ func startQEMU(t *testing.T, prefix, url, host string) qemu {
 		cmd = exec.Command("ip", append([]string{"netns", "exec", host}, cmd.Args...)...)
 	}
 	cmd.Stderr = log
-	q.stop = child.Start(t, cmd).Kill
+	q.process = child.Start(t, cmd)
 	return q
 }
 
@@ -65,9 +66,17 @@ func (q qemu) open(ctx context.Context) (queue, error) {
 	var c net.Conn
 	if err := local.Wait(ctx, "QEMU to listen", local.Patience, func(context.Context) (_ bool, err error) {
 		c, err = net.Dial("unix", q.socket)
-		return err == nil, err
+		select {
+		case <-q.process.Done():
+			return true, nil
+		default:
+			return err == nil, err
+		}
 	}); err != nil {
 		return queue{}, err
+	}
+	if c == nil {
+		return queue{}, errors.New("QEMU has ended")
 	}
 	context.AfterFunc(ctx, func() { c.Close() })
 	var greeting [18]byte

@@ -1,0 +1,242 @@
+package following
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/systemtest/rig/lan"
+	"github.com/pmsapp/pmsapp/systemtest/rig/loop"
+	"github.com/pmsapp/pmsapp/systemtest/rig/powerdisk"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
+)
+
+// This file lists the trials of TestSingleFaults: each kind of fault, at each place, in each shape of cluster. node1
+// always leads at first. Each fault strikes each node, and all hosts have the same guests, so a trial with another
+// leader would differ only in its names.
+
+// shapes are in the order of the columns of the manual's table.
+var shapes = []shape{witnessed, {name: "cabled", hosts: 2, nodes: 3, hasCable: true},
+	{name: "three", hosts: 3, nodes: 3}, {name: "two", hosts: 2, nodes: 2}}
+
+// kind is a way in which something breaks.
+type kind struct {
+	name   string
+	row    string              // the first cell of its row in the manual's table
+	places func(shape) [][]int // the indexes of the nodes that are struck in each trial
+	// prepare changes the configuration of the node that will be struck. It may be nil.
+	prepare func(*trial, *config.Config)
+	strike  func(*trial) (repair func()) // repair is nil if the damage is for good
+}
+
+var kinds = []kind{
+	{"killed", "pmsApp crashes.", eachNode, nil, ofNode(killed)},
+	{"paused", "pmsApp hangs.", eachNode, nil, ofNode(paused)},
+	{"power", "A machine dies.", eachNode, nil, func(x *trial) func() { return x.cutPower(x.at...) }},
+	{"blackout", "All machines lose power.", once, nil,
+		func(x *trial) func() { return x.cutPower([]int{0, 1, 2}[:len(x.Nodes)]...) }},
+	{"restarts", "Hosts restart [in turn](#maintenance).", eachHost, nil, (*trial).restartInTurn},
+
+	{"disk-empty", "A pool's disk dies or hangs.", uncabled(eachHost), (*trial).poolOnLoop, (*trial).shrinkLoop},
+	{"disk-fails", "A pool's disk dies or hangs.", uncabled(eachHost), (*trial).poolOnDisk, failDisk(false)},
+	{"disk-hangs", "A pool's disk dies or hangs.", uncabled(eachHost), (*trial).poolOnDisk, failDisk(true)},
+	{"state-fails", "The disk of `state` dies or hangs.", uncabled(eachNode), (*trial).stateOnDisk, failDisk(false)},
+	{"state-hangs", "The disk of `state` dies or hangs.", uncabled(eachNode), (*trial).stateOnDisk, failDisk(true)},
+
+	{"switch", "The switch dies.", once, nil, func(x *trial) func() {
+		return x.toggle(fmt.Sprintf("for n in $(seq %d); do ip link set port$n STATE; done", len(x.Nodes)))
+	}},
+	{"port", "A port of the switch dies.", eachNode, nil, ofNode(cut)},
+	{"deaf", "A port of the switch dies.", eachNode, nil, func(x *trial) func() { return x.drop(x.at[0], lan.All) }},
+	{"mute", "A port of the switch dies.", eachNode, nil, (*trial).mute},
+	{"narrow", "A port drops large packets.", eachNode, nil, func(x *trial) func() {
+		set := func(mtu int) { lan.Sh(x.t, "ip link set port%d mtu %d", x.at[0]+1, mtu) }
+		set(lan.Plain)
+		return func() { set(lan.Jumbo) }
+	}},
+	{"cable", "The direct cable fails.", theCable, nil,
+		func(x *trial) func() { return x.toggle("ip -n node1 link set eth1 STATE") }},
+	{"cut", "Two machines are cut apart.", eachPair, nil, func(x *trial) func() { return x.part(x.at, lan.All) }},
+	{"one-way", "Two machines are cut apart.", eachWay, nil,
+		func(x *trial) func() { return x.drop(x.at[1], lan.From(x.at[0])) }},
+	{"udp", "A firewall drops UDP.", eachPair, nil, func(x *trial) func() { return x.part(x.at, lan.UDP) }},
+	{"reset", "A host is reset during a cut.", eachHost, nil, (*trial).resetDuringCut},
+}
+
+func once(shape) [][]int       { return [][]int{nil} }
+func eachNode(s shape) [][]int { return [][]int{{0}, {1}, {2}}[:s.nodes] }
+func eachHost(s shape) [][]int { return eachNode(s)[:s.hosts] }
+func theCable(shape) [][]int   { return [][]int{{0, 1}} }
+
+func eachPair(s shape) (all [][]int) {
+	for b := range s.nodes {
+		for a := range b {
+			all = append(all, []int{a, b})
+		}
+	}
+	return all
+}
+
+func eachWay(s shape) (all [][]int) {
+	for _, p := range eachPair(s) {
+		all = append(all, p, []int{p[1], p[0]})
+	}
+	return all
+}
+
+// uncabled is for faults to which a cable should make no difference. With a cable they strike only the leader.
+func uncabled(places func(shape) [][]int) func(shape) [][]int {
+	return func(s shape) [][]int {
+		if s.hasCable {
+			return places(s)[:1]
+		}
+		return places(s)
+	}
+}
+
+func ofNode(f fault) func(*trial) func() {
+	return func(x *trial) func() {
+		f.strike(x.site, x.at[0])
+		return func() { f.undo(x.site, x.at[0]) }
+	}
+}
+
+// inOrder joins some repairs.
+func inOrder(repairs ...func()) func() {
+	return func() {
+		for _, repair := range repairs {
+			repair()
+		}
+	}
+}
+
+// toggle runs a script with "down" for the word STATE. The repair runs it with "up".
+func (x *trial) toggle(script string) (repair func()) {
+	lan.Sh(x.t, "%s", strings.ReplaceAll(script, "STATE", "down"))
+	return func() { lan.Sh(x.t, "%s", strings.ReplaceAll(script, "STATE", "up")) }
+}
+
+func (x *trial) drop(to int, packets string) (repair func()) {
+	lan.Drop(x.t, to, packets)
+	return func() { lan.Pass(x.t, to) }
+}
+
+// part drops packets between two machines, in both directions.
+func (x *trial) part(pair []int, packets string) (repair func()) {
+	return inOrder(x.drop(pair[0], lan.From(pair[1])+packets), x.drop(pair[1], lan.From(pair[0])+packets))
+}
+
+// mute drops all that a machine sends to the switch.
+func (x *trial) mute() (repair func()) {
+	var repairs []func()
+	for i := range x.Nodes {
+		repairs = append(repairs, x.drop(i, lan.From(x.at[0])))
+	}
+	return inOrder(repairs...)
+}
+
+// cutPower switches machines off, with their guests. Their links die first, so that no other machine gets a reset.
+func (x *trial) cutPower(machines ...int) (repair func()) {
+	var lost []*resident
+	for _, i := range machines {
+		lost = append(lost, x.restGuestsOf(i)...)
+	}
+	var repairs []func()
+	for _, i := range machines {
+		if x.hasCable && i < x.hosts {
+			repairs = append(repairs, x.toggle(fmt.Sprintf("ip -n node%d link set eth1 STATE", i+1)))
+		}
+		powerless.strike(x.site, i)
+		x.isOff[i] = true
+		repairs = append(repairs, func() { powerless.undo(x.site, i); x.isOff[i] = false })
+	}
+	for _, r := range lost {
+		r.Stop()
+	}
+	return inOrder(repairs...)
+}
+
+// resetDuringCut does what Proxmox does a minute after two hosts were cut apart. The trial does not wait for so long,
+// but only until the replicas are in sync again.
+func (x *trial) resetDuringCut() (repair func()) {
+	mend := x.part([]int{x.at[0], x.next(x.at[0])}, lan.All)
+	x.downLinksAre(1, !x.hasCable)
+	x.goOn("before the reset", everyHost)
+	x.settle()
+	x.goOn("before the reset", everyHost)
+	return inOrder(x.cutPower(x.at...), mend)
+}
+
+// restartInTurn follows the manual without a break. The guests stay on their hosts, so each of them meets every move.
+func (x *trial) restartInTurn() (repair func()) {
+	for i, n := x.at[0], 0; n < x.hosts; i, n = x.next(i), n+1 {
+		x.admin("node maintenance " + x.Nodes[i].Name)
+		ended.strike(x.site, i)
+		ended.undo(x.site, i)
+		x.admin("node maintenance --end " + x.Nodes[i].Name)
+	}
+	return x.settle
+}
+
+const diskSize = 256 << 20
+
+func (x *trial) poolOnLoop(c *config.Config) {
+	dir := x.t.TempDir()
+	x.loop = loop.New(x.t, filepath.Join(dir, "device"), filepath.Join(dir, "image"), diskSize)
+	c.Pools = []string{x.loop.Path}
+}
+
+// shrinkLoop gives the disk the size 0, as Linux often does when a disk or its controller dies.
+func (x *trial) shrinkLoop() (repair func()) {
+	x.must(os.Truncate(x.loop.Image, 0))
+	lan.Sh(x.t, "losetup --set-capacity '%s'", x.loop.Path)
+	return nil
+}
+
+func (x *trial) makeDisk() {
+	if err := powerdisk.Usable(); err != nil {
+		x.t.Skip(err)
+	}
+	var err error
+	x.disk, err = powerdisk.New(powerdisk.Config{Server: program.BuildDisks(x.t), Dir: "/run/disk", Size: diskSize})
+	x.must(err)
+	x.t.Cleanup(func() {
+		if err := x.disk.Close(); err != nil {
+			x.t.Error(err)
+		}
+	})
+}
+
+func (x *trial) poolOnDisk(c *config.Config) {
+	x.makeDisk()
+	c.Pools = []string{x.disk.Device()}
+}
+
+func (x *trial) stateOnDisk(c *config.Config) {
+	x.makeDisk()
+	x.must(x.disk.Format())
+	c.State = filepath.Join(x.disk.Mount, "state")
+}
+
+// failDisk makes all requests to the disk fail, or hang.
+func failDisk(hangs bool) func(*trial) func() {
+	return func(x *trial) func() {
+		var all []powerdisk.Fault
+		for _, op := range []powerdisk.Op{powerdisk.Read, powerdisk.Write, powerdisk.Flush} {
+			all = append(all, powerdisk.Fault{Op: op, Count: -1, Hang: hangs})
+		}
+		x.must(x.disk.Fail(all...))
+		if !hangs {
+			return nil
+		}
+		release := func() {
+			if err := x.disk.Fail(); err != nil {
+				x.t.Error(err)
+			}
+		}
+		x.t.Cleanup(release) // A process that waits for a disk cannot be killed.
+		return release
+	}
+}

@@ -56,7 +56,9 @@ func (c *Cluster) startRaft() error {
 	rc.CommitTimeout = 100 * time.Millisecond
 	byBytes(rc)
 	rc.NotifyCh, rc.Logger, rc.NoLegacyTelemetry = c.notify, log, true
-	r, err := raft.NewRaft(rc, c.fsm, c.store, c.store, snapshots{c.store}, c.transport)
+	terms := &termStore{StableStore: c.store, fail: func(err error) { c.cfg.Observer.Failed(err); c.cancel() }}
+	r, err := raft.NewRaft(rc, c.fsm, c.store, terms, snapshots{c.store}, c.transport)
+	terms.isRunning.Store(true)
 	if err != nil {
 		return fmt.Errorf("starting Raft: %w", err)
 	}

@@ -52,7 +52,7 @@ func TestReinstall(t *testing.T) {
 	must(c.Terminate(1, local.Patience))
 	must(c.LoseState(1))
 	bare := n.Config
-	bare.Address.Links = nil
+	bare.Address.Links, bare.Virtual.Portal = nil, ""
 	text, err := bare.Text()
 	must(err)
 	must(os.WriteFile(n.File, text, 0o600))

@@ -168,7 +168,7 @@ export function plan(m, ready) {
     const errors = findings.filter(x => x.severity === 'error'), free = new Set(['state', 'memory', 'clock', 'host'])
     let place = null
     for (const x of errors) {
-      const control = at[x.about]
+      const control = at[x.about]?.closest('[hidden]') ? null : at[x.about]
       if (control) tell(control, say(x))
       else if (x.about === 'pools') document.getElementById('pools-wrong').textContent = say(x)
       else continue

@@ -43,7 +43,7 @@ var kinds = []kind{
 	{"disk-fails", "A pool's disk dies or hangs.", uncabled(eachHost), (*trial).poolOnDisk, failDisk(false)},
 	{"disk-hangs", "A pool's disk dies or hangs.", uncabled(eachHost), (*trial).poolOnDisk, failDisk(true)},
 	{"state-fails", "The disk of `state` dies or hangs.", uncabled(eachNode), (*trial).stateOnDisk, failDisk(false)},
-	{"state-hangs", "The disk of `state` dies or hangs.", uncabled(eachNode), (*trial).stateOnDisk, failDisk(true)},
+	{"state-hangs", "The disk of `state` dies or hangs.", uncabled(eachNode), (*trial).stateOnDisk, hangState},
 
 	{"switch", "The switch dies.", once, nil, func(x *trial) func() {
 		return x.toggle(fmt.Sprintf("for n in $(seq %d); do ip link set port$n STATE; done", len(x.Nodes)))
@@ -239,4 +239,10 @@ func failDisk(hangs bool) func(*trial) func() {
 		x.t.Cleanup(release) // A process that waits for a disk cannot be killed.
 		return release
 	}
+}
+
+// hangState has no repair, because the node may have ended itself, or may be about to.
+func hangState(x *trial) func() {
+	failDisk(true)(x)
+	return nil
 }

@@ -75,7 +75,10 @@ var DownLink = Of[Ends]{
 			"[Check the cable](RECOVERY.md#a-link-is-down)."},
 		{"No link between two nodes works.", "[Repair the network](RECOVERY.md#two-nodes-are-separated)."}}},
 	part: func(a Ends) string { return a.FromAddress + " " + a.ToAddress },
-	brief: func(Subject, Ends) Brief {
+	brief: func(_ Subject, a Ends) Brief {
+		if a.OnlyUDP {
+			return Briefly("passes no UDP", "Open the port of address.cluster for UDP in the firewall.")
+		}
 		return Briefly("is down", "Check the cables, switches and firewalls between the two nodes.")
 	},
 	text: func(_ Subject, a Ends) string {

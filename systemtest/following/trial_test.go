@@ -24,7 +24,7 @@ var (
 )
 
 const (
-	trialsInTurn = 9
+	trialsInTurn = 6
 	// lasting is how long a fault goes on after the cluster has dealt with it. That is longer than its timers, so a
 	// guest must also outlast what the cluster does next.
 	lasting = 4 * time.Second
@@ -108,7 +108,9 @@ func (x *trial) run(*site) {
 	x.populate()
 	repair := x.kind.strike(x)
 	x.awaitWarning()
-	if x.promise.guests != noGuests {
+	if x.promise.guests == noGuests {
+		<-time.After(lasting)
+	} else {
 		mayGoOn := func(host int) bool { return x.promise.guests == allGuests || !slices.Contains(x.at, host) }
 		x.goOn("at the fault", mayGoOn)
 		x.startOthers("during the fault", mayGoOn)

@@ -2,7 +2,6 @@ package following
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -188,10 +187,8 @@ func (x *trial) poolOnLoop(c *config.Config) {
 	c.Pools = []string{x.loop.Path}
 }
 
-// shrinkLoop gives the disk the size 0, as Linux often does when a disk or its controller dies.
 func (x *trial) shrinkLoop() (repair func()) {
-	x.must(os.Truncate(x.loop.Image, 0))
-	lan.Sh(x.t, "losetup --set-capacity '%s'", x.loop.Path)
+	x.loop.Vanish()
 	return nil
 }
 

@@ -60,6 +60,25 @@ func (d *Device) Detach() {
 	d.dev = ""
 }
 
+// Vanish gives the device the size 0, as Linux often does when a disk or its controller dies. It moves the beginning
+// of the device behind the image. If it emptied the image, a write under way could make that longer again.
+func (d *Device) Vanish() {
+	d.t.Helper()
+	f, err := os.OpenFile(d.dev, os.O_RDWR, 0)
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	defer f.Close()
+	info, err := unix.IoctlLoopGetStatus64(int(f.Fd()))
+	if err == nil {
+		info.Offset = 1 << 50
+		err = unix.IoctlLoopSetStatus64(int(f.Fd()), info)
+	}
+	if err != nil {
+		d.t.Fatal(err)
+	}
+}
+
 // Used returns how much space the image takes on its file system, in bytes.
 func (d *Device) Used() int64 {
 	d.t.Helper()

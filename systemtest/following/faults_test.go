@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/systemtest/rig/lan"
@@ -163,8 +164,9 @@ func (x *trial) resetDuringCut() (repair func()) {
 	mend := x.part([]int{x.at[0], x.next(x.at[0])}, lan.All)
 	x.downLinksAre(1, !x.hasCable)
 	x.goOn("before the reset", everyHost)
-	x.settle()
+	<-time.After(reconnectPause)
 	x.goOn("before the reset", everyHost)
+	x.inSync()
 	return inOrder(x.cutPower(x.at...), mend)
 }
 

@@ -27,9 +27,10 @@ func (p *planner) repositoriesOf(x Schedule) (found []ids.ID) {
 		}
 	}
 	if len(further) > 0 && len(found) > 0 && len(lacking) > 0 {
-		p.note(plain(fmt.Sprintf("Schedule %s also made backups to %s. Add and take over each repository, and run: "+
+		text := fmt.Sprintf("Schedule %s also made backups to %s. Add and take over each repository, and run: "+
 			"pmsapp schedule set %s --backup-to %s", short(x.Name), say.Names(lacking), say.Word(short(x.Name)),
-			say.Word(strings.Join(all, ",")))))
+			say.Word(strings.Join(all, ",")))
+		p.note("%s", plain(text))
 	}
 	return found
 }

@@ -26,7 +26,7 @@ var mayBeEmpty = map[string]string{
 		NewRepository.name NewRepository.address ConfirmSheet.passphrase NewBackup.volumes
 		NewSchedule.destinations SetSchedule.destinations
 		Guest.id Guest.type Guest.disks GuestProof.result RestoreGuestDisk.volume RestoreGuestDisk.as ?backup
-		SetUse.use NewHomeAddresses.addresses`,
+		SetUse.use NewHomeAddresses.addresses SetCable.subnet`,
 	"its type tells an empty list from none, and the back end refuses it": `
 		NewLUN.initiators NewLUN.add_initiators NewLUN.addresses NewExport.initiators NewExport.addresses
 		NewHost.addresses NewSnapshotLUN.addresses SetAddresses.addresses`,

@@ -51,8 +51,8 @@ usb0: host=REACH
 vmstate: /REACH
 `
 
-// TestGuests: after a fire, a new host gets its guests back from the backups.
-func TestGuests(t *testing.T) {
+// TestWholeGuests: after a fire, a new host gets its guests back from the backups.
+func TestWholeGuests(t *testing.T) {
 	t.Parallel()
 	needs(t)
 	place := burntSite(t)

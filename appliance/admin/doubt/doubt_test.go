@@ -76,8 +76,8 @@ var others = map[string]string{
 	"it has no setting": `Index Cluster Lineage Epoch Leader Base Former Trash Counted Deleted Events Requests Removed
 		LastGroup Reservations Outcomes Alarms Keys Votes Removals`,
 	"each value that is accepted works": `Admin Upgraded Tokens Users Rules
-		Resync Space Maps Traffic`,
-	"the address is checked first, and status warns later":          "Homes",
+		Resync Space Maps Traffic Declined`,
+	"the address is checked first, and status warns later":          "Homes Listening",
 	"a maintenance that would stop something is refused":            "Maintenance Window",
 	"the answer says why a node does not serve or lead as is asked": "Volumes Beside",
 	"the answer has the contradictions between timeouts":            "Tunables",

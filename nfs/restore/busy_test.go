@@ -15,6 +15,7 @@ import (
 type busy struct {
 	Files
 	before string // the name of the method
+	data   string // If it is set, only a Write of this text counts. Files are restored in any order.
 	once   sync.Once
 	client func()
 }
@@ -26,7 +27,9 @@ func (b *busy) call(method string) {
 }
 
 func (b *busy) Write(ctx context.Context, f nfs.Ref, off uint64, p []byte, s nfs3.Stable) (nfs.WriteResult, error) {
-	b.call("Write")
+	if b.data == "" || b.data == string(p) {
+		b.call("Write")
+	}
 	return b.Files.Write(ctx, f, off, p, s)
 }
 
@@ -184,13 +187,13 @@ func TestWrittenByOtherName(t *testing.T) {
 func TestRemovedMeanwhile(t *testing.T) {
 	w := newWorld(t)
 	w.mkdir("dir")
-	w.write("dir/file", "old")
+	w.write("dir/file", "old in dir")
 	w.write("other", "old")
 	past := w.past()
-	w.write("dir/file", "new")
+	w.write("dir/file", "new in dir")
 	w.write("other", "new")
 	cfg := w.from(past)
-	cfg.Live = &busy{Files: w, before: "Write", client: func() { w.remove("dir") }}
+	cfg.Live = &busy{Files: w, before: "Write", data: "old in dir", client: func() { w.remove("dir") }}
 	r, err := Run(t.Context(), cfg)
 	if text := dump(t, w)["other"]; err != nil || r.Newer.Count == 0 || !strings.Contains(text, `"old"`) {
 		t.Errorf("%s: %+v %v", text, r, err)

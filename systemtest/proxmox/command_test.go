@@ -75,10 +75,13 @@ func (s site) serveBackups() {
 	})
 }
 
-func (s site) command(line string) *exec.Cmd {
+func (s site) command(line string) *exec.Cmd { return s.perl("guests.pl " + line) }
+
+// perl returns the command that runs a script on the host.
+func (s site) perl(line string) *exec.Cmd {
 	storages, _ := json.Marshal(map[string]any{pms: s.storage})
 	cmd := exec.CommandContext(s.t.Context(), "perl",
-		strings.Fields("-I. -Ipve -I../../plugin/proxmox/lib guests.pl "+line)...)
+		strings.Fields("-I. -Ipve -I../../plugin/proxmox/lib "+line)...)
 	cmd.Env = append(os.Environ(), "PVE_ROOT="+s.root, "STORAGES="+string(storages))
 	return cmd
 }

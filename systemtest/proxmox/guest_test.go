@@ -19,10 +19,11 @@ import (
 var writer = []byte{
 	0x31, 0xc0, //             xor  %ax, %ax
 	0x8e, 0xd8, //             mov  %ax, %ds
-	0xbe, 0x26, 0x7c, //       mov  $request, %si
+	0xbe, 0x2a, 0x7c, //       mov  $request, %si
 	0x66, 0xff, 0x44, 0x08, // next: incl 8(%si)
 	0x66, 0x8b, 0x44, 0x08, // mov  8(%si), %eax
 	0x66, 0xa3, 0x00, 0x80, // mov  %eax, 0x8000
+	0xc6, 0x44, 0x02, 0x01, // movb $1, 2(%si) the BIOS sets this count to 0 after an error
 	0xb8, 0x00, 0x43, //       mov  $0x4300, %ax
 	0xcd, 0x13, //             int  $0x13     the BIOS writes
 	0xba, 0xf8, 0x03, //       mov  $0x3f8, %dx
@@ -31,7 +32,7 @@ var writer = []byte{
 	0xb0, '!', //              mov  $'!', %al
 	0xee,       //             send: out %al, (%dx)
 	0xb2, 0x80, //             mov  $0x80, %dl
-	0xeb, 0xe1, //             jmp  next
+	0xeb, 0xdd, //             jmp  next
 	16, 0, 1, 0, 0x00, 0x80, 0, 0, // request: one sector, from address 0x8000
 	0, 0, 0, 0, 0, 0, 0, 0, // its number
 }
@@ -44,6 +45,9 @@ type guest struct {
 	acked  atomic.Int64 // how many writes were acknowledged
 	failed atomic.Bool  // a write was not
 	ended  chan struct{}
+	// answers has a "." or a "!" for each write. It may be read when the guest has ended.
+	answers []byte
+	mayFail bool // check accepts writes that were refused
 }
 
 // install makes a disk one that a guest boots from.
@@ -84,6 +88,7 @@ func (h *host) bootWith(disk string, args ...string) *guest {
 		b := make([]byte, 4096)
 		for {
 			n, err := out.Read(b)
+			g.answers = append(g.answers, b[:n]...)
 			g.acked.Add(int64(bytes.Count(b[:n], []byte{'.'})))
 			if bytes.IndexByte(b[:n], '!') >= 0 {
 				g.failed.Store(true)
@@ -124,10 +129,10 @@ func (g *guest) check() {
 	t := g.h.t
 	t.Helper()
 	g.off()
-	if g.failed.Load() {
+	if g.failed.Load() && !g.mayFail {
 		t.Error("a write of the guest failed")
 	}
-	file, n := filepath.Join(t.TempDir(), "content"), g.acked.Load()
+	file, n := filepath.Join(t.TempDir(), "content"), int64(len(g.answers))
 	out, err := g.h.tool("qemu-img", "dd", "-O", "raw", "bs=64k", fmt.Sprint("count=", n/128+1),
 		"if="+g.h.image(g.disk), "of="+file)
 	if err != nil {
@@ -138,9 +143,9 @@ func (g *guest) check() {
 		t.Fatal(err)
 	}
 	for i := int64(1); i <= n; i++ {
-		if got := binary.LittleEndian.Uint32(content[i*512:]); int64(got) != i {
-			t.Fatalf("%d writes of the guest were acknowledged, and number %d is lost: the sector has %d", n, i, got)
+		if got := binary.LittleEndian.Uint32(content[i*512:]); g.answers[i-1] == '.' && int64(got) != i {
+			t.Fatalf("write %d of %d was acknowledged, and is lost: the sector has %d", i, n, got)
 		}
 	}
-	t.Logf("all %d writes of the guest are there", n)
+	t.Logf("all %d writes of the guest are there", g.acked.Load())
 }

@@ -1,6 +1,7 @@
 #!/usr/bin/perl
 # guests.pl is pmsapp-guests on a simulated host. $STORAGES has the storages as JSON. The process is killed before the
-# step that $KILL_BEFORE names: a command of QEMU's monitor, or one of the functions below.
+# step that $KILL_BEFORE names: a command of QEMU's monitor, or one of the functions below. The name of
+# a signal other than KILL may follow.
 
 use strict;
 use warnings;
@@ -16,11 +17,12 @@ use PmsApp::Backup::Command;
 no warnings qw(once redefine); ## no critic (ProhibitNoWarnings)
 $PVE::Cluster::storages = JSON::decode_json($ENV{STORAGES});
 *PmsApp::Backup::Host::free_memory = sub { return 4096 };
-for my $name (qw(Backup::Qmp::call Backup::Overlay::set_merged Backup::Overlay::discard GuestFile::replace)) {
+my ($step, $signal) = split(/ /, $ENV{KILL_BEFORE} // '');
+for my $name (qw(Backup::Qmp::call GuestFile::replace), map { "Backup::Overlay::$_" } qw(seal set_merged discard)) {
     my $glob = Symbol::qualify_to_ref("PmsApp::$name");
     my $function = *$glob{CODE};
     *$glob = sub {
-        kill('KILL', $$) if ($name =~ /call$/ ? $_[1] : $name =~ s/.*:://r) eq ($ENV{KILL_BEFORE} // '');
+        kill($signal // 'KILL', $$) if ($name =~ /call$/ ? $_[1] : $name =~ s/.*:://r) eq ($step // '');
         goto &$function;
     };
 }

@@ -2,16 +2,22 @@ package proxmox
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
 )
 
 const overlay = ".writes.qcow2"
+
+// steps has all steps of a merge, as guests.pl names them.
+var steps = []string{"drive-mirror", "stop", "seal", "set_merged", "block-job-complete", "cont", "discard", "replace"}
 
 // startsLive starts guests from their backups, and interrupts their merges. Each write that a guest has seen
 // acknowledged must be on the restored disk.
@@ -25,36 +31,31 @@ func startsLive(s site) {
 	g.writes()
 	pause(false)
 	// Each merge comes one step further, and the guest outlives them all.
-	steps := []string{"drive-mirror", "stop", "set_merged", "block-job-complete", "cont", "discard", "replace"}
 	for _, step := range steps {
-		if s.killed("finish", step); step == "block-job-complete" {
-			s.losesMirror(g)
+		if s.killed("finish", step); step == "seal" || step == "block-job-complete" {
+			s.losesMirror(100)
+			s.killed("finish", "drive-mirror")
+		}
+		if step == "seal" { // The guest has been resumed on its overlay.
+			g.writes()
 		}
 	}
 	s.guests(0, "finish", "uses the restored disk")
 	g.writes()
 	s.isWhole(100, g)
 
-	// The host dies. Before the commit only the overlay may be used, and after it only the disk.
-	for i, step := range steps {
-		g := s.fromBackup(101 + i)
-		if s.killed("finish", step); step == "stop" || step == "discard" {
-			g.writes()
-		}
-		g.off()
-		if step == "stop" { // The last write has reached only the disk. The next start must see it.
-			s.must(nil, s.qemu(g.disk, "write -P 9 200M 4k"))
-			s.inOverlay(g.disk, "read -P 9 200M 4k")
-		}
-		current, stale := g.disk+overlay, g.disk
-		if i > slices.Index(steps, "set_merged") {
-			current, stale = stale, current
-		}
-		s.do("activate_volume", pms, s.storage, current)
-		s.refused(stale, "activate_volume", pms, s.storage, stale)
-		s.guests(0, "finish")
-		s.isWhole(101+i, g)
+	for i := range steps {
+		s.hostDies(101+i, i)
 	}
+
+	// A guest that was resumed too early writes again after the next merge, even if that one is told to end.
+	g = s.fromBackup(110)
+	s.killed("finish", "block-job-complete")
+	s.resumedWithoutMirror(110, g)
+	s.killed("finish", "block-job-complete TERM")
+	g.writes()
+	s.guests(0, "finish")
+	s.isWhole(110, g)
 
 	pause(true)
 	s.guests(0, "restore 100 --as 120 --live --no-wait")
@@ -62,6 +63,73 @@ func startsLive(s site) {
 	s.fileHas("calls", "systemctl start --no-block pmsapp-proxmox-finish.service")
 	s.do("free_image", pms, s.storage, "vm-120-disk-0"+overlay)
 	s.contains("the volumes", fmt.Sprint(s.volumes()), "!vm-120", "!"+overlay)
+
+	// The start does not wait for a disk that the guest does not use.
+	s.guests(0, "restore 500 --live --no-wait", "in the background", "Guest 500 runs")
+	s.refusesRestoredOverlay()
+}
+
+// hostDies ends a merge before a step, and the guest with it. The overlay may be used only before the seal, and the
+// disk only after the commit.
+func (s site) hostDies(id, step int) {
+	g := s.fromBackup(id)
+	switch s.killed("finish", steps[step]); steps[step] {
+	case "stop", "discard":
+		g.writes()
+	case "seal", "set_merged", "block-job-complete":
+		s.resumedWithoutMirror(id, g)
+	}
+	g.off()
+	if steps[step] == "stop" { // The last write has reached only the disk. The next start must see it.
+		s.must(nil, s.qemu(g.disk, "write -P 9 200M 4k"))
+		s.inOverlay(g.disk, "read -P 9 200M 4k")
+	}
+	for disk, isUsable := range map[string]bool{g.disk + overlay: step <= slices.Index(steps, "seal"),
+		g.disk: step > slices.Index(steps, "set_merged")} {
+		if isUsable {
+			s.do("activate_volume", pms, s.storage, disk)
+		} else {
+			s.refused(disk, "activate_volume", pms, s.storage, disk)
+		}
+	}
+	if step == 0 {
+		s.interruptsWhileOff(id, g)
+	}
+	s.guests(0, "finish")
+	s.isWhole(id, g)
+}
+
+// interruptsWhileOff disturbs the merge of a guest that is off at each of its steps.
+func (s site) interruptsWhileOff(id int, g *guest) {
+	v, err := s.c.Client().Volume(s.t.Context(), "pms-"+g.disk+overlay)
+	s.must(nil, err)
+	s.label(v.Name, map[string]string{"owner": "shop"})
+	s.guests(1, "finish", "has lost its labels")
+	s.label(v.Name, v.Labels)
+
+	// A qemu-img that outlives the merge must keep the guest from starting.
+	s.must(nil, os.WriteFile(filepath.Join(s.root, "bin/qemu-img"),
+		[]byte("#!/bin/sh\nls -l /proc/$$/fd >&2\nexit 1\n"), 0o700))
+	s.guests(1, "finish", fmt.Sprintf("lock-%d.conf", id))
+	s.drop("bin/qemu-img")
+	for _, step := range []string{"seal", "set_merged", "discard"} {
+		s.killed("finish", step)
+	}
+}
+
+func (s site) label(volume string, labels map[string]string) {
+	s.t.Helper()
+	s.must(s.c.Client().SetLabels(s.t.Context(), volume, api.SetLabels{Labels: labels}))
+}
+
+// refusesRestoredOverlay gives a volume from a backup the name and the labels of an overlay, as a forged run would.
+func (s site) refusesRestoredOverlay() {
+	const disk = "vm-140-disk-0" + overlay
+	v, err := s.c.Client().Volume(s.t.Context(), "pms-vm-500-disk-0"+overlay)
+	s.must(nil, err)
+	s.must(s.c.Client().RenameVolume(s.t.Context(), "pms-vm-500-disk-1", api.Rename{Name: "pms-" + disk}))
+	s.label("pms-"+disk, v.Labels)
+	s.refused("does not confirm", "activate_volume", pms, s.storage, disk)
 }
 
 // fromBackup starts guest 100 from its backup under a number. Odd numbers get their disk as machines before version 10
@@ -96,22 +164,34 @@ func (s site) inOverlay(disk, command string) {
 	}
 }
 
-// losesMirror ends the mirror of guest 100 after the commit. The next merge must take the commit back, and let the
-// guest go on with its overlay.
-func (s site) losesMirror(g *guest) {
-	conn, err := net.Dial("unix", filepath.Join(s.root, "var/run/qemu-server/100.qmp"))
+// monitor sends a command to the QEMU of a guest, and waits for a line with a text.
+func (s site) monitor(id int, command, until string) {
+	s.t.Helper()
+	conn, err := net.Dial("unix", filepath.Join(s.root, fmt.Sprintf("var/run/qemu-server/%d.qmp", id)))
 	s.must(nil, err)
-	s.must(fmt.Fprintln(conn, `{"execute":"qmp_capabilities"}
-		{"execute":"job-cancel","arguments":{"id":"pmsapp-drive-scsi0"}}`))
-	for lines := bufio.NewScanner(conn); !strings.Contains(lines.Text(), `"null"`); { // the last state of a job
+	defer conn.Close()
+	s.must(fmt.Fprintln(conn, `{"execute":"qmp_capabilities"}`, command))
+	for lines := bufio.NewScanner(conn); !strings.Contains(lines.Text(), until); {
 		if !lines.Scan() || strings.HasPrefix(lines.Text(), `{"error"`) {
-			s.t.Fatalf("the mirror does not end: %s %v", lines.Text(), lines.Err())
+			s.t.Fatalf("%s: %s %v", command, lines.Text(), lines.Err())
 		}
 	}
-	s.must(nil, conn.Close())
-	s.killed("finish", "drive-mirror")
-	s.do("activate_volume", pms, s.storage, g.disk+overlay)
-	g.writes()
+}
+
+// losesMirror ends the mirror of a guest, as an error of the disk does. The last state of a job is "null".
+func (s site) losesMirror(id int) {
+	s.monitor(id, `{"execute":"job-cancel","arguments":{"id":"pmsapp-drive-scsi0"}}`, `"null"`)
+}
+
+// resumedWithoutMirror resumes a guest that a merge has left paused, and waits until it has tried to write.
+func (s site) resumedWithoutMirror(id int, g *guest) {
+	s.losesMirror(id)
+	before := g.acked.Load()
+	s.monitor(id, `{"execute":"cont"}`, `"RESUME"`)
+	g.mayFail = true
+	s.must(nil, local.Wait(s.t.Context(), "the guest to write", local.Patience, func(context.Context) (bool, error) {
+		return g.failed.Load() || g.acked.Load() > before+50, nil
+	}))
 }
 
 // refusesChanges tries what would part a disk from its overlay, or make an overlay of another disk.

@@ -2,8 +2,10 @@ package proxmox
 
 import (
 	"crypto/rand"
+	"encoding/binary"
 	"flag"
 	"fmt"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -21,12 +23,9 @@ func BenchmarkStartFromBackup(b *testing.B) {
 	needs(b)
 	s := newSite(b, program.Cluster(b, local.Config{Nodes: 1}))
 	disk := s.do("alloc_image", pms, s.storage, "100", "raw", nil, *gib<<20)
-	data := make([]byte, 128<<20)
-	for off := 0; off < *gib<<30; off += len(data) {
-		s.must(rand.Read(data))
-		s.put("data", string(data))
-		s.must(nil, s.qemu(disk, fmt.Sprintf("write -s %s/data %d %d", s.root, off, len(data))))
-	}
+	data := make([]byte, 256<<20)
+	s.must(rand.Read(data))
+	s.fill(disk, *gib<<30, data)
 	s.install(disk)
 	s.put(configOf("100"), fmt.Sprintf(web, 32))
 	s.tells(1, "")
@@ -35,5 +34,20 @@ func BenchmarkStartFromBackup(b *testing.B) {
 	s.backUp("nas", "first", time.Hour)
 	for id := 200; b.Loop(); id++ {
 		s.fromBackup(id).off()
+	}
+}
+
+// fill writes the same random data all over a disk. It puts the offset into every 64 KiB, so that all pieces of a
+// backup differ, and the repository has to store each of them.
+func (s site) fill(disk string, size int, data []byte) {
+	file, err := os.Create(filepath.Join(s.root, "data"))
+	s.must(nil, err)
+	defer file.Close()
+	s.must(file.Write(data))
+	for off := 0; off < size; off += len(data) {
+		for at := 0; at < len(data); at += 64 << 10 {
+			s.must(file.WriteAt(binary.BigEndian.AppendUint64(nil, uint64(off+at)), int64(at)))
+		}
+		s.must(nil, s.qemu(disk, fmt.Sprintf("write -s %s %d %d", file.Name(), off, len(data))))
 	}
 }

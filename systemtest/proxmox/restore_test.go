@@ -71,13 +71,17 @@ func burntSite(t *testing.T) api.NewRepository {
 	s := newSite(t, program.Cluster(t, local.Config{Nodes: 1}))
 	s.install(s.do("alloc_image", pms, s.storage, "100", "raw", nil, 256<<10))
 	s.must(nil, s.qemu("vm-100-disk-0", "write -P 7 254M 2M"))
-	for _, id := range []string{"200", "400", "400", "900"} {
+	for _, id := range []string{"200", "400", "400", "500", "500", "900"} {
 		s.write(s.do("alloc_image", pms, s.storage, id, "raw", nil, 1024), 2)
 	}
 	s.do("clone_image", s.storage, pms, s.do("create_base", pms, s.storage, "vm-900-disk-0"), "101")
 	s.put(configOf("101"), forged)
 	s.put(configOf("300"), "scsi0: local-lvm:vm-300-disk-0\n")
 	s.put(configOf("400"), "agent: 1\r\nefidisk0: pmsapp-test:vm-400-disk-0\nsata0: pmsapp-test:vm-400-disk-1\n")
+	// The notes of this guest begin like the file of a copy for a proof.
+	s.put(configOf("500"), "#pmsApp tries whether this copy starts from a backup, and then removes it.\n"+
+		"scsi0: pmsapp-test:vm-500-disk-0\nunused0: pmsapp-test:vm-500-disk-1\n")
+	s.put("etc/pve/ha/resources.cfg", "vm: 400\n\tmax_restart 2\n\nvm: 500\n\tstate stopped\n")
 	s.put(configOf("900"), "scsi0: pmsapp-test:base-900-disk-0\ntemplate: 1\n")
 	s.put("etc/pve/lxc/200.conf", "onboot: 1\nrootfs: pmsapp-test:vm-200-disk-0\nlxc.hook.pre-start: /REACH\n")
 	s.put("etc/pve/firewall/100.fw", "[RULES]\nGROUP shops # für alle\n")
@@ -86,7 +90,7 @@ func burntSite(t *testing.T) api.NewRepository {
 	s.must(nil, err)
 	for i, run := range []string{"first", "second"} {
 		s.put(configOf("100"), fmt.Sprintf(web, 32<<i))
-		s.tells(5, fmt.Sprint("memory: ", 32<<i))
+		s.tells(6, fmt.Sprint("memory: ", 32<<i))
 		s.backUp("nas", run, 3*local.Patience)
 	}
 	s.keepsSecrets()
@@ -119,16 +123,22 @@ func (s site) keepsSecrets() {
 func restores(s site) {
 	s.guests(0, "list", "Run second", "web", "scsi1 scsi2", "!300")
 	s.guests(2, "restore --all --as 5", "not the number")
-	s.guests(0, "restore --all --dry-run", "lacks the bridge vmbr7", "lacks 'shops'", "backup: args: -REACH")
+	s.guests(0, "restore --all --dry-run", "lacks the bridge vmbr7", "lacks 'shops'", "backup: args: -REACH",
+		"ha-manager add 400")
 	if files, _ := filepath.Glob(filepath.Join(s.root, configOf("*"))); len(files)+len(s.volumes()) > 0 {
 		s.t.Fatal("the dry run has changed something")
+	}
+
+	if out, err := s.perl("forge.pl").CombinedOutput(); err != nil {
+		s.t.Errorf("forged configurations: %v\n%s", err, out)
 	}
 
 	s.killed("restore 100", "replace")
 	s.fileHas(configOf("100"), "lock: create")
 	s.must(s.c.Client().RestoreSite(s.t.Context(), "nas", api.RestoreSite{}))
 	s.guests(1, "restore --all --start", "Guest 100 runs", "Guest 101: it is not started", "privileged container")
-	s.fileHas("calls", "qm start 100", "!start 101", "!start 900")
+	s.fileHas("calls", "qm start 100", "qm start 400", "!start 101", "!start 500", "!start 900")
+	s.fileHas(configOf("400"), "![pmsapp]", "!ha:")
 	s.fileHas(configOf("100"), "#the shop\n", "memory: 64\n", "swordfish", "here.iso", "order=scsi0;net0\n",
 		"scsi0: pmsapp-test:vm-100-disk-0,size=256M\n", "vmgenid", "!1111-1111", "!monday", "!lock")
 	s.fileHas("etc/pve/firewall/100.fw", "für alle")
@@ -161,6 +171,7 @@ func proves(s site) {
 		if err != nil || v.Guest.Proof != want || v.Guest.Succeeded.IsZero() == hasSucceeded {
 			s.t.Errorf("the result is %+v, not %s: %v", v.Guest, want, err)
 		}
+		s.contains("the reason that readers see", v.Guest.Why, "!swordfish")
 		files, _ := filepath.Glob(filepath.Join(s.root, configOf("*")))
 		if now := s.volumes(); len(files) != 2 || !slices.Equal(now, before) {
 			s.t.Errorf("a copy is left: %q %q", files, now)
@@ -180,6 +191,10 @@ func proves(s site) {
 	s.drop("agent")
 	s.guests(1, "prove 100 --timeout 0", "did not answer")
 	result("failed", true)
+	s.put("broken", "")
+	s.guests(1, "prove 100", "swordfish", "task log")
+	result("failed", true)
+	s.drop("broken")
 
 	s.put("agent", "")
 	s.storage["pmsapp-prove"] = 1
@@ -189,4 +204,5 @@ func proves(s site) {
 	s.guests(0, "prove --due", "100: its copy has started", "!Guest 900")
 	s.guests(0, "prove --due", "!Guest")
 	result("started", true)
+	s.fileHas("calls", "!start 100", "!stop 100")
 }

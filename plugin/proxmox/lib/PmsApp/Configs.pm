@@ -58,10 +58,11 @@ sub of_storage {
     my ($storeid, $scfg) = @_;
     my ($token, $prefix) = PmsApp::Token::of($storeid);
     my %prefixes = (PmsApp::Token::others($storeid, $scfg, $token), $storeid => $prefix);
+    my %section = map { $_ => PmsApp::GuestFile::STARTED_BY_HA } PmsApp::GuestFile::started_by_ha();
     my @guests;
     for my $file (PmsApp::GuestFile::own()) {
         my $text = $file->text;
-        next if index($text, PmsApp::GuestFile::COPY) == 0;
+        next if $file->is_copy;
         my $settings = PmsApp::GuestFile::by_key($text);
         next if !any { /\A\Q$storeid\E:/ } map { (PmsApp::GuestFile::drive($_, $settings->{$_}))[0] } keys %$settings;
         my %optional = (name => $settings->{name} // $settings->{hostname}, firewall => $file->rules);
@@ -69,7 +70,7 @@ sub of_storage {
             prefix => $prefix,
             id => "$file->{id}",
             type => $file->{type},
-            config => PmsApp::GuestFile::present($text),
+            config => PmsApp::GuestFile::present($text) . ($section{ $file->{id} } // ''),
             disks => [map { disk($_, $settings->{$_}, \%prefixes) } sort keys %$settings],
             map { length($optional{$_}) ? ($_ => $optional{$_}) : () } keys %optional,
         };

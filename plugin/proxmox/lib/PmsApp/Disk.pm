@@ -89,7 +89,8 @@ sub remove {
 sub label {
     my ($self, $v, $name, $value) = @_;
     my %labels = %{ $v->{labels} // {} };
-    return if ($labels{$name} // '') eq $value || is_overlay($self->{name}); # Only its merge changes those of an overlay.
+    return if is_overlay($self->{name}); # Only the merge changes the labels of an overlay.
+    return if ($labels{$name} // '') eq $value;
     my (undef, $refusal) =
         $self->{client}->ask('POST', $self->url('labels'), { labels => { %labels, $name => $value } }, patience => 5);
     warn $refusal->{text} if $refusal;

@@ -17,8 +17,12 @@ use PmsApp::Device;
 
 my %FOLDERS = (qemu => 'qemu-server', lxc => 'lxc');
 
-# The first line in the file of a copy that only proves that a guest starts.
+# A copy that only proves that a guest starts has a number from FIRST_COPY on, and COPY as the first line of its file.
+use constant FIRST_COPY => 999_999_000;
 use constant COPY => '#pmsApp tries whether this copy starts from a backup, and then removes it.';
+
+# A backup has this section after the configuration of a guest that high availability keeps running.
+use constant STARTED_BY_HA => "[pmsapp]\nha: started\n";
 
 # new reads nothing. $type is qemu or lxc.
 sub new {
@@ -58,6 +62,18 @@ sub content {
 sub text {
     my ($self) = @_;
     return content($self->{path});
+}
+
+# is_copy also looks at the number, because any user who may edit the notes of a guest can write the line.
+sub is_copy {
+    my ($self) = @_;
+    return $self->{id} >= FIRST_COPY && index($self->text, COPY) == 0;
+}
+
+# started_by_ha returns the numbers of the guests that Proxmox' high availability keeps running.
+sub started_by_ha {
+    my @resources = split(/^(?=\S)/m, content('/etc/pve/ha/resources.cfg'));
+    return map { /\A(?:vm|ct):\s*(\d+)/ } grep { !/^\s+state\s+(?:stopped|disabled|ignored)\b/m } @resources;
 }
 
 sub rules {
@@ -114,7 +130,8 @@ sub present {
 # settings returns the lines of `present` as pairs of a key and a value. Lines of the description have the key '#'.
 sub settings {
     my ($text) = @_;
-    return map { /\A(\#)(.*)\z/ || /\A([a-z][\w.-]*)(?::|\s*=)\s*(.*\S|)/a ? [$1, $2] : () } split(/\n/, present($text));
+    return map { /\A(\#)(.*)\z/ || /\A([a-z][\w.-]*)(?::|\s*=)\s*(.*\S|)/a ? [$1, $2] : () }
+        split(/\n/, present($text));
 }
 
 # by_key returns the settings as a hash. As in Proxmox, the last line with a key counts.

@@ -25,7 +25,7 @@ pmsapp-guests brings guests back from pmsApp's backups to this host. It never ov
   pmsapp-guests restore NUMBER... | --all Restore guests. Repeat the command if it is interrupted.
       --as NUMBER     Give the guest this number.
       --dry-run       Change nothing, and say what would be done.
-      --start         Start the guests. With --all, only those that start at boot.
+      --start         Start the guests. With --all, only those that start at boot or had high availability.
       --live          As --start, but virtual machines run from their backups while their disks are restored.
       --no-wait       With --live, end when the guests run.
       --trust         Take hook scripts, raw arguments, devices and privileged containers without a question.
@@ -104,8 +104,8 @@ sub chosen {
         for @{ $run->{answers} };
     my $guests = $run->{guests};
     return map { $guests->{$_} // () } @numbers if $options->{due};
-    die "the run has no guests of this host's storages. A storage needs a token with its old prefix, and runs of earlier "
-        . "releases have only disks, which pmsapp backup restore brings back.\n"
+    die "the run has no guests of this host's storages. A storage needs a token with its old prefix, and runs of "
+        . "earlier releases have only disks, which pmsapp backup restore brings back.\n"
         if !%$guests;
     return map { $guests->{$_} // die "the run has no guest $_: pmsapp-guests list --runs shows the other runs\n" }
         @numbers ? @numbers : sort { $a <=> $b } keys %$guests;

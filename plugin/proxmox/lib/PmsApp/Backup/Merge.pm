@@ -6,6 +6,7 @@ package PmsApp::Backup::Merge;
 use strict;
 use warnings;
 
+use Fcntl qw(F_SETFD);
 use JSON ();
 use List::Util qw(first);
 
@@ -14,6 +15,7 @@ use PVE::Cluster;
 use PmsApp::Access;
 use PmsApp::Backup::Log;
 use PmsApp::Backup::Overlay;
+use PmsApp::Backup::Pause;
 use PmsApp::Backup::Qmp;
 use PmsApp::Backup::Run;
 use PmsApp::Client;
@@ -37,7 +39,8 @@ sub finish {
                 my $disk = PmsApp::Backup::Overlay::below($overlay);
                 my $self = bless({ file => $file, overlay => $overlay, disk => $disk }, __PACKAGE__);
                 my $state;
-                my $error = PmsApp::Deadline::attempt(sub { $state = $self->waits_for_disk($incomplete) // $self->merge });
+                my $error =
+                    PmsApp::Deadline::attempt(sub { $state = $self->waits_for_disk($incomplete) // $self->merge });
                 $failed++ if $error;
                 $waiting++ if $state;
                 PmsApp::Backup::Log::progress($disk->{name}, $error || $state || 'the guest uses the restored disk');
@@ -53,9 +56,9 @@ sub finish {
 # waits_for_disk says how far the restore is, unless the disk is whole. It begins again if somebody has cancelled it.
 sub waits_for_disk {
     my ($self, $incomplete) = @_;
-    my ($disk, $source) = ($self->{disk}, PmsApp::Backup::Overlay::source($self->{overlay}->find));
-    return if !$source;
-    my $v = $disk->find;
+    my ($disk, $above) = ($self->{disk}, scalar($self->{overlay}->find));
+    return if !PmsApp::Backup::Overlay::has_writes($above);
+    my ($source, $v) = (PmsApp::Backup::Overlay::source($above), scalar($disk->find));
     if (!$v || $incomplete) {
         my $lock = $self->{file}->try_lock; # Proxmox may be deleting the guest.
         return 'another task works on the guest' if !$lock || !$self->{overlay}->find;
@@ -72,22 +75,28 @@ sub merge {
     my ($self) = @_;
     my ($file, $overlay, $disk) = @$self{qw(file overlay disk)};
     my $lock = $file->try_lock or return 'another task works on the guest';
+    # If this process is killed, its qemu-img goes on writing to the disk. So that program inherits the lock.
+    fcntl($lock, F_SETFD, 0) or die "the lock of the guest: $!\n";
     my ($old, $new) = map { "$_->{storeid}:$_->{name}" } $overlay, $disk;
     return 'the guest has changed' if index($file->text, $old) < 0;
     if ($file->text =~ /^lock: (.*)/m) { return "the guest is locked ($1)" }
     my $access = PmsApp::Access->new(@$disk{qw(storeid scfg)});
     $access->admit($disk->get);
     my $v = $overlay->{client}->call('GET', $overlay->url . '?sessions=1', undef, missing => 1);
+    die "$overlay->{volume} has lost its labels, or is no overlay of this guest: it is neither copied nor deleted\n"
+        if $v && !PmsApp::Backup::Overlay::source($v);
     if (my ($drive, $node) = $self->place_in_qemu) {
         $self->{job} = "pmsapp-$drive";
+        PmsApp::Backup::Qmp::with($file->{id}, sub { PmsApp::Backup::Pause::begin($overlay, @_) })
+            if PmsApp::Backup::Overlay::is_sealed($v);
         $self->mirror($drive, $node);
-        $self->switch_over;
+        PmsApp::Backup::Pause::undisturbed(sub { $self->switch_over });
     } elsif (PmsApp::Backup::Overlay::has_writes($v)) {
         return "another program has opened $overlay->{name}" if @{ $v->{sessions} // [] };
         $access->admit($v);
         $self->copy_while_off;
     }
-    $self->resume;
+    PmsApp::Backup::Pause::end($overlay);
     die "$overlay->{name} is gone, and with it what the guest has written: remove the guest, and restore it again\n"
         if !$v && $disk->get->{scratch};
     $disk->post(undef, 'keep') if $disk->get->{scratch};
@@ -114,12 +123,13 @@ sub place_in_qemu {
     return ("drive-$setting->[0]", $node);
 }
 
-# copy_while_off copies only what the overlay has itself: -B says that the target has the rest, and its value is not used.
+# copy_while_off copies only what the overlay has itself. -B says that the target has the rest; its value is not used.
 sub copy_while_off {
     my ($self) = @_;
     my @images = map { PmsApp::Backup::Overlay::image({ file => $_->blockdev }) } @$self{qw(overlay disk)};
     PmsApp::Deadline::run(qw(qemu-img convert -n -t writethrough -f qcow2 -O raw -B backup -F raw), @images);
-    PmsApp::Backup::Overlay::set_merged($self->{overlay}, 1);
+    PmsApp::Backup::Overlay::seal($self->{overlay});
+    PmsApp::Backup::Overlay::set_merged($self->{overlay});
     return;
 }
 
@@ -135,7 +145,7 @@ sub mirror {
     my ($self, $drive, $node) = @_;
     if (!$self->job) {
         return if !$self->place_in_qemu; # QEMU has just ended a switch that an earlier merge had begun.
-        $self->stay;
+        $self->resume_on_overlay;
         my %options = ($node->{detect_zeroes} eq 'off' ? () : ('detect-zeroes' => $node->{detect_zeroes}));
         $options{discard} = 'unmap' if $node->{detect_zeroes} eq 'unmap';
         $self->qemu('drive-mirror',
@@ -154,51 +164,47 @@ sub mirror {
     return;
 }
 
-# switch_over keeps the monitor while the guest is paused, so that nobody else lets it go on.
+# switch_over commits, switches QEMU to the disk, and resumes the guest.
 sub switch_over {
     my ($self) = @_;
-    PmsApp::Backup::Qmp::with($self->{file}->{id}, sub {
-        my ($qmp) = @_;
-        return if !$self->job($qmp);
-        if ($qmp->call('query-status')->{running}) {
-            PmsApp::GuestFile::hold($self->pause_file);
-            $qmp->call('stop');
-        }
-        my $job;
-        PmsApp::Deadline::pause(0.01) while ($job = $self->job($qmp)) && $job->{offset} != $job->{len};
-        if ($job) {
-            PmsApp::Backup::Overlay::set_merged($self->{overlay}, 1);
-            $qmp->call('block-job-complete', device => $self->{job});
-            PmsApp::Deadline::pause(0.01) while $self->job($qmp);
-        }
+    my $error = PmsApp::Deadline::attempt(sub {
+        PmsApp::Backup::Qmp::with($self->{file}->{id}, sub { $self->pause_and_switch(@_) });
     });
     if ($self->place_in_qemu) {
-        $self->stay;
-        die "QEMU could not copy the guest's writes to the disk: pmsapp status tells whether a pool is full\n";
+        $self->resume_on_overlay;
+        die $error || "QEMU could not copy the guest's writes to the disk: see pmsapp status for a full pool\n";
     }
+    PmsApp::Backup::Pause::end($self->{overlay});
     die "the guest has stopped\n" if PmsApp::Backup::Overlay::has_writes($self->{overlay}->get);
     return;
 }
 
-# stay lets the guest go on with its overlay.
-sub stay {
-    my ($self) = @_;
-    PmsApp::Backup::Overlay::set_merged($self->{overlay}, 0) if $self->{overlay}->get->{labels}->{merged};
-    return $self->resume;
+# pause_and_switch keeps the monitor, so that nobody resumes the guest meanwhile.
+sub pause_and_switch {
+    my ($self, $qmp) = @_;
+    return if !$self->job($qmp);
+    PmsApp::Backup::Pause::begin($self->{overlay}, $qmp);
+    return if !$self->is_in_step($qmp);
+    PmsApp::Backup::Overlay::seal($self->{overlay});
+    return if !$self->is_in_step($qmp); # A guest that was asleep may have woken up, and written before the seal.
+    PmsApp::Backup::Overlay::set_merged($self->{overlay});
+    $qmp->call('block-job-complete', device => $self->{job});
+    PmsApp::Deadline::pause(0.01) while $self->job($qmp);
+    return;
 }
 
-# pause_file exists while the merge of this overlay has paused the guest.
-sub pause_file {
-    my ($self) = @_;
-    return "/run/pmsapp-proxmox/paused-$self->{overlay}->{volume}";
+# is_in_step waits until the mirror has nothing left to copy. It returns false if the mirror has failed.
+sub is_in_step {
+    my ($self, $qmp) = @_;
+    my $job;
+    PmsApp::Deadline::pause(0.01) while ($job = $self->job($qmp)) && $job->{offset} != $job->{len};
+    return defined($job);
 }
 
-sub resume {
+# resume_on_overlay resumes the guest if its overlay still accepts writes.
+sub resume_on_overlay {
     my ($self) = @_;
-    my $path = PmsApp::GuestFile::at($self->pause_file);
-    return if !-e $path;
-    $self->qemu('cont');
-    unlink($path);
+    PmsApp::Backup::Pause::end($self->{overlay}) if !PmsApp::Backup::Overlay::is_sealed($self->{overlay}->get);
     return;
 }
 

@@ -116,8 +116,8 @@ sub fetch {
     my ($attempt, $losses, $poll) = (10, 0, IO::Poll->new);
     $poll->mask($self->{socket} => POLLIN | POLLHUP);
     while (!$poll->poll(0) || !$poll->handles(POLLHUP)) {
-        my ($part, $refusal) =
-            $disk->{client}->ask('GET', "/v1/guest-backups/part?$query", undef, patience => $attempt, attempt => $attempt);
+        my ($part, $refusal) = $disk->{client}->ask('GET', "/v1/guest-backups/part?$query", undef,
+            patience => $attempt, attempt => $attempt);
         my $data = $part && MIME::Base64::decode_base64($part->{data});
         return $data if $part && length($data) == $length;
         warn "$disk->{name}, offset $offset: " . ($refusal // die "the answer has a wrong length\n")->{text};

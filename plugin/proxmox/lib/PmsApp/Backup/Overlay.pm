@@ -10,6 +10,7 @@ use File::Temp ();
 use JSON ();
 use List::Util qw(any);
 
+use PmsApp::Access;
 use PmsApp::Backup::Run;
 use PmsApp::Deadline;
 use PmsApp::Disk;
@@ -33,9 +34,10 @@ sub below {
 }
 
 # source returns the backup that the volume $v of an overlay covers. It returns nothing until `prepare` has ended.
+# A volume from a backup is never an overlay, whatever its name and labels: its header could name any file of the host.
 sub source {
     my ($v) = @_;
-    return if !$v || !$v->{labels}->{'from-backup'};
+    return if !$v || $v->{restored_from} || !$v->{labels}->{'from-backup'};
     return { map { $_ => $v->{labels}->{"from-$_"} } @SOURCE };
 }
 
@@ -45,12 +47,23 @@ sub has_writes {
     return source($v) && !$v->{labels}->{merged};
 }
 
-# set_merged makes the commit, or takes it back.
+# seal returns when the cluster accepts no more writes to the overlay, from any host. It is never undone.
+sub seal {
+    my ($overlay) = @_;
+    my $v = $overlay->get;
+    PmsApp::Access->new(@$overlay{qw(storeid scfg)})->change($v->{lun}, read_only => JSON::true) if !is_sealed($v);
+    return;
+}
+
+sub is_sealed {
+    my ($v) = @_;
+    return $v && $v->{lun} && $v->{lun}->{read_only};
+}
+
+# set_merged is the commit: it records that the disk has all writes of a sealed overlay. It is never undone.
 sub set_merged {
-    my ($overlay, $is_merged) = @_;
-    my %labels = %{ $overlay->get->{labels} };
-    delete $labels{merged};
-    $overlay->post({ labels => { %labels, $is_merged ? (merged => 'yes') : () } }, 'labels');
+    my ($overlay) = @_;
+    $overlay->post({ labels => { %{ $overlay->get->{labels} }, merged => 'yes' } }, 'labels');
     return;
 }
 
@@ -101,8 +114,8 @@ sub discard_below {
 # refuse dies if a disk is an overlay, or is to get the name of one.
 sub refuse {
     my ($volname) = @_;
-    die "'$volname' is the name of a disk that runs from a backup. This is possible only after its restore, which "
-        . "pmsapp-guests finish waits for.\n"
+    die "'$volname' is the name of a disk that runs from a backup. Try again when the disk is restored: "
+        . "pmsapp-guests finish waits for that.\n"
         if PmsApp::Disk::is_overlay($volname);
     return;
 }
@@ -111,10 +124,11 @@ sub refuse {
 sub check_current {
     my ($disk, $v) = @_;
     if (PmsApp::Disk::is_overlay($disk->{name})) {
-        die "pmsApp does not confirm that '$disk->{name}' is current: run pmsapp-guests finish\n" if !has_writes($v);
+        die "pmsApp does not confirm that '$disk->{name}' is current: run pmsapp-guests finish\n"
+            if !has_writes($v) || is_sealed($v);
     } elsif ($v && $v->{restored_from} && has_writes(scalar(of($disk)->find))) {
         die "disk '$disk->{name}' lacks what its guest has written since it started from a backup: "
-            . "pmsapp-guests finish on the guest's host waits until it has that\n";
+            . "run pmsapp-guests finish on the guest's host\n";
     }
     return;
 }
@@ -123,7 +137,7 @@ sub check_current {
 sub used_by {
     my ($file) = @_;
     my $text = $file->text;
-    return if index($text, PmsApp::Disk::OVERLAY) < 0 || index($text, PmsApp::GuestFile::COPY) == 0;
+    return if index($text, PmsApp::Disk::OVERLAY) < 0 || $file->is_copy;
     return map { [split(/:/, $_, 2)] } grep { /\A[\w.-]+:vm-$file->{id}-/ && PmsApp::Disk::is_overlay($_) }
         map { (PmsApp::GuestFile::drive(@$_))[0] } PmsApp::GuestFile::settings($text);
 }

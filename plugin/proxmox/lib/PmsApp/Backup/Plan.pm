@@ -44,8 +44,10 @@ sub new {
         $self->add($key, $may_repeat ? $value : $self->{settings}->{$key}) if $may_repeat || !$seen{$key}++;
     }
     die "the run has no backup of its disks: pmsapp-guests list --runs shows the other runs\n" if !@{ $self->{disks} };
-    $self->note("The guest $guest->{id} exists, so this one has its network cables unplugged, and does not start at boot.")
+    $self->note("Guest $guest->{id} exists, so this one has its network cables unplugged, and does not start at boot.")
         if $how{is_twin};
+    $self->note("It had high availability. To switch that on again: ha-manager add $how{id}")
+        if $self->had_ha && !$how{is_copy} && !$how{is_twin};
     $self->note("The firewall of the datacenter lacks '$_', which the guest's rules name.")
         for $how{is_copy} ? () : PmsApp::Backup::Host::lacks_for_rules($rules);
     return $self;
@@ -66,7 +68,8 @@ sub add {
         if $key ne '#' && !PmsApp::Backup::Trust::is_harmless($self->{guest}->{type}, $key, $value);
     # By a new generation id the guest's system learns that it has gone back in time.
     $value = join('-', unpack('A8 A4 A4 A4 A12', PmsApp::Client::new_key())) if $key eq 'vmgenid' && $value ne '0';
-    $value = join(',', (grep { !/\Alink_down=/ } split(/,/, $value)), 'link_down=1') if $key =~ /\Anet/ && $self->{is_twin};
+    $value = join(',', (grep { !/\Alink_down=/ } split(/,/, $value)), 'link_down=1')
+        if $key =~ /\Anet/ && $self->{is_twin};
     return $self->take($key, $value);
 }
 
@@ -88,6 +91,7 @@ sub add_drive {
     my ($self, $key, $volid, $options) = @_;
     delete @$options{ 'import-from', grep { !/\A[a-z][\w-]*\z/a } keys %$options };
     my ($source, $is_cd) = ($self->{guest}->{sources}->{$key}, ($options->{media} // '') eq 'cdrom');
+    delete $options->{format} if $source || $is_cd;
     return $self->add_disk($key, $source, $options) if $source;
     my $value = drive_value($volid, $options);
     return $self->ask($key, $value) if $volid =~ m{\A(?:/|cdrom\z)};
@@ -115,13 +119,13 @@ sub add_disk {
     my ($self, $key, $source, $options) = @_;
     my $name = $source->{name};
     if ($self->{id} ne $self->{guest}->{id}) {
-        $name =~ s/-\d+-/$source->{owner} eq $self->{guest}->{id} ? "-$self->{id}-" : "-$self->{id}-of-$source->{owner}-"/e;
+        my $of = $source->{owner} eq $self->{guest}->{id} ? '' : "-of-$source->{owner}";
+        $name =~ s/-\d+-/-$self->{id}$of-/;
         $name =~ s/\Abase-/vm-/ if $self->{is_copy};
     } elsif ($source->{owner} ne $self->{id} && !$self->{takes}->("$key is $name, a disk of another guest")) {
         push @{ $self->{lacks} }, "Left out, because it belongs to another guest: $key: $name";
         return;
     }
-    delete $options->{format};
     my $disk = PmsApp::Disk->new(@$source{qw(storeid scfg)}, $name);
     die "its configuration has the disk $name twice\n"
         if $key !~ /\Aunused/ && $self->has($disk);
@@ -144,6 +148,11 @@ sub drive_value {
     return join(',', $volid, map { "$_=$options->{$_}" } sort keys %$options);
 }
 
+sub had_ha {
+    my ($self) = @_;
+    return index($self->{guest}->{config}, "\n" . PmsApp::GuestFile::STARTED_BY_HA) >= 0;
+}
+
 sub is_template {
     my ($self) = @_;
     return !$self->{is_copy} && PmsApp::GuestFile::is_on($self->{settings}->{template});
@@ -155,8 +164,9 @@ sub may_run_from_backup {
     my $options = $entry->{options};
     return 0 if $self->{guest}->{type} ne 'qemu' || $entry->{key} !~ /\A(?:ide|sata|scsi|virtio)/;
     return 0 if ($options->{media} // '') eq 'cdrom' || $self->is_template;
-    return $self->{is_copy}
-        || $entry->{disk}->{vmid} eq $self->{id} && !any { PmsApp::GuestFile::is_on($options->{$_}) } qw(ro shared snapshot);
+    return 1 if $self->{is_copy};
+    return $entry->{disk}->{vmid} eq $self->{id}
+        && !any { PmsApp::GuestFile::is_on($options->{$_}) } qw(ro shared snapshot);
 }
 
 # text returns the configuration. Each of the disks has got the `volname` by which the guest uses it.

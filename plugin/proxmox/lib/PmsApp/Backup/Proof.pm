@@ -25,8 +25,8 @@ use PmsApp::Prefix;
 use PmsApp::Snapshots;
 use PmsApp::Token;
 
-# Copies get numbers from FIRST on. One leaves SPARE MiB of the host's memory free.
-use constant { FIRST => 999_999_000, SPARE => 512, MONTH => 30 * 86_400 };
+# A copy leaves SPARE MiB of the host's memory free.
+use constant { SPARE => 512, MONTH => 30 * 86_400 };
 
 # volumes returns the volumes of all storages, each with its PmsApp::Disk in `disk`.
 sub volumes {
@@ -56,7 +56,7 @@ sub due {
 # alone returns the lock under which proofs run on this host. It first removes the copies of one that was killed.
 sub alone {
     my $lock = PmsApp::GuestFile::hold('/run/pmsapp-proxmox/proof.lock') or die "another proof runs on this host\n";
-    remove($_) for grep { $_->{id} >= FIRST } PmsApp::GuestFile::own();
+    remove($_) for PmsApp::GuestFile::own();
     return $lock;
 }
 
@@ -105,7 +105,8 @@ sub prove {
 sub free_number {
     PVE::Cluster::cfs_update();
     my %taken = (%{ PmsApp::GuestFile::places() }, map { $_->{disk}->{vmid} => 1 } volumes());
-    return (first { !$taken{$_} } List::Util::shuffle(FIRST .. FIRST + 999)) // die "no number is free for a copy\n";
+    my @numbers = List::Util::shuffle(map { PmsApp::GuestFile::FIRST_COPY + $_ } 0 .. 999);
+    return (first { !$taken{$_} } @numbers) // die "no number is free for a copy\n";
 }
 
 sub start {
@@ -119,8 +120,10 @@ sub start {
         PmsApp::Deadline::pause(0.5) or die "its disks were not restored in time\n";
     }
     $file->replace(PmsApp::GuestFile::COPY . "\nname: proof-of-$guest->{id}\n" . $plan->text);
-    PmsApp::Deadline::run('qm', 'start', $file->{id});
-    return;
+    my $error = PmsApp::Deadline::attempt(sub { PmsApp::Deadline::run('qm', 'start', $file->{id}) }) or return;
+    # Proxmox' errors quote the configuration. Readers see the reason of a result, so it must not have them.
+    PmsApp::Backup::Log::line("  $error");
+    die "qm start $file->{id} has failed, and Proxmox' task log says why\n";
 }
 
 sub agent_answers {
@@ -133,10 +136,10 @@ sub agent_answers {
     return 1;
 }
 
-# remove deletes a copy, and leaves any other guest alone. The file goes last, so that the next proof finds what is left.
+# remove deletes a copy, and leaves any other guest alone. The file goes last, so the next proof finds what is left.
 sub remove {
     my ($file) = @_;
-    return if index($file->text, PmsApp::GuestFile::COPY) != 0;
+    return if !$file->is_copy;
     my $runs = PmsApp::Backup::Qmp::ask($file->{id}, 'query-status');
     PmsApp::Deadline::run('qm', 'stop', $file->{id}, '--skiplock', 1) if $runs;
     PmsApp::Backup::Overlay::discard($_) for grep { $_->{vmid} eq $file->{id} } map { $_->{disk} } volumes();

@@ -43,7 +43,8 @@ sub call {
     local $SIG{PIPE} = 'IGNORE';
     my $error = PmsApp::Deadline::bounded(PATIENCE, sub {
         $self->{socket}->print(JSON::encode_json({ execute => $command, arguments => \%arguments, id => $id }) . "\n");
-        $answer = JSON::decode_json(readline($self->{socket}) // die "it has ended\n") while ($answer->{id} // '') ne $id;
+        $answer = JSON::decode_json(readline($self->{socket}) // die "it has ended\n")
+            while ($answer->{id} // '') ne $id;
     });
     die "QEMU, $command: " . ($error || "$answer->{error}->{desc}\n") if $error || $answer->{error};
     return $answer->{return};

@@ -53,7 +53,7 @@ sub place_in_order {
     return $guest->{config} =~ /^startup: (?:.*order=)?(\d+)/m ? $1 : PmsApp::Deadline::FOR_EVER;
 }
 
-# plan asks its questions, prints what will be done, and returns the plan. It returns nothing for a guest that is skipped.
+# plan asks its questions, prints what will be done, and returns the plan, or nothing if the guest is skipped.
 sub plan {
     my ($guest, $options) = @_;
     my ($id, $places) = ($options->{as} // $guest->{id}, PmsApp::GuestFile::places());
@@ -62,7 +62,8 @@ sub plan {
         return PmsApp::Backup::Log::line("Guest $id exists, and stays as it is.");
     }
     PmsApp::Backup::Log::line("Guest $guest->{id}" . ($guest->{name} ? " ($guest->{name})" : '') . ':');
-    my $plan = PmsApp::Backup::Plan->new($guest, id => $id, is_twin => $id ne $guest->{id} && !!$places->{ $guest->{id} },
+    my $plan = PmsApp::Backup::Plan->new($guest, id => $id,
+        is_twin => $id ne $guest->{id} && !!$places->{ $guest->{id} },
         takes => sub {
             PmsApp::Backup::Log::line("  This reaches beyond the guest, and needs your trust in the backup: $_[0]");
             return $options->{trust} || $options->{'dry-run'} || PmsApp::Backup::Log::agrees('  Take it?');
@@ -79,6 +80,8 @@ sub look_at {
     my $overlay = PmsApp::Backup::Overlay::of($disk);
     my ($v, $above) = map { scalar($_->find) } $disk, $overlay;
     my $has_writes = PmsApp::Backup::Overlay::has_writes($above);
+    die "another guest runs from the backup of $disk->{name}: repeat the command after pmsapp-guests finish\n"
+        if $has_writes && $disk->{vmid} ne $plan->{id};
     my $is_other = $v && !PmsApp::Backup::Run::is_from($v, $source)
         || $has_writes && PmsApp::Backup::Overlay::source($above)->{backup} ne $source->{backup};
     die "the storage has a disk $disk->{name} that is not from this run: choose another number with --as, or use the "
@@ -86,12 +89,15 @@ sub look_at {
         if $is_other && !$options->{'keep-disks'};
     $entry->{is_needed} = !$is_other && (!$v || $v->{restoring});
     $entry->{has_writes} = $has_writes;
-    $entry->{overlay} = $overlay if $has_writes || $entry->{is_needed} && $options->{live} && $plan->may_run_from_backup($entry);
+    $entry->{overlay} = $overlay
+        if $has_writes || $entry->{is_needed} && $options->{live} && $plan->may_run_from_backup($entry);
+    $entry->{comes_later} = $entry->{is_needed} && $options->{live} && $entry->{key} =~ /\Aunused/;
     # With this Proxmox refuses the overlay on a host whose older plugin would take it for a raw disk.
     $entry->{options}->{format} = 'qcow2' if $entry->{overlay};
     $entry->{volname} = $entry->{overlay} ? $overlay->{name}
         : PmsApp::Storage::template_of($v && PmsApp::Storage::parent($disk->{prefix}, $v)) . $disk->{name};
     my $how = $entry->{overlay} ? 'runs from its backup' : $entry->{is_needed} ? 'from its backup' : 'is there already';
+    $how .= ', in the background: pmsapp status shows the progress' if $entry->{comes_later};
     PmsApp::Backup::Log::line("  $entry->{key}: $disk->{storeid}:$disk->{name} $how");
     return;
 }
@@ -120,10 +126,10 @@ sub begin {
     return;
 }
 
-# is_usable tells whether all disks without an overlay are whole.
+# is_usable tells whether all disks are whole that the guest has to wait for.
 sub is_usable {
     my ($plan) = @_;
-    for my $entry (grep { !$_->{overlay} && !$_->{is_whole} } @{ $plan->{disks} }) {
+    for my $entry (grep { !$_->{overlay} && !$_->{comes_later} && !$_->{is_whole} } @{ $plan->{disks} }) {
         my ($disk, $v) = ($entry->{disk}, $entry->{disk}->get);
         if (my $state = PmsApp::Backup::Run::waits_for($v)) {
             PmsApp::Backup::Log::progress($disk->{name}, $state);
@@ -144,9 +150,10 @@ sub complete {
     $file->replace($plan->text);
     delete $plan->{lock};
     my $is_live = any { $_->{overlay} } @{ $plan->{disks} };
-    PmsApp::Backup::Log::line("Guest $id " . ($is_live ? 'can run. Its restore goes on even if you end this command.' : 'is restored.'));
+    PmsApp::Backup::Log::line(
+        "Guest $id " . ($is_live ? 'can run. Its restore goes on even if you end this command.' : 'is restored.'));
     return 1 if !$options->{start} && !$options->{live} || $plan->is_template;
-    if ($options->{all} && !PmsApp::GuestFile::is_on($plan->{settings}->{onboot})) {
+    if ($options->{all} && !PmsApp::GuestFile::is_on($plan->{settings}->{onboot}) && !$plan->had_ha) {
         PmsApp::Backup::Log::line("Guest $id stays off, because it does not start at boot.");
         return 1;
     }

@@ -24,18 +24,20 @@ sub storages {
     my $all = PVE::Cluster::cfs_read_file('storage.cfg')->{ids};
     my @used = grep {
         my $scfg = $all->{$_};
-        $scfg->{type} eq 'pmsapp' && !$scfg->{disable} && (!$scfg->{nodes} || $scfg->{nodes}->{ PVE::INotify::nodename() });
+        $scfg->{type} eq 'pmsapp' && !$scfg->{disable}
+            && (!$scfg->{nodes} || $scfg->{nodes}->{ PVE::INotify::nodename() });
     } keys %$all;
     return { map { $_ => $all->{$_} } @used };
 }
 
 sub query {
     my (%values) = @_;
-    return join('&', map { "$_=" . PmsApp::Client::segment($values{$_}) } grep { defined($values{$_}) } sort keys %values);
+    return join('&',
+        map { "$_=" . PmsApp::Client::segment($values{$_}) } grep { defined($values{$_}) } sort keys %values);
 }
 
-# load reads the run that the options `from`, `run` and `storage` name. It returns the `guests` by their numbers, and one
-# of the `answers` for each cluster. A guest is as REST has it, with the `sources` of its disks by their keys.
+# load reads the run that the options `from`, `run` and `storage` name. It returns the `guests` by their numbers, and
+# one of the `answers` for each cluster. A guest is as REST has it, with the `sources` of its disks by their keys.
 sub load {
     my ($options) = @_;
     my $storages = storages();

@@ -12,10 +12,11 @@ my @BOTH = qw(arch cores cpulimit cpuunits description memory nameserver netN on
 # form of each value when it reads the file.
 my %HARMLESS = (
     qemu => {
-        (map { $_ => qr/./ } @BOTH, qw(acpi affinity agent allow-ksm amd-sev audioN autostart balloon bios boot bootdisk
-            cipassword citype ciupgrade ciuser cpu freeze hotplug hugepages intel-tdx ipconfigN keephugepages keyboard kvm
-            localtime machine meta migrate_downtime migrate_speed name numa numaN reboot scsihw shares smbiosN smp sockets
-            spice_enhancements sshkeys startdate tablet tdf vcpus vga vmgenid vmstatestorage watchdog)),
+        (map { $_ => qr/./ } @BOTH, qw(acpi affinity agent allow-ksm amd-sev audioN autostart balloon bios boot
+            bootdisk cipassword citype ciupgrade ciuser cpu freeze hotplug hugepages intel-tdx ipconfigN keephugepages
+            keyboard kvm localtime machine meta migrate_downtime migrate_speed name numa numaN reboot scsihw shares
+            smbiosN smp sockets spice_enhancements sshkeys startdate tablet tdf vcpus vga vmgenid vmstatestorage
+            watchdog)),
         serialN => qr/\Asocket\z/,
         usbN => qr/\A(?:host=)?spice(?:,usb3=[01])?\z/,
         rngN => qr{\A(?:(?:(?:source=)?/dev/u?random|max_bytes=\d+|period=\d+)(?:,|\z))+\z},
@@ -29,7 +30,8 @@ my %HARMLESS = (
 
 sub is_harmless {
     my ($type, $key, $value) = @_;
-    my $values = $HARMLESS{$type}->{ lc($key) =~ s/\d+\z/N/ar };
+    return 0 if $key ne lc($key);
+    my $values = $HARMLESS{$type}->{ $key =~ s/\d+\z/N/ar };
     return $values && $value =~ $values;
 }
 

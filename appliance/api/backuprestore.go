@@ -48,8 +48,7 @@ type BackupRun struct {
 
 // RestoreSite is the body of POST /v1/repositories/{name}/restore.
 type RestoreSite struct {
-	// Run is the name of a run. If it is absent, the newest complete one is taken, or one that is up to a day older if
-	// that keeps the volumes together that were backed up together.
+	// Run is the name of a run. If it is absent, the newest complete one is taken.
 	Run        string `json:"run,omitempty" empty:"refused"`
 	DryRun     bool   `json:"dry_run,omitempty"`    // changes nothing, and says what would be done
 	Incomplete bool   `json:"incomplete,omitempty"` // as in RestoreBackup
@@ -86,6 +85,9 @@ type SiteRestore struct {
 	// Instants names the volumes whose data are not of the run's instant, and the run that has them together with the
 	// others. Notes begins with the same sentences.
 	Instants []string `json:"other_instants,omitempty"`
+	// TogetherRun is set if the call names no run, and the newest one parts volumes that were backed up together. It
+	// names a run that keeps them together, and is less than a day older.
+	TogetherRun string `json:"together_run,omitempty"`
 }
 
 // backupFilesQuery is the query of GET /v1/backups/{volume}/{backup}/files.

@@ -18,8 +18,8 @@ func madeAt(volume byte, hour int) Found {
 		Snapshot: ids.ID{volume, byte(hour)}, Time: time.Date(2027, 1, 1, hour, 0, 0, 0, time.UTC)}}
 }
 
-// TestUsualRun: each run is written as its hour and the volumes that it backs up. With ! its backups are damaged.
-func TestUsualRun(t *testing.T) {
+// TestTogetherRun: each run is written as its hour and the volumes that it backs up. With ! its backups are damaged.
+func TestTogetherRun(t *testing.T) {
 	for history, want := range map[string]string{
 		"0:ab 24:ab":          "24:ab",
 		"0:ab 12:a":           "0:ab",
@@ -48,7 +48,7 @@ func TestUsualRun(t *testing.T) {
 			}
 			runs = append(runs, run)
 		}
-		if got := usualRun(runs, all, func(catalog.BackupID) bool { return false }); got.ID != want {
+		if got := togetherRun(runs, all, func(catalog.BackupID) bool { return false }); got.ID != want {
 			t.Errorf("%s: it takes %s, want %s", history, got.ID, want)
 		}
 	}

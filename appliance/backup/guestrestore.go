@@ -40,7 +40,7 @@ func (c *Calls) readGuests(ctx context.Context, q api.GuestRunQuery) (out api.Gu
 	if err != nil {
 		return out, w, err
 	}
-	switch w, err = c.readRun(ctx, r, q.Run); {
+	switch w, err = c.readRun(ctx, r, q.Run, true); {
 	case err != nil:
 		return out, w, err
 	case w.lacks && q.Run == "":

@@ -13,7 +13,12 @@ import (
 // source returns what the restore of a site takes from a run.
 func (w wholeRun) source() site.Run {
 	instants := instantsOf(w.backups)
-	out := site.Run{Site: w.site, Time: w.run.Time, PassedOver: w.passedOver}
+	out := site.Run{Site: w.site, Time: w.run.Time}
+	if w.run.ID != w.together.ID {
+		out.ForGuests = w.run.Name
+	} else if n := len(w.runs); n > 0 && w.runs[n-1].ID != w.run.ID {
+		out.PassedOver = w.runs[n-1].Name
+	}
 	if at, ok := instants[w.run.Run]; ok {
 		out.Time = at
 	}
@@ -56,14 +61,13 @@ func instantsOf(all []Found) map[ids.ID]time.Time {
 	return out
 }
 
-// furthestBack is how much older than the newest run the usual one may be. It reaches the last nightly run, but not
-// the one before it.
+// furthestBack is how far togetherRun goes back. That reaches the last nightly run, but not the one before it.
 const furthestBack = 24*time.Hour - time.Minute
 
-// usualRun returns the run that is restored unless people name one: the newest that does not part volumes which were
-// backed up together. It must be recent, be sound, and have all volumes of the newest run. Otherwise the newest one is
-// taken (docs/adr/backups.md). runs is not empty, and has the oldest first.
-func usualRun(runs []repository.Run, all []Found, isDamaged func(catalog.BackupID) bool) repository.Run {
+// togetherRun returns the newest run that does not part volumes which were backed up together. It must be recent, be
+// sound, and have all volumes of the newest run. Otherwise the newest one is taken (docs/adr/backups.md). runs is not
+// empty, and has the oldest first.
+func togetherRun(runs []repository.Run, all []Found, isDamaged func(catalog.BackupID) bool) repository.Run {
 	listed := map[catalog.BackupID]Found{}
 	for _, f := range all {
 		listed[f.id()] = f

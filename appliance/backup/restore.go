@@ -204,11 +204,13 @@ type wholeRun struct {
 	lacks   bool // newer runs may be missing
 	site    site.Site
 	lost    error // why there is no site
-	// passedOver names the newest run, if run is the usual one in its place.
-	passedOver string
+	// together is the run that togetherRun chooses.
+	together repository.Run
 }
 
-func (c *Calls) readRun(ctx context.Context, r catalog.Repository, name string) (w wholeRun, err error) {
+// readRun reads the run with a name. Without one it reads the newest, or with together the one that togetherRun
+// chooses.
+func (c *Calls) readRun(ctx context.Context, r catalog.Repository, name string, together bool) (w wholeRun, err error) {
 	var unknown error
 	err = c.cfg.Jobs.LookUp(ctx, jobs.PlaceOf(r), func(open *child.Child) error {
 		runs, err := open.Runs()
@@ -221,12 +223,9 @@ func (c *Calls) readRun(ctx context.Context, r catalog.Repository, name string) 
 		}
 		all, err := jobs.ListOf(open)
 		w.backups, w.lacks = described(c.state(), r, all.Backups), all.Lacks
-		usual := usualRun(runs, w.backups, r.Damaged())
-		if name == "" {
-			w.run = usual
-		}
-		if newest := runs[len(runs)-1]; w.run.ID == usual.ID && usual.ID != newest.ID {
-			w.passedOver = newest.Name
+		w.together = togetherRun(runs, w.backups, r.Damaged())
+		if name == "" && together {
+			w.run = w.together
 		}
 		w.site, w.lost = siteOf(open, w.run)
 		return err
@@ -240,7 +239,7 @@ func (c *Calls) RestoreSite(ctx context.Context, request, name string, w api.Res
 	if err != nil {
 		return api.SiteRestore{}, err
 	}
-	found, err := c.readRun(ctx, r, w.Run)
+	found, err := c.readRun(ctx, r, w.Run, false)
 	if err != nil {
 		return api.SiteRestore{}, err
 	}
@@ -254,6 +253,9 @@ func (c *Calls) RestoreSite(ctx context.Context, request, name string, w api.Res
 			redacted(r, found.lost))
 	}
 	out, source := api.SiteRestore{Run: showRun(found.run)}, found.source()
+	if w.Run == "" && found.together.Name != found.run.Name {
+		out.TogetherRun = found.together.Name
+	}
 	byID := map[string]Found{}
 	for _, f := range found.backups {
 		byID[f.Shown.ID] = f

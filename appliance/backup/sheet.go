@@ -36,13 +36,15 @@ func sheetOf(r catalog.Repository) api.RecoverySheet {
 func writeRestore(write func(string, ...any), a address.Address, r catalog.Repository) {
 	write("To restore the whole site, set up a new cluster with its pools, and run:\n")
 	write("    %s", addCommand(a, r))
-	write("    pmsapp backup restore --all --from %s\n", r.Name)
+	write("    pmsapp backup restore --all --from %s --together\n", r.Name)
+	write("It ends with notes that say what is left to do. Follow them.\n")
 	write("For Proxmox, add the storage with its old prefix. Then this command on a host")
 	write("brings the guests back: pmsapp-guests restore --all --start\n")
 	if r.LockDays > 0 {
 		write("If somebody has damaged the bucket in the last %d days, give the first command", r.LockDays)
-		write("a time before that: --as-of \"YYYY-MM-DD HH:MM\". Then add a new repository for")
-		write("new backups. kopia takes it in UTC: --point-in-time YYYY-MM-DDTHH:MM:SSZ.\n")
+		write("a time before that: --as-of \"YYYY-MM-DD HH:MM\". New backups then need a new")
+		write("repository and a new schedule, instead of the take-over below. kopia takes")
+		write("the time in UTC: connect with --point-in-time YYYY-MM-DDTHH:MM:SSZ.\n")
 	}
 	write("When the site works, let it make backups again. SCHEDULE is each name that")
 	write("pmsapp schedule list shows:\n")
@@ -170,7 +172,7 @@ func advice(r catalog.Repository, created bool, f findings) []string {
 	}
 	if !created {
 		all := []string{fmt.Sprintf("pmsapp backup list --from %s shows its backups, and pmsapp backup restore --all "+
-			"--from %[1]s restores the whole site.", r.Name)}
+			"--from %[1]s --together restores the whole site.", r.Name)}
 		if r.AsOf.IsZero() {
 			all = append(all, "pmsapp repository take-over "+r.Name+" lets this cluster write there.")
 		}

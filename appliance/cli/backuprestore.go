@@ -22,7 +22,8 @@ type backupRestoreCmd struct {
 	Into       string `help:"Of a share: restore the files into this share, and not into their own." placeholder:"SHARE"`
 	Delete     bool   `help:"Of a share: also delete the files that did not exist then. Without this flag they stay."`
 	All        bool   `help:"Restore the whole site: all volumes and shares that this cluster lacks, with hosts, exports and schedules."`
-	RunName    string `name:"run" help:"With --all: this run, and not the newest one that keeps volumes together." placeholder:"NAME"`
+	RunName    string `name:"run" help:"With --all: this run, and not the newest one." placeholder:"NAME"`
+	Together   bool   `help:"With --all: go back by up to a day, so that volumes that were backed up together are of one instant."`
 	DryRun     bool   `help:"Tell what would be done, and change nothing."`
 	Yes        bool   `help:"Do not ask, and replace files of the share that clients have just written to."`
 	waitFlag
@@ -41,6 +42,8 @@ func (cmd backupRestoreCmd) fault() string {
 	switch {
 	case cmd.All && (cmd.Volume != "" || cmd.ofFiles() || cmd.ofNew()):
 		return "--all restores the whole site as it was, so it takes no volume, and no flags for one"
+	case cmd.Together && (!cmd.All || cmd.RunName != ""):
+		return "--together chooses the run for --all, so it needs --all, and takes no --run"
 	case cmd.All:
 		return ""
 	case cmd.Backup == "":

@@ -20,6 +20,10 @@ func (cmd backupRestoreCmd) site(e *env, c *api.Client) error {
 	}
 	r := api.RestoreSite{Run: cmd.RunName, DryRun: true, Incomplete: cmd.Incomplete, Retry: true}
 	out, err := c.RestoreSite(e.ctx, from, r)
+	if err == nil && cmd.Together && out.TogetherRun != "" {
+		r.Run = out.TogetherRun
+		out, err = c.RestoreSite(e.ctx, from, r)
+	}
 	if err != nil {
 		return err
 	}

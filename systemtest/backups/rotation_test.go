@@ -68,6 +68,8 @@ func TestRotation(t *testing.T) {
 	s.idle()
 	fresh := newSite(t, local.Config{Nodes: 1})
 	fresh.run("repository add usb1 --removable", port, "--passphrase-file", s.file(paper.passphrase()))
-	fresh.says(fresh.run("backup restore --all --yes"), "--run noon", "also made backups to nas and usb2")
+	fresh.says(fresh.run("backup restore --all --dry-run"), "Run noon has", "restore with --run nightly-")
+	fresh.refuses("takes no --run", "backup restore --all --together --run noon")
+	fresh.says(fresh.run("backup restore --all --together --yes"), "--run noon", "also made backups to nas and usb2")
 	fresh.same("db", fresh.content("db"), night)
 }

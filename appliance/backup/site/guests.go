@@ -5,6 +5,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/say"
 )
 
 // GuestsOf returns the configurations of all guests.
@@ -49,7 +50,8 @@ func (r Run) GuestsWith(prefix string) api.GuestRun {
 // guests says how the guests come back, which only their hypervisor can do.
 func (p *planner) guests() {
 	if len(p.Site.Guests) > 0 {
-		p.note("The run has the configurations of guests. Add the storage to Proxmox with its old prefix, and run " +
-			"this on a host: pmsapp-guests restore --all --start")
+		p.note("The run has the configurations of guests. Add the storage to Proxmox with its old prefix, and run "+
+			"this on a host: pmsapp-guests restore --all --start%s",
+			reasonIf(p.ForGuests != "", " --run "+say.Word(short(p.ForGuests))))
 	}
 }

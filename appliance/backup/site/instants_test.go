@@ -35,3 +35,13 @@ func TestInstants(t *testing.T) {
 		t.Error(p.otherInstant(b[2]))
 	}
 }
+
+// TestGuestsOfSameRun: the guests are to come from the run that their disks have come from.
+func TestGuestsOfSameRun(t *testing.T) {
+	for run, want := range map[string]string{"": "--start", "noon": "--start --run noon"} {
+		p := planner{Run: Run{Site: Site{Guests: []api.Guest{{}}}, ForGuests: run}}
+		if p.guests(); !strings.HasSuffix(p.notes[0], want) {
+			t.Error(p.notes)
+		}
+	}
+}

@@ -24,6 +24,8 @@ type Run struct {
 	Backups []api.Backup // all backups of the repository
 	// PassedOver names a newer run that was not taken, because it parts volumes that were backed up together.
 	PassedOver string
+	// ForGuests is the name of this run if pmsapp-guests would choose another one, whose disks would not fit.
+	ForGuests string
 }
 
 // Options are the choices of the admin.

@@ -131,6 +131,7 @@ function preview(s, key, repository, { point, other }) {
   }
   const at = path('repositories', repository, 'restore'), storage = s.nodes.filter(n => n.pools.length).length
   return answered(previewed(at, { run: point, dry_run: true }, whatWorks(s)), (/** @type {SiteRestore} */ site) => {
+    if (site.together_run) return preview(s, key, repository, { point: site.together_run })
     const call = (/** @type {Values} */ f) => ({ path: at, body: { run: site.run.name, ...f } })
     const what = { title: `Restore everything from ${repository}`, address: address('restore-all', { repository }) }
     return [h('p', {}, h('b', {}, `${site.other_instants ? 'The run is of' : 'All comes back as it was on'} ${time(site.run.time)}`), `, ${ago(site.run.time)}. `, h('a', { href: further({ other: '1' }) }, 'Choose another run')),

@@ -83,8 +83,8 @@ func (p *planner) siteSettings() {
 			seen[key], byRow[x.Name] = true, append(byRow[x.Name], x)
 		}
 	}
-	if byRow[settings.NFSPort] == nil && p.needsNFS() {
-		byRow[settings.NFSPort] = []Setting{{Name: settings.NFSPort, Value: "2049"}}
+	if byRow[settings.NFSPort] == nil && p.lacksNFS() {
+		p.note("No client can mount the shares until you switch NFS on: pmsapp share enable")
 	}
 	for _, row := range settings.Table() {
 		for _, x := range byRow[row.Name] {
@@ -99,12 +99,11 @@ func (p *planner) siteSettings() {
 	}
 }
 
-// needsNFS tells whether shares get clients in a new cluster whose files do not switch NFS on, as the old ones did.
-func (p *planner) needsNFS() bool {
+// lacksNFS tells whether shares have clients in a cluster that does not listen for them. A run does not say whether
+// the files of the old nodes had switched NFS on, nor at which addresses, and a restore opens no port on a guess.
+func (p *planner) lacksNFS() bool {
 	listens := slices.ContainsFunc(p.st.NodesByName(), func(n catalog.Node) bool { return n.NFS != "" })
-	port := p.st.Listening.NFS
-	return (port == 2049 || port == 0 && !listens) && p.wasOwn(true) == "" &&
-		p.st.MayWrite(catalog.ListeningSince) == nil &&
+	return !listens && p.st.Listening.NFS == 0 &&
 		slices.ContainsFunc(p.steps, func(s step) bool { return s.Kind == "share-rule" && s.State != api.StepSkipped })
 }
 

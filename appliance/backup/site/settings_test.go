@@ -328,17 +328,23 @@ func TestSingleVolume(t *testing.T) {
 	}
 }
 
-// TestSharesGetNFS: if the files of the old nodes had switched NFS on, the restore does, unless a new node listens.
+// TestSharesGetNFS: NFS is switched on only if the run says that it was. Otherwise a note has the command, unless a
+// node listens already.
 func TestSharesGetNFS(t *testing.T) {
 	old := fullSite(t)
-	old.Do(catalog.SetNFS{})
-	for address, want := range map[string]uint16{"": 2049, "192.0.2.1:2050": 0} {
+	for _, c := range []struct {
+		port    uint16
+		address string
+		isNoted bool
+	}{{2049, "", false}, {0, "", true}, {0, "192.0.2.1:2050", false}} {
+		old.Do(catalog.SetNFS{Port: c.port})
 		p := newPlace(t, 2)
 		n := p.State().NodesByName()[0]
-		n.NFS = address
+		n.NFS = c.address
 		p.Do(catalog.PutNode{Node: n})
-		if p.restore(runOf(t, Of(old.State()))); p.State().Listening.NFS != want {
-			t.Errorf("with a node at %q the port is %d", address, p.State().Listening.NFS)
+		notes := strings.Join(p.restore(runOf(t, Of(old.State()))).Notes, "\n")
+		if port := p.State().Listening.NFS; port != c.port || strings.Contains(notes, "share enable") != c.isNoted {
+			t.Errorf("%+v: the port is %d: %s", c, port, notes)
 		}
 	}
 }

@@ -298,23 +298,3 @@ func reasonIf(is bool, reason string) string {
 	}
 	return ""
 }
-
-// schedule plans a schedule. It is paused, so that it neither makes nor deletes anything until an admin has looked at
-// the site.
-func (p *planner) schedule(x Schedule) {
-	n := catalog.Schedule{ID: x.ID, Name: x.Name, Volumes: x.Volumes, Times: x.Times, Keep: x.Keep, Paused: true}
-	n.SetRepositories(p.repositoriesOf(x)...)
-	_, exists := p.st.Schedules[x.ID]
-	wasPaused := reasonIf(x.Paused, "it was paused at the old site, too")
-	switch _, err := p.st.ScheduleNamed(n.Name); {
-	case exists:
-		p.add("schedule", n.Name, api.StepDone, wasPaused, nil)
-	case err == nil:
-		p.add("schedule", n.Name, api.StepSkipped, "this cluster has another schedule of that name", nil)
-	case x.BackupTo != "" && n.BackupTo.IsZero():
-		p.add("schedule", n.Name, api.StepSkipped, fmt.Sprintf("it made backups to %.100s, which this cluster lacks, "+
-			"or has only as it was in the past", x.BackupTo), nil)
-	default:
-		p.add("schedule", n.Name, api.StepPlanned, wasPaused, n)
-	}
-}

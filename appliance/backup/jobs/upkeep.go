@@ -85,8 +85,23 @@ func (w *worker) deleteManifests(all []string) error {
 	return w.child.Delete(all...)
 }
 
+// deleteAbandoned deletes the checkpoints that no backup will use.
+func (w *worker) deleteAbandoned() error {
+	l, err := list(w.child)
+	if err != nil {
+		return err
+	}
+	st, r := w.now()
+	return w.deleteManifests(plan.Abandoned(st, r, l.Listing))
+}
+
 // clean has kopia remove what no backup needs.
 func (w *worker) clean(ctx context.Context, full bool) error {
+	if full {
+		if err := w.deleteAbandoned(); err != nil {
+			return err
+		}
+	}
 	if err := w.child.Clean(full); err != nil {
 		return err
 	}

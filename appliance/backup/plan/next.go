@@ -26,7 +26,7 @@ type Clock struct {
 //	JobRun     saves Run, which names the backups of Named                RunSaved
 //	JobPrune   deletes Leftovers                                          PruneBackups with Outdated
 //	JobDelete  deletes all manifests of Deletions, checkpoints included   BackupsDeleted
-//	JobClean   has kopia clean the repository                             RepositoryCleaned
+//	JobClean   deletes Abandoned if Full; has kopia clean                 RepositoryCleaned
 //
 // If a job fails, the leader proposes JobFailed.
 type Job struct {

@@ -120,3 +120,19 @@ func Leftovers(st *catalog.State, r catalog.Repository, l Listing) (out []string
 	}
 	return out
 }
+
+// Abandoned returns the checkpoints of volumes of which no backup is to come. They would take their space for ever,
+// because nobody sees them, and a place that they have filled completes no run after which Leftovers is asked.
+func Abandoned(st *catalog.State, r catalog.Repository, l Listing) (out []string) {
+	for _, c := range l.Checkpoints {
+		v, isKnown := st.Volumes[c.Volume]
+		isWanted := slices.ContainsFunc(r.Wanted, func(w catalog.WantedBackup) bool { return w.Volume == c.Volume })
+		isPlanned := slices.ContainsFunc(st.SchedulesByName(), func(x catalog.Schedule) bool {
+			return x.SendsTo(r.ID) && x.Takes(v)
+		})
+		if isKnown && !isWanted && !isPlanned || slices.Contains(st.Deleted, c.Volume) {
+			out = append(out, c.ID)
+		}
+	}
+	return out
+}

@@ -55,6 +55,7 @@ func TestTogetherRun(t *testing.T) {
 }
 
 // TestChooseCopy: a schedule sends to the repositories a, b and c. c is unplugged, and has the backup of the hour 2.
+// A copy with ! has failed a check, one with ? has unreadable bytes, and one with + is of a newer release.
 func TestChooseCopy(t *testing.T) {
 	st := catalog.Empty()
 	st.Schedules = map[ids.ID]catalog.Schedule{{}: {BackupTo: ids.ID{'a'}, AlsoTo: []ids.ID{{'b'}, {'c'}}}}
@@ -66,6 +67,9 @@ func TestChooseCopy(t *testing.T) {
 		{"a1 a3 b1 b3", "latest", "a3 of 2"},
 		{"a1 b1 b3", "latest", "b3 of 1"},
 		{"a3! b3", "latest", "b3 of 2"},
+		{"a3? b3", "latest", "b3 of 2"},
+		{"a3? b3!", "latest", "a3 of 2"},
+		{"a3+ b3", "3", "b3 of 2"},
 		{"a1 a3 b1", "1", "a1 of 2"},
 		{"a4! b3", "latest", ""},
 		{"a1 b1", "latest", ""},
@@ -75,6 +79,7 @@ func TestChooseCopy(t *testing.T) {
 		for text := range strings.FieldsSeq(c.listed) {
 			f := madeAt(1, int(text[1]-'0'))
 			f.Repository.ID, f.Shown.FailedCheck = ids.ID{text[0]}, strings.HasSuffix(text, "!")
+			f.Shown.Unreadable, f.Shown.Newer = int64(strings.Count(text, "?")), strings.HasSuffix(text, "+")
 			all = append(all, f)
 		}
 		got := ""

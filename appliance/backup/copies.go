@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -22,14 +23,17 @@ func chooseCopy(st *catalog.State, all []Found, silent []api.SilentRepository, n
 			continue
 		}
 		copies := copiesOf(all, away, n)
-		for _, id := range x.Repositories() {
-			for _, f := range copies {
-				if f.Repository.ID == id && !f.isSuspect() {
-					f.Shown.Copies = len(copies)
-					return f, true
-				}
-			}
+		usable := slices.DeleteFunc(slices.Clone(copies), func(f Found) bool { return f.isSuspect() || f.Shown.Newer })
+		if len(usable) == 0 {
+			continue
 		}
+		// Each repository reads the snapshot by itself, so only some copies may have zeros for unreadable bytes.
+		rank := func(f Found) int { return slices.Index(x.Repositories(), f.Repository.ID) }
+		f := slices.MinFunc(usable, func(a, b Found) int {
+			return cmp.Or(cmp.Compare(a.Shown.Unreadable, b.Shown.Unreadable), cmp.Compare(rank(a), rank(b)))
+		})
+		f.Shown.Copies = len(copies)
+		return f, true
 	}
 	return Found{}, false
 }

@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/kopia/kopia/repo/object"
@@ -11,7 +12,7 @@ import (
 type memo[T any] struct {
 	mu    sync.Mutex // guards what follows
 	kept  map[object.ID]*memoized[T]
-	order []*memoized[T] // the oldest first
+	order []*memoized[T] // the one that was used last is at the end
 	size  int64
 }
 
@@ -43,6 +44,10 @@ func (m *memo[T]) slot(id object.ID, size int64) *memoized[T] {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if e, ok := m.kept[id]; ok {
+		if m.order[len(m.order)-1] != e {
+			i := slices.Index(m.order, e)
+			m.order = append(slices.Delete(m.order, i, i+1), e)
+		}
 		return e
 	}
 	if m.kept == nil {

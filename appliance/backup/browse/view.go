@@ -98,12 +98,11 @@ func (i info) ModTime() time.Time {
 	return time.Unix(int64(i.node.Attr.Mtime.Seconds), int64(i.node.Attr.Mtime.Nseconds))
 }
 
-// Mode keeps the bits of 07000 where UNIX has them, because go-nfs sends the number as it is.
+// Mode keeps the bits of 07000 where UNIX has them, because go-nfs sends the number as it is. It knows a directory by
+// IsDir, but the other types only by Go's bits. These lie above the 16 bits of a mode, and clients ignore them.
 func (i info) Mode() fs.FileMode {
 	mode := fs.FileMode(i.node.Attr.FileMode)
 	switch i.node.Attr.Type {
-	case nfs3.Directory:
-		return mode | fs.ModeDir
 	case nfs3.Symlink:
 		return mode | fs.ModeSymlink
 	case nfs3.Block:

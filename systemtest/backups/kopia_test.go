@@ -39,6 +39,11 @@ func TestWithoutUs(t *testing.T) {
 	s.run("backup restore files latest --as copy")
 	s.run("share export copy --client 127.0.0.0/8 --squash none")
 	s.hasFiles("copy", files)
+	s.run("share create other --size 64M --replicas 1")
+	s.run("share export other --client 127.0.0.0/8 --squash none")
+	s.mount("other")
+	s.run("backup restore files monday --into other")
+	s.hasFiles("other", files)
 	s.must(s.Kill(0))
 
 	kopia, commands := places.Kopia(t), paper.commands("kopia")

@@ -2,13 +2,18 @@ package backups
 
 import (
 	"context"
+	"encoding/pem"
 	"fmt"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
@@ -55,7 +60,8 @@ func (r *reader) follow(paper sheet, allow func(key string)) {
 			continue
 		}
 		line = strings.NewReplacer(" SCHEDULE", " nightly", " ID DIRECTORY", " "+id+" out", " KEY", " key",
-			" COPY", " "+r.dir+"/copy", " pmsapp: ", fmt.Sprintf(" %d ", os.Getuid())).Replace(line)
+			" CA", " ca.pem", " COPY", " "+r.dir+"/copy",
+			" pmsapp: ", fmt.Sprintf(" %d ", os.Getuid())).Replace(line)
 		switch {
 		case strings.HasPrefix(line, "pmsapp repository add"):
 			line += " --passphrase-file sheet.txt"
@@ -76,6 +82,27 @@ func (r *reader) follow(paper sheet, allow func(key string)) {
 	}
 }
 
+// imageAt has kopia restore vm1 from the bucket as it was at a time.
+func (r *reader) imageAt(paper sheet, at time.Time) []byte {
+	r.t.Helper()
+	r.must(os.RemoveAll(filepath.Join(r.dir, "out")))
+	r.env = append(r.env, "HOME="+r.t.TempDir()) // kopia must not have a cache.
+	lines := paper.lines("kopia ")[:3]
+	lines[0] += " --point-in-time " + at.UTC().Format(time.RFC3339)
+	r.follow(sheet("    kopia "+strings.Join(lines, "\n    kopia ")), nil)
+	image, err := os.ReadFile(filepath.Join(r.dir, "out/vm1.img"))
+	r.must(err)
+	return image
+}
+
+// behindTLS offers a server by TLS, and returns the new endpoint and the certificate of its CA.
+func behindTLS(t *testing.T, plain string) (endpoint, ca string) {
+	s := httptest.NewTLSServer(httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: plain}))
+	t.Cleanup(s.Close)
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})
+	return s.Listener.Addr().String(), string(certificate)
+}
+
 // TestSheet gives each line of a recovery sheet to a shell, for each kind of place. The new cluster has no node with
 // the old name. It gets the volume back, and goes on with the backups under the old settings. kopia restores alone.
 func TestSheet(t *testing.T) {
@@ -92,9 +119,11 @@ func TestSheet(t *testing.T) {
 	disk := filepath.Join(t.TempDir(), "my backups")
 	old.refuses("not mounted", "repository add usb --removable", disk)
 	key := old.file(bucket.AccessKey, bucket.SecretKey)
+	bucket.Bucket(t, "sheet", true)
+	endpoint, ca := behindTLS(t, bucket.Endpoint)
 	sheets, settings := map[string]sheet{}, map[string]api.Repository{}
 	for name, place := range map[string][]string{
-		"s3":   {bucket.Bucket(t, "sheet", true) + "/office", "--key-file", key},
+		"s3":   {"s3://" + endpoint + "/sheet/office?region=us-east-1", "--key-file", key, "--ca", old.file(ca)},
 		"sftp": {nas.Address + "/office", "--ssh-key-file", old.file(own), "--fingerprint", nas.Fingerprint},
 		"disk": {disk},
 	} {
@@ -111,11 +140,13 @@ func TestSheet(t *testing.T) {
 		old.run("repository remove " + name + " --yes")
 	}
 	old.must(old.Kill(0))
+	before := old.tick()
 
 	for name, paper := range sheets {
 		t.Run(name, func(t *testing.T) {
 			r := newReader(t, binary, paper)
 			r.must(os.WriteFile(filepath.Join(r.dir, "key"), []byte(own), 0o600))
+			r.must(os.WriteFile(filepath.Join(r.dir, "ca.pem"), []byte(ca), 0o600))
 			r.input = "Access key ID,Secret access key\r\n" + bucket.AccessKey + "," + bucket.SecretKey + "\r\n"
 			r.env = append(r.env, "AWS_ACCESS_KEY_ID="+bucket.AccessKey, "AWS_SECRET_ACCESS_KEY="+bucket.SecretKey)
 			r.follow(paper, func(key string) { nas.Allow(t, public+"\n"+key) })
@@ -130,6 +161,12 @@ func TestSheet(t *testing.T) {
 				t.Errorf("%+v was %+v", now, was)
 			}
 			r.run("backup create vm1")
+			if name == "s3" {
+				r.must(r.Kill(0))
+				r.tick()
+				bucket.Wreck(t, "sheet")
+				r.same("kopia's image of the past", r.imageAt(paper, before), vm.want)
+			}
 		})
 	}
 }

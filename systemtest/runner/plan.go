@@ -38,7 +38,7 @@ type plan struct {
 }
 
 var plans = map[string]plan{
-	"test": {stages: []string{"format", "short", "seeds", "failover"}},
+	"test": {stages: []string{"format", "short", "repositories", "seeds", "failover"}},
 	"test-all": {
 		stages: []string{"units", "system", "calm", "sites", "bites-real", "guest", "reworded", "cheap", "stories",
 			"race-soak"},
@@ -72,6 +72,10 @@ var manual = map[string]string{
 var units = []string{"cluster/...", "replication/...", "internal/...", "target/...", "nfs/...", "appliance/...",
 	"plugin/...", "packaging/...", "systemtest/runner"}
 
+// opening are the unit tests that open many repositories. Without the tag testing they spend most of their time on
+// deriving keys.
+var opening = []string{"appliance/backup/repository", "appliance/backup/jobs"}
+
 // calm are the system tests that have at most one cluster or browser at a time, which leaves the processors idle.
 var calm = system("web", "packages", "release", "foresight", "monitoring", "witness", "rig/container", "csi",
 	"initiator", "nfsdoor", "failover")
@@ -87,7 +91,8 @@ var busy = fmt.Sprint("-p ", runtime.GOMAXPROCS(0)+1)
 
 var stages = []stage{
 	{name: "format", target: "format"},
-	{name: "short", packages: units, flags: busy + " -timeout 15m", short: true, optional: true},
+	{name: "short", packages: units, except: opening, flags: busy + " -timeout 15m", short: true, optional: true},
+	{name: "repositories", packages: opening, flags: "-tags testing -timeout 15m", optional: true},
 	{name: "seeds", packages: system("sim/..."), run: "^TestFixedSeeds$", flags: "-seeds 10", env: roomy, sample: true},
 	{name: "failover", packages: system("failover")},
 

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -98,9 +97,7 @@ func isRestored(t *testing.T, r *Repository, id string, want *model) bool {
 	return true
 }
 
-var everyPlace = flag.Bool("every-place", false, "TestEveryDamage tries each case in all kinds of places")
-
-// TestEveryDamage harms each class of object in each way. Deriving keys takes long, so the kinds of places take turns:
+// TestEveryDamage harms each class of object in each way, in each kind of place. With -short the kinds take turns:
 // each gets each class and each way, and the seed says which pairs.
 func TestEveryDamage(t *testing.T) {
 	x := newThreeNights(t)
@@ -115,7 +112,7 @@ func TestEveryDamage(t *testing.T) {
 			}
 			turn++
 			for i, kind := range kinds {
-				if i != turn%len(kinds) && !*everyPlace {
+				if i != turn%len(kinds) && testing.Short() {
 					continue
 				}
 				t.Run(fmt.Sprint(kind, ", ", class, ", ", way), func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/nfs/share"
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/distant"
 	"github.com/pmsapp/pmsapp/replication/mirror"
@@ -67,11 +68,20 @@ type counted struct {
 
 // Guest implements mirror.Budget.
 func (c counted) Guest(r *block.Request, took time.Duration) {
-	if _, restores := r.Owner.(imagecopy.Own); restores || distant.IsProbe(r) {
+	if isOwn(r) {
 		return
 	}
 	c.volume.Done(r, took)
 	c.Throttle.Guest(r, took)
+}
+
+// isOwn tells whether a request comes from the cluster itself, and not from a host.
+func isOwn(r *block.Request) bool {
+	switch r.Owner.(type) {
+	case imagecopy.Own, share.Own:
+		return true
+	}
+	return distant.IsProbe(r)
 }
 
 // openAt opens a mirror on another node, which serves the volume to hosts from then on.

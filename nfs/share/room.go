@@ -24,6 +24,9 @@ const maxParts = 256
 // roomStep is how much space is reserved at once at least, in bytes, if the share has so much.
 const roomStep = 4 << 20
 
+// Own is the Owner of the requests that save the file tree for a snapshot. They do not count as I/O of hosts.
+type Own struct{}
+
 // room is the space of the volume in which a Cut saves the file tree. It implements io.WriterAt.
 type room struct {
 	s      *Share
@@ -55,7 +58,7 @@ func (r *room) WriteAt(p []byte, off int64) (int, error) {
 		from, to := max(off, x.File), min(off+int64(len(p)), x.File+x.Len)
 		if from < to {
 			reqs = append(reqs, &block.Request{Op: block.Write, Off: x.Vol + from - x.File, Len: to - from,
-				Data: p[from-off : to-off], FUA: true})
+				Data: p[from-off : to-off], FUA: true, Owner: Own{}})
 		}
 	}
 	if err := r.s.io(reqs); err != nil {

@@ -36,7 +36,11 @@ func (w crowd) yesterdaysFile() {
 	for _, name := range []string{gone, changed, "same", "Latin-1 \xe4"} {
 		write(name, "yesterday")
 	}
+	before := w.written("office")
 	w.call("POST", "/v1/snapshots", `{"volumes":["office"],"name":"monday"}`)
+	if after := w.written("office"); before == 0 || after != before {
+		w.t.Errorf("hosts have written %d bytes before the snapshot, and %d after it", before, after)
+	}
 	_, err = client.AddRepository(ctx, api.NewRepository{Name: "usb", Address: w.t.TempDir(), Node: w.c.Nodes[0].Name})
 	w.must(err)
 	w.call("POST", "/v1/backups", `{"volumes":["office"],"name":"night"}`)
@@ -97,4 +101,16 @@ func (w crowd) yesterdaysFile() {
 			w.t.Errorf("%s has %q: %v", name, got.Data, err)
 		}
 	}
+}
+
+// written returns how many bytes hosts have written to a volume.
+func (w crowd) written(volume string) (bytes int64) {
+	all, err := w.c.Client().IO(w.t.Context())
+	w.must(err)
+	for _, v := range all.Volumes {
+		if v.Name == volume {
+			bytes = v.Write.Bytes
+		}
+	}
+	return bytes
 }

@@ -8,6 +8,7 @@ import { form } from './form.js'
 import { poolClassField } from './classes.js'
 import { picking } from './guide.js'
 import { chooses } from './links.js'
+import { absence } from './tone.js'
 
 /** @import { Guide, Member, Pool, Status, Values } from './guide.js' */
 /** @import { Disk } from './disks.js' */
@@ -42,7 +43,7 @@ export function newDisk(node, name, others = []) {
 }
 
 /** @param {Member} n */
-export const nodeState = n => n.state === 'alive' ? badge('good', n.leader ? 'leader' : 'up') : badge('bad', 'away')
+export const nodeState = n => badge(...absence(n) ?? ['good', n.leader ? 'leader' : 'up'])
 
 /** @type {Guide} */
 export const addDisk = {

@@ -39,7 +39,7 @@ export function beginAnew(s, { left }) {
       'Start the guests, and have them check their file systems.',
       `Do not start pmsApp on ${names} as they are: together they would serve their own copies.`,
       'On each of them, put the state directory aside, and let it join under its old name. Its replicas are then overwritten.',
-      'Take over the repositories under Backups. Until then they are only read.']),
+      'Take over the repositories under Protection. Until then they are only read.']),
     h('p', {}, opens('Make a join token…', 'add-node'), idle.length > 0 && opens('Choose replicas for the other volumes…', 'force'))],
   }
 }

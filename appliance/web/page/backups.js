@@ -13,6 +13,7 @@ import { opens } from './links.js'
 import { jobs, repositoriesOf } from './backupjobs.js'
 import { backupTable, byVolume, damage, fromList, listed, moment } from './backuplist.js'
 import { changing } from './places.js'
+import { repositoryFault } from './tone.js'
 
 /** @import { Status } from './guide.js' */
 /** @import { Job, Repository } from './backupjobs.js' */
@@ -21,9 +22,11 @@ import { changing } from './places.js'
 const href = (...names) => `#/backups/${names.map(encodeURIComponent).join('/')}`
 
 /** @type {(s: Status, r: Repository) => any} */
-const state = (s, r) => r.trouble || s.alerts?.some(a => a.subject?.type === 'repository' && a.subject.name === r.name && a.level !== 'info') ? badge('bad', 'needs attention')
-  : s.nodes.some(n => n.name === r.node && n.state !== 'alive') ? badge('busy', 'its node is away') : r.away ? badge('quiet', 'unplugged')
-  : r.read_only ? badge('quiet', 'read-only') : !r.confirmed ? badge('busy', 'sheet not confirmed') : r.last_run ? badge('good', 'good') : badge('quiet', 'no run yet')
+function state(s, r) {
+  const fault = repositoryFault(s, r)
+  return fault ? badge(...fault) : r.away ? badge('quiet', 'unplugged') : r.read_only ? badge('quiet', 'read-only')
+    : !r.confirmed ? badge('busy', 'sheet not confirmed') : r.last_run ? badge('good', 'good') : badge('quiet', 'no run yet')
+}
 
 /** @param {Repository} r */
 const figures = r => stats([['Last complete run', r.last_run ? moment(r.last_run) : 'none'], ['Last check', r.last_check ? moment(r.last_check) : 'none'],

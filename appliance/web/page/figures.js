@@ -28,7 +28,7 @@ export function stateOf(v) {
   const good = v.replicas.filter(r => r.state === 'in sync').length
   const wanted = Math.max(v.replicas_wanted ?? 0, v.replicas.filter(r => !r.leaves).length)
   if (v.restoring) return ['busy', 'restoring']
-  if (!v.served) return ['bad', v.state || 'not served']
+  if (!v.served) return ['bad', v.state !== 'standby' && v.state || 'not served']
   if (v.holding) return ['bad', 'I/O waits']
   if (!good) return ['bad', 'no replica reachable']
   if (good < wanted) return ['busy', `${good} of ${wanted} in sync`]

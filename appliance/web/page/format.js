@@ -68,7 +68,7 @@ export const and = list => list.length < 2 ? list.join('') : `${list.slice(0, -1
 /** shell quotes a word for a command line, if it needs quotes. */
 export const shell = s => /^[\w@%+=:,./-]+$/.test(s) ? s : `'${String(s).replaceAll("'", `'\\''`)}'`
 
-/** freeName returns a name, with a number behind it if it is one of those that are taken. */
+/** freeName returns the name, and appends a number if the name is taken. */
 export function freeName(name, taken) {
   let free = name
   for (let n = 2; taken.includes(free); n++) free = `${name}-${n}`

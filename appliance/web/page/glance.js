@@ -9,6 +9,7 @@ import { card, meter } from './widgets.js'
 import { sum } from './topology.js'
 import { backedUp } from './figures.js'
 import { busiestGuests } from './owners.js'
+import { repositoryFault } from './tone.js'
 
 /** @param {number} share  how full something is */
 const fullness = share => share > 0.9 ? 'bad' : share > 0.8 ? 'busy' : ''
@@ -21,28 +22,30 @@ export function capacity(s) {
   /** @type {any[]} */
   const all = s.nodes.flatMap((/** @type {any} */ n) => n.pools.map((/** @type {any} */ p) => n.state === 'alive' ? p : { state: 'unknown' }))
   const pools = all.filter(p => p.state === 'ok' && p.size > 0), about = { icon: 'disk', key: 'capacity', more: ['#/nodes', 'Pools'] }
-  // While a pool is away, the room for two replicas may be 0 although hosts go on writing. Any other sum would seem to
-  // be more room than before.
+  // While a pool is away, no figure is right. The room for two replicas may be 0 although hosts go on writing, and the
+  // sum of the other pools would look like more room than before.
   if (pools.length < all.length || !s.classes) {
     return card('Capacity', about, h('b', { class: 'large' }, all.length ? 'Not known' : 'None'),
-      h('p', { class: 'hint' }, !s.leader ? 'No node leads.' : all.length ? `${pools.length} of ${count(all.length, 'pool')} can be used now.` : 'There is no pool yet.'))
+      h('p', { class: 'hint' }, !s.leader ? 'No node leads.' : s.answered_by !== s.leader ? 'The leader has not answered.'
+        : all.length ? `${pools.length} of ${count(all.length, 'pool')} can be used now.` : 'There is no pool yet.'))
   }
   /** @type {any[]} */
   const classes = s.classes, named = classes.filter(c => c.class !== 'any')
   const whole = named.length < classes.length ? classes.slice(-1) : named, replicas = Math.max(1, ...whole.map(c => c.replicas))
   const filled = (/** @type {any[]} */ list) => list.length ? 1 - sum(list, p => p.free) / sum(list, p => p.size) : 0
+  const isFull = whole.some(c => c.full)
   return card('Capacity', about,
-    h('div', { class: 'dial' }, ring(filled(pools)), h('div', {}, h('b', { class: 'large' }, bytes(sum(whole, c => c.free)), ' free'),
-      h('div', { class: 'hint' }, whole.some(c => c.full) ? 'A volume lies in a full pool.' : `for data with ${count(replicas, 'replica')}`))),
+    h('div', { class: 'dial' }, ring(filled(pools), isFull), h('div', {}, h('b', { class: 'large' }, bytes(sum(whole, c => c.free)), ' free'),
+      h('div', { class: 'hint' }, isFull ? 'A volume lies in a full pool.' : `for data with ${count(replicas, 'replica')}`))),
     classes.length < 2 ? '' : h('ul', { class: 'ranked' }, named.map(c => {
       const share = filled(pools.filter(p => p.class === c.class))
       return h('li', {}, h('b', {}, c.class), h('span', { class: 'hint num' }, c.nodes < c.replicas ? 'on one node only' : `${bytes(c.free)} free`),
         meter(`Class ${c.class}`, share, fullness(share)))
-    })), forecast(pools))
+    })), isFull ? '' : forecast(pools))
 }
 
-/** @param {number} share */
-const ring = share => drawn('svg', { class: `ring ${fullness(share)}`, viewBox: '0 0 40 40', role: 'img', 'aria-label': `The pools are ${Math.round(100 * share)} % full.` },
+/** @type {(share: number, isFull: boolean) => any} */
+const ring = (share, isFull) => drawn('svg', { class: `ring ${isFull ? 'bad' : fullness(share)}`, viewBox: '0 0 40 40', role: 'img', 'aria-label': `The pools are ${Math.round(100 * share)} % full.` },
   drawn('circle', { cx: 20, cy: 20, r: 17 }),
   drawn('circle', { cx: 20, cy: 20, r: 17, pathLength: 1, 'stroke-dasharray': `${share.toFixed(3)} 1`, transform: 'rotate(-90 20 20)' }),
   drawn('text', { x: 20, y: 20, dy: '.35em' }, `${Math.round(100 * share)}%`))
@@ -61,7 +64,8 @@ function forecast(pools) {
  * lastBackup shows when a run of backups was last complete, and what is not backed up.
  * @param {any} s  the status
  */
-export function lastBackup({ backups, volumes, nodes, leader }) {
+export function lastBackup(s) {
+  const { backups, volumes, leader } = s
   const about = { icon: 'backups', key: 'backup' }, title = 'Last good backup'
   if (!backups && !leader) return card(title, about, h('b', { class: 'large' }, 'Not known'))
   if (!backups) {
@@ -72,11 +76,11 @@ export function lastBackup({ backups, volumes, nodes, leader }) {
   const all = backups.repositories ?? [], [newest] = all.filter(r => r.last_run).sort((a, b) => Date.parse(b.last_run) - Date.parse(a.last_run))
   const failing = all.find(r => r.trouble), unprotected = new Set(backups.unprotected)
   const left = volumes.filter((/** @type {any} */ v) => unprotected.has(v.name) || !v.scratch && !backedUp([v])).length
-  const isAway = nodes.some((/** @type {any} */ n) => n.name === newest?.node && n.state !== 'alive')
+  const fault = all.map(r => repositoryFault(s, r)).find(Boolean)
   const job = backups.jobs?.find((/** @type {any} */ j) => j.kind === 'backup' && j.state === 'running')
   return card(title, { ...about, more: ['#/backups', 'Details'] },
     h('div', { class: 'row' }, h('b', { class: 'large' }, newest ? h('time', { datetime: newest.last_run, title: time(newest.last_run) }, ago(newest.last_run)) : 'None yet'),
-      failing ? badge('bad', 'failing') : isAway ? badge('busy', `${newest.node} is away`) : newest && left ? badge('busy', `${count(left, 'volume')} left out`) : newest && volumes.length ? badge('good', 'all volumes') : ''),
+      failing ? badge('bad', 'failing') : fault ? badge(...fault) : newest && left ? badge('busy', `${count(left, 'volume')} left out`) : newest && volumes.length ? badge('good', 'all volumes') : ''),
     newest && h('p', { class: 'hint' }, `It is in ${newest.name}`, newest.last_check ? `, which was checked ${ago(newest.last_check)}.` : '.'),
     failing && h('p', { class: 'hint' }, `The backups to ${failing.name} fail.`),
     job && [h('p', { class: 'hint' }, `Backing up ${job.volume ?? ''} …`), meter('The running backup', job.total ? job.done / job.total : undefined)])
@@ -90,7 +94,7 @@ export function busiest(load) {
   /** @type {{title: string, href: string, iops: number, throughput: number}[]} */
   const all = load?.volumes ? busiestGuests(load, 4) : [], most = Math.max(...all.map(g => g.iops))
   return card('Busiest guests', { icon: 'activity', key: 'busiest' }, !all.length
-    ? h('p', { class: 'hint' }, load?.volumes ? 'Nothing was read or written in the last minute.' : 'They are not known now.')
+    ? h('p', { class: 'hint' }, load?.seconds ? 'Nothing was read or written in the last minute.' : 'They are not known now.')
     : h('ul', { class: 'ranked' }, all.map(g => h('li', { 'data-key': g.href }, h('a', { href: g.href }, g.title),
       h('span', { class: 'hint num' }, `${perSecond(g.iops)} IOPS, ${bytes(Math.round(g.throughput))}/s`), meter(`Load of ${g.title}`, g.iops / most)))))
 }

@@ -103,11 +103,12 @@ export const whichOf = a => ({ kind: a.kind, name: a.subject?.name, node: a.subj
  */
 export const mendByHand = buttons => ({
   title: 'What to do', icon: 'repairs', says: 'This page notices by itself when the warning is over.',
-  plan: (s, { kind, name, node }) => ({
-    steps: (s.alerts ?? []).filter(a => a.kind === kind && [a.subject?.name, ...a.likewise ?? []].includes(name) && a.subject?.node === node &&
+  plan: (s, { kind, name, node }) => {
+    const steps = (s.alerts ?? []).filter(a => a.kind === kind && [a.subject?.name, ...a.likewise ?? []].includes(name) && a.subject?.node === node &&
       Object.hasOwn(handwork, a.kind)).slice(0, 1).map(a => ({
       title: 'Mend the cause', body: () => [note(a.level === 'critical' ? 'bad' : 'busy', capital(a.text)), byHand(handwork[a.kind](factsOf(a))),
-        h('p', { class: 'row' }, buttons(a, s)), waits('Waiting for the warning to end …')] })),
-    end: s.leader ? 'The warning is over.' : 'No node leads, so it is not known whether the warning is over.',
-  }),
+        h('p', { class: 'row' }, buttons(a, s)), waits('Waiting for the warning to end …')] }))
+    const unknown = { title: 'Wait for a leader', body: () => waits('No node leads, so it is not known whether the warning is over.') }
+    return { steps: steps.length || s.leader ? steps : [unknown], end: 'The warning is over.' }
+  },
 })

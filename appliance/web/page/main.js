@@ -104,7 +104,8 @@ function head(view) {
 
 /** pulse repeats the level of the headline in every view. */
 function pulse() {
-  const s = known.answers.get('/v1/status'), problems = (s?.problems ?? s?.alerts)?.length
+  const s = known.answers.get('/v1/status'), all = s?.problems ?? s?.alerts ?? []
+  const problems = all.filter(x => x.level !== 'info').length || all.length // notes count only if there is nothing worse
   if (!s?.safety) return ''
   const [level, sign] = known.trouble ? ['bad', 'cross'] : toneOf(s), p = firstProblem(s)
   const text = known.trouble ? 'No answer' : p?.mending || p?.level === 'info' ? 'Under way' : level === 'bad' ? 'Act now'

@@ -17,6 +17,7 @@ import { traffic } from './maintenance.js'
 import { addHomes, homes, knownHomes } from './homes.js'
 import { cables } from './cables.js'
 import { changePoolClass, classSpace } from './classes.js'
+import { poolFault } from './tone.js'
 
 export function nodes() {
   const s = want('/v1/status')
@@ -104,7 +105,7 @@ const remove = (s, n, p) => !p.draining || left(s, n, p) || unknown(p) ? '' : ['
  * poolState shows the state of a pool, and how far its evacuation is. While its node is away, that state is not known.
  */
 export function poolState(s, n, p) {
-  const is = n.state !== 'alive' ? badge('bad', 'away') : p.state !== 'ok' ? badge('bad', p.state) : ''
+  const fault = poolFault(n, p), is = fault ? badge(...fault) : ''
   if (!p.draining) return is || (p.free < p.size / 50 ? badge('bad', 'almost full') : badge('good', p.state))
   const more = left(s, n, p), trash = trashed(n, p)
   return [is, is && ' ', more ? badge('busy', `evacuating: ${count(more, 'replica')} left`)

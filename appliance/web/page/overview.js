@@ -13,13 +13,14 @@ import { history } from './history.js'
 import { firstProblem, toneOf } from './tone.js'
 import { titleOf } from './owners.js'
 import { protectionSummary } from './summary.js'
+import { resyncsPaused } from './topology.js'
 import { picture } from './picture.js'
 import { busiest, capacity, lastBackup } from './glance.js'
 
 export function overview() {
   const s = want('/v1/status')
   if (!s || s.refused) return h('p', {}, 'Loading …')
-  const isCalm = !s.alerts?.length // in trouble nothing stands between the headline and its cause
+  const isCalm = !s.alerts?.length // in trouble the checklist moves below the problems
   return h('div', {}, verdict(s), isCalm && protectionSummary(s), glance(s), !isCalm && protectionSummary(s),
     resyncs(s), volumesNow(s), open(s), s.volumes.length ? history('/v1/history') : '',
     card('Latest events', { key: 'events', more: ['#/events', 'All events'] }, latest(want('/v1/events?limit=150'))))
@@ -44,9 +45,12 @@ const nextStep = later('remedies.js', 'nextStep')
 /** warnings shows the warnings with their remedies. These need many modules, for which the overview does not wait. */
 const warnings = later('remedies.js', 'warnings')
 
+/** withData leaves out volumes whose requests carried no data. A backup makes such requests to a volume that no host uses. */
+const withData = load => load?.volumes && { ...load, volumes: load.volumes.filter(l => l.read.throughput + l.write.throughput > 0) }
+
 /** glance has the picture of the cluster, the warnings below it, and the cards beside it if the nodes leave room. */
 function glance(s) {
-  const load = s.leader ? want('/v1/load', 8000) : null, available = s.volumes.filter(v => stateOf(v)[0] !== 'bad').length
+  const load = s.leader ? withData(want('/v1/load', 8000)) : null, available = s.volumes.filter(v => stateOf(v)[0] !== 'bad').length
   return h('div', { class: s.nodes.length > 4 ? 'glance many' : 'glance', 'data-key': 'glance' },
     card('Cluster', { icon: 'nodes', key: 'cluster', more: s.volumes.length ? ['#/volumes', `${available} of ${count(s.volumes.length, 'volume')} available`] : undefined },
       picture(s, { sessions: want('/v1/sessions', 8000)?.sessions, disks: want('/v1/disks', 60_000)?.disks, load: load?.volumes })),
@@ -68,7 +72,7 @@ function open(s) {
 /** resyncs shows the running resyncs: how much data is left to copy, and how long that takes. */
 function resyncs(s) {
   const all = s.volumes.flatMap(v => v.replicas.filter(r => r.state === 'resync').map(r => ({ v, r })))
-  if (!all.length) return ''
+  if (!all.length || resyncsPaused(s)) return ''
   return card('Running resyncs', { key: 'resyncs', more: ['#/tasks', 'All tasks'] }, table('Running resyncs', ['Volume', 'To node', 'Progress', 'Data left', 'Time left'],
     all.map(({ v, r }) => ({ key: v.id + r.node, cells: [
       link(v), r.node, bar(`Resync of ${v.name} to ${r.node}`, r.resync_done, r.resync_total, ''),

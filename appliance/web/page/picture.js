@@ -160,7 +160,7 @@ function hub(status, load, box) {
 function node(n, box) {
   const fit = n.disks.length <= mostDisks, order = ['bad', 'busy', 'idle', 'good']
   const disks = fit ? n.disks : n.disks.toSorted((a, b) => order.indexOf(a.kind) - order.indexOf(b.kind)).slice(0, mostDisks - 1)
-  const kind = n.kind === 'good' && (n.behind || n.disks.some(d => d.kind === 'bad' || d.kind === 'busy')) ? 'busy' : n.kind
+  const kind = n.kind === 'good' && (n.warned || n.behind || n.disks.some(d => d.kind === 'bad' || d.kind === 'busy')) ? 'busy' : n.kind
   return h('div', { class: `node ${kind}`, style: placed(box), 'data-key': `node ${n.name}` },
     h('div', { class: 'head' }, icon(kind === 'bad' ? 'cross' : kind === 'busy' ? 'warning' : n.witness ? 'witness' : 'nodes'),
       h('a', { href: '#/nodes', title: n.words }, n.name), badge(n.kind, n.state), h('small', {}, n.detail)),

@@ -152,8 +152,8 @@ export function changes(a, s) {
 export const remedy = (a, s) => [a.subject && Object.hasOwn(handwork, a.kind) && opens('What to do…', 'warning', whichOf(a)), changes(a, s)]
 
 /**
- * ways returns the buttons for a problem, the one for its next step first. The steps by hand wait for the end of a
- * warning, so a cause without a warning has none.
+ * ways returns the buttons for a problem, the one for its next step first. The guide "What to do" needs a warning,
+ * so it is left out for a cause that has none.
  * @type {(p: Problem, s: Status) => any[]}
  */
 function ways({ cause, alerts, guide, level, mending }, s) {
@@ -187,14 +187,14 @@ const keyOf = a => JSON.stringify(a.subject ? whichOf(a) : a.text)
 
 /**
  * warnings is the section with the present problems, their remedies, and the repairs that are under way. An older leader
- * tells no problems, so each of its warnings has a line.
+ * sends only alerts, so each of them gets a line.
  * @param {Status & {problems?: Problem[]}} s
  */
 export function warnings(s) {
   const item = (/** @type {string} */ key, /** @type {string} */ level, /** @type {any} */ text, /** @type {any} */ offers, /** @type {any} */ more = '') => h('li', { class: level, 'data-key': key },
     icon({ critical: 'cross', warning: 'warning', running: 'repairs' }[level] ?? 'info'), h('div', {}, h('p', {}, text), more), h('div', { class: 'row' }, offers))
   const going = underWay(s).map(r => item(r.address, 'running', r.title, may('admin') && shows('Show the progress', r.address)))
-  const all = s.problems?.filter(p => p.cause.kind !== 'maintenance' || p.alerts.length) // a planned one is under way
+  const all = s.problems?.filter(p => p.cause.kind !== 'maintenance' || p.alerts.length) // underWay lists a maintenance that has no warning
     .map(p => item(keyOf(p.cause), p.mending ? 'running' : p.level, [p.level === 'info' ? p.text : h('b', {}, p.text), ' ', p.todo], ways(p, s), folded(p, s))) ??
     (s.alerts ?? []).map(a => item(keyOf(a), a.level ?? 'warning', capital(a.text), remedy(a, s)))
   if (!all.length && !going.length) return ''

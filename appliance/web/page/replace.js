@@ -11,6 +11,7 @@ import { address, chooses, opens } from './links.js'
 import { begin, forget, halt, hasStopped, runOf } from './runs.js'
 import { diskName, disksOf, newDisk } from './adddisk.js'
 import { pickNode, token } from './members.js'
+import { poolFault } from './tone.js'
 
 /** @import { Guide, Member, Pool, Status, Values } from './guide.js' */
 /** @import { Run } from './runs.js' */
@@ -24,13 +25,19 @@ export const poolKey = (node, pool) => `pool ${node} ${pool}`
  */
 export const volumesOn = (s, node, pool) => s.volumes.filter(v => v.replicas.some(r => r.node === node && (!pool || r.pool === pool)))
 
+/** @type {(node: any, pool: any) => any} */
+function stateOf(n, p) {
+  const [kind, text] = poolFault(n, p) ?? []
+  return kind ? badge(kind, text === p.state ? 'failed' : text) : '' // the list has no room for the text of an error
+}
+
 /**
  * pickPool is the step in which users choose a pool.
  * @type {(s: Status, title: string, picked: any) => import('./guide.js').Step}
  */
 export const pickPool = (s, title, picked) => picking(title, picked, () => s.nodes.flatMap(n => n.pools.map(p => ({
   choices: { node: n.name, pool: p.path }, title: `${p.path} on ${n.name}`,
-  state: n.state !== 'alive' ? badge('bad', 'away') : p.state === 'ok' ? '' : badge('bad', 'failed'),
+  state: stateOf(n, p),
   detail: `${p.size > 0 ? `${bytes(p.free)} free of ${bytes(p.size)}, ` : ''}${count(volumesOn(s, n.name, p.path).length, 'volume')}`,
 }))), 'No node has a pool.')
 
@@ -65,12 +72,12 @@ function progress(s, key, r) {
   return [advance(r.title, r.most - left, r.most, ''),
     waits([a.left && `The old place still has ${count(a.left, 'replica')}.`, a.copying && `${count(a.copying, 'replica is', 'replicas are')} being copied.`,
       left && `${bytes(left)} are left to copy.`].filter(Boolean).join(' ') || 'Taking the last steps …'),
-    s.alerts?.some(x => x.kind === 'resync-held' && x.arguments?.paused) && note('busy', 'Nothing is copied while resyncs are paused. ', h('a', { href: '#/tasks' }, 'Resume them under Tasks')),
+    s.alerts?.some(x => x.kind === 'resync-held' && x.arguments?.paused) && note('busy', 'Nothing is copied while resyncs are paused. ', h('a', { href: '#/tasks' }, 'Resume them under Events')),
     copiesNow(),
     [why, a.stays && `No other node has room for ${some(a.stays)}. Add a disk or a node.`,
       a.unreadable && `The last copy of ${some(a.unreadable)} is there, and cannot be read.`,
       ...(a.obstacles ?? []).map((/** @type {string} */ text) => `It waits: ${text}.`)].filter(Boolean).map(text => note('busy', text)),
-    h('p', { class: 'hint' }, a.finishes ? 'You can close this tab. The cluster finishes the replacement by itself, and shows it under Tasks.'
+    h('p', { class: 'hint' }, a.finishes ? 'You can close this tab. The cluster finishes the replacement by itself, and shows it under Events.'
       : 'You can look at other pages, or reload this one. If you close the tab, the copies go on, but the last step waits ' +
       'until somebody begins the same replacement again.'),
     h('p', { 'data-key': 'stop' }, press('Stop here', () => a.finishes ? cancel(key, r) : forget(key)))]

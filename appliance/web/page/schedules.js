@@ -132,7 +132,7 @@ function rules(x, proposed, done = made => { location.hash = href(made) }) {
 export const backupSchedule = (to, done, other = {}) => !want('/v1/schedules') ? h('p', {}, 'Loading …') : rules(undefined,
   { name: unused('nightly'), every_seconds: day, at: '02:30', keep_daily: 7, keep_weekly: 4, keep_monthly: 12, backup_to: to, ...other }, done)
 
-/** addDestination is the form that lets one of some schedules send its backups to a further repository. */
+/** addDestination is the form that adds a repository to the destinations of a schedule. */
 export function addDestination(to, some) {
   const all = f => [...repositoriesIn(allSchedules().find(x => x.name === f.schedule)), to]
   return form({
@@ -142,7 +142,7 @@ export function addDestination(to, some) {
   })
 }
 
-/** proposeSnapshots offers the schedule that the set-up proposes, too. */
+/** proposeSnapshots offers the same schedule as the set-up. */
 export function proposeSnapshots() {
   const f = { volumes: ['*'], every: 3600, zone: Intl.DateTimeFormat().resolvedOptions().timeZone, keep_hourly: 24, keep_daily: 7 }
   sure('Make snapshots every hour', 'All volumes keep 24 hourly and 7 daily snapshots, which take as much space as guests overwrite. You can change the schedule later.', {

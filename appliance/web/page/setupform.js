@@ -65,7 +65,7 @@ export function plan(m, ready) {
   const disks = m.places.map((p, i) => place(p, i, () => joins.checked))
   const spaces = m.spaces.map((s, i) => space(s, i, field))
   const shares = choice('checkbox', 'shares', 'shares', m.shares, 'Serve NFS shares',
-    h('span', { class: 'hint' }, 'A share is a directory that hosts mount. Nodes that join by this page then serve shares, too. To switch this on later, you have to edit the configuration file of every node.'),
+    h('span', { class: 'hint' }, 'A share is a directory that hosts mount. Nodes that join by this page then serve shares, too. You can also switch this on later.'),
     h('span', { class: 'wrong', id: 'shares-wrong' }))
   const snapshots = choice('checkbox', 'snapshots', 'snapshots', true, 'Make a snapshot of each volume every hour', h('span', { class: 'hint' },
     '24 hourly and 7 daily ones are kept. They take as much space as guests overwrite. Untick this if you will restore a lost cluster, which brings its own schedules.'))

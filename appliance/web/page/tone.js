@@ -1,5 +1,5 @@
 // @ts-check
-// How serious the state of the cluster is. The headline and the menu both show it.
+// The colours of states that several views show. Nothing unknown is green, and nothing planned is red.
 import { known } from './store.js'
 
 /**
@@ -27,6 +27,30 @@ export const firstProblem = s => s.safety?.effect ? s.problems?.[0] : undefined
 export function toneOf(s) {
   const p = firstProblem(s), level = p?.level ?? s.safety?.level
   if (level === 'critical' || level === 'bad') return ['bad', 'cross']
-  if (known.trouble || !s.problems && s.alerts?.length) return ['warn', 'warning'] // an older leader tells no problems
+  if (known.trouble || !s.problems && s.alerts?.length) return ['warn', 'warning'] // an older leader sends only alerts
   return level === 'good' ? ['good', 'check'] : ['warn', p?.mending || level === 'info' ? 'repairs' : 'warning']
+}
+
+/**
+ * absence returns the arguments of badge for a node that does not answer, and for what is on that node.
+ * @type {(node: any) => [string, string] | undefined}
+ */
+export const absence = n => !n || n.state === 'alive' ? undefined : n.maintenance ? ['busy', 'maintenance'] : ['bad', 'away']
+
+/**
+ * poolFault returns the arguments of badge for a pool that is not known to work.
+ * @type {(node: any, pool: any) => [string, string] | undefined}
+ */
+export const poolFault = (n, p) => absence(n) ?? (p.state === 'ok' ? undefined : p.state === 'unknown' ? ['quiet', 'not known'] : ['bad', p.state])
+
+/**
+ * repositoryFault returns the arguments of badge for a repository whose backups cannot be relied on at present.
+ * @type {(status: any, repository: any) => [string, string] | undefined}
+ */
+export function repositoryFault(s, r) {
+  /** @type {any[]} */
+  const alerts = s.alerts ?? []
+  const isWarned = alerts.some(a => a.level !== 'info' && (a.subject?.type === 'repository' ? a.subject.name : a.arguments?.repository) === r.name)
+  if (r.trouble || isWarned) return ['bad', 'needs attention']
+  return absence(s.nodes.find((/** @type {any} */ n) => n.name === r.node)) && ['busy', `${r.node} is away`]
 }

@@ -25,6 +25,7 @@ import { and, bytes, count, span } from './format.js'
  * @property {string} state
  * @property {string} detail
  * @property {boolean} up
+ * @property {boolean} warned  there is a warning about the machine itself
  * @property {number} serves  how many volumes it serves
  * @property {number} behind  how many of its replicas are not in sync
  * @property {boolean} mirrored  it has a replica of a volume that has others
@@ -101,7 +102,7 @@ export function hostsOf(status, sessions, load) {
 function diskOf(node, pool, failing) {
   if (node.state !== 'alive' || pool.state === 'unknown') return { pool, kind: 'idle', text: 'not known' }
   if (pool.state !== 'ok') return { pool, kind: 'bad', text: pool.state === 'absent' ? 'missing' : 'failed' }
-  if (pool.free < pool.size / 50) return { pool, kind: 'bad', text: `only ${bytes(pool.free)} free` }
+  if (pool.free < pool.size / 50) return { pool, kind: 'bad', text: pool.free ? `only ${bytes(pool.free)} free` : 'full' }
   if (failing) return { pool, kind: 'busy', text: 'disk is failing' }
   if (pool.draining) return { pool, kind: 'busy', text: 'evacuating' }
   return { pool, kind: 'good', text: `${bytes(pool.size - pool.free)} of ${bytes(pool.size)}` }
@@ -128,6 +129,12 @@ function stateOf(n) {
   if (n.fault) return ['bad', 'faulty']
   return n.draining ? ['busy', 'evacuating'] : ['good', n.leader ? 'leader' : 'up']
 }
+
+/** @type {(status: any) => any[]} */
+const alertsOf = status => status.alerts ?? []
+
+/** @param {any} status */
+export const resyncsPaused = status => alertsOf(status).some(a => a.kind === 'resync-held' && a.arguments?.paused)
 
 /** @param {any} r  a replica */
 const copying = r => r.state === 'resync' || r.state === 'running'
@@ -156,14 +163,15 @@ export function machinesOf(status, disks, load) {
     /** @type {Disk[]} */
     const pools = (node.pools ?? []).map((/** @type {any} */ p) => ({ name: nameOfDisk(disks.filter(d => d.node === name), p),
       ...diskOf(node, p, disks.some(d => d.node === name && d.pools?.includes(p.path) && d.health !== 'ok' && d.health !== 'unknown')) }))
-    return { node, name, witness, kind, state, detail, up, serves: served.length, copied, disks: pools, flows: served.some(v => busy.has(v.name)),
+    const warned = alertsOf(status).some(a => a.level !== 'info' && a.subject?.type === 'node' && a.subject.name === name)
+    return { node, name, witness, warned, kind, state, detail, up, serves: served.length, copied, disks: pools, flows: served.some(v => busy.has(v.name)),
       behind, mirrored: held.some(({ v }) => v.replicas.length > 1), written: up && held.some(({ v, r }) => r.state === 'in sync' && busy.get(v.name)?.write.iops),
       words: [`Node ${name}: ${state}, ${detail}.`, ...pools.map(d => `Pool ${d.pool.path}: ${d.text}.`)].join(' ') }
   }).sort((a, b) => Number(a.witness) - Number(b.witness) || a.name.localeCompare(b.name, undefined, { numeric: true }))
 }
 
 /**
- * linksOf returns the links that have failed, and then the resyncs. Each direction is named once.
+ * linksOf returns the links that have failed, and then the running resyncs. Each direction is named once.
  * @param {any} status
  * @returns {Link[]}
  */
@@ -178,7 +186,7 @@ export function linksOf(status) {
   for (const { from, to } of status.narrow_links ?? []) {
     all.push({ from, to, kind: 'bad', text: 'drops packets', words: `The link from ${from} to ${to} drops large packets.` })
   }
-  for (const v of status.volumes) {
+  for (const v of resyncsPaused(status) ? [] : status.volumes) {
     for (const r of v.replicas.filter(copying)) {
       // The node that serves a volume copies it. If its own replica is behind, it reads from another one.
       const server = v.served_by || status.leader

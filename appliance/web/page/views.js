@@ -22,6 +22,6 @@ export const views = [
   ['start', 'First steps', later('start.js', 'start')],
 ]
 
-/** under has the addresses that are not in the menu, each with that of the menu's item to which it belongs. */
+/** under maps each view that is not in the menu to the menu item that is marked for it. */
 export const under = new Map([['shares', 'volumes'], ['snapshots', 'protection'], ['schedules', 'protection'], ['backups', 'protection'],
   ['tasks', 'events'], ['start', 'settings']])

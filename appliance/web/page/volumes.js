@@ -23,6 +23,7 @@ import { opens } from './links.js'
 import { jobBar } from './backupjobs.js'
 import { backupsOf } from './backuplist.js'
 import { guest } from './guest.js'
+import { absence } from './tone.js'
 
 /** volume shows a single volume, with everything that can be done to it. Guests have addresses among the volumes. */
 export function volume(name, scope) {
@@ -97,7 +98,7 @@ function origin(v) {
   const { volume, snapshot, deleted } = v.source
   return [h('dt', {}, 'Clone of'), h('dd', {}, `${snapshot} of ${volume}${deleted ? ' (deleted)' : ''} `, v.flatten
     ? bar(`Flatten ${v.name}`, v.flatten.done, v.flatten.total) : asks({ text: 'Flatten', key: `flatten-${v.id}`, title: `Flatten ${v.name}`, danger: false,
-      says: `The data that ${v.name} shares with this snapshot is copied, and takes space in the pools then. Hosts can use the volume meanwhile. The progress is on the page Tasks.`,
+      says: `The data that ${v.name} shares with this snapshot is copied, and takes space in the pools then. Hosts can use the volume meanwhile. The progress is on the page Events.`,
       change: { path: path('volumes', v.name, 'flatten'), body: {} }, cli: `pmsapp clone flatten ${shell(v.name)}` }))]
 }
 
@@ -139,11 +140,13 @@ function moves(v, r) {
 
 /** replicas shows where the replicas of a volume are, and in what state. */
 export function replicas(v) {
+  const nodes = want('/v1/status')?.nodes ?? []
   // A replica that is moving is in the list twice, and counts once.
   const stay = v.replicas.filter(r => !r.leaves).length
   return card('Replicas', { icon: 'nodes' }, table('Replicas', ['Node', 'Pool', 'Class', 'State', 'Details', ''], v.replicas.map(r => ({
     key: r.node + r.pool, cells: [r.node, r.pool, r.class ?? '',
-      badge(r.state === 'in sync' ? 'good' : r.state === 'resync' || r.state === 'queued' ? 'busy' : 'bad', r.leaves || r.state),
+      badge(absence(nodes.find(n => n.name === r.node))?.[0] ??
+        (r.state === 'in sync' ? 'good' : ['resync', 'queued', 'running'].includes(r.state) ? 'busy' : 'bad'), r.leaves || r.state),
       r.state === 'resync' ? [bar(`Resync to ${r.node}`, r.resync_done, r.resync_total), `, ${span(r.resync_eta_seconds)} left`]
         : r.error ?? (r.move ? moves(v, r) : ''), [r.state === 'failed' ? [again(v, r), ' '] : '', stay > 2 && !r.leaves ? [less(v, r), ' '] : '',
       r.leaves || r.move ? '' : opens('Move…', 'move-replica', { volume: v.name, from: r.node })]] })), 'There is no replica.'))
@@ -171,7 +174,7 @@ function settings(v, s) {
     changeClass(v, s), serving(v, s), use(v), durability(v),
     free && fold(`name-${v.id}`, 'Rename', () => rename(v)),
     h('p', {}, asks({ text: 'Scrub', key: `scrub-${v.id}`, title: `Scrub ${v.name}`, danger: false,
-      says: 'All data is read from every replica and compared. Bad data is repaired from a good replica. Hosts can use the volume meanwhile. The progress is on the page Tasks.',
+      says: 'All data is read from every replica and compared. Bad data is repaired from a good replica. Hosts can use the volume meanwhile. The progress is on the page Events.',
       change: { path: path('volumes', v.name, 'scrub'), body: {} }, cli: `pmsapp volume scrub ${shell(v.name)}` }), ' ',
     press('Copy…', () => clone(v, undefined, true)), ' ', free && press('Delete…', () => remove(v), true)))
 }

@@ -90,9 +90,18 @@ assert.deepEqual(machinesOf(cluster, [{ node: 'a', pools: ['/p3'], health: 'fail
 assert.deepEqual(linksOf({ volumes: [], down_links: [{ from: 'a', to: 'b', separated: true, bypassed: true }, { from: 'a', to: 'c', separated: true }] }).map(l => l.text),
   ['cut, bypassed', 'cut'])
 assert.deepEqual(linksOf(cluster).map(l => [l.kind, l.from, l.to]), [['bad', 'a', 'b'], ['resync', 'b', 'a']])
+const alarmed = { ...cluster, alerts: [{ kind: 'resync-held', level: 'info', arguments: { paused: true } }, { level: 'critical', subject: { type: 'node', name: 'a' } }] }
+assert.deepEqual(linksOf(alarmed).map(l => l.kind), ['bad'])
+assert.deepEqual(machinesOf(alarmed, [], []).map(n => n.warned), [true, false])
 assert.deepEqual(hostsOf(cluster, undefined, []), [])
 assert.deepEqual(hostsOf(cluster, [{ initiator: 'iqn.1993-08.org.debian:01:3fa85f6417b2', remote: '192.0.2.7:4000', node: 'a' }], [])
   .map(x => [x.name, x.kind]), [['192.0.2.7', 'good'], ['esx1', 'idle']])
+
+// Nothing unknown is green, and nothing planned is red.
+const { poolFault, repositoryFault } = await load('tone.js')
+assert.deepEqual([[{ state: 'alive' }, 'ok'], [{ state: 'alive' }, 'unknown'], [{ state: 'alive' }, 'absent'], [{ state: 'dead' }, 'ok'],
+  [{ state: 'dead', maintenance: true }, 'unknown']].map(([n, state]) => poolFault(n, { state })?.[0]), [undefined, 'quiet', 'bad', 'bad', 'busy'])
+assert.deepEqual([undefined, 'a', 'b'].map(at => repositoryFault(cluster, { name: 'usb', node: at })), [undefined, undefined, ['busy', 'b is away']])
 
 // The page hides no change from an operator that the nodes would allow.
 const { roleFor } = await load('roles.js')

@@ -44,6 +44,14 @@ for (const a of alerts) {
   if (a.subject.type === 'volume') assert.ok(offers({ ...a, likewise: ['w'], remedy: undefined }).length, `there is no button for many like ${which}`)
 }
 
+// No repository is green while there is a warning about it, or about a backup in it.
+const { repositoryFault } = await load('tone.js')
+const aboutBackups = alerts.filter(a => /^(backup|repository)/.test(a.kind) && a.level !== 'info')
+assert.ok(aboutBackups.length > 10)
+for (const a of aboutBackups) {
+  assert.deepEqual(['offsite', 'other'].map(name => repositoryFault({ ...status, alerts: [a] }, { name })?.[0]), ['bad', undefined], a.kind)
+}
+
 // The guide opens with the right things chosen.
 assert.deepEqual(shown({ kind: 'pool-failed', text: '', subject: { type: 'pool', name: '/srv/a&b', node: 'n1' } }), [
   'What to do… #/repairs/warning?kind=pool-failed&name=%2Fsrv%2Fa%26b&node=n1', 'Replace the disk of n1… #/repairs/replace-disk?node=n1&pool=%2Fsrv%2Fa%26b'])

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 	"unicode/utf8"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -67,16 +68,19 @@ func (o office) headline(tone, words, button string) {
 // follows looks at a headline, and presses its button.
 func (o office) follows(picture, tone, words, button string) {
 	o.t.Helper()
-	o.headline(tone, words, button)
-	o.keeps(picture)
-	o.press(button)
+	o.shows(picture, tone, words, button)
+	// One script checks and clicks, because an election may bring another headline with the same button in between.
+	o.until("pressing "+button, `(v => !!v?.querySelector('h1').innerText.includes(%q) &&
+		[...v.querySelectorAll('a, button')].some(e => e.innerText === %q && (e.click(), true))
+	)(document.querySelector('.verdict'))`, words, button)
 }
 
-// keeps saves the pictures of a state if they are wanted. Other tests check that such an overview is accessible.
-func (o office) keeps(picture string) {
+// shows waits for a headline, and saves pictures of it if PICTURES is set. Other tests check that it is accessible.
+func (o office) shows(picture, tone, words, button string) {
 	o.t.Helper()
+	o.headline(tone, words, button)
 	if os.Getenv("PICTURES") != "" {
-		o.turn("bad day "+picture, func(string) {})
+		o.turn("bad day "+picture, func(string) { o.headline(tone, words, button) })
 	}
 }
 
@@ -142,8 +146,7 @@ func (o office) nodeReturns() {
 	o.must(o.c.Start(1))
 	o.follows("paused", "warn", "Resyncs are paused", "Resume…")
 	o.press("Resume")
-	o.headline("warn", "Node node2 is getting the data that it lacks. The copies will take", "Show the tasks")
-	o.keeps("resync")
+	o.shows("resync", "warn", "Node node2 is getting the data that it lacks. The copies will take", "Show the tasks")
 	o.call("POST", "/v1/resync", `{limit: 0}`)
 	o.isWell()
 }
@@ -154,6 +157,10 @@ func TestFullDays(t *testing.T) {
 	t.Parallel()
 	pools, more := []string{smallDisk(t, 192), smallDisk(t, 192)}, []string{smallDisk(t, 1024), smallDisk(t, 1024)}
 	o := newOffice(t, local.Config{Nodes: 3, Witness: true, Change: func(i int, c *config.Config) {
+		// Only the leader's memory has the growth of guests, so a busy machine must not cause an election.
+		const patience = 3 * time.Second
+		c.Timeouts.Cluster = config.ClusterTimeouts{Heartbeat: patience, Election: patience, Lease: patience}
+		c.Timeouts.Peers.NoopTimeout, c.Timeouts.Peers.Recovery = wait, wait
 		if i < 2 {
 			c.Pools = pools[i : i+1]
 		}

@@ -78,16 +78,26 @@ func openCalm(t *testing.T) *browser {
 }
 
 // open does the same, and shortens the page's pause of 3 s between two requests for the status. The tests would spend
-// most of their time in that pause.
+// most of their time in that pause. It also stops animations, which a browser without a GPU draws at a high cost.
 func open(t *testing.T) *browser {
 	t.Helper()
 	b := openCalm(t)
-	b.do("shortening the pause", chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
+	b.do("shortening the pause", prefers("light", "reduce"), chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
 		_, err := cdp.Call(ctx, t, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{
 			Source: `(real => window.setTimeout = (f, ms) => real(f, ms === 3000 ? 700 : ms))(setTimeout)`})
 		return err
 	}))
 	return b
+}
+
+// prefers sets the values of prefers-color-scheme and prefers-reduced-motion.
+func prefers(scheme, motion string) chromedp.Action[chromedp.Void] {
+	return chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
+		_, err := cdp.Call(ctx, t, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
+			Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme},
+				{Name: "prefers-reduced-motion", Value: motion}}})
+		return err
+	})
 }
 
 // do runs actions in the page. If they fail, it fails the test with the text that the page shows.
@@ -225,12 +235,7 @@ func (b *browser) turn(name string, check func(variant string)) {
 		width, height int64
 		scheme        string
 	}{{"phone", 390, 844, "light"}, {"desk-dark", 1280, 900, "dark"}, {"desk", 1280, 900, "light"}} {
-		b.do("turning the page", chromedp.EmulateViewport(v.width, v.height), chromedp.Func(
-			func(ctx context.Context, t *chromedp.Target) error {
-				_, err := cdp.Call(ctx, t, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
-					Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: v.scheme}}})
-				return err
-			}))
+		b.do("turning the page", chromedp.EmulateViewport(v.width, v.height), prefers(v.scheme, "reduce"))
 		if v.name != "phone" {
 			check(name + ", " + v.scheme)
 		} else if wide, err := chromedp.Run(b.ctx, chromedp.Evaluate[int](

@@ -4,10 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/chromedp/cdproto/cdp"
-	"github.com/chromedp/cdproto/emulation"
-	"github.com/chromedp/chromedp"
-
 	"github.com/pmsapp/pmsapp/replication/initiator"
 )
 
@@ -32,12 +28,9 @@ func (b *browser) pictureResync(from, to string) {
 	b.t.Helper()
 	b.sees("A resync copies 1 volume from " + from + " to " + to)
 	const moving = `(flow => flow && flow.getAnimations().length)(document.querySelector('.wire.resync .flow'))`
+	b.do("allowing motion", prefers("light", "no-preference"))
 	b.until("a wire that moves", moving+` === 1 && !document.querySelector('.picture .node.bad')`)
-	b.do("reducing motion", chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
-		_, err := cdp.Call(ctx, t, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
-			Features: []*emulation.MediaFeature{{Name: "prefers-reduced-motion", Value: "reduce"}}})
-		return err
-	}))
+	b.do("reducing motion", prefers("light", "reduce"))
 	b.until("a wire that stands still", moving+` === 0`)
 }
 

@@ -30,7 +30,7 @@ func showWarnings(w io.Writer, s api.Status) {
 	}
 }
 
-// showProblems prints for a person each cause with its next step, and only counts the warnings.
+// showProblems prints each cause with its next step, and only counts the warnings. This form is for terminals.
 func showProblems(w io.Writer, s api.Status) {
 	if s.Safety.Effect == "" {
 		fmt.Fprintf(w, "%s\n\n", strings.TrimSpace(s.Safety.Text+" "+s.Safety.Todo))

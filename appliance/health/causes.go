@@ -19,7 +19,7 @@ func away(node string) warning.ID { return idOf(warning.NodeAway.Row, warning.No
 func (f Facts) possibleCauses(w warning.Warning) (all []warning.ID) {
 	s, noLeader := w.Subject, idOf(warning.NoLeader.Row, warning.Cluster())
 	switch a := w.Args.(type) {
-	case nil: // It stays from an alarm, because its node says nothing.
+	case nil: // The warning is kept from an earlier alarm, because its node does not answer.
 		return []warning.ID{away(cmp.Or(s.Node, s.Name))}
 	case warning.Election:
 		if a.Lacking == 0 && len(a.Unfit) > 0 {
@@ -95,10 +95,13 @@ func (f Facts) faultsOfRepository(name string) []warning.ID {
 // causesOfWait looks only at the replicas in sync, because no other one could end the wait.
 func (f Facts) causesOfWait(v Volume) (all []warning.ID) {
 	for _, r := range v.Replicas {
-		if p, _ := f.On(r.Place); r.State == InSync && v.WaitsForRoom {
+		if p, n := f.On(r.Place); r.State == InSync && v.WaitsForRoom {
 			all = append(all, idOf(warning.PoolFull.Row, f.subjectOf(p)))
 		} else if r.State == InSync {
 			all = append(all, f.faultsAt(r.Place)...)
+			if n.State != Alive {
+				all = append(all, idOf(warning.Maintenance.Row, warning.Node(n.Name)))
+			}
 		}
 	}
 	return all
@@ -141,7 +144,7 @@ func (f Facts) separationsOf(node string) (all []warning.ID) {
 	return all
 }
 
-// rootCauses returns for each warning the index of the one from which it follows in the end, which may be itself.
+// rootCauses returns the index of each warning's root cause. A warning without a cause is its own root.
 func (f Facts) rootCauses(all []warning.Warning) []int {
 	present := map[warning.ID]int{}
 	for i, w := range slices.Backward(all) {
@@ -159,7 +162,7 @@ func (f Facts) rootCauses(all []warning.Warning) []int {
 	}
 	for i, w := range all {
 		for _, id := range f.possibleCauses(w) {
-			if c, is := present[id]; is && root(c) != i { // so there is never a circle
+			if c, is := present[id]; is && root(c) != i { // this prevents a cycle
 				causes[i] = c
 				break
 			}

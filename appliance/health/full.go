@@ -14,8 +14,8 @@ import (
 
 // This file says who has filled a pool, and chooses the step that gains enough room.
 
-// describeFull returns the Brief of the full pools, and a sentence to follow it. It sets the cause of the
-// problem to that of the pool that needs a person most.
+// describeFull returns the Brief of the full pools, and a sentence to follow it. The fullest pool from which no data
+// is moving away becomes the cause of the problem.
 func (f Facts) describeFull(g *group, problem *warning.Problem) (b warning.Brief, more string) {
 	var pools []Pool
 	for _, w := range g.causes {
@@ -25,6 +25,7 @@ func (f Facts) describeFull(g *group, problem *warning.Problem) (b warning.Brief
 	if waiting := slices.DeleteFunc(slices.Clone(pools), isRelieved); len(waiting) > 0 {
 		pools = waiting
 	}
+	// Differences of a few MiB are ignored, so that the advice does not jump between mirrored pools.
 	p := slices.MinFunc(pools, func(a, b Pool) int { return cmp.Compare(a.Free>>22, b.Free>>22) })
 	problem.Cause = g.causes[slices.IndexFunc(g.causes, func(w warning.Warning) bool {
 		return w.Subject == f.subjectOf(p)
@@ -32,9 +33,10 @@ func (f Facts) describeFull(g *group, problem *warning.Problem) (b warning.Brief
 	if more = f.relief(p); more != "" {
 		b = warning.Brief{Do: keepRunning, Mending: true}
 	} else {
-		var grown []ids.Volume
-		more, grown = f.filler(p)
-		b = f.roomStep(p, grown)
+		b, more = f.roomStep(p), f.filler(p)
+	}
+	if b.Guide == "add-disk" && slices.ContainsFunc(pools, func(o Pool) bool { return o.Node != p.Node }) {
+		b.Do = "Add a disk to each node that lacks room, first to " + f.NodeName(p.Node) + "."
 	}
 	state := "almost full"
 	if p.isFull() {
@@ -65,14 +67,12 @@ func (f Facts) relief(p Pool) string {
 	return ""
 }
 
-// filler says what has filled a pool. It names a guest only if that accounts for the pool's reserve at least. grown has
-// the volumes of the guest, if it has grown lately.
-func (f Facts) filler(p Pool) (text string, grown []ids.Volume) {
+// filler says what has filled a pool. It names a guest only if the guest takes at least as much as the pool's reserve.
+func (f Facts) filler(p Pool) string {
 	type user struct {
-		name    string
-		volumes []ids.Volume
-		uses    int64
-		grown   fullpool.Bytes
+		name  string
+		uses  int64
+		grown fullpool.Bytes
 	}
 	var largest, fastest user
 	users := map[string]user{}
@@ -80,7 +80,7 @@ func (f Facts) filler(p Pool) (text string, grown []ids.Volume) {
 		name := cmp.Or(v.Owner, "volume "+v.Name)
 		u, g := users[name], f.Grown[v.ID]
 		t, _ := f.Used.At(v.ID, p.ID)
-		u = user{say.Capital(clip(name, maxName)), append(u.volumes, v.ID), u.uses + t.Data + t.Kept,
+		u = user{say.Capital(clip(name, maxName)), u.uses + t.Data + t.Kept,
 			fullpool.Bytes{Data: u.grown.Data + g.Data, Kept: u.grown.Kept + g.Kept}}
 		if users[name] = u; u.uses > largest.uses {
 			largest = u
@@ -92,20 +92,20 @@ func (f Facts) filler(p Pool) (text string, grown []ids.Volume) {
 	reserve, others, trash := p.space().ForHosts(), f.otherFiles(p), f.Space().InTrash(p.space())
 	switch g := fastest.grown; {
 	case others > 0:
-		return "Other files than volumes take " + say.Bytes(others) + ".", fastest.volumes
+		return "Other files on that disk take " + say.Bytes(others) + "."
 	case trash >= max(reserve, g.Sum()):
-		return "Deleted volumes take " + say.Bytes(trash) + ".", nil
+		return "Deleted volumes take " + say.Bytes(trash) + "."
 	case g.Sum() >= reserve && g.Kept > g.Data:
-		return fastest.name + " has overwritten " + say.Bytes(g.Kept) + ", which snapshots keep.", fastest.volumes
+		return fastest.name + " has overwritten " + say.Bytes(g.Kept) + ", which snapshots keep."
 	case g.Sum() >= reserve:
-		return fastest.name + " has grown by " + say.Bytes(g.Sum()) + ".", fastest.volumes
+		return fastest.name + " has grown by " + say.Bytes(g.Sum()) + "."
 	case largest.uses >= reserve:
-		return largest.name + " takes the most: " + say.Bytes(largest.uses) + ".", nil
+		return largest.name + " takes the most: " + say.Bytes(largest.uses) + "."
 	}
-	return "", nil
+	return ""
 }
 
-// otherFiles returns how much of a pool's file system is taken by something else than replicas, if that is most of it.
+// otherFiles returns how much of a pool's file system is taken by other files. It returns 0 if that is half or less.
 func (f Facts) otherFiles(p Pool) int64 {
 	ours, known := f.Space().ByReplicas(p.space())
 	if others := p.Size - p.Free - ours; known && others > p.Size/2 && !isDevice(p.Path) &&
@@ -115,9 +115,23 @@ func (f Facts) otherFiles(p Pool) int64 {
 	return 0
 }
 
-// roomStep returns the step that ends the shortage in a pool. It never proposes to delete a snapshot of
-// a volume that has just grown, because that may be the way back from ransomware.
-func (f Facts) roomStep(p Pool, grown []ids.Volume) warning.Brief {
+// grownIn returns the volumes of all guests that have lately grown by half of a pool's reserve or more.
+func (f Facts) grownIn(p Pool) (all []ids.Volume) {
+	volumes, byGuest := f.volumesOn(p.Node, p.ID), map[string]int64{}
+	for _, v := range volumes {
+		byGuest[cmp.Or(v.Owner, v.Name)] += f.Grown[v.ID].Sum()
+	}
+	for _, v := range volumes {
+		if byGuest[cmp.Or(v.Owner, v.Name)] >= p.space().ForHosts()/2 {
+			all = append(all, v.ID)
+		}
+	}
+	return all
+}
+
+// roomStep returns the step that ends the shortage in a pool. It never proposes to delete a snapshot of a guest that
+// has just grown, because that may be the way back from ransomware.
+func (f Facts) roomStep(p Pool) warning.Brief {
 	node := f.NodeName(p.Node)
 	if f.State.Resync.Paused && slices.ContainsFunc(f.State.PoolMoves, func(m catalog.PoolMove) bool {
 		return m.From == p.ID && m.IsWanted()
@@ -125,7 +139,7 @@ func (f Facts) roomStep(p Pool, grown []ids.Volume) warning.Brief {
 		return warning.Brief{Do: "Resume the resyncs, so that data can move to another disk.",
 			Command: "pmsapp resync resume", Guide: "tasks"}
 	}
-	if do, command := f.Space().BestDeletion(p.space(), grown); do != "" {
+	if do, command := f.Space().BestDeletion(p.space(), f.grownIn(p)); do != "" {
 		return warning.Brief{Do: do, Command: command}
 	}
 	if f.otherFiles(p) > 0 {

@@ -37,7 +37,11 @@ func (f Facts) Judge(all []warning.Warning) Headline {
 	h := f.effect()
 	h.Text, h.Problems = fit(h.Text), f.problems(all)
 	if len(h.Problems) == 0 || h.Safety == Safe && h.Problems[0].Level == warning.Info {
-		return h
+		unknown := f.unknownPools()
+		if unknown == nil || h.Safety != Safe {
+			return h
+		}
+		h.Problems = slices.Insert(h.Problems, 0, unknown)
 	}
 	if h.Effect, h.Problems[0].Effect = h.Text, h.Text; h.Safety != Safe {
 		h.Text, h.Todo = fit(h.Problems[0].Text, h.Effect), h.Problems[0].Todo()

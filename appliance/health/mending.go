@@ -21,8 +21,8 @@ func (f Facts) isCatchingUp(v Volume) bool {
 	return !f.State.Resync.Paused && v.Served() && slices.ContainsFunc(v.Replicas, Replica.isComing)
 }
 
-// whileReplaced returns the Brief of a dead disk or node. If an admin has begun to replace it, he is not told to do
-// that again. While hosts wait for its data, only its return helps.
+// whileReplaced returns the Brief of a dead disk or node. It does not advise a replacement that has already begun, nor
+// one while hosts wait for data that only this disk or node has.
 func (f Facts) whileReplaced(g *group, b warning.Brief) warning.Brief {
 	if g.urgency == stopping {
 		if g.causes[0].Kind == warning.PoolFailed.Kind {

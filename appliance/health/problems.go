@@ -117,7 +117,8 @@ func (f Facts) problems(present []warning.Warning) (out []*warning.Problem) {
 	return out
 }
 
-// sameCause returns what causes have in common that are one problem. Mirrored pools fill together.
+// sameCause returns the key by which causes are grouped into one problem. Volumes with the same trouble share a key.
+// So do full pools, because mirrored pools fill together.
 func sameCause(w warning.Warning) warning.ID {
 	if _, isFull := w.Args.(warning.FreeSpace); isFull || w.Subject.Type == warning.OfVolume {
 		return warning.ID{Kind: w.Kind, Part: w.Brief.Who + w.Brief.Says}
@@ -159,9 +160,16 @@ func (f Facts) describe(g *group) warning.Problem {
 		b, more = f.describeFull(g, &p)
 	case warning.DiskFault, warning.Absence:
 		b = f.whileReplaced(g, b)
+	case warning.Overdue:
+		if g.urgency == stopping {
+			b.Do, b.Command = "Start it again: it has the only good copy of some data.", "systemctl start pmsapp"
+		}
 	}
 	if n := len(g.causes) - 1; n > 0 && b.Who == "" && p.Cause.Subject.Type == warning.OfVolume {
-		more = fmt.Sprintf("The same goes for %d more of the volumes.", n)
+		more = fmt.Sprintf("The same goes for %d other volumes.", n)
+		if n == 1 {
+			more = "The same goes for one other volume."
+		}
 	}
 	for _, w := range g.members {
 		if w.Kind == warning.VolumeWaits.Kind && p.Details == "" {

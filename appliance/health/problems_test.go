@@ -168,6 +168,9 @@ func mishaps() map[string]func(*site) {
 		"ransomware": func(s *site) { s.takes(400, 400, 0); grown(s, fullpool.Bytes{Kept: 400 << 30}) },
 		"snapshot":   func(s *site) { s.takes(400, 400, 0) },
 		"trash":      func(s *site) { s.takes(100, 1, 300) },
+		"second-victim": func(s *site) {
+			s.Grown = map[ids.Volume]fullpool.Bytes{s.Volumes[0].ID: {Kept: 400 << 30}, s.Volumes[1].ID: {Kept: 401 << 30}}
+		},
 		"moving": func(s *site) {
 			s.State.PoolMoves = []catalog.PoolMove{{From: s.pool(0).ID, Since: 7}}
 			s.Controller.PoolMoves = []controller.PoolMoveStatus{{Since: 7, Seconds: 300}}
@@ -224,6 +227,7 @@ func TestFirstStep(t *testing.T) {
 		{"resync paused", "Resyncs are paused", "pmsapp resync resume", 1},
 		{"full grown", "The disks are full. Guest 1000 (mail.hamburg.example.com) has grown by 690.0 GiB.", addA, 1},
 		{"full ransomware", "has overwritten 400.0 GiB", addA, 1},
+		{"full ransomware second-victim", "has overwritten 401.0 GiB", addA, 1},
 		{"full snapshot", "takes the most", "pmsapp snapshot delete vm1 monday", 1},
 		{"full trash", "Deleted volumes take 300.0 GiB", "pmsapp volume purge old", 1},
 		{"full moving", nodeB + " is full", "pmsapp pool add PATH --node " + nodeB, 1},
@@ -234,5 +238,28 @@ func TestFirstStep(t *testing.T) {
 		if !strings.Contains(h.Text, c.says) || h.Problems[0].Command != c.command || len(h.Problems) != c.problems {
 			t.Errorf("%s: %d problems: %s %s", c.mishaps, len(h.Problems), h.Text, h.Todo)
 		}
+	}
+}
+
+// TestUnknownIsNotGreen: a node that runs but says nothing of its pools becomes the headline, without a warning.
+func TestUnknownIsNotGreen(t *testing.T) {
+	s := realSite()
+	s.volume("vm1", InSync, InSync)
+	s.pool(1).State = PoolUnknown
+	h := s.judged(t, "an unknown pool")
+	if h.Effect == "" || h.Problems[0].Level != warning.Warn || len(Warnings(s.facts())) > 0 {
+		t.Errorf("%+v", h)
+	}
+}
+
+// TestOnlyCopyInMaintenance: if a volume waits for a node in maintenance, the step is to start that node.
+func TestOnlyCopyInMaintenance(t *testing.T) {
+	s := realSite()
+	s.volume("vm1", InSync)
+	s.Self, s.Leader, s.State.Maintenance = s.node(1).ID, s.node(1).ID, s.node(0).ID
+	s.node(0).State, s.pool(0).State, s.Volumes[0].State = Dead, PoolUnknown, controller.Waits
+	h := s.judged(t, "the only copy")
+	if p := h.Problems[0]; p.Cause.Subject.Name != nodeA || p.Command != "systemctl start pmsapp" {
+		t.Error(h.Text, h.Todo)
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 )
 
-// risks returns the reasons why a cluster is not safe that may have no warning, because they are planned, chosen or
-// very new. They have the form of warnings, so that they can be the causes of problems, but nobody is alarmed of them.
+// risks returns the dangers that may have no warning, because they are planned, chosen or very new. They have the form
+// of warnings so that they can be the causes of problems, but they raise no alarm.
 func (f Facts) risks() (all []warning.Warning) {
 	add := func(w warning.Warning, b warning.Brief) {
 		w.Brief = b
@@ -35,7 +35,9 @@ func (f Facts) risks() (all []warning.Warning) {
 		it, wait := warning.Volume(v.Name), warning.Wait{Cause: warning.NotServed, Reason: v.Reason}
 		switch {
 		case slices.Contains(changing, v.Name):
-			add(warning.VolumeWaits.About(it, wait), warning.Mends("will be served in a few seconds"))
+			add(warning.VolumeWaits.About(it, wait), warning.Brief{Says: "will be served in a few seconds",
+				Do: "If it takes longer, look up what it waits for.", Command: "pmsapp volume show " + v.Name,
+				Mending: true})
 		case slices.Contains(stopped, v.Name):
 			all = append(all, warning.VolumeWaits.About(it, wait))
 		case len(v.Replicas) == 1 && f.StorageNodes() > 1 && !v.Restored:
@@ -55,4 +57,24 @@ func (f Facts) risks() (all []warning.Warning) {
 		all[i].Text = f.called(w.Subject) + " " + w.Brief.Says
 	}
 	return all
+}
+
+// unknownPools returns a problem if a running node has not reported the state of its pools, and otherwise nil. Without
+// it the headline would be green although one of these pools may be full or dead.
+func (f Facts) unknownPools() *warning.Problem {
+	for _, p := range f.Pools() {
+		n, _ := f.Node(p.Node)
+		if p.State != PoolUnknown || n.State != Alive || f.State.IsExcused(n.ID) {
+			continue
+		}
+		out := &warning.Problem{Cause: warning.NodeAway.About(warning.Node(n.Name), warning.Absence{}),
+			Level: warning.Warn, Text: fit("The state of the disks of " + n.Name + " is not known."),
+			Do: "If this lasts for more than a minute, read the log of that node.", Command: "journalctl -u pmsapp -e"}
+		if !f.Leading {
+			out.Do, out.Command = "Only the leader knows it, and this answer is from another node.", "pmsapp status"
+		}
+		out.Cause.Text = out.Text
+		return out
+	}
+	return nil
 }

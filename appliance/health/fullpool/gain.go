@@ -42,7 +42,7 @@ func (c Cluster) ByReplicas(p Pool) (bytes int64, known bool) {
 // BestDeletion returns a deletion that surely ends the shortage in a pool, and its command. Both are empty if there is
 // none. The snapshots of the spared volumes are left out.
 func (c Cluster) BestDeletion(p Pool, spared []ids.Volume) (do, command string) {
-	enough := max(p.Lacks(), p.ForHosts()/2) // after less, the shortage would be back at once
+	enough := max(p.Lacks(), p.ForHosts()/2) // with less, the pool would soon be full again
 	if frees := c.InTrash(p); frees >= enough {
 		if d := inTrash(c.State, p.ID, c.Used, c.Now)[0]; !d.most && d.bytes >= enough {
 			return "Purge the largest volume in the trash, which frees " + d.room() + ".", d.command

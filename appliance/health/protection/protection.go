@@ -16,7 +16,7 @@ type Facts struct {
 	Receivers []api.Receiver
 }
 
-// gap is what an item lacks. Its fields are those of api.ProtectionItem, and its zero value means that nothing lacks.
+// gap is what an item lacks. Its fields are those of api.ProtectionItem, and its zero value means that it is done.
 type gap struct{ text, next, subject, command string }
 
 type item struct {
@@ -122,8 +122,8 @@ func paused(schedule string) gap {
 		"pmsapp schedule resume " + schedule}
 }
 
-// backups is done if schedules take all volumes, and one of their repositories could be restored from. Otherwise it
-// is about the repository that is nearest to that.
+// backups is done if each volume goes to a repository from which it could be restored. Otherwise the gap is that of the
+// repository with the fewest steps left.
 func (f Facts) backups() gap {
 	best, fewest := gap{"A fire or ransomware takes all replicas and snapshots.", "add-repository", "",
 		"pmsapp repository add NAME ADDRESS"}, 0
@@ -135,7 +135,39 @@ func (f Facts) backups() gap {
 			best, fewest = g, steps
 		}
 	}
-	return best
+	if best != (gap{}) {
+		return best
+	}
+	return f.unrestorable()
+}
+
+// unrestorable returns the gap of a repository that has volumes which go to no working repository.
+func (f Facts) unrestorable() gap {
+	isCovered := map[string]bool{}
+	for _, r := range f.Backups.Repositories {
+		if _, steps := f.repository(r); steps == 0 {
+			for _, name := range f.sentTo(r) {
+				isCovered[name] = true
+			}
+		}
+	}
+	for _, r := range f.Backups.Repositories {
+		if slices.ContainsFunc(f.sentTo(r), func(name string) bool { return !isCovered[name] }) {
+			g, _ := f.repository(r)
+			return g
+		}
+	}
+	return gap{}
+}
+
+// sentTo names the volumes that running schedules back up to a repository.
+func (f Facts) sentTo(r api.Repository) (names []string) {
+	for _, name := range r.Schedules {
+		if x, err := f.State.ScheduleNamed(name); err == nil && !x.Paused {
+			names = append(names, f.volumes(x.Takes)...)
+		}
+	}
+	return names
 }
 
 // repository returns what the backups in r lack, and how many steps may be left.
@@ -203,10 +235,10 @@ func unreached(all []api.Receiver) gap {
 	return gap{"The receiver " + name + " is not tested.", "test-receiver", name, "pmsapp notify test " + name}
 }
 
-// volumes names the volumes that lack something. Scratch volumes need no protection.
-func (f Facts) volumes(lacks func(catalog.Volume) bool) (names []string) {
+// volumes names the volumes that match. It leaves out scratch volumes, which need no protection.
+func (f Facts) volumes(matches func(catalog.Volume) bool) (names []string) {
 	for _, v := range f.State.VolumesByName() {
-		if !v.Scratch && lacks(v) {
+		if !v.Scratch && matches(v) {
 			names = append(names, v.Name)
 		}
 	}

@@ -51,6 +51,12 @@ func TestChecklist(t *testing.T) {
 		{"5/6 add-repository", func(f *Facts) { f.Backups = nil }},
 		{"5/6 mend-repository former", func(f *Facts) { nas(f).ReadOnly = true }},
 		{"5/6 confirm-sheet nas", func(f *Facts) { nas(f).Confirmed = false }},
+		{"5/6 confirm-sheet usb", func(f *Facts) { // the working repository gets only other volumes
+			f.State.Schedules[ids.ID{3}] = catalog.Schedule{Name: "few", Volumes: []string{"db*"}, BackupTo: ids.ID{8}}
+			nas(f).Schedules = []string{"few"}
+			f.Backups.Repositories[0] = api.Repository{Name: "usb", Schedules: []string{"nightly"}}
+		}},
+		{"6/6", func(f *Facts) { f.Backups.Repositories[0] = api.Repository{Schedules: []string{"nightly"}} }},
 		{"5/6 schedule-backups nas", func(f *Facts) { nas(f).Schedules = nil }},
 		{"5/6 mend-repository nas", func(f *Facts) { nas(f).Trouble = "it is full" }},
 		{"5/6 run-schedule nightly", func(f *Facts) { nas(f).LastRun = time.Time{} }},

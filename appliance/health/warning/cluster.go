@@ -186,7 +186,7 @@ var ReceiverFails = Of[Failure]{
 		{"A receiver of mail or chat messages cannot be reached.", "`pmsapp notify test R`"}},
 		Note: "The warning stays until a message arrives."},
 	brief: func(s Subject, _ Failure) Brief {
-		return Briefly("cannot be reached, so it hears of no trouble", "Check its server, and send a test.",
+		return Briefly("cannot be reached, so it gets no messages", "Check its server, and send a test.",
 			"pmsapp notify test", s.Name)
 	},
 	text: func(s Subject, a Failure) string {

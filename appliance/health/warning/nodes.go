@@ -111,7 +111,7 @@ var NodeAway = Of[Absence]{
 		case a.NotJoined:
 			return Briefly("has not joined since the catalog was restored", "Let it join again.", "pmsapp node token")
 		case !a.WitnessSince.IsZero():
-			return Briefly("has not answered for more than a day", "Install this witness anew.",
+			return Briefly("has not answered for more than a day", "Switch this witness on, or else install it anew.",
 				"pmsapp join --witness --reinstalled")
 		}
 		return Briefly("does not answer", "Switch "+s.Name+" on, check its network, and start pmsApp there.",

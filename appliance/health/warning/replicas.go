@@ -41,7 +41,7 @@ var ReplicaMissing = Of[Copies]{
 			return Briefly("has a replica that is not in sync", "Look up what it waits for.", "pmsapp volume show",
 				s.Name)
 		case a.RoomOn != "":
-			return Briefly("lacks a replica", "Add one: "+a.RoomOn+" has room for it.", a.add(s).Command)
+			return Briefly("lacks a replica", "Add one on "+a.RoomOn+", which has room.", a.add(s).Command)
 		}
 		return Briefly("lacks a replica, and no node has room for one", "Add a disk or a node.",
 			"pmsapp pool add PATH --node NODE")

@@ -15,7 +15,7 @@ import (
 // leadLimit is how long a message waits for the present warnings. Without them it has only its events.
 const leadLimit = 5 * time.Second
 
-// explain makes the problem behind the worst news the title of a message, if that problem lasts.
+// explain puts the cause of a message's worst item into its title, if that problem still exists.
 func (n *Notifier) explain(ctx context.Context, m *Message) {
 	if newsOf(m.Items, worst(m.Items)) != problem {
 		return
@@ -27,7 +27,7 @@ func (n *Notifier) explain(ctx context.Context, m *Message) {
 	}
 }
 
-// lead sets the title and the next step from the problem that the worst of some items belongs to, if there is one.
+// lead takes the title and the next step from the problem of the worst item, if it has one.
 func (m *Message) lead(items []Item, present []warning.Warning) {
 	p := problemOf(items[worst(items)], present)
 	if p == nil {
@@ -45,7 +45,7 @@ func (m *Message) lead(items []Item, present []warning.Warning) {
 	}
 }
 
-// warningOfEvent has the kinds of events that say no more than a kind of warning with another name.
+// warningOfEvent maps a kind of event to the kind of warning that reports the same trouble.
 var warningOfEvent = map[string]warning.Kind{"pool-filling": warning.PoolFull.Kind,
 	"snapshot-given-up": warning.PoolFull.Kind, "trash-gave-way": warning.PoolFull.Kind,
 	"disk-error": warning.PoolFailed.Kind, "link-narrow": warning.NarrowLink.Kind}

@@ -25,8 +25,8 @@ type gaps struct {
 	told map[topic]time.Time // when each kind of problem was last told
 }
 
-// topic is a kind of problem at one node, or at none. The long pauses are against repetition, so they do not hold back
-// a topic that was not told lately.
+// topic is a kind of problem, and the node that has it, if any. The long pauses are there to limit repetition, so they
+// do not delay a topic that has not been reported lately.
 type topic struct{ kind, node string }
 
 // lately is for how long a topic counts as a repetition.

@@ -169,7 +169,8 @@ func mishaps() map[string]func(*site) {
 		"snapshot":   func(s *site) { s.takes(400, 400, 0) },
 		"trash":      func(s *site) { s.takes(100, 1, 300) },
 		"second-victim": func(s *site) {
-			s.Grown = map[ids.Volume]fullpool.Bytes{s.Volumes[0].ID: {Kept: 400 << 30}, s.Volumes[1].ID: {Kept: 401 << 30}}
+			s.Grown = map[ids.Volume]fullpool.Bytes{s.Volumes[0].ID: {Kept: 400 << 30},
+				s.Volumes[1].ID: {Kept: 401 << 30}}
 		},
 		"moving": func(s *site) {
 			s.State.PoolMoves = []catalog.PoolMove{{From: s.pool(0).ID, Since: 7}}

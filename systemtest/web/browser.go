@@ -82,7 +82,8 @@ func openCalm(t *testing.T) *browser {
 func open(t *testing.T) *browser {
 	t.Helper()
 	b := openCalm(t)
-	b.do("shortening the pause", prefers("light", "reduce"), chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
+	b.do("stopping animations", prefers("light", "reduce"))
+	b.do("shortening the pause", chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
 		_, err := cdp.Call(ctx, t, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{
 			Source: `(real => window.setTimeout = (f, ms) => real(f, ms === 3000 ? 700 : ms))(setTimeout)`})
 		return err

@@ -27,6 +27,10 @@ func findLayout(dev Device, front []byte, reclaims bool) (Layout, error) {
 			return l, nil
 		}
 	}
+	// Each format erases this place, and no file has it. Neither is true of farSuper, so that comes last.
+	if l, err := superAt(dev, nearSuper); !errors.Is(err, errNoFiles) {
+		return l, err
+	}
 	s := scanner{dev: dev}
 	if first, st := s.at(start); st == valid && first.number > 1 { // Format leaves 1, and no files
 		if what := foreignIn(front); what != "" && !reclaims {
@@ -38,11 +42,7 @@ func findLayout(dev Device, front []byte, reclaims bool) (Layout, error) {
 	if s.err != nil {
 		return Layout{}, s.err
 	}
-	l, err := superAt(dev, nearSuper)
-	if errors.Is(err, errNoFiles) {
-		return superAt(dev, farSuper)
-	}
-	return l, err
+	return superAt(dev, farSuper)
 }
 
 // superAt reads the superblock of a disk with a partition, or returns errNoFiles.
@@ -105,6 +105,11 @@ func (s *scanner) fromLog(first sector) (Layout, error) {
 	if noted, err := decodeLayout(s.block(l.area(2))); err == nil && noted.Area == l.Area && noted.Log == 0 {
 		l, least = noted, noted.size()
 	}
+	if next, ok := l.partitioned(); ok { // Partition may have moved the log
+		if moved, st := s.at(next.Log); st == valid && moved.number > first.number {
+			return next, nil
+		}
+	}
 	if grown, ok := s.grownFrom(l, first.number, least, fresh.Area); ok {
 		return grown, nil
 	}
@@ -119,7 +124,7 @@ func (s *scanner) fromLog(first sector) (Layout, error) {
 // of an area on a new device.
 func (s *scanner) grownFrom(l Layout, number uint64, least, usual int64) (_ Layout, ok bool) {
 	for l.Area = max(l.Area, usual-mib); l.Area <= usual+areaSlack; l.Area += mib {
-		if l.Log = s.dev.Size()/mib*mib - 2*l.Area; l.Log < least {
+		if l.Log = s.logAtEnd(l.Area); l.Log < least {
 			break
 		}
 		a, ofA := s.at(l.area(0))
@@ -137,6 +142,33 @@ func (s *scanner) grownFrom(l Layout, number uint64, least, usual int64) (_ Layo
 	}
 	return l, false
 }
+
+// formerNumber returns the highest number of a log at the places where fromLog looks for one that has moved. As long as
+// the log has not moved, those are remains of a former pool or of a failed move, and Open has to count on from there.
+// A sector that cannot be read does not keep the files closed.
+func formerNumber(dev Device, l Layout) (number uint64) {
+	const plausible = 1 << 48 // files may have any bytes there, and the number must not overflow
+	fresh, err := Standard(dev.Size())
+	if err != nil || l.Log != 0 || l.Unit != mib {
+		return 0
+	}
+	s := scanner{dev: dev}
+	look := func(off int64) {
+		if o, st := s.at(off); st == valid && o.number < plausible {
+			number = max(number, o.number)
+		}
+	}
+	if next, ok := l.partitioned(); ok {
+		look(next.Log)
+	}
+	for area := max(l.Area, fresh.Area-mib); area <= fresh.Area+areaSlack && s.logAtEnd(area) >= l.Data; area += mib {
+		look(s.logAtEnd(area))
+	}
+	return number
+}
+
+// logAtEnd returns where a log with areas of some size begins if it ends with the device.
+func (s *scanner) logAtEnd(area int64) int64 { return s.dev.Size()/mib*mib - 2*area }
 
 // hasNewer tells whether a log with a higher number lies behind an offset.
 func (s *scanner) hasNewer(from int64, number uint64) bool {

@@ -3,8 +3,6 @@ package poolfs
 import (
 	"bytes"
 	"cmp"
-	"errors"
-	"fmt"
 
 	"github.com/pmsapp/pmsapp/replication/poolfs/gpt"
 )
@@ -36,7 +34,8 @@ func (l Layout) front() int64 {
 // endsWithTable tells whether the end of the device is known to belong to our partition table. The end of a disk that
 // has grown may hold anything.
 func (l Layout) endsWithTable(dev Device) bool {
-	return l.Super != 0 && l.size() == gpt.End(dev.Size())
+	_, getsOne := l.partitioned()
+	return (l.Super != 0 || getsOne) && l.size() == gpt.End(dev.Size())
 }
 
 // checkVacant returns an Overwritten unless a repair would destroy nothing.
@@ -45,8 +44,14 @@ func checkVacant(dev Device, l Layout) error {
 	if err != nil {
 		return err
 	}
-	what := cmp.Or(foreignIn(front[:start]), foreignIn(front[start:]))
-	if has(front, start, magic) { // somebody has formatted our partition
+	return checkEnds(dev, l, front)
+}
+
+// checkEnds is checkVacant for a caller that has read the front of the device.
+func checkEnds(dev Device, l Layout, front []byte) error {
+	disk, partition := front[:start], front[start:]
+	what := cmp.Or(systemIn(disk), foreignIn(disk), foreignIn(partition))
+	if len(partition) > 0 && (has(partition, 0, magic) || gpt.HasOurs(partition, 0)) { // a pool inside our partition
 		what = anotherPool
 	}
 	if what == "" && l.endsWithTable(dev) {
@@ -85,36 +90,4 @@ func isVacantBootSector(s []byte) bool {
 	const bootCode = 440
 	return gpt.IsVacantMBR(s) && (gpt.IsMBR(s) || isZero(s[:bootCode]) || bytes.HasPrefix(s, []byte(magic)) ||
 		bytes.HasPrefix(s, []byte(sign)))
-}
-
-// errLooked ends an open before it writes.
-var errLooked = errors.New("poolfs: looked")
-
-// Reclaim erases what another program has written at the ends of a device, so that Open and Repair can go on. It
-// writes nothing unless the log can be read, and accept agrees. Another process may have the files open.
-func Reclaim(dev Device, accept func(fs *FS, foreign Overwritten) error) error {
-	l, _, err := locate(dev, true)
-	if err != nil {
-		return err
-	}
-	var foreign Overwritten
-	if err := checkVacant(dev, l); !errors.As(err, &foreign) {
-		return err
-	}
-	look := func(fs *FS) error { return cmp.Or(accept(fs, foreign), errLooked) }
-	if _, err := open(dev, l, Options{Accept: look}); !errors.Is(err, errLooked) {
-		return err
-	}
-	front := make([]byte, l.front())
-	if l.Super == 0 {
-		copy(front, l.encode())
-	}
-	err = write(dev, front, 0)
-	if err == nil && l.endsWithTable(dev) {
-		err = write(dev, make([]byte, gpt.Span), end(dev)-gpt.Span)
-	}
-	if err != nil {
-		return fmt.Errorf("erasing %s: %w", foreign.With, err)
-	}
-	return dev.Flush(true)
 }

@@ -167,8 +167,9 @@ func open(dev Device, l Layout, opt Options) (_ *FS, err error) {
 			return nil, err
 		}
 	}
-	// This comes before the checkpoint, because findLayout could not use a log whose checkpoint was interrupted. Data
-	// of others that Probe has let pass are outside of our partition.
+	fs.log.number = max(fs.log.number, formerNumber(dev, l))
+	// The repair comes before the checkpoint, because findLayout could not use a log whose checkpoint was interrupted.
+	// Foreign data that Probe has accepted prevent the repair, but do not overlap the files.
 	if err := fs.repair(l, func() error { return dev.Flush(true) }); err != nil && !errors.Is(err, ErrOverwritten) {
 		return nil, err
 	}

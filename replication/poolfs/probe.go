@@ -14,18 +14,15 @@ import (
 // is an ErrOccupied and an ErrOverwritten.
 func Probe(dev Device) (Layout, error) {
 	l, intact, err := locate(dev, false)
-	if err != nil || intact {
-		return l, err
-	}
-	front, err := read(dev, 0, l.front())
 	if err != nil {
 		return l, err
 	}
-	if l.Super != 0 && gpt.HasOurs(front, l.size()) && bytes.HasPrefix(front[start:], []byte(sign)) &&
-		foreignIn(front[start:]) == "" {
-		return l, nil // other partitions may lie behind ours
+	front, err := read(dev, 0, l.front())
+	if err != nil || intact && systemIn(front) == "" { // RAID, bcache and ZFS leave the first block alone
+		return l, err
 	}
-	return l, checkVacant(dev, l)
+	gpt.DropBehind(front, l.size())
+	return l, checkEnds(dev, l, front)
 }
 
 // locate finds the layout. intact says that a valid superblock is at byte 0. reclaims is as for findLayout.

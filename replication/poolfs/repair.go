@@ -12,9 +12,21 @@ import (
 
 // patch is one step of a repair. It is durable before the next one begins.
 type patch struct {
-	off   int64
-	data  []byte
-	zeros int64 // how many bytes are zeroed, if there are no data
+	off  int64
+	data []byte
+}
+
+func apply(dev Device, patches []patch, flush func() error) error {
+	for _, p := range patches {
+		err := write(dev, p.data, p.off)
+		if err == nil {
+			err = flush()
+		}
+		if err != nil {
+			return fmt.Errorf("writing at byte %d of the device: %w", p.off, err)
+		}
+	}
+	return nil
 }
 
 // Repair looks whether the superblock and the partition table are as they should be, and writes them if not. It also
@@ -49,27 +61,17 @@ func (fs *FS) repair(l Layout, flush func() error) error {
 	if err := checkVacant(fs.dev, l); err != nil {
 		return err
 	}
-	for _, p := range patches {
-		failures := fs.Failures()
-		if p.data == nil {
-			err = fs.dev.Zero(p.off, p.zeros)
-		} else {
-			err = write(fs.dev, p.data, p.off)
+	failures := fs.Failures()
+	err = apply(fs.dev, patches, func() error {
+		if err := flush(); err != nil || fs.Failures() == failures {
+			return err
 		}
-		if err == nil {
-			err = flush()
-		}
-		if err == nil && fs.Failures() != failures {
-			err = ErrLost
-		}
-		if err != nil {
-			return fmt.Errorf("writing at byte %d of the device: %w", p.off, err)
-		}
-	}
-	if isDamage {
+		return ErrLost
+	})
+	if err == nil && isDamage {
 		fs.repairs.Add(1)
 	}
-	return nil
+	return err
 }
 
 func (l Layout) isIn(super []byte) bool {
@@ -77,8 +79,16 @@ func (l Layout) isIn(super []byte) bool {
 	return err == nil && there == l
 }
 
-// planPlain plans the repair of a device without a partition. The first sector changes last, because findLayout may
-// need what is left in it.
+// superOver returns the steps that replace some bytes by the superblock, with zeros behind it. The first sector changes
+// last, because findLayout may need what is left in it.
+func (l Layout) superOver(old []byte) []patch {
+	rest := make([]byte, len(old))
+	copy(rest, l.encode())
+	copy(rest, old[:sectorSize])
+	return []patch{{l.Super, rest}, {l.Super, l.encode()}}
+}
+
+// planPlain plans the repair of a device without a partition.
 func planPlain(_ Device, l Layout, head []byte) (all []patch, isDamage bool, err error) {
 	if l.isIn(head) {
 		return nil, false, nil
@@ -86,10 +96,7 @@ func planPlain(_ Device, l Layout, head []byte) (all []patch, isDamage bool, err
 	if _, err := decodeLayout(head[:blockSize]); err == nil {
 		return nil, false, Overwritten{anotherPool}
 	}
-	rest := make([]byte, gpt.Span)
-	copy(rest, l.encode())
-	copy(rest, head[:sectorSize])
-	return []patch{{data: rest}, {data: l.encode()}}, true, nil
+	return l.superOver(head), true, nil
 }
 
 // planPartitioned plans what a disk with a partition lacks. That is no damage if the disk is just getting its table,
@@ -100,9 +107,6 @@ func planPartitioned(dev Device, l Layout, head []byte) (all []patch, isDamage b
 		return nil, false, fmt.Errorf("%w: it has no room for the partition table", ErrTooSmall)
 	}
 	s := scanner{dev: dev}
-	if isNew { // findLayout must not find the former log
-		all = append(all, patch{off: start, zeros: 2*l.Area + mib})
-	}
 	if isNew || !l.isIn(s.block(l.Super)) {
 		all = append(all, patch{off: l.Super, data: l.encode()})
 	}

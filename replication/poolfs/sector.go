@@ -69,10 +69,8 @@ const (
 // readSector decodes a sector.
 func readSector(b []byte) (s sector, st sectorState) {
 	if string(b[:8]) != sectorMagic {
-		for _, c := range b {
-			if c != 0 {
-				return s, invalid
-			}
+		if !isZero(b) {
+			return s, invalid
 		}
 		return s, never
 	}

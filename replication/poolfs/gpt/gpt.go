@@ -119,6 +119,22 @@ func HasOurs(head []byte, end int64) bool {
 	})
 }
 
+// DropBehind clears the entries of the partitions that begin at an offset or later, in a table whose first partition is
+// ours. head has at least the first Span bytes of a disk.
+func DropBehind(head []byte, off int64) {
+	for _, sector := range []int64{512, 4096} {
+		list := head[2*sector:][:entries*entrySize]
+		if !isOurs(list) {
+			continue
+		}
+		for e := range slices.Chunk(list, entrySize) {
+			if first, last := int64(le.Uint64(e[32:])), int64(le.Uint64(e[40:])); off/sector <= first && first <= last {
+				clear(e)
+			}
+		}
+	}
+}
+
 // isOurs recognizes our entry even if a tool has changed its type or its name.
 func isOurs(e []byte) bool {
 	first := le.Uint64(e[32:])

@@ -1,0 +1,66 @@
+package poolfs
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/pmsapp/pmsapp/replication/poolfs/gpt"
+)
+
+var (
+	// errLooked ends an open before it writes.
+	errLooked = errors.New("poolfs: looked")
+	// errChanged is returned if the device is not as it was when the admin was asked.
+	errChanged = errors.New("the device has changed meanwhile, so nothing was erased: try again")
+)
+
+// Reclaim erases what another program has written at the ends of a device, so that Open and Repair can go on. It
+// writes nothing unless the log can be read, and accept agrees. Another process may have the files open.
+func Reclaim(dev Device, accept func(fs *FS, foreign Overwritten) error) error {
+	l, _, err := locate(dev, true)
+	if err != nil {
+		return err
+	}
+	var foreign Overwritten
+	if err := checkVacant(dev, l); !errors.As(err, &foreign) {
+		return err
+	}
+	look := func(fs *FS) error { return cmp.Or(accept(fs, foreign), errLooked) }
+	if _, err := open(dev, l, Options{Accept: look}); !errors.Is(err, errLooked) {
+		return err
+	}
+	if now, _, err := locate(dev, true); err != nil || now != l || !errors.Is(checkVacant(dev, l), foreign) {
+		return cmp.Or(err, errChanged)
+	}
+	patches, err := planErasure(dev, l)
+	if err == nil {
+		err = apply(dev, patches, func() error { return dev.Flush(true) })
+	}
+	if err != nil {
+		return fmt.Errorf("erasing %s: %w", foreign.With, err)
+	}
+	return nil
+}
+
+// planErasure plans the steps of Reclaim. The front may have the only trace of the layout, so the superblock is durable
+// at its place before that trace is erased. A superblock that is intact is not written.
+func planErasure(dev Device, l Layout) (all []patch, _ error) {
+	super, err := read(dev, l.Super, blockSize)
+	if err != nil {
+		return nil, err
+	}
+	if l.endsWithTable(dev) {
+		all = append(all, patch{end(dev) - gpt.Span, make([]byte, gpt.Span)})
+	}
+	if l.Super == 0 {
+		all = append(all, patch{blockSize, make([]byte, start-blockSize)})
+	}
+	if !l.isIn(super) {
+		all = append(all, l.superOver(super)...)
+	}
+	if l.Super != 0 {
+		all = append(all, patch{0, make([]byte, l.front())})
+	}
+	return all, nil
+}

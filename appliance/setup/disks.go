@@ -100,6 +100,9 @@ func (p *Place) judge(path, uses, holds string) {
 		p.State = Free
 	case f.Device && (err == nil || errors.Is(err, replica.ErrNotEmpty) || errors.Is(err, replica.ErrDamaged)):
 		p.State, p.Holds = Data, cmp.Or(holds, "data of an unknown kind")
+		if replica.MayBePool(err) {
+			p.Holds += ", and a damaged pool that may have the last copy of a volume"
+		}
 	case err == nil:
 		p.State, p.Holds = Used, "a pool of cluster "+f.Cluster.String()
 	default:

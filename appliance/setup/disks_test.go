@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
 // machine makes a root directory with files, and returns its path. The keys are paths, and the values texts. A text
@@ -102,5 +103,25 @@ func TestPlaces(t *testing.T) {
 	}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Error(d)
+	}
+}
+
+// TestOverwrittenPool: the page offers to erase a disk with data, so it has to tell of a pool behind those data.
+func TestOverwrittenPool(t *testing.T) {
+	path := filepath.Join(machine(t, map[string]string{"disk xxxxxxxx": ""}), "disk")
+	if err := replica.FormatDevice(path, false); err != nil {
+		t.Fatal(err)
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if _, err := f.WriteAt([]byte("\xfc\x4e\x2b\xa9"), 4096); err != nil {
+		t.Fatal(err)
+	}
+	var p Place
+	if p.judge(path, "", "linux_raid_member"); p.State != Data || !strings.Contains(p.Holds, "last copy") {
+		t.Errorf("%+v", p)
 	}
 }

@@ -1,5 +1,5 @@
-// Package neighbour tests a node beside the programs with which it shares a hypervisor host: ifupdown2, rpcbind and
-// the firewall of Proxmox. Each test has a network and mounts of its own.
+// Package neighbour tests a node beside the programs with which it shares a hypervisor host: ifupdown2, rpcbind,
+// sgdisk and the firewall of Proxmox. Each test has a network and mounts of its own.
 package neighbour
 
 import (
@@ -39,7 +39,7 @@ func needs(t *testing.T, tools ...string) {
 
 // apart runs a test with two hosts, whose nodes do not run yet. What it writes to /etc or /run stays in memory.
 func apart(t *testing.T, test func(*site)) {
-	needs(t, "ip")
+	needs(t, "ip", "setpriv")
 	s := &site{t: t, binary: *daemon}
 	if s.binary == "" {
 		s.binary = program.Build(t)
@@ -55,10 +55,21 @@ mount -t overlay overlay -o lowerdir=/etc,upperdir=/run/etc,workdir=/run/work /e
 	test(s)
 }
 
-// start makes a cluster on the first hosts.
+// withoutRoot is a script that runs the daemon as the package does: as an ordinary user with a few capabilities.
+const withoutRoot = `case " $* " in *" serve "*)
+	for a; do case $a in */pmsapp.toml) chown -R 65534 "$(dirname "$a")" ;; esac; done
+	caps=+net_admin,+net_raw,+net_bind_service
+	exec setpriv --reuid 65534 --regid 65534 --clear-groups --no-new-privs --pdeathsig keep \
+		--inh-caps $caps --ambient-caps $caps /run/program "$@"
+esac
+exec /run/program "$@"`
+
+// start makes a cluster on the first hosts. Its files are mounted in /run, where the daemons' user can reach them.
 func (s *site) start(nodes int, change func(*config.Config)) {
-	s.Cluster = program.Cluster(s.t, local.Config{Binary: lan.Starter(s.t, s.binary), Dir: s.t.TempDir(), Nodes: nodes,
-		Change: func(i int, c *config.Config) { lan.Connect(i, c); change(c) }})
+	lan.Sh(s.t, `mkdir /run/site; mount --bind '%s' /run/site; chmod 755 /run/site
+install -m 755 '%s' /run/program`, s.t.TempDir(), s.binary)
+	s.Cluster = program.Cluster(s.t, local.Config{Binary: lan.Starter(s.t, program.Script(s.t, withoutRoot)),
+		Dir: "/run/site", Nodes: nodes, Change: func(i int, c *config.Config) { lan.Connect(i, c); change(c) }})
 }
 
 // pmsapp returns the command line for the program on the first host.

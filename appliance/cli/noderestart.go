@@ -125,8 +125,8 @@ func (t *turn) try(ctx context.Context) (lack string, isQueued bool) {
 	return lack, false
 }
 
-// whyRefused is the rest of try if there is no token. A cluster that can make none must still be upgraded. Another node
-// may have given its turn back just now, so only several refusals show that.
+// whyRefused continues try after the token was refused. If the cluster cannot make tokens at all, the node restarts
+// without a turn. One refusal does not prove that, because another node may have given its turn back since.
 func (t *turn) whyRefused(ctx context.Context, refusal error) (lack string, isQueued bool) {
 	other, err := t.holder(ctx)
 	switch {

@@ -48,7 +48,7 @@ export const handwork = {
   'pool-repaired': ({ name, node }) => [`Find out who has used a tool for partitions on ${name} of ${node}, and tell them that the disk is in use.`,
     ['Check each volume that has a replica there. This warning ends by itself after an hour.', 'pmsapp volume scrub VOLUME']],
   'pool-overwritten': ({ name, node }) => [[`Do not restart ${node}. Look there at what the disk has:`, `fdisk -l ${shell(name)}`],
-    ['If nobody needs that, erase it. The pool keeps its data.', `pmsapp pool repair ${shell(name)}`]],
+    ['If nobody needs that, erase it. Then scrub the volumes of the pool.', `pmsapp pool repair ${shell(name)}`]],
   'pool-unused': ({ name, node }) => [`Mount the disk of ${name} on ${node}, or take the path out of "pools" in pmsapp.toml there.`, restart(node)],
   'volume-waits': () => ['Start the node, or plug in the disk, that the warning names. Hosts then go on by themselves.',
     'Only if that one is lost for good, go on with an older replica.'],

@@ -35,6 +35,7 @@ func inNewNamespace(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("SKIPPED: IT NEEDS ROOT, to make a network namespace")
 	}
+	t.Parallel() // these tests mostly wait for timers of the kernel
 	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=5m")
 	cmd.Env = append(os.Environ(), inside+"=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}

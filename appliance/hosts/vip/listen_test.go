@@ -43,6 +43,7 @@ func TestListen(t *testing.T) {
 // TestFullClient: a client that acknowledges data but reads nothing keeps its connection for longer than a silent
 // client would.
 func TestFullClient(t *testing.T) {
+	t.Parallel()
 	l, err := Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -3,8 +3,10 @@ package replica
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"math/rand/v2"
 	"os"
@@ -307,12 +309,17 @@ func TestForeignDevice(t *testing.T) {
 	}
 }
 
-// content returns everything that a device has.
+// content returns a checksum of everything that a device has. A CRC would not do: it stays the same when a block that
+// ends with its own CRC is replaced by another one.
 func content(t *testing.T, path string) string {
 	t.Helper()
-	b, err := os.ReadFile(path)
+	f, err := os.Open(path)
 	noErr(t, err)
-	return string(b)
+	defer f.Close()
+	sum := sha256.New()
+	_, err = io.Copy(sum, f)
+	noErr(t, err)
+	return string(sum.Sum(nil))
 }
 
 // TestRefusedDevices: devices that are too small, or have what other systems write, are refused and not changed.

@@ -76,11 +76,24 @@ func (r *replica) keepOld(c *peer.Call) (written func(), err error) {
 	case l.Kept(c.Off, c.Len):
 		return nil, nil
 	}
-	return nil, r.keepRanges(l, undo.Range{Off: c.Off, Len: c.Len})
+	return nil, r.keepRanges(l, r.aheadOf(l, c), undo.Range{Off: c.Off, Len: c.Len})
 }
 
-func (r *replica) keepRanges(l *undo.Logs, list ...undo.Range) error {
-	err := l.Keep(list...)
+// aheadOf returns the range whose old bytes should be saved together with those of a write. It is empty unless a host
+// waits for the write, the bytes are in this replica, and the pool has room (invariant 28).
+func (r *replica) aheadOf(l *undo.Logs, c *peer.Call) undo.Range {
+	if c.Kind != peer.Write || c.Background || c.Spare {
+		return undo.Range{}
+	}
+	ahead := l.Ahead(undo.Range{Off: c.Off, Len: c.Len})
+	if ahead.Len == 0 || r.own != nil && !r.own.holds(ahead.Off, ahead.Len) || r.scarceRoom() {
+		return undo.Range{}
+	}
+	return ahead
+}
+
+func (r *replica) keepRanges(l *undo.Logs, ahead undo.Range, list ...undo.Range) error {
+	err := l.KeepAhead(ahead, list...)
 	if errors.Is(diskError("", err), peer.ErrNoSpace) { // an earlier process may have kept some of these bytes already
 		l.Recall(list...)
 		err = l.Keep(list...)
@@ -107,15 +120,20 @@ func (r *replica) keepBatch(x *batch) bool {
 		return true
 	}
 	var list []undo.Range
+	var ahead undo.Range
 	for _, j := range x.jobs {
-		if !l.Kept(j.c.Off, j.c.Len) {
-			list = append(list, undo.Range{Off: j.c.Off, Len: j.c.Len})
+		if l.Kept(j.c.Off, j.c.Len) {
+			continue
+		}
+		list = append(list, undo.Range{Off: j.c.Off, Len: j.c.Len})
+		if ahead.Len == 0 {
+			ahead = r.aheadOf(l, j.c)
 		}
 	}
 	if len(list) == 0 {
 		return true
 	}
-	err := r.keepRanges(l, list...)
+	err := r.keepRanges(l, ahead, list...)
 	if err == nil {
 		return true
 	}

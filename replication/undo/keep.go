@@ -26,6 +26,7 @@ type claim struct {
 	data   []byte       // the old bytes of all pieces that are not zeros, one after the other
 	result chan verdict // receives the outcome of the run that has written the claim
 	over   chan struct{}
+	ahead  bool // it has pieces that no write needs yet
 }
 
 func newClaim() *claim { return &claim{result: make(chan verdict, 1), over: make(chan struct{})} }
@@ -133,7 +134,7 @@ func (l *Logs) claim(list []Range) (mine *claim, others []*claim, err error) {
 
 // readOld reads the old bytes of a claim. If a block cannot be read, it gets a checksum that does not match. So
 // reading it in a snapshot is a medium error, as it is in the replica itself. But if the block may only be out of reach
-// for now, readOld ends the claim, and returns ErrAway.
+// for now, readOld ends the claim, and returns ErrAway. A claim that saves ahead ends at any such block.
 func (l *Logs) readOld(k *claim) error {
 	l.mending.RLock()
 	defer l.mending.RUnlock()
@@ -151,11 +152,15 @@ func (l *Logs) readOld(k *claim) error {
 	at, n := 0, 0
 	all := readParts(l.opt.Live, parts)
 	isBad := func(bad []bool) bool { return slices.Contains(bad, true) }
-	if slices.ContainsFunc(all, isBad) && awaysOf(l.opt.Live) != aways {
+	if slices.ContainsFunc(all, isBad) && (k.ahead || awaysOf(l.opt.Live) != aways) {
+		err := ErrAway
+		if k.ahead {
+			err = errAheadUnread
+		}
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.release([]*claim{k}, ErrAway)
-		return ErrAway
+		l.release([]*claim{k}, err)
+		return err
 	}
 	for i, bad := range all {
 		list := k.list[at:][:len(parts[i].Data)/Piece]

@@ -1,0 +1,105 @@
+package undo
+
+import (
+	"testing"
+
+	"github.com/pmsapp/pmsapp/internal/sim"
+)
+
+// keepForHost saves old bytes as a replica does for a host. It tells whether the write had to wait for that.
+func (b bench) keepForHost(r Range) (waited bool) {
+	b.Helper()
+	if b.l.Kept(r.Off, r.Len) {
+		return false
+	}
+	b.must(b.l.KeepAhead(b.l.Ahead(r), r))
+	if !b.l.Kept(r.Off, r.Len) {
+		b.Fatalf("%v is not saved", r)
+	}
+	return true
+}
+
+// TestAhead: a writer that goes along the volume in short steps waits for few flushes. For other writers, nothing is
+// saved that they do not overwrite.
+func TestAhead(t *testing.T) {
+	const all = 200
+	rnd := sim.NewRand(1)
+	for _, c := range []struct {
+		name             string
+		writes           int64
+		next             func(i int64) Range
+		waits, mostExtra int
+	}{
+		{"a log", 400, func(i int64) Range { return Range{i * blockSize, blockSize} }, 8 + 6, aheadBy},
+		{"up to the end", 12, func(i int64) Range { return Range{(all - 12 + i) * Piece, Piece} }, 8 + 1, 0},
+		{"long writes", 25, func(i int64) Range { return Range{i * aheadBelow, aheadBelow} }, 25, 0},
+		{"scattered", 60, func(int64) Range { return Range{int64(rnd.Intn(all)) * Piece, blockSize} }, 60, 0},
+	} {
+		b := newBench(t)
+		b.d.live.Grow(all * Piece)
+		b.snap()
+		waits, extra, written := 0, 0, map[int64]bool{}
+		for i := range c.writes {
+			r := c.next(i)
+			if b.keepForHost(r) {
+				waits++
+			}
+			for p := r.Off / Piece; p*Piece < r.Off+r.Len; p++ {
+				written[p] = true
+			}
+		}
+		for p := range int64(all + aheadBy) {
+			if b.l.Kept(p*Piece, Piece) && !written[p] {
+				extra++
+			}
+		}
+		if waits > c.waits || extra > c.mostExtra {
+			t.Errorf("%s: %d writes have waited, and %d pieces were saved in vain", c.name, waits, extra)
+		}
+	}
+}
+
+// TestAheadFails: if the pieces ahead cannot be saved, the write goes on and the snapshot stays whole. The next attempt
+// is made after the next cut.
+func TestAheadFails(t *testing.T) {
+	for name, fault := range map[string]func(*memDisk){
+		"a block cannot be read": func(d *memDisk) { d.sick, d.sickAt = "live", Range{12 * Piece, blockSize} },
+		"there is no space":      func(d *memDisk) { d.full = true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBench(t)
+			id := b.snap()
+			b.put(1, 0, 1, 2, 3, 4, 5, 6, 7)
+			fault(b.d)
+			b.keepForHost(Range{8 * Piece, blockSize})
+			if next := (Range{9 * Piece, blockSize}); b.l.Kept(next.Off, next.Len) || b.l.Ahead(next).Len > 0 {
+				t.Error("pieces were saved ahead, or will be")
+			}
+			b.d.sick, b.d.full = "", false
+			s, err := b.l.Snapshot(id)
+			b.must(err)
+			b.must(s.ReadAt(make([]byte, liveSize), 0))
+			s.Close()
+
+			b.snap()
+			b.put(2, 0, 1, 2, 3, 4, 5, 6, 7)
+			if b.keepForHost(Range{8 * Piece, blockSize}); !b.l.Kept(0, liveSize) {
+				t.Error("nothing is saved ahead after the next cut")
+			}
+			b.must(b.checkAll())
+		})
+	}
+}
+
+// TestCrashPointsAhead is like TestCrashPoints, but each write saves some other pieces as well.
+func TestCrashPointsAhead(t *testing.T) {
+	for first := 1; first <= 80; first += 3 {
+		if err := survive(uint64(first)*19, first, func(m *machine) {
+			m.keep = func(list ...Range) error {
+				return m.l.KeepAhead(Range{int64(m.rnd.Intn(20)) * Piece, 4 * Piece}, list...)
+			}
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

@@ -16,7 +16,7 @@ TOOLS := iscsi-test-cu tgtd qemu-img qemu-io qemu-nbd ip tc mkfs.ext4 mount fsfr
 # The compiler and the linters take less time if they may use more memory.
 ROOMY := GOGC=400
 
-.PHONY: build install package appliance demo test test-all stage test-packages test-long test-proxmox test-kubernetes image-test check format vet lint simulation race race-early race-rest race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers faults standstills migrations soak sim reservations bench bench-ceph bench-nfs bench-backup bench-net bench-guest scale deps
+.PHONY: build install package appliance demo test test-all stage test-packages test-long test-proxmox test-kubernetes image-test check format vet lint simulation race race-early race-rest race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers faults standstills migrations soak sim reservations bench bench-database bench-ceph bench-nfs bench-backup bench-net bench-guest scale deps
 
 build:
 	$(ROOMY) CGO_ENABLED=0 $(GO) build ./...
@@ -145,6 +145,12 @@ bench: deps build
 	$(GO) run ./systemtest/bench
 	$(GO) run ./systemtest/bench -uncached
 	$(GO) run ./systemtest/bench/floor
+	$(GO) run ./systemtest/bench/floor -flush 2ms -size 134217728 -time 1s -rounds 10 -case write
+
+# How many flushes of PostgreSQL wait for old bytes after a snapshot (root).
+bench-database:
+	@.ci/deps "pgbench" "postgresql"
+	PATH="$$(ls -d /usr/lib/postgresql/*/bin | tail -1):$$PATH" $(GO) run ./systemtest/bench/database
 
 # A LUN beside an image of Debian's Ceph, in turn, by QEMU's own drivers.
 bench-ceph: build

@@ -17,6 +17,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/systemtest/bench/load"
 	"github.com/pmsapp/pmsapp/systemtest/bench/measure"
+	"github.com/pmsapp/pmsapp/systemtest/rig/powerdisk"
 )
 
 var (
@@ -26,6 +27,7 @@ var (
 	length  = flag.Duration("time", 150*time.Millisecond, "of one run, roughly")
 	size    = flag.Int64("size", 512<<20, "of the LUNs, in bytes; a power of two, at least 128 MiB")
 	parent  = flag.String("dir", "", "where the data go; a new directory in the system's temporary one by default")
+	flush   = flag.Duration("flush", 0, "put the data on a simulated disk whose flushes take so long (root)")
 	only    = flag.String("case", "", "only the cases whose names have this in them")
 	serve   = flag.String("serve", "", "be the minimal server of this image, at the socket with the descriptor 3")
 )
@@ -59,14 +61,26 @@ func run(ctx context.Context) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
+	if *flush > 0 {
+		disk, err := load.NewTestDisk(ctx, dir, 32*(*size))
+		if err != nil {
+			return err
+		}
+		defer disk.Close()
+		if err := disk.Limit(powerdisk.Speed{Flush: *flush}); err != nil {
+			return err
+		}
+		dir = disk.Mount
+	}
 	b := bench{images: []string{filepath.Join(dir, "image")}}
 	if b.preload, err = load.BuildWriteFirst(ctx, dir); err != nil {
 		return err
 	}
-	minimal, err := startMinimal(ctx, b.images[0])
+	minimal, server, err := startMinimal(ctx, b.images[0])
 	if err != nil {
 		return fmt.Errorf("the minimal server: %w", err)
 	}
+	defer server.Kill()
 	b.reads = []side{minimal.byQEMU("minimal server", load.QEMU{}), minimal.byOwnClient("minimal server, own client")}
 	for i, path := range []string{*program, *beside} {
 		if path == "" {
@@ -116,6 +130,7 @@ func (b *bench) measure(ctx context.Context) error {
 		{"4k-read-qd32", load.Case{Bytes: 4096, Depth: 32, Random: true}, b.reads},
 		{"256k-sequential-read-qd8", load.Case{Bytes: maxRead, Depth: 8}, b.reads},
 		{"4k-write-qd1", load.Case{Write: true, Bytes: 4096, Depth: 1, Random: true}, b.writes},
+		{"8k-sequential-write-qd1", load.Case{Write: true, Bytes: 8192, Depth: 1}, b.writes},
 	} {
 		if !strings.Contains(j.name, *only) {
 			continue

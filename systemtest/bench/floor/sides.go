@@ -46,32 +46,32 @@ func (l lun) byOwnClient(name string) side {
 	}}
 }
 
-// startMinimal makes an image, and serves it by another process of this program until ctx ends.
-func startMinimal(ctx context.Context, image string) (lun, error) {
+// startMinimal makes an image, and serves it by another process of this program.
+func startMinimal(ctx context.Context, image string) (lun, *child.Process, error) {
 	if err := os.WriteFile(image, nil, 0o600); err != nil {
-		return lun{}, err
+		return lun{}, nil, err
 	}
 	if err := os.Truncate(image, *size); err != nil {
-		return lun{}, err
+		return lun{}, nil, err
 	}
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
-		return lun{}, err
+		return lun{}, nil, err
 	}
 	defer l.Close()
 	socket, err := l.File()
 	if err != nil {
-		return lun{}, err
+		return lun{}, nil, err
 	}
 	defer socket.Close()
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", "-serve", image, "-size", fmt.Sprint(*size))
 	cmd.ExtraFiles = []*os.File{socket}
 	server, err := child.Watch(cmd, func(err error) { fmt.Fprintln(os.Stderr, err) })
 	if err != nil {
-		return lun{}, err
+		return lun{}, nil, err
 	}
 	return lun{&load.Disk{Portal: l.Addr().String(), Target: "iqn.2026-11.app.pmsapp:floor", Size: *size},
-		[]measure.Proc{{Name: "server", PID: server.PID(), Go: true}}}, nil
+		[]measure.Proc{{Name: "server", PID: server.PID(), Go: true}}}, server, nil
 }
 
 // guestLUN makes a LUN as a Proxmox guest has it.

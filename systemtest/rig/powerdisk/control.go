@@ -29,12 +29,14 @@ const (
 	doOn     = "on"     // restore the power
 	doFail   = "fail"   // set the faults, and resume the I/O that hung
 	doLimit  = "limit"  // set the speed
+	doRecord = "record" // return the recorded steps, and record from now on
 )
 
 type answer struct {
 	Error  string `json:"error,omitempty"`
 	Loss   Loss   `json:"loss"`
 	Counts Counts `json:"counts"`
+	Steps  []Step `json:"steps,omitempty"`
 }
 
 // ServeConfig describes the disk to serve.
@@ -97,6 +99,8 @@ func (s *server) obey(o order) (a answer) {
 		s.faults = faults{list: o.Faults}
 	case doLimit:
 		s.speed = o.Speed
+	case doRecord:
+		a.Steps, s.steps = s.steps, []Step{}
 	default:
 		err = fmt.Errorf("no such order: %q", o.Do)
 	}

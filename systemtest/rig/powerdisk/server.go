@@ -38,6 +38,7 @@ type server struct {
 	held   []request // the requests that hang
 	late   *time.Timer
 	counts Counts
+	steps  []Step // nil: nothing is recorded
 }
 
 // Counts has what a disk has done since its start.
@@ -205,6 +206,9 @@ func (s *server) transfer(r request) (out []byte, err error) {
 			_, err = s.medium.lose(f.Ranges)
 		}
 		return nil, errors.Join(err, syscall.EIO)
+	}
+	if s.steps != nil && r.op != opRead {
+		s.steps = append(s.steps, Step{opOf(r.op), off, n})
 	}
 	switch r.op {
 	case opRead:

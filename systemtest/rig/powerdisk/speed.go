@@ -2,11 +2,13 @@ package powerdisk
 
 import "time"
 
-// Speed says how fast a disk writes. Each write takes the time for one request and the time for its bytes. Reads and
-// flushes take no time, but wait for the writes that came before them. The zero value sets no limit.
+// Speed says how fast a disk writes. Each write takes the time for one request and the time for its bytes. Reads take
+// no time, but wait for the writes that came before them. The zero value sets no limit.
 type Speed struct {
 	Writes int   `json:"writes"` // requests per second, including zeroing and discards
 	Bytes  int64 `json:"bytes"`  // bytes per second
+
+	Flush time.Duration `json:"flush"` // how long each flush takes
 }
 
 // Limit sets the speed of the disk.
@@ -14,6 +16,9 @@ func (d *Disk) Limit(s Speed) error { return d.order(order{Do: doLimit, Speed: s
 
 // of returns how long a request takes.
 func (s Speed) of(r request) (d time.Duration) {
+	if r.op == opFsync {
+		return s.Flush
+	}
 	if s.Writes > 0 && (r.op == opWrite || r.op == opFallocate) {
 		d += time.Second / time.Duration(s.Writes)
 	}

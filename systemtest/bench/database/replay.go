@@ -1,0 +1,72 @@
+package main
+
+import (
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/undo"
+	"github.com/pmsapp/pmsapp/systemtest/rig/powerdisk"
+)
+
+// counts is the result of a replay.
+type counts struct {
+	flushes int // of the database; those without a write before them do not count
+	delayed int // the flushes that follow a write which had to save old bytes
+	pieces  int // how many pieces were saved
+}
+
+// replay begins a cut, and saves old bytes for each write as a replica does.
+func replay(steps []powerdisk.Step, saveAhead bool) (c counts, err error) {
+	logs, err := undo.Open(nowhere{}, undo.Options{Live: zeros{}})
+	if err != nil {
+		return c, err
+	}
+	defer logs.Close()
+	if err := logs.Begin(ids.New()); err != nil {
+		return c, err
+	}
+	written, delayed := 0, 0 // each is 1 if that has happened since the last flush
+	for _, s := range steps {
+		if s.Op == powerdisk.Flush {
+			c.flushes, c.delayed = c.flushes+written, c.delayed+delayed
+			written, delayed = 0, 0
+			continue
+		}
+		if written = 1; logs.Kept(s.Off, s.Len) {
+			continue
+		}
+		delayed = 1
+		write, ahead := undo.Range{Off: s.Off, Len: s.Len}, undo.Range{}
+		if saveAhead {
+			ahead = logs.Ahead(write)
+		}
+		if err := logs.KeepAhead(ahead, write); err != nil {
+			return c, err
+		}
+	}
+	for off := int64(0); off < diskSize; off += undo.Piece {
+		if logs.Kept(off, undo.Piece) {
+			c.pieces++
+		}
+	}
+	return c, nil
+}
+
+// zeros is an empty volume. Which pieces are saved does not depend on their content.
+type zeros struct{}
+
+func (zeros) ReadAt(b []byte, _ int64) error { clear(b); return nil }
+func (zeros) Size() int64                    { return diskSize }
+
+// nowhere is a directory, and each file in it, for logs that nobody reads.
+type nowhere struct{ zeros }
+
+func (nowhere) List() ([]string, error)        { return nil, nil }
+func (nowhere) Create(string, int64) error     { return nil }
+func (nowhere) Extend(string, int64) error     { return nil }
+func (nowhere) Open(string) (undo.File, error) { return nowhere{}, nil }
+func (nowhere) Remove(string) error            { return nil }
+func (nowhere) Sync() error                    { return nil }
+func (nowhere) WriteAt([]byte, int64) error    { return nil }
+func (nowhere) Zero(int64, int64) error        { return nil }
+func (nowhere) Flush() error                   { return nil }
+func (nowhere) Size() (int64, error)           { return 0, nil }
+func (nowhere) Close() error                   { return nil }

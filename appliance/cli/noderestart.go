@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
 type nodeRestartCmd struct {
@@ -38,10 +39,10 @@ func (cmd nodeRestartCmd) Run(e *env) error {
 // The turn to restart is a token with a fixed name, whose secret nobody keeps. Leaders of older releases can give it,
 // too (docs/adr/restart-turns.md).
 const (
-	turnName = "node-restart"
+	turnName = catalog.RestartTurn
 	// turnLasts is when a turn ends that was not given back. The restart has to begin within turnBegins, and the node
 	// has backLimit to come back.
-	turnLasts  = 10 * time.Minute
+	turnLasts  = catalog.RestartTurnLasts
 	turnBegins = time.Minute
 	backLimit  = 5 * time.Minute
 	// turnAskLimit is for one round of questions to the cluster.
@@ -160,7 +161,7 @@ func (t *turn) holder(ctx context.Context) (*api.Access, error) {
 
 // isTurn tells whether a token is a turn that is worth waiting for. The leader's clock decides when it is over.
 func isTurn(a *api.Access) bool {
-	return a != nil && time.Until(a.Expires) > 0 && a.Expires.Sub(a.Made) <= turnLasts
+	return a != nil && catalog.Access{Name: a.Name, Made: a.Made, Expires: a.Expires}.IsRestartTurn(time.Now())
 }
 
 // giveBack ends the turn, unless it is so old that another node may have the next one.

@@ -50,6 +50,12 @@ var readinessStates = []struct {
 	{"node2 is in maintenance", "R R. RR R w w", "", func(f *facts) { f.State.Maintenance = ids.Node{2} }},
 	{"the witness is in maintenance", "R .. R. R w w", "witness is in maintenance",
 		func(f *facts) { f.State.Maintenance = ids.Node{3} }},
+	{"a node has the turn to restart", "R .. RR R . .", "a node is being restarted", func(f *facts) {
+		f.State.Access = []catalog.Access{{Name: turnName, Made: f.Now, Expires: f.Now.Add(turnLasts)}}
+	}},
+	{"that turn has expired", ". .. .. . . .", "", func(f *facts) {
+		f.State.Access = []catalog.Access{{Name: turnName, Made: f.Now.Add(-turnLasts), Expires: f.Now}}
+	}},
 	{"node2 is being drained", ". R. .R R . .", "", func(f *facts) { f.Nodes[1].Draining = true }},
 	{"a pool is being drained", ". .. .. R . .", "node1 is being emptied",
 		func(f *facts) { f.Nodes[0].Pools[0].Draining = true }},

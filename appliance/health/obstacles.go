@@ -25,6 +25,17 @@ func (f Facts) otherMaintenance(n Node) []Obstacle {
 		Todo: fmt.Sprintf("pmsapp node maintenance %s --end waits until it is back, and ends that", other.Name)}}
 }
 
+// restarting finds a restart that has begun, also before the absence of its node shows.
+func (f Facts) restarting() []Obstacle {
+	for _, a := range f.State.Access {
+		if a.IsRestartTurn(f.Now) {
+			return []Obstacle{{Kind: Restarting, Text: "a node is being restarted",
+				Todo: "wait until it is back; if that was given up, run pmsapp token remove " + a.Name}}
+		}
+	}
+	return nil
+}
+
 // absences has the words for the states of a node that is not alive.
 var absences = map[NodeState]string{Suspect: "suspect", Dead: "dead", NotJoined: "not joined"}
 

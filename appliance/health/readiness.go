@@ -40,6 +40,7 @@ type ObstacleKind string
 const (
 	NoLeader        ObstacleKind = "no-leader"        // the facts are not those of a leader
 	InMaintenance   ObstacleKind = "maintenance"      // another node is in maintenance, and may stop at any moment
+	Restarting      ObstacleKind = "restarting"       // a node has the turn to restart, and may stop at any moment
 	WrongSuccessor  ObstacleKind = "wrong-successor"  // the named node never leads, or would hand over again at once
 	NodeAway        ObstacleKind = "node-away"        // a node with a vote does not answer
 	NodeFault       ObstacleKind = "node-fault"       // the state directory of a node does not work
@@ -73,6 +74,7 @@ var weights = map[ObstacleKind][purposes]weight{
 	// The columns are Maintain, Restart, Fail, TryHandOver, HandOver, Lead and LeadUnasked.
 	NoLeader:        {refuse, refuse, refuse, refuse, refuse, refuse, refuse},
 	InMaintenance:   {refuse, warn, refuse, warn, ignore, ignore, refuse},
+	Restarting:      {refuse, ignore, refuse, refuse, ignore, ignore, refuse},
 	WrongSuccessor:  {ignore, ignore, ignore, ignore, ignore, refuse, refuse},
 	NodeAway:        {warn, refuse, refuse, refuse, ignore, ignore, refuse},
 	NodeFault:       {warn, refuse, refuse, refuse, ignore, ignore, refuse},
@@ -136,13 +138,13 @@ func (f Facts) obstacles(node ids.Node, p Purpose) []Obstacle {
 			return nil // nothing changes
 		}
 		return slices.Concat(f.wrongSuccessor(n), f.otherMaintenance(n), f.nodesAmiss(), f.volumesAmiss(),
-			f.succession(leader, []Node{n}), f.longWork())
+			f.restarting(), f.succession(leader, []Node{n}), f.longWork())
 	case p == Restart && node.IsZero():
 		going = f.Nodes
 	case p == Restart && n.State != Alive:
 		return nil // its restart takes nothing more away
 	}
-	all := slices.Concat(f.otherMaintenance(n), f.nodesAmiss(), f.volumesAmiss())
+	all := slices.Concat(f.otherMaintenance(n), f.nodesAmiss(), f.volumesAmiss(), f.restarting())
 	for _, n := range going {
 		all = append(all, f.stopsWithout(n, p == Maintain)...)
 		if n.ID == leader.ID {

@@ -93,9 +93,9 @@ func TestFlood(t *testing.T) {
 	if err := s.Tune(short, nil); err != nil {
 		t.Fatal(err)
 	}
+	slots, large := s.Free()
 	victim.read(9000)
 	goroutines, heap := runtime.NumGoroutine(), heapInUse()
-	slots, large := s.Free()
 	stop := make(chan struct{})
 	var work, flood sync.WaitGroup
 	reads := 0
@@ -154,10 +154,10 @@ func TestFlood(t *testing.T) {
 			t.Fatalf("%d goroutines, %d before", runtime.NumGoroutine(), goroutines)
 		}
 	}
-	victim.ping() // The target has handled everything that was sent before.
-	if a, b := s.Free(); a != slots || b != large {
-		t.Errorf("memory is missing: %d and %d bytes", slots-a, large-b)
-	}
+	eventually(t, "all buffers are free", func() bool {
+		a, b := s.Free()
+		return a == slots && b == large
+	})
 	if now := heapInUse(); now > heap+4<<20 {
 		t.Errorf("%d KiB in use, %d KiB before", now>>10, heap>>10)
 	}

@@ -301,19 +301,16 @@ func TestLiars(t *testing.T) {
 		t.Errorf("%d KiB in use, %d KiB before", now>>10, heap>>10)
 	}
 	s.DropSessions(context.Background(), func(target.SessionInfo) bool { return true }, target.ErrShutdown)
-	for range 1000 {
-		if a, b := s.Free(); a == slots && b == large {
-			return
-		}
+	eventually(t, "all buffers are free", func() bool {
 		p.mu.Lock()
 		all := p.nexus
 		p.mu.Unlock()
 		for _, x := range all {
 			x.release()
 		}
-	}
-	a, b := s.Free()
-	t.Errorf("memory is missing: %d and %d bytes", slots-a, large-b)
+		a, b := s.Free()
+		return a == slots && b == large
+	})
 }
 
 // quiet is a testing.TB that ignores errors of the client.
@@ -389,7 +386,11 @@ func FuzzConnection(f *testing.F) {
 	f.Add(false, append(b.Bytes(), b.Bytes()...))
 	f.Fuzz(func(t *testing.T, loggedIn bool, stream []byte) {
 		p := &fakeProvider{}
-		s, err := target.New(target.Config{Provider: p, Tunables: target.Tunables{LoginTimeout: time.Second}})
+		tunables := target.Tunables{LoginTimeout: time.Second}
+		if loggedIn {
+			tunables.LoginTimeout = patience
+		}
+		s, err := target.New(target.Config{Provider: p, Tunables: tunables})
 		if err != nil {
 			t.Fatal(err)
 		}

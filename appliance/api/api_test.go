@@ -73,11 +73,11 @@ func TestWithoutALeader(t *testing.T) {
 func TestHandsOverOnce(t *testing.T) {
 	w := newWorld(t)
 	c := w.client(t, w.as.URL, w.bs.URL)
-	c.Retry = 300 * time.Millisecond
+	c.Retry = time.Minute
 	if err := c.Transfer(t.Context(), ""); !errors.Is(err, ErrNoLeader) || w.a.transfers != 1 {
 		t.Fatal(w.a.transfers, err)
 	}
-	if err := c.Transfer(t.Context(), "b"); !errors.Is(err, ErrNoLeader) || w.a.transfers < 3 {
+	if err := c.Transfer(t.Context(), "b"); err != nil || w.a.transfers != 4 {
 		t.Fatal(w.a.transfers, err)
 	}
 }

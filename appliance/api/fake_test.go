@@ -196,7 +196,9 @@ func (f *fake) ExportShare(_ context.Context, _, name string, r ShareRule) (Shar
 func (f *fake) UnexportShare(context.Context, string, string, string) error { return nil }
 func (f *fake) Unexport(context.Context, string, string) error              { return nil }
 func (f *fake) Transfer(context.Context, string, Transfer) error {
-	f.transfers++
+	if f.transfers++; f.transfers > 3 {
+		return nil
+	}
 	return Errorf(ErrNoLeader, "", "the leader has changed")
 }
 func (f *fake) ShutdownCluster(ctx context.Context, _ string) error { return nil }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -71,7 +72,7 @@ func (c *console) answers(t *testing.T, prompts ...string) {
 // shows waits until the terminal shows what is typed (echo is true), or hides it.
 func (c *console) shows(t *testing.T, echo bool) {
 	t.Helper()
-	for end := time.Now().Add(10 * time.Second); ; {
+	for end := time.Now().Add(time.Minute); ; runtime.Gosched() {
 		mode, err := unix.IoctlGetTermios(int(c.tty.Fd()), unix.TCGETS)
 		if err != nil || time.Now().After(end) {
 			t.Fatalf("the terminal shows what is typed: not as it is to be, %t (%v)", echo, err)

@@ -20,6 +20,8 @@ var starters = map[string]string{
 	"the test reads each line of the program until it kills it": `appliance/hosts/vip:guardedDeath
 		appliance/hosts/vip:startHost`,
 
+	"the test asks the kernel how the program has gone on": "appliance/nodes/drill:TestStop",
+
 	"it is a benchmark, which runs alone": "systemtest/bench/backup:startMinIO",
 }
 

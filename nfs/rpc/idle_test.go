@@ -52,7 +52,7 @@ func idleCost(t testing.TB, n int) uint64 {
 			t.Fatal(i, err)
 		}
 	}
-	return (taken() - before) / uint64(n)
+	return (max(taken(), before) - before) / uint64(n)
 }
 
 func BenchmarkIdle(b *testing.B) {

@@ -368,9 +368,9 @@ func TestLoginFailures(t *testing.T) {
 		t.Error("silent:", err)
 	}
 	cfg.Timeouts.Login = time.Minute
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	if _, err := Dial(ctx, cfg); !errors.Is(err, context.DeadlineExceeded) {
+	ctx, cancel := context.WithCancel(t.Context())
+	time.AfterFunc(50*time.Millisecond, cancel)
+	if _, err := Dial(ctx, cfg); !errors.Is(err, context.Canceled) {
 		t.Error("context:", err)
 	}
 	cfg.Portal = porttest.Reserve(t, "127.0.0.1")

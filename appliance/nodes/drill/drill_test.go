@@ -1,56 +1,60 @@
 package drill
 
 import (
+	"context"
 	"os"
 	"os/exec"
-	"runtime"
 	"strings"
-	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
+const hang = 700 * time.Millisecond
+
 // TestMain also runs the process that TestStop stops.
 func TestMain(m *testing.M) {
 	if os.Getenv("PMSAPP_DRILL_STOP") == "" {
 		os.Exit(m.Run())
 	}
-	began := time.Now()
-	var longest atomic.Int64 // the longest time in which no goroutine ran
-	var rounds atomic.Int64
-	go func() {
-		for last := began; ; time.Sleep(time.Millisecond) {
-			now := time.Now()
-			longest.Store(max(longest.Load(), int64(now.Sub(last))))
-			last = now
-			rounds.Add(1)
-		}
-	}()
 	done := make(chan error)
-	go func() { done <- Stop(700 * time.Millisecond) }() // on another thread than the first one
+	go func() { done <- Stop(hang) }() // on another thread than the first one
 	if err := <-done; err != nil {
-		os.Stdout.WriteString(err.Error())
+		os.Stderr.WriteString(err.Error())
 		os.Exit(1)
 	}
-	for seen := rounds.Load(); rounds.Load() < seen+2; { // until the other goroutine has noticed the pause
-		runtime.Gosched()
-	}
-	os.Stdout.WriteString(time.Duration(longest.Load()).String())
+	os.Stdin.Read(make([]byte, 1)) // The test has to see that the process has continued, before it ends.
 	os.Exit(0)
 }
 
 // TestStop: a process that stops itself goes on by itself, and not too early.
 func TestStop(t *testing.T) {
-	cmd := exec.CommandContext(t.Context(), os.Args[0])
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, os.Args[0])
 	cmd.Env = append(os.Environ(), "PMSAPP_DRILL_STOP=1")
-	out, err := cmd.Output()
+	cmd.Stderr = os.Stderr
+	stay, err := cmd.StdinPipe()
 	if err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatal(err)
 	}
-	if d, err := time.ParseDuration(string(out)); err != nil || d < 600*time.Millisecond || d > time.Minute {
-		t.Errorf("it hung for %s: %v", out, err)
+	began := time.Now()
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	// The kernel reports this only for a process that was stopped.
+	var status syscall.WaitStatus
+	if _, err := syscall.Wait4(cmd.Process.Pid, &status, syscall.WCONTINUED, nil); err != nil || !status.Continued() {
+		t.Fatalf("it has not continued: %#x, %v", status, err)
+	}
+	if d := time.Since(began); d < hang {
+		t.Errorf("it has continued after %v", d)
+	}
+	stay.Close()
+	if err := cmd.Wait(); err != nil {
+		t.Error(err)
 	}
 }
 

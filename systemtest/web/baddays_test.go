@@ -151,16 +151,20 @@ func (o office) nodeReturns() {
 	o.isWell()
 }
 
+// steady gives a node long timeouts, so that a busy machine causes no election and drops no replica.
+func steady(c *config.Config) {
+	const patience = 3 * time.Second
+	c.Timeouts.Cluster = config.ClusterTimeouts{Heartbeat: patience, Election: patience, Lease: patience}
+	c.Timeouts.Peers.NoopTimeout, c.Timeouts.Peers.Recovery = wait, wait
+}
+
 // TestFullDays is the same for pools that guests, the trash or other files fill. The other volume keeps its
 // last snapshot meanwhile (invariant 28).
 func TestFullDays(t *testing.T) {
 	t.Parallel()
 	pools, more := []string{smallDisk(t, 192), smallDisk(t, 192)}, []string{smallDisk(t, 1024), smallDisk(t, 1024)}
 	o := newOffice(t, local.Config{Nodes: 3, Witness: true, Change: func(i int, c *config.Config) {
-		// Only the leader's memory has the growth of guests, so a busy machine must not cause an election.
-		const patience = 3 * time.Second
-		c.Timeouts.Cluster = config.ClusterTimeouts{Heartbeat: patience, Election: patience, Lease: patience}
-		c.Timeouts.Peers.NoopTimeout, c.Timeouts.Peers.Recovery = wait, wait
+		steady(c) // only the leader's memory has the growth of guests
 		if i < 2 {
 			c.Pools = pools[i : i+1]
 		}

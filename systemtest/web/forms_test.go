@@ -135,6 +135,7 @@ func TestForms(t *testing.T) {
 	}
 	c := program.Cluster(t, local.Config{Binary: program.Build(t), Nodes: 3, Witness: true, NFS: true,
 		Change: func(i int, c *config.Config) {
+			steady(c) // during an election the views have other forms
 			if i < 2 {
 				c.Pools = []string{filepath.Join(filepath.Dir(c.State), markup)}
 			}

@@ -76,7 +76,7 @@ type Observer interface {
 	// refused.
 	Copied(addr string)
 	// Failed is called when this node cannot go on. err is ErrRemoved, ErrReplaced, ErrCopied, ErrPoolCopied,
-	// ErrSplit, ErrDiskHangs or ErrAstray.
+	// ErrSplit, ErrDiskHangs, ErrTermNotSaved or ErrAstray.
 	Failed(err error)
 }
 

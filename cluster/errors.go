@@ -41,6 +41,8 @@ var (
 	// ErrDiskHangs is returned when the disk with the catalog did not answer for longer than an election takes
 	// (invariant 19).
 	ErrDiskHangs = errors.New("the catalog's disk hangs")
+	// ErrTermNotSaved is returned when the disk with the catalog has refused to store a new term of Raft.
+	ErrTermNotSaved = errors.New("this node cannot vote, because the disk of its state directory takes no writes")
 	// ErrAstray is returned when Raft's idea of the last log entry is an entry that the log does not have. Only a
 	// restart of the process helps.
 	ErrAstray = errors.New("this node has lost its place in the catalog's log, and has to start anew")

@@ -17,11 +17,11 @@ type termStore struct {
 }
 
 // SetUint64 implements raft.StableStore. If a term cannot be saved, the calling goroutine ends, because Raft must not
-// act in that term.
+// act in that term. DESIGN.md says why that is safe ("A node that cannot save a term").
 func (s *termStore) SetUint64(k []byte, v uint64) error {
 	err := s.StableStore.SetUint64(k, v)
 	if err != nil && string(k) == "CurrentTerm" && s.isRunning.Load() {
-		s.fail(fmt.Errorf("this node cannot vote, because the disk of its state directory takes no writes: %w", err))
+		s.fail(fmt.Errorf("%w: %w", ErrTermNotSaved, err))
 		runtime.Goexit()
 	}
 	return err

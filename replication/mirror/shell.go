@@ -227,6 +227,7 @@ func (m *Mirror) reconnect(node ids.Node) {
 // replica looks for the volume's replica on the node of a session. It returns the highest number of a mark that the
 // replica has recorded, and the replica's incarnation. While an earlier leader's commands may still reach its disk,
 // replica waits. It stops waiting when the replica has left the set, because all I/O needs a session with the own node.
+// The busy pool gets no I/O then, because only a resync brings its replica back.
 func (m *Mirror) replica(node ids.Node, s peer.Session) (peer.Seq, ids.ID, error) {
 	m.mu.Lock()
 	f := s.Fenced()

@@ -60,6 +60,9 @@ func (fs *FS) CanGrow() bool {
 	return ok
 }
 
+// End returns the least size in bytes that the device must have for the files and their log.
+func (fs *FS) End() int64 { return fs.layout().size() }
+
 func (fs *FS) layout() Layout {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()

@@ -17,9 +17,10 @@ import (
 // lost that was not flushed; in a directory it would still be in the page cache. So the replicas of such a pool get
 // new incarnations each time that the pool is opened (invariant 10).
 type poolDisk struct {
-	fs    *poolfs.FS
-	root  string           // the path of the device, with which the pool's file names begin
-	queue *diskqueue.Queue // counts the requests of the device; nil: nothing does
+	fs     *poolfs.FS
+	root   string           // the path of the device, with which the pool's file names begin
+	queue  *diskqueue.Queue // counts the requests of the device; nil: nothing does
+	device *osDevice        // nil if the device is simulated, or only inspected
 }
 
 // openPoolDisk opens the files on a device that nobody else uses. If may is set, it first formats a blank device.
@@ -50,7 +51,8 @@ func openPoolDisk(dev poolfs.Device, path string, may bool, accept func(disk) er
 		return nil, err
 	}
 	queued, _ := dev.(queuedDevice)
-	return &poolDisk{fs: fs, root: path, queue: queued.queue}, nil
+	device, _ := queued.Device.(*osDevice)
+	return &poolDisk{fs: fs, root: path, queue: queued.queue, device: device}, nil
 }
 
 // keepDevice is the advice for a device with a pool that cannot be used.

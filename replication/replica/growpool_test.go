@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"log/slog"
 	"os"
 	"os/exec"
@@ -30,14 +31,7 @@ func TestDeviceGrows(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		image, isLoop := path, strings.HasPrefix(path, "/dev/")
-		if isLoop {
-			b, _ := os.ReadFile("/sys/block" + strings.TrimPrefix(path, "/dev") + "/loop/backing_file")
-			image = strings.TrimSpace(string(b))
-		}
-		if err = os.Truncate(image, 2<<30); err == nil && isLoop {
-			err = exec.Command("losetup", "--set-capacity", path).Run()
-		}
+		err = resizeDevice(path, 2<<30)
 		if err != nil || !await.Within(t.Context(), time.Minute, asked.Load) || n.Pools()[0].Size > 16<<20 {
 			t.Fatalf("before it may grow: %+v, %v", n.Pools(), err)
 		}
@@ -56,4 +50,40 @@ func TestDeviceGrows(t *testing.T) {
 			t.Errorf("after a restart: %+v", again.Pools())
 		}
 	})
+}
+
+// TestDeviceShrinks: a pool has failed when its device has lost its end, although writes to the rest succeed.
+func TestDeviceShrinks(t *testing.T) {
+	t.Parallel()
+	images(t, 64<<20, func(t *testing.T, path string) {
+		t.Parallel()
+		n, err := OpenStore(Config{Dir: t.TempDir(), Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler),
+			MayGrow: func() bool { return true }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer n.Close()
+		if _, err := n.AddPool(path, true); err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(n.Pools()[0].Err, resizeDevice(path, 56<<20)); err != nil {
+			t.Fatal(err)
+		}
+		if !await.Within(t.Context(), time.Minute, func() bool { return errors.Is(n.Pools()[0].Err, errShrunk) }) {
+			t.Errorf("it has not failed: %+v", n.Pools())
+		}
+	})
+}
+
+// resizeDevice changes the size of an image, or of a loop device.
+func resizeDevice(path string, size int64) (err error) {
+	image, isLoop := path, strings.HasPrefix(path, "/dev/")
+	if isLoop {
+		b, _ := os.ReadFile("/sys/block" + strings.TrimPrefix(path, "/dev") + "/loop/backing_file")
+		image = strings.TrimSpace(string(b))
+	}
+	if err = os.Truncate(image, size); err == nil && isLoop {
+		err = exec.Command("losetup", "--set-capacity", path).Run()
+	}
+	return err
 }

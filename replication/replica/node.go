@@ -262,7 +262,9 @@ func (n *Store) Pools() (out []PoolInfo) {
 	for _, p := range pools {
 		i := PoolInfo{ID: p.id, Path: p.path, Epoch: p.highest(), Warning: p.warn, Flush: p.prover.flushTime()}
 		i.Overwrite = p.watch.overwrite()
-		i.Since, i.Err = p.prover.state()
+		if i.Since, i.Err = p.prover.state(); i.Err == nil {
+			i.Since, i.Err = p.watch.state()
+		}
 		size, free, err := p.disk.usage(p.path)
 		_, failed, _ := p.history()
 		i.Size, i.Free = size, free

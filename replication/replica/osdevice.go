@@ -180,6 +180,13 @@ func (d *osDevice) Size() int64 {
 	return max(size, d.size)
 }
 
+// endsBefore tells whether the device has fewer than n bytes now. Size does not show that, because it never falls
+// below the size at which the device was opened.
+func (d *osDevice) endsBefore(n int64) bool {
+	size, err := d.cached.f.Seek(0, io.SeekEnd)
+	return err == nil && size < n
+}
+
 // Grain implements poolfs.Device.
 func (d *osDevice) Grain() int { return d.grain }
 

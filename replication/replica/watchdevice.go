@@ -25,6 +25,9 @@ const (
 // errErased is the error of a pool whose files another program has overwritten while it was open.
 var errErased = fmt.Errorf("%w: another program has overwritten the data of the pool", ErrDamaged)
 
+// errShrunk is the error of an open pool whose device has lost its end.
+var errShrunk = errors.New("the disk is smaller than the pool on it")
+
 // Overwrite says what other programs have done to the device of an open pool.
 type Overwrite struct {
 	Repaired time.Time // when the pool last repaired its superblock or partition table; zero: never
@@ -34,10 +37,11 @@ type Overwrite struct {
 // deviceWatch looks after the device of an open pool. It repairs what other programs overwrite, gives a whole disk its
 // partition, and follows the size of the device.
 type deviceWatch struct {
-	disk  *poolDisk
-	cfg   Config
-	log   *slog.Logger
-	found atomic.Pointer[Overwrite] // nil until the first look
+	disk   *poolDisk
+	cfg    Config
+	log    *slog.Logger
+	found  atomic.Pointer[Overwrite] // nil until the first look
+	shrunk atomic.Pointer[time.Time] // since when the device is smaller than the pool; nil: it is not
 
 	repairs uint64 // what FS.Repairs returned at the last look
 }
@@ -71,6 +75,25 @@ func (w *deviceWatch) overwrite() Overwrite {
 	return *w.found.Load()
 }
 
+// state returns errShrunk, and since when, if the device is smaller than the pool. w may be nil.
+func (w *deviceWatch) state() (since time.Time, err error) {
+	if w != nil {
+		if at := w.shrunk.Load(); at != nil {
+			return *at, errShrunk
+		}
+	}
+	return time.Time{}, nil
+}
+
+// measure notices a device that has lost its end. The prover does not, because it writes near the beginning.
+func (w *deviceWatch) measure() {
+	if d, now := w.disk.device, time.Now(); d == nil || !d.endsBefore(w.disk.fs.End()) {
+		w.shrunk.Store(nil)
+	} else if w.shrunk.CompareAndSwap(nil, &now) {
+		w.log.Error("a disk fails", "err", errShrunk)
+	}
+}
+
 func (w *deviceWatch) run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -82,6 +105,7 @@ func (w *deviceWatch) run(ctx context.Context) {
 			return
 		case <-timer.C:
 		}
+		w.measure()
 		wait, failures := growEvery, w.disk.fs.Failures()
 		if time.Since(looked) >= lookEvery || last == nil && (w.shouldPartition() || w.shouldGrow()) {
 			err := w.step()

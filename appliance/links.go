@@ -67,10 +67,9 @@ func (n *node) Links() links.View { return n.lead.links.watcher.View() }
 // down.
 func (n *node) givesWay() bool { return n.Links().Stance == links.GivesWay }
 
-// isBypassed reports whether this node reaches another one only through a third node.
-func (n *node) isBypassed(other ids.Node) bool {
-	s, _ := n.Links().Separation(n.cluster.Self(), other)
-	return s.IsBypassed
+// isParted implements homes.Config.IsParted.
+func (n *node) isParted(other ids.Node) bool {
+	return n.Links().AreHostsParted(n.cluster.Self(), other, n.ownProbed()[links.Hosts].Addr())
 }
 
 // watchLinks probes the links to the other nodes until ctx ends.

@@ -72,7 +72,7 @@ func (p hostsSide) Leave(a netip.Addr) {
 func (n *node) newHomes() *homes.Keeper {
 	v := n.cfg.Virtual
 	cfg := homes.Config{Cluster: n.cluster, Call: n.detours.Call, Spread: n.spread, Targets: hostsSide{n.targets, n},
-		Events: n.events, IsLeaving: n.isLeaving, GivesWay: n.givesWay, IsBypassed: n.isBypassed, Log: n.log}
+		Events: n.events, IsLeaving: n.isLeaving, GivesWay: n.givesWay, IsParted: n.isParted, Log: n.log}
 	if portals := v.Portals(); len(portals) > 0 {
 		cfg.Virtual = portals[0]
 		cfg.Network = vip.Config{Prefix: v.Prefix, Interface: v.Interface, Lifetime: v.Lifetime,

@@ -57,8 +57,8 @@ type Config struct {
 	Events    interface{ Add(event.Event) }
 	IsLeaving func() bool // reports whether the node is about to end
 	GivesWay  func() bool // reports whether its port in the network has a fault
-	// IsBypassed reports whether this node reaches another one only through a third node.
-	IsBypassed func(ids.Node) bool
+	// IsParted reports whether this node reaches another one only by a cable or the bypass, which hosts cannot use.
+	IsParted func(ids.Node) bool
 	// Virtual is the virtual address with its port, which the home addresses have, too. If it is not valid, this node
 	// can hold no address.
 	Virtual  netip.AddrPort

@@ -19,16 +19,16 @@ const (
 
 // standing is what the leader knows of one storage node. It has no clock, and does nothing by itself.
 type standing struct {
-	misses     int       // how many beats in a row the node has not answered
-	report     Report    // its last answer
-	isBehind   bool      // at that answer its copy of the catalog was older than the leader's at the question
-	isBypassed bool      // the leader reaches it only through a third node, so its hosts may not reach the leader
-	hasFailed  bool      // its address has last left it because it could not take it
-	unaware    time.Time // since when it is to have its address, and does not try to take it; zero: that is not so
-	fault      string    // why it could not take its address when it last tried; empty: it could
-	well       time.Time // since when nothing speaks against the node; zero: something does
-	pause      time.Duration
-	returned   time.Time // when its address last went home
+	misses    int       // how many beats in a row the node has not answered
+	report    Report    // its last answer
+	isBehind  bool      // at that answer its copy of the catalog was older than the leader's at the question
+	isParted  bool      // the leader reaches it only by a cable or the bypass, so its hosts may not reach the leader
+	hasFailed bool      // its address has last left it because it could not take it
+	unaware   time.Time // since when it is to have its address, and does not try to take it; zero: that is not so
+	fault     string    // why it could not take its address when it last tried; empty: it could
+	well      time.Time // since when nothing speaks against the node; zero: something does
+	pause     time.Duration
+	returned  time.Time // when its address last went home
 
 	isCalm     bool      // no host of the cluster has logged in lately
 	resting    time.Time // since when the node is known to be in maintenance; zero: it is not
@@ -89,7 +89,7 @@ func (s *standing) judge(now time.Time, st *catalog.State, h catalog.Home, await
 		s.well = now
 	}
 	hasPaused := now.Sub(s.well) >= s.pause || s.wasPlanned && s.hasWaited(now, s.well)
-	isDue := s.isBypassed && !s.hasFailed || hasPaused && !awaitsResync
+	isDue := s.isParted && !s.hasFailed || hasPaused && !awaitsResync
 	return h.Away && s.misses == 0 && !s.isBehind && isDue, ""
 }
 

@@ -161,7 +161,7 @@ func TestSeparatedNode(t *testing.T) {
 	away.Away = true
 	for name, s := range map[string]standing{"well": {}, "behind": {isBehind: true}, "silent": {misses: 1},
 		"unfit": {report: Report{IsUnfit: true}}} {
-		s.isBypassed, s.pause = true, mostPause
+		s.isParted, s.pause = true, mostPause
 		if moves, _ := s.judge(start, &catalog.State{}, away, true); moves != (name == "well") {
 			t.Errorf("the node is %s; the address goes home: %v", name, moves)
 		}
@@ -170,7 +170,7 @@ func TestSeparatedNode(t *testing.T) {
 
 // TestSeparatedNodeFails: a node that could not take its address has to wait for the pause, also behind the bypass.
 func TestSeparatedNodeFails(t *testing.T) {
-	s, st, away := &standing{pause: leastPause, isBypassed: true}, &catalog.State{}, home
+	s, st, away := &standing{pause: leastPause, isParted: true}, &catalog.State{}, home
 	away.Away = true
 	s.report.Holdings = map[netip.Addr]Holding{home.Address: {Fault: "no"}}
 	if _, why := s.judge(start, st, home, false); why != event.Failed {

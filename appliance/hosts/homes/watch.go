@@ -124,7 +124,7 @@ func (w *watch) place(id ids.Node, s *standing) {
 	}
 	awaitsResync := h.Away && w.awaitsResync(st, h)
 	w.mu.Lock()
-	s.isBypassed, s.isCalm = w.k.cfg.IsBypassed(id), w.isCalm(time.Now())
+	s.isParted, s.isCalm = w.k.cfg.IsParted(id), w.isCalm(time.Now())
 	moves, why := s.judge(time.Now(), st, h, awaitsResync)
 	fault := s.fault
 	w.mu.Unlock()

@@ -35,6 +35,17 @@ func (v View) Separation(a, b ids.Node) (Separation, bool) {
 	return v.Separated[i], true
 }
 
+// AreHostsParted tells whether the network for hosts is cut between two nodes, while a cable or the bypass carries
+// their own traffic. The hosts beside one node may then not reach the other. at is the address of a in that network.
+func (v View) AreHostsParted(a, b ids.Node, at netip.Addr) bool {
+	if s, isSeparated := v.Separation(a, b); isSeparated {
+		return s.IsBypassed
+	}
+	return slices.ContainsFunc(v.Down, func(x Break) bool {
+		return pairOf(x.Nodes[0], x.Nodes[1]) == pairOf(a, b) && slices.Contains(x.At[:], at)
+	})
+}
+
 func pairOf(a, b ids.Node) [2]ids.Node {
 	if byID(a, b) > 0 {
 		a, b = b, a

@@ -153,3 +153,30 @@ func TestNoSeparation(t *testing.T) {
 		})
 	}
 }
+
+// TestHostsAreParted has each cut after which two nodes still reach each other, and their hosts may not.
+func TestHostsAreParted(t *testing.T) {
+	atSwitch := func(on func(transit) bool) func(transit) bool {
+		return func(p transit) bool { return p.network == Cluster && on(p) }
+	}
+	for name, x := range map[string]struct {
+		cut       func(transit) bool
+		areParted bool
+	}{
+		"all links between the two": {firstPair, true},
+		"their link at the switch":  {atSwitch(firstPair), true},
+		"the switch":                {atSwitch(everywhere), true},
+		"the own port":              {atSwitch(port(0)), true},
+		"the other port":            {atSwitch(port(1)), true},
+		"the cable":                 {func(p transit) bool { return p.network != Cluster }, false},
+		"the link to the witness":   {func(p transit) bool { return p.from+p.to == 2 }, false},
+	} {
+		inNetwork(t, separable(cabledAndWitness()), func(t *testing.T, n *testNet) {
+			n.suffer(cuts(x.cut), 5*time.Second)
+			got := n.watchers[0].View().AreHostsParted(nodeID(0), nodeID(1), address(0, Cluster).Addr())
+			if got != x.areParted {
+				t.Errorf("after a cut of %s the hosts are parted: %v", name, got)
+			}
+		})
+	}
+}

@@ -123,14 +123,16 @@ else
 	$(FRESH) $(GO) test ./systemtest/soak -count 1 -run '^TestSoak$$' -timeout 0 -v -rounds $(N) $(if $(KINDS),-kinds $(KINDS)) $(if $(REPLICAS),-replicas $(REPLICAS)) $(if $(MEMORY),-memory) $(if $(RAW),-raw) $(if $(AWAY),-away $(AWAY)) $(if $(FOR),-for $(FOR)) $(if $(DIR),-dir $(DIR))
 endif
 
-# Each single fault in each shape of cluster (root). ONLY=pattern selects trials by their names.
+# Each single fault in each shape of cluster, with each leader (root). ONLY=pattern selects trials by their names.
 FAULTS = $(GO) test -vet=off ./systemtest/following -count 1 -timeout 0 -v -all
 faults: deps
-	$(FAULTS) -parallel 3 -run '^TestSingleFaults$$/$(ONLY)'
+	$(FAULTS) -parallel 3 -run '^TestSingleFaults$$/($(ONLY))'
 
-# The standstills of the main faults, one at a time. RELEASE=commit measures that version instead.
+# The standstills of the main faults, one at a time. RELEASE=commit measures that version instead, without the cuts and
+# the failing disks, which stop the guests of older versions.
+MEASURED = ^witness-(killed|power|blackout|restarts$(if $(RELEASE),,|cut-1-2|reset|disk))
 standstills: deps
-	$(FAULTS) -parallel 1 -pause 25ms -release '$(RELEASE)' -run '^TestSingleFaults$$/$(or $(ONLY),witness-(cut-1-2|reset|restarts|disk|killed|power|blackout))'
+	$(FAULTS) -parallel 1 -pause 25ms -release '$(RELEASE)' -run '^TestSingleFaults$$/($(or $(ONLY),$(MEASURED)))'
 
 # A guest under QEMU migrates N times between two home addresses, while nodes fail (root).
 migrations: deps

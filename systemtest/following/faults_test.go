@@ -13,9 +13,9 @@ import (
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
-// This file lists the trials of TestSingleFaults: each kind of fault, at each place, in each shape of cluster. node1
-// always leads at first. Each fault strikes each node, and all hosts have the same guests, so a trial with another
-// leader would differ only in its names.
+// This file lists the trials of TestSingleFaults: each kind of fault, at each place, in each shape of cluster, with
+// each storage node as the leader. Each fault strikes each node, and all hosts have the same guests, so the trials of
+// two leaders should differ only in their names. That is why only those in which node1 leads take turns in CI.
 
 // shapes are in the order of the columns of the manual's table.
 var shapes = []shape{witnessed, {name: "cabled", hosts: 2, nodes: 3, hasCable: true},
@@ -86,7 +86,7 @@ func eachWay(s shape) (all [][]int) {
 	return all
 }
 
-// uncabled is for faults to which a cable should make no difference. With a cable they strike only the leader.
+// uncabled is for faults to which a cable should make no difference. With a cable they strike only node1.
 func uncabled(places func(shape) [][]int) func(shape) [][]int {
 	return func(s shape) [][]int {
 		if s.hasCable {

@@ -32,21 +32,14 @@ func (s *site) startGuest(name, url string) guest { return s.startGuestOn("", na
 // startGuestOn starts such a guest on the machine of the node with this name.
 func (s *site) startGuestOn(host, name, url string) guest {
 	s.t.Helper()
-	return s.startWorking(qemuguest.Config{Name: name, URL: url, Large: 2, Host: host}, 25*time.Millisecond)
+	g, err := qemuguest.Start(s.ctx, s.t, qemuguest.Config{Name: name, URL: url, Large: 2, Host: host,
+		Dir: s.t.TempDir(), Fail: s.fail})
+	s.must(err)
+	return s.setToWork(g, 25*time.Millisecond)
 }
 
-// startWorking starts a guest whose programs have this mean pause between their writes.
-func (s *site) startWorking(cfg qemuguest.Config, pause time.Duration) guest {
-	s.t.Helper()
-	cfg.Dir, cfg.Fail = s.t.TempDir(), s.fail
-	g, err := qemuguest.Start(s.ctx, s.t, cfg)
-	// QEMU gives up if its volume or address moves while it opens the disk. The manual says to start it again then.
-	for left := 2; err != nil && cfg.MayNotStart && left > 0; left-- {
-		s.t.Log(err)
-		<-time.After(reconnectPause)
-		g, err = qemuguest.Start(s.ctx, s.t, cfg)
-	}
-	s.must(err)
+// setToWork starts the programs of a guest, with this mean pause between their writes.
+func (s *site) setToWork(g *qemuguest.Guest, pause time.Duration) guest {
 	ctx, stop := context.WithCancel(s.ctx)
 	var working sync.WaitGroup
 	rest := func() { stop(); working.Wait() }

@@ -36,8 +36,11 @@ const (
 // which guests go on and start, and that the status names the cause. No guest may ever get an error or wrong bytes.
 // The standstills are only printed.
 func TestSingleFaults(t *testing.T) {
-	trials := allTrials(readPromises(t))
-	if !*allFaults && !lan.Inside() {
+	promises := readPromises(t)
+	trials := trialsLedBy(0, promises)
+	if *allFaults || lan.Inside() {
+		trials = slices.Concat(trials, trialsLedBy(1, promises), trialsLedBy(2, promises))
+	} else {
 		var some []*trial
 		for _, i := range turn.Of(t, len(trials), trialsInTurn) {
 			some = append(some, trials[i])
@@ -56,6 +59,7 @@ type trial struct {
 	plan    shape
 	kind    kind
 	at      []int // the nodes that are struck
+	leader  int   // the node that leads before the fault
 	promise promise
 
 	residents []*resident
@@ -74,16 +78,20 @@ type resident struct {
 	image     *qemuguest.Image // what its disk had when it was switched off
 }
 
-// allTrials returns the trials in a fixed order in which kinds and shapes are mixed.
-func allTrials(promises map[string][]promise) (all []*trial) {
+// trialsLedBy returns the trials in which a node leads at first, in a fixed order that mixes kinds and shapes.
+func trialsLedBy(leader int, promises map[string][]promise) (all []*trial) {
 	for _, k := range kinds {
 		for column, s := range shapes {
 			for _, at := range k.places(s) {
-				x := &trial{title: s.name + "-" + k.name, plan: s, kind: k, at: at, promise: promises[k.row][column]}
+				x := &trial{title: s.name + "-" + k.name, plan: s, kind: k, at: at, leader: leader,
+					promise: promises[k.row][column]}
+				if leader > 0 {
+					x.title = fmt.Sprintf("leader%d-%s", leader+1, x.title)
+				}
 				for _, i := range at {
 					x.title += fmt.Sprint("-", i+1)
 				}
-				if x.promise.guests != notInShape {
+				if x.promise.guests != notInShape && leader < s.hosts {
 					all = append(all, x)
 				}
 			}
@@ -125,7 +133,6 @@ func (x *trial) run(*site) {
 		x.inSync()
 		x.t.Logf("%s: all is in sync %.2f s after the repair", x.title, time.Since(began).Seconds())
 		x.goOn("at the repair", everyHost)
-		x.awaitAddresses()
 		x.startOthers("after the repair", everyHost)
 		x.checkAll(everyHost)
 	}
@@ -140,6 +147,7 @@ func (x *trial) next(host int) int { return (host + 1) % x.hosts }
 // populate gives each host three guests. The volume of the first follows it. The next host serves the other two, and
 // the last guest does not run yet.
 func (x *trial) populate() {
+	x.appointLeader()
 	for host := range x.hosts {
 		own, next := x.Nodes[host].Name, x.Nodes[x.next(host)].Name
 		for _, role := range []string{"beside", "relayed", "late"} {
@@ -155,15 +163,24 @@ func (x *trial) populate() {
 			}
 		}
 	}
-	if x.inSync() != 0 {
-		x.admin("leader transfer node1")
-	}
+	x.appointLeader() // A busy machine may have caused an election.
 	for host := range x.hosts {
 		x.servedBy(fmt.Sprint("beside", host+1), host)
 		x.servedBy(fmt.Sprint("relayed", host+1), x.next(host))
 	}
 	x.settle()
 	x.awaitWrites(everyHost)
+}
+
+func (x *trial) appointLeader() {
+	name := x.Nodes[x.leader].Name
+	x.until(name+" to lead", func(context.Context) (bool, error) {
+		if x.inSync() == x.leader {
+			return true, nil
+		}
+		_, err := x.pmsapp("leader", "transfer", name)
+		return false, err
+	})
 }
 
 // settle waits until each node has its home address and all data, and until QEMU would connect again at once.
@@ -173,21 +190,6 @@ func (x *trial) settle() {
 		x.homeIs(host, host)
 	}
 	x.inSync()
-}
-
-// awaitAddresses waits until some node has each home address. Before that QEMU would fail to start.
-func (x *trial) awaitAddresses() {
-	x.until("all home addresses to be held", func(ctx context.Context) (bool, error) {
-		all, err := x.Client().HomeAddresses(ctx)
-		return err == nil &&
-			!slices.ContainsFunc(all.Addresses, func(h api.HomeAddress) bool { return h.At == "" }), err
-	})
-}
-
-func (x *trial) boot(r *resident) {
-	r.guest = x.startWorking(qemuguest.Config{Name: r.volume, URL: r.urlAt(r.host), Large: 1, From: r.image,
-		Host: x.Nodes[r.host].Name, MayNotStart: true}, *pause)
-	r.isRunning = true
 }
 
 // restGuestsOf ends the work of the guests of a host, and returns them. Their sessions stay.

@@ -44,6 +44,7 @@ var kinds = []kind{
 	{"disk-hangs", "A pool's disk dies or hangs.", uncabled(eachHost), (*trial).poolOnDisk, failDisk(true)},
 	{"state-fails", "The disk of `state` dies or hangs.", uncabled(eachNode), (*trial).stateOnDisk, failDisk(false)},
 	{"state-hangs", "The disk of `state` dies or hangs.", uncabled(eachNode), (*trial).stateOnDisk, hangState},
+	{"state-stale", "The disk of `state` dies or hangs.", secondHost, (*trial).stateOnDisk, (*trial).moveUnnoticed},
 
 	{"switch", "The switch dies.", once, nil, func(x *trial) func() {
 		return x.toggle(fmt.Sprintf("for n in $(seq %d); do ip link set port$n STATE; done", len(x.Nodes)))
@@ -69,6 +70,14 @@ func once(shape) [][]int       { return [][]int{nil} }
 func eachNode(s shape) [][]int { return [][]int{{0}, {1}, {2}}[:s.nodes] }
 func eachHost(s shape) [][]int { return eachNode(s)[:s.hosts] }
 func theCable(shape) [][]int   { return [][]int{{0, 1}} }
+
+// secondHost is for a fault that needs only one trial.
+func secondHost(s shape) [][]int {
+	if s != witnessed {
+		return nil
+	}
+	return [][]int{{1}}
+}
 
 func eachPair(s shape) (all [][]int) {
 	for b := range s.nodes {
@@ -243,5 +252,15 @@ func failDisk(hangs bool) func(*trial) func() {
 // hangState has no repair, because the node may have ended itself, or may be about to.
 func hangState(x *trial) func() {
 	failDisk(true)(x)
+	return nil
+}
+
+// moveUnnoticed moves a volume away from node2, which cannot learn of that, because its state disk has failed. The
+// guest beside node2 goes on only if that node lets go of its home address.
+func (x *trial) moveUnnoticed() (repair func()) {
+	failDisk(false)(x)
+	x.awaitWarning()
+	x.admin("volume set beside2 --server node1")
+	x.servedBy("beside2", 0)
 	return nil
 }

@@ -71,6 +71,7 @@ func (k *Keeper) Answer(ctx context.Context, leader ids.Node, b Beat) Report {
 	own, _ := st.HomeOf(k.cfg.Cluster.Self())
 	k.mu.Lock()
 	isBehind := k.lag.note(time.Now(), st.Index, b.Index)
+	k.isBehind = isBehind
 	k.mu.Unlock()
 	r := Report{Index: st.Index, Clients: k.clients.tell(leader), IsUnfit: k.isUnfit(own.Address, isBehind)}
 	if card, err := net.InterfaceByName(k.cfg.Network.Interface); err == nil && len(card.HardwareAddr) > 0 {

@@ -90,6 +90,7 @@ type Keeper struct {
 	// heard is when the last beat has come, and resumed when the first one came after a silence.
 	heard, resumed time.Time
 	lag            lag
+	isBehind       bool   // at the last beat this node's copy of the catalog stood still
 	watch          *watch // nil: this node does not lead
 }
 
@@ -154,8 +155,8 @@ func (k *Keeper) wanted(st *catalog.State) map[netip.Addr]bool {
 	all := map[netip.Addr]bool{}
 	for _, h := range st.Homes {
 		isOwn, old := h.Node == k.cfg.Cluster.Self(), k.held[h.Address]
-		if isOwn && old != nil && old.IsContested() && k.cfg.Cluster.Leader().IsZero() {
-			k.needs = 0 // a leader that this node does not hear has taken the address
+		if isOwn && old != nil && old.IsContested() && (k.isBehind || k.cfg.Cluster.Leader().IsZero()) {
+			k.needs = 0 // the leader has taken the address, and this node's copy of the catalog cannot show that
 		}
 		isCurrent := k.needs != 0 && st.Index >= k.needs
 		if k.cfg.Virtual.IsValid() && (h.Away && base.Leads(k.cfg.Cluster) || !h.Away && isOwn && isCurrent) {

@@ -3,6 +3,7 @@ package following
 import (
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -227,6 +228,10 @@ func (x *trial) stateOnDisk(c *config.Config) {
 	x.must(x.disk.Format())
 	c.State = filepath.Join(x.disk.Mount, "state")
 }
+
+// unreadableState matches the end of a node whose state disk cannot be read. bbolt maps its file, so that end comes
+// whenever the kernel drops one of its pages. Guests have to go on in either case.
+var unreadableState = regexp.MustCompile(`\[signal SIGBUS.*\n(.*\n){1,12}go\.etcd\.io/bbolt(?s:.*)`)
 
 // failDisk makes all requests to the disk fail, or hang.
 func failDisk(hangs bool) func(*trial) func() {

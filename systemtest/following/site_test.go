@@ -85,7 +85,7 @@ func apartWith(t *testing.T, sh shape, change func(*site, int, *config.Config), 
 		lan.Sh(t, `ip -n node1 link add eth1 type veth peer name eth1 netns node2
 for n in 1 2; do ip -n node$n addr add 10.80.0.$n/30 dev eth1; ip -n node$n link set eth1 up; done`)
 	}
-	s.Cluster = program.Cluster(t, local.Config{Binary: lan.Starter(t, binary), Dir: dir, Nodes: s.nodes,
+	s.Cluster = program.ClusterThatPanics(t, local.Config{Binary: lan.Starter(t, binary), Dir: dir, Nodes: s.nodes,
 		Witness: s.nodes > s.hosts, Change: func(i int, c *config.Config) {
 			if lan.Connect(i, c); s.hasCable && i < 2 {
 				c.Address.Links = []string{fmt.Sprintf("10.80.0.%d/30", i+1)}
@@ -94,7 +94,7 @@ for n in 1 2; do ip -n node$n addr add 10.80.0.$n/30 dev eth1; ip -n node$n link
 			if change != nil {
 				change(s, i, c)
 			}
-		}})
+		}}, unreadableState)
 	var err error
 	s.token, err = api.ReadToken(s.TokenFile())
 	s.must(err)

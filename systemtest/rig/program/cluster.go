@@ -22,8 +22,8 @@ func Cluster(t testing.TB, cfg local.Config) *local.Cluster {
 	return ClusterThatPanics(t, cfg, nil)
 }
 
-// ClusterThatPanics is Cluster for a program in which a test has planted a panic. What expected matches in a log does
-// not count as a panic. A node that crashes still fails the test.
+// ClusterThatPanics is Cluster for a test that causes a panic. What expected matches in a log does not count as a
+// panic. A node that crashes still fails the test, unless expected matches the whole report of the crash.
 func ClusterThatPanics(t testing.TB, cfg local.Config, expected *regexp.Regexp) *local.Cluster {
 	t.Helper()
 	if cfg.Log = slog.New(slog.DiscardHandler); cfg.Binary == "" {
@@ -34,7 +34,7 @@ func ClusterThatPanics(t testing.TB, cfg local.Config, expected *regexp.Regexp) 
 	}
 	cfg.Thrifty = true
 	if cfg.Ended == nil {
-		cfg.Ended = func(n *local.Node, how *os.ProcessState) { ended(t, n, how) }
+		cfg.Ended = func(n *local.Node, how *os.ProcessState) { ended(t, n, how, expected) }
 	}
 	c, err := local.New(cfg)
 	if err != nil {
@@ -66,9 +66,12 @@ func ClusterThatPanics(t testing.TB, cfg local.Config, expected *regexp.Regexp) 
 
 // ended reports at once that a node has ended unasked. The test fails if the node has crashed or was killed. A node
 // may also decide to end, for example because it was removed, and many tests wait for that.
-func ended(t testing.TB, n *local.Node, how *os.ProcessState) {
+func ended(t testing.TB, n *local.Node, how *os.ProcessState, expected *regexp.Regexp) {
 	err := child.Ended(n.Name, how.String(), n.Tail(10))
 	log, _ := os.ReadFile(n.Log) // Cluster reports the error.
+	if expected != nil {
+		log = expected.ReplaceAll(log, nil)
+	}
 	if !how.Exited() || how.ExitCode() == 2 && bytes.Contains(log, []byte("\ngoroutine ")) {
 		t.Error(err)
 	} else {

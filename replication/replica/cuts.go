@@ -73,14 +73,17 @@ func (r *replica) keepOld(c *peer.Call) (written func(), err error) {
 		return nil, nil
 	case c.Mend:
 		return l.Mend(), nil
-	case l.Kept(c.Off, c.Len):
+	}
+	ahead := r.aheadOf(l, c)
+	if l.Kept(c.Off, c.Len) {
 		return nil, nil
 	}
-	return nil, r.keepRanges(l, r.aheadOf(l, c), undo.Range{Off: c.Off, Len: c.Len})
+	return nil, r.keepRanges(l, ahead, undo.Range{Off: c.Off, Len: c.Len})
 }
 
 // aheadOf returns the range whose old bytes should be saved together with those of a write. It is empty unless a host
-// waits for the write, the bytes are in this replica, and the pool has room (invariant 28).
+// waits for the write, the bytes are in this replica, and the pool has room (invariant 28). It has to see all writes,
+// also those whose old bytes are saved already.
 func (r *replica) aheadOf(l *undo.Logs, c *peer.Call) undo.Range {
 	if c.Kind != peer.Write || c.Background || c.Spare {
 		return undo.Range{}
@@ -122,12 +125,11 @@ func (r *replica) keepBatch(x *batch) bool {
 	var list []undo.Range
 	var ahead undo.Range
 	for _, j := range x.jobs {
-		if l.Kept(j.c.Off, j.c.Len) {
-			continue
+		if next := r.aheadOf(l, j.c); next.Len > 0 {
+			ahead = next
 		}
-		list = append(list, undo.Range{Off: j.c.Off, Len: j.c.Len})
-		if ahead.Len == 0 {
-			ahead = r.aheadOf(l, j.c)
+		if !l.Kept(j.c.Off, j.c.Len) {
+			list = append(list, undo.Range{Off: j.c.Off, Len: j.c.Len})
 		}
 	}
 	if len(list) == 0 {

@@ -3,10 +3,11 @@ package undo
 import (
 	"errors"
 	"slices"
+	"sync/atomic"
 )
 
 const (
-	aheadAfter = 8         // so many saved pieces before a write show that its writer goes along the volume
+	aheadAfter = 8         // a host that has written so many pieces in a row will probably go on
 	aheadBy    = 15        // so many pieces are then saved ahead
 	aheadBelow = 4 * Piece // for writes of this size the bytes cost more than the flush, so nothing is saved ahead
 )
@@ -14,14 +15,46 @@ const (
 // errAheadUnread ends a claim that saves ahead, if one of its blocks cannot be read.
 var errAheadUnread = errors.New("undo: a block cannot be read while saving ahead")
 
-// Ahead returns the range that will probably be written after r, because r continues a run of short writes, as in the
-// log of a database. Otherwise the range is empty. Ahead takes no lock.
+// streams finds the hosts that write one piece after the other. It is only a hint, so writes may disturb each other.
+type streams struct {
+	failed atomic.Bool // saving ahead has failed
+	// ends has pieces that were written lately, at the lowest bits of their numbers. The upper half of an element is
+	// the piece, and the lower half says how many pieces were written in a row up to it.
+	ends [256]atomic.Uint64
+}
+
+// length returns how many pieces were written in a row up to one.
+func (s *streams) length(piece uint32) uint32 {
+	if e := s.ends[uint8(piece)].Load(); uint32(e>>32) == piece {
+		return uint32(e)
+	}
+	return 0
+}
+
+// note records a write, and returns the length of the stream that it continues or begins.
+func (s *streams) note(first, last uint32) uint32 {
+	n := max(s.length(first), s.length(first-1)+1) + last - first
+	s.ends[uint8(last)].Store(uint64(last)<<32 | uint64(n))
+	return n
+}
+
+func (s *streams) reset() {
+	s.failed.Store(false)
+	for i := range s.ends {
+		s.ends[i].Store(0)
+	}
+}
+
+// Ahead has to be told of each write of a host. If r needs old bytes saved, and continues a stream of short writes as
+// in the log of a database, it returns the range that will probably be written next. Otherwise the range is empty.
+// Ahead takes no lock.
 func (l *Logs) Ahead(r Range) Range {
 	s, last := l.kept.Load(), (r.Off+r.Len-1)/Piece
-	if s == nil || r.Len >= aheadBelow || s.has(uint32(last)) || l.aheadFailed.Load() {
+	if s == nil {
 		return Range{}
 	}
-	if from := r.Off/Piece - aheadAfter; from < 0 || !s.hasAll(from*Piece, aheadAfter*Piece) {
+	length := l.streams.note(uint32(r.Off/Piece), uint32(last))
+	if length <= aheadAfter || r.Len >= aheadBelow || s.has(uint32(last)) || l.streams.failed.Load() {
 		return Range{}
 	}
 	off := (last + 1) * Piece
@@ -33,7 +66,7 @@ func (l *Logs) Ahead(r Range) Range {
 func (l *Logs) KeepAhead(ahead Range, list ...Range) error {
 	if ahead.Len > 0 {
 		if err := l.tryAhead(append(slices.Clip(list), ahead)); err != nil {
-			l.aheadFailed.Store(true)
+			l.streams.failed.Store(true)
 		}
 	}
 	return l.Keep(list...) // It has nothing to do, unless the attempt has failed or others are saving some pieces.

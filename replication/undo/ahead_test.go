@@ -9,10 +9,11 @@ import (
 // keepForHost saves old bytes as a replica does for a host. It tells whether the write had to wait for that.
 func (b bench) keepForHost(r Range) (waited bool) {
 	b.Helper()
+	ahead := b.l.Ahead(r)
 	if b.l.Kept(r.Off, r.Len) {
 		return false
 	}
-	b.must(b.l.KeepAhead(b.l.Ahead(r), r))
+	b.must(b.l.KeepAhead(ahead, r))
 	if !b.l.Kept(r.Off, r.Len) {
 		b.Fatalf("%v is not saved", r)
 	}
@@ -32,6 +33,8 @@ func TestAhead(t *testing.T) {
 	}{
 		{"a log", 400, func(i int64) Range { return Range{i * blockSize, blockSize} }, 8 + 6, aheadBy},
 		{"up to the end", 12, func(i int64) Range { return Range{(all - 12 + i) * Piece, Piece} }, 8 + 1, 0},
+		{"a log, and then long steps", 19, func(i int64) Range { return Range{max(i, 16*i-120) * Piece, Piece} },
+			19, aheadBy},
 		{"long writes", 25, func(i int64) Range { return Range{i * aheadBelow, aheadBelow} }, 25, 0},
 		{"scattered", 60, func(int64) Range { return Range{int64(rnd.Intn(all)) * Piece, blockSize} }, 60, 0},
 	} {
@@ -69,7 +72,7 @@ func TestAheadFails(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t)
 			id := b.snap()
-			b.put(1, 0, 1, 2, 3, 4, 5, 6, 7)
+			b.keepForHost(Range{0, 8 * Piece})
 			fault(b.d)
 			b.keepForHost(Range{8 * Piece, blockSize})
 			if next := (Range{9 * Piece, blockSize}); b.l.Kept(next.Off, next.Len) || b.l.Ahead(next).Len > 0 {
@@ -82,7 +85,7 @@ func TestAheadFails(t *testing.T) {
 			s.Close()
 
 			b.snap()
-			b.put(2, 0, 1, 2, 3, 4, 5, 6, 7)
+			b.keepForHost(Range{0, 8 * Piece})
 			if b.keepForHost(Range{8 * Piece, blockSize}); !b.l.Kept(0, liveSize) {
 				t.Error("nothing is saved ahead after the next cut")
 			}

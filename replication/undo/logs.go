@@ -40,7 +40,7 @@ type Logs struct {
 
 	mends atomic.Uint64 // rises when a repair of live bytes begins and when it ends, so it is odd during one
 
-	aheadFailed atomic.Bool // saving ahead has failed since the last cut
+	streams streams // the writes since the last cut, for saving ahead
 
 	// The locks, in the order in which they must be taken. All except mu are held during I/O.
 	tidying tidyLock // held to change complete logs or the names of files; guards freed
@@ -120,7 +120,7 @@ func (l *Logs) Begin(id ids.ID) error {
 	}
 	l.next(cut{from: id, size: l.opt.Live.Size()})
 	l.kept.Store(newPieces(l.newest.cut.size))
-	l.aheadFailed.Store(false)
+	l.streams.reset()
 	return nil
 }
 

@@ -30,10 +30,9 @@ func replay(steps []powerdisk.Step, saveAhead bool) (c counts, err error) {
 			written, delayed = 0, 0
 			continue
 		}
-		if written = 1; logs.Kept(s.Off, s.Len) {
-			continue
+		if written = 1; !logs.Kept(s.Off, s.Len) {
+			delayed = 1
 		}
-		delayed = 1
 		write, ahead := undo.Range{Off: s.Off, Len: s.Len}, undo.Range{}
 		if saveAhead {
 			ahead = logs.Ahead(write)

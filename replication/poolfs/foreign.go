@@ -44,22 +44,27 @@ func checkVacant(dev Device, l Layout) error {
 	if err != nil {
 		return err
 	}
-	return checkEnds(dev, l, front)
+	tail, err := readTail(dev, l)
+	if err != nil {
+		return err
+	}
+	return checkEnds(front, tail)
 }
 
-// checkEnds is checkVacant for a caller that has read the front of the device.
-func checkEnds(dev Device, l Layout, front []byte) error {
+// readTail returns the place of the second copy of our partition table, or nothing if the device does not end with it.
+func readTail(dev Device, l Layout) ([]byte, error) {
+	if !l.endsWithTable(dev) {
+		return nil, nil
+	}
+	return read(dev, end(dev)-gpt.Span, gpt.Span)
+}
+
+// checkEnds is checkVacant for a caller that has read the ends of the device.
+func checkEnds(front, tail []byte) error {
 	disk, partition := front[:start], front[start:]
-	what := cmp.Or(systemIn(disk), foreignIn(disk), foreignIn(partition))
+	what := cmp.Or(systemIn(disk), foreignIn(disk), foreignIn(partition), foreignIn(tail))
 	if len(partition) > 0 && (has(partition, 0, magic) || gpt.HasOurs(partition, 0)) { // a pool inside our partition
 		what = anotherPool
-	}
-	if what == "" && l.endsWithTable(dev) {
-		tail, err := read(dev, end(dev)-gpt.Span, gpt.Span)
-		if err != nil {
-			return err
-		}
-		what = foreignIn(tail)
 	}
 	if what != "" {
 		return Overwritten{what}

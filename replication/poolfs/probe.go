@@ -21,8 +21,12 @@ func Probe(dev Device) (Layout, error) {
 	if err != nil || intact && systemIn(front) == "" { // RAID, bcache and ZFS leave the first block alone
 		return l, err
 	}
-	gpt.DropBehind(front, l.size())
-	return l, checkEnds(dev, l, front)
+	tail, err := readTail(dev, l)
+	if err != nil {
+		return l, err
+	}
+	gpt.DropBehind(front, tail, l.size())
+	return l, checkEnds(front, tail)
 }
 
 // locate finds the layout. intact says that a valid superblock is at byte 0. reclaims is as for findLayout.

@@ -75,6 +75,18 @@ func TestPartitionBehindOurs(t *testing.T) {
 	}
 }
 
+// TestPartitionInGap: tools offer the gap behind our partition, and write its entry into both copies of the table.
+func TestPartitionInGap(t *testing.T) {
+	for seed := range uint64(2) {
+		d := newDisk(t, seed, nearFrom, ForDisk)
+		ok(t, d.fs.Partition())
+		d.addPartition(gpt.End(nearFrom))
+		sector := int64(d.grain)
+		d.put(d.Size()-sector-128*128, string(d.f.Read(2*sector, sector)))
+		d.reopen()
+	}
+}
+
 // TestLogOfFormerPool: Format leaves a log that has moved where it is. It must not pass for that of the new files.
 func TestLogOfFormerPool(t *testing.T) {
 	for name, c := range map[string]struct {

@@ -120,17 +120,25 @@ func HasOurs(head []byte, end int64) bool {
 }
 
 // DropBehind clears the entries of the partitions that begin at an offset or later, in a table whose first partition is
-// ours. head has at least the first Span bytes of a disk.
-func DropBehind(head []byte, off int64) {
+// ours. head has at least the first Span bytes of a disk. tail has the last Span bytes, or is empty.
+func DropBehind(head, tail []byte, off int64) {
+	const size = entries * entrySize
 	for _, sector := range []int64{512, 4096} {
-		list := head[2*sector:][:entries*entrySize]
-		if !isOurs(list) {
-			continue
+		dropFrom(head[2*sector:][:size], off/sector)
+		if len(tail) > 0 {
+			dropFrom(tail[Span-sector-size:][:size], off/sector)
 		}
-		for e := range slices.Chunk(list, entrySize) {
-			if first, last := int64(le.Uint64(e[32:])), int64(le.Uint64(e[40:])); off/sector <= first && first <= last {
-				clear(e)
-			}
+	}
+}
+
+// dropFrom is DropBehind for one copy of the entries, and the number of a sector.
+func dropFrom(list []byte, sector int64) {
+	if !isOurs(list) {
+		return
+	}
+	for e := range slices.Chunk(list, entrySize) {
+		if first, last := int64(le.Uint64(e[32:])), int64(le.Uint64(e[40:])); sector <= first && first <= last {
+			clear(e)
 		}
 	}
 }

@@ -12,7 +12,8 @@ import (
 func TestAbandoned(t *testing.T) {
 	r, l := catalog.Repository{ID: ids.ID{1}}, Listing{}
 	st := &catalog.State{Volumes: map[ids.Volume]catalog.Volume{}, Schedules: map[ids.ID]catalog.Schedule{
-		{1}: {Volumes: []string{"planned"}, BackupTo: r.ID}, {2}: {Volumes: []string{"*"}, BackupTo: ids.ID{2}}}}
+		{1}: {Volumes: []string{"planned"}, BackupTo: r.ID}, {2}: {Volumes: []string{"*"}, BackupTo: ids.ID{2}},
+		{3}: {Volumes: []string{"cancelled"}, BackupTo: r.ID, Paused: true}}}
 	for i, name := range []string{"cancelled", "deleted", "planned", "unknown", "wanted"} {
 		id := catalog.BackupID{Volume: ids.Volume{byte(i + 1)}}
 		l.Checkpoints = append(l.Checkpoints, Backup{ID: name, BackupID: id})

@@ -119,9 +119,10 @@ func (l *lag) note(now time.Time, own, leaders uint64) bool {
 }
 
 // mayHaveLost reports whether the leader may have taken this node's address without its knowing, because beats were
-// missing lately. If the node defended the address then, it would take the hosts from the leader for a moment.
+// missing lately or its catalog stands still. If the node defended the address then, it would take the hosts from the
+// leader for a moment.
 func (k *Keeper) mayHaveLost() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return time.Since(k.heard) > beatLimit || time.Since(k.resumed) < learnLimit
+	return k.isBehind || time.Since(k.heard) > beatLimit || time.Since(k.resumed) < learnLimit
 }

@@ -70,7 +70,7 @@ func TestCarrier(t *testing.T) {
 		if _, err := net.InterfaceByName("near"); err != nil {
 			connect()
 		}
-		if fresh, err := h.take(t.Context()); err != nil || fresh != c.announced {
+		if fresh, err := h.take(t.Context(), new(sockets)); err != nil || fresh != c.announced {
 			t.Fatalf("%s: announced: %v, %v", c.name, fresh, err)
 		}
 		all, _ := listAddresses()

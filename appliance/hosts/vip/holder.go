@@ -253,7 +253,7 @@ func (h *Holder) hold(ctx context.Context) {
 func (h *Holder) step(ctx context.Context, all *sockets) (time.Duration, error) {
 	pause := time.Hour
 	if h.cfg.Interface != "" {
-		fresh, err := h.take(ctx)
+		fresh, err := h.take(ctx, all)
 		if errors.Is(err, ErrTaken) || errors.Is(err, ErrOwn) || errors.Is(err, ErrNoHost) {
 			return retryTaken, err
 		}
@@ -294,7 +294,7 @@ func (h *Holder) step(ctx context.Context, all *sockets) (time.Duration, error) 
 
 // take adds the address, or renews its lifetime. fresh is true if the address has to be announced: it was not on this
 // host, the interface has changed, or this node has just begun to hold it.
-func (h *Holder) take(ctx context.Context) (fresh bool, err error) {
+func (h *Holder) take(ctx context.Context, all *sockets) (fresh bool, err error) {
 	p, err := h.addrs.find(h.cfg)
 	if err != nil {
 		return false, err
@@ -308,6 +308,9 @@ func (h *Holder) take(ctx context.Context) (fresh bool, err error) {
 		if err := h.conflict.free(ctx, first); err != nil {
 			return false, err
 		}
+		// Clients on this machine connect as soon as it has the address. If QEMU is refused, it waits for up to a
+		// second. step opens what cannot be opened yet, and reports the errors.
+		_ = all.open()
 	case first: // an earlier process has left the address here, and another node may have had it since
 		h.conflict.expect()
 	case h.cfg.manner() == Leaves:

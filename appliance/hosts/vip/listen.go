@@ -29,8 +29,14 @@ const watchEvery = time.Second
 // Listen listens for TCP connections that are closed if sent data is not acknowledged for 5 s. A client that
 // acknowledges data but has no room for more keeps its connection as long as it answers: it may be a slow reader, or a
 // virtual machine that is paused with reads in flight.
-func Listen(addr string) (net.Listener, error) {
+func Listen(addr string) (net.Listener, error) { return listen(addr, false) }
+
+// listen is Listen. With early, the host need not have the address yet.
+func listen(addr string, early bool) (net.Listener, error) {
 	c := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) error {
+		if early { // If this fails, the socket cannot be bound now, and is opened when the address is there.
+			_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_FREEBIND, 1) })
+		}
 		return setPatience(raw, unacknowledged)
 	}}
 	c.SetMultipathTCP(false) // its sockets lack options of TCP

@@ -31,7 +31,7 @@ func newSockets(c Config) *sockets {
 		addr := netip.AddrPortFrom(c.Addr, v.Port)
 		if v.Stream != nil {
 			s.all = append(s.all, &socket{addr: addr, listen: func(addr string) (io.Closer, func() error, error) {
-				l, err := Listen(addr)
+				l, err := listen(addr, c.Interface != "")
 				return l, func() error { return v.Stream(l) }, err
 			}})
 		}

@@ -27,7 +27,8 @@ func chooseCopy(st *catalog.State, all []Found, silent []api.SilentRepository, n
 		if len(usable) == 0 {
 			continue
 		}
-		// Each repository reads the snapshot by itself, so only some copies may have zeros for unreadable bytes.
+		// The snapshot is read once for each repository. So one copy may be whole, while another has zeros where the
+		// snapshot could not be read.
 		rank := func(f Found) int { return slices.Index(x.Repositories(), f.Repository.ID) }
 		f := slices.MinFunc(usable, func(a, b Found) int {
 			return cmp.Or(cmp.Compare(a.Shown.Unreadable, b.Shown.Unreadable), cmp.Compare(rank(a), rank(b)))

@@ -148,7 +148,7 @@ func TestEndsLostDuringPartition(t *testing.T) {
 	}
 }
 
-// TestReclaimCrashPoints: Reclaim never erases the last trace of the layout, wherever the power fails.
+// TestReclaimCrashPoints: the pool's layout can still be found after a power failure at any step of Reclaim.
 func TestReclaimCrashPoints(t *testing.T) {
 	for name, prepare := range map[string]func(*testing.T, uint64) *disk{
 		"half partitioned": halfPartitioned,

@@ -13,7 +13,7 @@ import (
 )
 
 // schedule plans a schedule. It is paused, so that it neither makes nor deletes anything until an admin has looked at
-// the site. If the set-up of the new cluster has taken its name, it gets another one.
+// the site. If the new cluster's set-up has made a schedule of the same name, the restored schedule is renamed.
 func (p *planner) schedule(x Schedule) {
 	n := catalog.Schedule{ID: x.ID, Name: x.Name, Volumes: x.Volumes, Times: x.Times, Keep: x.Keep, Paused: true}
 	why := reasonIf(x.Paused, "it was paused at the old site, too")
@@ -40,8 +40,8 @@ func (p *planner) schedule(x Schedule) {
 	}
 }
 
-// repositoriesOf returns those repositories of an old schedule that this cluster has. If the restored schedule lacks
-// some of several, a note has the command that adds them.
+// repositoriesOf returns those repositories of an old schedule that this cluster has. If the schedule had several
+// repositories and does not get them all back, the plan notes the command that adds the missing ones.
 func (p *planner) repositoriesOf(x Schedule) (found []ids.ID) {
 	here := p.st.RepositoriesByName()
 	there, exists := p.st.Schedules[x.ID]

@@ -52,7 +52,8 @@ func (c Cluster) BestDeletion(p Pool, spared []ids.Volume) (do, command string) 
 	free, _ := oldSnapshots(c.State, p.ID, c.Used, c.Now)
 	for _, d := range free {
 		if d.bytes >= enough && !d.after && !slices.Contains(spared, d.volume) {
-			// A new leader does not know which guests have grown, so this may still be a victim of ransomware.
+			// A new leader does not know which guests have grown, so spared may lack a volume that ransomware has
+			// encrypted. This snapshot would then have its only good files.
 			return "If its volume's files are intact, delete the snapshot that keeps " + d.room() + ".", d.command
 		}
 	}

@@ -309,7 +309,7 @@ func (h *Holder) take(ctx context.Context, all *sockets) (fresh bool, err error)
 			return false, err
 		}
 		// Clients on this machine connect as soon as it has the address. If QEMU is refused, it waits for up to a
-		// second. step opens what cannot be opened yet, and reports the errors.
+		// second. If a socket cannot be opened yet, the method step tries again, and reports the error.
 		_ = all.open()
 	case first: // an earlier process has left the address here, and another node may have had it since
 		h.conflict.expect()

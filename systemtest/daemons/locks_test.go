@@ -30,13 +30,21 @@ func (k ticket) block() []byte {
 
 // locks records who has held a lock block, for every number.
 type locks struct {
-	drawn atomic.Uint64 // the last nonce
+	lba byte
+	// If overtakes is false, hosts leave a lock alone until its holder has looked at the outcome, as real hosts do.
+	// Otherwise they take it from the holder at once, which may replace the record of its outcome (invariant 18).
+	overtakes bool
+	drawn     atomic.Uint64 // the last nonce
+	unsettled sync.Map      // the tickets whose hosts do not know yet whether they have won
+	attacked  sync.Map      // the tickets that some host has tried to replace
 
 	mu      sync.Mutex
 	holders map[uint64]uint64 // nonce by number
 	good    int               // the number of attempts that were answered GOOD
 	// The number of attempts that were answered MISCOMPARE although they had won; must be 0 (invariant 18).
 	found int
+	// The same for attempts that another host had begun to overtake. Invariant 18 allows these.
+	overtaken int
 }
 
 func (l *locks) won(t *testing.T, k ticket, count *int) {
@@ -49,14 +57,20 @@ func (l *locks) won(t *testing.T, k ticket, count *int) {
 	l.holders[k.number] = k.nonce
 }
 
+func (l *locks) wins() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.good
+}
+
 // contend takes the lock again and again with COMPARE AND WRITE, in competition with other hosts.
 func (l *locks) contend(ctx context.Context, t *testing.T, d *initiator.Disk) {
 	cdb := make([]byte, 16)
-	cdb[0], cdb[13] = 0x89, 1
+	cdb[0], cdb[9], cdb[13] = 0x89, l.lba, 1
 	var mine ticket // the last attempt, as long as it is not known whether it has won
 	for ctx.Err() == nil {
 		block := make([]byte, 512)
-		if err := d.ReadAt(ctx, block, 0); err != nil {
+		if err := d.ReadAt(ctx, block, int64(l.lba)*512); err != nil {
 			if ctx.Err() == nil {
 				t.Errorf("reading the lock: %v", err)
 			}
@@ -68,14 +82,26 @@ func (l *locks) contend(ctx context.Context, t *testing.T, d *initiator.Disk) {
 			return
 		}
 		if mine != (ticket{}) && now == mine {
-			l.won(t, mine, &l.found)
+			count := &l.found
+			if _, ok := l.attacked.Load(mine); ok {
+				count = &l.overtaken
+			}
+			l.won(t, mine, count)
+		}
+		l.unsettled.Delete(mine)
+		mine = ticket{}
+		if _, ok := l.unsettled.Load(now); ok && !l.overtakes {
+			continue
 		}
 		mine = ticket{now.number + 1, l.drawn.Add(1)}
+		l.attacked.Store(now, true)
+		l.unsettled.Store(mine, true)
 		_, err := d.Command(ctx, cdb, append(now.block(), mine.block()...), nil)
 		var refused *initiator.StatusError
 		switch {
 		case err == nil:
 			l.won(t, mine, &l.good)
+			l.unsettled.Delete(mine)
 			mine = ticket{}
 		case errors.As(err, &refused) && refused.Sense.Key == 0xe:
 		case ctx.Err() == nil:
@@ -85,7 +111,7 @@ func (l *locks) contend(ctx context.Context, t *testing.T, d *initiator.Disk) {
 	}
 }
 
-// TestLocks: hosts compete for a lock with COMPARE AND WRITE while leaders are killed. No number has two holders, no
+// TestLocks: hosts compete for locks with COMPARE AND WRITE while leaders are killed. No number has two holders, no
 // lock that was won is lost, and no holder is told that it has lost, even if the leader died before its answer
 // (invariant 18).
 func TestLocks(t *testing.T) {
@@ -99,7 +125,7 @@ func TestLocks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := &locks{holders: map[uint64]uint64{}}
+	both := []*locks{{holders: map[uint64]uint64{}}, {holders: map[uint64]uint64{}, lba: 128, overtakes: true}}
 	ctx, cancel := context.WithCancel(t.Context())
 	var work sync.WaitGroup
 	stop := func() { cancel(); work.Wait() }
@@ -107,13 +133,11 @@ func TestLocks(t *testing.T) {
 	var hosts [4]*member
 	for i := range hosts {
 		hosts[i] = newMember(t, c, lun, i)
-		work.Go(func() { l.contend(ctx, t, hosts[i].disk) })
+		for _, l := range both {
+			work.Go(func() { l.contend(ctx, t, hosts[i].disk) })
+		}
 	}
-	wins := func() int {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		return l.good
-	}
+	wins := func() int { return min(both[0].wins(), both[1].wins()) }
 	for round := range *failovers {
 		st := settled(t, c)
 		before := wins()
@@ -139,8 +163,15 @@ func TestLocks(t *testing.T) {
 		t.Fatal(err)
 	}
 	stop()
+	for _, l := range both {
+		l.check(t, hosts[:])
+	}
+}
+
+// check compares what the hosts were told with the lock block, after they have stopped.
+func (l *locks) check(t *testing.T, hosts []*member) {
 	block := make([]byte, 512)
-	if err := hosts[0].disk.ReadAt(t.Context(), block, 0); err != nil {
+	if err := hosts[0].disk.ReadAt(t.Context(), block, int64(l.lba)*512); err != nil {
 		t.Fatal(err)
 	}
 	last := binary.BigEndian.Uint64(block)
@@ -149,6 +180,7 @@ func TestLocks(t *testing.T) {
 			t.Errorf("number %d was won, and the block has %d", n, last)
 		}
 	}
+	t.Logf("block %d: %d winners were overtaken before they heard of their win", l.lba, l.overtaken)
 	if l.found > 0 {
 		t.Errorf("%d hosts were told that they had not won, and had", l.found)
 	}

@@ -41,3 +41,45 @@ func TestSavingAhead(t *testing.T) {
 		p.had(id, 0, old)
 	}
 }
+
+// TestSavingAheadInClone: a clone saves ahead only if it need not read any of these bytes from its source. Its cut and
+// its live bytes are right in each case, also after the host has reached the pieces ahead, and after a restart.
+func TestSavingAheadInClone(t *testing.T) {
+	const size, end = 32 * undo.Piece, 12 * undo.Piece
+	for _, c := range []struct {
+		name string
+		own  int // the clone has written so many bytes before its cut
+		want bool
+	}{
+		{"all in the source", peer.OwnPiece, false},
+		{"some in the source", end + peer.OwnPiece, false},
+		{"none in the source", size, true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			d := &almostFull{}
+			d.free.Store(1 << 29)
+			parent := withCuts{provedOn(t, d)}
+			old, now := random(size), random(size)
+			parent.write(0, old)
+			p := parent.clone(parent.cut())
+			copy(old, random(c.own))
+			p.write(0, old[:c.own])
+			id := p.cut()
+			stream := func(from, to int64) {
+				for off := from; off < to; off += undo.Piece {
+					p.write(off, now[off:][:undo.Piece])
+				}
+			}
+			stream(0, end)
+			if got := p.node.pools[0].find(p.spec.Volume).cuts.logs.Load().Kept(end, undo.Piece); got != c.want {
+				t.Errorf("the next piece is saved: %v", got)
+			}
+			p.good(end, old[end:])
+			stream(end, size)
+			p.had(id, 0, old)
+			p.again()
+			p.had(id, 0, old)
+			p.good(0, now)
+		})
+	}
+}

@@ -374,13 +374,13 @@ func TestCutsUnread(t *testing.T) {
 }
 
 // TestRenewBesideSick: a replica is opened anew after a failed flush, and hosts wait for that. They must not also wait
-// for each undo log that the disk fails to read.
+// for each undo log that the disk fails to read: only for the rest of the read that Tend has begun, and for one more.
 func TestRenewBesideSick(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
 		p := withCuts{newProved(t)}
 		old := random(64 << 10)
 		p.write(0, old)
-		for range 3 {
+		for range 5 {
 			p.cut()
 			p.write(0, old)
 		}
@@ -388,16 +388,18 @@ func TestRenewBesideSick(t *testing.T) {
 		r := p.node.pools[0].find(p.spec.Volume)
 		var sick atomic.Bool
 		sick.Store(true)
-		r.disk = sickDisk{r.disk, p.logs(), &sick, 7 * time.Second}
-		for range 3 { // also beside Tend
+		const read, rest = 7 * time.Second, 2 * time.Second
+		r.disk = sickDisk{r.disk, p.logs(), &sick, read}
+		for _, want := range []time.Duration{read, rest + read, rest + read} {
 			r.fail(errors.New("it fails"))
 			since := time.Now()
 			if b, err := p.read(0, 64<<10); err != nil || !bytes.Equal(b, old) {
 				t.Error(err)
 			}
-			if d := time.Since(since); d > 10*time.Second {
-				t.Error("a host waits for", d)
+			if d := time.Since(since); d != want {
+				t.Errorf("a host waits for %v, not %v", d, want)
 			}
+			time.Sleep(read - rest) // Virtual time passes only after Tend has begun its read.
 		}
 		sick.Store(false)
 		p.settled()

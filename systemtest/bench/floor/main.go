@@ -8,8 +8,11 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -22,13 +25,15 @@ import (
 
 var (
 	program = flag.String("binary", "bin/pmsapp", "the program")
-	beside  = flag.String("beside", "", "another version of the program, in turn with -binary")
+	beside  = flag.String("beside", "", "other versions of the program, with commas; all are compared with the last")
 	rounds  = flag.Int("rounds", 30, "how often each case is run on each side")
 	length  = flag.Duration("time", 150*time.Millisecond, "of one run, roughly")
 	size    = flag.Int64("size", 512<<20, "of the LUNs, in bytes; a power of two, at least 128 MiB")
 	parent  = flag.String("dir", "", "where the data go; a new directory in the system's temporary one by default")
 	flush   = flag.Duration("flush", 0, "put the data on a simulated disk whose flushes take so long (root)")
-	only    = flag.String("case", "", "only the cases whose names have this in them")
+	only    = flag.String("case", "", "only the cases whose names match this regular expression")
+	skip    = flag.String("skip", "^$", "leave out the sides whose names match this regular expression")
+	devices = flag.Bool("devices", false, "put the pools on loop devices, not into directories (root)")
 	serve   = flag.String("serve", "", "be the minimal server of this image, at the socket with the descriptor 3")
 )
 
@@ -81,12 +86,22 @@ func run(ctx context.Context) error {
 		return fmt.Errorf("the minimal server: %w", err)
 	}
 	defer server.Kill()
-	b.reads = []side{minimal.byQEMU("minimal server", load.QEMU{}), minimal.byOwnClient("minimal server, own client")}
-	for i, path := range []string{*program, *beside} {
+	b.reads = []side{minimal.byQEMU("minimal server", "QEMU", load.QEMU{}),
+		minimal.byOwnClient("minimal server", "own client")}
+	for i, path := range strings.Split(*program+","+*beside, ",") {
 		if path == "" {
 			continue
 		}
-		c, err := load.StartUncached(ctx, path, filepath.Join(dir, fmt.Sprint("cluster", i)))
+		var pools []string
+		for *devices && len(pools) < 3 {
+			device, err := newDevice(ctx, dir)
+			if err != nil {
+				return err
+			}
+			defer exec.Command("losetup", "--detach", device).Run()
+			pools = append(pools, device)
+		}
+		c, err := load.StartUncached(ctx, path, filepath.Join(dir, fmt.Sprint("cluster", i)), pools...)
 		if err != nil {
 			return fmt.Errorf("the cluster of %s: %w", path, err)
 		}
@@ -101,6 +116,23 @@ func run(ctx context.Context) error {
 	return b.measure(ctx)
 }
 
+// newDevice makes a loop device for a pool, with its image in dir.
+func newDevice(ctx context.Context, dir string) (string, error) {
+	image, err := os.CreateTemp(dir, "pool")
+	if err != nil {
+		return "", err
+	}
+	defer image.Close()
+	if err := image.Truncate(32 * *size); err != nil {
+		return "", err
+	}
+	out, err := exec.CommandContext(ctx, "losetup", "--find", "--show", "--direct-io=on", image.Name()).CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("losetup: %w: %s", err, out)
+	}
+	return strings.TrimSpace(string(out)), nil
+}
+
 // add adds the sides of a cluster.
 func (b *bench) add(ctx context.Context, name string, c *local.Cluster) error {
 	plain, err := guestLUN(ctx, c, "plain")
@@ -112,15 +144,23 @@ func (b *bench) add(ctx context.Context, name string, c *local.Cluster) error {
 		return err
 	}
 	b.images = append(b.images, plain.URL(), kept.URL())
-	b.reads = append(b.reads, plain.byQEMU(name+", lease", load.QEMU{Preload: b.preload}),
-		plain.byQEMU(name+", no lease", load.QEMU{}), plain.byOwnClient(name+", no lease, own client"))
-	b.writes = append(b.writes, plain.byQEMU(name, load.QEMU{}),
-		plain.byQEMU(name+", each with a flush", load.QEMU{Flush: true}),
-		kept.byQEMU(name+", first overwrites", load.QEMU{}).afterSnapshot(c, "kept"))
+	b.reads = append(b.reads, plain.byQEMU(name, "lease", load.QEMU{Preload: b.preload}),
+		plain.byQEMU(name, "no lease", load.QEMU{}), plain.byOwnClient(name, "no lease, own client"))
+	b.writes = append(b.writes, plain.byQEMU(name, "plain", load.QEMU{}),
+		plain.byQEMU(name, "each with a flush", load.QEMU{Flush: true}),
+		kept.byQEMU(name, "first overwrites", load.QEMU{}).afterSnapshot(c, "kept"))
 	return nil
 }
 
 func (b *bench) measure(ctx context.Context) error {
+	wanted, err := regexp.Compile(*only)
+	if err != nil {
+		return fmt.Errorf("-case: %w", err)
+	}
+	skipped, err := regexp.Compile(*skip)
+	if err != nil {
+		return fmt.Errorf("-skip: %w", err)
+	}
 	for _, j := range []struct {
 		name  string
 		c     load.Case
@@ -130,13 +170,19 @@ func (b *bench) measure(ctx context.Context) error {
 		{"4k-read-qd32", load.Case{Bytes: 4096, Depth: 32, Random: true}, b.reads},
 		{"256k-sequential-read-qd8", load.Case{Bytes: maxRead, Depth: 8}, b.reads},
 		{"4k-write-qd1", load.Case{Write: true, Bytes: 4096, Depth: 1, Random: true}, b.writes},
+		{"4k-write-qd32", load.Case{Write: true, Bytes: 4096, Depth: 32, Random: true}, b.writes},
+		{"256k-sequential-write-qd8", load.Case{Write: true, Bytes: 256 << 10, Depth: 8}, b.writes},
 		{"8k-sequential-write-qd1", load.Case{Write: true, Bytes: 8192, Depth: 1}, b.writes},
 	} {
-		if !strings.Contains(j.name, *only) {
+		if !wanted.MatchString(j.name) {
 			continue
 		}
 		fmt.Println(j.name)
-		if err := compare(ctx, j.c, j.sides); err != nil {
+		sides := slices.DeleteFunc(slices.Clone(j.sides), func(s side) bool {
+			// A deep queue would overwrite the same blocks again within one run.
+			return skipped.MatchString(s.name) || s.before != nil && j.c.Depth > 1
+		})
+		if err := compare(ctx, j.c, sides); err != nil {
 			return err
 		}
 	}
@@ -166,8 +212,23 @@ func compare(ctx context.Context, c load.Case, sides []side) error {
 	}
 	for i, s := range sides {
 		cpu, sleeps := all[i].Each(s.procs)
-		fmt.Printf("  %-32s %7.0f/s  %-21v  servers: %4.0f µs and %4.1f sleeps for each\n", s.name,
+		fmt.Printf("  %-32s %7.0f/s  %-21v  servers: %4.0f µs and %4.1f sleeps for each", s.name,
 			measure.Median(all[i].Rates), measure.Compare(all[i].Rates, all[0].Rates), cpu*1e6, sleeps)
+		if k := counterpart(sides, s); k > i {
+			its, _ := all[k].Each(sides[k].procs)
+			fmt.Printf("; beside the last: %v, %.2f of its time", measure.Compare(all[i].Rates, all[k].Rates), cpu/its)
+		}
+		fmt.Println()
 	}
 	return nil
+}
+
+// counterpart returns the index of the last side that differs from s only in its program.
+func counterpart(sides []side, s side) int {
+	for k, other := range slices.Backward(sides) {
+		if other.kind == s.kind {
+			return k
+		}
+	}
+	return -1
 }

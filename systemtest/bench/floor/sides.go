@@ -17,6 +17,7 @@ import (
 // side is one client on one server.
 type side struct {
 	name  string
+	kind  string         // the part of the name that follows the server
 	procs []measure.Proc // the processes of the server
 	run   func(context.Context, load.Case) (load.Result, error)
 	// before prepares a run, and is not measured. It may be nil.
@@ -30,20 +31,22 @@ type lun struct {
 }
 
 // byQEMU returns a side on which QEMU uses the LUN, with the options in q.
-func (l lun) byQEMU(name string, q load.QEMU) side {
+func (l lun) byQEMU(server, kind string, q load.QEMU) side {
 	q.Image, q.Size = l.URL(), l.Size
-	return side{name: name, procs: l.procs, run: func(ctx context.Context, c load.Case) (load.Result, error) {
-		return q.Run(ctx, c, *length)
-	}}
+	return side{name: server + ", " + kind, kind: kind, procs: l.procs,
+		run: func(ctx context.Context, c load.Case) (load.Result, error) {
+			return q.Run(ctx, c, *length)
+		}}
 }
 
 // byOwnClient returns a side on which the client of the other benchmarks uses the LUN. Like QEMU it logs in anew for
 // each run.
-func (l lun) byOwnClient(name string) side {
-	return side{name: name, procs: l.procs, run: func(ctx context.Context, c load.Case) (load.Result, error) {
-		defer l.Close()
-		return l.Run(ctx, c, *length)
-	}}
+func (l lun) byOwnClient(server, kind string) side {
+	return side{name: server + ", " + kind, kind: kind, procs: l.procs,
+		run: func(ctx context.Context, c load.Case) (load.Result, error) {
+			defer l.Close()
+			return l.Run(ctx, c, *length)
+		}}
 }
 
 // startMinimal makes an image, and serves it by another process of this program.

@@ -10,14 +10,19 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 )
 
-// StartUncached starts three nodes without a cache of reads. The caller closes the cluster.
-func StartUncached(ctx context.Context, program, dir string) (*local.Cluster, error) {
+// StartUncached starts three nodes without a cache of reads. Their pools are directories, unless the caller names
+// three devices. The caller closes the cluster.
+func StartUncached(ctx context.Context, program, dir string, devices ...string) (*local.Cluster, error) {
 	bin, err := filepath.Abs(program)
 	if err != nil {
 		return nil, err
 	}
 	c, err := local.New(local.Config{Binary: bin, Dir: dir, Nodes: 3, Log: slog.New(slog.DiscardHandler),
-		Change: func(_ int, c *config.Config) { c.ReadCache = 0 }})
+		Change: func(i int, c *config.Config) {
+			if c.ReadCache = 0; len(devices) > 0 {
+				c.Pools = []string{devices[i]}
+			}
+		}})
 	if err != nil {
 		return nil, err
 	}

@@ -27,6 +27,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/network/detour"
 	"github.com/pmsapp/pmsapp/appliance/storage/pools"
 	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/distant"
 	"github.com/pmsapp/pmsapp/replication/replica"
@@ -46,6 +47,7 @@ type node struct {
 	id       identity
 	guardian *vip.Guardian // keeps clients of the virtual address if this process dies; nil: there is none
 	memory   *memory
+	ioLoops  *ioloop.Group
 	replicas *replica.Store
 	pools    *pools.Pools
 	sockets  sockets

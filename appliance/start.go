@@ -30,6 +30,7 @@ import (
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 	"github.com/pmsapp/pmsapp/internal/version"
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/distant"
@@ -88,7 +89,13 @@ func (n *node) guard(context.Context) (err error) {
 // openReplicas opens the node's pools, and the replicas in them. No leader can fence them before the cluster is open.
 // They are closed last.
 func (n *node) openReplicas(context.Context) (err error) {
+	if n.ioLoops, err = ioloop.Start(ioloop.Config{}); err != nil {
+		n.log.Warn("small requests need more processor time, because the kernel refuses asynchronous I/O; "+
+			"raise fs.aio-max-nr and restart the node", "err", err)
+	}
+	n.ending.later("the loops for small requests", n.ioLoops.Close)
 	n.replicas, err = replica.OpenStore(replica.Config{Dir: n.cfg.State, Cluster: n.id.cluster, Log: n.log,
+		Loops:        n.ioLoops,
 		Cache:        memoryShare(n.cfg.ReadCache),
 		Pace:         func(ctx context.Context, bytes int64) error { return n.throttle.Wait(ctx, bytes) },
 		MayGrow:      func() bool { return n.pools.MayGrow() },
@@ -201,7 +208,7 @@ func (n *node) openTargets(ctx context.Context) error {
 	}
 	n.target, err = target.New(target.Config{Provider: offers, Log: n.log, Group: group, GroupOf: n.groupOf(group),
 		Own: ports.LastingSource, Refused: n.refused, Tunables: hostTunables(n.cfg.Timeouts.Hosts),
-		TLS: n.cluster.ReplicaServerTLS, Route: n.targets.Route})
+		TLS: n.cluster.ReplicaServerTLS, Route: n.targets.Route, Loops: n.ioLoops})
 	if err != nil {
 		return fmt.Errorf("the target: %w", err)
 	}
@@ -228,7 +235,7 @@ func (n *node) openLeader(context.Context) (err error) {
 		dialer: dialer{self: self, local: n.replicas,
 			limit: func() time.Duration { return n.timeouts().Peers.Recovery }, late: n.cluster.TestDisk},
 		remote: remote.DialerConfig{Cluster: n.id.cluster, Self: self, Portal: n.peerPortal, Log: n.log,
-			Dial:     n.dialReplicas,
+			Dial: n.dialReplicas, Loops: n.ioLoops,
 			Timeouts: func() initiator.Timeouts { return peerTimeouts(n.timeouts().Peers) }},
 		keys: n.cluster.SessionKeys, tls: n.cluster.ReplicaClientTLS, state: n.cluster.State}
 	n.detours = detour.NewCaller(n.cluster)

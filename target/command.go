@@ -200,9 +200,6 @@ func (s *session) proceed(t *Task) {
 		t.admit()
 	}
 	ready := s.solicit(t)
-	if ready {
-		s.lend(t)
-	}
 	s.mu.Unlock()
 	if ready {
 		s.nexus.Execute(t)

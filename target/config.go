@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 )
 
 // Config is what New needs to make a Server.
@@ -31,6 +33,8 @@ type Config struct {
 	// Route, if not nil, is asked about each login before the Provider. If it returns a route, the connection is
 	// relayed to another node. It is not asked about a connection that another node relays. It must not block.
 	Route func(l Login) *Route
+	// Loops serve a session while its commands are small, if its connection is an ioloop.Source. It may be nil.
+	Loops *ioloop.Group
 	Limits
 	Tunables
 }

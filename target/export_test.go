@@ -52,3 +52,25 @@ func heldTask(n int64) *Task {
 	t.large = n
 	return t
 }
+
+// OnLoops returns how many sessions have their readers on a loop.
+func (s *Server) OnLoops() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.list(func(x *session) bool {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		return x.runner.IsOnLoop()
+	}))
+}
+
+// TakePlaces takes all places for responses from all sessions.
+func (s *Server) TakePlaces() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for x := range s.sessions {
+		for range maxControl {
+			x.control <- struct{}{}
+		}
+	}
+}

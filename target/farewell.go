@@ -39,7 +39,6 @@ func (s *session) drop(cause error) {
 	s.closed = s.closed || bye
 	close(s.dead)
 	s.mu.Unlock()
-	s.supersede(s.inline.Load())
 	if !bye {
 		s.conn.Close()
 		return

@@ -78,7 +78,7 @@ func (t *Task) begin(s *session, h *iscsi.BHS, cdb []byte, bidi uint32) {
 // clearResult clears what the nexus has set, and what was set for one execution.
 func (t *Task) clearResult() {
 	t.Accepted, t.Moved, t.Status, t.Sense, t.Drop, t.Again = Want{}, 0, 0, nil, nil, false
-	t.Stop, t.Interrupt, t.Delivered, t.Lent, t.Arrival = nil, nil, nil, nil, 0
+	t.Stop, t.Interrupt, t.Delivered, t.Arrival = nil, nil, nil, 0
 }
 
 // missing returns how many of the bytes that the nexus wants have not arrived yet.

@@ -64,6 +64,7 @@ func (s *session) answer(h *iscsi.BHS, data []byte) {
 // place takes n places for a response in the queue. It waits until they are free, and returns false if the session
 // ends before that. Only the reader takes places, so two goroutines never wait for each other's.
 func (s *session) place(n int) bool {
+	s.runner.GoHome()
 	for range n {
 		select {
 		case s.control <- struct{}{}:
@@ -74,7 +75,7 @@ func (s *session) place(n int) bool {
 	return true
 }
 
-// sender sends the answers of a session. The writer goroutine uses it. So do the reader, and the goroutine that has
+// sender sends the answers of a session. The writer goroutine uses it. So do a loop, and the goroutine that has
 // ended a command, when they can send without waiting (now).
 type sender struct {
 	s  *session
@@ -116,7 +117,9 @@ func (o *sender) run() {
 				err = o.goOn()
 			}
 			if err == nil {
+				s.mu.Lock()
 				batch = o.take(batch)
+				s.mu.Unlock()
 			}
 			if err == nil && len(batch) > 0 {
 				last, err = o.send(batch)
@@ -138,11 +141,9 @@ func (o *sender) run() {
 }
 
 // take takes all items from the queue. Their commands count as answered from now on: they leave session.tasks and the
-// window. The slice old becomes the new queue.
+// window. The slice old becomes the new queue. Called with session.mu.
 func (o *sender) take(old []item) []item {
 	s := o.s
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	if s.farewells { // The session is being dropped: no command is answered any more.
 		return old[:0]
 	}

@@ -152,7 +152,7 @@ func (r *relay) run(l *loggingIn) {
 	if writeErr == nil {
 		readErr, writeErr = pass(r.host, r.other)
 	}
-	if c, ok := r.host.(*net.TCPConn); ok && readErr != io.EOF {
+	if c, ok := r.host.(interface{ SetLinger(int) error }); ok && readErr != io.EOF {
 		c.SetLinger(0) // a reset makes the initiator log in again at once
 	}
 	log.Info("relay ended", "cause", cmp.Or(context.Cause(r.route.Valid), readErr, writeErr))

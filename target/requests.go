@@ -3,6 +3,7 @@ package target
 import (
 	"fmt"
 
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 )
 
@@ -28,12 +29,9 @@ func (s *session) receive() error {
 			return err
 		}
 		s.heard.Add(1)
+		s.runner.Note(h.Opcode() == iscsi.OpSCSICommand && h.EDTL() <= ioloop.MaxSmall)
 		s.acknowledge(h.ExpStatSN())
-		err = s.dispatch(h)
-		if s.isLent && !s.help() {
-			return errSuperseded
-		}
-		if err != nil {
+		if err := s.dispatch(h); err != nil {
 			return err
 		}
 	}
@@ -83,6 +81,7 @@ func (s *session) takeEarly() error {
 			s.proceed(r.task)
 		default:
 			s.earlyData -= len(r.data)
+			s.runner.GoHome()
 			if err := s.handle(&r.head, r.data); err != nil {
 				return err
 			}

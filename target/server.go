@@ -199,8 +199,7 @@ func (s *Server) EndLogins(at netip.Addr) {
 	}
 }
 
-// serve carries out the login of a connection, and then reads from it until the session ends or another goroutine
-// becomes the reader.
+// serve carries out the login of a connection, and then reads from it until the session ends.
 func (s *Server) serve(c net.Conn) {
 	l := &loggingIn{srv: s, conn: c}
 	se, err := l.run()
@@ -234,7 +233,10 @@ func (s *Server) serve(c net.Conn) {
 	}
 	s.log.Info("session begins", "remote", c.RemoteAddr().String(), "initiator", l.login.Initiator,
 		"target", l.login.Target, "tsih", se.tsih)
-	s.carryOn(se, l)
+	cause := se.run(l)
+	s.log.Info("session ended", "remote", c.RemoteAddr().String(), "initiator", se.login.Initiator,
+		"target", se.login.Target, "tsih", se.tsih, "cause", cause)
+	s.leave(c)
 }
 
 // letIn records that a login has succeeded, before the initiator gets the answer: makeRoom no longer closes the
@@ -248,18 +250,6 @@ func (s *Server) letIn(l *loggingIn) {
 	if !l.login.Discovery {
 		delete(s.vain, l.login.Remote.Addr())
 	}
-}
-
-// carryOn makes the calling goroutine the session's reader until the session is over, or until another goroutine
-// replaces it. first is not nil if the session is new.
-func (s *Server) carryOn(se *session, first *loggingIn) {
-	cause := se.run(first)
-	if cause == errSuperseded {
-		return // The new reader goes on. Server.work counts one reader per session, so it is not changed.
-	}
-	s.log.Info("session ended", "remote", se.conn.RemoteAddr().String(), "initiator", se.login.Initiator,
-		"target", se.login.Target, "tsih", se.tsih, "cause", cause)
-	s.leave(se.conn)
 }
 
 // Shutdown stops accepting connections, asks the initiators to log out, and ends the remaining sessions when ctx is

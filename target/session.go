@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 )
 
@@ -19,7 +19,7 @@ const (
 )
 
 // session is a logged-in connection; with MaxConnections=1 a session has exactly one. Two goroutines serve it: the
-// reader, which also ends it, and the writer.
+// reader, which also ends it, and the writer. While commands are small, a loop does the work of both.
 //
 // Lock order: exec, then mu. A goroutine that hands a task to the nexus holds exec from the check that the task is
 // not stopped until the nexus returns. So when tasks were stopped under exec, each of them has either reached the
@@ -28,7 +28,7 @@ const (
 //
 // The fields are grouped by who uses them: first what the login has settled and what never changes; then the fields
 // of the reader; those that exec guards; those that mu guards (the tasks, the answers to be sent, the end of the
-// session); the channels between the goroutines; the loan of the reader (lent.go); and those for the watchman.
+// session); the channels between the goroutines; and those for the watchman.
 type session struct {
 	srv     *Server
 	conn    net.Conn
@@ -67,6 +67,7 @@ type session struct {
 	free      []*Task          // unused tasks, kept for the next commands
 	sentMax   uint32           // the last MaxCmdSN that was sent
 	statSN    uint32           // the StatSN that follows the answers taken from queue so far
+	calm      int              // how many commands in a row came alone
 	attended  bool             // some goroutine will look at queue (sender.now), so the writer need not be woken
 	closed    bool             // no answers are queued any more
 	cause     error            // why the session ends; set only once
@@ -79,20 +80,12 @@ type session struct {
 	gone        chan struct{} // closed when it has ended: invariant 4 (dead writes stay dead) holds for all its tasks
 	writerEnded chan struct{} // closed when the writer has ended
 
-	waits   bool // the session is in budget.waiting; guarded by budget.mu
-	rival   bool // the session is counted in budget.rivals; changed with mu and budget.mu
-	unacked unacked
-	out     *sender
-
-	lent   block.Lent // the loan of the reader to the device
-	calm   int        // how many commands in a row came alone
-	need   int        // the reader is lent when calm has reached this number
-	lends  uint64     // how often the reader was lent; used by the reader only
-	isLent bool       // the reader is lent to a task; used by the reader only
-	// The number of the loan (lends) while the reader executes something for the device, otherwise 0. The goroutine
-	// that changes it back to 0 is the reader from then on.
-	inline atomic.Uint64
-	inSeen uint64 // the value of inline at the watchman's last look; used by the watchman only
+	waits    bool // the session is in budget.waiting; guarded by budget.mu
+	rival    bool // the session is counted in budget.rivals; changed with mu and budget.mu
+	unacked  unacked
+	out      *sender
+	runner   *ioloop.Reader // runs the method receive
+	sendStep func()         // the method now of out; stored to avoid an allocation
 
 	heard  atomic.Uint64 // number of PDUs received
 	watch  watch         // used by the watchman only
@@ -288,7 +281,7 @@ func (s *session) finish(t *Task) {
 	s.passed(t)
 	// If commands come alone, this goroutine sends the answer: to wake the writer would take longer.
 	alone := !s.attended && s.calm >= fewCalm && len(s.tasks) == 1 && len(s.queue) == 0
-	s.attended = s.attended || alone
+	s.attended = s.attended || alone || len(t.DataIn) <= ioloop.MaxSmall && s.runner.Later(s.sendStep)
 	s.push(item{kind: itemTask, task: t})
 	s.mu.Unlock()
 	if alone {

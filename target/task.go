@@ -3,7 +3,6 @@ package target
 import (
 	"encoding/binary"
 
-	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/iotrace"
 )
 
@@ -76,10 +75,6 @@ type Task struct {
 	// Arrival is the same for commands of a session that have arrived together: all of them were received before the
 	// first one was accepted. 0 says nothing.
 	Arrival uint64
-
-	// Lent, if not nil, is the goroutine that calls Execute. The nexus may let it execute work that a worker of the
-	// disk would do otherwise.
-	Lent *block.Lent
 
 	// Trace, if not nil, notes when the steps of the task begin and end. The nexus may set it in Accept.
 	Trace *iotrace.Request

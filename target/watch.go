@@ -72,7 +72,7 @@ func (s *session) withholds(now time.Time, limit time.Duration) bool {
 }
 
 // watchAll is the watchman: the goroutine that probes silent initiators with NOP-Ins and ends the sessions of those
-// that do not answer. It also replaces readers that are stuck in a loan (lent.go).
+// that do not answer.
 func (s *Server) watchAll() {
 	defer s.work.Done()
 	ticker := time.NewTicker(tick)
@@ -102,11 +102,6 @@ func (s *Server) watchAll() {
 			if sweep && se.owes(now, t) {
 				se.drop(ErrIdle)
 				continue
-			}
-			if n := se.inline.Load(); n != 0 && n == se.inSeen {
-				se.supersede(n)
-			} else {
-				se.inSeen = n
 			}
 			probe, dead := se.watch.step(now, se.heard.Load(), t, se.busy)
 			if dead {
@@ -155,17 +150,10 @@ func (s *session) askLogout(within time.Duration) {
 	s.mu.Unlock()
 }
 
-// run is the reader of the session. It returns why the session is over, when everything of the session has ended. If
-// it returns errSuperseded instead, another goroutine is the reader now. first is not nil if the session is new; then
-// run starts the writer.
-func (s *session) run(first *loggingIn) error {
-	if first != nil {
-		s.begin(first)
-	}
-	err := s.receive()
-	if err == errSuperseded {
-		return err
-	}
+// run is the reader of the session. It returns why the session is over, when everything of the session has ended.
+func (s *session) run(l *loggingIn) error {
+	s.begin(l)
+	err := s.runner.Run(s.receive)
 	sent := s.writerEnded
 	if err == ErrLogout || err == ErrReset {
 		// The last answer is in the queue. The writer ends after it.
@@ -193,9 +181,9 @@ func (s *session) begin(l *loggingIn) {
 			o.raw = raw
 		}
 	}
-	s.out, s.writerEnded = o, make(chan struct{})
+	s.out, s.sendStep, s.writerEnded = o, o.now, make(chan struct{})
 	s.mu.Lock()
-	s.running, s.statSN, s.need = true, l.statSN, fewCalm
+	s.running, s.statSN, s.runner = true, l.statSN, s.srv.cfg.Loops.NewReader(s.conn)
 	s.mu.Unlock()
 	go func() {
 		defer close(s.writerEnded)

@@ -80,8 +80,6 @@ type Request struct {
 	Burst Burst
 	// Connection may be set if the device is exclusive. A Read may then be answered from a lease.
 	Connection Connection
-	// Lent, if not nil, is the goroutine that submits the request. The device may let it carry out the work.
-	Lent *Lent
 	// Trace, if not nil, notes when the device begins and ends the steps of the request.
 	Trace *iotrace.Request
 

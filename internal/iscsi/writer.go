@@ -8,6 +8,8 @@ import (
 	"net"
 	"syscall"
 	"unsafe"
+
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 )
 
 // SmallData is the largest data segment in bytes that Write copies.
@@ -31,7 +33,7 @@ type BatchConn interface {
 }
 
 // Writer sends PDUs. Write collects them. Flush sends what was collected, with one system call if the connection
-// supports that (net.TCPConn). It is not safe for concurrent use.
+// supports that (ioloop.WriteBuffers). It is not safe for concurrent use.
 type Writer struct {
 	dst          io.Writer
 	batch        BatchConn // dst, if it is one
@@ -44,17 +46,19 @@ type Writer struct {
 	mark, used int
 	segments   net.Buffers
 	backing    [maxSegments]([]byte)
+	added      int  // how many segments there were since the last reset
+	gathers    bool // Write does not call Flush
 	bytes      int
 	err        error
 
 	try   func(uintptr) bool // w.tryOnce; stored to avoid an allocation for each call
-	iov   [tryMost]syscall.Iovec
+	iov   []syscall.Iovec
 	tried syscall.Errno
 	took  int
 }
 
 // tryMost is the largest number of segments that TryFlush sends.
-const tryMost = 16
+const tryMost = 1024
 
 // NewWriter returns a Writer without digests.
 func NewWriter(dst io.Writer) *Writer {
@@ -66,6 +70,10 @@ func NewWriter(dst io.Writer) *Writer {
 
 // SetDigests sets which digests the next PDUs get.
 func (w *Writer) SetDigests(header, data bool) { w.headerDigest, w.dataDigest = header, data }
+
+// Gather keeps Write from calling Flush, which may wait, until the next call of TryFlush. The caller limits how much
+// it writes meanwhile.
+func (w *Writer) Gather() { w.gathers = true }
 
 // Write collects a PDU. It sets the length fields of h. h and ahs may be reused when it returns, and so may data of
 // at most SmallData bytes. Longer data must not be changed until Flush has returned. len(ahs) must be a multiple of
@@ -80,11 +88,11 @@ func (w *Writer) Write(h *BHS, ahs, data []byte) error {
 	if len(data) > MaxDataSegment {
 		return fmt.Errorf("a data segment cannot have %d bytes: %w", len(data), ErrDataLength)
 	}
-	if w.used+headRoom > len(w.buf) && len(w.buf) < writeBuffer {
+	if w.used+headRoom > len(w.buf) && (len(w.buf) < writeBuffer || w.gathers) {
 		w.cut() // segments refer to the old buffer.
 		w.buf, w.mark, w.used = make([]byte, writeBuffer), 0, 0
 	}
-	if w.used+headRoom > len(w.buf) || len(w.segments)+3 > maxSegments || w.bytes > maxUnflushed {
+	if !w.gathers && (w.used+headRoom > len(w.buf) || w.added+3 > maxSegments || w.bytes > maxUnflushed) {
 		if err := w.Flush(); err != nil {
 			return err
 		}
@@ -103,8 +111,7 @@ func (w *Writer) Write(h *BHS, ahs, data []byte) error {
 		w.put(data)
 	} else {
 		w.cut()
-		w.segments = append(w.segments, data)
-		w.bytes += len(data)
+		w.add(data)
 	}
 	from = w.used
 	w.used += copy(w.buf[w.used:], padding[:pad4(len(data))-len(data)])
@@ -132,7 +139,7 @@ func (w *Writer) Flush() error {
 	case len(w.segments) == 1:
 		_, w.err = w.dst.Write(w.segments[0])
 	default:
-		_, w.err = w.segments.WriteTo(w.dst)
+		_, w.err = ioloop.WriteBuffers(w.dst, &w.segments)
 	}
 	w.reset()
 	return w.err
@@ -141,7 +148,7 @@ func (w *Writer) Flush() error {
 // TryFlush sends as much as the connection takes without waiting. If that is not everything, it returns false. Flush
 // has to send the rest, and until then the Writer still refers to data of callers.
 func (w *Writer) TryFlush(c syscall.RawConn) (done bool, err error) {
-	if w.err != nil {
+	if w.gathers = false; w.err != nil {
 		return false, w.err
 	}
 	w.cut()
@@ -180,25 +187,25 @@ func (w *Writer) TryFlush(c syscall.RawConn) (done bool, err error) {
 
 // tryOnce makes one system call on a non-blocking descriptor.
 func (w *Writer) tryOnce(fd uintptr) bool {
+	w.iov = w.iov[:0]
 	for i, s := range w.segments {
-		w.iov[i].Base = unsafe.SliceData(s)
+		w.iov = append(w.iov, syscall.Iovec{Base: unsafe.SliceData(s)})
 		w.iov[i].SetLen(len(s))
 	}
 	// RawSyscall does not inform Go's scheduler. That is faster, and allowed because the call does not block.
-	n, _, e := syscall.RawSyscall(syscall.SYS_WRITEV, fd, uintptr(unsafe.Pointer(&w.iov)), uintptr(len(w.segments)))
+	n, _, e := syscall.RawSyscall(syscall.SYS_WRITEV, fd, uintptr(unsafe.Pointer(&w.iov[0])), uintptr(len(w.iov)))
 	if e == 0 {
 		w.took = int(n)
 	}
 	w.tried = e
-	clear(w.iov[:len(w.segments)])
+	clear(w.iov)
 	return true
 }
 
 func (w *Writer) reset() {
-	// Segments that were sent have been cut off at the front.
-	clear(w.backing[:maxSegments-cap(w.segments)+len(w.segments)])
+	clear(w.backing[:min(w.added, maxSegments)])
 	w.segments = w.backing[:0]
-	w.mark, w.used, w.bytes = 0, 0, 0
+	w.mark, w.used, w.added, w.bytes = 0, 0, 0, 0
 }
 
 func (w *Writer) put(b []byte) { w.used += copy(w.buf[w.used:], b) }
@@ -208,11 +215,16 @@ func (w *Writer) putDigest(crc uint32) {
 	w.used += 4
 }
 
+func (w *Writer) add(segment []byte) {
+	w.segments = append(w.segments, segment)
+	w.added++
+	w.bytes += len(segment)
+}
+
 // cut makes the current part of buf a segment.
 func (w *Writer) cut() {
 	if w.used > w.mark {
-		w.segments = append(w.segments, w.buf[w.mark:w.used])
-		w.bytes += w.used - w.mark
+		w.add(w.buf[w.mark:w.used])
 		w.mark = w.used
 	}
 }

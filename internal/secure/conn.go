@@ -12,6 +12,8 @@ import (
 	"errors"
 	"net"
 	"syscall"
+
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 )
 
 // FirstByte is the first byte of a TLS connection. No iSCSI login begins with it.
@@ -67,6 +69,13 @@ func (c *Conn) Peer() *x509.Certificate {
 		return all[0]
 	}
 	return nil
+}
+
+// ReadBy implements ioloop.Source.
+func (c *Conn) ReadBy(r *ioloop.Reader) {
+	if socket, ok := c.Conn.(ioloop.Source); ok {
+		socket.ReadBy(r)
+	}
 }
 
 // Read implements net.Conn.

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/ioloop"
+	"github.com/pmsapp/pmsapp/internal/ioloop/looptest"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/internal/secure"
 )
@@ -50,6 +52,7 @@ func pair(t *testing.T) (client, server *secure.Conn, socket *counted) {
 	must(t, err)
 	far, err := l.Accept()
 	must(t, err)
+	far = ioloop.Adopt(far)
 	t.Cleanup(func() { near.Close(); far.Close() })
 	for _, c := range []net.Conn{near, far} {
 		c.SetDeadline(time.Now().Add(time.Minute))
@@ -147,4 +150,27 @@ func TestClose(t *testing.T) {
 	if _, err := client.Write([]byte("late")); err == nil {
 		t.Error("a closed connection takes data")
 	}
+}
+
+// TestOnLoop: a reader above TLS moves to a loop, and does not wait there for bytes that TLS has read ahead.
+func TestOnLoop(t *testing.T) {
+	client, server, _ := pair(t)
+	must(t, server.SetDeadline(time.Time{}))
+	reader := looptest.Unwatched(t).NewReader(server)
+	var got, want []byte
+	must(t, reader.Run(func() (err error) {
+		for i := byte(0); i < 60 && err == nil; i++ {
+			if want = append(want, i); i%3 == 0 {
+				client.Write([]byte{i, i + 1})
+				client.Write([]byte{i + 2})
+			}
+			got = append(got, 0)
+			_, err = server.Read(got[i:])
+			reader.Note(true)
+		}
+		if !reader.IsOnLoop() || !bytes.Equal(got, want) {
+			t.Errorf("the reader is on the loop: %v, and has read %v", reader.IsOnLoop(), got)
+		}
+		return err
+	}))
 }

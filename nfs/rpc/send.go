@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 	"github.com/pmsapp/pmsapp/internal/sunrpc"
 	"github.com/pmsapp/pmsapp/internal/xdr"
 )
@@ -65,7 +66,7 @@ func (c *conn) write(all []*answer) {
 	err := context.Cause(c.ctx)
 	if err == nil {
 		if err = c.net.SetWriteDeadline(time.Now().Add(c.srv.cfg.Stall)); err == nil {
-			_, err = bufs.WriteTo(c.net)
+			_, err = ioloop.WriteBuffers(c.net, &bufs)
 		}
 	}
 	if err != nil {

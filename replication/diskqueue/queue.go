@@ -131,6 +131,16 @@ func (q *Queue) Begin(a Access, n int) Request {
 // End notes that a request has ended, whether or not it has failed.
 func (r Request) End() { r.EndMany(1) }
 
+// Withdraw is called in place of End for a request that has never reached the disk. That is no progress.
+func (r Request) Withdraw() {
+	if r.q == nil {
+		return
+	}
+	if r.generation.count.Add(-1); r.access.writes() {
+		r.q.writes.count.Add(-1)
+	}
+}
+
 // EndMany does the same as End for n requests.
 func (r Request) EndMany(n int) {
 	q := r.q

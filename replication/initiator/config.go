@@ -9,6 +9,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 )
 
@@ -62,6 +63,8 @@ type Config struct {
 	Log   *slog.Logger // slog.Default if nil
 	// Dial makes the TCP connection. The default is a net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Loops serve the session while its commands are small, if the connection is an ioloop.Source. It may be nil.
+	Loops *ioloop.Group
 }
 
 const (

@@ -164,7 +164,8 @@ func (s *Session) login(l *iscsi.InitiatorLogin) error {
 func (s *Session) start() {
 	s.lastRecv = s.now()
 	var workers sync.WaitGroup
-	workers.Go(func() { s.die(s.read()) })
+	s.reader, s.sendStep = s.cfg.Loops.NewReader(s.conn), s.sendGathered
+	workers.Go(func() { s.die(s.reader.Run(s.read)) })
 	workers.Go(func() { s.die(s.write()) })
 	go func() {
 		s.watch()

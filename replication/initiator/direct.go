@@ -3,14 +3,16 @@ package initiator
 import (
 	"net"
 	"syscall"
+
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 )
 
 // If a session has nothing else to do, most of the time that it takes to send a small command goes into waking the
 // writer. So Submit then sends the command itself. DESIGN.md, "Sending without the writer", says why that is safe.
 
 const (
-	// maxDirect is the longest data, in bytes, of a command that Submit sends itself.
-	maxDirect = 64 << 10
+	// maxGathered is how many bytes are collected before they are sent without the writer.
+	maxGathered = 256 << 10
 	// fewCalm is how many commands in a row must have come alone before Submit sends the next one. If many commands
 	// are under way, even the first one of a group waits for the writer, so that the target gets the group together.
 	fewCalm = 16
@@ -22,7 +24,7 @@ type senderKind uint8
 const (
 	senderWriter senderKind = iota // the writer sends, or looks for something to send
 	senderNone                     // the writer waits until there is something to send
-	senderSubmit                   // a goroutine in Submit sends; the writer has to wait for it
+	senderSubmit                   // a loop or a goroutine in Submit sends; the writer has to wait for it
 )
 
 // rawConn returns the connection in the form in which a single system call can be made on it, or nil if it has none.
@@ -45,29 +47,66 @@ func (s *Session) notice() {
 	}
 }
 
-// mayDirect tells whether Submit may send c itself: commands come alone, nothing else is to be sent, and all data of c
-// fits into the PDU of the command. The caller holds the lock.
-func (s *Session) mayDirect(c *Command) bool {
-	if s.raw == nil || s.sender != senderNone || s.corked || s.calm <= fewCalm || s.queued != 1 || len(s.control) > 0 {
-		return false
-	}
-	n := len(c.DataOut)
-	return n == 0 || s.params.ImmediateData && n <= min(maxDirect, s.params.FirstBurst, s.params.MaxSend)
+// mayDirect tells whether Submit may send its command itself, because it is small and commands come alone. The caller
+// holds the lock.
+func (s *Session) mayDirect() bool {
+	return !s.corked && s.calm > fewCalm && s.queued == 1 && s.isWriterIdle() && s.isSmallNext()
 }
 
-// sendDirect sends the only pending command as far as the connection takes it without waiting. It leaves the rest, and
-// everything that was queued meanwhile, to the writer. The caller holds the lock; sendDirect releases it.
+// isWriterIdle tells whether another goroutine may send in the place of the writer. The caller holds the lock.
+func (s *Session) isWriterIdle() bool {
+	return s.raw != nil && s.sender == senderNone && len(s.out.batch) == 0
+}
+
+// isSmallNext tells whether the next thing to send is a command whose data fits into its own PDU, and is short. The
+// caller holds the lock.
+func (s *Session) isSmallNext() bool {
+	if s.pending.head == nil || s.bursts.head != nil || len(s.control) > 0 {
+		return false
+	}
+	n := len(s.pending.head.DataOut)
+	return n == 0 || s.params.ImmediateData && n <= min(ioloop.MaxSmall, s.params.FirstBurst, s.params.MaxSend)
+}
+
+// sendSoon has the queued commands sent: small ones by the reader's loop, if it is on one, and others by the writer.
+// The caller holds the lock.
+func (s *Session) sendSoon() {
+	if s.gathers = s.gathers || s.isSmallNext() && s.reader.Later(s.sendStep); !s.gathers {
+		s.cond.Signal()
+	}
+}
+
+// sendGathered is the step in which a loop sends the commands that its earlier steps have submitted.
+func (s *Session) sendGathered() {
+	s.mu.Lock()
+	if s.gathers = false; s.isWriterIdle() && s.isSmallNext() {
+		s.sendDirect()
+		return
+	}
+	s.cond.Signal()
+	s.mu.Unlock()
+}
+
+// sendDirect sends small commands as far as the connection takes them without waiting. It leaves the rest, and
+// everything else that is queued, to the writer. The caller holds the lock; sendDirect releases it.
 func (s *Session) sendDirect() {
 	w := s.out
 	var u unit
-	if !s.take(&u) { // the target's window is closed; the reader wakes the writer when it is open
+	if !s.take(&u) { // the target's window is closed; the reader has the commands sent when it is open
 		s.mu.Unlock()
 		return
 	}
-	w.hold(&u)
 	s.sender = senderSubmit
+	s.w.Gather()
+	var done bool
+	var err error
+	for more := true; more; more = err == nil && s.w.Buffered() < maxGathered && s.isSmallNext() && s.take(&u) {
+		w.hold(&u)
+		s.mu.Unlock()
+		err = w.send(&u)
+		s.mu.Lock()
+	}
 	s.mu.Unlock()
-	done, err := false, w.send(&u)
 	if err == nil {
 		done, err = s.w.TryFlush(s.raw)
 	}

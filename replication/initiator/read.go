@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 )
 
@@ -21,6 +22,8 @@ func (s *Session) read() error {
 		if err != nil {
 			return netError(err)
 		}
+		isAnswer := h.Opcode() == iscsi.OpDataIn || h.Opcode() == iscsi.OpSCSIResponse
+		s.reader.Note(!s.sentLong.Swap(false) && isAnswer && h.DataLen() <= ioloop.MaxSmall)
 		if s.r.Buffered() < s.r.Pending() {
 			s.uncork()
 		}
@@ -37,16 +40,16 @@ func (s *Session) read() error {
 
 // uncork has the commands sent that were submitted while the reader was handling PDUs. During that time Submit sends
 // nothing and wakes nobody. So the commands that are submitted from the Done of several answers are sent together: by
-// the writer, or by the reader itself if there is only one.
+// the writer or a loop, or by the reader itself if there is only one.
 func (s *Session) uncork() {
 	s.mu.Lock()
 	s.corked = false
-	if c := s.pending.head; c != nil && s.mayDirect(c) {
+	if s.mayDirect() {
 		s.sendDirect()
 		return
 	}
 	if s.pending.head != nil || s.bursts.head != nil {
-		s.cond.Signal()
+		s.sendSoon()
 	}
 	s.mu.Unlock()
 }

@@ -5,9 +5,11 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 )
 
@@ -31,6 +33,10 @@ type Session struct {
 	done   chan struct{}   // closed when the session and all its commands have ended
 	raw    syscall.RawConn // nil: only the writer sends
 
+	reader   *ioloop.Reader // runs the method read
+	sendStep func()         // the method sendGathered; stored to avoid an allocation
+	sentLong atomic.Bool    // a long command was sent since the reader has last looked
+
 	mu   sync.Mutex // guards the fields below, and the private fields of commands
 	cond *sync.Cond // the writer waits here for something to send
 
@@ -50,6 +56,7 @@ type Session struct {
 	sent    int          // commands in slots
 	corked  bool         // the reader has more PDUs to handle: Submit does not wake the writer (see uncork)
 	sender  senderKind   // which goroutine sends at present
+	gathers bool         // a loop will call sendGathered
 	calm    int          // how many commands in a row came alone (see direct.go)
 
 	waiters map[uint32]*waiter // task management and text requests that wait for an answer, by tag
@@ -134,12 +141,12 @@ func (s *Session) Submit(c *Command) {
 		s.pending.push(c)
 	}
 	s.notice()
-	if s.mayDirect(c) {
+	if s.mayDirect() {
 		s.sendDirect()
 		return
 	}
 	if !s.corked {
-		s.cond.Signal()
+		s.sendSoon()
 	}
 	s.mu.Unlock()
 }
@@ -219,6 +226,9 @@ func (s *Session) place(c *Command) {
 		s.activeSince = c.moved
 	}
 	s.sent++
+	if len(c.DataIn)+len(c.DataOut) > ioloop.MaxSmall {
+		s.sentLong.Store(true)
+	}
 }
 
 // lookup returns the command with a tag, if the target has it, or nil.

@@ -126,7 +126,6 @@ func (c *Core) startRead(p *part) bool {
 		k.Grain, k.Most = p.q.r.Grain, p.q.r.Most
 	}
 	k.Kept = true // copies, mends and scrubs always read from the disk
-	c.lend(k, p)
 	return true
 }
 
@@ -164,14 +163,6 @@ func (c *Core) startWrite(p *part) bool {
 	return true
 }
 
-// lend lets the leader's own replica execute a command on the goroutine that has submitted the request. Other nodes
-// execute commands on their own goroutines.
-func (c *Core) lend(k *call, p *part) {
-	if k.slot == 0 && p.q.r != nil {
-		k.Lent = p.q.r.Lent
-	}
-}
-
 // maxJoinBytes limits how much of clients' data is copied for writes under way to the joiner, in bytes. Beyond that,
 // requests wait for the joiner's answer instead.
 const maxJoinBytes = 8 << 20
@@ -200,11 +191,6 @@ func (c *Core) sendWrite(p *part, i int) {
 	k.part, k.Off, k.Len, k.Data = p, p.off, p.len, p.data
 	k.Seq, k.Durable = p.seq, p.durable
 	k.at = c.now
-	// The lent goroutine begins with the local disk when all targets have got their commands. If other requests are
-	// under way, the commands of the other targets may still wait for a goroutine that sends them, so do not lend it.
-	if p.targets == bit(0) || c.live == 1 {
-		c.lend(k, p)
-	}
 	if i == c.joiner && !c.required && c.joinBytes+int64(len(p.data)) <= maxJoinBytes {
 		// The client gets its answer without waiting for the joiner, and may then change its data. So the joiner's
 		// write uses a copy.

@@ -11,7 +11,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -150,8 +149,6 @@ type Command struct {
 	// then reach to the end of the range, whatever is there. 0 means any number. Nodes of the first release ignore
 	// Grain and Most, and answer exactly.
 	Most int64
-	// Lent is a goroutine that the node may use to execute the command, or nil. It is not sent to other nodes.
-	Lent *block.Lent
 }
 
 // Answer is the outcome of a Command. A field with the name of a kind is set by that kind only.

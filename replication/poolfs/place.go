@@ -1,16 +1,16 @@
 package poolfs
 
-// Place says where a range of a file is on the device, for a caller that reads it there itself. Until Release, its
-// space is not given to another file, as during ReadAt.
+// Place says where a range of a file is on the device, for a caller that reads or overwrites it there itself. Until
+// Release, its space is not given to another file, as during ReadAt.
 type Place struct {
 	Off int64 // on the device, in bytes
 
-	fs *FS
+	f  *File
 	io uint64
 }
 
 // Place returns where a range of the file is. ok is false if the range is not in one piece on the device, if it is a
-// hole, or if ReadAt would refuse it. Otherwise the caller calls Release, once, when its read has ended.
+// hole, or if ReadAt would refuse it. Otherwise the caller calls Release, once, when its I/O has ended.
 func (f *File) Place(off, n int64) (p Place, ok bool) {
 	var room [4]piece
 	fs := f.fs
@@ -23,17 +23,28 @@ func (f *File) Place(off, n int64) (p Place, ok bool) {
 	if len(list) != 1 || list[0].at < 0 {
 		return Place{}, false
 	}
-	return Place{Off: list[0].at, fs: fs, io: fs.space.begin()}, true
+	return Place{Off: list[0].at, f: f, io: fs.space.begin()}, true
+}
+
+// Touch has to be called before and after a write to the place. So the file fails if a flush may have lost the bytes,
+// as after WriteAt. It does nothing for the zero Place.
+func (p Place) Touch() {
+	if p.f == nil {
+		return
+	}
+	p.f.fs.mu.Lock()
+	defer p.f.fs.mu.Unlock()
+	p.f.fs.dirty[p.f] = struct{}{}
 }
 
 // Release ends the use of a place. It does nothing for the zero Place.
 func (p Place) Release() {
-	if p.fs == nil {
+	if p.f == nil {
 		return
 	}
-	p.fs.mu.Lock()
-	defer p.fs.mu.Unlock()
-	p.fs.end(p.io)
+	p.f.fs.mu.Lock()
+	defer p.f.fs.mu.Unlock()
+	p.f.fs.end(p.io)
 }
 
 // Device returns the device that has the file, and whether the file is used through the cache of the operating system.

@@ -2,6 +2,7 @@ package poolfs
 
 import (
 	"bytes"
+	"errors"
 	"testing"
 )
 
@@ -26,5 +27,21 @@ func TestPlace(t *testing.T) {
 	}
 	if p.Release(); len(fs.space.active) != 0 {
 		t.Error("the read is still under way")
+	}
+}
+
+// TestTouch: a file that was written at its place learns of a flush that has failed since then.
+func TestTouch(t *testing.T) {
+	d, fs := made(t, testSize, true)
+	f := created(t, fs, "/f", testUnit)
+	ok(t, errors.Join(f.WriteAt(make([]byte, testUnit), 0), f.Flush()))
+	p, _ := f.Place(0, testUnit)
+	p.Touch()
+	p.Release()
+	d.fails = func(string) bool { return true }
+	failed := fs.Sync()
+	d.fails = nil
+	if err := f.Flush(); failed == nil || !errors.Is(err, ErrLost) {
+		t.Errorf("after a flush that ended with %v, the file's own flush ends with %v", failed, err)
 	}
 }

@@ -41,9 +41,6 @@ func TestClones(t *testing.T) {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for i := range n.got {
-		n.got[i].Lent = nil
-	}
 	if diff := cmp.Diff(want, n.got); diff != "" {
 		t.Error(diff)
 	}

@@ -86,7 +86,7 @@ func TestCuts(t *testing.T) {
 		n.mu.Lock()
 		got := n.got[len(n.got)-1]
 		n.mu.Unlock()
-		if got.Lent = nil; !cmp.Equal(got, want) {
+		if !cmp.Equal(got, want) {
 			t.Errorf("the node got %+v, not %+v", got, want)
 		}
 	}

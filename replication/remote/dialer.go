@@ -10,6 +10,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/replication/initiator"
 	"github.com/pmsapp/pmsapp/replication/peer"
@@ -30,6 +31,8 @@ type DialerConfig struct {
 	Log      *slog.Logger // slog.Default if nil
 	// Dial makes TCP connections. The default is a net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Loops is that of initiator.Config.
+	Loops *ioloop.Group
 }
 
 // Dialer opens sessions with other nodes. It implements peer.Dialer and peer.ServerDialer, and is safe for concurrent
@@ -98,7 +101,7 @@ func (d *Dialer) open(ctx context.Context, node ids.Node, by client) (peer.Sessi
 		Portal: portal, Initiator: TargetName(d.cfg.Self), Target: TargetName(node),
 		ISID: portOf(by), Own: leader, Peer: other, Vendor: loginKeys(d.cfg.Cluster, by), Wish: wish,
 		Timeouts: timeouts(), Tuned: timeouts, Queue: peerQueue, Log: d.cfg.Log,
-		Dial: d.secured(node, d.cfg.Dial),
+		Dial: d.secured(node, d.cfg.Dial), Loops: d.cfg.Loops,
 		Late: func() {
 			select {
 			case late <- struct{}{}:

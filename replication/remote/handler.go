@@ -75,9 +75,8 @@ func (s *Server) Login(vendor []iscsi.Pair) (*Handler, []iscsi.Pair, error) {
 // Done on.
 type Task struct {
 	CDB     []byte
-	DataOut []byte      // lent to the handler until Done
-	InLen   int         // how many bytes of Data-In the initiator accepts
-	Lent    *block.Lent // the goroutine that calls Execute, or nil
+	DataOut []byte // lent to the handler until Done
+	InLen   int    // how many bytes of Data-In the initiator accepts
 
 	Status byte   // SAM-5 5.3.1
 	Sense  []byte // valid until the Task is used again
@@ -268,7 +267,7 @@ func (h *Handler) submit(t *Task) {
 	c := &t.call
 	c.Command = peer.Command{Kind: q.act.kind(), Volume: q.volume, Term: q.term, Off: q.off, Len: q.length,
 		Seq: peer.Seq(q.seq), Durable: peer.Seq(q.durable), Proved: q.proved, Volatile: q.volatile, Mend: q.mend,
-		Spare: q.spare, Background: q.background, Lent: t.Lent}
+		Spare: q.spare, Background: q.background}
 	if q.act.namesCut() {
 		c.Seq, c.Durable, c.Cut.ID, c.Than, c.Most = 0, 0, q.birth(), q.than, q.most
 	}

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/pmsapp/pmsapp/replication/aio"
+	"github.com/pmsapp/pmsapp/internal/aio"
 )
 
 // fileWrite is a read or write of a file. Several of them are carried out together.

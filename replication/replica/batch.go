@@ -1,6 +1,10 @@
 package replica
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/pmsapp/pmsapp/replication/peer"
+)
 
 // batch is a number of writes that are carried out together.
 type batch struct {
@@ -207,14 +211,19 @@ func (r *replica) writeAll(p *pool, x *batch) (durable bool) {
 		}
 	}
 	for i, j := range x.jobs {
-		r.cache.written(r.number, j.c.Off, j.c.Len)
-		if err := x.writes[i].err; err != nil {
-			r.sums.fill(j.c.Off/sumBlock, j.c.Len/sumBlock, unknownSum)
-			x.errs[i] = diskError("writing", err)
-			continue
-		}
-		r.sums.put(j.c.Off/sumBlock, j.c.Data)
-		durable = durable || !j.c.Volatile
+		x.errs[i] = r.wroteBlocks(j.c, x.writes[i].err)
+		durable = durable || x.errs[i] == nil && !j.c.Volatile
 	}
 	return durable
+}
+
+// wroteBlocks tells the cache and the checksums how a write of whole blocks has ended. It returns the command's error.
+func (r *replica) wroteBlocks(c *peer.Call, err error) error {
+	r.cache.written(r.number, c.Off, c.Len)
+	if err != nil {
+		r.sums.fill(c.Off/sumBlock, c.Len/sumBlock, unknownSum)
+	} else {
+		r.sums.put(c.Off/sumBlock, c.Data)
+	}
+	return diskError("writing", err)
 }

@@ -22,14 +22,14 @@ type flushes struct {
 	mu      sync.Mutex // guards the fields below
 	begun   uint64     // how many flushes have begun; each has its number
 	running []uint64   // the numbers of the flushes under way, in ascending order
-	waiting []believer // flushes that have succeeded and wait for others, in the order of last
+	waiting []believer // flushes that have succeeded and wait for others
 }
 
 // believer is a flush that has succeeded, but must not return yet. It waits until all flushes up to the number last
 // have ended.
 type believer struct {
-	last uint64        // the highest number of a flush that it waits for
-	told chan struct{} // closed when it may return
+	last uint64 // the highest number of a flush that it waits for
+	tell func() // is called under the lock when it may return
 }
 
 func newFlushes() *flushes { return &flushes{} }
@@ -38,21 +38,28 @@ func newFlushes() *flushes { return &flushes{} }
 // One of them may have failed and lost the same bytes, and may not have been counted yet. run does not wait for
 // flushes that begin later. If the disk has no volatile cache, it can lose nothing, and run does not wait at all.
 func (f *flushes) run(flush func() error) error {
-	f.mu.Lock()
-	f.begun++
-	number := f.begun
-	f.running = append(f.running, number)
-	f.mu.Unlock()
+	number := f.begin()
 	err := flush()
-	if beside := f.end(number, err); beside != nil {
-		<-beside
+	if last, waits := f.end(number, err); waits {
+		told := make(chan struct{})
+		f.after(last, func() { close(told) })
+		<-told
 	}
 	return err
 }
 
+// begin notes that a flush begins, and returns its number.
+func (f *flushes) begin() uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.begun++
+	f.running = append(f.running, f.begun)
+	return f.begun
+}
+
 // end notes that a flush has ended. It counts the flush if it has failed, and wakes those that waited only for this
-// one. If this flush has to wait for others itself, end returns a channel that is closed when it may return.
-func (f *flushes) end(number uint64, err error) <-chan struct{} {
+// one. It tells whether this flush has to wait for others itself, and for which ones.
+func (f *flushes) end(number uint64, err error) (last uint64, waits bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err != nil && !isFull(err) {
@@ -60,18 +67,30 @@ func (f *flushes) end(number uint64, err error) <-chan struct{} {
 	}
 	i, _ := slices.BinarySearch(f.running, number)
 	f.running = slices.Delete(f.running, i, i+1)
-	n := 0
-	for n < len(f.waiting) && !f.besides(f.waiting[n].last) {
-		close(f.waiting[n].told)
-		n++
+	f.tellBelievers()
+	return f.begun, err == nil && !f.through && f.besides(f.begun)
+}
+
+// after calls tell, which must not wait, when all flushes up to the number last have ended.
+func (f *flushes) after(last uint64, tell func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.waiting = append(f.waiting, believer{last, tell})
+	f.tellBelievers()
+}
+
+// tellBelievers tells those flushes that need not wait any more. The caller holds mu.
+func (f *flushes) tellBelievers() {
+	left := f.waiting[:0]
+	for _, b := range f.waiting {
+		if f.besides(b.last) {
+			left = append(left, b)
+		} else {
+			b.tell()
+		}
 	}
-	f.waiting = slices.Delete(f.waiting, 0, n)
-	if err != nil || f.through || !f.besides(f.begun) {
-		return nil
-	}
-	told := make(chan struct{})
-	f.waiting = append(f.waiting, believer{f.begun, told})
-	return told
+	clear(f.waiting[len(left):])
+	f.waiting = left
 }
 
 // besides tells whether a flush with the number last, or a lower one, is still under way. The caller holds mu.
@@ -100,7 +119,11 @@ func (s diskSet) run(flush func() error) error {
 // flush does what run does, for bytes that were written after failures had returned the number since. If any flush of
 // the disks has failed after that, flush fails, too.
 func (s diskSet) flush(since uint64, flush func() error) error {
-	err := s.run(flush)
+	return s.judge(since, s.run(flush))
+}
+
+// judge returns the outcome of such a flush, after it has waited for those beside it.
+func (s diskSet) judge(since uint64, err error) error {
 	if err == nil && s.failures() != since {
 		err = errShared
 	}

@@ -10,6 +10,7 @@ type group struct {
 	mu      sync.Mutex  // guards the fields below
 	running bool        // a flush is under way, or about to begin
 	waiting []*waiter   // the callers that wait for the next flush
+	riders  riders      // the plain writes that do so; whoever carries it out answers them
 	spare   [][]*waiter // arrays that can be used again for waiting
 	free    []*waiter   // waiters that can be used again
 }
@@ -56,7 +57,7 @@ func (g *group) waiter() *waiter {
 // lead carries out a flush for its caller, and for all callers that wait when the flush begins.
 func (g *group) lead() error {
 	g.mu.Lock()
-	batch := g.waiting
+	batch, riding := g.waiting, g.riders.take()
 	if n := len(g.spare); n > 0 {
 		g.waiting, g.spare = g.spare[n-1], g.spare[:n-1]
 	} else {
@@ -64,21 +65,38 @@ func (g *group) lead() error {
 	}
 	g.mu.Unlock()
 	err := g.flush()
-	g.mu.Lock()
-	if n := len(g.waiting); n > 0 {
-		// Let the next flush begin before anybody is answered, because the disk is idle now.
-		g.waiting[n-1].told <- verdict{lead: true}
-		g.waiting = g.waiting[:n-1]
-	} else {
-		g.running = false
-	}
-	g.mu.Unlock()
+	g.pass() // The next flush begins before anybody is answered, because the disk is idle now.
 	for _, w := range batch {
 		w.told <- verdict{err: err}
 	}
+	riding.answer(err)
 	g.mu.Lock()
 	clear(batch)
 	g.spare = append(g.spare, batch[:0])
 	g.mu.Unlock()
 	return err
+}
+
+// ride has a plain write answered after a flush that begins later. It does not wait.
+func (g *group) ride(k *plain) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.riders.add(k); !g.running {
+		g.running = true
+		g.riders.beginFlush()
+	}
+}
+
+// pass lets the next flush begin.
+func (g *group) pass() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if n := len(g.waiting); n > 0 {
+		g.waiting[n-1].told <- verdict{lead: true}
+		g.waiting = g.waiting[:n-1]
+	} else if g.riders.first != nil {
+		g.riders.beginFlush()
+	} else {
+		g.running = false
+	}
 }

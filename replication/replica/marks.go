@@ -78,9 +78,12 @@ func (m *marks) begin(first, last uint32, seq, durable peer.Seq) (flush bool) {
 }
 
 // isMarked tells whether each of the regions from first to last certainly has a mark on the disk, of whatever number.
-func (m *marks) isMarked(first, last uint32) bool {
+func (m *marks) isMarked(first, last uint32) bool { return m.isKept(first, last, 1) }
+
+// isKept tells whether these marks have at least the number seq. Then begin needs no flush of the map.
+func (m *marks) isKept(first, last uint32, seq peer.Seq) bool {
 	for r := first; r <= last; r++ {
-		if b := &m.blocks[r/perBlock]; b.kept == nil || b.kept[r%perBlock] == 0 {
+		if b := &m.blocks[r/perBlock]; b.kept == nil || b.kept[r%perBlock] < seq {
 			return false
 		}
 	}

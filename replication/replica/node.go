@@ -14,6 +14,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -34,6 +35,8 @@ type Config struct {
 	MayPartition func() bool
 	// Pace waits until so many more bytes may be copied from one pool to another. If it is nil, there is no limit.
 	Pace func(ctx context.Context, bytes int64) error
+	// Loops carry out plain reads and writes. If it is nil, workers do.
+	Loops *ioloop.Group
 
 	disk disk // nil: the operating system's files
 	free bool // for tests that repeat every step exactly: space is freed at once, and only commands write

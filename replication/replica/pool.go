@@ -36,8 +36,8 @@ type pool struct {
 	work   *workers         // execute the leader's commands
 	queue  *diskqueue.Queue // knows whether the disk makes progress, and paces our own work
 	queues queues           // carry out many reads and writes at a time
-	// readLane has the reads of hosts that wait to be carried out together.
-	readLane readLane
+	// These limit how many plain reads and writes the loops give to the disk.
+	plainReads, plainWrites gate
 	// shapes executes the commands that make, enlarge and delete replicas, one at a time and in the order in which
 	// they come. They may take long, and have a worker of their own so that no I/O waits for them.
 	shapes *workers

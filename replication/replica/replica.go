@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -42,7 +43,9 @@ type replica struct {
 	batches     batcher     // writes that wait to be carried out together
 	cuts        cuts        // the old bytes that are kept for snapshots
 	batched     atomic.Bool // the file can carry out many writes at once, so writes are collected into batches
-	readsAlone  atomic.Bool // the files do not allow batches of reads, so each read has a worker
+	offLoops    atomic.Bool // the files do not allow asynchronous I/O, so workers carry out all commands
+	plainFlush  plainFlush  // carries out a flush of data for which only plain writes wait
+	loopKey     uint64      // chooses the loop; set once
 
 	// These are for moves to another pool (move.go).
 	watch      atomic.Pointer[changes] // is told of each change of the files; nil: they are not being copied
@@ -74,9 +77,10 @@ type replica struct {
 // An error means that this process lacks something, and says nothing about the replica.
 func openReplica(d disk, dir string, volume ids.Volume, pool ids.Pool) (*replica, error) {
 	r := &replica{disk: d, dir: dir, spec: peer.Spec{Volume: volume, Pool: pool}, clearing: map[uint32]uint64{},
-		incarnation: ids.New(), failures: d.failures()}
+		incarnation: ids.New(), failures: d.failures(), loopKey: rand.Uint64()}
 	r.disk = watchedDisk{d, &r.watch}
 	r.flush.flush = r.flushData
+	r.plainFlush.init(r)
 	r.commit.flush = r.commitMap
 	err := r.open()
 	for range 2 {
@@ -114,7 +118,7 @@ func (r *replica) open() error {
 	}
 	many, ok := r.data.(manyWriter)
 	r.batched.Store(ok && many.takesMany())
-	r.readsAlone.Store(!isDirect(r.data))
+	r.offLoops.Store(!isDirect(r.data))
 	if n, err := r.data.size(); err != nil || n < spec.Size { // a longer file was left by a growth, and ends with zeros
 		return fmt.Errorf("the data: %w: it has %d bytes, and should have %d (%w)", ErrDamaged, n, spec.Size,
 			errors.Join(err))
@@ -295,18 +299,34 @@ func (r *replica) describe() peer.FencedReplica {
 // the next flush would succeed without them. So after a failure there is no other flush until the replica was opened
 // anew (invariant 10).
 func (r *replica) flushData() error {
-	r.mu.Lock()
-	err, taken, taking := r.stateLocked(), r.taken, r.taking
-	r.mu.Unlock()
+	before, err := r.beforeFlush()
 	if err != nil {
 		return err
 	}
-	if err := r.data.flush(); err != nil {
+	return r.afterFlush(before, r.data.flush())
+}
+
+// volatileCounts has the values of replica.taken and replica.taking at some time.
+type volatileCounts struct {
+	taken  uint64
+	taking int
+}
+
+// beforeFlush is called before each flush of the data. If it returns an error, there must be no flush.
+func (r *replica) beforeFlush() (volatileCounts, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return volatileCounts{r.taken, r.taking}, r.stateLocked()
+}
+
+// afterFlush notes the outcome of that flush, and returns it.
+func (r *replica) afterFlush(before volatileCounts, err error) error {
+	if err != nil {
 		r.fail(fmt.Errorf("flushing the data of %s: %w", r.spec.Volume, err))
 		return err
 	}
 	r.mu.Lock()
-	if taking == 0 && taken == r.taken {
+	if before.taking == 0 && before.taken == r.taken {
 		r.volatile = false // all these writes had been carried out when this flush began, so none can be lost any more
 	}
 	r.mu.Unlock()

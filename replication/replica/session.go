@@ -226,13 +226,21 @@ func (s *Session) Submit(c *peer.Call) {
 		p.shapes.run(j)
 	case class != peer.Prompt:
 		p.work.work.Go(func() { j.inTurn(class) })
-	case c.Lent != nil && p.work.lend(c.Lent, j):
-	case r != nil && r.batchable(c, p):
-		r.batches.add(j)
-	case r != nil && r.joinsReads(c, p):
-		p.readLane.add(j)
+	case j.toLoop():
 	default:
-		p.work.run(j)
+		j.toWorker()
+	}
+}
+
+// toWorker has a worker carry out a command, in a batch or alone.
+func (j job) toWorker() {
+	if loop := j.loop(); loop != nil {
+		loop.GiveWay()
+	}
+	if j.r != nil && j.r.batchable(j.c, j.p) {
+		j.r.batches.add(j)
+	} else {
+		j.p.work.run(j)
 	}
 }
 
@@ -304,8 +312,7 @@ func (s *Session) release() error {
 	return s.endedOne()
 }
 
-// job is work for a worker: either the command c, or the batches of a lane, or a part of one batch, or a batch of
-// reads.
+// job is work for a worker: either the command c, or the batches of a lane, or a part of one batch.
 type job struct {
 	s      *Session
 	c      *peer.Call
@@ -313,7 +320,6 @@ type job struct {
 	r      *replica
 	lane   *lane  // the job carries out the batches of this lane
 	marked *batch // the job carries out these writes of a batch, which need a mark
-	reads  bool   // the job carries out reads that wait in the pool's lane
 
 	began time.Duration // when the command came, or got its turn, on the clock of the pool's queue
 }
@@ -326,9 +332,6 @@ func (j job) run() {
 		return
 	case j.lane != nil:
 		j.r.runBatches(j.p, j.lane)
-		return
-	case j.reads:
-		j.p.runReads()
 		return
 	}
 	err := j.s.begin(j.c)

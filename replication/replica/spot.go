@@ -36,7 +36,7 @@ func isDirect(f file) bool {
 	return o != nil && o.direct
 }
 
-// locate returns the spot of a range, if it has a single one. The caller then calls release when it has read there.
+// locate returns the spot of a range, if it has a single one. The caller then calls release when it has used it.
 func locate(f file, off, n int64) (s spot, ok bool) {
 	if s = (spot{f: behind(f), off: off}); s.f == nil {
 		return spot{}, false

@@ -3,8 +3,6 @@ package replica
 import (
 	"slices"
 	"sync"
-
-	"github.com/pmsapp/pmsapp/internal/block"
 )
 
 // workers carries out jobs, up to a limit at a time. It does not limit how many jobs wait: a mirror does that for its
@@ -12,7 +10,6 @@ import (
 type workers struct {
 	limit int            // how many goroutines there may be
 	work  sync.WaitGroup // waits for all jobs and goroutines
-	lents sync.Pool      // unused *lentJob
 
 	mu      sync.Mutex // guards the fields below
 	waiting []job      // the jobs that wait; those before head were taken already
@@ -85,39 +82,6 @@ func (w *workers) withdraw(s *Session) (out []job) {
 	})
 	w.waiting = w.waiting[:w.head+len(left)]
 	return out
-}
-
-// lentJob is a job that is run on the goroutine that has submitted its command.
-type lentJob struct {
-	w *workers
-	j job
-}
-
-// lend has a job run on the goroutine that has submitted its command, beyond the limit of goroutines. It returns false
-// if that is not possible. The session of the job counts it as in progress, so w is not closed before the job has
-// ended.
-func (w *workers) lend(l *block.Lent, j job) bool {
-	x, ok := w.lents.Get().(*lentJob)
-	if !ok {
-		x = new(lentJob)
-	}
-	x.w, x.j = w, j
-	w.work.Add(1)
-	if !l.Offer(x) {
-		w.work.Done()
-		w.lents.Put(x)
-		return false
-	}
-	return true
-}
-
-// Run implements block.Job.
-func (x *lentJob) Run() {
-	w, j := x.w, x.j
-	*x = lentJob{}
-	w.lents.Put(x)
-	j.run()
-	w.work.Done()
 }
 
 func (w *workers) loop() {

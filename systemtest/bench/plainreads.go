@@ -8,8 +8,8 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/aio"
 	"github.com/pmsapp/pmsapp/internal/block"
-	"github.com/pmsapp/pmsapp/replication/aio"
 	"github.com/pmsapp/pmsapp/systemtest/bench/load"
 )
 

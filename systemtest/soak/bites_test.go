@@ -18,32 +18,37 @@ func TestBites(t *testing.T) {
 	if err := powerdisk.Usable(); err != nil {
 		t.Skip(err)
 	}
-	const root = "../.."
+	change := func(file, right, wrong string) []program.Change {
+		return []program.Change{{File: filepath.Join("../..", file), Text: right, With: wrong}}
+	}
+	// Loops and workers flush by different calls. How many writes each of them gets depends on the machine's load.
+	onLoops := change("replication/replica/plainflush.go", "aio.Flush(0, f.file.f.Fd())",
+		"aio.Read(0, f.file.f.Fd(), nil, 0)")
 	bugs := []struct {
-		name, file, right, wrong string
-		kinds                    []Kind
-		memory                   bool
+		name    string
+		changes []program.Change
+		kinds   []Kind
+		memory  bool
 	}{
-		{"the data are not flushed before the answer", "replication/replica/replica.go",
-			"	if err := r.data.flush(); err != nil {\n		r.fail(",
-			"	if err := error(nil); err != nil {\n		r.fail(", []Kind{PowerAll}, false},
-		{"nothing of a pool is flushed", "replication/replica/osdisk.go",
-			"return again(func() error { return unix.Fdatasync(int(o.f.Fd())) })", "return nil", []Kind{PowerAll},
-			false},
-		{"the catalog is not flushed", "cluster/journal.go", "mode = os.O_RDWR | syscall.O_DSYNC", "mode = os.O_RDWR",
-			[]Kind{PowerAll, PowerLeader}, false},
-		{"SYNCHRONIZE CACHE flushes nothing", "replication/replica/execute.go",
-			"	case peer.Flush:\n		return r.sync()\n", "	case peer.Flush:\n		return nil\n",
+		{"the data are not flushed before the answer", append(change("replication/replica/replica.go",
+			"r.afterFlush(before, r.data.flush())", "r.afterFlush(before, nil)"), onLoops...), []Kind{PowerAll}, false},
+		{"nothing of a pool is flushed", append(change("replication/replica/osdisk.go",
+			"return again(func() error { return unix.Fdatasync(int(o.f.Fd())) })", "return nil"), onLoops...),
+			[]Kind{PowerAll}, false},
+		{"the catalog is not flushed", change("cluster/journal.go", "mode = os.O_RDWR | syscall.O_DSYNC",
+			"mode = os.O_RDWR"), []Kind{PowerAll, PowerLeader}, false},
+		{"SYNCHRONIZE CACHE flushes nothing", change("replication/replica/execute.go",
+			"	case peer.Flush:\n		return r.sync()\n", "	case peer.Flush:\n		return nil\n"),
 			[]Kind{PowerAll}, true},
-		{"a replica that restarted passes for one that did not", "replication/controller/judge.go",
-			"return x.Incarnation != now", "return false", []Kind{PowerAll}, true},
+		{"a replica that restarted passes for one that did not", change("replication/controller/judge.go",
+			"return x.Incarnation != now", "return false"), []Kind{PowerAll}, true},
 	}
 	for _, i := range turn.Of(t, len(bugs), 2) {
 		b := bugs[i]
 		t.Run(b.name, func(t *testing.T) {
 			began := time.Now()
-			done, err := Run(t.Context(), Config{Binary: program.BuildChanged(t, filepath.Join(root, b.file), b.right,
-				b.wrong), Disks: program.BuildDisks(t), Dir: t.TempDir(),
+			done, err := Run(t.Context(), Config{Binary: program.BuildChanged(t, b.changes...),
+				Disks: program.BuildDisks(t), Dir: t.TempDir(),
 				Rounds: 12, Ordered: true, Kinds: b.kinds, Memory: b.memory, Replicas: 2, Size: 16 << 20,
 				Seed: seed.Of(t), Out: testWriter{t}})
 			if err == nil {

@@ -242,7 +242,7 @@ func (c *io) good() {
 func (c *io) submit(op block.Op, lba, n uint64, data []byte, fua bool) {
 	c.left.Store(1)
 	c.req.Op, c.req.Off, c.req.Len = op, int64(lba<<c.st.shift), int64(n<<c.st.shift)
-	c.req.Data, c.req.FUA, c.req.Err, c.req.Lent = data, fua, nil, c.task.Lent
+	c.req.Data, c.req.FUA, c.req.Err = data, fua, nil
 	c.req.MayRetain, c.req.Trace = c.kind == kWrite, c.task.Trace
 	if c.kind == kRead {
 		c.req.Burst = c.burst()
@@ -259,7 +259,7 @@ func (c *io) ended(*block.Request) {
 	case c.medium && c.req.Err == nil:
 		c.medium = false
 		c.left.Store(1)
-		c.req.Op, c.req.Data, c.req.Lent = block.Flush, nil, nil
+		c.req.Op, c.req.Data = block.Flush, nil
 		c.st.dev.Submit(&c.req)
 	default:
 		c.medium = false
@@ -279,7 +279,7 @@ func (c *io) finish() {
 		c.more[i].Data = nil
 	}
 	c.more = c.more[:0]
-	c.req.Data, c.req.Lent, c.req.Trace, c.req.MayRetain, c.req.Burst = nil, nil, nil, false, 0
+	c.req.Data, c.req.Trace, c.req.MayRetain, c.req.Burst = nil, nil, false, 0
 	c.req.Connection = 0
 	if c.req.Retained {
 		retained := t.DataOut

@@ -56,7 +56,7 @@ func (c *io) looked(r *block.Request) {
 		return
 	}
 	c.n = n
-	r.Len, r.Most, r.Lent = int64(n<<c.st.shift), 1, nil
+	r.Len, r.Most = int64(n<<c.st.shift), 1
 	c.st.dev.Submit(r)
 }
 

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 )
 
 // unacknowledged is how long a client may leave data unacknowledged before its connection is closed. This also holds
@@ -49,7 +51,7 @@ func listen(addr string, early bool) (net.Listener, error) {
 	return w, nil
 }
 
-// listener watches the connections that it has accepted. Accept returns a *net.TCPConn.
+// listener watches the connections that it has accepted. Accept returns an *ioloop.Socket.
 type listener struct {
 	net.Listener
 	quit chan struct{}
@@ -67,11 +69,12 @@ type accepted struct {
 }
 
 func (l *listener) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
+	tcp, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	if raw, err := c.(*net.TCPConn).SyscallConn(); err == nil {
+	c := ioloop.Adopt(tcp)
+	if raw, err := c.SyscallConn(); err == nil {
 		l.mu.Lock()
 		l.all = append(l.all, &accepted{RawConn: raw})
 		l.mu.Unlock()

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 )
 
 // TestListen: accepted connections inherit the time limit of the listener. Otherwise connections of a dead process
@@ -27,7 +29,7 @@ func TestListen(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer a.Close()
-	raw, err := a.(*net.TCPConn).SyscallConn()
+	raw, err := a.(*ioloop.Socket).SyscallConn()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,13 +5,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
-	"net"
 	"net/netip"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/contain"
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 )
 
 const (
@@ -22,7 +22,7 @@ const (
 )
 
 // Connect connects directly to the node with this address.cluster. It fails if the cluster has no such node.
-type Connect func(ctx context.Context, node netip.AddrPort) (*net.TCPConn, error)
+type Connect func(ctx context.Context, node netip.AddrPort) (*ioloop.Socket, error)
 
 // Passer passes the connections of other nodes on. The zero value is ready for use, and its methods are safe for
 // concurrent use.
@@ -31,12 +31,12 @@ type Passer struct{ open atomic.Int32 }
 // Passage is a connection that is passed on.
 type Passage struct {
 	passer    *Passer
-	near, far *net.TCPConn
+	near, far *ioloop.Socket
 }
 
 // Accept reads the request of a new connection, and connects to the node that it names. The caller sets a deadline for
 // the request, and has to run the Passage. If Accept returns false, it has closed the connection.
-func (p *Passer) Accept(ctx context.Context, near *net.TCPConn, keys [][]byte, connect Connect) (Passage, bool) {
+func (p *Passer) Accept(ctx context.Context, near *ioloop.Socket, keys [][]byte, connect Connect) (Passage, bool) {
 	var r request
 	if binary.Read(near, binary.BigEndian, &r) != nil || !r.isValid(keys) {
 		turnAway(near, declined)
@@ -63,7 +63,7 @@ func (p *Passer) Accept(ctx context.Context, near *net.TCPConn, keys [][]byte, c
 	return Passage{}, false
 }
 
-func turnAway(c *net.TCPConn, why outcome) {
+func turnAway(c *ioloop.Socket, why outcome) {
 	_ = binary.Write(c, binary.BigEndian, why) // otherwise the other end sees the end of the connection
 	c.Close()
 }
@@ -81,7 +81,7 @@ func (x Passage) Run(ctx context.Context) {
 }
 
 // copy copies one direction. If a write fails, the other direction still delivers what that end has sent before.
-func (x Passage) copy(to, from *net.TCPConn) {
+func (x Passage) copy(to, from *ioloop.Socket) {
 	buf := make([]byte, bufferSize)
 	for {
 		n, err := from.Read(buf)
@@ -100,7 +100,7 @@ func (x Passage) copy(to, from *net.TCPConn) {
 
 // reset tells both ends at once that the connection has failed.
 func (x Passage) reset() {
-	for _, c := range []*net.TCPConn{x.near, x.far} {
+	for _, c := range []*ioloop.Socket{x.near, x.far} {
 		_ = c.SetLinger(0) // this fails if the connection is closed already
 		c.Close()
 	}

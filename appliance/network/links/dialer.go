@@ -10,6 +10,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 )
 
 // ErrNarrowed is returned by Dial if the link was found to be narrow while the connection was made. The next attempt
@@ -21,8 +23,8 @@ var ErrNarrowed = errors.New("the link drops large packets")
 type Dialer struct {
 	mu      sync.Mutex // guards the fields below
 	limits  map[netip.Addr]int
-	conns   map[*net.TCPConn]dialed // may have connections that are closed
-	sweepAt int                     // these are taken out when conns has so many
+	conns   map[*ioloop.Socket]dialed // may have connections that are closed
+	sweepAt int                       // these are taken out when conns has so many
 }
 
 // dialed says where a connection leads, and how large its packets may be; 0 means that they have no limit.
@@ -73,7 +75,7 @@ func (d *Dialer) end(isMeant func(dialed) bool) {
 	}
 }
 
-// Dial is like DialContext of a net.Dialer, for TCP. It returns a *net.TCPConn, so the data path stays as it is.
+// Dial is like DialContext of a net.Dialer, for TCP. If it may end the connection, that is an *ioloop.Socket.
 func (d *Dialer) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	to, err := netip.ParseAddrPort(address)
 	if err != nil { // nodes tell each other IP addresses, so no link with this name is probed
@@ -86,10 +88,11 @@ func (d *Dialer) Dial(ctx context.Context, network, address string) (net.Conn, e
 	if c.limit != 0 {
 		dialer.Control = func(_, _ string, raw syscall.RawConn) error { return limitSegments(raw, c.to, c.limit) }
 	}
-	conn, err := dialer.DialTCP(ctx, network, netip.AddrPort{}, to)
+	tcp, err := dialer.DialTCP(ctx, network, netip.AddrPort{}, to)
 	if err != nil {
 		return nil, err
 	}
+	conn := ioloop.Adopt(tcp)
 	if !d.keep(conn, c) {
 		conn.Close()
 		return nil, ErrNarrowed
@@ -98,17 +101,17 @@ func (d *Dialer) Dial(ctx context.Context, network, address string) (net.Conn, e
 }
 
 // keep remembers a new connection. It returns false if its packets are too large.
-func (d *Dialer) keep(conn *net.TCPConn, c dialed) bool {
+func (d *Dialer) keep(conn *ioloop.Socket, c dialed) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.fits(c) {
 		return false
 	}
 	if d.conns == nil {
-		d.conns = map[*net.TCPConn]dialed{}
+		d.conns = map[*ioloop.Socket]dialed{}
 	}
 	if len(d.conns) >= d.sweepAt {
-		maps.DeleteFunc(d.conns, func(conn *net.TCPConn, _ dialed) bool {
+		maps.DeleteFunc(d.conns, func(conn *ioloop.Socket, _ dialed) bool {
 			return control(conn, func(int) error { return nil }) != nil
 		})
 		d.sweepAt = 2*len(d.conns) + 64

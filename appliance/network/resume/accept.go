@@ -5,11 +5,12 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 )
 
 // moveLimit is how long the end that listens waits for a move to be completed. Then it takes the other end for dead.
@@ -29,8 +30,8 @@ type accepted struct {
 	moving sync.Mutex // is held during a move
 
 	// Acceptor.mu guards these.
-	attempt uint64       // the newest move that has arrived
-	waiting *net.TCPConn // its connection, until the other end's count has arrived
+	attempt uint64         // the newest move that has arrived
+	waiting *ioloop.Socket // its connection, until the other end's count has arrived
 }
 
 // Admit decides whether a new stream may begin. isSigned tells whether its hello was signed with one of the keys.
@@ -39,7 +40,7 @@ type Admit func(s Service, isSigned bool) bool
 // Accept reads the hello of a new connection, and returns the stream that begins with it. It returns false if a known
 // stream has moved to the connection, or if it has closed the connection. The caller sets a deadline for the hello.
 // A stream moves only by a hello that is signed with one of the keys, because a move makes this end buffer bytes.
-func (a *Acceptor) Accept(tcp *net.TCPConn, keys [][]byte, admit Admit) (*Conn, Service, bool) {
+func (a *Acceptor) Accept(tcp *ioloop.Socket, keys [][]byte, admit Admit) (*Conn, Service, bool) {
 	h, err := readHello(tcp)
 	if err != nil {
 		tcp.Close()
@@ -62,7 +63,7 @@ func (a *Acceptor) Accept(tcp *net.TCPConn, keys [][]byte, admit Admit) (*Conn, 
 	return c, r.Service, true
 }
 
-func refuse(tcp *net.TCPConn) {
+func refuse(tcp *ioloop.Socket) {
 	_ = send(tcp, answer{Magic: wireMagic()})
 	tcp.Close()
 }
@@ -101,7 +102,7 @@ func (c *Conn) hasEnded() bool {
 }
 
 // move moves a stream to a connection. If it fails, the stream stands still until the next attempt.
-func (a *Acceptor) move(tcp *net.TCPConn, r request) {
+func (a *Acceptor) move(tcp *ioloop.Socket, r request) {
 	_ = tcp.SetDeadline(time.Now().Add(moveLimit)) // if the socket is closed, the answer fails
 	s := a.begin(tcp, r)
 	if s == nil {
@@ -135,7 +136,7 @@ func (a *Acceptor) move(tcp *net.TCPConn, r request) {
 
 // readCount reads the other end's count. If the count has arrived, it returns it even after an interruption. The other
 // end has then gone on by this connection, and may have forgotten the bytes that follow the count.
-func readCount(tcp *net.TCPConn) (received uint64, ok bool) {
+func readCount(tcp *ioloop.Socket) (received uint64, ok bool) {
 	var b [8]byte
 	n, err := io.ReadFull(tcp, b[:])
 	if err != nil {
@@ -149,7 +150,7 @@ func readCount(tcp *net.TCPConn) (received uint64, ok bool) {
 
 // begin makes an attempt the newest one of its stream, and interrupts the one before. It returns nil if the stream has
 // ended, or if the other end has given the attempt up and made a newer one.
-func (a *Acceptor) begin(tcp *net.TCPConn, r request) *accepted {
+func (a *Acceptor) begin(tcp *ioloop.Socket, r request) *accepted {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s := a.streams[r.Stream]
@@ -164,7 +165,7 @@ func (a *Acceptor) begin(tcp *net.TCPConn, r request) *accepted {
 }
 
 // finish keeps later attempts from interrupting a connection.
-func (a *Acceptor) finish(s *accepted, tcp *net.TCPConn) {
+func (a *Acceptor) finish(s *accepted, tcp *ioloop.Socket) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if s.waiting == tcp {

@@ -6,6 +6,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 )
 
 // Conn is one end of a stream. It implements net.Conn.
@@ -15,10 +17,11 @@ type Conn struct {
 	done          chan struct{} // closed when err is set
 	attempts      uint64        // how many moves this end has begun; only Move uses it
 	batch         batch
+	reader        *ioloop.Reader // belongs to the goroutine that reads
 
 	mu      sync.Mutex // guards the fields below
 	changed sync.Cond  // is signalled when a direction becomes free, or when its deadline, paused or err changes
-	tcp     *net.TCPConn
+	tcp     *ioloop.Socket
 	paused  bool  // a move has begun, so Read and Write leave tcp alone
 	err     error // why the stream has ended
 	in, out direction
@@ -44,11 +47,14 @@ const (
 	mover       // the goroutine that sends kept bytes again, to which the deadline of Write does not apply
 )
 
-func newConn(id streamID, tcp *net.TCPConn) *Conn {
+func newConn(id streamID, tcp *ioloop.Socket) *Conn {
 	c := &Conn{id: id, tcp: tcp, local: tcp.LocalAddr(), remote: tcp.RemoteAddr(), done: make(chan struct{})}
 	c.changed.L = &c.mu
 	return c
 }
+
+// ReadBy implements ioloop.Source.
+func (c *Conn) ReadBy(r *ioloop.Reader) { c.reader = r }
 
 // Read implements net.Conn.
 func (c *Conn) Read(p []byte) (int, error) {
@@ -64,6 +70,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 				c.unread = nil
 			}
 		} else {
+			tcp.ReadBy(c.reader)
 			n, err = tcp.Read(p)
 			c.received += uint64(n)
 		}
@@ -90,7 +97,7 @@ func (c *Conn) Write(p []byte) (written int, _ error) {
 }
 
 // acquire waits until the caller may use a direction, and returns the socket.
-func (c *Conn) acquire(d *direction) (*net.TCPConn, error) {
+func (c *Conn) acquire(d *direction) (*ioloop.Socket, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for {
@@ -100,6 +107,10 @@ func (c *Conn) acquire(d *direction) (*net.TCPConn, error) {
 		case !c.paused && d.user == nobody:
 			d.user = caller
 			return c.tcp, nil
+		case d == &c.in && c.reader.IsOnLoop(): // A loop must not wait for the move.
+			c.mu.Unlock()
+			c.reader.GoHome()
+			c.mu.Lock()
 		case d.deadline.IsZero():
 			c.changed.Wait()
 		case time.Now().Before(d.deadline):

@@ -6,8 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"syscall"
+
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 )
 
 var (
@@ -18,7 +19,7 @@ var (
 )
 
 // Open begins a stream on a new connection, which it closes if it fails. The hello is signed with the keys, if any.
-func Open(ctx context.Context, tcp *net.TCPConn, s Service, keys [][]byte) (*Conn, error) {
+func Open(ctx context.Context, tcp *ioloop.Socket, s Service, keys [][]byte) (*Conn, error) {
 	r := request{Magic: wireMagic(), Service: s}
 	rand.Read(r.Stream[:])
 	err := within(ctx, tcp, func() error {
@@ -41,12 +42,12 @@ func Open(ctx context.Context, tcp *net.TCPConn, s Service, keys [][]byte) (*Con
 // Move moves a stream that Open has returned to a new connection, which it closes if it fails. After ErrBroken the
 // stream is over. After any other error it stands still, until another Move succeeds. There must be only one call of
 // Move at a time.
-func (c *Conn) Move(ctx context.Context, tcp *net.TCPConn, keys [][]byte) error {
+func (c *Conn) Move(ctx context.Context, tcp *ioloop.Socket, keys [][]byte) error {
 	return c.move(ctx, tcp, keys, 0)
 }
 
 // move does the work of Move and LeaveProxy. kind is 0 or fromProxy.
-func (c *Conn) move(ctx context.Context, tcp *net.TCPConn, keys [][]byte, kind Service) error {
+func (c *Conn) move(ctx context.Context, tcp *ioloop.Socket, keys [][]byte, kind Service) error {
 	c.pause()
 	c.attempts++
 	var a answer
@@ -76,7 +77,7 @@ func (c *Conn) move(ctx context.Context, tcp *net.TCPConn, keys [][]byte, kind S
 	return c.goOn(tcp, a.Received)
 }
 
-func ask(tcp *net.TCPConn, h hello) (answer, error) {
+func ask(tcp *ioloop.Socket, h hello) (answer, error) {
 	if err := send(tcp, h); err != nil {
 		return answer{}, err
 	}
@@ -84,7 +85,7 @@ func ask(tcp *net.TCPConn, h hello) (answer, error) {
 }
 
 // within calls f, which uses a connection. It closes the connection if f fails, or if ctx ends first.
-func within(ctx context.Context, tcp *net.TCPConn, f func() error) error {
+func within(ctx context.Context, tcp *ioloop.Socket, f func() error) error {
 	stop := context.AfterFunc(ctx, func() { tcp.Close() })
 	err := f()
 	if !stop() && !errors.Is(err, ErrBroken) {

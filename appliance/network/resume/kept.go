@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 )
 
 const chunkSize = 16 << 10
@@ -70,7 +72,7 @@ func (k *kept) from(place uint64) (net.Buffers, bool) {
 
 // unacknowledged returns how many of the bytes written to a socket the other kernel has not acknowledged. If the socket
 // is closed, all count as such.
-func unacknowledged(tcp *net.TCPConn) int {
+func unacknowledged(tcp *ioloop.Socket) int {
 	n := math.MaxInt
 	control(tcp, func(fd int) {
 		if queued, err := unix.IoctlGetInt(fd, unix.SIOCOUTQ); err == nil {
@@ -81,7 +83,7 @@ func unacknowledged(tcp *net.TCPConn) int {
 }
 
 // control calls f with the file descriptor of a socket, unless that is closed. Deadlines do not apply.
-func control(tcp *net.TCPConn, f func(fd int)) {
+func control(tcp *ioloop.Socket, f func(fd int)) {
 	if raw, err := tcp.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) { f(int(fd)) })
 	}

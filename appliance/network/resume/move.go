@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 )
 
 // ErrBroken is returned by a stream that has ended because it could not move.
@@ -50,7 +52,7 @@ func (c *Conn) take(fd int) (isOver bool) {
 
 // goOn ends the pause with a new connection, which belongs to the stream from now on. The other end has received so
 // many bytes, and gets the rest again.
-func (c *Conn) goOn(tcp *net.TCPConn, received uint64) error {
+func (c *Conn) goOn(tcp *ioloop.Socket, received uint64) error {
 	again, ok := c.sent.from(received)
 	if !ok {
 		c.end(fmt.Errorf("%w: the other end has received %d bytes, and this one has those from %d to %d", ErrBroken,
@@ -71,8 +73,8 @@ func (c *Conn) goOn(tcp *net.TCPConn, received uint64) error {
 }
 
 // resend sends bytes before any new ones. It runs beside Read, because both ends may have much to send.
-func (c *Conn) resend(tcp *net.TCPConn, again net.Buffers) {
-	_, err := again.WriteTo(tcp)
+func (c *Conn) resend(tcp *ioloop.Socket, again net.Buffers) {
+	_, err := ioloop.WriteBuffers(tcp, &again)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err != nil && !c.paused {

@@ -2,10 +2,11 @@ package resume
 
 import (
 	"context"
-	"net"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 )
 
 // If a stream runs through a proxy, the kernel's acknowledgements do not show what the other end has. So both ends read
@@ -16,7 +17,7 @@ const fromProxy Service = 1
 
 // LeaveProxy is like Move, for a stream whose present connection runs through a proxy that passes the end of each
 // direction on. After an error the stream must not move again, and unless the error is ErrBroken it has to be closed.
-func (c *Conn) LeaveProxy(ctx context.Context, tcp *net.TCPConn, keys [][]byte) error {
+func (c *Conn) LeaveProxy(ctx context.Context, tcp *ioloop.Socket, keys [][]byte) error {
 	return c.move(ctx, tcp, keys, fromProxy)
 }
 

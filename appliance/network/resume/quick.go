@@ -7,6 +7,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 )
 
 // This file lets an iSCSI session send on a stream as it does on a socket: many parts by one system call, and a small
@@ -64,8 +66,8 @@ func (c *Conn) WriteBatch(parts [][]byte) error {
 		}
 		b.parts = appendFrom(b.parts[:0], parts, sent)
 		b.rest = b.parts
-		n, err := b.rest.WriteTo(tcp)
-		b.parts = appendFrom(b.parts[:0], parts, sent) // WriteTo has changed the list
+		n, err := ioloop.WriteBuffers(tcp, &b.rest)
+		b.parts = appendFrom(b.parts[:0], parts, sent) // WriteBuffers has changed the list
 		sent += int(n)
 		for _, p := range b.parts {
 			p = p[:min(len(p), int(n))]

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -14,6 +15,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pmsapp/pmsapp/internal/ioloop"
+	"github.com/pmsapp/pmsapp/internal/ioloop/looptest"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 )
 
@@ -39,7 +42,7 @@ func newRig(t *testing.T) *rig {
 	go func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
 			go func() {
-				if s, _, isNew := a.Accept(c.(*net.TCPConn), keys(), admit); isNew {
+				if s, _, isNew := a.Accept(ioloop.Adopt(c), keys(), admit); isNew {
 					r.streams <- s
 				}
 			}()
@@ -48,13 +51,14 @@ func newRig(t *testing.T) *rig {
 	return r
 }
 
-func (r *rig) dial() *net.TCPConn {
+func (r *rig) dial() *ioloop.Socket {
 	tcp, err := net.DialTCP("tcp", nil, r.address)
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	r.t.Cleanup(func() { tcp.Close() })
-	return tcp
+	socket := ioloop.Adopt(tcp)
+	r.t.Cleanup(func() { socket.Close() })
+	return socket
 }
 
 func (r *rig) open() (near, far *Conn) {
@@ -120,6 +124,50 @@ func TestMoves(t *testing.T) {
 	}
 	close(stop)
 	work.Wait()
+}
+
+// TestMoveOnLoop: a reader does not hold its loop while its stream is paused, and returns to it after the move.
+func TestMoveOnLoop(t *testing.T) {
+	loops, r := looptest.Unwatched(t), newRig(t)
+	near, far := r.open()
+	near.SetDeadline(time.Time{})
+	reader := loops.NewReader(near)
+	err := reader.Run(func() error {
+		var moves sync.WaitGroup
+		defer moves.Wait()
+		for i := range byte(100) {
+			got := []byte{0}
+			if _, err := far.Write([]byte{i}); err != nil {
+				return err
+			}
+			if _, err := near.Read(got); err != nil || got[0] != i {
+				return fmt.Errorf("byte %d is %d: %w", i, got[0], err)
+			}
+			if !reader.IsOnLoop() {
+				moves.Wait()
+			}
+			if reader.Note(true); i%40 != 39 {
+				continue
+			}
+			if !reader.IsOnLoop() {
+				return fmt.Errorf("byte %d was not read on the loop", i)
+			}
+			near.pause()
+			loopGoesOn := make(chan struct{})
+			reader.Later(func() { close(loopGoesOn) })
+			moves.Go(func() {
+				<-loopGoesOn
+				if err := near.Move(t.Context(), r.dial(), keys()); err != nil {
+					t.Error(err)
+				}
+				near.Write(nil) // This waits until nothing is sent again any more.
+			})
+		}
+		return nil
+	})
+	if err != nil {
+		t.Error(err)
+	}
 }
 
 // pour writes random bytes that are never 0 until stop is closed, and then a 0. It returns their number.

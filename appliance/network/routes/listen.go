@@ -15,6 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/network/bypass"
 	"github.com/pmsapp/pmsapp/appliance/network/resume"
 	"github.com/pmsapp/pmsapp/internal/accept"
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 )
 
 const (
@@ -146,13 +147,13 @@ func (l *listener) start(c net.Conn) {
 		c.Close()
 		return
 	}
-	if !l.router.spawn(func() { l.sort(c.(*net.TCPConn)); <-l.slots }) {
+	if !l.router.spawn(func() { l.sort(ioloop.Adopt(c)); <-l.slots }) {
 		c.Close()
 	}
 }
 
 // sort passes a connection to its user, to the stream that moves to it, or on to another node.
-func (l *listener) sort(tcp *net.TCPConn) {
+func (l *listener) sort(tcp *ioloop.Socket) {
 	defer context.AfterFunc(l.ctx, func() { tcp.Close() })()
 	if err := tcp.SetDeadline(time.Now().Add(helloLimit)); err != nil {
 		tcp.Close()
@@ -185,7 +186,7 @@ func (l *listener) admits(s resume.Service, isSigned bool) bool {
 }
 
 // peek waits for the first byte of a connection, and leaves it there.
-func peek(tcp *net.TCPConn) (first byte, ok bool) {
+func peek(tcp *ioloop.Socket) (first byte, ok bool) {
 	raw, err := tcp.SyscallConn()
 	if err != nil {
 		return 0, false

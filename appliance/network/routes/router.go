@@ -12,6 +12,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/network/links"
 	"github.com/pmsapp/pmsapp/appliance/network/resume"
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 )
 
 // The services of streams. Their numbers are sent to other nodes.
@@ -31,7 +32,7 @@ type Config struct {
 	// Others has the addresses of this node besides address.cluster, with its port. If there is none, no link can
 	// stand in for another one, and this node makes ordinary TCP connections.
 	Others []netip.AddrPort
-	Dial   func(ctx context.Context, network, address string) (net.Conn, error) // returns a *net.TCPConn
+	Dial   func(ctx context.Context, network, address string) (net.Conn, error) // returns what ioloop.Adopt takes
 	// End ends the connections that Dial has made to an address, and does not wait.
 	End func(to netip.Addr)
 	Log *slog.Logger
@@ -194,7 +195,7 @@ func (r *Router) linkToReplicas(ctx context.Context, p peer, own netip.AddrPort)
 
 // connect returns the first connection that succeeds. If all fail, it returns all errors. A refusal at address.cluster
 // itself means that the node does not run, so it does not wait for other ways then.
-func (r *Router) connect(ctx context.Context, p peer, known ways) (*net.TCPConn, netip.AddrPort, error) {
+func (r *Router) connect(ctx context.Context, p peer, known ways) (*ioloop.Socket, netip.AddrPort, error) {
 	type outcome struct {
 		conn net.Conn
 		at   netip.AddrPort
@@ -237,11 +238,11 @@ func (r *Router) connect(ctx context.Context, p peer, known ways) (*net.TCPConn,
 	if won.conn == nil {
 		return nil, netip.AddrPort{}, failed
 	}
-	return won.conn.(*net.TCPConn), won.at, nil
+	return ioloop.Adopt(won.conn), won.at, nil
 }
 
 // open begins a stream on a connection. A node of an older release gets an ordinary connection, to the address plain.
-func (r *Router) open(ctx context.Context, p peer, tcp *net.TCPConn, at netip.AddrPort, plain string) (net.Conn,
+func (r *Router) open(ctx context.Context, p peer, tcp *ioloop.Socket, at netip.AddrPort, plain string) (net.Conn,
 	error) {
 	c, err := resume.Open(ctx, tcp, p.service, r.presentKeys())
 	switch {
@@ -307,5 +308,5 @@ func (r *Router) move(c *resume.Conn, p peer, to netip.AddrPort) (began bool, _ 
 	if err != nil {
 		return false, err
 	}
-	return true, c.Move(ctx, conn.(*net.TCPConn), r.presentKeys())
+	return true, c.Move(ctx, ioloop.Adopt(conn), r.presentKeys())
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/network/bypass"
 	"github.com/pmsapp/pmsapp/appliance/network/links"
 	"github.com/pmsapp/pmsapp/appliance/network/resume"
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 )
 
 // This file connects to a node from which this one is separated. DESIGN.md of package bypass has the rules.
@@ -162,7 +163,7 @@ func (r *Router) dialThrough(ctx context.Context, third netip.AddrPort, p peer) 
 }
 
 // connectKnown implements bypass.Connect.
-func (r *Router) connectKnown(ctx context.Context, node netip.AddrPort) (*net.TCPConn, error) {
+func (r *Router) connectKnown(ctx context.Context, node netip.AddrPort) (*ioloop.Socket, error) {
 	p := peer{node, forCluster}
 	known, _ := r.waysTo(p)
 	if len(known) == 0 {

@@ -18,12 +18,14 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/ioloop/looptest"
 	"github.com/pmsapp/pmsapp/replication/initiator"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica"
 	"github.com/pmsapp/pmsapp/systemtest/rig/lunserver"
 	"github.com/pmsapp/pmsapp/systemtest/rig/peering"
+	"github.com/pmsapp/pmsapp/target"
 )
 
 const (
@@ -65,7 +67,8 @@ func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
 func start(t testing.TB, v catalog.Volume, far bool) member {
 	t.Helper()
 	cluster := ids.NewCluster()
-	n, err := replica.OpenStore(replica.Config{Dir: t.TempDir(), Cluster: cluster, Log: quiet(), Cache: 2 * small})
+	n, err := replica.OpenStore(replica.Config{Dir: t.TempDir(), Cluster: cluster, Log: quiet(), Cache: 2 * small,
+		Loops: looptest.Unwatched(t)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,7 +154,7 @@ func openFilled(t testing.TB, replicas int, size, region int64, tune mirror.Tuna
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { m.Close(nil) })
-	s := lunserver.Start(t, m)
+	s := lunserver.Start(t, m, func(c *target.Config) { c.Loops = looptest.Unwatched(t) })
 	in, err := initiator.Dial(t.Context(), initiator.Config{Portal: s.Addr.String(),
 		Initiator: "iqn.2026-11.app.pmsapp:host", Target: lunserver.Name,
 		Timeouts: initiator.HostTimeouts(), Log: quiet()})

@@ -19,7 +19,7 @@ func BenchmarkSwitches(b *testing.B) {
 		for _, k := range []kind{{true, 4096, 1}, {false, 4096, 1}} {
 			b.Run(fmt.Sprintf("replicas=%d/%v", replicas, k), func(b *testing.B) {
 				l := x.load(k)
-				l.run(b, 200) // the reader of a session is lent only after some commands
+				l.run(b, 200) // answers are sent without the writer only after some commands
 				b.ResetTimer()
 				sleeps, busy := usage(b)
 				l.run(b, b.N)

@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pmsapp/pmsapp/internal/aio"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
-	"github.com/pmsapp/pmsapp/replication/aio"
 )
 
 // The minimal server is the floor for reads: one thread waits for the socket and the disk in one context of the

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/ioloop/looptest"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/target"
 	"github.com/pmsapp/pmsapp/target/scsi"
@@ -65,7 +66,7 @@ func New(addr string, dev block.Device, options ...func(*target.Config)) (*Serve
 		return nil, err
 	}
 	s.Addr = l.Addr()
-	go s.Server.Serve(l) // it returns when Close is called
+	go s.Server.Serve(looptest.Listener{Listener: l}) // it returns when Close is called
 	return s, nil
 }
 

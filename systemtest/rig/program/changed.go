@@ -13,11 +13,10 @@ import (
 	"testing"
 )
 
-// BuildChanged builds the program with a changed source file: text, which the file must contain exactly once, is
-// replaced with with.
-func BuildChanged(t testing.TB, file, text, with string) string {
+// BuildChanged builds the program with changes, each in another source file.
+func BuildChanged(t testing.TB, changes ...Change) string {
 	t.Helper()
-	return buildFrom(t, changed(t, []Change{{file, text, with}}))
+	return buildFrom(t, changed(t, changes))
 }
 
 // Change replaces Text, which the source file File must contain exactly once, with With.

@@ -21,13 +21,17 @@ type Request struct {
 	bytes uint64
 	off   int64
 	_     uint64
-	_     [2]uint32 // flags, and the descriptor that is notified
+	flags uint32
+	bell  uint32 // the eventfd that is notified
 }
 
 const (
 	opRead  = 0 // IOCB_CMD_PREAD
 	opWrite = 1 // IOCB_CMD_PWRITE
+	opFlush = 3 // IOCB_CMD_FDSYNC
 	opPoll  = 5 // IOCB_CMD_POLL
+
+	flagNotify = 1 // IOCB_FLAG_RESFD
 )
 
 // Read returns a request that fills b with the bytes at off.
@@ -42,6 +46,25 @@ func Write(tag int, fd uintptr, b []byte, off int64) Request {
 	r.op = opWrite
 	return r
 }
+
+// Flush returns a request that does what fdatasync(2) does. It covers the writes that have ended when it is submitted.
+func Flush(tag int, fd uintptr) Request {
+	return Request{Tag: uint64(tag), op: opFlush, fd: uint32(fd)}
+}
+
+// Uses tells whether b is the buffer of the request.
+func (r *Request) Uses(b []byte) bool {
+	return r.buf == uint64(uintptr(unsafe.Pointer(unsafe.SliceData(b))))
+}
+
+// IsLike tells whether two requests do the same with the same file.
+func (r *Request) IsLike(o *Request) bool { return r.fd == o.fd && r.op == o.op }
+
+// File returns the descriptor of the request.
+func (r *Request) File() uintptr { return uintptr(r.fd) }
+
+// Notify makes the kernel raise the count of an eventfd when the request has ended.
+func (r *Request) Notify(eventfd int) { r.flags, r.bell = flagNotify, uint32(eventfd) }
 
 // Readable returns a request that ends when a socket has something to read.
 func Readable(tag int, fd uintptr) Request {

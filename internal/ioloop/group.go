@@ -1,0 +1,85 @@
+package ioloop
+
+import (
+	"cmp"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// maxLoops limits the loops of a large machine.
+const maxLoops = 8
+
+// Config is what Start needs. The zero value is right for a node; the fields are for tests.
+type Config struct {
+	Loops int // 0: one for two processors
+	// Patience is how long a step may hold its loop; 0 means defaultPatience.
+	Patience time.Duration
+	// Kernel, if not nil, returns what a loop uses in place of the kernel's asynchronous I/O.
+	Kernel func(real Kernel, ring func()) Kernel
+}
+
+// Group has the loops of a node. A nil Group has none, and its users do their work on ordinary goroutines.
+type Group struct {
+	loops    []*Loop
+	patience time.Duration
+	active   atomic.Uint32 // so many of the first loops get new work
+	readers  atomic.Uint64 // how many Readers were made
+
+	awake chan struct{} // capacity 1: wakes the watchman
+	quit  chan struct{}
+	once  sync.Once
+}
+
+// Start starts the loops. It fails if the kernel has no asynchronous I/O, or if fs.aio-max-nr allows no more.
+func Start(cfg Config) (*Group, error) {
+	g := &Group{patience: cmp.Or(cfg.Patience, defaultPatience), awake: make(chan struct{}, 1),
+		quit: make(chan struct{})}
+	for range cmp.Or(cfg.Loops, min(max(runtime.NumCPU()/2, 1), maxLoops)) {
+		p, err := newPoller()
+		if err != nil {
+			g.Close()
+			return nil, err
+		}
+		if cfg.Kernel != nil {
+			p.kernel = cfg.Kernel(p.kernel, p.ring)
+		}
+		g.loops = append(g.loops, startLoop(g, p))
+	}
+	g.active.Store(1)
+	go g.watch()
+	return g, nil
+}
+
+// For returns the loop for new work, or nil if that loop rests. Work with the same key gets the same loop, as long as
+// the load stays the same.
+func (g *Group) For(key uint64) *Loop {
+	if g == nil {
+		return nil
+	}
+	if l := g.loops[key%uint64(g.active.Load())]; !l.rests.Load() {
+		return l
+	}
+	return nil
+}
+
+// Close ends the loops. Steps are still taken afterwards, and requests are refused. A loop with requests under way ends
+// when they have, and Close does not wait for it, because a disk may hang.
+func (g *Group) Close() {
+	if g == nil {
+		return
+	}
+	g.once.Do(func() {
+		close(g.quit)
+		var ending []*Loop
+		for _, l := range g.loops {
+			if l.close() {
+				ending = append(ending, l)
+			}
+		}
+		for _, l := range ending {
+			<-l.gone
+		}
+	})
+}

@@ -1,0 +1,173 @@
+package ioloop
+
+import (
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// stepsPerTurn is how many steps a loop takes at most before it looks at its sockets and disks again.
+	stepsPerTurn = 256
+	// A loop passes through Go's scheduler this often. The runtime preempts a goroutine that has not done so for 10 ms,
+	// and then looks at all threads every 20 µs for a while.
+	yieldEvery = 5 * time.Millisecond
+)
+
+// Loop is one goroutine that takes short steps, and waits for sockets and disks between them. Any goroutine may call
+// its methods, and none of them waits.
+type Loop struct {
+	group    *Group
+	poller   *poller
+	began    time.Time
+	gone     chan struct{} // closed when the loop has ended
+	rests    atomic.Bool   // the loop takes no steps; it changes only under mu
+	givesWay atomic.Bool
+
+	mu    sync.Mutex // guards the fields below, and the seats; it is not held during a step
+	state state
+	steps []func() // those before head were taken
+	head  int
+	seats map[int32]*seat // by the descriptors of their sockets
+	disks
+
+	owner       int           // the number of the goroutine that runs the loop
+	held        int           // how many former owners are still in a step
+	taken, seen uint64        // how many steps have begun, and had begun at the watchman's last look
+	worked      time.Duration // how long the steps have taken since that look
+	restUntil   time.Duration
+	isWatched   bool
+	isClosed    bool
+}
+
+// state says what the owner of a loop does.
+type state uint8
+
+const (
+	between  state = iota // it will look for steps before it sleeps
+	stepping              // it takes a step
+	sleeping              // it has to be woken for a step
+)
+
+func startLoop(g *Group, p *poller) *Loop {
+	l := &Loop{group: g, poller: p, began: time.Now(), gone: make(chan struct{}),
+		seats: map[int32]*seat{}, restUntil: -forgiven}
+	go l.run(0)
+	return l
+}
+
+func (l *Loop) now() time.Duration { return time.Since(l.began) }
+
+// Later has a step taken once, after those that are queued. A step should not wait for anything. If one does, others
+// get goroutines of their own. So steps must not rely on their order, nor on being taken one at a time.
+func (l *Loop) Later(step func()) {
+	l.mu.Lock()
+	l.push(step)
+	l.mu.Unlock()
+}
+
+// GiveWay says that a step has woken a goroutine for which a request waits. At the end of its turn the loop then leaves
+// its thread to that goroutine, and goes on with the thread that still has to wake up.
+func (l *Loop) GiveWay() { l.givesWay.Store(true) }
+
+// push is Later for a caller that holds the lock.
+func (l *Loop) push(step func()) {
+	if l.rests.Load() {
+		go step()
+		return
+	}
+	l.steps = append(l.steps, step)
+	l.wake()
+}
+
+// pop returns the next step, or nil if there is none. The lock is held.
+func (l *Loop) pop() (step func()) {
+	if l.head == len(l.steps) {
+		return nil
+	}
+	step, l.steps[l.head] = l.steps[l.head], nil
+	if l.head++; 2*l.head >= len(l.steps) {
+		n := copy(l.steps, l.steps[l.head:])
+		clear(l.steps[n:])
+		l.steps, l.head = l.steps[:n], 0
+	}
+	return step
+}
+
+// wake ends the owner's sleep. The lock is held.
+func (l *Loop) wake() {
+	if l.state == sleeping {
+		l.state = between
+		l.poller.ring()
+	}
+}
+
+// run is the goroutine of the loop, until it is replaced or the loop ends.
+func (l *Loop) run(owner int) {
+	var yielded time.Duration
+	l.mu.Lock()
+	for l.takeSteps(owner) {
+		if l.isClosed && l.isIdle() {
+			defer close(l.gone)
+			defer l.poller.close()
+			break
+		}
+		maySleep := len(l.steps) == 0
+		if maySleep {
+			l.state = sleeping
+		}
+		l.mu.Unlock()
+		if now := l.now(); l.givesWay.Swap(false) || now-yielded > yieldEvery {
+			yielded = now
+			runtime.Gosched()
+		}
+		sockets, requests := l.poller.wait(maySleep)
+		l.mu.Lock()
+		l.state = between
+		for _, fd := range sockets {
+			l.seats[fd].call()
+		}
+		for _, e := range requests {
+			l.end(e.Tag, e.Result)
+		}
+	}
+	l.mu.Unlock()
+}
+
+// takeSteps takes the steps of one turn. It returns false if the caller was replaced meanwhile. The lock is held.
+func (l *Loop) takeSteps(owner int) bool {
+	before := l.now()
+	for range stepsPerTurn {
+		step := l.pop()
+		if step == nil {
+			break
+		}
+		l.state = stepping
+		l.taken++
+		l.callWatchman()
+		l.mu.Unlock()
+		step()
+		now := l.now()
+		l.mu.Lock()
+		if l.charge(now-before, now); l.owner != owner {
+			l.held--
+			return false
+		}
+		l.state, before = between, now
+	}
+	return true
+}
+
+// close lets the loop rest for good, and tells whether it can end without waiting for a disk.
+func (l *Loop) close() (endsNow bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.isClosed = true
+	if l.state == stepping { // The watchman looks no more.
+		l.replace()
+	}
+	l.rest()
+	l.wake()
+	return l.isIdle()
+}

@@ -1,0 +1,161 @@
+package ioloop
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"syscall"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// maxParts is how many parts one writev(2) takes.
+const maxParts = 1024
+
+// SyscallConn implements syscall.Conn. The result stays valid when the socket gets another descriptor.
+func (s *Socket) SyscallConn() (syscall.RawConn, error) { return rawSocket{s}, nil }
+
+type rawSocket struct{ s *Socket }
+
+func (r rawSocket) Control(f func(fd uintptr)) error {
+	if r.s.outside(func(fd uintptr) bool { f(fd); return true }) {
+		return nil
+	}
+	return r.inside("control", func(c syscall.RawConn) error { return c.Control(f) })
+}
+
+func (r rawSocket) Read(f func(fd uintptr) bool) error {
+	return r.inside("read", func(c syscall.RawConn) error { return c.Read(f) })
+}
+
+func (r rawSocket) Write(f func(fd uintptr) bool) error {
+	if r.s.outside(f) {
+		return nil
+	}
+	return r.inside("write", func(c syscall.RawConn) error { return c.Write(f) })
+}
+
+// inside calls f with the socket in Go's poller.
+func (r rawSocket) inside(op string, f func(syscall.RawConn) error) error {
+	r.s.acquire()
+	defer r.s.release()
+	return r.s.failed(op, f(r.s.raw))
+}
+
+// WriteBuffers does what WriteTo of the parts does, and also needs only few system calls if w is a Socket.
+func WriteBuffers(w io.Writer, parts *net.Buffers) (int64, error) {
+	s, ok := w.(*Socket)
+	if !ok {
+		return parts.WriteTo(w)
+	}
+	if tcp := s.acquireFirst(); tcp != nil { // Several goroutines may write to such a socket.
+		defer s.release()
+		return parts.WriteTo(tcp)
+	}
+	return s.write(parts)
+}
+
+// acquireFirst is like acquire for a socket that has never left Go's poller. Otherwise it returns nil.
+func (s *Socket) acquireFirst() *net.TCPConn {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	tcp, ok := s.polled.(*net.TCPConn)
+	if ok {
+		s.users.Add(1)
+	}
+	return tcp
+}
+
+// write sends the parts, and removes what it has sent.
+func (s *Socket) write(parts *net.Buffers) (int64, error) {
+	w := &s.writing
+	if w.try == nil {
+		w.try = w.goOn
+	}
+	w.parts, w.sent, w.err = *parts, 0, nil
+	err := rawSocket{s}.Write(w.try)
+	*parts, w.parts = w.parts, nil
+	return w.sent, s.failed("write", cmp.Or(err, w.err))
+}
+
+// writing is the state of a call of write. It is kept in the Socket to avoid allocations.
+type writing struct {
+	parts net.Buffers
+	sent  int64
+	err   error
+	iov   []unix.Iovec
+	try   func(fd uintptr) bool // the method goOn
+}
+
+// goOn sends what the socket takes. It returns false if the rest has to wait.
+func (w *writing) goOn(fd uintptr) (done bool) {
+	for len(w.parts) > 0 && w.err == nil {
+		w.iov = w.iov[:0]
+		for i, p := range w.parts[:min(len(w.parts), maxParts)] {
+			w.iov = append(w.iov, unix.Iovec{Base: unsafe.SliceData(p)})
+			w.iov[i].SetLen(len(p))
+		}
+		n, _, errno := unix.Syscall(unix.SYS_WRITEV, fd, uintptr(unsafe.Pointer(&w.iov[0])), uintptr(len(w.iov)))
+		clear(w.iov)
+		switch errno {
+		case 0:
+			w.parts, w.sent = behind(w.parts, int(n)), w.sent+int64(n)
+		case unix.EAGAIN:
+			return false
+		case unix.EINTR:
+		default:
+			w.err = errno
+		}
+	}
+	return true
+}
+
+// behind returns the parts without their first n bytes.
+func behind(parts net.Buffers, n int) net.Buffers {
+	for len(parts) > 0 && n >= len(parts[0]) {
+		n, parts = n-len(parts[0]), parts[1:]
+	}
+	if n > 0 {
+		parts[0] = parts[0][n:]
+	}
+	return parts
+}
+
+// SetLinger is like that of a net.TCPConn, for seconds that are not negative.
+func (s *Socket) SetLinger(seconds int) error {
+	return s.control("set", func(fd int) error {
+		return unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1, Linger: int32(seconds)})
+	})
+}
+
+// CloseWrite is like that of a net.TCPConn.
+func (s *Socket) CloseWrite() error {
+	return s.control("close", func(fd int) error { return unix.Shutdown(fd, unix.SHUT_WR) })
+}
+
+func (s *Socket) control(op string, f func(fd int) error) error {
+	var its error
+	err := rawSocket{s}.Control(func(fd uintptr) { its = f(int(fd)) })
+	return s.failed(op, cmp.Or(err, its))
+}
+
+// isFinal tells whether a system call has failed, and a repetition would not help.
+func isFinal(err error) bool { return err != nil && err != unix.EAGAIN && err != unix.EINTR }
+
+// failed returns an error of the socket in the form in which a net.TCPConn returns it.
+func (s *Socket) failed(op string, err error) error {
+	if err == nil || err == io.EOF {
+		return err
+	}
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
+		err = os.NewSyscallError(op, errno)
+	} else if errors.Is(err, os.ErrDeadlineExceeded) {
+		err = os.ErrDeadlineExceeded
+	} else if s.isClosed.Load() {
+		err = net.ErrClosed
+	}
+	return &net.OpError{Op: op, Net: "tcp", Source: s.local, Addr: s.remote, Err: err}
+}

@@ -1,0 +1,121 @@
+package ioloop
+
+import (
+	"iter"
+	"sync/atomic"
+)
+
+const (
+	// MaxSmall is the most data of a request that is served on a loop, in bytes. Longer ones need much time for copies
+	// and checksums, and are faster on several threads.
+	MaxSmall = 64 << 10
+	// smallInARow is how many small messages must have followed each other before their reader moves to a loop.
+	smallInARow = 16
+)
+
+// Source is a connection that a Reader can read on a loop: a Socket, or a layer above one.
+type Source interface {
+	// ReadBy says that only the function which r runs will call Read from now on.
+	ReadBy(r *Reader)
+}
+
+// Reader runs the function that reads a connection as a coroutine. That runs either at home, on the goroutine that has
+// called Run, or on a loop. On a loop, each read of the socket and what follows from it is one step. A nil Reader
+// always stays at home.
+type Reader struct {
+	group *Group
+	key   uint64
+	seat  atomic.Pointer[seat] // nil at home
+	home  chan struct{}        // capacity 1: tells Run that the reader has lost its seat
+
+	// These belong to the coroutine while it runs, and otherwise to whoever resumes it next.
+	resume func() (*Socket, bool)
+	yield  func(awaited *Socket) bool
+	small  int // how many small messages have come in a row, up to smallInARow
+}
+
+// NewReader returns the Reader of a connection, or nil if that is no Source.
+func (g *Group) NewReader(conn any) *Reader {
+	source, ok := conn.(Source)
+	if g == nil || !ok {
+		return nil
+	}
+	r := &Reader{group: g, key: g.readers.Add(1), home: make(chan struct{}, 1)}
+	source.ReadBy(r)
+	return r
+}
+
+// Run calls read, and returns its result.
+func (r *Reader) Run(read func() error) (err error) {
+	if r == nil {
+		return read()
+	}
+	r.resume, _ = iter.Pull(func(yield func(*Socket) bool) { // It needs no stop, because it always runs to its end.
+		r.yield = yield
+		err = read()
+	})
+	for {
+		awaited, goesOn := r.resume()
+		if !goesOn {
+			return err
+		}
+		if l := r.group.For(r.key); l != nil && awaited.moveTo(l, r) {
+			<-r.home
+			r.seat.Store(nil)
+		}
+		r.small = 0
+	}
+}
+
+// step resumes the coroutine on its loop, until it awaits its socket again.
+func (r *Reader) step() {
+	s := r.seat.Load()
+	if awaited, _ := r.resume(); awaited != s.socket || r.group.For(r.key) != s.loop || !s.await() {
+		s.vacate()
+		r.home <- struct{}{}
+	}
+}
+
+// await is called before each read of a socket. If it returns true, the caller runs on a loop, and the socket has
+// something to read. Otherwise the caller is at home.
+func (r *Reader) await(s *Socket) bool {
+	if r != nil && r.small == smallInARow {
+		r.yield(s)
+	}
+	return r.IsOnLoop()
+}
+
+// Note tells the Reader of the message that the coroutine is about to handle. A message is small if it is about at most
+// MaxSmall bytes, and handling it waits for nothing. For any other one the coroutine goes home.
+func (r *Reader) Note(isSmall bool) {
+	if !isSmall {
+		r.GoHome()
+	} else if r != nil {
+		r.small = min(r.small+1, smallInARow)
+	}
+}
+
+// GoHome is called by the coroutine before it may have to wait. It returns at home.
+func (r *Reader) GoHome() {
+	if r == nil {
+		return
+	}
+	if r.small = 0; r.IsOnLoop() {
+		r.yield(nil)
+	}
+}
+
+// IsOnLoop tells whether the coroutine is on a loop. Any goroutine may call it.
+func (r *Reader) IsOnLoop() bool { return r != nil && r.seat.Load() != nil }
+
+// Later calls Later of the coroutine's loop. It returns false if the coroutine is at home. Any goroutine may call it.
+func (r *Reader) Later(step func()) bool {
+	if r == nil {
+		return false
+	}
+	s := r.seat.Load()
+	if s != nil {
+		s.loop.Later(step)
+	}
+	return s != nil
+}

@@ -1,0 +1,180 @@
+package ioloop
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Socket is a TCP connection that can leave Go's poller, which would wake a thread for each packet. It does so while
+// its Reader is on a loop. Whoever has to wait for it, sets a deadline for reads, or closes it, brings it back to the
+// poller, and the Reader goes home. It implements net.Conn. But once it has a Reader, only one goroutine at a time may
+// write, and the deadline for writes may limit only their waiting.
+type Socket struct {
+	local, remote net.Addr
+	reader        *Reader      // belongs to the goroutine that reads
+	writing       writing      // belongs to the goroutine that writes
+	users         atomic.Int32 // how many calls use polled; it rises only under mu
+	isClosed      atomic.Bool
+
+	mu     sync.RWMutex    // guards the fields below; it is never held while anybody waits
+	polled polled          // nil while the socket is outside Go's poller
+	raw    syscall.RawConn // that of polled
+	fd     int             // its descriptor during that time
+	seat   *seat           // the last one with that descriptor, or nil
+
+	readUntil, writeUntil time.Time
+}
+
+// polled is a descriptor in Go's poller: at first a net.TCPConn, and later an os.File.
+type polled interface {
+	io.ReadWriteCloser
+	syscall.Conn
+	SetReadDeadline(time.Time) error
+	SetWriteDeadline(time.Time) error
+}
+
+// Adopt returns the Socket of a connection, which is a Socket already, or a net.TCPConn without deadlines. The caller
+// must not use the net.TCPConn any more.
+func Adopt(c net.Conn) *Socket {
+	if s, ok := c.(*Socket); ok {
+		return s
+	}
+	s := &Socket{local: c.LocalAddr(), remote: c.RemoteAddr()}
+	s.setPolled(c.(*net.TCPConn))
+	return s
+}
+
+func (s *Socket) setPolled(p polled) {
+	s.polled, s.seat = p, nil
+	s.raw, _ = p.SyscallConn() // It fails only for nil.
+}
+
+// moveTo takes the socket out of Go's poller, and lets a loop wait for it. It returns false if that is not possible.
+func (s *Socket) moveTo(l *Loop, r *Reader) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.users.Load() > 0 || !s.readUntil.IsZero() {
+		return false
+	}
+	if s.polled != nil {
+		var err error
+		duplicate := func(fd uintptr) { s.fd, err = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) }
+		if s.raw.Control(duplicate) != nil || err != nil {
+			return false
+		}
+		s.polled.Close()
+		s.polled = nil
+	}
+	s.seat = l.admit(r, s, s.fd)
+	return s.seat != nil
+}
+
+// comeBack brings the socket back to Go's poller. That needs no new descriptor. The lock is held.
+func (s *Socket) comeBack() {
+	if s.polled != nil {
+		return
+	}
+	if s.seat != nil {
+		s.seat.vacate()
+	}
+	s.setPolled(os.NewFile(uintptr(s.fd), "socket"))
+	_ = s.polled.SetWriteDeadline(s.writeUntil) // If the poller has refused the socket, the next wait fails.
+}
+
+// acquire returns the socket in Go's poller. It stays there until release is called.
+func (s *Socket) acquire() polled {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.comeBack()
+	s.users.Add(1)
+	return s.polled
+}
+
+func (s *Socket) release() { s.users.Add(-1) }
+
+// outside calls f, which must not wait, if the socket is outside Go's poller. It returns true if f has.
+func (s *Socket) outside(f func(fd uintptr) (done bool)) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.polled == nil && f(uintptr(s.fd))
+}
+
+// ReadBy implements Source.
+func (s *Socket) ReadBy(r *Reader) { s.reader = r }
+
+// Read implements net.Conn. If it fails, the Reader is at home.
+func (s *Socket) Read(b []byte) (n int, err error) {
+	if s.reader.await(s) {
+		if s.outside(func(fd uintptr) bool { n, err = syscall.Read(int(fd), b); return n > 0 }) {
+			return n, nil
+		}
+		if s.reader.GoHome(); isFinal(err) { // The kernel reports an error only once.
+			return 0, s.failed("read", err)
+		}
+	}
+	defer s.release()
+	n, err = s.acquire().Read(b)
+	return n, s.failed("read", err)
+}
+
+// Write implements net.Conn.
+func (s *Socket) Write(b []byte) (sent int, err error) {
+	isDone := s.outside(func(fd uintptr) bool {
+		sent, err = syscall.Write(int(fd), b)
+		sent = max(sent, 0)
+		return sent == len(b) || isFinal(err)
+	})
+	if isDone {
+		return sent, s.failed("write", err)
+	}
+	defer s.release()
+	n, err := s.acquire().Write(b[sent:])
+	return sent + n, s.failed("write", err)
+}
+
+// Close implements net.Conn.
+func (s *Socket) Close() error {
+	s.isClosed.Store(true)
+	defer s.release()
+	return s.failed("close", s.acquire().Close())
+}
+
+// LocalAddr implements net.Conn.
+func (s *Socket) LocalAddr() net.Addr { return s.local }
+
+// RemoteAddr implements net.Conn.
+func (s *Socket) RemoteAddr() net.Addr { return s.remote }
+
+// SetDeadline implements net.Conn.
+func (s *Socket) SetDeadline(t time.Time) error {
+	return errors.Join(s.SetReadDeadline(t), s.SetWriteDeadline(t))
+}
+
+// SetReadDeadline implements net.Conn.
+func (s *Socket) SetReadDeadline(t time.Time) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.readUntil = t; s.polled == nil && t.IsZero() {
+		return nil
+	}
+	s.comeBack()
+	return s.failed("set", s.polled.SetReadDeadline(t))
+}
+
+// SetWriteDeadline implements net.Conn.
+func (s *Socket) SetWriteDeadline(t time.Time) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.writeUntil = t; s.polled == nil {
+		return nil
+	}
+	return s.failed("set", s.polled.SetWriteDeadline(t))
+}

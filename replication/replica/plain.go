@@ -1,0 +1,176 @@
+package replica
+
+import (
+	"errors"
+	"sync"
+
+	"github.com/pmsapp/pmsapp/internal/ioloop"
+	"github.com/pmsapp/pmsapp/replication/diskqueue"
+	"github.com/pmsapp/pmsapp/replication/peer"
+)
+
+// plain is a short read or write that a loop carries out. From begin until release it holds what a worker would hold
+// for it. It waits for no lock that somebody may hold for long. If more is needed than one request to the disk, it
+// leaves the loop, and a worker carries it out from the beginning (DESIGN.md, "Plain reads and writes").
+type plain struct {
+	job     job
+	loop    *ioloop.Loop
+	gate    *gate
+	step    func() // the method start; it is stored, like Done of the request, to avoid an allocation
+	request ioloop.Request
+	counted diskqueue.Request
+	err     error // the answer
+
+	begun bool                               // Session.begin has succeeded
+	uses  bool                               // it holds the lock use of job.r, shared
+	at    spot                               // where the bytes are
+	sums  [ioloop.MaxSmall / sumBlock]uint32 // the checksums that peek has found
+	next  *plain                             // the next write that waits for the same flush
+	plainRead
+}
+
+var plains sync.Pool
+
+// way says how a plain command goes on.
+type way uint8
+
+const (
+	byWorker  way = iota // it leaves the loop
+	fromCache            // it has its bytes
+	byKernel             // its request is ready
+)
+
+// loop returns the loop of the job's replica, or nil.
+func (j job) loop() *ioloop.Loop {
+	if j.r == nil {
+		return nil
+	}
+	return j.s.node.cfg.Loops.For(j.r.loopKey)
+}
+
+// toLoop gives a command to a loop, and returns false if it is certain that a worker has to carry it out.
+func (j job) toLoop() bool {
+	c, r, loop := j.c, j.r, j.loop()
+	if loop == nil || c.Len > ioloop.MaxSmall || (c.Off|c.Len)%sumBlock != 0 || r.offLoops.Load() {
+		return false
+	}
+	var g *gate
+	switch {
+	case c.Kind == peer.Read && c.Kept, c.Kind == peer.ReadCut:
+		g = &j.p.plainReads
+	case c.Kind == peer.Write && !c.Mend && !c.Spare && !c.Background:
+		g = &j.p.plainWrites
+	default:
+		return false
+	}
+	k, ok := plains.Get().(*plain)
+	if !ok {
+		k = new(plain)
+		k.step, k.request.Done = k.start, k.ended
+	}
+	k.job, k.loop, k.gate = j, loop, g
+	g.enter(k)
+	return true
+}
+
+// start is the first step of a command.
+func (k *plain) start() {
+	switch k.begin() {
+	case byKernel:
+		k.counted = k.job.p.queue.Begin(accessOf(k.writes(), false), 1)
+		k.loop.Submit(&k.request)
+	case fromCache:
+		k.gate.exit()
+		k.answer()
+	case byWorker:
+		k.gate.exit()
+		k.leave()
+	}
+}
+
+func (k *plain) writes() bool { return k.job.c.Kind == peer.Write }
+
+// begin checks a command as executeOnce does, and prepares its request. Whatever it returns, release has to follow.
+func (k *plain) begin() way {
+	s, c, r := k.job.s, k.job.c, k.job.r
+	if k.begun = s.begin(c) == nil; !k.begun {
+		return byWorker
+	}
+	if k.uses = r.use.TryRLock(); !k.uses || r.usable(c, s) != nil || r.valid(c) != nil {
+		return byWorker
+	}
+	if k.writes() {
+		return k.beginWrite()
+	}
+	return k.beginRead()
+}
+
+// locate finds the command's range in the data of a replica, and tells whether one request can reach it.
+func (k *plain) locate(in *replica) (ok bool) {
+	c := k.job.c
+	k.at, ok = locate(in.data, c.Off, c.Len)
+	return ok && k.at.f.direct && k.at.f.fits(c.Data)
+}
+
+// peek gets the checksums of the command's range in a replica. It returns false if it would have to wait for them.
+func (k *plain) peek(in *replica) bool {
+	c := k.job.c
+	err := in.sums.peek(c.Off/sumBlock, k.sums[:c.Len/sumBlock])
+	if errors.Is(err, errors.ErrUnsupported) {
+		k.job.r.offLoops.Store(true)
+	}
+	return err == nil
+}
+
+// ended is the step that follows the kernel's answer.
+func (k *plain) ended() {
+	endCounted(k.counted, &k.request)
+	k.gate.exit()
+	if k.writes() {
+		k.endWrite()
+	} else {
+		k.endRead()
+	}
+}
+
+// endCounted tells the queue of a disk how a request has ended.
+func endCounted(counted diskqueue.Request, r *ioloop.Request) {
+	if r.Result == ioloop.Refused {
+		counted.Withdraw()
+	} else {
+		counted.End()
+	}
+}
+
+// aside goes on with something that may wait, on a new goroutine. The command must not wait for a worker while it
+// holds the lock use, because all workers could wait for somebody who waits for that lock.
+func (k *plain) aside(f func()) {
+	k.loop.GiveWay()
+	k.job.p.work.work.Go(f)
+}
+
+// release gives up what begin has taken, and returns the job. k must not be used any more.
+func (k *plain) release() job {
+	j := k.job
+	k.at.release()
+	if k.from != nil && k.from != j.r {
+		k.from.use.RUnlock()
+	}
+	if k.uses {
+		j.r.use.RUnlock()
+	}
+	if k.begun {
+		j.s.finish(j.c)
+	}
+	*k = plain{step: k.step, request: ioloop.Request{Done: k.request.Done}}
+	plains.Put(k)
+	return j
+}
+
+func (k *plain) answer() {
+	err := k.err
+	k.release().end(err)
+}
+
+// leave gives the command to a worker. It has changed nothing, and holds nothing while it waits.
+func (k *plain) leave() { k.release().toWorker() }

@@ -1,0 +1,128 @@
+package target
+
+import (
+	"errors"
+	"os"
+
+	"github.com/pmsapp/pmsapp/internal/ioloop"
+	"github.com/pmsapp/pmsapp/internal/iscsi"
+)
+
+// To wake the writer takes longer than to send a small answer. So the goroutine that ends a command sends its answer if
+// commands come alone, and otherwise the reader's loop sends the answers of a turn together. DESIGN.md, "Small
+// commands", says why that is safe.
+
+const (
+	// fewCalm is how many commands in a row must have come alone before answers are sent at once.
+	fewCalm = 16
+	// maxGathered bounds the data of the answers that are sent together without the writer, in bytes.
+	maxGathered = 512 << 10
+)
+
+// notice counts in calm how many commands in a row came alone. A command comes alone if all earlier ones were
+// answered and the initiator has received the last answer. Called with mu.
+func (s *session) notice(h *iscsi.BHS) {
+	if len(s.tasks) == 0 && len(s.queue) == 0 && h.ExpStatSN() == s.statSN {
+		s.calm = min(s.calm+1, fewCalm)
+	} else {
+		s.calm = 0
+	}
+}
+
+// now sends the queued answers without waiting for the connection, if they are small ones to commands. Otherwise, and
+// for what the connection does not take at once, it wakes the writer. Somebody has set session.attended before.
+func (o *sender) now() {
+	s := o.s
+	isFree := o.mu.TryLock()
+	s.mu.Lock()
+	s.attended = false
+	sends := isFree && o.raw != nil && !o.ended && len(o.left) == 0 && areSmall(s.queue)
+	if sends {
+		o.batch = o.take(o.batch)
+	} else if len(s.queue) > 0 {
+		s.signal()
+	}
+	s.mu.Unlock()
+	var err error
+	if sends && len(o.batch) > 0 {
+		err = o.try()
+	}
+	if isFree {
+		o.mu.Unlock()
+	}
+	if err != nil {
+		o.failed(err)
+	}
+}
+
+// areSmall tells whether there are items, and now may send them.
+func areSmall(queue []item) bool {
+	bytes := 0
+	for i := range queue {
+		if queue[i].kind != itemTask || len(queue[i].task.DataIn) > ioloop.MaxSmall {
+			return false
+		}
+		bytes += len(queue[i].task.DataIn)
+	}
+	return len(queue) > 0 && bytes <= maxGathered
+}
+
+// try sends as much of batch as the connection takes without waiting. The rest stays in left for the writer. Called
+// with o.mu.
+func (o *sender) try() error {
+	o.w.Gather()
+	for i := range o.batch {
+		if err := o.add(&o.batch[i]); err != nil {
+			o.settle(o.batch)
+			return err
+		}
+	}
+	done, err := o.w.TryFlush(o.raw)
+	if err == nil && !done {
+		o.left, o.batch = o.batch, nil
+		o.s.signal()
+		return nil
+	}
+	o.settle(o.batch)
+	return err
+}
+
+// goOn sends the items that the writer has got from try, which could not send them completely. Called with o.mu.
+func (o *sender) goOn() error {
+	o.bound(o.left)
+	err := o.w.Flush()
+	o.settle(o.left)
+	o.left = nil
+	return err
+}
+
+// abandon frees the items in left after the writer has ended, because nobody will send them. No answer is sent from
+// then on.
+func (o *sender) abandon() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.ended = true
+	o.settle(o.left)
+	o.left = nil
+}
+
+// failed ends the session after a write to the connection has failed.
+func (o *sender) failed(err error) {
+	if errors.Is(err, os.ErrDeadlineExceeded) && !o.s.parting.Load() {
+		err = ErrStalled
+	}
+	o.s.drop(err)
+	// drop does not close the connection if the session was being dropped already. Perhaps only a part of a PDU was
+	// sent, so nothing may follow it.
+	o.s.conn.Close()
+}
+
+// answers returns how many of the items take a StatSN.
+func answers(batch []item) (n uint32) {
+	for i := range batch {
+		if k := batch[i].kind; k == itemTask || k == itemAnswer && !batch[i].quiet {
+			n++
+		}
+	}
+	return n
+}

@@ -133,18 +133,11 @@ func (k keeper) change(seq uint64, c reserve.Command) error {
 const copyLimit = 2 * time.Second
 
 // Outcomes implements scsi.Keeper.
-func (k keeper) Outcomes() []outcome.Outcome {
-	return earlier(k.catalog.State().Outcomes[k.volume], k.epoch, k.serving)
-}
-
-// earlier returns the outcomes that were recorded before the service of a volume that has this epoch and number.
-func earlier(all []outcome.Kept, epoch, serving uint64) (out []outcome.Outcome) {
-	for _, o := range all {
-		if o.Epoch < epoch || o.Serving < serving {
-			out = append(out, o.Outcome)
-		}
+func (k keeper) Outcomes() (all []outcome.Outcome) {
+	for _, o := range k.catalog.State().Outcomes[k.volume] {
+		all = append(all, o.Outcome)
 	}
-	return out
+	return all
 }
 
 // Note implements scsi.Keeper. It may be proposed several times with the same effect, because the notes of one volume

@@ -25,8 +25,8 @@ type Keeper interface {
 	// reservations had changed. Any other error means that this node will never learn whether c was committed; then
 	// no other change may be decided under this epoch.
 	Change(seq uint64, c reserve.Command, done func(error))
-	// Outcomes returns the outcomes of COMPARE AND WRITE commands that were recorded under earlier epochs (invariant
-	// 18, locks are exactly once).
+	// Outcomes returns all recorded outcomes of COMPARE AND WRITE commands (invariant 18, locks are exactly once). It
+	// is called whenever the unit gets a device, also after a pause under the same epoch.
 	Outcomes() []outcome.Outcome
 	// Note commits the outcomes in add, which replace all recorded ones that they overlap, and deletes those in drop.
 	// Each list has at most outcome.Max entries. done is called exactly once, perhaps before Note returns: with nil

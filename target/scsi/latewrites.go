@@ -38,10 +38,11 @@ func (w *lateWrites) interrupt() {
 	}
 }
 
-func (w *lateWrites) isInterrupted() bool {
+// refused returns why no write will be submitted, or nil.
+func (w *lateWrites) refused() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return errors.Is(w.refusal, errDoubted)
+	return w.refusal
 }
 
 // submit submits a write, or returns the error with which its command has to end. isLate tells whether the command's

@@ -79,9 +79,9 @@ func (k *lock) read() {
 			return
 		}
 		at := differs(k.buf, k.compare())
-		switch {
-		case at < 0 && k.writes.isInterrupted(): // Its record would replace one that the other session may need.
-			k.end(errDoubted)
+		switch refusal := k.writes.refused(); {
+		case at < 0 && refusal != nil: // It writes nothing, but its record would replace one that a host may need.
+			k.end(refusal)
 		case at < 0:
 			k.l.record(k)
 		case differs(k.buf, k.write()) < 0 && k.l.recall(k):

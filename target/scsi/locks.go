@@ -23,7 +23,7 @@ type locks struct {
 	ended bool       // the unit is not served under these locks any more
 	// commands in progress, or waiting for an earlier one whose range overlaps theirs; oldest first
 	inProgress []*lock
-	earlier    []outcome.Outcome // outcomes of earlier epochs; recall uses each of them at most once
+	earlier    []outcome.Outcome // recorded before the unit got its device; recall uses each of them at most once
 	// recorded under this epoch, while it is not certain that the host knows the outcome; oldest first
 	open      []opened
 	noting    bool              // a call of Keeper.Note is in progress

@@ -73,6 +73,15 @@ func TestUnheardOutcome(t *testing.T) {
 			h.release(nil)
 			<-ended
 		},
+		"aborted, as is the command that was to overtake it": func(r *rig, h *hanging) {
+			w, ended := r.start(caw(3, 1), take, 0)
+			next, nextEnded := r.host("third").start(caw(3, 1), append(fill(512, 1), fill(512, 2)...), 0)
+			w.Stop()
+			next.Stop()
+			h.release(nil)
+			<-ended
+			<-nextEnded
+		},
 		"held": func(r *rig, h *hanging) {
 			w, ended := r.start(caw(3, 1), take, 0)
 			h.release(block.ErrHeld)

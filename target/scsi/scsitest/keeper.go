@@ -92,9 +92,7 @@ func (k *Keeper) Outcomes() (out []outcome.Outcome) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, o := range k.Kept {
-		if o.Epoch < k.Epoch {
-			out = append(out, o.Outcome)
-		}
+		out = append(out, o.Outcome)
 	}
 	return out
 }

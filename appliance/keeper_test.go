@@ -112,7 +112,8 @@ func TestEarlierOutcomes(t *testing.T) {
 	a, b, c := outcome.Outcome{Len: 512}, outcome.Outcome{Off: 512, Len: 512}, outcome.Outcome{Off: 1024, Len: 512}
 	all := []outcome.Kept{{Outcome: a, Epoch: 2, Serving: 4}, {Outcome: b, Epoch: 3, Serving: 5},
 		{Outcome: c, Epoch: 3, Serving: 6}}
-	v, l, r := catalog.Volume{ID: ids.NewVolume(), LastServed: 3, Servings: 6}, new(lagging), newReservations(nil, false)
+	v := catalog.Volume{ID: ids.NewVolume(), LastServed: 3, Servings: 6}
+	l, r := new(lagging), newReservations(nil, false)
 	defer r.close()
 	l.copy.Store(&catalog.State{Epoch: 3, Outcomes: map[ids.Volume][]outcome.Kept{v.ID: all}})
 	if got := r.keeper(v, l).Outcomes(); !cmp.Equal(got, []outcome.Outcome{a, b, c}) {

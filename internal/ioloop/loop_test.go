@@ -194,7 +194,7 @@ func TestSlowSteps(t *testing.T) {
 			l.charge(c.took, i*c.every)
 		}
 		if l.rests.Load() != c.rests || l.restUntil > 99*c.every+longestRest {
-			t.Errorf("steps of %v in each %v: the loop rests: %v, until %v", c.took, c.every, l.rests.Load(), l.restUntil)
+			t.Errorf("steps of %v in each %v: it rests: %v, until %v", c.took, c.every, l.rests.Load(), l.restUntil)
 		}
 	}
 }

@@ -126,8 +126,9 @@ func behind(parts net.Buffers, n int) net.Buffers {
 
 // SetLinger is like that of a net.TCPConn, for seconds that are not negative.
 func (s *Socket) SetLinger(seconds int) error {
+	linger := unix.Linger{Onoff: 1, Linger: int32(seconds)}
 	return s.control("set", func(fd int) error {
-		return unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1, Linger: int32(seconds)})
+		return unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &linger)
 	})
 }
 

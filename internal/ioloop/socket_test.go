@@ -90,7 +90,7 @@ func TestEnds(t *testing.T) {
 		io.EOF:                 func(e *echo) { e.far.Close() },
 		syscall.ECONNRESET:     func(e *echo) { e.far.SetLinger(0); e.far.Close() },
 		net.ErrClosed:          func(e *echo) { e.socket.Close() },
-		os.ErrDeadlineExceeded: func(e *echo) { e.socket.SetReadDeadline(time.Now().Add(time.Millisecond)) },
+		os.ErrDeadlineExceeded: func(e *echo) { e.socket.SetReadDeadline(time.Now()) },
 	} {
 		for _, isInStep := range []bool{false, true} {
 			e := newEcho(t, g)

@@ -3,7 +3,7 @@ package ioloop
 import "time"
 
 const (
-	// defaultPatience is the time between two looks of the watchman. So a step holds its loop for twice as long at most.
+	// defaultPatience is the time between two looks of the watchman. A step holds its loop for twice as long at most.
 	defaultPatience = 10 * time.Millisecond
 	// A step is slow if it takes this part of the patience. Plain steps take some microseconds.
 	slowPart = 4

@@ -26,8 +26,8 @@ func (p *proved) hostWrites(all []byte, offs ...int64) (list []peer.Command) {
 	return list
 }
 
-// flushable is like readable, for a test in which the loop flushes. It also returns the flushes of the disk, which has a
-// volatile cache and no other file.
+// flushable is like readable, for a test in which the loop flushes. It also returns the flushes of the disk, which has
+// a volatile cache and no other file.
 func flushable(t *testing.T) (withCuts, []byte, *replica, *flushes) {
 	p, all := readable(t, newKept(t))
 	r, disk := p.node.pools[0].find(p.spec.Volume), newFlushes()

@@ -179,8 +179,8 @@ func (b *bench) measure(ctx context.Context) error {
 		}
 		fmt.Println(j.name)
 		sides := slices.DeleteFunc(slices.Clone(j.sides), func(s side) bool {
-			// A deep queue would overwrite the same blocks again within one run.
-			return skipped.MatchString(s.name) || s.before != nil && j.c.Depth > 1
+			// Long writes would overwrite the same blocks again within one run.
+			return skipped.MatchString(s.name) || s.before != nil && j.c.Bytes > 8192
 		})
 		if err := compare(ctx, j.c, sides); err != nil {
 			return err

@@ -43,17 +43,22 @@ func besideGuest(ctx context.Context, dir string) error {
 			return err
 		}
 	}
-	without, with := p99(calm), p99(busy)
-	row("p99 of a guest's writes", fmt.Sprintf("%.2f x (%v, else %v)", float64(with)/float64(without),
-		with.Round(time.Microsecond), without.Round(time.Microsecond)), "", "1.5 x")
+	compare := func(what string, perMille int, target string) {
+		without, with := quantile(calm, perMille), quantile(busy, perMille)
+		row(what+" of a guest's writes", fmt.Sprintf("%.2f x (%v, else %v)", float64(with)/float64(without),
+			with.Round(time.Microsecond), without.Round(time.Microsecond)), "", target)
+	}
+	compare("median", 500, "")
+	compare("p99", 990, "1.5 x")
+	compare("p99.9", 999, "") // A long stall delays only one write of this guest, so the p99 does not show it.
 	row("first backup beside that guest", rate(made.took), "", "")
 	return nil
 }
 
-func p99(times []time.Duration) time.Duration {
+func quantile(times []time.Duration, perMille int) time.Duration {
 	if len(times) == 0 {
 		return 0
 	}
 	slices.Sort(times)
-	return times[len(times)*99/100]
+	return times[len(times)*perMille/1000]
 }

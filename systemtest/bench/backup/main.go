@@ -18,6 +18,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -92,6 +93,11 @@ func besideRestic(ctx context.Context, dir string) (err error) {
 		return err
 	}
 	defer b.ours.close()
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	watcher.Go(func() { b.ours.watch(ctx) })
 	for _, step := range []func(context.Context) error{b.first, b.restore, b.unchanged, b.changed} {
 		if err := step(ctx); err != nil {
 			return err

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -31,8 +30,6 @@ type ours struct {
 	disk *load.Disk
 
 	peak atomic.Int64 // the most memory that a child process has used, in bytes
-	stop context.CancelFunc
-	work sync.WaitGroup
 }
 
 func startOurs(ctx context.Context, dir string) (*ours, error) {
@@ -50,9 +47,6 @@ func startOurs(ctx context.Context, dir string) (*ours, error) {
 		c.Close()
 		return nil, err
 	}
-	ctx, o.stop = context.WithCancel(ctx)
-	leader := c.Nodes[c.Index(o.on[0])].PID()
-	o.work.Go(func() { o.watch(ctx, leader) })
 	return o, nil
 }
 
@@ -74,8 +68,6 @@ func (o *ours) form(ctx context.Context) (err error) {
 }
 
 func (o *ours) close() {
-	o.stop()
-	o.work.Wait()
 	o.disk.Close()
 	o.Close()
 }
@@ -90,8 +82,10 @@ func (o *ours) addRepository(ctx context.Context, name string) error {
 	return err
 }
 
-// watch records the highest peak of memory among the children of a process. It misses the last moments of each.
-func (o *ours) watch(ctx context.Context, pid int) {
+// watch records the highest peak of memory among the children of the leader. It misses the last moments of each. A look
+// takes a processor for milliseconds, so it must not run while latencies are measured.
+func (o *ours) watch(ctx context.Context) {
+	pid := o.Nodes[o.Index(o.on[0])].PID()
 	for ; ctx.Err() == nil; time.Sleep(5 * poll) {
 		lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
 		for _, list := range lists {

@@ -14,8 +14,8 @@ type Throttle struct {
 	start    time.Time // times for pace are counted from here
 	guests   histogram // how long client I/O took in the present window
 	// has room for one caller of Wait at a time, so that they are served in the order of their arrival
-	turn  chan struct{}
-	rests rests
+	turn      chan struct{}
+	timetable timetable
 
 	mu   sync.Mutex // guards pace
 	pace *pace
@@ -23,14 +23,13 @@ type Throttle struct {
 
 // New returns a Throttle. It calls settings often, so that must not block.
 func New(settings func() Settings) *Throttle {
-	return &Throttle{settings: settings, start: time.Now(), turn: make(chan struct{}, 1), pace: newPace(0),
-		rests: rests{turn: make(chan struct{}, 1)}}
+	return &Throttle{settings: settings, start: time.Now(), turn: make(chan struct{}, 1), pace: newPace(0)}
 }
 
 // Guest notes how long one client I/O took.
 func (t *Throttle) Guest(_ *block.Request, took time.Duration) {
 	t.guests.add(took)
-	t.rests.guests.add(took)
+	t.timetable.waited.Add(int64(took))
 }
 
 // poll is the longest time until a waiting copy notices a change of the settings.

@@ -59,9 +59,8 @@ func (w *worker) write(ctx context.Context, want catalog.WantedBackup, l *listin
 	defer src.Close()
 	st, r := w.now()
 	// A first backup and the monthly repetition read all data, and so run into office hours.
-	isLong := r.Last[want.Volume].Snapshot.IsZero() || want.Redo == catalog.RedoCompare
-	if isLong && w.cfg.PaceGently != nil {
-		src.pace = w.cfg.PaceGently
+	if r.Last[want.Volume].Snapshot.IsZero() || want.Redo == catalog.RedoCompare {
+		src.spread = w.cfg.Spread
 	}
 	job := repository.ImageJob{Turn: w.cfg.Turn, Backup: w.describe(want, src.Snapshot, l)}
 	base, ok := plan.BaseOf(st, r, want, l.Listing)

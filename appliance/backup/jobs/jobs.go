@@ -56,8 +56,8 @@ type Config struct {
 	Share func(ids.Volume) restore.Files
 	// Pace returns when so many bytes may be read or written without harm to guests.
 	Pace func(ctx context.Context, bytes int64) error
-	// PaceGently is Pace for backups that have time. It may be nil.
-	PaceGently func(context.Context, int64) error
+	// Spread cuts a read of a backup that has time into steps that guests hardly notice. It may be nil.
+	Spread func(ctx context.Context, n int, read func(from, to int) error) error
 	// Room returns how many more bytes copies may put into the pools of a volume.
 	Room func(context.Context, ids.Volume) int64
 	// Start starts a child on this node. Closing the connection kills it.

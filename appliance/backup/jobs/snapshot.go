@@ -24,8 +24,9 @@ const servedLimit = 30 * time.Second
 // source is a snapshot that a child reads. It implements repository.Source.
 type source struct {
 	catalog.Snapshot
-	dev  Snapshot
-	pace func(context.Context, int64) error
+	dev    Snapshot
+	pace   func(context.Context, int64) error
+	spread func(ctx context.Context, n int, read func(from, to int) error) error // may be nil
 }
 
 // openSource opens the snapshot of a backup. The caller closes it.
@@ -66,7 +67,11 @@ func (s *source) ReadAt(ctx context.Context, b []byte, off int64) error {
 	if err := s.pace(ctx, int64(len(b))); err != nil {
 		return err
 	}
-	return s.explain(s.dev.ReadAt(ctx, b, off))
+	read := func(from, to int) error { return s.explain(s.dev.ReadAt(ctx, b[from:to], off+int64(from))) }
+	if s.spread == nil {
+		return read(0, len(b))
+	}
+	return s.spread(ctx, len(b), read)
 }
 
 // Data implements repository.Source.

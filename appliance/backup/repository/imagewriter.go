@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/kopia/kopia/repo/object"
@@ -201,6 +202,7 @@ func (b *builder) putPieces(ctx context.Context, start int64, run list) (err err
 	}
 	for i, p := range run {
 		if piece := all[p.Start-first.Start:][:p.Length]; !isZeros(piece) {
+			yieldProcessor()
 			if run[i].Object, err = b.s.put(ctx, "", piece); err != nil {
 				return err
 			}
@@ -209,6 +211,10 @@ func (b *builder) putPieces(ctx context.Context, start int64, run list) (err err
 	b.count(start+last.Start+last.Length, int64(len(all)))
 	return nil
 }
+
+// yieldProcessor lets the threads run that wait for this processor. One that serves a guest would often wait for the
+// scheduler's next tick otherwise, however low the priority of this process is.
+func yieldProcessor() { _, _, _ = syscall.RawSyscall(syscall.SYS_SCHED_YIELD, 0, 0, 0) }
 
 func isZeros(b []byte) bool { return len(b) == 0 || b[0] == 0 && bytes.Equal(b[1:], b[:len(b)-1]) }
 

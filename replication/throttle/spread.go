@@ -1,0 +1,79 @@
+package throttle
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/await"
+)
+
+// A backup can multiply the p99 of guests on fast disks, and still stay far below Settings.GuestP99. A lower rate alone
+// helps little, because a guest waits just as long behind each large read. So work that has time is cut into steps
+// that are about as short as a guest's own request, with even gaps between them.
+const (
+	step       = 64 << 10 // in bytes
+	spreadRate = 32 << 20 // in bytes per second
+	stepEvery  = step * time.Second / spreadRate
+	// slowSteps is how many steps in a row must take longer than stepEvery to show that the disk is too slow for steps.
+	slowSteps = 2
+	// Guests are busy if their requests together take busyShare of a glance. They count as busy for the time lasting.
+	busyShare       = 0.1
+	glance, lasting = 100 * time.Millisecond, time.Second
+)
+
+// timetable gives each piece of work its own stretch of time while guests are busy. Nobody waits for the end of another
+// piece, so one that hangs holds up no other.
+type timetable struct {
+	waited atomic.Int64 // the sum of the durations of client I/O since looked
+
+	mu                sync.Mutex // guards the fields below
+	looked, busyUntil time.Time
+	free              time.Time // when the last stretch ends
+}
+
+// book returns when work on n bytes is to begin, and whether guests are busy.
+func (t *timetable) book(now time.Time, n int) (begin time.Time, isBusy bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if since := now.Sub(t.looked); since >= glance {
+		// A sum over a long time says nothing about the present.
+		if share := float64(t.waited.Swap(0)) / float64(since); share >= busyShare && since <= lasting {
+			t.busyUntil = now.Add(lasting)
+		}
+		t.looked = now
+	}
+	if !now.Before(t.busyUntil) {
+		return now, false
+	}
+	begin = now.Add(max(t.free.Sub(now), 0))
+	t.free = begin.Add(time.Duration(n) * time.Second / spreadRate)
+	return begin, true
+}
+
+// Spread has do work on n bytes that Wait has granted: in small steps while guests are busy, and otherwise at once. The
+// steps cover the bytes in order. It stops at the first error of do or ctx, and returns that.
+func (t *Throttle) Spread(ctx context.Context, n int, do func(from, to int) error) error {
+	next, isBusy := t.timetable.book(time.Now(), n)
+	if !isBusy {
+		return do(0, n)
+	}
+	for from, slow := 0, 0; from < n; from += step {
+		await.Sleep(ctx, time.Until(next))
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if slow == slowSteps { // A hard disk would seek for each step.
+			return do(from, n)
+		}
+		next = time.Now().Add(stepEvery)
+		if err := do(from, min(from+step, n)); err != nil {
+			return err
+		}
+		if slow++; time.Now().Before(next) {
+			slow = 0
+		}
+	}
+	return nil
+}

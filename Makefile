@@ -27,7 +27,7 @@ PREFIX ?= /usr/local
 install: build
 	install -D -m 755 bin/pmsapp $(DESTDIR)$(PREFIX)/bin/pmsapp
 	install -d -m 700 $(DESTDIR)/var/lib/pmsapp
-	install -D -m 644 -t $(DESTDIR)/etc/systemd/system docs/pmsapp.service docs/pmsapp-linger.service docs/pmsapp-disks.service docs/pmsapp-disks.timer docs/pmsapp-check.service docs/pmsapp-check.timer
+	install -D -m 644 -t $(DESTDIR)/etc/systemd/system docs/pmsapp.service docs/pmsapp-linger.service docs/pmsapp-disks.service docs/pmsapp-disks.timer docs/pmsapp-check.service docs/pmsapp-check.timer docs/pmsapp-tang.socket docs/pmsapp-tang@.service
 	sed -i 's|/usr/local/bin/pmsapp|$(PREFIX)/bin/pmsapp|' $(addprefix $(DESTDIR)/etc/systemd/system/,pmsapp.service pmsapp-linger.service pmsapp-disks.service pmsapp-check.service)
 	test -e $(DESTDIR)/etc/pmsapp/pmsapp.toml || install -D -m 600 docs/pmsapp.example.toml $(DESTDIR)/etc/pmsapp/pmsapp.toml
 

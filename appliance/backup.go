@@ -1,7 +1,6 @@
 package appliance
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -10,9 +9,11 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/storage/atrest"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ownfile"
+	"github.com/pmsapp/pmsapp/internal/recoverykey"
 )
 
 // Backup describes a backup of the catalog.
@@ -24,18 +25,19 @@ type Backup struct {
 	Nodes   int       `json:"nodes"`
 	Volumes int       `json:"volumes"` // includes shares
 	Trash   int       `json:"trash"`
+	KeyID   string    `json:"key_id,omitempty"` // names the recovery key that has sealed it; empty: it is plain
 }
 
 // about describes the state that a backup contains.
 func about(s *catalog.State) Backup {
 	return Backup{Cluster: s.Cluster.String(), Index: s.Index, Newest: s.Newest(), Nodes: len(s.Nodes),
-		Volumes: len(s.Volumes), Trash: len(s.Trash)}
+		Volumes: len(s.Volumes), Trash: len(s.Trash), KeyID: s.AtRest.Key}
 }
 
 // SaveBackup checks that a backup can be restored, and writes it to a file that only its owner may read. The file is
 // either complete or not there. The error is cluster.ErrBackup if b cannot be restored.
 func SaveBackup(file string, b []byte) (Backup, error) {
-	s, err := cluster.ReadBackup(b)
+	out, err := describeBackup(b)
 	if err == nil {
 		if err = ownfile.Replace(file, b); err != nil {
 			err = fmt.Errorf("writing the backup %s: %w", file, err)
@@ -44,7 +46,6 @@ func SaveBackup(file string, b []byte) (Backup, error) {
 	if err != nil {
 		return Backup{}, err
 	}
-	out := about(s)
 	out.File = file
 	return out, nil
 }
@@ -58,13 +59,20 @@ func OfflineBackup(cfg config.Config) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	var b bytes.Buffer
-	err = catalog.WriteBackup(&b, s)
-	return b.Bytes(), err
+	local := atrest.NewLocal(cfg.State)
+	if err := local.Ring.Attach(cfg.State); err != nil {
+		return nil, err
+	}
+	if keys := local.Ring.All(); len(keys) == 0 { // the node was not converted, so its catalog is plain anyway
+		s.AtRest = catalog.AtRest{}
+	} else if _, has := local.Ring.Find(s.AtRest.Key); !has {
+		s.AtRest.Key = string(keys[0].ID())
+	}
+	return writeBackup(s, local)
 }
 
 // ReadBackup reads a backup from a file. The error is cluster.ErrBackup if the file is not a valid backup.
-func ReadBackup(file string) (*catalog.State, error) {
+func ReadBackup(file string, keys ...recoverykey.Key) (*catalog.State, error) {
 	f, err := os.Open(file)
 	if err != nil {
 		return nil, fmt.Errorf("the backup: %w", err)
@@ -74,7 +82,7 @@ func ReadBackup(file string) (*catalog.State, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the backup %s: %w", file, err)
 	}
-	s, err := cluster.ReadBackup(b)
+	s, err := openBackup(b, keys)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}

@@ -5,7 +5,6 @@ import (
 	"io"
 	"math"
 	"net"
-	"path/filepath"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
@@ -19,7 +18,7 @@ import (
 
 // openBackupJobs makes the part of the node that works with repositories.
 func (n *node) openBackupJobs(context.Context) error {
-	children := process.Starter{Cache: filepath.Join(n.cfg.State, "repository-cache"), Log: n.log}
+	children := process.Starter{Cache: n.repositoryCache(), Log: n.log}
 	children.Sweep()
 	n.jobs = jobs.New(jobs.Config{Cluster: n.cluster, Mirror: n.ownMirror, Pace: n.throttle.Wait,
 		Share: n.ownShare, Now: n.shares.Now, Site: site.Of, Log: n.log,

@@ -24,6 +24,9 @@ func (n *node) loops() []base.Loop {
 	if n.admin.Backups != nil {
 		all = append(all, n.admin.Backups.Loops()...)
 	}
+	if n.local.Encrypted {
+		all = append(all, n.pools.MappingLoop())
+	}
 	if n.power.session != nil {
 		all = append(all, base.Loop{Name: "ups", Step: n.watchPower})
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/monitor/outages"
 	"github.com/pmsapp/pmsapp/appliance/monitor/support"
 	"github.com/pmsapp/pmsapp/appliance/network/detour"
+	"github.com/pmsapp/pmsapp/appliance/storage/atrest"
 	"github.com/pmsapp/pmsapp/appliance/storage/pools"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/ioloop"
@@ -45,6 +46,7 @@ type node struct {
 
 	// What this machine is, and what it has:
 	id       identity
+	local    *atrest.Local // the encryption of its disks
 	guardian *vip.Guardian // keeps clients of the virtual address if this process dies; nil: there is none
 	memory   *memory
 	ioLoops  *ioloop.Group
@@ -103,21 +105,37 @@ type node struct {
 	leaving  bool // the node is ending: it must not be elected, and gets no volume to serve
 }
 
+// lasting has what a process keeps when its node restarts.
+type lasting struct {
+	log     *slog.Logger
+	recent  *support.Log
+	check   Check
+	reloads <-chan config.Reloadable
+	local   *atrest.Local
+}
+
 // run runs a node until ctx ends. It returns when all parts of the node have ended, or endLimit after they were told
 // to. After a shutdown of the cluster it returns nil even if there was an error, so that the service manager does not
 // start the node again. But if the power was the reason, and there is a service manager, it waits for the mains, and
 // returns errMainsBack.
-func run(ctx context.Context, cfg config.Config, log *slog.Logger, recent *support.Log, check Check,
-	reloads <-chan config.Reloadable) (err error) {
+func run(ctx context.Context, cfg config.Config, p lasting) error {
+	log := p.log
+	release, err := p.local.Open(ctx, log)
+	defer release()
+	if ctx.Err() != nil {
+		return nil
+	} else if err != nil {
+		return err
+	}
 	if cfg, err = resolve(ctx, cfg, log); err != nil {
 		return err
 	}
-	n := &node{cfg: cfg, log: log, recent: recent, failed: make(chan error, 1), stop: make(chan struct{}),
-		tunables: cfg.Reloadable, findings: findings{check: check},
+	n := &node{cfg: cfg, log: log, recent: p.recent, failed: make(chan error, 1), stop: make(chan struct{}),
+		tunables: cfg.Reloadable, findings: findings{check: p.check}, local: p.local,
 		ending: newEnding(log)}
 	done := make(chan error, 1)
 	began := time.Now()
-	go func() { done <- n.run(ctx, reloads) }() // ends with the process at the latest
+	go func() { done <- n.run(ctx, p.reloads) }() // ends with the process at the latest
 	err = n.ending.await(ctx, done)
 	select {
 	case <-n.stop:

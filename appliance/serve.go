@@ -1,6 +1,7 @@
 package appliance
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -18,9 +19,11 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/hosts/ports"
 	"github.com/pmsapp/pmsapp/appliance/monitor/support"
+	"github.com/pmsapp/pmsapp/appliance/storage/atrest"
 	"github.com/pmsapp/pmsapp/appliance/storage/pools"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/recoverykey"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -78,8 +81,9 @@ func Serve(ctx context.Context, file string, out io.Writer, check Check) error {
 			}
 		}
 	}()
+	kept := lasting{log, recent, check, reloads, atrest.NewLocal(cfg.State)}
 	for {
-		if err := run(ctx, cfg, log, recent, check, reloads); !errors.Is(err, errRestart) {
+		if err := run(ctx, cfg, kept); !errors.Is(err, errRestart) {
 			return explain(err, file)
 		}
 		if next, err := config.Load(file); err == nil { // it may have been read again since the first start
@@ -131,6 +135,8 @@ type Made struct {
 	// and Lost the others.
 	Former     catalog.Node   `json:"-"`
 	Kept, Lost []catalog.Pool `json:"-"`
+	// Pending is a node of an encrypted cluster, which waits for Install; nil: the cluster is plain.
+	Pending *atrest.NewNode `json:"-"`
 
 	reinstalled bool
 }
@@ -157,14 +163,18 @@ func (m *Made) InheritPools(cfg config.Config) error {
 // is not a valid backup.
 // Without a backup, the catalog begins with the commands in more.
 func Init(_ context.Context, cfg config.Config, backup string, more ...catalog.Body) (Made, error) {
+	return initWith(cfg, backup, nil, more)
+}
+
+func initWith(cfg config.Config, backup string, keys []recoverykey.Key, more []catalog.Body) (Made, error) {
 	a, err := advertise(cfg)
 	if err != nil {
 		return Made{}, err
 	}
 	var old *catalog.State
 	if backup != "" {
-		if old, err = ReadBackup(backup); err == nil {
-			err = mounted(cfg, old)
+		if old, err = ReadBackup(backup, keys...); err == nil {
+			err = cmp.Or(mounted(cfg, old), withKey(old, keys))
 		}
 		if err != nil {
 			return Made{}, err

@@ -26,6 +26,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/monitor/metrics"
 	"github.com/pmsapp/pmsapp/appliance/network/detour"
 	"github.com/pmsapp/pmsapp/appliance/storage/pools"
+	"github.com/pmsapp/pmsapp/appliance/storage/vault"
 	"github.com/pmsapp/pmsapp/appliance/web"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -106,6 +107,8 @@ func (n *node) openReplicas(context.Context) (err error) {
 	}
 	n.ending.later("the replicas' disks", n.replicas.Close)
 	n.pools = pools.New(n.cfg.State, n.replicas, n.log)
+	n.pools.Through(vault.Devices{Root: n.local.Root, Ring: &n.local.Ring, Cluster: n.id.cluster,
+		Encrypted: n.local.Encrypted, Wanted: n.pools.AreToBeEncrypted})
 	n.ending.later("the disks of pools that are being opened", n.pools.Close)
 	if n.id.witness {
 		if len(n.cfg.Pools) > 0 {
@@ -288,7 +291,8 @@ func (n *node) openAdmin(context.Context) error {
 		Cluster: n.cluster, Controller: n.controller, EventLog: n.events, Pools: n.pools, Budget: n.throttle,
 		Targets: n.targets, Target: n.target, NFS: n.shares, VirtualAddress: n.virtual, Recent: n.recent,
 		Started: time.Now(), Config: n.cfg, Backups: keeper, Counts: &n.io, Views: following, Jobs: n.jobs,
-		Homes: n.homes, Runner: n.runner, Listens: n.listeningReport, Findings: n.findings.get})
+		Homes: n.homes, Runner: n.runner, Listens: n.listeningReport, Findings: n.findings.get, Local: n.local,
+		WriteBackup: func(st *catalog.State) ([]byte, error) { return writeBackup(st, n.local) }})
 	n.api = api.NewServer(n.admin, n.adminDigest, n.log)
 	n.api.Own(n.ownToken())
 	n.api.Metrics(metrics.Handler(n.cfg.Name, n.admin, &n.io, version.Short(), n.log))

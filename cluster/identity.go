@@ -76,6 +76,9 @@ func loadIdentity(dir string) (*identity, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the identity: %w", err)
 	}
+	if string(b) == LockedIdentity {
+		return nil, fmt.Errorf("%s: %w: start the other nodes, or run pmsapp unlock", dir, ErrLocked)
+	}
 	id, ok := parseIdentity(b)
 	if !ok {
 		return nil, fmt.Errorf("%s: %w: restore it from a backup; without one put the directory aside, delete "+

@@ -168,6 +168,7 @@ type joinRequest struct {
 	From string `json:",omitempty"`
 	// Reinstalled is as in Joining. An older leader ignores it, and refuses the name.
 	Reinstalled bool `json:",omitempty"`
+	Encrypts    bool `json:",omitempty"` // as in Joining
 }
 
 // joinAnswer is what a machine gets when it joins, or when it gets a new identity.
@@ -191,6 +192,8 @@ type Joining struct {
 	Witness bool
 	// Reinstalled says that the machine is the node of its name, and was installed anew. It takes that node's place.
 	Reinstalled bool
+	// Encrypts says that the machine will keep the secrets of the cluster away from plain disks.
+	Encrypts bool
 }
 
 // Join makes this machine a member of the cluster that issued the token. It enters the catalog as a node when it runs
@@ -220,7 +223,7 @@ func (j joiner) join(ctx context.Context, dir, name string, how Joining) (Made, 
 	}
 	id := &identity{Node: ids.NewNode(), Name: name, Witness: how.Witness, Key: der, Fresh: true}
 	req := joinRequest{Secret: t.secret[:], Name: name, Witness: how.Witness, Public: pub, Node: id.Node,
-		Reinstalled: how.Reinstalled}
+		Reinstalled: how.Reinstalled, Encrypts: how.Encrypts}
 	ans, err := j.ask(ctx, t, req)
 	if reason, _ := fault.Facts(err); how.Reinstalled && reason == fault.NameTaken {
 		return Made{}, fault.In("reinstalled", fmt.Errorf("%w, and is still valid: the leader's release cannot give "+

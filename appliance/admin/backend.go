@@ -33,6 +33,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/network/links"
 	"github.com/pmsapp/pmsapp/appliance/network/listening"
 	"github.com/pmsapp/pmsapp/appliance/nodes/survivor"
+	"github.com/pmsapp/pmsapp/appliance/storage/atrest"
 	"github.com/pmsapp/pmsapp/appliance/storage/pools"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -110,6 +111,9 @@ type Parts struct {
 	Config  config.Config
 
 	Findings func() warning.Findings // returns what is wrong with this machine; nil: it is not checked
+
+	Local       *atrest.Local                        // the encryption of this machine
+	WriteBackup func(*catalog.State) ([]byte, error) // makes a backup of a catalog
 }
 
 // Backend does what admins ask for: it is the api.Backend of a node. Its methods are safe for concurrent use.
@@ -150,6 +154,7 @@ func (b *Backend) Loops() []base.Loop {
 		b.maintenance.Loops(),
 		b.mover.Loops(),
 		b.encryption.Loops(),
+		b.atRest.Loops(),
 		b.monitorCalls.Loops())
 }
 

@@ -1,13 +1,11 @@
 package admin
 
 import (
-	"bytes"
 	"context"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/views"
-	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
 // backupWait is how long a node that does not lead waits until it has everything that the leader has.
@@ -32,9 +30,5 @@ func (b *Backend) BackupCatalog(ctx context.Context) ([]byte, error) {
 	if b.Views.Reach(ctx, least) != nil {
 		return nil, api.Errorf(api.ErrNoLeader, "ask another node", "the catalog of %s is behind the leader's", b.Name)
 	}
-	var out bytes.Buffer
-	if err := catalog.WriteBackup(&out, b.Cluster.State()); err != nil {
-		return nil, err
-	}
-	return out.Bytes(), nil
+	return b.WriteBackup(b.Cluster.State())
 }

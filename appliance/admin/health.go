@@ -29,6 +29,7 @@ func (b *Backend) ownHealth() health.Machine {
 		out.Fault, out.Gone = err.Error(), true
 	}
 	b.storage.TellDisks(&out)
+	out.Locks = b.atRest.Faults()
 	out.GivesWay = b.Node.Links().Stance == links.GivesWay
 	out.Loops = b.Runner.Failing()
 	if b.Findings != nil {

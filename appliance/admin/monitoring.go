@@ -27,6 +27,7 @@ func taskSources(s *subjects) []task.Source {
 		maintenance.Tasks,
 		nodes.Tasks,
 		encryption.Tasks,
+		s.atRest.Tasks,
 		s.storage.DrainTasks,
 	}
 }

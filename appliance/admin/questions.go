@@ -18,6 +18,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/network/encryption"
 	"github.com/pmsapp/pmsapp/appliance/network/listening"
 	"github.com/pmsapp/pmsapp/appliance/storage"
+	"github.com/pmsapp/pmsapp/appliance/storage/atrest"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/contain"
@@ -88,6 +89,13 @@ func Questions(ready func(context.Context) (*Backend, error)) map[string]cluster
 			return nil, err
 		}
 		return b.storage, nil
+	}))
+	maps.Copy(all, atrest.Questions(func(ctx context.Context) (*atrest.Manager, error) {
+		b, err := ready(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return b.atRest, nil
 	}))
 	return all
 }

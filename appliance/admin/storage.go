@@ -2,12 +2,18 @@ package admin
 
 import (
 	"context"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/backup"
 	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/nodes/maintenance"
 	"github.com/pmsapp/pmsapp/appliance/storage"
+	"github.com/pmsapp/pmsapp/appliance/storage/atrest"
+	"github.com/pmsapp/pmsapp/appliance/storage/vault"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/recoverykey"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
@@ -20,6 +26,20 @@ func newStorage(b *Backend, s subjects) *storage.Manager {
 	return storage.New(storage.Config{Name: b.Name, File: b.Config, Node: b.Node, Admin: storageAdmin{b},
 		Cluster: b.Cluster, Controller: b.Controller, Pools: b.Pools, Targets: b.Targets, Budget: b.Budget,
 		Requests: s.requests, EventLog: b.EventLog, Log: b.Log})
+}
+
+func newAtRest(b *Backend, s subjects) *atrest.Manager {
+	return atrest.New(atrest.Config{Cluster: b.Cluster, Requests: s.requests, Local: b.Local, Facts: b.gatherAnew,
+		IsCurrent: b.Views.IsCurrent, TryServer: vault.TryServer, Restart: func() { b.Node.Restart() },
+		Pools:        func() []atrest.Pool { return atrest.Describe(b.Pools.Open()) },
+		Maintenance:  func(f health.Facts) *api.Maintenance { return maintenance.Show(f, b.Cluster.CanSpareVote) },
+		Repositories: func(key recoverykey.Key) []string { return backup.OnClusterSheet(b.Cluster.State(), key) },
+		CopyCatalog: func(ctx context.Context, since time.Time) error {
+			if b.Backups == nil {
+				return nil
+			}
+			return b.Backups.Renew(ctx, since)
+		}})
 }
 
 // storageAdmin implements storage.Admin.

@@ -24,7 +24,9 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/nodes/maintenance"
 	"github.com/pmsapp/pmsapp/appliance/schedules"
 	"github.com/pmsapp/pmsapp/appliance/storage"
+	"github.com/pmsapp/pmsapp/appliance/storage/atrest"
 	"github.com/pmsapp/pmsapp/appliance/storage/replace"
+	"github.com/pmsapp/pmsapp/appliance/storage/vault"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -40,6 +42,7 @@ type subjects struct {
 	api.BesideBackend
 	*storageCalls
 	api.EncryptionBackend
+	api.AtRestBackend
 	api.ListeningBackend
 	api.MaintenanceBackend
 	api.HomesBackend
@@ -55,6 +58,7 @@ type subjects struct {
 	storage     *storage.Manager
 	mover       *beside.Mover
 	encryption  *encryption.Switch
+	atRest      *atrest.Manager
 	maintenance *maintenance.Keeper
 }
 
@@ -77,17 +81,19 @@ func newSubjects(b *Backend) (s subjects) {
 	s.storage = newStorage(b, s)
 	s.storageCalls = s.storage
 	s.SchedulesBackend, s.UserBackend, s.BesideBackend = s.schedules, s.accounts, s.mover
+	s.atRest = newAtRest(b, s)
+	s.AtRestBackend = s.atRest
 	s.encryption = encryption.New(encryption.Config{Cluster: b.Cluster, Requests: s.requests,
-		Sessions: b.Target.Sessions, TakeOver: b.Controller.TakeOverAnew})
+		Sessions: b.Target.Sessions, TakeOver: b.Controller.TakeOverAnew, Disks: s.atRest.Status})
 	s.EncryptionBackend = s.encryption
 	s.ListeningBackend = listening.New(listening.Config{Cluster: b.Cluster, Requests: s.requests, Own: b.Listens,
 		TakeOver: b.Controller.TakeOverAnew})
 	s.maintenance = maintenance.New(maintenance.Config{Cluster: b.Cluster, Requests: s.requests, Named: b.named,
-		Facts: b.gatherAnew, AwaitCalm: b.Homes.AwaitCalm})
+		Facts: b.gatherAnew, AwaitCalm: b.Homes.AwaitCalm, CheckLocks: s.atRest.CheckLocks})
 	s.MaintenanceBackend = s.maintenance
 	s.nodeCalls = newNodes(b, s)
 	s.Calls = backup.New(backup.Config{Cluster: b.Cluster, Requests: s.requests, Jobs: b.Jobs,
-		Node: backupNode{b}, Checks: settingsNode{b}, Events: b.EventLog, State: b.Config.State})
+		Node: backupNode{b}, Checks: settingsNode{b}, Events: b.EventLog, State: b.Config.State, Key: b.Local.Key})
 	s.HomesBackend = homes.Calls{Keeper: b.Homes, Requests: s.requests, Named: b.named, Sessions: b.Sessions}
 	s.monitorCalls = newMonitor(b, s)
 	s.TasksBackend = monitor.TaskList{State: b.Cluster.State, Volumes: monitorNode{b}.Volumes, Sources: taskSources(&s)}
@@ -99,7 +105,8 @@ func newNodes(b *Backend, s subjects) *nodes.Manager {
 		Cluster: b.Cluster, Controller: b.Controller, Requests: s.requests, Disks: b.Node, EventLog: b.EventLog,
 		Log: b.Log, Named: b.named, Facts: b.gather, FreshFacts: b.gatherAnew, Dir: b.Config.State, Life: b.Node,
 		Managed: drill.IsManaged(os.Getenv, os.Getpid()), Fail: drill.Fail,
-		Timeouts: func() config.Timeouts { return b.Node.Tunables().Timeouts },
+		Encrypted: vault.IsEncrypted(b.Config.State),
+		Timeouts:  func() config.Timeouts { return b.Node.Tunables().Timeouts },
 		InUse: func(ctx context.Context, st *catalog.State) func(catalog.Volume) bool {
 			sessions := b.sessionsOf(ctx, st, time.Second).Sessions
 			return func(v catalog.Volume) bool {

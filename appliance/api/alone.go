@@ -23,6 +23,8 @@ type Alone struct {
 	Node    string          `json:"node"`    // the node that has answered
 	Without string          `json:"without"` // the other node
 	Waiting []WaitingVolume `json:"waiting,omitempty"`
+	// NeedsSheet says that nobody can unlock the node while it is alone, if its machine restarts.
+	NeedsSheet bool `json:"needs_sheet,omitempty"`
 	// With GoAlone.Anew, Others takes the place of Without. LastLeader is when the node last had a leader that served
 	// volumes; zero: it does not know.
 	Others     []LostNode `json:"others,omitempty"`

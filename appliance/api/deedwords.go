@@ -14,7 +14,11 @@ func deedWords() map[string][]string {
 		"DELETE /v1/nodes/{name}/maintenance": {"ended the maintenance of {name}"},
 		"POST /v1/encryption": {".traffic=false: switched the encryption of the traffic between replicas off",
 			"switched the encryption of the traffic between replicas on"},
-		"POST /v1/nfs": {".on=false: switched NFS off", "switched NFS on"},
+		"POST /v1/encryption/sheet": {"asked for a recovery sheet for the disks"},
+		"POST /v1/encryption/disks": {"confirmed the recovery sheet with the key ID {.id}",
+			"changed the encryption of the disks"},
+		"POST /v1/encryption/check": {"had the unlocking of the disks tested"},
+		"POST /v1/nfs":              {".on=false: switched NFS off", "switched NFS on"},
 		"POST /v1/cables": {".used=false: removed the cable {.subnet}", "added the cable {.subnet}",
 			"changed a cable"},
 		"POST /v1/leader/beside": {".on=false: forbade the leadership to move by " +

@@ -9,6 +9,8 @@ type Encryption struct {
 	// Switching is true until the leader has replaced the sessions from before the last change.
 	Switching bool             `json:"switching"`
 	Nodes     []NodeEncryption `json:"nodes"` // the storage nodes, sorted by name
+	// Disks is left out unless the cluster encrypts its disks.
+	Disks *DiskEncryption `json:"disks,omitempty"`
 }
 
 // These are the values of Encryption.Traffic.

@@ -32,6 +32,7 @@ func (s *Server) table() []call {
 		on(b, getDisks),
 		on(b, getHomes, proposeHomes, addHomes, removeHome),
 		on(b, getEncryption, setEncryption, beginMaintenance, endMaintenance),
+		on(b, clusterSheet, encryptDisks, checkLocks),
 		on(b, getNFS, setNFS, getCables, setCable),
 		on(b, getReceivers, addReceiver, removeReceiver, testReceiver, declineProtection, wantProtection),
 		on(b, login, getSelf, logout, changePassword, getOwnSessions, endOwnSessions, endSession, getUserSessions,

@@ -115,6 +115,7 @@ type Backend interface {
 	BesideBackend
 	DisksBackend
 	EncryptionBackend
+	AtRestBackend
 	HomesBackend
 	MaintenanceBackend
 	ViewsBackend

@@ -52,6 +52,8 @@ const (
 	TaskMaintenance   = "maintenance"
 	TaskRekey         = "rekey"      // gives all nodes new keys
 	TaskEncryption    = "encryption" // replaces the sessions between replicas after a switch, or after new keys
+
+	TaskDiskEncryption = "disk-encryption" // encrypts the disks, or changes their keys
 )
 
 // The states of tasks.

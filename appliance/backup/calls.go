@@ -31,6 +31,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/recoverykey"
 )
 
 // Node is what the calls need of the other calls of admins.
@@ -66,6 +67,8 @@ type Config struct {
 	Checks   settings.Checks
 	Events   interface{ Add(event.Event) }
 	State    string // this node's state directory
+	// Key returns the recovery key. It is called only if disks are encrypted.
+	Key func(*catalog.State) (recoverykey.Key, error)
 }
 
 // Calls implements most of api.BackupsBackend. Its methods are safe for concurrent use.

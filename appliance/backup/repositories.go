@@ -162,7 +162,15 @@ func (c *Calls) settingsOf(request string, n api.NewRepository) (catalog.Reposit
 	s := api.SetRepository{Address: n.Address, Node: n.Node, RepositoryKeys: n.RepositoryKeys, Removable: &n.Removable,
 		LockDays: n.LockDays, Limit: &n.Limit, DownloadLimit: &n.DownloadLimit, VerifyData: n.VerifyData}
 	if x.Secrets.Passphrase = typed(n.Passphrase); n.Passphrase == "" {
-		x.Secrets.Passphrase = catalog.Secret(repository.NewPassphrase(c.seed("passphrase", request)))
+		seed := c.seed("passphrase", request)
+		if st := c.cfg.Cluster.State(); st.AtRest.IsOn() {
+			key, err := c.cfg.Key(st)
+			if err != nil {
+				return x, err
+			}
+			seed = key.RepositorySeed()
+		}
+		x.Secrets.Passphrase = catalog.Secret(repository.NewPassphrase(seed))
 	}
 	a, _ := address.Parse(n.Address) // changed reports the error.
 	if x.VerifyData = usualVerifyData(a.Kind); a.Kind == address.S3 && n.LockDays == nil && n.Passphrase == "" {

@@ -3,12 +3,14 @@ package backup
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/recoverykey"
 	"github.com/pmsapp/pmsapp/internal/say"
 )
 
@@ -30,6 +32,16 @@ func sheetOf(r catalog.Repository) api.RecoverySheet {
 	writeKopia(write, a, r)
 	return api.RecoverySheet{Address: r.Address, Passphrase: string(r.Secrets.Passphrase),
 		Lines: strings.Split(strings.TrimSpace(text.String()), "\n")}
+}
+
+// OnClusterSheet returns what the sheet of an encrypted cluster says about backups.
+func OnClusterSheet(st *catalog.State, key recoverykey.Key) []string {
+	lines := []string{"Repositories for backups that are created while this sheet counts have the",
+		"passphrase " + repository.NewPassphrase(key.RepositorySeed()) + ". It opens no disk."}
+	for _, r := range st.RepositoriesByName() {
+		lines = slices.Concat(lines, []string{"", ""}, sheetOf(r).Lines)
+	}
+	return lines
 }
 
 // writeRestore writes the commands that lead from a new cluster to a site that is protected as before.

@@ -26,6 +26,10 @@ func (cmd catalogBackupCmd) Run(e *env) error {
 	}
 	return e.show(out, func(w io.Writer) {
 		fmt.Fprintf(w, "%s has the catalog of cluster %s, %s.\n", out.File, out.Cluster, describeBackup(out))
+		if out.KeyID != "" {
+			fmt.Fprintf(w, "It is sealed: only the recovery sheet with the key ID %s opens it.\n", out.KeyID)
+			return
+		}
 		fmt.Fprintf(w, "It has no data of volumes, but secrets: those of hosts for CHAP, the passwords and keys of "+
 			"who is told, and the hashes of users' passwords. Keep it as safe as the admin token, and not on these "+
 			"machines alone.\n")

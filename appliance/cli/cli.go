@@ -87,7 +87,8 @@ type grammar struct {
 
 	AddressGroup addressGroupCmds `cmd:"" help:"Address groups: the addresses of several hosts under one name."`
 	HomeAddress  homeAddressCmds  `cmd:"" help:"Home addresses, by which a volume follows its host to the node beside it."`
-	Encryption   encryptionCmds   `cmd:"" help:"The encryption of the traffic between replicas."`
+	Encryption   encryptionCmds   `cmd:"" help:"The encryption of the disks, and of the traffic between replicas."`
+	Unlock       unlockCmd        `cmd:"" help:"Unlock the encrypted disks of this machine with the recovery sheet."`
 
 	Leader struct {
 		Transfer transferCmd     `cmd:"" help:"Hand the leadership and all volumes over to another node."`

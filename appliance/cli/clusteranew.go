@@ -46,7 +46,7 @@ func (cmd goAloneCmd) beginAnew(e *env) error {
 		"their file systems.%s\nDo not start pmsApp on %s as they are: together they would serve their own copies. "+
 		"On each, put the state directory aside, and let it join under its old name. Their replicas are then "+
 		"overwritten.\nRepositories of backups are only read until you take them over; pmsapp status names them.",
-		a.Node, waitForForce(a), and(lostNames(a)))
+		a.Node, waitForForce(a)+sheetNeeded(a), and(lostNames(a)))
 }
 
 func lostNames(a api.Alone) (names []string) {

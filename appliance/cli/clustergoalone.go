@@ -40,7 +40,7 @@ func (cmd goAloneCmd) Run(e *env) error {
 			return err
 		}
 		return e.done("%s leads alone, and what is written now has only one copy.%s Start %s when you can: it catches "+
-			"up by itself. Do not run this command there.", a.Node, leftWaiting(a), a.Without)
+			"up by itself. Do not run this command there.", a.Node, leftWaiting(a)+sheetNeeded(a), a.Without)
 	})
 }
 
@@ -65,4 +65,12 @@ func waitingNames(a api.Alone) string {
 		names = append(names, w.Volume)
 	}
 	return strings.Join(names, ", ")
+}
+
+// sheetNeeded returns a sentence for a node that nobody can unlock, with a blank before it, or "".
+func sheetNeeded(a api.Alone) string {
+	if !a.NeedsSheet {
+		return ""
+	}
+	return " While it is alone, each start of its machine needs the recovery sheet."
 }

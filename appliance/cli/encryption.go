@@ -1,23 +1,41 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
+	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/storage/vault"
 )
 
 // encryptionCmds are the commands about encryption.
 type encryptionCmds struct {
-	Status  encryptionStatusCmd  `cmd:"" help:"Show whether the traffic between replicas is encrypted."`
+	Status  encryptionStatusCmd  `cmd:"" help:"Show what is encrypted, and who unlocks whom."`
+	On      encryptionOnCmd      `cmd:"" help:"Encrypt the disks of all nodes."`
+	Sheet   encryptionSheetCmd   `cmd:"" help:"Print the recovery sheet for the disks, or change its key."`
 	Traffic encryptionTrafficCmd `cmd:"" help:"Switch the encryption of the traffic between replicas on or off."`
 }
 
-type encryptionStatusCmd struct{}
+type encryptionStatusCmd struct {
+	Check bool `help:"First test the key servers and the headers of all disks, and fail if something is wrong."`
+}
 
-func (encryptionStatusCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error { return e.showEncryption(c.Encryption(e.ctx)) })
+func (cmd encryptionStatusCmd) Run(e *env) error {
+	return e.call(func(c *api.Client) error {
+		x, err := c.Encryption(e.ctx)
+		if err != nil || !cmd.Check {
+			return e.showEncryption(x, err)
+		}
+		checked, err := c.CheckLocks(e.ctx)
+		x.Disks = &checked
+		if err = e.showEncryption(x, err); err == nil && len(lockProblems(x.Disks)) > 0 {
+			err = errors.New("a node or a pool may stay locked when its machine starts")
+		}
+		return err
+	})
 }
 
 type encryptionTrafficCmd struct {
@@ -46,7 +64,7 @@ func (e *env) showEncryption(x api.Encryption, err error) error {
 		if x.Switching {
 			fmt.Fprintln(w, "The leader has not yet replaced the sessions from before the last change.")
 		}
-		fmt.Fprintln(w, "pmsApp does not encrypt its disks, nor the traffic between hosts and nodes.")
+		tellDiskEncryption(w, x.Disks)
 		fmt.Fprintln(w)
 		row(w, "SESSIONS TO", "ENCRYPTED", "PLAIN")
 		for _, n := range x.Nodes {
@@ -57,4 +75,43 @@ func (e *env) showEncryption(x api.Encryption, err error) error {
 			}
 		}
 	})
+}
+
+func tellDiskEncryption(w io.Writer, d *api.DiskEncryption) {
+	if d == nil {
+		fmt.Fprintln(w, "pmsApp does not encrypt its disks, nor the traffic between hosts and nodes.")
+		return
+	}
+	fmt.Fprintln(w, "The traffic between hosts and nodes is not encrypted.")
+	if d.Waits == "" {
+		fmt.Fprintln(w, "All disks are encrypted.")
+	} else {
+		fmt.Fprintf(w, "The work on the disks is not finished, because %s\n", d.Waits)
+	}
+	fmt.Fprintf(w, "The recovery sheet has the key ID %s.\n", d.KeyID)
+	if d.ChangingKeys {
+		fmt.Fprintln(w, "Keys are being changed, so keep any former sheet, too.")
+	}
+	for _, text := range lockProblems(d) {
+		fmt.Fprintln(w, "Warning:", text)
+	}
+	fmt.Fprintln(w)
+	row(w, "NODE", "STATE", "PLAIN POOLS", "UNLOCKED BY")
+	for _, n := range d.Nodes {
+		state, by := "plain", vault.Who(n.Need, n.UnlockedBy)
+		if n.State {
+			state = "encrypted"
+		}
+		if !n.Bound {
+			by += " (not yet)"
+		}
+		row(w, n.Name, state, strings.Join(n.PlainPools, ", "), by)
+	}
+}
+
+func lockProblems(d *api.DiskEncryption) (all []string) {
+	for _, n := range d.Nodes {
+		all = append(all, n.Problems...)
+	}
+	return all
 }

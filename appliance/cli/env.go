@@ -49,6 +49,9 @@ func (e *env) client() (*api.Client, error) {
 			return nil, fmt.Errorf("%w; if this machine is no node, give --api and --token-file", err)
 		}
 		if len(addrs) == 0 {
+			if err := errLocked(c.State); err != nil {
+				return nil, err
+			}
 			if r, removed := removalOf(c.State); removed {
 				todo := r.todo(c, e.Config)
 				return nil, fmt.Errorf("%s. %s", r.text(), strings.ToUpper(todo[:1])+todo[1:])

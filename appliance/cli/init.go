@@ -1,19 +1,28 @@
 package cli
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance"
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/setup"
+	"github.com/pmsapp/pmsapp/appliance/storage/atrest"
+	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/recoverykey"
 )
 
 type initCmd struct {
 	Restore string   `help:"A backup of a catalog (pmsapp catalog backup): begin that cluster anew. Its volumes wait for pmsapp volume force." placeholder:"FILE" type:"path"`
 	Yes     bool     `help:"With --restore: begin the cluster anew even if nodes of the old one still run."`
 	Link    []string `help:"An address of this machine on a direct cable to another node; repeat it for each cable. It is written to address.links in the configuration file." placeholder:"ADDRESS"`
+	Encrypt bool     `help:"Encrypt the disks of this cluster, as pmsapp encryption on does."`
+	Sheet   string   `help:"Encrypt with the key of the recovery sheet in this file. With --restore, name the newest sheet if the key was changed after the backup." type:"existingfile" placeholder:"FILE"`
 }
 
 func (cmd initCmd) Run(e *env) error {
@@ -21,8 +30,12 @@ func (cmd initCmd) Run(e *env) error {
 }
 
 func (cmd initCmd) begin(e *env, c config.Config) error {
+	keys, err := cmd.keys(e, c)
+	if err != nil {
+		return err
+	}
 	if cmd.Restore != "" && !cmd.Yes {
-		old, err := appliance.ReadBackup(cmd.Restore)
+		old, err := appliance.ReadBackup(cmd.Restore, keys...)
 		if err != nil {
 			return err
 		}
@@ -30,11 +43,19 @@ func (cmd initCmd) begin(e *env, c config.Config) error {
 			return err
 		}
 	}
-	made, err := appliance.Init(e.ctx, c, cmd.Restore)
+	var made appliance.Made
+	if len(keys) == 0 {
+		made, err = appliance.Init(e.ctx, c, cmd.Restore)
+	} else if made, err = appliance.InitEncrypted(e.ctx, c, cmd.Restore, keys); err == nil {
+		err = made.Install(e.ctx, c.State)
+	}
 	if err != nil {
 		return err
 	}
 	return e.show(made, func(w io.Writer) {
+		if len(keys) > 0 {
+			fmt.Fprintln(w, "Until a second node has joined, each start of this machine needs the recovery sheet.")
+		}
 		if made.Backup != nil {
 			tellRestored(w, made, e.Config)
 			return
@@ -44,6 +65,31 @@ func (cmd initCmd) begin(e *env, c config.Config) error {
 		tellPools(w, c.Pools, e.Config)
 		tellStart(w, e.Config)
 	})
+}
+
+// keys returns the recovery key of the new cluster, and that of a backup which has another one. A plain cluster has
+// none.
+func (cmd initCmd) keys(e *env, c config.Config) (keys []recoverykey.Key, _ error) {
+	if cmd.Encrypt || cmd.Sheet != "" {
+		key, err := e.confirmedKey(cmd.Sheet, func() (api.ClusterSheet, error) {
+			fmt.Fprintln(e.Err, aboutEncryption)
+			return appliance.NewSheet(c.Name),
+				cmp.Or(cluster.Vacant(c.State), atrest.MayEncrypt(e.ctx, c.State, c.Pools))
+		})
+		if err != nil {
+			return nil, err
+		}
+		keys = append(keys, key)
+	}
+	if info, err := os.Stat(cmd.Restore); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
+		return keys, nil
+	}
+	_, err := appliance.ReadBackup(cmd.Restore, keys...)
+	if needs, isSealed := errors.AsType[appliance.NeedsKey](err); isSealed {
+		key, err := e.askKey(needs.ID)
+		return append(keys, key), err
+	}
+	return keys, nil
 }
 
 // tellStart prints the command that starts the node.

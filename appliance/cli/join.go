@@ -42,9 +42,14 @@ func (cmd joinCmd) Run(e *env) error {
 	var c config.Config
 	if err := setup.WithLinks(e.Config, cmd.Link, func(with config.Config) (err error) {
 		c = with
-		made, err = appliance.Join(e.ctx, c, cluster.Joining{Token: token, Witness: cmd.Witness,
-			Reinstalled: cmd.Reinstalled})
-		return err
+		how := cluster.Joining{Token: token, Witness: cmd.Witness, Reinstalled: cmd.Reinstalled}
+		if made, err = appliance.Join(e.ctx, c, how); cluster.MustEncrypt(err) {
+			made, err = appliance.JoinEncrypted(e.ctx, c, how)
+		}
+		if err != nil {
+			return err
+		}
+		return made.Install(e.ctx, c.State)
 	}); err != nil {
 		return err
 	}

@@ -58,6 +58,9 @@ func (cmd nodeMaintenanceCmd) begin(ctx context.Context, e *env) error {
 	case cmd.in(s) == nil:
 		return fmt.Errorf("do not shut %s down: somebody has ended its maintenance", cmd.Node)
 	}
+	for _, risk := range s.Maintenance.Locks {
+		e.tell(risk)
+	}
 	for i := 0; s.Backups != nil && i < len(s.Backups.Repositories); i++ {
 		if r := s.Backups.Repositories[i]; r.Node == s.Maintenance.Node {
 			e.tell(fmt.Sprintf("Backups and restores with %s wait while %s is away.", r.Name, r.Node))

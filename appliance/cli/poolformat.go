@@ -9,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/storage/pools"
+	"github.com/pmsapp/pmsapp/appliance/storage/vault"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -25,6 +26,9 @@ type poolFormatCmd struct {
 func (cmd poolFormatCmd) Run(e *env) error {
 	held := ""
 	if cmd.Wipe {
+		if name := vault.MappingOf(cmd.Path); name != "" { // A mapping that is in use stays, and the device is refused.
+			_, _ = vault.NewMachine("").Do(e.ctx, vault.Request{Op: vault.Close, Path: name})
+		}
 		var isLast bool
 		held, isLast = e.heldBy(cmd.Path)
 		if isLast && !cmd.Yes && e.asker() == nil {
@@ -60,6 +64,8 @@ func (e *env) heldBy(path string) (text string, isLast bool) {
 	switch {
 	case !found.Device || errors.Is(err, replica.ErrInUse) || tooSmall != nil: // FormatDevice refuses it
 		return "", false
+	case errors.As(err, new(poolfs.Encrypted)):
+		return fmt.Sprintf("%s: %v. It may have the only copy of a volume.", path, err), true
 	case replica.MayBePool(err):
 		return fmt.Sprintf("%s is a pool that this release cannot open: %v. It may have the only copy of a volume.",
 			path, err), true

@@ -97,6 +97,8 @@ type Machine struct {
 	DisksComing bool         `json:",omitempty"` // Disks may be empty only because the node has just started
 	// Findings is what the node's latest check of its machine has found.
 	Findings warning.Findings `json:",omitzero"`
+	// Locks is what is wrong with the encryption of its disks.
+	Locks []warning.LockFault `json:",omitempty"`
 	// GivesWay says that the node leaves the leadership to others, because its network has a fault (package links).
 	GivesWay bool `json:",omitempty"`
 	// Backup is when the node made its newest backup of the catalog. NoBackup is why the latest attempt failed. A

@@ -58,6 +58,7 @@ const (
 	AddressLost     ObstacleKind = "address-lost"     // hosts would not find their storage at a successor
 	AddressUnknown  ObstacleKind = "address-unknown"  // a successor has not said whether hosts would find it
 	LongWork        ObstacleKind = "long-work"        // a task is under way, or the tasks are not known
+	StaysLocked     ObstacleKind = "stays-locked"     // encrypted disks may not open when a machine starts
 )
 
 // weight says what an obstacle means for a purpose.
@@ -91,6 +92,7 @@ var weights = map[ObstacleKind][purposes]weight{
 	OnlyCopy:        {refuse, warn, refuse, ignore, ignore, ignore, ignore},
 	AddressLost:     {refuse, warn, refuse, refuse, warn, refuse, refuse},
 	AddressUnknown:  {ignore, ignore, ignore, ignore, ignore, refuse, ignore},
+	StaysLocked:     {warn, warn, ignore, ignore, ignore, ignore, ignore},
 	LongWork:        {ignore, ignore, ignore, ignore, ignore, ignore, refuse},
 }
 
@@ -147,6 +149,7 @@ func (f Facts) obstacles(node ids.Node, p Purpose) []Obstacle {
 	all := slices.Concat(f.otherMaintenance(n), f.nodesAmiss(), f.volumesAmiss(), f.restarting())
 	for _, n := range going {
 		all = append(all, f.stopsWithout(n, p == Maintain)...)
+		all = append(all, f.LockRisks(n)...)
 		if n.ID == leader.ID {
 			all = append(all, f.succession(leader, f.successors(p == HandOver || p == TryHandOver))...)
 		}

@@ -17,7 +17,7 @@ func Warnings(f Facts) []warning.Warning {
 	for _, find := range []rule{
 		twoVoters, noLeader, nodesAway, stateDisks, clocksApart, powerFaults, loopsFailing, machineFindings,
 		narrowLinks, downLinks, virtualFaults, homeFaults, sharesAddress,
-		pathsUnused, disksAiling, disksWearingTogether,
+		pathsUnused, disksAiling, disksWearingTogether, lockFaults,
 		withoutPool, poolsFailed, poolsFull, poolsFilling, poolsMisplaced, poolsOverwritten, draining,
 		replicasMissing, snapshotsLacking, leftovers, resyncsHeld, longChains, classesLacking,
 		volumesWaiting, hostsStranded, serversMissing, sourcesWaiting, targetsMissing,

@@ -63,6 +63,7 @@ func (f Facts) WithoutNode(id ids.Node) Effect {
 		votes += fmt.Sprintf(", of which %d can be reached", e.VotesAlive)
 	}
 	e.Text = fmt.Sprintf("Without %s, %s. %s", node, say.Listed(append(left, votes), "and"), f.risksWithout(id, e))
+	e.Text += f.locksWithout(node)
 	var served []string
 	for _, v := range f.Volumes {
 		if v.Server == id {

@@ -15,7 +15,11 @@ func (m *Manager) GoAlone(ctx context.Context, g api.GoAlone) (api.Alone, error)
 	if m.cfg.VirtualIsBound {
 		n.Virtual = m.cfg.Virtual
 	}
-	return n.GoAlone(ctx, g)
+	disks := m.cfg.Cluster.State().AtRest
+	n.Encrypted = disks.IsOn() || m.cfg.Encrypted // without a leader, the catalog may not be known yet
+	out, err := n.GoAlone(ctx, g)
+	out.NeedsSheet = err == nil && n.Encrypted && disks.Server.URL == ""
+	return out, err
 }
 
 // NoLeaderHint says what to do when the leader cannot be asked.

@@ -76,6 +76,8 @@ type Config struct {
 	KeepChosen func(context.Context)
 	// AwaitEncryption waits for a moment until the traffic between nodes is encrypted, if it is to be.
 	AwaitEncryption func(context.Context)
+	// Encrypted says that the state of this node is encrypted.
+	Encrypted bool
 
 	// CloseVolumes makes all volumes finish their I/O, and stops serving them. Stop ends this node a moment later.
 	CloseVolumes func(context.Context)

@@ -18,6 +18,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/setup/check"
+	"github.com/pmsapp/pmsapp/appliance/storage/atrest"
 	"github.com/pmsapp/pmsapp/cluster"
 	faults "github.com/pmsapp/pmsapp/internal/fault"
 )
@@ -36,6 +37,14 @@ type future struct {
 	cluster.Joining
 	name string
 	made appliance.Made
+}
+
+// dir returns where the identity is. That of an encrypted node is in memory.
+func (f future) dir(state string) string {
+	if f.made.Pending != nil {
+		return f.made.Pending.Dir
+	}
+	return filepath.Join(state, aside)
 }
 
 // prepared is what finish needs to make the machine a node.
@@ -71,7 +80,7 @@ func (s *server) prepare(ctx context.Context, p Plan, c config.Config) (Made, er
 		}
 	}
 	inside := c
-	inside.State = filepath.Join(c.State, aside)
+	inside.State = s.future.dir(c.State)
 	if err := s.future.made.InheritPools(inside); err != nil { // the pools may differ from those of the first attempt
 		return Made{}, err
 	}
@@ -100,7 +109,7 @@ func (s *server) prepare(ctx context.Context, p Plan, c config.Config) (Made, er
 	if err := save(s.file, c); err != nil { // this may fail, too, and no disk has been erased yet
 		return Made{}, err
 	}
-	if print, err := appliance.PrepareCertificate(ctx, c, filepath.Join(c.State, aside)); err == nil {
+	if print, err := appliance.PrepareCertificate(ctx, c, inside.State); err == nil {
 		made.Fingerprint = print // otherwise the node makes a certificate when it starts
 	}
 	for _, path := range c.Pools {
@@ -122,18 +131,32 @@ func (s *server) identity(ctx context.Context, p Plan, c config.Config) error {
 	want := future{name: c.Name,
 		Joining: cluster.Joining{Token: strings.TrimSpace(p.Join), Witness: p.Witness, Reinstalled: p.Reinstalled}}
 	if had := s.future; want.Token != "" && had.Joining == want.Joining && had.name == want.name {
+		if had.made.Pending != nil {
+			return cannotEncrypt(atrest.MayEncrypt(ctx, c.State, c.Pools))
+		}
 		return nil
 	}
+	s.future.made.Pending.Discard()
 	s.future = future{}
+	final := c
 	c.State = filepath.Join(c.State, aside)
 	err := os.RemoveAll(c.State)
 	if err != nil {
 		return fmt.Errorf("removing what an interrupted attempt has left: %w", err)
 	}
-	if want.Token == "" {
+	switch {
+	case want.Token != "":
+		if want.made, err = appliance.Join(ctx, c, want.Joining); cluster.MustEncrypt(err) {
+			_ = os.Remove(c.State) // It is empty, and would start the set-up again on the locked machine.
+			want.made, err = appliance.JoinEncrypted(ctx, final, want.Joining)
+		}
+		if err != nil {
+			err = notJoined(err, c.Name)
+		}
+	case p.Encrypt != nil:
+		want.made, err = p.initEncrypted(ctx, final)
+	default:
 		want.made, err = appliance.Init(ctx, c, "", p.firstCommands(time.Now())...)
-	} else if want.made, err = appliance.Join(ctx, c, want.Joining); err != nil {
-		err = notJoined(err, c.Name)
 	}
 	if err == nil {
 		s.future = want
@@ -143,7 +166,7 @@ func (s *server) identity(ctx context.Context, p Plan, c config.Config) error {
 
 // notJoined says what to do about a join that failed. If the node's name is taken, the token stays valid.
 func notJoined(err error, name string) error {
-	if _, field := faults.Facts(err); field == "reinstalled" {
+	if _, field := faults.Facts(err); field == "reinstalled" || field == "encrypt" {
 		return api.Errorf(api.ErrConflict.In(field), "", "%v", err)
 	}
 	refused := api.Errorf(api.ErrConflict.In("join"),
@@ -286,7 +309,7 @@ func (s *server) finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	dir := filepath.Join(cfg.State, aside)
+	dir := s.future.dir(cfg.State)
 	if err := movable(dir); err != nil {
 		if _, gone := os.Stat(filepath.Join(dir, identityName)); errors.Is(gone, os.ErrNotExist) {
 			s.future, s.ready = future{}, nil
@@ -301,7 +324,11 @@ func (s *server) finish(ctx context.Context) error {
 	if err := s.ready.makeDevices(ctx, s.host); err != nil {
 		return err
 	}
-	err = cluster.Adopt(dir, cfg.State)
+	if s.future.made.Pending == nil {
+		err = cluster.Adopt(dir, cfg.State)
+	} else if err = os.MkdirAll(filepath.Join(dir, aside), 0o700); err == nil { // launch looks for this
+		err = s.future.made.Install(ctx, cfg.State)
+	}
 	switch {
 	case errors.Is(err, cluster.ErrMember):
 		return errNode()

@@ -51,6 +51,8 @@ type Plan struct {
 	// Zone is its time zone; UTC takes the place of one that is not known. Neither counts with Join.
 	Snapshots bool   `json:"snapshots,omitempty"`
 	Zone      string `json:"zone,omitempty"`
+	// Encrypt makes a new cluster encrypt its disks. A machine that joins does as its cluster does.
+	Encrypt *Confirmation `json:"encrypt,omitempty"`
 	// Accept names the warnings and errors that the user accepts, by what they are about. These can be accepted:
 	// "state", "memory", "clock", "host".
 	Accept []string `json:"accept"`

@@ -60,7 +60,7 @@ func Run(ctx context.Context, o Options) error {
 		return err
 	}
 	switch _, _, err := cluster.Peek(cfg.State); {
-	case err == nil:
+	case err == nil, errors.Is(err, cluster.ErrLocked):
 		return launch(ctx, cfg.State, o.Start)
 	case !errors.Is(err, cluster.ErrNoCluster):
 		return err

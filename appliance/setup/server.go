@@ -84,6 +84,7 @@ func (s *server) handler() http.Handler {
 			Findings []check.Finding `json:"findings"`
 		}{append([]check.Finding{}, found...)}, err)
 	})
+	mux.HandleFunc("POST /v1/setup/sheet", s.sheet)
 	mux.HandleFunc("POST /v1/setup", s.alone(s.setUp))
 	mux.HandleFunc("POST /v1/setup/start", s.alone(s.start))
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {

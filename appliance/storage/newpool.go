@@ -10,7 +10,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
-	"github.com/pmsapp/pmsapp/appliance/storage/pools"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/contain"
@@ -111,9 +110,7 @@ func (m *Manager) tryPool(ctx context.Context, q newPool) (replica.Found, error)
 	var found replica.Found
 	var err error
 	await.Within(ctx, time.Second, func() bool { // the search for a missing pool opens devices for a moment
-		if found, err = replica.Inspect(q.Path); err == nil && !m.knownPool(found.Pool) {
-			err = pools.InUse(q.Path)
-		}
+		found, err = m.cfg.Pools.Inspect(q.Path, m.knownPool)
 		return !errors.Is(err, replica.ErrInUse)
 	})
 	if err == nil && !m.knownPool(found.Pool) {

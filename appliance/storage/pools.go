@@ -14,7 +14,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health/fullpool"
 	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
 	"github.com/pmsapp/pmsapp/appliance/storage/classes"
-	"github.com/pmsapp/pmsapp/appliance/storage/pools"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -88,8 +87,8 @@ func notOnItself(st *catalog.State, path string, luns []blockdev.LUN) error {
 // mayOpen refuses the copy of a pool that another node has open, for example a copied disk. If this node opened it, the
 // cluster would take it for the original, and this node would have to end.
 func (m *Manager) mayOpen(ctx context.Context, path string) error {
-	there, err := replica.Inspect(path)
-	if err != nil || there.Pool.IsZero() || pools.InUse(path) != nil {
+	there, err := m.cfg.Pools.Inspect(path, func(ids.Pool) bool { return false })
+	if err != nil || there.Pool.IsZero() {
 		return nil // it is no pool yet, or Add says what is wrong
 	}
 	if err := m.cfg.Cluster.CheckPool(ctx, there.Pool, path); err != nil {

@@ -100,6 +100,7 @@ var kinds = sync.OnceValue(func() map[Kind]commandType {
 		sourceCommands(),
 		spaceCommands(),
 		trafficCommands(),
+		atRestCommands(),
 		listeningCommands(),
 		togetherCommands(),
 		trashCommands(),

@@ -94,6 +94,7 @@ type State struct {
 	Keys   Keys            `json:",omitzero"`  // the public keys with which nodes prove that they belong to the cluster
 
 	Traffic Traffic `json:",omitzero"` // whether the sessions between replicas are encrypted
+	AtRest  AtRest  `json:",omitzero"` // whether the disks are
 
 	Listening Listening `json:",omitzero"` // NFS and cables that the files of the nodes do not name
 

@@ -76,7 +76,7 @@ func (s *State) setSole(n ids.Node) error {
 
 // forgetVote is called when an identity leaves the catalog.
 func (s *State) forgetVote(n ids.Node) {
-	for _, field := range []*ids.Node{&s.Maintenance, &s.Votes.Sole, &s.Votes.Apart} {
+	for _, field := range []*ids.Node{&s.Maintenance, &s.Votes.Sole, &s.Votes.Apart, &s.AtRest.Turn} {
 		if *field == n {
 			*field = ids.Node{}
 		}

@@ -15,6 +15,8 @@ type Cluster struct {
 	Volumes []Volume
 	// Separated has each two nodes between which no link works. They need a third node that lives to reach each other.
 	Separated [][2]string
+	// Locks has the nodes with encrypted disks, by name.
+	Locks map[string]Lock
 }
 
 // Node is a member of the cluster.

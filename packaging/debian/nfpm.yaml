@@ -28,6 +28,10 @@ recommends:
 # It tells the health of disks. It is not recommended, because it would bring a mail server along.
 suggests:
   - smartmontools
+  # Only encrypted disks need these. The package tang would listen on port 80.
+  - cryptsetup-bin
+  - clevis
+  - tang-common
 umask: 0o022
 scripts:
   postinstall: packaging/debian/postinst
@@ -43,6 +47,10 @@ contents:
   - {src: "${WORK}/pmsapp-disks.timer", dst: /usr/lib/systemd/system/pmsapp-disks.timer, expand: true, file_info: {mode: 0o644}}
   - {src: "${WORK}/pmsapp-check.service", dst: /usr/lib/systemd/system/pmsapp-check.service, expand: true, file_info: {mode: 0o644}}
   - {src: "${WORK}/pmsapp-check.timer", dst: /usr/lib/systemd/system/pmsapp-check.timer, expand: true, file_info: {mode: 0o644}}
+  - {src: "${WORK}/pmsapp-unlock.socket", dst: /usr/lib/systemd/system/pmsapp-unlock.socket, expand: true, file_info: {mode: 0o644}}
+  - {src: "${WORK}/pmsapp-unlock.service", dst: /usr/lib/systemd/system/pmsapp-unlock.service, expand: true, file_info: {mode: 0o644}}
+  - {src: "${WORK}/pmsapp-tang.socket", dst: /usr/lib/systemd/system/pmsapp-tang.socket, expand: true, file_info: {mode: 0o644}}
+  - {src: "${WORK}/pmsapp-tang@.service", dst: /usr/lib/systemd/system/pmsapp-tang@.service, expand: true, file_info: {mode: 0o644}}
   - {src: "${WORK}/sysusers.conf", dst: /usr/lib/sysusers.d/pmsapp.conf, expand: true, file_info: {mode: 0o644}}
   # The example configuration is not a conffile, because every node changes it, and dpkg would ask about it or stop at
   # each upgrade. postinst copies it to /etc/pmsapp if there is none. It is not in /usr/share/doc, because some systems

@@ -45,6 +45,9 @@ func locate(dev Device, reclaims bool) (l Layout, intact bool, err error) {
 			l, err = moved, merr
 		}
 	case errors.Is(err, ErrDamaged):
+		if err := checkPlain(dev, front); err != nil { // first, because a former pool may have left its superblock
+			return l, false, err
+		}
 		if l, err = findLayout(dev, front, reclaims); errors.Is(err, errNoFiles) {
 			err = describe(dev, front)
 		}

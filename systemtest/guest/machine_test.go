@@ -30,13 +30,14 @@ var initScript []byte
 
 // machine is a guest.
 type machine struct {
-	t       *testing.T
-	name    string
-	address string
-	shared  string // the directory that the guest sees as /host
-	console string // the file with its console output
-	ended   <-chan struct{}
-	mayEnd  func() // says that the test is about to end the guest
+	t        *testing.T
+	name     string
+	address  string
+	shared   string // the directory that the guest sees as /host
+	console  string // the file with its console output
+	ended    <-chan struct{}
+	mayEnd   func() // says that the test is about to end the guest
+	cutPower func()
 }
 
 // newMachine boots a guest and waits until it accepts commands. n numbers the guests, from 1.
@@ -59,13 +60,21 @@ func twoMachines(t *testing.T, img image) (a, b *machine) {
 // startMachine starts a guest, which is ended with the test. The files in disks become /dev/ubdb, /dev/ubdc and so on.
 func startMachine(t *testing.T, img image, n int, disks ...string) *machine {
 	t.Helper()
+	m := prepareMachine(t, n, initScript)
+	m.powerOn(img, n, disks...)
+	return m
+}
+
+// prepareMachine makes a guest that is off. init is its first process.
+func prepareMachine(t *testing.T, n int, init []byte) *machine {
+	t.Helper()
 	dir := t.TempDir()
 	m := &machine{t: t, name: fmt.Sprintf("guest%d", n), address: fmt.Sprintf("10.77.0.%d", 100+n),
 		shared: filepath.Join(dir, "host"), console: filepath.Join(dir, "console")}
 	if err := os.Mkdir(m.shared, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(m.shared, "init"), initScript, 0o755); err != nil {
+	if err := os.WriteFile(filepath.Join(m.shared, "init"), init, 0o755); err != nil {
 		t.Fatal(err)
 	}
 	build := exec.Command("go", "build", "-o", filepath.Join(m.shared, "inside"),
@@ -76,6 +85,13 @@ func startMachine(t *testing.T, img image, n int, disks ...string) *machine {
 	}
 	tap := fmt.Sprintf("t%d", n)
 	sh(t, "ip tuntap add %[1]s mode tap vnet_hdr\nip link set %[1]s master br0 up", tap)
+	return m
+}
+
+// powerOn starts the guest's kernel. The guest keeps what it has written to its disks before.
+func (m *machine) powerOn(img image, n int, disks ...string) {
+	t, dir, tap := m.t, filepath.Dir(m.console), fmt.Sprintf("t%d", n)
+	t.Helper()
 	console, err := os.Create(m.console)
 	if err != nil {
 		t.Fatal(err)
@@ -97,13 +113,12 @@ func startMachine(t *testing.T, img image, n int, disks ...string) *machine {
 	cmd.Env = append(os.Environ(), "TMPDIR=/dev/shm") // the guest's memory is a file there
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	process := child.Start(t, cmd)
-	m.ended, m.mayEnd = process.Done(), process.MayEnd
+	m.ended, m.mayEnd, m.cutPower = process.Done(), process.MayEnd, process.Kill
 	t.Cleanup(func() {
-		if t.Failed() {
+		if t.Failed() && m.ended == process.Done() {
 			m.report()
 		}
 	})
-	return m
 }
 
 // processor returns the processor to which a guest is bound. The guest's kernel and its programs are processes that

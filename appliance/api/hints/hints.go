@@ -38,7 +38,7 @@ const program = "pmsapp "
 func forAdmins() []string {
 	return []string{"admin", "catalog", "cluster go-alone", "cluster meet", "cluster rekey", "cluster shutdown",
 		"cluster space --", "cluster upgrade finish", "drill", "encryption traffic", "join", "node drain",
-		"node maintenance", "node remove", "node replace",
+		"encryption on", "encryption sheet", "node maintenance", "node remove", "node replace",
 		"node token", "notify add", "notify remove", "pool add", "pool evacuate", "pool format", "pool remove",
 		"pool repair", "share enable",
 		"pool replace", "token", "tune set", "user add", "user list", "user remove", "user rules --", "volume adopt",

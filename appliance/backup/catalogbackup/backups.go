@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base"
@@ -60,7 +61,9 @@ type Config struct {
 // Keeper makes backups of the catalog.
 type Keeper struct {
 	cfg    Config
-	places []*place // the first one is Dir
+	places []*place    // the first one is Dir
+	busy   atomic.Bool // set while a backup is made; it guards places and since
+	since  time.Time   // backups from before this time do not count
 
 	mu     sync.Mutex // guards the fields below
 	newest time.Time
@@ -105,7 +108,17 @@ func (k *Keeper) Newest() (time.Time, error) {
 // Loops returns the loop that makes a backup whenever one is due.
 func (k *Keeper) Loops() []base.Loop {
 	return []base.Loop{{Name: "catalog-backups", Every: look, AtOnce: true,
-		Step: func(ctx context.Context) error { return k.once(ctx, time.Now()) }}}
+		Step: func(ctx context.Context) error { return k.Renew(ctx, time.Time{}) }}}
+}
+
+// Renew makes a backup for the places where one is due, or where the newest one is older than since.
+func (k *Keeper) Renew(ctx context.Context, since time.Time) error {
+	if !await.True(ctx, func() bool { return k.busy.CompareAndSwap(false, true) }) {
+		return ctx.Err()
+	}
+	defer k.busy.Store(false)
+	k.since = since
+	return k.once(ctx, time.Now())
 }
 
 // once makes a backup for all places where one is due, and remembers the result.
@@ -124,7 +137,7 @@ func (k *Keeper) once(ctx context.Context, now time.Time) error {
 func (k *Keeper) make(ctx context.Context, now time.Time) error {
 	var to []*place
 	for _, p := range k.places {
-		if due(now, p.last) && p.mine() {
+		if (due(now, p.last) || p.last.Before(k.since)) && p.mine() {
 			to = append(to, p)
 		}
 	}

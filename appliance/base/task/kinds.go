@@ -24,10 +24,12 @@ const (
 	Maintenance   Kind = api.TaskMaintenance
 	Rekey         Kind = api.TaskRekey
 	Encryption    Kind = api.TaskEncryption
+
+	DiskEncryption Kind = api.TaskDiskEncryption
 )
 
 // Kinds returns all kinds of tasks.
 func Kinds() []Kind {
 	return []Kind{Resync, Move, Scrub, Restore, Flatten, SnapshotCopy, Backup, BackupRestore, BackupCheck, BackupDelete,
-		BackupClean, BackupLocks, Drain, Replace, Maintenance, Rekey, Encryption}
+		BackupClean, BackupLocks, Drain, Replace, Maintenance, Rekey, Encryption, DiskEncryption}
 }

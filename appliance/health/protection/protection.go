@@ -46,7 +46,11 @@ func Names() (all []string) {
 // Checklist judges all items. One that is done counts even if it was declined.
 func (f Facts) Checklist() *api.Protection {
 	out := &api.Protection{}
-	for _, x := range items() {
+	all := items()
+	if f.State.AtRest.IsOn() { // nobody is urged to encrypt, but who has begun should finish
+		all = append(all, item{"encryption", "Encryption", "All disks are encrypted.", Facts.encryption})
+	}
+	for _, x := range all {
 		g := x.lacks(f)
 		shown := api.ProtectionItem{Name: x.name, Title: x.title, State: api.ItemOpen, Text: g.text, Next: g.next,
 			Subject: g.subject, Command: g.command}
@@ -84,6 +88,16 @@ func (f Facts) replicas() gap {
 	case len(single) > 0:
 		return gap{"There is only one replica of " + some(single) + ".", "add-replica", single[0],
 			"pmsapp volume replica add " + single[0]}
+	}
+	return gap{}
+}
+
+func (f Facts) encryption() gap {
+	for _, n := range f.State.Present() {
+		if !f.State.AtRest.Locks[n.ID].State || len(f.State.PlainPools(n)) > 0 {
+			return gap{"Node " + n.Name + " still has plain disks.", "encrypt-disks", n.Name,
+				"pmsapp encryption status"}
+		}
 	}
 	return gap{}
 }

@@ -62,7 +62,7 @@ type None struct{}
 func Table() []Row {
 	return []Row{
 		TwoVoters.Row, NoLeader.Row, Firewall.Row, NodeAway.Row, NarrowLink.Row, DownLink.Row,
-		StateDisk.Row,
+		StateDisk.Row, Unlocking.Row,
 		NoPool.Row, PoolFailed.Row, PoolFull.Row, PoolFills.Row, PoolPlace.Row, PoolRepaired.Row, PoolOverwritten.Row,
 		PoolUnused.Row, DiskFailing.Row, DiskWorn.Row, DisksWear.Row,
 		ReplicaMissing.Row, SnapshotCopies.Row, VolumeWaits.Row, HostPath.Row, VolumeServer.Row,

@@ -38,6 +38,8 @@ type Config struct {
 	Requests requests.Proposer
 	Sessions func() []target.SessionInfo     // the sessions of this node's target
 	TakeOver func(ctx context.Context) error // ends the reign in order, so that this node takes over anew
+
+	Disks func(context.Context) *api.DiskEncryption // describes the encryption of disks; may be nil
 }
 
 // Switch implements api.EncryptionBackend. Its methods are safe for concurrent use.
@@ -79,6 +81,9 @@ func (s *Switch) Encryption(ctx context.Context) (api.Encryption, error) {
 	st, reports := s.cfg.Cluster.State(), s.reports(ctx)
 	out := api.Encryption{Traffic: api.TrafficUnfinished, Switching: st.Traffic.Outdated != 0,
 		Nodes: []api.NodeEncryption{}}
+	if s.cfg.Disks != nil {
+		out.Disks = s.cfg.Disks(ctx)
+	}
 	if st.Encrypts() {
 		out.Traffic = api.TrafficOn
 	} else if st.Traffic.Plain {

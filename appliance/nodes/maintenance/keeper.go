@@ -23,6 +23,8 @@ type Config struct {
 	// AwaitCalm waits for some seconds if hosts have just been moved, because they would feel another move. It is
 	// called only if there are home addresses.
 	AwaitCalm func(context.Context)
+	// CheckLocks has the nodes test what their next start needs. It is called only if disks are encrypted.
+	CheckLocks func(context.Context) (api.DiskEncryption, error)
 }
 
 // Keeper implements api.MaintenanceBackend. Its methods are safe for concurrent use.
@@ -53,6 +55,11 @@ func (k *Keeper) BeginMaintenance(ctx context.Context, request, name string, m a
 	}
 	if st := k.cfg.Cluster.State(); len(st.Homes) > 0 && st.Maintenance.IsZero() {
 		k.cfg.AwaitCalm(ctx)
+	}
+	if k.cfg.Cluster.State().AtRest.IsOn() {
+		if _, err := k.cfg.CheckLocks(ctx); err != nil {
+			return err
+		}
 	}
 	f := k.cfg.Facts(ctx)
 	if why := health.Readiness(f, node.ID, health.Maintain).Refusals; len(why) > 0 {

@@ -3,6 +3,7 @@ package maintenance
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health"
@@ -40,6 +41,10 @@ func Show(f health.Facts, canSpareVote func(ids.Node) bool) *api.Maintenance {
 	default:
 		m.Text = fmt.Sprintf("%s is in maintenance. Do not shut it down yet: %s.", n.Name, m.StopWaits)
 	}
+	for _, risk := range f.LockRisks(n) {
+		m.Locks = append(m.Locks, "Note that "+risk.Text+".")
+	}
+	m.Text = strings.Join(append([]string{m.Text}, m.Locks...), " ")
 	return m
 }
 

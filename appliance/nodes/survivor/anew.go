@@ -67,7 +67,7 @@ func (n Node) beginAnew(ctx context.Context, g api.GoAlone) (api.Alone, error) {
 	for _, other := range plan.Without {
 		out.Others = append(out.Others, api.LostNode{Name: other.Name,
 			AwaySince: warning.NodeAway.Since(warning.Node(other.Name), st)})
-		o.Others = append(o.Others, addressesOf(other)...)
+		o.Others = append(o.Others, n.addressesOf(other)...)
 	}
 	if plan.Already || !g.OtherIsOff {
 		return out, nil

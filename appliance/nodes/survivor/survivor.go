@@ -46,6 +46,8 @@ type Node struct {
 	Status  func() controller.Status
 	Event   func(event.Event)
 
+	Encrypted bool // the cluster encrypts its disks
+
 	Dir string // the state directory
 	Life
 }
@@ -108,10 +110,16 @@ func (n Node) hasTakenOver() bool {
 // answersAt returns an address of the other node that takes connections, or "". A node whose link to this one is cut
 // may still be reached in the networks of hosts or admins, and has the virtual address if it leads.
 func (n Node) answersAt(ctx context.Context, other catalog.Node) string {
-	return firstOpen(ctx, append(addressesOf(other), n.Virtual))
+	return firstOpen(ctx, append(n.addressesOf(other), n.Virtual))
 }
 
-func addressesOf(n catalog.Node) []string { return []string{n.Address, n.API, n.Portal, n.PeerPortal} }
+func (n Node) addressesOf(other catalog.Node) []string {
+	all := []string{other.Address, other.API, other.Portal, other.PeerPortal}
+	if n.Encrypted { // a locked node answers only there, and may be unlocked at any moment
+		all = append(all, other.KeyServerFor(other)...)
+	}
+	return all
+}
 
 // firstOpen connects to all addresses at once, and returns the first that takes the connection, or "".
 func firstOpen(ctx context.Context, addrs []string) (open string) {

@@ -160,6 +160,8 @@ func (f Facts) pool(p Pool) (out []Finding) {
 	switch {
 	case p.LUN != "" || p.Guest != "":
 		return nil // foreignDisks tells
+	case errors.Is(f.Node.Err, cluster.ErrLocked):
+		return nil // nothing is known of its pools yet
 	case errors.Is(p.Err, replica.ErrInUse) && f.Runs:
 		return nil // the running node uses it, and reports its state itself
 	case known && errors.Is(p.Err, replica.ErrNotEmpty) && replica.MayBePool(p.Err):

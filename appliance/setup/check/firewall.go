@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
+	"github.com/pmsapp/pmsapp/appliance/storage/vault"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
@@ -22,7 +23,7 @@ func Firewall(root fs.FS, c config.Config) []Finding {
 	if err != nil || !f.isOn() {
 		return nil
 	}
-	closed, command := siteOf(c).missingRules(f)
+	closed, command := siteOf(root, c).missingRules(f)
 	if command == "" {
 		return nil
 	}
@@ -34,7 +35,7 @@ func Firewall(root fs.FS, c config.Config) []Finding {
 // empty if none is lacking, or if the machine is no Proxmox host.
 func FirewallCommand(root fs.FS, c config.Config) (command string) {
 	if f, err := readFirewall(root); err == nil {
-		_, command = siteOf(c).missingRules(f)
+		_, command = siteOf(root, c).missingRules(f)
 	}
 	return command
 }
@@ -55,16 +56,17 @@ func readFirewall(root fs.FS) (f firewall, failed error) {
 
 // site says who talks to a node.
 type site struct {
-	config config.Config
-	own    []vip.Address
-	others []catalog.Node
+	config       config.Config
+	own          []vip.Address
+	others       []catalog.Node
+	hasKeyServer bool
 }
 
-func siteOf(c config.Config) site {
+func siteOf(root fs.FS, c config.Config) site {
 	own, _ := vip.Own() // without them the command has a placeholder
 	return site{c, own, slices.DeleteFunc(appliance.KnownNodes(c.State), func(n catalog.Node) bool {
 		return n.Name == c.Name
-	})}
+	}), vault.HasKeyServer(root)}
 }
 
 // missingRules says which ports the firewall closes, and returns the command that opens them.
@@ -101,7 +103,12 @@ func (s site) placeOfRules(f firewall, x flow) string {
 // closedPorts lists the ports that are closed for the direction and network of x, for any node that needs them.
 func (s site) closedPorts(f firewall, x flow) string {
 	var closed []string
-	for _, socket := range wanted(s.config) {
+	sockets := wanted(s.config)
+	if s.hasKeyServer { // the same nodes come to it as to address.cluster
+		sockets = append(sockets, Socket{Key: "address.cluster", Network: "tcp",
+			Addr: catalog.Node{Address: s.config.Address.Cluster}.KeyServerFor(catalog.Node{})[0]})
+	}
+	for _, socket := range sockets {
 		at, _ := netip.ParseAddrPort(socket.Addr)
 		isForShares := socket.Key == "address.nfs" || socket.Key == portmapKey
 		if socket.Network != x.network || at.Port() == 0 || at.Addr().IsLoopback() ||

@@ -21,11 +21,11 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
 	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
 	"github.com/pmsapp/pmsapp/appliance/storage/pools"
+	"github.com/pmsapp/pmsapp/appliance/storage/vault"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/exclusive"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/nfs"
-	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
 // askWithin is how long the cluster may take to answer.
@@ -66,7 +66,7 @@ func hostFacts(ctx context.Context, file string, c config.Config) Facts {
 	exposed, _ := vip.Exposed() // the node itself warns if it cannot list the addresses
 	f := Facts{Config: c, Own: ownAddresses(c.Virtual), Firewall: Firewall(root, c),
 		Host: slices.Concat(Neighbours(root, c), backup(file, c), certificate(c, time.Now()),
-			migrations(root, exposed))}
+			migrations(root, exposed), plainSwap(root))}
 	if err := rpcbindFault(ctx, c); err == nil {
 		f.Host = append(f.Host, lockingMounts(root, c)...)
 	} else if errors.Is(err, nfs.ErrOtherServer) {
@@ -152,10 +152,12 @@ func poolsOf(c config.Config, runs bool) (out []Pool) {
 	for _, path := range paths {
 		p := poolAt(path)
 		p.Known, p.Former = byName[path], slices.Contains(spent, path)
-		if p.Found, p.Err = replica.Inspect(path); p.Err == nil && !p.Device {
+		if p.Found, p.Err = vault.Inspect(path); p.Err == nil && !p.Device {
 			p.Err = unix.Access(path, unix.W_OK|unix.X_OK)
 		}
-		if p.Err == nil && !runs {
+		if p.Pool.IsZero() && !p.Cluster.IsZero() { // it is encrypted, and only the node can look into it
+			p.Pool = p.Known
+		} else if p.Err == nil && !runs {
 			p.Err = pools.InUse(path)
 		}
 		isOurs := !p.Pool.IsZero() && known[p.Pool] != ""

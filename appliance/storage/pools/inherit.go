@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/replication/poolfs"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -48,7 +49,8 @@ func Surviving(had []catalog.Pool, configured []string) (here, absent []catalog.
 	for _, p := range had {
 		if slices.ContainsFunc(append([]string{p.Path}, configured...), func(path string) bool {
 			found, err := replica.Peek(path)
-			return err == nil && found.Pool == p.ID
+			_, isEncrypted := errors.AsType[poolfs.Encrypted](err) // the node will see which pool it is
+			return err == nil && found.Pool == p.ID || isEncrypted && path == p.Path
 		}) {
 			here = append(here, p)
 		} else {

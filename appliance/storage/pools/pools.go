@@ -30,6 +30,7 @@ type Pools struct {
 	dir      string // the state directory
 	replicas Holder
 	machine  machine
+	mappings *mappings // nil until Through is called
 	log      *slog.Logger
 	work     sync.WaitGroup // waits for the goroutines that read disks and open pools
 	// configured has the paths in the configuration. OpenAll sets it, before anything else is called.

@@ -147,8 +147,9 @@ func hasFailed(view *catalog.View, from, to ids.Pool, volumes []*catalog.Volume)
 
 // besides returns the other pools of a node that may get replicas, the emptiest first.
 func besides(c fullpool.Cluster, from fullpool.Pool) (out []fullpool.Pool) {
+	isPlain := func(p fullpool.Pool) bool { return c.State.IsPlain(catalog.Place{Node: p.Node, Pool: p.ID}) }
 	for _, p := range usable(c, from.Node) {
-		if p.ID != from.ID {
+		if p.ID != from.ID && (isPlain(from) || !isPlain(p)) {
 			out = append(out, p)
 		}
 	}

@@ -1,0 +1,85 @@
+package api
+
+import "context"
+
+// DiskEncryption tells how far the disks of a cluster are encrypted.
+type DiskEncryption struct {
+	KeyID string `json:"key_id"` // names the recovery sheet that counts
+	// KeyServer is the node or the URL that unlocks the nodes; empty: they unlock each other.
+	KeyServer string `json:"key_server,omitempty"`
+	// KeyLost says that the leader lacks the key, as when all nodes have restarted before one was encrypted.
+	KeyLost bool `json:"key_lost,omitempty"`
+	// ChangingKeys is true until all nodes have deleted their former keys. Keep a former sheet that long.
+	ChangingKeys bool `json:"changing_keys"`
+	// Waits says what is still to happen. It is empty when all is encrypted, and no key is being changed.
+	Waits string      `json:"waits,omitempty"`
+	Nodes []NodeLocks `json:"nodes"` // sorted by name
+}
+
+// NodeLocks tells what a node has encrypted, and who unlocks it.
+type NodeLocks struct {
+	Name       string   `json:"name"`
+	State      bool     `json:"state"`                 // its state directory is encrypted
+	PlainPools []string `json:"plain_pools,omitempty"` // the paths of its pools that are not
+	// Need of the nodes or key servers in UnlockedBy have to answer when the node's machine starts. If there are none,
+	// somebody has to type the recovery key. Bound is false until that has taken effect.
+	UnlockedBy []string `json:"unlocked_by,omitempty"`
+	Need       int      `json:"need"`
+	Bound      bool     `json:"bound"`
+	Problems   []string `json:"problems,omitempty"`
+}
+
+// AskSheet is the body of POST /v1/encryption/sheet.
+type AskSheet struct {
+	// New asks for a sheet with a new key. That changes nothing until the key is sent to POST /v1/encryption/disks.
+	New bool `json:"new,omitempty"`
+}
+
+// ClusterSheet is the recovery sheet of an encrypted cluster.
+type ClusterSheet struct {
+	Key   string   `json:"key"`
+	ID    string   `json:"id"`
+	Lines []string `json:"lines"` // the text to print
+}
+
+// EncryptDisks is the body of POST /v1/encryption/disks.
+type EncryptDisks struct {
+	// Key is the key of a sheet as a person has typed it back, and ID is ClusterSheet.ID. Without them the key stays.
+	Key string `json:"key,omitempty"`
+	ID  string `json:"id,omitempty"`
+	// Replaces is the ID of the present key, if that is to be changed.
+	Replaces string `json:"replaces,omitempty"`
+	// KeyServer is as in DiskEncryption. If it is left out, it stays.
+	KeyServer *string `json:"key_server,omitempty"`
+	// Interrupt lets each node restart for its conversion even if volumes stop for that time.
+	Interrupt bool `json:"interrupt,omitempty"`
+}
+
+// AtRestBackend switches the encryption of disks on, and changes its key.
+type AtRestBackend interface {
+	ClusterSheet(ctx context.Context, request string, a AskSheet) (ClusterSheet, error)
+	EncryptDisks(ctx context.Context, request string, e EncryptDisks) (DiskEncryption, error)
+	CheckLocks(ctx context.Context) (DiskEncryption, error)
+}
+
+var clusterSheet = post(row{"POST /v1/encryption/sheet", leaderAnyway, admin, "-",
+	"returns the recovery sheet for the disks, or offers a new one"}, Backend.ClusterSheet)
+var encryptDisks = post(row{"POST /v1/encryption/disks", leader, admin, "-",
+	"switches the encryption of the disks on, or changes its key or its key server"}, Backend.EncryptDisks)
+var checkLocks = get(row{"POST /v1/encryption/check", leaderAnyway, admin, "-",
+	"has all nodes test their key servers and the headers of their disks"}, Backend.CheckLocks)
+
+// ClusterSheet returns the recovery sheet for the disks.
+func (c *Client) ClusterSheet(ctx context.Context, a AskSheet) (ClusterSheet, error) {
+	return clusterSheet.send(ctx, c, a)
+}
+
+// EncryptDisks switches the encryption of the disks on, or changes it. The work goes on after the call.
+func (c *Client) EncryptDisks(ctx context.Context, e EncryptDisks) (DiskEncryption, error) {
+	return encryptDisks.send(ctx, c, e)
+}
+
+// CheckLocks has all nodes test what their next start needs.
+func (c *Client) CheckLocks(ctx context.Context) (DiskEncryption, error) {
+	return checkLocks.ask(ctx, c)
+}

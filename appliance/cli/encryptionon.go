@@ -1,0 +1,90 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/recoverykey"
+)
+
+type encryptionOnCmd struct {
+	Sheet     string  `help:"A file with the sheet that this command has printed before. It takes the place of typing the key back." type:"existingfile" placeholder:"FILE"`
+	KeyServer *string `help:"A node, or the URL of a tang server, that unlocks the nodes in the place of their majority. It must not depend on this storage. An empty text returns to the majority." placeholder:"NODE|URL"`
+	Interrupt bool    `help:"Restart each node for its conversion even if volumes stop for that time, as with a single node."`
+}
+
+// aboutEncryption is said before anything is encrypted.
+const aboutEncryption = `Encryption protects disks that are stolen or sent back, and one stolen machine.
+It does not protect a running node, nor two stolen machines without a key server.
+The nodes unlock each other. A node that starts alone needs the recovery sheet.
+Without a majority of the nodes and without the sheet, the data are lost for good.
+Encryption cannot be switched off again.
+`
+
+// Help implements kong.HelpProvider.
+func (encryptionOnCmd) Help() string { return aboutEncryption }
+
+func (cmd encryptionOnCmd) Run(e *env) error {
+	return e.call(func(c *api.Client) error {
+		now, err := c.Encryption(e.ctx)
+		if err != nil {
+			return err
+		}
+		var key recoverykey.Key
+		if now.Disks == nil {
+			fmt.Fprintln(e.Err, aboutEncryption)
+		}
+		if now.Disks == nil || cmd.Sheet != "" {
+			key, err = e.confirmedKey(cmd.Sheet, e.newSheet(c))
+		} else if now.Disks.KeyLost {
+			key, err = e.askKey(recoverykey.ID(now.Disks.KeyID))
+		}
+		if err != nil {
+			return err
+		}
+		want := api.EncryptDisks{KeyServer: cmd.KeyServer, Interrupt: cmd.Interrupt}
+		if key != "" {
+			want.Key, want.ID = string(key), string(key.ID())
+		}
+		out, err := c.EncryptDisks(e.ctx, want)
+		if err != nil {
+			return err
+		}
+		return e.show(out, func(w io.Writer) {
+			fmt.Fprintf(w, "Encryption is on, with the key ID %s. Plain nodes now restart one after the other.\n"+
+				"Existing pools stay plain until you replace them: pmsapp encryption status says what is left.\n",
+				out.KeyID)
+		})
+	})
+}
+
+func (e *env) newSheet(c *api.Client) func() (api.ClusterSheet, error) {
+	return func() (api.ClusterSheet, error) { return c.ClusterSheet(e.ctx, api.AskSheet{New: true}) }
+}
+
+// confirmedKey returns a key of which the admin has shown that he has it: that of the sheet in a file, or that of a new
+// sheet, which he types back. A script gets the new sheet, and an error that says how to go on.
+func (e *env) confirmedKey(file string, offer func() (api.ClusterSheet, error)) (recoverykey.Key, error) {
+	if file != "" {
+		text, err := e.keyText(file)
+		if err != nil {
+			return "", err
+		}
+		return recoverykey.FromSheet(text)
+	}
+	sheet, err := offer()
+	if err == nil {
+		err = e.showClusterSheet(sheet)
+	}
+	switch {
+	case err != nil:
+		return "", err
+	case e.asker() == nil:
+		return "", errors.New("nothing was changed yet: save this sheet away from the cluster, and repeat the " +
+			"command with --sheet FILE")
+	}
+	fmt.Fprintln(e.Err, "\nPrint this sheet, or write the key and its ID down. Nothing changes until you type it back.")
+	return e.askKey(recoverykey.ID(sheet.ID))
+}

@@ -1,0 +1,91 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/storage/vault"
+	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/recoverykey"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+type unlockCmd struct {
+	Sheet   string `help:"A file with the recovery sheet, or with its key. By default the key is asked for." type:"existingfile" placeholder:"FILE"`
+	Service bool   `help:"Be the service pmsapp-unlock, whose socket is standard input." hidden:""`
+}
+
+// Help implements kong.HelpProvider.
+func (unlockCmd) Help() string {
+	return "Nodes with encrypted disks unlock each other. Run this as root on the machine of a node that starts " +
+		"without the others. The node then goes on by itself."
+}
+
+func (cmd unlockCmd) Run(e *env) error {
+	c, err := config.Load(e.Config)
+	if err != nil {
+		return err
+	}
+	machine := vault.NewMachine(c.State)
+	switch {
+	case cmd.Service:
+		l, err := net.FileListener(os.Stdin)
+		if err != nil {
+			return fmt.Errorf("only pmsapp-unlock.socket starts this service: %w", err)
+		}
+		return vault.Serve(e.ctx, l, machine, slog.New(slog.NewTextHandler(e.Err, nil)))
+	case os.Geteuid() != 0:
+		return errors.New("only root may unlock the node: use sudo")
+	case !vault.IsLocked(c.State):
+		return e.done("This machine is not locked.")
+	}
+	text, err := e.keyText(cmd.Sheet)
+	if err != nil {
+		return err
+	}
+	key, err := recoverykey.Parse(text)
+	if err != nil {
+		return err
+	}
+	if _, err := machine.Do(e.ctx, vault.Request{Op: vault.Unlock, Keys: []recoverykey.Key{key}}); err != nil {
+		return err
+	}
+	return e.done("%s is unlocked. pmsapp status tells whether it needs other nodes to serve volumes.", c.Name)
+}
+
+// keyText returns a key or a sheet from a file, from a person, or from standard input.
+func (e *env) keyText(file string) (string, error) {
+	if t := e.terminal(); t != nil && file == "" {
+		return e.askHidden(t, "Recovery key: ")
+	}
+	text, _, err := savedText(e, "the recovery key", file, maxSecrets)
+	return text, err
+}
+
+// askKey asks for the key with an ID. A person may try three times.
+func (e *env) askKey(id recoverykey.ID) (recoverykey.Key, error) {
+	fmt.Fprintf(e.Err, "Type the recovery key from the sheet with the key ID %s.\n", shown(string(id)))
+	for attempt := 1; ; attempt++ {
+		text, err := e.keyText("")
+		if err != nil {
+			return "", err
+		}
+		key, err := recoverykey.Confirm(text, id)
+		if err == nil || attempt == 3 || e.terminal() == nil {
+			return key, err
+		}
+		fmt.Fprintln(e.Err, say.Capital(err.Error())+".")
+	}
+}
+
+// errLocked returns an error if the node of a state directory is locked.
+func errLocked(state string) error {
+	if !vault.IsLocked(state) {
+		return nil
+	}
+	return fmt.Errorf("%w. %s", cluster.ErrLocked, vault.NewMachine(state).Awaits())
+}

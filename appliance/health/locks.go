@@ -1,0 +1,94 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/internal/foresight"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// This file tells whether nodes with encrypted disks would be unlocked.
+
+// locks is nil for a cluster without encryption.
+func (f Facts) locks() map[string]foresight.Lock {
+	if f.State == nil || !f.State.AtRest.IsOn() {
+		return nil
+	}
+	all := map[string]foresight.Lock{}
+	for _, n := range f.Nodes {
+		if !f.State.AtRest.Locks[n.ID].State {
+			continue
+		}
+		policy := f.State.PolicyOf(f.State.Nodes[n.ID])
+		lock := foresight.Lock{Need: policy.Need}
+		for _, server := range policy.Names() {
+			fails := func(x warning.LockFault) bool { return x.Problem == warning.ServerFails && x.About == server }
+			switch {
+			case n.Machine != nil && slices.ContainsFunc(n.Machine.Locks, fails):
+			case server == f.State.AtRest.Server.URL:
+				lock.Outside++
+			default:
+				lock.Nodes = append(lock.Nodes, server)
+			}
+		}
+		all[n.Name] = lock
+	}
+	return all
+}
+
+// LockFaults returns what is wrong with the encryption of a node. Key servers of nodes that are away are left out.
+func (f Facts) LockFaults(n Node) (all []warning.LockFault) {
+	if f.locks() == nil || n.Machine == nil {
+		return nil
+	}
+	for _, x := range n.Machine.Locks {
+		if !slices.ContainsFunc(f.Nodes, func(peer Node) bool { return peer.Name == x.About && peer.State != Alive }) {
+			all = append(all, x)
+		}
+	}
+	if slices.Contains(f.Outlook().NeedSheet(), n.Name) {
+		all = append(all, warning.LockFault{Problem: warning.NeedsSheet})
+	}
+	return all
+}
+
+func lockFaults(f Facts) (out []warning.Warning) {
+	for _, n := range f.Nodes {
+		for _, x := range f.LockFaults(n) {
+			out = append(out, warning.Unlocking.About(warning.Node(n.Name), x))
+		}
+	}
+	return out
+}
+
+// LockRisks says what may stay locked if the machine of a node is shut down: its own disks, or those of the others.
+func (f Facts) LockRisks(n Node) (all []Obstacle) {
+	if f.locks() == nil {
+		return nil
+	}
+	for _, x := range f.LockFaults(n) {
+		all = append(all, Obstacle{Kind: StaysLocked, Node: n.Name, Text: x.Text(n.Name)})
+	}
+	if names := f.Outlook().Dead(n.Name).NeedSheet(); len(names) > 0 {
+		all = append(all, Obstacle{Kind: StaysLocked, Node: n.Name, Text: fmt.Sprintf(
+			"while %s is off, a restart of %s needs the recovery sheet", n.Name, say.Listed(names, "or"))})
+	}
+	return all
+}
+
+// locksWithout returns sentences about the unlocking after a node was removed, with a blank before them, or "".
+func (f Facts) locksWithout(node string) string {
+	switch a := f.State.AtRest; {
+	case !a.IsOn():
+		return ""
+	case a.Server.URL != "":
+		return " The key server can still unlock " + node + " until you change that server's keys."
+	case len(f.State.Present()) <= 2:
+		return " Each start of the last node's machine needs the recovery sheet then."
+	case a.Server.Node == node:
+		return " The nodes unlock each other then, because " + node + " is their key server."
+	}
+	return ""
+}

@@ -1,0 +1,74 @@
+package warning
+
+import (
+	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// LockProblem says what is wrong with the encryption of a node's disks.
+type LockProblem string
+
+// These are the problems. The leader finds NeedsSheet, and each node the others.
+const (
+	NeedsSheet    LockProblem = "needs-sheet" // too few of those that unlock the node are there
+	ServerFails   LockProblem = "key-server"  // the key server About answers on no link
+	ServerLink    LockProblem = "link"        // it does not answer on some link
+	NotBound      LockProblem = "binding"     // the node could not renew its own server's key, or its binding
+	HeaderFails   LockProblem = "header"      // of the pool About or, without it, of the state
+	KeyLacking    LockProblem = "no-key"
+	NotConverted  LockProblem = "conversion"
+	FormerKeyLeft LockProblem = "former-key"
+	StateTight    LockProblem = "state-size"
+)
+
+// LockFault has the arguments of Unlocking.
+type LockFault struct {
+	Problem LockProblem `json:"problem"`
+	About   string      `json:"about,omitempty"`
+	Says    string      `json:"says,omitempty"` // the error
+}
+
+// Text says what is wrong with a node, and what to do.
+func (a LockFault) Text(node string) string {
+	what, todo := a.words(node)
+	return node + " " + what + wordsIf(a.Says != "", " ("+a.Says+")", "") + ": " + todo
+}
+
+func (a LockFault) words(node string) (what, todo string) {
+	switch a.Problem {
+	case NeedsSheet:
+		return "needs the recovery sheet if its machine restarts now",
+			"keep the sheet at hand until other nodes can unlock it"
+	case ServerFails, ServerLink:
+		return "cannot use the key server of " + a.About,
+			"start it, and open its port; a node has pmsapp-tang.socket at TCP 7461"
+	case HeaderFails:
+		if a.About == "" {
+			return "could not open its encrypted state again", "let the machine join again with --reinstalled"
+		}
+		return "could not open its pool " + a.About + " again",
+			"replace it before the machine restarts, with pmsapp pool replace " + node + " " + say.Word(a.About)
+	case KeyLacking:
+		return "lacks the recovery key", "give it again with pmsapp encryption on"
+	case NotConverted:
+		return "could not encrypt its state", "remove the cause, and repeat pmsapp encryption on"
+	case FormerKeyLeft:
+		return "cannot delete its former keys", "remove the cause, and keep the former sheet until then"
+	case StateTight:
+		return "cannot enlarge its encrypted state", "make room on its system disk"
+	}
+	return "cannot renew the keys by which nodes unlock each other", "remove the cause, and keep the sheet at hand"
+}
+
+// Unlocking is about a node.
+var Unlocking = Of[LockFault]{
+	Row: Row{Kind: "unlocking", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
+		{"An encrypted node or pool may stay locked at the next start.", "Run `pmsapp encryption status --check`."}}},
+	brief: func(s Subject, a LockFault) Brief {
+		what, _ := a.words(s.Name)
+		return Briefly(what, "Keep the recovery sheet at hand, and see what helps.", "pmsapp encryption status")
+	},
+	text: func(s Subject, a LockFault) string { return a.Text(s.Name) },
+	part: func(a LockFault) string { return strings.TrimSpace(string(a.Problem) + " " + a.About) },
+}

@@ -1,0 +1,44 @@
+package setup
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance"
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/storage/atrest"
+	"github.com/pmsapp/pmsapp/internal/recoverykey"
+)
+
+// Confirmation shows that the user has the sheet that POST /v1/setup/sheet has returned.
+type Confirmation struct {
+	Key string `json:"key"` // as the user has typed it back
+	ID  string `json:"id"`
+}
+
+// sheet offers a recovery sheet, if the machine could encrypt its disks with the plan in the call.
+func (s *server) sheet(w http.ResponseWriter, r *http.Request) {
+	_, c, _, err := s.plan(w, r)
+	if err == nil {
+		err = cannotEncrypt(atrest.MayEncrypt(r.Context(), c.State, c.Pools))
+	}
+	answer(w, appliance.NewSheet(c.Name), err)
+}
+
+func (p Plan) initEncrypted(ctx context.Context, c config.Config) (appliance.Made, error) {
+	key, err := recoverykey.Confirm(p.Encrypt.Key, recoverykey.ID(p.Encrypt.ID))
+	if err != nil {
+		return appliance.Made{}, api.Errorf(api.ErrInvalid.In("key"), "", "%v", err)
+	}
+	made, err := appliance.InitEncrypted(ctx, c, "", []recoverykey.Key{key}, p.firstCommands(time.Now())...)
+	return made, cannotEncrypt(err)
+}
+
+func cannotEncrypt(err error) error {
+	if err == nil {
+		return nil
+	}
+	return api.Errorf(api.ErrConflict.In("encrypt"), "", "%v", err)
+}

@@ -1,0 +1,129 @@
+package atrest
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/storage/vault"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/recoverykey"
+)
+
+// ClusterSheet implements api.AtRestBackend. A new key is kept nowhere until somebody types it back.
+func (m *Manager) ClusterSheet(ctx context.Context, _ string, a api.AskSheet) (api.ClusterSheet, error) {
+	key, err := m.cfg.Local.Key(m.cfg.Cluster.State())
+	if a.New {
+		key, err = recoverykey.New(), m.giveAll(ctx) // nobody is to print a sheet in vain
+	}
+	if err != nil {
+		return api.ClusterSheet{}, err
+	}
+	var names []string
+	for _, n := range m.cfg.Cluster.State().NodesByName() {
+		names = append(names, n.Name)
+	}
+	return Sheet(key, names, m.cfg.Repositories(key)), nil
+}
+
+// EncryptDisks implements api.AtRestBackend. All nodes have a key before the catalog names it.
+func (m *Manager) EncryptDisks(ctx context.Context, request string, e api.EncryptDisks) (out api.DiskEncryption,
+	err error) {
+	st := m.cfg.Cluster.State()
+	key, err := m.confirmed(st, e)
+	if err != nil {
+		return out, err
+	}
+	set := catalog.SetAtRest{Key: string(key.ID()), Was: e.Replaces, Server: st.AtRest.Server, Interrupt: e.Interrupt}
+	if e.KeyServer != nil {
+		if set.Server, err = keyServer(ctx, st, *e.KeyServer); err != nil {
+			return out, err
+		}
+	}
+	if err := m.giveAll(ctx, key); err != nil {
+		return out, err
+	}
+	if err := m.cfg.Requests.Propose(ctx, catalog.Command{Request: request, Body: set}); err != nil {
+		return out, err
+	}
+	return *m.Status(ctx), nil
+}
+
+// confirmed returns the key that a call means.
+func (m *Manager) confirmed(st *catalog.State, e api.EncryptDisks) (recoverykey.Key, error) {
+	present := st.AtRest.Key
+	if e.Key == "" && e.ID == "" && e.Replaces == "" && present != "" {
+		return m.cfg.Local.Key(st)
+	}
+	key, err := recoverykey.Confirm(e.Key, recoverykey.ID(e.ID))
+	switch {
+	case err != nil:
+		return "", api.Errorf(api.ErrInvalid.In("key"), "", "%v", err)
+	case present == "" && e.Replaces != "":
+		return "", errOff()
+	case present != e.ID && present != e.Replaces:
+		return "", api.Errorf(api.ErrConflict.In("key"), "pmsapp encryption sheet --new changes the key",
+			"this sheet does not count: the cluster has the one with the key ID %s", present)
+	}
+	return key, nil
+}
+
+// giveAll checks that every node can encrypt, and gives it the keys.
+func (m *Manager) giveAll(ctx context.Context, keys ...recoverykey.Key) error {
+	st := m.cfg.Cluster.State()
+	if err := requests.MayWrite(st, catalog.AtRestSince, "the encryption of disks"); err != nil {
+		return err
+	}
+	said, _ := askAll(ctx, m.cfg.Cluster, m.living(), askTake, keys, m.takeHere)
+	for _, n := range st.Present() {
+		if lacks, answered := said[n.ID]; !answered {
+			return api.Errorf(api.ErrConflict, "start it or, if it never comes back, remove it",
+				"nothing was changed, because this needs every node, and %s does not answer", n.Name)
+		} else if lacks != "" {
+			return api.Errorf(api.ErrConflict, "", "nothing was changed, because on %s %s", n.Name, lacks)
+		}
+	}
+	return nil
+}
+
+// keyServer finds the node with a name, or asks the server at a URL for its key.
+func keyServer(ctx context.Context, st *catalog.State, name string) (catalog.KeyServer, error) {
+	if _, isNode := st.NodeNamed(name); isNode || name == "" {
+		return catalog.KeyServer{Node: name}, nil
+	}
+	at := strings.TrimSuffix(name, "/")
+	key, err := vault.FetchKey(ctx, at)
+	if err != nil {
+		return catalog.KeyServer{}, api.Errorf(api.ErrInvalid.In("key_server"),
+			"name a node, or a machine that runs tang", "%v", err)
+	}
+	if was := st.AtRest.Server; was.URL == at && was.Key.ID == key.ID {
+		return was, nil
+	}
+	if u, _ := url.Parse(at); u.Port() == catalog.KeyServerPort { // it would delete its keys without asking us
+		return catalog.KeyServer{}, api.Errorf(api.ErrInvalid.In("key_server"), "give the name of that node",
+			"port %s belongs to the key servers of nodes, which change their keys", catalog.KeyServerPort)
+	}
+	return catalog.KeyServer{URL: at, Key: key}, nil
+}
+
+// CheckLocks implements api.AtRestBackend.
+func (m *Manager) CheckLocks(ctx context.Context) (api.DiskEncryption, error) {
+	if !m.cfg.Cluster.State().AtRest.IsOn() {
+		return api.DiskEncryption{}, errOff()
+	}
+	asked := m.living()
+	_, failed := askAll(ctx, m.cfg.Cluster, asked, askCheck, nothing{}, m.checkHere)
+	out := *m.Status(ctx)
+	for _, n := range asked {
+		i := slices.IndexFunc(out.Nodes, func(x api.NodeLocks) bool { return x.Name == n.Name })
+		if err := failed[n.ID]; err != nil && i >= 0 {
+			out.Nodes[i].Problems = append(out.Nodes[i].Problems, fmt.Sprintf("%s was not checked: %v", n.Name, err))
+		}
+	}
+	return out, nil
+}

@@ -1,0 +1,117 @@
+package atrest
+
+import (
+	"context"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// This file has the leader restart one plain node after the other, each in a maintenance.
+
+// move is the next step of the conversion. At most one field is set.
+type move struct {
+	turn    *catalog.SetConversion
+	restart ids.Node
+	heldUp  string
+}
+
+func (m *Manager) convert(ctx context.Context) (err error) {
+	c := m.cfg.Cluster
+	var next move
+	if st := c.State(); len(st.PlainNodes()) > 0 || !st.AtRest.Turn.IsZero() {
+		f := m.cfg.Facts(ctx)
+		next = nextMove(f, m.cfg.Maintenance(f))
+	}
+	switch m.heldUp.Store(&next.heldUp); {
+	case next.turn != nil:
+		_, err = c.Propose(ctx, catalog.Command{Body: *next.turn})
+	case next.restart == c.Self():
+		_, err = m.convertHere(ctx, nothing{})
+	case !next.restart.IsZero():
+		_, failed := calls.Ask[nothing](ctx, c, time.Minute, []ids.Node{next.restart}, askConvert, nothing{})
+		err = failed[next.restart]
+	}
+	return err
+}
+
+// nextMove decides. present is the maintenance, if there is one.
+func nextMove(f health.Facts, present *api.Maintenance) move {
+	st := f.State
+	n, hasTurn := f.Node(st.AtRest.Turn)
+	if !hasTurn {
+		return nextTurn(f)
+	}
+	switch isDone := st.AtRest.Locks[n.ID].State; {
+	case !st.InMaintenance(n.ID), isDone && present.Whole, !isDone && faultOf(n) != "":
+		return move{turn: &catalog.SetConversion{Node: n.ID}}
+	case isDone:
+		return move{heldUp: present.WholeWaits}
+	case !n.Answers():
+		return move{heldUp: n.Name + " is restarting"}
+	case !present.MayStop:
+		return move{heldUp: present.StopWaits}
+	}
+	return move{restart: n.ID}
+}
+
+// nextTurn takes the leader last, so that it hands over only once.
+func nextTurn(f health.Facts) move {
+	st := f.State
+	var next health.Node
+	for _, n := range f.Nodes {
+		if st.IsFormer(n.ID) || st.AtRest.Locks[n.ID].State {
+			continue
+		}
+		if why := faultOf(n); why != "" {
+			return move{heldUp: why}
+		}
+		if next.ID.IsZero() || next.ID == f.Leader {
+			next = n
+		}
+	}
+	if next.Machine == nil || len(st.Unbound()) > 0 {
+		return move{}
+	}
+	if why := health.Readiness(f, ids.Node{}, health.Restart).Refusals; len(why) > 0 {
+		return move{heldUp: why[0].Text}
+	}
+	switch why := health.Readiness(f, next.ID, health.Maintain).Refusals; {
+	case !st.Maintenance.IsZero():
+		return move{heldUp: f.NodeName(st.Maintenance) + " is in maintenance"}
+	case len(why) == 0:
+		return move{turn: &catalog.SetConversion{Node: next.ID, On: true, Started: next.Machine.Started}}
+	case why[0].Kind == health.Restarting:
+		return move{heldUp: why[0].Text}
+	case !st.AtRest.Interrupt:
+		return move{heldUp: why[0].Text + "; pmsapp encryption on --interrupt accepts that hosts wait meanwhile"}
+	}
+	return move{restart: next.ID}
+}
+
+func faultOf(n health.Node) string {
+	if n.Machine == nil || len(n.Machine.Locks) == 0 {
+		return ""
+	}
+	return n.Machine.Locks[0].Text(n.Name)
+}
+
+// convertHere restarts the node if all its key servers have just answered. No pass follows, so the key stays as bound.
+func (m *Manager) convertHere(ctx context.Context, _ nothing) (nothing, error) {
+	local := m.cfg.Local
+	if local.Encrypted || local.failure.Load() != nil {
+		return nothing{}, nil
+	}
+	return nothing{}, m.inTurn(ctx, func() error {
+		isComplete, err := m.makePass(ctx, true)
+		if a := m.cfg.Cluster.State(); isComplete && (a.InMaintenance(m.cfg.Cluster.Self()) || a.AtRest.Interrupt) {
+			local.ordered.Store(true)
+			m.cfg.Restart()
+		}
+		return err
+	})
+}

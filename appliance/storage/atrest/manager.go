@@ -1,0 +1,110 @@
+// Package atrest keeps the disks of a cluster encrypted, and sees to it that they can be unlocked. DESIGN.md says why
+// no crash locks the owner out. Package vault does the work on each machine.
+//
+// Each node follows the catalog by itself (follow.go). The leader answers admins (calls.go, sheet.go, status.go), and
+// gives plain nodes their turns (convert.go). start.go and newnode.go have what happens before a node runs.
+package atrest
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
+	"github.com/pmsapp/pmsapp/appliance/storage/vault"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/recoverykey"
+	"github.com/pmsapp/pmsapp/replication/replica"
+)
+
+// Cluster is the part of *cluster.Cluster that this package needs.
+type Cluster interface {
+	calls.Cluster
+	CallLeader(ctx context.Context, method string, in, out any) error
+}
+
+// Config has what a Manager needs of its node.
+type Config struct {
+	Cluster  Cluster
+	Requests requests.Proposer
+	Local    *Local
+	// IsCurrent waits until this node's catalog has all that was committed before. It returns false if it cannot.
+	IsCurrent func(context.Context) bool
+	// Pools returns the open pools.
+	Pools func() []Pool
+	// CopyCatalog makes sure that each place for copies of the catalog has one that is newer than since.
+	CopyCatalog func(ctx context.Context, since time.Time) error
+	// Restart ends the node, and starts it again in the same process.
+	Restart func()
+	// Facts asks the nodes anew, and Maintenance tells how far the present maintenance is.
+	Facts       func(context.Context) health.Facts
+	Maintenance func(health.Facts) *api.Maintenance
+	// Repositories returns the part of the sheet that is about backups.
+	Repositories func(recoverykey.Key) []string
+	// TryServer is vault.TryServer.
+	TryServer func(ctx context.Context, url string, key catalog.ServerKey) error
+}
+
+// Pool is an open pool of this node.
+type Pool struct {
+	ID        ids.Pool
+	Path      string
+	Mapping   string // empty unless pmsApp has encrypted the pool
+	Encrypted bool
+}
+
+// Describe finds out how open pools are encrypted.
+func Describe(open []replica.PoolInfo) (all []Pool) {
+	for _, p := range open {
+		mapping := vault.MappingOf(p.Path)
+		all = append(all, Pool{p.ID, p.Path, mapping, mapping != "" || blockdev.Under("/", p.Path).Encrypted()})
+	}
+	slices.SortFunc(all, func(a, b Pool) int { return cmp.Compare(a.Path, b.Path) })
+	return all
+}
+
+// Manager implements api.AtRestBackend. Its methods are safe for concurrent use.
+type Manager struct {
+	cfg    Config
+	turn   chan struct{} // holds the one token for the use of memory
+	memory memory
+	faults atomic.Pointer[[]warning.LockFault] // of the latest pass
+	heldUp atomic.Pointer[string]              // on the leader: why the conversion cannot go on
+}
+
+// New returns the Manager of a node. Its Loops have to be run as well.
+func New(cfg Config) *Manager {
+	m := &Manager{cfg: cfg, turn: make(chan struct{}, 1), memory: memory{done: map[string]string{}}}
+	m.faults.Store(new([]warning.LockFault))
+	m.heldUp.Store(new(string))
+	return m
+}
+
+// Loops returns the loops, which do nothing in a cluster without encryption.
+func (m *Manager) Loops() []base.Loop {
+	c := m.cfg.Cluster
+	isOn := func() bool { return c.State().AtRest.IsOn() }
+	return []base.Loop{
+		{Name: "disk-keys", Every: 500 * time.Millisecond, While: isOn, Patience: time.Second, Step: m.follow},
+		{Name: "disk-conversion", Every: 500 * time.Millisecond, While: func() bool { return isOn() && base.Leads(c) },
+			Step: m.convert},
+	}
+}
+
+// Faults returns what is wrong on this node.
+func (m *Manager) Faults() []warning.LockFault {
+	all := *m.faults.Load()
+	if why := m.cfg.Local.failure.Load(); why != nil {
+		all = append(slices.Clip(all), warning.LockFault{Problem: warning.NotConverted, Says: *why})
+	}
+	return all
+}

@@ -1,0 +1,85 @@
+package atrest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/storage/vault"
+	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/recoverykey"
+	"github.com/pmsapp/pmsapp/replication/replica"
+)
+
+// NewNode is a node of an encrypted cluster that is being made. Its files are in memory until Install, so no secret
+// reaches a plain disk, and an attempt that is given up leaves nothing that could be locked. It needs root.
+type NewNode struct {
+	Dir     string // where the caller makes the node
+	machine *vault.Machine
+	grant   grant
+}
+
+// BeginNode checks that this machine can become an encrypted node with these pools. The first node of a cluster brings
+// its keys, and all others call Fetch. The caller calls Discard in the end.
+func BeginNode(ctx context.Context, state string, pools []string, keys ...recoverykey.Key) (*NewNode, error) {
+	if err := cluster.Vacant(state); err != nil {
+		return nil, err
+	}
+	n := &NewNode{machine: vault.NewMachine(state), grant: grant{Keys: keys}}
+	err := MayEncrypt(ctx, state, pools)
+	if err == nil {
+		n.Dir, err = vault.InMemory()
+	}
+	return n, err
+}
+
+// MayEncrypt says why this machine cannot become an encrypted node with these pools.
+func MayEncrypt(ctx context.Context, state string, pools []string) error {
+	for _, path := range pools {
+		found, err := replica.Peek(path)
+		if errors.Is(err, os.ErrNotExist) && !strings.HasPrefix(path, "/dev/") { // the set-up makes the directory
+			path, err = filepath.Dir(path), nil
+		}
+		if err == nil && found.Pool.IsZero() {
+			if err := (vault.Devices{Encrypted: true}).MayMake(path); err != nil {
+				return fmt.Errorf("pools: %w", err)
+			}
+		}
+	}
+	if _, err := vault.NewMachine(state).Do(ctx, vault.Request{Op: vault.Probe}); err != nil {
+		return fmt.Errorf("this machine cannot encrypt its disks: %w", err)
+	}
+	return nil
+}
+
+// Fetch gets the keys from the cluster that the node has joined. self needs its name and its links.
+func (n *NewNode) Fetch(ctx context.Context, self catalog.Node) error {
+	for n.grant = range cluster.Answers[grant](ctx, n.Dir, askKeys, self) {
+		return nil
+	}
+	return errors.New("no node has given this machine the recovery key: see pmsapp encryption status there, and join " +
+		"with a new token")
+}
+
+// Install makes the machine the node. If no binding can be made now, the running node goes on trying, and warns.
+func (n *NewNode) Install(ctx context.Context) error {
+	bind := vault.Request{Op: vault.Bind, Keys: n.grant.Keys, Policy: n.grant.Policy}
+	if _, err := n.machine.Do(ctx, bind); err != nil {
+		bind.Policy = catalog.Policy{}
+		if _, err := n.machine.Do(ctx, bind); err != nil {
+			return err
+		}
+	}
+	return n.machine.Adopt(ctx, n.Dir, n.grant.Keys)
+}
+
+// Discard removes the files from memory. n may be nil.
+func (n *NewNode) Discard() {
+	if n != nil {
+		_ = os.RemoveAll(n.Dir) // They are gone when the machine stops.
+	}
+}

@@ -1,0 +1,223 @@
+package atrest
+
+import (
+	"cmp"
+	"context"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/appliance/storage/vault"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
+	"github.com/pmsapp/pmsapp/internal/recoverykey"
+)
+
+const (
+	// gatherLimit is how long a node waits for the new keys of other living nodes, so that it binds only once.
+	gatherLimit = 30 * time.Second
+	// poolLimit is how long the header of a pool may take, and rootLimit any other request.
+	poolLimit = 30 * time.Second
+	rootLimit = 5 * time.Minute
+)
+
+// pass brings a node as near to one state of the catalog as is safe. It first adds keys, and deletes former ones only
+// when that state says that no node needs them.
+type pass struct {
+	*Manager
+	st     *catalog.State
+	self   catalog.Node
+	policy catalog.Policy
+	pools  []Pool
+	keys   []recoverykey.Key // the one that st names comes first
+	lock   catalog.Lock      // what the node will report
+	found  []warning.LockFault
+}
+
+func (p *pass) run(ctx context.Context) (isBound bool) {
+	p.notePlain()
+	if p.cfg.Local.isTight() {
+		p.succeeds(warning.StateTight, "", p.ask(ctx, vault.Request{Op: vault.GrowState}))
+	}
+	if !p.makeServerKey(ctx) || p.lock.Server != p.st.AtRest.Locks[p.self.ID].Server {
+		return false // the others wait for a new key, so it is reported at once
+	}
+	if !p.takeKeys(ctx) {
+		return false
+	}
+	headers := p.addSlots(ctx)
+	if p.awaitsPeers() {
+		return false
+	}
+	p.lock.Bound = ""
+	if isBound = p.once(ctx, warning.NotBound, p.policy.Digest(), vault.Request{Op: vault.Bind}); isBound {
+		p.lock.Bound = p.policy.Digest()
+	}
+	if isBound && len(p.st.Unbound()) == 0 {
+		p.dropFormer(ctx, headers)
+	}
+	p.tryServers(ctx)
+	return isBound
+}
+
+// notePlain keeps what was known of pools that are absent.
+func (p *pass) notePlain() {
+	was := p.lock
+	p.lock.State, p.lock.Plain = p.cfg.Local.Encrypted, nil
+	for _, known := range p.self.Pools {
+		isPlain := !p.lock.State || slices.Contains(was.Plain, known.ID)
+		if i := slices.IndexFunc(p.pools, func(x Pool) bool { return x.ID == known.ID }); i >= 0 {
+			isPlain = !p.pools[i].Encrypted
+		}
+		if isPlain {
+			p.lock.Plain = append(p.lock.Plain, known.ID)
+		}
+	}
+}
+
+func (p *pass) makeServerKey(ctx context.Context) bool {
+	if !p.once(ctx, warning.NotBound, p.policy.Round, vault.Request{Op: vault.MakeKey}) {
+		return false
+	}
+	if p.lock.Round = p.policy.Round; p.lock.Server.ID != p.memory.server.ID { // each signature of a key differs
+		p.lock.Server = p.memory.server
+	}
+	return true
+}
+
+// takeKeys gets the recovery key from other nodes if this one lacks it.
+func (p *pass) takeKeys(ctx context.Context) bool {
+	ring := &p.cfg.Local.Ring
+	if _, has := ring.Find(p.st.AtRest.Key); !has {
+		said, _ := askAll(ctx, p.cfg.Cluster, p.living(), askKeys, p.self, p.grantHere)
+		for _, g := range said {
+			p.succeeds(warning.NotBound, "", ring.Add(g.Keys...))
+		}
+	}
+	key, has := ring.Find(p.st.AtRest.Key)
+	if !has {
+		p.found = append(p.found, warning.LockFault{Problem: warning.KeyLacking})
+		return false
+	}
+	err := ring.Prefer(key)
+	p.keys = ring.All()
+	return p.succeeds(warning.NotBound, "", err)
+}
+
+// addSlots returns the headers that the key opens. The zero Pool stands for the state.
+func (p *pass) addSlots(ctx context.Context) (good []Pool) {
+	all := slices.DeleteFunc(slices.Clone(p.pools), func(x Pool) bool { return x.Mapping == "" })
+	if p.cfg.Local.Encrypted {
+		all = slices.Insert(all, 0, Pool{})
+	}
+	for _, x := range all {
+		if p.once(ctx, warning.HeaderFails, p.policy.Round+x.Mapping, vault.Request{Op: vault.AddSlot, Path: x.Path}) {
+			good = append(good, x)
+		}
+	}
+	return good
+}
+
+// awaitsPeers also keeps a binding from being replaced by none while there are other nodes.
+func (p *pass) awaitsPeers() bool {
+	isLate := func(n catalog.Node) bool { return p.st.AtRest.Locks[n.ID].Round != p.policy.Round }
+	return len(p.policy.Servers) == 0 && len(p.st.Present()) > 1 ||
+		time.Since(p.memory.roundSince) < gatherLimit && slices.ContainsFunc(p.living(), isLate)
+}
+
+func (p *pass) dropFormer(ctx context.Context, headers []Pool) {
+	p.once(ctx, warning.FormerKeyLeft, p.policy.Round, vault.Request{Op: vault.DropKeys})
+	if len(p.keys) > 1 {
+		if p.lock.Only != p.st.AtRest.Key &&
+			!p.succeeds(warning.FormerKeyLeft, "", p.cfg.CopyCatalog(ctx, p.memory.roundSince)) {
+			return
+		}
+		for _, x := range headers {
+			p.once(ctx, warning.FormerKeyLeft, p.policy.Round+x.Mapping,
+				vault.Request{Op: vault.DropSlots, Path: x.Path})
+		}
+	}
+	if !slices.ContainsFunc(p.found, func(x warning.LockFault) bool { return x.Problem != warning.StateTight }) {
+		p.lock.Done, p.lock.Only = p.policy.Round, p.st.AtRest.Key
+	}
+}
+
+// tryServers asks each server on each link, because the test of a binding ends with the first answers.
+func (p *pass) tryServers(ctx context.Context) {
+	failed := make([][]error, len(p.policy.Servers))
+	var all contain.Group
+	for i, u := range p.policy.Servers {
+		if p.memory.done["try "+u.Name] != p.policy.Digest() {
+			failed[i] = make([]error, len(u.URLs))
+		}
+		for j := range failed[i] {
+			all.Go(func() { failed[i][j] = p.cfg.TryServer(ctx, u.URLs[j], u.Key) })
+		}
+	}
+	all.Wait()
+	for i, u := range p.policy.Servers {
+		problem := warning.ServerFails
+		if slices.Contains(failed[i], nil) {
+			problem = warning.ServerLink
+		}
+		if p.succeeds(problem, u.Name, cmp.Or(failed[i]...)) {
+			p.memory.done["try "+u.Name] = p.policy.Digest()
+		}
+	}
+}
+
+// once makes a request, unless its latest attempt was for the same purpose and has succeeded.
+func (p *pass) once(ctx context.Context, problem warning.LockProblem, purpose string, r vault.Request) bool {
+	step := string(r.Op) + " " + r.Path
+	if p.memory.done[step] != purpose {
+		delete(p.memory.done, step)
+		if !p.succeeds(problem, r.Path, p.ask(ctx, r)) {
+			return false
+		}
+		p.memory.done[step] = purpose
+	}
+	return true
+}
+
+// ask does not wait for a disk that hangs.
+func (p *pass) ask(ctx context.Context, r vault.Request) error {
+	limit := rootLimit
+	if r.Keys, r.Policy = p.keys, p.policy; r.Path != "" {
+		limit = poolLimit
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	type answer struct {
+		key catalog.ServerKey
+		err error
+	}
+	a, err := contain.Apart(ctx, func() (a answer) {
+		a.key, a.err = p.cfg.Local.Root.Do(ctx, r)
+		return a
+	})
+	if r.Op == vault.MakeKey {
+		p.memory.server = a.key
+	}
+	return cmp.Or(err, a.err)
+}
+
+func (p *pass) succeeds(problem warning.LockProblem, about string, err error) bool {
+	if err != nil {
+		p.found = append(p.found, warning.LockFault{Problem: problem, About: about, Says: err.Error()})
+	}
+	return err == nil
+}
+
+func (p *pass) report(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	switch set := (catalog.SetLock{Node: p.self.ID, Lock: p.lock}); {
+	case reflect.DeepEqual(p.lock, p.st.AtRest.Locks[p.self.ID]):
+	case p.cfg.Cluster.IsLeader():
+		_, err = p.reportHere(ctx, set)
+	default:
+		err = p.cfg.Cluster.CallLeader(ctx, askReport, set, nil)
+	}
+	return err
+}

@@ -1,0 +1,106 @@
+package atrest
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/storage/vault"
+	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/recoverykey"
+)
+
+// These are the questions between nodes. They always travel by TLS, and only members may ask.
+const (
+	askKeys    = "disk-keys"    // returns the recovery keys, and a policy for the node in the question
+	askTake    = "disk-take"    // checks the machine, and gives it keys
+	askReport  = "disk-report"  // has the leader commit a node's catalog.Lock
+	askCheck   = "disk-check"   // tests the key servers and headers now
+	askConvert = "disk-convert" // restarts the node to encrypt its state
+)
+
+// askLimit is how long a node may take for an answer.
+const askLimit = 20 * time.Second
+
+// grant is the answer to askKeys.
+type grant struct {
+	Keys   []recoverykey.Key // the one that the catalog names comes first
+	Policy catalog.Policy
+}
+
+type nothing = struct{}
+
+// Questions returns the functions that answer the questions. ready waits until the node is complete.
+func Questions(ready func(context.Context) (*Manager, error)) map[string]cluster.Handler {
+	return map[string]cluster.Handler{
+		askKeys:    calls.Answer(ready, (*Manager).grantHere),
+		askTake:    calls.Answer(ready, (*Manager).takeHere),
+		askReport:  calls.Answer(ready, (*Manager).reportHere),
+		askCheck:   calls.Answer(ready, (*Manager).checkHere),
+		askConvert: calls.Answer(ready, (*Manager).convertHere),
+	}
+}
+
+func (m *Manager) grantHere(_ context.Context, to catalog.Node) (grant, error) {
+	st := m.cfg.Cluster.State()
+	key, err := m.cfg.Local.Key(st)
+	if err != nil {
+		return grant{}, err
+	}
+	others := slices.DeleteFunc(slices.Clone(m.cfg.Local.Ring.All()), func(k recoverykey.Key) bool { return k == key })
+	return grant{slices.Insert(others, 0, key), st.PolicyOf(to)}, nil
+}
+
+// takeHere answers with what keeps this machine from encrypting, or with "".
+func (m *Manager) takeHere(ctx context.Context, keys []recoverykey.Key) (lacks string, _ error) {
+	if _, err := m.cfg.Local.Root.Do(ctx, vault.Request{Op: vault.Probe}); err != nil {
+		return err.Error(), nil
+	}
+	if len(keys) > 0 {
+		m.cfg.Local.failure.Store(nil)
+	}
+	return "", m.cfg.Local.Ring.Add(keys...)
+}
+
+func (m *Manager) reportHere(ctx context.Context, l catalog.SetLock) (nothing, error) {
+	_, err := m.cfg.Cluster.Propose(ctx, catalog.Command{Body: l})
+	return nothing{}, err
+}
+
+// askAll puts a question to some nodes, of which this one answers by here.
+func askAll[Q, A any](ctx context.Context, c Cluster, to []catalog.Node, method string, q Q,
+	here func(context.Context, Q) (A, error)) (map[ids.Node]A, map[ids.Node]error) {
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	var others []ids.Node
+	var own A
+	var err error
+	var work contain.Group
+	for _, n := range to {
+		if n.ID == c.Self() {
+			work.Go(func() { own, err = here(ctx, q) })
+		} else {
+			others = append(others, n.ID)
+		}
+	}
+	said, failed := calls.Ask[A](ctx, c, askLimit, others, method, q)
+	if work.Wait(); err != nil {
+		failed[c.Self()] = err
+	} else if len(others) < len(to) {
+		said[c.Self()] = own
+	}
+	return said, failed
+}
+
+// living returns the nodes that are worth asking.
+func (m *Manager) living() []catalog.Node {
+	c := m.cfg.Cluster
+	opinions := c.Opinions()
+	return slices.DeleteFunc(c.State().Present(), func(n catalog.Node) bool {
+		return n.ID != c.Self() && calls.Dead(opinions, n.ID)
+	})
+}

@@ -1,0 +1,73 @@
+package atrest
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"sync/atomic"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/storage/vault"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/recoverykey"
+)
+
+// Local is what a process knows of its machine's encryption. It outlasts the restarts of the node in that process.
+type Local struct {
+	Root vault.Root
+	Ring vault.Ring
+	// Encrypted says that the state is encrypted. It changes only in Open, while the node does not run.
+	Encrypted bool
+
+	state   string
+	ordered atomic.Bool            // the next Open is to encrypt the state
+	failure atomic.Pointer[string] // why that has failed; nil: it has not, or an admin wants another attempt
+}
+
+// NewLocal returns the Local of the node with a state directory.
+func NewLocal(state string) *Local { return &Local{Root: vault.For(state), state: state} }
+
+// Open makes the state directory ready for a node to start: it encrypts it if that was ordered, and waits until it is
+// unlocked. The caller calls release when the node has ended.
+func (l *Local) Open(ctx context.Context, log *slog.Logger) (release func(), err error) {
+	var failed error
+	if l.ordered.Swap(false) {
+		log.Info("encrypting the state directory", "state", l.state)
+		if _, failed = l.Root.Do(ctx, vault.Request{Op: vault.Encrypt, Keys: l.Ring.All()}); failed != nil {
+			log.Error("the state directory could not be encrypted", "err", failed)
+		}
+	}
+	release = vault.Use(ctx, l.state)
+	if keys := l.Ring.All(); len(keys) > 0 && vault.IsLocked(l.state) {
+		_, _ = l.Root.Do(ctx, vault.Request{Op: vault.Unlock, Keys: keys}) // If this fails, the binding is left.
+	}
+	if !vault.AwaitUnlocked(ctx, l.Root, l.state, log) {
+		return release, ctx.Err()
+	}
+	if l.Encrypted = vault.IsEncrypted(l.state); l.Encrypted {
+		return release, cmp.Or(vault.ForbidDumps(), l.Ring.Attach(l.state))
+	}
+	if failed != nil {
+		l.failure.Store(new(failed.Error()))
+	}
+	return release, nil
+}
+
+func (l *Local) isTight() bool { return l.Encrypted && vault.IsTight(l.state) }
+
+// Key returns the recovery key that a catalog names.
+func (l *Local) Key(st *catalog.State) (recoverykey.Key, error) {
+	if !st.AtRest.IsOn() {
+		return "", errOff()
+	}
+	key, has := l.Ring.Find(st.AtRest.Key)
+	if !has {
+		return "", api.Errorf(api.ErrConflict, "give it again with pmsapp encryption on",
+			"this node lacks the recovery key with the ID %s", st.AtRest.Key)
+	}
+	return key, nil
+}
+
+func errOff() error {
+	return api.Errorf(api.ErrConflict, "pmsapp encryption on changes that", "this cluster does not encrypt its disks")
+}

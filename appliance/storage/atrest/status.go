@@ -1,0 +1,76 @@
+package atrest
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/task"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// Status returns nil for a cluster without encryption.
+func (m *Manager) Status(ctx context.Context) *api.DiskEncryption {
+	if !m.cfg.Cluster.State().AtRest.IsOn() {
+		return nil
+	}
+	f := m.cfg.Facts(ctx)
+	st := f.State
+	out := &api.DiskEncryption{KeyID: st.AtRest.Key, KeyServer: cmp.Or(st.AtRest.Server.URL, st.AtRest.Server.Node),
+		ChangingKeys: len(st.WithFormerKeys()) > 0}
+	_, has := m.cfg.Local.Ring.Find(st.AtRest.Key)
+	out.KeyLost = !has
+	for _, t := range m.Tasks(st) {
+		out.Waits = t.Why
+	}
+	for _, n := range st.Present() {
+		policy, lock := st.PolicyOf(n), st.AtRest.Locks[n.ID]
+		shown := api.NodeLocks{Name: n.Name, State: lock.State, PlainPools: st.PlainPools(n),
+			UnlockedBy: policy.Names(), Need: policy.Need, Bound: lock.Bound == policy.Digest()}
+		known, _ := f.Node(n.ID)
+		for _, x := range f.LockFaults(known) {
+			shown.Problems = append(shown.Problems, x.Text(n.Name))
+		}
+		if known.Machine == nil {
+			shown.Problems = []string{n.Name + " does not answer: if it is locked, its console says what it waits for"}
+		}
+		out.Nodes = append(out.Nodes, shown)
+	}
+	return out
+}
+
+// Tasks is the task.Source for the conversion, and for a change of keys.
+func (m *Manager) Tasks(st *catalog.State) []task.Task {
+	if !st.AtRest.IsOn() {
+		return nil
+	}
+	t := task.Task{ID: "disk-encryption", Kind: task.DiskEncryption, Title: "encryption of the disks",
+		State: task.Running, Node: st.Nodes[st.AtRest.Turn].Name}
+	nodes, heldUp := st.Present(), *m.heldUp.Load()
+	withPlain := slices.IndexFunc(nodes, func(n catalog.Node) bool { return len(st.PlainPools(n)) > 0 })
+	if withPlain < 0 && t.Node == "" && len(st.PlainNodes()) == 0 {
+		t.Title = "change of the keys for the disks"
+	}
+	switch {
+	case t.Node != "":
+		t.Why = cmp.Or(heldUp, t.Node+" restarts to encrypt its state")
+	case heldUp != "" && len(st.PlainNodes()) > 0:
+		t.State, t.Why = task.Waiting, heldUp
+	case len(st.Unbound()) > 0:
+		t.Why = "new keys have not reached " + say.Names(st.Unbound())
+	case len(st.PlainNodes()) > 0:
+		t.Why = "the state of " + say.Names(st.PlainNodes()) + " is still plain"
+	case len(st.WithFormerKeys()) > 0:
+		t.Why = "former keys are still on " + say.Names(st.WithFormerKeys())
+	case withPlain >= 0:
+		n := nodes[withPlain]
+		t.State, t.Node, t.Pool = task.Waiting, n.Name, st.PlainPools(n)[0]
+		t.Why = fmt.Sprintf("a pool is still plain: pmsapp pool replace %s %s NEW-DISK", n.Name, say.Word(t.Pool))
+	default:
+		return nil
+	}
+	return []task.Task{t}
+}

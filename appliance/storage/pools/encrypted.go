@@ -1,0 +1,175 @@
+package pools
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/poolfs"
+	"github.com/pmsapp/pmsapp/replication/replica"
+)
+
+// This file puts the mappings of encrypted pools between the paths and the store. All else in this package knows only
+// the paths of the disks.
+
+// Mapper is vault.Devices.
+type Mapper interface {
+	Reach(path string) (string, error)
+	Fit(path string) error
+	Release(mapping string) error
+	MayMake(path string) error
+	Prepare(path string) (mayMake bool, err error)
+}
+
+// idleMapping is how long a mapping stays after it was looked into, unless its pool is opened.
+const idleMapping = 10 * time.Second
+
+// mappings implements Holder and machine.
+type mappings struct {
+	Holder
+	machine
+	mapper Mapper
+
+	mu    sync.Mutex          // guards known and its values; never held during I/O
+	known map[string]*mapping // by their paths
+}
+
+type mapping struct {
+	name string    // the path under which its pool was opened
+	used time.Time // when it was last asked for
+	size int64     // the size of its disk when it was last fitted
+}
+
+// Through makes the pools use a Mapper. It is called before OpenAll.
+func (p *Pools) Through(mapper Mapper) {
+	p.mappings = &mappings{Holder: p.replicas, machine: p.machine, mapper: mapper, known: map[string]*mapping{}}
+	p.replicas, p.machine = p.mappings, p.mappings
+}
+
+// AreToBeEncrypted tells whether the catalog is open, and says so.
+func (p *Pools) AreToBeEncrypted() bool {
+	state := p.state.Load()
+	return state != nil && (*state)().AtRest.IsOn()
+}
+
+// Inspect is like replica.Inspect, but looks into encrypted pools, and also refuses what cannot be encrypted. It
+// returns ErrInUse for a pool that is open, unless isOwn says that this node has it.
+func (p *Pools) Inspect(path string, isOwn func(ids.Pool) bool) (found replica.Found, err error) {
+	inner := path
+	if p.mappings != nil {
+		if inner, err = p.mappings.reach(path, false); err != nil {
+			return found, err
+		}
+	}
+	found, err = replica.Inspect(inner)
+	if header, _ := errors.AsType[poolfs.Encrypted](err); header.Unfinished {
+		err = nil
+	}
+	if err == nil && !isOwn(found.Pool) {
+		err = InUse(inner)
+	}
+	if err == nil && found.Pool.IsZero() && p.mappings != nil {
+		err = p.mappings.mapper.MayMake(path)
+	}
+	return found, err
+}
+
+func (m *mappings) reach(name string, opens bool) (string, error) {
+	inner, err := m.mapper.Reach(name)
+	if err == nil && inner != name {
+		opens = opens && !m.isOpen(inner)
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		x := cmp.Or(m.known[inner], &mapping{})
+		if m.known[inner], x.used = x, time.Now(); opens {
+			x.name = name
+		}
+	}
+	return inner, err
+}
+
+func (m *mappings) isOpen(inner string) bool {
+	return slices.ContainsFunc(m.Holder.Pools(), func(p replica.PoolInfo) bool { return p.Path == inner })
+}
+
+func (m *mappings) inspect(name string) (replica.Found, error) {
+	inner, err := m.reach(name, false)
+	if err != nil {
+		return replica.Found{Device: true, Free: -1}, err
+	}
+	return m.machine.inspect(inner)
+}
+
+func (m *mappings) AddPool(path string, may bool) (_ ids.Pool, err error) {
+	if may {
+		if may, err = m.mapper.Prepare(path); err != nil {
+			return ids.Pool{}, err
+		}
+	}
+	inner, err := m.reach(path, true)
+	if err != nil {
+		return ids.Pool{}, err
+	}
+	return m.Holder.AddPool(inner, may)
+}
+
+func (m *mappings) OpenPool(path string, id ids.Pool) error {
+	inner, err := m.reach(path, true)
+	if err != nil {
+		return err
+	}
+	return m.Holder.OpenPool(inner, id)
+}
+
+func (m *mappings) Pools() []replica.PoolInfo {
+	all := m.Holder.Pools()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for i, p := range all {
+		if x := m.known[p.Path]; x != nil {
+			all[i].Path = cmp.Or(x.name, p.Path)
+		}
+	}
+	return all
+}
+
+// tend lets the mappings of open pools grow with their disks, and ends the others, so that their disks are free.
+func (m *mappings) tend(context.Context) (failed error) {
+	m.mu.Lock()
+	all := map[string]mapping{}
+	for path, x := range m.known {
+		all[path] = *x
+	}
+	m.mu.Unlock()
+	for path, x := range all {
+		isOpen := m.isOpen(path)
+		size, err := blockdev.Under("/", x.name).Size(), error(nil)
+		switch {
+		case isOpen && size > x.size:
+			err = m.mapper.Fit(x.name)
+		case !isOpen && time.Since(x.used) > idleMapping:
+			err = m.mapper.Release(path)
+		default:
+			continue
+		}
+		m.mu.Lock()
+		if failed = errors.Join(failed, err); err == nil && isOpen {
+			m.known[path].size = size
+		} else if err == nil {
+			delete(m.known, path)
+		}
+		m.mu.Unlock()
+	}
+	return failed
+}
+
+// MappingLoop returns the loop that tends the mappings. Only a node with an encrypted state needs it.
+func (p *Pools) MappingLoop() base.Loop {
+	return base.Loop{Name: "mappings", Every: 2 * time.Second, Patience: time.Second, Step: p.mappings.tend}
+}

@@ -1,0 +1,163 @@
+package vault
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ownfile"
+	"github.com/pmsapp/pmsapp/internal/recoverykey"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// binding is the content of the file with the sealed recovery key (docs/dev/FORMATS.md).
+type binding struct {
+	Version int
+	Key     recoverykey.ID
+	Policy  catalog.Policy
+	Sealed  string // what clevis encrypt has made; empty: only the sheet unlocks the node
+	Sum     string // the SHA-256 of Sealed
+}
+
+func (b binding) sum() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(b.Sealed))) }
+
+const (
+	// unsealLimit is how long clevis gets at first to unlock a node, and bindLimit to make and test a binding. Its curl
+	// would wait without end.
+	unsealLimit = 10 * time.Second
+	bindLimit   = 3 * time.Minute
+)
+
+func (m *Machine) readBinding() (b binding, err error) {
+	text, err := os.ReadFile(m.at(home, "binding"))
+	if err == nil && (json.Unmarshal(text, &b) != nil || b.Version != 1 || b.Sum != b.sum()) {
+		return binding{}, fmt.Errorf("%s is damaged", m.at(home, "binding"))
+	}
+	return b, err
+}
+
+// bind replaces the binding, but only by one that has just unsealed a key that opens the state.
+func (m *Machine) bind(ctx context.Context, key recoverykey.Key, p catalog.Policy) error {
+	turn, err := m.turn(ctx)
+	if err != nil {
+		return err
+	}
+	defer turn.Close()
+	if was, err := m.readBinding(); err == nil && was.Key == key.ID() && was.Policy.Digest() == p.Digest() {
+		return flush(m.at(home)) // a process may have died after its rename
+	}
+	if IsEncrypted(m.state) || IsLocked(m.state) {
+		if err := cmp.Or(flush(m.stateFile()), m.opens(ctx, key, m.stateFile())); err != nil {
+			return fmt.Errorf("%s: %w", m.stateFile(), err)
+		}
+	}
+	b := binding{Version: 1, Key: key.ID(), Policy: p}
+	if len(p.Servers) > 0 {
+		if b.Sealed, err = m.seal(ctx, key, p); err != nil {
+			return err
+		}
+	}
+	b.Sum = b.sum()
+	text, err := json.Marshal(b)
+	if err = cmp.Or(err, makeDir(m.at(home), 0o755)); err != nil {
+		return err
+	}
+	return ownfile.Replace(m.at(home, "binding"), text)
+}
+
+func (m *Machine) seal(ctx context.Context, key recoverykey.Key, p catalog.Policy) (string, error) {
+	if err := reachable(ctx, p); err != nil {
+		return "", err
+	}
+	ctx, cancel := context.WithTimeout(ctx, bindLimit)
+	defer cancel()
+	sealed, err := m.run(ctx, []string{string(key)}, "clevis", "encrypt", "sss", pins(p))
+	if err != nil {
+		return "", err
+	}
+	b := binding{Key: key.ID(), Sealed: string(bytes.TrimSpace(sealed))}
+	_, err = m.unseal(ctx, b)
+	return b.Sealed, err
+}
+
+// pins returns the configuration for clevis-encrypt-sss(1). The URLs of one server form a group that counts once.
+func pins(p catalog.Policy) string {
+	type object = map[string]any
+	all := map[string][]object{}
+	for _, u := range p.Servers {
+		var links []object
+		for _, at := range u.URLs {
+			links = append(links, object{"url": at, "adv": json.RawMessage(u.Key.Advert)})
+		}
+		if len(links) == 1 {
+			all["tang"] = append(all["tang"], links[0])
+		} else {
+			all["sss"] = append(all["sss"], object{"t": 1, "pins": object{"tang": links}})
+		}
+	}
+	b, _ := json.Marshal(object{"t": p.Need, "pins": all}) // Request.check has parsed the advertisements.
+	return string(b)
+}
+
+func (m *Machine) unseal(ctx context.Context, b binding) (recoverykey.Key, error) {
+	out, err := m.run(ctx, []string{b.Sealed}, "clevis", "decrypt")
+	if err == nil && recoverykey.Key(out).ID() != b.Key {
+		err = errors.New("clevis has returned another key")
+	}
+	return recoverykey.Key(out), err
+}
+
+// boundKey asks the key servers once for the recovery key.
+func (m *Machine) boundKey(ctx context.Context) (recoverykey.Key, error) {
+	b, err := m.readBinding()
+	switch {
+	case err != nil:
+		return "", err
+	case b.Sealed == "":
+		return "", errors.New("it has no other node or key server that could unlock it")
+	}
+	if err := reachable(ctx, b.Policy); err != nil {
+		return "", err
+	}
+	ctx, cancel := context.WithTimeout(ctx, unsealLimit<<min(m.slow.Load(), 3))
+	defer cancel()
+	key, err := m.unseal(ctx, b)
+	if err != nil {
+		if ctx.Err() != nil {
+			m.slow.Add(1)
+		}
+		return "", fmt.Errorf("its binding does not open: %w", err)
+	}
+	return key, nil
+}
+
+// Awaits says in full sentences what would unlock a locked node.
+func (m *Machine) Awaits() string {
+	b, err := m.readBinding()
+	if err != nil {
+		return "Type pmsapp unlock as root, and the key of the recovery sheet."
+	}
+	sheet := fmt.Sprintf("type pmsapp unlock as root, and the key of the recovery sheet with the key ID %s.", b.Key)
+	if b.Sealed == "" {
+		return "No other machine can unlock it, so " + sheet
+	}
+	return fmt.Sprintf("It waits for %s. To go on without, %s", Who(b.Policy.Need, b.Policy.Names()), sheet)
+}
+
+// Who names those that unlock a node.
+func Who(need int, servers []string) string {
+	switch {
+	case len(servers) == 0:
+		return "the recovery sheet"
+	case need == 1:
+		return say.Listed(servers, "or")
+	}
+	return fmt.Sprintf("%d of %s", need, say.Listed(servers, "and"))
+}

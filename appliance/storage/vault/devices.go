@@ -1,0 +1,114 @@
+package vault
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/poolfs"
+	"github.com/pmsapp/pmsapp/replication/replica"
+)
+
+// Devices leads from the paths of a node's pools to their mappings. A pool keeps the path of its disk, so whatever
+// identifies or watches disks never sees a mapping. The methods may hang with a disk, and are safe for concurrent use.
+type Devices struct {
+	Root    Root
+	Ring    *Ring
+	Cluster ids.Cluster
+	// Encrypted says that the node's state is encrypted. Wanted tells whether the catalog says that it is to be.
+	Encrypted bool
+	Wanted    func() bool
+}
+
+// Reach returns the path under which the pool at a path can be read. It maps an encrypted pool of this cluster.
+func (d Devices) Reach(path string) (string, error) {
+	if !d.Encrypted || !isBlockDevice(path) {
+		return path, nil
+	}
+	// A mapping that is there stays usable even if its header has been damaged since.
+	_, err := replica.Peek(path)
+	header, _ := errors.AsType[poolfs.Encrypted](err)
+	if header.Unfinished || header.Cluster != d.Cluster.String() && MappingOf(path) == "" {
+		return path, nil
+	}
+	if MappingOf(path) == "" {
+		err = d.Fit(path)
+	}
+	if name := MappingOf(path); name != "" {
+		return mapped(name), nil
+	}
+	return "", cmp.Or(err, os.ErrNotExist)
+}
+
+// Fit maps an encrypted pool, or lets its mapping grow with its disk.
+func (d Devices) Fit(path string) error {
+	return d.do(Request{Op: Open, Path: path, Keys: d.Ring.All()})
+}
+
+// Release ends a mapping that Reach has returned, unless it is in use.
+func (d Devices) Release(mapping string) error {
+	return d.do(Request{Op: Close, Path: filepath.Base(mapping)})
+}
+
+// MayMake refuses a path for a new pool if that pool would not be encrypted, although it has to be.
+func (d Devices) MayMake(path string) error {
+	switch {
+	case !d.Encrypted && !d.Wanted():
+	case !isBlockDevice(path) && !blockdev.Under("/", path).Encrypted():
+		return fmt.Errorf("this cluster encrypts its disks, and %s would stay plain: name a disk, a partition or a "+
+			"logical volume", path)
+	case isBlockDevice(path) && !d.Encrypted:
+		return errors.New("this node gets new pools when its state is encrypted: pmsapp encryption status says what " +
+			"that waits for")
+	}
+	return nil
+}
+
+// Prepare encrypts a blank device that is to become a pool. It leaves all else alone.
+func (d Devices) Prepare(path string) (mayMake bool, err error) {
+	if !d.Encrypted && !d.Wanted() {
+		return true, nil
+	}
+	found, err := replica.Peek(path)
+	header, _ := errors.AsType[poolfs.Encrypted](err)
+	switch {
+	case !header.Unfinished && (header.Cluster == d.Cluster.String() || MappingOf(path) != ""):
+		return true, nil
+	case !isBlank(found, err):
+		return false, nil // whatever a second look may find, it must not become a plain pool
+	}
+	if err := d.MayMake(path); err != nil || !isBlockDevice(path) {
+		return true, err
+	}
+	if err := d.do(Request{Op: Format, Path: path, Cluster: d.Cluster, Keys: d.Ring.All()}); err != nil {
+		return false, err
+	}
+	return true, d.Fit(path)
+}
+
+func (d Devices) do(r Request) error {
+	_, err := d.Root.Do(context.Background(), r)
+	return err
+}
+
+// Inspect is like replica.Inspect, for a caller without keys. Of an encrypted pool it tells only the cluster, even if
+// the pool has a mapping.
+func Inspect(path string) (replica.Found, error) {
+	look := replica.Inspect
+	if MappingOf(path) != "" {
+		look = replica.Peek
+	}
+	found, err := look(path)
+	header, isEncrypted := errors.AsType[poolfs.Encrypted](err)
+	if id, wrong := ids.Parse(header.Cluster); isEncrypted && wrong == nil {
+		if err = nil; !header.Unfinished {
+			found.Cluster = ids.Cluster(id)
+		}
+	}
+	return found, err
+}

@@ -1,0 +1,8 @@
+// Package vault encrypts and unlocks the disks of one machine, with Debian's cryptsetup, clevis and tang. It knows
+// nothing of the cluster: package atrest decides what is to be done, and its DESIGN.md says why that is safe.
+//
+//   - Machine carries out the few requests that need root (request.go). They are about the state directory (state.go),
+//     pools (pool.go), key slots (slots.go), the binding (binding.go), and the key server (server.go).
+//   - A daemon without root sends them to the service pmsapp-unlock (service.go).
+//   - Ring has the recovery keys of a node, and Devices finds the mappings of its pools. Neither needs root.
+package vault

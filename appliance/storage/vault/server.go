@@ -1,0 +1,87 @@
+package vault
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ownfile"
+)
+
+// This file keeps the keys of this machine's key server. tangd serves all keys in its directory.
+
+const (
+	serverUnit  = "pmsapp-tang.socket"
+	serverGroup = "_tang"
+)
+
+// HasKeyServer tells whether the machine with this root directory unlocks others. Anybody may ask that.
+func HasKeyServer(root fs.FS) bool {
+	_, err := fs.Stat(root, home[1:]+"/tang")
+	return err == nil
+}
+
+// makeKey never replaces a key, and advertises one only when it is durable.
+func (m *Machine) makeKey(ctx context.Context, round string) (key catalog.ServerKey, err error) {
+	turn, err := m.turn(ctx)
+	if err != nil {
+		return key, err
+	}
+	defer turn.Close()
+	dir := m.at(home, "tang")
+	if err := cmp.Or(makeDir(m.at(home), 0o755), makeDir(dir, 0o750),
+		m.call(ctx, "chgrp", serverGroup, dir)); err != nil {
+		return key, err
+	}
+	alone, err := os.MkdirTemp(m.at(scratch), "tang")
+	if err != nil {
+		return key, err
+	}
+	defer os.RemoveAll(alone)
+	for _, algorithm := range []string{"ES512", "ECMR"} {
+		name := round + "-" + algorithm + ".jwk"
+		jwk, err := m.keepKey(ctx, filepath.Join(dir, name), algorithm)
+		if err = cmp.Or(err, os.WriteFile(filepath.Join(alone, name), jwk, 0o600)); err != nil {
+			return key, err
+		}
+	}
+	answer, err := m.run(ctx, []string{"GET /adv HTTP/1.1\r\nHost: localhost\r\n\r\n"}, "tangd", alone)
+	if err = cmp.Or(err, flush(dir), m.call(ctx, "systemctl", "start", serverUnit)); err != nil {
+		return key, err
+	}
+	_, advert, _ := bytes.Cut(answer, []byte("\r\n\r\n"))
+	return ParseAdvert(advert)
+}
+
+// keepKey returns the private key in a file. It makes one if the file is missing or damaged.
+func (m *Machine) keepKey(ctx context.Context, file, algorithm string) ([]byte, error) {
+	jwk, err := os.ReadFile(file)
+	if errors.Is(err, os.ErrNotExist) || err == nil && !json.Valid(jwk) {
+		if jwk, err = m.run(ctx, nil, "jose", "jwk", "gen", "-i", `{"alg":"`+algorithm+`"}`); err == nil {
+			err = ownfile.Replace(file, jwk)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return jwk, cmp.Or(os.Chmod(file, 0o644), flush(file)) // the directory keeps others out
+}
+
+func (m *Machine) dropKeys(round string) error {
+	dir, err := os.OpenRoot(m.at(home, "tang"))
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	if _, err := dir.Stat(round + "-ECMR.jwk"); err != nil {
+		return err
+	}
+	return eraseAll(dir, func(name string) bool { return strings.HasPrefix(name, round+"-") })
+}

@@ -1,0 +1,94 @@
+package vault
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
+)
+
+// Service implements Root by the service that listens at this Unix socket. Each request has a connection of its own.
+type Service string
+
+// Unit is the socket of pmsapp-unlock.socket. Only root and the daemon's group may use it.
+const Unit Service = "/run/pmsapp-unlock.socket"
+
+// maxMessage bounds a request, and the output of a program.
+const maxMessage = 1 << 20
+
+type reply struct {
+	Key   catalog.ServerKey
+	Error string
+}
+
+// For returns the Root for the node with a state directory. A process of root needs no service.
+func For(state string) Root {
+	if os.Geteuid() == 0 {
+		return NewMachine(state)
+	}
+	return Unit
+}
+
+// Do implements Root.
+func (s Service) Do(ctx context.Context, r Request) (catalog.ServerKey, error) {
+	var a reply
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", string(s))
+	if err != nil {
+		return a.Key, fmt.Errorf("%w: run systemctl start pmsapp-unlock.socket", err)
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	if err = json.NewEncoder(conn).Encode(r); err == nil {
+		err = json.NewDecoder(conn).Decode(&a)
+	}
+	switch {
+	case err != nil:
+		return a.Key, fmt.Errorf("the service pmsapp-unlock has not answered: %w", cmp.Or(ctx.Err(), err))
+	case a.Error != "":
+		return a.Key, errors.New(a.Error)
+	}
+	return a.Key, nil
+}
+
+// Serve answers requests until ctx ends. That closes no disk. A request ends when its sender goes away.
+func Serve(ctx context.Context, l net.Listener, root Root, log *slog.Logger) error {
+	defer context.AfterFunc(ctx, func() { l.Close() })()
+	for {
+		conn, err := l.Accept()
+		if ctx.Err() != nil {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		contain.Go(log, func() error { return answer(ctx, conn, root, log) }) // a disk that hangs delays no other
+	}
+}
+
+func answer(ctx context.Context, conn net.Conn, root Root, log *slog.Logger) error {
+	defer conn.Close()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var r Request
+	var a reply
+	err := json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&r)
+	if err == nil {
+		contain.Go(log, func() error {
+			defer cancel()
+			_, err := io.Copy(io.Discard, conn)
+			return err
+		})
+		a.Key, err = root.Do(ctx, r)
+	}
+	if err != nil {
+		a.Error = err.Error()
+	}
+	return json.NewEncoder(conn).Encode(a)
+}

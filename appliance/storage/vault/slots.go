@@ -1,0 +1,121 @@
+package vault
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/pmsapp/pmsapp/internal/recoverykey"
+)
+
+// This file has the LUKS headers and their key slots.
+
+// quickSlot has the options for a new slot. A random key needs no slow derivation.
+func quickSlot(args ...string) []string {
+	return append(args, "--pbkdf", "pbkdf2", "--pbkdf-force-iterations", "1000")
+}
+
+func (m *Machine) cryptsetup(ctx context.Context, key recoverykey.Key, args ...string) error {
+	_, err := m.run(ctx, []string{string(key)}, "cryptsetup", append(args, "--batch-mode", "--key-file", "-")...)
+	return err
+}
+
+// luksFormat writes a new header. Sectors that are larger than those of the disk could be torn by a power cut.
+func (m *Machine) luksFormat(ctx context.Context, key recoverykey.Key, path string, sector int, more ...string) error {
+	return m.cryptsetup(ctx, key, append(quickSlot("luksFormat", path, "--type", "luks2", "--cipher", "aes-xts-plain64",
+		"--key-size", "512", "--sector-size", strconv.Itoa(sector), "--luks2-metadata-size", "16k",
+		"--offset", strconv.Itoa(headerSize/512)), more...)...)
+}
+
+// headerSize is where the data begin in LUKS. That leaves room for 15 slots.
+const headerSize = 4 << 20
+
+// luksOpen maps a device with the first key that fits. Without the kernel's keyring, the mapping grows without a key.
+func (m *Machine) luksOpen(ctx context.Context, keys []recoverykey.Key, path, name string, more ...string) (err error) {
+	for _, key := range keys {
+		err = m.cryptsetup(ctx, key, append([]string{"open", path, name, "--disable-keyring"}, more...)...)
+		if !errors.Is(err, errWrongKey) {
+			break
+		}
+	}
+	return err
+}
+
+func (m *Machine) close(ctx context.Context, name string) error {
+	if !exists(m.at(mapped(name))) {
+		return nil
+	}
+	return m.call(ctx, "cryptsetup", "close", name)
+}
+
+func mapped(name string) string { return "/dev/mapper/" + name }
+
+// opens reads the header from its disk, and tries a key.
+func (m *Machine) opens(ctx context.Context, key recoverykey.Key, header string) error {
+	return m.cryptsetup(ctx, key, "open", header, "--test-passphrase")
+}
+
+// headerOf returns the file or device that has the header of an open pool or, without a path, of the state.
+func (m *Machine) headerOf(path string) (string, error) {
+	if path == "" {
+		return m.stateFile(), nil
+	}
+	if layers := mappingOn(path).Layers(); len(layers) > 1 {
+		return "/dev/" + layers[1].Name(), nil
+	}
+	return "", fmt.Errorf("%s is no encrypted pool that is open", path)
+}
+
+func (m *Machine) addSlot(ctx context.Context, path string, keys []recoverykey.Key) error {
+	header, err := m.headerOf(path)
+	if err != nil {
+		return err
+	}
+	if err = m.opens(ctx, keys[0], header); !errors.Is(err, errWrongKey) {
+		return err
+	}
+	for _, former := range keys[1:] {
+		_, err = m.run(ctx, []string{string(former), string(keys[0])}, "cryptsetup",
+			quickSlot("luksAddKey", header, "/dev/fd/3", "--batch-mode", "--key-file", "-")...)
+		if !errors.Is(err, errWrongKey) {
+			break
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return m.opens(ctx, keys[0], header)
+}
+
+// dropSlots removes slots only while the key that stays opens the header. Slots that an admin has added stay, too.
+func (m *Machine) dropSlots(ctx context.Context, path string, keys []recoverykey.Key) error {
+	header, err := m.headerOf(path)
+	if err != nil {
+		return err
+	}
+	if path == "" {
+		turn, err := m.turn(ctx)
+		if err != nil {
+			return err
+		}
+		defer turn.Close()
+		if b, err := m.readBinding(); err != nil || b.Key != keys[0].ID() {
+			return cmp.Or(err, errors.New("the binding still has a former key"))
+		}
+	}
+	if err := cmp.Or(flush(header), m.opens(ctx, keys[0], header)); err != nil {
+		return err
+	}
+	for _, former := range keys {
+		for former != keys[0] { // a key may have several slots
+			if err := m.cryptsetup(ctx, former, "luksRemoveKey", header); errors.Is(err, errWrongKey) {
+				break
+			} else if err != nil {
+				return err
+			}
+		}
+	}
+	return flush(header)
+}

@@ -1,0 +1,146 @@
+package vault
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
+)
+
+// This file talks to key servers. It needs no root, and handles no secret.
+
+// askLimit is how long a key server may take for an answer, and connectLimit to take a connection.
+const (
+	askLimit     = 5 * time.Second
+	connectLimit = 2 * time.Second
+)
+
+// point is the public key by which a server unlocks. Its JSON is the form of which RFC 7638 takes the thumbprint.
+type point struct {
+	Curve string `json:"crv"`
+	Type  string `json:"kty"`
+	X     string `json:"x"`
+	Y     string `json:"y"`
+}
+
+// exchangeKey returns the key in an advertisement that clevis will use, as JSON.
+func exchangeKey(advert string) ([]byte, error) {
+	var signed struct{ Payload string }
+	var set struct {
+		Keys []struct {
+			point
+			Alg string
+		}
+	}
+	if len(advert) <= catalog.MaxAdvert && json.Unmarshal([]byte(advert), &signed) == nil {
+		payload, _ := base64.RawURLEncoding.DecodeString(signed.Payload)
+		_ = json.Unmarshal(payload, &set) // After an error there is no key.
+	}
+	for _, k := range set.Keys {
+		if k.Alg == "ECMR" {
+			return json.Marshal(k.point)
+		}
+	}
+	return nil, errors.New("the answer is not that of the key server tang")
+}
+
+// ParseAdvert reads what tang answers to GET /adv.
+func ParseAdvert(b []byte) (catalog.ServerKey, error) {
+	advert := string(bytes.TrimSpace(b))
+	key, err := exchangeKey(advert)
+	if err != nil {
+		return catalog.ServerKey{}, err
+	}
+	sum := sha256.Sum256(key)
+	return catalog.ServerKey{ID: base64.RawURLEncoding.EncodeToString(sum[:]), Advert: advert}, nil
+}
+
+// addressOf returns the host and the port in the URL of a key server.
+func addressOf(server string) (string, error) {
+	u, err := url.Parse(server)
+	if err != nil || u.Hostname() == "" || server != "http://"+u.Host {
+		return "", fmt.Errorf("%.100q is not the address of a key server, as in http://192.168.1.5:7500", server)
+	}
+	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "80")), nil
+}
+
+// FetchKey asks a key server for its key.
+func FetchKey(ctx context.Context, server string) (catalog.ServerKey, error) {
+	b, err := askServer(ctx, "GET", server, "/adv", nil)
+	if err != nil {
+		return catalog.ServerKey{}, err
+	}
+	return ParseAdvert(b)
+}
+
+// TryServer checks that a server can still use a key. It asks what clevis would, but about a public value.
+func TryServer(ctx context.Context, server string, key catalog.ServerKey) error {
+	public, err := exchangeKey(key.Advert)
+	if err == nil {
+		_, err = askServer(ctx, "POST", server, "/rec/"+key.ID, public)
+	}
+	return err
+}
+
+func askServer(ctx context.Context, method, server, path string, body []byte) ([]byte, error) {
+	if _, err := addressOf(server); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, method, server+path, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req) // no proxy, and no redirection
+	if err != nil {
+		return nil, fmt.Errorf("%s does not answer: %w", server, err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("%s does not have the key (status %d)", server, resp.StatusCode)
+	}
+	return io.ReadAll(io.LimitReader(resp.Body, catalog.MaxAdvert+1))
+}
+
+// reachable returns as soon as enough servers take connections. That costs far less than a vain attempt of clevis.
+func reachable(ctx context.Context, p catalog.Policy) error {
+	ctx, cancel := context.WithTimeout(ctx, connectLimit)
+	defer cancel()
+	var open atomic.Int32
+	var all contain.Group
+	for _, u := range p.Servers {
+		count := sync.OnceFunc(func() {
+			if int(open.Add(1)) >= p.Need {
+				cancel()
+			}
+		})
+		for _, server := range u.URLs {
+			all.Go(func() {
+				at, _ := addressOf(server)
+				if conn, err := new(net.Dialer).DialContext(ctx, "tcp", at); err == nil {
+					conn.Close()
+					count()
+				}
+			})
+		}
+	}
+	if all.Wait(); int(open.Load()) < p.Need {
+		return fmt.Errorf("it cannot reach the key server of %s", Who(p.Need, p.Names()))
+	}
+	return nil
+}

@@ -1,0 +1,105 @@
+package vault
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/recoverykey"
+)
+
+// unlock makes one attempt to mount the state, and keeps the text on the machine's console up to date.
+func (m *Machine) unlock(ctx context.Context, typed []recoverykey.Key) (err error) {
+	defer m.tellConsole(ctx)
+	if !IsLocked(m.state) {
+		return nil
+	}
+	if len(typed) > 0 {
+		if err = m.unlockWith(ctx, typed[0]); errors.Is(err, errWrongKey) {
+			err = m.whyWrong(typed[0], err)
+		}
+		return err
+	}
+	key, err := m.boundKey(ctx)
+	if err != nil {
+		return err
+	}
+	return m.unlockWith(ctx, key)
+}
+
+func (m *Machine) whyWrong(key recoverykey.Key, err error) error {
+	switch b, unknown := m.readBinding(); {
+	case unknown != nil:
+		return fmt.Errorf("%w: it is mistyped, or is from another sheet", err)
+	case b.Key == key.ID():
+		return fmt.Errorf("%w, although it is the right one: the header is damaged, so put the state directory "+
+			"aside, and join with --reinstalled", err)
+	default:
+		return fmt.Errorf("%w: it is mistyped, or is not from the sheet with the key ID %s", err, b.Key)
+	}
+}
+
+func (m *Machine) unlockWith(ctx context.Context, key recoverykey.Key) error {
+	turn, err := m.turn(ctx)
+	if err != nil {
+		return err
+	}
+	defer turn.Close()
+	if !IsLocked(m.state) {
+		return nil
+	}
+	file := m.stateFile()
+	if !exists(file) && exists(m.newFile()) {
+		file = m.newFile()
+	}
+	if err := m.openState(ctx, file, key); err != nil {
+		return err
+	}
+	if err := m.mountState(ctx); err != nil {
+		return err
+	}
+	if keys, err := readRing(m.state); err == nil && len(keys) == 0 { // the pools need the key, too
+		return writeRing(m.state, []recoverykey.Key{key})
+	}
+	return nil
+}
+
+// issue is shown above the login of the machine's console, through a link in /etc/issue.d (agetty(8)).
+const issue = "/run/issue.d/pmsapp-locked.issue"
+
+// tellConsole ignores errors, because the node logs the same.
+func (m *Machine) tellConsole(ctx context.Context) {
+	text := ""
+	if IsLocked(m.state) {
+		text = "pmsApp: this node is locked. " + m.Awaits() + "\n"
+		if exists(m.at("/etc/pmsapp-appliance")) {
+			text += "The login \"unlock\" asks for that key, too.\n"
+		}
+	}
+	if was, _ := os.ReadFile(m.at(issue)); string(was) == text {
+		return
+	}
+	_ = errors.Join(os.MkdirAll(filepath.Dir(m.at(issue)), 0o755), os.WriteFile(m.at(issue), []byte(text), 0o644),
+		os.MkdirAll(m.at("/etc/issue.d"), 0o755), os.Symlink(issue, m.at("/etc/issue.d", filepath.Base(issue))),
+		m.call(ctx, "agetty", "--reload"))
+}
+
+// AwaitUnlocked asks root to unlock the state until it is mounted, also by an admin. It returns false if ctx ends.
+func AwaitUnlocked(ctx context.Context, root Root, state string, log *slog.Logger) bool {
+	var told time.Time
+	for began := time.Now(); IsLocked(state) && ctx.Err() == nil; {
+		_, err := root.Do(ctx, Request{Op: Unlock})
+		if err != nil && ctx.Err() == nil && time.Since(told) > time.Minute {
+			log.Warn("this node is locked, and keeps trying; pmsapp unlock opens it with the sheet", "why", err)
+			told = time.Now()
+		}
+		pause := min(500*time.Millisecond+time.Since(began)/300, 5*time.Second)
+		await.Within(ctx, pause, func() bool { return !IsLocked(state) })
+	}
+	return ctx.Err() == nil
+}

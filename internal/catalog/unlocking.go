@@ -1,0 +1,138 @@
+package catalog
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"net"
+	"slices"
+)
+
+// This file derives from the catalog who is to unlock whom, and how far the nodes have followed.
+
+// KeyServerPort is the port of each node's key server.
+const KeyServerPort = "7461"
+
+// Policy says which key servers unlock a node. Without servers only the recovery sheet does.
+type Policy struct {
+	Round   string // the State.KeyRound
+	Need    int    // how many of the servers must answer
+	Servers []Unlocker
+}
+
+// Unlocker is a key server. It counts once, at whichever URL it answers.
+type Unlocker struct {
+	Name string // the name of its node, or its URL
+	URLs []string
+	Key  ServerKey
+}
+
+// Names returns the names of the servers.
+func (p Policy) Names() (all []string) {
+	for _, u := range p.Servers {
+		all = append(all, u.Name)
+	}
+	return all
+}
+
+// Digest differs for policies that need different bindings.
+func (p Policy) Digest() string {
+	parts := []any{p.Round, p.Need}
+	for _, u := range p.Servers {
+		parts = append(parts, u.Name, u.URLs, u.Key.ID)
+	}
+	return shortDigest(parts...)
+}
+
+func shortDigest(parts ...any) string {
+	sum := sha256.Sum256(fmt.Appendln(nil, parts...))
+	return hex.EncodeToString(sum[:8])
+}
+
+// KeyRound names the time for which the key servers keep their keys. It changes whenever a former binding must stop
+// working, and never returns to an earlier value.
+func (s *State) KeyRound() string {
+	return shortDigest(s.Lineage, s.AtRest.Key, s.AtRest.Changes, s.Keys.CA, s.Removed[max(0, len(s.Removed)-1):])
+}
+
+// Present returns the nodes by name, without those that are known only from a backup.
+func (s *State) Present() []Node {
+	return slices.DeleteFunc(s.NodesByName(), func(n Node) bool { return s.IsFormer(n.ID) })
+}
+
+// PolicyOf returns who is to unlock a node, or a machine that is joining. Nodes without a server key are left out.
+func (s *State) PolicyOf(n Node) Policy {
+	p, named := Policy{Round: s.KeyRound(), Need: 1}, s.AtRest.Server
+	if named.URL != "" {
+		p.Servers = []Unlocker{{named.URL, []string{named.URL}, named.Key}}
+		return p
+	}
+	for _, peer := range s.Present() {
+		key := s.AtRest.Locks[peer.ID].Server
+		if peer.Name == n.Name || key.ID == "" {
+			continue
+		}
+		u := Unlocker{Name: peer.Name, Key: key}
+		for _, at := range peer.KeyServerFor(n) {
+			u.URLs = append(u.URLs, "http://"+at)
+		}
+		if peer.Name == named.Node {
+			p.Servers = []Unlocker{u}
+			return p
+		}
+		p.Servers = append(p.Servers, u)
+	}
+	p.Need = max(1, (len(p.Servers)+1)/2)
+	return p
+}
+
+// KeyServerFor returns the addresses of n's key server on each link to another node.
+func (n Node) KeyServerFor(other Node) []string {
+	host, _, _ := net.SplitHostPort(n.Address)
+	all := []string{net.JoinHostPort(host, KeyServerPort)}
+	for _, cable := range n.Cables() {
+		if end := cable.Addr().String(); end != host && slices.ContainsFunc(other.Cables(), cable.Overlaps) {
+			all = append(all, net.JoinHostPort(end, KeyServerPort))
+		}
+	}
+	return all
+}
+
+// Unbound names the nodes whose server key or binding is not the one that they are to have.
+func (s *State) Unbound() []string {
+	return s.nodesWhose(func(n Node, l Lock) bool {
+		return l.Round != s.KeyRound() || l.Bound != s.PolicyOf(n).Digest()
+	})
+}
+
+// WithFormerKeys names the nodes that may still have keys of an earlier round.
+func (s *State) WithFormerKeys() []string {
+	return s.nodesWhose(func(_ Node, l Lock) bool { return l.Done != s.KeyRound() })
+}
+
+// PlainNodes names the nodes whose state directories are not known to be encrypted.
+func (s *State) PlainNodes() []string {
+	return s.nodesWhose(func(_ Node, l Lock) bool { return !l.State })
+}
+
+func (s *State) nodesWhose(holds func(Node, Lock) bool) (names []string) {
+	for _, n := range s.Present() {
+		if holds(n, s.AtRest.Locks[n.ID]) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// IsPlain tells whether a pool is still to be replaced by an encrypted one.
+func (s *State) IsPlain(p Place) bool { return slices.Contains(s.AtRest.Locks[p.Node].Plain, p.Pool) }
+
+// PlainPools returns the paths of a node's pools for which IsPlain holds.
+func (s *State) PlainPools(n Node) (paths []string) {
+	for _, p := range n.Pools {
+		if s.IsPlain(Place{n.ID, p.ID}) {
+			paths = append(paths, p.Path)
+		}
+	}
+	return paths
+}

@@ -1,0 +1,25 @@
+package foresight
+
+// Lock says what a node with encrypted disks needs when its machine starts. The zero value needs nothing.
+type Lock struct {
+	Need    int      // how many key servers must answer
+	Nodes   []string // the nodes whose key servers it can use while they live
+	Outside int      // how many key servers outside the cluster it can use
+}
+
+// NeedSheet names the living nodes that nobody could unlock if their machines restarted now.
+func (c Cluster) NeedSheet() (names []string) {
+	for _, n := range c.Nodes {
+		lock := c.Locks[n.Name]
+		answers := lock.Outside
+		for _, peer := range lock.Nodes {
+			if c.isAlive(peer) {
+				answers++
+			}
+		}
+		if n.Alive && answers < lock.Need {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}

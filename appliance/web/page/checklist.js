@@ -42,7 +42,7 @@ const steps = {
 }
 
 /** @param {Item} x */
-const actions = x => x.state === 'done' ? '' : x.state === 'declined'
+const actions = x => x.state === 'done' ? '' : x.next === 'encrypt-disks' ? opens('Go on…', 'encrypt-disks') : x.state === 'declined'
   ? asks({ text: 'Undo', key: `want-${x.name}`, title: `Count "${x.title}" again`, says: 'The checklist reminds you of it until it is done.', danger: false,
     change: { method: 'DELETE', path: path('protection', x.name, 'declined') }, cli: `pmsapp cluster protection --want ${x.name}` })
   : [steps[x.next ?? '']?.(x.subject ?? '', x), h('span', { class: 'aside' }, asks({ text: 'Decline', key: `decline-${x.name}`, title: `Decline "${x.title}"`, danger: false,

@@ -72,6 +72,7 @@ export const handwork = {
   })[String(args.cause)] ?? [`Check the cable of the UPS, and that ${name} reaches its server.`, readLog(name)],
   'firewall': mendFinding,
   'machine': mendFinding,
+  'unlocking': () => ['Keep the recovery sheet at hand, and do what the warning says.', ['Then have all nodes test their keys:', 'pmsapp encryption status --check']],
   'loop-fails': ({ name }) => [['Make the file for support, and send it with a report of the bug:', 'pmsapp support'], readLog(name)],
   'catalog-backup': ({ name, args }) => args.open_to ? ['Use an address that begins with https:// in [backup] of pmsapp.toml.', restart('each node')]
     : [readLog(name), `Correct [backup] in pmsapp.toml of ${name}, or make room in its state directory.`],

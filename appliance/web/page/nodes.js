@@ -14,6 +14,7 @@ import { isRunning } from './runs.js'
 import { poolKey } from './replace.js'
 import { cutsOff } from './sessions.js'
 import { traffic } from './maintenance.js'
+import { diskEncryption } from './encryption.js'
 import { addHomes, homes, knownHomes } from './homes.js'
 import { cables } from './cables.js'
 import { changePoolClass, classSpace } from './classes.js'
@@ -29,7 +30,7 @@ export function nodes() {
       n.maintenance ? badge('busy', n.state === 'alive' ? 'maintenance' : 'maintenance, away') : badge(n.state === 'alive' ? 'good' : 'bad', n.leader ? 'leader' : { alive: 'up', dead: 'away' }[n.state] ?? n.state), n.voter ? n.role : `${n.role}, no vote`,
       [n.address, ...n.links ?? []].join(', '), own?.addresses?.find(a => a.node === n.name)?.address, n.version, n.replicas, may('admin') ? nodeActions(s, n) : ''] })), 'There are no nodes.'),
     own && addHomes(own)), pools(s, hasClasses),
-    rare('classes, direct cables, home addresses, keys, shutdown, support file', classSpace(s), changePoolClass(s), cables(s), homes(), may('operator') && h('section', {}, h('h2', {}, 'Cluster'), traffic(),
+    rare('classes, direct cables, home addresses, keys, shutdown, support file', classSpace(s), changePoolClass(s), cables(s), homes(), may('operator') && h('section', {}, h('h2', {}, 'Cluster'), traffic(), diskEncryption(),
       h('p', { class: 'row' }, s.nodes.length > 1 && opens('Transfer leadership…', 'hand-over'), opens('Change the keys…', 'new-keys'), press('Shut down cluster…', shutDown, true, 'admin')),
       may('admin') && h('p', {}, 'Download: ', h('a', { href: '/v1/catalog', download: 'pmsapp-catalog.backup' }, 'catalog backup'),
         '. It has the settings of the cluster and the passwords of its hosts, but not the data of volumes. Keep it where nobody else can read it.'),

@@ -22,12 +22,15 @@ import { backUp, verify } from './backupjobs.js'
 import { addRepository, scheduleBackups, sheet } from './sheet.js'
 import { restore, restoreAll } from './restore.js'
 import { restoreGuest } from './restoreguest.js'
+import { diskSheet, encryptDisks, newDiskKey } from './encryption.js'
 
 /** @import { Guide } from './guide.js' */
 
 const ofBackups = { 'back-up': backUp, restore, 'restore-guest': restoreGuest, 'restore-all': restoreAll, verify }
 /** ofRepositories has the guides that are opened only from the pages about backups. */
 const ofRepositories = { 'add-repository': addRepository, sheet, 'schedule-backups': scheduleBackups }
+/** ofEncryption has those that are opened from the page about nodes. */
+const ofEncryption = { 'encrypt-disks': encryptDisks, 'disk-sheet': diskSheet, 'new-disk-key': newDiskKey }
 
 /**
  * shelves has the guides by their subjects, and then by their names in addresses.
@@ -42,7 +45,7 @@ const shelves = {
 }
 
 /** @type {Map<string, Guide>} */
-export const guides = new Map([['warning', mendByHand(changes)], ...[...Object.values(shelves), ofRepositories].flatMap(Object.entries)])
+export const guides = new Map([['warning', mendByHand(changes)], ...[...Object.values(shelves), ofRepositories, ofEncryption].flatMap(Object.entries)])
 
 export function repairs() {
   const s = want('/v1/status')

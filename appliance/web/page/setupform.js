@@ -6,6 +6,8 @@ import { Refused } from './api.js'
 import { badge, capital, trouble } from './parts.js'
 import { bytes, shell } from './format.js'
 import { space } from './setupspace.js'
+import { aboutEncryption } from './clustersheet.js'
+import { confirmSheet } from './setupsheet.js'
 
 /**
  * post makes a call, and does not repeat it. If the answer gets lost, the user reloads the page, which shows how far
@@ -69,13 +71,14 @@ export function plan(m, ready) {
     h('span', { class: 'wrong', id: 'shares-wrong' }))
   const snapshots = choice('checkbox', 'snapshots', 'snapshots', true, 'Make a snapshot of each volume every hour', h('span', { class: 'hint' },
     '24 hourly and 7 daily ones are kept. They take as much space as guests overwrite. Untick this if you will restore a lost cluster, which brings its own schedules.'))
+  const encrypt = choice('checkbox', 'encrypt', 'encrypt', false, 'Encrypt the disks of all nodes', h('span', { class: 'hint' }, aboutEncryption))
   const links = cables(m, () => [cluster.value, portal.value])
   const storage = h('div', {}, where(m, { cluster, portal, virtual, links }), h('section', {}, h('h2', {}, 'Storage'),
     h('fieldset', { id: 'pools', tabindex: '-1' }, h('legend', { class: 'unseen' }, 'Disks for volumes'), disks.length ? disks.map(d => d.shown)
       : h('p', { class: 'empty' }, 'No disk was found on this machine.'), spaces.map(s => s.shown)),
     m.spaces_error ? h('p', { class: 'hint' }, `Room in LVM or ZFS may be missing from this list: ${m.spaces_error}`) : '',
     field('directory', 'Directory instead of a disk (optional)', directory, 'Such as /srv/pool1, on a disk of its own. It has to be empty, and is created if it does not exist.'),
-    h('span', { class: 'wrong', id: 'pools-wrong', role: 'alert' }), snapshots, shares,
+    h('span', { class: 'wrong', id: 'pools-wrong', role: 'alert' }), snapshots, shares, encrypt,
     h('p', { class: 'hint' }, `The cache for reads takes up to ${m.read_cache} % of the memory${m.proxmox ? ', so that the rest is left to the guests' : ''}.`)))
   const third = votesNote()
   const said = h('div', { 'aria-live': 'polite' })
@@ -102,7 +105,7 @@ export function plan(m, ready) {
     joining.hidden = !joins.checked
     again.hidden = !isAsked()
     again.querySelector('b').textContent = `Is this ${taken}, installed anew?`
-    third.hidden = snapshots.hidden = joins.checked
+    third.hidden = snapshots.hidden = encrypt.hidden = joins.checked
     links.retell()
     storage.lastChild.hidden = joins.checked && votes.checked
     portal.closest('.field').hidden = joins.checked && votes.checked
@@ -139,6 +142,9 @@ export function plan(m, ready) {
       const accept = [...seen]
       const { findings } = await post('/v1/setup/check', { ...wants, accept })
       if (show(findings)) return
+      if (!joins.checked && encrypt.firstChild.checked) {
+        return confirmSheet(f, await post('/v1/setup/sheet', wants), async typed => ready(await post('/v1/setup', { ...wants, accept, hold: true, encrypt: typed })))
+      }
       said.replaceChildren(h('p', {}, 'Setting up the node …'))
       ready(await post('/v1/setup', { ...wants, accept, hold: !joins.checked }))
     } catch (err) {

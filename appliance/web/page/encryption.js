@@ -1,0 +1,100 @@
+// @ts-check
+// The encryption of the disks: who unlocks whom, and the guides that switch it on and change its key.
+import { h } from './dom.js'
+import { redraw, want } from './store.js'
+import { and } from './format.js'
+import { capital } from './parts.js'
+import { form } from './form.js'
+import { answered, note, waits } from './guide.js'
+import { chooses, opens } from './links.js'
+import { secret } from './places.js'
+import { aboutEncryption, printable } from './clustersheet.js'
+
+/** @import { Guide, Plan, Step, Values } from './guide.js' */
+/**
+ * @typedef {{name: string, state: boolean, plain_pools?: string[], unlocked_by?: string[], need: number, bound: boolean, problems?: string[]}} Locks
+ * @typedef {{key_id: string, changing_keys: boolean, waits?: string, nodes: Locks[]}} Disks
+ */
+
+/**
+ * held is the sheet of the open guide. It is a secret, so it is in no address, and is forgotten with the guide.
+ * @type {{sheet?: import('./clustersheet.js').Sheet, isPrinted?: boolean}}
+ */
+let held = {}
+addEventListener('hashchange', () => { held = {} })
+
+/** @param {typeof held} next */
+function hold(next) {
+  held = next
+  redraw()
+}
+
+/** @type {(isNew: boolean, command: string) => any} */
+const sheetForm = (isNew, command) => held.sheet ? h('div', {}, printable(held.sheet, () => hold({ ...held, isPrinted: true }))) : form({
+  key: 'disk-sheet', button: 'Show the sheet', fields: [], send: () => ({ path: '/v1/encryption/sheet', body: { new: isNew } }),
+  cli: () => command, done: (/** @type {any} */ sheet) => hold({ sheet }) })
+
+/** @type {(isDone: boolean, command: string, replaces?: string) => Step[]} */
+const newSheet = (isDone, command, replaces) => [
+  { title: 'Print the recovery sheet', done: isDone || held.isPrinted, says: replaces ? 'Nothing changes until you type its key back.' : aboutEncryption,
+    body: () => sheetForm(true, command) },
+  { title: 'Type the key from the sheet', done: isDone, says: 'That proves that the sheet can be read, and begins the work.', body: () => [form({
+    key: 'disk-key', button: replaces ? 'Change the key' : 'Encrypt', fields: [{ name: 'key', label: 'Recovery key', ...secret }], cli: () => command,
+    send: (/** @type {Values} */ f) => ({ path: '/v1/encryption/disks', body: { key: f.key, id: held.sheet?.id, replaces } }),
+    done: chooses(d => ({ id: d.key_id })),
+  }), h('p', {}, h('button', { type: 'button', class: 'small', onclick: () => hold({ sheet: held.sheet }) }, 'Show the sheet again'))] }]
+
+/** @type {(d?: Disks) => any} */
+const progress = d => [waits(capital(d?.waits)), d?.nodes.flatMap(n => n.problems ?? []).map(text => note('busy', text))]
+
+/** @type {(plan: (d?: Disks) => Plan) => Plan} */
+function withDisks(plan) {
+  const e = want('/v1/encryption')
+  return e?.traffic ? plan(e.disks) : { steps: [{ title: 'Ask the leader', body: () => answered(e, () => '') }] }
+}
+
+/** @type {Guide} */
+export const encryptDisks = {
+  title: 'Encrypt the disks', icon: 'key', says: 'A stolen disk or machine then tells nothing.',
+  plan: () => withDisks(d => ({
+    steps: [...newSheet(!!d, 'pmsapp encryption on'),
+      { title: 'Let the nodes encrypt their state', done: d?.nodes.every(n => n.state), body: () => progress(d),
+        says: 'Each node restarts once, in a maintenance. Guests go on running.' },
+      { title: 'Replace the plain pools', done: d?.nodes.every(n => !n.plain_pools), says: 'Each pool moves to a blank disk, which is encrypted. No volume loses a copy.',
+        body: () => d?.nodes.flatMap(n => (n.plain_pools ?? []).map(pool => h('p', {}, `${pool} on ${n.name} `, opens('Replace…', 'replace-disk', { node: n.name, pool })))) }],
+    end: ['All disks are encrypted. If some were plain before, overwrite them, change the keys of the cluster, and replace its other secrets.',
+      h('p', {}, opens('Change the keys…', 'new-keys'))],
+  })),
+}
+
+const off = { steps: [], end: 'This cluster does not encrypt its disks.' }
+
+/** @type {Guide} */
+export const diskSheet = {
+  title: 'Recovery sheet for the disks', icon: 'key', says: 'It opens all disks and all backups. Keep it away from the machines.',
+  plan: () => withDisks(d => !d ? off : { end: `The sheet with the key ID ${d.key_id} counts.`,
+    steps: [{ title: 'Print the recovery sheet', done: held.isPrinted, body: () => sheetForm(false, 'pmsapp encryption sheet') }] }),
+}
+
+/** @type {Guide} */
+export const newDiskKey = {
+  title: 'Change the recovery key', icon: 'key', says: 'Do this if a stranger may have seen the sheet.',
+  plan: (_, { id }) => withDisks(d => !d ? off : {
+    steps: [...newSheet(id === d.key_id, 'pmsapp encryption sheet --new', d.key_id),
+      { title: 'Let the nodes change their disks', done: id === d.key_id && !d.changing_keys, says: 'Keep both sheets until this is done.', body: () => progress(d) }],
+    end: 'The new sheet opens all disks that are connected. Keep the former one for older copies of the catalog, and for disks that are absent.',
+  }),
+}
+
+/** @param {Locks} n */
+const unlockers = n => !n.unlocked_by ? 'the recovery sheet' : n.need === 1 ? n.unlocked_by.join(' or ') : `${n.need} of ${and(n.unlocked_by)}`
+
+/** diskEncryption says whether the disks are encrypted, and who unlocks whom. */
+export function diskEncryption() {
+  const e = want('/v1/encryption'), /** @type {Disks | undefined} */ d = e?.disks
+  if (!d) return e?.traffic ? h('p', {}, 'The disks are plain. ', opens('Encrypt…', 'encrypt-disks')) : ''
+  const isPlain = d.nodes.some(n => !n.state || n.plain_pools)
+  return h('div', {}, h('p', {}, `${isPlain ? 'Some disks are still plain' : 'All disks are encrypted'}. The recovery sheet has the key ID ${d.key_id}.`),
+    h('ul', {}, d.nodes.map(n => h('li', {}, `${n.name} ${n.bound && n.state ? 'is' : 'will be'} unlocked by ${unlockers(n)}.`))),
+    h('p', { class: 'row' }, isPlain && opens('Go on encrypting…', 'encrypt-disks'), opens('Recovery sheet…', 'disk-sheet'), opens('Change the recovery key…', 'new-disk-key')))
+}

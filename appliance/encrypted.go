@@ -6,9 +6,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup"
@@ -153,10 +154,10 @@ func openBackup(b []byte, keys []recoverykey.Key) (*catalog.State, error) {
 }
 
 // repositoryCache returns the directory for the cache of repositories. It has only encrypted objects, so it need not
-// take room in an encrypted state if the service manager offers another place.
+// take room in an encrypted state.
 func (n *node) repositoryCache() string {
-	if dir := os.Getenv("CACHE_DIRECTORY"); dir != "" && n.local.Encrypted {
-		return filepath.Join(dir, vault.RepositoryCache)
+	if n.local.Encrypted && unix.Access(vault.Cache, unix.W_OK) == nil {
+		return filepath.Join(vault.Cache, vault.RepositoryCache)
 	}
 	return filepath.Join(n.cfg.State, vault.RepositoryCache)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/setup/check"
+	"github.com/pmsapp/pmsapp/appliance/storage/vault"
 	"github.com/pmsapp/pmsapp/cluster"
 )
 
@@ -108,6 +109,9 @@ func (r removal) todo(c config.Config, file string) string {
 	stop := "stop pmsapp serve"
 	if file == defaultConfig {
 		stop = "systemctl stop pmsapp"
+	}
+	if vault.IsEncrypted(c.State) {
+		stop += "; umount " + c.State
 	}
 	join, token, pools, keep := "pmsapp join TOKEN", "pmsapp node token", "", ""
 	if _, witness, err := cluster.Peek(c.State); witness && err == nil {

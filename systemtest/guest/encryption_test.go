@@ -3,79 +3,121 @@ package guest
 import (
 	"context"
 	"flag"
-	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/cli/local"
-	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/systemtest/rig/qemuguest"
 )
 
-var blackStarts = flag.Bool("black-starts", false, "TestGuestEncryption also times the start of each pair of nodes")
+var slowly = flag.Bool("encryption", false, "run the long tests of encrypted disks")
 
 // These texts are searched for on raw disks: data of the guest, a note in the catalog, and a part of a node's identity.
 const guestData, catalogText, identityText = "ledger, byte ", "the salaries of 2026", `"CAKey": "`
 
-// office is the cluster of TestGuestEncryption: the storage nodes a and b, and the witness w.
+// office is the cluster of these tests: the storage nodes a and b, and perhaps the witness w.
 type office struct {
 	t       *testing.T
 	a, b, w *nodeMachine
+	all     []*nodeMachine
 	api     *api.Client
 	content *qemuguest.Image // of the volume
 }
 
-// TestGuestEncryption follows a cluster with real cryptsetup, clevis and tang through its life.
+// TestGuestEncryption converts two nodes with real cryptsetup, clevis and tang, changes their key, and cuts the power.
 func TestGuestEncryption(t *testing.T) {
 	t.Parallel()
-	img, yes := apart(t, nodeImage)
-	if yes {
-		return
-	}
-	newBridge(t)
-	o := &office{t: t, a: newNodeMachine(t, img, 1), b: newNodeMachine(t, img, 2), w: newNodeMachine(t, img, 3)}
-	for i, chapter := range []func(){o.beginPlain, o.timeStarts, o.refuse, o.convert, o.timeStarts, o.changeKey,
-		o.startBlack, o.reinstall, o.restore, o.changeDisks} {
-		began := time.Now()
-		chapter()
-		t.Logf("chapter %d took %v", i+1, time.Since(began).Round(time.Second))
+	if o := newOffice(t, 2); o != nil {
+		o.tell(o.beginPlain, o.refuse, o.convert, o.changeKey, o.startBlack)
 	}
 }
 
-const startNode = "\nsystemctl enable --now pmsapp; sync"
+// TestEncryptedLife follows three nodes that are encrypted from the beginning. Two of them have a cable.
+func TestEncryptedLife(t *testing.T) {
+	if !*slowly {
+		t.Skip("takes five minutes, so it needs -encryption")
+	}
+	if o := newOffice(t, 3); o != nil {
+		o.a.cable, o.b.cable = `"10.78.0.101/24"`, `"10.78.0.102/24"`
+		o.tell(o.beginEncrypted, o.startBlack, o.reinstall, o.restore, o.changeDisks)
+	}
+}
 
-func (o *office) beginPlain() {
-	switchOn(o.a, o.b, o.w)
-	o.a.configure(`"/dev/ubdb"`)
-	o.b.configure(`"/dev/ubdb"`)
-	o.w.configure("")
-	o.a.do("pmsapp init" + startNode)
+// newOffice returns nil in the outer process of the test.
+func newOffice(t *testing.T, nodes int) *office {
+	img, yes := apart(t, nodeImage)
+	if yes {
+		return nil
+	}
+	newBridge(t)
+	o := &office{t: t}
+	for i, m := range []**nodeMachine{&o.a, &o.b, &o.w}[:nodes] {
+		*m = newNodeMachine(t, img, i+1)
+		o.all = append(o.all, *m)
+	}
+	return o
+}
+
+func (o *office) tell(chapters ...func()) {
+	for i, chapter := range chapters {
+		began := time.Now()
+		chapter()
+		o.t.Logf("chapter %d took %v", i+1, time.Since(began).Round(time.Second))
+	}
+}
+
+const startNode = "\nsystemctl enable --no-reload --now pmsapp; sync"
+
+// begin makes the cluster, and a volume with data.
+func (o *office) begin(pool, init string) {
+	switchOn(o.all...)
+	o.a.configure(pool)
+	o.b.configure(pool)
+	o.a.do("%s"+startNode, init)
 	o.connect(o.a)
 	o.b.do("pmsapp join %s"+startNode, o.token(false))
-	o.w.do("pmsapp join --witness %s"+startNode, o.token(true))
-	o.awaitServed(3)
-	o.a.do(`pmsapp volume create ledger --size 8M; pmsapp volume set ledger --note '%s'
-pmsapp lun export ledger --yes
-pmsapp catalog backup /host/plain.backup
-test -z "$(ss -Hltn sport 7461)"; refused inactive systemctl is-active pmsapp-unlock; sync`, catalogText)
+	if o.w != nil {
+		o.w.configure("")
+		o.w.do("pmsapp join --witness %s"+startNode, o.token(true))
+	}
+	o.awaitServed(len(o.all))
+	o.a.until("pmsapp volume create ledger --size 8M") // it is refused until the leader has reached both pools
+	o.a.do(`pmsapp volume set ledger --note '%s'; pmsapp lun export ledger --yes
+pmsapp catalog backup /host/backup; sync`, catalogText)
 	o.withGuest(func(g *qemuguest.Guest) { g.Rewrite() })
+}
+
+func (o *office) beginEncrypted() {
+	o.begin(`"/dev/ubdc"`, `for sheet in first second; do
+	refused 'nothing was changed yet' pmsapp init --encrypt >/host/$sheet
+done
+pmsapp init --encrypt --sheet /host/second`)
+	o.awaitDisks("")
+	for _, m := range o.all {
+		o.raw(false, m.disks[1], guestData)
+		o.raw(false, m.system(), catalogText, identityText)
+	}
+}
+
+func (o *office) beginPlain() {
+	o.begin(`"/dev/ubdb"`, "pmsapp init")
+	o.timeStart(o.b)
+	o.a.do(`test -z "$(ss -Hltn sport 7461)"; refused inactive systemctl is-active pmsapp-unlock`)
 	o.raw(true, o.a.disks[0], guestData)
 	o.raw(true, o.a.system(), catalogText, identityText)
-	o.raw(true, o.a.shared+"/plain.backup", catalogText)
+	o.raw(true, o.a.shared+"/backup", catalogText)
 }
 
 // refuse: nothing begins with a mistyped key, or with a node that cannot encrypt.
 func (o *office) refuse() {
-	o.w.do("mv /usr/bin/clevis /root")
-	o.a.do("refused 'on guest3 the program clevis is missing: apt install' pmsapp encryption on")
-	o.w.do("mv /root/clevis /usr/bin; echo 'install dm-crypt /bin/false' >/etc/modprobe.d/none.conf")
+	o.b.do("mv /usr/bin/clevis /root")
+	o.a.do("refused 'on guest2 the program clevis is missing: apt install' pmsapp encryption on")
+	o.b.do("mv /root/clevis /usr/bin; echo 'install dm-crypt /bin/false' >/etc/modprobe.d/none.conf")
 	o.a.do("refused 'the kernel has no dm-crypt' pmsapp encryption on")
-	o.w.do("rm /etc/modprobe.d/none.conf; sync")
+	o.b.do("rm /etc/modprobe.d/none.conf; sync")
 	o.a.do(`refused 'nothing was changed yet' pmsapp encryption on >/host/first
 sed -E 's/(Recovery key: +)[^-]*-[^-]*/\1AAAAA-AAAAA/' /host/first >mistyped
 refused mistyped pmsapp encryption on --sheet mistyped`)
@@ -97,7 +139,9 @@ pmsapp pool replace guest1 /dev/ubdb /dev/ubdc --detach; pmsapp pool replace gue
 		o.t.Logf("the slowest write during the conversion took %v", g.Slowest())
 	})
 	o.raw(false, o.a.disks[1], guestData, "PMSPOOL")
-	o.a.do(`test "$(systemctl show --value -p MemorySwapMax pmsapp)" = 0; test "$(blkid -po value -s PTTYPE /dev/ubdc)" = gpt`)
+	o.a.do(`test "$(systemctl show --value -p MemorySwapMax pmsapp)" = 0
+systemctl show -p After pmsapp | grep var-lib-pmsapp.mount
+test "$(blkid -po value -s PTTYPE /dev/ubdc)" = gpt`)
 }
 
 // changeKey: plain cryptsetup takes the new sheet, and not the former one. A closed port is found before a start.
@@ -108,26 +152,27 @@ opens() { sed -n 's/ *Recovery key: *//p' "$1" | cryptsetup open --test-passphra
 for header in /dev/ubdc1 /var/lib/pmsapp.luks; do
 	opens /host/second $header; refused 'No key available' opens /host/first $header
 done
-pmsapp catalog backup /host/sealed.backup`)
-	o.raw(false, o.a.shared+"/sealed.backup", catalogText)
-	o.w.do("systemctl stop pmsapp-tang.socket")
-	o.a.until("refused 'guest2 cannot use the key server of guest3' pmsapp encryption status --check")
+pmsapp catalog backup /host/backup`)
+	o.raw(false, o.a.shared+"/backup", catalogText)
+	o.b.do("systemctl mask --runtime --now pmsapp-tang.socket")
+	o.a.until("refused 'guest1 cannot use the key server of guest2' pmsapp encryption status --check")
 }
 
 // startBlack: one node alone stays locked, and does not look new. Two unlock each other, also without their cable.
 func (o *office) startBlack() {
-	switchOff(o.a, o.b, o.w)
+	switchOff(o.all...)
 	sh(o.t, "truncate -s 768M %s", o.a.disks[1])
 	switchOn(o.a)
-	o.a.until("grep 'waits for guest2 or guest3' /etc/issue.d/pmsapp-locked.issue")
+	o.a.until("grep 'waits for guest2' /etc/issue.d/pmsapp-locked.issue")
 	o.a.until("systemctl is-active multi-user.target")
-	o.a.do(`refused 'waits for guest2 or guest3' pmsapp status; refused 'still locked' pmsapp init
+	o.a.do(`refused 'waits for guest2' pmsapp status; refused 'still locked' pmsapp init
 refused 'is not from the sheet with the key ID' pmsapp unlock </host/first
 refused 'It may have the only copy' pmsapp pool format /dev/ubdc --wipe
 test "$(ls -A /var/lib/pmsapp)" = identity
 ip address delete 10.78.0.101/24 dev vec0`)
 	switchOn(o.b)
 	o.awaitServed(2)
+	o.timeStart(o.b)
 	o.withGuest(func(*qemuguest.Guest) {})
 	o.awaitStatus("the pool to grow", func(s api.Status) bool { return s.Nodes[0].Pools[0].Size > 600<<20 })
 	o.a.do("ip address add 10.78.0.101/24 dev vec0")
@@ -151,12 +196,12 @@ func (o *office) reinstall() {
 
 // restore: the sheet, a sealed catalog and one pool are enough. A node alone opens with the sheet.
 func (o *office) restore() {
-	switchOff(o.a, o.b, o.w)
+	switchOff(o.all...)
 	o.must(os.Remove(o.a.system()))
 	switchOn(o.a)
 	o.a.configure(`"/dev/ubdc"`)
-	o.a.do(`refused 'from another sheet' pmsapp init --yes --restore /host/sealed.backup </host/first
-pmsapp init --yes --restore /host/sealed.backup </host/second; umount /var/lib/pmsapp` + startNode + `
+	o.a.do(`refused 'from another sheet' pmsapp init --yes --restore /host/backup </host/first
+pmsapp init --yes --restore /host/backup </host/second; umount /var/lib/pmsapp` + startNode + `
 refused 'No other machine can unlock it' pmsapp status; pmsapp unlock --sheet /host/second`)
 	o.connect(o.a)
 	o.a.until("pmsapp volume force ledger --replica guest1 --yes")
@@ -182,113 +227,7 @@ cp --sparse=always /root/disk /root/kept; truncate -s 0 /root/disk; losetup -c /
 	o.a.until("test $(stat -f -c %a /var/lib/pmsapp) -gt 65536")
 }
 
-// timeStarts only measures.
-func (o *office) timeStarts() {
-	for i := 0; *blackStarts && i < 3; i++ {
-		all := []*nodeMachine{o.a, o.b, o.w, o.a, o.b}[i:][:3]
-		switchOff(all...)
-		began := time.Now()
-		switchOn(all[:2]...)
-		o.awaitServed(2)
-		o.t.Logf("%s and %s serve after %v", all[0].name, all[1].name, time.Since(began))
-		switchOn(all[2])
-		o.awaitServed(3)
-	}
-}
-
-func (o *office) must(err error) {
-	o.t.Helper()
-	if err != nil {
-		o.t.Fatal(err)
-	}
-}
-
-func (o *office) raw(want bool, disk string, texts ...string) {
-	o.t.Helper()
-	for _, text := range texts {
-		if shows(o.t, disk, text) != want {
-			o.t.Errorf("%s should show %q: %v", disk, text, want)
-		}
-	}
-}
-
-func (o *office) connect(first *nodeMachine) {
-	c, err := api.NewClient([]string{virtualAddress + ":7443"}, first.do("cat /var/lib/pmsapp/admin.token"))
-	o.must(err)
-	o.t.Cleanup(c.Close)
-	o.api = c
-}
-
-func (o *office) await(what string, holds func(context.Context) (bool, error)) {
-	o.t.Helper()
-	err := local.Wait(o.t.Context(), what, nodeLimit, func(ctx context.Context) (bool, error) {
-		await.Sleep(ctx, 250*time.Millisecond) // each call costs the guests much
-		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-		defer cancel()
-		return holds(ctx)
-	})
-	if err != nil {
-		o.t.Fatal(err, "\n", o.a.do("journalctl -n 40 -o cat -u pmsapp"))
-	}
-}
-
-func (o *office) token(witness bool) (text string) {
-	o.await("a token", func(ctx context.Context) (bool, error) {
-		t, err := o.api.NewToken(ctx, witness)
-		text = t.Token
-		return err == nil, err
-	})
-	return text
-}
-
-func (o *office) awaitStatus(what string, holds func(api.Status) bool) {
-	o.t.Helper()
-	o.await(what, func(ctx context.Context) (bool, error) {
-		s, err := o.api.Status(ctx, false)
-		return err == nil && s.Leader != "" && holds(s), err
-	})
-}
-
-// awaitServed waits until so many nodes live, and all volumes are served. With three, all replicas are in sync.
-func (o *office) awaitServed(nodes int) {
-	o.t.Helper()
-	o.awaitStatus(fmt.Sprint(nodes, " nodes to serve"), func(s api.Status) bool {
-		isBehind := func(r api.Replica) bool { return nodes == 3 && r.State != api.ReplicaInSync }
-		lacks := func(v api.Volume) bool { return !v.Served || slices.ContainsFunc(v.Replicas, isBehind) }
-		isAway := func(n api.Node) bool { return n.State != api.NodeAlive || !n.Voter }
-		return len(slices.DeleteFunc(s.Nodes, isAway)) == nodes && !slices.ContainsFunc(s.Volumes, lacks)
-	})
-}
-
-// awaitDisks waits until the encryption waits for this, or for nothing.
-func (o *office) awaitDisks(waits string) {
-	o.t.Helper()
-	told := ""
-	o.await("the encryption", func(ctx context.Context) (bool, error) {
-		e, err := o.api.Encryption(ctx)
-		if err != nil {
-			return false, err
-		}
-		if e.Disks.Waits != told {
-			told = e.Disks.Waits
-			o.t.Log(time.Now().Format(time.TimeOnly), told)
-		}
-		now, _, _ := strings.Cut(told, ":")
-		return now == waits, nil
-	})
-}
-
-// withGuest starts a virtual machine on the volume, which checks all its data in the end.
-func (o *office) withGuest(do func(*qemuguest.Guest)) {
-	o.t.Helper()
-	var lun *api.LUN
-	o.awaitStatus("the LUN", func(s api.Status) bool { lun = s.Volumes[0].LUN; return s.Volumes[0].Served })
-	g, err := qemuguest.Start(o.t.Context(), o.t, qemuguest.Config{Name: "ledger", Dir: o.t.TempDir(), Large: 1,
-		From: o.content, Fail: func(err error) { o.t.Error(err) },
-		URL: fmt.Sprintf("iscsi://%s/%s/%d", virtualAddress, lun.Target, lun.Number)})
-	o.must(err)
-	do(g)
-	g.CheckAll()
-	o.content = g.Frozen(func() {})
-	g.Stop()
+// timeStart logs when the service of a node was started, and when the node ran.
+func (o *office) timeStart(m *nodeMachine) {
+	o.t.Log(m.do("journalctl -b -u pmsapp -o short-monotonic | grep 'Started\\|node runs' | cut -c 1-100"))
 }

@@ -22,7 +22,12 @@ if [ ! -e /usr/bin/pmsapp ]; then
 		WantedBy=multi-user.target
 	END
 	systemctl enable inside
-	systemctl mask getty.target timers.target e2scrub_reap.service pmsapp-check.timer
+	# Each process costs this kernel much, so it starts only what a node needs.
+	sed -i '/^ExecStart/s/$/ --subsystem-match=block --sysname-match=ubd*/' /lib/systemd/system/systemd-udev-trigger.service
+	rm /lib/systemd/system-generators/*
+	systemctl --quiet mask {getty,timers}.target pmsapp-{check,disks}.timer e2scrub_reap ldconfig modprobe@ \
+		systemd-{binfmt,firstboot,journal-flush,journal-catalog-update,modules-load,random-seed,remount-fs,sysctl} \
+		systemd-{sysusers,update-done,update-utmp,update-utmp-runlevel,user-sessions}
 	sync
 fi
 exec /lib/systemd/systemd --unit=multi-user.target

@@ -7,7 +7,6 @@ import (
 	_ "embed"
 	"errors"
 	"flag"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -49,6 +48,7 @@ type nodeMachine struct {
 	img   image
 	n     int
 	disks []string
+	cable string // its entry in address.links
 }
 
 func newNodeMachine(t *testing.T, img image, n int) *nodeMachine {
@@ -121,15 +121,7 @@ func (m *nodeMachine) configure(pools string) {
 	heartbeat_timeout = "2s"
 	election_timeout = "2s"
 	lease_timeout = "2s"
-	END`, pools, m.address, m.cable(), virtual)
-}
-
-// cable returns the address of one of the first two guests on their cable, for the configuration.
-func (m *nodeMachine) cable() string {
-	if m.n > 2 {
-		return ""
-	}
-	return fmt.Sprintf(`"10.78.0.%d/24"`, 100+m.n)
+	END`, pools, m.address, m.cable, virtual)
 }
 
 // shows tells whether a raw disk has a text.

@@ -58,6 +58,7 @@ var plans = map[string]plan{
 
 // manual has the tests that test-all does not run, with the reason.
 var manual = map[string]string{
+	"systemtest/guest TestEncryptedLife":   "it boots guests for five minutes (-encryption)",
 	"systemtest/guest TestPeers":           "it only measures (make bench-guest)",
 	"systemtest/guest TestReconnect":       "it only measures",
 	"systemtest/image TestAppliance":       "it boots an emulated machine for ten minutes (make image-test)",

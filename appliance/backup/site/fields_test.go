@@ -64,6 +64,10 @@ const state = `
 	Home: Away
 	ImageAt: Clock Parts Size
 	KeyChange: CA Nodes Since
+	AtRest: Changes Interrupt Key Locks Server Turn
+	KeyServer: Key Node URL
+	ServerKey: Advert ID
+	Lock: Bound Done Only Plain Round Server State
 	Keys: CA Change Exposed Nodes
 	LastBackup: BackupOrigin Bad Checked Compared Failure Figures Owed
 	Leave: For Node Why
@@ -94,7 +98,7 @@ const state = `
 	State: Access AddressGroups Admin Alarms Base Beside Classes Cluster Counted Deleted Epoch Events Exports
 		Former Homes Hosts Index Keys LastGroup Leader Lineage Maintenance Maps Nodes Outcomes PoolMoves Receivers
 		Removals Removed Repositories Requests Reservations Resync Rules Schedules Shares Space Tokens Traffic Trees
-		Listening Tunables Upgraded Users Volumes Votes Window
+		AtRest Listening Tunables Upgraded Users Volumes Votes Window
 	Token: By Digest Expires Used Witness
 	TokenUse: From Key Name Time
 	Traffic: Outdated

@@ -151,7 +151,7 @@ func (w *world) check() {
 
 // run lets the nodes work for more than a minute.
 func (w *world) run() {
-	for range 12 {
+	for range 7 {
 		for _, m := range w.members() {
 			ctx, cancel := context.WithCancel(w.t.Context())
 			if m.crash = cancel; !m.isOff {

@@ -27,8 +27,9 @@ func makeDir(dir string, mode os.FileMode) error {
 	return cmp.Or(os.MkdirAll(dir, mode), os.Chmod(dir, mode), flush(dir), flush(filepath.Dir(dir)))
 }
 
-// RepositoryCache is a directory in the state that is not copied. It has only encrypted objects, and is kept outside.
-const RepositoryCache = "repository-cache"
+// RepositoryCache is a directory in the state that is not copied. It has only encrypted objects, so an encrypted node
+// keeps it in Cache.
+const RepositoryCache, Cache = "repository-cache", "/var/cache/pmsapp"
 
 // walkState calls visit for everything in a state directory that is to be encrypted.
 func walkState(dir *os.Root, visit func(name string, info fs.FileInfo) error) error {

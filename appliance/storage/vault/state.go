@@ -261,6 +261,9 @@ func (m *Machine) mountState(ctx context.Context) error {
 	}
 	// Only encrypted nodes are kept from swapping. Without the unit this fails, and pmsapp check warns of plain swap.
 	_ = m.call(ctx, "systemctl", "set-property", "--runtime", "pmsapp.service", "MemorySwapMax=0")
+	if makeDir(m.at(Cache), 0o700) == nil { // otherwise the cache is in the state
+		_ = m.call(ctx, "chown", "pmsapp:", m.at(Cache)) // A node without that user runs as root.
+	}
 	return m.mount(ctx, m.state)
 }
 

@@ -25,7 +25,7 @@ import (
 
 // askLimit is how long a key server may take for an answer, and connectLimit to take a connection.
 const (
-	askLimit     = 5 * time.Second
+	askLimit     = 10 * time.Second
 	connectLimit = 2 * time.Second
 )
 

@@ -17,7 +17,7 @@ func deedWords() map[string][]string {
 		"POST /v1/encryption/sheet": {"asked for a recovery sheet for the disks"},
 		"POST /v1/encryption/disks": {"confirmed the recovery sheet with the key ID {.id}",
 			"changed the encryption of the disks"},
-		"POST /v1/encryption/check": {"had the unlocking of the disks tested"},
+		"POST /v1/encryption/check": {"tested the unlocking of the disks"},
 		"POST /v1/nfs":              {".on=false: switched NFS off", "switched NFS on"},
 		"POST /v1/cables": {".used=false: removed the cable {.subnet}", "added the cable {.subnet}",
 			"changed a cable"},

@@ -48,6 +48,7 @@ type fake struct {
 	BesideBackend
 	DisksBackend
 	EncryptionBackend
+	AtRestBackend
 	ListeningBackend
 	HomesBackend
 	MaintenanceBackend

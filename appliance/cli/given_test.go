@@ -15,6 +15,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/pmsapp/pmsapp/appliance/storage/atrest"
+	"github.com/pmsapp/pmsapp/internal/recoverykey"
 	"github.com/pmsapp/pmsapp/internal/textfile/savedtest"
 )
 
@@ -48,6 +50,9 @@ var otherFiles = map[string]string{
 	"backup browse key-file":        "TestGivenToBrowse",
 	"backup browse ssh-key-file":    "TestGivenToBrowse",
 	"backup browse ca":              "it is read by the same code as that of repository add",
+	"init sheet":                    "it is read by the same code as that of encryption on",
+	"encryption sheet sheet":        "it is read by the same code as that of encryption on",
+	"unlock sheet":                  "it is read by the same code as that of encryption on",
 	"init restore":                  "a backup is no text",
 	"admin token out":               "the command writes it",
 	"token add out":                 "the command writes it",
@@ -75,6 +80,8 @@ func TestGivenFiles(t *testing.T) {
 	secrets := savedtest.Files(secret + "\n")
 	keys := savedtest.Files("id\n" + secret + "\n")
 	const repository = "repository add r sftp://u@nas.example/b --fingerprint SHA256:x"
+	recovery := recoverykey.New()
+	sheets := savedtest.Files(strings.Join(atrest.Sheet(recovery, []string{"a"}, nil).Lines, "\n"))
 	given := map[string]struct {
 		command, want string
 		forms         map[string]string
@@ -94,6 +101,7 @@ func TestGivenFiles(t *testing.T) {
 		"repository set ca":                  {"repository set r --ca", ca, cas},
 		"repository add passphrase-file":     {repository + " --passphrase-file", secret, secrets},
 		"repository confirm passphrase-file": {"repository confirm r --passphrase-file", secret, secrets},
+		"encryption on sheet":                {"encryption on --sheet", string(recovery), sheets},
 		"notify add ca":                      {mail + " --ca", ca, cas},
 	}
 	for _, name := range fileFlags(t) {

@@ -92,7 +92,7 @@ var weights = map[ObstacleKind][purposes]weight{
 	OnlyCopy:        {refuse, warn, refuse, ignore, ignore, ignore, ignore},
 	AddressLost:     {refuse, warn, refuse, refuse, warn, refuse, refuse},
 	AddressUnknown:  {ignore, ignore, ignore, ignore, ignore, refuse, ignore},
-	StaysLocked:     {warn, warn, ignore, ignore, ignore, ignore, ignore},
+	StaysLocked:     {warn, warn, refuse, ignore, ignore, ignore, ignore},
 	LongWork:        {ignore, ignore, ignore, ignore, ignore, ignore, refuse},
 }
 

@@ -31,7 +31,7 @@ type office struct {
 func TestGuestEncryption(t *testing.T) {
 	t.Parallel()
 	if o := newOffice(t, 2); o != nil {
-		o.tell(o.beginPlain, o.refuse, o.convert, o.changeKey, o.startBlack)
+		o.tell(o.beginPlain, o.refuse, o.convert, o.changeKey, o.startBlack, o.goAlone)
 	}
 }
 
@@ -42,7 +42,7 @@ func TestEncryptedLife(t *testing.T) {
 	}
 	if o := newOffice(t, 3); o != nil {
 		o.a.cable, o.b.cable = `"10.78.0.101/24"`, `"10.78.0.102/24"`
-		o.tell(o.beginEncrypted, o.startBlack, o.reinstall, o.restore, o.changeDisks)
+		o.tell(o.beginEncrypted, o.startBlack, o.reinstall, o.restore, o.useKeyServer, o.changeDisks)
 	}
 }
 
@@ -176,6 +176,26 @@ ip address delete 10.78.0.101/24 dev vec0`)
 	o.withGuest(func(*qemuguest.Guest) {})
 	o.awaitStatus("the pool to grow", func(s api.Status) bool { return s.Nodes[0].Pools[0].Size > 600<<20 })
 	o.a.do("ip address add 10.78.0.101/24 dev vec0")
+}
+
+// lockAgain locks the state of a node as a restart of its machine would.
+const lockAgain = "systemctl stop pmsapp; umount /var/lib/pmsapp; systemctl start pmsapp\n"
+
+// goAlone: the survivor opens with the sheet, and goes on.
+func (o *office) goAlone() {
+	switchOff(o.b)
+	o.a.do(lockAgain + "pmsapp unlock --sheet /host/second | grep 'is unlocked'")
+	o.a.until("pmsapp cluster go-alone --yes | grep 'needs the recovery sheet'")
+	o.withGuest(func(*qemuguest.Guest) {})
+}
+
+// useKeyServer: a single node is unlocked by a server that is no node.
+func (o *office) useKeyServer() {
+	o.a.do("mkdir keys; systemd-run systemd-socket-activate -al 127.0.0.1:7500 --inetd /usr/libexec/tangd /run/keys")
+	o.a.until("pmsapp encryption on --key-server http://127.0.0.1:7500")
+	o.awaitDisks("")
+	o.a.do(lockAgain)
+	o.awaitServed(1)
 }
 
 // reinstall: a new system opens the old pool, and never has a plain secret. The old system is not unlocked any more.

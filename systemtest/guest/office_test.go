@@ -68,14 +68,19 @@ func (o *office) awaitStatus(what string, holds func(api.Status) bool) {
 	})
 }
 
-// awaitServed waits until so many nodes live, and all volumes are served. With three, all replicas are in sync.
+// awaitServed waits until so many nodes live, and all volumes are served. Their replicas are in sync.
 func (o *office) awaitServed(nodes int) {
 	o.t.Helper()
 	o.awaitStatus(fmt.Sprint(nodes, " nodes to serve"), func(s api.Status) bool {
-		isBehind := func(r api.Replica) bool { return nodes == 3 && r.State != api.ReplicaInSync }
+		isBehind := func(r api.Replica) bool {
+			return r.State != api.ReplicaInSync && slices.ContainsFunc(s.Nodes, func(n api.Node) bool {
+				return n.Name == r.Node
+			})
+		}
 		lacks := func(v api.Volume) bool { return !v.Served || slices.ContainsFunc(v.Replicas, isBehind) }
 		isAway := func(n api.Node) bool { return n.State != api.NodeAlive || !n.Voter }
-		return len(slices.DeleteFunc(s.Nodes, isAway)) == nodes && !slices.ContainsFunc(s.Volumes, lacks)
+		s.Nodes = slices.DeleteFunc(s.Nodes, isAway)
+		return len(s.Nodes) == nodes && !slices.ContainsFunc(s.Volumes, lacks)
 	})
 }
 

@@ -16,7 +16,7 @@ import (
 // twoHosts is the site of a host with a second one beside it, and a witness behind a router.
 func twoHosts() site {
 	return site{config.Default(), []vip.Address{{Prefix: netip.MustParsePrefix("10.0.0.1/24")}},
-		[]catalog.Node{{Portal: "10.0.0.2:3260"}, {Portal: "10.0.9.3:3260", Witness: true}}}
+		[]catalog.Node{{Portal: "10.0.0.2:3260"}, {Portal: "10.0.9.3:3260", Witness: true}}, false}
 }
 
 func TestFirewallRules(t *testing.T) {
@@ -107,5 +107,21 @@ func TestMisplacedPool(t *testing.T) {
 			!strings.Contains(got[0].Text, c.text) {
 			t.Errorf("%+v: %v", c.pool, got)
 		}
+	}
+}
+
+// TestEncryptedMachine: only such a machine needs the port of the key server, and is warned of plain swap.
+func TestEncryptedMachine(t *testing.T) {
+	s := twoHosts()
+	s.hasKeyServer = true
+	rules := parseFirewall([]byte("[RULES]\nIN DROP -p tcp -dport 7461\nIN ACCEPT"))
+	if got, _ := s.missingRules(firewall{rules, nil}); got != "inbound TCP to 7461" {
+		t.Error(got)
+	}
+	root := fstest.MapFS{"proc/swaps": {Data: []byte("Filename Type\n/dev/none partition\n/dev/zram0 partition\n")}}
+	plain := plainSwap(root)
+	root["var/lib/pmsapp-unlock/tang/key"] = &fstest.MapFile{}
+	if got := plainSwap(root); len(plain) != 0 || len(got) != 1 {
+		t.Error(plain, got)
 	}
 }

@@ -49,8 +49,9 @@ type EncryptDisks struct {
 	ID  string `json:"id,omitempty"`
 	// Replaces is the ID of the present key, if that is to be changed.
 	Replaces string `json:"replaces,omitempty"`
-	// KeyServer is as in DiskEncryption. If it is left out, it stays.
-	KeyServer *string `json:"key_server,omitempty"`
+	// KeyServer is as in DiskEncryption. If it is left out, it stays. Majority lets the nodes unlock each other again.
+	KeyServer string `json:"key_server,omitempty" empty:"refused"`
+	Majority  bool   `json:"majority,omitempty"`
 	// Interrupt lets each node restart for its conversion even if volumes stop for that time.
 	Interrupt bool `json:"interrupt,omitempty"`
 }

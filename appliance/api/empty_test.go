@@ -44,7 +44,7 @@ var mayBeEmpty = map[string]string{
 		NewExport.chap_user NewExport.chap_secret NewLUN.chap_user NewLUN.chap_secret NewHost.chap_user
 		NewHost.chap_secret NewHost.mutual_user NewHost.mutual_secret NewReceiver.to NewReceiver.user
 		NewReceiver.secret NewReceiver.token_url NewReceiver.client_id NewReceiver.refresh_token
-		SetRules.delete_for_good SetSpace.trash
+		SetRules.delete_for_good SetSpace.trash EncryptDisks.key EncryptDisks.id EncryptDisks.replaces
 		Guest.prefix Guest.name Guest.config Guest.firewall GuestProof.prefix GuestProof.why RestoreGuestDisk.prefix
 		NewVolume.owner NewVolume.mode ShareOwner.owner ShareOwner.mode
 		SetTunables.profile SetTunables.set SetTunables.reset
@@ -59,6 +59,7 @@ var mayBeEmpty = map[string]string{
 
 // mayLackBody has the calls with a key that narrows them, which need no body all the same, each with the reason.
 var mayLackBody = map[string]string{
+	"POST /v1/encryption/disks":         "it changes neither the key nor the key server",
 	"POST /v1/nodes/{name}/drain":       "release 0.2.0 took that for {}",
 	"POST " + snapshotPath + "/restore": "release 0.2.0 took that for {}",
 	"POST " + snapshotPath + "/export":  "only the hosts that may use the volume get the snapshot",

@@ -10,9 +10,10 @@ import (
 )
 
 type encryptionOnCmd struct {
-	Sheet     string  `help:"A file with the sheet that this command has printed before. It takes the place of typing the key back." type:"existingfile" placeholder:"FILE"`
-	KeyServer *string `help:"A node, or the URL of a tang server, that unlocks the nodes in the place of their majority. It must not depend on this storage. An empty text returns to the majority." placeholder:"NODE|URL"`
-	Interrupt bool    `help:"Restart each node for its conversion even if volumes stop for that time, as with a single node."`
+	Sheet     string `help:"A file with the sheet that this command has printed before. It takes the place of typing the key back." type:"existingfile" placeholder:"FILE"`
+	KeyServer string `xor:"by" help:"A node, or the URL of a tang server, that unlocks the nodes in the place of their majority. It must not depend on this storage." placeholder:"NODE|URL"`
+	Majority  bool   `xor:"by" help:"Give the key server up, so that the nodes unlock each other again."`
+	Interrupt bool   `help:"Restart each node for its conversion even if volumes stop for that time, as with a single node."`
 }
 
 // aboutEncryption is said before anything is encrypted.
@@ -44,7 +45,7 @@ func (cmd encryptionOnCmd) Run(e *env) error {
 		if err != nil {
 			return err
 		}
-		want := api.EncryptDisks{KeyServer: cmd.KeyServer, Interrupt: cmd.Interrupt}
+		want := api.EncryptDisks{KeyServer: cmd.KeyServer, Majority: cmd.Majority, Interrupt: cmd.Interrupt}
 		if key != "" {
 			want.Key, want.ID = string(key), string(key.ID())
 		}

@@ -31,7 +31,10 @@ type office struct {
 func TestGuestEncryption(t *testing.T) {
 	t.Parallel()
 	if o := newOffice(t, 2); o != nil {
-		o.tell(o.beginPlain, o.refuse, o.convert, o.changeKey, o.startBlack, o.goAlone)
+		o.tell(o.beginPlain, o.refuse, o.convert, o.changeKey, o.startBlack)
+		if *slowly {
+			o.goAlone()
+		}
 	}
 }
 

@@ -39,8 +39,11 @@ func (m *Manager) EncryptDisks(ctx context.Context, request string, e api.Encryp
 		return out, err
 	}
 	set := catalog.SetAtRest{Key: string(key.ID()), Was: e.Replaces, Server: st.AtRest.Server, Interrupt: e.Interrupt}
-	if e.KeyServer != nil {
-		if set.Server, err = keyServer(ctx, st, *e.KeyServer); err != nil {
+	if e.KeyServer != "" && e.Majority {
+		return out, api.Errorf(api.ErrInvalid.In("majority"), "", "name either a key server or the majority")
+	}
+	if e.KeyServer != "" || e.Majority {
+		if set.Server, err = keyServer(ctx, st, e.KeyServer); err != nil {
 			return out, err
 		}
 	}

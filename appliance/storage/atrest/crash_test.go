@@ -118,7 +118,7 @@ func TestWrongSheets(t *testing.T) {
 			{Key: string(former), ID: string(former.ID())},
 			{Key: string(recoverykey.New()), ID: string(recoverykey.New().ID()), Replaces: was.AtRest.Key},
 			{Replaces: was.AtRest.Key},
-			{KeyServer: new("nobody")},
+			{KeyServer: "nobody"},
 		} {
 			if err := w.call(e); err == nil || w.State() != was {
 				t.Errorf("%+v: %v", e, err)

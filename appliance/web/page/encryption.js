@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { redraw, want } from './store.js'
 import { and } from './format.js'
 import { capital } from './parts.js'
-import { form } from './form.js'
+import { asks, form } from './form.js'
 import { answered, note, waits } from './guide.js'
 import { chooses, opens } from './links.js'
 import { secret } from './places.js'
@@ -96,5 +96,7 @@ export function diskEncryption() {
   const isPlain = d.nodes.some(n => !n.state || n.plain_pools)
   return h('div', {}, h('p', {}, `${isPlain ? 'Some disks are still plain' : 'All disks are encrypted'}. The recovery sheet has the key ID ${d.key_id}.`),
     h('ul', {}, d.nodes.map(n => h('li', {}, `${n.name} ${n.bound && n.state ? 'is' : 'will be'} unlocked by ${unlockers(n)}.`))),
-    h('p', { class: 'row' }, isPlain && opens('Go on encrypting…', 'encrypt-disks'), opens('Recovery sheet…', 'disk-sheet'), opens('Change the recovery key…', 'new-disk-key')))
+    h('p', { class: 'row' }, isPlain && opens('Go on encrypting…', 'encrypt-disks'), opens('Recovery sheet…', 'disk-sheet'), opens('Change the recovery key…', 'new-disk-key'),
+      asks({ text: 'Test the unlocking', key: 'check-locks', title: 'Test the unlocking', danger: false, change: { path: '/v1/encryption/check' }, cli: 'pmsapp encryption status --check',
+        says: 'Each node tests its key servers and the headers of its disks. What fails becomes a warning.' })))
 }

@@ -39,7 +39,7 @@ func InitEncrypted(ctx context.Context, cfg config.Config, file string, keys []r
 		return Made{}, err
 	}
 	cfg.State = pending.Dir
-	made, err := initWith(cfg, file, keys, append(more, catalog.SetAtRest{Key: string(keys[0].ID())}))
+	made, err := initWith(ctx, cfg, file, keys, append(more, catalog.SetAtRest{Key: string(keys[0].ID())}))
 	return made.orDiscard(pending, err)
 }
 
@@ -80,10 +80,18 @@ func (m *Made) Install(ctx context.Context, state string) error {
 }
 
 // withKey gives the catalog of a backup the key with which its cluster begins anew.
-func withKey(old *catalog.State, keys []recoverykey.Key) error {
+func withKey(ctx context.Context, cfg config.Config, old *catalog.State, keys []recoverykey.Key) error {
+	paths := slices.Clone(cfg.Pools)
+	was, _ := old.NodeNamed(cfg.Name)
+	for _, p := range was.Pools {
+		paths = append(paths, p.Path)
+	}
+	if err := atrest.MayRestore(ctx, old.Cluster, paths, keys); err != nil {
+		return err
+	}
 	if len(keys) == 0 {
 		if old.AtRest.IsOn() {
-			return fmt.Errorf("this cluster needs its recovery sheet, with the key ID %s", old.AtRest.Key)
+			return fmt.Errorf("this cluster needs --sheet FILE, with the key ID %s", old.AtRest.Key)
 		}
 		return nil
 	}

@@ -162,11 +162,12 @@ func (m *Made) InheritPools(cfg config.Config) error {
 // from that file. The error is cluster.ErrMember if this machine is a node already, and cluster.ErrBackup if the file
 // is not a valid backup.
 // Without a backup, the catalog begins with the commands in more.
-func Init(_ context.Context, cfg config.Config, backup string, more ...catalog.Body) (Made, error) {
-	return initWith(cfg, backup, nil, more)
+func Init(ctx context.Context, cfg config.Config, backup string, more ...catalog.Body) (Made, error) {
+	return initWith(ctx, cfg, backup, nil, more)
 }
 
-func initWith(cfg config.Config, backup string, keys []recoverykey.Key, more []catalog.Body) (Made, error) {
+func initWith(ctx context.Context, cfg config.Config, backup string, keys []recoverykey.Key,
+	more []catalog.Body) (Made, error) {
 	a, err := advertise(cfg)
 	if err != nil {
 		return Made{}, err
@@ -174,7 +175,7 @@ func initWith(cfg config.Config, backup string, keys []recoverykey.Key, more []c
 	var old *catalog.State
 	if backup != "" {
 		if old, err = ReadBackup(backup, keys...); err == nil {
-			err = cmp.Or(mounted(cfg, old), withKey(old, keys))
+			err = cmp.Or(mounted(cfg, old), withKey(ctx, cfg, old, keys))
 		}
 		if err != nil {
 			return Made{}, err

@@ -107,8 +107,9 @@ func (n *node) openReplicas(context.Context) (err error) {
 	}
 	n.ending.later("the replicas' disks", n.replicas.Close)
 	n.pools = pools.New(n.cfg.State, n.replicas, n.log)
-	n.pools.Through(vault.Devices{Root: n.local.Root, Ring: &n.local.Ring, Cluster: n.id.cluster,
-		Encrypted: n.local.Encrypted, Wanted: n.pools.AreToBeEncrypted})
+	if n.local.Encrypted {
+		n.pools.Through(vault.Devices{Root: n.local.Root, Ring: &n.local.Ring, Cluster: n.id.cluster})
+	}
 	n.ending.later("the disks of pools that are being opened", n.pools.Close)
 	if n.id.witness {
 		if len(n.cfg.Pools) > 0 {

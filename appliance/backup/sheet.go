@@ -36,8 +36,8 @@ func sheetOf(r catalog.Repository) api.RecoverySheet {
 
 // OnClusterSheet returns what the sheet of an encrypted cluster says about backups.
 func OnClusterSheet(st *catalog.State, key recoverykey.Key) []string {
-	lines := []string{"Repositories for backups that are created while this sheet counts have the",
-		"passphrase " + repository.NewPassphrase(key.RepositorySeed()) + ". It opens no disk."}
+	lines := []string{"Repositories that are created while this sheet counts and no node is plain",
+		"have the passphrase " + repository.NewPassphrase(key.RepositorySeed()) + ". It opens no disk."}
 	for _, r := range st.RepositoriesByName() {
 		lines = slices.Concat(lines, []string{"", ""}, sheetOf(r).Lines)
 	}

@@ -21,6 +21,7 @@ const aboutEncryption = `Encryption protects disks that are stolen or sent back,
 It does not protect a running node, nor two stolen machines without a key server.
 The nodes unlock each other. A node that starts alone needs the recovery sheet.
 Without a majority of the nodes and without the sheet, the data are lost for good.
+All nodes need fixed addresses. Nodes that run restart once, one after the other.
 Encryption cannot be switched off again.
 `
 
@@ -54,9 +55,14 @@ func (cmd encryptionOnCmd) Run(e *env) error {
 			return err
 		}
 		return e.show(out, func(w io.Writer) {
-			fmt.Fprintf(w, "Encryption is on, with the key ID %s. Plain nodes now restart one after the other.\n"+
-				"Existing pools stay plain until you replace them: pmsapp encryption status says what is left.\n",
+			fmt.Fprintf(w, "Encryption is on, with the key ID %s. pmsapp encryption status says what is left.\n",
 				out.KeyID)
+			if now.Disks == nil {
+				fmt.Fprintln(w, "The nodes now restart in turn. Then replace each pool, overwrite its old disk, run "+
+					"pmsapp cluster rekey, and replace all other secrets (docs/ENCRYPTION.md).")
+			} else if out.KeyServer != "" && out.KeyServer != now.Disks.KeyServer {
+				fmt.Fprintln(w, "Earlier copies of system disks have the key until pmsapp encryption sheet --new.")
+			}
 		})
 	})
 }
@@ -84,7 +90,7 @@ func (e *env) confirmedKey(file string, offer func() (api.ClusterSheet, error)) 
 		return "", err
 	case e.asker() == nil:
 		return "", errors.New("nothing was changed yet: save this sheet away from the cluster, and repeat the " +
-			"command with --sheet FILE")
+			"command with --sheet FILE; on a node, keep that file only in /run")
 	}
 	fmt.Fprintln(e.Err, "\nPrint this sheet, or write the key and its ID down. Nothing changes until you type it back.")
 	return e.askKey(recoverykey.ID(sheet.ID))

@@ -53,6 +53,10 @@ func (cmd joinCmd) Run(e *env) error {
 	}); err != nil {
 		return err
 	}
+	if made.Pending != nil && made.Pending.Unbound != nil {
+		fmt.Fprintf(e.Err, "Warning: for now a restart of this machine needs the recovery sheet (%s). Open TCP port "+
+			"7461 between all nodes.\n", shown(made.Pending.Unbound.Error()))
+	}
 	if cmd.Reinstalled {
 		if err := setup.Complete(e.ctx, e.Config, made); err != nil {
 			fmt.Fprintf(e.Err, "Warning: this machine has joined, so do not repeat the command. But compare [address] "+

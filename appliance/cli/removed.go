@@ -111,7 +111,8 @@ func (r removal) todo(c config.Config, file string) string {
 		stop = "systemctl stop pmsapp"
 	}
 	if vault.IsEncrypted(c.State) {
-		stop += "; umount " + c.State
+		stop += fmt.Sprintf("; systemctl stop pmsapp-tang.socket; umount %s; mv %[1]s.luks %[1]s; "+
+			"rm -r /var/lib/pmsapp-unlock", c.State)
 	}
 	join, token, pools, keep := "pmsapp join TOKEN", "pmsapp node token", "", ""
 	if _, witness, err := cluster.Peek(c.State); witness && err == nil {

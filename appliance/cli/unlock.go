@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/storage/vault"
@@ -22,7 +24,8 @@ type unlockCmd struct {
 // Help implements kong.HelpProvider.
 func (unlockCmd) Help() string {
 	return "Nodes with encrypted disks unlock each other. Run this as root on the machine of a node that starts " +
-		"without the others. The node then goes on by itself."
+		"without the others. The node then goes on by itself. On a node that is unlocked, --sheet adds the key " +
+		"of another sheet, for a pool that needs it."
 }
 
 func (cmd unlockCmd) Run(e *env) error {
@@ -40,6 +43,8 @@ func (cmd unlockCmd) Run(e *env) error {
 		return vault.Serve(e.ctx, l, machine, slog.New(slog.NewTextHandler(e.Err, nil)))
 	case os.Geteuid() != 0:
 		return errors.New("only root may unlock the node: use sudo")
+	case vault.IsEncrypted(c.State) && cmd.Sheet != "":
+		return cmd.addKey(e, c.State)
 	case !vault.IsLocked(c.State):
 		return e.done("This machine is not locked.")
 	}
@@ -55,6 +60,22 @@ func (cmd unlockCmd) Run(e *env) error {
 		return err
 	}
 	return e.done("%s is unlocked. pmsapp status tells whether it needs other nodes to serve volumes.", c.Name)
+}
+
+// addKey gives an unlocked node the key of another sheet.
+func (cmd unlockCmd) addKey(e *env, state string) error {
+	var ring vault.Ring
+	key, err := e.confirmedKey(cmd.Sheet, nil)
+	if err = cmp.Or(err, ring.Attach(state)); err != nil {
+		return err
+	}
+	if slices.Contains(ring.All(), key) {
+		return e.done("This machine is not locked, and has that key.")
+	}
+	if err := ring.Add(key); err != nil {
+		return err
+	}
+	return e.done("The node tries this key on its pools after a restart: systemctl restart pmsapp.")
 }
 
 // keyText returns a key or a sheet from a file, from a person, or from standard input.

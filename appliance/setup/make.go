@@ -94,6 +94,9 @@ func (s *server) prepare(ctx context.Context, p Plan, c config.Config) (Made, er
 	}
 	made := Made{Name: c.Name, Cluster: s.future.made.Cluster, Node: s.future.made.Node,
 		Proxmox: ProxmoxCommand(c, s.host.Root), Firewall: check.FirewallCommand(os.DirFS(s.host.Root), c)}
+	if s.future.made.Pending != nil {
+		made.Firewall = check.FirewallCommandWithKeyServer(os.DirFS(s.host.Root), c)
+	}
 	for _, pool := range s.future.made.Former.Pools {
 		if p.Reinstalled && (slices.Contains(s.future.made.Lost, pool) || slices.Contains(p.Wipe, pool.Path)) {
 			made.Lost = append(made.Lost, pool.Path)

@@ -33,7 +33,7 @@ func TestGuestEncryption(t *testing.T) {
 	if o := newOffice(t, 2); o != nil {
 		o.tell(o.beginPlain, o.refuse, o.convert, o.changeKey, o.startBlack)
 		if *slowly {
-			o.goAlone()
+			o.tell(o.goAlone, o.restore, o.changeDisks)
 		}
 	}
 }
@@ -45,7 +45,7 @@ func TestEncryptedLife(t *testing.T) {
 	}
 	if o := newOffice(t, 3); o != nil {
 		o.a.cable, o.b.cable = `"10.78.0.101/24"`, `"10.78.0.102/24"`
-		o.tell(o.beginEncrypted, o.startBlack, o.reinstall, o.restore, o.useKeyServer, o.changeDisks)
+		o.tell(o.beginEncrypted, o.startBlack, o.reinstall, o.restore, o.useKeyServer)
 	}
 }
 
@@ -155,7 +155,7 @@ opens() { sed -n 's/ *Recovery key: *//p' "$1" | cryptsetup open --test-passphra
 for header in /dev/ubdc1 /var/lib/pmsapp.luks; do
 	opens /host/second $header; refused 'No key available' opens /host/first $header
 done
-pmsapp catalog backup /host/backup`)
+mv /host/backup /host/plain; pmsapp catalog backup /host/backup`)
 	o.raw(false, o.a.shared+"/backup", catalogText)
 	o.b.do("systemctl mask --runtime --now pmsapp-tang.socket")
 	o.a.until("refused 'guest1 cannot use the key server of guest2' pmsapp encryption status --check")
@@ -223,9 +223,11 @@ func (o *office) restore() {
 	o.must(os.Remove(o.a.system()))
 	switchOn(o.a)
 	o.a.configure(`"/dev/ubdc"`)
-	o.a.do(`refused 'from another sheet' pmsapp init --yes --restore /host/backup </host/first
+	o.a.do(`test ! -e /host/plain || refused 'does not open' pmsapp init --yes --restore /host/plain --sheet /host/first
+refused 'from another sheet' pmsapp init --yes --restore /host/backup </host/first
 pmsapp init --yes --restore /host/backup </host/second; umount /var/lib/pmsapp` + startNode + `
-refused 'No other machine can unlock it' pmsapp status; pmsapp unlock --sheet /host/second`)
+refused 'No other machine can unlock it' pmsapp status; pmsapp unlock --sheet /host/second
+pmsapp unlock --sheet /host/first | grep 'tries this key'`)
 	o.connect(o.a)
 	o.a.until("pmsapp volume force ledger --replica guest1 --yes")
 	o.awaitServed(1)

@@ -83,7 +83,7 @@ func switchOff(all ...*nodeMachine) {
 		}); err != nil {
 			m.t.Fatal(err)
 		}
-		sh(m.t, "rm -r %s", m.file("uml"))
+		sh(m.t, "rm -rf %s", m.file("uml"))
 	}
 }
 

@@ -14,7 +14,7 @@ const (
 	NeedsSheet    LockProblem = "needs-sheet" // too few of those that unlock the node are there
 	ServerFails   LockProblem = "key-server"  // the key server About answers on no link
 	ServerLink    LockProblem = "link"        // it does not answer on some link
-	NotBound      LockProblem = "binding"     // the node could not renew its own server's key, or its binding
+	NotBound      LockProblem = "binding"     // the node could not renew or test a key, a slot, or its binding
 	HeaderFails   LockProblem = "header"      // of the pool About or, without it, of the state
 	KeyLacking    LockProblem = "no-key"
 	NotConverted  LockProblem = "conversion"
@@ -45,9 +45,10 @@ func (a LockFault) words(node string) (what, todo string) {
 			"start it, and open its port; a node has pmsapp-tang.socket at TCP 7461"
 	case HeaderFails:
 		if a.About == "" {
-			return "could not open its encrypted state again", "let the machine join again with --reinstalled"
+			return "will not open its state after a restart",
+				"make a backup of the catalog now, and let the machine join again with --reinstalled"
 		}
-		return "could not open its pool " + a.About + " again",
+		return "will not open its pool " + a.About + " after a restart",
 			"replace it before the machine restarts, with pmsapp pool replace " + node + " " + say.Word(a.About)
 	case KeyLacking:
 		return "lacks the recovery key", "give it again with pmsapp encryption on"
@@ -58,7 +59,7 @@ func (a LockFault) words(node string) (what, todo string) {
 	case StateTight:
 		return "cannot enlarge its encrypted state", "make room on its system disk"
 	}
-	return "cannot renew the keys by which nodes unlock each other", "remove the cause, and keep the sheet at hand"
+	return "cannot renew or test the keys for its disks", "remove the cause, and keep the sheet at hand"
 }
 
 // Unlocking is about a node.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/say"
@@ -52,6 +53,11 @@ func Show(f health.Facts, canSpareVote func(ids.Node) bool) *api.Maintenance {
 func stopWaits(f health.Facts, n health.Node, isVoteSpare bool) string {
 	if why := health.Readiness(f, n.ID, health.Maintain).Refusals; len(why) > 0 {
 		return why[0].Text
+	}
+	for _, x := range f.LockFaults(n) {
+		if x.Problem == warning.HeaderFails {
+			return x.Text(n.Name)
+		}
 	}
 	st := f.State
 	var served, moving, copied []string

@@ -40,6 +40,16 @@ func FirewallCommand(root fs.FS, c config.Config) (command string) {
 	return command
 }
 
+// FirewallCommandWithKeyServer is like FirewallCommand, for an encrypted node that has not started its key server yet.
+func FirewallCommandWithKeyServer(root fs.FS, c config.Config) (command string) {
+	if f, err := readFirewall(root); err == nil {
+		s := siteOf(root, c)
+		s.hasKeyServer = true
+		_, command = s.missingRules(f)
+	}
+	return command
+}
+
 // readFirewall returns fs.ErrNotExist if the machine is no Proxmox host.
 func readFirewall(root fs.FS) (f firewall, failed error) {
 	_, failed = fs.Stat(root, "etc/pve")

@@ -1,6 +1,7 @@
 package atrest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -12,13 +13,14 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/storage/vault"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
+	"github.com/pmsapp/pmsapp/internal/say"
 )
 
 // ClusterSheet implements api.AtRestBackend. A new key is kept nowhere until somebody types it back.
 func (m *Manager) ClusterSheet(ctx context.Context, _ string, a api.AskSheet) (api.ClusterSheet, error) {
 	key, err := m.cfg.Local.Key(m.cfg.Cluster.State())
 	if a.New {
-		key, err = recoverykey.New(), m.giveAll(ctx) // nobody is to print a sheet in vain
+		key, err = recoverykey.New(), cmp.Or(mayChange(m.cfg.Cluster.State()), m.giveAll(ctx)) // before it is printed
 	}
 	if err != nil {
 		return api.ClusterSheet{}, err
@@ -71,8 +73,19 @@ func (m *Manager) confirmed(st *catalog.State, e api.EncryptDisks) (recoverykey.
 	case present != e.ID && present != e.Replaces:
 		return "", api.Errorf(api.ErrConflict.In("key"), "pmsapp encryption sheet --new changes the key",
 			"this sheet does not count: the cluster has the one with the key ID %s", present)
+	case present != e.ID:
+		return key, mayChange(st)
 	}
 	return key, nil
+}
+
+// mayChange refuses a new recovery key while a machine that has left has the keys with which nodes trust each other.
+func mayChange(st *catalog.State) error {
+	if len(st.Keys.Exposed) == 0 {
+		return nil
+	}
+	return api.Errorf(api.ErrConflict, "change them first: pmsapp cluster rekey",
+		"the former disks of %s still have the keys of the cluster", say.Names(st.Keys.Exposed))
 }
 
 // giveAll checks that every node can encrypt, and gives it the keys.

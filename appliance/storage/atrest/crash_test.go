@@ -82,6 +82,9 @@ func TestAbsentNode(t *testing.T) {
 		if err := w.call(api.EncryptDisks{}); !errors.Is(err, api.ErrConflict) {
 			t.Error(err)
 		}
+		if err := w.Nodes[4].Call(t.Context(), w.Nodes[0].Self(), askKeys, catalog.Node{}, nil); err == nil {
+			t.Error("a removed node gets the keys")
+		}
 		w.Nodes[1].Revive()
 		w.finish()
 	})

@@ -194,6 +194,11 @@ func (w *world) call(e api.EncryptDisks) error {
 func (w *world) newSheet() {
 	key := recoverykey.New()
 	w.sheets = append(w.sheets, key)
+	if was := w.State(); mayChange(was) != nil { // the model has no cluster rekey, and the others ask for the key
+		w.Do(catalog.SetAtRest{Key: string(key.ID()), Was: was.AtRest.Key})
+		_ = w.machines[0].manager.cfg.Local.Ring.Add(key)
+		return
+	}
 	if err := w.call(api.EncryptDisks{Key: string(key), ID: string(key.ID()),
 		Replaces: w.State().AtRest.Key}); err != nil {
 		w.t.Error(err)

@@ -7,11 +7,15 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/storage/vault"
 	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
+	"github.com/pmsapp/pmsapp/replication/poolfs"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -19,6 +23,7 @@ import (
 // reaches a plain disk, and an attempt that is given up leaves nothing that could be locked. It needs root.
 type NewNode struct {
 	Dir     string // where the caller makes the node
+	Unbound error  // why Install could make no binding
 	machine *vault.Machine
 	grant   grant
 }
@@ -45,7 +50,7 @@ func MayEncrypt(ctx context.Context, state string, pools []string) error {
 			path, err = filepath.Dir(path), nil
 		}
 		if err == nil && found.Pool.IsZero() {
-			if err := (vault.Devices{Encrypted: true}).MayMake(path); err != nil {
+			if err := (vault.Devices{}).MayMake(path); err != nil {
 				return fmt.Errorf("pools: %w", err)
 			}
 		}
@@ -58,8 +63,12 @@ func MayEncrypt(ctx context.Context, state string, pools []string) error {
 
 // Fetch gets the keys from the cluster that the node has joined. self needs its name and its links.
 func (n *NewNode) Fetch(ctx context.Context, self catalog.Node) error {
-	for n.grant = range cluster.Answers[grant](ctx, n.Dir, askKeys, self) {
-		return nil
+	ctx, cancel := context.WithTimeout(ctx, time.Minute) // the token is spent, and there may be an election
+	defer cancel()
+	for more := true; more; more = await.Sleep(ctx, time.Second) {
+		for n.grant = range cluster.Answers[grant](ctx, n.Dir, askKeys, self) {
+			return nil
+		}
 	}
 	return errors.New("no node has given this machine the recovery key: see pmsapp encryption status there, and join " +
 		"with a new token")
@@ -69,7 +78,7 @@ func (n *NewNode) Fetch(ctx context.Context, self catalog.Node) error {
 func (n *NewNode) Install(ctx context.Context) error {
 	bind := vault.Request{Op: vault.Bind, Keys: n.grant.Keys, Policy: n.grant.Policy}
 	if _, err := n.machine.Do(ctx, bind); err != nil {
-		bind.Policy = catalog.Policy{}
+		bind.Policy, n.Unbound = catalog.Policy{}, err
 		if _, err := n.machine.Do(ctx, bind); err != nil {
 			return err
 		}
@@ -82,4 +91,21 @@ func (n *NewNode) Discard() {
 	if n != nil {
 		_ = os.RemoveAll(n.Dir) // They are gone when the machine stops.
 	}
+}
+
+// MayRestore refuses to begin a cluster anew with keys that open none of its encrypted pools at some paths.
+func MayRestore(ctx context.Context, of ids.Cluster, paths []string, keys []recoverykey.Key) (refusal error) {
+	machine := vault.NewMachine("")
+	for _, path := range paths {
+		_, err := replica.Peek(path)
+		if header, _ := errors.AsType[poolfs.Encrypted](err); header.Cluster != of.String() || header.Unfinished {
+			continue
+		}
+		if len(keys) > 0 && machine.TryPool(ctx, path, keys) == nil {
+			return nil
+		}
+		refusal = fmt.Errorf("the pool %s is encrypted, and does not open: name the newest recovery sheet with "+
+			"--sheet FILE or, if the pool is lost, disconnect its disk", path)
+	}
+	return refusal
 }

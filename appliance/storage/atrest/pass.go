@@ -3,6 +3,7 @@ package atrest
 import (
 	"cmp"
 	"context"
+	"errors"
 	"reflect"
 	"slices"
 	"time"
@@ -112,7 +113,7 @@ func (p *pass) addSlots(ctx context.Context) (good []Pool) {
 		all = slices.Insert(all, 0, Pool{})
 	}
 	for _, x := range all {
-		if p.once(ctx, warning.HeaderFails, p.policy.Round+x.Mapping, vault.Request{Op: vault.AddSlot, Path: x.Path}) {
+		if p.once(ctx, warning.NotBound, p.policy.Round+x.Mapping, vault.Request{Op: vault.AddSlot, Path: x.Path}) {
 			good = append(good, x)
 		}
 	}
@@ -203,6 +204,9 @@ func (p *pass) ask(ctx context.Context, r vault.Request) error {
 }
 
 func (p *pass) succeeds(problem warning.LockProblem, about string, err error) bool {
+	if errors.Is(err, vault.ErrHeader) {
+		problem = warning.HeaderFails
+	}
 	if err != nil {
 		p.found = append(p.found, warning.LockFault{Problem: problem, About: about, Says: err.Error()})
 	}

@@ -2,6 +2,7 @@ package atrest
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -37,7 +38,17 @@ type nothing = struct{}
 // Questions returns the functions that answer the questions. ready waits until the node is complete.
 func Questions(ready func(context.Context) (*Manager, error)) map[string]cluster.Handler {
 	return map[string]cluster.Handler{
-		askKeys:    calls.Answer(ready, (*Manager).grantHere),
+		askKeys: cluster.Handle(func(ctx context.Context, from ids.Node, to catalog.Node) (grant, error) {
+			m, err := ready(ctx)
+			if err != nil {
+				return grant{}, err
+			}
+			// Without a leader, package cluster gives an unknown identity the benefit of the doubt.
+			if !m.cfg.IsCurrent(ctx) || m.cfg.Cluster.State().Standing(from, nil) != catalog.Member {
+				return grant{}, errors.New("only a known member gets the recovery keys")
+			}
+			return m.grantHere(ctx, to)
+		}),
 		askTake:    calls.Answer(ready, (*Manager).takeHere),
 		askReport:  calls.Answer(ready, (*Manager).reportHere),
 		askCheck:   calls.Answer(ready, (*Manager).checkHere),

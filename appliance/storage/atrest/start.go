@@ -45,6 +45,7 @@ func (l *Local) Open(ctx context.Context, log *slog.Logger) (release func(), err
 		return release, ctx.Err()
 	}
 	if l.Encrypted = vault.IsEncrypted(l.state); l.Encrypted {
+		// Before a node's first start its files belong to root. Then this fails, and set-owner runs before the restart.
 		return release, cmp.Or(vault.ForbidDumps(), l.Ring.Attach(l.state))
 	}
 	if failed != nil {

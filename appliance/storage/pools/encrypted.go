@@ -52,12 +52,6 @@ func (p *Pools) Through(mapper Mapper) {
 	p.replicas, p.machine = p.mappings, p.mappings
 }
 
-// AreToBeEncrypted tells whether the catalog is open, and says so.
-func (p *Pools) AreToBeEncrypted() bool {
-	state := p.state.Load()
-	return state != nil && (*state)().AtRest.IsOn()
-}
-
 // Inspect is like replica.Inspect, but looks into encrypted pools, and also refuses what cannot be encrypted. It
 // returns ErrInUse for a pool that is open, unless isOwn says that this node has it.
 func (p *Pools) Inspect(path string, isOwn func(ids.Pool) bool) (found replica.Found, err error) {

@@ -20,6 +20,7 @@ import (
 // binding is the content of the file with the sealed recovery key (docs/dev/FORMATS.md).
 type binding struct {
 	Version int
+	State   string // the state directory of the node that it unlocks
 	Key     recoverykey.ID
 	Policy  catalog.Policy
 	Sealed  string // what clevis encrypt has made; empty: only the sheet unlocks the node
@@ -33,6 +34,8 @@ const (
 	// would wait without end.
 	unsealLimit = 10 * time.Second
 	bindLimit   = 3 * time.Minute
+	// mostDoublings is how often unsealLimit doubles on a slow machine.
+	mostDoublings = 3
 )
 
 func (m *Machine) readBinding() (b binding, err error) {
@@ -51,14 +54,14 @@ func (m *Machine) bind(ctx context.Context, key recoverykey.Key, p catalog.Polic
 	}
 	defer turn.Close()
 	if was, err := m.readBinding(); err == nil && was.Key == key.ID() && was.Policy.Digest() == p.Digest() {
-		return flush(m.at(home)) // a process may have died after its rename
+		return cmp.Or(flush(m.at(home)), m.retest(ctx, was)) // a process may have died after its rename
 	}
 	if IsEncrypted(m.state) || IsLocked(m.state) {
 		if err := cmp.Or(flush(m.stateFile()), m.opens(ctx, key, m.stateFile())); err != nil {
 			return fmt.Errorf("%s: %w", m.stateFile(), err)
 		}
 	}
-	b := binding{Version: 1, Key: key.ID(), Policy: p}
+	b := binding{Version: 1, State: m.state, Key: key.ID(), Policy: p}
 	if len(p.Servers) > 0 {
 		if b.Sealed, err = m.seal(ctx, key, p); err != nil {
 			return err
@@ -70,6 +73,18 @@ func (m *Machine) bind(ctx context.Context, key recoverykey.Key, p catalog.Polic
 		return err
 	}
 	return ownfile.Replace(m.at(home, "binding"), text)
+}
+
+// retest unseals the present binding, because its programs may have been removed. Servers that are away are no fault
+// of the binding.
+func (m *Machine) retest(ctx context.Context, b binding) error {
+	if b.Sealed == "" || reachable(ctx, b.Policy) != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, unsealLimit<<mostDoublings)
+	defer cancel()
+	_, err := m.unseal(ctx, b)
+	return err
 }
 
 func (m *Machine) seal(ctx context.Context, key recoverykey.Key, p catalog.Policy) (string, error) {
@@ -126,7 +141,7 @@ func (m *Machine) boundKey(ctx context.Context) (recoverykey.Key, error) {
 	if err := reachable(ctx, b.Policy); err != nil {
 		return "", err
 	}
-	ctx, cancel := context.WithTimeout(ctx, unsealLimit<<min(m.slow.Load(), 3))
+	ctx, cancel := context.WithTimeout(ctx, unsealLimit<<min(m.slow.Load(), mostDoublings))
 	defer cancel()
 	key, err := m.unseal(ctx, b)
 	if err != nil {
@@ -140,6 +155,13 @@ func (m *Machine) boundKey(ctx context.Context) (recoverykey.Key, error) {
 
 // Awaits says in full sentences what would unlock a locked node.
 func (m *Machine) Awaits() string {
+	if why, _ := os.ReadFile(m.at(scratch, whyName)); len(why) > 0 {
+		return fmt.Sprintf("%s The latest attempt has failed: %s.", m.needs(), why)
+	}
+	return m.needs()
+}
+
+func (m *Machine) needs() string {
 	b, err := m.readBinding()
 	if err != nil {
 		return "Type pmsapp unlock as root, and the key of the recovery sheet."

@@ -14,20 +14,18 @@ import (
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
-// Devices leads from the paths of a node's pools to their mappings. A pool keeps the path of its disk, so whatever
-// identifies or watches disks never sees a mapping. The methods may hang with a disk, and are safe for concurrent use.
+// Devices leads from the paths of an encrypted node's pools to their mappings. A pool keeps the path of its disk, so
+// whatever identifies or watches disks never sees a mapping. The methods may hang with a disk, and are safe for
+// concurrent use.
 type Devices struct {
 	Root    Root
 	Ring    *Ring
 	Cluster ids.Cluster
-	// Encrypted says that the node's state is encrypted. Wanted tells whether the catalog says that it is to be.
-	Encrypted bool
-	Wanted    func() bool
 }
 
 // Reach returns the path under which the pool at a path can be read. It maps an encrypted pool of this cluster.
 func (d Devices) Reach(path string) (string, error) {
-	if !d.Encrypted || !isBlockDevice(path) {
+	if !isBlockDevice(path) {
 		return path, nil
 	}
 	// A mapping that is there stays usable even if its header has been damaged since.
@@ -55,25 +53,17 @@ func (d Devices) Release(mapping string) error {
 	return d.do(Request{Op: Close, Path: filepath.Base(mapping)})
 }
 
-// MayMake refuses a path for a new pool if that pool would not be encrypted, although it has to be.
+// MayMake refuses a path for a new pool if that pool would not be encrypted.
 func (d Devices) MayMake(path string) error {
-	switch {
-	case !d.Encrypted && !d.Wanted():
-	case !isBlockDevice(path) && !blockdev.Under("/", path).Encrypted():
+	if !isBlockDevice(path) && !blockdev.Under("/", path).Encrypted() {
 		return fmt.Errorf("this cluster encrypts its disks, and %s would stay plain: name a disk, a partition or a "+
 			"logical volume", path)
-	case isBlockDevice(path) && !d.Encrypted:
-		return errors.New("this node gets new pools when its state is encrypted: pmsapp encryption status says what " +
-			"that waits for")
 	}
 	return nil
 }
 
 // Prepare encrypts a blank device that is to become a pool. It leaves all else alone.
 func (d Devices) Prepare(path string) (mayMake bool, err error) {
-	if !d.Encrypted && !d.Wanted() {
-		return true, nil
-	}
 	found, err := replica.Peek(path)
 	header, _ := errors.AsType[poolfs.Encrypted](err)
 	switch {

@@ -102,9 +102,11 @@ func (m *Machine) openPool(ctx context.Context, path string, keys []recoverykey.
 	}
 	defer d.claim.Close()
 	if MappingOf(d.path) == "" {
-		if err := m.mapPool(ctx, d, keys); err != nil {
-			return fmt.Errorf("the encrypted pool %s cannot be opened (%w); if its header is damaged, use pmsapp pool "+
-				"replace", path, err)
+		if err := m.mapPool(ctx, d, keys); errors.Is(err, errWrongKey) {
+			return fmt.Errorf("the encrypted pool %s needs another sheet, or its header is damaged: try your other "+
+				"sheets with pmsapp unlock --sheet FILE on that machine", path)
+		} else if err != nil {
+			return fmt.Errorf("the encrypted pool %s cannot be opened: %w", path, err)
 		}
 	}
 	layers := mappingOn(d.path).Layers()
@@ -137,4 +139,14 @@ func (m *Machine) mapPool(ctx context.Context, d disk, keys []recoverykey.Key) e
 		}
 	}
 	return m.luksOpen(ctx, keys, inner, newMapping(), "--allow-discards")
+}
+
+// TryPool checks that one of the keys opens the header of a pool that no node uses.
+func (m *Machine) TryPool(ctx context.Context, path string, keys []recoverykey.Key) error {
+	if left := MappingOf(path); left != "" {
+		if err := m.close(ctx, left); err != nil {
+			return err
+		}
+	}
+	return m.openPool(ctx, path, keys)
 }

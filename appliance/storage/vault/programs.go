@@ -106,6 +106,15 @@ func (m *Machine) probe(ctx context.Context) error {
 	if IsEncrypted(m.state) {
 		return nil
 	}
+	var own, parent unix.Stat_t
+	if err := cmp.Or(unix.Lstat(m.state, &own), unix.Stat(filepath.Dir(m.state), &parent)); err != nil {
+		return err
+	}
+	if own.Dev != parent.Dev || own.Mode&unix.S_IFMT != unix.S_IFDIR {
+		return fmt.Errorf("%s is a mount point or a link, so %s would lie on another disk: set `state` to a "+
+			"directory inside that disk", m.state, m.stateFile())
+	}
+	m.forbidSwap(ctx)
 	_, err := m.sizeFor(m.state)
 	return err
 }

@@ -1,6 +1,7 @@
 package vault
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,6 +45,7 @@ type Request struct {
 	Path    string
 	Cluster ids.Cluster
 	Policy  catalog.Policy
+	State   string // the state directory of the sender, if that is another process
 }
 
 // Root carries out requests. Only MakeKey has an answer. Do is safe for concurrent use.
@@ -75,7 +77,7 @@ func (m *Machine) at(path ...string) string { return filepath.Join(m.root, filep
 
 // Do implements Root.
 func (m *Machine) Do(ctx context.Context, r Request) (key catalog.ServerKey, err error) {
-	if err := r.check(); err != nil {
+	if err := cmp.Or(r.check(), m.isOnlyNode(r)); err != nil {
 		return key, err
 	}
 	if err := os.MkdirAll(m.at(scratch), 0o700); err != nil {
@@ -137,6 +139,19 @@ func (r Request) check() error {
 				return err
 			}
 		}
+	}
+	return nil
+}
+
+// isOnlyNode refuses a second node on this machine, which would replace the binding and the server keys of the first.
+func (m *Machine) isOnlyNode(r Request) error {
+	first := m.state
+	if b, err := m.readBinding(); err == nil && slices.Contains([]Op{Probe, MakeKey, DropKeys, Bind}, r.Op) &&
+		exists(filepath.Join(b.State, identityName)) {
+		first = b.State
+	}
+	if first != filepath.Clean(cmp.Or(r.State, m.state)) {
+		return fmt.Errorf("only one node on a machine can be encrypted, and here that is the one in %s", first)
 	}
 	return nil
 }

@@ -22,9 +22,9 @@ const (
 	serverGroup = "_tang"
 )
 
-// HasKeyServer tells whether the machine with this root directory unlocks others. Anybody may ask that.
+// HasKeyServer tells whether the machine with this root directory is to unlock others. Anybody may ask that.
 func HasKeyServer(root fs.FS) bool {
-	_, err := fs.Stat(root, home[1:]+"/tang")
+	_, err := fs.Stat(root, home[1:])
 	return err == nil
 }
 
@@ -53,7 +53,8 @@ func (m *Machine) makeKey(ctx context.Context, round string) (key catalog.Server
 		}
 	}
 	answer, err := m.run(ctx, []string{"GET /adv HTTP/1.1\r\nHost: localhost\r\n\r\n"}, "tangd", alone)
-	if err = cmp.Or(err, flush(dir), m.call(ctx, "systemctl", "start", serverUnit)); err != nil {
+	if err = cmp.Or(err, flush(dir),
+		m.call(ctx, "systemctl", "enable", "--no-reload", "--now", serverUnit)); err != nil {
 		return key, err
 	}
 	_, advert, _ := bytes.Cut(answer, []byte("\r\n\r\n"))

@@ -15,18 +15,19 @@ import (
 	"github.com/pmsapp/pmsapp/internal/contain"
 )
 
-// Service implements Root by the service that listens at this Unix socket. Each request has a connection of its own.
-type Service string
+// service implements Root by pmsapp-unlock. Each request has a connection of its own.
+type service struct{ state string }
 
-// Unit is the socket of pmsapp-unlock.socket. Only root and the daemon's group may use it.
-const Unit Service = "/run/pmsapp-unlock.socket"
+// socket is that of pmsapp-unlock.socket. Only root and the daemon's group may use it.
+const socket = "/run/pmsapp-unlock.socket"
 
 // maxMessage bounds a request, and the output of a program.
 const maxMessage = 1 << 20
 
 type reply struct {
-	Key   catalog.ServerKey
-	Error string
+	Key    catalog.ServerKey
+	Error  string
+	Header bool // the error is ErrHeader
 }
 
 // For returns the Root for the node with a state directory. A process of root needs no service.
@@ -34,13 +35,14 @@ func For(state string) Root {
 	if os.Geteuid() == 0 {
 		return NewMachine(state)
 	}
-	return Unit
+	return service{state}
 }
 
 // Do implements Root.
-func (s Service) Do(ctx context.Context, r Request) (catalog.ServerKey, error) {
+func (s service) Do(ctx context.Context, r Request) (catalog.ServerKey, error) {
 	var a reply
-	conn, err := new(net.Dialer).DialContext(ctx, "unix", string(s))
+	r.State = s.state
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
 	if err != nil {
 		return a.Key, fmt.Errorf("%w: run systemctl start pmsapp-unlock.socket", err)
 	}
@@ -52,6 +54,8 @@ func (s Service) Do(ctx context.Context, r Request) (catalog.ServerKey, error) {
 	switch {
 	case err != nil:
 		return a.Key, fmt.Errorf("the service pmsapp-unlock has not answered: %w", cmp.Or(ctx.Err(), err))
+	case a.Header:
+		return a.Key, ErrHeader
 	case a.Error != "":
 		return a.Key, errors.New(a.Error)
 	}
@@ -86,9 +90,12 @@ func answer(ctx context.Context, conn net.Conn, root Root, log *slog.Logger) err
 			return err
 		})
 		a.Key, err = root.Do(ctx, r)
+		if err == nil || r.Op != Unlock && r.Op != Open { // these two are repeated without end
+			log.Info("a request of the node", "op", r.Op, "path", r.Path, "err", err)
+		}
 	}
 	if err != nil {
-		a.Error = err.Error()
+		a.Error, a.Header = err.Error(), errors.Is(err, ErrHeader)
 	}
 	return json.NewEncoder(conn).Encode(a)
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
 	"strconv"
 
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
@@ -68,12 +69,19 @@ func (m *Machine) headerOf(path string) (string, error) {
 	return "", fmt.Errorf("%s is no encrypted pool that is open", path)
 }
 
+// ErrHeader is returned for AddSlot if cryptsetup finds no header, or one that none of the keys opens.
+var ErrHeader = errors.New("its header is damaged")
+
 func (m *Machine) addSlot(ctx context.Context, path string, keys []recoverykey.Key) error {
 	header, err := m.headerOf(path)
 	if err != nil {
 		return err
 	}
-	if err = m.opens(ctx, keys[0], header); !errors.Is(err, errWrongKey) {
+	const noHeader = 1 // the status of cryptsetup(8)
+	err = m.opens(ctx, keys[0], header)
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == noHeader {
+		return ErrHeader
+	} else if !errors.Is(err, errWrongKey) {
 		return err
 	}
 	for _, former := range keys[1:] {
@@ -83,7 +91,9 @@ func (m *Machine) addSlot(ctx context.Context, path string, keys []recoverykey.K
 			break
 		}
 	}
-	if err != nil {
+	if errors.Is(err, errWrongKey) {
+		return ErrHeader
+	} else if err != nil {
 		return err
 	}
 	return m.opens(ctx, keys[0], header)

@@ -236,6 +236,9 @@ func (m *Machine) openState(ctx context.Context, file string, key recoverykey.Ke
 	err := m.call(ctx, "e2fsck", "-p", mapped(stateMapping))
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.Exited() && exit.ExitCode() <= corrected {
 		return nil
+	} else if ok {
+		return fmt.Errorf("the file system of the state needs a repair: stop pmsapp, run pmsapp unlock and then "+
+			"e2fsck %s, and start pmsapp (%w)", mapped(stateMapping), err)
 	}
 	return err
 }
@@ -259,12 +262,16 @@ func (m *Machine) mountState(ctx context.Context) error {
 			return err
 		}
 	}
-	// Only encrypted nodes are kept from swapping. Without the unit this fails, and pmsapp check warns of plain swap.
-	_ = m.call(ctx, "systemctl", "set-property", "--runtime", "pmsapp.service", "MemorySwapMax=0")
+	m.forbidSwap(ctx)
 	if makeDir(m.at(Cache), 0o700) == nil { // otherwise the cache is in the state
 		_ = m.call(ctx, "chown", "pmsapp:", m.at(Cache)) // A node without that user runs as root.
 	}
 	return m.mount(ctx, m.state)
+}
+
+// forbidSwap is only for nodes that get keys. Without the unit it fails, and pmsapp check warns of plain swap.
+func (m *Machine) forbidSwap(ctx context.Context) {
+	_ = m.call(ctx, "systemctl", "set-property", "--runtime", "pmsapp.service", "MemorySwapMax=0")
 }
 
 // IsTight tells whether an encrypted state should grow.

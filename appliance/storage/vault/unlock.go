@@ -26,11 +26,20 @@ func (m *Machine) unlock(ctx context.Context, typed []recoverykey.Key) (err erro
 		return err
 	}
 	key, err := m.boundKey(ctx)
-	if err != nil {
-		return err
+	if err == nil {
+		err = m.unlockWith(ctx, key)
 	}
-	return m.unlockWith(ctx, key)
+	if errors.Is(err, errWrongKey) {
+		err = m.whyWrong(key, err)
+	}
+	if err != nil {
+		_ = os.WriteFile(m.at(scratch, whyName), []byte(err.Error()), 0o600) // The node logs it, too.
+	}
+	return err
 }
+
+// whyName is the file that says why the binding has not unlocked the state.
+const whyName = "why"
 
 func (m *Machine) whyWrong(key recoverykey.Key, err error) error {
 	switch b, unknown := m.readBinding(); {

@@ -184,6 +184,11 @@ func TestKeepsWhatWorks(t *testing.T) {
 	expect(true, bind(next))
 	expect(true, b.do(DropSlots, next, old))
 	expect(false, bind(next))
+	b.before = func(string) error { return errors.New("clevis was removed") }
+	expect(true, bind(next))
+	_, err := (&Machine{root: b.root, state: b.at("second"), run: b.run}).Do(t.Context(),
+		Request{Op: Bind, Keys: []recoverykey.Key{recoverykey.New()}})
+	expect(true, err)
 	expect(false, b.do(DropSlots, next, old, next))
 	expect(true, b.do(Unlock, old))
 }

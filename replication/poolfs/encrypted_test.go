@@ -24,8 +24,9 @@ func TestEncrypted(t *testing.T) {
 			}
 			ok(t, Format(d, d.fs.layout(), Options{}))
 			ok(t, d.Zero(0, blockSize))
-			_, err := Probe(d)
-			ok(t, err)
+			if _, err := Probe(d); !errors.Is(err, ErrBlank) {
+				t.Error(err)
+			}
 		}
 	}
 }

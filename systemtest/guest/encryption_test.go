@@ -136,8 +136,10 @@ func (o *office) convert() {
 		g.Work(ctx, &work, 1, 300*time.Millisecond)
 		o.a.do("pmsapp encryption on --sheet /host/first")
 		o.awaitDisks("a pool is still plain")
-		o.a.do(`install -d -o pmsapp /srv/pool; refused 'would stay plain' pmsapp pool add /srv/pool
-pmsapp pool replace guest1 /dev/ubdb /dev/ubdc --detach; pmsapp pool replace guest2 /dev/ubdb /dev/ubdc --detach`)
+		o.a.do(`install -d -o pmsapp /srv/pool; refused 'would stay plain' pmsapp pool add /srv/pool`)
+		for _, node := range []string{"guest1", "guest2"} { // It is refused while a node takes over a second to answer.
+			o.a.until("pmsapp pool replace " + node + " /dev/ubdb /dev/ubdc --detach")
+		}
 		o.awaitDisks("")
 		o.t.Logf("the slowest write during the conversion took %v", g.Slowest())
 	})

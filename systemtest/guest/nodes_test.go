@@ -117,6 +117,10 @@ func (m *nodeMachine) configure(pools string) {
 	links = [%s]
 	[virtual]
 	%s
+	[timeouts.peers]
+	login_timeout = "6s"
+	noop_timeout = "6s"
+	recovery_timeout = "8s"
 	[timeouts.cluster]
 	heartbeat_timeout = "2s"
 	election_timeout = "2s"

@@ -36,7 +36,7 @@ func (cmd encryptionOnCmd) Run(e *env) error {
 		}
 		var key recoverykey.Key
 		if now.Disks == nil {
-			fmt.Fprintln(e.Err, aboutEncryption)
+			fmt.Fprint(e.Err, aboutEncryption+"\n")
 		}
 		if now.Disks == nil || cmd.Sheet != "" {
 			key, err = e.confirmedKey(cmd.Sheet, e.newSheet(c))

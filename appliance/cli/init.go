@@ -72,7 +72,7 @@ func (cmd initCmd) begin(e *env, c config.Config) error {
 func (cmd initCmd) keys(e *env, c config.Config) (keys []recoverykey.Key, _ error) {
 	if cmd.Encrypt || cmd.Sheet != "" {
 		key, err := e.confirmedKey(cmd.Sheet, func() (api.ClusterSheet, error) {
-			fmt.Fprintln(e.Err, aboutEncryption)
+			fmt.Fprint(e.Err, aboutEncryption+"\n")
 			return appliance.NewSheet(c.Name),
 				cmp.Or(cluster.Vacant(c.State), atrest.MayEncrypt(e.ctx, c.State, c.Pools))
 		})

@@ -210,7 +210,9 @@ func fill(dir, from string, keys []recoverykey.Key) error {
 func (m *Machine) markLocked() error {
 	identity := filepath.Join(m.state, identityName)
 	plain, absent := os.OpenFile(identity, os.O_WRONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
-	defer plain.Close()
+	if absent == nil {
+		defer plain.Close()
+	}
 	if err := writeAsOwner(identity, []byte(cluster.LockedIdentity)); err != nil {
 		return err
 	}

@@ -100,6 +100,13 @@ func (b SetAtRest) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
+// renameKeyServer lets a node stay the key server under its new name. Otherwise the majority would unlock all nodes.
+func (s *State) renameKeyServer(from, to string) {
+	if from != "" && s.AtRest.Server.Node == from {
+		s.AtRest.Server.Node = to
+	}
+}
+
 func (SetLock) kind() Kind { return "set-lock" }
 
 func (b SetLock) apply(s *State, _ Command) (Result, error) {

@@ -154,6 +154,7 @@ func (s *State) putNode(n Node, former ids.Node) error {
 	slices.SortFunc(n.Pools, func(a, b Pool) int { return cmp.Compare(a.Path, b.Path) })
 	s.setNode(n)
 	s.renameRepositoryNode(cmp.Or(old.Name, before[former].Name), n.Name)
+	s.renameKeyServer(cmp.Or(old.Name, before[former].Name), n.Name)
 	s.entered(n.ID)
 	return nil
 }

@@ -84,6 +84,7 @@ var others = map[string]string{
 	"status warns of a volume that cannot get to its class":         "Classes",
 	"volume show and an event say why a move has failed":            "PoolMoves",
 	"the place is opened before a change, and status warns later":   "Repositories",
+	"nodes test their key servers, and status warns":                "AtRest",
 	"pmsapp check examines the node's file":                         "Nodes",
 	"only a message shows it, and one that fails is a warning":      "Receivers",
 }

@@ -70,11 +70,12 @@ var untouched = map[string]string{
 	"it is what Proxmox has told of a guest, and Volume.Name says that Proxmox loses the disk": `Guest.Config
 		Guest.Firewall Guest.ID Guest.Name Guest.Prefix Guest.Type GuestDisk.Key GuestDisk.Volume StartProof.Result
 		StartProof.Why`,
+	"it is about a key server, which follows its node to a new name": "KeyServer.Node KeyServer.URL ServerKey.Advert",
 	"it is for a login": `Export.CHAPUser Host.CHAPUser Host.MutualUser Receiver.ClientID Receiver.User User.Password`,
 	"it is an id, or a word of the program": `Access.Role Alarm.Kind Event.Kind Event.Warning Export.Paths Host.Paths
 		Leave.Why Mark.Until Missed.Kind Missed.Warning Node.Release Outcome.Digest Receiver.Form Receiver.Least
 		Request.ID ScrubReport.Request ShareRule.Squash Snapshot.By Times.Zone Tunable.Key Tunables.Profile User.Role
-		State.Declined`,
+		State.Declined AtRest.Key Lock.Bound Lock.Done Lock.Only Lock.Round ServerKey.ID`,
 }
 
 func TestEffects(t *testing.T) {

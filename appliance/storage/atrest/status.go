@@ -19,7 +19,7 @@ func (m *Manager) Status(ctx context.Context) *api.DiskEncryption {
 	}
 	f := m.cfg.Facts(ctx)
 	st := f.State
-	out := &api.DiskEncryption{KeyID: st.AtRest.Key, KeyServer: cmp.Or(st.AtRest.Server.URL, st.AtRest.Server.Node),
+	out := &api.DiskEncryption{KeyID: st.AtRest.Key, KeyServer: st.AtRest.Server.URL,
 		ChangingKeys: len(st.WithFormerKeys()) > 0}
 	_, has := m.cfg.Local.Ring.Find(st.AtRest.Key)
 	out.KeyLost = !has
@@ -27,6 +27,9 @@ func (m *Manager) Status(ctx context.Context) *api.DiskEncryption {
 		out.Waits = t.Why
 	}
 	for _, n := range st.Present() {
+		if n.Name == st.AtRest.Server.Node { // After its removal the nodes unlock each other.
+			out.KeyServer = n.Name
+		}
 		policy, lock := st.PolicyOf(n), st.AtRest.Locks[n.ID]
 		shown := api.NodeLocks{Name: n.Name, State: lock.State, PlainPools: st.PlainPools(n),
 			UnlockedBy: policy.Names(), Need: policy.Need, Bound: lock.Bound == policy.Digest()}

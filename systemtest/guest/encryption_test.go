@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/nfs3"
+	"github.com/pmsapp/pmsapp/internal/nfsclient"
 	"github.com/pmsapp/pmsapp/systemtest/rig/qemuguest"
 )
 
@@ -45,7 +47,7 @@ func TestEncryptedLife(t *testing.T) {
 	}
 	if o := newOffice(t, 3); o != nil {
 		o.a.cable, o.b.cable = `"10.78.0.101/24"`, `"10.78.0.102/24"`
-		o.tell(o.beginEncrypted, o.startBlack, o.reinstall, o.restore, o.useKeyServer)
+		o.tell(o.beginEncrypted, o.hideFileNames, o.startWithWitness, o.startBlack, o.reinstall, o.restore, o.useKeyServer)
 	}
 }
 
@@ -103,6 +105,41 @@ pmsapp init --encrypt --sheet /host/second`)
 		o.raw(false, m.disks[1], guestData)
 		o.raw(false, m.system(), catalogText, identityText)
 	}
+}
+
+// hideFileNames: all nodes have the names of a share's files in their state, and no raw disk shows them.
+func (o *office) hideFileNames() {
+	const name = "letters to the lawyer"
+	o.a.do(`pmsapp share enable; pmsapp share create papers --size 64M --for hypervisors
+pmsapp share export papers --client 10.77.0.0/24 --squash none`)
+	c := nfsclient.New(nfsclient.Dial(virtualAddress + ":2049"))
+	defer c.Close()
+	o.await("a directory in the share", func(ctx context.Context) (bool, error) {
+		root, _, err := c.Mount(ctx, "/papers")
+		if err == nil {
+			_, err = c.Mkdir(ctx, root, name, nfs3.SetAttr{})
+		}
+		return err == nil, err
+	})
+	for _, m := range o.all {
+		m.until("grep -rq '" + name + "' /var/lib/pmsapp && sync")
+		o.raw(false, m.system(), name)
+		o.raw(false, m.disks[1], name)
+	}
+	c.Close()
+	o.a.do("pmsapp share unexport papers --yes; pmsapp share delete papers --purge --yes")
+}
+
+// startWithWitness: a storage node and the witness unlock each other, while the third key server hangs.
+func (o *office) startWithWitness() {
+	o.a.do(`systemctl stop pmsapp pmsapp-tang.socket
+systemd-run systemd-socket-activate -al 0.0.0.0:7461 --inetd sleep 600`)
+	o.awaitServed(2)
+	switchOff(o.b, o.w)
+	switchOn(o.b, o.w)
+	o.awaitServed(2)
+	o.timeStart(o.b)
+	o.withGuest(func(*qemuguest.Guest) {})
 }
 
 func (o *office) beginPlain() {

@@ -21,7 +21,7 @@ type Maintenance struct {
 	WholeWaits string `json:"whole_waits,omitempty"`
 	Text       string `json:"text"` // says in a sentence how far it is, and what to do next
 	// Locks has sentences about encrypted nodes and pools that may stay locked. Text ends with them.
-	Locks []string `json:"locks,omitempty"`
+	Locks string `json:"locks,omitempty"`
 }
 
 // NewMaintenance is the body of POST /v1/nodes/NAME/maintenance.

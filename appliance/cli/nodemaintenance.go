@@ -58,7 +58,7 @@ func (cmd nodeMaintenanceCmd) begin(ctx context.Context, e *env) error {
 	case cmd.in(s) == nil:
 		return fmt.Errorf("do not shut %s down: somebody has ended its maintenance", cmd.Node)
 	}
-	for _, risk := range s.Maintenance.Locks {
+	if risk := s.Maintenance.Locks; risk != "" {
 		e.tell(risk)
 	}
 	for i := 0; s.Backups != nil && i < len(s.Backups.Repositories); i++ {

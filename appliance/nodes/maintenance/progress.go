@@ -43,9 +43,9 @@ func Show(f health.Facts, canSpareVote func(ids.Node) bool) *api.Maintenance {
 		m.Text = fmt.Sprintf("%s is in maintenance. Do not shut it down yet: %s.", n.Name, m.StopWaits)
 	}
 	for _, risk := range f.LockRisks(n) {
-		m.Locks = append(m.Locks, "Note that "+risk.Text+".")
+		m.Locks = strings.TrimSpace(m.Locks + " Note that " + risk.Text + ".")
 	}
-	m.Text = strings.Join(append([]string{m.Text}, m.Locks...), " ")
+	m.Text = strings.TrimSpace(m.Text + " " + m.Locks)
 	return m
 }
 

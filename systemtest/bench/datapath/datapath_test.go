@@ -18,6 +18,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 	"github.com/pmsapp/pmsapp/internal/ioloop/looptest"
 	"github.com/pmsapp/pmsapp/replication/initiator"
 	"github.com/pmsapp/pmsapp/replication/mirror"
@@ -66,9 +67,15 @@ func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
 // one.
 func start(t testing.TB, v catalog.Volume, far bool) member {
 	t.Helper()
+	return startWith(t, v, far, looptest.Unwatched(t))
+}
+
+// startWith is like start. A test in virtual time has no loops, because the time stands still while one waits.
+func startWith(t testing.TB, v catalog.Volume, far bool, loops *ioloop.Group) member {
+	t.Helper()
 	cluster := ids.NewCluster()
 	n, err := replica.OpenStore(replica.Config{Dir: t.TempDir(), Cluster: cluster, Log: quiet(), Cache: 2 * small,
-		Loops: looptest.Unwatched(t)})
+		Loops: loops})
 	if err != nil {
 		t.Fatal(err)
 	}

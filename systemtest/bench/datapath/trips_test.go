@@ -128,7 +128,7 @@ func openApart(t *testing.T, distance time.Duration) *path {
 	v := catalog.Volume{ID: ids.NewVolume(), Lineage: ids.NewLineage(), Name: "v", Size: small, Region: 1 << 20,
 		Logical: 512, Version: 1}
 	all, p := sessions{}, mirror.Params{Epoch: epoch}
-	for _, m := range []member{start(t, v, false), startApart(t, v)} {
+	for _, m := range []member{startWith(t, v, false, nil), startApart(t, v)} {
 		all[m.id] = m.session
 		v.Replicas, v.InSync = append(v.Replicas, m.place), append(v.InSync, m.place)
 		p.Members = append(p.Members, mirror.Member{Node: m.id})

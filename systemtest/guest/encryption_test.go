@@ -47,7 +47,8 @@ func TestEncryptedLife(t *testing.T) {
 	}
 	if o := newOffice(t, 3); o != nil {
 		o.a.cable, o.b.cable = `"10.78.0.101/24"`, `"10.78.0.102/24"`
-		o.tell(o.beginEncrypted, o.hideFileNames, o.startWithWitness, o.startBlack, o.reinstall, o.restore, o.useKeyServer)
+		o.tell(o.beginEncrypted, o.hideFileNames, o.startWithWitness, o.startBlack,
+			o.reinstall, o.restore, o.useKeyServer)
 	}
 }
 

@@ -39,7 +39,7 @@ func (e *env) showClusterSheet(sheet api.ClusterSheet) error {
 	return err
 }
 
-// change changes the key, and waits until the former one opens nothing.
+// change replaces the recovery key, and waits until the nodes have removed the former key from their disks.
 func (cmd encryptionSheetCmd) change(e *env, c *api.Client) error {
 	was, err := c.Encryption(e.ctx)
 	if err != nil || was.Disks == nil {

@@ -53,7 +53,7 @@ func (c Cluster) BestDeletion(p Pool, spared []ids.Volume) (do, command string) 
 	for _, d := range free {
 		if d.bytes >= enough && !d.after && !slices.Contains(spared, d.volume) {
 			// A new leader does not know which guests have grown, so spared may lack a volume that ransomware has
-			// encrypted. This snapshot would then have its only good files.
+			// encrypted. Then only this snapshot would have the intact files of that volume.
 			return "If its volume's files are intact, delete the snapshot that keeps " + d.room() + ".", d.command
 		}
 	}

@@ -100,7 +100,8 @@ func faultOf(n health.Node) string {
 	return n.Machine.Locks[0].Text(n.Name)
 }
 
-// convertHere restarts the node if all its key servers have just answered. No pass follows, so the key stays as bound.
+// convertHere restarts the node to encrypt its state, if all its key servers have just answered. The node changes no
+// keys until then, so the state is encrypted with the key that its binding holds.
 func (m *Manager) convertHere(ctx context.Context, _ nothing) (nothing, error) {
 	local := m.cfg.Local
 	if local.Encrypted || local.failure.Load() != nil {

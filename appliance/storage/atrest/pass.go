@@ -23,8 +23,8 @@ const (
 	rootLimit = 5 * time.Minute
 )
 
-// pass brings a node as near to one state of the catalog as is safe. It first adds keys, and deletes former ones only
-// when that state says that no node needs them.
+// pass is one attempt to give a node the keys that a state of the catalog asks for. It first adds keys, and deletes
+// former ones only when that state says that no node needs them.
 type pass struct {
 	*Manager
 	st     *catalog.State

@@ -37,7 +37,8 @@ func (r *replica) openCuts(spec peer.Spec) error {
 
 func (r *replica) openLogs() error {
 	d := manyDisk{undoDisk{r.disk, r.dir}, r.cuts.tend.pool}
-	l, err := undo.Open(d, undo.Options{Live: liveBytes{r}, Wake: r.cuts.tend.wake, Last: r.cuts.last})
+	l, err := undo.Open(d, undo.Options{Live: liveBytes{r}, Wake: r.cuts.tend.wake, Last: r.cuts.last,
+		Roomy: r.isRoomy})
 	if err != nil {
 		return fmt.Errorf("the old bytes that are kept for snapshots: %w", err)
 	}
@@ -386,6 +387,27 @@ func (d undoDisk) Sync() error                          { return d.d.syncDir(d.d
 
 // Taken implements undo.Sizer.
 func (d undoDisk) Taken(name string) (int64, error) { return d.d.taken(d.path(name)) }
+
+// Rename implements undo.Reuser.
+func (d undoDisk) Rename(from, to string) error { return d.d.rename(d.path(from), d.path(to)) }
+
+// Written implements undo.Reuser.
+func (d undoDisk) Written(name string) (list []undo.Range, err error) {
+	f, err := d.d.open(d.path(name), blockSize)
+	if err != nil {
+		return nil, err
+	}
+	defer f.close()
+	size, err := f.size()
+	if err != nil {
+		return nil, err
+	}
+	has, err := f.extents(0, size)
+	for _, x := range has[:min(len(has), maxExtents-1)] { // A further one may have holes.
+		list = append(list, undo.Range(x))
+	}
+	return list, err
+}
 
 func (d undoDisk) Open(name string) (undo.File, error) {
 	f, err := d.d.open(d.path(name), blockSize)

@@ -252,7 +252,7 @@ func TestPlainReadOfCut(t *testing.T) {
 
 func newProvedOnDevice(t *testing.T) *proved {
 	path := filepath.Join(t.TempDir(), "image")
-	noErr(t, errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, 1<<30)))
+	noErr(t, errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, 2<<30)))
 	h := &host{t: t, cluster: ids.NewCluster(), dir: t.TempDir(), pools: []string{path}}
 	h.start()
 	t.Cleanup(func() { h.node.Close() })

@@ -13,6 +13,8 @@ const (
 	// scant is how many free bytes count as little in any pool, however small it is. For each volume, old bytes take
 	// space in steps of up to 16 MiB.
 	scant = 64 << 20
+	// ample is how many bytes must be free in any pool before it counts as far from full.
+	ample = 1 << 30
 )
 
 // almostFull tells whether only the part of the replica's pool is free that is left to hosts. If the disk does not
@@ -27,6 +29,12 @@ func (r *replica) almostFull() bool {
 func (r *replica) scarceRoom() bool {
 	size, free, err := r.disk.usage(r.dir)
 	return err != nil || free < max(size/spared, scant)
+}
+
+// isRoomy tells whether the pool is so far from full that the files of deleted snapshots may wait for their next use.
+func (r *replica) isRoomy() bool {
+	size, free, err := r.disk.usage(r.dir)
+	return err == nil && free > max(size/4, ample)
 }
 
 // lacksRoom tells whether so little is free that hosts' writes may fail now. Then a snapshot may be deleted even if it

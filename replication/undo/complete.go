@@ -109,7 +109,7 @@ func (l *Logs) join(ctx context.Context, first, second *log) error {
 	} else if err != nil {
 		return err
 	}
-	if err := l.remove(second); err != nil {
+	if err := l.recycle(ctx, second); err != nil {
 		return err
 	}
 	// By now no reader uses the old table of the first log, because remove has waited for all readers.

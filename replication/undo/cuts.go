@@ -79,7 +79,8 @@ func (l *Logs) stepsToLive(all []*log) map[ids.ID]int {
 
 // Files returns the names of the logs' files, grouped by the cut for which each file is kept. That is the last cut,
 // on the way to the log, that was not dropped. The file that was made ahead for the next log belongs to the newest log.
-// Files that no cut needs are about to be removed; they are listed under the zero id. Files does no I/O.
+// Files that no cut needs are listed under the zero id: they are about to be removed, or wait to be reused. Files does
+// no I/O.
 func (l *Logs) Files() map[ids.ID][]string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -104,6 +105,9 @@ func (l *Logs) Files() map[ids.ID][]string {
 	for _, x := range all {
 		add(ids.ID{}, x)
 	}
+	if l.spareReused {
+		out[ids.ID{}] = append(out[ids.ID{}], nameOf(l.spareNumber))
+	}
 	return out
 }
 
@@ -112,7 +116,7 @@ func (l *Logs) filesOf(x *log) (names []string) {
 	if x.number != 0 {
 		names = append(names, nameOf(x.number))
 	}
-	if x == l.newest && l.spareNumber != 0 {
+	if x == l.newest && l.spareNumber != 0 && !l.spareReused {
 		names = append(names, nameOf(l.spareNumber))
 	}
 	return names

@@ -1,6 +1,8 @@
 package undo
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"maps"
 	"os"
@@ -33,15 +35,17 @@ type memDisk struct {
 	unwritable   string                          // the name of a file that cannot be written
 	unwritableAt Range                           // the part of it that cannot be written; zero: all of it
 	fails        func(name string, r Range) bool // tells whether a read fails
-	refuse       func(what, name string) error   // returns the error of an "open" or a "remove"
+	refuse       func(what, name string) error   // returns the error of an "open", "rename" or "remove"
+	written      map[*sim.File]map[int64]bool    // the blocks of each file that are no holes
+	zeroed       int64                           // how many bytes of zeros were written to logs
 	// skip plants a bug: steps for which it returns true do nothing, and succeed. what is "flush", "sync" or "live".
 	skip func(what, name string) bool
 }
 
 func newMemDisk(seed uint64, size int64) *memDisk {
 	return &memDisk{rnd: sim.NewRand(seed), names: map[string]*sim.File{}, durable: map[string]*sim.File{},
-		reads: map[string]int{},
-		live:  sim.NewFile(size)}
+		reads: map[string]int{}, written: map[*sim.File]map[int64]bool{},
+		live: sim.NewFile(size)}
 }
 
 // step is called before each step. The caller holds d.mu.
@@ -93,6 +97,41 @@ func (d *memDisk) crash() {
 		d.names[k].Crash(d.rnd, nil)
 	}
 	d.live.Crash(d.rnd, nil)
+}
+
+// crashed returns a disk with what a power failure may leave of this one. With heads, the newest heads of all
+// files are on it, which is the worst case for whatever must be durable before them.
+func (d *memDisk) crashed(seed uint64, heads bool) *memDisk {
+	out, clones := newMemDisk(seed, 0), map[*sim.File]*sim.File{}
+	clone := func(names map[string]*sim.File) map[string]*sim.File {
+		names = maps.Clone(names)
+		for name, f := range names {
+			if f != nil && clones[f] == nil {
+				if clones[f] = copyOf(f); heads {
+					clones[f].FlushRange(0, Piece).Done()
+				}
+			}
+			names[name] = clones[f]
+		}
+		return names
+	}
+	out.live, out.durable = copyOf(d.live), clone(d.durable)
+	for _, c := range d.pending {
+		out.pending = append(out.pending, clone(c))
+	}
+	out.crash()
+	return out
+}
+
+// copyOf returns a copy of a file, in which the same bytes are durable.
+func copyOf(f *sim.File) *sim.File {
+	out := f.Clone()
+	for at := int64(0); at < f.Size(); at += blockSize {
+		if n := min(blockSize, f.Size()-at); !bytes.Equal(f.Read(at, n), out.Read(at, n)) {
+			out.Write(at, f.Read(at, n))
+		}
+	}
+	return out
 }
 
 func (d *memDisk) List() ([]string, error) {
@@ -152,6 +191,33 @@ func (d *memDisk) Remove(name string) error {
 	}
 	d.change(name, nil)
 	return nil
+}
+
+// Rename implements Reuser.
+func (d *memDisk) Rename(from, to string) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err := cmp.Or(d.refuses("rename", from), d.step()); err != nil {
+		return err
+	}
+	both := map[string]*sim.File{from: nil, to: d.names[from]}
+	apply(d.names, both)
+	d.pending = append(d.pending, both)
+	return nil
+}
+
+// Written implements Reuser.
+func (d *memDisk) Written(name string) (list []Range, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, at := range slices.Sorted(maps.Keys(d.written[d.names[name]])) {
+		if n := len(list) - 1; n >= 0 && list[n].Off+list[n].Len == at {
+			list[n].Len += blockSize
+		} else {
+			list = append(list, Range{at, blockSize})
+		}
+	}
+	return list, nil
 }
 
 func (d *memDisk) Sync() error {
@@ -230,11 +296,26 @@ func (f *memFile) WriteAt(b []byte, off int64) error {
 	if r := f.d.unwritableAt; f.d.unwritable == f.name && (r.Len == 0 || r.meets(Range{off, int64(len(b))})) {
 		return syscall.EIO
 	}
-	return f.do(off, int64(len(b)), true, func() { f.f.Write(off, b) })
+	return f.do(off, int64(len(b)), true, func() {
+		f.f.Write(off, b)
+		if f.name != "live" && blank(b) {
+			f.d.zeroed += int64(len(b))
+		}
+		if f.d.written[f.f] == nil {
+			f.d.written[f.f] = map[int64]bool{}
+		}
+		for at := off; at < off+int64(len(b)); at += blockSize {
+			f.d.written[f.f][at] = true
+		}
+	})
 }
 
 func (f *memFile) Zero(off, n int64) error {
-	return f.do(off, n, true, func() { f.f.Zero(off, n); f.d.left += n })
+	return f.do(off, n, true, func() {
+		f.f.Zero(off, n)
+		f.d.left += n
+		maps.DeleteFunc(f.d.written[f.f], func(at int64, _ bool) bool { return off <= at && at < off+n })
+	})
 }
 
 // Reserve implements Reserver.

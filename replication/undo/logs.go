@@ -21,6 +21,8 @@ type Options struct {
 	Last *Logs
 	// NewID makes the ids for logs that continue another one in a new file. If it is nil, ids.New is used.
 	NewID func() ids.ID
+	// Roomy tells whether the pool has so much free space that the files of removed logs may be reused. It may be nil.
+	Roomy func() bool
 
 	// The fields below are set by tests only. The program uses their zero values.
 	geo     geometry  // the geometry of new logs
@@ -61,6 +63,7 @@ type Logs struct {
 	logs        map[ids.ID]*log // by the cut at which each begins
 	newest      *log            // the log that takes old bytes; nil: no old bytes are kept
 	spareNumber uint64          // the number of the file of spare; 0: there is none
+	spareReused bool            // that file is the file of a removed log
 	lastNumber  uint64          // the highest number of the replica's own files
 	lastBrought uint64          // the highest number of the files that were copied from other replicas
 
@@ -80,6 +83,10 @@ type Logs struct {
 	unwritable map[uint64]time.Time
 	retry      *time.Timer // wakes Tend when it is time to read failed blocks again; nil: it is not set
 	undecided  time.Time   // since when Undecided has returned errors; zero: it does not
+
+	begun      time.Time   // when this process has last begun a cut
+	hasReserve bool        // spare or tail may have the space of a removed log
+	review     *time.Timer // asks whether that space may stay; nil: it is not set
 
 	// newSums has the entries whose checksums a repair has changed, until Tend has written them into their tables.
 	newSums map[oldPiece]entry
@@ -121,6 +128,7 @@ func (l *Logs) Begin(id ids.ID) error {
 	l.next(cut{from: id, size: l.opt.Live.Size()})
 	l.kept.Store(newPieces(l.newest.cut.size))
 	l.streams.reset()
+	l.begun = time.Now()
 	return nil
 }
 
@@ -146,9 +154,9 @@ func (l *Logs) setSpare(t *tail) {
 	l.spare = t
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.spareNumber = 0
+	l.spareNumber, l.spareReused = 0, false
 	if t != nil {
-		l.spareNumber = t.number
+		l.spareNumber, l.spareReused = t.number, t.isReused
 	}
 }
 
@@ -178,10 +186,13 @@ func (l *Logs) Close() error {
 	if l.retry != nil {
 		l.retry.Stop()
 	}
+	if l.review != nil {
+		l.review.Stop()
+	}
 	l.closeTail()
 	if l.spare != nil {
 		l.toClose = append(l.toClose, l.spare.f)
-		l.spare, l.spareNumber = nil, 0
+		l.spare, l.spareNumber, l.spareReused = nil, 0, false
 	}
 	for id := range l.arriving {
 		l.giveUp(id)

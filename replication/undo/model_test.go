@@ -34,8 +34,9 @@ type machine struct {
 	hasty bool
 	// held has the snapshots that clones read. gone has those of them that were deleted: they must stay as they are.
 	held, gone map[ids.ID]bool
-	hurt       bool // a log was damaged: snapshots may be lost, but never wrong
-	sick       bool // the disk fails to read some blocks
+	hurt       bool        // a log was damaged: snapshots may be lost, but never wrong
+	sick       bool        // the disk fails to read some blocks
+	roomy      atomic.Bool // files are reused
 	watch      lockWatch
 }
 
@@ -55,7 +56,7 @@ func (m *machine) id() ids.ID {
 func (m *machine) open() error {
 	var err error
 	m.begun = ids.ID{}
-	m.l, err = Open(m.d, Options{Live: m.live, Wake: func() { m.tend.Store(true) }, NewID: m.id,
+	m.l, err = Open(m.d, Options{Live: m.live, Wake: func() { m.tend.Store(true) }, NewID: m.id, Roomy: m.roomy.Load,
 		geo: geometry{step: 8, entries: 1}, records: 30, long: 5, watch: m.watch})
 	if err != nil {
 		return err
@@ -292,6 +293,7 @@ func (m *machine) lives(steps int) error {
 
 func survive(seed uint64, first int, plant func(*machine)) error {
 	m := newMachine(seed)
+	m.roomy.Store(first%4 != 0)
 	if plant != nil {
 		plant(m)
 	}
@@ -414,6 +416,7 @@ func put(f *sim.File, at int64, b []byte) {
 func TestDamage(t *testing.T) {
 	for seed := range uint64(60) {
 		m := newMachine(seed)
+		m.roomy.Store(seed%2 == 0)
 		for range 6 {
 			if err := m.lives(20 + m.rnd.Intn(150)); err != nil {
 				t.Fatalf("seed %d: %v", seed, err)

@@ -32,7 +32,7 @@ func (l *Logs) Free(ctx context.Context, id ids.ID) (int64, error) {
 	err := errors.Join(l.Err(), l.closeFiles())
 	if err == nil {
 		_ = l.readAgain(ctx) // Tend returns the same error
-		err = errors.Join(l.removeGivenUp(), l.makeDurable(ctx))
+		err = errors.Join(l.freeReserve(true), l.removeGivenUp(), l.makeDurable(ctx))
 	}
 	for more := true; more && err == nil && ctx.Err() == nil; {
 		more, err = l.tidy(ctx, true)
@@ -92,6 +92,11 @@ func (l *Logs) turn(x *log) error {
 func (l *Logs) giveAhead() error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
+	return l.giveAheadLocked()
+}
+
+// giveAheadLocked is giveAhead for a caller that holds l.writing.
+func (l *Logs) giveAheadLocked() error {
 	l.mu.Lock()
 	t := l.tail
 	l.mu.Unlock()

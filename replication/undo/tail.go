@@ -16,6 +16,8 @@ type tail struct {
 	number uint64        // the number of the file
 	head   head          // the present head of the file
 	steps  atomic.Uint32 // for how many steps the file has space; changed only while Logs.room is held
+	// isReused says that the file was that of a removed log, and got all its space from there.
+	isReused bool
 
 	// The position for the next run: the step, the sector of entries, and the piece in that step.
 	step, sector, piece uint32
@@ -241,12 +243,17 @@ func (l *Logs) giveBack(t *tail) {
 	}
 }
 
+// newTail returns a tail with the next number, and without a file. The caller holds l.room.
+func (l *Logs) newTail(g geometry) *tail {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lastNumber++
+	return &tail{number: l.lastNumber, head: head{geo: g, file: l.lastNumber}, block: make([]byte, blockSize)}
+}
+
 // makeFile makes a file with space for one step, durably. The caller holds l.room.
 func (l *Logs) makeFile(g geometry) (*tail, error) {
-	l.mu.Lock()
-	l.lastNumber++
-	t := &tail{number: l.lastNumber, head: head{geo: g, file: l.lastNumber}, block: make([]byte, blockSize)}
-	l.mu.Unlock()
+	t := l.newTail(g)
 	name := nameOf(t.number)
 	err := l.disk.Create(name, Piece)
 	if err == nil {
@@ -299,6 +306,15 @@ var zeros = sync.OnceValue(func() []byte {
 	return b
 })
 
+func writeZeros(f File, off, end int64) error {
+	for b := zeros(); off < end; off += int64(len(b)) {
+		if err := f.WriteAt(b[:min(int64(len(b)), end-off)], off); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // makeRoom makes space for another step, and writes zeros to it. So a later write does not change the metadata of the
 // file system, and its flush costs the disk only a single write. If runs are long, the zeros would cost more than
 // they save; then the space is only reserved. The caller holds l.room.
@@ -319,11 +335,8 @@ func (l *Logs) makeRoom(t *tail) error {
 			end = entries
 		}
 	}
-	b := zeros()
-	for off := g.at(step); off < end; off += int64(len(b)) {
-		if err := t.f.WriteAt(b[:min(int64(len(b)), end-off)], off); err != nil {
-			return err
-		}
+	if err := writeZeros(t.f, g.at(step), end); err != nil {
+		return err
 	}
 	if err := t.f.Flush(); err != nil {
 		return err

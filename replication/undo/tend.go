@@ -19,7 +19,7 @@ func (l *Logs) Tend(ctx context.Context) error {
 	if err := errors.Join(l.Err(), l.closeFiles()); err != nil {
 		return err
 	}
-	ahead := errors.Join(l.ahead(), l.removeGivenUp(), l.readAgain(ctx))
+	ahead := errors.Join(l.freeReserve(false), l.ahead(), l.removeGivenUp(), l.readAgain(ctx))
 	l.readFailures(ctx)
 	err := l.makeDurable(ctx)
 	for more := true; more && err == nil && ctx.Err() == nil; {
@@ -209,6 +209,8 @@ func (l *Logs) freeing(ctx context.Context, x *log, before []*log, hurry bool) (
 	case newest && l.isUnwritable(x): // it can be removed when old bytes go to another file
 	case len(before) == 0 && newest:
 		return l.stop, nil
+	case len(before) == 0 && !hurry:
+		return func() error { return l.recycle(ctx, x) }, nil
 	case len(before) == 0:
 		return func() error { return l.remove(x) }, nil
 	case newest && x.wish >= dropped && x.number == 0:
@@ -344,6 +346,11 @@ func (l *Logs) endHead(x *log) error {
 func (l *Logs) removeSpare() error {
 	l.room.Lock()
 	defer l.room.Unlock()
+	return l.discardSpare()
+}
+
+// discardSpare is removeSpare for a caller that holds l.room.
+func (l *Logs) discardSpare() error {
 	t := l.spare
 	if t == nil {
 		return nil
@@ -354,7 +361,10 @@ func (l *Logs) removeSpare() error {
 
 // remove removes a log to which no other one leads. The removal is durable when remove returns. The caller holds
 // l.tidying.
-func (l *Logs) remove(x *log) error {
+func (l *Logs) remove(x *log) error { return l.removeOr(x, func() bool { return false }) }
+
+// removeOr is like remove. But the file stays if isReused returns true, which is called when nobody reads the log.
+func (l *Logs) removeOr(x *log, isReused func() bool) error {
 	l.mu.Lock()
 	openable := x.wish != unopenable
 	l.mu.Unlock()
@@ -375,6 +385,9 @@ func (l *Logs) remove(x *log) error {
 		return err
 	}
 	l.awaitReaders(x)
+	if err == nil && isReused() {
+		return nil
+	}
 	if err == nil {
 		if openable {
 			l.freed += l.sizeOf(x)

@@ -6,9 +6,11 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/systemtest/bench/load"
 	"github.com/pmsapp/pmsapp/systemtest/bench/measure"
 	"github.com/pmsapp/pmsapp/systemtest/rig/child"
@@ -90,13 +92,19 @@ func guestLUN(ctx context.Context, c *local.Cluster, volume string) (l lun, err 
 	return l, err
 }
 
-// afterSnapshot makes each run of a side begin with a snapshot of its volume.
+// afterSnapshot makes each run of a side begin with a snapshot of its volume. Like a schedule it then deletes the oldest
+// one. The work that follows from that is done only once an hour, so the run waits for it.
 func (s side) afterSnapshot(c *local.Cluster, volume string) side {
+	const kept, tidying = 2, 100 * time.Millisecond
 	made := 0
 	s.before = func(ctx context.Context) error {
 		made++
 		_, err := c.Client().CreateSnapshots(ctx, api.NewSnapshot{Volumes: []string{volume},
 			Name: fmt.Sprint("run", made)})
+		if err == nil && made > kept {
+			err = c.Client().DeleteSnapshot(ctx, volume, fmt.Sprint("run", made-kept))
+		}
+		await.Sleep(ctx, tidying)
 		return err
 	}
 	return s

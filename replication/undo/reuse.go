@@ -1,0 +1,193 @@
+package undo
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// This file gives the file of a removed log to the next log, which then needs no zeros (DESIGN.md, "Reusing files").
+// The space that such a file has before it is needed is the reserve.
+
+const (
+	// reuseWithin is how soon after a cut a log must be removed for its file to be reused. Schedules delete their
+	// oldest snapshot at that time. A person who deletes one wants its space.
+	reuseWithin = 10 * time.Minute
+	// reserveFor is how long the reserve is kept after the latest cut. That is enough for hourly snapshots.
+	reserveFor = 2 * time.Hour
+	// reviewEvery is how often the logs ask whether the pool can still do without their reserve.
+	reviewEvery = 5 * time.Second
+	// maxReused is the size of the largest file that is reused, in bytes. Open reads 3 % of an unused file.
+	maxReused = 2 << 30
+)
+
+// Reuser may be implemented by a Disk whose files can be reused.
+type Reuser interface {
+	// Rename gives a closed file a new name. After a crash the file has one of the two names.
+	Rename(from, to string) error
+	// Written returns the parts of a file that are no holes, in ascending order.
+	Written(name string) ([]Range, error)
+}
+
+// mayReserve tells whether the latest cut is younger than age, and the pool has much room.
+func (l *Logs) mayReserve(age time.Duration) bool {
+	l.mu.Lock()
+	isRecent := l.newest != nil && time.Since(l.begun) < age
+	l.mu.Unlock()
+	return isRecent && l.opt.Roomy != nil && l.opt.Roomy()
+}
+
+// recycle is like remove, but gives the file to the next log if that is worth it.
+func (l *Logs) recycle(ctx context.Context, x *log) error {
+	steps := l.reusableSteps(x)
+	return l.removeOr(x, func() bool { return steps > 0 && l.reuse(ctx, x, steps) == nil })
+}
+
+// reusableSteps returns how many steps of a log's file are worth reusing: those before the first hole in its old bytes.
+func (l *Logs) reusableSteps(x *log) (steps uint32) {
+	l.mu.Lock()
+	_, hasFailed := l.failures[x.number]
+	isSound := x.number&brought == 0 && x.head.hasTable && x.wish < ended && !x.isDamaged() && !x.oneHead &&
+		!hasFailed && !l.isUnwritable(x)
+	l.mu.Unlock()
+	d, ok := l.disk.(Reuser)
+	if !ok || !isSound || !l.mayReserve(reuseWithin) || l.sizeOf(x) > maxReused {
+		return 0
+	}
+	written, _ := d.Written(nameOf(x.number)) // Without an answer the file is removed.
+	g := l.opt.geo
+	for _, r := range written {
+		for r.Off <= g.at(steps)+int64(g.entries)*Piece && g.at(steps+1) <= r.Off+r.Len {
+			steps++
+		}
+	}
+	l.room.Lock()
+	defer l.room.Unlock()
+	if steps < 2 || l.spare != nil && l.spare.steps.Load() >= steps {
+		return 0
+	}
+	return steps
+}
+
+// reuse makes the file of a log that nobody reads any more the file for the next log. After an error the caller
+// removes the log's file. The caller holds l.tidying.
+func (l *Logs) reuse(ctx context.Context, x *log, steps uint32) error {
+	l.mu.Lock()
+	x.wish = max(x.wish, ended)
+	l.mu.Unlock()
+	f, err := l.disk.Open(nameOf(x.number))
+	if err != nil {
+		return err
+	}
+	h, err := l.erase(ctx, f, x.head, steps)
+	if err != nil {
+		return errors.Join(err, f.Close())
+	}
+	l.room.Lock() // No log may begin between the choice of the number and setSpare.
+	defer l.room.Unlock()
+	t, err := l.renumber(f, h)
+	if err != nil {
+		return err
+	}
+	t.steps.Store(steps)
+	t.isReused = true
+	// If the former file stays, it is no log, and the next Open removes it.
+	_ = l.discardSpare()
+	l.setSpare(t)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.hasReserve = true
+	l.reviewLater()
+	return nil
+}
+
+// erase turns a log into a file to which nothing was written, with space for some steps. It returns the new head.
+func (l *Logs) erase(ctx context.Context, f File, h head, steps uint32) (head, error) {
+	g := l.opt.geo
+	// While its entries are erased, the log is empty, is no cut, and leads nowhere.
+	h = head{count: h.count, file: h.file, geo: g, hasTable: true, to: l.opt.NewID(),
+		cut: cut{from: l.opt.NewID(), part: true, size: h.cut.size}, table: table{at: Piece, end: Piece}}
+	if err := writeHeads(f, &h); err != nil {
+		return h, err
+	}
+	for step := range steps {
+		if ctx.Err() != nil || l.tidying.isHurried() {
+			return h, errHurry
+		}
+		if err := writeZeros(f, g.at(step), g.at(step)+int64(g.entries)*Piece); err != nil {
+			return h, err
+		}
+	}
+	if err := freeBehind(f, g.at(steps)); err != nil {
+		return h, err
+	}
+	if err := f.Flush(); err != nil {
+		return h, err
+	}
+	h = head{count: h.count, file: h.file, geo: g}
+	err := writeHead(f, &h)
+	return h, err
+}
+
+// renumber closes an erased file, and gives it the highest number. The caller holds l.room.
+func (l *Logs) renumber(f File, h head) (*tail, error) {
+	from, t := nameOf(h.file), l.newTail(h.geo)
+	to := nameOf(t.number)
+	// A head is valid only for one name. During the rename each of the two names has one of the two blocks.
+	t.head.count = h.count
+	if err := errors.Join(writeHead(f, &t.head), f.Close()); err != nil {
+		return nil, err
+	}
+	err := l.disk.(Reuser).Rename(from, to)
+	if err == nil {
+		err = l.disk.Sync()
+	}
+	if err == nil {
+		t.f, err = l.disk.Open(to)
+	}
+	if err != nil {
+		return nil, l.undone(to, err)
+	}
+	if err := writeHead(t.f, &t.head); err != nil {
+		return nil, l.undone(to, errors.Join(err, t.f.Close()))
+	}
+	return t, nil
+}
+
+// reviewLater wakes Tend when the reserve has to be freed. The caller holds l.mu.
+func (l *Logs) reviewLater() {
+	if l.review != nil || !l.hasReserve || l.err != nil {
+		return
+	}
+	l.review = time.AfterFunc(reviewEvery, func() {
+		if !l.mayReserve(reserveFor) {
+			l.opt.Wake()
+		}
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.review = nil
+		l.reviewLater()
+	})
+}
+
+// freeReserve frees the reserve, unless it may stay. In a hurry it never may. The caller holds l.tidying.
+func (l *Logs) freeReserve(hurry bool) error {
+	l.mu.Lock()
+	has := l.hasReserve
+	l.mu.Unlock()
+	if !has || !hurry && l.mayReserve(reserveFor) {
+		return nil
+	}
+	l.writing.Lock() // Meanwhile no log takes the file that was made ahead, or gives it back.
+	defer l.writing.Unlock()
+	err := l.giveAheadLocked()
+	l.room.Lock()
+	defer l.room.Unlock()
+	if l.spare != nil && l.spare.isReused {
+		err = errors.Join(err, l.discardSpare())
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.hasReserve = err != nil
+	return err
+}

@@ -12,7 +12,7 @@ const (
 	stepsPerTurn = 256
 	// A loop passes through Go's scheduler this often. The runtime preempts a goroutine that has not done so for 10 ms,
 	// and then looks at all threads every 20 µs for a while.
-	yieldEvery = 5 * time.Millisecond
+	yieldEvery = 8 * time.Millisecond
 )
 
 // Loop is one goroutine that takes short steps, and waits for sockets and disks between them. Any goroutine may call

@@ -61,6 +61,8 @@ const (
 type Store struct {
 	cfg   Config
 	cache *cache // the blocks that were read and are kept in memory; nil: none are
+	// leaves returns the checksums that plain reads have used lately. It makes their table at its first call.
+	leaves func() *recentLeaves
 
 	home *prover // finds out whether the catalog's disk takes writes
 
@@ -88,7 +90,8 @@ func OpenStore(cfg Config) (*Store, error) {
 	if cfg.Writes == nil {
 		cfg.Writes = func() catalog.Writes { return catalog.Writes{} }
 	}
-	n := &Store{cfg: cfg, fence: make(chan struct{}, 1)}
+	n := &Store{cfg: cfg, fence: make(chan struct{}, 1),
+		leaves: sync.OnceValue(func() *recentLeaves { return new(recentLeaves) })}
 	if err := n.openRecord(); err != nil {
 		return nil, fmt.Errorf("the node's record of its epoch, %s: %w", n.file(), err)
 	}

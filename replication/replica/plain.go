@@ -115,7 +115,11 @@ func (k *plain) locate(in *replica) (ok bool) {
 // peek gets the checksums of the command's range in a replica. It returns false if it would have to wait for them.
 func (k *plain) peek(in *replica) bool {
 	c := k.job.c
-	err := in.sums.peek(c.Off/sumBlock, k.sums[:c.Len/sumBlock])
+	var recent *recentLeaves // A write has to find its page in memory, or it would wait for the disk to change it.
+	if !k.writes() {
+		recent = k.job.s.node.leaves()
+	}
+	err := in.sums.peek(c.Off/sumBlock, k.sums[:c.Len/sumBlock], recent)
 	if errors.Is(err, errors.ErrUnsupported) {
 		k.job.r.offLoops.Store(true)
 	}

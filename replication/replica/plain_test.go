@@ -231,7 +231,7 @@ func readable(t *testing.T, p *proved) (withCuts, []byte) {
 	all := random(512 << 10)
 	p.write(0, all)
 	r := p.node.pools[0].find(p.spec.Volume)
-	if r.offLoops.Load() || errors.Is(r.sums.peek(0, make([]uint32, 1)), errors.ErrUnsupported) {
+	if r.offLoops.Load() || errors.Is(r.sums.peek(0, make([]uint32, 1), nil), errors.ErrUnsupported) {
 		t.Skip("no asynchronous I/O on this file system")
 	}
 	return withCuts{p}, all

@@ -1,33 +1,44 @@
 package replica
 
 // peek fills out with the checksums of the blocks from first on. It waits neither for the disk nor for a lock, and
-// returns an error instead.
-func (s *sums) peek(first int64, out []uint32) error {
+// returns an error instead. If recent is nil, success also shows that their pages are in the page cache.
+func (s *sums) peek(first int64, out []uint32, recent *recentLeaves) error {
 	if s.off.Load() {
 		return errNotCached
 	}
-	b := sectors.Get().(*[leafSize]byte)
-	defer sectors.Put(b)
-	var l leaf
 	for len(out) > 0 {
-		i := first / leafSums
-		m := s.lock(i)
-		if !m.TryLock() {
-			return errNotCached
-		}
-		void, err := s.void[i], readCached(s.f, b[:], leafAt(i))
-		m.Unlock()
+		n, err := s.peekLeaf(first, out, recent)
 		if err != nil {
 			return err
 		}
-		decodeLeaf(b[:], s.volume, i, &l) // the checksums of a damaged leaf are unknown
-		if void != 0 {
-			l.without(void)
-		}
-		n := copy(out, l[first%leafSums:])
 		first, out = first+int64(n), out[n:]
 	}
 	return nil
+}
+
+// peekLeaf does that as far as the checksums are in one leaf, and returns their number.
+func (s *sums) peekLeaf(first int64, out []uint32, recent *recentLeaves) (int, error) {
+	i := first / leafSums
+	m := s.lock(i)
+	if !m.TryLock() {
+		return 0, errNotCached
+	}
+	defer m.Unlock()
+	if n := recent.get(s, first, out); n > 0 {
+		return n, nil
+	}
+	b := sectors.Get().(*[leafSize]byte)
+	defer sectors.Put(b)
+	if err := readCached(s.f, b[:], leafAt(i)); err != nil {
+		return 0, err
+	}
+	var l leaf
+	decodeLeaf(b[:], s.volume, i, &l) // the checksums of a damaged leaf are unknown
+	if s.void[i] != 0 {
+		l.without(s.void[i])
+	}
+	recent.put(s, i, &l)
+	return copy(out, l[first%leafSums:]), nil
 }
 
 // fit tells whether whole blocks, from first on, have the checksums that peek has returned, and all of these are known.

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 
@@ -33,19 +34,22 @@ type sums struct {
 	dirty atomic.Bool // something was written since the last flush
 	group group       // lets callers share a flush of the file
 
+	owner  uint64                       // tells this file's leaves from others in recentLeaves; it is never 0
+	recent atomic.Pointer[recentLeaves] // where copies of its leaves may be; nil: there are none
+
 	holds [64]sync.RWMutex // locks for reads and writes of parts of blocks: see holdFor
 }
 
 func newSums(f file, spec peer.Spec) *sums {
 	s := &sums{f: f, volume: spec.Volume, size: spec.Size, zeros: zeroSum(sumBlock),
-		void: make([]uint8, leavesOf(spec.Size))}
+		void: make([]uint8, leavesOf(spec.Size)), owner: rand.Uint64() | 1<<63}
 	s.tail = zeroSum((spec.Size-1)%sumBlock + 1)
 	s.group.flush = s.flush
 	s.off.Store(f == nil)
 	return s
 }
 
-// forget makes the checksums of the range from off to end unknown.
+// forget makes the checksums of the range from off to end unknown. It is called before the first read.
 func (s *sums) forget(off, end int64) {
 	for c := off / sumChunk; c*sumChunk < end; c++ {
 		s.void[c/leafChunks] |= 1 << (c % leafChunks)
@@ -166,6 +170,7 @@ func (s *sums) change(i int64, from, to int, next *leaf, learn bool) {
 	m := s.lock(i)
 	m.Lock()
 	defer m.Unlock()
+	s.recent.Load().drop(s, i)
 	var l leaf
 	blank, _ := s.load(i, &l)
 	known := s.void[i] & chunksOf(from, to)

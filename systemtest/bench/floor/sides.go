@@ -92,8 +92,8 @@ func guestLUN(ctx context.Context, c *local.Cluster, volume string) (l lun, err 
 	return l, err
 }
 
-// afterSnapshot makes each run of a side begin with a snapshot of its volume. Like a schedule it then deletes the oldest
-// one. The work that follows from that is done only once an hour, so the run waits for it.
+// afterSnapshot makes each run of a side begin with a snapshot of its volume. Like a schedule it then deletes the
+// oldest one. The work that follows from that is done only once an hour, so the run waits for it.
 func (s side) afterSnapshot(c *local.Cluster, volume string) side {
 	const kept, tidying = 2, 100 * time.Millisecond
 	made := 0

@@ -201,7 +201,7 @@ func compare(ctx context.Context, c load.Case, sides []side) error {
 				}
 			}
 			before := measure.Use(s.procs)
-			r, err := s.run(ctx, c)
+			r, err := s.run(ctx, c, *length)
 			if err != nil {
 				return fmt.Errorf("%s: %w", s.name, err)
 			}

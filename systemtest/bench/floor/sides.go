@@ -21,7 +21,7 @@ type side struct {
 	name  string
 	kind  string         // the part of the name that follows the server
 	procs []measure.Proc // the processes of the server
-	run   func(context.Context, load.Case) (load.Result, error)
+	run   func(context.Context, load.Case, time.Duration) (load.Result, error)
 	// before prepares a run, and is not measured. It may be nil.
 	before func(context.Context) error
 }
@@ -35,19 +35,16 @@ type lun struct {
 // byQEMU returns a side on which QEMU uses the LUN, with the options in q.
 func (l lun) byQEMU(server, kind string, q load.QEMU) side {
 	q.Image, q.Size = l.URL(), l.Size
-	return side{name: server + ", " + kind, kind: kind, procs: l.procs,
-		run: func(ctx context.Context, c load.Case) (load.Result, error) {
-			return q.Run(ctx, c, *length)
-		}}
+	return side{name: server + ", " + kind, kind: kind, procs: l.procs, run: q.Run}
 }
 
 // byOwnClient returns a side on which the client of the other benchmarks uses the LUN. Like QEMU it logs in anew for
 // each run.
 func (l lun) byOwnClient(server, kind string) side {
 	return side{name: server + ", " + kind, kind: kind, procs: l.procs,
-		run: func(ctx context.Context, c load.Case) (load.Result, error) {
+		run: func(ctx context.Context, c load.Case, length time.Duration) (load.Result, error) {
 			defer l.Close()
-			return l.Run(ctx, c, *length)
+			return l.Run(ctx, c, length)
 		}}
 }
 
@@ -96,7 +93,11 @@ func guestLUN(ctx context.Context, c *local.Cluster, volume string) (l lun, err 
 // oldest one. The work that follows from that is done only once an hour, so the run waits for it.
 func (s side) afterSnapshot(c *local.Cluster, volume string) side {
 	const kept, tidying = 2, 100 * time.Millisecond
-	made := 0
+	made, run := 0, s.run
+	// A short run would mostly use the space that each log gets before its snapshot.
+	s.run = func(ctx context.Context, c load.Case, length time.Duration) (load.Result, error) {
+		return run(ctx, c, 4*length)
+	}
 	s.before = func(ctx context.Context) error {
 		made++
 		_, err := c.Client().CreateSnapshots(ctx, api.NewSnapshot{Volumes: []string{volume},

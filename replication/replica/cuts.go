@@ -65,6 +65,13 @@ func (r *replica) closeCuts() {
 	r.cuts.last = l
 }
 
+// hasOld tells whether snapshots have the old bytes of a write already, or need none. Unless the caller holds the lock
+// use, the answer is only a hint.
+func (r *replica) hasOld(c *peer.Call) bool {
+	l := r.cuts.logs.Load()
+	return l == nil || l.Kept(c.Off, c.Len)
+}
+
 // keepOld makes the old bytes of a range durable before a write changes them. The write has begun, and the caller
 // holds the lock use, shared. If keepOld returns a function, the caller calls it when the new bytes are on the disk.
 func (r *replica) keepOld(c *peer.Call) (written func(), err error) {

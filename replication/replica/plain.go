@@ -58,7 +58,7 @@ func (j job) toLoop() bool {
 	switch {
 	case c.Kind == peer.Read && c.Kept, c.Kind == peer.ReadCut:
 		g = &j.p.plainReads
-	case c.Kind == peer.Write && !c.Mend && !c.Spare && !c.Background:
+	case c.Kind == peer.Write && !c.Mend && !c.Spare && !c.Background && r.hasOld(c):
 		g = &j.p.plainWrites
 	default:
 		return false

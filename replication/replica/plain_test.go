@@ -20,6 +20,7 @@ import (
 // set, no watchman looks at the loop. So a step that waits makes the test fail.
 type heldKernel struct {
 	ioloop.Kernel
+	first     func()                  // is called when the commands have arrived, before the loop takes their steps; may be nil
 	before    func()                  // is called before the first request is submitted; may be nil
 	within    func(*aio.Request)      // is called before each one; may be nil
 	refuses   func(*aio.Request) bool // may be nil
@@ -120,7 +121,9 @@ func (p *proved) arrive(k *heldKernel, list []peer.Command) *heldKernel {
 		return true
 	})
 	k.step(func() {
-		submit()
+		if submit(); k.first != nil {
+			k.first()
+		}
 		k.loop.Later(func() {
 			w.mu.Lock()
 			defer w.mu.Unlock()

@@ -14,9 +14,7 @@ import (
 // left to workers, because the move may slow them down.
 func (k *plain) beginWrite() way {
 	c, r := k.job.c, k.job.r
-	logs := r.cuts.logs.Load()
-	if r.own != nil && !r.own.holds(c.Off, c.Len) || logs != nil && !logs.Kept(c.Off, c.Len) ||
-		r.watch.Load() != nil || !k.locate(r) {
+	if r.own != nil && !r.own.holds(c.Off, c.Len) || !r.hasOld(c) || r.watch.Load() != nil || !k.locate(r) {
 		return byWorker
 	}
 	first, last := r.regions(c)
@@ -29,7 +27,7 @@ func (k *plain) beginWrite() way {
 	if !isMarked {
 		return byWorker
 	}
-	if logs != nil {
+	if logs := r.cuts.logs.Load(); logs != nil {
 		logs.Ahead(undo.Range{Off: c.Off, Len: c.Len}) // It has to see all writes, to recognise streams.
 	}
 	r.cache.writing(r.number, c.Off, c.Len)

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -10,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/aio"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -98,6 +100,17 @@ func TestWritesThatLeave(t *testing.T) {
 			k.allHave(t, all)
 		})
 	}
+}
+
+// TestCutBeforePlainWrite: a cut begins after a write was given to the loop, and before its first step.
+func TestCutBeforePlainWrite(t *testing.T) {
+	p, all, _, _ := flushable(t)
+	was, id := slices.Clone(all[:4096]), ids.New()
+	p.about(peer.PrepareCut, ids.ID{})
+	logs := p.node.pools[0].find(p.spec.Volume).cuts.logs.Load()
+	k := p.arrive(&heldKernel{isOpen: true, first: func() { noErr(t, logs.Begin(id)) }}, p.hostWrites(all, 0))
+	k.allHave(t, all)
+	p.had(id, 0, was)
 }
 
 // TestPlainWriteErrors: an error fails only its own write. What the kernel refuses or does only in part is repeated.

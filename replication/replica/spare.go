@@ -32,9 +32,10 @@ func (r *replica) scarceRoom() bool {
 }
 
 // isRoomy tells whether the pool is so far from full that the files of deleted snapshots may wait for their next use.
+// A replica that is moving keeps none, because they would be copied for nothing.
 func (r *replica) isRoomy() bool {
 	size, free, err := r.disk.usage(r.dir)
-	return err == nil && free > max(size/4, ample)
+	return err == nil && free > max(size/4, ample) && r.watch.Load() == nil
 }
 
 // lacksRoom tells whether so little is free that hosts' writes may fail now. Then a snapshot may be deleted even if it

@@ -18,6 +18,9 @@ func (l *Logs) complete(x *log) error {
 			return err
 		}
 		list := s.sorted()
+		if err := l.trim(x, f, s); err != nil { // If a crash comes after the new head, nobody would do that.
+			return err
+		}
 		w := tableWriter{f: f, from: x.cut.from}
 		var end int64
 		if w.t.at, end, err = l.placeTable(x, f, s.list, int64(len(list))); err != nil {
@@ -56,7 +59,16 @@ func (l *Logs) complete(x *log) error {
 // placeTable finds space behind the old bytes for a table with this number of entries, and returns where it begins
 // and ends. The table must not overwrite the sectors of entries, because after a crash the log is read by these.
 func (l *Logs) placeTable(x *log, f File, list []entry, entries int64) (at, end int64, err error) {
-	g, need := x.head.geo, leavesOf(entries)*blockSize
+	at, end = tablePlace(x.head.geo, list, entries)
+	if size, err := f.Size(); err != nil || size >= end {
+		return at, end, err
+	}
+	return at, end, l.disk.Extend(nameOf(x.number), end)
+}
+
+// tablePlace is like placeTable, but does not make the file longer.
+func tablePlace(g geometry, list []entry, entries int64) (at, end int64) {
+	need := leavesOf(entries) * blockSize
 	last := int64(g.entries) // the last slot that is used
 	for _, e := range list {
 		if e.slot != slotZeros {
@@ -68,11 +80,7 @@ func (l *Logs) placeTable(x *log, f File, list []entry, entries int64) (at, end 
 	if at+need > g.at(step+1) {
 		at = g.at(step+1) + int64(g.entries)*Piece
 	}
-	end = (at + need + Piece - 1) / Piece * Piece
-	if size, err := f.Size(); err != nil || size >= end {
-		return at, end, err
-	}
-	return at, end, l.disk.Extend(nameOf(x.number), end)
+	return at, (at + need + Piece - 1) / Piece * Piece
 }
 
 // freeBehind frees the space of a file from the offset end on.

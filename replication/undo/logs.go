@@ -58,7 +58,9 @@ type Logs struct {
 	kept   atomic.Pointer[pieces]
 	opened sync.Map // the open *Snapshots, as keys
 	freed  int64    // how many bytes were freed since Free was called
-	spare  *tail    // an empty file that was made ahead for the next log, or nil: see setSpare
+	// discarded has the numbers of files that were made ahead, and are to be removed. tidying guards it.
+	discarded []uint64
+	spare     *tail // an empty file that was made ahead for the next log, or nil: see setSpare
 
 	logs        map[ids.ID]*log // by the cut at which each begins
 	newest      *log            // the log that takes old bytes; nil: no old bytes are kept

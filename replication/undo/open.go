@@ -61,6 +61,7 @@ func Open(d Disk, opt Options) (*Logs, error) {
 	if l.newest != nil {
 		l.kept.Store(newPieces(max(l.newest.cut.size, opt.Live.Size())))
 	}
+	l.inheritReserve()
 	return l, nil
 }
 

@@ -7,18 +7,15 @@ import (
 )
 
 // This file gives the file of a removed log to the next log, which then needs no zeros (DESIGN.md, "Reusing files").
-// The space that such a file has before it is needed is the reserve.
 
 const (
 	// reuseWithin is how soon after a cut a log must be removed for its file to be reused. Schedules delete their
 	// oldest snapshot at that time. A person who deletes one wants its space.
 	reuseWithin = 10 * time.Minute
-	// reserveFor is how long the reserve is kept after the latest cut. That is enough for hourly snapshots.
-	reserveFor = 2 * time.Hour
-	// reviewEvery is how often the logs ask whether the pool can still do without their reserve.
-	reviewEvery = 5 * time.Second
-	// maxReused is the size of the largest file that is reused, in bytes. Open reads 3 % of an unused file.
-	maxReused = 2 << 30
+	// maxReused is how many bytes of a file are reused. Open reads 3 % of them while hosts wait.
+	maxReused = 512 << 20
+	// maxReusedFile is the size of the largest file that is reused, in bytes. Open also reads in its holes.
+	maxReusedFile = 2 << 30
 )
 
 // Reuser may be implemented by a Disk whose files can be reused.
@@ -27,14 +24,6 @@ type Reuser interface {
 	Rename(from, to string) error
 	// Written returns the parts of a file that are no holes, in ascending order.
 	Written(name string) ([]Range, error)
-}
-
-// mayReserve tells whether the latest cut is younger than age, and the pool has much room.
-func (l *Logs) mayReserve(age time.Duration) bool {
-	l.mu.Lock()
-	isRecent := l.newest != nil && time.Since(l.begun) < age
-	l.mu.Unlock()
-	return isRecent && l.opt.Roomy != nil && l.opt.Roomy()
 }
 
 // recycle is like remove, but gives the file to the next log if that is worth it.
@@ -51,13 +40,13 @@ func (l *Logs) reusableSteps(x *log) (steps uint32) {
 		!hasFailed && !l.isUnwritable(x)
 	l.mu.Unlock()
 	d, ok := l.disk.(Reuser)
-	if !ok || !isSound || !l.mayReserve(reuseWithin) || l.sizeOf(x) > maxReused {
+	if !ok || !isSound || !l.mayReserve(reuseWithin) || l.sizeOf(x) > maxReusedFile {
 		return 0
 	}
 	written, _ := d.Written(nameOf(x.number)) // Without an answer the file is removed.
 	g := l.opt.geo
 	for _, r := range written {
-		for r.Off <= g.at(steps)+int64(g.entries)*Piece && g.at(steps+1) <= r.Off+r.Len {
+		for r.Off <= g.at(steps)+int64(g.entries)*Piece && g.at(steps+1) <= min(r.Off+r.Len, Piece+maxReused) {
 			steps++
 		}
 	}
@@ -91,8 +80,7 @@ func (l *Logs) reuse(ctx context.Context, x *log, steps uint32) error {
 	}
 	t.steps.Store(steps)
 	t.isReused = true
-	// If the former file stays, it is no log, and the next Open removes it.
-	_ = l.discardSpare()
+	l.discardSpare()
 	l.setSpare(t)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -152,42 +140,4 @@ func (l *Logs) renumber(f File, h head) (*tail, error) {
 		return nil, l.undone(to, errors.Join(err, t.f.Close()))
 	}
 	return t, nil
-}
-
-// reviewLater wakes Tend when the reserve has to be freed. The caller holds l.mu.
-func (l *Logs) reviewLater() {
-	if l.review != nil || !l.hasReserve || l.err != nil {
-		return
-	}
-	l.review = time.AfterFunc(reviewEvery, func() {
-		if !l.mayReserve(reserveFor) {
-			l.opt.Wake()
-		}
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.review = nil
-		l.reviewLater()
-	})
-}
-
-// freeReserve frees the reserve, unless it may stay. In a hurry it never may. The caller holds l.tidying.
-func (l *Logs) freeReserve(hurry bool) error {
-	l.mu.Lock()
-	has := l.hasReserve
-	l.mu.Unlock()
-	if !has || !hurry && l.mayReserve(reserveFor) {
-		return nil
-	}
-	l.writing.Lock() // Meanwhile no log takes the file that was made ahead, or gives it back.
-	defer l.writing.Unlock()
-	err := l.giveAheadLocked()
-	l.room.Lock()
-	defer l.room.Unlock()
-	if l.spare != nil && l.spare.isReused {
-		err = errors.Join(err, l.discardSpare())
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.hasReserve = err != nil
-	return err
 }

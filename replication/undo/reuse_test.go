@@ -37,13 +37,19 @@ func newRoomyBench(t *testing.T, deleted int) bench {
 	return b
 }
 
-// ahead returns how many bytes the file for the next log takes, and how many the newest log takes.
-func (b bench) ahead() (spare, newest int64) {
-	taken := func(number uint64) int64 { return int64(len(b.d.written[b.d.names[nameOf(number)]])) * blockSize }
-	if b.l.newest == nil {
-		return taken(b.l.spareNumber), 0
+// unused returns how many of the files take more than one step, although they have no old bytes.
+func (b bench) unused() (files int) {
+	for name, f := range b.d.names {
+		number, _ := numberOf(name)
+		isUsed := false
+		for _, x := range b.l.logs {
+			isUsed = isUsed || x.number == number && (x.head.hasTable || len(x.index) > 0)
+		}
+		if !isUsed && len(b.d.written[f])*blockSize > testStep+Piece {
+			files++
+		}
 	}
-	return taken(b.l.spareNumber), taken(b.l.newest.number)
+	return files
 }
 
 const testStep = 8 * Piece
@@ -183,8 +189,9 @@ func TestReserveEnds(t *testing.T) {
 		},
 		"no further cut comes": func(b bench) { tendIfWoken(b, reserveFor+reviewEvery) },
 		"a write needs space": func(b bench) {
-			_, err := b.l.Free(b.Context(), b.id())
-			b.must(err)
+			if n, err := b.l.Free(b.Context(), b.id()); err != nil || n < 5*testStep {
+				b.Errorf("Free reports %d bytes: %v", n, err)
+			}
 		},
 		"the last cut is dropped": func(b bench) {
 			for _, id := range b.all() {
@@ -194,7 +201,22 @@ func TestReserveEnds(t *testing.T) {
 		},
 		"the process restarts": func(b bench) {
 			b.again()
-			b.snap()
+			tendIfWoken(b, reviewEvery)
+		},
+		"the pool fills after a cut that was never settled": func(b bench) {
+			b.must(b.cut())
+			b.l.Drop(b.begun)
+			b.tidyUp()
+			b.roomy.Store(false)
+			tendIfWoken(b, reviewEvery)
+		},
+		"the first removal fails": func(b bench) {
+			b.roomy.Store(false)
+			b.d.refuse = func(what, _ string) error { return map[string]error{"remove": syscall.EIO}[what] }
+			if b.l.Tend(b.Context()) == nil {
+				b.Error("the failure is not reported")
+			}
+			b.d.refuse = nil
 			b.tidyUp()
 		},
 	} {
@@ -206,17 +228,34 @@ func TestReserveEnds(t *testing.T) {
 				b.forget(b.l.Cuts()[0].ID)
 				b.tidyUp()
 				tendIfWoken(b, time.Hour)
-				if spare, newest := b.ahead(); spare < 3*testStep || newest < 3*testStep {
-					t.Fatalf("after an hour the files have only %d and %d bytes", spare, newest)
+				if n := b.unused(); n != 2 {
+					t.Fatalf("after an hour %d files have a reserve", n)
 				}
 				end(b)
-				if spare, newest := b.ahead(); spare > testStep+Piece || newest > testStep+Piece {
-					t.Errorf("the files still have %d and %d bytes", spare, newest)
+				if n := b.unused(); n > 0 {
+					t.Errorf("%d files still have a reserve", n)
 				}
 				b.hour()
 				b.must(b.checkAll())
 			})
 		})
+	}
+}
+
+// TestTrimKeepsEntries: entries of zeros fill steps without using any slot, and must survive the end of the reserve.
+func TestTrimKeepsEntries(t *testing.T) {
+	b := newBench(t)
+	b.d.live.Grow(100 * Piece)
+	b.l.opt.records = 1000
+	b.snap()
+	for p := int64(liveSize / Piece); p < 100; p++ {
+		b.put(9, p)
+	}
+	b.again()
+	_, err := b.l.Free(b.Context(), b.id())
+	b.must(err)
+	for range 10 {
+		b.again() // It reads random parts of the snapshot.
 	}
 }
 
@@ -226,8 +265,8 @@ func TestDeletionByHand(t *testing.T) {
 		b := newRoomyBench(t, 0)
 		time.Sleep(reuseWithin)
 		b.tidyUp()
-		if spare, _ := b.ahead(); spare > testStep+Piece {
-			t.Errorf("the file for the next log has %d bytes", spare)
+		if b.unused() > 0 {
+			t.Error("the file of the snapshot is kept")
 		}
 	})
 }

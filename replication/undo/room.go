@@ -31,8 +31,8 @@ func (l *Logs) Free(ctx context.Context, id ids.ID) (int64, error) {
 	l.freed = 0
 	err := errors.Join(l.Err(), l.closeFiles())
 	if err == nil {
-		_ = l.readAgain(ctx) // Tend returns the same error
-		err = errors.Join(l.freeReserve(true), l.removeGivenUp(), l.makeDurable(ctx))
+		_ = errors.Join(l.readAgain(ctx), l.freeReserve(true)) // Neither must keep the logs from being freed.
+		err = errors.Join(l.removeGivenUp(), l.makeDurable(ctx))
 	}
 	for more := true; more && err == nil && ctx.Err() == nil; {
 		more, err = l.tidy(ctx, true)
@@ -95,7 +95,7 @@ func (l *Logs) giveAhead() error {
 	return l.giveAheadLocked()
 }
 
-// giveAheadLocked is giveAhead for a caller that holds l.writing.
+// giveAheadLocked is giveAhead for a caller that holds l.tidying and l.writing.
 func (l *Logs) giveAheadLocked() error {
 	l.mu.Lock()
 	t := l.tail
@@ -109,7 +109,7 @@ func (l *Logs) giveAheadLocked() error {
 	if t.steps.Load() <= next {
 		return nil
 	}
-	t.steps.Store(next)
+	l.freed += g.at(t.steps.Swap(next)) - g.at(next)
 	return freeBehind(t.f, g.at(next))
 }
 

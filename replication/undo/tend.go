@@ -24,6 +24,9 @@ func (l *Logs) Tend(ctx context.Context) error {
 	err := l.makeDurable(ctx)
 	for more := true; more && err == nil && ctx.Err() == nil; {
 		more, err = l.tidy(ctx, false)
+		if more && ahead == nil {
+			ahead = l.freeReserve(false)
+		}
 	}
 	if errors.Is(err, errHurry) { // whoever needed the lock urgently wakes Tend again
 		err = nil
@@ -342,21 +345,12 @@ func (l *Logs) endHead(x *log) error {
 	return errors.Join(writeHeads(f, &h), f.Close())
 }
 
-// removeSpare removes the file that was made in advance for the next log.
+// removeSpare removes the file that was made in advance for the next log. The caller holds l.tidying.
 func (l *Logs) removeSpare() error {
 	l.room.Lock()
-	defer l.room.Unlock()
-	return l.discardSpare()
-}
-
-// discardSpare is removeSpare for a caller that holds l.room.
-func (l *Logs) discardSpare() error {
-	t := l.spare
-	if t == nil {
-		return nil
-	}
-	l.setSpare(nil)
-	return errors.Join(t.f.Close(), l.disk.Remove(nameOf(t.number)))
+	l.discardSpare()
+	l.room.Unlock()
+	return l.removeDiscarded()
 }
 
 // remove removes a log to which no other one leads. The removal is durable when remove returns. The caller holds

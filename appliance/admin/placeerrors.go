@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health/fullpool"
+	"github.com/pmsapp/pmsapp/appliance/storage/replace"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/say"
@@ -51,9 +52,13 @@ func (b *Backend) toldPlaces(err error) error {
 			"run pmsapp volume replica move V --from N --pool PATH",
 			"%v", err)
 	}
-	if len(what) == 0 && slices.ContainsFunc(e.Refused, func(r place.Refusal) bool {
-		return r.Why == place.PoolOtherClass
-	}) {
+	has := func(why place.Obstacle) bool {
+		return slices.ContainsFunc(e.Refused, func(r place.Refusal) bool { return r.Why == why })
+	}
+	if has(place.PoolPlain) {
+		return api.Errorf(api.ErrConflict, replace.PlainHint, "%v", err)
+	}
+	if len(what) == 0 && has(place.PoolOtherClass) {
 		return api.Errorf(api.ErrConflict, "pmsapp pool list shows the classes: add a pool, or name another class",
 			"%v; only pools of the volume's class count", err)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/health/fullpool"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/place"
 )
 
@@ -42,7 +43,20 @@ func (f Facts) FreeSpace() []place.Space {
 
 // Takers tells which nodes might get another replica of a volume.
 func (f Facts) Takers(v catalog.Volume) place.Outlook {
-	return place.Foresee(v, f.Controller.Sites(f.State.NodesByName(), v), f.FreeSpace())
+	return place.Foresee(v, f.Controller.Sites(f.State.NodesByName(), v, f.drainedFrom(v)), f.FreeSpace())
+}
+
+// drainedFrom returns the pool from which the leader would move a replica of a volume, or zero if the next replica of
+// the volume would be a repair.
+func (f Facts) drainedFrom(v catalog.Volume) (from ids.Pool) {
+	for _, r := range v.Replicas {
+		if p, _ := f.On(r); !p.Works() || v.Missing() > 0 {
+			return ids.Pool{}
+		} else if p.Draining || f.State.Nodes[r.Node].Draining {
+			from = r.Pool
+		}
+	}
+	return from
 }
 
 // NodesWithRoom names the nodes that may get a new replica of a volume. The leader makes one only where the whole
@@ -63,7 +77,8 @@ func (f Facts) inNextPool(full Pool) (move catalog.Volume, next Pool) {
 	members, space := []catalog.Node{f.State.Nodes[full.Node]}, f.FreeSpace()
 	for _, v := range f.volumesOn(full.Node, full.ID) {
 		record := f.State.Volumes[v.ID]
-		to, found := place.Beside(&record, f.Controller.Sites(members, record)[0], full.ID, space, record.Size)
+		node := f.Controller.Sites(members, record, full.ID)[0]
+		to, found := place.Beside(&record, node, full.ID, space, record.Size)
 		if found && record.Size > move.Size {
 			move = record
 			next, _ = f.On(to)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/replication/place"
 )
 
 // classesLacking finds the volumes that lie outside their class, or lack a replica because of it, while too few nodes
@@ -70,9 +71,13 @@ func (f Facts) hasClassFor(n Node, v catalog.Volume) bool {
 	if used, kept := f.Used.Of(v); used != nil && catalog.HasNode(v.Replicas, n.ID) {
 		need = *used + *cmp.Or(kept, new(int64))
 	}
+	rule := place.Secrecy{Plain: f.State.StillPlain(), From: place.From(&v, n.ID, func(at catalog.Place) bool {
+		p, _ := f.On(at)
+		return p.Works()
+	})}
 	return slices.ContainsFunc(n.Pools, func(p Pool) bool {
 		hasRoom := p.State == PoolUnknown || p.Free-p.space().ForHosts() >= need
-		takes := hasRoom && !p.Draining && !n.Draining
+		takes := hasRoom && !p.Draining && !n.Draining && !rule.Bars(p.ID)
 		return p.Works() && v.Admits(p.Class) && (takes || v.IsIn(p.ID))
 	})
 }

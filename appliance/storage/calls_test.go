@@ -6,8 +6,10 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/storage/replace"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/contain"
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
@@ -109,6 +111,20 @@ func TestMeasure(t *testing.T) {
 		began := time.Now()
 		if used := s.on[0].Measure(t.Context(), all); len(used) > 0 || time.Since(began) != measureLimit {
 			t.Errorf("%+v after %v", used, time.Since(began))
+		}
+	})
+}
+
+// TestMoveToPlainPool: an admin cannot move an encrypted replica to a plain pool of its node.
+func TestMoveToPlainPool(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		s := newSite(t, 0)
+		v, plain := s.Volume("vm1", gib, s.Nodes[1]), s.addPool("/plain", 90*gib)
+		s.Do(catalog.SetAtRest{Key: "key"})
+		s.Do(catalog.SetLock{Node: s.Nodes[1].Self(), Lock: catalog.Lock{State: true, Plain: []ids.Pool{plain}}})
+		err := s.on[0].MoveToPool(t.Context(), api.NewRequest(), v, api.NewReplica{Instead: "node2", Pool: "/plain"})
+		if told, _ := errors.AsType[*api.Error](err); told == nil || told.Hint != replace.PlainHint {
+			t.Errorf("got %v, and the moves %v", err, s.State().PoolMoves)
 		}
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/say"
 	"github.com/pmsapp/pmsapp/replication/controller"
+	"github.com/pmsapp/pmsapp/replication/place"
 )
 
 // MoveToPool makes the replica of a volume on a node move to another pool there. If the call names the pool that has
@@ -60,6 +61,9 @@ func (m *Manager) mayMove(ctx context.Context, v catalog.Volume, n catalog.Node,
 		return api.Errorf(api.ErrConflict.In("pool"), "name another class, and the volume moves by itself: pmsapp "+
 			"volume set "+v.Name+" --class CLASS", "%s is to lie in pools of class %s, and %s of %s is none", v.Name,
 			v.Class, view.PoolPath(move.To), n.Name)
+	}
+	if (place.Secrecy{Plain: view.Plain, From: move.From}).Bars(move.To) {
+		return replace.MovesBack(v)
 	}
 	var to fullpool.Pool
 	for _, id := range []ids.Pool{move.From, move.To} {

@@ -54,8 +54,7 @@ func (m *Manager) SpaceFor(ctx context.Context, size int64, over bool) (out []co
 	for _, p := range now.Pools {
 		if !p.Failed {
 			out = append(out, controller.Space{Node: p.Node, Pool: p.ID, Free: p.Free, Spared: p.ForHosts(),
-				Doubtful: p.Doubtful || m.cfg.Cluster.State().IsPlain(catalog.Place{Node: p.Node, Pool: p.ID}),
-				Tight:    now.TooMuch(p, size), Class: p.Class, Rotates: p.Rotates})
+				Doubtful: p.Doubtful, Tight: now.TooMuch(p, size), Class: p.Class, Rotates: p.Rotates})
 		}
 	}
 	return out

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // This file derives from the catalog who is to unlock whom, and how far the nodes have followed.
@@ -124,8 +126,27 @@ func (s *State) nodesWhose(holds func(Node, Lock) bool) (names []string) {
 	return names
 }
 
-// IsPlain tells whether a pool is still to be replaced by an encrypted one.
-func (s *State) IsPlain(p Place) bool { return slices.Contains(s.AtRest.Locks[p.Node].Plain, p.Pool) }
+// IsPlain tells whether a pool is still to be replaced by an encrypted one. That is assumed until its node has
+// reported.
+func (s *State) IsPlain(p Place) bool {
+	lock, hasReported := s.AtRest.Locks[p.Node]
+	return s.AtRest.IsOn() && (!hasReported || slices.Contains(lock.Plain, p.Pool))
+}
+
+// StillPlain returns all pools for which IsPlain holds.
+func (s *State) StillPlain() (all []ids.Pool) {
+	if !s.AtRest.IsOn() {
+		return nil
+	}
+	for _, n := range s.NodesByName() {
+		for _, p := range n.Pools {
+			if s.IsPlain(Place{n.ID, p.ID}) {
+				all = append(all, p.ID)
+			}
+		}
+	}
+	return all
+}
 
 // PlainPools returns the paths of a node's pools for which IsPlain holds.
 func (s *State) PlainPools(n Node) (paths []string) {

@@ -51,6 +51,8 @@ type View struct {
 	PoolMoves []PoolMove
 	// Classes has the classes of the pools, as in State.
 	Classes map[ids.Pool]PoolClass
+	// Plain has the pools that are still to be encrypted (State.StillPlain).
+	Plain []ids.Pool
 
 	state *State // the state that the view shows; nil in views that tests make themselves
 }
@@ -89,7 +91,7 @@ func (s *State) View() *View {
 			return slices.Compare(a[:],
 				b[:])
 		}),
-		Nodes: make([]NodeView, 0, len(s.Nodes)), TrashGivesWay: s.Space.TrashGivesWay}
+		Nodes: make([]NodeView, 0, len(s.Nodes)), TrashGivesWay: s.Space.TrashGivesWay, Plain: s.StillPlain()}
 	for _, id := range v.Trash {
 		v.Trashed = append(v.Trashed, s.Trash[id].Volume)
 	}

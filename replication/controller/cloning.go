@@ -89,7 +89,9 @@ func (c *Core) placesForClone(ev *CloneVolume) ([]catalog.Place, error) {
 	}
 	anywhere := ev.Volume // the clone begins beside its source, and moves to its own class afterwards
 	anywhere.Class = ""
-	options := slices.DeleteFunc(c.options(&anywhere, ev.Space), func(s placing.Option) bool { return !s.IsSource })
+	options := slices.DeleteFunc(c.options(&anywhere, ids.Node{}, ev.Space), func(s placing.Option) bool {
+		return !s.IsSource
+	})
 	places, refused := placing.Choose(options, ev.Replicas, 0)
 	e := &PlaceError{Needed: ev.Replicas, Found: len(places), Refused: refused}
 	switch {

@@ -41,7 +41,7 @@ func (c *Core) addMissing(v *vol, tv *catalog.Volume) bool {
 		c.r.places.by(due)
 		return false
 	}
-	place, known := c.placeToMove(tv)
+	place, known := c.placeToMove(tv, ids.Node{})
 	switch {
 	case !known:
 		return false
@@ -59,7 +59,7 @@ func (c *Core) addMissing(v *vol, tv *catalog.Volume) bool {
 // hasPlaceAtSource tells whether a clone can get a replica in a pool that has its source. No other place is as good, so
 // the leader need not wait for an admin to choose one.
 func (c *Core) hasPlaceAtSource(tv *catalog.Volume) bool {
-	return tv.Source != nil && slices.ContainsFunc(c.options(tv, nil), func(s placing.Option) bool {
+	return tv.Source != nil && slices.ContainsFunc(c.options(tv, ids.Node{}, nil), func(s placing.Option) bool {
 		return s.IsSource && s.Obstacle == ""
 	})
 }

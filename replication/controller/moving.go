@@ -159,7 +159,7 @@ func (c *Core) moveOne(v *vol, tv *catalog.Volume) bool {
 		default:
 			continue
 		}
-		place, known := c.placeToMove(tv)
+		place, known := c.placeToMove(tv, p.Node)
 		if known && place.Pool.IsZero() {
 			leave := c.moveWithin
 			if why == catalog.WhyLost {

@@ -41,18 +41,20 @@ func (e *PlaceError) promised() int {
 }
 
 // options lists the pools of all storage nodes, with what speaks against a new replica of the volume in each. space
-// has the free space of the pools. If it is nil, free space is ignored.
-func (c *Core) options(tv *catalog.Volume, space []Space) []placing.Option {
+// has the free space of the pools. If it is nil, free space is ignored. The new replica takes the place of the one on
+// the node instead, unless that is zero.
+func (c *Core) options(tv *catalog.Volume, instead ids.Node, space []Space) []placing.Option {
 	nodes := make([]placing.Node, len(c.r.order))
 	for i, n := range c.r.order {
-		nodes[i] = c.site(tv, n)
+		nodes[i] = c.site(tv, n, instead)
 	}
 	return placing.Options(tv, nodes, space)
 }
 
-// site returns what this leader knows of a node as a place for a replica of the volume.
-func (c *Core) site(tv *catalog.Volume, n *node) placing.Node {
-	out := placing.Node{ID: n.id, Up: n.up, Reported: n.listed, HasForeign: c.hasForeign(tv, n)}
+// site returns what this leader knows of a node as a place for a replica of the volume. instead is as in options.
+func (c *Core) site(tv *catalog.Volume, n *node, instead ids.Node) placing.Node {
+	out := placing.Node{ID: n.id, Up: n.up, Reported: n.listed, HasForeign: c.hasForeign(tv, n),
+		Secrecy: placing.Secrecy{Plain: c.view.Plain, From: placing.From(tv, instead, c.isThere)}}
 	sources := c.sourcePools(tv)
 	for _, id := range n.expect {
 		p := catalog.Place{Node: n.id, Pool: id}
@@ -64,12 +66,12 @@ func (c *Core) site(tv *catalog.Volume, n *node) placing.Node {
 
 // Sites returns what others need to foresee where the leader will put a replica of the volume. members are the nodes
 // of the catalog. No pool is marked as away: the leader opens every pool that works within moments, and the caller
-// learns from the nodes which ones do.
-func (s Status) Sites(members []catalog.Node, v catalog.Volume) (out []placing.Node) {
+// learns from the nodes which ones do. from is as in place.Secrecy.
+func (s Status) Sites(members []catalog.Node, v catalog.Volume, from ids.Pool) (out []placing.Node) {
 	for _, m := range members {
 		n := placing.Node{ID: m.ID, HasForeign: slices.ContainsFunc(s.Leftovers, func(l LeftoverStatus) bool {
 			return l.Node == m.ID && l.Volume == v.ID && l.Whole && l.Spec.Lineage != v.Lineage
-		})}
+		}), Secrecy: placing.Secrecy{Plain: s.Plain, From: from}}
 		if i := slices.IndexFunc(s.Nodes, func(x NodeStatus) bool { return x.Node == m.ID }); i >= 0 {
 			n.Up, n.Reported = s.Nodes[i].Reachable, slices.Concat(s.Nodes[i].Fenced, s.Nodes[i].Busy)
 		}
@@ -86,7 +88,7 @@ func (s Status) Sites(members []catalog.Node, v catalog.Volume) (out []placing.N
 func (c *Core) beingCleaned(tv *catalog.Volume, id ids.Node) bool {
 	site := placing.Node{ID: id}
 	if n := c.r.nodes[id]; n != nil {
-		site = c.site(tv, n)
+		site = c.site(tv, n, ids.Node{})
 	}
 	return site.HasRemains(tv)
 }
@@ -102,7 +104,7 @@ func (c *Core) hasForeign(tv *catalog.Volume, n *node) bool {
 
 // placesForNew chooses the places for a new volume, on the nodes that the request names, if it names any.
 func (c *Core) placesForNew(ev *CreateVolume) ([]catalog.Place, error) {
-	options := c.options(&ev.Volume, ev.Space)
+	options := c.options(&ev.Volume, ids.Node{}, ev.Space)
 	if len(ev.On) > 0 {
 		options = slices.DeleteFunc(options, func(s placing.Option) bool { return !slices.Contains(ev.On, s.Node) })
 	}
@@ -125,9 +127,9 @@ func (c *Core) placesForNew(ev *CreateVolume) ([]catalog.Place, error) {
 func (c *Core) optionsToAdd(tv *catalog.Volume, ev *AddReplica) []placing.Option {
 	n := c.r.nodes[ev.Node]
 	if n == nil || !ev.Instead.IsZero() || !c.nodeView(n.id).Maintenance {
-		return c.options(tv, ev.Space)
+		return c.options(tv, ev.Instead, ev.Space)
 	}
-	site := c.site(tv, n)
+	site := c.site(tv, n, ids.Node{})
 	for i, p := range site.Pools {
 		site.Pools[i].Emptied = c.isGivenUp(catalog.Place{Node: n.id, Pool: p.ID})
 	}
@@ -171,6 +173,7 @@ func (c *Core) sayRefused(refused []placing.Refusal) string {
 		placing.PoolTooFull:    "node %s has no free space",
 		placing.PoolPromised:   "the pool of node %s has promised too much",
 		placing.PoolOtherClass: "a pool of node %s has another class than the volume",
+		placing.PoolPlain:      "a pool of node %s is plain, and no encrypted replica moves there",
 	}
 	var out []string
 	for _, r := range refused {
@@ -187,15 +190,15 @@ func (c *Core) sayRefused(refused []placing.Refusal) string {
 
 // placeToMove chooses the place for a replica that the leader makes by itself. The pool must have room for the whole
 // replica, in addition to everything else that is being copied there: if the pool became full, the volumes in it
-// would stop. known is false if the free space is not known; the nodes are then being asked.
-func (c *Core) placeToMove(tv *catalog.Volume) (place catalog.Place, known bool) {
-	if places, _ := placing.Choose(c.options(tv, nil), 1, 0); len(places) == 0 {
+// would stop. known is false if the free space is not known; the nodes are then being asked. instead is as in options.
+func (c *Core) placeToMove(tv *catalog.Volume, instead ids.Node) (place catalog.Place, known bool) {
+	if places, _ := placing.Choose(c.options(tv, instead, nil), 1, 0); len(places) == 0 {
 		return catalog.Place{}, true
 	}
 	if !c.knowsSpace() {
 		return catalog.Place{}, false
 	}
-	if places, _ := placing.Choose(c.options(tv, c.spaceLeft()), 1, tv.Size); len(places) > 0 {
+	if places, _ := placing.Choose(c.options(tv, instead, c.spaceLeft()), 1, tv.Size); len(places) > 0 {
 		place = places[0]
 	}
 	if tv.Source != nil && !slices.Contains(c.sourcePools(tv), place.Pool) && c.awaitsPlace(tv) {
@@ -212,7 +215,7 @@ func (c *Core) roomBeside(tv *catalog.Volume, p catalog.Place) (has, known bool)
 		return false, true
 	}
 	fits := func(space []Space, need int64) bool {
-		_, found := placing.Beside(tv, c.site(tv, n), p.Pool, space, need)
+		_, found := placing.Beside(tv, c.site(tv, n, p.Node), p.Pool, space, need)
 		return found
 	}
 	if !fits(nil, 0) {

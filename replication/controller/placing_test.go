@@ -94,11 +94,11 @@ func TestSitesAgree(t *testing.T) {
 					space = append(space, Space{Node: c.ID, Pool: poolID(pool), Free: x.free[i]})
 				}
 			}
-			places, refused := placing.Choose(s.c.options(v, space), 1, v.Size)
+			places, refused := placing.Choose(s.c.options(v, ids.Node{}, space), 1, v.Size)
 			if len(places) == 0 && refused[len(refused)-1].Why != x.why || len(places) > 0 && x.why != "" {
 				t.Errorf("the controller chooses %v, and refuses %+v", places, refused)
 			}
-			o := placing.Foresee(*v, s.c.Status().Sites([]catalog.Node{c}, *v), space)
+			o := placing.Foresee(*v, s.c.Status().Sites([]catalog.Node{c}, *v, ids.Pool{}), space)
 			foreseen := map[string]bool{"room": len(o.Room) > 0, "full": len(o.Full) > 0, "waits": len(o.Waits) > 0,
 				"none": o.None()}
 			if !foreseen[x.foreseen] || foreseen["room"] != (len(places) > 0) {

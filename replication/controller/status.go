@@ -43,6 +43,8 @@ type Status struct {
 	PoolMoves []PoolMoveStatus
 	// Classes has the classes of the pools, as in the catalog.
 	Classes map[ids.Pool]catalog.PoolClass
+	// Plain has the pools that are still to be encrypted, as in the catalog.
+	Plain []ids.Pool
 }
 
 // VolumeStatus is the state of one volume.
@@ -95,7 +97,7 @@ type LeftoverStatus struct {
 
 // Status returns what this leader knows at present.
 func (c *Core) Status() Status {
-	st := Status{Leading: c.leading, Classes: c.view.Classes}
+	st := Status{Leading: c.leading, Classes: c.view.Classes, Plain: c.view.Plain}
 	r := c.r
 	if r != nil && r.applied {
 		st.Epoch = r.epoch

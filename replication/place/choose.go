@@ -42,9 +42,10 @@ func first(a, b bool) int {
 
 // sortBest sorts pools so that the best one for a new replica comes first.
 func sortBest(options []Option) {
-	tier := tiers(options)
+	tier, exposed := tiers(options), exposure(options)
 	slices.SortStableFunc(options, func(a, b Option) int {
-		return cmp.Or(first(a.IsSource, b.IsSource), first(a.Free > 0, b.Free > 0), cmp.Compare(tier(a), tier(b)),
+		return cmp.Or(first(a.IsSource, b.IsSource), first(a.Free > 0, b.Free > 0),
+			cmp.Compare(exposed(a), exposed(b)), cmp.Compare(tier(a), tier(b)),
 			first(!a.Doubtful, !b.Doubtful), first(a.Preferred, b.Preferred), cmp.Compare(b.Free, a.Free))
 	})
 }

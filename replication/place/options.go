@@ -25,6 +25,8 @@ const (
 	PoolPromised Obstacle = "promised too much"
 	// PoolOtherClass: the volume names a class, and the pool has another one.
 	PoolOtherClass Obstacle = "has another class"
+	// PoolPlain: the replica would move from an encrypted pool to a plain one.
+	PoolPlain Obstacle = "is plain"
 )
 
 // Node is what is known of a storage node, with regard to one volume.
@@ -36,6 +38,7 @@ type Node struct {
 	Reported []ids.Pool
 	// HasForeign says that it has a replica of the volume of another lineage.
 	HasForeign bool
+	Secrecy    Secrecy
 }
 
 // Pool is a pool of a Node.
@@ -56,6 +59,7 @@ type Option struct {
 	IsSource bool     // as in Pool
 	IsAlike  bool     // a replica of the volume lies in a pool of the same class
 	HoldsAll bool     // the whole volume has room in the pool, beside the part that is spared for hosts
+	IsPlain  bool     // the cluster encrypts its disks, but not yet this one
 }
 
 // Options lists the pools of all nodes, with what speaks against a new replica of the volume in each. space has the
@@ -128,11 +132,14 @@ func (n Node) options(v *catalog.Volume, space []Space, used []string) (out []Op
 		}
 		o.Class = cmp.Or(p.Class, o.Class)
 		o.IsAlike, o.HoldsAll = slices.Contains(used, o.Class), o.Free-o.Spared >= v.Size
+		o.IsPlain = slices.Contains(n.Secrecy.Plain, p.ID)
 		switch {
 		case !v.Admits(o.Class):
 			o.Obstacle = PoolOtherClass
 		case p.Emptied:
 			o.Obstacle = PoolEmptied
+		case n.Secrecy.Bars(p.ID):
+			o.Obstacle = PoolPlain
 		case p.Away || i < 0 && space != nil:
 			o.Obstacle = PoolAway
 		case slices.Contains(v.Gone, catalog.Place{Node: n.ID, Pool: p.ID}):

@@ -16,7 +16,7 @@ func forClass(c fullpool.Cluster, view *catalog.View, n ids.Node) (catalog.MoveT
 		if !isMisplaced {
 			continue
 		}
-		for _, to := range ofClass(c, n, v.Class) {
+		for _, to := range ofClass(c, n, from, v.Class) {
 			moving := view.MovingWith(catalog.PoolMove{Volume: v.ID, From: from, To: to.ID, Why: catalog.WhyClass})
 			bytes, isKnown := takes(c, from, moving)
 			if isKnown && bytes <= to.Free-to.ForHosts() && !hasFailed(view, from, to.ID, moving) {
@@ -41,9 +41,9 @@ func misplacedOn(c fullpool.Cluster, v *catalog.Volume, n ids.Node) (ids.Pool, b
 	return ids.Pool{}, false
 }
 
-// ofClass returns the pools of a class on a node that may get replicas, the emptiest first.
-func ofClass(c fullpool.Cluster, n ids.Node, class string) []fullpool.Pool {
-	return slices.DeleteFunc(usable(c, n), func(p fullpool.Pool) bool { return c.State.ClassOf(p.ID) != class })
+// ofClass returns the takers that have a class.
+func ofClass(c fullpool.Cluster, n ids.Node, from ids.Pool, class string) []fullpool.Pool {
+	return slices.DeleteFunc(takers(c, n, from), func(p fullpool.Pool) bool { return c.State.ClassOf(p.ID) != class })
 }
 
 // toOtherNode chooses a replica whose node has no pool of its volume's class, while a node without a replica has one
@@ -55,13 +55,13 @@ func toOtherNode(c fullpool.Cluster) *Leaving {
 		return nil
 	}
 	for _, v := range volumes {
-		hasRoom := func(n catalog.Node) bool {
-			return !n.Draining && !st.InMaintenance(n.ID) && !catalog.HasNode(v.Replicas, n.ID) &&
-				slices.ContainsFunc(ofClass(c, n.ID, v.Class), func(p fullpool.Pool) bool {
-					return v.Size <= p.Free-p.ForHosts()
-				})
-		}
 		for _, p := range v.Replicas {
+			hasRoom := func(n catalog.Node) bool {
+				return !n.Draining && !st.InMaintenance(n.ID) && !catalog.HasNode(v.Replicas, n.ID) &&
+					slices.ContainsFunc(ofClass(c, n.ID, p.Pool, v.Class), func(to fullpool.Pool) bool {
+						return v.Size <= to.Free-to.ForHosts()
+					})
+			}
 			_, isMisplaced := misplacedOn(c, &v, p.Node)
 			hasClass := func(x catalog.Pool) bool { return st.ClassOf(x.ID) == v.Class }
 			if isMisplaced && len(v.InSync) == len(v.Replicas) &&

@@ -8,6 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health/fullpool"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/place"
 )
 
 const (
@@ -145,15 +146,16 @@ func hasFailed(view *catalog.View, from, to ids.Pool, volumes []*catalog.Volume)
 	})
 }
 
-// besides returns the other pools of a node that may get replicas, the emptiest first.
-func besides(c fullpool.Cluster, from fullpool.Pool) (out []fullpool.Pool) {
-	isPlain := func(p fullpool.Pool) bool { return c.State.IsPlain(catalog.Place{Node: p.Node, Pool: p.ID}) }
-	for _, p := range usable(c, from.Node) {
-		if p.ID != from.ID && (isPlain(from) || !isPlain(p)) {
-			out = append(out, p)
-		}
-	}
-	return out
+// besides returns the other pools of a node that may get replicas, in the order of takers.
+func besides(c fullpool.Cluster, from fullpool.Pool) []fullpool.Pool { return takers(c, from.Node, from.ID) }
+
+// takers returns the pools of a node to which a replica may move out of a pool. Encrypted ones come first, and among
+// equals the emptiest.
+func takers(c fullpool.Cluster, n ids.Node, from ids.Pool) []fullpool.Pool {
+	rule := place.Secrecy{Plain: c.State.StillPlain(), From: from}
+	all := slices.DeleteFunc(usable(c, n), func(p fullpool.Pool) bool { return p.ID == from || rule.Bars(p.ID) })
+	slices.SortStableFunc(all, func(a, b fullpool.Pool) int { return rule.Compare(a.ID, b.ID) })
+	return all
 }
 
 // usable returns the pools of a node that work and are not being emptied, the emptiest first.

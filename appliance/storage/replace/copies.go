@@ -73,13 +73,17 @@ func free(all []place.Space) (sum int64) {
 func (g giveUp) mayTake(to site, all []catalog.Volume, hint string) error {
 	room := g.room(to)
 	for _, v := range all {
-		node := g.known.Sites([]catalog.Node{to.node}, v)[0]
+		node := g.sites([]catalog.Node{to.node}, v)[0]
 		need, _ := g.takes(v)
 		if node.HasForeign {
 			return api.Errorf(api.ErrInvalid, "name another node; pmsapp status tells of that copy",
 				"%s cannot take the replica of %s, because it has a copy of another lineage", to.node.Name, v.Name)
 		}
 		if _, found := place.Beside(&v, node, g.pool, room, g.needs([]catalog.Volume{v})); !found {
+			node.Secrecy.From = ids.Pool{}
+			if _, isPlain := place.Beside(&v, node, g.pool, room, g.needs([]catalog.Volume{v})); isPlain {
+				return MovesBack(v)
+			}
 			if v.Class != "" {
 				hint += "; pmsapp volume set " + inCommands(v) + " --class any lets it lie in any pool"
 			}
@@ -130,7 +134,7 @@ func planCopies(st *catalog.State, g giveUp, to site, wanted []catalog.Volume) (
 	}
 	var waitForParent []catalog.Volume
 	for _, v := range wanted {
-		node := g.known.Sites([]catalog.Node{to.node}, v)[0]
+		node := g.sites([]catalog.Node{to.node}, v)[0]
 		if catalog.HasNode(v.Replicas, node.ID) || node.HasRemains(&v) { // the old replica is leaving this node
 			c.later++
 			continue

@@ -143,6 +143,8 @@ func mayLeave(st *catalog.State, g giveUp) (waits []string, err error) {
 		takers := g.takers(st, v)
 		switch {
 		case len(takers.Room) > 0:
+		case g.hasOnlyPlainRoom(st, v):
+			return nil, MovesBack(v)
 		case takers.None():
 			return nil, api.Errorf(api.ErrConflict,
 				fmt.Sprintf("add a node, or give up the replica: pmsapp volume replica remove %s --node %s; "+

@@ -110,6 +110,9 @@ func (m *Manager) lookAtSwap(ctx context.Context, ask swapping) (swap, health.Fa
 
 // maySwap returns an error if the replacement cannot be finished. It changes nothing.
 func (m *Manager) maySwap(ctx context.Context, st *catalog.State, s swap) error {
+	if err := s.staysSecret(st); err != nil {
+		return err
+	}
 	if !s.isGone() {
 		if _, err := m.c.Node.MayGiveUp(s.node, s.pool); err != nil {
 			return err

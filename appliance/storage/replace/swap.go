@@ -120,6 +120,9 @@ func (s swap) mayEmpty(st *catalog.State) error {
 		if good, _ := s.others(v); good == 0 && !s.works(v) {
 			return isUnreadable(v)
 		}
+		if s.hasOnlyPlainRoom(st, v) && !s.roomBeside(v) {
+			return MovesBack(v)
+		}
 	}
 	hint := "name a new disk: pmsapp pool replace " + s.node.Name + " " + say.Word(pathOf(s.site)) + " NEW"
 	if stuck := volumesNamed(slices.Concat(plan.stays, plan.fewer)); len(stuck) > 0 {

@@ -184,7 +184,7 @@ func (s standIn) Gather(context.Context) health.Facts {
 
 func (s standIn) Status() controller.Status {
 	st := s.n.State()
-	out := controller.Status{Leading: true, Epoch: peer.Epoch(st.Epoch)}
+	out := controller.Status{Leading: true, Epoch: peer.Epoch(st.Epoch), Plain: st.StillPlain()}
 	for id := range st.Nodes {
 		out.Nodes = append(out.Nodes, controller.NodeStatus{Node: id, Reachable: true})
 	}

@@ -1,0 +1,49 @@
+package rebalance
+
+import (
+	"testing"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// encryptedBut makes all pools encrypted, apart from some.
+func (s *site) encryptedBut(plain ...string) *site {
+	var lock catalog.Lock
+	for _, name := range plain {
+		lock.Plain = append(lock.Plain, ids.Pool(id(name)))
+	}
+	s.st.AtRest = catalog.AtRest{Key: "key", Locks: map[ids.Node]catalog.Lock{}}
+	for n := range s.st.Nodes {
+		s.st.AtRest.Locks[n] = lock
+	}
+	return s
+}
+
+// TestPlainPools: neither a full pool nor a class sends an encrypted replica to a plain pool, and a plain replica goes
+// to an encrypted pool if it can.
+func TestPlainPools(t *testing.T) {
+	full := func() *site {
+		return newSite().pool("a1", "ssd", 100).pool("a2", "ssd", 400).volume("x", "a1", "", 90)
+	}
+	misplaced := func(to string) *site {
+		return newSite().pool("a1", "ssd", 100).pool(to, "hdd", 100).volume("x", "a1", "hdd", 20)
+	}
+	for i, c := range []struct {
+		s    *site
+		want string
+	}{
+		{full().encryptedBut("a2"), ""},
+		{full().encryptedBut("a1", "a2"), "x>a2"},
+		{full().pool("a3", "ssd", 400).encryptedBut("a1", "a2"), "x>a3"},
+		{misplaced("a2").encryptedBut("a2"), ""},
+		{misplaced("a2").encryptedBut("a1"), "x>a2"},
+		{misplaced("a2").pool("a3", "hdd", 100).encryptedBut("a1", "a2"), "x>a3"},
+		{misplaced("b1").encryptedBut("b1"), ""},
+		{misplaced("b1").encryptedBut("a1", "b1"), "x leaves"},
+	} {
+		if got := c.s.settle(t); got != c.want {
+			t.Errorf("%d: got %q, want %q", i, got, c.want)
+		}
+	}
+}

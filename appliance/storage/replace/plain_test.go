@@ -1,0 +1,83 @@
+package replace
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
+)
+
+// encrypt switches the encryption on, and has all nodes report. All pools that exist are plain, apart from some.
+func (w *world) encrypt(states bool, sealed ...ids.Pool) {
+	w.Do(catalog.SetAtRest{Key: "key"})
+	for _, n := range w.State().Nodes {
+		lock := catalog.Lock{State: states}
+		for _, p := range n.Pools {
+			if !slices.Contains(sealed, p.ID) {
+				lock.Plain = append(lock.Plain, p.ID)
+			}
+		}
+		w.Do(catalog.SetLock{Node: n.ID, Lock: lock})
+	}
+}
+
+// TestNoWayBack: only the pool of node3 is encrypted. No command sends its replica to a plain pool while it works, and
+// each does so when it is dead.
+func TestNoWayBack(t *testing.T) {
+	replaceBy := func(by string) func(*world) error {
+		return func(w *world) error {
+			_, err := w.manager().ReplacePool(w.t.Context(), "", "node3", api.ReplacePool{Pool: "/pool", By: by})
+			return err
+		}
+	}
+	drain := func(pool string) func(*world) error {
+		return func(w *world) error {
+			_, err := w.manager().Drain(w.t.Context(), "", "node3", api.Drain{Pool: pool})
+			return err
+		}
+	}
+	for name, call := range map[string]func(*world) error{
+		"pool replace by a pool": replaceBy("/plain"), "pool replace by any pool": replaceBy(""),
+		"pool evacuate": drain("/pool"), "node drain": drain(""),
+		"node replace": func(w *world) error {
+			_, err := w.manager().ReplaceNode(w.t.Context(), "", "node3", api.ReplaceNode{By: "node1"})
+			return err
+		},
+	} {
+		for _, isDead := range []bool{false, true} {
+			vtime.Test(t, func(t *testing.T) {
+				w := newWorld(t, catalog.Version)
+				w.putPools(append(slices.Clone(w.State().Nodes[w.old.Node].Pools),
+					catalog.Pool{ID: ids.NewPool(), Path: "/plain"}))
+				w.encrypt(true, w.old.Pool)
+				w.dead[w.old.Pool] = isDead
+				before := w.State().Index
+				told, _ := errors.AsType[*api.Error](call(w))
+				isRefused := told != nil && told.Hint == PlainHint && w.State().Index == before
+				if isDead && told != nil || !isDead && !isRefused {
+					t.Errorf("%s, dead: %v: got %v", name, isDead, told)
+				}
+			})
+		}
+	}
+}
+
+// TestDiskIsNotWasted: a node whose state is plain would make a plain pool of a new disk. Only a repair does that.
+func TestDiskIsNotWasted(t *testing.T) {
+	for _, isDead := range []bool{false, true} {
+		vtime.Test(t, func(t *testing.T) {
+			w := newWorld(t, catalog.Version)
+			w.encrypt(false)
+			w.dead[w.old.Pool] = isDead
+			_, err := w.manager().ReplacePool(t.Context(), "", "node3", api.ReplacePool{Pool: "/pool", By: "/new"})
+			if (err == nil) != isDead || err != nil && !strings.Contains(err.Error(), "would become a plain pool") {
+				t.Errorf("dead: %v: got %v", isDead, err)
+			}
+		})
+	}
+}

@@ -1,0 +1,68 @@
+package lint
+
+import (
+	"go/ast"
+	"path"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+// TestPoolsAreChosenByOneRule lists all code that gives a replica its pool, each with the test that shows it to follow
+// place.Secrecy. Other code would let the data of an encrypted cluster go back to plain disks.
+func TestPoolsAreChosenByOneRule(t *testing.T) {
+	const controller, replace = "controller: TestPlainPools", "replace: TestNoWayBack"
+	want := map[string]string{
+		"replication/controller/admin.go: CreateVolume":    controller, // also shares, and restores from backups
+		"replication/controller/cloning.go: CreateVolume":  controller,
+		"replication/controller/cloning.go: Choose":        controller,
+		"replication/controller/placing.go: Choose":        controller,
+		"replication/controller/placing.go: Beside":        controller,
+		"replication/controller/replicas.go: AddReplica":   controller,
+		"appliance/storage/poolmoves.go: MoveToPool":       "storage: TestMoveToPlainPool",
+		"appliance/storage/rebalance/class.go: MoveToPool": "rebalance: TestPlainPools",
+		"appliance/storage/rebalance/room.go: MoveToPool":  "rebalance: TestPlainPools",
+		"appliance/storage/replace/within.go: MoveToPool":  replace,
+		"appliance/storage/replace/copies.go: Choose":      replace,
+		"appliance/storage/replace/copies.go: Beside":      replace,
+		"appliance/storage/replace/giveup.go: Beside":      replace,
+		"appliance/health/room.go: Beside":                 "it only advises a move, which package storage checks",
+	}
+	found := map[string]string{}
+	eachProductFile(t, func(name string, file *ast.File) {
+		if path.Base(path.Dir(name)) == "memcluster" || strings.HasPrefix(name, "systemtest/") {
+			return
+		}
+		for n := range ast.Preorder(file) {
+			if what := poolChoice(n); what != "" {
+				found[name+": "+what] = want[name+": "+what]
+			}
+		}
+	})
+	if d := cmp.Diff(want, found); d != "" {
+		t.Errorf("let new code follow place.Secrecy, and name its test here:\n%s", d)
+	}
+}
+
+// poolChoice returns the name of the command or the function with which a node of the syntax tree chooses a pool.
+func poolChoice(n ast.Node) string {
+	var used ast.Expr
+	switch n := n.(type) {
+	case *ast.CompositeLit:
+		if len(n.Elts) > 0 {
+			used = n.Type
+		}
+	case *ast.CallExpr:
+		used = n.Fun
+	}
+	if s, is := used.(*ast.SelectorExpr); is {
+		if from, is := s.X.(*ast.Ident); is {
+			switch strings.Replace(from.Name, "placing", "place", 1) + "." + s.Sel.Name {
+			case "catalog.CreateVolume", "catalog.AddReplica", "catalog.MoveToPool", "place.Choose", "place.Beside":
+				return s.Sel.Name
+			}
+		}
+	}
+	return ""
+}

@@ -24,6 +24,8 @@ type AtRest struct {
 	Turn ids.Node `json:",omitzero"`
 	// Locks has what each node has last said of itself. It is never changed in place.
 	Locks map[ids.Node]Lock `json:",omitempty"`
+	// Spares has the disks that an admin has named for plain pools. It is never changed in place.
+	Spares []Spare `json:",omitempty"`
 }
 
 // IsOn tells whether disks are to be encrypted.

@@ -101,6 +101,7 @@ var kinds = sync.OnceValue(func() map[Kind]commandType {
 		spaceCommands(),
 		trafficCommands(),
 		atRestCommands(),
+		spareCommands(),
 		listeningCommands(),
 		togetherCommands(),
 		trashCommands(),

@@ -53,6 +53,7 @@ func (s *State) setDrain(b SetDrain) error {
 	}
 	n.Pools = slices.Clone(n.Pools)
 	n.Pools[i].Draining = b.On
+	s.dropSpares(func(x Spare) bool { return x.Pool == b.Pool })
 	s.setNode(n)
 	return nil
 }

@@ -133,6 +133,7 @@ func (s *State) finishKeys(c Command) {
 		s.Keys.Nodes[n] = NodeKey{Digest: key}
 	}
 	s.Tokens = nil
+	s.dropSpares(func(x Spare) bool { return !s.HasPoolOf(x) })
 	s.outdateSessions(ByKeys)
 	s.appendEvents([]Event{{Index: s.Index, Time: c.Time, Kind: "keys-changed",
 		Text: "all nodes have new keys; the former ones, which removed nodes and old disks have, open nothing any " +

@@ -304,5 +304,6 @@ func (s *State) forget(id ids.Node) {
 	s.dropNodeKey(id)
 	s.forgetVote(id)
 	s.dropRemovals(func(r Removal) bool { return r.Node == id || r.By == id })
+	s.dropSpares(func(x Spare) bool { return x.Node == id })
 	s.moveHome(id, ids.Node{})
 }

@@ -69,7 +69,7 @@ func restored(old *State, lineage ids.Lineage, admin []byte, now time.Time) *Sta
 	s.PoolMoves = nil // they may have ended since the backup, so either copy of a replica may be the newer one
 	s.Removals = nil  // they may have been cancelled since
 	s.Maintenance, s.Votes = ids.Node{}, Votes{}
-	s.AtRest.Turn, s.AtRest.Locks, s.AtRest.Interrupt = ids.Node{}, nil, false
+	s.AtRest.Turn, s.AtRest.Locks, s.AtRest.Interrupt, s.AtRest.Spares = ids.Node{}, nil, false, nil
 	// The cluster that has made the backup may still have the home addresses.
 	s.Homes = nil
 	s.Access = nil // some tokens may have been revoked since the backup, and all of them name the former CA

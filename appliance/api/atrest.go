@@ -14,7 +14,38 @@ type DiskEncryption struct {
 	// Waits says what is still to happen. It is empty when all is encrypted, and no key is being changed.
 	Waits string      `json:"waits,omitempty"`
 	Nodes []NodeLocks `json:"nodes"` // sorted by name
+	// Start says what the machines need when all of them have been off.
+	Start string `json:"start,omitempty"`
+
+	// PlainVolumes names the volumes with a replica in a plain pool.
+	PlainVolumes []string `json:"plain_volumes,omitempty"`
+	// Spares has the replacements of plain pools. Done of Total bytes are copied in those that are under way.
+	Spares []SpareStatus `json:"spares,omitempty"`
+	Done   int64         `json:"done,omitempty"`
+	Total  int64         `json:"total,omitempty"`
+	// Left says what the admin has to do after spare disks have replaced the last plain pool, in that order.
+	Left []string `json:"left,omitempty"`
 }
+
+// Spare names the disk that is to replace a plain pool.
+type Spare struct {
+	Node string `json:"node"`
+	Pool string `json:"pool"` // the path or the id of the plain pool
+	By   string `json:"by"`   // the path of a blank block device, or of an encrypted pool of that node
+}
+
+// SpareStatus tells how far the replacement of a plain pool is.
+type SpareStatus struct {
+	Spare
+	State string `json:"state"` // SpareWaiting, SpareMoving or SpareDone
+}
+
+// These are the values of SpareStatus.State.
+const (
+	SpareWaiting = "waiting"
+	SpareMoving  = "moving"
+	SpareDone    = "done"
+)
 
 // NodeLocks tells what a node has encrypted, and who unlocks it.
 type NodeLocks struct {
@@ -33,6 +64,8 @@ type NodeLocks struct {
 type AskSheet struct {
 	// New asks for a sheet with a new key. That changes nothing until the key is sent to POST /v1/encryption/disks.
 	New bool `json:"new,omitempty"`
+	// Replace is as in EncryptDisks. With New it is checked, so that nobody prints a sheet in vain.
+	Replace *[]Spare `json:"replace,omitempty"`
 }
 
 // ClusterSheet is the recovery sheet of an encrypted cluster.
@@ -54,6 +87,9 @@ type EncryptDisks struct {
 	Majority  bool   `json:"majority,omitempty"`
 	// Interrupt lets each node restart for its conversion even if volumes stop for that time.
 	Interrupt bool `json:"interrupt,omitempty"`
+	// Replace has the leader move plain pools to these disks when all states are encrypted. If one of them is not
+	// suitable, nothing is changed. The disks that were named before for other pools stay named.
+	Replace *[]Spare `json:"replace,omitempty"`
 }
 
 // AtRestBackend switches the encryption of disks on, and changes its key.

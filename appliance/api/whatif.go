@@ -33,6 +33,8 @@ type WhatIf struct {
 type Effect struct {
 	// Text says it in full sentences. It is absent if there is nothing that a person has to be asked about.
 	Text string `json:"text,omitempty"`
+	// Locks is the part of Text that says how encrypted disks would be unlocked. It is absent if that stays as it is.
+	Locks string `json:"locks,omitempty"`
 	// Copies has, for each volume that would lose a replica, how many good replicas could still be reached.
 	Copies map[string]int `json:"copies,omitempty"`
 	// Votes is how many votes the cluster would have, and VotesAlive how many of them could be reached. IfDies lists
@@ -69,6 +71,9 @@ const (
 	ObstacleOnlyCopy    = "only-copy"
 	ObstacleAddressLost = "address-lost"
 )
+
+// ObstacleStaysLocked says that encrypted disks may not open when a machine starts.
+const ObstacleStaysLocked = "stays-locked"
 
 // ObstacleMaintenance says that Obstacle.Node is in maintenance.
 const ObstacleMaintenance = "maintenance"

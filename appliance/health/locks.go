@@ -78,17 +78,17 @@ func (f Facts) LockRisks(n Node) (all []Obstacle) {
 	return all
 }
 
-// locksWithout returns sentences about the unlocking after a node was removed, with a blank before them, or "".
+// locksWithout returns sentences about the unlocking after a node was removed, or "".
 func (f Facts) locksWithout(node string) string {
 	switch a := f.State.AtRest; {
 	case !a.IsOn():
 		return ""
 	case a.Server.URL != "":
-		return " The key server can still unlock " + node + " until you change that server's keys."
+		return "The key server can still unlock " + node + " until you change that server's keys."
 	case len(f.State.Present()) <= 2:
-		return " Each start of the last node's machine needs the recovery sheet then."
+		return "Without " + node + ", each start of the last node's machine needs the recovery sheet."
 	case a.Server.Node == node:
-		return " The nodes unlock each other then, because " + node + " is their key server."
+		return "Without " + node + ", which is their key server, the nodes unlock each other."
 	}
 	return ""
 }

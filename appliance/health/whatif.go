@@ -17,6 +17,8 @@ import (
 type Effect struct {
 	// Text says it in full sentences. It is empty if there is nothing to ask an admin about.
 	Text string
+	// Locks is the part of Text that says how encrypted disks are unlocked then. It is empty if that stays as it is.
+	Locks string
 	// Copies has the number of good replicas that can be reached then, for each volume that loses a replica.
 	Copies            map[string]int
 	Votes, VotesAlive int               // how many votes the cluster has then, and how many of them can be reached
@@ -63,7 +65,9 @@ func (f Facts) WithoutNode(id ids.Node) Effect {
 		votes += fmt.Sprintf(", of which %d can be reached", e.VotesAlive)
 	}
 	e.Text = fmt.Sprintf("Without %s, %s. %s", node, say.Listed(append(left, votes), "and"), f.risksWithout(id, e))
-	e.Text += f.locksWithout(node)
+	if e.Locks = f.locksWithout(node); e.Locks != "" {
+		e.Text += " " + e.Locks
+	}
 	var served []string
 	for _, v := range f.Volumes {
 		if v.Server == id {

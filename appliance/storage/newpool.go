@@ -21,15 +21,18 @@ import (
 
 // This file looks at the path that is to replace a pool, and makes it a pool, on whichever node has the path.
 
-// newPool is the question new-pool: could a path become a pool? With Add, it is to become one.
+// newPool is the question new-pool: could a path become a pool? With Add, it is to become one. With Spare, only
+// spareDisk is asked.
 type newPool struct {
-	Path string
-	Add  bool
+	Path  string
+	Add   bool
+	Spare bool `json:",omitempty"`
 }
 
 // newPoolAnswer has what is at the path, or why the node refuses it.
 type newPoolAnswer struct {
 	Found     replica.Found
+	Disk      string `json:",omitempty"` // the answer of spareDisk
 	Why, Hint string
 }
 
@@ -41,20 +44,21 @@ func (n replaceNode) Inspect(ctx context.Context, node catalog.Node, path string
 		return replica.Found{}, api.Errorf(api.ErrInvalid.In("by"), "", "by: %.200q is neither a pool of %s nor a "+
 			"clean absolute path, as in /srv/pool2", path, node.Name)
 	}
-	return n.ask(ctx, node, newPool{Path: path})
+	a, err := n.ask(ctx, node, newPool{Path: path})
+	return a.Found, err
 }
 
 func (n replaceNode) AddPool(ctx context.Context, node catalog.Node, path string) error {
-	found, err := n.ask(ctx, node, newPool{Path: path, Add: true})
+	a, err := n.ask(ctx, node, newPool{Path: path, Add: true})
 	if err == nil { // the plan that follows needs the pool's free space
 		await.Within(ctx, 2*time.Second, func() bool {
-			return slices.ContainsFunc(n.m.Space(ctx), func(s controller.Space) bool { return s.Pool == found.Pool })
+			return slices.ContainsFunc(n.m.Space(ctx), func(s controller.Space) bool { return s.Pool == a.Found.Pool })
 		})
 	}
 	return err
 }
 
-func (n replaceNode) ask(ctx context.Context, node catalog.Node, q newPool) (replica.Found, error) {
+func (n replaceNode) ask(ctx context.Context, node catalog.Node, q newPool) (newPoolAnswer, error) {
 	var a newPoolAnswer
 	var err error
 	if node.ID == n.m.cfg.Cluster.Self() {
@@ -65,13 +69,13 @@ func (n replaceNode) ask(ctx context.Context, node catalog.Node, q newPool) (rep
 	}
 	switch {
 	case err != nil:
-		return a.Found, api.Errorf(api.ErrNoLeader, "repeat the command", "%s has not told about %s: %v", node.Name,
+		return a, api.Errorf(api.ErrNoLeader, "repeat the command", "%s has not told about %s: %v", node.Name,
 			q.Path, err)
 	case a.Why != "":
-		return a.Found, api.Errorf(api.ErrConflict.In("by"), a.Hint, "%s cannot be a pool of %s: %s", q.Path, node.Name,
+		return a, api.Errorf(api.ErrConflict.In("by"), a.Hint, "%s cannot be a pool of %s: %s", q.Path, node.Name,
 			a.Why)
 	}
-	return a.Found, nil
+	return a, nil
 }
 
 // newPoolHere answers the question new-pool. It does not wait for a disk that hangs.
@@ -80,10 +84,15 @@ func (m *Manager) newPoolHere(ctx context.Context, q newPool) (newPoolAnswer, er
 	defer cancel()
 	type result struct {
 		found replica.Found
+		disk  string
 		err   error
 	}
 	r, err := contain.Apart(ctx, func() (r result) {
-		r.found, r.err = m.tryPool(ctx, q)
+		if q.Spare {
+			r.disk, r.err = spareDisk(q.Path)
+		} else {
+			r.found, r.err = m.tryPool(ctx, q)
+		}
 		return r
 	})
 	var told *api.Error
@@ -91,7 +100,7 @@ func (m *Manager) newPoolHere(ctx context.Context, q newPool) (newPoolAnswer, er
 	case err != nil:
 		return newPoolAnswer{}, err
 	case r.err == nil || errors.Is(r.err, api.ErrNoLeader):
-		return newPoolAnswer{Found: r.found}, r.err
+		return newPoolAnswer{Found: r.found, Disk: r.disk}, r.err
 	case errors.As(r.err, &told):
 		return newPoolAnswer{Why: told.Message, Hint: told.Hint}, nil
 	case !errors.Is(r.err, replica.ErrNotEmpty) || replica.MayBePool(r.err):

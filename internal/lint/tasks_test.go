@@ -31,6 +31,7 @@ var longWork = map[string]string{
 	"repository.Progress":       "Backup",
 	"jobs.progress":             "Backup",
 	"api.BackupJob":             "Backup",
+	"api.DiskEncryption":        "DiskEncryption",
 
 	"catalog.JobBackup":  "Backup",
 	"catalog.JobRun":     "Backup",

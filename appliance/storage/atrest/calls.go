@@ -21,6 +21,9 @@ func (m *Manager) ClusterSheet(ctx context.Context, _ string, a api.AskSheet) (a
 	key, err := m.cfg.Local.Key(m.cfg.Cluster.State())
 	if a.New {
 		key, err = recoverykey.New(), cmp.Or(mayChange(m.cfg.Cluster.State()), m.giveAll(ctx)) // before it is printed
+		if err == nil {
+			_, err = m.spareCommands(ctx, a.Replace)
+		}
 	}
 	if err != nil {
 		return api.ClusterSheet{}, err
@@ -49,10 +52,14 @@ func (m *Manager) EncryptDisks(ctx context.Context, request string, e api.Encryp
 			return out, err
 		}
 	}
+	spares, err := m.spareCommands(ctx, e.Replace)
+	if err != nil {
+		return out, err
+	}
 	if err := m.giveAll(ctx, key); err != nil {
 		return out, err
 	}
-	if err := m.cfg.Requests.Propose(ctx, catalog.Command{Request: request, Body: set}); err != nil {
+	if err := m.cfg.Requests.Commit(ctx, request, append([]catalog.Body{set}, spares...)...); err != nil {
 		return out, err
 	}
 	return *m.Status(ctx), nil

@@ -22,10 +22,10 @@ type move struct {
 
 func (m *Manager) convert(ctx context.Context) (err error) {
 	c := m.cfg.Cluster
-	var next move
-	if st := c.State(); len(st.PlainNodes()) > 0 || !st.AtRest.Turn.IsZero() {
-		f := m.cfg.Facts(ctx)
-		next = nextMove(f, m.cfg.Maintenance(f))
+	next := m.lookForMove(ctx)
+	if next.turn != nil && len(c.State().Homes) > 0 { // it moves hosts, so it waits as the calls of a maintenance do
+		m.cfg.AwaitCalm(ctx)
+		next = m.lookForMove(ctx)
 	}
 	switch m.heldUp.Store(&next.heldUp); {
 	case next.turn != nil:
@@ -37,6 +37,14 @@ func (m *Manager) convert(ctx context.Context) (err error) {
 		err = failed[next.restart]
 	}
 	return err
+}
+
+func (m *Manager) lookForMove(ctx context.Context) move {
+	if st := m.cfg.Cluster.State(); len(st.PlainNodes()) == 0 && st.AtRest.Turn.IsZero() {
+		return move{}
+	}
+	f := m.cfg.Facts(ctx)
+	return nextMove(f, m.cfg.Maintenance(f))
 }
 
 // nextMove decides. present is the maintenance, if there is one.

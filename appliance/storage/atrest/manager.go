@@ -2,7 +2,8 @@
 // no crash locks the owner out. Package vault does the work on each machine.
 //
 // Each node follows the catalog by itself (follow.go). The leader answers admins (calls.go, sheet.go, status.go), and
-// gives plain nodes their turns (convert.go). start.go and newnode.go have what happens before a node runs.
+// gives plain nodes their turns (convert.go), and follows the pools (plainpools.go). start.go and newnode.go have what
+// happens before a node runs.
 package atrest
 
 import (
@@ -48,6 +49,9 @@ type Config struct {
 	// Facts asks the nodes anew, and Maintenance tells how far the present maintenance is.
 	Facts       func(context.Context) health.Facts
 	Maintenance func(health.Facts) *api.Maintenance
+	// AwaitCalm is as in maintenance.Config.
+	AwaitCalm func(context.Context)
+	Replacer  Replacer
 	// Repositories returns the part of the sheet that is about backups.
 	Repositories func(recoverykey.Key) []string
 	// TryServer is vault.TryServer.

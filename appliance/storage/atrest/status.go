@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
+	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
@@ -24,7 +24,11 @@ func (m *Manager) Status(ctx context.Context) *api.DiskEncryption {
 	_, has := m.cfg.Local.Ring.Find(st.AtRest.Key)
 	out.KeyLost = !has
 	for _, t := range m.Tasks(st) {
-		out.Waits = t.Why
+		out.Waits, out.Done, out.Total = t.Why, t.Done, t.Total
+	}
+	out.Spares, out.PlainVolumes = spares(st), plainVolumes(st)
+	if !hasPlainPool(st) {
+		out.Left = leftToDo(out.Spares)
 	}
 	for _, n := range st.Present() {
 		if n.Name == st.AtRest.Server.Node { // After its removal the nodes unlock each other.
@@ -42,7 +46,24 @@ func (m *Manager) Status(ctx context.Context) *api.DiskEncryption {
 		}
 		out.Nodes = append(out.Nodes, shown)
 	}
+	out.Start = StartNeeds(len(out.Nodes), out.KeyServer)
 	return out
+}
+
+// StartNeeds says what the machines of a cluster need when all of them have been off. keyServer may be empty.
+func StartNeeds(nodes int, keyServer string) string {
+	const moved = " If the addresses change while the machines are off, they need the sheet, too."
+	switch {
+	case keyServer != "" && (nodes > 1 || strings.Contains(keyServer, "://")):
+		return "A machine that starts needs the key server " + keyServer + ", or else the recovery sheet." + moved
+	case nodes == 2:
+		return "A machine that starts stays locked until the other one is on. Alone, it needs the recovery sheet." +
+			moved
+	case nodes == 1:
+		return "Each start of the machine needs the recovery sheet, because no other node can unlock it."
+	}
+	return fmt.Sprintf("A machine that starts stays locked until %d of the %d machines are on. With fewer, it needs "+
+		"the recovery sheet.%s", nodes/2+1, nodes, moved)
 }
 
 // Tasks is the task.Source for the conversion, and for a change of keys.
@@ -52,9 +73,8 @@ func (m *Manager) Tasks(st *catalog.State) []task.Task {
 	}
 	t := task.Task{ID: "disk-encryption", Kind: task.DiskEncryption, Title: "encryption of the disks",
 		State: task.Running, Node: st.Nodes[st.AtRest.Turn].Name}
-	nodes, heldUp := st.Present(), *m.heldUp.Load()
-	withPlain := slices.IndexFunc(nodes, func(n catalog.Node) bool { return len(st.PlainPools(n)) > 0 })
-	if withPlain < 0 && t.Node == "" && len(st.PlainNodes()) == 0 {
+	heldUp, hasPlain := *m.heldUp.Load(), hasPlainPool(st)
+	if !hasPlain && t.Node == "" && len(st.PlainNodes()) == 0 {
 		t.Title = "change of the keys for the disks"
 	}
 	switch {
@@ -68,10 +88,8 @@ func (m *Manager) Tasks(st *catalog.State) []task.Task {
 		t.Why = "the state of " + say.Names(st.PlainNodes()) + " is still plain"
 	case len(st.WithFormerKeys()) > 0:
 		t.Why = "former keys are still on " + say.Names(st.WithFormerKeys())
-	case withPlain >= 0:
-		n := nodes[withPlain]
-		t.State, t.Node, t.Pool = task.Waiting, n.Name, st.PlainPools(n)[0]
-		t.Why = fmt.Sprintf("a pool is still plain: pmsapp pool replace %s %s NEW-DISK", n.Name, say.Word(t.Pool))
+	case hasPlain:
+		m.throughPools(st, &t)
 	default:
 		return nil
 	}

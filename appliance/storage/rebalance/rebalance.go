@@ -147,7 +147,9 @@ func hasFailed(view *catalog.View, from, to ids.Pool, volumes []*catalog.Volume)
 }
 
 // besides returns the other pools of a node that may get replicas, in the order of takers.
-func besides(c fullpool.Cluster, from fullpool.Pool) []fullpool.Pool { return takers(c, from.Node, from.ID) }
+func besides(c fullpool.Cluster, from fullpool.Pool) []fullpool.Pool {
+	return takers(c, from.Node, from.ID)
+}
 
 // takers returns the pools of a node to which a replica may move out of a pool. Encrypted ones come first, and among
 // equals the emptiest.

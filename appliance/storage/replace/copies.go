@@ -105,7 +105,7 @@ func ofClass(v catalog.Volume) string {
 func (g giveUp) fits(all []catalog.Volume, room int64, where, hint string) error {
 	if need := g.needs(all); need > room {
 		return api.Errorf(api.ErrConflict, hint, "the replicas take %s, and %s has room for %s", say.Bytes(need), where,
-			say.Bytes(room))
+			say.Bytes(max(room, 0)))
 	}
 	return nil
 }

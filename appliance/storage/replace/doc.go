@@ -2,7 +2,8 @@
 // work or are dead.
 //
 // Each call does what can be done now, and the client repeats it until everything is done. If the client asks for it,
-// the leader does that in its place (orders.go, finish.go), and tells how far it is (seen.go, tasks.go).
+// the leader does that in its place (orders.go, finish.go), and tells how far it is (seen.go, tasks.go). It
+// also begins the replacements that an admin has ordered for the encryption (spares.go).
 //
 // All that has to last is in the catalog, so the leader may change between two steps.
 // The decisions are pure (giveup.go, plan.go, trash.go,

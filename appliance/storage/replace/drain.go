@@ -65,7 +65,9 @@ const trashEvery = 3 * time.Second
 // Loops returns the loop in which the leader goes on with drains and removals. It never purges a volume.
 func (m *Manager) Loops() []base.Loop {
 	return []base.Loop{{Name: "drains", Every: trashEvery, While: base.Leading(m.c.Cluster),
-		Step: func(ctx context.Context) error { return errors.Join(m.moveTrash(ctx), m.finishAll(ctx)) }}}
+		Step: func(ctx context.Context) error {
+			return errors.Join(m.moveTrash(ctx), m.finishAll(ctx), m.takeSpares(ctx))
+		}}}
 }
 
 // moveTrash moves the volumes in the trash away from drained nodes and pools. No call can do that, because volumes are

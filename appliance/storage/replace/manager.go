@@ -41,6 +41,9 @@ type Node interface {
 	PoolsOf(ctx context.Context, n ids.Node) (pools []api.Pool, answers bool)
 	// Inspect tells what is at a path on a node, or why the node would refuse it as a pool. It changes nothing.
 	Inspect(ctx context.Context, m catalog.Node, path string) (replica.Found, error)
+	// SpareDisk returns a text that tells the disk at a path from all others of its node. It refuses a path at which a
+	// node with an encrypted state would make no encrypted pool.
+	SpareDisk(ctx context.Context, m catalog.Node, path string) (string, error)
 	// AddPool makes a path a pool of a node. When it returns, the catalog has the pool.
 	AddPool(ctx context.Context, m catalog.Node, path string) error
 	// ClosePool makes a node stop using a pool. configured says that its configuration file still names the pool.

@@ -6,7 +6,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/say"
 	"github.com/pmsapp/pmsapp/replication/place"
 )
 
@@ -40,16 +39,19 @@ func (g giveUp) hasOnlyPlainRoom(st *catalog.State, v catalog.Volume) bool {
 }
 
 // staysSecret refuses to replace a pool that works by one that is plain, or would become plain, if that undoes or
-// wastes the work of the conversion. A dead pool is replaced by any other.
+// wastes the work of the conversion. A dead pool is replaced by any other, unless that is to be its spare disk.
 func (s swap) staysSecret(st *catalog.State) error {
 	switch n := s.to.node; {
-	case s.isGone() || s.broken[s.pool]:
+	case s.spare != nil && !s.needsPool() &&
+		(!st.AtRest.IsOn() || st.IsPlain(catalog.Place{Node: n.ID, Pool: s.to.pool})):
+		return api.Errorf(api.ErrConflict, "name a blank disk", "%s of %s is a plain pool", s.path, n.Name)
+	case s.spare != nil || s.isGone() || s.broken[s.pool]:
 	case place.Secrecy{Plain: st.StillPlain(), From: s.pool}.Bars(s.to.pool):
 		return api.Errorf(api.ErrConflict.In("by"), PlainHint, "%s is encrypted, and %s is a plain pool",
 			pathOf(s.site), s.path)
 	case s.needsPool() && !s.hasBegun && slices.Contains(st.PlainNodes(), n.Name) && st.AtRest.IsOn():
-		return api.Errorf(api.ErrConflict.In("by"), "have the disk taken afterwards: pmsapp encryption on --replace "+
-			say.Word(n.Name+":"+pathOf(s.site)+"="+s.path)+"; if that cannot wait, use pmsapp pool add first",
+		return api.Errorf(api.ErrConflict.In("by"), "have the disk taken afterwards: "+
+			SpareCommand(n.Name, pathOf(s.site), s.path)+"; if that cannot wait, use pmsapp pool add first",
 			"%s has not encrypted its state yet, so %s would become a plain pool", n.Name, s.path)
 	}
 	return nil

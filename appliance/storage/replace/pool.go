@@ -53,6 +53,8 @@ type swapping struct {
 	yes      bool
 	record   string // the record that is made when the call is accepted; empty: none
 	recorded bool   // an earlier call has been accepted
+	// spare is the order for the encryption that asks for it; nil: there is none.
+	spare *catalog.Spare
 }
 
 // replacePool takes the next step to replace a pool. The swap is the one that it has worked on.
@@ -105,6 +107,7 @@ func (m *Manager) lookAtSwap(ctx context.Context, ask swapping) (swap, health.Fa
 	g.purge = ask.yes
 	g.used = m.measure(ctx, now.State, g)
 	s, err := newSwap(now.State, g, ask.by, ask.recorded)
+	s.spare = ask.spare
 	return s, now, err
 }
 
@@ -138,7 +141,10 @@ func (m *Manager) maySwap(ctx context.Context, st *catalog.State, s swap) error 
 	case found.Free < 0:
 		found.Free = found.Size
 	}
-	return s.fits(s.live(st), found.Free-fullpool.Pool{Size: found.Size}.ForHosts(), s.path, largerDisk)
+	if s.spare != nil {
+		found.Free = max(found.Free-headerRoom, 0)
+	}
+	return s.fits(s.mustFit(st), found.Free-fullpool.Pool{Size: found.Size}.ForHosts(), s.path, largerDisk)
 }
 
 // emptyOld takes the next step to empty the old pool, and removes it when it is empty.

@@ -58,7 +58,7 @@ func (s *seen) note(r catalog.Removal, out api.Emptying, err error, called time.
 
 // keepOnly forgets the work that has ended.
 func (s *seen) keepOnly(st *catalog.State) {
-	going := underWay(st)
+	going := append(underWay(st), ordered(st)...)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.all, func(at catalog.Place, _ lastStep) bool {

@@ -16,6 +16,8 @@ type swap struct {
 	path     string // the new pool, as the admin has named it; empty: the pools that are there take the replicas
 	to       site   // the node, and the new pool if the node has it yet
 	hasBegun bool   // an earlier call has been accepted
+
+	spare *catalog.Spare // as in swapping
 }
 
 const largerDisk = "name a larger disk, or delete what is not needed"
@@ -94,6 +96,14 @@ func (s swap) live(st *catalog.State) []catalog.Volume {
 	return those(st, func(v catalog.Volume) bool { return s.holds(v) && !isMereTrash(st, v) })
 }
 
+// mustFit returns the volumes for which the new pool needs room. With a spare disk not even the trash loses a copy.
+func (s swap) mustFit(st *catalog.State) []catalog.Volume {
+	if s.spare != nil {
+		return s.all(st)
+	}
+	return s.live(st)
+}
+
 // wanted returns the volumes that lack a replica, and have none on the node that stays.
 func (s swap) wanted(st *catalog.State) []catalog.Volume {
 	return those(st, func(v catalog.Volume) bool {
@@ -114,7 +124,7 @@ func (s swap) mayEmpty(st *catalog.State) error {
 		return err
 	}
 	if s.beside {
-		return s.mayTake(s.to, s.live(st), largerDisk)
+		return s.mayTake(s.to, s.mustFit(st), largerDisk)
 	}
 	for _, v := range s.live(st) {
 		if good, _ := s.others(v); good == 0 && !s.works(v) {
@@ -137,7 +147,7 @@ func (s swap) mayEmpty(st *catalog.State) error {
 
 // commands returns what the catalog has to be told, beside the plan for emptying the old pool.
 func (s swap) commands(st *catalog.State) []catalog.Body {
-	return append(s.classCommands(st), s.moveCommands(st)...)
+	return slices.Concat(s.classCommands(st), s.moveCommands(st), s.orderCommands())
 }
 
 // newClass returns the class that the new pool inherits, or "". It inherits a class that an admin has given to the old

@@ -19,6 +19,15 @@ func underWay(st *catalog.State) []catalog.Removal {
 	return all
 }
 
+// ordered returns the removals, and for each spare disk that waits a Removal that only names its pool.
+func ordered(st *catalog.State) []catalog.Removal {
+	all := slices.Clone(st.Removals)
+	for _, x := range st.WaitingSpares() {
+		all = append(all, catalog.Removal{Node: x.Node, Pool: x.Pool})
+	}
+	return all
+}
+
 // Tasks is the task.Source for removals, and for drains that have replicas left to move. Progress counts from the most
 // that this leader has seen left.
 func (m *Manager) Tasks(st *catalog.State) (all []task.Task) {
@@ -79,10 +88,10 @@ func title(st *catalog.State, r catalog.Removal, isOrdered bool) string {
 	return "replacement of " + pool + " by " + r.NewPath
 }
 
-// HeldUp says for each removal what kept its last step from going on. It is health.Facts.HeldUp.
+// HeldUp says for each removal and each spare disk what kept its last step from going on. It is health.Facts.HeldUp.
 func (m *Manager) HeldUp(st *catalog.State) map[catalog.Place][]string {
 	all := map[catalog.Place][]string{}
-	for _, r := range st.Removals {
+	for _, r := range ordered(st) {
 		all[placeOf(r)] = m.seen.of(r).why
 	}
 	return all

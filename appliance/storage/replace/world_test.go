@@ -1,6 +1,7 @@
 package replace
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -30,6 +31,7 @@ type world struct {
 
 	isPaused     bool // the controller copies nothing
 	dead, closed map[ids.Pool]bool
+	disks        map[string]string // the paths that lead to the disk of another path
 }
 
 func newWorld(t *testing.T, version int) *world {
@@ -217,6 +219,10 @@ func (s standIn) PoolsOf(ctx context.Context, n ids.Node) (all []api.Pool, answe
 
 func (standIn) Inspect(context.Context, catalog.Node, string) (replica.Found, error) {
 	return replica.Found{Size: 1 << 40, Free: 1 << 40}, nil
+}
+
+func (s standIn) SpareDisk(_ context.Context, _ catalog.Node, path string) (string, error) {
+	return cmp.Or(s.w.disks[path], path), nil
 }
 
 func (s standIn) AddPool(_ context.Context, n catalog.Node, path string) error {

@@ -1,0 +1,140 @@
+package atrest
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/task"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// This file tells how far the pools are converted. Package replace does that work (docs/adr/conversion.md).
+
+// Replacer is the part of *storage.Manager that replaces pools.
+type Replacer interface {
+	// CheckSpares returns the records for spare disks, or why one cannot replace its pool. It changes nothing.
+	CheckSpares(context.Context, []api.Spare) ([]catalog.Spare, error)
+	// DrainTasks has a task for each replacement that has begun.
+	DrainTasks(*catalog.State) []task.Task
+	// HeldUp says why the replacement of a pool does not begin, or does not go on.
+	HeldUp(*catalog.State) map[catalog.Place][]string
+}
+
+// spareCommands checks the spare disks of a call, and returns the commands that record them.
+func (m *Manager) spareCommands(ctx context.Context, named *[]api.Spare) (all []catalog.Body, err error) {
+	if named == nil || len(*named) == 0 {
+		return nil, nil
+	}
+	spares, err := m.cfg.Replacer.CheckSpares(ctx, *named)
+	for _, x := range spares {
+		all = append(all, catalog.PutSpare{Spare: x})
+	}
+	return all, err
+}
+
+// spares returns the replacements of plain pools: those that are ordered or under way, and those that a spare has done.
+func spares(st *catalog.State) (all []api.SpareStatus) {
+	for _, n := range st.Present() {
+		show := func(pool, by, state string) {
+			all = append(all, api.SpareStatus{Spare: api.Spare{Node: n.Name, Pool: pool, By: by}, State: state})
+		}
+		for _, x := range st.AtRest.Spares {
+			if x.Node == n.ID && x.Taken && !st.HasPoolOf(x) {
+				show(x.Path, x.NewPath, api.SpareDone)
+			}
+		}
+		for _, p := range n.Pools {
+			if r, _ := st.RemovalOf(n.ID, p.ID); r.NewPath != "" && st.IsPlain(catalog.Place{Node: n.ID, Pool: p.ID}) {
+				show(p.Path, r.NewPath, api.SpareMoving)
+			}
+		}
+		for _, x := range st.WaitingSpares() {
+			if x.Node == n.ID {
+				show(x.Path, x.NewPath, api.SpareWaiting)
+			}
+		}
+	}
+	return all
+}
+
+// throughPools fills in the task for the time when only pools are left. It runs as long as one of them gets on.
+func (m *Manager) throughPools(st *catalog.State, t *task.Task) {
+	replacements, heldUp := m.cfg.Replacer.DrainTasks(st), m.cfg.Replacer.HeldUp(st)
+	var going, stuck []string
+	left := 0
+	for _, x := range spares(st) {
+		n, _ := st.NodeNamed(x.Node)
+		i := slices.IndexFunc(n.Pools, func(p catalog.Pool) bool { return p.Path == x.Pool })
+		if x.State == api.SpareDone || i < 0 {
+			continue
+		}
+		what := fmt.Sprintf("%s of %s", x.Pool, x.Node)
+		if why := heldUp[catalog.Place{Node: n.ID, Pool: n.Pools[i].ID}]; len(why) > 0 {
+			stuck = append(stuck, what+" is held up: "+strings.Join(why, "; "))
+		} else if x.State == api.SpareMoving {
+			going = append(going, what+" moves to "+x.By)
+		} else {
+			left++
+		}
+		for _, r := range replacements {
+			if r.Node == x.Node && r.Pool == x.Pool {
+				t.Done, t.Total, t.Seconds = t.Done+r.Done, t.Total+r.Total, -1
+			}
+		}
+	}
+	switch {
+	case left > 0 && !st.Maintenance.IsZero():
+		stuck = append(stuck, "the next pool waits for the end of the maintenance of "+st.NodeName(st.Maintenance))
+	case left == 1:
+		going = append(going, "one pool waits for its turn")
+	case left > 1:
+		going = append(going, fmt.Sprintf("%d pools wait for their turns", left))
+	}
+	if t.Why = strings.Join(append(going, stuck...), "; "); len(going) == 0 {
+		t.State = task.Waiting
+	}
+	for _, n := range st.Present() {
+		if plain := st.PlainPools(n); t.Why == "" && len(plain) > 0 {
+			t.Node, t.Pool = n.Name, plain[0]
+			t.Why = fmt.Sprintf("a pool is still plain: pmsapp pool replace %s %s NEW-DISK", n.Name, say.Word(t.Pool))
+		}
+	}
+}
+
+func hasPlainPool(st *catalog.State) bool {
+	return slices.ContainsFunc(st.Present(), func(n catalog.Node) bool { return len(st.PlainPools(n)) > 0 })
+}
+
+// plainVolumes names the volumes with a replica in a plain pool.
+func plainVolumes(st *catalog.State) (names []string) {
+	for _, v := range st.VolumesByName() {
+		if slices.ContainsFunc(v.Replicas, st.IsPlain) {
+			names = append(names, v.Name)
+		}
+	}
+	return names
+}
+
+// leftToDo says what only the admin can do after spare disks have replaced pools.
+func leftToDo(all []api.SpareStatus) []string {
+	var old []string
+	for _, x := range all {
+		if x.State == api.SpareDone {
+			old = append(old, x.Pool+" of "+x.Node)
+		}
+	}
+	if len(old) == 0 {
+		return nil
+	}
+	return []string{
+		"Overwrite the old pools, which still have the plain data: " + say.Listed(old, "and") + ". Take them out of " +
+			"pmsapp.toml if it names them, and check with pmsapp disk list that each path still means the same disk.",
+		"Delete the copies of the catalog from before the encryption.",
+		"Run pmsapp cluster rekey, because the system disks may keep plain blocks. That also ends this reminder.",
+		"Replace all tokens and passwords, and create new repositories for backups (SECURITY.md).",
+	}
+}

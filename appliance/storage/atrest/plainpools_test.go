@@ -1,0 +1,88 @@
+package atrest
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/task"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
+)
+
+// replacer accepts one spare disk, and has copied half of each pool that is being replaced.
+type replacer struct {
+	spare  catalog.Spare
+	heldUp map[catalog.Place][]string
+}
+
+func (r *replacer) CheckSpares(_ context.Context, named []api.Spare) ([]catalog.Spare, error) {
+	if named[0].By != r.spare.NewPath {
+		return nil, api.ErrConflict
+	}
+	return []catalog.Spare{r.spare}, nil
+}
+
+func (r *replacer) HeldUp(*catalog.State) map[catalog.Place][]string { return r.heldUp }
+
+func (r *replacer) DrainTasks(st *catalog.State) (all []task.Task) {
+	for _, x := range st.Removals {
+		all = append(all, task.Task{Node: st.NodeName(x.Node), Pool: x.Path,
+			Progress: task.Progress{Done: 1, Total: 2}})
+	}
+	return all
+}
+
+// TestOneTask follows the task from a plain pool to what is left for the admin.
+func TestOneTask(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		w := newWorld(t, 2)
+		m, n := w.machines[0].manager, w.State().Nodes[w.Nodes[0].Self()]
+		old, lock := n.Pools[0], w.State().AtRest.Locks[n.ID]
+		r := &replacer{spare: catalog.Spare{Node: n.ID, Pool: old.ID, Path: old.Path, NewPath: "/new"}}
+		m.cfg.Replacer, lock.Plain = r, []ids.Pool{old.ID}
+		w.Do(catalog.SetLock{Node: n.ID, Lock: lock})
+		expect := func(state task.State, why string, total int64) {
+			t.Helper()
+			all := m.Tasks(w.State())
+			if len(all) != 1 || all[0].State != state || all[0].Why != why || all[0].Total != total {
+				t.Errorf("got %+v, want %q", all, why)
+			}
+			if left := m.Status(t.Context()).Left; left != nil {
+				t.Errorf("it is too early for %q", left)
+			}
+		}
+
+		before := w.State().Index
+		if err := w.call(api.EncryptDisks{Interrupt: true, Replace: &[]api.Spare{{By: "/bad"}}}); err == nil ||
+			w.State().Index != before {
+			t.Errorf("a bad disk: %v", err)
+		}
+		expect(task.Waiting, "a pool is still plain: pmsapp pool replace node1 /pool NEW-DISK", 0)
+		for _, e := range []api.EncryptDisks{{Replace: &[]api.Spare{{By: "/new"}}}, {}} {
+			if err := w.call(e); err != nil {
+				t.Fatal(err)
+			}
+			expect(task.Running, "one pool waits for its turn", 0)
+		}
+		r.heldUp = map[catalog.Place][]string{{Node: n.ID, Pool: old.ID}: {"it is gone"}}
+		expect(task.Waiting, "/pool of node1 is held up: it is gone", 0)
+
+		r.heldUp, r.spare.Taken = nil, true
+		w.Do(catalog.Together{catalog.SetDrain{Node: n.ID, Pool: old.ID, On: true}, catalog.PutSpare{Spare: r.spare},
+			catalog.PutRemoval{Removal: catalog.Removal{Node: n.ID, Pool: old.ID, Path: old.Path, NewPath: "/new"}}})
+		expect(task.Running, "/pool of node1 moves to /new", 2)
+
+		n.Pools = []catalog.Pool{{ID: ids.NewPool(), Path: "/new"}}
+		w.Do(catalog.PutNode{Node: n})
+		s := m.Status(t.Context())
+		if s.Waits != "" || !slices.ContainsFunc(s.Left, func(x string) bool {
+			return strings.Contains(x, "plain data: /pool of node1.")
+		}) {
+			t.Errorf("%+v", s)
+		}
+	})
+}

@@ -1,0 +1,161 @@
+package replace
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// This file checks the spare disks that an admin names for the encryption, and begins their replacements when the time
+// has come (docs/adr/conversion.md). From then on they are removals like all others.
+
+// headerRoom is more than the encryption takes of a blank disk. A node with a plain state does not count that.
+const headerRoom = 16 << 20
+
+// CheckSpares returns the records for some spare disks, or an error if one could not replace its pool now. It changes
+// nothing, and leaves out the replacements that have begun already.
+func (m *Manager) CheckSpares(ctx context.Context, named []api.Spare) (all []catalog.Spare, err error) {
+	st := m.c.Cluster.State()
+	if err := requests.MayWrite(st, catalog.SparesSince, "naming spare disks"); err != nil {
+		return nil, err
+	}
+	for _, w := range named {
+		if isTaken(st, w) {
+			continue
+		}
+		x, err := m.checkSpare(ctx, st, w)
+		if err == nil {
+			all, err = append(all, x), namedTwice(st, all, x)
+		}
+		if told, is := errors.AsType[*api.Error](err); is {
+			return nil, api.Errorf(told.In("replace"), told.Hint, "nothing was changed, because %s", told.Message)
+		} else if err != nil {
+			return nil, fmt.Errorf("nothing was changed: %w", err)
+		}
+	}
+	return all, nil
+}
+
+func isTaken(st *catalog.State, w api.Spare) bool {
+	return slices.ContainsFunc(st.AtRest.Spares, func(x catalog.Spare) bool {
+		_, isUnderWay := st.RemovalOf(x.Node, x.Pool)
+		return x.Taken && (isUnderWay || !st.HasPoolOf(x)) && x.NewPath == w.By &&
+			(w.Node == st.Nodes[x.Node].Name || w.Node == x.Node.String()) &&
+			(w.Pool == x.Path || w.Pool == x.Pool.String())
+	})
+}
+
+func (m *Manager) checkSpare(ctx context.Context, st *catalog.State, w api.Spare) (x catalog.Spare, err error) {
+	old, err := m.poolNamed(w.Node, w.Pool)
+	if err != nil {
+		return x, err
+	}
+	x = catalog.Spare{Node: old.node.ID, Pool: old.pool, Path: pathOf(old), NewPath: w.By}
+	switch name := old.node.Name; {
+	case w.By == "" || w.By == x.Path:
+		return x, api.Errorf(api.ErrInvalid, "pmsapp disk list shows the blank ones",
+			"%s of %s needs another disk to move to", x.Path, name)
+	case st.AtRest.IsOn() && !st.IsPlain(catalog.Place{Node: x.Node, Pool: x.Pool}):
+		return x, api.Errorf(api.ErrConflict, "pmsapp encryption status lists the plain pools",
+			"%s of %s is encrypted already", x.Path, name)
+	case old.isDrained(st):
+		return x, api.Errorf(api.ErrConflict, "end that first: pmsapp pool evacuate "+name+" "+say.Word(x.Path)+
+			" --cancel", "%s of %s is being emptied", x.Path, name)
+	}
+	s, _, err := m.lookAtSwap(ctx, swapping{old: old, by: w.By, spare: &x})
+	if err == nil && s.off {
+		err = api.Errorf(api.ErrConflict, "start it first", "%s does not answer", old.node.Name)
+	}
+	disk := ""
+	if err == nil {
+		disk, err = m.c.Node.SpareDisk(ctx, old.node, w.By)
+	}
+	if err == nil {
+		err = m.maySwap(ctx, m.c.Cluster.State(), s)
+	}
+	if told, is := errors.AsType[*api.Error](err); is && told.Field == "by" { // its hint may suggest a directory
+		err = api.Errorf(told, "name a blank disk, partition or logical volume; pmsapp disk list shows what is on "+
+			"each disk", "%s", told.Message)
+	}
+	x.Disk = disk
+	return x, err
+}
+
+// namedTwice refuses a spare whose pool or disk is also that of one before it, or whose disk waits for another pool.
+func namedTwice(st *catalog.State, before []catalog.Spare, x catalog.Spare) error {
+	node := st.Nodes[x.Node].Name
+	if slices.ContainsFunc(before, func(o catalog.Spare) bool { return o.Pool == x.Pool }) {
+		return api.Errorf(api.ErrInvalid, "name one disk for each pool", "%s of %s is named twice", x.Path, node)
+	}
+	for _, o := range slices.Concat(before, st.WaitingSpares()) {
+		if o.Pool != x.Pool && o.Node == x.Node && o.Disk == x.Disk {
+			return api.Errorf(api.ErrInvalid, "name a disk of its own for each pool",
+				"%s of %s is the disk that %s is to move to", x.NewPath, node, o.Path)
+		}
+	}
+	return nil
+}
+
+// takeSpares begins the replacements that are due.
+func (m *Manager) takeSpares(ctx context.Context) (failed error) {
+	for _, x := range m.c.Cluster.State().WaitingSpares() {
+		failed = errors.Join(failed, m.takeSpare(ctx, x))
+	}
+	return failed
+}
+
+// isDue tells whether the replacement by a spare is to begin. No node is still to restart for its state then, so that
+// the disk is encrypted and no copy is interrupted. A node replaces one pool at a time.
+func isDue(st *catalog.State, x catalog.Spare) bool {
+	return slices.Contains(st.WaitingSpares(), x) && len(st.PlainNodes()) == 0 && st.Maintenance.IsZero() &&
+		!slices.ContainsFunc(st.Removals, func(r catalog.Removal) bool { return r.Node == x.Node })
+}
+
+func (m *Manager) takeSpare(ctx context.Context, x catalog.Spare) error {
+	end, err := m.turn(ctx, x.Node.String())
+	if err != nil {
+		return err
+	}
+	defer end()
+	st := m.c.Cluster.State()
+	if !isDue(st, x) {
+		return nil
+	}
+	var out api.Emptying
+	n := st.Nodes[x.Node]
+	disk, err := m.c.Node.SpareDisk(ctx, n, x.NewPath)
+	if err == nil && disk != x.Disk {
+		err = api.Errorf(api.ErrConflict, "check it with pmsapp disk list, and name it again: "+
+			SpareCommand(n.Name, x.Path, x.NewPath), "%s of %s may not be the disk that was named", x.NewPath, n.Name)
+	}
+	if err == nil {
+		out, _, err = m.replacePool(ctx, rand.Text(), swapping{old: site{n, x.Pool}, by: x.NewPath, spare: &x})
+	}
+	m.seen.note(catalog.Removal{Node: x.Node, Pool: x.Pool}, out, err, time.Time{})
+	return err
+}
+
+// orderCommands returns the commands by which a removal takes over from a spare. They are committed together with the
+// drain. So no leader finds the pool drained without an order, or drains it again after a cancellation.
+func (s swap) orderCommands() []catalog.Body {
+	if s.spare == nil || s.spare.Disk == "" { // it is only being checked
+		return nil
+	}
+	taken := *s.spare
+	taken.Taken = true
+	return []catalog.Body{catalog.PutSpare{Spare: taken}, catalog.PutRemoval{Removal: catalog.Removal{Node: taken.Node,
+		Pool: taken.Pool, Path: taken.Path, Replace: true, NewPath: s.path, NewPool: s.to.pool}}}
+}
+
+// SpareCommand returns the command that names a spare disk for a pool.
+func SpareCommand(node, pool, disk string) string {
+	return "pmsapp encryption on --replace " + say.Word(node+":"+pool+"="+disk)
+}

@@ -1,0 +1,131 @@
+package replace
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
+)
+
+var spareOfNode3 = api.Spare{Node: "node3", Pool: "/pool", By: "/new"}
+
+// withSpare returns a world whose states are still plain, and in which node3 has a spare disk.
+func withSpare(t *testing.T) *world {
+	w := newWorld(t, catalog.Version)
+	all, err := w.manager().CheckSpares(t.Context(), []api.Spare{spareOfNode3})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.encrypt(false)
+	w.Do(catalog.PutSpare{Spare: all[0]})
+	return w
+}
+
+func (w *world) poolsOfNode3() int { return len(w.State().Nodes[w.old.Node].Pools) }
+
+// TestSpareIsTaken: nothing begins while a state is plain. Then the pool is replaced, before whichever command the
+// leader changes, and the volume always has its two copies.
+func TestSpareIsTaken(t *testing.T) {
+	for n, hasChanged := 0, true; hasChanged; n++ {
+		vtime.Test(t, func(t *testing.T) {
+			w := withSpare(t)
+			if w.pass(time.Minute); w.poolsOfNode3() != 1 || w.isDrained() {
+				t.Fatal("the disk was taken while the states were plain")
+			}
+			w.encrypt(true)
+			hasChanged = false
+			w.before(n, func() { hasChanged = true; w.changeLeader() })
+			for range 20 {
+				if w.pass(trashEvery); len(w.vm().InSync) != 2 {
+					t.Fatalf("command %d: the volume has lost a copy", n)
+				}
+			}
+			job{pool: "/pool", to: "node3/new"}.checkDone(w, fmt.Sprint("command ", n))
+			again, err := w.manager().CheckSpares(t.Context(), []api.Spare{spareOfNode3})
+			if all := w.State().AtRest.Spares; len(all) != 1 || !all[0].Taken || again != nil || err != nil {
+				t.Errorf("command %d: the records are %+v, and the same call gives %v, %v", n, all, again, err)
+			}
+		})
+	}
+}
+
+// TestSpareIsCancelled: the cancellation of an evacuation ends the order, before and after the replacement has begun.
+func TestSpareIsCancelled(t *testing.T) {
+	for _, hasBegun := range []bool{false, true} {
+		vtime.Test(t, func(t *testing.T) {
+			w := withSpare(t)
+			w.isPaused = true
+			w.encrypt(hasBegun)
+			if w.pass(time.Minute); w.isDrained() != hasBegun {
+				t.Fatal("drained:", w.isDrained())
+			}
+			if err := (job{pool: "/pool"}).cancel(w); err != nil {
+				t.Fatal(err)
+			}
+			w.isPaused = false
+			w.encrypt(true)
+			if w.pass(time.Minute); w.isDrained() || w.vm().Replicas[0] != w.old || w.State().AtRest.Spares != nil {
+				t.Errorf("begun: %v: the replacement has gone on", hasBegun)
+			}
+		})
+	}
+}
+
+// TestOnlyTheNamedDisk: the path leads to another disk or to a plain pool when its time comes. Nothing is changed.
+func TestOnlyTheNamedDisk(t *testing.T) {
+	for says, change := range map[string]func(*world){
+		"may not be the disk that was named": func(w *world) { w.disks = map[string]string{"/new": "/other"} },
+		"is a plain pool": func(w *world) {
+			w.putPools(append(slices.Clone(w.State().Nodes[w.old.Node].Pools),
+				catalog.Pool{ID: ids.NewPool(), Path: "/new"}))
+		},
+	} {
+		vtime.Test(t, func(t *testing.T) {
+			w := withSpare(t)
+			change(w)
+			w.encrypt(true)
+			before := w.State().Index
+			w.pass(time.Minute)
+			why := strings.Join(w.manager().HeldUp(w.State())[w.old], "")
+			if w.State().Index != before || !strings.Contains(why, says) {
+				t.Errorf("%s: %d commands, and the reason is %q", says, w.State().Index-before, why)
+			}
+		})
+	}
+}
+
+// TestBadSpares: one bad disk among good ones is refused with advice.
+func TestBadSpares(t *testing.T) {
+	for says, bad := range map[string]api.Spare{
+		`there is no node "node9"`:          {Node: "node9", Pool: "/pool", By: "/x"},
+		`node2 has no pool "/none"`:         {Node: "node2", Pool: "/none", By: "/x"},
+		"needs another disk":                {Node: "node2", Pool: "/pool", By: "/pool"},
+		"/pool of node3 is named twice":     {Node: "node3", Pool: "/pool", By: "/x"},
+		"is the disk that /pool is to move": {Node: "node3", Pool: "/second", By: "/alias"},
+		"/second of node3 is a plain pool":  {Node: "node3", Pool: "/pool", By: "/second"},
+		"the upgrade to be finished":        {},
+	} {
+		vtime.Test(t, func(t *testing.T) {
+			version := catalog.Version
+			if bad == (api.Spare{}) {
+				version = catalog.SparesSince - 1
+			}
+			w := newWorld(t, version)
+			w.disks = map[string]string{"/alias": "/new"}
+			w.putPools(append(slices.Clone(w.State().Nodes[w.old.Node].Pools),
+				catalog.Pool{ID: ids.NewPool(), Path: "/second"}))
+			all, err := w.manager().CheckSpares(t.Context(), []api.Spare{spareOfNode3, bad})
+			if told, _ := errors.AsType[*api.Error](err); told == nil || all != nil ||
+				!strings.Contains(told.Message, says) {
+				t.Errorf("%s: got %v", says, err)
+			}
+		})
+	}
+}

@@ -1,0 +1,52 @@
+package storage
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// This file recognizes a disk that an admin has named for later, because its path may lead to another one by then.
+
+// CheckSpares is replace.Manager.CheckSpares.
+func (m *Manager) CheckSpares(ctx context.Context, named []api.Spare) ([]catalog.Spare, error) {
+	return m.replacer.CheckSpares(ctx, named)
+}
+
+func (n replaceNode) SpareDisk(ctx context.Context, node catalog.Node, path string) (string, error) {
+	a, err := n.ask(ctx, node, newPool{Path: path, Spare: true})
+	if err == nil && a.Disk == "" {
+		err = api.Errorf(api.ErrConflict, "install this release there", "%s does not know spare disks", node.Name)
+	}
+	return a.Disk, err
+}
+
+// spareDisk returns a text that no other disk of this machine has. It refuses a path whose pool would not be encrypted.
+// A disk without a serial number is known only until the machine restarts, because names may be given anew then.
+func spareDisk(path string) (string, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return "", err
+	}
+	disk, within := blockdev.Under("/", path), ""
+	if info.Mode().Type() != os.ModeDevice {
+		if !disk.Encrypted() {
+			return "", api.Errorf(api.ErrConflict, "name a block device", "it would stay plain")
+		}
+		if within, err = filepath.EvalSymlinks(path); err != nil {
+			return "", err
+		}
+	}
+	if id := disk.Identity(); id.Unique() {
+		return string(id) + within, nil
+	}
+	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	return fmt.Sprintf("%s%s of %d bytes in boot %s", disk.Name(), within, disk.Size(),
+		strings.TrimSpace(string(boot))), err
+}

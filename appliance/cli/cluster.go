@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
@@ -29,14 +31,29 @@ type shutdownCmd struct {
 
 func (cmd shutdownCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
-		if err := e.consent(cmd.Yes, "Stop all nodes?", func() (string, error) { return e.stopsAll(c) }); err != nil {
+		start := e.startNeeds(c)
+		if err := e.consent(cmd.Yes, "Stop all nodes?", func() (string, error) {
+			text, err := e.stopsAll(c)
+			return text + start, err
+		}); err != nil {
 			return err
 		}
 		if err := c.ShutdownCluster(e.ctx); err != nil {
 			return err
 		}
-		return e.done("All volumes are closed; the nodes are stopping. Any of them may be started first.")
+		return e.done("All volumes are closed; the nodes are stopping. Any of them may be started first.%s", start)
 	})
+}
+
+// startNeeds returns what encrypted machines need to start again, after a line feed. It returns "" for plain ones, and
+// if the leader does not tell it soon: a shutdown may be urgent.
+func (e *env) startNeeds(c *api.Client) string {
+	ctx, cancel := context.WithTimeout(e.ctx, 3*time.Second)
+	defer cancel()
+	if x, err := c.Encryption(ctx); err == nil && x.Disks != nil && x.Disks.Start != "" {
+		return "\nThe disks are encrypted. " + x.Disks.Start
+	}
+	return ""
 }
 
 // stopsAll says which hosts and shares are affected when the whole cluster stops.

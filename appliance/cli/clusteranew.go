@@ -76,8 +76,8 @@ func mayBeLost(a api.Alone) string {
 func makeSureAnew(a api.Alone) string {
 	return fmt.Sprintf("this begins the cluster anew on %s. Start one of the others instead if you can, because that "+
 		"loses nothing.\n%s%s\nMake sure that %s are switched off, and not only cut off from %[1]s, that nobody has "+
-		"run this command there, and that all guests are stopped", a.Node, mayBeLost(a), waitForForce(a),
-		and(lostNames(a)))
+		"run this command there, and that all guests are stopped", a.Node, mayBeLost(a),
+		waitForForce(a)+sheetNeeded(a), and(lostNames(a)))
 }
 
 // waitForForce returns a sentence about the volumes that are not served, with a blank before it, or "".

@@ -48,7 +48,7 @@ func (cmd goAloneCmd) Run(e *env) error {
 func makeSure(a api.Alone) string {
 	return fmt.Sprintf("this lets %[1]s go on without %[2]s.%[3]s Make sure that %[2]s is switched off, and not only "+
 		"cut off from %[1]s, and that nobody has run this command on %[2]s. If both nodes go on alone, the writes of "+
-		"one of them are lost", a.Node, a.Without, leftWaiting(a))
+		"one of them are lost", a.Node, a.Without, leftWaiting(a)+sheetNeeded(a))
 }
 
 // leftWaiting returns a sentence about the volumes that are not served, with a blank before it, or "".

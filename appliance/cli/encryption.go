@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"strconv"
-	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/storage/vault"
@@ -83,12 +82,11 @@ func tellDiskEncryption(w io.Writer, d *api.DiskEncryption) {
 		return
 	}
 	fmt.Fprintln(w, "The traffic between hosts and nodes is not encrypted.")
-	if d.Waits == "" {
-		fmt.Fprintln(w, "All disks are encrypted.")
-	} else {
-		fmt.Fprintf(w, "The work on the disks is not finished, because %s\n", d.Waits)
-	}
+	tellConversion(w, *d)
 	fmt.Fprintf(w, "The recovery sheet has the key ID %s.\n", d.KeyID)
+	if d.Start != "" {
+		fmt.Fprintln(w, d.Start)
+	}
 	if d.ChangingKeys {
 		fmt.Fprintln(w, "Keys are being changed, so keep any former sheet, too.")
 	}
@@ -105,7 +103,7 @@ func tellDiskEncryption(w io.Writer, d *api.DiskEncryption) {
 		if !n.Bound {
 			by += " (not yet)"
 		}
-		row(w, n.Name, state, strings.Join(n.PlainPools, ", "), by)
+		row(w, n.Name, state, plainPools(d, n), by)
 	}
 }
 

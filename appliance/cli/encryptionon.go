@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/storage/atrest"
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
 )
 
@@ -14,6 +15,9 @@ type encryptionOnCmd struct {
 	KeyServer string `xor:"by" help:"A node, or the URL of a tang server, that unlocks the nodes in the place of their majority. It must not depend on this storage." placeholder:"NODE|URL"`
 	Majority  bool   `xor:"by" help:"Give the key server up, so that the nodes unlock each other again."`
 	Interrupt bool   `help:"Restart each node for its conversion even if volumes stop for that time, as with a single node."`
+
+	Replace []string `sep:"none" help:"Then move the plain pool OLD of a node to the blank disk NEW, and wait for the end. Repeat it for each pool." placeholder:"NODE:OLD=NEW"`
+	Detach  bool     `help:"With --replace: do not wait."`
 }
 
 // aboutEncryption is said before anything is encrypted.
@@ -29,46 +33,86 @@ Encryption cannot be switched off again.
 func (encryptionOnCmd) Help() string { return aboutEncryption }
 
 func (cmd encryptionOnCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		now, err := c.Encryption(e.ctx)
-		if err != nil {
+	spares, err := readSpares(cmd.Replace)
+	if err != nil {
+		return err
+	}
+	if cmd.Detach && spares == nil {
+		return usageError{error: errors.New("--detach needs --replace")}
+	}
+	var was *api.DiskEncryption
+	var out api.DiskEncryption
+	if err := e.call(func(c *api.Client) (err error) {
+		was, out, err = cmd.begin(e, c, spares)
+		return err
+	}); err != nil {
+		return err
+	}
+	waits := spares != nil && !cmd.Detach
+	if waits {
+		if out, err = e.awaitSpares(); err != nil {
 			return err
 		}
-		var key recoverykey.Key
-		if now.Disks == nil {
-			fmt.Fprint(e.Err, aboutEncryption+"\n")
+	}
+	return e.show(out, func(w io.Writer) {
+		fmt.Fprintf(w, "Encryption is on, with the key ID %s. pmsapp encryption status says what is left.\n", out.KeyID)
+		switch {
+		case waits:
+			tellConversion(w, out)
+		case spares != nil:
+			fmt.Fprintln(w, "The pools move to their new disks when all nodes have encrypted their states.")
+		case was == nil:
+			fmt.Fprintln(w, "The nodes now restart in turn. Then replace each pool, overwrite its old disk, run "+
+				"pmsapp cluster rekey, and replace all other secrets (docs/ENCRYPTION.md).")
 		}
-		if now.Disks == nil || cmd.Sheet != "" {
-			key, err = e.confirmedKey(cmd.Sheet, e.newSheet(c))
-		} else if now.Disks.KeyLost {
-			key, err = e.askKey(recoverykey.ID(now.Disks.KeyID))
-		}
-		if err != nil {
-			return err
-		}
-		want := api.EncryptDisks{KeyServer: cmd.KeyServer, Majority: cmd.Majority, Interrupt: cmd.Interrupt}
-		if key != "" {
-			want.Key, want.ID = string(key), string(key.ID())
-		}
-		out, err := c.EncryptDisks(e.ctx, want)
-		if err != nil {
-			return err
-		}
-		return e.show(out, func(w io.Writer) {
-			fmt.Fprintf(w, "Encryption is on, with the key ID %s. pmsapp encryption status says what is left.\n",
-				out.KeyID)
-			if now.Disks == nil {
-				fmt.Fprintln(w, "The nodes now restart in turn. Then replace each pool, overwrite its old disk, run "+
-					"pmsapp cluster rekey, and replace all other secrets (docs/ENCRYPTION.md).")
-			} else if out.KeyServer != "" && out.KeyServer != now.Disks.KeyServer {
+		if was != nil && out.KeyServer != was.KeyServer {
+			fmt.Fprintln(w, out.Start)
+			if out.KeyServer != "" {
 				fmt.Fprintln(w, "Earlier copies of system disks have the key until pmsapp encryption sheet --new.")
 			}
-		})
+		}
 	})
 }
 
-func (e *env) newSheet(c *api.Client) func() (api.ClusterSheet, error) {
-	return func() (api.ClusterSheet, error) { return c.ClusterSheet(e.ctx, api.AskSheet{New: true}) }
+// begin has the key confirmed if that is needed, and makes the change. was is nil if the disks were plain before.
+func (cmd encryptionOnCmd) begin(e *env, c *api.Client, spares *[]api.Spare) (was *api.DiskEncryption,
+	out api.DiskEncryption, err error) {
+	now, err := c.Encryption(e.ctx)
+	if err != nil {
+		return nil, out, err
+	}
+	if was = now.Disks; was == nil {
+		s, err := c.Status(e.ctx, false)
+		if err != nil {
+			return nil, out, err
+		}
+		fmt.Fprint(e.Err, aboutEncryption+shown(atrest.StartNeeds(len(s.Nodes), cmd.KeyServer))+"\n\n")
+	}
+	var key recoverykey.Key
+	if was == nil || cmd.Sheet != "" {
+		key, err = e.confirmedKey(cmd.Sheet, e.newSheet(c, spares))
+	} else if was.KeyLost {
+		key, err = e.askKey(recoverykey.ID(was.KeyID))
+	}
+	if err == nil {
+		want := api.EncryptDisks{KeyServer: cmd.KeyServer, Majority: cmd.Majority, Interrupt: cmd.Interrupt,
+			Replace: spares}
+		if key != "" {
+			want.Key, want.ID = string(key), string(key.ID())
+		}
+		out, err = c.EncryptDisks(e.ctx, want)
+	}
+	if spares != nil && isUnknownField(err) {
+		err = errors.New("nothing was changed, because the leader does not know --replace: install this release on " +
+			"all nodes, and run pmsapp cluster upgrade finish")
+	}
+	return was, out, err
+}
+
+func (e *env) newSheet(c *api.Client, spares *[]api.Spare) func() (api.ClusterSheet, error) {
+	return func() (api.ClusterSheet, error) {
+		return c.ClusterSheet(e.ctx, api.AskSheet{New: true, Replace: spares})
+	}
 }
 
 // confirmedKey returns a key of which the admin has shown that he has it: that of the sheet in a file, or that of a new

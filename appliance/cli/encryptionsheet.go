@@ -45,7 +45,7 @@ func (cmd encryptionSheetCmd) change(e *env, c *api.Client) error {
 	if err != nil || was.Disks == nil {
 		return cmp.Or(err, errors.New("this cluster does not encrypt its disks: pmsapp encryption on changes that"))
 	}
-	key, err := e.confirmedKey(cmd.Sheet, e.newSheet(c))
+	key, err := e.confirmedKey(cmd.Sheet, e.newSheet(c, nil))
 	if err != nil {
 		return err
 	}

@@ -23,6 +23,11 @@ func (cmd nodeReplaceCmd) Run(e *env) error {
 	}
 	what, finish := emptied{node: cmd.Old}, cmd.Detach || !cmd.NoWait && !cmd.Keep
 	return e.call(func(c *api.Client) error {
+		if !cmd.Keep { // If the leader does not answer this, the next call says why.
+			if after, _ := c.WhatIf(e.ctx, api.WhatIf{Command: api.IfNodeRemoved, Node: cmd.Old}); after.Locks != "" {
+				e.tell(shown(after.Locks))
+			}
+		}
 		out, err := e.replace(c, what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
 			out, err := finishing(finish, func(finish bool) (api.Emptying, error) {
 				return c.ReplaceNode(e.ctx, cmd.Old, api.ReplaceNode{By: cmd.New, Yes: cmd.Yes, Remove: !cmd.Keep,

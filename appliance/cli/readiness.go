@@ -44,6 +44,8 @@ func restartStops(r api.Readiness) (text []string) {
 				o.Node, and(o.Volumes)))
 		case api.ObstacleAddressLost:
 			text = append(text, fmt.Sprintf("While %s is restarted hosts may lose their storage: %s.", o.Node, o.Cause))
+		case api.ObstacleStaysLocked:
+			text = append(text, "Note that "+o.Text+".")
 		case api.ObstacleMaintenance:
 			text = append(text, o.Node+" is in maintenance: restart no other node until that has ended.")
 		}

@@ -1,0 +1,93 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// This file has what encryption on does with spare disks.
+
+// readSpares reads the values of --replace. It returns nil if there are none. Paths may have colons and equals signs,
+// so the new one begins at the first "=/".
+func readSpares(values []string) (*[]api.Spare, error) {
+	var all []api.Spare
+	for _, text := range values {
+		node, paths, _ := strings.Cut(text, ":")
+		old, by, _ := strings.Cut(paths, "=/")
+		if node == "" || strings.Contains(node, "/") || old == "" || by == "" {
+			return nil, usageError{error: fmt.Errorf("--replace: %q is not like node1:/dev/sdb=/dev/sdc", text)}
+		}
+		all = append(all, api.Spare{Node: node, Pool: old, By: "/" + by})
+	}
+	if all == nil {
+		return nil, nil
+	}
+	return &all, nil
+}
+
+// awaitSpares waits until the spare disks have replaced their pools, and returns how the disks are then.
+func (e *env) awaitSpares() (d api.DiskEncryption, err error) {
+	e.tell("The cluster goes on by itself, also if you stop this command.")
+	w := waiter{pause: time.Second, gap: 5 * time.Second, tell: e.tell}
+	err = w.until(e.ctx, func() (bool, string, error) {
+		var now api.Encryption
+		err := e.call(func(c *api.Client) (err error) { // a node that restarts gets a new token
+			now, err = c.Encryption(e.ctx)
+			return err
+		})
+		if err != nil {
+			return false, "Waiting for an answer, because nodes restart meanwhile: " + shown(err.Error()), nil
+		} else if now.Disks == nil {
+			return false, "", errors.New("the cluster does not encrypt its disks any more")
+		}
+		d = *now.Disks
+		isLeft := slices.ContainsFunc(d.Spares, func(x api.SpareStatus) bool { return x.State != api.SpareDone })
+		return !isLeft, "Waiting: " + shown(d.Waits) + copied(d) + ".", nil
+	})
+	return d, ifStopped(err, errors.New("the command has stopped waiting, and the cluster goes on: pmsapp "+
+		"encryption status says how far it is"))
+}
+
+func copied(d api.DiskEncryption) string {
+	if d.Total == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (%s of %s copied)", say.Bytes(d.Done), say.Bytes(d.Total))
+}
+
+// tellConversion says how far the disks are encrypted, and what is left for the admin.
+func tellConversion(w io.Writer, d api.DiskEncryption) {
+	if d.Waits == "" {
+		fmt.Fprintln(w, "All disks are encrypted.")
+	} else {
+		fmt.Fprintf(w, "The work on the disks is not finished, because %s%s\n", d.Waits, copied(d))
+	}
+	if len(d.PlainVolumes) > 0 {
+		fmt.Fprintf(w, "Plain pools still have replicas of %s. They get new ones where no encrypted pool has room.\n",
+			say.Names(d.PlainVolumes))
+	}
+	if len(d.Left) > 0 {
+		fmt.Fprintln(w, "This is left for you to do:")
+	}
+	for i, text := range d.Left {
+		fmt.Fprintf(w, "  %d. %s\n", i+1, text)
+	}
+}
+
+// plainPools lists the plain pools of a node, each with the disk that is to replace it.
+func plainPools(d *api.DiskEncryption, n api.NodeLocks) string {
+	all := slices.Clone(n.PlainPools)
+	for _, x := range d.Spares {
+		if i := slices.Index(all, x.Pool); i >= 0 && x.Node == n.Name && x.State != api.SpareDone {
+			all[i] += " (to " + x.By + ")"
+		}
+	}
+	return strings.Join(all, ", ")
+}

@@ -142,14 +142,14 @@ func (c *Cluster) knows(n catalog.Node) bool {
 	for _, p := range n.Pools {
 		found := false
 		for _, q := range have.Pools {
-			found = found || p == q
+			found = found || p.ID == q.ID && p.Path == q.Path
 		}
 		if !found {
 			return false
 		}
 	}
 	n = c.State().Recordable(n)
-	have.Group, n.Group, have.Pools, n.Pools = 0, 0, nil, nil
+	have.Group, n.Group, have.Pools, n.Pools, have.Draining = 0, 0, nil, nil, n.Draining
 	return reflect.DeepEqual(have, n)
 }
 

@@ -37,7 +37,8 @@ type Spare struct {
 // SpareStatus tells how far the replacement of a plain pool is.
 type SpareStatus struct {
 	Spare
-	State string `json:"state"` // SpareWaiting, SpareMoving or SpareDone
+	State string `json:"state"`         // SpareWaiting, SpareMoving or SpareDone
+	Why   string `json:"why,omitempty"` // what holds it up
 }
 
 // These are the values of SpareStatus.State.

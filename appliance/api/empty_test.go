@@ -46,7 +46,7 @@ var mayBeEmpty = map[string]string{
 		NewReceiver.secret NewReceiver.token_url NewReceiver.client_id NewReceiver.refresh_token
 		SetRules.delete_for_good SetSpace.trash EncryptDisks.key EncryptDisks.id EncryptDisks.replaces
 		Guest.prefix Guest.name Guest.config Guest.firewall GuestProof.prefix GuestProof.why RestoreGuestDisk.prefix
-		NewVolume.owner NewVolume.mode ShareOwner.owner ShareOwner.mode
+		NewVolume.owner NewVolume.mode ShareOwner.owner ShareOwner.mode EncryptDisks.replace AskSheet.replace
 		SetTunables.profile SetTunables.set SetTunables.reset
 		?class ?server ?use ?durability ?host ?paths ?beside
 		SetTunables.if_was ?purge ?unexport ?flatten ?tokens ?sessions ?local ?parts ?keep_last ?keep_hourly

@@ -58,7 +58,7 @@ func nextMove(f health.Facts, present *api.Maintenance) move {
 	case !st.InMaintenance(n.ID), isDone && present.Whole, !isDone && faultOf(n) != "":
 		return move{turn: &catalog.SetConversion{Node: n.ID}}
 	case isDone:
-		return move{heldUp: present.WholeWaits}
+		return move{heldUp: n.Name + " has encrypted its state, but " + present.WholeWaits}
 	case !n.Answers():
 		return move{heldUp: n.Name + " is restarting"}
 	case !present.MayStop:
@@ -82,11 +82,11 @@ func nextTurn(f health.Facts) move {
 			next = n
 		}
 	}
-	if next.Machine == nil || len(st.Unbound()) > 0 {
-		return move{}
-	}
 	if why := health.Readiness(f, ids.Node{}, health.Restart).Refusals; len(why) > 0 {
 		return move{heldUp: why[0].Text}
+	}
+	if next.Machine == nil || len(st.Unbound()) > 0 {
+		return move{}
 	}
 	switch why := health.Readiness(f, next.ID, health.Maintain).Refusals; {
 	case !st.Maintenance.IsZero():

@@ -9,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/say"
 )
 
@@ -37,24 +38,29 @@ func (m *Manager) spareCommands(ctx context.Context, named *[]api.Spare) (all []
 }
 
 // spares returns the replacements of plain pools: those that are ordered or under way, and those that a spare has done.
-func spares(st *catalog.State) (all []api.SpareStatus) {
+func (m *Manager) spares(st *catalog.State) (all []api.SpareStatus) {
+	var heldUp map[catalog.Place][]string
+	if hasPlainPool(st) {
+		heldUp = m.cfg.Replacer.HeldUp(st)
+	}
 	for _, n := range st.Present() {
-		show := func(pool, by, state string) {
-			all = append(all, api.SpareStatus{Spare: api.Spare{Node: n.Name, Pool: pool, By: by}, State: state})
+		show := func(id ids.Pool, pool, by, state string) {
+			all = append(all, api.SpareStatus{Spare: api.Spare{Node: n.Name, Pool: pool, By: by}, State: state,
+				Why: strings.Join(heldUp[catalog.Place{Node: n.ID, Pool: id}], "; ")})
 		}
 		for _, x := range st.AtRest.Spares {
 			if x.Node == n.ID && x.Taken && !st.HasPoolOf(x) {
-				show(x.Path, x.NewPath, api.SpareDone)
+				show(x.Pool, x.Path, x.NewPath, api.SpareDone)
 			}
 		}
 		for _, p := range n.Pools {
 			if r, _ := st.RemovalOf(n.ID, p.ID); r.NewPath != "" && st.IsPlain(catalog.Place{Node: n.ID, Pool: p.ID}) {
-				show(p.Path, r.NewPath, api.SpareMoving)
+				show(p.ID, p.Path, r.NewPath, api.SpareMoving)
 			}
 		}
 		for _, x := range st.WaitingSpares() {
 			if x.Node == n.ID {
-				show(x.Path, x.NewPath, api.SpareWaiting)
+				show(x.Pool, x.Path, x.NewPath, api.SpareWaiting)
 			}
 		}
 	}
@@ -63,21 +69,18 @@ func spares(st *catalog.State) (all []api.SpareStatus) {
 
 // throughPools fills in the task for the time when only pools are left. It runs as long as one of them gets on.
 func (m *Manager) throughPools(st *catalog.State, t *task.Task) {
-	replacements, heldUp := m.cfg.Replacer.DrainTasks(st), m.cfg.Replacer.HeldUp(st)
+	replacements := m.cfg.Replacer.DrainTasks(st)
 	var going, stuck []string
 	left := 0
-	for _, x := range spares(st) {
-		n, _ := st.NodeNamed(x.Node)
-		i := slices.IndexFunc(n.Pools, func(p catalog.Pool) bool { return p.Path == x.Pool })
-		if x.State == api.SpareDone || i < 0 {
+	for _, x := range m.spares(st) {
+		switch what := x.Pool + " of " + x.Node; {
+		case x.State == api.SpareDone:
 			continue
-		}
-		what := fmt.Sprintf("%s of %s", x.Pool, x.Node)
-		if why := heldUp[catalog.Place{Node: n.ID, Pool: n.Pools[i].ID}]; len(why) > 0 {
-			stuck = append(stuck, what+" is held up: "+strings.Join(why, "; "))
-		} else if x.State == api.SpareMoving {
+		case x.Why != "":
+			stuck = append(stuck, what+" is held up: "+x.Why)
+		case x.State == api.SpareMoving:
 			going = append(going, what+" moves to "+x.By)
-		} else {
+		default:
 			left++
 		}
 		for _, r := range replacements {

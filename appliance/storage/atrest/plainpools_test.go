@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/vtime"
@@ -85,4 +86,17 @@ func TestOneTask(t *testing.T) {
 			t.Errorf("%+v", s)
 		}
 	})
+}
+
+// TestWaitsForDeadNode: the task names a node that has died before it had its keys, and not those that wait for it.
+func TestWaitsForDeadNode(t *testing.T) {
+	st := catalog.Empty()
+	st.AtRest.Key, st.Nodes = "key", map[ids.Node]catalog.Node{{1}: {ID: ids.Node{1}}, {2}: {ID: ids.Node{2}}}
+	f := health.Facts{State: st, Leading: true, Leader: ids.Node{1}, Nodes: []health.Node{
+		{ID: ids.Node{1}, Name: "a", State: health.Alive, Votes: true, Machine: &health.Machine{},
+			Virtual: &health.VirtualView{}},
+		{ID: ids.Node{2}, Name: "b", State: health.Dead, Votes: true}}}
+	if got := nextMove(f, nil); !strings.HasPrefix(got.heldUp, "node b is") {
+		t.Errorf("%+v", got)
+	}
 }

@@ -26,7 +26,7 @@ func (m *Manager) Status(ctx context.Context) *api.DiskEncryption {
 	for _, t := range m.Tasks(st) {
 		out.Waits, out.Done, out.Total = t.Why, t.Done, t.Total
 	}
-	out.Spares, out.PlainVolumes = spares(st), plainVolumes(st)
+	out.Spares, out.PlainVolumes = m.spares(st), plainVolumes(st)
 	if !hasPlainPool(st) {
 		out.Left = leftToDo(out.Spares)
 	}

@@ -36,7 +36,7 @@ func TestSpareIsTaken(t *testing.T) {
 	for n, hasChanged := 0, true; hasChanged; n++ {
 		vtime.Test(t, func(t *testing.T) {
 			w := withSpare(t)
-			if w.pass(time.Minute); w.poolsOfNode3() != 1 || w.isDrained() {
+			if w.pass(time.Minute); w.poolsOfNode3() != 1 || !w.hasOld() {
 				t.Fatal("the disk was taken while the states were plain")
 			}
 			w.encrypt(true)

@@ -5,6 +5,7 @@ import { beginAnew } from './anew.js'
 import { shell } from './format.js'
 import { form } from './form.js'
 import { answered, note, previewed, some, waits, whatWorks } from './guide.js'
+import { sheetNeeded } from './clustersheet.js'
 import { chooses, opens } from './links.js'
 import * as rules from './rules.js'
 
@@ -29,10 +30,12 @@ export const goAlone = {
   },
 }
 
-/** @param {{without: string, waiting?: {volume: string}[]}} plan */
-function going({ without, waiting }) {
+/** @param {{without: string, waiting?: {volume: string}[], needs_sheet?: boolean}} plan */
+function going(plan) {
+  const { without, waiting } = plan
   const ticked = (/** @type {boolean} */ is) => is ? '' : 'Make sure of this first.'
   return [waiting ? note('busy', `This node lacks writes of ${some(waiting.map(w => w.volume))}. These go on waiting for ${without}.`) : note('good', 'This node has all writes of all volumes.'),
+    sheetNeeded(plan),
     form({ key: `alone-${!!waiting}`, button: 'Go on alone', danger: true, fields: [
       { name: 'off', type: 'check', label: `${without} is switched off, and not only cut off from this node`, check: ticked },
       { name: 'only', type: 'check', label: `Nobody has let ${without} go on alone`, check: ticked }],

@@ -3,6 +3,7 @@
 import { h } from './dom.js'
 import { form } from './form.js'
 import { answered, byHand, note, previewed, some, waits, whatWorks } from './guide.js'
+import { sheetNeeded } from './clustersheet.js'
 import { chooses, opens } from './links.js'
 
 /** @import { Choices, Plan, Status } from './guide.js' */
@@ -10,6 +11,7 @@ import { chooses, opens } from './links.js'
 /**
  * @typedef {object} Anew is the answer to POST /v1/cluster/alone with "anew".
  * @property {string} node
+ * @property {boolean} [needs_sheet]
  * @property {{name: string, away_since?: string}[]} others
  * @property {string} [last_leader]
  * @property {{volume: string}[]} [waiting]
@@ -45,7 +47,8 @@ export function beginAnew(s, { left }) {
 }
 
 /** @param {Anew} plan */
-function confirming({ node, others, last_leader: last, waiting = [] }) {
+function confirming(plan) {
+  const { node, others, last_leader: last, waiting = [] } = plan
   const names = some(others.map(n => n.name)), when = (/** @type {string} */ time) => new Date(time).toLocaleString()
   const ticked = (/** @type {boolean} */ is) => is ? '' : 'Make sure of this first.', partly = waiting.length > 0
   return [
@@ -53,6 +56,7 @@ function confirming({ node, others, last_leader: last, waiting = [] }) {
       others.map(n => n.away_since ? ` ${n.name} had been away since ${when(n.away_since)}.` : '')),
     note('bad', `If ${names} have run together without ${node}, what was written and changed then is lost. ${node} cannot know whether they have.`),
     partly && note('busy', `This node cannot go on with ${some(waiting.map(w => w.volume))}. These wait until you choose a replica.`),
+    sheetNeeded(plan),
     form({ key: `anew-${partly}`, button: 'Begin anew', danger: true, fields: [
       { name: 'off', type: 'check', label: `${names} are switched off, and nobody has let one of them go on alone`, check: ticked },
       { name: 'stopped', type: 'check', label: 'All guests are stopped', check: ticked },

@@ -14,3 +14,9 @@ export const aboutEncryption = 'This protects disks that are stolen or sent back
 export const printable = (sheet, has) => [h('pre', { class: 'sheet' }, sheet.lines.join('\n')),
   h('p', { class: 'row' }, h('button', { type: 'button', class: 'main', onclick: () => print() }, 'Print'),
     h('button', { type: 'button', onclick: has }, 'I have the sheet'))]
+
+/**
+ * sheetNeeded warns a node that goes on alone that nobody can unlock it.
+ * @param {{needs_sheet?: boolean}} plan
+ */
+export const sheetNeeded = plan => plan.needs_sheet ? h('p', { class: 'note busy' }, 'While this node is alone, each start of its machine needs the recovery sheet.') : ''

@@ -5,15 +5,18 @@ import { redraw, want } from './store.js'
 import { and } from './format.js'
 import { capital } from './parts.js'
 import { asks, form } from './form.js'
-import { answered, note, waits } from './guide.js'
+import { advance, answered, byHand, note, some, waits } from './guide.js'
 import { chooses, opens } from './links.js'
 import { secret } from './places.js'
 import { aboutEncryption, printable } from './clustersheet.js'
+import { spareDisks } from './spares.js'
 
 /** @import { Guide, Plan, Step, Values } from './guide.js' */
+/** @import { Spare } from './spares.js' */
 /**
  * @typedef {{name: string, state: boolean, plain_pools?: string[], unlocked_by?: string[], need: number, bound: boolean, problems?: string[]}} Locks
- * @typedef {{key_id: string, changing_keys: boolean, waits?: string, nodes: Locks[]}} Disks
+ * @typedef {{key_id: string, changing_keys: boolean, waits?: string, nodes: Locks[], start?: string,
+ *   plain_volumes?: string[], spares?: Spare[], done?: number, total?: number, left?: string[]}} Disks
  */
 
 /**
@@ -34,18 +37,39 @@ const sheetForm = (isNew, command) => held.sheet ? h('div', {}, printable(held.s
   key: 'disk-sheet', button: 'Show the sheet', fields: [], send: () => ({ path: '/v1/encryption/sheet', body: { new: isNew } }),
   cli: () => command, done: (/** @type {any} */ sheet) => hold({ sheet }) })
 
-/** @type {(isDone: boolean, command: string, replaces?: string) => Step[]} */
-const newSheet = (isDone, command, replaces) => [
+/** @type {(isDone: boolean, command: string, replaces?: string, spares?: ReturnType<typeof spareDisks>) => Step[]} */
+const newSheet = (isDone, command, replaces, spares = spareDisks([])) => [
   { title: 'Print the recovery sheet', done: isDone || held.isPrinted, says: replaces ? 'Nothing changes until you type its key back.' : aboutEncryption,
     body: () => sheetForm(true, command) },
-  { title: 'Type the key from the sheet', done: isDone, says: 'That proves that the sheet can be read, and begins the work.', body: () => [form({
-    key: 'disk-key', button: replaces ? 'Change the key' : 'Encrypt', fields: [{ name: 'key', label: 'Recovery key', ...secret }], cli: () => command,
-    send: (/** @type {Values} */ f) => ({ path: '/v1/encryption/disks', body: { key: f.key, id: held.sheet?.id, replaces } }),
+  { title: 'Type the key from the sheet', done: isDone, says: ['That proves that the sheet can be read, and begins the work.',
+    spares.fields.length > 0 && 'Pick a blank disk for each pool, and the cluster moves the data there by itself.'], body: () => [form({
+    key: 'disk-key', button: replaces ? 'Change the key' : 'Encrypt', fields: [{ name: 'key', label: 'Recovery key', ...secret }, ...spares.fields],
+    cli: (/** @type {Values} */ f) => command + spares.flags(f),
+    send: (/** @type {Values} */ f) => ({ path: '/v1/encryption/disks', body: { key: f.key, id: held.sheet?.id, replaces, replace: spares.named(f) } }),
     done: chooses(d => ({ id: d.key_id })),
   }), h('p', {}, h('button', { type: 'button', class: 'small', onclick: () => hold({ sheet: held.sheet }) }, 'Show the sheet again'))] }]
 
 /** @type {(d?: Disks) => any} */
 const progress = d => [waits(capital(d?.waits)), d?.nodes.flatMap(n => n.problems ?? []).map(text => note('busy', text))]
+
+/**
+ * plainPools shows how far the pools have moved, and offers disks for those that have none.
+ * @param {Disks} d
+ */
+function plainPools(d) {
+  const going = (d.spares ?? []).filter(x => x.state !== 'done')
+  const settled = going.filter(x => x.state === 'moving' || !x.why) // a disk that was refused can be picked anew
+  const rest = d.nodes.flatMap(n => (n.plain_pools ?? []).map(pool => ({ node: n.name, pool })))
+    .filter(p => !settled.some(x => x.node === p.node && x.pool === p.pool))
+  const spares = spareDisks(rest, settled), [first, ...others] = spares.fields
+  const check = (/** @type {string} */ _, /** @type {Values} */ f) => spares.named(f) ? '' : 'Pick a disk for at least one pool.'
+  return [going.length > 0 && [advance('Move to the new disks', d.done ?? 0, d.total ?? 0), progress(d), h('p', { class: 'hint' }, 'You can close this tab.')],
+    d.plain_volumes && h('p', {}, `Plain pools still have replicas of ${some(d.plain_volumes)}. They get new ones where no encrypted pool has room.`),
+    rest.length > 0 && [form({
+      key: `spares-${JSON.stringify(rest)}`, button: 'Move the pools', fields: [{ ...first, check }, ...others], cli: (/** @type {Values} */ f) => `pmsapp encryption on${spares.flags(f)}`,
+      send: (/** @type {Values} */ f) => ({ path: '/v1/encryption/disks', body: { replace: spares.named(f) } }),
+    }), h('p', { class: 'row' }, rest.map(p => opens(`Replace ${p.pool} on ${p.node} in another way…`, 'replace-disk', p)))]].flat(2).filter(Boolean)
+}
 
 /** @type {(plan: (d?: Disks) => Plan) => Plan} */
 function withDisks(plan) {
@@ -56,13 +80,14 @@ function withDisks(plan) {
 /** @type {Guide} */
 export const encryptDisks = {
   title: 'Encrypt the disks', icon: 'key', says: 'A stolen disk or machine then tells nothing.',
-  plan: () => withDisks(d => ({
-    steps: [...newSheet(!!d, 'pmsapp encryption on'),
+  plan: s => withDisks(d => ({
+    steps: [...newSheet(!!d, 'pmsapp encryption on', undefined, spareDisks(d ? [] : s.nodes.flatMap(n => n.pools.map(p => ({ node: n.name, pool: p.path }))))),
       { title: 'Let the nodes encrypt their state', done: d?.nodes.every(n => n.state), body: () => progress(d),
         says: 'Each node restarts once, in a maintenance. Guests go on running.' },
       { title: 'Replace the plain pools', done: d?.nodes.every(n => !n.plain_pools), says: 'Each pool moves to a blank disk, which is encrypted. No volume loses a copy.',
-        body: () => d?.nodes.flatMap(n => (n.plain_pools ?? []).map(pool => h('p', {}, `${pool} on ${n.name} `, opens('Replace…', 'replace-disk', { node: n.name, pool })))) }],
-    end: ['All disks are encrypted. If some were plain before, overwrite them, change the keys of the cluster, and replace its other secrets.',
+        body: () => d && plainPools(d) }],
+    end: [d?.left ? 'All disks are encrypted. This is left for you to do:'
+      : 'All disks are encrypted. If some were plain before, overwrite them, change the keys of the cluster, and replace its other secrets.', d?.left && byHand(d.left),
       h('p', {}, opens('Change the keys…', 'new-keys'))],
   })),
 }
@@ -94,9 +119,15 @@ export function diskEncryption() {
   const e = want('/v1/encryption'), /** @type {Disks | undefined} */ d = e?.disks
   if (!d) return e?.traffic ? h('p', {}, 'The disks are plain. ', opens('Encrypt…', 'encrypt-disks')) : ''
   const isPlain = d.nodes.some(n => !n.state || n.plain_pools)
-  return h('div', {}, h('p', {}, `${isPlain ? 'Some disks are still plain' : 'All disks are encrypted'}. The recovery sheet has the key ID ${d.key_id}.`),
+  return h('div', {}, h('p', {}, `${isPlain ? 'Some disks are still plain' : 'All disks are encrypted'}. The recovery sheet has the key ID ${d.key_id}. ${d.start ?? ''}`),
     h('ul', {}, d.nodes.map(n => h('li', {}, `${n.name} ${n.bound && n.state ? 'is' : 'will be'} unlocked by ${unlockers(n)}.`))),
-    h('p', { class: 'row' }, isPlain && opens('Go on encrypting…', 'encrypt-disks'), opens('Recovery sheet…', 'disk-sheet'), opens('Change the recovery key…', 'new-disk-key'),
+    h('p', { class: 'row' }, (isPlain || d.left) && opens('Go on encrypting…', 'encrypt-disks'), opens('Recovery sheet…', 'disk-sheet'), opens('Change the recovery key…', 'new-disk-key'),
       asks({ text: 'Test the unlocking', key: 'check-locks', title: 'Test the unlocking', danger: false, change: { path: '/v1/encryption/check' }, cli: 'pmsapp encryption status --check',
         says: 'Each node tests its key servers and the headers of its disks. What fails becomes a warning.' })))
+}
+
+/** startNeeds says what encrypted machines need when all of them have been off. It is empty for plain ones. */
+export function startNeeds() {
+  const start = want('/v1/encryption')?.disks?.start
+  return start ? `The disks are encrypted. ${start}` : ''
 }

@@ -14,7 +14,7 @@ import { isRunning } from './runs.js'
 import { poolKey } from './replace.js'
 import { cutsOff } from './sessions.js'
 import { traffic } from './maintenance.js'
-import { diskEncryption } from './encryption.js'
+import { diskEncryption, startNeeds } from './encryption.js'
 import { addHomes, homes, knownHomes } from './homes.js'
 import { cables } from './cables.js'
 import { changePoolClass, classSpace } from './classes.js'
@@ -63,7 +63,7 @@ const poolActions = (s, n, p) => h('div', { class: 'row actions' }, isRunning(po
   : [n.state === 'alive' && opens('Replace…', 'replace-disk', { node: n.name, pool: p.path }), evacuate(n, p), remove(s, n, p)])
 
 const shutDown = () => cutsOff(null, 'Shut down the cluster', ['Shut the hosts down first: they lose their disks, and running guests get I/O errors.',
-  'All volumes are closed, and pmsApp stops on all nodes. Then you can switch the machines off. The cluster starts again with them, in any order.'], {
+  'All volumes are closed, and pmsApp stops on all nodes. Then you can switch the machines off. The cluster starts again with them, in any order.', startNeeds()].filter(Boolean), {
   key: 'shutdown', button: 'Shut down', once: true, fields: [], send: () => ({ path: '/v1/cluster/shutdown' }), cli: () => 'pmsapp cluster shutdown',
   left: a => a ? '' : 'There was no answer, so the cluster may be shut down or not. Look at the pages of the other nodes before you switch any machine off. If one of them opens, the cluster still runs.',
 })

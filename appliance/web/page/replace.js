@@ -164,7 +164,8 @@ export const replaceNode = {
             name && `If you have installed ${name} anew, keep its name and address instead. Its set-up asks whether it is ${name}, and then it takes its old place, without the steps below.`],
           body: () => [token(witness), waits('Waiting for the machine to join …')] },
         { title: 'Begin the replacement', done: run && `${run.call.body.by} takes its place.`, body: () => old && handing(key, old, others),
-          says: [old && copies(s, node), `In the end ${name ?? 'the old node'} is removed from the cluster, for good.`] },
+          says: [old && copies(s, node), `In the end ${name ?? 'the old node'} is removed from the cluster, for good.`,
+            old && want(`/v1/what-if?${new URLSearchParams({ command: 'node-remove', node: old.name })}`)?.locks] },
         { title: 'Copy the data, and remove the old node', done: run?.progress.done, body: () => progress(s, key, run) }],
       end: [`${node} is replaced. Its disk still has keys that open the cluster.`, h('p', {}, opens('Change the keys…', 'new-keys', {}, true))],
     }

@@ -5,7 +5,6 @@ import (
 	"flag"
 	"os"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
@@ -162,29 +161,6 @@ func (o *office) refuse() {
 	o.a.do(`refused 'nothing was changed yet' pmsapp encryption on >/host/first
 sed -E 's/(Recovery key: +)[^-]*-[^-]*/\1AAAAA-AAAAA/' /host/first >mistyped
 refused mistyped pmsapp encryption on --sheet mistyped`)
-}
-
-// convert encrypts everything while a guest writes.
-func (o *office) convert() {
-	o.withGuest(func(g *qemuguest.Guest) {
-		ctx, stop := context.WithCancel(o.t.Context())
-		var work sync.WaitGroup
-		defer work.Wait()
-		defer stop()
-		g.Work(ctx, &work, 1, 300*time.Millisecond)
-		o.a.do("pmsapp encryption on --sheet /host/first")
-		o.awaitDisks("a pool is still plain")
-		o.a.do(`install -d -o pmsapp /srv/pool; refused 'would stay plain' pmsapp pool add /srv/pool`)
-		for _, node := range []string{"guest1", "guest2"} { // It is refused while a node takes over a second to answer.
-			o.a.until("pmsapp pool replace " + node + " /dev/ubdb /dev/ubdc --detach")
-		}
-		o.awaitDisks("")
-		o.t.Logf("the slowest write during the conversion took %v", g.Slowest())
-	})
-	o.raw(false, o.a.disks[1], guestData, "PMSPOOL")
-	o.a.do(`test "$(systemctl show --value -p MemorySwapMax pmsapp)" = 0
-systemctl show -p After pmsapp | grep var-lib-pmsapp.mount
-test "$(blkid -po value -s PTTYPE /dev/ubdc)" = gpt`)
 }
 
 // changeKey: plain cryptsetup takes the new sheet, and not the former one. A closed port is found before a start.

@@ -58,15 +58,17 @@ var plans = map[string]plan{
 
 // manual has the tests that test-all does not run, with the reason.
 var manual = map[string]string{
-	"systemtest/guest TestEncryptedLife":   "it boots guests for five minutes (-encryption)",
-	"systemtest/guest TestPeers":           "it only measures (make bench-guest)",
-	"systemtest/guest TestReconnect":       "it only measures",
-	"systemtest/image TestAppliance":       "it boots an emulated machine for ten minutes (make image-test)",
-	"systemtest/kubernetes TestKubernetes": "it needs the programs of Kubernetes (make test-kubernetes)",
-	"systemtest/rig/libiscsi TestRecord":   "it records sessions for the fuzzer",
-	"systemtest/sim TestForever":           "it does not end (make sim)",
-	"systemtest/sim TestReplay":            "it repeats a seed that has failed",
-	"systemtest/sim/treesim TestReplay":    "it repeats a seed that has failed",
+	"systemtest/guest TestEncryptedLife":       "it boots guests for five minutes (-encryption)",
+	"systemtest/guest TestConversion":          "it boots guests for five minutes (-encryption)",
+	"systemtest/guest TestConversionInTrouble": "it boots guests for five minutes (-encryption)",
+	"systemtest/guest TestPeers":               "it only measures (make bench-guest)",
+	"systemtest/guest TestReconnect":           "it only measures",
+	"systemtest/image TestAppliance":           "it boots an emulated machine for ten minutes (make image-test)",
+	"systemtest/kubernetes TestKubernetes":     "it needs the programs of Kubernetes (make test-kubernetes)",
+	"systemtest/rig/libiscsi TestRecord":       "it records sessions for the fuzzer",
+	"systemtest/sim TestForever":               "it does not end (make sim)",
+	"systemtest/sim TestReplay":                "it repeats a seed that has failed",
+	"systemtest/sim/treesim TestReplay":        "it repeats a seed that has failed",
 }
 
 // units begins with the tests that wait most, so that they run beside the others.
@@ -82,7 +84,7 @@ var calm = system("web", "packages", "release", "foresight", "monitoring", "witn
 	"initiator", "nfsdoor", "failover")
 
 // apart matches the system tests that are manual, or have a stage of their own.
-const apart = `^Test(Appliance.*|Bites|Reworded|Replay|Forever|Record|Soak.*|Stories|Guest.*|EncryptedLife)$`
+const apart = `^Test(Appliance.*|Bites|Reworded|Replay|Forever|Record|Soak.*|Stories|Guest.*|EncryptedLife|Conversion.*)$`
 
 // roomy makes tests that only compute faster, by more memory. Other tests keep the setting that the program has.
 var roomy = []string{"GOGC=400"}

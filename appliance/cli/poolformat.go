@@ -25,6 +25,9 @@ type poolFormatCmd struct {
 
 func (cmd poolFormatCmd) Run(e *env) error {
 	held := ""
+	if !cmd.Wipe && vault.NewMachine("").LacksHeader(cmd.Path) {
+		return errors.New(headless(cmd.Path))
+	}
 	if cmd.Wipe {
 		if name := vault.MappingOf(cmd.Path); name != "" { // A mapping that is in use stays, and the device is refused.
 			_, _ = vault.NewMachine("").Do(e.ctx, vault.Request{Op: vault.Close, Path: name})
@@ -55,6 +58,10 @@ func (cmd poolFormatCmd) Run(e *env) error {
 	})
 }
 
+func headless(path string) string {
+	return path + " is an encrypted pool that has lost its header, which pmsapp pool repair restores"
+}
+
 // heldBy says what data on a block device would be destroyed by formatting it. It is empty if the device is blank, or
 // if it cannot be formatted anyway. isLast tells whether the device has the last copy of a volume that is known to be
 // in sync, or may have one because nobody can tell.
@@ -64,6 +71,8 @@ func (e *env) heldBy(path string) (text string, isLast bool) {
 	switch {
 	case !found.Device || errors.Is(err, replica.ErrInUse) || tooSmall != nil: // FormatDevice refuses it
 		return "", false
+	case vault.NewMachine("").LacksHeader(path):
+		return headless(path) + ". It may have the only copy of a volume.", true
 	case errors.As(err, new(poolfs.Encrypted)):
 		return fmt.Sprintf("%s: %v. It may have the only copy of a volume.", path, err), true
 	case replica.MayBePool(err):

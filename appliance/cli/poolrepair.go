@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/storage/vault"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -16,18 +18,27 @@ func (cmd poolRepairCmd) Run(e *env) error {
 	if info, err := os.Stat(cmd.Path); err == nil && info.IsDir() {
 		return fmt.Errorf("%s is a directory: name the block device of a pool", cmd.Path)
 	}
-	erased := ""
-	var refusal error
-	err := replica.Reclaim(cmd.Path, func(foreign string) error {
-		erased, refusal = foreign, cmd.agree(e, foreign)
+	var refusal, err error
+	path, isChanged := cmd.Path, false
+	agree := func(foreign string) error {
+		refusal = cmd.agree(e, foreign)
 		return refusal
-	})
+	}
+	if c, unknown := config.Load(e.Config); unknown == nil { // Only a node has copies of encrypted pools' headers.
+		path, isChanged, err = vault.NewMachine(c.State).RepairPool(e.ctx, path, agree)
+	}
+	if err == nil {
+		err = replica.Reclaim(path, func(foreign string) error {
+			isChanged = true
+			return agree(foreign)
+		})
+	}
 	switch {
 	case refusal != nil:
 		return refusal
 	case err != nil:
 		return fmt.Errorf("%s cannot be repaired: %w", cmd.Path, err)
-	case erased == "":
+	case !isChanged:
 		return e.done("No other program has data on %s, so nothing was changed.", cmd.Path)
 	}
 	return e.done("%s belongs to its pool again, and the node does the rest. Check the pool's volumes with "+

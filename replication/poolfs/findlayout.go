@@ -33,7 +33,7 @@ func findLayout(dev Device, front []byte, reclaims bool) (Layout, error) {
 	}
 	s := scanner{dev: dev}
 	if first, st := s.at(start); st == valid && first.number > 1 { // Format leaves 1, and no files
-		if what := foreignIn(front); what != "" && !reclaims {
+		if what := ForeignIn(front); what != "" && !reclaims {
 			return Layout{}, Overwritten{what}
 		}
 		l, err := s.fromLog(first)

@@ -62,7 +62,7 @@ func readTail(dev Device, l Layout) ([]byte, error) {
 // checkEnds is checkVacant for a caller that has read the ends of the device.
 func checkEnds(front, tail []byte) error {
 	disk, partition := front[:start], front[start:]
-	what := cmp.Or(systemIn(disk), foreignIn(disk), foreignIn(partition), foreignIn(tail))
+	what := cmp.Or(systemIn(disk), ForeignIn(disk), ForeignIn(partition), ForeignIn(tail))
 	if len(partition) > 0 && (has(partition, 0, magic) || gpt.HasOurs(partition, 0)) { // a pool inside our partition
 		what = anotherPool
 	}
@@ -72,9 +72,9 @@ func checkEnds(front, tail []byte) error {
 	return nil
 }
 
-// foreignIn names what others have at the beginning of a disk or partition. It returns "" if there are only zeros,
+// ForeignIn names what others have at the beginning of a disk or partition. It returns "" if there are only zeros,
 // remains of our own, and partition tables that give no space to anybody else.
-func foreignIn(b []byte) string {
+func ForeignIn(b []byte) string {
 	for off := 0; off < len(b); off += sectorSize {
 		s := b[off : off+sectorSize]
 		switch _, st := readSector(s); {

@@ -49,7 +49,8 @@ func (a LockFault) words(node string) (what, todo string) {
 				"make a backup of the catalog now, and let the machine join again with --reinstalled"
 		}
 		return "will not open its pool " + a.About + " after a restart",
-			"replace it before the machine restarts, with pmsapp pool replace " + node + " " + say.Word(a.About)
+			"run pmsapp pool repair " + say.Word(a.About) + " on its machine; if that fails, replace the pool " +
+				"before the machine restarts"
 	case KeyLacking:
 		return "lacks the recovery key", "give it again with pmsapp encryption on"
 	case NotConverted:

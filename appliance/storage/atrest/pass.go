@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"reflect"
 	"slices"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/storage/vault"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/contain"
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
 )
 
@@ -113,7 +115,8 @@ func (p *pass) addSlots(ctx context.Context) (good []Pool) {
 		all = slices.Insert(all, 0, Pool{})
 	}
 	for _, x := range all {
-		if p.once(ctx, warning.NotBound, p.policy.Round+x.Mapping, vault.Request{Op: vault.AddSlot, Path: x.Path}) {
+		if p.once(ctx, warning.NotBound, p.policy.Round+x.Mapping,
+			vault.Request{Op: vault.AddSlot, Path: x.Path, Pool: x.ID}) {
 			good = append(good, x)
 		}
 	}
@@ -136,12 +139,26 @@ func (p *pass) dropFormer(ctx context.Context, headers []Pool) {
 		}
 		for _, x := range headers {
 			p.once(ctx, warning.FormerKeyLeft, p.policy.Round+x.Mapping,
-				vault.Request{Op: vault.DropSlots, Path: x.Path})
+				vault.Request{Op: vault.DropSlots, Path: x.Path, Pool: x.ID})
 		}
 	}
+	p.tidyCopies(ctx)
 	if !slices.ContainsFunc(p.found, func(x warning.LockFault) bool { return x.Problem != warning.StateTight }) {
 		p.lock.Done, p.lock.Only = p.policy.Round, p.st.AtRest.Key
 	}
+}
+
+// tidyCopies is repeated when a pool comes or goes, because one that was absent brings the slots of former keys.
+func (p *pass) tidyCopies(ctx context.Context) {
+	var known []ids.Pool
+	for _, x := range p.self.Pools {
+		known = append(known, x.ID)
+	}
+	for _, x := range p.pools { // the catalog may not have a new pool yet
+		known = append(known, x.ID)
+	}
+	p.once(ctx, warning.FormerKeyLeft, fmt.Sprint(p.policy.Round, known),
+		vault.Request{Op: vault.TidyCopies, Pools: known})
 }
 
 // tryServers asks each server on each link, because the test of a binding ends with the first answers.

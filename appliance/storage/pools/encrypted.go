@@ -21,6 +21,7 @@ import (
 // Mapper is vault.Devices.
 type Mapper interface {
 	Reach(path string) (string, error)
+	Mappings() []string
 	Fit(path string) error
 	Release(mapping string) error
 	MayMake(path string) error
@@ -49,6 +50,9 @@ type mapping struct {
 // Through makes the pools use a Mapper. It is called before OpenAll.
 func (p *Pools) Through(mapper Mapper) {
 	p.mappings = &mappings{Holder: p.replicas, machine: p.machine, mapper: mapper, known: map[string]*mapping{}}
+	for _, left := range mapper.Mappings() { // by a former process; they end unless their pools are opened again
+		p.mappings.known[left] = &mapping{used: time.Now()}
+	}
 	p.replicas, p.machine = p.mappings, p.mappings
 }
 

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -25,6 +26,9 @@ type binding struct {
 	Policy  catalog.Policy
 	Sealed  string // what clevis encrypt has made; empty: only the sheet unlocks the node
 	Sum     string // the SHA-256 of Sealed
+	// Direct has the key sealed for each URL by itself, if one server is enough. That is only a quicker way than
+	// Sealed, for which clevis asks all URLs at once, with two dozen processes for each.
+	Direct map[string]string `json:",omitempty"`
 }
 
 func (b binding) sum() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(b.Sealed))) }
@@ -54,7 +58,14 @@ func (m *Machine) bind(ctx context.Context, key recoverykey.Key, p catalog.Polic
 	}
 	defer turn.Close()
 	if was, err := m.readBinding(); err == nil && was.Key == key.ID() && was.Policy.Digest() == p.Digest() {
-		return cmp.Or(flush(m.at(home)), m.retest(ctx, was)) // a process may have died after its rename
+		// A process may have died after its rename. Servers that are away are no fault of the binding.
+		if err := flush(m.at(home)); err != nil || was.Sealed == "" {
+			return err
+		} else if _, away := reachable(ctx, p); away != nil {
+			return nil
+		} else if p.Need > 1 || was.Direct != nil {
+			return m.retest(ctx, was)
+		}
 	}
 	if IsEncrypted(m.state) || IsLocked(m.state) {
 		if err := cmp.Or(flush(m.stateFile()), m.opens(ctx, key, m.stateFile())); err != nil {
@@ -63,7 +74,7 @@ func (m *Machine) bind(ctx context.Context, key recoverykey.Key, p catalog.Polic
 	}
 	b := binding{Version: 1, State: m.state, Key: key.ID(), Policy: p}
 	if len(p.Servers) > 0 {
-		if b.Sealed, err = m.seal(ctx, key, p); err != nil {
+		if err := m.seal(ctx, key, &b); err != nil {
 			return err
 		}
 	}
@@ -75,62 +86,84 @@ func (m *Machine) bind(ctx context.Context, key recoverykey.Key, p catalog.Polic
 	return ownfile.Replace(m.at(home, "binding"), text)
 }
 
-// retest unseals the present binding, because its programs may have been removed. Servers that are away are no fault
-// of the binding.
+// retest unseals the present binding, because its programs may have been removed.
 func (m *Machine) retest(ctx context.Context, b binding) error {
-	if b.Sealed == "" || reachable(ctx, b.Policy) != nil {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, unsealLimit<<mostDoublings)
 	defer cancel()
-	_, err := m.unseal(ctx, b)
+	_, err := m.unseal(ctx, b.Sealed, b.Key)
 	return err
 }
 
-func (m *Machine) seal(ctx context.Context, key recoverykey.Key, p catalog.Policy) (string, error) {
-	if err := reachable(ctx, p); err != nil {
-		return "", err
+// seal tests only Sealed, because a start falls back on that.
+func (m *Machine) seal(ctx context.Context, key recoverykey.Key, b *binding) (err error) {
+	if _, err := reachable(ctx, b.Policy); err != nil {
+		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, bindLimit)
 	defer cancel()
-	sealed, err := m.run(ctx, []string{string(key)}, "clevis", "encrypt", "sss", pins(p))
-	if err != nil {
-		return "", err
+	encrypt := func(pin, config string) (string, error) {
+		sealed, err := m.run(ctx, []string{string(key)}, "clevis", "encrypt", pin, config)
+		return string(bytes.TrimSpace(sealed)), err
 	}
-	b := binding{Key: key.ID(), Sealed: string(bytes.TrimSpace(sealed))}
-	_, err = m.unseal(ctx, b)
-	return b.Sealed, err
+	if b.Policy.Need == 1 {
+		b.Direct = map[string]string{}
+		for _, u := range b.Policy.Servers {
+			for _, at := range u.URLs {
+				if b.Sealed, err = encrypt("tang", asJSON(tangPin(u, at))); err != nil {
+					return err
+				}
+				b.Direct[at] = b.Sealed
+			}
+		}
+	}
+	if len(b.Direct) != 1 {
+		if b.Sealed, err = encrypt("sss", pins(b.Policy)); err != nil {
+			return err
+		}
+	}
+	_, err = m.unseal(ctx, b.Sealed, b.Key)
+	return err
 }
 
-// pins returns the configuration for clevis-encrypt-sss(1). The URLs of one server form a group that counts once.
+type object = map[string]any
+
+func asJSON(o object) string {
+	b, _ := json.Marshal(o) // Machine.admit has parsed the advertisements.
+	return string(b)
+}
+
+// tangPin returns the configuration for clevis-encrypt-tang(1).
+func tangPin(u catalog.Unlocker, url string) object {
+	return object{"url": url, "adv": json.RawMessage(u.Key.Advert)}
+}
+
+// pins returns the configuration for clevis-encrypt-sss(1). The URLs of one server count once.
 func pins(p catalog.Policy) string {
-	type object = map[string]any
 	all := map[string][]object{}
 	for _, u := range p.Servers {
 		var links []object
 		for _, at := range u.URLs {
-			links = append(links, object{"url": at, "adv": json.RawMessage(u.Key.Advert)})
+			links = append(links, tangPin(u, at))
 		}
-		if len(links) == 1 {
-			all["tang"] = append(all["tang"], links[0])
+		if len(links) == 1 || p.Need == 1 {
+			all["tang"] = append(all["tang"], links...)
 		} else {
 			all["sss"] = append(all["sss"], object{"t": 1, "pins": object{"tang": links}})
 		}
 	}
-	b, _ := json.Marshal(object{"t": p.Need, "pins": all}) // Request.check has parsed the advertisements.
-	return string(b)
+	return asJSON(object{"t": p.Need, "pins": all})
 }
 
-func (m *Machine) unseal(ctx context.Context, b binding) (recoverykey.Key, error) {
-	out, err := m.run(ctx, []string{b.Sealed}, "clevis", "decrypt")
-	if err == nil && recoverykey.Key(out).ID() != b.Key {
+func (m *Machine) unseal(ctx context.Context, sealed string, id recoverykey.ID) (recoverykey.Key, error) {
+	out, err := m.run(ctx, []string{sealed}, "clevis", "decrypt")
+	if err == nil && recoverykey.Key(out).ID() != id {
 		err = errors.New("clevis has returned another key")
 	}
 	return recoverykey.Key(out), err
 }
 
 // boundKey asks the key servers once for the recovery key.
-func (m *Machine) boundKey(ctx context.Context) (recoverykey.Key, error) {
+func (m *Machine) boundKey(ctx context.Context) (key recoverykey.Key, err error) {
 	b, err := m.readBinding()
 	switch {
 	case err != nil:
@@ -138,19 +171,20 @@ func (m *Machine) boundKey(ctx context.Context) (recoverykey.Key, error) {
 	case b.Sealed == "":
 		return "", errors.New("it has no other node or key server that could unlock it")
 	}
-	if err := reachable(ctx, b.Policy); err != nil {
+	first, err := reachable(ctx, b.Policy)
+	if err != nil {
 		return "", err
 	}
-	ctx, cancel := context.WithTimeout(ctx, unsealLimit<<min(m.slow.Load(), mostDoublings))
-	defer cancel()
-	key, err := m.unseal(ctx, b)
-	if err != nil {
-		if ctx.Err() != nil {
+	for _, sealed := range slices.Compact([]string{cmp.Or(b.Direct[first], b.Sealed), b.Sealed}) {
+		soon, cancel := context.WithTimeout(ctx, unsealLimit<<min(m.slow.Load(), mostDoublings))
+		if key, err = m.unseal(soon, sealed, b.Key); err != nil && soon.Err() != nil {
 			m.slow.Add(1)
 		}
-		return "", fmt.Errorf("its binding does not open: %w", err)
+		if cancel(); err == nil {
+			return key, nil
+		}
 	}
-	return key, nil
+	return "", fmt.Errorf("its binding does not open: %w", err)
 }
 
 // Awaits says in full sentences what would unlock a locked node.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/say"
 	"github.com/pmsapp/pmsapp/replication/poolfs"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
@@ -23,24 +24,45 @@ type Devices struct {
 	Cluster ids.Cluster
 }
 
-// Reach returns the path under which the pool at a path can be read. It maps an encrypted pool of this cluster.
+// Reach returns the path under which the pool at a path can be read. It maps an encrypted pool of this cluster, and
+// first restores its header if that was erased.
 func (d Devices) Reach(path string) (string, error) {
 	if !isBlockDevice(path) {
 		return path, nil
 	}
-	// A mapping that is there stays usable even if its header has been damaged since.
-	_, err := replica.Peek(path)
-	header, _ := errors.AsType[poolfs.Encrypted](err)
-	if header.Unfinished || header.Cluster != d.Cluster.String() && MappingOf(path) == "" {
-		return path, nil
-	}
-	if MappingOf(path) == "" {
+	header, _, err := d.look(path)
+	if err == nil && MappingOf(path) == "" { // A mapping stays usable even if its header has been damaged since.
+		if header.Unfinished || header.Cluster != d.Cluster.String() {
+			return path, nil
+		}
 		err = d.Fit(path)
 	}
-	if name := MappingOf(path); name != "" {
+	switch name := MappingOf(path); {
+	case header.Unfinished:
+		return path, nil
+	case name != "":
 		return mapped(name), nil
 	}
 	return "", cmp.Or(err, os.ErrNotExist)
+}
+
+// look reads a device. One without a header may be a pool of this node all the same, which only root can find out.
+func (d Devices) look(path string) (header poolfs.Encrypted, blank bool, _ error) {
+	found, err := replica.Peek(path)
+	if isBlockDevice(path) && mayLackHeader(found, err) && MappingOf(path) == "" && len(d.Ring.All()) > 0 {
+		if err := d.do(Request{Op: Restore, Path: path, Keys: d.Ring.All()}); err != nil {
+			return header, false, err
+		}
+		found, err = replica.Peek(path)
+	}
+	header, _ = errors.AsType[poolfs.Encrypted](err)
+	return header, isBlank(found, err), nil
+}
+
+// Mappings returns the paths of the mappings of all pools on this machine.
+func (Devices) Mappings() []string {
+	all, _ := filepath.Glob(mapped(poolMapping + "*")) // The pattern is valid.
+	return all
 }
 
 // Fit maps an encrypted pool, or lets its mapping grow with its disk.
@@ -64,12 +86,13 @@ func (d Devices) MayMake(path string) error {
 
 // Prepare encrypts a blank device that is to become a pool. It leaves all else alone.
 func (d Devices) Prepare(path string) (mayMake bool, err error) {
-	found, err := replica.Peek(path)
-	header, _ := errors.AsType[poolfs.Encrypted](err)
+	header, blank, err := d.look(path)
 	switch {
+	case err != nil:
+		return false, err
 	case !header.Unfinished && (header.Cluster == d.Cluster.String() || MappingOf(path) != ""):
 		return true, nil
-	case !isBlank(found, err):
+	case !blank:
 		return false, nil // whatever a second look may find, it must not become a plain pool
 	}
 	if err := d.MayMake(path); err != nil || !isBlockDevice(path) {
@@ -83,6 +106,10 @@ func (d Devices) Prepare(path string) (mayMake bool, err error) {
 
 func (d Devices) do(r Request) error {
 	_, err := d.Root.Do(context.Background(), r)
+	if errors.Is(err, ErrHeader) {
+		return fmt.Errorf("%w; if nobody needs that, run on this machine: pmsapp pool repair %s",
+			poolfs.Overwritten{With: otherData}, say.Word(r.Path))
+	}
 	return err
 }
 

@@ -64,7 +64,7 @@ func copyState(from, to *os.Root) error {
 }
 
 func copyFile(from, to *os.Root, name string) error {
-	in, err := from.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	in, err := openOwned(from, name, os.O_RDONLY)
 	if err != nil {
 		return err
 	}
@@ -84,7 +84,7 @@ func eraseAll(dir *os.Root, stays func(name string) bool) error {
 		if !info.Mode().IsRegular() || stays(name) {
 			return nil
 		}
-		if f, err := dir.OpenFile(name, os.O_WRONLY|syscall.O_NONBLOCK, 0); err == nil {
+		if f, err := openOwned(dir, name, os.O_WRONLY); err == nil {
 			overwrite(f, 1)
 			f.Close()
 		}

@@ -69,6 +69,8 @@ func (m *Machine) format(ctx context.Context, path string, of ids.Cluster, key r
 		return errors.New("the state of this node is not encrypted yet")
 	case !isBlank(found, err):
 		return fmt.Errorf("%s is not blank: %w", path, cmp.Or(err, replica.ErrNotEmpty))
+	case m.LacksHeader(d.path):
+		return fmt.Errorf("%s is a pool that has lost its header: run pmsapp pool repair on it", path)
 	case d.Taken() != "":
 		return fmt.Errorf("%s cannot be a pool: %s", path, d.Taken())
 	case d.Size() < leastPool:
@@ -102,7 +104,15 @@ func (m *Machine) openPool(ctx context.Context, path string, keys []recoverykey.
 	}
 	defer d.claim.Close()
 	if MappingOf(d.path) == "" {
-		if err := m.mapPool(ctx, d, keys); errors.Is(err, errWrongKey) {
+		err := m.mapPool(ctx, d, keys)
+		if errors.Is(err, errWrongKey) || errors.As(err, new(refusal)) {
+			if failed := m.restorePool(ctx, d.path, keys); failed == nil {
+				err = m.mapPool(ctx, d, keys)
+			} else if !errors.Is(failed, errNoCopy) {
+				err = failed
+			}
+		}
+		if errors.Is(err, errWrongKey) {
 			return fmt.Errorf("the encrypted pool %s needs another sheet, or its header is damaged: try your other "+
 				"sheets with pmsapp unlock --sheet FILE on that machine", path)
 		} else if err != nil {

@@ -25,6 +25,9 @@ const searchPath = "/usr/sbin:/usr/bin:/sbin:/bin:/usr/libexec"
 // errWrongKey is returned when no slot of a header opens with a key.
 var errWrongKey = errors.New("the recovery key does not open it")
 
+// refusal is an error of cryptsetup about its arguments. If it was only to read a header, then it has found none.
+type refusal struct{ error }
+
 func findProgram(name string) (string, error) {
 	for _, dir := range filepath.SplitList(searchPath) {
 		if path, err := exec.LookPath(filepath.Join(dir, name)); err == nil {
@@ -63,7 +66,7 @@ func runProgram(ctx context.Context, inputs []string, name string, args ...strin
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 		err = cmd.Wait()
 	}
-	const wrongPassphrase = 2 // cryptsetup(8)
+	const wrongArguments, wrongPassphrase = 1, 2 // cryptsetup(8)
 	switch {
 	case err == nil:
 		return io.ReadAll(io.NewSectionReader(files[2], 0, maxMessage))
@@ -71,7 +74,11 @@ func runProgram(ctx context.Context, inputs []string, name string, args ...strin
 		return nil, errWrongKey
 	}
 	said, _ := io.ReadAll(io.NewSectionReader(files[3], 0, 300))
-	return nil, fmt.Errorf("%s: %w: %s", name, cmp.Or(ctx.Err(), err), strings.Join(strings.Fields(string(said)), " "))
+	err = fmt.Errorf("%s: %w: %s", name, cmp.Or(ctx.Err(), err), strings.Join(strings.Fields(string(said)), " "))
+	if name == "cryptsetup" && cmd.ProcessState.ExitCode() == wrongArguments {
+		return nil, refusal{err}
+	}
+	return nil, err
 }
 
 func inMemory(text string) (*os.File, error) {
@@ -100,11 +107,8 @@ func (m *Machine) probe(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := m.call(ctx, "modprobe", "--all", "dm-crypt", "loop"); err != nil || !exists("/dev/mapper/control") {
-		return errors.New("the kernel has no dm-crypt, or this is a container: use a machine with Debian's kernel")
-	}
-	if IsEncrypted(m.state) {
-		return nil
+	if err := m.probeKernel(ctx); err != nil || IsEncrypted(m.state) {
+		return err
 	}
 	var own, parent unix.Stat_t
 	if err := cmp.Or(unix.Lstat(m.state, &own), unix.Stat(filepath.Dir(m.state), &parent)); err != nil {
@@ -118,6 +122,15 @@ func (m *Machine) probe(ctx context.Context) error {
 	_, err := m.sizeFor(m.state)
 	return err
 }
+
+func (m *Machine) probeKernel(ctx context.Context) error {
+	if m.call(ctx, "modprobe", "--all", "dm-crypt", "loop") != nil || !exists(m.at("/dev/mapper/control")) {
+		return errNoCrypt
+	}
+	return nil
+}
+
+var errNoCrypt = errors.New("the kernel has no dm-crypt, or this is a container: use a machine with Debian's kernel")
 
 func exists(path string) bool {
 	_, err := os.Lstat(path)

@@ -1,11 +1,9 @@
 package vault
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -13,7 +11,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/pmsapp/pmsapp/internal/ownfile"
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
 )
 
@@ -87,7 +84,7 @@ func (r *Ring) change(before, behind []recoverykey.Key) error {
 
 // readRing skips lines that are damaged. The other nodes have those keys.
 func readRing(dir string) (keys []recoverykey.Key, err error) {
-	b, err := os.ReadFile(filepath.Join(dir, ringName))
+	b, err := readOwned(dir, ringName)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("reading the recovery keys: %w", err)
 	}
@@ -105,23 +102,7 @@ func writeRing(dir string, keys []recoverykey.Key) error {
 	for _, k := range keys {
 		b = fmt.Appendln(b, k.ID(), string(k))
 	}
-	return writeAsOwner(filepath.Join(dir, ringName), b)
-}
-
-// writeAsOwner atomically replaces a file by one that belongs to the owner of its directory.
-func writeAsOwner(file string, b []byte) error {
-	var dir unix.Stat_t
-	if err := unix.Stat(filepath.Dir(file), &dir); err != nil {
-		return err
-	}
-	next, err := ownfile.Prepare(file, b)
-	if err == nil && os.Geteuid() == 0 {
-		err = os.Lchown(next, int(dir.Uid), int(dir.Gid))
-	}
-	if err != nil {
-		return err
-	}
-	return cmp.Or(os.Rename(next, file), flush(filepath.Dir(file)))
+	return writeOwned(dir, ringName, b)
 }
 
 // ForbidDumps keeps the memory of this process and of its children out of core dumps, which lie on a plain disk.

@@ -84,13 +84,16 @@ func answer(ctx context.Context, conn net.Conn, root Root, log *slog.Logger) err
 	var a reply
 	err := json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&r)
 	if err == nil {
+		r.sender, err = senderOf(conn)
+	}
+	if err == nil {
 		contain.Go(log, func() error {
 			defer cancel()
 			_, err := io.Copy(io.Discard, conn)
 			return err
 		})
 		a.Key, err = root.Do(ctx, r)
-		if err == nil || r.Op != Unlock && r.Op != Open { // these two are repeated without end
+		if r.Op != Restore && (err == nil || r.Op != Unlock && r.Op != Open) { // these are repeated without end
 			log.Info("a request of the node", "op", r.Op, "path", r.Path, "err", err)
 		}
 	}

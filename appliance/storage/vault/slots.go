@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 	"strconv"
 
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
 )
 
@@ -44,11 +44,11 @@ func (m *Machine) luksOpen(ctx context.Context, keys []recoverykey.Key, path, na
 	return err
 }
 
-func (m *Machine) close(ctx context.Context, name string) error {
+func (m *Machine) close(ctx context.Context, name string, more ...string) error {
 	if !exists(m.at(mapped(name))) {
 		return nil
 	}
-	return m.call(ctx, "cryptsetup", "close", name)
+	return m.call(ctx, "cryptsetup", append([]string{"close", name}, more...)...)
 }
 
 func mapped(name string) string { return "/dev/mapper/" + name }
@@ -58,28 +58,60 @@ func (m *Machine) opens(ctx context.Context, key recoverykey.Key, header string)
 	return m.cryptsetup(ctx, key, "open", header, "--test-passphrase")
 }
 
-// headerOf returns the file or device that has the header of an open pool or, without a path, of the state.
-func (m *Machine) headerOf(path string) (string, error) {
-	if path == "" {
-		return m.stateFile(), nil
-	}
-	if layers := mappingOn(path).Layers(); len(layers) > 1 {
-		return "/dev/" + layers[1].Name(), nil
-	}
-	return "", fmt.Errorf("%s is no encrypted pool that is open", path)
-}
-
-// ErrHeader is returned for AddSlot if cryptsetup finds no header, or one that none of the keys opens.
+// ErrHeader is returned if cryptsetup finds no header, or one that none of the keys opens.
 var ErrHeader = errors.New("its header is damaged")
 
-func (m *Machine) addSlot(ctx context.Context, path string, keys []recoverykey.Key) error {
-	header, err := m.headerOf(path)
+// opensAny returns ErrHeader unless one of the keys opens a header.
+func (m *Machine) opensAny(ctx context.Context, keys []recoverykey.Key, header string) error {
+	for _, key := range keys {
+		if err := m.opens(ctx, key, header); errors.As(err, new(refusal)) {
+			break
+		} else if !errors.Is(err, errWrongKey) {
+			return err
+		}
+	}
+	return ErrHeader
+}
+
+// headerOf returns the header of an open pool or, without a path, of the state.
+func (m *Machine) headerOf(path string) (header, error) {
+	if path == "" {
+		return header{path: m.stateFile(), isState: true}, nil
+	}
+	if layers := mappingOn(path).Layers(); len(layers) > 1 {
+		return header{path: "/dev/" + layers[1].Name()}, nil
+	}
+	return header{}, fmt.Errorf("%s is no encrypted pool that is open", path)
+}
+
+func (m *Machine) addSlot(ctx context.Context, path string, pool ids.Pool, keys []recoverykey.Key) error {
+	h, err := m.headerOf(path)
 	if err != nil {
 		return err
 	}
-	const noHeader = 1 // the status of cryptsetup(8)
-	err = m.opens(ctx, keys[0], header)
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == noHeader {
+	return m.tendHeader(ctx, h, m.copyOf(h, pool), keys)
+}
+
+// tendHeader ends with a header and a copy that both open with the first key. Either of them may be damaged before.
+func (m *Machine) tendHeader(ctx context.Context, h header, copy string, keys []recoverykey.Key) error {
+	tend := func() error {
+		if err := m.ensureSlot(ctx, h.path, keys); err != nil {
+			return err
+		}
+		return m.keepCopy(ctx, h, copy, keys[0])
+	}
+	if err := tend(); !errors.Is(err, ErrHeader) {
+		return err
+	}
+	if err := m.restore(ctx, h, copy, keys); err != nil {
+		return fmt.Errorf("%w, and was not restored: %w", ErrHeader, err)
+	}
+	return tend()
+}
+
+func (m *Machine) ensureSlot(ctx context.Context, header string, keys []recoverykey.Key) error {
+	err := m.opens(ctx, keys[0], header)
+	if errors.As(err, new(refusal)) {
 		return ErrHeader
 	} else if !errors.Is(err, errWrongKey) {
 		return err
@@ -99,13 +131,12 @@ func (m *Machine) addSlot(ctx context.Context, path string, keys []recoverykey.K
 	return m.opens(ctx, keys[0], header)
 }
 
-// dropSlots removes slots only while the key that stays opens the header. Slots that an admin has added stay, too.
-func (m *Machine) dropSlots(ctx context.Context, path string, keys []recoverykey.Key) error {
-	header, err := m.headerOf(path)
+func (m *Machine) dropSlots(ctx context.Context, path string, pool ids.Pool, keys []recoverykey.Key) error {
+	h, err := m.headerOf(path)
 	if err != nil {
 		return err
 	}
-	if path == "" {
+	if h.isState {
 		turn, err := m.turn(ctx)
 		if err != nil {
 			return err
@@ -115,6 +146,14 @@ func (m *Machine) dropSlots(ctx context.Context, path string, keys []recoverykey
 			return cmp.Or(err, errors.New("the binding still has a former key"))
 		}
 	}
+	if err := m.removeSlots(ctx, h.path, keys); err != nil {
+		return err
+	}
+	return m.keepCopy(ctx, h, m.copyOf(h, pool), keys[0])
+}
+
+// removeSlots removes slots only while the key that stays opens the header. Slots that an admin has added stay, too.
+func (m *Machine) removeSlots(ctx context.Context, header string, keys []recoverykey.Key) error {
 	if err := cmp.Or(flush(header), m.opens(ctx, keys[0], header)); err != nil {
 		return err
 	}

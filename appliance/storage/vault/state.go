@@ -37,8 +37,8 @@ func IsEncrypted(state string) bool { return blockdev.Under("/", state).CryptNam
 
 // IsLocked tells whether the state is encrypted, and not mounted.
 func IsLocked(state string) bool {
-	_, _, err := cluster.Peek(state)
-	return errors.Is(err, cluster.ErrLocked)
+	b, _ := readOwned(state, identityName)
+	return string(b) == cluster.LockedIdentity
 }
 
 // Use waits while a state directory is being encrypted, and prevents that until release is called.
@@ -64,6 +64,9 @@ func (m *Machine) newFile() string   { return m.state + ".luks.new" }
 
 // sizeFor returns the size of the LUKS file for a directory. It refuses one with things that are no part of a state.
 func (m *Machine) sizeFor(from string) (int64, error) {
+	if err := checkParents(m.state); err != nil {
+		return 0, err
+	}
 	dir, err := os.OpenRoot(from)
 	if err != nil {
 		return 0, err
@@ -107,11 +110,13 @@ func (m *Machine) Adopt(ctx context.Context, from string, keys []recoverykey.Key
 		return err
 	}
 	defer turn.Close()
-	switch _, _, err := cluster.Peek(from); {
+	switch _, err := readOwned(from, identityName); {
 	case IsEncrypted(m.state):
 		return fmt.Errorf("an encrypted state is still mounted: umount %s, and put that directory aside", m.state)
 	case err != nil:
 		return err
+	case IsLocked(from):
+		return cluster.ErrLocked
 	case from != m.state && exists(filepath.Join(m.state, identityName)):
 		return cluster.ErrMember
 	}
@@ -122,7 +127,11 @@ func (m *Machine) Adopt(ctx context.Context, from string, keys []recoverykey.Key
 		return fmt.Errorf("the node has not stopped: %w", err)
 	}
 	defer stopped.Close()
-	if err := m.build(ctx, from, keys); err != nil {
+	size, err := m.sizeFor(from)
+	if err != nil {
+		return err
+	}
+	if err := m.build(ctx, from, size, keys); err != nil {
 		return errors.Join(err, m.discard(context.WithoutCancel(ctx)))
 	}
 	if from != m.state { // whatever lies in the state directory was not copied, so it must not be erased
@@ -146,11 +155,7 @@ func (m *Machine) discard(ctx context.Context) error {
 }
 
 // build makes newFile, and then opens it again as a start of the machine would.
-func (m *Machine) build(ctx context.Context, from string, keys []recoverykey.Key) error {
-	size, err := m.sizeFor(from)
-	if err != nil {
-		return err
-	}
+func (m *Machine) build(ctx context.Context, from string, size int64, keys []recoverykey.Key) error {
 	file, device, at := m.newFile(), mapped(stateMapping), m.at(scratch, "new")
 	return inOrder(
 		func() error { return m.discard(ctx) },
@@ -204,22 +209,24 @@ func fill(dir, from string, keys []recoverykey.Key) error {
 	if err := copyState(source, target); err != nil {
 		return err
 	}
+	if _, _, err := cluster.Peek(dir); err != nil { // here the daemon cannot change the files
+		return err
+	}
 	return writeRing(dir, keys)
 }
 
 func (m *Machine) markLocked() error {
-	identity := filepath.Join(m.state, identityName)
-	plain, absent := os.OpenFile(identity, os.O_WRONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
-	if absent == nil {
-		defer plain.Close()
-	}
-	if err := writeAsOwner(identity, []byte(cluster.LockedIdentity)); err != nil {
+	return inDir(m.state, func(dir *os.Root) error {
+		plain, absent := openOwned(dir, identityName, os.O_WRONLY)
+		if absent == nil {
+			defer plain.Close()
+		}
+		err := writeOwned(m.state, identityName, []byte(cluster.LockedIdentity))
+		if err == nil && absent == nil {
+			overwrite(plain, 0)
+		}
 		return err
-	}
-	if absent == nil {
-		overwrite(plain, 0)
-	}
-	return nil
+	})
 }
 
 func (m *Machine) nameState() error {

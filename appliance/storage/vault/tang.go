@@ -12,7 +12,9 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
+	"regexp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,10 +25,12 @@ import (
 
 // This file talks to key servers. It needs no root, and handles no secret.
 
-// askLimit is how long a key server may take for an answer, and connectLimit to take a connection.
+// askLimit is how long a key server may take for an answer, and connectLimit to take a connection. After nextLink
+// without an answer, its next link is tried as well.
 const (
 	askLimit     = 10 * time.Second
 	connectLimit = 2 * time.Second
+	nextLink     = time.Second
 )
 
 // point is the public key by which a server unlocks. Its JSON is the form of which RFC 7638 takes the thumbprint.
@@ -69,10 +73,12 @@ func ParseAdvert(b []byte) (catalog.ServerKey, error) {
 	return catalog.ServerKey{ID: base64.RawURLEncoding.EncodeToString(sum[:]), Advert: advert}, nil
 }
 
+var hostForm = regexp.MustCompile(`^[\pL\pN._:\[\]-]+$`)
+
 // addressOf returns the host and the port in the URL of a key server.
 func addressOf(server string) (string, error) {
 	u, err := url.Parse(server)
-	if err != nil || u.Hostname() == "" || server != "http://"+u.Host {
+	if err != nil || u.Hostname() == "" || server != "http://"+u.Host || !hostForm.MatchString(u.Host) {
 		return "", fmt.Errorf("%.100q is not the address of a key server, as in http://192.168.1.5:7500", server)
 	}
 	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "80")), nil
@@ -106,7 +112,8 @@ func askServer(ctx context.Context, method, server, path string, body []byte) ([
 	if err != nil {
 		return nil, err
 	}
-	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req) // no proxy, and no redirection
+	direct := http.Transport{DisableKeepAlives: true, DialContext: (&net.Dialer{Timeout: connectLimit}).DialContext}
+	resp, err := direct.RoundTrip(req) // no proxy, and no redirection
 	if err != nil {
 		return nil, fmt.Errorf("%s does not answer: %w", server, err)
 	}
@@ -117,30 +124,41 @@ func askServer(ctx context.Context, method, server, path string, body []byte) ([
 	return io.ReadAll(io.LimitReader(resp.Body, catalog.MaxAdvert+1))
 }
 
-// reachable returns as soon as enough servers take connections. That costs far less than a vain attempt of clevis.
-func reachable(ctx context.Context, p catalog.Policy) error {
-	ctx, cancel := context.WithTimeout(ctx, connectLimit)
+// reachable returns as soon as enough servers have shown that they can use their keys, with the URL of the last one.
+// That costs far less than a vain attempt of clevis. If enough of them only take connections, the URL is empty: they
+// may be slow, so clevis has the last word. Each connection starts a tangd, so the links of a server take turns.
+func reachable(ctx context.Context, p catalog.Policy) (last string, _ error) {
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var open atomic.Int32
+	var open, answers atomic.Int32
 	var all contain.Group
 	for _, u := range p.Servers {
-		count := sync.OnceFunc(func() {
-			if int(open.Add(1)) >= p.Need {
-				cancel()
-			}
-		})
-		for _, server := range u.URLs {
+		var opened, answered sync.Once
+		traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+			GotConn: func(httptrace.GotConnInfo) { opened.Do(func() { open.Add(1) }) }})
+		var before chan struct{} // is closed when the link before has ended
+		for i, server := range u.URLs {
+			turn, ended := before, make(chan struct{})
+			before = ended
 			all.Go(func() {
-				at, _ := addressOf(server)
-				if conn, err := new(net.Dialer).DialContext(ctx, "tcp", at); err == nil {
-					conn.Close()
-					count()
+				defer close(ended)
+				select {
+				case <-turn:
+				case <-time.After(time.Duration(i) * nextLink):
+				}
+				if TryServer(traced, server, u.Key) == nil {
+					answered.Do(func() {
+						if int(answers.Add(1)) == p.Need {
+							last = server
+							cancel()
+						}
+					})
 				}
 			})
 		}
 	}
 	if all.Wait(); int(open.Load()) < p.Need {
-		return fmt.Errorf("it cannot reach the key server of %s", Who(p.Need, p.Names()))
+		return "", fmt.Errorf("it cannot reach the key server of %s", Who(p.Need, p.Names()))
 	}
-	return nil
+	return last, nil
 }

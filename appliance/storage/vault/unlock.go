@@ -1,6 +1,7 @@
 package vault
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,17 +21,11 @@ func (m *Machine) unlock(ctx context.Context, typed []recoverykey.Key) (err erro
 		return nil
 	}
 	if len(typed) > 0 {
-		if err = m.unlockWith(ctx, typed[0]); errors.Is(err, errWrongKey) {
-			err = m.whyWrong(typed[0], err)
-		}
-		return err
+		return m.unlockWith(ctx, typed[0])
 	}
 	key, err := m.boundKey(ctx)
 	if err == nil {
 		err = m.unlockWith(ctx, key)
-	}
-	if errors.Is(err, errWrongKey) {
-		err = m.whyWrong(key, err)
 	}
 	if err != nil {
 		_ = os.WriteFile(m.at(scratch, whyName), []byte(err.Error()), 0o600) // The node logs it, too.
@@ -41,13 +36,28 @@ func (m *Machine) unlock(ctx context.Context, typed []recoverykey.Key) (err erro
 // whyName is the file that says why the binding has not unlocked the state.
 const whyName = "why"
 
-func (m *Machine) whyWrong(key recoverykey.Key, err error) error {
-	switch b, unknown := m.readBinding(); {
+// reopenState is called when a key has not opened the state. It says why, or restores the header and tries again.
+func (m *Machine) reopenState(ctx context.Context, file string, key recoverykey.Key, failed error) error {
+	err := m.opens(ctx, key, file)
+	hasNoHeader := errors.As(err, new(refusal))
+	if !hasNoHeader && !errors.Is(err, errWrongKey) {
+		return cmp.Or(err, m.probeKernel(ctx), failed)
+	}
+	// A key that an intact header has given up must not bring an older copy back.
+	b, unknown := m.readBinding()
+	if h := (header{path: file, isState: true}); hasNoHeader || unknown != nil || b.Key == key.ID() {
+		if err := m.restore(ctx, h, m.at(copies, stateCopy), []recoverykey.Key{key}); err == nil {
+			return m.openState(ctx, file, key)
+		} else if !errors.Is(err, errNoCopy) {
+			return fmt.Errorf("the header of %s is damaged, and was not restored: %w", file, err)
+		}
+	}
+	switch err = fmt.Errorf("%s: %w", file, errWrongKey); {
 	case unknown != nil:
 		return fmt.Errorf("%w: it is mistyped, or is from another sheet", err)
 	case b.Key == key.ID():
-		return fmt.Errorf("%w, although it is the right one: the header is damaged, so put the state directory "+
-			"aside, and join with --reinstalled", err)
+		return fmt.Errorf("%w, although it is the right one: the header and its copy are damaged, so put the state "+
+			"directory aside, and join with --reinstalled", err)
 	default:
 		return fmt.Errorf("%w: it is mistyped, or is not from the sheet with the key ID %s", err, b.Key)
 	}
@@ -67,7 +77,9 @@ func (m *Machine) unlockWith(ctx context.Context, key recoverykey.Key) error {
 		file = m.newFile()
 	}
 	if err := m.openState(ctx, file, key); err != nil {
-		return err
+		if err := m.reopenState(ctx, file, key, err); err != nil {
+			return err
+		}
 	}
 	if err := m.mountState(ctx); err != nil {
 		return err

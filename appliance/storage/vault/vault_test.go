@@ -1,16 +1,20 @@
 package vault
 
 import (
+	"cmp"
 	"context"
-	"crypto/x509"
 	"encoding/base64"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -19,83 +23,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/contain"
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
 )
-
-// bench is a Machine whose programs are models. A header is a file with one key on each line, and a mount puts the
-// directory with the encrypted files in the place of another one.
-type bench struct {
-	*Machine
-	t       *testing.T
-	mounted string
-	calls   int
-	before  func(program string) error
-}
-
-func newBench(t *testing.T) *bench {
-	root := t.TempDir()
-	b := &bench{t: t, Machine: &Machine{root: root, state: filepath.Join(root, "state")}}
-	b.run = b.program
-	_, err := cluster.Init(b.state, "a", "192.0.2.1:7460", nil,
-		func(*x509.Certificate) (string, error) { return "", nil })
-	b.must(err)
-	return b
-}
-
-func (b *bench) must(err error) {
-	b.t.Helper()
-	if err != nil {
-		b.t.Fatal(err)
-	}
-}
-
-func (b *bench) do(op Op, keys ...recoverykey.Key) error {
-	_, err := b.Do(b.t.Context(), Request{Op: op, Keys: keys})
-	return err
-}
-
-func (b *bench) program(_ context.Context, in []string, name string, args ...string) ([]byte, error) {
-	if b.calls++; b.before != nil {
-		if err := b.before(name); err != nil {
-			return nil, err
-		}
-	}
-	switch name {
-	case "cryptsetup":
-		return nil, modelSlots(args[0], args[1], in)
-	case "clevis":
-		return []byte(in[0]), nil
-	case "mkfs.ext4":
-		b.must(errors.Join(os.RemoveAll(b.at("inside")), os.Mkdir(b.at("inside"), 0o700)))
-	case "mount":
-		b.mounted = args[1]
-		b.must(errors.Join(os.Rename(b.mounted, b.at("beneath")), os.Rename(b.at("inside"), b.mounted)))
-	case "umount":
-		b.unmount()
-	}
-	return nil, nil
-}
-
-func modelSlots(action, header string, in []string) error {
-	text, _ := os.ReadFile(header)
-	slots := string(text)
-	switch {
-	case action == "luksFormat":
-		slots = in[0] + "\n"
-	case !strings.Contains(slots, in[0]):
-		return errWrongKey
-	case action == "luksAddKey":
-		slots += in[1] + "\n"
-	case action == "luksRemoveKey":
-		slots = strings.Replace(slots, in[0]+"\n", "", 1)
-	}
-	return os.WriteFile(header, []byte(slots), 0o600)
-}
-
-func (b *bench) unmount() {
-	if b.mounted != "" {
-		b.must(errors.Join(os.Rename(b.mounted, b.at("inside")), os.Rename(b.at("beneath"), b.mounted)))
-		b.mounted = ""
-	}
-}
 
 // TestAdoptCrashes cuts the power at each call of a program. After the restart the node has its newest state, once.
 func TestAdoptCrashes(t *testing.T) {
@@ -129,7 +56,7 @@ func TestCrashAfterMark(t *testing.T) {
 		b := newBench(t)
 		vote := filepath.Join(b.state, "vote")
 		b.must(errors.Join(os.WriteFile(vote, []byte("first"), 0o600),
-			b.build(t.Context(), b.state, []recoverykey.Key{key}), b.markLocked(),
+			b.build(t.Context(), b.state, leastState, []recoverykey.Key{key}), b.markLocked(),
 			os.WriteFile(vote, []byte(left), 0o600)))
 		b.wantUnlocked(key, "first")
 	}
@@ -159,14 +86,114 @@ func advert() string {
 	return `{"payload":"` + base64.RawURLEncoding.EncodeToString([]byte(`{"keys":[{"alg":"ECMR","x":"1"}]}`)) + `"}`
 }
 
+func answers(http.ResponseWriter, *http.Request) {}
+
+func hangs(_ http.ResponseWriter, r *http.Request) {
+	_, _ = io.Copy(io.Discard, r.Body) // Only then the server notices that its client has gone.
+	<-r.Context().Done()
+}
+
+// keyServer returns the URL of a model.
+func keyServer(t *testing.T, serve http.HandlerFunc) string {
+	server := httptest.NewServer(serve)
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+// TestFailingServers: a server that hangs, one without the key, and a closed port leave the node locked, and it says
+// whom it waits for. They do not hold up a start for which another link answers, and clevis is asked only for that one.
+func TestFailingServers(t *testing.T) {
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0) // it never listens
+	defer syscall.Close(fd)
+	err = cmp.Or(err, syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}))
+	at, unknown := syscall.Getsockname(fd)
+	if err != nil || unknown != nil {
+		t.Fatal(err, unknown)
+	}
+	closed := fmt.Sprint("http://127.0.0.1:", at.(*syscall.SockaddrInet4).Port)
+	for _, bad := range []string{keyServer(t, hangs), keyServer(t, http.NotFound), closed} {
+		b, key := newBench(t), recoverykey.New()
+		ctx, giveUp := context.WithCancel(t.Context())
+		defer giveUp()
+		var isBroken atomic.Bool
+		good := keyServer(t, func(w http.ResponseWriter, r *http.Request) {
+			if isBroken.Load() {
+				giveUp()
+				http.NotFound(w, r)
+			}
+		})
+		b.must(b.bind(t.Context(), key, catalog.Policy{Need: 1, Servers: []catalog.Unlocker{
+			{Name: "w", URLs: []string{bad}, Key: catalog.ServerKey{Advert: advert()}},
+			{Name: "b", URLs: []string{closed, good}, Key: catalog.ServerKey{Advert: advert()}}}}))
+		b.must(b.do(Encrypt, key))
+		b.unmount()
+		isBroken.Store(true)
+		b.before = func(name string) error { return map[string]error{"clevis": errors.New("it gets no key")}[name] }
+		if err := b.unlock(ctx, nil); err == nil || !strings.Contains(string(b.read(b.at(issue))), "waits for w or b") {
+			t.Errorf("%v; the console says %s", err, b.read(b.at(issue)))
+		}
+		isBroken.Store(false)
+		b.opened, b.before = nil, nil
+		b.must(b.do(Unlock))
+		if len(b.opened) != 1 || !strings.HasPrefix(b.opened[0], "tang") || !strings.Contains(b.opened[0], good) {
+			t.Error("clevis was asked for", b.opened)
+		}
+	}
+}
+
+// TestWithoutDirect: a binding whose Direct is damaged or missing unlocks the node, and gets that part again.
+func TestWithoutDirect(t *testing.T) {
+	b, key, url := newBench(t), recoverykey.New(), keyServer(t, answers)
+	p := catalog.Policy{Need: 1, Servers: []catalog.Unlocker{
+		{URLs: []string{url}, Key: catalog.ServerKey{Advert: advert()}}}}
+	b.must(errors.Join(b.bind(t.Context(), key, p), b.do(Encrypt, key)))
+	for _, direct := range []map[string]string{{url: "noise"}, nil} {
+		was, err := b.readBinding()
+		b.must(err)
+		was.Direct = direct
+		text, err := json.Marshal(was)
+		b.must(errors.Join(err, os.WriteFile(b.at(home, "binding"), text, 0o600)))
+		b.unmount()
+		b.must(b.do(Unlock))
+	}
+	b.must(b.bind(t.Context(), key, p))
+	if now, err := b.readBinding(); err != nil || now.Direct[url] == "" {
+		t.Error(now, err)
+	}
+}
+
+// TestClevisDecides: a server that takes connections is left to clevis, even if it does not answer our own question.
+func TestClevisDecides(t *testing.T) {
+	b, key := newBench(t), recoverykey.New()
+	b.must(errors.Join(b.bind(t.Context(), key, catalog.Policy{Need: 1, Servers: []catalog.Unlocker{
+		{URLs: []string{keyServer(t, http.NotFound)}, Key: catalog.ServerKey{Advert: advert()}}}}), b.do(Encrypt, key)))
+	b.unmount()
+	b.must(b.do(Unlock))
+}
+
+// TestKernelWithoutCrypt: a node that is started with such a kernel says so, and does not blame its key or its header.
+func TestKernelWithoutCrypt(t *testing.T) {
+	b, key := newBench(t), recoverykey.New()
+	b.must(b.do(Encrypt, key))
+	b.unmount()
+	b.run = func(ctx context.Context, in []string, name string, args ...string) ([]byte, error) {
+		if name == "modprobe" || slices.Contains(args, stateMapping) {
+			return nil, refusal{errors.ErrUnsupported}
+		}
+		return b.program(ctx, in, name, args...)
+	}
+	if err := b.do(Unlock, key); !errors.Is(err, errNoCrypt) {
+		t.Error(err)
+	}
+}
+
 // TestKeepsWhatWorks: requests in a wrong order, and a binding that fails its test, leave the node unlockable.
 func TestKeepsWhatWorks(t *testing.T) {
 	b, old, next := newBench(t), recoverykey.New(), recoverykey.New()
-	server := httptest.NewServer(nil)
-	defer server.Close()
+	server := keyServer(t, answers)
 	bind := func(key recoverykey.Key) error {
 		return b.bind(t.Context(), key, catalog.Policy{Need: 1, Servers: []catalog.Unlocker{
-			{URLs: []string{server.URL}, Key: catalog.ServerKey{Advert: advert()}}}})
+			{URLs: []string{server}, Key: catalog.ServerKey{Advert: advert()}}}})
 	}
 	expect := func(isRefused bool, err error) {
 		t.Helper()
@@ -186,7 +213,7 @@ func TestKeepsWhatWorks(t *testing.T) {
 	expect(false, bind(next))
 	b.before = func(string) error { return errors.New("clevis was removed") }
 	expect(true, bind(next))
-	_, err := (&Machine{root: b.root, state: b.at("second"), run: b.run}).Do(t.Context(),
+	_, err := (&Machine{root: b.root, state: b.at("second"), run: b.run, log: b.log}).Do(t.Context(),
 		Request{Op: Bind, Keys: []recoverykey.Key{recoverykey.New()}})
 	expect(true, err)
 	expect(false, b.do(DropSlots, next, old, next))
@@ -214,24 +241,6 @@ func TestHangingProgram(t *testing.T) {
 	cancel()
 	if _, err := io.ReadAll(held); err != nil || !errors.Is(<-ended, context.Canceled) {
 		t.Error(err)
-	}
-}
-
-// TestBadRequests: root runs no program for them.
-func TestBadRequests(t *testing.T) {
-	b, keys := newBench(t), []recoverykey.Key{recoverykey.New()}
-	for _, r := range []Request{
-		{Op: "erase"}, {Op: Encrypt}, {Op: Encrypt, Keys: []recoverykey.Key{"short"}},
-		{Op: MakeKey, Policy: catalog.Policy{Round: "../round"}},
-		{Op: Close, Path: stateMapping},
-		{Op: Format, Keys: keys, Path: filepath.Join(b.state, identityName)},
-		{Op: DropSlots, Keys: keys, Path: b.state},
-		{Op: Bind, Keys: keys, Policy: catalog.Policy{Servers: []catalog.Unlocker{
-			{URLs: []string{"--help"}, Key: catalog.ServerKey{Advert: advert()}}}}},
-	} {
-		if _, err := b.Do(t.Context(), r); err == nil || b.calls > 0 {
-			t.Errorf("%+v: %v", r, err)
-		}
 	}
 }
 

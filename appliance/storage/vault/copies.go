@@ -1,0 +1,102 @@
+package vault
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/ownfile"
+	"github.com/pmsapp/pmsapp/internal/recoverykey"
+)
+
+// This file keeps a copy of each header on the system disk. restore.go writes them back.
+
+const (
+	copies    = home + "/headers"
+	stateCopy = "state" // the copy of a pool's header has the id of the pool as its name
+)
+
+func (m *Machine) copyOf(h header, pool ids.Pool) string {
+	if h.isState {
+		return m.at(copies, stateCopy)
+	}
+	return m.at(copies, pool.String())
+}
+
+// poolCopies returns the files with the copies of pools' headers.
+func (m *Machine) poolCopies() (files []string) {
+	entries, _ := os.ReadDir(m.at(copies)) // Most machines have no such directory.
+	for _, e := range entries {
+		if _, err := ids.Parse(e.Name()); err == nil {
+			files = append(files, m.at(copies, e.Name()))
+		}
+	}
+	return files
+}
+
+// keepCopy makes a copy equal to its header. It replaces the copy only by bytes that the key has just opened. If these
+// are another header altogether, they must also decrypt the data; otherwise it returns ErrHeader.
+func (m *Machine) keepCopy(ctx context.Context, h header, file string, key recoverykey.Key) error {
+	now, err := h.read()
+	if err != nil {
+		return err
+	}
+	was, absent := header{path: file}.read()
+	switch {
+	case absent == nil && bytes.Equal(now, was):
+		return flush(filepath.Dir(file)) // a process may have died after its rename
+	case absent == nil && !bytes.Equal(now[uuidAt:uuidTo], was[uuidAt:uuidTo]):
+		if fits, err := m.decrypts(ctx, now, h, []recoverykey.Key{key}); !fits {
+			return cmp.Or(err, ErrHeader)
+		}
+	}
+	if err := m.asFile(now, func(file string) error { return m.opensAny(ctx, []recoverykey.Key{key}, file) }); err != nil {
+		return err
+	}
+	former, absent := os.OpenFile(file, os.O_WRONLY, 0)
+	if absent == nil {
+		defer former.Close()
+	}
+	if err := inOrder(
+		func() error { return cmp.Or(makeDir(m.at(home), 0o755), makeDir(m.at(copies), 0o700)) },
+		func() error { return ownfile.Replace(file, now) }); err != nil {
+		return fmt.Errorf("saving the copy of a header: %w", err)
+	}
+	if absent == nil {
+		overwrite(former, 0)
+	}
+	return nil
+}
+
+// tidyCopies erases the copies of all other pools. The rest lose the slots of former keys, also if their disks are
+// absent. A copy that none of the keys opens has no such slot, and may still open with another sheet.
+func (m *Machine) tidyCopies(ctx context.Context, pools []ids.Pool, keys []recoverykey.Key) error {
+	dir, err := os.OpenRoot(m.at(copies))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer dir.Close()
+	if err := eraseAll(dir, func(name string) bool {
+		return name == stateCopy || slices.ContainsFunc(pools, func(p ids.Pool) bool { return p.String() == name })
+	}); err != nil || len(keys) == 1 {
+		return err
+	}
+	for _, file := range m.poolCopies() {
+		err := m.ensureSlot(ctx, file, keys)
+		if err == nil {
+			err = m.removeSlots(ctx, file, keys)
+		}
+		if err != nil && !errors.Is(err, ErrHeader) {
+			return err
+		}
+	}
+	return nil
+}

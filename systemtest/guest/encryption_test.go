@@ -4,7 +4,6 @@ import (
 	"context"
 	"flag"
 	"os"
-	"slices"
 	"testing"
 	"time"
 
@@ -32,9 +31,9 @@ type office struct {
 func TestGuestEncryption(t *testing.T) {
 	t.Parallel()
 	if o := newOffice(t, 2); o != nil {
-		o.tell(o.beginPlain, o.refuse, o.convert, o.changeKey, o.startBlack)
+		o.tell(o.beginPlain, o.refuse, o.convert, o.interruptFormat, o.changeKey, o.damageHeaders, o.startBlack)
 		if *slowly {
-			o.tell(o.goAlone, o.restore, o.changeDisks)
+			o.tell(o.goAlone, o.restore, o.changeDisks, o.useLVM, o.useConsole)
 		}
 	}
 }
@@ -168,7 +167,7 @@ func (o *office) changeKey() {
 	o.a.do(`refused 'nothing was changed yet' pmsapp encryption sheet --new >/host/second
 pmsapp encryption sheet --new --sheet /host/second
 opens() { sed -n 's/ *Recovery key: *//p' "$1" | cryptsetup open --test-passphrase "$2"; }
-for header in /dev/ubdc1 /var/lib/pmsapp.luks; do
+for header in /dev/ubdc1 /var/lib/pmsapp.luks /var/lib/pmsapp-unlock/headers/*; do
 	opens /host/second $header; refused 'No key available' opens /host/first $header
 done
 mv /host/backup /host/plain; pmsapp catalog backup /host/backup`)
@@ -187,6 +186,7 @@ func (o *office) startBlack() {
 	o.a.do(`refused 'waits for guest2' pmsapp status; refused 'still locked' pmsapp init
 refused 'is not from the sheet with the key ID' pmsapp unlock </host/first
 refused 'It may have the only copy' pmsapp pool format /dev/ubdc --wipe
+refused 'run pmsapp unlock first' pmsapp pool repair /dev/ubdc
 test "$(ls -A /var/lib/pmsapp)" = identity
 ip address delete 10.78.0.101/24 dev vec0`)
 	switchOn(o.b)
@@ -249,23 +249,6 @@ pmsapp unlock --sheet /host/first | grep 'tries this key'`)
 	o.awaitServed(1)
 	o.withGuest(func(*qemuguest.Guest) {})
 	o.raw(false, o.a.system(), catalogText, identityText)
-}
-
-// changeDisks: the state grows, a disk is pulled and comes back as another device, and its header is damaged.
-func (o *office) changeDisks() {
-	o.a.do(`fallocate -l 800M /var/lib/pmsapp/ballast
-truncate -s 128M /root/disk; losetup /dev/loop5 /root/disk; pmsapp pool add /dev/loop5
-cp --sparse=always /root/disk /root/kept; truncate -s 0 /root/disk; losetup -c /dev/loop5`)
-	o.a.until("test -z \"$(ls /sys/block/loop5/holders)\"")
-	o.a.do("losetup -d /dev/loop5; mv /root/kept /root/disk; losetup /dev/loop6 /root/disk")
-	o.awaitStatus("the pool to be back", func(s api.Status) bool {
-		return slices.ContainsFunc(s.Nodes[0].Pools, func(p api.Pool) bool {
-			return p.Path == "/dev/loop6" && p.State == api.PoolOK
-		})
-	})
-	o.a.do("dd if=/dev/zero of=/dev/loop6 bs=32k seek=1 count=1 oflag=direct")
-	o.a.until("refused 'pmsapp pool replace guest1 /dev/loop6' pmsapp encryption status --check")
-	o.a.until("test $(stat -f -c %a /var/lib/pmsapp) -gt 65536")
 }
 
 // timeStart logs when the service of a node was started, and when the node ran.

@@ -26,6 +26,7 @@ if [ ! -e /usr/bin/pmsapp ]; then
 	sed -i '/^ExecStart/s/$/ --subsystem-match=block --sysname-match=ubd*/' /lib/systemd/system/systemd-udev-trigger.service
 	rm /lib/systemd/system-generators/*
 	systemctl --quiet mask {getty,timers}.target pmsapp-{check,disks}.timer e2scrub_reap ldconfig modprobe@ \
+		lvm2-monitor blk-availability \
 		systemd-{binfmt,firstboot,journal-flush,journal-catalog-update,modules-load,random-seed,remount-fs,sysctl} \
 		systemd-{sysusers,update-done,update-utmp,update-utmp-runlevel,user-sessions}
 	sync

@@ -29,7 +29,11 @@ var debs = flag.String("debs", "", "a directory with the packages of make packag
 
 // nodeImage returns an image that survives power cuts, and has room for an encrypted state. The package lies beside it.
 func nodeImage(t *testing.T) image {
-	img, dir := imageWith(t, nodePackages), t.TempDir()
+	packages := nodePackages
+	if *slowly {
+		packages += ",lvm2"
+	}
+	img, dir := imageWith(t, packages), t.TempDir()
 	if *debs == "" {
 		sh(t, "OUT=%s ../../packaging/debian/make", dir)
 	}

@@ -59,6 +59,7 @@ var plans = map[string]plan{
 // manual has the tests that test-all does not run, with the reason.
 var manual = map[string]string{
 	"systemtest/guest TestEncryptedLife":       "it boots guests for five minutes (-encryption)",
+	"systemtest/guest TestEncryptedStart":      "it only measures (-encryption)",
 	"systemtest/guest TestConversion":          "it boots guests for five minutes (-encryption)",
 	"systemtest/guest TestConversionInTrouble": "it boots guests for five minutes (-encryption)",
 	"systemtest/guest TestPeers":               "it only measures (make bench-guest)",
@@ -84,7 +85,7 @@ var calm = system("web", "packages", "release", "foresight", "monitoring", "witn
 	"initiator", "nfsdoor", "failover")
 
 // apart matches the system tests that are manual, or have a stage of their own.
-const apart = `^Test(Appliance.*|Bites|Reworded|Replay|Forever|Record|Soak.*|Stories|Guest.*|EncryptedLife|Conversion.*)$`
+const apart = `^Test(Appliance.*|Bites|Reworded|Replay|Forever|Record|Soak.*|Stories|Guest.*|Encrypted.*|Conversion.*)$`
 
 // roomy makes tests that only compute faster, by more memory. Other tests keep the setting that the program has.
 var roomy = []string{"GOGC=400"}

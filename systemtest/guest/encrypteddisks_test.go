@@ -111,7 +111,7 @@ refused 'nothing was changed yet' pmsapp init --encrypt >/host/third; pmsapp ini
 // TestEncryptedStart measures how long two of three machines need after a power cut, without and with encryption.
 func TestEncryptedStart(t *testing.T) {
 	if !*slowly {
-		t.Skip("is a measurement of four minutes, so it needs -encryption")
+		t.Skip("is a measurement of five minutes, so it needs -encryption")
 	}
 	o := newOffice(t, 3)
 	if o == nil {

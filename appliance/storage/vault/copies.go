@@ -56,7 +56,8 @@ func (m *Machine) keepCopy(ctx context.Context, h header, file string, key recov
 			return cmp.Or(err, ErrHeader)
 		}
 	}
-	if err := m.asFile(now, func(file string) error { return m.opensAny(ctx, []recoverykey.Key{key}, file) }); err != nil {
+	opens := func(file string) error { return m.opensAny(ctx, []recoverykey.Key{key}, file) }
+	if err := m.asFile(now, opens); err != nil {
 		return err
 	}
 	former, absent := os.OpenFile(file, os.O_WRONLY, 0)

@@ -124,7 +124,7 @@ func mayLackHeader(found replica.Found, err error) bool {
 		errors.Is(err, poolfs.ErrOccupied) && !errors.Is(err, poolfs.ErrOverwritten)
 }
 
-// LacksHeader tells root whether a device that looks blank or foreign is a pool of this machine that has lost its header.
+// LacksHeader tells root whether a device that looks blank or foreign is a pool of this machine without its header.
 func (m *Machine) LacksHeader(path string) bool {
 	for _, copy := range m.poolCopies() {
 		if slices.ContainsFunc(placesOn(path), func(h header) bool { return h.resembles(copy) }) {

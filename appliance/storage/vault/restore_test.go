@@ -96,7 +96,8 @@ func TestDamagedPool(t *testing.T) {
 			}
 			repair := func(answer error) func() error {
 				return func() error {
-					_, err := b.repairPool(t.Context(), h.path, keys, func(string) error { asked = true; return answer })
+					agree := func(string) error { asked = true; return answer }
+					_, err := b.repairPool(t.Context(), h.path, keys, agree)
 					return err
 				}
 			}

@@ -42,6 +42,7 @@ dd if=/dev/zero of=/var/lib/pmsapp.luks bs=1M count=4 conv=notrunc,fsync`)
 	o.a.do(`cryptsetup isLuks /var/lib/pmsapp.luks
 refused 'say --yes' pmsapp pool repair /dev/ubdc; pmsapp pool repair /dev/ubdc --yes | grep 'its pool again'
 test "$(blkid -po value -s PTTYPE /dev/ubdc)" = gpt; cryptsetup isLuks /dev/ubdc1
+test -z "$(ls /dev/mapper | grep trial)"
 systemctl stop pmsapp
 dd if=/dev/zero of=/dev/ubdc bs=1M count=5 oflag=direct
 dd if=/dev/urandom of=/var/lib/pmsapp.luks bs=1M count=4 conv=notrunc,fsync`)
@@ -99,7 +100,8 @@ func (o *office) useConsole() {
 login unlock </host/first | grep 'is not from the sheet'; login unlock </host/second | grep 'is unlocked'
 echo '{}' >/var/lib/pmsapp/copied; echo yes | login new
 test -e /var/lib/pmsapp.copied-*/state.luks; test ! -e /var/lib/pmsapp-unlock; test -z "$(ls /var/lib/pmsapp)"
-test -z "$(ss -Hltn sport 7461)"; systemctl stop pmsapp-setup`)
+test -z "$(ss -Hltn sport 7461)"; test -z "$(ls /dev/mapper | grep pmsapp)"
+systemctl stop pmsapp-setup; rm -r /var/lib/pmsapp.copied-*`)
 	o.a.configure(`"/dev/ubdb"`)
 	o.a.do(`pmsapp pool format /dev/ubdb --wipe --yes
 refused 'nothing was changed yet' pmsapp init --encrypt >/host/third; pmsapp init --encrypt --sheet /host/third` +

@@ -112,10 +112,14 @@ func (m *Machine) decrypts(ctx context.Context, b image, h header, keys []recove
 		return m.luksOpen(ctx, keys, loop, name, "--header", file, "--readonly")
 	})
 	isOurs := err == nil && hasOurFiles(m.at(mapped(name)), h.isState)
+	// cryptsetup 2.7.5 crashes on --deferred for such a mapping. Without that option it waits for udev by itself.
+	if left := cmp.Or(m.close(always, name), m.call(always, "losetup", "--detach", loop)); left != nil {
+		m.log.Warn("a mapping that only reads a disk could not be ended", "disk", h.path, "name", name, "err", left)
+	}
 	if errors.Is(err, ErrHeader) {
 		err = nil
 	}
-	return isOurs, cmp.Or(err, m.close(always, name, "--deferred"), m.call(always, "losetup", "--detach", loop))
+	return isOurs, err
 }
 
 // dropCache is needed because a loop device reads through the cache.

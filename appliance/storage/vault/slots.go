@@ -44,11 +44,11 @@ func (m *Machine) luksOpen(ctx context.Context, keys []recoverykey.Key, path, na
 	return err
 }
 
-func (m *Machine) close(ctx context.Context, name string, more ...string) error {
+func (m *Machine) close(ctx context.Context, name string) error {
 	if !exists(m.at(mapped(name))) {
 		return nil
 	}
-	return m.call(ctx, "cryptsetup", append([]string{"close", name}, more...)...)
+	return m.call(ctx, "cryptsetup", "close", name)
 }
 
 func mapped(name string) string { return "/dev/mapper/" + name }

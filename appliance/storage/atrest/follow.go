@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // This file decides when a node makes a pass (pass.go).
@@ -22,6 +23,7 @@ const (
 type memory struct {
 	done       map[string]string // for each step that has succeeded, what it was done for
 	server     catalog.ServerKey // the answer to vault.MakeKey
+	used       []ids.Pool        // the encrypted pools that this process has had open
 	situation  string            // of the latest pass
 	checked    time.Time         // when done was last emptied
 	next       time.Time         // when a pass is due in the same situation

@@ -115,6 +115,9 @@ func (p *pass) addSlots(ctx context.Context) (good []Pool) {
 		all = slices.Insert(all, 0, Pool{})
 	}
 	for _, x := range all {
+		if x.Path != "" && !slices.Contains(p.memory.used, x.ID) {
+			p.memory.used = append(p.memory.used, x.ID)
+		}
 		if p.once(ctx, warning.NotBound, p.policy.Round+x.Mapping,
 			vault.Request{Op: vault.AddSlot, Path: x.Path, Pool: x.ID}) {
 			good = append(good, x)
@@ -148,17 +151,21 @@ func (p *pass) dropFormer(ctx context.Context, headers []Pool) {
 	}
 }
 
-// tidyCopies is repeated when a pool comes or goes, because one that was absent brings the slots of former keys.
+// tidyCopies is repeated when a pool comes or goes, because one that was absent brings the slots of former keys. It
+// erases only the copies of pools that this process has used. After a restore, the catalog may lack a pool only because
+// its header is damaged.
 func (p *pass) tidyCopies(ctx context.Context) {
-	var known []ids.Pool
-	for _, x := range p.self.Pools {
-		known = append(known, x.ID)
-	}
+	var open, givenUp []ids.Pool
 	for _, x := range p.pools { // the catalog may not have a new pool yet
-		known = append(known, x.ID)
+		open = append(open, x.ID)
 	}
-	p.once(ctx, warning.FormerKeyLeft, fmt.Sprint(p.policy.Round, known),
-		vault.Request{Op: vault.TidyCopies, Pools: known})
+	for _, id := range p.memory.used {
+		if _, isKnown := p.self.PoolWithID(id); !isKnown && !slices.Contains(open, id) {
+			givenUp = append(givenUp, id)
+		}
+	}
+	p.once(ctx, warning.FormerKeyLeft, fmt.Sprint(p.policy.Round, open, givenUp),
+		vault.Request{Op: vault.TidyCopies, Pools: givenUp})
 }
 
 // tryServers asks each server on each link, because the test of a binding ends with the first answers.

@@ -9,10 +9,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/ownfile"
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
+	"github.com/pmsapp/pmsapp/replication/poolfs/gpt"
 )
 
 // This file keeps a copy of each header on the system disk. restore.go writes them back.
@@ -20,20 +22,41 @@ import (
 const (
 	copies    = home + "/headers"
 	stateCopy = "state" // the copy of a pool's header has the id of the pool as its name
+	ofDisk    = ".disk" // ends that name if the pool has a whole disk
 )
 
 func (m *Machine) copyOf(h header, pool ids.Pool) string {
 	if h.isState {
 		return m.at(copies, stateCopy)
+	} else if h.isOfDisk {
+		return m.at(copies, pool.String()+ofDisk)
 	}
 	return m.at(copies, pool.String())
+}
+
+// poolOf returns the pool whose header a file has. It is zero for all other files.
+func poolOf(name string) ids.Pool {
+	id, err := ids.Parse(strings.TrimSuffix(name, ofDisk))
+	if err != nil {
+		return ids.Pool{}
+	}
+	return ids.Pool(id)
+}
+
+// placeOn returns where a device would have the header of a copy. A pool on a partition or logical volume may begin at
+// the same offset of its disk as one that has the whole disk, but the bytes before it are not ours.
+func placeOn(path, copy string) header {
+	if strings.HasSuffix(copy, ofDisk) {
+		return header{path: path, at: gpt.Start}
+	}
+	return header{path: path}
 }
 
 // poolCopies returns the files with the copies of pools' headers.
 func (m *Machine) poolCopies() (files []string) {
 	entries, _ := os.ReadDir(m.at(copies)) // Most machines have no such directory.
 	for _, e := range entries {
-		if _, err := ids.Parse(e.Name()); err == nil {
+		if !poolOf(e.Name()).IsZero() {
 			files = append(files, m.at(copies, e.Name()))
 		}
 	}
@@ -75,9 +98,9 @@ func (m *Machine) keepCopy(ctx context.Context, h header, file string, key recov
 	return nil
 }
 
-// tidyCopies erases the copies of all other pools. The rest lose the slots of former keys, also if their disks are
+// tidyCopies erases the copies of some pools. The rest lose the slots of former keys, also if their disks are
 // absent. A copy that none of the keys opens has no such slot, and may still open with another sheet.
-func (m *Machine) tidyCopies(ctx context.Context, pools []ids.Pool, keys []recoverykey.Key) error {
+func (m *Machine) tidyCopies(ctx context.Context, givenUp []ids.Pool, keys []recoverykey.Key) error {
 	dir, err := os.OpenRoot(m.at(copies))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -86,7 +109,7 @@ func (m *Machine) tidyCopies(ctx context.Context, pools []ids.Pool, keys []recov
 	}
 	defer dir.Close()
 	if err := eraseAll(dir, func(name string) bool {
-		return name == stateCopy || slices.ContainsFunc(pools, func(p ids.Pool) bool { return p.String() == name })
+		return name == stateCopy || !poolOf(name).IsZero() && !slices.Contains(givenUp, poolOf(name))
 	}); err != nil || len(keys) == 1 {
 		return err
 	}

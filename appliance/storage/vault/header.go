@@ -26,6 +26,8 @@ type header struct {
 	path    string // a block device, or the file of the state
 	at      int64
 	isState bool
+	// isOfDisk says that the pool has a whole disk, and path is the partition that we have made there.
+	isOfDisk bool
 }
 
 // image has the bytes of a header, and of the first two sectors behind it.

@@ -65,20 +65,19 @@ func (m *Machine) repairPool(ctx context.Context, path string, keys []recoveryke
 func (m *Machine) findRepair(ctx context.Context, path string, keys []recoverykey.Key) (repair, error) {
 	for _, resembles := range []bool{true, false} {
 		for _, copy := range m.poolCopies() {
-			for _, h := range placesOn(path) {
-				switch {
-				case h.resembles(copy) != resembles, !resembles && len(keys) == 0:
-					continue
-				case len(keys) == 0:
-					return repair{}, fmt.Errorf("%w: run pmsapp unlock first", cluster.ErrLocked)
-				}
-				r, err := planRepair(h, copy)
-				if err != nil {
-					return r, err
-				}
-				if fits, err := m.decrypts(ctx, r.copy, h, keys); fits || err != nil {
-					return r, err
-				}
+			h := placeOn(path, copy)
+			switch {
+			case h.resembles(copy) != resembles, !resembles && len(keys) == 0:
+				continue
+			case len(keys) == 0:
+				return repair{}, fmt.Errorf("%w: run pmsapp unlock first", cluster.ErrLocked)
+			}
+			r, err := planRepair(h, copy)
+			if err != nil {
+				return r, err
+			}
+			if fits, err := m.decrypts(ctx, r.copy, h, keys); fits || err != nil {
+				return r, err
 			}
 		}
 	}

@@ -36,7 +36,7 @@ const (
 	Close      Op = "close"       // ends the mapping with the name Path, unless it is in use
 	AddSlot    Op = "add-slot"    // lets the first of Keys open Pool at Path or, without Path, the state
 	DropSlots  Op = "drop-slots"  // lets none of the other Keys open it
-	TidyCopies Op = "tidy-copies" // keeps only the copies of the headers of Pools, and only for the first of Keys
+	TidyCopies Op = "tidy-copies" // erases the copies of the headers of Pools; the rest keep only the first of Keys
 )
 
 // Request is a request to root.

@@ -7,14 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/pmsapp/pmsapp/internal/exclusive"
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
 	"github.com/pmsapp/pmsapp/replication/poolfs"
-	"github.com/pmsapp/pmsapp/replication/poolfs/gpt"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -103,16 +101,11 @@ func (m *Machine) restore(ctx context.Context, h header, copy string, keys []rec
 	return nil
 }
 
-// placesOn returns where a pool may have its header.
-func placesOn(path string) []header { return []header{{path: path, at: gpt.Start}, {path: path}} }
-
 // restorePool is restore for a disk of which nobody knows whether it is a pool, or which one.
 func (m *Machine) restorePool(ctx context.Context, path string, keys []recoverykey.Key) error {
 	for _, copy := range m.poolCopies() {
-		for _, h := range placesOn(path) {
-			if err := m.restore(ctx, h, copy, keys); !errors.Is(err, errNoCopy) {
-				return err
-			}
+		if err := m.restore(ctx, placeOn(path, copy), copy, keys); !errors.Is(err, errNoCopy) {
+			return err
 		}
 	}
 	return errNoCopy
@@ -127,7 +120,7 @@ func mayLackHeader(found replica.Found, err error) bool {
 // LacksHeader tells root whether a device that looks blank or foreign is a pool of this machine without its header.
 func (m *Machine) LacksHeader(path string) bool {
 	for _, copy := range m.poolCopies() {
-		if slices.ContainsFunc(placesOn(path), func(h header) bool { return h.resembles(copy) }) {
+		if placeOn(path, copy).resembles(copy) {
 			return mayLackHeader(replica.Peek(path))
 		}
 	}

@@ -34,7 +34,7 @@ func (b *bench) newPool(at int64, key recoverykey.Key) (header, ids.Pool) {
 		plainPool = b.read(plain)
 	}
 	id := ids.NewPool()
-	h := header{path: b.at(id.String()), at: at}
+	h := header{path: b.at(id.String()), at: at, isOfDisk: at != 0}
 	b.write(h.path, at, b.newHeader(string(key)))
 	b.write(h.path, at+headerSize, crypt(plainPool, b.formats))
 	b.must(b.keepCopy(b.t.Context(), h, b.copyOf(h, id), key))
@@ -146,6 +146,21 @@ func TestRepairRefuses(t *testing.T) {
 	}
 }
 
+// TestDiskOfPartition: a pool on the admin's partition begins where one on the whole disk would. A repair of that disk
+// must not take the admin's partition table for damage.
+func TestDiskOfPartition(t *testing.T) {
+	b, keys := newBench(t), []recoverykey.Key{recoverykey.New()}
+	h, _ := b.newPool(0, keys[0])
+	table, disk := make([]byte, gpt.Start), b.at("disk")
+	table[446+4], table[510], table[511] = 0x83, 0x55, 0xaa
+	was := slices.Concat(table, b.read(h.path), others(mib))
+	b.write(disk, 0, was)
+	_, err := b.repairPool(t.Context(), disk, keys, func(string) error { return nil })
+	if !errors.Is(err, errNoCopy) || !bytes.Equal(b.read(disk), was) {
+		t.Error("the disk was changed, or taken for the pool:", err)
+	}
+}
+
 // TestTendHeader: the regular check mends either side from the other, and takes no header of another disk for a copy.
 func TestTendHeader(t *testing.T) {
 	b, key := newBench(t), recoverykey.New()
@@ -173,8 +188,8 @@ func TestCopiesInKeyChange(t *testing.T) {
 		{URLs: []string{keyServer(t, answers)}, Key: catalog.ServerKey{Advert: advert()}}}}
 	for point, isReached := 1, true; isReached; point++ {
 		b := newBench(t)
-		absent, id := b.newPool(0, old)
-		b.newPool(0, old) // the node has given this one up
+		absent, _ := b.newPool(0, old)
+		_, id := b.newPool(gpt.Start, old) // the node has given this one up
 		pass := func(keys ...recoverykey.Key) {
 			for _, op := range []Op{AddSlot, Bind, DropSlots, TidyCopies} {
 				_, err := b.Do(t.Context(), Request{Op: op, Keys: keys, Policy: policy, Pools: []ids.Pool{id}})

@@ -66,7 +66,14 @@ func (s *sender) mayWrite(device string) error {
 		if now, _ := unix.SetfsuidRetUid(-1); now != s.uid { // setfsuid(2) reports no error
 			return unix.EPERM
 		}
-		return unix.Faccessat2(unix.AT_FDCWD, device, unix.R_OK|unix.W_OK, unix.AT_EACCESS)
+		err := unix.Faccessat2(unix.AT_FDCWD, device, unix.R_OK|unix.W_OK, unix.AT_EACCESS)
+		if errors.Is(err, unix.ENOSYS) { // Before Linux 5.8 the device has to be opened, which wakes udev.
+			var fd int
+			if fd, err = unix.Open(device, unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0); err == nil {
+				err = unix.Close(fd)
+			}
+		}
+		return err
 	})
 	if err = cmp.Or(err, refusal); err != nil {
 		return fmt.Errorf("the node may not use %s (%w): name it in `pools`, and restart pmsapp", device, err)

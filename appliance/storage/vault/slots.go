@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
 )
@@ -79,7 +80,7 @@ func (m *Machine) headerOf(path string) (header, error) {
 		return header{path: m.stateFile(), isState: true}, nil
 	}
 	if layers := mappingOn(path).Layers(); len(layers) > 1 {
-		return header{path: "/dev/" + layers[1].Name()}, nil
+		return header{path: "/dev/" + layers[1].Name(), isOfDisk: layers[1] != blockdev.Under("/", path)}, nil
 	}
 	return header{}, fmt.Errorf("%s is no encrypted pool that is open", path)
 }

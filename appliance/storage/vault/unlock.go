@@ -56,8 +56,8 @@ func (m *Machine) reopenState(ctx context.Context, file string, key recoverykey.
 	case unknown != nil:
 		return fmt.Errorf("%w: it is mistyped, or is from another sheet", err)
 	case b.Key == key.ID():
-		return fmt.Errorf("%w, although it is the right one: the header and its copy are damaged, so put the state "+
-			"directory aside, and join with --reinstalled", err)
+		return fmt.Errorf("%w, although it is the right one: the header is damaged, and no copy of it opens with this "+
+			"key, so put the state directory aside, and join with --reinstalled", err)
 	default:
 		return fmt.Errorf("%w: it is mistyped, or is not from the sheet with the key ID %s", err, b.Key)
 	}

@@ -51,7 +51,7 @@ func (e *env) startNeeds(c *api.Client) string {
 	ctx, cancel := context.WithTimeout(e.ctx, 3*time.Second)
 	defer cancel()
 	if x, err := c.Encryption(ctx); err == nil && x.Disks != nil && x.Disks.Start != "" {
-		return "\nThe disks are encrypted. " + x.Disks.Start
+		return "\nDisk encryption is on. " + x.Disks.Start
 	}
 	return ""
 }

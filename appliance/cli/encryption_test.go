@@ -164,3 +164,16 @@ func TestEncryptionOnReplaces(t *testing.T) {
 		}
 	}
 }
+
+// TestReplacementIsCancelled: a script must not take a pool for replaced only because its order is gone.
+func TestReplacementIsCancelled(t *testing.T) {
+	ordered := api.DiskEncryption{Spares: []api.SpareStatus{{Spare: api.Spare{Node: "a", Pool: "/b", By: "/c"},
+		State: api.SpareWaiting}}}
+	plain := api.DiskEncryption{Nodes: []api.NodeLocks{{Name: "a", PlainPools: []string{"/b"}}}}
+	c := &canned{answers: map[string][]any{"POST /v1/encryption/disks": {ordered},
+		"GET /v1/encryption": {api.Encryption{Disks: &plain}}}}
+	if status, said := c.run(t, "encryption on --replace a:/b=/c"); status != 1 ||
+		!strings.Contains(said, "still plain") {
+		t.Errorf("status %d: %s", status, said)
+	}
+}

@@ -50,7 +50,7 @@ func (cmd encryptionOnCmd) Run(e *env) error {
 	}
 	waits := spares != nil && !cmd.Detach
 	if waits {
-		if out, err = e.awaitSpares(); err != nil {
+		if out, err = e.awaitSpares(out); err != nil {
 			return err
 		}
 	}

@@ -33,7 +33,9 @@ func readSpares(values []string) (*[]api.Spare, error) {
 }
 
 // awaitSpares waits until the spare disks have replaced their pools, and returns how the disks are then.
-func (e *env) awaitSpares() (d api.DiskEncryption, err error) {
+func (e *env) awaitSpares(begun api.DiskEncryption) (d api.DiskEncryption, err error) {
+	const mostRefusals = 120 // A node that has restarted needs only a moment for its new token.
+	refusals := 0
 	e.tell("The cluster goes on by itself, also if you stop this command.")
 	w := waiter{pause: time.Second, gap: 5 * time.Second, tell: e.tell}
 	err = w.until(e.ctx, func() (bool, string, error) {
@@ -42,7 +44,12 @@ func (e *env) awaitSpares() (d api.DiskEncryption, err error) {
 			now, err = c.Encryption(e.ctx)
 			return err
 		})
-		if err != nil {
+		if refusals++; !errors.Is(err, api.ErrToken) && !errors.Is(err, api.ErrRole) {
+			refusals = 0
+		}
+		if refusals > mostRefusals {
+			return false, "", err
+		} else if err != nil {
 			return false, "Waiting for an answer, because nodes restart meanwhile: " + shown(err.Error()), nil
 		} else if now.Disks == nil {
 			return false, "", errors.New("the cluster does not encrypt its disks any more")
@@ -51,8 +58,24 @@ func (e *env) awaitSpares() (d api.DiskEncryption, err error) {
 		isLeft := slices.ContainsFunc(d.Spares, func(x api.SpareStatus) bool { return x.State != api.SpareDone })
 		return !isLeft, "Waiting: " + shown(d.Waits) + copied(d) + ".", nil
 	})
+	if err == nil {
+		return d, stillPlain(begun.Spares, d)
+	}
 	return d, ifStopped(err, errors.New("the command has stopped waiting, and the cluster goes on: pmsapp "+
 		"encryption status says how far it is"))
+}
+
+// stillPlain returns an error if a replacement has ended without its pool being gone, as after a cancellation.
+func stillPlain(ordered []api.SpareStatus, now api.DiskEncryption) error {
+	for _, x := range ordered {
+		if x.State != api.SpareDone && slices.ContainsFunc(now.Nodes, func(n api.NodeLocks) bool {
+			return n.Name == x.Node && slices.Contains(n.PlainPools, x.Pool)
+		}) {
+			return fmt.Errorf("the replacement of %s of %s was cancelled, so that pool is still plain and in use: "+
+				"name a disk for it again", shown(x.Pool), shown(x.Node))
+		}
+	}
+	return nil
 }
 
 func copied(d api.DiskEncryption) string {
@@ -70,7 +93,7 @@ func tellConversion(w io.Writer, d api.DiskEncryption) {
 		fmt.Fprintf(w, "The work on the disks is not finished, because %s%s\n", d.Waits, copied(d))
 	}
 	if len(d.PlainVolumes) > 0 {
-		fmt.Fprintf(w, "Plain pools still have replicas of %s. They get new ones where no encrypted pool has room.\n",
+		fmt.Fprintf(w, "Plain pools still have replicas of %s. New replicas may go there, too.\n",
 			say.Names(d.PlainVolumes))
 	}
 	if len(d.Left) > 0 {

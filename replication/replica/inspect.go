@@ -29,6 +29,8 @@ type Found struct {
 	Size, Free int64
 	// Warning says what the admin may have overlooked about the place; "" if there is nothing to say.
 	Warning string
+	// IsPlain says that the pool is not encrypted, although the node encrypts new ones. Only package pools sets it.
+	IsPlain bool `json:",omitempty"`
 }
 
 // Inspect looks at a path, and changes nothing there. If a node would refuse the path as a pool, Inspect returns the

@@ -20,7 +20,7 @@ import (
 // set, no watchman looks at the loop. So a step that waits makes the test fail.
 type heldKernel struct {
 	ioloop.Kernel
-	first     func()                  // is called when the commands have arrived, before the loop takes their steps; may be nil
+	first     func()                  // is called before the first step of the commands; may be nil
 	before    func()                  // is called before the first request is submitted; may be nil
 	within    func(*aio.Request)      // is called before each one; may be nil
 	refuses   func(*aio.Request) bool // may be nil

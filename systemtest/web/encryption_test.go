@@ -84,6 +84,6 @@ func TestEncryptDisks(t *testing.T) {
 	b.unfolds("Nodes")
 	b.sees("All disks are encrypted.")
 	b.press("Shut down cluster…")
-	b.sees("The disks are encrypted. It needs the sheet.")
+	b.sees("Disk encryption is on. It needs the sheet.")
 	b.look("encryption shutdown")
 }

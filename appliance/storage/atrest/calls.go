@@ -44,6 +44,9 @@ func (m *Manager) EncryptDisks(ctx context.Context, request string, e api.Encryp
 		return out, err
 	}
 	set := catalog.SetAtRest{Key: string(key.ID()), Was: e.Replaces, Server: st.AtRest.Server, Interrupt: e.Interrupt}
+	if e.Replace != nil { // Whoever names disks later does not withdraw what he has accepted.
+		set.Interrupt = e.Interrupt || st.AtRest.Interrupt
+	}
 	if e.KeyServer != "" && e.Majority {
 		return out, api.Errorf(api.ErrInvalid.In("majority"), "", "name either a key server or the majority")
 	}

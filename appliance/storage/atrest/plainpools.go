@@ -71,7 +71,7 @@ func (m *Manager) spares(st *catalog.State) (all []api.SpareStatus) {
 func (m *Manager) throughPools(st *catalog.State, t *task.Task) {
 	replacements := m.cfg.Replacer.DrainTasks(st)
 	var going, stuck []string
-	left := 0
+	left, moving := 0, map[string]bool{} // by the names of nodes
 	for _, x := range m.spares(st) {
 		switch what := x.Pool + " of " + x.Node; {
 		case x.State == api.SpareDone:
@@ -79,7 +79,9 @@ func (m *Manager) throughPools(st *catalog.State, t *task.Task) {
 		case x.Why != "":
 			stuck = append(stuck, what+" is held up: "+x.Why)
 		case x.State == api.SpareMoving:
-			going = append(going, what+" moves to "+x.By)
+			going, moving[x.Node] = append(going, what+" moves to "+x.By), true
+		case !moving[x.Node] && hasRemoval(st, x.Node):
+			stuck = append(stuck, what+" waits for another replacement or removal on that node")
 		default:
 			left++
 		}
@@ -108,6 +110,10 @@ func (m *Manager) throughPools(st *catalog.State, t *task.Task) {
 	}
 }
 
+func hasRemoval(st *catalog.State, node string) bool {
+	return slices.ContainsFunc(st.Removals, func(r catalog.Removal) bool { return st.NodeName(r.Node) == node })
+}
+
 func hasPlainPool(st *catalog.State) bool {
 	return slices.ContainsFunc(st.Present(), func(n catalog.Node) bool { return len(st.PlainPools(n)) > 0 })
 }
@@ -122,22 +128,27 @@ func plainVolumes(st *catalog.State) (names []string) {
 	return names
 }
 
-// leftToDo says what only the admin can do after spare disks have replaced pools.
-func leftToDo(all []api.SpareStatus) []string {
+// leftToDo says what only the admin can do after spare disks have replaced pools. An old disk may have become the
+// spare disk of another pool, and must not be named then.
+func leftToDo(st *catalog.State, all []api.SpareStatus) (left []string) {
 	var old []string
+	isAnyDone := false
 	for _, x := range all {
-		if x.State == api.SpareDone {
+		n, _ := st.NodeNamed(x.Node)
+		isPoolAgain := slices.ContainsFunc(n.Pools, func(p catalog.Pool) bool { return p.Path == x.Pool })
+		if isAnyDone = isAnyDone || x.State == api.SpareDone; x.State == api.SpareDone && !isPoolAgain {
 			old = append(old, x.Pool+" of "+x.Node)
 		}
 	}
-	if len(old) == 0 {
+	if !isAnyDone {
 		return nil
 	}
-	return []string{
-		"Overwrite the old pools, which still have the plain data: " + say.Listed(old, "and") + ". Take them out of " +
-			"pmsapp.toml if it names them, and check with pmsapp disk list that each path still means the same disk.",
-		"Delete the copies of the catalog from before the encryption.",
-		"Run pmsapp cluster rekey, because the system disks may keep plain blocks. That also ends this reminder.",
-		"Replace all tokens and passwords, and create new repositories for backups (SECURITY.md).",
+	if len(old) > 0 {
+		left = append(left, "Overwrite the old pools, which still have the plain data: "+say.Listed(old, "and")+
+			". Take them out of pmsapp.toml if it names them. First check with pmsapp disk list that each path still "+
+			"means the same disk, and that no pool uses it.")
 	}
+	return append(left, "Delete the copies of the catalog from before the encryption.",
+		"Run pmsapp cluster rekey, because the system disks may keep plain blocks. That also ends this reminder.",
+		"Replace all tokens and passwords, and create new repositories for backups (SECURITY.md).")
 }

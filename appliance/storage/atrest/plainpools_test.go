@@ -72,7 +72,13 @@ func TestOneTask(t *testing.T) {
 		r.heldUp = map[catalog.Place][]string{{Node: n.ID, Pool: old.ID}: {"it is gone"}}
 		expect(task.Waiting, "/pool of node1 is held up: it is gone", 0)
 
-		r.heldUp, r.spare.Taken = nil, true
+		r.heldUp = nil
+		w.Do(catalog.Together{catalog.SetDrain{Node: n.ID, On: true},
+			catalog.PutRemoval{Removal: catalog.Removal{Node: n.ID, By: w.Nodes[1].Self()}}})
+		expect(task.Waiting, "/pool of node1 waits for another replacement or removal on that node", 0)
+		w.Do(catalog.SetDrain{Node: n.ID})
+
+		r.spare.Taken = true
 		w.Do(catalog.Together{catalog.SetDrain{Node: n.ID, Pool: old.ID, On: true}, catalog.PutSpare{Spare: r.spare},
 			catalog.PutRemoval{Removal: catalog.Removal{Node: n.ID, Pool: old.ID, Path: old.Path, NewPath: "/new"}}})
 		expect(task.Running, "/pool of node1 moves to /new", 2)
@@ -84,6 +90,11 @@ func TestOneTask(t *testing.T) {
 			return strings.Contains(x, "plain data: /pool of node1.")
 		}) {
 			t.Errorf("%+v", s)
+		}
+		n.Pools = append(n.Pools, catalog.Pool{ID: ids.NewPool(), Path: old.Path})
+		w.Do(catalog.PutNode{Node: n})
+		if left := m.Status(t.Context()).Left; len(left) == 0 || strings.Contains(strings.Join(left, ""), old.Path) {
+			t.Errorf("the old disk is a pool again, and the admin is told %q", left)
 		}
 	})
 }

@@ -28,7 +28,7 @@ func (m *Manager) Status(ctx context.Context) *api.DiskEncryption {
 	}
 	out.Spares, out.PlainVolumes = m.spares(st), plainVolumes(st)
 	if !hasPlainPool(st) {
-		out.Left = leftToDo(out.Spares)
+		out.Left = leftToDo(st, out.Spares)
 	}
 	for _, n := range st.Present() {
 		if n.Name == st.AtRest.Server.Node { // After its removal the nodes unlock each other.
@@ -54,8 +54,11 @@ func (m *Manager) Status(ctx context.Context) *api.DiskEncryption {
 func StartNeeds(nodes int, keyServer string) string {
 	const moved = " If the addresses change while the machines are off, they need the sheet, too."
 	switch {
-	case keyServer != "" && (nodes > 1 || strings.Contains(keyServer, "://")):
+	case strings.Contains(keyServer, "://"):
 		return "A machine that starts needs the key server " + keyServer + ", or else the recovery sheet." + moved
+	case keyServer != "" && nodes > 1:
+		return fmt.Sprintf("A machine that starts needs the key server %s, or else the recovery sheet. %[1]s itself "+
+			"stays locked until %d of the %d machines are on.%s", keyServer, nodes/2+1, nodes, moved)
 	case nodes == 2:
 		return "A machine that starts stays locked until the other one is on. Alone, it needs the recovery sheet." +
 			moved

@@ -75,6 +75,7 @@ func (p *Pools) Inspect(path string, isOwn func(ids.Pool) bool) (found replica.F
 	if err == nil && found.Pool.IsZero() && p.mappings != nil {
 		err = p.mappings.mapper.MayMake(path)
 	}
+	found.IsPlain = p.mappings != nil && !found.Pool.IsZero() && !blockdev.Under("/", inner).Encrypted()
 	return found, err
 }
 

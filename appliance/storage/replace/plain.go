@@ -6,7 +6,9 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/say"
 	"github.com/pmsapp/pmsapp/replication/place"
+	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
 // This file applies place.Secrecy, the rule for the plain pools of an encrypted cluster, and words its refusals.
@@ -45,6 +47,9 @@ func (s swap) staysSecret(st *catalog.State) error {
 	case s.spare != nil && !s.needsPool() &&
 		(!st.AtRest.IsOn() || st.IsPlain(catalog.Place{Node: n.ID, Pool: s.to.pool})):
 		return api.Errorf(api.ErrConflict, "name a blank disk", "%s of %s is a plain pool", s.path, n.Name)
+	case s.spare != nil && s.broken[s.pool]:
+		return api.Errorf(api.ErrConflict, "if it never comes back: pmsapp pool replace "+n.Name+" "+
+			say.Word(pathOf(s.site))+" "+say.Word(s.path), "%s of %s does not work", pathOf(s.site), n.Name)
 	case s.spare != nil || s.isGone() || s.broken[s.pool]:
 	case place.Secrecy{Plain: st.StillPlain(), From: s.pool}.Bars(s.to.pool):
 		return api.Errorf(api.ErrConflict.In("by"), PlainHint, "%s is encrypted, and %s is a plain pool",
@@ -55,4 +60,13 @@ func (s swap) staysSecret(st *catalog.State) error {
 			"%s has not encrypted its state yet, so %s would become a plain pool", n.Name, s.path)
 	}
 	return nil
+}
+
+// wouldReopen tells whether a former pool on the new disk stands in the way, because a node opens it as it is.
+func (s swap) wouldReopen(st *catalog.State, found replica.Found) bool {
+	if s.spare != nil {
+		return !found.Pool.IsZero()
+	}
+	return found.IsPlain && !s.isGone() && !s.broken[s.pool] &&
+		!st.IsPlain(catalog.Place{Node: s.node.ID, Pool: s.pool})
 }

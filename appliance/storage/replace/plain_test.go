@@ -67,6 +67,21 @@ func TestNoWayBack(t *testing.T) {
 	}
 }
 
+// TestFormerPlainPool: a disk that still has a plain pool replaces an encrypted one only if that is dead.
+func TestFormerPlainPool(t *testing.T) {
+	for _, isDead := range []bool{false, true} {
+		vtime.Test(t, func(t *testing.T) {
+			w := newWorld(t, catalog.Version)
+			w.encrypt(true, w.old.Pool)
+			w.former, w.dead[w.old.Pool] = "/former", isDead
+			_, err := w.manager().ReplacePool(t.Context(), "", "node3", api.ReplacePool{Pool: "/pool", By: w.former})
+			if (err == nil) != isDead || err != nil && !strings.Contains(err.Error(), "has a former pool") {
+				t.Errorf("dead: %v: got %v", isDead, err)
+			}
+		})
+	}
+}
+
 // TestDiskIsNotWasted: a node whose state is plain would make a plain pool of a new disk. Only a repair does that.
 func TestDiskIsNotWasted(t *testing.T) {
 	for _, isDead := range []bool{false, true} {

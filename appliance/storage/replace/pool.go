@@ -138,6 +138,10 @@ func (m *Manager) maySwap(ctx context.Context, st *catalog.State, s swap) error 
 	case !found.Pool.IsZero() && found.Cluster != st.Cluster:
 		return api.Errorf(api.ErrConflict.In("by"), "name another disk: this one may have the last copy of a volume",
 			"%s has a pool of another cluster", s.path)
+	case s.wouldReopen(st, found):
+		return api.Errorf(api.ErrConflict.In("by"), "name a blank disk, or erase this one on that machine if nobody "+
+			"needs it: pmsapp pool format "+say.Word(s.path)+" --wipe",
+			"%s has a former pool, so it would not be encrypted anew", s.path)
 	case found.Free < 0:
 		found.Free = found.Size
 	}

@@ -133,8 +133,8 @@ func (m *Manager) takeSpare(ctx context.Context, x catalog.Spare) error {
 	n := st.Nodes[x.Node]
 	disk, err := m.c.Node.SpareDisk(ctx, n, x.NewPath)
 	if err == nil && disk != x.Disk {
-		err = api.Errorf(api.ErrConflict, "check it with pmsapp disk list, and name it again: "+
-			SpareCommand(n.Name, x.Path, x.NewPath), "%s of %s may not be the disk that was named", x.NewPath, n.Name)
+		err = api.Errorf(api.ErrConflict, "find the disk with pmsapp disk list, and name it again: "+
+			SpareCommand(n.Name, x.Path, "/dev/DISK"), "%s of %s may not be the disk that was named", x.NewPath, n.Name)
 	}
 	if err == nil {
 		out, _, err = m.replacePool(ctx, rand.Text(), swapping{old: site{n, x.Pool}, by: x.NewPath, spare: &x})

@@ -78,10 +78,13 @@ func TestSpareIsCancelled(t *testing.T) {
 	}
 }
 
-// TestOnlyTheNamedDisk: the path leads to another disk or to a plain pool when its time comes. Nothing is changed.
+// TestOnlyTheNamedDisk: the path leads to another disk or to a plain pool when its time comes, or the old pool is
+// absent then. Nothing is changed.
 func TestOnlyTheNamedDisk(t *testing.T) {
 	for says, change := range map[string]func(*world){
 		"may not be the disk that was named": func(w *world) { w.disks = map[string]string{"/new": "/other"} },
+		"has a former pool":                  func(w *world) { w.former = "/new" },
+		"does not work":                      func(w *world) { w.dead[w.old.Pool] = true },
 		"is a plain pool": func(w *world) {
 			w.putPools(append(slices.Clone(w.State().Nodes[w.old.Node].Pools),
 				catalog.Pool{ID: ids.NewPool(), Path: "/new"}))

@@ -32,6 +32,7 @@ type world struct {
 	isPaused     bool // the controller copies nothing
 	dead, closed map[ids.Pool]bool
 	disks        map[string]string // the paths that lead to the disk of another path
+	former       string            // the path of a disk with a plain pool that the cluster has given up
 }
 
 func newWorld(t *testing.T, version int) *world {
@@ -217,8 +218,12 @@ func (s standIn) PoolsOf(ctx context.Context, n ids.Node) (all []api.Pool, answe
 	return all, true
 }
 
-func (standIn) Inspect(context.Context, catalog.Node, string) (replica.Found, error) {
-	return replica.Found{Size: 1 << 40, Free: 1 << 40}, nil
+func (s standIn) Inspect(_ context.Context, _ catalog.Node, path string) (replica.Found, error) {
+	found := replica.Found{Size: 1 << 40, Free: 1 << 40}
+	if path == s.w.former {
+		found.Cluster, found.Pool, found.IsPlain = s.w.State().Cluster, ids.Pool{1}, true
+	}
+	return found, nil
 }
 
 func (s standIn) SpareDisk(_ context.Context, _ catalog.Node, path string) (string, error) {

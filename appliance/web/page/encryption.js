@@ -64,7 +64,7 @@ function plainPools(d) {
   const spares = spareDisks(rest, settled), [first, ...others] = spares.fields
   const check = (/** @type {string} */ _, /** @type {Values} */ f) => spares.named(f) ? '' : 'Pick a disk for at least one pool.'
   return [going.length > 0 && [advance('Move to the new disks', d.done ?? 0, d.total ?? 0), progress(d), h('p', { class: 'hint' }, 'You can close this tab.')],
-    d.plain_volumes && h('p', {}, `Plain pools still have replicas of ${some(d.plain_volumes)}. They get new ones where no encrypted pool has room.`),
+    d.plain_volumes && h('p', {}, `Plain pools still have replicas of ${some(d.plain_volumes)}. New replicas may go there, too.`),
     rest.length > 0 && [form({
       key: `spares-${JSON.stringify(rest)}`, button: 'Move the pools', fields: [{ ...first, check }, ...others], cli: (/** @type {Values} */ f) => `pmsapp encryption on${spares.flags(f)}`,
       send: (/** @type {Values} */ f) => ({ path: '/v1/encryption/disks', body: { replace: spares.named(f) } }),
@@ -129,5 +129,5 @@ export function diskEncryption() {
 /** startNeeds says what encrypted machines need when all of them have been off. It is empty for plain ones. */
 export function startNeeds() {
   const start = want('/v1/encryption')?.disks?.start
-  return start ? `The disks are encrypted. ${start}` : ''
+  return start ? `Disk encryption is on. ${start}` : ''
 }

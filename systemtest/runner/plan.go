@@ -85,7 +85,8 @@ var calm = system("web", "packages", "release", "foresight", "monitoring", "witn
 	"initiator", "nfsdoor", "failover")
 
 // apart matches the system tests that are manual, or have a stage of their own.
-const apart = `^Test(Appliance.*|Bites|Reworded|Replay|Forever|Record|Soak.*|Stories|Guest.*|Encrypted.*|Conversion.*)$`
+const apart = `^Test(Appliance.*|Bites|Reworded|Replay|Forever|Record|Soak.*|Stories|Guest.*|` +
+	`Encrypted(Life|Start)|Conversion.*)$`
 
 // roomy makes tests that only compute faster, by more memory. Other tests keep the setting that the program has.
 var roomy = []string{"GOGC=400"}

@@ -61,7 +61,7 @@ var untouched = map[string]string{
 		Event.Args TokenUse.Name Tunable.By`,
 	"it is an address, a path, or the name of an initiator or a port": `Access.From Export.Initiators
 		GroupMember.Initiator Host.IQNs Nexus.Initiator Node.API Node.Address Node.NFS Node.PeerPortal Node.Portal
-		Node.Links CableEnd.Address Removal.NewPath Removal.Path
+		Node.Links CableEnd.Address Removal.NewPath Removal.Path Spare.Disk Spare.NewPath Spare.Path
 		Node.Portmap Outcome.Port Pool.Path Receiver.From Receiver.To Receiver.TokenURL Receiver.URL TokenUse.From`,
 	"it is about a repository, which knows volumes by id, and follows its node to a new name": `BackupOrigin.Name
 		Failure.Cause Failure.Job Failure.Text Repository.Unique RepositorySettings.Address RepositorySettings.CA

@@ -64,7 +64,8 @@ const state = `
 	Home: Away
 	ImageAt: Clock Parts Size
 	KeyChange: CA Nodes Since
-	AtRest: Changes Interrupt Key Locks Server Turn
+	AtRest: Changes Interrupt Key Locks Server Spares Turn
+	Spare: Disk NewPath Node Path Pool Taken
 	KeyServer: Key Node URL
 	ServerKey: Advert ID
 	Lock: Bound Done Only Plain Round Server State

@@ -3,6 +3,7 @@ package guest
 import (
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -48,10 +49,13 @@ dd if=/dev/zero of=/dev/ubdc bs=1M count=5 oflag=direct
 dd if=/dev/urandom of=/var/lib/pmsapp.luks bs=1M count=4 conv=notrunc,fsync`)
 }
 
-func (o *office) awaitPool(path string, holds func(api.Pool) bool) {
+// awaitPool takes any path that ends with name, because a slow node may find a logical volume under its other path.
+func (o *office) awaitPool(name string, holds func(api.Pool) bool) {
 	o.t.Helper()
-	o.awaitStatus("the pool "+path, func(s api.Status) bool {
-		return slices.ContainsFunc(s.Nodes[0].Pools, func(p api.Pool) bool { return p.Path == path && holds(p) })
+	o.awaitStatus("the pool "+name, func(s api.Status) bool {
+		return slices.ContainsFunc(s.Nodes[0].Pools, func(p api.Pool) bool {
+			return strings.HasSuffix(p.Path, name) && holds(p)
+		})
 	})
 }
 
@@ -80,15 +84,16 @@ func (o *office) useLVM() {
 	const volume = "/dev/store/pool"
 	o.a.do(`truncate -s 512M /root/lvm; pv=$(losetup --find --show /root/lvm)
 vgcreate store $pv; lvcreate -n pool -L 128M store; pmsapp pool add ` + volume + `; lvextend -L 256M store/pool`)
-	o.awaitPool(volume, func(p api.Pool) bool { return isOK(p) && p.Size > 200<<20 })
+	o.awaitPool("pool", func(p api.Pool) bool { return isOK(p) && p.Size > 200<<20 })
 	o.a.until(countCopies + " = 4")
 	const closed = "systemctl stop pmsapp; cryptsetup close $(lsblk -nro NAME " + volume + " | tail -n 1)\n"
 	o.a.do(closed + "wipefs -a " + volume + "; systemctl start pmsapp")
-	o.awaitPool(volume, isOK)
+	o.awaitPool("pool", isOK)
 	o.a.do(closed + "wipefs -a " + volume + "; mkswap " + volume + "; systemctl start pmsapp")
-	o.a.until("{ pmsapp status || :; } | grep 'pmsapp pool repair /dev/'")
+	// The catalog may forget an absent pool without replicas, and then only its node tells of it.
+	o.a.until("pmsapp pool list | grep 'pmsapp pool repair /dev/'")
 	o.a.do("pmsapp pool repair --yes " + volume)
-	o.awaitPool(volume, isOK)
+	o.awaitPool("pool", isOK)
 	o.a.do(closed + "mkfs.ext4 -qF " + volume + `; systemctl start pmsapp
 refused 'cannot be repaired' pmsapp pool repair --yes ` + volume + "; e2fsck -fn " + volume)
 }

@@ -99,8 +99,8 @@ func (d *memDisk) crash() {
 	d.live.Crash(d.rnd, nil)
 }
 
-// crashed returns a disk with what a power failure may leave of this one. With heads, the newest heads of all
-// files are on it, which is the worst case for whatever must be durable before them.
+// crashed returns a copy of the disk as it may be after a power failure. If heads is set, the newest heads of all files
+// survive. That is the worst case for the bytes that must be durable before a head.
 func (d *memDisk) crashed(seed uint64, heads bool) *memDisk {
 	out, clones := newMemDisk(seed, 0), map[*sim.File]*sim.File{}
 	clone := func(names map[string]*sim.File) map[string]*sim.File {

@@ -89,7 +89,7 @@ func (l *Logs) reuse(ctx context.Context, x *log, steps uint32) error {
 	return nil
 }
 
-// erase turns a log into a file to which nothing was written, with space for some steps. It returns the new head.
+// erase makes the file of a log look like a new one, and keeps the space of its first steps. It returns the new head.
 func (l *Logs) erase(ctx context.Context, f File, h head, steps uint32) (head, error) {
 	g := l.opt.geo
 	// While its entries are erased, the log is empty, is no cut, and leads nowhere.

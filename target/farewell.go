@@ -52,6 +52,8 @@ func (s *session) drop(cause error) {
 // farewell tells the initiator that the target drops the connection (RFC 7143 11.9.1, event 2), and then closes it.
 func (o *sender) farewell() {
 	s := o.s
+	o.mu.Lock()
+	defer o.mu.Unlock()
 	s.mu.Lock()
 	bye, wait := s.farewells, uint16(returnAfter)
 	if errors.Is(s.cause, ErrRerouted) {
@@ -62,8 +64,6 @@ func (o *sender) farewell() {
 	if !bye {
 		return
 	}
-	o.mu.Lock()
-	defer o.mu.Unlock()
 	if len(o.left) > 0 && o.goOn() != nil {
 		s.conn.Close() // Perhaps only a part of a PDU was sent: no other may follow it.
 		return

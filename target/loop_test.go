@@ -144,3 +144,55 @@ func TestLoopAnswers(t *testing.T) {
 		}
 	}
 }
+
+// TestEndWhileLoopSends ends a session in each way while its loop sends answers. What the initiator gets must be whole
+// PDUs whose StatSNs have no gap, and all memory must come back. The race detector checks the rest.
+func TestEndWhileLoopSends(t *testing.T) {
+	drop := func(cause error) func(*target.Server, *client) {
+		return func(s *target.Server, c *client) {
+			if err := s.DropSessions(c.t.Context(), func(target.SessionInfo) bool { return true }, cause); err != nil {
+				c.t.Error(err)
+			}
+		}
+	}
+	for name, end := range map[string]func(*target.Server, *client){
+		"a farewell":   drop(target.ErrMoved),
+		"no farewell":  drop(target.ErrIdle),
+		"a closed end": func(_ *target.Server, c *client) { c.conn.(*net.TCPConn).CloseWrite() },
+		"a new login":  func(_ *target.Server, c *client) { login(c.t, c.conn.RemoteAddr()).conn.Close() },
+		"a logout": func(_ *target.Server, c *client) {
+			h := new(iscsi.BHS)
+			h.Init(iscsi.OpLogoutReq, iscsi.FlagFinal)
+			c.send(h, nil)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l, err := net.Listen("tcp", "127.0.0.1:0")
+			if err != nil {
+				t.Fatal(err)
+			}
+			loops := looptest.Unwatched(t)
+			s := serveAt(t, looptest.Listener{Listener: l}, &fakeProvider{}, []func(*target.Config){
+				func(c *target.Config) { c.Loops, c.NoopInterval = loops, 0 }})
+			small, large := s.Free()
+			for round := range 20 {
+				c := login(t, l.Addr())
+				eventually(t, "the reader is on the loop", func() bool { oneByOne(c, 20); return s.OnLoops() == 1 })
+				for range 64 {
+					c.send(readCommand(4096), nil)
+				}
+				for range round {
+					c.expect(iscsi.OpDataIn)
+				}
+				end(s, c)
+				for err = nil; err == nil; {
+					_, err = c.recv()
+				}
+				eventually(t, "the session has given everything back", func() bool {
+					nowSmall, nowLarge := s.Free()
+					return nowSmall == small && nowLarge == large && len(s.Sessions()) == 0
+				})
+			}
+		})
+	}
+}

@@ -108,7 +108,7 @@ func (o *sender) abandon() {
 
 // failed ends the session after a write to the connection has failed.
 func (o *sender) failed(err error) {
-	if errors.Is(err, os.ErrDeadlineExceeded) && !o.s.parting.Load() {
+	if errors.Is(err, os.ErrDeadlineExceeded) && !o.s.deadline.isFinal() {
 		err = ErrStalled
 	}
 	o.s.drop(err)

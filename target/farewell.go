@@ -46,7 +46,7 @@ func (s *session) drop(cause error) {
 	// The read deadline stops the reader, as a closed connection would. The writer has farewellTime to send the
 	// farewell.
 	s.conn.SetReadDeadline(time.Unix(1, 0))
-	s.conn.SetWriteDeadline(time.Now().Add(farewellTime))
+	s.deadline.endIn(s.conn, farewellTime)
 }
 
 // farewell tells the initiator that the target drops the connection (RFC 7143 11.9.1, event 2), and then closes it.

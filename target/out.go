@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"sync"
 	"syscall"
-	"time"
 
 	"github.com/pmsapp/pmsapp/internal/iotrace"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
@@ -92,7 +91,6 @@ type sender struct {
 	exp, max uint32
 	head     iscsi.BHS
 	sense    [2 + maxSense]byte
-	until    time.Time // the write deadline that was last set on the connection
 }
 
 // run is the writer goroutine. It sends everything that is queued with one flush, and again until the queue is empty.
@@ -195,34 +193,6 @@ func (o *sender) add(it *item) error {
 		return o.put(&o.head, nil, false)
 	}
 	return o.put(it.head, it.data, !it.quiet)
-}
-
-// bound sets the deadline for writing a batch. An initiator that takes nothing until then has gone, or holds memory
-// that other sessions need.
-func (o *sender) bound(batch []item) {
-	limit := o.s.tunables().stall()
-	if o.s.parting.Load() {
-		return
-	}
-	if limit == 0 {
-		if !o.until.IsZero() { // The timeouts were changed: there was a limit before.
-			o.s.conn.SetWriteDeadline(time.Time{})
-			o.until = time.Time{}
-		}
-		return
-	}
-	bytes := 0
-	for i := range batch {
-		if t := batch[i].task; t != nil {
-			bytes += len(t.DataIn)
-		}
-	}
-	// The deadline is set a little later than needed, so that the next batches need not set it again.
-	want := time.Now().Add(limit + time.Duration(bytes)*time.Second/slowest)
-	if o.until.Before(want) || o.until.After(want.Add(limit/4)) {
-		o.until = want.Add(limit / 8)
-		o.s.conn.SetWriteDeadline(o.until)
-	}
 }
 
 // settle frees the tasks and places of items that were sent. The Writer does not refer to their buffers after the

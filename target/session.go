@@ -83,6 +83,7 @@ type session struct {
 	waits    bool // the session is in budget.waiting; guarded by budget.mu
 	rival    bool // the session is counted in budget.rivals; changed with mu and budget.mu
 	unacked  unacked
+	deadline writeDeadline
 	out      *sender
 	runner   *ioloop.Reader // runs the method receive
 	sendStep func()         // the method now of out; stored to avoid an allocation
@@ -93,8 +94,6 @@ type session struct {
 	opened atomic.Bool   // the login was accepted
 	ended  atomic.Bool   // all tasks and the nexus have ended; at most the last answer is still to be sent
 	pumps  atomic.Bool   // pump has to be called: memory was returned, or a task has ended for which others wait
-	// parting means that the last answer is being sent and the connection has its final write deadline.
-	parting atomic.Bool
 }
 
 // kick makes the writer call pump, which goes on with waiting tasks.

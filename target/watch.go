@@ -157,8 +157,7 @@ func (s *session) run(l *loggingIn) error {
 	sent := s.writerEnded
 	if err == ErrLogout || err == ErrReset {
 		// The last answer is in the queue. The writer ends after it.
-		s.parting.Store(true)
-		s.conn.SetWriteDeadline(time.Now().Add(s.tunables().LoginTimeout))
+		s.deadline.endIn(s.conn, s.tunables().LoginTimeout)
 		select {
 		case <-sent:
 		case <-s.dead:

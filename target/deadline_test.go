@@ -58,7 +58,8 @@ func TestFarewellTime(t *testing.T) {
 		conn.isFull.Store(true)
 		s.LeaveHalfSent(64 << 10)
 		began := time.Now()
-		if err := s.DropSessions(t.Context(), func(target.SessionInfo) bool { return true }, target.ErrMoved); err != nil {
+		all := func(target.SessionInfo) bool { return true }
+		if err := s.DropSessions(t.Context(), all, target.ErrMoved); err != nil {
 			t.Fatal(err)
 		}
 		if took := time.Since(began); took != 100*time.Millisecond {

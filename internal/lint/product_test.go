@@ -10,10 +10,12 @@ import (
 	"testing"
 )
 
+var productDirs = []string{"appliance", "cluster", "cmd", "internal", "nfs", "plugin", "replication", "target"}
+
 // eachProductFile calls visit for each Go file of the product that is no test. The path begins at the project's root.
 func eachProductFile(t *testing.T, visit func(path string, file *ast.File)) {
 	t.Helper()
-	for _, dir := range []string{"appliance", "cluster", "cmd", "internal", "nfs", "plugin", "replication", "target"} {
+	for _, dir := range productDirs {
 		err := filepath.WalkDir("../../"+dir, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") {
 				return err

@@ -303,9 +303,9 @@ func (s *session) pumpBarred() bool {
 func (s *session) dataOut(h *iscsi.BHS) error {
 	s.mu.Lock()
 	t := s.tasks[h.ITT()]
-	if t == nil || !t.Write || t.stage > collecting {
+	if t == nil || !t.Write || t.stage > collecting || t.hasEnough() {
 		s.mu.Unlock()
-		return s.reader.Discard() // The task was aborted, ignored or refused, or has already been answered.
+		return s.reader.Discard() // The task was aborted, ignored or refused, or needs no more data.
 	}
 	s.handling = t
 	n := s.reader.Pending()

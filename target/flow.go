@@ -84,6 +84,10 @@ func (t *Task) clearResult() {
 // missing returns how many of the bytes that the nexus wants have not arrived yet.
 func (t *Task) missing() int64 { return t.Accepted.Out - t.got }
 
+// hasEnough tells whether the nexus wants none of the unsolicited data that is still to come. Such a task is in a list
+// of waiting tasks, from which the writer may execute it at any time. So the reader must not handle it again.
+func (t *Task) hasEnough() bool { return t.stage == collecting && t.pushing && t.missing() <= 0 }
+
 // room returns the free part of the task's buffer, where the next data goes. It may be empty.
 func (t *Task) room() []byte {
 	b := t.DataOut

@@ -196,8 +196,9 @@ func (s *session) letGo() {
 	s.mu.Lock()
 	t := s.handling
 	s.handling = nil
+	isStopped := t != nil && t.stopped // Whoever stops it from now on also frees it.
 	s.mu.Unlock()
-	if t != nil && t.stopped {
+	if isStopped {
 		s.exec.Lock()
 		s.discard(t)
 		s.exec.Unlock()

@@ -1,0 +1,27 @@
+package target
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/await"
+)
+
+// TestLetGoBesideReset: the reader ends in the middle of a task, and another session's reset stops that task. Only one
+// of them frees it. The race detector would find a mistake.
+func TestLetGoBesideReset(t *testing.T) {
+	task := &Task{flow: flow{stage: postponed, immediate: true}}
+	s := &session{tasks: map[uint32]*Task{0: task}, handling: task, past: past{tags: make([]uint32, 1)}}
+	var reader sync.WaitGroup
+	reader.Go(s.letGo)
+	await.Within(t.Context(), time.Minute, func() bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return s.handling == nil
+	})
+	s.stop(func(*Task) bool { return true })
+	if reader.Wait(); len(s.free) != 1 {
+		t.Errorf("the task was freed %d times", len(s.free))
+	}
+}

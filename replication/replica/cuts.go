@@ -65,8 +65,8 @@ func (r *replica) closeCuts() {
 	r.cuts.last = l
 }
 
-// hasOld tells whether snapshots have the old bytes of a write already, or need none. Unless the caller holds the lock
-// use, the answer is only a hint.
+// hasOld tells whether snapshots have the old bytes of a write already, or need none. Unless the caller holds the locks
+// use and mu, the answer is only a hint.
 func (r *replica) hasOld(c *peer.Call) bool {
 	l := r.cuts.logs.Load()
 	return l == nil || l.Kept(c.Off, c.Len)

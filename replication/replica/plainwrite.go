@@ -14,17 +14,17 @@ import (
 // left to workers, because the move may slow them down.
 func (k *plain) beginWrite() way {
 	c, r := k.job.c, k.job.r
-	if r.own != nil && !r.own.holds(c.Off, c.Len) || !r.hasOld(c) || r.watch.Load() != nil || !k.locate(r) {
+	if r.own != nil && !r.own.holds(c.Off, c.Len) || r.watch.Load() != nil || !k.locate(r) {
 		return byWorker
 	}
 	first, last := r.regions(c)
 	r.mu.Lock()
-	isMarked := r.marks.isKept(first, last, c.Seq)
-	if isMarked {
+	isReady := r.marks.isKept(first, last, c.Seq) && r.hasOld(c) // Cuts begin under the same lock.
+	if isReady {
 		r.begin(c)
 	}
 	r.mu.Unlock()
-	if !isMarked {
+	if !isReady {
 		return byWorker
 	}
 	if logs := r.cuts.logs.Load(); logs != nil {

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"regexp"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -109,6 +111,38 @@ func TestCutBeforePlainWrite(t *testing.T) {
 	p.about(peer.PrepareCut, ids.ID{})
 	logs := p.node.pools[0].find(p.spec.Volume).cuts.logs.Load()
 	k := p.arrive(&heldKernel{isOpen: true, first: func() { noErr(t, logs.Begin(id)) }}, p.hostWrites(all, 0))
+	k.allHave(t, all)
+	p.had(id, 0, was)
+}
+
+// awaitLockIn waits until a function with this name is about to lock a mutex.
+func awaitLockIn(t *testing.T, function string) {
+	locks, stacks := regexp.MustCompile(`Mutex\)\.Lock\(.*\n.*\n.*\.`+function+`\(`), make([]byte, 1<<20)
+	waits := func() bool { return locks.Match(stacks[:runtime.Stack(stacks, true)]) }
+	if !await.Within(t.Context(), time.Minute, waits) {
+		t.Error(function, "waits for no lock")
+	}
+}
+
+// TestCutWithinPlainWrite: a cut begins within the first step of a write, just before that counts as under way.
+func TestCutWithinPlainWrite(t *testing.T) {
+	p, all, r, _ := flushable(t)
+	s, was, id := p.s.(*Session), slices.Clone(all[:4096]), ids.New()
+	p.about(peer.PrepareCut, ids.ID{})
+	cut := func() { // It leads the write from one lock to the next.
+		awaitLockIn(t, "state")
+		s.mu.Lock()
+		r.mu.Unlock()
+		awaitLockIn(t, "means")
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		s.mu.Unlock()
+		awaitLockIn(t, "beginWrite")
+		if err := r.cuts.logs.Load().Begin(id); err != nil {
+			t.Error(err)
+		}
+	}
+	k := p.arrive(&heldKernel{isOpen: true, first: func() { r.mu.Lock(); go cut() }}, p.hostWrites(all, 0))
 	k.allHave(t, all)
 	p.had(id, 0, was)
 }

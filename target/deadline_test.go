@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/internal/vtime/vnet"
 	"github.com/pmsapp/pmsapp/target"
@@ -33,37 +34,67 @@ func (c *cloggedConn) Close() error {
 	return c.Conn.Close()
 }
 
+// lateConn is a connection on which a deadline for reads is set only after all other goroutines have come to rest.
+type lateConn struct{ net.Conn }
+
+func (c lateConn) SetReadDeadline(t time.Time) error {
+	synctest.Wait()
+	return c.Conn.SetReadDeadline(t)
+}
+
+// loginThrough returns an idle session in virtual time. The target uses the connection that wrap returns.
+func loginThrough(t *testing.T, wrap func(net.Conn) net.Conn) (*target.Server, *client) {
+	var network vnet.Network
+	l, err := network.Listen("127.0.0.1:3260")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	s, _ := serveInMemory(t, &fakeProvider{})
+	c := dial(t, inMemory{l.Addr(), &network})
+	accepted, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	go s.ServeConn(wrap(accepted))
+	if err := c.tryLogin(loginConfig(), 0); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Wait()
+	return s, c
+}
+
+func dropAll(t testing.TB, s *target.Server, cause error) {
+	t.Helper()
+	if err := s.DropSessions(t.Context(), func(target.SessionInfo) bool { return true }, cause); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // TestFarewellTime: an initiator that reads nothing delays its farewell only for a moment, also if the writer first has
 // to send the rest of an answer. A hand-over waits for that.
 func TestFarewellTime(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
-		var network vnet.Network
-		l, err := network.Listen("127.0.0.1:3260")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		s, _ := serveInMemory(t, &fakeProvider{})
-		c := dial(t, inMemory{l.Addr(), &network})
 		conn := new(cloggedConn)
-		if conn.Conn, err = l.Accept(); err != nil {
-			t.Fatal(err)
-		}
 		conn.unread, _ = net.Pipe()
-		go s.ServeConn(conn)
-		if err := c.tryLogin(loginConfig(), 0); err != nil {
-			t.Fatal(err)
-		}
-		synctest.Wait()
+		s, _ := loginThrough(t, func(c net.Conn) net.Conn { conn.Conn = c; return conn })
 		conn.isFull.Store(true)
 		s.LeaveHalfSent(64 << 10)
 		began := time.Now()
-		all := func(target.SessionInfo) bool { return true }
-		if err := s.DropSessions(t.Context(), all, target.ErrMoved); err != nil {
-			t.Fatal(err)
+		if dropAll(t, s, target.ErrMoved); time.Since(began) != 100*time.Millisecond {
+			t.Error("the session ended after", time.Since(began))
 		}
-		if took := time.Since(began); took != 100*time.Millisecond {
-			t.Errorf("the session ended after %v", took)
-		}
+	})
+}
+
+// TestFarewellAfterDeadline: the writer's last deadline is over, as it is when a loop has sent all answers for a while.
+// The farewell is sent even if the writer is faster than the goroutine that drops the session.
+func TestFarewellAfterDeadline(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		var conn lateConn
+		s, c := loginThrough(t, func(c net.Conn) net.Conn { conn.Conn = c; return conn })
+		conn.SetWriteDeadline(time.Now())
+		dropAll(t, s, target.ErrMoved)
+		c.expect(iscsi.OpAsync)
 	})
 }

@@ -64,6 +64,7 @@ func (o *sender) farewell() {
 	if !bye {
 		return
 	}
+	s.deadline.endIn(s.conn, farewellTime) // drop may not have set it yet, and the last one may be over.
 	if len(o.left) > 0 && o.goOn() != nil {
 		s.conn.Close() // Perhaps only a part of a PDU was sent: no other may follow it.
 		return

@@ -148,16 +148,9 @@ func TestLoopAnswers(t *testing.T) {
 // TestEndWhileLoopSends ends a session in each way while its loop sends answers. What the initiator gets must be whole
 // PDUs whose StatSNs have no gap, and all memory must come back. The race detector checks the rest.
 func TestEndWhileLoopSends(t *testing.T) {
-	drop := func(cause error) func(*target.Server, *client) {
-		return func(s *target.Server, c *client) {
-			if err := s.DropSessions(c.t.Context(), func(target.SessionInfo) bool { return true }, cause); err != nil {
-				c.t.Error(err)
-			}
-		}
-	}
 	for name, end := range map[string]func(*target.Server, *client){
-		"a farewell":   drop(target.ErrMoved),
-		"no farewell":  drop(target.ErrIdle),
+		"a farewell":   func(s *target.Server, c *client) { dropAll(c.t, s, target.ErrMoved) },
+		"no farewell":  func(s *target.Server, c *client) { dropAll(c.t, s, target.ErrIdle) },
 		"a closed end": func(_ *target.Server, c *client) { c.conn.(*net.TCPConn).CloseWrite() },
 		"a new login":  func(_ *target.Server, c *client) { login(c.t, c.conn.RemoteAddr()).conn.Close() },
 		"a logout": func(_ *target.Server, c *client) {

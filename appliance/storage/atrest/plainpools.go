@@ -129,24 +129,30 @@ func plainVolumes(st *catalog.State) (names []string) {
 }
 
 // leftToDo says what only the admin can do after spare disks have replaced pools. An old disk may have become the
-// spare disk of another pool, and must not be named then.
+// spare disk of another pool. It must not be overwritten then, but no format has erased its plain data.
 func leftToDo(st *catalog.State, all []api.SpareStatus) (left []string) {
-	var old []string
-	isAnyDone := false
+	var old, reused []string
 	for _, x := range all {
-		n, _ := st.NodeNamed(x.Node)
-		isPoolAgain := slices.ContainsFunc(n.Pools, func(p catalog.Pool) bool { return p.Path == x.Pool })
-		if isAnyDone = isAnyDone || x.State == api.SpareDone; x.State == api.SpareDone && !isPoolAgain {
+		switch n, _ := st.NodeNamed(x.Node); {
+		case x.State != api.SpareDone:
+		case slices.ContainsFunc(n.Pools, func(p catalog.Pool) bool { return p.Path == x.Pool }):
+			reused = append(reused, x.Pool+" of "+x.Node)
+		default:
 			old = append(old, x.Pool+" of "+x.Node)
 		}
 	}
-	if !isAnyDone {
+	if len(old)+len(reused) == 0 {
 		return nil
 	}
 	if len(old) > 0 {
 		left = append(left, "Overwrite the old pools, which still have the plain data: "+say.Listed(old, "and")+
 			". Take them out of pmsapp.toml if it names them. First check with pmsapp disk list that each path still "+
 			"means the same disk, and that no pool uses it.")
+	}
+	if len(reused) > 0 {
+		left = append(left, "The paths of some old pools are in use again: "+say.Listed(reused, "and")+
+			". Unless you have overwritten such a disk in between, its unused blocks still have plain data. Then "+
+			"replace its pool first, and overwrite the disk afterwards.")
 	}
 	return append(left, "Delete the copies of the catalog from before the encryption.",
 		"Run pmsapp cluster rekey, because the system disks may keep plain blocks. That also ends this reminder.",

@@ -93,7 +93,8 @@ func TestOneTask(t *testing.T) {
 		}
 		n.Pools = append(n.Pools, catalog.Pool{ID: ids.NewPool(), Path: old.Path})
 		w.Do(catalog.PutNode{Node: n})
-		if left := m.Status(t.Context()).Left; len(left) == 0 || strings.Contains(strings.Join(left, ""), old.Path) {
+		left := strings.Join(m.Status(t.Context()).Left, "")
+		if strings.Contains(left, "Overwrite the old") || !strings.Contains(left, "in use again: /pool of node1.") {
 			t.Errorf("the old disk is a pool again, and the admin is told %q", left)
 		}
 	})

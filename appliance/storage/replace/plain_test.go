@@ -67,16 +67,20 @@ func TestNoWayBack(t *testing.T) {
 	}
 }
 
-// TestFormerPlainPool: a disk that still has a plain pool replaces an encrypted one only if that is dead.
+// TestFormerPlainPool: a disk that still has a plain pool replaces another pool only if that is dead.
 func TestFormerPlainPool(t *testing.T) {
-	for _, isDead := range []bool{false, true} {
+	for _, c := range []struct{ isDead, isPlain bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
 		vtime.Test(t, func(t *testing.T) {
 			w := newWorld(t, catalog.Version)
-			w.encrypt(true, w.old.Pool)
-			w.former, w.dead[w.old.Pool] = "/former", isDead
+			if c.isPlain {
+				w.encrypt(true)
+			} else {
+				w.encrypt(true, w.old.Pool)
+			}
+			w.former, w.dead[w.old.Pool] = "/former", c.isDead
 			_, err := w.manager().ReplacePool(t.Context(), "", "node3", api.ReplacePool{Pool: "/pool", By: w.former})
-			if (err == nil) != isDead || err != nil && !strings.Contains(err.Error(), "has a former pool") {
-				t.Errorf("dead: %v: got %v", isDead, err)
+			if (err == nil) != c.isDead || err != nil && !strings.Contains(err.Error(), "has a former pool") {
+				t.Errorf("%+v: got %v", c, err)
 			}
 		})
 	}

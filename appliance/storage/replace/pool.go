@@ -138,9 +138,10 @@ func (m *Manager) maySwap(ctx context.Context, st *catalog.State, s swap) error 
 	case !found.Pool.IsZero() && found.Cluster != st.Cluster:
 		return api.Errorf(api.ErrConflict.In("by"), "name another disk: this one may have the last copy of a volume",
 			"%s has a pool of another cluster", s.path)
-	case s.wouldReopen(st, found):
+	case s.wouldReopen(found):
 		return api.Errorf(api.ErrConflict.In("by"), "name a blank disk, or erase this one on that machine if nobody "+
-			"needs it: pmsapp pool format "+say.Word(s.path)+" --wipe",
+			"needs it: pmsapp pool format "+say.Word(s.path)+" --wipe; plain data stay on it unless you also "+
+			"overwrite the whole disk",
 			"%s has a former pool, so it would not be encrypted anew", s.path)
 	case found.Free < 0:
 		found.Free = found.Size

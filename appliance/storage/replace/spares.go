@@ -44,10 +44,12 @@ func (m *Manager) CheckSpares(ctx context.Context, named []api.Spare) (all []cat
 	return all, nil
 }
 
+// isTaken tells whether a call repeats an order. Another plain pool may have the path of one that is gone.
 func isTaken(st *catalog.State, w api.Spare) bool {
 	return slices.ContainsFunc(st.AtRest.Spares, func(x catalog.Spare) bool {
 		_, isUnderWay := st.RemovalOf(x.Node, x.Pool)
-		return x.Taken && (isUnderWay || !st.HasPoolOf(x)) && x.NewPath == w.By &&
+		isDone := !st.HasPoolOf(x) && !slices.Contains(st.PlainPools(st.Nodes[x.Node]), w.Pool)
+		return x.Taken && (isUnderWay || isDone) && x.NewPath == w.By &&
 			(w.Node == st.Nodes[x.Node].Name || w.Node == x.Node.String()) &&
 			(w.Pool == x.Path || w.Pool == x.Pool.String())
 	})
@@ -131,6 +133,7 @@ func (m *Manager) takeSpare(ctx context.Context, x catalog.Spare) error {
 	}
 	var out api.Emptying
 	n := st.Nodes[x.Node]
+	x.Path = pathOf(site{n, x.Pool}) // the disk may have got another name since the order
 	disk, err := m.c.Node.SpareDisk(ctx, n, x.NewPath)
 	if err == nil && disk != x.Disk {
 		err = api.Errorf(api.ErrConflict, "find the disk with pmsapp disk list, and name it again: "+

@@ -104,6 +104,34 @@ func TestOnlyTheNamedDisk(t *testing.T) {
 	}
 }
 
+// TestRenamedPools: disks get other names when their machine restarts. Advice and records have the name that the pool
+// has now, and a command for another pool is not taken for the repetition of one that is done.
+func TestRenamedPools(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		w := withSpare(t)
+		w.putPools([]catalog.Pool{{ID: w.old.Pool, Path: "/renamed"}})
+		w.disks = map[string]string{"/new": "/other"}
+		w.encrypt(true)
+		w.pass(time.Minute)
+		if why := strings.Join(w.manager().HeldUp(w.State())[w.old], ""); !strings.Contains(why, "node3:/renamed=") {
+			t.Errorf("the advice is %q", why)
+		}
+		w.disks = nil
+		if w.pass(time.Minute); w.hasOld() || w.State().AtRest.Spares[0].Path != "/renamed" {
+			t.Errorf("the admin will be told to overwrite %+v", w.State().AtRest.Spares)
+		}
+
+		done := w.State().AtRest.Spares[0]
+		sealed, next := w.State().Nodes[w.old.Node].Pools[0].ID, ids.NewPool()
+		w.putPools([]catalog.Pool{{ID: sealed, Path: "/sealed"}, {ID: next, Path: done.Path}})
+		w.encrypt(true, sealed)
+		all, err := w.manager().CheckSpares(t.Context(), []api.Spare{{Node: "node3", Pool: done.Path, By: "/new"}})
+		if err != nil || len(all) != 1 || all[0].Pool != next {
+			t.Errorf("the same paths for another pool give %+v, %v", all, err)
+		}
+	})
+}
+
 // TestBadSpares: one bad disk among good ones is refused with advice.
 func TestBadSpares(t *testing.T) {
 	for says, bad := range map[string]api.Spare{

@@ -142,8 +142,8 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 	n.cluster, err = cluster.Open(ctx, cluster.Config{Dir: n.cfg.State, Listen: n.cfg.Address.Cluster,
 		Advertise: n.addrs.cluster, About: n.about, Evidence: n.replicas.Evidence(), HeartbeatTimeout: t.Heartbeat,
 		ElectionTimeout: t.Election, LeaseTimeout: t.Lease, Observer: n.lead, Log: n.log,
-		DiskWrote: n.replicas.HomeWrote,
-		Dial:      router.DialCluster, Accept: router.Listen, Divert: router.Divert,
+		DiskWrote: n.replicas.HomeWrote, Listed: n.pools.Listed,
+		Dial: router.DialCluster, Accept: router.Listen, Divert: router.Divert,
 		Packet: n.lead.links.watcher.Take, Backup: n.relayBackup}, n.questions())
 	if err != nil {
 		return err

@@ -28,6 +28,9 @@ type Config struct {
 	// About returns what the catalog should know of this node. The cluster fills in ID, Witness, Address, Group and
 	// Version.
 	About func() catalog.Node
+	// Listed returns all pools that this node has, also those whose disks are absent. About has only the open ones. If
+	// it is nil, there are no others.
+	Listed func() []catalog.Pool
 	// Evidence has the values of Cluster.Writes that this node's pools, and the node's own record of its epoch, saved
 	// when they recorded an epoch. A catalog that was written less often than that was put back to an earlier state
 	// (invariant 9).
@@ -107,6 +110,8 @@ type Cluster struct {
 	web       atomic.Pointer[string]   // the fingerprint of the certificate that browsers get from this node
 	giving    atomic.Pointer[ids.Node] // the node that this leader transfers the leadership to, or last did
 
+	recording slowLock // held while this leader makes the record of a node, and commits it
+
 	voting  slowLock    // held while this leader decides whether a node votes, and changes Raft's configuration
 	split   atomic.Bool // both of two nodes have gone on alone, so this one has to end
 	marking sync.Once   // sets split
@@ -130,7 +135,7 @@ func Open(ctx context.Context, cfg Config, handlers map[string]Handler) (_ *Clus
 	c := &Cluster{cfg: cfg, id: id, run: rand.Text(), log: cfg.Log, handlers: handlers,
 		notify: make(chan bool, 64), change: make(chan struct{}, 1), refresh: make(chan struct{}, 1),
 		revote: make(chan struct{}, 1), started: make(chan struct{}), judged: map[peer]judgement{},
-		voting: newSlowLock(), mu: newSlowLock()}
+		recording: newSlowLock(), voting: newSlowLock(), mu: newSlowLock()}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.fsm = newFSM(func() {
 		select {

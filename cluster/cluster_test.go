@@ -38,6 +38,7 @@ type machine struct {
 	pool ids.Pool // zero if the machine is a witness
 	c    *Cluster // the node; nil while it does not run
 
+	listed  []catalog.Pool   // as in Config; it is read when the node starts
 	written []catalog.Writes // the evidence that the machine's pools have recorded
 	ledLong time.Duration    // as in Config
 
@@ -73,8 +74,10 @@ func (m *machine) Failed(err error) {
 func (m *machine) open() error {
 	m.t.Helper()
 	log := slog.New(slog.NewTextHandler(testLog{m}, nil))
+	listed := m.listed
 	c, err := Open(m.t.Context(), Config{Dir: m.dir, Listen: m.addr, Advertise: m.addr, Observer: m, Log: log,
-		Dial: m.site.dial, Accept: m.site.listen, listenPacket: m.site.listenPacket,
+		Listed: func() []catalog.Pool { return listed },
+		Dial:   m.site.dial, Accept: m.site.listen, listenPacket: m.site.listenPacket,
 		Evidence:         m.written,
 		ledLong:          cmp.Or(m.ledLong, time.Millisecond),
 		joinWait:         2 * time.Second,

@@ -22,6 +22,9 @@ type entering struct {
 	Former  ids.Node     // the node's earlier identity, which it gave up
 	Applied uint64       // the index of the last log entry that the node has applied
 	Run     string       `json:",omitempty"` // a random name of the node's process
+	// Listed is as in Config. Older programs neither send nor read it. It is apart from Node, because a node claims the
+	// pools in there from all other nodes.
+	Listed []catalog.Pool `json:",omitempty"`
 }
 
 // entrance is the leader's answer.
@@ -48,12 +51,14 @@ func (c *Cluster) enter() {
 				c.log.Debug("a node that was removed is still one of Raft's servers", "err", err)
 			}
 		}
+		listed := c.listed() // first, so that a pool that is being added is not taken for an absent one
 		me := c.me()
 		limit := 15 * time.Second
 		pause = 250 * time.Millisecond
 		if c.knows(me) && c.hasItsPlace() {
 			pause = 2 * time.Second
-			if !c.Leader().IsZero() {
+			// A leader of an older release never records the absent pools, so they do not shorten the pause.
+			if !c.Leader().IsZero() && c.knows(withAbsent(c.State(), me, listed)) {
 				continue
 			}
 			// Perhaps another machine has taken this node's place. Then no node sends this one the log, which would
@@ -62,7 +67,7 @@ func (c *Cluster) enter() {
 			limit = 3 * time.Second
 		}
 		ctx, cancel := context.WithTimeout(c.ctx, limit)
-		e := entering{me, c.id.Former, c.raft.AppliedIndex(), c.run}
+		e := entering{me, c.id.Former, c.raft.AppliedIndex(), c.run, listed}
 		var err error
 		if c.IsLeader() {
 			_, err = c.admitNode(ctx, me.ID, e)
@@ -195,11 +200,11 @@ func (c *Cluster) admitNode(ctx context.Context, _ ids.Node, e entering) (entran
 		return entrance{}, fmt.Errorf("%w: the cluster has gone on without %s, and has not told it so yet", ErrCall,
 			n.Name)
 	}
-	if !c.knows(n) {
+	if !c.knows(withAbsent(c.State(), n, e.Listed)) {
 		if err := c.admissible(ctx, e); err != nil {
 			return entrance{}, err
 		}
-		if err := c.putNode(ctx, n, e.Former); err != nil {
+		if err := c.record(ctx, n, e); err != nil {
 			return entrance{}, fmt.Errorf("entering %s into the catalog: %w", n.Name, err)
 		}
 	}

@@ -32,7 +32,8 @@ type UnusedPath struct {
 	Pool      ids.Pool `json:",omitzero"` // the missing pool that was there; zero: none
 }
 
-// pathsUnused finds the paths of which no other warning tells. The catalog forgets a missing pool without replicas.
+// pathsUnused finds the paths of which no other warning tells.
+// The catalog lacks a missing pool if its disk was moved to another node, or if an older program has dropped it.
 func pathsUnused(f Facts) (out []warning.Warning) {
 	for _, n := range f.Nodes {
 		for _, u := range cmp.Or(n.Machine, &Machine{}).Unused {

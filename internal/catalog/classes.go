@@ -26,8 +26,8 @@ const (
 // MaxClass is the length of the longest name of a class.
 const MaxClass = 32
 
-// PoolClass is the class of a pool. It is kept apart from the pool's record, which its node writes, and which is absent
-// while the disk of an empty pool is.
+// PoolClass is the class of a pool. It is kept apart from the pool's record, which its node writes, and which older
+// programs drop while the disk of an empty pool is absent.
 type PoolClass struct {
 	Class string `json:",omitempty"`
 	Named bool   `json:",omitempty"` // an admin has named it, so what the node reports does not count
@@ -98,14 +98,15 @@ func (b SetPoolClass) apply(s *State, _ Command) (Result, error) {
 	all := map[ids.Pool]PoolClass{}
 	maps.Copy(all, s.Classes)
 	if len(all) >= MaxNodes*MaxPools {
-		maps.DeleteFunc(all, func(p ids.Pool, _ PoolClass) bool { return !s.hasPool(p) })
+		maps.DeleteFunc(all, func(p ids.Pool, _ PoolClass) bool { return !s.HasPool(p) })
 	}
 	all[b.Pool] = c
 	s.Classes = all
 	return Result{}, nil
 }
 
-func (s *State) hasPool(id ids.Pool) bool {
+// HasPool tells whether any node has a pool.
+func (s *State) HasPool(id ids.Pool) bool {
 	for _, n := range s.Nodes {
 		if slices.ContainsFunc(n.Pools, func(p Pool) bool { return p.ID == id }) {
 			return true

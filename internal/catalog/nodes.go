@@ -147,7 +147,7 @@ func (s *State) putNode(n Node, former ids.Node) error {
 	}
 	// A pool that holds a replica stays in the catalog even if its disk was absent when the node started.
 	for _, p := range old.Pools {
-		if s.holds(p.ID) && !slices.ContainsFunc(n.Pools, func(q Pool) bool { return q.ID == p.ID }) {
+		if s.Holds(p.ID) && !slices.ContainsFunc(n.Pools, func(q Pool) bool { return q.ID == p.ID }) {
 			n.Pools = append(slices.Clone(n.Pools), p)
 		}
 	}
@@ -201,8 +201,8 @@ func moved(places []Place, from ids.Node, n Node) (out []Place, changed bool) {
 	return out, changed
 }
 
-// holds tells whether a pool holds a replica, or a retired replica that is not deleted yet.
-func (s *State) holds(pool ids.Pool) bool {
+// Holds tells whether a pool holds a replica, or a retired replica that is not deleted yet.
+func (s *State) Holds(pool ids.Pool) bool {
 	for _, v := range s.Volumes {
 		at := func(p Place) bool { return p.Pool == pool }
 		if slices.ContainsFunc(v.Replicas, at) || slices.ContainsFunc(v.Gone, at) {

@@ -60,7 +60,7 @@ func TestTrashInTheWay(t *testing.T) {
 	m.do(DeleteVolume{1, v.ID, 1, 60})
 	m.do(ForgetPool{b})
 	was := m.s.Trash[v.ID]
-	if m.s.holds(b) || len(was.Volume.InSync) != 1 || was.Volume.Missing() != 1 {
+	if m.s.Holds(b) || len(was.Volume.InSync) != 1 || was.Volume.Missing() != 1 {
 		t.Fatalf("%+v", was)
 	}
 	m.fails(ErrInUse, ForgetPool{a})

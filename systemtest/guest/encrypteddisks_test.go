@@ -90,7 +90,6 @@ vgcreate store $pv; lvcreate -n pool -L 128M store; pmsapp pool add ` + volume +
 	o.a.do(closed + "wipefs -a " + volume + "; systemctl start pmsapp")
 	o.awaitPool("pool", isOK)
 	o.a.do(closed + "wipefs -a " + volume + "; mkswap " + volume + "; systemctl start pmsapp")
-	// The catalog may forget an absent pool without replicas, and then only its node tells of it.
 	o.a.until("pmsapp pool list | grep 'pmsapp pool repair /dev/'")
 	o.a.do("pmsapp pool repair --yes " + volume)
 	o.awaitPool("pool", isOK)

@@ -113,6 +113,14 @@ func (p *Pools) Missing() (out []replica.PoolInfo) {
 	return out
 }
 
+// Listed returns all pools on the list, open or not, each with the path under which it was last open.
+func (p *Pools) Listed() (all []catalog.Pool) {
+	for _, r := range p.current().Pools {
+		all = append(all, catalog.Pool{ID: r.ID, Path: r.Name})
+	}
+	return all
+}
+
 // Paths returns the paths of the open pools, sorted. It asks no disk.
 func (p *Pools) Paths() (all []string) {
 	p.mu.Lock()

@@ -100,7 +100,7 @@ func (m *Manager) replacePool(ctx context.Context, request string, ask swapping)
 // lookAtSwap finds out how far the replacement of a pool has come.
 func (m *Manager) lookAtSwap(ctx context.Context, ask swapping) (swap, health.Facts, error) {
 	old := site{node: m.c.Cluster.State().Nodes[ask.old.node.ID]}
-	if _, isThere := old.node.PoolWithID(ask.old.pool); isThere { // a node that adds a pool may drop an absent one
+	if _, isThere := old.node.PoolWithID(ask.old.pool); isThere { // an older node that adds a pool may drop this one
 		old.pool = ask.old.pool
 	}
 	_, now, g := m.look(ctx, old, false)

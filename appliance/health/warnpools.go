@@ -58,8 +58,9 @@ func withoutPool(f Facts) (out []warning.Warning) {
 func poolsFailed(f Facts) (out []warning.Warning) {
 	for _, p := range f.Pools() {
 		if !p.Works() {
-			out = append(out, warning.PoolFailed.About(f.subjectOf(p),
-				warning.DiskFault{Error: p.Error, Since: p.Since}))
+			n, _ := f.Node(p.Node)
+			out = append(out, warning.PoolFailed.About(f.subjectOf(p), warning.DiskFault{Error: p.Error, Since: p.Since,
+				Removable: len(n.Pools) > 1 && !f.State.Holds(p.ID)}))
 		}
 	}
 	return out

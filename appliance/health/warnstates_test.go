@@ -223,6 +223,18 @@ func poolStates() []troubled {
 		{"pools that are not open", func(s *site) {
 			s.pool(0).State, s.pool(1).State, s.pool(1).Error = PoolAbsent, PoolFailed, "it is damaged"
 		}},
+		{"second pools without replicas", func(s *site) {
+			for i, p := range []Pool{{State: PoolAbsent}, {State: PoolFailed, Error: "the disk hangs", Since: s.Now}} {
+				p.ID, p.Node, p.Path = ids.Pool{9, byte(i)}, s.node(i).ID, "/q"
+				s.node(i).Pools = append(s.node(i).Pools, p)
+			}
+		}},
+		{"a second pool is absent, and one with a replica", func(s *site) {
+			s.volume("vm1", InSync, InSync)
+			s.pool(0).State = PoolAbsent
+			s.node(0).Pools = append(s.node(0).Pools, Pool{ID: ids.Pool{9}, Node: s.node(0).ID, Path: "/q",
+				State: PoolAbsent})
+		}},
 		{"a disk that hangs", func(s *site) {
 			s.pool(0).State, s.pool(0).Error, s.pool(0).Since = PoolFailed, "the disk hangs", s.Now
 			s.volume("vm1", InSync, InSync)

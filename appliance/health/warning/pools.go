@@ -31,37 +31,50 @@ var NoPool = Of[None]{
 type DiskFault struct {
 	Error string    `json:"error,omitempty"` // empty: the pool is absent
 	Since time.Time `json:"since,omitzero"`  // when its disk began to fail or hang; zero: it does neither
+	// Removable says that the pool has no replicas, and that its node has other pools.
+	Removable bool `json:"removable,omitempty"`
 }
 
 // PoolFailed is about a pool.
 var PoolFailed = Of[DiskFault]{
 	Row: Row{Kind: "pool-failed", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
 		{"The disk of a pool is not there.", "Mount it, or plug it in; the node finds it by itself."},
-		{"The disk of a pool fails, hangs or is damaged.", "See `dmesg`; if it is dead, `pmsapp pool replace`."}}},
+		{"The disk of a pool fails, hangs or is damaged.", "See `dmesg`; if it is dead, `pmsapp pool replace`."}},
+		Note: "For a pool without replicas, `pmsapp pool remove` is enough."},
 	brief: func(s Subject, a DiskFault) Brief {
-		replace := fmt.Sprintf("pmsapp pool replace %s %s NEW", s.Node, say.Word(s.Name))
+		command := wordsIf(a.Removable, removeCommand(s), replaceCommand(s))
 		if a.Since.IsZero() {
 			return Briefly(wordsIf(a.Error == "", "is missing", "cannot be opened"),
-				"Plug the disk in, or mount it. If it is dead, replace it.", replace)
+				"Plug the disk in, or mount it. If it is dead, "+wordsIf(a.Removable, "remove it.", "replace it."),
+				command)
 		}
-		return Briefly("has failed", "Replace the disk.", replace)
+		return Briefly("has failed", wordsIf(a.Removable, "Remove the disk.", "Replace the disk."), command)
 	},
 	text: func(s Subject, a DiskFault) string {
 		switch {
 		case a.Error == "":
 			return s.String() + ": its disk is missing; mount it or plug it in, and the node finds it by itself; " +
-				"if it is dead, run " + replacing(s)
+				"if it is dead, run " + a.giveUp(s)
 		case a.Since.IsZero():
-			return s.String() + ": " + a.Error + "; if its disk is dead, run " + replacing(s)
+			return s.String() + ": " + a.Error + "; if its disk is dead, run " + a.giveUp(s)
 		}
 		return fmt.Sprintf("%s: %s since %s: check the disk (dmesg, smartctl -a); if it does not recover, run %s",
-			s, a.Error, second(a.Since), replacing(s))
+			s, a.Error, second(a.Since), a.giveUp(s))
 	},
 }
 
-// replacing names the command that replaces a pool.
-func replacing(s Subject) string {
-	return fmt.Sprintf("pmsapp pool replace %s %s NEW to rebuild its replicas on a new disk", s.Node, say.Word(s.Name))
+// giveUp names the command that gives up a pool whose disk is dead.
+func (a DiskFault) giveUp(s Subject) string {
+	if a.Removable {
+		return fmt.Sprintf("%s (it has no replicas), or %s", removeCommand(s), replaceCommand(s))
+	}
+	return replaceCommand(s) + " to rebuild its replicas on a new disk"
+}
+
+func removeCommand(s Subject) string { return "pmsapp pool remove " + s.Node + " " + say.Word(s.Name) }
+
+func replaceCommand(s Subject) string {
+	return fmt.Sprintf("pmsapp pool replace %s %s NEW", s.Node, say.Word(s.Name))
 }
 
 // addDisk returns the Brief of a pool that needs more room.

@@ -43,8 +43,11 @@ export const handwork = {
   'state-disk': ({ name, args }) => args.cause === 'gone' ? [`Do not stop ${name}. Move its files back to ${args.path}: a copy does not help.`]
     : args.cause === 'fails' ? [askDisk(name), 'If the disk is dead, replace the node.']
       : [[`See what fills the file system on ${name}, and delete something. Leave the files of pmsApp alone.`, `df -h ${shell(args.path)}`]],
-  'pool-failed': ({ name, node }) => [`Plug the disk of ${name} in, or mount it. ${node} finds it by itself.`, askDisk(node),
-    'If the disk has failed and works again, restart the node. If it is dead, replace it.'],
+  'pool-failed': ({ name, node, args }) => [
+    `Plug the disk of ${name} in, or mount it. ${node} finds it by itself.`, askDisk(node),
+    'If the disk has failed and works again, restart the node. If it is dead, replace it.',
+    ...args.removable ? [['The pool has no replicas, so you can also do without it:',
+      `pmsapp pool remove ${shell(node)} ${shell(name)}`]] : []],
   'pool-repaired': ({ name, node }) => [`Find out who has used a tool for partitions on ${name} of ${node}, and tell them that the disk is in use.`,
     ['Check each volume that has a replica there. This warning ends by itself after an hour.', 'pmsapp volume scrub VOLUME']],
   'pool-overwritten': ({ name, node }) => [[`Do not restart ${node}. Look there at what the disk has:`, `fdisk -l ${shell(name)}`],

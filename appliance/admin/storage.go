@@ -31,7 +31,8 @@ func newStorage(b *Backend, s subjects) *storage.Manager {
 func newAtRest(b *Backend, s subjects) *atrest.Manager {
 	return atrest.New(atrest.Config{Cluster: b.Cluster, Requests: s.requests, Local: b.Local, Facts: b.gatherAnew,
 		IsCurrent: b.Views.IsCurrent, TryServer: vault.TryServer, Restart: func() { b.Node.Restart() },
-		Replacer: s.storage, AwaitCalm: b.Homes.AwaitCalm,
+		Replacer: s.storage, AwaitCalm: b.Homes.AwaitCalm, EventLog: b.EventLog,
+		Notes:        vault.NewMachine(b.Config.State).Notes,
 		Pools:        func() []atrest.Pool { return atrest.Describe(b.Pools.Open()) },
 		Maintenance:  func(f health.Facts) *api.Maintenance { return maintenance.Show(f, b.Cluster.CanSpareVote) },
 		Repositories: func(key recoverykey.Key) []string { return backup.OnClusterSheet(b.Cluster.State(), key) },

@@ -55,4 +55,5 @@ const (
 	Displaced     Case = "displaced"      // a run by hand displaces older backups
 	Attached      Case = "attached"       // a schedule that has made backups before gets a repository again
 	Forced        Case = "forced"         // NUT has set the flag FSD
+	OfState       Case = "of-state"       // it is about the state directory of a node, and not a pool
 )

@@ -42,6 +42,20 @@ func diskRows() []Row {
 			return fmt.Sprintf("%s of this replica were bad, and have been written anew from another", a.extent())
 		},
 	}, {
+		Kind: HeaderRestored, Level: Warning,
+		Means: "The LUKS header of an encrypted pool or state was damaged, and the node has restored it from its copy.",
+		Advice: "Find out what has written there, such as `wipefs`, an installer or a failing disk. It may have " +
+			"damaged data, too, so scrub the volumes of the pool.",
+		Text: func(a Args) string {
+			if a.Case == OfState {
+				return fmt.Sprintf("the LUKS header of the state of node %s was overwritten, and has been restored "+
+					"from its copy: find out what has written to that file, and check the system disk", a.Node)
+			}
+			return fmt.Sprintf("the LUKS header of pool %s on node %s was overwritten, and has been restored from its "+
+				"copy: find out what has written to that disk, and run pmsapp volume scrub for its volumes", a.Pool,
+				a.Node)
+		},
+	}, {
 		Kind: PoolFilling, Level: Warning,
 		Means:  "A pool is 75, 85 or 95 % full.",
 		Advice: "Hosts get UNIT ATTENTION 38h/07h. [Make room](RECOVERY.md#a-pool-is-full).",

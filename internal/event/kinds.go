@@ -22,6 +22,8 @@ const (
 	Scrubbed    Kind = "scrub-done"
 	Differ      Kind = "replicas-differ"
 
+	HeaderRestored Kind = "header-restored"
+
 	ResyncStarted   Kind = "resync-started"
 	ResyncDone      Kind = "resync-done"
 	MemberAdded     Kind = "member-added"

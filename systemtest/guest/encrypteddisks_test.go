@@ -40,6 +40,7 @@ func (o *office) damageHeaders() {
 	o.a.do(`dd if=/dev/urandom of=/dev/ubdc bs=1M count=5 oflag=direct
 dd if=/dev/zero of=/var/lib/pmsapp.luks bs=1M count=4 conv=notrunc,fsync`)
 	o.a.until("refused 'pmsapp pool repair /dev/ubdc' pmsapp encryption status --check")
+	o.awaitRestored("the state of node guest1", 1)
 	o.a.do(`cryptsetup isLuks /var/lib/pmsapp.luks
 refused 'say --yes' pmsapp pool repair /dev/ubdc; pmsapp pool repair /dev/ubdc --yes | grep 'its pool again'
 test "$(blkid -po value -s PTTYPE /dev/ubdc)" = gpt; cryptsetup isLuks /dev/ubdc1
@@ -47,6 +48,21 @@ test -z "$(ls /dev/mapper | grep trial)"
 systemctl stop pmsapp
 dd if=/dev/zero of=/dev/ubdc bs=1M count=5 oflag=direct
 dd if=/dev/urandom of=/var/lib/pmsapp.luks bs=1M count=4 conv=notrunc,fsync`)
+}
+
+// hearOfHeaders: the headers that the node has restored during its start are reported, too. The admin's repair is not.
+func (o *office) hearOfHeaders() {
+	o.awaitRestored("the state of node guest1", 2)
+	o.awaitRestored("pool /dev/ubdc on node guest1", 1)
+}
+
+// awaitRestored waits until the node has reported all restored headers, and counts the warnings about one of them.
+func (o *office) awaitRestored(what string, times int) {
+	o.t.Helper()
+	const list = "pmsapp event list --level warning --kind header-restored"
+	o.a.until(`test -d /run/pmsapp-restored && test -z "$(ls /run/pmsapp-restored)"`)
+	o.a.until(list + " >restored && grep '" + what + "' restored")
+	o.a.do("cat restored; test $(grep -c '%s' restored) = %d", what, times)
 }
 
 // awaitPool takes any path that ends with name, because a slow node may find a logical volume under its other path.

@@ -31,7 +31,8 @@ type office struct {
 func TestGuestEncryption(t *testing.T) {
 	t.Parallel()
 	if o := newOffice(t, 2); o != nil {
-		o.tell(o.beginPlain, o.refuse, o.convert, o.interruptFormat, o.changeKey, o.damageHeaders, o.startBlack)
+		o.tell(o.beginPlain, o.refuse, o.convert, o.interruptFormat, o.changeKey, o.damageHeaders, o.startBlack,
+			o.hearOfHeaders)
 		if *slowly {
 			o.tell(o.goAlone, o.restore, o.changeDisks, o.useLVM, o.useConsole)
 		}

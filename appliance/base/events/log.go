@@ -70,6 +70,16 @@ func (l *Log) Add(e event.Event) {
 	}
 }
 
+// Record is for a caller who keeps the facts until the catalog has them, and names the node, volume and pool itself. It
+// returns nil when the event is recorded. A call with the same event and time may be repeated, and adds no entry.
+func (l *Log) Record(ctx context.Context, e event.Event, at time.Time) error {
+	if err := l.record(ctx, []catalog.Event{Entry(l.state(), e, at)}); err != nil {
+		return err
+	}
+	l.log.Info(e.Text(), "event", string(e.Kind))
+	return nil
+}
+
 // queue adds an event to those that wait to be recorded. The caller holds mu.
 func (l *Log) queue(e catalog.Event) {
 	if len(l.pending) >= maxPending {

@@ -1,9 +1,9 @@
 // Package atrest keeps the disks of a cluster encrypted, and sees to it that they can be unlocked. DESIGN.md says why
 // no crash locks the owner out. Package vault does the work on each machine.
 //
-// Each node follows the catalog by itself (follow.go). The leader answers admins (calls.go, sheet.go, status.go), and
-// gives plain nodes their turns (convert.go), and follows the pools (plainpools.go). start.go and newnode.go have what
-// happens before a node runs.
+// Each node follows the catalog by itself (follow.go), and tells of restored headers (restored.go). The leader answers
+// admins (calls.go, sheet.go, status.go), gives plain nodes their turns (convert.go), and follows the pools
+// (plainpools.go). start.go and newnode.go have what happens before a node runs.
 package atrest
 
 import (
@@ -16,6 +16,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
@@ -37,6 +38,7 @@ type Cluster interface {
 type Config struct {
 	Cluster  Cluster
 	Requests requests.Proposer
+	EventLog *events.Log
 	Local    *Local
 	// IsCurrent waits until this node's catalog has all that was committed before. It returns false if it cannot.
 	IsCurrent func(context.Context) bool
@@ -54,6 +56,8 @@ type Config struct {
 	Replacer  Replacer
 	// Repositories returns the part of the sheet that is about backups.
 	Repositories func(recoverykey.Key) []string
+	// Notes is vault.Machine.Notes.
+	Notes func() []vault.Restored
 	// TryServer is vault.TryServer.
 	TryServer func(ctx context.Context, url string, key catalog.ServerKey) error
 }
@@ -101,6 +105,7 @@ func (m *Manager) Loops() []base.Loop {
 		{Name: "disk-keys", Every: 500 * time.Millisecond, While: isOn, Patience: time.Second, Step: m.follow},
 		{Name: "disk-conversion", Every: 500 * time.Millisecond, While: func() bool { return isOn() && base.Leads(c) },
 			Step: m.convert},
+		{Name: "disk-headers", Every: 2 * time.Second, While: isOn, Step: m.tellRestored},
 	}
 }
 

@@ -41,6 +41,9 @@ type machine struct {
 	slots   map[string][]recoverykey.Key // by the path of the header
 	bound   vault.Request
 	copied  string // the ID of the key with which the catalog was last copied
+
+	notes      []vault.Restored
+	beforeDrop func() error // is called before a note is dropped
 }
 
 func newWorld(t *testing.T, storage int) *world {
@@ -67,6 +70,7 @@ func (m *machine) start(keys []recoverykey.Key) {
 		IsCurrent: func(context.Context) bool { return !m.Leader().IsZero() },
 		Pools:     func() []Pool { return []Pool{{Path: "/pool", Mapping: "m", Encrypted: true}} },
 		Facts:     func(context.Context) health.Facts { return health.Facts{State: m.State()} },
+		Notes:     func() []vault.Restored { return slices.Clone(m.notes) },
 		TryServer: func(context.Context, string, catalog.ServerKey) error { return nil },
 		CopyCatalog: func(context.Context, time.Time) error {
 			m.copied = m.State().AtRest.Key
@@ -94,6 +98,11 @@ func (m *machine) Do(ctx context.Context, r vault.Request) (key catalog.ServerKe
 		}
 	case vault.DropSlots:
 		m.slots[r.Path] = slices.DeleteFunc(slots, func(k recoverykey.Key) bool { return k != r.Keys[0] })
+	case vault.DropNote:
+		if err := m.beforeDrop(); err != nil {
+			return key, err
+		}
+		m.notes = slices.DeleteFunc(m.notes, func(x vault.Restored) bool { return x.Pool == r.Pool })
 	case vault.Bind:
 		if !slices.Contains(slots, r.Keys[0]) {
 			return key, errors.New("the key does not open the state")

@@ -35,6 +35,7 @@ var fieldsOf = map[Op][]field{
 	AddSlot:    {someKeys, givenDiskOrState, identifiers},
 	DropSlots:  {someKeys, givenDiskOrState, identifiers},
 	TidyCopies: {someKeys, identifiers},
+	DropNote:   {identifiers},
 }
 
 // admit returns a request with only what its Op needs, all of which is checked.

@@ -37,6 +37,7 @@ const (
 	AddSlot    Op = "add-slot"    // lets the first of Keys open Pool at Path or, without Path, the state
 	DropSlots  Op = "drop-slots"  // lets none of the other Keys open it
 	TidyCopies Op = "tidy-copies" // erases the copies of the headers of Pools; the rest keep only the first of Keys
+	DropNote   Op = "drop-note"   // forgets that the header of Pool or, without Pool, of the state was restored
 )
 
 // Request is a request to root.
@@ -120,6 +121,8 @@ func (m *Machine) Do(ctx context.Context, r Request) (key catalog.ServerKey, err
 		err = m.dropSlots(ctx, r.Path, r.Pool, r.Keys)
 	case TidyCopies:
 		err = m.tidyCopies(ctx, r.Pools, r.Keys)
+	case DropNote:
+		err = m.dropNote(r.Pool)
 	}
 	return key, err
 }

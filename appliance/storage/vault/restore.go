@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"golang.org/x/sys/unix"
 
@@ -98,6 +99,9 @@ func (m *Machine) restore(ctx context.Context, h header, copy string, keys []rec
 		return fmt.Errorf("writing the header of %s: %w", h.path, err)
 	}
 	m.log.Warn("a damaged LUKS header was restored from its copy; find out what has damaged it", "disk", h.path)
+	if err := m.note(poolOf(filepath.Base(copy)), h.path); err != nil {
+		m.log.Warn("the node cannot be told of the restored header", "disk", h.path, "err", err)
+	}
 	return nil
 }
 

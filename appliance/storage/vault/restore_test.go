@@ -114,11 +114,35 @@ func TestDamagedPool(t *testing.T) {
 					break
 				}
 			}
+			if all := b.Notes(); (len(all) > 0) != (got == byItself) {
+				t.Errorf("it is restored %s, and the node is told of %v", got, all)
+			}
 			if left, _ := filepath.Glob(b.at(mapped("pmsapp*"))); got != c.want || asked != (got == withConsent) ||
 				left != nil {
 				t.Errorf("it is restored %s; asked: %v; mappings: %v", got, asked, left)
 			}
 		})
+	}
+}
+
+// TestNotes: the node learns of the state and of a pool, until it has each note dropped.
+func TestNotes(t *testing.T) {
+	b, key := newBench(t), recoverykey.New()
+	b.must(errors.Join(b.do(Encrypt, key), b.do(AddSlot, key)))
+	h, id := b.newPool(0, key)
+	b.unmount()
+	b.write(b.stateFile(), 0, others(headerSize))
+	b.must(b.do(Unlock, key))
+	for range 2 {
+		b.write(h.path, h.at, make([]byte, headerSize))
+		b.must(b.tendHeader(t.Context(), h, b.copyOf(h, id), []recoverykey.Key{key}))
+	}
+	for i, want := range []Restored{{Disk: b.stateFile()}, {Pool: id, Disk: h.path}} {
+		if all := b.Notes(); len(all) != 2-i || all[0].Pool != want.Pool || all[0].Disk != want.Disk {
+			t.Fatalf("the notes are %v, and should begin with %v", all, want)
+		}
+		_, err := b.Do(t.Context(), Request{Op: DropNote, Pool: want.Pool})
+		b.must(err)
 	}
 }
 

@@ -1,0 +1,32 @@
+package atrest
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/pmsapp/pmsapp/appliance/storage/vault"
+	"github.com/pmsapp/pmsapp/internal/event"
+)
+
+// tellRestored makes an event of each header that root has restored. A note is dropped only when the catalog has its
+// event, so it outlasts a time without a leader, and a restart of the node.
+func (m *Manager) tellRestored(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	for _, note := range m.cfg.Notes() {
+		self := m.cfg.Cluster.State().Nodes[m.cfg.Cluster.Self()]
+		e := event.Event{Kind: event.HeaderRestored, Node: self.ID, Args: event.Args{Node: self.Name}}
+		if pool, _ := self.PoolWithID(note.Pool); note.Pool.IsZero() {
+			e.Args.Case = event.OfState
+		} else {
+			e.Args.Pool = cmp.Or(pool.Path, note.Disk)
+		}
+		if err := m.cfg.EventLog.Record(ctx, e, note.At); err != nil {
+			return err
+		}
+		if _, err := m.cfg.Local.Root.Do(ctx, vault.Request{Op: vault.DropNote, Pool: note.Pool}); err != nil {
+			return err
+		}
+	}
+	return nil
+}

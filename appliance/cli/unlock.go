@@ -40,7 +40,7 @@ func (cmd unlockCmd) Run(e *env) error {
 		if err != nil {
 			return fmt.Errorf("only pmsapp-unlock.socket starts this service: %w", err)
 		}
-		return vault.Serve(e.ctx, l, machine, slog.New(slog.NewTextHandler(e.Err, nil)))
+		return machine.Serve(e.ctx, l, slog.New(slog.NewTextHandler(e.Err, nil)))
 	case os.Geteuid() != 0:
 		return errors.New("only root may unlock the node: use sudo")
 	case vault.IsEncrypted(c.State) && cmd.Sheet != "":

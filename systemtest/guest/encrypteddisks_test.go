@@ -28,24 +28,35 @@ truncate -s 128M /root/disk; losetup /dev/loop5 /root/disk
 until pmsapp pool add /dev/loop5; do sleep 0.5; done
 mv /root/cryptsetup /usr/sbin; test -z "$(ls | grep ^die-)"`)
 	o.b.until(countCopies + " = 3")
+	o.b.until(nothingLeft)
 	o.b.until("pmsapp pool remove guest2 /dev/loop5 --yes")
 	o.b.until(countCopies + " = 2")
 }
 
 const countCopies = "test $(ls /var/lib/pmsapp-unlock/headers | wc -l)"
 
-// damageHeaders: a running node restores a header that was erased. Other data need an admin. Then the node loses
-// both headers just before its power fails.
+// nothingLeft holds if root has no workspace, and neither a mapping nor a loop device of one.
+const nothingLeft = `test -z "$(ls -A /dev/mapper /run/pmsapp-unlock | grep work; losetup -nO RO | grep 1)"`
+
+// damageHeaders: a running node restores a header that was erased, although root's service is killed during the first
+// trial. Other data need an admin. Then the node loses both headers just before its power fails.
 func (o *office) damageHeaders() {
-	o.a.do(`dd if=/dev/urandom of=/dev/ubdc bs=1M count=5 oflag=direct
+	o.a.do(`mv /usr/sbin/cryptsetup /root
+cat >/usr/sbin/cryptsetup <<'END'
+#!/bin/sh
+case $* in *--readonly*) ;; *) exec /root/cryptsetup "$@" ;; esac
+/root/cryptsetup "$@"; ls /dev/mapper >/run/killed; mv /root/cryptsetup /usr/sbin; kill -9 $PPID
+END
+chmod +x /usr/sbin/cryptsetup
+dd if=/dev/urandom of=/dev/ubdc bs=1M count=5 oflag=direct
 dd if=/dev/zero of=/var/lib/pmsapp.luks bs=1M count=4 conv=notrunc,fsync`)
 	o.a.until("refused 'pmsapp pool repair /dev/ubdc' pmsapp encryption status --check")
 	o.awaitRestored("the state of node guest1", 1)
-	o.a.do(`cryptsetup isLuks /var/lib/pmsapp.luks
+	o.a.do(`cryptsetup isLuks /var/lib/pmsapp.luks; grep pmsapp_work killed
 refused 'say --yes' pmsapp pool repair /dev/ubdc; pmsapp pool repair /dev/ubdc --yes | grep 'its pool again'
-test "$(blkid -po value -s PTTYPE /dev/ubdc)" = gpt; cryptsetup isLuks /dev/ubdc1
-test -z "$(ls /dev/mapper | grep trial)"
-systemctl stop pmsapp
+test "$(blkid -po value -s PTTYPE /dev/ubdc)" = gpt; cryptsetup isLuks /dev/ubdc1`)
+	o.a.until(nothingLeft)
+	o.a.do(`systemctl stop pmsapp
 dd if=/dev/zero of=/dev/ubdc bs=1M count=5 oflag=direct
 dd if=/dev/urandom of=/var/lib/pmsapp.luks bs=1M count=4 conv=notrunc,fsync`)
 }

@@ -26,6 +26,7 @@ type NewNode struct {
 	Unbound error  // why Install could make no binding
 	machine *vault.Machine
 	grant   grant
+	discard func() // removes Dir; nil: there is none
 }
 
 // BeginNode checks that this machine can become an encrypted node with these pools. The first node of a cluster brings
@@ -37,7 +38,7 @@ func BeginNode(ctx context.Context, state string, pools []string, keys ...recove
 	n := &NewNode{machine: vault.NewMachine(state), grant: grant{Keys: keys}}
 	err := MayEncrypt(ctx, state, pools)
 	if err == nil {
-		n.Dir, err = vault.InMemory()
+		n.Dir, n.discard, err = n.machine.InMemory(ctx)
 	}
 	return n, err
 }
@@ -88,8 +89,8 @@ func (n *NewNode) Install(ctx context.Context) error {
 
 // Discard removes the files from memory. n may be nil.
 func (n *NewNode) Discard() {
-	if n != nil {
-		_ = os.RemoveAll(n.Dir) // They are gone when the machine stops.
+	if n != nil && n.discard != nil {
+		n.discard()
 	}
 }
 

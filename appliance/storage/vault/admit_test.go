@@ -175,7 +175,7 @@ func TestSender(t *testing.T) {
 	l, err := net.Listen("unix", b.at("socket"))
 	b.must(err)
 	got := make(chan *sender)
-	go Serve(t.Context(), l, rootFunc(func(r Request) { got <- r.sender }), b.log)
+	go serve(t.Context(), l, rootFunc(func(r Request) { got <- r.sender }), b.log)
 	conn, err := net.Dial("unix", b.at("socket"))
 	b.must(err)
 	defer conn.Close()

@@ -12,7 +12,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -44,6 +43,10 @@ func newBench(t *testing.T) *bench {
 	b := &bench{t: t, Machine: &Machine{root: root, state: filepath.Join(root, "state"),
 		log: slog.New(slog.DiscardHandler)}}
 	b.run = b.program
+	b.attach = func(h header) (string, func(), error) {
+		b.loop = h
+		return "/dev/loop0", func() {}, nil
+	}
 	_, err := cluster.Init(b.state, "a", "192.0.2.1:7460", nil,
 		func(*x509.Certificate) (string, error) { return "", nil })
 	b.must(errors.Join(err, os.Chmod(root, 0o755), os.Chmod(filepath.Dir(root), 0o755),
@@ -87,11 +90,10 @@ func (b *bench) program(_ context.Context, in []string, name string, args ...str
 	switch name {
 	case "cryptsetup":
 		return nil, b.cryptsetupModel(args, in)
-	case "losetup":
-		if args[0] == "--find" {
-			b.loop.path = args[5]
-			b.loop.at, _ = strconv.ParseInt(args[4], 10, 64)
-		}
+	case "jose":
+		return []byte("{}"), nil
+	case "tangd":
+		return []byte("\r\n\r\n" + advert()), nil
 	case "clevis":
 		if args[0] == "encrypt" {
 			return []byte(in[0] + " " + args[1] + args[2]), nil
@@ -103,7 +105,7 @@ func (b *bench) program(_ context.Context, in []string, name string, args ...str
 		super := make([]byte, 2048)
 		super[1024+24], super[1024+56], super[1024+57] = 2, 0x53, 0xef
 		b.write(b.newFile(), headerSize, crypt(super, b.formats))
-		b.must(errors.Join(os.RemoveAll(b.at("inside")), os.Mkdir(b.at("inside"), 0o700)))
+		b.must(errors.Join(os.RemoveAll(b.at("inside")), os.MkdirAll(b.at("inside/lost+found"), 0o700)))
 	case "mount":
 		b.mounted = args[1]
 		b.must(errors.Join(os.Rename(b.mounted, b.at("beneath")), os.Rename(b.at("inside"), b.mounted)))
@@ -111,6 +113,15 @@ func (b *bench) program(_ context.Context, in []string, name string, args ...str
 		b.unmount()
 	}
 	return nil, nil
+}
+
+// around returns a runner that calls a function before and after each program.
+func (b *bench) around(call func()) runner {
+	return func(ctx context.Context, in []string, name string, args ...string) ([]byte, error) {
+		call()
+		defer call()
+		return b.program(ctx, in, name, args...)
+	}
 }
 
 func crypt(data []byte, volumeKey byte) []byte {

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/ownfile"
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
 	"github.com/pmsapp/pmsapp/internal/say"
 )
@@ -83,7 +82,7 @@ func (m *Machine) bind(ctx context.Context, key recoverykey.Key, p catalog.Polic
 	if err = cmp.Or(err, makeDir(m.at(home), 0o755)); err != nil {
 		return err
 	}
-	return ownfile.Replace(m.at(home, "binding"), text)
+	return m.replace(ctx, m.at(home, "binding"), text)
 }
 
 // retest unseals the present binding, because its programs may have been removed.

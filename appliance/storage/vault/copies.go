@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/ownfile"
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
 	"github.com/pmsapp/pmsapp/replication/poolfs/gpt"
 )
@@ -79,8 +78,10 @@ func (m *Machine) keepCopy(ctx context.Context, h header, file string, key recov
 			return cmp.Or(err, ErrHeader)
 		}
 	}
-	opens := func(file string) error { return m.opensAny(ctx, []recoverykey.Key{key}, file) }
-	if err := m.asFile(now, opens); err != nil {
+	if err := m.within(ctx, m.at(scratch), func(w workspace) error {
+		_, err := m.opensImage(ctx, w, now, []recoverykey.Key{key})
+		return err
+	}); err != nil {
 		return err
 	}
 	former, absent := os.OpenFile(file, os.O_WRONLY, 0)
@@ -89,7 +90,7 @@ func (m *Machine) keepCopy(ctx context.Context, h header, file string, key recov
 	}
 	if err := inOrder(
 		func() error { return cmp.Or(makeDir(m.at(home), 0o755), makeDir(m.at(copies), 0o700)) },
-		func() error { return ownfile.Replace(file, now) }); err != nil {
+		func() error { return m.replace(ctx, file, now) }); err != nil {
 		return fmt.Errorf("saving the copy of a header: %w", err)
 	}
 	if absent == nil {

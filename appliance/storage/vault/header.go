@@ -2,14 +2,11 @@ package vault
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"strconv"
 
 	"golang.org/x/sys/unix"
 
@@ -82,17 +79,13 @@ func (h header) resembles(copy string) bool {
 	return err == nil && bytes.Equal(have, want) && len(bytes.Trim(have, "\x00")) > 0
 }
 
-// asFile gives an image to a program. The file is in memory.
-func (m *Machine) asFile(b image, use func(file string) error) error {
-	if err := os.MkdirAll(m.at(scratch), 0o700); err != nil {
-		return err
-	}
-	file := m.at(scratch, "header-"+rand.Text())
-	defer os.Remove(file)
+// opensImage returns ErrHeader unless one of the keys opens an image. Otherwise it returns a file with the image.
+func (m *Machine) opensImage(ctx context.Context, w workspace, b image, keys []recoverykey.Key) (string, error) {
+	file := w.at("header")
 	if err := os.WriteFile(file, b, 0o600); err != nil {
-		return err
+		return "", err
 	}
-	return use(file)
+	return file, m.opensAny(ctx, keys, file)
 }
 
 // decrypts tells whether one of the keys opens an image, and its volume key makes a pool or a state of the data behind
@@ -101,23 +94,21 @@ func (m *Machine) decrypts(ctx context.Context, b image, h header, keys []recove
 	if err := dropCache(h.path); err != nil {
 		return false, err
 	}
-	out, err := m.run(ctx, nil, "losetup", "--find", "--show", "--read-only", "--offset", strconv.FormatInt(h.at, 10),
-		h.path)
-	if err != nil {
-		return false, err
-	}
-	loop, name, always := string(bytes.TrimSpace(out)), "pmsapp_trial_"+rand.Text()[:8], context.WithoutCancel(ctx)
-	err = m.asFile(b, func(file string) error {
-		if err := m.opensAny(ctx, keys, file); err != nil {
+	isOurs := false
+	err := m.within(ctx, m.at(scratch), func(w workspace) error {
+		file, err := m.opensImage(ctx, w, b, keys)
+		if err != nil {
 			return err
 		}
-		return m.luksOpen(ctx, keys, loop, name, "--header", file, "--readonly")
+		loop, release, err := m.attach(h)
+		if err != nil {
+			return err
+		}
+		defer release()
+		err = m.luksOpen(ctx, keys, loop, w.mapping(), "--header", file, "--readonly")
+		isOurs = err == nil && hasOurFiles(m.at(mapped(w.mapping())), h.isState)
+		return err
 	})
-	isOurs := err == nil && hasOurFiles(m.at(mapped(name)), h.isState)
-	// cryptsetup 2.7.5 crashes on --deferred for such a mapping. Without that option it waits for udev by itself.
-	if left := cmp.Or(m.close(always, name), m.call(always, "losetup", "--detach", loop)); left != nil {
-		m.log.Warn("a mapping that only reads a disk could not be ended", "disk", h.path, "name", name, "err", left)
-	}
 	if errors.Is(err, ErrHeader) {
 		err = nil
 	}

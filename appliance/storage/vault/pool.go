@@ -53,12 +53,18 @@ func isBlank(found replica.Found, err error) bool {
 }
 
 // format makes a pool's LUKS on a blank device. The header says that it is unfinished until the files are in it.
+// It leaves no mapping.
 func (m *Machine) format(ctx context.Context, path string, of ids.Cluster, key recoverykey.Key) error {
 	d, err := claimDisk(path)
 	if err != nil {
 		return err
 	}
 	defer d.claim.Close()
+	w, err := m.begin(ctx, m.at(scratch))
+	if err != nil {
+		return err
+	}
+	defer m.end(context.WithoutCancel(ctx), w)
 	if left := MappingOf(d.path); left != "" && isBlank(replica.Peek(d.path)) {
 		if err := m.close(ctx, left); err != nil {
 			return err
@@ -79,7 +85,7 @@ func (m *Machine) format(ctx context.Context, path string, of ids.Cluster, key r
 	if err := d.erase(); err != nil {
 		return err
 	}
-	inner, name := d.path, newMapping()
+	inner, name := d.path, w.mapping()
 	if d.TakesPartitions() {
 		if inner, err = d.partition(gpt.End(d.Size())); err != nil {
 			return err

@@ -61,10 +61,11 @@ type Root interface {
 
 // Machine implements Root in a process of root that sees the machine's own mounts.
 type Machine struct {
-	state string // the state directory
-	root  string // "/", except in tests
-	run   runner
-	log   *slog.Logger
+	state  string // the state directory
+	root   string // "/", except in tests
+	run    runner
+	attach attacher
+	log    *slog.Logger
 	// slow counts the attempts to unlock that took too long. Each doubles the time of the next one.
 	slow atomic.Int32
 }
@@ -77,7 +78,7 @@ const (
 
 // NewMachine returns the Machine whose node has this state directory.
 func NewMachine(state string) *Machine {
-	return &Machine{state: filepath.Clean(state), root: "/", run: runProgram, log: slog.Default()}
+	return &Machine{state: filepath.Clean(state), root: "/", run: runProgram, attach: attachLoop, log: slog.Default()}
 }
 
 func (m *Machine) at(path ...string) string { return filepath.Join(m.root, filepath.Join(path...)) }

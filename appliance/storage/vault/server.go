@@ -12,12 +12,12 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/ownfile"
 )
 
 // This file keeps the keys of this machine's key server. tangd serves all keys in its directory.
 
 const (
+	serverKeys  = home + "/tang"
 	serverUnit  = "pmsapp-tang.socket"
 	serverGroup = "_tang"
 )
@@ -35,24 +35,24 @@ func (m *Machine) makeKey(ctx context.Context, round string) (key catalog.Server
 		return key, err
 	}
 	defer turn.Close()
-	dir := m.at(home, "tang")
+	dir := m.at(serverKeys)
 	if err := cmp.Or(makeDir(m.at(home), 0o755), makeDir(dir, 0o750),
 		m.call(ctx, "chgrp", serverGroup, dir)); err != nil {
 		return key, err
 	}
-	alone, err := os.MkdirTemp(m.at(scratch), "tang")
+	alone, err := m.begin(ctx, m.at(scratch))
 	if err != nil {
 		return key, err
 	}
-	defer os.RemoveAll(alone)
+	defer m.end(context.WithoutCancel(ctx), alone)
 	for _, algorithm := range []string{"ES512", "ECMR"} {
 		name := round + "-" + algorithm + ".jwk"
 		jwk, err := m.keepKey(ctx, filepath.Join(dir, name), algorithm)
-		if err = cmp.Or(err, os.WriteFile(filepath.Join(alone, name), jwk, 0o600)); err != nil {
+		if err = cmp.Or(err, os.WriteFile(alone.at(name), jwk, 0o600)); err != nil {
 			return key, err
 		}
 	}
-	answer, err := m.run(ctx, []string{"GET /adv HTTP/1.1\r\nHost: localhost\r\n\r\n"}, "tangd", alone)
+	answer, err := m.run(ctx, []string{"GET /adv HTTP/1.1\r\nHost: localhost\r\n\r\n"}, "tangd", alone.dir)
 	if err = cmp.Or(err, flush(dir),
 		m.call(ctx, "systemctl", "enable", "--no-reload", "--now", serverUnit)); err != nil {
 		return key, err
@@ -66,7 +66,7 @@ func (m *Machine) keepKey(ctx context.Context, file, algorithm string) ([]byte, 
 	jwk, err := os.ReadFile(file)
 	if errors.Is(err, os.ErrNotExist) || err == nil && !json.Valid(jwk) {
 		if jwk, err = m.run(ctx, nil, "jose", "jwk", "gen", "-i", `{"alg":"`+algorithm+`"}`); err == nil {
-			err = ownfile.Replace(file, jwk)
+			err = m.replace(ctx, file, jwk)
 		}
 	}
 	if err != nil {
@@ -76,7 +76,7 @@ func (m *Machine) keepKey(ctx context.Context, file, algorithm string) ([]byte, 
 }
 
 func (m *Machine) dropKeys(round string) error {
-	dir, err := os.OpenRoot(m.at(home, "tang"))
+	dir, err := os.OpenRoot(m.at(serverKeys))
 	if err != nil {
 		return err
 	}

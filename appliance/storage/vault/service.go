@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/contain"
@@ -62,8 +63,24 @@ func (s service) Do(ctx context.Context, r Request) (catalog.ServerKey, error) {
 	return a.Key, nil
 }
 
-// Serve answers requests until ctx ends. That closes no disk. A request ends when its sender goes away.
-func Serve(ctx context.Context, l net.Listener, root Root, log *slog.Logger) error {
+// sweepPatience is how long the first request waits for the sweep, which may hang with a disk.
+const sweepPatience = 10 * time.Second
+
+// Serve removes what a former process has left, and answers requests until ctx ends. That closes no disk. A request
+// ends when its sender goes away.
+func (m *Machine) Serve(ctx context.Context, l net.Listener, log *slog.Logger) error {
+	soon, swept := context.WithTimeout(ctx, sweepPatience)
+	defer swept()
+	contain.Go(log, func() error {
+		defer swept()
+		m.Sweep(ctx)
+		return nil
+	})
+	<-soon.Done()
+	return serve(ctx, l, m, log)
+}
+
+func serve(ctx context.Context, l net.Listener, root Root, log *slog.Logger) error {
 	defer context.AfterFunc(ctx, func() { l.Close() })()
 	for {
 		conn, err := l.Accept()

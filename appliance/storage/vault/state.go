@@ -50,14 +50,6 @@ func Use(ctx context.Context, state string) (release func()) {
 	return func() { c.Close() }
 }
 
-// InMemory makes a directory in which a new node can have its secrets until Adopt has encrypted them.
-func InMemory() (string, error) {
-	if err := os.MkdirAll(scratch, 0o700); err != nil {
-		return "", err
-	}
-	return os.MkdirTemp(scratch, "node")
-}
-
 // stateFile has the encrypted state. It is called newFile until the plain state is erased.
 func (m *Machine) stateFile() string { return m.state + ".luks" }
 func (m *Machine) newFile() string   { return m.state + ".luks.new" }
@@ -147,7 +139,7 @@ func (m *Machine) Adopt(ctx context.Context, from string, keys []recoverykey.Key
 
 // discard removes what an attempt has left that did not reach markLocked.
 func (m *Machine) discard(ctx context.Context) error {
-	_ = m.call(ctx, "umount", m.at(scratch, "new")) // Usually nothing is mounted. Otherwise close fails, too.
+	m.sweepWorkspaces(ctx) // One of them may have the file mounted.
 	if err := m.close(ctx, stateMapping); err != nil {
 		return err
 	}
@@ -156,22 +148,31 @@ func (m *Machine) discard(ctx context.Context) error {
 
 // build makes newFile, and then opens it again as a start of the machine would.
 func (m *Machine) build(ctx context.Context, from string, size int64, keys []recoverykey.Key) error {
-	file, device, at := m.newFile(), mapped(stateMapping), m.at(scratch, "new")
+	file, device := m.newFile(), mapped(stateMapping)
 	return inOrder(
 		func() error { return m.discard(ctx) },
 		m.putAside,
-		func() error { return cmp.Or(os.MkdirAll(at, 0o700), os.WriteFile(file, nil, 0o600)) },
+		func() error { return os.WriteFile(file, nil, 0o600) },
 		func() error { return m.allocate(ctx, file, size) },
 		func() error { return m.luksFormat(ctx, keys[0], file, 512) },
 		func() error { return m.luksOpen(ctx, keys[:1], file, stateMapping) },
 		func() error {
 			return m.call(ctx, "mkfs.ext4", "-qF", "-m0", "-b4096", "-i65536", "-Jsize=16", "-Enodiscard", device)
 		},
-		func() error { return m.mount(ctx, at) },
-		func() error { return fill(at, from, keys) },
-		func() error { return m.call(ctx, "umount", at) },
+		func() error { return m.fillState(ctx, from, keys) },
 		func() error { return cmp.Or(flush(file), flush(filepath.Dir(file))) },
 		func() error { return m.openState(ctx, file, keys[0]) })
+}
+
+func (m *Machine) fillState(ctx context.Context, from string, keys []recoverykey.Key) error {
+	return m.within(ctx, m.at(scratch), func(w workspace) error {
+		at := w.mountPoint()
+		return inOrder(
+			func() error { return os.Mkdir(at, 0o700) },
+			func() error { return m.mount(ctx, at) },
+			func() error { return fill(at, from, keys) },
+			func() error { return m.call(ctx, "umount", at) })
+	})
 }
 
 func inOrder(steps ...func() error) error {

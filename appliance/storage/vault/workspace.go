@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -126,10 +125,9 @@ func (m *Machine) Sweep(ctx context.Context) {
 		return
 	}
 	defer turn.Close()
-	// If the identity cannot be read, the file may be the only state. A machine that is to become a node has none yet.
+	// Only a plain identity proves that the file is not the only state. An empty directory may be a mount point.
 	identity, err := readOwned(m.state, identityName)
-	isPlain := err == nil && string(identity) != cluster.LockedIdentity
-	if isNew := errors.Is(err, os.ErrNotExist) && exists(m.state); !isPlain && !isNew || IsEncrypted(m.state) {
+	if err != nil || string(identity) == cluster.LockedIdentity || IsEncrypted(m.state) {
 		return
 	}
 	if err := m.discard(ctx); err != nil {

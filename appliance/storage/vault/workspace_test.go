@@ -141,9 +141,8 @@ func TestSweepKeepsState(t *testing.T) {
 		b.build(t.Context(), b.state, leastState, []recoverykey.Key{key}), b.markLocked()))
 	for _, hidden := range []string{filepath.Join(b.state, identityName), b.state} {
 		b.must(os.Rename(hidden, b.at("aside")))
-		if hidden != b.state {
-			b.must(os.Mkdir(hidden, 0o700)) // now it cannot be read
-		}
+		b.Sweep(t.Context())
+		b.must(os.Mkdir(hidden, 0o700)) // The identity cannot be read, or the state's disk is not mounted yet.
 		b.Sweep(t.Context())
 		b.must(errors.Join(os.RemoveAll(hidden), os.Rename(b.at("aside"), hidden)))
 	}

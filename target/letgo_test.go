@@ -25,3 +25,14 @@ func TestLetGoBesideReset(t *testing.T) {
 		t.Errorf("the task was freed %d times", len(s.free))
 	}
 }
+
+// TestResetBeforeAccept: another session's reset stops a command whose turn has come, before the reader has shown it to
+// the nexus. The next command with that CmdSN must not be ignored. After an immediate command, it is the very next one.
+func TestResetBeforeAccept(t *testing.T) {
+	task := &Task{flow: flow{stage: early, immediate: true, cmdSN: 7}}
+	s := &session{tasks: map[uint32]*Task{0: task}, handling: task, past: past{tags: make([]uint32, 1)},
+		window: newWindow(7, minQueue)}
+	if s.abort(func(*Task) bool { return true }); s.window.arrive(7) != vNow {
+		t.Error("the next command is ignored")
+	}
+}

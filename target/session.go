@@ -138,7 +138,8 @@ func (s *session) halt(match func(*Task) bool, tell bool) (n int) {
 		if t.immediate {
 			s.immediate--
 		}
-		if t.stage == early {
+		// A task is also in the stage early just after its turn has come. Then the window does not have it.
+		if r := s.window.early[t.cmdSN]; r != nil && r.task == t {
 			s.window.early[t.cmdSN] = nil // nil: the command is skipped when its turn comes.
 		}
 		if t.stage == executing && t.Stop != nil {

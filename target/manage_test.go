@@ -10,6 +10,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -479,4 +480,27 @@ func TestResetRace(t *testing.T) {
 	if late := p.late.Load(); late > 0 {
 		t.Errorf("%d tasks were executed after the answer to a reset that began after they were accepted", late)
 	}
+}
+
+// TestAbortOfMissing: a command that never arrives is aborted. The commands behind it go on at once. If all of them
+// were aborted, too, the initiator is told that the window is open again.
+func TestAbortOfMissing(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		_, addr := serveInMemory(t, &fakeProvider{}, func(c *target.Config) { c.Queue = 4 })
+		c := login(t, addr)
+		c.cmdSN++
+		c.send(readCommand(512), nil)
+		c.manage(target.AbortTask, 5000, c.cmdSN-2)
+		c.expect(iscsi.OpDataIn)
+
+		c.cmdSN += 4
+		for back := range uint32(4) {
+			c.manage(target.AbortTask, 5000, c.cmdSN-1-back)
+		}
+		if iscsi.SNLess(c.max, c.cmdSN) {
+			if a := c.expect(iscsi.OpNopIn); a.TTT() != iscsi.NoTag || iscsi.SNLess(c.max, c.cmdSN) {
+				t.Error("the window stays closed until the initiator is probed")
+			}
+		}
+	})
 }

@@ -51,10 +51,10 @@ func (s *session) dispatch(h *iscsi.BHS) error {
 	default:
 		return s.reject(h, iscsi.RejectUnsupported)
 	}
-	if err != nil || h.Immediate() {
+	if err != nil {
 		return err
 	}
-	return s.takeEarly()
+	return s.takeEarly() // Even an immediate PDU may close a gap: the abort of a command that has not arrived.
 }
 
 // takeEarly handles the PDUs that arrived early and whose turn has come now.
@@ -68,6 +68,8 @@ func (s *session) takeEarly() error {
 		r, ok := s.window.next()
 		if ok && r != nil && r.task != nil {
 			s.handling = r.task
+		} else if ok && r == nil {
+			s.reopen() // A skipped command gets no answer that would tell the initiator of its place.
 		}
 		s.mu.Unlock()
 		switch {

@@ -34,9 +34,9 @@ func newBudget(l Limits) *budget {
 }
 
 // takeSmall takes n bytes of the half for small commands, and returns false if they are not free. Trusted sessions
-// always get them.
-func (b *budget) takeSmall(s *session, n int64) bool {
-	if left := b.small.Add(-n); left >= 0 || s.trusted {
+// always get them, and so do urgent commands unless the half is overdrawn already.
+func (b *budget) takeSmall(s *session, n int64, isUrgent bool) bool {
+	if left := b.small.Add(-n); left >= 0 || s.trusted || isUrgent && left+n >= 0 {
 		return true
 	}
 	b.small.Add(n)
@@ -56,8 +56,8 @@ func (b *budget) await(s *session) {
 }
 
 // takeLarge takes n bytes of the half for large commands. have is the number of bytes of it that the session already
-// holds. It returns false if s has to wait.
-func (b *budget) takeLarge(s *session, have, n int64) bool {
+// holds. It returns false if s has to wait. An urgent command waits only while the half is overdrawn.
+func (b *budget) takeLarge(s *session, have, n int64, isUrgent bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if !s.rival && !s.trusted {
@@ -65,7 +65,7 @@ func (b *budget) takeLarge(s *session, have, n int64) bool {
 		b.rivals++
 	}
 	share := min(max(b.half/4, b.maxData), b.half/max(b.rivals, 1))
-	if n <= b.large && (have == 0 || have+n <= share) || s.trusted {
+	if n <= b.large && (have == 0 || have+n <= share) || s.trusted || isUrgent && b.large >= 0 {
 		b.large -= n
 		return true
 	}

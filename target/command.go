@@ -119,7 +119,7 @@ func (s *session) accept(t *Task, unasked bool) error {
 	case t.lacksData():
 		return errDataGone
 	case t.held != nil: // It came before its turn, or was postponed. proceed gives it memory.
-	case len(s.starved) == 0 && s.afford(t):
+	case len(s.starved) == 0 && s.afford(t, false):
 		t.admit()
 	case unasked && !s.holdBurst(t, w.Out):
 		return ErrCrowded
@@ -128,19 +128,19 @@ func (s *session) accept(t *Task, unasked bool) error {
 }
 
 // afford takes the memory that a task needs from the budget, and returns false if the task has to wait. Otherwise the
-// task leaves the backlog, and the caller admits it. Called with mu.
-func (s *session) afford(t *Task) bool {
+// task leaves the backlog, and the caller admits it. An urgent task may overdraw the budget. Called with mu.
+func (s *session) afford(t *Task, isUrgent bool) bool {
 	b := s.srv.budget
 	need := min(t.Accepted.Out+t.Accepted.In, s.srv.cfg.MaxData)
 	switch {
 	case need > int64(s.srv.cfg.FirstBurst):
-		if !b.takeLarge(s, s.charged, need) {
+		if !b.takeLarge(s, s.charged, need, isUrgent) {
 			return false
 		}
 		t.large = need
 		s.charged += need
 	case need > 0:
-		if !b.takeSmall(s, need) {
+		if !b.takeSmall(s, need, isUrgent) {
 			return false
 		}
 		t.small = need
@@ -192,7 +192,7 @@ func (s *session) proceed(t *Task) {
 		return
 	}
 	if !t.admitted {
-		if len(s.starved) > 0 || !s.afford(t) {
+		if len(s.starved) > 0 || !s.afford(t, false) {
 			s.starve(t)
 			s.mu.Unlock()
 			return
@@ -212,6 +212,9 @@ func (s *session) solicit(t *Task) (ready bool) {
 	if t.missing() <= 0 {
 		if s.mustWait(t) {
 			s.barred = append(s.barred, t)
+			if len(s.starved) > 0 {
+				s.kick() // One of them may be urgent now.
+			}
 			return false
 		}
 		t.stage = executing
@@ -244,7 +247,7 @@ func (s *session) mustWait(t *Task) bool {
 		return false
 	}
 	for _, u := range s.tasks {
-		if u.order < t.order && u.stage != ended && u.LUN == t.LUN && (t.Attr == Ordered || u.Attr == Ordered) {
+		if u.precedes(t) && (t.Attr == Ordered || u.Attr == Ordered) {
 			return true
 		}
 	}
@@ -265,12 +268,14 @@ func (s *session) pump() {
 			return
 		}
 		s.srv.budget.await(s)
-		if !s.afford(s.starved[0]) {
+		urgent := s.urgent()
+		i := max(urgent, 0)
+		t := s.starved[i]
+		if !s.afford(t, urgent >= 0) {
 			s.mu.Unlock()
 			return
 		}
-		t := s.starved[0]
-		s.starved = s.starved[1:]
+		s.starved = slices.Delete(s.starved, i, i+1)
 		t.admit()
 		ready := s.solicit(t)
 		s.mu.Unlock()
@@ -279,6 +284,25 @@ func (s *session) pump() {
 		}
 	}
 }
+
+// urgent returns the index in starved of a task for which tasks with memory may be waiting, or -1. They cannot give
+// their memory back before it has ended. It is the oldest task of its unit, so it waits for no other. Called with mu.
+func (s *session) urgent() int {
+	if s.ordered == 0 || len(s.barred) == 0 {
+		return -1
+	}
+	return slices.IndexFunc(s.starved, func(t *Task) bool {
+		for _, u := range s.tasks {
+			if u.precedes(t) {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// precedes tells whether t is an earlier task of the same unit as u, and has not ended.
+func (t *Task) precedes(u *Task) bool { return t.order < u.order && t.stage != ended && t.LUN == u.LUN }
 
 // pumpBarred executes one task of which mustWait was true before and is not now. It returns false if there is none.
 // Called with exec.

@@ -28,7 +28,7 @@ func (s *Server) LeaveHalfSent(n int64) (sessions int) {
 	defer s.mu.Unlock()
 	for x := range s.sessions {
 		x.mu.Lock()
-		if !s.budget.takeLarge(x, 0, n) {
+		if !s.budget.takeLarge(x, 0, n, false) {
 			panic("no memory is left")
 		}
 		x.charged += n

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -113,5 +114,33 @@ func TestPostponedInNarrowWindow(t *testing.T) {
 	}
 	if c.expect(iscsi.OpNopIn); iscsi.SNLess(c.max, c.cmdSN) {
 		t.Error("the window stays closed")
+	}
+}
+
+// TestOrderedBehindPostponed: the tasks behind a postponed write wait for it, because one of them is ORDERED. They hold
+// all the memory. The write gets some all the same, because otherwise none of them would ever end.
+func TestOrderedBehindPostponed(t *testing.T) {
+	for name, v := range map[string]struct{ length, behind int }{"small": {unit, 8}, "large": {2 * unit, 1}} {
+		t.Run(name, func(t *testing.T) {
+			vtime.Test(t, func(t *testing.T) {
+				p := &fakeProvider{}
+				_, addr := serveInMemory(t, p, scarce)
+				c := login(t, addr)
+				x := p.last()
+				x.stalled.Store(true)
+				first := writeCommand(v.length, true)
+				first[33] = fakeLater
+				c.send(first, nil)
+				for range v.behind {
+					h := command(fakeRead, iscsi.FlagFinal|iscsi.FlagRead, v.length, 0)
+					h[1] = h[1]&^iscsi.AttrMask | iscsi.AttrOrdered
+					c.send(h, nil)
+				}
+				c.ping()
+				x.stalled.Store(false)
+				c.wake(x)
+				c.finishWrites(1+v.behind, bytesOf(v.length))
+			})
+		})
 	}
 }

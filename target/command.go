@@ -220,8 +220,8 @@ func (s *session) solicit(t *Task) (ready bool) {
 		t.stage = executing
 		return true
 	}
-	if t.r2ts == 0 {
-		t.from, t.asked = t.got, t.got
+	if t.r2ts == t.filled { // The last R2T may have been short, if the task was postponed after it.
+		t.from, t.asked = t.got-int64(t.filled)*int64(s.params.MaxBurst), t.got
 	}
 	for t.asked < t.Accepted.Out && int(t.r2ts-t.filled) < s.params.MaxR2T {
 		n := min(t.Accepted.Out-t.asked, int64(s.params.MaxBurst))

@@ -46,7 +46,7 @@ type flow struct {
 	asked   int64  // bytes received or requested by R2Ts
 	r2ts    uint32 // R2Ts sent
 	filled  uint32 // R2Ts whose data has arrived completely
-	from    int64  // offset of the first byte that was requested by an R2T
+	from    int64  // the outstanding R2T with the number n begins at the offset from + n*MaxBurst
 	dataSN  uint32 // the DataSN of the next Data-Out PDU
 	seqLeft int64  // bytes that are still missing for the oldest outstanding R2T
 
@@ -85,8 +85,11 @@ func (t *Task) clearResult() {
 func (t *Task) missing() int64 { return t.Accepted.Out - t.got }
 
 // hasEnough tells whether the nexus wants none of the unsolicited data that is still to come. Such a task is in a list
-// of waiting tasks, from which the writer may execute it at any time. So the reader must not handle it again.
-func (t *Task) hasEnough() bool { return t.stage == collecting && t.pushing && t.missing() <= 0 }
+// of waiting tasks, from which the writer may execute it at any time. So the reader must not handle it again. That
+// stays so if the task is postponed after its execution: then all its data counts as received.
+func (t *Task) hasEnough() bool {
+	return t.pushing && (t.stage == collecting && t.missing() <= 0 || t.got == t.ExpOut)
+}
 
 // room returns the free part of the task's buffer, where the next data goes. It may be empty.
 func (t *Task) room() []byte {

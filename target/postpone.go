@@ -21,6 +21,9 @@ func (s *session) postpone(t *Task) (fits bool) {
 	t.free()
 	s.refund(t)
 	t.clearResult()
+	if t.pushing { // Its buffer has no room for the unsolicited data that is still to come, and some may be gone.
+		t.got = t.ExpOut
+	}
 	t.stage, t.admitted, t.held = postponed, false, data
 	s.postponed = append(s.postponed, t)
 	s.reopen()

@@ -302,7 +302,9 @@ func (s *session) urgent() int {
 }
 
 // precedes tells whether t is an earlier task of the same unit as u, and has not ended.
-func (t *Task) precedes(u *Task) bool { return t.order < u.order && t.stage != ended && t.LUN == u.LUN }
+func (t *Task) precedes(u *Task) bool {
+	return t.order < u.order && t.stage != early && t.stage != ended && t.LUN == u.LUN
+}
 
 // pumpBarred executes one task of which mustWait was true before and is not now. It returns false if there is none.
 // Called with exec.

@@ -26,7 +26,7 @@ const (
 type flow struct {
 	sess      *session
 	cmdSN     uint32
-	order     uint64 // the task's number in its session, in the order of arrival
+	order     uint64 // the task's number in its session, in the order of the turns; not valid in the stage early
 	immediate bool   // the immediate flag of the command: it takes no place in the window
 	begun     int64  // Server.clock when the command arrived
 	stage     stage

@@ -67,7 +67,8 @@ func (s *session) takeEarly() error {
 		}
 		r, ok := s.window.next()
 		if ok && r != nil && r.task != nil {
-			s.handling = r.task
+			s.order++
+			s.handling, r.task.order = r.task, s.order
 		} else if ok && r == nil {
 			s.reopen() // A skipped command gets no answer that would tell the initiator of its place.
 		}

@@ -252,3 +252,17 @@ func TestOrdered(t *testing.T) {
 		}
 	}
 }
+
+// TestOrderedAfterEarly: the CmdSN says which tasks are earlier than an ORDERED one, and not the order of arrival.
+func TestOrderedAfterEarly(t *testing.T) {
+	_, addr := serve(t, &fakeProvider{})
+	c := login(t, addr)
+	ordered, later := readCommand(512), readCommand(512)
+	ordered.SetFlags(ordered.Flags()&^iscsi.AttrMask | iscsi.AttrOrdered)
+	later.SetCmdSN(c.cmdSN + 1)
+	c.send(later, nil)
+	c.send(ordered, nil)
+	if a := c.expect(iscsi.OpDataIn); a.ITT() != ordered.ITT() {
+		t.Error("the later task has overtaken the ORDERED one")
+	}
+}

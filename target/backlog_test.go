@@ -110,3 +110,42 @@ func (c *client) finishWrites(n int, data []byte) {
 		}
 	}
 }
+
+// TestWindowAfterImmediates: immediate commands that wait for memory have closed the window. They have no place in it,
+// but it opens again when they end, whether they are answered or aborted.
+func TestWindowAfterImmediates(t *testing.T) {
+	for name, end := range map[string]func(*client, *fakeNexus){
+		"aborted": func(c *client, x *fakeNexus) {
+			x.login.Stop(func(*target.Task) bool { return true })
+			for range 6 {
+				c.recv()
+			}
+		},
+		"answered": func(c *client, x *fakeNexus) {
+			for range 6 {
+				x.releaseOne(t)
+				c.expect(iscsi.OpSCSIResponse)
+			}
+		},
+	} {
+		p := &fakeProvider{}
+		_, addr := serve(t, p, scarce, func(c *target.Config) { c.Memory, c.Queue = 4*unit, 4 })
+		c := login(t, addr)
+		for range 6 {
+			h := writeCommand(unit, true)
+			h[33] = fakeHold
+			h.SetImmediate()
+			c.send(h, bytesOf(unit))
+		}
+		for !iscsi.SNLess(c.max, c.cmdSN) {
+			var h iscsi.BHS
+			h.Init(iscsi.OpNopOut, iscsi.FlagFinal)
+			h.SetTTT(iscsi.NoTag)
+			c.send(&h, nil)
+			c.expect(iscsi.OpNopIn)
+		}
+		if end(c, p.last()); iscsi.SNLess(c.max, c.cmdSN) {
+			t.Error("the window stays closed after the commands were", name)
+		}
+	}
+}

@@ -12,7 +12,8 @@ import (
 // of them frees it. The race detector would find a mistake.
 func TestLetGoBesideReset(t *testing.T) {
 	task := &Task{flow: flow{stage: postponed, immediate: true}}
-	s := &session{tasks: map[uint32]*Task{0: task}, handling: task, past: past{tags: make([]uint32, 1)}}
+	s := &session{tasks: map[uint32]*Task{0: task}, handling: task, past: past{tags: make([]uint32, 1)},
+		srv: &Server{budget: newBudget(DefaultLimits())}}
 	var reader sync.WaitGroup
 	reader.Go(s.letGo)
 	await.Within(t.Context(), time.Minute, func() bool {

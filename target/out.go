@@ -155,6 +155,7 @@ func (o *sender) take(old []item) []item {
 		delete(s.tasks, t.Tag)
 		if t.immediate {
 			s.immediate--
+			s.window.open(s.room()) // It may have kept the window narrow while it waited for memory.
 		} else {
 			s.window.release(s.room())
 		}

@@ -203,8 +203,8 @@ func (s *session) discard(t *Task) {
 func (s *session) release(t *Task) {
 	if !t.immediate {
 		s.window.release(s.room())
-		s.reopen()
 	}
+	s.reopen()
 	s.recycle(t)
 }
 

@@ -28,8 +28,8 @@ type Config struct {
 	// About returns what the catalog should know of this node. The cluster fills in ID, Witness, Address, Group and
 	// Version.
 	About func() catalog.Node
-	// Listed returns all pools that this node has, also those whose disks are absent. About has only the open ones. If
-	// it is nil, there are no others.
+	// Listed returns all pools of this node, including those whose disks are absent. About returns only the open ones.
+	// If Listed is nil, the node has only open pools.
 	Listed func() []catalog.Pool
 	// Evidence has the values of Cluster.Writes that this node's pools, and the node's own record of its epoch, saved
 	// when they recorded an epoch. A catalog that was written less often than that was put back to an earlier state

@@ -27,8 +27,8 @@ func TestLetGoBesideReset(t *testing.T) {
 	}
 }
 
-// TestResetBeforeAccept: another session's reset stops a command whose turn has come, before the reader has shown it to
-// the nexus. The next command with that CmdSN must not be ignored. After an immediate command, it is the very next one.
+// TestResetBeforeAccept: a reset by another session stops a command just before the nexus accepts it. The next command
+// with the same CmdSN must not be ignored. If the stopped command was an immediate one, that is the very next command.
 func TestResetBeforeAccept(t *testing.T) {
 	task := &Task{flow: flow{stage: early, immediate: true, cmdSN: 7}}
 	s := &session{tasks: map[uint32]*Task{0: task}, handling: task, past: past{tags: make([]uint32, 1)},

@@ -207,7 +207,8 @@ func funcOf(v ssa.Value) *ssa.Function {
 	return nil
 }
 
-// original returns the function of the source code for which a method value or an instance stands.
+// original returns the function as the source code declares it. Package ssa makes other functions for method values
+// and for instances of generic functions.
 func original(f *ssa.Function) *ssa.Function {
 	if declared, ok := f.Object().(*types.Func); ok && f.Prog.FuncValue(declared.Origin()) != nil {
 		return f.Prog.FuncValue(declared.Origin())

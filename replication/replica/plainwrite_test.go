@@ -115,7 +115,7 @@ func TestCutBeforePlainWrite(t *testing.T) {
 	p.had(id, 0, was)
 }
 
-// awaitLockIn waits until a function with this name is about to lock a mutex.
+// awaitLockIn waits until some goroutine tries to lock a mutex in the named function.
 func awaitLockIn(t *testing.T, function string) {
 	locks, stacks := regexp.MustCompile(`Mutex\)\.Lock\(.*\n.*\n.*\.`+function+`\(`), make([]byte, 1<<20)
 	waits := func() bool { return locks.Match(stacks[:runtime.Stack(stacks, true)]) }

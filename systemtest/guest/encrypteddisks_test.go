@@ -61,7 +61,8 @@ dd if=/dev/zero of=/dev/ubdc bs=1M count=5 oflag=direct
 dd if=/dev/urandom of=/var/lib/pmsapp.luks bs=1M count=4 conv=notrunc,fsync`)
 }
 
-// hearOfHeaders: the headers that the node has restored during its start are reported, too. The admin's repair is not.
+// hearOfHeaders checks that there is an event for each header that the node has restored by itself, also during its
+// start. The admin's repair must not cause one.
 func (o *office) hearOfHeaders() {
 	o.awaitRestored("the state of node guest1", 2)
 	o.awaitRestored("pool /dev/ubdc on node guest1", 1)

@@ -70,8 +70,9 @@ func (l *Log) Add(e event.Event) {
 	}
 }
 
-// Record is for a caller who keeps the facts until the catalog has them, and names the node, volume and pool itself. It
-// returns nil when the event is recorded. A call with the same event and time may be repeated, and adds no entry.
+// Record records an event at once, and returns nil when the catalog has it. Unlike Add, it does not queue the event,
+// and does not fill in the names of the node, the volume and the pool. After an error the caller may repeat the call
+// with the same event and time; that adds no second entry.
 func (l *Log) Record(ctx context.Context, e event.Event, at time.Time) error {
 	if err := l.record(ctx, []catalog.Event{Entry(l.state(), e, at)}); err != nil {
 		return err

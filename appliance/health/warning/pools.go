@@ -63,7 +63,7 @@ var PoolFailed = Of[DiskFault]{
 	},
 }
 
-// giveUp names the command that gives up a pool whose disk is dead.
+// giveUp returns the part of the advice that says which command to run if the pool's disk is dead.
 func (a DiskFault) giveUp(s Subject) string {
 	if a.Removable {
 		return fmt.Sprintf("%s (it has no replicas), or %s", removeCommand(s), replaceCommand(s))

@@ -22,7 +22,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
 )
 
-// makers has all functions that make a file, a directory, a mapping, a loop device or a mount, by what ends that.
+// makers lists all functions that make a file, a directory, a mapping, a loop device or a mount. Each key says how such
+// a thing is removed again, or why it need not be.
 var makers = map[string]string{
 	"it is in a workspace, or has the name of one": `begin decrypts fillState format InMemory makeKey opensImage
 		replace`,

@@ -13,8 +13,8 @@ import (
 // Version is the newest version of the commands that this program knows, and the one that a new form gets (DESIGN.md).
 // It is raised for that form first if somebody may use a program that has this version without it. 2 has a shorter form
 // of changes of trees (binary.go), 3 knows catalogs that were restored, and Withdraw; 4 FinishUpgrade, RenameVolume,
-// SetAdmin and SetWanted; 5 to 16 what has a constant ...Since of that number.
-const Version = 16
+// SetAdmin and SetWanted; 5 to 17 what has a constant ...Since of that number.
+const Version = 17
 
 // Limits. If a list in the state exceeds its limit, the oldest entries are removed.
 const (

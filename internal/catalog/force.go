@@ -33,6 +33,9 @@ type ForceVolume struct {
 	// they are to be deleted (letOthersLeave).
 	Size   int64   `json:",omitempty"`
 	Others []Place `json:",omitempty"`
+	// NextMark is the lowest mark number that the replica does not have. It is 0 until the upgrade to DivergedSince
+	// is finished.
+	NextMark uint64 `json:"NextMark,omitempty"`
 }
 
 // BeginCopy records that a resync is about to write to the replica in a pool. From then on the replica holds blocks
@@ -60,14 +63,6 @@ func (b ForceVolume) apply(s *State, _ Command) (Result, error) {
 func (BeginCopy) kind() Kind { return "begin-copy" }
 func (b BeginCopy) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.beginCopy(b)
-}
-
-// Adoption names a replica that counts as one of the volume's present lineage although its superblock still names
-// Lineage, a former one.
-type Adoption struct {
-	Pool    ids.Pool
-	Lineage ids.Lineage
-	Short   bool `json:",omitempty"` // the replica may be smaller than the volume until the volume is served
 }
 
 // Behind is what the catalog knows of a replica outside of the in-sync set.
@@ -166,7 +161,7 @@ func (s *State) forceVolume(b ForceVolume) (Result, error) {
 	if x, behind := v.BehindIn(b.Place.Pool); behind && !x.Complete() && !b.Incomplete {
 		return Result{}, fmt.Errorf("%s: %w", v.Name, ErrIncomplete)
 	}
-	v.Adopted, v.Lineage = Adoption{b.Place.Pool, b.From, b.Short}, b.Lineage
+	v.Adopted, v.Lineage = v.adoption(b), b.Lineage
 	v.InSync, v.LastServed = []Place{b.Place}, 0
 	v.Leaving = slices.DeleteFunc(slices.Clone(v.Leaving), func(l Leave) bool { return l.Node == b.Place.Node })
 	v.Version++

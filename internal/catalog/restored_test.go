@@ -166,7 +166,7 @@ func TestRestored(t *testing.T) {
 	}
 	got := at()
 	if got.Foreign || got.Size != 4<<20 || got.Lineage != lineage ||
-		got.Adopted != (Adoption{moved.Pool, from, false}) || got.LastServed != 0 || got.Behind == nil ||
+		got.Adopted != (Adoption{Pool: moved.Pool, Lineage: from}) || got.LastServed != 0 || got.Behind == nil ||
 		!slices.Equal(got.InSync, []Place{moved}) || !slices.Equal(got.Replicas, []Place{moved, a, c}) ||
 		!slices.Equal(got.Gone, []Place{stays}) {
 		t.Fatalf("%+v", got)

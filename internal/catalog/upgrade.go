@@ -120,6 +120,10 @@ func needs(b Body, since int) int {
 		if slices.ContainsFunc(b.Volumes, func(w VolumeVersion) bool { return w.NextMark != 0 }) {
 			since = max(since, AheadSince)
 		}
+	case ForceVolume:
+		if b.NextMark != 0 {
+			since = max(since, DivergedSince)
+		}
 	case SetServer:
 		if b.WithLeader {
 			since = max(since, FollowingSince)

@@ -45,6 +45,8 @@ type View struct {
 	Leases bool
 	// Ahead tells whether the catalog can record what shows that an absent replica is ahead of the members.
 	Ahead bool
+	// Diverged tells whether a force can record what shows that another replica has diverged.
+	Diverged bool
 	// TrashGivesWay tells whether volumes in the trash may be purged when a pool needs their space.
 	TrashGivesWay bool
 	// PoolMoves has the moves between the pools of a node, as in State.
@@ -87,6 +89,7 @@ func (s *State) View() *View {
 		Clones: s.MayWrite(ClonesSince) == nil, Shares: s.MayWrite(ShareSnapshotsSince) == nil, state: s,
 		Servers: s.MayWrite(ServersSince) == nil, Wishes: s.wishes(), Ahead: s.MayWrite(AheadSince) == nil,
 		EventArgs: s.KeepsEventArgs(), Classes: s.Classes, PoolMoves: s.PoolMoves, Leases: s.Relays(),
+		Diverged: s.MayWrite(DivergedSince) == nil,
 		Trash: slices.SortedFunc(maps.Keys(s.Trash), func(a, b ids.Volume) int {
 			return slices.Compare(a[:],
 				b[:])

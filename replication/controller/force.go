@@ -204,10 +204,19 @@ func (c *Core) forceVolume(ev ForceVolume) {
 		}
 		c.closeToForce(c.r.vols[tv.ID])
 		c.proposeForce(ev, catalog.ForceVolume{Epoch: c.r.epoch, Volume: tv.ID, Version: tv.Version, Place: p,
-			From: rep.Spec.Lineage, Lineage: ev.Lineage, Incomplete: ev.Incomplete, Short: rep.Spec.Size < tv.Size})
+			From: rep.Spec.Lineage, Lineage: ev.Lineage, Incomplete: ev.Incomplete, Short: rep.Spec.Size < tv.Size,
+			NextMark: c.nextMarkAtForce(rep)})
 		return
 	}
 	reply(ErrUnknownVolume)
+}
+
+// nextMarkAtForce returns what a force records of the replica that it chooses, or 0 if the catalog cannot record it.
+func (c *Core) nextMarkAtForce(rep peer.FencedReplica) uint64 {
+	if !c.view.Diverged {
+		return 0
+	}
+	return uint64(rep.Seq) + 1
 }
 
 // proposeForce proposes to force the volume. If the command is applied, the reign ends, and endForcing answers the

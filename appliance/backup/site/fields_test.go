@@ -44,7 +44,7 @@ var named = map[string]string{
 // of its guests again when it has restored them.
 const state = `
 	Access: By From Made User
-	Adoption: Lineage Pool Short
+	Adoption: EarlierLineage EarlierPool Lineage NextMark Pool Previous Short Unrelated
 	Alarm: Kind Severity Since Subject Text
 	Arrival: Epoch Pool
 	BackupFigures: Changed Damaged Full Read Seconds Sent Size

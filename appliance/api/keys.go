@@ -33,6 +33,8 @@ type TokenUse struct {
 	Name string    `json:"name,omitempty"` // the name by which the machine wanted to join
 	From string    `json:"from,omitempty"` // the address from which the machine joined
 	Time time.Time `json:"time,omitzero"`
+	// Removed says that the machine was a node, and was removed or has got a newer identity since.
+	Removed bool `json:"removed,omitempty"`
 }
 
 // Certificate has the fingerprint of the certificate that a node shows to browsers. People compare it with the one

@@ -78,6 +78,12 @@ const ObstacleStaysLocked = "stays-locked"
 // ObstacleMaintenance says that Obstacle.Node is in maintenance.
 const ObstacleMaintenance = "maintenance"
 
+// ObstacleNoVote says that Obstacle.Node is still joining, or has handed its vote over.
+const ObstacleNoVote = "no-vote"
+
+// ObstacleRestarting says that a node has the turn to restart.
+const ObstacleRestarting = "restarting"
+
 var whatIf = describe(row{"GET /v1/what-if", leader, reader, "-", "tells what a command would take away"},
 	func(ctx context.Context, in input[WhatIf, none]) (Effect, error) {
 		return in.backend.WhatIf(ctx, in.query)

@@ -48,6 +48,8 @@ type upgradeCheckCmd struct {
 type nextUpgrade struct {
 	Program string `json:"program"`
 	Next    string `json:"next"`
+	// Cautions are those for the restart of Next.
+	Cautions []api.Obstacle `json:"cautions,omitempty"`
 }
 
 func (cmd upgradeCheckCmd) Run(e *env) error {
@@ -67,13 +69,13 @@ func (cmd upgradeCheckCmd) Run(e *env) error {
 		if err != nil {
 			return err
 		}
-		var stops []string
+		var r api.Readiness
 		if next != "" {
-			if stops, err = mayRestart(e.ctx, c, s, next); err != nil {
+			if r, err = mayRestart(e.ctx, c, s, next); err != nil {
 				return err
 			}
 		}
-		return e.show(nextUpgrade{Program: version.Short(), Next: next}, func(w io.Writer) {
+		return e.show(nextUpgrade{Program: version.Short(), Next: next, Cautions: r.Cautions}, func(w io.Writer) {
 			if next == "" && u.Version >= catalog.Version {
 				fmt.Fprintf(w, "All nodes have %s, and the upgrade is finished.\n", version.Short())
 				return
@@ -84,7 +86,7 @@ func (cmd upgradeCheckCmd) Run(e *env) error {
 			}
 			fmt.Fprintf(w, "%s may get %s now: install it there, restart pmsapp, and wait with pmsapp cluster wait.\n",
 				next, version.Short())
-			for _, text := range stops {
+			for _, text := range restartStops(r) {
 				fmt.Fprintln(w, text)
 			}
 			if lack := copyToCome(s); lack != "" {
@@ -102,14 +104,14 @@ type program struct {
 	base, newest int
 }
 
-// mayRestart returns an error if a node must not be restarted now. Otherwise it says what stops meanwhile.
-func mayRestart(ctx context.Context, c *api.Client, s api.Status, node string) (stops []string, err error) {
+// mayRestart returns an error if a node must not be restarted now. Otherwise the answer has the cautions.
+func mayRestart(ctx context.Context, c *api.Client, s api.Status, node string) (api.Readiness, error) {
 	r, err := readiness(ctx, c, s, api.WhatIf{Command: api.IfRestart, Node: node})
 	if err == nil && !r.Ready {
 		err = api.Errorf(api.ErrConflict, "pmsapp cluster wait ends when all is there",
 			"%s must not be restarted now: %s", node, refusal(r))
 	}
-	return restartStops(r), err
+	return r, err
 }
 
 // upgradable returns the node that is to get the program p: the given one or, if node is empty, the next one. It
@@ -137,6 +139,11 @@ func upgradable(s api.Status, u api.Upgrade, node string, p program) (string, er
 		found = found || n.Name == node
 		// The leader comes last, so that the leadership moves only once.
 		if n.Version != p.release && (next == "" || !n.Leader) {
+			next = n.Name
+		}
+	}
+	for _, n := range s.Nodes {
+		if n.Maintenance && n.Version != p.release { // no other node should restart meanwhile
 			next = n.Name
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -28,7 +29,9 @@ func (cmd clusterWaitCmd) Run(e *env) error {
 		waitsFor, text, err := wait.look(ctx, c)
 		switch {
 		case err == nil && waitsFor == "":
-			return true, "", e.done("%s", strings.Join(text, "\n"))
+			return true, "", e.show(waitAnswer{true, wait.cautions}, func(w io.Writer) {
+				fmt.Fprintln(w, strings.Join(text, "\n"))
+			})
 		case err == nil:
 			lack = waitsFor
 		case ctx.Err() == nil:
@@ -42,10 +45,18 @@ func (cmd clusterWaitCmd) Run(e *env) error {
 	return ifStopped(err, fmt.Errorf("after %v: %s", cmd.For, lack))
 }
 
+// waitAnswer is what the command prints as JSON.
+type waitAnswer struct {
+	Done     bool           `json:"done"`
+	Cautions []api.Obstacle `json:"cautions,omitempty"` // for the restart of any node
+}
+
 // clusterWait remembers since when the command has waited for what the leader is going to begin.
 type clusterWait struct {
 	copies comingCopies
 	moves  comingMoves
+
+	cautions []api.Obstacle // of the last look
 }
 
 // look says what the command waits for. If that is nothing, text has the lines with which it ends.
@@ -59,6 +70,7 @@ func (w *clusterWait) look(ctx context.Context, c *api.Client) (waitsFor string,
 	if err != nil {
 		return "", nil, err
 	}
+	w.cautions = r.Cautions
 	var joined []api.TokenUse
 	if r.Ready {
 		joined = joinedMachines(ctx, c, s)
@@ -92,11 +104,11 @@ func joinedMachines(ctx context.Context, c *api.Client, s api.Status) []api.Toke
 }
 
 // withoutNode returns who has used join tokens and is no node. Machines that were removed from the cluster are left
-// out, and so are those that are nodes under the same name, with a newer identity.
+// out, and so are those that have a newer identity. An older leader does not say that, so the names are compared, too.
 func withoutNode(tokens []api.JoinToken, nodes []api.Node, removed []string) (all []api.TokenUse) {
 	for _, t := range tokens {
 		u := t.Used
-		if u == nil || u.Node != "" || u.Name == "" || slices.Contains(removed, u.Name) ||
+		if u == nil || u.Node != "" || u.Removed || u.Name == "" || slices.Contains(removed, u.Name) ||
 			slices.ContainsFunc(nodes, func(n api.Node) bool { return n.Name == u.Name }) {
 			continue
 		}

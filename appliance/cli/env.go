@@ -81,6 +81,9 @@ func (e *env) client() (*api.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	if e.TokenFile == "" { // this machine's node makes a new token at each start, some time after it listens
+		c.RenewBy(e.client)
+	}
 	if !e.JSON {
 		c.Readable(shown)
 	}

@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -33,6 +31,10 @@ func (cmd nodeRestartCmd) Run(e *env) error {
 	if err := (&turn{node: node, tell: e.tell}).restart(e.ctx, cmd.For); err != nil {
 		return err
 	}
+	if node.inMaintenance {
+		return e.done("The node has restarted, and has all its data. It is still in maintenance.\nTo end that, type: "+
+			"pmsapp node maintenance %s --end", node.name)
+	}
 	return e.done("The node has restarted. All nodes are there, and every replica is in sync.")
 }
 
@@ -51,7 +53,7 @@ const (
 
 // restartable is the node of this machine, and its way to the cluster.
 type restartable interface {
-	// lack says what speaks against a restart now, as cluster wait does. It is empty if nothing does.
+	// lack says what speaks against a restart now or, after it, what is still missing. It is empty if nothing does.
 	lack(context.Context) string
 	tokens(context.Context) ([]api.Access, error)
 	addToken(context.Context, api.NewAccess) error
@@ -174,40 +176,4 @@ func (t *turn) giveBack(ctx context.Context) {
 		}
 	}
 	t.taken = time.Time{}
-}
-
-// ownNode implements restartable. Each call has a new client, because a node that restarts gets a new token.
-type ownNode struct {
-	e    *env
-	wait clusterWait
-}
-
-func (n *ownNode) lack(ctx context.Context) (lack string) {
-	if err := n.e.call(func(c *api.Client) (err error) {
-		lack, _, err = n.wait.look(ctx, c)
-		return err
-	}); err != nil {
-		return err.Error()
-	}
-	return lack
-}
-
-func (n *ownNode) tokens(ctx context.Context) (all []api.Access, err error) {
-	err = n.e.call(func(c *api.Client) error { all, err = c.Tokens(ctx); return err })
-	return all, err
-}
-
-func (n *ownNode) addToken(ctx context.Context, a api.NewAccess) error {
-	return n.e.call(func(c *api.Client) error { _, err := c.AddToken(ctx, a); return err })
-}
-
-func (n *ownNode) removeToken(ctx context.Context, name string) error {
-	return n.e.call(func(c *api.Client) error { return c.RemoveToken(ctx, name) })
-}
-
-func (*ownNode) restart(ctx context.Context) error {
-	if out, err := exec.CommandContext(ctx, "systemctl", "restart", "pmsapp.service").CombinedOutput(); err != nil {
-		return fmt.Errorf("systemctl: %w: %s", err, strings.TrimSpace(string(out)))
-	}
-	return nil
 }

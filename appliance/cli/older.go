@@ -30,7 +30,23 @@ func olderReadiness(s api.Status, w api.WhatIf) (r api.Readiness) {
 		r.Cautions = append(r.Cautions, api.Obstacle{Kind: api.ObstacleAddressLost, Node: s.Leader, Cause: why})
 	}
 	r.Cautions = slices.DeleteFunc(r.Cautions, func(o api.Obstacle) bool { return w.Node != "" && o.Node != w.Node })
+	if m := s.Maintenance; w.Command == api.IfRestart && m != nil && m.Node != w.Node {
+		r.Cautions = append(r.Cautions, api.Obstacle{Kind: api.ObstacleMaintenance, Node: m.Node,
+			Text: m.Node + " is in maintenance"})
+	}
 	r.Ready = len(r.Refusals) == 0
+	return r
+}
+
+// withoutOwnVote corrects the answer of an older leader, which refuses the restart of a node in maintenance because of
+// the vote that this node has handed over.
+func withoutOwnVote(r api.Readiness, s api.Status, w api.WhatIf) api.Readiness {
+	if m := s.Maintenance; w.Command == api.IfRestart && m != nil && m.Node == w.Node {
+		r.Refusals = slices.DeleteFunc(r.Refusals, func(o api.Obstacle) bool {
+			return o.Kind == api.ObstacleNoVote && o.Node == w.Node
+		})
+		r.Ready = len(r.Refusals) == 0
+	}
 	return r
 }
 

@@ -17,7 +17,7 @@ func readiness(ctx context.Context, c *api.Client, s api.Status, w api.WhatIf) (
 	effect, err := c.WhatIf(ctx, w)
 	switch {
 	case err == nil && effect.Readiness != nil:
-		return *effect.Readiness, nil
+		return withoutOwnVote(*effect.Readiness, s, w), nil
 	case err == nil || errors.Is(err, api.ErrInvalid) || errors.Is(err, api.ErrNotFound):
 		return olderReadiness(s, w), nil
 	}
@@ -36,19 +36,27 @@ func refusal(r api.Readiness) string {
 // volume may have one copy by choice, or because no other node has room.
 func restartStops(r api.Readiness) (text []string) {
 	for _, o := range r.Cautions {
-		switch o.Kind {
-		case api.ObstacleNoMajority:
-			text = append(text, fmt.Sprintf("While %s is restarted everything stops.", o.Node))
-		case api.ObstacleOnlyCopy:
-			text = append(text, fmt.Sprintf("While %s is restarted hosts that use %s wait: no other node has a copy.",
-				o.Node, and(o.Volumes)))
-		case api.ObstacleAddressLost:
-			text = append(text, fmt.Sprintf("While %s is restarted hosts may lose their storage: %s.", o.Node, o.Cause))
-		case api.ObstacleStaysLocked:
-			text = append(text, "Note that "+o.Text+".")
-		case api.ObstacleMaintenance:
-			text = append(text, o.Node+" is in maintenance: restart no other node until that has ended.")
+		if sentence := cautionText(o); sentence != "" {
+			text = append(text, sentence)
 		}
 	}
 	return text
+}
+
+// cautionText says what a caution means for hosts during a restart. It is empty if the caution does not tell that.
+func cautionText(o api.Obstacle) string {
+	switch o.Kind {
+	case api.ObstacleNoMajority:
+		return fmt.Sprintf("While %s is restarted everything stops.", o.Node)
+	case api.ObstacleOnlyCopy:
+		return fmt.Sprintf("While %s is restarted hosts that use %s wait: no other node has a copy.", o.Node,
+			and(o.Volumes))
+	case api.ObstacleAddressLost:
+		return fmt.Sprintf("While %s is restarted hosts may lose their storage: %s.", o.Node, o.Cause)
+	case api.ObstacleStaysLocked:
+		return "Note that " + o.Text + "."
+	case api.ObstacleMaintenance:
+		return o.Node + " is in maintenance: restart no other node until that has ended."
+	}
+	return ""
 }

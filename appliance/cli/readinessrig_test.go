@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -32,6 +33,7 @@ type frozen struct {
 	nodecalls.Cluster // nil: the methods that no test needs
 	f                 health.Facts
 
+	asked     string // the node that answers; empty: node1
 	handOvers atomic.Uint64
 	commands  uint32 // how many the busy host has sent
 }
@@ -162,13 +164,16 @@ func (frozenLeader) RecordNow(context.Context, api.Caller, api.Deed) {}
 
 // Status has no faults, whatever the facts are. So a command that judged it by itself would go wrong.
 func (b frozenLeader) Status(context.Context) (api.Status, error) {
-	s := api.Status{Answered: "node1", Leader: "node1", Epoch: b.z.handOvers.Load()}
+	s := api.Status{Answered: cmp.Or(b.z.asked, "node1"), Leader: "node1", Epoch: b.z.handOvers.Load()}
 	if s.Epoch > 0 {
 		s.Leader = "node2"
 	}
 	for _, n := range b.z.f.Nodes {
-		s.Nodes = append(s.Nodes, api.Node{Name: n.Name, State: api.NodeAlive, Voter: true})
+		role := map[bool]string{false: api.RoleStorage, true: api.RoleWitness}[n.Role == health.Witness]
+		s.Nodes = append(s.Nodes, api.Node{Name: n.Name, Role: role, State: api.NodeAlive, Voter: true,
+			Maintenance: b.z.f.State.InMaintenance(n.ID)})
 	}
+	s.Maintenance = maintenance.Show(b.z.f, func(n ids.Node) bool { return b.z.f.Votes > 2 || !b.z.Voters()[n] })
 	return s, nil
 }
 

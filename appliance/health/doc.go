@@ -7,5 +7,6 @@
 //	warning       has a row for each kind of warning, with its text and its remedy
 //	fullpool      has what is decided and said about pools that are full, or may become so
 //	backupstatus  tells how well the volumes are protected by backups, and finds the warnings about them
+//	unattended    says at which cautions a restart waits if nobody reads them
 //	protection    has the checklist of what protects the data
 package health

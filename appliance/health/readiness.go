@@ -18,6 +18,7 @@ const (
 	// maintenance).
 	Maintain Purpose = iota
 	// Restart: the node is restarted without preparation (cluster wait, upgrade check). The zero node means any.
+	// Package unattended says at which of the cautions node restart waits.
 	Restart
 	// Fail: the leader fails for an exercise (drill).
 	Fail
@@ -147,6 +148,9 @@ func (f Facts) obstacles(node ids.Node, p Purpose) []Obstacle {
 		return nil // its restart takes nothing more away
 	}
 	all := slices.Concat(f.otherMaintenance(n), f.nodesAmiss(), f.volumesAmiss(), f.restarting())
+	if p == Restart && f.State.InMaintenance(node) { // it has handed its vote over so that it can restart
+		all = slices.DeleteFunc(all, func(o Obstacle) bool { return o.Kind == NoVote && o.Node == n.Name })
+	}
 	for _, n := range going {
 		all = append(all, f.stopsWithout(n, p == Maintain)...)
 		all = append(all, f.LockRisks(n)...)

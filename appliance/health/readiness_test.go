@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pmsapp/pmsapp/appliance/health/unattended"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -104,6 +105,32 @@ func TestRestartOfAbsentNode(t *testing.T) {
 	for node, ready := range map[ids.Node]bool{{'b'}: true, {'c'}: false, {}: false} {
 		if v := Readiness(f, node, Restart); (v.Refusals == nil) != ready {
 			t.Errorf("%s: %+v", f.NodeName(node), v)
+		}
+	}
+}
+
+// TestEachCautionIsDecided: an unattended restart waits at all refusals, and has a rule for exactly the cautions.
+func TestEachCautionIsDecided(t *testing.T) {
+	cautions := 0
+	for kind, row := range weights {
+		if _, has := unattended.Rules[string(kind)]; has != (row[Restart] == warn) {
+			t.Errorf("%s: package unattended has a rule: %t", kind, has)
+		} else if has {
+			cautions++
+		}
+	}
+	if cautions != len(unattended.Rules) {
+		t.Errorf("there are %d cautions, and %d rules", cautions, len(unattended.Rules))
+	}
+	// The columns are: one node; two nodes; one storage node and two witnesses; single replicas; full redundancy.
+	sites := []unattended.Redundancy{{Voters: 1, Replicas: 1}, {Voters: 2, OtherStorage: 1, Replicas: 2},
+		{Voters: 3, Replicas: 1}, {Voters: 3, OtherStorage: 1, Replicas: 1}, {Voters: 3, OtherStorage: 1, Replicas: 2}}
+	for kind, want := range map[ObstacleKind]string{InMaintenance: "WWWWW", AddressLost: "WWWWW", NoMajority: "...WW",
+		NoSuccessor: ".W.WW", OnlyCopy: ".W..W", ReplicaMissing: ".....", StaysLocked: ".....", "later": "....."} {
+		for i, site := range sites {
+			if waits := unattended.Waits(string(kind), site); waits != (want[i] == 'W') {
+				t.Errorf("%s with %+v: it waits: %t", kind, site, waits)
+			}
 		}
 	}
 }

@@ -3,6 +3,7 @@ package nodes
 import (
 	"bytes"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -43,7 +44,7 @@ func joinTokens(st *catalog.State) []api.JoinToken {
 	for _, t := range st.Tokens {
 		shown := api.JoinToken{ID: t.ID(), Witness: t.Witness, Expires: t.Expires.UTC()}
 		if !t.Used.IsZero() {
-			shown.Used = &api.TokenUse{Node: st.Nodes[t.Used].Name}
+			shown.Used = &api.TokenUse{Node: st.Nodes[t.Used].Name, Removed: slices.Contains(st.Removed, t.Used)}
 			if by := t.By; by != nil {
 				shown.Used.Name, shown.Used.From, shown.Used.Time = by.Name, by.From, by.Time.UTC()
 			}

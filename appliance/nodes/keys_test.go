@@ -25,3 +25,13 @@ func TestWithoutNewKeys(t *testing.T) {
 		t.Error("a node that does not answer:", away)
 	}
 }
+
+// TestTokenOfFormerNode: a machine that was a node is told from one that has yet to start, whatever its name was.
+func TestTokenOfFormerNode(t *testing.T) {
+	former, coming := ids.NewNode(), ids.NewNode()
+	all := joinTokens(&catalog.State{Removed: []ids.Node{former},
+		Tokens: []catalog.Token{{Used: former}, {Used: coming}}})
+	if !all[0].Used.Removed || all[1].Used.Removed {
+		t.Errorf("%+v, %+v", all[0].Used, all[1].Used)
+	}
+}

@@ -16,8 +16,9 @@ var askers = map[string][][]string{
 	"drill":           {{"nodes", "Drill", "PlanDrill", "planDrill", "drillRefusals", "health.Readiness"}},
 	"leader beside": {{"hosts/beside", "Beside", "whereToLead", "health.Readiness"},
 		{"hosts/beside", "lookAtHosts", "whereToLead"}},
-	"cluster wait":  {{"cli", "look", "readiness", "WhatIf"}},
-	"node restart":  {{"cli", "try", "lack", "look", "readiness", "WhatIf"}},
+	"cluster wait": {{"cli", "look", "readiness", "WhatIf"}},
+	"node restart": {{"cli", "try", "lack", "judge", "readiness", "WhatIf"}, {"cli", "judgeMaintenance", "readiness"},
+		{"cli", "judge", "unattendedWaits", "unattended.Waits"}},
 	"upgrade check": {{"cli", "mayRestart", "readiness", "WhatIf"}},
 	"what-if":       {{"admin", "WhatIf", "Readiness"}, {"nodes", "Readiness", "health.Readiness"}},
 }

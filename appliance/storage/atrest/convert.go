@@ -2,6 +2,7 @@ package atrest
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -88,13 +89,17 @@ func nextTurn(f health.Facts) move {
 	if next.Machine == nil || len(st.Unbound()) > 0 {
 		return move{}
 	}
-	switch why := health.Readiness(f, next.ID, health.Maintain).Refusals; {
+	why := health.Readiness(f, next.ID, health.Maintain).Refusals
+	lost := slices.IndexFunc(why, func(o health.Obstacle) bool { return o.Kind == health.AddressLost })
+	switch {
 	case !st.Maintenance.IsZero():
 		return move{heldUp: f.NodeName(st.Maintenance) + " is in maintenance"}
 	case len(why) == 0:
 		return move{turn: &catalog.SetConversion{Node: next.ID, On: true, Started: next.Machine.Started}}
 	case why[0].Kind == health.Restarting:
 		return move{heldUp: why[0].Text}
+	case lost >= 0: // Interrupt accepts only that hosts wait
+		return move{heldUp: why[lost].Text}
 	case !st.AtRest.Interrupt:
 		return move{heldUp: why[0].Text + "; pmsapp encryption on --interrupt accepts that hosts wait meanwhile"}
 	}

@@ -1,0 +1,32 @@
+package atrest
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/vtime"
+)
+
+// TestInterruptKeepsTheAddress: an admin who accepts that hosts wait has not accepted that they lose their storage.
+func TestInterruptKeepsTheAddress(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		w := newWorld(t, 2)
+		leader := w.Nodes[0].Self()
+		lock := w.State().AtRest.Locks[leader]
+		lock.State = false
+		w.Do(catalog.SetLock{Node: leader, Lock: lock})
+		st := *w.State()
+		st.AtRest.Interrupt = true
+		f := health.Facts{State: &st, Leading: true, Leader: leader, Self: leader, Votes: 3}
+		for _, n := range w.Nodes {
+			f.Nodes = append(f.Nodes, health.Node{ID: n.Self(), Name: n.Name, Role: health.Storage, State: health.Alive,
+				Votes: true, Machine: &health.Machine{}, Virtual: &health.VirtualView{Portal: "192.0.2.10:3260"}})
+		}
+		f.Nodes[1].Virtual.Portal = "192.0.2.20:3260"
+		if got := nextMove(f, nil); !got.restart.IsZero() || !strings.Contains(got.heldUp, "lose their storage") {
+			t.Errorf("%+v", got)
+		}
+	})
+}

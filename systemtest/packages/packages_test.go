@@ -144,6 +144,9 @@ apt-get update && apt-get install -y --no-install-recommends -o Dpkg::Options::=
 		}
 		goesOn()
 		was = m.Run("systemctl show -P MainPID pmsapp")
+		m.Run(`printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d && chmod +x /usr/sbin/policy-rc.d
+/var/lib/dpkg/info/pmsapp.postinst configure && rm /usr/sbin/policy-rc.d`)
+		m.Is("policy-rc.d keeps the package from restarting the node", "systemctl show -P MainPID pmsapp", was)
 		m.Run("apt-get install -y pmsapp-appliance")
 		m.Is("on a machine that is no appliance its parts do nothing", "systemctl show -P MainPID pmsapp; "+
 			"systemctl cat getty@tty1 ssh systemd-networkd pmsapp-renew 2>&1 | grep pmsapp/", was)

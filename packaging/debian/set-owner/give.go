@@ -16,17 +16,21 @@ import (
 	"syscall"
 
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/internal/owner"
 )
 
 // superblock is the file by which a directory is recognised as a pool.
 const superblock = "pmsapp-pool"
 
-// giver gives files that belong to root to a user. It does not change files of other users.
+// giver gives files to a user: those of root, and those of a number that no user has, which the user had on a former
+// installation. It does not change files of other users.
 type giver struct {
 	user     *user.User
 	uid, gid int
 	out      io.Writer                      // for messages about unusual changes
 	join     func(user, group string) error // adds a user to a group
+	// only limits the files to those of one owner. It is 0 if there is no such limit.
+	only int
 }
 
 // all gives the user everything that the configuration names. If one thing cannot be given, the others are given all
@@ -39,10 +43,17 @@ func (g giver) all(file string) error {
 	if err != nil {
 		return err
 	}
-	pools := append(slices.Clone(cfg.Pools), g.former(cfg.State)...) // read before the file's owner changes
+	listed := g
+	added, author := g.former(cfg.State) // read before the file's owner changes
+	listed.only = author
 	err = g.state(cfg.State)
-	for _, path := range pools {
+	for _, path := range cfg.Pools {
 		err = errors.Join(err, g.pool(path))
+	}
+	for _, path := range added {
+		if !slices.Contains(cfg.Pools, path) {
+			err = errors.Join(err, listed.pool(path))
+		}
 	}
 	return err
 }
@@ -65,22 +76,23 @@ func (g giver) readable(file string) error {
 	return errors.Join(os.Chown(file, -1, g.gid), os.Chmod(file, mode|0o040))
 }
 
-// former returns the pools that were added while root ran the node. The list is used only if the file belongs to root:
-// in a file of its own the user could name anything.
-func (g giver) former(state string) []string {
+// former returns the pools on a list that the user has not written: in a file of its own it could name anything. author
+// is the owner of the list. If that is not root, the list counts only for files of the same owner.
+func (g giver) former(state string) (pools []string, author int) {
 	f, err := os.OpenFile(filepath.Join(state, "pools"), os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
 	if err != nil {
-		return nil
+		return nil, 0
 	}
 	defer f.Close()
-	if info, err := f.Stat(); err != nil || !g.rootsOwn(info) {
-		return nil
+	info, err := f.Stat()
+	if err != nil || !g.mayGive(info) {
+		return nil, 0
 	}
 	known := map[string]string{}
 	if json.NewDecoder(io.LimitReader(f, 1<<20)).Decode(&known) != nil {
-		return nil // the node reports that the file is damaged
+		return nil, 0 // the node reports that the file is damaged
 	}
-	return slices.Sorted(maps.Keys(known))
+	return slices.Sorted(maps.Keys(known)), owner.Of(info)
 }
 
 // state gives the user the state directory with everything in it. Nobody but the owner may enter a state directory
@@ -100,11 +112,11 @@ func (g giver) state(dir string) error {
 	if !slices.ContainsFunc(names, func(e fs.DirEntry) bool { return e.Name() == "identity" }) && len(names) > 0 {
 		return nil // there is no node in it; the node says what has to be done first
 	}
-	if info.Sys().(*syscall.Stat_t).Uid == 0 && info.Mode().Perm()&0o077 != 0 {
+	if g.mayGive(info) && info.Mode().Perm()&0o077 != 0 {
 		return fmt.Errorf("state: other users may enter %s (%v), so its files may not be this node's: chmod 700 it, "+
 			"or make it %s's", dir, info.Mode(), g.user.Username)
 	}
-	return g.within(dir, ".")
+	return errors.Join(g.within(dir, "."), g.remains(dir, "identity"))
 }
 
 // pool gives the user a directory that is a pool or may become one. For a block device it adds the user to the
@@ -114,7 +126,7 @@ func (g giver) pool(path string) error {
 	if err != nil {
 		return nil // the disk may be mounted later
 	}
-	if info.Mode().Type() == fs.ModeDevice {
+	if info.Mode().Type() == fs.ModeDevice && g.only == 0 {
 		return g.device(path, info)
 	}
 	if !info.IsDir() {
@@ -140,7 +152,16 @@ func (g giver) pool(path string) error {
 	if err := g.within(path, ours...); err != nil {
 		return err
 	}
-	return g.one(path)
+	return errors.Join(g.one(path), g.remains(path, superblock))
+}
+
+// remains says what to do if a file that the node needs in a directory has stayed with another user.
+func (g giver) remains(dir, name string) error {
+	if m, found := owner.Find(g.uid, dir, name); found {
+		_, err := fmt.Fprintf(g.out, "%s: run %s\n", m.Text(), m.Command())
+		return err
+	}
+	return nil
 }
 
 // one gives the directory itself.
@@ -200,16 +221,19 @@ func (g giver) tree(root *os.Root, name string) error {
 // something else.
 func (g giver) give(f *os.File) error {
 	info, err := f.Stat()
-	if err != nil || !g.rootsOwn(info) {
+	if err != nil || !g.mayGive(info) {
 		return err
 	}
 	return f.Chown(g.uid, g.gid)
 }
 
-// rootsOwn reports whether a directory or a regular file belongs to root and has no other link.
-func (g giver) rootsOwn(info fs.FileInfo) bool {
-	st := info.Sys().(*syscall.Stat_t)
-	return st.Uid == 0 && (info.IsDir() || info.Mode().IsRegular() && st.Nlink == 1)
+// mayGive reports whether a directory or a regular file belongs to root or to no user, and has no other link.
+func (g giver) mayGive(info fs.FileInfo) bool {
+	uid := owner.Of(info)
+	if uid == g.uid || g.only != 0 && uid != g.only || uid != 0 && !owner.IsOrphan(uid) {
+		return false
+	}
+	return info.IsDir() || info.Mode().IsRegular() && info.Sys().(*syscall.Stat_t).Nlink == 1
 }
 
 // device adds the user to the group that may use a block device. By default this is the group "disk".

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -46,7 +47,7 @@ func lay(t *testing.T, dir string, owners map[string]int) {
 	}
 }
 
-func owner(t *testing.T, path string) int {
+func ownerOf(t *testing.T, path string) int {
 	t.Helper()
 	info, err := os.Lstat(path)
 	if err != nil {
@@ -91,7 +92,7 @@ func TestGives(t *testing.T) {
 		"pool/replicas/aa/data": someone, "pool/lost+found": 0, "pool/notes": 0, "new": someone, "added": someone,
 		"added/pmsapp-pool": someone, "files": 0, "files/letter": 0, "other/pmsapp-pool": 7, "secret": 0,
 		"pmsapp.toml": 0} {
-		if got := owner(t, filepath.Join(dir, name)); got != want {
+		if got := ownerOf(t, filepath.Join(dir, name)); got != want {
 			t.Errorf("%s is of %d, not %d", name, got, want)
 		}
 	}
@@ -116,7 +117,7 @@ func TestUntrusted(t *testing.T) {
 		t.Fatal(err)
 	}
 	g := testGiver()
-	if got := g.former(filepath.Join(dir, "state")); len(got) > 0 {
+	if got, _ := g.former(filepath.Join(dir, "state")); len(got) > 0 {
 		t.Error("the user's list of pools counts:", got)
 	}
 	err := g.all(filepath.Join(dir, "c/pmsapp.toml"))
@@ -130,7 +131,8 @@ func TestSharedState(t *testing.T) {
 	dir := t.TempDir()
 	lay(t, dir, map[string]int{"lib/identity": 0, "lib/dpkg/status": 0})
 	err := testGiver().state(filepath.Join(dir, "lib"))
-	if err == nil || !strings.Contains(err.Error(), "chmod 700") || owner(t, filepath.Join(dir, "lib/identity")) != 0 {
+	if err == nil || !strings.Contains(err.Error(), "chmod 700") ||
+		ownerOf(t, filepath.Join(dir, "lib/identity")) != 0 {
 		t.Error(err)
 	}
 }
@@ -159,8 +161,42 @@ func TestDevice(t *testing.T) {
 		if err := g.pool(node); (err == nil) != (want != "") || joined != want {
 			t.Errorf("a device of group %d: %q, %v", group, joined, err)
 		}
-		if owner(t, node) != 0 {
+		if ownerOf(t, node) != 0 {
 			t.Error("the device changes hands")
 		}
+	}
+}
+
+// TestReinstalled: what the user had under another number is taken over if no user has that number. The list of such a
+// user leads only to its own files. For the files of another user there is a message with the command.
+func TestReinstalled(t *testing.T) {
+	const former, another, daemon = 64123, 64124, 1
+	dir := t.TempDir()
+	lay(t, dir, map[string]int{"state/": former, "state/identity": former, "state/pools": former, "pool/": former,
+		"pool/pmsapp-pool": former, "pool/replicas/aa/data": former, "pool/notes": former, "taken/pmsapp-pool": daemon,
+		"added/pmsapp-pool": former, "roots/pmsapp-pool": 0, "others/pmsapp-pool": another})
+	file := filepath.Join(dir, "pmsapp.toml")
+	if err := errors.Join(os.Chmod(filepath.Join(dir, "state"), 0o700),
+		os.WriteFile(file, fmt.Appendf(nil, "name = 'a'\nstate = '%[1]s/state'\n"+
+			"pools = ['%[1]s/pool', '%[1]s/taken']\n", dir), 0o600),
+		os.WriteFile(filepath.Join(dir, "state/pools"), fmt.Appendf(nil,
+			`{"%[1]s/added": "00", "%[1]s/roots": "01", "%[1]s/others": "02"}`, dir), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	g, said := testGiver(), new(strings.Builder)
+	g.out = said
+	if err := g.all(file); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]int{"state": someone, "state/identity": someone, "pool": someone,
+		"pool/pmsapp-pool": someone, "pool/replicas/aa/data": someone, "pool/notes": former,
+		"taken/pmsapp-pool": daemon, "added/pmsapp-pool": someone,
+		"roots": 0, "roots/pmsapp-pool": 0, "others/pmsapp-pool": another} {
+		if got := ownerOf(t, filepath.Join(dir, name)); got != want {
+			t.Errorf("%s is of %d, not %d", name, got, want)
+		}
+	}
+	if !strings.Contains(said.String(), "run chown -R 64321: "+dir+"/taken\n") {
+		t.Error(said)
 	}
 }

@@ -1,5 +1,6 @@
 // Command set-owner gives files that root has made to the user as whom the packaged service runs: the state directory
 // after `pmsapp init`, and the pools in the configuration. The service runs this command as root before each start.
+// It does the same for files from a former installation.
 // docs/adr/without-root.md says what it may give away, and why that is safe.
 package main
 

@@ -1,0 +1,82 @@
+// Package owner finds files of a node that belong to another user than the one who runs it. That happens to disks that
+// survive a reinstallation, because each installation gives the user of the service the next free number.
+package owner
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"syscall"
+
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// Of returns the number of the user who owns a file.
+func Of(info fs.FileInfo) int { return int(info.Sys().(*syscall.Stat_t).Uid) }
+
+// IsOrphan reports whether certainly no user of this machine has a number.
+func IsOrphan(uid int) bool {
+	_, err := user.LookupId(strconv.Itoa(uid))
+	_, isUnknown := errors.AsType[user.UnknownUserIdError](err)
+	return isUnknown
+}
+
+// Name returns the name of a user, or the number if no user has it.
+func Name(uid int) string {
+	if u, err := user.LookupId(strconv.Itoa(uid)); err == nil {
+		return u.Username
+	}
+	return strconv.Itoa(uid)
+}
+
+// Mismatch is a file that the user who runs the node does not own.
+type Mismatch struct {
+	Dir, File   string // File is Dir, or lies in it
+	Owner, User int
+}
+
+// Find returns the first of some names in a directory that has another owner than uid. "." is the directory itself.
+func Find(uid int, dir string, names ...string) (_ Mismatch, found bool) {
+	for _, name := range names {
+		file := filepath.Join(dir, name)
+		if info, err := os.Stat(file); err == nil && Of(info) != uid && (info.IsDir() || name != ".") {
+			return Mismatch{dir, file, Of(info), uid}, true
+		}
+	}
+	return Mismatch{}, false
+}
+
+// Text says what is wrong.
+func (m Mismatch) Text() string {
+	return fmt.Sprintf("%s belongs to the user %s, and the node runs as %s", m.File, Name(m.Owner), Name(m.User))
+}
+
+// Command returns the command that corrects it.
+func (m Mismatch) Command() string { return "chown -R " + Name(m.User) + ": " + say.Word(m.Dir) }
+
+// Explain adds the owner and the command to an error, if this process was denied a file in dir because another user
+// owns it. It returns any other error as it is.
+func Explain(err error, dir string) error { return explain(err, dir, os.Geteuid()) }
+
+func explain(err error, dir string, uid int) error {
+	denied, ok := errors.AsType[*fs.PathError](err)
+	if !ok || !errors.Is(denied, fs.ErrPermission) || uid == 0 {
+		return err
+	}
+	name, rerr := filepath.Rel(dir, denied.Path)
+	if rerr != nil || !filepath.IsLocal(name) {
+		return err
+	}
+	var names []string // if the file cannot be looked at, a directory above it is in the way
+	for ; name != "."; name = filepath.Dir(name) {
+		names = append(names, name)
+	}
+	if m, found := Find(uid, dir, append(names, ".")...); found {
+		return fmt.Errorf("%w: %s: run %s", err, m.Text(), m.Command())
+	}
+	return err
+}

@@ -2,12 +2,10 @@ package appliance
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
-	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/hosts/ports"
@@ -18,9 +16,6 @@ import (
 	"github.com/pmsapp/pmsapp/target"
 )
 
-// addresses are the addresses (host:port) at which others reach this node.
-type addresses struct{ cluster, api, portal, peers, nfs, portmap string }
-
 // resolve replaces the names of hosts in the configuration by their addresses, and logs each of them.
 func resolve(ctx context.Context, c config.Config, log *slog.Logger) (config.Config, error) {
 	c, resolved, err := c.Resolve(ctx, newRememberingResolver(net.DefaultResolver, c.State, log))
@@ -29,70 +24,6 @@ func resolve(ctx context.Context, c config.Config, log *slog.Logger) (config.Con
 			t)
 	}
 	return c, err
-}
-
-// advertise turns the addresses on which the node listens into addresses that others can connect to. It replaces
-// 0.0.0.0 by an address of this machine, and a name by its address.
-func advertise(c config.Config) (a addresses, err error) {
-	if c, _, err = c.Resolve(context.Background(), net.DefaultResolver); err != nil {
-		return a, err
-	}
-	for _, f := range []struct {
-		key, listen string
-		out         *string
-	}{{"address.cluster", c.Address.Cluster, &a.cluster}, {"address.api", c.Address.API, &a.api},
-		{"address.portal", c.Address.Portal, &a.portal}, {"address.peer_portal", c.Address.Peers(), &a.peers},
-		{"address.nfs", c.Address.NFS, &a.nfs}, {"address.portmap", c.Address.Portmap, &a.portmap}} {
-		if f.listen == "" {
-			continue // only address.nfs and address.portmap may be empty: the node does not offer that service
-		}
-		ap, err := netip.ParseAddrPort(f.listen)
-		if err != nil {
-			return a, fmt.Errorf("%s: %w", f.key, err)
-		}
-		if ap.Addr().IsUnspecified() {
-			own, err := ownAddress(ap.Addr().Is4(), c)
-			if err != nil {
-				return a, fmt.Errorf("%s: %w: name the address that the other nodes reach", f.key, err)
-			}
-			ap = netip.AddrPortFrom(own, ap.Port())
-		}
-		*f.out = ap.String()
-	}
-	return a, nil
-}
-
-var errNoAddress = errors.New("this host has no address besides its loopback")
-
-// ownAddress returns the first of this machine's own addresses. If an admin has given the machine the virtual address,
-// that is returned only if there is no other one. Addresses on direct cables come after the others.
-func ownAddress(four bool, c config.Config) (netip.Addr, error) {
-	all, err := vip.Own()
-	if err != nil {
-		return netip.Addr{}, err
-	}
-	onCable := func(own vip.Address) bool {
-		return slices.ContainsFunc(c.Address.Cables(), func(p netip.Prefix) bool { return p.Addr() == own.Addr() })
-	}
-	return firstOwn(append(slices.DeleteFunc(slices.Clone(all), onCable), all...), four, c.Virtual)
-}
-
-// firstOwn does the work of ownAddress for a given list of addresses.
-func firstOwn(all []vip.Address, four bool, virtual config.Virtual) (netip.Addr, error) {
-	last := netip.Addr{}
-	for _, p := range all {
-		switch {
-		case p.Addr().Is4() != four || !p.Addr().IsGlobalUnicast():
-		case virtual.Moves(p.Addr()):
-			last = p.Addr()
-		default:
-			return p.Addr(), nil
-		}
-	}
-	if !last.IsValid() {
-		return last, errNoAddress
-	}
-	return last, nil
 }
 
 // covers reports whether a socket that listens on one address also accepts connections to addr.

@@ -8,9 +8,11 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
+	"unicode"
 
 	"golang.org/x/sys/unix"
 
@@ -107,8 +109,15 @@ func PrepareCertificate(ctx context.Context, cfg config.Config, dir string) (str
 
 // webNames are the addresses and names by which clients come to this node's API.
 func webNames(cfg config.Config, api string) []string {
+	host, _ := os.Hostname() // the certificate can do without it
+	return webNamesOn(host, cfg, api)
+}
+
+// webNamesOn leaves out the name of a host that no certificate can have.
+func webNamesOn(host string, cfg config.Config, api string) []string {
 	names := []string{"localhost", "127.0.0.1", "::1", cfg.Name}
-	if host, err := os.Hostname(); err == nil && host != cfg.Name {
+	isASCII := !strings.ContainsFunc(host, func(r rune) bool { return r > unicode.MaxASCII })
+	if host != "" && host != cfg.Name && isASCII {
 		names = append(names, host)
 	}
 	if a, err := netip.ParseAddrPort(api); err == nil {

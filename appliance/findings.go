@@ -37,11 +37,7 @@ func knownIn(state string) known {
 	if err != nil {
 		return known{}
 	}
-	m, err := openMemory(state, id, slog.New(slog.DiscardHandler))
-	if err != nil {
-		return known{}
-	}
-	return m.get()
+	return openMemory(state, id, slog.New(slog.DiscardHandler)).get()
 }
 
 // KnownNodes returns the names and portals of the nodes that a state directory remembers, if it can be read. It needs

@@ -33,13 +33,16 @@ func (n *node) group(ctx context.Context) (uint16, error) {
 			return uint16(g), nil
 		}
 	} else if !errors.Is(err, os.ErrNotExist) {
-		return 0, fmt.Errorf("reading the portal group: %w", err)
+		n.log.Error("the file with the portal group cannot be read, so the number is read from the catalog", "err", err)
 	}
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for waited := 0; ; waited++ {
 		if me, ok := n.cluster.State().Nodes[n.cluster.Self()]; ok && me.Group != 0 {
-			return me.Group, cluster.WriteFile(file, fmt.Appendf(nil, "%d %s\n", me.Group, n.cluster.Self()))
+			if err := cluster.WriteFile(file, fmt.Appendf(nil, "%d %s\n", me.Group, n.cluster.Self())); err != nil {
+				n.log.Error("the portal group could not be saved, so the next start waits for a leader", "err", err)
+			}
+			return me.Group, nil
 		}
 		if waited == 250 {
 			n.log.Warn("waiting for the cluster to know this node: is a leader there, and address.cluster of the " +

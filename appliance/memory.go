@@ -1,29 +1,80 @@
 package appliance
 
 import (
+	"io/fs"
 	"os"
+	"path"
+	"slices"
 	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
 )
 
-// controlGroup is the file in which a control group of version 2 gives the memory limit of its processes. Inside a
-// container it has this path.
-const controlGroup = "/sys/fs/cgroup/memory.max"
-
 // memoryShare returns a percentage of the memory that this process may use, in bytes. It returns 0 if the size of the
 // memory is not known.
-func memoryShare(percent int) int64 {
-	var all int64
+func memoryShare(percent int) int64 { return UsableMemory("self") / 100 * int64(percent) }
+
+// UsableMemory returns how many bytes of memory a process may use: those of the machine, or what its control groups
+// allow. process is its name in /proc. The result is 0 if that is not known.
+func UsableMemory(process string) int64 {
 	var info unix.Sysinfo_t
-	if err := unix.Sysinfo(&info); err == nil {
-		all = int64(info.Totalram) * int64(info.Unit)
+	if unix.Sysinfo(&info) != nil {
+		return 0
 	}
-	if b, err := os.ReadFile(controlGroup); err == nil {
-		all = least(all, string(b))
+	return withinGroups(os.DirFS("/"), process, int64(info.Totalram)*int64(info.Unit))
+}
+
+// withinGroups lowers all to the least limit of a process's control group and of the groups above it (cgroups(7)).
+func withinGroups(root fs.FS, process string, all int64) int64 {
+	read := func(elem ...string) string {
+		b, _ := fs.ReadFile(root, path.Join(elem...)[1:]) // a file that is absent sets no limit
+		return string(b)
 	}
-	return all / 100 * int64(percent)
+	mounts := read("/proc/self/mountinfo")
+	for line := range strings.Lines(read("/proc", process, "cgroup")) {
+		f := strings.SplitN(strings.TrimSuffix(line, "\n"), ":", 3) // hierarchy, controllers, group
+		if len(f) != 3 || f[1] != "" && !hasMemory(f[1]) {
+			continue
+		}
+		for _, dir := range groupDirs(mounts, f[2], f[1] == "") {
+			// Above memory.high the kernel does not kill a process, but nearly stops it.
+			for _, file := range []string{"memory.max", "memory.high", "memory.limit_in_bytes"} {
+				all = least(all, read(dir, file))
+			}
+			// Version 1 also tells the limits of groups above that a container does not show.
+			_, rest, _ := strings.Cut(read(dir, "memory.stat"), "hierarchical_memory_limit ")
+			limit, _, _ := strings.Cut(rest, "\n")
+			all = least(all, limit)
+		}
+	}
+	return all
+}
+
+func hasMemory(list string) bool { return slices.Contains(strings.Split(list, ","), "memory") }
+
+// groupDirs returns the directories of a control group and of the groups above it, as far as they are mounted. A
+// container may have only a part of the hierarchy. mounts has the form of proc_pid_mountinfo(5).
+func groupDirs(mounts, group string, isVersion2 bool) (dirs []string) {
+	unescape := strings.NewReplacer(`\040`, " ", `\134`, `\`).Replace
+	for line := range strings.Lines(mounts) {
+		before, after, _ := strings.Cut(line, " - ")
+		mount, kind := strings.Fields(before), strings.Fields(after)
+		if len(mount) < 5 || len(kind) < 3 || isVersion2 && kind[0] != "cgroup2" ||
+			!isVersion2 && (kind[0] != "cgroup" || !hasMemory(kind[2])) {
+			continue
+		}
+		top, at := strings.TrimSuffix(unescape(mount[3]), "/"), unescape(mount[4])
+		below, isInside := strings.CutPrefix(group+"/", top+"/")
+		if !isInside || strings.HasPrefix(below, "../") {
+			continue
+		}
+		for below = path.Clean(below); below != "." && below != "/"; below = path.Dir(below) {
+			dirs = append(dirs, path.Join("/", at, below))
+		}
+		dirs = append(dirs, path.Join("/", at))
+	}
+	return dirs
 }
 
 // least returns the smaller of all and the limit of a control group. The limit may be a text that means that there is

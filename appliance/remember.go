@@ -58,19 +58,20 @@ const (
 	maxKnown  = 64 << 10
 )
 
-// openMemory reads the file. If it is damaged, or belongs to another cluster, it is ignored, and written again later.
-func openMemory(dir string, of ids.Cluster, log *slog.Logger) (*memory, error) {
+// openMemory reads the file. If that fails, or it belongs to another cluster, it is ignored, and written again later.
+func openMemory(dir string, of ids.Cluster, log *slog.Logger) *memory {
 	m := &memory{path: filepath.Join(dir, "known"), log: log}
 	if fi, err := os.Stat(m.path); err == nil && fi.Size() > maxKnown {
 		log.Error("the file with the cluster's nodes is damaged; a leader will send the list again", "path", m.path)
-		return m, nil
+		return m
 	}
 	b, err := os.ReadFile(m.path)
 	if errors.Is(err, os.ErrNotExist) {
-		return m, nil
+		return m
 	}
 	if err != nil {
-		return nil, fmt.Errorf("reading the file with the cluster's nodes: %w", err)
+		log.Error("the file with the cluster's nodes cannot be read; a leader will send the list again", "err", err)
+		return m
 	}
 	switch k, ok := parseKnown(b); {
 	case !ok:
@@ -78,7 +79,7 @@ func openMemory(dir string, of ids.Cluster, log *slog.Logger) (*memory, error) {
 	case k.Cluster == of:
 		m.kept, m.file = k, b
 	}
-	return m, nil
+	return m
 }
 
 func parseKnown(b []byte) (k known, ok bool) {

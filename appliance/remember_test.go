@@ -17,14 +17,7 @@ import (
 func TestMemory(t *testing.T) {
 	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)
 	s := catalog.Empty()
-	open := func(of ids.Cluster) *memory {
-		t.Helper()
-		m, err := openMemory(dir, of, log)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return m
-	}
+	open := func(of ids.Cluster) *memory { return openMemory(dir, of, log) }
 	m := open(ids.NewCluster())
 	if err := m.keep(s); err != nil { // the state is still empty
 		t.Fatal(err)

@@ -163,6 +163,7 @@ func (n *node) run(ctx context.Context, reloads <-chan config.Reloadable) (err e
 		n.openPower, // first, so that the UPS's server waits until everything else is closed
 		n.identify,  // before anything is changed: it must be clear which node of which cluster this machine is
 		n.beginAnew, // before the catalog is opened, because it may replace that
+		n.checkNeeds,
 		// Early: the guardian process keeps a copy of the memory that this process has now, which is little.
 		n.guard,
 		// Before the cluster: replicas record how far the catalog was, and the cluster checks that (invariant 9,

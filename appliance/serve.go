@@ -23,6 +23,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/storage/pools"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/owner"
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
@@ -84,7 +85,7 @@ func Serve(ctx context.Context, file string, out io.Writer, check Check) error {
 	kept := lasting{log, recent, check, reloads, atrest.NewLocal(cfg.State)}
 	for {
 		if err := run(ctx, cfg, kept); !errors.Is(err, errRestart) {
-			return explain(err, file)
+			return explain(owner.Explain(err, cfg.State), file)
 		}
 		if next, err := config.Load(file); err == nil { // it may have been read again since the first start
 			cfg.Reloadable = next.Reloadable

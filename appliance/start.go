@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net/http"
 	"runtime/debug"
-	"strconv"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/admin"
@@ -62,9 +61,7 @@ func (n *node) identify(context.Context) (err error) {
 	if n.id.witness {
 		debug.SetGCPercent(witnessGC)
 	}
-	if n.memory, err = openMemory(n.cfg.State, n.id.cluster, n.log); err != nil {
-		return err
-	}
+	n.memory = openMemory(n.cfg.State, n.id.cluster, n.log)
 	at, withCables := listensAt{address: n.memory.get().addedTo(n.cfg)}, n.cfg
 	n.listens.set(at)
 	withCables.Address.Links = at.address.Links
@@ -117,10 +114,6 @@ func (n *node) openReplicas(context.Context) (err error) {
 				"--witness")
 		}
 		return nil
-	}
-	if strconv.IntSize < 64 {
-		return errors.New("a storage node needs a machine of 64 bits: this one can be a witness " +
-			"(pmsapp join --witness)")
 	}
 	if err := n.pools.OpenAll(n.cfg.Pools); err != nil {
 		return err

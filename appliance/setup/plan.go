@@ -87,11 +87,12 @@ func (p Plan) config(file config.Config, own []Address) (c config.Config, wrong 
 		if a.chosen == "" || a.chosen == hostOf(*a.to) {
 			continue
 		}
-		if _, err := netip.ParseAddr(a.chosen); err != nil {
+		chosen, err := netip.ParseAddr(a.chosen)
+		if err != nil {
 			wrong = append(wrong, fault(a.key, "choose one of this machine's", "%q is not an address", a.chosen))
 			continue
 		}
-		if hostOf(*a.to) == "" && len(own) == 1 && own[0].Address == a.chosen {
+		if hostOf(*a.to) == "" && len(own) == 1 && own[0].Address == a.chosen && chosen.Is4() {
 			// The file says all addresses: that is this one now, and stays right if a DHCP server gives another.
 			continue
 		}

@@ -93,13 +93,12 @@ func OpenStore(cfg Config) (*Store, error) {
 	n := &Store{cfg: cfg, fence: make(chan struct{}, 1),
 		leaves: sync.OnceValue(func() *recentLeaves { return new(recentLeaves) })}
 	if err := n.openRecord(); err != nil {
-		return nil, fmt.Errorf("the node's record of its epoch, %s: %w", n.file(), err)
+		return nil, n.recordError(err)
 	}
 	n.accepted = n.own.epoch
 	var err error
 	if n.cache, err = newCache(cfg.Cache); err != nil {
-		n.record.f.close()
-		return nil, err
+		cfg.Log.Warn("the node runs without a cache for reads; lower read_cache, and restart it", "err", err)
 	}
 	n.home = newProver(cfg.Log.With("state", cfg.Dir), queueOf(cfg.disk), n.proveHome)
 	if !cfg.free {
@@ -134,14 +133,7 @@ func (n *Store) openRecord() error {
 	}
 	// An existing file needs this, too: the process that made it may have died before the name was durable.
 	if err = n.cfg.disk.syncDir(n.cfg.Dir); err == nil {
-		err = n.record.load(func(b []byte) (uint64, error) {
-			var err error
-			n.own, err = decodeNode(b)
-			return n.own.count, err
-		})
-		if errors.Is(err, ErrDamaged) {
-			err = fmt.Errorf("%w: restore it from a backup; or remove it, and what the pools say counts", err)
-		}
+		err = n.loadRecord()
 	}
 	if err != nil {
 		n.record.f.close()

@@ -22,6 +22,9 @@ type Address struct {
 	// secondary says that another address of the same network was added first. If the kernel removes that one, it may
 	// remove this one, too.
 	secondary bool
+	// passing says that an IPv6 address is not meant for new connections from others: it is a temporary one
+	// (RFC 8981), its preferred lifetime is over, or another machine has it.
+	passing bool
 }
 
 // longestLifetime is the limit of virtual.lifetime.
@@ -35,7 +38,14 @@ func (a Address) moves() bool {
 // Own returns the addresses at which others can reach this machine, IPv4 first. Moving addresses are not among them.
 func Own() ([]Address, error) {
 	all, err := listAddresses()
-	return slices.DeleteFunc(all, func(a Address) bool { return a.moves() || !a.Addr().IsGlobalUnicast() }), err
+	return ownAmong(all), err
+}
+
+// ownAmong leaves passing addresses out if there is an IPv6 address that stays. The kernel lists them first.
+func ownAmong(all []Address) []Address {
+	all = slices.DeleteFunc(all, func(a Address) bool { return a.moves() || !a.Addr().IsGlobalUnicast() })
+	stays := slices.ContainsFunc(all, func(a Address) bool { return a.Addr().Is6() && !a.passing })
+	return slices.DeleteFunc(all, func(a Address) bool { return a.passing && stays })
 }
 
 // Exposed returns the moving addresses that other programs may take for the machine's own, because their interface is
@@ -75,7 +85,8 @@ func listAddresses() (all []Address, _ error) {
 			continue // the interface has just disappeared, or the address is not one of IP
 		}
 		one := Address{Prefix: p, Interface: cards[i].Name, Up: cards[i].Flags&net.FlagUp != 0,
-			secondary: a.Flags&unix.IFA_F_SECONDARY != 0}
+			secondary: a.Flags&unix.IFA_F_SECONDARY != 0,
+			passing:   p.Addr().Is6() && a.Flags&(unix.IFA_F_TEMPORARY|unix.IFA_F_DEPRECATED|unix.IFA_F_DADFAILED) != 0}
 		if uint32(a.ValidLft) < 1<<30 { // otherwise it has no limit
 			one.left = max(1, time.Duration(a.ValidLft)) * time.Second // 0 is the last second
 		}

@@ -1,7 +1,7 @@
 // Package check finds faults that would stop a node or lose data, before that happens: in its configuration file, on
 // its machine, and in its cluster. Look (look.go) collects the facts, and changes nothing. Judge, which is pure,
-// decides what they mean. Each subject has a file: sockets.go, disks.go, machine.go, host.go (hypervisors on the same
-// machine). rules.go lists the rules, and again.go repeats some of them for the status of a running node.
+// decides what they mean. Each subject has a file: sockets.go, disks.go, start.go, machine.go, host.go (hypervisors on
+// the same machine). rules.go lists the rules, and again.go repeats some of them for the status of a running node.
 package check
 
 import (
@@ -66,6 +66,7 @@ type Facts struct {
 	Node    Identity
 	Runs    bool // a running node has the state directory open
 	State   Dir
+	Start   Start
 	Pools   []Pool
 	Sockets []Socket
 	Rpcbind error // why the machine's rpcbind cannot stand in, if another program has the portmapper's port

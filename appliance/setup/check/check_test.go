@@ -97,6 +97,14 @@ func TestJudge(t *testing.T) {
 		}, "warning address.cluster and it has others: 10.0.0.1"},
 		"not connected": {func(f *Facts) { f.Config.Address.Cluster = "0.0.0.0:1"; f.Own = nil },
 			"error address.cluster no address"},
+		"only IPv6": {func(f *Facts) { f.Config.Address.Cluster, f.Own = "0.0.0.0:1", []string{"2001:db8::1"} },
+			"error address.cluster only IPv6"},
+		"both families": {func(f *Facts) {
+			f.Config.Address.Cluster, f.Own = "0.0.0.0:1", append(f.Own, "2001:db8::1")
+		}, ""},
+		"no virtual with IPv6": {func(f *Facts) {
+			f.Config.Address.Portal, f.Config.Virtual.Portal = "[2001:db8::1]:3260", ""
+		}, "warning virtual.portal cannot move an IPv6 address"},
 		"virtual is own": {func(f *Facts) { f.Virtual = fmt.Errorf("%w", vip.ErrOwn) },
 			"error virtual.portal own address"},
 		"virtual outside": {func(f *Facts) { f.Virtual = vip.ErrOutside },

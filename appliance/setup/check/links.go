@@ -42,16 +42,3 @@ func (f Facts) links() (out []Finding) {
 	}
 	return out
 }
-
-// besidesLinks returns the machine's addresses without those of address.links, unless it has no others. The node tells
-// the others the first of them, if its file says 0.0.0.0.
-func (f Facts) besidesLinks() []string {
-	cables := f.Config.Address.Cables()
-	rest := slices.DeleteFunc(slices.Clone(f.Own), func(a string) bool {
-		return slices.ContainsFunc(cables, func(p netip.Prefix) bool { return p.Addr().String() == a })
-	})
-	if len(rest) == 0 {
-		return f.Own
-	}
-	return rest
-}

@@ -44,13 +44,14 @@ func Look(ctx context.Context, file string, ask func(context.Context) (api.Statu
 		return r
 	}
 	f := hostFacts(ctx, file, c)
-	f.Virtual, f.State, f.Machine, f.Runs = virtualFault(c), stateOf(c.State), machineNow(), runs(c.State)
+	f.Virtual, f.State, f.Machine, f.Runs = virtualFault(c), stateOf(c.State), machineNow(c.State), runs(c.State)
 	f.Node.Cluster, f.Node.Witness, f.Node.Err = cluster.Peek(c.State)
 	f.Sockets = try(wanted(c), c.State)
 	if f.lacksPortmap() {
 		f.Rpcbind = rpcbindFault(ctx, c)
 	}
 	f.Pools = poolsOf(c, f.Runs)
+	f.Start = startOf(f)
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()
 	if s, err := ask(ctx); err == nil {
@@ -64,7 +65,7 @@ func Look(ctx context.Context, file string, ask func(context.Context) (api.Statu
 func hostFacts(ctx context.Context, file string, c config.Config) Facts {
 	root, c := os.DirFS("/"), appliance.WithListening(c)
 	exposed, _ := vip.Exposed() // the node itself warns if it cannot list the addresses
-	f := Facts{Config: c, Own: ownAddresses(c.Virtual), Firewall: Firewall(root, c),
+	f := Facts{Config: c, Own: ownAddresses(), Firewall: Firewall(root, c),
 		Host: slices.Concat(Neighbours(root, c), backup(file, c), certificate(c, time.Now()),
 			migrations(root, exposed), plainSwap(root))}
 	if err := rpcbindFault(ctx, c); err == nil {
@@ -96,13 +97,11 @@ func try(all []Socket, state string) []Socket {
 	return all
 }
 
-// ownAddresses returns the addresses of this machine that others can reach, without the moving ones.
-func ownAddresses(virtual config.Virtual) (out []string) {
+// ownAddresses returns the addresses of this machine that others can reach, without those that a node moves.
+func ownAddresses() (out []string) {
 	all, _ := vip.Own()
 	for _, a := range all {
-		if !virtual.Moves(a.Addr()) {
-			out = append(out, a.Addr().String())
-		}
+		out = append(out, a.Addr().String())
 	}
 	return out
 }
@@ -191,12 +190,12 @@ func lunUnder(path string) string {
 	return ""
 }
 
-func machineNow() Machine {
-	m := Machine{Now: time.Now(), Memory: memory()}
+func machineNow(state string) Machine {
+	m := Machine{Now: time.Now(), Memory: appliance.UsableMemory(nodeProcess(state))}
 	var t unix.Timex
-	if state, err := unix.Adjtimex(&t); err == nil {
+	if clock, err := unix.Adjtimex(&t); err == nil {
 		m.Apart = time.Duration(t.Maxerror) * time.Microsecond
-		if state == unix.TIME_ERROR || t.Status&unix.STA_UNSYNC != 0 {
+		if clock == unix.TIME_ERROR || t.Status&unix.STA_UNSYNC != 0 {
 			m.Apart = -1
 		}
 	}

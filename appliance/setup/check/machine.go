@@ -4,7 +4,7 @@ import "time"
 
 // Machine describes what a node shares with other programs on its machine.
 type Machine struct {
-	Memory int64 // how many bytes of memory this process may use; 0: not known
+	Memory int64 // how many bytes of memory the node may use; 0: not known
 	// Apart is how far the clock may be off, according to the kernel. It is negative if nothing sets the clock.
 	Apart time.Duration
 	Now   time.Time

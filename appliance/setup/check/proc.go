@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"golang.org/x/sys/unix"
 )
 
 // proc is where the kernel describes processes.
@@ -88,16 +86,14 @@ func addressOf(s string) netip.AddrPort {
 	return netip.AddrPortFrom(addr.Unmap(), uint16(n))
 }
 
-// memory returns how many bytes of memory this process may use: those of the machine, or the limit of its control
-// group. It returns 0 if that is not known.
-func memory() (all int64) {
-	var info unix.Sysinfo_t
-	if err := unix.Sysinfo(&info); err == nil {
-		all = int64(info.Totalram) * int64(info.Unit)
+// nodeProcess returns the name in proc of the process that runs the node of a state directory. If this user sees none,
+// it returns that of this process.
+func nodeProcess(state string) string {
+	files, _ := filepath.Glob(filepath.Join(proc, "[0-9]*", "fd", "*"))
+	for _, f := range files {
+		if to, err := os.Readlink(f); err == nil && to == filepath.Join(state, "catalog.db") {
+			return filepath.Base(filepath.Dir(filepath.Dir(f)))
+		}
 	}
-	b, _ := os.ReadFile("/sys/fs/cgroup/memory.max")
-	if n, err := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64); err == nil && n > 0 && n < all {
-		return n
-	}
-	return all
+	return "self"
 }

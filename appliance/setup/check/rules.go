@@ -15,6 +15,7 @@ func rules() []rule {
 	repeated := warning.Machine.Kind
 	return []rule{
 		{judge: Facts.node, status: warning.StateDisk.Kind},
+		{judge: Facts.start, silent: "a running node has started, and writes these files itself"},
 		{judge: Facts.sockets, status: repeated},
 		{judge: Facts.portmap, status: repeated},
 		{judge: Facts.reachable, silent: "it advises on the choice of an address, and the node follows a new one"},

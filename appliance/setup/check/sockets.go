@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/pmsapp/pmsapp/appliance"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
 )
@@ -94,32 +95,42 @@ func (f Facts) leaderHas(s Socket) bool {
 		f.Status != nil && f.Status.Bound && f.Status.Virtual == s.Addr && strings.HasPrefix(s.Holder, "pmsapp"))
 }
 
-// reachable checks the address that the other nodes are told if the file has 0.0.0.0.
-func (f Facts) reachable() (out []Finding) {
-	ap, err := netip.ParseAddrPort(f.Config.Address.Cluster)
-	own := f.besidesLinks()
-	switch {
-	case err != nil:
-	case ap.Addr().IsLoopback():
-		out = append(out, found(Warning, "address.cluster", "name an address that the other nodes reach",
-			"%s is reached by this machine alone", ap.Addr()))
-	case !ap.Addr().IsUnspecified():
-	case len(own) == 0:
-		out = append(out, found(Error, "address.cluster", "connect the machine, or name an address",
-			"this machine has no address that other nodes could reach"))
-	case len(own) > 1:
-		out = append(out, found(Warning, "address.cluster", "name the one that the other nodes reach",
-			"%s tells the other nodes the first address of this machine, %s, and it has others: %s", ap, own[0],
-			strings.Join(own[1:], ", ")))
+// reachable checks the addresses that the other nodes are told if the file has 0.0.0.0 or ::.
+func (f Facts) reachable() []Finding {
+	var own []netip.Addr
+	for _, text := range f.Own {
+		if a, err := netip.ParseAddr(text); err == nil {
+			own = append(own, a)
+		}
 	}
-	return out
+	if e, fails := errors.AsType[appliance.AddressError](appliance.CheckAddresses(f.Config, own)); fails {
+		return []Finding{found(Error, e.Key, "", "%v", e.Err)}
+	}
+	ap, _ := netip.ParseAddrPort(f.Config.Address.Cluster)
+	switch choices := appliance.OwnAddresses(own, ap.Addr().Is4(), f.Config); {
+	case ap.Addr().IsLoopback():
+		return []Finding{found(Warning, "address.cluster", "name an address that the other nodes reach",
+			"%s is reached by this machine alone", ap.Addr())}
+	case ap.Addr().IsUnspecified() && len(choices) > 1:
+		var others []string
+		for _, a := range choices[1:] {
+			others = append(others, a.String())
+		}
+		return []Finding{found(Warning, "address.cluster", "name the one that the other nodes reach",
+			"%s tells the other nodes the first address of this machine, %s, and it has others: %s", ap, choices[0],
+			strings.Join(others, ", "))}
+	}
+	return nil
 }
 
 func (f Facts) virtual() []Finding {
 	c := f.Config.Virtual
-	switch {
+	switch portal, _ := netip.ParseAddrPort(f.Config.Address.Portal); {
 	case f.Node.Witness:
 		return nil
+	case c.Portal == "" && portal.Addr().Is6():
+		return []Finding{found(Warning, "virtual.portal", "let hosts use multipath, with the portals of all nodes",
+			"there is no address that follows the leader, and nodes cannot move an IPv6 address")}
 	case c.Portal == "":
 		return []Finding{found(Warning, "virtual.portal",
 			"name a free address of the hosts' network, the same on every "+

@@ -43,10 +43,12 @@ type list struct {
 	Spent []string `json:"spent,omitempty"`
 
 	removed []string // names in the configuration whose pools an admin has removed
+	// lost says why placesFile could not be read. A clone does not have it, so the next change writes the file.
+	lost error
 }
 
 func (l list) clone() list {
-	return list{slices.Clone(l.Pools), slices.Clone(l.Spent), slices.Clone(l.removed)}
+	return list{Pools: slices.Clone(l.Pools), Spent: slices.Clone(l.Spent), removed: slices.Clone(l.removed)}
 }
 
 // find returns the record of a pool, or nil.
@@ -111,8 +113,8 @@ func readList(dir string) (l list, err error) {
 		return l, err
 	}
 	if names != nil { // an admin who removes listFile makes the node forget everything
-		if err := readJSON(filepath.Join(dir, placesFile), &more); err != nil {
-			return l, err
+		if l.lost = readJSON(filepath.Join(dir, placesFile), &more); l.lost != nil {
+			more = list{}
 		}
 	}
 	l.Spent = more.Spent
@@ -157,7 +159,7 @@ func (l list) write(dir string, was list) error {
 	}{{removedFile, append([]string{}, l.removed...), append([]string{}, was.removed...)}, {placesFile, l, was},
 		{listFile, l.byName(), nil}} {
 		b, err := json.Marshal(f.is)
-		if old, _ := json.Marshal(f.was); err == nil && !slices.Equal(b, old) {
+		if old, _ := json.Marshal(f.was); err == nil && (!slices.Equal(b, old) || was.lost != nil) {
 			err = cluster.WriteFile(filepath.Join(dir, f.name), b)
 		}
 		if err != nil {
@@ -165,6 +167,12 @@ func (l list) write(dir string, was list) error {
 		}
 	}
 	return nil
+}
+
+// CheckList returns the error that OpenAll would have with the list of pools in a state directory.
+func CheckList(dir string) error {
+	_, err := readList(dir)
+	return err
 }
 
 // Had tells whether the node with this state directory had a pool when it ran last. The node need not run.

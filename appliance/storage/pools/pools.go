@@ -21,6 +21,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/owner"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -205,7 +206,7 @@ func (p *Pools) Add(path string) (ids.Pool, error) {
 		}
 	}
 	if id, err = p.replicas.AddPool(path, !named); err != nil {
-		return ids.Pool{}, err
+		return ids.Pool{}, owner.Explain(err, path)
 	}
 	return id, p.opened(id, sight{name: path, place: at}, true)
 }

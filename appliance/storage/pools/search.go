@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/owner"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -180,6 +181,7 @@ func (p *Pools) openKnown(id ids.Pool, name string) {
 			err = p.opened(id, sight{name: name, place: at}, false)
 		}
 	}
+	err = owner.Explain(err, name)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.opening, id)

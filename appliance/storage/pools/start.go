@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -21,6 +22,14 @@ func (p *Pools) OpenAll(configured []string) (err error) {
 		return err
 	}
 	first := len(p.list.Pools) == 0
+	if p.list.lost != nil {
+		p.log.Error("the hints at the places of the pools cannot be read, and are written again; no path that is "+
+			"configured now becomes a new pool, but pmsapp pool add makes one",
+			"file", filepath.Join(p.dir, placesFile))
+		for _, name := range configured { // each may have led to a pool, and may lead to another disk now
+			p.list.spend(name)
+		}
+	}
 	// If the configuration drops a name, and has it again later, then it is meant as a new one.
 	if err := p.change(func(l *list) {
 		dropped := func(name string) bool { return !slices.Contains(configured, name) }

@@ -1,0 +1,100 @@
+package check
+
+import (
+	"errors"
+	"os"
+	"os/user"
+	"strconv"
+
+	"github.com/pmsapp/pmsapp/appliance"
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/owner"
+)
+
+// This file finds what in the node's own files keeps it from starting.
+
+// Start is what the start would find in the state directory.
+type Start struct {
+	Faults  []error // see appliance.StartFaults
+	Catalog error   // why the catalog cannot be read
+	Nodes   int     // how many nodes the cluster had
+	// Owners has the state directory and the pools, as far as they belong to a user who does not run the node.
+	Owners []Owner
+}
+
+// Owner is a place of the node that belongs to another user.
+type Owner struct {
+	Key string // the key in the configuration file
+	owner.Mismatch
+	IsOrphan bool // no user has the owner's number
+}
+
+func startOf(f Facts) (s Start) {
+	s.Owners = owners(f.Config, f.Pools, serviceUser(f.Config.State))
+	if f.Node.Err != nil {
+		return s
+	}
+	var present []ids.Pool
+	for _, p := range f.Pools {
+		if p.Err == nil && !p.Pool.IsZero() {
+			present = append(present, p.Pool)
+		}
+	}
+	s.Faults = appliance.StartFaults(f.Config, f.Node.Witness, present)
+	if !f.Runs {
+		s.Catalog, s.Nodes = cluster.CheckCatalog(f.Config.State), len(appliance.KnownNodes(f.Config.State))
+	}
+	return s
+}
+
+// serviceUser returns as whom the node runs, which need not be the user of this command. That is the owner of the state
+// directory. Before the first start of the packaged service root still has that.
+func serviceUser(state string) (uid int) {
+	if info, err := os.Stat(state); err == nil {
+		uid = owner.Of(info)
+	}
+	if u, err := user.Lookup("pmsapp"); err == nil && (uid == 0 || owner.IsOrphan(uid)) {
+		uid, _ = strconv.Atoi(u.Uid)
+	}
+	return uid
+}
+
+// owners finds the places that the user uid cannot use. Files of root do not count: the service takes them over.
+func owners(c config.Config, pools []Pool, uid int) (all []Owner) {
+	look := func(key, dir, name string) {
+		if m, found := owner.Find(uid, dir, name); found && uid != 0 && m.Owner != 0 {
+			all = append(all, Owner{key, m, owner.IsOrphan(m.Owner)})
+		}
+	}
+	look("state", c.State, "identity")
+	for _, p := range pools {
+		if !p.Device {
+			look("pools", p.Path, "pmsapp-pool")
+		}
+	}
+	return all
+}
+
+func (f Facts) start() (out []Finding) {
+	s := f.Start
+	for _, err := range s.Faults {
+		out = append(out, found(Error, "state", "", "%v", err))
+	}
+	switch err := s.Catalog; {
+	case err == nil || errors.Is(err, cluster.ErrInUse): // the node has just started
+	case errors.Is(err, cluster.ErrCorrupt) && s.Nodes > 2: // the others can elect a leader
+		out = append(out, found(Warning, "state", "", "%v", err))
+	default:
+		out = append(out, found(Error, "state", "", "%v", err))
+	}
+	for _, o := range s.Owners {
+		x := found(Error, o.Key, "give it to that user", "%s", o.Text())
+		if o.IsOrphan {
+			x.Severity, x.Do = Warning, "the service of the package takes it over at its next start; without that"
+		}
+		out = append(out, x.by(o.Command()))
+	}
+	return out
+}

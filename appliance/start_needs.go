@@ -1,0 +1,45 @@
+package appliance
+
+import (
+	"context"
+	"errors"
+	"strconv"
+
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/nodes/survivor"
+	"github.com/pmsapp/pmsapp/appliance/storage/pools"
+	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/replica"
+)
+
+// StartFaults returns all reasons why the node of a state directory cannot start, as far as a quick look at that
+// directory shows them, and changes nothing. It is the one list for the start and for pmsapp check. A new file without
+// which a node cannot start needs a line here; TestCheckAgreesWithStart finds one that has none.
+//
+// The identity has been read (cluster.Peek). present are the pools that the machine is known to have.
+func StartFaults(c config.Config, isWitness bool, present []ids.Pool) (all []error) {
+	needs := []error{survivor.CheckOrder(c.State), replica.CheckRecord(c.State), cluster.CheckMarks(c.State, present)}
+	if !isWitness {
+		needs = append(needs, checkWordSize(), pools.CheckList(c.State))
+	}
+	for _, err := range needs {
+		if err != nil {
+			all = append(all, err)
+		}
+	}
+	return all
+}
+
+func checkWordSize() error {
+	if strconv.IntSize < 64 {
+		return errors.New("a storage node needs a machine of 64 bits: this one can be a witness " +
+			"(pmsapp join --witness)")
+	}
+	return nil
+}
+
+// checkNeeds is the phase of the start that names all these faults at once. No pool is open yet.
+func (n *node) checkNeeds(context.Context) error {
+	return errors.Join(StartFaults(n.cfg, n.id.witness, nil)...)
+}

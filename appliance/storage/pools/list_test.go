@@ -1,0 +1,32 @@
+package pools
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/vtime"
+)
+
+// TestCorruptPlaces: without its hints a node opens the pools that it knows, makes no new one, and writes them again.
+func TestCorruptPlaces(t *testing.T) {
+	dir, id := t.TempDir(), ids.NewPool()
+	if err := errors.Join(os.WriteFile(filepath.Join(dir, listFile), []byte(`{"/a":"`+id.String()+`"}`), 0o600),
+		os.WriteFile(filepath.Join(dir, placesFile), nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	vtime.Test(t, func(t *testing.T) {
+		d := &disks{ids: map[string]ids.Pool{"/a": id}, tries: map[string]int{}}
+		p := d.pools(dir)
+		defer p.Close()
+		if err := p.OpenAll([]string{"/a", "/blank"}); err != nil || len(d.Pools()) != 1 || d.tries["/blank"] != 0 {
+			t.Errorf("%v, %v, %v", err, d.Pools(), d.tries)
+		}
+	})
+	if l, err := readList(dir); err != nil || l.lost != nil || !slices.Contains(l.Spent, "/blank") {
+		t.Errorf("%+v, %v", l, err)
+	}
+}

@@ -87,6 +87,9 @@ type flight struct {
 	copies     copies  // the EXTENDED COPY commands that were sent to this unit
 	proof      proof   // which of the session's commands to this unit are not old
 	burst      burst   // the reads that have come last
+	writer     writer  // what the session has written
+
+	cacheSeen atomic.Uint64 // LU.cacheSwitches when the host last knew of the write cache
 }
 
 // clear tells whether no command is in flight that the reservations s forbid.
@@ -115,6 +118,9 @@ const maxChanges = 1024
 // to wait (flights).
 type arbiter struct {
 	gate atomic.Pointer[gate]
+
+	guardsMounts atomic.Bool  // set by GuardMounts
+	writers      atomic.Int32 // how many sessions have written, and have not ended; changed only with mu
 
 	// mu guards the fields below. While it is held, only the keeper is called to look something up, and nothing else
 	// outside this package.
@@ -246,6 +252,9 @@ func (a *arbiter) install(s *reserve.State, index uint64, decided bool) {
 		g.next, g.shut = nil, nil
 	}
 	a.gate.Store(&g)
+	if newer && isCoordinated(s) {
+		a.forgetOwners()
+	}
 	if newer && len(s.Notices) > 0 {
 		for f := range a.flights {
 			a.notice(f, s)
@@ -288,6 +297,7 @@ func (a *arbiter) join(f *flight) {
 			delete(a.flights, o)
 		}
 	}
+	f.writer.outdated = f.writer.windows != "" && a.isOwnedByOther(f)
 	a.flights[f] = struct{}{}
 	a.notice(f, a.gate.Load().cur)
 }
@@ -314,6 +324,9 @@ func (a *arbiter) forget() {
 func (a *arbiter) leaveFlight(f *flight) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if f.writer.hasWritten.Load() && !f.gone {
+		a.writers.Add(-1)
+	}
 	f.gone = true
 	if f.idle() {
 		delete(a.flights, f)

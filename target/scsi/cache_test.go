@@ -146,3 +146,31 @@ func TestReadFromMedium(t *testing.T) {
 		t.Errorf("without a cache: %v", got)
 	}
 }
+
+// TestCacheThatHostMisses: a host that has found the disk without a write cache never flushes. Its writes stay durable
+// until it asks for the cache again, or flushes.
+func TestCacheThatHostMisses(t *testing.T) {
+	for name, shows := range map[string][]byte{"MODE SENSE": cdb(0x1a, 8, 0x08, 0, 64),
+		"SYNCHRONIZE CACHE": rw10(0x35, 0, 0, 0)} {
+		r := newRig(t)
+		d := &cached{Memory: r.dev, volatile: true}
+		if err := r.lu.Serve(d, r.keeper); err != nil {
+			t.Fatal(err)
+		}
+		r.attention(0x2a01)
+		writes := func(r *rig, when string, durable bool) {
+			t.Helper()
+			d.fua = nil
+			r.good(r.put())
+			r.good(r.do(rw10(0x41, 0, 0, 8), fill(512, 0), 0)) // WRITE SAME
+			r.good(r.do(rw10(0x41, 0, 0, 8), fill(512, 1), 0))
+			if len(d.fua) < 3 || slices.Contains(d.fua, !durable) {
+				t.Errorf("%s %s: FUA is %v", when, name, d.fua)
+			}
+		}
+		writes(r, "before", true)
+		writes(r.host("new"), "in a new session, without", false)
+		r.good(r.do(shows, nil, 64))
+		writes(r, "after", false)
+	}
+}

@@ -11,9 +11,9 @@ func (lu *LU) SetExclusive(is bool) { lu.exclusive.Store(is) }
 func (x *Nexus) AllowLeases() { x.connection = block.NewConnection() }
 
 // connection returns what the device is told of the connection by which a command has come. Of all commands that only
-// read, READ alone may use a lease.
+// read, READ alone may use a lease. A unit to which two sessions write is not exclusive, whatever an admin has said.
 func (c *io) connection() block.Connection {
-	if (c.kind == kRead || c.kind.changes()) && c.unit.lu.exclusive.Load() {
+	if lu := c.unit.lu; (c.kind == kRead || c.kind.changes()) && lu.exclusive.Load() && lu.arbiter.writers.Load() < 2 {
 		return c.nexus.connection
 	}
 	return 0

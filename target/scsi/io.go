@@ -152,6 +152,10 @@ func (x *Nexus) Execute(t *target.Task) {
 		t.Done(t)
 		return
 	}
+	if s, second := c.secondWriter(); second {
+		c.refuse(s)
+		return
+	}
 	s, err := sense{}, false
 	switch c.kind {
 	case kRead:
@@ -242,7 +246,7 @@ func (c *io) good() {
 func (c *io) submit(op block.Op, lba, n uint64, data []byte, fua bool) {
 	c.left.Store(1)
 	c.req.Op, c.req.Off, c.req.Len = op, int64(lba<<c.st.shift), int64(n<<c.st.shift)
-	c.req.Data, c.req.FUA, c.req.Err = data, fua, nil
+	c.req.Data, c.req.FUA, c.req.Err = data, fua || c.kind.changes() && c.unit.missesCache(), nil
 	c.req.MayRetain, c.req.Trace = c.kind == kWrite, c.task.Trace
 	if c.kind == kRead {
 		c.req.Burst = c.burst()
@@ -442,6 +446,7 @@ func (c *io) sync() (sense, bool) {
 	if n == 0 {
 		n = c.st.count - c.lba
 	}
+	c.unit.seeCache()
 	c.submit(block.Flush, c.lba, n, nil, false)
 	return sense{}, false
 }

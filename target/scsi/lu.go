@@ -44,6 +44,8 @@ type LU struct {
 	around        Around
 	openQuestions atomic.Int32 // commands about reservations that were sent to the serving node and are not answered
 
+	cacheSwitches atomic.Uint64 // how often the write cache was switched on
+
 	trace atomic.Pointer[iotrace.Trace] // nil: nobody traces the volume
 	stall atomic.Pointer[stall]         // nil: commands are not postponed; changed only with mu
 
@@ -119,6 +121,9 @@ func (lu *LU) setDevice(dev block.Device, keeper Keeper) error {
 		if keeper != nil {
 			st.locks = newLocks(keeper)
 		}
+	}
+	if lu.last.Size != 0 && !lu.last.Volatile && g.Volatile {
+		lu.cacheSwitches.Add(1)
 	}
 	if lu.state.Store(st); st.locks != old.locks {
 		old.locks.close()

@@ -18,6 +18,7 @@ type modePage struct {
 // bitSWP is in the body of the control mode page, in byte swpByte. bitWCE is in the body of the caching mode page, in
 // byte 0.
 const (
+	cachingPage = 0x08
 	controlPage = 0x0a
 	swpByte     = 2
 	bitSWP      = 0x08
@@ -47,7 +48,7 @@ func modePages(swp, volatile bool) []modePage {
 	change := make([]byte, 10)
 	change[swpByte] = bitSWP
 	exceptions := make([]byte, 10)
-	return []modePage{{0x01, recovery, nil}, {0x08, caching, nil}, {controlPage, control, change},
+	return []modePage{{0x01, recovery, nil}, {cachingPage, caching, nil}, {controlPage, control, change},
 		{0x1c, exceptions, nil}}
 }
 
@@ -81,6 +82,8 @@ func modeSense(_ int, cmd *api.SCSICommand) api.SAMStat {
 		if which == modeChangeable {
 			clear(p.body)
 			copy(p.body, p.change)
+		} else if p.code == cachingPage {
+			callOf(cmd).io.unit.seeCache()
 		}
 		pages = append(append(pages, p.code, byte(len(p.body))), p.body...)
 	}

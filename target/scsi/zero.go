@@ -60,9 +60,10 @@ func (c *io) writeSame() (sense, bool) {
 // Submit has returned.
 func (c *io) submitMore() {
 	c.req.Err = nil
-	more, dev := c.more, c.st.dev
+	more, dev, durable := c.more, c.st.dev, c.unit.missesCache()
 	c.left.Store(int32(len(more)))
 	for i := range more {
+		more[i].FUA = more[i].FUA || durable
 		dev.Submit(&more[i])
 	}
 }

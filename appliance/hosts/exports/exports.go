@@ -38,10 +38,19 @@ func isPresumed(s *catalog.State, v catalog.Volume) bool {
 		catalog.HasNode(v.InSync, v.ServedBy)
 }
 
+// guardedSince is the version of the catalog from which on all nodes refuse a second Windows host. Until the upgrade is
+// finished there is only the warning, so that an admin can mark the volumes that such hosts share on purpose.
+const guardedSince = 17
+
+// isGuarded reports whether only one Windows host may write to a volume without reservations.
+func isGuarded(s *catalog.State, v catalog.Volume) bool {
+	return v.Use != catalog.UseShared && s.MayWrite(guardedSince) == nil
+}
+
 // unit returns a volume as hosts see it.
 func unit(s *catalog.State, v catalog.Volume) targets.Unit {
 	return targets.Unit{Volume: v.ID, Name: v.Name, Geometry: Geometry(v), Access: Active(s, v),
-		Presumed: isPresumed(s, v), Exclusive: v.Use == catalog.UseExclusive,
+		Presumed: isPresumed(s, v), Exclusive: v.Use == catalog.UseExclusive, Guarded: isGuarded(s, v),
 		Reserved: s.Reservations[v.ID], Index: s.Index}
 }
 

@@ -20,6 +20,7 @@ type Unit struct {
 	// for the former leader, and will probably go on.
 	Presumed  bool
 	Exclusive bool          // it has one user at a time
+	Guarded   bool          // only one Windows host may write to it without reservations
 	Reserved  reserve.State // registrations and reservations of hosts
 	Index     uint64        // the index of the catalog's state that Reserved comes from
 }
@@ -48,12 +49,14 @@ func (r *Registry) setUnit(now Unit) {
 		u.lu.Reserved(now.Reserved, now.Index) // has to be set before anything is served
 		u.lu.Expect(now.Geometry)
 		u.lu.SetExclusive(now.Exclusive)
+		u.lu.GuardMounts(now.Guarded)
 		r.connect(u)
 		return
 	}
 	u.lu.Reserved(now.Reserved, now.Index)
 	u.lu.Expect(now.Geometry)
 	u.lu.SetExclusive(now.Exclusive)
+	u.lu.GuardMounts(now.Guarded)
 	moved := u.Access != now.Access || u.Presumed && !now.Presumed
 	u.Unit = now
 	if moved {

@@ -26,7 +26,8 @@ export function connectLUN(lun) {
     ['XCP-ng', [`xe sr-create type=lvmoiscsi shared=true name-label=${shell(name)} device-config:target=${host} ` +
       `${port && `device-config:port=${port} `}device-config:targetIQN=${lun.target} device-config:SCSIid=ID`], 'Replace ID by the SCSI id of the disk. "xe sr-probe type=lvmoiscsi" with the same target and targetIQN shows it.'],
     ['Windows', [`New-IscsiTargetPortal -TargetPortalAddress ${host}${port && ` -TargetPortalPortNumber ${port}`}`,
-      `Connect-IscsiTarget -NodeAddress ${lun.target} -IsPersistent $true`], 'Run these commands in PowerShell as an administrator.'],
+      `Connect-IscsiTarget -NodeAddress ${lun.target} -IsPersistent $true`], 'Run these commands in PowerShell as an administrator. ' +
+      'Several hosts can share the disk only as a failover cluster: HOSTS.md in the manual has the steps.'],
     ['Linux', [`iscsiadm -m discovery -t sendtargets -p ${at}`, `iscsiadm -m node -T ${lun.target} -p ${at} --login`],
       'By default Linux fails I/O when a volume is away for two minutes. HOSTS.md in the manual has two settings that let it wait.'],
     ['QEMU', [`iscsi://${host.includes(':') ? portal : at}/${lun.target}/${number}`], 'Use this as the file name of a disk. ' +

@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/network/links"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/fault"
@@ -32,6 +33,10 @@ func (b *Backend) ownHealth() health.Machine {
 	out.Locks = b.atRest.Faults()
 	out.GivesWay = b.Node.Links().Stance == links.GivesWay
 	out.Loops = b.Runner.Failing()
+	out.WriteConflicts = map[string]warning.WriteConflict{}
+	for _, c := range b.Targets.WriteConflicts() {
+		out.WriteConflicts[c.Volume] = warning.WriteConflict{Writers: c.Writers, Refused: c.Refused}
+	}
 	if b.Findings != nil {
 		out.Findings = b.Findings()
 	}

@@ -99,6 +99,8 @@ type Machine struct {
 	Findings warning.Findings `json:",omitzero"`
 	// Locks is what is wrong with the encryption of its disks.
 	Locks []warning.LockFault `json:",omitempty"`
+	// WriteConflicts has the volumes that the node serves and that several Windows hosts have mounted, by their names.
+	WriteConflicts map[string]warning.WriteConflict `json:"write_conflicts,omitempty"`
 	// GivesWay says that the node leaves the leadership to others, because its network has a fault (package links).
 	GivesWay bool `json:",omitempty"`
 	// Backup is when the node made its newest backup of the catalog. NoBackup is why the latest attempt failed. A

@@ -21,6 +21,7 @@ func Warnings(f Facts) []warning.Warning {
 		withoutPool, poolsFailed, poolsFull, poolsFilling, poolsMisplaced, poolsOverwritten, draining,
 		replicasMissing, snapshotsLacking, leftovers, resyncsHeld, longChains, classesLacking,
 		volumesWaiting, hostsStranded, serversMissing, sourcesWaiting, targetsMissing,
+		severalWriters, lostWrites, rootNotSquashed,
 		backupsAtRisk, catalogFilling, keysExposed, releases, upgradeReady,
 		maintenanceOverdue, volumesBackedUp,
 	} {

@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -392,6 +393,27 @@ func volumeStates() []troubled {
 			}
 		}},
 		{"names that differ in case", func(s *site) { s.Twins = []Twin{{"VM1", "vm1"}} }},
+		{"Windows hosts without a failover cluster", func(s *site) {
+			hosts := []string{"iqn.1991-05.com.microsoft:hv1", "iqn.1991-05.com.microsoft:hv2"}
+			s.node(0).Machine.WriteConflicts = map[string]warning.WriteConflict{
+				s.volume("vm1", InSync, InSync).Name: {Writers: hosts}}
+			s.node(1).Machine.WriteConflicts = map[string]warning.WriteConflict{
+				s.volume("vm2", InSync, InSync).Name: {Writers: hosts[:1], Refused: hosts[1:]}}
+		}},
+		{"rescued writes", func(s *site) {
+			a, b, c := ids.ID{15: 1}, ids.ID{15: 2}, ids.ID{15: 3}
+			whole := []ids.Pool{s.pool(0).ID, s.pool(1).ID}
+			s.State.Snapshots[s.volume("vm1", InSync, InSync).ID] = []catalog.Snapshot{
+				{ID: a, Name: catalog.RescuedName(a), Whole: whole}, {ID: b, Name: "rescued-by-anna", Whole: whole},
+				{ID: c, Name: catalog.RescuedName(c), Whole: whole, Hidden: true}}
+		}},
+		{"root is squashed to root", func(s *site) {
+			s.State.Shares = map[ids.Volume]catalog.ShareExport{s.volume("files", InSync, InSync).ID: {
+				Rules: []catalog.ShareRule{
+					{Clients: netip.MustParsePrefix("192.0.2.0/24"), Squash: catalog.SquashRoot},
+					{Clients: netip.MustParsePrefix("192.0.2.7/32"), Squash: catalog.SquashRoot, AnonUID: 65534},
+					{Clients: netip.MustParsePrefix("192.0.2.8/32"), Squash: catalog.SquashAll}}}}
+		}},
 	}
 }
 

@@ -104,7 +104,7 @@ func (s *snapshots) settleRescued(i *inventory, cut peer.Cut) {
 func (s *snapshots) rescueOf(tv *catalog.Volume, p catalog.Place, cut peer.Cut) catalog.Rescue {
 	r := catalog.Rescue{Epoch: s.epoch, Volume: tv.ID, Pool: p.Pool}
 	if !cut.ID.IsZero() {
-		r.Snapshot, r.Size, r.Name = cut.ID, cut.Size, fmt.Sprintf("rescued-%x", cut.ID[12:])
+		r.Snapshot, r.Size, r.Name = cut.ID, cut.Size, catalog.RescuedName(cut.ID)
 		r.Note = "what the replica on node " + s.nodeName(p.Node) + " had when the volume went on without it, from " +
 			"an earlier state"
 	}

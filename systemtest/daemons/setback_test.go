@@ -104,6 +104,9 @@ func awaitRescued(t *testing.T, c *local.Cluster) string {
 		list, _ = c.Client().Snapshots(t.Context(), "v", api.Page{})
 		return len(list) == 1 && len(list[0].Places) == 2
 	})
+	expect(t, c, "status to name the snapshot", func(s api.Status) bool {
+		return strings.Contains(strings.Join(s.Warnings, " "), list[0].Name)
+	})
 	events := staleEvents(t, c)
 	if len(events) != 1 || events[0].Level != "critical" || events[0].Node != "node2" ||
 		!strings.Contains(events[0].Text, list[0].Name) || list[0].Left != -1 || list[0].By != "person" {

@@ -66,6 +66,7 @@ func Table() []Row {
 		NoPool.Row, PoolFailed.Row, PoolFull.Row, PoolFills.Row, PoolPlace.Row, PoolRepaired.Row, PoolOverwritten.Row,
 		PoolUnused.Row, DiskFailing.Row, DiskWorn.Row, DisksWear.Row,
 		ReplicaMissing.Row, SnapshotCopies.Row, VolumeWaits.Row, HostPath.Row, VolumeServer.Row,
+		SeveralWriters.Row, LostWrites.Row, RootNotSquashed.Row,
 		VolumeClass.Row, CloneChain.Row, CloneSource.Row, LeftoverReplica.Row,
 		VirtualAddress.Row, HomeAddress.Row, Clock.Row, Power.Row, CatalogBackup.Row, CatalogFull.Row,
 		Draining.Row, Maintenance.Row, ResyncHeld.Row, TargetName.Row, Releases.Row, Upgrade.Row,

@@ -74,6 +74,9 @@ const buttons = {
   'clone-chain': (w, s, call) => call || volume(w, s),
   'clone-source': ({ name, args }) => flattenAll(name, args.id),
   'target-name': (w, s, call) => call || volume(w, s),
+  'several-writers': volume,
+  'lost-writes': volume,
+  'share-squash': volume,
   'catalog-full': () => shows('Show the shares', '#/shares'),
   'draining': ({ type, name, node, args }, s) => [type === 'node' ? [opens(args.left ? 'Show the progress' : `Remove ${name}…`, 'remove-node', { node: name }),
     s.nodes.filter(n => n.name === name).map(keepNode)] : isRunning(poolKey(node, name)) ? opens('Show the progress', 'replace-disk', { node, pool: name })

@@ -1,0 +1,78 @@
+package warning
+
+import (
+	"fmt"
+
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// This file has the rows about volumes whose data is in danger although all their replicas are well.
+
+// WriteConflict has the arguments of SeveralWriters.
+type WriteConflict struct {
+	Writers []string `json:"writers,omitempty"` // the initiators that write
+	Refused []string `json:"refused,omitempty"` // the initiators whose writes are refused
+}
+
+// SeveralWriters is about a volume.
+var SeveralWriters = Of[WriteConflict]{
+	Row: Row{Kind: "several-writers", Level: Critical, Delay: 1, View: "volumes", Topic: service, Cases: []Case{
+		{"Several Windows hosts have mounted a volume without reservations.",
+			"Disconnect all but one, or [form a failover cluster](HOSTS.md#several-windows-hosts)."}},
+		Worse: "The writes of more than one host reach the volume."},
+	severity: func(a WriteConflict) int { return worseIf(len(a.Writers) > 1) },
+	brief: func(Subject, WriteConflict) Brief {
+		return Briefly("is mounted by several Windows hosts", "Disconnect all but one, or form a failover cluster.")
+	},
+	text: func(s Subject, a WriteConflict) string {
+		if len(a.Writers) > 1 {
+			return fmt.Sprintf("%s write to %s without reservations, which destroys NTFS and ReFS: disconnect all "+
+				"but one and check its file system, or form a failover cluster", say.Names(a.Writers), s)
+		}
+		return fmt.Sprintf("the writes of %s to %s are refused, because another Windows host has had it mounted "+
+			"meanwhile: take the disk offline there, and disconnect it; for a failover cluster, run pmsapp volume "+
+			"set %s --use shared", say.Names(a.Refused), s, s.Name)
+	},
+}
+
+// Rescued has the arguments of LostWrites.
+type Rescued struct {
+	Snapshot string `json:"snapshot"`
+}
+
+// LostWrites is about a volume.
+var LostWrites = Of[Rescued]{
+	Row: Row{Kind: "lost-writes", Level: Warn, Delay: 5, View: "volumes", Topic: service, Cases: []Case{
+		{"A volume went on without some writes, which a snapshot has.",
+			"[Choose one of the two](RECOVERY.md#a-disk-went-back-in-time)."}},
+		Note: "The warning ends when you delete or rename the snapshot."},
+	part: func(a Rescued) string { return a.Snapshot },
+	brief: func(s Subject, a Rescued) Brief {
+		return Briefly("went on without some writes, which a snapshot has",
+			"Get back what you need from that snapshot, and delete it.", "pmsapp snapshot show", s.Name, a.Snapshot)
+	},
+	text: func(s Subject, a Rescued) string {
+		return fmt.Sprintf("%s went on without acknowledged writes, which its snapshot %s has: get back what you "+
+			"need, check the file systems, and then delete or rename the snapshot", s, a.Snapshot)
+	},
+}
+
+// Unsquashed has the arguments of RootNotSquashed.
+type Unsquashed struct {
+	Clients []string `json:"clients"` // of the rules
+}
+
+// RootNotSquashed is about the volume of a share.
+var RootNotSquashed = Of[Unsquashed]{
+	Row: Row{Kind: "share-squash", Level: Info, Delay: 15, View: "shares", Topic: service, Cases: []Case{
+		{"A rule of a share squashes root to user 0, which is root.",
+			"Export it with another anonymous user, or with `--squash none`."}}},
+	brief: func(s Subject, _ Unsquashed) Brief {
+		return Briefly("gives clients the rights of root, although it should not", "Correct its rules.",
+			"pmsapp share show", s.Name)
+	},
+	text: func(s Subject, a Unsquashed) string {
+		return fmt.Sprintf("%s squashes root to user 0, so root on %s can read and change all its files: export it "+
+			"with the anonymous user 65534, or without squashing if you want that", s, say.Names(a.Clients))
+	},
+}

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -81,6 +82,11 @@ func (b *Backend) UnlockShare(ctx context.Context, _, name string, u api.UnlockS
 	if err != nil {
 		return nil, err
 	}
+	if !u.Running {
+		if err := b.areOff(ctx, hosts); err != nil {
+			return nil, err
+		}
+	}
 	if err := s.Free(ctx, hosts); err != nil {
 		return nil, notOpenNow(v, err)
 	}
@@ -96,6 +102,24 @@ func (b *Backend) UnlockShare(ctx context.Context, _, name string, u api.UnlockS
 			Name: o.Host, Volume: v.Name, Count: int64(count)}})
 	}
 	return tellLocks(theirs), nil
+}
+
+// probeWait is how long the machine of a client may take to show that it is running.
+const probeWait = 3 * time.Second
+
+// areOff returns an error if one of the hosts is running. It would not learn that its locks are gone, and would write
+// to the same files as the host that gets them.
+func (b *Backend) areOff(ctx context.Context, hosts []rangelock.Owner) error {
+	for _, o := range hosts {
+		probing, cancel := context.WithTimeout(ctx, probeWait)
+		isRunning := b.NFS.IsRunning(probing, o.Addr)
+		cancel()
+		if isRunning {
+			return api.Errorf(api.ErrConflict, "switch that host off; if nothing there uses the locked files, free "+
+				"them all the same: --running", "%s is running: it answers on its connection to NFS", o.Addr)
+		}
+	}
+	return context.Cause(ctx)
 }
 
 // locksOf finds the locks of clients, and the hosts that have them. Each client is given by its address or its name.

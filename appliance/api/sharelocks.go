@@ -22,6 +22,8 @@ type ShareLock struct {
 // address or by the name that it gives itself.
 type UnlockShare struct {
 	Clients []string `json:"clients"`
+	// Running frees the locks of a client even if its machine answers.
+	Running bool `json:"running,omitempty"`
 }
 
 // ShareLocksBackend is the part of Backend for the locks on files of shares.
@@ -37,10 +39,15 @@ func (c *Client) ShareLocks(ctx context.Context, name string) ([]ShareLock, erro
 	return getShareLocks.ask(ctx, c, name)
 }
 
-// UnlockShare frees the locks of clients that are gone for good, and returns them. A client that is still running is
-// not notified, and would go on as if it held its locks.
+// UnlockShare frees the locks of clients that are gone for good, and returns them. It is refused if the machine of one
+// of them answers, because that would go on as if it held its locks.
 func (c *Client) UnlockShare(ctx context.Context, name string, clients []string) ([]ShareLock, error) {
-	return unlockShare.send(ctx, c, UnlockShare{clients}, name)
+	return unlockShare.send(ctx, c, UnlockShare{Clients: clients}, name)
+}
+
+// UnlockRunning is like UnlockShare, but also frees the locks of clients whose machines answer. They are not notified.
+func (c *Client) UnlockRunning(ctx context.Context, name string, clients []string) ([]ShareLock, error) {
+	return unlockShare.send(ctx, c, UnlockShare{Clients: clients, Running: true}, name)
 }
 
 var getShareLocks = getOne(row{"GET /v1/shares/{name}/locks", leader, reader, "{name}",

@@ -13,6 +13,8 @@ type shareUnlockCmd struct {
 	Share  string   `arg:"" help:"The share's name."`
 	Client []string `required:"" sep:"none" help:"Whose locks go: an address, or the name that share locks shows; repeat it, or separate several by commas." placeholder:"CLIENT"`
 	Yes    bool     `help:"Confirm that these hosts are off; without it nothing is done."`
+
+	Running bool `help:"Free the locks even if the host answers. Nothing there may use the locked files."`
 }
 
 func (cmd shareUnlockCmd) Run(e *env) error {
@@ -24,7 +26,11 @@ func (cmd shareUnlockCmd) Run(e *env) error {
 		if !cmd.Yes {
 			return cmd.ask(e, c, clients)
 		}
-		freed, err := c.UnlockShare(e.ctx, cmd.Share, clients)
+		unlock := c.UnlockShare
+		if cmd.Running {
+			unlock = c.UnlockRunning
+		}
+		freed, err := unlock(e.ctx, cmd.Share, clients)
 		if err != nil {
 			return err
 		}

@@ -29,6 +29,7 @@ type Server struct {
 	answers   sync.Pool    // unused answers
 	again     *again
 	callsRead atomic.Uint64 // how many calls were read (Call.Number)
+	probing   sync.Mutex    // held by Answers
 
 	mu        sync.Mutex // guards the fields below
 	listeners map[net.Listener]struct{}

@@ -169,6 +169,12 @@ func TestLocksOfADeadHost(t *testing.T) {
 		all[1].Name != "hv2" {
 		t.Fatal(all, err)
 	}
+	if _, err := admin.UnlockShare(ctx, "s", []string{"hv2"}); !errors.Is(err, api.ErrConflict) {
+		t.Fatal("the locks of a host that is running:", err)
+	}
+	if freed, err := admin.UnlockRunning(ctx, "s", []string{"hv2"}); err != nil || len(freed) != 2 {
+		t.Fatal(freed, err)
+	}
 	if err := admin.UnexportShareTo(ctx, "s", []string{"127.0.0.99", "127.0.0.98"}); !errors.Is(err, api.ErrNotFound) {
 		t.Fatal(err)
 	}

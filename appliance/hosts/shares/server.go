@@ -191,6 +191,12 @@ func (s *Server) Unlocked(v ids.Volume) {
 	}
 }
 
+// IsRunning tells whether the machine of a client answers on one of its connections before ctx ends.
+func (s *Server) IsRunning(ctx context.Context, client netip.Addr) bool {
+	d := s.door.Load()
+	return d.nfs != nil && d.nfs.IsRunning(ctx, client)
+}
+
 // Shutdown ends the clients' connections after the calls in flight have been answered, or when ctx ends.
 func (s *Server) Shutdown(ctx context.Context) error {
 	d := s.door.Load()

@@ -29,6 +29,7 @@ type Forced struct {
 	Running  string         `json:"running,omitempty"`   // which hosts and nodes may still be writing to the volume
 	MayServe []string       `json:"may_serve,omitempty"` // nodes that may still serve the volume
 	Replicas []ForceReplica `json:"replicas,omitempty"`
+	Hosts    []string       `json:"hosts,omitempty"`    // the hosts that are logged in, and have cached what is lost
 	Restored bool           `json:"restored,omitempty"` // the volume's record comes from a backup of the catalog
 	// Unseen lists, after a restore of the catalog, where a newer replica may be that could not be examined.
 	Unseen []string `json:"unseen,omitempty"`

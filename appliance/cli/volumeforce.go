@@ -13,7 +13,7 @@ type volumeForceCmd struct {
 	Volume  string `arg:"" help:"The volume's name."`
 	Replica string `help:"The node whose replica the volume goes on with; without it nothing is done, and they are listed." placeholder:"NODE"`
 	Pool    string `help:"The pool on that node, if it has several replicas." placeholder:"PATH"`
-	Yes     bool   `help:"Do not ask for the volume's name."`
+	Yes     bool   `help:"Do not ask for the volume's name, and go on even if hosts are logged in."`
 
 	Incomplete bool `help:"Accept a replica that was never in sync, or to which a resync was begun: no copy of any one moment. After a restore of the catalog: one that another has on record as not in sync."`
 }
@@ -33,6 +33,11 @@ func (cmd volumeForceCmd) Run(e *env) error {
 		}
 		if !cmd.Yes {
 			warnForce(e.Err, would)
+			if len(would.Hosts) > 0 && e.asker() != nil { // Scripts force volumes for which their hosts wait.
+				return api.Errorf(api.ErrConflict, "stop what uses it, and log out there; if nothing runs there, go "+
+					"on all the same: --yes", "%s, and would mix its cache with the older data",
+					using(would.Hosts, would.Volume))
+			}
 			if err := e.confirm(would.Volume); err != nil {
 				return err
 			}

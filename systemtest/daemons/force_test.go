@@ -88,17 +88,21 @@ func TestForce(t *testing.T) {
 		!strings.Contains(would.Advice, "bring "+newest+" back") {
 		t.Errorf("%+v", would)
 	}
-	refused(stale, "w", api.ErrInvalid, `"w" is not the name of the volume`)
-	refused(newest, "v", api.ErrConflict, "cannot be adopted: its node or pool cannot be reached")
-	refused(st.Leader, "v", api.ErrConflict, "cannot be adopted: there is none")
-	bin := program.Build(t)
-	// The leader can lose its session with a node and get it back at any time.
 	until := func(what string, f func(context.Context) (bool, error)) {
 		t.Helper()
 		if err := local.Wait(t.Context(), what, local.Patience, f); err != nil {
 			t.Fatal(err)
 		}
 	}
+	until("the waiting host to be named", func(ctx context.Context) (bool, error) {
+		out, err := c.Client().ForceVolume(ctx, "v", api.Force{Replica: stale})
+		return len(out.Hosts) == 1, err
+	})
+	refused(stale, "w", api.ErrInvalid, `"w" is not the name of the volume`)
+	refused(newest, "v", api.ErrConflict, "cannot be adopted: its node or pool cannot be reached")
+	refused(st.Leader, "v", api.ErrConflict, "cannot be adopted: there is none")
+	bin := program.Build(t)
+	// The leader can lose its session with a node and get it back at any time.
 	until("the command to ask, and to be content with no other name", func(ctx context.Context) (bool, error) {
 		cmd := exec.CommandContext(ctx, bin, "volume", "force", "v", "--replica", stale, "--config",
 			c.Nodes[c.Index(st.Leader)].File)

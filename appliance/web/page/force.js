@@ -19,6 +19,14 @@ const pickWaiting = (s, v) => picking('Choose the volume', v?.name, () => s.volu
 /** @param {string} [text] */
 const harm = text => text ? note('bad', capital(text)) : ''
 
+/**
+ * stopped is the field by which users confirm that hosts which are still logged in do not use the volume.
+ * @param {string[]} [hosts]
+ */
+const stopped = hosts => !hosts ? [] : [{ name: 'stopped', type: 'check',
+  label: `Nothing uses the volume on ${hosts.join(', ')}, although it is logged in`,
+  check: (/** @type {boolean} */ is) => is ? '' : 'Stop its guests first: their caches do not fit the older data.' }]
+
 /** @type {Guide} */
 export const force = {
   title: 'Go on with an older replica', icon: 'clock', says: 'Serve a volume whose newest replica is lost for good. The writes that the older one lacks are lost.',
@@ -36,8 +44,9 @@ export const force = {
         { title: 'Accept the loss', done: !!forced, says: 'Stop the hosts that use the volume. Make sure that the missing node cannot start where hosts reach it and this cluster does not.',
           body: () => answered(previewed(at, { replica: node, pool, incomplete: true }, whatWorks(s)), plan => [harm(plan.why), harm(plan.loss), harm(plan.running), form({
             key: `force-${v?.id}-${node}-${pool}`, button: 'Go on with this replica', danger: true, done: chooses(() => ({ forced: '1' })),
-            fields: [{ name: 'incomplete', type: 'check', label: 'Accept an incomplete replica, which mixes data of different times' }, typed(volume)],
-            send: (/** @type {Values} */ f) => ({ path: at, body: { replica: node, pool, ...f } }),
+            fields: [{ name: 'incomplete', type: 'check', label: 'Accept an incomplete replica, which mixes data of different times' },
+              ...stopped(plan.hosts), typed(volume)],
+            send: (/** @type {Values} */ f) => ({ path: at, body: { replica: node, pool, incomplete: f.incomplete, confirm: f.confirm } }),
             left: (/** @type {{done: boolean, why?: string}} */ a) => a.done ? '' : capital(a.why ?? 'nothing was changed'),
             cli: (/** @type {Values} */ f) => `pmsapp volume force ${shell(volume)} --replica ${shell(node)} --pool ${shell(pool)}${f.incomplete ? ' --incomplete' : ''}` })]) },
         { title: 'Wait until it is served', done: v?.served, body: () => waits(capital(v?.reason ?? 'the leader opens the volume')) }],

@@ -25,6 +25,8 @@ type Backup struct {
 	// Schedule is the schedule that made it, and deletes it by its rules; absent: it stays until somebody deletes it.
 	Schedule string `json:"schedule,omitempty"`
 	Gone     bool   `json:"volume_gone,omitempty"` // this cluster does not have the volume
+	// OtherCluster says that another cluster has made the backup, such as the one whose place this one takes.
+	OtherCluster bool `json:"other_cluster,omitempty"`
 	// Read is how many bytes had changed and were read, and Sent how many went to the repository.
 	Read int64 `json:"read_bytes"`
 	Sent int64 `json:"sent_bytes"`

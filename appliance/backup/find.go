@@ -67,7 +67,8 @@ func described(st *catalog.State, r catalog.Repository, all []repository.Backup)
 		f.Shown = api.Backup{Repository: r.Name, Volume: names[b.Volume], VolumeID: b.Volume.String(),
 			Name: fmt.Sprintf("%.200s", b.Name), ID: b.Snapshot.String(), Time: b.Time, Size: b.Size,
 			Share: b.Kind == repository.KindShare, Schedule: fmt.Sprintf("%.200s", b.Schedule), Gone: !here,
-			Read: b.Read, Sent: b.Sent, FailedCheck: isDamaged(f.id()), Newer: b.Newer}
+			Read: b.Read, Sent: b.Sent, FailedCheck: isDamaged(f.id()), Newer: b.Newer,
+			OtherCluster: b.Cluster != jobs.ClusterName(st.Cluster)}
 		for _, e := range b.Unreadable {
 			f.Shown.Unreadable += e.Len
 		}

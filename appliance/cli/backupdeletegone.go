@@ -13,7 +13,7 @@ import (
 
 type backupDeleteGoneCmd struct {
 	Volumes   []string `arg:"" optional:"" name:"volume" help:"The names or ids of the volumes."`
-	All       bool     `help:"All volumes that are gone."`
+	All       bool     `help:"All volumes that are gone. Those that only a former cluster has backed up need --older-than."`
 	From      string   `help:"The repository, if there are several." placeholder:"REPOSITORY"`
 	OlderThan *period  `help:"Only the volumes whose newest backup is older than this, as in 90d." placeholder:"TIME"`
 	DryRun    bool     `help:"Say what would be deleted, and change nothing."`
@@ -36,6 +36,10 @@ func (cmd backupDeleteGoneCmd) Run(e *env) error {
 		newest, err := cmd.choose(list.Backups, time.Now())
 		if err != nil {
 			return err
+		}
+		if kept := cmd.spareUnrestored(newest); len(kept) > 0 {
+			fmt.Fprintf(e.Err, "Note: the backups of %s stay, because another cluster has made them, and they may not "+
+				"be restored yet. To delete them, name the volumes, or add --older-than.\n", someOf(kept))
 		}
 		list.Backups = slices.DeleteFunc(list.Backups, func(b api.Backup) bool { return newest[b.VolumeID].ID == "" })
 		volumes := slices.Sorted(maps.Keys(newest))
@@ -78,6 +82,19 @@ func (cmd backupDeleteGoneCmd) choose(all []api.Backup, now time.Time) (map[stri
 		return cmd.OlderThan != nil && now.Sub(b.Time) <= time.Duration(*cmd.OlderThan)
 	})
 	return newest, nil
+}
+
+// spareUnrestored takes the volumes out of a choice of all that this cluster has never backed up, and returns their
+// names. After a disaster these are not gone, but wait for their restore.
+func (cmd backupDeleteGoneCmd) spareUnrestored(newest map[string]api.Backup) (names []string) {
+	for id, b := range newest {
+		if cmd.All && cmd.OlderThan == nil && b.OtherCluster {
+			names = append(names, shown(b.Volume))
+			delete(newest, id)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 func (cmd backupDeleteGoneCmd) tell(w io.Writer, from string, all []api.Backup) {

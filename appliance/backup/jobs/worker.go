@@ -168,4 +168,7 @@ func (w *worker) claim(ctx context.Context) (isWriter bool, err error) {
 }
 
 // clusterName returns what this cluster is called in repositories.
-func (j *Jobs) clusterName() string { return j.cfg.Cluster.ID().String()[:8] }
+func (j *Jobs) clusterName() string { return ClusterName(j.cfg.Cluster.ID()) }
+
+// ClusterName returns the name by which the backups of a cluster say who has made them.
+func ClusterName(id ids.Cluster) string { return id.String()[:8] }

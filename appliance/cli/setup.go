@@ -44,7 +44,8 @@ func (cmd setupCmd) Run(e *env) error {
 	}
 	o := setup.Options{File: e.Config, Out: e.Err, Issue: cmd.Issue, Service: unit}
 	enable := func(ctx context.Context) error { return systemctl(ctx, "enable", "--", unit) }
-	started := false
+	started, reinstalled := false, false
+	o.Reinstalled = func() { reinstalled = true }
 	start := func(ctx context.Context) error {
 		started = true
 		return systemctl(ctx, "start", "--no-block", "--", unit)
@@ -70,14 +71,15 @@ func (cmd setupCmd) Run(e *env) error {
 		}
 	}
 	tellFingerprint(e)
-	tellProxmox(e)
+	tellProxmox(e, reinstalled)
 	return e.done("This machine is a node. The service %s runs it, also after the machine has restarted.", unit)
 }
 
-// tellProxmox prints the commands for the storage and the firewall, if this machine is a Proxmox host.
-func tellProxmox(e *env) {
+// tellProxmox prints the commands for the storage and the firewall, if this machine is a Proxmox host. The Proxmox
+// cluster of a reinstalled host has its storage already.
+func tellProxmox(e *env, reinstalled bool) {
 	c, err := config.Load(e.Config)
-	if command := setup.ProxmoxCommand(c, "/"); err == nil && command != "" {
+	if command := setup.ProxmoxCommand(c, "/"); err == nil && command != "" && !reinstalled {
 		fmt.Fprintf(e.Err, "When all nodes have joined, type this on one Proxmox host that is a node:\n  %s\n", command)
 	}
 	if command := check.FirewallCommand(os.DirFS("/"), c); err == nil && command != "" {

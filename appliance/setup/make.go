@@ -93,7 +93,10 @@ func (s *server) prepare(ctx context.Context, p Plan, c config.Config) (Made, er
 		}
 	}
 	made := Made{Name: c.Name, Cluster: s.future.made.Cluster, Node: s.future.made.Node,
-		Proxmox: ProxmoxCommand(c, s.host.Root), Firewall: check.FirewallCommand(os.DirFS(s.host.Root), c)}
+		Firewall: check.FirewallCommand(os.DirFS(s.host.Root), c)}
+	if !p.Reinstalled { // Otherwise the Proxmox cluster has its storage already.
+		made.Proxmox = ProxmoxCommand(c, s.host.Root)
+	}
 	if s.future.made.Pending != nil {
 		made.Firewall = check.FirewallCommandWithKeyServer(os.DirFS(s.host.Root), c)
 	}

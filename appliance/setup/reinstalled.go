@@ -8,6 +8,13 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 )
 
+// isReinstalled tells whether the machine takes the place of a node.
+func (s *server) isReinstalled() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.future.Reinstalled
+}
+
 // takeLinks gives a machine that was installed anew the direct cables of the node that it was, unless it names some
 // itself. A node starts even if it lacks their addresses, and status then names the link that is down.
 func takeLinks(c *config.Config, made appliance.Made) {

@@ -42,6 +42,8 @@ type Options struct {
 	// Start is called when the machine is a node and its port is free; it may be nil. If Start fails, or the set-up
 	// dies before Start has returned, the next Run calls it again.
 	Start func(context.Context) error
+	// Reinstalled is called before Start if the machine has taken the place of a node; it may be nil.
+	Reinstalled func()
 }
 
 // InTerminal tells a user whose node runs without a service what that means, and how to change it.
@@ -117,6 +119,9 @@ func Run(ctx context.Context, o Options) error {
 			defer cancel()
 			if h.Shutdown(last) != nil {
 				h.Close()
+			}
+			if o.Reinstalled != nil && s.isReinstalled() {
+				o.Reinstalled()
 			}
 			return launch(ctx, cfg.State, o.Start)
 		case <-again.C:

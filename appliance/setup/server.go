@@ -33,6 +33,7 @@ type Made struct {
 	// it. It is empty if the certificate will be made only when the node starts.
 	Fingerprint string `json:"fingerprint,omitempty"`
 	// Proxmox is the command that adds the cluster as a storage, if the machine is a Proxmox host (ProxmoxCommand).
+	// A reinstalled machine gets none.
 	Proxmox string `json:"proxmox,omitempty"`
 	// Firewall is the command that adds the rules which the firewall of Proxmox lacks, whether that is on or off.
 	Firewall string `json:"firewall,omitempty"`

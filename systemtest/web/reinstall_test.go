@@ -17,7 +17,8 @@ import (
 )
 
 // TestReinstall: node2 is installed anew, and takes its former place by the set-up page. Its configuration has lost the
-// cable, and the disk of its pool is mounted only after the start.
+// cable, and the disk of its pool is mounted only after the start. Its other pool keeps its data without a
+// further choice, and the guide that waits for the machine ends.
 func TestReinstall(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -30,9 +31,15 @@ func TestReinstall(t *testing.T) {
 		}
 	}
 	bin, ctx := program.Build(t), t.Context()
+	disk := filepath.Join(t.TempDir(), "sdb")
+	must(os.WriteFile(disk, nil, 0o600))
+	must(os.Truncate(disk, 64<<20))
 	c := program.Cluster(t, local.Config{Binary: bin, Nodes: 3, Witness: true, Change: func(i int, c *config.Config) {
 		if i < 2 {
 			c.Address.Links = []string{fmt.Sprintf("127.80.0.%d/30", i+1)}
+		}
+		if i == 1 {
+			c.Pools = append(c.Pools, disk)
 		}
 	}})
 	n, client := c.Nodes[1], c.Client()
@@ -50,6 +57,11 @@ func TestReinstall(t *testing.T) {
 	must(err)
 
 	must(c.Terminate(1, local.Patience))
+	guide := open(t)
+	guide.logIn(c, 0)
+	guide.guide("Replace a node")
+	guide.picks(n.Name)
+	guide.sees("Waiting for the machine to join")
 	must(c.LoseState(1))
 	bare := n.Config
 	bare.Address.Links, bare.Virtual.Portal = nil, ""
@@ -67,12 +79,20 @@ func TestReinstall(t *testing.T) {
 	b.ticks("Join an existing cluster")
 	b.types("Join token", token.Token)
 	b.types("Node name", n.Name)
+	b.ticks("sdb")
+	b.sees("Keep the data")
+	b.until("nobody to be asked to erase it", `!document.body.innerText.includes('will be deleted')`)
+	b.look("setup keeps a pool")
+	b.ticks("Erase the disk")
+	b.press("Set up this node")
+	b.sees("Type sdb, or untick the disk.")
+	b.ticks("Keep the data")
 	b.press("Set up this node")
 	b.goesOn("Is this node2, installed anew?")
 	b.ticks("Is this node2, installed anew?")
 	b.press("Set up this node")
 	b.goesOn("node2 has joined the cluster")
-	b.sees("These former pools are not on this machine: " + pool)
+	b.sees("These former pools are not on this machine: " + pool + ". ")
 	b.look("setup reinstalled done")
 	b.opens(n, "Open the page of the node")
 	_, err = c.WaitStatus(ctx, "node2 to vote, with its cable", local.Patience, func(s api.Status) bool {
@@ -80,6 +100,7 @@ func TestReinstall(t *testing.T) {
 			slices.Equal(s.Nodes[1].Links, n.Config.Address.Links)
 	})
 	must(err)
+	guide.sees("node2 has joined again")
 	must(os.Remove(pool)) // This fails if a new pool was made there.
 	must(os.Rename(unmounted, pool))
 	admin("cluster", "wait")

@@ -7,7 +7,7 @@ import { bytes, count, shell, span } from './format.js'
 import { badge, capital, press, table } from './parts.js'
 import { form, typed } from './form.js'
 import { advance, note, picking, some, waits } from './guide.js'
-import { address, chooses, opens } from './links.js'
+import { address, chooses, opens, remember } from './links.js'
 import { begin, forget, halt, hasStopped, runOf } from './runs.js'
 import { diskName, disksOf, newDisk } from './adddisk.js'
 import { pickNode, token } from './members.js'
@@ -152,8 +152,16 @@ function successors(s, old) {
 /** @type {Guide} */
 export const replaceNode = {
   title: 'Replace a node', icon: 'nodes', says: 'Let a new machine take the place of one that is dead or old.',
-  plan(s, { node }) {
+  plan(s, { node, was }) {
     const key = `node ${node}`, run = runOf(key), old = s.nodes.find(n => n.name === node), name = (run || old) && node
+    // A reinstalled machine joins under the old name, with a new id.
+    if (old && !was?.startsWith(`${node} `)) remember({ was: was = `${node} ${old.id}` })
+    if (old && !run && was !== `${node} ${old.id}`) {
+      return { title: `Replace ${node}`, steps: [],
+        end: [`${node} has joined again, and has taken its old place. Its replicas get what they have missed.`,
+          'If its old system disk leaves the house, change the keys.',
+          h('p', {}, opens('Change the keys…', 'new-keys'))] }
+    }
     const others = old ? successors(s, old) : [], witness = old?.role === 'witness'
     return {
       title: name && `Replace ${name}`,

@@ -64,7 +64,7 @@ export function plan(m, ready) {
   const reinstalled = again.firstChild
   let taken = null // the name that the cluster has refused, because one of its nodes has it
   const isAsked = () => joins.checked && name.value.trim() === taken
-  const disks = m.places.map((p, i) => place(p, i, () => joins.checked))
+  const disks = m.places.map((p, i) => place(p, i))
   const spaces = m.spaces.map((s, i) => space(s, i, field))
   const shares = choice('checkbox', 'shares', 'shares', m.shares, 'Serve NFS shares',
     h('span', { class: 'hint' }, 'A share is a directory that hosts mount. Nodes that join by this page then serve shares, too. You can also switch this on later.'),
@@ -228,17 +228,26 @@ function missing(joins, token, disks) {
 
 /**
  * place is a disk that can be ticked. If the disk has data, the form shows that, and the name of the disk has to be
- * typed. The name is not needed for a pool of the cluster that the machine joins: that pool keeps its replicas.
+ * typed. A pool of a cluster keeps its replicas, unless the user chooses to erase it.
  */
-function place(p, i, joins) {
+function place(p, i) {
   const id = `place-${i}`, data = p.state === 'data'
-  const kind = p.state === 'free' ? badge('good', p.holds || 'blank') : badge(data ? 'bad' : 'quiet', data || p.cluster ? 'has data' : 'not free')
+  const kind = p.state === 'free' ? badge('good', p.holds || 'blank') : badge(data && !p.cluster ? 'bad' : 'quiet', data || p.cluster ? 'has data' : 'not free')
   const tick = h('input', { type: 'checkbox', id, disabled: p.state === 'used' && !p.cluster, checked: p.chosen && p.state === 'free' })
   const name = data ? text('') : null
-  const under = data ? h('div', { class: 'under', hidden: true }, field(`${id}-name`, `All data on this disk will be deleted. Type ${p.name} to confirm`, name,
-    p.cluster ? 'Leave this empty to keep the replicas on it. This machine then has to join the cluster that they belong to.' : '')) : ''
+  const confirm = data && field(`${id}-name`, `All data on this disk will be deleted. Type ${p.name} to confirm`, name)
+  const keep = data && p.cluster && choice('radio', `${id}-data`, `${id}-keep`, true, h('b', {}, 'Keep the data'),
+    h('span', { class: 'hint' }, 'The machine has to join the cluster of this pool. Its replicas then get only what they have missed.'))
+  const erases = () => data && !(keep && keep.firstChild.checked)
+  const under = data ? h('div', { class: 'under', hidden: true }, keep ? h('fieldset', {},
+    h('legend', { class: 'unseen' }, `The data on ${p.name}`), keep,
+    choice('radio', `${id}-data`, `${id}-erase`, false, 'Erase the disk')) : '', confirm) : ''
+  if (keep) {
+    confirm.hidden = true
+    under.onchange = () => { confirm.hidden = !erases() }
+  }
   const shown = h('div', {}, h('div', { class: 'choice' }, tick, h('label', { for: id }, h('b', {}, p.name), ` ${p.size > 0 ? bytes(p.size) : ''} `, kind,
     h('span', { class: 'hint' }, [p.state === 'free' ? '' : p.holds, [p.model, p.serial].filter(Boolean).join(' '), p.path].filter(Boolean).join(' · ')))), under)
   tick.onchange = () => { if (under) under.hidden = !tick.checked }
-  return { shown, tick, path: p.path, name, wants: p.name, sure: () => data && !(p.cluster && joins() && !name.value.trim()) }
+  return { shown, tick, path: p.path, name, wants: p.name, sure: erases }
 }

@@ -235,9 +235,11 @@ function place(p, i) {
   const kind = p.state === 'free' ? badge('good', p.holds || 'blank') : badge(data && !p.cluster ? 'bad' : 'quiet', data || p.cluster ? 'has data' : 'not free')
   const tick = h('input', { type: 'checkbox', id, disabled: p.state === 'used' && !p.cluster, checked: p.chosen && p.state === 'free' })
   const name = data ? text('') : null
-  const confirm = data && field(`${id}-name`, `All data on this disk will be deleted. Type ${p.name} to confirm`, name)
+  const confirm = data && field(`${id}-name`,
+    `All data on this disk will be deleted. Type ${p.name} to confirm`, name)
   const keep = data && p.cluster && choice('radio', `${id}-data`, `${id}-keep`, true, h('b', {}, 'Keep the data'),
-    h('span', { class: 'hint' }, 'The machine has to join the cluster of this pool. Its replicas then get only what they have missed.'))
+    h('span', { class: 'hint' },
+      'The machine has to join the cluster of this pool. Its replicas then get only what they have missed.'))
   const erases = () => data && !(keep && keep.firstChild.checked)
   const under = data ? h('div', { class: 'under', hidden: true }, keep ? h('fieldset', {},
     h('legend', { class: 'unseen' }, `The data on ${p.name}`), keep,

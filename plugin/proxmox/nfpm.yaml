@@ -55,6 +55,7 @@ contents:
     file_info: {mode: 0o644}
   # Guests come back from backups (plugin/proxmox/guests/DESIGN.md).
   - {src: plugin/proxmox/guests/pmsapp-guests, dst: /usr/sbin/pmsapp-guests, file_info: {mode: 0o755}}
+  - {src: plugin/proxmox/lib/PmsApp/Backup/Cache.pm, dst: /usr/share/perl5/PmsApp/Backup/Cache.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Backup/Command.pm, dst: /usr/share/perl5/PmsApp/Backup/Command.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Backup/Host.pm, dst: /usr/share/perl5/PmsApp/Backup/Host.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Backup/Log.pm, dst: /usr/share/perl5/PmsApp/Backup/Log.pm, file_info: {mode: 0o644}}

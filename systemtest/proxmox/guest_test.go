@@ -68,16 +68,21 @@ func (h *host) install(disk string) {
 // boot starts a guest, with the very options that the plugin returns for its disk.
 func (h *host) boot(disk string) *guest {
 	h.t.Helper()
-	return h.bootWith(disk, "-blockdev", `{"driver":"raw","node-name":"drive-scsi0","file":`+h.options(disk)+`}`)
+	return h.bootWith(disk, "none", "-blockdev",
+		`{"driver":"raw","node-name":"drive-scsi0","file":`+h.options(disk)+`}`)
 }
 
-// bootWith starts a guest whose disk these arguments of QEMU open, as drive-scsi0. The guest never flushes, so its disk
-// has no write cache.
-func (h *host) bootWith(disk string, args ...string) *guest {
+// bootWith starts a guest whose disk these arguments of QEMU open, as drive-scsi0. The disk has a write cache if
+// Proxmox gives it one in that cache mode. The guest never flushes.
+func (h *host) bootWith(disk, cache string, args ...string) *guest {
 	h.t.Helper()
+	device := "scsi-hd,drive=drive-scsi0,write-cache=on"
+	if cache == "directsync" || cache == "writethrough" {
+		device = "scsi-hd,drive=drive-scsi0,write-cache=off"
+	}
 	g := &guest{h: h, disk: disk, ended: make(chan struct{})}
 	cmd := exec.Command("qemu-system-x86_64", append(args, "-nodefaults", "-display", "none", "-m", "32",
-		"-serial", "stdio", "-device", "virtio-scsi-pci", "-device", "scsi-hd,drive=drive-scsi0,write-cache=off")...)
+		"-serial", "stdio", "-device", "virtio-scsi-pci", "-device", device)...)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		h.t.Fatal(err)

@@ -18,7 +18,8 @@ no warnings qw(once redefine); ## no critic (ProhibitNoWarnings)
 $PVE::Cluster::storages = JSON::decode_json($ENV{STORAGES});
 *PmsApp::Backup::Host::free_memory = sub { return 4096 };
 my ($step, $signal) = split(/ /, $ENV{KILL_BEFORE} // '');
-for my $name (qw(Backup::Qmp::call GuestFile::replace), map { "Backup::Overlay::$_" } qw(seal set_merged discard)) {
+for my $name (qw(Backup::Qmp::call Backup::Run::waits_for GuestFile::replace),
+    map { "Backup::Overlay::$_" } qw(seal set_merged discard)) {
     my $glob = Symbol::qualify_to_ref("PmsApp::$name");
     my $function = *$glob{CODE};
     *$glob = sub {

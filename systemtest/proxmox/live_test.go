@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -19,16 +20,24 @@ const overlay = ".writes.qcow2"
 // steps has all steps of a merge, as guests.pl names them.
 var steps = []string{"drive-mirror", "stop", "seal", "set_merged", "block-job-complete", "cont", "discard", "replace"}
 
+// edits has for each of steps what an admin makes of the cache mode of an overlay before the guest starts: nothing, or
+// each mode of Proxmox. "default" takes the option away.
+var edits = []string{"", "unsafe", "writeback", "none", "default", "writethrough", "writeback", "unsafe"}
+
 // startsLive starts guests from their backups, and interrupts their merges. Each write that a guest has seen
 // acknowledged must be on the restored disk.
 func startsLive(s site) {
 	pause := func(is bool) { s.must(s.c.Client().SetThrottle(s.t.Context(), api.SetThrottle{Paused: &is})) }
 	pause(true)
-	g := s.fromBackup(100)
+	g := s.fromBackup(100, "")
 	s.refusesChanges(g.disk)
 	s.must(nil, s.c.Kill(0))
 	s.must(nil, s.c.Start(0))
 	g.writes()
+	// Proxmox keeps a change of a running guest's cache mode as a pending one.
+	line := "scsi0: pmsapp-test:" + g.disk + overlay + ",cache=writeback,format=qcow2,size=256M\n"
+	s.put(configOf("100"), s.config(100)+"\n[PENDING]\n"+line)
+	s.refused("cache=directsync", "activate_volume", pms, s.storage, g.disk+overlay)
 	pause(false)
 	// Each merge comes one step further, and the guest outlives them all.
 	for _, step := range steps {
@@ -42,20 +51,25 @@ func startsLive(s site) {
 	}
 	s.guests(0, "finish", "uses the restored disk")
 	g.writes()
-	s.isWhole(100, g)
+	s.isWhole(100, g, "writeback")
 
 	for i := range steps {
 		s.hostDies(101+i, i)
 	}
 
 	// A guest that was resumed too early writes again after the next merge, even if that one is told to end.
-	g = s.fromBackup(110)
+	g = s.fromBackup(110, "")
 	s.killed("finish", "block-job-complete")
+	s.must(s.c.Client().SetDurability(s.t.Context(), "pms-"+g.disk, api.NewDurability{Durability: "memory"}))
 	s.resumedWithoutMirror(110, g)
 	s.killed("finish", "block-job-complete TERM")
 	g.writes()
 	s.guests(0, "finish")
-	s.isWhole(110, g)
+	// Its volume needs flushes, so it gets a write cache only with its next start.
+	present, pending, _ := strings.Cut(s.config(110), "[PENDING]\n")
+	s.contains("the present configuration", present, g.disk+",cache=directsync,size=256M\n")
+	s.put(configOf("110"), pending)
+	s.isWhole(110, g, "")
 
 	pause(true)
 	s.guests(0, "restore 100 --as 120 --live --no-wait")
@@ -72,7 +86,7 @@ func startsLive(s site) {
 // hostDies ends a merge before a step, and the guest with it. The overlay may be used only before the seal, and the
 // disk only after the commit.
 func (s site) hostDies(id, step int) {
-	g := s.fromBackup(id)
+	g := s.fromBackup(id, edits[step])
 	switch s.killed("finish", steps[step]); steps[step] {
 	case "stop", "discard":
 		g.writes()
@@ -83,6 +97,10 @@ func (s site) hostDies(id, step int) {
 	if steps[step] == "stop" { // The last write has reached only the disk. The next start must see it.
 		s.must(nil, s.qemu(g.disk, "write -P 9 200M 4k"))
 		s.inOverlay(g.disk, "read -P 9 200M 4k")
+	}
+	if steps[step] == "replace" { // The file is written twice: with the disk's own mode, and with its name.
+		s.killed("finish", "discard")
+		s.killed("finish", "replace")
 	}
 	for disk, isUsable := range map[string]bool{g.disk + overlay: step <= slices.Index(steps, "seal"),
 		g.disk: step > slices.Index(steps, "set_merged")} {
@@ -96,7 +114,7 @@ func (s site) hostDies(id, step int) {
 		s.interruptsWhileOff(id, g)
 	}
 	s.guests(0, "finish")
-	s.isWhole(id, g)
+	s.isWhole(id, g, edits[step])
 }
 
 // interruptsWhileOff disturbs the merge of a guest that is off at each of its steps.
@@ -133,26 +151,60 @@ func (s site) refusesRestoredOverlay() {
 }
 
 // fromBackup starts guest 100 from its backup under a number. Odd numbers get their disk as machines before version 10
-// do in Proxmox.
-func (s site) fromBackup(id int) *guest {
+// do in Proxmox. edit is one of edits.
+func (s site) fromBackup(id int, edit string) *guest {
 	s.t.Helper()
 	s.guests(0, fmt.Sprint("restore 100 --live --no-wait --as ", id), "runs from its backup")
 	disk := fmt.Sprintf("vm-%d-disk-0", id)
-	s.fileHas("started", disk+overlay+",format=qcow2")
+	s.fileHas("started", disk+overlay+",", ",format=qcow2")
+	if edit != "" {
+		s.editsCache(id, disk, edit)
+	}
 	s.do("activate_volume", pms, s.storage, disk+overlay)
+	cache := "none"
+	if found := cacheOption.FindStringSubmatch(s.config(id)); found != nil {
+		cache = found[1]
+	}
 	// Zeros have no data in an overlay, and must replace those of the backup all the same.
 	s.inOverlay(disk, "write -z 254M 1M")
 	args := []string{"-object", "throttle-group,id=limits", "-blockdev", `{"driver":"throttle",
 		"node-name":"drive-scsi0","throttle-group":"limits",
 		"file":{"driver":"qcow2","file":` + s.options(disk+overlay) + `}}`}
 	if id%2 == 1 {
-		args = []string{"-drive", "if=none,id=drive-scsi0,format=qcow2,cache=none,discard=on,detect-zeroes=unmap," +
-			"file=" + s.do("path", s.storage, disk+overlay, pms)}
+		args = []string{"-drive", "if=none,id=drive-scsi0,format=qcow2,discard=on,detect-zeroes=unmap," +
+			"cache=" + cache + ",file=" + s.do("path", s.storage, disk+overlay, pms)}
 	}
 	monitor := filepath.Join(s.root, fmt.Sprintf("var/run/qemu-server/%d.qmp", id))
-	g := s.bootWith(disk, append(args, "-qmp", "unix:"+monitor+",server=on,wait=off")...)
+	g := s.bootWith(disk, cache, append(args, "-qmp", "unix:"+monitor+",server=on,wait=off")...)
 	g.writes()
 	return g
+}
+
+var cacheOption = regexp.MustCompile(`,cache=(\w+)`)
+
+func (s site) config(id int) string {
+	text, err := os.ReadFile(filepath.Join(s.root, configOf(fmt.Sprint(id))))
+	s.must(nil, err)
+	return string(text)
+}
+
+// withCache returns the option of a disk with one of edits.
+func withCache(edit string) string {
+	if edit == "" || edit == "default" {
+		return ""
+	}
+	return ",cache=" + edit
+}
+
+// editsCache changes the cache mode of a guest that is off. With a write cache it cannot start until the service has
+// corrected its file.
+func (s site) editsCache(id int, disk, edit string) {
+	s.t.Helper()
+	s.put(configOf(fmt.Sprint(id)), cacheOption.ReplaceAllString(s.config(id), withCache(edit)))
+	if edit != "writethrough" {
+		s.refused("cache=directsync", "activate_volume", pms, s.storage, disk+overlay)
+		s.killed("finish", "waits_for")
+	}
 }
 
 // inOverlay runs a command of qemu-io on the overlay of a disk.
@@ -207,10 +259,12 @@ func (s site) refusesChanges(disk string) {
 	s.refused(later, "alloc_image", pms, s.storage, "130", "raw", strings.Replace(disk, "100", "130", 1)+overlay, 1024)
 }
 
-// isWhole checks that a guest has an ordinary disk, with its writes and with the data of the backup.
-func (s site) isWhole(id int, g *guest) {
+// isWhole checks that a guest has an ordinary disk, with its writes and with the data of the backup. It has the cache
+// mode that it was given last, which is one of edits.
+func (s site) isWhole(id int, g *guest, edit string) {
 	s.t.Helper()
-	s.fileHas(configOf(fmt.Sprint(id)), "scsi0: pmsapp-test:"+g.disk+",size=256M\n")
+	s.fileHas(configOf(fmt.Sprint(id)), "scsi0: pmsapp-test:"+g.disk+withCache(edit)+",size=256M\n", "!directsync",
+		"!qcow2")
 	g.check()
 	s.must(nil, s.qemu(g.disk, "read -P 0 254M 1M", "read -P 7 255M 1M"))
 	if v, err := s.c.Client().Volume(s.t.Context(), "pms-"+g.disk); err != nil || v.Scratch {

@@ -33,7 +33,7 @@ func BenchmarkStartFromBackup(b *testing.B) {
 		api.NewRepository{Name: "nas", Address: filepath.Join(b.TempDir(), "backups"), Node: "node1"}))
 	s.backUp("nas", "first", time.Hour)
 	for id := 200; b.Loop(); id++ {
-		s.fromBackup(id).off()
+		s.fromBackup(id, "").off()
 	}
 }
 

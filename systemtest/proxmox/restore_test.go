@@ -77,7 +77,8 @@ func burntSite(t *testing.T) api.NewRepository {
 	s.do("clone_image", s.storage, pms, s.do("create_base", pms, s.storage, "vm-900-disk-0"), "101")
 	s.put(configOf("101"), forged)
 	s.put(configOf("300"), "scsi0: local-lvm:vm-300-disk-0\n")
-	s.put(configOf("400"), "agent: 1\r\nefidisk0: pmsapp-test:vm-400-disk-0\nsata0: pmsapp-test:vm-400-disk-1\n")
+	s.put(configOf("400"), "agent: 1\r\nefidisk0: pmsapp-test:vm-400-disk-0\n"+
+		"sata0: pmsapp-test:vm-400-disk-1,cache=unsafe,discard=on\n")
 	// The notes of this guest begin like the file of a copy for a proof.
 	s.put(configOf("500"), "#pmsApp tries whether this copy starts from a backup, and then removes it.\n"+
 		"scsi0: pmsapp-test:vm-500-disk-0\nunused0: pmsapp-test:vm-500-disk-1\n")
@@ -156,6 +157,8 @@ func restores(s site) {
 	s.fileHas(configOf("110"), "memory: 32\n", "vm-110-disk-0", "link_down=1", "!onboot")
 	s.guests(0, "restore 400 --as 410 --live", "disk-0 from its backup", "disk-1: the guest uses the restored disk")
 	s.has("vm-410-disk-1", 2)
+	s.fileHas("started", "vm-410-disk-1"+overlay+",cache=directsync,discard=on,")
+	s.fileHas(configOf("410"), "vm-410-disk-1,cache=unsafe,discard=on\n")
 	s.drop(configOf("100"))
 	s.guests(1, "restore 100 --run first", "not from this run")
 	s.guests(0, "restore 100 --run first --keep-disks", "is there already")

@@ -33,6 +33,7 @@ sub activate_volume {
     my $disk = PmsApp::Disk->new($storeid, $scfg, $volname);
     my ($v, $error) = reached($disk);
     PmsApp::Backup::Overlay::check_current($disk, $v);
+    PmsApp::Backup::Overlay::check_cache($disk);
     if ($error) { # hosts that may use the disk already need nothing else
         die $error if defined($snap);
         warn "${error}The portal answers, so disk '$volname' is used all the same.\n";

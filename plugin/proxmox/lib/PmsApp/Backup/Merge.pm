@@ -13,6 +13,7 @@ use List::Util qw(first);
 use PVE::Cluster;
 
 use PmsApp::Access;
+use PmsApp::Backup::Cache;
 use PmsApp::Backup::Log;
 use PmsApp::Backup::Overlay;
 use PmsApp::Backup::Pause;
@@ -58,6 +59,11 @@ sub waits_for_disk {
     my ($self, $incomplete) = @_;
     my ($disk, $above) = ($self->{disk}, scalar($self->{overlay}->find));
     return if !PmsApp::Backup::Overlay::has_writes($above);
+    if (!PmsApp::Backup::Cache::is_safe(@$self{qw(file overlay)})) {
+        my $lock = $self->{file}->try_lock or return 'another task works on the guest';
+        PmsApp::Backup::Cache::enforce(@$self{qw(file overlay)});
+        PmsApp::Backup::Log::line("$disk->{name}: it has cache=directsync until it is restored, and then its own mode");
+    }
     my ($source, $v) = (PmsApp::Backup::Overlay::source($above), scalar($disk->find));
     if (!$v || $incomplete) {
         my $lock = $self->{file}->try_lock; # Proxmox may be deleting the guest.
@@ -100,6 +106,9 @@ sub merge {
     die "$overlay->{name} is gone, and with it what the guest has written: remove the guest, and restore it again\n"
         if !$v && $disk->get->{scratch};
     $disk->post(undef, 'keep') if $disk->get->{scratch};
+    # A guest that knows of no write cache must not get one by a migration, unless the volume needs no flushes.
+    my $is_pending = $disk->get->{durability} eq 'memory' && $self->qemu('query-status');
+    PmsApp::Backup::Cache::give_back($file, $overlay, $v, $is_pending) if $v;
     PmsApp::Backup::Overlay::discard($overlay);
     $file->replace($file->text =~ s/\Q$old\E(.*)/$new . ($1 =~ s{,format=qcow2}{}r)/ger);
     PmsApp::Guests::name($disk, $disk->get);

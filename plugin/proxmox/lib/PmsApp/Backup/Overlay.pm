@@ -11,6 +11,7 @@ use JSON ();
 use List::Util qw(any);
 
 use PmsApp::Access;
+use PmsApp::Backup::Cache;
 use PmsApp::Backup::Run;
 use PmsApp::Deadline;
 use PmsApp::Disk;
@@ -133,6 +134,22 @@ sub check_current {
     return;
 }
 
+# check_cache dies if the guest of an overlay would give it a write cache. Proxmox has read the guest's file by now and
+# holds its lock, so the service corrects the file for the next attempt.
+sub check_cache {
+    my ($disk) = @_;
+    return if !PmsApp::Disk::is_overlay($disk->{name})
+        || PmsApp::Backup::Cache::is_safe(PmsApp::GuestFile->new('qemu', $disk->{vmid}), $disk);
+    PmsApp::Deadline::attempt(\&start_service);
+    die "'$disk->{name}' runs from a backup, and could lose writes without cache=directsync. pmsapp-guests finish sets "
+        . "that, and gives the disk your cache mode when it is restored. Try again in a few seconds.\n";
+}
+
+sub start_service {
+    PmsApp::Deadline::run(qw(systemctl start --no-block pmsapp-proxmox-finish.service));
+    return;
+}
+
 # used_by returns the storage and the name of each overlay in the file of a guest. Copies for proofs do not count.
 sub used_by {
     my ($file) = @_;
@@ -148,10 +165,7 @@ my $next_look = 0;
 sub keep_going {
     return if PmsApp::Deadline::now() < $next_look;
     $next_look = PmsApp::Deadline::now() + 15;
-    PmsApp::Deadline::attempt(sub {
-        PmsApp::Deadline::run(qw(systemctl start --no-block pmsapp-proxmox-finish.service))
-            if any { scalar(used_by($_)) } PmsApp::GuestFile::own();
-    });
+    PmsApp::Deadline::attempt(sub { start_service() if any { scalar(used_by($_)) } PmsApp::GuestFile::own() });
     return;
 }
 

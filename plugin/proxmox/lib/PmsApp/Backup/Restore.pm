@@ -7,6 +7,7 @@ use warnings;
 
 use List::Util qw(any);
 
+use PmsApp::Backup::Cache;
 use PmsApp::Backup::Log;
 use PmsApp::Backup::Merge;
 use PmsApp::Backup::Overlay;
@@ -92,8 +93,12 @@ sub look_at {
     $entry->{overlay} = $overlay
         if $has_writes || $entry->{is_needed} && $options->{live} && $plan->may_run_from_backup($entry);
     $entry->{comes_later} = $entry->{is_needed} && $options->{live} && $entry->{key} =~ /\Aunused/;
-    # With this Proxmox refuses the overlay on a host whose older plugin would take it for a raw disk.
-    $entry->{options}->{format} = 'qcow2' if $entry->{overlay};
+    if ($entry->{overlay}) {
+        $entry->{own_cache} = $entry->{options}->{cache};
+        $entry->{options}->{cache} = PmsApp::Backup::Cache::MODE;
+        # With this Proxmox refuses the overlay on a host whose older plugin would take it for a raw disk.
+        $entry->{options}->{format} = 'qcow2';
+    }
     $entry->{volname} = $entry->{overlay} ? $overlay->{name}
         : PmsApp::Storage::template_of($v && PmsApp::Storage::parent($disk->{prefix}, $v)) . $disk->{name};
     my $how = $entry->{overlay} ? 'runs from its backup' : $entry->{is_needed} ? 'from its backup' : 'is there already';
@@ -120,6 +125,7 @@ sub begin {
             PmsApp::Images::create_volume($overlay, PmsApp::Backup::Overlay::bytes_for($source), 1);
             PmsApp::Backup::Overlay::prepare($overlay, $source);
         }
+        PmsApp::Backup::Cache::remember($overlay, $entry->{own_cache}) if $overlay;
         next if !$entry->{is_needed} || $overlay && $plan->{is_copy};
         PmsApp::Backup::Run::begin($disk, $source, scratch => $overlay || $plan->{is_copy}, %$options{'incomplete'});
     }

@@ -33,7 +33,7 @@ type capture struct {
 
 	state      captureState
 	step       mirror.CutStep       // the step that the mirrors were last asked to do
-	unfinished int                  // how many mirrors have not finished step
+	unfinished []ids.Volume         // the volumes whose mirrors have not finished step
 	cuts       []catalog.SettledCut // the cuts of the attempt, one for each volume
 	instant    time.Duration        // when all writes were held: the snapshots have the content of this moment
 	command    catalog.TakeSnapshot // the command that is proposed when all cuts are durable
@@ -107,7 +107,9 @@ func (s *snapshots) take(ev Snapshot) {
 		return
 	}
 	for _, t := range s.captures {
-		if t.wish.Wish.Group == ev.Wish.Group {
+		// A request that was refused stays until its mirrors have ended the attempt. Its caller may be back by then,
+		// without the volume that has failed.
+		if t.wish.Wish.Group == ev.Wish.Group && (len(t.requests) > 0 || slices.Equal(t.wish.Volumes, ev.Volumes)) {
 			t.requests = append(t.requests, ev.Request)
 			return
 		}
@@ -179,10 +181,10 @@ func (s *snapshots) beginCapture(t *capture) (err error, isFinal bool) {
 	for _, id := range t.wish.Volumes {
 		tv := s.byID[id]
 		if tv == nil {
-			return ErrUnknownVolume, true
+			return blame(ErrUnknownVolume, id), true
 		}
 		if err, isFinal := s.leader.mayCut(tv); err != nil {
-			return err, isFinal
+			return blame(err, id), isFinal
 		}
 		cut := catalog.SettledCut{ID: s.cutID(t, id), Volume: id, Version: tv.Version}
 		t.cuts = append(t.cuts, cut)
@@ -195,7 +197,7 @@ func (s *snapshots) beginCapture(t *capture) (err error, isFinal bool) {
 		command.Cuts = append(command.Cuts, cut)
 	}
 	if t.base == nil {
-		if err := s.view.Refuses(command, t.wish.Now); err != nil {
+		if err := s.refusal(t, command); err != nil {
 			return err, true
 		}
 	}
@@ -222,8 +224,9 @@ func (s *snapshots) cutID(t *capture, v ids.Volume) (id ids.ID) {
 
 // askMirrors asks the mirrors of all volumes to do a step.
 func (s *snapshots) askMirrors(t *capture, step mirror.CutStep, within time.Duration) {
-	t.step, t.unfinished = step, len(t.cuts)
+	t.step, t.unfinished = step, make([]ids.Volume, 0, len(t.cuts))
 	for _, x := range t.cuts {
+		t.unfinished = append(t.unfinished, x.Volume)
 		tv := s.byID[x.Volume]
 		s.emit(CutVolume{Volume: x.Volume, Epoch: s.epoch, Files: t.base == nil && tv != nil && tv.Share,
 			Order: mirror.CutOrder{ID: x.ID, Step: step, Within: within}})
@@ -242,7 +245,8 @@ func (s *snapshots) mirrorCut(ev VolumeCut) {
 	case i < 0 || t.state == captureWaits:
 		return
 	case t.state == captureCuts && x.Err != nil:
-		err := fmt.Errorf("%s: %w", s.leader.volumeName(ev.Volume), x.Err)
+		culprits := t.culprits(ev)
+		err := blame(fmt.Errorf("%s: %w", s.leader.volumeName(culprits[0]), x.Err), culprits...)
 		if ev.Refused {
 			s.answerCapture(t, nil, err)
 		}
@@ -254,9 +258,10 @@ func (s *snapshots) mirrorCut(ev VolumeCut) {
 	if x.Step == mirror.CutSettle {
 		t.cuts[i].Settled, t.cuts[i].Files = x.Settled, ev.Files
 	}
-	t.unfinished--
-	if t.unfinished == 0 {
-		s.nextStep(t)
+	if k := slices.Index(t.unfinished, ev.Volume); k >= 0 {
+		if t.unfinished = slices.Delete(t.unfinished, k, k+1); len(t.unfinished) == 0 {
+			s.nextStep(t)
+		}
 	}
 }
 
@@ -330,11 +335,14 @@ func (s *snapshots) sessionLost(n ids.Node) {
 	if t.state != captureCuts || t.step < mirror.CutHold {
 		return
 	}
+	var there []ids.Volume
 	for _, x := range t.cuts {
 		if tv := s.byID[x.Volume]; tv != nil && holds(tv.InSync, n) {
-			s.failCapture(t, mirror.ErrCutMember)
-			return
+			there = append(there, x.Volume)
 		}
+	}
+	if len(there) > 0 {
+		s.failCapture(t, blame(mirror.ErrCutMember, there...))
 	}
 }
 
@@ -355,8 +363,9 @@ func (s *snapshots) captureDecided(t *capture, err error) {
 		t.state = captureCommits
 		t.retry.later(s.now, s.cfg.RetryMin, s.cfg.RetryMax)
 	case errors.As(err, &rej) && (rej.Why == catalog.WrongVersion || rej.Why == catalog.NoSuchVolume):
-		s.failCapture(t, err)
+		s.failCapture(t, s.explain(t, err))
 	default:
+		err = s.explain(t, err)
 		s.answerCapture(t, nil, err)
 		s.failCapture(t, err)
 	}

@@ -404,7 +404,8 @@ func (s *script) request(cmd string, a []string) {
 		if err != nil {
 			fmt.Fprintf(&s.out, "    %v\n", err)
 		}
-	case "snapshot", "unsnapshot", "cut", "uncut", "nocut", "cuts", "finished", "noted", "kept", "brought", "vague":
+	case "snapshot", "unsnapshot", "cut", "uncut", "nocut", "latecut", "refusedcut", "cuts", "finished", "noted",
+		"kept", "brought", "vague":
 		s.snapshots(cmd, a)
 	case "has", "full", "filling", "frees", "holds-cuts", "toolarge", "data", "runs",
 		"sized", "returns":

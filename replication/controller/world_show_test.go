@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -100,7 +101,13 @@ func show(e Effect) string {
 	case TransferLeadership:
 		return "transfer to " + name(e.To)
 	case Reply:
-		return fmt.Sprintf("reply %d: %v", e.Request, e.Err)
+		text := fmt.Sprintf("reply %d: %v", e.Request, e.Err)
+		if named, ok := errors.AsType[*VolumesError](e.Err); ok {
+			for _, v := range named.Volumes {
+				text += " [" + name(v) + "]"
+			}
+		}
+		return text
 	case Tell:
 		return fmt.Sprintf("tell %s: %s", e.Kind, e.Text())
 	}

@@ -111,7 +111,7 @@ func (s *script) snapshots(cmd string, a []string) {
 		s.req++
 		id := volumeID(a[0])
 		s.step(DropSnapshot{Request: s.req, Volume: id, Snapshot: s.w.view.Snapshots[id][0].ID})
-	case "cut", "uncut", "nocut":
+	case "cut", "uncut", "nocut", "latecut", "refusedcut":
 		for _, v := range a {
 			o := s.cuts[volumeID(v)]
 			r := mirror.CutReport{ID: o.Order.ID, Step: o.Order.Step}
@@ -121,9 +121,10 @@ func (s *script) snapshots(cmd string, a []string) {
 				}
 			}
 			if cmd != "cut" {
-				r.Err = map[string]error{"uncut": mirror.ErrCutMember, "nocut": peer.ErrNoSpace}[cmd]
+				r.Err = map[string]error{"uncut": mirror.ErrCutMember, "nocut": peer.ErrNoSpace,
+					"latecut": mirror.ErrCutLate, "refusedcut": catalog.ErrShareSnapshot}[cmd]
 			}
-			s.step(VolumeCut{Volume: o.Volume, Epoch: o.Epoch, Report: r})
+			s.step(VolumeCut{Volume: o.Volume, Epoch: o.Epoch, Report: r, Refused: cmd == "refusedcut"})
 		}
 	case "cuts":
 		e := next(s, &s.cmds).(Command)

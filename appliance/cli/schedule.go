@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/schedule"
 )
 
 // scheduleCmds are the commands about snapshots that are made regularly.
@@ -65,10 +66,8 @@ func zoneHere(etc string) string {
 			_, name, _ = strings.Cut(to, "/zoneinfo/")
 		}
 	}
-	if _, err := time.LoadLocation(name); err != nil || name == "" || name == "Local" {
-		return "UTC"
-	}
-	return name
+	zone, _ := schedule.Zone(name)
+	return zone.String()
 }
 
 type scheduleCreateCmd struct {

@@ -13,6 +13,7 @@ import (
 func TestZoneHere(t *testing.T) {
 	for _, x := range []struct{ env, link, want string }{
 		{"", "/usr/share/zoneinfo/Europe/Berlin", "Europe/Berlin"},
+		{"", "/usr/share/zoneinfo/posix/Europe/Berlin", "Europe/Berlin"},
 		{"", "../usr/share/zoneinfo/Asia/Tokyo", "Asia/Tokyo"},
 		{":America/New_York", "/usr/share/zoneinfo/Europe/Berlin", "America/New_York"},
 		{"CET-1CEST", "", "UTC"}, // rules for summer time, and not the name of a zone

@@ -37,6 +37,7 @@ func rulesOf(x catalog.Schedule) api.ScheduleRules {
 // withRules changes those rules of a schedule that r contains, and checks the result.
 func withRules(x *catalog.Schedule, r api.ScheduleRules) error {
 	const most = 1 << 30 // more than any limit
+	storedZone := x.Times.Zone
 	if r.Seconds != nil {
 		x.Times.Every = int64(min(*r.Seconds, most))
 		if x.Times.Every < schedule.Day && r.At == nil {
@@ -45,6 +46,9 @@ func withRules(x *catalog.Schedule, r api.ScheduleRules) error {
 	}
 	if r.Zone != nil {
 		x.Times.Zone = *r.Zone
+		if zone, isKnown := schedule.Zone(*r.Zone); isKnown && *r.Zone != "" {
+			x.Times.Zone = zone.String() // Nodes of earlier releases know only this name everywhere.
+		}
 	}
 	if r.At != nil {
 		x.Times.At = 0
@@ -65,7 +69,11 @@ func withRules(x *catalog.Schedule, r api.ScheduleRules) error {
 		return api.Errorf(api.ErrInvalid.In("every_seconds"), "as in --every 1h or --every 1d",
 			"say how often snapshots are to be made")
 	}
-	if err := x.Times.Check(); err != nil {
+	times := x.Times
+	if times.Zone == storedZone { // A zone that is not known must not keep people from changing the other settings.
+		times.Zone = ""
+	}
+	if err := times.Check(); err != nil {
 		return api.Errorf(api.ErrInvalid, "", "%v", err)
 	}
 	if err := x.Keep.Check(); err != nil {

@@ -5,4 +5,4 @@
 // begins or ends. The rules of Keep are those of Proxmox's prune-backups.
 package schedule
 
-import _ "time/tzdata" // a small machine may have no time zones of its own
+import _ "time/tzdata" // for the local time of a small machine, which may have no time zones of its own

@@ -27,11 +27,21 @@ type Times struct {
 
 // Check returns an error if the times are impossible. Its text is for the person who has chosen them.
 func (t Times) Check() error {
-	_, err := t.Calendar()
-	return err
+	if _, err := t.Calendar(); err != nil {
+		return err
+	}
+	switch _, isKnown := Zone(t.Zone); {
+	case t.Zone == "Local" || t.Zone == "localtime":
+		return fault.In("zone", fmt.Errorf("name the time zone, as in Europe/Berlin: each node may have another one"))
+	case !isKnown:
+		return fault.In("zone",
+			fmt.Errorf("there is no time zone %.64q: it is written as in Europe/Berlin, or UTC", t.Zone))
+	}
+	return nil
 }
 
-// Calendar checks the times, and returns the Calendar that computes them.
+// Calendar checks the times, and returns the Calendar that computes them. It takes a zone that is not known for UTC,
+// so that a stored schedule goes on.
 func (t Times) Calendar() (Calendar, error) {
 	switch {
 	case t.Every < MinEvery || t.Every > MaxEvery:
@@ -48,15 +58,8 @@ func (t Times) Calendar() (Calendar, error) {
 		return Calendar{}, fault.In("at",
 			fmt.Errorf("a time of day is only for snapshots that are made once a day or less often: "+
 				"shorter intervals begin at midnight"))
-	case t.Zone == "Local":
-		return Calendar{}, fault.In("zone",
-			fmt.Errorf("name the time zone, as in Europe/Berlin: each node may have another one"))
 	}
-	zone, err := time.LoadLocation(t.Zone)
-	if err != nil {
-		return Calendar{}, fault.In("zone",
-			fmt.Errorf("there is no time zone %.64q: it is written as in Europe/Berlin, or UTC", t.Zone))
-	}
+	zone, _ := Zone(t.Zone)
 	return Calendar{t, zone}, nil
 }
 

@@ -1,0 +1,54 @@
+package schedule
+
+import (
+	"archive/zip"
+	_ "embed"
+	"io/fs"
+	"path"
+	"strings"
+	"sync"
+	"time"
+)
+
+// zoneData is the time zone database of IANA, which is in the public domain, as Go's distribution has it.
+// time.LoadLocation prefers the files of the machine, and these differ from node to node.
+//
+//go:generate cp $GOROOT/lib/time/zoneinfo.zip .
+//go:embed zoneinfo.zip
+var zoneData string
+
+var zoneFiles = sync.OnceValues(func() (*zip.Reader, error) {
+	return zip.NewReader(strings.NewReader(zoneData), int64(len(zoneData)))
+})
+
+var loadedZones sync.Map // *time.Location by its name in the database
+
+// Zone returns the time zone that a name stands for on every node. Its String is the name in the database. Zone also
+// takes the other paths under which machines have that zone. If the name is not known, it returns UTC and false.
+func Zone(name string) (zone *time.Location, isKnown bool) {
+	if name == "" {
+		return time.UTC, true
+	}
+	name = strings.TrimPrefix(strings.TrimPrefix(path.Clean(name), "posix/"), "right/")
+	if loaded, ok := loadedZones.Load(name); ok {
+		return loaded.(*time.Location), true
+	}
+	zone, err := loadZone(name)
+	if err != nil {
+		return time.UTC, false
+	}
+	loadedZones.Store(name, zone)
+	return zone, true
+}
+
+func loadZone(name string) (*time.Location, error) {
+	files, err := zoneFiles()
+	if err != nil {
+		return nil, err
+	}
+	data, err := fs.ReadFile(files, name)
+	if err != nil {
+		return nil, err
+	}
+	return time.LoadLocationFromTZData(name, data)
+}

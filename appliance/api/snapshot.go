@@ -44,6 +44,7 @@ type Snapshot struct {
 	// Readers are the clones that share the snapshot's data. The snapshot can be deleted all the same.
 	Readers []Reader `json:"readers,omitempty"`
 	// Hint is in the answer to the creation. It says that a pool has little room for the snapshot, and what to do.
+	// After the run of a schedule, that of the first snapshot also names the volumes that were left out.
 	Hint string `json:"hint,omitempty"`
 }
 

@@ -3,6 +3,7 @@ package schedules
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -172,7 +173,8 @@ func (m *Manager) DeleteSchedule(ctx context.Context, request, name string) erro
 	return m.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.DropSchedule{Schedule: x.ID}})
 }
 
-// RunSchedule implements api.SchedulesBackend. A repeated call returns the snapshots that the first one made.
+// RunSchedule implements api.SchedulesBackend. The hint of the first snapshot names the volumes that were left out. A
+// repeated call returns the snapshots that the first one made.
 func (m *Manager) RunSchedule(ctx context.Context, request, name string) ([]api.Snapshot, error) {
 	st := m.Cluster.State()
 	x, err := st.ScheduleNamed(name)
@@ -181,6 +183,7 @@ func (m *Manager) RunSchedule(ctx context.Context, request, name string) ([]api.
 	}
 	group := groupOf("schedule", x.ID.String(), m.Cluster.ID().String(), request)
 	made := st.SnapshotGroup(group)
+	var notes []string
 	if len(made) == 0 {
 		losses := displaced(st, x)
 		if err := requests.MayLose(ctx, st, losses...); err != nil {
@@ -191,8 +194,13 @@ func (m *Manager) RunSchedule(ctx context.Context, request, name string) ([]api.
 		if len(d.volumes) == 0 {
 			return nil, api.Errorf(api.ErrConflict, "", "schedule %s: %s", name, whyNone(x, d.lacks))
 		}
-		if made, err = m.take(ctx, d, group); err != nil {
+		var failed []lack
+		if made, failed, err = d.takeAble(ctx, st, m, group); err != nil {
 			return nil, err
+		}
+		d.lacks = append(d.lacks, failed...)
+		for _, l := range d.lacks {
+			notes = append(notes, fmt.Sprintf("Volume %s was left out: %s.", l.volume, l.why))
 		}
 		m.tellDisplaced(st, losses)
 		m.scheduler.ended(d, nil, time.Now())
@@ -204,6 +212,9 @@ func (m *Manager) RunSchedule(ctx context.Context, request, name string) ([]api.
 		out = append(out, m.Describe(st, s))
 	}
 	slices.SortFunc(out, func(a, b api.Snapshot) int { return strings.Compare(a.Volume, b.Volume) })
+	if len(out) > 0 {
+		out[0].Hint = strings.TrimSpace(out[0].Hint + " " + strings.Join(notes, " "))
+	}
 	return out, nil
 }
 

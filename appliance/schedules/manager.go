@@ -64,6 +64,7 @@ func (m *Manager) IsSnapshotDue() bool { return m.scheduler.isWaiting() }
 
 // Troubles returns the warnings about schedules that are late, or whose last snapshot left volumes out.
 func (m *Manager) Troubles(st *catalog.State) []warning.Warning {
+	m.scheduler.watch(st, m.Now(), time.Now()) // The loop may hang.
 	return m.scheduler.warnings(st, time.Now())
 }
 

@@ -31,7 +31,10 @@ func (m *Manager) Loops() []base.Loop {
 	return []base.Loop{{Name: "schedules", Every: scheduleEvery, Step: func(ctx context.Context) error {
 		now := m.Now()
 		clock.Hear(now, time.Since(begun))
-		switch st := m.Cluster.State(); {
+		st := m.Cluster.State()
+		m.scheduler.setUneven(clock.Even() < scheduleEven)
+		m.scheduler.watch(st, now, time.Now())
+		switch {
 		case !base.Leads(m.Cluster):
 			m.scheduler.forget()
 		case clock.Even() >= scheduleEven && len(st.Schedules) > 0:
@@ -65,8 +68,8 @@ func (m *Manager) followSchedules(ctx context.Context, st *catalog.State, now ti
 }
 
 // takeEach makes a separate snapshot of each volume, after the volumes could not get one of the same instant for a
-// long time. So a single volume that is too slow does not leave the others without a snapshot. It returns d with the
-// volumes that got none in lacks, and an error only if no volume got one.
+// long time, although no error has told some of them from the others. It returns d with the volumes that got none in
+// lacks, and an error only if no volume got one.
 func (m *Manager) takeEach(ctx context.Context, d dueSnapshot) (dueSnapshot, error) {
 	all, st := d.volumes, m.Cluster.State()
 	var failed error
@@ -75,7 +78,7 @@ func (m *Manager) takeEach(ctx context.Context, d dueSnapshot) (dueSnapshot, err
 		d.volumes = []ids.Volume{v}
 		if _, err := m.take(ctx, d, d.group(v)); err != nil {
 			failed = err
-			d.lacks = append(d.lacks, lack{st.Volumes[v].Name, err.Error()})
+			d.lacks = append(d.lacks, lack{st.Volumes[v].Name, reasonOf(err)})
 			continue
 		}
 		made++
@@ -132,13 +135,15 @@ func (m *Manager) prune(ctx context.Context, id ids.ID) {
 	x := st.Schedules[id]
 	old := outdated(st, x)
 	if len(old) == 0 {
+		m.scheduler.pruned(id, nil)
 		return
 	}
 	unusual, many := manyDeleted(st, x, old)
 	ctx, cancel := context.WithTimeout(ctx, pruneWithin)
 	defer cancel()
-	if _, err := m.Cluster.Propose(ctx, catalog.Command{Body: catalog.PruneSnapshots{Epoch: st.Epoch, Schedule: id,
-		Snapshots: old}}); err != nil {
+	_, err := m.Cluster.Propose(ctx, catalog.Command{Body: catalog.PruneSnapshots{Epoch: st.Epoch, Schedule: id,
+		Snapshots: old}})
+	if m.scheduler.pruned(id, err); err != nil {
 		m.Log.Info("old snapshots of a schedule stay until the next ones are made", "schedule", x.Name, "err", err)
 		return
 	}

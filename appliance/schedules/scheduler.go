@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
-	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -36,6 +35,11 @@ type scheduler struct {
 	mu    sync.Mutex          // guards what follows
 	late  map[ids.ID]lateness // schedules that wait for a snapshot
 	lacks map[ids.ID][]lack   // volumes that the latest snapshot of a schedule left out
+	// unpruned says why the latest deletion of a schedule's old snapshots has failed.
+	unpruned map[ids.ID]string
+	// owed and isUneven are also kept while this node does not lead (scheduler_warnings.go).
+	owed     map[ids.ID]debt
+	isUneven bool
 }
 
 // lateness says since when a schedule waits for a snapshot, and why.
@@ -66,10 +70,12 @@ func (k *scheduler) due(st *catalog.State, now, at time.Time, serving map[ids.Vo
 	var out []dueSnapshot
 	for _, x := range st.SchedulesByName() {
 		calendar, err := x.Times.Calendar()
-		// A schedule for all volumes misses nothing while there are none, as after the set-up.
-		if err != nil || x.Paused || len(st.Volumes) == 0 && slices.Contains(x.Volumes, "*") {
+		if err != nil || isIdle(st, x) { // watch warns of the error.
 			delete(k.late, x.ID)
 			continue
+		}
+		if _, known := k.lacks[x.ID]; !known {
+			k.lacks[x.ID] = leftOutOfRun(st, x)
 		}
 		d := dueSnapshot{schedule: x, at: calendar.Due(now, x.Done)}
 		rest := d.at.IsZero()
@@ -100,10 +106,16 @@ func (k *scheduler) due(st *catalog.State, now, at time.Time, serving map[ids.Vo
 	return out
 }
 
+// isIdle tells whether a schedule is to make no snapshots. One for all volumes misses nothing while there are none, as
+// after the set-up.
+func isIdle(st *catalog.State, x catalog.Schedule) bool {
+	return x.Paused || len(st.Volumes) == 0 && slices.Contains(x.Volumes, "*")
+}
+
 // begin prepares k when this node has become leader. The caller holds k.mu.
 func (k *scheduler) begin() {
 	if k.late == nil {
-		k.late, k.lacks = map[ids.ID]lateness{}, map[ids.ID][]lack{}
+		k.late, k.lacks, k.unpruned = map[ids.ID]lateness{}, map[ids.ID][]lack{}, map[ids.ID]string{}
 	}
 }
 
@@ -144,56 +156,11 @@ func (k *scheduler) isLate(id ids.ID, at time.Time) bool {
 	return ok && at.Sub(l.since) >= scheduleLate
 }
 
-// forget drops everything that k remembers, because this node does not lead.
+// forget drops what k remembers of its attempts, because this node does not lead.
 func (k *scheduler) forget() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.late, k.lacks = nil, nil
-}
-
-// troubles says why a schedule has made no snapshot lately, or which volumes the last one left out.
-func (k *scheduler) troubles(x catalog.Schedule, at time.Time) (out []warning.Warning) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if x.Paused {
-		return nil
-	}
-	if l, ok := k.late[x.ID]; ok && !l.rest && at.Sub(l.since) >= scheduleLate {
-		why := l.why
-		if why == "" {
-			why = "some volumes are not served yet"
-		}
-		return append(out, warning.ScheduleFails.About(warning.Schedule(x.Name), warning.MissedSnapshot{
-			Schedule: x.Name, Reason: why, Due: l.since, ForADay: at.Sub(l.since) >= 24*time.Hour}))
-	}
-	for _, l := range k.lacks[x.ID] {
-		out = append(out, warning.ScheduleFails.About(warning.Volume(l.volume),
-			warning.MissedSnapshot{Schedule: x.Name, Reason: l.why}))
-	}
-	return out
-}
-
-// warnings returns the troubles of all schedules for pmsapp status.
-func (k *scheduler) warnings(st *catalog.State, at time.Time) (out []warning.Warning) {
-	for _, x := range st.SchedulesByName() {
-		out = append(out, k.troubles(x, at)...)
-	}
-	return out
-}
-
-// pausedFor is how long a paused schedule must have missed a snapshot before people are reminded of the pause.
-const pausedFor = 24 * time.Hour
-
-// Paused names the schedules that are paused and have missed a snapshot for a day, which an admin may have
-// forgotten.
-func Paused(st *catalog.State, now time.Time) (out []warning.Warning) {
-	for _, x := range st.SchedulesByName() {
-		calendar, err := x.Times.Calendar()
-		if err == nil && x.Paused && now.Sub(calendar.Next(x.Done)) >= pausedFor {
-			out = append(out, warning.SchedulePaused.About(warning.Schedule(x.Name), warning.Pause{Last: x.Done}))
-		}
-	}
-	return out
+	k.late, k.lacks, k.unpruned = nil, nil, nil
 }
 
 // snapshotable returns the volumes of a schedule that can have a snapshot now, and those that cannot. soon says that
@@ -285,10 +252,7 @@ func crowded(st *catalog.State) bool {
 // If one of the volumes has a snapshot of that name, the name contains the present time instead, as exactly as
 // necessary. So it does if a recent run of backups has that name: its snapshots may be gone, but its backups are not.
 func snapshotName(st *catalog.State, x catalog.Schedule, at, now time.Time, volumes []ids.Volume) string {
-	zone, err := time.LoadLocation(x.Times.Zone)
-	if err != nil {
-		zone = time.UTC
-	}
+	zone, _ := schedule.Zone(x.Times.Zone)
 	name := x.Name + "-" + at.In(zone).Format("2006-01-02T15:04")
 	for _, form := range []string{"2006-01-02T15:04:05", "2006-01-02T15:04:05.00"} {
 		wasRun := slices.ContainsFunc(x.Repositories(), func(id ids.ID) bool {

@@ -52,6 +52,18 @@ func (d dueSnapshot) carryOut(ctx context.Context, st *catalog.State, s snapshot
 	} else {
 		d.volumes = s.changed(ctx, d.schedule, all)
 	}
+	var made []catalog.Snapshot
+	var failed []lack
+	if len(d.volumes) > 0 {
+		var err error
+		made, failed, err = d.takeAble(ctx, st, s, d.group())
+		// If each volume that needs a snapshot has failed, the time is still complete for those that need none.
+		if err != nil && (len(failed) < len(d.volumes) || len(failed) == len(all)) {
+			return d, err
+		}
+	}
+	before := slices.Concat(d.lacks, failed)
+	all, d.volumes, d.lacks = without(st, all, failed), without(st, d.volumes, failed), before
 	if len(d.volumes) == 0 {
 		d.volumes = all
 		if d.at.Equal(d.schedule.Done) { // the time is recorded already
@@ -59,11 +71,6 @@ func (d dueSnapshot) carryOut(ctx context.Context, st *catalog.State, s snapshot
 		}
 		return d, s.record(ctx, d.nothingNew())
 	}
-	made, err := s.take(ctx, d, d.group())
-	if err != nil {
-		return d, err
-	}
-	before := d.lacks
 	d.lacks = slices.Concat(before, leftOut(st, d.volumes, made))
 	if backsUp || len(d.volumes) == len(all) {
 		return d, nil
@@ -74,14 +81,14 @@ func (d dueSnapshot) carryOut(ctx context.Context, st *catalog.State, s snapshot
 		return d, nil
 	}
 	d.volumes = all
-	made, err = s.take(ctx, d, d.group(all...))
+	made, failed, err := d.takeAble(ctx, st, s, d.group(all...))
 	if err != nil {
 		for _, v := range late {
-			d.lacks = append(d.lacks, lack{st.Volumes[v].Name, err.Error()})
+			d.lacks = append(d.lacks, lack{st.Volumes[v].Name, reasonOf(err)})
 		}
 		return d, nil
 	}
-	d.lacks = slices.Concat(before, leftOut(st, all, made))
+	d.lacks = slices.Concat(before, failed, leftOut(st, without(st, all, failed), made))
 	return d, nil
 }
 

@@ -10,17 +10,34 @@ import (
 
 // This file has the rows about schedules for snapshots.
 
+// ScheduleCause says what is wrong with a schedule, if it is not that snapshots are missing.
+type ScheduleCause string
+
+// These are the further causes of ScheduleFails.
+const (
+	ScheduleZone    ScheduleCause = "zone"    // its time zone is not known, and Reason has the name
+	SchedulePruning ScheduleCause = "pruning" // its old snapshots could not be deleted
+)
+
 // MissedSnapshot has the arguments of ScheduleFails.
 type MissedSnapshot struct {
 	Schedule string    `json:"schedule"`
 	Reason   string    `json:"reason"`
 	Due      time.Time `json:"due,omitzero"`        // since when the schedule has been waiting for a snapshot
 	ForADay  bool      `json:"for_a_day,omitempty"` // that is a day ago or more
+
+	Cause ScheduleCause `json:"cause,omitempty"`
 }
 
 // Trouble says what is wrong, without the name of the schedule.
 func (a MissedSnapshot) Trouble(s Subject) string {
-	if s.Type == OfVolume {
+	switch {
+	case a.Cause == ScheduleZone:
+		return fmt.Sprintf("its time zone %.64q is not known, so it follows UTC: pmsapp schedule set %s --zone ZONE",
+			a.Reason, a.Schedule)
+	case a.Cause == SchedulePruning:
+		return "its old snapshots could not be deleted, which is tried again after the next one: " + a.Reason
+	case s.Type == OfVolume:
 		return fmt.Sprintf("%s was left out of the last snapshot: %s", s, a.Reason)
 	}
 	return fmt.Sprintf("a snapshot has been overdue since %s: %s", minute(a.Due), a.Reason)
@@ -29,15 +46,23 @@ func (a MissedSnapshot) Trouble(s Subject) string {
 // ScheduleFails is about a schedule that makes no snapshots, or about a volume that a schedule has left out.
 var ScheduleFails = Of[MissedSnapshot]{
 	Row: Row{Kind: "schedule", Level: Warn, Delay: 5, View: "schedules", Topic: service, Cases: []Case{
-		{"A schedule makes no snapshots, or not of all volumes.", "`pmsapp schedule show NAME`."}},
-		Note: "A snapshot is 10 minutes overdue, or a volume was not served, was being restored, or has 1,000 " +
-			"snapshots. It gets its snapshot as soon as it can.",
+		{"A schedule makes no snapshots, or not of all volumes.", "`pmsapp schedule show NAME`."},
+		{"A schedule has an unknown time zone, or deletes nothing.", "`pmsapp schedule show NAME`."}},
+		Note: "A snapshot is 10 minutes overdue, or a volume could not have one, for instance because it was not " +
+			"served, or is a full share. It gets its snapshot as soon as it can.",
 		Worse: "A snapshot has been overdue for a day."},
-	part:     func(a MissedSnapshot) string { return a.Schedule },
+	part:     func(a MissedSnapshot) string { return strings.TrimSpace(a.Schedule + " " + string(a.Cause)) },
 	severity: func(a MissedSnapshot) int { return worseIf(a.ForADay) },
 	brief: func(s Subject, a MissedSnapshot) Brief {
-		return Briefly(wordsIf(s.Type == OfVolume, "was left out of the last snapshot", "makes no snapshots"),
-			"Look up the reason.", "pmsapp schedule show", a.Schedule)
+		says := wordsIf(s.Type == OfVolume, "was left out of the last snapshot", "makes no snapshots")
+		switch a.Cause {
+		case ScheduleZone:
+			return Briefly("has an unknown time zone, and follows UTC", "Name another one.", "pmsapp schedule set",
+				a.Schedule, "--zone ZONE")
+		case SchedulePruning:
+			says = "could not delete its old snapshots"
+		}
+		return Briefly(says, "Look up the reason.", "pmsapp schedule show", a.Schedule)
 	},
 	text: func(s Subject, a MissedSnapshot) string { return "schedule " + a.Schedule + ": " + a.Trouble(s) },
 }

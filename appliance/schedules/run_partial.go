@@ -1,0 +1,70 @@
+package schedules
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
+)
+
+// takeAble makes the snapshot of d. If the error names some of the volumes, it leaves these out at once, so that the
+// others keep their common instant. It returns the volumes that it has left out, also beside an error.
+func (d dueSnapshot) takeAble(ctx context.Context, st *catalog.State, s snapshotter, group ids.ID) (
+	made []catalog.Snapshot, failed []lack, err error) {
+	for {
+		made, err = s.take(ctx, d, group)
+		named, ok := errors.AsType[*controller.VolumesError](err)
+		if !ok {
+			return made, failed, err
+		}
+		var others []ids.Volume
+		for _, v := range d.volumes {
+			if slices.Contains(named.Volumes, v) {
+				failed = append(failed, lack{st.Volumes[v].Name, reasonOf(err)})
+			} else {
+				others = append(others, v)
+			}
+		}
+		if len(others) == 0 || len(others) == len(d.volumes) {
+			return nil, failed, err
+		}
+		d.volumes = others
+	}
+}
+
+// leftOutOfRun returns the volumes that a former leader has left out of the latest run of a schedule's backups. The
+// catalog shows that only of volumes that had a backup before: any other one may be newer than the run.
+func leftOutOfRun(st *catalog.State, x catalog.Schedule) (out []lack) {
+	r := st.Repositories[x.BackupTo]
+	if !slices.ContainsFunc(slices.Concat(r.Runs, r.Ended), func(run catalog.Run) bool {
+		return run.Schedule == x.ID && run.Time.Equal(x.Done)
+	}) {
+		return nil
+	}
+	for _, v := range st.VolumesByName() {
+		last := r.Last[v.ID]
+		if x.Takes(v) && !last.Snapshot.IsZero() && last.Owed.IsZero() && last.Time.Before(x.Done) {
+			out = append(out, lack{v.Name, "it could not have one before the leader changed"})
+		}
+	}
+	return out
+}
+
+// reasonOf returns the text of an error with its hint.
+func reasonOf(err error) string {
+	if _, hint := fault.Of(err); hint != "" {
+		return fault.Plain(err) + "; " + hint
+	}
+	return fault.Plain(err)
+}
+
+// without returns the volumes that are not among lacks.
+func without(st *catalog.State, volumes []ids.Volume, lacks []lack) []ids.Volume {
+	return slices.DeleteFunc(slices.Clone(volumes), func(v ids.Volume) bool {
+		return slices.ContainsFunc(lacks, func(l lack) bool { return l.volume == st.Volumes[v].Name })
+	})
+}

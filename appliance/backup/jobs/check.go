@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,33 +48,59 @@ func (w *worker) check(ctx context.Context, c plan.Check) error {
 		w.cfg.Log.Error("a backup is damaged", "repository", r.Name, "manifest", d.Backup, "volume", b.VolumeName,
 			"backup", b.Name, "ranges", len(d.Ranges), "files", d.Files)
 	}
-	// A volume that is not served must not hold up the others. Its backup stays unchecked, and is tried again.
+	// A backup that cannot be compared must not hold up the others. It stays unchecked, and is tried again.
 	var postponed error
 	var judged []catalog.BackupID
 	for _, id := range c.New {
 		if b, _ := l.Of(id); !slices.Contains(failed, id) {
 			samples, err := w.compare(ctx, id, b.ID)
-			switch {
-			case errors.Is(err, errSnapshot):
+			if err != nil {
+				if err := w.goOnAfter(ctx, err); err != nil {
+					return err
+				}
 				postponed = err
 				continue
-			case err != nil:
-				return err
-			case !samples.Equal:
+			}
+			if !samples.Equal {
 				w.cfg.Log.Error("a backup differs from its snapshot", "repository", r.Name, "manifest", b.ID)
 				failed, pieces = append(failed, id), append(pieces, samples.Pieces...)
 			}
 		}
 		judged = append(judged, id)
 	}
-	if c.New = judged; postponed != nil && len(judged) == 0 {
-		return postponed
+	if postponed != nil && len(judged) == 0 {
+		return cmp.Or(w.saveRunsWithout(ctx, c.New), postponed)
 	}
+	c.New = judged
 	// Damaged pieces are forgotten first. Otherwise the backup that is made again would use them, and count as mended.
 	if err := w.mend(ctx, pieces, run, l); err != nil {
 		return fmt.Errorf("the check has found damaged pieces, and cannot have them replaced: %w", err)
 	}
 	return w.propose(ctx, c.Outcome(w.task.about(), failed))
+}
+
+// goOnAfter returns an error if the failure of one comparison ends the check. Otherwise it replaces a child in which
+// something may have gone wrong.
+func (w *worker) goOnAfter(ctx context.Context, err error) error {
+	switch {
+	case ctx.Err() != nil || causeOf(err).IsOfPlace():
+		return err
+	case errors.Is(err, errSnapshot):
+		return nil
+	}
+	w.closeChild()
+	return w.openChild(ctx)
+}
+
+// saveRunsWithout completes the runs that have waited long enough for backups that cannot be checked.
+func (w *worker) saveRunsWithout(ctx context.Context, unchecked []catalog.BackupID) error {
+	_, r := w.now()
+	for _, run := range plan.HeldUp(r, unchecked) {
+		if err := w.do(ctx, plan.Job{Kind: catalog.JobRun, Run: run}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // subjectsOf returns what a check looks at, by the ids of the manifests. failed has the backups that the repository

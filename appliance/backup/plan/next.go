@@ -131,7 +131,10 @@ func candidates(r catalog.Repository, c Clock) (out []Job) {
 	isLong := backup.Offset > 0 || backup.Redo == catalog.RedoCompare
 	saved, oldest := savedBackups(r)
 	check := Job{Kind: catalog.JobCheck, Check: Check{New: saved}}
-	if len(saved) > 0 && (!hasBackup || isLong || backup.Run != oldest) {
+	// A backup whose check keeps failing takes turns with the other checks, for which pruning waits.
+	failure := r.FailureOf(catalog.JobCheck)
+	givesWay := failure.Count%2 == 1 && !failure.Cause.IsOfPlace()
+	if len(saved) > 0 && !givesWay && (!hasBackup || isLong || backup.Run != oldest) {
 		out = append(out, check)
 	}
 	if i := slices.IndexFunc(r.Runs, func(run catalog.Run) bool { return !r.Awaits(run) }); i >= 0 {
@@ -160,6 +163,24 @@ func candidates(r catalog.Repository, c Clock) (out []Job) {
 	}
 	if len(saved) > 0 { // the other backups of the run may be unable to go on
 		out = append(out, check)
+	}
+	return out
+}
+
+// HeldUp returns the runs that are to be saved although they wait for the volumes of some backups, whose check has just
+// failed once more. Such a run names the last good backups of these volumes.
+func HeldUp(r catalog.Repository, unchecked []catalog.BackupID) (out []catalog.Run) {
+	if r.MayWrite() != nil || r.FailureOf(catalog.JobCheck).Count+1 < catalog.MaxAttempts {
+		return nil
+	}
+	others := r
+	others.Wanted = slices.DeleteFunc(slices.Clone(r.Wanted), func(w catalog.WantedBackup) bool {
+		return slices.ContainsFunc(unchecked, func(id catalog.BackupID) bool { return id.Volume == w.Volume })
+	})
+	for _, run := range r.Runs {
+		if run.Good > 0 && r.Awaits(run) && !others.Awaits(run) {
+			out = append(out, run)
+		}
 	}
 	return out
 }

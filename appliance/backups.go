@@ -18,6 +18,13 @@ func (n *node) backups() (*catalogbackup.Keeper, error) {
 		Owner:   n.cluster.ID().String()[:8] + "-" + n.cfg.Name,
 		Leads:   n.cluster.IsLeader,
 		Catalog: func(ctx context.Context) ([]byte, error) { return n.admin.BackupCatalog(ctx) },
+		Own: func() []string {
+			own := []string{n.cfg.State}
+			for _, p := range n.cluster.State().Nodes[n.cluster.Self()].Pools {
+				own = append(own, p.Path)
+			}
+			return own
+		},
 		Disk: func() (size, free int64) {
 			h := n.replicas.Home()
 			return h.Size, h.Free

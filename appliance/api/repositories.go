@@ -89,7 +89,7 @@ type NewRepository struct {
 	Passphrase string `json:"passphrase,omitempty" empty:"refused"`
 	Removable  bool   `json:"removable,omitempty"` // as in Repository
 	// LockDays is as in Repository, and only for S3. If it is absent, a new repository in a bucket with object lock
-	// gets 30 days.
+	// gets 30 days, and so does an existing one whose objects were locked.
 	LockDays   *int      `json:"lock_days,omitempty"`
 	Limit      int64     `json:"limit,omitempty"`       // as in Repository
 	VerifyData *int      `json:"verify_data,omitempty"` // as in Repository; absent: 100, but 5 for S3

@@ -14,6 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
 )
 
 func isDirectory(x catalog.RepositorySettings) bool { return strings.HasPrefix(x.Address, "/") }
@@ -39,6 +40,11 @@ func (c *Calls) judgeDirectory(ctx context.Context, r catalog.Repository) (warni
 	all, err := c.cfg.Jobs.MountsOf(ctx, r.Node, paths)
 	if err != nil {
 		return "", err
+	}
+	if !r.ReadOnly { // Reading does no harm, and the jobs look again before they write.
+		if err := c.cfg.Jobs.CheckOutside(ctx, r); err != nil {
+			return "", fault.In("address", err)
+		}
 	}
 	if share, ok := ownShare(st, c.cfg.Node.VirtualPortals(), all[0]); ok {
 		return "", api.Errorf(api.ErrInvalid.In("address"), "use another disk, or better another machine",

@@ -18,7 +18,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// defaultLockDays is the lock of a new repository in a bucket that has object lock.
+// defaultLockDays is the lock of a new repository in a bucket that has object lock, and of one that had locks.
 const defaultLockDays = 30
 
 // usualVerifyData returns how many percent of the data are read back in a month, unless an admin says otherwise.
@@ -144,7 +144,9 @@ func (c *Calls) add(ctx context.Context, request string, r catalog.Repository, n
 	}
 	var made jobs.Created
 	if r.ReadOnly {
-		made.Unique, err = c.cfg.Jobs.Probe(ctx, jobs.PlaceOf(r))
+		if made.Unique, err = c.cfg.Jobs.Probe(ctx, jobs.PlaceOf(r)); err == nil && n.LockDays == nil {
+			r.LockDays = c.usualLock(ctx, r)
+		}
 	} else if made, err = c.create(ctx, r); errors.Is(err, repository.ErrNoLock) && n.LockDays == nil {
 		r.LockDays = 0
 		made, err = c.create(ctx, r)
@@ -154,6 +156,24 @@ func (c *Calls) add(ctx context.Context, request string, r catalog.Repository, n
 	}
 	r.Unique, f.mayKeepVersions = made.Unique, made.MayKeepVersions
 	return f, c.propose(ctx, request, command())
+}
+
+// usualLock returns the days of the lock for an existing repository, if the admin has not named them: its objects go on
+// to be locked after a take-over if they were before. A key that may not read locks, or a node of an earlier release,
+// cannot tell. That must not hold up a restore, so then there is no lock, and the advice says so.
+func (c *Calls) usualLock(ctx context.Context, r catalog.Repository) (days int) {
+	if !isBucket(r.RepositorySettings) || !r.AsOf.IsZero() {
+		return 0
+	}
+	if has, _ := c.cfg.Jobs.HasLocks(ctx, jobs.PlaceOf(r)); !has {
+		return 0
+	}
+	return defaultLockDays
+}
+
+func isBucket(x catalog.RepositorySettings) bool {
+	a, err := address.Parse(x.Address)
+	return err == nil && a.Kind == address.S3
 }
 
 // settingsOf returns the settings of a new repository.

@@ -188,6 +188,10 @@ func advice(r catalog.Repository, created bool, f findings) []string {
 		if r.AsOf.IsZero() {
 			all = append(all, "pmsapp repository take-over "+r.Name+" lets this cluster write there.")
 		}
+		if r.AsOf.IsZero() && isBucket(r.RepositorySettings) && r.LockDays == 0 {
+			all = append(all, "It will lock nothing there. If the bucket has object lock, use it: pmsapp repository "+
+				"set "+r.Name+" --lock-days 30")
+		}
 		return all
 	}
 	protection := "Nothing is locked there, so whoever takes over the cluster can destroy these backups."

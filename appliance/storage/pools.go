@@ -38,6 +38,9 @@ func (m *Manager) AddPool(ctx context.Context, _ string, p api.NewPool) (api.Poo
 	if err := notOnItself(m.cfg.Cluster.State(), p.Path, blockdev.Under("/", p.Path).LUNs()); err != nil {
 		return api.Pool{}, err
 	}
+	if err := notAroundRepository(ctx, m.cfg.Cluster.State(), m.cfg.Name, p.Path); err != nil {
+		return api.Pool{}, err
+	}
 	if err := m.mayOpen(ctx, p.Path); err != nil {
 		return api.Pool{}, err
 	}

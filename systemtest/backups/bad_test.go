@@ -27,6 +27,8 @@ func TestBadCommands(t *testing.T) {
 	key, wrongKey := s.file(server.AccessKey, server.SecretKey), s.file(server.AccessKey, "a wrong secret")
 	bucket, used := server.Bucket(t, "bad", false), t.TempDir()
 	s.must(os.WriteFile(filepath.Join(used, "letter.txt"), nil, 0o600))
+	link := filepath.Join(t.TempDir(), "link")
+	s.must(os.Symlink(s.Nodes[0].Config.Pools[0], link))
 	vm := s.newDisk("vm1", 4*mib, mib)
 	s.refuses("repository add", "backup create vm1")
 	paper := sheet(s.run("repository add offsite " + bucket + "/office --key-file " + key))
@@ -50,6 +52,7 @@ func TestBadCommands(t *testing.T) {
 		{add + used, "name an empty directory"},
 		{add + used + "/not/mounted", "plugged in and mounted"},
 		{add + s.Nodes[0].Config.Pools[0] + "/backups", "would be lost with it"},
+		{add + link + "/backups", "would be lost with it"},
 		{add + t.TempDir() + " --lock-days 30", "only a bucket"},
 		{"repository add offsite " + bucket + "/new --key-file " + key, "a repository named offsite"},
 		{"repository add none " + t.TempDir(), "another name"},

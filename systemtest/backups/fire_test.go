@@ -176,7 +176,12 @@ func TestFire(t *testing.T) {
 
 	s := newSite(t, local.Config{Nodes: 1, NFS: true, Dir: filepath.Join(dir, "new")})
 	commands := paper.commands("pmsapp")
-	s.run(commands[0], "--key-file", key, "--passphrase-file", s.file(paper.passphrase()))
+	// The locks go on, although the admin does not type the sheet's days.
+	s.run(strings.Replace(commands[0], " --lock-days 30", "", 1), "--key-file", key, "--passphrase-file",
+		s.file(paper.passphrase()))
+	if r := ask[api.Repository](s, "repository show offsite"); r.LockDays != 30 {
+		t.Errorf("%+v", r)
+	}
 	s.says(s.run(commands[1]+" --dry-run"), "Run "+run, "db to pve1", "too few storage nodes", "Nothing was changed.")
 	if st := s.idle(); len(st.Volumes) > 0 {
 		t.Fatalf("a dry run has made %+v", st.Volumes)

@@ -41,6 +41,8 @@ type Config struct {
 	Dir string
 	// Also is a second directory for the same backups, for example on another disk. Empty: none.
 	Also string
+	// Own returns the directories of this node's state and pools, with which Also would be lost. It may be nil.
+	Own func() []string
 	// Owner names this cluster and this node, by letters, digits and hyphens. Other nodes and clusters may use the same
 	// Also and URL. So the names of the files there end with Owner, and only such files are deleted.
 	Owner string
@@ -64,6 +66,9 @@ type Keeper struct {
 	places []*place    // the first one is Dir
 	busy   atomic.Bool // set while a backup is made; it guards places and since
 	since  time.Time   // backups from before this time do not count
+
+	locating atomic.Bool            // set while locate waits for Also
+	inside   atomic.Pointer[string] // what locate has found; nil: it has not ended yet
 
 	mu     sync.Mutex // guards the fields below
 	newest time.Time
@@ -123,6 +128,7 @@ func (k *Keeper) Renew(ctx context.Context, since time.Time) error {
 
 // once makes a backup for all places where one is due, and remembers the result.
 func (k *Keeper) once(ctx context.Context, now time.Time) error {
+	k.locate()
 	err := k.make(ctx, now)
 	if err != nil && ctx.Err() == nil {
 		k.cfg.Log.Warn("the backup of the catalog has failed, at least in one of its places", "err", err)

@@ -60,6 +60,8 @@ type Config struct {
 	Spread func(ctx context.Context, n int, read func(from, to int) error) error
 	// Room returns how many more bytes copies may put into the pools of a volume.
 	Room func(context.Context, ids.Volume) int64
+	// State is the state directory of this node, which is usually the same on all nodes.
+	State string
 	// Start starts a child on this node. Closing the connection kills it.
 	Start func() (io.ReadWriteCloser, error)
 	// Now returns the time on which the nodes agree.

@@ -94,6 +94,11 @@ func (j *Jobs) Probe(ctx context.Context, p Place) (string, error) {
 	return answer(ctx, j, p, child.Hooks{}, func(c *child.Child) (string, error) { return c.Open(p.reading().Config) })
 }
 
+// HasLocks tells whether the objects of a repository were written with locks.
+func (j *Jobs) HasLocks(ctx context.Context, p Place) (bool, error) {
+	return lookUp(ctx, j, p, (*child.Child).HasLocks)
+}
+
 // HostKey returns the fingerprint of an SFTP server, as a node sees it. An empty name stands for this node.
 func (j *Jobs) HostKey(ctx context.Context, node, address string) (string, error) {
 	return answer(ctx, j, Place{Node: node}, child.Hooks{}, func(c *child.Child) (string, error) {

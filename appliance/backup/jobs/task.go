@@ -132,7 +132,7 @@ func causeOf(err error) catalog.Cause {
 		return catalog.CauseCrashed
 	case is(repository.ErrNotThere, repository.ErrNoBucket):
 		return catalog.CauseNotThere
-	case is(repository.ErrKey, repository.ErrDenied, repository.ErrHostKey, repository.ErrCertificate):
+	case is(repository.ErrKey, repository.ErrDenied, repository.ErrHostKey, repository.ErrCertificate, ErrInside):
 		return catalog.CauseDenied
 	case is(repository.ErrPassphrase):
 		return catalog.CausePassphrase

@@ -88,6 +88,11 @@ func (w *worker) do(ctx context.Context, job plan.Job) error {
 	if err := w.openChild(ctx); err != nil {
 		return err
 	}
+	if _, r := w.now(); job.Kind == catalog.JobBackup { // Links, mounts and pools may have changed since it was added.
+		if err := w.checkOutside(w.child, r); err != nil {
+			return err
+		}
+	}
 	if job.Writes() {
 		if isWriter, err := w.claim(ctx); err != nil || !isWriter {
 			return err

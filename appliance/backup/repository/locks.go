@@ -51,6 +51,24 @@ func (r *Repository) ExtendLocks(ctx context.Context) (until time.Time, _ error)
 	return until, err
 }
 
+// HasLocks tells whether the repository was written with locks, which may have ended since. It changes nothing.
+func (r *Repository) HasLocks(ctx context.Context) (bool, error) {
+	b, ok := r.store.place.(*bucket)
+	if !ok {
+		return false, nil
+	}
+	err := operate(ctx, func(ctx context.Context) error {
+		return r.store.do(ctx, func(ctx context.Context) error {
+			_, err := b.lockedUntil(ctx, format.KopiaRepositoryBlobID, time.Time{})
+			return err
+		})
+	})
+	if errors.Is(err, ErrNoLock) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 // needsLock tells whether a restore needs the object. The others are notes about sessions and cleanings.
 func needsLock(id blob.ID) bool {
 	return slices.ContainsFunc(repo.GetLockingStoragePrefixes(), func(prefix blob.ID) bool {

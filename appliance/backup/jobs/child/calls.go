@@ -7,6 +7,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/realpath"
 )
 
 // GiveWay lowers the child's priority for processors and disks.
@@ -17,6 +18,13 @@ func (c *Child) HostKey(address string) (string, error) { return ask(c, callHost
 
 // MountOf tells what a directory lies on. "" stands for the child's cache. It needs no open repository.
 func (c *Child) MountOf(dir string) (address.Mount, error) { return ask(c, callMountOf, dir) }
+
+// Locate tells where a directory really is. "" stands for the one that has the child's cache. It needs no open
+// repository.
+func (c *Child) Locate(dir string) (realpath.Location, error) { return ask(c, callLocate, dir) }
+
+// HasLocks tells whether the objects of the repository were written with locks.
+func (c *Child) HasLocks() (bool, error) { return ask(c, callHasLocks, none{}) }
 
 // Create makes a repository in an empty place, opens it, and returns its id. The child chooses the caches.
 func (c *Child) Create(cfg repository.Config) (string, error) { return ask(c, callCreate, cfg) }

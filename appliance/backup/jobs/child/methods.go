@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/realpath"
 )
 
 type none = wire.None
@@ -27,6 +28,8 @@ const (
 	callList        wire.Method[none, []repository.Backup]               = "list"
 	callLacks       wire.Method[none, bool]                              = "lacks"
 	callMountOf     wire.Method[string, address.Mount]                   = "mount-of"
+	callLocate      wire.Method[string, realpath.Location]               = "locate"
+	callHasLocks    wire.Method[none, bool]                              = "has-locks"
 	callVersions    wire.Method[none, bool]                              = "keeps-versions"
 	callCheckpoints wire.Method[none, []repository.Backup]               = "checkpoints"
 	callDelete      wire.Method[[]string, none]                          = "delete"

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs/wire"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
+	"github.com/pmsapp/pmsapp/internal/realpath"
 )
 
 // Command is the hidden command that runs Main.
@@ -83,6 +85,10 @@ func (s *server) handlers() wire.Handlers {
 	callMountOf.Handle(h, func(_ context.Context, dir string) (address.Mount, error) {
 		return address.MountOf(cmp.Or(dir, s.cache)), nil
 	})
+	callLocate.Handle(h, func(_ context.Context, dir string) (realpath.Location, error) {
+		return realpath.Of(cmp.Or(dir, filepath.Dir(s.cache))), nil
+	})
+	callHasLocks.Handle(h, get(s, opened.HasLocks))
 	callVersions.Handle(h, get(s, func(r opened, _ context.Context) (bool, error) { return r.KeepsVersions(), nil }))
 	callCheckpoints.Handle(h, get(s, opened.Checkpoints))
 	callDelete.Handle(h, do(s, func(r opened, ctx context.Context, ids []string) error {

@@ -4,8 +4,9 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/realpath"
 )
 
 // Mount says what a directory of this machine lies on.
@@ -32,32 +33,19 @@ func MountOf(dir string) Mount {
 	return mountIn(string(table), resolved)
 }
 
-// mountIn finds a directory in a table of mounts. proc(5) describes its lines:
-//
-//	ID PARENT DEVICE ROOT MOUNTPOINT OPTIONS [MORE...] - TYPE SOURCE OPTIONS
-func mountIn(table, dir string) (found Mount) {
-	plain, longest := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`), 0
-	for line := range strings.Lines(table) {
-		f := strings.Fields(line)
-		dash := slices.Index(f, "-")
-		if dash < 6 || len(f) < dash+4 {
-			continue
-		}
-		at := strings.TrimSuffix(plain.Replace(f[4]), "/") + "/"
-		if len(at) < longest || !strings.HasPrefix(dir+"/", at) {
-			continue
-		}
-		found, longest = Mount{FileSystem: f[2], Type: f[dash+1]}, len(at)
-		if found.Type == "zfs" { // Each dataset of a pool has a device of its own.
-			pool, _, _ := strings.Cut(f[dash+2], "/")
-			found.FileSystem = "zfs:" + pool
-		}
-		for option := range strings.SplitSeq(f[dash+3], ",") {
-			if text, ok := strings.CutPrefix(option, "addr="); ok && strings.HasPrefix(f[dash+1], "nfs") {
-				_, export, _ := strings.Cut(plain.Replace(f[dash+2]), ":/")
-				found.Export = "/" + export
-				found.Server, _ = netip.ParseAddr(text) // zero if the kernel writes something new
-			}
+// mountIn finds a directory in a table of mounts.
+func mountIn(table, dir string) Mount {
+	m, _ := realpath.MountIn(table, dir)
+	found := Mount{FileSystem: m.Device, Type: m.Type}
+	if m.Type == "zfs" { // Each dataset of a pool has a device of its own.
+		pool, _, _ := strings.Cut(m.Source, "/")
+		found.FileSystem = "zfs:" + pool
+	}
+	for option := range strings.SplitSeq(m.Options, ",") {
+		if text, ok := strings.CutPrefix(option, "addr="); ok && strings.HasPrefix(m.Type, "nfs") {
+			_, export, _ := strings.Cut(m.Source, ":/")
+			found.Export = "/" + export
+			found.Server, _ = netip.ParseAddr(text) // zero if the kernel writes something new
 		}
 	}
 	return found

@@ -1,0 +1,34 @@
+package catalogbackup
+
+import (
+	"github.com/pmsapp/pmsapp/internal/contain"
+	"github.com/pmsapp/pmsapp/internal/realpath"
+)
+
+// Inside returns the node's own directory in which the second directory for backups lies, or "". Backups go there all
+// the same, because a pool may be the only other disk.
+func (k *Keeper) Inside() string {
+	if dir := k.inside.Load(); dir != nil {
+		return *dir
+	}
+	return ""
+}
+
+// locate finds out what Inside returns. It does not wait, because the directory may hang.
+func (k *Keeper) locate() {
+	if k.cfg.Also == "" || k.cfg.Own == nil || !k.locating.CompareAndSwap(false, true) {
+		return
+	}
+	// This ends when the directory answers, or with the process.
+	contain.Go(k.cfg.Log, func() error {
+		defer k.locating.Store(false)
+		around, also := "", realpath.Of(k.cfg.Also)
+		for _, dir := range k.cfg.Own() {
+			if realpath.Of(dir).Contains(also) {
+				around = dir
+			}
+		}
+		k.inside.Store(&around)
+		return nil
+	})
+}

@@ -1,0 +1,32 @@
+package storage
+
+import (
+	"context"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
+	"github.com/pmsapp/pmsapp/internal/realpath"
+)
+
+// locateWithin is how long a new pool waits for the directory of a repository, which may be on a NAS that hangs. Each
+// backup looks at that directory, too.
+const locateWithin = 3 * time.Second
+
+// notAroundRepository refuses a pool of a node that would contain a repository to which this cluster writes.
+func notAroundRepository(ctx context.Context, st *catalog.State, node, path string) error {
+	for _, r := range st.RepositoriesByName() {
+		if r.Node != node || r.ReadOnly {
+			continue
+		}
+		bounded, cancel := context.WithTimeout(ctx, locateWithin)
+		isInside, _ := contain.Apart(bounded, func() bool { return realpath.Of(path).Contains(realpath.Of(r.Address)) })
+		cancel()
+		if isInside {
+			return api.Errorf(api.ErrConflict.In("path"), "use another disk, or move the repository first",
+				"%s contains the repository %s, whose backups would be lost with the pool", path, r.Name)
+		}
+	}
+	return nil
+}

@@ -12,18 +12,20 @@ import (
 
 // shareServers returns the addresses at which clients find shares: the virtual address or, without one, the address of
 // each node. At the virtual address the NFS server has the port of the node that leads, so all nodes should have the
-// same port.
+// same port. That address has a portmapper only if all nodes have one, because a mount has to outlast a failover.
 func shareServers(nodes []catalog.Node, virtual string) []api.ShareServer {
 	all := []api.ShareServer{}
+	allHavePortmap := !slices.ContainsFunc(nodes, func(m catalog.Node) bool {
+		return m.NFS != "" && !health.HasPortmap(m)
+	})
 	for _, m := range nodes {
 		a, err := netip.ParseAddrPort(m.NFS)
 		if err != nil {
 			continue
 		}
-		p, err := netip.ParseAddrPort(m.Portmap)
-		s := api.ShareServer{Host: a.Addr().String(), Port: a.Port(), Portmap: err == nil && p.Port() == 111}
+		s := api.ShareServer{Host: a.Addr().String(), Port: a.Port(), Portmap: health.HasPortmap(m)}
 		if v, err := netip.ParseAddrPort(virtual); err == nil {
-			s.Host = v.Addr().String()
+			s.Host, s.Portmap = v.Addr().String(), allHavePortmap
 		}
 		if !slices.Contains(all, s) {
 			all = append(all, s)

@@ -15,6 +15,7 @@ func TestShareServers(t *testing.T) {
 	a := catalog.Node{Name: "a", NFS: "192.0.2.1:2049", Portmap: "192.0.2.1:111"}
 	b := catalog.Node{Name: "b", NFS: "192.0.2.2:2049", Portmap: "192.0.2.2:111"}
 	other := catalog.Node{Name: "c", NFS: "192.0.2.3:12049"}
+	rpcbind := catalog.Node{Name: "e", NFS: "192.0.2.4:2049"}
 	none, witness := catalog.Node{Name: "d"}, catalog.Node{Name: "w", Witness: true}
 	const virtual = "192.0.2.9:3260"
 	for _, c := range []struct {
@@ -26,7 +27,12 @@ func TestShareServers(t *testing.T) {
 		{[]catalog.Node{a, b, witness}, virtual, []api.ShareServer{{Host: "192.0.2.9", Port: 2049, Portmap: true}}, ""},
 		{[]catalog.Node{a, b}, "", []api.ShareServer{{Host: "192.0.2.1", Port: 2049, Portmap: true},
 			{Host: "192.0.2.2", Port: 2049, Portmap: true}}, ""},
-		{[]catalog.Node{a, other}, virtual, []api.ShareServer{{Host: "192.0.2.9", Port: 2049, Portmap: true},
+		{[]catalog.Node{a, rpcbind}, virtual, []api.ShareServer{{Host: "192.0.2.9", Port: 2049}}, "while e leads"},
+		{[]catalog.Node{rpcbind, a}, virtual, []api.ShareServer{{Host: "192.0.2.9", Port: 2049}}, "nolock"},
+		{[]catalog.Node{rpcbind, witness}, virtual, []api.ShareServer{{Host: "192.0.2.9", Port: 2049}}, ""},
+		{[]catalog.Node{a, rpcbind}, "", []api.ShareServer{{Host: "192.0.2.1", Port: 2049, Portmap: true},
+			{Host: "192.0.2.4", Port: 2049}}, ""},
+		{[]catalog.Node{a, other}, virtual, []api.ShareServer{{Host: "192.0.2.9", Port: 2049},
 			{Host: "192.0.2.9", Port: 12049}}, "different ports"},
 		{[]catalog.Node{a, other}, "", []api.ShareServer{{Host: "192.0.2.1", Port: 2049, Portmap: true},
 			{Host: "192.0.2.3", Port: 12049}}, ""},

@@ -103,6 +103,8 @@ type Machine struct {
 	WriteConflicts map[string]warning.WriteConflict `json:"write_conflicts,omitempty"`
 	// GivesWay says that the node leaves the leadership to others, because its network has a fault (package links).
 	GivesWay bool `json:",omitempty"`
+	// BackupsIn is the node's pool or state directory in which its backup.directory lies; empty: there is none.
+	BackupsIn string `json:"backups_in,omitempty"`
 	// Backup is when the node made its newest backup of the catalog. NoBackup is why the latest attempt failed. A
 	// witness makes no backups.
 	Backup   time.Time     `json:",omitzero"`

@@ -20,7 +20,7 @@ const backupOld = 72 * time.Hour
 func backupsAtRisk(f Facts) (out []warning.Warning) {
 	for _, n := range f.answered() {
 		m := n.Machine
-		b := warning.Backup{Error: m.NoBackup}
+		b := warning.Backup{Error: m.NoBackup, Inside: m.BackupsIn}
 		if age := m.Clock.Sub(m.Backup); !m.Backup.IsZero() && age > backupOld {
 			b.DaysOld = int(age.Hours() / 24)
 		}

@@ -103,14 +103,18 @@ func sharesAddress(f Facts) []warning.Warning {
 // address.
 func ShareWarnings(nodes []catalog.Node, virtual bool) []warning.Warning {
 	var gap warning.NFSGap
-	ports := map[uint16]bool{}
+	var withoutLocks []string
+	ports, hasLocks := map[uint16]bool{}, false
 	for _, n := range nodes {
 		switch a, err := netip.ParseAddrPort(n.NFS); {
 		case n.Witness:
 		case err != nil:
 			gap.Without = append(gap.Without, n.Name)
 		default:
-			ports[a.Port()] = true
+			ports[a.Port()], hasLocks = true, hasLocks || HasPortmap(n)
+			if !HasPortmap(n) {
+				withoutLocks = append(withoutLocks, n.Name)
+			}
 		}
 	}
 	switch {
@@ -120,8 +124,16 @@ func ShareWarnings(nodes []catalog.Node, virtual bool) []warning.Warning {
 		gap.Cause = warning.NFSPartly
 	case virtual && len(ports) > 1:
 		gap.Cause = warning.NFSPorts
+	case virtual && hasLocks && len(withoutLocks) > 0:
+		gap.Cause, gap.WithoutLocks = warning.NFSLocks, withoutLocks
 	default:
 		return nil
 	}
 	return only(warning.SharesAddress.About(warning.Cluster(), gap))
+}
+
+// HasPortmap tells whether clients find a node's own portmapper, and by that its ports and its service for locks.
+func HasPortmap(n catalog.Node) bool {
+	p, err := netip.ParseAddrPort(n.Portmap)
+	return err == nil && p.Port() == 111
 }

@@ -14,11 +14,14 @@ import (
 
 // site is a cluster that a test changes. It begins with the storage nodes a and b, which have a pool each, and the
 // witness w. Node a leads, and nothing is wrong.
-type site struct{ Facts }
+type site struct {
+	Facts
+	portmap string // the node that has a portmapper
+}
 
 func newSite() *site {
-	s := &site{Facts{Now: time.Date(2026, 12, 20, 1, 2, 3, 0, time.UTC), State: catalog.Empty(), Self: ids.Node{1},
-		Leader: ids.Node{1}, Leading: true, Votes: 3}}
+	s := &site{Facts: Facts{Now: time.Date(2026, 12, 20, 1, 2, 3, 0, time.UTC), State: catalog.Empty(),
+		Self: ids.Node{1}, Leader: ids.Node{1}, Leading: true, Votes: 3}}
 	s.State.Cluster, s.State.Leader, s.State.Upgraded = ids.Cluster{1}, s.Leader, catalog.Version
 	s.State.Snapshots, s.State.Trash = map[ids.Volume][]catalog.Snapshot{}, map[ids.Volume]catalog.Trashed{}
 	for i, name := range []string{"a", "b", "w"} {
@@ -88,6 +91,9 @@ func (s *site) facts() Facts {
 	for _, n := range s.Nodes {
 		c := catalog.Node{ID: n.ID, Name: n.Name, Witness: n.Role == Witness, NFS: n.NFS, Version: catalog.Version,
 			Draining: n.Draining}
+		if n.Name == s.portmap {
+			c.Portmap = "192.0.2.1:111"
+		}
 		for _, p := range n.Pools {
 			c.Pools = append(c.Pools, catalog.Pool{ID: p.ID, Path: p.Path, Draining: p.Draining})
 		}
@@ -213,6 +219,11 @@ func networkStates() []troubled {
 		{"no node has the virtual address", func(s *site) { s.Virtual, s.Unbound = "192.0.2.9:3260", true }},
 		{"no NFS", func(s *site) { s.shares("", "") }},
 		{"NFS on one node", func(s *site) { s.shares("192.0.2.1:2049", "") }},
+		{"NFS with locks on one node", func(s *site) {
+			s.shares("192.0.2.1:2049", "192.0.2.2:2049")
+			s.Virtual, s.portmap = "v", s.node(0).Name
+		}},
+		{"backups of the catalog in a pool", func(s *site) { s.node(0).Machine.BackupsIn = "/srv/pool" }},
 		{"NFS on two ports", func(s *site) { s.shares("192.0.2.1:2049", "192.0.2.2:2050"); s.Virtual = "v" }},
 	}
 }

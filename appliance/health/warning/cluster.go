@@ -17,18 +17,24 @@ type Backup struct {
 	Error   string `json:"error,omitempty"`    // why the latest attempt has failed
 	DaysOld int    `json:"days_old,omitempty"` // the age of the newest backup; 0: it is recent, or there is none
 	OpenTo  string `json:"open_to,omitempty"`  // the server to which backups go without encryption
+	Inside  string `json:"inside,omitempty"`   // the node's own directory in which backup.directory lies
 }
 
 // CatalogBackup is about a node. If backups are not encrypted, it is about the cluster.
 var CatalogBackup = Of[Backup]{
 	Row: Row{Kind: "catalog-backup", Level: Warn, Delay: 5, Topic: disks, Cases: []Case{
-		{"Backups of the catalog fail, or use `http://`.", "Correct `[backup]`, or make room in `state`."}},
+		{"Backups of the catalog fail, or use `http://`.", "Correct `[backup]`, or make room in `state`."},
+		{"`backup.directory` is in a pool or in `state`.", "Name a directory on another disk or machine."}},
 		Worse: "The newest backup is more than three days old."},
 	severity: func(a Backup) int { return worseIf(a.DaysOld > 0) },
 	brief: func(_ Subject, a Backup) Brief {
 		if a.OpenTo != "" {
 			return Briefly("sends the backups of its catalog without encryption",
 				"Use an address with https:// in [backup] of pmsapp.toml.")
+		}
+		if a.Error == "" && a.DaysOld == 0 {
+			return Briefly("keeps the copies of its catalog's backups in "+a.Inside,
+				"Name a directory on another disk in [backup] of pmsapp.toml.")
 		}
 		return Briefly("cannot back up the catalog", "Read the reason in the log of that node.",
 			"journalctl -u pmsapp -e")
@@ -40,6 +46,9 @@ var CatalogBackup = Of[Backup]{
 				"CHAP secrets and passwords in them: use an address that begins with https://"
 		case a.Error != "":
 			return fmt.Sprintf("%s could not back up the catalog: %s", s, a.Error)
+		case a.DaysOld == 0:
+			return fmt.Sprintf("backup.directory of %s is in %s, so the backups of the catalog there would be lost "+
+				"with it: name a directory on another disk or machine", s, a.Inside)
 		}
 		return fmt.Sprintf("the newest backup of the catalog on %s is %d days old; the node's log says why", s,
 			a.DaysOld)

@@ -179,6 +179,7 @@ type NFSCause string
 // These are the causes of SharesAddress.
 const (
 	NFSPorts   NFSCause = "ports"   // the nodes listen on different ports
+	NFSLocks   NFSCause = "locks"   // only some nodes have their own portmapper, which locks need
 	NFSPartly  NFSCause = "partly"  // some storage nodes do not listen
 	NFSNowhere NFSCause = "nowhere" // no node listens
 )
@@ -187,16 +188,23 @@ const (
 type NFSGap struct {
 	Cause   NFSCause `json:"cause"`
 	Without []string `json:"without,omitempty"` // the storage nodes that do not listen
+	// WithoutLocks has the nodes that lack their own portmapper, if that is the cause.
+	WithoutLocks []string `json:"without_locks,omitempty"`
 }
 
 // SharesAddress is about the cluster.
 var SharesAddress = Of[NFSGap]{
 	Row: Row{Kind: "shares-address", Level: Warn, Delay: 5, View: "shares", Topic: service, Cases: []Case{
-		{"Shares are out of reach on some nodes.", "Run `pmsapp share enable`."}},
+		{"Shares are out of reach on some nodes.", "Run `pmsapp share enable`."},
+		{"Locks of shares work only on some nodes.", "Give all nodes port 111, or none."}},
 		Note:  "All nodes need the same port.",
 		Worse: "Another node does not listen for NFS."},
 	severity: func(a NFSGap) int { return 1 + len(a.Without) },
 	brief: func(_ Subject, a NFSGap) Brief {
+		if a.Cause == NFSLocks {
+			return Briefly("has no locks on "+say.Names(a.WithoutLocks)+", so mounts with locks fail after a failover",
+				"Mount with nolock, and give all nodes port 111, or none.").Of("NFS")
+		}
 		if len(a.Without) == 0 {
 			return Briefly("serves shares on different ports", "Use the same port in address.nfs on all nodes.")
 		}
@@ -208,6 +216,11 @@ var SharesAddress = Of[NFSGap]{
 		switch a.Cause {
 		case NFSNowhere:
 			return "no node listens for NFS, so no client finds a share: " + how
+		case NFSLocks:
+			return fmt.Sprintf("locks of shares do not work while %s leads, where rpcbind has port 111 or "+
+				"address.portmap is not set, so clients must mount with nolock: stop rpcbind there and restart the "+
+				"node, or give the other nodes address.nfs without address.portmap",
+				strings.Join(a.WithoutLocks, " or "))
 		case NFSPartly:
 			return fmt.Sprintf("shares are out of reach while %s leads, which does not listen for NFS: %s",
 				strings.Join(a.Without, " or "), how)

@@ -85,7 +85,8 @@ export const handwork = {
   'unlocking': () => ['Keep the recovery sheet at hand, and do what the warning says.', ['Then have all nodes test their keys:', 'pmsapp encryption status --check']],
   'loop-fails': ({ name }) => [['Make the file for support, and send it with a report of the bug:', 'pmsapp support'], readLog(name)],
   'catalog-backup': ({ name, args }) => args.open_to ? ['Use an address that begins with https:// in [backup] of pmsapp.toml.', restart('each node')]
-    : [readLog(name), `Correct [backup] in pmsapp.toml of ${name}, or make room in its state directory.`],
+    : args.inside && !args.error ? [`Give [backup] in pmsapp.toml of ${name} a directory outside ${args.inside}.`, restart(name)]
+      : [readLog(name), `Correct [backup] in pmsapp.toml of ${name}, or make room in its state directory.`],
   'catalog-full': () => ['Find the shares that have the most files.', 'Pack small files into archives, or move them to another cluster.', 'Delete old snapshots of these shares.'],
   'repository': ({ name, args }) => args.node_gone ? [`Plug the disk into another node, and name that node in the settings of ${name}.`] : ({
     'unreachable': ['Check that the server runs, and that the nodes reach it.'],
@@ -99,7 +100,10 @@ export const handwork = {
   'backup-damaged': ({ name }) => [`Scrub ${name} on its page, which shows what no replica can read.`,
     'Find out in the guest which files have these bytes, and restore them from an older backup. The next backup is whole again.'],
   'shares-address': ({ args }) => args.cause === 'ports' ? ['Give address.nfs the same port in pmsapp.toml of all storage nodes.', restart('each of them')]
-    : [['Switch NFS on, on the page Shares or by this command:', 'pmsapp share enable']],
+    : args.cause === 'locks' ? ['Mount the shares with nolock until all storage nodes are alike.',
+      `Stop rpcbind on ${args.without_locks?.join(', ')}, and see that address.portmap has port 111 there. Or give the other nodes address.nfs without address.portmap.`,
+      restart('each node that you have changed')]
+      : [['Switch NFS on, on the page Shares or by this command:', 'pmsapp share enable']],
 }
 
 /**

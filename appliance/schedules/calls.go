@@ -195,7 +195,8 @@ func (m *Manager) RunSchedule(ctx context.Context, request, name string) ([]api.
 			return nil, api.Errorf(api.ErrConflict, "", "schedule %s: %s", name, whyNone(x, d.lacks))
 		}
 		var failed []lack
-		if made, failed, err = d.takeAble(ctx, st, m, group); err != nil {
+		take := func(d dueSnapshot) ([]catalog.Snapshot, error) { return m.take(ctx, d, group) }
+		if made, failed, err = d.takeAble(st, take); err != nil {
 			return nil, err
 		}
 		d.lacks = append(d.lacks, failed...)

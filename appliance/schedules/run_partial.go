@@ -1,7 +1,6 @@
 package schedules
 
 import (
-	"context"
 	"errors"
 	"slices"
 
@@ -11,12 +10,12 @@ import (
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
-// takeAble makes the snapshot of d. If the error names some of the volumes, it leaves these out at once, so that the
+// takeAble has take make the snapshot of d. If the error names some volumes, it leaves these out at once, so that the
 // others keep their common instant. It returns the volumes that it has left out, also beside an error.
-func (d dueSnapshot) takeAble(ctx context.Context, st *catalog.State, s snapshotter, group ids.ID) (
+func (d dueSnapshot) takeAble(st *catalog.State, take func(dueSnapshot) ([]catalog.Snapshot, error)) (
 	made []catalog.Snapshot, failed []lack, err error) {
 	for {
-		made, err = s.take(ctx, d, group)
+		made, err = take(d)
 		named, ok := errors.AsType[*controller.VolumesError](err)
 		if !ok {
 			return made, failed, err

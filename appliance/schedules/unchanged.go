@@ -52,11 +52,13 @@ func (d dueSnapshot) carryOut(ctx context.Context, st *catalog.State, s snapshot
 	} else {
 		d.volumes = s.changed(ctx, d.schedule, all)
 	}
+	group := d.group()
+	take := func(d dueSnapshot) ([]catalog.Snapshot, error) { return s.take(ctx, d, group) }
 	var made []catalog.Snapshot
 	var failed []lack
 	if len(d.volumes) > 0 {
 		var err error
-		made, failed, err = d.takeAble(ctx, st, s, d.group())
+		made, failed, err = d.takeAble(st, take)
 		// If each volume that needs a snapshot has failed, the time is still complete for those that need none.
 		if err != nil && (len(failed) < len(d.volumes) || len(failed) == len(all)) {
 			return d, err
@@ -80,8 +82,8 @@ func (d dueSnapshot) carryOut(ctx context.Context, st *catalog.State, s snapshot
 	if len(late) == 0 {
 		return d, nil
 	}
-	d.volumes = all
-	made, failed, err := d.takeAble(ctx, st, s, d.group(all...))
+	d.volumes, group = all, d.group(all...)
+	made, failed, err := d.takeAble(st, take)
 	if err != nil {
 		for _, v := range late {
 			d.lacks = append(d.lacks, lack{st.Volumes[v].Name, reasonOf(err)})

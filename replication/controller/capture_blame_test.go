@@ -25,7 +25,8 @@ func TestRefusal(t *testing.T) {
 	} {
 		st, place := catalog.Empty(), catalog.Place{Node: ids.NewNode(), Pool: ids.NewPool()}
 		st.Epoch, st.Snapshots = 1, map[ids.Volume][]catalog.Snapshot{}
-		b := catalog.TakeSnapshot{Epoch: 1, Group: ids.New(), Name: "s", Time: time.Unix(1.8e9, 0), By: catalog.ByPerson}
+		b := catalog.TakeSnapshot{Epoch: 1, Group: ids.New(), Name: "s", Time: time.Unix(1.8e9, 0),
+			By: catalog.ByPerson}
 		for i, name := range []string{"a", "b", "c"} {
 			v := catalog.Volume{ID: ids.NewVolume(), Name: name, Version: 1, LastServed: 1,
 				InSync: []catalog.Place{place}, Replicas: []catalog.Place{place}}

@@ -124,9 +124,10 @@ type Backend struct {
 	said   recent     // the nodes' answers for the latest status
 	ruling sync.Mutex // held while the rules of a share change
 
-	narrowing turns    // taken while addresses lose volumes
-	exporting turns    // taken while the export of a LUN changes
-	out       *keptOut // the hosts that are kept out because another node leads, and takes volumes from them
+	narrowing turns      // taken while addresses lose volumes
+	exporting turns      // taken while the export of a LUN changes
+	unmapped  formerLUNs // the maps that this node has ended before the upgrade was finished
+	out       *keptOut   // the hosts that are kept out because another node leads, and takes volumes from them
 	// had is when this node last had the virtual address, or did not need it. It is nil before the first look.
 	had atomic.Pointer[time.Time]
 

@@ -60,13 +60,21 @@ func (b *Backend) CreateClone(ctx context.Context, request string, c api.NewClon
 	if err := b.equip(ctx, request, made, w, values); err != nil {
 		return api.Volume{}, butMade(c.Name, next, err)
 	}
+	var hosts []string
 	for _, m := range maps {
+		hosts = append(hosts, m.Host)
+	}
+	warning := "" // only a clone for one host can be given a number
+	for i, m := range maps {
 		m.Volume = made.ID
-		if _, err := b.MapLUN(ctx, step(request, "map "+m.Host), m); err != nil {
+		mapped, err := b.mapLUN(ctx, step(request, "map "+m.Host), m, hosts[i+1:])
+		if err != nil {
 			return api.Volume{}, butMade(c.Name, next, err)
 		}
+		warning = mapped.Warning
 	}
 	out, err := b.show(id)
+	out.Hint = warning
 	if err == nil && c.SameHosts {
 		out.Hint = fmt.Sprintf("Its file systems have the same identifiers as those of %s. A host that uses both has "+
 			"to give the clone's others first: docs/SNAPSHOTS.md says how.", source.Name)

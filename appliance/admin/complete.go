@@ -123,8 +123,9 @@ func (b *Backend) equip(ctx context.Context, request string, v api.Volume, w api
 			return err
 		}
 	}
-	for _, h := range w.Hosts {
-		if _, err := b.MapLUN(ctx, step(request, "map "+h), api.NewMap{Volume: v.ID, Host: h}); err != nil {
+	for i, h := range w.Hosts {
+		m := api.NewMap{Volume: v.ID, Host: h}
+		if _, err := b.mapLUN(ctx, step(request, "map "+h), m, w.Hosts[i+1:]); err != nil {
 			return err
 		}
 	}

@@ -131,6 +131,11 @@ func (b *Backend) Hosts(ctx context.Context) ([]api.Host, error) {
 // MapLUN implements api.Backend. The catalog accepts the change only from the leader that serves the volume (invariant
 // 17 in docs/dev/ARCHITECTURE.md).
 func (b *Backend) MapLUN(ctx context.Context, request string, w api.NewMap) (api.Map, error) {
+	return b.mapLUN(ctx, request, w, nil)
+}
+
+// mapLUN is MapLUN for a volume that the hosts in next are about to get, too, if possible under the same number.
+func (b *Backend) mapLUN(ctx context.Context, request string, w api.NewMap, next []string) (api.Map, error) {
 	v, err := b.volumeNamed(w.Volume)
 	if err != nil {
 		return api.Map{}, err
@@ -154,7 +159,7 @@ func (b *Backend) MapLUN(ctx context.Context, request string, w api.NewMap) (api
 	case i >= 0:
 		m.LUN = st.Maps[v.ID][i].LUN // the host has it already, as when a call is repeated
 	default:
-		m.LUN = st.FreeLUN(w.Host)
+		m.LUN = st.ChooseLUN(w.Host, v.ID, b.unmapped.list(), next...)
 	}
 	if err := b.propose(ctx, catalog.Command{Request: request, Body: catalog.MapLUN{Epoch: st.Epoch, Volume: v.ID,
 		Map: m}}); err != nil {
@@ -165,7 +170,11 @@ func (b *Backend) MapLUN(ctx context.Context, request string, w api.NewMap) (api
 		return api.Map{}, err
 	}
 	b.awaitReachable(ctx, v.ID)
-	return b.lunMap(b.Cluster.State(), v.ID, m), nil
+	out := b.lunMap(b.Cluster.State(), v.ID, m)
+	if i < 0 || again {
+		out.Warning, out.Hint = reuseWarning(st, v, m, b.unmapped.list()), numberHint(st, v, m)
+	}
+	return out, nil
 }
 
 // mayMap refuses what the catalog would refuse, and says what to do instead.
@@ -204,9 +213,8 @@ func mayNumber(st *catalog.State, v catalog.Volume, w api.NewMap) error {
 			return m.Host == w.Host && m.LUN == *w.LUN
 		}) {
 			return api.Errorf(api.ErrConflict.In("lun"),
-				fmt.Sprintf("LUN %d is free; without --lun the lowest free one is "+
-					"taken", st.FreeLUN(w.Host)), "LUN %d of %s is another volume, %s", *w.LUN, w.Host,
-				st.Volumes[id].Name)
+				fmt.Sprintf("LUN %d is free; without --lun a free one is taken", st.ChooseLUN(w.Host, v.ID, nil)),
+				"LUN %d of %s is another volume, %s", *w.LUN, w.Host, st.Volumes[id].Name)
 		}
 	}
 	return nil
@@ -237,6 +245,7 @@ func (b *Backend) UnmapLUN(ctx context.Context, request, volume, host string) er
 	if hint := withdrawHint(st, v); hint != "" {
 		return api.NotServed(hint, v.Name)
 	}
+	b.unmapped.add(st, v.ID, host)
 	return b.takeAway(ctx, request, v.Name, party{Volume: v.ID, Host: host},
 		catalog.TakeAway{UnmapLUN: &catalog.UnmapLUN{Epoch: st.Epoch, Volume: v.ID, Host: host}})
 }

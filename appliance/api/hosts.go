@@ -82,13 +82,18 @@ type Map struct {
 	ReadOnly bool     `json:"read_only"`
 	Target   string   `json:"target"`
 	Portals  []string `json:"portals"`
+	// Warning is set in the answer that makes the map, if the host may still have another volume's disk under this
+	// number. It says how to remove that disk.
+	Warning string `json:"warning,omitempty"`
+	// Hint is set in that answer if some hosts may have trouble with the number.
+	Hint string `json:"hint,omitempty"`
 }
 
 // NewMap is the body of POST /v1/maps.
 type NewMap struct {
 	Volume   string  `json:"volume"`
 	Host     string  `json:"host"`
-	LUN      *uint16 `json:"lun,omitempty"` // the LUN's number; absent: the lowest free one from 1 on
+	LUN      *uint16 `json:"lun,omitempty"` // the LUN's number; absent: one that no other volume has had at this host
 	ReadOnly bool    `json:"read_only,omitempty"`
 }
 

@@ -84,7 +84,7 @@ func (cmd lunUnexportCmd) Run(e *env) error {
 type lunMapCmd struct {
 	Volume   string  `arg:"" help:"The volume's name."`
 	Host     string  `arg:"" help:"The host's name."`
-	LUN      *uint16 `name:"lun" help:"Its number for this host, 0 to 16383; by default the lowest free one from 1." placeholder:"N"`
+	LUN      *uint16 `name:"lun" help:"Its number for this host, 0 to 16383; by default one that no other volume has had there." placeholder:"N"`
 	ReadOnly bool    `name:"read-only" help:"This host may not write."`
 	Yes      bool    `help:"Do not ask, though the host writes to it now."`
 }
@@ -102,6 +102,12 @@ func (cmd lunMapCmd) Run(e *env) error {
 			fmt.Fprintf(w, "%s is LUN %d of %s for %s\n", m.Volume, m.LUN, m.Target, m.Host)
 			for _, p := range m.Portals {
 				fmt.Fprintf(w, "  %s\n", api.ISCSIURL(p, m.Target, m.LUN))
+			}
+			if m.Warning != "" {
+				fmt.Fprintf(w, "Warning: %s\n", m.Warning)
+			}
+			if m.Hint != "" {
+				fmt.Fprintln(w, m.Hint)
 			}
 		})
 	})

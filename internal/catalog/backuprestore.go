@@ -212,9 +212,10 @@ func (b RestoreDone) apply(s *State, c Command) (Result, error) {
 		e := *g.Export
 		e.Volume = v.ID
 		try(s.setExport(SetExport{Epoch: b.Epoch, Export: e}))
+		s.reuseTarget(v.ID) // A host may have waited since before the restore, with newer data in its cache.
 	}
 	for _, m := range g.Maps {
-		try(s.mapLUN(MapLUN{Epoch: b.Epoch, Volume: v.ID, Map: m}))
+		try(s.mapLUN(MapLUN{Epoch: b.Epoch, Volume: v.ID, Map: s.restoredMap(v.ID, m)}))
 	}
 	if g.Share != nil {
 		try(s.exportShare(ExportShare{Epoch: b.Epoch, Export: ShareExport{Volume: v.ID, Rules: g.Share.Rules}}))

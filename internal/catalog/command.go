@@ -77,6 +77,7 @@ var kinds = sync.OnceValue(func() map[Kind]commandType {
 		goingBackCommands(),
 		homeCommands(),
 		hostCommands(),
+		targetCommands(),
 		labelCommands(),
 		guestCommands(),
 		maintenanceCommands(),

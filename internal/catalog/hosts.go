@@ -225,7 +225,13 @@ func (s *State) unmapLUN(b UnmapLUN) error {
 	return nil
 }
 
+// setMaps replaces the maps of a volume. Each map that ends does so here.
 func (s *State) setMaps(v ids.Volume, all []Mapping) {
+	for _, m := range s.Maps[v] {
+		if !slices.Contains(all, m) {
+			s.noteUnmapped(v, m)
+		}
+	}
 	s.Maps = maps.Clone(s.Maps)
 	if s.Maps == nil {
 		s.Maps = map[ids.Volume][]Mapping{}
@@ -235,21 +241,4 @@ func (s *State) setMaps(v ids.Volume, all []Mapping) {
 		return
 	}
 	s.Maps[v] = all
-}
-
-// FreeLUN returns the lowest LUN, from 1, that a host does not use yet.
-func (s *State) FreeLUN(host string) uint16 {
-	taken := map[uint16]bool{}
-	for _, all := range s.Maps {
-		for _, m := range all {
-			if m.Host == host {
-				taken[m.LUN] = true
-			}
-		}
-	}
-	n := uint16(1)
-	for taken[n] {
-		n++
-	}
-	return n
 }

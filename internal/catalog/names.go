@@ -176,5 +176,8 @@ func (s *State) renameVolume(b RenameVolume) error {
 	}
 	v.Name = b.Name
 	s.setVolume(v)
+	if exported {
+		s.claimTarget(targetKey(v.Name), ids.ID(v.ID))
+	}
 	return nil
 }

@@ -115,6 +115,7 @@ func (s *State) exportSnapshot(b ExportSnapshot) error {
 	}
 	x.Export = &e
 	s.putSnapshot(i, x)
+	s.claimTarget(e.Target, x.ID)
 	return nil
 }
 

@@ -72,6 +72,7 @@ func restored(old *State, lineage ids.Lineage, admin []byte, now time.Time) *Sta
 	s.AtRest.Turn, s.AtRest.Locks, s.AtRest.Interrupt, s.AtRest.Spares = ids.Node{}, nil, false, nil
 	// The cluster that has made the backup may still have the home addresses.
 	s.Homes = nil
+	s.doubtIdentities()
 	s.Access = nil // some tokens may have been revoked since the backup, and all of them name the former CA
 	s.Users = maps.Clone(s.Users)
 	for name, u := range s.Users {

@@ -69,6 +69,9 @@ type State struct {
 	Reservations map[ids.Volume]reserve.State
 	Hosts        map[string]Host // by name
 	Maps         map[ids.Volume][]Mapping
+	// LUNHistory and TargetHistory have the numbers and the names under which hosts may still have former disks.
+	LUNHistory    LUNHistory    `json:"lun_history,omitzero"`
+	TargetHistory TargetHistory `json:"target_history,omitzero"`
 	// AddressGroups has the members of each address group, sorted by name. The slices are never changed in place.
 	AddressGroups map[string][]GroupMember `json:",omitempty"`
 	// Outcomes has the results of COMPARE AND WRITE commands that may not have reached their hosts, at most

@@ -66,6 +66,10 @@ func (s *State) finishUpgrade(b FinishUpgrade) error {
 	if s.Upgraded < SpaceSince && b.To >= SpaceSince {
 		s.keepReach()
 	}
+	if s.Upgraded < IdentitiesSince && b.To >= IdentitiesSince {
+		s.beginLUNHistory()
+		s.beginTargetHistory()
+	}
 	encrypted := s.Encrypts()
 	s.Upgraded = max(s.Upgraded, b.To)
 	if !encrypted {

@@ -212,7 +212,11 @@ func (s *State) setExport(b SetExport) error {
 	if s.Exports == nil {
 		s.Exports = map[ids.Volume]Export{}
 	}
+	_, wasExported := s.Exports[e.Volume]
 	s.Exports[e.Volume] = e
+	if !wasExported {
+		s.claimTarget(targetKey(s.Volumes[e.Volume].Name), ids.ID(e.Volume))
+	}
 	return nil
 }
 

@@ -55,8 +55,10 @@ var untouched = map[string]string{
 	"it belongs to the id of a volume or a snapshot, and stays as it is": `Snapshot.Labels Snapshot.Note
 		SnapshotExport.Target Volume.Note`,
 	"it says why a replica moves to another pool, or cannot": "PoolMove.Failed PoolMove.Why",
-	"it is one of two fixed words":                           "Volume.Use",
-	"it is made of Alarm.Subject":                            "State.Alarms",
+	"it is about initiators and the targets that they may know, and a rename updates it": `FormerLUN.Initiator
+		LUNHistory.Used Opener.ISID Opener.Initiator TargetHistory.Names`,
+	"it is one of two fixed words": "Volume.Use",
+	"it is made of Alarm.Subject":  "State.Alarms",
 	"it tells what has happened, with the names of that time": `Access.By Alarm.Text Event.Text Keys.Exposed Missed.Text
 		Event.Args TokenUse.Name Tunable.By`,
 	"it is an address, a path, or the name of an initiator or a port": `Access.From Export.Initiators

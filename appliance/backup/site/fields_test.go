@@ -57,6 +57,7 @@ const state = `
 	Event: Args ByProgram Index Kind Node Text Time Volume Warning
 	Export: LUN
 	Failure: Cause Count First Job Last Text
+	FormerLUN: Initiator LUN Volume
 	GoingBack: Before To
 	Guest: Config Disks Firewall ID Name Prefix Proof Told Type
 	GuestDisk: Key Optional Volume
@@ -72,10 +73,12 @@ const state = `
 	Keys: CA Change Exposed Nodes
 	LastBackup: BackupOrigin Bad Checked Compared Failure Figures Owed
 	Leave: For Node Why
+	LUNHistory: Former Used
 	Mark: BackupID Until
 	Missed: Count First Kind Last Text Warning
 	Node: Draining Group ID Pools Release Version
 	NodeKey: Admitted Digest
+	Opener: ISID Initiator
 	OtherWriter: Cluster Lineage Time Token
 	Place: Node Pool
 	Pool: Draining ID Path
@@ -100,6 +103,9 @@ const state = `
 		Former Homes Hosts Index Keys LastGroup Leader Lineage Maintenance Maps Nodes Outcomes PoolMoves Receivers
 		Removals Removed Repositories Requests Reservations Resync Rules Schedules Shares Space Tokens Traffic Trees
 		AtRest Listening Tunables Upgraded Users Volumes Votes Window
+	State: LUNHistory TargetHistory
+	TargetHistory: Names Partial
+	TargetUse: Disk Index Openers Reused
 	Token: By Digest Expires Used Witness
 	TokenUse: From Key Name Time
 	Traffic: Outdated
@@ -108,6 +114,7 @@ const state = `
 	Tunables: Version
 	Upkeep: Answered AnsweredBad Bad CheckDue Checked Cleaned CleanedFully Locked LockedUntil PruneDue Unexpired
 		Verifications Verified
+	UsedLUNs: Bits Index
 	Volatile: Incarnation Pool
 	Volume: Adopted Arrivals Behind Flatten Follows Forced Foreign GoingBack Gone Hidden InSync LastServed
 		Leaving Lineage Logical Losses Padding Region Replicas Restoring Scrub ServedBy ServedOn Servings Size

@@ -1,0 +1,204 @@
+package catalog
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// withHosts returns a cluster with the hosts h1 and h2, and a function that makes a volume.
+func withHosts(t *testing.T, version int) (*machine, func(name string) Volume) {
+	m := newMachine(t)
+	_, like := m.three()
+	m.do(FinishUpgrade{To: version})
+	m.do(PutHost{Host{Name: "h1", IQNs: []string{"iqn.a", "iqn.b"}}})
+	m.do(PutHost{Host{Name: "h2", IQNs: []string{"iqn.c"}}})
+	return m, func(name string) Volume {
+		v := like
+		v.ID, v.Name = ids.NewVolume(), name
+		return m.makeServed(v)
+	}
+}
+
+// gets maps a volume under the number that the catalog chooses, which has to be want.
+func (m *machine) gets(v Volume, host string, want uint16, next ...string) {
+	m.t.Helper()
+	if n := m.s.ChooseLUN(host, v.ID, nil, next...); n != want {
+		m.t.Fatalf("%s gets LUN %d at %s, and not %d", v.Name, n, host, want)
+	}
+	m.do(MapLUN{1, v.ID, Mapping{Host: host, LUN: want}})
+}
+
+// TestNumberIsNotReused: however a map ends, another volume does not get its number, and its own volume does.
+func TestNumberIsNotReused(t *testing.T) {
+	for name, end := range map[string]func(m *machine, v Volume){
+		"unmap":    func(m *machine, v Volume) { m.do(UnmapLUN{1, v.ID, "h1"}) },
+		"withdraw": func(m *machine, v Volume) { m.do(TakeOver{m.s.Leader, 2}); m.do(Withdraw{2, v.ID}) },
+		"the host is added again with one of its initiators": func(m *machine, v Volume) {
+			m.do(UnmapLUN{1, v.ID, "h1"})
+			m.do(RemoveHost{"h1"})
+			m.do(PutHost{Host{Name: "h1", IQNs: []string{"iqn.new", "iqn.b"}}})
+		},
+	} {
+		m, volume := withHosts(t, IdentitiesSince)
+		a, b := volume("a"), volume("b")
+		m.gets(a, "h1", 1)
+		end(m, a)
+		s := m.backup()
+		if own, other := s.ChooseLUN("h1", a.ID, nil), s.ChooseLUN("h1", b.ID, nil); own != 1 || other != 2 {
+			t.Errorf("%s: the volume gets %d, and another one %d", name, own, other)
+		}
+	}
+}
+
+func TestSameNumberOnAllHosts(t *testing.T) {
+	m, volume := withHosts(t, IdentitiesSince)
+	a, b, c, d := volume("a"), volume("b"), volume("c"), volume("d")
+	m.gets(a, "h1", 1)
+	m.gets(b, "h1", 2)
+	m.gets(b, "h2", 2)
+	m.gets(c, "h2", 3, "h1")
+	m.gets(c, "h1", 3)
+	m.gets(d, "h2", 1)
+	m.do(UnmapLUN{1, d.ID, "h2"})
+	m.gets(a, "h2", 4)
+	m.do(UnmapLUN{1, b.ID, "h2"})
+	m.do(MapLUN{1, d.ID, Mapping{Host: "h2", LUN: 2}})
+	m.do(UnmapLUN{1, d.ID, "h2"})
+	m.gets(b, "h2", 5) // Its former number has been d's since.
+}
+
+// TestNumbersWithoutHistory: before the upgrade is finished, and after a restore, the catalog presumes what hosts had.
+func TestNumbersWithoutHistory(t *testing.T) {
+	m, volume := withHosts(t, IdentitiesSince-1)
+	a, b, c := volume("a"), volume("b"), volume("c")
+	m.gets(a, "h1", 1)
+	m.gets(b, "h1", 2)
+	m.do(SetExport{1, Export{Volume: volume("e").ID, LUN: 1}})
+	m.do(UnmapLUN{1, a.ID, "h1"})
+	if h, u := m.s.LUNHistory, m.s.TargetHistory; h.Used != nil || h.Former != nil || u.Names != nil {
+		t.Errorf("%+v and %+v before the upgrade is finished", h, u)
+	}
+	remembered := m.s.WithEnded(nil, a.ID, Mapping{Host: "h1", LUN: 1})
+	if own, other := m.s.ChooseLUN("h1", a.ID, remembered), m.s.ChooseLUN("h1", c.ID, nil); own != 1 || other != 3 {
+		t.Errorf("the volume gets %d, and another one %d", own, other)
+	}
+	m.do(FinishUpgrade{To: IdentitiesSince})
+	m.gets(c, "h1", 3)
+	s := Restored(m.backup(), ids.NewLineage(), nil, m.at)
+	if n := s.ChooseLUN("h1", a.ID, nil); n != 4+skippedLUNs || !s.TargetHistory.Partial {
+		t.Errorf("after a restore the next LUN is %d, and names have the history %+v", n, s.TargetHistory)
+	}
+}
+
+// TestAllNumbersUsed: a host that has had all numbers gets the one that has been free for the longest time.
+func TestAllNumbersUsed(t *testing.T) {
+	m, volume := withHosts(t, IdentitiesSince)
+	a, b := volume("a"), volume("b")
+	all := make([]uint16, MaxLUN)
+	for n := range all {
+		all[n] = uint16(n + 1)
+	}
+	m.s.use("h2", all...)
+	m.gets(a, "h2", 1)
+	m.do(UnmapLUN{1, a.ID, "h2"})
+	if !m.s.LUNsOf("h2", b.ID, nil).WasOthers(2) {
+		t.Error("LUN 2 counts as new")
+	}
+	m.gets(b, "h2", 2)
+	m.gets(a, "h2", 1)
+}
+
+// TestHistoriesAreBounded: what goes when a list is full is never what a present host or target needs.
+func TestHistoriesAreBounded(t *testing.T) {
+	m, volume := withHosts(t, IdentitiesSince)
+	a, e := volume("a"), volume("e")
+	m.gets(a, "h2", 1)
+	m.do(UnmapLUN{1, a.ID, "h2"})
+	m.do(SetExport{1, Export{Volume: e.ID, LUN: 1}})
+	s := m.s.clone()
+	s.Index++
+	for i := range maxUsedLUNs - 1 {
+		s.LUNHistory.Used[fmt.Sprint("iqn.", i)] = UsedLUNs{Index: s.Index}
+	}
+	for i := range MaxFormerLUNs - 1 {
+		s.LUNHistory.Former = append(s.LUNHistory.Former, FormerLUN{"iqn.0", uint16(i), ids.NewVolume()})
+	}
+	for i := range maxTargets - 1 {
+		s.TargetHistory.Names[fmt.Sprint(i)] = TargetUse{Index: s.Index}
+	}
+	s.noteUnmapped(e.ID, Mapping{Host: "h1", LUN: 1})
+	s.Index++
+	s.claimTarget("a", ids.ID(a.ID))
+	s.claimTarget("0", ids.ID(a.ID))
+	h, names := s.LUNHistory, s.TargetHistory.Names
+	if len(h.Used) != maxUsedLUNs || len(h.Former) != MaxFormerLUNs || len(names) != maxTargets {
+		t.Errorf("%d initiators, %d maps and %d targets", len(h.Used), len(h.Former), len(names))
+	}
+	if s.ChooseLUN("h2", a.ID, nil) != 1 || s.ChooseLUN("h2", e.ID, nil) != 2 {
+		t.Error("a host has lost its history")
+	}
+	if names["e"].Disk != ids.ID(e.ID) || !names["0"].Reused {
+		t.Errorf("a present target has %+v, and one that was removed %+v", names["e"], names["0"])
+	}
+	openers := []Opener{{Initiator: "iqn.stays"}}
+	for i := range maxOpeners {
+		openers = withOpener(openers, Opener{"iqn.a", fmt.Sprint(i)})
+	}
+	if len(openers) != maxOpeners || openers[0].Initiator != "iqn.stays" {
+		t.Errorf("%d openers, from %v", len(openers), openers[0])
+	}
+}
+
+// TestTargetHistory: a target is reused when it leads to another volume than before, and keeps its openers as long as
+// it leads to the same one.
+func TestTargetHistory(t *testing.T) {
+	m, volume := withHosts(t, IdentitiesSince-1)
+	m.toTrash(volume("a"))
+	m.do(FinishUpgrade{To: IdentitiesSince})
+	a, b, port := volume("A"), volume("b"), Opener{"iqn.a", "00023d000001"}
+	has := func(v Volume, isReused bool, openers ...Opener) {
+		t.Helper()
+		s := m.backup()
+		if u := s.VolumeTarget(s.Volumes[v.ID]); u.Reused != isReused || !slices.Equal(u.Openers, openers) {
+			t.Errorf("%s: %+v", v.Name, u)
+		}
+	}
+	m.do(SetExport{1, Export{Volume: a.ID, LUN: 1}})
+	m.do(SetExport{1, Export{Volume: b.ID, LUN: 1}})
+	has(b, false)
+	m.fails(ErrNoVolume, OpenTarget{ids.ID(b.ID), port})
+	m.fails(ErrInvalid, OpenTarget{Disk: ids.ID(a.ID)})
+	m.do(OpenTarget{ids.ID(a.ID), port})
+	m.do(OpenTarget{ids.ID(a.ID), port})
+	m.do(RemoveExport{1, a.ID})
+	m.do(SetExport{1, Export{Volume: a.ID, LUN: 1}})
+	has(a, true, port)
+	m.do(RenameVolume{1, a.ID, "c"})
+	m.do(RenameVolume{1, b.ID, "a"})
+	has(a, false)
+	has(b, true)
+}
+
+// TestRestoredVolumeAndFormerDisks: a volume from a backup does not take the place of a disk that a host still has.
+func TestRestoredVolumeAndFormerDisks(t *testing.T) {
+	m, volume := withHosts(t, IdentitiesSince)
+	m.do(offsite())
+	a := volume("a")
+	m.gets(a, "h1", 1)
+	m.do(UnmapLUN{1, a.ID, "h1"})
+	backup := BackupID{a.ID, ids.ID{1}}
+	mapped, first := m.restoring(a, "m", false, Restoring{Backup: backup,
+		Maps: []Mapping{{Host: "h1", LUN: 1}, {Host: "h2", LUN: 7}}})
+	exported, second := m.restoring(a, "e", false, Restoring{Backup: backup, Export: &Export{LUN: 1}})
+	m.do(RestoreDone{Restore: first})
+	m.do(RestoreDone{Restore: second})
+	if got := m.s.Maps[mapped.ID]; len(got) != 2 || got[0].LUN != 2 || got[1].LUN != 7 {
+		t.Error(got)
+	}
+	if !m.s.VolumeTarget(exported).Reused {
+		t.Error("hosts need not open the restored volume")
+	}
+}

@@ -184,8 +184,9 @@ func (n *node) openTargets(ctx context.Context) error {
 	n.targets = targets.New(targets.Config{Group: group, Portals: n.discoverable, Certain: n.certain, Hold: hold,
 		Current: n.current, Around: scsi.Around{Elsewhere: targets.Patient(n.reservations.elsewhere, hold),
 			Groups: n.reservations.groups, Postpones: n.onePath.Postpones},
-		Cluster: n.id.cluster, Verifier: admin.Verifier(n.cluster), Moving: moving{n}, Log: n.log,
-		Began: func(b targets.Beginning) { n.io.Of(b.Volume).Began(b.HasWaited, b.Lost) }})
+		Cluster: n.id.cluster, Verifier: admin.Verifier(n.cluster), Moving: moving{n}, Log: n.log, Stale: n.refused,
+		Record: func(v ids.Volume, o targets.Opener, done func(error)) { n.admin.RecordOpener(v, o, done) },
+		Began:  func(b targets.Beginning) { n.io.Of(b.Volume).Began(b.HasWaited, b.Lost) }})
 	n.reservations.targets = n.targets
 	n.offers = newOffers(n.targets)
 	n.shares, err = shares.NewServer(shares.ServerConfig{Sockets: n.sockets.nfs, Cluster: n.cluster, Events: n.events,

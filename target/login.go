@@ -67,6 +67,9 @@ func (l *loggingIn) run() (*session, error) {
 		if h.Opcode() != iscsi.OpLoginReq {
 			return nil, fmt.Errorf("%w: a %s came before the login", ErrProtocol, h.Opcode())
 		}
+		if l.last.Opcode() != iscsi.OpLoginReq {
+			l.login.ExpStatSN = h.ExpStatSN()
+		}
 		l.last = *h
 		data := make([]byte, l.reader.Pending())
 		if err := l.reader.ReadData(data); err != nil {

@@ -89,6 +89,8 @@ type Login struct {
 	Portal    netip.AddrPort // the address that the initiator connected to
 	Group     uint16         // the target portal group tag of that address
 	Remote    netip.AddrPort
+	// ExpStatSN is the value in the first request of the login. Linux goes on counting there when it logs in again.
+	ExpStatSN uint32
 	// Vendor has the login's X- keys in the order in which they came. It is empty when Credentials is called.
 	Vendor []iscsi.Pair
 	// Drop begins the end of the session that this login opens, with a cause, and does not wait for it. It may be

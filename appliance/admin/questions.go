@@ -45,9 +45,10 @@ func Questions(ready func(context.Context) (*Backend, error)) map[string]cluster
 		"health": answer(ready, func(b *Backend, _ context.Context) (health.Machine, error) {
 			return b.ownHealth(), nil
 		}),
-		"keep-out": calls.Answer(ready, (*Backend).keepOutHere),
-		"let-in":   calls.Answer(ready, (*Backend).letInHere),
-		"presence": answer(ready, (*Backend).PresenceHere),
+		"keep-out":   calls.Answer(ready, (*Backend).keepOutHere),
+		"let-in":     calls.Answer(ready, (*Backend).letInHere),
+		openQuestion: calls.Answer(ready, (*Backend).recordOpenerHere),
+		"presence":   answer(ready, (*Backend).PresenceHere),
 		"sessions": answer(ready, func(b *Backend, _ context.Context) ([]api.Session, error) {
 			return b.ownSessions(), nil
 		}),

@@ -82,11 +82,19 @@ func Own(s *catalog.State) (out []targets.Export) {
 		if !ok {
 			continue
 		}
+		use := s.VolumeTarget(v)
 		out = append(out, targets.Export{Unit: unit(s, v), LUN: e.LUN, Initiators: e.Initiators,
-			From: s.Allowed(e.From), ReadOnly: e.ReadOnly,
+			From: s.Allowed(e.From), ReadOnly: e.ReadOnly, Reused: use.Reused, Openers: openers(use),
 			Paths: targets.Paths(e.Paths), CHAP: iscsi.Credentials{Name: e.CHAPUser, Secret: e.CHAPSecret}})
 	}
 	return out
+}
+
+func openers(use catalog.TargetUse) (all []targets.Opener) {
+	for _, o := range use.Openers {
+		all = append(all, targets.Opener(o))
+	}
+	return all
 }
 
 // Ports returns the relative target ports of every LU, in ascending order: one for each storage node, and one for the

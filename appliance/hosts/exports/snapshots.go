@@ -45,6 +45,8 @@ func Snapshots(s *catalog.State) (out []targets.Export) {
 			e.Own = iscsi.Credentials{Name: h.MutualUser, Secret: h.MutualSecret}
 		}
 		e.From = s.Allowed(s.SnapshotSources(x))
+		use := s.SnapshotTarget(x)
+		e.Reused, e.Openers = use.Reused, openers(use)
 		out = append(out, e)
 	}
 	return out

@@ -34,6 +34,9 @@ func portOf(l target.Login) initiatorPort {
 // Manage implements target.Nexus. If the host gives commands up because all its volumes have waited for longer than
 // hold_timeout, its session ends instead. That stops its own commands, and spares those of other hosts a reset.
 func (s *session) Manage(m target.Management) (target.Response, []any, func(func(target.Response))) {
+	if s.check != nil && s.check.is(stale) {
+		return target.LUNDoesNotExist, nil, nil
+	}
 	if !s.view.target.HasWaited(s.in.cfg.Hold()) {
 		return s.Nexus.Manage(m)
 	}

@@ -16,5 +16,6 @@
 // fail), entrances.go (by which addresses its hosts come). registry.go updates all of this when the catalog changes.
 // nodetarget.go is for other nodes that use this node's replicas, verify.go for nodes that check which units hosts find
 // at a portal. sources.go keeps out addresses that are about to lose a volume, and asksource.go tells a host its own
-// address.
+// address. reused_logins.go and reused_commands.go keep a host that still has a former disk from the next one behind
+// the same target.
 package targets

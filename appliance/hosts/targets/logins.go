@@ -48,6 +48,7 @@ func (r *Registry) Open(l target.Login) (target.Opened, error) {
 	if r.verifies(l) {
 		return r.openVerifier(l)
 	}
+	isCurrent := r.learnOpeners(l)
 	w, err := r.admit(l)
 	defer r.mu.Unlock()
 	if err != nil {
@@ -69,8 +70,12 @@ func (r *Registry) Open(l target.Login) (target.Opened, error) {
 	if err := r.keepsOut(l, w); err != nil {
 		return target.Opened{}, err
 	}
+	check, err := r.checkFor(l, w, isCurrent)
+	if err != nil {
+		return target.Opened{}, err
+	}
 	s := &session{Nexus: w.target.Nexus(l), login: l, view: w, in: r, ended: make(chan struct{}), opened: r.now(),
-		beginning: w.nextBeginning(r.now())}
+		beginning: w.nextBeginning(r.now()), check: check}
 	w.sessions[s] = struct{}{}
 	if r.isMoving(l) {
 		s.AllowLeases()

@@ -36,7 +36,11 @@ type Config struct {
 	Moving   Moving           // nil: no login is relayed
 	Now      func() time.Time // time.Now if nil
 	Began    func(Beginning)  // must not block; may be nil
-	Log      *slog.Logger
+	// Record has the catalog record that an initiator port has opened the disk behind a reused target, and then calls
+	// done. Stale is told of a host that is kept from such a disk after its login. Both must not block.
+	Record func(disk ids.Volume, o Opener, done func(error))
+	Stale  func(l target.Login, why error)
+	Log    *slog.Logger
 }
 
 // Registry has the targets that hosts use. It is told two things, in any order: which volumes hosts may use, according
@@ -48,13 +52,14 @@ type Registry struct {
 
 	mu        sync.Mutex // guards the fields below
 	views     map[viewKey]*view
-	closing   map[owner]struct{}        // owners of views that are about to end or change: logins are refused for now
-	narrowing []*narrowed               // logins from addresses that are about to lose a view are refused for now, too
-	slow      backoff                   // delays logins after failures
-	routes    map[*route]struct{}       // the logins that this node relays
-	dials     streaks                   // of relays that reach no node
-	lastHosts map[netip.Addr]netip.Addr // by moving address: where its last login came from
-	unserved  streaks                   // of logins that find no server, here or at the end of a relay
+	closing   map[owner]struct{}          // owners of views that are about to end or change: logins are refused for now
+	narrowing []*narrowed                 // logins from addresses that are about to lose a view are refused, too
+	slow      backoff                     // delays logins after failures
+	routes    map[*route]struct{}         // the logins that this node relays
+	dials     streaks                     // of relays that reach no node
+	lastHosts map[netip.Addr]netip.Addr   // by moving address: where its last login came from
+	unserved  streaks                     // of logins that find no server, here or at the end of a relay
+	cutOff    map[portAtTarget]ids.Volume // the exported disks of the sessions that this node has ended
 
 	units   map[ids.Volume]*unit
 	devices map[ids.Volume]served   // the devices of the volumes that this node serves
@@ -65,8 +70,8 @@ type Registry struct {
 func New(cfg Config) *Registry {
 	return &Registry{cfg: cfg, views: map[viewKey]*view{}, closing: map[owner]struct{}{},
 		routes: map[*route]struct{}{}, dials: streaks{}, unserved: streaks{},
-		lastHosts: map[netip.Addr]netip.Addr{},
-		units:     map[ids.Volume]*unit{}, devices: map[ids.Volume]served{}, waits: map[ids.Volume]*waiting{}}
+		lastHosts: map[netip.Addr]netip.Addr{}, cutOff: map[portAtTarget]ids.Volume{},
+		units: map[ids.Volume]*unit{}, devices: map[ids.Volume]served{}, waits: map[ids.Volume]*waiting{}}
 }
 
 // Apply updates the targets, and who may see what in them, to the catalog. mapped has each volume once that is mapped

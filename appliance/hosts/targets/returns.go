@@ -30,6 +30,11 @@ type Beginning struct {
 
 // Accept implements target.Nexus.
 func (s *session) Accept(t *target.Task) target.Want {
+	if s.check != nil {
+		if s.judge(t); s.bars(t) {
+			return target.Want{}
+		}
+	}
 	if !s.hasBegun.Load() {
 		s.noteBeginning(t.CDB)
 	}

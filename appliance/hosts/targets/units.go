@@ -31,7 +31,8 @@ func (u *Unit) target() string { return cmp.Or(u.Target, TargetName(u.Name)) }
 // unit is a Unit with its LU. All views that show the volume share the same LU.
 type unit struct {
 	Unit
-	lu *scsi.LU
+	lu   *scsi.LU
+	seen *seenHere
 }
 
 // served is a device, and the keeper of its reservations.
@@ -44,7 +45,7 @@ type served struct {
 func (r *Registry) setUnit(now Unit) {
 	u := r.units[now.Volume]
 	if u == nil {
-		u = &unit{now, scsi.NewLUAmong(now.Volume, r.cfg.Around)}
+		u = &unit{now, scsi.NewLUAmong(now.Volume, r.cfg.Around), &seenHere{allLogins: now.Access == r.cfg.Group}}
 		r.units[now.Volume] = u
 		u.lu.Reserved(now.Reserved, now.Index) // has to be set before anything is served
 		u.lu.Expect(now.Geometry)
@@ -60,6 +61,7 @@ func (r *Registry) setUnit(now Unit) {
 	moved := u.Access != now.Access || u.Presumed && !now.Presumed
 	u.Unit = now
 	if moved {
+		u.seen = &seenHere{}
 		u.lu.AccessChanged()
 		r.handedOn(u)
 	}
@@ -101,6 +103,9 @@ func (r *Registry) changeLocked(v ids.Volume, f func()) {
 	dev, old := r.devices[v].Device, r.waits[v]
 	f()
 	if u := r.units[v]; u != nil && (r.devices[v].Device != dev || r.waits[v] != old) {
+		if dev != nil {
+			u.seen = &seenHere{}
+		}
 		r.connect(u)
 	}
 	if old != nil && r.waits[v] != old {

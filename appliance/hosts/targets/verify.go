@@ -77,8 +77,19 @@ func (a asker) Execute(t *target.Task) {
 		a.Nexus.Execute(t)
 		return
 	}
-	t.Status = 2 // CHECK CONDITION, ILLEGAL REQUEST, INVALID COMMAND OPERATION CODE
-	t.Sense = append(t.SenseBuf[:0], 0x70, 0, 5, 0, 0, 0, 0, 10, 0, 0, 0, 0, 0x20, 0, 0, 0, 0, 0)
+	refuseCommand(t, noSuchCommand)
+}
+
+// These are additional sense codes.
+const (
+	noSuchCommand = 0x20 // INVALID COMMAND OPERATION CODE
+	noSuchUnit    = 0x25 // LOGICAL UNIT NOT SUPPORTED
+)
+
+// refuseCommand ends a task with CHECK CONDITION, ILLEGAL REQUEST and an additional sense code.
+func refuseCommand(t *target.Task, code byte) {
+	t.Status = 2
+	t.Sense = append(t.SenseBuf[:0], 0x70, 0, 5, 0, 0, 0, 0, 10, 0, 0, 0, 0, code, 0, 0, 0, 0, 0)
 	t.Done(t)
 }
 

@@ -32,6 +32,10 @@ type Export struct {
 	CHAP, Own  iscsi.Credentials // CHAP: what the host has to prove, and what the target proves to it
 	Paths      Paths
 	ReadOnly   bool
+	// Reused says that hosts may have another disk under the name of this target. Then Openers has the initiator ports
+	// that have opened this one.
+	Reused  bool
+	Openers []Opener
 }
 
 // Host is a host to which volumes are mapped as LUNs, as the catalog has it. All hosts share one target.
@@ -72,6 +76,8 @@ type terms struct {
 	chap, own  iscsi.Credentials
 	luns       []HostLUN
 	paths      Paths
+	isReused   bool
+	openers    []Opener
 }
 
 // viewKey identifies a view. For an exported volume it is the name of the target, for a host the common target and the
@@ -87,7 +93,8 @@ type owner struct {
 func (e Export) terms() terms {
 	return terms{key: viewKey{target: e.target()}, owner: owner{volume: e.Volume}, initiators: e.Initiators,
 		from: e.From, chap: e.CHAP, own: e.Own,
-		luns: []HostLUN{{Volume: e.Volume, LUN: e.LUN, ReadOnly: e.ReadOnly}}, paths: e.Paths}
+		luns: []HostLUN{{Volume: e.Volume, LUN: e.LUN, ReadOnly: e.ReadOnly}}, paths: e.Paths,
+		isReused: e.Reused, openers: e.Openers}
 }
 
 func (h Host) terms(common string) terms {
@@ -148,6 +155,8 @@ type session struct {
 	opened    time.Time
 	beginning Beginning
 	hasBegun  atomic.Bool // a command has shown how it begins
+
+	check *diskCheck // nil: the host cannot have another disk under this target's name
 }
 
 // End implements target.Nexus.
@@ -157,6 +166,7 @@ func (s *session) End(cause error) {
 	delete(s.view.sessions, s)
 	s.view.noteLoss(s.in.now(), cause)
 	s.view.noteEnd(s.login, cause)
+	s.in.noteDisk(s, cause)
 	s.in.mu.Unlock()
 	close(s.ended)
 }

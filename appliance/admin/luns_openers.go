@@ -1,0 +1,46 @@
+package admin
+
+import (
+	"context"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/contain"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+const (
+	// openQuestion asks the leader to record that a host has opened the disk behind a reused target.
+	openQuestion = "open-target"
+	// recordLimit is how long that is tried. It is below the 20 s that Linux waits for the answer to its first INQUIRY.
+	recordLimit = 15 * time.Second
+	recordPause = 200 * time.Millisecond
+)
+
+// RecordOpener implements targets.Config.Record.
+func (b *Backend) RecordOpener(disk ids.Volume, o targets.Opener, done func(error)) {
+	contain.Go(b.Log, func() error { // ends after recordLimit
+		err := contain.ErrPanic
+		defer func() { done(err) }()
+		ctx, cancel := context.WithTimeout(context.Background(), recordLimit)
+		defer cancel()
+		open := catalog.OpenTarget{Disk: ids.ID(disk), Opener: catalog.Opener(o)}
+		await.Every(ctx, recordPause, func() bool {
+			if b.Cluster.IsLeader() {
+				_, err = b.recordOpenerHere(ctx, open)
+			} else {
+				err = b.Cluster.CallLeader(ctx, openQuestion, open, &struct{}{})
+			}
+			return err == nil
+		})
+		return nil
+	})
+}
+
+func (b *Backend) recordOpenerHere(ctx context.Context, open catalog.OpenTarget) (struct{}, error) {
+	_, _, err := calls.Propose(ctx, b.Cluster, catalog.Command{Body: open}, nil)
+	return struct{}{}, err
+}

@@ -1,0 +1,149 @@
+package targets
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/target"
+)
+
+// errWhichSession ends a session that may be that of a former disk, or one that this node does not know to be lost.
+var errWhichSession = errors.New("the host has logged in again, although it has lost no session with this disk")
+
+// The states of a diskCheck. Only the first one ever changes.
+const (
+	undecided int32 = iota // no command has shown yet which disk the host means
+	opened                 // the host means the present disk
+	stale                  // the host has used the disk without opening it
+)
+
+// diskCheck finds out from the first commands of a session whether the host opens the disk behind a reused target, or
+// goes on with one that it has opened earlier.
+type diskCheck struct {
+	disk     ids.Volume
+	seen     *seenHere // that of the unit at the login
+	isServed bool      // this node served the unit then
+	lun      uint16
+	isNew    bool // the catalog does not have the port among the openers
+	hadOther bool // this node has ended a session of the same port with another disk behind this target
+	state    atomic.Int32
+
+	mu          sync.Mutex // guards the fields below
+	isRecording bool       // the port is being recorded in the catalog
+	answers     []func()   // each ends a task whose answer waits for that
+}
+
+func (c *diskCheck) is(state int32) bool { return c.state.Load() == state }
+
+func (c *diskCheck) concerns(t *target.Task) bool {
+	n, ok := t.LUN.Number()
+	return ok && n == c.lun
+}
+
+// describes reports whether a command neither reads nor changes the disk or its reservations.
+func describes(cdb []byte) bool { return asks(cdb) || isProbe(cdb) }
+
+// isProbe reports whether a command is TEST UNIT READY or READ CAPACITY.
+func isProbe(cdb []byte) bool {
+	return cdb[0] == 0x00 || cdb[0] == 0x25 || cdb[0] == 0x9e && cdb[1]&0x1f == 0x10
+}
+
+// opens reports whether a command shows that the host opens the disk. Kernels begin with a standard INQUIRY. libiscsi
+// and boot loaders, whose ISIDs are random, begin with a probe; after a lost connection they only repeat their I/O.
+func (s *session) opens(cdb []byte) bool {
+	isStandardInquiry := cdb[0] == 0x12 && cdb[1]&1 == 0
+	return isStandardInquiry || isProbe(cdb) && isRandom(s.login.ISID) && !s.check.hadOther
+}
+
+// judge decides which disk the host means, if the command t shows that. It must not take Registry.mu, whose holders may
+// wait for the locks of a session.
+func (s *session) judge(t *target.Task) {
+	c := s.check
+	switch {
+	case !c.is(undecided) || !c.concerns(t):
+	case s.opens(t.CDB):
+		s.open()
+	case describes(t.CDB):
+	case c.isNew || c.hadOther:
+		c.state.Store(stale)
+		s.in.cfg.Stale(s.login, errFormerDisk)
+	case c.seen.isOtherProgram(s.login):
+		// The host may know of a loss before this node does, so it gets no error, and has to try again.
+		c.state.Store(stale)
+		s.in.cfg.Stale(s.login, errFormerDisk)
+		s.login.Drop(errWhichSession)
+	default:
+		c.state.Store(opened)
+	}
+}
+
+// open lets a session use the disk. If its port is new, no command is answered before the catalog has the port. So a
+// host that has found the disk is known at each node at which it may log in again.
+func (s *session) open() {
+	c, r, port := s.check, s.in, openerOf(s.login)
+	c.state.Store(opened)
+	if !c.isNew {
+		return
+	}
+	if port.ISID == "" && c.isServed {
+		c.seen.noteFirst(s.login)
+	}
+	c.mu.Lock()
+	c.isRecording = true
+	c.mu.Unlock()
+	r.cfg.Record(c.disk, port, func(err error) {
+		if err != nil { // The answers are not sent, so the host repeats its commands in its next session.
+			s.login.Drop(fmt.Errorf("recording that the host has opened the disk: %w", err))
+		}
+		c.mu.Lock()
+		answers := c.answers
+		c.isRecording, c.answers = false, nil
+		c.mu.Unlock()
+		for _, answer := range answers {
+			answer()
+		}
+	})
+}
+
+// holdAnswer makes the answer to a task wait while the port is being recorded.
+func (c *diskCheck) holdAnswer(t *target.Task) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.isRecording {
+		return
+	}
+	done := t.Done
+	t.Done = func(t *target.Task) {
+		t.Done = done // Tasks are used again.
+		c.mu.Lock()
+		waits := c.isRecording
+		if waits {
+			c.answers = append(c.answers, func() { done(t) })
+		}
+		c.mu.Unlock()
+		if !waits {
+			done(t)
+		}
+	}
+}
+
+// bars reports whether a command is kept from the disk. The result does not change between Accept and Execute.
+func (s *session) bars(t *target.Task) bool {
+	return s.check.is(stale) && s.check.concerns(t) && !describes(t.CDB)
+}
+
+// Execute implements target.Nexus.
+func (s *session) Execute(t *target.Task) {
+	switch {
+	case s.check == nil:
+	case s.bars(t):
+		refuseCommand(t, noSuchUnit)
+		return
+	case s.check.isNew:
+		s.check.holdAnswer(t)
+	}
+	s.Nexus.Execute(t)
+}

@@ -1,0 +1,173 @@
+package targets
+
+import (
+	"encoding/hex"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/pmsapp/pmsapp/internal/iscsi"
+	"github.com/pmsapp/pmsapp/target"
+)
+
+// A host whose export has ended keeps its disk, and logs in again by itself. If another volume or snapshot has got the
+// name of the target meanwhile, the host must not use that in place of its disk. So at such a target only a host that
+// has opened the present disk may use it (docs/adr/reused-identities.md). This file decides what is known of a host at
+// its login, and reused_commands.go what its commands show.
+
+const (
+	// maxCutOff bounds Registry.cutOff.
+	maxCutOff = 4096
+	// fewResponses is more than Linux can have got before it has looked for a disk, also after redirections.
+	fewResponses = 16
+)
+
+var errFormerDisk = &target.Refusal{Status: iscsi.LoginForbidden,
+	Why: "it still has the disk that this target led to before: stop using that disk, log out, and log in again"}
+
+// Opener is an initiator port, as far as it stays the same when a host logs in again.
+type Opener struct {
+	Initiator string // in lower case
+	ISID      string // in hexadecimal digits; empty if it is random, because libiscsi takes a new one for each login
+}
+
+func openerOf(l target.Login) Opener {
+	o := Opener{Initiator: strings.ToLower(l.Initiator)}
+	if !isRandom(l.ISID) {
+		o.ISID = hex.EncodeToString(l.ISID[:])
+	}
+	return o
+}
+
+// isRandom reports whether an ISID has the type for random values (RFC 7143, 11.12.5).
+func isRandom(id iscsi.ISID) bool { return id[0]>>6 == 2 }
+
+// continuesSession reports whether Linux logs in again for a session in which it may have found a disk. Its ISIDs
+// begin with these bytes, and it goes on counting the responses.
+func continuesSession(l target.Login) bool {
+	return [3]byte(l.ISID[:3]) == [3]byte{0x00, 0x02, 0x3d} && l.ExpStatSN > fewResponses
+}
+
+// portAtTarget identifies a session of a host across logins, if the host keeps its ISID.
+type portAtTarget struct {
+	target, initiator string // in lower case
+	isid              iscsi.ISID
+}
+
+func portAt(l target.Login) portAtTarget {
+	return portAtTarget{strings.ToLower(l.Target), strings.ToLower(l.Initiator), l.ISID}
+}
+
+// seenHere is what this node knows of the hosts of a unit because it has served the unit without a break. The unit gets
+// an empty one when hosts may have used another node.
+type seenHere struct {
+	// allLogins says that this node has served the unit since it was exported, so Registry.cutOff is not outdated.
+	allLogins bool
+
+	mu    sync.Mutex           // guards first
+	first map[string]firstOpen // the initiators with random ISIDs that have opened the unit here first
+}
+
+// firstOpen has the ISID with which an initiator has opened a unit, and whether it has lost a session since.
+type firstOpen struct {
+	isid    iscsi.ISID
+	hasLost bool
+}
+
+func (h *seenHere) noteFirst(l target.Login) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.first == nil {
+		h.first = map[string]firstOpen{}
+	}
+	name := strings.ToLower(l.Initiator)
+	if _, known := h.first[name]; !known && len(h.first) < maxCutOff {
+		h.first[name] = firstOpen{isid: l.ISID}
+	}
+}
+
+func (h *seenHere) noteLoss(l target.Login) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	name := strings.ToLower(l.Initiator)
+	if f, known := h.first[name]; known {
+		h.first[name] = firstOpen{f.isid, true}
+	}
+}
+
+// isOtherProgram reports whether a login that begins with I/O cannot be from a program that has opened the unit,
+// because no such program has a reason to log in again.
+func (h *seenHere) isOtherProgram(l target.Login) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	f, known := h.first[strings.ToLower(l.Initiator)]
+	return known && !f.hasLost && f.isid != l.ISID
+}
+
+// lacksOpener reports whether a login is to a reused target, and the catalog does not have its port.
+func (t *terms) lacksOpener(l target.Login) bool {
+	return t.isReused && !slices.Contains(t.openers, openerOf(l))
+}
+
+// learnOpeners brings the openers up to date if the port of a login is not among them, because it may have opened the
+// disk at another node a moment ago. It reports whether it has done so. The caller must not hold mu.
+func (r *Registry) learnOpeners(l target.Login) bool {
+	r.mu.Lock()
+	w := r.views[viewKey{target: strings.ToLower(l.Target)}]
+	lacks := w != nil && w.lacksOpener(l)
+	r.mu.Unlock()
+	return lacks && (r.cfg.Current == nil || r.cfg.Current())
+}
+
+// checkFor returns what a session has to show before it may use the disk of a view, or nil if it may do so at once.
+// isCurrent is the result of learnOpeners. The caller holds mu.
+func (r *Registry) checkFor(l target.Login, w *view, isCurrent bool) (*diskCheck, error) {
+	if !w.isExport() {
+		return nil, nil
+	}
+	u := r.units[w.owner.volume]
+	had, wasCutOff := r.cutOff[portAt(l)]
+	c := &diskCheck{disk: u.Volume, seen: u.seen, isServed: r.devices[u.Volume].Device != nil, lun: w.luns[0].LUN,
+		isNew: w.lacksOpener(l), hadOther: wasCutOff && had != u.Volume && u.seen.allLogins}
+	switch {
+	case c.isNew && !isCurrent:
+		return nil, target.ErrUnavailable
+	case !c.isNew && !c.hadOther && !(w.isReused && isRandom(l.ISID)):
+		return nil, nil
+	case continuesSession(l):
+		return nil, errFormerDisk
+	}
+	return c, nil
+}
+
+// isCutOff reports whether this node has ended a session for that cause. A host that closes its connection itself has
+// usually ended the program that used the disk.
+func isCutOff(cause error) bool {
+	return errors.Is(cause, ErrUnexported) || errors.Is(cause, target.ErrIdle) || errors.Is(cause, target.ErrStalled) ||
+		target.IsInterruption(cause)
+}
+
+// noteDisk remembers what the end of a session means for the next one. The caller holds mu.
+func (r *Registry) noteDisk(s *session, cause error) {
+	if !s.view.isExport() || s.check != nil && !s.check.is(opened) {
+		return
+	}
+	delete(r.cutOff, portAt(s.login))
+	if errors.Is(cause, target.ErrLogout) {
+		return
+	}
+	if u := r.units[s.view.owner.volume]; u != nil {
+		u.seen.noteLoss(s.login)
+	}
+	if !isCutOff(cause) {
+		return
+	}
+	for port := range r.cutOff { // Any entry may go, because they only add to what the catalog knows.
+		if len(r.cutOff) < maxCutOff {
+			break
+		}
+		delete(r.cutOff, port)
+	}
+	r.cutOff[portAt(s.login)] = s.view.owner.volume
+}

@@ -88,6 +88,7 @@ e2fsck -fn /tmp/old.img >/tmp/fsck 2>&1 || { cat /tmp/fsck; false; }`, n.records
 	}
 	m.pastRules(snapshots)
 	m.run(time.Minute, "umount /mnt/db")
+	m.keepsFormerDisk(c, "db")
 }
 
 // disk logs in to a volume at the virtual address. The guest then has the disk as /dev/NAME.
@@ -96,6 +97,12 @@ func (m *machine) disk(volume string) {
 	m.run(time.Minute, `modprobe -a iscsi_tcp sd_mod loop
 iscsid
 iscsiadm -m discovery -t sendtargets -p %s && iscsiadm -m node -T %s -l`, virtualAddress, targets.TargetName(volume))
+	m.findDisk(volume)
+}
+
+// findDisk waits for the disk of the guest's only session, and links /dev/NAME to it.
+func (m *machine) findDisk(volume string) {
+	m.t.Helper()
 	m.wait("the disk", time.Minute, fmt.Sprintf(`d=$(ls /sys/class/iscsi_session/session*/device/target*/*/block) &&
 ln -sf /dev/$d /dev/%s && test -b /dev/%[1]s`, volume))
 }

@@ -99,7 +99,7 @@ func (b *Backend) wouldForce(v catalog.Volume, to catalog.Node, pool ids.Pool, a
 		}
 	}
 	out.Advice = advice
-	found := 0
+	found, rescues := 0, st.MayWrite(catalog.DivergedSince) == nil
 	for i, k := range all {
 		r := api.ForceReplica{Node: st.NodeName(k.Place.Node), Pool: poolPath(st, catalog.Place(k.Place)),
 			PoolID: k.Place.Pool.String(), InSync: k.InSync, Reached: k.Fenced, Epoch: uint64(k.Epoch),
@@ -112,7 +112,7 @@ func (b *Backend) wouldForce(v catalog.Volume, to catalog.Node, pool ids.Pool, a
 		out.Replicas = append(out.Replicas, r)
 		// If the node has several replicas, one that can be used counts.
 		if k.Place.Node == to.ID && (pool.IsZero() || k.Place.Pool == pool) && (found == 0 || k.Why == "") {
-			out.Why, out.Loss = k.Why, loss(v, r)
+			out.Why, out.Loss = k.Why, loss(v, r, rescues)
 			if k.Why == "" {
 				found++
 			}
@@ -134,8 +134,7 @@ func (b *Backend) wouldForce(v catalog.Volume, to catalog.Node, pool ids.Pool, a
 	if found > 1 {
 		out.Why = fmt.Sprintf("the node has %d: name the pool", found)
 	}
-	out.Loss += " The other replicas are overwritten with copies of it, or deleted, as soon as they are reached: " +
-		"save them before, if you may want them."
+	out.Loss += " " + fateOfOthers(out, rescues)
 	out.Running = "Hosts that use the volume have cached what it had: stop them before, and have them check their " +
 		"file systems after."
 	if len(out.MayServe) > 0 {
@@ -190,14 +189,36 @@ func (b *Backend) unseen(st *catalog.State) (where, nodes []string) {
 	return where, nodes
 }
 
-// loss says which data is lost if the volume goes on with a replica.
-func loss(v catalog.Volume, r api.ForceReplica) string {
+// fateOfOthers says what becomes of the replicas that a force does not choose.
+func fateOfOthers(f api.Forced, rescues bool) string {
+	const overwritten = "The other replicas are overwritten with copies of it, or deleted, as soon as they are reached"
+	if !rescues {
+		return overwritten + ": save them before, if you may want them."
+	}
+	text := overwritten + ". If one has writes that this replica lacks, its content is first kept as a snapshot " +
+		"rescued-ID, until you delete that."
+	onNode := 0
+	for _, r := range f.Replicas {
+		if r.Node == f.Replica && r.Why == "" {
+			onNode++
+		}
+	}
+	if onNode > 1 {
+		text += " The other replica on " + f.Replica + " gets no snapshot: save it before, if you may want it."
+	}
+	return text
+}
+
+// loss says which data is lost if the volume goes on with a replica. rescues says that another replica may
+// bring it back as a snapshot.
+func loss(v catalog.Volume, r api.ForceReplica, rescues bool) string {
 	var out []string
+	lost := map[bool]string{false: "lost for good", true: "lost to the volume"}[rescues]
 	say := func(format string, a ...any) { out = append(out, fmt.Sprintf(format, a...)) }
 	switch {
 	case v.Foreign:
 		say("The catalog was restored from a backup, which cannot tell whether the replica on %s is the newest: "+
-			"every write that it lacks is lost for good.", r.Node)
+			"every write that it lacks is %s.", r.Node, lost)
 		if r.Epoch > 0 {
 			say("Its pool last knew epoch %d.", r.Epoch)
 		}
@@ -217,17 +238,17 @@ func loss(v catalog.Volume, r api.ForceReplica) string {
 				"bytes of others that took their place since: compare them.")
 		}
 	case r.InSync && r.Reverted:
-		say("The replica on %s was put back to an earlier state: every write that was acknowledged since is lost for "+
-			"good.", r.Node)
+		say("The replica on %s was put back to an earlier state: every write that was acknowledged since is %s.",
+			r.Node, lost)
 	case r.InSync:
-		say("The replica on %s is in sync by the catalog, but may lack writes that were acknowledged: they are lost "+
-			"for good.", r.Node)
+		say("The replica on %s is in sync by the catalog, but may lack writes that were acknowledged: they are %s.",
+			r.Node, lost)
 	case r.Left.IsZero():
-		say("The replica on %s was never in sync: what was not copied to it yet is lost for good, and reads as zeros "+
-			"or as it was long ago.", r.Node)
+		say("The replica on %s was never in sync: what was not copied to it yet is %s, and reads as zeros "+
+			"or as it was long ago.", r.Node, lost)
 	default:
 		say("Every write that was acknowledged after %s (epoch %d), when the replica on %s left the in-sync set, is "+
-			"lost for good.", r.Left.Format(time.RFC3339), r.LeftEpoch, r.Node)
+			"%s.", r.Left.Format(time.RFC3339), r.LeftEpoch, r.Node, lost)
 		if r.Reverted {
 			say("Its pool was put back to an earlier state: more is.")
 		}

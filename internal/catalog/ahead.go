@@ -36,6 +36,9 @@ type (
 		Volume  ids.Volume
 		Version uint64
 		Place   Place
+		// Diverged says that the replica has diverged. Then Place may be in no list, and the node may have another
+		// replica outside of the in-sync set (recallDiverged).
+		Diverged bool `json:"Diverged,omitempty"`
 	}
 )
 
@@ -102,6 +105,9 @@ func (s *State) rescue(c Command, b Rescue) error {
 	}
 	v.Behind = slices.Clone(v.Behind)
 	v.Behind[i].Ahead = true
+	if v.Adopted.NextMark != 0 {
+		v.Version++ // a DropReplica that was proposed meanwhile has not considered the snapshot
+	}
 	s.setVolume(v)
 	b.Event.Time = c.Time
 	return s.addEvents([]Event{b.Event})
@@ -126,6 +132,8 @@ func (s *State) recallReplica(b RecallReplica) error {
 	switch {
 	case err != nil:
 		return err
+	case b.Diverged:
+		return s.recallDiverged(v, b.Place)
 	case !slices.Contains(v.Gone, b.Place):
 		return ErrNoReplica
 	case HasNode(v.Replicas, b.Place.Node):

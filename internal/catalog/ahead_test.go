@@ -46,8 +46,8 @@ func TestRescue(t *testing.T) {
 	version := func() uint64 { return m.s.Volumes[v.ID].Version }
 	m.do(RetireReplica{Epoch: 1, Volume: v.ID, Version: version(), Node: p.Node, Why: WhyLost})
 	m.do(DropReplica{Epoch: 1, Volume: v.ID, Version: version(), Node: p.Node})
-	m.fails(ErrNoReplica, RecallReplica{1, v.ID, version(), v.Replicas[0]})
-	m.do(RecallReplica{1, v.ID, version(), p})
+	m.fails(ErrNoReplica, RecallReplica{1, v.ID, version(), v.Replicas[0], false})
+	m.do(RecallReplica{1, v.ID, version(), p, false})
 	if now := m.s.Volumes[v.ID]; len(now.Gone) > 0 || !now.Leaves(p.Node) || m.behind(v, p).NextMark != 8 {
 		t.Fatalf("after the recall: %+v", now)
 	}

@@ -33,8 +33,7 @@ type ForceVolume struct {
 	// they are to be deleted (letOthersLeave).
 	Size   int64   `json:",omitempty"`
 	Others []Place `json:",omitempty"`
-	// NextMark is the lowest mark number that the replica does not have. It is 0 until the upgrade to DivergedSince
-	// is finished.
+	// NextMark is as in Adoption. It is 0 until the upgrade to DivergedSince is finished.
 	NextMark uint64 `json:"NextMark,omitempty"`
 }
 
@@ -76,7 +75,7 @@ type Behind struct {
 	// If the replica knows that all members had this number, they have lost writes. It is 0 if it is not known, and
 	// from BeginCopy until the next Served: a resync brings the replica higher numbers.
 	NextMark uint64 `json:",omitempty"`
-	Ahead    bool   `json:",omitempty"` // the replica has proved that, and was rescued
+	Ahead    bool   `json:",omitempty"` // the replica has proved that, or has diverged, and was rescued
 }
 
 // Complete tells whether the replica holds the volume's content of one moment, though an old one.
@@ -110,8 +109,8 @@ func (v *Volume) updateBehind(before []Place, at time.Time) {
 		}
 		out = append(out, b)
 	}
-	for _, p := range v.Gone { // a former replica may still turn out to be ahead
-		if b, _ := v.BehindIn(p.Pool); b.NextMark != 0 {
+	for _, p := range v.Gone { // a former replica may still turn out to be ahead, and a diverged one is rescued once
+		if b, _ := v.BehindIn(p.Pool); b.NextMark != 0 || b.Ahead && v.Adopted.NextMark != 0 {
 			out = append(out, b)
 		}
 	}
@@ -151,6 +150,9 @@ func (s *State) forceVolume(b ForceVolume) (Result, error) {
 		}
 		v.Behind, beyond = nil, v.Size // they describe the volume's former history
 		s.wantMore(&v)
+		if b.NextMark != 0 {
+			s.forgetOtherPools(&v)
+		}
 	case b.Size != 0 || b.Others != nil:
 		return Result{}, invalid("%s: only a volume of a backup can get a size or other replicas", v.Name)
 	case !slices.Contains(v.Replicas, b.Place):

@@ -1,6 +1,12 @@
 package catalog
 
-import "github.com/pmsapp/pmsapp/internal/ids"
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
 
 // This file is about replicas of a former lineage that have writes which the replica that a force has chosen lacks
 // (invariant 14; replication/controller/DESIGN.md, "A replica that has diverged").
@@ -14,7 +20,8 @@ type Adoption struct {
 	Pool    ids.Pool
 	Lineage ids.Lineage
 	Short   bool `json:",omitempty"` // the replica may be smaller than the volume until the volume is served
-	// NextMark is the lowest mark number that the replica did not have at the force.
+	// NextMark is the lowest mark number that the replica did not have at the force. A number does not count if
+	// it may stand for a write that the replica lacks, so an unfinished copy has 1.
 	NextMark uint64 `json:"NextMark,omitempty"`
 	// Previous is the volume's lineage before the force.
 	Previous ids.Lineage `json:"Previous,omitzero"`
@@ -45,8 +52,8 @@ func (a Adoption) sharesMarks(pool ids.Pool, superblock ids.Lineage) bool {
 }
 
 // Diverged tells whether the replica in a pool may have writes that the volume's present lineage lacks. superblock is
-// the lineage in the replica's superblock, and seq is its highest mark number. If the numbers cannot be compared,
-// every replica that was ever written to has diverged.
+// the lineage in the replica's superblock, and seq is its highest mark number, or better that of its last write
+// (peer.FencedReplica.LastWrite). If the numbers cannot be compared, every replica that was written to has diverged.
 func (v *Volume) Diverged(pool ids.Pool, superblock ids.Lineage, seq uint64) bool {
 	a := v.Adopted
 	switch {
@@ -58,4 +65,40 @@ func (v *Volume) Diverged(pool ids.Pool, superblock ids.Lineage, seq uint64) boo
 		return seq != 0
 	}
 	return seq >= a.NextMark
+}
+
+// recallDiverged makes the replica at p one of the volume, so that it can be rescued. If its node has another replica,
+// it takes the place of that one, which is to be deleted. Otherwise it is to leave.
+func (s *State) recallDiverged(v Volume, p Place) error {
+	switch {
+	case !slices.ContainsFunc(s.Nodes[p.Node].Pools, func(q Pool) bool { return q.ID == p.Pool }):
+		return fmt.Errorf("%s: in a pool that the catalog does not list: %w", v.Name, ErrNoReplica)
+	case slices.Contains(v.Replicas, p) || HasNode(v.InSync, p.Node):
+		return fmt.Errorf("the replica of %s on that node: %w", v.Name, ErrInUse)
+	}
+	v.Gone = slices.DeleteFunc(slices.Clone(v.Gone), func(q Place) bool { return q == p })
+	v.Replicas = slices.Clone(v.Replicas)
+	if i := slices.IndexFunc(v.Replicas, func(q Place) bool { return q.Node == p.Node }); i >= 0 {
+		v.Gone, v.Replicas[i] = append(v.Gone, v.Replicas[i]), p
+	} else {
+		v.Replicas = append(v.Replicas, p)
+		v.Leaving = append(slices.Clone(v.Leaving), Leave{Node: p.Node, Why: WhyAsked})
+	}
+	v.Version++
+	v.updateBehind(nil, time.Time{})
+	s.setVolume(v)
+	return nil
+}
+
+// forgetOtherPools records that only the volume's places have its snapshots. A backup may also name the pool of a
+// former replica, which would count again if a replica there is recalled.
+func (s *State) forgetOtherPools(v *Volume) {
+	places := slices.Concat(v.Replicas, v.Gone)
+	for _, x := range s.Snapshots[v.ID] {
+		for _, pool := range x.Whole {
+			if !slices.ContainsFunc(places, func(p Place) bool { return p.Pool == pool }) {
+				s.endWhole(v.ID, pool)
+			}
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -59,5 +60,44 @@ func TestForceRecordsNextMark(t *testing.T) {
 	m.do(f)
 	if got := m.s.Volumes[v.ID].Adopted; got.NextMark != 7 || got.Previous != v.Lineage {
 		t.Fatalf("%+v", got)
+	}
+}
+
+// TestRecallDiverged: a replica that no list has is recalled to leave, and the catalog remembers its rescue until its
+// files are deleted. On a node that has a listed replica, it takes the place of that one, unless it is a member.
+func TestRecallDiverged(t *testing.T) {
+	m := newMachine(t)
+	n, v := m.three()
+	m.do(FinishUpgrade{To: Version})
+	m.do(ForceVolume{Epoch: 1, Volume: v.ID, Version: 1, Place: v.Replicas[0], From: v.Lineage,
+		Lineage: ids.NewLineage(), NextMark: 7})
+	m.do(Served{1, []VolumeVersion{{Volume: v.ID, Version: 2}}})
+	now := func() *Volume { return new(m.s.Volumes[v.ID]) }
+	recall := func(p Place) RecallReplica {
+		return RecallReplica{Epoch: 1, Volume: v.ID, Version: now().Version, Place: p, Diverged: true}
+	}
+	var others [2]Place // a second pool on each node that has a replica
+	for i := range others {
+		x := m.s.Nodes[v.Replicas[i].Node]
+		others[i] = Place{x.ID, ids.Pool{byte(i + 1)}}
+		m.fails(ErrNoReplica, recall(others[i]))
+		x.Pools = append(slices.Clone(x.Pools), Pool{ID: others[i].Pool, Path: "/other"})
+		m.s.setNode(x)
+	}
+	m.fails(ErrInUse, recall(others[0]))
+	m.fails(ErrInUse, recall(v.Replicas[1]))
+	m.do(recall(others[1]))
+	if x := now(); x.Replicas[1] != others[1] || !slices.Equal(x.Gone, v.Replicas[1:]) || x.Leaving != nil {
+		t.Fatalf("%+v", x)
+	}
+	c := Place{n[2].ID, n[2].Pools[0].ID}
+	if got := needs(recall(c), AheadSince); got != DivergedSince {
+		t.Fatalf("the command needs version %d", got)
+	}
+	m.do(recall(c))
+	m.do(Rescue{Epoch: 1, Volume: v.ID, Pool: c.Pool, Event: Event{Kind: "volume-stale", Text: "lost"}})
+	m.do(DropReplica{Epoch: 1, Volume: v.ID, Version: now().Version, Node: c.Node})
+	if b, _ := now().BehindIn(c.Pool); !b.Ahead {
+		t.Fatalf("the rescue is forgotten: %+v", now())
 	}
 }

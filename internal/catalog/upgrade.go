@@ -128,6 +128,10 @@ func needs(b Body, since int) int {
 		if b.NextMark != 0 {
 			since = max(since, DivergedSince)
 		}
+	case RecallReplica:
+		if b.Diverged {
+			since = max(since, DivergedSince)
+		}
 	case SetServer:
 		if b.WithLeader {
 			since = max(since, FollowingSince)

@@ -55,5 +55,7 @@ const (
 	Displaced     Case = "displaced"      // a run by hand displaces older backups
 	Attached      Case = "attached"       // a schedule that has made backups before gets a repository again
 	Forced        Case = "forced"         // NUT has set the flag FSD
+	Diverged      Case = "diverged"       // it is about replicas with writes that a force has left behind
+	NotRescued    Case = "not-rescued"    // a snapshot cannot keep the writes of such a replica yet
 	OfState       Case = "of-state"       // it is about the state directory of a node, and not a pool
 )

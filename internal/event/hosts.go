@@ -58,9 +58,10 @@ func hostRows() []Row {
 		},
 	}, {
 		Kind: VolumeStale, Level: Critical,
-		Means:  "A volume went on from an earlier state, and lacks writes.",
-		Advice: "A snapshot may have them: see [A disk went back in time](RECOVERY.md#a-disk-went-back-in-time).",
-		Text:   staleText,
+		Means: "A volume went on from an earlier state, or was forced to another replica, and lacks writes.",
+		Advice: "A snapshot may have them: see [A disk went back in time](RECOVERY.md#a-disk-went-back-in-time), or " +
+			"after a force [Both storage nodes were down](RECOVERY.md#both-storage-nodes-were-down).",
+		Text: staleText,
 	}, {
 		Kind: Unreadable, Level: Critical,
 		Means: "No in-sync replica can read some bytes.",
@@ -86,6 +87,11 @@ func hostRows() []Row {
 		Means:  "An admin let a volume go on with one replica.",
 		Advice: "Check the file systems on it.",
 		Text: func(a Args) string {
+			if a.Case == Diverged {
+				return fmt.Sprintf("volume %s goes on with the replica on %s, and without the writes that this one "+
+					"lacks. If another replica has such writes, a snapshot keeps them before it is overwritten",
+					a.Volume, a.Node)
+			}
 			return fmt.Sprintf("volume %s goes on with the replica on %s: what that lacks is lost; its other "+
 				"replicas are copied anew", a.Volume, a.Node)
 		},
@@ -110,7 +116,29 @@ func hostRows() []Row {
 
 const seeRecovery = `docs/RECOVERY.md has the steps, under "A disk went back in time"`
 
+// divergedText is the text of VolumeStale after a force.
+func divergedText(a Args) string {
+	const see = `docs/RECOVERY.md has the steps, under "Both storage nodes were down"`
+	text := fmt.Sprintf("volume %s was forced to another replica, and may lack writes that the one on node %s has. ",
+		a.Volume, a.Node)
+	switch {
+	case a.Case == NotRescued:
+		return text + "That replica stays unchanged, because a snapshot cannot keep them yet: " + a.Why
+	case a.Snapshot == "":
+		return text + "That replica is deleted without a snapshot. Check the data, or restore them from a backup"
+	}
+	advice := "Go back to it (pmsapp snapshot restore), or clone it and copy what is missing"
+	if a.IsShare {
+		advice = "It has the share's bytes, but no list of its files"
+	}
+	return text + fmt.Sprintf("Snapshot %s keeps the content of that replica. %s. To discard these writes, delete "+
+		"the snapshot. %s", a.Snapshot, advice, see)
+}
+
 func staleText(a Args) string {
+	if a.Case == Diverged || a.Case == NotRescued {
+		return divergedText(a)
+	}
 	text := fmt.Sprintf("volume %s lacks writes that hosts were told are safe: it went on without node %s, on a "+
 		"disk that was put back to an earlier state or that has lost flushed data. ", a.Volume, a.Node)
 	switch {

@@ -32,8 +32,11 @@ func (c *Core) nextMark(tv *catalog.Volume, set judgedSet) uint64 {
 	return 0
 }
 
-// needsRescue tells whether the replica at p is ahead, and is not rescued yet.
+// needsRescue tells whether the replica at p is ahead or has diverged, and is not rescued yet.
 func (s *snapshots) needsRescue(tv *catalog.Volume, p catalog.Place) bool {
+	if s.hasDiverged(tv, p) {
+		return s.isUnrescued(tv, p)
+	}
 	next := s.nextMarkOf(tv, p)
 	if next == 0 || s.isRescued(tv, p) {
 		return false
@@ -50,6 +53,8 @@ func (s *snapshots) rescue(i *inventory, tv *catalog.Volume) {
 	cut := peer.Cut{ID: lastState(tv, p)}
 	at := slices.IndexFunc(i.cuts, func(x peer.Cut) bool { return x.ID == cut.ID })
 	switch {
+	case s.hasDiverged(tv, p):
+		s.rescueDiverged(i, tv)
 	case s.now < i.rescuePause.next:
 		s.rescueLater(i)
 	case !b.Complete() && s.view.Ahead:
@@ -86,6 +91,10 @@ func (s *snapshots) rescueFailed(i *inventory, err error) {
 	if tv == nil || !s.needsRescue(tv, p) || errors.Is(err, peer.ErrLost) || errors.Is(err, peer.ErrEpoch) {
 		return
 	}
+	if s.hasDiverged(tv, p) {
+		s.divergedFailed(i, tv, err)
+		return
+	}
 	if i.rescuePause.wait == 0 {
 		s.emit(Tell{s.stale(tv, p, event.Args{Case: event.Failed, Count: catalog.MaxSnapshots}.With(err))})
 	}
@@ -107,6 +116,9 @@ func (s *snapshots) rescueOf(tv *catalog.Volume, p catalog.Place, cut peer.Cut) 
 		r.Snapshot, r.Size, r.Name = cut.ID, cut.Size, catalog.RescuedName(cut.ID)
 		r.Note = "what the replica on node " + s.nodeName(p.Node) + " had when the volume went on without it, from " +
 			"an earlier state"
+		if s.hasDiverged(tv, p) {
+			r.Note = "what the replica on node " + s.nodeName(p.Node) + " had; the volume was forced to another one"
+		}
 	}
 	r.Event = catalog.EntryOf(s.stale(tv, p, event.Args{Snapshot: r.Name}), s.view.EventArgs)
 	return r
@@ -115,11 +127,17 @@ func (s *snapshots) rescueOf(tv *catalog.Volume, p catalog.Place, cut peer.Cut) 
 // stale returns the event that a volume lacks writes which the replica at p has.
 func (s *snapshots) stale(tv *catalog.Volume, p catalog.Place, a event.Args) event.Event {
 	a.Volume, a.IsShare = tv.Name, tv.Share
+	if a.Case == "" && s.hasDiverged(tv, p) {
+		a.Case = event.Diverged
+	}
 	return s.withNames(event.Event{Kind: event.VolumeStale, Volume: tv.ID, Node: p.Node, Args: a})
 }
 
 // awaitsRescue tells whether the resync of a replica has to wait, because the replica is not rescued yet.
 func (c *Core) awaitsRescue(tv *catalog.Volume, rs *resync, p catalog.Place) bool {
+	if c.awaitsDiverged(tv, rs, p) {
+		return true
+	}
 	if !c.snapshots.needsRescue(tv, p) {
 		return false
 	}
@@ -133,14 +151,15 @@ func (c *Core) awaitsRescue(tv *catalog.Volume, rs *resync, p catalog.Place) boo
 }
 
 // rescueLeaving is called for a replica that is to leave, and needs a rescue first. If it has answered only with errors
-// for a long time, it gets no snapshot. The catalog must record that before it leaves, or it would be recalled. The
-// result says whether a command was proposed.
+// for a long time, or an admin has discarded its writes, it gets no snapshot. The catalog must record that before it
+// leaves, or it would be recalled. The result says whether a command was proposed.
 func (c *Core) rescueLeaving(v *vol, tv *catalog.Volume, p catalog.Place) bool {
 	s := c.snapshots
-	switch {
-	case c.view.Cuts && !s.isSilent(s.inventories[replicaKey{tv.ID, p}]):
+	b, _ := tv.BehindIn(p.Pool)
+	switch i := s.inventories[replicaKey{tv.ID, p}]; {
+	case c.view.Cuts && !s.isSilent(i) && (i == nil || !i.isDiscarded):
 		return false
-	case !c.view.Ahead:
+	case !c.view.Ahead || b.Ahead: // a second Rescue would change nothing
 		s.giveUpRescue(tv, p)
 		return false
 	}
@@ -152,6 +171,9 @@ func (c *Core) rescueLeaving(v *vol, tv *catalog.Volume, p catalog.Place) bool {
 // until another one has its snapshot. That is impossible if its node has another replica of the volume by now, because
 // a node executes no command on either of two, or if the catalog has no NextMark for it. Then people are only told.
 func (c *Core) rescueGone(k *task, tv *catalog.Volume, p catalog.Place) {
+	if c.snapshots.hasDiverged(tv, p) {
+		return // recallDiverged sees to it
+	}
 	if b, _ := tv.BehindIn(p.Pool); b.NextMark == 0 {
 		c.snapshots.giveUpRescue(tv, p)
 		return

@@ -107,6 +107,9 @@ func (c *Core) eachLeftover(n *node, f func(p catalog.Place, v ids.Volume, delet
 				tv != nil && (c.isSwitching(v) || c.isSecondCopy(tv, p)) {
 				continue
 			}
+			if tv != nil && c.snapshots.isUnrescued(tv, p) {
+				continue // it is recalled
+			}
 			f(p, v, tv == nil && slices.Contains(c.view.Deleted, v) || c.isUnusedClone(n.pools[id].replicas[v]))
 		}
 	}

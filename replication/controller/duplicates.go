@@ -63,6 +63,13 @@ func (c *Core) isBlocked(tv *catalog.Volume) bool {
 // sayBlocked sets what status shows of a volume that is blocked by duplicates. Once a deletion has failed, the volume
 // counts as waiting, so that an admin can force it to another replica.
 func (c *Core) sayBlocked(tv *catalog.Volume, v *vol, p *plan) {
+	kept := slices.DeleteFunc(c.unrescuedBeside(tv, tv.InSync[0]), func(q catalog.Place) bool {
+		return isPassedOver(tv, q)
+	})
+	if len(kept) > 0 {
+		v.say(p, Waits, c.describeCrowded(tv, kept[0]))
+		return
+	}
 	state := TakingOver
 	hasFailed := func(q catalog.Place) bool {
 		t := c.r.cleaning[replicaKey{tv.ID, q}]
@@ -100,7 +107,7 @@ func (c *Core) isDuplicate(tv *catalog.Volume, q catalog.Place) bool {
 // deletes these.
 func (c *Core) deleteDuplicates(tv *catalog.Volume, v *vol) {
 	for _, q := range c.duplicates(tv) {
-		if slices.Contains(tv.Gone, q) || c.isDeleting(q, tv.ID) {
+		if slices.Contains(tv.Gone, q) || c.isDeleting(q, tv.ID) || c.snapshots.isUnrescued(tv, q) {
 			continue
 		}
 		if c.now < v.sweep.next {

@@ -198,25 +198,18 @@ func (c *Core) forceVolume(ev ForceVolume) {
 			reply(fmt.Errorf("%w: the replica on node %s: %s", ErrUnusable, c.nodeName(p.Node), why))
 			return
 		}
-		if b, behind := tv.BehindIn(p.Pool); behind && !b.Complete() && !ev.Incomplete {
+		b, behind := tv.BehindIn(p.Pool)
+		if behind && !b.Complete() && !ev.Incomplete {
 			reply(fmt.Errorf("%w: the replica on node %s", ErrIncomplete, c.nodeName(p.Node)))
 			return
 		}
 		c.closeToForce(c.r.vols[tv.ID])
 		c.proposeForce(ev, catalog.ForceVolume{Epoch: c.r.epoch, Volume: tv.ID, Version: tv.Version, Place: p,
 			From: rep.Spec.Lineage, Lineage: ev.Lineage, Incomplete: ev.Incomplete, Short: rep.Spec.Size < tv.Size,
-			NextMark: c.nextMarkAtForce(rep)})
+			NextMark: c.nextMarkAtForce(Candidate{InSync: !behind, Behind: b}, rep)})
 		return
 	}
 	reply(ErrUnknownVolume)
-}
-
-// nextMarkAtForce returns what a force records of the replica that it chooses, or 0 if the catalog cannot record it.
-func (c *Core) nextMarkAtForce(rep peer.FencedReplica) uint64 {
-	if !c.view.Diverged {
-		return 0
-	}
-	return uint64(rep.Seq) + 1
 }
 
 // proposeForce proposes to force the volume. If the command is applied, the reign ends, and endForcing answers the
@@ -270,7 +263,11 @@ func (c *Core) endForcing(r *reign, err error) {
 		if tv := c.byID[f.volume]; tv != nil && tv.Lineage == f.lineage {
 			if !isTold[f.lineage] {
 				isTold[f.lineage] = true
-				c.tell(event.VolumeForced, f.volume, ids.Node{}, event.Args{Node: c.nodeName(tv.InSync[0].Node)})
+				a := event.Args{Node: c.nodeName(tv.InSync[0].Node)}
+				if tv.Adopted.NextMark != 0 {
+					a.Case = event.Diverged
+				}
+				c.tell(event.VolumeForced, f.volume, ids.Node{}, a)
 			}
 			c.emit(Reply{Request: f.request})
 			continue

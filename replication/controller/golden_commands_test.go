@@ -49,9 +49,12 @@ func (s *script) do(cmd string, a []string) {
 		}
 	case "highest":
 		s.w.nodes[nodeID(a[0])].accepted = peer.Epoch(num(1))
-	case "replica": // replica v a.1 seq durable
+	case "replica": // replica v a.1 seq durable [active regions]
 		r := s.w.pool(place(a[1])).replica(volumeID(a[0]))
 		r.Seq, r.Durable = peer.Seq(num(2)), peer.Seq(num(3))
+		if len(a) > 4 {
+			r.Active = num(4)
+		}
 	case "memory": // memory v yes|no
 		s.w.view = s.w.change()
 		tv := find(s.w.view, volumeID(a[0]))
@@ -126,7 +129,7 @@ func (s *script) do(cmd string, a []string) {
 	case "copies":
 		s.copies = true
 	case "rescues": // the upgrade is finished that lets the catalog know replicas which are ahead
-		s.w.view.Ahead = true
+		s.w.view.Ahead, s.w.view.Diverged = true, len(a) > 0 // rescues diverged: also those that have diverged
 	default:
 		s.happen(cmd, a)
 	}
@@ -255,6 +258,10 @@ func (s *script) happen(cmd string, a []string) {
 		s.failFor(a[0])
 	case "snapshots": // snapshots v all|none: the catalog lists as many snapshots of v as are allowed, or none
 		s.fillSnapshots(volumeID(a[0]), a[1] == "all")
+	case "work":
+		s.work(a)
+	case "uncuts": // uncuts b.1: the pool is rolled back to before its cuts
+		delete(s.kept.of, poolID(a[0]))
 	case "share": // share v: the volume holds a share
 		find(s.w.view, volumeID(a[0])).Share = true
 	case "voted":

@@ -59,6 +59,7 @@ type script struct {
 	cuts                             map[ids.Volume]CutVolume // the newest step that each mirror was asked for
 	held                             int64                    // how many bytes replicas keep for each cut
 	last                             ids.ID                   // the id of the newest last state that a replica keeps
+	kept                             replicaCuts              // what the command work has made the replicas keep
 	// copies says that a proposal of BeginCopy is printed, and committed only when the script says so.
 	copies bool
 }
@@ -107,6 +108,8 @@ func (s *script) take(es []Effect) {
 			s.polls = append(s.polls, e)
 		case CutVolume:
 			s.cuts[e.Volume] = e
+		case BringSnapshot:
+			s.kept.brings = append(s.kept.brings, e)
 		case Command:
 			s.cmds = append(s.cmds, e)
 		}

@@ -32,6 +32,8 @@ type inventory struct {
 	retry pace // the pause after a command or a proposal has failed
 	// rescuePause is the pause after a rescue has failed. Unlike retry, it outlasts commands that succeed in between.
 	rescuePause pace
+	rescueErr   string // why the rescue of a diverged replica has failed last, and what helps
+	isDiscarded bool   // an admin has removed the replica after that, so it needs no rescue
 	// silent is since when all commands in this session of the node have failed; below 0: the last one succeeded.
 	silent time.Duration
 }

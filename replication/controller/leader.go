@@ -7,12 +7,17 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
 // This file has the methods by which the code for snapshots learns everything else from Core: see the interface
 // leader.
 
 func (c *Core) isThere(p catalog.Place) bool { return c.r != nil && c.fencedPool(p) != nil }
+
+func (c *Core) replicaAt(p catalog.Place, id ids.Volume) (peer.FencedReplica, bool) {
+	return c.r.replicaAt(p, id)
+}
 
 func (c *Core) isServed(id ids.Volume) bool {
 	if c.r == nil {

@@ -131,6 +131,7 @@ func (c *Core) removeReplica(ev RemoveReplica) {
 	switch {
 	case err != nil:
 	case !holds(tv.Replicas, ev.Node) && holds(tv.Gone, ev.Node) || tv.Leaves(ev.Node): // a repeated request
+		c.snapshots.discardDiverged(tv, ev.Node)
 		c.emit(Reply{Request: ev.Request})
 		return
 	case !holds(tv.Replicas, ev.Node):
@@ -140,6 +141,7 @@ func (c *Core) removeReplica(ev RemoveReplica) {
 	case c.snapshots.mayRemove(tv, ev.Node, ev.Why, departureWished) != nil:
 		err = c.snapshots.mayRemove(tv, ev.Node, ev.Why, departureWished)
 	default:
+		c.snapshots.discardDiverged(tv, ev.Node)
 		c.r.vols[ev.Volume].change.wish = &wish{request: ev.Request, node: ev.Node, why: ev.Why}
 		c.r.places.soon()
 		return
@@ -160,6 +162,7 @@ func (c *Core) driveReplicas() {
 			c.cleanPlace(tv, p)
 		}
 		v := r.vols[tv.ID]
+		c.recallAllDiverged(v, tv)
 		c.deleteDuplicates(tv, v)
 		c.followSize(v, tv)
 		c.followDurability(v, tv)
@@ -335,10 +338,10 @@ func (c *common) volumeName(id ids.Volume) string {
 func (c *Core) leave(v *vol, tv *catalog.Volume, l catalog.Leave) bool {
 	ch := &v.change
 	switch p := placeOf(tv, l.Node); {
-	case c.isUnlisted(tv, p):
-		return false // when its snapshots are listed, this is tried again
 	case c.snapshots.needsRescue(tv, p):
 		return c.rescueLeaving(v, tv, p)
+	case c.isUnlisted(tv, p):
+		return false // when its snapshots are listed, this is tried again
 	}
 	if err := c.snapshots.mayRemove(tv, l.Node, l.Why, departureDue); err != nil {
 		c.tellAlone(tv, l.Node, err)

@@ -155,7 +155,7 @@ func (s *snapshots) tidy(m *reclaim, v ids.Volume) {
 // isTidy tells whether the first of the replicas has deleted the cuts that nobody needs, or cannot do so now.
 func (s *snapshots) isTidy(m *reclaim) bool {
 	i := s.inventories[replicaKey{m.search.replicas[0], m.place}]
-	return i == nil || i.isDone() || i.retry.wait > 0 || s.leader.isHandingOver()
+	return i == nil || i.isDone() || i.retry.wait > 0 || i.rescuePause.wait > 0 || s.leader.isHandingOver()
 }
 
 // freeDropped makes the first of the replicas free the space of all its deleted cuts, and removes it from the list.

@@ -46,6 +46,8 @@ type leader interface {
 	isThere(catalog.Place) bool
 	// look returns what the fence of this reign has shown about a replica.
 	look(*catalog.Volume, catalog.Place) (verdict, peer.FencedReplica, string)
+	// replicaAt returns the replica of a volume that the fence has found at a place, listed or not.
+	replicaAt(catalog.Place, ids.Volume) (rep peer.FencedReplica, isFound bool)
 	// countsAsLost tells whether a replica has been out of reach for so long that it is given up with its snapshots.
 	countsAsLost(catalog.Place) bool
 	// isRemoving tells whether a node is being removed from the cluster.

@@ -37,14 +37,22 @@ func applyAhead(v *catalog.View, p catalog.Body) error {
 		})
 	case catalog.Rescue:
 		behind(p.Volume, func(b *catalog.Behind) { b.Ahead = b.Ahead || b.Pool == p.Pool })
+		if tv := find(v, p.Volume); tv.Adopted.NextMark != 0 {
+			tv.Version++
+		}
 		if !p.Snapshot.IsZero() {
 			return applySnapshots(v, catalog.FindSnapshot{Volume: p.Volume, Snapshot: p.Snapshot, Pool: p.Pool})
 		}
 	case catalog.RecallReplica:
 		tv := find(v, p.Volume)
 		tv.Gone = slices.DeleteFunc(slices.Clone(tv.Gone), func(q catalog.Place) bool { return q == p.Place })
-		tv.Replicas = append(slices.Clone(tv.Replicas), p.Place)
-		tv.Leaving = append(slices.Clone(tv.Leaving), catalog.Leave{Node: p.Place.Node, Why: catalog.WhyAsked})
+		tv.Replicas = slices.Clone(tv.Replicas)
+		if i := slices.Index(tv.Replicas, placeOf(tv, p.Place.Node)); i >= 0 {
+			tv.Gone, tv.Replicas[i] = append(tv.Gone, tv.Replicas[i]), p.Place
+		} else {
+			tv.Replicas = append(tv.Replicas, p.Place)
+			tv.Leaving = append(slices.Clone(tv.Leaving), catalog.Leave{Node: p.Place.Node, Why: catalog.WhyAsked})
+		}
 		tv.Version++
 	}
 	return nil

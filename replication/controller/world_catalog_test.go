@@ -117,7 +117,9 @@ func applyForce(v *catalog.View, p catalog.ForceVolume) error {
 	if b, ok := tv.BehindIn(p.Place.Pool); ok && !b.Complete() && !p.Incomplete {
 		return catalog.ErrRejected
 	}
-	tv.Adopted, tv.Lineage = catalog.Adoption{Pool: p.Place.Pool, Lineage: p.From, Short: p.Short}, p.Lineage
+	tv.Adopted = catalog.Adoption{Pool: p.Place.Pool, Lineage: p.From, Short: p.Short, NextMark: p.NextMark,
+		Previous: tv.Lineage}
+	tv.Lineage = p.Lineage
 	if tv.Foreign { // as catalog.ForceVolume has it
 		before := tv.Replicas
 		tv.Foreign, tv.Size, tv.Replicas, tv.Gone = false, max(tv.Size, p.Size), []catalog.Place{p.Place}, nil
@@ -195,7 +197,7 @@ func (w *world) follow(tv *catalog.Volume) {
 		out = append(out, b)
 	}
 	for _, p := range tv.Gone {
-		if b, _ := tv.BehindIn(p.Pool); b.NextMark != 0 {
+		if b, _ := tv.BehindIn(p.Pool); b.NextMark != 0 || b.Ahead && tv.Adopted.NextMark != 0 {
 			out = append(out, b)
 		}
 	}

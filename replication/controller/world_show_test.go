@@ -152,6 +152,9 @@ func showProposal(p catalog.Body) string {
 		if p.Size != 0 || p.Others != nil {
 			more = fmt.Sprintf(" of %s size %d others %s", name(p.From), p.Size, placeNames(p.Others))
 		}
+		if p.NextMark != 0 {
+			more += fmt.Sprintf(" (next mark %d)", p.NextMark)
+		}
 		return fmt.Sprintf("Force epoch %d %s@%d %s incomplete %v short %v%s", p.Epoch, name(p.Volume), p.Version,
 			name(p.Place.Pool), p.Incomplete, p.Short, more)
 	}

@@ -336,3 +336,12 @@ type FencedReplica struct {
 	Durable     Seq // the highest Command.Durable that the replica has recorded
 	Active      int // the number of active regions
 }
+
+// LastWrite returns the highest mark number that a client's acknowledged write to the replica may have had. Copies and
+// repairs raise Seq, too. But the Clear of a write's mark records its number as Durable.
+func (r *FencedReplica) LastWrite() Seq {
+	if r.Active > 0 {
+		return r.Seq
+	}
+	return min(r.Seq, r.Durable)
+}

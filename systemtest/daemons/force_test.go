@@ -18,8 +18,8 @@ import (
 )
 
 // TestForce: the only replica in sync is gone. An admin makes the volume go on with the stale replica, after the
-// command has said what that means. When the node comes back, its replica is overwritten, and the data that only it
-// had is never served again.
+// command has said what that means. When the node comes back, a snapshot keeps the data that only it had, and its
+// replica is overwritten.
 func TestForce(t *testing.T) {
 	t.Parallel()
 	c := program.Cluster(t, local.Config{Nodes: 3})
@@ -80,7 +80,8 @@ func TestForce(t *testing.T) {
 	}
 	if would.Done || !slices.Equal(would.MayServe, []string{newest}) ||
 		!strings.Contains(would.Running, newest+" cannot be reached from here, and may still be serving it") ||
-		!strings.Contains(would.Loss, "when the replica on "+stale+" left the in-sync set, is lost for good") {
+		!strings.Contains(would.Loss, "when the replica on "+stale+" left the in-sync set, is lost to the volume") ||
+		!strings.Contains(would.Loss, "kept as a snapshot rescued-ID") {
 		t.Errorf("%+v", would)
 	}
 	if i := slices.IndexFunc(would.Replicas, func(r api.ForceReplica) bool { return r.Recommended }); i < 0 ||
@@ -136,6 +137,7 @@ func TestForce(t *testing.T) {
 		t.Fatal(err)
 	}
 	settled(t, c)
+	checkClone(t, c, awaitRescued(t, c, newest), map[int64]byte{0: 1, 4096: 2})
 	if err := c.Kill(c.Index(stale)); err != nil { // the other replica must have the same data
 		t.Fatal(err)
 	}

@@ -365,6 +365,9 @@ func TestCatalogRestore(t *testing.T) {
 		v := volume("v")
 		return len(v.Gone) == 0 && inSync(v, "node3", other(v, "node3"))
 	})
+	if events := staleEvents(t, c); len(events) > 0 {
+		t.Errorf("the replica on node1 is only older: %+v", events)
+	}
 
 	// The share still has its file, with everything that was written to it since the backup.
 	s, err := would("s", "")

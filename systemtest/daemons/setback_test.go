@@ -86,7 +86,7 @@ func TestReplicaAhead(t *testing.T) {
 			startNodes(t, c, 1)
 			checkEverywhere(t, c, now)
 			lost[0] = 0
-			snapshot := awaitRescued(t, c)
+			snapshot := awaitRescued(t, c, "node2")
 			checkClone(t, c, snapshot, lost)
 			if _, err := c.Client().RestoreSnapshot(t.Context(), "v", snapshot, api.GoBack{}); err != nil {
 				t.Fatal(err)
@@ -96,8 +96,8 @@ func TestReplicaAhead(t *testing.T) {
 	}
 }
 
-// awaitRescued checks that one critical event names the only snapshot, and returns the name.
-func awaitRescued(t *testing.T, c *local.Cluster) string {
+// awaitRescued checks that one critical event names the node and the only snapshot, and returns its name.
+func awaitRescued(t *testing.T, c *local.Cluster, node string) string {
 	t.Helper()
 	var list []api.Snapshot
 	expect(t, c, "both nodes to have the snapshot", func(api.Status) bool {
@@ -108,7 +108,7 @@ func awaitRescued(t *testing.T, c *local.Cluster) string {
 		return strings.Contains(strings.Join(s.Warnings, " "), list[0].Name)
 	})
 	events := staleEvents(t, c)
-	if len(events) != 1 || events[0].Level != "critical" || events[0].Node != "node2" ||
+	if len(events) != 1 || events[0].Level != "critical" || events[0].Node != node ||
 		!strings.Contains(events[0].Text, list[0].Name) || list[0].Left != -1 || list[0].By != "person" {
 		t.Fatalf("the snapshot is %+v, and the events are %+v", list[0], events)
 	}

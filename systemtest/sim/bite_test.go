@@ -55,7 +55,7 @@ func TestBites(t *testing.T) {
 			var mu sync.Mutex
 			var found uint64
 			var why error
-			kind := Options{Break: b, Spread: b.isOfServers(), Following: b.isOfFollowing()}
+			kind := Options{Break: b, Spread: b.isOfServers(), Following: b.isOfFollowing(), Forcing: b.isOfForces()}
 			look := func(seed uint64) bool {
 				r := Run(kind.with(seed))
 				mu.Lock()

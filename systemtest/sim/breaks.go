@@ -106,7 +106,7 @@ func Breaks() []Break {
 		BreakMendNow, BreakMendOver, BreakOldSums, BreakSpoiled,
 		BreakLastState, BreakLeads, BreakPartly,
 		BreakZeros, BreakNotWhole, BreakReleased, BreakUnused,
-		BreakSource, BreakUnrescued, BreakCatchUp, BreakFalseAlarm,
+		BreakSource, BreakUnrescued, BreakCatchUp, BreakFalseAlarm, BreakDiverged, BreakOlder,
 	}, slices.Concat(serverBreaks(), followingBreaks())...)
 }
 
@@ -303,7 +303,7 @@ func (n *node) breakView(v *catalog.View) *catalog.View {
 		}
 		return &w
 	}
-	return n.breakWishes(n.breakLeases(v))
+	return n.breakWishes(n.breakLeases(n.c.breakAdoptions(v)))
 }
 
 // breakFenced may change a node's answer to a fence.

@@ -109,7 +109,7 @@ func (c *Cluster) startChaos() {
 		c.faults.spoil = 0.01
 	}
 	pace := []time.Duration{200 * time.Millisecond, 800 * time.Millisecond, 2 * time.Second}[c.w.Rand.Intn(3)]
-	if c.plan.spread { // it has faults of its own, and servers need some time between them
+	if c.plan.spread || c.plan.forcing { // it has faults of its own, which need some time between them
 		pace = max(3*pace, 2*time.Second)
 	}
 	var strike func()
@@ -140,6 +140,7 @@ func (c *Cluster) startChaos() {
 	} else {
 		strike()
 	}
+	c.leaveBehind()
 	c.startChanges()
 	c.changeDurability()
 	if c.plan.forces {

@@ -59,6 +59,7 @@ type Cluster struct {
 	proving   proving
 	cloning   cloning
 	setBacks  setBacks
+	rescued   map[divergedState]bool // the diverged replicas whose rescue was committed
 
 	incarnations uint64         // the last incarnation that was given to a replica
 	losses       map[int]uint64 // by volume, the number of losses in the catalog

@@ -158,6 +158,7 @@ func (r *controllerShell) effect(e controller.Effect) {
 	case controller.Tell:
 		r.checkYielded(e)
 		n.c.checkAlarm(e)
+		n.c.growForRescue(e)
 		n.c.trace(n.host, "controller: %s %s %s %s", e.Kind, n.c.volName(e.Volume), n.c.nameOf(e.Node), e.Text())
 	default:
 		n.c.fail("controller: an effect that the simulation does not know: %T", e)

@@ -53,10 +53,10 @@ func (p *plan) follow() {
 	p.copies, p.minute, p.chaos, p.think = p.copies[:1], false, 10*time.Second, 80*time.Millisecond
 }
 
-// version returns the version of the commands to which an admin finishes the upgrade. Only following runs have leases,
-// so that the seeds of all other runs keep what they find.
+// version returns the version of the commands to which an admin finishes the upgrade. Only following and forcing runs
+// have the newest, so that the seeds of all other runs keep what they find.
 func (p *plan) version() int {
-	if p.following == notFollowing {
+	if p.following == notFollowing && !p.forcing {
 		return catalog.FollowingSince - 1
 	}
 	return catalog.Version

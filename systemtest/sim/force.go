@@ -18,6 +18,8 @@ type forced struct {
 	pool   ids.Pool   // the pool of the adopted replica
 	first  []uint32   // the values of all blocks when the volume was first served again; nil until then
 	before *forced    // the previous force of the same volume
+	// adopted is a copy of the adopted replica at the force, if the catalog has recorded its marks (diverged.go).
+	adopted *adopted
 }
 
 // noteForced is called when a force was committed. said tells whether the admin was warned that the replica may be an
@@ -39,7 +41,8 @@ func (c *Cluster) noteForced(vol int, said bool) {
 	if said {
 		c.stats["volumes that were forced to an incomplete copy"]++
 	}
-	c.forces[vol] = &forced{epoch: c.truth.view.Epoch, pool: v.Adopted.Pool, before: c.forces[vol]}
+	c.forces[vol] = &forced{epoch: c.truth.view.Epoch, pool: v.Adopted.Pool, before: c.forces[vol],
+		adopted: c.copyAdopted(vol, v)}
 	for t := range c.tainted {
 		if t.vol == vol {
 			delete(c.tainted, t) // the admin has accepted that this data is lost

@@ -271,6 +271,7 @@ func (s *storeSession) command(m msgCommand) {
 		return
 	}
 	st.n.c.checkUnrescued(pool, &c)
+	st.n.c.checkDiverged(pool, &c)
 	pool.running++
 	s.run[pool]++
 	s.uses[c.Volume]++

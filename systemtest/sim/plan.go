@@ -39,6 +39,7 @@ type plan struct {
 	returns      bool          // an admin returns volumes to snapshots
 	clones       bool          // an admin makes clones of snapshots
 	setsBack     bool          // members are put back within an epoch (setback.go)
+	forcing      bool          // this is a forcing run (diverged.go)
 	servers      bool          // an admin has other nodes than the leader serve volumes
 	spread       bool          // this is a spread run (DESIGN.md)
 	following    following     // whether this is a following run, and of which kind (following.go)

@@ -114,6 +114,9 @@ func (c *Cluster) adoptVolume(vol int, v *catalog.Volume, whatever bool) {
 		return
 	}
 	doubt := func(k controller.Candidate) int { return c.doubt(l, vol, k) }
+	if c.plan.forcing && c.w.Rand.Chance(0.4) { // the admin takes any replica, whatever is said of it
+		all, whatever = all[c.w.Rand.Intn(len(all)):][:1], true
+	}
 	least := slices.MinFunc(all, func(a, b controller.Candidate) int { return cmp.Compare(doubt(a), doubt(b)) })
 	if doubt(least) > 0 && !whatever {
 		return

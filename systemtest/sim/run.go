@@ -23,8 +23,10 @@ type Options struct {
 	Spread bool
 	// Following makes it a following run, in which hosts are relayed and read from leases (DESIGN.md).
 	Following bool
-	Lines     int          // how many lines of the trace are kept
-	Live      func(string) // gets every line of the trace immediately
+	// Forcing makes it a forcing run, in which volumes are forced and diverged replicas are rescued (DESIGN.md).
+	Forcing bool
+	Lines   int          // how many lines of the trace are kept
+	Live    func(string) // gets every line of the trace immediately
 }
 
 // Result is the result of a run.
@@ -50,6 +52,7 @@ func Run(o Options) Result {
 		returning: newReturning(o.Seed), proving: newProving(o), calmServices: map[volumeEpoch]int{},
 		latest: map[int]*mirrorShell{}}
 	c.setBacks = setBacks{unjudged: map[int]*setBack{}, ahead: map[taint]*ahead{}}
+	c.rescued = map[divergedState]bool{}
 	defer c.endProofs()
 	c.truth = c.newMachine()
 	c.plan = newPlan(c)
@@ -67,6 +70,9 @@ func Run(o Options) Result {
 	c.plan.servers = c.plan.upgrade != upgradeNever && o.Seed%11 < 5
 	if o.Seed%8 == 4 || c.broken.isOfSetBacks() {
 		c.plan.forSetBacks()
+	}
+	if o.Forcing {
+		c.plan.forForces()
 	}
 	if o.Spread || o.Following {
 		c.plan.spreadOut()

@@ -152,6 +152,8 @@ func (c *Cluster) noteRescues() {
 		}
 		for _, b := range v.Behind {
 			switch a := c.setBacks.ahead[taint{b.Pool, vol}]; {
+			case b.Ahead && a == nil && v.Adopted.NextMark != 0:
+				c.noteDivergedRescue(vol, v, b.Pool)
 			case b.Ahead && a == nil:
 				c.fail("invariant 14: a false alarm: the replica of volume %d in pool %.4s is not ahead", vol, b.Pool)
 			case b.Ahead && !a.isRescued:
@@ -165,7 +167,8 @@ func (c *Cluster) noteRescues() {
 // checkAlarm checks that a leader does not report lost writes in a run in which no member is put back within an epoch.
 // That covers the runs before the upgrade, in which the catalog does not record which replicas are ahead.
 func (c *Cluster) checkAlarm(e controller.Tell) {
-	if e.Kind == event.VolumeStale && c.stats[statSetBack] == 0 {
+	isDiverged := e.Args.Case == event.Diverged || e.Args.Case == event.NotRescued
+	if e.Kind == event.VolumeStale && c.stats[statSetBack] == 0 && !isDiverged {
 		c.fail("invariant 14: a false alarm: %s", e.Text())
 	}
 }

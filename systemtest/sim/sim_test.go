@@ -24,6 +24,7 @@ var (
 	freshFlag   = flag.Uint64("fresh", 50, "TestFreshSeeds: how many")
 	spreadFlag  = flag.Bool("spread", false, "TestReplay, TestFixedSeeds, TestFreshSeeds: spread runs")
 	followFlag  = flag.Bool("following", false, "TestReplay, TestFixedSeeds, TestFreshSeeds: following runs")
+	forcingFlag = flag.Bool("forcing", false, "TestReplay, TestFixedSeeds, TestFreshSeeds: forcing runs")
 	foreverFlag = flag.Bool("forever", false, "TestForever: go on until a seed fails, or somebody stops it")
 )
 
@@ -35,6 +36,9 @@ func replay(o Options) string {
 	}
 	if o.Following {
 		s += " -following"
+	}
+	if o.Forcing {
+		s += " -forcing"
 	}
 	if o.Break != BreakNothing {
 		s += fmt.Sprintf(" -break=%q", string(o.Break))
@@ -111,7 +115,9 @@ func (o Options) with(seed uint64) Options {
 }
 
 // flagged returns the kind of runs that the flags ask for.
-func flagged() Options { return Options{Spread: *spreadFlag, Following: *followFlag} }
+func flagged() Options {
+	return Options{Spread: *spreadFlag, Following: *followFlag, Forcing: *forcingFlag}
+}
 
 func TestFixedSeeds(t *testing.T) { try(t, *fromFlag, *seedsFlag, flagged()) }
 
@@ -120,6 +126,16 @@ func TestFixedSeeds(t *testing.T) { try(t, *fromFlag, *seedsFlag, flagged()) }
 func TestFollowingSeeds(t *testing.T) {
 	stats := try(t, 1, 24, Options{Following: true})
 	for _, k := range []string{statRelays, statLeased, statDoubted, statStopped} {
+		if stats[k] == 0 && !t.Failed() {
+			t.Errorf("no %s", k)
+		}
+	}
+}
+
+// TestForcingSeeds runs fixed seeds as forcing runs. Replicas with and without lost writes must occur in some of them.
+func TestForcingSeeds(t *testing.T) {
+	stats := try(t, 1, 24, Options{Forcing: true})
+	for _, k := range []string{statDiverged, statOlder} {
 		if stats[k] == 0 && !t.Failed() {
 			t.Errorf("no %s", k)
 		}
@@ -154,6 +170,7 @@ func TestForever(t *testing.T) {
 		try(t, first, 1000, Options{})
 		try(t, first, 250, Options{Spread: true})
 		try(t, first, 250, Options{Following: true})
+		try(t, first, 250, Options{Forcing: true})
 	}
 }
 
@@ -168,7 +185,7 @@ func TestReplay(t *testing.T) {
 			b = x
 		}
 	}
-	r := Run(Options{Seed: *seedFlag, Break: b, Spread: *spreadFlag, Following: *followFlag,
+	r := Run(Options{Seed: *seedFlag, Break: b, Spread: *spreadFlag, Following: *followFlag, Forcing: *forcingFlag,
 		Live: func(s string) { fmt.Println(s) }})
 	t.Logf("%d events, %d answers, %v", r.Events, r.Ops, r.Stats)
 	if r.Err != nil {

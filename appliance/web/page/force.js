@@ -29,7 +29,7 @@ const stopped = hosts => !hosts ? [] : [{ name: 'stopped', type: 'check',
 
 /** @type {Guide} */
 export const force = {
-  title: 'Go on with an older replica', icon: 'clock', says: 'Serve a volume whose newest replica is lost for good. The writes that the older one lacks are lost.',
+  title: 'Go on with an older replica', icon: 'clock', says: 'Serve a volume whose newest replica is lost for good. The volume loses the writes that the older one lacks.',
   plan(s, { volume, node, pool, forced }) {
     const v = s.volumes.find(x => x.name === volume), at = path('volumes', volume ?? '', 'force')
     if (v?.served && !forced) return { steps: [], end: `${v.name} is served, so it needs no other replica.` }

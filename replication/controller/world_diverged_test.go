@@ -1,0 +1,116 @@
+package controller
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/mirror"
+	"github.com/pmsapp/pmsapp/replication/peer"
+)
+
+// replicaCuts models the cuts that the replicas of a script keep, for the command work.
+type replicaCuts struct {
+	of     map[ids.Pool][]peer.Cut
+	brings []BringSnapshot // not answered
+	full   ids.Pool        // this pool has no room for a cut
+	// erased is called before a replica is reset or deleted.
+	erased func(catalog.Place)
+}
+
+// work executes the command "work [FULL]" of golden scripts: everything that the leader asks for succeeds, until it
+// asks for nothing more. Only the pool FULL has no room for cuts. Questions for cuts are not shown.
+func (s *script) work(a []string) {
+	s.kept.full = poolID(strings.Join(a, ""))
+	before := s.out.String()
+	s.out.Reset()
+	for s.workOnce() {
+	}
+	lines := slices.DeleteFunc(slices.Collect(strings.Lines(s.out.String())), func(line string) bool {
+		return strings.Contains(line, "ask for cuts") || strings.HasPrefix(line, "    cut ")
+	})
+	s.out.Reset()
+	s.out.WriteString(before + strings.Join(lines, ""))
+}
+
+// workOnce does the next thing that the leader waits for. It returns false if there is none.
+func (s *script) workOnce() bool {
+	if s.kept.of == nil {
+		s.kept.of = map[ids.Pool][]peer.Cut{}
+	}
+	tv := &s.w.view.Volumes[0]
+	order, isCutting := s.cuts[tv.ID]
+	switch at, isDue := s.c.Next(); {
+	case len(s.props) > 0:
+		s.do("commit", nil)
+	case len(s.cmds) > 0:
+		e := next(s, &s.cmds).(Command)
+		answer := s.execute(e)
+		s.step(CommandDone{ID: e.ID, Answer: answer, Err: answer.Err})
+	case isCutting:
+		if order.Order.Step == mirror.CutSettle {
+			for _, p := range tv.InSync {
+				s.kept.add(p.Pool, order.Order.ID)
+			}
+		}
+		if s.do("cut", []string{tv.Name}); s.cuts[tv.ID].Order == order.Order {
+			delete(s.cuts, tv.ID)
+		}
+	case len(s.kept.brings) > 0:
+		e := s.kept.brings[0]
+		s.kept.brings = s.kept.brings[1:]
+		if to := placeOf(tv, e.To).Pool; to == s.kept.full {
+			s.do("brought", []string{tv.Name, "full"})
+		} else {
+			s.kept.add(to, e.Snapshot.ID)
+			s.do("brought", []string{tv.Name})
+		}
+	case isDue && at <= s.now:
+		s.step(Tick{})
+	default:
+		return false
+	}
+	return true
+}
+
+func (k *replicaCuts) add(p ids.Pool, id ids.ID) {
+	k.of[p] = append(k.of[p], peer.Cut{ID: id, Size: mib, Whole: true})
+}
+
+// execute carries out a command as a node does.
+func (s *script) execute(e Command) (a peer.Answer) {
+	k := &s.kept
+	has := slices.DeleteFunc(slices.Clone(s.w.nodes[e.Node].pools), func(p *mpool) bool {
+		return p.absent || p.replica(e.C.Volume) == nil
+	})
+	if e.C.Kind == peer.Delete || e.C.Kind == peer.Reset {
+		p := catalog.Place{Node: e.Node, Pool: e.C.Spec.Pool}
+		if k.erased != nil {
+			k.erased(p)
+		}
+		delete(k.of, p.Pool)
+		if s.w.pool(p).remove(e.C.Volume); e.C.Kind == peer.Reset {
+			s.w.pool(p).put(e.C.Spec)
+		}
+		return a
+	}
+	if len(has) != 1 {
+		return peer.Answer{Err: peer.ErrNoReplica}
+	}
+	p := has[0].id
+	i := slices.IndexFunc(k.of[p], func(x peer.Cut) bool { return x.ID == e.C.Cut.ID })
+	switch {
+	case e.C.Kind == peer.ReadCuts:
+		a.Cuts = slices.Clone(k.of[p])
+	case e.C.Kind == peer.BeginCut && p == k.full:
+		a.Err = peer.ErrNoSpace
+	case e.C.Kind == peer.BeginCut:
+		k.add(p, e.C.Cut.ID)
+	case e.C.Kind == peer.NameCut:
+		k.of[p][i].Lineage, k.of[p][i].Index = e.C.Cut.Lineage, e.C.Cut.Index
+	case e.C.Kind == peer.DropCut:
+		k.of[p] = slices.Delete(k.of[p], i, i+1)
+	}
+	return a
+}

@@ -42,7 +42,9 @@ func (c *Cluster) CA() (*x509.Certificate, error) { return x509.ParseCertificate
 func (c *Cluster) State() *catalog.State { return c.fsm.state.Load() }
 
 // IsLeader tells whether this node leads and has applied everything that was committed before it became the leader.
-func (c *Cluster) IsLeader() bool { return c.leads.Load() && c.raft.State() == raft.Leader }
+func (c *Cluster) IsLeader() bool {
+	return c.leads.Load() && c.raft.State() == raft.Leader && !c.isSuperseded()
+}
 
 // Confirmed is like IsLeader, but it also asks a majority of the voters now. A process that was suspended may still
 // believe that it leads.
@@ -61,11 +63,11 @@ func (c *Cluster) Confirmed(ctx context.Context) bool {
 	}
 }
 
-// Leader returns the leader that this node knows, or the zero value if it knows none.
+// Leader returns the leader that this node knows, or the zero value if it knows none or is superseded.
 func (c *Cluster) Leader() ids.Node {
 	_, id := c.raft.LeaderWithID()
 	n, err := ids.Parse(string(id))
-	if err != nil {
+	if err != nil || c.isSuperseded() {
 		return ids.Node{}
 	}
 	return ids.Node(n)

@@ -158,6 +158,9 @@ func (c *Cluster) admit(node ids.Node, public []byte, witness bool) (joinAnswer,
 			ans.CAKey, ans.First.CAKey = nil, nil
 		}
 	}
+	if a := c.id.ancestry(); !a.Origin.IsZero() {
+		ans.Ancestry = &a
+	}
 	for _, n := range c.present() {
 		ans.Peers = append(ans.Peers, n.Address)
 	}

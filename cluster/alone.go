@@ -32,7 +32,7 @@ const deadAfter = 4 * time.Second
 // GoAlone makes this node the only voter of a cluster of two. Raft elects it a moment later. The errors are those of
 // twonodes.Judge, or say why the log could not be read or written.
 func (c *Cluster) GoAlone(ctx context.Context, a Alone) (plan twonodes.Plan, err error) {
-	s := twonodes.Survivor{Self: c.Self(), Replica: a.Replica, Partly: a.Partly}
+	s := twonodes.Survivor{Self: c.Self(), Replica: a.Replica, Partly: a.Partly, Superseded: c.isSuperseded()}
 	if s.State, _, err = c.wholeLog(); err != nil {
 		return plan, err
 	}

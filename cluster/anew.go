@@ -20,7 +20,8 @@ import (
 // JudgeLast tells whether this node may begin the cluster anew, and changes nothing. It also returns the state after
 // all entries in this node's log. The errors are those of twonodes.JudgeLast, or say why the log could not be read.
 func (c *Cluster) JudgeLast(ctx context.Context, a Alone) (_ twonodes.Last, _ *catalog.State, err error) {
-	s := twonodes.Survivor{Self: c.Self(), Replica: a.Replica, Partly: a.Partly, Servers: c.Voters()}
+	s := twonodes.Survivor{Self: c.Self(), Replica: a.Replica, Partly: a.Partly, Servers: c.Voters(),
+		Superseded: c.isSuperseded()}
 	if s.State, _, err = c.wholeLog(); err != nil {
 		return twonodes.Last{}, nil, err
 	}
@@ -74,6 +75,9 @@ func BeginAnew(a Anew) error {
 		return err
 	}
 	ca := k.digest()
+	if s := loadSupersession(a.Dir, old.Node); s != nil { // the admin overrules that lineage, so this one must be newer
+		was.Epoch = max(was.Epoch, s.By.Base)
+	}
 	st := catalog.Survived(was, ids.NewLineage(), catalog.Keys{CA: ca[:],
 		Nodes: map[ids.Node]catalog.NodeKey{node: {Digest: public, Admitted: was.Index}}}, time.Now())
 	if err := a.writeCatalog(node, st); err != nil {
@@ -81,11 +85,15 @@ func BeginAnew(a Anew) error {
 	}
 	// The identity is written last, because it says that all else is done.
 	id := &identity{Cluster: old.Cluster, Node: node, Name: old.Name, Former: old.Node, First: &first,
-		CA: k.CA, CAKey: k.CAKey, Cert: k.Cert, Key: k.Key, Secret: k.Secret}
+		CA: k.CA, CAKey: k.CAKey, Cert: k.Cert, Key: k.Key, Secret: k.Secret,
+		Ancestry: newAncestry(st, old.Name, old.successorKeys(), false)}
 	return id.save(a.Dir)
 }
 
-// keepFormer moves the catalog to a.Keep. The copy of the identity comes last, and says that the catalog is complete.
+// KeepName returns the name of the directory for an identity and a catalog that are given up at this time.
+func KeepName(t time.Time) string { return fmt.Sprintf("before-%d", t.Unix()) }
+
+// keepFormer moves the catalog to a.Keep, if it can be read.
 func (a Anew) keepFormer(old *identity) error {
 	if _, err := os.Stat(identityPath(a.Keep)); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -95,23 +103,29 @@ func (a Anew) keepFormer(old *identity) error {
 			return err
 		}
 	}
-	files, err := catalogFiles(a.Dir)
+	return moveCatalog(a.Dir, a.Keep, old)
+}
+
+// moveCatalog moves the catalog from dir to keep. The copy of the identity comes last, and says that the catalog is
+// complete.
+func moveCatalog(dir, keep string, old *identity) error {
+	files, err := catalogFiles(dir)
 	if err == nil {
-		err = os.MkdirAll(a.Keep, 0o700)
+		err = os.MkdirAll(keep, 0o700)
 	}
 	if err != nil {
 		return err
 	}
 	for _, path := range files {
-		err := os.Rename(path, filepath.Join(a.Keep, filepath.Base(path)))
+		err := os.Rename(path, filepath.Join(keep, filepath.Base(path)))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	if err := errors.Join(syncDir(a.Keep), syncDir(a.Dir)); err != nil {
+	if err := errors.Join(syncDir(keep), syncDir(dir)); err != nil {
 		return err
 	}
-	return old.save(a.Keep)
+	return old.save(keep)
 }
 
 // writeCatalog writes a catalog that begins with st, in the place of what an interrupted attempt has left.

@@ -18,6 +18,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/lineage"
 )
 
 // Config has the settings of a Cluster.
@@ -56,6 +57,10 @@ type Config struct {
 	Packet func(b []byte) bool
 	// Backup gets the streams that other nodes open by DialBackup, and must close them. If it is nil, they are refused.
 	Backup func(conn net.Conn, from ids.Node)
+	// Replicas describes the replicas of this node while it is superseded. It must not wait for a disk, and may be nil.
+	Replicas func() []lineage.Replica
+	// Encrypted says that Dir is encrypted, so that this node may rejoin an encrypted cluster.
+	Encrypted bool
 
 	// ledLong and joinWait are used by tests instead of the constants ledLong and JoinWait; 0 means the constant.
 	ledLong, joinWait time.Duration
@@ -79,7 +84,7 @@ type Observer interface {
 	// refused.
 	Copied(addr string)
 	// Failed is called when this node cannot go on. err is ErrRemoved, ErrReplaced, ErrCopied, ErrPoolCopied,
-	// ErrSplit, ErrDiskHangs, ErrTermNotSaved or ErrAstray.
+	// ErrSplit, ErrSuperseded, ErrRejoins, ErrDiskHangs, ErrTermNotSaved or ErrAstray.
 	Failed(err error)
 }
 
@@ -96,6 +101,7 @@ type Cluster struct {
 	raft      *raft.Raft
 	transport *watchedTransport
 	stable    *queue
+	lineage   *lineageState
 	notify    chan bool
 	change    chan struct{} // signals that the state machine has a newer state; has room for one signal
 	refresh   chan struct{} // signals that About returns something new; has room for one signal
@@ -135,7 +141,7 @@ func Open(ctx context.Context, cfg Config, handlers map[string]Handler) (_ *Clus
 	c := &Cluster{cfg: cfg, id: id, run: rand.Text(), log: cfg.Log, handlers: handlers,
 		notify: make(chan bool, 64), change: make(chan struct{}, 1), refresh: make(chan struct{}, 1),
 		revote: make(chan struct{}, 1), started: make(chan struct{}), judged: map[peer]judgement{},
-		recording: newSlowLock(), voting: newSlowLock(), mu: newSlowLock()}
+		recording: newSlowLock(), voting: newSlowLock(), mu: newSlowLock(), lineage: newLineageState()}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.fsm = newFSM(func() {
 		select {
@@ -144,7 +150,8 @@ func Open(ctx context.Context, cfg Config, handlers map[string]Handler) (_ *Clus
 		}
 	}, cfg.Log)
 	id.impostor = func(p peer) bool { return c.standing(p) == catalog.Impostor }
-	id.connect = cfg.Dial
+	id.connect, id.stranger = cfg.Dial, c.lineage.metStranger
+	c.lineage.superseded.Store(loadSupersession(cfg.Dir, id.Node))
 	if id.Witness {
 		c.fsm.room = roomToVote
 	}
@@ -165,13 +172,16 @@ func Open(ctx context.Context, cfg Config, handlers map[string]Handler) (_ *Clus
 	if err := c.startRaft(); err != nil {
 		return nil, err
 	}
+	if c.activate() {
+		c.work.Go(c.enter)
+		c.work.Go(c.watchVotes)
+		c.work.Go(c.watchKeys)
+	}
 	c.mux.serve()
 	c.work.Go(c.watchLeadership)
 	c.work.Go(c.watchChanges)
 	c.work.Go(c.watchNodes)
-	c.work.Go(c.enter)
-	c.work.Go(c.watchVotes)
-	c.work.Go(c.watchKeys)
+	c.work.Go(c.watchLineage)
 	c.work.Go(c.watchDisk)
 	c.work.Go(func() {
 		if err := watchLog(c.ctx, c.raft, c.store); err != nil {
@@ -197,7 +207,14 @@ func (c *Cluster) listen() error {
 	if c.gossip, err = newGossip(c.id, c.cfg); err != nil {
 		return err
 	}
-	c.mux.streams[streamRaft] = func(conn net.Conn, _ ids.Node) { c.stable.put(c.guard(conn)) }
+	c.mux.streams[streamRaft] = func(conn net.Conn, _ ids.Node) {
+		if c.isSuperseded() {
+			conn.Close()
+			return
+		}
+		c.stable.put(c.guard(conn))
+	}
+	c.mux.streams[streamLineage] = c.answerExchange
 	c.mux.streams[streamGossip] = func(conn net.Conn, _ ids.Node) { c.gossip.wire.put(conn) }
 	c.mux.streams[streamBackup] = c.cfg.Backup
 	c.mux.streams[streamCall] = func(conn net.Conn, from ids.Node) {

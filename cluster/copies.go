@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -36,6 +37,8 @@ type holder struct {
 	Address string
 	Run     string     // random, different in each process; empty if the program is too old to send it
 	Pools   []ids.Pool // the pools that the process has open
+	// Superseded is about the node that answers, whichever identity was asked for.
+	Superseded bool `json:"superseded,omitempty"`
 }
 
 // other tells whether the holder is another process than the one that claims the identity.
@@ -87,7 +90,12 @@ func (c *Cluster) addressOf(n ids.Node) string {
 // this node knows for the identity.
 func (c *Cluster) handleHolder(ctx context.Context, _ ids.Node, q claim) (holder, error) {
 	if q.Node != c.id.Node {
-		return c.holderOf(ctx, q), nil
+		if q.Run != "" { // a peer is starting
+			c.lineage.networkWorks()
+		}
+		h := c.holderOf(ctx, q)
+		h.Superseded = c.isSuperseded()
+		return h, nil
 	}
 	if q.Run != "" && q.Run != c.run { // the copy may ask several nodes at once, and each passes the question on
 		if last := c.copy.Swap(&q.Run); last == nil || *last != q.Run {
@@ -105,9 +113,9 @@ func (c *Cluster) handleHolder(ctx context.Context, _ ids.Node, q claim) (holder
 
 // lookForTwin returns ErrCopied if another process has this machine's identity, and ErrInUse if that process runs on
 // this machine. It is called before other nodes can reach this process. So if a process answers that it has the
-// identity, it is another one.
-func (c *Cluster) lookForTwin(ctx context.Context, addrs []string) error {
-	ctx, cancel := context.WithTimeout(ctx, evidenceTimeout)
+// identity, it is another one. On the way the node learns whether it is superseded.
+func (c *Cluster) lookForTwin(start context.Context, addrs []string) error {
+	ctx, cancel := context.WithTimeout(start, evidenceTimeout)
 	defer cancel()
 	q := claim{c.id.Node, c.run, c.cfg.Advertise}
 	var (
@@ -119,7 +127,14 @@ func (c *Cluster) lookForTwin(ctx context.Context, addrs []string) error {
 	for _, addr := range slices.Compact(addrs) {
 		if addr != c.cfg.Advertise {
 			all.Go(func() {
-				if h := c.askHolder(ctx, addr, q); h.other(q) {
+				h, err := c.askHolder(ctx, addr, q)
+				if err == nil || errors.Is(err, syscall.ECONNREFUSED) {
+					c.lineage.networkWorks()
+				}
+				if h.Superseded || errors.Is(err, ErrStrange) {
+					c.exchangeWith(start, route{addr, c.id.connect})
+				}
+				if h.other(q) {
 					mu.Lock()
 					twin = h
 					mu.Unlock()
@@ -137,19 +152,20 @@ func (c *Cluster) lookForTwin(ctx context.Context, addrs []string) error {
 	return c.refused(copyOf(c.id.Name, twin.Address))
 }
 
-// askHolder asks the node at an address which process has the identity q.Node. Any node may run at that address.
-func (c *Cluster) askHolder(ctx context.Context, addr string, q claim) (h holder) {
+// askHolder asks the node at an address which process has the identity q.Node. Any node may run at that address. The
+// error says why no node could be reached there.
+func (c *Cluster) askHolder(ctx context.Context, addr string, q claim) (h holder, _ error) {
 	conn, err := c.id.dial(ctx, addr, ids.Node{}, streamCall)
 	if err != nil {
-		return holder{}
+		return holder{}, err
 	}
 	itself := isNode(conn, q.Node)
 	var said *remoteError
 	err = ask(ctx, conn, "holder", q, &h)
 	if itself && errors.As(err, &said) { // the node has the identity, but its program is too old to know the call
-		return holder{Address: addr}
+		return holder{Address: addr}, nil
 	}
-	return h
+	return h, nil
 }
 
 // isNode tells whether the certificate at the other end of a connection is that of the node n.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -50,6 +51,10 @@ func (c *Cluster) openCatalog(ctx context.Context) error {
 		}
 	}
 	twin := make(chan error, 1)
+	var announced sync.WaitGroup
+	defer announced.Wait()
+	former := c.toAnnounce()
+	announced.Go(func() { c.exchangeWith(ctx, former...) })
 	go func() { twin <- c.lookForTwin(ctx, slices.Concat(c.id.Peers, peers)) }()
 	if !lost {
 		if err == nil {
@@ -65,7 +70,9 @@ func (c *Cluster) openCatalog(ctx context.Context) error {
 	if err := errors.Join(<-twin, err); err != nil {
 		return err
 	}
-	if lost {
+	if lost && c.isSuperseded() {
+		return c.replaceLostCatalog()
+	} else if lost {
 		return c.renew(ctx, why)
 	}
 	// Files of snapshots that the catalog does not name are removed only now, because the catalog is known to be the
@@ -265,10 +272,8 @@ func (c *Cluster) renew(ctx context.Context, why string) error {
 		if more, err := c.store.peers(); err == nil {
 			addrs = append(addrs, more...)
 		}
-		c.store.close()
-		c.store = nil
-		c.fsm.restored(catalog.Empty(), 0)
 	}
+	c.dropStore()
 	key, der, err := newKey() // a new key, because the old one may be on a disk that was stolen or discarded
 	if err != nil {
 		return err
@@ -287,7 +292,7 @@ func (c *Cluster) renew(ctx context.Context, why string) error {
 			"others "+
 			"to come back: %w. Delete nothing. %s", path, ErrCorrupt, why, err, onlyNode)
 	}
-	if err := putAside(c.cfg.Dir, time.Now()); err != nil {
+	if err := putAside(c.cfg.Dir); err != nil {
 		return err
 	}
 	c.id.renewed(req.Node, der, ans)
@@ -301,6 +306,15 @@ func (c *Cluster) renew(ctx context.Context, why string) error {
 	return c.id.save(c.cfg.Dir)
 }
 
+// dropStore closes a catalog that was lost, if it is open, and forgets its state.
+func (c *Cluster) dropStore() {
+	if c.store != nil {
+		c.store.close()
+		c.store = nil
+		c.fsm.restored(catalog.Empty(), 0)
+	}
+}
+
 // renewed replaces the identity with the one that the cluster gave the machine. The cluster's keys in ans may be newer
 // than those that the machine had.
 func (id *identity) renewed(node ids.Node, key []byte, ans joinAnswer) {
@@ -308,7 +322,7 @@ func (id *identity) renewed(node ids.Node, key []byte, ans joinAnswer) {
 	defer id.lock.Unlock()
 	id.Former, id.Node, id.Peers, id.Fresh = id.Node, node, ans.Peers, true
 	id.CA, id.CAKey, id.Cert, id.Key, id.Secret = ans.CA, ans.CAKey, ans.Cert, key, ans.Secret
-	id.First, id.Next = ans.First, nil
+	id.First, id.Next, id.Ancestry = ans.First, nil, cmp.Or(ans.Ancestry, id.Ancestry)
 }
 
 // catalogFiles returns the paths that the catalog's files have in a state directory, if they exist. It begins with the
@@ -319,7 +333,8 @@ func catalogFiles(dir string) ([]string, error) {
 }
 
 // putAside renames the catalog's files in a state directory.
-func putAside(dir string, now time.Time) error {
+func putAside(dir string) error {
+	now := time.Now()
 	files, err := catalogFiles(dir)
 	if err != nil {
 		return err

@@ -45,14 +45,18 @@ type identity struct {
 	// Fresh is true as long as no catalog was written under this identity. Then an empty catalog does not mean that it
 	// was lost.
 	Fresh bool
+	// Ancestry is nil in the first lineage of a cluster.
+	Ancestry *ancestry `json:"ancestry,omitempty"`
 
-	lock sync.RWMutex // guards CA to First while the node runs; a writer also holds Cluster.mu
+	lock sync.RWMutex // guards CA to First, and Ancestry, while the node runs; a writer also holds Cluster.mu
 
 	// impostor tells whether a peer has the id of a node but not that node's key. It is nil while the catalog, which
 	// has the keys, is not open.
 	impostor func(peer) bool
 	// connect is Config.Dial. It is nil while the node does not run.
 	connect dialFunc
+	// stranger gets each address at which a machine with other keys has answered. It is nil unless the node runs.
+	stranger func(addr string)
 }
 
 // onlyNode is the advice for the case that no other node has the catalog.

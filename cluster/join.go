@@ -116,6 +116,7 @@ func bootstrap(dir string, id *identity, address string, backup *catalog.State, 
 	if backup != nil {
 		st := catalog.Restored(backup, ids.NewLineage(), admin[:], time.Now())
 		st.Keys = catalog.Keys{} // the keys in the backup belong to the former CA
+		id.Ancestry = newAncestry(st, id.Name, backup.LineageKeys, true)
 		if err := s.beginHistory(conf, st); err != nil {
 			return fmt.Errorf("writing the catalog of the backup: %w", err)
 		}
@@ -184,6 +185,8 @@ type joinAnswer struct {
 	// was installed anew. It is zero if there is no such node. Was describes it; older programs do not send that.
 	Former ids.Node
 	Was    catalog.Node `json:",omitzero"`
+	// Ancestry is as in the identity. Older programs neither send nor read it.
+	Ancestry *ancestry `json:"ancestry,omitempty"`
 }
 
 // Joining says how a machine joins.
@@ -237,7 +240,7 @@ func (j joiner) join(ctx context.Context, dir, name string, how Joining) (Made, 
 	}
 	id.Cluster, id.Cert, id.CA, id.CAKey, id.Secret, id.Peers = ans.Cluster, ans.Cert, ans.CA, ans.CAKey, ans.Secret,
 		ans.Peers
-	id.First, id.Former = ans.First, ans.Former
+	id.First, id.Former, id.Ancestry = ans.First, ans.Former, ans.Ancestry
 	ca, err := x509.ParseCertificate(id.CA)
 	if err != nil {
 		return Made{}, fmt.Errorf("the CA: %w", err)

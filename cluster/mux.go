@@ -22,7 +22,9 @@ const (
 	streamGossip = 'G'
 	streamCall   = 'C'
 	streamBackup = 'B' // between the leader and a backup process on this node
-	streamJoin   = 'J' // the only kind that needs no certificate
+	// Only these two kinds have callers without a certificate.
+	streamJoin    = 'J'
+	streamLineage = 'L'
 )
 
 const (
@@ -167,7 +169,7 @@ func (m *mux) accept(raw net.Conn) {
 		c.Close()
 		return
 	}
-	if handle == nil || from.node.IsZero() != (kind[0] == streamJoin) {
+	if handle == nil || from.node.IsZero() != (kind[0] == streamJoin || kind[0] == streamLineage) {
 		m.log.Warn("a node's connection refused", "remote", raw.RemoteAddr().String(), "node", from.node.String(),
 			"kind", int(kind[0]))
 		c.Close()
@@ -252,6 +254,9 @@ func (id *identity) dialRoute(ctx context.Context, to route, node ids.Node, kind
 	}
 	c, err := dialTLS(ctx, to, cfg, known, kind)
 	if err != nil {
+		if errors.Is(err, ErrStrange) && id.stranger != nil {
+			id.stranger(to.addr)
+		}
 		return nil, err
 	}
 	if err := id.checkAnswerer(c.ConnectionState(), all, node, to.addr); err != nil {
@@ -333,6 +338,11 @@ func trustOnly(cfg *tls.Config, known [][sha256.Size]byte) {
 func dialTLS(ctx context.Context, to route, cfg *tls.Config, known [][sha256.Size]byte, kind byte) (*tls.Conn,
 	error) {
 	trustOnly(cfg, known)
+	return openStream(ctx, to, cfg, kind)
+}
+
+// openStream opens a stream to a machine that cfg accepts.
+func openStream(ctx context.Context, to route, cfg *tls.Config, kind byte) (*tls.Conn, error) {
 	cfg.NextProtos = protocols()
 	raw, err := to.connect(ctx)
 	if err != nil {

@@ -23,6 +23,9 @@ func (s streamLayer) Dial(server raft.ServerAddress, timeout time.Duration) (net
 	if err != nil {
 		return nil, err
 	}
+	if s.c.isSuperseded() {
+		return nil, ErrSuperseded
+	}
 	ctx, cancel := context.WithTimeout(s.c.ctx, signTimeouts*timeout)
 	defer cancel()
 	began := time.Now()

@@ -54,6 +54,9 @@ func (c *Cluster) watchLeadership() {
 			}
 			continue
 		}
+		if c.isSuperseded() {
+			continue
+		}
 		if c.id.Witness || c.leavesLead() {
 			c.passOn()
 			if c.raft.State() == raft.Leader {
@@ -61,7 +64,7 @@ func (c *Cluster) watchLeadership() {
 			}
 			continue
 		}
-		if !c.reunite() {
+		if !c.mayLead() || !c.reunite() {
 			continue
 		}
 		c.leads.Store(true)
@@ -117,6 +120,7 @@ func (c *Cluster) watchChanges() {
 				c.cfg.Observer.Failed(c.removed(c.id.Name, c.cfg.About().Pools))
 			}
 			c.rememberPeers()
+			c.settleFormerNodes()
 			c.lookAtVotes()
 			was := resting
 			if resting = c.State().InMaintenance(c.Self()); was && !resting {

@@ -91,6 +91,7 @@ var kinds = sync.OnceValue(func() map[Kind]commandType {
 		repositoryCommands(),
 		reservationCommands(),
 		restoredCommands(),
+		rivalCommands(),
 		resyncCommands(),
 		scheduleCommands(),
 		scrubCommands(),

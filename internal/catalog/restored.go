@@ -61,7 +61,7 @@ func Restored(old *State, lineage ids.Lineage, admin []byte, now time.Time) *Sta
 // restored is Restored without the event.
 func restored(old *State, lineage ids.Lineage, admin []byte, now time.Time) *State {
 	s := old.clone()
-	s.Lineage, s.Admin = lineage, admin
+	s.Lineage, s.Admin, s.LineageKeys = lineage, admin, nil
 	s.Base = history(old.Epoch, now) * baseStep
 	s.Epoch, s.Leader = s.Base, ids.Node{}
 	s.Former = slices.SortedFunc(maps.Keys(s.Nodes), func(a, b ids.Node) int { return slices.Compare(a[:], b[:]) })

@@ -43,6 +43,8 @@ type State struct {
 	// from a backup; 0 if it never was restored. Former has the nodes that are known only from that backup.
 	Base   uint64     `json:",omitempty"`
 	Former []ids.Node `json:",omitempty"`
+	// LineageKeys is set only in a backup (lineage_keys.go).
+	LineageKeys [][]byte `json:"LineageKeys,omitempty"`
 	// Upgraded is the version of the commands to which an admin has finished the upgrade, or 0 if no upgrade was
 	// finished (upgrade.go).
 	Upgraded int `json:",omitempty"`

@@ -13,7 +13,7 @@ import (
 func Survived(old *State, lineage ids.Lineage, keys Keys, now time.Time) *State {
 	s := restored(old, lineage, old.Admin, now)
 	s.appendEvents([]Event{{Index: s.Index, Time: now, Kind: "catalog-restored",
-		Text: "the last survivor has begun the cluster anew: do not start the other nodes as they are",
+		Text: "the last survivor has begun the cluster anew: the other nodes have to rejoin",
 		Args: s.ownArgs(map[string]any{"case": "survived", "index": s.Index, "count": len(s.Volumes)})}})
 	s.Keys, s.Access, s.Users, s.Homes = keys, old.Access, old.Users, slices.Clone(old.Homes)
 	for i := range s.Homes {

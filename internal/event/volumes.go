@@ -172,7 +172,7 @@ func volumeRows() []Row {
 		Advice: "[Continue there](RECOVERY.md#most-catalogs-are-lost).",
 		Text: func(a Args) string {
 			if a.Case == Survived {
-				return "the last survivor has begun the cluster anew: do not start the other nodes as they are"
+				return "the last survivor has begun the cluster anew: the other nodes have to rejoin"
 			}
 			return fmt.Sprintf("the catalog was restored from a backup of its index %d: %d volumes wait for volume "+
 				"force", a.Index, a.Count)

@@ -25,6 +25,9 @@ var (
 	// ErrBehind is returned when the other node may have committed commands that this one does not have.
 	ErrBehind = fault.New(fault.Conflict, "the other node may have gone on without this one",
 		"start that node; if it is gone for good, see \"Most catalogs are lost\" in the manual")
+	// ErrSuperseded is returned when a newer lineage has superseded the node's cluster.
+	ErrSuperseded = fault.New(fault.Conflict, "this node is superseded",
+		"pmsapp status says how it rejoins; to go on with its data instead, see \"A split brain\" in the manual")
 	// ErrLacks is returned when this node lacks acknowledged writes of some volumes.
 	ErrLacks = fault.New(fault.Conflict, "this node lacks acknowledged writes",
 		"start the other node, or serve the other volumes and let these wait for it: --partly")
@@ -44,6 +47,8 @@ type Survivor struct {
 	Replica func(v *catalog.Volume, pool ids.Pool) Replica
 	// Partly lets the node go on although it lacks writes of some volumes. These are not served.
 	Partly bool
+	// Superseded says that a newer lineage has superseded the node's cluster.
+	Superseded bool
 }
 
 // Replica is what a node finds on its own disk.
@@ -106,6 +111,8 @@ func Judge(s Survivor) (Plan, error) {
 	st := s.State
 	other, isTwo := Other(st, s.Self)
 	switch {
+	case s.Superseded:
+		return Plan{}, fault.Because(ErrSuperseded, "this node cannot go on in its cluster, because that is superseded")
 	case len(st.Nodes) > 2 && !st.Nodes[s.Self].Witness:
 		return Plan{}, fault.Because(ErrMoreThanTwo, "only one of two nodes can go on alone without a loss, and this "+
 			"node knows of %d", len(st.Nodes))

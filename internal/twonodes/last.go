@@ -54,11 +54,11 @@ func Others(st *catalog.State, self ids.Node) []catalog.Node {
 // s.AnswersAt is an address at which any of the others answers.
 func JudgeLast(s Survivor) (Last, error) {
 	st := s.State
-	p := Last{Without: Others(st, s.Self), Already: s.Servers[s.Self] && s.Servers.voters() == 1}
+	p := Last{Without: Others(st, s.Self), Already: s.Servers[s.Self] && s.Servers.voters() == 1 && !s.Superseded}
 	switch me, known := st.Nodes[s.Self]; {
 	case !known || me.Witness:
 		return Last{}, fault.Because(ErrNoData, "only a storage node that has been in the cluster can begin it anew")
-	case len(st.Nodes) < 3:
+	case len(st.Nodes) < 3 && !s.Superseded:
 		return Last{}, fault.Because(ErrNotLast, "only the last of three or more nodes begins anew, and this node "+
 			"knows of %d", len(st.Nodes))
 	case p.Already:

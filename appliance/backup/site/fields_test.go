@@ -103,7 +103,7 @@ const state = `
 		Former Homes Hosts Index Keys LastGroup Leader Lineage Maintenance Maps Nodes Outcomes PoolMoves Receivers
 		Removals Removed Repositories Requests Reservations Resync Rules Schedules Shares Space Tokens Traffic Trees
 		AtRest Listening Tunables Upgraded Users Volumes Votes Window
-	State: LUNHistory TargetHistory
+	State: LineageKeys LUNHistory TargetHistory
 	TargetHistory: Names Partial
 	TargetUse: Disk Index Openers Reused
 	Token: By Digest Expires Used Witness

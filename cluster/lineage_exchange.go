@@ -1,0 +1,205 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/lineage"
+)
+
+// In an exchange two machines tell each other of their lineages. They have no CA in common, so TLS only encrypts. First
+// each one proves its lineage keys for this TLS session. Then the caller sends a statement, and gets one back.
+
+// These are the largest sizes of the two kinds of messages, in bytes. Anybody can send proofs.
+const (
+	maxProofs    = 4 << 10
+	maxStatement = 4 << 20
+)
+
+// The labels of proofs differ, so that nobody can send a proof back to its sender.
+const (
+	byCaller   = "caller"
+	byAnswerer = "answerer"
+)
+
+// errUnrelated is returned when the other machine has proved no key that this node has.
+var errUnrelated = errors.New("the machine does not know this cluster, or its release is too old")
+
+// statement is what a machine says in an exchange.
+type statement struct {
+	lineage.Standing
+	Name string `json:"name"`
+	// Report is sent by a superseded node whose replicas do not change any more. Verdict is the successor's answer to
+	// the latest one.
+	Report  *report  `json:"report,omitempty"`
+	Verdict *verdict `json:"verdict,omitempty"`
+	// Token orders a superseded node to rejoin with this join token. Refusal says why the node has not done so.
+	Token   string `json:"token,omitempty"`
+	Refusal string `json:"refusal,omitempty"`
+}
+
+type report struct {
+	Replicas []lineage.Replica `json:"replicas"`
+}
+
+type verdict struct {
+	Diverged []string `json:"diverged"`
+}
+
+// prover makes and checks the proofs of one TLS session.
+type prover struct {
+	keys    lineage.Keys[[]byte]
+	session []byte
+}
+
+func (c *Cluster) proverFor(conn *tls.Conn) (prover, error) {
+	state := conn.ConnectionState()
+	session, err := state.ExportKeyingMaterial("EXPERIMENTAL pmsapp lineage", nil, sha256.Size)
+	return prover{c.id.lineageKeys(), session}, err
+}
+
+func (p prover) proof(key []byte, label string) []byte {
+	h := hmac.New(sha256.New, key)
+	h.Write(p.session)
+	h.Write([]byte(label))
+	return h.Sum(nil)
+}
+
+func (p prover) send(conn io.Writer, label string) error {
+	var all lineage.Keys[[]byte]
+	for _, k := range p.keys.Present {
+		all.Present = append(all.Present, p.proof(k, label))
+	}
+	for _, k := range p.keys.Former {
+		all.Former = append(all.Former, p.proof(k, label))
+	}
+	return writeBody(conn, all)
+}
+
+// check reads the proofs of the other machine. It returns errUnrelated for a stranger.
+func (p prover) check(conn io.Reader, label string) (lineage.Relation, error) {
+	var theirs lineage.Keys[[]byte]
+	if err := readBody(conn, maxProofs, &theirs); err != nil {
+		return lineage.Stranger, err
+	}
+	r := lineage.RelationOf(p.keys, theirs, func(key, proof []byte) bool {
+		return hmac.Equal(p.proof(key, label), proof)
+	})
+	if r == lineage.Stranger {
+		return r, errUnrelated
+	}
+	return r, nil
+}
+
+func writeBody(conn io.Writer, v any) error {
+	body, err := json.Marshal(v)
+	if err != nil {
+		return fmt.Errorf("encoding a message: %w", err)
+	}
+	return writeMessage(conn, message{Body: body})
+}
+
+func readBody(conn io.Reader, limit uint32, v any) error {
+	m, err := readMessage(conn, limit)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(m.Body, v)
+}
+
+// statementFor returns what this node says to the node with a name, which may be empty.
+func (c *Cluster) statementFor(name string) statement {
+	s := statement{Standing: c.lineageStanding(), Name: c.id.Name}
+	if last := c.lineage.parked.Load(); last != nil {
+		s.Report = &report{}
+		if c.cfg.Replicas != nil {
+			s.Report.Replicas = c.cfg.Replicas()
+		}
+		for i, r := range s.Report.Replicas {
+			s.Report.Replicas[i].Catalog = cmp.Or(last.Volumes[r.Volume].Lineage, last.Trash[r.Volume].Volume.Lineage)
+		}
+	}
+	// Only the leader is sure to have a current catalog.
+	if seen := c.lineage.contactWith(name); seen.report != nil && c.IsLeader() {
+		s.Verdict = &verdict{lineage.Compare(c.State(), seen.report.Replicas).Names()}
+	}
+	return s
+}
+
+// hear acts on what another machine has said.
+func (c *Cluster) hear(r lineage.Relation, other statement) {
+	c.obey(r, other)
+	mine := c.lineageStanding()
+	if (r == lineage.Predecessor || r == lineage.Sibling) && other.Origin.ID != mine.Origin.ID {
+		// A caller has spoken before it has heard this node's answer.
+		c.sight(other.Name, contact{isSuperseded: other.Meet(r.Inverse(), mine).IsSuperseded(), report: other.Report})
+	}
+}
+
+// exchange calls the machine at an address, sends mine, and acts on the answer.
+func (c *Cluster) exchange(ctx context.Context, to route, mine statement) (theirs statement, err error) {
+	conn, err := openStream(ctx, to, &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true}, streamLineage)
+	if err != nil {
+		return theirs, err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	p, err := c.proverFor(conn)
+	if err != nil {
+		return theirs, err
+	}
+	var r lineage.Relation
+	if err = p.send(conn, byCaller); err == nil {
+		r, err = p.check(conn, byAnswerer)
+	}
+	if err != nil {
+		if ctx.Err() == nil {
+			c.sightUnaware(conn)
+		}
+		return theirs, fmt.Errorf("%s: %w", to.addr, errUnrelated)
+	}
+	if err = writeBody(conn, mine); err == nil {
+		err = readBody(conn, maxStatement, &theirs)
+	}
+	if err != nil {
+		return theirs, fmt.Errorf("%w: %s: %w", ErrCall, to.addr, err)
+	}
+	c.hear(r, theirs)
+	return theirs, nil
+}
+
+// answerExchange is the other end of exchange.
+func (c *Cluster) answerExchange(conn net.Conn, _ ids.Node) {
+	defer conn.Close()
+	conn.SetDeadline(time.Now().Add(handshakeTimeout))
+	p, err := c.proverFor(conn.(*stream).Conn.(*tls.Conn))
+	if err != nil {
+		return
+	}
+	var theirs statement
+	r, err := p.check(conn, byCaller)
+	if err != nil || p.send(conn, byAnswerer) != nil || readBody(conn, maxStatement, &theirs) != nil {
+		return
+	}
+	c.hear(r, theirs)
+	mine := c.statementFor(theirs.Name)
+	if theirs.Token != "" {
+		if err := c.prepareRejoin(r, theirs); err != nil {
+			mine.Refusal = err.Error()
+		} else {
+			defer c.cfg.Observer.Failed(ErrRejoins) // after the answer
+		}
+	}
+	conn.SetDeadline(time.Now().Add(handshakeTimeout))
+	_ = writeBody(conn, mine) // if this fails, the caller sees the end of the stream
+}

@@ -1,0 +1,96 @@
+package cluster
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/lineage"
+)
+
+// The files lineage_*.go keep a former cluster from serving beside its successor. See internal/lineage/DESIGN.md.
+
+// maxFormerKeys is how many keys of former lineages a cluster keeps. The oldest ones are dropped.
+const maxFormerKeys = 16
+
+// ancestry is what a cluster keeps of the lineages that it has left. It is never changed in place.
+type ancestry struct {
+	Origin lineage.Origin       `json:"origin"`
+	Keys   [][]byte             `json:"keys,omitempty"` // the newest first
+	Nodes  []lineage.FormerNode `json:"nodes,omitempty"`
+}
+
+// newAncestry returns that of the lineage which begins with the state first, on the node with this name.
+func newAncestry(first *catalog.State, name string, keys [][]byte, restored bool) *ancestry {
+	a := &ancestry{Nodes: lineage.FormerNodes(first, name), Origin: lineage.Origin{ID: first.Lineage, Base: first.Base,
+		Time: time.Now().UTC(), Node: name, Restored: restored}}
+	for _, k := range keys {
+		isKnown := slices.ContainsFunc(a.Keys, func(o []byte) bool { return bytes.Equal(o, k) })
+		if !isKnown && len(a.Keys) < maxFormerKeys {
+			a.Keys = append(a.Keys, k)
+		}
+	}
+	return a
+}
+
+// ancestry returns the zero value if the cluster is in its first lineage.
+func (id *identity) ancestry() ancestry {
+	id.lock.RLock()
+	defer id.lock.RUnlock()
+	if id.Ancestry == nil {
+		return ancestry{}
+	}
+	return *id.Ancestry
+}
+
+func (id *identity) lineageKeys() lineage.Keys[[]byte] {
+	all := lineage.Keys[[]byte]{Former: id.ancestry().Keys}
+	for _, k := range id.counting() {
+		all.Present = append(all.Present, derive(k.Secret, "lineage"))
+	}
+	return all
+}
+
+// successorKeys returns the keys that a successor of this node's lineage needs.
+func (id *identity) successorKeys() [][]byte {
+	all := id.lineageKeys()
+	return slices.Concat(all.Present, all.Former)
+}
+
+// LineageKeys returns the keys for a backup of the catalog. A cluster that is restored from it needs them to supersede
+// this one.
+func (c *Cluster) LineageKeys() [][]byte { return c.id.successorKeys() }
+
+// LineageKeysIn is like LineageKeys, for a state directory. It returns nil unless that has a readable identity of this
+// cluster.
+func LineageKeysIn(dir string, of ids.Cluster) [][]byte {
+	id, err := loadIdentity(dir)
+	if err != nil || id.Cluster != of {
+		return nil
+	}
+	return id.successorKeys()
+}
+
+// settleFormerNodes records which former nodes have rejoined or were removed. The catalog says so, too, but a node that
+// starts has only an old snapshot of it.
+func (c *Cluster) settleFormerNodes() {
+	st, a := c.State(), c.id.ancestry()
+	isNews := func(n lineage.FormerNode) bool { return !n.Settled && !st.IsFormer(n.ID) }
+	if st.Lineage != a.Origin.ID || !slices.ContainsFunc(a.Nodes, isNews) {
+		return
+	}
+	a.Nodes = slices.Clone(a.Nodes)
+	for i, n := range a.Nodes {
+		a.Nodes[i].Settled = !st.IsFormer(n.ID)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.id.lock.Lock()
+	c.id.Ancestry = &a
+	c.id.lock.Unlock()
+	if err := c.id.save(c.cfg.Dir); err != nil {
+		c.log.Error("the list of former nodes could not be saved", "err", err)
+	}
+}

@@ -1,0 +1,224 @@
+package cluster
+
+import (
+	"context"
+	"crypto/tls"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/lineage"
+)
+
+// This file decides when a node exchanges lineages, and with whom. See "Before it serves" in
+// internal/lineage/DESIGN.md.
+
+const (
+	// announceEvery is how often a cluster calls its former nodes, and a superseded node its peers.
+	announceEvery = 2 * time.Second
+	// recently is how long it counts that this node has had a leader, or has heard from a machine.
+	recently = 10 * time.Second
+	// A new leader waits so long for a connection to a silent node: connectAfterStart if the network is known to work,
+	// and otherwise connectAfterOutage, which outlasts one repetition of an ARP request.
+	connectAfterStart  = 50 * time.Millisecond
+	connectAfterOutage = 1200 * time.Millisecond
+)
+
+// lineageState is what a running node knows of other lineages.
+type lineageState struct {
+	superseded atomic.Pointer[Supersession] // nil: this node is not
+	// parked is nil unless the node has been superseded since its start, so that its replicas do not change. Then it is
+	// the state after all entries of its log.
+	parked    atomic.Pointer[catalog.State]
+	strangers chan string // addresses at which a machine with other keys has answered
+
+	recording slowLock // held while superseded changes, or a rejoin is prepared; guards isActive
+	isActive  bool     // the node has started without being superseded
+
+	mu        sync.Mutex         // guards the fields below
+	contacts  map[string]contact // by the name of a former node
+	hadLeader time.Time          // when this node last knew a leader that may serve
+	// hadNetwork is when a start, of this node or of a peer, last showed that the network works.
+	hadNetwork time.Time
+}
+
+// contact is the latest thing that a cluster has heard from a former node.
+type contact struct {
+	at           time.Time
+	isSuperseded bool
+	report       *report
+}
+
+func newLineageState() *lineageState {
+	return &lineageState{strangers: make(chan string, catalog.MaxNodes), recording: newSlowLock(),
+		contacts: map[string]contact{}}
+}
+
+// contactWith returns the zero value if the node has not been heard recently.
+func (l *lineageState) contactWith(name string) contact {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if seen := l.contacts[name]; time.Since(seen.at) < recently {
+		return seen
+	}
+	return contact{}
+}
+
+func (l *lineageState) networkWorks() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.hadNetwork = time.Now()
+}
+
+// metStranger has watchLineage call an address. It does not block.
+func (l *lineageState) metStranger(addr string) {
+	select {
+	case l.strangers <- addr:
+	default: // Raft and gossip call that address again
+	}
+}
+
+// sight records a contact if a former node has this name.
+func (c *Cluster) sight(name string, seen contact) {
+	if slices.ContainsFunc(c.id.ancestry().Nodes, func(n lineage.FormerNode) bool { return n.Name == name }) {
+		c.lineage.mu.Lock()
+		defer c.lineage.mu.Unlock()
+		seen.at = time.Now()
+		c.lineage.contacts[name] = seen
+	}
+}
+
+// sightUnaware records a former node that has refused the exchange. Its certificate cannot be verified, but it only
+// causes a warning.
+func (c *Cluster) sightUnaware(conn *tls.Conn) {
+	for _, n := range c.id.ancestry().Nodes {
+		// A node that is restarting closes its connections, too.
+		if isNode(conn, n.ID) && !c.lineage.contactWith(n.Name).isSuperseded {
+			c.sight(n.Name, contact{})
+		}
+	}
+}
+
+// FormerNodes describes the nodes of the former lineage that this cluster awaits, and those that run although they
+// were removed.
+func (c *Cluster) FormerNodes() (all []lineage.Sighting) {
+	st, a := c.State(), c.id.ancestry()
+	for _, n := range a.Nodes {
+		seen := c.lineage.contactWith(n.Name)
+		s := lineage.Sighting{FormerNode: n,
+			CanTell: len(a.Keys) > 0 && st.Nodes[n.ID].Version >= catalog.LineageKeysSince}
+		switch {
+		case seen.report != nil:
+			s.Presence, s.Diverged = lineage.Superseded, lineage.Compare(st, seen.report.Replicas).Names()
+		case seen.isSuperseded:
+			s.Presence = lineage.Stopping
+		case !seen.at.IsZero():
+			s.Presence = lineage.Unaware
+		}
+		if _, hasName := st.NodeLike(n.Name); st.IsFormer(n.ID) || !hasName && s.Presence != lineage.Silent {
+			all = append(all, s)
+		}
+	}
+	return all
+}
+
+// exchangeWith calls all these machines at once, and waits at most evidenceTimeout for them.
+func (c *Cluster) exchangeWith(ctx context.Context, routes ...route) {
+	ctx, cancel := context.WithTimeout(ctx, evidenceTimeout)
+	defer cancel()
+	var all sync.WaitGroup
+	for _, to := range routes {
+		all.Go(func() {
+			name := ""
+			for _, n := range c.id.ancestry().Nodes {
+				if slices.Contains(n.Addresses(), to.addr) {
+					name = n.Name
+				}
+			}
+			if _, err := c.exchange(ctx, to, c.statementFor(name)); err != nil {
+				c.log.Debug("no exchange of lineages", "address", to.addr, "err", err)
+			}
+		})
+	}
+	all.Wait()
+}
+
+// toAnnounce returns the machines that this node calls by itself: the former nodes that it awaits and, if it is
+// superseded, its peers.
+func (c *Cluster) toAnnounce() (all []route) {
+	var addrs []string
+	for _, n := range c.id.ancestry().Nodes {
+		if !n.Settled {
+			addrs = append(addrs, n.Addresses()...)
+		}
+	}
+	if c.isSuperseded() {
+		addrs = append(addrs, c.others()...)
+	}
+	slices.Sort(addrs)
+	for _, addr := range slices.Compact(addrs) {
+		if addr != c.cfg.Advertise {
+			all = append(all, route{addr, c.id.connect})
+		}
+	}
+	return all
+}
+
+// watchLineage announces this node's lineage regularly, and asks machines with other keys for theirs.
+func (c *Cluster) watchLineage() {
+	tick := time.NewTicker(announceEvery)
+	defer tick.Stop()
+	call := func(routes ...route) { c.work.Go(func() { c.exchangeWith(c.ctx, routes...) }) }
+	call(c.toAnnounce()...)
+	asked := map[string]bool{} // the strangers since the last tick
+	for {
+		select {
+		case <-c.ctx.Done():
+			return
+		case addr := <-c.lineage.strangers:
+			if !asked[addr] {
+				asked[addr] = true
+				call(route{addr, c.id.connect})
+			}
+		case <-tick.C:
+			clear(asked)
+			call(c.toAnnounce()...)
+			c.noteLeader()
+		}
+	}
+}
+
+// noteLeader records it if a node leads that may serve.
+func (c *Cluster) noteLeader() {
+	if n, known := c.State().Nodes[c.Leader()]; known && !n.Witness && (n.ID != c.Self() || c.IsLeader()) {
+		c.lineage.mu.Lock()
+		defer c.lineage.mu.Unlock()
+		c.lineage.hadLeader = time.Now()
+	}
+}
+
+// mayLead is called on a new leader, and returns false if it is superseded. After an outage it first calls the storage
+// nodes that have not answered Raft, because an admin may have forced the quorum there meanwhile.
+func (c *Cluster) mayLead() bool {
+	c.lineage.mu.Lock()
+	isFailover, limit := time.Since(c.lineage.hadLeader) < recently, connectAfterOutage
+	if time.Since(c.lineage.hadNetwork) < recently {
+		limit = connectAfterStart
+	}
+	c.lineage.mu.Unlock()
+	var silent []route
+	for _, n := range c.present() {
+		if !isFailover && n.ID != c.Self() && !n.Witness &&
+			c.transport.silence(raft.ServerID(n.ID.String())) > c.cfg.HeartbeatTimeout {
+			for _, addr := range append(lineage.Cables(n), n.Address) {
+				silent = append(silent, route{addr, c.id.connect}.within(limit))
+			}
+		}
+	}
+	c.exchangeWith(c.ctx, silent...)
+	return !c.isSuperseded()
+}

@@ -1,0 +1,121 @@
+package lineage
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// FormerNode is a node of the lineage that a cluster has left.
+type FormerNode struct {
+	ID      ids.Node `json:"id"`
+	Name    string   `json:"name"`
+	Address string   `json:"address"`          // for other nodes
+	Cables  []string `json:"cables,omitempty"` // as the function of that name returns them
+	Witness bool     `json:"witness,omitempty"`
+	Settled bool     `json:"settled,omitempty"` // it has rejoined, or was removed
+}
+
+// FormerNodes returns the other nodes in the first state of a new lineage, which begins on the node with this name.
+func FormerNodes(first *catalog.State, name string) (all []FormerNode) {
+	for _, n := range first.NodesByName() {
+		if self, _ := first.NodeLike(name); n.ID != self.ID {
+			all = append(all, FormerNode{ID: n.ID, Name: n.Name, Address: n.Address, Cables: Cables(n),
+				Witness: n.Witness})
+		}
+	}
+	return all
+}
+
+// Cables returns the addresses at which other nodes reach a node by its direct cables. A node that has other keys
+// answers no probe, so the usual choice among the links does not find these.
+func Cables(n catalog.Node) (addrs []string) {
+	if own, err := netip.ParseAddrPort(n.Address); err == nil {
+		for _, cable := range n.Cables() {
+			if cable.Addr() != own.Addr() {
+				addrs = append(addrs, netip.AddrPortFrom(cable.Addr(), own.Port()).String())
+			}
+		}
+	}
+	return addrs
+}
+
+// Addresses returns all addresses of the node, without empty ones.
+func (n FormerNode) Addresses() []string {
+	return slices.DeleteFunc(append([]string{n.Address}, n.Cables...), func(a string) bool { return a == "" })
+}
+
+// Replica is what a superseded node reports of one of its replicas.
+type Replica struct {
+	Volume  ids.Volume  `json:"volume"`
+	Pool    ids.Pool    `json:"pool"`
+	Lineage ids.Lineage `json:"lineage"` // in its superblock
+	Seq     uint64      `json:"seq"`     // its highest mark number
+	// Catalog is the volume's lineage in the node's catalog. It is zero if that is lost, or lacks the volume.
+	Catalog ids.Lineage `json:"catalog,omitzero"`
+}
+
+// hasRivalForce tells whether the superseded cluster has forced the volume, too, so that mark numbers prove nothing.
+func (r Replica) hasRivalForce(v *catalog.Volume) bool {
+	return !v.Foreign && !v.Adopted.Previous.IsZero() && !r.Catalog.IsZero() && r.Catalog != v.Adopted.Previous &&
+		r.Seq != 0
+}
+
+// Divergence describes the volumes to which a superseded node may have writes that its successor lacks.
+type Divergence struct {
+	// Kept and Lost have their sorted names. After a rejoin, a snapshot keeps the replicas of those in Kept. The
+	// snapshot of a share has no files, and there is none if the volume was forced before an upgrade was finished.
+	Kept, Lost []string
+	// Rivals has those for which the catalog needs a RivalForce before the rejoin.
+	Rivals []ids.Volume
+}
+
+// Names returns the sorted names of all volumes.
+func (d Divergence) Names() []string {
+	return slices.Sorted(slices.Values(slices.Concat(d.Kept, d.Lost)))
+}
+
+// Compare compares the replicas of a superseded node with the catalog of its successor.
+func Compare(st *catalog.State, replicas []Replica) (d Divergence) {
+	for _, r := range replicas {
+		v, ok := st.Volumes[r.Volume]
+		if !ok {
+			v = st.Trash[r.Volume].Volume
+		}
+		if r.hasRivalForce(&v) {
+			d.Rivals = append(d.Rivals, v.ID)
+		} else if !v.Diverged(r.Pool, r.Lineage, r.Seq) {
+			continue
+		}
+		if v.Share || v.Adopted.NextMark == 0 {
+			d.Lost = append(d.Lost, v.Name)
+		} else {
+			d.Kept = append(d.Kept, v.Name)
+		}
+	}
+	slices.Sort(d.Kept)
+	slices.Sort(d.Lost)
+	d.Kept, d.Lost = slices.Compact(d.Kept), slices.Compact(d.Lost)
+	return d
+}
+
+// Presence says what a cluster has lately heard from a former node.
+type Presence uint8
+
+// These are the kinds of presence.
+const (
+	Silent     Presence = iota
+	Unaware             // it runs, and has not been superseded
+	Stopping            // it is superseded, and has not reported its replicas yet
+	Superseded          // it waits for a rejoin
+)
+
+// Sighting describes a former node that a cluster still awaits, or that runs although it was removed.
+type Sighting struct {
+	FormerNode
+	Presence Presence
+	CanTell  bool     // the node will learn that it is superseded, as far as the cluster knows
+	Diverged []string // Divergence.Names
+}

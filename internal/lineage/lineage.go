@@ -1,0 +1,122 @@
+// Package lineage decides which of two clusters goes on when both descend from one, as after a forced quorum or a
+// restore of the catalog. The other one is superseded, which prevents or ends a split brain. See DESIGN.md.
+package lineage
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Origin says how a lineage of the catalog began. It is zero for the first lineage of a cluster.
+type Origin struct {
+	ID       ids.Lineage `json:"id"`
+	Base     uint64      `json:"base"` // its first epoch
+	Time     time.Time   `json:"time"`
+	Node     string      `json:"node"`               // the name of the node on which it began
+	Restored bool        `json:"restored,omitempty"` // it began with a backup, and not with a forced quorum
+}
+
+// IsZero tells whether o is the zero value.
+func (o Origin) IsZero() bool { return o.ID.IsZero() }
+
+// After tells whether o is a newer lineage than p.
+func (o Origin) After(p Origin) bool {
+	return o.ID != p.ID &&
+		cmp.Or(cmp.Compare(o.Base, p.Base), o.Time.Compare(p.Time), slices.Compare(o.ID[:], p.ID[:])) > 0
+}
+
+// Relation is what another machine is to this node, by the keys that both have proved.
+type Relation uint8
+
+// These are the relations.
+const (
+	Stranger    Relation = iota
+	Peer                 // both belong to one lineage
+	Successor            // its lineage has left the one of this node
+	Predecessor          // the lineage of this node has left its one
+	Sibling              // both lineages have left the same one
+)
+
+// Inverse returns what this node is to the other machine.
+func (r Relation) Inverse() Relation {
+	switch r {
+	case Successor:
+		return Predecessor
+	case Predecessor:
+		return Successor
+	}
+	return r
+}
+
+// Keys has the lineage keys of a node, or proofs of them.
+type Keys[K any] struct {
+	Present []K `json:"present"` // two while the cluster's keys are being changed
+	Former  []K `json:"former"`
+}
+
+// RelationOf returns what the holder of theirs is to the holder of mine. matches tells whether a key of theirs is one
+// of mine.
+func RelationOf[M, T any](mine Keys[M], theirs Keys[T], matches func(M, T) bool) Relation {
+	share := func(a []M, b []T) bool {
+		return slices.ContainsFunc(a, func(m M) bool {
+			return slices.ContainsFunc(b, func(t T) bool { return matches(m, t) })
+		})
+	}
+	switch {
+	case share(mine.Present, theirs.Present):
+		return Peer
+	case share(mine.Present, theirs.Former):
+		return Successor
+	case share(mine.Former, theirs.Present):
+		return Predecessor
+	case share(mine.Former, theirs.Former):
+		return Sibling
+	}
+	return Stranger
+}
+
+// Standing is what a node knows of its own lineage.
+type Standing struct {
+	Origin       Origin `json:"origin,omitzero"`
+	SupersededBy Origin `json:"superseded_by,omitzero"` // the newest lineage that has superseded it; zero: none has
+	// AwaitsFormer says that some node of the former lineage has neither rejoined nor been removed.
+	AwaitsFormer bool `json:"awaits_former,omitempty"`
+}
+
+// IsSuperseded tells whether the node must not serve.
+func (s Standing) IsSuperseded() bool { return !s.SupersededBy.IsZero() }
+
+// Newest returns the newest lineage that the node knows.
+func (s Standing) Newest() Origin {
+	if s.IsSuperseded() {
+		return s.SupersededBy
+	}
+	return s.Origin
+}
+
+// Meet returns the standing of a node after it has heard that of another machine.
+func (s Standing) Meet(r Relation, other Standing) Standing {
+	var by Origin
+	switch r {
+	case Peer:
+		by = other.SupersededBy
+	case Successor:
+		by = other.Newest()
+	case Predecessor, Sibling:
+		if s.AwaitsFormer && other.Newest().After(s.Origin) {
+			by = other.Newest()
+		}
+	}
+	if !by.IsZero() && (!s.IsSuperseded() || by.After(s.SupersededBy)) {
+		s.SupersededBy = by
+	}
+	return s
+}
+
+// MayRejoin tells whether a node follows the order of another machine to join its cluster. s is the result of Meet.
+func (s Standing) MayRejoin(r Relation, other Standing) bool {
+	return (r == Successor || r == Sibling) && s.IsSuperseded() && s.SupersededBy.ID == other.Origin.ID
+}

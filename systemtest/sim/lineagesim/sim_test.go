@@ -1,0 +1,47 @@
+package lineagesim
+
+import (
+	"flag"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/internal/seed"
+)
+
+var seedsFlag = flag.Uint64("seeds", 1000, "TestFixedSeeds, TestFreshSeeds: how many")
+
+func try(t *testing.T, first uint64) {
+	all := map[string]int{}
+	for seed := first; seed < first+*seedsFlag; seed++ {
+		stats, err := run(seed, "")
+		if err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
+		for what, n := range stats {
+			all[what] += n
+		}
+	}
+	if t.Log(all); all["rejoins"] == 0 || all["leaders that were stopped"] == 0 {
+		t.Error("the runs have not reached what they are for")
+	}
+}
+
+func TestFixedSeeds(t *testing.T) { try(t, 1) }
+
+// TestFreshSeeds runs other seeds for each commit.
+func TestFreshSeeds(t *testing.T) { try(t, seed.Rand(t).Uint64N(1<<40)+1<<20) }
+
+// TestPlantedFaults breaks each rule in turn. The simulation has to notice that, or it would prove nothing.
+func TestPlantedFaults(t *testing.T) {
+	for _, f := range []fault{startsUnasked, leadsUnasked, forgets, dropsOlderKeys, bothYield, overruleIsOld,
+		formerKeysLast, trustsMarks, rejoinsBlindly} {
+		t.Run(string(f), func(t *testing.T) {
+			for seed := range uint64(1000) {
+				if _, err := run(seed, f); err != nil {
+					t.Logf("seed %d: %v", seed, err)
+					return
+				}
+			}
+			t.Error("no run has noticed it")
+		})
+	}
+}

@@ -12,7 +12,7 @@ import (
 // This file connects package survivor with the node, for the last survivor that begins its cluster anew.
 
 // errRestart ends a node that Serve is to start again in the same process.
-var errRestart = errors.New("the node restarts to begin its cluster anew, or to encrypt its state")
+var errRestart = errors.New("the node restarts")
 
 // Restart implements admin.Life.
 func (n *node) Restart() {

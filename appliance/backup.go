@@ -68,7 +68,7 @@ func OfflineBackup(cfg config.Config) ([]byte, error) {
 	} else if _, has := local.Ring.Find(s.AtRest.Key); !has {
 		s.AtRest.Key = string(keys[0].ID())
 	}
-	return writeBackup(s, local)
+	return writeBackup(s.WithLineageKeys(cluster.LineageKeysIn(cfg.State, s.Cluster)), local)
 }
 
 // ReadBackup reads a backup from a file. The error is cluster.ErrBackup if the file is not a valid backup.

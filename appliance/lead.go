@@ -158,7 +158,7 @@ func (l *leadership) Copied(addr string) {
 }
 
 // Failed implements cluster.Observer.
-func (l *leadership) Failed(err error) { l.node.fail(err) }
+func (l *leadership) Failed(err error) { l.node.fail(restartIfSuperseded(err)) }
 
 // Serving implements controller.Observer.
 func (l *leadership) Serving(v catalog.Volume, dev block.Device) {

@@ -54,13 +54,14 @@ type knownNode struct {
 }
 
 const (
+	knownName = "known"
 	knownHead = "pmsapp known 1 "
 	maxKnown  = 64 << 10
 )
 
 // openMemory reads the file. If that fails, or it belongs to another cluster, it is ignored, and written again later.
 func openMemory(dir string, of ids.Cluster, log *slog.Logger) *memory {
-	m := &memory{path: filepath.Join(dir, "known"), log: log}
+	m := &memory{path: filepath.Join(dir, knownName), log: log}
 	if fi, err := os.Stat(m.path); err == nil && fi.Size() > maxKnown {
 		log.Error("the file with the cluster's nodes is damaged; a leader will send the list again", "path", m.path)
 		return m

@@ -161,6 +161,8 @@ func (n *node) run(ctx context.Context, reloads <-chan config.Reloadable) (err e
 	defer func() { n.ending.unwind(); err = errors.Join(err, n.closed) }()
 	for _, phase := range []func(context.Context) error{
 		n.openPower, // first, so that the UPS's server waits until everything else is closed
+		// Before the identity is read, because it may replace that.
+		n.completeRejoin,
 		n.identify,  // before anything is changed: it must be clear which node of which cluster this machine is
 		n.beginAnew, // before the catalog is opened, because it may replace that
 		n.checkNeeds,
@@ -169,9 +171,10 @@ func (n *node) run(ctx context.Context, reloads <-chan config.Reloadable) (err e
 		// Before the cluster: replicas record how far the catalog was, and the cluster checks that (invariant 9,
 		// Votes).
 		n.openReplicas,
-		n.listen,         // before anything runs: if a port is in use, the admin has to be told at once
-		n.openCluster,    // from here on other nodes ask this one; most questions wait until the start is complete
-		n.openTargets,    // what hosts and other nodes log in to
+		n.listen,      // before anything runs: if a port is in use, the admin has to be told at once
+		n.openCluster, // from here on other nodes ask this one; most questions wait until the start is complete
+		n.openTargets, // what hosts and other nodes log in to
+		n.closeIfSuperseded,
 		n.openLeader,     // what this node does when it leads
 		n.openBackupJobs, // uses the controller
 		n.openAdmin,      // last, since it uses everything above
@@ -211,7 +214,7 @@ func (n *node) run(ctx context.Context, reloads <-chan config.Reloadable) (err e
 	n.shares.CloseSockets()
 	// 3. No new API request is accepted, and those under way finish. They need everything that is closed below.
 	n.ending.now("an admin's requests")
-	if err := n.web.Shutdown(stop); err != nil {
+	if errors.Is(cause, cluster.ErrSuperseded) || n.web.Shutdown(stop) != nil { // each further write would diverge
 		n.web.Close()
 	}
 	// 4. The mirrors end. I/O that they still hold fails with block.ErrEnded, and the hosts repeat it elsewhere.

@@ -181,6 +181,7 @@ func initWith(ctx context.Context, cfg config.Config, backup string, keys []reco
 		if err != nil {
 			return Made{}, err
 		}
+		addFormerKeys(old, cfg.State)
 	}
 	token := filepath.Join(cfg.State, TokenName)
 	m, err := cluster.Init(cfg.State, cfg.Name, a.cluster, old, func(ca *x509.Certificate) (string, error) {

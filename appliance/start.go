@@ -137,7 +137,8 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 		ElectionTimeout: t.Election, LeaseTimeout: t.Lease, Observer: n.lead, Log: n.log,
 		DiskWrote: n.replicas.HomeWrote, Listed: n.pools.Listed,
 		Dial: router.DialCluster, Accept: router.Listen, Divert: router.Divert,
-		Packet: n.lead.links.watcher.Take, Backup: n.relayBackup}, n.questions())
+		Packet: n.lead.links.watcher.Take, Backup: n.relayBackup,
+		Replicas: n.reportReplicas, Encrypted: n.local.Encrypted}, n.questions())
 	if err != nil {
 		return err
 	}
@@ -287,7 +288,9 @@ func (n *node) openAdmin(context.Context) error {
 		Targets: n.targets, Target: n.target, NFS: n.shares, VirtualAddress: n.virtual, Recent: n.recent,
 		Started: time.Now(), Config: n.cfg, Backups: keeper, Counts: &n.io, Views: following, Jobs: n.jobs,
 		Homes: n.homes, Runner: n.runner, Listens: n.listeningReport, Findings: n.findings.get, Local: n.local,
-		WriteBackup: func(st *catalog.State) ([]byte, error) { return writeBackup(st, n.local) }})
+		WriteBackup: func(st *catalog.State) ([]byte, error) {
+			return writeBackup(st.WithLineageKeys(n.cluster.LineageKeys()), n.local)
+		}})
 	n.api = api.NewServer(n.admin, n.adminDigest, n.log)
 	n.api.Own(n.ownToken())
 	n.api.Metrics(metrics.Handler(n.cfg.Name, n.admin, &n.io, version.Short(), n.log))

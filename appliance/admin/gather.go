@@ -28,6 +28,10 @@ func (b *Backend) gather(ctx context.Context) health.Facts {
 	f := health.Facts{Now: time.Now(), State: st, Controller: b.Controller.Status(), Self: self, Leading: b.Leading(),
 		LookedFor: b.Cluster.LookedFor(), Virtual: b.Virtual, Used: b.storage.UsedSpace(),
 		Separated: separated(NamesIn(st, b.Node.Remembered), b.Node.Links())}
+	if s, is := b.Cluster.Superseded(); is {
+		f.Superseded = &health.Supersession{Name: b.Name, By: s.By, Diverged: s.Diverged}
+	}
+	f.Former = b.Cluster.FormerNodes()
 	if leader, known := st.Nodes[b.Cluster.Led()]; known {
 		f.Leader = leader.ID
 	}

@@ -26,6 +26,7 @@ type fake struct {
 	UpgradeBackend
 	MeetBackend
 	AloneBackend
+	RejoinBackend
 	LingerBackend
 	RemovalBackend
 	AdminBackend

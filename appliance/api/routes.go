@@ -12,7 +12,7 @@ func (s *Server) table() []call {
 	return slices.Concat(
 		on(b, getStatus, getEvents, removeNode, addPool, transfer, shutdownCluster),
 		on(b, getCapacity, newToken, getJoinTokens, endJoinToken, getCertificate, getKeys, changeKeys, getUpgrade,
-			finishUpgrade, meet, goAlone, linger, setAdmin),
+			finishUpgrade, meet, goAlone, rejoinNode, linger, setAdmin),
 		s.fileCalls(),
 		on(b, getVolumes, getVolume, createVolume, deleteVolume, resizeVolume, setDurability, scrub, resync,
 			renameVolume, getRenameEffects, setLabels, setServer, setUse, setVolume),

@@ -91,6 +91,7 @@ type Backend interface {
 	UpgradeBackend
 	MeetBackend
 	AloneBackend
+	RejoinBackend
 	LingerBackend
 	EmptyingBackend
 	ReplacingBackend

@@ -43,10 +43,9 @@ func (cmd goAloneCmd) beginAnew(e *env) error {
 		return err
 	}
 	return e.done("%s leads alone, and what is written now has only one copy. Start the guests, and have them check "+
-		"their file systems.%s\nDo not start pmsApp on %s as they are: together they would serve their own copies. "+
-		"On each, put the state directory aside, and let it join under its old name. Their replicas are then "+
-		"overwritten.\nRepositories of backups are only read until you take them over; pmsapp status names them.",
-		a.Node, waitForForce(a)+sheetNeeded(a), and(lostNames(a)))
+		"their file systems.%s\nThe other nodes are superseded: pmsapp status says how each of them comes back.\n"+
+		"Repositories of backups are only read until you take them over; pmsapp status names them.",
+		a.Node, waitForForce(a)+sheetNeeded(a))
 }
 
 func lostNames(a api.Alone) (names []string) {

@@ -116,13 +116,13 @@ func tellPools(w io.Writer, pools []string, file string) {
 // tellRestored prints what the user has to do after a cluster was restored from a backup.
 func tellRestored(w io.Writer, made appliance.Made, config string) {
 	fmt.Fprintf(w, "Cluster %s begins anew here, from %s.\n", made.Cluster, describeBackup(*made.Backup))
-	fmt.Fprintf(w, "Its keys are new: other nodes that still run with the old ones are strangers. Stop them, and the "+
-		"hosts that use them.\n")
+	fmt.Fprintf(w, "Its keys are new. Stop the hosts that still use nodes of the old cluster.\n")
 	fmt.Fprintf(w, "The admin token, a new one too, is in %s.\n", made.TokenFile)
 	tellStart(w, config)
 	if len(made.Absent) > 0 {
-		fmt.Fprintf(w, "Then let %s join under the same names (pmsapp node token here, pmsapp join there), each with "+
-			"an empty state directory and its pools as they are.\n", strings.Join(made.Absent, ", "))
+		fmt.Fprintf(w, "Then let %s join under the same names, each with its pools as they are; pmsapp status says "+
+			"how. A machine with an empty state directory needs pmsapp node token here, and pmsapp join there.\n",
+			strings.Join(made.Absent, ", "))
 	}
 	fmt.Fprintf(w, "No volume is served until pmsapp volume force names the replica that it goes on with.\n")
 }

@@ -35,8 +35,8 @@ func mayBeginAnew(ctx context.Context, old *catalog.State) error {
 	if len(running) == 0 {
 		return nil
 	}
-	return fmt.Errorf("nodes of the cluster in this backup still run: %s. A new cluster beside them would take their "+
-		"virtual address, and hosts would lose their storage. Stop the hosts, and pmsApp on all nodes, and then "+
+	return fmt.Errorf("nodes of the cluster in this backup still run: %s. A new cluster would supersede them, "+
+		"and hosts would lose their storage. Stop the hosts, and pmsApp on all nodes, and then "+
 		"repeat the command; --yes begins the new cluster all the same", and(running))
 }
 

@@ -13,6 +13,7 @@ type nodeCmds struct {
 	Drain   nodeDrainCmd   `cmd:"" help:"Move all replicas of a node elsewhere."`
 	Replace nodeReplaceCmd `cmd:"" help:"Replace a node by another one, whether it runs or is dead."`
 	Remove  nodeRemoveCmd  `cmd:"" help:"Take a node out of the cluster, for good."`
+	Rejoin  nodeRejoinCmd  `cmd:"" help:"Take back a node that a forced quorum or a restore has superseded."`
 	Token   nodeTokenCmd   `cmd:"" help:"Make a token with which one machine can join."`
 	Restart nodeRestartCmd `cmd:"" help:"Restart this machine's node as soon as that is safe, and no other node is restarting."`
 	Cable   nodeCableCmds  `cmd:"" help:"Direct cables between storage nodes."`

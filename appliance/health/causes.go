@@ -26,6 +26,9 @@ func (f Facts) possibleCauses(w warning.Warning) (all []warning.ID) {
 			return []warning.ID{idOf(warning.StateDisk.Row, warning.Node(a.Unfit[0].Node))}
 		}
 	case warning.Absence, warning.Voters:
+		if absence, _ := a.(warning.Absence); absence.NotJoined {
+			return []warning.ID{idOf(warning.SplitBrain.Row, s), idOf(warning.Superseded.Row, s)}
+		}
 		if f.Votes-len(f.VotersAway()) <= f.Votes/2 {
 			return []warning.ID{noLeader}
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/lineage"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
@@ -24,6 +25,10 @@ type Facts struct {
 	Votes   int      // how many nodes vote
 	// LookedFor has the addresses at which this node looks for the others while no node leads.
 	LookedFor []string
+	// Superseded is nil unless a newer lineage has superseded this node. Former has the nodes of the lineage that this
+	// cluster has superseded.
+	Superseded *Supersession
+	Former     []lineage.Sighting
 
 	Virtual string // virtual.portal of this node's configuration; empty: there is no virtual address
 	Bound   bool   // this node leads, and has the virtual address

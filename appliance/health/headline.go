@@ -68,6 +68,8 @@ func (f Facts) effect() Headline {
 // whatHasStopped says for what hosts wait. It returns "" if they do not.
 func (f Facts) whatHasStopped() string {
 	switch stopped, held, changing := f.notServed(); {
+	case f.Superseded != nil:
+		return "This node serves nothing."
 	case f.Leader.IsZero():
 		return "No node leads: hosts wait."
 	case len(stopped) > 0 && len(held) == 0:

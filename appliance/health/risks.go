@@ -49,7 +49,7 @@ func (f Facts) risks() (all []warning.Warning) {
 	case len(f.Volumes) == 0 || isPlanned:
 	case f.StorageNodes() < 2:
 		all = append(all, few)
-	case f.Votes == 1:
+	case f.Votes == 1 && !f.awaitsFormer():
 		add(few, warning.Briefly("has only one node that votes",
 			"Keep the other nodes running: they get their votes when they have caught up."))
 	}

@@ -13,6 +13,9 @@ type rule func(Facts) []warning.Warning
 // Warnings returns all that is wrong now, or may do harm soon, in the order of the table of warnings. Similar warnings
 // are not merged yet.
 func Warnings(f Facts) []warning.Warning {
+	if f.Superseded != nil {
+		return only(f.Superseded.warning())
+	}
 	all := slices.Clone(f.Reported)
 	for _, find := range []rule{
 		twoVoters, noLeader, nodesAway, stateDisks, clocksApart, powerFaults, loopsFailing, machineFindings,
@@ -24,6 +27,7 @@ func Warnings(f Facts) []warning.Warning {
 		severalWriters, lostWrites, rootNotSquashed,
 		backupsAtRisk, catalogFilling, keysExposed, releases, upgradeReady,
 		maintenanceOverdue, volumesBackedUp,
+		formerNodes,
 	} {
 		all = append(all, find(f)...)
 	}

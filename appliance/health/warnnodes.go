@@ -43,7 +43,8 @@ func nodesAway(f Facts) (out []warning.Warning) {
 	for _, n := range f.Nodes {
 		if n.State == Dead || n.State == NotJoined {
 			out = append(out, warning.NodeAway.About(warning.Node(n.Name),
-				warning.Absence{NotJoined: n.State == NotJoined, WitnessSince: witnessSince(f, n)}))
+				warning.Absence{NotJoined: n.State == NotJoined, CanRejoin: f.canTell(n.ID),
+					WitnessSince: witnessSince(f, n)}))
 		}
 	}
 	return out

@@ -9,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/lineage"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
@@ -62,6 +63,22 @@ func (s *site) witnessIsAway(d time.Duration) {
 	a := warning.Pairs(nodesAway(s.Facts), s.State)[0].Next
 	a.Since = s.Now.Add(-d)
 	s.State.Alarms = map[string]catalog.Alarm{a.Key(): a}
+}
+
+// formerNode makes b a node of the former lineage that runs.
+func (s *site) formerNode(is lineage.Presence, diverged ...string) {
+	b := s.node(1)
+	b.State, b.Machine = NotJoined, nil
+	s.Former = []lineage.Sighting{{FormerNode: lineage.FormerNode{ID: b.ID, Name: b.Name}, Presence: is,
+		CanTell: is != lineage.Unaware, Diverged: diverged}}
+	s.volume("vm1", InSync, Unreachable)
+}
+
+// isSuperseded makes a, which answers, a node that b has superseded.
+func (s *site) isSuperseded(diverged ...string) {
+	s.Leader, s.Leading, s.node(1).State = ids.Node{}, false, Dead
+	s.Superseded = &Supersession{Name: s.node(0).Name, By: lineage.Origin{Node: s.node(1).Name, Time: s.Now},
+		Diverged: diverged}
 }
 
 // record changes the catalog's record of a volume.
@@ -144,6 +161,16 @@ func nodeStates() []troubled {
 			s.node(1).State, s.node(1).Release, s.node(1).Pools = NotJoined, "1.1.0", nil
 			s.volume("vm1", NotKnown).Restored = true
 		}},
+		{"former nodes that are off", func(s *site) {
+			s.node(1).State, s.node(2).State, s.Votes = NotJoined, NotJoined, 1
+			s.Former = []lineage.Sighting{{FormerNode: lineage.FormerNode{ID: s.node(1).ID}, CanTell: true}}
+			s.volume("vm1", InSync, Unreachable)
+		}},
+		{"a superseded node", func(s *site) { s.formerNode(lineage.Superseded) }},
+		{"a superseded node with writes", func(s *site) { s.formerNode(lineage.Superseded, "vm1") }},
+		{"a former node that cannot be told", func(s *site) { s.formerNode(lineage.Unaware) }},
+		{"this node is superseded", func(s *site) { s.isSuperseded() }},
+		{"this node is superseded, and has writes", func(s *site) { s.isSuperseded("vm1", "vm2") }},
 		{"state directories", func(s *site) {
 			s.node(0).Machine.Free = 400 << 20
 			s.node(1).Machine.Fault, s.node(1).Machine.Since = "the disk fails: input/output error", s.Now

@@ -24,6 +24,9 @@ func (m *Manager) GoAlone(ctx context.Context, g api.GoAlone) (api.Alone, error)
 
 // NoLeaderHint says what to do when the leader cannot be asked.
 func (m *Manager) NoLeaderHint() string {
+	if s, is := m.cfg.Cluster.Superseded(); is {
+		return "this node is superseded, so run the command on " + cmp.Or(s.By.Node, "a node of the newer cluster")
+	}
 	hint := ""
 	if m.cfg.Cluster.Leader().IsZero() {
 		hint = survivor.Hint(m.cfg.Cluster.Voters(), m.cfg.Cluster.Self(), m.cfg.Cluster.Witness())

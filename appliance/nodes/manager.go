@@ -14,6 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/lineage"
 	"github.com/pmsapp/pmsapp/internal/twonodes"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
@@ -28,6 +29,10 @@ type Cluster interface {
 	RemoveNode(ctx context.Context, request string, n ids.Node) error
 	GoAlone(context.Context, cluster.Alone) (twonodes.Plan, error)
 	JudgeLast(context.Context, cluster.Alone) (twonodes.Last, *catalog.State, error)
+	Superseded() (cluster.Supersession, bool)
+	FormerNodes() []lineage.Sighting
+	AskFormer(context.Context, lineage.FormerNode) ([]lineage.Replica, error)
+	OrderRejoin(ctx context.Context, n lineage.FormerNode, token string) error
 	Meet(ctx context.Context, addrs []string) error
 	LookedFor() []string
 

@@ -24,7 +24,7 @@ var inSteps = map[string]string{
 		accounts.EndSessions accounts.Login accounts.RemoveUser admin.FlattenVolume nodes.RemoveNode
 		admin.RemoveReplica storage.SetPoolClass storage.SetVolumeClass schedules.RunSchedule`,
 	"what comes before the step that can be refused is only a record, or is undone": `admin.RestoreSnapshot
-		admin.RestoreBackupFiles admin.RestoreVolume`,
+		admin.RestoreBackupFiles admin.RestoreVolume nodes.RejoinNode`,
 }
 
 // TestRefusedCalls: a call that is refused has changed nothing. That needs no thought if the call has one step. All

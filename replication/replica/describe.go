@@ -22,3 +22,16 @@ func (n *Store) Describe(id ids.Pool, v ids.Volume) (_ peer.FencedReplica, accep
 	}
 	return peer.FencedReplica{}, nil, false
 }
+
+// DescribeAll says what a fence would say of each replica in the pools that are open. It changes nothing.
+func (n *Store) DescribeAll() (all []peer.FencedReplica) {
+	n.mu.Lock()
+	pools := slices.Clone(n.pools)
+	n.mu.Unlock()
+	for _, p := range pools {
+		for _, r := range p.all() {
+			all = append(all, r.describe())
+		}
+	}
+	return all
+}

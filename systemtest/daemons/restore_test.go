@@ -293,7 +293,9 @@ func TestCatalogRestore(t *testing.T) {
 		t.Fatalf("%+v", v)
 	}
 	st, err := c.Client().Status(ctx, false)
-	if err != nil || !slices.Contains(st.Warnings, "node node2 has not joined since the catalog was restored") {
+	if err != nil || !slices.ContainsFunc(st.Warnings, func(w string) bool {
+		return strings.HasPrefix(w, "node node2 has not joined since the catalog was restored")
+	}) {
 		t.Fatal(st.Warnings, err)
 	}
 	would := func(name, replica string) (out api.Forced, err error) {

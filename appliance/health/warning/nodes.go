@@ -95,7 +95,8 @@ var NoLeader = Of[Election]{
 
 // Absence has the arguments of NodeAway.
 type Absence struct {
-	NotJoined bool `json:"not_joined,omitempty"` // the node is known only from a backup of the catalog
+	NotJoined bool `json:"not_joined,omitempty"` // the node belongs to the lineage that the cluster has left
+	CanRejoin bool `json:"can_rejoin,omitempty"` // such a node will learn that it is superseded when it starts
 	// WitnessSince is since when the node is away, if it is the witness among three voters and that is a day ago.
 	WitnessSince time.Time `json:"witness_since,omitzero"`
 }
@@ -104,12 +105,15 @@ type Absence struct {
 var NodeAway = Of[Absence]{
 	Row: Row{Kind: "node-away", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
 		{"A node does not answer.", "See [A node is dead](RECOVERY.md#a-node-is-dead)"}},
-		Note: "The warning also names nodes that have not joined since the catalog was " +
-			"[restored](RECOVERY.md#most-catalogs-are-lost)."},
+		Note: "The warning also names [superseded nodes](RECOVERY.md#a-superseded-node) that have not joined again."},
 	brief: func(s Subject, a Absence) Brief {
 		switch {
+		case a.CanRejoin:
+			return Briefly("has not joined the new cluster", "Start it where it reaches this node. Then let it rejoin.",
+				"pmsapp node rejoin", s.Name)
 		case a.NotJoined:
-			return Briefly("has not joined since the catalog was restored", "Let it join again.", "pmsapp node token")
+			return Briefly("has not joined the new cluster", "Do not start pmsApp there as it is. Put its state "+
+				"directory aside, and let it join.", "pmsapp node token")
 		case !a.WitnessSince.IsZero():
 			return Briefly("has not answered for more than a day", "Switch this witness on, or else install it anew.",
 				"pmsapp join --witness --reinstalled")
@@ -119,7 +123,11 @@ var NodeAway = Of[Absence]{
 	},
 	text: func(s Subject, a Absence) string {
 		if a.NotJoined {
-			return s.String() + " has not joined since the catalog was restored"
+			return s.String() + " has not joined since the catalog was restored" + wordsIf(a.CanRejoin,
+				"; start it where it reaches this cluster, and run pmsapp node rejoin "+s.Name+
+					" (a machine that has lost its state directory needs pmsapp join)",
+				"; it cannot be told that it is superseded, so do not start pmsApp there before you have put its "+
+					"state directory aside")
 		}
 		if !a.WitnessSince.IsZero() {
 			return fmt.Sprintf("%s, the witness, has not answered since %s, so all volumes stop if another node "+

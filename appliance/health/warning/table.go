@@ -61,6 +61,7 @@ type None struct{}
 // Table returns all rows, in the order in which pmsapp status shows their warnings.
 func Table() []Row {
 	return []Row{
+		SplitBrain.Row, Superseded.Row,
 		TwoVoters.Row, NoLeader.Row, Firewall.Row, NodeAway.Row, NarrowLink.Row, DownLink.Row,
 		StateDisk.Row, Unlocking.Row,
 		NoPool.Row, PoolFailed.Row, PoolFull.Row, PoolFills.Row, PoolPlace.Row, PoolRepaired.Row, PoolOverwritten.Row,

@@ -62,7 +62,7 @@ func (n Node) beginAnew(ctx context.Context, g api.GoAlone) (api.Alone, error) {
 		return api.Alone{}, err
 	}
 	out := api.Alone{Done: plan.Already, Node: n.Name, Waiting: waiting(plan.Waiting), LastLeader: n.LastLeader()}
-	o := order{Node: n.Cluster.Self(), Keep: fmt.Sprintf("before-%d", time.Now().Unix()), Adopt: plan.Adopt,
+	o := order{Node: n.Cluster.Self(), Keep: cluster.KeepName(time.Now()), Adopt: plan.Adopt,
 		Others: []string{n.Virtual}}
 	for _, other := range plan.Without {
 		out.Others = append(out.Others, api.LostNode{Name: other.Name,

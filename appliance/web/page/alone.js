@@ -23,7 +23,7 @@ export const goAlone = {
       steps: [
         { title: `Make sure that ${other} is off, and go on`, done: !!s.leader, body: () => answered(previewed('/v1/cluster/alone', { partly: true }, whatWorks(s)), going),
           says: [`Start ${other} if you can: no data is lost, and this step ends by itself.`,
-            `Otherwise ${s.answered_by} takes the only vote. What hosts write from then on has one copy. This needs the admin token, because users cannot log in now.`] }],
+            `Otherwise ${s.answered_by} takes the only vote. What hosts write from then on has one copy. This needs the admin token or the token of this node, because users cannot log in now.`] }],
       end: [`${s.leader} leads. When ${without} is repaired, just start it: it gets what it has missed, and votes again.`,
         h('p', {}, opens(`Replace ${without}…`, 'replace-node', { node: without }))],
     }

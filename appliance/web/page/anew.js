@@ -31,7 +31,7 @@ export function beginAnew(s, { left }) {
     steps: [
       { title: 'Make sure that the others are off, and begin anew', done: !!left,
         says: [`Start ${others.map(n => n.name).join(' or ')} if you can: no data is lost, and this step ends by itself.`,
-          `Otherwise ${s.answered_by} begins the cluster anew, with the replicas that it has. This needs the admin token, because users cannot log in now.`],
+          `Otherwise ${s.answered_by} begins the cluster anew, with the replicas that it has. This needs the admin token or the token of this node, because users cannot log in now.`],
         body: () => answered(previewed('/v1/cluster/alone', { anew: true, partly: true }, whatWorks(s)), confirming) },
       { title: 'Restart the node, and serve the volumes', done: !!s.leader && idle.length <= Number(left),
         says: 'You can close this tab. Passwords, tokens, home addresses and pools stay as they are.',
@@ -39,10 +39,9 @@ export function beginAnew(s, { left }) {
           h('p', { class: 'hint' }, 'If that lasts for more than a minute, the warnings under Repairs say why.')] : waits('Waiting for the node …') }],
     end: [`${s.leader} leads alone, and what hosts write now has one copy.`, byHand([
       'Start the guests, and have them check their file systems.',
-      `Do not start pmsApp on ${names} as they are: together they would serve their own copies.`,
-      'On each of them, put the state directory aside, and let it join under its old name. Its replicas are then overwritten.',
+      `${names} are superseded. The overview says how each of them comes back.`,
       'Take over the repositories under Protection. Until then they are only read.']),
-    h('p', {}, opens('Make a join token…', 'add-node'), idle.length > 0 && opens('Choose replicas for the other volumes…', 'force'))],
+    h('p', {}, idle.length > 0 && opens('Choose replicas for the other volumes…', 'force'))],
   }
 }
 

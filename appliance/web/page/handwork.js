@@ -21,6 +21,13 @@ const askDisk = node => [`Ask the kernel of ${node} about the disk:`, 'dmesg -T 
 const mendFinding = ({ name, args }) => args.command ? [[`Type this on ${name}:`, args.command]]
   : [`On ${name}, ${args.todo ?? 'correct what the warning names'}.`, ['Then check the machine:', 'pmsapp check']]
 
+/** @type {(node: string) => (string | string[])[]} */
+const joinAgain = node => [[`On ${node}, keep pmsApp from starting, and put its state directory aside:`, 'systemctl disable --now pmsapp', 'mv /var/lib/pmsapp /var/lib/pmsapp.old'],
+  ['Let it join under its old name and with its pools:', 'pmsapp setup']]
+/** @type {(w: Facts) => string[]} */
+const rejoin = ({ name, args }) => [args.here ? `Let ${name} rejoin in the web interface of ${args.by ?? 'the newer cluster'}, or type there:` : `Let ${name} rejoin:`,
+  `pmsapp node rejoin ${shell(name)}`]
+
 /**
  * handwork has the steps by the kinds of warnings. A step is a text, or a text and its commands.
  * @type {Record<string, (w: Facts) => (string | string[])[]>}
@@ -28,9 +35,16 @@ const mendFinding = ({ name, args }) => args.command ? [[`Type this on ${name}:`
 export const handwork = {
   'no-leader': ({ args }) => [args.away ? `Start ${args.away.join(' or ')}.` : 'Wait for some seconds: the nodes may be electing a leader.',
     'Check the network between the nodes, and that no firewall closes the port of address.cluster.', readLog('this node')],
-  'node-away': ({ name, args }) => args.not_joined ? [`Let ${name} join again, under its old name and with its pools.`]
+  'node-away': ({ name, args }) => args.can_rejoin ? [`Switch ${name} on, in a network where it reaches this node. It learns that it is superseded, and serves nothing.`,
+    ['Press the button that then appears here, or type:', `pmsapp node rejoin ${shell(name)}`], 'If it has lost its state directory, let it join under its old name and with its pools.']
+    : args.not_joined ? [`Do not start pmsApp on ${name} as it is: it cannot be told that it is superseded, and could serve old data.`, ...joinAgain(name)]
     : [`Check that the machine of ${name} is switched on, and that its network cable is plugged in.`,
       [`Start pmsApp on ${name}. It joins by itself, and its replicas get what they have missed.`, 'systemctl start pmsapp'], readLog(name)],
+  'superseded': w => [rejoin(w)],
+  'split-brain': w => w.args.unaware ? ['Stop the guests that use the former cluster.', ...joinAgain(w.name)]
+    : [`Both sides have their own data of ${w.args.volumes?.join(', ')}. Nothing on ${w.name} changes until you choose a side.`,
+      `Stop the guests that ${w.name} has served. Usually the newer cluster has the data that you want.`, rejoin(w),
+      [`To go on with the data of ${w.name} instead, stop all guests, and pmsApp on all other nodes. Then type on ${w.name}:`, 'pmsapp cluster go-alone --anew']],
   'link': ({ type, name, node, args }) => [
     `Set the MTU of the switch ports, bridges and network cards ${type === 'node' ? `of ${name}` : `between ${node} and ${name}`} to ${args.lost_bytes}.`,
     `Or set the MTU of all nodes and hosts to ${args.passing_bytes}.`,

@@ -22,7 +22,8 @@ export function login(began, why = '') {
     field('user', 'User', { autocomplete: 'username', autocapitalize: 'none', spellcheck: 'false' }, 'Leave this empty to log in with the admin token.'),
     field('password', 'Password or token', { type: 'password', autocomplete: 'current-password' },
       ['The admin token is on the node where it was made last, usually the first one: ', whole('cat /var/lib/pmsapp/admin.token'),
-        '. If it is lost, ', whole('pmsapp admin token --new'), ' on any node makes a new one. On an appliance, log in to the console as ', whole('token'), '.']), said,
+        '. If it is lost, ', whole('pmsapp admin token --new'), ' on any node makes a new one. Without a quorum, use the token of this node: ',
+        whole('cat /var/lib/pmsapp/node.token'), '. On an appliance, log in to the console as ', whole('token'), '.']), said,
     h('div', { class: 'end' }, button))
   f.onsubmit = async e => {
     e.preventDefault()
@@ -32,7 +33,7 @@ export function login(began, why = '') {
     button.disabled = true
     try {
       who = await change('POST', '/session', user ? { user, password: secret } : { token: secret.replace(/[\s>"']/g, '') },
-        () => tell(`This node does not answer, or the cluster is electing a leader. Trying again …${user ? ' Without a leader, only the admin token lets you in.' : ''}`))
+        () => tell(`This node does not answer, or the cluster is electing a leader. Trying again …${user ? ' Without a leader, only a token lets you in.' : ''}`))
     } catch (e) {
       tell(e instanceof Refused ? [capital(e.message), ' ', capital(e.hint)] : ['This node does not answer. ', pages() || 'Try the page of another node.'],
         { class: 'error', role: 'alert' })

@@ -54,6 +54,8 @@ const buttons = {
   'two-voters': ({ args }) => args.storage_nodes < 2 ? opens('Add a storage node…', 'add-node') : opens('Add a witness…', 'add-node', { witness: '1' }),
   'no-leader': ({ args }) => [(args.last || args.voters === 2 && args.away?.length === 1) && opens('Go on alone…', 'go-alone'), args.looked_for && opens('Name new addresses…', 'meet')],
   'node-away': ({ name }) => [opens(`Replace ${name}…`, 'replace-node', { node: name }), opens(`Remove ${name}…`, 'remove-node', { node: name })],
+  'superseded': (w, s, call) => call,
+  'split-brain': ({ name, args }) => !args.here && !args.unaware && overwrite(name),
   'state-disk': ({ name, args }) => args.cause === 'fails' && replacing({ node: name }),
   'no-pool': ({ name }) => opens('Add a disk…', 'add-disk', { node: name }),
   'pool-failed': ({ name, node }) => replacing({ node, pools: [name] }),
@@ -115,6 +117,13 @@ const toLeader = name => asks({ text: 'Let the leader serve it', key: `to-leader
   says: 'Hosts with one path can then use it at the virtual address.',
   change: { path: path('volumes', name, 'server'), body: { server: 'leader' } }, cli: `pmsapp volume set ${shell(name)} --server leader` })
 
+/** @param {string} name */
+const overwrite = name => press(`Rejoin ${name}…`, () => sure(`Rejoin ${name}`, [`The replicas of ${name} are overwritten with the data of this cluster.`,
+  'A snapshot rescued-ID keeps what it has of each LUN, unless an upgrade was unfinished when this cluster began. Its files in shares cannot be restored afterwards.'], {
+  key: `rejoin-${name}`, button: 'Overwrite and rejoin', fields: [typed(name)],
+  send: () => ({ path: path('nodes', name, 'rejoin'), body: { overwrite: true } }), cli: () => `pmsapp node rejoin ${shell(name)}`,
+}), true)
+
 /** @type {(name: string, id: string) => any} */
 const flattenAll = (name, id) => press(`Purge ${name}…`, () => sure(`Purge ${name}`, 'Its clones copy what can still be read. The rest of what they share with it is lost.', {
   key: `delete-source-${id}`, button: 'Purge', fields: [typed(name)],
@@ -166,7 +175,7 @@ function ways({ cause, alerts, guide, level, mending }, s) {
   if (guide === 'hand-over') return [opens('Transfer leadership…', 'hand-over'), ...all]
   if (guide === 'add-disk') return makeRoom(w).reverse()
   if (cause.kind === 'node-away' && !alerts.length) return [] // it has been silent for seconds only
-  return cause.kind === 'pool-failed' && level !== 'critical' ? all.reverse() : all
+  return cause.kind === 'superseded' || cause.kind === 'pool-failed' && level !== 'critical' ? all.reverse() : all
 }
 
 /**

@@ -1,0 +1,85 @@
+package warning
+
+import (
+	"fmt"
+	"net/url"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// This file has the rows about the nodes of a cluster that a forced quorum or a restore has superseded.
+
+// Former has the arguments of Superseded and SplitBrain.
+type Former struct {
+	// Here says that the subject is the node that answers. By is then the node on which the newer cluster began, and
+	// Since is when. Both are absent if the node's record is damaged.
+	Here  bool      `json:"here,omitempty"`
+	By    string    `json:"by,omitempty"`
+	Since time.Time `json:"since,omitzero"`
+	// Volumes has those to which the node has writes that the newer cluster lacks.
+	Volumes []string `json:"volumes,omitempty"`
+	Unaware bool     `json:"unaware,omitempty"` // the node runs, and cannot be told that it is superseded
+}
+
+func (a Former) successor() string { return wordsIf(a.By == "", "the newer cluster", a.By) }
+
+// rejoin is the step that ends a warning about a superseded node.
+func (a Former) rejoin(s Subject, says, do string) Brief {
+	if a.Here {
+		do = fmt.Sprintf("On %s, let it rejoin.", a.successor())
+	}
+	return Briefly(says, do, "pmsapp node rejoin", s.Name)
+}
+
+func (a Former) reason(s Subject) string {
+	if !a.Here || a.By == "" {
+		return fmt.Sprintf("%s belongs to a superseded cluster, so it serves nothing", s)
+	}
+	return fmt.Sprintf("%s serves nothing, because %s has begun a newer cluster at %s", s, a.By, minute(a.Since))
+}
+
+// Superseded is about a node.
+var Superseded = Of[Former]{
+	Row: Row{Kind: "superseded", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
+		{"A node of the former cluster runs, and serves nothing.", "[Let it rejoin](RECOVERY.md#a-superseded-node)."}}},
+	brief: func(s Subject, a Former) Brief { return a.rejoin(s, "is superseded", "Let it rejoin.") },
+	text: func(s Subject, a Former) string {
+		return fmt.Sprintf("%s; run pmsapp node rejoin %s%s", a.reason(s), s.Name,
+			wordsIf(a.Here, " on "+a.successor(), ""))
+	},
+	remedy: func(s Subject, a Former) *Remedy {
+		if a.Here {
+			return nil
+		}
+		return &Remedy{Label: "Rejoin " + s.Name, Command: "pmsapp node rejoin " + s.Name,
+			Path:   "/v1/nodes/" + url.PathEscape(s.Name) + "/rejoin",
+			Effect: "The node restarts as a member of this cluster, and its replicas get a full resync."}
+	},
+}
+
+// SplitBrain is about a node.
+var SplitBrain = Of[Former]{
+	Row: Row{Kind: "split-brain", Level: Critical, Delay: 1, View: "nodes", Topic: service, Cases: []Case{
+		{"A superseded node has writes that the cluster lacks.", "[Choose a side](RECOVERY.md#a-split-brain)."},
+		{"A node of the former cluster runs, and cannot be told.", "[Stop it](RECOVERY.md#a-superseded-node)."}},
+		Worse: "The node cannot be told that it is superseded."},
+	severity: func(a Former) int { return worseIf(a.Unaware) },
+	brief: func(s Subject, a Former) Brief {
+		if a.Unaware {
+			return Briefly("runs the former cluster, and may serve old data (split brain)",
+				"Stop pmsApp on "+s.Name+" now.", "systemctl disable --now pmsapp")
+		}
+		return a.rejoin(s, "has writes that "+wordsIf(a.Here, a.successor(), "this cluster")+" lacks (split brain)",
+			"If this cluster has the data that you want, let the node rejoin.")
+	},
+	text: func(s Subject, a Former) string {
+		if a.Unaware {
+			return fmt.Sprintf("split brain: %s runs the former cluster, and cannot be told that it is superseded; "+
+				"stop pmsApp there now, and see \"A superseded node\" in docs/RECOVERY.md", s)
+		}
+		return fmt.Sprintf("split brain: %s; it has writes to %s that %s lacks, and keeps them until you choose a "+
+			"side: see \"A split brain\" in docs/RECOVERY.md", a.reason(s), say.Names(a.Volumes),
+			wordsIf(a.Here, a.successor(), "this cluster"))
+	},
+}

@@ -1,0 +1,51 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/lineage"
+)
+
+// This file has the rules for warnings about the nodes of a superseded cluster.
+
+// Supersession describes the node that has gathered the facts, if a newer lineage has superseded it.
+type Supersession struct {
+	Name     string // of this node
+	By       lineage.Origin
+	Diverged []string // the volumes with writes that the successor lacks
+}
+
+func aboutFormer(name string, a warning.Former) warning.Warning {
+	if a.Unaware || len(a.Volumes) > 0 {
+		return warning.SplitBrain.About(warning.Node(name), a)
+	}
+	return warning.Superseded.About(warning.Node(name), a)
+}
+
+// warning is the only one that a superseded node has. Any other advice would be about a cluster that must not go on.
+func (s Supersession) warning() warning.Warning {
+	return aboutFormer(s.Name, warning.Former{Here: true, By: s.By.Node, Since: s.By.Time, Volumes: s.Diverged})
+}
+
+// formerNodes finds the nodes of the former lineage that run.
+func formerNodes(f Facts) (out []warning.Warning) {
+	for _, n := range f.Former {
+		if n.Presence != lineage.Silent {
+			out = append(out, aboutFormer(n.Name, warning.Former{Volumes: n.Diverged,
+				Unaware: n.Presence == lineage.Unaware}))
+		}
+	}
+	return out
+}
+
+// canTell tells whether a node that has not joined will learn that it is superseded when it starts.
+func (f Facts) canTell(node ids.Node) bool {
+	return slices.ContainsFunc(f.Former, func(n lineage.Sighting) bool { return n.ID == node && n.CanTell })
+}
+
+// awaitsFormer tells whether a node of the former lineage has not joined.
+func (f Facts) awaitsFormer() bool {
+	return slices.ContainsFunc(f.Nodes, func(n Node) bool { return n.State == NotJoined })
+}

@@ -1,0 +1,69 @@
+package nodes
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/lineage"
+	"github.com/pmsapp/pmsapp/internal/say"
+)
+
+// rejoinLimit is how long RejoinNode waits for a node to restart and enter the catalog.
+const rejoinLimit = time.Minute
+
+// RejoinNode implements api.Backend. It does nothing for a node that has rejoined, so it can be repeated.
+func (m *Manager) RejoinNode(ctx context.Context, _, name string, r api.Rejoin) (api.Rejoined, error) {
+	out := api.Rejoined{Node: name}
+	isMember := func() bool {
+		st := m.cfg.Cluster.State()
+		n, known := st.NodeLike(name)
+		return known && !st.IsFormer(n.ID)
+	}
+	former := m.cfg.Cluster.FormerNodes()
+	i := slices.IndexFunc(former, func(s lineage.Sighting) bool { return strings.EqualFold(s.Name, name) })
+	switch {
+	case isMember():
+		return out, nil
+	case i < 0:
+		return out, api.Errorf(api.ErrNotFound, "start pmsApp on that machine; pmsapp status names the nodes that can "+
+			"rejoin", "no superseded node named %s is known", name)
+	}
+	node := former[i].FormerNode
+	replicas, err := m.cfg.Cluster.AskFormer(ctx, node)
+	if err != nil {
+		return out, err
+	}
+	d := lineage.Compare(m.cfg.Cluster.State(), replicas)
+	if out.Kept, out.Lost = d.Kept, d.Lost; r.DryRun {
+		return out, nil
+	}
+	if diverged := d.Names(); len(diverged) > 0 && !r.Overwrite {
+		return out, api.Errorf(api.ErrConflict.In("overwrite"), `see "A split brain" in the manual`,
+			"%s has writes to %s that this cluster lacks", name, say.Names(diverged))
+	}
+	if len(d.Rivals) > 0 {
+		rivals := catalog.Command{Body: catalog.RivalForce{Volumes: d.Rivals}}
+		if err := m.cfg.Requests.Propose(ctx, rivals); err != nil {
+			return out, err
+		}
+	}
+	// Each attempt needs a token of its own, because the node asks with a new key.
+	token, err := m.NewToken(ctx, api.NewRequest(), api.NewToken{Witness: node.Witness})
+	if err != nil {
+		return out, err
+	}
+	if err := m.cfg.Cluster.OrderRejoin(ctx, node, token.Token); err != nil {
+		_ = m.EndJoinToken(ctx, api.NewRequest(), token.ID) // otherwise it expires
+		return out, err
+	}
+	if !await.Within(ctx, rejoinLimit, isMember) {
+		return out, api.Errorf(api.ErrConflict, "read its log: journalctl -u pmsapp -e",
+			"%s has joined, but has not finished its restart", name)
+	}
+	return out, nil
+}

@@ -1,0 +1,57 @@
+package appliance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/lineage"
+)
+
+// This file connects the node with what package cluster does against a split brain (internal/lineage/DESIGN.md).
+
+// completeRejoin is the phase of the start that gives a superseded node its new identity, if it has prepared one.
+func (n *node) completeRejoin(context.Context) error {
+	return cluster.CompleteRejoin(n.cfg.State, knownName)
+}
+
+// closeIfSuperseded is the phase of the start that keeps hosts, and leaders of the former cluster, away from a
+// superseded node.
+func (n *node) closeIfSuperseded(context.Context) error {
+	if _, is := n.cluster.Superseded(); is {
+		n.sockets.closeHosts()
+		n.shares.CloseSockets()
+	}
+	return nil
+}
+
+// restartIfSuperseded makes the node start again if the cluster ends it with err because of another lineage.
+func restartIfSuperseded(err error) error {
+	if errors.Is(err, cluster.ErrSuperseded) || errors.Is(err, cluster.ErrRejoins) {
+		return fmt.Errorf("%w: %w", errRestart, err)
+	}
+	return err
+}
+
+// reportReplicas implements cluster.Config.Replicas.
+func (n *node) reportReplicas() (all []lineage.Replica) {
+	for _, r := range n.replicas.DescribeAll() {
+		if !r.Foreign {
+			all = append(all, lineage.Replica{Volume: r.Spec.Volume, Pool: r.Spec.Pool, Lineage: r.Spec.Lineage,
+				Seq: uint64(r.Seq)})
+		}
+	}
+	return all
+}
+
+// addFormerKeys gives a backup the lineage keys in the state directories that an admin has put aside, such as
+// /var/lib/pmsapp.old. They may be newer than the backup's own, and a backup of an older release has none.
+func addFormerKeys(backup *catalog.State, state string) {
+	aside, _ := filepath.Glob(filepath.Clean(state) + "?*") // a pattern that is wrong matches nothing
+	for _, dir := range aside {
+		backup.LineageKeys = append(cluster.LineageKeysIn(dir, backup.Cluster), backup.LineageKeys...)
+	}
+}

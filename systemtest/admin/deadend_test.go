@@ -14,7 +14,7 @@ import (
 )
 
 // TestNoDeadEnd: node1 is installed anew, and keeps its place. Then the witness and node2 die, and node1 goes on with a
-// pool that its configuration never named. At last the others join again.
+// pool that its configuration never named. At last the others come back: they serve nothing, and rejoin.
 func TestNoDeadEnd(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -85,10 +85,18 @@ func TestNoDeadEnd(t *testing.T) {
 	says("home-address list", home, "node1")
 	write()
 
-	for _, i := range []int{1, 2} { // the client still has the admin token of the first cluster
-		s.must(c.LoseState(i))
-		s.must(c.Join(t.Context(), i))
-	}
+	says("status", "start it where it reaches this cluster", "pmsapp node rejoin node2")
+	no("node rejoin node2", "does not answer")
+	s.must(c.Start(1))
+	s.must(c.Start(2))
+	s.warns(0, "superseded", "node2", "node3")
+	s.warns(1, "superseded", "node2")
+	s.servesNothing(1)
+	says("node rejoin node2", "node2 is a member")
+	says("node rejoin node2", "node2 is a member")
+	s.must(c.Kill(2)) // the witness comes back by hand, and the client still has the admin token of the first cluster
+	s.must(c.LoseState(2))
+	s.must(c.Join(t.Context(), 2))
 	s.settled("v")
 	s.admin("leader transfer node2") // the leader reads from its own replica
 	compare(t, c, "v", want)

@@ -291,7 +291,8 @@ func TestLostNode(t *testing.T) {
 	o.allGuides()
 }
 
-// TestLastSurvivor has the witness and a node die for good. The other node begins anew while the guide is open.
+// TestLastSurvivor has the witness and a node die. The other node begins anew while the guide is open.
+// Then one of them returns, and rejoins by a button.
 func TestLastSurvivor(t *testing.T) {
 	t.Parallel()
 	o := newOfficeAt(t, local.Config{Nodes: 3, Witness: true}, 2, 1)
@@ -308,6 +309,11 @@ func TestLastSurvivor(t *testing.T) {
 	o.sees("node2 leads alone")
 	o.look("begun anew")
 	o.reads(o.disk)
+
+	o.must(o.c.Start(0))
+	o.follows("superseded", "warn", "Node node1 is superseded.", "Rejoin node1…")
+	o.press("Rejoin node1")
+	o.hasReplicas(o.c.Nodes[0].Config.Pools[0], o.c.Nodes[1].Config.Pools[0])
 }
 
 // TestLostData has the node with the newest data die for good. One volume goes on with an older replica, and another

@@ -13,7 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
-// last is the newest commit whose clusters have to be upgraded, and lastVersion the version of its catalog.
+// last is the last commit whose catalog has the version lastVersion.
 const last, lastVersion = "b589b9b2", 13
 
 // TestLast upgrades a cluster with snapshots, clones and a repository for backups, node by node and under load. In each

@@ -33,6 +33,8 @@ type ForceVolume struct {
 	// they are to be deleted (letOthersLeave).
 	Size   int64   `json:",omitempty"`
 	Others []Place `json:",omitempty"`
+	// Listed is the pool in which the catalog has the replica, if that is not the pool of Place (RelocateReplica).
+	Listed ids.Pool `json:"Listed,omitzero"`
 	// NextMark is as in Adoption. It is 0 until the upgrade to DivergedSince is finished.
 	NextMark uint64 `json:"NextMark,omitempty"`
 }
@@ -140,6 +142,9 @@ func (s *State) forceVolume(b ForceVolume) (Result, error) {
 		return Result{Version: v.Version, InSync: v.InSync}, nil // the command was applied before
 	}
 	v, err := s.change(b.Epoch, b.Volume, b.Version)
+	if err == nil && !b.Listed.IsZero() {
+		v, err = s.relocate(v, b.Listed, b.Place.Pool)
+	}
 	beyond := int64(0) // the size of the volume's file tree, for a foreign volume
 	switch {
 	case err != nil:

@@ -17,15 +17,14 @@ func TestForceVolume(t *testing.T) {
 	m.do(Served{1, []VolumeVersion{{Volume: v.ID, Version: 2}}})
 	a, b := v.Replicas[0], v.Replicas[1]
 	first, second := ids.NewLineage(), ids.NewLineage()
-	m.fails(ErrEpoch, ForceVolume{2, v.ID, 2, b, v.Lineage, first, false, false, 0, nil, 0})
-	m.fails(ErrVersion, ForceVolume{1, v.ID, 1, b, v.Lineage, first, false, false, 0, nil, 0})
-	m.fails(ErrNoReplica, ForceVolume{1, v.ID, 2, Place{n[2].ID, n[2].Pools[0].ID}, v.Lineage, first, false, false, 0,
-		nil, 0})
-	m.fails(ErrInvalid, ForceVolume{1, v.ID, 2, b, second, first, false, false, 0, nil, 0})
-	m.fails(ErrInvalid, ForceVolume{1, v.ID, 2, b, v.Lineage, ids.Lineage{}, false, false, 0, nil, 0})
-	m.fails(ErrNoVolume, ForceVolume{1, ids.NewVolume(), 2, b, v.Lineage, first, false, false, 0, nil, 0})
+	m.fails(ErrEpoch, forceOf(2, v.ID, 2, b, v.Lineage, first, false, false))
+	m.fails(ErrVersion, forceOf(1, v.ID, 1, b, v.Lineage, first, false, false))
+	m.fails(ErrNoReplica, forceOf(1, v.ID, 2, Place{n[2].ID, n[2].Pools[0].ID}, v.Lineage, first, false, false))
+	m.fails(ErrInvalid, forceOf(1, v.ID, 2, b, second, first, false, false))
+	m.fails(ErrInvalid, forceOf(1, v.ID, 2, b, v.Lineage, ids.Lineage{}, false, false))
+	m.fails(ErrNoVolume, forceOf(1, ids.NewVolume(), 2, b, v.Lineage, first, false, false))
 	for range 2 { // a repetition changes nothing
-		if r := m.do(ForceVolume{1, v.ID, 2, b, v.Lineage, first, false, false, 0, nil, 0}); r.Version != 3 ||
+		if r := m.do(forceOf(1, v.ID, 2, b, v.Lineage, first, false, false)); r.Version != 3 ||
 			!slices.Equal(r.InSync, []Place{b}) {
 			t.Fatal(r)
 		}
@@ -37,11 +36,11 @@ func TestForceVolume(t *testing.T) {
 	}
 	m.fails(ErrVersion, AddMember{1, v.ID, 2, n[0].ID}) // a command from before the volume was forced
 	// The volume is forced again. The replica on a still has the former lineage, so only the one on b can be chosen.
-	m.fails(ErrInvalid, ForceVolume{1, v.ID, 3, a, v.Lineage, second, false, false, 0, nil, 0})
-	m.do(ForceVolume{1, v.ID, 3, b, v.Lineage, second, false, false, 0, nil, 0})
+	m.fails(ErrInvalid, forceOf(1, v.ID, 3, a, v.Lineage, second, false, false))
+	m.do(forceOf(1, v.ID, 3, b, v.Lineage, second, false, false))
 	m.do(AddMember{1, v.ID, 4, n[0].ID})
 	m.do(RemoveMember{1, v.ID, 5, n[1].ID, ""})
-	m.do(ForceVolume{1, v.ID, 6, a, second, ids.NewLineage(), false, false, 0, nil, 0})
+	m.do(forceOf(1, v.ID, 6, a, second, ids.NewLineage(), false, false))
 	if got := m.s.Volumes[v.ID]; got.Adopted != (Adoption{Pool: a.Pool, Lineage: second}) ||
 		!slices.Equal(got.InSync, []Place{a}) {
 		t.Fatalf("%+v", got)
@@ -82,14 +81,20 @@ func TestBehind(t *testing.T) {
 	m.do(RemoveUnfenced{1, []ids.Pool{a.Pool}, []ids.Pool{b.Pool}, ""})
 	left = Behind{Pool: b.Pool, Synced: true, Epoch: 1, Time: at.Add(time.Hour)}
 	check(left, Behind{Pool: c.Pool})
-	m.fails(ErrIncomplete, ForceVolume{1, v.ID, 5, c, v.Lineage, ids.NewLineage(), false, false, 0, nil, 0})
+	m.fails(ErrIncomplete, forceOf(1, v.ID, 5, c, v.Lineage, ids.NewLineage(), false, false))
 	m.do(BeginCopy{1, v.ID, b.Pool})
-	m.fails(ErrIncomplete, ForceVolume{1, v.ID, 5, b, v.Lineage, ids.NewLineage(), false, false, 0, nil, 0})
+	m.fails(ErrIncomplete, forceOf(1, v.ID, 5, b, v.Lineage, ids.NewLineage(), false, false))
 	next := ids.NewLineage()
-	m.do(ForceVolume{1, v.ID, 5, b, v.Lineage, next, true, true, 0, nil, 0})
+	m.do(forceOf(1, v.ID, 5, b, v.Lineage, next, true, true))
 	check(Behind{Pool: a.Pool}, Behind{Pool: c.Pool}) // neither of them was ever in sync in the new lineage
 	if got := m.s.Volumes[v.ID].Adopted; got != (Adoption{Pool: b.Pool, Lineage: v.Lineage, Short: true}) {
 		t.Fatal(got)
 	}
-	m.fails(ErrIncomplete, ForceVolume{1, v.ID, 6, a, next, ids.NewLineage(), false, false, 0, nil, 0})
+	m.fails(ErrIncomplete, forceOf(1, v.ID, 6, a, next, ids.NewLineage(), false, false))
+}
+
+func forceOf(epoch uint64, v ids.Volume, version uint64, at Place, from, to ids.Lineage, incomplete,
+	short bool) ForceVolume {
+	return ForceVolume{Epoch: epoch, Volume: v, Version: version, Place: at, From: from, Lineage: to,
+		Incomplete: incomplete, Short: short}
 }

@@ -57,14 +57,15 @@ type (
 	}
 )
 
-// poolMoveCommands returns the commands of this file and of poolswitch.go, each with the first version of the catalog
-// that knows it.
+// poolMoveCommands returns the commands of this file, of poolswitch.go and of relocation.go, each with the first
+// version of the catalog that knows it.
 func poolMoveCommands() []commandType {
 	return []commandType{
 		commandOf[MoveToPool](PoolMovesSince),
 		commandOf[CancelPoolMove](PoolMovesSince),
 		commandOf[EndPoolMove](PoolMovesSince),
 		commandOf[SwitchPool](PoolMovesSince),
+		commandOf[RelocateReplica](RelocationsSince),
 	}
 }
 

@@ -59,7 +59,7 @@ func (b SwitchPool) apply(s *State, _ Command) (Result, error) {
 			return Result{}, fmt.Errorf("%s has another replica in that pool, or may have: %w", v.Name, ErrInUse)
 		}
 		v.switchPool(b)
-		s.switchSnapshots(id, b)
+		s.switchSnapshots(id, b.From, b.To)
 		if isTrashed {
 			t.Volume = v
 			s.setTrash(t)
@@ -72,11 +72,11 @@ func (b SwitchPool) apply(s *State, _ Command) (Result, error) {
 
 // switched returns a copy of a list in which the new pool stands for the old one. pool returns where an element has its
 // pool.
-func switched[T any](list []T, b SwitchPool, pool func(*T) *ids.Pool) []T {
+func switched[T any](list []T, from, to ids.Pool, pool func(*T) *ids.Pool) []T {
 	list = slices.Clone(list)
 	for i := range list {
-		if p := pool(&list[i]); *p == b.From {
-			*p = b.To
+		if p := pool(&list[i]); *p == from {
+			*p = to
 		}
 	}
 	return list
@@ -84,16 +84,7 @@ func switched[T any](list []T, b SwitchPool, pool func(*T) *ids.Pool) []T {
 
 // switchPool makes everything that the volume has on record about its replica in the old pool hold for the new one.
 func (v *Volume) switchPool(b SwitchPool) {
-	place := func(p *Place) *ids.Pool { return &p.Pool }
-	v.Replicas, v.InSync = switched(v.Replicas, b, place), switched(v.InSync, b, place)
-	v.Behind = switched(v.Behind, b, func(x *Behind) *ids.Pool { return &x.Pool })
-	v.Volatile = switched(v.Volatile, b, func(x *Volatile) *ids.Pool { return &x.Pool })
-	if v.Adopted.Pool == b.From {
-		v.Adopted.Pool = b.To
-	}
-	v.Arrivals = slices.DeleteFunc(slices.Clone(v.Arrivals), func(a Arrival) bool {
-		return a.Epoch <= v.LastServed || a.Pool == b.To || !v.IsIn(a.Pool)
-	})
+	*v = v.Relocated(b.From, b.To)
 	if v.LastServed != b.Epoch {
 		v.Arrivals = append(v.Arrivals, Arrival{b.To, b.Epoch})
 	}
@@ -101,11 +92,11 @@ func (v *Volume) switchPool(b SwitchPool) {
 }
 
 // switchSnapshots records that the new pool has those snapshots of a volume whole that the old one had.
-func (s *State) switchSnapshots(v ids.Volume, b SwitchPool) {
-	s.endWhole(v, b.To)
+func (s *State) switchSnapshots(v ids.Volume, from, to ids.Pool) {
+	s.endWhole(v, to)
 	list := slices.Clone(s.Snapshots[v])
 	for i := range list {
-		list[i].Whole = switched(list[i].Whole, b, func(p *ids.Pool) *ids.Pool { return p })
+		list[i].Whole = switched(list[i].Whole, from, to, func(p *ids.Pool) *ids.Pool { return p })
 	}
 	s.setSnapshots(v, list)
 }

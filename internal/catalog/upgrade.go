@@ -128,6 +128,9 @@ func needs(b Body, since int) int {
 		if b.NextMark != 0 {
 			since = max(since, DivergedSince)
 		}
+		if !b.Listed.IsZero() {
+			since = max(since, RelocationsSince)
+		}
 	case RecallReplica:
 		if b.Diverged {
 			since = max(since, DivergedSince)

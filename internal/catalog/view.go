@@ -47,6 +47,8 @@ type View struct {
 	Ahead bool
 	// Diverged tells whether a force can record what shows that another replica has diverged.
 	Diverged bool
+	// Relocations tells whether the catalog can follow a replica to another pool of its node.
+	Relocations bool
 	// TrashGivesWay tells whether volumes in the trash may be purged when a pool needs their space.
 	TrashGivesWay bool
 	// PoolMoves has the moves between the pools of a node, as in State.
@@ -95,6 +97,7 @@ func (s *State) View() *View {
 				b[:])
 		}),
 		Nodes: make([]NodeView, 0, len(s.Nodes)), TrashGivesWay: s.Space.TrashGivesWay, Plain: s.StillPlain()}
+	v.Relocations = s.MayWrite(RelocationsSince) == nil
 	for _, id := range v.Trash {
 		v.Trashed = append(v.Trashed, s.Trash[id].Volume)
 	}

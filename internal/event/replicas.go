@@ -54,8 +54,12 @@ func replicaRows() []Row {
 		},
 	}, {
 		Kind: PoolMove, Level: Info,
-		Means: "A replica begins to move to another pool of its node, or has arrived there.",
+		Means: "A replica begins to move to another pool of its node, has arrived there, or was found there.",
 		Text: func(a Args) string {
+			if a.Case == Reverted {
+				return fmt.Sprintf("node %s has %s in pool %s instead of pool %s, as after a rollback of its disks; "+
+					"the replica is resynced there", a.Node, a.moving(), a.To, a.From)
+			}
 			if a.Case != Ended {
 				return fmt.Sprintf("node %s moves %s from pool %s to pool %s", a.Node, a.moving(), a.From, a.To) +
 					after(", because ", a.Why)

@@ -1,0 +1,81 @@
+package catalog
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// RelocationsSince is the first version of the commands in which the catalog can follow a replica to another pool.
+const RelocationsSince = 17
+
+// RelocateReplica records that a replica outside of the in-sync set is not in the pool Listed, but in the pool Found of
+// the same node. That happens if the node's disks were rolled back to before a move (docs/adr/pool-moves.md).
+type RelocateReplica struct {
+	Epoch   uint64     `json:"Epoch"`
+	Volume  ids.Volume `json:"Volume"`
+	Version uint64     `json:"Version"`
+	Listed  ids.Pool   `json:"Listed"`
+	Found   ids.Pool   `json:"Found"`
+	// Ahead says that the replica has writes that the members lack. A resync that the catalog has on record was meant
+	// for the other pool, and must not keep a rescue from making a snapshot.
+	Ahead bool `json:"Ahead,omitempty"`
+	// Repeat asks for a move to Listed, if the catalog allows one.
+	Repeat bool `json:"Repeat,omitempty"`
+}
+
+func (RelocateReplica) kind() Kind { return "relocate-replica" }
+func (b RelocateReplica) apply(s *State, c Command) (Result, error) {
+	v, err := s.changePlaces(b.Epoch, b.Volume, b.Version)
+	if err != nil {
+		return Result{}, err
+	}
+	if slices.ContainsFunc(v.InSync, func(p Place) bool { return p.Pool == b.Listed }) {
+		return Result{}, fmt.Errorf("the replica of %s is in sync: %w", v.Name, ErrInUse)
+	}
+	if v, err = s.relocate(v, b.Listed, b.Found); err != nil {
+		return Result{}, err
+	}
+	for i := range v.Behind { // relocate has copied the list
+		if x := &v.Behind[i]; x.Pool == b.Found && b.Ahead {
+			x.Copying = false
+		}
+	}
+	v.Version++
+	s.setVolume(v)
+	if move := (MoveToPool{Volume: v.ID, From: b.Found, To: b.Listed, Why: WhyAsked}); b.Repeat &&
+		s.View().Refuses(move, c.Time) == nil {
+		return move.apply(s, c)
+	}
+	return Result{}, nil
+}
+
+// relocate returns the volume with its replica in the pool found, and records that its snapshots are there.
+func (s *State) relocate(v Volume, listed, found ids.Pool) (Volume, error) {
+	n, isKnown := s.nodeWith(found)
+	switch {
+	case !isKnown || listed == found || !slices.Contains(v.Replicas, Place{n.ID, listed}):
+		return v, fmt.Errorf("%s: on the node that has pool %s: %w", v.Name, found, ErrNoReplica)
+	case slices.Contains(v.Gone, Place{n.ID, found}):
+		return v, fmt.Errorf("%s has a former replica in that pool: %w", v.Name, ErrInUse)
+	}
+	s.switchSnapshots(v.ID, listed, found)
+	return v.Relocated(listed, found), nil
+}
+
+// Relocated returns a copy of the volume in which everything that is on record about its replica in the pool from holds
+// for the pool to.
+func (v Volume) Relocated(from, to ids.Pool) Volume {
+	place := func(p *Place) *ids.Pool { return &p.Pool }
+	v.Replicas, v.InSync = switched(v.Replicas, from, to, place), switched(v.InSync, from, to, place)
+	v.Behind = switched(v.Behind, from, to, func(x *Behind) *ids.Pool { return &x.Pool })
+	v.Volatile = switched(v.Volatile, from, to, func(x *Volatile) *ids.Pool { return &x.Pool })
+	if v.Adopted.Pool == from {
+		v.Adopted.Pool = to
+	}
+	v.Arrivals = slices.DeleteFunc(slices.Clone(v.Arrivals), func(a Arrival) bool {
+		return a.Epoch <= v.LastServed || a.Pool == to || !v.IsIn(a.Pool)
+	})
+	return v
+}

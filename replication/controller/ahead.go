@@ -37,8 +37,12 @@ func (s *snapshots) needsRescue(tv *catalog.Volume, p catalog.Place) bool {
 	if s.hasDiverged(tv, p) {
 		return s.isUnrescued(tv, p)
 	}
-	next := s.nextMarkOf(tv, p)
-	if next == 0 || s.isRescued(tv, p) {
+	return s.isAhead(tv, p, s.nextMarkOf(tv, p)) && !s.isRescued(tv, p)
+}
+
+// isAhead tells whether the replica at p knows that all members had the mark next, with which they went on without it.
+func (s *snapshots) isAhead(tv *catalog.Volume, p catalog.Place, next uint64) bool {
+	if next == 0 {
 		return false
 	}
 	k, rep, _ := s.leader.look(tv, p)
@@ -145,7 +149,8 @@ func (c *Core) awaitsRescue(tv *catalog.Volume, rs *resync, p catalog.Place) boo
 		c.snapshots.giveUpRescue(tv, p)
 		return false
 	}
-	rs.err = "it has writes that the other replicas have lost, and is not changed before a snapshot keeps them"
+	rs.block(CauseRescue,
+		"it has writes that the other replicas have lost, and is not changed before a snapshot keeps them")
 	c.r.resync.by(c.now + resyncMin)
 	return true
 }

@@ -23,6 +23,8 @@ func (s *snapshots) align(i *inventory) {
 	switch {
 	case verdict == unfenced:
 		return // refreshNode is called when the next session is open, and refreshPool when the pool is fenced later
+	case isForeign && s.leader.isMisplaced(tv, p):
+		return // the replica is asked when it is relocated; until then the catalog keeps its snapshots on record
 	case isForeign && (rep.Spec.Volume.IsZero() || rep.Foreign):
 		i.state, i.cuts = cutsUnreadable, nil
 	case !i.isKnown():

@@ -57,6 +57,9 @@ func (c *Core) deleted(at catalog.Place, v ids.Volume) {
 	if n := c.r.nodes[at.Node]; n != nil && n.pools[at.Pool] != nil {
 		p := n.pools[at.Pool]
 		delete(p.replicas, v)
+		if n.polling {
+			n.deleted = append(n.deleted, replicaKey{v, at})
+		}
 		p.order = slices.DeleteFunc(p.order, func(o ids.Volume) bool { return o == v })
 	}
 }
@@ -104,7 +107,8 @@ func (c *Core) eachLeftover(n *node, f func(p catalog.Place, v ids.Volume, delet
 			tv := c.byID[v]
 			if (tv != nil && (tv.Foreign || c.isDuplicate(tv, p) || slices.Contains(tv.Replicas, p) ||
 				slices.Contains(tv.Gone, p))) || c.isMaking(v) || c.kept(v) ||
-				tv != nil && (c.isSwitching(v) || c.isSecondCopy(tv, p)) {
+				tv != nil && (c.isSwitching(v) || c.isSecondCopy(tv, p) ||
+					holds(tv.Replicas, n.id) && c.isMisplaced(tv, placeOf(tv, n.id))) {
 				continue
 			}
 			if tv != nil && c.snapshots.isUnrescued(tv, p) {

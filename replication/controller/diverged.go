@@ -144,6 +144,7 @@ func (c *Core) awaitsDiverged(tv *catalog.Volume, rs *resync, p catalog.Place) b
 			rs.err += ": " + i.rescueErr
 		}
 	}
+	rs.block(CauseRescue, "")
 	c.r.resync.by(c.now + resyncMin)
 	return true
 }

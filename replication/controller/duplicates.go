@@ -39,7 +39,8 @@ func (c *Core) duplicatesBeside(tv *catalog.Volume, p catalog.Place) (out []cata
 // empty until the volume is served, since a person may still need the data in such a replica.
 func (c *Core) returnedBeside(tv *catalog.Volume, p catalog.Place) (out []catalog.Place) {
 	v := c.r.vols[tv.ID]
-	if !holds(tv.InSync, p.Node) && (v == nil || v.stage != open) || !c.r.hasReplica(p, tv.ID) {
+	if !holds(tv.InSync, p.Node) && (v == nil || v.stage != open) || !c.r.hasReplica(p, tv.ID) ||
+		c.isMisplaced(tv, p) {
 		return nil
 	}
 	for _, id := range c.r.nodes[p.Node].listed {
@@ -49,6 +50,18 @@ func (c *Core) returnedBeside(tv *catalog.Volume, p catalog.Place) (out []catalo
 		}
 	}
 	return out
+}
+
+// earlierBeside returns those places of returnedBeside that have an earlier state of the replica at p, as after a
+// rollback of the pool from which it has moved. A replica of the present lineage was made under this catalog.
+func (c *Core) earlierBeside(tv *catalog.Volume, p catalog.Place) []catalog.Place {
+	listed, _ := c.r.replicaAt(p, tv.ID)
+	return slices.DeleteFunc(c.returnedBeside(tv, p), func(q catalog.Place) bool {
+		rep, _ := c.r.replicaAt(q, tv.ID)
+		lineage := rep.Spec.Lineage
+		isEarlier := tv.Owns(p.Pool, lineage) && lineage == listed.Spec.Lineage && rep.Seq <= listed.Seq
+		return tv.Foreign || lineage != tv.Lineage && !isEarlier
+	})
 }
 
 // isBlocked tells whether the nodes of all members of a volume have a duplicate. Then the volume cannot be served
@@ -83,14 +96,15 @@ func (c *Core) sayBlocked(tv *catalog.Volume, v *vol, p *plan) {
 }
 
 // duplicates returns the places of all duplicates of a volume that are to be deleted. A restored catalog may know
-// less than the disks have, so in that case only duplicates that block the volume are deleted.
+// less than the disks have, so in that case only earlier states of a listed replica are deleted, and duplicates that
+// block the volume.
 func (c *Core) duplicates(tv *catalog.Volume) (out []catalog.Place) {
 	beside, places := c.returnedBeside, tv.Replicas
-	if c.view.Base != 0 {
-		if !c.isBlocked(tv) {
-			return nil
-		}
+	switch {
+	case c.isBlocked(tv):
 		beside, places = c.duplicatesBeside, tv.InSync
+	case c.view.Base != 0:
+		beside = c.earlierBeside
 	}
 	for _, p := range places {
 		out = append(out, beside(tv, p)...)
@@ -114,14 +128,18 @@ func (c *Core) deleteDuplicates(tv *catalog.Volume, v *vol) {
 			c.r.places.by(v.sweep.next)
 			return
 		}
+		which := event.GivenUp
+		if c.isBlocked(tv) {
+			which = event.OtherHistory
+		}
 		c.send(q, peer.Command{Kind: peer.Delete, Volume: tv.ID}, func(ev CommandDone) {
-			c.duplicateDeleted(v, q, ev.Err)
+			c.duplicateDeleted(v, q, which, ev.Err)
 		})
 	}
 }
 
 // duplicateDeleted is called when the deletion of a duplicate has succeeded or failed.
-func (c *Core) duplicateDeleted(v *vol, q catalog.Place, err error) {
+func (c *Core) duplicateDeleted(v *vol, q catalog.Place, which event.Case, err error) {
 	c.r.judge.soon()
 	c.r.places.soon()
 	if err != nil {
@@ -129,11 +147,7 @@ func (c *Core) duplicateDeleted(v *vol, q catalog.Place, err error) {
 		return
 	}
 	v.sweep = pace{}
-	a := event.Args{Case: event.OtherHistory, Pool: q.Pool.String()}
-	if c.view.Base == 0 {
-		a.Case = event.GivenUp
-	}
-	c.tell(event.ReplicaDeleted, v.id, q.Node, a)
+	c.tell(event.ReplicaDeleted, v.id, q.Node, event.Args{Case: which, Pool: q.Pool.String()})
 }
 
 // hasReplica tells whether the fence has found a replica of a volume at a place. It returns false if the pool is not

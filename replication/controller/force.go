@@ -72,17 +72,18 @@ func (c *Core) Candidates(id ids.Volume) ([]Candidate, error) {
 		}
 		return out, err
 	}
-	for _, p := range tv.Replicas {
+	for _, listed := range tv.Replicas {
+		tv, p := c.asFound(tv, listed)
 		k := Candidate{Place: p, InSync: holds(tv.InSync, p.Node)}
 		k.Behind, _ = tv.BehindIn(p.Pool)
 		last := tv.LastServed
 		if !k.InSync {
 			last = k.Behind.Epoch
 		}
-		rep, why := c.adoptable(tv, p)
+		rep, why := c.adoptable(tv, p, listed)
 		if pl := c.fencedPool(p); pl != nil {
 			k.Fenced, k.Seq, k.Size, k.Active = true, rep.Seq, rep.Spec.Size, rep.Active
-			k.Reverted = last != 0 && last != c.r.epoch && !peer.Has(pl.Accepted, last)
+			k.Reverted = p != listed || last != 0 && last != c.r.epoch && !peer.Has(pl.Accepted, last)
 			if n := len(pl.Accepted); n > 0 {
 				k.Epoch = pl.Accepted[n-1].Hi
 			}
@@ -142,7 +143,7 @@ func (c *Core) fencing() bool {
 func (c *Core) outOfReach(tv *catalog.Volume) bool {
 	away := false
 	for _, p := range tv.InSync {
-		if pl := c.fencedPool(p); pl != nil {
+		if pl := c.fencedPool(p); pl != nil && !c.isMisplaced(tv, p) {
 			if !isRestarted(tv, p.Pool, pl.replicas[tv.ID].Incarnation) {
 				return false
 			}
@@ -157,14 +158,19 @@ func (c *Core) outOfReach(tv *catalog.Volume) bool {
 }
 
 // adoptable returns the reason if a volume cannot go on with a replica, or "". A replica that is stale, or smaller
-// than the volume, may be chosen: that is what force is for.
-func (c *Core) adoptable(tv *catalog.Volume, p catalog.Place) (peer.FencedReplica, string) {
+// than the volume, may be chosen: that is what force is for. The replica is at p, and listed is its place in the
+// catalog.
+func (c *Core) adoptable(tv *catalog.Volume, p, listed catalog.Place) (peer.FencedReplica, string) {
 	k, rep, why := c.look(tv, p)
-	switch k {
-	case unfenced:
+	switch {
+	case k == unfenced:
 		return rep, "its node or pool cannot be reached"
-	case foreign:
+	case k == foreign:
 		return rep, why
+	case p != listed && !c.view.Relocations:
+		return rep, "it is in another pool than the catalog says: run pmsapp cluster upgrade finish first"
+	case p != listed && !c.mayRelocate(p):
+		return rep, "it is in a pool that was removed: add that again with pmsapp pool add"
 	}
 	return rep, ""
 }
@@ -189,11 +195,12 @@ func (c *Core) forceVolume(ev ForceVolume) {
 		}
 		return
 	}
-	for _, p := range tv.Replicas {
+	for _, listed := range tv.Replicas {
+		tv, p := c.asFound(tv, listed)
 		if p.Node != ev.Node || !ev.Pool.IsZero() && p.Pool != ev.Pool {
 			continue
 		}
-		rep, why := c.adoptable(tv, p)
+		rep, why := c.adoptable(tv, p, listed)
 		if why != "" {
 			reply(fmt.Errorf("%w: the replica on node %s: %s", ErrUnusable, c.nodeName(p.Node), why))
 			return
@@ -204,9 +211,13 @@ func (c *Core) forceVolume(ev ForceVolume) {
 			return
 		}
 		c.closeToForce(c.r.vols[tv.ID])
-		c.proposeForce(ev, catalog.ForceVolume{Epoch: c.r.epoch, Volume: tv.ID, Version: tv.Version, Place: p,
+		f := catalog.ForceVolume{Epoch: c.r.epoch, Volume: tv.ID, Version: tv.Version, Place: p,
 			From: rep.Spec.Lineage, Lineage: ev.Lineage, Incomplete: ev.Incomplete, Short: rep.Spec.Size < tv.Size,
-			NextMark: c.nextMarkAtForce(Candidate{InSync: !behind, Behind: b}, rep)})
+			NextMark: c.nextMarkAtForce(Candidate{InSync: !behind, Behind: b}, rep)}
+		if p != listed {
+			f.Listed = listed.Pool
+		}
+		c.proposeForce(ev, f)
 		return
 	}
 	reply(ErrUnknownVolume)

@@ -126,6 +126,15 @@ func (s *script) do(cmd string, a []string) {
 				tv.Behind = append(tv.Behind, catalog.Behind{Pool: p.Pool, Synced: true, Epoch: tv.LastServed})
 			}
 		}
+	case "relocations": // the upgrade is finished that lets the catalog follow a replica to another pool
+		s.w.view = s.w.change()
+		s.w.view.Relocations = true
+	case "based": // based 3: the catalog was restored, with that epoch, and its volumes were forced
+		s.w.view.Base = peer.Epoch(num(0))
+	case "plain": // plain a.1: the pool is still to be encrypted
+		s.w.view.Plain = append(s.w.view.Plain, poolID(a[0]))
+	case "cloned": // cloned c v: the volume c is a clone of the snapshot gold of v
+		find(s.w.view, volumeID(a[0])).Source = cloneOf(a[0], a[1]).Source
 	case "copies":
 		s.copies = true
 	case "rescues": // the upgrade is finished that lets the catalog know replicas which are ahead

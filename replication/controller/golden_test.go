@@ -198,6 +198,9 @@ func (s *script) status() {
 			fmt.Fprintf(&s.out, " (resync %s %s %s)", name(r.Node), r.State, r.Err)
 		}
 		s.out.WriteString("\n")
+		for _, x := range v.Troubles {
+			fmt.Fprintf(&s.out, "        trouble on %s: %s\n", name(x.Node), x.Cause)
+		}
 	}
 	for _, n := range st.Nodes {
 		fmt.Fprintf(&s.out, "    node %s up=%v fenced %s busy %s absent %s\n", name(n.Node), n.Reachable,

@@ -32,7 +32,10 @@ func (f *fence) look(v *catalog.Volume, p catalog.Place) (verdict, peer.FencedRe
 	}
 	rep, ok := pl.replicas[v.ID]
 	last := v.EpochOf(p.Pool)
+	_, isMisplaced := f.misplaced(v, p)
 	switch {
+	case isMisplaced:
+		return foreign, peer.FencedReplica{}, "the replica is in another pool, as after a rollback to before a move"
 	case !ok:
 		return foreign, rep, "there is no replica in its pool"
 	case rep.Foreign:
@@ -87,6 +90,11 @@ func (f *fence) judgeMembers(v *catalog.Volume, j *judgement) {
 		}
 		if k := j.verdicts[i]; k == good || k == stale {
 			durable = max(durable, knownDurable(v, &j.reps[i]))
+		}
+		if at, ok := f.misplaced(v, p); ok {
+			if rep, _ := f.replicaAt(at, v.ID); !rep.Foreign && rep.Spec.Lineage == v.Lineage {
+				durable = max(durable, rep.Durable)
+			}
 		}
 	}
 	for i := range v.InSync {

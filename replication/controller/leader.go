@@ -82,7 +82,7 @@ func (c *Core) mayReset(tv *catalog.Volume, rs *resync, p catalog.Place) bool {
 		return false // when that ends, resyncs are looked at again
 	}
 	if err := s.mayRemove(tv, p.Node, "", departureReset); err != nil {
-		rs.err = err.Error()
+		rs.block(CauseSnapshots, err.Error())
 		c.tellAlone(tv, p.Node, err)
 		return false
 	}
@@ -90,6 +90,7 @@ func (c *Core) mayReset(tv *catalog.Volume, rs *resync, p catalog.Place) bool {
 		rs.err = fmt.Sprintf("the replica of %s on node %s has %s from before the catalog was restored, and the "+
 			"volume has no place for more: pmsapp snapshot delete makes some, or pmsapp volume replica remove "+
 			"gives them up", tv.Name, c.nodeName(p.Node), count(i.unlisted, "snapshot"))
+		rs.block(CauseSnapshots, "")
 		c.tellStays(tv, p.Node, rs.err)
 		return false
 	}

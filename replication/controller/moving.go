@@ -152,6 +152,8 @@ func (c *Core) moveOne(v *vol, tv *catalog.Volume) bool {
 	for _, p := range tv.Replicas {
 		why := ""
 		switch {
+		case c.keepsMisplaced(tv, p):
+			continue
 		case !holds(tv.InSync, p.Node) && c.isLost(p):
 			why = catalog.WhyLost
 		case c.drains(p) && !c.emptiesWithin(p):

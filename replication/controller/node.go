@@ -2,6 +2,7 @@ package controller
 
 import (
 	"errors"
+	"slices"
 	"syscall"
 	"time"
 
@@ -42,6 +43,7 @@ type node struct {
 	polling  bool // a Poll is under way
 	pollNext bool // the node is to be asked again, although all known pools are fenced
 	poll     pace
+	deleted  []replicaKey // the replicas that were deleted while the Poll was under way; its answer may still have them
 
 	// terms has the terms that the node has confirmed in this session, and telling those that it is being told.
 	// tellTerms says that it may lack one, and termsAgain is when it is told again after it has not confirmed one.
@@ -145,7 +147,7 @@ func (c *Core) drivePoll(n *node) {
 		c.at(n.poll.next)
 	default:
 		n.poll.later(c.now, lo, max(lo, hi))
-		n.polling, n.pollNext, n.asked = true, false, c.id()
+		n.polling, n.pollNext, n.asked, n.deleted = true, false, c.id(), nil
 		c.emit(Poll{Attempt: n.attempt, Node: n.id})
 	}
 }
@@ -170,7 +172,7 @@ func (c *Core) opened(ev Opened) {
 	}
 	n.up, n.err, n.refuses, n.retry = true, "", false, pace{}
 	n.heard = ev.Attempt
-	n.pools, n.listed = make(map[ids.Pool]*pool), nil
+	n.pools, n.listed, n.deleted = make(map[ids.Pool]*pool), nil, nil
 	n.polling, n.pollNext, n.poll = false, false, pace{next: c.now + c.cfg.PollBusy}
 	n.terms, n.telling, n.tellTerms = make(map[ids.Volume]confirmed), make(map[ids.Volume]bool), true
 	n.working = make(map[ids.Volume]bool)
@@ -236,7 +238,9 @@ func (c *Core) merge(n *node, f peer.Fenced) bool {
 		}
 		p.FencedPool = fp
 		for _, rep := range fp.Replicas {
-			p.put(rep)
+			if !slices.Contains(n.deleted, replicaKey{rep.Spec.Volume, catalog.Place{Node: n.id, Pool: fp.Pool}}) {
+				p.put(rep)
+			}
 		}
 		n.fenced[fp.Pool] = n.fenced[fp.Pool] || !fp.Busy
 	}

@@ -41,6 +41,11 @@ type change struct {
 	retires ids.Node      // the member that the mirror was last told to remove
 	retired time.Duration // when the mirror was told that
 	loses   event.Args    // names the snapshots that are lost with the replica which is removed
+
+	relocation *catalog.RelocateReplica // the one that was proposed last, until the view shows it
+	// failedAdd is about replicas that the leader itself wants to add, and failedDelete about former replicas that
+	// are in the way of one.
+	failedAdd, failedDelete failures
 }
 
 // replicaKey identifies a replica of a volume, or a place where one was.
@@ -170,18 +175,19 @@ func (c *Core) driveReplicas() {
 			c.driveGrowth(v, tv)
 			continue
 		}
-		if v.stage == open && !v.change.next.busy && (v.change.wish != nil || len(tv.Leaving) > 0) {
+		if v.stage == open && !v.change.next.busy &&
+			(v.change.wish != nil || len(tv.Leaving) > 0 || len(tv.InSync) < len(tv.Replicas)) {
 			c.changePlaces(v, tv)
 		}
 	}
 	c.at(r.places.at)
 }
 
-// changePlaces does the next step for a volume's wish. If there is no wish, it does so for a replica that is to be
-// removed.
+// changePlaces does the next step for a volume's misplaced replicas, or else for its wish, or else for a replica that
+// is to be removed.
 func (c *Core) changePlaces(v *vol, tv *catalog.Volume) {
 	ch := &v.change
-	if !ch.next.due(c.now, c.r.places.by) {
+	if !ch.next.due(c.now, c.r.places.by) || c.fixMisplaced(v, tv) {
 		return
 	}
 	if ch.wish != nil {
@@ -269,6 +275,11 @@ func (c *Core) granted(v *vol, err error) {
 	c.r.places.soon()
 	if w.request == 0 && err != nil { // the leader will try it again later
 		v.change.next.pause.later(c.now, resyncMin, resyncMax)
+	}
+	if err == nil {
+		v.change.failedAdd = failures{}
+	} else if w.request == 0 && !w.place.Pool.IsZero() {
+		c.noteTrouble(&v.change.failedAdd, c.byID[v.id], w.place.Node, c.now, err)
 	}
 	if w.request != 0 {
 		c.emit(Reply{Request: w.request, Err: err})
@@ -402,7 +413,12 @@ func (c *Core) cleanPlace(tv *catalog.Volume, p catalog.Place) {
 		return
 	}
 	if _, there := pl.replicas[tv.ID]; there {
-		c.order(k, p, peer.Command{Kind: peer.Delete, Volume: tv.ID}, func(CommandDone) {
+		c.order(k, p, peer.Command{Kind: peer.Delete, Volume: tv.ID}, func(ev CommandDone) {
+			if v := c.r.vols[tv.ID]; v != nil && ev.Err == nil {
+				v.change.failedDelete = failures{}
+			} else if v != nil && tv.Missing() > 0 {
+				c.noteTrouble(&v.change.failedDelete, tv, p.Node, c.now, ev.Err)
+			}
 			c.r.places.soon()
 			c.r.judge.soon()
 		})

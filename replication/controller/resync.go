@@ -26,6 +26,11 @@ type resync struct {
 	retry   pace       // the pause between attempts
 	err     string     // why the last attempt failed, or why the next one cannot begin; empty: nothing is wrong
 	source  awaited    // for the replica of a clone: the source, which its pool is to get first
+
+	began      time.Duration // when the latest attempt began
+	failed     failures
+	obstacle   obstacle
+	poolsUntil time.Duration // until when other pools of the node are waited for; 0: they were not yet
 }
 
 // maxFull is how many attempts may fail because the pool is full. After that the replica is brought back without
@@ -103,8 +108,11 @@ func (c *Core) startResync(v *vol, tv *catalog.Volume, p catalog.Place) bool {
 		rs = &resync{node: p.Node}
 		v.resyncs = append(v.resyncs, rs)
 	}
+	defer c.timeObstacle(rs, rs.obstacle)
+	rs.obstacle.cause = ""
 	k, rep, _ := c.look(tv, p)
-	if c.awaitsRescue(tv, rs, p) || v.clone.isEnding(tv) || k == foreign && c.awaitsSource(tv, rs, p) {
+	if c.awaitsPlacement(tv, rs, p) || c.awaitsRescue(tv, rs, p) || v.clone.isEnding(tv) ||
+		k == foreign && c.awaitsSource(tv, rs, p) {
 		return false
 	}
 	rs.source.isLost = k != foreign && c.hasLostSource(tv, rs, p)
@@ -116,13 +124,16 @@ func (c *Core) startResync(v *vol, tv *catalog.Volume, p catalog.Place) bool {
 		return false
 	}
 	if until := n.probation(p.Pool, c.now); until > 0 {
-		rs.err = "its disk was far slower than the others': it is on probation"
+		rs.block(CauseSlow, "its disk was far slower than the others': it is on probation")
 		r.resync.by(until)
 		return false
 	}
 	if c.now < rs.retry.next {
 		r.resync.by(rs.retry.next)
 		return false
+	}
+	if rs.lacks.bytes > 0 {
+		rs.block(CauseFull, "")
 	}
 	if !n.resync.IsZero() || r.resyncs >= c.cfg.Resyncs {
 		return false
@@ -131,6 +142,7 @@ func (c *Core) startResync(v *vol, tv *catalog.Volume, p catalog.Place) bool {
 		return false
 	}
 	rs.running, rs.err, n.resync = true, "", v.id
+	rs.began, rs.obstacle = c.now, obstacle{}
 	r.resyncs++
 	c.snapshots.forgetNextMark(tv, p)
 	switch b, _ := tv.BehindIn(p.Pool); {
@@ -182,6 +194,7 @@ func (c *Core) endResync(v *vol, rs *resync, err error) {
 		if tv := c.byID[v.id]; tv != nil {
 			delete(c.snapshots.absences, replicaKey{v.id, placeOf(tv, rs.node)})
 		}
+		rs.failed = failures{}
 		v.clone.isAsked = false
 		v.clone.next.pause = pace{}              // the new member may be able to read what a flatten could not
 		rs.retry = pace{next: c.now + resyncMin} // by then the view shows that the replica is in sync
@@ -191,6 +204,7 @@ func (c *Core) endResync(v *vol, rs *resync, err error) {
 		return
 	}
 	rs.err = fault.Plain(err)
+	c.noteTrouble(&rs.failed, c.byID[v.id], rs.node, rs.began, err)
 	rs.source.noteFailure(c.now, err)
 	rs.retry.later(c.now, resyncMin, resyncMax)
 	if tv := c.byID[v.id]; tv != nil && c.view.Cuts && errors.Is(err, peer.ErrNoSpace) {

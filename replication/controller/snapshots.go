@@ -48,6 +48,8 @@ type leader interface {
 	look(*catalog.Volume, catalog.Place) (verdict, peer.FencedReplica, string)
 	// replicaAt returns the replica of a volume that the fence has found at a place, listed or not.
 	replicaAt(catalog.Place, ids.Volume) (rep peer.FencedReplica, isFound bool)
+	// isMisplaced tells whether a replica is in another pool than the catalog says.
+	isMisplaced(*catalog.Volume, catalog.Place) bool
 	// countsAsLost tells whether a replica has been out of reach for so long that it is given up with its snapshots.
 	countsAsLost(catalog.Place) bool
 	// isRemoving tells whether a node is being removed from the cluster.

@@ -87,20 +87,28 @@ func (c *Core) isOnItsWay(parent *catalog.Volume, x *catalog.Snapshot, p catalog
 	return t == nil || t.err == "" || t.isSendingTo(p)
 }
 
+// isMovingTo tells whether a replica of the parent is to come to p from another pool of that node.
+func (c *Core) isMovingTo(parent *catalog.Volume, p catalog.Place) bool {
+	return slices.Contains(parent.Replicas, p) && c.isMisplaced(parent, p) ||
+		slices.ContainsFunc(c.view.PoolMoves, func(m catalog.PoolMove) bool {
+			return m.Volume == parent.ID && m.To == p.Pool && m.IsWanted() && parent.IsIn(m.From)
+		})
+}
+
 // awaitsSource tells whether a new replica of a clone has to wait until the parent's replica in the same pool has the
 // source. The untouched bytes have to be copied once in any case, and are then there for all clones. If the source does
 // not come any nearer for as long as a lost replica is waited for, the clone's replica becomes a full copy.
 func (c *Core) awaitsSource(tv *catalog.Volume, rs *resync, p catalog.Place) bool {
 	parent, x := c.sourceFor(tv)
 	w := &rs.source
-	if parent == nil || slices.Contains(x.Whole, p.Pool) || !slices.Contains(parent.Replicas, p) ||
-		parent.Leaves(p.Node) {
+	if parent == nil || !c.isMovingTo(parent, p) &&
+		(slices.Contains(x.Whole, p.Pool) || !slices.Contains(parent.Replicas, p) || parent.Leaves(p.Node)) {
 		w.text, w.since = "", 0
 		return false
 	}
 	w.text = fmt.Sprintf("waits until node %s has snapshot %s of volume %s, of which it is a clone", c.nodeName(p.Node),
 		x.Name, parent.Name)
-	if c.isOnItsWay(parent, x, p) {
+	if c.isOnItsWay(parent, x, p) || c.isMovingTo(parent, p) && len(c.poolMoveStatus(parent.ID)) > 0 {
 		w.since = 0
 		return true
 	}

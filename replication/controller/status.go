@@ -58,6 +58,7 @@ type VolumeStatus struct {
 	Server    ids.Node
 	NotWished string
 	Resyncs   []ResyncStatus   // one for each replica that is not in sync
+	Troubles  []Trouble        // one for each node on which a replica keeps failing to get in sync
 	Missed    []MissedStatus   // one for each member that lacks snapshots
 	PoolMoves []PoolMoveStatus // one for each replica that is being copied to another pool of its node
 	// Flatten is the progress with which the replicas of a clone copy what they read from its source; nil: they do
@@ -115,7 +116,7 @@ func (c *Core) Status() Status {
 			if why := c.lostSource(v, tv); why != "" {
 				vs.State, vs.Reason = Waits, why
 			}
-			vs.Missed = c.snapshots.missed(tv)
+			vs.Missed, vs.Troubles = c.snapshots.missed(tv), c.troubles(v, tv)
 			vs.PoolMoves = c.poolMoveStatus(tv.ID)
 			vs.Flatten, vs.FlattenErr = c.flattenStatus(v, tv)
 			for _, p := range tv.Replicas {

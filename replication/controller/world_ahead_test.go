@@ -43,6 +43,12 @@ func applyAhead(v *catalog.View, p catalog.Body) error {
 		if !p.Snapshot.IsZero() {
 			return applySnapshots(v, catalog.FindSnapshot{Volume: p.Volume, Snapshot: p.Snapshot, Pool: p.Pool})
 		}
+	case catalog.RelocateReplica:
+		relocate(v, p.Volume, p.Listed, p.Found)
+		if p.Repeat {
+			move := catalog.PoolMove{Volume: p.Volume, From: p.Found, To: p.Listed}
+			v.PoolMoves = append(slices.Clip(v.PoolMoves), move)
+		}
 	case catalog.RecallReplica:
 		tv := find(v, p.Volume)
 		tv.Gone = slices.DeleteFunc(slices.Clone(tv.Gone), func(q catalog.Place) bool { return q == p.Place })
@@ -58,8 +64,25 @@ func applyAhead(v *catalog.View, p catalog.Body) error {
 	return nil
 }
 
+func relocate(v *catalog.View, id ids.Volume, listed, found ids.Pool) {
+	tv := find(v, id)
+	*tv = tv.Relocated(listed, found)
+	tv.Version++
+	var whole []ids.ID
+	for _, x := range v.Snapshots[id] {
+		if slices.Contains(x.Whole, listed) {
+			whole = append(whole, x.ID)
+		}
+	}
+	applySnapshots(v, catalog.SetWhole{Volume: id, Pool: listed})
+	applySnapshots(v, catalog.SetWhole{Volume: id, Pool: found, Snapshots: whole})
+}
+
 func showAhead(p catalog.Body) (string, bool) {
 	switch p := p.(type) {
+	case catalog.RelocateReplica:
+		return fmt.Sprintf("RelocateReplica epoch %d %s@%d from %s to %s ahead %v repeat %v", p.Epoch, name(p.Volume),
+			p.Version, name(p.Listed), name(p.Found), p.Ahead, p.Repeat), true
 	case catalog.Rescue:
 		return fmt.Sprintf("Rescue epoch %d %s %s: %s: %s", p.Epoch, name(p.Volume), name(p.Pool), p.Event.Kind,
 			p.Event.Text), true

@@ -114,6 +114,9 @@ func applyForce(v *catalog.View, p catalog.ForceVolume) error {
 	if p.Epoch == v.Epoch && (tv == nil || tv.Version != p.Version) {
 		return &catalog.Rejection{Why: catalog.WrongVersion, Epoch: v.Epoch}
 	}
+	if !p.Listed.IsZero() {
+		relocate(v, p.Volume, p.Listed, p.Place.Pool)
+	}
 	if b, ok := tv.BehindIn(p.Place.Pool); ok && !b.Complete() && !p.Incomplete {
 		return catalog.ErrRejected
 	}

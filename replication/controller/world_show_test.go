@@ -86,8 +86,8 @@ func show(e Effect) string {
 			peer.ReadMap: "ask", peer.Extents: "ask for data", peer.ReadCuts: "ask for cuts", peer.NameCut: "name cut",
 			peer.DropCut: "drop cut", peer.BeginCut: "begin cut", peer.SettleCut: "settle cut",
 			peer.CutRoom:   "tell the room of " + name(e.C.Cut.ID),
-			peer.EndSource: "forget the source",
-			peer.FreeCut:   "free " + name(e.C.Cut.ID)}[e.C.Kind], name(e.Node), name(e.C.Volume), showSource(e.C.Spec))
+			peer.EndSource: "forget the source", peer.BeginMove: "begin move",
+			peer.FreeCut: "free " + name(e.C.Cut.ID)}[e.C.Kind], name(e.Node), name(e.C.Volume), showSource(e.C.Spec))
 	case Flatten:
 		return fmt.Sprintf("flatten %s stop=%v", name(e.Volume), e.Stop)
 	case ScrubWhole:

@@ -41,7 +41,7 @@ func codes() []code {
 		{"closed", mirror.ErrClosed}, {"stale", mirror.ErrStale}, {"set", mirror.ErrSet},
 		{"retired", mirror.ErrRetired}, {"slow", mirror.ErrSlow}, {"flush", mirror.ErrFlush},
 		{"incarnation", mirror.ErrIncarnation}, {"cut-late", mirror.ErrCutLate},
-		{"cut-member", mirror.ErrCutMember}, {"params", mirror.ErrParams},
+		{"cut-member", mirror.ErrCutMember}, {"params", mirror.ErrParams}, {"unreadable", mirror.ErrUnreadable},
 
 		{"full", block.ErrNoSpace}, {"medium", block.ErrMedium}, {"held", block.ErrHeld}, {"ended", block.ErrEnded},
 		{"range", block.ErrRange},

@@ -107,8 +107,10 @@ func (c *Core) wantedRecord(i int) []peer.Other {
 	}
 	for _, e := range t.possibleEntries() {
 		// Replicas are compared by pool. A machine that got a new identity keeps its pools, but its replicas count as
-		// new ones.
-		taken := slices.ContainsFunc(out, func(o peer.Other) bool { return o.ID.Pool == e.ID.Pool })
+		// new ones. A replica that was relocated is on record under its former pool, with the same Birth.
+		taken := slices.ContainsFunc(out, func(o peer.Other) bool {
+			return o.ID.Pool == e.ID.Pool || o.ID.Birth == e.ID.Birth
+		})
 		if c.isMember(e.ID.Node) || taken || absent == peer.MaxAbsent ||
 			!slices.Contains(c.places, catalog.Place{Node: e.ID.Node, Pool: e.ID.Pool}) {
 			continue

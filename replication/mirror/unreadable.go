@@ -1,12 +1,20 @@
 package mirror
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
+
+// ErrUnreadable is the error of a resync that has failed because no member can read some blocks. That error is a
+// peer.ErrMedium, too.
+var ErrUnreadable = errors.New("mirror: no member can read some blocks")
+
+// errNoneReads ends a resync that needs a block which no member can read, before it has copied everything else.
+var errNoneReads = fmt.Errorf("%w: %w", ErrUnreadable, peer.ErrMedium)
 
 // piece is one block of a chunk that no member could read as a whole. Such a chunk is copied block by block.
 type piece struct{ off, len int64 }
@@ -25,7 +33,7 @@ func (l *unreadableBlocks) Error() string {
 		"replica joins when these bytes have been written again", l.n, l.first)
 }
 
-func (l *unreadableBlocks) Is(t error) bool { return t == peer.ErrMedium }
+func (l *unreadableBlocks) Is(t error) bool { return t == ErrUnreadable || t == peer.ErrMedium }
 
 // noMemberReads is called when every member has failed to read a chunk that was to be copied to the joiner. The chunk
 // is copied again block by block, so that only blocks that are bad on every member are left out.
@@ -36,7 +44,7 @@ func (c *Core) noMemberReads(k *copier) {
 	case k.kind == sealing && k.off+k.len < min(c.p.Volume.Size, 64*step):
 		c.copyChunk(rs, sealing, k.off+k.len, min(step, c.p.Volume.Size-k.off-k.len))
 	case k.kind == sealing:
-		c.abortResync(peer.ErrMedium)
+		c.abortResync(errNoneReads)
 	case k.len > step:
 		for at := k.off; at < k.off+k.len; {
 			n := min(step-at%step, k.off+k.len-at)
@@ -74,7 +82,7 @@ func (c *Core) noMemberReconciles(k *copier) {
 		return
 	}
 	if c.joiner >= 0 {
-		c.abortResync(peer.ErrMedium)
+		c.abortResync(errNoneReads)
 	}
 	e.unreadable = append(e.unreadable, k.off)
 	c.unreadable++

@@ -176,7 +176,12 @@ func leadAt(t *testing.T, c *local.Cluster, i int) {
 // function that it returns puts the copy in the pool's place.
 func copyPool(t *testing.T, c *local.Cluster, i int) (putBack func()) {
 	t.Helper()
-	pool := c.Nodes[i].Config.Pools[0]
+	return copyDir(t, c.Nodes[i].Config.Pools[0])
+}
+
+// copyDir is copyPool for the pool at a path.
+func copyDir(t *testing.T, pool string) (putBack func()) {
+	t.Helper()
 	if out, err := exec.Command("cp", "-a", "--sparse=always", pool, pool+".copy").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

@@ -1,0 +1,184 @@
+package controller
+
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+	"github.com/pmsapp/pmsapp/replication/peer"
+)
+
+// A replica is misplaced if its node has it in another pool than the catalog says. See "A rollback to before a move" in
+// DESIGN.md.
+
+// misplaced returns where the replica really is that the catalog lists at p. ok is false if it is not misplaced.
+func (f *fence) misplaced(tv *catalog.Volume, p catalog.Place) (at catalog.Place, ok bool) {
+	n := f.nodes[p.Node]
+	if n == nil || tv.Foreign || n.pools[p.Pool] != nil && n.pools[p.Pool].Busy {
+		return p, false
+	}
+	best, isFound := f.replicaAt(p, tv.ID)
+	b, isBehind := tv.BehindIn(p.Pool)
+	// The marks of an unfinished copy prove nothing. Those of a copy that a move has just made are not known yet.
+	if isFound && !best.Foreign && (isBehind && !b.Complete() || n.heard < n.sealed) {
+		return p, false
+	}
+	at = p
+	for _, id := range n.listed {
+		q := catalog.Place{Node: p.Node, Pool: id}
+		rep, isThere := f.replicaAt(q, tv.ID)
+		if isThere && (!isFound || isBetter(tv, rep, best)) && !slices.Contains(tv.Gone, q) &&
+			!n.seconds.superseded[replicaKey{tv.ID, q}] {
+			at, best, isFound = q, rep, true
+		}
+	}
+	return at, at != p
+}
+
+// isBetter tells whether a, one of two replicas on a node, is sound, while b is damaged or provably lacks writes.
+func isBetter(tv *catalog.Volume, a, b peer.FencedReplica) bool {
+	return !a.Foreign && a.Spec.Lineage == tv.Lineage && (b.Foreign || min(a.Durable, a.Seq) > b.Seq)
+}
+
+// isMisplaced tells whether the replica that the catalog lists at p is in another pool.
+func (c *Core) isMisplaced(tv *catalog.Volume, p catalog.Place) bool {
+	_, ok := c.r.misplaced(tv, p)
+	return ok
+}
+
+// asFound returns the volume as it would be after the relocation of its replica at p, and the place of that replica.
+func (c *Core) asFound(tv *catalog.Volume, p catalog.Place) (*catalog.Volume, catalog.Place) {
+	at, ok := c.r.misplaced(tv, p)
+	if !ok {
+		return tv, p
+	}
+	found := tv.Relocated(p.Pool, at.Pool)
+	return &found, at
+}
+
+// mayRelocate tells whether the catalog can list a replica at a place where it was found.
+func (c *Core) mayRelocate(at catalog.Place) bool {
+	return c.view.Relocations && slices.Contains(c.nodeView(at.Node).Pools, at.Pool)
+}
+
+// isMisplacedAhead tells whether the misplaced replica that the catalog lists at p has writes that the members lack.
+func (c *Core) isMisplacedAhead(tv *catalog.Volume, p catalog.Place) bool {
+	found, at := c.asFound(tv, p)
+	return c.snapshots.isAhead(found, at, c.snapshots.nextMarkOf(tv, p))
+}
+
+// isDispensable tells whether other replicas certainly have everything that the misplaced one listed at p may have. It
+// cannot be asked for its snapshots, so all count. A restored catalog may not know all of them.
+func (c *Core) isDispensable(tv *catalog.Volume, p catalog.Place) bool {
+	s := c.snapshots
+	damage := s.damage(tv)
+	isOnlyHere := func(x catalog.Snapshot) bool { return !s.isElsewhere(tv, &x, p.Pool, damage, departureDue) }
+	found, at := c.asFound(tv, p)
+	rep, _ := c.r.replicaAt(at, tv.ID)
+	hasWrites := c.isMisplacedAhead(tv, p) ||
+		!rep.Foreign && found.Diverged(at.Pool, rep.Spec.Lineage, uint64(rep.LastWrite()))
+	return c.view.Base == 0 && slices.ContainsFunc(tv.InSync, c.isThere) && !hasWrites &&
+		!slices.ContainsFunc(c.view.Snapshots[tv.ID], isOnlyHere)
+}
+
+// keepsMisplaced tells whether the replica listed at p is misplaced, and must not be replaced by a new one.
+func (c *Core) keepsMisplaced(tv *catalog.Volume, p catalog.Place) bool {
+	at, ok := c.r.misplaced(tv, p)
+	return ok && !holds(tv.InSync, p.Node) && (c.mayRelocate(at) || !c.isDispensable(tv, p))
+}
+
+// fixMisplaced does the next step for the misplaced replicas of a served volume. It returns whether it has begun one.
+func (c *Core) fixMisplaced(v *vol, tv *catalog.Volume) bool {
+	c.noteRelocation(v, tv)
+	for _, p := range tv.Replicas {
+		at, ok := c.r.misplaced(tv, p)
+		rs := v.resyncOf(p.Node)
+		if !ok || holds(tv.InSync, p.Node) || rs != nil && rs.running || !c.isThere(p) && !c.countsAsLost(p) {
+			continue
+		}
+		if c.snapshots.isUnrescued(tv, at) {
+			continue // recallDiverged sees to it
+		}
+		isUnfit := c.isThere(p) && (c.drains(at) || slices.Contains(c.view.Plain, at.Pool))
+		isUnread := func(m catalog.Place) bool { return c.isThere(m) && !c.snapshots.isAligned(tv.ID, m) }
+		switch {
+		case c.mayRelocate(at) && !isUnfit:
+			c.relocate(v, tv, p, at)
+		case c.isThere(p) && c.isDispensable(tv, p):
+			c.deleteMisplaced(v, p, at)
+		case c.mayRelocate(at) && !slices.ContainsFunc(tv.InSync, isUnread):
+			c.relocate(v, tv, p, at)
+		default:
+			continue
+		}
+		return true
+	}
+	return false
+}
+
+// relocate proposes that the catalog lists the replica at the place where it was found.
+func (c *Core) relocate(v *vol, tv *catalog.Volume, p, at catalog.Place) {
+	b := catalog.RelocateReplica{Epoch: c.r.epoch, Volume: tv.ID, Version: tv.Version, Listed: p.Pool, Found: at.Pool,
+		Ahead: c.isMisplacedAhead(tv, p), Repeat: c.isThere(p)}
+	v.change.relocation = &b
+	c.proposeChange(v, nil, b)
+}
+
+// noteRelocation has a replica asked for its snapshots as soon as the view shows its relocation. The outcome of the
+// proposal may be unknown.
+func (c *Core) noteRelocation(v *vol, tv *catalog.Volume) {
+	b := v.change.relocation
+	if b == nil || !tv.IsIn(b.Found) {
+		return
+	}
+	v.change.relocation = nil
+	c.snapshots.refresh(tv.ID)
+	c.tell(event.PoolMove, tv.ID, c.nodeWith(b.Found), event.Args{Case: event.Reverted,
+		From: c.view.PoolPath(b.Listed), To: c.view.PoolPath(b.Found)})
+}
+
+// deleteMisplaced deletes a dispensable replica, so that a new one can be created at p.
+func (c *Core) deleteMisplaced(v *vol, p, at catalog.Place) {
+	c.order(&v.change.next, at, peer.Command{Kind: peer.Delete, Volume: v.id}, func(ev CommandDone) {
+		if c.touch(); ev.Err == nil {
+			c.snapshots.refresh(v.id)
+			c.tell(event.ReplicaDeleted, v.id, p.Node, event.Args{})
+		}
+	})
+}
+
+// awaitsPlacement tells whether a resync has to wait because its replica is misplaced, or may turn out to be: it has
+// vanished from its pool, and the node has another pool that is not fenced yet.
+func (c *Core) awaitsPlacement(tv *catalog.Volume, rs *resync, p catalog.Place) bool {
+	if at, ok := c.r.misplaced(tv, p); ok && !c.snapshots.isUnrescued(tv, at) {
+		cause := CauseDisk // only a deletion that fails can take long
+		switch {
+		case c.mayRelocate(at):
+			cause = CauseOther
+		case !c.isDispensable(tv, p):
+			cause = CauseMisplaced
+		}
+		rs.block(cause, "its replica is in pool "+c.view.PoolPath(at.Pool)+", as after a rollback to before a move")
+		return true
+	}
+	isAway := func(q catalog.Place) bool { return !c.isThere(q) }
+	if b, _ := tv.BehindIn(p.Pool); !b.Complete() || c.r.hasReplica(p, tv.ID) ||
+		!slices.ContainsFunc(c.r.nodes[p.Node].places(), isAway) {
+		return false
+	}
+	if rs.poolsUntil == 0 {
+		rs.poolsUntil = c.now + missingPause
+	}
+	if c.now < rs.poolsUntil {
+		c.r.resync.by(rs.poolsUntil)
+	}
+	return c.now < rs.poolsUntil
+}
+
+// places returns the pools that a node has according to the catalog.
+func (n *node) places() (out []catalog.Place) {
+	for _, id := range n.expect {
+		out = append(out, catalog.Place{Node: n.id, Pool: id})
+	}
+	return out
+}

@@ -56,6 +56,12 @@ func (f Facts) possibleCauses(w warning.Warning) (all []warning.ID) {
 			all = f.causesOfLack(f.volumeNamed(s.Name), a)
 		}
 		return append(all, idOf(warning.VolumeWaits.Row, s), noLeader)
+	case warning.Stuck:
+		for _, r := range f.volumeNamed(s.Name).Replicas {
+			if _, n := f.On(r.Place); n.Name == s.Node {
+				return f.faultsAt(r.Place)
+			}
+		}
 	case warning.Transfer:
 		for _, r := range f.volumeNamed(s.Name).Replicas {
 			if p, n := f.On(r.Place); n.Name == a.To && a.WaitsForRoom {
@@ -123,7 +129,8 @@ func (f Facts) causesOfLack(v Volume, c warning.Copies) (all []warning.ID) {
 		case r.State == Unreachable:
 			all = append(all, f.separationsOf(n.Name)...)
 		case r.State != InSync:
-			all = append(all, idOf(warning.PoolFull.Row, f.subjectOf(p)), resyncsPaused())
+			all = append(all, idOf(warning.PoolFull.Row, f.subjectOf(p)), resyncsPaused(),
+				idOf(warning.ResyncStuck.Row, warning.Replica(v.Name, n.Name)))
 		}
 	}
 	if c.Cause == warning.CopyMissing && c.RoomOn == "" {

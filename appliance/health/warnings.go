@@ -22,7 +22,7 @@ func Warnings(f Facts) []warning.Warning {
 		narrowLinks, downLinks, virtualFaults, homeFaults, sharesAddress,
 		pathsUnused, disksAiling, disksWearingTogether, lockFaults,
 		withoutPool, poolsFailed, poolsFull, poolsFilling, poolsMisplaced, poolsOverwritten, draining,
-		replicasMissing, snapshotsLacking, leftovers, resyncsHeld, longChains, classesLacking,
+		replicasMissing, resyncsStuck, snapshotsLacking, leftovers, resyncsHeld, longChains, classesLacking,
 		volumesWaiting, hostsStranded, serversMissing, sourcesWaiting, targetsMissing,
 		severalWriters, lostWrites, rootNotSquashed,
 		backupsAtRisk, catalogFilling, keysExposed, releases, upgradeReady,

@@ -51,6 +51,17 @@ func replicasMissing(f Facts) (out []warning.Warning) {
 	return out
 }
 
+// resyncsStuck finds replicas that keep failing to get in sync, whichever node serves their volumes.
+func resyncsStuck(f Facts) (out []warning.Warning) {
+	for _, v := range f.Controller.Volumes {
+		for _, t := range v.Troubles {
+			out = append(out, warning.ResyncStuck.About(warning.Replica(f.State.Volumes[v.Volume].Name,
+				f.NodeName(t.Node)), warning.Stuck{Cause: string(t.Cause), Error: t.Err}))
+		}
+	}
+	return out
+}
+
 // snapshotsLacking finds snapshots that have fewer copies than their volume has replicas in sync. Other warnings tell
 // of replicas that are not in sync.
 func snapshotsLacking(f Facts) (out []warning.Warning) {

@@ -421,6 +421,11 @@ func volumeStates() []troubled {
 			s.deletedSource()
 			s.node(1).State, s.Leader = Dead, ids.Node{}
 		}},
+		{"a resync keeps failing", func(s *site) {
+			v := s.volume("vm1", InSync, ResyncFailed)
+			s.Controller.Volumes = []controller.VolumeStatus{{Volume: v.ID, Troubles: []controller.Trouble{
+				{Node: s.node(1).ID, Cause: controller.CauseDisk, Err: "the disk failed"}}}}
+		}},
 		{"leftovers", func(s *site) {
 			s.State.Base = 5
 			s.Controller.Leftovers = []controller.LeftoverStatus{{Node: s.Leader, Volume: ids.Volume{77}},

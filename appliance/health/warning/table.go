@@ -66,7 +66,7 @@ func Table() []Row {
 		StateDisk.Row, Unlocking.Row,
 		NoPool.Row, PoolFailed.Row, PoolFull.Row, PoolFills.Row, PoolPlace.Row, PoolRepaired.Row, PoolOverwritten.Row,
 		PoolUnused.Row, DiskFailing.Row, DiskWorn.Row, DisksWear.Row,
-		ReplicaMissing.Row, SnapshotCopies.Row, VolumeWaits.Row, HostPath.Row, VolumeServer.Row,
+		ReplicaMissing.Row, ResyncStuck.Row, SnapshotCopies.Row, VolumeWaits.Row, HostPath.Row, VolumeServer.Row,
 		SeveralWriters.Row, LostWrites.Row, RootNotSquashed.Row,
 		VolumeClass.Row, CloneChain.Row, CloneSource.Row, LeftoverReplica.Row,
 		VirtualAddress.Row, HomeAddress.Row, Clock.Row, Power.Row, CatalogBackup.Row, CatalogFull.Row,

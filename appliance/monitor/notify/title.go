@@ -29,7 +29,7 @@ func causes(kind string) []string {
 	case "unflushed-lost", "no-leader", "outage":
 		return []string{"power-ending", "node-away", "state-disk", "link", "link-narrow"}
 	case "volume-waits", "replica-missing", "replica-lost", "replica-stuck", "resync-failed", "snapshot-copies",
-		"clone-source", "going-back", "schedule":
+		"resync-stuck", "clone-source", "going-back", "schedule":
 		return []string{"pool-failed", "node-away", "pool-full", "link", "link-narrow", "disk-error"}
 	case "host-path", "volume-server", "virtual-address":
 		return []string{"node-away", "link", "link-narrow"}

@@ -80,6 +80,8 @@ export const handwork = {
     'Then delete or rename that snapshot.'],
   'clone-source': ({ args }) => [args.away ? `Start ${args.away.join(' or ')}.` : 'Plug in the disks of the deleted volume.',
     'Only if they never come back, let the clones copy what can still be read.'],
+  'resync-stuck': ({ name, node }) => ['Do what the warning says. The cluster repeats the resync by itself.', readLog(node),
+    ['To repeat it at once:', `pmsapp volume resync ${shell(name)}`]],
   'leftover-replica': ({ name, node }) => [`The replica ${name} on ${node} only takes space. If you need its data, adopt it before you remove the pool.`,
     `To get the space back, replace the pool of ${node}.`],
   'home-address': ({ name, args }) => [`Find out which other machine has ${args.address}, and give it another address.`, readLog(name),

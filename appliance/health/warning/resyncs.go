@@ -1,0 +1,71 @@
+package warning
+
+import "github.com/pmsapp/pmsapp/internal/say"
+
+// Stuck has the arguments of ResyncStuck.
+type Stuck struct {
+	Cause string `json:"cause"`           // a controller.Cause
+	Error string `json:"error,omitempty"` // the details
+}
+
+// stuckAdvice says what is wrong, and what to do about it.
+type stuckAdvice struct{ reason, todo, command string }
+
+func (a Stuck) advice(s Subject) stuckAdvice {
+	volume, node := say.Word(s.Name), say.Word(s.Node)
+	move := "pmsapp volume replica move " + volume + " --from " + node
+	switch a.Cause {
+	case "full":
+		return stuckAdvice{"its pool has no room", "Make room in the pool, or add a disk and move the replica there.",
+			"pmsapp pool add PATH --node " + node}
+	case "disk":
+		return stuckAdvice{"a disk fails", "Find out which disk it is, and replace it.", "pmsapp pool list"}
+	case "unreadable":
+		return stuckAdvice{"no replica can read some blocks",
+			"Overwrite these blocks from a host, or restore the volume from a snapshot or a backup.",
+			"pmsapp snapshot list " + volume}
+	case "connection":
+		return stuckAdvice{"the connection breaks during the copy",
+			"Repair the network between the nodes. If it is only slow, limit the copies.", "pmsapp resync limit MIB"}
+	case "slow":
+		return stuckAdvice{"its disk is far slower than the others",
+			"Replace the disk. If it is fast again, start the resync now.", "pmsapp volume resync " + volume}
+	case "misplaced":
+		return stuckAdvice{"it is in another pool than the catalog says, and may have data that no other replica has",
+			"Finish the upgrade, so that the cluster can use it there. If that pool was removed, add it again.",
+			"pmsapp cluster upgrade finish"}
+	case "two-replicas":
+		return stuckAdvice{"the node has a second replica of the volume in another pool",
+			"Evacuate and remove the pool that the volume does not use, or move the replica to another node.", move}
+	case "rescue":
+		return stuckAdvice{"it has writes that the others have lost, and no snapshot of them can be made",
+			"Make room in its pool, or delete a snapshot of the volume.", "pmsapp snapshot list " + volume}
+	case "snapshots":
+		return stuckAdvice{"it has snapshots that a new copy would destroy",
+			"Make room for them on another node, or delete the snapshots that you do not need.",
+			"pmsapp snapshot list " + volume}
+	case "source":
+		return stuckAdvice{"it cannot read the snapshot of which it is a clone",
+			"Start the nodes that have that snapshot, or move the replica to another node.", move}
+	}
+	return stuckAdvice{"it fails again and again",
+		"Read the log of " + s.Node + ". If that does not help, move the replica to another node.", move}
+}
+
+// ResyncStuck is about a replica.
+var ResyncStuck = Of[Stuck]{
+	Row: Row{Kind: "resync-stuck", Level: Warn, Delay: 5, View: "volumes", Topic: service, Cases: []Case{
+		{"A resync, or the creation of a replica, keeps failing.", "The warning says why, and what to do."}}},
+	brief: func(s Subject, a Stuck) Brief {
+		x := a.advice(s)
+		return Briefly("cannot be resynced on "+s.Node+", because "+x.reason, x.todo, x.command)
+	},
+	text: func(s Subject, a Stuck) string {
+		x := a.advice(s)
+		text := "the replica of " + s.String() + " on " + s.Node + " does not get in sync, because " + x.reason
+		if a.Error != "" {
+			text += " (" + a.Error + ")"
+		}
+		return text + ". " + x.todo + " Run " + x.command
+	},
+}

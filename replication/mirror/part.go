@@ -163,10 +163,6 @@ func (c *Core) startWrite(p *part) bool {
 	return true
 }
 
-// maxJoinBytes limits how much of clients' data is copied for writes under way to the joiner, in bytes. Beyond that,
-// requests wait for the joiner's answer instead.
-const maxJoinBytes = 8 << 20
-
 // sendWrite sends a write or a flush to one target. If the target is out of reach, it notes that the target has missed
 // it.
 func (c *Core) sendWrite(p *part, i int) {
@@ -191,7 +187,7 @@ func (c *Core) sendWrite(p *part, i int) {
 	k.part, k.Off, k.Len, k.Data = p, p.off, p.len, p.data
 	k.Seq, k.Durable = p.seq, p.durable
 	k.at = c.now
-	if i == c.joiner && !c.required && c.joinBytes+int64(len(p.data)) <= maxJoinBytes {
+	if i == c.joiner && !c.required && c.joinBytes+int64(len(p.data)) <= c.rs.lag.window {
 		// The client gets its answer without waiting for the joiner, and may then change its data. So the joiner's
 		// write uses a copy.
 		k.owned = true
@@ -234,6 +230,9 @@ func (c *Core) partAnswered(k *call, o outcome) {
 	}
 	if i == c.joiner && o != fine && c.abortResync(k.Err) {
 		return // abortResync has already called evalWrite for p
+	}
+	if c.rs != nil && o == fine && p.flush == 0 && c.timeJoiner(k) {
+		return // as above
 	}
 	if o != lost && p.flush == 0 {
 		c.timed(i, c.now-k.at, k.BehindReads)

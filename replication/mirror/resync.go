@@ -57,6 +57,7 @@ type resync struct {
 	copied     int64            // bytes written to the joiner
 	began      time.Duration
 	meter      meter
+	lag        lag
 }
 
 // Joiner describes a replica that is to enter the in-sync set.
@@ -101,7 +102,8 @@ func (c *Core) StartResync(j Joiner) error {
 	c.notePlace(i, j.Place)
 	c.slots[i].linked = j.Linked
 	c.rs = &resync{node: node, slot: i, empty: j.Empty, linked: j.Linked, phase: mapping, began: c.now,
-		accepted: j.Accepted, relay: lowest(c.members), durable: j.Durable, ahead: j.Ahead || j.Durable > c.durable}
+		accepted: j.Accepted, relay: lowest(c.members), durable: j.Durable, ahead: j.Ahead || j.Durable > c.durable,
+		lag: lag{window: firstJoinBytes}}
 	c.seq = max(c.seq, j.Durable)
 	if from := c.sources(c.members); from != 0 {
 		c.rs.relay = lowest(from)

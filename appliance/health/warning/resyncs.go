@@ -28,8 +28,8 @@ func (a Stuck) advice(s Subject) stuckAdvice {
 		return stuckAdvice{"the connection breaks during the copy",
 			"Repair the network between the nodes. If it is only slow, limit the copies.", "pmsapp resync limit MIB"}
 	case "slow":
-		return stuckAdvice{"its disk is far slower than the others",
-			"Replace the disk. If it is fast again, start the resync now.", "pmsapp volume resync " + volume}
+		return stuckAdvice{"its disk, or the network to it, is far too slow",
+			"Repair the network, or replace the disk. Then start the resync.", "pmsapp volume resync " + volume}
 	case "misplaced":
 		return stuckAdvice{"it is in another pool than the catalog says, and may have data that no other replica has",
 			"Finish the upgrade, so that the cluster can use it there. If that pool was removed, add it again.",

@@ -1,0 +1,57 @@
+package mirror
+
+import "time"
+
+// This file keeps a joiner on a slow line or disk from stopping clients. See "The slow joiner" in DESIGN.md.
+
+const (
+	// Clients' data is copied for the writes to the joiner, so that they need not wait for it. The amount of such data
+	// under way stays between these bounds, in bytes. Beyond it, requests wait for the joiner's answer.
+	minJoinBytes, firstJoinBytes, maxJoinBytes = 64 << 10, 1 << 20, 8 << 20
+	// joinLag is how long the joiner should take at most for that data.
+	joinLag = 250 * time.Millisecond
+	// A resync ends if for joinStall all writes have taken the joiner joinLate, and far longer than a member.
+	joinLate, joinStall = 2 * time.Second, 5 * time.Second
+)
+
+// lag is what the mirror has measured of the joiner's answers to clients' writes.
+type lag struct {
+	window    int64         // how many bytes of clients' data may be copied for the joiner
+	member    time.Duration // how long the latest write of a member took
+	late      int           // how many answers in a row were late
+	lateSince time.Duration // when the first of them came
+}
+
+// answered learns from a write of n bytes. backlog is how many bytes were copied for the joiner when it answered. It
+// returns true if the joiner is too slow for the clients.
+func (l *lag) answered(now, took time.Duration, n, backlog int64) (isTooSlow bool) {
+	if took > joinLag {
+		l.window = max(minJoinBytes, min(l.window, backlog)/2)
+	} else if 2*backlog >= l.window { // an unused window proves nothing
+		l.window = min(l.window+n, maxJoinBytes)
+	}
+	if took < joinLate || took < slowFactor*l.member {
+		l.late = 0
+	} else if l.late++; l.late == 1 {
+		l.lateSince = now
+	}
+	return l.late >= slowLeast && now-l.lateSince >= joinStall
+}
+
+// timeJoiner counts a client's write that was answered during a resync. It returns true if it has ended the resync.
+func (c *Core) timeJoiner(k *call) bool {
+	rs, took := c.rs, c.now-k.at
+	if int(k.slot) != c.joiner {
+		rs.lag.member = took
+		return false
+	}
+	if k.BehindReads { // its disk has no fault
+		rs.lag.late = 0
+	}
+	n := int64(len(k.Data))
+	if !rs.lag.answered(c.now, took, n, c.joinBytes+n) || c.prop.active && c.prop.add {
+		return false
+	}
+	c.report(Notice{Code: MemberSlow, Node: rs.node, Err: ErrSlow})
+	return c.abortResync(ErrSlow)
+}

@@ -3,6 +3,7 @@
 //
 //   - bypass.go has the request, and the end that asks.
 //   - passer.go is the third node.
+//   - window.go keeps its line free for Raft.
 package bypass
 
 import (

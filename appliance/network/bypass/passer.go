@@ -82,7 +82,7 @@ func (x Passage) Run(ctx context.Context) {
 
 // copy copies one direction. If a write fails, the other direction still delivers what that end has sent before.
 func (x Passage) copy(to, from *ioloop.Socket) {
-	buf := make([]byte, bufferSize)
+	buf, w := make([]byte, bufferSize), newWindow(to, from)
 	for {
 		n, err := from.Read(buf)
 		if errors.Is(err, io.EOF) {
@@ -94,6 +94,9 @@ func (x Passage) copy(to, from *ioloop.Socket) {
 		}
 		if _, err := to.Write(buf[:n]); err != nil {
 			return
+		}
+		if w.wrote(n) {
+			w.limit(to)
 		}
 	}
 }

@@ -1,0 +1,67 @@
+package bypass
+
+import (
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/pmsapp/pmsapp/internal/ioloop"
+)
+
+// This file keeps the bytes that a node passes on from queueing on its line. See "A slow line" in DESIGN.md.
+
+const (
+	// queueLimit is the round trip above which the line counts as full. An idle one has less than 5 ms.
+	queueLimit = 25 * time.Millisecond
+	// The size of a send buffer begins at firstWindow, and stays between the other two, in bytes.
+	minWindow, firstWindow, maxWindow = 8 << 10, 32 << 10, 1 << 20
+	// receiveBuffer bounds what a sender can have on its way to this node.
+	receiveBuffer = 96 << 10
+)
+
+// window limits the unacknowledged bytes of one direction of a passage, by the send buffer of its socket.
+type window struct {
+	size    int
+	written int // since the size was last set
+}
+
+// wrote counts bytes, and tells whether the window is to be adjusted. That is so about once in a round trip.
+func (w *window) wrote(n int) bool {
+	w.written += n
+	return w.written >= w.size
+}
+
+// adjust follows the round trip of the socket. With fewer than four segments it would measure delayed acknowledgements.
+func (w *window) adjust(roundTrip time.Duration, segment int) {
+	if roundTrip > queueLimit {
+		w.size = w.size * 3 / 4
+	} else {
+		w.size = w.size * 9 / 8
+	}
+	w.size, w.written = min(max(w.size, minWindow, 4*segment), maxWindow), 0
+}
+
+// limit adjusts the window, and applies it to the socket. Errors mean that the socket is closed.
+func (w *window) limit(s *ioloop.Socket) {
+	control(s, func(fd int) {
+		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			w.adjust(time.Duration(info.Rtt)*time.Microsecond, int(info.Snd_mss))
+			_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUF, w.size)
+		}
+	})
+}
+
+// newWindow limits the buffers of one direction, so that the kernel does not enlarge them.
+func newWindow(to, from *ioloop.Socket) *window {
+	control(from, func(fd int) { _ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, receiveBuffer) })
+	w := &window{size: firstWindow}
+	w.limit(to)
+	return w
+}
+
+// control calls f with the descriptor of a socket, unless that is closed.
+func control(s *ioloop.Socket, f func(fd int)) {
+	if raw, err := s.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { f(int(fd)) })
+	}
+}

@@ -100,7 +100,7 @@ func planPlain(_ Device, l Layout, head []byte) (all []patch, isDamage bool, err
 }
 
 // planPartitioned plans what a disk with a partition lacks. That is no damage if the disk is just getting its table,
-// or has grown.
+// or if its table is intact and only does not fit: the disk has grown, was copied, or a tool has written the table.
 func planPartitioned(dev Device, l Layout, head []byte) (all []patch, isDamage bool, err error) {
 	size, isNew := end(dev), l.isIn(head)
 	if l.size() > gpt.End(size) {
@@ -129,7 +129,7 @@ func planPartitioned(dev Device, l Layout, head []byte) (all []patch, isDamage b
 	isDamage, t.Size = len(all) > 0, size
 	if wantHead, wantTail := t.Encode(); !ok || hasGrown || !bytes.Equal(tail, wantTail) {
 		all = append(all, patch{off: size - gpt.Span, data: wantTail}, patch{data: wantHead})
-		isDamage = isDamage || !hasGrown
+		isDamage = isDamage || !gpt.IsIntact(head, l.size()) || ok && !hasGrown && !gpt.IsIntactCopy(tail, t.Sector)
 	}
 	return all, isDamage && !isNew, nil
 }

@@ -84,6 +84,28 @@ func Decode(head []byte, sector int64) (t Table, ok bool) {
 		bytes.Equal(head[sector:Span], want[sector:])
 }
 
+// IsIntact tells whether the first Span bytes of a disk are a valid table, for sectors of either size, whose first
+// partition is ours and reaches up to an offset. A tool may have written it, or it may be from another disk.
+func IsIntact(head []byte, end int64) bool {
+	return IsMBR(head) && HasOurs(head, end) && slices.ContainsFunc([]int64{512, 4096}, func(sector int64) bool {
+		return isValid(head[sector:], head[2*sector:])
+	})
+}
+
+// IsIntactCopy tells whether the last Span bytes of a disk end with a valid second copy of a table that has our
+// partition.
+func IsIntactCopy(tail []byte, sector int64) bool {
+	return isValid(tail[Span-sector:], tail[Span-sector-entries*entrySize:])
+}
+
+// isValid tells whether a header and its entries have the right checksums, and the first entry is ours.
+func isValid(header, list []byte) bool {
+	h := bytes.Clone(header[:headerSize])
+	clear(h[16:20])
+	return string(h[:16]) == signature+revision && le.Uint32(header[16:]) == crc32.ChecksumIEEE(h) &&
+		le.Uint32(h[88:]) == crc32.ChecksumIEEE(list[:entries*entrySize]) && isOurs(list)
+}
+
 // IsMBR tells whether a sector has the signature of a master boot record.
 func IsMBR(b []byte) bool { return string(b[510:512]) == "\x55\xaa" }
 

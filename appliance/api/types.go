@@ -79,8 +79,8 @@ type Pool struct {
 	// Warning says why the pool's directory is a doubtful place although it works: it is in memory, on the root file
 	// system, or on a file system that copies on write.
 	Warning string `json:"warning,omitempty"`
-	// Repaired says that the node has repaired, within the last hour, what another program had overwritten on the
-	// pool's device.
+	// Repaired says that the node has repaired what another program had overwritten on the pool's device, and that
+	// not all volumes of the pool were scrubbed since.
 	Repaired bool `json:"repaired,omitempty"`
 	// Overwritten names what another program has on the pool's device now, such as "a partition".
 	Overwritten string `json:"overwritten,omitempty"`

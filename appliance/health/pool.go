@@ -43,7 +43,7 @@ type Pool struct {
 	// Flush is how many seconds a small durable write takes; 0: not known.
 	Flush float64
 
-	Repaired    bool   // its node has lately repaired what another program had overwritten
+	Repaired    bool   // its node has repaired what another program had overwritten, and a scrub is due
 	Overwritten string // what another program has on its device now; empty: nothing
 }
 

@@ -79,6 +79,7 @@ type Controller interface {
 
 // Pools is the part of *pools.Pools that a Manager needs.
 type Pools interface {
+	AwaitsScrub(ids.Pool) bool
 	Inspect(path string, isOwn func(ids.Pool) bool) (replica.Found, error)
 	Open() []replica.PoolInfo
 	Missing() []replica.PoolInfo

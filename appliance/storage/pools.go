@@ -123,7 +123,7 @@ func (m *Manager) OwnPools() []api.Pool {
 	for _, p := range append(m.cfg.Pools.Open(), m.cfg.Pools.Missing()...) {
 		q := api.Pool{ID: p.ID.String(), Node: m.cfg.Name, Path: p.Path, Size: p.Size, Free: p.Free, State: api.PoolOK,
 			Since: p.Since, Warning: p.Warning, Flush: p.Flush.Seconds(),
-			Repaired: time.Since(p.Repaired) < time.Hour, Overwritten: p.Foreign}
+			Repaired: m.cfg.Pools.AwaitsScrub(p.ID), Overwritten: p.Foreign}
 		if p.Err != nil {
 			q.State = p.Err.Error()
 		} else {

@@ -63,6 +63,7 @@ type fakeDisks struct {
 }
 
 func (d *fakeDisks) Open() []replica.PoolInfo    { return slices.Clone(d.open) }
+func (d *fakeDisks) AwaitsScrub(ids.Pool) bool   { return false }
 func (d *fakeDisks) Missing() []replica.PoolInfo { return nil }
 func (d *fakeDisks) Paths() []string             { return nil }
 

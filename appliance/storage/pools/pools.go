@@ -39,6 +39,8 @@ type Pools struct {
 
 	state atomic.Pointer[func() *catalog.State] // see Follow; nil until then
 
+	repairs repairs
+
 	saving sync.Mutex // held while the list is changed and written
 
 	mu      sync.Mutex                 // guards the fields below; never held during I/O, because status needs it
@@ -211,8 +213,8 @@ func (p *Pools) Add(path string) (ids.Pool, error) {
 	return id, p.opened(id, sight{name: path, place: at}, true)
 }
 
-// Loops returns the loop that looks every few seconds for the absent pools. It calls changed after pools were opened or
-// closed.
+// Loops returns the loop that looks every few seconds for absent and repaired pools. It calls changed after pools were
+// opened or closed.
 func (p *Pools) Loops(changed func()) []base.Loop {
 	return []base.Loop{{Name: "absent-pools", Every: 2 * time.Second, Step: func(ctx context.Context) error {
 		p.closeUnplugged(ctx)
@@ -220,7 +222,7 @@ func (p *Pools) Loops(changed func()) []base.Loop {
 			changed()
 		}
 		p.search()
-		return nil
+		return p.followRepairs()
 	}}}
 }
 

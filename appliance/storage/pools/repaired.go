@@ -1,0 +1,107 @@
+package pools
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/replica"
+)
+
+// This file remembers which pools were repaired after another program had written to their disks, until their volumes
+// are scrubbed. See "Repaired pools" in DESIGN.md.
+
+// RepairedSince is the first version of the catalog whose programs write repairedFile.
+const RepairedSince = 17
+
+const repairedFile = "pools.repaired"
+
+// emptyFor is how long the repair of a pool without volumes is reported.
+const emptyFor = time.Hour
+
+// repairs has the times of the repairs that are reported. The zero value is ready for use.
+type repairs struct {
+	mu   sync.Mutex             // guards open
+	open map[ids.Pool]time.Time // replaced, never changed
+
+	// Only follow uses these.
+	began time.Time              // its first call
+	seen  map[ids.Pool]time.Time // the latest repair that each pool has told of
+	saved map[ids.Pool]time.Time // as in the file
+}
+
+// AwaitsScrub tells whether a pool was repaired after another program had written to its disk, and some of its volumes
+// have not been scrubbed since.
+func (p *Pools) AwaitsScrub(id ids.Pool) bool {
+	p.repairs.mu.Lock()
+	defer p.repairs.mu.Unlock()
+	return !p.repairs.open[id].IsZero()
+}
+
+// followRepairs brings the reported repairs up to date.
+func (p *Pools) followRepairs() error {
+	state := p.state.Load()
+	if state == nil {
+		return nil
+	}
+	return p.repairs.follow(filepath.Join(p.dir, repairedFile), p.replicas.Pools(), (*state)(), time.Now())
+}
+
+// follow adds new repairs, removes those that are settled, and writes the file if it may.
+func (r *repairs) follow(file string, pools []replica.PoolInfo, st *catalog.State, now time.Time) (err error) {
+	next := map[ids.Pool]time.Time{}
+	if r.began.IsZero() {
+		r.began, r.seen = now, map[ids.Pool]time.Time{}
+		err = readJSON(file, &r.saved)
+		maps.Copy(next, r.saved)
+	}
+	maps.Copy(next, r.open)
+	for _, p := range pools {
+		if !p.Repaired.IsZero() && !p.Repaired.Equal(r.seen[p.ID]) {
+			next[p.ID], r.seen[p.ID] = p.Repaired, p.Repaired
+		}
+	}
+	maps.DeleteFunc(next, func(id ids.Pool, at time.Time) bool {
+		volumes, scrubbed := countScrubbed(st, id, at)
+		// Right after a start, the catalog may not have the pool's volumes yet.
+		return scrubbed == volumes && (volumes > 0 || min(now.Sub(at), now.Sub(r.began)) >= emptyFor)
+	})
+	r.mu.Lock()
+	r.open = next
+	r.mu.Unlock()
+	if err != nil || maps.EqualFunc(next, r.saved, time.Time.Equal) || st.MayWrite(RepairedSince) != nil {
+		return err
+	}
+	b, err := json.Marshal(next)
+	if err == nil {
+		err = cluster.WriteFile(file, b)
+	}
+	if err != nil {
+		return fmt.Errorf("recording which pools were repaired: %w", err)
+	}
+	r.saved = next
+	return nil
+}
+
+// countScrubbed counts the volumes in a pool that an admin can scrub, and those of them whose scrub has begun after a
+// time. A scrub reads only the replicas that are in sync.
+func countScrubbed(st *catalog.State, pool ids.Pool, since time.Time) (volumes, scrubbed int) {
+	for _, v := range st.Volumes {
+		if v.Hidden != nil || !v.IsIn(pool) {
+			continue
+		}
+		volumes++
+		isMember := slices.ContainsFunc(v.InSync, func(p catalog.Place) bool { return p.Pool == pool })
+		if isMember && v.Scrub != nil && v.Scrub.Began.After(since) {
+			scrubbed++
+		}
+	}
+	return volumes, scrubbed
+}

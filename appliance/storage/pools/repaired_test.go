@@ -1,0 +1,53 @@
+package pools
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/replica"
+)
+
+// TestRepairAwaitsScrub: a repair is reported until each volume of the pool was scrubbed after it, also after restarts.
+func TestRepairAwaitsScrub(t *testing.T) {
+	file, now := filepath.Join(t.TempDir(), repairedFile), time.Unix(1e9, 0)
+	used, empty := replica.PoolInfo{ID: ids.NewPool()}, replica.PoolInfo{ID: ids.NewPool()}
+	used.Repaired, empty.Repaired = now, now
+	p, st, open := &Pools{}, catalog.Empty(), []replica.PoolInfo{used, empty}
+	st.Volumes = map[ids.Volume]catalog.Volume{}
+	scrub := func(id byte, began time.Time) {
+		at := []catalog.Place{{Pool: used.ID}}
+		st.Volumes[ids.Volume{id}] = catalog.Volume{Replicas: at, InSync: at, Scrub: &catalog.ScrubReport{Began: began}}
+	}
+	expect := func(when string, inUsed, inEmpty bool) {
+		t.Helper()
+		now = now.Add(40 * time.Minute)
+		if err := p.repairs.follow(file, open, st, now); err != nil {
+			t.Fatal(err)
+		}
+		if p.AwaitsScrub(used.ID) != inUsed || p.AwaitsScrub(empty.ID) != inEmpty {
+			t.Fatalf("%s: %v", when, p.repairs.open)
+		}
+	}
+	scrub(1, now.Add(-time.Second))
+	scrub(2, now.Add(-time.Second))
+	expect("after the repair", true, true)
+	if _, err := os.Stat(file); err == nil {
+		t.Error("the file is written before the upgrade is finished")
+	}
+	st.Upgraded = catalog.Version
+	expect("after the upgrade", true, true)
+	p, open = &Pools{}, nil
+	expect("after a restart", true, true)
+	scrub(1, now)
+	expect("after one scrub", true, true)
+	expect("an hour after the restart", true, false)
+	scrub(2, now)
+	open = []replica.PoolInfo{used}
+	expect("after both scrubs", false, false)
+	p, open = &Pools{}, nil
+	expect("after another restart", false, false)
+}

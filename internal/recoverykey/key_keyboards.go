@@ -1,0 +1,49 @@
+package recoverykey
+
+import (
+	"slices"
+	"strings"
+)
+
+// layouts turn what a console with an American key map has got into what was typed on another keyboard: a German one
+// and its relatives, or a French one. On French and Czech keyboards the digits need the shift key.
+var (
+	layouts = []*strings.Replacer{strings.NewReplacer(), strings.NewReplacer("Y", "Z", "Z", "Y"),
+		strings.NewReplacer("A", "Q", "Q", "A", "W", "Z", "Z", "W", ";", "M", ":", "M")}
+	shifted = strings.NewReplacer("@", "2", "#", "3", "$", "4", "%", "5", "^", "6", "&", "7", "*", "8", "(", "9")
+)
+
+// Candidates returns the keys that a text may mean if it was typed on one of the usual European keyboards. The result
+// of Parse comes first, and its error is returned if there is no other key either.
+func Candidates(text string) (all []Key, _ error) {
+	plain, failed := Parse(text)
+	if failed == nil {
+		all = append(all, plain)
+	}
+	typed := shifted.Replace(withoutSeparators(strings.ToUpper(text)))
+	for _, layout := range layouts {
+		if k, err := Parse(layout.Replace(typed)); err == nil && !slices.Contains(all, k) {
+			all = append(all, k)
+		}
+	}
+	if all == nil {
+		return nil, failed
+	}
+	return all, nil
+}
+
+// withoutSeparators removes whatever the key for the hyphen has given. On a French keyboard that is a digit.
+func withoutSeparators(text string) string {
+	b := []byte(strings.Join(strings.Fields(text), ""))
+	if len(b) != length+5 {
+		return strings.ReplaceAll(text, "/", "")
+	}
+	var letters []byte
+	for group := range slices.Chunk(b, 6) {
+		if len(group) == 6 && group[5] != b[5] {
+			return text
+		}
+		letters = append(letters, group[:5]...)
+	}
+	return string(letters)
+}

@@ -71,6 +71,9 @@ func (p *Pools) takeConfigured(strict bool) error {
 		}
 	}
 	for _, s := range p.lookAt(names) {
+		if strict && p.mappings != nil && errors.Is(s.err, errOpening) {
+			s = p.awaitLook(s.name)
+		}
 		var err error
 		switch known := p.current().find(s.found.Pool); {
 		case known != nil:
@@ -93,6 +96,21 @@ func (p *Pools) takeConfigured(strict bool) error {
 		return failed
 	}
 	return nil
+}
+
+// firstLookWait is how long the first start of an encrypted node waits for a look at a disk. That needs root's service,
+// which may have to start first, and which ends with a node that gives up.
+const firstLookWait = 2 * time.Minute
+
+// awaitLook returns what a look that was too slow for lookAt finds within firstLookWait.
+func (p *Pools) awaitLook(name string) sight {
+	p.mu.Lock()
+	l := p.looks[name]
+	p.mu.Unlock()
+	if l != nil {
+		awaitAll([]<-chan struct{}{l.done}, firstLookWait)
+	}
+	return p.lookAt([]string{name})[0]
 }
 
 // secondPlace deals with a configured name that leads to a known pool, which is not open under it. It returns an error

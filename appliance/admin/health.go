@@ -30,7 +30,7 @@ func (b *Backend) ownHealth() health.Machine {
 		out.Fault, out.Gone = err.Error(), true
 	}
 	b.storage.TellDisks(&out)
-	out.Locks = b.atRest.Faults()
+	out.Locks, out.HasKeyServer = b.atRest.Faults(), b.atRest.HasKeyServer()
 	out.GivesWay = b.Node.Links().Stance == links.GivesWay
 	out.Loops = b.Runner.Failing()
 	out.WriteConflicts = map[string]warning.WriteConflict{}

@@ -31,6 +31,7 @@ func newStorage(b *Backend, s subjects) *storage.Manager {
 func newAtRest(b *Backend, s subjects) *atrest.Manager {
 	return atrest.New(atrest.Config{Cluster: b.Cluster, Requests: s.requests, Local: b.Local, Facts: b.gatherAnew,
 		IsCurrent: b.Views.IsCurrent, TryServer: vault.TryServer, Restart: func() { b.Node.Restart() },
+		FetchKey: vault.FetchKey, IsHere: vault.IsHere, SourceFor: vault.SourceFor,
 		Replacer: s.storage, AwaitCalm: b.Homes.AwaitCalm, EventLog: b.EventLog,
 		Notes:        vault.NewMachine(b.Config.State).Notes,
 		Pools:        func() []atrest.Pool { return atrest.Describe(b.Pools.Open()) },

@@ -7,15 +7,20 @@ type DiskEncryption struct {
 	KeyID string `json:"key_id"` // names the recovery sheet that counts
 	// KeyServer is the node or the URL that unlocks the nodes; empty: they unlock each other.
 	KeyServer string `json:"key_server,omitempty"`
+	// Thumbprint is that of the key of a server with a URL. tang has the key in a file of this name.
+	Thumbprint string `json:"thumbprint,omitempty"`
 	// KeyLost says that the leader lacks the key, as when all nodes have restarted before one was encrypted.
 	KeyLost bool `json:"key_lost,omitempty"`
-	// ChangingKeys is true until all nodes have deleted their former keys. Keep a former sheet that long.
+	// ChangingKeys is true until all nodes have deleted their former keys. Keep a former sheet that long. After a new
+	// sheet it also lasts while the nodes restart to renew their states, unless that waits for an admin.
 	ChangingKeys bool `json:"changing_keys"`
 	// Waits says what is still to happen. It is empty when all is encrypted, and no key is being changed.
 	Waits string      `json:"waits,omitempty"`
 	Nodes []NodeLocks `json:"nodes"` // sorted by name
 	// Start says what the machines need when all of them have been off.
 	Start string `json:"start,omitempty"`
+	// Exposures says what a former sheet still gives to whoever has old copies of disks, and what to do about it.
+	Exposures []string `json:"exposures,omitempty"`
 
 	// PlainVolumes names the volumes with a replica in a plain pool.
 	PlainVolumes []string `json:"plain_volumes,omitempty"`
@@ -86,7 +91,9 @@ type EncryptDisks struct {
 	// KeyServer is as in DiskEncryption. If it is left out, it stays. Majority lets the nodes unlock each other again.
 	KeyServer string `json:"key_server,omitempty" empty:"refused"`
 	Majority  bool   `json:"majority,omitempty"`
-	// Interrupt lets each node restart for its conversion even if volumes stop for that time.
+	// Thumbprint is as in DiskEncryption. With it, a KeyServer that shows another key is refused.
+	Thumbprint string `json:"thumbprint,omitempty" empty:"refused"`
+	// Interrupt lets each node restart for its conversion, or after a new sheet, even if volumes stop for that time.
 	Interrupt bool `json:"interrupt,omitempty"`
 	// Replace has the leader move plain pools to these disks when all states are encrypted. If one of them is not
 	// suitable, nothing is changed. The disks that were named before for other pools stay named.

@@ -183,7 +183,7 @@ func (c *Calls) settingsOf(request string, n api.NewRepository) (catalog.Reposit
 		LockDays: n.LockDays, Limit: &n.Limit, DownloadLimit: &n.DownloadLimit, VerifyData: n.VerifyData}
 	if x.Secrets.Passphrase = typed(n.Passphrase); n.Passphrase == "" {
 		seed := c.seed("passphrase", request)
-		if st := c.cfg.Cluster.State(); st.AtRest.IsOn() && len(st.PlainNodes()) == 0 { // each catalog gets it
+		if st := c.cfg.Cluster.State(); st.KeepsSecrets() { // each catalog gets it
 			key, err := c.cfg.Key(st)
 			if err != nil {
 				return x, err

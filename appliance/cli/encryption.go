@@ -31,7 +31,7 @@ func (cmd encryptionStatusCmd) Run(e *env) error {
 		checked, err := c.CheckLocks(e.ctx)
 		x.Disks = &checked
 		if err = e.showEncryption(x, err); err == nil && len(lockProblems(x.Disks)) > 0 {
-			err = errors.New("a node or a pool may stay locked when its machine starts")
+			err = errors.New("a node or a pool may stay locked when its machine starts, or is not protected")
 		}
 		return err
 	})
@@ -90,7 +90,10 @@ func tellDiskEncryption(w io.Writer, d *api.DiskEncryption) {
 	if d.ChangingKeys {
 		fmt.Fprintln(w, "Keys are being changed, so keep any former sheet, too.")
 	}
-	for _, text := range lockProblems(d) {
+	if d.Thumbprint != "" {
+		fmt.Fprintln(w, aboutThumbprint(*d))
+	}
+	for _, text := range append(lockProblems(d), d.Exposures...) {
 		fmt.Fprintln(w, "Warning:", text)
 	}
 	fmt.Fprintln(w)
@@ -105,6 +108,11 @@ func tellDiskEncryption(w io.Writer, d *api.DiskEncryption) {
 		}
 		row(w, n.Name, state, plainPools(d, n), by)
 	}
+}
+
+func aboutThumbprint(d api.DiskEncryption) string {
+	return fmt.Sprintf("The key server's key has the thumbprint %s. That machine must have it in /var/lib/tang.",
+		shown(d.Thumbprint))
 }
 
 func lockProblems(d *api.DiskEncryption) (all []string) {

@@ -14,7 +14,9 @@ type encryptionOnCmd struct {
 	Sheet     string `help:"A file with the sheet that this command has printed before. It takes the place of typing the key back." type:"existingfile" placeholder:"FILE"`
 	KeyServer string `xor:"by" help:"A node, or the URL of a tang server, that unlocks the nodes in the place of their majority. It must not depend on this storage." placeholder:"NODE|URL"`
 	Majority  bool   `xor:"by" help:"Give the key server up, so that the nodes unlock each other again."`
-	Interrupt bool   `help:"Restart each node for its conversion even if volumes stop for that time, as with a single node."`
+	Interrupt bool   `help:"Restart each node for its conversion, or after a new sheet, even if volumes stop for that time, as with a single node."`
+
+	Thumbprint string `help:"With --key-server URL: refuse the server unless its key has this thumbprint." placeholder:"TEXT"`
 
 	Replace []string `sep:"none" help:"Then move the plain pool OLD of a node to the blank disk NEW, and wait for the end. Repeat it for each pool." placeholder:"NODE:OLD=NEW"`
 	Detach  bool     `help:"With --replace: do not wait."`
@@ -65,6 +67,9 @@ func (cmd encryptionOnCmd) Run(e *env) error {
 			fmt.Fprintln(w, "The nodes now restart in turn. Then replace each pool, overwrite its old disk, run "+
 				"pmsapp cluster rekey, and replace all other secrets (docs/ENCRYPTION.md).")
 		}
+		if cmd.KeyServer != "" && out.Thumbprint != "" {
+			fmt.Fprintln(w, aboutThumbprint(out))
+		}
 		if was != nil && out.KeyServer != was.KeyServer {
 			fmt.Fprintln(w, out.Start)
 			if out.KeyServer != "" {
@@ -96,7 +101,7 @@ func (cmd encryptionOnCmd) begin(e *env, c *api.Client, spares *[]api.Spare) (wa
 	}
 	if err == nil {
 		want := api.EncryptDisks{KeyServer: cmd.KeyServer, Majority: cmd.Majority, Interrupt: cmd.Interrupt,
-			Replace: spares}
+			Replace: spares, Thumbprint: cmd.Thumbprint}
 		if key != "" {
 			want.Key, want.ID = string(key), string(key.ID())
 		}

@@ -1,12 +1,10 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/say"
@@ -33,36 +31,15 @@ func readSpares(values []string) (*[]api.Spare, error) {
 }
 
 // awaitSpares waits until the spare disks have replaced their pools, and returns how the disks are then.
-func (e *env) awaitSpares(begun api.DiskEncryption) (d api.DiskEncryption, err error) {
-	const mostRefusals = 120 // A node that has restarted needs only a moment for its new token.
-	refusals := 0
-	e.tell("The cluster goes on by itself, also if you stop this command.")
-	w := waiter{pause: time.Second, gap: 5 * time.Second, tell: e.tell}
-	err = w.until(e.ctx, func() (bool, string, error) {
-		var now api.Encryption
-		err := e.call(func(c *api.Client) (err error) { // a node that restarts gets a new token
-			now, err = c.Encryption(e.ctx)
-			return err
-		})
-		if refusals++; !errors.Is(err, api.ErrToken) && !errors.Is(err, api.ErrRole) {
-			refusals = 0
-		}
-		if refusals > mostRefusals {
-			return false, "", err
-		} else if err != nil {
-			return false, "Waiting for an answer, because nodes restart meanwhile: " + shown(err.Error()), nil
-		} else if now.Disks == nil {
-			return false, "", errors.New("the cluster does not encrypt its disks any more")
-		}
-		d = *now.Disks
+func (e *env) awaitSpares(begun api.DiskEncryption) (api.DiskEncryption, error) {
+	d, err := e.awaitDisks(func(d api.DiskEncryption) (bool, string, error) {
 		isLeft := slices.ContainsFunc(d.Spares, func(x api.SpareStatus) bool { return x.State != api.SpareDone })
-		return !isLeft, "Waiting: " + shown(d.Waits) + copied(d) + ".", nil
+		return !isLeft, shown(d.Waits) + copied(d), nil
 	})
-	if err == nil {
-		return d, stillPlain(begun.Spares, d)
+	if err != nil {
+		return d, err
 	}
-	return d, ifStopped(err, errors.New("the command has stopped waiting, and the cluster goes on: pmsapp "+
-		"encryption status says how far it is"))
+	return d, stillPlain(begun.Spares, d)
 }
 
 // stillPlain returns an error if a replacement has ended without its pool being gone, as after a cancellation.

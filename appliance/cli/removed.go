@@ -112,7 +112,7 @@ func (r removal) todo(c config.Config, file string) string {
 	}
 	if vault.IsEncrypted(c.State) {
 		stop += fmt.Sprintf("; systemctl stop pmsapp-tang.socket; umount %s; mv %[1]s.luks %[1]s; "+
-			"rm -r /var/lib/pmsapp-unlock", c.State)
+			"find /var/lib/pmsapp-unlock -type f -exec shred -u {} +; rm -r /var/lib/pmsapp-unlock", c.State)
 	}
 	join, token, pools, keep := "pmsapp join TOKEN", "pmsapp node token", "", ""
 	if _, witness, err := cluster.Peek(c.State); witness && err == nil {

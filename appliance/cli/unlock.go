@@ -52,11 +52,11 @@ func (cmd unlockCmd) Run(e *env) error {
 	if err != nil {
 		return err
 	}
-	key, err := recoverykey.Parse(text)
+	keys, err := recoverykey.Candidates(text)
 	if err != nil {
 		return err
 	}
-	if _, err := machine.Do(e.ctx, vault.Request{Op: vault.Unlock, Keys: []recoverykey.Key{key}}); err != nil {
+	if _, err := machine.Do(e.ctx, vault.Request{Op: vault.Unlock, Keys: keys}); err != nil {
 		return err
 	}
 	return e.done("%s is unlocked. pmsapp status tells whether it needs other nodes to serve volumes.", c.Name)

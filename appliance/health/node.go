@@ -101,6 +101,8 @@ type Machine struct {
 	Locks []warning.LockFault `json:",omitempty"`
 	// WriteConflicts has the volumes that the node serves and that several Windows hosts have mounted, by their names.
 	WriteConflicts map[string]warning.WriteConflict `json:"write_conflicts,omitempty"`
+	// HasKeyServer says that the key server with a URL is on this machine.
+	HasKeyServer bool `json:"HasKeyServer,omitempty"`
 	// GivesWay says that the node leaves the leadership to others, because its network has a fault (package links).
 	GivesWay bool `json:",omitempty"`
 	// BackupsIn is the node's pool or state directory in which its backup.directory lies; empty: there is none.

@@ -20,7 +20,7 @@ func Warnings(f Facts) []warning.Warning {
 	for _, find := range []rule{
 		twoVoters, noLeader, nodesAway, stateDisks, clocksApart, powerFaults, loopsFailing, machineFindings,
 		narrowLinks, downLinks, virtualFaults, homeFaults, sharesAddress,
-		pathsUnused, disksAiling, disksWearingTogether, lockFaults,
+		pathsUnused, disksAiling, disksWearingTogether, lockFaults, exposures,
 		withoutPool, poolsFailed, poolsFull, poolsFilling, poolsMisplaced, poolsOverwritten, draining,
 		replicasMissing, resyncsStuck, snapshotsLacking, leftovers, resyncsHeld, longChains, classesLacking,
 		volumesWaiting, hostsStranded, serversMissing, sourcesWaiting, targetsMissing,

@@ -478,6 +478,10 @@ func clusterStates() []troubled {
 			s.node(1).Machine.Locks = []warning.LockFault{{Problem: warning.ServerFails, About: "w", Says: "refused"},
 				{Problem: warning.HeaderFails, About: "/p"}}
 		}},
+		{"a former sheet, and a key server on a node", func(s *site) {
+			s.State.AtRest = catalog.AtRest{Key: "key", Locks: map[ids.Node]catalog.Lock{s.node(0).ID: {Stale: true}}}
+			s.node(1).Machine.HasKeyServer = true
+		}},
 		{"a catalog that fills", func(s *site) { s.CatalogFilled = 0.806 }},
 		{"resyncs that are held", func(s *site) { s.State.Resync = catalog.Resync{Paused: true, Limit: 50 << 20} }},
 		{"two releases", func(s *site) { s.node(1).Release, s.node(2).Release = "1.1.0", "1.2.0+ab" }},

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/fault"
@@ -26,6 +27,9 @@ type AtRest struct {
 	Locks map[ids.Node]Lock `json:",omitempty"`
 	// Spares has the disks that an admin has named for plain pools. It is never changed in place.
 	Spares []Spare `json:",omitempty"`
+	// Known has digests of the secrets that a stale state has held, and that a former recovery key therefore gives
+	// (atrest_exposure.go). It is never changed in place.
+	Known []string `json:"Known,omitempty"`
 }
 
 // IsOn tells whether disks are to be encrypted.
@@ -53,6 +57,13 @@ type Lock struct {
 	Only   string     `json:",omitempty"` // the ID of the recovery key that was left then
 	State  bool       `json:",omitempty"` // its state directory is encrypted
 	Plain  []ids.Pool `json:",omitempty"` // its pools that are not encrypted
+
+	// Stale says that its state was made with a former recovery key, and Leaked that it has the present key all the
+	// same. Exposed has its pools that were made with a former key.
+	Stale   bool       `json:"Stale,omitempty"`
+	Leaked  bool       `json:"Leaked,omitempty"`
+	Exposed []ids.Pool `json:"Exposed,omitempty"`
+	From    []string   `json:"From,omitempty"` // the addresses from which it reaches the key servers of nodes
 }
 
 type (
@@ -117,7 +128,7 @@ func (b SetLock) apply(s *State, _ Command) (Result, error) {
 	}
 	l := b.Lock
 	if len(l.Round+l.Bound+l.Done+l.Only+l.Server.ID) > MaxText || len(l.Server.Advert) > MaxAdvert ||
-		len(l.Plain) > MaxPools {
+		max(len(l.Plain), len(l.Exposed)) > MaxPools || len(strings.Join(l.From, " ")) > MaxAdvert {
 		return Result{}, invalid("the report about a node's encryption is too long")
 	}
 	locks := map[ids.Node]Lock{b.Node: l}
@@ -126,8 +137,12 @@ func (b SetLock) apply(s *State, _ Command) (Result, error) {
 			locks[id] = other
 		}
 	}
+	if was := s.AtRest.Locks[b.Node]; l.Stale || was.Stale {
+		s.noteKnown(l.Stale)
+	}
 	s.AtRest.Locks = locks
-	if len(s.PlainNodes()) == 0 {
+	// After a new sheet, a node may not have said yet that its state is stale.
+	if len(s.ToConvert()) == 0 && (s.Upgraded < RenewalSince || !s.IsChangingSheet()) {
 		s.AtRest.Interrupt = false // the consent was for this conversion
 	}
 	return Result{}, nil

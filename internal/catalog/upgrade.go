@@ -103,6 +103,8 @@ func needs(b Body, since int) int {
 		return b.To
 	case Together:
 		return b.Needs()
+	case SetLock:
+		since = max(since, b.Lock.needs())
 	case PutReceiver:
 		since = max(since, b.Receiver.Needs())
 	case SetAlarms:

@@ -163,11 +163,30 @@ sed -E 's/(Recovery key: +)[^-]*-[^-]*/\1AAAAA-AAAAA/' /host/first >mistyped
 refused mistyped pmsapp encryption on --sheet mistyped`)
 }
 
-// changeKey: plain cryptsetup takes the new sheet, and not the former one. A closed port is found before a start.
+// withSheet runs cryptsetup with the key of the sheet in a file.
+const withSheet = `with() { sed -n 's/ *Recovery key: *//p' "$1" | cryptsetup "${@:2}"; }` + "\n"
+
+// changeKey: plain cryptsetup takes the new sheet, and not the former one, even with an old header of the state. Only
+// nodes get answers from a key server. A closed port is found before a start.
 func (o *office) changeKey() {
+	const peek = withSheet + `with /host/first open --readonly --header old-header /var/lib/pmsapp.luks old
+blkid -po value -s TYPE /dev/mapper/old || echo noise; cryptsetup close old`
+	for _, m := range o.all {
+		m.do("cp /var/lib/pmsapp-unlock/headers/state old-header")
+	}
+	o.b.do("cat >/host/first <<'END'\n%s\nEND", o.a.do("cat /host/first"))
 	o.a.do(`refused 'nothing was changed yet' pmsapp encryption sheet --new >/host/second
-pmsapp encryption sheet --new --sheet /host/second
-opens() { sed -n 's/ *Recovery key: *//p' "$1" | cryptsetup open --test-passphrase "$2"; }
+pmsapp encryption sheet --new --sheet /host/second`)
+	o.awaitDisks("")
+	for _, m := range o.all {
+		if found := m.do(peek); found != "noise" {
+			o.t.Errorf("the former sheet and an old header find %q in the state of %s", found, m.name)
+		}
+	}
+	o.a.do(withSheet + `opens() { with "$1" open --test-passphrase "$2"; }
+pmsapp encryption status | tee told; test ! -e /run/pmsapp-held
+grep 'still read /dev/ubdc of guest1 and /dev/ubdc of guest2' told; grep 'admin token --new' told
+refused 403 curl -qfsS --interface 127.0.0.1 http://127.0.0.1:7461/adv
 for header in /dev/ubdc1 /var/lib/pmsapp.luks /var/lib/pmsapp-unlock/headers/*; do
 	opens /host/second $header; refused 'No key available' opens /host/first $header
 done
@@ -211,8 +230,10 @@ func (o *office) goAlone() {
 
 // useKeyServer: a single node is unlocked by a server that is no node.
 func (o *office) useKeyServer() {
-	o.a.do("mkdir keys; systemd-run systemd-socket-activate -al 127.0.0.1:7500 --inetd /usr/libexec/tangd /run/keys")
-	o.a.until("pmsapp encryption on --key-server http://127.0.0.1:7500")
+	switchOn(o.w) // It stays locked, and is no node of the restored cluster.
+	o.w.do("mkdir keys; systemd-run systemd-socket-activate -al 0.0.0.0:7500 --inetd /usr/libexec/tangd /run/keys")
+	o.a.do("refused 'is on the machine of guest1' pmsapp encryption on --key-server http://localhost:7500")
+	o.a.until("pmsapp encryption on --key-server http://" + o.w.address + ":7500")
 	o.awaitDisks("")
 	o.a.do(lockAgain)
 	o.awaitServed(1)

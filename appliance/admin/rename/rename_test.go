@@ -63,7 +63,7 @@ var untouched = map[string]string{
 		Event.Args TokenUse.Name Tunable.By`,
 	"it is an address, a path, or the name of an initiator or a port": `Access.From Export.Initiators
 		GroupMember.Initiator Host.IQNs Nexus.Initiator Node.API Node.Address Node.NFS Node.PeerPortal Node.Portal
-		Node.Links CableEnd.Address Removal.NewPath Removal.Path Spare.Disk Spare.NewPath Spare.Path
+		Node.Links CableEnd.Address Lock.From Removal.NewPath Removal.Path Spare.Disk Spare.NewPath Spare.Path
 		Node.Portmap Outcome.Port Pool.Path Receiver.From Receiver.To Receiver.TokenURL Receiver.URL TokenUse.From`,
 	"it is about a repository, which knows volumes by id, and follows its node to a new name": `BackupOrigin.Name
 		Failure.Cause Failure.Job Failure.Text Repository.Unique RepositorySettings.Address RepositorySettings.CA
@@ -77,7 +77,7 @@ var untouched = map[string]string{
 	"it is an id, or a word of the program": `Access.Role Alarm.Kind Event.Kind Event.Warning Export.Paths Host.Paths
 		Leave.Why Mark.Until Missed.Kind Missed.Warning Node.Release Outcome.Digest Receiver.Form Receiver.Least
 		Request.ID ScrubReport.Request ShareRule.Squash Snapshot.By Times.Zone Tunable.Key Tunables.Profile User.Role
-		State.Declined AtRest.Key Lock.Bound Lock.Done Lock.Only Lock.Round ServerKey.ID`,
+		State.Declined AtRest.Key AtRest.Known Lock.Bound Lock.Done Lock.Only Lock.Round ServerKey.ID`,
 }
 
 func TestEffects(t *testing.T) {

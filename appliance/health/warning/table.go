@@ -63,7 +63,7 @@ func Table() []Row {
 	return []Row{
 		SplitBrain.Row, Superseded.Row,
 		TwoVoters.Row, NoLeader.Row, Firewall.Row, NodeAway.Row, NarrowLink.Row, DownLink.Row,
-		StateDisk.Row, Unlocking.Row,
+		StateDisk.Row, Unlocking.Row, Encryption.Row,
 		NoPool.Row, PoolFailed.Row, PoolFull.Row, PoolFills.Row, PoolPlace.Row, PoolRepaired.Row, PoolOverwritten.Row,
 		PoolUnused.Row, DiskFailing.Row, DiskWorn.Row, DisksWear.Row,
 		ReplicaMissing.Row, ResyncStuck.Row, SnapshotCopies.Row, VolumeWaits.Row, HostPath.Row, VolumeServer.Row,

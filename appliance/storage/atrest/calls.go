@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
-	"github.com/pmsapp/pmsapp/appliance/storage/vault"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
 	"github.com/pmsapp/pmsapp/internal/say"
@@ -50,8 +48,11 @@ func (m *Manager) EncryptDisks(ctx context.Context, request string, e api.Encryp
 	if e.KeyServer != "" && e.Majority {
 		return out, api.Errorf(api.ErrInvalid.In("majority"), "", "name either a key server or the majority")
 	}
+	if e.Thumbprint != "" && !strings.Contains(e.KeyServer, "://") {
+		return out, api.Errorf(api.ErrInvalid.In("thumbprint"), "", "a thumbprint needs the URL of a key server")
+	}
 	if e.KeyServer != "" || e.Majority {
-		if set.Server, err = keyServer(ctx, st, e.KeyServer); err != nil {
+		if set.Server, err = m.keyServer(ctx, st, e); err != nil {
 			return out, err
 		}
 	}
@@ -89,8 +90,12 @@ func (m *Manager) confirmed(st *catalog.State, e api.EncryptDisks) (recoverykey.
 	return key, nil
 }
 
-// mayChange refuses a new recovery key while a machine that has left has the keys with which nodes trust each other.
+// mayChange refuses a new recovery key that would not be secret: nodes would write it to stale states, or a machine
+// that has left has the keys with which nodes trust each other.
 func mayChange(st *catalog.State) error {
+	if err := requests.MayWrite(st, catalog.RenewalSince, "a new recovery sheet"); err != nil && st.AtRest.IsOn() {
+		return err
+	}
 	if len(st.Keys.Exposed) == 0 {
 		return nil
 	}
@@ -114,27 +119,6 @@ func (m *Manager) giveAll(ctx context.Context, keys ...recoverykey.Key) error {
 		}
 	}
 	return nil
-}
-
-// keyServer finds the node with a name, or asks the server at a URL for its key.
-func keyServer(ctx context.Context, st *catalog.State, name string) (catalog.KeyServer, error) {
-	if _, isNode := st.NodeNamed(name); isNode || name == "" {
-		return catalog.KeyServer{Node: name}, nil
-	}
-	at := strings.TrimSuffix(name, "/")
-	key, err := vault.FetchKey(ctx, at)
-	if err != nil {
-		return catalog.KeyServer{}, api.Errorf(api.ErrInvalid.In("key_server"),
-			"name a node, or a machine that runs tang", "%v", err)
-	}
-	if was := st.AtRest.Server; was.URL == at && was.Key.ID == key.ID {
-		return was, nil
-	}
-	if u, _ := url.Parse(at); u.Port() == catalog.KeyServerPort { // it would delete its keys without asking us
-		return catalog.KeyServer{}, api.Errorf(api.ErrInvalid.In("key_server"), "give the name of that node",
-			"port %s belongs to the key servers of nodes, which change their keys", catalog.KeyServerPort)
-	}
-	return catalog.KeyServer{URL: at, Key: key}, nil
 }
 
 // CheckLocks implements api.AtRestBackend.

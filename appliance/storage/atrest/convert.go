@@ -12,13 +12,17 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// This file has the leader restart one plain node after the other, each in a maintenance.
+// This file has the leader restart one plain or stale node after the other, each in a maintenance. After a new sheet it
+// then changes the keys of the cluster.
 
-// move is the next step of the conversion. At most one field is set.
+// move is the next step of the conversion. At most one of turn, restart, rekey and heldUp is set.
 type move struct {
 	turn    *catalog.SetConversion
 	restart ids.Node
+	rekey   bool
 	heldUp  string
+	// needsAdmin says that heldUp does not end by itself.
+	needsAdmin bool
 }
 
 func (m *Manager) convert(ctx context.Context) (err error) {
@@ -28,7 +32,9 @@ func (m *Manager) convert(ctx context.Context) (err error) {
 		m.cfg.AwaitCalm(ctx)
 		next = m.lookForMove(ctx)
 	}
-	switch m.heldUp.Store(&next.heldUp); {
+	switch m.latest.Store(&next); {
+	case next.rekey:
+		_, err = c.Propose(ctx, catalog.Command{Body: catalog.ChangeKeys{}})
 	case next.turn != nil:
 		_, err = c.Propose(ctx, catalog.Command{Body: *next.turn})
 	case next.restart == c.Self():
@@ -41,8 +47,8 @@ func (m *Manager) convert(ctx context.Context) (err error) {
 }
 
 func (m *Manager) lookForMove(ctx context.Context) move {
-	if st := m.cfg.Cluster.State(); len(st.PlainNodes()) == 0 && st.AtRest.Turn.IsZero() {
-		return move{}
+	if st := m.cfg.Cluster.State(); len(st.ToConvert()) == 0 && st.AtRest.Turn.IsZero() {
+		return move{rekey: st.KnownSecrets().ClusterKeys && st.Keys.Change == nil && len(st.WithFormerKeys()) == 0}
 	}
 	f := m.cfg.Facts(ctx)
 	return nextMove(f, m.cfg.Maintenance(f))
@@ -55,7 +61,7 @@ func nextMove(f health.Facts, present *api.Maintenance) move {
 	if !hasTurn {
 		return nextTurn(f)
 	}
-	switch isDone := st.AtRest.Locks[n.ID].State; {
+	switch isDone := !st.AtRest.Locks[n.ID].NeedsConversion(); {
 	case !st.InMaintenance(n.ID), isDone && present.Whole, !isDone && faultOf(n) != "":
 		return move{turn: &catalog.SetConversion{Node: n.ID}}
 	case isDone:
@@ -73,11 +79,11 @@ func nextTurn(f health.Facts) move {
 	st := f.State
 	var next health.Node
 	for _, n := range f.Nodes {
-		if st.IsFormer(n.ID) || st.AtRest.Locks[n.ID].State {
+		if st.IsFormer(n.ID) || !st.AtRest.Locks[n.ID].NeedsConversion() {
 			continue
 		}
 		if why := faultOf(n); why != "" {
-			return move{heldUp: why}
+			return move{heldUp: why, needsAdmin: true}
 		}
 		if next.ID.IsZero() || next.ID == f.Leader {
 			next = n
@@ -93,7 +99,7 @@ func nextTurn(f health.Facts) move {
 	lost := slices.IndexFunc(why, func(o health.Obstacle) bool { return o.Kind == health.AddressLost })
 	switch {
 	case !st.Maintenance.IsZero():
-		return move{heldUp: f.NodeName(st.Maintenance) + " is in maintenance"}
+		return move{heldUp: f.NodeName(st.Maintenance) + " is in maintenance", needsAdmin: true}
 	case len(why) == 0:
 		return move{turn: &catalog.SetConversion{Node: next.ID, On: true, Started: next.Machine.Started}}
 	case why[0].Kind == health.Restarting:
@@ -101,7 +107,8 @@ func nextTurn(f health.Facts) move {
 	case lost >= 0: // Interrupt accepts only that hosts wait
 		return move{heldUp: why[lost].Text}
 	case !st.AtRest.Interrupt:
-		return move{heldUp: why[0].Text + "; pmsapp encryption on --interrupt accepts that hosts wait meanwhile"}
+		return move{heldUp: why[0].Text + "; pmsapp encryption on --interrupt accepts that hosts wait meanwhile",
+			needsAdmin: true}
 	}
 	return move{restart: next.ID}
 }
@@ -113,16 +120,21 @@ func faultOf(n health.Node) string {
 	return n.Machine.Locks[0].Text(n.Name)
 }
 
-// convertHere restarts the node to encrypt its state, if all its key servers have just answered. The node changes no
-// keys until then, so the state is encrypted with the key that its binding holds.
+// convertHere restarts the node to encrypt or renew its state, if all its key servers have just answered. The node
+// changes no keys until then, so the state is encrypted with the key that its binding holds.
 func (m *Manager) convertHere(ctx context.Context, _ nothing) (nothing, error) {
 	local := m.cfg.Local
-	if local.Encrypted || local.failure.Load() != nil {
+	isDone := func() bool { // The leader repeats its order until the node has reported.
+		key, err := local.Key(m.cfg.Cluster.State())
+		return local.Encrypted && (err != nil || !local.isStale(key))
+	}
+	if isDone() || local.failure.Load() != nil {
 		return nothing{}, nil
 	}
 	return nothing{}, m.inTurn(ctx, func() error {
 		isComplete, err := m.makePass(ctx, true)
-		if a := m.cfg.Cluster.State(); isComplete && (a.InMaintenance(m.cfg.Cluster.Self()) || a.AtRest.Interrupt) {
+		a := m.cfg.Cluster.State()
+		if isComplete && !isDone() && (a.InMaintenance(m.cfg.Cluster.Self()) || a.AtRest.Interrupt) {
 			local.ordered.Store(true)
 			m.cfg.Restart()
 		}

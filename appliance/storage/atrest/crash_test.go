@@ -42,9 +42,8 @@ func TestEveryCrash(t *testing.T) {
 				point, isReached = point+1, false
 				vtime.Test(t, func(t *testing.T) {
 					w := newWorld(t, 2)
-					due := w.steps + point
 					w.at = func(m *machine) error {
-						if w.steps != due {
+						if w.points != point {
 							return nil
 						}
 						isReached = true
@@ -157,7 +156,7 @@ func TestTurns(t *testing.T) {
 		expect(api.Maintenance{MayStop: true}, move{restart: second.ID})
 		second.Machine.Locks = []warning.LockFault{{Problem: warning.NotConverted}}
 		expect(api.Maintenance{MayStop: true}, move{turn: &catalog.SetConversion{Node: second.ID}})
-		expect(api.Maintenance{}, move{heldUp: faultOf(second)})
+		expect(api.Maintenance{}, move{heldUp: faultOf(second), needsAdmin: true})
 		if !w.State().Maintenance.IsZero() {
 			t.Error("the maintenance goes on")
 		}

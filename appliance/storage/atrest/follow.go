@@ -34,8 +34,9 @@ type memory struct {
 // situation differs whenever a pass may have something new to do.
 func (m *Manager) situation(st *catalog.State) string {
 	self, local := st.Nodes[m.cfg.Cluster.Self()], m.cfg.Local
+	_, hasKey := local.Ring.Find(st.AtRest.Key)
 	return fmt.Sprint(st.PolicyOf(self).Digest(), st.Unbound(), st.AtRest.Locks[self.ID], self.Pools, m.cfg.Pools(),
-		len(local.Ring.All()), local.isTight())
+		hasKey, local.isTight(), st.Upgraded, clientsOf(st))
 }
 
 func (m *Manager) inTurn(ctx context.Context, do func() error) error {

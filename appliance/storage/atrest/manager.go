@@ -2,13 +2,15 @@
 // no crash locks the owner out. Package vault does the work on each machine.
 //
 // Each node follows the catalog by itself (follow.go), and tells of restored headers (restored.go). The leader answers
-// admins (calls.go, sheet.go, status.go), gives plain nodes their turns (convert.go), and follows the pools
-// (plainpools.go). start.go and newnode.go have what happens before a node runs.
+// admins (calls.go, sheet.go, status.go), gives plain and stale nodes their turns (convert.go), and follows the pools
+// (plainpools.go). start.go and newnode.go have what happens before a node runs. server_named.go and server_clients.go
+// say which key server may be named, and whom that of a node answers.
 package atrest
 
 import (
 	"cmp"
 	"context"
+	"net/netip"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -60,6 +62,10 @@ type Config struct {
 	Notes func() []vault.Restored
 	// TryServer is vault.TryServer.
 	TryServer func(ctx context.Context, url string, key catalog.ServerKey) error
+	// FetchKey, IsHere and SourceFor are the functions of package vault.
+	FetchKey  func(ctx context.Context, url string) (catalog.ServerKey, error)
+	IsHere    func(ctx context.Context, url string) (bool, error)
+	SourceFor func(ctx context.Context, to string) (netip.Addr, error)
 }
 
 // Pool is an open pool of this node.
@@ -68,13 +74,15 @@ type Pool struct {
 	Path      string
 	Mapping   string // empty unless pmsApp has encrypted the pool
 	Encrypted bool
+	MadeWith  recoverykey.ID // the key with which pmsApp has encrypted it
 }
 
 // Describe finds out how open pools are encrypted.
 func Describe(open []replica.PoolInfo) (all []Pool) {
 	for _, p := range open {
 		mapping := vault.MappingOf(p.Path)
-		all = append(all, Pool{p.ID, p.Path, mapping, mapping != "" || blockdev.Under("/", p.Path).Encrypted()})
+		all = append(all, Pool{p.ID, p.Path, mapping, mapping != "" || blockdev.Under("/", p.Path).Encrypted(),
+			vault.PoolMadeWith(p.Path)})
 	}
 	slices.SortFunc(all, func(a, b Pool) int { return cmp.Compare(a.Path, b.Path) })
 	return all
@@ -86,14 +94,17 @@ type Manager struct {
 	turn   chan struct{} // holds the one token for the use of memory
 	memory memory
 	faults atomic.Pointer[[]warning.LockFault] // of the latest pass
-	heldUp atomic.Pointer[string]              // on the leader: why the conversion cannot go on
+	latest atomic.Pointer[move]                // on the leader: the latest step of the conversion
+	// ownServer is the URL of the key server if that has been found on this machine.
+	ownServer atomic.Pointer[string]
 }
 
 // New returns the Manager of a node. Its Loops have to be run as well.
 func New(cfg Config) *Manager {
 	m := &Manager{cfg: cfg, turn: make(chan struct{}, 1), memory: memory{done: map[string]string{}}}
 	m.faults.Store(new([]warning.LockFault))
-	m.heldUp.Store(new(string))
+	m.latest.Store(new(move))
+	m.ownServer.Store(new(string))
 	return m
 }
 
@@ -106,6 +117,8 @@ func (m *Manager) Loops() []base.Loop {
 		{Name: "disk-conversion", Every: 500 * time.Millisecond, While: func() bool { return isOn() && base.Leads(c) },
 			Step: m.convert},
 		{Name: "disk-headers", Every: 2 * time.Second, While: isOn, Step: m.tellRestored},
+		{Name: "disk-server", Every: 10 * time.Second, While: func() bool { return c.State().AtRest.Server.URL != "" },
+			Step: m.watchServer},
 	}
 }
 

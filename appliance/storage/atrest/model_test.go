@@ -3,10 +3,13 @@ package atrest
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,8 +28,11 @@ type world struct {
 	*memcluster.Cluster
 	t        *testing.T
 	machines []*machine
-	sheets   []recoverykey.Key // those that the owner has been told to keep
-	steps    int
+	sheets   []recoverykey.Key      // those that the owner has been told to keep
+	age      map[recoverykey.ID]int // rises with each new sheet
+	isManual bool                   // nobody renews states
+	steps    int                    // counts the requests
+	points   int                    // counts the calls of at
 	at       func(m *machine) error // is called before and after each request
 }
 
@@ -42,17 +48,30 @@ type machine struct {
 	bound   vault.Request
 	copied  string // the ID of the key with which the catalog was last copied
 
+	madeWith recoverykey.Key // the key with which its state was made
+	pool     Pool
+	clients  []netip.Addr
+	ownURL   string                    // leads to this machine
+	sheetOf  map[string]recoverykey.ID // the recovery key in whose time a server key was made, by its ID
+
 	notes      []vault.Restored
 	beforeDrop func() error // is called before a note is dropped
 }
 
-func newWorld(t *testing.T, storage int) *world {
-	w := &world{t: t, Cluster: memcluster.New(t, memcluster.Shape{Storage: storage, Witness: true}),
-		sheets: []recoverykey.Key{recoverykey.New()}}
+func newWorld(t *testing.T, storage int) *world { return newWorldOf(t, storage, catalog.Version) }
+
+func newWorldOf(t *testing.T, storage, version int) *world {
+	w := &world{t: t, Cluster: memcluster.New(t, memcluster.Shape{Storage: storage, Witness: true, Version: version}),
+		sheets: []recoverykey.Key{recoverykey.New()}, age: map[recoverykey.ID]int{}}
 	w.Do(catalog.SetAtRest{Key: string(w.sheets[0].ID())})
 	for _, n := range w.Nodes {
 		m := &machine{Node: n, w: w, served: map[string]string{}, copied: w.State().AtRest.Key,
 			slots: map[string][]recoverykey.Key{"": {w.sheets[0]}, "/pool": {w.sheets[0]}}}
+		m.madeWith, m.sheetOf = w.sheets[0], map[string]recoverykey.ID{}
+		m.pool = Pool{Path: "/pool", Mapping: "m", Encrypted: true, MadeWith: m.madeWith.ID()}
+		if pools := w.State().Nodes[n.Self()].Pools; len(pools) > 0 {
+			m.pool.ID = pools[0].ID
+		}
 		m.start(w.sheets)
 		n.Handle(Questions(func(context.Context) (*Manager, error) { return m.manager, nil }))
 		w.machines = append(w.machines, m)
@@ -62,14 +81,23 @@ func newWorld(t *testing.T, storage int) *world {
 }
 
 func (m *machine) start(keys []recoverykey.Key) {
-	local := &Local{Root: m, Encrypted: true}
+	local := &Local{Root: m, Encrypted: true, MadeWith: m.madeWith.ID()}
 	if err := local.Ring.Add(keys...); err != nil {
 		m.w.t.Fatal(err)
 	}
 	m.manager = New(Config{Cluster: m.Node, Requests: m.Requests(), Local: local,
 		IsCurrent: func(context.Context) bool { return !m.Leader().IsZero() },
-		Pools:     func() []Pool { return []Pool{{Path: "/pool", Mapping: "m", Encrypted: true}} },
-		Facts:     func(context.Context) health.Facts { return health.Facts{State: m.State()} },
+		Pools:     func() []Pool { return []Pool{m.pool} },
+		Facts:     func(context.Context) health.Facts { return m.w.facts() },
+		Restart:   func() {},
+		IsHere:    func(_ context.Context, url string) (bool, error) { return url == m.ownURL, nil },
+		SourceFor: func(context.Context, string) (netip.Addr, error) { return m.source(), nil },
+		FetchKey: func(_ context.Context, url string) (catalog.ServerKey, error) {
+			if !strings.HasPrefix(url, "http://") {
+				return catalog.ServerKey{}, errors.New("that is no URL")
+			}
+			return catalog.ServerKey{ID: "tang"}, nil
+		},
 		Notes:     func() []vault.Restored { return slices.Clone(m.notes) },
 		TryServer: func(context.Context, string, catalog.ServerKey) error { return nil },
 		CopyCatalog: func(context.Context, time.Time) error {
@@ -78,10 +106,61 @@ func (m *machine) start(keys []recoverykey.Key) {
 		}})
 }
 
+// source is an address of the machine that the catalog does not have.
+func (m *machine) source() netip.Addr {
+	return netip.AddrFrom4([4]byte{198, 51, 100, byte(slices.Index(m.w.Nodes, m.Node))})
+}
+
+func (w *world) facts() health.Facts {
+	f := health.Facts{State: w.State()}
+	for _, m := range w.members() {
+		f.Nodes = append(f.Nodes, health.Node{ID: m.Self(), Name: m.Name, State: health.Alive,
+			Machine: &health.Machine{HasKeyServer: m.manager.HasKeyServer()}})
+	}
+	return f
+}
+
+// restart gives a node the keys that outlast its process.
+func (m *machine) restart() {
+	was := &m.manager.cfg.Local.Ring
+	m.start(was.All())
+	if key, has := was.Find(m.w.State().AtRest.Key); has { // If all nodes lose it, the admin types it again.
+		m.manager.cfg.Local.Ring.Offer(key)
+	}
+}
+
+// renew stands for the turn of a node, and for Local.Open.
+func (m *machine) renew(ctx context.Context) {
+	defer func(at func(*machine) error) { m.w.at = at }(m.w.at)
+	m.w.at = nil // The pass only repeats steps.
+	m.w.Do(catalog.SetMaintenance{Node: m.Self(), On: true})
+	_, _ = m.manager.convertHere(ctx, nothing{}) // finish judges the result
+	m.w.Do(catalog.SetMaintenance{Node: m.Self()})
+	if local := m.manager.cfg.Local; local.ordered.Load() {
+		m.madeWith = local.Ring.All()[0]
+		m.slots[""] = []recoverykey.Key{m.madeWith}
+		m.restart()
+	}
+}
+
+// rekey stands for the leader's change of the cluster's keys.
+func (w *world) rekey(ctx context.Context) {
+	if len(w.State().ToConvert()) > 0 || w.machines[0].manager.convert(ctx) != nil || w.State().Keys.Change == nil {
+		return
+	}
+	since := w.State().Keys.Change.Since
+	digest := sha256.Sum256(fmt.Append(nil, since))
+	w.Do(catalog.OfferKeys{Since: since, CA: digest[:]})
+	for _, m := range w.members() {
+		w.Do(catalog.TakeKeys{Since: since, Node: m.Self(), Key: digest[:]})
+	}
+}
+
 func (m *machine) Do(ctx context.Context, r vault.Request) (key catalog.ServerKey, err error) {
 	if r.Op == vault.Probe || ctx.Err() != nil {
 		return key, ctx.Err()
 	}
+	m.w.steps++
 	if err := m.w.step(m); err != nil {
 		return key, err
 	}
@@ -90,6 +169,9 @@ func (m *machine) Do(ctx context.Context, r vault.Request) (key catalog.ServerKe
 	case vault.MakeKey:
 		m.served[round] = cmp.Or(m.served[round], fmt.Sprint(m.Name, "/", m.w.steps))
 		key.ID = m.served[round]
+		m.sheetOf[key.ID] = cmp.Or(m.sheetOf[key.ID], recoverykey.ID(m.w.State().AtRest.Key))
+	case vault.Allow:
+		m.clients = r.Clients
 	case vault.DropKeys:
 		m.served = map[string]string{round: m.served[round]}
 	case vault.AddSlot:
@@ -114,9 +196,10 @@ func (m *machine) Do(ctx context.Context, r vault.Request) (key catalog.ServerKe
 }
 
 func (w *world) step(m *machine) error {
-	if w.steps++; w.at == nil {
+	if w.at == nil || len(w.State().Keys.CA) > 0 { // The round after a rekey is like that after a removal.
 		return nil
 	}
+	w.points++
 	return w.at(m)
 }
 
@@ -155,22 +238,37 @@ func (w *world) check() {
 			(!slices.Contains(m.slots[""], b.Keys[0]) || w.answers(m) < len(b.Policy.Servers)) {
 			w.t.Errorf("some majority cannot unlock %s", m.Name)
 		}
+		for _, u := range m.bound.Policy.Servers {
+			for _, peer := range w.machines {
+				if made, is := peer.sheetOf[u.Key.ID]; is && w.age[made] < w.age[m.bound.Keys[0].ID()] {
+					w.t.Errorf("an old copy of the system disk of %s opens the binding of %s", peer.Name, m.Name)
+				}
+			}
+		}
 	}
 }
 
-// run lets the nodes work for more than a minute.
+// run lets the nodes work for two minutes, or until all is done.
 func (w *world) run() {
-	for range 7 {
+	for range 12 {
+		before, steps := w.State(), w.steps
 		for _, m := range w.members() {
 			ctx, cancel := context.WithCancel(w.t.Context())
 			if m.crash = cancel; !m.isOff {
 				_ = m.manager.follow(ctx) // finish judges the result
 			}
 			if synctest.Wait(); ctx.Err() != nil {
-				m.start(m.manager.cfg.Local.Ring.All())
+				m.restart()
+			} else if st := w.State(); st.AtRest.Locks[m.Self()].Stale && len(st.Unbound()) == 0 && !m.isOff &&
+				!w.isManual {
+				m.renew(ctx)
 			}
 			cancel()
 			w.check()
+		}
+		w.rekey(w.t.Context())
+		if w.State() == before && w.steps == steps && w.machines[0].manager.Tasks(before) == nil {
+			return
 		}
 		time.Sleep(retryAfter)
 	}
@@ -191,6 +289,8 @@ func (w *world) finish() {
 		} else if len(m.served) != 1 || !slices.Equal(m.slots[""], w.sheets) ||
 			!slices.Equal(m.slots["/pool"], w.sheets) {
 			w.t.Errorf("%s has the server keys %v, and the slots %v", m.Name, m.served, m.slots)
+		} else if m.madeWith != w.sheets[0] {
+			w.t.Errorf("a former key opens the state of %s", m.Name)
 		}
 	}
 }
@@ -202,10 +302,10 @@ func (w *world) call(e api.EncryptDisks) error {
 
 func (w *world) newSheet() {
 	key := recoverykey.New()
-	w.sheets = append(w.sheets, key)
-	if was := w.State(); mayChange(was) != nil { // the model has no cluster rekey, and the others ask for the key
+	w.sheets, w.age[key.ID()] = append(w.sheets, key), len(w.age)+1
+	if was := w.State(); mayChange(was) != nil { // nobody has run cluster rekey, and the others ask for the key
 		w.Do(catalog.SetAtRest{Key: string(key.ID()), Was: was.AtRest.Key})
-		_ = w.machines[0].manager.cfg.Local.Ring.Add(key)
+		w.machines[0].manager.cfg.Local.Ring.Offer(key)
 		return
 	}
 	if err := w.call(api.EncryptDisks{Key: string(key), ID: string(key.ID()),

@@ -75,10 +75,19 @@ func (n *NewNode) Fetch(ctx context.Context, self catalog.Node) error {
 		"with a new token")
 }
 
+// admitWait is how long a joining machine gives the key servers to learn its address.
+const admitWait = 20 * time.Second
+
 // Install makes the machine the node. If no binding can be made now, the running node goes on trying, and warns.
 func (n *NewNode) Install(ctx context.Context) error {
 	bind := vault.Request{Op: vault.Bind, Keys: n.grant.Keys, Policy: n.grant.Policy}
-	if _, err := n.machine.Do(ctx, bind); err != nil {
+	_, err := n.machine.Do(ctx, bind)
+	soon, cancel := context.WithTimeout(ctx, admitWait)
+	defer cancel()
+	for vault.IsRefusal(err) && await.Sleep(soon, time.Second) {
+		_, err = n.machine.Do(ctx, bind)
+	}
+	if err != nil {
 		bind.Policy, n.Unbound = catalog.Policy{}, err
 		if _, err := n.machine.Do(ctx, bind); err != nil {
 			return err

@@ -43,12 +43,14 @@ func (p *pass) run(ctx context.Context) (isBound bool) {
 	if p.cfg.Local.isTight() {
 		p.succeeds(warning.StateTight, "", p.ask(ctx, vault.Request{Op: vault.GrowState}))
 	}
+	p.allowClients(ctx)
 	if !p.makeServerKey(ctx) || p.lock.Server != p.st.AtRest.Locks[p.self.ID].Server {
 		return false // the others wait for a new key, so it is reported at once
 	}
 	if !p.takeKeys(ctx) {
 		return false
 	}
+	p.noteExposed()
 	headers := p.addSlots(ctx)
 	if p.awaitsPeers() {
 		return false
@@ -95,7 +97,10 @@ func (p *pass) takeKeys(ctx context.Context) bool {
 	if _, has := ring.Find(p.st.AtRest.Key); !has {
 		said, _ := askAll(ctx, p.cfg.Cluster, p.living(), askKeys, p.self, p.grantHere)
 		for _, g := range said {
-			p.succeeds(warning.NotBound, "", ring.Add(g.Keys...))
+			if len(g.Keys) > 0 && string(g.Keys[0].ID()) == p.st.AtRest.Key { // otherwise it may have a newer key
+				ring.Offer(g.Keys[0])
+				p.succeeds(warning.NotBound, "", ring.Add(g.Keys[1:]...))
+			}
 		}
 	}
 	key, has := ring.Find(p.st.AtRest.Key)
@@ -103,9 +108,34 @@ func (p *pass) takeKeys(ctx context.Context) bool {
 		p.found = append(p.found, warning.LockFault{Problem: warning.KeyLacking})
 		return false
 	}
-	err := ring.Prefer(key)
-	p.keys = ring.All()
-	return p.succeeds(warning.NotBound, "", err)
+	local := p.cfg.Local
+	err := ring.Prefer(key, local.MadeWith == key.ID() || !p.mayRenew())
+	if p.keys = ring.All(); !p.succeeds(warning.NotBound, "", err) {
+		return false
+	}
+	return !local.isStale(key) || p.once(ctx, warning.NotBound, p.st.AtRest.Key, vault.Request{Op: vault.HoldKey})
+}
+
+// mayRenew is false as long as the node may go back to a program that finds its keys only in the state.
+func (p *pass) mayRenew() bool { return p.st.Upgraded >= catalog.RenewalSince }
+
+// noteExposed says what a former key may open. A pool that is absent was exposed before, or is so by a new sheet.
+func (p *pass) noteExposed() {
+	if !p.mayRenew() {
+		return
+	}
+	was, key := p.lock, p.keys[0]
+	p.lock.Stale, p.lock.Leaked, p.lock.Exposed = p.cfg.Local.isStale(key), p.cfg.Local.hasLeaked(key), nil
+	for _, known := range p.self.Pools {
+		isExposed := slices.Contains(was.Exposed, known.ID) ||
+			was.Only != "" && was.Only != p.st.AtRest.Key && !slices.Contains(was.Plain, known.ID)
+		if i := slices.IndexFunc(p.pools, func(x Pool) bool { return x.ID == known.ID }); i >= 0 {
+			isExposed = p.pools[i].Mapping != "" && p.cfg.Local.isOlder(p.pools[i].MadeWith, key)
+		}
+		if isExposed {
+			p.lock.Exposed = append(p.lock.Exposed, known.ID)
+		}
+	}
 }
 
 // addSlots returns the headers that the key opens. The zero Pool stands for the state.
@@ -129,7 +159,7 @@ func (p *pass) addSlots(ctx context.Context) (good []Pool) {
 // awaitsPeers also keeps a binding from being replaced by none while there are other nodes.
 func (p *pass) awaitsPeers() bool {
 	isLate := func(n catalog.Node) bool { return p.st.AtRest.Locks[n.ID].Round != p.policy.Round }
-	return len(p.policy.Servers) == 0 && len(p.st.Present()) > 1 ||
+	return len(p.policy.Servers) == 0 && len(p.st.Present()) > 1 || !p.st.MayBind(p.policy) ||
 		time.Since(p.memory.roundSince) < gatherLimit && slices.ContainsFunc(p.living(), isLate)
 }
 
@@ -141,8 +171,10 @@ func (p *pass) dropFormer(ctx context.Context, headers []Pool) {
 			return
 		}
 		for _, x := range headers {
-			p.once(ctx, warning.FormerKeyLeft, p.policy.Round+x.Mapping,
-				vault.Request{Op: vault.DropSlots, Path: x.Path, Pool: x.ID})
+			if !p.once(ctx, warning.FormerKeyLeft, p.policy.Round+x.Mapping,
+				vault.Request{Op: vault.DropSlots, Path: x.Path, Pool: x.ID}) && x.Path == "" {
+				return // Whatever key unlocks the state has to open the pools, too.
+			}
 		}
 	}
 	p.tidyCopies(ctx)

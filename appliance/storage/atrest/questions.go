@@ -21,7 +21,8 @@ const (
 	askTake    = "disk-take"    // checks the machine, and gives it keys
 	askReport  = "disk-report"  // has the leader commit a node's catalog.Lock
 	askCheck   = "disk-check"   // tests the key servers and headers now
-	askConvert = "disk-convert" // restarts the node to encrypt its state
+	askConvert = "disk-convert" // restarts the node to encrypt its state, or to renew it
+	askServer  = "disk-server"  // tells whether the URL of a key server leads to the node's machine
 )
 
 // askLimit is how long a node may take for an answer.
@@ -53,6 +54,7 @@ func Questions(ready func(context.Context) (*Manager, error)) map[string]cluster
 		askReport:  calls.Answer(ready, (*Manager).reportHere),
 		askCheck:   calls.Answer(ready, (*Manager).checkHere),
 		askConvert: calls.Answer(ready, (*Manager).convertHere),
+		askServer:  calls.Answer(ready, (*Manager).serverHere),
 	}
 }
 
@@ -63,7 +65,11 @@ func (m *Manager) grantHere(_ context.Context, to catalog.Node) (grant, error) {
 		return grant{}, err
 	}
 	others := slices.DeleteFunc(slices.Clone(m.cfg.Local.Ring.All()), func(k recoverykey.Key) bool { return k == key })
-	return grant{slices.Insert(others, 0, key), st.PolicyOf(to)}, nil
+	g := grant{slices.Insert(others, 0, key), st.PolicyOf(to)}
+	if !st.MayBind(g.Policy) { // The node binds when it runs.
+		g.Policy = catalog.Policy{}
+	}
+	return g, nil
 }
 
 // takeHere answers with what keeps this machine from encrypting, or with "".
@@ -71,10 +77,15 @@ func (m *Manager) takeHere(ctx context.Context, keys []recoverykey.Key) (lacks s
 	if _, err := m.cfg.Local.Root.Do(ctx, vault.Request{Op: vault.Probe}); err != nil {
 		return err.Error(), nil
 	}
-	if len(keys) > 0 {
-		m.cfg.Local.failure.Store(nil)
+	st, local := m.cfg.Cluster.State(), m.cfg.Local
+	for _, key := range keys {
+		if st.AtRest.IsOn() && string(key.ID()) != st.AtRest.Key && slices.Contains(local.Ring.All(), key) {
+			return "this key has been in use before: print a new sheet with pmsapp encryption sheet --new", nil
+		}
+		local.failure.Store(nil)
+		local.Ring.Offer(key)
 	}
-	return "", m.cfg.Local.Ring.Add(keys...)
+	return "", nil
 }
 
 func (m *Manager) reportHere(ctx context.Context, l catalog.SetLock) (nothing, error) {

@@ -18,12 +18,16 @@ Without it and without a majority of the nodes, the data are lost for good.
     Key ID:        %s
 
 This sheet counts if pmsapp encryption status shows its key ID. Keep former
-sheets as long as you keep copies of the catalog from their time.
+sheets as long as you keep copies of the catalog, or backups of system disks,
+from their time.
 
 To start a node that no other one can unlock, type this on its machine as root,
 or log in as "unlock" at the console of an appliance:
 
     pmsapp unlock
+
+That console has the keys of an American keyboard. If you type this key as on
+another European keyboard, pmsapp unlock tries the usual layouts.
 
 To begin the cluster anew from a copy of its catalog:
 

@@ -18,22 +18,28 @@ type Local struct {
 	Ring vault.Ring
 	// Encrypted says that the state is encrypted. It changes only in Open, while the node does not run.
 	Encrypted bool
+	// MadeWith is the ID of the key with which the encrypted state was made. It changes like Encrypted.
+	MadeWith recoverykey.ID
 
 	state   string
-	ordered atomic.Bool            // the next Open is to encrypt the state
+	ordered atomic.Bool            // the next Open is to encrypt the state, or to renew it
 	failure atomic.Pointer[string] // why that has failed; nil: it has not, or an admin wants another attempt
 }
 
 // NewLocal returns the Local of the node with a state directory.
 func NewLocal(state string) *Local { return &Local{Root: vault.For(state), state: state} }
 
-// Open makes the state directory ready for a node to start: it encrypts it if that was ordered, and waits until it is
-// unlocked. The caller calls release when the node has ended.
+// Open makes the state directory ready for a node to start: it encrypts or renews it if that was ordered, and waits
+// until it is unlocked. The caller calls release when the node has ended.
 func (l *Local) Open(ctx context.Context, log *slog.Logger) (release func(), err error) {
 	var failed error
 	if l.ordered.Swap(false) {
-		log.Info("encrypting the state directory", "state", l.state)
-		if _, failed = l.Root.Do(ctx, vault.Request{Op: vault.Encrypt, Keys: l.Ring.All()}); failed != nil {
+		r := vault.Request{Op: vault.Encrypt, Keys: l.Ring.All()}
+		if l.Encrypted {
+			r.Op = vault.Renew
+		}
+		log.Info("encrypting the state directory", "state", l.state, "op", r.Op)
+		if _, failed = l.Root.Do(ctx, r); failed != nil {
 			log.Error("the state directory could not be encrypted", "err", failed)
 		}
 	}
@@ -44,14 +50,30 @@ func (l *Local) Open(ctx context.Context, log *slog.Logger) (release func(), err
 	if !vault.AwaitUnlocked(ctx, l.Root, l.state, log) {
 		return release, ctx.Err()
 	}
-	if l.Encrypted = vault.IsEncrypted(l.state); l.Encrypted {
+	l.Encrypted, l.MadeWith = vault.IsEncrypted(l.state), vault.StateMadeWith(l.state)
+	if failed != nil && len(l.Ring.All()) > 0 && l.MadeWith != l.Ring.All()[0].ID() {
+		l.failure.Store(new(failed.Error()))
+	}
+	if l.Encrypted {
 		// Before a node's first start its files belong to root. Then this fails, and set-owner runs before the restart.
 		return release, cmp.Or(vault.ForbidDumps(), l.Ring.Attach(l.state))
 	}
-	if failed != nil {
-		l.failure.Store(new(failed.Error()))
-	}
 	return release, nil
+}
+
+// isStale tells whether the state has to be renewed before it may get the present key.
+func (l *Local) isStale(present recoverykey.Key) bool {
+	return l.Encrypted && l.MadeWith != present.ID() && !l.Ring.IsSaved(present)
+}
+
+// hasLeaked tells whether the state has the present key, although a former one may open it.
+func (l *Local) hasLeaked(present recoverykey.Key) bool {
+	return l.Encrypted && l.Ring.IsSaved(present) && l.isOlder(l.MadeWith, present)
+}
+
+// isOlder tells whether a header may have been made with a former key. madeWith is empty if the header does not say.
+func (l *Local) isOlder(madeWith recoverykey.ID, present recoverykey.Key) bool {
+	return madeWith != present.ID() && (madeWith != "" || len(l.Ring.All()) > 1)
 }
 
 func (l *Local) isTight() bool { return l.Encrypted && vault.IsTight(l.state) }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/say"
 )
@@ -20,7 +21,12 @@ func (m *Manager) Status(ctx context.Context) *api.DiskEncryption {
 	f := m.cfg.Facts(ctx)
 	st := f.State
 	out := &api.DiskEncryption{KeyID: st.AtRest.Key, KeyServer: st.AtRest.Server.URL,
-		ChangingKeys: len(st.WithFormerKeys()) > 0}
+		Thumbprint: st.AtRest.Server.Key.ID, ChangingKeys: m.isChangingKeys(st)}
+	for _, x := range f.Exposures() {
+		if x.What != warning.OwnKeyServer { // That is a problem of its node.
+			out.Exposures = append(out.Exposures, x.Text())
+		}
+	}
 	_, has := m.cfg.Local.Ring.Find(st.AtRest.Key)
 	out.KeyLost = !has
 	for _, t := range m.Tasks(st) {
@@ -43,11 +49,19 @@ func (m *Manager) Status(ctx context.Context) *api.DiskEncryption {
 		}
 		if known.Machine == nil {
 			shown.Problems = []string{n.Name + " does not answer: if it is locked, its console says what it waits for"}
+		} else if known.Machine.HasKeyServer {
+			own := warning.Exposure{What: warning.OwnKeyServer, Names: []string{n.Name}}
+			shown.Problems = append(shown.Problems, own.Text())
 		}
 		out.Nodes = append(out.Nodes, shown)
 	}
 	out.Start = StartNeeds(len(out.Nodes), out.KeyServer)
 	return out
+}
+
+// isChangingKeys does not hold while only an admin can let the renewal of a state go on, because scripts wait for it.
+func (m *Manager) isChangingKeys(st *catalog.State) bool {
+	return len(st.WithFormerKeys()) > 0 || st.KnownSecrets().ClusterKeys && !m.latest.Load().needsAdmin
 }
 
 // StartNeeds says what the machines of a cluster need when all of them have been off. keyServer may be empty.
@@ -76,14 +90,14 @@ func (m *Manager) Tasks(st *catalog.State) []task.Task {
 	}
 	t := task.Task{ID: "disk-encryption", Kind: task.DiskEncryption, Title: "encryption of the disks",
 		State: task.Running, Node: st.Nodes[st.AtRest.Turn].Name}
-	heldUp, hasPlain := *m.heldUp.Load(), hasPlainPool(st)
-	if !hasPlain && t.Node == "" && len(st.PlainNodes()) == 0 {
+	heldUp, hasPlain := m.latest.Load().heldUp, hasPlainPool(st)
+	if !hasPlain && (t.Node == "" || st.KnownSecrets().ClusterKeys) && len(st.PlainNodes()) == 0 {
 		t.Title = "change of the keys for the disks"
 	}
 	switch {
 	case t.Node != "":
 		t.Why = cmp.Or(heldUp, t.Node+" restarts to encrypt its state")
-	case heldUp != "" && len(st.PlainNodes()) > 0:
+	case heldUp != "" && len(st.ToConvert()) > 0:
 		t.State, t.Why = task.Waiting, heldUp
 	case len(st.Unbound()) > 0:
 		t.Why = "new keys have not reached " + say.Names(st.Unbound())
@@ -91,6 +105,10 @@ func (m *Manager) Tasks(st *catalog.State) []task.Task {
 		t.Why = "the state of " + say.Names(st.PlainNodes()) + " is still plain"
 	case len(st.WithFormerKeys()) > 0:
 		t.Why = "former keys are still on " + say.Names(st.WithFormerKeys())
+	case len(st.StaleNodes()) > 0:
+		t.Why = "the state of " + say.Names(st.StaleNodes()) + " is not renewed yet"
+	case st.KnownSecrets().ClusterKeys:
+		t.Why = "the keys of the cluster are being changed"
 	case hasPlain:
 		m.throughPools(st, &t)
 	default:

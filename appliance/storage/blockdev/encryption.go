@@ -17,6 +17,16 @@ func (d Device) CryptName() string {
 	return d.say("dm/name")
 }
 
+// LUKSUUID returns the UUID in the header of a mapping of LUKS2, without hyphens. It is empty for all other devices.
+func (d Device) LUKSUUID() string {
+	rest, isLUKS := strings.CutPrefix(d.say("dm/uuid"), "CRYPT-LUKS2-")
+	if d.dir == "" || !isLUKS {
+		return ""
+	}
+	uuid, _, _ := strings.Cut(rest, "-")
+	return uuid
+}
+
 // Encrypted tells whether all that is written to the device passes through dm-crypt.
 func (d Device) Encrypted() bool {
 	if d.dir == "" {

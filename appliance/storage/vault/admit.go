@@ -26,6 +26,9 @@ var fieldsOf = map[Op][]field{
 	DropKeys:   {round},
 	Bind:       {someKeys, policy},
 	Encrypt:    {someKeys},
+	Renew:      {someKeys},
+	HoldKey:    {someKeys},
+	Allow:      {addresses},
 	Unlock:     {anyKeys},
 	GrowState:  nil,
 	Format:     {someKeys, givenDisk, identifiers},
@@ -77,6 +80,16 @@ func isNoKey(k recoverykey.Key) bool {
 // identifiers are numbers, which are always written with hexadecimal digits.
 func identifiers(_ *Machine, from Request, to *Request) error {
 	to.Cluster, to.Pool, to.Pools = from.Cluster, from.Pool, from.Pools
+	return nil
+}
+
+// addresses go into a file that a shell reads. Only the zone of an address could be any text.
+func addresses(_ *Machine, from Request, to *Request) error {
+	for _, a := range from.Clients {
+		if to.Clients = append(to.Clients, a.Unmap().WithZone("")); !a.IsValid() {
+			return errors.New("an address of a node is empty")
+		}
+	}
 	return nil
 }
 
@@ -153,7 +166,7 @@ func givenMapping(m *Machine, from Request, to *Request) error {
 // isOnlyNode refuses a second node on this machine, which would replace the binding and the server keys of the first.
 func (m *Machine) isOnlyNode(r Request) error {
 	first := m.state
-	if b, err := m.readBinding(); err == nil && slices.Contains([]Op{Probe, MakeKey, DropKeys, Bind}, r.Op) &&
+	if b, err := m.readBinding(); err == nil && slices.Contains([]Op{Probe, MakeKey, DropKeys, Bind, Allow}, r.Op) &&
 		exists(filepath.Join(b.State, identityName)) {
 		first = b.State
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io/fs"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -71,6 +72,8 @@ func TestEveryRequest(t *testing.T) {
 			func(r *Request) { server(r).URLs[0] = "http://a;b" },
 			func(r *Request) { server(r).URLs[0] = "file:///etc/shadow" }},
 		"Cluster": nil, "Pool": nil, "Pools": nil, "sender": nil, // these cannot hold a text
+		"Clients": {func(r *Request) { r.Clients[0] = r.Clients[0].WithZone("* $(id)") },
+			func(r *Request) { r.Clients[0] = netip.Addr{} }},
 	}
 	for _, path := range []string{kept, "/dev/bad-link", "dev/given", "/dev", "/state/identity", "--help",
 		stateMapping, keptMapping, "../given"} {
@@ -80,7 +83,8 @@ func TestEveryRequest(t *testing.T) {
 	for _, op := range allOps(b) {
 		good := func() Request {
 			r := Request{Op: op, Keys: []recoverykey.Key{key}, Path: "/dev/link", State: b.state,
-				sender: &sender{uid: node, gid: node, groups: []int{disks}},
+				Clients: []netip.Addr{netip.MustParseAddr("fe80::1")},
+				sender:  &sender{uid: node, gid: node, groups: []int{disks}},
 				Policy: catalog.Policy{Round: "0123456789abcdef", Need: 1, Servers: []catalog.Unlocker{
 					{Name: "b", URLs: []string{"http://[::1]:7461"}, Key: catalog.ServerKey{Advert: advert()}}}}}
 			if op == Close {

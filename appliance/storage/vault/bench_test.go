@@ -7,6 +7,7 @@ import (
 	"crypto/subtle"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"os"
@@ -25,9 +26,10 @@ import (
 type bench struct {
 	*Machine
 	t       *testing.T
-	mounted string
-	loop    header // what the loop device shows
-	formats byte   // counts the headers that were made, and so is the newest volume key
+	mounts  map[string]byte // the volume keys of what is mounted, by the mount point below root
+	keyOf   map[string]byte // the volume keys of mappings, by their paths
+	loop    header          // what the loop device shows
+	formats byte            // counts the headers that were made, and so is the newest volume key
 	calls   int
 	before  func(program string) error
 	opened  []string // what clevis was asked to decrypt
@@ -40,18 +42,19 @@ const magic = "LUKS\xba\xbe\x00\x02"
 
 func newBench(t *testing.T) *bench {
 	root := t.TempDir()
-	b := &bench{t: t, Machine: &Machine{root: root, state: filepath.Join(root, "state"),
-		log: slog.New(slog.DiscardHandler)}}
-	b.run = b.program
-	b.attach = func(h header) (string, func(), error) {
-		b.loop = h
-		return "/dev/loop0", func() {}, nil
-	}
+	b := &bench{t: t, mounts: map[string]byte{}, keyOf: map[string]byte{}, Machine: &Machine{root: root,
+		state: filepath.Join(root, "state"), log: slog.New(slog.DiscardHandler)}}
+	b.run, b.attach = b.program, b.attachModel
 	_, err := cluster.Init(b.state, "a", "192.0.2.1:7460", nil,
 		func(*x509.Certificate) (string, error) { return "", nil })
 	b.must(errors.Join(err, os.Chmod(root, 0o755), os.Chmod(filepath.Dir(root), 0o755),
 		os.MkdirAll(b.at(mapped("control")), 0o755)))
 	return b
+}
+
+func (b *bench) attachModel(h header) (string, func(), error) {
+	b.loop = h
+	return "/dev/loop0", func() {}, nil
 }
 
 func (b *bench) must(err error) {
@@ -105,12 +108,13 @@ func (b *bench) program(_ context.Context, in []string, name string, args ...str
 		super := make([]byte, 2048)
 		super[1024+24], super[1024+56], super[1024+57] = 2, 0x53, 0xef
 		b.write(b.newFile(), headerSize, crypt(super, b.formats))
-		b.must(errors.Join(os.RemoveAll(b.at("inside")), os.MkdirAll(b.at("inside/lost+found"), 0o700)))
+		b.must(errors.Join(os.RemoveAll(b.inside(b.formats)), os.MkdirAll(b.inside(b.formats)+"/lost+found", 0o700)))
 	case "mount":
-		b.mounted = args[1]
-		b.must(errors.Join(os.Rename(b.mounted, b.at("beneath")), os.Rename(b.at("inside"), b.mounted)))
+		at, key := args[1], b.keyOf[args[0]]
+		b.mounts[strings.TrimPrefix(at, b.root)] = key
+		b.must(errors.Join(os.Rename(at, b.beneath(at)), os.Rename(b.inside(key), at)))
 	case "umount":
-		b.unmount()
+		b.unmountAt(strings.TrimPrefix(args[0], b.root))
 	}
 	return nil, nil
 }
@@ -150,6 +154,7 @@ func (b *bench) cryptsetupModel(args, in []string) error {
 		return os.Remove(b.at(mapped(file)))
 	case action == "luksFormat":
 		b.write(file, 0, b.newHeader(in[0]))
+		b.write(file, uuidAt, []byte(args[slices.Index(args, "--uuid")+1]))
 		return nil
 	case apart >= 0:
 		file = args[apart+1]
@@ -170,15 +175,28 @@ func (b *bench) cryptsetupModel(args, in []string) error {
 		data := b.read(b.loop.path)[b.loop.at+headerSize:]
 		return os.WriteFile(b.at(mapped(args[2])), crypt(data, h[volumeKeyAt]), 0o600)
 	default:
+		b.keyOf[mapped(args[2])] = h[volumeKeyAt]
 		return nil
 	}
 	b.write(file, slotsAt, append([]byte(slots), make([]byte, slotsEnd-slotsAt-len(slots))...))
 	return nil
 }
 
+// inside has the files that a volume key decrypts, while they are not mounted. beneath has those that a mount hides.
+func (b *bench) inside(volumeKey byte) string { return b.at(fmt.Sprint("inside-", volumeKey)) }
+func (b *bench) beneath(at string) string {
+	return b.at("beneath" + strings.ReplaceAll(strings.TrimPrefix(at, b.root), "/", "-"))
+}
+
+func (b *bench) unmountAt(at string) {
+	if key, is := b.mounts[at]; is {
+		b.must(errors.Join(os.Rename(b.at(at), b.inside(key)), os.Rename(b.beneath(b.at(at)), b.at(at))))
+		delete(b.mounts, at)
+	}
+}
+
 func (b *bench) unmount() {
-	if b.mounted != "" {
-		b.must(errors.Join(os.Rename(b.mounted, b.at("inside")), os.Rename(b.at("beneath"), b.mounted)))
-		b.mounted = ""
+	for at := range b.mounts {
+		b.unmountAt(at)
 	}
 }

@@ -82,7 +82,7 @@ func (m *Machine) bind(ctx context.Context, key recoverykey.Key, p catalog.Polic
 	if err = cmp.Or(err, makeDir(m.at(home), 0o755)); err != nil {
 		return err
 	}
-	return m.replace(ctx, m.at(home, "binding"), text)
+	return m.replace(ctx, m.at(home, "binding"), text, 0o600)
 }
 
 // retest unseals the present binding, because its programs may have been removed.
@@ -101,7 +101,7 @@ func (m *Machine) seal(ctx context.Context, key recoverykey.Key, b *binding) (er
 	ctx, cancel := context.WithTimeout(ctx, bindLimit)
 	defer cancel()
 	encrypt := func(pin, config string) (string, error) {
-		sealed, err := m.run(ctx, []string{string(key)}, "clevis", "encrypt", pin, config)
+		sealed, err := m.clevis(ctx, string(key), "encrypt", pin, config)
 		return string(bytes.TrimSpace(sealed)), err
 	}
 	if b.Policy.Need == 1 {
@@ -154,7 +154,7 @@ func pins(p catalog.Policy) string {
 }
 
 func (m *Machine) unseal(ctx context.Context, sealed string, id recoverykey.ID) (recoverykey.Key, error) {
-	out, err := m.run(ctx, []string{sealed}, "clevis", "decrypt")
+	out, err := m.clevis(ctx, sealed, "decrypt")
 	if err == nil && recoverykey.Key(out).ID() != id {
 		err = errors.New("clevis has returned another key")
 	}
@@ -188,6 +188,11 @@ func (m *Machine) boundKey(ctx context.Context) (key recoverykey.Key, err error)
 
 // Awaits says in full sentences what would unlock a locked node.
 func (m *Machine) Awaits() string {
+	if why, _ := os.ReadFile(m.at(scratch, refusedName)); len(why) > 0 {
+		b, _ := m.readBinding() // It was read a moment ago.
+		return fmt.Sprintf("Waiting will not unlock it, because %s. Type pmsapp unlock as root, and the key of the "+
+			"recovery sheet with the key ID %s, or let the machine join again with --reinstalled.", why, b.Key)
+	}
 	if why, _ := os.ReadFile(m.at(scratch, whyName)); len(why) > 0 {
 		return fmt.Sprintf("%s The latest attempt has failed: %s.", m.needs(), why)
 	}

@@ -90,7 +90,7 @@ func (m *Machine) keepCopy(ctx context.Context, h header, file string, key recov
 	}
 	if err := inOrder(
 		func() error { return cmp.Or(makeDir(m.at(home), 0o755), makeDir(m.at(copies), 0o700)) },
-		func() error { return m.replace(ctx, file, now) }); err != nil {
+		func() error { return m.replace(ctx, file, now, 0o600) }); err != nil {
 		return fmt.Errorf("saving the copy of a header: %w", err)
 	}
 	if absent == nil {

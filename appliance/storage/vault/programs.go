@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -19,13 +20,41 @@ import (
 // no key is ever in an argument or a file.
 type runner func(ctx context.Context, inputs []string, program string, args ...string) ([]byte, error)
 
-// searchPath has the directories of all programs. They get no other variable, so curl uses no proxy.
+// searchPath has the directories of all programs. They get no variable of the caller, so curl uses no proxy.
 const searchPath = "/usr/sbin:/usr/bin:/sbin:/bin:/usr/libexec"
+
+// cryptLimit is how long cryptsetup may take. It would wait for udev without end, and keep the turn from all others.
+const cryptLimit = 2 * time.Minute
+
+// limited returns a runner that ends cryptsetup after cryptLimit. Each of its actions can be repeated after that.
+func limited(run runner) runner {
+	return func(ctx context.Context, inputs []string, program string, args ...string) ([]byte, error) {
+		if program != "cryptsetup" {
+			return run(ctx, inputs, program, args...)
+		}
+		soon, cancel := context.WithTimeout(ctx, cryptLimit)
+		defer cancel()
+		out, err := run(soon, inputs, program, args...)
+		if err != nil && soon.Err() != nil && ctx.Err() == nil {
+			err = fmt.Errorf("the disk or udev does not answer, so see systemctl status systemd-udevd: %w", err)
+		}
+		return out, err
+	}
+}
+
+// clevis gives its curl empty settings. Otherwise curl would find those of root through /etc/passwd.
+func (m *Machine) clevis(ctx context.Context, input string, args ...string) ([]byte, error) {
+	if err := os.WriteFile(m.at(scratch, ".curlrc"), nil, 0o600); err != nil {
+		return nil, err
+	}
+	return m.run(ctx, []string{input}, "clevis", args...)
+}
 
 // errWrongKey is returned when no slot of a header opens with a key.
 var errWrongKey = errors.New("the recovery key does not open it")
 
-// refusal is an error of cryptsetup about its arguments. If it was only to read a header, then it has found none.
+// refusal is an error of cryptsetup that has no status of its own. If it was only to read a header, and the disk can be
+// read, then it has found none.
 type refusal struct{ error }
 
 func findProgram(name string) (string, error) {
@@ -44,7 +73,7 @@ func runProgram(ctx context.Context, inputs []string, name string, args ...strin
 		return nil, err
 	}
 	cmd := exec.CommandContext(ctx, path, args...)
-	cmd.Env, cmd.Dir = []string{"PATH=" + searchPath}, "/"
+	cmd.Env, cmd.Dir = []string{"PATH=" + searchPath, "CURL_HOME=" + scratch}, "/"
 	// All streams are files in memory. Pipes would be held open by a curl that clevis leaves behind.
 	texts := make([]string, 4)
 	copy(texts, inputs)
@@ -66,7 +95,7 @@ func runProgram(ctx context.Context, inputs []string, name string, args ...strin
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 		err = cmd.Wait()
 	}
-	const wrongArguments, wrongPassphrase = 1, 2 // cryptsetup(8)
+	const otherError, wrongPassphrase = 1, 2 // cryptsetup(8)
 	switch {
 	case err == nil:
 		return io.ReadAll(io.NewSectionReader(files[2], 0, maxMessage))
@@ -75,7 +104,7 @@ func runProgram(ctx context.Context, inputs []string, name string, args ...strin
 	}
 	said, _ := io.ReadAll(io.NewSectionReader(files[3], 0, 300))
 	err = fmt.Errorf("%s: %w: %s", name, cmp.Or(ctx.Err(), err), strings.Join(strings.Fields(string(said)), " "))
-	if name == "cryptsetup" && cmd.ProcessState.ExitCode() == wrongArguments {
+	if name == "cryptsetup" && cmd.ProcessState.ExitCode() == otherError {
 		return nil, refusal{err}
 	}
 	return nil, err

@@ -22,7 +22,7 @@ func (m *Machine) RepairPool(ctx context.Context, path string, agree func(foreig
 	if !isBlockDevice(path) || len(m.poolCopies()) == 0 {
 		return path, false, nil
 	}
-	keys, err := readRing(m.state)
+	keys, err := m.ring()
 	if err == nil {
 		isChanged, err = m.repairPool(ctx, path, keys, agree)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -28,7 +29,10 @@ const (
 	DropKeys   Op = "drop-keys"   // deletes the key server's keys of all other rounds than Policy.Round
 	Bind       Op = "bind"        // seals the first of Keys by Policy, tests that, and replaces the binding
 	Encrypt    Op = "encrypt"     // moves the state of a stopped node into LUKS, with Keys
-	Unlock     Op = "unlock"      // mounts the state, with the first of Keys or else with the binding
+	Renew      Op = "renew"       // gives the state of a stopped node a volume key that only the first of Keys opens
+	HoldKey    Op = "hold-key"    // keeps the first of Keys in memory, for a node whose state must not have it
+	Allow      Op = "allow"       // lets the key server answer only Clients
+	Unlock     Op = "unlock"      // mounts the state, with one of Keys or else with the binding
 	GrowState  Op = "grow-state"  // enlarges the state if it is nearly full
 	Format     Op = "format"      // makes the blank device Path a pool of Cluster, with the first of Keys
 	Open       Op = "open"        // maps the pool at Path with one of Keys, and lets the mapping grow with its disk
@@ -49,7 +53,8 @@ type Request struct {
 	Pool    ids.Pool
 	Pools   []ids.Pool
 	Policy  catalog.Policy
-	State   string // the state directory of the sender, if that is another process
+	Clients []netip.Addr `json:"Clients,omitempty"`
+	State   string       // the state directory of the sender, if that is another process
 
 	sender *sender // only the service sets it
 }
@@ -78,7 +83,8 @@ const (
 
 // NewMachine returns the Machine whose node has this state directory.
 func NewMachine(state string) *Machine {
-	return &Machine{state: filepath.Clean(state), root: "/", run: runProgram, attach: attachLoop, log: slog.Default()}
+	return &Machine{state: filepath.Clean(state), root: "/", run: limited(runProgram), attach: attachLoop,
+		log: slog.Default()}
 }
 
 func (m *Machine) at(path ...string) string { return filepath.Join(m.root, filepath.Join(path...)) }
@@ -102,6 +108,12 @@ func (m *Machine) Do(ctx context.Context, r Request) (key catalog.ServerKey, err
 		err = m.bind(ctx, r.Keys[0], r.Policy)
 	case Encrypt:
 		err = m.Adopt(ctx, m.state, r.Keys)
+	case Renew:
+		err = m.renew(ctx, r.Keys)
+	case HoldKey:
+		err = m.hold(r.Keys[0])
+	case Allow:
+		err = m.allowClients(ctx, r.Clients)
 	case Unlock:
 		err = m.unlock(ctx, r.Keys)
 	case GrowState:

@@ -66,7 +66,7 @@ func (m *Machine) keepKey(ctx context.Context, file, algorithm string) ([]byte, 
 	jwk, err := os.ReadFile(file)
 	if errors.Is(err, os.ErrNotExist) || err == nil && !json.Valid(jwk) {
 		if jwk, err = m.run(ctx, nil, "jose", "jwk", "gen", "-i", `{"alg":"`+algorithm+`"}`); err == nil {
-			err = m.replace(ctx, file, jwk)
+			err = m.replace(ctx, file, jwk, 0o644)
 		}
 	}
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strconv"
 
 	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
@@ -28,7 +29,7 @@ func (m *Machine) cryptsetup(ctx context.Context, key recoverykey.Key, args ...s
 func (m *Machine) luksFormat(ctx context.Context, key recoverykey.Key, path string, sector int, more ...string) error {
 	return m.cryptsetup(ctx, key, append(quickSlot("luksFormat", path, "--type", "luks2", "--cipher", "aes-xts-plain64",
 		"--key-size", "512", "--sector-size", strconv.Itoa(sector), "--luks2-metadata-size", "16k",
-		"--offset", strconv.Itoa(headerSize/512)), more...)...)
+		"--offset", strconv.Itoa(headerSize/512), "--uuid", newUUID(key)), more...)...)
 }
 
 // headerSize is where the data begin in LUKS. That leaves room for 15 slots.
@@ -54,9 +55,15 @@ func (m *Machine) close(ctx context.Context, name string) error {
 
 func mapped(name string) string { return "/dev/mapper/" + name }
 
-// opens reads the header from its disk, and tries a key.
+// opens reads the header from its disk, and tries a key. A disk that cannot be read gives no refusal.
 func (m *Machine) opens(ctx context.Context, key recoverykey.Key, header string) error {
-	return m.cryptsetup(ctx, key, "open", header, "--test-passphrase")
+	err := m.cryptsetup(ctx, key, "open", header, "--test-passphrase")
+	if errors.As(err, new(refusal)) {
+		if _, failed := readAt(header, 0, headerSize); failed != nil && !errors.Is(failed, os.ErrNotExist) {
+			return fmt.Errorf("its header cannot be read: %w", failed)
+		}
+	}
+	return err
 }
 
 // ErrHeader is returned if cryptsetup finds no header, or one that none of the keys opens.

@@ -123,7 +123,7 @@ func (m *Machine) Adopt(ctx context.Context, from string, keys []recoverykey.Key
 	if err != nil {
 		return err
 	}
-	if err := m.build(ctx, from, size, keys); err != nil {
+	if err := inOrder(m.dropHeld, m.putAside, func() error { return m.build(ctx, from, size, keys) }); err != nil {
 		return errors.Join(err, m.discard(context.WithoutCancel(ctx)))
 	}
 	if from != m.state { // whatever lies in the state directory was not copied, so it must not be erased
@@ -151,7 +151,6 @@ func (m *Machine) build(ctx context.Context, from string, size int64, keys []rec
 	file, device := m.newFile(), mapped(stateMapping)
 	return inOrder(
 		func() error { return m.discard(ctx) },
-		m.putAside,
 		func() error { return os.WriteFile(file, nil, 0o600) },
 		func() error { return m.allocate(ctx, file, size) },
 		func() error { return m.luksFormat(ctx, keys[0], file, 512) },
@@ -169,7 +168,7 @@ func (m *Machine) fillState(ctx context.Context, from string, keys []recoverykey
 		at := w.mountPoint()
 		return inOrder(
 			func() error { return os.Mkdir(at, 0o700) },
-			func() error { return m.mount(ctx, at) },
+			func() error { return m.mount(ctx, stateMapping, at) },
 			func() error { return fill(at, from, keys) },
 			func() error { return m.call(ctx, "umount", at) })
 	})
@@ -253,8 +252,8 @@ func (m *Machine) openState(ctx context.Context, file string, key recoverykey.Ke
 	return err
 }
 
-func (m *Machine) mount(ctx context.Context, at string) error {
-	return m.call(ctx, "mount", mapped(stateMapping), at, "-t", "ext4", "-o", "nodev,nosuid,noexec,noatime")
+func (m *Machine) mount(ctx context.Context, mapping, at string) error {
+	return m.call(ctx, "mount", mapped(mapping), at, "-t", "ext4", "-o", "nodev,nosuid,noexec,noatime")
 }
 
 // mountState finishes a conversion if there is one, and mounts the open state.
@@ -272,11 +271,14 @@ func (m *Machine) mountState(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := os.RemoveAll(m.newFile()); err != nil { // A renewal has not reached its rename.
+		return err
+	}
 	m.forbidSwap(ctx)
 	if makeDir(m.at(Cache), 0o700) == nil { // otherwise the cache is in the state
 		_ = m.call(ctx, "chown", "pmsapp:", m.at(Cache)) // A node without that user runs as root.
 	}
-	return m.mount(ctx, m.state)
+	return m.mount(ctx, stateMapping, m.state)
 }
 
 // forbidSwap is only for nodes that get keys. Without the unit it fails, and pmsapp check warns of plain swap.

@@ -13,8 +13,11 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"net/netip"
 	"net/url"
 	"regexp"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -79,7 +82,7 @@ var hostForm = regexp.MustCompile(`^[\pL\pN._:\[\]-]+$`)
 func addressOf(server string) (string, error) {
 	u, err := url.Parse(server)
 	if err != nil || u.Hostname() == "" || server != "http://"+u.Host || !hostForm.MatchString(u.Host) {
-		return "", fmt.Errorf("%.100q is not the address of a key server, as in http://192.168.1.5:7500", server)
+		return "", fmt.Errorf("%.100q is not the address of a key server, as in http://192.168.1.5", server)
 	}
 	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "80")), nil
 }
@@ -102,6 +105,14 @@ func TryServer(ctx context.Context, server string, key catalog.ServerKey) error 
 	return err
 }
 
+// refusedBy is the error for key servers that work, and have said that they do not unlock this machine.
+type refusedBy string
+
+func (r refusedBy) Error() string { return string(r) }
+
+// IsRefusal tells whether a binding has failed because key servers have refused this machine.
+func IsRefusal(err error) bool { return errors.As(err, new(refusedBy)) }
+
 func askServer(ctx context.Context, method, server, path string, body []byte) ([]byte, error) {
 	if _, err := addressOf(server); err != nil {
 		return nil, err
@@ -118,8 +129,13 @@ func askServer(ctx context.Context, method, server, path string, body []byte) ([
 		return nil, fmt.Errorf("%s does not answer: %w", server, err)
 	}
 	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s does not have the key (status %d)", server, resp.StatusCode)
+	switch status := resp.StatusCode; {
+	case status == http.StatusNotFound && method == "POST":
+		return nil, refusedBy(server + " answers, but has changed its keys")
+	case status == http.StatusForbidden:
+		return nil, refusedBy(server + " answers, but does not take this address for that of a node")
+	case status != http.StatusOK:
+		return nil, fmt.Errorf("%s does not have the key (status %d)", server, status)
 	}
 	return io.ReadAll(io.LimitReader(resp.Body, catalog.MaxAdvert+1))
 }
@@ -127,12 +143,15 @@ func askServer(ctx context.Context, method, server, path string, body []byte) ([
 // reachable returns as soon as enough servers have shown that they can use their keys, with the URL of the last one.
 // That costs far less than a vain attempt of clevis. If enough of them only take connections, the URL is empty: they
 // may be slow, so clevis has the last word. Each connection starts a tangd, so the links of a server take turns.
+// The error is a refusedBy if those that have not refused are too few.
 func reachable(ctx context.Context, p catalog.Policy) (last string, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var open, answers atomic.Int32
 	var all contain.Group
-	for _, u := range p.Servers {
+	failed := make([][]error, len(p.Servers))
+	for n, u := range p.Servers {
+		failed[n] = make([]error, len(u.URLs))
 		var opened, answered sync.Once
 		traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 			GotConn: func(httptrace.GotConnInfo) { opened.Do(func() { open.Add(1) }) }})
@@ -146,7 +165,7 @@ func reachable(ctx context.Context, p catalog.Policy) (last string, _ error) {
 				case <-turn:
 				case <-time.After(time.Duration(i) * nextLink):
 				}
-				if TryServer(traced, server, u.Key) == nil {
+				if failed[n][i] = TryServer(traced, server, u.Key); failed[n][i] == nil {
 					answered.Do(func() {
 						if int(answers.Add(1)) == p.Need {
 							last = server
@@ -157,8 +176,48 @@ func reachable(ctx context.Context, p catalog.Policy) (last string, _ error) {
 			})
 		}
 	}
-	if all.Wait(); int(open.Load()) < p.Need {
-		return "", fmt.Errorf("it cannot reach the key server of %s", Who(p.Need, p.Names()))
+	all.Wait()
+	var refusals []string
+	for _, links := range failed {
+		if r, is := errors.AsType[refusedBy](errors.Join(links...)); is && !slices.Contains(links, nil) {
+			refusals = append(refusals, string(r))
+		}
+	}
+	switch {
+	case last != "":
+	case len(refusals) > 0 && len(p.Servers)-len(refusals) < p.Need:
+		return "", refusedBy(strings.Join(refusals, ", and "))
+	case int(open.Load())-len(refusals) < p.Need:
+		away := "it cannot reach the key server of " + Who(p.Need, p.Names())
+		return "", errors.New(strings.Join(append(refusals, away), ", and "))
 	}
 	return last, nil
+}
+
+// SourceFor returns the address from which this machine would connect to a host and port. It sends nothing there.
+func SourceFor(ctx context.Context, to string) (netip.Addr, error) {
+	conn, err := (&net.Dialer{Timeout: connectLimit}).DialContext(ctx, "udp", to)
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	defer conn.Close()
+	return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap().WithZone(""), nil
+}
+
+// IsHere tells whether the URL of a key server leads to this machine.
+func IsHere(ctx context.Context, server string) (bool, error) {
+	at, err := addressOf(server)
+	if err != nil {
+		return false, err
+	}
+	host, _, _ := net.SplitHostPort(at)
+	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	own, unknown := net.InterfaceAddrs()
+	return slices.ContainsFunc(found, func(a netip.Addr) bool {
+		a = a.Unmap().WithZone("")
+		return a.IsLoopback() || a.IsUnspecified() || slices.ContainsFunc(own, func(x net.Addr) bool {
+			prefix, _ := netip.ParsePrefix(x.String())
+			return prefix.Addr() == a
+		})
+	}), cmp.Or(err, unknown)
 }

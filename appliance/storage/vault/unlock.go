@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/await"
@@ -21,20 +22,39 @@ func (m *Machine) unlock(ctx context.Context, typed []recoverykey.Key) (err erro
 		return nil
 	}
 	if len(typed) > 0 {
-		return m.unlockWith(ctx, typed[0])
+		return m.unlockWithAny(ctx, typed)
 	}
 	key, err := m.boundKey(ctx)
 	if err == nil {
 		err = m.unlockWith(ctx, key)
 	}
-	if err != nil {
-		_ = os.WriteFile(m.at(scratch, whyName), []byte(err.Error()), 0o600) // The node logs it, too.
+	if err != nil { // The node logs it, too.
+		refused, _ := errors.AsType[refusedBy](err)
+		_ = errors.Join(os.WriteFile(m.at(scratch, whyName), []byte(err.Error()), 0o600),
+			os.WriteFile(m.at(scratch, refusedName), []byte(refused), 0o600))
 	}
 	return err
 }
 
-// whyName is the file that says why the binding has not unlocked the state.
-const whyName = "why"
+// whyName is the file that says why the binding has not unlocked the state. refusedName is empty unless the key servers
+// have refused.
+const whyName, refusedName = "why", "refused"
+
+// unlockWithAny tries the key of the binding first, because its error says most.
+func (m *Machine) unlockWithAny(ctx context.Context, keys []recoverykey.Key) (first error) {
+	b, _ := m.readBinding() // Without one, the order stays.
+	if i := slices.IndexFunc(keys, func(k recoverykey.Key) bool { return k.ID() == b.Key }); i >= 0 {
+		keys = united(keys[i:i+1], keys)
+	}
+	for _, key := range keys {
+		err := m.unlockWith(ctx, key)
+		if !errors.Is(err, errWrongKey) {
+			return err
+		}
+		first = cmp.Or(first, err)
+	}
+	return first
+}
 
 // reopenState is called when a key has not opened the state. It says why, or restores the header and tries again.
 func (m *Machine) reopenState(ctx context.Context, file string, key recoverykey.Key, failed error) error {
@@ -76,18 +96,32 @@ func (m *Machine) unlockWith(ctx context.Context, key recoverykey.Key) error {
 	if !exists(file) && exists(m.newFile()) {
 		file = m.newFile()
 	}
+	m.sweepWorkspaces(ctx) // A renewal that was killed may still have the file mounted.
+	if left, _ := filepath.Glob(workspace{dir: m.at(scratch, workPrefix+"*")}.mountPoint()); left != nil {
+		return fmt.Errorf("the state may still be mounted at %s: unmount that, or restart the machine", left[0])
+	}
 	if err := m.openState(ctx, file, key); err != nil {
 		if err := m.reopenState(ctx, file, key, err); err != nil {
+			return err
+		}
+	}
+	// The pools need the key, too, and the node reads its keys as soon as the state is mounted.
+	isOwn := header{path: file}.wasMadeWith(key)
+	if !isOwn {
+		if err := m.hold(key); err != nil {
 			return err
 		}
 	}
 	if err := m.mountState(ctx); err != nil {
 		return err
 	}
-	if keys, err := readRing(m.state); err == nil && len(keys) == 0 { // the pools need the key, too
-		return writeRing(m.state, []recoverykey.Key{key})
+	switch keys, err := readRing(m.state); {
+	case slices.Contains(keys, key):
+		return m.dropHeld()
+	case err == nil && isOwn:
+		return writeRing(m.state, united([]recoverykey.Key{key}, keys))
 	}
-	return nil
+	return m.hold(key) // The directory beneath the mount may have another owner.
 }
 
 // issue is shown above the login of the machine's console, through a link in /etc/issue.d (agetty(8)).

@@ -76,7 +76,7 @@ func (b *bench) wantUnlocked(key recoverykey.Key, vote string) {
 	_, _, err := cluster.Peek(b.state)
 	got, _ := os.ReadFile(filepath.Join(b.state, "vote"))
 	keys, _ := readRing(b.state)
-	plain, _ := os.ReadDir(b.at("beneath"))
+	plain, _ := os.ReadDir(b.beneath(b.state))
 	if err != nil || string(got) != vote || !slices.Contains(keys, key) || len(plain) != 1 {
 		b.t.Fatalf("%v; the vote is %q, the keys %v, and the plain files %v", err, got, keys, plain)
 	}
@@ -87,6 +87,10 @@ func advert() string {
 }
 
 func answers(http.ResponseWriter, *http.Request) {}
+
+func says(status int) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }
+}
 
 func hangs(_ http.ResponseWriter, r *http.Request) {
 	_, _ = io.Copy(io.Discard, r.Body) // Only then the server notices that its client has gone.
@@ -119,7 +123,7 @@ func TestFailingServers(t *testing.T) {
 		good := keyServer(t, func(w http.ResponseWriter, r *http.Request) {
 			if isBroken.Load() {
 				giveUp()
-				http.NotFound(w, r)
+				w.WriteHeader(http.StatusBadGateway)
 			}
 		})
 		b.must(b.bind(t.Context(), key, catalog.Policy{Need: 1, Servers: []catalog.Unlocker{
@@ -166,7 +170,8 @@ func TestWithoutDirect(t *testing.T) {
 func TestClevisDecides(t *testing.T) {
 	b, key := newBench(t), recoverykey.New()
 	b.must(errors.Join(b.bind(t.Context(), key, catalog.Policy{Need: 1, Servers: []catalog.Unlocker{
-		{URLs: []string{keyServer(t, http.NotFound)}, Key: catalog.ServerKey{Advert: advert()}}}}), b.do(Encrypt, key)))
+		{URLs: []string{keyServer(t, says(http.StatusBadGateway))}, Key: catalog.ServerKey{Advert: advert()}}}}),
+		b.do(Encrypt, key)))
 	b.unmount()
 	b.must(b.do(Unlock))
 }

@@ -136,9 +136,12 @@ func (m *Machine) Sweep(ctx context.Context) {
 }
 
 // replace durably replaces a file in one of root's directories. After a crash it is whole, or as it was before.
-func (m *Machine) replace(ctx context.Context, file string, b []byte) error {
+func (m *Machine) replace(ctx context.Context, file string, b []byte, mode os.FileMode) error {
 	return m.within(ctx, filepath.Dir(file), func(w workspace) error {
 		next, err := ownfile.Prepare(w.at("next"), b)
+		if err == nil {
+			err = cmp.Or(os.Chmod(next, mode), flush(next))
+		}
 		if err != nil {
 			return err
 		}

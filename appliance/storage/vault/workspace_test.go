@@ -25,12 +25,13 @@ import (
 // makers lists all functions that make a file, a directory, a mapping, a loop device or a mount. Each key says how such
 // a thing is removed again, or why it need not be.
 var makers = map[string]string{
-	"it is in a workspace, or has the name of one": `begin decrypts fillState format InMemory makeKey opensImage
-		replace`,
+	"it is in a workspace, or has the name of one": `begin buildFromFile decrypts fillState format InMemory makeKey
+		opensImage replace`,
 	"the kernel ends it with its last user":          "attachLoop configureLoop",
 	"Sweep discards a conversion that has not ended": "build",
-	"it stays":                       "bind Do keepCopy mapPool mountState note openState tellConsole turn unlock",
-	"it makes what its caller names": "copyFile copyState makeDir",
+	"it stays": `allowClients bind clevis Do hold keepCopy mapPool mountState note openState renew tellConsole turn
+		unlock`,
+	"it makes what its caller names":                    "copyFile copyState makeDir",
 	"it is in the state, and has only what is in there": "writeOwned",
 }
 
@@ -72,9 +73,12 @@ func TestMakers(t *testing.T) {
 
 // killed returns the machine as it would be if its process were killed now. The files stay, and their locks end.
 func (b *bench) killed() *bench {
-	next := &bench{t: b.t, Machine: &Machine{root: b.t.TempDir(), log: b.log}}
+	next := &bench{t: b.t, mounts: maps.Clone(b.mounts), keyOf: maps.Clone(b.keyOf),
+		Machine: &Machine{root: b.t.TempDir(), log: b.log}}
 	moved := func(path string) string { return strings.Replace(path, b.root, next.root, 1) }
-	next.state, next.mounted, next.run = moved(b.state), moved(b.mounted), next.program
+	next.state, next.run = moved(b.state), next.program
+	next.attach, next.formats = next.attachModel, b.formats
+	b.must(errors.Join(os.Chmod(next.root, 0o755), os.Chmod(filepath.Dir(next.root), 0o755)))
 	b.must(filepath.WalkDir(b.root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -88,7 +92,8 @@ func (b *bench) killed() *bench {
 
 // temporaries returns all in root's own places that is not meant to stay.
 func (b *bench) temporaries() (all []string) {
-	stays := regexp.MustCompile(`/(control|why|binding|tang|headers|headers/(state|[0-9a-f]{32})|tang/.*-\w+\.jwk)$`)
+	stays := regexp.MustCompile(`/(control|why|refused|\.curlrc|binding|tang|headers|` +
+		`headers/(state|[0-9a-f]{32})|tang/.*-\w+\.jwk)$`)
 	for _, dir := range []string{scratch, home, home + "/tang", copies, mapped("")} {
 		found, _ := filepath.Glob(b.at(dir, "*"))
 		all = append(all, slices.DeleteFunc(found, stays.MatchString)...)
@@ -96,8 +101,10 @@ func (b *bench) temporaries() (all []string) {
 	if exists(b.newFile()) && !IsLocked(b.state) {
 		all = append(all, b.newFile())
 	}
-	if b.mounted != "" && b.mounted != b.state {
-		all = append(all, "a mount at "+b.mounted)
+	for _, at := range slices.Sorted(maps.Keys(b.mounts)) {
+		if b.at(at) != b.state {
+			all = append(all, "a mount at "+at)
+		}
 	}
 	return all
 }
@@ -173,7 +180,7 @@ func TestLeftFiles(t *testing.T) {
 				t.Error(err)
 			}
 		},
-		"a workspace": func(next *bench) { b.must(next.replace(t.Context(), next.at(home, "binding"), nil)) },
+		"a workspace": func(next *bench) { b.must(next.replace(t.Context(), next.at(home, "binding"), nil, 0o600)) },
 	} {
 		next := b.killed()
 		before := next.temporaries()

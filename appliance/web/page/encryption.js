@@ -106,8 +106,8 @@ export const newDiskKey = {
   title: 'Change the recovery key', icon: 'key', says: 'Do this if a stranger may have seen the sheet.',
   plan: (_, { id }) => withDisks(d => !d ? off : {
     steps: [...newSheet(id === d.key_id, 'pmsapp encryption sheet --new', d.key_id),
-      { title: 'Let the nodes change their disks', done: id === d.key_id && !d.changing_keys, says: 'Keep both sheets until this is done.', body: () => progress(d) }],
-    end: 'The new sheet opens all disks that are connected. Keep the former one for older copies of the catalog, and for disks that are absent.',
+      { title: 'Let the nodes change their disks', done: id === d.key_id && !d.changing_keys, says: 'Each node restarts once, in a maintenance. Keep both sheets until this is done.', body: () => progress(d) }],
+    end: 'The new sheet opens all disks that are connected. Keep the former one for older copies of the catalog, and for disks that are absent. Warnings name what the former one still opens.',
   }),
 }
 

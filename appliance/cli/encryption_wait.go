@@ -1,0 +1,39 @@
+package cli
+
+import (
+	"errors"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+)
+
+// awaitDisks waits through the restarts of nodes until look says that the work is done, and returns how the disks are
+// then. Until then, look says what it waits for.
+func (e *env) awaitDisks(look func(api.DiskEncryption) (bool, string, error)) (d api.DiskEncryption, err error) {
+	const mostRefusals = 120 // A node that has restarted needs only a moment for its new token.
+	refusals := 0
+	e.tell("The cluster goes on by itself, also if you stop this command.")
+	w := waiter{pause: time.Second, gap: 5 * time.Second, tell: e.tell}
+	err = w.until(e.ctx, func() (bool, string, error) {
+		var now api.Encryption
+		err := e.call(func(c *api.Client) (err error) { // a node that restarts gets a new token
+			now, err = c.Encryption(e.ctx)
+			return err
+		})
+		if refusals++; !errors.Is(err, api.ErrToken) && !errors.Is(err, api.ErrRole) {
+			refusals = 0
+		}
+		if refusals > mostRefusals {
+			return false, "", err
+		} else if err != nil {
+			return false, "Waiting for an answer, because nodes restart meanwhile: " + shown(err.Error()), nil
+		} else if now.Disks == nil {
+			return false, "", errors.New("the cluster does not encrypt its disks any more")
+		}
+		d = *now.Disks
+		isDone, waits, err := look(d)
+		return isDone, "Waiting: " + waits + ".", err
+	})
+	return d, ifStopped(err, errors.New("the command has stopped waiting, and the cluster goes on: pmsapp "+
+		"encryption status says how far it is"))
+}

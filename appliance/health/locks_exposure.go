@@ -1,0 +1,58 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
+)
+
+// Exposures returns what the encryption of the disks does not protect. Secrets are named only when no state is stale or
+// has leaked the key, because their successors would be known as well.
+func (f Facts) Exposures() (all []warning.Exposure) {
+	if f.locks() == nil {
+		return nil
+	}
+	st := f.State
+	add := func(what warning.Exposed, names []string) {
+		if len(names) > 0 {
+			all = append(all, warning.Exposure{What: what, Names: names})
+		}
+	}
+	var hosts, pools []string
+	for _, n := range st.Present() {
+		if known, _ := f.Node(n.ID); known.Machine != nil && known.Machine.HasKeyServer {
+			hosts = append(hosts, n.Name)
+		}
+		for _, p := range n.Pools {
+			if slices.Contains(st.AtRest.Locks[n.ID].Exposed, p.ID) {
+				pools = append(pools, p.Path+" of "+n.Name)
+			}
+		}
+	}
+	add(warning.OwnKeyServer, hosts)
+	if add(warning.KeyLeaked, st.LeakedNodes()); len(st.LeakedNodes()) > 0 {
+		return all // The next sheet exposes each pool that is made until then.
+	}
+	add(warning.StatesStale, st.StaleNodes())
+	add(warning.PoolsReadable, pools)
+	if len(st.StaleNodes()) > 0 {
+		return all
+	}
+	known := st.KnownSecrets()
+	if known.ClusterKeys {
+		return append(all, warning.Exposure{What: warning.ClusterKeysKnown}) // New tokens are derived from them.
+	}
+	if known.AdminToken {
+		all = append(all, warning.Exposure{What: warning.AdminTokenKnown})
+	}
+	add(warning.TokensKnown, known.Tokens)
+	add(warning.RepositoriesKnown, known.Repositories)
+	return all
+}
+
+func exposures(f Facts) (out []warning.Warning) {
+	for _, x := range f.Exposures() {
+		out = append(out, warning.Encryption.About(warning.Cluster(), x))
+	}
+	return out
+}

@@ -1,0 +1,68 @@
+package warning
+
+import "github.com/pmsapp/pmsapp/internal/say"
+
+// Exposed says what the encryption of the disks does not protect.
+type Exposed string
+
+// These are the values, each with what Exposure.Names has.
+const (
+	OwnKeyServer      Exposed = "key-server"   // the nodes on whose machines the key server is
+	KeyLeaked         Exposed = "recovery-key" // the nodes whose states give the present key
+	StatesStale       Exposed = "states"       // the nodes
+	ClusterKeysKnown  Exposed = "cluster-keys"
+	AdminTokenKnown   Exposed = "admin-token"
+	TokensKnown       Exposed = "tokens"
+	PoolsReadable     Exposed = "pools" // each as "PATH of NODE"
+	RepositoriesKnown Exposed = "repositories"
+)
+
+// Exposure has the arguments of Encryption.
+type Exposure struct {
+	What  Exposed  `json:"what"`
+	Names []string `json:"names,omitempty"`
+}
+
+// Text says what is exposed, and what to do.
+func (a Exposure) Text() string {
+	const former = "whoever has a former recovery sheet and old copies of disks "
+	names := say.Names(a.Names)
+	switch a.What {
+	case OwnKeyServer:
+		return "the key server is on the machine of " + names + ", whose system disk therefore opens all disks: name " +
+			"another machine with pmsapp encryption on --key-server, or say --majority; then change the sheet"
+	case KeyLeaked:
+		return former + "can read the present key on the system disk of " + names +
+			": run pmsapp encryption sheet --new"
+	case StatesStale:
+		return former + "can read the state of " + names + " until that is renewed in a restart: pmsapp encryption " +
+			"status says what this waits for"
+	case ClusterKeysKnown:
+		return former + "has the keys of the cluster: keep all nodes running until the leader has changed them"
+	case AdminTokenKnown:
+		return former + "may have the admin token, which prints the present sheet: run pmsapp admin token --new"
+	case TokensKnown:
+		return former + "may have tokens that print the present sheet: replace " + names + ", beginning with pmsapp " +
+			"token remove NAME"
+	case PoolsReadable:
+		return former + "can still read " + names + ": replace each with pmsapp pool replace NODE POOL NEW-DISK, and " +
+			"overwrite its old disk"
+	}
+	return former + "can still read the backups in " + names + ": create new repositories, and remove these"
+}
+
+// Encryption is about the cluster.
+var Encryption = Of[Exposure]{
+	Row: Row{Kind: "encryption", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
+		{"A former recovery sheet still gives something.", "Replace what the warning names."},
+		{"The key server is on a node's machine.", "Name another machine, and change the sheet."}}},
+	brief: func(_ Subject, a Exposure) Brief {
+		says := "is not fully protected from a former recovery sheet"
+		if a.What == OwnKeyServer {
+			says = "has its key server on the machine of a node"
+		}
+		return Briefly(says, "See what is left to do.", "pmsapp encryption status")
+	},
+	text: func(_ Subject, a Exposure) string { return a.Text() },
+	part: func(a Exposure) string { return string(a.What) },
+}

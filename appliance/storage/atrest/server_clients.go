@@ -1,0 +1,70 @@
+package atrest
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/appliance/storage/vault"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// This file lets the key server of a node answer only the nodes.
+
+// clientsOf returns the addresses from which nodes and joining machines ask the key servers.
+func clientsOf(st *catalog.State) (all []netip.Addr) {
+	var texts []string
+	for _, n := range st.Present() {
+		host, _, _ := net.SplitHostPort(n.Address)
+		texts = append(append(texts, host), st.AtRest.Locks[n.ID].From...)
+		for _, cable := range n.Cables() {
+			texts = append(texts, cable.Addr().String())
+		}
+	}
+	for _, t := range st.Tokens {
+		if t.By != nil && !slices.Contains(st.Removed, t.Used) && len(st.AtRest.Locks[t.Used].From) == 0 {
+			texts = append(texts, t.By.From)
+		}
+	}
+	for _, text := range texts {
+		if a, err := netip.ParseAddr(text); err == nil { // From has the addresses of a node that goes by a name.
+			all = append(all, a)
+		}
+	}
+	slices.SortFunc(all, netip.Addr.Compare)
+	return slices.Compact(all)
+}
+
+// allowClients waits until all nodes that can be locked have reported their addresses.
+func (p *pass) allowClients(ctx context.Context) {
+	if !p.mayRenew() {
+		return
+	}
+	p.noteSources(ctx)
+	if !slices.ContainsFunc(p.st.Present(), func(n catalog.Node) bool {
+		l := p.st.AtRest.Locks[n.ID]
+		return n.ID != p.self.ID && l.State && len(l.From) == 0
+	}) {
+		all := clientsOf(p.st)
+		p.once(ctx, warning.NotBound, fmt.Sprint(all), vault.Request{Op: vault.Allow, Clients: all})
+	}
+}
+
+// noteSources keeps the former addresses while a route or a name is missing.
+func (p *pass) noteSources(ctx context.Context) {
+	var all []string
+	for _, peer := range p.st.Present() {
+		for _, at := range peer.KeyServerFor(p.self) {
+			if from, err := p.cfg.SourceFor(ctx, at); err == nil {
+				all = append(all, from.String())
+			} else {
+				all = append(all, p.lock.From...)
+			}
+		}
+	}
+	slices.Sort(all)
+	p.lock.From = slices.Compact(all)
+}

@@ -1,0 +1,89 @@
+package atrest
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// This file checks the key server that an admin names.
+
+// keyServer finds the node with a name, or asks the server at a URL for its key.
+func (m *Manager) keyServer(ctx context.Context, st *catalog.State, e api.EncryptDisks) (catalog.KeyServer, error) {
+	if _, isNode := st.NodeNamed(e.KeyServer); isNode || e.KeyServer == "" {
+		return catalog.KeyServer{Node: e.KeyServer}, nil
+	}
+	at := strings.TrimSuffix(e.KeyServer, "/")
+	said, _ := askAll(ctx, m.cfg.Cluster, m.living(), askServer, at, m.serverHere)
+	for _, n := range st.Present() {
+		if said[n.ID] || hasAddress(st, n, at) {
+			return catalog.KeyServer{}, api.Errorf(api.ErrInvalid.In("key_server"),
+				"run tang on a machine that is no node, no host of a node, and no guest on such a host",
+				"%.100s is on the machine of %s, so whoever steals that machine could unlock it", at, n.Name)
+		}
+	}
+	key, err := m.cfg.FetchKey(ctx, at)
+	if err != nil {
+		return catalog.KeyServer{}, api.Errorf(api.ErrInvalid.In("key_server"),
+			"name a node, or a machine that runs tang", "%v", err)
+	}
+	if e.Thumbprint != "" && e.Thumbprint != key.ID {
+		return catalog.KeyServer{}, api.Errorf(api.ErrInvalid.In("thumbprint"),
+			"grep -l ECMR /var/lib/tang/*.jwk shows the thumbprint on the server",
+			"%s shows the key %s, and not %.100s: another machine may answer in its place", at, key.ID, e.Thumbprint)
+	}
+	if was := st.AtRest.Server; was.URL == at && was.Key.ID == key.ID {
+		return was, nil
+	}
+	if u, _ := url.Parse(at); u.Port() == catalog.KeyServerPort { // it would delete its keys without asking us
+		return catalog.KeyServer{}, api.Errorf(api.ErrInvalid.In("key_server"), "give the name of that node",
+			"port %s belongs to the key servers of nodes, which change their keys", catalog.KeyServerPort)
+	}
+	return catalog.KeyServer{URL: at, Key: key}, nil
+}
+
+// hasAddress tells whether the catalog has the host of a URL as an address of a node. That also covers nodes whose
+// programs do not know askServer.
+func hasAddress(st *catalog.State, n catalog.Node, server string) bool {
+	u, err := url.Parse(server)
+	if err != nil || u.Hostname() == "" {
+		return false
+	}
+	a, _ := netip.ParseAddr(u.Hostname())
+	a = a.Unmap()
+	return slices.ContainsFunc([]string{n.Address, n.API, n.Portal, n.PeerPortal, n.NFS}, func(at string) bool {
+		host, _, _ := net.SplitHostPort(at)
+		return strings.EqualFold(host, u.Hostname()) || host == a.String()
+	}) || slices.ContainsFunc(n.Cables(), func(cable netip.Prefix) bool { return cable.Addr() == a }) ||
+		slices.ContainsFunc(st.Homes, func(h catalog.Home) bool { return h.Node == n.ID && h.Address == a })
+}
+
+func (m *Manager) serverHere(ctx context.Context, server string) (bool, error) {
+	return m.cfg.IsHere(ctx, server)
+}
+
+// watchServer keeps its former finding while the name of the server cannot be resolved.
+func (m *Manager) watchServer(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	server := m.cfg.Cluster.State().AtRest.Server.URL
+	if isHere, err := m.serverHere(ctx, server); isHere {
+		m.ownServer.Store(&server)
+	} else if err == nil {
+		m.ownServer.Store(new(string))
+	}
+	return nil
+}
+
+// HasKeyServer tells whether the key server with a URL is on this machine.
+func (m *Manager) HasKeyServer() bool {
+	st := m.cfg.Cluster.State()
+	server := st.AtRest.Server.URL
+	return server != "" && (server == *m.ownServer.Load() || hasAddress(st, st.Nodes[m.cfg.Cluster.Self()], server))
+}

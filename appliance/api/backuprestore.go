@@ -85,6 +85,9 @@ type SiteRestore struct {
 	// Instants names the volumes whose data are not of the run's instant, and the run that has them together with the
 	// others. Notes begins with the same sentences.
 	Instants []string `json:"other_instants,omitempty"`
+	// Plain is set if the old site encrypted its disks, and the data would be written to plain ones here. It says what
+	// to do before the restore.
+	Plain string `json:"plain_disks,omitempty"`
 	// TogetherRun is set if the call names no run, and the newest one parts volumes that were backed up together. It
 	// names a run that keeps them together, and is less than a day older.
 	TogetherRun string `json:"together_run,omitempty"`

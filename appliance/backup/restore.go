@@ -267,7 +267,7 @@ func (c *Calls) RestoreSite(ctx context.Context, request, name string, w api.Res
 	} else if done, err = cluster.Restore(ctx, request, source, o); err != nil {
 		return api.SiteRestore{}, err
 	}
-	out.Steps, out.Instants = done.Steps, done.Instants
+	out.Steps, out.Instants, out.Plain = done.Steps, done.Instants, done.Plain
 	out.Notes = slices.Concat(done.Instants, done.Notes, site.Notes(done.Steps, show(c.state(), r)))
 	return out, nil
 }

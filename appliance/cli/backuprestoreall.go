@@ -28,6 +28,9 @@ func (cmd backupRestoreCmd) site(e *env, c *api.Client) error {
 		return err
 	}
 	untouched := leftAlone(out)
+	if out.Plain != "" && !e.JSON && sitePlan(out) != "" {
+		fmt.Fprintln(e.Err, "Warning:", shown(out.Plain))
+	}
 	if !cmd.DryRun {
 		for i := 0; i < len(out.Instants) && !e.JSON && sitePlan(out) != ""; i++ {
 			fmt.Fprintln(e.Err, "Warning:", shown(out.Instants[i]))

@@ -177,3 +177,14 @@ func TestReplacementIsCancelled(t *testing.T) {
 		t.Errorf("status %d: %s", status, said)
 	}
 }
+
+// TestRestoreOntoPlainDisks: the warning comes before the question, and a script is not stopped.
+func TestRestoreOntoPlainDisks(t *testing.T) {
+	plan := api.SiteRestore{Plain: "The disks are plain.",
+		Steps: []api.SiteStep{{Kind: "volume", State: api.StepPlanned}}}
+	c := &canned{answers: map[string][]any{"POST /v1/repositories/nas/restore": {plan, api.SiteRestore{}}}}
+	if status, said := c.run(t, "backup restore --all --from nas --yes"); status != done ||
+		!strings.Contains(said, "Warning: The disks are plain.") {
+		t.Errorf("status %d: %s", status, said)
+	}
+}

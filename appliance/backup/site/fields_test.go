@@ -65,11 +65,10 @@ const state = `
 	Home: Away
 	ImageAt: Clock Parts Size
 	KeyChange: CA Nodes Since
-	AtRest: Changes Interrupt Key Locks Server Spares Turn
+	AtRest: Changes Interrupt Known Locks Spares Turn
 	Spare: Disk NewPath Node Path Pool Taken
-	KeyServer: Key Node URL
 	ServerKey: Advert ID
-	Lock: Bound Done Only Plain Round Server State
+	Lock: Bound Done Exposed From Leaked Only Plain Round Server Stale State
 	Keys: CA Change Exposed Nodes
 	LastBackup: BackupOrigin Bad Checked Compared Failure Figures Owed
 	Leave: For Node Why

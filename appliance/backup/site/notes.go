@@ -56,6 +56,20 @@ func (p *planner) caution(t target, row settings.Row) {
 	}
 }
 
+// plainDisks warns if the old site encrypted its disks, and its data could reach plain ones here.
+func (p *planner) plainDisks() string {
+	switch wasEncrypted := slices.Contains(p.Site.Settings, Setting{Name: settings.DiskEncryption, Value: "on"}); {
+	case !wasEncrypted:
+	case !p.st.AtRest.IsOn():
+		return "The old site encrypted its disks, but this cluster does not, so the restore writes the data to plain " +
+			"disks. To prevent that, first run pmsapp encryption on, and replace the pools."
+	case len(p.st.StillPlain()) > 0:
+		return "The old site encrypted its disks, but this cluster still has plain pools, to which the restore may " +
+			"write data. To prevent that, first replace those that pmsapp encryption status names."
+	}
+	return ""
+}
+
 // notRecorded names the settings that a file without the key cluster cannot have.
 const notRecorded = "This run does not record the following, so set them again if the old site had them: the use and " +
 	"the server of volumes (pmsapp volume set), the nodes beside hosts (host set, leader beside), timeouts (tune), " +

@@ -44,6 +44,7 @@ type Outcome struct {
 	Notes []string // about the settings of the old site, above all those that are left out
 	// Instants names the volumes whose data are of another time than the run.
 	Instants []string
+	Plain    string // as in api.SiteRestore
 }
 
 func (c Cluster) state() *catalog.State { return c.Requests.Cluster.State() }
@@ -108,7 +109,8 @@ func (c Cluster) carryOut(ctx context.Context, request string, do any) (err erro
 }
 
 func (p *planner) outcome() Outcome {
-	out := Outcome{Steps: make([]api.SiteStep, len(p.steps)), Notes: p.notes, Instants: p.instants(p.taken)}
+	out := Outcome{Steps: make([]api.SiteStep, len(p.steps)), Notes: p.notes, Instants: p.instants(p.taken),
+		Plain: p.plainDisks()}
 	for i, s := range p.steps {
 		out.Steps[i] = s.SiteStep
 	}

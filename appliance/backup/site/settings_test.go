@@ -57,6 +57,7 @@ func fullSite(t *testing.T) place {
 		catalog.PutAccess{Access: catalog.Access{Name: "pve", Role: "plugin", Prefix: "vm-", Digest: make([]byte, 32),
 			Quota: 1 << 40, Hosts: []string{"pve1"}}},
 		catalog.Decline{Item: "backups"},
+		catalog.SetAtRest{Key: "SECRET", Server: catalog.KeyServer{URL: "http://192.0.2.5"}},
 		catalog.PutReceiver{Receiver: catalog.Receiver{Name: "ops", Form: "webhook", URL: "https://SECRET.test",
 			Secret: []byte("SECRET"), Least: "info", Weekly: true}},
 		catalog.AddRepository{ID: ids.ID{10}, Unique: "other", Settings: catalog.RepositorySettings{Name: "usb",

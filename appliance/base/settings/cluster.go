@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -57,6 +58,9 @@ func limitRows() []Row {
 	}}
 }
 
+// DiskEncryption is the name of the row for the encryption of the disks.
+const DiskEncryption = "disk_encryption"
+
 // switchRows returns the settings that are on or off.
 func switchRows() []Row {
 	return []Row{{
@@ -93,6 +97,18 @@ func switchRows() []Row {
 		Read:    func(o Owner) string { return either(o.State.Traffic.Plain, "off", "on") },
 		Line:    argument("encryption traffic"),
 		Restore: LeftOut, Why: "a repository must not switch the encryption off",
+	}, {
+		Name: DiskEncryption, Title: "the encryption of the disks", Scope: OfCluster, Fields: "AtRest.Key",
+		Default: "off",
+		Read:    func(o Owner) string { return either(o.State.AtRest.IsOn(), "on", "off") },
+		Line:    func(Owner, string) string { return line("encryption on") },
+		Restore: LeftOut, Why: "it needs a new recovery sheet, and blank disks",
+	}, {
+		Name: "key_server", Title: "the key server for the disks", Scope: OfCluster,
+		Fields:  "AtRest.Server KeyServer.Node KeyServer.URL KeyServer.Key",
+		Read:    func(o Owner) string { return cmp.Or(o.State.AtRest.Server.URL, o.State.AtRest.Server.Node) },
+		Line:    option("encryption on", "key-server"),
+		Restore: LeftOut, Why: "a repository must not decide who unlocks the nodes",
 	}}
 }
 

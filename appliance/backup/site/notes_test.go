@@ -1,0 +1,29 @@
+package site
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// TestPlainDisks: the plan warns as long as the data of an encrypted site could reach a plain pool.
+func TestPlainDisks(t *testing.T) {
+	old, p := newPlace(t, 2), newPlace(t, 2)
+	expect := func(want string) {
+		t.Helper()
+		got := p.site().Plan(t.Context(), runOf(t, Of(old.State())), Options{}).Plain
+		if !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("the plan says %q", got)
+		}
+	}
+	expect("")
+	old.Do(catalog.SetAtRest{Key: "old"})
+	expect("first run pmsapp encryption on")
+	p.Do(catalog.SetAtRest{Key: "new"})
+	expect("still has plain pools")
+	for _, n := range p.Nodes {
+		p.Do(catalog.SetLock{Node: n.Self(), Lock: catalog.Lock{State: true}})
+	}
+	expect("")
+}

@@ -27,7 +27,8 @@ const nodePackages = "netbase,systemd,udev,kmod,iproute2,e2fsprogs,cryptsetup-bi
 
 var debs = flag.String("debs", "", "a directory with the packages of make package; by default the test makes them")
 
-// nodeImage returns an image that survives power cuts, and has room for an encrypted state. The package lies beside it.
+// nodeImage returns an image that survives power cuts, and has room to renew an encrypted state. The package lies
+// beside it.
 func nodeImage(t *testing.T) image {
 	packages := nodePackages
 	if *slowly {
@@ -38,7 +39,7 @@ func nodeImage(t *testing.T) image {
 		sh(t, "OUT=%s ../../packaging/debian/make", dir)
 	}
 	sh(t, `cd %s; cp %s/pmsapp_*.deb pmsapp.deb; cp --sparse=always %s root.img
-truncate -s 3G root.img; resize2fs -f root.img; tune2fs -J size=16 root.img`, dir, cmp.Or(*debs, dir), img.root)
+truncate -s 4G root.img; resize2fs -f root.img; tune2fs -J size=16 root.img`, dir, cmp.Or(*debs, dir), img.root)
 	img.root = filepath.Join(dir, "root.img")
 	return img
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -179,7 +180,7 @@ blkid -po value -s TYPE /dev/mapper/old || echo noise; cryptsetup close old`
 pmsapp encryption sheet --new --sheet /host/second`)
 	o.awaitDisks("")
 	for _, m := range o.all {
-		if found := m.do(peek); found != "noise" {
+		if found := m.do(peek); !strings.Contains(found, "noise") {
 			o.t.Errorf("the former sheet and an old header find %q in the state of %s", found, m.name)
 		}
 	}

@@ -26,7 +26,10 @@ type Exposure struct {
 // Text says what is exposed, and what to do.
 func (a Exposure) Text() string {
 	const former = "whoever has a former recovery sheet and old copies of disks "
-	names := say.Names(a.Names)
+	names := ""
+	if len(a.Names) > 0 {
+		names = say.Names(a.Names)
+	}
 	switch a.What {
 	case OwnKeyServer:
 		return "the key server is on the machine of " + names + ", whose system disk therefore opens all disks: name " +

@@ -23,7 +23,9 @@ func (w *world) wantExposed(want ...warning.Exposed) {
 	w.t.Helper()
 	var got []warning.Exposed
 	for _, x := range w.facts().Exposures() {
-		got = append(got, x.What)
+		if got = append(got, x.What); len(x.Names) > 0 && !strings.Contains(x.Text(), x.Names[0]) || x.Text() == "" {
+			w.t.Error(x.Text())
+		}
 	}
 	if !slices.Equal(got, want) {
 		w.t.Fatalf("these are exposed: %v", got)

@@ -41,7 +41,7 @@ func (n *node) reportReplicas() (all []lineage.Replica) {
 	for _, r := range n.replicas.DescribeAll() {
 		if !r.Foreign {
 			all = append(all, lineage.Replica{Volume: r.Spec.Volume, Pool: r.Spec.Pool, Lineage: r.Spec.Lineage,
-				Seq: uint64(r.Seq)})
+				Seq: uint64(r.LastWrite())})
 		}
 	}
 	return all

@@ -85,8 +85,8 @@ func BeginAnew(a Anew) error {
 	}
 	// The identity is written last, because it says that all else is done.
 	id := &identity{Cluster: old.Cluster, Node: node, Name: old.Name, Former: old.Node, First: &first,
-		CA: k.CA, CAKey: k.CAKey, Cert: k.Cert, Key: k.Key, Secret: k.Secret,
-		Ancestry: newAncestry(st, old.Name, old.successorKeys(), false)}
+		CA: k.CA, CAKey: k.CAKey, Cert: k.Cert, Key: k.Key, Secret: k.Secret}
+	id.beginLineage(st, a.Address, old.successorKeys(), false)
 	return id.save(a.Dir)
 }
 

@@ -53,7 +53,7 @@ func (c *Cluster) openCatalog(ctx context.Context) error {
 	twin := make(chan error, 1)
 	var announced sync.WaitGroup
 	defer announced.Wait()
-	former := c.toAnnounce()
+	former := c.toAnnounce(false)
 	announced.Go(func() { c.exchangeWith(ctx, former...) })
 	go func() { twin <- c.lookForTwin(ctx, slices.Concat(c.id.Peers, peers)) }()
 	if !lost {

@@ -116,7 +116,7 @@ func bootstrap(dir string, id *identity, address string, backup *catalog.State, 
 	if backup != nil {
 		st := catalog.Restored(backup, ids.NewLineage(), admin[:], time.Now())
 		st.Keys = catalog.Keys{} // the keys in the backup belong to the former CA
-		id.Ancestry = newAncestry(st, id.Name, backup.LineageKeys, true)
+		id.beginLineage(st, address, backup.LineageKeys, true)
 		if err := s.beginHistory(conf, st); err != nil {
 			return fmt.Errorf("writing the catalog of the backup: %w", err)
 		}

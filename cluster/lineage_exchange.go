@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
@@ -38,7 +37,8 @@ var errUnrelated = errors.New("the machine does not know this cluster, or its re
 // statement is what a machine says in an exchange.
 type statement struct {
 	lineage.Standing
-	Name string `json:"name"`
+	Name    string `json:"name"`
+	Address string `json:"address"` // for other nodes
 	// Report is sent by a superseded node whose replicas do not change any more. Verdict is the successor's answer to
 	// the latest one.
 	Report  *report  `json:"report,omitempty"`
@@ -119,14 +119,19 @@ func readBody(conn io.Reader, limit uint32, v any) error {
 
 // statementFor returns what this node says to the node with a name, which may be empty.
 func (c *Cluster) statementFor(name string) statement {
-	s := statement{Standing: c.lineageStanding(), Name: c.id.Name}
+	s := statement{Standing: c.lineageStanding(), Name: c.id.Name, Address: c.cfg.Advertise}
 	if last := c.lineage.parked.Load(); last != nil {
 		s.Report = &report{}
 		if c.cfg.Replicas != nil {
 			s.Report.Replicas = c.cfg.Replicas()
 		}
 		for i, r := range s.Report.Replicas {
-			s.Report.Replicas[i].Catalog = cmp.Or(last.Volumes[r.Volume].Lineage, last.Trash[r.Volume].Volume.Lineage)
+			v, ok := last.Volumes[r.Volume]
+			if !ok {
+				v = last.Trash[r.Volume].Volume
+			}
+			r.Catalog, r.Name, r.Share = v.Lineage, v.Name, v.Share
+			s.Report.Replicas[i] = r
 		}
 	}
 	// Only the leader is sure to have a current catalog.
@@ -142,7 +147,8 @@ func (c *Cluster) hear(r lineage.Relation, other statement) {
 	mine := c.lineageStanding()
 	if (r == lineage.Predecessor || r == lineage.Sibling) && other.Origin.ID != mine.Origin.ID {
 		// A caller has spoken before it has heard this node's answer.
-		c.sight(other.Name, contact{isSuperseded: other.Meet(r.Inverse(), mine).IsSuperseded(), report: other.Report})
+		c.sight(other.Name, contact{address: other.Address, report: other.Report,
+			isSuperseded: other.Meet(r.Inverse(), mine).IsSuperseded()})
 	}
 }
 

@@ -18,21 +18,32 @@ const maxFormerKeys = 16
 // ancestry is what a cluster keeps of the lineages that it has left. It is never changed in place.
 type ancestry struct {
 	Origin lineage.Origin       `json:"origin"`
+	CA     []byte               `json:"ca"`             // the SHA-256 digest of the CA with which the lineage began
 	Keys   [][]byte             `json:"keys,omitempty"` // the newest first
 	Nodes  []lineage.FormerNode `json:"nodes,omitempty"`
 }
 
-// newAncestry returns that of the lineage which begins with the state first, on the node with this name.
-func newAncestry(first *catalog.State, name string, keys [][]byte, restored bool) *ancestry {
-	a := &ancestry{Nodes: lineage.FormerNodes(first, name), Origin: lineage.Origin{ID: first.Lineage, Base: first.Base,
-		Time: time.Now().UTC(), Node: name, Restored: restored}}
+// beginLineage sets the ancestry of a new identity, whose machine has this address and begins a lineage with the state
+// first.
+func (id *identity) beginLineage(first *catalog.State, address string, keys [][]byte, restored bool) {
+	ca := id.present().digest()
+	a := &ancestry{CA: ca[:], Nodes: lineage.FormerNodes(first, id.Name, address), Origin: lineage.Origin{
+		ID: first.Lineage, Base: first.Base, Time: time.Now().UTC(), Node: id.Name, Restored: restored}}
 	for _, k := range keys {
 		isKnown := slices.ContainsFunc(a.Keys, func(o []byte) bool { return bytes.Equal(o, k) })
 		if !isKnown && len(a.Keys) < maxFormerKeys {
 			a.Keys = append(a.Keys, k)
 		}
 	}
-	return a
+	id.lock.Lock()
+	defer id.lock.Unlock()
+	id.Ancestry = a
+}
+
+// trustsFormer tells whether the keys of former lineages count. A change of the cluster's keys ends that.
+func (id *identity) trustsFormer() bool {
+	ca := id.present().digest()
+	return bytes.Equal(id.ancestry().CA, ca[:])
 }
 
 // ancestry returns the zero value if the cluster is in its first lineage.
@@ -83,7 +94,7 @@ func (c *Cluster) settleFormerNodes() {
 	}
 	a.Nodes = slices.Clone(a.Nodes)
 	for i, n := range a.Nodes {
-		a.Nodes[i].Settled = !st.IsFormer(n.ID)
+		a.Nodes[i].Settled = n.Settled || !st.IsFormer(n.ID)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

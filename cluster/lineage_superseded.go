@@ -26,7 +26,8 @@ type Supersession struct {
 
 func supersededPath(dir string) string { return filepath.Join(dir, "superseded") }
 
-// loadSupersession returns nil if the identity node is not superseded.
+// loadSupersession returns nil if the identity node is not superseded. It removes the record of a former identity,
+// which would count again if it were damaged.
 func loadSupersession(dir string, node ids.Node) *Supersession {
 	var s Supersession
 	b, err := os.ReadFile(supersededPath(dir))
@@ -37,6 +38,7 @@ func loadSupersession(dir string, node ids.Node) *Supersession {
 		// This origin is older than every real one, so the successor replaces it when they meet.
 		return &Supersession{Node: node, By: lineage.Origin{ID: ids.Lineage{1}}}
 	case s.Node != node:
+		_ = os.Remove(supersededPath(dir)) // the next start tries again
 		return nil
 	}
 	return &s
@@ -53,10 +55,8 @@ func (c *Cluster) Superseded() (Supersession, bool) {
 func (c *Cluster) isSuperseded() bool { return c.lineage.superseded.Load() != nil }
 
 func (c *Cluster) lineageStanding() lineage.Standing {
-	a := c.id.ancestry()
 	s, _ := c.Superseded()
-	return lineage.Standing{Origin: a.Origin, SupersededBy: s.By,
-		AwaitsFormer: slices.ContainsFunc(a.Nodes, func(n lineage.FormerNode) bool { return !n.Settled })}
+	return lineage.Standing{Origin: c.id.ancestry().Origin, SupersededBy: s.By, TrustsFormer: c.id.trustsFormer()}
 }
 
 // obey records it if what another machine says supersedes this node, and ends a node that may be serving.

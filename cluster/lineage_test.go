@@ -182,7 +182,7 @@ func TestSupersededAtStart(t *testing.T) {
 				leads(t, all[:2]).takesBack(b)
 				voters(t, all, 3)
 				for _, m := range all {
-					eventually(t, "no node is awaited", func() bool { return !m.c.lineageStanding().AwaitsFormer })
+					eventually(t, "no node is awaited", func() bool { return len(m.c.toAnnounce(true)) == 0 })
 					if m.c.isSuperseded() || len(m.c.FormerNodes()) > 0 {
 						t.Errorf("%s is superseded, or knows of former nodes", m.name)
 					}
@@ -193,7 +193,7 @@ func TestSupersededAtStart(t *testing.T) {
 }
 
 // TestSupersededWhileServing: a former cluster that has a quorum stops when the two sides meet, also if the new one
-// has removed its nodes and does not call them any more.
+// has removed its nodes.
 func TestSupersededWhileServing(t *testing.T) {
 	t.Parallel()
 	for name, removes := range map[string]bool{"awaited": false, "removed": true} {
@@ -248,7 +248,7 @@ func TestSupersededAfterOutage(t *testing.T) {
 			m.start()
 		}
 		for _, m := range former {
-			if err := survivor.c.RemoveNode(t.Context(), "", m.c.Self()); err != nil { // so it does not call them
+			if err := survivor.c.RemoveNode(t.Context(), "", m.c.Self()); err != nil { // so it seldom calls them
 				t.Fatal(err)
 			}
 		}
@@ -272,12 +272,24 @@ func TestSupersededOverrules(t *testing.T) {
 		first.forceQuorum()
 		chosen.start()
 		base := first.c.State().Base
+		for _, m := range all[1:] { // the admin had given them up
+			if err := first.c.RemoveNode(t.Context(), "", m.identity().Node); err != nil {
+				t.Fatal(err)
+			}
+		}
 		first.stop()
 		chosen.stop()
 		chosen.forceQuorum()
 		if chosen.c.State().Base <= base {
 			t.Error("the epochs of the chosen lineage are not above those of the overruled one")
 		}
+		if _, err := os.Stat(supersededPath(chosen.dir)); err == nil {
+			t.Error("the record of the former identity is left")
+		}
+		first.start()
+		eventually(t, "the first survivor is superseded", first.c.isSuperseded)
+		first.stop()
+		first.Failed(nil)
 		first.start()
 		neverLead(t, first)
 		chosen.takesBack(first)
@@ -306,9 +318,9 @@ func TestSupersededNeedsKeys(t *testing.T) {
 	})
 }
 
-// TestSupersededSettled: when all former nodes are removed, their keys cannot stop the new cluster, also after its
-// restart.
-func TestSupersededSettled(t *testing.T) {
+// TestSupersededRekeyed: when the new cluster has changed its keys, those of the former nodes cannot stop it, also
+// after its restart.
+func TestSupersededRekeyed(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		all, _ := partitioned(t, s)
 		survivor, stolen := all[0], all[1]
@@ -318,7 +330,10 @@ func TestSupersededSettled(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		eventually(t, "no node is awaited", func() bool { return !survivor.c.lineageStanding().AwaitsFormer })
+		if _, err := survivor.c.Propose(t.Context(), catalog.Command{Body: catalog.ChangeKeys{}}); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the keys are changed", func() bool { return !survivor.c.id.trustsFormer() })
 		survivor.stop()
 		time.Sleep(time.Hour) // virtual time
 		stolen.forceQuorum()
@@ -329,6 +344,25 @@ func TestSupersededSettled(t *testing.T) {
 		if survivor.c.isSuperseded() {
 			t.Error("the keys of a removed node have stopped the cluster")
 		}
+	})
+}
+
+// TestSupersededNamesake: the only node is restored on a machine with another address. The old machine has no peer to
+// ask, so the new one has to call it.
+func TestSupersededNamesake(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		old := s.form(t, 1)[0]
+		old.stop()
+		fresh := s.newMachine(t, 1)
+		fresh.name, fresh.dir, fresh.pool = old.name, old.dir, old.pool
+		fresh.restoreBackup()
+		old.start()
+		old.restartsFor(ErrSuperseded)
+		neverLead(t, old)
+		eventually(t, "the new cluster names it", func() bool {
+			seen := fresh.sees(old.name)
+			return seen.Presence == lineage.Superseded && seen.Address == ""
+		})
 	})
 }
 

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"crypto/tls"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -20,7 +19,11 @@ import (
 const (
 	// announceEvery is how often a cluster calls its former nodes, and a superseded node its peers.
 	announceEvery = 2 * time.Second
-	// recently is how long it counts that this node has had a leader, or has heard from a machine.
+	// settledEvery is every how many times it also calls those that were replaced or removed.
+	settledEvery = 5
+	// contactLasts is how long it counts that a former node has answered.
+	contactLasts = 12 * time.Second
+	// recently is how long it counts that this node has had a leader, or a working network.
 	recently = 10 * time.Second
 	// A new leader waits so long for a connection to a silent node: connectAfterStart if the network is known to work,
 	// and otherwise connectAfterOutage, which outlasts one repetition of an ARP request.
@@ -46,26 +49,9 @@ type lineageState struct {
 	hadNetwork time.Time
 }
 
-// contact is the latest thing that a cluster has heard from a former node.
-type contact struct {
-	at           time.Time
-	isSuperseded bool
-	report       *report
-}
-
 func newLineageState() *lineageState {
 	return &lineageState{strangers: make(chan string, catalog.MaxNodes), recording: newSlowLock(),
 		contacts: map[string]contact{}}
-}
-
-// contactWith returns the zero value if the node has not been heard recently.
-func (l *lineageState) contactWith(name string) contact {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if seen := l.contacts[name]; time.Since(seen.at) < recently {
-		return seen
-	}
-	return contact{}
 }
 
 func (l *lineageState) networkWorks() {
@@ -80,50 +66,6 @@ func (l *lineageState) metStranger(addr string) {
 	case l.strangers <- addr:
 	default: // Raft and gossip call that address again
 	}
-}
-
-// sight records a contact if a former node has this name.
-func (c *Cluster) sight(name string, seen contact) {
-	if slices.ContainsFunc(c.id.ancestry().Nodes, func(n lineage.FormerNode) bool { return n.Name == name }) {
-		c.lineage.mu.Lock()
-		defer c.lineage.mu.Unlock()
-		seen.at = time.Now()
-		c.lineage.contacts[name] = seen
-	}
-}
-
-// sightUnaware records a former node that has refused the exchange. Its certificate cannot be verified, but it only
-// causes a warning.
-func (c *Cluster) sightUnaware(conn *tls.Conn) {
-	for _, n := range c.id.ancestry().Nodes {
-		// A node that is restarting closes its connections, too.
-		if isNode(conn, n.ID) && !c.lineage.contactWith(n.Name).isSuperseded {
-			c.sight(n.Name, contact{})
-		}
-	}
-}
-
-// FormerNodes describes the nodes of the former lineage that this cluster awaits, and those that run although they
-// were removed.
-func (c *Cluster) FormerNodes() (all []lineage.Sighting) {
-	st, a := c.State(), c.id.ancestry()
-	for _, n := range a.Nodes {
-		seen := c.lineage.contactWith(n.Name)
-		s := lineage.Sighting{FormerNode: n,
-			CanTell: len(a.Keys) > 0 && st.Nodes[n.ID].Version >= catalog.LineageKeysSince}
-		switch {
-		case seen.report != nil:
-			s.Presence, s.Diverged = lineage.Superseded, lineage.Compare(st, seen.report.Replicas).Names()
-		case seen.isSuperseded:
-			s.Presence = lineage.Stopping
-		case !seen.at.IsZero():
-			s.Presence = lineage.Unaware
-		}
-		if _, hasName := st.NodeLike(n.Name); st.IsFormer(n.ID) || !hasName && s.Presence != lineage.Silent {
-			all = append(all, s)
-		}
-	}
-	return all
 }
 
 // exchangeWith calls all these machines at once, and waits at most evidenceTimeout for them.
@@ -148,11 +90,12 @@ func (c *Cluster) exchangeWith(ctx context.Context, routes ...route) {
 }
 
 // toAnnounce returns the machines that this node calls by itself: the former nodes that it awaits and, if it is
-// superseded, its peers.
-func (c *Cluster) toAnnounce() (all []route) {
+// superseded, its peers. withSettled adds the other former nodes, which may return even so.
+func (c *Cluster) toAnnounce(withSettled bool) (all []route) {
 	var addrs []string
 	for _, n := range c.id.ancestry().Nodes {
-		if !n.Settled {
+		isTaken := slices.ContainsFunc(c.present(), func(m catalog.Node) bool { return m.Address == n.Address })
+		if !n.Settled || withSettled && !isTaken && c.id.trustsFormer() {
 			addrs = append(addrs, n.Addresses()...)
 		}
 	}
@@ -173,7 +116,8 @@ func (c *Cluster) watchLineage() {
 	tick := time.NewTicker(announceEvery)
 	defer tick.Stop()
 	call := func(routes ...route) { c.work.Go(func() { c.exchangeWith(c.ctx, routes...) }) }
-	call(c.toAnnounce()...)
+	call(c.toAnnounce(true)...)
+	ticks := 0
 	asked := map[string]bool{} // the strangers since the last tick
 	for {
 		select {
@@ -186,7 +130,8 @@ func (c *Cluster) watchLineage() {
 			}
 		case <-tick.C:
 			clear(asked)
-			call(c.toAnnounce()...)
+			ticks++
+			call(c.toAnnounce(ticks%settledEvery == 0)...)
 			c.noteLeader()
 		}
 	}

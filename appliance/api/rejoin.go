@@ -16,6 +16,8 @@ type Rejoined struct {
 	// keeps the node's replica. Those in Lost are shares, or went on before an upgrade was finished.
 	Kept []string `json:"kept,omitempty"`
 	Lost []string `json:"lost,omitempty"`
+	// Unknown names the LUNs that only the superseded cluster knows. Their replicas stay, and can be adopted.
+	Unknown []string `json:"unknown,omitempty"`
 }
 
 // RejoinBackend takes superseded nodes back.

@@ -19,7 +19,7 @@ import (
 
 type initCmd struct {
 	Restore string   `help:"A backup of a catalog (pmsapp catalog backup): begin that cluster anew. Its volumes wait for pmsapp volume force." placeholder:"FILE" type:"path"`
-	Yes     bool     `help:"With --restore: begin the cluster anew even if nodes of the old one still run."`
+	Yes     bool     `help:"With --restore: go on even if nodes of the old cluster still run. They are superseded, and stop serving."`
 	Link    []string `help:"An address of this machine on a direct cable to another node; repeat it for each cable. It is written to address.links in the configuration file." placeholder:"ADDRESS"`
 	Encrypt bool     `help:"Encrypt the disks of this cluster, as pmsapp encryption on does."`
 	Sheet   string   `help:"Encrypt with the key of the recovery sheet in this file. With --restore, name the newest sheet if the key was changed after the backup." type:"existingfile" placeholder:"FILE"`

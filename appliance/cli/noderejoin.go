@@ -25,7 +25,7 @@ func (cmd nodeRejoinCmd) Run(e *env) error {
 		if err != nil {
 			return err
 		}
-		isSplit := len(plan.Kept)+len(plan.Lost) > 0
+		isSplit := len(plan.Kept)+len(plan.Lost)+len(plan.Unknown) > 0
 		if isSplit {
 			effect := fmt.Sprintf("the rejoin overwrites writes on %s that this cluster lacks (split brain).%s Only "+
 				"this cluster's data stays in use", cmd.Node, fateOfWrites(plan))
@@ -51,6 +51,9 @@ func fateOfWrites(r api.Rejoined) (text string) {
 	}
 	if len(r.Lost) > 0 {
 		text += fmt.Sprintf(" What it has of %s cannot be restored afterwards.", and(r.Lost))
+	}
+	if len(r.Unknown) > 0 {
+		text += fmt.Sprintf(" Its replicas of %s stay, for pmsapp volume adopt.", and(r.Unknown))
 	}
 	return text
 }

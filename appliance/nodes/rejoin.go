@@ -27,6 +27,9 @@ func (m *Manager) RejoinNode(ctx context.Context, _, name string, r api.Rejoin) 
 	former := m.cfg.Cluster.FormerNodes()
 	i := slices.IndexFunc(former, func(s lineage.Sighting) bool { return strings.EqualFold(s.Name, name) })
 	switch {
+	case i >= 0 && former[i].Address == "":
+		return out, api.Errorf(api.ErrConflict, `let it join by hand, as "A superseded node" in the manual says`,
+			"this cluster has never had that machine as %s, or another one has its name now", name)
 	case isMember():
 		return out, nil
 	case i < 0:
@@ -39,7 +42,7 @@ func (m *Manager) RejoinNode(ctx context.Context, _, name string, r api.Rejoin) 
 		return out, err
 	}
 	d := lineage.Compare(m.cfg.Cluster.State(), replicas)
-	if out.Kept, out.Lost = d.Kept, d.Lost; r.DryRun {
+	if out.Kept, out.Lost, out.Unknown = d.Kept, d.Lost, d.Unknown; r.DryRun {
 		return out, nil
 	}
 	if diverged := d.Names(); len(diverged) > 0 && !r.Overwrite {

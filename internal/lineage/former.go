@@ -15,15 +15,16 @@ type FormerNode struct {
 	Address string   `json:"address"`          // for other nodes
 	Cables  []string `json:"cables,omitempty"` // as the function of that name returns them
 	Witness bool     `json:"witness,omitempty"`
-	Settled bool     `json:"settled,omitempty"` // it has rejoined, or was removed
+	Settled bool     `json:"settled,omitempty"` // it has rejoined, or was replaced or removed
 }
 
-// FormerNodes returns the other nodes in the first state of a new lineage, which begins on the node with this name.
-func FormerNodes(first *catalog.State, name string) (all []FormerNode) {
+// FormerNodes returns the other machines in the first state of a new lineage, which begins on the node with this name
+// and address. A restore may give that name to a new machine, while the old one still exists.
+func FormerNodes(first *catalog.State, name, address string) (all []FormerNode) {
 	for _, n := range first.NodesByName() {
-		if self, _ := first.NodeLike(name); n.ID != self.ID {
+		if self, _ := first.NodeLike(name); n.ID != self.ID || n.Address != address {
 			all = append(all, FormerNode{ID: n.ID, Name: n.Name, Address: n.Address, Cables: Cables(n),
-				Witness: n.Witness})
+				Witness: n.Witness, Settled: n.ID == self.ID})
 		}
 	}
 	return all
@@ -52,9 +53,11 @@ type Replica struct {
 	Volume  ids.Volume  `json:"volume"`
 	Pool    ids.Pool    `json:"pool"`
 	Lineage ids.Lineage `json:"lineage"` // in its superblock
-	Seq     uint64      `json:"seq"`     // its highest mark number
-	// Catalog is the volume's lineage in the node's catalog. It is zero if that is lost, or lacks the volume.
+	Seq     uint64      `json:"seq"`     // the highest mark number of its writes
+	// These describe the volume as the node's catalog has it. They are zero if that is lost, or lacks the volume.
 	Catalog ids.Lineage `json:"catalog,omitzero"`
+	Name    string      `json:"name,omitempty"`
+	Share   bool        `json:"share,omitempty"`
 }
 
 // hasRivalForce tells whether the superseded cluster has forced the volume, too, so that mark numbers prove nothing.
@@ -68,13 +71,15 @@ type Divergence struct {
 	// Kept and Lost have their sorted names. After a rejoin, a snapshot keeps the replicas of those in Kept. The
 	// snapshot of a share has no files, and there is none if the volume was forced before an upgrade was finished.
 	Kept, Lost []string
+	// Unknown has the LUNs that only the superseded cluster knows. Their replicas stay, for volume adopt.
+	Unknown []string
 	// Rivals has those for which the catalog needs a RivalForce before the rejoin.
 	Rivals []ids.Volume
 }
 
 // Names returns the sorted names of all volumes.
 func (d Divergence) Names() []string {
-	return slices.Sorted(slices.Values(slices.Concat(d.Kept, d.Lost)))
+	return slices.Sorted(slices.Values(slices.Concat(d.Kept, d.Lost, d.Unknown)))
 }
 
 // Compare compares the replicas of a superseded node with the catalog of its successor.
@@ -83,6 +88,16 @@ func Compare(st *catalog.State, replicas []Replica) (d Divergence) {
 		v, ok := st.Volumes[r.Volume]
 		if !ok {
 			v = st.Trash[r.Volume].Volume
+		}
+		if v.ID.IsZero() {
+			switch {
+			case r.Name == "" || r.Seq == 0 || slices.Contains(st.Deleted, r.Volume):
+			case r.Share:
+				d.Lost = append(d.Lost, r.Name)
+			default:
+				d.Unknown = append(d.Unknown, r.Name)
+			}
+			continue
 		}
 		if r.hasRivalForce(&v) {
 			d.Rivals = append(d.Rivals, v.ID)
@@ -95,9 +110,10 @@ func Compare(st *catalog.State, replicas []Replica) (d Divergence) {
 			d.Kept = append(d.Kept, v.Name)
 		}
 	}
-	slices.Sort(d.Kept)
-	slices.Sort(d.Lost)
-	d.Kept, d.Lost = slices.Compact(d.Kept), slices.Compact(d.Lost)
+	for _, names := range []*[]string{&d.Kept, &d.Lost, &d.Unknown} {
+		slices.Sort(*names)
+		*names = slices.Compact(*names)
+	}
 	return d
 }
 
@@ -112,8 +128,9 @@ const (
 	Superseded          // it waits for a rejoin
 )
 
-// Sighting describes a former node that a cluster still awaits, or that runs although it was removed.
+// Sighting describes a former node that a cluster still awaits, or any other one that runs.
 type Sighting struct {
+	// FormerNode has only the name if the cluster has never had the node, or has given its name to another machine.
 	FormerNode
 	Presence Presence
 	CanTell  bool     // the node will learn that it is superseded, as far as the cluster knows

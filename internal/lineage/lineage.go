@@ -82,8 +82,8 @@ func RelationOf[M, T any](mine Keys[M], theirs Keys[T], matches func(M, T) bool)
 type Standing struct {
 	Origin       Origin `json:"origin,omitzero"`
 	SupersededBy Origin `json:"superseded_by,omitzero"` // the newest lineage that has superseded it; zero: none has
-	// AwaitsFormer says that some node of the former lineage has neither rejoined nor been removed.
-	AwaitsFormer bool `json:"awaits_former,omitempty"`
+	// TrustsFormer says that the keys of former lineages still count, because the cluster has not changed its own.
+	TrustsFormer bool `json:"trusts_former,omitempty"`
 }
 
 // IsSuperseded tells whether the node must not serve.
@@ -105,8 +105,12 @@ func (s Standing) Meet(r Relation, other Standing) Standing {
 		by = other.SupersededBy
 	case Successor:
 		by = other.Newest()
-	case Predecessor, Sibling:
-		if s.AwaitsFormer && other.Newest().After(s.Origin) {
+	case Predecessor: // its own lineage is older, whatever the clocks have said
+		if s.TrustsFormer && other.SupersededBy.After(s.Origin) {
+			by = other.SupersededBy
+		}
+	case Sibling:
+		if s.TrustsFormer && other.Newest().After(s.Origin) {
 			by = other.Newest()
 		}
 	}

@@ -12,6 +12,7 @@ var removers = map[string]string{
 	"it is in the node's state directory, under a name that only the node uses": `appliance.follow cluster.Adopt
 		cluster.WriteFile cluster.cancel cluster.commit cluster.dropTrees cluster.makeJournal cluster.putAside
 		cluster.shrink cluster.sweepTrees cluster.unused local.LoseState
+		cluster.loadSupersession
 		cluster.CompleteRejoin cluster.moveCatalog cluster.writeCatalog survivor.BeginAnew survivor.Loops
 		process.remove setup.identity setup.launch setup.movable`,
 	"it is in the state directory, in one of root's own directories, or is the LUKS file of the state": `vault.discard

@@ -2,7 +2,6 @@ package lineagesim
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -22,7 +21,7 @@ const (
 	dropsOlderKeys fault = "a new lineage keeps only the keys of the last one"
 	bothYield      fault = "a sibling is obeyed whatever its age"
 	overruleIsOld  fault = "a lineage need not be newer than the one that it overrules"
-	formerKeysLast fault = "former keys count after all former nodes are settled"
+	formerKeysLast fault = "former keys count after a change of the keys"
 	trustsMarks    fault = "mark numbers are compared although both sides have forced the volume"
 	rejoinsBlindly fault = "a rejoin does not ask for diverged replicas"
 )
@@ -33,7 +32,7 @@ type history struct {
 	keys    lineage.Keys[int]
 	left    *history          // the lineage from which it began
 	voters  map[*machine]bool // its nodes
-	awaited map[*machine]bool // its former nodes that have neither rejoined nor been removed
+	rekeyed bool              // it has changed its keys, so those of former lineages do not count
 	volume  catalog.Volume
 	leader  *machine // nil: nobody serves
 	writes  []int    // what its hosts can read
@@ -110,7 +109,7 @@ func (s *site) hasQuorum(m *machine) bool {
 
 func (s *site) standing(m *machine) lineage.Standing {
 	return lineage.Standing{Origin: m.of.origin, SupersededBy: m.supersededBy,
-		AwaitsFormer: len(m.of.awaited) > 0 || s.broken == formerKeysLast}
+		TrustsFormer: !m.of.rekeyed || s.broken == formerKeysLast}
 }
 
 func relation(m, other *machine) lineage.Relation {
@@ -127,8 +126,8 @@ func (s *site) hear(m, other *machine) {
 	if by == m.supersededBy {
 		return
 	}
-	if len(m.of.awaited) == 0 && other.of != m.of && !other.of.descendsFrom(m.of) {
-		s.fail("%s is stopped by former keys, although no former node is awaited", m.name)
+	if m.of.rekeyed && other.of != m.of && !other.of.descendsFrom(m.of) {
+		s.fail("%s is stopped by former keys, although its cluster has changed its keys", m.name)
 	}
 	m.supersededBy, m.wasTold = by, true
 	s.stats["nodes that were superseded"]++
@@ -200,13 +199,11 @@ func (s *site) begin(m *machine, left *history) {
 	s.count++
 	h := &history{origin: lineage.Origin{ID: first.Lineage, Base: first.Base, Time: clock, Node: m.name}, left: left,
 		keys:   lineage.Keys[int]{Present: []int{s.count}, Former: slices.Concat(left.keys.Present, left.keys.Former)},
-		voters: map[*machine]bool{m: true}, awaited: maps.Clone(left.voters), writes: m.writes, seq: m.replica.Seq}
+		voters: map[*machine]bool{m: true}, writes: m.writes, seq: m.replica.Seq}
 	h.isBlind = left != m.of && left.volume.Owns(m.replica.Pool, m.replica.Lineage)
 	if s.broken == dropsOlderKeys {
 		h.keys.Former = left.keys.Present
 	}
-	maps.Copy(h.awaited, left.awaited)
-	delete(h.awaited, m)
 	h.volume = catalog.Volume{ID: left.volume.ID, Name: "v", Lineage: ids.Lineage(s.rand.ID()),
 		Adopted: catalog.Adoption{Pool: m.replica.Pool, Lineage: m.replica.Lineage, NextMark: m.replica.Seq + 1,
 			Previous: left.volume.Lineage, Unrelated: !left.volume.Owns(m.replica.Pool, m.replica.Lineage),
@@ -243,7 +240,6 @@ func (s *site) rejoin(leader, m *machine) {
 	}
 	m.of, m.supersededBy, m.wasTold, h.voters[m] = h, lineage.Origin{}, false, true
 	m.writes, m.replica.Lineage, m.replica.Seq = h.writes, h.volume.Lineage, h.seq
-	delete(h.awaited, m)
 	s.stats["rejoins"]++
 }
 
@@ -259,7 +255,7 @@ func applied(st *catalog.State, b catalog.Body) *catalog.State {
 }
 
 // step does one thing at random.
-func (s *site) step(mayRemove bool) {
+func (s *site) step(mayRekey bool) {
 	s.now = s.now.Add(s.rand.Between(0, time.Minute))
 	m, other := s.machines[s.rand.Intn(len(s.machines))], s.machines[s.rand.Intn(len(s.machines))]
 	leads := m.of.leader == m
@@ -278,8 +274,8 @@ func (s *site) step(mayRemove bool) {
 		s.begin(m, m.of.left) // from an old backup
 	case n < 14 && leads && slices.Contains(s.reached(m), other):
 		s.rejoin(m, other)
-	case n == 14 && leads && mayRemove:
-		delete(m.of.awaited, other)
+	case n == 14 && leads && mayRekey:
+		m.of.rekeyed = true
 	case leads:
 		s.write(m)
 	default:
@@ -297,7 +293,7 @@ func (s *site) depose() {
 }
 
 // heal starts all machines in one network. Then only the newest lineage may be left, and those that it has no valid key
-// of: they await no former node, and it does not descend from them.
+// of: they have changed their keys, and it does not descend from them.
 func (s *site) heal() {
 	for _, m := range s.machines {
 		m.side = 0
@@ -320,7 +316,7 @@ func (s *site) heal() {
 		s.fail("the newest lineage, of %s, is superseded", newest.origin.Node)
 	}
 	for _, h := range s.all {
-		if left[h] && h != newest && (len(h.awaited) > 0 || newest.descendsFrom(h)) {
+		if left[h] && h != newest && (!h.rekeyed || newest.descendsFrom(h)) {
 			s.fail("the lineage of %s may serve beside that of %s", h.origin.Node, newest.origin.Node)
 		}
 	}
@@ -329,9 +325,9 @@ func (s *site) heal() {
 // run returns the statistics of a run, and the first rule that was broken in it.
 func run(seed uint64, broken fault) (map[string]int, error) {
 	s := newSite(seed, broken)
-	mayRemove := s.rand.Chance(0.3)
+	mayRekey := s.rand.Chance(0.3)
 	for range 300 {
-		s.step(mayRemove)
+		s.step(mayRekey)
 	}
 	s.heal()
 	return s.stats, s.err

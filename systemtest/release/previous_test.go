@@ -48,6 +48,11 @@ func TestPrevious(t *testing.T) {
 			(version == previousVersion) {
 			t.Errorf("the old program and a catalog of version %d: %v: %s", version, err, out)
 		}
+		st, isFinished := m.catalog(), version > previousVersion
+		if luns, names := st.LUNHistory.Used, st.TargetHistory.Names; (len(luns) > 0) != isFinished ||
+			(len(names) > 0) != isFinished {
+			t.Errorf("a catalog of version %d has the former LUNs %v and targets %v", version, luns, names)
+		}
 		if got := m.recent(); !reflect.DeepEqual(got, stored) {
 			t.Errorf("under %s the cluster has\n%+v\nand the old program has stored\n%+v", leader, got, stored)
 		}

@@ -87,7 +87,8 @@ func Decode(head []byte, sector int64) (t Table, ok bool) {
 // IsIntact tells whether the first Span bytes of a disk are a valid table, for sectors of either size, whose first
 // partition is ours and reaches up to an offset. A tool may have written it, or it may be from another disk.
 func IsIntact(head []byte, end int64) bool {
-	return IsMBR(head) && HasOurs(head, end) && slices.ContainsFunc([]int64{512, 4096}, func(sector int64) bool {
+	isOurTable := IsMBR(head) && head[mbrEntries+4] == protective && HasOurs(head, end)
+	return isOurTable && slices.ContainsFunc([]int64{512, 4096}, func(sector int64) bool {
 		return isValid(head[sector:], head[2*sector:])
 	})
 }

@@ -212,8 +212,8 @@ func (b RestoreDone) apply(s *State, c Command) (Result, error) {
 		e := *g.Export
 		e.Volume = v.ID
 		try(s.setExport(SetExport{Epoch: b.Epoch, Export: e}))
-		s.reuseTarget(v.ID) // A host may have waited since before the restore, with newer data in its cache.
 	}
+	s.reuseTarget(v) // A host may have waited since before the restore, with newer data in its cache.
 	for _, m := range g.Maps {
 		try(s.mapLUN(MapLUN{Epoch: b.Epoch, Volume: v.ID, Map: s.restoredMap(v.ID, m)}))
 	}

@@ -14,14 +14,15 @@ type HostLUNs struct {
 	ended   map[uint16]int  // for the numbers of the latest former maps: their places in that order, from 1
 }
 
-// LUNsOf returns the numbers of a host, as they concern the volume v. Until the upgrade is finished the catalog has no
-// history, and remembered takes its place: the former maps that the caller knows of.
+// LUNsOf returns the numbers of a host, as they concern the volume v. remembered has the maps that the caller knows to
+// have ended before the upgrade was finished, and that the catalog's history lacks. It is nil in Apply, because it
+// differs between nodes.
 func (s *State) LUNsOf(host string, v ids.Volume, remembered []FormerLUN) HostLUNs {
 	h := HostLUNs{taken: s.mappedTo(host), foreign: map[uint16]bool{}, ended: map[uint16]int{}}
-	iqns, former := s.Hosts[host].IQNs, s.LUNHistory.Former
+	iqns, former := s.Hosts[host].IQNs, slices.Concat(remembered, s.LUNHistory.Former)
 	var presumed []uint16
 	if s.Upgraded < IdentitiesSince {
-		former, presumed = remembered, gaps(h.taken)
+		presumed = gaps(h.taken)
 	}
 	for _, iqn := range iqns {
 		last := map[uint16]ids.Volume{} // zero: the volume is not known

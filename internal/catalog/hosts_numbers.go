@@ -23,6 +23,8 @@ const (
 	MaxCommonLUN = 254
 	// skippedLUNs is how many numbers a host is presumed to have got between a backup of the catalog and its restore.
 	skippedLUNs = 32
+	// maxGaps is how many free numbers of a host count as used where there is no history.
+	maxGaps = 32
 )
 
 // LUNHistory has the maps that have ended. It refers to initiators, because a host can be removed, and added again
@@ -144,11 +146,15 @@ func (s *State) mappedTo(host string) map[uint16]bool {
 }
 
 // gaps returns the free numbers below the highest one that is taken. Where there is no history, these count as used.
-// Numbers from MaxCommonLUN on are ignored, or the next volume would get one that some hosts do not look for.
+// Only the lowest maxGaps count, and numbers from MaxCommonLUN on are ignored. Otherwise one high number that an admin
+// has chosen would give the next volumes numbers that some hosts do not look for.
 func gaps(taken map[uint16]bool) (free []uint16) {
-	isBelow := false
-	for n := uint16(MaxCommonLUN - 1); n > 0; n-- {
-		if isBelow = isBelow || taken[n]; isBelow && !taken[n] {
+	highest := uint16(MaxCommonLUN - 1)
+	for highest > 0 && !taken[highest] {
+		highest--
+	}
+	for n := uint16(1); n < highest && len(free) < maxGaps; n++ {
+		if !taken[n] {
 			free = append(free, n)
 		}
 	}

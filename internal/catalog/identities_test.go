@@ -91,6 +91,40 @@ func TestNumbersWithoutHistory(t *testing.T) {
 	if n := s.ChooseLUN("h1", a.ID, nil); n != 4+skippedLUNs || !s.TargetHistory.Partial {
 		t.Errorf("after a restore the next LUN is %d, and names have the history %+v", n, s.TargetHistory)
 	}
+	if n := Survived(m.backup(), ids.NewLineage(), Keys{}, m.at).ChooseLUN("h1", a.ID, nil); n != 4 {
+		t.Errorf("after a forced quorum the next LUN is %d", n)
+	}
+}
+
+// TestRememberedNumbers: what a leader remembers from before the upgrade counts afterwards, unless the catalog knows of
+// a later map.
+func TestRememberedNumbers(t *testing.T) {
+	m, volume := withHosts(t, IdentitiesSince-1)
+	a, b := volume("a"), volume("b")
+	m.gets(a, "h1", 1)
+	m.do(UnmapLUN{1, a.ID, "h1"})
+	remembered := m.s.WithEnded(nil, a.ID, Mapping{Host: "h1", LUN: 1})
+	m.do(FinishUpgrade{To: IdentitiesSince})
+	get := func(forA, forB uint16) {
+		t.Helper()
+		x, y := m.s.ChooseLUN("h1", a.ID, remembered), m.s.ChooseLUN("h1", b.ID, remembered)
+		if x != forA || y != forB {
+			t.Errorf("the volumes get %d and %d, and not %d and %d", x, y, forA, forB)
+		}
+	}
+	get(1, 2)
+	m.do(MapLUN{1, b.ID, Mapping{Host: "h1", LUN: 1}})
+	m.do(UnmapLUN{1, b.ID, "h1"})
+	get(2, 1)
+}
+
+// TestHighNumberFromBefore: a high number that an admin has chosen leaves the next volumes low ones.
+func TestHighNumberFromBefore(t *testing.T) {
+	m, volume := withHosts(t, IdentitiesSince-1)
+	m.do(MapLUN{1, volume("a").ID, Mapping{Host: "h1", LUN: 250}})
+	m.gets(volume("b"), "h1", maxGaps+1)
+	m.do(FinishUpgrade{To: IdentitiesSince})
+	m.gets(volume("c"), "h1", maxGaps+2)
 }
 
 // TestAllNumbersUsed: a host that has had all numbers gets the one that has been free for the longest time.
@@ -201,4 +235,55 @@ func TestRestoredVolumeAndFormerDisks(t *testing.T) {
 	if !m.s.VolumeTarget(exported).Reused {
 		t.Error("hosts need not open the restored volume")
 	}
+}
+
+// TestRestoredVolumeExportedLater: hosts have to open a restored volume, whenever and under whatever name it is
+// exported. A new cluster does not know the names that they still have.
+func TestRestoredVolumeExportedLater(t *testing.T) {
+	m, volume := withHosts(t, IdentitiesSince)
+	m.do(offsite())
+	like := volume("like")
+	for restoredAs, exportedAs := range map[string]string{"a": "a", "b-restored": "b"} {
+		v, it := m.restoring(like, restoredAs, false, Restoring{Backup: BackupID{like.ID, ids.ID{1}}})
+		m.do(RestoreDone{Restore: it})
+		m.do(RenameVolume{1, v.ID, exportedAs})
+		m.do(SetExport{1, Export{Volume: v.ID, LUN: 1}})
+		if !m.s.VolumeTarget(m.s.Volumes[v.ID]).Reused {
+			t.Errorf("hosts need not open %s", exportedAs)
+		}
+	}
+}
+
+// TestOpenersLastAsLongAsTheDisk: the openers of a volume and of its snapshot survive a restore of the catalog, a
+// forced quorum and the trash, but not the end of their disk.
+func TestOpenersLastAsLongAsTheDisk(t *testing.T) {
+	m, volume := withHosts(t, IdentitiesSince)
+	m.s.TargetHistory.Partial = true
+	v, port := volume("a"), Opener{Initiator: "iqn.a"}
+	m.do(m.cut("s", v.ID))
+	x := m.s.Snapshots[v.ID][0]
+	m.do(SetExport{1, Export{Volume: v.ID, LUN: 1}})
+	m.do(ExportSnapshot{Epoch: 1, Volume: v.ID, Snapshot: x.ID,
+		Export: SnapshotExport{Target: "iqn.x:a:s", Host: "h1"}})
+	m.do(OpenTarget{ids.ID(v.ID), port})
+	m.do(OpenTarget{x.ID, port})
+	has := func(when string, s *State, ofVolume, ofSnapshot int) {
+		t.Helper()
+		a, b := s.TargetHistory.Names["a"], s.TargetHistory.Names["iqn.x:a:s"]
+		if !a.Reused || !b.Reused || len(a.Openers) != ofVolume || len(b.Openers) != ofSnapshot {
+			t.Errorf("%s: %+v and %+v", when, a, b)
+		}
+	}
+	has("after a restore", Restored(m.backup(), ids.NewLineage(), nil, m.at), 1, 1)
+	has("after a forced quorum", Survived(m.backup(), ids.NewLineage(), Keys{}, m.at), 1, 1)
+	before := m.s
+	m.s = before.clone()
+	m.s.deleteSnapshots(v.ID, func(*Snapshot) bool { return true })
+	has("without the snapshot", m.s, 1, 0)
+	m.do(RemoveExport{1, v.ID})
+	since := m.toTrash(v)
+	has("in the trash", m.s, 1, 0)
+	m.do(PurgeVolume{Volume: v.ID, Since: since})
+	has("after the purge", m.s, 0, 0)
+	has("in an earlier state", before, 1, 1)
 }

@@ -52,6 +52,7 @@ func (v *Volume) TimesLost() uint64 { return v.Losses % lossStep }
 // the number of the history.
 func Restored(old *State, lineage ids.Lineage, admin []byte, now time.Time) *State {
 	s := restored(old, lineage, admin, now)
+	s.skipLUNs()
 	s.appendEvents([]Event{{Index: s.Index, Time: now, Kind: "catalog-restored", Text: fmt.Sprintf(
 		"the catalog was restored from a backup of its index %d: %d volumes wait for volume force", s.Index,
 		len(s.Volumes)), Args: s.ownArgs(map[string]any{"index": s.Index, "count": len(s.Volumes)})}})
@@ -72,7 +73,8 @@ func restored(old *State, lineage ids.Lineage, admin []byte, now time.Time) *Sta
 	s.AtRest.Turn, s.AtRest.Locks, s.AtRest.Interrupt, s.AtRest.Spares = ids.Node{}, nil, false, nil
 	// The cluster that has made the backup may still have the home addresses.
 	s.Homes = nil
-	s.doubtIdentities()
+	// Other names may have been exported since.
+	s.TargetHistory.Partial = s.Upgraded >= IdentitiesSince
 	s.Access = nil // some tokens may have been revoked since the backup, and all of them name the former CA
 	s.Users = maps.Clone(s.Users)
 	for name, u := range s.Users {

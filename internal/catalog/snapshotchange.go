@@ -13,6 +13,13 @@ import (
 // This file applies the commands about snapshots of volumes (snapshots.go).
 
 func (s *State) setSnapshots(v ids.Volume, list []Snapshot) {
+	if len(list) < len(s.Snapshots[v]) {
+		for _, x := range s.Snapshots[v] {
+			if !slices.ContainsFunc(list, func(o Snapshot) bool { return o.ID == x.ID }) {
+				s.dropOpeners(x.ID)
+			}
+		}
+	}
 	all := map[ids.Volume][]Snapshot{}
 	maps.Copy(all, s.Snapshots)
 	all[v] = list

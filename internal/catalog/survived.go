@@ -9,7 +9,8 @@ import (
 
 // Survived returns the first state of the new history that the last survivor of a cluster begins from its own log. It
 // is Restored, except for what that drops only because a backup may be old, or its cluster may still run: the admin
-// token, the tokens of programs, the passwords and the home addresses stay. keys are the new keys of the nodes.
+// token, the tokens of programs, the passwords and the home addresses stay, and no LUN numbers are skipped. keys are
+// the new keys of the nodes.
 func Survived(old *State, lineage ids.Lineage, keys Keys, now time.Time) *State {
 	s := restored(old, lineage, old.Admin, now)
 	s.appendEvents([]Event{{Index: s.Index, Time: now, Kind: "catalog-restored",

@@ -130,16 +130,32 @@ func (s *State) claimTarget(name string, disk ids.ID) {
 	}
 	u, known := s.TargetHistory.Names[name]
 	if u.Disk != disk {
-		u = TargetUse{Disk: disk, Reused: known || s.TargetHistory.Partial}
+		// A restored volume may get a name that it had in another cluster.
+		isRestored := !s.Volumes[ids.Volume(disk)].RestoredFrom.IsZero()
+		u = TargetUse{Disk: disk, Reused: known || s.TargetHistory.Partial || isRestored}
 	}
 	u.Index = s.Index
 	s.setTargetUse(name, u)
 }
 
-// reuseTarget makes hosts open an exported volume again before they use it.
-func (s *State) reuseTarget(v ids.Volume) {
-	if _, exported := s.Exports[v]; exported && s.Upgraded >= IdentitiesSince {
-		s.setTargetUse(targetKey(s.Volumes[v].Name), TargetUse{Disk: ids.ID(v), Index: s.Index, Reused: true})
+// reuseTarget makes hosts open a volume again before they use it, also if it is exported only later.
+func (s *State) reuseTarget(v Volume) {
+	if v.Share || s.Upgraded < IdentitiesSince {
+		return
+	}
+	name, disk := targetKey(v.Name), ids.ID(v.ID)
+	if present := s.presentTargets()[name]; present.IsZero() || present == disk {
+		s.setTargetUse(name, TargetUse{Disk: disk, Index: s.Index, Reused: true})
+	}
+}
+
+// dropOpeners removes the openers of a disk that is deleted for good. Its targets stay known.
+func (s *State) dropOpeners(disk ids.ID) {
+	for name, u := range s.TargetHistory.Names {
+		if len(u.Openers) > 0 && u.Disk == disk {
+			u.Openers = nil
+			s.setTargetUse(name, u)
+		}
 	}
 }
 
@@ -183,11 +199,4 @@ func (s *State) beginTargetHistory() {
 	for name, disk := range disks {
 		s.TargetHistory.Names[name] = TargetUse{Disk: disk, Index: s.Index}
 	}
-}
-
-// doubtIdentities is called when the catalog is restored from a backup, which lacks the names and numbers that hosts
-// have got after it.
-func (s *State) doubtIdentities() {
-	s.TargetHistory.Partial = s.Upgraded >= IdentitiesSince
-	s.skipLUNs()
 }

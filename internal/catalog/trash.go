@@ -253,6 +253,7 @@ func (s *State) erase(v Volume) {
 	s.endOutcomes(v.ID)
 	s.setSnapshots(v.ID, nil)
 	s.forgetBackups(v.ID)
+	s.dropOpeners(ids.ID(v.ID))
 	s.Deleted = keep(s.Deleted, MaxDeleted, v.ID)
 	s.release(v.Source)
 }

@@ -216,3 +216,12 @@ var (
 	// ErrReset is the cause when a TARGET COLD RESET ended the session.
 	ErrReset = errors.New("target: the target was reset")
 )
+
+// fewResponses is more than Linux can have got before it has looked for a disk, also after redirections.
+const fewResponses = 16
+
+// ContinuesSession reports whether Linux logs in again for a session in which it may have found a disk. Its ISIDs
+// begin with these bytes, and it goes on counting the responses.
+func (l Login) ContinuesSession() bool {
+	return [3]byte(l.ISID[:3]) == [3]byte{0x00, 0x02, 0x3d} && l.ExpStatSN > fewResponses
+}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/block/blocktest"
+	"github.com/pmsapp/pmsapp/internal/iscsi"
+	"github.com/pmsapp/pmsapp/target"
 )
 
 // cached is a device that can report a volatile cache. It records the flushes and FUA writes that it gets.
@@ -172,5 +174,26 @@ func TestCacheThatHostMisses(t *testing.T) {
 		writes(r.host("new"), "in a new session, without", false)
 		r.good(r.do(shows, nil, 64))
 		writes(r, "after", false)
+
+		linux := func(responses uint32) *rig {
+			h := *r
+			h.nexus = r.target.Nexus(target.Login{Initiator: "iqn.linux", ISID: iscsi.ISID{0x00, 0x02, 0x3d},
+				ExpStatSN: responses})
+			h.attention(0x2900)
+			return &h
+		}
+		writes(linux(0), "in a new session of Linux, without", false)
+		again, idle := linux(1000), linux(1000)
+		again.good(again.do(cdb(0x12, 0, 0, 0, 36), nil, 36)) // as multipathd does
+		writes(again, "when Linux has logged in again, before", true)
+		again.good(again.do(shows, nil, 64))
+		writes(again, "when Linux has logged in again, after", false)
+
+		d.volatile = false
+		if err := r.lu.Serve(d, r.keeper); err != nil {
+			t.Fatal(err)
+		}
+		idle.attention(0x2a01)
+		writes(idle, "with no cache, and without", false)
 	}
 }

@@ -246,7 +246,7 @@ func (c *io) good() {
 func (c *io) submit(op block.Op, lba, n uint64, data []byte, fua bool) {
 	c.left.Store(1)
 	c.req.Op, c.req.Off, c.req.Len = op, int64(lba<<c.st.shift), int64(n<<c.st.shift)
-	c.req.Data, c.req.FUA, c.req.Err = data, fua || c.kind.changes() && c.unit.missesCache(), nil
+	c.req.Data, c.req.FUA, c.req.Err = data, fua || c.kind.changes() && c.missesCache(), nil
 	c.req.MayRetain, c.req.Trace = c.kind == kWrite, c.task.Trace
 	if c.kind == kRead {
 		c.req.Burst = c.burst()

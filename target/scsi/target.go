@@ -157,7 +157,7 @@ func (x *Nexus) exchange(luns map[uint16]*LU) (lost []*LU) {
 	for n, lu := range luns {
 		if _, ok := x.units[n]; !ok {
 			f := &flight{nexus: x.ports, attention: lu.join(), writer: writer{windows: windowsName(x.login.Initiator)}}
-			f.cacheSeen.Store(lu.cacheSwitches.Load())
+			f.cacheSeen.Store(lu.cacheSeenAt(x.login))
 			if first { // The host has just logged in, so it cannot have sent anything before the service began.
 				f.proof.service = lu.state.Load().service
 			}

@@ -1,10 +1,27 @@
 package scsi
 
+import (
+	"math"
+
+	"github.com/pmsapp/pmsapp/target"
+)
+
 // A host asks for the write cache when it finds a disk, and Linux does not ask again after a unit attention. If the
 // cache is switched on later, such a host never flushes. So its writes stay durable until it shows that it knows.
 
-// missesCache tells whether the unit has got a write cache of which the session's host may not know.
-func (u unit) missesCache() bool { return u.flight.cacheSeen.Load() != u.lu.cacheSwitches.Load() }
+// cacheSeenAt returns flight.cacheSeen for a new session. Linux does not ask either when it logs in again by itself,
+// and the cache may have been switched on at any time since it found the disk, also at another node.
+func (lu *LU) cacheSeenAt(l target.Login) uint64 {
+	if l.ContinuesSession() {
+		return math.MaxUint64
+	}
+	return lu.cacheSwitches.Load()
+}
+
+// missesCache tells whether the unit has a write cache of which the command's host may not know.
+func (c *io) missesCache() bool {
+	return c.st.geo.Volatile && c.unit.flight.cacheSeen.Load() != c.unit.lu.cacheSwitches.Load()
+}
 
 // seeCache is called when the host reads the caching mode page, or flushes.
 func (u unit) seeCache() {

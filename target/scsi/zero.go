@@ -60,7 +60,7 @@ func (c *io) writeSame() (sense, bool) {
 // Submit has returned.
 func (c *io) submitMore() {
 	c.req.Err = nil
-	more, dev, durable := c.more, c.st.dev, c.unit.missesCache()
+	more, dev, durable := c.more, c.st.dev, c.missesCache()
 	c.left.Store(int32(len(more)))
 	for i := range more {
 		more[i].FUA = more[i].FUA || durable

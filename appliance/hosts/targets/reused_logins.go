@@ -16,12 +16,8 @@ import (
 // has opened the present disk may use it (docs/adr/reused-identities.md). This file decides what is known of a host at
 // its login, and reused_commands.go what its commands show.
 
-const (
-	// maxCutOff bounds Registry.cutOff.
-	maxCutOff = 4096
-	// fewResponses is more than Linux can have got before it has looked for a disk, also after redirections.
-	fewResponses = 16
-)
+// maxCutOff bounds Registry.cutOff.
+const maxCutOff = 4096
 
 var errFormerDisk = &target.Refusal{Status: iscsi.LoginForbidden,
 	Why: "it still has the disk that this target led to before: stop using that disk, log out, and log in again"}
@@ -42,12 +38,6 @@ func openerOf(l target.Login) Opener {
 
 // isRandom reports whether an ISID has the type for random values (RFC 7143, 11.12.5).
 func isRandom(id iscsi.ISID) bool { return id[0]>>6 == 2 }
-
-// continuesSession reports whether Linux logs in again for a session in which it may have found a disk. Its ISIDs
-// begin with these bytes, and it goes on counting the responses.
-func continuesSession(l target.Login) bool {
-	return [3]byte(l.ISID[:3]) == [3]byte{0x00, 0x02, 0x3d} && l.ExpStatSN > fewResponses
-}
 
 // portAtTarget identifies a session of a host across logins, if the host keeps its ISID.
 type portAtTarget struct {
@@ -135,7 +125,7 @@ func (r *Registry) checkFor(l target.Login, w *view, isCurrent bool) (*diskCheck
 		return nil, target.ErrUnavailable
 	case !c.isNew && !c.hadOther && !(w.isReused && isRandom(l.ISID)):
 		return nil, nil
-	case continuesSession(l):
+	case l.ContinuesSession():
 		return nil, errFormerDisk
 	}
 	return c, nil

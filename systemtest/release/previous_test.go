@@ -163,13 +163,21 @@ func (m *mixture) reuseIdentities(programs ...string) {
 	}
 }
 
-// secondWindowsHost lets two Windows hosts write to a new volume. Status warns of that, also if no write is refused.
+// secondWindowsHost lets two Windows hosts write to a new, exclusive volume. Status warns of that, also if no write is
+// refused.
 func (m *mixture) secondWindowsHost(volume string, isRefused bool) {
 	m.t.Helper()
 	ctx := m.t.Context()
 	m.granted(func(ctx context.Context) error {
-		_, err := m.c.Client().CreateVolume(ctx, api.NewVolume{Name: volume, Size: 1 << 20, Replicas: 2,
-			Export: &api.NewExport{}})
+		_, err := m.c.Client().CreateVolume(ctx, api.NewVolume{Name: volume, Size: 1 << 20, Replicas: 2})
+		return err
+	})
+	m.granted(func(ctx context.Context) error {
+		_, err := m.c.Client().SetUse(ctx, volume, api.UseExclusive)
+		return err
+	})
+	m.granted(func(ctx context.Context) error {
+		_, err := m.c.Client().Export(ctx, new(api.NewExport).LUN(volume))
 		return err
 	})
 	for i, name := range []string{"hv1", "hv2"} {

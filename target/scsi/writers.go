@@ -83,7 +83,7 @@ func (a *arbiter) admitWrite(f *flight) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if w.windows != "" && !isCoordinated(a.gate.Load().cur) {
-		if w.refused = w.outdated && a.guardsMounts.Load(); w.refused {
+		if w.refused = w.outdated && a.guardsMounts.Load() && !a.isOwnedBy(w.windows); w.refused {
 			return false
 		}
 		w.owns.Store(true)
@@ -101,6 +101,16 @@ func (a *arbiter) admitWrite(f *flight) bool {
 func (a *arbiter) isOwnedByOther(f *flight) bool {
 	for o := range a.flights {
 		if !o.gone && o.writer.owns.Load() && o.writer.competes(&f.writer) {
+			return true
+		}
+	}
+	return false
+}
+
+// isOwnedBy tells whether a Windows host has mounted the unit by any of its paths. Called with mu.
+func (a *arbiter) isOwnedBy(windows string) bool {
+	for o := range a.flights {
+		if !o.gone && o.writer.owns.Load() && o.writer.windows == windows {
 			return true
 		}
 	}

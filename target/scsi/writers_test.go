@@ -51,6 +51,20 @@ func TestSecondWindowsHost(t *testing.T) {
 	again.good(again.put())
 }
 
+// TestSecondPathOfOwner: a host that owns the disk by a new session may write by its older sessions, too.
+func TestSecondPathOfOwner(t *testing.T) {
+	r := newRig(t)
+	r.lu.GuardMounts(true)
+	first, older := r.host(hv1), r.host(hv2)
+	first.good(first.put())
+	first.nexus.End(nil)
+	older.sense(older.put(), 7, 0x2700)
+	newer := r.host(hv2)
+	newer.good(newer.put())
+	older.good(older.put())
+	r.wantWriters([]string{hv2}, nil)
+}
+
 // TestWindowsHostsThatMayWrite has the second writers that are not refused.
 func TestWindowsHostsThatMayWrite(t *testing.T) {
 	for name, c := range map[string]struct {

@@ -27,11 +27,12 @@ var SeveralWriters = Of[WriteConflict]{
 	text: func(s Subject, a WriteConflict) string {
 		if len(a.Writers) > 1 {
 			return fmt.Sprintf("%s write to %s without reservations, which destroys NTFS and ReFS: disconnect all "+
-				"but one and check its file system, or form a failover cluster", say.Names(a.Writers), s)
+				"but one and check its file system, or form a failover cluster; a second host is refused only after "+
+				"pmsapp volume set %s --use exclusive", say.Names(a.Writers), s, s.Name)
 		}
-		return fmt.Sprintf("the writes of %s to %s are refused, because another Windows host has had it mounted "+
-			"meanwhile: take the disk offline there, and disconnect it; for a failover cluster, run pmsapp volume "+
-			"set %s --use shared", say.Names(a.Refused), s, s.Name)
+		return fmt.Sprintf("the writes of %s to %s are refused, because it is exclusive and another Windows host "+
+			"has had it mounted meanwhile: take the disk offline there, and disconnect it; for a failover cluster, "+
+			"run pmsapp volume set %s --use shared", say.Names(a.Refused), s, s.Name)
 	},
 }
 

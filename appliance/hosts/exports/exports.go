@@ -39,12 +39,13 @@ func isPresumed(s *catalog.State, v catalog.Volume) bool {
 }
 
 // guardedSince is the version of the catalog from which on all nodes refuse a second Windows host. Until the upgrade is
-// finished there is only the warning, so that an admin can mark the volumes that such hosts share on purpose.
+// finished there is only the warning, so that a failover does not change who may write.
 const guardedSince = 17
 
-// isGuarded reports whether only one Windows host may write to a volume without reservations.
+// isGuarded reports whether only one Windows host may write to a volume without reservations. An admin has to ask for
+// that, because the validation of a failover cluster and Oracle's ASM write from several hosts on purpose.
 func isGuarded(s *catalog.State, v catalog.Volume) bool {
-	return v.Use != catalog.UseShared && s.MayWrite(guardedSince) == nil
+	return v.Use == catalog.UseExclusive && s.MayWrite(guardedSince) == nil
 }
 
 // unit returns a volume as hosts see it.

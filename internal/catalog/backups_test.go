@@ -114,7 +114,8 @@ func TestNeverHalfAVolume(t *testing.T) {
 		"it takes the volume from hosts": `remove-export take-away unexport-share unexport-snapshot unmap-lun
 			withdraw`,
 		"it is about replicas": `add-member add-replica begin-copy cancel-pool-move drop-replica force-volume
-			forget-replica move-to-pool recall-replica remove-member rescue retire-replica scrubbed served
+			forget-replica move-to-pool recall-replica remove-member rescue retire-replica rival-force
+			scrubbed served
 			set-durability set-volatile set-volume-class set-wanted switch-pool relocate-replica`,
 		"it is about the trash, which the volume skips": `delete-volume keep-volume purge-for-room purge-volume
 			restore-volume wake-trashed`,

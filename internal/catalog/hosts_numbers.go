@@ -116,7 +116,7 @@ func (s *State) beginLUNHistory() {
 	}
 }
 
-// skipLUNs is called when the catalog is restored from a backup, which lacks the numbers that were given out after it.
+// skipLUNs is called for a new lineage, which may lack the numbers that the former one has given out last.
 func (s *State) skipLUNs() {
 	if s.Upgraded < IdentitiesSince {
 		return

@@ -91,7 +91,7 @@ func TestNumbersWithoutHistory(t *testing.T) {
 	if n := s.ChooseLUN("h1", a.ID, nil); n != 4+skippedLUNs || !s.TargetHistory.Partial {
 		t.Errorf("after a restore the next LUN is %d, and names have the history %+v", n, s.TargetHistory)
 	}
-	if n := Survived(m.backup(), ids.NewLineage(), Keys{}, m.at).ChooseLUN("h1", a.ID, nil); n != 4 {
+	if n := Survived(m.backup(), ids.NewLineage(), Keys{}, m.at).ChooseLUN("h1", a.ID, nil); n != 4+skippedLUNs {
 		t.Errorf("after a forced quorum the next LUN is %d", n)
 	}
 }

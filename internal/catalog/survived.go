@@ -9,10 +9,10 @@ import (
 
 // Survived returns the first state of the new history that the last survivor of a cluster begins from its own log. It
 // is Restored, except for what that drops only because a backup may be old, or its cluster may still run: the admin
-// token, the tokens of programs, the passwords and the home addresses stay, and no LUN numbers are skipped. keys are
-// the new keys of the nodes.
+// token, the tokens of programs, the passwords and the home addresses stay. keys are the new keys of the nodes.
 func Survived(old *State, lineage ids.Lineage, keys Keys, now time.Time) *State {
 	s := restored(old, lineage, old.Admin, now)
+	s.skipLUNs() // the other nodes may have given out numbers without this one
 	s.appendEvents([]Event{{Index: s.Index, Time: now, Kind: "catalog-restored",
 		Text: "the last survivor has begun the cluster anew: the other nodes have to rejoin",
 		Args: s.ownArgs(map[string]any{"case": "survived", "index": s.Index, "count": len(s.Volumes)})}})

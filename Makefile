@@ -46,7 +46,9 @@ appliance:
 	@GO="$(GO)" packaging/image/make $(ARCH) $(KIND)
 
 # Three nodes on 127.0.0.1 to 127.0.0.3; the leader is killed while a LUN is written and files are copied into a share. ONCE=1, IMAGE=path and DATA=dir are pmsapp demo's.
-demo: build
+demo:
+	@echo "Compiling pmsapp. The first time, Go downloads its modules, and all this takes several minutes."
+	$(ROOMY) $(GO) build -o bin/pmsapp ./cmd/pmsapp
 	@bin/pmsapp demo
 
 deps:

@@ -30,14 +30,18 @@ func TestDecisionsAreListed(t *testing.T) {
 	}
 }
 
-// TestChangelog: no version has more than 40 items, and what can break a script comes first.
+// TestChangelog: what can break a script comes first, and an item of the next version is too short for several
+// changes. The items that scripts_test.go knows by their digests stay as they are.
 func TestChangelog(t *testing.T) {
 	versions := strings.Split(read(t, "CHANGELOG.md"), "\n## ")[1:]
+	for _, item := range strings.Split(versions[0], "\n- ")[1:] {
+		item, _, _ = strings.Cut(item, "\n\n")
+		if len(item) > 300 && !strings.HasPrefix(item, "**Not undone:**") {
+			t.Errorf("give each change an item of its own: %s", item)
+		}
+	}
 	for _, text := range versions {
 		name, _, _ := strings.Cut(text, "\n")
-		if n := strings.Count(text, "\n- "); n > 40 {
-			t.Errorf("version %s has %d items", name, n)
-		}
 		if at := strings.Index(text, "\n### Changes that can break scripts"); at > strings.Index(text, "\n### ") {
 			t.Errorf("version %s does not begin with the changes that can break scripts", name)
 		}

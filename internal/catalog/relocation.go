@@ -3,6 +3,7 @@ package catalog
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -23,6 +24,8 @@ type RelocateReplica struct {
 	Ahead bool `json:"Ahead,omitempty"`
 	// Repeat asks for a move to Listed, if the catalog allows one.
 	Repeat bool `json:"Repeat,omitempty"`
+	// Lost says that Listed is absent. It may come back with a replica that is ahead, so it is kept in Gone.
+	Lost bool `json:"Lost,omitempty"`
 }
 
 func (RelocateReplica) kind() Kind { return "relocate-replica" }
@@ -34,8 +37,14 @@ func (b RelocateReplica) apply(s *State, c Command) (Result, error) {
 	if slices.ContainsFunc(v.InSync, func(p Place) bool { return p.Pool == b.Listed }) {
 		return Result{}, fmt.Errorf("the replica of %s is in sync: %w", v.Name, ErrInUse)
 	}
+	listed, _ := v.BehindIn(b.Listed)
 	if v, err = s.relocate(v, b.Listed, b.Found); err != nil {
 		return Result{}, err
+	}
+	if b.Lost {
+		n, _ := s.nodeWith(b.Found)
+		v.Gone, v.Behind = append(slices.Clone(v.Gone), Place{n.ID, b.Listed}), append(slices.Clone(v.Behind), listed)
+		v.updateBehind(nil, time.Time{})
 	}
 	for i := range v.Behind { // relocate has copied the list
 		if x := &v.Behind[i]; x.Pool == b.Found && b.Ahead {

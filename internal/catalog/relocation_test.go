@@ -50,3 +50,22 @@ func TestRelocateReplica(t *testing.T) {
 		t.Errorf("after the force: %+v", x)
 	}
 }
+
+// TestRelocateFromLostPool: a pool that is absent becomes a former place, and keeps what shows that it is ahead.
+func TestRelocateFromLostPool(t *testing.T) {
+	m, n, v := clones(t)
+	listed, found := n[0].Pools[0].ID, ids.NewPool()
+	n[0].Pools = append(n[0].Pools, Pool{ID: found, Path: "/q"})
+	m.do(PutNode{Node: n[0]})
+	m.do(FinishUpgrade{To: Version})
+	version := func() uint64 { return m.s.Volumes[v.ID].Version }
+	m.do(RemoveMember{Epoch: 1, Volume: v.ID, Version: version(), Node: n[0].ID})
+	m.do(Served{Epoch: 1, Volumes: []VolumeVersion{{Volume: v.ID, Version: version(), NextMark: 7}}})
+	m.do(RelocateReplica{Epoch: 1, Volume: v.ID, Version: version(), Listed: listed, Found: found, Lost: true})
+	m.do(BeginCopy{Epoch: 1, Volume: v.ID, Pool: found})
+	m.do(AddMember{Epoch: 1, Volume: v.ID, Version: version(), Node: n[0].ID})
+	x := m.s.Volumes[v.ID]
+	if b, _ := x.BehindIn(listed); !slices.Equal(x.Gone, []Place{{n[0].ID, listed}}) || b.NextMark != 7 {
+		t.Errorf("%+v", x)
+	}
+}

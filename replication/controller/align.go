@@ -25,6 +25,11 @@ func (s *snapshots) align(i *inventory) {
 		return // refreshNode is called when the next session is open, and refreshPool when the pool is fenced later
 	case isForeign && s.leader.isMisplaced(tv, p):
 		return // the replica is asked when it is relocated; until then the catalog keeps its snapshots on record
+	case isForeign && s.leader.mayBeMisplaced(tv, p): // its snapshots stay on record until that is known
+		i.retry.later(s.now, resyncMin, resyncMin)
+		s.at(i.retry.next)
+		s.enqueue(i)
+		return
 	case isForeign && (rep.Spec.Volume.IsZero() || rep.Foreign):
 		i.state, i.cuts = cutsUnreadable, nil
 	case !i.isKnown():

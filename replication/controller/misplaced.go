@@ -2,6 +2,7 @@ package controller
 
 import (
 	"slices"
+	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
@@ -14,7 +15,7 @@ import (
 // misplaced returns where the replica really is that the catalog lists at p. ok is false if it is not misplaced.
 func (f *fence) misplaced(tv *catalog.Volume, p catalog.Place) (at catalog.Place, ok bool) {
 	n := f.nodes[p.Node]
-	if n == nil || tv.Foreign || n.pools[p.Pool] != nil && n.pools[p.Pool].Busy {
+	if n == nil || tv.Foreign || slices.Contains(tv.Gone, p) || n.pools[p.Pool] != nil && n.pools[p.Pool].Busy {
 		return p, false
 	}
 	best, isFound := f.replicaAt(p, tv.ID)
@@ -44,6 +45,12 @@ func isBetter(tv *catalog.Volume, a, b peer.FencedReplica) bool {
 func (c *Core) isMisplaced(tv *catalog.Volume, p catalog.Place) bool {
 	_, ok := c.r.misplaced(tv, p)
 	return ok
+}
+
+// mayBeMisplaced tells whether the replica has vanished from the fenced pool p, and another pool is waited for.
+func (c *Core) mayBeMisplaced(tv *catalog.Volume, p catalog.Place) bool {
+	_, isAwaited := c.awaitedPool(tv, p)
+	return isAwaited
 }
 
 // asFound returns the volume as it would be after the relocation of its replica at p, and the place of that replica.
@@ -87,6 +94,19 @@ func (c *Core) keepsMisplaced(tv *catalog.Volume, p catalog.Place) bool {
 	return ok && !holds(tv.InSync, p.Node) && (c.mayRelocate(at) || !c.isDispensable(tv, p))
 }
 
+// isStuckMisplaced tells whether the pool p has been absent for a while, and its misplaced replica can be neither
+// relocated nor replaced. No resync is considered for such a replica, so none records the obstacle.
+func (c *Core) isStuckMisplaced(tv *catalog.Volume, p catalog.Place) bool {
+	since, isAway := c.auto.away[p.Pool]
+	at, _ := c.r.misplaced(tv, p)
+	return isAway && !c.isThere(p) && c.now >= since+lastingObstacle && c.keepsMisplaced(tv, p) && !c.mayRelocate(at)
+}
+
+// describeMisplaced says for people that a replica was found at another place.
+func (c *Core) describeMisplaced(at catalog.Place) string {
+	return "its replica is in pool " + c.view.PoolPath(at.Pool) + ", as after a rollback to before a move"
+}
+
 // fixMisplaced does the next step for the misplaced replicas of a served volume. It returns whether it has begun one.
 func (c *Core) fixMisplaced(v *vol, tv *catalog.Volume) bool {
 	c.noteRelocation(v, tv)
@@ -94,6 +114,10 @@ func (c *Core) fixMisplaced(v *vol, tv *catalog.Volume) bool {
 		at, ok := c.r.misplaced(tv, p)
 		rs := v.resyncOf(p.Node)
 		if !ok || holds(tv.InSync, p.Node) || rs != nil && rs.running || !c.isThere(p) && !c.countsAsLost(p) {
+			continue
+		}
+		if until := c.otherPoolsDue(at); !c.isThere(p) && c.now < until {
+			c.r.places.by(until)
 			continue
 		}
 		if c.snapshots.isUnrescued(tv, at) {
@@ -119,7 +143,7 @@ func (c *Core) fixMisplaced(v *vol, tv *catalog.Volume) bool {
 // relocate proposes that the catalog lists the replica at the place where it was found.
 func (c *Core) relocate(v *vol, tv *catalog.Volume, p, at catalog.Place) {
 	b := catalog.RelocateReplica{Epoch: c.r.epoch, Volume: tv.ID, Version: tv.Version, Listed: p.Pool, Found: at.Pool,
-		Ahead: c.isMisplacedAhead(tv, p), Repeat: c.isThere(p)}
+		Ahead: c.isMisplacedAhead(tv, p), Repeat: c.isThere(p), Lost: !c.isThere(p)}
 	v.change.relocation = &b
 	c.proposeChange(v, nil, b)
 }
@@ -158,21 +182,34 @@ func (c *Core) awaitsPlacement(tv *catalog.Volume, rs *resync, p catalog.Place) 
 		case !c.isDispensable(tv, p):
 			cause = CauseMisplaced
 		}
-		rs.block(cause, "its replica is in pool "+c.view.PoolPath(at.Pool)+", as after a rollback to before a move")
+		rs.block(cause, c.describeMisplaced(at))
 		return true
 	}
-	isAway := func(q catalog.Place) bool { return !c.isThere(q) }
-	if b, _ := tv.BehindIn(p.Pool); !b.Complete() || c.r.hasReplica(p, tv.ID) ||
-		!slices.ContainsFunc(c.r.nodes[p.Node].places(), isAway) {
-		return false
+	q, isAwaited := c.awaitedPool(tv, p)
+	if isAwaited { // no cause: the wait ends by itself, and an absent pool has its own warning
+		rs.block("", "its replica has vanished, and it waits for pool "+c.view.PoolPath(q.Pool)+", which may have it")
+		c.r.resync.by(c.otherPoolsDue(p))
 	}
-	if rs.poolsUntil == 0 {
-		rs.poolsUntil = c.now + missingPause
+	return isAwaited
+}
+
+// awaitedPool returns a pool that is absent or busy, and may have the replica that has vanished from the fenced pool p.
+func (c *Core) awaitedPool(tv *catalog.Volume, p catalog.Place) (q catalog.Place, isAwaited bool) {
+	if b, _ := tv.BehindIn(p.Pool); !b.Complete() || c.r.hasReplica(p, tv.ID) || c.now >= c.otherPoolsDue(p) {
+		return q, false
 	}
-	if c.now < rs.poolsUntil {
-		c.r.resync.by(rs.poolsUntil)
+	for _, q := range c.r.nodes[p.Node].places() {
+		if !c.isThere(q) {
+			return q, true
+		}
 	}
-	return c.now < rs.poolsUntil
+	return q, false
+}
+
+// otherPoolsDue returns until when the node of the fenced pool p may take to show its other pools. The time for which
+// the whole node was away does not count: a rollback takes long, and then the pools appear one after the other.
+func (c *Core) otherPoolsDue(p catalog.Place) time.Duration {
+	return c.fencedPool(p).fencedAt + c.snapshots.lostAfter()
 }
 
 // places returns the pools that a node has according to the catalog.

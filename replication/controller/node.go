@@ -70,7 +70,8 @@ type node struct {
 type pool struct {
 	peer.FencedPool
 	replicas map[ids.Volume]peer.FencedReplica
-	order    []ids.Volume // the keys of replicas, in the order of the answers
+	order    []ids.Volume  // the keys of replicas, in the order of the answers
+	fencedAt time.Duration // when it was first fenced in this session
 }
 
 // adoptNodes updates the list of nodes from the catalog.
@@ -230,11 +231,14 @@ func (c *Core) merge(n *node, f peer.Fenced) bool {
 	}
 	for i := range f.Pools {
 		fp := f.Pools[i]
-		p := n.pools[fp.Pool]
+		p, wasFenced := n.pools[fp.Pool], n.fencedNow(fp.Pool)
 		if p == nil {
 			p = &pool{replicas: make(map[ids.Volume]peer.FencedReplica, len(fp.Replicas))}
 			n.pools[fp.Pool] = p
 			n.listed = append(n.listed, fp.Pool)
+		}
+		if !wasFenced {
+			p.fencedAt = c.now
 		}
 		p.FencedPool = fp
 		for _, rep := range fp.Replicas {

@@ -27,10 +27,9 @@ type resync struct {
 	err     string     // why the last attempt failed, or why the next one cannot begin; empty: nothing is wrong
 	source  awaited    // for the replica of a clone: the source, which its pool is to get first
 
-	began      time.Duration // when the latest attempt began
-	failed     failures
-	obstacle   obstacle
-	poolsUntil time.Duration // until when other pools of the node are waited for; 0: they were not yet
+	began    time.Duration // when the latest attempt began
+	failed   failures
+	obstacle obstacle
 }
 
 // maxFull is how many attempts may fail because the pool is full. After that the replica is brought back without

@@ -50,6 +50,8 @@ type leader interface {
 	replicaAt(catalog.Place, ids.Volume) (rep peer.FencedReplica, isFound bool)
 	// isMisplaced tells whether a replica is in another pool than the catalog says.
 	isMisplaced(*catalog.Volume, catalog.Place) bool
+	// mayBeMisplaced tells whether a replica has vanished, and a pool that may have it is still waited for.
+	mayBeMisplaced(*catalog.Volume, catalog.Place) bool
 	// countsAsLost tells whether a replica has been out of reach for so long that it is given up with its snapshots.
 	countsAsLost(catalog.Place) bool
 	// isRemoving tells whether a node is being removed from the cluster.

@@ -121,7 +121,7 @@ func (c *Core) causeOf(tv *catalog.Volume, n ids.Node, err error) Cause {
 }
 
 // troubles returns the lasting reasons why a served volume lacks replicas in sync, at most one for each node. A pool
-// that is out of reach is none of them.
+// that is out of reach is none of them, unless a misplaced replica keeps it from being replaced.
 func (c *Core) troubles(v *vol, tv *catalog.Volume) (out []Trouble) {
 	if v.stage != open {
 		return nil
@@ -129,6 +129,9 @@ func (c *Core) troubles(v *vol, tv *catalog.Volume) (out []Trouble) {
 	for _, p := range tv.Replicas {
 		rs := v.resyncOf(p.Node)
 		switch {
+		case c.isStuckMisplaced(tv, p) && !c.parting(tv, p.Node):
+			at, _ := c.r.misplaced(tv, p)
+			out = append(out, Trouble{p.Node, CauseMisplaced, c.describeMisplaced(at)})
 		case rs == nil || holds(tv.InSync, p.Node) || !c.isThere(p) || c.parting(tv, p.Node):
 		case rs.obstacle.cause != "" && c.now >= rs.obstacle.since+lastingObstacle:
 			out = append(out, Trouble{p.Node, rs.obstacle.cause, rs.err})

@@ -44,7 +44,13 @@ func applyAhead(v *catalog.View, p catalog.Body) error {
 			return applySnapshots(v, catalog.FindSnapshot{Volume: p.Volume, Snapshot: p.Snapshot, Pool: p.Pool})
 		}
 	case catalog.RelocateReplica:
+		tv := find(v, p.Volume)
+		listed, _ := tv.BehindIn(p.Listed)
+		at := tv.Replicas[slices.IndexFunc(tv.Replicas, func(q catalog.Place) bool { return q.Pool == p.Listed })]
 		relocate(v, p.Volume, p.Listed, p.Found)
+		if p.Lost {
+			tv.Gone, tv.Behind = append(slices.Clip(tv.Gone), at), append(slices.Clip(tv.Behind), listed)
+		}
 		if p.Repeat {
 			move := catalog.PoolMove{Volume: p.Volume, From: p.Found, To: p.Listed}
 			v.PoolMoves = append(slices.Clip(v.PoolMoves), move)

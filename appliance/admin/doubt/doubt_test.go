@@ -74,7 +74,7 @@ var questioned = []struct {
 // others has all other parts of the catalog, by the reason why this package does not question them.
 var others = map[string]string{
 	"it has no setting": `Index Cluster Lineage Epoch Leader Base Former Trash Counted Deleted Events Requests Removed
-		LastGroup Reservations Outcomes Alarms Keys Votes Removals`,
+		LastGroup Reservations Outcomes Alarms Keys Votes Removals LineageKeys LUNHistory TargetHistory`,
 	"each value that is accepted works": `Admin Upgraded Tokens Users Rules
 		Resync Space Maps Traffic Declined`,
 	"the address is checked first, and status warns later":          "Homes Listening",

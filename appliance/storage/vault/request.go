@@ -34,7 +34,7 @@ const (
 	Allow      Op = "allow"       // lets the key server answer only Clients
 	Unlock     Op = "unlock"      // mounts the state, with one of Keys or else with the binding
 	GrowState  Op = "grow-state"  // enlarges the state if it is nearly full
-	Format     Op = "format"      // makes the blank device Path a pool of Cluster, with the first of Keys
+	Format     Op = "format"      // makes the blank device Path a pool of Cluster, with a lasting one of Keys
 	Open       Op = "open"        // maps the pool at Path with one of Keys, and lets the mapping grow with its disk
 	Restore    Op = "restore"     // gives the device Path its header again if it is a pool that one of Keys opens
 	Close      Op = "close"       // ends the mapping with the name Path, unless it is in use
@@ -119,7 +119,7 @@ func (m *Machine) Do(ctx context.Context, r Request) (key catalog.ServerKey, err
 	case GrowState:
 		err = m.growState(ctx)
 	case Format:
-		err = m.format(ctx, r.Path, r.Cluster, r.Keys[0])
+		err = m.format(ctx, r.Path, r.Cluster, m.lastingKey(r.Keys))
 	case Open:
 		err = m.openPool(ctx, r.Path, r.Keys)
 	case Restore:

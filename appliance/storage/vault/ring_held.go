@@ -2,6 +2,7 @@ package vault
 
 import (
 	"os"
+	"slices"
 	"syscall"
 
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
@@ -24,6 +25,18 @@ func (m *Machine) hold(key recoverykey.Key) error {
 }
 
 func (m *Machine) dropHeld() error { return os.RemoveAll(m.at(heldDir)) }
+
+// lastingKey returns the first key that this machine still has after a power cut, in its state or in its binding.
+func (m *Machine) lastingKey(keys []recoverykey.Key) recoverykey.Key {
+	saved, _ := readRing(m.state) // What cannot be read has no key.
+	bound, _ := m.readBinding()
+	for _, key := range keys {
+		if key.ID() == bound.Key || slices.Contains(saved, key) {
+			return key
+		}
+	}
+	return keys[0]
+}
 
 // ring returns the keys of this machine's state, and the one that is held.
 func (m *Machine) ring() ([]recoverykey.Key, error) {

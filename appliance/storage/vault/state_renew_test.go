@@ -103,3 +103,18 @@ func TestRenewNeedsBinding(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestKeyOfNewPool: a key that is only held is gone after a power cut, so a new pool must not depend on it.
+func TestKeyOfNewPool(t *testing.T) {
+	b, former, present := staleBench(t)
+	keys := []recoverykey.Key{present, former}
+	if b.lastingKey(keys) != present {
+		t.Error("a new pool does not get the key of the binding")
+	}
+	if b.must(b.do(Bind, former)); b.lastingKey(keys) != former {
+		t.Error("a new pool gets a key that is only in memory")
+	}
+	if b.must(writeRing(b.state, keys)); b.lastingKey(keys) != present {
+		t.Error("a new pool does not get the first key of the state")
+	}
+}

@@ -90,7 +90,7 @@ func nextTurn(f health.Facts) move {
 		}
 	}
 	if why := health.Readiness(f, ids.Node{}, health.Restart).Refusals; len(why) > 0 {
-		return move{heldUp: why[0].Text}
+		return move{heldUp: why[0].Text, needsAdmin: slices.ContainsFunc(f.Nodes, needsRepair)}
 	}
 	if next.Machine == nil || len(st.Unbound()) > 0 {
 		return move{}
@@ -105,12 +105,18 @@ func nextTurn(f health.Facts) move {
 	case why[0].Kind == health.Restarting:
 		return move{heldUp: why[0].Text}
 	case lost >= 0: // Interrupt accepts only that hosts wait
-		return move{heldUp: why[lost].Text}
+		return move{heldUp: why[lost].Text, needsAdmin: true}
 	case !st.AtRest.Interrupt:
 		return move{heldUp: why[0].Text + "; pmsapp encryption on --interrupt accepts that hosts wait meanwhile",
 			needsAdmin: true}
 	}
 	return move{restart: next.ID}
+}
+
+// needsRepair is false for a node that does not answer, because it may be restarting for its conversion.
+func needsRepair(n health.Node) bool {
+	isBroken := func(p health.Pool) bool { return p.Sick() || !p.Works() }
+	return n.Answers() && (n.Faulty() || slices.ContainsFunc(n.Pools, isBroken))
 }
 
 func faultOf(n health.Node) string {

@@ -28,7 +28,7 @@ func (cmd backupRestoreCmd) site(e *env, c *api.Client) error {
 		return err
 	}
 	untouched := leftAlone(out)
-	if out.Plain != "" && !e.JSON && sitePlan(out) != "" {
+	if out.Plain != "" && sitePlan(out) != "" {
 		fmt.Fprintln(e.Err, "Warning:", shown(out.Plain))
 	}
 	if !cmd.DryRun {

@@ -137,6 +137,7 @@ function preview(s, key, repository, { point, other }) {
     return [h('p', {}, h('b', {}, `${site.other_instants ? 'The run is of' : 'All comes back as it was on'} ${time(site.run.time)}`), `, ${ago(site.run.time)}. `, h('a', { href: further({ other: '1' }) }, 'Choose another run')),
       storage < 2 && h('div', { class: 'note busy row' }, 'Only one node has a pool, so each volume gets one replica.', opens('Add a node…', 'add-node')),
       h('div', { 'data-key': 'site' }, siteTable(s, site.steps)), notes(site),
+      site.plain_disks && h('div', { class: 'note bad' }, capital(site.plain_disks)),
       h('div', { 'data-key': 'begin' }, form({ key: `restore-all-${site.run.name}`, button: 'Restore everything', fields: [incomplete],
         send: (/** @type {Values} */ f) => ({ path: at, body: { ...call(f).body, retry: true } }),
         cli: (/** @type {Values} */ f) => `pmsapp backup restore --all --from ${shell(repository)} --run ${shell(site.run.name)}${f.incomplete ? ' --incomplete' : ''}`,

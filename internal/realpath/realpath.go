@@ -43,9 +43,9 @@ func locate(table, dir string) Location {
 	return Location{dir, m.Device, filepath.Join(m.Root, strings.TrimPrefix(dir, m.Point))}
 }
 
-// Contains tells whether inner is the directory l, or lies in it.
+// Contains tells whether inner is the directory l, or lies in it. Another file system that is mounted there does not.
 func (l Location) Contains(inner Location) bool {
-	return isIn(inner.Path, l.Path) || l.Device == inner.Device && isIn(inner.Inner, l.Inner)
+	return l.Device == inner.Device && (isIn(inner.Path, l.Path) || isIn(inner.Inner, l.Inner))
 }
 
 func isIn(path, dir string) bool {

@@ -33,9 +33,12 @@ func TestBindMounts(t *testing.T) {
 26 22 8:17 / /mnt/all rw - xfs /dev/sdb1 rw
 27 22 8:17 /pool /srv/pool rw - xfs /dev/sdb1 rw
 28 22 8:33 /pool /mnt/other rw - xfs /dev/sdc1 rw
+29 23 8:49 / /data/pool/usb rw - ext4 /dev/sdd1 rw
+30 23 0:51 / /data/pool/nas rw - nfs4 nas:/backups rw
 `
 	for dir, want := range map[string]bool{"/mnt/in": true, "/mnt/in/a": true, "/mnt/all/pool/a": true,
-		"/data/pool/a": true, "/mnt/beside": false, "/mnt/all": false, "/mnt/other/a": false, "/pool/a": false} {
+		"/data/pool/a": true, "/mnt/beside": false, "/mnt/all": false, "/mnt/other/a": false, "/pool/a": false,
+		"/data/pool/usb/a": false, "/data/pool/nas/a": false} {
 		for _, pool := range []string{"/data/pool", "/srv/pool"} {
 			if locate(table, pool).Contains(locate(table, dir)) != want {
 				t.Errorf("%s in %s is not %v", dir, pool, want)

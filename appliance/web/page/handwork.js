@@ -100,6 +100,14 @@ export const handwork = {
   })[String(args.cause)] ?? [`Check the cable of the UPS, and that ${name} reaches its server.`, readLog(name)],
   'firewall': mendFinding,
   'machine': mendFinding,
+  'encryption': ({ args }) => ({
+    'key-server': [['Name a key server on another machine, and then change the sheet:', 'pmsapp encryption on --key-server URL', 'pmsapp encryption sheet --new']],
+    'recovery-key': [['Change the sheet again:', 'pmsapp encryption sheet --new']],
+    'admin-token': [['Change the admin token:', 'pmsapp admin token --new']],
+    'tokens': [`Give the programs that use ${args.names?.join(', ')} new tokens, and remove the former ones.`],
+    'pools': [`Replace ${args.names?.join(', ')}, and overwrite the old disks.`],
+    'repositories': [`Create new repositories in place of ${args.names?.join(', ')}, and remove the former ones.`],
+  })[String(args.what)] ?? [['Keep all nodes running, and see what the leader waits for:', 'pmsapp encryption status']],
   'unlocking': () => ['Keep the recovery sheet at hand, and do what the warning says.', ['Then have all nodes test their keys:', 'pmsapp encryption status --check']],
   'loop-fails': ({ name }) => [['Make the file for support, and send it with a report of the bug:', 'pmsapp support'], readLog(name)],
   'catalog-backup': ({ name, args }) => args.open_to ? ['Use an address that begins with https:// in [backup] of pmsapp.toml.', restart('each node')]

@@ -90,7 +90,7 @@ func TestSheetIsForetold(t *testing.T) {
 			"cluster upgrade finish", "encryption traffic"},
 		"the state stays unlocked while only the service restarts": {"node restart", "cluster upgrade check"},
 		"former bindings work until the new ones do": {"node token", "node cable add", "node cable remove",
-			"cluster rekey", "encryption sheet"},
+			"node rejoin", "cluster rekey", "encryption sheet"},
 		"the nodes are unlocked, and bind to the new addresses": {"cluster meet"},
 	}
 	var known, all []string

@@ -21,7 +21,8 @@ var lockless = map[string]string{
 	"no other goroutine has the struct yet": `
 		appliance/backup/catalogbackup:Keeper.newest appliance/backup/repository:shareWriter.resume
 		appliance/storage/pools:Pools.OpenAll appliance/storage/pools:Pools.Through
-		appliance/storage/pools:Pools.list.Pools cluster:Cluster.openCatalog cluster:Cluster.renew
+		appliance/storage/pools:Pools.list.Pools appliance/storage/pools:Pools.list.lost
+		cluster:Cluster.openCatalog cluster:Cluster.renew
 		cluster:identity.Fresh cluster:identity.makeCA cluster:snapshots.state cluster:store.add
 		cluster:store.readJournal cluster:store.resume cluster:store.trees cluster:store.written
 		internal/ioloop:Socket.setPolled nfs/memshare:Share.truncate nfs/memshare:Share.used nfs/share:pins.init

@@ -62,7 +62,9 @@ func (r *repairs) follow(file string, pools []replica.PoolInfo, st *catalog.Stat
 		err = readJSON(file, &r.saved)
 		maps.Copy(next, r.saved)
 	}
+	r.mu.Lock()
 	maps.Copy(next, r.open)
+	r.mu.Unlock()
 	for _, p := range pools {
 		if !p.Repaired.IsZero() && !p.Repaired.Equal(r.seen[p.ID]) {
 			next[p.ID], r.seen[p.ID] = p.Repaired, p.Repaired

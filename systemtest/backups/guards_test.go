@@ -3,6 +3,7 @@ package backups
 import (
 	"archive/zip"
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -67,8 +68,11 @@ func TestGuards(t *testing.T) {
 		"volume set half --server " + s.Nodes[0].Name, "repository remove usb --yes"} {
 		s.refuses("being restored", command)
 	}
-	if made := ask[[]api.Snapshot](s, "schedule run nightly"); len(made) != 2 {
-		t.Errorf("the schedule has taken %+v", made)
+	note, list, _ := strings.Cut(s.run("schedule run nightly --json"), "\n") // The note is on standard error.
+	s.says(note, "Volume half was left out")
+	var made []api.Snapshot
+	if err := json.Unmarshal([]byte(list), &made); err != nil || len(made) != 2 {
+		t.Errorf("the schedule has taken %s: %v", list, err)
 	}
 	id := ask[api.Volume](s, "volume show half").ID
 	s.refuses("no volume is overwritten", "backup restore vm1 latest --as half")

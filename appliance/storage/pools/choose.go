@@ -59,7 +59,11 @@ func choose(r record, seen []sight) (string, error) {
 		have = append(have, s)
 	}
 	if len(last) == 1 || len(last) > 1 && r.Disk.Unique() { // a disk with two cables is two devices
-		return last[0].name, nil
+		// The names of one place are looked at in turn, so its first name may not have its answer yet.
+		first := slices.IndexFunc(seen, func(s sight) bool {
+			return s.name == last[0].name || s.key == last[0].key && errors.Is(s.err, errOpening)
+		})
+		return seen[first].name, nil
 	}
 	if len(last) > 0 {
 		have = last

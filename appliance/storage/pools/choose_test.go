@@ -37,6 +37,8 @@ func TestChoose(t *testing.T) {
 		{"the machine was moved, and its disks have new serial numbers", "S1", []sight{at("sdb", 1, "S2", nil)}, "sdb"},
 		{"another disk under its name cannot be read", "S1", []sight{at("sdb", 1, "S2", syscall.EIO)}, "another disk"},
 		{"its disk has two cables", "S1", []sight{at("sdb", 1, "S1", nil), at("sdc", 2, "S1", nil)}, "sdb"},
+		{"its disk has answered under a second name first", "S1",
+			[]sight{at("sdb", 1, "S1", errOpening), at("by-id", 1, "S1", nil)}, "sdb"},
 		{"two copies", "S1", []sight{at("sdb", 1, "S2", nil), at("sdc", 2, "S3", nil)}, "one of them is a copy"},
 		{"a disk without a serial number has another name", none,
 			[]sight{at("sdb", 1, none, replica.ErrNotEmpty), at("sdc", 2, none, nil)}, "sdc"},

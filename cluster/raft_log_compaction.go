@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/pmsapp/pmsapp/internal/filetree"
 )
 
 // A starting node reads its Raft snapshot and then replays the log entries after it. It cannot lead before that is
@@ -52,7 +50,7 @@ func disableRaftSnapshots(rc *raft.Config) {
 func (f *fsm) isSnapshotDue() bool {
 	st := f.state.Load()
 	// 16 MiB is an upper bound for the state without its file trees
-	now := 16<<20 + int64(st.TreeSpaceUsed()*filetree.MaxMeta)
+	now := 16<<20 + st.TreeMeta()
 	if f.snapshot.Load() > minSnapshotBytes && st.MayWrite(diskSince) == nil {
 		return true
 	}
@@ -92,7 +90,7 @@ func (s *store) trailingEntries(most uint64, bytes int64) (n uint64, err error) 
 // the log entries after the snapshot must still exist when it ends.
 func (f *fsm) trailingBytes() int64 {
 	return max(minTrailingBytes, f.snapshot.Load()/snapshotSizeDivisor,
-		int64(f.state.Load().TreeSpaceUsed()*filetree.MaxMeta)/snapshotSizeDivisor)
+		f.state.Load().TreeMeta()/snapshotSizeDivisor)
 }
 
 // snapshotNow makes Raft take a snapshot and shorten the log.

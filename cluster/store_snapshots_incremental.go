@@ -163,8 +163,8 @@ func (a *appender) flush() error {
 // isMostlyUnused tells whether more than half of the file would be dead space after a snapshot of st. It looks at st,
 // because that state may be much smaller than the last snapshot.
 func (t *treeStore) isMostlyUnused(st *catalog.State) bool {
-	// The used part of MaxMeta is an upper bound for the size of the tree nodes.
-	need := min(t.at.Live, int64(st.TreeSpaceUsed()*filetree.MaxMeta)+int64(t.at.Size))
+	// TreeMeta is an upper bound for the size of the tree nodes.
+	need := min(t.at.Live, st.TreeMeta()+int64(t.at.Size))
 	return t.at.End-need > need+treesWaste
 }
 

@@ -149,11 +149,7 @@ func (s *State) changeTree(b ChangeTree) (Result, error) {
 			}
 		}
 	}
-	space := int64(filetree.MaxMeta)
-	for _, o := range s.Trees {
-		space -= o.Meta()
-	}
-	next, results := t.Apply(batch, space)
+	next, results := t.Apply(batch, filetree.MaxMeta-s.TreeMeta())
 	s.setTree(v.ID, next)
 	return Result{Tree: results}, nil
 }

@@ -26,6 +26,7 @@ const (
 	// for a restored catalog: programs that do not know restored catalogs must not read it
 	restoredMagic = magicPrefix + "\x03"
 	snapshotHead  = 16
+	treeHead      = 24
 	// MaxSnapshot is the largest size of a Raft snapshot of the catalog, in bytes: that of all file trees, and 256 MiB
 	// for the JSON.
 	MaxSnapshot = filetree.MaxMeta + 256<<20
@@ -66,6 +67,9 @@ func WriteSnapshot(w io.Writer, s *State) error {
 		// count its bytes.
 		var size byteCounter
 		err := t.Save(&size)
+		if b, ok := w.(*bytes.Buffer); ok { // growing step by step would take three times the memory
+			b.Grow(treeHead + int(size) + crc32.Size)
+		}
 		return int64(size), t.Save, err
 	})
 }
@@ -107,58 +111,6 @@ func (s *State) write(w io.Writer, magic string,
 	}
 	_, err = w.Write(sum.Sum(nil))
 	return err
-}
-
-// DecodeSnapshot reads a state from a Raft snapshot. Its error is ErrSnapshot or ErrNewer.
-func DecodeSnapshot(b []byte) (*State, error) { return decodeState(b, magicPrefix, filetree.Load) }
-
-// decodeState reads a state that State.write has written. The function load decodes one file tree.
-func decodeState(b []byte, prefix string, load func([]byte) (*filetree.Tree, error)) (*State, error) {
-	if len(b) < snapshotHead+4 || len(b) > MaxSnapshot {
-		return nil, fmt.Errorf("%w: %d bytes", ErrSnapshot, len(b))
-	}
-	if err := checkSnapshotHeader(b, prefix); err != nil {
-		return nil, err
-	}
-	n := binary.BigEndian.Uint64(b[8:])
-	if n > uint64(len(b)-snapshotHead-4) {
-		return nil, fmt.Errorf("%w: its length is wrong", ErrSnapshot)
-	}
-	end := len(b) - 4
-	if crc32.Checksum(b[:end], castagnoli()) != binary.BigEndian.Uint32(b[end:]) {
-		return nil, fmt.Errorf("%w: the checksum differs", ErrSnapshot)
-	}
-	var s State
-	if err := json.Unmarshal(b[snapshotHead:snapshotHead+n], &s); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrSnapshot, err)
-	}
-	if err := s.loadTrees(b[snapshotHead+n:end], load); err != nil {
-		return nil, err
-	}
-	if err := s.checkVolumes(); err != nil {
-		return nil, err
-	}
-	return &s, nil
-}
-
-// loadTrees reads the file trees, which follow the JSON.
-func (s *State) loadTrees(b []byte, load func([]byte) (*filetree.Tree, error)) error {
-	for len(b) > 0 {
-		if len(b) < 24 || binary.BigEndian.Uint64(b[16:]) > uint64(len(b)-24) {
-			return fmt.Errorf("%w: a file tree ends too early", ErrSnapshot)
-		}
-		v, n := ids.Volume(b[:16]), binary.BigEndian.Uint64(b[16:])
-		t, err := load(b[24 : 24+n])
-		if err != nil {
-			return fmt.Errorf("%w: volume %s: %w", ErrSnapshot, v, err)
-		}
-		if _, twice := s.Trees[v]; twice || !s.Volumes[v].Share && !s.Trash[v].Volume.Share {
-			return fmt.Errorf("%w: the file tree of %s, which is no share", ErrSnapshot, v)
-		}
-		s.setTree(v, t)
-		b = b[24+n:]
-	}
-	return nil
 }
 
 // checkVolumes checks that each volume is stored under its own id and has an in-sync set, and that exactly the shares

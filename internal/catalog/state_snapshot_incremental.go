@@ -39,17 +39,23 @@ func (s *State) SaveTo(w *filetree.Writer) (off int64, size int, live int64, err
 // the file trees are read from the file only when they are used, unless the parameter check is set: then all of them
 // are read and checked. OpenState returns ErrSnapshot, ErrNewer, or an error of the file.
 func OpenState(in *filetree.File, root []byte, check bool) (*State, error) {
-	return decodeState(root, rootPrefix, func(head []byte) (*filetree.Tree, error) {
+	return decodeState(root, rootPrefix, func(r io.Reader, size int64) (*filetree.Tree, error) {
+		head, err := readBytes(r, size)
+		if err != nil {
+			return nil, err
+		}
 		return filetree.OpenTree(in, head, check)
 	})
 }
 
-// TreeSpaceUsed returns how full the space for the file trees of all shares is (filetree.MaxMeta), from 0 to 1. At 1,
-// no more files can be created.
-func (s *State) TreeSpaceUsed() float64 {
-	sum := int64(0)
+// TreeMeta returns the sum of filetree.Tree.Meta over all shares, also those in the trash.
+func (s *State) TreeMeta() (sum int64) {
 	for _, t := range s.Trees {
 		sum += t.Meta()
 	}
-	return float64(sum) / filetree.MaxMeta
+	return sum
 }
+
+// TreeSpaceUsed returns how full the room for the files of all shares is (filetree.MetaForNames), from 0 to 1. At 1,
+// no more files can be created.
+func (s *State) TreeSpaceUsed() float64 { return min(float64(s.TreeMeta())/filetree.MetaForNames, 1) }

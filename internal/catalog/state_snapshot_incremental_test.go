@@ -78,7 +78,8 @@ func TestTreeSpaceUsed(t *testing.T) {
 		t.Fatal(used)
 	}
 	v := m.share(n)
-	if used, want := m.s.TreeSpaceUsed(), float64(m.s.Trees[v.ID].Meta())/filetree.MaxMeta; used != want || used <= 0 {
+	if used, want := m.s.TreeSpaceUsed(), float64(m.s.Trees[v.ID].Meta())/filetree.MetaForNames; used != want ||
+		used <= 0 {
 		t.Fatal(used, want)
 	}
 }

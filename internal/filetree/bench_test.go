@@ -111,3 +111,19 @@ func BenchmarkImage(b *testing.B) {
 type nowhere struct{}
 
 func (nowhere) WriteAt(b []byte, _ int64) (int, error) { return len(b), nil }
+
+// BenchmarkLeafMiss measures a look-up whose leaf is not in memory, but in the kernel's cache.
+func BenchmarkLeafMiss(b *testing.B) {
+	t, disk := million(1000), newShelf()
+	disk.free = 1 << 30
+	w := NewWriter(disk, disk.file, 0)
+	if _, _, err := t.SaveTo(w); err != nil {
+		b.Fatal(err)
+	}
+	w.Done()
+	for b.Loop() {
+		all := int64(1 << 30)
+		mapEvict(&t.inodes, &all)
+		t.Inode(500)
+	}
+}

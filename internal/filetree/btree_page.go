@@ -143,7 +143,18 @@ func (p *page[K, V]) peek() *bnode[K, V] {
 
 // weight returns about how many bytes of memory a leaf takes.
 func (n *bnode[K, V]) weight() int64 {
-	return int64(len(n.items))*int64(unsafe.Sizeof(pair[K, V]{})+16) + 96
+	size := len(n.items)*int(unsafe.Sizeof(pair[K, V]{})+16) + 96
+	switch leaf := any(n).(type) {
+	case *bnode[entryKey, dirent]:
+		for i := range leaf.items {
+			size += len(leaf.items[i].val.name)
+		}
+	case *bnode[number, string]:
+		for i := range leaf.items {
+			size += len(leaf.items[i].val)
+		}
+	}
+	return int64(size)
 }
 
 // evict drops clean leaves below p from memory, and returns how many bytes the remaining clean leaves take. If the

@@ -4,7 +4,7 @@
 //
 // A Tree is never changed after it was returned. Apply returns the next one. Two trees share all parts that are
 // equal. So a catalog command takes O(log n) time in the number of files, and readers need no lock. The package uses no
-// clock (commands contain the time), no random numbers, and no I/O except for reading leaves from disk. Apply has the
+// clock (commands contain the time), no random numbers, and no I/O except for reading and saving trees. Apply has the
 // same result on every node.
 //
 // Package nfs/share proposes the commands, and decides when data is made durable and when space is zeroed. DESIGN.md

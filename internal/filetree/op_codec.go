@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 )
 
 // batchVersion is the first byte of an encoded batch.
@@ -23,20 +24,22 @@ func putString(b []byte, s string) []byte { return append(putUint(b, uint64(len(
 
 // scanner decodes values. After the first error it returns only zeros.
 type scanner struct {
-	b   []byte
-	err error
+	b    []byte
+	err  error
+	more *scanSource // supplies the bytes that follow b; nil if there are none
 }
 
 var errShort = errors.New("it ends too early, or a number is out of range")
 
 func (s *scanner) fail() {
-	s.b = nil
+	s.b, s.more = nil, nil
 	if s.err == nil {
 		s.err = errShort
 	}
 }
 
 func (s *scanner) int() int64 {
+	s.need(binary.MaxVarintLen64)
 	n, l := binary.Varint(s.b)
 	if l <= 0 {
 		s.fail()
@@ -47,6 +50,7 @@ func (s *scanner) int() int64 {
 }
 
 func (s *scanner) uint(limit uint64) uint64 {
+	s.need(binary.MaxVarintLen64)
 	n, l := binary.Uvarint(s.b)
 	if l <= 0 || n > limit {
 		s.fail()
@@ -56,7 +60,11 @@ func (s *scanner) uint(limit uint64) uint64 {
 	return n
 }
 
+func (s *scanner) pos() int64 { return int64(s.uint(math.MaxInt64)) }
+
+// bytes returns the next n bytes. They are valid until the next call of the scanner.
 func (s *scanner) bytes(n int) []byte {
+	s.need(n)
 	if n > len(s.b) {
 		s.fail()
 		return make([]byte, n)

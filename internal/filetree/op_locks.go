@@ -158,16 +158,6 @@ func (t *Tree) Locked(ino uint64, l rangelock.Lock) (rangelock.Lock, bool) {
 // HoldsLock tells whether the owner of l has a lock on at least one byte of its range.
 func (t *Tree) HoldsLock(ino uint64, l rangelock.Lock) bool { return t.lockTable(ino).Holds(l) }
 
-// loadLocks reads the locks of all files. The parameter states tells whether the encoding includes NSM state numbers.
-func (t *Tree) loadLocks(s *scanner, states bool) {
-	s.each(func() {
-		ino := s.uint(1<<63 - 1)
-		if locks := s.locks(states); s.err == nil {
-			t.setLocks(ino, locks)
-		}
-	})
-}
-
 // checkLocks checks that only files with a name have locks.
 func (t *Tree) checkLocks() error {
 	for ino, locks := range mapFrom(&t.locks, 0) {

@@ -258,6 +258,11 @@ func FuzzLoad(f *testing.F) {
 		if tree, err := Load(p); (err == nil) == (tree == nil) || err != nil && !errors.Is(err, ErrSnapshot) {
 			t.Fatal(tree, err)
 		}
+		if len(p) > 4 { // with a correct checksum, whatever is accepted can be saved and read again
+			if tree, err := Load(resum(bytes.Clone(p[:len(p)-4]))); err == nil {
+				readToDisk(t, saved(t, tree))
+			}
+		}
 	})
 }
 
@@ -275,6 +280,20 @@ func TestUsages(t *testing.T) {
 		got[u.Name] = u
 	}
 	if diff := cmp.Diff(map[string]Usage{"d": {"d", 3 * Block, 3}, "g": {"g", 0, 1}}, got); diff != "" {
+		t.Fatal(diff)
+	}
+	// A directory can be older than its parent. A file with names under two entries counts for the first of them.
+	h := m.do(Op{Kind: Create, Dir: Root, Name: "h", Type: Directory}).Ino
+	i := m.do(Op{Kind: Create, Dir: h, Name: "i", Type: Directory}).Ino
+	m.do(Op{Kind: Rename, Dir: d, Name: "e", Dir2: i, Name2: "e"})
+	want := map[string]Usage{"d": {"d", 3 * Block, 2}, "g": {"g", 0, 1}, "h": {"h", 0, 3}}
+	if cookieOf("h") < cookieOf("d") {
+		want["d"], want["h"] = Usage{"d", 0, 1}, Usage{"h", 3 * Block, 4}
+	}
+	for _, u := range m.Usages() {
+		got[u.Name] = u
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
 		t.Fatal(diff)
 	}
 }

@@ -22,7 +22,7 @@ type Writer struct {
 	flate *flate.Writer
 	moved []interface{ settle() } // new places of the nodes, for Done
 	spots imageLocations          // not nil if the writer belongs to an Image, which has the places instead
-	quick bool                    // for an Image: save time, not space
+	quick bool                    // save time, not space
 }
 
 // deflate compresses the leaf in b, if that makes it smaller.
@@ -120,14 +120,8 @@ func (p *page[K, V]) save(w *Writer, f *itemCodec[K, V]) (*nodeLocation[K, V], e
 		}
 		w.b = append(append(w.b[:0], 0, 0, 0, 0), b...)
 	case n.leaf():
-		w.b = putUint(append(w.b[:0], 0, 0, 0, 0, savedLeaf), uint64(len(n.items)))
-		for _, i := range n.items {
-			w.b = f.putVal(f.putKey(w.b, i.key), i.val)
-		}
-		if !w.quick {
-			if err := w.deflate(); err != nil {
-				return nil, err
-			}
+		if err := encodeLeaf(w, n.items, f); err != nil {
+			return nil, err
 		}
 	default:
 		kids := make([]*nodeLocation[K, V], len(n.kids))
@@ -144,10 +138,7 @@ func (p *page[K, V]) save(w *Writer, f *itemCodec[K, V]) (*nodeLocation[K, V], e
 			w.b = putUints(f.putKey(w.b, n.keys[i]), uint64(k.off), uint64(k.size), uint64(k.live))
 		}
 	}
-	binary.BigEndian.PutUint32(w.b, crc32.Checksum(w.b[4:], castagnoli()))
-	at.off, at.size = w.off, uint32(len(w.b))
-	at.live += int64(at.size)
-	if _, err := w.Write(w.b); err != nil {
+	if err := at.write(w); err != nil {
 		return nil, err
 	}
 	if w.spots != nil {
@@ -155,6 +146,27 @@ func (p *page[K, V]) save(w *Writer, f *itemCodec[K, V]) (*nodeLocation[K, V], e
 	}
 	w.moved = append(w.moved, relocation[K, V]{p, at})
 	return at, nil
+}
+
+// encodeLeaf puts a leaf into w.b.
+func encodeLeaf[K ordered[K], V any](w *Writer, items []pair[K, V], f *itemCodec[K, V]) error {
+	w.b = putUint(append(w.b[:0], 0, 0, 0, 0, savedLeaf), uint64(len(items)))
+	for _, i := range items {
+		w.b = f.putVal(f.putKey(w.b, i.key), i.val)
+	}
+	if w.quick {
+		return nil
+	}
+	return w.deflate()
+}
+
+// write appends the node in w.b to the file, with its CRC, and records its place in at.
+func (at *nodeLocation[K, V]) write(w *Writer) error {
+	binary.BigEndian.PutUint32(w.b, crc32.Checksum(w.b[4:], castagnoli()))
+	at.off, at.size = w.off, uint32(len(w.b))
+	at.live += int64(at.size)
+	_, err := w.Write(w.b)
+	return err
 }
 
 // putMap saves a map and appends its description to b: the number of items and, if that is not 0, the number of

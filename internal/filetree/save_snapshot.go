@@ -2,12 +2,13 @@ package filetree
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"hash"
 	"hash/crc32"
 	"io"
-	"math"
+	"slices"
 )
 
 // A snapshot in this file is the serialization of a whole tree, and not a snapshot of a volume. It begins with
@@ -48,7 +49,23 @@ func put[K ordered[K], V any](s *saver, m *bmap[K, V], f *itemCodec[K, V]) {
 	}
 }
 
-// Save serializes the whole tree to w, in the format that Load reads.
+// putReplies writes the recorded replies in the order of their numbers. It sorts them, because looking up each one
+// would leave all their leaves in memory.
+func (t *Tree) putReplies(s *saver) {
+	all := make([]pair[Key, recorded], 0, min(t.replies.n, MaxReplies))
+	for k, r := range mapAll(&t.replies) {
+		all = append(all, pair[Key, recorded]{k, r})
+	}
+	slices.SortFunc(all, func(a, b pair[Key, recorded]) int { return cmp.Compare(a.val.seq, b.val.seq) })
+	s.uints(uint64(len(all)))
+	for i := range all {
+		r := &all[i]
+		s.put(r.key[:])
+		s.uints(r.val.seq, uint64(r.val.Status), r.val.Ino)
+	}
+}
+
+// Save serializes the whole tree to w, in the format that Read reads. Leaves that are only on disk stay there.
 func (t *Tree) Save(w io.Writer) error {
 	s := &saver{w: bufio.NewWriterSize(w, 64<<10), sum: crc32.New(castagnoli())}
 	s.put(append([]byte(snapshotMagic), snapshotVersion))
@@ -59,12 +76,7 @@ func (t *Tree) Save(w io.Writer) error {
 	put(s, &t.extents, extentForm())
 	put(s, &t.orphans, setForm())
 	put(s, &t.marks, setForm())
-	s.uints(uint64(t.order.n))
-	for seq, k := range mapAll(&t.order) {
-		r, _ := mapGet(&t.replies, k)
-		s.put(k[:])
-		s.uints(uint64(seq), uint64(r.Status), r.Ino)
-	}
+	t.putReplies(s)
 	for _, sp := range []*spaceSet{&t.free, &t.ahead, &t.freed} {
 		put(s, &sp.m, spaceForm())
 	}
@@ -74,82 +86,4 @@ func (t *Tree) Save(w io.Writer) error {
 		return fmt.Errorf("writing a file tree: %w", err)
 	}
 	return nil
-}
-
-// Load reads a snapshot that Save has written. The error is ErrSnapshot. It checks the checksum, but does not call
-// Check, which would take several times as long.
-func Load(b []byte) (*Tree, error) {
-	end := len(b) - 4
-	switch {
-	case end < snapshotHead || string(b[:len(snapshotMagic)]) != snapshotMagic || b[len(snapshotMagic)]-
-		1 >= snapshotVersion:
-		return nil, fmt.Errorf("%w: %d bytes, or another version", ErrSnapshot, len(b))
-	case crc32.Checksum(b[:end], castagnoli()) != binary.BigEndian.Uint32(b[end:]):
-		return nil, fmt.Errorf("%w: the checksum differs", ErrSnapshot)
-	}
-	t := &Tree{by: new(edit)}
-	s := &scanner{b: b[snapshotHead:end]}
-	t.load(s)
-	if version := b[len(snapshotMagic)]; version > 1 {
-		t.loadLocks(s, version > 2)
-	}
-	t.by = nil
-	if s.err != nil || len(s.b) != 0 {
-		return nil, fmt.Errorf("%w: %w", ErrSnapshot, errShort)
-	}
-	if t.gen == 0 || t.next <= Root || t.order.n != t.replies.n {
-		return nil, fmt.Errorf("%w: its numbers contradict each other", ErrSnapshot)
-	}
-	return t, nil
-}
-
-func (s *scanner) pos() int64 { return int64(s.uint(math.MaxInt64)) }
-
-// each reads the length of a list, and calls f once for each item. It stops at the first error.
-func (s *scanner) each(f func()) {
-	for n := s.uint(math.MaxInt64); n > 0 && s.err == nil; n-- {
-		f()
-	}
-}
-
-func (t *Tree) load(s *scanner) {
-	t.size, t.gen, t.next, t.clock, t.ceil = s.pos(), uint32(s.uint(math.MaxUint32)), s.uint(math.MaxInt64), s.pos(),
-		s.pos()
-	t.seq = s.uint(math.MaxInt64)
-	inodes, texts, entries, extents, spaces := inodeForm(), textForm(), entryForm(), extentForm(), spaceForm()
-	s.each(func() { t.putInode(uint64(inodes.key(s)), inodes.val(s)) })
-	s.each(func() {
-		ino, text := texts.key(s), texts.val(s)
-		mapSet(&t.texts, t.by, ino, text)
-		t.meta += int64(len(text)) + 8
-	})
-	s.each(func() {
-		k, d := entries.key(s), entries.val(s)
-		t.putEntry(k.dir, k.cookie, d.name, d.ino)
-	})
-	s.each(func() {
-		mapSet(&t.extents, t.by, extents.key(s), extents.val(s))
-		t.meta += metaExtent
-	})
-	for _, set := range []*bmap[number, struct{}]{&t.orphans, &t.marks} {
-		s.each(func() {
-			mapSet(set, t.by, number(s.uint(math.MaxInt64)), struct{}{})
-			t.meta += 8
-		})
-	}
-	s.each(func() {
-		var k Key
-		copy(k[:], s.bytes(len(k)))
-		seq := s.uint(math.MaxInt64)
-		mapSet(&t.order, t.by, number(seq), k)
-		mapSet(&t.replies, t.by, k, recorded{Reply{Status(s.uint(math.MaxUint32)), s.uint(math.MaxInt64)}, seq})
-		t.meta += metaReply
-	})
-	for _, sp := range []*spaceSet{&t.free, &t.ahead, &t.freed} {
-		s.each(func() {
-			off, n := spaces.key(s), spaces.val(s)
-			mapSet(&sp.m, t.by, off, n)
-			sp.sum += n
-		})
-	}
 }

@@ -21,6 +21,9 @@ const (
 
 	// MaxMeta bounds the sum of Tree.Meta over all trees of a catalog.
 	MaxMeta = 512 << 20
+	// MetaForNames is the sum at which the leader stops proposing new files and names. The rest of MaxMeta is kept for
+	// the extents of existing files. Apply does not know this limit.
+	MetaForNames = MaxMeta - MaxMeta/8
 )
 
 // Type is ftype3 (RFC 1813 2.5).

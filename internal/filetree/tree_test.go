@@ -206,7 +206,7 @@ func (r *random) op() Op {
 	return o
 }
 
-// reload saves a tree, loads it again and returns it.
+// reload saves a tree, loads it again and returns it. About half of the results have their leaves on a disk.
 func reload(t *testing.T, tree *Tree) *Tree {
 	t.Helper()
 	var b, again bytes.Buffer
@@ -222,6 +222,12 @@ func reload(t *testing.T, tree *Tree) *Tree {
 	}
 	if err := got.Save(&again); err != nil || !bytes.Equal(b.Bytes(), again.Bytes()) || got.Meta() != tree.Meta() {
 		t.Fatal("another tree came back", err, got.Meta(), tree.Meta())
+	}
+	if b.Len()%2 == 0 {
+		return got
+	}
+	if got = readToDisk(t, b.Bytes()); !bytes.Equal(b.Bytes(), saved(t, got)) || got.Meta() != tree.Meta() {
+		t.Fatal("another tree came back from the disk", got.Meta(), tree.Meta())
 	}
 	return got
 }

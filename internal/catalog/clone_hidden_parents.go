@@ -61,6 +61,12 @@ func (v *Volume) checkNotHidden() error {
 // deleteSnapshots deletes the snapshots of a volume for which the function gone returns true. A snapshot that clones
 // still read is kept instead, with Hidden set.
 func (s *State) deleteSnapshots(v ids.Volume, gone func(*Snapshot) bool) {
+	s.copySnapshots()
+	s.deleteOrHideSnapshots(v, s.Clones(), gone)
+}
+
+// deleteOrHideSnapshots is deleteSnapshots for a command about many volumes, which calls copySnapshots and Clones once.
+func (s *State) deleteOrHideSnapshots(v ids.Volume, clones map[ids.ID][]Volume, gone func(*Snapshot) bool) {
 	left, changed := make([]Snapshot, 0, len(s.Snapshots[v])), false
 	for _, x := range s.Snapshots[v] {
 		if x.Hidden || !gone(&x) {
@@ -68,13 +74,13 @@ func (s *State) deleteSnapshots(v ids.Volume, gone func(*Snapshot) bool) {
 			continue
 		}
 		changed = true
-		if len(s.Readers(v, x.ID)) > 0 {
+		if slices.ContainsFunc(clones[x.ID], func(c Volume) bool { return c.isCloneOf(v, x.ID) }) {
 			x.Hidden, x.Until, x.Due, x.Export, x.BackupTo = true, 0, nil, nil, ids.ID{}
 			left = append(left, x)
 		}
 	}
 	if changed {
-		s.setSnapshots(v, left)
+		s.putSnapshots(v, left)
 		s.dropLostBackups(v)
 	}
 }

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
@@ -123,9 +124,17 @@ func (s *State) checkEpoch(epoch uint64) error {
 
 // sortedVolumes returns the volumes, sorted by id.
 func (s *State) sortedVolumes() []Volume {
-	return slices.SortedFunc(maps.Values(s.Volumes), func(a, b Volume) int {
-		return cmp.Compare(a.ID.String(), b.ID.String())
-	})
+	if len(s.Volumes) == 0 {
+		return nil
+	}
+	// Each view needs this list. Sorting the ids is much cheaper than sorting the large structs.
+	order := slices.AppendSeq(make([]ids.Volume, 0, len(s.Volumes)), maps.Keys(s.Volumes))
+	slices.SortFunc(order, func(a, b ids.Volume) int { return bytes.Compare(a[:], b[:]) })
+	all := make([]Volume, len(order))
+	for i, id := range order {
+		all[i] = s.Volumes[id]
+	}
+	return all
 }
 
 func (s *State) removeUnfenced(c Command, b RemoveUnfenced) (Result, error) {

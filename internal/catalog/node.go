@@ -178,11 +178,13 @@ func (s *State) adoptPools(n Node) {
 		if len(left) == len(other.Pools) {
 			continue
 		}
+		var moved []Volume
 		for _, v := range s.Volumes {
 			if v.movePools(other.ID, n) {
-				s.setVolume(v)
+				moved = append(moved, v)
 			}
 		}
+		s.setVolumes(moved)
 		s.moveTrash(other.ID, n)
 		other.Pools = left
 		s.setNode(other)
@@ -279,19 +281,19 @@ func (s *State) removeNode(id ids.Node) error {
 			return fault.Because(ErrInUse, "a replica of %s on %s is in its in-sync set", name, n.Name)
 		}
 	}
+	var changed []Volume
 	for _, v := range s.Volumes {
 		if v.hasFilesOn(id) {
-			s.setVolume(v.withoutNode(id))
+			changed = append(changed, v.withoutNode(id))
 		}
 	}
+	s.setVolumes(changed)
 	if name, needed := s.neededByTrash(id); needed {
 		return fault.Because(ErrInUse, "the last in-sync replica of %s, which is in the trash, is on %s", name, n.Name)
 	}
 	s.removeFromTrash(id)
-	for v := range s.Snapshots {
-		for _, p := range n.Pools {
-			s.clearCompleteSnapshots(v, p.ID)
-		}
+	for _, p := range n.Pools {
+		s.clearPoolSnapshots(p.ID)
 	}
 	s.forgetNode(id)
 	return nil

@@ -13,6 +13,15 @@ import (
 // This file applies the commands about snapshots of volumes (snapshot_commands.go).
 
 func (s *State) setSnapshots(v ids.Volume, list []Snapshot) {
+	s.copySnapshots()
+	s.putSnapshots(v, list)
+}
+
+// copySnapshots gives the state a map of snapshots of its own. A command about many volumes calls it only once.
+func (s *State) copySnapshots() { s.Snapshots = maps.Clone(s.Snapshots) }
+
+// putSnapshots replaces the snapshots of a volume. The command has called copySnapshots.
+func (s *State) putSnapshots(v ids.Volume, list []Snapshot) {
 	if len(list) < len(s.Snapshots[v]) {
 		for _, x := range s.Snapshots[v] {
 			if !slices.ContainsFunc(list, func(o Snapshot) bool { return o.ID == x.ID }) {
@@ -20,13 +29,14 @@ func (s *State) setSnapshots(v ids.Volume, list []Snapshot) {
 			}
 		}
 	}
-	all := map[ids.Volume][]Snapshot{}
-	maps.Copy(all, s.Snapshots)
-	all[v] = list
-	if len(list) == 0 {
-		delete(all, v)
+	if s.Snapshots == nil {
+		s.Snapshots = map[ids.Volume][]Snapshot{}
 	}
-	if s.Snapshots = all; len(all) == 0 {
+	s.Snapshots[v] = list
+	if len(list) == 0 {
+		delete(s.Snapshots, v)
+	}
+	if len(s.Snapshots) == 0 {
 		s.Snapshots = nil
 	}
 }
@@ -61,12 +71,13 @@ func (s *State) takeSnapshot(c Command, b TakeSnapshot) error {
 	if x.Until, err = s.expiry(b.Keep); err != nil {
 		return err
 	}
-	for i, cut := range b.Points {
-		if slices.ContainsFunc(b.Points[:i], func(o SettledPoint) bool {
-			return o.Volume == cut.Volume || o.ID == cut.ID
-		}) {
+	s.copySnapshots()
+	volumes, points := map[ids.Volume]bool{}, map[ids.ID]bool{}
+	for _, cut := range b.Points {
+		if volumes[cut.Volume] || points[cut.ID] {
 			return invalid("a volume twice in a snapshot")
 		}
+		volumes[cut.Volume], points[cut.ID] = true, true
 		if err := s.addSnapshot(b.Epoch, cut, x); err != nil {
 			return err
 		}
@@ -80,7 +91,8 @@ func (s *State) takeSnapshot(c Command, b TakeSnapshot) error {
 	return s.recordScheduled(b.Due)
 }
 
-// addSnapshot adds the snapshot of one volume. x has the fields that are the same for all volumes of the group.
+// addSnapshot adds the snapshot of one volume. x has the fields that are the same for all volumes of the group. The
+// command has called copySnapshots.
 func (s *State) addSnapshot(epoch uint64, cut SettledPoint, x Snapshot) error {
 	v, err := s.volumeForReplicaChange(epoch, cut.Volume, cut.Version)
 	if err != nil {
@@ -108,7 +120,7 @@ func (s *State) addSnapshot(epoch uint64, cut SettledPoint, x Snapshot) error {
 	}
 	x.ID, x.Volume, x.Size, x.CompleteIn, x.Files = cut.ID, v.ID, v.Size, cut.Settled, cut.Files
 	x.Padding = v.Padding
-	s.setSnapshots(v.ID, append(slices.Clip(list), x))
+	s.putSnapshots(v.ID, append(slices.Clip(list), x))
 	return nil
 }
 
@@ -235,11 +247,13 @@ func (s *State) setCompleteSnapshots(b SetCompleteSnapshots) error {
 	case !slices.ContainsFunc(v.Replicas, func(p Place) bool { return p.Pool == b.Pool }):
 		return fmt.Errorf("%s: %w", v.Name, ErrNoReplica)
 	}
+	s.copySnapshots()
 	s.recordCompleteSnapshots(b.Volume, b.Pool, func(x ids.ID) bool { return slices.Contains(b.Snapshots, x) })
 	return nil
 }
 
-// recordCompleteSnapshots records which snapshots of a volume the replica in a pool has completely.
+// recordCompleteSnapshots records which snapshots of a volume the replica in a pool has completely. The command has
+// called copySnapshots.
 func (s *State) recordCompleteSnapshots(v ids.Volume, p ids.Pool, whole func(ids.ID) bool) {
 	list, changed := slices.Clone(s.Snapshots[v]), false
 	for i, x := range list {
@@ -253,11 +267,20 @@ func (s *State) recordCompleteSnapshots(v ids.Volume, p ids.Pool, whole func(ids
 		}
 	}
 	if changed {
-		s.setSnapshots(v, list)
+		s.putSnapshots(v, list)
 	}
 }
 
 // clearCompleteSnapshots records that a pool no longer has any snapshot of a volume, because the replica there is gone.
 func (s *State) clearCompleteSnapshots(v ids.Volume, p ids.Pool) {
+	s.copySnapshots()
 	s.recordCompleteSnapshots(v, p, func(ids.ID) bool { return false })
+}
+
+// clearPoolSnapshots records that a pool no longer has any snapshot of any volume.
+func (s *State) clearPoolSnapshots(p ids.Pool) {
+	s.copySnapshots()
+	for v := range s.Snapshots {
+		s.recordCompleteSnapshots(v, p, func(ids.ID) bool { return false })
+	}
 }

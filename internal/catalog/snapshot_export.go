@@ -74,9 +74,9 @@ func (s *State) SnapshotExports() (out []Snapshot) {
 		if _, ok := s.Volumes[v]; !ok {
 			continue
 		}
-		for _, x := range list {
-			if x.Export != nil {
-				out = append(out, x)
+		for i := range list {
+			if list[i].Export != nil {
+				out = append(out, list[i])
 			}
 		}
 	}

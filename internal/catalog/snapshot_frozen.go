@@ -51,6 +51,7 @@ func freezesMinVersion(b Body) int {
 
 func (RecordFreezes) kind() Kind { return "record-freezes" }
 func (b RecordFreezes) apply(s *State, _ Command) (Result, error) {
+	var changed []Volume
 	for id, why := range b.Outcomes {
 		if len(why) > MaxText {
 			return Result{}, invalid("the reason may have at most %d bytes", MaxText)
@@ -64,8 +65,9 @@ func (b RecordFreezes) apply(s *State, _ Command) (Result, error) {
 			g.FreezeFailures = FreezeFailures{}
 		}
 		v.Guest = &g
-		s.setVolume(v)
+		changed = append(changed, v)
 	}
+	s.setVolumes(changed)
 	return Result{}, nil
 }
 
@@ -86,7 +88,7 @@ func (s *State) FrozenSnapshots(group ids.ID) (out []Snapshot) {
 
 // adoptFrozen gives the snapshots b.Frozen to the schedule, as if the command had made them. It fails if one of them is
 // gone, so that a guest's disks are adopted together or not at all. It returns the points of the command, followed by
-// one for each adopted snapshot.
+// one for each adopted snapshot. The command has called copySnapshots.
 func (s *State) adoptFrozen(b TakeSnapshot) ([]SettledPoint, error) {
 	all := slices.Clone(b.Points)
 	for _, f := range b.Frozen {
@@ -106,7 +108,7 @@ func (s *State) adoptFrozen(b TakeSnapshot) ([]SettledPoint, error) {
 		x.Name, x.Due, x.BackupTo, x.Until, x.FrozenFor = b.Name, b.Due, s.backupTarget(b), 0, b.Group
 		list := slices.Clone(s.Snapshots[v.ID])
 		list[i] = x
-		s.setSnapshots(v.ID, list)
+		s.putSnapshots(v.ID, list)
 		all = append(all, SettledPoint{ID: x.ID, Volume: v.ID})
 	}
 	return all, nil

@@ -60,8 +60,9 @@ func (s *State) endLocks(b EndLocks) error {
 		}
 		ended[v] = list
 	}
+	s.copySnapshots()
 	for v, list := range ended {
-		s.setSnapshots(v, list)
+		s.putSnapshots(v, list)
 	}
 	return nil
 }

@@ -203,8 +203,10 @@ func (s *State) pruneSnapshots(c Command, b PruneSnapshots) error {
 	if err := s.checkEpoch(b.Epoch); err != nil {
 		return err
 	}
+	s.copySnapshots()
+	clones := s.Clones()
 	for v, gone := range b.Snapshots {
-		s.deleteSnapshots(v, func(x *Snapshot) bool {
+		s.deleteOrHideSnapshots(v, clones, func(x *Snapshot) bool {
 			return slices.Contains(gone, x.ID) && x.Due != nil && x.Due.Schedule == b.Schedule && x.BackupTo.IsZero() &&
 				s.mayDrop(x, c.Time) == nil && s.snapshotInUse(x) == nil
 		})

@@ -39,14 +39,16 @@ func (b ActivateTrashed) apply(s *State, _ Command) (Result, error) {
 func (ForgetPool) kind() Kind { return "forget-pool" }
 func (b ForgetPool) apply(s *State, _ Command) (Result, error) {
 	there := func(p Place) bool { return p.Pool == b.Pool }
+	var changed []Volume
 	for _, v := range s.sortedVolumes() {
 		if slices.ContainsFunc(v.Replicas, there) {
 			return Result{}, fault.Because(ErrInUse, "the pool has a replica of %s", v.Name)
 		}
 		if slices.ContainsFunc(v.Retired, there) {
-			s.setVolume(v.withoutPool(b.Pool))
+			changed = append(changed, v.withoutPool(b.Pool))
 		}
 	}
+	s.setVolumes(changed)
 	byID := func(a, b ids.Volume) int { return slices.Compare(a[:], b[:]) }
 	for _, id := range slices.SortedFunc(maps.Keys(s.Trash), byID) {
 		t := s.Trash[id]
@@ -60,9 +62,7 @@ func (b ForgetPool) apply(s *State, _ Command) (Result, error) {
 		}
 		s.setTrash(t)
 	}
-	for v := range s.Snapshots {
-		s.clearCompleteSnapshots(v, b.Pool)
-	}
+	s.clearPoolSnapshots(b.Pool)
 	return Result{}, nil
 }
 

@@ -14,14 +14,16 @@ func rivalCommands() []commandType { return []commandType{commandOf[RivalForce](
 
 func (RivalForce) kind() Kind { return "rival-force" }
 func (b RivalForce) apply(s *State, _ Command) (Result, error) {
+	var changed []Volume
 	for _, id := range b.Volumes {
 		if v := s.Volumes[id]; v.Adopted.NextIntentSeq > 1 {
 			v.Adopted.NextIntentSeq = 1
-			s.setVolume(v)
+			changed = append(changed, v)
 		} else if t := s.Trash[id]; t.Volume.Adopted.NextIntentSeq > 1 {
 			t.Volume.Adopted.NextIntentSeq = 1
 			s.setTrash(t)
 		}
 	}
+	s.setVolumes(changed)
 	return Result{}, nil
 }

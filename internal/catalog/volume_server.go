@@ -53,12 +53,14 @@ func (b SetServer) apply(s *State, _ Command) (Result, error) {
 // moveServers is called when a machine has come back under a new identity (invariant 9). It pins the volumes that were
 // pinned to the old node id to the new one.
 func (s *State) moveServers(from, to ids.Node) {
+	var changed []Volume
 	for _, v := range s.Volumes {
 		if v.Server == from {
 			v.Server = to
-			s.setVolume(v)
+			changed = append(changed, v)
 		}
 	}
+	s.setVolumes(changed)
 }
 
 // ServerOf returns the node that serves a volume, or zero if no node has served it since the newest take-over.

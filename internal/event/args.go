@@ -84,6 +84,9 @@ type Args struct {
 	// time of the earliest one.
 	Times int       `json:"times,omitempty"`
 	First time.Time `json:"first,omitzero"`
+	// MoreVolumes names the volumes that had a similar event shortly before this one, and got no log entry of their own
+	// for it (Event.MayMerge).
+	MoreVolumes []string `json:"more_volumes,omitempty"`
 }
 
 // Export describes one export that a volume had, as the parts of the CLI command that recreates it.

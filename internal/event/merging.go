@@ -1,0 +1,30 @@
+package event
+
+// MayMerge tells whether an event may share its log entry with similar events about other volumes
+// (docs/adr/events-of-many-volumes.md). These are the events that one cause, such as the restart of a node, raises for
+// all volumes. An event that tells of lost or corrupt data never may.
+func (e Event) MayMerge() bool {
+	a := e.Args
+	if e.Volume.IsZero() || len(a.Snapshots)+len(a.Damaged) > 0 || a.Repaired+a.Unreadable+a.Differing > 0 {
+		return false
+	}
+	switch e.Kind {
+	case VolumeWaits, VolumeHolds, VolumeMoved, MembersRemoved, MemberStale, MemberRestarted, MemberAdded,
+		ResyncStarted, ResyncDone, ResyncFailed, Scrubbed, ReplicaAdded, ReplicaLeaves, ReplicaRemoved, ReplicaDeleted,
+		ReplicaLost, Leftover, PoolMove, PoolMoveFailed:
+		return true
+	case Reconciling:
+		return a.Case != Failed
+	case DiskError:
+		return a.Case != NotRepaired
+	case ReplicaStuck:
+		return a.Case == NotMoved || a.Case == NotMade
+	}
+	return false
+}
+
+// MoreVolumesText returns the end of the text of an entry that stands for events about several volumes, or "".
+func (a Args) MoreVolumesText() string {
+	return when(len(a.MoreVolumes) > 0, " (likewise for "+count(int64(len(a.MoreVolumes)), "more volume")+": "+
+		firstNames(a.MoreVolumes)+")")
+}

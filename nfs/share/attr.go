@@ -246,7 +246,7 @@ func (s *Share) Readdir(ctx context.Context, dir nfs.Ref, cookie uint64, _ nfs3.
 }
 
 // fileCost is about how many bytes of metadata a file takes. Statfs uses it to estimate how many more files fit within
-// filetree.MaxMeta.
+// filetree.MetaForNames.
 const fileCost = 160
 
 // Statfs implements nfs.Share. Freed space that has not been zeroed yet counts as free.
@@ -260,7 +260,7 @@ func (s *Share) Statfs(ctx context.Context) (nfs.Statfs, error) {
 	}
 	free, ahead, freed := t.Space()
 	space := uint64(free + ahead + freed)
-	left := uint64(max(filetree.MaxMeta-t.Meta(), 0) / fileCost)
+	left := uint64(max(filetree.MetaForNames-s.totalMeta(t), 0) / fileCost)
 	return nfs.Statfs{Total: uint64(t.Size()), Free: space, Avail: space, Files: uint64(t.Files()) + left,
 		FilesFree: left, FilesAvail: left}, nil
 }

@@ -45,6 +45,9 @@ func (s *Share) queueProposal(ctx context.Context, p *proposal) (*proposal, erro
 	if err := ctx.Err(); err != nil {
 		return nil, context.Cause(ctx)
 	}
+	if !s.hasMetaSpace(p.ops) {
+		return nil, s.afterConfirm(ctx, nfs3.ErrNoSpace)
+	}
 	select {
 	case s.proposals <- p:
 		return p, nil

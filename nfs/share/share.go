@@ -38,6 +38,8 @@ type Config struct {
 	// LongLinks tells whether every node supports symbolic links of more than filetree.OldTarget bytes. nil means
 	// yes.
 	LongLinks func() bool
+	// TotalMeta returns the sum of filetree.Tree.Meta over all shares. nil means that there is no other share.
+	TotalMeta func() int64
 	Log       *slog.Logger
 }
 

@@ -111,6 +111,7 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 	s := &Server{parts: cfg, local: newLocalAddresses(cfg.Log), Shares: New(Config{
 		Catalog:   func(v ids.Volume, epoch uint64) share.Catalog { return shareCatalog{c, v, epoch} },
 		LongLinks: func() bool { return c.State().MayWrite(catalog.LongLinksSince) == nil },
+		TotalMeta: func() int64 { return c.State().TreeMeta() },
 		Exports:   exports.list, Export: exports.lookUp,
 		Certain: func(ctx context.Context) bool {
 			ctx, cancel := context.WithTimeout(ctx, time.Second)

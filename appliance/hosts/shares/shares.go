@@ -39,6 +39,7 @@ type Config struct {
 	Now     func() time.Time     // returns the time for files' time stamps
 	// LongLinks reports whether the releases of all nodes support long symbolic links (share.Config).
 	LongLinks func() bool
+	TotalMeta func() int64 // returns how much of the catalog the files of all shares take (share.Config)
 	// Snapshots returns the snapshots of a share in the newest state of the catalog. The result ok is false as long as
 	// shares cannot have snapshots, because the upgrade of the cluster is not finished. If the field is nil, shares
 	// have no directory .snapshots.
@@ -133,7 +134,7 @@ const reopenDelay = 200 * time.Millisecond
 func (s *Shares) keepOpen(ctx context.Context, x *servedShare, v ids.Volume, epoch uint64, dev block.Device) {
 	for ctx.Err() == nil {
 		sh, err := share.Open(ctx, share.Config{ID: v, Device: dev, Catalog: s.cfg.Catalog(v, epoch), Now: s.cfg.Now,
-			LongLinks: s.cfg.LongLinks, Log: s.cfg.Log})
+			LongLinks: s.cfg.LongLinks, TotalMeta: s.cfg.TotalMeta, Log: s.cfg.Log})
 		if err == nil {
 			s.set(x, sh)
 			select {

@@ -14,8 +14,13 @@ import (
 
 // ReadBackup reads a backup that catalog.WriteBackup has written. Init takes the result to restore a cluster. It
 // returns ErrBackup if b is not a usable backup.
-func ReadBackup(b []byte) (*catalog.State, error) {
-	s, err := catalog.DecodeSnapshot(b)
+func ReadBackup(b []byte) (*catalog.State, error) { return asBackup(catalog.DecodeSnapshot(b)) }
+
+// VerifyBackup checks all that ReadBackup checks, but returns the state without its file trees, which would take three
+// times as much memory as b.
+func VerifyBackup(b []byte) (*catalog.State, error) { return asBackup(catalog.VerifySnapshot(b)) }
+
+func asBackup(s *catalog.State, err error) (*catalog.State, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBackup, err)
 	}

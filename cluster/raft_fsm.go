@@ -31,21 +31,28 @@ type fsm struct {
 	// observed is the index of the newest state that the observer has processed.
 	reached, observed indexWaiter
 	reported          atomic.Uint64
+	// received is the leader's snapshot from its commit until Raft calls Restore, and otherwise nil.
+	received atomic.Pointer[receivedSnapshot]
+	// due wakes compactLogLoop when a witness needs a snapshot. In the second until its next look, a witness that
+	// catches up could change more leaves than it has memory for.
+	due chan struct{}
 }
 
 // These values of fsm.leafCacheLimit limit how many bytes of memory the leaves of file trees may take if they are also
 // on disk. Leaves that have changed since the last snapshot are only in memory. They cannot be evicted, and take memory
-// in addition.
+// in addition. The garbage collector lets the heap grow to twice what is in use (docs/INSTALL.md, "Memory").
 const (
-	storageLeafCache = 256 << 20 // a storage node: clients wait for every leaf that is not in memory
-	witnessLeafCache = 8 << 20   // a witness: it applies commands, and nobody reads its file trees
+	storageLeafCache = 64 << 20 // a storage node: clients wait for every leaf that is not in memory
+	witnessLeafCache = 8 << 20  // a witness: it applies commands, and nobody reads its file trees
 )
 
 func newFSM(changed func(), log *slog.Logger) *fsm {
-	f := &fsm{changed: changed, log: log, leafCacheLimit: storageLeafCache}
+	f := &fsm{changed: changed, log: log, leafCacheLimit: storageLeafCache, due: make(chan struct{}, 1)}
 	f.state.Store(catalog.Empty())
 	return f
 }
+
+func (f *fsm) isWitness() bool { return f.leafCacheLimit == witnessLeafCache }
 
 // applyResult is what Apply returns for a log entry.
 type applyResult struct {
@@ -63,6 +70,12 @@ func (f *fsm) Apply(l *raft.Log) any {
 	f.reached.set(next.Index)
 	f.applied.Add(entryCost + int64(len(l.Data)))
 	f.evictLeaves()
+	if f.isWitness() && f.applied.Load()-f.saved.Load() >= f.snapshotThreshold() {
+		select {
+		case f.due <- struct{}{}:
+		default:
+		}
+	}
 	// The observer is not notified of changes of a file tree: there may be hundreds per second, and their proposer gets
 	// the result anyway.
 	if result.Tree == nil {
@@ -98,6 +111,10 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 // Restore implements raft.FSM. It replaces the catalog's state with the Raft snapshot in r.
 func (f *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
+	if s := f.takeReceived(r); s != nil {
+		f.replaceState(s, 0)
+		return nil
+	}
 	b, err := io.ReadAll(io.LimitReader(r, catalog.MaxSnapshot+1))
 	if err != nil {
 		return fmt.Errorf("reading a snapshot: %w", err)
@@ -131,6 +148,9 @@ type fsmSnapshot struct {
 // Persist implements raft.FSMSnapshot. It writes the state as an incremental snapshot if the sink and the cluster's
 // catalog version allow that, and otherwise as a full snapshot.
 func (z fsmSnapshot) Persist(k raft.SnapshotSink) error {
+	if either, ok := k.(*receivingSink); ok { // this snapshot is the node's own
+		k = either.snapshotSink
+	}
 	if own, ok := k.(*snapshotSink); ok && z.state.MayWrite(diskSince) == nil {
 		if err := own.saveIncremental(z.state, &z.fsm.loaded); err != nil {
 			return err

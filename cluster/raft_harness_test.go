@@ -92,7 +92,7 @@ func (v *voter) start(first ...raft.Server) {
 			v.t.Fatal(err)
 		}
 	}
-	if r, err = raft.NewRaft(rc, v.fsm, v.store, v.store, snapshotStore{v.store}, v.trans); err != nil {
+	if r, err = raft.NewRaft(rc, v.fsm, v.store, v.store, newRaftSnapshots(v.store, v.fsm), v.trans); err != nil {
 		v.t.Fatal(err)
 	}
 	close(started)

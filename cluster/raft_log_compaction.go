@@ -29,7 +29,8 @@ const (
 	// (raft_log_watchdog.go).
 	minTrailingBytes = 16 << 20
 	// After a snapshot that took a time t, the next one begins no sooner than snapshotPauseFactor times t later.
-	// Snapshots compete with the I/O of hosts for the disk and the CPU.
+	// Snapshots compete with the I/O of hosts for the disk and the CPU. A witness does not pause between incremental
+	// snapshots, because changed leaves would pile up in its memory.
 	snapshotPauseFactor = 4
 	// snapshotRetryDelay is the pause after an attempt that failed.
 	snapshotRetryDelay = 10 * time.Second
@@ -63,7 +64,7 @@ func (f *fsm) isSnapshotDue() bool {
 // snapshot.
 func (f *fsm) snapshotThreshold() int64 {
 	// This node is a witness, and its newest snapshot, if any, is incremental.
-	if f.leafCacheLimit == witnessLeafCache && f.snapshot.Load() == 0 {
+	if f.isWitness() && f.snapshot.Load() == 0 {
 		return minSnapshotBytes / 4
 	}
 	return minSnapshotBytes
@@ -87,8 +88,12 @@ func (s *store) trailingEntries(most uint64, bytes int64) (n uint64, err error) 
 
 // trailingBytes returns how many bytes of the Raft log are kept after a snapshot. A follower that lags further gets a
 // full snapshot, even if the incremental snapshot on this disk was small. That transfer takes long on a slow link, and
-// the log entries after the snapshot must still exist when it ends.
+// the log entries after the snapshot must still exist when it ends. A witness keeps the least: while it leads,
+// no files change, and the pages of its log count as its memory.
 func (f *fsm) trailingBytes() int64 {
+	if f.isWitness() {
+		return minTrailingBytes
+	}
 	return max(minTrailingBytes, f.snapshot.Load()/snapshotSizeDivisor,
 		f.state.Load().TreeMeta()/snapshotSizeDivisor)
 }
@@ -118,6 +123,9 @@ func warnTreeSpace(used, from float64, log *slog.Logger) float64 {
 	case used >= from:
 		log.Warn("the files of all shares are nearly as many as a catalog can have; at 100 % nobody can make "+
 			"another: move some to another cluster, or into archives", "used", fmt.Sprintf("%.0f %%", 100*used))
+		if used >= 1 {
+			return math.Inf(1)
+		}
 		return used + (1-used)/2
 	case used < nearlyFull/2:
 		return nearlyFull
@@ -142,6 +150,7 @@ func compactLogLoop(ctx context.Context, r *raft.Raft, f *fsm, s *store, log *sl
 		case <-ctx.Done():
 			return
 		case <-tick.C:
+		case <-f.due:
 		}
 		if !s.hasJournal() && time.Now().After(next) && f.state.Load().MayWrite(diskSince) == nil {
 			if err := s.beginJournal(); err != nil {
@@ -156,8 +165,9 @@ func compactLogLoop(ctx context.Context, r *raft.Raft, f *fsm, s *store, log *sl
 		}
 		began := time.Now()
 		err := snapshotNow(r, f, s, most)
-		took := time.Since(began)
-		next = time.Now().Add(snapshotPauseFactor * took)
+		if !f.isWitness() || f.snapshot.Load() > 0 {
+			next = time.Now().Add(snapshotPauseFactor * time.Since(began))
+		}
 		if err != nil && !errors.Is(err, raft.ErrRaftShutdown) && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 			log.Warn("the catalog's log could not be shortened", "err", err)
 			next = time.Now().Add(snapshotRetryDelay)

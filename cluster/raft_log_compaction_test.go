@@ -16,7 +16,8 @@ func TestWarnTreeSpace(t *testing.T) {
 	for _, c := range []struct {
 		used  float64
 		lines int
-	}{{0, 0}, {0.74, 0}, {0.76, 1}, {0.8, 1}, {0.89, 2}, {0.9, 2}, {0.5, 2}, {0.8, 2}, {0.3, 2}, {0.8, 3}} {
+	}{{0, 0}, {0.74, 0}, {0.76, 1}, {0.8, 1}, {0.89, 2}, {0.9, 2}, {0.5, 2}, {0.8, 2}, {0.3, 2}, {0.8, 3},
+		{1, 4}, {1, 4}, {0.3, 4}, {0.8, 5}} {
 		from = warnTreeSpace(c.used, from, log)
 		if n := strings.Count(text.String(), "used="); n != c.lines {
 			t.Fatalf("at %v it was told %d times, not %d", c.used, n, c.lines)

@@ -77,6 +77,9 @@ func (s *store) writeFirstSnapshot(conf raft.Configuration, st *catalog.State) e
 	if err != nil {
 		return err
 	}
+	if st.MayWrite(diskSince) == nil { // the start then need not load the file trees
+		return k.(*snapshotSink).saveIncremental(st, new(atomic.Int64))
+	}
 	if err := catalog.WriteSnapshot(k, st); err != nil {
 		k.Cancel()
 		return err
@@ -332,6 +335,11 @@ func (k *snapshotSink) saveIncremental(st *catalog.State, loaded *atomic.Int64) 
 	if err != nil {
 		return err
 	}
+	return k.commitIncremental(d)
+}
+
+// commitIncremental makes d the newest snapshot.
+func (k *snapshotSink) commitIncremental(d *pendingSnapshot) error {
 	if err := k.store.commit(d, k.commitMeta(snapshotMeta{Meta: k.meta, Sum: 1, Trees: &d.next.at})); err != nil {
 		return fmt.Errorf("writing a snapshot: %w", err)
 	}

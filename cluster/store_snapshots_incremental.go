@@ -133,7 +133,8 @@ type appender struct {
 	off     int64
 	buf     []byte
 	flushed int64
-	sum     uint32 // the last 4 bytes that were written
+	sum     uint32        // the last 4 bytes that were written
+	watched func() func() // store.trackPendingIO, if Raft waits for the writes; otherwise nil
 }
 
 func (a *appender) Write(b []byte) (int, error) {
@@ -146,6 +147,9 @@ func (a *appender) Write(b []byte) (int, error) {
 }
 
 func (a *appender) write() error {
+	if a.watched != nil {
+		defer a.watched()()
+	}
 	n, err := a.f.WriteAt(a.buf, a.off)
 	a.off += int64(n)
 	a.buf = a.buf[:0]
@@ -156,6 +160,9 @@ func (a *appender) write() error {
 }
 
 func (a *appender) flush() error {
+	if a.watched != nil {
+		defer a.watched()()
+	}
 	a.flushed = a.off
 	return unix.Fdatasync(int(a.f.Fd()))
 }
@@ -180,6 +187,9 @@ func (s *store) needsTreeCompaction(st *catalog.State) bool {
 type pendingSnapshot struct {
 	was, next *treeStore // the file of the former snapshot (nil if none), and that of the new one
 	w         *filetree.Writer
+	// isReceived says that the snapshot comes from the leader. It builds on no former one, and so replaces whichever is
+	// the newest when it is committed.
+	isReceived bool
 }
 
 // saveTrees appends the state's new B+ tree nodes to the file of the former snapshot. If more than half of that file
@@ -192,22 +202,14 @@ func (s *store) saveTrees(st *catalog.State, loaded *atomic.Int64) (*pendingSnap
 	s.log.Unlock()
 	var err error
 	if fresh {
-		at := treesLocation{File: newRun(0).run}
-		var f *os.File
-		if f, err = os.OpenFile(treesPath(s.dir(), at.File), os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600); err == nil {
-			d.next = s.newTrees(f, at, loaded)
-			err = errors.Join(d.write(f, st), ownfile.SyncDir(s.dir()))
-		}
-		if err != nil {
-			err = errors.Join(err, d.cancel(s))
-		}
+		err = d.writeNewFile(s, loaded, nil, func(*filetree.Writer) (*catalog.State, error) { return st, nil })
 	} else {
 		next := *d.was
 		d.next = &next
 		var f *os.File
 		if f, err = os.OpenFile(treesPath(s.dir(), next.at.File), os.O_WRONLY, 0); err == nil {
 			// After a failed write the file is truncated to its former end, to free the space: the disk may be full.
-			if err = d.write(f, st); err != nil {
+			if err = d.write(d.beginWriting(f), st); err != nil {
 				err = errors.Join(err, f.Truncate(d.was.at.End))
 			}
 			err = errors.Join(err, f.Close())
@@ -219,10 +221,37 @@ func (s *store) saveTrees(st *catalog.State, loaded *atomic.Int64) (*pendingSnap
 	return d, nil
 }
 
-func (d *pendingSnapshot) write(f *os.File, st *catalog.State) error {
-	at := &d.next.at
-	a := &appender{f: f, off: (at.End + treesAlign - 1) / treesAlign * treesAlign}
+// writeNewFile writes the snapshot to a new file, which it removes again after an error. The function state returns
+// what is to be saved, and may write leaves of it beforehand. The parameter watched is for appender.watched.
+func (d *pendingSnapshot) writeNewFile(s *store, loaded *atomic.Int64, watched func() func(),
+	state func(*filetree.Writer) (*catalog.State, error)) error {
+	at := treesLocation{File: newRun(0).run}
+	f, err := os.OpenFile(treesPath(s.dir(), at.File), os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
+	if err != nil {
+		return err
+	}
+	d.next = s.newTrees(f, at, loaded)
+	a := d.beginWriting(f)
+	a.watched = watched
+	st, err := state(d.w)
+	if err == nil {
+		err = errors.Join(d.write(a, st), ownfile.SyncDir(s.dir()))
+	}
+	if err != nil {
+		return errors.Join(err, d.cancel(s), f.Close())
+	}
+	return nil
+}
+
+// beginWriting makes d.w, which appends to f.
+func (d *pendingSnapshot) beginWriting(f *os.File) *appender {
+	a := &appender{f: f, off: (d.next.at.End + treesAlign - 1) / treesAlign * treesAlign}
 	d.w = filetree.NewWriter(a, d.next.nodes, a.off)
+	return a
+}
+
+func (d *pendingSnapshot) write(a *appender, st *catalog.State) error {
+	at := &d.next.at
 	var err error
 	if at.Root, at.Size, at.Live, err = st.SaveTo(d.w); err != nil {
 		return err
@@ -243,7 +272,10 @@ func (d *pendingSnapshot) cancel(s *store) error {
 func (s *store) commit(d *pendingSnapshot, f func(tx *bbolt.Tx) error) error {
 	s.log.Lock()
 	defer s.log.Unlock()
-	// A full snapshot from the leader has meanwhile replaced the snapshot on which d builds, so d is discarded.
+	if d.isReceived {
+		d.was = s.trees
+	}
+	// A snapshot from the leader has meanwhile replaced the snapshot on which d builds, so d is discarded.
 	if s.trees != d.was {
 		return errors.Join(errSuperseded, d.cancel(s))
 	}

@@ -22,7 +22,7 @@ func Encode(st *catalog.State, keyOf func(*catalog.State) (recoverykey.Key, erro
 	if err != nil {
 		return nil, err
 	}
-	if _, err := cluster.ReadBackup(b.Bytes()); err != nil { // check now: whoever saves it may lack the key
+	if _, err := cluster.VerifyBackup(b.Bytes()); err != nil { // check now: whoever saves it may lack the key
 		return nil, err
 	}
 	note, err := json.Marshal(Describe(st))
@@ -32,7 +32,7 @@ func Encode(st *catalog.State, keyOf func(*catalog.State) (recoverykey.Key, erro
 // describeBackup checks a backup as far as one can without a key.
 func describeBackup(b []byte) (out Info, err error) {
 	if !recoverykey.IsSealed(b) {
-		s, err := cluster.ReadBackup(b)
+		s, err := cluster.VerifyBackup(b)
 		if err != nil {
 			return out, err
 		}

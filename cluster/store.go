@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -18,6 +19,8 @@ type store struct {
 	path       string
 	file       os.FileInfo // identifies the open file
 	notSmaller error       // why a mostly free file was not made smaller; a full disk, for example
+	// mappedReads is how many bytes of the log were read since the pages of the file were last unmapped.
+	mappedReads atomic.Int64
 
 	// The mutex log is held while the bbolt file or the journal is written. That serializes the writes: if one of them
 	// is missing on disk, all later ones are missing, too. The mutex also guards the fields below.

@@ -266,6 +266,7 @@ func (s *store) GetLog(i uint64, l *raft.Log) error {
 		if v == nil || i == 1<<64-1 {
 			return raft.ErrLogNotFound
 		}
+		defer s.noteMappedRead(tx, len(v))
 		return s.decode(i, v, l)
 	})
 }
@@ -280,6 +281,7 @@ func (s *store) sizeOf(i uint64) (n int, err error) {
 	}
 	err = s.db.View(func(tx *bbolt.Tx) error {
 		n = len(tx.Bucket(bucketLog()).Get(indexKey(i)))
+		s.noteMappedRead(tx, n)
 		return nil
 	})
 	return n, err

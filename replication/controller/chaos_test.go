@@ -121,7 +121,11 @@ func newChaos(t *testing.T, seed uint64) *chaos {
 }
 
 func (c *chaos) boot(s *site) {
-	*s = site{node: s.node, core: NewCore(Default(), s.node.id), live: make(map[ids.Node]OpenSession),
+	cfg := Default()
+	if c.seed%3 == 0 { // scans are partial, as with many volumes
+		cfg.FewVolumes, cfg.ScanDelay = 0, 50*time.Millisecond
+	}
+	*s = site{node: s.node, core: NewCore(cfg, s.node.id), live: make(map[ids.Node]OpenSession),
 		mirrors: make(map[ids.Volume]*mmirror), sentBy: make(map[uint64]uint64)}
 	s.core.Step(c.now, ViewChanged{View: c.w.view})
 }

@@ -49,6 +49,10 @@ type Config struct {
 	// other nodes whether they could serve more volumes. YieldMin and YieldMax bound the back-off between hand-overs to
 	// such nodes (invariant 19). 100 ms to 1 h.
 	YieldAfter, YieldMin, YieldMax time.Duration
+	// If there are more than FewVolumes volumes, a change of one of them is handled at once only for that volume. The
+	// scan of all volumes follows after ScanDelay for each volume that there is. 0 to 65536, and 0 to 1 s.
+	FewVolumes int
+	ScanDelay  time.Duration
 	// Virtual says that the cluster has a virtual address. The leader holds that address, and hosts use no other one
 	// unless an admin has configured that.
 	Virtual bool
@@ -63,8 +67,8 @@ func Default() Config {
 		OpenTimeout: 2 * time.Second, CallTimeout: 10 * time.Second, DrainTimeout: 5 * time.Second,
 		ProbationMin: time.Minute, ProbationMax: time.Hour,
 		Resyncs: 4, ReplaceAfter: 10 * time.Minute, Replacements: 2, Batch: 4096, Removals: 256,
-		SnapshotHold: time.Second,
-		YieldAfter:   2 * time.Second, YieldMin: 5 * time.Second, YieldMax: time.Minute,
+		SnapshotHold: time.Second, FewVolumes: 16, ScanDelay: 500 * time.Microsecond,
+		YieldAfter: 2 * time.Second, YieldMin: 5 * time.Second, YieldMax: time.Minute,
 	}
 }
 
@@ -89,6 +93,7 @@ func (c Config) Validate() error {
 		{"yield after", c.YieldAfter, 100 * time.Millisecond, time.Hour},
 		{"yield min", c.YieldMin, 100 * time.Millisecond, time.Hour},
 		{"yield max", c.YieldMax, c.YieldMin, time.Hour},
+		{"scan delay", c.ScanDelay, 0, time.Second},
 	} {
 		if d.v < d.lo || d.v > d.hi {
 			return fmt.Errorf("%w: %s is %v, not %v to %v", ErrConfig, d.name, d.v, d.lo, d.hi)
@@ -101,7 +106,7 @@ func (c Config) Validate() error {
 		name      string
 		v, lo, hi int
 	}{{"replacements", c.Replacements, 1, 64}, {"resyncs", c.Resyncs, 1, 64}, {"batch", c.Batch, 1, 65536},
-		{"removals", c.Removals, 1, 65536}} {
+		{"removals", c.Removals, 1, 65536}, {"few volumes", c.FewVolumes, 0, 65536}} {
 		if n.v < n.lo || n.v > n.hi {
 			return fmt.Errorf("%w: %s is %d, not %d to %d", ErrConfig, n.name, n.v, n.lo, n.hi)
 		}

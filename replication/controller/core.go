@@ -57,7 +57,8 @@ type Core struct {
 // NewCore makes a Core for the node self. cfg must be valid.
 func NewCore(cfg Config, self ids.Node) *Core {
 	c := &Core{
-		common:    &common{cfg: cfg, self: self, wake: never, view: &catalog.View{}},
+		common: &common{cfg: cfg, self: self, wake: never, view: &catalog.View{},
+			byID: make(map[ids.Volume]*catalog.Volume)},
 		suspected: make(map[ids.Node]bool), reports: make(map[ids.Node]timedReport),
 		distrusted: make(map[ids.Pool][]peer.Epoch),
 	}
@@ -150,7 +151,7 @@ func (c *Core) setView(v *catalog.View) {
 	}
 	was := c.view
 	c.view = v
-	c.byID = make(map[ids.Volume]*catalog.Volume, len(v.Volumes))
+	clear(c.byID)
 	for i := range v.Volumes {
 		c.byID[v.Volumes[i].ID] = &v.Volumes[i]
 	}
@@ -162,6 +163,7 @@ func (c *Core) setView(v *catalog.View) {
 		c.checkApplied()
 	case v.Epoch != c.r.epoch:
 		c.endEpoch("another epoch is current")
+	case c.adoptReplicaChanges(was):
 	default:
 		c.adoptView()
 		c.snapshots.viewChanged(was)
@@ -178,19 +180,6 @@ func (c *Core) adoptView() {
 		c.sweepDeleted()
 	}
 	c.recheckAll()
-}
-
-// recheckAll makes Core look at all volumes again: their members, resyncs, places and snapshots.
-func (c *Core) recheckAll() {
-	if r := c.r; r != nil {
-		r.judge.dueNow()
-		r.resync.dueNow()
-		r.places.dueNow()
-		r.clones.dueNow()
-		r.poolMoves.dueNow()
-		r.reachDue = true
-		c.snapshots.missing.dueNow()
-	}
 }
 
 // isWitness tells whether this node never serves volumes, and therefore never takes over itself. A node that the

@@ -22,6 +22,7 @@ type common struct {
 	out    []Effect      // the effects of the present step, in the order in which they are to begin
 	wake   time.Duration // when the next Tick is due; never if none is
 	lastID uint64        // the last id that was given to an attempt, a proposal or a command
+	visits int           // how many volumes all scans have visited; tests judge the cost by it
 
 	view *catalog.View                  // the newest state of the catalog that is applied here; never nil
 	byID map[ids.Volume]*catalog.Volume // the volumes of view

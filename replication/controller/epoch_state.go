@@ -59,30 +59,6 @@ type epochState struct {
 // hasTakenOver tells whether this node has taken over. Before that it decides nothing.
 func (c *Core) hasTakenOver() bool { return c.r != nil && c.r.applied }
 
-// scanSchedule says when a recurring scan of all volumes is due: when something that it depends on has changed, or at a
-// set time.
-type scanSchedule struct {
-	changed bool
-	at      time.Duration
-}
-
-// dueNow makes the scan due at once: in the present event if drive has not reached it yet, otherwise in the next one.
-func (p *scanSchedule) dueNow() { p.changed = true }
-
-// dueBy makes the scan due at t at the latest.
-func (p *scanSchedule) dueBy(t time.Duration) { p.at = min(p.at, t) }
-
-// begin tells whether the scan is due, and if so resets the schedule. Otherwise it requests a Tick for the time at
-// which the scan is due.
-func (p *scanSchedule) begin(c *common) bool {
-	if !p.changed && c.now < p.at {
-		c.wakeAt(p.at)
-		return false
-	}
-	*p = scanSchedule{at: never}
-	return true
-}
-
 // backoff is an exponential back-off: wait is the last pause, and next is when the next attempt may begin.
 type backoff struct{ wait, next time.Duration }
 

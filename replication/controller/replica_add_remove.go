@@ -160,12 +160,17 @@ func (c *Core) removeReplica(ev RemoveReplica) {
 // driveReplicas does the next step for all replicas that are added or removed, and for volumes that are made larger.
 func (c *Core) driveReplicas() {
 	r := c.r
-	if c.isHandingOver() || !r.places.begin(c.common) {
+	if c.isHandingOver() {
 		return
 	}
-	c.planMoves()
-	for i := range c.view.Volumes {
-		tv := &c.view.Volumes[i]
+	volumes, isFull := r.places.beginAny(c.common)
+	if volumes == nil {
+		return
+	}
+	if isFull {
+		c.planMoves()
+	}
+	for tv := range volumes {
 		for _, p := range tv.Retired {
 			c.cleanPlace(tv, p)
 		}
@@ -278,7 +283,7 @@ func (c *Core) placeCleared(v *vol, w *replicaRequest, err error) {
 func (c *Core) endRequest(v *vol, err error) {
 	w := v.change.request
 	v.change.request = nil
-	c.r.places.dueNow()
+	c.r.places.dueFor(c.common, v.id)
 	if w.request == 0 && err != nil { // the leader will try it again later
 		v.change.next.pause.increase(c.now, resyncMin, resyncMax)
 	}
@@ -426,8 +431,12 @@ func (c *Core) cleanPlace(tv *catalog.Volume, p catalog.Place) {
 			} else if v != nil && tv.MissingReplicas() > 0 {
 				c.noteSyncFailure(&v.change.failedDelete, tv, p.Node, c.now, ev.Err)
 			}
-			c.r.places.dueNow()
-			c.r.judge.dueNow()
+			c.r.places.dueFor(c.common, tv.ID)
+			if v := c.r.vols[tv.ID]; v != nil && v.stage == open {
+				c.r.judge.dueSoon(c.common)
+			} else {
+				c.r.judge.dueNow()
+			}
 		})
 		return
 	}

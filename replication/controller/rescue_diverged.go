@@ -117,7 +117,7 @@ func (s *snapshotManager) divergedFailed(i *inventory, tv *catalog.Volume, err e
 		s.emit(LogEvent{s.lostWritesEvent(tv, p, event.Args{Case: event.NotRescued, Why: i.rescueErr})})
 	}
 	i.rescuePause.increase(s.now, resyncMin, resyncMax)
-	s.core.resyncsDue() // for the status
+	s.core.resyncsDue(tv.ID) // for the status
 	s.wakeAt(s.now)
 }
 
@@ -161,6 +161,6 @@ func (s *snapshotManager) discardDiverged(tv *catalog.Volume, n ids.Node) {
 	p := placeOf(tv, n)
 	if i := s.inventories[replicaKey{tv.ID, p}]; i != nil && i.rescuePause.wait > 0 && s.isUnrescued(tv, p) {
 		i.isDiscarded = true
-		s.core.placesDue()
+		s.core.placesDue(tv.ID)
 	}
 }

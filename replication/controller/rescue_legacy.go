@@ -82,7 +82,7 @@ func (s *snapshotManager) listRescuedPoint(i *inventory, tv *catalog.Volume, poi
 func (s *snapshotManager) giveUpRescue(tv *catalog.Volume, p catalog.Place) {
 	s.absences[replicaKey{tv.ID, p}] = absence{isGivenUp: true}
 	s.emit(LogEvent{s.lostWritesEvent(tv, p, event.Args{})})
-	s.core.resyncsDue()
-	s.core.placesDue()
+	s.core.resyncsDue(tv.ID)
+	s.core.placesDue(tv.ID)
 	s.wakeAt(s.now)
 }

@@ -47,12 +47,15 @@ const (
 // Config.Resyncs in total. Volumes with the fewest in-sync replicas go first (bySafety).
 func (c *Core) driveResyncs() {
 	r := c.r
-	if c.isHandingOver() || !r.resync.begin(c.common) {
+	if c.isHandingOver() {
+		return
+	}
+	volumes, _ := r.resync.beginAny(c.common)
+	if volumes == nil {
 		return
 	}
 	var queue []*catalog.Volume
-	for i := range c.view.Volumes {
-		tv := &c.view.Volumes[i]
+	for tv := range volumes {
 		v := r.vols[tv.ID]
 		if v.resize != nil {
 			continue // no replica may join with the old size
@@ -128,13 +131,14 @@ func (c *Core) startResync(v *vol, tv *catalog.Volume, p catalog.Place) bool {
 		return false
 	}
 	if c.now < rs.retry.next {
-		r.resync.dueBy(rs.retry.next)
+		r.resync.dueBy(max(rs.retry.next, c.now+c.scanDelay())) // the retries of many volumes share one scan
 		return false
 	}
 	if rs.deficit.bytes > 0 {
 		rs.block(CauseFull, "")
 	}
 	if !n.resync.IsZero() || r.resyncs >= c.cfg.Resyncs {
+		r.resync.wait(p.Node, v.id)
 		return false
 	}
 	if !c.resyncMayFit(rs, p) {
@@ -177,10 +181,10 @@ func (c *Core) endResync(v *vol, rs *resync, err error) {
 	}
 	rs.running, rs.recreating = false, false
 	r.resyncs--
-	r.resync.dueNow()
-	r.places.dueNow()
-	r.clones.dueNow()
-	c.snapshots.missing.dueNow()
+	r.resync.dueFor(c.common, v.id)
+	r.places.dueFor(c.common, v.id)
+	r.clones.dueSoon(c.common)
+	c.snapshots.missing.dueFor(c.common, v.id)
 	if errors.Is(err, peer.ErrNoSpace) {
 		rs.fullFailures++
 	}

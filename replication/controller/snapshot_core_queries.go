@@ -58,8 +58,8 @@ func (c *Core) isFilledByCopies(p catalog.Place) bool {
 	})
 }
 
-func (c *Core) resyncsDue() { c.r.resync.dueNow() }
-func (c *Core) placesDue()  { c.r.places.dueNow() }
+func (c *Core) resyncsDue(v ids.Volume) { c.r.resync.dueFor(c.common, v) }
+func (c *Core) placesDue(v ids.Volume)  { c.r.places.dueFor(c.common, v) }
 
 func (c *Core) countsAsLost(p catalog.Place) bool {
 	since, isAway := c.autoMoves.offlineSince[p.Pool]

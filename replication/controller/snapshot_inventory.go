@@ -192,6 +192,11 @@ func (s *snapshotManager) driveInventories() {
 	s.queue = nil
 	for k, i := range queue {
 		switch {
+		case s.busy >= maxInventories && len(s.queue) <= k: // the rest may be long, so it stays where it is
+			from := k - len(s.queue)
+			copy(queue[from:], s.queue)
+			s.queue = queue[from:]
+			return
 		case s.busy >= maxInventories:
 			s.queue = append(s.queue, queue[k:]...)
 			return

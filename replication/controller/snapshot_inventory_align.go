@@ -88,11 +88,11 @@ func (s *snapshotManager) alignPoints(i *inventory, tv *catalog.Volume, isForeig
 			Snapshots: whole})
 		return
 	}
-	s.missing.dueNow()
+	s.missing.dueFor(s.common, v)
 	if !i.aligned || isForeign { // a foreign replica is recreated, or leaves, only after its snapshots are listed
 		i.aligned = true
-		s.core.resyncsDue()
-		s.core.placesDue()
+		s.core.resyncsDue(i.replica.volume)
+		s.core.placesDue(i.replica.volume)
 		s.wakeAt(s.now)
 	}
 }
@@ -204,8 +204,8 @@ func (s *snapshotManager) pointCommandFailed(i *inventory, k peer.Kind) {
 		i.failingSince = s.now
 	}
 	if s.isSilent(i) {
-		s.core.resyncsDue()
-		s.core.placesDue()
+		s.core.resyncsDue(i.replica.volume)
+		s.core.placesDue(i.replica.volume)
 	}
 	i.retry.increase(s.now, s.cfg.RetryMin, resyncMax)
 }
@@ -232,8 +232,8 @@ func (s *snapshotManager) notePoints(i *inventory, points []peer.SnapshotPoint) 
 		s.corruptRecheckAt = s.now + corruptRecheckInterval
 	}
 	if isFirst || len(i.corrupt) > 0 || !slices.Equal(before, i.corrupt) {
-		s.core.placesDue()
-		s.core.resyncsDue()
+		s.core.placesDue(i.replica.volume)
+		s.core.resyncsDue(i.replica.volume)
 	}
 }
 

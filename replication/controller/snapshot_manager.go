@@ -32,9 +32,10 @@ type snapshotManager struct {
 	absences map[replicaKey]absence // of replicas that are out of sync, if the catalog has no NextIntentSeq for them
 
 	transfers map[ids.Volume]*transferQueue
-	missing   scanSchedule // due when members may lack snapshots: see driveTransfers
-	sending   int          // how many snapshots are being sent
-	bases     int          // how many volumes have a temporary snapshot point, or are getting one
+	active    []*transferQueue // those of transfers that may be sending, or may have a temporary snapshot point
+	missing   scanSchedule     // due when members may lack snapshots: see driveTransfers
+	sending   int              // how many snapshots are being sent
+	bases     int              // how many volumes have a temporary snapshot point, or are getting one
 
 	reclaims []*poolReclaim // one for each pool that was full during this epoch
 }
@@ -91,10 +92,11 @@ type coreQueries interface {
 	propose(catalog.Body, func(Decided))
 	// send sends a command to the node of a replica, and calls the function with the answer.
 	send(catalog.Place, peer.Command, func(CommandDone)) uint64
-	// resyncsDue and placesDue make Core look again at resyncs, and at replicas that are added or removed. They are
-	// called because that work may have been waiting for a replica's snapshots to be listed, rescued or transferred.
-	resyncsDue()
-	placesDue()
+	// resyncsDue and placesDue make Core look again at a volume's resyncs, and at its replicas that are added or
+	// removed. They are called because that work may have been waiting for a replica's snapshots to be listed, rescued
+	// or transferred.
+	resyncsDue(ids.Volume)
+	placesDue(ids.Volume)
 }
 
 func newSnapshots(c *Core) *snapshotManager {
@@ -119,22 +121,22 @@ func (s *snapshotManager) viewChanged(was *catalog.View) {
 		return
 	}
 	s.noteTrashChange(was)
-	isSame := func(a, b []catalog.Snapshot) bool { // lists are never changed in place
-		return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0])
-	}
 	for i := range s.view.Volumes {
-		id := s.view.Volumes[i].ID
-		isUpgraded := s.view.SnapshotPoints && !was.SnapshotPoints
-		if !isUpgraded && isSame(was.Snapshots[id], s.view.Snapshots[id]) {
-			continue
-		}
-		s.logLostSnapshots(was.Snapshots[id], s.view.Snapshots[id])
-		s.refreshVolume(id)
+		s.volumeChanged(was, s.view.Volumes[i].ID)
 	}
 	for i := range s.view.Trashed {
-		if id := s.view.Trashed[i].ID; !isSame(was.Snapshots[id], s.view.Snapshots[id]) {
+		if id := s.view.Trashed[i].ID; !catalog.IsSameList(was.Snapshots[id], s.view.Snapshots[id]) {
 			s.logLostSnapshots(was.Snapshots[id], s.view.Snapshots[id])
 		}
+	}
+}
+
+// volumeChanged does the work of viewChanged for one volume that is not in the trash.
+func (s *snapshotManager) volumeChanged(was *catalog.View, id ids.Volume) {
+	isUpgraded := s.view.SnapshotPoints && !was.SnapshotPoints
+	if isUpgraded || !catalog.IsSameList(was.Snapshots[id], s.view.Snapshots[id]) {
+		s.logLostSnapshots(was.Snapshots[id], s.view.Snapshots[id])
+		s.refreshVolume(id)
 	}
 }
 

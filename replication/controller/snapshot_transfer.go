@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -93,13 +94,21 @@ func (t *transferQueue) waitsForSpace() bool {
 
 // driveTransfers sends members the snapshots that they lack (invariant 24).
 func (s *snapshotManager) driveTransfers() {
-	if s.core.isHandingOver() || !s.view.SnapshotPoints || !s.missing.begin(s.common) {
+	if s.core.isHandingOver() || !s.view.SnapshotPoints {
 		return
+	}
+	volumes, isFull := s.missing.beginAny(s.common)
+	if volumes == nil {
+		return
+	}
+	if isFull {
+		maps.DeleteFunc(s.transfers, func(id ids.Volume, t *transferQueue) bool {
+			return s.byID[id] == nil && !t.isSending()
+		})
 	}
 	s.countTransfers()
 	before := len(s.jobs)
-	for k := range s.view.Volumes {
-		tv := &s.view.Volumes[k]
+	for tv := range volumes {
 		t := s.transfers[tv.ID]
 		if t == nil && len(s.view.Snapshots[tv.ID]) > 0 {
 			t = &transferQueue{volume: tv.ID}
@@ -115,20 +124,27 @@ func (s *snapshotManager) driveTransfers() {
 	}
 }
 
-// countTransfers counts the transfers that are under way, and forgets volumes that were deleted.
+// countTransfers counts the transfers that are under way, and the temporary snapshot points.
 func (s *snapshotManager) countTransfers() {
+	s.active = slices.DeleteFunc(s.active, func(t *transferQueue) bool {
+		return s.transfers[t.volume] != t || t.state == transfersIdle && t.base.id.IsZero()
+	})
 	s.sending, s.bases = 0, 0
-	for id, t := range s.transfers {
+	for _, t := range s.active {
 		if t.isSending() {
 			s.sending++
 		}
-		switch {
-		case s.byID[id] == nil && !t.isSending():
-			delete(s.transfers, id)
-		case s.byID[id] == nil:
-		case t.state == transfersBase || !t.base.id.IsZero() && !s.core.isResyncing(id):
+		if s.byID[t.volume] != nil && (t.state == transfersBase || !t.base.id.IsZero() &&
+			!s.core.isResyncing(t.volume)) {
 			s.bases++
 		}
+	}
+}
+
+// activate changes the state of an idle transferQueue, and has countTransfers count it.
+func (s *snapshotManager) activate(t *transferQueue, state transfersState) {
+	if t.state = state; !slices.Contains(s.active, t) {
+		s.active = append(s.active, t)
 	}
 }
 
@@ -159,11 +175,14 @@ func (s *snapshotManager) transferNext(t *transferQueue, tv *catalog.Volume) {
 		}
 		return
 	case !isCurrent:
-		return // when the replica has answered, missing.dueNow is called
+		return // when the replica has answered, missing.dueFor is called
 	case s.now < t.retry.next:
 		s.missing.dueBy(t.retry.next)
 		return
-	case s.sending >= maxTransfers, !s.core.hasSpaceAgain(&t.spaceWait, s.missing.dueBy):
+	case s.sending >= maxTransfers:
+		s.missing.wait(ids.Node{}, tv.ID)
+		return
+	case !s.core.hasSpaceAgain(&t.spaceWait, s.missing.dueBy):
 		return
 	}
 	x := s.view.Snapshots[tv.ID][i]
@@ -172,7 +191,8 @@ func (s *snapshotManager) transferNext(t *transferQueue, tv *catalog.Volume) {
 		s.makeBase(t, x.ID)
 		return
 	}
-	t.state, t.current = transfersSend, transfer{x.ID, to, base}
+	s.activate(t, transfersSend)
+	t.current = transfer{x.ID, to, base}
 	s.sending++
 	s.emit(TransferSnapshot{Epoch: s.epoch, Snapshot: x, Base: base, From: s.sourcesFor(tv, &x, to), To: to.Node})
 }
@@ -184,10 +204,11 @@ func (s *snapshotManager) makeBase(t *transferQueue, snapshot ids.ID) {
 		return
 	}
 	if s.bases >= maxTransfers && t.base.id.IsZero() {
-		return // when another volume does not need its temporary snapshot point any more, missing.dueNow is called
+		s.missing.wait(ids.Node{}, t.volume) // until another volume does not need its temporary snapshot point any more
+		return
 	}
 	s.bases++
-	t.state = transfersBase
+	s.activate(t, transfersBase)
 	s.jobs = append(s.jobs, &snapshotJob{base: t, arrivedAt: s.now, request: Snapshot{Volumes: []ids.Volume{t.volume},
 		Template: catalog.TakeSnapshot{Group: snapshot}}})
 }
@@ -206,7 +227,7 @@ func (s *snapshotManager) endBase(k *snapshotJob, err error) {
 		t.err = fault.ShortMessage(err)
 		t.retry.increase(s.now, transferMin, transferMax)
 	}
-	s.missing.dueNow()
+	s.missing.dueFor(s.common, t.volume)
 }
 
 // sourcesFor lists the nodes from which a snapshot can be sent to a replica, this node first. Nodes on which the
@@ -313,8 +334,8 @@ func (s *snapshotManager) transferEnded(ev SnapshotTransferred) {
 	if s.epoch != ev.Epoch {
 		return
 	}
-	s.missing.dueNow()
-	s.core.placesDue()
+	s.missing.dueFor(s.common, ev.Volume)
+	s.core.placesDue(ev.Volume)
 	t := s.transfers[ev.Volume]
 	if !t.isSending() {
 		return

@@ -129,7 +129,6 @@ func (c *Core) decided(ev Decided) {
 	case c.noteRejection(ev.Err):
 		c.endEpoch("the catalog has another epoch")
 	default:
-		c.recheckAll()
 		end(ev)
 	}
 }

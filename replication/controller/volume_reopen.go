@@ -45,7 +45,7 @@ func (c *Core) awaitMirror(v *vol, why string) {
 		}
 		c.endResync(v, rs, mirror.ErrStopped)
 	}
-	c.r.clones.dueNow()
+	c.r.clones.dueSoon(c.common)
 	c.r.judge.dueBy(v.until)
 }
 

@@ -100,11 +100,11 @@ func (c *Core) mirrorOpened(ev MirrorOpened) {
 	}
 	v.stage, v.state, v.reason, v.openedAt = open, Serving, "", c.now
 	if len(c.view.DelegationPaths) > 0 {
-		c.r.judge.dueNow() // it may already have to move
+		c.r.judge.dueSoon(c.common) // it may already have to move
 	}
-	c.r.resync.dueNow()
-	c.r.places.dueNow()
-	c.r.clones.dueNow()
+	c.r.resync.dueFor(c.common, v.id)
+	c.r.places.dueFor(c.common, v.id)
+	c.r.clones.dueSoon(c.common)
 	c.snapshots.refreshVolume(v.id)
 	if c.isHandingOver() {
 		c.drainForHandOver(c.r.handOver, v)
@@ -122,7 +122,7 @@ func (c *Core) memberChanged(ev MemberChanged) {
 	if ev.Member {
 		v.uses = append(v.uses, ev.Node)
 	}
-	c.r.places.dueNow()
+	c.r.places.dueFor(c.common, v.id)
 }
 
 // mirrorHolds is called when a mirror pauses or resumes the hosts' I/O. It updates the volume's status, and logs an

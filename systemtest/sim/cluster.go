@@ -36,6 +36,7 @@ type Cluster struct {
 	committed    *stateMachine       // the state of the catalog after all committed entries
 	leaderOfTerm map[uint64]ids.Node // the leader of each term
 	planted      PlantedFault        // the fault that is planted in this run, if any
+	partialScans bool                // see Options
 	// revertedMembers has the in-sync replicas whose pool was reverted, and when that happened.
 	revertedMembers    map[replicaKey]time.Duration
 	stats              map[string]int            // how often each kind of event happened
@@ -111,6 +112,9 @@ func (c *Cluster) controllerConfig() controller.Config {
 	cfg.ReplaceAfter, cfg.Replacements = c.plan.replace, c.plan.replacements
 	if c.plan.following != notFollowing { // the usual waits for silent nodes would hide the wait for a lease
 		cfg.Grace, cfg.SuspectGrace = 20*time.Millisecond, 10*time.Millisecond
+	}
+	if c.partialScans {
+		cfg.FewVolumes, cfg.ScanDelay = 0, 100*time.Millisecond
 	}
 	return cfg
 }

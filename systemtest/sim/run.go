@@ -25,8 +25,10 @@ type Options struct {
 	Following bool
 	// Forcing makes it a forcing run, in which volumes are forced and diverged replicas are rescued (DESIGN.md).
 	Forcing bool
-	Lines   int          // how many lines of the trace are kept
-	Live    func(string) // gets every line of the trace immediately
+	// PartialScans makes the controller work as it does with many volumes, and put off its full scans for long.
+	PartialScans bool
+	Lines        int          // how many lines of the trace are kept
+	Live         func(string) // gets every line of the trace immediately
 }
 
 // Result is the result of a run.
@@ -43,7 +45,8 @@ func Run(o Options) Result {
 	w := simworld.NewWorld(o.Seed, max(o.Lines, 1))
 	w.Trace.Live = o.Live
 	w.Limit = 400_000
-	c := &Cluster{w: w, seed: o.Seed, planted: o.Break, leaderOfTerm: map[uint64]ids.Node{},
+	c := &Cluster{w: w, seed: o.Seed, planted: o.Break, partialScans: o.PartialScans,
+		leaderOfTerm:    map[uint64]ids.Node{},
 		revertedMembers: map[replicaKey]time.Duration{},
 		stats:           map[string]int{}, deleted: map[int]bool{}, losses: map[int]uint64{},
 		forces:        map[int]*volumeForce{},

@@ -25,6 +25,7 @@ var (
 	spreadFlag  = flag.Bool("spread", false, "TestReplay, TestFixedSeeds, TestFreshSeeds: spread runs")
 	followFlag  = flag.Bool("following", false, "TestReplay, TestFixedSeeds, TestFreshSeeds: following runs")
 	forcingFlag = flag.Bool("forcing", false, "TestReplay, TestFixedSeeds, TestFreshSeeds: forcing runs")
+	partialFlag = flag.Bool("partial", false, "TestReplay, TestFixedSeeds, TestFreshSeeds: partial scans")
 	foreverFlag = flag.Bool("forever", false, "TestForever: go on until a seed fails, or somebody stops it")
 )
 
@@ -39,6 +40,9 @@ func replayCommand(o Options) string {
 	}
 	if o.Forcing {
 		s += " -forcing"
+	}
+	if o.PartialScans {
+		s += " -partial"
 	}
 	if o.Break != BreakNothing {
 		s += fmt.Sprintf(" -break=%q", string(o.Break))
@@ -116,7 +120,7 @@ func (o Options) with(seed uint64) Options {
 
 // optionsFromFlags returns the kind of runs that the flags ask for.
 func optionsFromFlags() Options {
-	return Options{Spread: *spreadFlag, Following: *followFlag, Forcing: *forcingFlag}
+	return Options{Spread: *spreadFlag, Following: *followFlag, Forcing: *forcingFlag, PartialScans: *partialFlag}
 }
 
 func TestFixedSeeds(t *testing.T) { runSeeds(t, *fromFlag, *seedsFlag, optionsFromFlags()) }
@@ -154,6 +158,12 @@ func TestSpreadSeeds(t *testing.T) {
 	}
 }
 
+// TestPartialScanSeeds runs fixed seeds with a controller that scans as it does with many volumes.
+func TestPartialScanSeeds(t *testing.T) {
+	runSeeds(t, 1, 16, Options{PartialScans: true})
+	runSeeds(t, 1, 4, Options{PartialScans: true, Spread: true})
+}
+
 // TestFreshSeeds runs other seeds for each commit.
 func TestFreshSeeds(t *testing.T) {
 	first := seed.Rand(t).Uint64N(1<<40) + 1<<20
@@ -172,6 +182,7 @@ func TestForever(t *testing.T) {
 		runSeeds(t, first, 250, Options{Spread: true})
 		runSeeds(t, first, 250, Options{Following: true})
 		runSeeds(t, first, 250, Options{Forcing: true})
+		runSeeds(t, first, 250, Options{PartialScans: true})
 	}
 }
 
@@ -187,7 +198,7 @@ func TestReplay(t *testing.T) {
 		}
 	}
 	r := Run(Options{Seed: *seedFlag, Break: b, Spread: *spreadFlag, Following: *followFlag, Forcing: *forcingFlag,
-		Live: func(s string) { fmt.Println(s) }})
+		PartialScans: *partialFlag, Live: func(s string) { fmt.Println(s) }})
 	t.Logf("%d events, %d answers, %v", r.Events, r.Ops, r.Stats)
 	if r.Err != nil {
 		t.Errorf("seed %d: %v", *seedFlag, r.Err)

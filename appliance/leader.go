@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/hosts/exports"
@@ -29,7 +30,12 @@ type leadership struct {
 	ready   chan struct{} // closed when the node has started completely; the observer methods wait for that
 	stopped chan struct{} // closed when the node stops; ends the wait in awaitReady
 
-	exportMu sync.Mutex // held while the targets are updated to the newest state of the catalog
+	// isLoopDue makes the method run do at its next tick what it does when it is woken. Changes of single replicas set
+	// it, because there may be some for each volume.
+	isLoopDue atomic.Bool
+
+	exportMu sync.Mutex     // held while the targets are updated to the newest state of the catalog; guards exported
+	exported *catalog.State // the newest state that the targets are known to agree with; nil: there is none
 
 	// mu guards the fields below. It is also held while the targets are told to serve a volume or to hold its I/O.
 	// The method Follows first clears the field leading under mu, so the targets get no such instruction after the
@@ -118,15 +124,31 @@ func (l *leadership) Changed() {
 		return
 	}
 	l.node.homes.Wake()
-	if err := l.applyExports(); err != nil {
-		l.node.log.Error("the exports in the catalog cannot all be offered to hosts", "err", err)
+	if l.areTargetsCurrent() {
+		l.isLoopDue.Store(true)
+	} else {
+		if err := l.applyExports(); err != nil {
+			l.node.log.Error("the exports in the catalog cannot all be offered to hosts", "err", err)
+		}
+		defer l.wakeLoop()
 	}
 	l.node.reservations.CatalogChanged()
 	l.node.delegated.CatalogChanged()
 	l.node.timeouts.Apply()
 	l.node.controller.ViewChanged()
 	l.node.jobs.Wake()
-	l.wakeLoop()
+}
+
+// areTargetsCurrent reports whether the catalog has changed in nothing that the targets show, since they were updated.
+func (l *leadership) areTargetsCurrent() bool {
+	l.exportMu.Lock()
+	defer l.exportMu.Unlock()
+	st := l.node.cluster.State()
+	if l.exported == nil || !exports.AreSame(l.exported, st) {
+		return false
+	}
+	l.exported = st
+	return true
 }
 
 // applyExports updates the targets to the newest state of the catalog. The state is read while the mutex exportMu is
@@ -140,7 +162,11 @@ func (l *leadership) applyExports() error {
 	own, _ := targets.SplitByTargetOwner(exports.VolumeTargets(st))
 	defer l.followRollbacks()
 	defer l.serveSnapshots(st)
-	return l.node.targets.Apply(append(own, exports.Snapshots(st)...), hosts, mapped)
+	err := l.node.targets.Apply(append(own, exports.Snapshots(st)...), hosts, mapped)
+	if l.exported = st; err != nil {
+		l.exported = nil // the next change tries again
+	}
+	return err
 }
 
 // LivenessChanged implements cluster.Observer. It tells the controller that node n is alive, or is suspected to have
@@ -223,6 +249,10 @@ func (l *leadership) Standby(v ids.Volume, _ string) {
 func (l *leadership) Event(e controller.LogEvent) {
 	l.node.events.Add(e.Event)
 	l.node.outages.Changed()
+	if e.Kind != event.VolumeWaits && e.MayMerge() {
+		l.isLoopDue.Store(true)
+		return
+	}
 	l.wakeLoop()
 }
 
@@ -290,10 +320,13 @@ func (l *leadership) run(ctx context.Context) {
 			l.closeSnapshots()
 			return
 		case <-l.wake:
-			l.serveSnapshots(l.node.cluster.State())
-			l.followRollbacks()
 		case <-tick.C:
+			if !l.isLoopDue.Swap(false) {
+				continue
+			}
 		}
+		l.serveSnapshots(l.node.cluster.State())
+		l.followRollbacks()
 	}
 }
 

@@ -19,17 +19,18 @@ func Entry(st *catalog.State, e event.Event, at time.Time) catalog.Event {
 	if entry.Args == "" {
 		entry.Text = legacyText(e)
 	}
-	counted := repetitions(e.Args)
+	counted := countedEvents(e.Args)
 	entry.Time, entry.Text = at, truncate(entry.Text, catalog.MaxText-len(counted))+counted
 	return entry
 }
 
-// repetitions returns the end of the text of an entry that stands for several events, or "".
-func repetitions(a event.Args) string {
+// countedEvents returns the end of the text of an entry that stands for several events, or "".
+func countedEvents(a event.Args) string {
+	more := truncate(a.MoreVolumesText(), catalog.MaxText/2)
 	if a.Times <= 1 {
-		return ""
+		return more
 	}
-	return fmt.Sprintf(" (%d times since %s)", a.Times, a.First.UTC().Format("2006-01-02 15:04:05 UTC"))
+	return fmt.Sprintf(" (%d times since %s)", a.Times, a.First.UTC().Format("2006-01-02 15:04:05 UTC")) + more
 }
 
 // truncate shortens a text without splitting a UTF-8 character. The parameter most is the maximum length in bytes.
@@ -50,6 +51,14 @@ func Decode(entry catalog.Event) event.Event {
 		e.Args = event.Decode(entry.Args)
 	}
 	return e
+}
+
+// MoreVolumes returns the names of the further volumes for which an entry stands. It is cheaper than Decode.
+func MoreVolumes(entry catalog.Event) []string {
+	if !strings.Contains(entry.Args, `"more_volumes"`) {
+		return nil
+	}
+	return Decode(entry).Args.MoreVolumes
 }
 
 // Text returns the human-readable text of an entry of the event log.

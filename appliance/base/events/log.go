@@ -21,7 +21,8 @@ const maxPending = 4096
 
 // Log records events in the catalog, in batches. It sends them to whichever node leads, so the last events of a former
 // leader are recorded by its successor. The node's own log has all of them in any case. Of similar events, the first
-// few get entries of their own, and the next ones are counted (repeat_counter.go).
+// few get entries of their own, and the next ones are counted (repeat_counter.go). Likewise, if many volumes have
+// the same event, they share entries (waves.go).
 type Log struct {
 	record func(context.Context, []catalog.Event) error
 	state  func() *catalog.State
@@ -30,6 +31,7 @@ type Log struct {
 
 	mu      sync.Mutex // guards the fields below
 	repeats repeatCounter
+	waves   waves
 	pending []catalog.Event // events that are not recorded yet
 	dropped int             // how many events were dropped from pending
 }
@@ -64,7 +66,7 @@ func (l *Log) Add(e event.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.repeats.suppresses(timedEvent{e, now}) {
-		l.queue(Entry(st, e, now))
+		l.queueEvents(st, l.waves.add(timedEvent{e, now}, now))
 	}
 	select {
 	case l.wake <- struct{}{}:
@@ -81,6 +83,13 @@ func (l *Log) Record(ctx context.Context, e event.Event, at time.Time) error {
 	}
 	l.log.Info(e.Text(), "event", string(e.Kind))
 	return nil
+}
+
+// queueEvents queues the entries of some events. The caller holds mu.
+func (l *Log) queueEvents(st *catalog.State, events []timedEvent) {
+	for _, e := range events {
+		l.queue(Entry(st, e.Event, e.at))
+	}
 }
 
 // queue adds an event to those that wait to be recorded. The caller holds mu.
@@ -126,16 +135,18 @@ func (l *Log) run(ctx context.Context) {
 	}
 }
 
-// queueSummaries queues a summary entry for each series of similar events whose counting window has ended. If the
-// parameter all is true, it does so for every series. It returns when the next entry is due, or the zero time if
+// queueSummaries queues a summary entry for each series or wave of similar events whose window has ended. If the
+// parameter all is true, it does so for all of them. It returns when the next entry is due, or the zero time if
 // nothing is being counted.
 func (l *Log) queueSummaries(all bool) (next time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, e := range l.repeats.due(time.Now(), all) {
-		l.queue(Entry(l.state(), e.Event, e.at))
+	now, st := time.Now(), l.state()
+	for _, e := range l.repeats.due(now, all) {
+		l.queueEvents(st, l.waves.add(e, now))
 	}
-	return l.repeats.next()
+	l.queueEvents(st, l.waves.due(now, all))
+	return earlier(l.repeats.next(), l.waves.next())
 }
 
 // finalFlushTimeout is how long a stopping node tries to record its last events.

@@ -43,7 +43,7 @@ func TextOf(entry catalog.Event, e event.Event) string {
 	case a.Summary != "":
 		return a.Summary
 	case len(a.Disks) > 0 && event.RowOf(e.Kind).Text != nil:
-		return e.Text() + repetitions(a)
+		return e.Text() + countedEvents(a)
 	}
 	return Text(entry)
 }

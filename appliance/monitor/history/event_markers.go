@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 )
@@ -35,7 +36,7 @@ func concerns(st *catalog.State, e catalog.Event, q Query) bool {
 	case e.Volume.IsZero():
 		return true
 	case !q.Volume.IsZero():
-		return e.Volume == q.Volume
+		return e.Volume == q.Volume || slices.Contains(events.MoreVolumes(e), st.Volumes[q.Volume].Name)
 	case !q.Pool.IsZero():
 		return isIn(st.Volumes[e.Volume], q.Pool)
 	}

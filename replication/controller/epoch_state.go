@@ -53,6 +53,9 @@ type epochState struct {
 	handOver      *handOverState // nil: there is no hand-over
 	resyncs       int            // how many resyncs are running
 
+	// gettingReplica has the volumes that counted against Config.Replacements when a scan last saw them.
+	gettingReplica map[ids.Volume]bool
+
 	poolMoves poolMoves // replicas that move to another pool of their node
 }
 

@@ -167,9 +167,7 @@ func (c *Core) driveReplicas() {
 	if volumes == nil {
 		return
 	}
-	if isFull {
-		c.planMoves()
-	}
+	c.planMoves(volumes, isFull)
 	for tv := range volumes {
 		for _, p := range tv.Retired {
 			c.cleanPlace(tv, p)

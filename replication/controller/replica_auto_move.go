@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"iter"
 	"slices"
 	"time"
 
@@ -54,56 +55,99 @@ func (c *Core) shouldNotLead(id ids.Node) bool {
 
 // planMoves starts to replace replicas in lost or draining pools, and to add replicas that volumes lack. It also
 // cancels moves that are not needed any more. At most Config.Replacements such new replicas are being made at a time.
-// Volumes with only one replica in sync come first.
-func (c *Core) planMoves() {
-	c.noteOfflinePools()
-	c.noteMissing()
-	c.recountIncoming()
-	under := c.movesUnderWay()
-	for k := range 2 * len(c.view.Volumes) {
-		tv := &c.view.Volumes[k%len(c.view.Volumes)]
-		v, alone := c.r.vols[tv.ID], k < len(c.view.Volumes)
-		if v.stage != open || v.change.request != nil || v.resize != nil || (len(tv.InSync) == 1) != alone {
-			continue
-		}
-		if !v.change.next.due(c.now, c.r.places.dueBy) {
-			continue
-		}
-		if len(tv.Leaving) > 0 {
-			c.cancelMove(v, tv)
-			// If all replicas are to leave, the last one stays until there is another one.
-			isNeeded := tv.StayingReplicas() == 0 && v.change.request == nil
-			if isNeeded && under < c.cfg.Replacements && c.addMissing(v, tv) {
+// Volumes with only one replica in sync come first. The parameters describe the scan.
+func (c *Core) planMoves(volumes iter.Seq[*catalog.Volume], isFull bool) {
+	if isFull {
+		c.noteOfflinePools()
+	}
+	c.noteMissing(volumes, isFull)
+	under := c.movesUnderWay(volumes)
+	if isFull || under < c.cfg.Replacements && c.anyNeedsPlace(volumes) {
+		c.recountIncoming()
+	}
+	for _, isAlone := range []bool{true, false} {
+		for tv := range volumes {
+			if (len(tv.InSync) == 1) == isAlone && c.planMove(tv, under < c.cfg.Replacements) {
+				c.r.gettingReplica[tv.ID] = true
 				under++
 			}
-			continue
-		}
-		if under < c.cfg.Replacements && (c.beginReplicaMove(v, tv) || c.addMissing(v, tv)) {
-			under++
 		}
 	}
-	c.logNodeDrained()
-	c.handOverIfDraining()
+	if isFull {
+		c.logNodeDrained()
+		c.handOverIfDraining()
+	}
 }
 
-// movesUnderWay counts the volumes that are getting a new replica on the leader's own initiative.
-func (c *Core) movesUnderWay() (n int) {
-	for i := range c.view.Volumes {
-		tv := &c.view.Volumes[i]
-		v := c.r.vols[tv.ID]
-		w := v.change.request
-		isWished := w != nil && w.request == 0 && !w.place.Pool.IsZero()
-		moves := func(l catalog.LeavingReplica) bool { return l.Why != catalog.WhyAsked && !tv.Leaves(l.Node) }
-		isCopied := func(p catalog.Place) bool { // a failed copy does not count against Config.Replacements
-			rs := v.resyncOf(p.Node)
-			return c.isInitialSync(tv, p) && c.isFenced(p) && (rs == nil || rs.err == "" && rs.source.text == "")
+// planMove does the work of planMoves for one volume. It returns true if it has begun to make or move a replica, which
+// it does only if the parameter mayBegin is true.
+func (c *Core) planMove(tv *catalog.Volume, mayBegin bool) (begun bool) {
+	v := c.r.vols[tv.ID]
+	if v.stage != open || v.change.request != nil || v.resize != nil || !v.change.next.due(c.now, c.r.places.dueBy) {
+		return false
+	}
+	if len(tv.Leaving) > 0 {
+		c.cancelMove(v, tv)
+		// If all replicas are to leave, the last one stays until there is another one.
+		return tv.StayingReplicas() == 0 && v.change.request == nil && mayBegin && c.addMissing(v, tv)
+	}
+	if mayBegin && (c.beginReplicaMove(v, tv) || c.addMissing(v, tv)) {
+		return true
+	}
+	if (!mayBegin || c.autoMoves.space.inFlight) && c.mayNeedPlace(tv) {
+		c.r.places.wait(ids.Node{}, tv.ID)
+	}
+	return false
+}
+
+// mayNeedPlace tells whether a volume lacks a replica, or has one in a pool that is offline or is being emptied.
+func (c *Core) mayNeedPlace(tv *catalog.Volume) bool {
+	return tv.MissingReplicas() > 0 || slices.ContainsFunc(tv.Replicas, func(p catalog.Place) bool {
+		_, isOffline := c.autoMoves.offlineSince[p.Pool]
+		return isOffline || c.isPoolDraining(p)
+	})
+}
+
+// anyNeedsPlace tells whether planMove may look for a place for one of the volumes.
+func (c *Core) anyNeedsPlace(volumes iter.Seq[*catalog.Volume]) bool {
+	for tv := range volumes {
+		if c.mayNeedPlace(tv) {
+			return true
 		}
-		if isWished || slices.ContainsFunc(tv.Leaving, moves) ||
-			tv.Wanted > 0 && slices.ContainsFunc(tv.Replicas, isCopied) {
-			n++
+	}
+	return false
+}
+
+// movesUnderWay counts the volumes that are getting a new replica on the leader's own initiative, up to
+// Config.Replacements. It looks at the volumes of the scan, and at those that it has found before.
+func (c *Core) movesUnderWay(volumes iter.Seq[*catalog.Volume]) (n int) {
+	for tv := range volumes {
+		if c.isGettingReplica(tv) {
+			c.r.gettingReplica[tv.ID] = true
+		}
+	}
+	for id := range c.r.gettingReplica {
+		if tv := c.byID[id]; tv == nil || !c.isGettingReplica(tv) {
+			delete(c.r.gettingReplica, id)
+		} else if n++; n == c.cfg.Replacements {
+			break
 		}
 	}
 	return n
+}
+
+// isGettingReplica tells whether a volume counts against Config.Replacements.
+func (c *Core) isGettingReplica(tv *catalog.Volume) bool {
+	v := c.r.vols[tv.ID]
+	w := v.change.request
+	isWished := w != nil && w.request == 0 && !w.place.Pool.IsZero()
+	moves := func(l catalog.LeavingReplica) bool { return l.Why != catalog.WhyAsked && !tv.Leaves(l.Node) }
+	isCopied := func(p catalog.Place) bool { // a failed copy does not count
+		rs := v.resyncOf(p.Node)
+		return c.isInitialSync(tv, p) && c.isFenced(p) && (rs == nil || rs.err == "" && rs.source.text == "")
+	}
+	return isWished || slices.ContainsFunc(tv.Leaving, moves) ||
+		tv.Wanted > 0 && slices.ContainsFunc(tv.Replicas, isCopied)
 }
 
 // isInitialSync tells whether a replica is being copied for the first time, and is not in sync yet.

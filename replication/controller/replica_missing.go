@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"iter"
+	"maps"
 	"slices"
 	"time"
 
@@ -17,18 +19,18 @@ import (
 // removed a node may be about to choose the place of the new replica.
 const missingPause = time.Minute
 
-// noteMissing records since when volumes have lacked replicas.
-func (c *Core) noteMissing() {
-	for i := range c.view.Volumes {
-		tv := &c.view.Volumes[i]
-		if _, known := c.autoMoves.missing[tv.ID]; !known && tv.MissingReplicas() > 0 {
-			c.autoMoves.missing[tv.ID] = c.now
+// noteMissing records since when the volumes of a scan have lacked replicas.
+func (c *Core) noteMissing(volumes iter.Seq[*catalog.Volume], isFull bool) {
+	missing := c.autoMoves.missing
+	for tv := range volumes {
+		if _, known := missing[tv.ID]; !known && tv.MissingReplicas() > 0 {
+			missing[tv.ID] = c.now
+		} else if known && tv.MissingReplicas() == 0 && c.r.vols[tv.ID].change.request == nil {
+			delete(missing, tv.ID)
 		}
 	}
-	for id := range c.autoMoves.missing {
-		if tv := c.byID[id]; tv == nil || tv.MissingReplicas() == 0 && c.r.vols[id].change.request == nil {
-			delete(c.autoMoves.missing, id)
-		}
+	if isFull {
+		maps.DeleteFunc(missing, func(id ids.Volume, _ time.Duration) bool { return c.byID[id] == nil })
 	}
 }
 

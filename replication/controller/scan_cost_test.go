@@ -15,9 +15,9 @@ import (
 // TestScansAreLinear: with five times the volumes, each of these stories visits about five times as many volumes. It
 // would be twenty-five times if each event led to a full scan. After each story, nothing is left for a full scan.
 func TestScansAreLinear(t *testing.T) {
-	few, many := visitsOfStories(t, 40), visitsOfStories(t, 200)
+	few, many := visitsOfStories(t, 30), visitsOfStories(t, 150)
 	for story, n := range many {
-		if t.Logf("%s: %d and %d visits", story, few[story], n); n > 7*few[story] {
+		if t.Logf("%s: %d and %d visits", story, few[story], n); n > 8*few[story] {
 			t.Errorf("%s: the cost is not linear", story)
 		}
 	}
@@ -58,10 +58,16 @@ func visitsOfStories(t *testing.T, volumes int) map[string]int {
 		w.isDown = false
 		w.step(Alive{Node: b.Node})
 	})
+	story("it is drained", 2, 2, func() { w.commit(catalog.SetDrain{Node: b.Node, On: true}) })
+	for _, v := range w.st.Volumes {
+		if v.Replicas[1] != place("c.1") || len(v.Replicas)+len(v.Retired) != 2 {
+			t.Fatalf("the drain has left %+v", v)
+		}
+	}
 	return visits
 }
 
-// siteWorld runs Core with the real catalog and the nodes a and b. All that Core begins succeeds, in order.
+// siteWorld runs Core with the real catalog and the nodes a, b and c. All that Core begins succeeds, in order.
 type siteWorld struct {
 	t      *testing.T
 	st     *catalog.State
@@ -78,14 +84,14 @@ func newSiteWorld(t *testing.T, volumes int) *siteWorld {
 	places := []catalog.Place{place("a.1"), place("b.1")}
 	w.st.Upgraded, w.st.Epoch = catalog.Version, 1
 	w.st.Nodes, w.st.Volumes = map[ids.Node]catalog.Node{}, map[ids.Volume]catalog.Volume{}
-	for _, p := range places {
+	for _, p := range append(places, place("c.1")) {
 		w.st.Nodes[p.Node] = catalog.Node{ID: p.Node, Name: name(p.Node), Version: catalog.Version,
 			Pools: []catalog.Pool{{ID: p.Pool}}}
 	}
 	for i := range volumes {
 		n := fmt.Sprint("v", i)
 		w.st.Volumes[volumeID(n)] = catalog.Volume{ID: volumeID(n), Name: n, Lineage: lineageID("L"), Size: mib,
-			Region: mib, Version: 1, LastServed: 1, Replicas: places, InSync: places}
+			Region: mib, Version: 1, Wanted: 2, LastServed: 1, Replicas: places, InSync: places}
 	}
 	return w
 }
@@ -166,9 +172,17 @@ func (w *siteWorld) carryOut(effect Effect) {
 		p := place(name(e.Node) + ".1")
 		pool := peer.FencedPool{Pool: p.Pool, Previous: epoch, Accepted: []peer.EpochRange{{Lo: 1, Hi: epoch}}}
 		for _, v := range w.st.VolumesByName() {
-			pool.Replicas = append(pool.Replicas, peer.FencedReplica{Spec: specOf(&v, p)})
+			if slices.Contains(v.Replicas, p) {
+				pool.Replicas = append(pool.Replicas, peer.FencedReplica{Spec: specOf(&v, p)})
+			}
 		}
 		w.step(SessionOpened{Attempt: e.Attempt, Fenced: peer.FenceReport{Pools: []peer.FencedPool{pool}}})
+	case QuerySpace:
+		w.step(SpaceReported{Space: []Space{{Node: nodeID("c"), Pool: poolID("c.1"), Free: 1 << 40}}})
+	case RetireMember:
+		if hasPlaceOn(w.st.Volumes[e.Volume].InSync, e.Node) {
+			w.changeMember(e.Volume, e.Node, false)
+		}
 	case OpenMirror:
 		w.step(MirrorOpened{Volume: e.Volume.ID, Epoch: epoch})
 	case StartResync:

@@ -29,10 +29,10 @@ func (c *Core) spaceReported(ev SpaceReported) {
 	f := &c.autoMoves.space
 	f.pools, f.at, f.fresh, f.inFlight = slices.Clone(ev.Space), c.now, true, false
 	if c.r != nil {
-		c.r.places.dueNow()
-		c.r.resync.dueNow()
-		c.r.clones.dueNow()
-		c.snapshots.missing.dueNow()
+		c.r.places.dueFor(c.common, ids.Volume{}) // for the volumes in its queue
+		c.r.resync.dueSoon(c.common)
+		c.r.clones.dueSoon(c.common)
+		c.snapshots.missing.dueSoon(c.common)
 	}
 }
 

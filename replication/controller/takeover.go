@@ -35,6 +35,7 @@ func (c *Core) driveTakeOver() {
 		removal:  unfencedRemoval{pools: make(map[ids.Pool]bool)},
 		commands: make(map[uint64]pendingCommand), retired: make(map[ids.Volume]retirement),
 		proposals: make(map[uint64]func(Decided)), cleaning: make(map[replicaKey]*retryTask),
+		gettingReplica: make(map[ids.Volume]bool),
 	}
 	c.emit(Propose{ID: c.r.takeOver, P: catalog.TakeOver{Node: c.self, Epoch: c.r.epoch}})
 }
